@@ -92,7 +92,7 @@ const (
 	ExtremeRecords
 	IdlePeriods
 
-	// Tiered storage.
+	// Checks of tiered storage.
 	Manifests
 	Uploads
 	Evictions

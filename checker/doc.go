@@ -29,10 +29,10 @@ import "fmt"
 
 // Violation is one violation of an invariant.
 type Violation struct {
-	// Invariant is the number of docs/invariants.md ("I11") or an anomaly's name
-	// ("lost-write").
+	// Invariant is the invariant's number in docs/invariants.md, such as "I11", or the name of an anomaly, such as
+	// "lost-write".
 	Invariant string
-	// Where is the partition, file or client it was seen at.
+	// Where names the partition, file or client in which the violation was seen.
 	Where string
 	Text  string
 }

@@ -85,7 +85,7 @@ const (
 // Extent says how much one use of an exemption excuses, such as one key or one time window.
 type Extent string
 
-// The extents.
+// The possible values of [Extent].
 const (
 	OneKey     Extent = "key"
 	OneRange   Extent = "offset range"
@@ -95,7 +95,8 @@ const (
 var exemptions = [numExemptions]struct {
 	name   string
 	extent Extent
-	// mutant and check are the results of [Exemption.Mutant].
+	// The mutant field names a deliberate bug that must be caught despite the exemption. The check field is the
+	// check whose invariant that bug violates. See [Exemption.Mutant].
 	check  Check
 	mutant string
 	reason string

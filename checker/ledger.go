@@ -8,12 +8,13 @@ import (
 // Loss describes the committed records that one log lost for a permitted reason, such as a power loss or an
 // unclean election. Its times are event numbers, which order the events of a run.
 type Loss struct {
-	// Offset is where the log ended afterwards.
+	// Offset is the log end offset just after the loss.
 	Offset int64
 	// First is when the first lost record was committed. All that was committed earlier is kept.
 	First int64
-	// At is when the loss could first be seen. Last is when the last lost record was committed, but at least At.
-	// Last can exceed At because a replaced leader may go on committing for a while.
+	// At is the event at which the loss could first be observed. Last is the later of At and the event at which
+	// the last lost record was committed. Last can exceed At because a replaced leader may go on committing for a
+	// while.
 	At, Last int64
 	// Epoch is the first leader epoch after the loss, or 0 on a single broker.
 	Epoch int32

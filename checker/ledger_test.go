@@ -9,10 +9,10 @@ func TestLedgerListsOnlyLossesOfCommittedRecords(t *testing.T) {
 	var g Ledger
 	g.Committed("t-0", 1, 5, 10)
 	g.Committed("t-0", 1, 8, 20)
-	g.Lost("t-0", 8, 25, 0) // nothing committed is lost
+	g.Lost("t-0", 8, 25, 0) // a loss from offset 8 on affects no committed record, so it is not listed
 	g.Committed("t-0", 2, 12, 30)
 	g.Lost("t-0", 9, 40, 0)
-	g.Lost("t-0", 9, 45, 0) // the same records are not lost twice
+	g.Lost("t-0", 9, 45, 0) // a second report of the same loss is not listed again
 	g.Lost("t-0", 6, 50, 0)
 	want := Losses{{Offset: 9, First: 30, At: 40, Last: 40}, {Offset: 6, First: 20, At: 50, Last: 50}}
 	if got := g.Of("t-0"); !slices.Equal(got, want) || g.Of("t-1") != nil {

@@ -9,11 +9,12 @@ func Label(invariant string) string {
 	return invariant
 }
 
-// Statement returns what an invariant or an anomaly's check requires, in words, or "" for an
-// unknown name.
+// Statement returns a sentence that says what the given invariant requires. It also accepts the name of an
+// anomaly, and returns "" for an unknown name.
 func Statement(invariant string) string { return invariants[invariant].statement }
 
-// invariants has a short name for a violation of each invariant, if any, and what the invariant requires.
+// invariants holds two texts for each invariant: an optional short name for its violation, and a statement of
+// what it requires.
 var invariants = map[string]struct{ name, statement string }{
 	ReadOnceInOrder:           {"record-lost-repeated-or-reordered", "Every acknowledged record is read once, and in the order in which its producer sent it."},
 	AtomicTransactions:        {"transaction-not-atomic", "A read_committed consumer sees all of a committed transaction, and nothing of any other."},

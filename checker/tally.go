@@ -6,7 +6,7 @@ import "slices"
 // value is empty.
 type Tally struct {
 	operations [numChecks]int64
-	// uses is replaced instead of changed, because copies of the Tally share it.
+	// uses must be cloned before each change, because copies of the Tally share its backing array.
 	uses []use
 }
 

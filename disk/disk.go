@@ -23,7 +23,7 @@ import (
 	"seedlog/clock/task"
 )
 
-// Errors every implementation returns, wrapped with the path and operation.
+// Every Disk implementation returns these errors, wrapped with the path and the operation.
 var (
 	ErrNotExist = errors.New("no such file or directory")
 	ErrExist    = errors.New("file exists")
@@ -79,7 +79,7 @@ type Info struct {
 	Name      string // the last element of the path
 	Size      int64
 	Dir       bool
-	ModMillis int64 // wall clock of the last change, milliseconds
+	ModMillis int64 // wall-clock time of the last modification, in Unix milliseconds
 }
 
 // Usage is the total and free space of a file system, in bytes.
@@ -94,7 +94,7 @@ type Disk interface {
 	Open(t *task.T, path string, mode Mode) (File, error)
 	// Stat describes a path, or returns ErrNotExist.
 	Stat(t *task.T, path string) (Info, error)
-	// ReadDir lists a directory in the order of names.
+	// ReadDir returns a directory's entries, sorted by name.
 	ReadDir(t *task.T, path string) ([]Info, error)
 	// MkdirAll creates a directory and its parents. Each is durable after SyncDir of its parent.
 	MkdirAll(t *task.T, path string) error
@@ -113,7 +113,7 @@ type Disk interface {
 	Usage(t *task.T, path string) (Usage, error)
 }
 
-// Closer is io.Closer for tasks.
+// Closer is like io.Closer, but Close takes the calling task.
 type Closer interface {
 	Close(t *task.T) error
 }
@@ -124,7 +124,7 @@ type Advice uint8
 const (
 	// DontNeed drops the clean cached pages of the range.
 	DontNeed Advice = iota
-	// WillNeed reads ahead.
+	// WillNeed asks for the range to be read into the page cache in advance.
 	WillNeed
 )
 

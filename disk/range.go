@@ -18,7 +18,7 @@ type Range struct {
 
 	file   Pinned
 	pins   *Pins
-	active int // pieces being read now
+	active int // the number of reads in progress, each between a Begin and its End
 	cut    bool
 	freed  bool
 }
@@ -53,8 +53,8 @@ func (r *Range) Slice(off, n int64) *Range {
 	return s
 }
 
-// Begin starts the reading of a piece. If it returns false the range was cut and the
-// connection must end; otherwise End must follow.
+// Begin must be called before each read of a piece of r. If it returns false, a truncation has cut r, and the
+// sender must close its connection. Otherwise the sender must call End after the read.
 func (r *Range) Begin() bool {
 	r.pins.mu.Lock()
 	defer r.pins.mu.Unlock()
@@ -143,7 +143,7 @@ func (p *Pins) New(f Pinned, off, n int64) *Range {
 	return r
 }
 
-// Any reports whether there are ranges.
+// Any reports whether any Range still pins the file.
 func (p *Pins) Any() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -53,7 +53,7 @@ type Network interface {
 	Dial(t *task.T, addr string, until clock.Instant) (Conn, error)
 }
 
-// Resolver is implemented by a Network whose hosts have names besides their addresses.
+// Resolver is an optional interface of a Network that can resolve host names to IP addresses.
 type Resolver interface {
 	// LookupHost returns the IP addresses of a host. It gives up at the deadline `until`.
 	LookupHost(t *task.T, host string, until clock.Instant) ([]string, error)

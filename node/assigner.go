@@ -41,7 +41,7 @@ type assignment struct {
 
 const (
 	assignTimeout     = 10 * time.Second
-	assignReplicasMax = 2000 // per request
+	assignReplicasMax = 2000 // the most replicas in one AssignReplicasToDirs request
 	assignRetryIn     = 200 * time.Millisecond
 )
 
@@ -116,7 +116,8 @@ func (a *assigner) run(t *task.T) {
 	}
 }
 
-// assign sends one request. It returns false if the request must be retried.
+// assign sends one AssignReplicasToDirs request for the given replicas. It returns false if the request must
+// be retried.
 func (a *assigner) assign(t *task.T, keys []assignment) bool {
 	slices.SortFunc(keys, func(x, y assignment) int { return x.Key.Compare(y.Key) })
 	keys = merge(keys)
@@ -207,7 +208,8 @@ func (a *assigner) dirToReport(image *meta.Image, k assignment) (meta.UUID, bool
 	return a.replicas.PlaceOf(k.Key)
 }
 
-// position returns a directory's index in the configuration. meta.DirLost comes last.
+// position returns the index of the log directory with the given ID in a.dirs. For any other ID, such as
+// meta.DirLost, it returns len(a.dirs).
 func (a *assigner) position(id meta.UUID) int {
 	at := slices.IndexFunc(a.dirs, func(d *openDir) bool { return d.id == id })
 	if at < 0 {

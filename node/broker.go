@@ -143,7 +143,8 @@ func (b *brokerRole) start(t *task.T) error {
 	if err := state.await(t, b.lifecycle.registered.IsSet); err != nil {
 		return err
 	}
-	// A directory that is not loaded must neither serve nor be marked as cleanly shut down.
+	// Wait until the logs are loaded. Before that, the broker must neither serve requests nor mark a log directory
+	// as cleanly shut down.
 	if err := state.await(t, state.loaded.IsSet); err != nil {
 		return err
 	}
@@ -183,7 +184,8 @@ func (b *brokerRole) stop(t *task.T) {
 	b.replicas.Close(t)
 }
 
-// probes returns the health probes that report work that keeps failing on this broker.
+// probes returns the broker's health probes. Each reports the operations of one component that fail
+// repeatedly.
 func (b *brokerRole) probes() []stuck.Probe {
 	return []stuck.Probe{replica.Failures(b.replicas), b.groups.Failures, b.mirrors.Failures, b.txns.Coordinator.Failures, b.shares.state.Coordinator.Failures}
 }

@@ -26,7 +26,7 @@ func Check(t *task.T, h Host, cfg config.Config) (*quorum.Inspection, error) {
 	failures := []error{err, sec.load(t)}
 	in, err := dirs.inspect(t, quorumConfig(e.cfg))
 	for _, dir := range dirPaths(e.cfg) {
-		err = cmp.Or(err, dirs.unreadable[dir]) // a node could start without this directory, but the check would be incomplete
+		err = cmp.Or(err, dirs.unreadable[dir]) // a node can start with an unreadable directory, but Check fails because it cannot inspect that directory
 	}
 	if err != nil {
 		return nil, errors.Join(append(failures, err)...)

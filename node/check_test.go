@@ -100,7 +100,7 @@ func TestUnsupportedMetadataIsRefusedWithoutAWrite(t *testing.T) {
 		opts.BaseOffset, opts.LeaderEpoch = it.Header().NextOffset(), it.Header().LeaderEpoch
 	}
 	encode := func(b meta.Body) []byte { return meta.AppendRecord(nil, meta.Record{Body: b}) }
-	unknown := []byte{1, 99, 0, 0} // frame version, type, version, no tags
+	unknown := []byte{1, 99, 0, 0} // a record of an unknown type: frame version 1, type 99, version 0, no tagged fields
 	kafka := encode(&meta.RegisterBrokerRecord{BrokerID: 1, Features: []meta.FeatureRange{{Name: "metadata.version", Min: 7, Max: 33}}})
 	class := "com.example.Builder"
 	for text, values := range map[string][][]byte{
@@ -165,7 +165,7 @@ func TestForeignFilesSurvive(t *testing.T) {
 			t.Errorf("%s was not deleted", path)
 		}
 	}
-	if left != 7+2*2 { // each copied folder has two foreign files
+	if left != 7+2*2 { // the 7 files written above, plus 2 of them in each of the 2 copies of orders-0
 		t.Errorf("%d of 11 foreign files are left", left)
 	}
 }

@@ -35,7 +35,7 @@ type cluster struct {
 	t       *testing.T
 	members []*member
 	events  *memberEvents
-	moved   map[string]string // see redirectingNetwork
+	moved   map[string]string // maps a node's address in stored metadata to the address to dial instead
 	objects objstore.Store
 }
 
@@ -45,7 +45,7 @@ type member struct {
 	id       int32
 	dir      string
 	settings map[string]string
-	broker   string // host:port
+	broker   string // the host:port of the node's broker listener
 	control  string
 	n        *node.Node
 	done     chan error
@@ -81,8 +81,9 @@ func freePorts(t testing.TB, n int) (out []string) {
 	return out
 }
 
-// newCluster formats n nodes that are both brokers and voters. If static is set, the settings name the voters
-// (kraft.version 0). It marks the test as parallel, because cluster tests mostly wait.
+// newCluster formats n nodes that are both brokers and voters. If the argument "static" is true, the voters
+// are listed in the settings (kraft.version 0). newCluster calls t.Parallel, because cluster tests mostly
+// wait.
 func newCluster(t *testing.T, n int, static bool, settings map[string]string) *cluster {
 	t.Helper()
 	t.Parallel()
@@ -103,7 +104,7 @@ func newCluster(t *testing.T, n int, static bool, settings map[string]string) *c
 			"listeners":                 fmt.Sprintf("PLAINTEXT://%s,CONTROLLER://%s", m.broker, m.control),
 			"controller.listener.names": "CONTROLLER", "default.replication.factor": fmt.Sprint(min(n, 3)),
 			"offsets.topic.num.partitions": "4", "group.initial.rebalance.delay.ms": "0", "num.partitions": "3",
-			// These are short only to speed up the tests.
+			// The heartbeat interval and the election timeout are short only to speed up the tests.
 			"broker.heartbeat.interval.ms": "400", "controller.quorum.election.timeout.ms": "500",
 			// No test needs a broker session to expire, so make sessions long enough to outlast a stall of the test
 			// machine.
@@ -251,7 +252,7 @@ func (s sink) Emit(e event.Event) {
 	s.all.text.WriteByte('\n')
 }
 
-// count returns the number of events with the name whose text contains all the words.
+// count returns the number of events that have the given name and contain all the given words in their text.
 func (s *memberEvents) count(name string, words ...string) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -338,7 +339,8 @@ func (c *cluster) stop() {
 
 func (c *cluster) client(opts ...kgo.Opt) *kgo.Client {
 	c.t.Helper()
-	// A broker may not yet know a topic that another broker has created.
+	// Retry unknown topics without limit, because a broker may not yet know a topic that another broker has
+	// created.
 	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.brokers()...), kgo.RetryTimeout(patience), kgo.UnknownTopicRetries(-1)}, opts...)...)
 	if err != nil {
 		c.t.Fatal(err)
@@ -346,7 +348,8 @@ func (c *cluster) client(opts ...kgo.Opt) *kgo.Client {
 	return cl
 }
 
-// admin returns an admin client with fresh metadata. By default, a client caches metadata for 5 s.
+// admin returns an admin client that caches metadata for only 10 ms instead of the default 5 s, so that tests
+// see changes promptly.
 func (c *cluster) admin() *kadm.Client {
 	return kadm.NewClient(c.client(kgo.MetadataMinAge(10 * time.Millisecond)))
 }

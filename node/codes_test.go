@@ -262,7 +262,7 @@ func TestAFetchWaitsForBytesOrForItsTime(t *testing.T) {
 	}
 	size := len(batch(t, nil, value("v")))
 	late := fetchRequest(11, "orders", [16]byte{}, 0)
-	late.MaxWaitMillis, late.MinBytes = 1<<31-1, int32(2*size) // the wait is longer than the test's timeout
+	late.MaxWaitMillis, late.MinBytes = 1<<31-1, int32(2*size) // MaxWaitMillis outlasts the test, so only reaching MinBytes can complete this fetch
 	w.send(w.frame(late))
 	for range 2 {
 		other.produced(9, -1, "orders", [16]byte{}, 0, batch(t, nil, value("v")))

@@ -8,12 +8,12 @@ import (
 )
 
 // controllerRole is the part of a node that only a controller has. Its methods run on the task that calls
-// [Node.Run]. The methods watchBrokers and start launch their tasks in the quorum's task group, so those tasks
-// stop with the quorum.
+// [Node.Run]. The background tasks that watchBrokers and start launch belong to the quorum's task group, and
+// so stop with the quorum.
 type controllerRole struct {
 	*services
 	host    *control.Host
-	serving *task.Group // connections of the controller listeners
+	serving *task.Group // the tasks that serve connections to the controller listeners
 }
 
 func newControllerRole(s *services) *controllerRole {

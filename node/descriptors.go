@@ -20,7 +20,7 @@ type descriptorBudget struct {
 const (
 	// minDescriptors is the lowest RLIMIT_NOFILE at which a node will start.
 	minDescriptors = 128
-	// brokerListenerWeight is how many times as many descriptors a broker listener gets as a controller listener.
+	// brokerListenerWeight is the ratio of a broker listener's descriptors to a controller listener's.
 	brokerListenerWeight = 4
 	// spareConnectionsMax is how many extra connections a full listener accepts, in case they come from other nodes.
 	spareConnectionsMax = 256
@@ -47,7 +47,7 @@ func budgetDescriptors(d disk.Disk, cfg *config.Config) (descriptorBudget, error
 		}
 	}
 	share := max(half/max(shares, 1), 1)
-	spare := max(limit/32/max(len(cfg.Listeners), 1), 1) // half of the limit/16 set aside above
+	spare := max(limit/32/max(len(cfg.Listeners), 1), 1) // the listeners' spare connections share half of the limit/16 descriptors that were set aside above
 	return descriptorBudget{max(half/len(dirPaths(cfg)), 4), share * brokerListenerWeight, share, spare}, nil
 }
 

@@ -11,7 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// in returns the partitions of a topic that node m stores in the log directory named by sub.
+// cluster.in returns the partitions of a topic that node m stores in one of its log directories. sub is that
+// directory's base name, such as "a".
 func (c *cluster) in(m *member, sub, topic string) (ids []int32) {
 	c.t.Helper()
 	adm := c.admin()

@@ -43,7 +43,7 @@ func (d *openDir) lose(err error) {
 type logDirs struct {
 	env      *env
 	all      []*openDir      // in the order of dirPaths
-	identity quorum.Identity // from the metadata directory
+	identity quorum.Identity // the node's identity, from the metadata directory's meta.properties
 
 	unreadable   map[string]error // directories whose meta.properties could not be read; they are not opened
 	storedTopics []*meta.Topic    // the topics in the metadata on disk, including deleted ones; cleared by logDirs.load

@@ -71,7 +71,8 @@ func (c *cluster) finish(w *writer) {
 	adm := c.admin()
 	defer adm.Close()
 	var total int64
-	// A new leader returns OFFSET_NOT_AVAILABLE until its high watermark has caught up.
+	// Retry, because a new leader answers ListOffsets with OFFSET_NOT_AVAILABLE until its high watermark has
+	// caught up.
 	c.await("all ends known", func() bool {
 		ends, err := adm.ListEndOffsets(timeout(c.t), w.topic)
 		if err != nil || ends.Error() != nil {
@@ -100,8 +101,8 @@ func (c *cluster) finish(w *writer) {
 	c.t.Logf("%d acknowledged, %d stored; the longest gap was %v", len(w.acked), total, w.longest)
 }
 
-// Each node in turn is stopped cleanly and started again, the active controller among them,
-// while a producer writes with acks=all: nothing that was acknowledged is lost or doubled.
+// Each node in turn, including the active controller, is stopped cleanly and started again while a producer
+// writes with acks=all. No acknowledged record may be lost or duplicated.
 func TestARollingRestartLosesNothing(t *testing.T) {
 	c := newCluster(t, 3, false, map[string]string{"min.insync.replicas": "2"})
 	c.start()

@@ -335,7 +335,7 @@ func TestAConsumerTakesOverFromOneThatLeaves(t *testing.T) {
 	}
 	for _, c := range []*kgo.Client{a, b} {
 		err := c.CommitMarkedOffsets(ctx)
-		for errors.Is(err, kerr.RebalanceInProgress) { // one consumer may have read everything while the other was joining
+		for errors.Is(err, kerr.RebalanceInProgress) { // the group may still be rebalancing, if one consumer read everything while the other was joining
 			err = c.CommitMarkedOffsets(ctx)
 		}
 		if err != nil {

@@ -23,7 +23,7 @@ type SetAsideItem = health.SetAsideItem
 // healthMonitor collects a node's health report, which covers each [StuckCondition] and [SetAsideItem].
 type healthMonitor struct {
 	nodeID   int32
-	tracker  *stuck.Tracker // all of the node's events pass through it
+	tracker  *stuck.Tracker // sees all of the node's events, and detects the failures that keep recurring
 	reports  *stuck.Exchange
 	setAside *setaside.Keeper // set by healthMonitor.start, before the quorum runs
 }
@@ -34,7 +34,8 @@ func newHealthMonitor(rt task.Runtime, nodeID int32, events event.Sink) *healthM
 	return m
 }
 
-// start launches tasks in g that scan dirs for each [SetAsideItem] and poll the probes for failures.
+// start launches two tasks in g. One scans dirs for set-aside data (see [SetAsideItem]). The other polls the
+// probes for operations that keep failing.
 func (m *healthMonitor) start(g *task.Group, e *env, dirs []*storage.Dir, probes []stuck.Probe) {
 	m.setAside = setaside.New(setaside.Env{RT: e.RT, Disk: e.Disk, Node: m.nodeID, Events: e.Events, Dirs: dirs})
 	g.Go("set-aside data", func(t *task.T) {

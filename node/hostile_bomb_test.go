@@ -74,7 +74,7 @@ func str(s *string) string {
 	return *s
 }
 
-// bareSnappy is snappy without framing: all of it is one block.
+// bareSnappy is a writer that compresses all of its input as one Snappy block, without framing.
 type bareSnappy struct {
 	out *bytes.Buffer
 	all []byte

@@ -29,7 +29,7 @@ func TestAFetchThatWaitsHoldsNoFrame(t *testing.T) {
 		slow := r.raw()
 		slow.send(slow.frame(wide))
 		w := r.raw()
-		for range 3 { // the first produce may arrive before the fetch
+		for range 3 { // repeat, because the first Produce may reach the broker before the Fetch does
 			b := batch(t, nil, record.Record{Value: make([]byte, 40_000), Timestamp: time.Now().UnixMilli()})
 			if p := w.produced(9, -1, "y", [16]byte{}, 0, b); p.ErrorCode != 0 {
 				t.Fatalf("fetch version %d: produce is answered with %d", version, p.ErrorCode)
@@ -51,7 +51,7 @@ func TestAJoinThatWaitsHoldsNoFrame(t *testing.T) {
 	member := r.raw()
 	member.send(member.frame(join))
 	w := r.raw()
-	for range 3 { // the first produce may arrive before the JoinGroup
+	for range 3 { // repeat, because the first Produce may reach the broker before the JoinGroup does
 		b := batch(t, nil, record.Record{Value: make([]byte, 40_000), Timestamp: time.Now().UnixMilli()})
 		if p := w.produced(9, -1, "y", [16]byte{}, 0, b); p.ErrorCode != 0 {
 			t.Fatalf("produce is answered with %d", p.ErrorCode)

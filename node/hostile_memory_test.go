@@ -91,7 +91,7 @@ func (r *running) wide(req kmsg.Request) {
 		reply, err = w.receive()
 	})
 	what := fmt.Sprintf("%s %d: %d bytes, answer %d (%v), %d MB in %v", kmsg.NameForKey(req.Key()), req.GetVersion(), len(b), len(reply), err, grew>>20, time.Since(began))
-	if grew > 300<<20 { // 256 MiB plus the frame, its response and garbage
+	if grew > 300<<20 { // the memory budget of 256 MiB, plus room for the frame, its response and uncollected garbage
 		r.t.Error(what)
 	} else {
 		r.t.Log(what)

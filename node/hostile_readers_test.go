@@ -93,7 +93,7 @@ func TestALargeFrameThatTricklesInHoldsNoMoreThanItself(t *testing.T) {
 		w := r.raw()
 		w.send([]byte{0, 0x0f, 0xff, 0xff, 0, 0, 0, 9, 0, 0, 0, 1, 0xff, 0xff, 0})
 	}
-	// Small requests, including a produce of a few records, do not count against that limit.
+	// Small requests, including a Produce with a few records, do not count against queued.max.request.bytes.
 	w := r.raw()
 	if p := w.produced(9, 1, "x", [16]byte{}, 0, batch(t, nil, value("small"))); p.ErrorCode != 0 {
 		t.Errorf("produce: code %d", p.ErrorCode)
@@ -123,7 +123,7 @@ func TestLargeAnswersThatNobodyReadsAreBoundedInSum(t *testing.T) {
 	}
 	held := liveHeap() - before
 	t.Logf("%d unread answers of %d MB: %d MB", clients, groups*each>>20, held>>20)
-	if held > 320<<20 { // allows for memory that just-closed connections have not released yet
+	if held > 320<<20 { // the limit is 256 MiB; the margin is for memory that just-closed connections have not released yet
 		t.Error("that is more than the bound")
 	}
 	w := r.raw()
@@ -152,7 +152,7 @@ func groupOfOne(t *testing.T, c *kgo.Client, group string, assignment []byte) {
 	}
 }
 
-// liveHeap is the bytes of the heap without garbage.
+// liveHeap runs the garbage collector, and returns the number of heap bytes still in use.
 func liveHeap() int64 {
 	var m runtime.MemStats
 	runtime.GC()

@@ -75,7 +75,7 @@ func largest() []large {
 		mt.Topic = kmsg.StringPtr("x")
 		metadata.Topics = append(metadata.Topics, mt)
 		groups.Groups = append(groups.Groups, "g")
-		if i < 50_000 { // the node rejects a DescribeConfigs with more resources, because each could be a different topic
+		if i < 50_000 { // the node limits the number of resources in a DescribeConfigs request, even if they are duplicates
 			dr := kmsg.NewDescribeConfigsRequestResource()
 			dr.ResourceType, dr.ResourceName = kmsg.ConfigResourceTypeBroker, "1"
 			describe.Resources = append(describe.Resources, dr)

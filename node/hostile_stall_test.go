@@ -36,7 +36,7 @@ func TestAFullListenerServesOnlyAuthorizedNodes(t *testing.T) {
 		r.raw().ask(kmsg.NewPtrApiVersionsRequest())
 		follower := r.raw()
 		follower.send(kmsg.NewRequestFormatter(kmsg.FormatterClientID("node-2")).AppendRequest(nil, kmsg.NewPtrApiVersionsRequest(), 1))
-		if !served { // the connection counts as a client's, so later clients push it out of the queue
+		if !served { // the follower is treated as a client, so enough later clients evict it from the queue of waiting connections
 			for range 300 {
 				w := r.raw()
 				w.send(w.frame(kmsg.NewPtrApiVersionsRequest()))

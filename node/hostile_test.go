@@ -45,7 +45,7 @@ func newComplaints(t *testing.T) *complaints {
 func filled(key, version int16) kmsg.Request {
 	req := apitest.Filled(key, version, 1)
 	if q, ok := req.(*kmsg.JoinGroupRequest); ok {
-		q.Group = "" // rejected at once; a valid join would wait for other members
+		q.Group = "" // an empty group ID makes the request fail at once, whereas a valid join would wait for other members
 	}
 	return req
 }
@@ -62,8 +62,8 @@ func (r *running) abrupt() *net.TCPConn {
 	return tc
 }
 
-// The test cuts each supported request short at every possible length, and sends each prefix as a frame. The
-// node must close the connection and emit an event, unless the prefix is itself a valid request.
+// The test cuts each supported request short at every possible length, and sends each prefix as a complete
+// frame. Each time, the node must close the connection without a response, and emit an event.
 func TestEveryPrefixOfEveryRequestIsRefused(t *testing.T) {
 	sink := newComplaints(t)
 	r := start(t, t.TempDir(), nil, &sink.events)

@@ -43,7 +43,7 @@ func newImpairmentMonitor(e *env, sec *security, diskCalls *watchdog.DiskCalls, 
 // heartbeatBuilder returns a heartbeat with the broker's current state.
 type heartbeatBuilder func() *kmsg.BrokerHeartbeatRequest
 
-// start detects partial failures until g stops.
+// start launches the tasks that detect partial failures, unless detection is off. They run until g stops.
 func (m *impairmentMonitor) start(g *task.Group, build heartbeatBuilder) {
 	if m.watchdog != nil {
 		g.Go("watchdog", m.watchdog.Run)
@@ -55,7 +55,7 @@ func (m *impairmentMonitor) statusChanged(before, after watchdog.Status) {
 	m.heartbeatNow()
 	m.changed.Raise()
 	if after.Withdrawn && !before.Withdrawn {
-		m.disconnect.Raise() // the broker now rejects clients; do not let those with waiting requests run into timeouts
+		m.disconnect.Raise() // the broker now rejects clients, so disconnect them rather than let their waiting requests time out
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 func oldSegment(m *member) string { return filepath.Join(m.dir, "old-0", "00000000000000000000.log") }
 
 // placeOldMessages stops a broker and replaces its log of partition "old-0" with compressed messages of magic
-// 1, like those that Kafka 0.10 wrote.
+// 1, like those that Kafka 0.10 wrote. They have the offsets [0, end).
 func placeOldMessages(t *testing.T, m *member, end int64) {
 	requireNoError(t, m.stop())
 	files, err := filepath.Glob(filepath.Join(m.dir, "old-0", "*"))
@@ -32,7 +32,8 @@ func placeOldMessages(t *testing.T, m *member, end int64) {
 }
 
 // One replica has 8 messages of magic 1, followed by record batches. The other has 16 messages of magic 1 and
-// nothing else, so its log has no leader epoch.
+// nothing else, so its log has no leader epoch. Whichever replica leads, the follower must end up with the
+// same bytes.
 func TestReplicasWithOldMessagesBecomeEqual(t *testing.T) {
 	for _, winner := range []string{"new records", "old messages"} {
 		t.Run(winner, func(t *testing.T) {

@@ -77,5 +77,5 @@ func TestFeatureLevelsOfAMixedCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	lead.settings["internal.metadata.version.max"] = "25"
-	c.refusedToStart(lead, line) // the only voter refuses too
+	c.refusedToStart(lead, line) // Even the quorum's only voter refuses to start with an unsupported level.
 }

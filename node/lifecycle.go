@@ -18,7 +18,8 @@ import (
 )
 
 const (
-	// retryMin and retryMax bound the back-off after a failed registration. retryMax also applies to heartbeats.
+	// retryMin and retryMax bound the back-off after a failed registration. retryMax also applies to the retry of
+	// a failed heartbeat.
 	retryMin = 2 * time.Millisecond
 	retryMax = 200 * time.Millisecond
 	// urgentInterval is the heartbeat interval while the broker waits to be unfenced, or has yet to tell the
@@ -55,13 +56,13 @@ type brokerLifecycle struct {
 	metadataEnd   int64       // end offset of the metadata log at startup
 	epoch         task.Int64  // the broker epoch, or -1 before the first registration
 	streamsServed task.Int64  // nonzero once a streams group has accepted a heartbeat
-	due           task.Signal // a heartbeat is due now
+	due           task.Signal // raised to have the next heartbeat sent immediately
 	dirFailed     task.Signal
 
-	// Startup waits on runState.changed for the next two events, so that signal must be raised after either is
-	// set.
+	// Whoever sets the event "registered" or "unfenced" must then raise runState.changed, because startup waits on
+	// that signal and not on the events themselves.
 	registered task.Event
-	unfenced   task.Event // stays set if the broker is fenced again
+	unfenced   task.Event // set when the broker is first unfenced; stays set if it is fenced again
 
 	mayShutDown task.Event // the controller has moved leadership away
 
@@ -84,7 +85,7 @@ func newBrokerLifecycle(deps lifecycleDeps) *brokerLifecycle {
 		e.Init(b.env.RT, "node.brokerLifecycle.event")
 	}
 	for _, d := range b.dirs {
-		for _, log := range d.Logs() { // only the metadata log is open yet
+		for _, log := range d.Logs() { // the only log that is open this early is the metadata log
 			b.metadataEnd = log.LogEndOffset()
 		}
 		d.OnOffline(func(error) { b.dirFailed.Raise() })
@@ -126,7 +127,8 @@ func (b *brokerLifecycle) run(t *task.T) {
 			}
 			continue
 		default:
-			// Retry soon: the session survives several failures, and a new controller waits for a heartbeat.
+			// A failed heartbeat is not fatal, because the session outlasts several of them. Retry soon: the controller
+			// may have changed, and the new one is waiting to hear from this broker.
 			pause = backoff.After(failures)
 			failures++
 		}
@@ -147,7 +149,8 @@ func (b *brokerLifecycle) heartbeatNow() { b.due.Raise() }
 
 func (b *brokerLifecycle) noteStreamsServed() { b.streamsServed.Store(1) }
 
-// becomeReady lets the controller unfence the broker.
+// becomeReady records that the partitions are loaded. Heartbeats then stop setting WantFence, so the
+// controller can unfence the broker.
 func (b *brokerLifecycle) becomeReady() {
 	b.mu.Lock()
 	b.ready = true
@@ -173,7 +176,9 @@ func (b *brokerLifecycle) metadataChanged(d *meta.Delta) {
 	shuttingDown := b.shuttingDown
 	b.mu.Unlock()
 	if shuttingDown {
-		b.mayShutDown.Set() // a fenced broker leads nothing; the ShouldShutdown response may have been lost
+		// The broker is fenced or unregistered, so it leads nothing and may stop. Do not wait for a heartbeat response
+		// with ShouldShutdown, which may have been lost.
+		b.mayShutDown.Set()
 	}
 	b.due.Raise()
 }
@@ -237,7 +242,8 @@ func (b *brokerLifecycle) noteOutcome(err error) {
 	b.failure = err
 }
 
-// lastFailure describes the last request to the controller if it failed.
+// lastFailure returns a message with the error of the last request to the controller, or "" if that request
+// succeeded.
 func (b *brokerLifecycle) lastFailure() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -63,10 +63,11 @@ func (l *logDirs) loadDir(t *task.T, d *openDir, image *meta.Image) error {
 	return nil
 }
 
-// catalog implements storage.Catalog.
+// catalog implements storage.Catalog. It tells the storage layer which topics and partitions the metadata
+// knows of while the logs are loaded.
 type catalog struct {
 	byID       map[meta.UUID]*meta.Topic
-	partitions map[string]int // the highest partition count of any topic with the name
+	partitions map[string]int // maps a topic name to the highest partition count of the topics that have had that name
 }
 
 // newCatalog returns a catalog of the topics in image and of the stored topics, which the node knew before it

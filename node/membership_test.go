@@ -37,7 +37,7 @@ func TestThreeNodesComeUp(t *testing.T) {
 				c.await(fmt.Sprint("all brokers known to ", m.id), func() bool {
 					req := kmsg.NewPtrMetadataRequest()
 					req.Topics = []kmsg.MetadataRequestTopic{}
-					md := m.request(req).(*kmsg.MetadataResponse) // the admin client's cached metadata may be a minute old
+					md := m.request(req).(*kmsg.MetadataResponse) // ask the broker directly, because the admin client's cached metadata may be a minute old
 					return len(md.Brokers) == 3 && md.ClusterID != nil && *md.ClusterID == clusterID
 				})
 			}
@@ -221,7 +221,7 @@ func TestDuplicateAndForeignNodesAreRefused(t *testing.T) {
 	outsider := func(id int32) *member {
 		m := c.addBroker(id, freePorts(t, 1)[0])
 		c.members = c.members[:3]
-		// Only this node gets short timeouts.
+		// Short timeouts make this node's startup fail quickly. The cluster's members keep their normal timeouts.
 		m.settings["initial.broker.registration.timeout.ms"], m.settings["controller.quorum.fetch.timeout.ms"] = "500", "700"
 		return m
 	}
@@ -238,7 +238,7 @@ func TestDuplicateAndForeignNodesAreRefused(t *testing.T) {
 	c.refusedToStart(foreign, "INCONSISTENT_CLUSTER_ID", "BBBBBBBBQBCBBBBBBBBBBB")
 
 	wrong := outsider(8)
-	wrong.settings["node.id"] = "9" // the directory is node 8's
+	wrong.settings["node.id"] = "9" // the log directory was formatted with node.id 8
 	c.refusedToStart(wrong, "has node.id 8, and this node is 9")
 
 	copied := outsider(11)

@@ -17,7 +17,7 @@ import (
 // memStore is an in-memory object store for tests that run nodes outside the simulator.
 type memStore struct {
 	down    atomic.Bool
-	latency atomic.Int64 // a time.Duration
+	latency atomic.Int64 // the delay of each request, as a time.Duration
 	// intercept, if set, is called in place of each Put and Get of a partition's object.
 	intercept atomic.Pointer[func(memRequest) error]
 
@@ -50,7 +50,8 @@ func newMemStore() *memStore {
 	return &memStore{objects: map[string]memObject{}, requests: map[string]int{}}
 }
 
-// do carries a request out under the lock.
+// do waits for the configured latency, and then calls fn with s.mu held. If the store is down, it returns
+// objstore.ErrUnavailable instead.
 func (s *memStore) do(t *task.T, method, key string, fn func() error) error {
 	if !t.Sleep(t.Now().Add(time.Duration(s.latency.Load()))) || s.down.Load() {
 		return objstore.ErrUnavailable

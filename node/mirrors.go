@@ -35,8 +35,8 @@ func (b *brokerRole) newMirrorManager() *manager.Manager {
 	})
 }
 
-// Mirrors returns the node's part of mirroring without waiting. The result is zero unless the node is a running
-// broker.
+// Mirrors returns the node's mirroring statistics without blocking. The result is zero unless the node is a
+// running broker.
 func (n *Node) Mirrors() mirror.Stats {
 	if !n.env.state.running() || n.process.broker == nil {
 		return mirror.Stats{}

@@ -24,8 +24,9 @@ import (
 )
 
 // ErrNotFormatted means that a log directory has no meta.properties and the node is not allowed to format it.
-// A node formats only if [Host.Format] is set and its settings name no other node, because a voter that
-// restarts on an empty directory has forgotten its votes.
+// A node formats its directories only if [Host.Format] is set and its settings name no other node. In a larger
+// cluster that would be unsafe: a voter that restarts on an empty directory has forgotten its votes, and could
+// vote twice.
 var ErrNotFormatted = errors.New("log directory is not formatted")
 
 // Host provides everything that a node needs from outside.
@@ -45,9 +46,10 @@ type Host struct {
 	Format bool
 	// Security is needed for TLS and OAUTHBEARER; otherwise it may be nil.
 	Security SecurityProvider
-	// Meter returns the meter for a listener's requests; it may be nil.
+	// Meter returns the conn.Meter that records metrics for the named listener's requests. The field may be nil.
 	Meter func(listener string) conn.Meter
-	// Objects is the object store of tiered storage, with the cluster's prefix applied. Nil means none.
+	// Objects is the object store of tiered storage, or nil if there is none. The store itself must prepend the
+	// cluster's prefix to each key.
 	Objects objstore.Store
 }
 

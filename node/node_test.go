@@ -61,12 +61,13 @@ type running struct {
 	net  *tcp.Network
 }
 
-// events fails the test on an event that says something went wrong, unless it is expected.
+// events is an event sink that fails the test on every event of level Error. A test marks such an event as
+// expected by returning true from the callback events.on.
 type events struct {
 	t   testing.TB
 	mu  sync.Mutex
 	on  func(event.Event) bool
-	all func(event.Event) // sees every event
+	all func(event.Event) // if set, is called for every event, whatever its level
 }
 
 func (s *events) Emit(e event.Event) {
@@ -414,7 +415,8 @@ func TestATakenPortAndALockedDirectoryAreErrors(t *testing.T) {
 	}
 }
 
-// lostDirs returns the paths and settings of a metadata directory and two data directories, in that order.
+// lostDirs serves the tests in which a node loses a directory. It returns the paths of a metadata directory
+// and two data directories, in that order, and the settings that make a node use them.
 func lostDirs(t *testing.T) (paths []string, settings map[string]string) {
 	root := t.TempDir()
 	for _, sub := range []string{"meta", "a", "b"} {
@@ -431,8 +433,8 @@ func breakDir(t *testing.T, path string) {
 	}
 }
 
-// A directory that is unreadable at startup is reported once and stays offline while the others serve. The
-// next startup brings it back.
+// A directory that is unreadable at startup is reported once and stays offline while the others serve. Once
+// the directory is readable again, a restart brings it back online.
 func TestADirectoryThatCannotBeReadIsOfflineFromTheStart(t *testing.T) {
 	dirs, settings := lostDirs(t)
 	r := start(t, "", settings, nil)
@@ -460,7 +462,7 @@ func TestADirectoryThatCannotBeReadIsOfflineFromTheStart(t *testing.T) {
 	if err != nil || online[dirs[1]].Err != nil || !errors.Is(online[dirs[2]].Err, kerr.KafkaStorageError) {
 		t.Errorf("directories: %+v %v", online, err)
 	}
-	r.produce("t", "more", 8, kgo.RecordPartitioner(kgo.RoundRobinPartitioner())) // reaches only the partitions with a leader
+	r.produce("t", "more", 8, kgo.RecordPartitioner(kgo.RoundRobinPartitioner())) // succeeds because the client skips the offline partitions, which have no leader
 	r.stop()
 	if len(lines) != 1 || !strings.Contains(lines[0], dirs[2]) {
 		t.Errorf("lines of the directory: %q", lines)

@@ -56,7 +56,8 @@ func (o *objectStore) guarded() objstore.Store {
 	return o.guard.Store()
 }
 
-// start checks the store and writes backups until g stops. It does not wait for the store.
+// start launches the tasks that check the object store and write backups until g stops. It returns at once,
+// even if the store is unreachable.
 func (o *objectStore) start(g *task.Group) {
 	if o != nil {
 		g.Go("object store", o.guard.Run)
@@ -64,7 +65,8 @@ func (o *objectStore) start(g *task.Group) {
 	}
 }
 
-// reportUse adds meta.StoreUsedTag to a heartbeat if the metadata is out of date.
+// reportUse tells the controller whether this broker has ever used an object store, by adding
+// meta.StoreUsedTag to the heartbeat. It adds nothing if image already has the right value.
 func (o *objectStore) reportUse(req *kmsg.BrokerHeartbeatRequest, image *meta.Image) {
 	if o == nil {
 		return
@@ -79,7 +81,8 @@ type ObjectStoreStats struct {
 	// Unusable says why the broker must not use the store, for example because another cluster owns the prefix. It
 	// is nil if the store may be used. Once a check of the store has succeeded, an outage does not set Unusable.
 	Unusable error
-	// BackupFailing is for how long storing metadata or group offsets has failed, and BackupErr says why.
+	// BackupFailing is how long the backup of metadata or group offsets has been failing, and BackupErr is the
+	// cause.
 	BackupFailing time.Duration
 	BackupErr     error
 	Totals        replica.TieringTotals

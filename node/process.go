@@ -54,7 +54,8 @@ func newProcess(e *env, monitor *healthMonitor, h *handles) *process {
 	}}
 }
 
-// start returns once the node serves requests. The caller must call stop even after an error.
+// start starts the node, and returns once the node serves requests. The caller must call stop even after an
+// error.
 func (p *process) start(t *task.T) error {
 	if err := p.open(t); err != nil {
 		return err

@@ -12,7 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// request sends a request to the broker of a member.
+// request sends req to the broker on node m and returns the response. It fails the test if no response
+// arrives.
 func (m *member) request(req kmsg.Request) kmsg.Response {
 	m.c.t.Helper()
 	cl := m.c.client(kgo.SeedBrokers(m.broker))
@@ -24,7 +25,8 @@ func (m *member) request(req kmsg.Request) kmsg.Response {
 	return resp
 }
 
-// reassignment returns a request that reassigns t-0. Without replicas, it cancels the reassignment.
+// reassignment returns a request that moves partition t-0 to the given replicas. If none are given, the
+// request cancels the ongoing reassignment.
 func reassignment(replicas ...int32) *kmsg.AlterPartitionAssignmentsRequest {
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	req.TimeoutMillis = int32(patience.Milliseconds())
@@ -57,7 +59,7 @@ func TestAPartitionMovesToOtherBrokers(t *testing.T) {
 		return got["t"].Partitions[0]
 	}
 
-	// A reassignment to a stopped broker waits, and can be cancelled.
+	// A reassignment to a stopped broker stays in progress, and can be cancelled.
 	if err := c.members[2].stop(); err != nil {
 		t.Fatal(err)
 	}
@@ -136,7 +138,7 @@ func (c *cluster) createOn(topic string, replicas ...int32) {
 	})
 }
 
-// Feature levels are checked against every member before they are raised.
+// A feature's level is raised only if every node supports the new level.
 func TestFeaturesAreRaisedWhereAllServeThem(t *testing.T) {
 	c := newCluster(t, 3, false, nil)
 	c.start()
@@ -160,7 +162,7 @@ func TestFeaturesAreRaisedWhereAllServeThem(t *testing.T) {
 		return -1
 	}
 	before := finalized()
-	// Controllers register asynchronously.
+	// The update is refused until every controller has registered its supported levels, so retry it as a dry run.
 	c.await("every controller is known", func() bool { return update(27, true).ErrorCode == 0 })
 	if now := finalized(); now != before {
 		t.Errorf("a dry run raised %d to %d", before, now)

@@ -43,7 +43,8 @@ func (r *recordBackup) close() {
 	}
 }
 
-// serve implements api.Deps.Backup.
+// serve handles a message from the broker that coordinates the backup of records. It implements
+// api.Deps.Backup.
 func (r *recordBackup) serve(t *task.T, message []byte) []byte {
 	if r == nil {
 		return nil
@@ -53,8 +54,9 @@ func (r *recordBackup) serve(t *task.T, message []byte) []byte {
 
 // BackupStats is the state of the backup of records on one broker.
 type BackupStats struct {
-	// Age is for how long the oldest record in this broker's leaders has lacked a backup, or 0 if none does. It may be
-	// too high by up to one backup interval, and never exceeds the time since the broker started.
+	// Age is how long the oldest record without a backup has been waiting for one, among the partitions that this
+	// broker leads. It is 0 if all records have a backup. It may be too high by up to one backup interval, and
+	// never exceeds the time since the broker started.
 	Age time.Duration
 	// Interval is remote.storage.backup.interval.ms.
 	Interval time.Duration
@@ -69,7 +71,8 @@ func (r *recordBackup) stats() (BackupStats, bool) {
 	return BackupStats{r.agent.Age(), millis(r.env.Config().ObjectStore().BackupIntervalMs), r.agent.UploadedBytes()}, true
 }
 
-// health implements api.Deps.BackupHealth.
+// health returns the age and interval of the backup of records, and whether that backup is enabled. It
+// implements api.Deps.BackupHealth.
 func (r *recordBackup) health() (health.Backup, bool) {
 	s, enabled := r.stats()
 	// The age is rounded up, because 0 means that every record has a backup.

@@ -38,7 +38,10 @@ func (b *brokerLifecycle) register(t *task.T) error {
 		case err == nil:
 			return nil
 		case errors.Is(err, kerr.UnsupportedVersion) && !t.Sleep(t.Now().Add(b.requestTimeout())):
-			return errStopped // The sleep lets the metadata replay stop the node with a better error, which names the unsupported level.
+			// The controller says that this broker does not support a finalized feature level. The metadata replay fails
+			// for the same reason, with a better error that names the level. The sleep above gives the replay time to stop
+			// the node.
+			return errStopped
 		case errors.Is(err, ErrRefused) && (!errors.Is(err, kerr.DuplicateBrokerRegistration) || t.Now() >= giveUpAt):
 			return err
 		case !t.Sleep(t.Now().Add(pause)):
@@ -98,9 +101,10 @@ func (b *brokerLifecycle) registrationRequest() *kmsg.BrokerRegistrationRequest 
 	return req
 }
 
-// previousEpoch returns the broker epoch since which no data was lost, or -1. That is the current epoch if
-// the broker has registered. Otherwise it is the epoch of the last clean shutdown, if every data
-// directory is readable and records the same one.
+// previousEpoch returns a broker epoch with which this broker can assure the controller that it has lost no
+// data since that registration, or -1 if there is none. If this process has already registered, that is its
+// current epoch. Otherwise it is the epoch of the last clean shutdown, provided that every data directory is
+// readable and records the same one.
 func (b *brokerLifecycle) previousEpoch() int64 {
 	if epoch := b.epoch.Load(); epoch >= 0 {
 		return epoch

@@ -22,9 +22,9 @@ import (
 // The archives in secondData and thirdData hold the same data as those in releaseData, plus the data that
 // these constants describe. writeExtendedRelease writes the additional data.
 const (
-	secondData = "../testdata/release-02bb438" // 0.2.0
-	thirdData  = "../testdata/release-917d19a" // 0.3.0
-	secondPort = 25510                         // the first of two ports per node
+	secondData = "../testdata/release-02bb438" // written by release 0.2.0
+	thirdData  = "../testdata/release-917d19a" // written by release 0.3.0
+	secondPort = 25510                         // the lowest port of the archived cluster, in which each node uses two ports
 
 	// The topic "prices" is compacted. Round r writes priceOf(key, r) for each key.
 	priceKeys, priceRounds = 5, 12
@@ -77,7 +77,7 @@ func testExtendedRelease(t *testing.T, folder string) {
 		dir, settings = unpackRelease(t, folder, name), secondSettings()
 		written, err := os.ReadFile(filepath.Join(dir, "written-at"))
 		requireNoError(t, err, os.Remove(filepath.Join(dir, "written-at")))
-		settings[wallClock] = string(written) // at the real time, the open transaction would have timed out
+		settings[wallClock] = string(written) // set the clock back to when the archive was written, or the open transaction would time out
 		settings["sasl.enabled.mechanisms"] = "SCRAM-SHA-256,SCRAM-SHA-512"
 		settings["log.cleaner.enable"] = "false" // so that the test sees only what the old release compacted
 		return dir, settings
@@ -165,7 +165,7 @@ func checkPrices(t *testing.T, connect func(...kgo.Opt) *kgo.Client) {
 }
 
 func checkLedger(t *testing.T, connect func(...kgo.Opt) *kgo.Client, committed bool) {
-	const each = 3 // two records and a marker
+	const each = 3 // the offsets that each transaction takes: two records and a marker
 	stable, want, offset := int64(each*(len(ledger)-1)), []string{"first", "first", "second", "second"}, int64(-1)
 	if committed {
 		stable, want, offset = stable+each, append(want, openTxn, openTxn), pendingOffset

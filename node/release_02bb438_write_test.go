@@ -109,7 +109,7 @@ func fillPrices(t *testing.T, connect func(...kgo.Opt) *kgo.Client, nodes int16)
 	requireNoError(t, aborted.EndTransaction(timeout(t), kgo.TryAbort))
 	awaitStable(t, admin, "prices", lastPrice)
 	last := kgo.KeyStringRecord("last", "last")
-	last.Timestamp = time.Now().Add(2 * time.Second) // rolls the segment
+	last.Timestamp = time.Now().Add(2 * time.Second) // exceeds segment.ms, so the log rolls and the earlier records can be compacted
 	requireNoError(t, client.ProduceSync(timeout(t), last).FirstErr())
 	pollUntil(t, "compaction of every replica", func() error {
 		dirs, err := admin.DescribeAllLogDirs(timeout(t), kadm.TopicsSet{"prices": {0: {}}})

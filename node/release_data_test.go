@@ -17,10 +17,11 @@ import (
 	"seedlog/net"
 )
 
-// The contents of the archives in releaseData, which TestWriteReleaseData produces.
+// These constants describe the archived data directories in the folder releaseData. TestWriteReleaseData
+// produces the archives.
 const (
 	releaseData       = "../testdata/release-b5bd73a"
-	releasePort       = 24050 // the first of two ports per node
+	releasePort       = 24050 // the lowest port of the archived cluster; each node had two consecutive ports
 	releasePartitions = 2
 	releaseRecords    = 50 // per partition
 	releaseLogStart   = 3  // the log start offset of partition 0 of "orders"

@@ -69,7 +69,8 @@ func (s *runState) await(t *task.T, holds func() bool) error {
 	}
 }
 
-// goCritical starts a task whose error stops the node.
+// goCritical runs the given function as a new task of g. If the function returns an error, the node stops with
+// that error.
 func (s *runState) goCritical(g *task.Group, name string, run func(*task.T) error) {
 	g.Go(name, func(t *task.T) {
 		if err := run(t); err != nil {

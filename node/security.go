@@ -23,8 +23,8 @@ type SecurityProvider = authn.Provider
 type security struct {
 	env               *env
 	authn             *authn.Manager
-	storedCredentials *meta.Image       // see loadCredentials
-	sources           []*source.Cluster // see loadSources
+	storedCredentials *meta.Image       // the SCRAM credentials on disk, used until the first metadata image is published
+	sources           []*source.Cluster // the clusters from which this broker can mirror topics; set by loadSources
 }
 
 // load reads the certificates and SASL settings.

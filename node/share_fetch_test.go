@@ -97,7 +97,7 @@ func (q *workQueue) stats() node.ShareStats {
 	return s.Shares
 }
 
-// worker is a share session on its own connection.
+// worker is a member of the test's share group. It has its own connection and share session.
 type worker struct {
 	*raw
 	q     *workQueue
@@ -129,7 +129,7 @@ func (w *worker) parkFetch(req *kmsg.ShareFetchRequest) {
 	w.send(w.frame(req))
 	w.q.await("fetch in sharefetch's session.park", func() bool {
 		var stacks strings.Builder
-		_ = pprof.Lookup("goroutine").WriteTo(&stacks, 1) // a Builder cannot fail
+		_ = pprof.Lookup("goroutine").WriteTo(&stacks, 1) // writes to a strings.Builder cannot fail
 		return strings.Contains(stacks.String(), "sharefetch.(*session).park")
 	})
 }
@@ -153,7 +153,8 @@ func acquired(p *kmsg.ShareFetchResponseTopicPartition) string {
 	return strings.Join(ranges, " ")
 }
 
-// expect waits for records, and checks the acquired ranges.
+// expect sends a ShareFetch that waits for records. It fails the test unless the acquired ranges, in the
+// format of [acquired], equal want.
 func (w *worker) expect(want string) {
 	w.t.Helper()
 	if p := w.fetch(w.request(patience / 2)); acquired(p) != want {
@@ -252,7 +253,7 @@ func TestAShareFetchWaitsForItsMinimumBytes(t *testing.T) {
 	q.initialize(1, 0)
 	q.write(1)
 	a := q.worker("a")
-	a.expect("0-0:1") // loads the state, so that the next fetch can only wait for bytes
+	a.expect("0-0:1") // this fetch loads the share state, so the next one waits only because of MinBytes
 	q.write(1)
 	req := a.request(patience / 2)
 	req.MinBytes = 1000

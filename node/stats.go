@@ -45,7 +45,7 @@ type Stats struct {
 	Metadata         *meta.Image
 	ActiveController bool
 	Dirs             []*storage.Dir
-	Purgatory        int // requests that wait for data or for replication
+	Purgatory        int // the number of requests that are waiting for data or for replication
 	// Certificates are those of the key stores and trust stores in use, by listener.
 	Certificates map[string][]net.Certificate
 	// ObjectStore is nil unless the node is a broker with tiered storage.

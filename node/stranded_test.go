@@ -62,7 +62,7 @@ func (r *relay) keep(c net.Conn) {
 	r.conns = append(r.conns, c)
 }
 
-// copy copies until the relay is cut off; then it reads no more.
+// copy forwards bytes from one connection to the other. Once r.cut has been called, it stops reading.
 func (r *relay) copy(to, from net.Conn) {
 	buf := make([]byte, 64<<10)
 	for {

@@ -30,7 +30,7 @@ func refusedSettings(r meta.ConfigResource, set meta.Config) (list []error) {
 		var def *config.Def
 		var owner string
 		switch {
-		case r.Type == meta.TopicResource && e.Name != "remote.storage.enable": // Image.Obstacles already reports that setting
+		case r.Type == meta.TopicResource && e.Name != "remote.storage.enable": // skip remote.storage.enable, because Image.Obstacles already reports it
 			def, owner = config.TopicDef(e.Name), "topic "+r.Name
 		case r.Type == meta.BrokerResource && r.Name == "":
 			def, owner = config.BrokerDef(e.Name), "all brokers"

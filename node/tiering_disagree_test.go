@@ -148,7 +148,7 @@ func TestRetentionGoesOnAfterARestartDuringAnOutage(t *testing.T) {
 }
 
 func TestFutureTimestampsDelayNeitherUploadsNorEviction(t *testing.T) {
-	c := newTiered(t, 1, nil, 1) // its timestamps are at least ten minutes ahead
+	c := newTiered(t, 1, nil, 1) // this fixture produces records with timestamps at least ten minutes in the future
 	c.set("local.retention.bytes=-2", "segment.ms=50")
 	c.produce(1)
 	c.await("the upload", func() bool { return c.replica(1).Tiering().RemoteEnd == 1 })

@@ -115,7 +115,8 @@ func (c *tiered) transact(outcome kgo.TransactionEndTry) {
 	}
 }
 
-// awaitEvicted waits until the replicas keep at most one segment of records.
+// awaitEvicted waits until each of the given brokers has replicated all of c.visible, and local retention has
+// left it at most one segment on disk.
 func (c *tiered) awaitEvicted(ids ...int32) {
 	c.t.Helper()
 	c.await("local retention", func() bool {
@@ -126,7 +127,8 @@ func (c *tiered) awaitEvicted(ids ...int32) {
 	})
 }
 
-// readBack consumes the topic from its start.
+// readBack consumes the topic from its start with read_committed, and checks that it gets the records in
+// c.visible.
 func (c *tiered) readBack() {
 	c.t.Helper()
 	cl := c.client(kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxPartitionBytes(1500), kgo.ConsumeResetOffset(kgo.NoResetOffset().AtStart()))
@@ -220,7 +222,7 @@ func TestRetentionAndDeletionRemoveOnlyOurObjects(t *testing.T) {
 	all := c.store.keys(".log")
 	foreign := strings.TrimSuffix(all[0], ".log") + ".bak"
 	c.store.set(foreign, []byte("an operator's copy"))
-	c.deleteRecords(15) // a segment has 7 records
+	c.deleteRecords(15) // a segment has 7 records, so this covers two whole segments
 	c.await("two segments to be deleted", func() bool { return slices.Equal(c.store.keys(".log"), all[2:]) })
 	c.readBack()
 
@@ -244,7 +246,7 @@ func TestRetentionAndDeletionRemoveOnlyOurObjects(t *testing.T) {
 func TestAnOutageDelaysOnlyRemoteReads(t *testing.T) {
 	c := newTiered(t, 1, nil, 1)
 	c.store.down.Store(true)
-	c.restart(c.members[0], func() {}) // an empty log needs nothing from the store
+	c.restart(c.members[0], func() {}) // the broker must lead although the store is down, because an empty log needs nothing from the store
 	c.produce(30)
 	c.store.down.Store(false)
 	c.awaitEvicted(1)

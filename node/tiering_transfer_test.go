@@ -21,7 +21,7 @@ func TestAFailedUploadDoesNotSendItsStoredSegmentAgain(t *testing.T) {
 		case what == "put.log":
 			segments.Add(1)
 			_ = r.apply()
-			return objstore.ErrUnavailable // the response is lost
+			return objstore.ErrUnavailable // simulate a lost response: the object was stored, but the broker sees an error
 		case what == "put.index" && !refused[r.key]:
 			refused[r.key] = true
 			return objstore.ErrThrottled

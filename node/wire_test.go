@@ -32,7 +32,7 @@ func (r *running) raw() *raw {
 	return &raw{t: r.t, c: c}
 }
 
-// frame is the request with its size and header.
+// frame encodes req with its size prefix and header, using the next correlation ID.
 func (w *raw) frame(req kmsg.Request) []byte {
 	w.next++
 	return kmsg.NewRequestFormatter(kmsg.FormatterClientID("wire-test")).AppendRequest(nil, req, w.next)
@@ -334,7 +334,7 @@ func TestEveryListedVersionIsAnswered(t *testing.T) {
 	for _, k := range listed {
 		for version := k[1]; version <= k[2]; version++ {
 			if k[0] == 0 && version < 3 {
-				continue // rejected; see TestBadRequestsEndTheirConnectionOnly
+				continue // Produce versions below 3 are advertised but rejected; see TestBadRequestsEndTheirConnectionOnly
 			}
 			req := kmsg.RequestForKey(k[0])
 			if f := sample[k[0]]; f != nil {

@@ -2,7 +2,8 @@ package scenarios
 
 import "testing"
 
-// BenchmarkSeeds runs one seed per iteration, from seed 1. Compare runs of equal -benchtime=Nx.
+// BenchmarkSeeds runs one seed per iteration, starting with seed 1. Seeds differ in cost, so compare only
+// results with the same number of iterations (-benchtime=Nx).
 func BenchmarkSeeds(b *testing.B) {
 	for _, name := range []string{Swarm, Cluster} {
 		b.Run(name, func(b *testing.B) {

@@ -12,7 +12,8 @@ import (
 const modelPrefix = "model-"
 
 // IsModel reports whether the named scenario is a random test of one broker component (see package sim/model).
-// Such a scenario has no nodes or faults, so the seed is the only option that affects it.
+// Such a scenario has no nodes or faults, so it ignores the run options that control them, and depends only on
+// the seed.
 func IsModel(name string) bool { return strings.HasPrefix(name, modelPrefix) }
 
 func modelScenarios() (list []Scenario) {

@@ -32,7 +32,7 @@ var Probes = []string{
 	// Tiered storage.
 	"segment-uploaded", "local-segments-evicted", "remote-log-expired", "remote-objects-swept", "tiering-failed", "remote-read-failed",
 	"tiering-disabled", "uploads-disabled", "tiering-enabled-again",
-	// Probes that the scenario counts itself.
+	// These are not node events; the scenario counts them with sim.World.Probe.
 	"crash-in-recovery", "restart-after-offline",
 }
 

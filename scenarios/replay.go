@@ -15,7 +15,7 @@ type (
 	Reduction = harness.Reduction
 	// Part is a fault, client or topic that a Reduction can leave out of a run.
 	Part = harness.Part
-	// PartKind classifies parts.
+	// PartKind is the category of a Part, such as FaultPart or ClientPart.
 	PartKind = harness.PartKind
 	// Usage records the activity of one Part during a run.
 	Usage = harness.Usage
@@ -26,7 +26,7 @@ type (
 	Branches = harness.Branches
 	// Locator gives code outside a run access to the run's current Position.
 	Locator = harness.Locator
-	// Position is where a run is at some moment.
+	// Position identifies a moment in a run, and the node that is executing at that moment.
 	Position = harness.Position
 )
 
@@ -46,7 +46,7 @@ type Replay struct {
 	// Branches and Schedule have the same meaning as in [Options].
 	Branches Branches `json:"branches,omitempty"`
 	Schedule uint64   `json:"schedule,omitempty"`
-	// Mutant names the patch of testdata/mutants that the run needs, if any.
+	// Mutant, if set, names the patch in testdata/mutants that injects a bug into the broker for this run.
 	Mutant string `json:"mutant,omitempty"`
 	// Verdict and Trace are the result of the run when the file was written.
 	Verdict   string     `json:"verdict,omitempty"`

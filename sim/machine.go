@@ -29,7 +29,7 @@ type Machine struct {
 	jumped int64 // the sum of the wall clock's absolute jumps, in milliseconds
 	peakMs int64 // the highest wall clock reading before a jump
 	inc    *Incarnation
-	// Boots counts incarnations.
+	// Boots is the number of processes that have been started on the machine.
 	Boots int
 
 	stopAsked bool // Stop was called on the newest incarnation
@@ -156,7 +156,8 @@ func (m *Machine) end(power bool) {
 	inc := m.inc
 	m.peakMs = m.LatestUnixMilli()
 	m.inc = nil
-	// End the disk and the network first: Runtime.Kill does not return if one of its own tasks calls it.
+	// Shut down the disk and the network before inc.rt.Kill. The caller may be a task of the process being killed,
+	// and then that call never returns.
 	if power {
 		m.Disk.PowerLoss()
 	} else {
@@ -259,8 +260,8 @@ func (m *Machine) LatestUnixMilli() int64 { return max(m.peakMs, m.UnixMilli()) 
 // JumpedMs returns the sum of the absolute sizes of all wall clock jumps.
 func (m *Machine) JumpedMs() int64 { return m.jumped }
 
-// Audit runs the assertions that the node has registered for when it is idle. It does nothing unless the node
-// is serving and idle.
+// Audit runs the node's registered assertions that hold only while the node is idle. It does nothing unless
+// the node is serving and idle.
 func (m *Machine) Audit() {
 	if m.Ready() && !m.inc.stopping && !m.inc.mount.Busy() {
 		m.inc.rt.AuditIfIdle()

@@ -36,7 +36,8 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// testSize returns full if SEEDLOG_FULL is set, as it is in .ci/run, and quick otherwise.
+// testSize returns its second argument if the environment variable SEEDLOG_FULL is set, as it is in .ci/run,
+// and its first argument otherwise.
 func testSize(quick, full int) int {
 	if os.Getenv("SEEDLOG_FULL") != "" {
 		return full

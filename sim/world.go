@@ -40,14 +40,14 @@ func New(seed uint64, sc sched.Config, nc simnet.Config, log *trace.Log) *World 
 	return &World{Seed: seed, Sched: s, Net: simnet.New(s, nc), Store: simstore.New(s), Trace: log, probes: make(map[string]int64)}
 }
 
-// Close ends the world; nothing of it is left running.
+// Close ends the simulation and all tasks that are still running in it.
 func (w *World) Close() { w.Sched.Close() }
 
 // Now is the simulated time.
 func (w *World) Now() clock.Instant { return w.Sched.Now() }
 
-// Run runs until the condition holds, or the simulated duration passes. It reports whether
-// the condition was met.
+// Run advances the simulation until the given condition holds or the simulated time limit has passed. It
+// reports whether the condition was met.
 func (w *World) Run(until func() bool, limit time.Duration) bool {
 	if condition := until; w.onStep != nil {
 		until = func() bool {

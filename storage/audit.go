@@ -59,7 +59,8 @@ type RetentionDecided struct {
 	Offset int64
 }
 
-// reporter passes the facts above to the simulator. It reports nothing in production.
+// reporter sends values of the types above, such as ProducerWrote, to the simulator's checkers. It reports
+// nothing in production.
 type reporter struct{ l *Log }
 
 func (r reporter) producerWrote(h *record.Header) {
@@ -68,8 +69,8 @@ func (r reporter) producerWrote(h *record.Header) {
 	}
 }
 
-// writing reports ProducerWrote for the batches. It is called before they are written, because recovery may
-// find them even if the write fails or never returns.
+// writing reports ProducerWrote for each batch that has a producer ID. It is called before the batches are
+// written, because recovery may find them on disk even if the write fails or never returns.
 func (r reporter) writing(batches []byte) {
 	for task.Checked(r.l.env.RT) && len(batches) > 0 {
 		b, one, err := segment.CutBatch(batches)
@@ -98,7 +99,8 @@ func (r reporter) retentionDecided(offset int64) {
 	}
 }
 
-// droppingProducers is called before the log is emptied.
+// droppingProducers reports ProducersDropped. It must be called before the log is emptied to start again at
+// the given offset.
 func (r reporter) droppingProducers(offset int64) {
 	if !task.Checked(r.l.env.RT) || r.l.future {
 		return
@@ -110,7 +112,8 @@ func (r reporter) droppingProducers(offset int64) {
 	task.Report(r.l.env.RT, fact)
 }
 
-// raisingHighWatermark is called before the high watermark is set to hw. The caller holds mu.
+// raisingHighWatermark reports HighWatermarkRaised if hw is above the current high watermark. It must be
+// called before the high watermark is set to hw. The caller holds the log's mu.
 func (r reporter) raisingHighWatermark(hw int64) {
 	if hw = min(hw, r.l.leo.offset); task.Checked(r.l.env.RT) && hw > r.l.hw.offset && !r.l.future {
 		task.Report(r.l.env.RT, HighWatermarkRaised{r.l.topic, r.l.id, r.l.partition, r.l.epochs.Latest(), hw})

@@ -56,8 +56,8 @@ type backgroundOwner interface {
 type growth struct {
 	uncovered  int64 // bytes after the segment point
 	unreported int64 // bytes that the scheduler has not counted
-	byAge      bool  // the log is queued for a sync by age
-	bySize     bool  // the log is queued for a sync by size
+	byAge      bool  // the log is in the queue of logs that are synced after DirConfig.SyncMs
+	bySize     bool  // the log is in the queue of logs that are synced after DirConfig.SyncBytes
 }
 
 // loaded records how many bytes of a recovered log follow its segment point.
@@ -94,7 +94,8 @@ func (b *backgroundSync) queueByAge(t *task.T) {
 	}
 }
 
-// uncover records that the log's last n bytes are durable, but not covered by a segment point.
+// uncover records that the log's last n bytes are durable but lie after its segment point, so recovery would
+// have to read them. It queues the log only if n is large enough to justify a new segment point.
 func (b *backgroundSync) uncover(t *task.T, n int64) {
 	if b.growth.uncovered, b.growth.unreported = 0, 0; n >= b.pointBytes() {
 		b.grew(t, n)

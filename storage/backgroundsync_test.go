@@ -27,7 +27,9 @@ func syncedConfig(string, [16]byte) Config {
 	return Config{IndexIntervalBytes: 300, SegmentIndexBytes: 12_000}
 }
 
-// withSyncedLog runs main in a new process, on a log that the first call creates. The process is then killed.
+// withSyncedLog boots a simulated process on m, opens the log of partition t-0, and passes the log to the
+// given function. The first call for m creates the log. Afterwards the process is killed, so the next call has
+// to recover the log.
 func withSyncedLog(m *machine, cfg DirConfig, main func(t *task.T, l *Log)) {
 	m.tb.Helper()
 	m.boot(func(t *task.T, env Env) {
@@ -39,7 +41,8 @@ func withSyncedLog(m *machine, cfg DirConfig, main func(t *task.T, l *Log)) {
 
 func pause(t *task.T, d time.Duration) { t.Sleep(t.Now().Add(d)) }
 
-// appendTxns appends n batches of four transactional producers, and aborts a transaction after every fifth.
+// appendTxns appends n batches, from four transactional producers in turn. After every fifth batch, it aborts
+// the transaction of that batch's producer.
 func appendTxns(t *task.T, l *Log, n int) {
 	for i := range n {
 		id, seq := int64(i%4), int32(0)
@@ -81,7 +84,8 @@ func (e *events) checkedBytes() (n int64) {
 }
 
 // writeAroundPoint writes a log, waits for a background sync to store a recovery point inside the active
-// segment, and then appends more batches.
+// segment, and then appends more batches. It returns the log's final state, the number of bytes below the
+// recovery point, and the log's total size.
 func writeAroundPoint(m *machine) (want derivedState, covered, size int64) {
 	withSyncedLog(m, DirConfig{SyncBytes: 1 << 20, SyncMs: 1000}, func(t *task.T, l *Log) {
 		appendTxns(t, l, 100)

@@ -12,7 +12,7 @@ import (
 	"seedlog/storage/internal/layout"
 )
 
-// readOffsets is readCheckpoint for callers that treat a lost file like an empty one.
+// readOffsets is like readCheckpoint, but treats a missing or damaged file as an empty one.
 func (d *Dir) readOffsets(t *task.T, file string) (map[string]int64, error) {
 	offsets, _, err := d.readCheckpoint(t, file)
 	return offsets, err
@@ -63,7 +63,8 @@ func (d *Dir) CheckpointHighWatermarks(t *task.T) error {
 // highWatermarkToStore returns the log's entry for the high watermark checkpoint. The caller holds l.mu.
 func highWatermarkToStore(l *Log) int64 { return max(l.hw.offset, 0) }
 
-// writtenOffsets holds the offsets of loaded logs that were last written to a checkpoint file.
+// writtenOffsets records the last write of a checkpoint file: the logs that were loaded then, and the offset
+// that was written for each.
 type writtenOffsets struct {
 	logs    []*Log
 	offsets []int64

@@ -64,7 +64,8 @@ func recoveryPointsChanged(t *task.T, dk disk.Disk, dir string) (bool, error) {
 	return crc != m.RecoveryPointsCRC, err
 }
 
-// recoveryPointsCRC returns 0 if the checkpoint does not exist.
+// recoveryPointsCRC returns the CRC-32 of dir's recovery point checkpoint file, or 0 if the file does not
+// exist.
 func recoveryPointsCRC(t *task.T, dk disk.Disk, dir string) (uint32, error) {
 	b, err := files.Read(t, dk, dir+"/"+checkpoint.RecoveryPointFile)
 	if errors.Is(err, disk.ErrNotExist) {

@@ -12,7 +12,8 @@ import (
 	"seedlog/storage/internal/layout"
 )
 
-// listingDisk counts each listed name as a call, since each costs a stat.
+// listingDisk counts one disk call for each entry that ReadDir returns, because a real disk needs a stat call
+// for each.
 type listingDisk struct {
 	disk.Disk
 	calls *int

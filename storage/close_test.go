@@ -19,8 +19,9 @@ type errStep struct {
 
 func (e errStep) Error() string { return e.name + ": " + e.err.Error() }
 
-// useAndClose opens a directory and runs operations that create and delete files, until one fails. It then
-// closes the directory and returns the files that are still open.
+// useAndClose opens a log directory and runs operations that create and delete files, stopping at the first
+// error. It then closes the directory, and returns the files that are still open and that error. The run
+// argument counts the earlier calls on the same disk.
 func useAndClose(tk *task.T, env Env, run int, clean bool) (open []string, failed error) {
 	cfg := Config{SegmentBytes: 400}
 	d, err := OpenDir(tk, env, "/data/logs", DirConfig{RecoveryThreads: 2, MaxOpenFiles: 4, BallastBytes: 1 << 12})
@@ -41,7 +42,7 @@ func useAndClose(tk *task.T, env Env, run int, clean bool) (open []string, faile
 		return err
 	})
 	step("create", func() (err error) { a, err = d.Create(tk, "a", [16]byte{byte(run)}, 0, cfg); return err })
-	if run == 0 { // the second run recovers these logs
+	if run == 0 { // the first run creates extra logs for the second run to load
 		step("create more", func() error {
 			for i := range int32(3) {
 				b, err := d.Create(tk, "b", [16]byte{2}, i, cfg)
@@ -90,12 +91,12 @@ func useAndClose(tk *task.T, env Env, run int, clean bool) (open []string, faile
 	return env.Disk.(*simdisk.Mount).OpenFiles(), failed
 }
 
-// Closing a directory closes every file, including those of removed segments and deleted logs, whichever disk
-// call has failed.
+// Closing a directory must close every file, including those of removed segments and deleted logs, even if an
+// earlier disk call has failed.
 func TestStopClosesEveryFile(t *testing.T) {
 	for _, fault := range []simdisk.Fault{simdisk.ReadError, simdisk.WriteError, simdisk.SyncError, simdisk.CloseError} {
 		fired := true
-		for skip := int(fault); fired; skip += 7 { // only every seventh call, to save time
+		for skip := int(fault); fired; skip += 7 { // skip selects the disk call that fails; to save time, try only every seventh
 			m := newMachine(t, uint64(skip))
 			in := m.d.Arm(&simdisk.Injection{Fault: fault, Skip: skip})
 			for run := range 2 {

@@ -37,7 +37,8 @@ func TestDeletionDuringATruncationLeavesTheDirectoryOnline(t *testing.T) {
 }
 
 // Flushing a rolled segment and deleting its records both sync the same file: the producer snapshot at the
-// segment's end. If the first of these syncs fails, the second must not run.
+// segment's end. If the first of these syncs fails, the second must not run, because it could succeed although
+// the failure has dropped the data.
 func TestDeletionAndFlushDoNotRepeatAFailedSnapshotSync(t *testing.T) {
 	for seed := range uint64(400) {
 		m := newMachine(t, seed)

@@ -18,7 +18,9 @@ func TestColdConsumersYieldOnlyWhileTheTailIsRead(t *testing.T) {
 			must(old.Append(tk, 0, batchOf(1, 50_000, 0, nil), Client))
 		}
 		old.SetHighWatermark(200)
-		m.d.AddFlaw(layout.SegmentName(old.Path(), 0, layout.LogSuffix), 0, nil) // evicts the segment from the page cache
+		// Make the reads of this segment miss the page cache. The simulated disk treats any file with a flaw (injected
+		// damage) as uncached, and this flaw is empty, so it damages nothing.
+		m.d.AddFlaw(layout.SegmentName(old.Path(), 0, layout.LogSuffix), 0, nil)
 		m.d.HoldFor(simdisk.OpRead, 5*time.Millisecond, func(string) bool { return true })
 		replay := func(bound Bound, tail bool) (waitedPercent time.Duration) {
 			var f Fetched

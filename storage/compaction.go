@@ -45,7 +45,7 @@ type Compactor struct {
 // Compacted is the result of one compaction pass.
 type Compacted struct {
 	From, To int64 // the range [From, To) was dirty before the pass and is now compacted
-	// MapFull means that the offset map did not hold all dirty keys, so another pass has work.
+	// MapFull means that not all dirty keys fit in the offset map, so another pass is needed to compact the rest.
 	MapFull                     bool
 	Keys                        int64 // number of keys in the offset map
 	RecordsRead, RecordsRemoved int64

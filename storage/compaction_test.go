@@ -16,7 +16,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// sealKeyed appends a batch for each pair, commits them and rolls.
+// sealKeyed appends one batch for each "key=value" pair. It then raises the high watermark and rolls the
+// segment, so that the batches can be compacted.
 func sealKeyed(t *task.T, l *Log, pairs ...string) {
 	for _, p := range pairs {
 		must(l.Append(t, 0, keyedBatch(t.UnixMilli(), nil, p), Client))
@@ -149,7 +150,7 @@ func TestFailedCompactionLeavesTheLogOnline(t *testing.T) {
 	inLog(t, Config{Compact: true}, func(tk *task.T, m *machine, _ *Dir, l *Log) {
 		sealKeyed(tk, l, "a=1", "a=2")
 		path := layout.SegmentName(l.Path(), 0, layout.LogSuffix)
-		for _, at := range []int64{7, l.Size() - 2} { // an offset, which the CRC does not cover, and a value
+		for _, at := range []int64{7, l.Size() - 2} { // damage first a base offset, which the CRC does not cover, and then a record's value
 			m.d.FlipBits(path, at, 1)
 			_, err := new(Compactor).Compact(tk, l, false)
 			expectErr("damaged batch", err, ErrCorrupt)
@@ -191,7 +192,8 @@ func TestATruncationBelowEveryBatchKeepsTheLogStart(t *testing.T) {
 	})
 }
 
-// Kafka's cleaner leaves empty segments and gaps between segments, and old logs have old formats.
+// A log written by Kafka can have empty segments and offset gaps left by its cleaner, and messages in old
+// formats. Seedlog must load and compact such a log.
 func TestLogThatKafkaCompacted(t *testing.T) {
 	m := newMachine(t, 1)
 	at := func(offset int64, pair string) []byte {

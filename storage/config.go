@@ -35,19 +35,19 @@ type Config struct {
 	SegmentJitterMs    int64 // segment.jitter.ms; 0 is none
 	FlushMessages      int64 // flush.messages; 0 is never
 	FlushMs            int64 // flush.ms; 0 is never
-	FileDeleteDelayMs  int64 // file.delete.delay.ms; negative is at once
+	FileDeleteDelayMs  int64 // file.delete.delay.ms; a negative value means no delay
 	MaxMessageBytes    int32 // max.message.bytes: bounds decompression in scans
 
 	TimestampType        TimestampType
-	TimestampBeforeMaxMs int64 // used by the node's validation, not by the log
+	TimestampBeforeMaxMs int64 // message.timestamp.before.max.ms; only the broker's validation of batches uses it, not the log
 	TimestampAfterMaxMs  int64
 
 	ProducerExpirationMs int64 // producer.id.expiration.ms
 
 	RetentionMs    int64 // retention.ms; negative is forever
 	RetentionBytes int64 // retention.bytes; negative is no limit
-	Compact        bool  // cleanup.policy has compact
-	Delete         bool  // cleanup.policy has delete
+	Compact        bool  // cleanup.policy includes "compact"
+	Delete         bool  // cleanup.policy includes "delete"
 	// ExactRetention applies retention.ms to records instead of whole segments.
 	ExactRetention bool
 
@@ -100,17 +100,18 @@ func (c Config) withDefaults() Config {
 type DirConfig struct {
 	RecoveryThreads int   // num.recovery.threads.per.data.dir; at least 1
 	MaxOpenFiles    int   // how many idle files stay open; 0 means 1024
-	BallastBytes    int64 // space held back for deletions on a full disk; 0 means no ballast file
+	BallastBytes    int64 // the size of a file that reserves space for deletions on a full disk; 0 means no such file
 	// ReserveBytes is the free space below which appends fail with ErrFull. A small disk reserves
 	// less. With 0, a full disk takes the directory offline.
 	ReserveBytes int64
 	// DescriptorLimit bounds the segment files that stay open, whether active, idle or being sent.
 	// 0 is no limit.
 	DescriptorLimit int
-	// ColdReadPercent is log.cold.read.max.percent; 0 is no limit.
+	// ColdReadPercent is log.cold.read.max.percent: the share of time that consumers may spend on reads that miss
+	// the page cache, while other clients read at the log end. 0 means no limit.
 	ColdReadPercent int
-	// SyncBytes is log.background.sync.bytes, and SyncMs is log.background.sync.ms. A value of 0 disables that
-	// trigger.
+	// A background sync starts after SyncBytes (log.background.sync.bytes) have been appended in the directory, or
+	// SyncMs (log.background.sync.ms) after an append. A value of 0 disables that trigger.
 	SyncBytes, SyncMs int64
 }
 

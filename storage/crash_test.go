@@ -18,12 +18,13 @@ type crashLog struct {
 	tried []byte  // all bytes passed to Append, in order
 	ends  []int64 // the end offset of each batch passed to Append
 	acked int64   // SyncTo has confirmed that all offsets below this are durable
-	start int64   // the last result of DeleteRecords
+	start int64   // the log start offset that DeleteRecords last returned
 	cuts  int32   // number of truncations; each starts a new epoch
 }
 
 // crashRun writes to several logs until a power loss or kill at a random time, and crashes again during
-// recovery. It then recovers the logs and checks them.
+// recovery. It then recovers the logs and checks them. It reports whether any batch that was passed to Append
+// was lost.
 func crashRun(t *testing.T, seed uint64) (effective bool) {
 	m := newMachine(t, seed)
 	r := rand.New(rand.NewPCG(seed, 7))
@@ -93,7 +94,8 @@ func crashRun(t *testing.T, seed uint64) (effective bool) {
 	return effective
 }
 
-// write appends forever: idempotent batches, transactions that abort, deletions, syncs, truncations.
+// write keeps changing l until the machine crashes, and records the changes in c. It appends idempotent
+// batches and transactions that abort, and also deletes records, syncs and truncates.
 func (c *crashLog) write(t *task.T, l *Log, r *rand.Rand) {
 	for n := 0; ; n++ {
 		id, epoch := int64(1), int32(n/20)+c.cuts
@@ -135,7 +137,7 @@ func (c *crashLog) nextSeq(id int64) (next int32) {
 	return next
 }
 
-// cut records a completed truncation.
+// cut removes from c the batches that a completed truncation to the given end offset has removed from the log.
 func (c *crashLog) cut(end int64) {
 	it := record.NewBatches(c.tried)
 	n, size := 0, 0
@@ -158,7 +160,8 @@ func (c *crashLog) append(t *task.T, l *Log, b []byte, epoch int32, origin Origi
 	return must(l.Append(t, epoch, b, origin))
 }
 
-// compare checks the recovered log.
+// compare checks the recovered log l against the operations that c recorded. It sets *effective if l lacks the
+// last batches that were passed to Append.
 func (c *crashLog) compare(t *task.T, l *Log, effective *bool) {
 	check(l.Err())
 	end, start := l.LogEndOffset(), l.LogStartOffset()
@@ -201,7 +204,8 @@ func (c *crashLog) compare(t *task.T, l *Log, effective *bool) {
 	c.compareDerived(t, l, want)
 }
 
-// compareDerived compares epochs, producers and aborted transactions with the batches.
+// compareDerived checks that l's leader epochs, producer state and aborted transactions match the encoded
+// batches in its last argument.
 func (c *crashLog) compareDerived(t *task.T, l *Log, bytes []byte) {
 	m := &batchList{start: l.LogStartOffset(), end: l.LogEndOffset(), hw: l.HighWatermark()}
 	m.add(bytes)

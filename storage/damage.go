@@ -55,7 +55,7 @@ func (l *Log) Survey(t *task.T) error {
 	return l.repairer().Survey(t)
 }
 
-// noteSuspicion records a sign of damage.
+// noteSuspicion records, on both the log and its directory, that the log has shown a sign of damage.
 func (l *Log) noteSuspicion() {
 	l.Dir().everSuspected.Store(1)
 	l.everSuspected.Store(1)

@@ -28,7 +28,8 @@ type deferredWork struct {
 
 // deferredOwner is the part of a log that deferredWork uses.
 type deferredOwner interface {
-	// housekeeper returns the log's current directory.
+	// housekeeper returns the Dir that currently holds the log, and whose housekeeping task does the deferred
+	// work.
 	housekeeper() housekeeper
 	writeIndexes(t *task.T)
 	flush(t *task.T) error
@@ -124,8 +125,8 @@ func (w *deferredWork) runDue(t *task.T, h housekeeper, now clock.Instant) (done
 	return done
 }
 
-// leaveDir is called when the log moves to another directory, where its indexes are already written. The caller holds
-// mu.
+// leaveDir is called when the log moves to another directory. It cancels the pending index write, because the
+// move has already written the indexes there. The caller holds mu.
 func (w *deferredWork) leaveDir() { w.index, w.listed = 0, false }
 
 // joinDir passes a pending flush to the log's new directory.

@@ -30,27 +30,27 @@ type Dir struct {
 	path  string
 	cfg   DirConfig
 	files files.Cache
-	group *task.Group // short tasks: syncs after a roll, recovery
-	lock  disk.Closer // nil for a LostDir
+	group *task.Group // runs short-lived tasks, such as log recovery and the sync after a segment roll
+	lock  disk.Closer // the lock on the directory's .lock file; nil in a placeholder made by LostDir
 
 	catalog   Catalog // may be nil
 	space     space.Guard
 	reader    read.Reader
 	syncs     syncScheduler
 	onSuspect task.Published[func()]
-	offline   task.Int64 // 1 once err is set; every request reads it
+	offline   task.Int64 // 1 once err is set; lets requests check for failure without locking mu
 
 	everSuspected task.Int64 // see EverSuspected
 
-	// Read when the directory was opened.
+	// These fields describe the state in which the previous process left the directory.
 	clean      bool
 	prevEpoch  int64
 	lastEpochs lastEpochs // constant after open
 	pointsOld  task.Int64 // 1 if a log ended above its recovery point after a clean shutdown; see PreviousBrokerEpoch
-	pointsLost bool       // there was no recovery point of any log
+	pointsLost bool       // the recovery point checkpoint was missing or had no entries
 	startsLost bool       // the log start offset checkpoint was missing or damaged
 
-	// checkpoints orders the writing of checkpoint files.
+	// checkpoints is held while checkpoint files are written, so that only one task writes them at a time.
 	checkpoints task.Gate
 	storedMarks writtenOffsets // guarded by checkpoints
 	startsDirty task.Int64     // 1 if a log was emptied and now starts above its checkpointed start offset
@@ -58,18 +58,18 @@ type Dir struct {
 	mu         task.Mutex // guards the fields below
 	err        error
 	onOffline  []func(error)
-	logs       map[string]*Log  // changed by setLog
+	logs       map[string]*Log  // by name; change it only through setLog, which invalidates the sorted cache
 	sorted     []*Log           // cache of sortedLogs, or nil; never modified in place
 	points     map[string]int64 // this and the next three: checkpoint entries read at startup, by log name
 	starts     map[string]int64
 	marks      map[string]int64
 	cleaned    map[string]int64
 	compacted  bool             // the directory has a cleaner checkpoint, or needs one
-	stale      map[string]int64 // checkpointed names that may belong to deleted logs; the value is staleMarks when added
+	stale      map[string]int64 // log names whose checkpoint entries may outlive the log, each with staleMarks at the time it was added
 	staleMarks int64
 	rand       *rand.Rand
 	pending    []*deferredWork
-	pinning    []*Log // logs whose active segments may be pinned open
+	pinning    []*Log // logs that may be keeping their active segment's files open
 	sweepAt    clock.Instant
 	trash      folder.Trash
 	runner     *task.T
@@ -156,7 +156,7 @@ func (d *Dir) open(t *task.T) (err error) {
 		return err
 	}
 	if pointsMissing {
-		d.prevEpoch = -1 // without recovery points, the logs may be incomplete
+		d.prevEpoch = -1 // report an unclean shutdown: without recovery points, the logs may be incomplete
 	}
 	return d.space.Open(t, len(d.points) > 0)
 }
@@ -231,7 +231,7 @@ func (d *Dir) Fail(err error) {
 func (d *Dir) failed(t *task.T, err error) {
 	d.Fail(err)
 	if errors.Is(err, disk.ErrNoSpace) {
-		// Deleting data needs some free space itself.
+		// Even deleting data needs some free space, so release the ballast to keep deletions possible.
 		_ = d.ReleaseBallast(t)
 	}
 }
@@ -324,7 +324,8 @@ func (d *Dir) create(t *task.T, l *Log) (*Log, error) {
 		return nil, err
 	}
 	if stale {
-		// The checkpoint entries for this name belong to a deleted topic.
+		// Remove the checkpoint entries that a deleted log left under this name, so that they do not apply to the new
+		// log.
 		if err := d.forget(t, name); err != nil {
 			return nil, d.fault(t, err)
 		}
@@ -362,7 +363,8 @@ func (d *Dir) makeLog(t *task.T, l *Log) error {
 	return nil
 }
 
-// fault takes the directory offline because of an error of the disk.
+// fault takes the directory offline because of the disk error err, and returns the resulting ErrOffline error.
+// An err that already wraps ErrOffline is only returned.
 func (d *Dir) fault(t *task.T, err error) error {
 	if errors.Is(err, ErrOffline) {
 		return err

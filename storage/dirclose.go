@@ -34,8 +34,8 @@ func (d *Dir) Delete(t *task.T, l *Log) error {
 	return nil
 }
 
-// Stray takes a log out of service and keeps its directory, renamed to -stray, for an
-// operator to look at.
+// Stray takes a log out of service without deleting it. It renames the log's folder with the suffix "-stray",
+// so that an operator can inspect it.
 func (d *Dir) Stray(t *task.T, l *Log) error {
 	_, err := d.remove(t, l, layout.StrayDirSuffix)
 	return err
@@ -43,7 +43,7 @@ func (d *Dir) Stray(t *task.T, l *Log) error {
 
 func (d *Dir) remove(t *task.T, l *Log, suffix string) (to string, err error) {
 	l.markClosed()
-	l.enter(t).refusePendingPoints(t) // a late write of a recovery point could land in a new log at the same path
+	l.enter(t).refusePendingPoints(t) // otherwise a delayed write of this log's recovery point could land in a new log at the same path
 	defer l.gate.Leave(t)
 	d = l.Dir() // the log may have just moved to another directory
 	to = d.retiredPath(l, suffix)
@@ -159,7 +159,7 @@ func (l *Log) closeClean(t *task.T) error {
 	w := l.enter(t)
 	defer l.gate.Leave(t)
 	if err := l.Err(); err != nil {
-		return err // the producer state may include staged batches that were not written
+		return err // write no producer snapshot for a failed log, whose producer state may include batches that were never written
 	}
 	if w.untouched() {
 		l.markClosed()

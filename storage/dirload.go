@@ -28,7 +28,7 @@ func (d *Dir) Load(t *task.T, cfgOf func(topic string, id [16]byte) Config, prog
 	logs := r.logs
 	if err := d.each(t, "recover", d.cfg.RecoveryThreads, len(logs), r.load); err != nil {
 		for _, l := range logs {
-			err = errors.Join(err, l.closeSegments(t)) // some logs were loaded before the failure
+			err = errors.Join(err, l.closeSegments(t)) // close the files of the logs that were loaded before the failure
 		}
 		return nil, d.fault(t, err)
 	}
@@ -83,7 +83,7 @@ func (d *Dir) discover(t *task.T) (found []logFolder, err error) {
 	if err != nil {
 		return nil, err
 	}
-	seen := make(map[string]bool, len(infos)) // by log name
+	seen := make(map[string]bool, len(infos)) // the names of the logs for which a folder has been found
 	for _, in := range infos {
 		if _, _, future, ok := layout.ParseAnyDir(in.Name); ok && !future && in.Dir {
 			seen[in.Name] = true
@@ -124,7 +124,7 @@ func (d *Dir) discover(t *task.T) (found []logFolder, err error) {
 	return found, d.each(t, "examine", d.cfg.RecoveryThreads, len(found), func(t *task.T, i int) error { return d.examine(t, &found[i]) })
 }
 
-// dirLoad is the work of Load, shared by its tasks.
+// dirLoad is the state of one call of Dir.Load, shared by the tasks that recover the logs.
 type dirLoad struct {
 	logs   []*Log
 	files  [][]disk.Info // the folder listing of each log, until it is loaded
@@ -205,7 +205,7 @@ func (d *Dir) loadLog(t *task.T, l *Log, files []disk.Info, onSegment func()) er
 	l.observe(Event{Kind: LogCorrupt, From: min(got.End, got.Point), Offset: got.Point, Err: err})
 	if got.StorePoint {
 		d.mu.Lock()
-		d.points[name] = got.Point // Reload uses this point after the repair
+		d.points[name] = got.Point // keep the inferred point: Log.Reload needs it once the corrupt log has been repaired
 		d.mu.Unlock()
 	}
 	l.mu.Lock()

@@ -46,7 +46,7 @@ func (l *Log) CutDiverged(t *task.T, d Divergence) error {
 func (w *writer) giveUpTail(t *task.T, d Divergence, cut func() error) error {
 	o, from := w.Offsets(), max(d.Offset, w.LocalStartOffset())
 	if w.Unloaded() {
-		o.LogEnd, o.HighWatermark = o.SyncedEnd, o.SyncedEnd // any durable record may have been committed
+		o.LogEnd, o.HighWatermark = o.SyncedEnd, o.SyncedEnd // the log failed to load, so assume that all its durable records are committed
 	}
 	why := destroy.Election{HighWatermark: o.HighWatermark, Unclean: max(w.EpochAt(from), 0) < d.UncleanEpoch}
 	if destroy.Check(from, o.LogEnd, why) == nil {
@@ -56,7 +56,7 @@ func (w *writer) giveUpTail(t *task.T, d Divergence, cut func() error) error {
 	first := segs[segment.Floor(segs, from)]
 	at, err := w.cutAt(t, segs, from)
 	if err != nil {
-		at = position{first.Base, first.Base, 0} // the segment is damaged, so all of it is kept
+		at = position{first.Base, first.Base, 0} // the cut position cannot be found in the damaged segment, so save the whole segment
 	}
 	bytes, err := w.folder.BeginSetAside(t, w.Dir().retiredPath(w.Log, layout.StrayDirSuffix), w.id, first, at.offset, at.pos)
 	if errors.Is(err, ErrFull) {

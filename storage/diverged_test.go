@@ -11,7 +11,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// strayBytes returns what a power loss would leave of the segments in the -stray folders.
+// strayBytes concatenates the durable contents of all .log files in folders with the suffix "-stray". Bytes
+// that a power loss could remove are left out.
 func (m *machine) strayBytes() (all []byte) {
 	m.d.Walk(func(path string, _ int64) {
 		if strings.Contains(path, layout.StrayDirSuffix+"/") && strings.HasSuffix(path, layout.LogSuffix) {

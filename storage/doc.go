@@ -14,12 +14,12 @@
 // This package owns a log's state and its locks, and decides the order of the steps that change it. The
 // packages under internal do the rest, and none of them can reach that state:
 //
-//	cleanup, repair   retention and compaction; surveys and patches. Both see a log as a logview.Log.
-//	recovery, read    from files to a log; finding batches by offset and time
+//	cleanup, repair   retention and compaction; finding and fixing damage. Both see a log as a logview.Log.
+//	recovery, read    loading a log from its files; finding batches by offset and time
 //	folder            the files of one partition: segments, snapshots, summaries, deletion
 //	segment           one segment, its indexes and scans
 //	files, space      the descriptors and the free space of one log directory
-//	layout            names
+//	layout            the names of files and folders
 //
 // These terms are not Kafka's:
 //

@@ -23,7 +23,7 @@ func TestCachedPagesOfAFailedSyncDoNotCountAsDurable(t *testing.T) {
 			check(l.SyncTo(tk, 1))
 			m.d.Arm(&simdisk.Injection{Fault: simdisk.SyncForgets, Match: isLog})
 			var err error
-			for n := 0; err == nil; n++ { // with some seeds, the sync of a roll fails
+			for n := 0; err == nil; n++ { // with some seeds, a segment roll syncs before the first Flush, so Append is the call that fails
 				if _, err = l.Append(tk, 0, plainBatch(), Client); err == nil && n > int(seed) {
 					err = l.Flush(tk)
 				}

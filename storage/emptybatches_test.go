@@ -12,7 +12,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// fetchOffsets returns the base offsets of the whole batches of one read.
+// fetchOffsets reads from the log once, and returns the base offset of each complete batch in the result.
 func fetchOffsets(t *task.T, l *Log, offset int64, maxBytes int32, bound Bound) (bases []int64) {
 	var f Fetched
 	defer f.Release()
@@ -38,7 +38,8 @@ func consumeOffsets(t *task.T, l *Log, offset int64, maxBytes int32, bound Bound
 	}
 }
 
-// replicateBatch appends a batch of one offset as a follower. With size 0 it is empty.
+// replicateBatch appends, as a follower, a batch that spans one offset. The batch has one record of the given
+// size, or no record if size is 0.
 func replicateBatch(t *task.T, l *Log, size int) {
 	b := batchOf(1, size, 1, nil)
 	if size == 0 {

@@ -49,7 +49,8 @@ func rawBytes(t *task.T, l *Log) []byte {
 	return must(l.ReadInto(t, l.LogStartOffset(), 1<<20, ToLogEnd, true, nil))
 }
 
-// consumedOffsets reads one batch at a time, as a consumer may.
+// consumedOffsets returns the offsets of the records in l. It reads the log one batch at a time, as a consumer
+// may.
 func consumedOffsets(t *task.T, l *Log) (offsets []int64) {
 	for at := l.LogStartOffset(); at < l.LogEndOffset(); {
 		b, from := must(l.ReadInto(t, at, 1, ToLogEnd, true, nil)), at

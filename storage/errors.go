@@ -20,16 +20,16 @@ var (
 	ErrOffline = errors.New("log is offline")
 	// ErrFull means that a write was refused for lack of space. The log stays online.
 	ErrFull = space.ErrFull
-	// ErrClosed: the log was closed or deleted.
+	// ErrClosed means that the log was closed or deleted.
 	ErrClosed = files.ErrClosed
-	// ErrUnexpectedOffset: a follower's append does not continue the log.
+	// ErrUnexpectedOffset means that the offsets of the batches that a follower appends do not continue the log.
 	ErrUnexpectedOffset = errors.New("appended offsets do not start at the log end offset")
-	// ErrBatchTooLarge: the append does not fit into a segment.
+	// ErrBatchTooLarge means that the batches of one append are together larger than segment.bytes.
 	ErrBatchTooLarge = errors.New("the appended batches exceed segment.bytes")
-	// ErrCorrupt: bytes that were durable are damaged.
+	// ErrCorrupt means that data which had been durable is damaged.
 	ErrCorrupt = segment.ErrCorrupt
-	// ErrExists: the directory already has a log of that name.
+	// ErrExists means that the log directory already has a log of that name.
 	ErrExists = errors.New("log already exists")
-	// ErrEpoch: a batch carries an epoch below the log's latest one.
+	// ErrEpoch means that a batch has a lower leader epoch than the log's latest one.
 	ErrEpoch = errors.New("leader epoch is lower than the log's latest")
 )

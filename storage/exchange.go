@@ -169,7 +169,7 @@ func (w *writer) takeSegments(f *writer, path string) (gone []*segment.Segment) 
 	return gone
 }
 
-// adopt registers a moved log in place of its future log.
+// adopt registers l, which has just moved into d, in place of the future log that d held for it.
 func (d *Dir) adopt(t *task.T, l *Log) {
 	l.writer.sweptBy = d // the future log kept its active segment's file open, and d must close that file once it is idle
 	d.sweepLater(t, l)

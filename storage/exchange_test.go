@@ -42,7 +42,7 @@ func copyStep(t *task.T, l, f *Log) (bool, error) {
 		return false, err
 	}
 	_, err = f.AppendFollower(t, b)
-	if errors.Is(err, ErrUnexpectedOffset) { // the log begins within the batch
+	if errors.Is(err, ErrUnexpectedOffset) { // l's start offset lies inside the first batch, so restart the future log at that batch's base offset
 		h := must(cutFirst(b))
 		check(l.RestartCopy(t, f, h, before))
 		if f.LogEndOffset() != h {
@@ -58,7 +58,8 @@ func cutFirst(b []byte) (int64, error) {
 	return h.BaseOffset, err
 }
 
-// moveTo moves the log to another directory. It continues with the future log f unless that is nil.
+// moveTo moves l to another log directory. f is a future log to resume the move with, or nil to create a new
+// one.
 func moveTo(t *task.T, l *Log, to *Dir, f *Log) error {
 	if f == nil {
 		var err error
@@ -185,7 +186,7 @@ func TestAMovedLogUsesTheBallastOfItsNewDirectory(t *testing.T) {
 		l := must(from.Create(tk, "a", [16]byte{1}, 0, Config{}))
 		must(l.Append(tk, 0, plainBatch(), Client))
 		check(moveTo(tk, l, to, nil))
-		tk.Sleep(tk.Now().Add(time.Hour)) // the old folder is unlinked
+		tk.Sleep(tk.Now().Add(time.Hour)) // wait until the log's folder in the old directory has been deleted
 		m.d.SetCapacity(m.d.Used())
 		must(l.AssignEpochStart(tk, 1))
 		expect("the old directory is full", from.space.Full(), false)
@@ -384,7 +385,8 @@ func moveCallRun(t *testing.T, seed uint64, call int, power bool, seen map[strin
 		want = readAll(t, l, ToLogEnd)
 		f.left = call
 		check(moveTo(t, l, to, nil))
-		// From now on the new directory's log must win, even if the old folder reappears.
+		// After this append, a restart must choose the log in the new directory, even if a power loss brings the old
+		// folder back.
 		must(l.Append(t, 3, batchOf(2, 100, 1000, nil), Client))
 		check(l.Flush(t))
 		want = readAll(t, l, ToLogEnd)

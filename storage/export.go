@@ -23,7 +23,7 @@ type Export struct {
 	Batches *disk.Range
 	// Aborted has every aborted transaction that overlaps the offsets.
 	Aborted []index.Txn
-	// Epochs are those of the whole log.
+	// Epochs holds the leader epoch entries of the whole log, not only those of the exported offsets.
 	Epochs []epoch.Entry
 	// Producers is a producer snapshot at End.
 	Producers []byte
@@ -122,7 +122,8 @@ func (e *exporter) export(t *task.T, i int, from int64, visit func(h *record.Hea
 	return x, err
 }
 
-// producersAt returns the producers at the base offset of a segment.
+// producersAt returns the producer state at the given base offset of a segment. It reads the producer snapshot
+// there, and rebuilds the state if that file is missing or damaged.
 func (e *exporter) producersAt(t *task.T, base int64) (*producer.State, error) {
 	state, err := e.view.Folder.ReadProducers(t, base)
 	if !errors.Is(err, disk.ErrNotExist) && !errors.Is(err, producer.ErrSnapshot) {

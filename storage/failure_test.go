@@ -32,8 +32,8 @@ func errText(err error) string {
 	return err.Error()
 }
 
-// I34: after a failed sync, no log of the directory appends, acknowledges or syncs again. A retried sync could
-// succeed although the kernel has dropped the data.
+// After a failed sync, no log of the directory appends, acknowledges or syncs again (invariant I34). A retried
+// sync could succeed although the kernel has dropped the data.
 func TestFailedSyncTakesTheDirectoryOffline(t *testing.T) {
 	for _, fault := range []simdisk.Fault{simdisk.SyncError, simdisk.SyncForgets} {
 		m := newMachine(t, uint64(fault))
@@ -71,7 +71,7 @@ func TestFailedSyncTakesTheDirectoryOffline(t *testing.T) {
 				panic("the directory's other logs are not readable")
 			}
 			var f Fetched
-			expectOffline(a.Read(tk, 0, 100, ToLogEnd, true, &f), disk.ErrIO) // the kernel may have dropped the log's data
+			expectOffline(a.Read(tk, 0, 100, ToLogEnd, true, &f), disk.ErrIO) // the log whose sync failed must not be readable, because the kernel may have dropped its data
 			if err := d.CloseClean(tk, 1); err == nil {
 				panic("an offline directory was closed as a clean one")
 			}

@@ -31,7 +31,7 @@ func (f folderLog) Suspected(first bool) {
 	}
 }
 
-// Extent returns errMoved if the segment has left the log.
+// Extent implements folder.Owner. It returns errMoved if s is no longer one of the log's segments.
 func (f folderLog) Extent(s *segment.Segment) (segment.Extent, error) {
 	l, holes := f.l, s.Holes()
 	l.mu.Lock()

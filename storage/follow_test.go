@@ -28,7 +28,8 @@ func TestTruncationForgetsAnEpochWithoutRecords(t *testing.T) {
 	})
 }
 
-// KAFKA-18723: batches of a later epoch than the fetch's are left out.
+// AppendFetched skips batches whose leader epoch is higher than the epoch in which the follower sent the fetch
+// (KAFKA-18723).
 func TestFetchedBatchesOfALaterEpochAreLeftOut(t *testing.T) {
 	inLog(t, Config{}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
 		fetched := append(batchOf(2, 10, 1000, inEpoch(3, 0)), batchOf(1, 10, 1000, inEpoch(4, 2))...)
@@ -118,7 +119,8 @@ func TestALostHighWatermarkDoesNotComeBack(t *testing.T) {
 		d := openDir(tk, env, "/data/logs")
 		return must(d.Load(tk, func(string, [16]byte) Config { return Config{} }, nil))[0]
 	}
-	// written creates a log with a stored high watermark of 11, but only 2 durable records.
+	// written creates a log with a checkpointed high watermark of 11, but only 2 durable records, and passes it to
+	// the callback.
 	written := func(m *machine, then func(tk *task.T, l *Log)) {
 		m.boot(func(tk *task.T, env Env) {
 			d := openDir(tk, env, "/data/logs")

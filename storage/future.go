@@ -24,8 +24,8 @@ const FutureNameMax = 255 - 1 - 32 - len(layout.FutureDirSuffix)
 // Future reports whether the log is a future log, the target of a move between directories.
 func (l *Log) Future() bool { return l.future }
 
-// CreateFuture durably creates an empty future log for a log in another directory. It returns ErrExists if
-// this directory already has the log or a future log for it.
+// CreateFuture durably creates an empty future log in d, as the target of a move from another directory. It
+// returns ErrExists if d already has the partition's log or a future log for it.
 func (d *Dir) CreateFuture(t *task.T, topic string, id [16]byte, partition int32, cfg Config) (*Log, error) {
 	if err := d.Err(); err != nil {
 		return nil, err
@@ -42,8 +42,8 @@ func (d *Dir) CreateFuture(t *task.T, topic string, id [16]byte, partition int32
 // Standing is a snapshot of a log's offsets, for comparing a future log with it.
 type Standing struct {
 	Offsets
-	// Epoch is the largest known epoch at or below the requested one, and EpochEnd is its end offset. Both are -1
-	// if there is none.
+	// Epoch is the log's largest leader epoch at or below the one passed to [Log.Standing], and EpochEnd is its
+	// end offset. Both are -1 if there is none.
 	Epoch    int32
 	EpochEnd int64
 	// LocalStart is the result of [Log.LocalStartOffset].

@@ -17,8 +17,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// writeSegments writes six segments of five offsets each, and an empty active segment. A full segment has a
-// transaction of two batches, whose abort marker is the first record of the next segment.
+// writeSegments writes six segments of five offsets each, and an empty active segment. Each of the first five
+// segments ends with a transaction of two batches, whose abort marker is the first record of the next segment.
 func writeSegments(t *task.T, env Env, dir string, cfg Config) *Log {
 	l := must(openDir(t, env, dir).Create(t, "a", [16]byte{1}, 0, cfg))
 	for i := range int32(30) {
@@ -100,7 +100,7 @@ func TestAMissingSegmentIsDamage(t *testing.T) {
 		m.load(cfg, func(t *task.T, l *Log) {
 			check(l.Err())
 			expect("log end", l.SetHighWatermark(1<<62), int64(30))
-			if !salvage || files == 1 { // only the transaction index knows of a lost abort marker
+			if !salvage || files == 1 { // skip if the .txnindex was removed too: Salvage then cannot know that a lost marker was an abort
 				expect("records", fmt.Sprint(visibleRecords(t, l)), fmt.Sprint(want))
 			}
 		})
@@ -165,7 +165,7 @@ func TestKafkasGapsAreNotCutWithoutTheCleanerOffsets(t *testing.T) {
 			segments := m.segmentBytes()
 			for range 2 {
 				m.load(cfg, func(t *task.T, l *Log) {
-					if !thinned { // nothing shows that the log was ever compacted
+					if !thinned { // no segment has a gap between its batches to prove compaction, so the missing offsets count as damage
 						expectOffline(l.Err(), ErrCorrupt)
 						return
 					}

@@ -15,7 +15,7 @@ import (
 )
 
 func TestNoBitOfAnUnsyncedOffsetOrEpochIsBelieved(t *testing.T) {
-	for bit := range int64(16 * 9) { // each bit of 16 bytes, and several at once
+	for bit := range int64(16 * 9) { // nine cases for each of a batch's first 16 bytes: flip each single bit, then several bits at once
 		for _, batch := range []int64{0, 2, 3} {
 			m, cfg := newMachine(t, 1), Config{Compact: bit%2 == 0}
 			var want []byte
@@ -154,7 +154,7 @@ func restoreFromPeer(t *testing.T, cfg Config, segment int64, alsoLost ...string
 }
 
 func TestOldFilesOverALogChangeNothing(t *testing.T) {
-	for _, old := range []string{checkpoint.LeaderEpochFile, ""} { // restores the files with this suffix; "" means all
+	for _, old := range []string{checkpoint.LeaderEpochFile, ""} { // old copies overwrite the log's files whose names have this suffix; "" matches all files
 		for _, compact := range []bool{false, true} {
 			m, cfg := newMachine(t, 1), Config{SegmentBytes: 1000, Compact: compact}
 			write := func(epoch int32, batches int) {

@@ -9,8 +9,8 @@ import (
 	"seedlog/storage/internal/layout"
 )
 
-// A read of damaged offsets must fail. An empty response would make the consumer wait forever without a sign
-// of the damage.
+// The fetch offset and the high watermark both lie in the same damaged range (a hole). The read must fail,
+// because an empty response would make the consumer wait forever without a sign of the damage.
 func TestReadFailsWhenTheHighWatermarkIsInTheSameHole(t *testing.T) {
 	m := newMachine(t, 1)
 	m.boot(func(tk *task.T, env Env) {
@@ -18,7 +18,7 @@ func TestReadFailsWhenTheHighWatermarkIsInTheSameHole(t *testing.T) {
 		m.d.AddFlaw(layout.SegmentName(l.Path(), 0, layout.LogSuffix), 0, make([]byte, 8*len(numberedBatch(0))))
 		ensure(slices.Equal(findDamage(tk, l), []Damage{{0, 8}}), "damage %v", l.Damage())
 		l.SetHighWatermark(5)
-		for range 2 { // the second read knows the position of the high watermark
+		for range 2 { // read twice: the first read looks up the high watermark's file position, and the second reuses it
 			_, err := l.ReadInto(tk, 2, 1000, ToHighWatermark, true, nil)
 			ensure(errors.Is(err, ErrCorrupt), "read: %v", err)
 		}

@@ -63,7 +63,8 @@ func (d *Dir) nextDue() clock.Instant {
 	return at
 }
 
-// schedule makes housekeeping run by the given time. If list is set, it also adds w to the pending work.
+// schedule makes housekeeping run no later than the given time. If the argument `list` is true, it also adds w
+// to d.pending.
 func (d *Dir) schedule(w *deferredWork, list bool, at clock.Instant) {
 	d.mu.Lock()
 	if list {

@@ -12,7 +12,8 @@ import (
 	"seedlog/storage/epoch"
 )
 
-// callCounts counts the calls of a simulated disk.
+// callCounts counts a simulated disk's calls by kind. It is installed as the disk's Latency, whose Draw method
+// runs for each call.
 type callCounts map[simdisk.Op]int
 
 func (c callCounts) Draw(op simdisk.Op, _ int, _ *rand.Rand) time.Duration {
@@ -20,8 +21,9 @@ func (c callCounts) Draw(op simdisk.Op, _ int, _ *rand.Rand) time.Duration {
 	return 0
 }
 
-// idleRestartCalls counts the disk calls of a startup, an election and a clean shutdown, for the given numbers
-// of logs and batches.
+// idleRestartCalls creates logs with the given number of batches each, and stops the node, cleanly if clean is
+// true. It returns the disk calls of the next run, which loads the logs, begins a leader epoch in each, and
+// shuts down cleanly.
 func idleRestartCalls(t *testing.T, logs, batches int, clean bool) callCounts {
 	m, calls := newMachine(t, 1), callCounts{}
 	m.d = simdisk.New(simdisk.Config{Rand: m.s.Stream, ID: 1, Latency: calls})
@@ -73,7 +75,7 @@ func TestADeferredEpochIsStoredBeforeItsFirstBatch(t *testing.T) {
 			t.Errorf("epochs in memory: %v", got)
 		}
 		end := must(l.Append(tk, 3, plainBatch(), Client)).LastOffset + 1
-		must(l.BeginEpoch(tk, 4)) // the log is busy now
+		must(l.BeginEpoch(tk, 4)) // the log has now had an append, so BeginEpoch writes the checkpoint file at once
 		got := must(checkpoint.ReadEpochs(tk, env.Disk, l.Path()+"/"+checkpoint.LeaderEpochFile))
 		if want := []checkpoint.Epoch{{Epoch: 3}, {Epoch: 4, StartOffset: end}}; !slices.Equal(got, want) {
 			t.Errorf("stored epochs: %v, want %v", got, want)

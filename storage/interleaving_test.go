@@ -29,7 +29,7 @@ func TestOpenDuringARename(t *testing.T) {
 					must(d.files.Acquire(t, h))
 					d.files.Release(t, h)
 					mode = 1 - mode
-					check(d.files.SetMode(t, h, mode)) // a change of mode closes the file
+					check(d.files.SetMode(t, h, mode)) // changing the mode closes the file, so that the next Acquire must open it again
 				}
 			})
 			check(d.files.Rename(tk, h, from+layout.DeletedSuffix))
@@ -105,8 +105,8 @@ func TestTruncationAndFlushDoNotRepeatAFailedSync(t *testing.T) {
 	}
 }
 
-// A new epoch starts after the previous epoch's appends, including those in progress. Later appends of the old
-// epoch are rejected (I12).
+// A new leader epoch starts after all appends of the previous epoch, including those in progress. Later
+// appends with the old epoch are rejected (invariant I12).
 func TestAnEpochBeginsAfterAppendsInProgress(t *testing.T) {
 	for seed := range uint64(20) {
 		m := newMachine(t, seed)

@@ -25,8 +25,8 @@ const (
 // ErrNotSetAside means that the last [Inventory.Scan] did not list a path.
 var ErrNotSetAside = errors.New("not among the data that is set aside")
 
-// SetAside is a file or folder that is kept only for an operator. Its size excludes files that the broker did
-// not create.
+// SetAside is a file or folder that the broker no longer uses, but keeps in case an operator needs its data.
+// Bytes excludes files that the broker did not create.
 type SetAside struct {
 	Path, Kind string
 	Bytes      int64

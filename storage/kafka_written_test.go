@@ -13,7 +13,8 @@ import (
 // kafkaWritten holds directories written by Apache Kafka. Its README explains how to regenerate them.
 const kafkaWritten = "../testdata/kafka-written"
 
-// kafkaLogs lists the contents of those directories, as produced by testdata/interop/java/Golden.java.
+// kafkaLogs describes the partitions in kafkaWritten, whose records testdata/interop/java/Golden.java
+// produced.
 var kafkaLogs = map[string]struct {
 	end      int64
 	epoch    int32
@@ -32,7 +33,7 @@ var kafkaLogs = map[string]struct {
 func copyKafkaLogs(root string, clean bool) {
 	for name := range kafkaLogs {
 		if clean && name == "unclean-0" {
-			continue // written by a broker that was killed
+			continue // a killed broker left this partition, so it does not belong next to a clean-shutdown marker
 		}
 		check(os.CopyFS(filepath.Join(root, name), os.DirFS(filepath.Join(kafkaWritten, name))))
 	}
@@ -85,7 +86,7 @@ func verifyKafkaLog(tk *task.T, l *Log) {
 	segments := *l.segs.Load()
 	expect("segments of "+l.Name(), len(segments), want.segments)
 	for i, s := range segments {
-		if l.Name() != "append-time-0" { // that topic has another index.interval.bytes
+		if l.Name() != "append-time-0" { // Kafka indexed append-time-0 with a different index.interval.bytes than this test uses
 			verifyIndexes(tk, l, s, i)
 		}
 	}

@@ -21,7 +21,8 @@ const lastEpochsFile = "last-epoch-checkpoint"
 // if the log was truncated after the backup was taken, the backup may be as long as the log, or longer.
 type lastEpochs map[string]int32
 
-// writeLastEpochs writes lastEpochsFile, unless no log has had a leader change or the disk is full.
+// writeLastEpochs writes lastEpochsFile. It skips the file if all logs are still in leader epoch 0, or if the
+// disk is full.
 func writeLastEpochs(t *task.T, d *Dir, logs []*Log, brokerEpoch int64) error {
 	list := []checkpoint.Offset{{Topic: MetadataTopic, Offset: brokerEpoch}}
 	changed := false

@@ -9,7 +9,7 @@ import (
 	"seedlog/storage/internal/layout"
 )
 
-// message is a message of magic 0 or 1 without a key.
+// message encodes a keyless message in the legacy format of magic 0 or 1.
 func message(magic byte, offset, ts int64, value string) []byte {
 	body := []byte{magic, 0}
 	if magic == 1 {
@@ -24,8 +24,8 @@ func message(magic byte, offset, ts int64, value string) []byte {
 	return append(b, body...)
 }
 
-// A directory whose older segments have message sets of magic 0 and 1 is checked, read,
-// searched by time, and appended to.
+// A log whose older segments hold message sets of magic 0 and 1 can be loaded, read, searched by timestamp,
+// and appended to.
 func TestOldFormatsAreRead(t *testing.T) {
 	m := newMachine(t, 21)
 	var old []byte

@@ -17,7 +17,7 @@ import (
 // At all times, LogStartOffset ≤ LastStableOffset ≤ HighWatermark ≤ LogEndOffset,
 // and SyncedEnd ≤ LogEndOffset ≤ NextOffset.
 type Log struct {
-	// These do not change once the Dir lists the log.
+	// The following fields do not change once the log has been added to its Dir.
 	env       *Env
 	topic     string
 	id        [16]byte
@@ -55,7 +55,8 @@ type Log struct {
 	deferred deferredWork
 }
 
-// connectParts gives each part of a new log its dependencies.
+// connectParts initializes the components of a new log (syncer, tier, deferred and writer) with pointers to
+// the state that they share with it.
 func connectParts(l *Log) {
 	l.syncer = syncer{
 		owner: l, folder: &l.folder, segs: &l.segs,
@@ -72,13 +73,13 @@ func (l *Log) Topic() string     { return l.topic }
 func (l *Log) Partition() int32  { return l.partition }
 func (l *Log) TopicID() [16]byte { return l.id }
 
-// Dir is the directory that the log is in.
+// Dir returns the log directory (an entry of log.dirs) that holds the log.
 func (l *Log) Dir() *Dir { return l.dir.Load() }
 
 // Name is "<topic>-<partition>".
 func (l *Log) Name() string { return layout.LogName(l.topic, l.partition) }
 
-// Path is the log's directory.
+// Path returns the path of the log's own folder, which is inside its log directory.
 func (l *Log) Path() string { return l.folder.Path() }
 
 // dirErr returns the error that took the log's directory offline, or nil. For the metadata log it returns nil
@@ -223,7 +224,7 @@ func (l *Log) OnSynced(fn func(syncedEnd int64)) {
 	l.mu.Unlock()
 }
 
-// LatestEpoch is the leader epoch of the log's end, -1 if there is none.
+// LatestEpoch returns the newest epoch in the log's leader epoch cache, or -1 if the cache is empty.
 func (l *Log) LatestEpoch() int32 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -328,7 +329,7 @@ func (w *writer) storeEpochs(t *task.T, next epoch.Cache) error {
 	return nil
 }
 
-// Size is the bytes of all segments.
+// Size returns the total size of the log's segments, in bytes.
 func (l *Log) Size() int64 {
 	var n int64
 	for _, s := range *l.segs.Load() {

@@ -122,7 +122,8 @@ func TestEpochsOfLeadershipsWithoutWrites(t *testing.T) {
 	})
 }
 
-// After a roll at the high watermark, consumers must not see the new segment's records.
+// If a new segment begins exactly at the high watermark, consumers must not see that segment's records, which
+// are uncommitted.
 func TestHighWatermarkAtARoll(t *testing.T) {
 	inLog(t, Config{}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
 		must(l.Append(tk, 0, batchOf(3, 10, 1, nil), Client))
@@ -338,7 +339,7 @@ func TestDescriptorsAreBounded(t *testing.T) {
 			must(l.OffsetForTime(tk, at))
 			held = append(held, f)
 		}
-		if d.files.OpenCount() > 4+1+len(held) { // the limit, the active segment, and the files being sent
+		if d.files.OpenCount() > 4+1+len(held) { // 4 for MaxOpenFiles, 1 for the active segment, and 1 for each read that has not been released
 			panic(fmt.Sprintf("%d descriptors are open", d.files.OpenCount()))
 		}
 		for i := range held {
@@ -372,7 +373,7 @@ func TestATruncationCutsRangesDespiteCacheEviction(t *testing.T) {
 			check(l.Read(tk, at, 1000, ToLogEnd, true, &f))
 			f.Release()
 		}
-		if d.files.OpenCount() > 4+1+1 { // the limit, the active segment, and the file being sent
+		if d.files.OpenCount() > 4+1+1 { // 4 for MaxOpenFiles, 1 for the active segment, and 1 for the read that has not been released
 			panic(fmt.Sprintf("%d descriptors are open", d.files.OpenCount()))
 		}
 		check(l.TruncateTo(tk, 1))

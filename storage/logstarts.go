@@ -11,8 +11,8 @@ import (
 	"seedlog/storage/destroy"
 )
 
-// PlanDeleteRecords plans the move that [Log.DeleteRecords] would make. It returns the resulting log start
-// offset, and a nil move if the log already starts there.
+// PlanDeleteRecords plans the change of the log start offset that [Log.DeleteRecords] would make. It returns
+// the resulting log start offset, and a StartMove that is nil if the log already starts there.
 func (l *Log) PlanDeleteRecords(t *task.T, before int64) (int64, *StartMove, error) {
 	w := l.enter(t)
 	defer l.gate.Leave(t)
@@ -62,11 +62,12 @@ func (l *Log) PlanLeaderStart(t *task.T, to int64) *StartMove {
 	if to = min(to, o.LogEnd); to <= o.LogStart || destroy.Check(o.LogStart, to, why) != nil {
 		return nil
 	}
-	m, _ := w.planStart(t, to) // a failure takes the log offline
+	m, _ := w.planStart(t, to) // the error needs no handling here, because a failure already takes the log offline
 	return newStartMove(l, m)
 }
 
-// StoredStart is a planned move after [StoreLogStarts].
+// StoredStart is a StartMove together with the outcome of checkpointing its log start offset. [StoreLogStarts]
+// returns it, and Apply completes the move.
 type StoredStart struct {
 	move *StartMove
 	err  error

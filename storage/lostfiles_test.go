@@ -98,7 +98,8 @@ func visibleRecords(t *task.T, l *Log) (out []keyed) {
 	return out
 }
 
-// writePlain writes a log of 32 batches in segments of five.
+// writePlain writes and flushes a log of 32 batches, five per segment, and returns its Config. If `clean` is
+// true, it shuts the log directory down cleanly.
 func writePlain(m *machine, clean bool) (cfg Config) {
 	cfg = Config{SegmentBytes: 1000, SegmentIndexBytes: 1200}
 	m.boot(func(t *task.T, env Env) {
@@ -127,7 +128,7 @@ func TestARebuiltIndexThatWasNotSyncedIsNotTrusted(t *testing.T) {
 	m.d.RemoveFile(file)
 	failed := m.d.Arm(&simdisk.Injection{Fault: simdisk.SyncError, Match: func(path string) bool { return path == file }})
 	m.boot(func(t *task.T, env Env) {
-		_, _ = openDir(t, env, lossDir).Load(t, func(string, [16]byte) Config { return cfg }, nil) // an error is expected, because the directory goes offline
+		_, _ = openDir(t, env, lossDir).Load(t, func(string, [16]byte) Config { return cfg }, nil) // Load is expected to fail: the injected sync error takes the directory offline
 	})
 	m.load(cfg, func(t *task.T, l *Log) { check(l.Dir().CloseClean(t, 1)) })
 	if size, _ := m.d.Size(file); !failed.Fired || size == 0 || m.d.DurableEnd(file) != size {
@@ -140,7 +141,7 @@ func TestARescanReplacesATornTimeIndex(t *testing.T) {
 	cfg, file := writePlain(m, true), lossFolder+"/00000000000000000000.timeindex"
 	want, _ := m.d.ReadFile(file)
 	want = slices.Clone(want)
-	m.d.FlipBits(file, int64(len(want))-1, 1) // in the offset of the last entry
+	m.d.FlipBits(file, int64(len(want))-1, 1) // corrupt the offset field of the index's last entry
 	m.d.RemoveFile(lossFolder + "/" + layout.SummariesFile)
 	m.load(cfg, func(t *task.T, l *Log) { check(l.Dir().CloseClean(t, 1)) })
 	if got, _ := m.d.ReadFile(file); len(want) == 0 || !slices.Equal(got, want) {
@@ -293,7 +294,9 @@ func TestEachLostFileOfKafkasLogIsRebuilt(t *testing.T) {
 	}
 }
 
-// A shutdown on a full disk leaves the summaries of deleted segments in place.
+// A shutdown on a full disk cannot rewrite the summaries file, so that file still lists deleted segments. The
+// log must then load without treating such a segment as missing, even if the log start checkpoint and the
+// leader epoch checkpoint are both lost.
 func TestADeletedSegmentIsNotMissedAfterBothCheckpointsAreLost(t *testing.T) {
 	const summaries = "/data/logs/t-0/segment-summaries"
 	m, cfg := newMachine(t, 1), Config{SegmentBytes: 1000, Delete: true, RetentionMs: -1, RetentionBytes: -1}

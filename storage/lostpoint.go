@@ -25,8 +25,8 @@ func (d *Dir) markedLogs() []*Log {
 	})
 }
 
-// unmark removes the markers of logs that a checkpoint has listed. After an error the next checkpoint
-// tries again.
+// unmark removes the file layout.NewLogMarker from the given logs, which the recovery point checkpoint now
+// lists. If a removal fails, it is retried after the next checkpoint.
 func (d *Dir) unmark(t *task.T, logs []*Log) {
 	for _, l := range logs {
 		d.checkpoints.Enter(t) // keeps Dir.create from reusing the name meanwhile, so that a newer log's marker is not removed

@@ -43,7 +43,8 @@ func (w *writer) appendMirrored(t *task.T, leaderEpoch int32, batches []byte) (A
 	}
 	info, err := w.appendFetched(t, leaderEpoch, batches)
 	if errors.Is(err, ErrFull) && w.Err() == nil {
-		// After a failed write, appendFetched forgets an epoch without batches. A leader still needs its own.
+		// After a failed write, appendFetched removes any leader epoch that has no batches from the epoch cache. A
+		// leader needs the entry for its current epoch even without batches, so add it again.
 		err = cmp.Or(w.assignEpoch(t, leaderEpoch, w.LogEndOffset()), err)
 	}
 	return info, err

@@ -4,51 +4,56 @@ package storage
 type Kind uint8
 
 const (
-	// SegmentRolled: Offset is the new segment's base.
+	// SegmentRolled reports that the log has started a new segment. Event.Offset is that segment's base offset.
 	SegmentRolled Kind = iota
-	// LogFlushed: everything below Offset is durable.
+	// LogFlushed reports that all records below Event.Offset are durable.
 	LogFlushed
-	// LogRecovered: recovery verified the offsets [From, Offset). Event.Bytes is how much it read. Event.Clean
-	// means that it skipped the verification.
+	// LogRecovered reports that recovery has verified the offsets [From, Offset), reading Event.Bytes bytes. If
+	// Event.Clean is set, the verification was skipped.
 	LogRecovered
-	// LogCut: recovery removed a torn tail that began at Offset. Event.Bytes is its size.
+	// LogCut reports that recovery removed a torn tail of Event.Bytes bytes, which began at Event.Offset.
 	LogCut
-	// LogTruncated: Event.From is the old log end offset, and Event.Offset the new one.
+	// LogTruncated reports that truncation moved the log end offset from Event.From to Event.Offset.
 	LogTruncated
-	// LogStartMoved: Offset is the new log start.
+	// LogStartMoved reports that the log start offset is now Event.Offset.
 	LogStartMoved
-	// IndexRebuilt: the index files of the segment at Offset were lost or damaged.
+	// IndexRebuilt reports that a segment's lost or damaged indexes were rebuilt. Event.Offset is the segment's
+	// base offset.
 	IndexRebuilt
-	// SegmentDeleted: the segment at Offset left the log.
+	// SegmentDeleted reports that the segment with base offset Event.Offset was removed from the log.
 	SegmentDeleted
-	// LogCorrupt: damage in [From, Offset) below the recovery point.
+	// LogCorrupt reports damage at the offsets [From, Offset), below the recovery point.
 	LogCorrupt
-	// LogOffline: the log stopped serving because of Err.
+	// LogOffline reports that the log stopped serving because of Event.Err.
 	LogOffline
-	// DirOffline: the directory stopped serving because of Err.
+	// DirOffline reports that the directory stopped serving because of Event.Err.
 	DirOffline
-	// LogCreated, LogDeleted: a partition's folder was created or deleted.
+	// LogCreated and LogDeleted report that a partition's folder was created or deleted.
 	LogCreated
 	LogDeleted
-	// BallastReleased: the disk was full, so the ballast file, which only reserves space, was freed to let
-	// deletions proceed. Event.Bytes is the freed space.
+	// BallastReleased reports that the ballast file, which only reserves space, was freed so that deletions can
+	// proceed on a full disk. Event.Bytes is the freed space.
 	BallastReleased
-	// LogMoved: the log, which ends at Offset, has moved to the directory Dir.
+	// LogMoved reports that the log has moved to the directory Event.Dir. Event.Offset is its log end offset.
 	LogMoved
-	// DirFull: the directory refuses producers because of Err.
+	// DirFull reports that the directory refuses writes from producers because of Event.Err.
 	DirFull
-	// DirWritable: a full directory accepts producers again. Event.Bytes is the free space.
+	// DirWritable reports that a directory that was full accepts writes from producers again. Event.Bytes is the
+	// free space.
 	DirWritable
-	// DescriptorsExhausted: file operations wait for a free descriptor.
+	// DescriptorsExhausted reports that file operations are waiting for a free file descriptor.
 	DescriptorsExhausted
-	// ForeignFile: Err names a file or folder that the broker did not create and leaves untouched.
+	// ForeignFile reports a file or folder that the broker did not create and leaves untouched. Event.Err names
+	// it.
 	ForeignFile
-	// LogDamaged: the offsets [From, Offset) cannot be read because of Err. Event.Bytes is the size of the damage.
+	// LogDamaged reports that the offsets [From, Offset) cannot be read because of Event.Err. Event.Bytes is the
+	// size of the damage.
 	LogDamaged
-	// LogRepaired: the offsets [From, Offset) were restored from other replicas. Event.Bytes is their size.
+	// LogRepaired reports that the records at the offsets [From, Offset) were restored from other replicas.
+	// Event.Bytes is their size.
 	LogRepaired
-	// RecordsSetAside: the records at the offsets [From, Offset) are moved to a -stray folder because the leader
-	// lacks them. Bytes is their size.
+	// RecordsSetAside reports that the records at the offsets [From, Offset) are moved to a -stray folder because
+	// the leader lacks them. Event.Bytes is their size.
 	RecordsSetAside
 )
 

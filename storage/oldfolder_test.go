@@ -8,8 +8,9 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// withOldFolder calls before(), backs up the log's folder, calls after() and shuts down cleanly. It then
-// restores the backup.
+// withOldFolder returns a machine on which a log's folder has been restored from an outdated backup. It
+// creates the log, calls before(), backs up the folder, calls after(), shuts down cleanly, and restores the
+// backup.
 func withOldFolder(t *testing.T, cfg Config, before, after func(*task.T, *Log)) *machine {
 	m, folder := newMachine(t, 1), lossDir+"/a-0"
 	var old simdisk.Backup

@@ -13,9 +13,12 @@ import (
 
 var unmerged = Config{Compact: true, DeleteRetentionMs: 1000, SegmentBytes: 100}
 
-// mixedFolder writes two replicas in which a tombstone deletes the key "a". In one replica, it then overwrites
-// the files whose names begin with prefix with backups taken before the deletion. If expire is true,
-// compaction removes the tombstone before that.
+// mixedFolder returns a machine with two replicas of a log in which a tombstone deletes the key "a". In the
+// replica at lossFolder, the files whose names have the given prefix are then overwritten with backups from
+// before the deletion.
+//
+// If `expire` is true, compaction removes the tombstone before the backups are restored. If `clean` is true,
+// the log directories are shut down cleanly.
 func mixedFolder(t *testing.T, prefix string, expire, clean bool) *machine {
 	m, backup := newMachine(t, 1), map[string][]byte{}
 	m.boot(func(t *task.T, env Env) {

@@ -19,8 +19,8 @@ import (
 type Catalog interface {
 	// HasName reports whether a topic of that name has or had the partition.
 	HasName(topic string, partition int32) bool
-	// Contradicts reports whether the metadata knows the topic ID, but under another name or without this
-	// partition.
+	// Contradicts reports whether the metadata knows the topic ID, but the topic with that ID has another name or
+	// lacks this partition.
 	Contradicts(id [16]byte, topic string, partition int32) bool
 }
 
@@ -33,7 +33,8 @@ type replicaCatalog interface {
 // copy of one. Without a catalog, Load goes by names and contents alone.
 func (d *Dir) SetCatalog(c Catalog) { d.catalog = c }
 
-// logFolder is a folder with the name of a partition.
+// logFolder is a folder whose name has the form <topic>-<partition>. It is not necessarily one of the broker's
+// logs.
 type logFolder struct {
 	path, topic string
 	partition   int32
@@ -46,7 +47,8 @@ type logFolder struct {
 	foreign  string // the reason why the folder is not one of the broker's logs, or "" if it is one
 }
 
-// examine reads a folder that has the name of a partition.
+// examine reads the folder f, and fills in its topic ID and files. It sets f.foreign if the folder is not one
+// of the broker's logs.
 func (d *Dir) examine(t *task.T, f *logFolder) error {
 	known := d.catalog != nil && d.catalog.HasName(f.topic, f.partition)
 	unknown := d.catalog != nil && !known
@@ -96,7 +98,7 @@ func (d *Dir) claimName(t *task.T, path string) error {
 	return fmt.Errorf("%w: %s does not belong to this partition; move it out of the log directory", ErrExists, path)
 }
 
-// warnForeign reports a file or folder that is left as it is.
+// warnForeign emits an event for a file or folder that the broker did not create, and so leaves untouched.
 func (d *Dir) warnForeign(path, why string) {
 	d.env.observe(Event{Kind: ForeignFile, Dir: d.path, Err: fmt.Errorf("%s is left untouched: %s", path, why)})
 }

@@ -32,7 +32,8 @@ func (p postconditions) check(call string, offset int64, broken func(l *Log) str
 	}
 }
 
-// unless returns text if a condition does not hold.
+// unless returns text if its first argument is false, and "" otherwise. With cmp.Or, that yields the
+// description of the first failed condition.
 func unless(holds bool, text string) string {
 	if holds {
 		return ""
@@ -89,16 +90,16 @@ func (p postconditions) appended(leaderEpoch int32, info *AppendInfo, err *error
 	})
 }
 
-// written checks a write of a leader or follower.
+// written checks the log after a leader or follower has written the given batches to the active segment.
 func (p postconditions) written(batches []byte, err *error) {
 	if !p.apply(err) {
 		return
 	}
-	var h record.Header // of the last batch
+	var h record.Header // after the loop, the header of the last batch
 	for len(batches) > 0 {
 		b, one, err := segment.CutStored(batches)
 		if err != nil {
-			return // a malformed batch has already made the write panic
+			return // not reported here, because the write itself panics on a malformed batch
 		}
 		h, batches = b.Header, batches[len(one):]
 	}

@@ -11,8 +11,8 @@ import (
 )
 
 // checkProducer checks a batch against the producer state. h must already have the batch's base offset and
-// leader epoch. For a duplicate it returns the original batch and true. askRetry is passed to
-// [producer.State.CheckFirst].
+// leader epoch. For a duplicate it returns the original batch and true. If askRetry is set, a batch whose
+// predecessor in sequence is unknown is refused on its first attempt; see [producer.State.CheckFirst].
 func (w *writer) checkProducer(t *task.T, h *record.Header, one []byte, origin Origin, askRetry bool) (producer.Batch, bool, error) {
 	if !h.HasProducerID() {
 		return producer.Batch{}, false, nil
@@ -35,7 +35,7 @@ func (w *writer) checkProducer(t *task.T, h *record.Header, one []byte, origin O
 	if !errors.Is(err, producer.ErrOutOfOrder) {
 		return dup, isDup, err
 	}
-	if err := w.admit(t, 1, false); err != nil { // if the disk is full, a refused batch probably caused the sequence gap; report the full disk, so that the client keeps its epoch
+	if err := w.admit(t, 1, false); err != nil { // a full disk probably caused the sequence gap, so report that instead; the client then does not bump its epoch
 		return dup, false, err
 	}
 	if err := w.searchBatch(t, &a); err != nil {
@@ -84,7 +84,7 @@ func (w *writer) addAborted(t *task.T, s *segment.Segment, done producer.Complet
 	if err != nil {
 		return err
 	}
-	if len(list) == 0 { // the file may be new
+	if len(list) == 0 { // AddTxn may create the .txnindex file, and the directory then needs a sync
 		w.mu.Lock()
 		w.namesDirty = true
 		w.mu.Unlock()

@@ -32,7 +32,7 @@ func TestARetryOfACompactedBatchIsADuplicate(t *testing.T) {
 			check(errors.Join(send(0), send(1), send(2)))
 			sealKeyed(t, l)
 			restartWithout(".producers")
-			if compactNow(t, l); replayed { // as on a replica that copies the compacted log
+			if compactNow(t, l); replayed { // rebuild the producer state from the compacted log alone, as a replica that copies the log must
 				restartWithout(".snapshot")
 			}
 			err := send(1)

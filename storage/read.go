@@ -98,7 +98,7 @@ func (l *Log) ReadInto(t *task.T, offset int64, max int32, bound Bound, minOne b
 	}
 }
 
-// copyTo appends the bytes of the ranges.
+// copyTo reads f's file ranges and appends their bytes to *dst, which must have enough capacity.
 func (f *Fetched) copyTo(t *task.T, dst *[]byte) error {
 	for _, r := range f.Ranges {
 		at := len(*dst)

@@ -22,7 +22,7 @@ type readView struct {
 	bound      position // where the read stops
 
 	folder   *folder.Folder
-	dir      *task.Published[Dir] // used only by the method readView.reader
+	dir      *task.Published[Dir] // the log's directory, which changes if the log is moved; used only by readView.reader
 	metadata bool                 // reads of the metadata log are neither verified nor throttled
 
 	mu      *task.Mutex // the log's mutex; guards the fields below
@@ -157,8 +157,8 @@ func (v *readView) locateOnDisk(t *task.T, offset int64, buf *[]byte) (position,
 	return position{offset, segs[i].Base, pos}, err
 }
 
-// locate finds the span of a read of n bytes from offset on. It verifies the batches if they are not in the
-// page cache or may be damaged.
+// locate finds the byte range in s for a read of n bytes that starts at the given offset. It verifies the
+// batches in that range if they are not in the page cache or may be damaged.
 func (v *readView) locate(t *task.T, s *segment.Segment, offset, n int64, bound Bound, f *Fetched) (at read.Span, err error) {
 	at.Limit = v.limit(s)
 	v.mu.Lock()
@@ -231,7 +231,8 @@ func (v *readView) pinVisible(t *task.T, s *segment.Segment, at read.Span, offse
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.offsets.truncations == v.generation && len(visible) == 1 {
-		// The span may end with the empty batch at the bound.
+		// Remember that this range has no empty batch, so that later reads need not scan it. Leave out the span's last
+		// batch if it is empty, which it can be at the read's bound.
 		s.NonEmpty.NoteScan(at.Pos, visible[0].To-visible[0].EmptyTail)
 	}
 	return nil
@@ -260,7 +261,7 @@ func (v *readView) collectAborted(t *task.T, i int, offset, end int64, f *Fetche
 		}
 	}
 	if v.stale() {
-		return errMoved // the index file may be that of a segment that replaced this one
+		return errMoved // the segment may have been replaced meanwhile, so the transaction index just read may be the wrong one
 	}
 	return nil
 }

@@ -8,7 +8,7 @@ type recent struct {
 }
 
 type recentBatch struct {
-	position   // offset is the batch's base
+	position   // position.offset is the batch's base offset
 	last, size int64
 }
 

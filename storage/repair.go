@@ -35,7 +35,7 @@ func (l *Log) ReadForRepair(t *task.T, offset int64, maxBytes int32, f *Fetched)
 	f.LogStartOffset = now.LogStart
 	for i := segment.Floor(v.segs, offset); i >= 0 && i < len(v.segs) && max(offset, v.segs[i].Base) < v.bound.offset; i++ {
 		s := v.segs[i]
-		_ = l.folder.Load(t, s) // without an index, the read begins at the start of the segment
+		_ = l.folder.Load(t, s) // an error is harmless: without an index, the read starts at the segment's first batch
 		at, err := l.Dir().reader.Verify(t, &l.folder, s, offset, int64(maxBytes), s.Size())
 		if err != nil {
 			return err

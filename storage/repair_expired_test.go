@@ -9,8 +9,9 @@ import (
 	"seedlog/storage/internal/layout"
 )
 
-// One replica has a value for the key "a" in its first segment, and that key's tombstone in its second. On the
-// other replica, compaction has removed both.
+// Both replicas get a value for the key "a" in their first segment, and that key's tombstone in their second.
+// On one replica, compaction then removes both. Repairing either replica from the other must not leave the
+// value without its tombstone.
 func TestRepairBringsNoDeletedKeyBack(t *testing.T) {
 	cfg := Config{Compact: true, DeleteRetentionMs: 1000}
 	for name, c := range map[string]struct {

@@ -35,8 +35,9 @@ func sealedReplica(t *task.T, env Env, dir string, batches [][]byte) *Log {
 	return l
 }
 
-// If two batches next to a compaction gap have offsets that are out of order, either of them may be the
-// damaged one.
+// The test corrupts one batch's base offset in a compacted segment, so that the offsets are out of order.
+// Since gaps are legal there, the log cannot always tell whether that batch or its neighbor is wrong. The
+// repair must work in either case.
 func TestOffsetOutOfOrderBetweenGapsIsRepaired(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		offsets := rapid.SliceOfNDistinct(rapid.Int64Range(0, 15), 3, 10, rapid.ID).Draw(rt, "offsets")
@@ -131,8 +132,8 @@ func TestTwoWrongOffsetsCloseTogetherAreRepaired(t *testing.T) {
 	m.boot(func(tk *task.T, env Env) {
 		offsets := []int64{0, 1, 2, 3, 4, 5}
 		l, good := sparseReplica(tk, env, "/data/1", offsets), sparseReplica(tk, env, "/data/2", offsets)
-		m.rot(l, 0, 7, 4) // 0 becomes 4
-		m.rot(l, 2, 7, 3) // 2 becomes 1
+		m.rot(l, 0, 7, 4) // changes the first batch's base offset from 0 to 4
+		m.rot(l, 2, 7, 3) // changes the third batch's base offset from 2 to 1
 		damage := findDamage(tk, l)
 		check(l.Repair(tk, peersOf(good)))
 		ensure(slices.Equal(storedOffsets(tk, l), offsets), "offsets %v after repairing %v", storedOffsets(tk, l), damage)
@@ -143,7 +144,8 @@ func TestACompactedSegmentThatLostItsEndIsDamage(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		offsets := rapid.SliceOfNDistinct(rapid.Int64Range(0, 40), 6, 20, rapid.ID).Draw(rt, "offsets")
 		slices.Sort(offsets)
-		// Every third batch has an index entry.
+		// Cut off at least four batches. Every third batch has an index entry, so the index then points beyond the end
+		// of the file, which reveals the loss.
 		kept, salvage := rapid.IntRange(0, len(offsets)-4).Draw(rt, "kept batches"), rapid.Bool().Draw(rt, "salvage")
 		m := newMachine(rt, 1)
 		m.boot(func(tk *task.T, env Env) {

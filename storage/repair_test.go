@@ -140,7 +140,7 @@ func TestRepeatedFetchIsVerified(t *testing.T) {
 	m := newMachine(t, 2)
 	m.boot(func(tk *task.T, env Env) {
 		l := newReplica(tk, env, 1)
-		m.d.FlipBits(layout.SegmentName(l.Path(), 0, layout.LogSuffix), 70, 1) // also damages the cached page
+		m.d.FlipBits(layout.SegmentName(l.Path(), 0, layout.LogSuffix), 70, 1) // FlipBits damages the page cache too, so reads see the damage at once
 		must(l.ReadInto(tk, 0, 1000, ToHighWatermark, true, nil))
 		tk.Sleep(tk.Now().Add(time.Second))
 		_, err := l.ReadInto(tk, 0, 1000, ToHighWatermark, true, nil)
@@ -190,7 +190,7 @@ func TestRepairBetweenDifferentlyCompactedReplicas(t *testing.T) {
 			ensure(len(findDamage(tk, l)) == 1, "damage %v", l.Damage())
 			check(l.Repair(tk, peersOf(peer)))
 			compact(l)
-			got := storedOffsets(tk, l) // the unique keys, and the last record of each other key
+			got := storedOffsets(tk, l) // compaction must keep the records with unique keys, and the last record of every other key
 			ensure(slices.Equal(got, []int64{0, 4, 8, 11, 12, 15, 16, 17, 18, 19}), "offsets %v", got)
 		})
 	}
@@ -206,7 +206,7 @@ func TestUnreadableBlockAndWrongIndexAreRepaired(t *testing.T) {
 		ensure(bytes.Equal(readAll(tk, l, ToLogEnd), readAll(tk, good, ToLogEnd)), "the replicas differ")
 		check(l.Dir().CloseClean(tk, 1))
 
-		m.d.FlipBits(layout.SegmentName(l.Path(), 0, layout.OffsetsSuffix), 7, 8) // the position of offset 3
+		m.d.FlipBits(layout.SegmentName(l.Path(), 0, layout.OffsetsSuffix), 7, 8) // damages the file position in the index entry for offset 3
 		l = loadReplica(tk, env, 1)
 		_, err := l.ReadInto(tk, 3, 1, ToLogEnd, true, nil)
 		ensure(errors.Is(err, ErrCorrupt), "read through the wrong entry: %v", err)

@@ -34,8 +34,8 @@ type replacement struct {
 	cuts     int64
 	old      []*segment.Segment
 	draft    *segment.Draft
-	seg      *segment.Segment // nil until readers see it
-	swapping bool             // the files are no longer temporary
+	seg      *segment.Segment // the new segment; nil until retire publishes it to readers
+	swapping bool             // set once the swap has begun, after which the new files must not be removed as temporary
 }
 
 func (v logView) Replace(t *task.T, old []*segment.Segment, cuts int64) (logview.Replacement, error) {
@@ -165,8 +165,9 @@ func (r *replacement) swap(t *task.T, allowed func() bool) (err error) {
 // manifest until its compaction ends.
 const announcedMax = 16
 
-// announce stores a folder.Manifest that accepts both the old segments and their replacement, because a crash
-// may leave either. The caller holds the log's Gate.
+// announce updates the folder.Manifest, the file that lists a compacted log's segments, before the swap. A
+// crash may leave either the old segments or their replacement, so the manifest must allow both. The caller
+// holds the log's Gate.
 func (r *replacement) announce(t *task.T) error {
 	v := logView{r.l}.Snapshot()
 	end := v.Segments[segment.Floor(v.Segments, r.old[0].Base)+len(r.old)].Base
@@ -218,11 +219,11 @@ func (r *replacement) Close(t *task.T) {
 	l.enter(t)
 	defer l.gate.Leave(t)
 	if l.Path() != r.dir {
-		return // the files moved with the renamed folder
+		return // the log's folder has been renamed, so the files are no longer at these paths
 	}
 	for _, path := range paths {
-		// The removal must succeed, because recovery would take a leftover .cleaned file as a reason to undo a later
-		// swap.
+		// If the removal fails, take the log offline. Recovery would treat a leftover .cleaned file as a reason to
+		// undo a later swap.
 		if err := l.folder.Disk().Remove(t, path); err != nil && !errors.Is(err, disk.ErrNotExist) {
 			_ = l.failed(t, err)
 		}

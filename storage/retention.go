@@ -110,8 +110,9 @@ func (view logView) RaiseStart(t *task.T, v logview.Snapshot, to int64) (*logvie
 		return nil, ErrInterrupted
 	}
 	reporter{w.Log}.retentionDecided(to)
-	// The active segment can be deleted only after a roll, so roll now, before more records are appended to it. If
-	// records were appended after the view v was taken, the retention decision no longer applies to that segment.
+	// If the new log start covers the active segment (v.RollsAt), roll now, before more records are appended: a
+	// segment can be deleted only after a roll. If records were already appended after the view v was taken, the
+	// retention decision no longer applies to that segment.
 	if !v.RollsAt(to) {
 		return w.planStart(t, to)
 	}

@@ -24,14 +24,16 @@ func (w *writer) rollIfDue(t *task.T, first, last, timestamp, size int64, cfg *C
 	return nil
 }
 
-// outgrown reports whether s must roll before a batch that would grow it to size bytes: it would be too large,
-// its indexes are full according to f, or it is too old.
+// outgrown reports whether the log must roll before appending a batch to segment s. The reasons are that s
+// would be too large, that its indexes are full according to f, or that s is too old. The size argument is the
+// size that s would have with the batch.
 func (w *writer) outgrown(s *segment.Segment, size int64, f *segment.Fill, timestamp, nowMs int64, cfg *Config) bool {
 	return size > int64(cfg.SegmentBytes) || s.FullAt(f) || w.segmentExpired(s, timestamp, nowMs, cfg)
 }
 
-// rollBase returns the base offset of a new segment for the offsets [first, last]. That is the log end offset,
-// unless a gap makes relative offsets overflow.
+// rollBase returns the base offset of a new segment for the offsets [first, last]. That is normally the log
+// end offset. After a gap so large that last's offset relative to the log end would not fit in 31 bits, it is
+// `first` instead.
 func (w *writer) rollBase(first, last int64) int64 {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -109,7 +111,7 @@ func (w *writer) roll(t *task.T, base int64) (err error) {
 	w.mu.Lock()
 	deleted := max(w.start, w.nextStart, w.plannedStart) >= base && w.producers.Len() > 0
 	w.mu.Unlock()
-	if deleted { // recovery skips segments below the log start, so only this snapshot has their producers
+	if deleted { // the older segments fall below the log start and recovery skips them, so only this snapshot has their producers
 		if err := w.syncSnapshot(t, base); err != nil {
 			return err
 		}
@@ -138,7 +140,8 @@ func (w *writer) addSegment(s *segment.Segment) {
 	list[len(old)] = s
 	w.namesDirty = true
 	w.segs.Store(&list)
-	// The log end moves to the new segment, so that a read there does not use the sealed one.
+	// Move the position of the log end into the new segment, so that a read at the log end offset does not use the
+	// sealed segment.
 	w.leo = position{max(w.leo.offset, s.Base), s.Base, 0}
 }
 

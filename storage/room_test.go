@@ -25,7 +25,8 @@ func sealRecords(t *task.T, l *Log, from, to int) {
 	sealKeyed(t, l, pairs...)
 }
 
-// onSmallDisk runs main with a compacted log on a disk of 16 MiB, with a reserve of 1 MiB.
+// onSmallDisk calls main with a new compacted log on a 16 MiB disk. The log directory has
+// DirConfig.ReserveBytes set to 1 MiB.
 func onSmallDisk(t *testing.T, cfg Config, main func(t *task.T, m *machine, d *Dir, l *Log)) {
 	m := newMachine(t, 1)
 	m.d.SetCapacity(16 << 20)
@@ -279,7 +280,7 @@ func TestARollLeavesNoTailToLoseWhileSummariesAreMissing(t *testing.T) {
 	m.load(cfg, func(tk *task.T, l *Log) {
 		ensure(full.Fired, "the start had room")
 		tk.Go("housekeeping", l.Dir().Run)
-		tk.Sleep(tk.Now().Add(5 * time.Second)) // until the directory has found room again
+		tk.Sleep(tk.Now().Add(5 * time.Second)) // wait until the directory's background task has noticed that the disk has room again
 		must(l.Append(tk, 0, plainBatch(), Client))
 		rolled := l.active()
 		check(l.Roll(tk))
@@ -374,7 +375,7 @@ func TestALackOfSpaceInALogsSyncLeavesRoomToRestart(t *testing.T) {
 
 func TestCheckpointsShareTheLastInode(t *testing.T) {
 	m := newMachine(t, 1)
-	m.boot(func(tk *task.T, env Env) { // this process reserves no inodes for a full disk
+	m.boot(func(tk *task.T, env Env) { // the disk has no inode limit yet, so this process creates no ballast files to reserve inodes
 		d := openWithReserve(tk, env)
 		for i := range int32(8) {
 			must(must(d.Create(tk, "a", [16]byte{1}, i, Config{})).Append(tk, 0, plainBatch(), Client))
@@ -401,7 +402,7 @@ func TestAStopTakesNoBallastForSnapshots(t *testing.T) {
 			must(must(d.Create(tk, "a", [16]byte{1}, i, Config{})).Append(tk, 0, plainBatch(), Client))
 		}
 		for _, l := range d.Logs() {
-			check(l.active().Seal(tk)) // so that the stop needs no room for the indexes
+			check(l.active().Seal(tk)) // write the indexes now, so that the shutdown below needs no disk space for them
 		}
 		m.d.SetCapacity(m.d.Used())
 		check(d.CloseClean(tk, 1))

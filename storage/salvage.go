@@ -58,7 +58,7 @@ func Salvage(t *task.T, env Env, folder string, dryRun bool) (done []Salvaged, e
 	}
 	defer func() { err = errors.Join(err, d.Close(t)) }()
 	l := d.newLog(topic, [16]byte{}, partition, Config{})
-	l.folder.HasPeers = true // only a log with peers treats missing offsets as damage, and Salvage must find them too
+	l.folder.HasPeers = true // Salvage must find missing offsets, which count as damage only if the partition has other replicas
 	var stored [4]int64
 	for i, file := range []string{checkpoint.LogStartOffsetFile, checkpoint.RecoveryPointFile, checkpoint.HighWatermarkFile, checkpoint.CleanerOffsetFile} {
 		offsets, err := d.readOffsets(t, file)
@@ -86,7 +86,7 @@ func Salvage(t *task.T, env Env, folder string, dryRun bool) (done []Salvaged, e
 		}
 	}
 	if !dryRun && l.folder.Manifest.Exists() {
-		err = l.folder.Manifest.Remove(t) // without its list of valid segment versions, the log accepts outdated segments as they are
+		err = l.folder.Manifest.Remove(t) // the manifest lists the valid versions of segments; once it is gone, the log accepts outdated ones
 	}
 	return done, err
 }

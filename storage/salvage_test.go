@@ -11,7 +11,7 @@ import (
 	"seedlog/storage/record"
 )
 
-// flakyDisk fails one read of a .log file.
+// flakyDisk lets *readsLeft reads of .log files succeed, and fails the next one. Later reads succeed again.
 type flakyDisk struct {
 	disk.Disk
 	readsLeft *int

@@ -45,7 +45,7 @@ func ScanIntactLog(t *task.T, d disk.Disk, path string, from int64, visit func(h
 			return err
 		}
 		more, err := segment.ScanFile(t, f, in.Size, from, visit)
-		_ = f.Close(t) // nothing was written
+		_ = f.Close(t) // the file was only read, so a failed close does not matter
 		if err != nil || !more {
 			return err
 		}

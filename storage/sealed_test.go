@@ -33,7 +33,7 @@ func TestARollAtTheRecoveryPointLowersIt(t *testing.T) {
 			d := openDir(tk, env, "/data/logs")
 			l := must(d.Load(tk, cfgOf, nil))[0]
 			l.mu.Lock()
-			l.syncer.syncing = true // blocks all syncs
+			l.syncer.syncing = true // pretend that a sync is running, so that no real one can start
 			l.mu.Unlock()
 			must(l.Append(tk, 0, plainBatch(), Client))
 			if len(*l.segs.Load()) != 2 {
@@ -114,7 +114,7 @@ func TestATruncationToTheRecoveryPointLowersIt(t *testing.T) {
 		check(d.CheckpointRecoveryPoints(tk))
 		check(l.TruncateTo(tk, at))
 		l.mu.Lock()
-		l.syncer.syncing = true // blocks all syncs
+		l.syncer.syncing = true // pretend that a sync is running, so that no real one can start
 		l.mu.Unlock()
 		check(l.Roll(tk))
 		if points := must(d.readOffsets(tk, checkpoint.RecoveryPointFile)); points["a-0"] >= at {
@@ -142,8 +142,8 @@ func TestAFutureLogsRecoveryPointStaysValidAfterExchange(t *testing.T) {
 	})
 }
 
-// A truncation that fails because the directory is offline must not block later syncs, since the metadata log
-// stays online on a full disk.
+// A full disk takes the log directory offline, but the metadata log in it stays online. A truncation of that
+// log that fails in this state must therefore not block its later syncs.
 func TestAFailedTruncationDoesNotBlockSyncs(t *testing.T) {
 	m := newMachine(t, 6)
 	m.boot(func(tk *task.T, env Env) {

@@ -25,7 +25,7 @@ func (w *writer) takePoint(t *task.T) *pendingPoint {
 	}
 	s := w.active()
 	if w.folder.Load(t, s) != nil {
-		return nil // a repair will follow
+		return nil // if the segment is damaged, Load has already marked it to be scanned and repaired
 	}
 	if err := s.WriteIndexes(t, true); err != nil {
 		_ = w.failed(t, err)
@@ -40,7 +40,7 @@ func (w *writer) takePoint(t *task.T) *pendingPoint {
 	p.Prefix = s.Prefix(end, epoch)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.namesDirty = w.namesDirty || p.Txns.Bytes > 0 // the .txnindex may be newer than the last sync of the folder
+	w.namesDirty = w.namesDirty || p.Txns.Bytes > 0 // the .txnindex file may have been created since the log's folder was last synced
 	p.indexSync = w.syncer.requestIndexSync()
 	return p
 }

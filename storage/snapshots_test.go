@@ -35,8 +35,9 @@ func (m *batchList) verifySnapshots(t *task.T, l *Log) {
 	}
 }
 
-// snapshotted creates a log with 8 records of one idempotent producer, and snapshots at offsets 2, 4 and 6.
-// Nothing is durable, because the sync of rolled segments is disabled.
+// snapshotted creates a log with 8 records of one idempotent producer, and producer snapshots at offsets 2, 4
+// and 6. Nothing is durable: setting l.syncer.flushing keeps the log from starting the task that syncs rolled
+// segments.
 func snapshotted(t *task.T, d *Dir) *Log {
 	l := must(d.Create(t, "a", [16]byte{1}, 0, Config{}))
 	l.mu.Lock()
@@ -148,7 +149,7 @@ func TestDeletedRecordsKeepTheirProducerOverAPowerLoss(t *testing.T) {
 			check(l.Flush(tk))
 			l.SetHighWatermark(1)
 			l.mu.Lock()
-			l.syncer.flushing = true // the rolled segment is never synced
+			l.syncer.flushing = true // pretend that the task that syncs rolled segments is running, so that it never starts
 			l.mu.Unlock()
 			if seed%2 == 0 {
 				must(l.DeleteRecords(tk, 1))
@@ -181,7 +182,7 @@ func TestSyncDuringARollLeavesTheSnapshotToTheNext(t *testing.T) {
 			g.Go("flush", func(t *task.T) {
 				for len(*l.segs.Load()) == 1 {
 					l.mu.Lock()
-					l.synced = 0 // as if something had been appended
+					l.synced = 0 // pretend that the log has unsynced records, so that Flush really syncs
 					l.mu.Unlock()
 					check(l.Flush(t))
 				}
@@ -235,7 +236,7 @@ func TestAFailedRecoveryKeepsTheSnapshotBeforeTheFirstSegment(t *testing.T) {
 	const folder = "/data/logs/a-0"
 	m.boot(func(tk *task.T, env Env) { snapshotted(tk, openDir(tk, env, "/data/logs")) })
 	for _, suffix := range []string{".log", layout.OffsetsSuffix, layout.TimesSuffix} {
-		m.d.RemoveFile(layout.SegmentName(folder, 0, suffix)) // as retention does
+		m.d.RemoveFile(layout.SegmentName(folder, 0, suffix)) // delete the first segment's files, as retention would
 	}
 	m.d.SetRate(simdisk.WriteError, 1, func(path string) bool { return strings.Contains(path, layout.SnapshotSuffix) })
 	m.boot(func(tk *task.T, env Env) {

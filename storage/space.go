@@ -35,7 +35,7 @@ func (d *Dir) reclaim(t *task.T) {
 	}
 	for _, l := range d.Logs() {
 		if o := l.Offsets(); o.LogStart == o.LogEnd && l.Size() > 0 && l.topic != MetadataTopic {
-			_ = l.dropDeletedSegments(t) // the error can be ignored, because it has taken the log offline
+			_ = l.dropDeletedSegments(t) // a failure takes the log offline, so the error needs no handling here
 		}
 	}
 	d.trash.UnlinkDue(t, clock.Never)
@@ -58,8 +58,9 @@ func (l *Log) dropDeletedSegments(t *task.T) error {
 	return w.moveStart(t, o.LogEnd)
 }
 
-// admit returns ErrFull unless n bytes may be appended. Appends to the metadata log are never refused, because
-// the topic deletions that would free space must be recorded there.
+// admit returns ErrFull unless n bytes may be appended. An append with priority may use half of the
+// directory's reserve of free space. Appends to the metadata log are never refused, because the topic
+// deletions that would free space must be recorded there.
 func (w *writer) admit(t *task.T, n int, priority bool) error {
 	if w.Dir().space.BeginUse(t); n == 0 || w.topic == MetadataTopic {
 		return nil
@@ -70,9 +71,12 @@ func (w *writer) admit(t *task.T, n int, priority bool) error {
 	return w.Dir().space.Admit(t, int64(n), priority)
 }
 
-// writeBatches writes at the end of the active segment. If another process has filled the disk, it undoes the
-// write and returns ErrFull. Staged batches (see stage.go) cannot be refused, because they already have their
-// offsets. For them, and for the metadata log, it frees space from the ballast instead.
+// writeBatches writes batches at the end of the active segment. If another process has filled the disk, it
+// undoes the write and returns ErrFull.
+//
+// Two kinds of writes cannot be refused: those to the metadata log, and those of staged batches, which have
+// waited in memory for a group commit and already have their offsets. On a full disk, these writes get space
+// from the ballast, the filler files kept for emergencies (see [Dir.ReleaseBallast]).
 func (w *writer) writeBatches(t *task.T, s *segment.Segment, batches []byte, at int64) error {
 	if err := w.storeDeferredEpoch(t); err != nil {
 		return err
@@ -111,7 +115,8 @@ func (w *writer) writeBatches(t *task.T, s *segment.Segment, batches []byte, at 
 }
 
 // Disk returns the disk through which callers should access their own files in the log directory. Its calls
-// wait for a free descriptor, and take space from the ballast when the disk is full.
+// wait for a free descriptor, and take space from the ballast (see [Dir.ReleaseBallast]) when the disk is
+// full.
 func (d *Dir) Disk() disk.Disk { return d.env.Disk }
 
 // guardedDir adapts a Dir to space.Owner.

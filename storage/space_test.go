@@ -23,7 +23,8 @@ func openWithReserve(t *task.T, env Env) *Dir {
 	return must(OpenDir(t, env, "/data/logs", DirConfig{BallastBytes: 1 << 20, ReserveBytes: 1 << 20}))
 }
 
-// fillLog appends until ErrFull, and returns the number of bytes accepted.
+// fillLog appends batches to l until an append fails with ErrFull, and returns the number of bytes appended.
+// The log must stay online.
 func fillLog(t *task.T, l *Log, origin Origin) (bytes int) {
 	for {
 		b := batchOf(1, 10_000, 0, nil)

@@ -16,8 +16,8 @@ import (
 // Staged batches are above the log end offset, so readers, indexes and checkpoints do not see them. Any other
 // change of the log writes them first (see Log.enter).
 const (
-	stageBatchMax = 32 << 10  // copying a larger batch costs more than the system call it saves
-	stageBytes    = 256 << 10 // limit for one log
+	stageBatchMax = 32 << 10  // the largest batch that is staged; copying a larger one costs more than the system call it saves
+	stageBytes    = 256 << 10 // the most bytes that one log may have staged
 	stagesPerDir  = 32        // limit on the logs that may have staged batches at a time; the others write each batch at once
 )
 
@@ -95,21 +95,21 @@ func (w *writer) writeStaged(t *task.T) error {
 	return err
 }
 
-// enter takes the Gate and writes any staged batches. If that write fails, Err returns the error. A leader's
-// append uses enterStaged instead.
+// enter takes l.gate, the lock for changing the log, and writes any staged batches. If that write fails, l.Err
+// returns the error. A leader's append uses enterStaged instead.
 func (l *Log) enter(t *task.T) *writer {
 	w := l.enterStaged(t)
 	_ = w.writeStaged(t)
 	return w
 }
 
-// enterStaged takes the Gate and leaves staged batches in memory.
+// enterStaged is like enter, but leaves staged batches in memory.
 func (l *Log) enterStaged(t *task.T) *writer {
 	l.gate.Enter(t)
 	return &l.writer
 }
 
-// takeStage lends an empty stage, or nil if all are in use.
+// takeStage returns an empty stage from the directory's pool, or nil if all stages are in use.
 func (d *Dir) takeStage() *stage {
 	d.mu.Lock()
 	defer d.mu.Unlock()

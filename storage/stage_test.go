@@ -55,7 +55,8 @@ func TestStagingChangesNoResultAndNoFile(t *testing.T) {
 	})
 }
 
-// runRandomSteps runs random operations on a log, and returns their results followed by the log's files.
+// runRandomSteps runs random operations on a log, and returns their results followed by the contents of the
+// log's files. Client batches are written as by Log.Stage if stage is true, and as by Log.Append otherwise.
 func runRandomSteps(tb testTB, seed uint64, steps int, stage bool) (results []string) {
 	r := rand.New(rand.NewPCG(seed, 2))
 	cfg := Config{
@@ -89,7 +90,7 @@ func runRandomSteps(tb testTB, seed uint64, steps int, stage bool) (results []st
 				ts += int64(r.IntN(2000) - 300)
 				seq := int32(0)
 				if known := l.Producers(); len(known) > 0 {
-					seq = max(known[0].LastSeq()+[]int32{1, 1, 1, 1, 1, 2, 0, -2}[r.IntN(8)], 0) // gaps and repeats, too
+					seq = max(known[0].LastSeq()+[]int32{1, 1, 1, 1, 1, 2, 0, -2}[r.IntN(8)], 0) // usually the next sequence number, but sometimes a gap or a duplicate
 				}
 				info, err := l.append(t, epoch, batchOf(1, r.IntN(600), ts, idempotent(7, 0, seq)), Client, stage)
 				note(info.BaseOffset, info.Duplicate, err)
@@ -160,7 +161,7 @@ func TestStagingTakesBoundedMemory(t *testing.T) {
 		must(late.Stage(t, 0, plainBatch()))
 		expectEnds(late, 0, 2, 2)
 
-		check(d.Delete(t, l)) // frees the log's buffer of staged batches
+		check(d.Delete(t, l)) // a directory has only stagesPerDir staging buffers; deleting l frees one for the log `late`
 		must(late.Stage(t, 0, plainBatch()))
 		expectEnds(late, 0, 2, 3)
 		for range 3 * stageBytes / len(plainBatch()) {

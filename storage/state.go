@@ -22,13 +22,13 @@ type writer struct {
 	gaps        gapMarker
 }
 
-// The other types here are guarded by the log's mu.
+// The fields of the remaining types in this file are guarded by Log.mu.
 
 // offsetState is where a log begins and ends.
 //
 //   - start ≤ hw.offset ≤ leo.offset, and leo is at the end of the active segment.
 //   - start is below the first segment only in a tiered log, and hw never is.
-//   - The positions in hw, lso and recent are of the current generation, or unresolved.
+//   - Each file position in hw, lso and recent is unresolved, or valid since the last truncation.
 type offsetState struct {
 	start       int64
 	nextStart   int64 // the new log start offset, while it is being checkpointed
@@ -38,13 +38,14 @@ type offsetState struct {
 	lso         position // the position of the last stable offset, if known
 	recent      recent
 	truncations int64 // the log's "generation"; a read or sync is retried if this count changes while it runs
-	audited     int64 // Audit has reported all lower generations
+	audited     int64 // truncations+1 as of Audit's last StateRestored report, so that Audit reports once per generation
 }
 
 // historyState is the state derived from all batches, including staged ones.
 //
-//   - An epoch is durable before its first batch is written. Only BeginEpoch caches an epoch before storing it.
-//   - fence never goes back.
+//   - A leader epoch is on disk before its first batch is written.
+//   - Only BeginEpoch adds an epoch to the in-memory cache before that epoch is on disk.
+//   - fence never decreases.
 type historyState struct {
 	epochs    epoch.Cache
 	fence     int32 // a leader's append with an epoch below this is refused
@@ -56,7 +57,7 @@ type historyState struct {
 //   - synced ≤ leo.offset.
 //   - The recovery point passes neither synced nor the base of a segment in sealedDirty.
 type syncState struct {
-	synced      int64              // everything below is durable
+	synced      int64              // all records below this offset are durable
 	pointMax    int64              // bounds the recovery point while a truncation is under way
 	sealedDirty []*segment.Segment // sealed segments whose files are not all durable yet
 	namesDirty  bool               // the folder has unsynced entries
@@ -72,9 +73,9 @@ type serviceState struct {
 	jitterMs   int64 // subtracted from segment.ms for the active segment
 	err        error
 	closed     bool
-	unloaded   bool // see Unloaded
-	unclean    bool // see WasUnclean
-	lostTail   bool // see LostTail
+	unloaded   bool // the log is offline because its recovery met damage; see Unloaded
+	unclean    bool // the log was recovered after an unclean shutdown; see WasUnclean
+	lostTail   bool // loading found durable records missing from the log's end; see LostTail
 }
 
 // cleanupState is a log's state for retention and compaction.
@@ -84,7 +85,8 @@ type serviceState struct {
 //   - The cleaner offset does not reach into the active segment.
 type cleanupState struct {
 	cuts int64
-	// plannedStart is the highest log start offset of a StartMove. It may be checkpointed already.
+	// plannedStart is the highest log start offset that any [StartMove] has planned for this log. That offset may
+	// be in the checkpoint file already, even if the move has not finished.
 	plannedStart int64
 	progress     logview.Progress
 }

@@ -12,10 +12,10 @@ import (
 )
 
 // syncer runs the syncs of one log, and lets concurrent callers share them (group commit). It never takes the
-// log's Gate, so appends continue during a sync.
+// log's Gate (its write lock), so appends continue during a sync.
 //
-//   - One task syncs at a time. A shared sync or a writeback does not start while a truncation has set pointMax.
-//   - A sync raises the synced end only if the log's generation did not change during it.
+//   - One task syncs at a time. No shared sync or writeback starts during a truncation, which sets pointMax.
+//   - A sync raises the synced end only if the log was not truncated while the sync ran.
 //   - A failed sync takes the log offline and is never retried.
 type syncer struct {
 	owner  syncOwner
@@ -23,8 +23,8 @@ type syncer struct {
 	segs   *task.Published[[]*segment.Segment]
 
 	mu      *task.Mutex   // the log's mutex; guards the fields below
-	offsets *offsetState  // read only
-	service *serviceState // read only
+	offsets *offsetState  // the syncer only reads this
+	service *serviceState // the syncer only reads this
 	state   *syncState
 
 	syncing    bool // a task is syncing or starting a writeback
@@ -81,7 +81,7 @@ func (s *syncer) until(t *task.T, done func() bool) error {
 			return nil
 		}
 		if s.syncing || s.state.pointMax != noPointMax {
-			// Wait for the sync or truncation in progress. Truncated data needs no sync.
+			// Wait for the sync or truncation in progress. After a truncation, the data may be gone and need no sync.
 			s.waiters = append(s.waiters, t)
 			s.mu.Unlock()
 			s.await(t)
@@ -194,7 +194,7 @@ func (s *syncer) syncOnce(t *task.T) error {
 	if err == nil {
 		err = s.folder.StoreSummaries(t, summaries)
 	}
-	if n := len(sealed); err == nil && n > 0 && sealed[n-1] == segs[len(segs)-1] { // only a clean shutdown seals the last segment
+	if n := len(sealed); err == nil && n > 0 && sealed[n-1] == segs[len(segs)-1] { // the last segment is sealed, which means that the log is shutting down cleanly
 		err = s.folder.PruneSummaries(t)
 	}
 	s.mu.Lock()
@@ -213,8 +213,8 @@ func (s *syncer) syncOnce(t *task.T) error {
 	}
 	s.mu.Lock()
 	if generation != s.offsets.truncations {
-		// The sync may not cover the current contents: a truncated segment may even have been refilled and sealed
-		// again. The caller retries.
+		// The log was truncated during the sync, so the sync may not cover its current contents. A truncated segment
+		// may even have been refilled and sealed again. The caller retries.
 		s.mu.Unlock()
 		return nil
 	}

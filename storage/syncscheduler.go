@@ -12,7 +12,8 @@ const (
 	// A log reports its growth to the scheduler only in steps of DirConfig.SyncBytes/syncSteps bytes. That way
 	// appends seldom take the scheduler's lock, and many slow logs do not cause a burst of small syncs.
 	syncSteps = 128
-	// A call of syncRound uses one more task for every logsPerSyncer logs, up to syncersMax tasks.
+	// syncRound syncs logs in parallel. It uses one task, plus one for every logsPerSyncer logs, and at most
+	// syncersMax in total.
 	syncersMax, logsPerSyncer = 4, 16
 )
 

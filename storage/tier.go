@@ -19,10 +19,10 @@ type tier struct {
 
 	mu      *task.Mutex   // the log's mutex; guards the fields below
 	offsets *offsetState  // only offsets.start is used
-	service *serviceState // read only
+	service *serviceState // the log's state, which tier reads but never changes
 
-	evicted folder.Eviction // changing it also requires the log's Gate
-	forgot  bool            // forgetRemote has raised the log start, but epochs and producers are not updated yet
+	evicted folder.Eviction // the latest eviction stored on disk; changing it requires both mu and the log's Gate
+	forgot  bool            // forgetRemote has raised the log start, but the epoch cache and producer state do not reflect that yet
 }
 
 // tierOwner is the part of a log that its tier uses.
@@ -80,8 +80,9 @@ func (r *tier) takeForgotten() (start int64, ok bool) {
 // storeEviction durably records that the segments below the given offset are evicted. Deleting their files is
 // not enough, because a power loss may bring any of the files back. The caller holds the log's Gate.
 //
-// After a change of generation, the old record is what tells recovery that the remote log was abandoned and
-// the log start has risen. So the log start is checkpointed before that record is replaced.
+// If the stored eviction has an older generation, recovery infers from that mismatch that the remote log was
+// abandoned and the log start has risen. Overwriting the stored eviction removes this evidence, so the log
+// start is checkpointed first.
 func (r *tier) storeEviction(t *task.T, generation, below int64) error {
 	if r.evicted.Happened && r.evicted.Generation != generation {
 		if err := r.owner.checkpointStart(t); err != nil {

@@ -26,8 +26,9 @@ func (l *Log) LocalStartOffset() int64 {
 	return l.tier.localStart()
 }
 
-// HasEvicted reports whether segments may have been evicted to the remote log of the current generation. That
-// includes a log that was already tiered when it was created or found without segments.
+// HasEvicted reports whether some of the log's segments may exist only in the remote log of the current
+// Config.TierGeneration. It also returns true if tiering was already enabled when the log was created, or when
+// the log was opened without segments.
 func (l *Log) HasEvicted() bool { return l.tier.hasEvicted() }
 
 // EvictedBelow returns an offset that the remote log of the current Config.TierGeneration is known to have
@@ -166,8 +167,8 @@ type RemotePrefix struct {
 	Epochs        []epoch.Entry
 	// Producers is a producer snapshot at End. It is empty if the remote log has no such snapshot.
 	Producers []byte
-	// Incomplete means that the object store has lost records that the local log has. RestartAfter then sets all local
-	// records aside.
+	// Incomplete means that the object store has lost records that the local log still has. RestartAfter then sets
+	// all local records aside on disk instead of deleting them.
 	Incomplete bool
 }
 
@@ -245,7 +246,7 @@ func (w *writer) restartAt(t *task.T, generation, uploaded int64, epochs epoch.C
 	if err := w.lowerMark(t, committed); err != nil {
 		return err
 	}
-	w.liftRecoveryPoint() // let syncs resume now, because applyForgotten may delete records
+	w.liftRecoveryPoint() // resume syncs first, because applyForgotten may delete the records below a raised log start
 	return w.applyForgotten(t)
 }
 

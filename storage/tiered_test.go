@@ -18,7 +18,8 @@ import (
 
 var tieredConfig = Config{SegmentBytes: 1000, Tiered: true, Delete: true, RetentionMs: -1, RetentionBytes: -1}
 
-// tieredLog creates a durable log with a batch at each offset below 40, by producer 7 in the leader epoch offset/10.
+// tieredLog creates a tiered log with 40 committed and synced batches of one record each, all from producer 7.
+// The leader epoch starts at 0 and rises every 10 offsets.
 func tieredLog(t *task.T, env Env) *Log {
 	d := openDir(t, env, "/data/logs")
 	l := must(d.Create(t, "t", [16]byte{1}, 0, tieredConfig))
@@ -134,9 +135,9 @@ func TestALogForgetsTheRemoteLogOfAnotherGeneration(t *testing.T) {
 	}
 }
 
-// A log without tiering need not checkpoint a raised log start at once, because it is the first segment's base
-// offset. A tiered log may start below its first local segment, so a startup must checkpoint the log start
-// before tiering can be enabled.
+// Without tiering, a raised log start need not be checkpointed at once, because recovery derives it from the
+// first segment's base offset. That does not work for a tiered log, which may start below its first local
+// segment. Loading a log must therefore checkpoint its start, in case tiering is enabled later.
 func TestAStartStoresTheLogStartBeforeTieringIsEnabled(t *testing.T) {
 	m := newMachine(t, 1)
 	m.boot(func(tk *task.T, env Env) {
@@ -170,7 +171,7 @@ func TestADeletionDoesNotLowerAStartThatDisablingHasRaised(t *testing.T) {
 		g := t.Group().Sub("disable")
 		defer g.Stop()
 		g.Go("disable", func(t *task.T) {
-			t.Sleep(t.Now().Add(time.Microsecond)) // wait until the deletion is writing its checkpoint
+			t.Sleep(t.Now().Add(time.Microsecond)) // wait until MoveLogStart, below, is writing its checkpoint
 			l.SetConfig(Config{TierGeneration: 1})
 		})
 		check(l.MoveLogStart(t, 5))
@@ -183,7 +184,7 @@ func TestOnlyDeletionRaisesTheStartOfATieredLog(t *testing.T) {
 	newMachine(t, 1).boot(func(t *task.T, env Env) {
 		l := tieredLog(t, env)
 		_, err := l.Evict(t, 0, 24, 1)
-		expectThat(errors.Is(err, ErrInterrupted), l) // the given leader epoch differs from the local one
+		expectThat(errors.Is(err, ErrInterrupted), l) // Evict was given leader epoch 1, but offset 23 has epoch 2
 		must(l.Evict(t, 0, 24, 2))
 		tight := tieredConfig
 		tight.RetentionBytes = 1

@@ -16,7 +16,8 @@ func (l *Log) OffsetForTime(t *task.T, ts int64) (TimeOffset, error) {
 	})
 }
 
-// MaxTimestamp finds the first record with the largest timestamp, offset -1 if none has one.
+// MaxTimestamp returns the first record with the largest timestamp. The result's offset is -1 if no record has
+// a timestamp.
 func (l *Log) MaxTimestamp(t *task.T) (TimeOffset, error) {
 	return l.lookupTime(t, func(segs []*segment.Segment, start int64) (read.TimeOffset, error) {
 		return read.Newest(t, &l.folder, segs, start)

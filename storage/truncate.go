@@ -196,7 +196,8 @@ func (w *writer) truncateFiles(t *task.T, keep *segment.Segment, gone []*segment
 		return err
 	}
 	for _, s := range slices.Backward(gone) {
-		// Readers that have the file open must not send the removed batches.
+		// Passing true makes Discard empty the .log file, so that readers that still have it open cannot send the
+		// removed batches.
 		if err := w.folder.Discard(t, s, true); err != nil {
 			return err
 		}
@@ -346,9 +347,9 @@ func (l *Log) MoveLogStart(t *task.T, to int64) error {
 }
 
 // moveStart raises the log start and removes the segments below it. It checkpoints the new start first, so
-// that a crash cannot bring back the old start. That would be wrong in three ways: clients may have seen the
-// new start, the leader epochs below it are gone, and a power loss may bring back only some of the removed
-// segments.
+// that a crash cannot bring back the old start. Returning to the old start would be wrong for three reasons.
+// Clients may have seen the new start. The leader epochs below the new start are gone. A power loss may bring
+// back only some of the removed segments.
 func (w *writer) moveStart(t *task.T, to int64) error {
 	if err := w.keepProducersBelow(t, to); err != nil {
 		return err
@@ -383,7 +384,7 @@ func (w *writer) keepProducersBelow(t *task.T, start int64) error {
 	if !pending {
 		return nil
 	}
-	if err := w.Err(); err != nil { // the folder of a deleted log may be gone
+	if err := w.Err(); err != nil { // stop if the log has been deleted, because its folder may be gone
 		return err
 	}
 	return w.syncSnapshot(t, segs[n].Base)
@@ -398,7 +399,7 @@ func (w *writer) applyStart(t *task.T, to int64) (err error) {
 		n++
 	}
 	w.mu.Lock()
-	w.start, w.nextStart = max(w.start, to), 0 // w.start may have risen meanwhile if tiered storage was disabled
+	w.start, w.nextStart = max(w.start, to), 0 // keep the maximum, because disabling tiered storage may have raised w.start meanwhile
 	if w.hw.offset < to {
 		w.hw = w.locate(to)
 		w.producers.OnHighWatermark(to)

@@ -6,8 +6,10 @@ import (
 	"seedlog/storage/record"
 )
 
-// StartVerification calls [producer.State.StartVerification]. It also returns the coordinator epoch of the
-// producer's last marker, or -1. The returned Verification is valid in the current leader epoch only.
+// StartVerification returns the Verification to pass along with a producer's transactional batch, or nil if
+// its transaction is already open on this partition; see [producer.State.StartVerification]. The Verification
+// is valid in the current leader epoch only. The second result is the coordinator epoch of the producer's last
+// marker, or -1.
 func (l *Log) StartVerification(id int64, epoch int16, firstSeq int32, nowMs int64) (v *producer.Verification, coordinatorEpoch int32, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -17,8 +17,8 @@ const (
 
 // AppendInfo is the result of an append.
 type AppendInfo struct {
-	BaseOffset      int64 // of the first batch
-	LastOffset      int64 // of the last batch
+	BaseOffset      int64 // the base offset of the first batch
+	LastOffset      int64 // the last offset of the last batch
 	LogAppendTimeMs int64 // -1 unless message.timestamp.type is LogAppendTime
 	LogStartOffset  int64
 	Duplicate       bool // the offsets are those of the earlier append; nothing was written
@@ -55,7 +55,8 @@ type Fetched struct {
 	// the last one short. The first batch contains the requested offset, or is the first after it.
 	Ranges []*disk.Range
 	Size   int64 // total bytes in Ranges
-	// FirstBatchIncomplete is set if the first batch exceeds Read's size limit and minOne was false.
+	// FirstBatchIncomplete is set if the first batch exceeds Read's size limit, and the caller did not ask for at
+	// least one whole batch (Read's minOne argument).
 	FirstBatchIncomplete bool
 	Aborted              []AbortedTxn
 
@@ -70,7 +71,7 @@ type Fetched struct {
 	NextOffset int64
 
 	scratch []byte
-	copied  bool // the ranges are copied and released at once, not sent
+	copied  bool // set if the ranges will be copied into memory and released at once, rather than sent to a socket
 }
 
 // Release unpins the ranges. Further calls do nothing.

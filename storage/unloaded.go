@@ -40,7 +40,8 @@ func (l *Log) surveyUnloaded(t *task.T) error {
 	return w.surveyFiles(t, false)
 }
 
-// surveyFiles gives an unloaded log the segments and epochs that a survey finds.
+// surveyFiles scans the files of an unloaded log for damage, and stores the segments and leader epochs that it
+// finds in the log. Unless its last argument is true, the scan may stop at the first damage.
 func (w *writer) surveyFiles(t *task.T, all bool) error {
 	segs, epochs, err := w.repairer().SurveyFiles(t, all)
 	if err != nil {
@@ -65,7 +66,8 @@ func (w *writer) resetSegments(t *task.T, segs []*segment.Segment) {
 	}
 }
 
-// Reload recovers an unloaded log after its repair. SetConfig must not be called meanwhile.
+// Reload runs recovery again on an unloaded log whose damage has been repaired, and brings the log online.
+// SetConfig must not be called meanwhile.
 func (l *Log) Reload(t *task.T) error {
 	w := l.enter(t)
 	defer l.gate.Leave(t)

@@ -93,13 +93,14 @@ func (m *batchList) verifyEpochs(l *Log) {
 	}
 	c.TruncateFromStart(m.start)
 	got := l.Epochs()
-	// An epoch whose batches were all deleted stays, beginning at the log start.
+	// The log's cache may keep an epoch whose batches were all deleted, with the log start as its start offset.
+	// The rebuilt cache cannot have that entry, so leave it out of the comparison.
 	if len(got) > 0 && (c.Len() == 0 || got[0].Epoch < must1(c.Earliest()).Epoch) && got[0].Start == m.start {
 		got = got[1:]
 	}
 	want := c.Entries()
 	if len(got) > 0 && len(want) > 0 && got[0].Epoch == want[0].Epoch {
-		want[0].Start = got[0].Start // the first batch may begin below the log start
+		want[0].Start = got[0].Start // do not compare the first epoch's start offset, because its first batch may begin below the log start
 	}
 	if !slices.Equal(got, want) {
 		panic(fmt.Sprintf("epochs %v, rebuilt %v, %v", l.Epochs(), c.Entries(), m))

@@ -46,7 +46,7 @@ type machine struct {
 	d      *simdisk.Disk
 	events *events
 	n      int
-	rt     *sched.Runtime // of the current process
+	rt     *sched.Runtime // the runtime of the process that boot started last
 }
 
 func newMachine(tb testTB, seed uint64) *machine {
@@ -77,7 +77,7 @@ func (m *machine) boot(main func(t *task.T, env Env)) {
 	mount.Kill()
 }
 
-// onDisk runs main on the machine's real disk, in a directory of the test.
+// onDisk runs main without simulation, on the real file system. It passes main a temporary directory as root.
 func onDisk(tb testing.TB, main func(t *task.T, env Env, root string)) {
 	tb.Helper()
 	rt := live.New(live.Options{})
@@ -113,7 +113,7 @@ func batchOf(n, size int, ts int64, edit func(o *record.Options)) []byte {
 	return must(record.AppendBatch(nil, o, nil, records...))
 }
 
-// idempotent sets a batch's producer ID, epoch and base sequence.
+// idempotent returns an option for batchOf that sets the batch's producer ID, epoch and base sequence.
 func idempotent(id int64, epoch int16, seq int32) func(o *record.Options) {
 	return func(o *record.Options) { o.ProducerID, o.ProducerEpoch, o.BaseSequence = id, epoch, seq }
 }

@@ -57,7 +57,7 @@ type slot[V any] struct {
 
 type level[V any] struct {
 	tick     int64  // the width of a slot, in ticks of the wheel
-	occupied uint32 // a bit for each slot
+	occupied uint32 // bit i is set if slots[i] has an entry
 	slots    [Slots]slot[V]
 }
 
@@ -82,7 +82,7 @@ func ceil(ns int64) int64 {
 	return (ns-1)/TickNs + 1
 }
 
-// Len is the number of pending entries, expired ones that were not popped included.
+// Len returns the number of pending entries, including those that have expired but have not been popped.
 func (w *Wheel[V]) Len() int { return w.n }
 
 // Add schedules e for deadline. If e is already pending in this wheel, it is rescheduled.

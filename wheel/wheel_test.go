@@ -45,7 +45,8 @@ func (m *model) earliest() int64 {
 	return first
 }
 
-// distance draws a delay of any magnitude.
+// distance draws a random delay in nanoseconds. It first draws the order of magnitude, so that both tiny and
+// huge delays occur.
 func distance(t *rapid.T) int64 {
 	return rapid.Int64Range(0, 1<<rapid.IntRange(0, 50).Draw(t, "magnitude")).Draw(t, "distance")
 }
@@ -114,7 +115,7 @@ func TestItBehavesLikeASortedList(t *testing.T) {
 				if ok != (len(m.pending) > 0) {
 					t.Fatalf("NextExpiry: %d, %v with %d pending", at, ok, len(m.pending))
 				}
-				// The next expiry is less than a tick after the earliest deadline.
+				// NextExpiry may be early, but must be less than one tick later than the earliest deadline.
 				if d := m.earliest(); ok && at > m.now && at-wheel.TickNs >= d {
 					t.Fatalf("the next expiry is at %d, a deadline at %d", at, d)
 				}
@@ -128,7 +129,8 @@ func TestItBehavesLikeASortedList(t *testing.T) {
 	})
 }
 
-// drive advances the wheel to each NextExpiry until it is empty.
+// drive advances the wheel from one NextExpiry to the next until the wheel is empty. It returns the number of
+// advances, and the IDs in the order in which they expired. The callback gives each ID's deadline.
 func drive(t *testing.T, w *wheel.Wheel[int], deadline func(id int) int64) (advances int, order []int) {
 	for {
 		at, ok := w.NextExpiry()

@@ -27,10 +27,11 @@ func Check(h *History, r *Restore) checker.Verdict {
 	return j.Verdict
 }
 
-// CheckKept checks that the backup still has the records that the cluster may have lost. The argument "restored"
-// holds a restore of each version of the topics. Together, these must have the records that were acknowledged
-// before r.Complete. CheckKept ignores transactions and compacted topics, because a version may hold only a part
-// of a log.
+// CheckKept checks that the backup still has the records that the cluster may have lost, as in an unclean
+// election. The backup keeps such records as a separate version of the topic (NAME@N in docs/backup.md). The
+// last argument holds a restore of each version. Together, these must have the records that were acknowledged
+// before r.Complete. CheckKept ignores transactions and compacted topics, because a version may hold only a
+// part of a log.
 func CheckKept(h *History, r *Restore, restored []Contents) checker.Verdict {
 	j := newJudge(h, r)
 	for _, w := range j.sends {
@@ -56,7 +57,8 @@ type judge struct {
 	byKey   map[key][]*write
 	commits map[Position][]*write
 	deletes map[string][]*contract.Op
-	// beforeBase holds the sends that History.Base has replaced, by record ID.
+	// beforeBase holds the sends from before History.Base.Since, by record ID. The checks expect the contents of
+	// History.Base in their place.
 	beforeBase map[string]*write
 }
 
@@ -67,7 +69,7 @@ type key struct{ partition, key string }
 type write struct {
 	contract.Op
 	txn *transaction // nil outside of transactions
-	// restored means that consumers find the record.
+	// restored is true if consumers find the record in the restored cluster.
 	restored bool
 }
 
@@ -163,8 +165,8 @@ func (j *judge) included(partition string) bool {
 	return !j.topic(partition).OptedOut && (len(j.r.Topics) == 0 || slices.Contains(j.r.Topics, topicName(partition)))
 }
 
-// due returns by when the backup had a write that was acknowledged at the given time. It returns never if the
-// restore may lack the write.
+// due returns the time by which a write that was acknowledged at the given time must have been in the backup.
+// It returns the constant never if the restore is allowed to lack the write.
 func (j *judge) due(acknowledged time.Duration) time.Duration {
 	if acknowledged < j.r.Complete {
 		return min(j.r.Read.To, j.dueInCalm(acknowledged))
@@ -172,7 +174,8 @@ func (j *judge) due(acknowledged time.Duration) time.Duration {
 	return j.dueInCalm(acknowledged)
 }
 
-// dueInCalm is like due, but relies only on the backup interval.
+// dueInCalm is like due, but ignores Restore.Complete. It relies only on the guarantee that a write is backed
+// up within two intervals while there are no faults (Restore.Calm).
 func (j *judge) dueInCalm(acknowledged time.Duration) time.Duration {
 	if at := max(acknowledged, j.r.Calm.From) + 2*j.h.Interval; at <= min(j.r.Calm.To, j.r.Read.From) {
 		return at
@@ -180,5 +183,6 @@ func (j *judge) dueInCalm(acknowledged time.Duration) time.Duration {
 	return never
 }
 
-// mayCount reports whether a write can be a committed part of the restored cluster's history.
+// mayCount reports whether w may appear as committed in the restored cluster. A transactional write may do so
+// only if the application tried to commit the transaction, and the restore lacks none of its records.
 func (w *write) mayCount() bool { return w.txn == nil || w.txn.commit != nil && w.txn.lacking == nil }

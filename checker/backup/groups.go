@@ -22,7 +22,8 @@ func (j *judge) checkOffsets() {
 func (j *judge) checkOffset(at Position) {
 	j.Count(checker.RestoredOffsets, 1)
 	offset, exists := j.r.Offsets[at]
-	// A restore lowers an offset to the end of the restored log.
+	// Find the commits that could have produced the restored offset. A restore lowers any offset that is beyond
+	// the restored log's end to that end.
 	origins := slices.DeleteFunc(slices.Clone(j.commits[at]), func(w *write) bool {
 		return !exists || !w.mayCount() || min(w.Offset, j.r.Logs[at.Partition].End) != offset
 	})
@@ -42,8 +43,9 @@ func (j *judge) checkOffset(at Position) {
 	}
 }
 
-// checkPipelines checks that the output of transactions has its input, and that each group will process the input
-// of lost output again.
+// checkPipelines checks the pipelines, applications that consume records and produce output from them. If
+// transactional output is restored, its input record must be restored too. If output is lost, the restored
+// group must consume its input again.
 func (j *judge) checkPipelines() {
 	// A pipeline may process one input several times. One of the resulting records in each partition is enough.
 	type result struct {
@@ -71,9 +73,12 @@ func (j *judge) checkPipelines() {
 	}
 }
 
-// skips reports whether a restored group continues after an input record.
+// skips reports whether the restored group would never consume the given input record again. source is the
+// send that wrote that record.
 func (j *judge) skips(in Input, source *write) bool {
-	// If the group has purged the record, the record must return, unless the pipeline before it will write it again.
+	// A record that its consumer has deleted (Topic.Purged) and that the restore does not return is skipped too.
+	// That does not apply if the record's send was too recent to be due in the backup: the upstream pipeline will
+	// then write it again.
 	purged := j.topic(in.Partition).Purged && in.Record.Offset < j.r.Logs[in.Partition].Start && j.due(source.committed()) != never
 	return purged && !j.unreadable(source) || in.Record.Offset < j.r.Offsets[in.Position]
 }

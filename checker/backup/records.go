@@ -54,8 +54,9 @@ func (j *judge) checkDeletions(name string) {
 	}
 }
 
-// findIncompleteTransactions sets transaction.lacking. The records of an incomplete transaction cannot explain
-// the compaction of other records, so one such transaction may reveal another.
+// findIncompleteTransactions sets transaction.lacking for each transaction that has a record missing from the
+// restore. It repeats until nothing changes: once a transaction is found incomplete, its tombstones no longer
+// explain other records' absence as compaction, which may make further transactions incomplete.
 func (j *judge) findIncompleteTransactions() {
 	for found := true; found; {
 		found = false
@@ -67,7 +68,8 @@ func (j *judge) findIncompleteTransactions() {
 	}
 }
 
-// checkSend checks that the restore has a record if it must.
+// checkSend reports a violation if the record sent by w is missing from the restore, although the backup's
+// guarantees require it.
 func (j *judge) checkSend(w *write) {
 	switch j.Count(checker.RestoredRecords, 1); {
 	case !j.missing(w):

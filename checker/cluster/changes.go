@@ -54,10 +54,10 @@ func (q *Quorum) Changed(leader int32, offset int64) {
 	}
 }
 
-// Raised checks I35 for the batch, just appended by leader at offset, that makes a static quorum dynamic by
-// raising kraft.version to 1. The batch must begin with the kraft.version record, followed by a record of the
-// configured voters with their actual directory ids. The two records must be in one batch so that no
-// truncation separates them.
+// Raised checks the batch that makes a static quorum dynamic by raising kraft.version to 1 (I35 in
+// docs/invariants.md). The given leader has just appended that batch at the given offset. The batch must begin
+// with the kraft.version record, followed by a record of the configured voters with their actual directory
+// ids. The two records must be in one batch so that no truncation separates them.
 func (q *Quorum) Raised(leader int32, offset int64) {
 	l := &q.logs[leader-1]
 	at := countBelow(l.batches, offset)
@@ -85,9 +85,9 @@ func (q *Quorum) Raised(leader int32, offset int64) {
 	}
 }
 
-// Answered checks I35 when a voter change is acknowledged to the client. The change added v if votes is true,
-// and removed v otherwise. A majority of the new voters must have synced the change, so that no later election
-// can undo it.
+// Answered checks a voter change that has been acknowledged to the client (I35 in docs/invariants.md). The
+// last argument is true if the change added v, and false if it removed v. A majority of the new voters must
+// have synced the change, so that no later election can undo it.
 func (q *Quorum) Answered(v Voter, votes bool) {
 	if slices.Contains(q.voters, v) == votes {
 		return

@@ -2,10 +2,12 @@ package cluster
 
 import "seedlog/checker"
 
-// Commits records that node's replica of the named partition has set its high watermark. epoch is the latest
-// leader epoch in that replica's log. A client could now read up to highWatermark, so it is treated like a
-// value passed to [Replicas.Told]. Once the partition may have lost records (see [Replicas.Losses]), only the
-// current leader's value is used, because other replicas may not know of the loss.
+// Commits records that the given node's replica of the named partition has set its high watermark. The epoch
+// is the latest leader epoch in that replica's log.
+//
+// A client could now read up to highWatermark, so the checker treats the value as if a client had seen it (see
+// [Replicas.Told]). Once the partition may have lost records, only the current leader's value is used, because
+// other replicas may not know of the loss.
 func (r *Replicas) Commits(node int32, name string, id ID, epoch int32, highWatermark int64) {
 	p, m := r.parts[name], r.State.Find(id, index(name))
 	if p == nil || m == nil || p.id != id {

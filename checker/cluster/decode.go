@@ -60,7 +60,7 @@ type (
 		id               int32
 		epoch            int64
 		fenced, shutting int8 // 1 yes, -1 no, 0 unchanged
-		dirs             []ID // none: unchanged
+		dirs             []ID // empty if the broker's log directories are unchanged
 	}
 	featureLevel struct {
 		name  string
@@ -78,7 +78,7 @@ type (
 	endTransaction   struct{}
 	abortTransaction struct{}
 	noOp             struct{}
-	// keyedRecord sets or removes an ACL or a quota.
+	// keyedRecord sets or removes an ACL, a quota or a delegation token.
 	keyedRecord struct {
 		key, value string
 		removed    bool
@@ -295,8 +295,8 @@ func (r *reader) featureRanges() (out []featureRange) {
 func (r *reader) registerController() any {
 	rec := registerController{id: r.int32()}
 	rec.rest = string(r.b)
-	r.uuid() // incarnation
-	r.bool() // migrating
+	r.uuid() // skip the incarnation ID
+	r.bool() // skip the ZooKeeper migration flag
 	r.skipListeners()
 	rec.features = r.featureRanges()
 	return rec

@@ -19,7 +19,7 @@ func (s *State) Unclean(topic string) bool {
 // A leader elected under an exception must be marked as recovering (KIP-704).
 func (s *State) checkElection(was, p *Partition, at int64) {
 	if reassignmentEnded(was, p) && sameSet(p.Replicas, target(was)) {
-		return // completing a reassignment adds to the ISR and elects in one record
+		return // the leader may be new to the ISR: the record that completes a reassignment can both add and elect it
 	}
 	if p.Leader < 0 || was.Member(p.Leader) && !(p.recovering && s.dirLost(was, p.Leader)) {
 		return
@@ -63,9 +63,9 @@ func (s *State) mayLead(p *Partition, brokers []int32) []int32 {
 	})
 }
 
-// checkUncleanElections checks I3 for the unclean elections in the current metadata batch: no ISR or ELR
-// member could have become the leader instead. It runs at the end of the batch, because the record that fences
-// a broker follows the elections that the fencing causes.
+// checkUncleanElections checks, for each unclean election in the current metadata batch, that no ISR or ELR
+// member could have become the leader instead (invariant I3). It runs at the end of the batch, because the
+// record that fences a broker follows the elections that the fencing causes.
 func (s *State) checkUncleanElections() {
 	for _, e := range s.uncleanElections {
 		if alive := s.mayLead(e.p, e.alive); len(alive) > 0 {
@@ -74,9 +74,9 @@ func (s *State) checkUncleanElections() {
 	}
 }
 
-// checkReassignment checks I33 when a reassignment completes. The added replicas must be in the ISR, and so
-// must all target replicas if the replication factor shrinks. An ISR or ELR member may be removed only if
-// min.insync.replicas remain.
+// checkReassignment checks the completion of a reassignment (invariant I33). The added replicas must be in the
+// ISR, and so must all target replicas if the replication factor shrinks. An ISR or ELR member may be removed
+// only if at least min.insync.replicas members remain in the ISR.
 func (s *State) checkReassignment(was, now *Partition, at int64) {
 	target := target(was)
 	if !reassignmentEnded(was, now) || !sameSet(now.Replicas, target) {

@@ -10,7 +10,7 @@ import (
 	"seedlog/checker/logfile"
 )
 
-// writer encodes what decode reads.
+// writer builds the bytes of a metadata record, as input for the package's decode function.
 type writer struct{ b []byte }
 
 func (w *writer) uvarint(v uint64) *writer { w.b = binary.AppendUvarint(w.b, v); return w }
@@ -149,7 +149,8 @@ func replicaDirsRec(id ID, dirs ...byte) []byte {
 	return rec(5, 2).i32(0).id(id).uvarint(1).tag(8, in).b
 }
 
-// dirsRec sets a broker's directories.
+// dirsRec encodes a BrokerRegistrationChangeRecord that sets a broker's log directories. Each directory is
+// given by the last byte of its ID.
 func dirsRec(id int32, epoch int64, dirs ...byte) []byte {
 	in := new(writer).uvarint(uint64(len(dirs) + 1))
 	for _, d := range dirs {
@@ -164,7 +165,8 @@ func configRec(topic, name, value string) []byte {
 	return rec(4, 0).i8(2).str(topic).str(name).str(value).uvarint(0).b
 }
 
-// batch returns a batch of values. control is their control record type, or -1 for data.
+// batch returns a batch with one record per value. The control argument is the control record type of all its
+// records, or -1 for a data batch.
 func batch(base int64, epoch int32, control int16, values ...[]byte) logfile.Batch {
 	return mixed(base, epoch, slices.Repeat([]int16{control}, len(values)), values...)
 }
@@ -211,7 +213,7 @@ func mixed(base int64, epoch int32, controls []int16, values ...[]byte) logfile.
 	return out[0]
 }
 
-// leaderBatch returns the first batch of an epoch.
+// leaderBatch returns the LeaderChange control batch with which a leader begins its epoch.
 func leaderBatch(base int64, epoch, leader int32) logfile.Batch {
 	return batch(base, epoch, 2, new(writer).i16(0).i32(leader).uvarint(0).b)
 }

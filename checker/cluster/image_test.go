@@ -32,7 +32,7 @@ func TestSnapshotsMustMatchTheReplayedLog(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			var v checker.Verdict
 			q := three(&v)
-			q.State = NewState(new(checker.Verdict)) // discard the violations that State finds
+			q.State = NewState(new(checker.Verdict)) // give State a separate Verdict, so that its violations do not end up in v
 			log := logs{leaderBatch(0, 1, 1),
 				batch(1, 1, -1, featureRec("f", 1), topicRec("t", topicID(9)), partitionRec(part), brokerRec(1, 5, 0)),
 				batch(5, 1, -1, rec(23, 0).uvarint(0).b, featureRec("g", 1), rec(25, 0).uvarint(0).b, rec(23, 0).uvarint(0).b, changeRec(topicID(9), []int32{2}, nil, nil, nil, nil, 2), fenceRec(1, 5, 1), featureRec("f", 2), rec(24, 0).uvarint(0).b)}

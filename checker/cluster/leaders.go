@@ -12,14 +12,14 @@ type Loss struct {
 	Offset int64
 	Epoch  int32
 	// Unclean means that the topic allows unclean elections, and that a leader was elected from outside the ISR
-	// and ELR since the last checked election.
+	// and ELR since the last election that [Replicas.Losses] checked.
 	Unclean bool
 	// Wiped means that the leader's disk was replaced. If an unclean recovery elected the leader, the replaced
 	// disk may be another replica's.
 	Wiped bool
 	// Empty means that the leader's log starts at Offset, without records or producer state.
 	Empty bool
-	// At is the event number that was passed to [Replicas.Began].
+	// At is the time at which the new leader began to lead, as the event number passed to [Replicas.Began].
 	At uint64
 	// Superseded means that a broker began to lead, in an epoch before Epoch, after an unclean election had
 	// already replaced it. Only records that such stale leaders reported to clients are lost. The committed log is
@@ -32,13 +32,14 @@ type leaderStart struct {
 	node, epoch int32
 	offset      int64
 	divergence  int64 // where its log diverges from the previous leader's
-	reported    int64 // the highest reported high watermark at that time
+	reported    int64 // the highest high watermark that clients had seen by then
 	at          uint64
 }
 
 // Began records that a node became the leader at an offset, and checks that the epoch has one leader (I9). The
-// checker's metadata may lag behind the leader's, so [Replicas.Losses] checks for lost records later. A leader
-// whose epoch is already over does not change the committed log; see [Replicas.supersededLosses].
+// argument "at" is the current event number, which orders the events of a run. The checker's metadata may lag
+// behind the leader's, so [Replicas.Losses] checks for lost records later. A leader whose epoch is already
+// over does not change the committed log; see [Replicas.supersededLosses].
 func (r *Replicas) Began(node int32, name string, epoch int32, offset int64, at uint64) {
 	p := r.parts[name]
 	if p == nil {
@@ -69,16 +70,19 @@ func (r *Replicas) checkLeader(m *Partition, node, epoch int32) {
 	}
 }
 
-// Losses checks the new leaders whose epochs the committed metadata has reached, and returns their losses. A
-// leader that starts below a reported high watermark violates I4, except in three cases.
+// Losses checks each new leader once the committed metadata has reached its epoch, and returns the losses of
+// those leaders. A leader whose log ends below a high watermark that clients have seen violates I4, except in
+// three cases.
 //
 // First, the topic allows unclean elections, and a leader was elected from outside the ISR and ELR since the
 // last checked election.
 //
-// Second, the leader lost the records in a crash, and enough replicas have crashed since they were last in the
-// ISR. Enough means min.insync.replicas, or one if ELR is off or was off when the other replicas left the ISR.
+// Second, the leader lost the records in a crash, and at least N replicas have crashed since they were last in
+// the ISR.
 //
-// Third, the leader was elected by an unclean recovery, and enough replicas, in the same sense, lost records.
+// Third, the leader was elected by an unclean recovery, and at least N replicas lost records in a crash.
+//
+// N is min.insync.replicas. It is 1 if ELR is off, or was off when the other replicas left the ISR.
 func (r *Replicas) Losses() (losses []Loss) {
 	for _, p := range r.list {
 		m := r.State.Find(p.id, index(p.name))
@@ -149,7 +153,7 @@ func (r *Replicas) checkStart(p *replicated, m *Partition, b leaderStart) (loss 
 	}
 	offset = min(offset, p.log(b.node).end())
 	switch {
-	case (unclean || permitted) && offset >= b.reported: // only records that no client has seen yet may be lost
+	case (unclean || permitted) && offset >= b.reported: // no client saw the lost records as committed, so there is no violation to excuse
 	case unclean:
 		r.v.Excuse(checker.Leaderships, checker.UncleanElection)
 	case permitted:
@@ -171,7 +175,8 @@ func (r *Replicas) checkStart(p *replicated, m *Partition, b leaderStart) (loss 
 
 // ownFrom returns the offset from which the new leader b appended its records itself instead of fetching them.
 // This is b.offset, or less if the same node also began to lead in an epoch between p.checkedEpoch and
-// b.epoch. The records of that earlier epoch may be in the object store by now.
+// b.epoch. The node's log may diverge from the committed log there. Comparing the logs can miss that, because
+// the records of the earlier epoch may have moved from the node's disk to the object store.
 func (p *replicated) ownFrom(b leaderStart) int64 {
 	from := b.offset
 	for epoch, t := range p.began { //order: the least
@@ -244,11 +249,11 @@ func (r *Replicas) Leader(name string) int32 {
 	return leader
 }
 
-// term is the leader of one epoch, as passed to [Replicas.Began].
+// term records which node led one leader epoch and when it began, as passed to [Replicas.Began].
 type term struct {
 	node        int32
 	at          uint64
-	restartedAt int64 // where its log last restarted empty, or 0
+	restartedAt int64 // the offset at which the leader's log had last been emptied and restarted (see Replicas.Anew), or 0
 	offset      int64 // the epoch's start offset
 }
 
@@ -275,8 +280,8 @@ func (r *Replicas) LedAnew(name string) map[int32]int64 {
 	return led
 }
 
-// LedBefore returns the newest epoch in which node began to lead the named partition, or -1. It considers only
-// calls of [Replicas.Began] with an event number < at.
+// LedBefore returns the newest epoch in which the node began to lead the named partition before the given
+// event number (see [Replicas.Began]). It returns -1 if there is none.
 func (r *Replicas) LedBefore(name string, id ID, node int32, at uint64) int32 {
 	newest := int32(-1)
 	if p := r.parts[name]; p != nil && p.id == id {
@@ -289,8 +294,8 @@ func (r *Replicas) LedBefore(name string, id ID, node int32, at uint64) int32 {
 	return newest
 }
 
-// Reelected reports whether node has begun to lead the named partition with a leader epoch > after and an
-// epoch start offset <= offset.
+// Reelected reports whether the node has led the named partition in an epoch that is later than the given
+// epoch, and that starts at or below the given offset.
 func (r *Replicas) Reelected(name string, node, after int32, offset int64) bool {
 	if p := r.parts[name]; p != nil {
 		for epoch, t := range p.began { //order: any of them
@@ -302,8 +307,8 @@ func (r *Replicas) Reelected(name string, node, after int32, offset int64) bool 
 	return false
 }
 
-// Led reports whether node became the leader of the named partition with a leader epoch >= from and an event
-// number < at (see [Replicas.Began]).
+// Led reports whether, before the given event number (see [Replicas.Began]), the node began to lead the named
+// partition in the given epoch or a later one.
 func (r *Replicas) Led(name string, node, from int32, at uint64) bool {
 	p := r.parts[name]
 	if p == nil {

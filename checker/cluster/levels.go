@@ -14,8 +14,8 @@ const metadataVersion = "metadata.version"
 // versions gives, by record type, the lowest metadata.version for each record version from 1 up. Other types
 // have only version 0.
 var versions = map[uint64][]int16{
-	0:  {7, 8, 17, 30}, // RegisterBrokerRecord: controlled shutdown, migration, directories, cordons
-	3:  {17, 23},       // PartitionRecord: directories, eligible leaders
+	0:  {7, 8, 17, 30}, // RegisterBrokerRecord: versions 1 to 4 add controlled shutdown, migration, directories and cordons
+	3:  {17, 23},       // PartitionRecord: version 1 adds directories, version 2 the ELR
 	5:  {17, 23},       // PartitionChangeRecord
 	17: {7, 17, 30},    // BrokerRegistrationChangeRecord
 }
@@ -24,7 +24,7 @@ var versions = map[uint64][]int16{
 // else "". A log that has no level yet is being bootstrapped, and is not checked.
 func tooNew(b []byte, level int16) string {
 	r := &reader{b: b}
-	r.uvarint() // the frame version
+	r.uvarint() // skip the frame version
 	key, version := r.uvarint(), r.uvarint()
 	if key == 29 && level < 33 {
 		return fmt.Sprintf("an UnregisterControllerRecord needs %s 33, but the finalized level is %d", metadataVersion, level)
@@ -45,7 +45,7 @@ func tooNew(b []byte, level int16) string {
 // checkVersion checks that the currently finalized metadata.version allows the version of the record b.
 func (s *State) checkVersion(b []byte, at int64) {
 	if s.loading {
-		return // Quorum.checkVersions checks the records of a snapshot
+		return // this record is from a snapshot, which Quorum.checkVersions checks instead
 	}
 	if why := tooNew(b, s.features[metadataVersion]); why != "" {
 		s.v.Failf(checker.FeatureLevelsFit, "metadata log", "%s (metadata offset %d)", why, at)

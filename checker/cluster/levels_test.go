@@ -40,7 +40,7 @@ func TestStateFindsLevelsThatANodeDoesNotSupport(t *testing.T) {
 
 func TestStateFindsRecordsOfTooNewAVersion(t *testing.T) {
 	id := topicID(9)
-	part := partitionRec(Partition{ID: id, Replicas: []int32{1}, ISR: []int32{1}, Leader: 1}) // a version 2 record
+	part := partitionRec(Partition{ID: id, Replicas: []int32{1}, ISR: []int32{1}, Leader: 1}) // encoded as PartitionRecord version 2
 	for _, c := range []struct {
 		name   string
 		values [][]byte

@@ -22,9 +22,9 @@ func epochs(entries []Entry, below int64) (out []epochStart) {
 	return out
 }
 
-// divergence returns the offset at which a log that ends at end diverges from a lineage. Two logs that share
-// an epoch are equal until either starts a later one. Offsets below the lineage's start are deleted
-// everywhere, and are not compared.
+// divergence returns the offset at which a log diverges from a leader's lineage. The log is given by its
+// epochs and its end offset. Two logs that share an epoch are equal until either starts a later one. Offsets
+// below the lineage's start are deleted everywhere, and are not compared.
 func divergence(lineage, log []epochStart, end int64) int64 {
 	if len(lineage) == 0 || len(log) == 0 {
 		return end
@@ -33,7 +33,7 @@ func divergence(lineage, log []epochStart, end int64) int64 {
 		j := slices.IndexFunc(lineage, func(o epochStart) bool { return o.epoch == log[i].epoch })
 		switch {
 		case j < 0:
-			end = log[i].start // the lineage lacks this epoch
+			end = log[i].start // the lineage lacks this epoch, so the logs diverge at its start or earlier
 		case j+1 < len(lineage):
 			return min(end, lineage[j+1].start)
 		default:
@@ -43,9 +43,10 @@ func divergence(lineage, log []epochStart, end int64) int64 {
 	return max(end, lineage[0].start)
 }
 
-// adoptLineage sets p.lineage from the log of a new leader, and returns the offset at which that log diverges
-// from the previous leader's. This works even if the previous leader's log is no longer on any disk. A leader
-// of an older epoch changes nothing.
+// adoptLineage is called when the given node becomes leader and starts the given epoch at the given offset. It
+// sets p.lineage from that node's log, and returns the offset at which the log diverges from the previous
+// leader's. This works even if the previous leader's log is no longer on any disk. If p.lineage already has a
+// later epoch, it stays unchanged.
 func (p *replicated) adoptLineage(node, epoch int32, offset int64) int64 {
 	if n := len(p.lineage); n > 0 && p.lineage[n-1].epoch > epoch {
 		return offset
@@ -55,7 +56,8 @@ func (p *replicated) adoptLineage(node, epoch int32, offset int64) int64 {
 	return at
 }
 
-// lineageOf lists the epochs in node's log below offset, followed by the given epoch, which node starts there.
+// lineageOf returns the lineage of a node that becomes leader at the given offset: the epochs in its log below
+// that offset, followed by its new epoch.
 func (p *replicated) lineageOf(node, epoch int32, offset int64) []epochStart {
 	log := epochs(p.log(node).entries, offset)
 	if n := len(log); n == 0 || log[n-1].epoch != epoch {

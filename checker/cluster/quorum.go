@@ -20,7 +20,7 @@ type Quorum struct {
 	committed []logfile.Batch
 	from      int64               // the first offset of q.committed: the end of a snapshot, or 0
 	crcs      map[[2]int64]uint32 // the CRC of each (offset, epoch) ever seen
-	leaders   map[int32]int32     // by epoch
+	leaders   map[int32]int32     // the node ID of each epoch's leader
 	votes     map[voteKey]int32
 	voters    []Voter
 	initial   []Voter
@@ -31,8 +31,8 @@ type Quorum struct {
 	image     *image             // the result of replaying the committed log
 	at        map[int64]replayed // the replayed state at the end offset of each committed batch
 	snapshots []snapshot         // snapshots beyond the committed end, not compared yet
-	// stuck is set if the committed log cannot be extended: a majority has synced beyond its end, but snapshots
-	// have replaced the next records in their logs.
+	// stuck is set if the checker cannot extend q.committed. A majority of the voters has synced further records,
+	// but those voters have already replaced the records with snapshots.
 	stuck bool
 }
 
@@ -45,7 +45,8 @@ type metadataLog struct {
 	checked int64
 }
 
-// NewQuorum watches n machines, whose node ids are 1 to n.
+// NewQuorum returns a Quorum that tracks n machines, whose node IDs are 1 to n. It starts with the given voter
+// set, and reports violations to v.
 func NewQuorum(n int, voters []Voter, v *checker.Verdict) *Quorum {
 	return &Quorum{State: NewState(v), v: v, logs: make([]metadataLog, n), crcs: make(map[[2]int64]uint32),
 		leaders: make(map[int32]int32), votes: make(map[voteKey]int32), voters: voters, initial: voters,
@@ -56,11 +57,12 @@ func NewQuorum(n int, voters []Voter, v *checker.Verdict) *Quorum {
 func (q *Quorum) Committed() int64 { return max(q.from, ends(q.committed)) }
 
 // Behind reports whether the records after [Quorum.Committed] exist only in snapshots, so that the caller must
-// use [Quorum.Jump]. It returns the node with the oldest such snapshot; all snapshots are committed.
+// use [Quorum.Jump]. It also returns the node with the oldest such snapshot. A snapshot holds only committed
+// records.
 //
 // If some voter's log still continues past the committed end, Behind normally returns false, because the
-// records can be read there. But if a majority without that voter has committed more, its log is not trusted:
-// the continuation may be an uncommitted tail from an older epoch.
+// records can be read there. But if a majority without that voter has committed more, the voter's log is not
+// trusted, because it may continue with an uncommitted tail from an older epoch.
 func (q *Quorum) Behind() (id int32, behind bool) {
 	first, end := int64(noOffset), q.Committed()
 	for _, v := range q.voters {
@@ -169,7 +171,8 @@ func (q *Quorum) See(id int32, start int64, batches []logfile.Batch, kept int, d
 	l.batches, l.start, l.durable = batches, start, durable
 }
 
-// checkLeader checks that all logs name the same leader in an epoch's first batch (I9).
+// checkLeader checks that each epoch has only one leader (invariant I9): the LeaderChange record that begins
+// the epoch must name the same node in all logs.
 func (q *Quorum) checkLeader(b *logfile.Batch, where string) {
 	if !b.IsControl() {
 		return
@@ -242,7 +245,8 @@ func (q *Quorum) advance(voters []Voter, newest int32, limit int64) {
 	}
 }
 
-// durableEnd is the end of the last batch that is durable, and its epoch.
+// durableEnd returns the end offset and the epoch of the log's last durable batch, or (0, -1) if no batch is
+// durable.
 func (l *metadataLog) durableEnd() (end int64, epoch int32) {
 	i := countBelow(l.batches, l.durable)
 	if i == 0 {
@@ -298,8 +302,9 @@ func (q *Quorum) apply(b *logfile.Batch) {
 	q.replay(b.Base, records)
 }
 
-// compare checks that a node's log equals the committed log (I31). It applies only to nodes with records of
-// the newest epoch, because others may still have an uncommitted tail.
+// compare checks that a node's log matches the committed log up to the committed end (invariant I31). Call it
+// only for a node that has records of the newest epoch, because other nodes may still have a diverging,
+// uncommitted tail.
 func (q *Quorum) compare(id int32) {
 	l, end := &q.logs[id-1], q.Committed()
 	for i := countBelow(l.batches, l.checked); i < len(l.batches); i++ {

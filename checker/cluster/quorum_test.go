@@ -26,7 +26,8 @@ func TestAMajorityOfTheNewestEpochCommits(t *testing.T) {
 	if q.Committed() != 2 || q.Leader() != 1 {
 		t.Fatalf("committed %d, leader %d", q.Committed(), q.Leader())
 	}
-	// A majority in an older epoch commits nothing while any log has a newer epoch.
+	// Nodes 1 and 2, a majority, hold batch b of epoch 1. The checker must not count b as committed, because node
+	// 3's log already has epoch 2.
 	b := batch(2, 1, -1, featureRec("g", 1))
 	q.See(1, 0, logs{leaderBatch(0, 1, 1), a, b}, 2, 3)
 	q.See(2, 0, logs{leaderBatch(0, 1, 1), a, b}, 2, 3)
@@ -161,8 +162,9 @@ func TestALogThatContinuesIsNotSkipped(t *testing.T) {
 	}
 }
 
-// A snapshot is checked as a state, not as a sequence of changes: the last ISR member may be fenced, and
-// settings follow partitions. Invalid states are still reported.
+// The checker validates only the state that a whole snapshot describes, not each record as a change. So it
+// accepts a fenced broker as the last ISR member, and a topic's config records after its partition records.
+// Invalid states are still reported.
 func TestASnapshotIsJudgedAsAWhole(t *testing.T) {
 	id := topicID(9)
 	for _, c := range []struct {
@@ -245,7 +247,8 @@ func TestVotersCommitFromTheRecordThatNamesThem(t *testing.T) {
 	if q.Committed() != 2 || len(q.Voters()) != 2 || q.Votes(3) || !q.Votes(1) {
 		t.Fatalf("committed %d, voters %v", q.Committed(), q.Voters())
 	}
-	// A voter whose directory is gone still counts toward the quorum's size, but has no records.
+	// Node 2 returns with a new directory ID. It still counts toward the quorum's size, but the records in the new
+	// directory do not count toward a majority.
 	q.Forget(2)
 	q.Directory(2, ID{9})
 	next := batch(2, 1, -1, featureRec("f", 1))
@@ -269,7 +272,8 @@ func TestATopicIsCreatedByAMajority(t *testing.T) {
 	if q.Made(id) {
 		t.Error("made, and only one voter has it durably")
 	}
-	// The topic still counts as created while a newer epoch has no majority yet.
+	// Two voters have now synced the topic's record, so Made reports the topic as created, although the commit
+	// cannot advance until epoch 2 reaches a majority.
 	q.See(2, 0, logs{leaderBatch(0, 1, 1), making, leaderBatch(2, 2, 2)}, 2, 2)
 	q.Advance()
 	if !q.Made(id) || q.Committed() != 1 && q.Committed() != 0 {

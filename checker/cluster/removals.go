@@ -2,7 +2,8 @@ package cluster
 
 import "seedlog/checker"
 
-// removalsTag is Seedlog's tagged field of NoOpRecord and PartitionRecord.
+// removalsTag is the tagged field that Seedlog adds to NoOpRecord and PartitionRecord. It says up to which
+// offsets a partition's records have been deleted or its tombstones may have expired.
 const removalsTag = 10050
 
 // removalsChange is the metadata record that is written when a partition's records are deleted, or its
@@ -24,7 +25,7 @@ func (r *reader) noOp() (rec any) {
 }
 
 func (r *reader) expiredBelow() int64 {
-	r.take(8 + 4) // the offset and the leader epoch of the last deletion
+	r.take(8 + 4) // skip the offset and the leader epoch of the last deletion
 	return r.int64()
 }
 

@@ -12,7 +12,7 @@ import (
 type Entry struct {
 	Base, Last int64
 	Epoch      int32
-	CRC        uint32 // covers everything but the offset and the epoch
+	CRC        uint32 // the batch's CRC, which does not cover its base offset or leader epoch
 }
 
 // Replicas tracks the partition logs of all machines. From them it derives each partition's committed log, and
@@ -35,12 +35,12 @@ type replicated struct {
 	committed []Entry
 	// lossy are crashed replicas that have not come back to the ISR, in the order of their crashes.
 	lossy        []crash
-	began        map[int32]term // by epoch
-	unjudged     []leaderStart  // new leaders whose epochs the committed metadata has not reached
+	began        map[int32]term // who began to lead in each leader epoch, and when
+	unjudged     []leaderStart  // new leaders that cannot be checked until the committed metadata reaches their epochs
 	checkedEpoch int32          // the newest leader epoch whose start was checked
 	lineage      []epochStart   // the leader epochs in the newest leader's log, including the epoch that it leads
-	// superseded holds the leader epochs in the log of each leader that began to lead only after its epoch had
-	// ended.
+	// superseded has an element for each stale leader, a broker that began to lead in an epoch that had already
+	// ended. The element lists the leader epochs in that broker's log.
 	superseded [][]epochStart
 	// cuts counts how often a new leader of the partition lacked committed records.
 	cuts int
@@ -53,10 +53,10 @@ type replica struct {
 	entries     []Entry
 	start       int64 // the first segment's base offset, which is also the end of an empty log
 	exists      bool
-	checked     int64 // compared with the committed log up to here
+	checked     int64 // the offsets below this have been compared with the committed log
 	floor       int64 // the log start offset
-	restartedAt int64 // where the log last restarted without records or producer state
-	misses      int64 // the committed end when its disk was replaced; 0 once it has records again
+	restartedAt int64 // the offset at which the log last started over, without records or producer state
+	misses      int64 // the high watermark when a fault erased this replica; 0 once it has records again
 	// unnoticed is set if the broker cannot detect that the replica's folder was removed.
 	unnoticed bool
 }
@@ -119,7 +119,7 @@ func (r *Replicas) See(node int32, name string, id ID, start int64, entries []En
 		l.misses = 0
 	}
 	if len(entries) > 0 && entries[0].Base < l.restartedAt {
-		l.restartedAt = 0 // a crash undid the log's restart
+		l.restartedAt = 0 // older batches are back, so a crash has undone the log's restart
 	}
 }
 
@@ -130,7 +130,7 @@ func end(entries []Entry) int64 {
 	return 0
 }
 
-// end is where the log ends.
+// end returns the replica's log end offset.
 func (l *replica) end() int64 { return max(l.start, end(l.entries)) }
 
 // Starts records a replica's log start offset. Stored batches below it count as deleted, and may differ
@@ -250,7 +250,8 @@ func (r *Replicas) Affords(node int32) bool {
 }
 
 // Check verifies that each ISR and ELR member holds the committed log up to the reported high watermark (I3,
-// I1). It skips crashed replicas and partitions with a pending change.
+// I1). It skips crashed replicas, nodes for which usable() is false, and partitions for which pending()
+// reports an uncommitted metadata change.
 func (r *Replicas) Check(pending func(topic ID, index int32) bool, usable func(node int32) bool) {
 	r.CheckReplicas(pending, func(node int32, _ string) bool { return usable(node) })
 }
@@ -344,7 +345,7 @@ func (p *replicated) extend(m *Partition) {
 	}
 }
 
-// position is the number of entries below an offset.
+// position returns the number of entries that end below the given offset.
 func position(entries []Entry, off int64) int {
 	i, _ := slices.BinarySearchFunc(entries, off, func(e Entry, off int64) int { return cmp.Compare(e.Last+1, off+1) })
 	return i
@@ -353,8 +354,8 @@ func position(entries []Entry, off int64) int {
 // checkReplica compares a replica with the committed log.
 func (p *replicated) checkReplica(v *checker.Verdict, node int32, invariant string) {
 	l := p.log(node)
-	// If a power loss leaves the log's end below its log start offset, recovery restarts the log at the log start
-	// offset.
+	// Count the log as ending no lower than its log start offset, l.floor. A power loss can leave the end below
+	// that offset, but recovery then restarts the log there.
 	if e := max(l.end(), l.floor); e < p.reported {
 		v.Failf(invariant, p.name, "node %d is electable, but its log ends at %d, below the offset %d that clients saw as committed", node, e, p.reported)
 		p.reported = e // report this only once
@@ -377,8 +378,8 @@ func (p *replicated) checkReplica(v *checker.Verdict, node int32, invariant stri
 	}
 }
 
-// matchingEnd returns the offset up to which a replica matches the committed log. Unknown parts count as
-// matching.
+// matchingEnd returns the offset up to which node's replica matches the committed log, or noOffset if all of
+// it matches. Batches that cannot be compared, such as those below the replica's log start, count as matching.
 func (p *replicated) matchingEnd(node int32) int64 {
 	l := p.log(node)
 	for i := 0; i < len(p.committed); i++ {
@@ -433,7 +434,7 @@ func (r *Replicas) Ends(name string) map[int32]int64 {
 	return out
 }
 
-// Differ describes how a partition's replicas differ, or returns "". They must have the same end offset and
+// Differ describes how a partition's replicas differ. It returns "" if they all have the same end offset and
 // the same batches. Their log start offsets may differ, and batches below those are ignored.
 func (r *Replicas) Differ(m *Partition) string {
 	p := r.parts[m.Name()]

@@ -7,7 +7,7 @@ import (
 	"seedlog/checker"
 )
 
-// entry is a batch of one record.
+// entry returns the Entry for a batch of one record with the given offset and leader epoch.
 func entry(base int64, epoch int32) Entry {
 	return Entry{base, base, epoch, uint32(base)*7 + uint32(epoch)}
 }
@@ -101,7 +101,7 @@ func TestReplicasFindLostAndChangedLogs(t *testing.T) {
 			allow(r)
 			isr(r, 1, 3)
 			away(r, 2)
-			begins(r, 2, 3, 9) // node 2 never started to lead in epoch 2
+			begins(r, 2, 3, 9) // node 2 was elected uncleanly in epoch 2, but begins to lead only in epoch 3, so the loss is still permitted
 		}, ""},
 		{"a member after who was none", 1, func(r *Replicas) {
 			allow(r)
@@ -158,7 +158,7 @@ func TestReplicasFindLostAndChangedLogs(t *testing.T) {
 			r.Crashed(2, yes)
 			r.See(2, "t-0", id, 0, entries(10, 0), 10)
 			again(r, 2)
-			r.Check(none, anyone) // no leader has added node 2 back to the ISR
+			r.Check(none, anyone) // node 2 has lost records, but that is no violation, as no leader has added it to the ISR since its crash
 			r.Told("t-0", 12)
 			isr(r, 2)
 			begins(r, 2, 2, 10)
@@ -219,7 +219,7 @@ func TestReplicasFindLostAndChangedLogs(t *testing.T) {
 			r.See(2, "t-0", id, 0, append(entries(8, 0), entry(8, 1)), 8)
 			r.Began(2, "t-0", 1, 8, 0)
 			r.Losses()
-			r.Check(none, anyone) // node 2 is checked later as a leader, not now as an ISR member
+			r.Check(none, anyone) // node 2's election is not in the metadata yet, so the check of its shortened log is postponed
 		}, ""},
 		{"a leader that the disks tell of later", 1, func(r *Replicas) {
 			r.Began(2, "t-0", 1, 9, 0)

@@ -31,7 +31,8 @@ func (q *Quorum) saveState(end int64) {
 	q.compareSnapshots()
 }
 
-// snapshot is a metadata snapshot that is checked once the committed log reaches its end.
+// snapshot is a metadata snapshot that awaits its check, which runs once the committed log has reached the
+// snapshot's end offset.
 type snapshot struct {
 	where   string
 	end     int64

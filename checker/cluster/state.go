@@ -15,7 +15,7 @@ type Partition struct {
 	Index    int32
 	Replicas []int32
 	ISR, ELR []int32
-	// Adding and Removing are not empty during a reassignment.
+	// Adding and Removing list the replicas that a reassignment in progress adds and removes.
 	Adding, Removing           []int32
 	Leader, LeaderEpoch, Epoch int32
 	// Placed is the metadata offset of the latest change to Replicas.
@@ -35,7 +35,8 @@ type Partition struct {
 	// outsiderSpans lists all epochs whose leader came from outside the ISR and ELR, and those whose elections the
 	// checker missed by loading a snapshot.
 	outsiderSpans []epochSpan
-	// wasISR and wasEligible are the ISR and the other electable replicas before the current batch.
+	// wasISR and wasEligible are the ISR and the other electable replicas as they were before the batch of
+	// metadata records that is being applied (the current batch).
 	wasISR, wasEligible []int32
 	// recovering is set from an unclean election until the leader reports that it has recovered.
 	recovering bool
@@ -43,10 +44,10 @@ type Partition struct {
 	wasELR []int32
 	// replaced lists the ELR members whose lost directory the current batch replaces with a new one.
 	replaced []int32
-	// wasEpoch is the leader epoch before the present batch of records.
+	// wasEpoch is the leader epoch before the current batch.
 	wasEpoch int32
 	known    []int32 // the last known ELR
-	dirs     []ID    // each replica's directory, or empty
+	dirs     []ID    // the log directory ID of each replica; empty if the metadata has none
 	// leaders maps each leader epoch to its leader.
 	leaders map[int32]int32
 	touched bool
@@ -80,7 +81,8 @@ func (p *Partition) outsiderElected(above, to int32) bool {
 	return slices.ContainsFunc(p.outsiderSpans, func(e epochSpan) bool { return e.above < to && e.to > above })
 }
 
-// Strange reports whether any leader may have come from outside the ISR and ELR.
+// Strange reports whether the partition may ever have had a leader from outside the ISR and ELR, as after an
+// unclean election.
 func (p *Partition) Strange() bool { return len(p.outsiderSpans) > 0 }
 
 type partKey struct {
@@ -110,15 +112,15 @@ type State struct {
 	next        int64 // the first unallocated producer id
 	v           *checker.Verdict
 	touched     []*Partition
-	fenced      bool           // a broker was fenced or unregistered in the present batch
-	registered  []int32        // brokers that registered in the present batch
+	fenced      bool           // the current batch of metadata records has fenced or unregistered a broker
+	registered  []int32        // the brokers that registered in the current batch
 	restarted   []int32        // the brokers in `registered` whose incarnation ID has changed
-	finalized   []featureLevel // levels that changed in the present batch
-	elrEnds     bool           // the present batch disables ELR
+	finalized   []featureLevel // the feature levels that the current batch has changed
+	elrEnds     bool           // the current batch disables the ELR feature
 	loading     bool           // a snapshot is loading, and counts as one batch
 	// beforeSnapshot holds the partitions as they were before the snapshot that is loading.
 	beforeSnapshot map[partKey]*Partition
-	// uncleanElections lists the present batch's unclean elections that bypassed a live ISR or ELR member.
+	// uncleanElections lists the current batch's unclean elections that bypassed a live ISR or ELR member.
 	uncleanElections []uncleanElection
 }
 
@@ -186,7 +188,7 @@ func (s *State) Broker(id int32) *Broker {
 	return nil
 }
 
-// ELR reports whether eligible leader replicas are in force.
+// ELR reports whether the feature for eligible leader replicas (KIP-966) is enabled.
 func (s *State) ELR() bool { return s.features["eligible.leader.replicas.version"] > 0 }
 
 // Level is the finalized level of a feature.
@@ -202,7 +204,8 @@ func (s *State) Config(topic, name string) (string, bool) {
 	return "", false
 }
 
-// MinISR is the effective min.insync.replicas of a partition. A reassignment changes it only when it completes.
+// MinISR returns the partition's min.insync.replicas, capped at its number of replicas. Replicas that a
+// reassignment is still adding do not count.
 func (s *State) MinISR(p *Partition) int {
 	return min(s.TopicMinISR(p.Topic), len(p.Replicas)-len(p.Adding))
 }

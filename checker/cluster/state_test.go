@@ -6,7 +6,8 @@ import (
 	"seedlog/checker"
 )
 
-// world returns the metadata records for three unfenced brokers and a topic with one partition.
+// world returns the metadata records for three unfenced brokers and a topic with one partition. elr is the
+// level of eligible.leader.replicas.version.
 func world(elr int16) [][]byte {
 	id := topicID(9)
 	return [][]byte{

@@ -32,7 +32,8 @@ func (q *Quorum) Live(v Voter) bool {
 	return int(v.ID) <= len(q.logs) && (v.Directory == ID{} || v.Directory == q.logs[v.ID-1].directory)
 }
 
-// Votes reports whether a machine is a voter, with the directory that it has now.
+// Votes reports whether the machine with the given node ID is a voter. It is not if its metadata directory
+// differs from the one in the voter set.
 func (q *Quorum) Votes(id int32) bool {
 	for _, v := range q.voters {
 		if v.ID == id && q.Live(v) {
@@ -74,7 +75,7 @@ func (q *Quorum) currentVoters(newest int32) []Voter {
 	return voters
 }
 
-// VotersIn returns the voters that a batch of the metadata log names, or nil.
+// VotersIn returns the voter set that a control batch of the metadata log contains, or nil if b contains none.
 func VotersIn(b *logfile.Batch) []Voter {
 	if b.IsControl() {
 		if records, err := b.Records(); err == nil {
@@ -101,7 +102,7 @@ func votersIn(records []logfile.Record) (voters []Voter) {
 				r.take(2)
 				r.tags(nil)
 			})
-			r.take(4) // the range of kraft.version
+			r.take(4) // skip the voter's minimum and maximum kraft.version
 			r.tags(nil)
 			r.tags(nil)
 		})

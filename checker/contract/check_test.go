@@ -96,8 +96,8 @@ func correct() *script {
 
 type changes map[string]func(*script)
 
-// expect applies each case to the history from correct(), and checks that exactly the guarantees listed in
-// "want" are violated.
+// expect runs one subtest for each case. A case is a function that modifies the valid history from correct().
+// Check must then report violations of exactly the invariants listed in the last argument.
 func expect(t *testing.T, cases changes, want ...string) {
 	for name, change := range cases {
 		t.Run(name, func(t *testing.T) {

@@ -19,8 +19,8 @@ const (
 	// Send produces one Record to a Partition, and also uses Txn and OK. Record.Offset is the acknowledged offset,
 	// or -1 if the client reported none. A client's sends must be listed in the order of their calls.
 	Send Kind = "send"
-	// Poll returns the Records of a Partition, and moves the consumer's position From one offset To another. An
-	// automatic offset reset shows as such a move. Poll also uses ReadCommitted and Current.
+	// Poll returns the Records of a Partition. From and To are the consumer's position before and after the call,
+	// so they also show an automatic offset reset. Poll also uses ReadCommitted and Current.
 	Poll Kind = "poll"
 	// FinalRead returns all Records of a Partition, read with read_committed after all writes have ended. A
 	// partition may have several final reads, such as one from each replica.
@@ -62,7 +62,7 @@ type Op struct {
 	Kind Kind `json:"kind"`
 	// Client names one instance of a producer or consumer.
 	Client string `json:"client"`
-	// Call and Return are read from a clock that all applications share.
+	// Call and Return are the times at which the call began and returned, on a clock that all applications share.
 	Call   time.Duration `json:"call"`
 	Return time.Duration `json:"return"`
 	// OK is set if the call reported success. A call without OK may take effect at any later time, or never.

@@ -17,7 +17,8 @@ func (j *judge) sources(fetch *Op, ops []*Op) (commits []*Op) {
 	return commits
 }
 
-// checkOffsetSources checks that each fetched offset of one partition was committed.
+// checkOffsetSources checks, for the ops of one partition, that every offset returned by an offset fetch had
+// been committed by that group.
 func (j *judge) checkOffsetSources(ops []*Op) {
 	for _, fetch := range ops {
 		if fetch.Kind != Committed || fetch.Offset < 0 {

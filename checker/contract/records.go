@@ -118,8 +118,9 @@ func (l *log) checkOrder() {
 	}
 }
 
-// deletedBelow returns the deletion offsets that apply to a read. The read must not return offsets <
-// acknowledged, and is allowed to omit offsets < requested.
+// deletedBelow returns two bounds that DeleteRecords operations place on a read. The first comes from
+// deletions that were acknowledged before the read: the read must not return offsets below it. The second
+// comes from deletions that were requested before the read ended: the read may omit offsets below it.
 func (l *log) deletedBelow(read *Op) (acknowledged, requested int64) {
 	for _, d := range l.deletes {
 		if d.precedes(read) && (read.Current || read.Kind == FinalRead) {

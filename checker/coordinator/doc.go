@@ -7,7 +7,7 @@ package coordinator
 
 import "strconv"
 
-// Partition names a partition by its topic's name.
+// Partition identifies a partition by topic name and index.
 type Partition struct {
 	Topic string
 	Index int32

@@ -28,7 +28,7 @@ func CheckGroupStep(before, after Group) (invariant string, err error) {
 			return checker.GroupStateMatchesLog, fmt.Errorf("it is deleted with %d members", n)
 		}
 		return "", nil
-	case after.Classic != nil && before.Consumer: // a downgrade; no member has seen an epoch above the assignment epoch
+	case after.Classic != nil && before.Consumer: // a downgrade: compare with the assignment epoch, the highest epoch that a member can have seen
 		if after.Classic.Generation < before.TargetEpoch {
 			return checker.GenerationsIncrease, fmt.Errorf("it goes from assignment epoch %d back to generation %d", before.TargetEpoch, after.Classic.Generation)
 		}

@@ -40,7 +40,8 @@ type PendingKey struct {
 	Partition
 }
 
-// Offset is a committed offset with the log offset of its record.
+// Offset is a group's committed offset. Record is the offset, in __consumer_offsets, of the record that stores
+// it.
 type Offset struct {
 	*kmsg.OffsetCommitValue
 	Record int64
@@ -52,7 +53,8 @@ type Member struct {
 	Topics               []string
 	RebalanceTimeoutMs   int32
 	Epoch, PreviousEpoch int32
-	// The lists are sorted.
+	// Target is the member's target assignment, Assigned is its current one, and Revoking holds the partitions
+	// that it has yet to give up. Each list is sorted.
 	Target, Assigned, Revoking []Assigned
 	Thread
 }
@@ -110,7 +112,7 @@ func (g Group) IsPending(p Partition) bool {
 	return false
 }
 
-// The record types.
+// The record types of __consumer_offsets, as stored at the start of a record's key.
 const (
 	offsetRecordV0    = 0
 	offsetRecord      = 1
@@ -204,7 +206,8 @@ func (g *Group) apply(kind int16, key *kbin.Reader, r logfile.Record, b *logfile
 	return nil
 }
 
-// valueReader skips the version of a value. A tombstone reads as zeros.
+// valueReader returns a reader for a record's value, positioned after the version field. For a tombstone,
+// every read returns zero.
 func valueReader(value []byte) *kbin.Reader {
 	r := &kbin.Reader{Src: value}
 	r.Int16()
@@ -243,7 +246,7 @@ func (g *Group) applyMember(kind int16, id string, value []byte) error {
 		for range r.CompactArrayLen() {
 			m.Topics = append(m.Topics, r.CompactString())
 		}
-		r.CompactNullableString() // the regular expression
+		r.CompactNullableString() // skip the subscription's regular expression
 		m.RebalanceTimeoutMs = r.Int32()
 	case targetRecord:
 		m.Target = readAssigned(r)

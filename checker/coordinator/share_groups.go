@@ -14,7 +14,8 @@ import (
 
 // ShareGroup is the stored state of a share group (KIP-932). It is never changed in place.
 type ShareGroup struct {
-	// Membership has the epochs and members. Its Consumer field is set if the record with the group epoch exists.
+	// Membership holds the epochs and members. It reuses the Group type, whose Consumer field here means that the
+	// record with the share group's epoch exists.
 	Membership Group
 	// Initializing and Initialized are sorted lists of the partitions whose share state is being initialized, and
 	// has been initialized. Deleting lists the topics whose share state is being deleted.
@@ -81,7 +82,7 @@ func (s *ShareGroup) applyMember(kind int16, id string, r *kbin.Reader, exists b
 	m, known := members[id]
 	switch s.Membership.Members = members; kind {
 	case shareMemberRecord:
-		_, _, _, m.Topics = r.CompactNullableString(), r.CompactString(), r.CompactString(), nil // rack, client id and host
+		_, _, _, m.Topics = r.CompactNullableString(), r.CompactString(), r.CompactString(), nil // skip the rack, client ID and host
 		for range r.CompactArrayLen() {
 			m.Topics = append(m.Topics, r.CompactString())
 		}

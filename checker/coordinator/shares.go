@@ -26,7 +26,8 @@ type Share struct {
 	Completed               int32
 	// Ranges may overlap; see [Share.At].
 	Ranges []ShareRange
-	// SnapshotOffset is where a replay must begin to give this state, or -1 if there is no snapshot.
+	// SnapshotOffset is the log offset from which a replay rebuilds this state. It is -1 if no ShareSnapshot has
+	// been written.
 	SnapshotOffset int64
 	// Advanced is set if a leader has certainly changed the state since it was initialized.
 	Advanced bool
@@ -111,17 +112,17 @@ const stampTag = 10001
 
 func readShare(v *kbin.Reader, snapshot bool) *Share {
 	s := &Share{Completed: -1, SnapshotOffset: -1}
-	v.Span(2 + 4) // version, snapshot epoch
+	v.Span(2 + 4) // skip the version and the snapshot epoch
 	if snapshot {
 		s.StateEpoch = v.Int32()
 	}
 	s.LeaderEpoch, s.StartOffset = v.Int32(), v.Int64()
 	if snapshot {
-		v.Span(8 + 8) // times
+		v.Span(8 + 8) // skip the create and write timestamps
 	}
 	for n := v.CompactArrayLen(); n > 0; n-- {
 		s.Ranges = append(s.Ranges, ShareRange{v.Int64(), v.Int64(), Delivery{v.Int8(), v.Int16()}})
-		v.Uvarint() // no tags
+		v.Uvarint() // skip the range's count of tagged fields, which is 0
 	}
 	for n := v.Uvarint(); n > 0 && v.Ok(); n-- {
 		tag := v.Uvarint()

@@ -102,10 +102,10 @@ func (g *Group) applyTopology(value []byte) error {
 	}
 	g.Readers = map[string]string{}
 	r := valueReader(value)
-	r.Int32() // the epoch
+	r.Int32() // skip the topology epoch
 	for range r.CompactArrayLen() {
 		id, sources := r.CompactString(), readNames(r)
-		_, _, _ = readNames(r), readInternalTopics(r), readNames(r) // expressions, changelogs and sinks
+		_, _, _ = readNames(r), readInternalTopics(r), readNames(r) // skip the source topic patterns, the changelog topics and the repartition sink topics
 		for _, topic := range append(sources, readInternalTopics(r)...) {
 			g.Readers[topic] = id
 		}
@@ -130,9 +130,9 @@ func readNames(r *kbin.Reader) (names []string) {
 func readInternalTopics(r *kbin.Reader) (names []string) {
 	for range r.CompactArrayLen() {
 		names = append(names, r.CompactString())
-		_, _ = r.Int32(), r.Int16() // partitions and replicas
+		_, _ = r.Int32(), r.Int16() // skip the partition count and the replication factor
 		for range r.CompactArrayLen() {
-			_, _ = r.CompactString(), r.CompactString() // a setting
+			_, _ = r.CompactString(), r.CompactString() // skip the key and value of one topic setting
 			kmsg.SkipTags(r)
 		}
 		kmsg.SkipTags(r)

@@ -82,8 +82,8 @@ func (s Transactions) Apply(b *logfile.Batch) (next Transactions, touched []stri
 	return next, touched, nil
 }
 
-// CheckTransactionStep checks the change that one record made to a transactional id (I22). A nil argument
-// means that the id has no stored state.
+// CheckTransactionStep checks the change that one record made to the state of a transactional id (invariant
+// I22). A nil argument means that the id has no stored state.
 func CheckTransactionStep(before, after *Transaction) error {
 	if err := checkStep(before, after); err != nil {
 		return fmt.Errorf("it goes from %v to %v: %w", before, after, err)

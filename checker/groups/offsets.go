@@ -9,7 +9,7 @@ type Kind string
 const (
 	Commit         Kind = "commit"
 	CommitExpiring Kind = "commit-expiring" // a commit with such a short retention that the offset may expire at any moment
-	Stage          Kind = "stage"           // TxnOffsetCommit
+	Stage          Kind = "stage"           // a TxnOffsetCommit; its offset stays pending until CommitTxn or AbortTxn
 	CommitTxn      Kind = "commit-txn"
 	AbortTxn       Kind = "abort-txn"
 	Delete         Kind = "delete"      // deletes the offset or its whole group
@@ -19,13 +19,13 @@ const (
 	ReadStable     Kind = "read-stable" // a successful OffsetFetch with require_stable
 )
 
-// Op is one successful operation. Offset is what was written or read; -1 is none.
+// Op is one successful operation. Offset is the offset that it wrote or read, or -1 if there was none.
 type Op struct {
 	Kind   Kind
 	Offset int64
 }
 
-// Offsets is the history of one committed offset. Its operations did not overlap.
+// Offsets is the history of one committed offset. The operations ran one after another, never concurrently.
 type Offsets struct {
 	Group string
 	Ops   []Op
@@ -34,11 +34,11 @@ type Offsets struct {
 // offsetModel is the expected state of a committed offset after the operations so far.
 type offsetModel struct {
 	value      int64
-	expiring   bool // value has a short retention
+	expiring   bool // the current offset was committed with CommitExpiring
 	mayBeGone  bool // the offset may have expired since it was last read
 	subscribed bool
-	staged     int64 // what a commit marker would make the value, or -1
-	readEarly  bool  // a stable read succeeded while staged was pending
+	staged     int64 // the pending offset of the open transaction, or -1 if there is none
+	readEarly  bool  // a ReadStable succeeded despite a pending offset; this is a violation if the transaction commits
 }
 
 // Check reports the first operation whose result is inconsistent with the earlier operations.
@@ -69,7 +69,7 @@ func (m *offsetModel) apply(op Op) (problem string) {
 		if m.staged >= 0 {
 			m.value, m.expiring, m.staged = m.staged, false, -1
 		}
-	case AbortTxn: // a stable read was legitimate after all, since a timeout may have aborted the transaction earlier
+	case AbortTxn: // an earlier ReadStable is no violation, since a timeout may have aborted the transaction before that read
 		m.staged, m.readEarly = -1, false
 	case Subscribe, Unsubscribe:
 		m.subscribed = op.Kind == Subscribe

@@ -27,7 +27,7 @@ const (
 	Failed
 )
 
-// Stamp is an event number; equal stamps mean concurrent.
+// Stamp is an event number, which orders the events of a run. Events with equal stamps count as concurrent.
 type Stamp uint64
 
 // Partition names a log.
@@ -52,8 +52,8 @@ type Send struct {
 	Synced       bool // acknowledged under flush.messages=1
 	Idempotent   bool
 	BatchOrdinal int // position within its batch
-	// Disowned means that the broker returned OUT_OF_ORDER_SEQUENCE_NUMBER although all earlier batches were
-	// acknowledged.
+	// Disowned means that the broker rejected this record's batch with OUT_OF_ORDER_SEQUENCE_NUMBER, although all
+	// the producer's earlier batches were acknowledged.
 	Disowned bool
 	// Restarted means that the responding broker reloaded the partition's producer state after the batch was first
 	// sent.
@@ -70,8 +70,9 @@ type Send struct {
 	// LeaderEpoch is the latest epoch that the acknowledging broker had led at the time of the request, or -1 if
 	// unknown.
 	LeaderEpoch int32
-	// Reelected means that, before it responded, the broker became the leader again in an epoch that starts at or
-	// below Offset. It may have appended the record in LeaderEpoch or in that later epoch.
+	// Reelected means that the broker became the leader again before it responded, in an epoch whose start offset
+	// is at or below Offset. The broker may therefore have appended the record in LeaderEpoch or in that later
+	// epoch.
 	Reelected bool
 }
 
@@ -101,7 +102,7 @@ type Poll struct {
 	From           int64 // the requested offset
 	HighWatermark  int64
 	LogStart       int64
-	Records        []Seen // those at or above From
+	Records        []Seen // the returned records whose offset is at least From
 	// Next is the offset after the last returned batch, or 0. It can exceed the last record's offset + 1, because
 	// compaction may have removed the batch's final records.
 	Next int64
@@ -120,7 +121,8 @@ type Poll struct {
 	Bygone bool
 }
 
-// since returns the event after which a loss may have removed the poll's records.
+// since returns an event number such that a loss after it may have removed the poll's records. That is the
+// poll's invocation, or 0 for a Bygone poll, whose records an earlier loss has removed.
 func (q *Poll) since() Stamp {
 	if q.Bygone {
 		return 0
@@ -170,10 +172,11 @@ type Removal struct {
 	Acked bool
 }
 
-// Log is the final content of a partition by offset.
+// Log is the content of a partition at the end of a run. Start and End are its log start offset and log end
+// offset.
 type Log struct {
 	Start, End int64
-	Records    []Seen // ascending, from the first that is stored
+	Records    []Seen // the stored records, in ascending order of offset
 }
 
 // At finds the record at an offset.
@@ -194,7 +197,7 @@ type EpochStart struct {
 // History holds the client operations, losses and final logs of one run.
 type History struct {
 	Partitions []Partition
-	Logs       []Log // by partition
+	Logs       []Log // the final log of each partition, indexed like Partitions
 	// Deleted marks the partitions that were deleted, and so have no final log to check against.
 	Deleted []bool
 	// Replicated marks the partitions with several replicas. A record that only the leader acknowledged may be
@@ -213,7 +216,7 @@ type History struct {
 	Removals []Removal
 	// Deprecated: StartsKept has no effect. Every acknowledged deletion must hold.
 	StartsKept []bool
-	// Retention means that old segments may be removed by policy.
+	// Retention means that time-based or size-based retention may have deleted old segments during the run.
 	Retention bool
 	// Compacted, if set, reports whether compaction removed an offset from any replica. Logs still
 	// has such records, and polls may skip them.

@@ -22,7 +22,8 @@ func validHistory() *History {
 	}
 }
 
-// writtenAgain deletes the value at offset 0 and stores it again at offset 2, where epoch 1 begins.
+// writtenAgain changes h so that the record at offset 0 is deleted, and the same record is appended again at
+// offset 2, where leader epoch 1 begins.
 func writtenAgain(h *History) {
 	h.Replicated, h.Epochs[0] = []bool{true}, []EpochStart{{0, 0}, {1, 2}}
 	h.Logs[0] = Log{Start: 1, End: 3, Records: []Seen{{1, 0xb}, {2, 0xa}}}
@@ -30,10 +31,12 @@ func writtenAgain(h *History) {
 	h.Polls = append(h.Polls, Poll{Client: 9, Invoke: 7, Return: 8, From: 2, HighWatermark: 3, Records: []Seen{{2, 0xa}}})
 }
 
-// Each case changes a valid history, and names the rule that it then violates, if any.
+// Each case changes a valid history, and names the rule that the history then violates, if any. Rules such as
+// I4 are in docs/invariants.md. In the comments, "the record" is the one at offset 1. An entry in h.Cuts is a
+// permitted truncation of the log, caused by a power loss or an unclean election.
 func TestEachAnomalyIsNamed(t *testing.T) {
 	for _, c := range []struct {
-		want  string // "" for none
+		want  string // the violated rule, or "" if the history stays valid
 		spoil func(h *History)
 	}{
 		{"", func(h *History) {}},
@@ -62,26 +65,27 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 			h.Polls[0].Synced = true
 		}},
 		{"", func(h *History) {
-			// Only the leader acknowledged the record, and the next leader lacks it.
+			// The record may be lost, because only the leader acknowledged it and no consumer read it.
 			h.Replicated, h.Epochs = []bool{true}, make([][]EpochStart, 1)
 			h.Sends[1].Acks, h.Sends[1].Alone = 1, true
 			h.Logs[0] = Log{End: 1, Records: []Seen{{0, 0xa}}}
 			h.Polls[0].Records, h.Polls[0].HighWatermark = h.Polls[0].Records[:1], 1
 		}},
 		{"I5", func(h *History) {
-			// Only the leader acknowledged the record, but consumers could read it.
+			// Only the leader acknowledged the record, but a consumer read it, so it must not be lost.
 			h.Replicated, h.Epochs = []bool{true}, make([][]EpochStart, 1)
 			h.Sends[1].Acks, h.Sends[1].Alone = 1, true
 			h.Logs[0] = Log{End: 1, Records: []Seen{{0, 0xa}}}
 		}},
 		{"I4", func(h *History) {
-			// All replicas acknowledged the record.
+			// No consumer read the record, but all replicas acknowledged it, so it must not be lost.
 			h.Replicated, h.Epochs = []bool{true}, make([][]EpochStart, 1)
 			h.Logs[0] = Log{End: 1, Records: []Seen{{0, 0xa}}}
 			h.Polls[0].Records, h.Polls[0].HighWatermark = h.Polls[0].Records[:1], 1
 		}},
 		{"", func(h *History) {
-			// An unclean election in epoch 1 lost the record, while the old leader still served it.
+			// An unclean election began epoch 1 and lost the record. That is allowed, because only the old leader, in
+			// epoch 0, acknowledged and served the record.
 			h.Logs[0] = Log{End: 1, Records: []Seen{{0, 0xa}}}
 			h.Cuts = []Cut{{At: 1, Offset: 1, Unclean: true, Epoch: 1}}
 		}},
@@ -92,25 +96,28 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 			h.Polls[0].LeaderEpoch = 1
 		}},
 		{"", func(h *History) {
-			// A follower responded, which may not have known of the election.
+			// The lost record was served by a follower. That is allowed, because the follower may not have known of the
+			// unclean election.
 			h.Logs[0] = Log{End: 1, Records: []Seen{{0, 0xa}}}
 			h.Cuts = []Cut{{At: 1, Offset: 1, Unclean: true, Epoch: 1}}
 			h.Polls[0].LeaderEpoch, h.Polls[0].Follower = 1, true
 		}},
 		{"I4", func(h *History) {
-			// The uncleanly elected leader acknowledged the record.
+			// The uncleanly elected leader acknowledged the record, so the election does not excuse its loss.
 			h.Logs[0] = Log{End: 1, Records: []Seen{{0, 0xa}}}
 			h.Cuts = []Cut{{At: 1, Offset: 1, Unclean: true, Epoch: 1}}
 			h.Sends[1].LeaderEpoch = 1
 		}},
 		{"I4", func(h *History) {
-			// A power loss removed the record. The earlier unclean election is irrelevant.
+			// The record was acknowledged as synced after the unclean election. So neither that election nor the later
+			// power loss may remove it.
 			h.Logs[0] = Log{End: 1, Records: []Seen{{0, 0xa}}}
 			h.Cuts = []Cut{{At: 1, Offset: 1, Unclean: true, Epoch: 1}, {At: 7, Offset: 1, Epoch: 2}}
 			h.Sends[1].LeaderEpoch, h.Sends[1].Synced = 1, true
 		}},
 		{"I6", func(h *History) {
-			// Both leaders were elected after the loss.
+			// The high watermark decreases from 2 in leader epoch 1 to 1 in epoch 2. The unclean election does not excuse
+			// that, because it happened earlier, at the start of epoch 1.
 			h.Replicated, h.Epochs = []bool{true}, [][]EpochStart{{{0, 0}, {1, 1}, {2, 1}}}
 			h.Cuts = []Cut{{At: 1, Offset: 1, Unclean: true, Epoch: 1}}
 			h.Polls[0].LeaderEpoch = 1
@@ -123,18 +130,20 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 			h.Polls = append(h.Polls, Poll{Client: 8, Invoke: 7, Return: 8, HighWatermark: 1, LeaderEpoch: 2})
 		}},
 		{"", func(h *History) {
-			// A follower that did not know of the loss yet returned its old records.
+			// A poll after the power loss returned the lost record. That is allowed, because the responding broker had not
+			// led since the power loss (Poll.Bygone), and so still had the old log.
 			h.Logs[0] = Log{End: 1, Records: []Seen{{0, 0xa}}}
 			h.Cuts = []Cut{{At: 4, Offset: 1}}
 			h.Polls[0].Bygone = true
 		}},
 		{"I5", func(h *History) {
-			// A broker that has led since the loss must not return the lost records.
+			// A poll after the power loss returned the lost record. That is a violation, because the responding broker has
+			// led since the power loss (Poll.Bygone is false).
 			h.Logs[0] = Log{End: 1, Records: []Seen{{0, 0xa}}}
 			h.Cuts = []Cut{{At: 4, Offset: 1}}
 		}},
 		{"I5", func(h *History) {
-			// Records below the loss must not change.
+			// The power loss truncated the log only from offset 1, so it does not excuse a changed record at offset 0.
 			h.Logs[0] = Log{End: 1, Records: []Seen{{0, 0xc}}}
 			h.Cuts = []Cut{{At: 4, Offset: 1}}
 			h.Polls[0].Bygone = true
@@ -144,12 +153,13 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 			h.Polls = append(h.Polls, Poll{Client: 8, Invoke: 7, Return: 8, HighWatermark: 1, LeaderEpoch: 1})
 		}},
 		{"", func(h *History) {
-			// The new leader's high watermark has not reached the start of its epoch yet.
+			// A new leader may report a lower high watermark than its predecessor, until the high watermark reaches the
+			// start of the new epoch.
 			h.Replicated, h.Epochs = []bool{true}, [][]EpochStart{{{0, 0}, {1, 2}}}
 			h.Polls = append(h.Polls, Poll{Client: 8, Invoke: 7, Return: 8, HighWatermark: 1, LeaderEpoch: 1})
 		}},
 		{"", func(h *History) {
-			// A follower may lag behind.
+			// A follower may report a lower high watermark than the leader did earlier, because followers lag behind.
 			h.Polls = append(h.Polls, Poll{Client: 8, Invoke: 7, Return: 8, HighWatermark: 1, Follower: true})
 		}},
 		{"duplicate", func(h *History) {
@@ -178,7 +188,8 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 			h.Sends[1] = Send{Digest: 0xb, Invoke: 3, Return: 4, Offset: -1, Idempotent: true, Disowned: true, Restarted: true, Deposed: true}
 		}},
 		{"I17", func(h *History) {
-			// A later loss does not excuse a rejection by a broker that lacked the batch.
+			// The broker rejected a new batch with OUT_OF_ORDER_SEQUENCE_NUMBER. The power loss came later, so it does not
+			// excuse the rejection.
 			h.Sends = append(h.Sends, Send{Digest: 0xc, Invoke: 3, Return: 4, Offset: -1, Idempotent: true, Disowned: true, Restarted: true, Held: Hasnt})
 			h.Cuts = []Cut{{At: 5, Offset: 2}}
 		}},
@@ -223,7 +234,8 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 			h.Polls = append(h.Polls, Poll{Client: 1, Invoke: 7, Return: 8, From: 1, HighWatermark: 2, LogStart: 3})
 		}},
 		{"", func(h *History) {
-			// The poll was sent before the power loss, and returned after a later poll.
+			// Two polls may see different records at offset 1, because the poll that returned last was sent before the
+			// power loss.
 			h.Cuts = []Cut{{At: 7, Offset: 1}}
 			h.Logs[0].Records[1].Digest, h.Polls[0].Records[1].Digest = 0xd, 0xd
 			h.Sends = append(h.Sends, Send{Digest: 0xd, Invoke: 8, Return: 9, Outcome: OK, Offset: 1, Acks: -1})
@@ -231,7 +243,7 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 			h.Polls = append(h.Polls, Poll{Client: 1, Invoke: 5, Return: 12, From: 1, HighWatermark: 2, Records: []Seen{{1, 0xb}}})
 		}},
 		{"inconsistent-offsets", func(h *History) {
-			// There is no power loss between the two polls.
+			// Both polls were sent after the power loss, so they must see the same record at offset 1.
 			h.Cuts = []Cut{{At: 4, Offset: 1}}
 			h.Polls = append(h.Polls, Poll{Client: 1, Invoke: 5, Return: 12, From: 1, HighWatermark: 2, Records: []Seen{{1, 0xc}}})
 		}},
@@ -244,19 +256,20 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 			h.Logs[0] = Log{Start: 1, End: 2, Records: []Seen{{1, 0xb}}}
 			h.Removals = []Removal{{Before: 1}}
 		}},
-		{"I4", writtenAgain}, // deleting a batch does not delete its producer's state
+		{"I4", writtenAgain}, // a deleted batch must not be stored again, because its producer's state outlives the deletion
 		{"", func(h *History) {
-			// A delayed request arrived after its producer had expired.
+			// Storing the batch again is allowed here, because a delayed copy of the request arrived after its producer's
+			// state had expired.
 			writtenAgain(h)
 			h.Sends[0].Idempotent, h.ProducersExpire, h.Expired = true, true, func(int, int64, int64) bool { return true }
 		}},
 		{"I4", func(h *History) {
-			// Producers could have expired, but none did between the two appends.
+			// Producer expiry is enabled, but no producer expired between the two appends, so the second append is wrong.
 			writtenAgain(h)
 			h.Sends[0].Idempotent, h.ProducersExpire, h.Expired = true, true, func(int, int64, int64) bool { return false }
 		}},
 		{"duplicate", func(h *History) {
-			// The deleted value is still in its segment.
+			// The first copy is below the log start but still in its segment, so the checker sees both copies.
 			writtenAgain(h)
 			h.Sends[0].Idempotent = true
 			h.Logs[0].Records = append([]Seen{{0, 0xa}}, h.Logs[0].Records...)

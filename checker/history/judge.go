@@ -77,7 +77,7 @@ func (j *judge) witness(p int, off int64, since, returned Stamp, epoch int32) *W
 	return nil
 }
 
-// holds reports whether the log has a value at an offset.
+// holds reports whether the log has a record at offset off whose value has the given digest.
 func (l *Log) holds(off int64, digest uint64) bool {
 	r, ok := l.At(off)
 	return ok && r.Digest == digest
@@ -94,7 +94,8 @@ func (j *judge) lostSend(s *Send) {
 	}
 }
 
-// keptLeader reports whether the final log has the send's offset in the leader epoch that acknowledged it.
+// keptLeader reports whether the final log assigns the send's offset to the same leader epoch in which the
+// send was acknowledged. It is false if s.Reelected is set.
 func (j *judge) keptLeader(s *Send) bool {
 	for _, e := range slices.Backward(j.h.Epochs[s.Partition]) {
 		if e.Start <= s.Offset {
@@ -168,7 +169,7 @@ func (j *judge) checkSends() {
 			}
 			j.v.Count(checker.Sends, 1)
 			if r, ok := j.h.Logs[s.Partition].At(s.Offset); ok && r.Digest == s.Digest {
-				at = s.Offset // an earlier duplicate may exist
+				at = s.Offset // `at` was the value's first offset, which may be that of an earlier duplicate
 			}
 			j.acked(s, at, stored)
 			if s.Alone && !j.kept(s) {
@@ -188,8 +189,8 @@ func (j *judge) acked(s *Send, at int64, stored bool) {
 	switch {
 	case stored && at == s.Offset:
 	case stored:
-		// The value may be at another offset only if a retry wrote it again. That requires that the acknowledged
-		// record was lost, or was deleted and its producer expired.
+		// The value may be at another offset only if a retry wrote it again. The broker accepts such a retry in two
+		// cases: the acknowledged record was lost, or that record was deleted and its producer's state has expired.
 		switch p := s.Partition; {
 		case j.lost(p, s.Offset, s.Invoke, s.LeaderEpoch):
 			j.lostSend(s)
@@ -235,8 +236,8 @@ func (j *judge) checkRejections() {
 // mayReject reports whether the broker was allowed to reject s as out of order, because it may have lacked the
 // producer's previous batch. If so, it also returns the exemption that applies.
 func (j *judge) mayReject(s *Send) (why checker.Exemption, ok bool) {
-	previous := int64(-1) // the offset of the record that s follows
-	lost := false         // whether that record was lost; a superseded leader may respond before its loss is known
+	previous := int64(-1) // the offset of this client's last acknowledged record before s
+	lost := false         // whether that record was lost at any time: a deposed leader may respond before the loss is recorded
 	for i := range j.h.Sends {
 		if o := &j.h.Sends[i]; o.Client == s.Client && o.Partition == s.Partition && o.Invoke < s.Invoke && o.Outcome == OK {
 			previous = o.Offset

@@ -2,7 +2,8 @@ package history
 
 import "testing"
 
-// loseLast returns a history in which a power loss at event 8 removed the second record.
+// loseLast returns a history in which a power loss at event 8 removed the second record. The argument is a
+// copy of the log's last records, taken just before the loss.
 func loseLast(before *Witness) *History {
 	h := validHistory()
 	h.Logs[0], h.Cuts = Log{End: 1, Records: []Seen{{0, 0xa}}}, []Cut{{At: 8, Offset: 1, Before: before}}

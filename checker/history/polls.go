@@ -50,7 +50,8 @@ func (j *judge) checkPolls() {
 			if ok && o.digest != r.Digest && !j.lost(p, r.Offset, min(o.since, q.since()), min(o.epoch, q.ledIn())) {
 				j.v.Failf(checker.ConsistentOffsets, where, "offset %d was read as %016x and as %016x (events %d and %d)", r.Offset, o.digest, r.Digest, o.at, q.Invoke)
 			}
-			// Polls are ordered by response. A poll sent before a power loss may return after polls sent later.
+			// Keep the record from the poll that was sent last. This loop visits polls in the order of their responses,
+			// and a poll sent before a power loss may return after polls sent later.
 			if !ok || q.Invoke >= o.at {
 				first[p][r.Offset] = seen{r.Digest, q.Invoke, q.since(), q.ledIn()}
 			}

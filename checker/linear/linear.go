@@ -35,7 +35,7 @@ type TopicOp struct {
 	// Exists is whether the topic existed, according to a rejected create or delete, or to a describe.
 	Exists     bool
 	OK         bool
-	ID         [16]byte // of a successful create or describe
+	ID         [16]byte // the topic ID that a successful create or describe returned
 	Partitions int32    // the partition count that was requested, or that a describe returned
 }
 
@@ -136,17 +136,17 @@ type OffsetOp struct {
 	Invoke, Return int64
 	Commit         bool
 	Unknown        bool
-	Offset         int64 // committed, or read; -1 for none
+	Offset         int64 // the offset that was committed or fetched; -1 if a fetch found none
 
-	// If fallback is set, the operation stands for a permitted loss of records, after which the committed offset
-	// has one of these values.
+	// If fallback is not nil, this is not a client's operation. It marks a fault that was allowed to lose records,
+	// after which the committed offset may be any of the values in *fallback.
 	fallback *[]int64
 	excused  bool
 }
 
 func (o OffsetOp) key() string { return fmt.Sprintf("%s/%s/%d", o.Group, o.Topic, o.Partition) }
 
-// String describes the operation in a violation.
+// String formats the operation for the message of a violation.
 func (o OffsetOp) String() string {
 	return fmt.Sprintf("%s by client %d: %s, outcome unknown: %v", o.key(), o.Client, label(o, nil), o.Unknown)
 }
@@ -159,7 +159,9 @@ func CheckOffsets(ops []OffsetOp) checker.Verdict {
 		if !o.Unknown && o.fallback == nil {
 			v.Count(checker.OffsetOrder, 1)
 		}
-		if o.excused || o.fallback != nil { // the statistics count a loss as one unchecked read, because the read after it has several valid results
+		// Record in the statistics what went unchecked. A permitted loss (o.fallback) counts as one unchecked read,
+		// because the read after it has several valid results.
+		if o.excused || o.fallback != nil {
 			v.Excuse(checker.OffsetOrder, checker.LossWindow)
 		}
 	}
@@ -256,7 +258,7 @@ func operation(client int, in any, invoke, ret int64, unknown bool) porcupine.Op
 	return porcupine.Operation{ClientId: client, Input: in, Call: invoke, Return: ret}
 }
 
-// problem is a history with the model that must explain it.
+// problem is the input of one linearizability check: a history, and the model to check it against.
 type problem struct {
 	model   porcupine.Model
 	history []porcupine.Operation

@@ -13,8 +13,9 @@ func TestOffsetsAreJudgedAroundALoss(t *testing.T) {
 	read := func(at, offset int64) OffsetOp {
 		return OffsetOp{Group: "g", Invoke: at, Return: at + 1, Offset: offset}
 	}
-	// Commits 1 and 2 precede both losses. The first loss may remove commit 3, and the second any commit from
-	// event 200 on.
+	// Every case begins by committing offsets 1, 2 and 3 at times 10, 20 and 30. A loss may remove the commits
+	// made between First and Last. The first loss may therefore remove only offset 3, and the second only commits
+	// made from time 200 on.
 	losses := checker.Losses{{First: 25, At: 100, Last: 100}, {First: 200, At: 300, Last: 300}}
 	for name, c := range map[string]struct {
 		then []OffsetOp

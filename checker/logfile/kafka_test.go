@@ -15,7 +15,8 @@ import (
 // kafkaDir has logs that Apache Kafka wrote, and the output of kafka-dump-log for them.
 const kafkaDir = "../../testdata/kafka-written/"
 
-// codecs is in the order of the codec numbers. Partition codecs-0 has a segment of 20 records for each.
+// codecs lists the compression codecs, indexed by their numbers in a batch's attributes. In kafkaDir,
+// partition codecs-0 has one segment of 20 records for each codec, in this order.
 var codecs = []string{"none", "gzip", "snappy", "lz4", "zstd"}
 
 func readFile(t *testing.T, path string) []byte {
@@ -154,7 +155,7 @@ func TestAFlippedBitEndsTheScanUnlessItIsInTheOffsetOrEpoch(t *testing.T) {
 }
 
 func TestTruncatedRecordsFailInEveryCodec(t *testing.T) {
-	const trailerMax = 8 // a codec's checksum or end mark, which holds no records
+	const trailerMax = 8 // the last bytes may be a codec's checksum or end mark; cutting only those loses no records
 	for codec, name := range codecs {
 		raw := kafkaBatches(t, codec)[0].Raw
 		for n := recordsAt; n < len(raw)-trailerMax; n++ {

@@ -271,8 +271,7 @@ func field(b []byte) (value, rest []byte, err error) {
 	return b[:n:n], b[n:], nil
 }
 
-// Partial reports that b is the beginning of a batch whose rest was cut off, as the end of a
-// fetch response may be.
+// Partial reports whether b is the beginning of an incomplete batch. A Fetch response may end with one.
 func Partial(b []byte) bool {
 	if len(b) < 12 {
 		return true

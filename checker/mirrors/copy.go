@@ -12,13 +12,14 @@ import (
 type Copy struct {
 	verdict *checker.Verdict
 	source  *Source
-	// failed holds the invariants that were reported. Further violations mostly follow from the first.
+	// failed holds the invariants that have been reported as violated. Each is reported only once, because further
+	// violations mostly follow from the first.
 	failed map[string]bool
 
 	records []*record
 	end     int64
 	open    transactions
-	// deletedBelow is the highest argument of Delete.
+	// deletedBelow is the highest offset in a DeleteRecords request to the promoted mirror; see [Copy.Delete].
 	deletedBelow int64
 	// last is the source's record that was copied last, or nil.
 	last *record
@@ -94,7 +95,8 @@ func (c *Copy) checkCopied(r *record) {
 	c.last, c.sourceIDs[r.producer] = r.original, r.original.producer
 }
 
-// skipTo checks that the mirror can do without the source's records between its end and the given offset.
+// skipTo advances c.end to the given offset. The mirror has no records in between, so skipTo checks that
+// deletion or compaction in the source justifies each skipped offset.
 func (c *Copy) skipTo(offset int64) {
 	for ; c.end < offset; c.end++ {
 		switch at := c.source.at[c.end]; {
@@ -109,7 +111,7 @@ func (c *Copy) skipTo(offset int64) {
 	}
 }
 
-// checkCompacted checks a record of a compacted source that the mirror has skipped.
+// checkCompacted checks that the mirror loses nothing by skipping r, a record of a compacted source topic.
 func (c *Copy) checkCompacted(r *record) {
 	switch {
 	case r.marker:

@@ -21,13 +21,15 @@ const (
 	classicGroupRecord = 2
 )
 
-// groups is what the topics __consumer_offsets of both clusters have committed.
+// groups holds the group state that has been committed to __consumer_offsets in the source and in the mirror's
+// cluster.
 type groups struct {
-	// source has every commit in the source, and open has those whose transaction has not ended, for each partition
-	// of __consumer_offsets.
+	// The source field holds every offset commit in the source cluster. The open field holds the commits whose
+	// transaction has not ended yet, by partition of __consumer_offsets.
 	source map[offsetKey][]sourceCommit
 	open   map[int32]transactions
-	// members has the members of the classic groups in the mirror's cluster, and local has the groups' own last commits.
+	// These fields describe the mirror's cluster. The members field holds each classic group's members. The local
+	// field holds the last offsets that consumers committed there, as opposed to copied offsets.
 	members map[string][]kmsg.GroupMetadataValueMember
 	local   map[offsetKey]kmsg.OffsetCommitValue
 	copies  []contract.Op

@@ -12,7 +12,8 @@ func (c *Copy) Promoting(epoch int32) { c.promoting = min(c.promoting, epoch) }
 // Promoted records a leader epoch that the partition has in the state "promoted".
 func (c *Copy) Promoted(epoch int32) { c.promoted = min(c.promoted, epoch) }
 
-// checkAbort checks a record that was appended during the promotion.
+// checkAbort checks that r, which was appended during the promotion, is an abort marker, and notes its
+// producer in c.forced.
 func (c *Copy) checkAbort(r *record) {
 	if !r.marker || r.outcome != aborted {
 		c.fail(checker.PromotionFences, "the mirror appends %s at offset %d during its promotion", r.content, r.Offset)
@@ -21,7 +22,9 @@ func (c *Copy) checkAbort(r *record) {
 	c.forced = append(c.forced, c.sourceIDs[r.producer])
 }
 
-// checkLocal checks a record that was appended after the promotion. The values of data records must be unique.
+// checkLocal checks that r, which was appended after the promotion, is not a copy and does not reuse the
+// producer ID of a copy. It recognizes copies by their contents, so the workload must give each data record a
+// unique value.
 func (c *Copy) checkLocal(r *record) {
 	if !r.marker && slices.ContainsFunc(c.source.at[r.Offset], func(o *record) bool { return o.content == r.content }) {
 		c.fail(checker.PromotionFences, "the mirror copies offset %d after its promotion", r.Offset)

@@ -8,15 +8,16 @@ import (
 	"seedlog/checker"
 )
 
-// judge checks one partition.
+// judge checks a share group's history for one partition.
 type judge struct {
 	*History
 	*Partition
 	checker.Verdict
-	acks map[int64][]*Ack // by offset
+	acks map[int64][]*Ack // the acknowledgements of each offset
 }
 
-// Check judges the history.
+// Check verifies the deliveries and acknowledgements of each partition in the history, and returns the
+// violations.
 func (h *History) Check() (v checker.Verdict) {
 	for _, p := range h.Partitions {
 		j := judge{History: h, Partition: p, acks: map[int64][]*Ack{}}
@@ -38,7 +39,7 @@ func (h *History) Check() (v checker.Verdict) {
 // holds reports whether g's member certainly still held its acquisition lock on offset at the time of the
 // later grant: the member had not given the lock up, and the lock cannot have timed out.
 func (j *judge) holds(g *Grant, offset int64, later *Grant) bool {
-	lock := j.LockDuration / 10 * 9 // clocks drift
+	lock := j.LockDuration / 10 * 9 // rely on only 90% of the lock duration, to allow for clock drift
 	until := g.Requested + lock
 	for _, a := range j.acks[offset] {
 		switch {
@@ -52,8 +53,9 @@ func (j *judge) holds(g *Grant, offset int64, later *Grant) bool {
 	return later.Time < until
 }
 
-// checkLocks checks I44: within a leader epoch, only one member at a time holds a record's lock, and no
-// granted batch begins beyond the limit of MaxLocks locked records.
+// checkLocks checks the grant g against the earlier ones (invariant I44). Within a leader epoch, only one
+// member at a time may hold a record's lock. Also, no granted batch may begin MaxLocks or more offsets after a
+// record that is still locked.
 func (j *judge) checkLocks(g *Grant, earlier []*Grant) {
 	j.Count(checker.ShareLocks, 1)
 	for _, e := range earlier {
@@ -75,7 +77,8 @@ func (j *judge) checkLocks(g *Grant, earlier []*Grant) {
 	}
 }
 
-// checkReturns checks I45: a confirmed acknowledgement is not undone, and deliveries stay within their limit.
+// checkReturns checks that the grant g does not undo a confirmed acknowledgement, and that its delivery count
+// is within the limit (invariant I45).
 func (j *judge) checkReturns(g *Grant, deposed bool) {
 	j.Count(checker.ShareDeliveries, 1)
 	if g.Count < 1 || g.Count > j.DeliveryLimit {
@@ -167,8 +170,9 @@ func (j *judge) sent(offset int64, kind Kind) bool {
 	return slices.ContainsFunc(j.acks[offset], func(a *Ack) bool { return a.Kind == kind })
 }
 
-// checkFinished checks I46: the group's start offset has passed only records that were accepted or have a dead
-// letter. A record with a dead letter must have been rejected or have reached the delivery limit.
+// checkFinished checks that the group's start offset has passed only records that were accepted or written to
+// the dead-letter topic (invariant I46). A record in the dead-letter topic must have been rejected or have
+// reached the delivery limit.
 func (j *judge) checkFinished() {
 	letters := map[int64]DeadLetter{}
 	for _, d := range j.DeadLetters {

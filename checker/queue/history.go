@@ -23,7 +23,7 @@ type History struct {
 	CopiesRecords bool
 
 	Partitions []*Partition
-	// Alive maps each share session to the event at which its last successful request was sent.
+	// Alive maps each share session to the time, as a Moment.Event, at which its last successful request was sent.
 	Alive map[int]int64
 	// LetterLosses are the permitted losses of the group's dead letters. A loss is permitted if the faults that
 	// caused it exceed what the cluster guarantees to survive.
@@ -39,8 +39,8 @@ type Partition struct {
 	// Finished is the group's start offset at the end of the run. Deleted is the highest log start offset that a
 	// leader has had.
 	Finished, Deleted int64
-	// Records are the records that every replica must have had. Markers maps a transactional record's offset to
-	// its marker.
+	// Records are the log's records, except those that compaction may have removed from some replica. Markers maps
+	// a transactional record's offset to its marker.
 	Records     []Record
 	Markers     map[int64]Marker
 	DeadLetters []DeadLetter
@@ -51,7 +51,8 @@ type Partition struct {
 	Compacted func(offset int64) bool
 }
 
-// Moment is an event number with its time.
+// Moment is a point in a run. Event is its number in the order of all simulated events, and Time is the
+// simulated time.
 type Moment struct {
 	Event int64
 	Time  time.Duration
@@ -75,7 +76,7 @@ type Grant struct {
 	LastBatch int64
 }
 
-// Kind is a type of acknowledgement, with Kafka's numbers.
+// Kind is an acknowledgement type. Its values are those of the Kafka protocol.
 type Kind int8
 
 // The acknowledgement types.
@@ -94,7 +95,8 @@ type Ack struct {
 	Offset int64
 	Kind   Kind
 	Count  int16 // the delivery count
-	// Confirmed is the event at which the client learned of success, or 0.
+	// Confirmed is the time, as a Moment.Event, at which the client learned that the acknowledgement succeeded. It
+	// is 0 if the client never did.
 	Confirmed int64
 }
 

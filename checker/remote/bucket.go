@@ -70,7 +70,8 @@ func NewBucket() *Bucket {
 	return &Bucket{Live: func(Location) bool { return true }, objects: map[string][]byte{}, logs: map[Location]*Log{}}
 }
 
-// Log returns the history of a location. It is empty if no manifest was written.
+// Log returns what has been uploaded to the given location. The result is empty, not nil, if no manifest was
+// written there.
 func (b *Bucket) Log(at Location) *Log {
 	return cmp.Or(b.logs[at], &Log{Manifest: &Manifest{Location: at}})
 }
@@ -199,7 +200,7 @@ func readSegment(e Entry, batches, indexObject []byte) (*Segment, error) {
 		}
 		newestInChunk := int64(-1)
 		for _, b := range inChunk {
-			if b.Last < next || b.Base < next && len(s.Batches) > 0 { // earlier compaction may have left gaps
+			if b.Last < next || b.Base < next && len(s.Batches) > 0 { // reject overlaps only; offset gaps are allowed, because an earlier compaction may have left them
 				return nil, fmt.Errorf("found batch %d-%d, want one that starts at offset %d", b.Base, b.Last, next)
 			}
 			if s.Batches, next = append(s.Batches, b), b.Last+1; b.Count > 0 {

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// Root is the prefix of all partitions' keys.
+// Root is the prefix of the object store keys of all remote logs.
 const Root = "topics/"
 
 // Location identifies the remote log of a partition. Generation counts how often tiering was disabled for the
@@ -26,7 +26,7 @@ func (l Location) Prefix() string {
 	return fmt.Sprintf("%s%x/%d/%d/", Root, l.Topic, l.Generation, l.Partition)
 }
 
-// The kinds of object.
+// The kinds of object in a remote log. A page holds a part of the manifest's list of segments.
 const (
 	ManifestKind = "manifest"
 	SegmentKind  = "log"
@@ -54,7 +54,8 @@ func ParseKey(key string) (at Location, kind string, ok bool) {
 	return at, kind, strings.Count(name, "-") == 4 && (kind == SegmentKind || kind == IndexKind || kind == PageKind)
 }
 
-// sequenceOf returns the number of the manifest for which a segment, index or page was written.
+// sequenceOf parses the key of a segment, index or page. It returns the sequence number (ID.Sequence) of the
+// manifest version for which that object was written.
 func sequenceOf(key string) int64 {
 	n, _ := strconv.ParseInt(strings.Split(key, "-")[1], 10, 64)
 	return n
@@ -67,7 +68,7 @@ type ID struct {
 	Attempt                  uint64
 }
 
-// Span is an object with the offsets [Base, End).
+// Span identifies an object in the store that covers the log offsets [Base, End).
 type Span struct {
 	ID        ID
 	Base, End int64
@@ -126,13 +127,13 @@ func (m *Manifest) Keys() (keys []string) {
 	return keys
 }
 
-// chunk is consecutive batches of a segment.
+// chunk is an index entry that describes a run of consecutive batches in a remote segment.
 type chunk struct {
 	end, bytes, maxTimestamp int64
 	crc                      uint32
 }
 
-// Aborted is an aborted transaction from its first record to its marker.
+// Aborted describes an aborted transaction by the offsets of its first record and of its abort marker.
 type Aborted struct{ ProducerID, First, Marker int64 }
 
 // index is the parsed index object that is stored beside a remote segment's data object.
@@ -150,7 +151,7 @@ type reader struct {
 	err error
 }
 
-// open checks an object's frame and returns a reader of its body.
+// open checks an object's CRC, magic and version. It returns a reader of the body, and the ID from the header.
 func open(object []byte, magic string) (*reader, ID) {
 	n := len(object) - 4
 	if n < 0 || crc32.Checksum(object[:n], castagnoli) != binary.BigEndian.Uint32(object[n:]) {
@@ -232,7 +233,7 @@ func parseIndex(object []byte) (x index, err error) {
 	x.chunks = list(r, func() chunk { return chunk{r.int64(), r.int64(), r.int64(), uint32(r.number(4))} })
 	x.aborted = list(r, func() Aborted {
 		a := Aborted{r.int64(), r.int64(), r.int64()}
-		r.int64() // the last stable offset
+		r.int64() // skip the last stable offset, which the checker does not use
 		return a
 	})
 	x.producers = r.bytes(int(r.int32()))

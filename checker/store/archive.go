@@ -12,13 +12,14 @@ import (
 // can run on the result. A batch that went missing in any other way stays missing. A nil Archive is empty.
 type Archive struct {
 	byLast  map[int64][]*archived
-	removed map[int64]bool // offsets of records
+	removed map[int64]bool // the offsets of the records that compaction removed on any replica
 	decoded map[batchID][]logfile.Record
 	end     int64
 	// expired lists the offsets of the tombstones and markers that the last checked [Swap] removed because they
 	// had expired.
 	expired []int64
-	// OnEmptied, if set, is called when a batch is accepted because a repair emptied it.
+	// OnEmptied, if set, is called when the archive recognizes an empty batch that a repair wrote in place of a
+	// dropped one. See emptied and insideDropped.
 	OnEmptied func()
 }
 
@@ -40,7 +41,7 @@ func idOf(b *logfile.Batch) batchID {
 
 type archived struct {
 	original logfile.Batch
-	versions []batchID // the original and what compaction made of it
+	versions []batchID // the IDs of the original batch and of its compacted versions
 	dropped  bool      // some replica removed the whole batch
 	emptied  bool      // some replica removed all its records
 }
@@ -48,7 +49,8 @@ type archived struct {
 // Removed reports whether compaction removed the record at an offset from any replica.
 func (a *Archive) Removed(offset int64) bool { return a != nil && a.removed[offset] }
 
-// RemovedWithin reports whether compaction removed all records in [from, to), and a.End() > to.
+// RemovedWithin reports whether compaction has removed all records in [from, to), and has also progressed
+// beyond that range on some replica.
 func (a *Archive) RemovedWithin(from, to int64) bool {
 	for from < to && a.Removed(from) {
 		from++
@@ -147,7 +149,7 @@ func emptied(was, b *logfile.Batch) bool {
 func (a *Archive) add(was, now *logfile.Batch) {
 	e := a.find(was)
 	if e == nil && a.insideDropped(was) {
-		return // a repair's placeholder, which no leader appended
+		return // the batch is a placeholder that a repair wrote, so there is no original to keep
 	}
 	if e == nil {
 		e = &archived{original: *was, versions: []batchID{idOf(was)}}
@@ -194,8 +196,9 @@ func (a *Archive) Restore(next int64, epoch int32, batches []logfile.Batch) []lo
 }
 
 // gap returns the dropped batches that fill the offsets [from, b.Base), or nil if the archive cannot fill them
-// all. Where it has a choice, it prefers batches of epoch, the leader epoch before the gap, because compaction
-// never drops the first batch of an epoch.
+// all. The epoch argument is the leader epoch before the gap. If several dropped batches end at the same
+// offset, gap prefers the one from that epoch: compaction never drops an epoch's first batch, so no new epoch
+// should begin inside the gap.
 func (a *Archive) gap(from int64, epoch int32, b *logfile.Batch) (out []logfile.Batch) {
 	for end := b.Base; end > from; {
 		var best *archived
@@ -230,7 +233,7 @@ func (p *Partition) Restored(a *Archive) *Partition {
 		}
 		gap := s.Batches[0].Base > s.Base
 		s.Batches = a.Restore(s.Base, epoch, s.Batches)
-		if i == 0 && gap { // a follower may start inside a dropped batch
+		if i == 0 && gap { // a follower's log may start inside a dropped batch, so the restored batch may begin below s.Base
 			s.Base = min(s.Base, s.Batches[0].Base)
 		}
 		epoch = s.Batches[len(s.Batches)-1].Epoch

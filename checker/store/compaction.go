@@ -53,10 +53,10 @@ func (a *Archive) CheckSwap(p *Partition, s Swap) (reliesOn int64, v checker.Ver
 	}
 	epoch := int32(0)
 	if first := p.Segments[0]; first.Base > 0 && len(first.Batches) > 0 {
-		epoch = first.Batches[0].Epoch // retention may have deleted this epoch's first batch during the compaction
+		epoch = first.Batches[0].Epoch // an epoch's first batch must be kept, but retention may have deleted this epoch's during the compaction
 	}
 	if p.Segments[0].Base > 0 {
-		epoch = math.MaxInt32 // the first batch of the first epoch may have been deleted
+		epoch = math.MaxInt32 // let the log's first batch be dropped: after deletions, it need not be the first batch of its epoch
 	}
 	p.Batches(func(was *logfile.Batch) {
 		switch {
@@ -92,10 +92,10 @@ type swapCheck struct {
 
 	// The state of the log before the swap.
 	aborted map[int64]bool     // the base offsets of aborted batches
-	stable  int64              // first offset of an open transaction
+	stable  int64              // the lowest first offset of any open transaction, or math.MaxInt64
 	writes  map[string][]int64 // offsets of the records that were not aborted, by key
 	last    map[int64]int64    // base offset of the last data batch in a producer's last epoch
-	lastMs  map[int64]int64    // the oldest timestamp of that batch and the markers after it
+	lastMs  map[int64]int64    // by producer ID: the oldest timestamp among the batch in `last` and the markers after it
 
 	// The state of the log after the swap, up to the current batch.
 	kept map[string]bool // the keys that still have a record

@@ -56,8 +56,8 @@ func (r Recovered) CheckTail(after *Partition) checker.Verdict {
 	return v
 }
 
-// CheckUntouched checks I16 for a log that is damaged below its recovery point: recovery must not truncate or
-// delete any of it. The argument is the partition after recovery.
+// CheckUntouched checks that recovery has not truncated or deleted any part of a log that is damaged below its
+// recovery point (I16 in docs/invariants.md). The argument is the partition after recovery.
 func (r Recovered) CheckUntouched(after *Partition) checker.Verdict {
 	var v checker.Verdict
 	for i := range r.before.Segments {

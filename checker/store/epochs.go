@@ -16,9 +16,9 @@ type EpochEnd struct {
 	Committed int64
 }
 
-// CheckEpochEnds checks OffsetForLeaderEpoch responses against the log (I12). No batch of a later epoch is
-// below End. If the epoch was closed, no batch of it or of an earlier epoch is above End. An End at or below
-// the log start only shows where the log began, and is not checked.
+// CheckEpochEnds checks OffsetForLeaderEpoch responses against the log (I12 in docs/invariants.md). For each
+// response, no batch below End may have an epoch later than Epoch. If Closed is set, every batch above End
+// must have a later epoch. An End at or below logStart only shows where the log began, and is not checked.
 func (p *Partition) CheckEpochEnds(told []EpochEnd, logStart int64) checker.Verdict {
 	var v checker.Verdict
 	for _, e := range told {

@@ -46,7 +46,7 @@ func TestAFailedStartMayRemoveOnlyDeletedRecords(t *testing.T) {
 
 func TestOnlyARepairedSegmentMayHaveTheDefaultIndexInterval(t *testing.T) {
 	for _, c := range []struct {
-		records  int // the number in the first batch; 600 records exceed the default index.interval.bytes
+		records  int // the number of records in the first batch; 600 make it larger than the default index.interval.bytes
 		repaired int64
 		ok       bool
 	}{{1, 0, true}, {1, 5, false}, {600, 0, false}} {

@@ -6,8 +6,8 @@ import (
 	"seedlog/checker/logfile"
 )
 
-// Drop records that an operator has accepted the loss of b. Like a batch that compaction dropped, it may then
-// be missing from any replica.
+// Drop records that an operator has accepted the loss of batch b. The checker then allows any replica to lack
+// b, as it does for a batch that compaction has removed.
 func (a *Archive) Drop(b logfile.Batch) { a.add(&b, nil) }
 
 // AddGap records that the offsets [from, to) were compacted away before the run began. [Archive.Restore] fills
@@ -18,6 +18,6 @@ func (a *Archive) AddGap(from, to int64, epoch int32) {
 	a.Drop(logfile.Batch{Base: from, Last: to - 1, Epoch: epoch, BaseTs: -1, MaxTs: -1, ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1, Raw: raw})
 }
 
-// isGap reports whether b is a stand-in that AddGap created. Those have magic 0, unlike any batch that a run
-// stores.
+// isGap reports whether b is a placeholder batch that AddGap created. A placeholder has magic byte 0, which no
+// batch that a broker stores during a run has.
 func isGap(b *logfile.Batch) bool { return b.Raw[16] == 0 }

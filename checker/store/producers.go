@@ -56,7 +56,7 @@ func parseSnapshot(offset int64, b []byte) (Snapshot, error) {
 	}
 	for ; len(rest) > 0; rest = rest[snapshotEntrySize:] {
 		if int64(be.Uint64(rest[38:])) < -1 && int64(be.Uint64(rest[26:])) == -1 {
-			continue // an extension entry, which Kafka drops as expired
+			continue // not a producer: Seedlog stores extra data in entries that Kafka drops as expired
 		}
 		s.Entries = append(s.Entries, ProducerEntry{
 			ID: int64(be.Uint64(rest)), Epoch: int16(be.Uint16(rest[8:])), LastSequence: int32(be.Uint32(rest[10:])),
@@ -83,7 +83,7 @@ func (o *Options) expired(lastMs, after, upTo int64) bool {
 	return o.ProducersExpire && (o.Expired == nil || o.Expired(lastMs, after, upTo))
 }
 
-// Forgetting describes how a replica may have come to expire a producer that was idle for long enough.
+// Forgetting describes the occasions on which a replica may have expired an idle producer's state.
 type Forgetting struct {
 	// RemovedAt is where the log ended when a periodic expiry removed the producer, or math.MaxInt64.
 	RemovedAt int64

@@ -18,7 +18,8 @@ type Recovered struct {
 	// GapBelowStart is set if offsets are missing below the log start. A repair can leave such a gap, because it
 	// does not restore deleted records.
 	GapBelowStart bool
-	// Restarted is set if the stored batches end below the log start. The log then forgets its producers.
+	// Restarted is set if the stored batches end below the log start offset. Recovery then starts an empty log at
+	// that offset, and discards the producer state.
 	Restarted bool
 	before    *Partition
 	// kept holds the batches below LogEndOffset.

@@ -6,8 +6,9 @@ import (
 	"seedlog/checker"
 )
 
-// CompareBatches checks I1 for stopped replicas: they end at one offset, and have the same batches from their
-// log starts on. It also returns the offset after the last batch in which two of them differ, or 0.
+// CompareBatches checks that stopped replicas have the same log end offset, and identical batches from their
+// log start offsets on (I1). It also returns the offset after the last batch in which two replicas differ, or
+// 0 if none differs.
 func CompareBatches(replicas []Replica) (shared int64, v checker.Verdict) {
 	for i := 1; i < len(replicas); i++ {
 		a, b := replicas[0], replicas[i]

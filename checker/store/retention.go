@@ -7,7 +7,7 @@ import (
 	"seedlog/checker/logfile"
 )
 
-// Policy is a topic's settings of retention and compaction.
+// Policy holds a topic's retention and compaction settings.
 type Policy struct {
 	Compact, Delete, Exact                bool
 	RetentionMs, RetentionBytes           int64 // negative for no limit
@@ -15,7 +15,8 @@ type Policy struct {
 }
 
 // CheckRetention checks I24 for a log start offset that is about to move: for each record in [from, to), one
-// of the policies must allow its deletion. latestMs is the latest time that the broker's clock has shown.
+// of the policies must allow its deletion. A topic's settings can change, so policies lists every version that
+// the broker may have used. latestMs is the latest time that the broker's clock has shown.
 func (p *Partition) CheckRetention(from, to int64, policies []Policy, latestMs int64) (v checker.Verdict) {
 	p.Stored().Batches(func(b *logfile.Batch) {
 		if b.Last < from || b.Base >= to || !v.OK() {
@@ -55,8 +56,8 @@ func (p *Partition) bytesAbove(offset int64) (most int64) {
 	return most
 }
 
-// CheckRetained checks I24: retention must have nothing left to delete at nowMs. The log must have been fully
-// committed and idle for one retention check interval before nowMs.
+// CheckRetained checks that retention has nothing left to delete at nowMs (I24). Call it only if the log has
+// been fully committed and idle for one retention check interval before nowMs.
 func (p *Partition) CheckRetained(x Policy, nowMs int64) (v checker.Verdict) {
 	p = p.Stored()
 	if !x.Delete || len(p.Segments) == 0 || len(p.Segments[0].Batches) == 0 {

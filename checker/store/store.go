@@ -32,7 +32,7 @@ type File struct {
 	Data []byte
 }
 
-// Segment is the files of one segment.
+// Segment holds the contents of one segment's files, and the valid batches parsed from its log file.
 type Segment struct {
 	Base      int64
 	Log       []byte
@@ -91,7 +91,8 @@ func (p *Partition) Batches(fn func(b *logfile.Batch)) {
 	}
 }
 
-// Parse reads the files of a partition directory. It ignores files that do not belong to the current log.
+// Parse parses the log segments, indexes, producer snapshots and leader-epoch checkpoint of a partition
+// directory. It ignores all other files, and indexes whose log file is missing.
 func Parse(name string, files []File) (*Partition, checker.Verdict) {
 	var v checker.Verdict
 	p := &Partition{Name: name}
@@ -170,41 +171,46 @@ func (p *Partition) parseEpochs(text string) error {
 	return nil
 }
 
-// Options describes what may be expected of the directory.
+// Options describes the partition's configuration and history, which determine what the checks require of its
+// files.
 type Options struct {
 	// IndexIntervalBytes is the partition's index.interval.bytes, or 0 if that setting ever changed. If it is 0,
 	// indexes are not compared with rebuilt ones.
 	IndexIntervalBytes int64
-	// SegmentBytes is the segment.bytes that held for the partition's whole life, or 0.
+	// SegmentBytes is the partition's segment.bytes, provided that the setting never changed. If it is 0, segment
+	// sizes are not checked against a limit.
 	SegmentBytes int64
 	// LogStartOffset is where the log begins for clients: earlier entries may be gone.
 	LogStartOffset int64
-	// Closed means that the node stopped cleanly: indexes are trimmed, the epoch checkpoint
-	// and a snapshot at the end are written.
+	// Closed means that the node stopped cleanly. The indexes must then be trimmed, the leader-epoch checkpoint
+	// must be written, and a producer snapshot must exist at the log end offset.
 	Closed bool
-	// ProducersExpire means that producer state may be missing.
+	// ProducersExpire means that the broker may have expired idle producers, so the checks allow their state to be
+	// missing.
 	ProducersExpire bool
 	// Expired, if set, limits ProducersExpire to the producers for which it returns true. It reports whether some
 	// replica may have expired a producer that last wrote at lastMs, at a time when that replica's log end offset
 	// was in the range (after, upTo].
 	Expired func(lastMs, after, upTo int64) bool
-	// Forgotten, if set, is used instead of Expired to check this replica's producer snapshots. It returns how the
-	// replica may have expired a producer that last wrote at lastMs. Only expiries at a log end offset > after
-	// count.
+	// Forgotten, if set, is used instead of Expired to check this replica's producer snapshots. For a producer
+	// that last wrote at lastMs, it reports whether a periodic expiry or a reload may have dropped the producer.
+	// It considers only those that happened at a log end offset > after.
 	Forgotten func(producer, lastMs, after int64) Forgetting
 	// Unindexed has the base offsets of the segments that lost an index file to an injected fault. Repaired has
 	// those of the segments whose indexes an offline repair rebuilt, using the default index.interval.bytes.
 	Unindexed, Repaired []int64
-	// Deprecated: LostEpochs has no effect. A closed log without a checkpoint has an empty cache.
+	// Deprecated: LostEpochs has no effect. If a closed log has no leader-epoch checkpoint, it is checked as if
+	// the checkpoint were empty.
 	LostEpochs bool
 	// Forgot lists the offsets at which a leader started with an empty log, and therefore without producer state.
 	// Sequences need not be contiguous across these offsets, even in a replica that has the earlier batches.
 	Forgot []int64
-	// Lost lists the offsets at which permitted losses truncated the log.
+	// Lost lists the offsets to which the log was truncated when committed records were lost. It covers only the
+	// losses that the simulation run permits.
 	Lost []int64
 	// Anew gives, by leader epoch, the offset at which the leader's log restarted without producer state.
 	//
-	// Deprecated: No check reads it. Such a leader has the producers from another replica.
+	// Deprecated: No check reads it, because such a leader gets its producer state from another replica.
 	Anew map[int32]int64
 	// Deprecated: Shared has no effect. Sequences are also checked below the log start.
 	Shared int64
@@ -294,7 +300,9 @@ func (p *Partition) checkEpochs(v *checker.Verdict, o Options) {
 	last, first, next := int32(-1), true, int64(0)
 	p.Batches(func(b *logfile.Batch) {
 		from := b.Base
-		if b.Count == 0 && b.ProducerID < 0 && b.Base == b.Last { // a repair writes one such empty batch at the end of the offsets that it could not restore
+		// When the repair of a damaged log cannot restore a range of offsets, it writes one empty batch at the last of
+		// them. That batch's epoch may then start anywhere in the range.
+		if b.Count == 0 && b.ProducerID < 0 && b.Base == b.Last {
 			from = next
 		}
 		next = b.Last + 1
@@ -340,7 +348,7 @@ func (p *Partition) checkIndex(v *checker.Verdict, i int, o Options) {
 	for b := s.Index; len(b) >= 8; b = b[8:] {
 		e := entry{binary.BigEndian.Uint32(b), binary.BigEndian.Uint32(b[4:])}
 		if e.rel == 0 && e.pos == 0 && !sealed {
-			break // the unused rest of an active index
+			break // an all-zero entry starts the preallocated space of the active segment's index
 		}
 		got = append(got, e)
 	}

@@ -18,7 +18,7 @@ func batch(base int64, n int, epoch int32, pid int64, seq int32) []byte {
 		rec := binary.AppendVarint([]byte{0}, 0) // attributes, timestamp delta
 		rec = binary.AppendVarint(rec, int64(i)) // offset delta
 		rec = append(rec, 1, 1)                  // null key, null value
-		rec = binary.AppendVarint(rec, 0)        // headers
+		rec = binary.AppendVarint(rec, 0)        // the number of headers
 		body = binary.AppendVarint(body, int64(len(rec)))
 		body = append(body, rec...)
 	}
@@ -124,8 +124,9 @@ func TestSealedSegmentsAreWholeUnlessTheyWereRemoved(t *testing.T) {
 	}
 }
 
-// A leader that started with an empty log has no producer state, so a sequence may jump there. The checker
-// accepts the jump only if the leader started between the two batches.
+// A leader that started with an empty log has no producer state, and so accepts any sequence number.
+// Options.Forgot lists the offsets at which such leaders started. The checker allows a jump in the sequence
+// only if one of those offsets is between the two batches.
 func TestALeaderWithoutProducerStateAcceptsAnySequence(t *testing.T) {
 	p, _ := Parse("t-0", []File{{logName(0, "log"), join(batch(0, 1, 0, 7, 0), batch(5, 1, 3, 7, 32))}})
 	for _, c := range []struct {
@@ -176,8 +177,8 @@ func TestALossExcusesOnlyAProducerWhoseBatchWasCompacted(t *testing.T) {
 	}
 }
 
-// If a directory fails while it loads, each log is either recovered or unchanged. An unchanged log may still
-// have a torn offset in its last batch.
+// If a log directory fails during recovery, some of its logs are left unrecovered. Only in that case must the
+// checker accept a log that is unchanged, here one whose last batch still has a torn base offset.
 func TestALogThatWasNotRecoveredIsAsItWasFound(t *testing.T) {
 	torn := join(batch(0, 7, 0, -1, -1), batch(0, 2, 0, -1, -1))
 	before, _ := Parse("t-0", []File{{logName(0, "log"), torn}})
@@ -234,7 +235,8 @@ func TestRecoveryIgnoresSegmentsBelowTheLogStart(t *testing.T) {
 	}
 }
 
-// Offset and epoch are outside the CRC. A batch that is torn there passes its CRC, but must still end the log.
+// A batch's CRC does not cover its base offset and leader epoch. If a torn write damages one of them, the CRC
+// is still valid, but recovery must truncate the log before that batch.
 func TestRecoveryEndsAtABatchThatDoesNotFollow(t *testing.T) {
 	first, second := batch(0, 2, 3, -1, -1), batch(2, 1, 3, -1, -1)
 	for what, torn := range map[string][]byte{"offset": batch(0, 1, 3, -1, -1), "epoch": batch(3, 1, 0, -1, -1)} {
@@ -253,7 +255,8 @@ func TestRecoveryEndsAtABatchThatDoesNotFollow(t *testing.T) {
 	}
 }
 
-// Batches 0-1 and 2-4 have epoch 0, batch 5 has epoch 3.
+// In the test's log, the batches with offsets 0-1 and 2-4 have leader epoch 0, and the batch with offset 5 has
+// epoch 3.
 func TestEpochEndsMustMatchTheBatches(t *testing.T) {
 	for _, c := range []struct {
 		told  EpochEnd
@@ -278,7 +281,8 @@ func TestEpochEndsMustMatchTheBatches(t *testing.T) {
 	}
 }
 
-// Offsets 2 and 3 were deleted while they were being repaired, so the repair wrote a batch only for offset 3.
+// Offsets 2 and 3 were damaged, and the log start moved to 4 while the replica was refetching them from a
+// peer. The replica then wrote a batch only for offset 3, which left a gap at offset 2.
 func TestRecoveryAcceptsAGapBelowTheLogStart(t *testing.T) {
 	before, _ := Parse("t-0", []File{{logName(0, "log"), join(batch(0, 2, 0, -1, -1), batch(3, 1, 0, -1, -1), batch(4, 1, 0, -1, -1))}})
 	if r := before.Recover(4, 4, false); r.LogEndOffset != 5 || r.Corrupt != "" {

@@ -7,8 +7,8 @@ import (
 	"seedlog/checker"
 )
 
-// After returns p with the remote segments placed before its local ones. Checks of files still see only the
-// local segments.
+// After returns a view of p in which the given remote segments precede the local ones. The checks that inspect
+// files in the partition's directory still see only the local segments.
 func (p *Partition) After(remote []Segment) *Partition {
 	if len(remote) == 0 {
 		return p
@@ -40,7 +40,8 @@ func (p *Partition) CheckSnapshot(snapshot []byte, o Options) (v checker.Verdict
 	return v
 }
 
-// CheckEpochs checks I12 for a leader epoch cache that is not in the directory.
+// CheckEpochs checks that the given leader epoch cache, which comes from outside p's directory, agrees with
+// p's batches (invariant I12).
 func (p *Partition) CheckEpochs(epochs []Epoch, logStart int64) (v checker.Verdict) {
 	with := *p
 	with.Epochs, with.HasEpochs = epochs, true

@@ -27,10 +27,10 @@ type view struct {
 	open   map[int64][]logfile.Record
 }
 
-// CompareViews checks I1 for a compacted partition: however far each replica was compacted, a reader must find
-// the same value for each key and the same open transactions. The other checks cannot see such a difference,
-// because they first put back what any replica has removed (see [Archive]). losses are the partition's
-// permitted losses, which may explain a difference.
+// CompareViews checks that the replicas of a compacted partition agree (invariant I1). However far each
+// replica was compacted, a reader must find the same value for each key and the same open transactions. The
+// other checks cannot see such a difference, because they first put back what any replica has removed (see
+// [Archive]). losses are the partition's permitted losses, which may explain a difference.
 func CompareViews(replicas []Replica, losses checker.Losses) (v checker.Verdict) {
 	if len(replicas) < 2 {
 		return v
@@ -93,7 +93,8 @@ func commonEnd(replicas []Replica) int64 {
 	return end
 }
 
-// view reads the stored records in [from, below).
+// view returns what a read_committed consumer would learn from the records that r still stores at the offsets
+// [from, below).
 func (r Replica) view(from, below int64) view {
 	w, latest := view{map[string]int64{}, map[int64][]logfile.Record{}}, map[string]logfile.Record{}
 	apply := func(records []logfile.Record) {
@@ -136,7 +137,7 @@ type viewExcuses struct {
 func findViewExcuses(replicas []Replica, below int64, losses checker.Losses) viewExcuses {
 	x := viewExcuses{map[string]checker.Exemption{}, map[int64]checker.Exemption{}}
 	for _, r := range replicas {
-		pending := map[int64][]logfile.Record{} // by producer, since its last marker
+		pending := map[int64][]logfile.Record{} // each producer's transactional records since its last marker
 		r.Log.Batches(func(b *logfile.Batch) {
 			records, _ := b.Records()
 			for _, record := range records {

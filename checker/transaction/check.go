@@ -55,7 +55,8 @@ func (j *judge) count(c checker.Check, judged bool) {
 	}
 }
 
-// replay applies the markers of a log to its records.
+// replay reads a final log in order, and uses its commit and abort markers to work out which records are
+// committed.
 func (j *judge) replay(log Log) {
 	var visible []Record
 	open, stored := map[int64][]Record{}, map[string]bool{}
@@ -101,7 +102,7 @@ func (j *judge) replay(log Log) {
 // [History.Excused].
 func (j *judge) lost(value string) bool { return j.excused[j.writers[value]] }
 
-// between returns the records of [from, next).
+// between returns the records whose offsets are in [from, next). The input must be sorted by offset.
 func between(records []Record, from, next int64) []Record {
 	at := func(offset int64) int {
 		i, _ := slices.BinarySearchFunc(records, offset, func(r Record, o int64) int { return cmp.Compare(r.Offset, o) })
@@ -157,8 +158,8 @@ func (j *judge) checkPoll(p Poll) bool {
 	return !partly
 }
 
-// checkCycles checks G1c: there is no cycle of transactions in which each read a record of the next. It
-// ignores the order of writes, because Kafka lets the writes of transactions interleave.
+// checkCycles checks for Adya's anomaly G1c: a cycle of transactions in which each read a record of the next.
+// It ignores the order of writes, because Kafka lets the writes of transactions interleave.
 func (j *judge) checkCycles() {
 	done := map[*Txn]bool{nil: true}
 	var visit func(path []*Txn, x *Txn)
@@ -205,7 +206,7 @@ func (j *judge) checkOffsets(final map[string]int64) (judged []*Txn) {
 			continue
 		}
 		if j.excused[x] || j.offsetSpoiled(x) {
-			if x.Outcome != Aborted || j.committed[x] { // the check does not apply to aborted transactions
+			if x.Outcome != Aborted || j.committed[x] { // an aborted transaction is never checked, so do not tally it as skipped
 				j.count(checker.TxnOffsets, x.offsetJudged)
 			}
 			possible[x.ID] = append(possible[x.ID], x.To)

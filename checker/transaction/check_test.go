@@ -30,7 +30,8 @@ func (r *run) write(x *Txn) Record {
 	return w.Record
 }
 
-// end writes a marker: 0 aborts, 1 commits.
+// end writes the marker of transaction x: 0 for an abort, 1 for a commit. The last argument is the outcome as
+// the client knows it.
 func (r *run) end(x *Txn, marker byte, known Outcome) {
 	x.Outcome = known
 	r.data.append(int64(x.number%2), 0x30, []byte{0, 0, 0, marker}, make([]byte, 6))

@@ -28,7 +28,7 @@ import (
 type Outcome uint8
 
 const (
-	// Aborted means that the producer has not requested a commit.
+	// Aborted means that the producer has not requested a commit, so the transaction can only end in an abort.
 	Aborted Outcome = iota
 	// InDoubt means that a commit was requested but not acknowledged.
 	InDoubt
@@ -36,7 +36,8 @@ const (
 	Committed
 )
 
-// Record is a record in a log. Its value is unique in the history.
+// Record is a record in a log. Each record that the clients send has a different Value, so the Value
+// identifies it.
 type Record struct {
 	Offset     int64
 	Key, Value string
@@ -55,18 +56,20 @@ type Txn struct {
 	Outcome Outcome
 	Writes  []*Write
 	Reads   []Record
-	// Consumes is set if the transaction fetched its group's committed offset From (-1: none), and sent To as the
-	// new offset.
+	// Consumes is set if the transaction advances its group's committed offset. From is the offset that it
+	// fetched, or -1 if there was none, and To is the new offset that it sent.
 	Consumes bool
 	From, To int64
 
-	// Producer is the client that ran it, with ProducerID and Epoch.
+	// Producer names the client that ran the transaction. ProducerID and Epoch are the producer ID and epoch that
+	// the client used.
 	Producer   string
 	ProducerID int64
 	Epoch      int16
 
 	number int
-	// began and wrote are the event numbers of its start and of its first acknowledged write, or 0.
+	// The fields "began" and "wrote" are event numbers from History.Now: that of the transaction's start, and that
+	// of its first acknowledged write (0 if there is none yet).
 	began, wrote int64
 	// CheckBeforeLoss sets "judged" once it has checked the transaction's outcome, and offsetJudged once it has
 	// checked From.
@@ -93,22 +96,25 @@ type History struct {
 	Offsets map[string]int64
 	States  map[string]State
 	Tables  map[string][]Record
-	// TableLogs, if set, has the compacted logs with all batches that were appended to them.
+	// TableLogs, if set, has for each compacted log every batch that was appended to it, including those that
+	// compaction later removed.
 	TableLogs []Log
 	// OffsetsExpire means that committed offsets may have expired.
 	OffsetsExpire bool
-	// OffsetsCut, if set, reports whether a permitted loss took a group's newer records after compaction had removed older ones.
+	// OffsetsCut, if set, reports whether a group may have lost even its old committed offsets: compaction removed
+	// the older records, and a fault then lost the newer ones that had replaced them.
 	OffsetsCut func(group string) bool
-	// Clock, if set, returns a new event number.
+	// Clock, if set, returns a new event number. Event numbers increase, and so order the events of a run.
 	Clock func() int64
-	// LogLosses, if set, returns the permitted losses of a log. CoordinatorLosses returns those of
-	// the partitions of __transaction_state and __consumer_offsets that hold a transactional id.
+	// LogLosses, if set, returns the losses of a log's committed records that the injected faults were permitted
+	// to cause. CoordinatorLosses does the same for the partitions of __transaction_state and __consumer_offsets
+	// that store the given transactional id.
 	LogLosses         func(log string) checker.Losses
 	CoordinatorLosses func(id string) (state, offsets checker.Losses)
 
 	txns    []*Txn
 	polls   []Poll
-	writers map[string]*Txn // by value
+	writers map[string]*Txn // maps a record's value to the transaction that wrote it
 	early   map[string]bool // values that were read before their producer asked to commit
 	// judgedPolls has the indexes of the polls that CheckBeforeLoss has judged in full.
 	judgedPolls map[int]bool

@@ -71,7 +71,8 @@ func lastMarkers(logs []Log) map[producerIn]int64 {
 	return offsets
 }
 
-// OffsetMayHang reports whether a permitted loss may have left an offset of a transactional id pending.
+// OffsetMayHang reports whether a consumer offset that the transactional ID sent in a transaction may still be
+// pending, neither committed nor aborted, because of a permitted data loss.
 func (h *History) OffsetMayHang(id string) bool {
 	return slices.ContainsFunc(h.txns, func(x *Txn) bool { return x.ID == id && h.offsetSpoiled(x) })
 }
@@ -134,12 +135,13 @@ func (h *History) coordinatorLosses(id string) (state, offsets checker.Losses) {
 	return h.CoordinatorLosses(id)
 }
 
-// keptEnd returns the offset below which the records that p read survived all later losses, and so can be
-// compared with the final log. ok is false if p cannot have read a log that later lost records.
+// keptEnd returns the offset below which the records that poll p read survived all later losses, and so can be
+// compared with the final log. The second result is false if no loss can have affected what p read.
 func (h *History) keptEnd(p Poll) (end int64, ok bool) {
 	end = p.Next
 	for _, l := range h.logLosses(p.Log) {
-		// A follower may serve the old log until it hears of the new leader.
+		// Even a poll that began after the loss may have read lost records, because a follower serves its old log
+		// until it learns of the new leader.
 		if p.Invoke <= l.Last || p.LeaderEpoch < l.Epoch {
 			end, ok = min(end, max(p.From, l.Offset)), true
 		}

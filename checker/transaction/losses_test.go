@@ -66,7 +66,7 @@ func TestACutCompactedLogExcusesOnlyAMissingOffsetOfItsGroup(t *testing.T) {
 func TestPollsAreJudgedBelowALossAndAfterIt(t *testing.T) {
 	for name, c := range map[string]struct {
 		invoke int64
-		read   []int // the polled records: 0 is kept, 1 is lost, and 2 reuses the offset of 1
+		read   []int // the records that the poll returned: record 0 survives the loss, 1 is lost, and 2 reuses 1's offset
 		ok     bool
 	}{
 		"before":                  {25, []int{0, 1}, true},

@@ -37,7 +37,7 @@ func (j *judge) checkStateLogs(logs []Log) {
 		j.replayStates(log, final)
 	}
 	for _, id := range slices.Sorted(maps.Keys(j.States)) {
-		// The id may have expired after it was described.
+		// Accept an id that has no state in the log: it may have expired after DescribeTransactions returned it.
 		if stored := final[id]; stored != j.States[id] && stored != (State{}) {
 			j.Failf(checker.TransactionStateDurable, id, "DescribeTransactions returned %v, but the transaction log ends with %v", j.States[id], stored)
 		}

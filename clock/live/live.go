@@ -19,7 +19,7 @@ import (
 
 // Options choose how the runtime behaves.
 type Options struct {
-	// Chaos, if not zero, seeds random yields before locks.
+	// Chaos, if not zero, makes tasks yield at random before they lock a mutex. Its value is the random seed.
 	Chaos uint64
 	// WallOffset is added to the wall clock, for tests that open data that was written on another date.
 	WallOffset time.Duration
@@ -91,7 +91,8 @@ func (rt *Runtime) Park(t *task.T, until clock.Instant) task.Reason {
 	if d <= 0 {
 		return task.TimedOut
 	}
-	// Since Go 1.23 neither Reset nor Stop leaves an old tick in the channel.
+	// The timer can be reused without draining its channel: since Go 1.23, neither Reset nor Stop leaves an old
+	// tick there.
 	if p.timer == nil {
 		p.timer = time.NewTimer(d)
 	} else {

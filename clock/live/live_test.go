@@ -65,7 +65,7 @@ func TestTheClocksAreTheMachines(t *testing.T) {
 func TestParkAndWakeAllocateNothing(t *testing.T) {
 	live.Main(live.New(live.Options{}), func(tk *task.T) {
 		e := task.NewEvent(tk.Runtime(), "test.event")
-		tk.Park(tk.Now() + 1000) // creates the timer
+		tk.Park(tk.Now() + 1000) // the first timed Park allocates the task's timer, so do it before counting allocations
 		n := testing.AllocsPerRun(1000, func() {
 			tk.Wake()
 			tk.Park(clock.Never)

@@ -38,7 +38,8 @@ func (e *Event) IsSet() bool {
 	return set
 }
 
-// Wait waits until the event is set (Woken), the deadline passes or the group stops.
+// Wait waits until the event is set, and then returns Woken. It returns early if the deadline passes or t's
+// group stops.
 func (e *Event) Wait(t *T, until clock.Instant) Reason {
 	return await(t, &e.mu, &e.waiters, func() bool { return e.set }, until)
 }
@@ -61,7 +62,8 @@ func NewSignal(rt Runtime, class string) *Signal {
 	return s
 }
 
-// Generation returns the current generation. Call it before checking the condition to wait for.
+// Generation returns the current generation. To wait for a condition, call Generation, check the condition,
+// and pass the generation to Wait. In that order, no Raise can be missed.
 func (s *Signal) Generation() uint64 {
 	s.mu.Lock()
 	gen := s.gen

@@ -1,7 +1,7 @@
 package task
 
-// Freed declares that the caller is done with b, which may now be reused. If the runtime has a [Policy], Freed
-// overwrites b to expose any later read. In production it does nothing.
+// Freed declares that the caller is done with b, which may now be reused. In the simulator, where the runtime
+// has a [Policy], Freed overwrites b to expose any later read. In production it does nothing.
 func Freed(rt Runtime, b []byte) {
 	if rt.Policy() == nil {
 		return

@@ -9,7 +9,7 @@ type Group struct {
 	stopping stopFlag
 
 	mu       Mutex
-	live     *T // the tasks that have not ended, in start order
+	live     *T // the head of a linked list of the tasks that have not ended, in start order
 	liveTail *T
 	n        int
 	started  uint32
@@ -51,7 +51,8 @@ func (g *Group) Sub(name string) *Group {
 // returns Stopping.
 func (g *Group) Go(name string, fn func(t *T)) *T {
 	t := &T{rt: g.rt, group: g, name: name, fn: fn}
-	// Start t under the Mutex, so that every task in the group's list can be woken.
+	// Add t to the list and start it in one critical section. Stop wakes every task in the list, so it must not
+	// find one that has not been started.
 	g.mu.Lock()
 	t.livePrev = g.liveTail
 	if g.liveTail == nil {

@@ -11,7 +11,7 @@ type Mutex struct {
 	class  string
 	ready  bool
 
-	// State belongs to the Policy.
+	// State is for the use of the runtime's [Policy]. Other code must not touch it.
 	State MutexState
 }
 

@@ -42,7 +42,7 @@ func (s *Shards[V]) Init(rt Runtime, setUp func(*V)) {
 	}
 }
 
-// Of returns the value for a key, such as [T.Number].
+// Of returns the value of the shard to which key hashes. A typical key is [T.Number].
 func (s *Shards[V]) Of(key uint32) *V {
 	mixed := key * 0x9e3779b9 // Fibonacci hashing, which also spreads keys with a common stride
 	return &s.list[uint64(mixed)*uint64(len(s.list))>>32].v
@@ -70,7 +70,8 @@ type mapShard[K comparable, V any] struct {
 	entries map[K]V
 }
 
-// Init initializes an embedded Map.
+// Init prepares m for use. Its arguments are the lock class of the shards' mutexes, and the hash function that
+// assigns keys to shards.
 func (m *Map[K, V]) Init(rt Runtime, class string, hash func(K) uint32) {
 	m.hash = hash
 	m.shards.Init(rt, func(s *mapShard[K, V]) {

@@ -6,7 +6,7 @@ import (
 	"seedlog/clock"
 )
 
-// stopwatch measures the time that a task spends outside Park. It belongs to the task.
+// stopwatch measures the time that a task spends outside Park. Only the task itself may access it.
 type stopwatch struct {
 	running bool
 	start   clock.Instant // moved forward by the length of each Park

@@ -47,7 +47,7 @@ type Runtime interface {
 	// Wake makes t's current or next Park return. Any task may call it, and so may goroutines that are not tasks,
 	// such as those of the real disk and network implementations. It never blocks.
 	Wake(t *T)
-	// Policy returns the observer of locks, or nil in production.
+	// Policy returns the hooks that locks call in the simulator and in tests. It returns nil in production.
 	Policy() Policy
 }
 
@@ -77,7 +77,7 @@ type T struct {
 	// list's owner guards all three.
 	in         *waiters
 	next, prev *T
-	// Links in the group's task list, guarded by the group's Mutex.
+	// liveNext and livePrev link the task into its group's list of tasks. The group's Mutex guards them.
 	liveNext, livePrev *T
 
 	watch stopwatch

@@ -19,7 +19,7 @@ import (
 	"seedlog/sim/mutantswitch"
 )
 
-// mutantDir is the directory of the patches, relative to the repository's root.
+// mutantDir holds the mutants, patches that each inject a bug. The path is relative to the repository's root.
 const mutantDir = "testdata/mutants"
 
 // build holds the executables that worker processes run. Workers use the running executable if possible.
@@ -31,7 +31,7 @@ type build struct {
 	// The set "switched" names those mutants.
 	shared   string
 	switched map[string]bool
-	// own maps each other mutant to its executable.
+	// build.own maps each mutant that cannot be switched on at run time to the executable compiled for it.
 	own map[string]string
 	// counters is set if the executables have branch counters.
 	counters bool
@@ -130,7 +130,8 @@ func (b *build) compile(name string, files overlay.Files) (binary string, err er
 		}
 	}
 	binary = filepath.Join(b.tmp, name)
-	// An interrupt also kills the compiler. Callers must not mistake that for a compile error and try a fallback.
+	// An interrupt also kills the compiler. Detect it and return errInterrupted, or callers would take the failure
+	// for a compile error and try a fallback.
 	ctx, stop := interruptible()
 	defer stop()
 	// A campaign's saved state is valid only for an executable with the same hash. With -buildvcs=false, new
@@ -169,13 +170,13 @@ func (b *build) worker(mutantName string) *worker {
 	return w
 }
 
-// fileHash identifies an executable.
+// fileHash returns a short hash of a file's content. It is used to identify an executable.
 func fileHash(path string) (string, error) {
 	content, err := os.ReadFile(path)
 	return fmt.Sprintf("%.6x", sha256.Sum256(content)), err
 }
 
-// treeHash identifies the Go source in and below the working directory, without tests.
+// treeHash returns a hash of go.mod and the non-test Go files in and below the working directory.
 func treeHash() (string, error) {
 	sum := sha256.New()
 	err := filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {

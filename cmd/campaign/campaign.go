@@ -119,8 +119,9 @@ func (c *campaign) work(ctx context.Context) (err error) {
 	return err
 }
 
-// job is a run for a worker: run n of the shard's plan if planned is set, or else one that the coverage-guided
-// search proposed. If the campaign is killed and resumed, only unfinished planned runs are repeated.
+// job is one run for a worker. If its planned field is true, the job is run number n of the shard's plan.
+// Otherwise the coverage-guided search proposed it. If the campaign is killed and resumed, only unfinished
+// planned runs are repeated.
 type job struct {
 	run     scenarios.Replay
 	planned bool
@@ -167,7 +168,7 @@ func (c *campaign) runJob(ctx context.Context, w *worker, j job) error {
 	run := j.run
 	o, err := w.send(request{Run: run, Report: true, Guards: c.guide != nil})
 	if err != nil || o.Kind == "crash" && ctx.Err() != nil {
-		return err // an interrupt may have killed the worker, so repeat the run on resume
+		return err // an interrupt may have killed the worker, so leave the run pending; a resumed campaign repeats it
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

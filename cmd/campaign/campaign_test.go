@@ -12,7 +12,8 @@ import (
 	"seedlog/scenarios"
 )
 
-// Workers run this executable, which here is the test binary.
+// TestMain lets the test binary act as a worker. A campaign starts each worker by running its own executable
+// with the argument "worker", and in a test that executable is the test binary.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "worker" {
 		main()

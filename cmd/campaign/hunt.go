@@ -19,7 +19,8 @@ import (
 // random choices.
 const scriptSeeds = 12
 
-// hunter tests the simulator: for each mutant, a patch that injects a bug, it searches for a run that fails.
+// hunter tests whether the simulator finds bugs. A mutant is a patch that injects a bug, and for each mutant
+// the hunter searches for a run that fails.
 type hunter struct {
 	ctx     context.Context
 	mutants []*mutant.Mutant
@@ -33,7 +34,8 @@ type hunter struct {
 	randomOnly bool
 	guided     bool
 	state      string
-	// scenarios, if set, are run instead of the default mix and the scenarios that a patch's header names.
+	// scenarios, if set, lists the only scenarios to run. It overrides both the default mix and the scenarios that
+	// a patch's header names.
 	scenarios []string
 	// codes holds the hashes of this executable and of the source tree, ordered so that codes[0] identifies the
 	// code that the workers run. Saved results are labeled with codes[0].
@@ -62,7 +64,7 @@ type finding struct {
 	Verdict             score.Verdict
 }
 
-// These verdicts are reached without a score.Judge.
+// The hunter assigns these verdicts itself. All other verdicts come from score.Judge.
 const (
 	notNamed   score.Verdict = "the patch names another invariant"
 	unmodified score.Verdict = "found without the patch"

@@ -4,12 +4,12 @@
 //	campaign run     -duration D -shard I/N -out DIR            run one shard of a long campaign
 //	campaign report  DIR...                                     merge shards into one page
 //	campaign shrink  -seed N                                    reduce a failure to a replay file
-//	campaign explain -seed N                                    draw a run
+//	campaign explain -seed N                                    show a run as an HTML page
 //	campaign replay  -seed N                                    print the report of a run
 //	campaign verify  -seeds A-B                                 run twice, and compare hashes
 //	campaign mutants [-only NAMES]                              check that injected bugs are caught
 //	campaign coverage -seeds A-B                                list guards and lines that random runs miss
-//	campaign build   -o FILE                                    compile branch counters and mutants in
+//	campaign build   -o FILE                                    build with coverage counters and injected bugs
 //	campaign real    -seed N -duration D [-nodes N]             inject faults into real processes
 //	campaign real    -failover K                                measure how long failovers take
 //	campaign contract -client NAME -seed N -duration D          check the contract with a real client library
@@ -119,7 +119,7 @@ func isSet(f *flag.FlagSet, name string) (set bool) {
 	return set
 }
 
-// parseSeeds reads "A-B", both included, or "A".
+// parseSeeds parses an inclusive range of seeds, "A-B", or a single seed, "A".
 func parseSeeds(s string) (lo, hi uint64, err error) {
 	a, b, ok := strings.Cut(s, "-")
 	if lo, err = strconv.ParseUint(a, 10, 64); err != nil {

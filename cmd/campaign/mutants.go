@@ -110,8 +110,9 @@ func checkScenariosOf(list []*mutant.Mutant) error {
 	return nil
 }
 
-// identify computes g.codes, which tell whether a saved result came from the current code, and creates the
-// directory g.state for such results. It does nothing if g.state is "".
+// identify sets g.codes to hashes of the executable and of the source tree, which show whether a saved result
+// came from the current code. It also creates g.state, the directory for saved results. It does nothing if
+// g.state is "".
 func (g *hunter) identify() error {
 	if g.state == "" {
 		return nil
@@ -134,7 +135,8 @@ func (g *hunter) identify() error {
 	return os.MkdirAll(g.state, 0o755)
 }
 
-// load returns the mutant's result in the state directory, or an empty one.
+// load returns the result that an earlier invocation saved for mutant m in the directory g.state, or an empty
+// result if there is none.
 func (g *hunter) load(m *mutant.Mutant) (*hunt, error) {
 	fresh, kept, path := &hunt{m: m, Code: g.codes[0] + "/" + m.ID}, &hunt{m: m}, g.statePath(m)+".json"
 	content, err := os.ReadFile(path)

@@ -42,7 +42,8 @@ func shrinkCommand(args []string) error {
 	})
 }
 
-// checkOutput rejects an unusable output path before the time for shrinking is spent.
+// checkOutput rejects an unusable output path. It is called before shrinking, which is slow, so that the
+// result is not lost.
 func checkOutput(path string) error {
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		return fmt.Errorf("-o %s is a directory", path)
@@ -51,8 +52,8 @@ func checkOutput(path string) error {
 	return err
 }
 
-// otherPath returns the name of the replay file for a run that, during shrinking, failed differently from the
-// original run. Such runs are indexed by i, and path is the replay file of the shrunk run.
+// otherPath returns the replay file's name for the i-th run that, during shrinking, failed differently from
+// the original run. The name is derived from path, the replay file of the shrunk run.
 func otherPath(path string, i int) string {
 	return fmt.Sprintf("%s.other-%d.json", strings.TrimSuffix(path, ".json"), i+1)
 }
@@ -151,8 +152,8 @@ func (o *outcome) shrinkable() shrink.Run {
 	return shrink.Run{Parts: o.Parts, Activity: o.Activity, Length: o.Length, Aborted: o.Aborted}
 }
 
-// sameFailure reports whether two runs violate the same invariant. Verdicts that cover unrelated
-// causes, such as a panic, must also have the same signature.
+// sameFailure reports whether two runs violate the same invariant. If unrelated bugs can cause o's kind of
+// failure, as with a panic, it compares the runs' Signature fields instead.
 func (o *outcome) sameFailure(other *outcome) bool {
 	if o.isBroad() {
 		return o.Signature == other.Signature

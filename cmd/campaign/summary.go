@@ -12,7 +12,8 @@ import (
 	"seedlog/scenarios"
 )
 
-// totals returns the totals of a single run.
+// totals converts the outcome of a single run to results.Totals, so that it can be added to those of other
+// runs.
 func (o *outcome) totals(scenario string) results.Totals {
 	one := map[bool]int{true: 1}
 	t := results.Totals{
@@ -69,7 +70,8 @@ func printScenarios(out io.Writer, t results.Totals) {
 	w.Flush()
 }
 
-// printChecks prints what each check judged, and how often each exemption was used.
+// printChecks prints how many operations each check examined and exempted, and how often each exemption was
+// used.
 func printChecks(out io.Writer, t results.Totals) {
 	w := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
 	fmt.Fprintf(w, "check\tjudged\texcused\tshare judged\tof\texcused by\n")

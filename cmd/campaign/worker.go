@@ -28,7 +28,7 @@ type outcome struct {
 	OK     bool
 	Found  string
 	All    []string // every invariant that was broken
-	Kind   string   // set if the run itself failed, for example by a panic in the broker
+	Kind   string   // the kind of failure if the simulation itself failed, for example by a panic in the broker; otherwise ""
 	Line   string
 	Report string
 	Events uint64
@@ -40,10 +40,11 @@ type outcome struct {
 	Probes map[string]int64
 	Counts checker.Counts
 
-	// PatchIdle is set if the run called none of the functions that are changed by the mutant, the deliberately
-	// injected bug. This is known only for mutants that are selected at run time (package mutantswitch).
+	// PatchIdle is set if the run tests a mutant (a deliberately injected bug) but never called a function that
+	// the mutant changes. This is known only for mutants that are selected at run time (package mutantswitch).
 	PatchIdle bool
-	// Hits is set if request.Guards was set, and Sites if request.Sites was.
+	// Hits records the code branches that the run took, if request.Guards asked for them. Sites lists all
+	// instrumented branches, if request.Sites asked for them.
 	Hits  guard.Hits
 	Sites []guard.Site
 
@@ -81,7 +82,7 @@ func workerCommand(args []string) error {
 	scenario := f.String("scenario", "", "scenario")
 	ops := f.Int("ops", 0, "client operations")
 	_ = f.Parse(args)
-	// An interrupted campaign lets its workers finish their seeds.
+	// Ignore interrupts, so that the worker can finish its current seed when the campaign is interrupted.
 	signal.Ignore(os.Interrupt, syscall.SIGTERM)
 	in := bufio.NewScanner(os.Stdin)
 	in.Buffer(nil, maxRequestBytes)

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// startSearchAt makes the search start at port p for the duration of the test.
+// startSearchAt makes Free start its search for unused ports at port p, for the duration of the test.
 func startSearchAt(t *testing.T, p int) {
 	t.Helper()
 	before := next.port

@@ -15,7 +15,8 @@ const backupEnabled = "remote.storage.backup.records.enable=true"
 
 func backedUp(h cluster.Health) bool { return h.Healthy && h.Backup != nil && h.Backup.AgeMs == 0 }
 
-// startRehearsal restores a single node that has a store of its own, and starts the node.
+// startRehearsal runs `seedlog storage restore` with the given flags for a new single node, and starts that
+// node. The node gets its own object store, so the original cluster's store is only read.
 func startRehearsal(t *testing.T, flags ...string) *devCluster {
 	t.Helper()
 	d := &devCluster{t: t, dir: t.TempDir(), brokers: []string{fmt.Sprint("127.0.0.1:", freePorts(t, 1))}}

@@ -100,7 +100,7 @@ func TestConsumeEndsWhereAnotherMemberReadsToTheEnd(t *testing.T) {
 	other, err := kgo.NewClient(kgo.SeedBrokers(b.Addr), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"),
 		kgo.DisableAutoCommit(), kgo.HeartbeatInterval(100*time.Millisecond),
 		kgo.OnPartitionsAssigned(func(ctx context.Context, cl *kgo.Client, _ map[string][]int32) {
-			_ = cl.CommitUncommittedOffsets(ctx) // the command ends only after this commit
+			_ = cl.CommitUncommittedOffsets(ctx) // runs in the rebalance that `seedlog consume` triggers; that command exits only after this commit
 		}))
 	if err != nil {
 		t.Fatal(err)

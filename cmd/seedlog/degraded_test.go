@@ -89,7 +89,7 @@ func TestHealthIgnoresAReplicaThatIsBeingAdded(t *testing.T) {
 	d := startDev(t, 2, "-1s", longSession)
 	s := shell{t, d.brokers[0]}
 	s.expect(0, "", "topic create t -r 1", "")
-	for range 4 { // write several batches, because the throttle never delays the first fetch
+	for range 4 { // write several batches so that the copy stays unfinished: the throttle never delays the first fetch
 		s.expect(0, strings.Repeat("x", 900_000)+"\n", "produce t", "")
 	}
 	const plan = `{"partitions":[{"topic":"t","partition":0,"replicas":[1,2]}]}`

@@ -30,8 +30,8 @@ type devCluster struct {
 	stderr  syncedText
 }
 
-// startDev starts n nodes, waits until they serve, and stops them at the end of the test. pause is the value
-// of --restart.
+// startDev starts n nodes, waits until they serve, and stops them at the end of the test. `pause` is passed to
+// --restart: it is the delay before a dead node is restarted, and a negative one means never.
 func startDev(t *testing.T, n int, pause string, settings ...string) *devCluster {
 	t.Helper()
 	d := &devCluster{t: t, dir: t.TempDir(), port: freePorts(t, 2*n)}
@@ -76,7 +76,7 @@ func (d *devCluster) stop() {
 
 func (d *devCluster) node(id int) string { return filepath.Join(d.dir, fmt.Sprint("node-", id)) }
 
-// log returns a node's log.
+// log returns the text that a node has logged, or the error from reading it.
 func (d *devCluster) log(id int) string {
 	text, err := os.ReadFile(filepath.Join(d.node(id), "log"))
 	if err != nil {

@@ -106,10 +106,10 @@ func TestADamagedIdentityReportsOneError(t *testing.T) {
 	write(t, path, string(good))
 	expectError(t, 1, append(start, "--set", "node.id=2"), path, "2")
 
-	// A second log directory that belongs to another cluster.
+	// The start must fail if a second log directory belongs to another cluster.
 	other := formattedDir(t)
 	expectError(t, 1, append(start, "--set", "log.dirs="+dir+","+other), other)
-	// A second log directory that was never formatted.
+	// The start must also fail if a second log directory was never formatted.
 	empty := t.TempDir()
 	expectError(t, 1, append(start, "--set", "log.dirs="+dir+","+empty), empty, "meta.properties")
 }
@@ -170,7 +170,8 @@ func TestWrongSettingsReportOneError(t *testing.T) {
 	}
 }
 
-// With Kafka's default replication factor of three, a single node has no group coordinator.
+// With Kafka's default offsets.topic.replication.factor of 3, a single broker cannot create
+// __consumer_offsets, so it has no group coordinator.
 func TestTooFewBrokersForGroupsReportsOneError(t *testing.T) {
 	b, _ := runningBroker(t, "offsets.topic.replication.factor=3")
 	cl, err := kgo.NewClient(kgo.SeedBrokers(b.Addr))
@@ -216,7 +217,8 @@ func TestAFileWithUnformattedDirectoriesReportsOneError(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer ln.Close()
-	// With formatted directories, the only error is the port in use.
+	// Now that the directories are formatted, the node gets past that check. Give it a port that is in use, so
+	// that it still exits.
 	expectError(t, 1, []string{"start", "--config", file, "--listen", ln.Addr().String()}, "in use")
 }
 

@@ -83,7 +83,8 @@ func (d *devCluster) unregister(id int32) {
 	defer cancel()
 	req := kmsg.NewPtrUnregisterBrokerRequest()
 	req.BrokerID = id
-	// Use a seed broker, because the client might otherwise choose the paused broker.
+	// Send the request to a seed broker. The client might otherwise choose the broker that is being unregistered,
+	// which the test may have paused.
 	resp, err := cl.SeedBrokers()[0].Request(ctx, req)
 	if err != nil || resp.(*kmsg.UnregisterBrokerResponse).ErrorCode != 0 {
 		d.t.Fatalf("unregistering %d: %+v, %v", id, resp, err)

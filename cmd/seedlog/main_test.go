@@ -14,7 +14,7 @@ func TestMain(m *testing.M) {
 		main()
 		return
 	}
-	os.Setenv(runAsProgram, "1") // inherited by child processes
+	os.Setenv(runAsProgram, "1") // child processes inherit the variable, so they run main instead of the tests
 	// The parallel tests mostly wait for timeouts and other processes, so run four even on fewer cores.
 	_ = flag.Set("test.parallel", "4")
 	os.Exit(m.Run())

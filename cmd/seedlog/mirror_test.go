@@ -27,7 +27,8 @@ func startMirroring(t *testing.T, nodes int) (source, target *seedlogtest.Cluste
 	return source, target, shell{t, source.Brokers()[0]}, shell{t, strings.Join(target.Brokers(), ",")}
 }
 
-// awaitMirrors waits until `mirror status` prints `want`, with single spaces between the words.
+// awaitMirrors waits until the output of `mirror status` contains `want`. Each run of white space in the
+// output counts as a single space.
 func (s shell) awaitMirrors(flags, want string) {
 	s.t.Helper()
 	eventually(s.t, "mirror status prints "+want, func() bool {

@@ -97,7 +97,8 @@ func TestAnInterruptedMoveResumesAndRemovesOnlyItsThrottle(t *testing.T) {
 	d := startDev(t, 2, "1s", "replica.fetch.max.bytes=1")
 	s := shell{t, d.brokers[0]}
 	s.expect(0, "", "topic create big -p 1 -r 1 -c min.insync.replicas=1", "")
-	// Each fetch takes one batch, and each batch uses up the throttle for eleven seconds.
+	// Make the throttled move below slow. With replica.fetch.max.bytes=1, each fetch copies one of these batches,
+	// and each batch then blocks throttled replication for eleven seconds.
 	for range 8 {
 		s.expect(0, strings.Repeat("x", 100_000)+"\n", "produce big", "")
 	}
@@ -136,7 +137,8 @@ func TestCordoningByPath(t *testing.T) {
 	if t.Failed() {
 		t.FailNow()
 	}
-	// The controller learns of the cordon from the broker's next heartbeat.
+	// Poll by creating topics, because the controller learns that the log directory is cordoned only from the
+	// broker's next heartbeat.
 	n := 0
 	creates := func() bool {
 		n++

@@ -50,7 +50,8 @@ func runSeedlog(t *testing.T, stdin string, args ...string) (out, errs string, c
 	return o.String(), e.String(), cmd.ProcessState.ExitCode()
 }
 
-// devNodeProcess is a node that the test started itself.
+// devNodeProcess is a `seedlog start` process that the test launched directly, together with its standard
+// error output.
 type devNodeProcess struct {
 	*child.Process
 	stderr syncedText

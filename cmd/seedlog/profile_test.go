@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// .ci/profile generates release.pgo.
+// release.pgo is the CPU profile for profile-guided optimization, which .ci/profile generates. It must cover
+// the produce path, and must not contain file paths of the machine that recorded it.
 func TestTheReleaseProfileHasTheDataPathAndNoLocalPaths(t *testing.T) {
 	packed, err := os.ReadFile("release.pgo")
 	if err != nil {

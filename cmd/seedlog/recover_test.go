@@ -142,7 +142,7 @@ func TestRecoverFromTheLossOfTwoControllers(t *testing.T) {
 	c := newManualCluster(t, false)
 	c.must("", "topic", "create", "orders", "-p", "1")
 	c.must(numbered(0, 2000), "produce", "orders")
-	c.awaitVoters(3) // so that node 1, the only survivor, has the newest metadata
+	c.awaitVoters(3) // wait, so that node 1, which will be the only survivor, has all metadata so far when it is killed
 	expectError(t, 1, c.export(1), "stop node 1 first")
 
 	c.end(1, syscall.SIGKILL)

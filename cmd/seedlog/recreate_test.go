@@ -53,7 +53,7 @@ func TestRecreatedTopicsLeaveNothing(t *testing.T) {
 	}
 	for n := range topics * recreations {
 		if n%killEvery == killEvery/2 {
-			d.kill(1 + n/killEvery) // kills each node once
+			d.kill(1 + n/killEvery) // over the whole loop, each of the three nodes is killed once
 		}
 		select {
 		case err := <-failed:

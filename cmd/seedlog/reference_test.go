@@ -141,7 +141,8 @@ func (r *reference) fetch(offset int64, maxBytes int32) []byte {
 	return got.RecordBatches
 }
 
-// readAll reads everything from the beginning, checks offsets and CRCs, and returns its size.
+// readAll fetches the whole partition, checks the offsets and CRCs of its batches, and returns their total
+// size in bytes.
 func (r *reference) readAll() int64 {
 	r.t.Helper()
 	next, total := int64(0), int64(0)
@@ -258,7 +259,8 @@ func cleanEpochDigits(t *testing.T, r *reference) int64 {
 	return int64(len(digits[1]))
 }
 
-// expectIndex checks the first entries of the offset indexes. Each has a batch's last offset and its position.
+// expectIndex checks the first entries of the offset indexes. Each entry holds a batch's last offset and the
+// batch's byte position in the segment.
 func (r *reference) expectIndex() {
 	r.t.Helper()
 	b, err := os.ReadFile(r.path(segmentFile(0, ".index")))

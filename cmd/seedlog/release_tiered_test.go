@@ -12,8 +12,8 @@ import (
 	"seedlog/cmd/seedlog/internal/cluster"
 )
 
-// In the archive, the record at offset n has the value n. The topic has the offsets 5 to 29, all of them only in the
-// object store, and a group has committed offset 15.
+// The archive holds data written by an earlier release. Its topic has the offsets 5 to 29, all of them only in
+// the object store, and the record at offset n has the value n. A group has committed offset 15.
 func TestTieredDataOfTheThirdRelease(t *testing.T) {
 	if testing.Short() {
 		t.Skip("NOT TESTED: four starts of a node take seconds; leave -short out")

@@ -51,7 +51,7 @@ func (c *resizedCluster) add(id int, quorumFlag string) {
 	c.await("", "cluster log-dirs", filepath.Join(c.dir, fmt.Sprint("data", id)))
 }
 
-// step runs a command that must succeed.
+// step runs a seedlog command. It ends the test unless the command succeeds and prints the wanted text.
 func (c *resizedCluster) step(command, want string) {
 	c.t.Helper()
 	c.t.Logf("%s: %s", command, c.expect(0, "", command, want))
@@ -62,7 +62,7 @@ func (c *resizedCluster) step(command, want string) {
 
 const resizedPartitions = 15
 
-// numberedLoad writes consecutive numbers to each partition, and reads them in a group.
+// numberedLoad writes consecutive numbers to each partition, and reads them back with a consumer group.
 type numberedLoad struct {
 	t            *testing.T
 	client       *kgo.Client
@@ -95,7 +95,7 @@ func (l *numberedLoad) consume(ctx context.Context, client *kgo.Client) {
 				l.t.Errorf("partition %d has %s at offset %d, and %d was next", r.Partition, r.Key, r.Offset, next[r.Partition])
 				return
 			}
-			if r.Offset == next[r.Partition] { // a group may repeat records after a rebalance
+			if r.Offset == next[r.Partition] { // count each record once, although a consumer group may read it again after a rebalance
 				next[r.Partition]++
 				l.read.Add(1)
 			}

@@ -114,7 +114,7 @@ func TestFiveThousandIdleConnectionsAreCheap(t *testing.T) {
 	}
 }
 
-// Partitions that were created and deleted leave no descriptor, no memory and no directory.
+// Creating and then deleting partitions must not leak file descriptors, memory or directories.
 func TestDeletedPartitionsLeaveNothing(t *testing.T) {
 	t.Parallel()
 	partitions := int32(100)

@@ -79,7 +79,7 @@ func (d *devCluster) writeTransactions(topic string) (committed string) {
 	return committed
 }
 
-// metrics scrapes a node.
+// metrics returns the text that the given node serves at /metrics.
 func (d *devCluster) metrics(id int) string {
 	d.t.Helper()
 	resp, err := http.Get("http://" + regexp.MustCompile(`http-listening.*?(127.0.0.1:\d+)`).FindStringSubmatch(d.log(id))[1] + "/metrics")

@@ -59,7 +59,8 @@ func (n *securedNode) login(user, password string) string {
 		fmt.Sprintf("sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required \\\n username=%q password=%q;", user, password))
 }
 
-// expect runs a client command and checks its exit code and output.
+// expect runs a seedlog client command with the given properties file and standard input. The command must
+// exit with the given code, and its output must contain the text "want" and no password.
 func (n *securedNode) expect(properties, command, stdin string, code int, want string) {
 	n.t.Helper()
 	out, errs, got := runSeedlog(n.t, stdin, append(strings.Fields(command), "--command-config", properties)...)

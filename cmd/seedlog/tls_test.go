@@ -56,7 +56,8 @@ func (n *mutualNode) start() *mutualNode {
 	return n
 }
 
-// client writes a properties file for the CLIENT listener, and returns its path.
+// client writes a properties file for the CLIENT listener, and returns its path. keys is the client's key
+// store in PEM format.
 func (n *mutualNode) client(keys string) string {
 	return n.file("client.properties", "bootstrap.servers="+n.addr(1), "security.protocol=SSL",
 		"ssl.truststore.location="+filepath.Join(n.dir, "ca.pem"), "ssl.keystore.location="+n.file("client.pem", keys))

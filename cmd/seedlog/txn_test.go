@@ -32,7 +32,8 @@ func TestTxnCommandsFreeTheLastStableOffset(t *testing.T) {
 	}
 	must(conn.CreateTopic("orders"))
 
-	// Offsets 0 and 1 belong to a producer that no coordinator knows, offset 2 to a live one.
+	// Write two open transactions. Offsets 0 and 1 come from a producer that no transaction coordinator knows, so
+	// its transaction hangs. Offset 2 comes from a live producer.
 	for seq := range int32(2) {
 		o := record.NewOptions(0)
 		o.ProducerID, o.ProducerEpoch, o.BaseSequence, o.Transactional = 777, 3, seq, true

@@ -113,8 +113,8 @@ func (c *Cluster) do(op func() error) {
 	c.must(op())
 }
 
-// stop is like Cluster.do, for an op that stops nodes. It does nothing after the test has ended, and an error
-// fails the test without ending it.
+// stop runs op, which stops nodes. It differs from Cluster.do in two ways: it does nothing once the test has
+// ended, and an error marks the test as failed but lets it continue.
 func (c *Cluster) stop(op func() error) {
 	c.tb.Helper()
 	if !c.closed.Load() {

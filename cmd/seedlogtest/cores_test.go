@@ -56,7 +56,7 @@ func batchOf(tb testing.TB, records int, codec record.Codec) []byte {
 	return batch
 }
 
-// stream is a partition with a producer, and a consumer that has a fetch session.
+// stream is one partition with two connections: a producer's, and that of a consumer with a fetch session.
 type stream struct {
 	partition          int32
 	producer, consumer *rawclient.Client
@@ -64,7 +64,8 @@ type stream struct {
 	session, epoch     int32
 }
 
-// openStreams creates the topic, and returns when every partition has served a batch.
+// openStreams creates the topic streamTopic and returns a stream for each of its partitions, once every
+// partition has served a batch.
 func openStreams(tb testing.TB, broker string, partitions, replicas int) []*stream {
 	leaders, err := createStreamTopic(broker, partitions, replicas)
 	if err != nil {
@@ -126,7 +127,7 @@ func runStreams(tb testing.TB, streams []*stream, batch []byte, times int) {
 	}
 }
 
-// pass starts a long poll, and ends it by producing the batch.
+// pass sends a Fetch that waits at the log end, and then produces the batch, which completes the Fetch.
 func (s *stream) pass(batch []byte) error {
 	wanted := kmsg.NewFetchRequestTopicPartition()
 	wanted.Partition, wanted.FetchOffset, wanted.PartitionMaxBytes = s.partition, s.offset, 1<<20

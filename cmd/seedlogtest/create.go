@@ -15,10 +15,11 @@ import (
 	"seedlog/node/config"
 )
 
-// virtualLatency is the time that bytes take to arrive in virtual time.
+// virtualLatency is the one-way delay of the in-memory network when the cluster runs in testing/synctest.
 const virtualLatency = 500 * time.Microsecond
 
-// inVirtualTime reports whether the caller runs in testing/synctest, whose times have no monotonic reading.
+// inVirtualTime reports whether the caller runs in a testing/synctest bubble. There, time.Now has no monotonic
+// clock reading, so Round(0), which strips that reading, changes nothing.
 func inVirtualTime() bool {
 	now := time.Now()
 	return now == now.Round(0)
@@ -38,7 +39,7 @@ func (o *options) check() error {
 	return nil
 }
 
-// addresses returns each node's addresses for clients and for the quorum.
+// addresses chooses the address of each node's broker listener and controller listener.
 func (o *options) addresses() (brokers, controllers []string, err error) {
 	if o.inMemory {
 		brokers, controllers = testcluster.InMemoryAddresses(o.nodes)

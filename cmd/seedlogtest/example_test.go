@@ -11,7 +11,8 @@ import (
 	"seedlog/cmd/seedlogtest"
 )
 
-// t stands for the test that an example is in.
+// t stands in for the *testing.T of the test into which an example would be copied. Example functions have
+// none of their own.
 var t *testing.T
 
 // connect returns a producer for the topic "orders".

@@ -37,7 +37,8 @@ type fakeObject struct {
 	etag string
 }
 
-// startS3 returns a bucket on the loopback interface, and the options of a cluster that uses it.
+// startS3 starts a fakeS3 on the loopback interface. It returns the server, and the options that make a
+// cluster use it.
 func startS3(tb testing.TB) (*fakeS3, []seedlogtest.Option) {
 	for _, entry := range os.Environ() {
 		if name, _, _ := strings.Cut(entry, "="); strings.HasPrefix(name, "AWS_") {
@@ -102,7 +103,7 @@ func (s *fakeS3) readBody(r *http.Request) ([]byte, error) {
 
 func (s *fakeS3) get(w http.ResponseWriter, r *http.Request, o fakeObject) {
 	delay, first, last := time.Duration(s.latency.Load()), 0, len(o.data)
-	_, _ = fmt.Sscanf(r.Header.Get("Range"), "bytes=%d-%d", &first, &last) // without a range, the whole object is sent
+	_, _ = fmt.Sscanf(r.Header.Get("Range"), "bytes=%d-%d", &first, &last) // the error is ignored: without a Range header, first and last already cover the whole object
 	if rate := s.bytesPerSecond.Load(); rate > 0 {
 		delay += time.Duration(min(last, len(o.data))-first) * time.Second / time.Duration(rate)
 	}

@@ -16,13 +16,13 @@ const failoverTimeout = 30 * time.Second
 type FindingKind string
 
 const (
-	// LostRecords were acknowledged, and the partition's leader does not have them.
+	// LostRecords means that records were acknowledged, but the partition's leader does not have them.
 	LostRecords FindingKind = "lost-records"
-	// DuplicateRecords were stored again by the retry of a producer without idempotence.
+	// DuplicateRecords means that a retry by a non-idempotent producer stored records a second time.
 	DuplicateRecords FindingKind = "duplicate-records"
-	// SkippedRecords lie below an offset that a group committed without having fetched them.
+	// SkippedRecords means that a group committed an offset beyond records that it never fetched.
 	SkippedRecords FindingKind = "skipped-records"
-	// OpenTransaction was neither committed nor aborted by its producer.
+	// OpenTransaction means that a producer neither committed nor aborted a transaction.
 	OpenTransaction FindingKind = "open-transaction"
 )
 

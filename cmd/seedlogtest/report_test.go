@@ -108,7 +108,7 @@ func TestARetryWithoutIdempotenceIsReported(t *testing.T) {
 			_ = c.within(time.Second).produce("tea", "milk")
 			gzip := record.NewOptions(0)
 			gzip.Codec = record.Gzip
-			c.must(c.produceBatch(1, -1, nil, c.batch(gzip, "tea", "milk", "bread"))) // the retry has a new batch and new timestamps
+			c.must(c.produceBatch(1, -1, nil, c.batch(gzip, "tea", "milk", "bread"))) // an application-level retry: it repeats the values, but in a new batch with new timestamps
 			time.Sleep(time.Minute)
 			c.expectReport(seedlogtest.DuplicateRecords, "stored 2 records", "offset 2", "enable.idempotence=true")
 		})
@@ -134,7 +134,7 @@ func TestEqualRecordsThatAreIntendedAreNotReported(t *testing.T) {
 
 		c.DropResponses(nextProduce)
 		for range 3 {
-			_ = c.produce("ping") // an at-most-once producer does not retry
+			_ = c.produce("ping") // ignore the error, like an at-most-once producer: these are three separate sends, not retries
 		}
 		c.DropResponses(nextProduce)
 		_ = c.produce("pair", "pair")
@@ -179,7 +179,7 @@ func (c client) produceEach(values ...string) {
 func TestACommitPastUnfetchedRecordsIsReported(t *testing.T) {
 	virtual(t, func(t *testing.T, c client) {
 		c.produceEach("0", "1", "2", "3")
-		c.expectStored("0", "1", "2", "3") // reads with a client outside the group
+		c.expectStored("0", "1", "2", "3") // this read uses a client outside the group, so it does not count as the group's fetch
 		c.fetchOne(0)
 		c.commit(1)
 		c.expectNoFindings()
@@ -231,7 +231,7 @@ func TestAnOpenTransactionIsReportedUntilItEnds(t *testing.T) {
 		_, err = send[*kmsg.EndTxnResponse](c, c.TransactionCoordinator("billing"), 5, end)
 		c.must(err)
 		time.Sleep(time.Second)
-		c.commit(2) // skips only the transaction marker
+		c.commit(2) // the only unfetched offset that this commit passes is the transaction marker, which is no finding
 		c.expectNoFindings()
 	}, three)
 }

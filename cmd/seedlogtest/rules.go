@@ -11,7 +11,8 @@ import (
 type Requests struct {
 	// API is the name in Kafka's protocol, such as "Produce", "Fetch" or "OffsetCommit". It is required.
 	API string
-	// Topic, if set, must be named by the request or its response. The rule applies to the whole response.
+	// Topic, if set, limits the rule to exchanges whose request or response names this topic. The rule still
+	// affects the whole response, including other topics.
 	Topic string
 	// ClientID, if set, must equal the request's client ID.
 	ClientID string
@@ -32,7 +33,8 @@ func (c *Cluster) DropResponses(to Requests) *Rule {
 	return c.addRule(to, intercept.Action{Drop: true})
 }
 
-// DelayResponses holds responses back, and with them the later responses of their connections.
+// DelayResponses delays the responses to matching requests. Later responses on the same connection wait too,
+// because responses are sent in order.
 func (c *Cluster) DelayResponses(to Requests, delay time.Duration) *Rule {
 	c.tb.Helper()
 	if delay <= 0 {

@@ -69,7 +69,8 @@ func allStacks() string {
 
 var (
 	goroutineHeader = regexp.MustCompile(`^goroutine (\d+) \[([^,\]]+).*synctest bubble (\d+)`)
-	// libraryFrame matches the first function outside package sync.
+	// libraryFrame matches a goroutine's stack trace, and captures the innermost function outside package sync.
+	// That function is the one that tried to lock the mutex.
 	libraryFrame = regexp.MustCompile(`(?m)^(?:(?:internal/)?sync\..*\n\t.*\n)+(.*)\(`)
 )
 

@@ -15,7 +15,7 @@ import (
 	"seedlog/disk"
 )
 
-// Host is one machine to test.
+// Host supplies the disk implementation under test, and a way to run tasks against it.
 type Host struct {
 	Disk disk.Disk
 	// Root is an existing, empty directory.

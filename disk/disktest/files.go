@@ -147,7 +147,7 @@ func truncate(c *C) {
 	if n, err := f.ReadAt(c.T, b, 0); n != 1000 || err != io.EOF {
 		failf("read after truncation: n=%d err=%v", n, err)
 	}
-	c.ok(f.Truncate(c.T, 10<<20)) // extending makes zeros, not the old bytes
+	c.ok(f.Truncate(c.T, 10<<20)) // extending the file must fill it with zeros, and not bring back the truncated bytes
 	c.size(f, 10<<20)
 	c.want(c.read(f, 999, 1), "x")
 	c.zeros(f, 1000, 3000)
@@ -166,7 +166,7 @@ func punchHole(c *C) {
 	c.want(c.read(f, 0, 100), strings.Repeat("x", 100))
 	c.zeros(f, 100, 15000)
 	c.want(c.read(f, 15100, 4900), strings.Repeat("x", 4900))
-	c.ok(f.PunchHole(c.T, 19000, 5000)) // past the end: the size stays
+	c.ok(f.PunchHole(c.T, 19000, 5000)) // a hole that reaches past the end of the file must not change the file's size
 	c.size(f, 20000)
 	c.zeros(f, 19000, 1000)
 	c.close(f)

@@ -27,12 +27,13 @@ func rangeOutlivesClose(c *C) {
 	}
 	c.close(f)
 	c.ok(c.Host.Disk.Remove(c.T, c.path("f")))
-	// These files would reuse the descriptor if it had been closed.
+	// The ranges must keep f's descriptor open. If it were closed, one of these new files would reuse it, and the
+	// ranges would read the wrong bytes.
 	for _, n := range []string{"g", "h", "i"} {
 		c.create(n, "other things")
 	}
 	_, err := f.ReadAt(c.T, make([]byte, 1), 0)
-	c.is(err, disk.ErrClosed) // only the ranges can still read
+	c.is(err, disk.ErrClosed) // f itself is closed, although its ranges r1 and r2 remain readable
 	c.want(c.readRange(r1, 0, 12), "pinned bytes")
 	r1.Release()
 	r1.Release()
@@ -123,7 +124,7 @@ func truncateWaits(c *C) {
 	if r.Begin() {
 		failf("a cut range starts another piece")
 	}
-	c.Park(c.Now().Add(2e6)) // if Truncate wrongly does not wait, give it time to finish
+	c.Park(c.Now().Add(2e6)) // Truncate must block until r.End; give it 2 ms to reveal that it does not
 	if done.IsSet() {
 		failf("truncated under a piece in progress")
 	}
@@ -144,7 +145,7 @@ func releaseDuringPiece(c *C) {
 	}
 	r.Release()
 	c.close(f)
-	c.create("g", "other") // must not reuse the descriptor that r is still reading
+	c.create("g", "other") // if r's descriptor were closed too early, g would reuse it and r would read "other"
 	b := make([]byte, 5)
 	_, err := r.File().(disk.Pinned).ReadPinned(c.T, b, 0)
 	c.ok(err)

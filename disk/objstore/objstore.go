@@ -37,7 +37,7 @@ var (
 	ErrNoBucket = errors.New("no such bucket")
 	// ErrUnsupported means that the store does not implement the request.
 	ErrUnsupported = errors.New("not supported by the object store")
-	// ErrInvalid means that an argument is outside the contract.
+	// ErrInvalid means that an argument breaks the rules of this package, such as a key that [CheckKey] rejects.
 	ErrInvalid = errors.New("invalid request")
 	// ErrNotReady means that the request was not sent, because the node is not yet allowed to use the store.
 	ErrNotReady = errors.New("object store is not ready")

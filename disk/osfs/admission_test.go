@@ -38,7 +38,7 @@ func TestAdmissionKeepsItsBoundAndLosesNoPlace(t *testing.T) {
 
 // BenchmarkSerialDiskCall measures the semaphore that all calls in a log directory share.
 func BenchmarkSerialDiskCall(b *testing.B) {
-	a := newAdmission(1 << 20) // nobody waits, so no task is needed
+	a := newAdmission(1 << 20) // with this many slots enter never waits, so it can be given a nil task
 	b.RunParallel(func(pb *testing.PB) {
 		for pb.Next() {
 			a.enter(nil)

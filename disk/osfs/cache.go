@@ -14,7 +14,8 @@ import (
 
 var _ disk.CacheProber = (*file)(nil)
 
-// noteWrite records a write that began at off.
+// noteWrite remembers the offset of the first write in the current second. Cached assumes that the bytes from
+// there on are in the page cache.
 func (f *file) noteWrite(off int64) {
 	now := time.Now().Unix()
 	if f.wroteAt.Swap(now) != now {

@@ -14,7 +14,8 @@ import (
 	"seedlog/disk"
 )
 
-// direntBuffer holds a few hundred names per system call.
+// direntBuffer is the size of the buffer for reading directory entries. It lets one system call return a few
+// hundred names.
 const direntBuffer = 32 << 10
 
 var direntBuffers = sync.Pool{New: func() any { return new([direntBuffer]byte) }}
@@ -37,7 +38,7 @@ func (d *Disk) ReadDir(t *task.T, name string) ([]disk.Info, error) {
 	for _, n := range names {
 		var st unix.Stat_t
 		err := retry(func() error { return unix.Fstatat(fd, n, &st, 0) })
-		if err == unix.ELOOP || err == unix.EACCES || err == unix.ENOTDIR { // a link that cannot be followed
+		if err == unix.ELOOP || err == unix.EACCES || err == unix.ENOTDIR { // the entry is a symbolic link that cannot be followed, so describe the link itself
 			err = retry(func() error { return unix.Fstatat(fd, n, &st, unix.AT_SYMLINK_NOFOLLOW) })
 		}
 		switch err {

@@ -24,12 +24,12 @@ type file struct {
 	syncs SyncMeter
 
 	wroteAt   atomic.Int64 // the time of the last write, in Unix seconds
-	freshFrom atomic.Int64 // the file offset of the first write whose time, in Unix seconds, equals wroteAt
+	freshFrom atomic.Int64 // the file offset of the first write in the second wroteAt; Cached assumes that such new data is cached
 
 	mu     sync.Mutex
 	users  int  // calls in progress
 	closed bool // Close was called
-	unpin  bool // closed, and the last Range released
+	unpin  bool // Close was called, and every disk.Range of the file has been released
 	done   bool // the descriptor is closed
 }
 
@@ -41,7 +41,8 @@ var (
 // Path is the path the file was opened with.
 func (f *file) Path() string { return f.path }
 
-// FD is the descriptor, for senders that hold a Range of the file.
+// FD returns the descriptor, for use with sendfile. The caller must hold a disk.Range of the file, which keeps
+// the descriptor open.
 func (f *file) FD() int { return f.fd }
 
 // Admit waits for a slot under the directory tree's limit on concurrent system calls. A connection calls it
@@ -97,7 +98,8 @@ func (f *file) ReadAt(t *task.T, p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// ReadPinned is ReadAt on behalf of a Range.
+// ReadPinned is the ReadAt that a disk.Range uses. It works even after Close, because the Range keeps the
+// descriptor open.
 func (f *file) ReadPinned(t *task.T, p []byte, off int64) (int, error) {
 	f.adm.enter(t)
 	n, err := f.pread(p, off)
@@ -233,7 +235,8 @@ func (f *file) PunchHole(t *task.T, off, n int64) error {
 	return nil
 }
 
-// Range pins a part of the file.
+// Range returns a reference to n bytes at offset off. The descriptor stays open until the reference is
+// released.
 func (f *file) Range(off, n int64) *disk.Range { return f.pins.New(f, off, n) }
 
 // HasRanges reports whether the file has an unreleased disk.Range.

@@ -11,7 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// posixLockAndReport takes a POSIX record lock (F_SETLK), which is what a JVM takes.
+// posixLockAndReport tries to lock the file as a JVM does, with a POSIX record lock (F_SETLK). It prints
+// whether the lock was granted or refused.
 func posixLockAndReport(path string) {
 	fd, err := unix.Open(path, unix.O_RDWR, 0)
 	if err == nil {

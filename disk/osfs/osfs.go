@@ -40,7 +40,7 @@ type Options struct {
 	// BlockingPerDir limits the concurrent system calls in one directory tree. If it is 0, the limit is
 	// max(DefaultBlockingPerDir, 2*GOMAXPROCS).
 	BlockingPerDir int
-	// Syncs may be nil.
+	// Syncs, if not nil, is told the duration of each file sync.
 	Syncs SyncMeter
 }
 
@@ -56,7 +56,7 @@ type Disk struct {
 	other  *admission
 
 	mu    sync.Mutex
-	trees atomic.Pointer[[]tree] // copied on write; few, one per log directory
+	trees atomic.Pointer[[]tree] // one tree per log directory; the list is short, so it is copied on each change
 }
 
 type tree struct {
@@ -76,7 +76,8 @@ func New(o Options) *Disk {
 	return d
 }
 
-// admission returns the semaphore of the innermost tree that contains name.
+// admission returns the semaphore that limits concurrent system calls on the named path. That is the semaphore
+// of the innermost tree that contains the path, or d.other if no tree does.
 func (d *Disk) admission(name string) *admission {
 	trees := *d.trees.Load()
 	if len(trees) == 0 {
@@ -176,7 +177,7 @@ func mkdirAll(name string) error {
 		}
 		err = unix.Mkdir(name, 0o755)
 	}
-	if err == unix.EEXIST { // created concurrently, or a dangling link
+	if err == unix.EEXIST { // either another caller has just created the directory, which is fine, or name is a dangling symlink
 		if unix.Stat(name, &st) == nil && st.Mode&unix.S_IFMT == unix.S_IFDIR {
 			return nil
 		}

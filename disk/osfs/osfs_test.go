@@ -24,7 +24,8 @@ func TestConformance(t *testing.T) {
 	})
 }
 
-// A limit of one call makes every concurrent call wait for admission.
+// The conformance suite also passes with BlockingPerDir set to 1, which makes concurrent calls wait for each
+// other.
 func TestConformanceOneCallAtATime(t *testing.T) {
 	disktest.Run(t, func(tb testing.TB) disktest.Host {
 		return host(tb, New(Options{BlockingPerDir: 1}))

@@ -6,7 +6,7 @@ import (
 	"seedlog/disk"
 )
 
-// errDamaged is this system's own error for a damaged file system or device.
+// errDamaged is the errno that macOS returns for a damaged file system or device.
 const errDamaged = unix.EDEVERR
 
 // syncData uses F_FULLFSYNC, because fsync on macOS leaves the data in the drive's cache. It falls back to
@@ -29,7 +29,8 @@ func blockSize(st *unix.Statfs_t) int64 { return int64(st.Bsize) }
 // advise drops the hint: macOS has no posix_fadvise.
 func advise(int, disk.Advice, int64, int64) {}
 
-// noteWrite does nothing, because files on macOS do not implement disk.CacheProber.
+// noteWrite does nothing. On Linux it records writes for disk.CacheProber, which files on macOS do not
+// implement.
 func (f *file) noteWrite(int64) {}
 
 // punchHole frees the blocks that lie entirely within the range, because F_PUNCHHOLE accepts only whole
@@ -48,7 +49,8 @@ func (f *file) punchHole(off, n int64) error {
 	if _, err := f.pwrite(make([]byte, end-to), to); err != nil || from == to {
 		return err
 	}
-	// fstore_t begins with the layout of fpunchhole_t, which package unix lacks.
+	// F_PUNCHHOLE takes an fpunchhole_t, which package unix lacks. Pass an fstore_t instead, whose first fields
+	// have the same layout.
 	return unix.FcntlFstore(uintptr(f.fd), unix.F_PUNCHHOLE, &unix.Fstore_t{Offset: from, Length: to - from})
 }
 

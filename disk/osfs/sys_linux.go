@@ -9,7 +9,7 @@ import (
 	"seedlog/disk"
 )
 
-// errDamaged is this system's own error for a damaged file system or device.
+// errDamaged is the Linux-specific errno for a damaged file system or device.
 const errDamaged = unix.EUCLEAN
 
 func syncData(fd int) error { return unix.Fdatasync(fd) }

@@ -18,7 +18,9 @@ func (f *file) StartWriteback(t *task.T, off, n int64) error {
 	err := retry(func() error { return unix.SyncFileRange(f.fd, off, n, unix.SYNC_FILE_RANGE_WRITE) })
 	f.end()
 	switch err {
-	case nil, unix.ENOSYS, unix.EOPNOTSUPP, unix.EPERM, unix.EINVAL, unix.ENOMEM: // a sandbox may lack the call; nothing was lost
+	case nil, unix.ENOSYS, unix.EOPNOTSUPP, unix.EPERM, unix.EINVAL, unix.ENOMEM:
+		// These errors mean only that writeback did not start, for example because a sandbox lacks the call. No data
+		// was lost, so ignore them.
 		return nil
 	}
 	f.pins.CutAll()

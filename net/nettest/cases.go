@@ -139,7 +139,7 @@ func closeWakesAccept(e *env, t *task.T) error {
 		_, err := ln.Accept(t)
 		e.fail(wantError("accept", err, net.ErrClosed))
 	})
-	t.Sleep(t.Now().Add(time.Millisecond)) // the other task is usually blocked by now, but either order must work
+	t.Sleep(t.Now().Add(time.Millisecond)) // give the other task time to block in Accept; the test must also pass if Close comes first
 	ln.Close()
 	w.Wait(t)
 	return nil

@@ -25,7 +25,8 @@ const timeout = 10 * time.Minute
 type World struct {
 	// Run runs fn as a task and returns when it and all it started have ended.
 	Run func(fn func(t *task.T))
-	// Server listens on Addr, which ends in ":0"; Client dials it.
+	// Server and Client are two networks that can reach each other. A test case listens on Server at Addr, which
+	// must end in ":0", and dials that listener from Client.
 	Server, Client net.Network
 	Addr           string
 	// Disk holds the files that the server sends. Dir is an empty directory on it.
@@ -55,7 +56,7 @@ func (e *env) fail(err error) {
 	}
 }
 
-// Run runs every case.
+// Run runs the conformance suite. Each test case gets a new World from f.
 func Run(t *testing.T, f Factory) {
 	for _, c := range []struct {
 		name string

@@ -10,7 +10,8 @@ import (
 	"seedlog/net"
 )
 
-// file creates a file of n bytes.
+// file creates a file with n bytes of a test pattern that depends on salt. It returns the open file and its
+// content.
 func (e *env) file(t *task.T, name string, n int, salt byte) (disk.File, []byte, error) {
 	f, err := e.Disk.Open(t, e.Dir+"/"+name, disk.CreateNew)
 	if err != nil {
@@ -54,8 +55,8 @@ func bigRange(e *env, t *task.T) error {
 		wantBytes("head and range", got, append([]byte("head"), content[321:321+e.Window]...)))
 }
 
-// blockedWrite is a write that is blocked before it reaches its file range: World.Window bytes come first, and
-// the peer is not reading.
+// blockedWrite is a write that blocks before it reaches its file range. The bytes before the range fill the
+// send window (World.Window), and the peer is not reading.
 type blockedWrite struct {
 	*pair
 	f       disk.File
@@ -144,7 +145,7 @@ func lateClosed(e *env, t *task.T) error {
 	if err := k.f.Close(t); err != nil {
 		return err
 	}
-	for i := range 20 { // one of these files would reuse the descriptor if it were closed
+	for i := range 20 { // if Close had freed the descriptor that the write still needs, one of these files would reuse it
 		f, _, err := e.file(t, fmt.Sprint("other", i), parkedSize, byte(20+i))
 		if err != nil {
 			return err

@@ -2,9 +2,10 @@ package tcp
 
 import "seedlog/net"
 
-// receiveMinBytes is the smallest receive buffer that SetBuffers asks for. By then the TCP handshake has
-// already advertised a window of up to 64 KiB, which just fits because Linux doubles the requested size. With
-// a buffer smaller than that window, the connection can slow to about 100 kB/s.
+// receiveMinBytes is the smallest receive buffer that SetBuffers asks for. SetBuffers runs after the TCP
+// handshake, which has already advertised a window of up to 64 KiB. With a buffer smaller than that window,
+// the connection can slow to about 100 kB/s. Asking for 32 KiB is enough, because Linux doubles the requested
+// size.
 const receiveMinBytes = 32 << 10
 
 // SetBuffers implements net.BufferSetter. If the system refuses a size, the buffer stays as it is.

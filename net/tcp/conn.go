@@ -12,14 +12,14 @@ import (
 	"seedlog/net"
 )
 
-// conn is one connection. Its reading half is used by one task at a time, its writing half
-// by one task at a time.
+// conn is one TCP connection. A read and a write may run concurrently, but at most one task may read and one
+// may write at a time.
 type conn struct {
 	n             *Network
 	c             *stdnet.TCPConn
 	raw           syscall.RawConn
 	tls           *tls.Conn     // nil on plaintext
-	records       *recordWriter // the socket wrapper that the field tls writes to
+	records       *recordWriter // the wrapper around the socket to which c.tls writes its TLS records
 	local, remote string
 
 	// The socket's current deadlines. Setting one updates a timer, so it is skipped if the value is unchanged.
@@ -35,7 +35,7 @@ func (n *Network) newConn(c *stdnet.TCPConn) (*conn, error) {
 		c.Close()
 		return nil, mapErr("open", c.RemoteAddr().String(), err)
 	}
-	// The standard library sets TCP_NODELAY on every connection.
+	// There is no need to set TCP_NODELAY, because the standard library sets it on every connection.
 	cn := &conn{
 		n: n, c: c, raw: raw,
 		local: c.LocalAddr().String(), remote: c.RemoteAddr().String(),
@@ -74,7 +74,8 @@ func (c *conn) Read(t *task.T, p []byte, until clock.Instant) (int, error) {
 		return 0, io.EOF
 	}
 	if c.tls != nil && isAlert(err) {
-		// In TLS 1.3, a client learns only now that its certificate was rejected.
+		// Report the alert as a failed handshake. In TLS 1.3, a client learns that its certificate was rejected only
+		// at its first read after the handshake.
 		return 0, fmt.Errorf("read %s: %w: %w", c.remote, net.ErrHandshake, err)
 	}
 	return 0, mapErr("read", c.remote, err)

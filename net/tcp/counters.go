@@ -6,7 +6,7 @@ import (
 	"seedlog/clock/task"
 )
 
-// Counters count the bytes sent, by the method used. They never decrease.
+// Counters holds the number of bytes sent, broken down by how they were sent. The counts never decrease.
 type Counters struct {
 	SendfileCalls atomic.Int64
 	SendfileBytes atomic.Int64
@@ -44,7 +44,8 @@ func (c *counters) watch() *Counters {
 	return &c.total
 }
 
-// tally selects the counters that one connection updates.
+// tally refers to the counters that one connection updates: its shard at first, and the network's total once
+// counters.watch has been called.
 type tally struct {
 	all   *counters
 	shard *Counters

@@ -9,7 +9,7 @@ import (
 	"seedlog/clock/task"
 )
 
-// preempted is a runtime whose tasks lose the processor just before they read the clock.
+// preempted is a runtime that sleeps before each read of the clock, as if the task had been preempted there.
 type preempted struct{ *live.Runtime }
 
 func (r preempted) Now() clock.Instant {

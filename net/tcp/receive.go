@@ -6,7 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// receiver reads from a socket without waiting. Its callback is made once, so that a read allocates nothing.
+// receiver reads from a socket without waiting. The closure that it passes to RawConn.Read is created only
+// once, in init, so that a read allocates nothing.
 type receiver struct {
 	p    []byte
 	n    int
@@ -20,7 +21,8 @@ func (r *receiver) init() {
 	}
 }
 
-// arrived returns how many bytes it read into p: 0 if none have arrived, or on an error.
+// arrived reads into p the bytes that have already arrived, and returns their number. It returns 0 if there
+// are none or the read fails.
 func (r *receiver) arrived(raw syscall.RawConn, p []byte) int {
 	r.p, r.n = p, 0
 	_ = raw.Read(r.poll)

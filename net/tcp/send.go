@@ -19,7 +19,8 @@ const (
 	// pieceBytes limits the size of one sendfile call, because the call holds one of the disk's limited call
 	// slots, and a truncation of the file must wait for it.
 	pieceBytes = 1 << 20
-	// smallRangeBytes is the largest file range that is copied into one write with the bytes around it.
+	// smallRangeBytes is the size up to which a file range is copied into a buffer, and written together with the
+	// neighboring parts, instead of being sent with sendfile.
 	smallRangeBytes = 32 << 10
 	// copyBytes is the buffer size for writes that cannot use sendfile.
 	copyBytes = 128 << 10

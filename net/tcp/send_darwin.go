@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	msgMore = 0 // macOS has no such flag
+	msgMore = 0 // macOS has no MSG_MORE flag
 	// File ranges are copied: sendfile on macOS can send a part and fail, which fileStep does not expect.
 	useSendfile = false
 )

@@ -6,7 +6,8 @@ import (
 	"unicode/utf8"
 )
 
-// javaSubjects has the results of X500Principal.getName in OpenJDK 17, by DER encoding.
+// javaSubjects maps the DER encoding of a certificate subject, in hex, to what X500Principal.getName returns
+// for it in OpenJDK 17.
 var javaSubjects = map[string]string{
 	"3000":                               "",
 	"300e310c300a06035504031203313233":   "CN=#1203313233",

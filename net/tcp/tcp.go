@@ -41,13 +41,13 @@ type Config struct {
 	ClientTLS *tls.Config
 }
 
-// Network is the machine's network.
+// Network implements net.Network with the operating system's TCP sockets.
 type Network struct {
 	cfg      Config
 	counters counters
 }
 
-// New returns the machine's network.
+// New returns a Network with the given TLS settings.
 func New(cfg Config) *Network { return &Network{cfg: cfg} }
 
 // Counters returns the network's counters. After the first call every write updates them, which causes
@@ -80,7 +80,7 @@ func (n *Network) Dial(t *task.T, addr string, until clock.Instant) (net.Conn, e
 	cfg := n.cfg.ClientTLS
 	if cfg.ServerName == "" && !cfg.InsecureSkipVerify {
 		cfg = cfg.Clone()
-		cfg.ServerName, _, _ = stdnet.SplitHostPort(addr) // the dial has parsed it
+		cfg.ServerName, _, _ = stdnet.SplitHostPort(addr) // cannot fail, because the dial above has parsed the same address
 	}
 	if _, err := TLSClient(dialled, cfg).Handshake(t, until); err != nil {
 		c.Close()
@@ -128,7 +128,7 @@ func deadline(t *task.T, until clock.Instant) time.Time {
 	if until == clock.Never {
 		return time.Time{}
 	}
-	left := until.Sub(t.Now()) // read t.Now first, so that a pause cannot make the deadline early
+	left := until.Sub(t.Now()) // call t.Now before time.Now, so that a pause between the two cannot make the deadline early
 	return time.Now().Add(left)
 }
 
@@ -150,7 +150,7 @@ func mapErr(op, addr string, err error) error {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		kind = net.ErrRefused
 	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE), errors.Is(err, io.ErrUnexpectedEOF),
-		errors.Is(err, syscall.ETIMEDOUT): // keep-alive failed, which is not the caller's deadline
+		errors.Is(err, syscall.ETIMEDOUT): // a TCP keep-alive timed out, not the caller's deadline, so report a reset
 	default:
 		return fmt.Errorf("%s %s: %w", op, addr, err)
 	}

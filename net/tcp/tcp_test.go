@@ -66,7 +66,9 @@ func selfSigned(t testing.TB) tcp.Config {
 	}
 }
 
-// fetch repeatedly writes a header and a file range, and reads them on the other side.
+// fetch imitates Fetch responses: it sends a header and a 100,000-byte file range over a connection of n, and
+// reads them on the other side. It does so twice to warm up, and then the given number of times. It returns
+// the average allocations per response. If wrap is not nil, the ranges come from wrap(file).
 func fetch(t *testing.T, n *tcp.Network, times int, wrap func(disk.File) disk.File) (allocs float64) {
 	w := world(t, n)
 	const size = 100_000

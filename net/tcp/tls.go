@@ -18,10 +18,12 @@ import (
 	"seedlog/net"
 )
 
-// TLSServer encrypts a connection that this package accepted and that has not been used.
+// TLSServer wraps c in the server side of TLS. The connection must have been accepted by this package, and not
+// yet read or written.
 func TLSServer(c net.Conn, cfg *tls.Config) net.TLSConn { return c.(*conn).startTLS(tls.Server, cfg) }
 
-// TLSClient encrypts a connection that this package dialled and that has not been used.
+// TLSClient wraps c in the client side of TLS. The connection must have been dialled by this package, and not
+// yet read or written.
 func TLSClient(c net.Conn, cfg *tls.Config) net.TLSConn { return c.(*conn).startTLS(tls.Client, cfg) }
 
 type tlsConn struct{ *conn }
@@ -143,7 +145,8 @@ func (w *recordWriter) send(p []byte) (int, error) {
 	if !w.closing.Load() {
 		return w.Conn.Write(p)
 	}
-	// close_notify is sent only if the socket has room for it.
+	// The connection is closing, so p is the close_notify alert. Send it without blocking, and drop it if the
+	// socket's buffer is full.
 	_ = w.raw.Control(func(fd uintptr) { _ = unix.Send(int(fd), p, unix.MSG_NOSIGNAL) })
 	return 0, stdnet.ErrClosed
 }

@@ -50,7 +50,7 @@ const recordErrorsMax = 1024
 // adminClient is the client id that may write to internal topics, as in Kafka.
 const adminClient = "__admin_client"
 
-// produceOp is one Produce request from its decoding to its reply.
+// produceOp holds the state of one Produce request, from decoding until the response is sent.
 type produceOp struct {
 	wire.ProduceRequest[appendState]
 	s            *Service
@@ -76,7 +76,7 @@ type appendState struct {
 	part     *replica.Partition // the replica to wait for, or nil if the result is final
 	required int64              // the offset up to which the log must be committed or synced
 	epoch    int32              // the leader epoch of the append
-	onlySync bool               // wait for the local sync instead of the commit (acks=1)
+	onlySync bool               // wait only for the leader's sync, not for the high watermark (acks=1)
 }
 
 func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
@@ -135,7 +135,8 @@ func (op *produceOp) authorize(c *caller) {
 	}
 }
 
-// resolve looks up the topic, and replaces its name with a string that outlives the request frame.
+// resolve returns the topic's metadata, or nil if the topic is unknown. Below version 13 it also sets
+// topic.Name to a string that, unlike RawName, outlives the request frame.
 func (op *produceOp) resolve(topic *wire.ProduceTopic) *meta.Topic {
 	if op.Version >= 13 {
 		return op.image.TopicByID(topic.ID)
@@ -195,7 +196,8 @@ func (op *produceOp) append(t *task.T, topic *wire.ProduceTopic, found *meta.Top
 	op.appended(p, part, &done, epoch, err)
 }
 
-// target finds the replica that a batch is for.
+// target returns the local replica to which p's batch is to be appended, or the error code with which to
+// reject the batch.
 func (op *produceOp) target(found *meta.Topic, p *producePart) (*replica.Partition, int16) {
 	switch {
 	case op.Topics[p.Topic].Denied != 0:

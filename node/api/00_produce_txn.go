@@ -32,7 +32,7 @@ func (op *produceOp) enlist(t *task.T) {
 			continue
 		}
 		if code == 0 {
-			code = errorCode(part.CheckWritable()) // a mirror must not join the transaction
+			code = errorCode(part.CheckWritable()) // a read-only mirror partition must not be added to the transaction
 		}
 		p.State.txn = &txnrpc.Write{Partition: part, FirstSeq: h.BaseSequence, Code: code}
 		switch producer := (txn.Producer{ID: h.ProducerID, Epoch: h.ProducerEpoch}); {

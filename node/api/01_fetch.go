@@ -51,7 +51,7 @@ type fetchOp struct {
 	loading       bool // the last read found no records, and a download from tiered storage is pending
 
 	// The following fields are used while the request waits.
-	rackCopy         []byte // a copy of the rack, which outlives the frame
+	rackCopy         []byte // a copy of the request's rack ID, because the frame is released before the wait
 	delayed          replica.Delayed
 	watch            []*replica.Watchers
 	need             int64 // the bytes by which the last read fell short of min_bytes
@@ -153,7 +153,7 @@ func (op *fetchOp) read(t *task.T) bool {
 	return failed || op.need <= 0 || empty || op.remote
 }
 
-// resolve looks up the target's topic and its local replica, and returns an error code.
+// resolve looks up the target's topic and its local replica. It returns the partition's error code, or 0.
 func (op *fetchOp) resolve(target *fetchsession.Target, result *wire.FetchResult) int16 {
 	target.Replica, target.Loading = nil, false
 	result.Index = target.Request.Index
@@ -201,7 +201,9 @@ func (op *fetchOp) resolve(target *fetchsession.Target, result *wire.FetchResult
 	return 0
 }
 
-// authorize checks READ for a consumer. topic is nil if the name is unknown.
+// authorize returns 0 if the sender may fetch from the topic, and otherwise an error code. A consumer needs
+// the READ permission on the topic. If no such topic exists, the topic argument is nil and the given name is
+// checked.
 func (op *fetchOp) authorize(topic *meta.Topic, name string) int16 {
 	switch {
 	case op.deniedReplica:

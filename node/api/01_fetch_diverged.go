@@ -48,7 +48,7 @@ func (op *fetchOp) diverged(target *fetchsession.Target, result *wire.FetchResul
 func replicaEpochEnd(target *fetchsession.Target, result *wire.FetchResult) (epoch int32, end int64) {
 	requested, log := target.Request, target.Replica.Log()
 	epoch, end = log.ReplicaEpochEnd(requested.LastFetchedEpoch)
-	if requested.LastFetchedEpoch >= target.Epoch { // this leader wrote the follower's last record
+	if requested.LastFetchedEpoch >= target.Epoch { // this leader wrote the follower's last record, so the follower's earlier records need no further check
 		return epoch, end
 	}
 	start := log.LogStartOffset()

@@ -21,7 +21,8 @@ import (
 // a failure ends.
 const remoteRetry = 100 * time.Millisecond
 
-// readRemote continues a read that the log has refused with storage.ErrNotLocal.
+// readRemote reads from tiered storage after the local log has returned storage.ErrNotLocal. For a follower's
+// Fetch it returns that error again.
 func (op *fetchOp) readRemote(t *task.T, target *fetchsession.Target, result *wire.FetchResult, limit int32, minOne bool) error {
 	if op.fromReplica() {
 		return storage.ErrNotLocal

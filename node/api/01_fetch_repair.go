@@ -10,7 +10,8 @@ import (
 	"seedlog/node/partition"
 )
 
-// forRepair reports whether the request comes from a broker that is repairing its replica of the target.
+// forRepair reports whether the request comes from a broker that is repairing damage in its replica of the
+// given partition. Such a broker sends partition.RepairEpoch as the current leader epoch.
 func (op *fetchOp) forRepair(target *fetchsession.Target) bool {
 	return target.Request.CurrentEpoch == partition.RepairEpoch && op.fromReplica() && op.session == nil && op.MaxWaitMs <= 0 && len(op.targets) == 1
 }

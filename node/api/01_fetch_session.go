@@ -31,7 +31,8 @@ func (op *fetchOp) view() fetchsession.View {
 	}
 }
 
-// idle reports whether reading the target again is pointless until its partition changes.
+// idle reports whether the fetch session can skip reading target, one of its partitions, until that partition
+// changes.
 func (op *fetchOp) idle(target *fetchsession.Target, result *wire.FetchResult) bool {
 	switch {
 	case result.Code != 0, result.Diverges, result.HasPreferred, target.Request.Offset < target.End:
@@ -42,5 +43,5 @@ func (op *fetchOp) idle(target *fetchsession.Target, result *wire.FetchResult) b
 		// a change to this partition, because both also depend on time and on other brokers.
 		return result.HighWatermark >= target.End && target.Replica.InSync(op.ReplicaID)
 	}
-	return !target.Leads || !op.otherRack() // keep reading, to redirect the consumer once a replica in its rack catches up
+	return !target.Leads || !op.otherRack() // keep checking a consumer in another rack: it is redirected once a replica there catches up
 }

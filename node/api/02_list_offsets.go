@@ -72,13 +72,14 @@ func (s *Service) listOffsets(t *task.T, r *conn.Request, req *kmsg.ListOffsetsR
 		out := kmsg.NewListOffsetsResponseTopic()
 		out.Topic = topic.Topic
 		var denied int16
-		if !producersync.Only(&topic) { // a query for producer state needs CLUSTER_ACTION instead
+		if !producersync.Only(&topic) { // skip the DESCRIBE check for a replica's query for producer state, which needs CLUSTER_ACTION instead
 			denied = callerOf(r).Authorize(acl.Describe, acl.Topic(topic.Topic))
 		}
 		for i := range topic.Partitions {
 			p := &topic.Partitions[i]
 			q := offsetQuery{s: s, image: image, topic: topic.Topic, req: req, p: p}
-			// As in Kafka, a repeated partition gets one error.
+			// As in Kafka, a partition that the request lists more than once appears only once in the response, with
+			// INVALID_REQUEST.
 			key := partitionKey{topic.Topic, p.Partition}
 			if n := count[key]; denied != 0 {
 				out.Partitions = append(out.Partitions, q.failed(denied))
@@ -222,7 +223,8 @@ func (q *offsetQuery) at(part *replica.Partition, offset int64) kmsg.ListOffsets
 	return q.found(storage.TimeOffset{Timestamp: -1, Offset: offset, LeaderEpoch: part.Log().EpochAt(offset)})
 }
 
-// uploaded returns the last uploaded offset (KIP-1005), or the first offset that awaits upload (KIP-1023).
+// uploaded answers the two special timestamps of tiered storage. For timeLatestTiered it returns the last
+// uploaded offset (KIP-1005), and for timeFirstUntiered the first offset that awaits upload (KIP-1023).
 func (q *offsetQuery) uploaded(t *task.T, part *replica.Partition) kmsg.ListOffsetsResponseTopicPartition {
 	end, err := part.UploadedEnd(t, q.until)
 	switch {

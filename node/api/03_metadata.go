@@ -90,8 +90,8 @@ func (s *Service) shouldCreate(req *kmsg.MetadataRequest) bool {
 // rest.
 const autoCreateMax = 1000
 
-// autoCreate creates the requested topics that do not exist. It waits for them, which saves the client a
-// retry.
+// autoCreate creates the requested topics that do not exist. It waits up to autoCreateMaxMs for them to
+// appear, which saves the client a retry.
 func (s *Service) autoCreate(t *task.T, r *conn.Request, req *kmsg.MetadataRequest) {
 	image := s.Image()
 	var missing []string
@@ -103,14 +103,15 @@ func (s *Service) autoCreate(t *task.T, r *conn.Request, req *kmsg.MetadataReque
 		if len(missing) == autoCreateMax {
 			break
 		}
-		if seen[*topic.Topic] { // a client may name a topic twice, and the controller refuses that
+		if seen[*topic.Topic] { // skip a repeated name, because the controller rejects duplicates in a CreateTopics request
 			continue
 		}
 		seen[*topic.Topic] = true
 		if c := callerOf(r); !c.canDescribeTopic(*topic.Topic) || !c.CanCreate(*topic.Topic) {
 			continue
 		}
-		// A Metadata request never creates __share_group_state. A broker creates that topic when it needs it.
+		// Of the internal topics, a Metadata request creates only __consumer_offsets and __transaction_state. A broker
+		// creates __share_group_state itself when it needs that topic.
 		if name := *topic.Topic; controller.CheckTopicName(name) == "" && (!isInternal(name) || name == coord.Topic || name == coord.TxnTopic) {
 			missing = append(missing, name)
 		}

@@ -108,7 +108,7 @@ func (s *Service) fetchGroup(t *task.T, c *caller, rg *kmsg.OffsetFetchRequestGr
 	})
 	cmd := group.Fetch{Group: rg.Group, Topics: topics, RequireStable: stable, MemberID: rg.MemberID, MemberEpoch: rg.MemberEpoch}
 	if cmd.MemberID == nil && cmd.MemberEpoch >= 0 {
-		cmd.MemberID = ptr("") // an epoch without an id matches no member
+		cmd.MemberID = ptr("") // a request with a member epoch but no member ID must fail validation, and "" matches no member
 	}
 	msg, code := s.Groups.Do(t, rg.Group, func(k group.Ticket) group.Command {
 		cmd.Ticket = k

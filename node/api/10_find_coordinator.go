@@ -103,7 +103,8 @@ func (s *Service) coordinatorOf(r *conn.Request, req *kmsg.FindCoordinatorReques
 	return c
 }
 
-// coordinatorPermission returns the permission that a coordinator key needs.
+// coordinatorPermission returns the operation and resource for which a client must be authorized to look up
+// the coordinator of key.
 func coordinatorPermission(kind int8, key string) (acl.Operation, acl.Resource) {
 	switch kind {
 	case coordinatorTransaction:

@@ -17,7 +17,7 @@ import (
 
 func (s *Service) syncGroup(t *task.T, r *conn.Request, req *kmsg.SyncGroupRequest, read func()) kmsg.Response {
 	msg, code := s.Groups.DoRead(t, req.Group, func(k group.Ticket) group.Command { return group.Sync{Ticket: k, Req: req} }, func() {
-		req.GroupAssignment = nil // the group has copies
+		req.GroupAssignment = nil // the coordinator has copied the assignments, so the request's memory can be freed
 		read()
 	})
 	if code != 0 {

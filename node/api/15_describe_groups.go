@@ -7,7 +7,7 @@ package api
 //	1  throttle time    3  authorized operations    4  static membership    5  flexible
 //	6  GROUP_ID_NOT_FOUND with a message, where earlier versions return the state Dead
 //
-// A repeated group gets one result. Otherwise every three bytes of a request could expand into a whole group.
+// A group that is named twice gets one result. Otherwise a small request could repeat one name to get a huge response.
 
 import (
 	"fmt"
@@ -23,7 +23,8 @@ import (
 
 const describeGroupsNotFound = 6
 
-// allGroupOperations are read, delete, describe, describe configs and alter configs.
+// allGroupOperations is the bit set of the ACL operations on a group: read, delete, describe, describe configs
+// and alter configs.
 const allGroupOperations = 1<<3 | 1<<6 | 1<<8 | 1<<10 | 1<<11
 
 func (s *Service) describeGroups(t *task.T, r *conn.Request, req *kmsg.DescribeGroupsRequest) kmsg.Response {

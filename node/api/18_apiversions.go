@@ -58,7 +58,7 @@ func (e *entry) listed() kmsg.ApiVersionsResponseApiKey {
 func (s *Service) addFeatures(version int16, resp *kmsg.ApiVersionsResponse) {
 	for _, f := range s.Config().Features {
 		if version < 4 && f.Min == 0 {
-			// Clients of version 3 reject a minimum of 0 as malformed (KAFKA-17011).
+			// Clients that send ApiVersions v3 reject a feature with minimum version 0 as malformed (KAFKA-17011).
 			continue
 		}
 		sf := kmsg.NewApiVersionsResponseSupportedFeature()

@@ -28,7 +28,8 @@ import (
 // acknowledges a deletion on a sole replica at once.
 const recordMinMs = 1000
 
-// deleteOp is one DeleteRecords request. It waits for the low watermarks.
+// deleteOp is a DeleteRecords request that waits for the low watermark of each of its partitions to reach the
+// requested offset.
 type deleteOp struct {
 	parts   []*deletePart
 	awaited task.Int64 // the index of the part that Ready last found incomplete
@@ -38,8 +39,8 @@ type deleteOp struct {
 
 // deletePart is one partition of a DeleteRecords request.
 type deletePart struct {
-	part   *replica.Partition // nil: nothing to wait for
-	move   *storage.StartMove // nil if the log start stays
+	part   *replica.Partition // nil if the result is already final, so that there is no low watermark to wait for
+	move   *storage.StartMove // the planned change of the log start offset; nil if that offset does not change
 	wanted replica.Deletion   // the response waits until the low watermark reaches wanted.LogStart
 	low    int64
 	code   int16
@@ -105,7 +106,8 @@ func (s *Service) deleteAll(t *task.T, c *caller, image *meta.Image, topics []km
 	return parts
 }
 
-// moveStarts carries out planned deletions with one checkpoint per log directory.
+// moveStarts advances the log start offsets as planned by planDeletion. It writes each log directory's
+// checkpoint only once for all the parts.
 func (s *Service) moveStarts(t *task.T, parts []*deletePart) {
 	moves := make([]*storage.StartMove, len(parts))
 	for i, p := range parts {

@@ -60,7 +60,7 @@ func (s *Service) initProducer(t *task.T, req *kmsg.InitProducerIDRequest, unuse
 	return s.decideTxn(t, *id, c, req.Version >= 4)
 }
 
-// producerIDs hands out ids of a block that the controller allotted to this broker.
+// producerIDs hands out producer IDs from a block that the controller has allocated to this broker.
 type producerIDs struct {
 	mu      task.Mutex
 	from    int64

@@ -17,7 +17,8 @@ import (
 )
 
 func (s *Service) writeTxnMarkers(t *task.T, r *conn.Request, req *kmsg.WriteTxnMarkersRequest) kmsg.Response {
-	// An operator needs ALTER to abort a hanging transaction.
+	// A coordinator needs CLUSTER_ACTION. ALTER on the cluster also suffices, so that an operator can abort a
+	// hanging transaction.
 	if c := callerOf(r); c.Can(acl.Alter, acl.Cluster()) || c.authorizeNode() == 0 {
 		c.exempt = true
 		return s.Txns.WriteMarkers(t, req)

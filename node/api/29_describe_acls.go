@@ -1,6 +1,6 @@
 package api
 
-// DescribeAcls: the ACLs that match a filter.
+// DescribeAcls returns the ACLs that match a filter.
 //
 // Changes by version:
 //

@@ -26,7 +26,7 @@ func (s *Service) deleteACLs(t *task.T, r *conn.Request, req *kmsg.DeleteACLsReq
 	return &kmsg.DeleteACLsResponse{Results: slices.Repeat(failed, len(req.Filters))}
 }
 
-// deletedACLsGone reports whether the image lacks the ACLs that were deleted.
+// deletedACLsGone reports whether all ACLs that resp lists as deleted are absent from the metadata image.
 func deletedACLsGone(image *meta.Image, resp *kmsg.DeleteACLsResponse) bool {
 	for _, result := range resp.Results {
 		for _, m := range result.MatchingACLs {

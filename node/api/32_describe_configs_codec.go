@@ -41,7 +41,7 @@ func (c *configsResponse) add(resource kmsg.DescribeConfigsResponseResource) {
 	c.scratch = one.AppendTo(c.scratch[:0])
 	encoded := c.scratch[4+4:] // skip the throttle time and the array length
 	if c.IsFlexible() {
-		encoded = c.scratch[4+1 : len(c.scratch)-1] // a flexible response also ends with tags
+		encoded = c.scratch[4+1 : len(c.scratch)-1] // in a flexible version, the array length is one byte and a byte for tagged fields ends the response
 	}
 	c.resources = append(c.resources, slices.Clone(encoded))
 	c.bytes += len(encoded)

@@ -59,7 +59,7 @@ func (s *Service) alterReplicaLogDirs(t *task.T, r *conn.Request, req *kmsg.Alte
 	return resp
 }
 
-// moveCode is the code for a move that could not begin.
+// moveCode returns the Kafka error code for err, the reason that a move could not begin.
 func moveCode(err error) int16 {
 	switch {
 	case errors.Is(err, replica.ErrUnknownDir):

@@ -66,7 +66,7 @@ func (s *Service) renewToken(t *task.T, r *conn.Request, req *kmsg.RenewDelegati
 }
 
 func (s *Service) expireToken(t *task.T, r *conn.Request, req *kmsg.ExpireDelegationTokenRequest) kmsg.Response {
-	req.HMAC = slices.Clone(req.HMAC) // see renewToken
+	req.HMAC = slices.Clone(req.HMAC) // Copy the HMAC, because a timeout frees the request's buffer while the controller may still read it.
 	resp, code := s.changeToken(t, r, req)
 	if code != 0 {
 		return &kmsg.ExpireDelegationTokenResponse{ErrorCode: code, ExpiryTimestamp: -1}

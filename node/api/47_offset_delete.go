@@ -1,6 +1,7 @@
 package api
 
-// OffsetDelete deletes a group's offsets of topics that it does not subscribe to (KIP-496).
+// OffsetDelete deletes a group's committed offsets. It works only for topics that the group does not subscribe
+// to (KIP-496).
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -1,6 +1,6 @@
 package api
 
-// DescribeClientQuotas: the quotas of the entities that match a filter.
+// DescribeClientQuotas returns the quotas of the entities that match a filter.
 //
 // Changes by version:
 //

@@ -29,7 +29,8 @@ func (s *Service) alterClientQuotas(t *task.T, r *conn.Request, req *kmsg.AlterC
 	return out
 }
 
-// quotaChangesVisible reports whether the image has the quotas of a request that fully succeeded.
+// quotaChangesVisible reports whether the image already shows the quota changes in req. It also returns true
+// if req only validates or any of its entries failed.
 func quotaChangesVisible(image *meta.Image, req *kmsg.AlterClientQuotasRequest, resp *kmsg.AlterClientQuotasResponse) bool {
 	failed := func(e kmsg.AlterClientQuotasResponseEntry) bool { return e.ErrorCode != 0 }
 	pending := func(e kmsg.AlterClientQuotasRequestEntry) bool {

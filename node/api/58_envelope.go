@@ -1,6 +1,7 @@
 package api
 
-// Envelope: a client's request that a broker forwards, with the client's principal and address.
+// Envelope carries a client's request that a broker forwards to the controller, together with the client's
+// principal and address.
 
 import (
 	"errors"

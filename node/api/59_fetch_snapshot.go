@@ -1,10 +1,10 @@
 package api
 
-// FetchSnapshot: a part of a snapshot of the metadata log.
+// FetchSnapshot returns a chunk of a snapshot of the metadata log.
 //
 // Changes by version:
 //
-//	0  by topic name     1  the replica's directory; the leader's endpoint (KIP-853)
+//	0 by topic name   1 the replica's directory; the leader's endpoint (KIP-853)
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -16,8 +16,8 @@ import (
 
 // This file handles the extension of DescribeCluster that manages mirrors; see package mirror.
 
-// mirrors serves an operator's request, or another broker's query for this broker's part of the mirrors. It
-// returns nil if req is neither.
+// mirrors handles a DescribeCluster request that carries an operator's mirror command, or another broker's
+// query for the mirroring state on this broker. It returns nil if req carries neither.
 func (s *Service) mirrors(t *task.T, r *conn.Request, req *kmsg.DescribeClusterRequest) kmsg.Response {
 	if s.Mirrors == nil {
 		return nil

@@ -1,11 +1,10 @@
 package api
 
-// AllocateProducerIds: a block of producer ids for a broker. Only on the controller's
-// listener.
+// AllocateProducerIds gives a broker a block of producer IDs. It is served only on the controller listener.
 //
 // Changes by version:
 //
-//	0  flexible
+//	0 flexible
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -1,10 +1,10 @@
 package api
 
-// AddRaftVoter: an observer of the metadata quorum becomes a voter (KIP-853).
+// AddRaftVoter makes an observer of the metadata quorum a voter (KIP-853).
 //
 // Changes by version:
 //
-//	0  flexible     1  the response need not wait for the commit
+//	0 flexible   1 the response need not wait for the commit
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"

@@ -50,7 +50,8 @@ func (s *Service) describeShareGroupOffsets(t *task.T, r *conn.Request, req *kms
 	return resp
 }
 
-// initializedSharePartitions lists the group's partitions of the topics that the caller may see.
+// initializedSharePartitions lists the partitions that the share group has initialized. It leaves out topics
+// that the caller may not describe.
 func (s *Service) initializedSharePartitions(t *task.T, c *caller, id string) (topics []shareOffsetsTopic, code int16) {
 	msg, code := s.Groups.Do(t, id, func(k group.Ticket) group.Command { return group.SharePartitions{Ticket: k, Group: id} })
 	keys, _ := msg.([]sharestate.Key)

@@ -47,7 +47,7 @@ type Service struct {
 	produces          task.Shards[freeList[produceOp]]
 	fetches           task.Shards[freeList[fetchOp]]
 	codecs            codecs
-	nextTooFewBrokers task.Int64 // the clock.Instant from which the next TooFewBrokers event may be emitted
+	nextTooFewBrokers task.Int64 // the earliest clock.Instant at which another TooFewBrokers event may be emitted
 
 	streamsFailures creationFailures
 }
@@ -100,9 +100,10 @@ func (s *Service) Supports(key, version int16) (ok, flexible bool) {
 }
 
 // queuedBudgets limits the queues of requests that wait for memory from Service.slow or Service.wideFetches.
-// Together, the requests in one queue may ask for at most queuedBudgets times Deps.DecodeBytesMax. This also
-// bounds the frames that wait for Service.slow, to 64 MiB, because each of those requests asks for at least
-// growthText times the size of its frame.
+// Together, the requests in one queue may ask for at most queuedBudgets times Deps.DecodeBytesMax.
+//
+// A request asks Service.slow for at least growthText times the size of its frame. The same limit therefore
+// keeps the frames in that queue within 64 MiB in total.
 const queuedBudgets = 6
 
 // forwardedHeaderBytes is the allowance for the header that a broker adds when it forwards a request.
@@ -145,7 +146,7 @@ func (s *Service) Serve(t *task.T, r *conn.Request, reply *conn.Reply) {
 		return
 	}
 	if e.slow {
-		reply.DetachBody() // from here on s.slow limits the frame's memory, even while the request is queued
+		reply.DetachBody() // the request may wait long, so its frame now counts against s.slow instead of the limit on frame memory
 	}
 	req, held, err := s.decode(t, e, r)
 	if err != nil {
@@ -164,7 +165,7 @@ func (s *Service) Serve(t *task.T, r *conn.Request, reply *conn.Reply) {
 	held.release()
 }
 
-// malformed ends a connection whose request does not decode.
+// malformed emits an event about a request that cannot be decoded, and closes its connection.
 func (s *Service) malformed(r *conn.Request, reply *conn.Reply, err error) {
 	s.Events.Emit(event.RequestMalformed{Key: r.Key, Version: r.Version, Bytes: len(r.Body), Err: err})
 	reply.Close(err.Error())

@@ -10,8 +10,9 @@ import (
 )
 
 // attemptLedger ensures that the controller runs a forwarded request at most once, however often a broker
-// resends it and however late it arrives. Each sending is an attempt, which the broker identifies by numbers
-// in its client id (see control.Attempt).
+// resends it and however late it arrives. Each transmission of the request is called an attempt. The
+// forwarding broker identifies the attempt by numbers that it puts in the request's client ID (see
+// control.Attempt).
 type attemptLedger struct {
 	mu     task.Mutex // guards what follows
 	ledger control.Ledger[*cachedResponse]
@@ -21,7 +22,7 @@ type attemptLedger struct {
 type cachedResponse struct {
 	key, version int16
 	done         task.Event
-	body         []byte // set before done; nil if it is too large to keep
+	body         []byte // written before the done event is set; nil if the response exceeds cachedResponseBytesMax
 }
 
 // cachedResponseBytesMax is the size of the largest response that is cached for retries. A response stays

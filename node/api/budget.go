@@ -37,7 +37,7 @@ func (b *budget) init(rt task.Runtime, total, wantedMax int64) {
 	b.total, b.wantedMax, b.owners = total, wantedMax, map[string]demand{}
 }
 
-// fits reports whether an owner may take n bytes now; mu is held.
+// fits reports whether an owner may take n more bytes now, given its current demand. b.mu must be held.
 func (b *budget) fits(own demand, n int64) bool {
 	if reserve := b.total / reserveParts; n <= b.total/smallParts {
 		return b.all.held+n <= b.total+reserve && own.held+n <= b.total+reserve/2
@@ -51,7 +51,8 @@ func (b *budget) mayWait(own demand, n int64) bool {
 	return b.wantedMax < 0 || b.all.wanted+n <= b.wantedMax && own.wanted <= b.wantedMax/4*3
 }
 
-// add changes an owner's demand; mu is held.
+// add adds the given byte counts, which may be negative, to the owner's demand and to b.all. b.mu must be
+// held.
 func (b *budget) add(owner string, held, wanted int64) {
 	b.all = demand{b.all.held + held, b.all.wanted + wanted}
 	own := b.owners[owner]

@@ -32,7 +32,7 @@ type caller struct {
 
 	clientID string
 	quotas   *meta.Quotas
-	limits   quota.Limits                       // resolved from quotas for clientID
+	limits   quota.Limits                       // the limits that the quotas field sets for this clientID
 	buckets  [len(quota.Limits{})]throttle.Memo // the cached token bucket of each limit
 	exempt   bool                               // the current request does not count against request_percentage
 }
@@ -49,14 +49,15 @@ func (s *Service) newCaller(principal, host string) *caller {
 // identify returns the caller of a connection.
 func (s *Service) identify(from *conn.Conn) *caller {
 	c, _ := from.State.(*caller)
-	if c == nil || c.Principal != from.Principal() { // the principal can change, because ApiVersions may arrive before SASL authentication
+	if c == nil || c.Principal != from.Principal() { // the cached caller may have an outdated principal, because ApiVersions is served before SASL authentication
 		c = s.newCaller(from.Principal(), from.RemoteHost())
 		from.State = c
 	}
 	return c
 }
 
-// prepare brings a caller up to date for a request. It reports whether the ACLs are loaded.
+// prepare updates c's API key, client ID, quota limits and ACLs for a new request. It reports whether the ACLs
+// are loaded.
 func (s *Service) prepare(c *caller, e *entry, clientID string) bool {
 	c.API, c.exempt = e.key, e.access.by == byNobody || e.access.op == acl.ClusterAction
 	if quotas := s.Image().Quotas(); quotas != c.quotas || quotas != nil && clientID != c.clientID {

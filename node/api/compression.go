@@ -66,7 +66,7 @@ func (c *codecs) putEncoder(e *record.Compressor) {
 // topic's codec. Memory for decompression counts against the memory limit for requests (Service.budget).
 // Without that limit, memory use would grow by one decompression window for each concurrent client.
 func (s *Service) admit(t *task.T, owner string, batch []byte, limits record.Limits, settings *config.Topic) ([]byte, record.Info, error) {
-	if settings.MaxMessageBytes == 0 { // record.Limits treats 0 as unlimited
+	if settings.MaxMessageBytes == 0 { // a limit of 0 must reject every batch, but record.Limits would treat it as unlimited
 		return nil, record.Info{}, fmt.Errorf("%w: %d bytes, max.message.bytes is 0", record.ErrTooLarge, len(batch))
 	}
 	info, err := s.validate(t, owner, batch, limits)

@@ -27,7 +27,8 @@ func controllerEntries() []entry {
 	}
 }
 
-// decideMaxMs is how long a request without a timeout field waits for the controller.
+// decideMaxMs is how long to wait for the controller's response if the request has no timeout field of its
+// own.
 const decideMaxMs = 30_000
 
 // decide passes a broker's request to this node's controller, and returns the response. If that fails, for

@@ -72,7 +72,7 @@ func (e *entry) cost(r *conn.Request) (int64, error) {
 	}
 	cost := (size-text)*max(growth, e.growth) + text*growthText
 	if e.key == int16(kmsg.DescribeConfigs) {
-		cost += min(size*configsGrowth, 2*configsBytesMax) // the resources, and their copy in the reply
+		cost += min(size*configsGrowth, 2*configsBytesMax) // the response exists twice: as encoded resources, and as their copy in the reply buffer
 	}
 	return cost, nil
 }

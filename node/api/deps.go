@@ -43,7 +43,7 @@ type Deps struct {
 	Disk      disk.Disk
 	NodeID    int32
 	ClusterID string
-	// Config is the newest settings of this broker.
+	// Config returns this broker's current settings.
 	Config func() *config.Config
 	// Image returns the newest metadata that has been applied to this broker's replicas.
 	Image    func() *meta.Image
@@ -66,7 +66,8 @@ type Deps struct {
 	StreamsServed func()
 	// CheckSecurity reports whether the TLS and SASL settings of cfg can be loaded; it may be nil.
 	CheckSecurity func(t *task.T, cfg *config.Config) error
-	// StoreProblem returns a lasting problem with the object store, or nil. The field itself may be nil.
+	// StoreProblem returns an error if the object store keeps failing, and nil otherwise. The field itself may be
+	// nil.
 	StoreProblem func() error
 	// Backup serves a message from the broker that coordinates the backup of records. It may be nil.
 	Backup func(t *task.T, message []byte) []byte
@@ -83,7 +84,7 @@ type Deps struct {
 	// Usage tracks the clients' quota usage, and is shared by the Services of a node. If it is nil, the Service
 	// creates its own.
 	Usage *throttle.Usage
-	// Rand draws fetch session ids.
+	// Rand is the random source for fetch session IDs.
 	Rand *rand.Rand
 	// BrokerEpoch is the epoch of this broker's registration.
 	BrokerEpoch func() int64

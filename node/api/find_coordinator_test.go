@@ -23,7 +23,8 @@ func (n *unreachableController) Propose(*task.T, kmsg.Request, clock.Instant) (k
 	return nil, -1, control.ErrTimeout
 }
 
-// An attempt to create __consumer_offsets may take seconds, so a request for many groups must make only one.
+// An attempt to create __consumer_offsets may take seconds, so a FindCoordinator request for many groups must
+// make only one such attempt.
 func TestCoordinatorsOfManyGroupsTakeOneAttempt(t *testing.T) {
 	rt := live.New(live.Options{})
 	cfg, _, err := config.Parse(nil)

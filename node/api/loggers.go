@@ -1,7 +1,7 @@
 package api
 
-// The BROKER_LOGGER resource of DescribeConfigs and IncrementalAlterConfigs (KIP-412). Log levels
-// belong to the process that gets the request. They never reach the controller and are not stored.
+// This file serves the BROKER_LOGGER resource of DescribeConfigs and IncrementalAlterConfigs (KIP-412). Log
+// levels belong to the process that gets the request. They never reach the controller and are not stored.
 
 import (
 	"maps"
@@ -90,11 +90,12 @@ func (s *Service) setLevels(changes []kmsg.IncrementalAlterConfigsRequestResourc
 	}
 }
 
-// checkLoggerChanges returns the first reason to refuse the changes, or 0.
+// checkLoggerChanges authorizes and validates the log level changes in res. It returns the error code and
+// message of the first problem, or code 0 if there is none.
 func (s *Service) checkLoggerChanges(from *caller, res kmsg.IncrementalAlterConfigsRequestResource) (code int16, message string) {
 	needs := acl.AlterConfigs
 	if s.role == Controller {
-		needs = acl.ClusterAction // as in Kafka
+		needs = acl.ClusterAction // Kafka's controllers also require this permission to change log levels
 	}
 	if code := from.Authorize(needs, acl.Cluster()); code != 0 {
 		return code, ""

@@ -46,7 +46,8 @@ func isNodeClientID(id string) bool {
 	return ok && rest == ""
 }
 
-// afterNodeID returns what follows a prefix and a number.
+// afterNodeID returns the rest of a client ID that starts with prefix and a decimal node ID. It returns false
+// if the client ID does not start that way.
 func afterNodeID(id, prefix string) (rest string, ok bool) {
 	number, ok := strings.CutPrefix(id, prefix)
 	if !ok {

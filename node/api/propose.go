@@ -74,7 +74,7 @@ func (s *Service) awaitLogs(t *task.T, resp kmsg.Response, until clock.Instant) 
 	}
 }
 
-// forClient attaches a client to a request, for the controller to authorize.
+// forClient wraps req together with the client's identity, so that the controller can authorize the request.
 func (s *Service) forClient(c *caller, req kmsg.Request) *control.ClientRequest {
 	return &control.ClientRequest{Request: req, Caller: c.Subject, ClientID: c.clientID, Needs: s.entry(req.Key()).access.op}
 }
@@ -84,7 +84,7 @@ func (s *Service) forClient(c *caller, req kmsg.Request) *control.ClientRequest 
 func (s *Service) submitForClient(t *task.T, r *conn.Request, req kmsg.Request, until clock.Instant) (kmsg.Response, int64, error) {
 	_, isRouter := s.Control.(forwarder)
 	_, isHost := s.Control.(epochProposer)
-	if r == nil || !isRouter && !isHost && !callerOf(r).Restricted() { // other implementations of s.Control do not know control.ClientRequest
+	if r == nil || !isRouter && !isHost && !callerOf(r).Restricted() { // pass req unwrapped: only a router or a controller host understands control.ClientRequest
 		return s.submit(t, r, req, until)
 	}
 	var delayMs task.Int64

@@ -99,9 +99,9 @@ func (s *Service) fetchMetadata(t *task.T, r *conn.Request, reply *conn.Reply) {
 	reply.SendBody(resp.AppendTo(reply.Buffer()))
 }
 
-// detachTags copies tagged fields out of the request's buffer. The copies are not charged to any memory limit
-// while the request waits. So a field above maxBytes, which is larger than any that the quorum uses, is
-// emptied instead of copied.
+// detachTags copies tagged fields out of the request's buffer. It empties a field larger than maxBytes instead
+// of copying it, because the copies count against no memory limit while the request waits. The quorum uses no
+// field of that size.
 func detachTags(tags *kmsg.Tags) {
 	const maxBytes = 512
 	tags.Each(func(tag uint32, value []byte) {

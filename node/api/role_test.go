@@ -22,7 +22,8 @@ func serviceOf(t *testing.T, role Role) *Service {
 	}, role)
 }
 
-// A listener serves exactly the APIs of its role, and treats those of the other role as unknown.
+// A broker or controller listener must serve exactly the APIs for its kind of listener, and treat all other
+// APIs as unknown.
 func TestEachListenerServesItsOwnKeys(t *testing.T) {
 	broker, controller := serviceOf(t, Broker), serviceOf(t, Controller)
 	for _, e := range table() {

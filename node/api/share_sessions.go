@@ -9,7 +9,8 @@ import (
 	"seedlog/node/replica"
 )
 
-// shareMemberIDMax is the length of a UUID in its longest form.
+// shareMemberIDMax is the maximum length of a share group member ID. It is the length of a UUID written with
+// hyphens.
 const shareMemberIDMax = 36
 
 // shareFetchEntries lists the APIs that partition leaders serve to share consumers.
@@ -48,7 +49,8 @@ func (s *Service) prepareShareRequest(r *conn.Request, group, member *string, sh
 	return sharefetch.Failure{}
 }
 
-// resolveSharePartition implements sharefetch.Request.Resolve.
+// resolveSharePartition authorizes reading a partition, and returns its leader replica on this broker with the
+// leader epoch. It implements sharefetch.Request.Resolve.
 func (s *Service) resolveSharePartition(c *caller, k replica.Key) (led *replica.Partition, epoch int32, code int16) {
 	topic := s.Image().TopicByID(k.Topic)
 	if topic == nil {
@@ -79,7 +81,7 @@ func (s *Service) shareLeader(r *conn.Request, hints *leaderHints, k replica.Key
 	return leader, epoch
 }
 
-// byTopic splits ordered results into runs of one topic.
+// byTopic groups consecutive results that have the same topic. The results must already be ordered by topic.
 func byTopic(results []*sharefetch.Result) (topics [][]*sharefetch.Result) {
 	from := 0
 	for i, r := range results {

@@ -7,9 +7,9 @@ import (
 
 const creationFailuresMax = 1000
 
-// creationFailures remembers why the internal topics of streams groups could not be created. The key is a
-// group's first missing topic. The map is cleared when it is full, which is harmless: each group then just
-// retries the creation early.
+// creationFailures remembers why the internal topics of streams groups could not be created, and when to try
+// again. The key is a group's first missing topic. The map is cleared when it is full, which only makes the
+// groups retry sooner.
 type creationFailures struct {
 	mu      task.Mutex
 	byTopic map[string]creationFailure

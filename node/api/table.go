@@ -9,18 +9,19 @@ import (
 	"seedlog/node/internal/security/acl"
 )
 
-// Frame limits. Only Produce may be as large as socket.request.max.bytes allows.
+// These are the size limits of request frames, for entry.maxFrame. Only a Produce request may be as large as
+// socket.request.max.bytes allows.
 const (
 	smallFrame  = 64 << 10
 	mediumFrame = 2 << 20
-	namesFrame  = 8 << 20 // the smallest frame limit of an API for which entry.layout is set
+	namesFrame  = 8 << 20 // for requests that list many names; an API with an entry.layout gets at least this limit
 	largeFrame  = 16 << 20
 )
 
 // Role is the kind of listener that a Service serves.
 type Role uint8
 
-// The roles. A listener has one of them; an entry is served on one or on both.
+// A listener has exactly one of these roles. An API may be served in either role or in both.
 const (
 	// Broker listeners serve clients and other brokers.
 	Broker Role = 1 << iota
@@ -30,29 +31,32 @@ const (
 	both = Broker | Controller
 )
 
-// entry is one served API key: versions min to max are implemented in full.
+// entry describes one API in the table of served APIs. All versions from entry.min to entry.max are fully
+// implemented.
 type entry struct {
 	key      int16
 	min, max int16
 	access   access
 	// at is the set of roles that serve the API; zero means Broker. Other listeners treat the key as unknown.
 	at Role
-	// listedMin is the lowest version that ApiVersions lists.
+	// listedMin is the lowest version that ApiVersions advertises. It differs from entry.min only for Produce.
 	listedMin int16
 	// flexible is the first version with compact types and tags.
 	flexible int16
 	maxFrame int32
-	// growth is the memory that request and response take per byte of the body, if the default factors are too
-	// small.
+	// growth is how many bytes of memory the request and its response may take per byte of the request body. It is
+	// set only if the defaults, growthPlain and growthFlexible, are too small for the API.
 	growth int64
 	// slow means that the response may wait for the controller, replicas or disks, for as long as the request's
 	// timeout. Such requests have their own memory budget, so that they cannot block fast ones.
 	slow bool
 	// txn means that the API is served only if Deps.Txns is set.
 	txn bool
-	// measure estimates the memory of a decoded body, for APIs where the growth factors are too coarse.
+	// measure, if set, estimates the memory that a request body takes once decoded. It is for APIs where a fixed
+	// multiple of the body's size is too coarse an estimate.
 	measure func(body []byte, version int16) (int64, error)
-	// layout locates the strings in a body; see wire.LayoutOf.
+	// layout locates the strings in a request body, so that the memory estimate can count their bytes at a lower
+	// rate. It may be nil; see wire.LayoutOf.
 	layout wire.Layout
 	// Either `handle` or `raw` is set. `handle` gets a request that kmsg has decoded, and returns the response.
 	// `raw` decodes the request and sends the response itself.

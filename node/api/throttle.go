@@ -1,7 +1,7 @@
 package api
 
-// Throttling follows KIP-219: the response leaves at once with a throttle time, and the connection
-// reads nothing for that long.
+// Throttling follows KIP-219: the broker sends the response immediately, with a throttle time in it, and then
+// reads no requests from that connection for that long.
 
 import (
 	"time"
@@ -30,7 +30,7 @@ func (s *Service) throttle(t *task.T, r *conn.Request, delay time.Duration) int3
 	return int32(delay.Milliseconds())
 }
 
-// chargeBytes charges a produce or fetch quota, and returns its delay.
+// chargeBytes charges bytes to the client's produce or fetch quota, and returns the resulting throttle time.
 func (s *Service) chargeBytes(t *task.T, c *caller, kind quota.Kind, bytes int64) time.Duration {
 	if c.limits[kind].Rate == 0 {
 		return 0
@@ -38,7 +38,8 @@ func (s *Service) chargeBytes(t *task.T, c *caller, kind quota.Kind, bytes int64
 	return s.Usage.ChargeAgain(&c.buckets[kind], c.limits[kind], bytes, t.Now())
 }
 
-// respond sends a response. The controller may have put a throttle time into it.
+// respond throttles the client and sends resp. If the controller has already put a throttle time into resp,
+// the client is throttled for at least that long.
 func (s *Service) respond(t *task.T, r *conn.Request, reply *conn.Reply, resp kmsg.Response) {
 	resp.SetVersion(r.Version)
 	var ms int32

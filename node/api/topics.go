@@ -36,7 +36,7 @@ func aliveBroker(image *meta.Image, id int32, listener string) (meta.Endpoint, *
 	return e, b, ok
 }
 
-// aliveBrokers lists the brokers that can be reached on the listener, by id.
+// aliveBrokers lists the unfenced brokers that have the given listener, sorted by ID.
 func aliveBrokers(image *meta.Image, listener string) []wire.Endpoint {
 	var out []wire.Endpoint
 	for b := range image.Brokers() {
@@ -84,7 +84,8 @@ func offlineReplicas(image *meta.Image, p *meta.Partition, listener string) []in
 	return offline
 }
 
-// leaderHints collects NodeEndpoints for partitions whose requests reached a broker that is not their leader.
+// leaderHints collects the NodeEndpoints field of a response (KIP-951): the addresses of the current leaders
+// of the requested partitions that this broker does not lead.
 type leaderHints struct {
 	endpoints []wire.Endpoint
 }

@@ -40,7 +40,8 @@ func (op *fetchOp) reserveAndDecode(t *task.T, r *conn.Request) error {
 	return op.Decode(r.Body, r.Version)
 }
 
-// waitMaxMs caps how long the request waits for records, because a disconnect goes unnoticed during the wait.
+// waitMaxMs returns the longest time that the Fetch may wait for records. A limit is needed because the broker
+// does not notice during the wait that the client has disconnected.
 func (op *fetchOp) waitMaxMs() int64 {
 	switch {
 	case op.held.bytes == 0:

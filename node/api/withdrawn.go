@@ -27,8 +27,8 @@ func (s *Service) withdrawnFrom(p *meta.Partition) bool {
 	return status.Withdrawn && p != nil && (len(p.ISR) > 1 || status.Isolated && len(p.Replicas) > 1)
 }
 
-// rejectIfWithdrawn closes a client's connection if this broker has withdrawn and the request is for a coordinator or
-// looks one up. It reports whether it did so.
+// rejectIfWithdrawn handles FindCoordinator and requests to a group or transaction coordinator. If this broker
+// has withdrawn, it closes the client's connection without a response and returns true.
 func (s *Service) rejectIfWithdrawn(r *conn.Request, reply *conn.Reply) bool {
 	switch kmsg.Key(r.Key) {
 	case kmsg.FindCoordinator, kmsg.OffsetCommit, kmsg.OffsetFetch, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.LeaveGroup,

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Check reports what is wrong with a value, as a [*ValueError]. The error never holds a password.
+// Check returns a [*ValueError] if value is not valid for the setting d. The error never contains a password.
 func (d *Def) Check(value string) error {
 	if d.Type != Password && holdsSecret(value) {
 		return &ValueError{Name: d.Name, Value: "[hidden]", Why: "The value holds a private key or a password: " +
@@ -115,7 +115,7 @@ func (d *Def) notAllowed(v string) string {
 	return "String must be one of: " + strings.Join(d.oneOf, ", ")
 }
 
-// canonical spells a value as Kafka prints it after parsing.
+// canonical returns value in the form in which Kafka prints it after parsing it, such as "true" for " TRUE".
 func (d *Def) canonical(value string) string {
 	v := strings.TrimSpace(value)
 	switch d.Type {

@@ -36,7 +36,7 @@ type Voter struct {
 	Port int32
 }
 
-// Addr is "host:port".
+// Addr returns the voter's address as "host:port".
 func (v Voter) Addr() string { return v.Host + ":" + strconv.Itoa(int(v.Port)) }
 
 // IsControllerListener reports whether the listener is one of the controller's.
@@ -228,9 +228,10 @@ func (c *Config) checkBrokerListeners() error {
 	return c.checkAdvertised()
 }
 
-// checkAdvertised rejects an advertised address of 0.0.0.0. Without advertised.listeners the bind addresses
-// are advertised, so they are checked too, with two exceptions: a single node (see Alone), whose clients are
-// local, and controller listeners, whose addresses other nodes find in the voter set.
+// checkAdvertised rejects an advertised address of 0.0.0.0. If advertised.listeners is unset, the bind
+// addresses are advertised, so they are checked too. A standalone node (see Alone) may still bind 0.0.0.0,
+// because its clients are local. So may a controller listener, because other nodes find its address in the
+// voter set.
 func (c *Config) checkAdvertised() error {
 	told := c.Advertised
 	if !c.Alone() {

@@ -114,7 +114,7 @@ func Parse(props map[string]string) (c *Config, unknown []string, err error) {
 	static := make(map[string]string, len(props))
 	for _, k := range sortedKeys(props) {
 		if strings.HasPrefix(k, providerPrefix) {
-			continue // read by ResolveProviders
+			continue // these properties configure config providers, and are read by ResolveProviders instead
 		}
 		if BrokerDef(k) == nil {
 			unknown = append(unknown, k)
@@ -161,7 +161,8 @@ func sortedKeys(m map[string]string) []string {
 	return keys
 }
 
-// lookup finds the value of a broker setting and the layer it comes from.
+// lookup returns the value of a broker setting and its source. It tries this broker's dynamic settings, then
+// the cluster-wide dynamic settings, and then the static ones.
 func (c *Config) lookup(name string) (string, Source, bool) {
 	if v, ok := c.perBroker[name]; ok {
 		return v, SourceDynamicBroker, true
@@ -290,8 +291,8 @@ func (c *Config) resolveIdentity() error {
 	return c.resolveDirs()
 }
 
-// resolveDirs reads log.dirs, or log.dir if that is unset. It cleans the paths, so each directory has one
-// spelling.
+// resolveDirs reads the setting log.dirs, and falls back to log.dir. It cleans the paths, so that they can be
+// compared as strings.
 func (c *Config) resolveDirs() error {
 	name := "log.dirs"
 	if _, _, set := c.lookup(name); !set {

@@ -124,7 +124,8 @@ func TestLogDirsAreDirectories(t *testing.T) {
 	}
 }
 
-// Host has no brackets, because clients receive it separately and build "host:port" themselves.
+// Listener.Host must hold an IPv6 address without brackets, because clients receive the host and the port
+// separately and join them themselves.
 func TestIPv6ListenersAreParsed(t *testing.T) {
 	for text, want := range map[string]Listener{
 		"PLAINTEXT://[::1]:9092":      {"PLAINTEXT", "::1", 9092},

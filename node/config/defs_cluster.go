@@ -2,7 +2,8 @@ package config
 
 import "strconv"
 
-// clusterDefs are the broker settings of the process and the metadata quorum.
+// clusterDefs returns the definitions of the settings that concern the node as a whole and the metadata
+// quorum.
 func clusterDefs() []*Def {
 	return []*Def{
 		def("background.threads", Int, "10", "").atLeast(1).dynamic(ClusterWide).noEffect(jvmTuning),

@@ -1,6 +1,6 @@
 package config
 
-// metricsDefs are the broker settings of metrics.
+// metricsDefs returns the definitions of the broker settings that configure metrics.
 func metricsDefs() []*Def {
 	return []*Def{
 		def("http.address", String, "", "The host:port that serves /metrics, /healthz and /readyz. Empty switches them off."),

@@ -1,6 +1,6 @@
 package config
 
-// securityDefs are the broker settings of authorization and policies.
+// securityDefs returns the definitions of the broker settings for authorization and policies.
 func securityDefs() []*Def {
 	return []*Def{
 		def("allow.everyone.if.no.acl.found", Boolean, "false", "Whether everyone may use a resource that has no ACL.").internal(),

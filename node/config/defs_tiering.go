@@ -42,5 +42,6 @@ func tieringDefs() []*Def {
 	}
 }
 
-// RepairsRemoteLogs returns remote.storage.repair.enable.
+// RepairsRemoteLogs reports whether a leader rebuilds a remote log whose objects are missing, old or damaged
+// (remote.storage.repair.enable).
 func (c *Config) RepairsRemoteLogs() bool { return c.flag("remote.storage.repair.enable") }

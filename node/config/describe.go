@@ -57,8 +57,8 @@ func (c *Config) DescribeTopic(overrides map[string]string) []Entry {
 	return out
 }
 
-// DescribeBroker lists the broker settings in the order of brokerDefs, and then those with a listener's
-// prefix.
+// DescribeBroker lists the broker settings in the order of brokerDefs, followed by the per-listener settings
+// (listener.name.LISTENER.*) that are set.
 func (c *Config) DescribeBroker() []Entry {
 	out := make([]Entry, 0, len(brokerDefs))
 	for _, d := range slices.Concat(brokerDefs, c.listenerDefs()) {

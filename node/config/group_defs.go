@@ -63,8 +63,8 @@ func GroupDef(name string) *Def {
 	return groupSettingDefs[i]
 }
 
-// CheckGroup reports overrides of a group that are unknown, invalid, outside the broker's bounds, or
-// contradict each other.
+// CheckGroup validates a group's overrides. It returns an error if one is unknown, invalid or outside the
+// broker's bounds, or if they contradict each other.
 func (c *Config) CheckGroup(overrides map[string]string) error {
 	for _, name := range sortedKeys(overrides) {
 		d := GroupDef(name)

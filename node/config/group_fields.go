@@ -129,7 +129,8 @@ func overridden[S any](settings S, fieldsOf func(*S) groupFields, bounds *groupB
 	return out
 }
 
-// check writes the overrides to the fields, and reports those that the broker does not allow.
+// check applies a group's overrides to the fields. It returns an error if a value is outside this broker's
+// bounds, or the heartbeat interval is not below the session timeout.
 func (fields groupFields) check(bounds *groupBounds, overrides map[string]string) error {
 	for i, f := range fields {
 		lower, upper := bounds.of(i)

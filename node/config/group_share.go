@@ -23,7 +23,7 @@ type ShareGroups struct {
 	DeadLetterTopic      string
 	DeadLetterCopyRecord bool
 
-	// A group cannot override these.
+	// The next three settings are broker-wide: a group's own configuration cannot override them.
 	MaxSize           int32
 	MaxSessions       int32
 	InitializeRetryMs int32
@@ -63,7 +63,7 @@ func (g ShareGroups) With(overrides meta.Config) ShareGroups {
 // OffsetReset says where a share group starts in a partition. The zero value means at its end.
 type OffsetReset struct {
 	Earliest bool
-	// ByDuration means at the first record that is at most DurationMs old.
+	// ByDuration makes the group start at the first record that is at most DurationMs old.
 	ByDuration bool
 	DurationMs int64
 }

@@ -6,8 +6,8 @@ type Integrity struct {
 	ScrubBytesPerSecond int64 // 0 switches the scrubber off
 	ScrubIntervalMs     int64
 	ColdReadPercent     int
-	BackgroundSyncBytes int64 // 0 is no limit
-	BackgroundSyncMs    int64 // 0 is no limit
+	BackgroundSyncBytes int64 // appended bytes that trigger a background sync; 0 switches this trigger off
+	BackgroundSyncMs    int64 // the delay from an append to its background sync; 0 switches this trigger off
 }
 
 func integrityDefs() []*Def {

@@ -34,7 +34,8 @@ var ownValidators = map[string]string{
 	"its bound is a fraction, and it has no effect": "remote.log.manager.task.retry.jitter",
 }
 
-// testdata/DumpSettings.java writes the golden file from Kafka's ConfigDefs.
+// Seedlog's setting definitions must match Kafka's, which are listed in a golden file. The program
+// testdata/DumpSettings.java generates that file from Kafka's ConfigDefs.
 func TestDefinitionsMatchKafka(t *testing.T) {
 	text, err := os.ReadFile("testdata/kafka-4.4-settings.tsv")
 	if err != nil {
@@ -89,7 +90,8 @@ func TestDefinitionsMatchKafka(t *testing.T) {
 	}
 }
 
-// validatorText prints a range or a choice as Kafka does.
+// validatorText formats d's allowed range or list of allowed values in the same way as Kafka's ConfigDef
+// validators.
 func validatorText(d *Def) string {
 	switch {
 	case d.ranged && d.max == math.MaxInt64:

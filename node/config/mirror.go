@@ -75,9 +75,10 @@ type MirrorSource struct {
 	Bootstrap []string
 	ClientID  string
 	Protocol  Protocol
-	// Security holds passwords. It inherits nothing from the node's listeners.
+	// Security holds the TLS and SASL settings for the source, including passwords. It inherits nothing from the
+	// node's listeners.
 	Security Security
-	// Groups is the expression that selects groups, or "" for none.
+	// Groups is a regular expression for the IDs of the groups whose offsets are copied, or "" to copy none.
 	Groups string
 
 	Fetchers, FetchMaxBytes, PartitionMaxBytes      int32

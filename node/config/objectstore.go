@@ -40,7 +40,8 @@ func objectStoreDefs() []*Def {
 	}
 }
 
-// ObjectStore returns the settings of the object store. See [ObjectStore.Check].
+// ObjectStore returns the settings of the object store without validating them. [ObjectStore.Check] validates
+// them.
 func (c *Config) ObjectStore() ObjectStore {
 	return ObjectStore{
 		Enabled:          c.flag("remote.log.storage.system.enable"),
@@ -57,7 +58,7 @@ func (c *Config) ObjectStore() ObjectStore {
 	}
 }
 
-// Named reports whether the settings name a store.
+// Named reports whether a directory or a bucket is configured as the store.
 func (o ObjectStore) Named() bool { return o.Dir != "" || o.Bucket != "" }
 
 // prefixMaxBytes limits ObjectStore.Prefix, so that the longest object key stays within S3's limit of 1,024

@@ -61,7 +61,7 @@ func ScanProperties(text string) ([]Property, error) {
 }
 
 // ParsePropertyValue parses text as the part after `key=` in a properties file. In a file, an unescaped line
-// break would end the value. Here it is kept, and reported as multiline.
+// break would end the value. This function keeps the line break in the value, and returns multiline = true.
 func ParsePropertyValue(text string) (value string, multiline bool, err error) {
 	if continues(text) {
 		return "", false, errors.New(`the value ends with a backslash: write \\ for a backslash`)

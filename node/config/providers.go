@@ -22,13 +22,15 @@ const (
 type ProviderEnv struct {
 	LookupEnv func(name string) (string, bool)
 	ReadFile  func(path string) ([]byte, error)
-	// RealPath makes a path absolute and follows its symbolic links, for allowed.paths.
+	// RealPath makes a path absolute and resolves its symbolic links. A provider uses it to check the path against
+	// its allowed.paths setting.
 	RealPath func(path string) (string, error)
 }
 
 var (
 	placeholder = regexp.MustCompile(`\$\{([^}:]*):(?:([^}:]*):)?([^}]*)\}`)
-	// secretPlaceholder matches a password, alone or as a JAAS option, that is nothing but ${...}.
+	// secretPlaceholder matches a password that consists only of one ${...}. The password may be a setting's whole
+	// value, or the quoted value of a JAAS option.
 	secretPlaceholder = regexp.MustCompile(`(?:^|=\s*["'])\$\{[^}]+\}(?:$|["'])`)
 )
 
@@ -87,8 +89,8 @@ func secretPlaceholders(name, value string) []string {
 	return secretPlaceholder.FindAllString(strings.TrimSpace(value), -1)
 }
 
-// CheckDynamicBroker is [CheckBroker] for a value in the cluster metadata. It also refuses
-// placeholders, which Kafka resolves there and Seedlog does not.
+// CheckDynamicBroker is like [CheckBroker], for a dynamic setting stored in the cluster metadata. It also
+// refuses ${...} placeholders, because Seedlog, unlike Kafka, does not resolve them in dynamic settings.
 func CheckDynamicBroker(name, value string) error {
 	if d := BrokerDef(name); d != nil && (placeholder.MatchString(value) || secretPlaceholders(name, value) != nil) {
 		return d.invalid(value, "Placeholders are not resolved in dynamic settings: give the value itself, or put the placeholder in the properties file")
@@ -100,7 +102,7 @@ func CheckDynamicBroker(name, value string) error {
 type provider struct {
 	ProviderEnv
 	props  map[string]string
-	prefix string // the prefix of the provider's own settings
+	prefix string // "config.providers.NAME", the prefix of this provider's settings
 }
 
 func (p provider) setting(name string) string { return strings.TrimSpace(p.props[p.prefix+"."+name]) }

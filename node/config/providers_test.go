@@ -63,7 +63,7 @@ func TestAPlaceholderIsNeverAPassword(t *testing.T) {
 	env := ProviderEnv{LookupEnv: func(string) (string, bool) { return "${kept}", true }}
 	for _, c := range []struct {
 		name, value     string
-		static, dynamic bool // whether the value is accepted in each kind of setting
+		static, dynamic bool // whether the value is accepted as a static setting, and as a dynamic one
 	}{
 		{"ssl.key.password", "${hunter2}", false, false},
 		{"ssl.key.password", "${vault:a:hunter2}", false, false},

@@ -22,7 +22,7 @@ type Quotas struct {
 	HostLimits      []HostLimit
 }
 
-// QuotaWindow is the time over which a rate is averaged: Count windows of one Size.
+// QuotaWindow is the period over which a rate is averaged. It consists of Count windows, each of length Size.
 type QuotaWindow struct {
 	Count int64
 	Size  time.Duration

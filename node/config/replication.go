@@ -30,7 +30,7 @@ type Replication struct {
 	UncleanElectionIntervalMs    int64
 	FastFailover                 bool
 	AutoJoin                     bool  // a controller adds itself to the voters
-	PartialFailureTimeoutMs      int64 // 0: partial failures are not detected
+	PartialFailureTimeoutMs      int64 // 0 disables the detection of partial failures, such as a stalled disk
 	LogDirFailureTimeoutMs       int64
 	ControlledShutdown           bool
 	InitialRegistrationTimeoutMs int64

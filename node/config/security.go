@@ -60,7 +60,8 @@ func (c *Config) resolveProtocols() error {
 	for _, l := range c.Listeners {
 		names = append(names, l.Name)
 	}
-	// As in Kafka, controller listeners default to PLAINTEXT only on a node without any security.
+	// As in Kafka, a controller listener without a protocol defaults to PLAINTEXT only if the protocol map is not
+	// set and no listener uses TLS or SASL.
 	_, _, mapped := c.lookup(setting)
 	secured := slices.ContainsFunc(names, func(name string) bool { return c.protocols[name] != Plaintext })
 	for _, name := range names {
@@ -149,8 +150,8 @@ func (c *Config) ListenerSecurity(listener string) Security {
 	return s
 }
 
-// MechanismSecurity is ListenerSecurity, overridden by listener.name.LISTENER.MECHANISM.NAME. It
-// has sasl.jaas.config only if that is set for the mechanism.
+// MechanismSecurity is like ListenerSecurity, but listener.name.LISTENER.MECHANISM.NAME takes the highest
+// precedence. The result has sasl.jaas.config only if that is set with the mechanism's prefix.
 func (c *Config) MechanismSecurity(listener, mechanism string) Security {
 	s := c.ListenerSecurity(listener)
 	delete(s, "sasl.jaas.config")
@@ -172,8 +173,8 @@ func ClientSecurity(props map[string]string) (Security, error) {
 	return s, nil
 }
 
-// builtIn returns a rule that accepts only the given classes of org.apache.kafka.common.security,
-// whose behavior Seedlog implements.
+// builtIn returns a validator for a setting that names a Java class. It accepts only the given classes of
+// org.apache.kafka.common.security, whose behavior Seedlog implements.
 func builtIn(classes ...string) func(name, value string) string {
 	const prefix = "org.apache.kafka.common.security."
 	return func(_, value string) string {

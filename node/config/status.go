@@ -8,7 +8,8 @@ type Status uint8
 const (
 	// Supported settings work as in Kafka.
 	Supported Status = iota
-	// NoEffect settings are validated and stored. [Config.Ignored] and DescribeConfigs report them.
+	// NoEffect settings are validated and stored, but change nothing. [Config.Ignored] lists them, and
+	// DescribeConfigs marks them in their documentation.
 	NoEffect
 	// Refused settings accept only their default. Ignoring another value would give less
 	// security or durability than the operator asked for.

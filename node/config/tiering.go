@@ -82,7 +82,8 @@ func (r topicResolver) tiering() TopicTiering {
 	}
 }
 
-// localRetention is the effective local retention in a unit, "ms" or "bytes".
+// localRetention returns the effective value of local.retention.ms or local.retention.bytes. unit is "ms" or
+// "bytes".
 func (r topicResolver) localRetention(unit string) int64 {
 	if v := r.num("local.retention." + unit); v != followsTotal {
 		return v
@@ -117,7 +118,7 @@ type kafkaError string
 
 func (e kafkaError) Error() string { return string(e) }
 
-// Kafka's messages.
+// These error messages have Kafka's exact wording.
 const (
 	tieringDisabled  = "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage."
 	tieringCompacted = "Remote log storage only supports topics with cleanup.policy=delete or cleanup.policy being an empty list."

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The messages are those of Kafka 4.4's LogConfig.
+// The expected error messages are those of Kafka 4.4's LogConfig.
 func TestTieredTopicsAreValidatedAsInKafka(t *testing.T) {
 	c := mustParse(t, map[string]string{"remote.log.storage.system.enable": "true"})
 	for settings, want := range map[string]string{

@@ -32,7 +32,7 @@ type Topic struct {
 
 	CompressionType  string
 	CompressionLevel int
-	// ValidateHeaderOnly is compression.validation=header.
+	// ValidateHeaderOnly is true if the setting compression.validation has the value "header".
 	ValidateHeaderOnly bool
 
 	MaxMessageBytes      int32
@@ -103,10 +103,10 @@ func (c *Config) Topic(overrides map[string]string) Topic {
 		t.SegmentBytes = int32(v)
 	}
 	if t.Tiering = r.tiering(); t.Tiering.Enabled {
-		t.CleanupCompact = false // Tiering excludes compaction. Both can be set only if a broker default was changed afterwards.
+		t.CleanupCompact = false // A tiered topic is never compacted. Both are enabled only if a broker default changed later.
 	}
 	if t.FlushMs == 0 {
-		t.FlushMessages = 1 // no record may stay unsynced
+		t.FlushMessages = 1 // flush.ms=0 means that every record is synced at once
 	}
 	switch t.CompressionType {
 	case "gzip", "lz4", "zstd":

@@ -7,7 +7,8 @@ type Transactions struct {
 	TxnTopicMinISR       int32
 	TxnTopicSegmentBytes int32
 	TxnIDExpirationMs    int64
-	// TxnPrepareWaitMs is how long a request waits for the markers of the previous transaction.
+	// TxnPrepareWaitMs is how long a producer's request waits for the coordinator to finish writing the markers of
+	// that producer's previous transaction.
 	TxnPrepareWaitMs int64
 	// TxnVerification makes a leader check with the coordinator that a partition was added to the transaction
 	// before it accepts writes. It applies to version 1 of the transaction protocol (KIP-890).

@@ -67,7 +67,7 @@ type arrival struct {
 	pieceDeadline clock.Instant
 	pieceEnd      int
 
-	// Under the Budget's mu.
+	// Budget.mu guards these fields.
 	charge charge
 	index  int // the index in Budget.arriving
 }
@@ -75,7 +75,7 @@ type arrival struct {
 // progress detects a slow frame: one that has received fewer than step bytes within stallTime.
 type progress struct {
 	step, next int
-	at         clock.Instant // measured on arrival.clock
+	at         clock.Instant // when the current step began, measured on arrival.clock
 	overdue    bool
 	stalledAt  task.Int64 // the clock.Instant, in real time, from which other tasks may close the connection
 }
@@ -149,9 +149,9 @@ func (a *arrival) nextCharge() charge {
 	return next
 }
 
-// readLargeBody reads a frame into memory from the budget.
+// readLargeBody reads the body of a large frame into a buffer whose memory is charged to the given Budget.
 func (c *Conn) readLargeBody(t *task.T, size int, budget *Budget) (frame, error) {
-	if size > graceBytes { // write held responses before the frame's deadline starts: the client can delay a write
+	if size > graceBytes { // the client can delay a write, so send the responses held for batching before the frame's deadline starts
 		if err := c.flushHeld(t); err != nil {
 			return frame{}, err
 		}
@@ -196,7 +196,7 @@ func (c *Conn) grace(bytes int) time.Duration {
 func (c *Conn) enlarge(t *task.T, full []byte, budget *Budget) ([]byte, error) {
 	a := &c.in.arrival
 	charged := a.charge.bytes > 0
-	a.watch(0, a.began) // filling a buffer counts as progress
+	a.watch(0, a.began) // the client has filled the buffer, so clear any earlier finding that the frame is slow or stalled
 	next := budget.tryGrow(a)
 	if next == nil && a.read < firstBytes {
 		next = make([]byte, firstBytes)

@@ -2,8 +2,8 @@ package conn
 
 import "seedlog/clock/task"
 
-// audit is called while the node is idle. It asserts that every response that is ready has a task that will
-// write it.
+// audit asserts that every response that is ready has a task that will write it. The simulator calls audit
+// while the node is idle.
 func (s *server) audit() {
 	for _, c := range s.conns {
 		if !c.closed && !c.writing && c.held.responses == 0 && ready(c.queue) {

@@ -34,16 +34,18 @@ type Security struct {
 	User func(subject string) (string, error)
 	// Mechanisms are the enabled SASL mechanisms. If there are any, every client must use one.
 	Mechanisms []Mechanism
-	// MessageMaxBytes is sasl.server.max.receive.size.
+	// MessageMaxBytes limits the size of a client's SASL message (sasl.server.max.receive.size).
 	MessageMaxBytes int32
-	// FailureDelay is connection.failed.authentication.delay.ms.
+	// FailureDelay is how long the server waits before it closes a connection whose authentication failed
+	// (connection.failed.authentication.delay.ms).
 	FailureDelay time.Duration
 }
 
 // Mechanism is one SASL mechanism of a listener.
 type Mechanism struct {
 	Name string
-	// SessionMax is connections.max.reauth.ms; 0 is unlimited.
+	// SessionMax is the longest time after which a client must re-authenticate (connections.max.reauth.ms). 0
+	// means no limit.
 	SessionMax time.Duration
 	// Start returns the server side of a new SASL exchange. t is the task that will run the exchange.
 	Start func(t *task.T) sasl.Server
@@ -54,7 +56,7 @@ type session struct {
 	mechanism string        // "" until a SASL exchange has succeeded
 	expires   clock.Instant // when the client must have re-authenticated, or clock.Never
 	deadline  clock.Instant // when the authentication in progress times out, or clock.Never
-	token     bool          // see UsedToken
+	token     bool          // the client authenticated with a delegation token
 }
 
 // Principal returns the client's identity as "User:NAME". It does not change once the connection has served a
@@ -110,7 +112,8 @@ func (c *Conn) handshakeTLS(t *task.T, security *Security) error {
 	if err != nil || len(security.Mechanisms) > 0 {
 		return err
 	}
-	// A certificate may have an empty subject, as those of SPIFFE do.
+	// An empty subject does not mean that the client sent no certificate: SPIFFE certificates, for example, may
+	// have none.
 	if peer, ok := c.nc.(net.PeerCertifier); subject != "" || ok && peer.HasPeerCertificate() {
 		user, err := security.User(subject)
 		if err != nil {

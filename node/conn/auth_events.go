@@ -11,7 +11,7 @@ type Authenticated struct {
 	Listener, Remote string
 	Mechanism        string // a SASL mechanism, or "TLS"
 	Principal        string
-	Renewed          bool // a re-authentication
+	Renewed          bool // the client re-authenticated on an existing connection
 }
 
 // Name implements event.Event.

@@ -23,9 +23,9 @@ const (
 	// refusalsMax bounds the cost of scanning a long queue: a scan stops after this many frames that do not fit.
 	// Later frames move up in the queue, or retry by themselves after sweepDelay.
 	refusalsMax = 16
-	// purgeSweeps is the number of sweeps for which, after stalled frames were closed, the overflow buffer goes to
-	// the newest waiting frame (see [Budget]). These sweeps take at least twice stallTime, which is long enough to
-	// notice if the frames that got the freed memory stall too.
+	// After stalled frames have been closed, the overflow buffer goes to the newest waiting frame instead of the
+	// oldest (see [Budget]). purgeSweeps is the number of sweeps for which this lasts. These sweeps take at least
+	// twice stallTime, which is long enough to notice if the frames that got the freed memory stall too.
 	purgeSweeps = int(2 * stallTime / (sweepDelay / 2))
 )
 
@@ -47,7 +47,7 @@ type Budget struct {
 	free     freeList
 	overflow int64      // bytes of the overflow buffer; 0 if it is free
 	arriving []*arrival // the frames that hold memory and are not complete
-	queue    []*claim   // in the order of compareClaims
+	queue    []*claim   // the frames that wait for memory, sorted by compareClaims
 	byAge    claim      // the sentinel of a ring of the same claims, oldest first
 	sweepAt  clock.Instant
 	// purging is set to purgeSweeps when closeStalled finds stalled frames, and counts down with each later search
@@ -152,12 +152,12 @@ func (b *Budget) admit(a *arrival) bool {
 	if a.read < firstBytes {
 		return false
 	}
-	// A frame that is small relative to the limit may get its whole buffer at once. Growing in steps could block
-	// it, because partly read frames in the queue may hold all the memory allowed for growing buffers. Those
-	// frames are not closed as stalled while they wait.
+	// A frame that is small relative to the limit may get its whole buffer at once. If it had to grow in steps, it
+	// could be blocked for long: partly read frames in the queue may hold all the memory that is allowed for
+	// growing buffers, and a frame that waits in the queue is never closed as stalled.
 	ordinary := whole.bytes <= b.shares.limit/ordinaryParts
 	if ordinary && len(b.queue) > 0 && b.purging == 0 && b.exchange(a, whole) {
-		return true // while frames are queued, each step of growth would cost a wait and a copy
+		return true // prefer the whole buffer while others are queued: each step of growth would cost a wait and a copy
 	}
 	return b.exchange(a, a.nextCharge()) || ordinary && b.exchange(a, whole) || b.admitOverflow(a)
 }

@@ -23,7 +23,7 @@ type Conn struct {
 	index         int // the index in s.conns
 	idle          time.Duration
 	in            input
-	client        *string // the client id that was seen last
+	client        *string // the client ID in the most recent request
 	writerStarted bool    // the writing task was started
 
 	slot slotState
@@ -31,29 +31,29 @@ type Conn struct {
 	principal     string
 	owner         string
 	authenticated bool
-	hasSlot       bool // the connection counts against the connection limit (see slots.go), and the server knows its owner
+	hasSlot       bool // the connection counts against the connection limit, and is charged to c.owner (see OwnerOf and slots.go)
 	origin        Origin
 	session       session
-	muted         time.Duration // see Mute
+	muted         time.Duration // how long to stop reading after the current request, to throttle the client
 	held          held
-	closing       error // see CloseAfterReply
+	closing       error // if not nil, why the connection must close once the current reply is written
 	onClose       []func(*task.T)
 
 	mu       task.Mutex
-	queue    []*Reply // replies that are open or waiting to be written, oldest first
-	queued   int64    // the sum of Reply.cost over the replies not yet freed by Conn.retire
+	queue    []*Reply // replies that are open (not yet completed by the Service) or waiting to be written, oldest first
+	queued   int64    // the total size in bytes of the requests whose replies Conn.retire has not freed yet
 	spare    []*Reply
 	requests int64
 	active   clock.Instant // when the last frame arrived or the last write finished
-	writing  bool          // a task is writing a batch
+	writing  bool          // a task is writing the replies in c.batch
 	closed   bool
-	waiting  *task.T // the reading task, if it waits for replies
+	waiting  *task.T // the reading task, while it waits for queued replies to be written; otherwise nil
 	writer   *task.T // the writing task
 
-	// The following fields belong to the task that set c.writing to true.
+	// Only the task that set c.writing to true may use the following fields.
 	batch      []*Reply
 	out        []net.Part
-	outBytes   int // the size of the batch, without headers
+	outBytes   int // the size of the replies in c.batch, without headers
 	writeUntil clock.Instant
 }
 
@@ -69,14 +69,15 @@ func (c *Conn) RemoteAddr() string { return c.nc.RemoteAddr() }
 // LocalAddr is the broker's "host:port" of the connection.
 func (c *Conn) LocalAddr() string { return c.nc.LocalAddr() }
 
-// run is the reading task.
+// run is the connection's reading task. It reads and serves requests until an error occurs, and then closes
+// the connection.
 func (c *Conn) run(t *task.T) {
 	err := c.admit(t)
 	c.owner, c.authenticated = OwnerOf(c.principal, c.RemoteHost()), true
 	for err == nil {
 		err = c.serveNext(t)
 	}
-	c.Flush(t) // requests before a bad frame still get their responses
+	c.Flush(t) // write the pending responses, so that the requests before a bad frame are still answered
 	c.shut(err)
 	for _, fn := range c.onClose {
 		fn(t)
@@ -86,7 +87,7 @@ func (c *Conn) run(t *task.T) {
 // serveNext reads and serves one request.
 func (c *Conn) serveNext(t *task.T) error {
 	if c.closing != nil {
-		_ = c.await(t, 0, 0) // the connection ends either way
+		_ = c.await(t, 0, 0) // wait until all replies are written; an error does not matter, because the connection ends anyway
 		return c.closing
 	}
 	if err := c.pause(t); err != nil {
@@ -110,13 +111,15 @@ func (c *Conn) serve(t *task.T, size int, key, version int16) error {
 	if err := c.acquireSlot(t); err != nil {
 		return err
 	}
-	// A Produce may start while earlier ones are waiting. Any other request runs alone.
+	// A Produce request may start while earlier requests still await their responses. Any other request waits
+	// until all earlier responses are written.
 	limit, bytes := 0, int64(0)
 	if key == keyProduce {
 		limit, bytes = c.s.cfg.PipelineMax-1, max(c.s.cfg.PipelineBytes-int64(size), 0)
 	}
-	// A small Fetch may start while earlier responses are still held back to share a write (see hold.go). Their
-	// requests have finished, so the client cannot observe the difference.
+	// As an exception, a small Fetch does not wait for earlier responses that are only being delayed so that
+	// several can be sent in one write (see hold.go). Their requests have finished, so the client cannot observe
+	// the difference.
 	if key != keyFetch || c.held.responses == 0 || 4+size > smallMax {
 		if err := c.await(t, limit, bytes); err != nil {
 			return err
@@ -158,7 +161,9 @@ func (c *Conn) begin(t *task.T, key, version int16, f frame) (*Reply, error) {
 	if ok {
 		h, body, err = parseHeader(f.bytes, headerVersion(key, version, flexible))
 	} else {
-		h, _, err = parseHeader(f.bytes, 0) // an unsupported version of ApiVersions
+		// This is ApiVersions in an unsupported version. Its header format is unknown, so parse only the fields that
+		// all formats share.
+		h, _, err = parseHeader(f.bytes, 0)
 		flexible = false
 	}
 	if err != nil {
@@ -218,9 +223,9 @@ func (c *Conn) clientID(h header) *string {
 	return c.client
 }
 
-// served records that Serve has returned, and reports whether the reply is still open. For a completed reply
-// it releases the request frame at once, so that a client that reads slowly does not hold memory that others
-// need.
+// served records that Service.Serve has returned, and reports whether the Service has yet to complete the
+// reply. For a completed reply it releases the request frame at once, so that a client that reads slowly does
+// not hold memory that others need.
 func (c *Conn) served(r *Reply) (late bool) {
 	var big buffer
 	c.mu.Lock()
@@ -275,7 +280,8 @@ func ready(queue []*Reply) bool {
 	return len(queue) > 0 && queue[0].served && queue[0].state != replyOpen
 }
 
-// write is the writing task.
+// write is the connection's writing task. It writes replies as they become ready, and closes the connection if
+// a write fails.
 func (c *Conn) write(t *task.T) {
 	c.mu.Lock()
 	c.writer = t
@@ -294,8 +300,8 @@ func (c *Conn) write(t *task.T) {
 	}
 }
 
-// shut closes the connection. Any task may call it. Completed replies are dropped now, and open ones when they
-// complete.
+// shut closes the connection. Any task may call it. Completed replies are dropped now, and the others when the
+// Service completes them.
 func (c *Conn) shut(why error) {
 	c.mu.Lock()
 	if c.closed {

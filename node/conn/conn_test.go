@@ -187,7 +187,7 @@ func TestProducesRunWhileOneIsParkedAndRepliesKeepTheirOrder(t *testing.T) {
 		if err := e.svc.waitParked(t, 10); err != nil {
 			return err
 		}
-		// Complete the requests in reverse order.
+		// Complete the requests in reverse order. The responses must still arrive in request order.
 		for i := 9; i >= 0; i-- {
 			r := e.svc.take(i)
 			r.SendBody(fmt.Appendf(r.Buffer(), "produce %d", i+1))
@@ -221,7 +221,7 @@ func TestAnotherRequestStartsWhenEarlierRepliesAreOut(t *testing.T) {
 			defer e.svc.mu.Unlock()
 			return started
 		}
-		for _, first := range []int16{0, 3} { // the parked request is a Produce, then a Metadata
+		for _, first := range []int16{0, 3} { // the API key of the request that stays unanswered: Produce (0), then Metadata (3)
 			c, err := e.dial(t)
 			if err != nil {
 				return err
@@ -232,7 +232,7 @@ func TestAnotherRequestStartsWhenEarlierRepliesAreOut(t *testing.T) {
 			if err := e.svc.waitParked(t, 1); err != nil {
 				return err
 			}
-			t.Sleep(t.Now().Add(5 * time.Millisecond)) // give the second request time to start too early
+			t.Sleep(t.Now().Add(5 * time.Millisecond)) // if the server wrongly starts the second request now, give it time to do so
 			if wasStarted() {
 				return fmt.Errorf("a request ran behind a parked request of key %d", first)
 			}

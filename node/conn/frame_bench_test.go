@@ -24,7 +24,7 @@ func BenchmarkLargeFrames(b *testing.B) {
 	}
 }
 
-// anySize lifts the fake service's limit on frames.
+// anySize wraps a fakeService, and raises its maximum frame size to 100 MiB.
 type anySize struct{ *fakeService }
 
 func (anySize) MaxFrame(_, _ int16) int32 { return 100 << 20 }

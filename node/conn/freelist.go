@@ -2,7 +2,8 @@ package conn
 
 import "math/bits"
 
-// retainMax limits the bytes of free buffers that are kept for reuse while little memory is in use.
+// retainMax is the size of the largest buffer that is kept for reuse. The total size of the free buffers is
+// limited to retainMax or to the total size of the requests in progress, whichever is larger.
 const retainMax = 32 << 20
 
 // freeList keeps buffers for reuse.

@@ -232,7 +232,7 @@ func (r *recorder) closed(t *task.T, n int) (event.ConnectionClosed, error) {
 	return event.ConnectionClosed{}, fmt.Errorf("connection %d was not closed", n)
 }
 
-// client is a raw client.
+// client is a test client that writes and reads frames directly, without a Kafka library.
 type client struct {
 	nc   net.Conn
 	corr int32
@@ -247,7 +247,8 @@ func (c *client) write(t *task.T, b []byte) error {
 	return c.nc.Write(t, []net.Part{{Bytes: b}}, t.Now().Add(time.Minute))
 }
 
-// frameOf encodes a request.
+// frameOf encodes a request frame: the size, a header with the correlation ID corr and the client ID id, and
+// the body.
 func frameOf(key, version int16, corr int32, id *string, flexible bool, body []byte) []byte {
 	b := make([]byte, 4, 64+len(body))
 	b = binary.BigEndian.AppendUint16(b, uint16(key))

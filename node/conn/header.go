@@ -21,7 +21,7 @@ const (
 
 var errHeader = errors.New("malformed request header")
 
-// headerVersion is the version of a request's header.
+// headerVersion returns the request header version that the given API key and API version use.
 func headerVersion(key, version int16, flexible bool) int {
 	switch {
 	case key == keyControlledShutdown && version == 0:

@@ -1,8 +1,9 @@
 package conn
 
-// Holding responses. A client that pipelines Produce or Fetch requests gets the responses to all
-// requests that have already arrived in one write. The reading task holds a response only while it
-// can go on without waiting for the client, and writes what it holds before any long wait.
+// This file holds back responses so that several can share one write. A client that pipelines Produce or Fetch
+// requests gets the responses to all requests that have already arrived in one write. The connection's reading
+// task holds a response only while it can go on without waiting for the client, and writes the held responses
+// before any long wait.
 
 import (
 	"errors"
@@ -18,7 +19,7 @@ const holdBytes = 128 << 10
 type held struct {
 	responses int
 	bytes     int
-	prompt    bool // see Prompt
+	prompt    bool // the current response must not be held back; set by Conn.Prompt
 }
 
 // Prompt ensures that the response to the current request is not held back to share a write with the next
@@ -33,7 +34,8 @@ func (c *Conn) hold(r *Reply, key int16, requestBytes int) bool {
 	}
 	next := held{responses: c.held.responses + 1, bytes: c.held.bytes + requestBytes}
 	c.mu.Lock()
-	// Hold r only if all earlier replies are held too. If one is still open, another task may write r at any time.
+	// Hold r only if all earlier replies are held too. If an earlier reply is still incomplete, the task that
+	// completes it may write r at any time.
 	ok := !c.writing && len(c.queue) == next.responses && r.state != replyClose
 	if ok {
 		for _, p := range r.parts {

@@ -7,7 +7,8 @@ import (
 )
 
 const (
-	// unreadMax limits the memory of unsent responses larger than bufferKept. File ranges do not count.
+	// unreadMax limits the total memory of the responses that clients have not read yet. It counts only responses
+	// larger than bufferKept, and excludes the parts that are sent straight from files.
 	unreadMax = 256 << 20
 	// handshakesMax limits the memory of partly received SASL messages larger than smallMax.
 	handshakesMax = 64 << 20
@@ -26,7 +27,7 @@ type holders struct {
 }
 
 type holding struct {
-	reply *Reply // nil for a SASL message, of which a connection has one at a time
+	reply *Reply // the unread response; nil for a partial SASL message, which conn alone identifies
 	conn  *Conn
 	owner string
 	bytes int
@@ -72,11 +73,11 @@ func (h *holders) victim(added holding) int {
 	return victim
 }
 
-// remove deletes the holding of c and r. It does nothing if that holding was already evicted.
+// remove deletes the holding for reply r on connection c. It does nothing if that holding was already evicted.
 func (h *holders) remove(c *Conn, r *Reply) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for i, held := range slices.Backward(h.list) { // the holding of a client that reads promptly is near the end
+	for i, held := range slices.Backward(h.list) { // search from the end: most clients read promptly, so their holdings are among the newest
 		if held.conn == c && held.reply == r {
 			h.bytes -= held.bytes
 			h.list = slices.Delete(h.list, i, i+1)

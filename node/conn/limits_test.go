@@ -140,7 +140,7 @@ func TestBudgetMakesFramesWaitTheirTurn(t *testing.T) {
 	onSim(t, 6, calm, func(e *env) { parkProduce(e) }, func(e *env, t *task.T) error {
 		e.budget.shares.limit = 3 << 20
 		var clients []*client
-		for range 6 { // each frame takes 2 MiB
+		for range 6 { // each 1.5 MiB frame is charged as 2 MiB, so the budget holds only one at a time
 			c, err := e.dial(t)
 			if err != nil {
 				return err
@@ -260,7 +260,7 @@ func TestMaxConnections(t *testing.T) {
 		if err := cs[2].expect(t, 1, []byte("hello")); err != nil {
 			return err
 		}
-		// The limit can be raised while the listener is full.
+		// Check that raising the limit admits a client that is already waiting because the listener is at its limit.
 		c, err := e.dial(t)
 		if err == nil {
 			err = c.send(t, 3, 1, []byte("hello"))
@@ -446,7 +446,8 @@ func TestIdleConnectionsAreCheap(t *testing.T) {
 				return
 			}
 		}
-		// Both sides of each connection are in this process.
+		// The 24 KiB limit covers both the client's and the server's end of a connection, because both are in this
+		// process.
 		if each := (memory() - before) / conns; each > 24<<10 {
 			t.Errorf("%d bytes for each idle connection", each)
 		} else {

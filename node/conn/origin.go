@@ -35,7 +35,8 @@ func OwnerOf(principal, host string) string {
 	return principal
 }
 
-// classify reads the client id of the request whose start readHead has parsed, and sets the origin.
+// classify sets c.origin for the current request, after reading its client id. readHead must already have
+// parsed the request's size, key and version.
 func (c *Conn) classify(t *task.T, size int, key, version int16) error {
 	c.origin = FromClient
 	if c.s.cfg.Origin == nil || key == keyProduce || !c.authenticated || size < headerMin+2 {

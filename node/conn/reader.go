@@ -18,7 +18,8 @@ const (
 	smallMax = 8 << 10
 )
 
-// These errors close a connection without blaming the client.
+// These errors close a connection for an ordinary reason. Unlike a refusal, they do not mean that the client
+// misbehaved.
 var (
 	errIdle    = errors.New("idle")
 	errStopped = errors.New("stopped")
@@ -139,7 +140,8 @@ func (c *Conn) makeRoom(n int) {
 	in.r, in.w = 0, copy(in.small, rest)
 }
 
-// readHead waits for the next frame and returns its size, key and version, all checked.
+// readHead waits for the start of the next frame. It validates and returns the frame's size, API key and API
+// version.
 func (c *Conn) readHead(t *task.T) (size int, key, version int16, err error) {
 	in := &c.in
 	if err := c.fill(t, 4); err != nil {

@@ -28,7 +28,7 @@ type Reply struct {
 	head        [9]byte
 	frame       frame // holds the request's body
 	cost        int64 // bytes counted against PipelineBytes
-	large       bool  // the response is counted in Budget.unread
+	large       bool  // the response is large enough to count against the memory for unread responses, Budget.unread
 	budget      *Budget
 	owner       string
 
@@ -138,7 +138,8 @@ func (r *Reply) complete(state int) {
 	}
 }
 
-// header encodes size, correlation id and tags.
+// header returns the bytes that precede the response body: the frame size, the correlation ID and, if r.tags
+// is set, an empty list of tagged fields.
 func (r *Reply) header() []byte {
 	n := 4
 	if r.tags {

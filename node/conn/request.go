@@ -19,9 +19,10 @@ type Request struct {
 	Body []byte
 	// Conn is the connection that the request came on.
 	Conn *Conn
-	// Received is when the frame was complete.
+	// Received is when the last byte of the request's frame was read.
 	Received clock.Instant
-	// Caller is where the Service may store the identity that the request acts for.
+	// Caller is a slot for the Service's own use, in which it may store the principal on whose behalf the request
+	// is made.
 	Caller any
 }
 
@@ -50,14 +51,15 @@ type Config struct {
 	// IdleMaxMs is connections.max.idle.ms (600,000). A connection is closed after this long without a complete
 	// request or a response, unless a reply is pending.
 	IdleMaxMs int64
-	// FrameGraceMs (30,000), plus a second per 32 KiB, is the time allowed for a frame over 64 KiB to arrive. Each
-	// MiB of the frame also has its own deadline, computed in the same way. Without the deadlines, a slow sender
-	// could hold on to memory that other connections need.
+	// FrameGraceMs (30,000) sets the deadline for receiving a frame of more than 64 KiB: the frame gets
+	// FrameGraceMs plus one second per 32 KiB. Each MiB of the frame also has its own deadline, computed in the
+	// same way. Without the deadlines, a slow sender could hold on to memory that other connections need.
 	FrameGraceMs int64
 	// MaxConnections returns the current max.connections; nil or 0 is unlimited. A client beyond the limit waits
 	// until another connection closes or goes silent, or the limit rises.
 	MaxConnections func() int
-	// SpareConnections (2) are accepted beyond MaxConnections, for other nodes and for waiting clients.
+	// SpareConnections (2) is how many connections are accepted beyond MaxConnections. They let other nodes
+	// connect to a full listener, and hold the clients that wait for a free slot.
 	SpareConnections int
 	// MaxConnectionsPerIP returns the current max.connections.per.ip; nil or 0 is unlimited. A connection beyond
 	// the limit is closed at once.
@@ -79,7 +81,7 @@ type Config struct {
 	Security func() *Security
 	// Events receives connection and authentication events. It may be nil.
 	Events event.Sink
-	// Meter may be nil.
+	// Meter, if not nil, receives the duration and sizes of each finished request.
 	Meter Meter
 	// Disconnect, if set, closes all open connections each time that it is raised.
 	Disconnect *task.Signal

@@ -26,8 +26,8 @@ const (
 	sessionMaxMs = 10 * 365 * 24 * 3600 * 1000
 )
 
-// exchange is one SASL authentication. No response is pending while it runs, so it writes to the
-// connection directly.
+// exchange holds the state of one SASL authentication. No other response is pending on the connection during
+// authentication, so exchange writes its responses to the connection directly.
 type exchange struct {
 	c         *Conn
 	security  *Security
@@ -176,7 +176,8 @@ func (x *exchange) readRequest(t *task.T, key int16, maxBytes int32) (*kbin.Read
 	return body, nil
 }
 
-// readFrame reads a frame into memory that grows only as its bytes arrive.
+// readFrame reads one size-prefixed frame. Its buffer grows as the bytes arrive, instead of being allocated at
+// the size that the client declares.
 func (x *exchange) readFrame(t *task.T, maxBytes int32) ([]byte, error) {
 	in := &x.c.in
 	if err := x.c.fill(t, 4); err != nil {

@@ -35,9 +35,9 @@ type server struct {
 	perIP       map[string]int
 	accepted    int64
 	stopping    bool
-	acceptor    *task.T // the accepting task, while it waits for room
+	acceptor    *task.T // the task that runs accept, while it waits because of the connection limit; otherwise nil
 	main        *task.T
-	acceptEnded bool // accepting has ended
+	acceptEnded bool
 }
 
 // Serve accepts connections and serves them until t's group stops or ln is closed. Then it
@@ -82,7 +82,7 @@ func (s *server) stop() {
 	s.group.Stop()
 }
 
-// accept is the accepting task.
+// accept accepts connections in a loop, and starts serving each one. It runs in its own task.
 func (s *server) accept(t *task.T) {
 	for s.awaitRoom(t) {
 		nc, err := s.ln.Accept(t)

@@ -1,6 +1,6 @@
 package conn
 
-// chargeKind classifies the buffer of a frame.
+// chargeKind says on what terms the memory for a request frame's buffer was granted.
 type chargeKind uint8
 
 const (
@@ -15,7 +15,7 @@ const (
 	overflowing
 )
 
-// charge is the memory of one buffer.
+// charge records the memory that one buffer takes, and the client that it counts against.
 type charge struct {
 	owner string // the client's principal, or its host if it is anonymous
 	kind  chargeKind

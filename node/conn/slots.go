@@ -33,7 +33,7 @@ type slotState struct {
 	closed  bool
 }
 
-// slotFree reports whether another connection may have a slot; mu is held.
+// slotFree reports whether a slot is free for another connection. The caller holds s.mu.
 func (s *server) slotFree() bool {
 	limit := s.cfg.MaxConnections()
 	return limit <= 0 || len(s.conns)-len(s.spare) < limit
@@ -79,7 +79,8 @@ func (s *slotState) spareTime() time.Duration {
 	return fullPollInterval
 }
 
-// acquireSlot waits until the current request may be served.
+// acquireSlot waits until c has a slot, so that its current request may be served. It does not wait if the
+// peer is another node, or has not authenticated yet.
 func (c *Conn) acquireSlot(t *task.T) error {
 	if c.hasSlot || !c.authenticated {
 		return nil
@@ -114,8 +115,8 @@ func (s *server) giveSlot(c *Conn) {
 	s.spare = slices.DeleteFunc(s.spare, func(o *Conn) bool { return o == c })
 }
 
-// vacate marks c as closed. If a slot is then free, it gives it to the oldest waiting connection, and returns
-// that connection's task for the caller to wake. mu is held.
+// vacate marks c as closed. If a slot is then free, vacate gives the slot to the oldest waiting connection,
+// and returns that connection's task for the caller to wake. The caller holds s.mu.
 func (s *server) vacate(c *Conn) *task.T {
 	c.slot.closed = true
 	s.spare = slices.DeleteFunc(s.spare, func(o *Conn) bool { return o == c })

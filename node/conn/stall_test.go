@@ -11,7 +11,7 @@ import (
 	"seedlog/clock/task"
 )
 
-// acknowledge answers every request with "ok".
+// acknowledge configures the test's Service to answer every request with "ok".
 func acknowledge(e *env) {
 	e.svc.serve = func(_ *task.T, _ *Request, reply *Reply) { reply.SendBody([]byte("ok")) }
 }
@@ -33,7 +33,8 @@ func (e *env) sendPart(t *task.T, size, first, drip int) (*client, error) {
 	return c, nil
 }
 
-// servedWithin checks that a new connection gets the response to a request in time.
+// servedWithin sends a request with the given API key and body size on a new connection. It returns an error
+// unless the response "ok" arrives within the time limit.
 func (e *env) servedWithin(t *task.T, limit time.Duration, key int16, size int) error {
 	began := t.Now()
 	c, err := e.dial(t)
@@ -176,7 +177,8 @@ func TestAFrameBehindALongQueueGetsFreeMemory(t *testing.T) {
 	})
 }
 
-// The frames together need many times the memory limit, and all are partly read before any is complete.
+// The test sends frames that together need many times the memory limit, and the server reads a part of each
+// before any is complete. Every frame must still arrive in full and unchanged.
 func TestPartlyReadFramesAllCompleteIntact(t *testing.T) {
 	onSim(t, 6, calm, nil, func(e *env, t *task.T) error {
 		const limit, largest = 256 << 10, 512 << 10
@@ -238,7 +240,7 @@ func TestNodesDoNotWaitForTheMemoryOfClients(t *testing.T) {
 	onSim(t, 2, calm, func(e *env) {
 		e.svc.serve = func(_ *task.T, r *Request, reply *Reply) {
 			if r.Key == keyProduce {
-				e.svc.park(reply) // the parked request keeps its frame
+				e.svc.park(reply) // leave the request unanswered, so that its frame keeps using memory
 			} else {
 				reply.SendBody([]byte("ok"))
 			}
@@ -320,7 +322,7 @@ func TestOnlyAnIdleConnectionGivesUpItsSlot(t *testing.T) {
 			return err
 		}
 		t.Sleep(t.Now().Add(majorityIdleTime + time.Second))
-		e.client = e.server // connect from a different IP address
+		e.client = e.server // dial from the server's own machine, so that the next connection has a different IP address
 		if err := e.servedWithin(t, time.Second, 3, 10); err != nil {
 			return err
 		}

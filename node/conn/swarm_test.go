@@ -119,7 +119,7 @@ func swarmClient(e *env, t *task.T, draw func() uint64) (int, error) {
 			continue // this request has no response
 		}
 		if i == requests-1 && a.body[0] == 9 && e.cfg.PipelineMax > 0 {
-			return got, nil // the server may respond or close the connection
+			return got, nil // for a request of kind 9, the server may either respond or close the connection
 		}
 		corr, body, err := c.receive(t)
 		if err != nil {

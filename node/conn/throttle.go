@@ -21,12 +21,12 @@ type Limiter interface {
 	RefuseAfter(listener, host string, now clock.Instant) time.Duration
 }
 
-// Mute stops the connection from reading for a time after the current request, to throttle the client
-// (KIP-219). Responses are still written. Only the task that runs Serve may call it.
+// Mute throttles the client (KIP-219): after the current request, the connection reads nothing for the
+// duration d. Responses are still written. Only the task that runs Serve may call Mute.
 func (c *Conn) Mute(d time.Duration) { c.muted = d }
 
-// pause waits while the connection is muted. The client may be gone, so the idle timeout still
-// applies, and closes the connection as in Kafka.
+// pause waits while the connection is muted. As in Kafka, the idle timeout can still close a muted connection,
+// because the client may have gone away in the meantime.
 func (c *Conn) pause(t *task.T) error {
 	if c.muted <= 0 {
 		return nil
@@ -57,7 +57,8 @@ func (c *Conn) admit(t *task.T) error {
 	return c.authenticate(t)
 }
 
-// paceAccepts keeps the listener within its connection rate.
+// paceAccepts sleeps for as long as is needed to keep the listener within its limit on the rate of new
+// connections.
 func (s *server) paceAccepts(t *task.T) {
 	if s.cfg.Limiter == nil {
 		return
@@ -67,7 +68,8 @@ func (s *server) paceAccepts(t *task.T) {
 	}
 }
 
-// maxFrom returns the connection limit of an address.
+// maxFrom returns how many connections the client address host may have open at once. The bool result is false
+// if there is no limit.
 func (s *server) maxFrom(host string) (limit int, limited bool) {
 	if s.cfg.Limiter != nil {
 		return s.cfg.Limiter.MaxFrom(host), true

@@ -9,7 +9,9 @@ import (
 	"seedlog/clock/task"
 )
 
-// muteFor mutes a connection after each request and parks Produce requests. The idle timeout is 10 s.
+// muteFor returns a test option whose handler mutes the connection for the duration d after each request. The
+// handler holds back its replies to Produce requests, and answers others at once. The option also sets the
+// idle timeout to 10 s.
 func muteFor(d time.Duration) func(e *env) {
 	return func(e *env) {
 		e.cfg.IdleMaxMs = 10_000

@@ -11,8 +11,8 @@ const (
 	batchBytes = 1 << 20
 	// bufferKept is the largest encoding buffer that a connection keeps.
 	bufferKept = 16 << 10
-	// A connection keeps spareMin replies for reuse. It keeps up to spareMax if each has one part of at most
-	// spareBytes, which is typical of a pipelining producer.
+	// A connection keeps up to spareMin finished Reply values for reuse. It keeps up to spareMax if each has a
+	// single part of at most spareBytes, which is typical of a pipelining producer.
 	spareMin, spareMax, spareBytes = 4, 16, 256
 )
 
@@ -91,8 +91,8 @@ func (c *Conn) writeBatch(t *task.T) error {
 	if len(c.out) == 0 {
 		return nil
 	}
-	// A client that does not read times out as idle, but a slow reader gets time for the transfer. The deadline is
-	// extended in large steps, because each change resets a timer.
+	// The write deadline is the idle timeout plus an allowance for the transfer, so a client that never reads is
+	// dropped, but a slow one is not. The deadline is extended in large steps, because each change resets a timer.
 	if now, least := t.Now(), c.idle+transferTime(c.outBytes); c.writeUntil.Sub(now) < least {
 		c.writeUntil = now.Add(least + c.idle/8)
 	}

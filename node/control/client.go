@@ -32,7 +32,8 @@ type ClientRequest struct {
 	kmsg.Request
 	Caller   acl.Subject
 	ClientID string
-	// Needs is the cluster operation that the client must be allowed, or 0 if the controller checks each resource.
+	// Needs is the operation on the cluster resource for which the client must be authorized. It is 0 if the
+	// controller instead authorizes each resource that the request names.
 	Needs acl.Operation
 	// Charge applies the client's controller mutation quota; see controller.Input.Charge.
 	Charge func(partitions int) bool
@@ -89,8 +90,8 @@ func (r *Router) apisOf(t *task.T, conn *connection, f *forward) (*controllerAPI
 	return apis, nil
 }
 
-// send sends one attempt of a request, in an envelope if it is a client's and the controller supports
-// envelopes.
+// send makes one attempt to send f's request to the controller. It wraps a ClientRequest in an Envelope
+// request if the controller supports that API.
 func (r *Router) send(t *task.T, conn *connection, f *forward) (kmsg.Response, error) {
 	do := func(req kmsg.Request) (kmsg.Response, error) {
 		return conn.peer.DoAs(t, conn.addr, r.clientID(f, conn.epoch), req, f.until)

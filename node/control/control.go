@@ -30,7 +30,7 @@ import (
 	"seedlog/node/quorum"
 )
 
-// Errors of Propose. An invalid request is reported in its response instead.
+// Propose returns these errors. It reports an invalid request through the error code in the response instead.
 var (
 	// ErrNotController means that this node is not the active controller. Nothing was changed.
 	ErrNotController = errors.New("not the controller")
@@ -63,9 +63,9 @@ type Host struct {
 	queue       []*command
 	activeEpoch int32 // the epoch in which the controller was last activated
 	active      bool  // this node leads, has replayed all earlier epochs and accepts commands
-	closed      error // set once Run returned
+	closed      error // the error for new commands once Run has returned; nil until then
 
-	refusals []controller.Refusal // the reports from BrokerRefused that have not been applied yet
+	refusals []controller.Refusal // reports that a broker's port refuses connections, queued by BrokerRefused for the controller task
 
 	// Only the controller task uses these fields.
 	state *controller.State
@@ -107,8 +107,8 @@ func (h *Host) Propose(t *task.T, req kmsg.Request, until clock.Instant) (resp k
 }
 
 // ProposeIn is like Propose, but returns ErrNotController unless this node leads in the given quorum epoch.
-// That keeps a delayed request from being applied twice: since the epoch for which the request was meant, its
-// sender may have retried it with another leader.
+// The check keeps a delayed request from being applied twice: if the epoch has changed, the sender may already
+// have retried the request with another leader.
 func (h *Host) ProposeIn(t *task.T, epoch int32, req kmsg.Request, until clock.Instant) (resp kmsg.Response, offset int64, err error) {
 	c := &command{req: req}
 	c.decided.Init(t.Runtime(), "control.command")
@@ -259,7 +259,7 @@ const bootstrapBatchRecords = 1000
 func (h *Host) lead(t *task.T, term quorum.Term) error {
 	h.state = controller.New(h.q.ClusterID(), h.cfg, term.Image)
 	h.state.FirstEpoch = math.MaxInt32 - task.Knob[int32](t.Runtime(), "epochs-left", 1<<16, math.MaxInt32)
-	term.Image = nil // let the garbage collector free this image once the state has moved on
+	term.Image = nil // h.term must not keep this image in memory after h.state has replaced it
 	h.term, h.next = term, term.NextOffset
 	h.clock = stall.NewClock(t.Now(), time.Duration(h.cfg.BrokerSessionTimeoutMs)*time.Millisecond)
 	// The bootstrap records of a cluster that was restored from a backup may not fit in one batch. Splitting them
@@ -362,9 +362,9 @@ func (h *Host) decide(t *task.T, c *command) error {
 	return err
 }
 
-// decideAndAppend decides req and appends the resulting records. Records may depend on their offset, so it
-// decides again if the quorum has meanwhile written a voter change at h.next. The bool result reports that a
-// higher kraft.version is already in the log, which can be true even if err is not nil.
+// decideAndAppend has the controller decide req, and appends the resulting records. Records may depend on
+// their offset, so req is decided again if the quorum has meanwhile written a voter change at h.next. The bool
+// result reports whether this call raised kraft.version, which may have happened even if err is not nil.
 func (h *Host) decideAndAppend(t *task.T, req kmsg.Request, in controller.Input) (resp kmsg.Response, raised bool, err error) {
 	for {
 		in.NextOffset, in.Now = h.next, h.now(t)

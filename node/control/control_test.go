@@ -55,7 +55,8 @@ type node struct {
 	stall func()
 }
 
-// stalling is the controller's source of randomness. It calls node.stall.
+// stalling is the controller's source of randomness. It calls node.stall before it returns a number, which
+// lets a test pause the controller in the middle of a decision.
 type stalling struct {
 	*rand.Rand
 	n *node
@@ -145,7 +146,7 @@ func (n *node) route(rt task.Runtime) {
 	}}, "test")
 }
 
-// register registers broker 1 and unfences it.
+// register registers broker 1, unfences it, and returns its broker epoch.
 func (n *node) register(t *task.T) int64 {
 	req := kmsg.NewPtrBrokerRegistrationRequest()
 	req.Version, req.BrokerID, req.ClusterID, req.PreviousBrokerEpoch = 4, 1, n.quorum.ClusterID(), -1
@@ -271,7 +272,8 @@ func TestManyProposersShareSyncs(t *testing.T) {
 		if got := n.quorum.Image().NumTopics(); got != 500 {
 			m.tb.Errorf("%d topics", got)
 		}
-		// A sync takes at least about a millisecond of simulated time.
+		// The commands must share syncs. Each sync takes simulated time, so the test limits both the elapsed time and
+		// the number of commits.
 		if took := time.Duration(t.Now() - began); took > 5*time.Second {
 			m.tb.Errorf("500 topics took %v", took)
 		}

@@ -7,8 +7,8 @@ import (
 	"seedlog/node/controller"
 )
 
-// BrokerRefused tells the active controller that a broker's port refuses connections, so the broker appears to
-// be dead. A standby controller ignores it.
+// BrokerRefused tells the active controller that a broker's port refuses connections, which suggests that the
+// broker is dead. On a standby controller, the call does nothing.
 func (h *Host) BrokerRefused(r controller.Refusal) {
 	h.mu.Lock()
 	taken := h.active && !slices.Contains(h.refusals, r)

@@ -28,7 +28,7 @@ func TestARequestRunsOnceInWhateverOrderItsAttemptsArrive(t *testing.T) {
 		number uint64
 		epoch  int32
 		want   Standing
-		run    int // the index of the row whose result is returned
+		run    int // the index of the row that ran the request, and whose result this attempt must get
 	}{
 		{"a", 1, 5, First, 0},
 		{"a", 1, 5, Repeated, 0}, // a retry after a lost response

@@ -78,7 +78,7 @@ type connection struct {
 	peer  Peer
 	addr  string
 	epoch int32
-	owner string // the owner of the current client request, or "" for the node's own request
+	owner string // identifies the client whose request is being forwarded (conn.OwnerOf); "" for the node's own request
 }
 
 // The bounds of the back-off between attempts.
@@ -97,8 +97,9 @@ func NewRouter(env RouterEnv, name string) *Router {
 }
 
 // Propose calls Host.Propose on the active controller. It retries until the deadline (ErrTimeout) or until the
-// node stops (ErrStopping). It returns ErrUnsettled if a retry could apply a change twice. offset is -1 if
-// another node handled the request.
+// node stops (ErrStopping). It returns ErrUnsettled if the outcome is unknown and a retry could apply the
+// change twice. The result `offset` is the metadata offset that Host.Propose returned, or -1 if another node
+// handled the request.
 func (r *Router) Propose(t *task.T, req kmsg.Request, until clock.Instant) (resp kmsg.Response, offset int64, err error) {
 	offset = -1
 	resp, err = r.Forward(t, req, until, func() (resp kmsg.Response, err error) {
@@ -111,8 +112,8 @@ func (r *Router) Propose(t *task.T, req kmsg.Request, until clock.Instant) (resp
 	return resp, offset, err
 }
 
-// Forward sends req to the quorum's leader, with the same retries as Propose. If this node is the leader, it
-// calls local instead, and retries if that returns ErrNotController.
+// Forward sends req to the quorum's leader, with the same retries as Propose. If this node is the leader,
+// Forward calls local() instead, and retries if that returns ErrNotController.
 func (r *Router) Forward(t *task.T, req kmsg.Request, until clock.Instant, local func() (kmsg.Response, error)) (kmsg.Response, error) {
 	f := &forward{req: req, until: until, local: local, repeatable: repeatable(req)}
 	defer r.releaseSequence(f)
@@ -121,7 +122,7 @@ func (r *Router) Forward(t *task.T, req kmsg.Request, until clock.Instant, local
 	for pause := retryMin; ; pause = backoff.Next(pause) {
 		seen := r.retrySignal().Generation()
 		if now := r.env.Leader().Epoch; now != epoch {
-			epoch, pause = now, retryMin // retry quickly, because the new leader will soon be active
+			epoch, pause = now, retryMin // a new epoch has begun and its leader will soon be active, so reset the back-off
 		}
 		resp, err := r.attempt(t, f)
 		switch {
@@ -147,7 +148,7 @@ type forward struct {
 	// controller may have applied the request. A repeatable request, which is safe to apply twice, never has one.
 	sequence *sequence
 	epoch    int32
-	sent     bool // an attempt with the sequence's current number may have been applied
+	sent     bool // an earlier attempt with the same number got no response, so the controller may have applied it
 }
 
 // sequence numbers requests that are sent one after another. Its name (Attempt.Line) and a number together
@@ -181,8 +182,8 @@ func (r *Router) attempt(t *task.T, f *forward) (kmsg.Response, error) {
 		return nil, err
 	}
 	if r.env.Leader().Epoch != leader.Epoch {
-		// The leader changed while this request waited for a connection. LeaderMoved has already run, and would not
-		// interrupt a request to the old leader.
+		// The leader changed while this request waited for a connection, so start over. If the request went to the old
+		// leader and hung, nothing would interrupt it, because LeaderMoved has already run.
 		r.release(c)
 		return nil, errTryAgain
 	}
@@ -199,8 +200,8 @@ func (r *Router) attempt(t *task.T, f *forward) (kmsg.Response, error) {
 		}
 		return nil, err
 	case errors.Is(err, peer.ErrUnsent), errors.Is(err, ErrNotController), err == nil && refused(resp):
-		// This attempt changed nothing, but an earlier one may have been applied by a controller that has since
-		// restarted.
+		// This attempt changed nothing. Keep the sequence anyway if an earlier attempt got no response (f.sent),
+		// because the controller may have applied that one and then restarted.
 		if !f.sent {
 			r.releaseSequence(f)
 		}
@@ -216,7 +217,8 @@ func (r *Router) attempt(t *task.T, f *forward) (kmsg.Response, error) {
 	return resp, nil
 }
 
-// clientID returns the client ID for the next attempt. It assigns a sequence number on the first attempt.
+// clientID returns the client ID for f's next attempt. The ID encodes the [Attempt] by which the controller
+// recognizes a retry, and is "" for a repeatable request. The first call assigns f its sequence and number.
 func (r *Router) clientID(f *forward, epoch int32) string {
 	if f.repeatable {
 		return ""

@@ -24,7 +24,7 @@ type controllers struct {
 	ids    []string // the client ids of the calls
 	closed int
 	busy   int // the number of requests in flight
-	most   int // the peak of busy
+	most   int // the highest value that c.busy has had
 }
 
 type fakePeer struct {
@@ -64,7 +64,8 @@ func (l *fakePeer) Close() { l.c.closed++; l.closed.Set() }
 // hang is a fake error code that makes a node never respond.
 const hang = 30000
 
-// route runs body with a router to the controllers.
+// route runs body in a simulation, with a Router that sends its requests to the fake controllers c. `lines` is
+// the router's number of connections, each of which carries one request at a time.
 func (c *controllers) route(t *testing.T, lines int, body func(t *task.T, r *control.Router)) {
 	s := sched.New(1, sched.DrawConfig(sched.Stream(1, "config")), nil)
 	defer s.Close()
@@ -147,8 +148,8 @@ func TestARetryAfterALostResponseKeepsItsNumber(t *testing.T) {
 	}
 }
 
-// Concurrent requests take their numbers, by which the controller recognizes retries, from different
-// sequences.
+// The controller recognizes a retry by its sequence name and number. Concurrent requests must use different
+// sequences, because a sequence has only one request outstanding at a time.
 func TestConcurrentRequestsUseSeparateSequences(t *testing.T) {
 	c := &controllers{leader: control.Leader{ID: 1, Epoch: 5, Addr: "one"}}
 	c.answer = func(tk *task.T, _ string, _ clock.Instant) (int16, error) {
@@ -241,7 +242,7 @@ func TestALeaderThatHangsIsLeftForItsSuccessor(t *testing.T) {
 	c.route(t, 1, func(tk *task.T, r *control.Router) {
 		tk.Go("election", func(tk *task.T) {
 			tk.Sleep(tk.Now().Add(time.Second))
-			r.LeaderMoved() // the same leader: nothing happens to the request
+			r.LeaderMoved() // the leader has not actually changed, so the request must not be interrupted
 			tk.Sleep(tk.Now().Add(time.Second))
 			if c.closed != 0 {
 				t.Error("cut off from the leader")

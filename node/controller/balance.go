@@ -33,7 +33,8 @@ func (s *State) uncleanElectionInterval() time.Duration {
 	return time.Duration(s.brokerConfig().UncleanElectionIntervalMs) * time.Millisecond
 }
 
-// elections returns the records of the elections that are due, and the time of the next check.
+// elections runs the periodic election checks that are due. It returns the metadata records of the resulting
+// leader changes, and the time of the next check.
 func (s *State) elections(now clock.Instant) (records []meta.Record, next clock.Instant) {
 	x := &s.timers
 	if now >= x.uncleanAt {
@@ -71,8 +72,8 @@ func (s *State) electLeaderless() (records []meta.Record) {
 	return records
 }
 
-// balance moves leadership back to each preferred leader whose imbalance exceeds
-// leader.imbalance.per.broker.percentage, and returns the records.
+// balance returns the metadata records that move partitions back to their preferred leaders. It considers only
+// brokers whose imbalance exceeds leader.imbalance.per.broker.percentage.
 func (s *State) balance() (records []meta.Record) {
 	moved := s.imbalanced(int64(s.brokerConfig().LeaderImbalancePercentage))
 	for t := range s.image.Topics() {

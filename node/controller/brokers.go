@@ -66,7 +66,7 @@ func (s *State) Activate(now clock.Instant, bootstrap []meta.Record) []meta.Reco
 	for b := range s.image.Brokers() {
 		x := newSession(b.Epoch)
 		x.until = now.Add(s.sessionTimeout())
-		if b.InControlledShutdown { // the records that moved its leaderships are at or below this offset
+		if b.InControlledShutdown { // an earlier controller has moved b's leaderships away, with records at or below s.image.Offset
 			x.shutdownOffset = s.image.Offset
 		}
 		s.sessions[b.ID] = x
@@ -83,7 +83,7 @@ func (s *State) Activate(now clock.Instant, bootstrap []meta.Record) []meta.Reco
 		out = append(out, meta.Record{Body: &meta.BeginTransactionRecord{Name: &name}})
 		out = append(out, bootstrap...)
 		if finalizesELR(bootstrap) {
-			first := *s // apply the bootstrap records to a copy, because they may set min.insync.replicas
+			first := *s // elrBegins must see any min.insync.replicas in the bootstrap records, so apply them to a copy of s
 			first.image = mustApply(meta.Empty(), bootstrap)
 			out = append(out, first.elrBegins()...)
 		}
@@ -215,7 +215,7 @@ func (s *State) checkRegistration(r *kmsg.BrokerRegistrationRequest, now clock.I
 func (s *State) alive(old *meta.Broker, r *kmsg.BrokerRegistrationRequest, now clock.Instant) bool {
 	x := s.sessions[old.ID]
 	if x == nil || x.epoch != old.Epoch || old.Fenced || old.InControlledShutdown || now >= x.until {
-		return false // a session with another epoch was just created for the new incarnation
+		return false // if the epochs differ, the session x already belongs to the new incarnation
 	}
 	holds := slices.ContainsFunc(r.LogDirs, func(d [16]byte) bool { return slices.Contains(old.LogDirs, d) })
 	sameAddress := slices.EqualFunc(r.Listeners, old.Endpoints, func(l kmsg.BrokerRegistrationRequestListener, e meta.Endpoint) bool {

@@ -6,15 +6,16 @@ import (
 	"seedlog/node/meta"
 )
 
-// change computes a PartitionChangeRecord. The caller sets the target fields, and the method record then takes
-// these steps:
+// change computes a PartitionChangeRecord. The caller sets the target fields and calls [change.record], which
+// takes these steps:
 //
-//	complete a reassignment    reassignment.go
-//	compute the ELR            elr.go
-//	elect a leader             election.go, recovery.go
+//	complete a reassignment   reassignment.go
+//	compute the ELR           elr.go
+//	elect a leader            election.go, recovery.go
 //
 // The record holds only the fields that change. The leader epoch grows when the leader changes, when a replica
-// is removed (to fence it), and when a replica leaves the ISR because of a partial failure (impairment.go).
+// is removed (to fence it), and when a replica leaves the ISR because a broker has reported a stalled disk or
+// an unreachable leader (impairment.go).
 type change struct {
 	partition *meta.Partition
 	topic     meta.UUID
@@ -26,11 +27,12 @@ type change struct {
 	election election
 	// acceptable reports whether a broker may lead now.
 	acceptable func(broker int32) bool
-	// defaultDir is the directory of a new replica.
+	// defaultDir returns the ID of the log directory to record for a new replica on the given broker.
 	defaultDir func(broker int32) meta.UUID
 	// uncleanlyStopped is a broker that may have lost the tail of its log, or -1.
 	uncleanlyStopped int32
-	// replacedBroker is a broker whose replica was lost and now appears in another directory, or -1.
+	// replacedBroker is a broker that lost its replica of the partition and now has a replacement in another log
+	// directory, or -1 if there is none.
 	replacedBroker int32
 	// logs holds what the replicas have reported about their logs. It is set only if this change may elect a
 	// leader by comparing those reports.
@@ -98,8 +100,9 @@ func (c *change) record() *meta.PartitionChangeRecord {
 	return r
 }
 
-// changed returns the value for a list field of a PartitionChangeRecord, given the old and the new list. It is
-// nil, meaning unchanged, if they are equal, and otherwise the new list, never nil.
+// changed returns the value for a list field of a PartitionChangeRecord, in which nil means unchanged. It
+// returns nil if the old and new lists are equal. Otherwise it returns the new list, which is non-nil even if
+// it is empty.
 func changed(old, next []int32) []int32 {
 	switch {
 	case slices.Equal(old, next):
@@ -119,9 +122,9 @@ func isNoOp(r *meta.PartitionChangeRecord) bool {
 // brokerEvent describes a change in a broker's state that affects the partitions it hosts. Each field is a
 // broker ID, or -1 if it does not apply.
 type brokerEvent struct {
-	removed int32 // leaves every ISR
-	added   int32 // may lead from now on
-	unclean int32 // stopped uncleanly, so it leaves every ISR and ELR
+	removed int32 // the broker that leaves every ISR
+	added   int32 // the broker that may be elected leader from now on
+	unclean int32 // the broker that stopped uncleanly, and so leaves every ISR and ELR
 }
 
 // partitionUpdates returns the records that apply e to each partition for which match is true.

@@ -30,8 +30,9 @@ func sets(records []meta.Record, name string) bool {
 	return slices.ContainsFunc(records, func(r meta.Record) bool { return r.Body.(*meta.ConfigRecord).Name == name })
 }
 
-// applySettings updates the partitions whose ELR may no longer be needed, or that may now get a leader by an
-// unclean election.
+// applySettings returns the partition changes that follow from new settings. If elr is true, it reconsiders
+// the partitions with an ELR, which they may no longer need. If unclean is true, it reconsiders the leaderless
+// partitions, which may now get an unclean election.
 func (s *State) applySettings(elr, unclean bool) []meta.Record {
 	var out []meta.Record
 	for t := range s.image.Topics() {

@@ -22,8 +22,8 @@ const (
 )
 
 // maxBytesPerRequest bounds the size of the record batch that one request produces. The batch can be far
-// larger than the request, because every record repeats the resource's name. Kafka's metadata log accepts no
-// larger batch, and a node that cannot fetch a batch stops replicating.
+// larger than the request, because every record repeats the resource's name. The limit is the largest batch
+// that Kafka's metadata log accepts. A node that cannot fetch a batch would stop replicating the metadata log.
 const maxBytesPerRequest = 8 << 20
 
 // alteration holds the changes that a request makes to one resource.
@@ -348,7 +348,8 @@ func (s *State) checkBrokerChange(a alteration, name string) *apiError {
 	return nil
 }
 
-// clientMetricsDef is a setting of a subscription to client metrics.
+// clientMetricsDef defines one setting of a client metrics subscription (KIP-714): its type, default and
+// range.
 type clientMetricsDef struct {
 	name     string
 	typ      config.Type
@@ -362,7 +363,8 @@ var clientMetricsDefs = [...]clientMetricsDef{
 	{name: "metrics", typ: config.List},
 }
 
-// definition is the type and the default of a setting.
+// definition returns the type and the default of the named setting of resource type t. The bool result is
+// false if there is no such setting.
 func definition(t meta.ResourceType, name string) (typ config.Type, dflt string, known bool) {
 	var d *config.Def
 	switch t {

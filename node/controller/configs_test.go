@@ -11,7 +11,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// alterOps runs "op key=value" steps against one resource in one request.
+// alterOps sends one IncrementalAlterConfigs request for a resource, and returns the resource's result. Each
+// operation has the form "VERB key=value", such as "set retention.ms=5".
 func (w *world) alterOps(t meta.ResourceType, name string, ops ...string) kmsg.IncrementalAlterConfigsResponseResource {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Version = 1

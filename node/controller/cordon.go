@@ -42,7 +42,8 @@ func checkCordonScope(broker, name string) *apiError {
 	return nil
 }
 
-// checkUncordoned refuses a manual assignment to a registered broker that is cordoned.
+// checkUncordoned refuses a manual replica assignment to broker id if all of its log directories are cordoned.
+// The broker must be registered.
 func (s *State) checkUncordoned(id int32) *apiError {
 	if s.cordoned(s.image.Broker(id)) {
 		return failf(kerr.InvalidReplicaAssignment, "Broker %d takes no new replicas, because all of its log directories are cordoned.", id)

@@ -10,7 +10,7 @@ import (
 	"seedlog/node/meta"
 )
 
-// topicRef identifies what a DeleteTopics entry refers to.
+// topicRef identifies the topic that an entry of a DeleteTopics request refers to, by name or by ID.
 type topicRef struct {
 	name  string
 	named bool
@@ -55,7 +55,7 @@ func (s *State) deleteTopics(r *kmsg.DeleteTopicsRequest, in Input) Decision {
 		if err == nil {
 			out.Topic, out.TopicID = &t.Name, t.ID
 			switch {
-			case t.Name == meta.ShareStateTopic && s.image.ShareGroupsEnabled(): // Kafka would allow this deletion
+			case t.Name == meta.ShareStateTopic && s.image.ShareGroupsEnabled(): // unlike Kafka, refuse to delete the share groups' state
 				err = failf(kerr.InvalidRequest, "The topic %s has the progress of all share groups. To delete it, first lower share.version to 0.", t.Name)
 			case count[topicRef{id: t.ID}]+count[topicRef{name: t.Name, named: true}] == 1:
 				if err = in.charge(len(t.Partitions)); err == nil {

@@ -27,7 +27,8 @@ func (s *State) defaultDir(broker int32) meta.UUID {
 	return meta.DirUnassigned
 }
 
-// directories returns the directories of the target replicas, in order.
+// directories returns the log directory of each replica that the partition has after the change, in the order
+// of c.replicas.
 func (c *change) directories() []meta.UUID {
 	p := c.partition
 	if c.movedBroker < 0 && len(p.Directories) == len(p.Replicas) && slices.Equal(p.Replicas, c.replicas) {

@@ -58,7 +58,8 @@ func (c *change) leader() (broker int32, unclean bool) {
 		}
 		return meta.NoLeader, false
 	}
-	// There are no reports by which to compare the replicas' logs, so the leader is chosen as in Kafka.
+	// The replicas' logs cannot be compared: either there is only one replica, or an available broker does not
+	// report where its log ends. So the leader is chosen as in Kafka.
 	if b, ok := c.lastKnownLeader(); ok {
 		return b, true
 	}

@@ -35,7 +35,7 @@ func (s *State) electLeaders(r *kmsg.ElectLeadersRequest) Decision {
 	return Decision{Records: e.records, Response: resp}
 }
 
-// electionRequest collects the records of one request.
+// electionRequest collects the metadata records that one ElectLeaders request produces.
 type electionRequest struct {
 	*State
 	kind    int8

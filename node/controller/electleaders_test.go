@@ -137,7 +137,7 @@ func TestPreferredLeadersAreElectedPeriodically(t *testing.T) {
 	}
 	w.propose(2, 1)
 	runCheck()
-	w.want("t", "leader=2 isr=[2 1] elr=[] last=[] recovering=0") // broker 1 leads 3 of its 4 preferred partitions: an imbalance under 30 %
+	w.want("t", "leader=2 isr=[2 1] elr=[] last=[] recovering=0") // no election: broker 1 leads 3 of its 4 preferred partitions, so its imbalance is below the limit of 30 %
 	w.create("u", 1, 2)
 	w.electFor(preferredElectionType)
 	w.fence(1)
@@ -161,8 +161,9 @@ func TestAnUncleanElectionFollowsItsSetting(t *testing.T) {
 	}
 }
 
-// A leader that has not read an increase of min.insync.replicas still uses the old value. Given a too-small
-// ISR, it would commit records that the ELR members lack.
+// A leader that has not yet read an increase of min.insync.replicas still uses the old value. With an ISR
+// below the new minimum, it would go on committing records that the ELR members lack. So the controller
+// refuses such an ISR until the leader's heartbeat shows that it has read the change.
 func TestALaggingLeaderGetsNoISRThatIsTooSmall(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(3)
@@ -180,7 +181,7 @@ func TestALaggingLeaderGetsNoISRThatIsTooSmall(t *testing.T) {
 		}
 	}
 	raise("2")
-	w.propose(1, 2) // this ISR is large enough
+	w.propose(1, 2) // accepted, because two replicas meet the new min.insync.replicas
 	postponed(1)
 	w.want("t", "leader=1 isr=[1 2] elr=[] last=[] recovering=0")
 	w.heartbeat(1, nil) // the leader has now read the setting
@@ -188,12 +189,13 @@ func TestALaggingLeaderGetsNoISRThatIsTooSmall(t *testing.T) {
 	w.want("t", "leader=1 isr=[1] elr=[2] last=[] recovering=0")
 
 	raise("3")
-	postponed(1, 3) // the leader would commit records that broker 2 lacks
+	postponed(1, 3) // the leader still uses a minimum of 2, so it would commit records that ELR member 2 lacks
 	w.heartbeat(1, nil)
 	w.propose(1, 3)
 	w.want("t", "leader=1 isr=[1 3] elr=[2] last=[] recovering=0")
 
-	// A new controller does not know the leader's metadata offset until its next heartbeat.
+	// A new controller learns the leader's metadata offset only from the leader's next heartbeat. Until then it
+	// refuses an ISR below the minimum.
 	w.state = New(clusterID, w.state.static, w.state.image)
 	w.append(w.state.Activate(w.now, nil))
 	postponed(1)

@@ -95,14 +95,16 @@ func (c *change) lastKnown(leader int32) (list []int32) {
 	}
 	add(p.LastKnownELR...)
 	add(within([]int32{c.uncleanlyStopped}, slices.Concat(p.ISR, p.ELR))...)
-	if leader < 0 && slices.Contains(list, c.replacedBroker) { // that broker's log was lost, so any other replica's log may be longer
+	if leader < 0 && slices.Contains(list, c.replacedBroker) { // replacedBroker has lost its log, so list all other replicas ahead of it: their logs may be longer
 		add(c.replicas...)
 		list = append(without(list, c.replacedBroker), c.replacedBroker)
 	}
 	return list
 }
 
-// elrBegins returns the records that make min.insync.replicas the same on all brokers, which the ELR requires.
+// elrBegins returns the records to write when the ELR feature is enabled. The feature requires the same
+// min.insync.replicas on all brokers, so the records set a cluster-wide value if there is none, and remove
+// per-broker values.
 func (s *State) elrBegins() []meta.Record {
 	var out []meta.Record
 	if _, set := s.image.Config(meta.BrokerResource, "").Get(minISRName); !set {
@@ -121,8 +123,9 @@ func minISRRecord(broker string, value *string) meta.Record {
 	return meta.Record{Body: &meta.ConfigRecord{ResourceType: meta.BrokerResource, ResourceName: broker, Name: minISRName, Value: value}}
 }
 
-// fencedLeaveISR returns the records that move inactive brokers from the ISR to the ELR when the ELR feature
-// is enabled. Until then, an inactive broker stayed in an ISR if it was the last member.
+// fencedLeaveISR returns the records that move inactive brokers from the ISR to the ELR. They are needed at
+// the moment the ELR feature is enabled, because without the feature the last member of an ISR stays in it
+// even when inactive.
 func (s *State) fencedLeaveISR() []meta.Record {
 	var out []meta.Record
 	for t := range s.image.Topics() {
@@ -136,8 +139,8 @@ func (s *State) fencedLeaveISR() []meta.Record {
 }
 
 // elrEnds returns the records that clear all ELRs when the feature is disabled. An empty ISR gets the first
-// ELR member as its only member. If there is none, it gets the last known leader, and the partition is marked
-// as recovering because that broker may lack records.
+// ELR member as its only member. If the ELR is empty too, the ISR gets the last known leader, and the
+// partition is marked as recovering because that broker may lack records.
 func (s *State) elrEnds() []meta.Record {
 	var out []meta.Record
 	for t := range s.image.Topics() {

@@ -12,7 +12,7 @@ func TestRefusedConnectionFencesABrokerEarly(t *testing.T) {
 	for _, step := range []struct {
 		name       string
 		wait       time.Duration // the time that passes before the broker's last heartbeat
-		lostAfter  time.Duration // from that heartbeat to the loss of the connection
+		lostAfter  time.Duration // the time from that heartbeat to the loss of the connection; negative if the loss comes first
 		epoch      int64
 		wantFenced bool
 	}{

@@ -109,7 +109,8 @@ func (s *State) beforeLevels(proposed map[string]int16) []meta.Record {
 	return nil
 }
 
-// afterLevels returns the records that must follow a feature change.
+// afterLevels returns the records that must follow the given feature level records. There are some only if
+// those records enable the ELR.
 func (s *State) afterLevels(levels []meta.Record) []meta.Record {
 	next := s.after(levels)
 	if s.elrEnabled() || !next.elrEnabled() {

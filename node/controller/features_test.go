@@ -42,7 +42,7 @@ func TestFeatureLevels(t *testing.T) {
 		name    string
 		kind    int8
 		updates []any
-		want    string // part of the error
+		want    string // a substring of the expected error message, or "" for success
 		levels  [2]int16
 	}{
 		{"an upgrade", upgrade, []any{mv, 27}, "", [2]int16{27, 1}},
@@ -206,7 +206,8 @@ func TestELRIsSwitchedOffAndOn(t *testing.T) {
 	w.want("t", "leader=1 isr=[1] elr=[] last=[] recovering=1")
 }
 
-// The ELR requires the same min.insync.replicas on all brokers.
+// The ELR requires the same min.insync.replicas on all brokers, so enabling the feature sets a cluster-wide
+// value and removes the per-broker values.
 func TestELRTakesTheSettingsOfSingleBrokersAway(t *testing.T) {
 	w := newWorld(t, map[string]string{"min.insync.replicas": "2"})
 	w.start(1)

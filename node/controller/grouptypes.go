@@ -26,7 +26,8 @@ func (s *State) lacksGroupTypes(features meta.Levels) bool {
 	return !features.ServesGroupTypes() && (shares || s.image.StreamsGroupsEnabled() && s.image.StreamsGroupsUsed())
 }
 
-// withStreamsUse adds StreamsUsedRecord to the decision for the first heartbeat that reports a streams group.
+// withStreamsUse makes the metadata remember that streams groups are in use. If the broker heartbeat r is the
+// first to report such a group, it adds meta.StreamsUsedRecord to d's records.
 func (s *State) withStreamsUse(d Decision, r *kmsg.BrokerHeartbeatRequest) Decision {
 	r.UnknownTags.Each(func(tag uint32, _ []byte) {
 		if tag == meta.StreamsUsedTag && !s.image.StreamsGroupsUsed() {

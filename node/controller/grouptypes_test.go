@@ -10,7 +10,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// registerWith replaces a broker with a new process that lists the given features.
+// registerWith lets the broker's session expire, and then registers a new incarnation of the broker that
+// supports the given feature levels. It returns the error in the response.
 func (w *world) registerWith(id int32, incarnation byte, features meta.Levels) error {
 	w.now = w.now.Add(2 * w.state.sessionTimeout())
 	req := registration(id, incarnation, -1, "")

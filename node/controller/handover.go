@@ -15,8 +15,8 @@ func wantsHandOver(x *kmsg.AlterPartitionRequestTopicPartition) (wants bool) {
 	return wants
 }
 
-// handOver elects the in-sync replica that follows the leader in the assignment, so that repeated hand-overs
-// reach every replica. If there is no other in-sync replica, the leader does not change.
+// handOver elects the next in-sync replica after the leader in the replica list, wrapping around, so that
+// repeated hand-overs reach every replica. If there is no other in-sync replica, the leader does not change.
 func (c *change) handOver() {
 	at := slices.Index(c.replicas, c.partition.Leader)
 	for i := 1; i < len(c.replicas); i++ {

@@ -45,7 +45,7 @@ func (s *State) heartbeat(r *kmsg.BrokerHeartbeatRequest, in Input) Decision {
 	x := s.renewSession(b, r, in.Now)
 	s.noteImpairment(x, r, in.Now)
 	reports, supported := logreport.Read(r)
-	if !supported && !x.noReports { // this broker sends no log reports, so retry the unclean elections that may be waiting for them
+	if !supported && !x.noReports { // this broker cannot report its log ends, so retry any unclean election that waits for them
 		s.timers.uncleanAt = in.Now
 	}
 	x.noReports = !supported
@@ -132,7 +132,7 @@ func (s *State) transitionRecords(b *meta.Broker, v transition) []meta.Record {
 	return nil
 }
 
-// fence takes the broker out of leadership and every ISR.
+// fence returns the records that fence b and remove it from its leaderships and ISRs.
 func (s *State) fence(b *meta.Broker) []meta.Record {
 	records := s.partitionUpdates(brokerEvent{removed: b.ID, added: -1, unclean: -1}, inISR(b.ID))
 	return append(records, s.registrationChange(b, 1, 0))
@@ -148,7 +148,8 @@ func (s *State) unfence(b *meta.Broker) []meta.Record {
 	return append(records, s.partitionUpdates(brokerEvent{removed: -1, added: b.ID, unclean: -1}, leaderless)...)
 }
 
-// beginShutdown moves leadership away before the broker stops.
+// beginShutdown returns the records that put b into controlled shutdown and remove it from its leaderships and
+// ISRs.
 func (s *State) beginShutdown(b *meta.Broker) []meta.Record {
 	records := s.partitionUpdates(brokerEvent{removed: b.ID, added: -1, unclean: -1}, inISR(b.ID))
 	return append([]meta.Record{s.registrationChange(b, 0, 1)}, records...)

@@ -16,7 +16,8 @@ func (w *world) stopping(id int32) *kmsg.BrokerHeartbeatResponse {
 	return w.heartbeat(id, func(r *kmsg.BrokerHeartbeatRequest) { r.WantShutdown = true })
 }
 
-// A broker that only follows leaves its ISRs and may stop after a single heartbeat.
+// In a controlled shutdown, a broker that leads no partition is removed from its ISRs and may stop after a
+// single heartbeat.
 func TestABrokerThatLeadsNothingStopsAtOnce(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(2)
@@ -33,7 +34,8 @@ func TestABrokerThatLeadsNothingStopsAtOnce(t *testing.T) {
 	}
 }
 
-// A lone broker has nobody to hand over to, and nobody to wait for.
+// The only broker of a cluster must be able to complete a controlled shutdown, although no other broker can
+// take over its partitions.
 func TestTheLastBrokerStops(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(1)
@@ -125,7 +127,8 @@ func TestAReplicaInAFailedDirectoryDoesNotJoin(t *testing.T) {
 	}
 }
 
-// A replica whose directory is missing after a restart is not eligible, even after a clean shutdown.
+// If a broker restarts without the log directory that held a replica, that replica is no longer eligible to
+// lead, even after a clean shutdown.
 func TestACleanStopWithoutTheDirectoryIsUnclean(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(1)

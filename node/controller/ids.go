@@ -14,7 +14,7 @@ import (
 // producerIDBlock is how many producer ids a broker is given at once.
 const producerIDBlock = 1000
 
-// allocateProducerIDs gives a broker the next block.
+// allocateProducerIDs gives a broker the next block of producerIDBlock unused producer ids.
 func (s *State) allocateProducerIDs(r *kmsg.AllocateProducerIDsRequest) Decision {
 	resp := r.ResponseKind().(*kmsg.AllocateProducerIDsResponse)
 	if err := s.checkEpoch(r.BrokerID, r.BrokerEpoch); err != nil {
@@ -48,7 +48,8 @@ func (s *State) registerController(r *kmsg.ControllerRegistrationRequest) Decisi
 	return Decision{Records: []meta.Record{{Body: record}}, Response: resp}
 }
 
-// unregisterController removes a registration, which then no longer limits feature upgrades.
+// unregisterController removes a controller's registration. The feature versions that it supported then no
+// longer limit upgrades.
 func (s *State) unregisterController(r *kmsg.UnregisterControllerRequest) Decision {
 	resp := r.ResponseKind().(*kmsg.UnregisterControllerResponse)
 	var err *apiError

@@ -191,7 +191,8 @@ func (s *State) bestLeader(c *change, members []int32) (best int32, most []int32
 	return best, most
 }
 
-// complaints counts the active brokers that cannot reach a broker.
+// complaints returns the number of active brokers that have reported that they cannot fetch from the given
+// broker.
 func (s *State) complaints(about int32) (n int) {
 	for b := range s.image.Brokers() {
 		if b.Active() && s.cannotReach(b.ID, about) {

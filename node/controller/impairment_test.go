@@ -18,7 +18,8 @@ type failures struct {
 	stalled, dead []int32
 }
 
-// runImpaired advances time by the given seconds. Each live broker reports f once per second.
+// runImpaired advances time by the given number of seconds. Once per second, each broker that is not in f.dead
+// sends a heartbeat that reports its own problems from f.
 func (w *world) runImpaired(f failures, seconds int) {
 	w.t.Helper()
 	for range seconds {
@@ -94,7 +95,7 @@ func TestAPausedLeaderGetsTimeToBeReachedAgain(t *testing.T) {
 		w.runImpaired(failures{dead: []int32{1}}, 4)
 		w.runImpaired(failures{dead: []int32{1}, unreachable: cut.unreachable}, 2)
 		w.heartbeat(1, func(*kmsg.BrokerHeartbeatRequest) {})
-		w.now = w.now.Add(500 * time.Millisecond) // too soon for the followers to have withdrawn their reports
+		w.now = w.now.Add(500 * time.Millisecond) // the leader is back, but its followers have had no time to stop reporting it as unreachable
 		records, _ := w.state.Expire(w.now)
 		w.append(records)
 		w.want("t", "leader=1 isr=[1 2 3] elr=[] last=[] recovering=0")
@@ -118,7 +119,7 @@ func TestAnUnreachableBrokerLeadsAgainOnlyOnceItIsReached(t *testing.T) {
 	w := impairedWorld(t, "2", 1, 2, 3)
 	f := failures{unreachable: map[int32][]int32{2: {1}, 3: {1}}}
 	w.runImpaired(f, 3)
-	w.propose(1, 2, 3) // broker 1 can still fetch
+	w.propose(1, 2, 3) // broker 1 rejoins the ISR: the others cannot reach it, but it can still fetch from the new leader
 	w.runImpaired(f, 10)
 	w.want("t", "leader=2 isr=[1 2 3] elr=[] last=[] recovering=0")
 	w.runImpaired(failures{}, 3)

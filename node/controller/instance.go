@@ -6,8 +6,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// withInstanceID adds a record with a random meta.Image.InstanceID to d, the decision for a heartbeat, if the
-// cluster uses an object store and has no such ID yet.
+// withInstanceID gives the metadata log a random ID (meta.Image.InstanceID), if the cluster uses an object
+// store and the log has no ID yet. It adds the record to d, the controller's decision for a broker heartbeat.
 func (s *State) withInstanceID(d Decision, in Input) Decision {
 	if s.image.InstanceID() == "" && s.static.ObjectStore().Enabled {
 		d.Records = append(d.Records, meta.InstanceIDRecord(meta.UUIDString(newID(in.Rand))))
@@ -15,7 +15,8 @@ func (s *State) withInstanceID(d Decision, in Input) Decision {
 	return d
 }
 
-// withStoreUse adds a record to d, the decision for a heartbeat, if the heartbeat changes meta.Image.UsedStore.
+// withStoreUse stores a broker's report of whether it has used the object store (meta.Image.UsedStore). If the
+// heartbeat r changes that value, withStoreUse adds a record to the heartbeat's decision d.
 func (s *State) withStoreUse(d Decision, r *kmsg.BrokerHeartbeatRequest) Decision {
 	r.UnknownTags.Each(func(tag uint32, value []byte) {
 		if tag != meta.StoreUsedTag || len(value) != 1 || s.checkEpoch(r.BrokerID, r.BrokerEpoch) != nil {

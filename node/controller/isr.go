@@ -64,12 +64,12 @@ func (s *State) alterOne(r *kmsg.AlterPartitionRequest, topic meta.UUID, x *kmsg
 	}
 	records = s.appendChange(nil, c)
 	if c.elr && !c.isrSuffices() && s.mayHaveStaleMinISR(r.BrokerID) {
-		out.ErrorCode = kerr.OperationNotAttempted.Code // the leader may not know the current min.insync.replicas yet, and will retry; see elr.go
+		out.ErrorCode = kerr.OperationNotAttempted.Code // with an outdated min.insync.replicas, the leader would commit records with this small ISR; it will retry (see elr.go)
 		return out, nil, s
 	}
 	after = s.after(records)
 	next := after.image.Partition(topic, x.Partition)
-	if next.Leader != r.BrokerID { // the leader handed over, or a completed reassignment removed it
+	if next.Leader != r.BrokerID { // the leader asked to be replaced, or the new ISR completed a reassignment that removes the leader
 		out.ErrorCode = kerr.NewLeaderElected.Code
 		return out, records, after
 	}
@@ -123,9 +123,9 @@ func checkISR(p *meta.Partition, isr []int32, recovery int8) *apiError {
 	return nil
 }
 
-// checkEligible rejects a proposed ISR if a member is fenced or shutting down (KIP-841), has lost the
-// replica's directory, or has restarted, so that its broker epoch differs from the one in the proposal
-// (KIP-903).
+// checkEligible rejects a proposed ISR if any member is ineligible. A broker is ineligible if it is fenced or
+// shutting down (KIP-841), or has lost the replica's directory. It is also ineligible if its broker epoch
+// differs from the one in the proposal, which means that it has restarted (KIP-903).
 func (s *State) checkEligible(p *meta.Partition, isr []int32, epochs []int64) *apiError {
 	for i, id := range isr {
 		b := s.image.Broker(id)

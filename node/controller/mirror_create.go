@@ -45,8 +45,9 @@ func (c mirrorChange) create() ([]meta.Record, *apiError) {
 	return slices.Insert(topic.records, 1, settings...), checkValueSize(c.Origin.ClusterID)
 }
 
-// creationRequest combines the source's settings with the operator's, which take precedence and stay local. If
-// the operator gives one retention limit, the other is unlimited.
+// creationRequest returns the CreateTopics entry for a new mirror. It combines the source topic's settings
+// with the operator's. The operator's settings take precedence, and do not follow later changes in the source.
+// If the operator gives only one of retention.ms and retention.bytes, the other is unlimited.
 func (c mirrorChange) creationRequest() *kmsg.CreateTopicsRequestTopic {
 	settings, local := map[string]string{}, c.Origin.Configs[link.LocalSetting]
 	maps.Copy(settings, c.Settings)

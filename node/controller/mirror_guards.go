@@ -21,7 +21,8 @@ func guardedMirrorSetting(name string) *apiError {
 	return failf(kerr.InvalidConfig, "%s is maintained by the controller. Use seedlog mirror to create or promote a mirror.", name)
 }
 
-// keptForMirrors reports whether AlterConfigs keeps a setting that the request does not list.
+// keptForMirrors reports whether mirroring maintains the named setting. AlterConfigs, which normally removes
+// every setting that the request does not list, keeps such a setting.
 func (s *State) keptForMirrors(r meta.ConfigResource, name string) bool {
 	if r.Type != meta.TopicResource {
 		return name == link.PatternsSetting

@@ -28,7 +28,7 @@ func (s *State) changeMirrors(r *kmsg.AlterPartitionRequest, changes []link.Chan
 		resp.ErrorCode = err.code
 		return Decision{Response: resp}
 	}
-	in.Caller, in.Charge = acl.Subject{}, nil // the broker has authorized the operator
+	in.Caller, in.Charge = acl.Subject{}, nil // skip ACL and quota checks: the sending broker has authorized the operator
 	var records []meta.Record
 	results, taken := make([]*mirror.Error, len(changes)), &collisionIndex{}
 	for i, c := range changes {
@@ -89,7 +89,8 @@ func (c mirrorChange) decide() ([]meta.Record, *apiError) {
 	return nil, failf(kerr.InvalidRequest, "Cannot %s the mirror %s, because it is %s.", c.Kind, c.Topic, l.State)
 }
 
-// checkCurrent refuses a change that relies on the log of a former leader.
+// checkCurrent refuses a change that the sender based on a partition leader's log, if the leader epoch has
+// changed since. The new leader's log may differ.
 func (c mirrorChange) checkCurrent(l *link.Link) *apiError {
 	current := true
 	switch c.Kind {
@@ -124,8 +125,8 @@ func (c mirrorChange) appendNewEpoch(records []meta.Record, l *link.Link, partit
 	return c.s.appendChange(records, change)
 }
 
-// appendLogStart records the source's log start as a deletion. The leader of the next epoch applies that deletion,
-// even if its log ends below the offset.
+// appendLogStart appends a metadata record that deletes the partition's records below offset, the source's log
+// start. The leader of the next epoch applies that deletion, even if its log ends below the offset.
 func appendLogStart(records []meta.Record, l *link.Link, partition int32, offset int64) []meta.Record {
 	p := l.Partition(partition)
 	deletion := meta.RemovalsChange{PartitionID: partition, TopicID: l.ID, Removals: p.Removals}

@@ -22,7 +22,7 @@ func (s *State) createPartitions(r *kmsg.CreatePartitionsRequest, in Input) Deci
 	for _, req := range r.Topics {
 		count := named[req.Topic]
 		if count == 0 {
-			continue // a repeated topic gets one error
+			continue // the topic is listed more than once, and its first entry already got the error
 		}
 		delete(named, req.Topic)
 		out := kmsg.NewCreatePartitionsResponseTopic()

@@ -81,9 +81,9 @@ func rackOf(b *meta.Broker) string {
 	return *b.Rack
 }
 
-// choose returns one partition's replicas, starting with the broker at index leader. Each follower comes from
-// the rack with the fewest replicas so far, searching from index leader+begin. Fenced brokers are used only
-// when no active one is left.
+// choose returns one partition's replicas. The first is active[leader]. Each follower comes from the rack with
+// the fewest replicas so far; the search for it starts at active[leader+begin]. Both indexes wrap around.
+// Fenced brokers are used only when no active one is left.
 func choose(active, fenced []*meta.Broker, leader, begin, factor int) []int32 {
 	used := make(map[string]int)
 	out := make([]int32, 0, factor)

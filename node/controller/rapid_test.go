@@ -36,7 +36,7 @@ func TestNoHistoryBreaksTheISR(t *testing.T) {
 				w.now += clock.Instant(9 * time.Second)
 				previous := rapid.SampledFrom([]int64{-1, b.Epoch}).Draw(r, "previous")
 				w.tryRegister(id, incarnation, previous, "")
-			case 3: // the leader proposes a random set of active replicas
+			case 3: // the leader proposes a random set of active replicas as the new ISR
 				p := w.partition("t")
 				if p.Leader < 0 {
 					continue

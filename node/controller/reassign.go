@@ -84,8 +84,8 @@ func refusedLoss(topic string, partition int32, cancel bool) *apiError {
 	return failf(kerr.InvalidReplicaAssignment, "Unable to replace the reassignment of %s:%d: only replicas that it adds are in sync, and the new one drops them.", topic, partition)
 }
 
-// checkTarget validates a reassignment's target. It may include fenced brokers, for which the reassignment
-// then waits.
+// checkTarget validates the replica list that a reassignment asks for. The list may include fenced brokers,
+// and the reassignment then waits for them.
 func (s *State) checkTarget(p *meta.Partition, replicas []int32, fixedFactor bool) *apiError {
 	if len(replicas) == 0 {
 		return failf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes an empty replica list.")

@@ -11,7 +11,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// move reassigns t-0 to the replicas, or cancels its reassignment if they are nil.
+// move reassigns t-0 to the replicas, or cancels its reassignment if they are nil. fixedFactor forbids a
+// change of the replication factor.
 func (w *world) move(fixedFactor bool, replicas ...int32) *kerr.Error {
 	w.t.Helper()
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
@@ -27,7 +28,8 @@ func (w *world) move(fixedFactor bool, replicas ...int32) *kerr.Error {
 	return err
 }
 
-// propose has the leader of t-0 propose an ISR.
+// propose sends an AlterPartition request with the given ISR on behalf of the leader of t-0, and returns the
+// result.
 func (w *world) propose(isr ...int32) kmsg.AlterPartitionResponseTopicPartition {
 	w.t.Helper()
 	return w.alterPartition(w.partition("t").Leader, func(x *kmsg.AlterPartitionRequestTopicPartition) {
@@ -70,8 +72,8 @@ func TestAReassignmentEndsWhenTheAddedReplicaIsInSync(t *testing.T) {
 	if r := w.propose(1, 3); r.ErrorCode != 0 {
 		t.Fatal(r)
 	}
-	// Adding the last new replica completes the reassignment and removes the leader, which gets
-	// NEW_LEADER_ELECTED.
+	// The leader adds the new replica, broker 4, to the ISR. That completes the reassignment and removes the
+	// leader's own replica, so the response is NEW_LEADER_ELECTED.
 	if r := w.propose(1, 3, 4); r.ErrorCode != kerr.NewLeaderElected.Code {
 		t.Errorf("%+v", r)
 	}
@@ -127,7 +129,8 @@ func TestAReassignmentIsReplacedAndCancelled(t *testing.T) {
 	w.fence(3) // Fencing the target broker keeps the reassignment from completing.
 	w.move(false, 3, 2)
 	w.wantLayout("leader=1 epoch=0 replicas=[3 2 1] adding=[3] removing=[1] isr=[1 2] elr=[]")
-	// A new target's added and removed replicas are relative to the original replicas.
+	// When a new reassignment replaces a running one, AddingReplicas and RemovingReplicas are computed against the
+	// original replicas, [1 2].
 	w.move(false, 4, 5, 3)
 	w.wantLayout("leader=1 epoch=0 replicas=[4 5 3 2 1] adding=[4 5 3] removing=[2 1] isr=[1 2] elr=[]")
 	w.propose(1, 2, 4)
@@ -173,8 +176,9 @@ func TestACancelThatWouldLoseRecordsIsRefused(t *testing.T) {
 	}
 }
 
-// Without a last known ELR, the controller does not know which replica has the longest log. A cancellation
-// would leave one replica that is not in the ISR, the ELR or the last known ELR, and so could not be elected.
+// If the ISR, the ELR and the last known ELR are all empty, the controller does not know which replica has the
+// longest log. It must then refuse to cancel a reassignment, because that removes the added replica. The one
+// remaining replica is in none of those lists, and so could not be elected.
 func TestACancelIsRefusedWhileNoReplicaIsKnownToBeComplete(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(2)
@@ -184,9 +188,11 @@ func TestACancelIsRefusedWhileNoReplicaIsKnownToBeComplete(t *testing.T) {
 	o.report(2)
 	w.fence(1)
 	o.restart(1, 0, 9)
-	w.finalize(safeDowngrade, false, meta.ELRVersionFeature, 0) // the controller rejects this while the election is pending
+	// The controller refuses to disable ELR while t-0 still waits for an election, so the last known ELR stays.
+	w.finalize(safeDowngrade, false, meta.ELRVersionFeature, 0)
 	w.want("t", "leader=-1 isr=[] elr=[] last=[1] recovering=0")
-	cleared := meta.NewPartitionChange(w.state.image.Topic("t").ID, 0) // imitate Seedlog 0.3.0, which accepts the downgrade
+	// Seedlog 0.3.0 accepts that downgrade and clears the last known ELR. Write the same change by hand.
+	cleared := meta.NewPartitionChange(w.state.image.Topic("t").ID, 0)
 	cleared.LastKnownELR = []int32{}
 	w.append([]meta.Record{w.state.partitionRecord(cleared)})
 	w.want("t", "leader=-1 isr=[] elr=[] last=[] recovering=0")
@@ -195,8 +201,9 @@ func TestACancelIsRefusedWhileNoReplicaIsKnownToBeComplete(t *testing.T) {
 	}
 }
 
-// Replicas that a reassignment is adding do not raise the ISR size needed to commit. Here the leader keeps
-// committing alone, so the replica that left the ISR must not join the ELR.
+// Replicas that a reassignment is adding do not raise the ISR size needed to commit. The topic had one
+// replica, so the new leader keeps committing alone despite min.insync.replicas=2. Broker 1, which left the
+// ISR, may then lack committed records and must not join the ELR.
 func TestAddedReplicasMakeNobodyEligible(t *testing.T) {
 	w := newWorld(t, map[string]string{"min.insync.replicas": "2"})
 	w.start(3)

@@ -72,8 +72,8 @@ func (c *change) losesData() bool {
 		return !kept(p.ISR) && !slices.ContainsFunc(within(p.ELR, c.replicas), c.acceptable)
 	case len(p.ELR) > 0:
 		return !kept(p.ELR)
-	case len(p.LastKnownELR) == 0: // happens after the ELR is disabled or the quorum is recovered
+	case len(p.LastKnownELR) == 0: // no list says which replica is complete, as after disabling the ELR or recovering the quorum: keep all
 		return !containsAll(c.replicas, p.Replicas)
 	}
-	return !containsAll(c.replicas, p.LastKnownELR) // any of them may have the longest log
+	return !containsAll(c.replicas, p.LastKnownELR) // any member of the last known ELR may have the longest log, so all must be kept
 }

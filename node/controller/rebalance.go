@@ -71,8 +71,8 @@ func (s *State) planMoves(now clock.Instant) {
 	}
 }
 
-// mayBalance reports whether every broker is either active or dead (see State.dead). Any other broker is
-// probably restarting, so balancing waits for it.
+// mayBalance reports whether every broker is either active or has been down for at least DeadBrokerTimeoutMs.
+// Any other broker is probably restarting, so balancing waits for it.
 func (s *State) mayBalance(now clock.Instant) bool {
 	for b := range s.image.Brokers() {
 		if !b.Active() && !s.dead(b, now) {
@@ -82,8 +82,8 @@ func (s *State) mayBalance(now clock.Instant) bool {
 	return true
 }
 
-// planBalance returns moves only if some broker is too far below its share of replicas, and either all brokers
-// or none have a rack.
+// planBalance returns moves that even out the number of replicas per broker. It returns none unless some
+// broker is too far below its share. It also returns none if only some of the brokers have a rack.
 func (s *State) planBalance(brokers []placement.Broker, partitions []placement.Partition) []placement.Move {
 	if s.rebalancer.balancedAt == s.image.Offset || len(placement.MissingRacks(brokers)) > 0 {
 		return nil

@@ -33,11 +33,12 @@ func (s *State) placementBrokers(now clock.Instant) (brokers []placement.Broker)
 }
 
 // placementPartitions returns all partitions for the planner, each with the replicas that it will have once
-// any running reassignment completes.
+// any running reassignment completes. The result "damaged" is true if some movable partition has a replica on
+// a dead broker.
 //
-// It marks a partition as Fixed (not to be moved) if it is being reassigned, or if moving it would pause its
-// writes. Neither applies if the partition has a replica on a dead broker. The bool result reports whether
-// some movable partition has a replica on a dead broker.
+// A partition is always Fixed (not to be moved) if it has no leader or its topic is excluded from rebalancing.
+// A partition with no replica on a dead broker is Fixed in two more cases: it is being reassigned, or a broker
+// of an older version could refuse its writes during the move (see meta.Image.MovesPauseWrites).
 func (s *State) placementPartitions(brokers []placement.Broker) (partitions []placement.Partition, damaged bool) {
 	alive := make(map[int32]bool, len(brokers))
 	for _, b := range brokers {

@@ -13,7 +13,8 @@ import (
 )
 
 // rebalancing returns a test cluster of three brokers whose controller checks every second whether to move
-// replicas. A broker counts as dead after a minute.
+// replicas. A broker counts as dead after a minute. The settings are name and value pairs, with the prefix
+// "auto.replica.rebalance." left out of the names.
 func rebalancing(t *testing.T, settings ...string) *world {
 	props := map[string]string{
 		"auto.replica.rebalance.enable": "true", "auto.replica.rebalance.interval.ms": "1000",

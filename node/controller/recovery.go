@@ -52,10 +52,11 @@ type recovery struct {
 	first bool
 }
 
-// takeReports stores a broker's reports and holds the elections that they make possible.
+// takeReports stores a broker's reports about its logs in its session x. It elects leaders for the partitions
+// that now have enough reports, and returns the resulting records.
 func (s *State) takeReports(x *session, reports []logreport.Report, now clock.Instant) (records []meta.Record) {
 	if len(reports) == 0 {
-		x.logs = nil // the broker has no partition without a leader
+		x.logs = nil // a broker reports only leaderless partitions, so its earlier reports are obsolete
 		return nil
 	}
 	if x.logs == nil {
@@ -101,7 +102,7 @@ func (s *State) recoveryOf(c *change, now clock.Instant) *recovery {
 	return r
 }
 
-// sendsNoReports reports whether a broker runs a version without log reports.
+// sendsNoReports reports whether a broker runs a release that does not report its logs to the controller.
 func (s *State) sendsNoReports(broker int32) bool {
 	x := s.sessions[broker]
 	return x != nil && x.noReports
@@ -111,7 +112,7 @@ func (s *State) sendsNoReports(broker int32) bool {
 func (c *change) recoveredLeader() (leader candidate, ok bool) {
 	r := c.logs
 	if r == nil {
-		return leader, false // the election waits for the next log report
+		return leader, false // this change was given no log reports, so the election waits until the next report arrives
 	}
 	unclean := c.election == electUnclean && !r.first
 	if unclean || c.election == electForced {
@@ -147,7 +148,7 @@ func (c *change) mayRecover() bool {
 	}
 	members := slices.Concat(c.isr, c.targetELR)
 	if slices.ContainsFunc(members, func(b int32) bool { return !replaced(b) }) {
-		return false // an ISR or ELR member has all committed records, and may return
+		return false // wait for that ISR or ELR member: it has all committed records, and may come back
 	}
 	needsAll := len(members) > 0 || len(lastKnown) == 0 || slices.ContainsFunc(lastKnown, replaced)
 	return !slices.ContainsFunc(r.unreported, func(x candidate) bool {

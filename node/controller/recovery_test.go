@@ -43,7 +43,8 @@ func (o outage) report(id int32) {
 	o.heartbeat(id, func(q *kmsg.BrokerHeartbeatRequest) { logreport.Attach(q, reports) })
 }
 
-// restart starts a broker after an unclean stop, and reports its log.
+// restart registers a broker again after an unclean stop. The broker then reports that its log of "t" has the
+// given last leader epoch and end offset.
 func (o outage) restart(id, lastEpoch int32, end int64) {
 	o.register(id, 2, -1, "")
 	o.logs[id] = logreport.Report{LastEpoch: lastEpoch, LogEnd: end}

@@ -46,9 +46,9 @@ func (s *State) recordRemovals(r *kmsg.AlterPartitionRequest) Decision {
 // leader epoch. Any later election then follows the removal in the metadata log, so every later leader knows
 // of the removal before it leads.
 //
-// A removal.Expiry also requires all replicas to be in the ISR, so that all have the expired offsets now. A
-// replica can lack those offsets only after a later restart, election or assignment, and by then it has read
-// the removal from the metadata log.
+// A removal.Expiry, which removes expired tombstones and transaction markers, also requires all replicas to be
+// in the ISR, so that all of them have those records now. A replica can come to lack the records only after a
+// later restart, election or assignment, and by then it has read the removal from the metadata log.
 func checkRemoval(broker int32, p *meta.Partition, e removal.Entry) *kerr.Error {
 	switch {
 	case p == nil:

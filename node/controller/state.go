@@ -26,7 +26,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// State is the controller's view. It is not safe for concurrent use.
+// State holds what the controller bases its decisions on: the newest metadata image, the broker sessions and
+// the timers. It is not safe for concurrent use.
 type State struct {
 	// FirstEpoch is the leader epoch and partition epoch of a new partition. It is 0, except in simulations that
 	// imitate a long-lived cluster with high epochs.
@@ -71,7 +72,8 @@ type Input struct {
 	Voters       []int32
 	// Caller is the client whose ACLs apply to each topic and configuration. The zero value may do everything.
 	Caller acl.Subject
-	// Charge reports whether the client's quota allows creating or deleting partitions; nil is unlimited.
+	// Charge reports whether the client's quota allows creating or deleting the given number of partitions. If
+	// Charge is nil, there is no limit.
 	Charge func(partitions int) bool
 }
 

@@ -71,7 +71,8 @@ func (w *world) append(records []meta.Record) {
 	w.checkInvariants()
 }
 
-// countEvent counts an event by its name, and an election also by its kind.
+// countEvent increments w.events under the event's name. For a LeaderChanged event, it also increments the
+// entry for the kind of election (LeaderChanged.How).
 func (w *world) countEvent(e event.Event) {
 	w.events[e.Name()]++
 	if l, ok := e.(LeaderChanged); ok {
@@ -120,7 +121,8 @@ func (w *world) checkInvariants() {
 	}
 }
 
-// register registers a broker process with the given incarnation ID, and returns its broker epoch.
+// register registers a broker process with the given incarnation ID, and returns its broker epoch. The
+// argument `previous` is the broker epoch at the last clean shutdown, or -1 if there was none.
 func (w *world) register(id int32, incarnation byte, previous int64, rack string) int64 {
 	w.t.Helper()
 	resp := w.tryRegister(id, incarnation, previous, rack)
@@ -264,7 +266,7 @@ func TestALoneBrokerComesBack(t *testing.T) {
 		t.Errorf("leader epoch %d after leaving and returning", e)
 	}
 
-	// The leader says that it recovered.
+	// The leader reports that it has recovered, by sending AlterPartition with leader recovery state 0.
 	p := w.partition("t")
 	resp := w.alterPartition(1, func(x *kmsg.AlterPartitionRequestTopicPartition) { x.NewEpochISR = isrOf(1, -1) })
 	if resp.ErrorCode != 0 || resp.PartitionEpoch != p.PartitionEpoch+1 {
@@ -291,7 +293,9 @@ func isrOf(pairs ...int64) []kmsg.AlterPartitionRequestTopicPartitionNewEpochISR
 	return out
 }
 
-// alterPartition sends a proposal for t-0 with the current epochs.
+// alterPartition sends an AlterPartition request for t-0 from the given broker, with the current broker,
+// leader and partition epochs. It lets change() edit the partition's entry first, and returns that partition's
+// result.
 func (w *world) alterPartition(broker int32, change func(*kmsg.AlterPartitionRequestTopicPartition)) kmsg.AlterPartitionResponseTopicPartition {
 	w.t.Helper()
 	topic := w.state.image.Topic("t")

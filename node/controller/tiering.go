@@ -25,9 +25,9 @@ func (s *State) checkTiering(topic string, overrides map[string]string) *apiErro
 	return nil
 }
 
-// keepTieringGeneration makes a topic's alteration set config.TieringGeneration to the value that the
-// controller computes, whatever the client sent. The map holds the topic's overrides as they will be after the
-// alteration.
+// keepTieringGeneration edits the config change a, so that the topic setting config.TieringGeneration gets the
+// value that the controller computes, whatever the client sent. That setting identifies the topic's current
+// remote log. The map `next` holds the topic's overrides as they will be after the change.
 func (s *State) keepTieringGeneration(a *alteration, next map[string]string) *apiError {
 	if a.resource.Type != meta.TopicResource {
 		return nil
@@ -38,8 +38,9 @@ func (s *State) keepTieringGeneration(a *alteration, next map[string]string) *ap
 		return failf(kerr.InvalidConfig, "%s", err)
 	}
 	if s.image.Recovery().ID != "" && !s.image.IsTiered(a.resource.Name) && s.brokerConfig().Topic(next).Tiering.Enabled {
-		// The metadata records that a quorum recovery has lost may have used the next generations, and the objects of
-		// those generations hold other records. Skip more generations than the lost records can have used.
+		// A forced recovery of the quorum may have lost metadata records that raised the generation. The object store
+		// may still have other data under those generations, so they must not be reused. Skip more generations than
+		// the lost records can have used.
 		generation += s.image.Offset
 	}
 	a.removals = slices.DeleteFunc(a.removals, func(name string) bool { return name == config.TieringGeneration })
@@ -50,9 +51,10 @@ func (s *State) keepTieringGeneration(a *alteration, next map[string]string) *ap
 	return nil
 }
 
-// withDeletionTimes extends a list of RemoveTopicRecords, so that the metadata remembers the deletion of each topic
-// that may have objects in the object store. Brokers need that proof to delete objects that they find later. In a
-// cluster with a store that is every topic, because the brokers may have the backup of records enabled.
+// withDeletionTimes takes a list of RemoveTopicRecords, and prepends records that store the deletion time of
+// each topic that may have data in the object store. A broker that later finds a topic's objects deletes them
+// only if the metadata shows that the topic was deleted. If the cluster has an object store, any topic may
+// have data there, because brokers may be backing up its records.
 func (s *State) withDeletionTimes(removals []meta.Record, nowMs int64) []meta.Record {
 	var ids []meta.UUID
 	for _, r := range removals {
@@ -70,10 +72,10 @@ func (s *State) lacksTiering(features meta.Levels) bool {
 	return s.static.Tiering.Enabled && !features.ServesTiering() && len(s.image.TieredTopics()) > 0
 }
 
-// markLastMemberRecovering returns records that set the leader recovery state RECOVERING on each tiered
-// partition whose only ISR member is the given broker, if that broker may have lost records. With the ELR
-// disabled the broker leads again, although it may lack records that another replica has uploaded. The state
-// makes it check the object store first.
+// markLastMemberRecovering handles a broker that may have lost records. It returns the metadata records that
+// set the leader recovery state RECOVERING on each tiered partition whose only ISR member is that broker,
+// unless intact(p) is true. With the ELR disabled, the broker leads such a partition again, although it may
+// lack records that another replica has uploaded. RECOVERING makes the broker check the object store first.
 func (s *State) markLastMemberRecovering(broker int32, intact func(*meta.Partition) bool) (records []meta.Record) {
 	if !s.static.Tiering.Enabled {
 		return nil

@@ -32,7 +32,7 @@ func tokenBytes(t *meta.DelegationTokenRecord) int {
 	return n
 }
 
-// tokens is what the controller keeps about delegation tokens besides the image.
+// tokens holds the controller's state for delegation tokens that is not part of the metadata image.
 type tokens struct {
 	// ids maps the SHA-256 of a token's HMAC to its id. Hashing keeps the lookup's timing from leaking the HMAC.
 	// The map is nil until needed, and may have ids that the image lacks.
@@ -159,7 +159,8 @@ func (s *State) renewToken(r *kmsg.RenewDelegationTokenRequest, in Input) Decisi
 	return d
 }
 
-// expireToken sets when a token expires. A negative period removes it.
+// expireToken handles ExpireDelegationToken, which sets a token's expiry time. A negative period removes the
+// token.
 func (s *State) expireToken(r *kmsg.ExpireDelegationTokenRequest, in Input) Decision {
 	resp := r.ResponseKind().(*kmsg.ExpireDelegationTokenResponse)
 	d := Decision{Response: resp}

@@ -108,7 +108,7 @@ func TestExpiredTokensAreSweptInBatches(t *testing.T) {
 func TestOneUsersTokensAreLimited(t *testing.T) {
 	w := newTokenWorld(t)
 	large := &kmsg.CreateDelegationTokenRequest{}
-	for range 32 { // a token of 1 MiB
+	for range 32 { // 32 long renewer names make each token about 1 MiB
 		large.Renewers = append(large.Renewers, kmsg.CreateDelegationTokenRequestRenewer{PrincipalType: "User", PrincipalName: strings.Repeat("r", 32750)})
 	}
 	create := func(user string, want error) []byte {
@@ -127,7 +127,7 @@ func TestOneUsersTokensAreLimited(t *testing.T) {
 	create("bob", nil)
 	w.doAs("alice", 1000, &kmsg.ExpireDelegationTokenRequest{HMAC: hmac, ExpiryPeriodMillis: -1})
 	create("alice", nil)
-	w.state.SweepTokens(0, 1000) // no token has expired, so the sweep's recount frees no memory
+	w.state.SweepTokens(0, 1000) // the sweep recounts each user's memory, but no token has expired yet, so alice stays at her limit
 	create("alice", kerr.PolicyViolation)
 	removals, _ := w.state.SweepTokens(clock.Instant(time.Hour), 9999)
 	w.append(removals)

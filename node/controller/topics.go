@@ -57,7 +57,8 @@ func (f *collisionIndex) add(name string) {
 	}
 }
 
-// collision returns a topic whose metrics would have the same name.
+// collision returns the name of a topic whose metric names would collide with those of the given topic, or ""
+// if there is none.
 func (f *collisionIndex) collision(name string) string {
 	if !strings.ContainsAny(name, "._") {
 		return ""
@@ -96,7 +97,7 @@ func (s *State) createTopics(r *kmsg.CreateTopicsRequest, in Input) Decision {
 		req := &r.Topics[i]
 		count := named[req.Topic]
 		if count == 0 {
-			continue // a repeated topic gets one error
+			continue // the topic is listed more than once, and its first entry already got the error
 		}
 		delete(named, req.Topic)
 		out := kmsg.NewCreateTopicsResponseTopic()
@@ -286,8 +287,8 @@ func (s *State) checkManual(partition int32, replicas []int32, factor int) *apiE
 	return nil
 }
 
-// newPartition returns the record that creates a partition. The leader is the first replica on an active
-// broker, and there must be one.
+// newPartition returns the record that creates a partition. The leader is the first replica whose broker is
+// active. The caller must ensure that there is such a replica.
 func (s *State) newPartition(topic meta.UUID, id int32, replicas []int32) meta.Record {
 	var isr []int32
 	dirs := make([]meta.UUID, len(replicas))

@@ -285,7 +285,7 @@ func TestATopicCannotExceedMaxPartitions(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(1)
 	last := *w.create("t", 1).Partitions[0].Record(w.state.image.Topic("t").ID, meta.MaxPartitions-2)
-	w.state.image = mustApply(w.state.image, []meta.Record{{Version: 2, Body: &last}}) // the partitions in between stay nil and are not read
+	w.state.image = mustApply(w.state.image, []meta.Record{{Version: 2, Body: &last}}) // add only partition MaxPartitions-2 to make the topic large; the skipped partitions stay nil and are not read
 	for _, c := range []struct {
 		count int32
 		want  error
@@ -307,7 +307,8 @@ func TestATopicCannotExceedMaxPartitions(t *testing.T) {
 func TestReplicasFollowTheirDirectories(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(1)
-	// A broker with two directories says where it put the replica.
+	// Give the broker a second log directory. A new replica's directory is then unassigned until the broker
+	// reports it with AssignReplicasToDirs.
 	b := *w.state.image.Broker(1)
 	other := meta.UUID{9, 99}
 	w.append([]meta.Record{{Version: 2, Body: &meta.BrokerRegistrationChangeRecord{BrokerID: 1, BrokerEpoch: b.Epoch, LogDirs: []meta.UUID{dirOf(1), other}}}})

@@ -65,7 +65,8 @@ func New(env Env, partitions int32) *Coordinator {
 	return c
 }
 
-// SetLegacyHash sets whether __consumer_offsets uses the legacy hash (meta.Image.LegacyGroupHash).
+// SetLegacyHash sets whether groups are mapped to partitions of __consumer_offsets with the hash of Seedlog's
+// first release instead of Kafka's. See meta.Image.LegacyGroupHash.
 func (c *Coordinator) SetLegacyHash(legacy bool) {
 	c.mu.Lock()
 	c.legacy = legacy
@@ -110,7 +111,7 @@ type Answered struct {
 }
 
 // All passes a command to every shard of this broker in partition order, and returns the replies. It skips
-// shards that end meanwhile, and fails if any shard is loading.
+// shards that stop during the call, and fails if any shard is loading.
 func (c *Coordinator) All(t *task.T, build func(group.Ticket) group.Command) (msgs []any, code int16) {
 	return c.doAll(t, groupBuilder(build))
 }

@@ -64,6 +64,6 @@ type reply struct {
 	msg    any
 }
 
-// action is work that waits, such as a request to another broker. It runs in a task of its own,
-// which is stopped with the shard. If ok, the core handles the returned command.
+// action is work that may block, such as a request to another broker. It runs in a task of its own, which is
+// stopped with the shard. If the action returns true, the host passes the returned command to the core.
 type action[C any] func(t *task.T) (done C, ok bool)

@@ -24,8 +24,9 @@ func (c *Coordinator) SharePartitions(t *task.T, partition int32) (keys []shares
 	return keys, code
 }
 
-// ExportDecided is like Export, but also returns the pending offsets of the given producers, and does not sort.
-// It fails unless this broker coordinates the partition in the given leader epoch.
+// ExportDecided is like Export, but also returns the pending transactional offsets of the given producers,
+// whose transactions the caller knows to be committing. It does not sort the result. It fails unless this
+// broker coordinates the partition in the given leader epoch.
 func (c *Coordinator) ExportDecided(t *task.T, partition, leaderEpoch int32, producers []int64) (offsets []group.CommittedOffset, code int16) {
 	msg, code := c.doIn(t, partition, leaderEpoch, func(k ticket) group.Command {
 		return group.ExportDecided{Ticket: group.Ticket(k), Committing: producers}

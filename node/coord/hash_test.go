@@ -2,7 +2,8 @@ package coord
 
 import "testing"
 
-// The expected partitions were computed in Java. Those in the field "kafka" use Kafka's Utils.abs.
+// The expected partitions were computed in Java from the group ID's hashCode. The field "kafka" uses Kafka's
+// Utils.abs. The field "legacy" uses Seedlog's earlier hash, which clears the sign bit instead.
 func TestPartitionOfGroup(t *testing.T) {
 	for _, c := range []struct {
 		group         string

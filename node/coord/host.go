@@ -15,7 +15,7 @@ type host[C any, K comparable] struct {
 	kind    string // names the coordinator in task names
 	tasks   *task.Group
 	events  event.Sink
-	label   func(event.Event) event.Event // wraps the host's own events; may be nil
+	label   func(event.Event) event.Event // wraps the host's events to show which coordinator they come from; may be nil
 	newCore func(name string, epoch int32) core[C, K]
 
 	commitTimeout time.Duration
@@ -107,7 +107,8 @@ func (c *host[C, K]) emit(e event.Event) {
 	}
 }
 
-// report emits one of the host's own events.
+// report emits an event that comes from the host rather than from a shard's state machine. It labels the event
+// with c.label first.
 func (c *host[C, K]) report(e event.Event) { c.emit(c.labeled(e)) }
 
 func (c *host[C, K]) labeled(e event.Event) event.Event {

@@ -43,7 +43,7 @@ func (s *shard[C, K]) load(t *task.T) error {
 			return fmt.Errorf("loading at offset %d: %w", next, err)
 		}
 		if after <= next {
-			break // compaction removed the remaining records
+			break // the read made no progress, which means that compaction has removed the remaining records
 		}
 		next = after
 	}
@@ -113,7 +113,8 @@ func (l *loader[C, K]) replay(b []byte, from, end int64) (next int64, err error)
 	return next, unlessFormatChanged(batches.Err(), next > from)
 }
 
-// replayLegacy is replay for messages of magic 0 and 1, which an old __consumer_offsets may still hold.
+// replayLegacy is like replay, but for messages of magic 0 and 1, which an old __consumer_offsets may still
+// hold.
 func (l *loader[C, K]) replayLegacy(b []byte, from, end int64) (next int64, err error) {
 	next = from
 	messages := record.NewMessages(b)

@@ -10,9 +10,9 @@ import (
 type op[C any] struct {
 	t      *task.T
 	build  func(ticket) C
-	read   func()               // if not nil, t calls it once the shard no longer needs the request's memory
+	read   func()               // if not nil, the submitting task calls read() once the shard no longer needs the request's memory
 	txn    *TxnWrite            // nil outside a transaction
-	marker *record.EndTxnMarker // if not nil, it is written instead of handling a command
+	marker *record.EndTxnMarker // if not nil, the shard writes this marker instead of handling a command
 	queued clock.Instant        // when the op entered the mailbox; set only in simulation
 	// The shard's mu guards the fields below.
 	state opState

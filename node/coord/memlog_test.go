@@ -20,8 +20,8 @@ type memLog struct {
 	end            int64
 	hw             int64
 	held           bool
-	readsBlocked   bool // reads block
-	appendsBlocked bool // appends block
+	readsBlocked   bool // while true, Read blocks
+	appendsBlocked bool // while true, Append blocks
 	gone           bool
 	next           error // the error of the next append
 	wakes          []func()
@@ -50,7 +50,7 @@ func (l *memLog) Append(t *task.T, batch []byte) (int64, error) {
 	return l.add(append([]byte(nil), batch...)), nil
 }
 
-// waitWhile waits until the flag is cleared or the task stops.
+// waitWhile waits until *blocked is false or the task stops.
 func (l *memLog) waitWhile(t *task.T, blocked *bool) {
 	for {
 		l.mu.Lock()

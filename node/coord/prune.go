@@ -12,9 +12,9 @@ type PrunableLog interface {
 	Prune(t *task.T, below int64) error
 }
 
-// prune raises the log start to offset `below`. It waits until everything written so far is committed, which
-// includes the records that replace the pruned ones. A failure is retried the next time that the coordinator's
-// state machine requests pruning.
+// prune schedules the deletion of the records before the given offset. The deletion runs once everything
+// written so far is committed, which includes the records that replace the deleted ones. If it fails, it is
+// retried the next time that the coordinator's state machine requests pruning.
 func (s *shard[C, K]) prune(below int64) {
 	log, ok := s.log.(PrunableLog)
 	if !ok || below == 0 {

@@ -49,9 +49,9 @@ type shard[C any, K comparable] struct {
 	timers   timers[K]
 	tickets  ticket
 	waiting  map[ticket]*op[C]
-	deferred []deferred[C]      // sorted by deferred.next
-	actions  []pendingAction[C] // sorted by pendingAction.next
-	running  *task.Group        // actions that have started
+	deferred []deferred[C]      // replies that wait for the high watermark, sorted by the offset that each needs
+	actions  []pendingAction[C] // actions that wait for the high watermark, sorted by the offset that each needs
+	running  *task.Group        // the tasks of the actions that have started
 	txn      *TxnWrite          // the transaction of the request being handled
 	written  int64              // new replies wait until the high watermark reaches this offset
 	builder  []byte
@@ -269,8 +269,8 @@ func (s *shard[C, K]) startActions() error {
 	return nil
 }
 
-// watch registers a wake-up for the commit that the first reply or action needs, unless one is already
-// registered.
+// watch asks the log to wake the shard's task when the high watermark reaches the offset that the earliest
+// waiting reply or action needs. It does nothing if a wake-up is already registered.
 func (s *shard[C, K]) watch() {
 	if len(s.deferred)+len(s.actions) == 0 {
 		return

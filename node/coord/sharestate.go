@@ -99,7 +99,7 @@ func (c *shareCore) loaded(now moment) shareEffects {
 
 func (c *shareCore) handle(now moment, k ticket, ops []sharestate.Op) shareEffects {
 	c.ticket = k
-	c.refresh() // the request may name a topic that was created since the host's last refresh
+	c.refresh() // load the newest metadata, because the request may name a topic that was just created
 	return c.convert(c.shard.Handle(ops, sharestate.Now(now)))
 }
 

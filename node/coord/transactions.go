@@ -9,7 +9,7 @@ import (
 	"seedlog/node/txn"
 )
 
-// TxnTopic is the name of the topic that stores transactional ids.
+// TxnTopic is the name of the internal topic that stores the state of each transactional id.
 const TxnTopic = "__transaction_state"
 
 // TxnPartition is the partition of __transaction_state that stores a transactional id, or -1 if the

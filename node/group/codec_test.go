@@ -136,7 +136,7 @@ func TestReplayToleratesWhatCompactionLeaves(t *testing.T) {
 		groupTombstone("never seen"),
 		offsetTombstone(OffsetKey{"never seen", "t", 0}),
 		offsetRecord(OffsetKey{"only offsets", "t", 0}, Offset{Offset: 4, LeaderEpoch: -1, ExpireTimestampMs: -1}),
-		groupTombstone("only offsets"), // the group's record is gone before its offsets
+		groupTombstone("only offsets"), // this deletes the group's metadata record, but its offsets must survive
 		{Key: []byte{0, 9, 1, 2}, Value: []byte("a protocol of the future")},
 		{Key: []byte{0, 90, 1, 2}},
 	}

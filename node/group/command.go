@@ -18,7 +18,8 @@ type Config struct {
 	MaxSize                 int32
 	// NewMemberJoinTimeoutMs is how long a new member may wait for its first rebalance.
 	NewMemberJoinTimeoutMs int64
-	// OffsetMetadataMax is the longest metadata of a commit, in UTF-16 units as Kafka counts.
+	// OffsetMetadataMax is the maximum length of a committed offset's metadata string. As in Kafka, it is measured
+	// in UTF-16 code units.
 	OffsetMetadataMax       int32
 	OffsetsRetentionMs      int64
 	OffsetsRetentionCheckMs int64
@@ -93,16 +94,17 @@ type Leave struct {
 	Req    *kmsg.LeaveGroupRequest
 }
 
-// Commit is an OffsetCommit whose topics all have their names filled in, and their ids too
-// if the request came with ids. The reply is a *kmsg.OffsetCommitResponse in the
-// order of the request.
+// Commit is an OffsetCommit request. Each topic in it must have its name filled in, and its ID too if the
+// client sent topic IDs. The reply is a *kmsg.OffsetCommitResponse that lists the partitions in the order of
+// the request.
 type Commit struct {
 	Ticket Ticket
 	Req    *kmsg.OffsetCommitRequest
 }
 
-// Fetch requests committed offsets of one group, or all of them if Topics is nil. Each topic must have its
-// name filled in, and its id too if the client sent ids. The reply is a [FetchReply].
+// Fetch requests one group's committed offsets for the listed topics, or for all topics if Topics is nil. Each
+// topic must have its name filled in, and its ID too if the client sent topic IDs. The reply is a
+// [FetchReply].
 type Fetch struct {
 	Ticket        Ticket
 	Group         string
@@ -119,7 +121,7 @@ type List struct {
 	Req    *kmsg.ListGroupsRequest
 }
 
-// Describe requests one group of the shard. The reply is a [DescribeReply].
+// Describe requests the description of one group, for DescribeGroups. The reply is a [DescribeReply].
 type Describe struct {
 	Ticket Ticket
 	Group  string
@@ -158,13 +160,15 @@ type TimerKind uint8
 const (
 	// TimerSession removes a member whose session has expired.
 	TimerSession TimerKind = iota
-	// TimerJoin ends the wait for members that have not rejoined, or an initial delay.
+	// TimerJoin ends a rebalance's wait for members that have not rejoined. It also ends the delay before an empty
+	// group's first rebalance (group.initial.rebalance.delay.ms).
 	TimerJoin
-	// TimerSync ends the wait for members that have not synced.
+	// TimerSync ends the wait for members that have not sent SyncGroup.
 	TimerSync
 	// TimerRetention starts the search for expired offsets.
 	TimerRetention
-	// TimerGroup is a timer of a whole share or streams group. TimerKey.Member distinguishes several such timers.
+	// TimerGroup is a timer of a whole share or streams group. If a group has several, they have different labels
+	// in TimerKey.Member.
 	TimerGroup
 )
 
@@ -176,7 +180,7 @@ type TimerKey struct {
 	Member string
 }
 
-// Timer sets or cancels a timer of the host.
+// Timer asks the host (package node/coord) to set or cancel a timer.
 type Timer struct {
 	Key TimerKey
 	// At is when the host must pass [Expired] to the shard. clock.Never cancels the timer.
@@ -190,9 +194,11 @@ type Reply struct {
 	Msg    any
 }
 
-// Effects is the work that the host must do after a call to the Shard. Order matters only within each list.
+// Effects is the work that the host (package node/coord) must do after a call to the Shard. Order matters only
+// within each list.
 type Effects struct {
-	// Records, if any, are appended as one batch. The next call must then be Appended or Refused.
+	// Records, if not empty, must be appended by the host as one batch. The host's next call to the Shard must
+	// then be Appended or Refused.
 	Records []Record
 	// Replies are sent once everything appended so far is committed.
 	Replies []Reply

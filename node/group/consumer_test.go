@@ -40,7 +40,8 @@ func (h *host) publish(body meta.Body) {
 	h.shard.SetConfig(h.cfg)
 }
 
-// call handles c, whose ticket must be h.next, and returns its reply, or nil if the reply is delayed.
+// call passes c to the shard and returns the reply, or nil if the reply is delayed. The command must carry the
+// ticket that h.ticket issued last.
 func (h *host) call(c Command) (reply any) {
 	h.onReply = func(k Ticket, msg any) {
 		if k == h.next {
@@ -111,7 +112,7 @@ func TestMemberThatDoesNotRevokeIsRemoved(t *testing.T) {
 	h.boot()
 	h.advance(9 * time.Second)
 	h.expectBeat(beatOf("a", 2, 0, 1, 2, 3), "2 [0 1]")
-	h.refuse = refused // the first attempt to remove the member fails
+	h.refuse = refused // fail the next append, which removes "a" for not revoking its partitions in time
 	h.advance(2 * time.Second)
 	h.expectBeat(beatOf("a", 2, 0, 1), "UNKNOWN_MEMBER_ID")
 	h.expectBeat(beatOf("b", 3), "4 [0 1 2 3]")
@@ -233,7 +234,7 @@ func TestConsumerOffsetsExpireFromTheLastLeave(t *testing.T) {
 	h.boot()
 	h.commitTo("g", 1)
 	h.beat(beatOf("a", 0))
-	h.advance(64 * time.Second) // the session ends after 45 s
+	h.advance(64 * time.Second) // 1 s less than the session timeout (45 s) plus the offset retention (20 s)
 	if !strings.Contains(h.shard.Dump(), `offset "g"`) {
 		t.Error("the offset expired early")
 	}

@@ -21,7 +21,8 @@ func (e Rebalanced) Fields(f *event.Fields) {
 	f.Str("protocol", e.Protocol)
 }
 
-// Stabilized reports that a group's assignment has been written.
+// Stabilized reports that a group's assignment has been written to __consumer_offsets, which completes the
+// rebalance.
 type Stabilized struct {
 	Group      string
 	Generation int32

@@ -14,13 +14,13 @@ func (Export) isCommand() {}
 // ExportDecided is like [Export], but replies as if the open transactions of some producers had committed.
 type ExportDecided struct {
 	Ticket Ticket
-	// Committing lists the IDs of those producers.
+	// Committing lists the IDs of the producers whose open transactions are treated as committed.
 	Committing []int64
 }
 
 func (ExportDecided) isCommand() {}
 
-// CommittedOffset is an offset with its key.
+// CommittedOffset is a committed offset together with its group, topic and partition.
 type CommittedOffset struct {
 	Key    OffsetKey
 	Offset Offset

@@ -56,9 +56,9 @@ func (h *host) boot() {
 	h.finish(h.shard.Loaded(h.now))
 }
 
-// loseAfterCompaction calls write(), and then removes from the log both the records that it appended and all
-// older records with the same keys. That simulates losing the log's tail after compaction. It then reloads the
-// shard.
+// loseAfterCompaction simulates a log that loses its newest records after compaction has removed the older
+// records of the same keys. It calls write(), removes every record of each key that write() appended, and
+// reloads the shard.
 func (h *host) loseAfterCompaction(write func()) {
 	cut := len(h.log)
 	write()
@@ -253,7 +253,7 @@ func (h *host) readable(s string) string {
 	return strings.NewReplacer(h.aliases...).Replace(s)
 }
 
-// resolve is the member id of an alias.
+// resolve returns the member id for an alias that readable has made. It returns any other string unchanged.
 func (h *host) resolve(alias string) string {
 	if i := slices.Index(h.aliases, alias); i > 0 {
 		return h.aliases[i-1]

@@ -23,7 +23,7 @@ import (
 // groupCore.
 type hosted interface {
 	groupCore
-	// sessionMs is how long a member may be silent.
+	// sessionMs returns the member's session timeout in milliseconds.
 	sessionMs(s *Shard, member string) int32
 	// remove proposes the removal of a member.
 	remove(s *Shard, member string, st step)
@@ -140,7 +140,8 @@ func hostedRecords(schema *membership.Schema, id string, changes []membership.Re
 	return records
 }
 
-// step says what to do once a change of a hosted group has succeeded (done) or has been rejected (failed).
+// step says how to follow up a proposed change to a consumer, share or streams group. The Shard calls
+// step.done if the change succeeds, and step.failed if it is rejected.
 type step struct {
 	member string // the member whose session is renewed, if any
 	reason string // the reason to log for removed members
@@ -148,8 +149,9 @@ type step struct {
 	failed func(*membership.Error)
 }
 
-// proposeChange proposes the records of a decision for the log. If err is not nil, or the change would exceed
-// the memory limit, it calls step.failed instead.
+// proposeChange proposes that out.Records be appended to the log. out and err are the results of a call to the
+// group's state machine. If err is not nil, or the change would exceed the memory limit, proposeChange calls
+// step.failed instead.
 func (s *Shard) proposeChange(id string, out membership.Outcome, err *membership.Error, step step) {
 	if st, ok := s.stageChange(id, out, err, step); ok {
 		s.propose(st)
@@ -204,8 +206,8 @@ func (s *Shard) hostedMember(group, id string) hosted {
 	return nil
 }
 
-// renew restarts a member's session timer, and starts or cancels its revocation timer. It ignores an unknown
-// member.
+// renew restarts a member's session timer. It also starts the member's revocation timer if the member must
+// give up partitions, and cancels that timer otherwise. It ignores an unknown member.
 func (s *Shard) renew(group, id string) {
 	h := s.hostedMember(group, id)
 	if h == nil {
@@ -213,7 +215,7 @@ func (s *Shard) renew(group, id string) {
 	}
 	s.setDeadline(TimerKey{TimerSession, group, id}, h.sessionMs(s, id))
 	if cg, ok := h.(hostedConsumer); ok && cg.Members[id].IsClassic() {
-		return // a classic member has deadlines for JoinGroup and SyncGroup instead
+		return // a member that uses the classic protocol has JoinGroup and SyncGroup deadlines instead of a revocation timer
 	}
 	if k := (TimerKey{TimerJoin, group, id}); h.Revoking(id) {
 		s.await(k)

@@ -29,7 +29,7 @@ func (s *Shard) createConsumerGroup(ch *consumer.Change, g *group) *membership.E
 	}
 	var members []consumer.ClassicMember
 	for _, m := range g.members {
-		if !m.isNew { // a new member owns nothing yet, and will rejoin
+		if !m.isNew { // leave out a member that is still joining: it owns nothing yet, and will rejoin
 			members = append(members, consumer.ClassicMember{ID: m.id, Subscription: m.subscription(), Assignment: m.assignment})
 		}
 	}
@@ -47,7 +47,8 @@ func (m *member) subscription() consumer.Subscription {
 	}
 }
 
-// proposeUpgrade proposes the first records of the group that replaces the classic group g.
+// proposeUpgrade proposes the records that replace the classic group g with a group of a newer type: a
+// tombstone for g, followed by the new group's first records, which are in st.
 func (s *Shard) proposeUpgrade(g *group, st stage) {
 	classic, applied := *g, st.applied // copy g, because replaying the tombstone clears it
 	st.records = slices.Insert(st.records, 0, groupTombstone(g.id))
@@ -61,8 +62,9 @@ func (s *Shard) proposeUpgrade(g *group, st stage) {
 	s.propose(st)
 }
 
-// downgraded returns the record of the classic group that replaces a consumer group, if ch removes its last
-// KIP-848 member and the settings allow a downgrade. Otherwise it returns nil.
+// downgraded returns the metadata record of the classic group that is to replace a consumer group. A group is
+// downgraded if the settings allow it and ch removes the group's last member that uses the KIP-848 protocol.
+// Otherwise downgraded returns nil.
 func (s *Shard) downgraded(ch *consumer.Change) *kmsg.GroupMetadataValue {
 	if len(ch.Outcome.Removed) == 0 || !s.cfg.Consumer.Downgrade || ch.Size() > int(s.cfg.MaxSize) {
 		return nil

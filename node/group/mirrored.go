@@ -10,8 +10,9 @@ import (
 // mirroredTag is an empty tagged field of OffsetCommitValue. It stores Offset.Mirrored.
 const mirroredTag = 10070
 
-// CopyOffsets stores the offsets that a group has committed in the source of mirrors. It skips the topics that
-// the group's members in this cluster may be reading. The reply is a [CopyReply].
+// CopyOffsets is a command that stores a group's committed offsets for mirrored topics, as read from the
+// source cluster. It skips the topics that the group's members in this cluster may be reading. The reply is a
+// [CopyReply].
 type CopyOffsets struct {
 	Ticket  Ticket
 	Group   string
@@ -23,7 +24,8 @@ func (CopyOffsets) isCommand() {}
 // CopyReply is the reply to [CopyOffsets].
 type CopyReply struct {
 	Code int16
-	// Behind has the topic of each skipped offset for which the group has a lower offset here, or none.
+	// Behind lists the skipped topics in which the group lags behind the source: its offset in this cluster is
+	// lower or missing. A topic appears once for each such partition.
 	Behind []string
 }
 
@@ -34,7 +36,8 @@ type SourceOffset struct {
 	Partition int32
 	Offset    int64
 	Metadata  string
-	// HighWatermark is the mirror's. A consumer could not resume above it.
+	// HighWatermark is the high watermark of the mirror's partition. The copied offset is capped at it, because a
+	// consumer could not resume above it.
 	HighWatermark int64
 }
 
@@ -82,22 +85,23 @@ func (s *Shard) copyOffsets(c CopyOffsets) {
 	}
 }
 
-// takesCopies reports whether the group stores offsets, and certainly has no member that reads the topic. The
+// takesCopies reports whether offsets from a mirror's source may be copied into g for the topic. g must be a
+// type of group that commits offsets, and must be known to have no member that reads the topic. The
 // subscriptions of a classic group are known only while it is stable.
 func (g *group) takesCopies(topic string) bool {
 	known := g.hosted() != nil || g.state == Stable && g.subscribedOK
 	return g.commitsOffsets() && (g.empty() || known && !g.readsTopic(topic))
 }
 
-// copyReplaces reports whether a copy replaces the stored offset. The last argument is the source's offset,
-// before the cap at the high watermark.
+// copyReplaces reports whether an offset copied from a mirror's source should replace the stored one. The last
+// argument is the source's offset before it was capped at the mirror's high watermark.
 func (s *Shard) copyReplaces(old, next Offset, source int64) bool {
 	switch {
 	case next.Offset > old.Offset:
 		return true
-	case !old.Mirrored: // the group has moved to this cluster, and must not lose its progress while it restarts
+	case !old.Mirrored: // a consumer committed the stored offset in this cluster, so a copy must not rewind it
 		return false
-	case next.Offset < old.Offset: // a new leader's high watermark can lag, which is no reason to rewind
+	case next.Offset < old.Offset: // rewind only if the source did; a new leader's lagging high watermark also lowers the copy
 		return source < old.Offset
 	}
 	// An unchanged copy is renewed, so that it does not expire just when the source is lost.

@@ -126,7 +126,8 @@ func codeUnknownMemberUnlessEmpty(g *group) int16 {
 	return codeUnknownMember
 }
 
-// commitFits reports whether the metadata is within its limit, which Kafka counts in UTF-16 units.
+// commitFits reports whether the metadata string of a committed offset is within offset.metadata.max.bytes.
+// Like Kafka, it measures the string in UTF-16 code units.
 func (s *Shard) commitFits(p kmsg.OffsetCommitRequestTopicPartition) bool {
 	if p.Metadata == nil || len(*p.Metadata) <= int(s.cfg.OffsetMetadataMax) {
 		return true

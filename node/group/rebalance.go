@@ -2,8 +2,8 @@ package group
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// canRebalance reports whether a new rebalance can start, which it can unless one is already in its join
-// phase.
+// canRebalance reports whether a new rebalance can start. It returns false only while a rebalance is already
+// in its join phase.
 func (g *group) canRebalance() bool { return g.state != PreparingRebalance }
 
 // rebalance starts a rebalance, or tries to complete the join phase of the current one.
@@ -28,7 +28,7 @@ func (s *Shard) prepareRebalance(g *group) {
 		for _, m := range g.members {
 			m.assignment = nil
 			if s.respondToSync(m, syncError(m.sync.version, codeRebalanceInProgress)) {
-				s.touch(g, m) // time spent waiting for the coordinator does not count against the session
+				s.touch(g, m) // restart the session timer, because time spent waiting for the coordinator must not count against it
 			}
 		}
 	}

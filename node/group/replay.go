@@ -35,7 +35,9 @@ func (s *Shard) Replay(offset, producer int64, key, value []byte) error {
 	return nil
 }
 
-// ReplayMarker ends a producer's transaction.
+// ReplayMarker applies the marker that ends a producer's transaction. A commit marker turns the transaction's
+// pending offsets into committed ones, except where a later record has overridden them. An abort marker drops
+// them.
 func (s *Shard) ReplayMarker(producer int64, commit bool) {
 	for _, k := range sortedOffsets(s.txns[producer]) {
 		g := s.group(k.Group)

@@ -29,7 +29,7 @@ func (s *Shard) scheduleRetention() {
 
 // sweep collects the tombstones of one batch.
 type sweep struct {
-	scanned int // offsets examined for expiry
+	scanned int // the number of offsets that were examined for expiry
 	records []Record
 	bytes   int // the total size of the keys
 	offsets int

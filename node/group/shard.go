@@ -12,8 +12,8 @@ import (
 	"seedlog/node/event"
 )
 
-// Shard is the groups and offsets of one partition of __consumer_offsets. It is used by one
-// task at a time.
+// Shard holds the groups and committed offsets of one partition of __consumer_offsets. Only one task may use
+// it at a time.
 type Shard struct {
 	cfg    Config
 	rand   *rand.Rand
@@ -32,13 +32,14 @@ type Shard struct {
 	fx             Effects
 	// deadlines holds the running timers of consumer, share and streams groups and of their members.
 	deadlines map[TimerKey]clock.Instant
-	bytes     int64         // estimated memory
-	warnAt    clock.Instant // the earliest time for the next MemoryExhausted
+	bytes     int64         // the estimated memory use of the shard
+	warnAt    clock.Instant // the earliest time at which to emit the next MemoryExhausted warning
 	// Unserved counts the replayed records that were skipped because this release does not support their kind.
 	Unserved int64
 }
 
-// stage holds proposed records between Handle and Appended or Refused.
+// stage holds the records that the shard has asked its caller to append, until the caller reports the outcome
+// by calling Appended or Refused.
 type stage struct {
 	records []Record
 	// producer is the producer whose transaction the records belong to, or nil outside a transaction.
@@ -61,8 +62,8 @@ func NewShard(cfg Config, r *rand.Rand) *Shard {
 // SetConfig changes the settings. Running timers keep their deadlines.
 func (s *Shard) SetConfig(cfg Config) { s.cfg = cfg }
 
-// Handle decides one command. If the effects have records, the caller appends them and
-// calls Appended or Refused next.
+// Handle processes one command, and returns the effects for the caller to carry out. If they include records,
+// the caller must append those and then call Appended or Refused.
 func (s *Shard) Handle(c Command, now Now) Effects {
 	s.begin(now)
 	switch c := c.(type) {
@@ -306,7 +307,10 @@ func (s *Shard) expired(k TimerKey) {
 		s.expireMember(h, k)
 		return
 	}
-	delete(s.deadlines, k) // a timer can outlive its group, if it was set for an assignment whose member record is lost
+	// The group may have been deleted while s.deadlines still has this timer. That happens if the log lost a
+	// member's own record but kept its assignment record, because a timer is then set for a member that does not
+	// exist.
+	delete(s.deadlines, k)
 	if g == nil {
 		return
 	}

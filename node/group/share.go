@@ -21,7 +21,8 @@ type ShareHeartbeat struct {
 	Req        *kmsg.ShareGroupHeartbeatRequest
 }
 
-// ShareDescribe requests one share group. The reply is a kmsg.ShareGroupDescribeResponseGroup.
+// ShareDescribe asks for the description of one share group. The reply is a
+// kmsg.ShareGroupDescribeResponseGroup.
 type ShareDescribe struct {
 	Ticket Ticket
 	Group  string
@@ -66,7 +67,8 @@ func (s *Shard) beginShare(id string) *sharegroup.Change {
 	return sharegroup.New(id).Begin(s.shareEnv(id))
 }
 
-// changeShareGroup calls decide(), which cannot fail, and proposes the resulting records for the log.
+// changeShareGroup lets decide() change the share group with this id, and proposes the resulting records for
+// the log. It is for decisions that cannot fail. st holds the callbacks for the proposal's outcome.
 func (s *Shard) changeShareGroup(id string, decide func(*sharegroup.Change), st step) {
 	ch := s.beginShare(id)
 	decide(ch)

@@ -202,8 +202,9 @@ func TestShareGroupRefusesOffsetCommits(t *testing.T) {
 	h.expect("transactional", errName(h.shard.checkTxnCommit(req)), "GROUP_ID_NOT_FOUND")
 }
 
-// The record lists a partition as both initializing and initialized. Kafka leaves such a record if a failure
-// interrupts its change of a start offset.
+// The test replays a record that lists a partition as both initializing and initialized. Kafka leaves such a
+// record if a failure interrupts its change of a start offset. The group must treat the partition as
+// initialized, and start no job.
 func TestInitializedPartitionIsNotInitializedAgain(t *testing.T) {
 	const topic = "02" + "01000000000000000000000000000000" + "0274" + "0200000000" + "00"
 	key, _ := hex.DecodeString("000f000167")

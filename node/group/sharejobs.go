@@ -22,8 +22,9 @@ type ShareJob struct {
 	sharegroup.Job
 }
 
-// ShareJobDone has one result for each partition of a job. A result with FENCED_STATE_EPOCH has the
-// stored state epoch, if that could be read.
+// ShareJobDone reports the end of a job, with one result for each partition. A result with the error
+// FENCED_STATE_EPOCH also carries the state epoch that the share coordinator has stored, if that epoch could
+// be read.
 type ShareJobDone struct {
 	Job     ShareJob
 	Results []sharestate.Result
@@ -32,7 +33,9 @@ type ShareJobDone struct {
 func (ShareJob) isAction()      {}
 func (ShareJobDone) isCommand() {}
 
-// The timers of a share group.
+// The timers of a share group. timerNextJob starts the next pending job. timerWaiters fails the requests that
+// have waited too long for a job. timerCheck starts a job that checks the initialized partitions with the
+// share coordinator.
 const (
 	timerNextJob = "next job"
 	timerWaiters = "waiters"
@@ -86,9 +89,8 @@ func (g *hostedShare) wake(s *Shard, k TimerKey) {
 	}
 }
 
-// afterHeartbeat starts the group's timerCheck, unless that timer is already running. `recorded` is true if
-// the heartbeat wrote records. Those records may call for a new job, so afterHeartbeat then also calls
-// g.proceed.
+// afterHeartbeat starts the group's timerCheck, unless that timer is already running. If the heartbeat wrote
+// records (the "recorded" argument), it also starts any job that those records call for.
 func (g *hostedShare) afterHeartbeat(s *Shard, recorded bool) {
 	if _, scheduled := s.deadlines[g.timer(timerCheck)]; !scheduled {
 		s.setDeadline(g.timer(timerCheck), s.cfg.Share.InitializeRetryMs)

@@ -14,15 +14,15 @@ import (
 type State uint8
 
 const (
-	// Empty has no members; it may have offsets.
+	// Empty means that the group has no members. It may still have committed offsets.
 	Empty State = iota
 	// PreparingRebalance waits for the members to (re)join.
 	PreparingRebalance
 	// CompletingRebalance waits for the leader's assignment.
 	CompletingRebalance
-	// Stable has an assignment.
+	// Stable means that the rebalance is over and the group has an assignment.
 	Stable
-	// Dead is a group that does not exist.
+	// Dead is the state reported for a group that does not exist.
 	Dead
 )
 
@@ -33,7 +33,8 @@ func (s State) String() string {
 // consumerType is the protocol type whose subscriptions the coordinator can read.
 const consumerType = consumer.ProtocolType
 
-// waiter is a parked JoinGroup or SyncGroup.
+// waiter is a JoinGroup or SyncGroup request that is parked, meaning that its response is held back until the
+// rebalance advances.
 type waiter struct {
 	ticket  Ticket
 	version int16
@@ -99,21 +100,22 @@ type stored struct {
 type group struct {
 	id string
 
-	// durable is the group's last GroupMetadataValue, or nil. The following fields are derived from this value. If
-	// the log rejects a change, Shard.Refused resets them to it.
+	// durable is the group's last GroupMetadataValue, or nil. The fields below are derived from this value, and
+	// Shard.Refused derives them from it again if the log rejects a change.
 	durable      []byte
 	generation   int32
-	protocolType string  // empty: a group that only holds offsets
+	protocolType string  // "" if the group only holds offsets
 	protocol     *string // nil while the group is empty
 	leader       string  // "" if there is no leader
-	stateAtMs    int64   // -1: unknown
+	stateAtMs    int64   // the time of the last state change, in Unix milliseconds, or -1 if unknown
 	subscribed   []string
 	subscribedOK bool // the subscriptions could be parsed, and g.subscribed holds their sorted topics
 
 	offsets map[topicPartition]stored
 	// open counts the pending offsets of each producer with an open transaction.
 	open map[int64]int
-	// deleting holds the sorted offsets that remain while the group is deleted in several batches.
+	// deleting caches the sorted keys of the offsets that still need a tombstone, while a large group is being
+	// deleted in several batches.
 	deleting []OffsetKey
 	// cores holds the state machine of a consumer, share or streams group, whose classic fields stay empty. It
 	// normally has at most one element. There can be more if the group has changed its type, and compaction
@@ -121,7 +123,8 @@ type group struct {
 	cores []hosted
 	// bytes is the memory charged for the group, without its offsets.
 	bytes int64
-	// longestPending is the length of the longest id that pendingJoin has held.
+	// longestPending is the length of the longest member ID that pendingJoin has held. It is used to estimate the
+	// memory of that map.
 	longestPending int
 
 	// Soft state.

@@ -14,7 +14,7 @@ import (
 type subtopology = kmsg.StreamsGroupHeartbeatRequestTopologySubtopology
 
 // streamsHost returns a test host with the topics "t" and "log", of four partitions each. Its streams groups
-// are assigned without delay.
+// get their assignments without delay, with the given number of standby replicas per task.
 func streamsHost(t failer, standbys int32) *host {
 	h := consumerHost(t)
 	h.cfg.Streams.InitialRebalanceDelayMs, h.cfg.Streams.AssignmentIntervalMs, h.cfg.Streams.StandbyReplicas = 0, 0, standbys
@@ -125,7 +125,7 @@ func TestOldEpochCommitsOnlyForTasksHeldSince(t *testing.T) {
 	a.expectCommit(2, 3, "ok")
 	c.send(c.request())
 	d.send(d.request())
-	a.expect("3 [0] []") // one revocation ends and the next begins
+	a.expect("3 [0] []") // thread a confirms that it has released tasks 2 and 3, and is now told to release task 1
 	h.boot()
 	a.expectCommit(2, 0, "ok")
 	a.expectCommit(2, 1, "ok")

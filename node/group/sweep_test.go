@@ -37,7 +37,7 @@ func TestSweepsOfManyBatchesDeleteExactlyTheirOffsets(t *testing.T) {
 	left("after the topic's deletion", "map[kept:map[a:2100 b:2100 c:2100]]")
 
 	h.do(Delete{Ticket: h.ticket("delete"), Group: "a"})
-	h.commitMany("a", "early", 1) // sorts before the offsets that remain to be deleted
+	h.commitMany("a", "early", 1) // the deletion is only partly done, and topic "early" sorts before the offsets that are left
 	for range 2 {
 		h.do(Delete{Ticket: h.ticket("delete"), Group: "a"})
 	}

@@ -61,7 +61,7 @@ func play(t *testing.T, text string) string {
 	return out.String()
 }
 
-// args are the name=value words of a step.
+// args holds the name=value arguments on one input line of a transcript.
 type args map[string]string
 
 func (a args) str(name, def string) string {

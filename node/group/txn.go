@@ -15,7 +15,7 @@ type TxnCommit struct {
 
 func (TxnCommit) isCommand() {}
 
-// Producer is the owner of a transactional batch.
+// Producer identifies the producer whose transaction a batch belongs to.
 type Producer struct {
 	ID    int64
 	Epoch int16

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Field is a tagged field with a value of type V.
+// Field is the tag number of a tagged field whose value is a V, encoded as JSON.
 type Field[V any] uint32
 
 const (
@@ -20,11 +20,11 @@ const (
 	AllReports Field[[]Report] = 10041
 )
 
-// Limits for [Field.Get].
+// Size limits to pass to [Field.Get].
 const (
-	// RequestMaxBytes is the largest value that a node decodes.
+	// RequestMaxBytes is the maximum size of a field's JSON that a node decodes from a request.
 	RequestMaxBytes = 64 << 10
-	// ResponseMaxBytes is the largest value that the command-line tool decodes.
+	// ResponseMaxBytes is the maximum size of a field's JSON that the command-line tool decodes from a response.
 	ResponseMaxBytes = 64 << 20
 )
 
@@ -62,11 +62,12 @@ type Condition struct {
 // MaxConditions is the maximum number of conditions in a Report.
 const MaxConditions = 20
 
-// Report is the state of one node.
+// Report describes one node's health: its operations that keep failing, and the files that it keeps only for
+// an operator.
 type Report struct {
 	Node  int32       `json:"node"`
 	Stuck []Condition `json:"stuck,omitempty"`
-	// Omitted counts the conditions that did not fit.
+	// Omitted counts the conditions that were left out of Stuck to keep the report small.
 	Omitted  int           `json:"omitted,omitempty"`
 	SetAside SetAsideTotal `json:"setAside,omitzero"`
 }

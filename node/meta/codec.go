@@ -29,7 +29,7 @@ type codec struct {
 	decoding bool
 	version  int16
 	buf      []byte // encoding: what was written; decoding: the input
-	pos      int    // decoding: next byte
+	pos      int    // when decoding, the position in buf of the next byte to read
 	err      error
 }
 
@@ -118,7 +118,7 @@ func (c *codec) int64(p *int64) {
 	}
 }
 
-// float64 copies the bits without floating-point arithmetic.
+// float64 encodes or decodes the raw IEEE 754 bits of a float, without any floating-point arithmetic.
 func (c *codec) float64(p *float64) {
 	v := int64(math.Float64bits(*p))
 	c.int64(&v)
@@ -253,7 +253,8 @@ func (c *codec) tags(list ...tag) {
 	}
 }
 
-// field decodes one tagged field, which must fill its size exactly.
+// field decodes the value of the tagged field with the given id. Decoding fails unless the value has exactly
+// the given size in bytes.
 func (c *codec) field(id uint64, size int, list []tag) {
 	if size > len(c.buf)-c.pos {
 		c.fail("tag longer than the record")

@@ -164,7 +164,7 @@ func TestUnknownTagsOfAKnownVersionAreSkipped(t *testing.T) {
 }
 
 func TestParsingIsBoundedByTheInput(t *testing.T) {
-	// A partition whose list of replicas claims 2^28 elements.
+	// Encode a truncated PartitionRecord whose list of replicas claims to have about 2^28 elements.
 	b := append(unhex(t, "01 03 00  00000000"), make([]byte, 16)...)
 	b = append(b, 0x80, 0x80, 0x80, 0x80, 0x01)
 	if n := testing.AllocsPerRun(10, func() { _, _ = ParseRecord(b) }); n > 30 {

@@ -20,7 +20,7 @@ type Delta struct {
 	Deleted []UUID
 	// Brokers holds the IDs of the registered, changed and unregistered brokers, in ascending order.
 	Brokers []int32
-	// Configs are the resources whose configuration changed, by type and name.
+	// Configs lists the resources whose configuration changed, sorted by type and name.
 	Configs []ConfigResource
 	// Features is set if a finalized feature level changed.
 	Features bool
@@ -125,7 +125,7 @@ func ReservedUUID(id UUID) bool {
 // UUIDString is Kafka's text form of an id: URL-safe base64 without padding.
 func UUIDString(id UUID) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
-// ParseUUID reads Kafka's text form.
+// ParseUUID parses an ID in Kafka's text form, as [UUIDString] writes it.
 func ParseUUID(s string) (UUID, error) {
 	b, err := base64.RawURLEncoding.DecodeString(s)
 	if err != nil || len(b) != 16 {

@@ -19,12 +19,12 @@ const (
 // Levels of metadata.version.
 const (
 	MetadataVersion39IV0 = 21 // the oldest that kraft.version 1 works with
-	MetadataVersion40IV1 = 23 // eligible leader replicas
+	MetadataVersion40IV1 = 23 // adds eligible leader replicas
 	MetadataVersion40IV3 = 25 // the newest of Kafka 4.0
 	MetadataVersion41IV1 = 27 // the newest of Kafka 4.1
-	MetadataVersion43IV0 = 30 // cordoned log directories
-	MetadataVersion44IV1 = 32 // CIDR ranges in ACLs
-	MetadataVersion44IV2 = 33 // UnregisterController; the newest of Kafka 4.4
+	MetadataVersion43IV0 = 30 // adds cordoned log directories
+	MetadataVersion44IV1 = 32 // adds CIDR ranges in ACLs
+	MetadataVersion44IV2 = 33 // adds UnregisterController; the newest level of Kafka 4.4
 
 	// DefaultMetadataVersion is the metadata.version of a new cluster. Kafka 4.0 and later can read it.
 	DefaultMetadataVersion = MetadataVersion40IV3
@@ -35,7 +35,7 @@ const (
 	KRaftVersion = 1
 )
 
-// supported lists the levels at which this build runs.
+// supported lists, for each feature, the range of levels that this build supports.
 var supported = [...]FeatureRange{
 	{ELRVersionFeature, 0, 1},
 	{GroupVersionFeature, 0, 1},
@@ -69,7 +69,7 @@ func (l Levels) UpTo(feature string, max int16) Levels {
 	return out
 }
 
-// Newest is the highest level of a feature.
+// Newest returns the highest level of the feature that l supports, or 0 if l does not list the feature.
 func (l Levels) Newest(feature string) int16 {
 	for _, f := range l {
 		if f.Name == feature {
@@ -121,8 +121,8 @@ func (i *Image) CheckFeatures(served Levels) error {
 	return nil
 }
 
-// CheckServed returns the first error of [Image.Obstacles], or nil. If there is an error, the node must not
-// start, because it would drop or ignore metadata that it does not support.
+// CheckServed returns an error if the image uses anything that a node with the given feature levels cannot
+// serve (see [Image.Obstacles]). Such a node must not start, because it would drop or ignore that metadata.
 func (i *Image) CheckServed(served Levels) error {
 	if list := i.Obstacles(served); len(list) > 0 {
 		return list[0]
@@ -137,7 +137,7 @@ var initialLevels = [...]struct {
 	level, since int16
 }{
 	{ELRVersionFeature, DefaultELRVersion, MetadataVersion40IV1},
-	{GroupVersionFeature, 1, 22},       // 4.0-IV0
+	{GroupVersionFeature, 1, 22},       // metadata.version 22 is 4.0-IV0
 	{ShareVersionFeature, 2, 31},       // 4.4-IV0
 	{ShareVersionFeature, 1, 28},       // 4.2-IV0
 	{StreamsVersionFeature, 1, 29},     // 4.2-IV1
@@ -171,22 +171,23 @@ func featureRecords(metadataVersion int16, levelOf func(feature string) int16) [
 	return records
 }
 
-// RegisterBrokerVersion returns the schema version for a finalized metadata.version.
+// RegisterBrokerVersion returns the schema version of RegisterBrokerRecord for a finalized metadata.version.
 func RegisterBrokerVersion(metadataVersion int16) int16 {
 	switch {
 	case metadataVersion >= MetadataVersion43IV0:
 		return 4
-	case metadataVersion >= 17: // 3.7-IV2: directories
+	case metadataVersion >= 17: // 3.7-IV2 added log directories
 		return 3
-	case metadataVersion >= 8: // 3.4-IV0: ZooKeeper migration
+	case metadataVersion >= 8: // 3.4-IV0 added the ZooKeeper migration flag
 		return 2
-	case metadataVersion >= 7: // 3.3-IV3: controlled shutdown
+	case metadataVersion >= 7: // 3.3-IV3 added the controlled shutdown flag
 		return 1
 	}
 	return 0
 }
 
-// BrokerRegistrationChangeVersion is the schema version for a finalized metadata.version.
+// BrokerRegistrationChangeVersion returns the schema version of BrokerRegistrationChangeRecord for a finalized
+// metadata.version.
 func BrokerRegistrationChangeVersion(metadataVersion int16) int16 {
 	switch {
 	case metadataVersion >= MetadataVersion43IV0:

@@ -11,8 +11,9 @@ const GroupTypesFeature = "seedlog.group.types.version"
 // WithGroupTypes returns the levels with GroupTypesFeature added.
 func (l Levels) WithGroupTypes() Levels { return l.with(FeatureRange{GroupTypesFeature, 0, 1}) }
 
-// ServesGroupTypes reports whether a broker really serves the levels of share.version and streams.version that
-// it lists.
+// ServesGroupTypes reports whether a broker that registered with the levels l really serves the share and
+// streams groups that l advertises. That holds for a Seedlog broker that lists [GroupTypesFeature], and for a
+// Kafka broker.
 func (l Levels) ServesGroupTypes() bool { return l.Newest(GroupTypesFeature) > 0 || l.ofKafka() }
 
 // ShareGroupsEnabled reports whether share.version is at least 1 and every broker serves it.
@@ -28,8 +29,9 @@ func (i *Image) enabled(feature string, level int16) bool {
 	return !i.oldBroker && i.Feature(feature) >= level
 }
 
-// StreamsUsedTag is the tagged field of BrokerHeartbeat, without content, by which a broker reports that
-// it has served a streams group. Kafka and earlier releases skip it.
+// StreamsUsedTag is an empty tagged field of BrokerHeartbeat, by which a broker reports that it has served a
+// streams group. The controller then writes [StreamsUsedRecord]. Kafka and earlier Seedlog releases skip the
+// field.
 const StreamsUsedTag = 10003
 
 const streamsUsedSetting = "seedlog.streams.groups.used"

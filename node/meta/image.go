@@ -11,7 +11,7 @@ import (
 // Image is the cluster's metadata after a prefix of the metadata log. It and everything
 // reachable from it never change; any task may read it.
 type Image struct {
-	// Offset is the last offset of the log that the image contains, or -1.
+	// Offset is the offset of the last metadata record that the image includes, or -1 if there is none.
 	Offset int64
 	// Epoch is the leader epoch of that offset.
 	Epoch int32
@@ -31,7 +31,7 @@ type Image struct {
 	producerIDs ProducerIdsRecord
 	zkMigration *ZkMigrationStateRecord
 	partitions  int
-	oldBroker   bool // see BrokerWithoutGroupTypes
+	oldBroker   bool // caches whether BrokerWithoutGroupTypes finds such a broker
 
 	// pending holds the records of the open metadata transaction, which are not applied yet.
 	pending []Record
@@ -69,7 +69,7 @@ type Topic struct {
 
 // Partition is the state of one partition of an image.
 type Partition struct {
-	Replicas            []int32 // the preferred leader first
+	Replicas            []int32 // the first replica is the preferred leader
 	ISR                 []int32
 	ELR                 []int32 // eligible leader replicas (KIP-966)
 	LastKnownELR        []int32
@@ -89,7 +89,7 @@ type Partition struct {
 // Broker is a registered broker.
 type Broker struct {
 	ID                   int32
-	Epoch                int64 // the offset of its registration
+	Epoch                int64 // the broker epoch: the metadata log offset of the broker's registration
 	IncarnationID        UUID
 	Endpoints            []Endpoint
 	Features             []FeatureRange
@@ -139,7 +139,7 @@ func (r ConfigResource) compare(o ConfigResource) int {
 
 func (r ConfigResource) String() string { return fmt.Sprintf("resource type %d %q", r.Type, r.Name) }
 
-// Config is the configuration set on one resource, in the order of names.
+// Config holds the configuration entries that are set on one resource, sorted by name.
 type Config []ConfigEntry
 
 // ConfigEntry is one key with its value.
@@ -247,7 +247,7 @@ func (i *Image) Controller(id int32) *RegisterControllerRecord {
 // Controllers visits the registered controllers in the order of ids.
 func (i *Image) Controllers() iter.Seq[*RegisterControllerRecord] { return values(&i.controllers) }
 
-// Config returns what is set on a resource; empty if nothing is.
+// Config returns the configuration entries that are set on a resource, if any.
 func (i *Image) Config(t ResourceType, name string) Config {
 	c, _ := i.configs.get(ConfigResource{t, name})
 	return c
@@ -256,7 +256,8 @@ func (i *Image) Config(t ResourceType, name string) Config {
 // Configs visits the resources that have at least one config entry, ordered by type and name.
 func (i *Image) Configs() iter.Seq2[ConfigResource, Config] { return i.configs.all() }
 
-// NextProducerID is the first producer id that was never given out in a block.
+// NextProducerID returns the producer ID at which the next block of IDs that the controller allocates will
+// start.
 func (i *Image) NextProducerID() int64 { return i.producerIDs.NextProducerID }
 
 // InTransaction reports whether a metadata transaction is open.

@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// draw returns a random record that is valid after img.
+// draw returns a random metadata record that can validly be applied to img.
 func draw(t *rapid.T, img *Image) Record {
 	id := func(n int) UUID { return UUID{0: 1, 15: byte(n)} }
 	names := rapid.IntRange(0, 5)
@@ -122,7 +122,7 @@ func TestImageIsTheReplayOfItsSnapshot(t *testing.T) {
 	})
 }
 
-// apply is Apply for tests that expect no error.
+// apply applies the record bodies to img, and returns the new image and the delta. An error fails the test.
 func apply(t *testing.T, img *Image, bodies ...Body) (*Image, *Delta) {
 	t.Helper()
 	var records []Record
@@ -143,7 +143,7 @@ func TestEveryRecordTypeIsKeptBySnapshots(t *testing.T) {
 		case *UnregisterBrokerRecord, *UnregisterControllerRecord, *FenceBrokerRecord, *UnfenceBrokerRecord, *BrokerRegistrationChangeRecord,
 			*RemoveTopicRecord, *RemoveAccessControlEntryRecord, *RemoveUserScramCredentialRecord, *RemoveDelegationTokenRecord, *ClearElrRecord,
 			*NoOpRecord, *BeginTransactionRecord, *EndTransactionRecord, *AbortTransactionRecord:
-			continue // changes and removals leave no record of their own
+			continue // these record types never appear in a snapshot
 		case *PartitionRecord, *PartitionChangeRecord:
 			img, _ = apply(t, img, &TopicRecord{"t", UUID{1}}, &PartitionRecord{TopicID: UUID{1}}, &PartitionRecord{TopicID: UUID{1}, PartitionID: 1})
 		case *ClientQuotaRecord:

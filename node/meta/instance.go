@@ -11,13 +11,14 @@ const (
 // InstanceID is a random ID of this metadata log. It is empty until tiered storage is enabled.
 func (i *Image) InstanceID() string { return i.hiddenSetting(instanceIDSetting) }
 
-// RestoreID identifies the restore that created the cluster. It is empty for other clusters.
+// RestoreID identifies the restore from a backup that created this cluster. It is empty if the cluster was not
+// created by a restore.
 func (i *Image) RestoreID() string { return i.hiddenSetting(restoreIDSetting) }
 
-// InstanceIDRecord sets [Image.InstanceID].
+// InstanceIDRecord returns the metadata record that sets [Image.InstanceID].
 func InstanceIDRecord(id string) Record { return hiddenRecord(instanceIDSetting, id) }
 
-// RestoreIDRecord sets [Image.RestoreID].
+// RestoreIDRecord returns the metadata record that sets [Image.RestoreID].
 func RestoreIDRecord(id string) Record { return hiddenRecord(restoreIDSetting, id) }
 
 func (i *Image) hiddenSetting(name string) string {

@@ -10,7 +10,7 @@ const MovesFeature = "seedlog.moves.version"
 // true.
 const WritableMovesTag = 10050
 
-// WithMoves returns the levels with MovesFeature added.
+// WithMoves returns the supported feature ranges l with MovesFeature added.
 func (l Levels) WithMoves() Levels { return l.with(FeatureRange{MovesFeature, 0, 1}) }
 
 // MovesPauseWrites reports whether any registered broker lacks MovesFeature. Kafka and earlier Seedlog

@@ -7,17 +7,20 @@ import (
 	"strings"
 )
 
-// The facts in this file protect the contents of the object store. They are stored as config settings of the
-// nonexistent broker -1; grouphash.go explains why.
+// To protect the object store's contents, the metadata records which brokers have used the store and when
+// topics were deleted. Both are stored as config settings of the nonexistent broker -1. No client can change
+// those settings, and Kafka preserves them without acting on them.
 const (
 	storeUserPrefix    = "seedlog.store.user."
 	deletedTopicPrefix = "seedlog.deleted.topic."
-	// deletedTopicsKept is how many deletions the metadata remembers from before the latest DeleteTopics request.
+	// deletedTopicsKept is how many earlier topic deletions the metadata keeps when a DeleteTopics request records
+	// new ones.
 	deletedTopicsKept = 1000
 )
 
-// StoreUsedTag is the tagged field of BrokerHeartbeat by which a broker corrects [Image.UsedStore]. The field has
-// one byte, which is 1 for true.
+// StoreUsedTag is the tagged field of BrokerHeartbeat in which a broker reports whether it has used the object
+// store. The broker sends it only if [Image.UsedStore] says otherwise. The field has one byte, which is 1 for
+// true.
 const StoreUsedTag = 10004
 
 // UsedStore reports whether a broker has reported that it has used the cluster's object store.
@@ -25,7 +28,8 @@ func (i *Image) UsedStore(broker int32) bool {
 	return i.hiddenSetting(storeUserPrefix+strconv.Itoa(int(broker))) == "true"
 }
 
-// UsedStoreRecord sets [Image.UsedStore].
+// UsedStoreRecord returns the metadata record that stores whether a broker has used the object store; see
+// [Image.UsedStore].
 func UsedStoreRecord(broker int32, used bool) Record {
 	return hiddenRecord(storeUserPrefix+strconv.Itoa(int(broker)), strconv.FormatBool(used))
 }

@@ -1,7 +1,7 @@
 package meta
 
-// Obstacles lists everything in the image that a node with the given levels cannot serve. Feature
-// levels come first.
+// Obstacles returns an error for each part of the image that a node cannot serve if it supports only the given
+// feature levels. Errors about unsupported feature levels come first.
 func (i *Image) Obstacles(served Levels) (list []error) {
 	for name, level := range i.features.all() {
 		if err := served.Check(name, level); err != nil {

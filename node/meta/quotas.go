@@ -35,7 +35,8 @@ func (q *Quotas) All() iter.Seq[*ClientQuotaRecord] {
 	return values(&q.records)
 }
 
-// QuotaKey identifies a quota of an entity, whatever the order of the entity's parts.
+// QuotaKey returns a map key for the named quota of an entity. The key does not depend on the order of the
+// entity's parts, such as user and client ID.
 func QuotaKey(name string, entity []QuotaEntity) string {
 	c := codec{}
 	c.string(&name)

@@ -55,16 +55,16 @@ func (c *codec) featureRanges(p *[]FeatureRange) {
 // log is the broker epoch.
 type RegisterBrokerRecord struct {
 	BrokerID             int32
-	IsMigratingZkBroker  bool // version 2
+	IsMigratingZkBroker  bool // since record version 2
 	IncarnationID        UUID
 	BrokerEpoch          int64
 	Endpoints            []Endpoint
 	Features             []FeatureRange
 	Rack                 *string
 	Fenced               bool
-	InControlledShutdown bool   // version 1
-	LogDirs              []UUID // version 3
-	CordonedLogDirs      []UUID // version 4: nil until the broker reports them
+	InControlledShutdown bool   // since record version 1
+	LogDirs              []UUID // since record version 3
+	CordonedLogDirs      []UUID // since record version 4; nil until the broker reports its cordoned directories
 }
 
 func (*RegisterBrokerRecord) Key() int16        { return 0 }
@@ -140,9 +140,9 @@ type BrokerRegistrationChangeRecord struct {
 	BrokerID             int32
 	BrokerEpoch          int64
 	Fenced               int8   // -1 unfenced, 0 unchanged, 1 fenced
-	InControlledShutdown int8   // version 1: 0 unchanged, 1 shutting down
-	LogDirs              []UUID // version 2: empty is unchanged
-	CordonedLogDirs      []UUID // version 3: nil is unchanged
+	InControlledShutdown int8   // since record version 1; 0 means unchanged, 1 means shutting down
+	LogDirs              []UUID // since record version 2; empty means unchanged
+	CordonedLogDirs      []UUID // since record version 3; nil means unchanged
 }
 
 func (*BrokerRegistrationChangeRecord) Key() int16        { return 17 }

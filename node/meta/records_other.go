@@ -213,7 +213,8 @@ func (r *RemoveDelegationTokenRecord) walk(c *codec) {
 	c.tags()
 }
 
-// ZkMigrationStateRecord is left by clusters that came from ZooKeeper.
+// ZkMigrationStateRecord holds the state of a migration from ZooKeeper. It can occur in metadata logs that
+// Kafka wrote.
 type ZkMigrationStateRecord struct {
 	State int8
 }

@@ -1,6 +1,6 @@
 package meta
 
-// TopicRecord adds a topic without partitions.
+// TopicRecord adds a topic. Its partitions are added separately, by PartitionRecords.
 type TopicRecord struct {
 	Name    string
 	TopicID UUID
@@ -80,7 +80,7 @@ type PartitionChangeRecord struct {
 	Replicas               []int32
 	RemovingReplicas       []int32
 	AddingReplicas         []int32
-	LeaderRecoveryState    int8 // RecoveryUnchanged, 0 or 1
+	LeaderRecoveryState    int8 // RecoveryUnchanged, 0 (RECOVERED) or 1 (RECOVERING)
 	EligibleLeaderReplicas []int32
 	LastKnownELR           []int32
 	Directories            []UUID

@@ -38,7 +38,7 @@ func (i *Image) Recovery() Recovery {
 	if id == "" {
 		return Recovery{}
 	}
-	generation, _ := strconv.ParseInt(i.hiddenSetting(recoveryGenerationSetting), 10, 32) // always set if the ID is
+	generation, _ := strconv.ParseInt(i.hiddenSetting(recoveryGenerationSetting), 10, 32) // RecoveryRecords writes it with the ID
 	offset, _ := strconv.ParseInt(i.hiddenSetting(recoveryOffsetSetting), 10, 64)
 	return Recovery{id, int32(generation), offset}
 }

@@ -108,7 +108,8 @@ func (i *Image) featureList() []ConfigEntry {
 	return out
 }
 
-// others encodes the metadata that Delta.Other covers.
+// others encodes the metadata whose changes only set Delta.Other, such as controller registrations, so that
+// two images can be compared by their bytes.
 func (i *Image) others() []byte {
 	var b []byte
 	add := func(r Record) bool {

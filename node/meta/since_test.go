@@ -7,7 +7,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The delta to a snapshot lists exactly what the missed records changed.
+// A node that installs a snapshot skips the records between its old image and the snapshot. The delta from
+// Image.Since must list exactly what those records changed.
 func TestTheDeltaToASnapshotListsExactlyTheChanges(t *testing.T) {
 	topic := func(n byte) (UUID, string) { return UUID{n}, string(rune('a' + n)) }
 	resources := []ConfigResource{{TopicResource, "a"}, {TopicResource, "b"}, {BrokerResource, ""}, {BrokerResource, "1"}}

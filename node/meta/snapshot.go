@@ -66,7 +66,7 @@ func (i *Image) writeTopics(yield func(Record) bool) bool {
 	return true
 }
 
-// Record is the record that recreates the partition.
+// Record returns the PartitionRecord that recreates p under the given topic ID and partition index.
 func (p *Partition) Record(topic UUID, partition int32) *PartitionRecord {
 	return &PartitionRecord{
 		PartitionID: partition, TopicID: topic, Replicas: p.Replicas, ISR: p.ISR,

@@ -34,7 +34,7 @@ const (
 	Create Action = "create"
 	// AddPattern makes the cluster mirror all present and future topics that match Request.Pattern.
 	AddPattern Action = "add-pattern"
-	// RemovePattern reverses AddPattern. The mirrors that exist already continue.
+	// RemovePattern reverses AddPattern. The mirrors that the pattern has already created keep copying.
 	RemovePattern Action = "remove-pattern"
 	// Match lists the topics of Request.Source that match Request.Pattern, and changes nothing.
 	Match Action = "match"
@@ -82,7 +82,8 @@ type Response struct {
 	Problems []Problem `json:"problems,omitempty"`
 }
 
-// ErrUnsupported means that the broker ignored the Request.
+// ErrUnsupported means that the broker's response lacks ResponseField, so the broker does not support
+// mirroring.
 var ErrUnsupported = errors.New("the broker does not support mirroring")
 
 // Decode returns the Response in a broker's message. The error is ErrUnsupported, a *kerr.Error or Response.Error.

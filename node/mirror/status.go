@@ -32,20 +32,20 @@ const (
 	Connecting   Condition = "connecting"   // the leader has not yet compared its log with the source's
 	Stopped      Condition = "stopped"      // the topic's State is not Mirroring
 	Offline      Condition = "offline"      // the mirror's partition has no leader that responds and can write
-	Unconfigured Condition = "unconfigured" // the leader's settings do not define the source
+	Unconfigured Condition = "unconfigured" // the leader's broker has no mirror.source.NAME.* settings for the source
 	Unreachable  Condition = "unreachable"  // the source does not respond, or has no leader for the partition
 	Denied       Condition = "denied"       // TLS, SASL or an ACL of the source refuses access
 	Missing      Condition = "missing"      // the source does not have the topic or partition
-	Recreated    Condition = "recreated"    // the source has another cluster ID or topic ID than before
+	Recreated    Condition = "recreated"    // the source's cluster ID or topic ID has changed
 	Truncated    Condition = "truncated"    // the source's log ends below the mirror's
-	Diverged     Condition = "diverged"     // the source has other records at offsets that were copied
+	Diverged     Condition = "diverged"     // the source now has different records at offsets that were already copied
 	Overtaken    Condition = "overtaken"    // the source has deleted records before they were copied
-	Outdated     Condition = "outdated"     // the source may have removed tombstones or markers before they were copied
-	Unreadable   Condition = "unreadable"   // the source sends invalid batches, or is too old
+	Outdated     Condition = "outdated"     // compaction in the source may have removed tombstones or transaction markers before they were copied
+	Unreadable   Condition = "unreadable"   // the source sends invalid batches, or its Kafka version is too old
 	Stalled      Condition = "stalled"      // the mirror lags and makes no progress, although nothing reports an error
 )
 
-// Failing reports whether the condition needs attention if it lasts.
+// Failing reports whether c is a failure. A failure needs an operator's attention if it persists.
 func (c Condition) Failing() bool { return c != Copying && c != Connecting && c != Stopped }
 
 // Topic describes one mirror.
@@ -55,7 +55,7 @@ type Topic struct {
 	Error  *Error `json:"error,omitempty"`
 	Source string `json:"source,omitempty"`
 	State  State  `json:"state,omitempty"`
-	// Failure explains the state Failed.
+	// Failure gives the reason if State is Failed.
 	Failure string `json:"failure,omitempty"`
 	// Waiting says what a promotion still waits for.
 	Waiting string `json:"waiting,omitempty"`
@@ -66,7 +66,8 @@ type Topic struct {
 	AbortedCount int           `json:"abortedCount,omitempty"`
 }
 
-// MaxAborted is the maximum length of Topic.Aborted. The brokers log every aborted transaction.
+// MaxAborted is the maximum length of Topic.Aborted. The brokers log every aborted transaction, including
+// those that the list omits.
 const MaxAborted = 500
 
 // Done reports whether the topic is promoted and all running brokers know that.
@@ -85,7 +86,8 @@ type Partition struct {
 	LogEnd        int64  `json:"logEnd"`
 	// SourceEnd is the source's high watermark in its last response, or its log end if it has refused the fetch offset.
 	SourceEnd int64 `json:"sourceEnd"`
-	// CaughtUpMs is the last time at which the leader knows the partition to have been empty or complete, or 0.
+	// CaughtUpMs is the last time at which, as far as the leader knows, the mirror's partition was empty or had
+	// all of the source's records. It is 0 if no such time is known.
 	CaughtUpMs int64 `json:"caughtUpMs,omitempty"`
 	// Unconfirmed is set if the leader continued without comparing its last batch with the source's, because
 	// retention or compaction had removed that batch.
@@ -130,11 +132,12 @@ type Problem struct {
 	// Topic is empty if the problem concerns the whole source.
 	Topic  string `json:"topic,omitempty"`
 	Detail string `json:"detail"`
-	// Notice is set if the cause may be intended, so that the cluster still counts as healthy.
+	// Notice is set if the operator may have intended the cause. Such a problem does not make the cluster count as
+	// unhealthy.
 	Notice bool `json:"notice,omitempty"`
 }
 
-// Stats is one broker's part of mirroring, for monitoring.
+// Stats describes one broker's mirroring work, for monitoring.
 type Stats struct {
 	// Topics has all read-only mirrors, each with only the partitions that the broker leads.
 	Topics   []Topic

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// Replica is a snapshot of a follower's log.
+// Replica holds the offsets and the latest leader epoch of a follower's log at one moment.
 type Replica struct {
 	LogStart      int64
 	LogEnd        int64
@@ -16,8 +16,8 @@ type Replica struct {
 
 // EpochCache is the follower's leader-epoch cache.
 type EpochCache interface {
-	// EndOffsetForEpoch is the largest known epoch at or below e, and where it ended; (-1, -1)
-	// if there is none.
+	// EndOffsetForEpoch returns the largest known epoch at or below e, and that epoch's end offset. It returns
+	// (-1, -1) if there is no such epoch.
 	EndOffsetForEpoch(e int32) (epoch int32, end int64)
 }
 

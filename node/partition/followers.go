@@ -7,7 +7,8 @@ import (
 	"seedlog/clock"
 )
 
-// FollowerFetch describes a follower's fetch, which proves that it has all records below Offset.
+// FollowerFetch describes a follower's fetch. A fetch at Offset proves that the follower has all records below
+// that offset.
 type FollowerFetch struct {
 	Replica     int32
 	BrokerEpoch int64 // -1 if the follower has not registered yet
@@ -48,7 +49,9 @@ func (l *Leader) FollowerFetched(x FollowerFetch) (assigned, startMoved bool) {
 	case x.Offset >= x.LeaderEnd:
 		f.caughtUpAt = x.Now
 	case x.BrokerEpoch > f.brokerEpoch && !l.inMaximalISR(f.id):
-		f.caughtUpAt = never // the broker has restarted; the high watermark must not wait for it as a recently caught-up replica
+		// The broker has restarted, so forget when it was last caught up. The high watermark waits for recently
+		// caught-up replicas even outside the ISR, and must not wait for this one.
+		f.caughtUpAt = never
 	case x.Offset >= f.lastLeaderEnd && f.known:
 		f.caughtUpAt = max(f.caughtUpAt, f.lastFetchAt)
 	}
@@ -101,7 +104,8 @@ func (l *Leader) inISR(id int32) bool {
 	return false
 }
 
-// InSync reports whether a broker is in the ISR that the controller has written.
+// InSync reports whether a broker is in the ISR that the controller has committed. Pending ISR changes do not
+// count.
 func (l *Leader) InSync(id int32) bool { return l.inISR(id) }
 
 // CanJoin reports whether a follower outside the ISR has reached both the high watermark and the start of this
@@ -131,7 +135,8 @@ func (l *Leader) LowWatermark(ownStart int64, brokers Brokers) int64 {
 
 // Racks looks up the racks of brokers.
 type Racks interface {
-	// Rack returns a broker's rack. ok is false if the consumer cannot reach the broker on its listener.
+	// Rack returns a broker's rack. ok is false if the broker cannot be reached through the listener that the
+	// fetching consumer uses.
 	Rack(id int32) (rack string, ok bool)
 }
 

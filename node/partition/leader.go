@@ -42,10 +42,10 @@ type Registration struct {
 type Leader struct {
 	self       int32
 	reg        Registration
-	pending    *Proposal // the proposal whose outcome is not known yet, or nil
+	pending    *Proposal // the ISR change that was proposed to the controller and has no known outcome yet, or nil
 	followers  []follower
 	epochStart int64
-	logStart   int64 // see RequireLogStart
+	logStart   int64 // the lowest log start offset with which a follower may join the ISR; see RequireLogStart
 	hw         int64
 }
 
@@ -54,7 +54,7 @@ type follower struct {
 	id          int32
 	endOffset   int64
 	logStart    int64 // -1 while it is not known
-	brokerEpoch int64 // -1 if the follower was not registered
+	brokerEpoch int64 // the broker epoch in the follower's last fetch; -1 if the follower was not registered
 	known       bool
 	caughtUpAt  clock.Instant
 	// The leader's log end at the follower's previous fetch, and the time of that fetch. A follower that reaches
@@ -83,7 +83,7 @@ func (l *Leader) setFollowers(now clock.Instant) {
 			f = old[i]
 		}
 		if f.caughtUpAt == never && l.inISR(id) {
-			f.caughtUpAt = now // a new ISR member gets the full lag time
+			f.caughtUpAt = now // give a new ISR member the whole of replica.lag.time.max.ms to catch up
 		}
 		l.followers = append(l.followers, f)
 	}
@@ -135,15 +135,16 @@ func (l *Leader) MaximalISR() []int32 {
 // never is the caughtUpAt of a follower that has not caught up yet. It precedes every real instant.
 const never = clock.Instant(-1 << 62)
 
-// Surroundings holds the broker-wide inputs of the high watermark rule.
+// Surroundings holds the broker-wide inputs of [Leader.AdvanceHighWatermark].
 type Surroundings struct {
 	Brokers Brokers
 	LagMax  time.Duration // replica.lag.time.max.ms
 	Now     clock.Instant
 }
 
-// AdvanceHighWatermark raises the high watermark by the rule in the package comment, and reports whether it
-// moved. ownEnd is the leader's log end, or its synced end with flush.messages=1.
+// AdvanceHighWatermark raises the high watermark to the lowest end offset among the maximal ISR and the
+// followers that are about to join it, unless the ISR is too small for acks=all. It returns the high watermark
+// and whether it moved. ownEnd is the leader's log end, or its synced end with flush.messages=1.
 func (l *Leader) AdvanceHighWatermark(ownEnd int64, minInSync int, w Surroundings) (int64, bool) {
 	if len(l.reg.ISR) < l.minInSync(minInSync) {
 		return l.hw, false

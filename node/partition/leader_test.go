@@ -15,8 +15,8 @@ func three(isr ...int32) Registration {
 	return Registration{Leader: 1, LeaderEpoch: 5, PartitionEpoch: 9, Replicas: []int32{1, 2, 3}, ISR: isr}
 }
 
-// fetched records a fetch by the given broker, and reports whether that broker is one of the partition's
-// followers.
+// fetched tells l that broker id has fetched at offset `end` while the leader's log ended at leaderEnd. It
+// reports whether that broker is one of the partition's followers.
 func fetched(l *Leader, id int32, end, leaderEnd int64, now clock.Instant) bool {
 	assigned, _ := l.FollowerFetched(FollowerFetch{Replica: id, BrokerEpoch: -1, Offset: end, LeaderEnd: leaderEnd, Now: now})
 	return assigned
@@ -43,7 +43,8 @@ type registeredAll struct{}
 
 func (registeredAll) Standing(int32) Standing { return Standing{Known: true, Epoch: 7} }
 
-// A restarted broker may be far behind, however recently its last process had caught up.
+// The high watermark waits for a follower outside the ISR that was recently caught up. That must not apply
+// once the follower has restarted with a new broker epoch, because it may now be far behind.
 func TestHighWatermarkDoesNotWaitForARestartedFollower(t *testing.T) {
 	l := NewLeader(1, Registration{Leader: 1, LeaderEpoch: 5, PartitionEpoch: 9, Replicas: []int32{1, 2}, ISR: []int32{1}}, 100, 100, 0)
 	now := clock.Instant(time.Minute)
@@ -92,7 +93,7 @@ func TestAFollowerJoinsUnderASteadyStream(t *testing.T) {
 	}
 }
 
-// With the leader at 5 and the followers at 5 and 4, the high watermark is 4.
+// If the leader's log ends at offset 5 and the followers' logs end at 5 and 4, the high watermark is 4.
 func TestHighWatermarkIsTheLeastEndOfTheISR(t *testing.T) {
 	l := NewLeader(1, three(1, 2, 3), 3, 3, 0)
 	fetched(l, 2, 5, 5, 0)
@@ -146,8 +147,8 @@ func TestAnAppendKeepsWaitingBelowMinISR(t *testing.T) {
 	}
 }
 
-// Until the controller has answered, both ISRs count: a follower proposed for expansion
-// holds the high watermark back, and one proposed for removal still does.
+// While an ISR change awaits the controller's response, the high watermark waits for the members of both the
+// old and the proposed ISR. That includes a follower that is being added, and one that is being removed.
 func TestHighWatermarkCountsTheMaximalISR(t *testing.T) {
 	grow := NewLeader(1, three(1, 2), 0, 0, 0)
 	fetched(grow, 2, 8, 8, 0)

@@ -2,7 +2,8 @@ package partition
 
 import "fmt"
 
-// MoveStep is the next step in moving a replica to another log directory. "The copy" is its future log.
+// MoveStep is the next step in moving a replica to another log directory. In this file, "the log" is the
+// replica's current log, and "the copy" is its future log in the target directory.
 type MoveStep uint8
 
 const (
@@ -74,7 +75,8 @@ type Move struct {
 // Resumed returns a move that was announced to the controller before a restart.
 func Resumed() Move { return Move{announced: true} }
 
-// Announced reports whether the target directory should be reported to the controller.
+// Announced reports whether the move has reached the step MoveAnnounce. From then on, the broker should report
+// the target directory to the controller as the replica's directory.
 func (m *Move) Announced() bool { return m.announced }
 
 // Abandon cancels the move. It reports whether the target directory may have been reported to the controller.
@@ -124,7 +126,8 @@ func Reconcile(log Original, copied Copied, epochs EpochCache) MoveDecision {
 	return MoveDecision{Step: MoveSwap}
 }
 
-// Held describes one of the two logs of a replica that a crash during a move can leave.
+// Held describes a log for [Newer]. A crash during a move can leave a replica with two logs: one in the source
+// directory and one in the target directory.
 type Held struct {
 	LatestEpoch      int32
 	LogEnd, LogStart int64
@@ -139,7 +142,7 @@ func Newer(a, b Held) bool {
 	switch {
 	case a.Damaged || b.Damaged: // a damaged log may appear shorter than it was, so only Assigned counts
 		return a.Assigned && !b.Assigned
-	case a.LatestEpoch != b.LatestEpoch && min(a.LatestEpoch, b.LatestEpoch) >= 0: // an empty log may have no epoch
+	case a.LatestEpoch != b.LatestEpoch && min(a.LatestEpoch, b.LatestEpoch) >= 0: // compare the epochs only if both logs have one; an empty log may have none
 		return a.LatestEpoch > b.LatestEpoch
 	case a.LogEnd != b.LogEnd:
 		return a.LogEnd > b.LogEnd

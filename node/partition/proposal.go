@@ -11,11 +11,11 @@ import (
 
 // Standing is a broker's state in the metadata.
 type Standing struct {
-	Known        bool // registered
+	Known        bool // the broker is registered
 	Fenced       bool
 	ShuttingDown bool
-	DirLost      bool  // the directory of its replica of this partition failed
-	Epoch        int64 // the broker epoch
+	DirLost      bool  // the log directory that holds the broker's replica of this partition has failed
+	Epoch        int64 // the broker epoch of its current registration
 }
 
 // Brokers looks the brokers of a partition up in the metadata.
@@ -131,8 +131,8 @@ func (v Verdict) String() string {
 	return [...]string{"accepted", "refused", "awaiting", "unsettled"}[v]
 }
 
-// Answered applies the controller's response to a proposal: an error code, or the partition's new state. It
-// ignores a response to any proposal but the pending one.
+// Answered applies the controller's response to the proposal `to`. The response is an error code or, if code
+// is 0, the partition's new state `now`. Answered ignores a response to any proposal but the pending one.
 func (l *Leader) Answered(to Proposal, code int16, now Registration, at clock.Instant) Verdict {
 	if l.pending == nil || l.pending.LeaderEpoch != to.LeaderEpoch || l.pending.PartitionEpoch != to.PartitionEpoch {
 		return Awaiting
@@ -141,8 +141,9 @@ func (l *Leader) Answered(to Proposal, code int16, now Registration, at clock.In
 	case 0:
 		// The response has no replica list, so keep the current one. Only a metadata update changes it.
 		now.Replicas = l.reg.Replicas
-		// Registration.Adding must be 0 unless the ELR is known to be empty, and the response does not show the ELR. A
-		// replica that left the ISR may have entered the ELR, so keep Adding only if no replica left.
+		// Adding, the number of replicas that a reassignment is adding, can lower the minimum ISR size. That is safe
+		// only while the ELR is empty, and the response does not show the ELR. A replica that left the ISR may have
+		// entered the ELR, so keep Adding only if no replica left.
 		if !slices.ContainsFunc(l.reg.ISR, func(id int32) bool { return !slices.Contains(now.ISR, id) }) {
 			now.Adding = l.reg.Adding
 		}

@@ -126,7 +126,8 @@ func TestOneProposalShrinksAndExpandsTheISR(t *testing.T) {
 	}
 }
 
-// Each response determines whether the proposal stays pending, and with that the maximal ISR.
+// The AlterPartition response determines whether the proposed ISR stays pending, and therefore which replicas
+// are in the maximal ISR.
 func TestVerdictForEachControllerResponse(t *testing.T) {
 	grown := Registration{Leader: 1, LeaderEpoch: 5, PartitionEpoch: 10, ISR: []int32{1, 2, 3}}
 	for _, c := range []struct {

@@ -26,7 +26,7 @@ type Remote struct {
 	Bytes int64
 	// LagBytes is the size of the segments that wait for their upload.
 	LagBytes int64
-	// Failing is for how long uploads have failed, and Error says why.
+	// Failing is how long uploads have been failing. Error is the reason for the failure.
 	Failing time.Duration
 	Error   string
 }

@@ -13,7 +13,7 @@ const (
 // is ready for use.
 type Throttle struct {
 	bytes [throttleWindows]int64
-	last  int64 // the newest window
+	last  int64 // the number of the newest window, which is the clock's time in whole seconds
 }
 
 // Add records bytes that were replicated at the given time.

@@ -41,7 +41,7 @@ const (
 type Env struct {
 	RT       task.Runtime
 	Net      net.Network
-	ClientID string     // in every request header
+	ClientID string     // the client ID that is sent in every request header
 	Events   event.Sink // may be nil
 	// MaxBytes bounds a response frame; 0 is 100 MiB.
 	MaxBytes int32
@@ -140,7 +140,8 @@ func (c *Client) Close() {
 	}
 }
 
-// enter waits for the caller's turn.
+// enter waits until it is the caller's turn to use the connection. If it returns nil, the caller must later
+// call leave.
 func (c *Client) enter(t *task.T, until clock.Instant) error {
 	c.mu.Lock()
 	if c.closed {

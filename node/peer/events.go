@@ -27,7 +27,8 @@ func (e Connected) Fields(f *event.Fields) {
 	f.Str("addr", e.Addr)
 }
 
-// Lost reports that a request to another node failed, and that any connection was closed.
+// Lost reports that a request to another node failed. If a connection to that node was open, it has been
+// closed.
 type Lost struct {
 	Client, Addr string
 	Err          error

@@ -10,8 +10,9 @@ import (
 	"seedlog/net"
 )
 
-// externalKeepBytes replaces keepBytes for responses of another cluster, whose fetches are larger because the
-// network's latency may be high.
+// externalKeepBytes is the largest response buffer that a client of another cluster reuses. It exceeds
+// keepBytes because fetches from another cluster are larger, to make up for the network's possibly high
+// latency.
 const externalKeepBytes = 16 << 20
 
 // Ranged is a request that an External client may send in any version from Min up to the request's own. The

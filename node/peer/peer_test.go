@@ -30,7 +30,7 @@ type world struct {
 	rt             task.Runtime // the client's runtime
 	server, client net.Network
 	addr           string
-	halfOpen       func() bool // makes a connection half-open; nil where that cannot be done
+	halfOpen       func() bool // makes one connection half-open; nil on real TCP
 }
 
 // everywhere runs a test over TCP, a fault-free simulated network and several randomized ones.
@@ -427,7 +427,7 @@ func TestWaitingForTheTurnTimesOutAndStops(t *testing.T) {
 func TestAHalfOpenPeer(t *testing.T) {
 	everywhere(t, func(tk *task.T, w *world) error {
 		if w.halfOpen == nil {
-			return nil // a kernel cannot be told to forget a connection silently
+			return nil // skip real TCP, where the test cannot make the kernel drop a connection silently
 		}
 		n, err := w.node(tk, func(_ *task.T, _ net.Conn, req []byte) []byte { return voteResponse(req) })
 		if err != nil {
@@ -450,7 +450,7 @@ func TestAHalfOpenPeer(t *testing.T) {
 	})
 }
 
-// names collects events' names.
+// names is an event sink that records the name of each event.
 type names struct{ list []string }
 
 func (n *names) Emit(e event.Event) { n.list = append(n.list, e.Name()) }
@@ -477,7 +477,7 @@ func TestEvents(t *testing.T) {
 
 func TestVersionsAreNegotiatedPerConnection(t *testing.T) {
 	everywhere(t, func(tk *task.T, w *world) error {
-		var asked atomic.Int32 // the node serves Vote v1 on the first connection, and v2 on the second
+		var asked atomic.Int32 // counts ApiVersions requests, so the server offers Vote v1 on the first connection and v2 on the second
 		n, err := w.node(tk, func(_ *task.T, _ net.Conn, req []byte) []byte {
 			if kmsg.Key(binary.BigEndian.Uint16(req)) != kmsg.ApiVersions {
 				return voteResponse(req)

@@ -19,8 +19,8 @@ const (
 // swapper evens out the brokers' bytes in a planned replica assignment.
 type swapper struct {
 	*graph
-	sizes       []int64 // by partition
-	bytes       []int64 // by broker
+	sizes       []int64 // the size of each partition in bytes
+	bytes       []int64 // the total size of each broker's replicas
 	mean, slack int64
 	budget      int // how many extra replica copies one swap may add to the plan
 }

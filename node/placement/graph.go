@@ -6,9 +6,9 @@ import "slices"
 // another. Edges are not updated when partitions move, so [graph.follow] checks each move again.
 type graph struct {
 	*layout
-	edges [][]int8 // the cost by source and destination
+	edges [][]int8 // edges[from][to] is how many replica copies the cheapest such move adds to the plan (see layout.cost)
 	held  [][]int  // each broker's partitions; may still list some that have moved away
-	next  []int    // for each broker, the index in held at which the search resumes
+	next  []int    // next[b] is the index in held[b] at which graph.follow resumes its search
 }
 
 // newGraph builds the graph of a layout in one pass over the partitions. That is several times faster than
@@ -16,8 +16,9 @@ type graph struct {
 func newGraph(l *layout) *graph {
 	n := len(l.brokers)
 	g := &graph{layout: l, edges: make([][]int8, n), held: make([][]int, n), next: make([]int, n)}
-	// pending[c][b] lists, by rack, the destinations that still need an edge from broker b. c is 1 for moving a
-	// replica whose data b would have to copy, and otherwise 0; see layout.copies.
+	// pending[c][b] lists, by rack, the destinations that still need an edge from broker b. c is 0 for moving a
+	// replica that b had before the plan, and 1 for moving a replica that the plan has placed on b (see
+	// layout.copies).
 	pending := [2][][][]int32{make([][][]int32, n), make([][][]int32, n)}
 	for _, from := range l.open {
 		g.edges[from], g.held[from] = slices.Repeat([]int8{forbidden}, n), make([]int, 0, l.load[from])
@@ -62,8 +63,9 @@ func (g *graph) addEdge(p int, from, to int32) bool {
 	return cost != forbidden
 }
 
-// addEdgesToRacks adds an edge to each broker in racks that the replica can move to, and returns the remaining
-// brokers. Each destination needs only one edge, and whole racks are ruled out at once, so the time does not
+// addEdgesToRacks adds an edge from the broker "from" to each broker in racks that can take its replica of
+// partition p. It returns the brokers that cannot, still grouped by rack, for the caller to try with the next
+// partition. Each destination needs only one edge, and whole racks are ruled out at once, so the time does not
 // grow with replicas times brokers.
 func (g *graph) addEdgesToRacks(p int, from int32, racks [][]int32) [][]int32 {
 	rest := racks[:0]

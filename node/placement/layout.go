@@ -5,7 +5,7 @@ import "slices"
 // topology numbers the brokers and racks from 0. Layouts refer to brokers and partitions by index, not by ID.
 type topology struct {
 	brokers []Broker
-	rack    []int32   // by broker
+	rack    []int32   // rack[b] is the index of broker b's rack
 	open    []int32   // the brokers that may receive replicas
 	racks   [][]int32 // the open brokers of each rack
 	byID    map[int32]int32
@@ -49,16 +49,16 @@ func (t *topology) keepsSpread(holders []int32, from, to int32) bool {
 	return t.rack[from] == t.rack[to] || t.inRack(holders, from) > t.inRack(holders, to)
 }
 
-// layout assigns each partition's holdings to brokers. A holding is a replica or, in leaderLayout, the
-// preferred leadership.
+// layout records which brokers hold each partition. In a replicaLayout, a broker holds a partition if it has a
+// replica. In a leaderLayout, only the preferred leader holds the partition.
 type layout struct {
 	*topology
 	partitions []Partition
-	fixed      []bool    // Partition.Fixed by partition, packed for the inner loops
+	fixed      []bool    // fixed[p] is set if partition p must not move; copied from Partition.Fixed to speed up the inner loops
 	was, now   [][]int32 // the holders by partition, before and after the plan
 	// among[p] lists the only brokers that may hold partition p. If the field is nil, every open broker may.
 	among [][]int32
-	load  []int // by broker
+	load  []int // load[b] is the number of partitions that broker b holds
 	// maxCost is the highest cost of a permitted move (see layout.cost). It is 1, or 0 if no move may increase the
 	// number of replicas that the plan copies.
 	maxCost int
@@ -121,7 +121,7 @@ func inOldOrder(was, now []int32) []int32 {
 	return append(out, added...)
 }
 
-// start sets the current holders to a copy of holders.
+// start initializes l.now with a copy of its argument, and computes l.load from that.
 func (l *layout) start(holders [][]int32) {
 	all := slices.Concat(holders...)
 	l.now, l.load = make([][]int32, len(holders)), make([]int, len(l.brokers))

@@ -9,8 +9,8 @@ import (
 // that remains.
 const greedyPasses = 8
 
-// level evens out the load of the brokers that may be assigned partitions (l.open), with as few moves as
-// possible.
+// level evens out the load of the brokers in l.open, which are those that may be assigned partitions. A
+// broker's load is its number of replicas or of leaderships. level makes as few moves as possible.
 func (l *layout) level() {
 	quota := l.quotas()
 	for _, step := range []greedyStep{{maxCost: 0}, {maxCost: 1, spreadsTopic: true}, {maxCost: 1}} {
@@ -24,7 +24,7 @@ func (l *layout) level() {
 	}
 }
 
-// quotas estimates each broker's final load, by balancing a copy of the layout without regard to cost. The
+// quotas estimates each broker's final load, by balancing a copy of the layout with any number of moves. The
 // mean load is not a usable target, because racks of different sizes can force different loads.
 func (l *layout) quotas() []int {
 	trial := *l
@@ -62,7 +62,8 @@ type greedyStep struct {
 	maxCost int
 	// spreadsTopic permits only moves that also spread the partition's topic more evenly over the brokers.
 	spreadsTopic bool
-	// below lists the brokers whose load was under their target (see layout.quotas) when that call began.
+	// below lists the brokers whose load was under their target (see layout.quotas) at the start of
+	// layout.approach.
 	below []int32
 }
 

@@ -30,7 +30,8 @@ const (
 	Leaving
 )
 
-// Broker is a possible location of replicas. Brokers without a rack count as one rack.
+// Broker is a broker on which a plan can place replicas. All brokers without a rack are treated as being in
+// the same rack.
 type Broker struct {
 	ID    int32
 	Rack  string
@@ -59,7 +60,8 @@ func MissingRacks(brokers []Broker) (ids []int32) {
 type Partition struct {
 	Topic string
 	Index int32
-	// Replicas are distinct, and the preferred leader is the first. There is at least one.
+	// Replicas lists the brokers that hold the partition, starting with the preferred leader. It must not be empty
+	// or contain duplicates.
 	Replicas []int32
 	// Lagging lists the replicas to remove first when the replication factor is lowered.
 	Lagging []int32
@@ -77,7 +79,7 @@ type Partition struct {
 // being added in that number.
 func (p Partition) PausesWhileCopied(minISR int) bool { return len(p.Replicas) < minISR }
 
-// Options say how much a plan may copy.
+// Options control how many replicas a plan may copy in order to improve the balance.
 type Options struct {
 	// Balance permits copies whose sole purpose is to even out racks and brokers. Without it, a plan copies just
 	// the replicas needed to reach the replication factors and empty the leaving brokers, and improves the balance

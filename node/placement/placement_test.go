@@ -40,8 +40,9 @@ func inState(brokers []Broker, state State) (ids []int32) {
 	return ids
 }
 
-// drawPartitions draws random partitions whose replicas are on a prefix of brokers, so that the remaining
-// brokers are empty. The argument most limits the wanted replication factor.
+// drawPartitions draws random partitions. Their replicas are only on the first few brokers, so that the
+// remaining brokers are empty, as if just added. The argument "most" is the highest replication factor that a
+// partition may ask for.
 func drawPartitions(t *rapid.T, brokers []Broker, most int) []Partition {
 	var ids []int32
 	for _, b := range brokers[:rapid.IntRange(1, len(brokers)).Draw(t, "old brokers")] {
@@ -210,7 +211,7 @@ func TestANewBrokerGetsItsShareOfEachTopic(t *testing.T) {
 func TestBytesAreBalanced(t *testing.T) {
 	before := striped("t", 8, 1, 2, 1)
 	for i := 0; i < len(before); i += 2 {
-		before[i].Bytes = 1000 // all on broker 0
+		before[i].Bytes = 1000 // the even partitions are on broker 0, so it has all the large ones
 	}
 	for _, c := range []struct {
 		brokers int

@@ -5,11 +5,13 @@ import (
 	"slices"
 )
 
-// reference is a textbook minimum-cost flow that shares no code with the planner:
+// reference computes optimal assignments, against which the tests compare the planner's. It is a textbook
+// minimum-cost flow that shares no code with the planner:
 //
 //	source -> partition -> the partition's replicas in a rack -> broker -> sink
 //
-// Its costs rank the goals: uneven racks, then uneven brokers, then copies.
+// Spreading a partition unevenly over racks costs most, loading brokers unevenly costs less, and copying a
+// replica costs least.
 type reference struct {
 	arcs  []arc // arcs[i^1] is the reverse of arcs[i]
 	nodes int
@@ -57,7 +59,9 @@ func (r *reference) push(source, sink int) int64 {
 	return distance[sink]
 }
 
-// score is how well an assignment meets the goals. Lower is better.
+// score rates an assignment; lower is better. RackSquares sums the squares of each partition's replica count
+// per rack, and LoadSquares the squares of each broker's replica count. Copies is the number of replicas that
+// must be copied.
 type score struct{ RackSquares, LoadSquares, Copies int64 }
 
 // optimum returns the best possible score when each partition may use only the allowed brokers.

@@ -5,8 +5,9 @@ import (
 	"slices"
 )
 
-// resize takes the replicas off leaving brokers and gives each partition its replication factor, with
-// the fewest copies. It returns the partitions that have too few brokers.
+// resize takes the replicas off brokers that are leaving, and adds or removes replicas until each partition
+// has its replication factor. It creates as few new replicas as possible. It returns the partitions whose
+// replication factor exceeds the number of available brokers.
 func (l *layout) resize() (short []Partition) {
 	for p := range l.partitions {
 		partition := &l.partitions[p]
@@ -44,7 +45,7 @@ func (l *layout) shrink(p, factor int) {
 				cmp.Compare(l.load[a], l.load[b]))
 		})
 		l.drop(p, b)
-		if lagging(b) { // remove b from l.was, or a later step would assume that moving p back to b copies nothing
+		if lagging(b) { // b lacks some of p's records, so forget that it held p: moving p back to b must count as a copy
 			l.was[p] = without(l.was[p], []int32{b})
 		}
 	}
@@ -60,8 +61,9 @@ func (l *layout) grow(p, factor int) {
 	}
 }
 
-// vacancy chooses the broker for a new replica of partition p: the least loaded open broker in the racks that
-// have the fewest replicas of p. It returns -1 if every open broker already holds p.
+// vacancy chooses the broker for a new replica of partition p, among the brokers that may receive replicas
+// (l.open). It takes the least loaded one in the racks that have the fewest replicas of p. It returns -1 if
+// every broker in l.open already holds p.
 func (l *layout) vacancy(p int) int32 {
 	best, fewest := int32(-1), len(l.now[p])
 	for _, rack := range l.racks {

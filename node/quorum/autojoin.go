@@ -25,7 +25,8 @@ const silentChecks = 2
 
 var errVoterRuns = errors.New("another running node is a voter with this node.id")
 
-// joiner implements controller.quorum.auto.join.enable (KIP-853). It belongs to the task that calls run.
+// joiner asks the quorum leader to add this node to the voters, if controller.quorum.auto.join.enable is set
+// (KIP-853). Only the task that calls run uses it.
 type joiner struct {
 	self           *localNode
 	view           *view

@@ -531,7 +531,7 @@ func TestTruncationUndoesARaisedVersion(t *testing.T) {
 				t.Errorf("%s shows kraft.version %d", m.name, got)
 			}
 		}
-		// Kill another voter, so that commits depend on the old leader as a static voter.
+		// Kill another voter. Records can then be committed only if the old leader counts as a static voter again.
 		for _, m := range c.members {
 			if m != old {
 				m.kill(false)

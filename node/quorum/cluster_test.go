@@ -30,7 +30,7 @@ const controllerPort = 9093
 // cluster is a simulated quorum, with the history that the checks need. Its machines' disks outlive their
 // processes.
 type cluster struct {
-	configure func(*quorum.Config) // may be nil
+	configure func(*quorum.Config) // if not nil, adjusts each member's configuration before the member starts
 	testing.TB
 	s       *sched.Scheduler
 	net     *simnet.Net
@@ -39,15 +39,15 @@ type cluster struct {
 	snapshotBytes int64
 	segmentBytes  int32
 	replayBytes   int32
-	static        bool // kraft.version 0
+	static        bool // the quorum has static voters (kraft.version 0)
 
 	leaders map[int32]int32       // the leader of each epoch
 	starts  map[int32]int64       // the first offset of each epoch
 	votes   map[[2]int32]int32    // the chosen candidate, by epoch and voter
-	images  map[int64]*meta.Image // committed, by offset
+	images  map[int64]*meta.Image // the committed metadata images that members have published, by offset
 	acked   map[string]int64      // values that were acknowledged, and their offsets
 	sent    int
-	counts  map[string]int // events by name
+	counts  map[string]int // the number of emitted events of each name
 	onVote  func(voter int32)
 	calm    bool // set once the test has stopped injecting faults
 }
@@ -117,7 +117,8 @@ func (c *cluster) voters(n int) (out []record.Voter) {
 	return out
 }
 
-// format formats a machine with the first n machines as voters. If n is 0, it writes no voter set.
+// format formats the disk of machine m, and records the cluster's first n machines as the initial voters. If n
+// is 0 or the quorum is static, it writes no voter set.
 func (c *cluster) format(m *member, n int) {
 	c.do(m.name+"/format", func(t *task.T, rt *sched.Runtime) error {
 		d := m.disk.Mount(rt)
@@ -427,7 +428,7 @@ func (inc *incarnation) lead(t *task.T, term quorum.Term) {
 		}
 		var last int64
 		var values []string
-		for range 1 + c.sent%3 { // several batches share one sync
+		for range 1 + c.sent%3 { // append one to three batches before waiting, so that several batches can share one sync
 			c.sent++
 			value := strconv.Itoa(c.sent)
 			rec := meta.Record{Body: &meta.ConfigRecord{ResourceType: meta.BrokerResource, ResourceName: value, Name: "k", Value: &value}}
@@ -456,7 +457,8 @@ func (inc *incarnation) lead(t *task.T, term quorum.Term) {
 	}
 }
 
-// kill ends the member's process as "kill -9" does. If power is set, the machine also loses power.
+// kill ends the member's process as "kill -9" does. If the argument is true, the machine also loses power, and
+// with it unsynced writes.
 func (m *member) kill(power bool) {
 	inc := m.inc
 	m.inc = nil

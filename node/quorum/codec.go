@@ -13,7 +13,7 @@ import (
 // values. It has no state of its own. Each API's conversions are in an rpc_*.go file.
 type codec struct {
 	self     *localNode
-	tagFetch func(*kmsg.Tags) // Env.TagFetch
+	tagFetch func(*kmsg.Tags) // adds tagged fields to each Fetch request, if set; see Env.TagFetch
 }
 
 // The versions of the requests that this node sends.

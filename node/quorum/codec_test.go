@@ -12,7 +12,8 @@ import (
 	"seedlog/node/raft"
 )
 
-// sampleResponses returns one response of each type. Each names node 3 at h:9 as the leader of epoch 7.
+// sampleResponses returns one response of each quorum API. Each says that node 3, at the address "h:9", is the
+// leader of epoch 7.
 func sampleResponses() []kmsg.Response {
 	vote := kmsg.NewPtrVoteResponse()
 	vote.Version = voteVersion

@@ -33,9 +33,9 @@ type Env struct {
 	// DiskFull, if set, reports whether disk space is short. The Host then takes snapshots more often, to keep the
 	// log small.
 	DiskFull func() bool
-	// HeldBack, if set, reports whether a Listener is still putting off the deltas that it receives, as a starting
-	// broker does until it hosts its partitions. Meanwhile the Host takes no snapshot and remembers all topic
-	// deletions, so that a crash cannot make the Listener miss one.
+	// HeldBack, if set, reports whether a [Listener] is receiving metadata deltas but not applying them yet. A
+	// starting broker does that until it hosts its partitions. While HeldBack returns true, the Host takes no
+	// snapshot and remembers all topic deletions, so that a crash cannot make the Listener miss a deletion.
 	HeldBack func() bool
 	// DiskCalls, if set, tracks the Raft loop's steps that may write to the metadata directory, so that the
 	// watchdog can detect a hung disk.
@@ -50,7 +50,7 @@ type Env struct {
 // Config holds the settings of a Host.
 type Config struct {
 	NodeID        int32
-	Identity      Identity // of the metadata log directory, from Load or Format
+	Identity      Identity // the identity of the metadata log directory, as returned by Load or Format
 	SnapshotBytes int64    // metadata.log.max.record.bytes.between.snapshots
 	// SnapshotInterval is metadata.log.max.snapshot.interval.ms; with 0, only SnapshotBytes counts.
 	SnapshotInterval time.Duration

@@ -26,7 +26,9 @@ type deletions struct {
 	reader *logReader
 
 	topics []meta.UUID
-	end    int64 // the end offset of the leader's snapshot; d.topics is obsolete once the listeners reach this offset
+	// end is the end offset of the leader's snapshot. Once every Listener has received the metadata up to there,
+	// all know of the deletions, and d.topics can be cleared.
+	end int64
 }
 
 // add appends the topics that are not listed yet.
@@ -43,7 +45,8 @@ func (d *deletions) add(topics []meta.UUID) {
 	}
 }
 
-// load reads the file, if there is one, and passes its topics to the replayer for the first delta.
+// load reads metadir.DeletedFile, if it exists. It passes the listed topics to r, so that the first metadata
+// delta reports them as deleted.
 func (d *deletions) load(t *task.T, r *replayer) error {
 	path := d.path + "/" + metadir.DeletedFile
 	b, err := metadir.ReadFile(t, d.disk, path)
@@ -63,9 +66,9 @@ func (d *deletions) load(t *task.T, r *replayer) error {
 }
 
 // save updates metadir.DeletedFile before a snapshot from the leader replaces the log. The arguments id and
-// image describe that snapshot. The file lists the topics that are in r.image or the local log but not in the
-// snapshot, and the deleted topics that some listener has yet to hear of. Any of these topics may have
-// directories on this node, even from before a restart.
+// image describe that snapshot. The file lists two kinds of topic: those that r.image or the local log
+// contains but the snapshot lacks, and those whose deletion has not yet reached every Listener. Any of these
+// topics may have directories on this node, even from before a restart.
 func (d *deletions) save(t *task.T, id raft.SnapshotID, image *meta.Image, r *replayer, p *publisher) error {
 	if p.published.Load() >= d.end-1 {
 		d.topics = nil

@@ -8,15 +8,16 @@
 //	controller -- Append -> termState --/              \--> replayer --> publisher --> listeners
 //	                                                                 \-> snapshotter
 //
-// The raftLoop is the one task that owns the core, the end of the log and the election state. It performs all
-// effects of a step before the next step: first the election state, then the log, then responses and requests.
-// So no message depends on state that is not durable, and a follower's Fetch acknowledges only synced records.
-// No other part has a reference to the loop.
+// The raftLoop is the one task that owns the raft.Core, the end of the log and the election state. It performs
+// all effects of one input to the Core before it passes in the next: first it stores the election state, then
+// it writes the log, and then it sends responses and requests. So no message depends on state that is not
+// durable, and a follower's Fetch acknowledges only synced records. No other part has a reference to the loop.
 //
-// Other tasks exchange state with the loop through the inbox, the termState, the view and the publisher. These
-// four share one mutex, because raftLoop.publish and raftLoop.shutDown change several of them in one step.
-// Methods whose names end in Locked require that mutex. Every other part has its own mutex or belongs to one
-// task, and no two of the package's mutexes are held together.
+// Other tasks exchange state with the loop through the inbox, the termState (the active controller's pending
+// batches), the view (the known leader and voters) and the publisher. These four share one mutex, because
+// raftLoop.publish and raftLoop.shutDown change several of them at once. Methods whose names end in Locked
+// require that mutex. Every other part has its own mutex or belongs to one task, and no two of the package's
+// mutexes are held together.
 //
 // Formatting and quorum recovery work on stopped nodes, and are implemented in internal/offline. Package
 // internal/metadir describes the files.

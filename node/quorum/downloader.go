@@ -31,11 +31,11 @@ type downloader struct {
 	inbox          *inbox
 	limit          *sharedLimit
 	requestTimeout time.Duration
-	onActive       func(bool) // called with mu held; the argument says whether there is a target
+	onActive       func(bool) // called by setTarget with mu held; the argument is target != nil
 
 	changed *task.Signal  // raised when target changes
 	mu      *task.Mutex   // guards target
-	target  *raft.Install // compared by pointer, so that a repeated target is a new download
+	target  *raft.Install // compared by pointer, so setting the same snapshot again starts a new download
 }
 
 // download is the result of fetching a snapshot. download.part is the path of the temporary file, which is

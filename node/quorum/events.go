@@ -90,8 +90,8 @@ func (e Truncated) Fields(f *event.Fields) {
 	f.Int("to", e.To)
 }
 
-// SnapshotInstalled reports that the leader's snapshot, which ends at Offset, replaced the log. Err is set if
-// the snapshot could not be fetched or used.
+// SnapshotInstalled reports that this node replaced its metadata log with the leader's snapshot, which ends at
+// Offset. If Err is set, the event reports instead that the snapshot could not be fetched or used.
 type SnapshotInstalled struct {
 	Offset int64
 	Epoch  int32
@@ -139,7 +139,7 @@ func (e BadRecords) Fields(f *event.Fields) {
 	f.Err(e.Err)
 }
 
-// BadAnswer reports a response from another member that is malformed or rejects the whole request.
+// BadAnswer reports that another quorum member sent a malformed response, or rejected a whole request.
 type BadAnswer struct {
 	Peer string
 	Err  error

@@ -110,8 +110,8 @@ func Contents(t *task.T, d disk.Disk, dir string) (names []string, err error) {
 	return offline.Contents(t, d, dir)
 }
 
-// ParseInitialVoters parses a list of voters in the format of Kafka's tools, id@host:port:directoryId,...
-// listener is the name of the voters' controller listener.
+// ParseInitialVoters parses a comma-separated list of voters. Each has the form id@host:port:directoryId, as
+// in Kafka's tools. listener is the name of the voters' controller listener.
 func ParseInitialVoters(text, listener string) ([]record.Voter, error) {
 	return offline.ParseInitialVoters(text, listener)
 }

@@ -22,8 +22,8 @@ type history struct {
 	// Only the Raft loop uses these fields.
 	generation int32           // how often an operator has recovered the quorum with this log
 	end        int64           // the log is committed below this offset
-	epoch      int32           // the latest epoch whose first batch's CRC was looked up; see history.stamp
-	offered    lineage.History // the leader's history, from the Fetch response that named a snapshot
+	epoch      int32           // the latest epoch for which history.stamp has looked up the CRC of the epoch's first batch
+	offered    lineage.History // the leader's history, received in the Fetch response that told this node to download a snapshot
 }
 
 func newHistory(env *Env, log Log, path string) *history {
@@ -94,8 +94,9 @@ func (h *history) commit(t *task.T, end int64) error {
 	return nil
 }
 
-// stamp computes s.Stamp: the CRC of the batch at s.From if that batch begins s.Epoch, and otherwise 0. It
-// ignores read errors, because the replayer reports them if it needs the batch.
+// stamp returns the value for s.Stamp: the CRC of the batch at s.From if that batch begins s.Epoch, and
+// otherwise 0. It ignores read errors, because the task that replays the metadata log reports them if it needs
+// the batch.
 func (h *history) stamp(t *task.T, s lineage.Span) (crc uint32) {
 	b, err := h.log.ReadInto(t, s.From, 1, storage.ToLogEnd, true, nil)
 	it := record.NewBatches(b)

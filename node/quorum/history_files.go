@@ -23,7 +23,7 @@ type historyFiles struct {
 	known  *task.Published[lineage.History]
 	events event.Sink
 
-	wanted  task.Int64 // the files should reach this offset
+	wanted  task.Int64 // the metadata offset up to which the files should record the history; see request
 	tried   task.Int64 // the offset covered by the last write to dirs[0], even if it failed
 	due     task.Signal
 	written task.Signal

@@ -22,7 +22,8 @@ func ClusterMetadataID() meta.UUID { return meta.UUID{15: 1} }
 var (
 	// ErrNotLeader means that this node is not the quorum's leader in the given epoch.
 	ErrNotLeader = errors.New("not the leader of the metadata quorum")
-	// ErrMoved means that a voter change took the offset at which the caller meant to append. See Host.NextOffset.
+	// ErrMoved means that the Host has appended a voter change at the offset where the caller of Host.Append meant
+	// to append. Host.NextOffset returns the offset for a retry.
 	ErrMoved = errors.New("the metadata log's end offset has changed")
 	// ErrTimeout means that the deadline passed.
 	ErrTimeout = errors.New("timed out waiting for the metadata quorum")
@@ -91,7 +92,7 @@ func (h *Host) StoredCredentials(t *task.T) (*meta.Image, error) {
 	return h.loop.replay.storedCredentials(t, h.bootstrap)
 }
 
-// Subscribe adds a listener. It must be called before Run.
+// Subscribe registers l to receive every committed metadata change. It must be called before Run.
 func (h *Host) Subscribe(l Listener) { h.publisher.subscribe(l) }
 
 // Image returns the newest committed image. It is empty until the log has been replayed, and never nil.
@@ -119,8 +120,9 @@ func (h *Host) LeaderAddr() (id, epoch int32, addr string) { return h.filter.tru
 // enough, because a misconfigured node may have the same ID.
 func (h *Host) Leads() bool { return h.view.leads() }
 
-// WithoutLeader explains to an operator why this node has no contact with a leader, by listing the voters and
-// the failing addresses. It returns "" if the node leads or hears from the leader.
+// WithoutLeader returns a message for the operator that explains why this node has no contact with a leader.
+// The message lists the voters and the addresses that fail. It is "" if the node leads or hears from the
+// leader.
 func (h *Host) WithoutLeader(now clock.Instant) string { return h.view.explainNoLeader(now) }
 
 // OtherVoters returns the IDs of the other voters in the log's latest voter set.
@@ -143,8 +145,8 @@ func (h *Host) Append(unixMilli int64, epoch int32, base int64, records []meta.R
 	return h.term.enqueue(unixMilli, epoch, base, records)
 }
 
-// NextOffset returns the base offset for the next Append, or ErrNotLeader unless this node has a current Term
-// with the given epoch.
+// NextOffset returns the base offset for the next Append. It returns ErrNotLeader unless this node still leads
+// in the given epoch and its [Term] has begun (see AwaitTerm).
 func (h *Host) NextOffset(epoch int32) (int64, error) { return h.term.nextOffset(epoch) }
 
 // WaitCommitted waits until offset is committed while this node leads in epoch. After ErrNotLeader, ErrTimeout
@@ -157,9 +159,11 @@ func (h *Host) WaitCommitted(t *task.T, epoch int32, offset int64, until clock.I
 func (h *Host) HighWatermark() int64 { return h.term.highWatermark() }
 
 // RaiseVersion finalizes a level of kraft.version, and appends the voter set if the log has none yet
-// (KIP-853). With validateOnly it only checks the request. It returns once the records are in this node's log,
-// below NextOffset. A rejection is returned as a Kafka error code and message. Unless this node has a current
-// Term with the given epoch, it does nothing and returns ErrNotLeader.
+// (KIP-853). It returns once the records are in this node's log, so a later NextOffset accounts for them. With
+// validateOnly it only checks the request.
+//
+// A rejection is returned as a Kafka error code and message. Unless this node still leads in the given epoch
+// and its [Term] has begun, RaiseVersion does nothing and returns ErrNotLeader.
 func (h *Host) RaiseVersion(t *task.T, epoch int32, level int16, validateOnly bool) (code int16, why string, err error) {
 	return h.server.raiseVersion(t, epoch, level, validateOnly)
 }

@@ -23,7 +23,7 @@ type Inspection struct {
 	Image *meta.Image
 	// KRaftVersion is the level of kraft.version, which is not part of an image.
 	KRaftVersion int16
-	// Deleted holds the topics that the log deletes, in their last state.
+	// Deleted holds the topics that the log after the snapshot deletes, each as it was just before its deletion.
 	Deleted []*meta.Topic
 	// Obstacles lists why the node cannot serve the metadata. Feature levels come first.
 	Obstacles []error
@@ -98,7 +98,7 @@ func (in *Inspection) CheckLogDirs(t *task.T, d disk.Disk, metadataLogDir string
 	const restore = "no other voter has a copy: check log.dirs and metadata.log.dir, or put the log back"
 	path, committed := metadataLogDir+"/"+metadir.LogFolder, known.Last().To
 	if fetching, err := metadir.IsCatchingUp(t, d, path); err != nil || fetching && len(cfg.Bootstrap) > 0 {
-		return err // accept a partly fetched log, because the records still to be fetched may name more voters
+		return err // if err is nil, this accepts a partly fetched log, because the records still to come may name more voters
 	}
 	switch {
 	case in.end.EndOffset == 0 && (committed > 0 || in.Image.RestoreID() == "" && offline.HoldsPartitions(t, d, logDirs)):

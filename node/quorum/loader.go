@@ -74,7 +74,7 @@ func (l *loader) loadCore(t *task.T, cfg *Config) (*raft.Core, error) {
 
 // logSummary holds the facts about the snapshot and the log that raft.Core needs at startup.
 type logSummary struct {
-	sets   []raft.VoterSet // oldest first
+	sets   []raft.VoterSet // the voter sets, oldest first
 	levels []raft.Level    // the levels of kraft.version, oldest first
 	// committed is the offset below which the log is known to be committed. It can be derived from the log alone:
 	// a controller appends metadata records only after its LeaderChange record is committed, so each such record
@@ -94,8 +94,8 @@ func (l *loader) load(t *task.T) (n logSummary, err error) {
 		}
 	}
 	if len(n.sets) == 0 && len(l.staticVoters) > 0 {
-		// The static voters are kept even if the log has a voter set, because the records of a kraft.version upgrade
-		// may still be truncated.
+		// Start with the static voters even if the log has a voter set. That set comes from a kraft.version upgrade
+		// whose records may still be truncated, and the static voters would then apply again.
 		n.sets = []raft.VoterSet{{Offset: -1, Voters: l.staticVoters}}
 	}
 	if err := l.deletions.load(t, l.replay); err != nil {

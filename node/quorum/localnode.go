@@ -16,7 +16,7 @@ import (
 type localNode struct {
 	key       raft.ReplicaKey
 	clusterID string
-	listener  string // Config.Listener
+	listener  string // the name of the listener that quorum members use; from Config.Listener
 	endpoints []raft.Endpoint
 	features  meta.Levels
 	// lastRecovery is the latest quorum recovery (see PlanRecovery), according to the snapshot that was last
@@ -65,7 +65,8 @@ func (n *localNode) address(endpoints []raft.Endpoint) string {
 
 func hostPort(e raft.Endpoint) string { return meta.Endpoint{Host: e.Host, Port: e.Port}.Addr() }
 
-// reachable reports whether endpoints include a usable one for the quorum's listener.
+// reachable reports whether the given endpoints include one for the quorum's listener that has both a host and
+// a port. It does not try to connect.
 func (n *localNode) reachable(endpoints []raft.Endpoint) bool {
 	for _, e := range endpoints {
 		if e.Name == n.listener && e.Host != "" && e.Port != 0 {

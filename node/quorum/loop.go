@@ -38,7 +38,7 @@ type raftLoop struct {
 	view      *view
 	publisher *publisher
 
-	// These parts synchronize themselves.
+	// The fields in this group do their own locking.
 	transport   *transport
 	downloader  *downloader
 	snapshotter *snapshotter
@@ -185,7 +185,7 @@ func (l *raftLoop) drainEvents(t *task.T) error {
 	return nil
 }
 
-// assertStep checks a step of the core in simulation.
+// assertStep checks the Raft invariants after the core has handled event e. It does so only in simulation.
 func (l *raftLoop) assertStep(t *task.T, e raft.Event, effects *raft.Effects) {
 	rt := t.Runtime()
 	if !task.Checked(rt) {

@@ -21,7 +21,7 @@ func (l *raftLoop) leads() bool {
 // beginEpoch appends the LeaderChange record with which a new leader starts its epoch. If the log's voter set
 // is missing or out of date, it writes the current voter set in the same batch.
 func (l *raftLoop) beginEpoch(t *task.T, b *raft.Begin) error {
-	// Write version 0 of the record, which readers expect at both kraft.version 0 and 1.
+	// The record's version stays 0, which readers expect at both kraft.version 0 and 1.
 	change := record.LeaderChangeValue{LeaderID: l.self.key.ID}
 	for _, v := range b.Voters {
 		change.Voters = append(change.Voters, record.LeaderChangeVoter{ID: v.ID})

@@ -148,7 +148,7 @@ func TestAGuessedHostIsTakenFromTheVoterSet(t *testing.T) {
 		{nil, false, "one"},
 		{at("localhost", 9093), true, "one"},
 		{at("localhost", 9093), false, "localhost"},
-		{at("localhost", 9094), true, "localhost"}, // the port differs, so the voter set is out of date
+		{at("localhost", 9094), true, "localhost"}, // the voter set has a different port, so it is out of date and its host is not used
 	} {
 		n := &localNode{key: self, listener: "CONTROLLER", endpoints: c.own}
 		got := n.resolveEndpoints(c.guessed, []raft.VoterSet{

@@ -34,8 +34,8 @@ type peerFilter struct {
 	conflicts      *conflicts
 	codec          *codec
 	dialer         dialer
-	joined         func() bool // reports whether the node has published an image
-	heldBack       func() bool // Env.HeldBack
+	joined         func() bool // reports whether the node has published its first metadata image
+	heldBack       func() bool // reports whether a Listener is still postponing metadata deltas; see Env.HeldBack
 	observer       bool
 	requestTimeout time.Duration
 
@@ -212,7 +212,7 @@ func (f *peerFilter) checkOwnAddress(t *task.T) {
 		client.Close()
 	})
 	self, until := f.ownInfo(t), t.Now().Add(f.requestTimeout)
-	for responses := 0; responses < 2; { // a clone is proven only once a request echoes the processInfo.ticket of an earlier response
+	for responses := 0; responses < 2; { // two round trips, because only a request that echoes an earlier response's ticket can prove a clone
 		req := f.codec.fetchRequest(raft.Fetch{Replica: f.self.key, HighWatermark: -1}, 1)
 		self.attach(tagsOf(req))
 		resp, err := f.dialer.do(t, client, addr, req, until)
@@ -229,12 +229,14 @@ func (f *peerFilter) checkOwnAddress(t *task.T) {
 	}
 }
 
-// awaitCloneCheck implements Host.AwaitCloneCheck.
+// awaitCloneCheck waits until checkOwnAddress has finished, and returns false if the node must stop. It
+// implements Host.AwaitCloneCheck.
 func (f *peerFilter) awaitCloneCheck(t *task.T) bool {
 	return f.checked.Wait(t, clock.Never) == task.Woken && f.guard.failure() == nil
 }
 
-// trustedLeader implements Host.LeaderAddr.
+// trustedLeader returns the quorum leader and its address, for Host.LeaderAddr. It reports no leader if the
+// leader's committed metadata contradicts this node's.
 func (f *peerFilter) trustedLeader() (id, epoch int32, addr string) {
 	leader := f.view.currentLeader()
 	if addr = f.self.address(leader.Endpoints); f.hasDiverged(addr) {

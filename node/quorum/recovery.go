@@ -60,7 +60,8 @@ type NodeExport struct {
 	Survivor
 	// RecoveryID is the ID of the last plan that the node has applied, if any.
 	RecoveryID string `json:"recoveryId,omitempty"`
-	// History identifies the metadata that the node knew to be committed. Earlier releases export none.
+	// History identifies the metadata that the node knew to be committed. It is empty in an export that an earlier
+	// Seedlog release wrote.
 	History []byte `json:"history,omitempty"`
 	// Snapshot holds the voters and all metadata in the node's log, committed or not. It is nil if the node has no
 	// metadata.
@@ -76,8 +77,8 @@ func ExportNode(t *task.T, d disk.Disk, n StoppedNode) (*NodeExport, error) {
 // RecoverySpec holds the operator's input to PlanRecovery.
 type RecoverySpec struct {
 	Exports []*NodeExport
-	// Lost must list exactly the voters and brokers without an export. This keeps the operator from leaving out a
-	// surviving node by accident.
+	// Lost must list exactly those voters and brokers that have no entry in Exports. This keeps the operator from
+	// leaving out a surviving node by accident.
 	Lost []int32
 	// Voters lists the new quorum's voters. The default is the surviving voters or, if there are none, all
 	// surviving controllers.
@@ -92,11 +93,13 @@ type RecoverySpec struct {
 type RecoveryPlan struct {
 	Format    string `json:"format"`
 	ClusterID string `json:"clusterId"`
-	// Survivors are sorted by log position, newest first. The first survivor's log is recovered.
+	// Survivors are sorted by log position, newest first. The new quorum starts from the metadata log of the first
+	// survivor.
 	Survivors []Survivor `json:"survivors"`
 	Voters    []int32    `json:"voters"`
 	Lost      []int32    `json:"lost"`
-	// FormerAddresses are where the lost nodes and the moved voters listened. Nothing should listen there now.
+	// FormerAddresses lists the addresses of the lost nodes, and the old addresses of voters whose address has
+	// changed. Nothing should be listening at them now.
 	FormerAddresses []string `json:"formerAddresses"`
 	// Unavailable lists the partitions without a surviving replica. OutOfSync lists those whose surviving replicas
 	// were all outside the ISR and ELR.
@@ -109,7 +112,8 @@ type RecoveryPlan struct {
 	Snapshot []byte `json:"snapshot"`
 }
 
-// LostNodesError means that RecoverySpec.Lost is not the list of nodes without an export.
+// LostNodesError means that RecoverySpec.Lost differs from Missing, the list of the voters and brokers that
+// have no export.
 type LostNodesError struct{ Missing []int32 }
 
 func (e *LostNodesError) Error() string { return (*offline.LostNodesError)(e).Error() }
@@ -131,7 +135,8 @@ func PlanRecovery(spec RecoverySpec) (*RecoveryPlan, error) {
 type ApplyOptions struct {
 	// Force applies the plan even if ApplyRecovery would otherwise fail with ErrUnplanned.
 	Force bool
-	// DryRun runs the checks and changes nothing. It reports ErrUnplanned only in Applied.Unplanned.
+	// DryRun runs the checks and changes nothing. A dry run does not fail with ErrUnplanned, but returns that
+	// error in Applied.Unplanned.
 	DryRun bool
 	// Listening are those of the plan's FormerAddresses that accept connections now.
 	Listening []string
@@ -141,7 +146,8 @@ type ApplyOptions struct {
 type Applied struct {
 	// Backup is the path of the old metadata log's copy. It is empty after a dry run, or if there was no log.
 	Backup string
-	// Unplanned is nil, or the ErrUnplanned that Force overrides.
+	// Unplanned holds the ErrUnplanned error that ApplyRecovery would have returned without Force or DryRun. It is
+	// nil if there was none.
 	Unplanned error
 	// Unassigned are the node's partition folders that the recovered metadata does not assign to it.
 	// The node keeps them, and does not serve them.

@@ -17,14 +17,14 @@ type replayer struct {
 	reader       *logReader
 	history      *history
 	enforcesACLs bool
-	heldBack     func() bool // Env.HeldBack
+	heldBack     func() bool // reports whether a Listener is still putting off its deltas; see Env.HeldBack
 
 	image    *meta.Image
 	voters   []record.Voter // the committed voter set
 	kraft    int16          // the committed level of kraft.version
 	lastTime int64          // the timestamp of the last replayed batch
 	next     int64          // the next offset to replay
-	to       int64          // the high watermark
+	to       int64          // the offset up to which to replay, which is the high watermark
 
 	published bool        // the first image has been published
 	deleted   []meta.UUID // the topics deleted before the first image, or while heldBack was true

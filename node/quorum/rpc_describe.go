@@ -25,7 +25,7 @@ func (s *server) describe(t *task.T, req *kmsg.DescribeQuorumRequest) *kmsg.Desc
 	}
 	var q raft.Quorum
 	var voters []raft.Voter
-	var now clock.Instant // on the clock that raft.Core uses for the replicas' fetch times
+	var now clock.Instant // the current time, on the clock that raft.Core uses for the replicas' fetch times
 	leads := false
 	out := kmsg.NewDescribeQuorumResponseTopicPartition()
 	if !s.inbox.inspect(t, func(c *raft.Core, at clock.Instant) {

@@ -88,7 +88,7 @@ func (s *server) fetch(t *task.T, req *kmsg.FetchRequest, listener string) *kmsg
 	}, func(p *kmsg.FetchRequestTopicPartition) int32 { return p.Partition })
 	clusterID := req.ClusterID
 	if p != nil && p.FetchOffset == 0 && !s.self.isOtherCluster(clusterID) {
-		clusterID = nil // skip checkGeneration: a replica with an empty log cannot conflict with a quorum recovery
+		clusterID = nil // skip checkGeneration: an empty log has no records from before a quorum recovery that could conflict
 	}
 	if resp.ErrorCode = s.checkRequest(t, clusterID, p != nil, &req.UnknownTags, &resp.UnknownTags); resp.ErrorCode != 0 {
 		return resp

@@ -104,8 +104,8 @@ func apiVersionsReply(r *kmsg.ApiVersionsResponse) (raft.Reply, []byte, error) {
 	return reply, nil, nil
 }
 
-// adminResult returns the error code and message for an administrator's request. ok is false if the node is
-// stopping.
+// adminResult converts the Raft reply to an administrator's voter change into an error code and message. The
+// caller passes ok=false if there is no reply because the node is stopping.
 func adminResult(reply raft.Reply, ok bool) (int16, *string) {
 	switch {
 	case !ok:

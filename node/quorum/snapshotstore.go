@@ -20,8 +20,8 @@ type snapshotStore struct {
 	disk disk.Disk
 	path string
 
-	mu     *task.Mutex       // guards stored
-	stored []raft.SnapshotID // oldest first; copied on write
+	mu     *task.Mutex       // guards the field below
+	stored []raft.SnapshotID // the snapshots on disk, oldest first; the slice is replaced, never modified
 }
 
 // load finds and returns the snapshots on disk. It must be called before other tasks use the store.

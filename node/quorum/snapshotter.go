@@ -30,7 +30,7 @@ type snapshotter struct {
 	snapshotBytes    int64
 	snapshotInterval time.Duration
 	retention        *Retention
-	diskFull         func() bool // Env.DiskFull
+	diskFull         func() bool // reports whether the metadata log's disk is full; comes from Env.DiskFull, and may be nil
 
 	due  *task.Signal // raised when a snapshot is requested
 	mu   *task.Mutex  // guards the field below
@@ -101,7 +101,8 @@ func (sn *snapshotter) run(t *task.T) {
 	}
 }
 
-// spaceAdmitter is a Log that keeps background work from using up the producers' disk space.
+// spaceAdmitter is an optional interface of a Log. AdmitTemporary fails if a background write of the given
+// size, such as a snapshot, would use up the disk space that producers need.
 type spaceAdmitter interface {
 	AdmitTemporary(t *task.T, bytes int64) error
 }

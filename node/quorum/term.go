@@ -41,7 +41,7 @@ type termState struct {
 	err         error // the error with which the loop exited
 }
 
-// awaitTerm implements Host.AwaitTerm.
+// awaitTerm waits until this node has a term whose epoch is greater than `past`. It implements Host.AwaitTerm.
 func (s *termState) awaitTerm(t *task.T, past int32) (Term, error) {
 	for {
 		seen := s.changed.Generation()
@@ -60,7 +60,8 @@ func (s *termState) awaitTerm(t *task.T, past int32) (Term, error) {
 	}
 }
 
-// enqueue implements Host.Append.
+// enqueue encodes the records as one batch that starts at offset base, queues the batch for the Raft loop to
+// write, and returns its last offset. It implements Host.Append.
 func (s *termState) enqueue(unixMilli int64, epoch int32, base int64, records []meta.Record) (last int64, err error) {
 	opts := record.NewOptions(base)
 	opts.LeaderEpoch = epoch
@@ -93,7 +94,8 @@ func (s *termState) enqueue(unixMilli int64, epoch int32, base int64, records []
 	return last, nil
 }
 
-// nextOffset implements Host.NextOffset.
+// nextOffset returns the base offset that the next batch must have, or ErrNotLeader unless the current term
+// has the given epoch. It implements Host.NextOffset.
 func (s *termState) nextOffset(epoch int32) (int64, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -103,7 +105,8 @@ func (s *termState) nextOffset(epoch int32) (int64, error) {
 	return s.next, nil
 }
 
-// waitCommitted implements Host.WaitCommitted.
+// waitCommitted waits until offset is committed while this node leads in the given epoch. It implements
+// Host.WaitCommitted.
 func (s *termState) waitCommitted(t *task.T, epoch int32, offset int64, until clock.Instant) error {
 	for {
 		seen := s.changed.Generation()
@@ -181,5 +184,6 @@ func (s *termState) end() {
 	s.changed.Raise()
 }
 
-// closeLocked ends any term because the loop has exited with err, which may be nil.
+// closeLocked is called when the Raft loop exits. It ends the current term, if any, and stores the loop's
+// error, which may be nil.
 func (s *termState) closeLocked(err error) { s.current, s.pending, s.err = nil, nil, err }

@@ -13,11 +13,11 @@ import (
 // addresses respond. Any task may read the view without waiting for the loop.
 type view struct {
 	self         *localNode
-	bootstrap    []string // Config.Bootstrap
+	bootstrap    []string // the addresses in controller.quorum.bootstrap.servers
 	fetchTimeout time.Duration
-	leaderMoved  func() // Env.LeaderMoved
+	leaderMoved  func() // called, if set, when the known leader has changed
 
-	logStatus   task.Int64 // the latest logStatus of raft.Core
+	logStatus   task.Int64 // a logStatus: the reason, if any, why this node's log keeps it from taking full part in elections
 	downloading task.Int64 // 1 while a leader's snapshot is being downloaded
 
 	mu          *task.Mutex // shared with inbox, termState and publisher; guards the fields below

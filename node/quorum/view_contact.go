@@ -54,7 +54,8 @@ func (w *view) notReached(addr string, err error) {
 	c.failures = append(c.failures, contactFailure{addr, err})
 }
 
-// explainNoLeader implements Host.WithoutLeader.
+// explainNoLeader tells an operator why this node has no contact with a leader, or returns "" if it has. It
+// implements Host.WithoutLeader.
 func (w *view) explainNoLeader(now clock.Instant) string {
 	w.mu.Lock()
 	inContact := w.leading || w.downloading.Load() != 0 || now < w.contact.leaderUntil

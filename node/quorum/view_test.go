@@ -9,8 +9,8 @@ import (
 	"seedlog/sim/sched"
 )
 
-// Leader discovery tries the voters in the log as well as the bootstrap servers. The voters may all have been
-// replaced, so that no bootstrap server knows the leader.
+// Leader discovery tries the voters listed in the metadata log as well as the bootstrap servers. If all the
+// original voters have been replaced, it may be that no bootstrap server knows the leader.
 func TestLeaderDiscoveryIncludesTheVoters(t *testing.T) {
 	at := func(host string) []raft.Endpoint {
 		return []raft.Endpoint{{Name: "CONTROLLER", Host: host, Port: 9093}}

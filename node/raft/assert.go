@@ -94,7 +94,7 @@ func (a *Assertions) assertMajority(c *Core, m Message, begins bool, now clock.I
 	if set := c.lastSet().Offset; begins || set != a.voters || a.fetched == nil {
 		a.since, a.voters, a.fetched = now, set, map[int32]clock.Instant{}
 	}
-	previous := a.fetched[c.cfg.Self.ID] // This entry holds the time of the node's previous step. A long gap means that it was paused.
+	previous := a.fetched[c.cfg.Self.ID] // the node's own entry holds the time of its previous step; a long gap means that the node was paused
 	a.fetched[c.cfg.Self.ID] = now
 	if now.Sub(previous) > 2*c.cfg.FetchTimeout {
 		a.since = now

@@ -139,7 +139,8 @@ func (l *leaderState) rejoinOf(k ReplicaKey) int {
 	return slices.IndexFunc(l.rejoins, func(r rejoin) bool { return r.voter == k })
 }
 
-// beginRejoin forgets what the voter has acknowledged, and makes the other voters fetch again.
+// beginRejoin starts tracking the voter k, which is catching up. The leader forgets what k has acknowledged,
+// and answers the voters' waiting fetches, so that they fetch again and become witnesses.
 func (c *Core) beginRejoin(k ReplicaKey, s *step) {
 	c.lead.rejoins = append(c.lead.rejoins, rejoin{k, c.ownVote()})
 	if r := c.replica(k); r != nil {

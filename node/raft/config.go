@@ -23,7 +23,7 @@ type Log interface {
 
 // Config holds the settings and the initial state of a Core.
 type Config struct {
-	// Self is this node and the directory of its log.
+	// Self holds this node's ID and the ID of the directory that contains its metadata log.
 	Self ReplicaKey
 	// Endpoints are this node's controller listeners. A broker-only node has none.
 	Endpoints []Endpoint
@@ -35,9 +35,12 @@ type Config struct {
 	// State is the election state that was read from disk.
 	State ElectionState
 	Log   Log
-	// Voters are the voter sets in the snapshot and the log after it, oldest first. Static voters, with Offset -1,
-	// come first even if the log has voter sets, because the log's sets may be truncated. Levels are the levels of
-	// kraft.version in the snapshot and the log, oldest first. KRaftVersion is the level before Levels[0].
+	// Voters holds the voter sets of the snapshot and of the log after it, oldest first. Statically configured
+	// voters come first, with Offset -1. They are included even if the log has voter sets, because truncation may
+	// remove those sets.
+	//
+	// Levels holds the kraft.version levels of the snapshot and the log, oldest first. KRaftVersion is the level
+	// that applied before Levels[0].
 	Voters       []VoterSet
 	Levels       []Level
 	KRaftVersion int16
@@ -49,8 +52,8 @@ type Config struct {
 	// Required is the end of the records that were known to be committed, even if the log has lost them. The node
 	// does not vote for a candidate whose log ends earlier.
 	Required EpochEnd
-	// CatchingUp is true if the node may have lost records or votes. It applies until a step sets
-	// Effects.CaughtUp.
+	// CatchingUp is true if the node may have lost records or votes. The node stays in that state until a call of
+	// Core.Step sets Effects.CaughtUp.
 	CatchingUp bool
 
 	ElectionTimeout    time.Duration // controller.quorum.election.timeout.ms
@@ -63,7 +66,7 @@ type Config struct {
 	FetchMaxWait time.Duration
 }
 
-// WithDefaults returns c with Kafka's defaults for the durations that are not set.
+// WithDefaults returns a copy of c in which each duration that is not positive is replaced by Kafka's default.
 func (c Config) WithDefaults() Config {
 	for _, d := range []struct {
 		at  *time.Duration

@@ -60,8 +60,8 @@ type Begin struct {
 	Change *Change
 }
 
-// Change is a voter set to append. If KRaftVersion ≥ 0, a record that finalizes that level precedes the set in
-// the same batch.
+// Change is a voter set to append. If KRaftVersion ≥ 0, the host writes a record that sets kraft.version to
+// that level just before the voter set, in the same batch.
 type Change struct {
 	Epoch        int32
 	Voters       []Voter
@@ -88,7 +88,7 @@ type Send struct {
 
 // Install is a snapshot to fetch and install.
 type Install struct {
-	To        ReplicaKey // the leader; the Directory may be unknown
+	To        ReplicaKey // the leader to download from; its directory ID may be unknown
 	Endpoints []Endpoint
 	Epoch     int32 // the current leader epoch, for the FetchSnapshot requests
 	ID        SnapshotID
@@ -119,12 +119,13 @@ const (
 	QuorumLost
 	// Removed means that the leader resigned because its removal from the voter set was committed.
 	Removed
-	// Diverged means that the log is truncated to Offset.
+	// Diverged means that the node truncates its log to Offset, because the log has diverged from the leader's.
 	Diverged
 	// TruncationRefused means that the node ignored a truncation or a snapshot from the leader, because it would
 	// have removed committed records or its offset was invalid. Note.Replica is the leader.
 	TruncationRefused
-	// VoterAdded, VoterRemoved and VoterUpdated mean that the leader has appended that change.
+	// VoterAdded, VoterRemoved and VoterUpdated mean that the leader has appended a voter set in which a voter was
+	// added, removed or updated.
 	VoterAdded
 	VoterRemoved
 	VoterUpdated

@@ -169,7 +169,7 @@ func (c *Core) onBegin(id uint64, m BeginQuorumEpoch, s *step) {
 	code := c.checkLeader(m.Epoch, m.LeaderID)
 	if code == 0 {
 		c.observe(m.Epoch, m.LeaderID, m.Endpoints, s)
-		if c.role == Prospective { // the leader is alive after all
+		if c.role == Prospective { // the leader is alive after all, so abandon the pre-vote
 			c.follow(m.Epoch, m.LeaderID, m.Endpoints, s)
 		}
 		if !c.isSelf(m.Voter) {
@@ -205,8 +205,8 @@ func (c *Core) checkLeader(epoch, leader int32) int16 {
 	return 0
 }
 
-// successionDelay returns how long this node waits before an election, by its rank among the preferred
-// successors.
+// successionDelay returns how long this node waits before it starts an election after the leader has resigned.
+// The delay grows with the node's position in the leader's list of preferred successors.
 func (c *Core) successionDelay(preferred []ReplicaKey) time.Duration {
 	n, at := len(preferred), len(preferred)
 	for i, k := range preferred {

@@ -46,7 +46,8 @@ type Response struct {
 // NoResponse reports that a Send failed, or got no valid response.
 type NoResponse struct{ Seq uint64 }
 
-// SnapshotPart delivers the leader's reply to one FetchSnapshot request of Effects.Install.
+// SnapshotPart delivers the leader's reply to one of the FetchSnapshot requests that the host sends to carry
+// out Effects.Install.
 type SnapshotPart struct{ Reply Reply }
 
 // SnapshotInstalled reports that the snapshot of Effects.Install is durable, and that the log now starts at

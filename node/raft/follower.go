@@ -37,7 +37,8 @@ func (c *Core) fetchDeadline() clock.Instant {
 	return c.fetch.due
 }
 
-// sendDueFetch sends the next Fetch when it is due.
+// sendDueFetch sends the next Fetch if it is due. If a Fetch is still in flight at that time, it has timed
+// out, and sendDueFetch schedules a retry instead.
 func (c *Core) sendDueFetch(s *step) {
 	if c.fetchDeadline() > s.now {
 		return

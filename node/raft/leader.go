@@ -213,8 +213,8 @@ func (c *Core) othersNeeded() int {
 
 func (c *Core) quorumFetched() bool { return len(c.lead.fetched) >= c.othersNeeded() }
 
-// heardFrom counts a replica's request toward check-quorum, and postpones the next BeginQuorumEpoch to that
-// replica.
+// heardFrom records a request from replica k, and postpones the next BeginQuorumEpoch to k. If k is a voter,
+// it counts toward the majority that the leader must hear from before quorumDeadline.
 func (c *Core) heardFrom(k ReplicaKey, s *step) {
 	for i := range c.requests {
 		if a := &c.requests[i]; a.to.Key == k && a.seq == 0 {

@@ -52,7 +52,7 @@ func (c *Core) onFetch(id uint64, m Fetch, s *step) {
 		return
 	}
 	c.replicaFetched(m, from, s)
-	if c.role != Leader { // this Fetch committed the leader's own removal
+	if c.role != Leader { // the Fetch advanced the high watermark, which committed this node's removal from the voters
 		c.respondCode(id, kerr.NotLeaderForPartition.Code, s)
 		return
 	}

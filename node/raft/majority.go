@@ -16,7 +16,7 @@ func (c *Core) proposeVoters(voters []Voter, s *step) {
 	ch := c.lead.change
 	ch.proposed = voters
 	for _, v := range voters {
-		c.unpark(v.Key, s) // answer its waiting Fetch now, so that it proves to be alive by fetching again
+		c.unpark(v.Key, s) // answer the voter's waiting Fetch now, so that the voter shows it is alive by fetching again
 	}
 	c.confirmVoter(c.cfg.Self, s)
 }

@@ -30,8 +30,8 @@ type change struct {
 	// was proposed.
 	proposed []Voter
 	alive    []int32
-	// submitted is true once the host has been told to append the set. offset is the set's offset, or -1 until it
-	// is appended.
+	// submitted is true once Effects.Change has asked the Core's caller to append the new voter set to the log.
+	// offset is where the set was appended, or -1 until then.
 	submitted bool
 	offset    int64
 	// responded is true once the response has been sent. This change still blocks other voter changes until it is
@@ -181,7 +181,8 @@ func (c *Core) onUpdateVoter(id uint64, m UpdateVoter, s *step) {
 	}
 }
 
-// withVoter returns a copy of the voter set in which v is added, or replaces the voter with the same ID.
+// withVoter returns a copy of the voter set that includes v. If the set has a voter with the same ID, v
+// replaces that voter.
 func (c *Core) withVoter(v Voter) []Voter {
 	voters := slices.Clone(c.Voters())
 	for i := range voters {
@@ -200,7 +201,8 @@ func (c *Core) appendChange(voters []Voter, s *step) {
 	s.out.Change = &Change{Epoch: c.state.Epoch, Voters: voters, KRaftVersion: -1}
 }
 
-// changeAppended records that the new voter set is in the log, and so in effect.
+// changeAppended records that the new voter set is in the log. In Raft, a voter set takes effect as soon as it
+// is appended, before it is committed.
 func (c *Core) changeAppended(offset int64, s *step) {
 	ch := c.lead.change
 	ch.offset = offset

@@ -12,7 +12,7 @@ type Vote struct {
 	Candidate ReplicaKey
 	// Voter is the addressee. Its ID is None in version 0, which lacks the field.
 	Voter ReplicaKey
-	// The end of the candidate's log and the epoch of its last record.
+	// EndOffset is the end of the candidate's log, and LastEpoch is the epoch of that log's last record.
 	EndOffset int64
 	LastEpoch int32
 	PreVote   bool
@@ -21,7 +21,7 @@ type Vote struct {
 // BeginQuorumEpoch (key 53) announces the leader of an epoch.
 type BeginQuorumEpoch struct {
 	Epoch, LeaderID int32
-	Voter           ReplicaKey // as in Vote
+	Voter           ReplicaKey // the addressee; see Vote.Voter
 	Endpoints       []Endpoint // the leader's listeners
 }
 
@@ -106,7 +106,8 @@ func (ApiVersions) message()      {}
 type Reply struct {
 	Code int16 // a Kafka error code; 0 is none
 	Text string
-	// The responder's epoch and leader. LeaderID is None and Endpoints is empty if it knows no leader.
+	// Epoch is the responder's epoch, and LeaderID and Endpoints identify the leader that it knows. If it knows
+	// none, LeaderID is None and Endpoints is empty.
 	Epoch, LeaderID int32
 	Endpoints       []Endpoint
 	// Granted is true if the vote or pre-vote was granted.

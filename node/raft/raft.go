@@ -28,7 +28,8 @@ type Core struct {
 	// seq is the sequence number of the last Send.
 	seq uint64
 
-	// roleDeadline is when the current role's fetch timeout, election timeout or back-off expires.
+	// roleDeadline is when the timer of the current role expires. Depending on the role, that timer is the fetch
+	// timeout, the election timeout or the back-off after a lost election.
 	roleDeadline clock.Instant
 	// A refused connection to the leader suggests that it is down, and shortens the fetch timeout. suspectAfter is
 	// the earliest time at which the timeout may be shortened again.
@@ -68,7 +69,7 @@ func New(cfg Config) (*Core, error) {
 	c := &Core{cfg: cfg, state: cfg.State, highWatermark: cfg.HighWatermark, roleDeadline: clock.Never,
 		update: updateState{due: clock.Never}, catchingUp: cfg.CatchingUp}
 	if len(cfg.Voters) == 0 || cfg.Voters[0].Offset >= 0 {
-		c.sets = []VoterSet{{Offset: -1}} // the empty set applies if all of the log's sets are truncated
+		c.sets = []VoterSet{{Offset: -1}} // start with an empty voter set, which applies if a truncation removes all voter sets from the log
 	}
 	c.sets = append(c.sets, cfg.Voters...)
 	c.levels = append([]Level{{-1, cfg.KRaftVersion}}, cfg.Levels...)

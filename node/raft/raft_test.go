@@ -138,7 +138,7 @@ func TestTruncatingInsideABatchDropsItsKRaftVersion(t *testing.T) {
 	}
 	s := &step{}
 	c.truncate(EpochEnd{Epoch: 1, EndOffset: 2}, s)
-	log.entries = log.entries[:1] // offsets 1 and 2 were one batch
+	log.entries = log.entries[:1] // as if offsets 1 and 2 were one batch: truncating to 2 also removes offset 1
 	c.onSynced(Synced{1}, s)
 	if got := c.KRaftVersion(); got != 0 {
 		t.Errorf("kraft.version is %d without its record", got)

@@ -21,8 +21,8 @@ type replica struct {
 	directory [16]byte
 	// end is the durable end of the replica's log, or -1 if it has not fetched in this epoch.
 	end int64
-	// The time of the last Fetch, and the last time that the replica had the leader's whole log. Either may be
-	// clock.Never.
+	// lastFetch is the time of the replica's last Fetch, and caughtUp is the last time that the replica had the
+	// leader's whole log. Each is clock.Never if that has not happened yet.
 	lastFetch, caughtUp clock.Instant
 	// leaderEnd is the leader's log end offset at the time of the replica's last Fetch.
 	leaderEnd int64
@@ -101,8 +101,8 @@ type ReplicaState struct {
 	Key ReplicaKey
 	// End is the replica's log end offset, or -1 if it has not fetched in this epoch.
 	End int64
-	// The time of the last Fetch, and the last time that the replica had the leader's whole log. Either may be
-	// clock.Never.
+	// LastFetch is the time of the replica's last Fetch, and LastCaughtUp is the last time that the replica had
+	// the leader's whole log. Each is clock.Never if that has not happened yet.
 	LastFetch, LastCaughtUp clock.Instant
 }
 

@@ -143,7 +143,7 @@ func (st *transcript) play(line string) error {
 		st.step(Failed{})
 	case "describe":
 		st.describe()
-	case "voters": // the voter set's offset is the "at" argument minus 1
+	case "voters": // "at" is the log end offset just after the voters record, so the record's offset is at-1
 		if level := a.get("level", 0, -1); level >= 0 {
 			st.step(KRaftVersionChanged{a.get("at", 0, 0) - 1, int16(level)})
 		}

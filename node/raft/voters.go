@@ -33,7 +33,7 @@ func (c *Core) KRaftVersionAt(end int64) int16 {
 	return c.levels[i].Version
 }
 
-// IsVoter reports whether this node, with this directory, is one of the voters.
+// IsVoter reports whether this node may vote and matches a current voter in both node ID and directory ID.
 func (c *Core) IsVoter() bool { return c.cfg.CanVote && c.voter(c.cfg.Self) != nil }
 
 // canCampaign reports whether this node may start an election. A removed voter may do so, without counting its
@@ -90,8 +90,8 @@ func (c *Core) onVotersChanged(e VotersChanged, s *step) {
 	}
 }
 
-// forgetOldSets drops the voter sets and levels that no truncation or snapshot can need. Of those below both
-// the high watermark and the log start, it keeps the latest.
+// forgetOldSets drops the voter sets and kraft.version levels that no truncation or snapshot can need. An
+// entry is dropped once a newer entry lies below both the high watermark and the log start offset.
 func (c *Core) forgetOldSets() {
 	start := min(c.highWatermark, c.cfg.Log.Start())
 	for len(c.sets) > 1 && c.sets[1].Offset < start {

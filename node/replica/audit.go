@@ -109,9 +109,10 @@ func (a *auditor) partition(p *Partition) {
 		if p.log.LatestEpoch() != state.LeaderEpoch {
 			p.assert("I12", fmt.Errorf("the leader of epoch %d has not recorded its start", state.LeaderEpoch))
 		}
-		// The high watermark is allowed to lag in two cases. First, only the passing of time may have enabled it to
-		// advance, so the trial below uses an earlier time. Second, another task may have synced the log while the
-		// partition's sync task is still waiting for more appends (gatherTarget > 0).
+		// Check on a copy of the leader's state that the high watermark cannot advance. It may legitimately lag in two
+		// cases. First, the mere passing of time may have enabled it to advance; to rule that out, the copy is given
+		// an earlier time. Second, another task may have synced the log while the partition's sync task is still
+		// waiting for more appends (gatherTarget > 0).
 		trial, w := *p.leader, p.surroundings()
 		w.Now = want.before
 		if hw, moves := trial.AdvanceHighWatermark(p.ownEnd(), want.minInSync, w); moves && p.gatherTarget == 0 {

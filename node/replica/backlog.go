@@ -27,7 +27,7 @@ type backlog struct {
 	waiting map[Key]bool
 
 	mu     task.Mutex
-	turns  []turn // changed only under reconciler.gate; a batch stays here until its logs exist
+	turns  []turn // the queue, changed only under reconciler.gate; replicas stay in it until their logs exist
 	closed bool   // the broker is stopping, so nothing more is postponed
 }
 
@@ -86,7 +86,7 @@ func (b *backlog) add(k Key) {
 	last.indexes, b.waiting[k] = append(last.indexes, k.Partition), true
 }
 
-// cancel prevents the creation of a removed replica's log.
+// cancel is called when a replica is removed. If the replica is still queued, its log will not be created.
 func (b *backlog) cancel(k Key) { delete(b.waiting, k) }
 
 func (b *backlog) close() {
@@ -144,7 +144,7 @@ func (b *backlog) has(which func(turn) bool) bool {
 	return slices.ContainsFunc(b.turns, which)
 }
 
-// await implements Manager.AwaitLogs.
+// await waits until none of the topic's replicas is queued, or until the deadline.
 func (b *backlog) await(t *task.T, topic meta.UUID, until clock.Instant) {
 	for {
 		seen := b.changed.Generation()

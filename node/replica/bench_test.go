@@ -12,8 +12,8 @@ import (
 	"seedlog/storage"
 )
 
-// rounds passes fn a function that does a leader's bookkeeping for one fetch by each of two followers. It
-// reads no records.
+// rounds sets up a partition leader with two followers, and calls fn. Each time that fn calls round(), the
+// leader does its bookkeeping for one fetch by each follower, without reading any records.
 func rounds(tb testing.TB, fn func(round func())) {
 	rt := live.New(live.Options{})
 	cfg, _, err := config.Parse(nil)

@@ -5,7 +5,8 @@ import (
 	"seedlog/node/partition"
 )
 
-// standings looks the brokers of a partition up in an image; it implements partition.Brokers.
+// standings implements partition.Brokers for one partition, by looking up the state of its replicas' brokers
+// in a metadata image.
 type standings struct {
 	image *meta.Image
 	state *meta.Partition

@@ -14,12 +14,12 @@ import (
 
 // catalog records which replicas and logs this broker has. It does no I/O and never waits.
 //
-// mu guards its state, and is taken only by its methods. Requests read partitions and list without it.
-// Replicas are added and removed only under reconciler.gate. The invariants are:
+// c.mu guards the state, and only the catalog's methods take it. Requests read c.partitions and c.list without
+// the lock. Replicas are added and removed only under reconciler.gate.
 //
-//   - No key is in both partitions and failed.
-//   - list has every member of partitions. It also has removed ones until unlistRemoved.
-//   - A loaded log has one owner: unclaimed, withheld, futures, or the caller that took it out.
+// No key is in both c.partitions and c.failed. c.list has every member of c.partitions, and keeps removed
+// members until unlistRemoved is called. A log that was loaded at startup has exactly one owner: c.unclaimed,
+// c.withheld, c.futures, or the caller that took it from one of them.
 type catalog struct {
 	mu         task.Mutex
 	partitions task.Map[Key, *Partition]
@@ -27,7 +27,7 @@ type catalog struct {
 	failed     map[Key]error                // why assigned replicas have no usable log
 	leaderless map[Key]bool                 // hosted partitions with other replicas and no leader
 	unclaimed  unclaimedLogs
-	withheld   map[Key]*storage.Log // claimed logs that must not be served
+	withheld   map[Key]*storage.Log // logs that belong to an assigned replica but must not be served; see withhold
 	futures    map[Key]*storage.Log // future logs loaded at startup
 	chooser    dirChooser
 
@@ -91,7 +91,7 @@ func (c *catalog) add(p *Partition) {
 	defer c.mu.Unlock()
 	c.partitions.Set(p.key, p)
 	delete(c.failed, p.key)
-	list := append(*c.list.Load(), p) // readers of the old list do not see past its length
+	list := append(*c.list.Load(), p) // appending in place is safe, because readers of the old slice never look past its length
 	c.list.Store(&list)
 }
 
@@ -207,8 +207,8 @@ func (c *catalog) claimLog(l *storage.Log) bool {
 	return c.unclaimed.take(l)
 }
 
-// setDeletedTopics stores the topics that the first metadata delta after startup lists as deleted.
-// forgetUnclaimed drops them.
+// setDeletedTopics stores the IDs of the topics that the first metadata delta after startup lists as deleted.
+// topicDeleted consults this list, until forgetUnclaimed clears it.
 func (c *catalog) setDeletedTopics(topics []meta.UUID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -2,11 +2,11 @@ package replica
 
 import "seedlog/node/internal/logs/cleaner"
 
-// cleanable is a partition as the cleaner sees it.
+// cleanable adapts a Partition to cleaner.Replica.
 type cleanable struct{ *Partition }
 
-// cleanables yields the hosted partitions. It yields none while topic settings may be stale; see
-// maintenance.settingsCurrent.
+// cleanables yields this broker's partitions to the log cleaner. It yields none while topic settings may be
+// stale; see maintenance.settingsCurrent.
 func (m *maintenance) cleanables(yield func(cleaner.Replica) bool) {
 	if m.settingsCurrent.Load() == 0 {
 		return

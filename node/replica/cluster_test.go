@@ -38,8 +38,8 @@ type cluster struct {
 	brokers        map[int32]*broker
 	isolated       map[int32]bool  // brokers that are cut off from the others
 	refuse         map[Key]int16   // the error code that leaders return for a partition
-	proposalErrors []func() error  // errors that replace the responses to the next proposals
-	proposals      []string        // the proposals received, as text
+	proposalErrors []func() error  // each runs after one AlterPartition request is applied; a non-nil result replaces the response
+	proposals      []string        // the ISR changes requested through AlterPartition, as text
 	fetches        map[Key][]int64 // the requested fetch offsets
 	beforeResponse func(*task.T)   // called once, before the next response is delivered
 	events         []event.Event

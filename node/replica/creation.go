@@ -15,7 +15,8 @@ import (
 // replica is in the backlog. The backlog holds the new replicas of a metadata change that added too many to
 // create at once.
 
-// createRetryInterval is how often the creation of a deferred log is tried again.
+// createRetryInterval is how often the reconciler retries creating a log after a temporary failure (see
+// isDeferred).
 const createRetryInterval = time.Second
 
 // isDeferred reports whether a log's creation failed for a reason that may be temporary: the disk is full, or

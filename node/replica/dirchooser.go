@@ -13,7 +13,7 @@ const preferredDirsMax = 10_000
 // dirChooser chooses the log directories of new replicas. catalog.mu guards it.
 type dirChooser struct {
 	counts    map[*storage.Dir]int           // partitions per directory, including those being created
-	preferred map[partitionName]*storage.Dir // requested by MoveTo before the replica existed
+	preferred map[partitionName]*storage.Dir // the directories that clients requested, through MoveTo, for replicas that do not exist yet
 }
 
 func newDirChooser() dirChooser {
@@ -56,7 +56,7 @@ func (c *dirChooser) choose(dirs []Dir, cfg *config.Config, a assignment, at int
 			n += 1 << 29
 		}
 		if cfg.Cordoned(d.Dir.Path()) {
-			n += 1 << 30 // a cordoned directory is used as a last resort, because the replica is already assigned here
+			n += 1 << 30 // use a cordoned directory as a last resort, because the replica is already assigned to this broker
 		}
 		if best == nil || n < fewest {
 			best, fewest = d.Dir, n

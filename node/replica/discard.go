@@ -41,7 +41,8 @@ func (o *logOpener) discard(t *task.T, l *storage.Log) error {
 	return l.Dir().Stray(t, l)
 }
 
-// dropWithheld deletes the partition's log if it was loaded but kept out of service; see catalog.withhold.
+// dropWithheld deletes the partition's log if it was loaded but kept out of service because it may lack
+// records (see catalog.withhold).
 func (o *logOpener) dropWithheld(t *task.T, k Key, why destroy.Reason) {
 	log := o.catalog.takeWithheld(k)
 	if log == nil {
@@ -76,7 +77,8 @@ func (o *logOpener) dropFutures(t *task.T) {
 	}
 }
 
-// deleteDuplicate deletes a future log, or an empty second log of a replica.
+// deleteDuplicate deletes a redundant log of a replica: either a future log (the unfinished copy of a move
+// between log directories), or an empty log that exists in addition to the replica's real one.
 func (e *brokerEnv) deleteDuplicate(t *task.T, f *storage.Log) {
 	if err := deleteLog(t, f, destroy.UnfinishedCopy{Unfinished: f.Future()}); err != nil {
 		e.emit(event.PartitionFailed{Topic: f.Topic(), Partition: f.Partition(), Err: err})

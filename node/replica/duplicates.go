@@ -62,7 +62,7 @@ func (o *logOpener) forgetStrayStarts(t *task.T) {
 	o.strayed = nil
 	o.mu.Unlock()
 	for _, dir := range dirs {
-		_ = dir.CheckpointLogStarts(t) // a failure takes the directory offline
+		_ = dir.CheckpointLogStarts(t) // the error needs no handling here: a failed write takes the directory offline
 	}
 }
 
@@ -86,7 +86,7 @@ func (o *logOpener) checkSuperseded(state *meta.Partition, log *storage.Log) err
 		return nil
 	}
 	if !slices.ContainsFunc(o.env.dirs, func(d Dir) bool { return d.ID == assigned }) {
-		assigned = meta.UUID{} // a directory that cannot be read has no ID
+		assigned = meta.UUID{} // match the unreadable directories, whose ID is zero: one may be the assigned one
 	}
 	var offline []string
 	for _, d := range o.env.dirs {

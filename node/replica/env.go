@@ -28,8 +28,8 @@ type brokerEnv struct {
 	purgatory *Purgatory
 	image     task.Published[meta.Image] // the newest metadata; only the reconciler stores it
 
-	sent, received             throttle // Kafka's leader and follower throttles
-	copiesSent, copiesReceived throttle // the throttles of replicas that reassignments add
+	sent, received             throttle // leader.replication.throttled.rate and follower.replication.throttled.rate
+	copiesSent, copiesReceived throttle // limit the replication traffic of the replicas that reassignments are adding
 }
 
 func newBrokerEnv(env Env) *brokerEnv {

@@ -23,7 +23,8 @@ type ISRChanged struct {
 	ISR            []int32
 }
 
-// Name distinguishes expanding, shrinking, and shrinking to a single replica.
+// Name returns a different event name for an ISR that has expanded, has shrunk, or has shrunk to a single
+// replica.
 func (e ISRChanged) Name() string {
 	switch {
 	case e.Left > 0 && len(e.ISR) == 1:

@@ -21,15 +21,17 @@ import (
 // recordExpiryMax bounds how long a compaction waits for the controller.
 const recordExpiryMax = 5 * time.Second
 
-// expiryState coordinates expiry with those who copy the local log; see [Expiry].
+// expiryState coordinates the expiry of tombstones and transaction markers with backups that are copying the
+// local log; see [Expiry].
 type expiryState struct {
 	holds task.Int64
-	// requested is the offset of this replica's last request for an expiry. This broker's metadata may show it only
-	// after the compaction pass has run.
+	// requested is the offset below which this replica last asked the controller to allow expiry. [Expiry.Below]
+	// needs it because compaction may run before that offset appears in this broker's metadata.
 	requested task.Int64
 }
 
-// Expiry lets a backup copy a compacted log without missing expired tombstones and transaction markers.
+// Expiry is for backups, which must not miss tombstones and transaction markers while they copy a compacted
+// log. It tells how far compaction may have removed such records, and can suspend their removal.
 type Expiry struct{ p *Partition }
 
 // ExpiryOf returns the Expiry of a partition.
@@ -44,7 +46,9 @@ func (e Expiry) Hold() (release func()) {
 	return func() { e.p.expiry.holds.Add(-1) }
 }
 
-// RecordExpiry implements cleaner.Replica.
+// RecordExpiry implements cleaner.Replica. It reports whether the next compaction may remove expired
+// tombstones and transaction markers. Before it allows that, it has the controller record the expiry in the
+// metadata.
 func (p cleanable) RecordExpiry(t *task.T) bool {
 	_, epoch := p.Leader()
 	if !p.FullyReplicated() || p.log.NeedsRepair() || p.expiry.holds.Load() > 0 {
@@ -101,7 +105,8 @@ func (x *followed) restartIfOutdated(t *task.T, a partition.Answer, batches []by
 	return true, nil
 }
 
-// hasGap reports whether batches may skip an offset in the range [next, below).
+// hasGap reports whether the given batches may skip an offset. The arguments "next" and "below" are the start
+// and the exclusive end of the offset range to check.
 func hasGap(batches []byte, next, below int64) bool {
 	for next < below {
 		offset, size, magic, err := record.Peek(batches)

@@ -34,8 +34,8 @@ type fetcher struct {
 
 	mu     task.Mutex
 	parts  map[Key]*followed
-	dirty  []Key  // added, dropped or changed since the last request
-	remote Remote // nil while there is nothing to fetch
+	dirty  []Key  // the partitions that were added, dropped or changed since the last request
+	remote Remote // the connection to the source broker; nil while there is nothing to fetch
 	// dialed is the source broker's epoch at the time when fetcher.remote was created.
 	dialed int64
 	closed bool
@@ -43,7 +43,7 @@ type fetcher struct {
 	// Only the fetcher's task uses the remaining fields.
 	session   fetchSession
 	req       kmsg.FetchRequest
-	revisit   []Key             // the partitions that were in the last response or are paused
+	revisit   []Key             // partitions to examine for the next request, because they were in the last response or are paused
 	lacking   []*followed       // the partitions left out of the last request because their logs lack producer state
 	requested map[Key]*followed // the partitions in the last request or its session
 	failures  int               // consecutive failed requests
@@ -59,8 +59,9 @@ type followed struct {
 	requested position      // the position in the last request
 	retryAt   clock.Instant // the earliest time of the next fetch
 	failures  int           // consecutive failures
-	abandoned bool          // not fetched until the metadata changes
-	// fromStart is set if the log was empty at some time in this epoch; see restartIfOutdated.
+	abandoned bool          // if set, the partition is not fetched again until the metadata changes
+	// fromStart is set if the log was empty at some time in this epoch, so that all of its records came from the
+	// current leader. restartIfOutdated then accepts gaps in the fetched offsets.
 	fromStart bool
 
 	// noHistoryAt keeps a futile query for producer state from being repeated. If the leader had no complete
@@ -154,7 +155,8 @@ func (f *fetcher) wake() {
 	f.changed.Raise()
 }
 
-// close aborts the request in progress and prevents new ones. The caller has stopped the task's group.
+// close aborts the request in progress and prevents new ones. The caller must already have stopped the
+// task.Group in which the fetcher runs.
 func (f *fetcher) close() {
 	f.mu.Lock()
 	remote := f.remote
@@ -177,7 +179,7 @@ func (f *fetcher) run(t *task.T) {
 		if now := t.Now(); now < f.retryAt {
 			f.changed.Wait(t, seen, f.retryAt)
 			if t.Now() < f.retryAt && f.failures > 1 {
-				continue // after repeated failures, a change does not shorten the back-off
+				continue // after repeated failures, wait out the whole back-off even if f.changed is raised
 			}
 		}
 		if len(f.lacking) > 0 {
@@ -415,7 +417,8 @@ func (f *fetcher) handlePartition(t *task.T, x *followed, p *kmsg.FetchResponseT
 	return f.scheduleNext(t, x, step, err, p.ErrorCode)
 }
 
-// checksStart reports whether the leader sent partition.ChecksStartTag.
+// checksStart reports whether the leader sent partition.ChecksStartTag. With that tag, the leader promises to
+// check for divergence even if the follower's log ends exactly at the leader's log start.
 func checksStart(p *kmsg.FetchResponseTopicPartition) (sent bool) {
 	p.UnknownTags.Each(func(tag uint32, _ []byte) { sent = sent || tag == partition.ChecksStartTag })
 	return sent
@@ -425,7 +428,7 @@ func checksStart(p *kmsg.FetchResponseTopicPartition) (sent bool) {
 func (f *fetcher) scheduleNext(t *task.T, x *followed, step partition.Step, err error, code int16) partition.Step {
 	cause := err
 	if (errors.Is(err, storage.ErrCorrupt) || errors.Is(err, storage.ErrFull)) && !errors.Is(err, storage.ErrOffline) {
-		step, err = partition.RetryLater, nil // a truncation can succeed later, once the log is repaired or space is freed
+		step, err = partition.RetryLater, nil // a truncation that hit damage or a full disk can succeed once the damage is repaired or space is freed
 	}
 	switch {
 	case err != nil:
@@ -445,7 +448,7 @@ func (f *fetcher) scheduleNext(t *task.T, x *followed, step partition.Step, err 
 	default:
 		return step
 	}
-	if step == partition.RetryLater && x.failures == 1 { // a single failure is normal while metadata propagates
+	if step == partition.RetryLater && x.failures == 1 { // a first failure is normal while metadata propagates, so log it without counting the partition as stuck
 		stuck.Pass(f.env.events, x.p.refusal(code, cause))
 	} else {
 		f.env.emit(x.p.refusal(code, cause))
@@ -453,8 +456,9 @@ func (f *fetcher) scheduleNext(t *task.T, x *followed, step partition.Step, err 
 	return step
 }
 
-// giveUp stops fetching a partition whose log is offline, until the metadata changes. After errStaleFetch,
-// fetching continues if the replica still follows in the same epoch.
+// giveUp stops fetching a partition after a local error, such as an offline log, until the metadata changes.
+// The exception is errStaleFetch: fetching then continues if the replica is still a follower in the same
+// epoch.
 func (f *fetcher) giveUp(x *followed, err error) {
 	if errors.Is(err, errStaleFetch) {
 		x.abandoned = !x.p.follows(x.epoch)

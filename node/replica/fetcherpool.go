@@ -43,7 +43,7 @@ func sourceOf(leader int32, k Key, fetchers int32) source {
 // Partition.fetchedBy. A fetcher starts when it is first needed, and runs until the broker stops.
 type fetcherPool struct {
 	env       *brokerEnv
-	perBroker int32 // num.replica.fetchers; under reconciler.gate
+	perBroker int32 // the value of num.replica.fetchers; guarded by reconciler.gate
 
 	mu       task.Mutex // also guards Partition.fetchedBy; never held together with a fetcher's mu
 	bySource map[source]*fetcher

@@ -16,7 +16,7 @@ import (
 // must be dropped.
 var errStaleFetch = errors.New("the replica's role or log changed during the fetch")
 
-// replicaEpochs is a log's partition.EpochCache.
+// replicaEpochs adapts a log to the partition.EpochCache interface.
 type replicaEpochs struct{ log *storage.Log }
 
 func (e replicaEpochs) EndOffsetForEpoch(epoch int32) (int32, int64) {

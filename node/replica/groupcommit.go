@@ -83,7 +83,7 @@ func (p *Partition) syncTo(t *task.T, offset int64) error {
 	return p.log.SyncTo(t, offset)
 }
 
-// synced notifies the waiters that the synced end has advanced.
+// synced notifies the waiting operations that more of the log has been synced (its SyncedEnd has advanced).
 func (p *Partition) synced() {
 	if !p.advanceHighWatermark() {
 		p.notifyWaiters() // followers may read only synced records, so their waiting fetches can now proceed
@@ -103,7 +103,8 @@ const gatherMax = 5 * time.Millisecond
 // is then at most took*(served-waiting)/served, so that the disk and the CPUs do not idle for a few
 // latecomers.
 func planGather(served, waiting int, took, back time.Duration) (producers int, patience time.Duration) {
-	if waiting == 0 || served == 0 { // the previous sync may have served no request if synced records were truncated
+	// The formulas below need both counts to be positive. served can be 0 if synced records were truncated.
+	if waiting == 0 || served == 0 {
 		return served, took
 	}
 	if all := served + waiting; back*time.Duration(all) < took*time.Duration(waiting) {

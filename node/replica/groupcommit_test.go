@@ -20,7 +20,7 @@ func TestASyncWaitsForThePreviousSyncsProducers(t *testing.T) {
 		start := h.tk.Now()
 
 		p.gather(h.tk, 0, time.Hour)
-		p.gather(h.tk, 1, time.Hour) // a lone producer is not waited for
+		p.gather(h.tk, 1, time.Hour) // returns at once, because gather never waits for fewer than two producers
 
 		back := h.tk.Group().Sub("producers")
 		back.Go("producers", func(t *task.T) {

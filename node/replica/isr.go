@@ -82,7 +82,7 @@ func (k *isrKeeper) run(t *task.T) {
 		if now := t.Now(); now >= checkAt || task.Buggify(k.env.rt, "early-isr-check") {
 			batch, checkAt = k.ledWithISR(), now.Add(k.checkInterval())
 			for _, p := range batch {
-				p.advanceHighWatermark() // a replica outside the ISR stops holding back the high watermark once it lags too long
+				p.advanceHighWatermark() // a caught-up replica outside the ISR holds back the high watermark, but may have fallen behind by now
 			}
 		}
 		if len(batch) == 0 {
@@ -97,7 +97,8 @@ func (k *isrKeeper) run(t *task.T) {
 	}
 }
 
-// ledWithISR lists the partitions that this broker leads, except sole replicas with nothing to propose.
+// ledWithISR lists the partitions that this broker leads. It leaves out those that have a single replica and
+// no change to propose to the controller.
 func (k *isrKeeper) ledWithISR() (led []*Partition) {
 	for _, p := range k.partitions() {
 		p.mu.Lock()

@@ -9,7 +9,8 @@ type logReporter struct {
 	unreported []Key // the leaderless partitions still to report; refilled once empty
 }
 
-// next implements Manager.LogReports.
+// next returns reports for the next leaderless partitions, up to the given number, and whether more remain. It
+// implements Manager.LogReports.
 func (l *logReporter) next(most int) (reports []logreport.Report, more bool) {
 	if len(l.unreported) == 0 {
 		l.unreported = l.catalog.leaderlessKeys()

@@ -56,7 +56,7 @@ func (p *Partition) FollowerFetched(epoch int32, f partition.FollowerFetch) erro
 	joins := p.leader.Joins(f.Replica, p.standings()) && f.Now >= p.proposeAfter
 	p.mu.Unlock()
 	if !p.advanceHighWatermark() && startMoved {
-		p.notifyWaiters() // waiting DeleteRecords requests and the follower's fetch session depend on its log start
+		p.notifyWaiters() // the follower's log start has moved, which concerns waiting DeleteRecords requests and its fetch session
 	}
 	if joins {
 		p.isr.enqueue(p)
@@ -123,7 +123,7 @@ func (p *Partition) proposal(t *task.T, lagMax time.Duration, ownEpoch int64) (p
 	}
 	end, now := p.ownEnd(), t.Now()
 	if p.lagging(end, lagMax, now) {
-		p.env.purgatory.Check(&p.Appended) // makes idle fetch sessions report their followers as caught up
+		p.env.purgatory.Check(&p.Appended) // a follower may only seem to lag, as fetch sessions skip idle partitions; make them call FollowerCaughtUp
 		p.excuseStalls(now, lagMax)
 	}
 	p.mu.Lock()

@@ -44,7 +44,8 @@ type Env struct {
 
 	Tiering TieringEnv
 
-	// Watchdog monitors fetches, and DiskCalls the disk calls that replication waits for. Both may be nil.
+	// Watchdog detects stalled fetches. DiskCalls tracks the disk calls that replication waits for, to detect a
+	// hanging disk. Both may be nil.
 	Watchdog  *watchdog.Watchdog
 	DiskCalls *watchdog.DiskCalls
 }
@@ -153,9 +154,10 @@ func (m *Manager) Partitions() []*Partition { return m.catalog.all() }
 // Partition returns a hosted partition. The errors are ErrUnknownPartition and storage.ErrOffline.
 func (m *Manager) Partition(k Key) (*Partition, error) { return m.catalog.lookup(k) }
 
-// MoveTo starts moving a replica to the log directory at path (KIP-113). A future log is filled there, and
-// replaces the log once it has caught up. Any move to another directory is cancelled. If the replica does
-// not exist here yet, the directory is remembered for its creation.
+// MoveTo starts moving a replica to the log directory at path (KIP-113). The records are copied to a future
+// log there, which replaces the replica's log once it has caught up. If the replica was already moving to a
+// different directory, that move is cancelled. If this broker does not have the replica yet, it will create
+// the replica in the given directory.
 func (m *Manager) MoveTo(t *task.T, topic string, index int32, path string) error {
 	return m.moves.moveTo(t, topic, index, path)
 }

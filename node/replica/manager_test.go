@@ -56,7 +56,8 @@ func (h *host) lastReported() meta.UUID {
 	return h.reported[len(h.reported)-1]
 }
 
-// until polls until cond holds.
+// until polls until cond returns true. After a minute it panics, using the what argument to describe the
+// condition.
 func (h *host) until(what string, cond func() bool) {
 	h.t.Helper()
 	for deadline := h.tk.Now().Add(time.Minute); !cond(); h.tk.Sleep(h.tk.Now().Add(time.Millisecond)) {
@@ -96,7 +97,7 @@ func onDisk(t *testing.T, path string, image *meta.Image, fn func(h *host)) {
 		fn(h)
 		h.m.Close(tk)
 		if h.dir.Err() != nil {
-			_ = h.dir.Close(tk) // the test failed the directory; only release its resources
+			_ = h.dir.Close(tk) // the test made the directory fail, so it cannot be closed cleanly
 			return
 		}
 		if err := h.dir.CloseClean(tk, 1); err != nil {
@@ -251,8 +252,9 @@ func TestARecreatedTopicDoesNotGetTheOldOnesLog(t *testing.T) {
 	})
 }
 
-// If the first metadata after a restart records a topic's deletion, its logs are deleted, even if the name was
-// reused. The folder of an interrupted creation is deleted too.
+// If the first metadata delta after a restart lists a topic as deleted, the broker deletes the topic's logs,
+// even if a new topic has the same name. It also deletes the empty folder that an interrupted log creation
+// left behind.
 func TestATopicDeletedMeanwhileLeavesNothing(t *testing.T) {
 	path := t.TempDir()
 	old, _ := withRecords(t, meta.Empty(), append(append(topicOf("orders", 7, 0), topicOf("gone", 9, 0)...), topicOf("unread", 10, 0)...)...)
@@ -303,8 +305,9 @@ func TestOnlyUnassignedLogsAreStray(t *testing.T) {
 	})
 }
 
-// An interrupted creation leaves a folder without a topic ID. Several such folders with the same partition
-// index share a Key, and all of them must be cleared.
+// An interrupted log creation leaves a folder without a topic ID. A Key consists of topic ID and partition
+// index, so such folders of different topics can have the same Key. The manager must still clear away every
+// one of them.
 func TestDirectoriesWithoutATopicIDAreStray(t *testing.T) {
 	path := t.TempDir()
 	onDisk(t, path, meta.Empty(), func(h *host) {})
@@ -535,8 +538,9 @@ func TestPartitionsAreListedByName(t *testing.T) {
 	})
 }
 
-// One delta may change both the ISR and min.insync.replicas. The leader must not combine the old value of one
-// with the new value of the other, or it could commit a record that the eligible replica 3 lacks.
+// One metadata delta may change both the ISR and min.insync.replicas. The leader must not combine the old
+// value of one with the new value of the other. Otherwise it could commit a record that replica 3 lacks,
+// although replica 3 is in the ELR and may be elected.
 func TestISRAndMinISRChangesApplyInASafeOrder(t *testing.T) {
 	minISR := func(to string) meta.Body {
 		return &meta.ConfigRecord{ResourceType: meta.TopicResource, ResourceName: "orders", Name: "min.insync.replicas", Value: &to}

@@ -33,8 +33,9 @@ func (p *Partition) checkWritable() error {
 	return fmt.Errorf("%s: %w", p, ErrMirror)
 }
 
-// Mirrored is the write access that mirroring has to a partition in one leader epoch. Both steps of a promotion
-// begin a new epoch, so the log itself refuses a copied batch that arrives late.
+// Mirrored gives mirroring write access to a partition for one leader epoch. The changes to the states
+// Promoting and Promoted each begin a new leader epoch, so the log itself refuses a copied batch that arrives
+// after a promotion has begun.
 type Mirrored struct {
 	*Partition
 	Epoch int32

@@ -31,8 +31,9 @@ func (o *logOpener) checkMissing(a assignment, state *meta.Partition) error {
 	return nil
 }
 
-// checkShortened applies checkMissing to a log that has lost durable records from its tail. After a clean
-// shutdown the replica could otherwise be elected, and the other replicas would truncate their logs to match.
+// checkShortened applies checkMissing to a log that has lost durable records from its tail. The controller
+// assumes that a broker has all its records after a clean shutdown. Without this check it could elect the
+// shortened replica, and the other replicas would truncate their logs to match.
 func (o *logOpener) checkShortened(t *task.T, a assignment, state *meta.Partition, log *storage.Log) error {
 	if !log.LostTail() {
 		return nil
@@ -40,7 +41,7 @@ func (o *logOpener) checkShortened(t *task.T, a assignment, state *meta.Partitio
 	if err := o.checkMissing(a, state); err != nil {
 		return err
 	}
-	_ = log.AcceptLostTail(t) // The error can be ignored: either the directory is now offline, or the next checkpoint records the shorter log.
+	_ = log.AcceptLostTail(t) // on failure, either the directory is now offline, or the next checkpoint records the shorter log
 	return nil
 }
 

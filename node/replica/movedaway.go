@@ -16,7 +16,7 @@ func movedAway(image *meta.Image, k Key, broker, lastEpoch int32) bool {
 	case p == nil, slices.Contains(p.Replicas, broker):
 		return false
 	case image.Recovery().ID != "", image.RestoreID() != "", lastEpoch >= p.LeaderEpoch:
-		return false // the metadata may be older than the log
+		return false // the metadata may be older than the log, as after a quorum recovery or a restore from backup
 	case p.UncleanEpoch > max(lastEpoch, 0):
 		return false // after an unclean election, the other replicas may lack some of this log's records
 	}

@@ -22,8 +22,8 @@ const (
 	MoveLeftTwo
 )
 
-// ReplicaMove reports that a replica's move to the directory To has reached a stage. Offset is the log end
-// offset.
+// ReplicaMove reports that a replica's move to the directory To has reached a stage. Offset is the end offset
+// of the replica's log or, for MoveResumed, of its future log.
 type ReplicaMove struct {
 	Topic     string
 	Partition int32

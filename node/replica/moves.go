@@ -60,7 +60,7 @@ func (m *dirMoves) wake() {
 	}
 }
 
-// moveTo implements Manager.MoveTo.
+// moveTo starts moving a replica to the log directory at path. See Manager.MoveTo.
 func (m *dirMoves) moveTo(t *task.T, topic string, index int32, path string) error {
 	if len(topic)+1+len(strconv.Itoa(int(index))) > storage.FutureNameMax {
 		return fmt.Errorf("%s-%d: %w", topic, index, ErrNameTooLong)
@@ -102,7 +102,7 @@ func (m *dirMoves) byName(topic string, index int32) (*Partition, error) {
 	return p, err
 }
 
-// futureOf implements Manager.FutureOf.
+// futureOf returns the future log of a partition that is moving to another log directory, or nil.
 func (m *dirMoves) futureOf(p *Partition) *storage.Log {
 	if !m.catalog.everMoved() {
 		return nil
@@ -110,7 +110,7 @@ func (m *dirMoves) futureOf(p *Partition) *storage.Log {
 	return p.moves.Future()
 }
 
-// dirToReport implements Manager.PlaceOf.
+// dirToReport returns the log directory to report to the controller for a replica. See Manager.PlaceOf.
 func (m *dirMoves) dirToReport(k Key) (id meta.UUID, ok bool) {
 	p, lost := m.catalog.hostedOrLost(k)
 	if p == nil {
@@ -134,7 +134,7 @@ func (m *dirMoves) dirToReport(k Key) (id meta.UUID, ok bool) {
 	return meta.UUID{}, false
 }
 
-// dirReported implements Manager.PlaceTold.
+// dirReported records that the controller has acknowledged id as the replica's log directory.
 func (m *dirMoves) dirReported(k Key, id meta.UUID) {
 	if now, ok := m.dirToReport(k); !ok || now != id {
 		return // the acknowledged directory is out of date

@@ -39,8 +39,8 @@ func (h *host) fill(p *Partition, n int) {
 
 func (h *host) in(p *Partition, path string) bool { return p.Log().Dir().Path() == path }
 
-// The new directory is reported when the future log has caught up. The replica moves only after the controller
-// has responded.
+// During a move, the broker reports the target directory to the controller once the future log has caught up.
+// The future log replaces the replica's log only after the controller has responded.
 func TestAReplicaMovesWhenTheControllerKnows(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	withDirs(t, paths, "", meta.Empty(), func(h *host) {
@@ -69,7 +69,8 @@ func TestAReplicaMovesWhenTheControllerKnows(t *testing.T) {
 		if dirNames(t, paths[1]) != "a-0" || !strings.HasSuffix(dirNames(t, paths[0]), "-delete") {
 			t.Errorf("directories: %q and %q", dirNames(t, paths[0]), dirNames(t, paths[1]))
 		}
-		// A move to the current directory does nothing. The first call waits for the previous move's final report.
+		// A move to the current directory must do nothing, and send no report. MoveTo is called twice because the
+		// first call waits for the previous move's final report, which must not be counted.
 		if err := h.m.MoveTo(h.tk, "a", 0, paths[1]); err != nil {
 			t.Error(err)
 		}
@@ -86,8 +87,8 @@ func TestAReplicaMovesWhenTheControllerKnows(t *testing.T) {
 	})
 }
 
-// A cancelled move leaves the replica in place. If the target directory was already reported, the future log
-// stays until the controller has the original directory again.
+// A cancelled move leaves the replica in place. If the broker has already reported the target directory, it
+// keeps the future log until the controller has assigned the replica to the original directory again.
 func TestAMoveIsTakenBack(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	withDirs(t, paths, "", meta.Empty(), func(h *host) {
@@ -228,8 +229,8 @@ func TestAFutureLogAloneIsNotServed(t *testing.T) {
 	})
 }
 
-// A crash between two renames leaves two logs of a replica. The longer one is used, even if stale metadata
-// names the other directory.
+// A move ends by renaming both the future log's folder and the old one. A crash between the two renames leaves
+// two logs of the replica. The longer log is used, even if stale metadata names the other directory.
 func TestOfTwoLogsOfAReplicaTheLongerIsTaken(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
 	image, _ := withRecords(t, meta.Empty(), placedTopic("a", 7, meta.UUID{1})...)
@@ -249,7 +250,7 @@ func TestOfTwoLogsOfAReplicaTheLongerIsTaken(t *testing.T) {
 		if p := h.partition(7); !h.in(p, paths[1]) || p.Log().LogEndOffset() != 5 {
 			t.Errorf("in %s: %+v", p.Log().Dir().Path(), p.Log().Offsets())
 		}
-		if names := dirNames(t, paths[0]); !strings.HasSuffix(names, "-stray") { // kept in case the longer log is damaged
+		if names := dirNames(t, paths[0]); !strings.HasSuffix(names, "-stray") { // the shorter log is kept as a stray, in case the longer one is damaged
 			t.Errorf("left behind: %q", names)
 		}
 	})
@@ -423,7 +424,7 @@ func TestACopyFollowsATruncation(t *testing.T) {
 			t.Error(err)
 		}
 		h.apply(&meta.PartitionChangeRecord{TopicID: meta.UUID{7}, Leader: self, LeaderRecoveryState: meta.RecoveryUnchanged})
-		h.fill(p, 9) // in the next epoch, and beyond the future log's end
+		h.fill(p, 9) // append in the next leader epoch, until the log is longer than the future log was
 		h.assign(7, meta.UUID{2})
 		h.until("moved", func() bool { return h.in(p, paths[1]) })
 		if epoch, end := p.Log().EndOffsetForEpoch(0); epoch != 0 || end != 4 {

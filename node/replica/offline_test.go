@@ -53,7 +53,7 @@ func withDirs(t *testing.T, paths [2]string, broken string, image *meta.Image, f
 		fn(h)
 		h.m.Close(tk)
 		for _, d := range dirs {
-			_ = d.Dir.CloseClean(tk, 1) // fails for an offline directory
+			_ = d.Dir.CloseClean(tk, 1) // ignore the error, which is expected for an offline directory
 		}
 	})
 }
@@ -82,7 +82,8 @@ func TestAPartitionOfAnOfflineDirectoryIsNotCreatedElsewhere(t *testing.T) {
 		if _, err := h.m.Partition(Key{Topic: meta.UUID{7}}); !errors.Is(err, storage.ErrOffline) {
 			t.Errorf("the partition of the offline directory, after a change: %v", err)
 		}
-		// A new topic cannot be in the offline directory, so its log is created.
+		// A topic that is created after the failure cannot have data in the offline directory, so it is safe to create
+		// its log in the other one.
 		h.apply(topicOf("c", 9, 0)...)
 		h.partition(9)
 	})

@@ -20,7 +20,7 @@ type logOpener struct {
 	catalog *catalog
 
 	mu      task.Mutex
-	strayed []*storage.Dir // see forgetStrayStarts
+	strayed []*storage.Dir // the directories in which chooseNewest has renamed folders; see forgetStrayStarts
 }
 
 func newLogOpener(env *brokerEnv, c *catalog) *logOpener {
@@ -134,9 +134,11 @@ func (o *logOpener) mayBeOffline(state *meta.Partition, at int) error {
 }
 
 // checkLoneFuture handles a future log f, the partial copy made by a move between directories, whose source
-// log is missing. If the metadata assigns the replica to f's directory, or the assignment is unknown, it
-// returns an error: the move may have been about to finish, and f or an empty log would be mistaken for the
-// complete log. Otherwise it keeps f's files as a stray folder. f may be nil.
+// log is missing. f may be nil.
+//
+// If the metadata assigns the replica to f's directory, the move may have been about to finish, and either f
+// or a new empty log would be mistaken for the complete log. So checkLoneFuture returns an error then, and
+// also if the assignment is unknown. Otherwise it keeps f's files as a stray folder.
 func (o *logOpener) checkLoneFuture(t *task.T, f *storage.Log, state *meta.Partition) error {
 	if f == nil {
 		return nil

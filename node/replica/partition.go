@@ -52,8 +52,9 @@ type Partition struct {
 	// remote is nil on a broker without tiered storage.
 	remote *tiering.Partition
 
-	// Appended lists the operations that wait for data, and Committed those that wait for the high watermark or
-	// the synced end. Every such change must be followed by Purgatory.Check.
+	// Appended lists the operations that wait for new records. Committed lists those that wait for the high
+	// watermark or the synced end of the log to advance. Code that makes one of these changes must then call
+	// Purgatory.Check on the list, to wake the operations.
 	Appended, Committed Watchers
 	bytes               task.Int64 // appended since the broker started
 	settings            task.Published[config.Topic]
@@ -64,17 +65,17 @@ type Partition struct {
 	lastTruncation truncation // guarded by p.role
 	expiry         expiryState
 	leaderHW       task.Int64 // the high watermark in the leader's last response
-	fetchedBy      *fetcher   // under fetcherPool.mu
-	isrQueued      bool       // under isrKeeper.mu
+	fetchedBy      *fetcher   // the fetcher that replicates this partition, or nil; guarded by fetcherPool.mu
+	isrQueued      bool       // the partition is in isrKeeper.queue; guarded by isrKeeper.mu
 
 	reloading task.Int64 // 1 while a repaired log returns to service
-	replaced  task.Int64 // 1 while the log replaces a lost one; see replacesLost
+	replaced  task.Int64 // 1 while the log is an empty replacement for one in a lost log directory; see replacesLost
 
-	moves dirmove.Replica // moves between log directories; shares mu
+	moves dirmove.Replica // the state of the replica's move to another log directory; it uses p.mu as its mutex
 
 	mu              task.Mutex
 	leader          *partition.Leader      // nil unless this broker leads
-	reg             partition.Registration // the newest metadata
+	reg             partition.Registration // the partition's leader, epochs, replicas and ISR in the newest metadata
 	brokers         standings              // the state of the replicas' brokers in the newest metadata
 	closed          bool                   // the replica was removed, or the node is stopping
 	syncing         bool                   // a task is syncing the log
@@ -83,16 +84,16 @@ type Partition struct {
 	lastSyncRequest clock.Instant          // when syncSoon was last called
 	gatherTarget    int                    // p.gather waits until syncRequests reaches this; 0 if it is not waiting
 	history         historySearch
-	syncer          *task.T // the task that waits in gather
+	syncer          *task.T // the task that waits in p.gather for more producers to request a sync
 
 	unsettled    bool          // the pending ISR proposal must be sent again
 	proposeAfter clock.Instant // delays the next proposal after a rejection
 
-	handingOver   *partition.Leader // the leadership that is to be handed over
+	handingOver   *partition.Leader // set to p.leader when this broker wants to hand its leadership to another replica
 	handOverAfter clock.Instant
 
 	recovery    remoteRecovery
-	mirrorState mirror.State // the topic's state when this broker's leader epoch began
+	mirrorState mirror.State // the topic's mirroring state when this broker's leader epoch began
 }
 
 func newPartition(env *brokerEnv, isr *isrKeeper, key Key, log *storage.Log, settings *config.Topic) *Partition {
@@ -300,8 +301,8 @@ func (p *Partition) standings() *standings {
 	return &p.brokers
 }
 
-// surroundings returns the inputs, other than the log, of the leader's decisions. It reads the clock only if a
-// replica is outside the ISR.
+// surroundings returns what partition.Leader needs for its decisions besides the log: the brokers' states, the
+// lag limit and the time. It reads the clock only if a replica is outside the ISR.
 func (p *Partition) surroundings() partition.Surroundings {
 	w := partition.Surroundings{Brokers: p.standings(), LagMax: p.isr.lagMax()}
 	if !p.leader.Complete() {

@@ -84,8 +84,8 @@ func (p *Partition) importHistory(t *task.T, q producersync.Query, resp kmsg.Res
 
 // historySearch is a leader's progress in collecting producer state from the ISR. Partition.mu guards it.
 type historySearch struct {
-	next   int32         // the first partition epoch whose ISR has not been asked
-	giveUp clock.Instant // when an unreachable follower stops holding up producers, or 0
+	next   int32         // one more than the partition epoch whose ISR members were last asked for their producer state
+	giveUp clock.Instant // when Produce requests stop failing because an ISR member has not responded; 0 if not set yet
 }
 
 // searchHistory fetches a leader's missing producer state from the ISR before a client's batch is appended. It

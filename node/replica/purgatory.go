@@ -23,8 +23,8 @@ type Delayed struct {
 	op         Operation
 	shard      *purgatoryShard // never changes after the first use: a Check from an earlier use may still read it
 	state      delayedState    // under the shard's mu
-	generation uint64          // counts uses; under the shard's mu
-	recheck    bool            // a Check ran during registration; under the shard's mu
+	generation uint64          // how often this Delayed has been used; guarded by the shard's mu
+	recheck    bool            // a Check ran during registration, so Ready must be called again; guarded by the shard's mu
 	nodes      []watchNode
 }
 
@@ -74,7 +74,7 @@ type purgatoryShard struct {
 	mu      task.Mutex
 	wheel   *wheel.Wheel[*Delayed]
 	runner  *task.T
-	wakeAt  clock.Instant // when the runner will wake
+	wakeAt  clock.Instant // when the task that expires operations will next wake
 	waiting int
 	parked  task.Int64
 }
@@ -170,7 +170,7 @@ func (p *purgatoryShard) beginWait(d *Delayed, until clock.Instant) bool {
 	return true
 }
 
-// Park waits for a signal that a [Subscriber] raises, and counts as a waiting operation meanwhile.
+// Park waits for a signal that a [Subscriber] raises. While t waits, it is included in Len.
 func (p *Purgatory) Park(t *task.T, s *task.Signal, seen uint64, until clock.Instant) task.Reason {
 	shard := p.shards.Of(t.Number())
 	shard.parked.Add(1)
@@ -219,7 +219,8 @@ func (p *Purgatory) collect(w *Watchers, ready []*Delayed, generations []uint64)
 	return n, false
 }
 
-// waits reports whether d can be completed. If d is still registering, it is marked for another call of Ready.
+// waits returns d's generation, and reports whether d is waiting and so may be completed. If d is still
+// registering, waits sets d.recheck, which makes Watch call Ready again.
 func (p *purgatoryShard) waits(d *Delayed) (generation uint64, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

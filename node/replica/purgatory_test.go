@@ -52,7 +52,8 @@ func (w *waiter) ended() (n int, expired bool) {
 	return w.ends, w.expired
 }
 
-// inPurgatory runs fn with a purgatory and a list, on the production runtime with random yields.
+// inPurgatory runs fn with a running Purgatory and an empty Watchers list. It uses the production runtime,
+// with random yields to provoke races.
 func inPurgatory(t *testing.T, fn func(tk *task.T, p *Purgatory, list *Watchers)) {
 	t.Helper()
 	rt := live.New(live.Options{Chaos: 7})

@@ -14,9 +14,10 @@ import (
 // reconciler makes the hosted replicas match the metadata. No other part adds or removes a replica, or changes
 // its role, fetcher or settings.
 //
-// reconciler.gate serializes metadata changes, background log creation, reloads after a repair, and elections
-// that waited for the object store. This lock is taken before any partition's locks. While it is free, every
-// online partition agrees with env.image, which the simulator checks (see startAudit).
+// reconciler.gate is a lock that serializes four operations: applying a metadata change, creating logs in the
+// background, reloading a repaired log, and letting an elected replica lead once it has recovered from the
+// object store. It is taken before any partition's locks. While it is free, every online partition agrees with
+// env.image, which the simulator checks (see startAudit).
 type reconciler struct {
 	env         *brokerEnv
 	catalog     *catalog
@@ -26,8 +27,8 @@ type reconciler struct {
 	isr         *isrKeeper
 	moves       *dirMoves
 	maintenance *maintenance
-	incarnation meta.UUID          // see Env.Incarnation
-	created     func(*task.T, Key) // see Env.Created
+	incarnation meta.UUID          // the ID with which this broker process registers
+	created     func(*task.T, Key) // if set, called when a retried log creation succeeds
 
 	gate         task.Gate
 	lastSettings task.Published[derivedSettings] // the cache of topicSettings
@@ -87,7 +88,9 @@ func (r *reconciler) apply(t *task.T, d *meta.Delta) {
 func (r *reconciler) brokersChanged() {
 	r.fetchers.wakeAll()
 	for _, p := range r.catalog.all() {
-		if !p.advanceHighWatermark() { // fenced brokers no longer hold the watermarks back
+		// A fenced broker no longer holds the high or low watermark back, so delayed operations may now complete.
+		// advanceHighWatermark checks them if the high watermark moves. If it does not move, check them here.
+		if !p.advanceHighWatermark() {
 			r.env.purgatory.Check(&p.Committed)
 		}
 	}
@@ -132,7 +135,7 @@ func (a assignment) state() *meta.Partition { return a.topic.Partitions[a.index]
 // reconciler.assign waits for the disk, so a change of many partitions is spread over several tasks.
 const (
 	assignTasks = 8
-	assignAlone = 4 // up to this many are assigned by the calling task
+	assignAlone = 4 // for up to this many partitions, assignAll starts no extra tasks
 )
 
 func (r *reconciler) assignAll(t *task.T, image *meta.Image, work []assignment) {
@@ -182,7 +185,9 @@ func (r *reconciler) assignFailed(a assignment, err error) {
 	case isDeferred(err) && isDeferred(previous), errors.Is(err, errMissing) && errors.Is(previous, errMissing):
 		// An earlier attempt emitted the event.
 	case errors.Is(err, errMissing):
-		if r.env.expectsRecords(a.state()) { // If no records are expected, the replica may simply have been assigned while this broker was down.
+		// Report the missing log only if the replica is in the ISR or an ELR list. Any other replica may simply have
+		// been assigned while this broker was down.
+		if r.env.expectsRecords(a.state()) {
 			r.env.emit(replicaMissing{a.topic.Name, a.index})
 		}
 	default:
@@ -250,7 +255,8 @@ func (r *reconciler) remove(t *task.T, k Key) {
 	}
 }
 
-// reload puts a repaired log into service.
+// reload reloads the log of p after damage in it has been repaired, and gives the replica its leader or
+// follower role again.
 func (r *reconciler) reload(t *task.T, p *Partition) error {
 	r.gate.Enter(t)
 	defer r.gate.Leave(t)

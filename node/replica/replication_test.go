@@ -90,7 +90,7 @@ func TestAFollowersOwnHighWatermarkCutsNothing(t *testing.T) {
 		c.produce(1, k, 1)
 		c.until("2 has the second record and 1 knows", func() bool { return c.part(1, k).Log().HighWatermark() == 2 })
 		c.isolated[1] = true
-		c.stop(2) // its checkpointed high watermark is older than its log
+		c.stop(2) // broker 2 has not checkpointed the high watermark of 2, so it restarts with a lower one
 		c.start(2)
 		if hw := c.part(2, k).Log().HighWatermark(); hw >= 2 {
 			panic(fmt.Sprint("the restarted follower's high watermark is ", hw, ": the example needs it to lag"))
@@ -156,8 +156,8 @@ func TestTwoFastFailovers(t *testing.T) {
 	})
 }
 
-// A leader that appends nothing is left with an epoch that the next leader does not know. It must still be
-// able to follow that leader.
+// A broker that appends nothing while it leads is left with a leader epoch that no other replica has in its
+// log. That broker must still be able to follow the next leader.
 func TestAnEpochWithoutRecordsIsNoObstacle(t *testing.T) {
 	inCluster(t, 2, nil, func(c *cluster) {
 		k := c.create(7, 1, 2)
@@ -176,7 +176,7 @@ func TestAnEpochWithoutRecordsIsNoObstacle(t *testing.T) {
 	})
 }
 
-// A follower whose log ends below the leader's log start restarts at that offset.
+// A follower whose log ends below the leader's log start offset empties its log, and fetches from that offset.
 func TestAFollowerTooFarBehindBeginsAgain(t *testing.T) {
 	settings := map[string]string{"replica.lag.time.max.ms": "600000"}
 	inCluster(t, 2, settings, func(c *cluster) {
@@ -200,7 +200,8 @@ func TestAFollowerTooFarBehindBeginsAgain(t *testing.T) {
 	})
 }
 
-// The log start may be in the middle of a batch. A follower that restarts there stores the whole batch.
+// The leader's log start offset may be in the middle of a batch. A follower that begins its log there stores
+// the whole batch.
 func TestAFollowerBeginsInTheMiddleOfABatch(t *testing.T) {
 	inCluster(t, 2, nil, func(c *cluster) {
 		k := c.create(7, 1, 2)
@@ -359,7 +360,8 @@ func TestAFencedFollowerIsNotProposed(t *testing.T) {
 	})
 }
 
-// A replica that a reassignment removed is deleted, and one that it added is filled.
+// A broker that a reassignment removes deletes its log. A broker that the reassignment adds fetches all the
+// records.
 func TestAReassignmentMovesTheReplica(t *testing.T) {
 	inCluster(t, 3, nil, func(c *cluster) {
 		k := c.create(7, 1, 2)
@@ -387,7 +389,7 @@ func TestAReassignmentMovesTheReplica(t *testing.T) {
 // A throttled follower catches up at the configured rate without slowing other partitions.
 func TestAThrottledFollowerCatchesUpSlowly(t *testing.T) {
 	settings := map[string]string{"follower.replication.throttled.rate": "100", "replica.fetch.max.bytes": "500", "replica.lag.time.max.ms": "600000"}
-	settings["log.retention.ms"] = "-1" // the records have old timestamps
+	settings["log.retention.ms"] = "-1" // retention would delete the test's records, whose timestamps are old
 	inCluster(t, 2, settings, func(c *cluster) {
 		slow, fast := c.create(7, 1, 2), c.create(8, 1, 2)
 		all := "*"
@@ -415,11 +417,12 @@ func TestAThrottledFollowerCatchesUpSlowly(t *testing.T) {
 	})
 }
 
-// num.replica.fetchers is a dynamic setting.
+// num.replica.fetchers can be changed without a restart. The partitions are then spread over the new number of
+// fetchers.
 func TestTheNumberOfFetchersChangesWhileTheyCopy(t *testing.T) {
 	inCluster(t, 2, nil, func(c *cluster) {
 		var keys []Key
-		for _, id := range []byte{1, 2, 9, 10, 17, 18} { // enough for three fetchers to have some each
+		for _, id := range []byte{1, 2, 9, 10, 17, 18} { // these topic IDs give each of three fetchers some partitions
 			keys = append(keys, c.create(id, 1, 2))
 		}
 		c.publish()

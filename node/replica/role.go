@@ -77,7 +77,9 @@ func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 	p.mu.Lock()
 	p.mirrorState = mirrorState
 	p.leader = partition.NewLeader(p.env.self, reg, start, p.log.HighWatermark(), t.Now())
-	p.leader.RequireLogStart(p.log.LogStartOffset()) // An earlier leader may have acknowledged a DeleteRecords, which followers must apply before they join the ISR.
+	// An earlier leader may have acknowledged a DeleteRecords, which followers must apply before they join the
+	// ISR.
+	p.leader.RequireLogStart(p.log.LogStartOffset())
 	p.reg = reg
 	p.raiseHighWatermark() // consumers must not see the stale high watermark from the checkpoint
 	p.mu.Unlock()
@@ -93,8 +95,8 @@ func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 // follow makes the replica a follower of reg.Leader, which may be meta.NoLeader. Delayed operations fail at
 // once, and leader appends in progress finish before anything is fetched.
 //
-// A closed replica stays in its old leader epoch. Closing does not fence the log (storage.Log.Fence), so the
-// log may still write batches that were buffered in that epoch.
+// follow does nothing if the replica is closed. That replica must stay in its old leader epoch: closing does
+// not fence the log (storage.Log.Fence), so the log may still write batches that were buffered in that epoch.
 func (p *Partition) follow(t *task.T, reg partition.Registration) {
 	p.role.Enter(t)
 	defer p.role.Leave(t)
@@ -111,7 +113,9 @@ func (p *Partition) follow(t *task.T, reg partition.Registration) {
 	if led {
 		p.log.Fence(t, reg.LeaderEpoch)
 	}
-	if began && !p.log.Unloaded() || p.reloading.Load() > 0 { // a log that could not be loaded has no known end offset
+	// FollowerBegan includes the log end offset, which is unknown for a log that was too damaged to load. For such
+	// a log, emit the event only when it returns to service after its repair (p.reloading).
+	if began && !p.log.Unloaded() || p.reloading.Load() > 0 {
 		o := p.log.Offsets()
 		p.env.emit(FollowerBegan{Topic: p.topic, Partition: p.key.Partition, Leader: reg.Leader, LeaderEpoch: reg.LeaderEpoch,
 			Offset: o.LogEnd, Epoch: int64(o.LatestEpoch)})

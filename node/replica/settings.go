@@ -28,10 +28,10 @@ func (r *reconciler) topicSettings(broker *config.Config, image *meta.Image, top
 	return &last.topic
 }
 
-// raiseMinISR applies an increase of min.insync.replicas before the delta's partition changes. When an ISR
-// shrinks below the new value, the controller assumes that the high watermark stops, and keeps the removed
-// replicas eligible to lead. With the old value, the leader could commit records that those replicas lack. A
-// decrease is applied after the partition changes, by configsChanged.
+// raiseMinISR applies any increase of min.insync.replicas in d. It must run before d's partition changes are
+// applied. When an ISR shrinks below the new value, the controller assumes that the high watermark stops, and
+// keeps the removed replicas eligible to lead. A leader that still used the old value could commit records
+// that those replicas lack. configsChanged applies a decrease after the partition changes.
 func (r *reconciler) raiseMinISR(d *meta.Delta) {
 	r.eachReconfigured(d, func(p *Partition, next *config.Topic) {
 		if now := *p.Settings(); now.MinInsyncReplicas < next.MinInsyncReplicas {
@@ -65,14 +65,14 @@ func (r *reconciler) configsChanged(t *task.T, d *meta.Delta) {
 		p.advanceHighWatermark()
 		p.notifyWaiters()
 		if p.remote != nil {
-			_ = p.log.FinishDisabling(t) // a failure takes the log offline
+			_ = p.log.FinishDisabling(t) // the error needs no handling here, because a failure already takes the log offline
 			r.resumeElection(t, p)
 		}
 	})
-	// Checkpoint the log start offsets. A tiered log cannot derive its start from the name of its first local
-	// segment.
+	// Checkpoint the log start offsets of the logs that have just become tiered. Their oldest records may soon be
+	// only in the object store, so the name of the first local segment will no longer give the log start offset.
 	for _, dir := range newlyTiered {
-		_ = dir.CheckpointLogStarts(t) // a failure takes the directory offline
+		_ = dir.CheckpointLogStarts(t) // the error needs no handling here, because a failure already takes the directory offline
 	}
 }
 

@@ -52,7 +52,8 @@ func TestAMoveWaitsForSpaceAndGivesItBack(t *testing.T) {
 		c.produce(1, k, 20)
 		p := must(c.brokers[1].m.Partition(k))
 		target := must(storage.OpenDir(c.tk, storage.Env{RT: c.tk.Runtime(), Disk: c.disk}, "/data/target", storage.DirConfig{ReserveBytes: reserveBytes}))
-		// The throttle lets each step copy one batch at most, so the copy never catches up.
+		// The throttle lets each call of step() copy at most one batch, so the move stays unfinished throughout the
+		// test.
 		cfg, throttled := *p.env.config(), true
 		cfg.ReplicaFetchMaxBytes, cfg.ReplicaFetchBackoffMs = 1, 100
 		group := task.NewGroup(c.tk.Runtime(), "moves")

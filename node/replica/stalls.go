@@ -72,9 +72,8 @@ func (s *leaderStalls) note(x leaderStall, now clock.Instant, lagMax time.Durati
 	s.last[x.follower] = x
 }
 
-// slept is called when the isrKeeper's task wakes, with the start time and deadline of its wait. If the task
-// woke long after the deadline, the process must have been paused, and slept records a stall for all
-// followers.
+// slept is called when the isrKeeper's task wakes, with the start time and deadline of its wait. A wake-up
+// long after the deadline shows that the process was paused, so slept then records a stall for all followers.
 func (s *leaderStalls) slept(from, deadline, now clock.Instant, lagMax time.Duration) {
 	if now.Sub(max(from, deadline)) >= stallMin(lagMax) {
 		s.mu.Lock()

@@ -12,7 +12,7 @@ type Subscriber interface {
 // value is on no list.
 type Subscription struct {
 	list       *Watchers
-	subscriber Subscriber // nil once it has left the list; under list.mu
+	subscriber Subscriber // nil once the subscription has left the list; guarded by list.mu
 	at         int        // index in list.subscriptions; under list.mu
 }
 

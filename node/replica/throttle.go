@@ -59,7 +59,8 @@ func (p *Partition) copyRate(broker int32) (bytesPerSecond int64, limited bool) 
 	return rate, rate != config.Unthrottled && p.beingAdded(broker)
 }
 
-// copyThrottled reports whether copying to a broker's replica must pause.
+// copyThrottled reports whether a reassignment must pause copying to the given broker's replica, because the
+// bytes counted in meter exceed copyRate.
 func (p *Partition) copyThrottled(t *task.T, meter *throttle, broker int32) bool {
 	rate, limited := p.copyRate(broker)
 	return limited && meter.exceeded(rate, t.Now())

@@ -37,7 +37,8 @@ type TieringStats struct {
 	LocalStart int64
 	// RemoteEnd is the first offset that is not uploaded.
 	RemoteEnd, RemoteBytes, RemoteSegments int64
-	// LagBytes and LagSegments are a leader's sealed segments that are not known to be uploaded.
+	// LagBytes and LagSegments are the total size and the number of a leader's inactive segments that are not
+	// known to be uploaded.
 	LagBytes, LagSegments int64
 	// Failing is how long the partition's background tiering work has been failing. Err is the latest error.
 	Failing time.Duration
@@ -47,7 +48,7 @@ type TieringStats struct {
 // TieringTotals are a broker's counters of tiered storage since its start, and the size of its cache.
 type TieringTotals struct {
 	Uploads, UploadBytes, DeletedObjects, DownloadBytes, FetchBytes int64
-	// TaskErrors counts failed background work, and ReadErrors failed downloads.
+	// TaskErrors counts the failures of background work, and ReadErrors counts the failed downloads.
 	TaskErrors, ReadErrors             int64
 	CacheHits, CacheMisses, CacheBytes int64
 }
@@ -140,8 +141,8 @@ func (p *Partition) markRecovered(leaderEpoch int32, generation int64) {
 // remoteRecovery tracks an elected replica that must read the object store before it leads.
 type remoteRecovery struct {
 	waiting bool
-	// done is set once the local log continues the remote log. It is valid only for the leader epoch and tiering
-	// generation in the next two fields.
+	// done is set once the local log continues where the records in the object store end. It is valid only for the
+	// leader epoch and the config.TieringGeneration in the next two fields.
 	done        bool
 	leaderEpoch int32
 	generation  int64
@@ -177,11 +178,12 @@ func (p *Partition) mayLackTiered(reg partition.Registration) bool {
 	suspect := reg.Recovering
 	if len(reg.Replicas) == 1 {
 		open := p.log.OngoingTxns()
-		unfinished := len(open) > 0 && open[0].FirstOffset < p.log.LocalStartOffset() // true if a crash interrupted the last recovery
+		unfinished := len(open) > 0 && open[0].FirstOffset < p.log.LocalStartOffset() // recovery from the store ends such old transactions, so an open one means that a crash interrupted it
 		suspect = p.log.LatestEpoch() < 0 && p.log.HasEvicted() || p.log.LostTail() && !r.done || unfinished || r.waiting
-		// After a recovery of the metadata quorum, this broker may run on a copy of its disk that is older than the
-		// object store. Such a recovery skips many leader epochs, so a large gap between the log's last epoch and the
-		// current one shows that nothing was appended since.
+		// After `seedlog quorum recover`, this broker may run on a copy of its disk that is older than the object
+		// store. So the log is suspect until something is appended to it. The quorum recovery skips many leader
+		// epochs, so a large gap between the log's last epoch and the current one shows that nothing has been appended
+		// yet.
 		last := max(p.log.LatestEpoch(), 0)
 		unwritten := reg.LeaderEpoch-last > meta.RecoveryEpochGap(last)/2
 		suspect = suspect || reg.Recovering && unwritten && p.env.image.Load().Recovery().ID != ""
@@ -195,8 +197,8 @@ func (p *Partition) mayLackTiered(reg partition.Registration) bool {
 }
 
 // ReadRemote reads from the object store for a consumer, after the local log has returned storage.ErrNotLocal.
-// It returns ErrRemotePending rather than wait for the store. When the read is worth repeating, the result of
-// RemoteLoads changes and the operations that watch p.Appended are checked.
+// It returns ErrRemotePending rather than wait for the store. The caller should then watch p.Appended, and
+// repeat the read once the result of RemoteLoads has changed.
 func (p *Partition) ReadRemote(t *task.T, offset int64, maxBytes int32, bound storage.Bound, minOne bool, f *storage.Fetched) error {
 	if p.remote == nil {
 		return storage.ErrNotLocal

@@ -20,9 +20,10 @@ func keyOf(l *storage.Log) Key { return Key{l.TopicID(), l.Partition()} }
 // unclaimedLogs holds the logs that were loaded at startup and not yet matched with the metadata.
 // Both maps index the same logs. catalog.mu guards it.
 type unclaimedLogs struct {
-	byKey         map[Key][]*storage.Log // duplicates and logs without a topic ID share a key
+	// A Key can have several logs: copies of one partition, or logs of different topics that have no topic ID.
+	byKey         map[Key][]*storage.Log
 	byName        map[partitionName][]*storage.Log
-	deletedTopics []meta.UUID // the deletions in the first metadata delta after startup
+	deletedTopics []meta.UUID // the IDs of the topics that the first metadata delta after startup lists as deleted
 }
 
 func newUnclaimedLogs() unclaimedLogs {

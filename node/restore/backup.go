@@ -55,8 +55,9 @@ func readBackup(t *task.T, spec *Spec, s objstore.Store, fence bool) (b *recordB
 				markStale(p, p.Cut.Offset)
 			}
 		}
-		// The bucket may be an incomplete copy, into which later catalogs of the old cluster are still to arrive. The time
-		// in milliseconds is above their sequence numbers, so they cannot pass for the new cluster's newest catalog.
+		// The bucket may be an incomplete copy, into which later catalogs of the old cluster are still to arrive.
+		// Raise the sequence number to the current Unix time in milliseconds. That is far above the numbers of those
+		// catalogs, so they cannot be mistaken for the new cluster's newest catalog.
 		b.Series, b.Sequence = spec.Rand.Uint64(), max(b.Sequence, t.UnixMilli())
 		return b.found.Replace(t, s)
 	})
@@ -153,7 +154,8 @@ func (b *recordBackup) chooseTopics(c *cluster, spec *Spec) error {
 	for i := range b.Topics {
 		entry := &b.Topics[i]
 		wanted := slices.Contains(spec.Topics, entry.Name) || spec.Deleted && len(spec.Topics) == 0
-		// A topic that exists with the same ID but has no entry has opted out of the backup.
+		// Restore the entry if no topic has its name, or if its topic has opted out of the backup. In the second case
+		// the topic exists with the same ID, but has no current entry.
 		if t := c.topics[entry.Name]; wanted && newest[entry.Name] == entry && (t == nil || t.id == entry.ID && t.backup == nil) {
 			c.undelete(entry)
 		}
@@ -183,7 +185,8 @@ func (t *topic) attach(entry *catalog.Topic) {
 	t.grow(len(entry.Partitions))
 }
 
-// undelete adds the topic of an entry that the old cluster no longer had. It replaces any topic of that name.
+// undelete adds a topic for a catalog entry whose records the old cluster had deleted or lost. It replaces any
+// topic of the same name.
 func (c *cluster) undelete(entry *catalog.Topic) {
 	t := c.add(entry.Name, entry.ID, -1)
 	for _, s := range entry.Settings {
@@ -193,7 +196,8 @@ func (c *cluster) undelete(entry *catalog.Topic) {
 	t.attach(entry)
 }
 
-// wanted reports whether the restore looks at a remote log.
+// wanted reports whether the restore should consider the remote log with the manifest m, given the topics and
+// the time that the spec selects.
 func (c *cluster) wanted(spec *Spec, m *remotelog.Manifest) bool {
 	t, name := c.byID[m.Location.Topic], m.TopicName
 	switch {

@@ -180,8 +180,12 @@ func (c *cluster) addManifests(manifests []remotelog.Manifest, owner string) {
 	}
 }
 
-// isNewer reports whether an object was written after the backup of the metadata. The argument owner is the ID of
-// the old cluster. The backup may be a substitute without a cluster ID, or come from a predecessor of that cluster.
+// isNewer reports whether the object with the given ID was written after the metadata backup. The owner
+// parameter is the old cluster's ID.
+//
+// Metadata offsets are comparable only within one cluster. If the backup comes from a predecessor of the old
+// cluster, all objects of the old cluster count as newer. If the backup is readMetadata's substitute without a
+// cluster ID, every object does.
 func (c *cluster) isNewer(id remotelog.ID, owner string) bool {
 	if c.stamp.ClusterID != "" && id.Cluster == remotelog.ClusterTag(c.stamp.ClusterID) {
 		return id.MetadataOffset > c.stamp.MetadataOffset
@@ -189,8 +193,9 @@ func (c *cluster) isNewer(id remotelog.ID, owner string) bool {
 	return c.stamp.ClusterID == "" || id.Cluster == remotelog.ClusterTag(owner)
 }
 
-// addNewer updates the topics with what a remote log proves that is newer than the backup of the metadata. The
-// log's topic had the given name and was tiered at metadataOffset.
+// addNewer accounts for a remote log that was written after the metadata backup. Such a log proves that a
+// tiered topic with the given name existed at metadataOffset. addNewer therefore adds the topic, enables its
+// tiering or raises its generation, as needed.
 func (c *cluster) addNewer(at remotelog.Location, name string, metadataOffset int64) {
 	if namesake := c.topics[name]; c.byID[at.Topic] == nil && (namesake == nil || namesake.newerAt < metadataOffset) {
 		c.add(name, at.Topic, metadataOffset)
@@ -199,7 +204,7 @@ func (c *cluster) addNewer(at remotelog.Location, name string, metadataOffset in
 	if t == nil || at.Generation < t.generation() {
 		return
 	}
-	if !t.tiered() { // the retention that came with tiering is unknown
+	if !t.tiered() { // retention may have been raised when tiering was enabled, and the new limits are unknown, so keep everything
 		maps.Copy(t.settings, map[string]string{enableSetting: "true", "cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"})
 		if t.newerAt < 0 {
 			c.warnf("Topic %s was tiered after the backup of the metadata. It has unlimited retention: check its settings.", t.name)
@@ -222,7 +227,7 @@ func (c *cluster) needOffsetsTopic(cfg *config.Config) {
 	t.grow(int(cfg.OffsetsTopicPartitions))
 }
 
-// needShareStateTopic adds __share_group_state if it was created after the backup of the metadata.
+// needShareStateTopic adds __share_group_state, which newCluster does not take from the metadata backup.
 func (c *cluster) needShareStateTopic(cfg config.ShareCoordinator) {
 	if c.topics[meta.ShareStateTopic] != nil {
 		return

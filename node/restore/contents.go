@@ -30,7 +30,9 @@ func mirrors(settings map[string]string) bool {
 	return state != "" && state != mirror.Promoted
 }
 
-// assignCuts gives each partition the cut after which its transactions are aborted, if it has one.
+// assignCuts sets each partition's cut; the restore aborts the transactions that had not committed by then. It
+// sets none with Spec.PartialTransactions, for mirrors, and for topics that opted out of the backup. If the
+// backup has no cut, it sets one only with Spec.AtMs.
 func (b *recordBackup) assignCuts(c *cluster, spec *Spec) {
 	for _, t := range c.sorted() {
 		if b.CutMs == 0 && spec.AtMs == 0 || spec.PartialTransactions || mirrors(t.settings) || t.backup == nil && b.existedAtCut(t) {
@@ -45,8 +47,8 @@ func (b *recordBackup) assignCuts(c *cluster, spec *Spec) {
 	}
 }
 
-// existedAtCut reports whether the catalog's metadata has a topic. Such a topic lacks an entry only if it had opted
-// out of the backup.
+// existedAtCut reports whether the cluster metadata stored in the catalog contains t. If it does, but t has no
+// entry in Catalog.Topics, then t had opted out of the backup.
 func (b *recordBackup) existedAtCut(t *topic) bool {
 	if b.image == nil {
 		_, b.image, _ = parseMetadata(bucketRecords(b.Metadata))
@@ -107,7 +109,7 @@ func (b *recordBackup) localLog(p *partition, from catalog.Partition, deleted bo
 			out.Extents, next, p.epoch = append(out.Extents, e), e.End, max(p.epoch, e.LastEpoch)
 		}
 	}
-	if next < from.TieredEnd && from.TieredGeneration == p.topic.generation() { // the end of the remote log is lost
+	if next < from.TieredEnd && from.TieredGeneration == p.topic.generation() { // the store has lost the last tiered offsets; a stale extent records that loss
 		out.Extents, next = append(out.Extents, catalog.Extent{Base: next, End: from.TieredEnd, MaxTimestamp: -1, Stale: true}), from.TieredEnd
 	}
 	if next == p.manifest.End && out.Start == p.manifest.Start {
@@ -145,7 +147,8 @@ func lostRanges(p *catalog.Partition) (lost []salvage.Range) {
 	return lost
 }
 
-// readPrefixes describes the remote logs that a local log continues. s is the new cluster's store.
+// readPrefixes returns a tieredPrefix for each partition whose restored local log continues a remote log. s is
+// the new cluster's store.
 func readPrefixes(t *task.T, s objstore.Store, c *cluster) ([]tieredPrefix, error) {
 	continued := slices.DeleteFunc(c.tieredPartitions(), func(p *partition) bool { return p.local.TieredEnd == 0 })
 	list := make([]tieredPrefix, len(continued))
@@ -167,7 +170,8 @@ func readPrefixes(t *task.T, s objstore.Store, c *cluster) ([]tieredPrefix, erro
 	})
 }
 
-// unreadable reports whether an error of salvage.Read concerns only the object that was read.
+// unreadable reports whether an error of salvage.Read means that one object is missing, damaged or refused, as
+// opposed to a failure of the whole store.
 func unreadable(err error) bool {
 	return errors.Is(err, objstore.ErrNotExist) || errors.Is(err, remotelog.ErrDamaged) || errors.Is(err, salvage.ErrUnreadable)
 }

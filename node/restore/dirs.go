@@ -19,7 +19,7 @@ import (
 // nodeDirs are the directories of the node that is restored.
 type nodeDirs struct {
 	// formatting is true if an interrupted restore had already written the logs and begun to format the
-	// directories. A node may have used those logs since.
+	// directories. The logs are then not written again, because the node may have started and used them since.
 	formatting bool
 }
 

@@ -45,7 +45,8 @@ func (d *downloader) run(t *task.T) error {
 	d.changed.Init(t.Runtime(), "restore.downloader")
 	buffers := task.NewQueue[[]byte](t.Runtime(), "restore.buffers", parallelism)
 	var done task.Int64
-	// The function each starts the downloads in order, so the oldest running one never waits for another.
+	// In d.write, a download waits for the earlier extents of its logs. That cannot deadlock: the downloads start
+	// in order, so the oldest running one never waits for another.
 	return each(t, len(downloads), func(t *task.T, i int) error {
 		x := &downloads[i]
 		buf, _ := buffers.TryPop()
@@ -103,8 +104,9 @@ func (d *downloader) result(log int) (extents []catalog.Extent) {
 	return extents
 }
 
-// fetch reads a download into buf. For each item it returns the verified bytes in parts. If there are none, it
-// returns in damaged whatever bytes it could read.
+// fetch reads the download x into buf. If the CRC of x.Items[i] is correct, parts[i] holds its bytes.
+// Otherwise parts[i] is nil, damaged[i] holds whatever bytes could be read, and the item's extent is marked as
+// stale.
 func (d *downloader) fetch(t *task.T, x *rebuild.Download, buf []byte) (parts, damaged [][]byte, err error) {
 	parts, damaged = make([][]byte, len(x.Items)), make([][]byte, len(x.Items))
 	extent := func(i int) *catalog.Extent { return &d.logs[x.Items[i].Log][x.Items[i].Extent] }

@@ -50,9 +50,10 @@ func (w *replicaWriter) agreeOnLosses(t *task.T) error {
 	return bucket.Write(t, w.store, bucket.LossesKey, all, version)
 }
 
-// keepUnrestored lists what the restore left out as lost records, in the catalog that the new cluster continues. That
-// cluster would otherwise replace it with its own logs. It concerns unreadable extents, whose packs may become
-// readable again, and transactions that committed after the cut.
+// keepUnrestored keeps in the backup the extents that the restore could not use unchanged. These are
+// unreadable extents, whose packs may become readable again, and extents with transactions that committed
+// after the cut. It adds them to the stored catalog as lost records. The new cluster continues that catalog,
+// and would otherwise replace those extents with copies of its own logs.
 func (w *replicaWriter) keepUnrestored(t *task.T, replicas []localReplica) error {
 	replicas = slices.DeleteFunc(slices.Clone(replicas), func(r localReplica) bool { return r.firstAborted >= r.from.End() && len(lostRanges(r.from)) == 0 })
 	if w.spec.Source != nil || len(replicas) == 0 {

@@ -10,7 +10,7 @@ import (
 	"seedlog/node/internal/remote/salvage"
 )
 
-// remoteLogs are the partitions' objects in the store.
+// remoteLogs is a listing of the tiered storage objects, grouped by partition.
 type remoteLogs struct {
 	store     objstore.Store
 	locations []remotelog.Location

@@ -34,7 +34,8 @@ type plan struct {
 	// describes the remote logs that those records continue.
 	Contents []byte         `json:"contents,omitempty"`
 	Prefixes []tieredPrefix `json:"prefixes,omitempty"`
-	// Manifests is set in a restore into another prefix.
+	// Manifests holds the manifests of the copied tiered partitions. It is set only in a restore into another key
+	// prefix; see Spec.Source.
 	Manifests []storedManifest `json:"manifests,omitempty"`
 	// Selection is the result of Spec.selection on the first node.
 	Selection string `json:"selection,omitempty"`
@@ -52,7 +53,8 @@ const (
 // newPlan builds a plan from the old cluster's backups and remote logs. store is the new cluster's store.
 func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, error) {
 	source := cmp.Or(spec.Source, store)
-	// The catalog is read before the remote logs are listed, because it omits the records that were tiered by then.
+	// The catalog omits records that are already in tiered storage. Read it before listing the remote logs, so
+	// that the listing has all of those records even if the old cluster is still uploading.
 	b, err := readBackup(t, spec, source, why == restoring && spec.Source == nil)
 	if err != nil {
 		return nil, err

@@ -34,7 +34,9 @@ func claimEmpty(t *task.T, spec *Spec) (owner bucket.Owner, err error) {
 		return owner, fmt.Errorf("%q is the ID of the old cluster: the restored cluster needs a new one", id)
 	}
 	spec.From = source.ClusterID
-	// The listing comes first, because another node of this restore writes the owner before any other object.
+	// List the keys before reading the owner object. Another node of this restore writes the owner before its
+	// other objects, so if there is still no owner after the listing, the listed objects do not belong to this
+	// restore.
 	keys, err := list(t, spec.Objects, "")
 	if err != nil {
 		return owner, final{err}

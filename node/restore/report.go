@@ -50,7 +50,7 @@ type Report struct {
 
 // Recoverable describes records that the backup keeps although the old cluster no longer had them.
 type Recoverable struct {
-	// Name selects the records in Spec.Topics. It has the form TOPIC@NUMBER.
+	// Name is the value to put in Spec.Topics to restore these records. It has the form TOPIC@NUMBER.
 	Name string `json:"name"`
 	// DeletedMs is when the topic was deleted, or 0. LostMs is when the cluster was found to have lost the records,
 	// as after an unclean election, or 0.
@@ -59,7 +59,7 @@ type Recoverable struct {
 	Bytes     int64 `json:"bytes"`
 }
 
-// Lost is the offsets [Start, End) of a restored partition, which consumers skip.
+// Lost is a range of offsets [Start, End) whose records could not be restored. Consumers skip it.
 type Lost struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
@@ -152,7 +152,8 @@ func (r *Report) addUndecided(l Lost) {
 	r.warnf("%s-%d has a transaction within offsets %d to %d whose outcome is lost. It is aborted.", l.Topic, l.Partition, l.Start, l.End-1)
 }
 
-// lostOffsets lists the offsets that the local logs of a restore lack; see recordBackup.contents.
+// lostOffsets lists the offsets that the restored local logs lack. Its argument is the catalog that
+// recordBackup.contents returns.
 func lostOffsets(contents *catalog.Catalog) (list []Lost) {
 	for _, entry := range contents.Topics {
 		for i := range entry.Partitions {
@@ -164,7 +165,7 @@ func lostOffsets(contents *catalog.Catalog) (list []Lost) {
 	return list
 }
 
-// addBackup describes the backup of records.
+// addBackup adds to r the times of the backup b, its recoverable topics, and warnings about its state.
 func (r *Report) addBackup(b *recordBackup, spec *Spec) {
 	r.BackupMs, r.CutMs = b.WrittenMs, b.CutMs
 	for _, name := range b.found.Copies {
@@ -201,7 +202,8 @@ func (r *Report) addBackup(b *recordBackup, spec *Spec) {
 	}
 }
 
-// finalReport returns the plan's report, with the losses that were found in its contents.
+// finalReport returns the plan's report, after adding the lost offsets and unreadable packs of the given
+// catalog. It also adds a warning if the restored transactions may be incomplete.
 func (p *plan) finalReport(spec *Spec, contents *catalog.Catalog) *Report {
 	r := &p.Report
 	for _, l := range lostOffsets(contents) {
@@ -223,7 +225,7 @@ func (p *plan) finalReport(spec *Spec, contents *catalog.Catalog) *Report {
 	case len(spec.Topics) > 0 || p.optsOut():
 		cause = "Not all topics are restored with their records."
 	}
-	offsets, _ := parseOffsets(slices.Concat(p.Offsets, p.Shares)) // newPlan has parsed them before
+	offsets, _ := parseOffsets(slices.Concat(p.Offsets, p.Shares)) // this cannot fail, because newPlan has already parsed these offsets
 	if names := groupNames(offsets); cause != "" && names != "" {
 		r.warnf("%s Transactions may be incomplete, and these groups may skip input whose output is lost: %s.", cause, names)
 	} else if r.CutMs != 0 && len(r.Lost) > 0 {
@@ -232,7 +234,7 @@ func (p *plan) finalReport(spec *Spec, contents *catalog.Catalog) *Report {
 	return r
 }
 
-// optsOut reports whether a restored topic is not in the backup of records.
+// optsOut reports whether at least one restored topic is missing from the backup of records.
 func (p *plan) optsOut() bool {
 	return slices.ContainsFunc(p.Report.Partitions, func(x Partition) bool {
 		_, found := slices.BinarySearch(p.Report.BackedUp, x.Topic)
@@ -240,7 +242,8 @@ func (p *plan) optsOut() bool {
 	})
 }
 
-// groupNames lists the groups that resume after the beginning of some partition.
+// groupNames returns, for a warning, the quoted names of the groups that have an offset above 0 in some
+// partition. It names at most namedGroups of them.
 func groupNames(offsets []group.CommittedOffset) string {
 	var names []string
 	for _, o := range offsets {

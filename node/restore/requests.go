@@ -101,12 +101,13 @@ func each(t *task.T, n int, fn func(t *task.T, i int) error) error {
 // several requests. Under throttling, such a step would rarely get through if it could only be repeated as a whole.
 type patient struct{ objstore.Store }
 
-// repeat calls request until it is no longer refused, or the attempts run out. It postpones the request's deadline by
-// the time that has passed.
+// repeat retries the request until it is no longer throttled, or the attempts run out. Each attempt gets as
+// much time as the first one had.
 func (patient) repeat(t *task.T, until clock.Instant, request func(until clock.Instant) error) error {
 	backoff, timeout := retry.Backoff{Min: firstBackoff, Max: lastBackoff}, until.Sub(t.Now())
 	for attempt := 1; ; attempt++ {
-		// ErrNotReady is how a fenced store reports that its check of the owner was throttled.
+		// Count ErrNotReady as throttling: a bucket.Fenced store returns it if its read of the owner object was
+		// throttled.
 		err := request(t.Now().Add(timeout))
 		refused := errors.Is(err, objstore.ErrThrottled) || errors.Is(err, objstore.ErrNotReady)
 		if !refused || attempt == attempts/2 || !t.Sleep(t.Now().Add(backoff.After(attempt-1))) {

@@ -127,7 +127,7 @@ func Run(t *task.T, spec Spec) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	if owner.InstanceID == "" { // a cluster that has started may have deleted some of the manifests
+	if owner.InstanceID == "" { // only before the new cluster starts: afterwards, this could bring back manifests that it has deleted
 		if err := p.storeManifests(t, store); err != nil {
 			return nil, err
 		}

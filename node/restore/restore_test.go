@@ -173,7 +173,7 @@ func TestNodesAgreeUnderFaults(t *testing.T) {
 		for node := int32(1); node <= 3; node++ {
 			w.start(node, func(tk *task.T, spec restore.Spec) {
 				_, err := restore.Run(tk, spec)
-				for errors.Is(err, objstore.ErrDenied) { // the operator renews the credentials
+				for errors.Is(err, objstore.ErrDenied) { // the simulated credentials expired, so run the restore again, as an operator would after renewing them
 					_, err = restore.Run(tk, spec)
 				}
 				if err != nil {

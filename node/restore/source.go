@@ -29,8 +29,9 @@ func readObject(t *task.T, s objstore.Store, key string, v any) (version objstor
 	return version, nil
 }
 
-// currentOwner returns the cluster that owns the store, and the version of the object at bucket.OwnerKey. If that
-// object is lost, the result recorded is false, and the owner is the cluster that wrote the other objects.
+// currentOwner returns the cluster that owns the store, and the version of the object at bucket.OwnerKey. If
+// that object is missing or damaged, it infers the owner from the other objects, and returns recorded ==
+// false.
 func currentOwner(t *task.T, s objstore.Store, from string) (owner bucket.Owner, version objstore.Version, recorded bool, err error) {
 	if version, err = readObject(t, s, bucket.OwnerKey, &owner); !bucket.IsLost(err) {
 		return owner, version, true, err
@@ -54,8 +55,8 @@ func currentOwner(t *task.T, s objstore.Store, from string) (owner bucket.Owner,
 	return owner, version, false, err
 }
 
-// sourceOwner is currentOwner for a store that is only read. An owner object that the store refuses to return then
-// counts as lost.
+// sourceOwner is like currentOwner, for a store that the restore only reads. If the store refuses to return
+// the owner object, sourceOwner takes the owner from the metadata backup.
 func sourceOwner(t *task.T, s objstore.Store, from string) (bucket.Owner, error) {
 	owner, _, _, err := currentOwner(t, s, from)
 	if errors.Is(err, salvage.ErrUnreadable) {
@@ -104,7 +105,8 @@ func readMetadata(t *task.T, s objstore.Store, logs *remoteLogs) (b bucket.Backu
 	case len(logs.locations) == 0:
 		return b, "", errNothing
 	}
-	// The old cluster's producer IDs are unknown. A number that grows this fast with the time is above all of them.
+	// The old cluster's producer IDs are unknown, so derive the next ID from the clock. At 65,536 IDs for each
+	// millisecond since 1970, it is above every ID that the old cluster can have used.
 	producers := &meta.ProducerIdsRecord{BrokerID: -1, BrokerEpoch: -1, NextProducerID: t.UnixMilli() << 16}
 	b = bucket.Backup{Stamp: bucket.Stamp{MetadataOffset: -1, WrittenMs: -1}}
 	for _, r := range append(meta.BootstrapRecords(), meta.Record{Body: producers}) {

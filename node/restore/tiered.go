@@ -30,15 +30,17 @@ type tieredRestore struct {
 	dryRun bool
 }
 
-// storedManifest is a manifest of a restore into another prefix. Each node sees another state of the running source,
-// so the manifests are part of the plan, and are written only after the nodes have agreed on one plan.
+// storedManifest is an encoded manifest for a restore into another key prefix; see Spec.Source. The source
+// cluster may still be running, so each node may see a different state of it. The manifests are therefore part
+// of the plan, and are written only after the nodes have agreed on one plan.
 type storedManifest struct {
 	Key  string `json:"key"`
 	Data []byte `json:"data"`
 }
 
-// run restores the remote logs of c. In the old cluster's own prefix it replaces the manifests, after which no
-// in-flight write of that cluster can succeed. For another prefix it copies the segments, and returns the manifests.
+// run restores the remote logs of c. If the restore takes over the old cluster's key prefix, run replaces the
+// stored manifests, after which no in-flight write of that cluster can succeed. If Spec.Source is set, run
+// copies the segments instead, and returns the new manifests without storing them.
 func (r tieredRestore) run(t *task.T, c *cluster) (manifests []storedManifest, err error) {
 	tiered := c.tieredPartitions()
 	total := r.logs.bytes(tiered)
@@ -72,7 +74,8 @@ func (r tieredRestore) run(t *task.T, c *cluster) (manifests []storedManifest, e
 	return manifests, err
 }
 
-// restore sets p.manifest, and returns the findings for the report.
+// restore rebuilds the remote log of one partition with package salvage. It sets p.manifest, and returns the
+// findings for the report.
 func (r tieredRestore) restore(t *task.T, p *partition, how salvage.Spec) (result salvage.Result, err error) {
 	at, from := p.location(), new(catalog.Partition)
 	how.At, how.Objects = at, r.logs.objects[at]
@@ -81,7 +84,7 @@ func (r tieredRestore) restore(t *task.T, p *partition, how salvage.Spec) (resul
 		from = &entry.Partitions[p.index]
 		how.KeepFrom = &from.Start // the groups' offsets at the cut may point to records that were deleted after it
 		if entry.LostMs != 0 && from.TieredEnd <= from.Start {
-			p.manifest = remotelog.Manifest{} // the remote log holds the records that replaced the lost ones
+			p.manifest = remotelog.Manifest{} // this entry holds records that the cluster lost; omit the remote log, which holds their replacements
 			return result, nil
 		}
 	}
@@ -110,7 +113,7 @@ func (r tieredRestore) restore(t *task.T, p *partition, how salvage.Spec) (resul
 		return result, err
 	}
 	m := &result.Manifest
-	if m.TopicName = p.topic.name; m.Empty() && len(extents) > 0 && extents[0].Base < m.Start { // the backup still has the deleted records
+	if m.TopicName = p.topic.name; m.Empty() && len(extents) > 0 && extents[0].Base < m.Start { // the backup still has records that the remote log has deleted, so lower the log start to include them
 		m.Start, m.End, m.Epochs = extents[0].Base, extents[0].Base, nil
 	}
 	if p.manifest, p.lost, p.notes = *m, result.Lost, result.Notes; !r.dryRun && how.Target == nil {

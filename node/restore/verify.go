@@ -27,7 +27,8 @@ func (b *recordBackup) verify(t *task.T, spec *Spec, s objstore.Store, contents 
 			kept = append(kept, x.Extent)
 		}
 		if !entry.Current() {
-			// A stale extent of such an entry was unreadable before, and no broker can upload it again.
+			// Also check the extents of deleted or lost topics, but skip the stale ones. Those were already known to be
+			// unreadable, and no broker can upload them again.
 			kept = slices.DeleteFunc(append(kept, p.Extents...), func(e catalog.Extent) bool { return e.Stale })
 		}
 		for i := range kept {

@@ -174,7 +174,8 @@ func (w *world) mustRestore(node int32, changes ...func(*restore.Spec)) *restore
 	return report
 }
 
-// read returns a node's first metadata, and the records of its __consumer_offsets.
+// read returns what the restore wrote to a node's disk: the initial metadata image, and the records of
+// __consumer_offsets in the format of wantOffsets.
 func (w *world) read(node int32) (image *meta.Image, offsets []string) {
 	w.start(node, func(t *task.T, spec restore.Spec) {
 		found, err := quorum.Load(t, spec.Disk, node, spec.Config.LogDirs)

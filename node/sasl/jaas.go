@@ -152,7 +152,7 @@ func (p *jaasParser) more() bool {
 		case strings.HasPrefix(rest, "/*"):
 			_, rest, _ = strings.Cut(rest[2:], "*/")
 			p.at = len(p.text) - len(rest)
-		case rest[0] == '/': // as in Java, a single slash starts a comment
+		case rest[0] == '/': // as in java.io.StreamTokenizer, even a single slash starts a line comment
 			for p.inLine() {
 				p.at++
 			}
@@ -181,7 +181,7 @@ func (p *jaasParser) expect(c byte) {
 	}
 }
 
-// word reads a bare or quoted string.
+// word reads a bare or quoted string. Its argument describes the expected token, for the error message.
 func (p *jaasParser) word(what string) (word string) {
 	if p.accept('"') || p.accept('\'') {
 		word = p.quoted(p.text[p.at-1])

@@ -14,7 +14,7 @@ const (
 	oauthModule = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule"
 )
 
-// LoginModule is one entry of a JAAS configuration.
+// LoginModule is one entry of a JAAS configuration: the name of a Java class, and its options.
 type LoginModule struct {
 	Class   string
 	Options map[string]string

@@ -33,7 +33,8 @@ func OAuthBearerServer(validate func(token string) (Identity, error)) Server {
 	}
 }
 
-// parseBearer reads "n,[a=ID],^Aauth=Bearer TOKEN^A[key=value^A...]^A".
+// parseBearer parses a client's first OAUTHBEARER message, "n,[a=ID],^Aauth=Bearer TOKEN^A[key=value^A...]^A",
+// where ^A is the byte 0x01.
 func parseBearer(message string) (authorizationID, token string, ok bool) {
 	header, pairs, _ := strings.Cut(message, ",\x01")
 	if id, named := strings.CutPrefix(header, "n,a="); named {

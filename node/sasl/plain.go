@@ -22,7 +22,8 @@ func PlainServer(passwords map[string]string) Server {
 		}
 		user := fields[1]
 		password, known := passwords[user]
-		// Compare digests, so that the timing does not reveal the password's length either.
+		// ConstantTimeCompare returns early if the lengths differ. Compare digests, so that the timing does not reveal
+		// the password's length.
 		got, want := sha256.Sum256([]byte(fields[2])), sha256.Sum256([]byte(password))
 		if subtle.ConstantTimeCompare(got[:], want[:]) != 1 {
 			cause := errUnknownUser

@@ -51,7 +51,7 @@ type Client func(response []byte) (message []byte, err error)
 // the client as invalid credentials.
 type Failure struct {
 	Message string
-	Cause   error // for the log only; may be nil
+	Cause   error // is logged, but never sent to the client; may be nil
 }
 
 func (f *Failure) Error() string {

@@ -10,7 +10,7 @@ import (
 	"seedlog/node/meta"
 )
 
-// The example of RFC 7677, section 3.
+// These are the messages of the SCRAM-SHA-256 example exchange in RFC 7677, section 3.
 const (
 	clientNonce = "rOprNGfwEbeRWgbNEkqO"
 	serverNonce = "%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0"
@@ -20,7 +20,8 @@ const (
 	serverFinal = "v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4="
 )
 
-// servers returns constructors of servers that know "user" with the password or token "pencil".
+// servers returns a constructor for each kind of SASL server under test. Each server accepts the user "user"
+// with the password or token "pencil".
 func servers(t testing.TB) map[string]func() Server {
 	salt, _ := base64.StdEncoding.DecodeString("W22ZaJ0SNY7soEsUEjb6gQ==")
 	salted, err := SHA256.SaltPassword("pencil", salt, 4096)

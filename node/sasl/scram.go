@@ -105,11 +105,12 @@ func (m Scram) find(image *meta.Image, tokens Tokens, first, user string) (*meta
 
 // ServerWithTokens is [Scram.Server] that also accepts the delegation tokens in the image.
 func (m Scram) ServerWithTokens(image *meta.Image, tokens Tokens, nonce func() string) Server {
-	// The SCRAM library's errors quote the client's message, so this error is returned in their place.
+	// The SCRAM library's errors quote the client's message, so they are never returned. The variable `failure`
+	// holds the error to return instead.
 	failure := errMalformed
-	var text string // the current message
+	var text string // the client message that is being processed
 	var id Identity
-	server, _ := scram.HashGeneratorFcn(m.newHash).NewServer(func(user string) (scram.StoredCredentials, error) { // never fails
+	server, _ := scram.HashGeneratorFcn(m.newHash).NewServer(func(user string) (scram.StoredCredentials, error) { // NewServer never returns an error
 		var c *meta.UserScramCredentialRecord
 		if c, id, failure = m.find(image, tokens, text, user); failure != nil {
 			return scram.StoredCredentials{}, failure

@@ -58,7 +58,7 @@ func (t Tokens) find(image *meta.Image, id string) (*meta.UserScramCredentialRec
 
 // asksForToken reports whether a client's first message has the extension tokenauth=true.
 func asksForToken(first string) bool {
-	for field := range strings.SplitSeq(first, ",") { // safe, because SCRAM escapes commas in user names
+	for field := range strings.SplitSeq(first, ",") { // splitting at commas is safe, because SCRAM escapes commas in user names
 		if strings.EqualFold(field, "tokenauth=true") {
 			return true
 		}

@@ -21,7 +21,8 @@ type Config struct {
 	PrepareWaitMs int64
 }
 
-// Now is the current time, as passed to a Shard. Deadlines use the monotonic time, and records the wall time.
+// Now is the current time, as passed to a Shard. The Shard uses Mono for deadlines, and UnixMs for the
+// timestamps in its records.
 type Now struct {
 	Mono   clock.Instant
 	UnixMs int64
@@ -55,7 +56,8 @@ type Init struct {
 	// Expected is the current id and epoch of a producer that asks for an epoch bump (KIP-360). For a new producer
 	// instance, its ID is NoProducerID.
 	Expected Producer
-	// UnusedID is a fresh producer id, or NoProducerID. See Result.NeedsID.
+	// UnusedID is a newly allocated producer id that the Shard may assign, or NoProducerID. If the Shard needs one
+	// and has none, it replies with Result.NeedsID.
 	UnusedID int64
 }
 
@@ -77,7 +79,8 @@ type End struct {
 	Commit   bool
 	// V2 is set if the request uses version 2 of the transaction protocol (KIP-890).
 	V2 bool
-	// UnusedID is a fresh producer id, or NoProducerID. See Result.NeedsID.
+	// UnusedID is a newly allocated producer id that the Shard may assign, or NoProducerID. If the Shard needs one
+	// and has none, it replies with Result.NeedsID.
 	UnusedID int64
 }
 
@@ -89,8 +92,8 @@ type MarkersWritten struct{ ID string }
 // kmsg.DescribeTransactionsResponseTransactionState.
 type Describe struct{ ID string }
 
-// List requests the ids that pass every filter; a nil filter passes all. The reply is a
-// []kmsg.ListTransactionsResponseTransactionState.
+// List requests the transactional ids that match all of its filters. A nil filter matches every id. The reply
+// is a []kmsg.ListTransactionsResponseTransactionState.
 type List struct {
 	States      map[kmsg.TransactionState]bool
 	ProducerIDs map[int64]bool
@@ -106,15 +109,17 @@ type Expired struct{ ID string }
 type Result struct {
 	// Code is a Kafka error code.
 	Code int16
-	// Producer is the id and epoch that the client must use after Init and End.
+	// Producer is the producer id and epoch that the client must use from now on. It is set in replies to Init and
+	// End.
 	Producer Producer
-	// NeedsID asks the caller to repeat the command with an UnusedID.
+	// NeedsID means that the command requires a new producer id. The caller must allocate one, and repeat the
+	// command with that id in its UnusedID field.
 	NeedsID bool
-	// Missing holds the partitions of an Add with VerifyOnly that are not in the transaction.
+	// Missing is set by an Add with VerifyOnly. It holds the requested partitions that are not in the transaction.
 	Missing map[Partition]bool
 }
 
-// CodeOf is the error code of one partition of an Add.
+// CodeOf returns the error code for partition p in the result of an [Add] command.
 func (r Result) CodeOf(p Partition) int16 {
 	if r.Missing[p] {
 		return kerr.TransactionAbortable.Code

@@ -46,7 +46,7 @@ func (c End) repeat(s *Shard, k Ticket, e *entry) {
 		s.reply(k, Result{Producer: e.producer})
 	case c.UnusedID == NoProducerID:
 		s.reply(k, Result{NeedsID: true})
-	default: // an abort after a timeout used the last epoch, so the producer needs a new id
+	default: // the abort after a timeout raised the epoch above lastClientEpoch, so the producer needs a new id
 		m := s.transition(e)
 		m.producer = Producer{c.UnusedID, 0}
 		s.proposeFor(k, c.ID, m, func(e *entry) { s.reply(k, Result{Producer: e.producer}) })
@@ -96,7 +96,9 @@ func (c MarkersWritten) apply(s *Shard, _ Ticket) {
 
 func (s *Shard) complete(e *entry) {
 	if e.state == prepareCommit && s.pause.postpones(0, MarkersWritten{ID: e.id}) {
-		e.deadline = clock.Never // otherwise the timer would queue the completion a second time
+		// Commits are paused for a backup (see Pause), so postpones has queued this completion until the pause ends.
+		// Stop the transaction's timer, which would queue the completion a second time.
+		e.deadline = clock.Never
 		s.setTimer(e)
 		return
 	}

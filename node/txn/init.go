@@ -49,7 +49,8 @@ func (c Init) withBumpedBy(m metadata) metadata {
 	return m
 }
 
-// grant assigns the transactional id to p, in the state Empty.
+// grant makes p the producer of the transactional id, sets the transaction state to Empty, and replies with p.
+// If p has no producer ID yet, grant only replies with NeedsID.
 func (c Init) grant(s *Shard, k Ticket, m metadata, p Producer) {
 	if p.ID == NoProducerID {
 		s.reply(k, Result{NeedsID: true})

@@ -22,7 +22,8 @@ type Pause struct {
 // before.
 type Resume struct{ Token uint64 }
 
-// pauseTimer is the key of the timer that ends a pause. No producer has the empty transactional id.
+// pauseTimer is the key of the timer that ends a pause. It cannot collide with the other timers' keys, which
+// are transactional ids and never empty.
 const pauseTimer = ""
 
 // pause is the state of a Pause command. Its token is 0 if there is none.

@@ -38,8 +38,8 @@ type entry struct {
 type stage struct {
 	id      string
 	record  Record
-	applied func(e *entry)   // may be nil
-	refused func(code int16) // never nil
+	applied func(e *entry)   // called once the record is appended; may be nil
+	refused func(code int16) // called if the log rejects the record; never nil
 }
 
 // NewShard returns an empty shard.
@@ -108,7 +108,7 @@ func (s *Shard) Appended(now Now) Effects {
 	e := s.ids[st.id]
 	if e != nil && !(wasOngoing && e.state == ongoing) {
 		s.fx.Events = append(s.fx.Events, StateChanged{ID: e.id, Producer: e.producer, State: e.state})
-		s.enter(e, now.UnixMs) // the duration of the append does not count against the transaction timeout
+		s.enter(e, now.UnixMs) // time the transaction from now, so that the append's duration does not count against its timeout
 	}
 	if st.applied != nil {
 		st.applied(e)
@@ -123,8 +123,8 @@ func (s *Shard) Refused(code int16, now Now) Effects {
 	return s.end()
 }
 
-// enter sends the markers and sets the timer for the id's new state. An open transaction is timed from
-// startMs.
+// enter acts on the new state of e. It requests the markers of a prepared transaction, and sets e's timer. The
+// timeout of an ongoing transaction counts from startMs.
 func (s *Shard) enter(e *entry, startMs int64) {
 	switch {
 	case e.prepared():

@@ -22,7 +22,8 @@ var (
 	orders = []Partition{{"orders", 0}}
 )
 
-// host runs a shard with one transactional id on a log that is always fully compacted.
+// host drives a Shard that has one transactional id. In place of a log it keeps only the last record written,
+// which is all that compaction would leave.
 type host struct {
 	*testing.T
 	shard   *Shard
@@ -187,7 +188,7 @@ func TestTimeoutAndExpirySurviveFailover(t *testing.T) {
 	h.expect(len(h.markers), 0)
 	h.wait(1)
 	h.expectMarker(Producer{7, 1}, false)
-	h.wait(100_000) // a prepared transaction never expires
+	h.wait(100_000) // longer than IDExpirationMs, but a transactional id does not expire while its transaction is prepared
 	h.do(MarkersWritten{id})
 	h.wait(59_999)
 	h.failOver()

@@ -25,11 +25,11 @@ const (
 // markers that fence that producer.
 const lastClientEpoch = math.MaxInt16 - 1
 
-// metadata is the stored state of a transactional id.
+// metadata is the state of a transactional ID, as it is stored in __transaction_state.
 type metadata struct {
 	producer   Producer
 	previousID int64 // the producer id before the last transition
-	nextID     int64 // replaces an exhausted producer id when the transaction completes
+	nextID     int64 // if the producer's epochs are exhausted, the new ID that it gets when the transaction completes
 	timeoutMs  int32
 	state      kmsg.TransactionState
 	partitions []Partition // sorted; never changed in place

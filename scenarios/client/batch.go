@@ -71,8 +71,9 @@ func Encode(s BatchSpec, records []Record) []byte {
 	return encode(s, records, func(body []byte) []byte { return compress(s.Codec, body) })
 }
 
-// EncodeDamaged is like Encode, but passes the encoded records through the function "damage": after
-// compression if compressed is true, and otherwise before it. The batch's CRC is valid.
+// EncodeDamaged is like Encode, but calls damage() to corrupt the encoded records. If compressed is true,
+// damage() receives the compressed bytes, and otherwise the bytes before compression. The batch's CRC is still
+// valid.
 func EncodeDamaged(s BatchSpec, records []Record, compressed bool, damage func([]byte) []byte) []byte {
 	return encode(s, records, func(body []byte) []byte {
 		if compressed {

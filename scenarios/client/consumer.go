@@ -46,7 +46,7 @@ type position struct {
 	seek        bool
 	sent        int64 // the fetch offset last sent in this fetch session, or -1
 	unset       bool  // the next offset to read is unknown, and must be looked up with ListOffsets
-	read        bool  // a response has arrived
+	read        bool  // at least one Fetch response has arrived for this partition
 	high        int64 // the high watermark in the last response
 	fetchOffset int64 // the fetch offset of the request in flight
 	requested   bool  // the request in flight or its session includes the partition
@@ -178,7 +178,7 @@ func (c *Consumer) request(src *source) *kmsg.FetchRequest {
 	req.Version = c.Version
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(c.MaxWait.Milliseconds()), c.MinBytes, 4*c.MaxBytes
 	req.SessionEpoch = -1
-	req.IsolationLevel = int8(c.ID % 2) // read_committed is the default of librdkafka
+	req.IsolationLevel = int8(c.ID % 2) // half of the consumers use read_committed, which is librdkafka's default
 	if c.Version >= 7 {
 		req.SessionID, req.SessionEpoch = src.sessionID, src.epoch
 	}
@@ -403,7 +403,8 @@ func (c *Consumer) outOfRange(t *task.T, src *source, p *position) error {
 		return err
 	}
 	if p.fetchOffset >= start && p.fetchOffset <= end {
-		// A data loss may have cut the log below the position, or lowered the log start since the fetch.
+		// The error is excused if a permitted data loss has truncated the log below the fetch offset, or may have
+		// lowered the log start offset since the fetch.
 		now := c.Rec.Stamp()
 		excuses := func(cut history.Cut) bool { return cut.At < now && (cut.Offset < from || cut.At > asked) }
 		c.Rec.unlessCut(p.log, excuses, checker.FetchesComplete, "client %d: OFFSET_OUT_OF_RANGE for offset %d, but the log has [%d, %d]", c.ID, p.fetchOffset, start, end)

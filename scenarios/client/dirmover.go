@@ -16,11 +16,12 @@ import (
 type DirMover struct {
 	Env
 	Topics  []*Topic
-	Brokers []string // addresses
+	Brokers []string // the addresses of the brokers
 	Dirs    []string // the log directories, the same on every broker
 	Ops     int
 	Pace    time.Duration
-	// Cordoned, if set, reports whether a broker may have cordoned directories.
+	// Cordoned, if set, reports whether any log directory of the broker at addr may be cordoned. Such a broker is
+	// allowed to reject a move with INVALID_REPLICA_ASSIGNMENT.
 	Cordoned func(addr string) bool
 	// Did is called for each operation, with whether the broker accepted it.
 	Did func(what string, effective bool)

@@ -12,7 +12,7 @@ import (
 	"seedlog/net"
 )
 
-// Topic is a topic that workloads use, as it was created.
+// Topic describes a topic that workloads use. Its fields have the values from the topic's creation.
 type Topic struct {
 	Name       string
 	ID         [16]byte
@@ -35,8 +35,9 @@ type Topic struct {
 // Replicated reports whether the replication factor is above 1.
 func (t *Topic) Replicated() bool { return t.Replication > 1 }
 
-// maxPadding returns how many padding bytes each of n records in a batch may have. It allows for padding that
-// is used twice, for record and batch overhead, and for codecs that enlarge small batches.
+// maxPadding returns how many padding bytes each of n records may have, so that their batch stays within
+// t.MaxBatchBytes. It leaves a margin for records that contain some of their padding twice, for record and
+// batch overhead, and for codecs that enlarge small batches.
 func (t *Topic) maxPadding(n int) int {
 	if t.MaxBatchBytes == 0 {
 		return 1 << 20

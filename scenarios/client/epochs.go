@@ -12,7 +12,8 @@ import (
 	"seedlog/clock/task"
 )
 
-// EpochEnd sends OffsetForLeaderEpoch for one epoch.
+// EpochEnd sends OffsetForLeaderEpoch for one epoch of a partition. It returns the leader epoch, end offset
+// and error code of the response.
 func EpochEnd(t *task.T, e *Env, conn *Conn, topic *Topic, index, epoch int32) (answered int32, end int64, code int16, err error) {
 	r, err := epochEnds(t, e, conn, topic, index, epoch)
 	if err != nil || len(r) != 1 {

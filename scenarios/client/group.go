@@ -22,7 +22,7 @@ import (
 type Member struct {
 	Env
 	Group          string
-	InstanceID     string // static membership, or empty
+	InstanceID     string // the group.instance.id of a static member, or "" for a dynamic one
 	Topics         []*Topic
 	SessionTimeout time.Duration
 	Commits        int // the number of commits left
@@ -32,8 +32,8 @@ type Member struct {
 	memberID   string
 	generation int32
 	highest    joined // the highest generation seen
-	moved      bool   // the coordinator is another broker
-	era        era    // when the member sent its JoinGroup; generation numbers are unique only within an era
+	moved      bool   // the connected broker is not the coordinator any more, so the member must look it up again
+	era        era    // the era in which the member sent its JoinGroup; generation numbers are unique only within an era
 	owned      []owned
 }
 
@@ -115,7 +115,7 @@ func (m *Member) runGeneration(t *task.T) error {
 	}
 	for m.Commits > 0 && !t.Stopping() && !m.Enough() {
 		t.Sleep(t.Now().Add(time.Duration(m.Rand.Int64N(int64(m.SessionTimeout) / 4))))
-		if m.Rand.IntN(4) > 0 { // a commit also counts as a heartbeat
+		if m.Rand.IntN(4) > 0 { // sometimes skip the heartbeat, since the commit below must also keep the session alive
 			if ok, err := m.heartbeat(t); err != nil || !ok {
 				return err
 			}
@@ -140,7 +140,8 @@ func (m *Member) join(t *task.T) ([]kmsg.JoinGroupResponseMember, error) {
 	req.Version = int16(5 + m.Rand.IntN(5))
 	req.Group, req.MemberID, req.ProtocolType = m.Group, m.memberID, "consumer"
 	req.SessionTimeoutMillis = int32(m.SessionTimeout.Milliseconds())
-	// If the rebalance timeout is below the session timeout, a rebalance can end without a silent static member.
+	// Sometimes choose a rebalance timeout below the session timeout. A rebalance can then complete while a silent
+	// static member is still in the group but has not rejoined.
 	req.RebalanceTimeoutMillis = req.SessionTimeoutMillis/2 + m.Rand.Int32N(3*req.SessionTimeoutMillis/2)
 	if m.InstanceID != "" {
 		req.InstanceID = &m.InstanceID
@@ -283,7 +284,8 @@ func (r *Recorder) recordAssignment(m *Member, memberID string, share []byte) {
 	}
 }
 
-// checkAssignment checks that a member receives exactly the assignment that its leader sent (I25).
+// checkAssignment checks that a member receives exactly the assignment that the group's leader sent for it
+// (invariant I25).
 func (r *Recorder) checkAssignment(m *Member, share []byte) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -299,7 +301,7 @@ func (r *Recorder) checkAssignment(m *Member, share []byte) bool {
 	return false
 }
 
-// checkOwner checks that a partition has one owner in each generation (I25).
+// checkOwner checks that a partition has at most one owner in each generation (invariant I25).
 func (r *Recorder) checkOwner(m *Member, o owned) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

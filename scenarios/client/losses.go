@@ -8,7 +8,8 @@ import (
 	"seedlog/checker/history"
 )
 
-// Now returns the latest event number.
+// Now returns the number of the latest recorded event. These numbers serve as the logical clock of the
+// clients' history.
 func (r *Recorder) Now() history.Stamp {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -52,8 +53,9 @@ func (r *Recorder) failUnless(e excusable, invariant, where, format string, args
 	r.excusable = append(r.excusable, e)
 }
 
-// Unless reports a violation of the invariant. The violation is dropped if, by the end of the run, a fault
-// that was allowed to lose data has cut the given log at an offset < below (see history.Cut).
+// Unless reports a violation of the invariant, unless a permitted data loss explains it. That is the case if,
+// by the end of the run, such a loss has truncated the given log to an offset less than the argument `below`
+// (see history.Cut).
 func (r *Recorder) Unless(log int, below int64, invariant, format string, args ...any) {
 	r.unlessCut(log, func(c history.Cut) bool { return c.Offset < below }, invariant, format, args...)
 }

@@ -97,8 +97,9 @@ func (o *Operator) removeVoter(t *task.T, conn *Conn, m quorumMember) error {
 	return err
 }
 
-// reportVoterChange passes the result of a voter change to o.Did and, on success, to o.Voted. The request must
-// be one that is acknowledged only once committed. votes is true if m was added, and false if it was removed.
+// reportVoterChange passes the result of a voter change to o.Did and, on success, to o.Voted. Use it only for
+// a request whose success means that the change is committed. The bool argument is true if m was added, and
+// false if m was removed.
 func (o *Operator) reportVoterChange(what string, code int16, m quorumMember, votes bool) {
 	o.did(what, code)
 	if code == 0 && o.Voted != nil {
@@ -140,7 +141,8 @@ const (
 	featureDownUnsafe = 3
 )
 
-// changeFeature sets a feature to a random level. It tries an upgrade, and then a downgrade.
+// changeFeature sets a random feature to a random level. It does not know the current level, so it requests
+// the change first as an upgrade and then as a downgrade.
 func (o *Operator) changeFeature(t *task.T, conn *Conn) error {
 	f := o.Features[o.Rand.IntN(len(o.Features))]
 	level := f.Min + int16(o.Rand.IntN(int(f.Max-f.Min)+1))

@@ -28,7 +28,8 @@ type Operator struct {
 	Pace         time.Duration
 	// Did is called for each operation, with whether the broker accepted it.
 	Did func(what string, effective bool)
-	// Voted, if set, is called for each voter change that was acknowledged as committed.
+	// Voted, if set, is called for each voter change that was acknowledged as committed. votes is true if the node
+	// was added, and false if it was removed.
 	Voted func(id int32, directory [16]byte, votes bool)
 }
 
@@ -47,7 +48,7 @@ func (o *Operator) Run(t *task.T) {
 			conn = nil
 		}
 	}
-	// Reassignments in progress are left to complete.
+	// Run does not cancel the reassignments that are still in progress. The cluster completes them by itself.
 	if conn != nil {
 		conn.Close()
 	}

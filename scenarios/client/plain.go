@@ -54,7 +54,7 @@ type Produced struct {
 	Code    int16
 	Base    int64
 	Message string
-	// LogAppendTime is -1 unless the broker stamped the batch.
+	// LogAppendTime is the timestamp that the broker gave the batch, or -1 if the topic uses CreateTime.
 	LogAppendTime int64
 	Records       []kmsg.ProduceResponseTopicPartitionErrorRecord
 }
@@ -109,14 +109,16 @@ type Fetched struct {
 	Bytes          []byte
 }
 
-// FetchAfter is like Fetch, with a current leader epoch and a last fetched epoch.
+// FetchAfter is like Fetch, but also sends the epoch of the last fetched record, so that the broker checks for
+// divergence. Its last two arguments are the current leader epoch and that last fetched epoch.
 func (p *Plain) FetchAfter(t *task.T, topic *Topic, index int32, offset int64, current, last int32) (Fetched, error) {
 	req := p.fetchRequest(topic, index, 12, offset, current, 0)
 	req.Topics[0].Partitions[0].LastFetchedEpoch = last
 	return p.fetched(t, req)
 }
 
-// FetchAs is like Fetch, but acts as a follower with the given broker epoch.
+// FetchAs is like Fetch, but acts as a follower. Its last three arguments are the current leader epoch, the
+// follower's node ID and the follower's broker epoch.
 func (p *Plain) FetchAs(t *task.T, topic *Topic, index int32, offset int64, current int32, replica int32, epoch int64) (Fetched, error) {
 	req := p.fetchRequest(topic, index, 15, offset, current, 0)
 	req.ReplicaState.ID, req.ReplicaState.Epoch = replica, epoch

@@ -47,7 +47,8 @@ type target struct {
 	queue    []*outgoing
 	draining bool // a batch was rejected, so nothing is sent until all responses have arrived
 	lane     *brokerConn
-	// losses is the value of Recorder.Losses for this partition before the producer id was assigned.
+	// losses is how often the partition may have lost records (Recorder.Losses) before the producer got its id. A
+	// higher count later means that the broker may have lost this producer's batches.
 	losses int
 	// ackedBy is the address of the broker that acknowledged the last batch.
 	ackedBy string
@@ -60,9 +61,9 @@ type outgoing struct {
 	n        int32
 	sends    []int
 	inFlight bool
-	loads    int // Recorder.Loads when the batch was first sent
-	last     int // Recorder.Loads when it was last sent
-	nth      int // its number among the partition's batches
+	loads    int // the count of broker boots and log reloads (Recorder.Loads) when the batch was first sent
+	last     int // the same count when the batch was last sent
+	nth      int // the batch's position among this producer's batches for the partition
 }
 
 // Run sends new batches until p.Budget reaches 0 or the fault phase ends. It then waits for the outcomes of
@@ -264,9 +265,12 @@ func (p *Producer) newBatch(t *task.T, to *target) *outgoing {
 	return o
 }
 
-// record returns a record with a unique id, which consists of the client id and a serial number. The id is in
-// the value, followed by at most "room" bytes of padding, or in the key if the value is null. If keys is
-// positive, the key is instead drawn from that many fixed keys, and a tombstone carries the id in a header.
+// record returns a new record that carries a unique id, made of the client id and a serial number. Normally
+// the value holds the id, followed by at most "room" bytes of padding. If the value is null, the key holds the
+// id.
+//
+// If the "keys" argument is positive, the record's key is one of that many fixed keys, and a tombstone carries
+// the id in a header.
 func (p *Producer) record(t *task.T, room, keys int) Record {
 	p.serial++
 	id := binary.BigEndian.AppendUint64(nil, uint64(p.ID)<<48|p.serial)
@@ -276,7 +280,8 @@ func (p *Producer) record(t *task.T, room, keys int) Record {
 		fill[i] = byte(p.Rand.IntN(7) * 37)
 	}
 	if keys > 0 {
-		// The first two keys have the same bytes as the keys of transaction markers.
+		// Keys 0 and 1 deliberately have the same bytes as the keys of transaction markers, which compaction must not
+		// confuse with them.
 		k := p.Rand.IntN(1 + p.Rand.IntN(keys))
 		r.Key, r.Value = binary.BigEndian.AppendUint32(make([]byte, k/2%3*8), uint32(k)), append(id, fill...)
 		if p.Rand.IntN(5) == 0 {
@@ -289,7 +294,7 @@ func (p *Producer) record(t *task.T, room, keys int) Record {
 	}
 	switch p.Rand.IntN(8) {
 	case 0:
-		r.Key = id // a null value
+		r.Key = id // the value stays null, so the key carries the id
 	case 1:
 		r.Key, r.Value = []byte{}, append(id, fill...)
 	case 2:
@@ -386,7 +391,8 @@ func (p *Producer) outcome(t *task.T, l *brokerConn, o *outgoing, code int16, ba
 	case !p.Idempotent:
 		o.to.remove(o)
 	case code == kerr.DuplicateSequenceNumber.Code:
-		// This is a violation: the broker must remember the last five batches, and no more are ever in flight.
+		// The broker must answer a retry with the original offset instead of this code. It must remember a producer's
+		// last five batches, and this producer never has more than five in flight.
 		p.Rec.Failf(checker.ProducerStateMatchesLog, PartitionName(history.Partition{Topic: o.to.topic.Name, Index: o.to.index}),
 			"client %d: the retry of sequence %d of producer %d, one of its last five batches, did not get its original offset", p.ID, o.sequence(), p.pid)
 		o.to.remove(o)
@@ -443,7 +449,7 @@ func (p *Producer) renew(t *task.T, l *brokerConn) {
 	for _, to := range p.targets {
 		to.drop()
 	}
-	for _, o := range p.conns { // requests in flight to other brokers have the old id
+	for _, o := range p.conns { // close the other connections, because their requests in flight carry the old producer id
 		if o != l && o.conn != nil {
 			o.conn.Close()
 			o.conn, o.inFlight = nil, nil

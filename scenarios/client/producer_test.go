@@ -71,7 +71,8 @@ func TestAReplacedLeaderMayRejectASequence(t *testing.T) {
 	}
 }
 
-// With Unwatched, the start of any broker counts as a reload of every log on every broker.
+// If Recorder.Unwatched is set, the start of any broker counts as a reload of every log on every broker,
+// because a new leader can make followers truncate.
 func TestUnwatchedStartsCountAsReloads(t *testing.T) {
 	r := NewRecorder()
 	r.Unwatched = true

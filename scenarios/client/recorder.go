@@ -19,7 +19,7 @@ type Recorder struct {
 	topics      []linear.TopicOp
 	offsets     []linear.OffsetOp
 	verdict     checker.Verdict
-	tally       checker.Tally // kept outside `verdict`, which Take may return several times, so that nothing is counted twice
+	tally       checker.Tally // the checks' statistics; not kept in `verdict`, because each call of Take would then report them again
 	ops         int
 	owners      map[string]string // the owner of each partition in each generation
 	assignments map[string][]byte // the assignments that group leaders sent, by generation and member
@@ -36,9 +36,10 @@ type Recorder struct {
 	// boots counts broker starts. loads lists the starts and the reloads of producer state, in order.
 	boots int
 	loads []load
-	// Unwatched means that the run cannot see when brokers reload logs, so it calls Boot but never Reload. Any
-	// broker's start then counts as a reload of every log on every broker, because a new leader can make followers
-	// truncate. Set it before the run.
+	// Unwatched means that the run cannot see when brokers rebuild a log's producer state, so it calls Boot but
+	// never Reload. Any broker's start then counts as a Reload of every log on every broker: the start can change
+	// leaders, and a follower rebuilds its producer state when a new leader makes it truncate. Set Unwatched
+	// before the run.
 	Unwatched bool
 	// OffsetsSynced means that committed offsets and generations are acknowledged only once they are synced
 	// (log.flush.interval.messages=1), so they must survive a power loss. Set it before the run.
@@ -46,7 +47,8 @@ type Recorder struct {
 	// Coordinates, if set, reports whether the committed metadata makes the broker at addr a group's coordinator.
 	Coordinates func(group, addr string) bool
 	// GroupLosses, if set, returns the permitted data losses of the __consumer_offsets partition that stores a
-	// group. It must not call the recorder.
+	// group. A loss is permitted if Kafka's guarantees allow it, as in an unclean election. The function must not
+	// call the recorder.
 	GroupLosses func(group string) checker.Losses
 	// GroupCut, if set, reports whether a permitted data loss removed a group's newer records from
 	// __consumer_offsets after compaction had already removed its older ones.
@@ -56,17 +58,18 @@ type Recorder struct {
 	OnTold func(Told) Teller
 	// OnPoll, if set, is called for every completed poll, before OnTold.
 	OnPoll func(p history.Poll)
-	// Holds, if set, reports whether the log of the broker at addr contains a record.
+	// Holds, if set, reports whether the broker at addr has the record with the given digest. Here and below, the
+	// argument "log" is a partition's number from [Recorder.Partition].
 	Holds func(log int, digest uint64, addr string) history.Held
 	// OnlyRemote, if set, reports whether the broker at addr has an offset only in the object store.
 	OnlyRemote func(partition, addr string, offset int64) bool
 	// CompactedPast, if set, reports whether compaction has removed all records of a partition in the offset range
-	// [from, to), and has also processed later offsets.
+	// [from, to), and has also processed offsets beyond that range.
 	CompactedPast func(partition string, from, to int64) bool
 	// Leads, if set, reports whether the broker at addr is the leader in the log's newest leader epoch.
 	Leads func(log int, addr string) bool
-	// LedIn, if set, returns the newest epoch in which the given broker had become a log's leader before the given
-	// event number, or -1 if there is none.
+	// LedIn, if set, returns the newest leader epoch in which the broker at addr has led the log, or -1 if there
+	// is none. It considers only what happened before the given event number (see [Recorder.Stamp]).
 	LedIn func(log int, addr string, asked history.Stamp) int32
 	// Reelected, if set, reports whether the broker at addr has led the log in an epoch that is greater than the
 	// argument "after" and that starts at or below offset.
@@ -79,7 +82,8 @@ type Teller uint8
 const (
 	// Leading means that the broker leads the partition, as far as is known.
 	Leading Teller = iota
-	// Following means that the response's epoch has another leader, or none yet.
+	// Following means that the broker is not the leader in the response's leader epoch: another broker is, or none
+	// is yet.
 	Following
 	// Stranded means that the broker still reports offsets that the partition has lost in a permitted data loss,
 	// and has not been the leader since that loss.
@@ -99,7 +103,7 @@ type Told struct {
 // NewRecorder returns an empty recorder.
 func NewRecorder() *Recorder { return &Recorder{index: make(map[history.Partition]int)} }
 
-// Stamp returns a new event number.
+// Stamp returns a new event number. These numbers increase, and serve as the logical clock of the history.
 func (r *Recorder) Stamp() history.Stamp {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -107,7 +111,8 @@ func (r *Recorder) Stamp() history.Stamp {
 	return r.stamp
 }
 
-// Partition returns a partition's log number, and assigns one on first use.
+// Partition returns the number that identifies p in the history, and assigns one on first use. Other methods
+// take this number as their argument "log".
 func (r *Recorder) Partition(p history.Partition) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -149,7 +154,8 @@ func (r *Recorder) settle(i int, o history.Outcome, offset int64, synced bool, b
 	s := &r.h.Sends[i]
 	s.LeaderEpoch, s.Reelected = epoch, reelected
 	s.Outcome, s.Offset, s.Return, s.Synced = o, offset, r.stamp, synced
-	// A sole replica commits what it acknowledges, whatever the acks setting.
+	// Without acks=all, an acknowledgement means only that the leader has the record. The exception is a partition
+	// with a single replica, where the record is then committed whatever the acks setting.
 	s.Alone = s.Acks != -1 && r.h.Replicated[s.Partition]
 	return *s
 }
@@ -168,9 +174,9 @@ func (r *Recorder) ledIn(i int, by string, offset int64) (epoch int32, reelected
 	return epoch, r.Reelected != nil && r.Reelected(s.Partition, by, epoch, offset)
 }
 
-// Disowned records that send i was rejected as out of order although all earlier ones were acknowledged. It
-// copies the fields Restarted, Deposed, Bereft and Held, which describe the rejecting broker, from its second
-// argument.
+// Disowned records that a broker rejected send i as out of order, although all earlier sends of the producer
+// were acknowledged. The second argument describes that broker's state in its fields Restarted, Deposed,
+// Bereft and Held (see [history.Send]). Its other fields are ignored.
 func (r *Recorder) Disowned(i int, why history.Send) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -258,8 +264,8 @@ func (r *Recorder) PowerLosses() int {
 	return r.powerLosses
 }
 
-// Losses returns how often a log may have lost records so far. It counts power losses on a single broker, and
-// permitted data losses in a cluster.
+// Losses returns how often a log may have lost records so far, as recorded by [Recorder.Cut]. In a run with a
+// single broker, these are the power losses. In a cluster, they are the permitted data losses.
 func (r *Recorder) Losses(log int) (n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -404,10 +410,10 @@ func (r *Recorder) Replicate(log int, on bool) {
 	r.h.Replicated[log] = on
 }
 
-// Name returns a log's directory name.
+// Name returns the directory name, such as "orders-0", of the partition with log number i.
 func (r *Recorder) Name(i int) string { return PartitionName(r.h.Partitions[i]) }
 
-// TopicID returns a log's topic id.
+// TopicID returns the topic ID of the partition with log number i.
 func (r *Recorder) TopicID(i int) [16]byte { return r.h.Partitions[i].ID }
 
 // Index returns the log number for a directory name such as "orders-0", or -1 if there is none.

@@ -7,8 +7,9 @@ import (
 	"seedlog/checker/history"
 )
 
-// Truncating records that a client has read is a violation, unless a fault was allowed to destroy them. That
-// loss may be recorded only after the client has seen the truncation.
+// Truncating records that a client has read is a violation, unless a fault was allowed to destroy them. The
+// Recorder sometimes learns of that loss after the client has seen the truncation, so it must delay its
+// verdict until the end.
 func TestTruncationIsJudgedAtTheEnd(t *testing.T) {
 	for _, c := range []struct {
 		cut     history.Cut

@@ -15,14 +15,15 @@ import (
 // Routes is a client's metadata cache: the brokers, and each partition's leader and epoch. It is refreshed
 // when a response shows that it is stale, or a connection ends. It ignores older leader epochs.
 type Routes struct {
-	// Bootstrap are the addresses to begin with.
+	// Bootstrap holds the broker addresses that the client knows before its first Metadata response, like
+	// bootstrap.servers.
 	Bootstrap []string
 	// Rack is the client's rack, or empty.
 	Rack string
 
 	brokers    []brokerAddr
 	topics     []*Topic
-	leaders    map[string]leaderAndEpoch // never iterated, so map order does not matter
+	leaders    map[string]leaderAndEpoch // keyed by routeKey; never iterated, because Go's random map order would make runs irreproducible
 	stale      bool
 	asked      clock.Instant
 	conn       *Conn
@@ -67,7 +68,8 @@ func (r *Routes) addrOf(id int32) string {
 	return ""
 }
 
-// Leader returns a partition's cached leader, or "" if none is known. Without Routes it returns Addr.
+// Leader returns the address and epoch of a partition's cached leader, or "" if no leader is known. A client
+// whose e.Routes is nil uses only one broker, so Leader then returns e.Addr.
 func (e *Env) Leader(topic *Topic, index int32) (addr string, epoch int32) {
 	if e.Routes == nil {
 		return e.Addr, -1
@@ -148,7 +150,7 @@ func (e *Env) refresh(t *task.T) {
 		return
 	}
 	e.applyMetadata(resp.(*kmsg.MetadataResponse))
-	if e.Rand.IntN(4) == 0 { // another broker next time
+	if e.Rand.IntN(4) == 0 { // sometimes disconnect, so that the next refresh picks a random broker again
 		e.closeRoutes()
 	}
 }

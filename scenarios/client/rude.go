@@ -104,8 +104,8 @@ func (r *Rude) noise(n int) []byte {
 	return b
 }
 
-// request returns a valid frame with a read-only request, so that corrupting it cannot write to a checked
-// topic.
+// request returns a valid frame with a read-only request. Even after it is corrupted, such a request cannot
+// change the topics whose contents the run verifies.
 func (r *Rude) request() []byte {
 	topic := r.Topics[r.Rand.IntN(len(r.Topics))]
 	var req kmsg.Request

@@ -23,7 +23,8 @@ type SASLNetwork struct {
 	Start     func() sasl.Client
 }
 
-// WithPlain returns a network that logs in with SASL/PLAIN, instead of any login that n has.
+// WithPlain returns a network whose connections log in with SASL/PLAIN. If n is already a SASLNetwork, these
+// credentials replace n's.
 func WithPlain(n net.Network, user, password string) net.Network {
 	return &SASLNetwork{WithoutSASL(n), sasl.Plain, func() sasl.Client { return sasl.PlainClient(user, password) }}
 }

@@ -10,7 +10,7 @@ import (
 	"seedlog/clock/task"
 )
 
-// source is a consumer's connection to one broker, with its fetch session.
+// source is a consumer's connection to one broker, together with the consumer's fetch session on that broker.
 type source struct {
 	addr      string
 	conn      *Conn
@@ -45,7 +45,8 @@ func (s *source) positions(c *Consumer) []*position {
 	return out
 }
 
-// choose assigns each position to its source, and returns a random source.
+// choose assigns each of the consumer's partitions to the broker that it should be fetched from. It returns
+// one of those brokers' sources at random, for the next fetch.
 func (c *Consumer) choose(t *task.T) *source {
 	if c.Routes == nil {
 		src := c.source(c.Addr)

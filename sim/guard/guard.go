@@ -7,7 +7,7 @@ package guard
 
 import "time"
 
-// Kind classifies a site.
+// Kind classifies an instrumented branch (a [Site]) by what the branch does.
 type Kind string
 
 // The kinds of sites. A site of any kind but Plain is called a guard.
@@ -73,9 +73,9 @@ func Register(c []Counter, s []Site) {
 // Sites lists all sites. It is empty unless the executable is instrumented.
 func Sites() []Site { return sites }
 
-// Record calls run and returns the outcomes that occur meanwhile. The first argument is a callback that
-// supplies the time and node of each outcome. It returns ok == false to have an outcome ignored, because
-// clients and checkers also call some of the broker's packages.
+// Record calls run() and returns the outcomes that occur meanwhile. It calls where() to get the time and node
+// of each outcome, and ignores the outcome if where() returns ok == false. That lets the caller exclude
+// clients and checkers, which also call some of the broker's packages.
 func Record(where func() (at time.Duration, node string, ok bool), run func()) Hits {
 	for _, file := range counters {
 		for i := range file {

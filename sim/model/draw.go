@@ -50,7 +50,7 @@ func Subset(t *T, label string, lo, hi int, from ...int32) []int32 {
 	return list
 }
 
-// Action is one kind of step.
+// Action is a kind of step that [T.Repeat] can choose in a model-based test.
 type Action struct {
 	// Weight is the action's usual frequency, relative to the other actions.
 	Weight int

@@ -39,8 +39,8 @@ type Result struct {
 // stepsShown is the number of steps in Result.Failure.
 const stepsShown = 40
 
-// Execute runs one seed until a case fails. It adds each step to log, and writes it to transcript
-// unless that is nil.
+// Execute runs the cases of one seed, and stops at the first that fails. It adds each step to the trace log
+// and, if transcript is not nil, also writes the step there.
 func (m Model) Execute(seed uint64, log *trace.Log, transcript io.Writer) Result {
 	r := Result{Probes: map[string]int64{}}
 	cases := rand.New(rand.NewPCG(seed, 0x6d6f64656c))
@@ -91,7 +91,8 @@ func (m Model) Verify(n uint64) error {
 
 // T is one case in progress.
 type T struct {
-	// Rand is for choices that need not be printed.
+	// Rand is the case's source of randomness. Unlike the draws of Range, OneIn and Pick, direct draws do not
+	// appear in the step's description.
 	Rand *rand.Rand
 
 	steps  []byte // the step descriptions so far, each preceded by a newline

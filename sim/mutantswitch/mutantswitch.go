@@ -36,7 +36,7 @@ func On(name string) bool {
 	return true
 }
 
-// Ran reports whether a patched function has run since the last call.
+// Ran reports whether the active mutant's patched code has run since the last call of Ran.
 func Ran() bool {
 	result := ran
 	ran = false

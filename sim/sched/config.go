@@ -25,10 +25,12 @@ func (k PolicyKind) String() string {
 	return [...]string{"random", "priorities", "starve"}[k]
 }
 
-// Config configures a scheduler. A "one in n" rate of zero means never.
+// Config configures a scheduler. HoldEvery, SpuriousEvery and YieldEvery are "one in n" rates, for which zero
+// means never.
 type Config struct {
 	Policy PolicyKind
-	// A step costs at least StepMinNs and less than StepMaxNs simulated nanoseconds.
+	// Each step, in which one task runs until it waits or yields, takes at least StepMinNs and less than StepMaxNs
+	// simulated nanoseconds.
 	StepMinNs, StepMaxNs int64
 	// One in HoldEvery tasks that become runnable is delayed. The delay is heavy-tailed, from a few microseconds
 	// to HoldMaxNs.
@@ -61,7 +63,8 @@ func Calm() Config {
 	}
 }
 
-// DrawConfig draws a configuration. Every kind of disturbance is off in some draws.
+// DrawConfig returns a random configuration. Each disturbance (delays, spurious wake-ups, yields) is sometimes
+// switched off entirely.
 func DrawConfig(r *rand.Rand) Config {
 	c := Calm()
 	c.Policy = [...]PolicyKind{Random, Random, Priorities, Starve}[r.IntN(4)]

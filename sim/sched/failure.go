@@ -28,8 +28,8 @@ type Failure struct {
 	Seed  uint64
 	Task  string // the running task, or empty
 	Text  string
-	Now   clock.Instant // simulated
-	Stack string        // of the running task, if it panicked
+	Now   clock.Instant // the simulated time of the failure
+	Stack string        // the running task's stack, if that task panicked
 	Tasks string        // what each task was waiting for
 }
 
@@ -75,8 +75,8 @@ func (s *Scheduler) failHere(kind, format string, args ...any) {
 	panic(unwind{})
 }
 
-// Dump lists every task that has not ended with what it is doing, a line or more each. It
-// must not be called from a task or a callback.
+// Dump returns a description, of one or more lines per task, of what each unfinished task is doing. Dump must
+// not be called from a task or a callback.
 func (s *Scheduler) Dump() (dump string) {
 	s.onLoop(func() { dump = s.dump() })
 	return dump

@@ -5,7 +5,7 @@ import "seedlog/clock"
 // event is something scheduled for a simulated instant: a task's deadline, the end of a delay imposed on a
 // task (a hold), or a callback. It stores its heap index, so that it can be removed in O(log n).
 type event struct {
-	pos int // index in the heap, or -1
+	pos int // the event's index in the heap, or -1 if it is not scheduled
 	gen uint32
 	p   *proc    // the task whose deadline or hold expires, or nil
 	cb  Callback // called if p is nil

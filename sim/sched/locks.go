@@ -2,7 +2,8 @@ package sched
 
 import "seedlog/clock/task"
 
-// lockOrder records, per class of Mutex, which classes were ever locked while it was held.
+// lockOrder records, for each mutex class (task.Mutex.Class), which other classes were ever locked while a
+// mutex of that class was held. A cycle in this graph is a potential deadlock.
 type lockOrder struct {
 	ids   map[string]int32
 	names []string // class names by ID, which starts at 1
@@ -28,7 +29,8 @@ func (o *lockOrder) known(a, b int32) bool {
 	return int(a) < len(o.after) && int(b) < len(o.after[a]) && o.after[a][b]
 }
 
-// add records that class b was locked while a was held. It returns the cycle that this closes, or nil.
+// add records that class b was locked while class a was held. If this new edge creates a cycle in the lock
+// order, add returns the cycle, and otherwise nil.
 func (o *lockOrder) add(a, b int32, who string) []int32 {
 	for len(o.after) < len(o.names) {
 		o.after = append(o.after, nil)
@@ -60,8 +62,8 @@ func (o *lockOrder) path(a, b int32, seen []bool) []int32 {
 	return nil
 }
 
-// inert reports whether locking does nothing, for example because rt's process was killed or the run has
-// failed.
+// inert reports whether locking and unlocking rt's mutexes are no-ops, for example because rt's simulated
+// process was killed or the run has failed.
 func (rt *Runtime) inert() bool { return rt.dead || rt.s.failure != nil || rt.s.muted() }
 
 // Locking implements task.Policy.
@@ -115,7 +117,7 @@ func (s *Scheduler) checkOrder(p *proc, held, m *task.Mutex) {
 // Unlocking implements task.Policy.
 func (rt *Runtime) Unlocking(m *task.Mutex) bool {
 	if rt.inert() {
-		rt.s.forgetLock(m) // a task of another machine may have locked m before rt was killed
+		rt.s.forgetLock(m) // another machine's task may have locked m before rt was killed, and must stop counting as its holder
 		return false
 	}
 	s := rt.s

@@ -6,7 +6,8 @@ import (
 	"seedlog/sim/trace"
 )
 
-// pick chooses a runnable task, using the low 32 bits of the random number r.
+// pick returns the index in s.runnable of the task to run next. The low 32 bits of the random number r make a
+// uniform choice, which the Priorities and Starve policies may override.
 func (s *Scheduler) pick(r uint64) int {
 	n := len(s.runnable)
 	i := int((r & 0xffffffff) * uint64(n) >> 32)
@@ -51,7 +52,7 @@ func (s *Scheduler) changePoint(p *proc, r uint64) {
 	s.log.Add(trace.Policy, uint64(s.cfg.Policy), p.id, r)
 }
 
-// ready makes p runnable, or holds it back for a while.
+// ready makes p runnable. With a probability of one in cfg.HoldEvery, it delays p first (see hold).
 func (s *Scheduler) ready(p *proc, why reason) {
 	s.heap.remove(&p.ev)
 	p.reason = why

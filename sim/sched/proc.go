@@ -35,7 +35,7 @@ type proc struct {
 	t        *task.T
 	rt       *Runtime
 	fn       func(t *task.T)
-	w        *worker // nil before the task's first step
+	w        *worker // the coroutine that runs the task; nil before the task's first step
 	state    state
 	token    bool
 	reason   reason // the result of the current Park
@@ -43,7 +43,7 @@ type proc struct {
 	ev       event  // the scheduled event that resumes the task: a deadline, a spurious wake-up or the end of a delay
 	priority int64
 	streams  *taskStreams
-	locks    []*task.Mutex // held, in the order of locking
+	locks    []*task.Mutex // the mutexes that the task holds, in the order in which it locked them
 	lockBuf  [4]*task.Mutex
 	returned bool
 	dumping  bool
@@ -61,7 +61,8 @@ func (p *proc) dead() bool { return p.rt.dead || p.rt.s.failure != nil }
 // unwind is the private panic that ends a task that has been killed, or whose run is over.
 type unwind struct{}
 
-// yield gives the processor back. It returns when the scheduler picks p again, or unwinds.
+// yield hands control back to the scheduler, and returns when the scheduler picks p again. If p was killed or
+// the run has ended meanwhile, it panics with unwind instead.
 func (p *proc) yield() {
 	for {
 		more := p.w.yield(struct{}{})

@@ -11,8 +11,8 @@ import (
 
 // ClockParams is how a machine's clocks differ from the simulated time.
 type ClockParams struct {
-	SkewMs   int64 // the offset of the wall clock
-	DriftPPM int64 // the microseconds that both clocks gain each second
+	SkewMs   int64 // the milliseconds by which the wall clock is ahead, not counting drift
+	DriftPPM int64 // the microseconds that the wall clock and the monotonic clock gain per second
 }
 
 // Runtime runs one incarnation of a machine, which is one simulated process from its start to its end. It
@@ -32,10 +32,12 @@ type Runtime struct {
 	first, last *proc
 }
 
-// monotonicStart is the value of Now at boot. Package clock allows any origin.
+// monotonicStart is the value of Runtime.Now at boot. It need not be 0, because package clock allows a
+// monotonic clock to start at any value.
 const monotonicStart = clock.Instant(time.Hour)
 
-// NewRuntime boots an incarnation of the machine. Its name is the machine's with a counter.
+// NewRuntime boots a new incarnation of the machine. The incarnation is named after the machine and its boot
+// count, such as "broker1#2".
 func (s *Scheduler) NewRuntime(machine string, c ClockParams) *Runtime {
 	s.boots[machine]++
 	rt := &Runtime{
@@ -84,7 +86,8 @@ func (rt *Runtime) SimTime(local clock.Instant) clock.Instant {
 	case rt.clock.DriftPPM == 0:
 		return rt.s.now + clock.Instant(left)
 	}
-	// Start with a lower estimate, and step up by nanoseconds.
+	// Integer rounding prevents an exact inversion of the drift. So start slightly too early, and step forward one
+	// nanosecond at a time.
 	per := 1_000_000 + rt.clock.DriftPPM
 	at := rt.s.now + clock.Instant(left/per*1_000_000+left%per*1_000_000/per) - 2
 	at = max(at, rt.s.now)
@@ -94,7 +97,7 @@ func (rt *Runtime) SimTime(local clock.Instant) clock.Instant {
 	return at
 }
 
-// Jump moves the machine's wall clock.
+// Jump moves the machine's wall clock by ms milliseconds. The monotonic clock is not affected.
 func (rt *Runtime) Jump(ms int64) {
 	rt.clock.SkewMs += ms
 	rt.s.log.Add(trace.Jump, rt.id, uint64(ms), 0)
@@ -170,7 +173,8 @@ func (rt *Runtime) Yield(t *task.T) {
 	s.preempt()
 }
 
-// park leaves p waiting until the simulated instant, or until a spurious wake before it.
+// park makes p wait until the simulated time reaches `at`. It sometimes schedules an earlier, spurious wake-up
+// instead.
 func (s *Scheduler) park(p *proc, at clock.Instant) {
 	p.state, p.onTime = parked, task.TimedOut
 	if r := p.streams.disturbances; r.oneIn(s.cfg.SpuriousEvery) {
@@ -197,7 +201,8 @@ func (rt *Runtime) Wake(t *task.T) {
 }
 
 // Kill ends the incarnation at this instant, as kill -9 does. If one of rt's own tasks calls Kill, the call
-// does not return. The deferred calls that run while the tasks are unwound have no effect.
+// does not return. The tasks' deferred calls still run as their stacks are unwound, but have no effect on the
+// simulation.
 func (rt *Runtime) Kill() {
 	s := rt.s
 	if rt.dead || s.closing {

@@ -18,13 +18,13 @@ type Scheduler struct {
 	log  *trace.Log
 	now  clock.Instant
 	heap eventHeap
-	free []*event // callbacks' events for reuse
+	free []*event // the events of fired or cancelled callbacks, kept for reuse
 
 	runnable []*proc
 	cur      *proc
 	idle     []*worker
 	runtimes []*Runtime
-	reaping  []*Runtime // killed by the running task; unwound once that task yields
+	reaping  []*Runtime // processes that the running task has killed; their tasks are unwound once the running task yields
 	world    *Runtime
 	nextProc uint64
 	streams  uint64
@@ -42,7 +42,7 @@ type Scheduler struct {
 	steps         uint64
 	sinceCall     int64 // steps since the last callback
 	sinceProgress int64
-	marked        bool // Progress was called
+	marked        bool // set once Progress has been called; only then does a high sinceProgress count as a livelock
 
 	running bool
 	closing bool
@@ -217,7 +217,7 @@ func (s *Scheduler) onLoop(fn func()) {
 				s.cur = nil
 				r := recover()
 				if r != nil && rounds > 0 && s.failure != nil {
-					panic(r) // a bug in the scheduler itself
+					panic(r) // no task runs once the run has failed, so this panic is a bug in the scheduler itself
 				}
 				if r != nil && r != (unwind{}) {
 					s.fail(Panic, fmt.Sprint(r), string(debug.Stack()))
@@ -227,8 +227,8 @@ func (s *Scheduler) onLoop(fn func()) {
 			finished = true
 		}()
 		<-done
-		// A panic or Goexit has ended fn early, so call it again. If the run has failed, fn returns at once. If the
-		// cause was only a Goexit in a killed task, fn continues the run.
+		// If a panic or Goexit has ended fn early, the loop calls fn again. That call returns at once if the run has
+		// failed. If the cause was only a Goexit in a killed task, the call continues the run.
 	}
 }
 
@@ -254,8 +254,9 @@ func (s *Scheduler) loop(until func() bool, deadline clock.Instant) Outcome {
 			next = s.heap.slots[0].at
 		}
 		if until != nil && next == clock.Never && deadline != clock.Never {
-			// Evaluate the condition again, because it can have side effects. For example, one call can notice that a
-			// process has exited, and the next call can restart that process.
+			// Nothing is scheduled. Before skipping to the deadline, evaluate the condition once more, because its side
+			// effects can create work. For example, one call can notice that a process has exited, and the next call can
+			// restart that process.
 			if until() {
 				return Met
 			}
@@ -364,7 +365,7 @@ func (s *Scheduler) countStep() {
 	switch limit := s.cfg.LivelockSteps; {
 	case limit <= 0:
 	case s.sinceCall > limit && s.anyHeld():
-		s.sinceCall = 0 // the busy tasks may be waiting for the one that is held back
+		s.sinceCall = 0 // not a livelock: the busy tasks may be waiting for a task that Scheduler.hold has delayed
 	case s.sinceCall > limit:
 		s.fail(Livelock, fmt.Sprintf("%d steps without a callback", s.sinceCall), "")
 	case s.marked && s.sinceProgress > 4*limit:

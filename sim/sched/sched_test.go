@@ -398,7 +398,8 @@ func TestRunStopsAtTheConditionOrTheDeadline(t *testing.T) {
 	}
 }
 
-// busy returns a randomly configured scheduler whose tasks use every primitive.
+// busy returns a randomly configured scheduler whose tasks use every synchronization primitive of package
+// task.
 func busy(seed uint64, log *trace.Log) *sched.Scheduler {
 	s := sched.New(seed, sched.DrawConfig(sched.Stream(seed, "config")), log)
 	for i := range 3 {
@@ -590,7 +591,8 @@ func TestDisturbancesHappenAtTheirRates(t *testing.T) {
 			}
 		}
 	})
-	// Start many watchers, because the scheduler delays each one for most of the time.
+	// A watcher detects a preemption by running while task "one" has set `inside`. Many watchers are needed,
+	// because the delays that the scheduler injects keep each one from running most of the time.
 	for range 20 {
 		spawn(rt, "watcher", func(t *task.T) {
 			for range 10_000 {

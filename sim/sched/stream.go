@@ -30,21 +30,22 @@ type streamKind uint8
 const (
 	sequential streamKind = iota
 	timed                 // reseeded in each Window of simulated time
-	noise                 // like timed, and also depends on the schedule argument of StartWindows
+	noise                 // like timed, but its seed also includes the extra seed "schedule" of StartWindows
 )
 
-// source is a named stream of a run.
+// source is the rand.Source behind one named random stream of a run.
 type source struct {
 	s    *Scheduler
 	kind streamKind
 	name [2]uint64
-	// successor, unless it is zero, replaces name after the first window.
+	// successor, unless it is zero, replaces name after the stream's first Window. Runtime.Rand uses it to switch
+	// from a name that includes the boot count to one that does not.
 	successor [2]uint64
 	step      uint64
 	id        uint64 // the stream's id in the trace, or 0 if its draws are not traced
 
 	pcg        rand.PCG
-	epoch, key uint64 // the values with which pcg was last seeded
+	epoch, key uint64 // pcg was last seeded with key; key is checked again when keying.epoch differs from epoch
 }
 
 func (s *Scheduler) newSource(kind streamKind, name string) *source {
@@ -134,9 +135,9 @@ func (rt *Runtime) Rand(name string) *rand.Rand {
 	return rand.New(src)
 }
 
-// taskStreams are the scheduler's random streams for one kind of task on one machine. Trailing digits in task
-// names are ignored. They count connections and the like, so they would change when a failing run is replayed
-// with fewer clients or faults.
+// taskStreams are the scheduler's random streams for one kind of task on one machine. The kind is the task's
+// name without its trailing digits. Those digits count connections and the like, so they would change when a
+// failing run is replayed with fewer clients or faults.
 type taskStreams struct{ picks, disturbances, holds *source }
 
 func (s *Scheduler) streamsOf(machine, task string) *taskStreams {

@@ -6,7 +6,8 @@ import (
 	"seedlog/sim/trace"
 )
 
-// Hooks let a scenario implement the methods of task.Tester. Each may be nil.
+// Hooks let a scenario implement the methods of task.Tester, the interface through which node code calls the
+// simulator. Each hook may be nil.
 type Hooks struct {
 	// Knob chooses a value in the range [least, usual] for the named internal constant. If Knob is nil, every
 	// constant has its usual value.
@@ -17,7 +18,8 @@ type Hooks struct {
 	Violated func(machine, invariant, text string)
 	// Report receives the values that nodes pass to task.Tester's Report method for the checkers.
 	Report func(machine string, fact any)
-	// Stall returns how long to delay a task that holds no lock and is about to take one of the given class.
+	// Stall is called when a task that holds no lock is about to take one. It returns how long to delay the task.
+	// The argument "class" is the name with which the lock was initialized.
 	Stall func(machine, class string) time.Duration
 }
 
@@ -59,7 +61,7 @@ func (rt *Runtime) Report(fact any) {
 func (rt *Runtime) Audit(check func()) { rt.audits = append(rt.audits, check) }
 
 // AuditIfIdle runs the checks registered with Audit, if every task of the process is parked. The caller must
-// ensure that no task is waiting for the disk.
+// ensure that no task is waiting for the disk, because such a task is parked in the middle of its work.
 func (rt *Runtime) AuditIfIdle() {
 	for p := rt.first; p != nil; p = p.next {
 		if p.state != parked {

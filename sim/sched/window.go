@@ -6,7 +6,7 @@ import (
 	"seedlog/clock"
 )
 
-// Window is the simulated time after which timed streams are reseeded. See [Scheduler.Timed].
+// Window is the interval of simulated time at which the random streams from [Scheduler.Timed] are reseeded.
 const Window = 50 * time.Millisecond
 
 // Branch is an instant at which all random streams are reseeded, so that the run continues differently.
@@ -19,10 +19,10 @@ type Branch struct {
 // keying holds the inputs to the streams' seeds other than the run's seed and the stream names.
 type keying struct {
 	origin   clock.Instant
-	window   uint64 // counts from 1; 0 before StartWindows
+	window   uint64 // the number of the current Window, starting at 1; 0 before StartWindows
 	schedule uint64
 	salt     uint64   // the combined salt of the branches taken so far
-	branches []Branch // still to come
+	branches []Branch // the branches that have not been taken yet
 	// next is when the next window begins or the next branch is taken. epoch counts those changes.
 	next  clock.Instant
 	epoch uint64

@@ -11,7 +11,8 @@ func (d *Disk) ExhaustDescriptors(on bool) { d.noDescriptors = on }
 // DescriptorLimit implements disk.DescriptorLimiter.
 func (m *Mount) DescriptorLimit() int { return m.d.descriptorLimit }
 
-// descriptor fails if a call cannot get a descriptor.
+// descriptor returns disk.ErrTooManyFiles if a call on path cannot get a file descriptor, because the limit is
+// reached or a fault is injected.
 func (m *Mount) descriptor(path string) error {
 	d := m.d
 	if d.noDescriptors || d.descriptorLimit > 0 && len(m.files) >= d.descriptorLimit {

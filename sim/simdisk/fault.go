@@ -28,11 +28,11 @@ const (
 	WriteFull
 	// Misdirected sends one write to another place of the same or of another file.
 	Misdirected
-	// BitRot flips a stored bit anywhere on the disk. Its rate applies to reads.
+	// BitRot flips a stored bit anywhere on the disk. Each read call is a chance for this fault to occur.
 	BitRot
 	// Slow makes one call take ten to a thousand times as long.
 	Slow
-	// Stalled blocks all calls for up to several seconds. Its rate applies to writes and syncs.
+	// Stalled blocks all calls for up to several seconds. Only a write or a sync can trigger it.
 	Stalled
 	// ReadOnly, NoSpace, Wiped and PowerLost have no rate. They are caused by SetReadOnly, a full disk, Wipe and
 	// PowerLoss, and count as effective when a call fails or data is lost.
@@ -63,7 +63,7 @@ var faultNames = [numFaults]string{
 
 func (f Fault) String() string { return faultNames[f] }
 
-// AllFaults lists the kinds in order.
+// AllFaults lists every kind of [Fault], in the order of declaration.
 func AllFaults() []Fault {
 	all := make([]Fault, numFaults)
 	for f := range all {
@@ -72,7 +72,7 @@ func AllFaults() []Fault {
 	return all
 }
 
-// Counter counts a kind of fault.
+// Counter counts how often one kind of fault was injected, and how often that had an effect.
 type Counter struct {
 	Fired     int64
 	Effective int64 // the fault was observable: a call failed, damage was read or data was lost
@@ -96,7 +96,7 @@ type faultState struct {
 // Injection is a fault armed for one call.
 type Injection struct {
 	Fault Fault
-	// Match chooses the files by path; nil is any.
+	// Match selects the affected files by path. If it is nil, all files match.
 	Match func(path string) bool
 	// Skip is the number of matching calls that succeed first.
 	Skip int
@@ -153,7 +153,7 @@ func (s *faultState) due() bool {
 	return s.every > 0 && s.rng.Uint64() < math.MaxUint64/uint64(2*s.every+1)*2
 }
 
-// fires decides whether the fault happens to this call.
+// fires decides whether fault f hits the current call, which accesses the file at path.
 func (d *Disk) fires(f Fault, path string) bool {
 	s := &d.faults[f]
 	hit := false
@@ -187,9 +187,9 @@ type Damage struct {
 	Path  string // the file's path when it was damaged
 	Off   int64
 	Len   int64
-	Seen  bool // a read returned some of it
+	Seen  bool // a read has returned some of the damaged bytes
 
-	twin *Damage // for a misdirected write, the damage at its intended location
+	twin *Damage // a misdirected write damages both the intended and the actual location; twin is the other one
 }
 
 // Damages lists all damage ever done, oldest first. This includes damage that has since been overwritten or

@@ -204,7 +204,7 @@ func TestDamageIsEffectiveWhenRead(t *testing.T) {
 	for seed := range uint64(60) {
 		m := newMachine(t, seed, Config{})
 		m.d.WriteFile("/data/f", filled('x', 3000))
-		m.d.WriteFile("/data/g", filled('\x87', 3000)) // differs from 'x' in more than one bit
+		m.d.WriteFile("/data/g", filled('\x87', 3000)) // no single bit flip turns '\x87' into 'x' or back, so a damaged byte equals neither
 		x, ok := m.d.Rot(nil)
 		if !ok || m.d.Count(BitRot) != (Counter{1, 0}) {
 			t.Fatalf("%v %+v", ok, m.d.Count(BitRot))

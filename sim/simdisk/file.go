@@ -31,7 +31,8 @@ var (
 // Path implements disk.File.
 func (f *file) Path() string { return f.path }
 
-// begin is like Mount.enter, for a file that must be open.
+// begin starts a simulated disk call by calling Mount.enter. It returns disk.ErrClosed instead if the file is
+// closed.
 func (f *file) begin(t *task.T, op Op, name string, bytes int) (call, error) {
 	if f.pins.Closed() {
 		return call{}, opErr(name, f.path, disk.ErrClosed)
@@ -39,8 +40,8 @@ func (f *file) begin(t *task.T, op Op, name string, bytes int) (call, error) {
 	return f.m.enter(t, op, f.path, bytes)
 }
 
-// finish calls Mount.leave and returns err, wrapped. If the process has died meanwhile, it returns the error
-// from leave instead.
+// finish ends a simulated disk call, and returns err wrapped with the operation's name and the path. If the
+// process died during the call, it returns the error from Mount.leave instead.
 func (f *file) finish(t *task.T, c call, name string, err error) error {
 	if gone := f.m.leave(t, c, f.path); gone != nil {
 		return gone
@@ -113,7 +114,7 @@ func (f *file) WriteAt(t *task.T, p []byte, off int64) (int, error) {
 		n += k
 	}
 	err = f.finish(t, c, "write", err)
-	if err != nil && !errors.Is(err, disk.ErrNoSpace) { // after ErrNoSpace the file's content is well defined
+	if err != nil && !errors.Is(err, disk.ErrNoSpace) { // a file may be written again after ErrNoSpace, because that error leaves its content well defined
 		f.n.writeFailed = f.m
 	}
 	if err == nil && off == 0 && int64(n) == f.n.size {
@@ -238,9 +239,9 @@ func (f *file) Sync(t *task.T) error {
 	return f.finishSync(t, c, "sync", forgets, err)
 }
 
-// StartWriteback implements disk.WritebackStarter. It makes nothing durable, and need not model the early
-// write, since any unsynced data may survive a simulated power loss anyway. It can fail like Sync, and a later
-// Sync does not repeat that error.
+// StartWriteback implements disk.WritebackStarter. It makes nothing durable. Real writeback lets data reach
+// the device before a sync, but that needs no modeling, since any unsynced data may survive a simulated power
+// loss anyway. StartWriteback can fail like Sync, and a later Sync does not repeat that error.
 func (f *file) StartWriteback(t *task.T, off, n int64) error {
 	c, err := f.begin(t, OpWrite, "writeback", 0)
 	if err != nil {
@@ -251,7 +252,8 @@ func (f *file) StartWriteback(t *task.T, off, n int64) error {
 	return f.finishSync(t, c, "writeback", forgets, err)
 }
 
-// finishSync is like finish, for a call that writes to the device.
+// finishSync ends a Sync or StartWriteback call like finish does. If the call failed, finishSync also records
+// the failure on the file and, if the argument "forgets" is true, calls f.forget.
 func (f *file) finishSync(t *task.T, c call, name string, forgets bool, err error) error {
 	if err = f.finish(t, c, name, err); err == nil {
 		return nil
@@ -285,7 +287,8 @@ func (f *file) sync() (forgets bool, err error) {
 	return false, nil
 }
 
-// syncFault draws whether writing to the device fails.
+// syncFault decides whether a sync or writeback fails with an injected fault. Its results have the same
+// meaning as those of f.sync.
 func (f *file) syncFault() (forgets bool, err error) {
 	d := f.m.d
 	switch {
@@ -328,7 +331,7 @@ func (f *file) Size(t *task.T) (int64, error) {
 	return size, f.finish(t, c, "stat", nil)
 }
 
-// Advise implements disk.File: hints change nothing that can be seen.
+// Advise implements disk.File. It does nothing, because hints have no observable effect.
 func (f *file) Advise(*task.T, disk.Advice, int64, int64) {}
 
 // PunchHole implements disk.File.
@@ -361,8 +364,9 @@ func (f *file) Peek(p []byte, off int64) int {
 	return f.n.read(f.m.d, p, off)
 }
 
-// Evictions counts evictions from the page cache. A socket that refers to an evicted page keeps the old bytes,
-// because later writes go to a new page.
+// Evictions returns how often the file's data has been evicted from the page cache. This matters for
+// simulating sendfile: a socket that refers to an evicted page keeps the old bytes, because later writes go to
+// a new page.
 func (f *file) Evictions() int { return f.n.evictions }
 
 // Close implements disk.File.

@@ -10,7 +10,8 @@ import (
 // checkers return the bytes as written. Checks of stored data therefore need no exception for a flaw, and fail
 // only if the node copies the damaged bytes. Overwriting or truncating the bytes ends the flaw.
 type Flaw struct {
-	// Read is set once a read has returned damaged bytes. Sent is set if that read was for a disk.Range.
+	// Read is set once a read has returned damaged bytes. Sent is set if that read was for a disk.Range, whose
+	// bytes go straight to a connection.
 	Read, Sent bool
 	// Unreadable makes reads of the bytes fail with disk.ErrIO.
 	Unreadable bool
@@ -19,11 +20,12 @@ type Flaw struct {
 	file  *inode
 	off   int64
 	mask  []byte // XORed with the stored bytes
-	hides bool   // see Hide
+	hides bool   // the flaw makes the file appear to be missing; see Disk.Hide
 }
 
-// AddFlaw makes the process's reads of the named file return content at position off. It returns nil if the
-// file is missing or too short. From then on the file counts as evicted from the page cache.
+// AddFlaw damages the named file: at position off, the process reads the given content instead of the stored
+// bytes. From then on the file counts as evicted from the page cache. AddFlaw returns nil if the file is
+// missing or too short.
 func (d *Disk) AddFlaw(name string, off int64, content []byte) *Flaw {
 	n := d.resolve(name)
 	if n == nil || off+int64(len(content)) > n.size {
@@ -39,8 +41,8 @@ func (d *Disk) AddFlaw(name string, off int64, content []byte) *Flaw {
 	return f
 }
 
-// Hide leaves a file out of the machine's listings until it is replaced, and makes opening it fail. It returns
-// nil if the file is empty or missing.
+// Hide makes the named file appear to be missing until the file is replaced: the simulated process neither
+// sees it in directory listings nor can open it. Hide returns nil if the file is empty or really missing.
 func (d *Disk) Hide(name string) *Flaw {
 	f := d.AddFlaw(name, 0, []byte{0})
 	if f != nil {

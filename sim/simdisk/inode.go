@@ -39,24 +39,25 @@ func (op fileOp) weight() int64 { return max(op.n, 1) }
 
 // inode is a file or a directory.
 type inode struct {
-	// The mounts that got a write error and a sync error for this file.
+	// writeFailed and syncFailed are the mounts on which a write or a sync of this file last failed. They are used
+	// to detect a process that keeps using the file after the failure.
 	writeFailed, syncFailed *Mount
 
 	id    uint64
 	isDir bool
 	links int   // current directory entries for this inode
-	open  int   // handles
-	mtime int64 // wall clock, milliseconds
+	open  int   // the number of open handles
+	mtime int64 // wall-clock time of the last modification, in milliseconds
 
 	size, durSize int64
-	sectors       []sector // by number
+	sectors       []sector // sorted by sector number
 	dirtyFrom     int64    // all dirty sectors have at least this number
 	ops           []fileOp
 	rewrites      uint64 // counts changes other than appends
-	held          int64  // sectors with data
+	held          int64  // the number of sectors that hold data and so use disk space
 	evictions     int    // sectors dropped from the page cache while the machine ran
 	flaws         []*Flaw
-	accesses      int64 // see Disk.Accesses
+	accesses      int64 // the number of reads of this file; see Disk.Accesses
 
 	ents, dur []dent // a directory's current entries and durable entries
 	lock      *lock
@@ -69,7 +70,7 @@ func (d *Disk) newInode(dir bool) *inode {
 	return &inode{id: d.nextID, isDir: dir, dirtyFrom: noDirty}
 }
 
-// alloc returns a block, zeroed or not.
+// alloc returns an unused block. If zero is false, the block may still hold old data.
 func (d *Disk) alloc(zero bool) *block {
 	if k := len(d.spare); k > 0 {
 		b := d.spare[k-1]
@@ -155,7 +156,9 @@ func (n *inode) read(d *Disk, p []byte, off int64) int {
 	return total
 }
 
-// touch marks the i-th sector dirty, so that its current block can change while the durable one is kept.
+// touch prepares the i-th sector for a write: it marks the sector dirty and saves its durable content in
+// sector.old. Pass whole=true if the write covers the entire sector, so that the current content need not be
+// copied.
 func (n *inode) touch(d *Disk, i int, whole bool) *sector {
 	s := &n.sectors[i]
 	switch {
@@ -225,7 +228,7 @@ func (n *inode) changed(off, count int64) {
 	n.ops = append(n.ops, fileOp{wrote, off, count})
 }
 
-// truncate sets the size; bytes above are gone for readers.
+// truncate sets the file size, without making it durable. Readers no longer see the bytes beyond the new size.
 func (n *inode) truncate(d *Disk, size int64) {
 	if size < n.size {
 		n.rewrites++
@@ -251,7 +254,7 @@ func (n *inode) punch(d *Disk, off, count int64) {
 // clear zeroes count bytes at off. It drops the sectors that lie wholly in that range and were never durable.
 func (n *inode) clear(d *Disk, off, count int64) {
 	end := off + count
-	if end >= n.size { // above the end of the file there are only zeros
+	if end >= n.size { // the bytes past the end of the file are zero anyway, so extend the range to a sector boundary
 		end = (end + sectorSize - 1) / sectorSize * sectorSize
 	}
 	keep := n.find(off / sectorSize)
@@ -273,7 +276,8 @@ func (n *inode) clear(d *Disk, off, count int64) {
 	n.sectors = slices.Delete(n.sectors, keep, i)
 }
 
-// erase makes the i-th sector zero and reports whether it is still needed.
+// erase makes the i-th sector read as zeros. It returns true if the sector must stay in n.sectors because it
+// still has durable content.
 func (n *inode) erase(d *Disk, i int) bool {
 	s := &n.sectors[i]
 	s.bad = nil

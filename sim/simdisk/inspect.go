@@ -9,7 +9,7 @@ import (
 // The functions in this file are for checkers and scenarios. They need no task, take no simulated time, and
 // bypass faults and the trace. Returned bytes are copies.
 
-// ReadFile returns what a reader would see of a file now.
+// ReadFile returns the current content of a file, including unsynced writes, and whether the file exists.
 func (d *Disk) ReadFile(name string) ([]byte, bool) {
 	n := d.resolve(name)
 	if n == nil || n.isDir {
@@ -18,8 +18,8 @@ func (d *Disk) ReadFile(name string) ([]byte, bool) {
 	return n.bytes(n.size, func(s *sector) *block { return s.cur }), true
 }
 
-// ReadDurable returns what is left of a file after a power loss that keeps nothing
-// unsynced.
+// ReadDurable returns the content that a file would have after a power loss that discards all unsynced
+// changes, and whether the file would exist then.
 func (d *Disk) ReadDurable(name string) ([]byte, bool) {
 	n := d.root
 	for _, part := range splitPath(name) {
@@ -129,7 +129,7 @@ func (d *Disk) DurableEnd(name string) int64 {
 	return end
 }
 
-// Size is the size of a file now; false if there is none.
+// Size returns the current size of a file, and whether the file exists.
 func (d *Disk) Size(name string) (int64, bool) {
 	n := d.resolve(name)
 	if n == nil || n.isDir {

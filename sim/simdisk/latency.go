@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// Op is a kind of call, for latencies.
+// Op is a kind of disk call. A [Latency] uses it to pick the call's duration.
 type Op uint8
 
 const (
 	OpRead Op = iota
 	OpWrite
 	OpSync
-	OpMeta // names, sizes, truncation
+	OpMeta // a file system metadata call, such as one that renames, stats or truncates a file
 )
 
 // Latency picks the duration of a disk call. A call that takes no time does not suspend its task, so no crash

@@ -128,7 +128,7 @@ func (m *Mount) wait(t *task.T, time time.Duration, path string) error {
 // Busy reports whether a call is in progress.
 func (m *Mount) Busy() bool { return m.waiting > 0 }
 
-// OnCall registers a function that sees every call begin. It must not wait.
+// OnCall registers fn, which is called at the start of every disk call. fn must not block.
 func (d *Disk) OnCall(fn func(op Op, path string)) { d.onCall = fn }
 
 // gone reports whether the process has ended. Calls that its tasks make while they unwind have no effect.
@@ -146,7 +146,8 @@ func errDead(path string) error {
 
 func opErr(op, path string, err error) error { return fmt.Errorf("%s %s: %w", op, path, err) }
 
-// meta runs a metadata call, such as Open or Stat.
+// meta simulates a file system metadata call, such as Open or Stat. It adds latency and injected errors around
+// effect(), which does the call's work.
 func (m *Mount) meta(t *task.T, op, path string, effect func() error) error {
 	c, err := m.enter(t, OpMeta, path, 0)
 	if err != nil {

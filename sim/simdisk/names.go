@@ -212,7 +212,8 @@ func (d *Disk) setDurable(dir *inode, name string, n *inode) {
 	}
 }
 
-// undoes reports whether the operation changes the name, other than by linking it to n.
+// undoes reports whether op, if it became durable later, would undo a link from name in dir to the inode n.
+// That holds for every operation on that name, except one that makes the same link.
 func (op *nameOp) undoes(dir *inode, name string, n *inode) bool {
 	if op.kind == opLink && op.node == n {
 		return false

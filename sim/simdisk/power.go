@@ -32,8 +32,8 @@ type Power struct {
 	All, None, Prefix, Holes int
 	// SizeAhead is the chance in 1000 that a file keeps its new size although the data is lost.
 	SizeAhead int
-	// Garbage is the chance in 1000 that a file's never-written sectors below its size hold
-	// garbage, not zeros.
+	// Garbage is the chance in 1000 that those sectors within a file that never reached the disk hold garbage
+	// instead of zeros.
 	Garbage int
 }
 
@@ -147,7 +147,7 @@ func (d *Disk) loseBytes(n *inode) (fate Fate, lost bool) {
 		lost = n.keepPrefix(d, r, ahead)
 	case FateHoles:
 		chance := 1 + r.IntN(999)
-		above := int64(noDirty) // sectors that end above this offset revert
+		above := int64(noDirty) // dirty sectors that end above this position always revert to their durable content
 		if !ahead {
 			above = n.lowestCut()
 		}

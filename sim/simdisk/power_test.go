@@ -11,10 +11,11 @@ import (
 	"seedlog/disk"
 )
 
-// filled is n bytes of v.
+// filled returns n bytes that all have the value v.
 func filled(v byte, n int) []byte { return bytes.Repeat([]byte{v}, n) }
 
-// want fails unless every named outcome was seen in some seed.
+// want fails the test unless each named outcome has a nonzero count in the map "seen", which counts the
+// outcomes of all seeds.
 func want(t *testing.T, seen map[string]int, names ...string) {
 	t.Helper()
 	for _, n := range names {
@@ -24,13 +25,15 @@ func want(t *testing.T, seen map[string]int, names ...string) {
 	}
 }
 
-// reachableSectors counts the sectors of all files that have a path.
+// reachableSectors counts the sectors held by the files in the disk's directory tree. Unlinked files are not
+// counted.
 func reachableSectors(d *Disk) (n int64) {
 	d.eachFile(d.root, "", func(_ string, f *inode) { n += f.held })
 	return n
 }
 
-// A file is appended to, synced somewhere, and appended to again.
+// A power loss keeps the synced start of a file. Across the seeds, the unsynced appends after it must show
+// every outcome: lost, kept, cut short, zeroed or garbled.
 func TestPowerLossOfAnAppendedFile(t *testing.T) {
 	const synced, total = 1700, 9000
 	seen := map[string]int{}
@@ -111,7 +114,7 @@ func TestPowerLossKeepsWhatWasSynced(t *testing.T) {
 		m := newMachine(t, seed, Config{Latency: None{}})
 		r := rand.New(rand.NewPCG(seed, 1))
 		var cur, synced []byte
-		var past [][]byte // contents since the last Sync
+		var past [][]byte // every version of the file's contents since the last Sync
 		m.boot(t, func(tk *task.T, d *Mount) {
 			f := must(d.Open(tk, "/data/f", disk.Create))
 			check(d.SyncDir(tk, "/data"))
@@ -223,7 +226,8 @@ func TestNamesAreDurableAfterSyncDir(t *testing.T) {
 	want(t, seen, "a", "a2", "new", "no new", "gone", "no gone")
 }
 
-// Replacing a small file is safe only with all the syncs. Leaving one out can lose the file.
+// Replacing a file by renaming a temporary file over it is safe only if the temporary file is synced first.
+// Without that sync, a power loss can lose the contents.
 func TestReplacingAFile(t *testing.T) {
 	replace := func(syncFile bool) map[string]int {
 		seen := map[string]int{}

@@ -50,7 +50,8 @@ func (m *machine) boot(tb testing.TB, main func(t *task.T, d *Mount)) {
 	mount.Kill()
 }
 
-// lateDisk is a disk.Disk whose mount is set only when the task starts.
+// lateDisk is a disk.Disk whose Mount is filled in later. disktest needs the Disk in advance, but a Mount
+// exists only once the simulated process has started.
 type lateDisk struct{ *Mount }
 
 func TestConformance(t *testing.T) {
@@ -136,7 +137,7 @@ func TestKillLosesNothingThatWasWritten(t *testing.T) {
 		m.boot(t, func(tk *task.T, d *Mount) {
 			f := must(d.Open(tk, "/data/f", disk.Create))
 			tk.Go("killer", func(k *task.T) {
-				k.Park(k.Now().Add(400_000)) // some time in the middle
+				k.Park(k.Now().Add(400_000)) // wait 400 µs, so that the kill falls in the middle of the writes below
 				d.Kill()
 				k.Runtime().(*sched.Runtime).Kill()
 			})
@@ -181,7 +182,7 @@ func TestHandlesFailAfterKill(t *testing.T) {
 		must(d.Lock(tk, "/data/.lock"))
 	})
 	m.boot(t, func(tk *task.T, d *Mount) {
-		check(must(d.Lock(tk, "/data/.lock")).Close(tk)) // the killed process's lock was released
+		check(must(d.Lock(tk, "/data/.lock")).Close(tk)) // this succeeds only if killing the previous process has released its lock
 		for name, err := range map[string]error{
 			"write":  second(old.WriteAt(tk, []byte("after"), 0)),
 			"read":   second(old.ReadAt(tk, make([]byte, 1), 0)),

@@ -53,7 +53,7 @@ const DefaultCapacity = 1 << 40
 
 // Disk is a machine's storage device. It outlives the machine's processes.
 type Disk struct {
-	hiding   bool // Hide was called
+	hiding   bool // Hide has been called, so directory listings must leave out hidden files
 	onCall   func(op Op, path string)
 	onReuse  func(path, what string)
 	onRename func(to string)
@@ -72,7 +72,7 @@ type Disk struct {
 
 	root    *inode
 	nextID  uint64
-	journal []nameOp // not yet durable, in order
+	journal []nameOp // the directory operations that are not durable yet, oldest first
 	used    int64    // sectors that hold data
 	spare   []*block
 	slab    []block
@@ -83,7 +83,7 @@ type Disk struct {
 	chooser chooser
 	held    hold
 	damage  []*Damage
-	// forgotten lists the files that lost unsynced data to SyncForgets.
+	// forgotten lists the files whose unsynced data was dropped by an injected SyncForgets fault.
 	forgotten []string
 	fates     [numFates]Counter
 	waitRng   *rand.Rand // latencies

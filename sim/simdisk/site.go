@@ -24,7 +24,7 @@ type Call struct {
 // frames of closures and of the disk's own functions.
 type stack [3 * siteDepth]uintptr
 
-// chooser decides about faults by call site.
+// chooser holds the callback of [Disk.SetChooser], which decides from a call's site whether to inject a fault.
 type chooser struct {
 	faults []Fault
 	choose func(Call) bool

@@ -61,7 +61,7 @@ func (m *Mount) Inodes(t *task.T, path string) (u disk.Usage, err error) {
 // FileSizeLimit implements disk.FileSizeLimiter.
 func (m *Mount) FileSizeLimit() int64 { return m.d.limits.fileBytes }
 
-// within reports whether a limit permits an amount.
+// within reports whether amount is at most limit. A limit of 0 permits any amount.
 func within(amount, limit int64) bool { return limit == 0 || amount <= limit }
 
 // byteLimit is how many bytes can be stored.

@@ -15,7 +15,7 @@ const (
 // call returns.
 type Change struct {
 	Kind ChangeKind
-	// File was written or synced.
+	// File is the file that was written or synced.
 	File File
 	// Path is the name that File was opened with. For SyncedDir it is the directory, and for Renamed the new name.
 	Path string

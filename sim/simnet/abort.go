@@ -1,6 +1,6 @@
 package simnet
 
-// Abort closes the connection, and drops all that the peer has not read yet.
+// Abort resets the connection, and discards all data that the peer has not read yet.
 func (e *end) Abort() {
 	if e.ifc.dead() {
 		return

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Config configures the network. A piece is a part of a write that is delivered as a unit. A "one in n" rate
-// of zero means never.
+// Config configures the simulated network. A piece is a part of a write that is delivered as a unit. The
+// fields whose names end in Every are fault rates, and zero switches the fault off.
 type Config struct {
 	// A piece's latency is at least LatencyMinNs and less than LatencyMaxNs.
 	LatencyMinNs, LatencyMaxNs int64
@@ -70,7 +70,8 @@ func (c Config) String() string {
 		c.BytesPerSec, c.Window, c.SplitEvery, c.LossEvery, c.ResetEvery, c.RebindEvery)
 }
 
-// logUniform draws from [lo, hi), each power of two about as likely as the next.
+// logUniform returns a random number in [lo, hi). The ranges [lo, 2*lo), [2*lo, 4*lo) and so on are about
+// equally likely.
 func logUniform(r *rand.Rand, lo, hi int64) int64 {
 	octaves := 0
 	for lo<<octaves < hi {
@@ -83,7 +84,7 @@ func logUniform(r *rand.Rand, lo, hi int64) int64 {
 	return span + r.Int64N(min(span, hi-span))
 }
 
-// countdown fires once in n calls on average.
+// countdown decides when a random fault occurs. On average, one in n calls of hit(n, r) returns true.
 type countdown int
 
 func (g *countdown) hit(every int, r *rand.Rand) bool {

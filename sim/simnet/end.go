@@ -70,7 +70,8 @@ func (e *end) wake() {
 
 func (e *end) err(op string, kind error) error { return fmt.Errorf("%s %s: %w", op, e.remote, kind) }
 
-// park parks t as the reader or the writer of e. Stopping t's group does not wake it.
+// park blocks t until it is woken or the deadline passes. Meanwhile t is stored in *place, which is e.reader
+// or e.writer. Stopping t's group does not wake t.
 func (e *end) park(t *task.T, place **task.T, until clock.Instant) task.Reason {
 	if *place != nil && *place != t {
 		panic("simnet: " + t.Name() + " and " + (*place).Name() + " use one side of a connection at once")
@@ -184,8 +185,8 @@ func (e *end) room(t *task.T, until clock.Instant) (int, error) {
 	}
 }
 
-// sendRange reads a piece of a range and sends it. Reading may wait, and the connection may
-// end meanwhile.
+// sendRange sends n bytes of the file range r, starting at off. The disk read may block, and the connection
+// may close in the meantime.
 func (e *end) sendRange(t *task.T, r *disk.Range, off int64, n int) error {
 	b := make([]byte, n)
 	m, err := r.ReadAt(t, b, off)
@@ -250,7 +251,8 @@ func (e *end) keepAlive() {
 	e.n.s.At(e.n.after(wait), e.reset)
 }
 
-// reset ends the connection for this side. What has arrived can still be read.
+// reset marks this side as broken, so that it no longer sends or receives. Data that has already arrived can
+// still be read.
 func (e *end) reset() {
 	if e.broken || e.shutDown && e.peer.shutDown {
 		return

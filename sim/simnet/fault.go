@@ -7,7 +7,7 @@ import (
 	"seedlog/sim/trace"
 )
 
-// Fault is a kind of disturbance.
+// Fault is a kind of fault that the simulated network injects.
 type Fault uint8
 
 // The kinds of network faults.
@@ -32,7 +32,7 @@ func (f Fault) String() string {
 		"net-stall", "net-partition", "net-clog", "net-stale", "net-tail-lost"}[f]
 }
 
-// Faults lists the kinds.
+// Faults returns every kind of Fault.
 func Faults() []Fault {
 	all := make([]Fault, numFaults)
 	for i := range all {
@@ -44,7 +44,7 @@ func Faults() []Fault {
 // Count is how often a fault fired, and how often it had an observable effect.
 type Count struct{ Fired, Effective int64 }
 
-// Count is the fault's count so far.
+// Count returns how often the fault f has fired so far, and how often it had an effect.
 func (n *Net) Count(f Fault) Count { return n.counts[f] }
 
 func (n *Net) count(f Fault, effective bool) {
@@ -54,8 +54,8 @@ func (n *Net) count(f Fault, effective bool) {
 	}
 }
 
-// Partition cuts the link from one machine to another; call it both ways for a two-way
-// partition. What is in flight is lost and sent again after Heal.
+// Partition cuts the link from one machine to another. Call it for both directions to get a two-way partition.
+// Data in flight is lost, and is retransmitted after Heal, as TCP would do.
 func (n *Net) Partition(from, to string) {
 	n.counts[Partition].Fired++
 	n.link(from, to).stop(cut)
@@ -122,7 +122,7 @@ func (n *Net) between(from, to string) (ends []*end) {
 	return ends
 }
 
-// prune forgets connections that are over.
+// prune removes the connections that have ended from n.open.
 func (n *Net) prune() {
 	kept := n.open[:0]
 	for _, e := range n.open {

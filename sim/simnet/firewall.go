@@ -17,7 +17,7 @@ func (n *Net) Filter(from, addr string) {
 	}
 }
 
-// Unfilter ends Filter.
+// Unfilter removes the rule that Filter added with the same arguments, and resumes the stalled connections.
 func (n *Net) Unfilter(from, addr string) {
 	n.filtered = slices.DeleteFunc(n.filtered, func(f filter) bool { return f == filter{from, addr} })
 	for _, e := range n.open {

@@ -9,20 +9,20 @@ import (
 	"seedlog/sim/trace"
 )
 
-// link is one direction between two machines.
+// link is the network path from one machine to another, in that direction only.
 type link struct {
 	n        *Net
 	from, to string
 	id       uint64
 	free     clock.Instant // when the link finishes transmitting the data sent so far
 	block    block
-	since    clock.Instant // when it was blocked
+	since    clock.Instant // when the current cut or clog began
 	hit      bool          // the current cut or clog has delayed some traffic
 	held     []*pipe       // the pipes that wait for the block to end, oldest first
 
 	refusesUntil clock.Instant // new connections are refused until then
 
-	key               uint64 // a hash of the names of the machines
+	key               uint64 // a hash of the two machines' names, which helps seed the random sizes of faults
 	latency, loss     *rand.Rand
 	tail, lost, reset *rand.Rand
 	split, rebind     countdown
@@ -55,8 +55,8 @@ func (n *Net) link(from, to string) *link {
 // does not change any other random draw.
 func (n *Net) Permit(fn func(f Fault, from, to string) bool) { n.permit = fn }
 
-// strikes decides, with probability 1/every, that the fault f hits the current piece. It then returns a random
-// stream for drawing the fault's size, and otherwise nil.
+// strikes decides whether the fault f hits the data that is being sent, with probability 1/every. If so, it
+// returns a random stream from which to draw the fault's size. Otherwise it returns nil.
 func (l *link) strikes(f Fault, every int, r *rand.Rand) *rand.Rand {
 	if every <= 0 {
 		return nil
@@ -68,7 +68,7 @@ func (l *link) strikes(f Fault, every int, r *rand.Rand) *rand.Rand {
 	return rand.New(rand.NewPCG(v, l.key))
 }
 
-// delay draws how long one message takes.
+// delay returns a random latency for one message, in nanoseconds.
 func (l *link) delay() int64 {
 	c := &l.n.cfg
 	d := c.LatencyMinNs
@@ -82,7 +82,8 @@ func (l *link) delay() int64 {
 	return d
 }
 
-// arrival draws when a piece of size bytes that is sent now arrives.
+// arrival returns the time at which the given number of bytes arrive if they are sent now. It accounts for
+// bandwidth, a random latency, and retransmission after a random loss.
 func (l *link) arrival(size int) clock.Instant {
 	at := l.n.s.Now()
 	if bps := l.n.cfg.BytesPerSec; bps > 0 {
@@ -97,7 +98,7 @@ func (l *link) arrival(size int) clock.Instant {
 	return at
 }
 
-// stop blocks the link.
+// stop clogs or cuts the link, as b says, until unblock is called.
 func (l *link) stop(b block) {
 	if l.block == flowing {
 		l.since, l.hit = l.n.s.Now(), false

@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// backlogMax limits the connections that wait for Accept. Further attempts are retried.
+	// backlogMax limits the connections that wait for Accept. While the backlog is full, a connection request gets
+	// no answer, and the dialer repeats it.
 	backlogMax = 128
 	// dialMax is the operating system's connect timeout.
 	dialMax = 127 * time.Second

@@ -22,7 +22,7 @@ type pipe struct {
 	due     bool          // a delivery is scheduled
 	waiting bool          // the link is blocked, and this pipe waits in l.held
 	stalled bool
-	stuck   bool // stalled with something to deliver
+	stuck   bool // the current stall has held up data, and has been counted as an effective fault
 }
 
 // pieceKind distinguishes data from the ways in which a stream ends.
@@ -39,9 +39,10 @@ type piece struct {
 	n    int
 	kind pieceKind
 	at   clock.Instant
-	file disk.File // the file to reread at delivery, or nil
+	file disk.File // the file from which the bytes were sent, or nil; see pipe.reread
 	off  int64
-	// evictions is how many pages of the file had been dropped when the bytes were read.
+	// evictions is the file's pageCache.Evictions count when the bytes were read. If the count has changed at
+	// delivery, reread keeps the old bytes.
 	evictions int
 }
 
@@ -86,7 +87,8 @@ func (p *pipe) schedule(at clock.Instant) {
 	p.l.n.s.AtCall(max(at, p.pieces[p.first].at), p)
 }
 
-// Fire delivers what is due.
+// Fire delivers the pieces whose arrival time has come. The scheduler calls it at the time that schedule
+// requested.
 func (p *pipe) Fire() {
 	p.due = false
 	for p.first < len(p.pieces) {
@@ -219,7 +221,7 @@ func (p *pipe) loseTail() {
 	p.buf = p.buf[:len(p.buf)-lost]
 }
 
-// discard forgets what has not arrived.
+// discard drops all pieces in flight. Bytes that were already delivered stay in the buffer.
 func (p *pipe) discard() {
 	p.pieces, p.first = p.pieces[:0], 0
 	p.buf = p.buf[:p.head+p.arrived]

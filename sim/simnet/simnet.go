@@ -42,19 +42,19 @@ type Net struct {
 	cfg      Config
 	machines map[string]*machine
 	links    map[[2]string]*link
-	linkList []*link // in the order of their first use
+	linkList []*link // the values of links, in the order of their first use
 	open     []*end  // the dialling ends of connections that may still be open, oldest first
 	pruneAt  int     // prune runs when len(open) reaches this value
 	filtered []filter
 	lastConn uint64
-	faults   *rand.Rand // which connection a fault hits
+	faults   *rand.Rand // picks the connection that a fault hits
 	counts   [numFaults]Count
 	permit   func(f Fault, from, to string) bool
 	tap      func(Write) Fate
 	watch    func(Write)
 }
 
-// New returns the network of s.
+// New returns a simulated network that runs on the scheduler s.
 func New(s *sched.Scheduler, cfg Config) *Net {
 	return &Net{
 		s: s, log: s.Log(), cfg: cfg,
@@ -116,7 +116,7 @@ func (n *Net) Attach(rt *sched.Runtime) *Iface {
 	return &Iface{n: n, m: m, rt: rt}
 }
 
-// Addr is the machine's address with the port.
+// Addr returns the "host:port" address of the given port on this machine.
 func (i *Iface) Addr(port int) string { return i.m.addr(port) }
 
 // Connections counts the process's open connections, including those that it has not accepted yet.
@@ -135,8 +135,9 @@ func (i *Iface) From(match func(machine string) bool) (n int) {
 // dead reports whether the process was killed, so that its calls must have no effect.
 func (i *Iface) dead() bool { return i.down || i.rt.Dead() }
 
-// Kill closes the process's listeners and connections. If power is false, peers receive the written bytes and
-// then the close. If it is true, peers are not notified and some bytes in flight are lost.
+// Kill closes the process's listeners and connections. Normally peers receive the written bytes and then the
+// close. If power is set, Kill simulates a power loss instead: peers are not notified, and some bytes in
+// flight are lost.
 func (i *Iface) Kill(power bool) {
 	if i.down {
 		return

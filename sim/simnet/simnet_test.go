@@ -160,7 +160,7 @@ func TestPartitionHoldsOneWayUntilHealed(t *testing.T) {
 
 func TestDialThroughPartitionTimesOut(t *testing.T) {
 	w := newWorld(t, simnet.Calm())
-	w.n.Partition("m1", "c1") // the responses are lost
+	w.n.Partition("m1", "c1") // drops packets from the server to the client, so the dial gets no reply
 	w.run(func(t *task.T) error {
 		if _, err := w.server.Listen(t, ":9092"); err != nil {
 			return err
@@ -248,8 +248,9 @@ func TestKeepAliveEndsAHalfOpenConnection(t *testing.T) {
 	})
 }
 
-// The RST for a write to a closed connection is lost in a partition while the window is full. It must arrive
-// after the partition heals, because a real sender retransmits unacknowledged data.
+// The server writes to a connection that the client has closed, and blocks on a full send window. A network
+// partition drops the client's RST. The write must still fail once the partition heals, because real TCP would
+// retransmit the data and get another RST.
 func TestALostResetIsSentAgain(t *testing.T) {
 	cfg := simnet.Calm()
 	cfg.Window = 100
@@ -442,7 +443,7 @@ func TestDroppedPagesStayInTheSocket(t *testing.T) {
 	}
 }
 
-// TestSameSeedSameTrace runs a busy network twice.
+// Two runs of a busy network with the same seed must produce the same trace.
 func TestSameSeedSameTrace(t *testing.T) {
 	run := func(seed uint64) uint64 {
 		r := sched.Stream(seed, "test")

@@ -7,10 +7,12 @@ type Write struct {
 	// Conn identifies the connection, and Listener is the address that was dialled.
 	Conn     uint64
 	Listener string
-	// From and To are machines. Response is set if From accepted the connection.
+	// From and To name the sending and the receiving machine. Response is set if the sender is the server, the
+	// side that accepted the connection.
 	From, To string
 	Response bool
-	// Head is the first part of the write. It is valid during the call only.
+	// Head is the first part of the written bytes. It is valid only until the callback that received this Write
+	// returns.
 	Head []byte
 }
 
@@ -22,7 +24,7 @@ type Fate struct {
 	Reset bool
 }
 
-// Tap registers a function that decides the fate of every write. It must not wait.
+// Tap registers fn, which is called for every write and decides its Fate. fn must not block.
 func (n *Net) Tap(fn func(Write) Fate) { n.tap = fn }
 
 func (e *end) describe(head []byte) Write {

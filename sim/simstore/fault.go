@@ -33,8 +33,8 @@ const (
 	ShortRead
 	// CorruptRead flips one bit in the result of a Get.
 	CorruptRead
-	// MissingObject responds to a Get with ErrNotExist although the object exists. [Store.Remove] loses
-	// an object for good.
+	// MissingObject responds to a Get with ErrNotExist although the object exists. To lose an object permanently,
+	// use [Store.Remove] instead.
 	MissingObject
 	// EmptyPage makes List return an empty page although more pages follow.
 	EmptyPage
@@ -62,7 +62,7 @@ func Faults() []Fault {
 	return all
 }
 
-// All stands for every machine.
+// All is the machine name that makes [Store.SetFault] apply to every machine.
 const All = ""
 
 // SetFault makes the fault f hit each applicable request with probability 1/oneIn, for one machine or for
@@ -89,8 +89,8 @@ func (s *Store) CalmDown() {
 // Effects is the number of requests that a fault has hit.
 func (s *Store) Effects(f Fault) int64 { return s.effects[f] }
 
-// hits draws whether a fault hits a request. If so, it returns the stream for the fault's details.
-// Each fault of each machine has its own stream.
+// hits decides at random whether f hits a request. If so, it returns the random source from which to draw the
+// fault's details, and otherwise nil. Each fault of each machine has its own source.
 func (c *Client) hits(f Fault, key string) *rand.Rand {
 	s, oneIn := c.store, 0
 	for _, machine := range [...]string{All, c.machine} {

@@ -40,7 +40,7 @@ func (c *Counts) add(op Op, bytes int) {
 	}
 }
 
-// Counts returns the requests of a machine, or of [All].
+// Counts returns the request counts of the named machine, or the totals of all machines if the name is [All].
 func (s *Store) Counts(machine string) Counts { return *s.countsOf(machine) }
 
 func (s *Store) countsOf(machine string) *Counts {

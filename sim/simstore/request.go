@@ -27,7 +27,7 @@ type request struct {
 	late      bool
 	responded bool
 	err       error
-	// afterEffect sends the response, if there is one.
+	// afterEffect is called with effect's result. It sends the response, unless an injected fault suppresses that.
 	afterEffect func(err error)
 }
 

@@ -34,7 +34,7 @@ type Config struct {
 	MaxDelay time.Duration
 }
 
-// DefaultConfig is a store in the same data centre.
+// DefaultConfig returns the latency and speed of a store in the same data centre as its clients.
 func DefaultConfig() Config {
 	return Config{
 		MinLatency: time.Millisecond, MaxLatency: 10 * time.Millisecond, BytesPerSecond: 100 << 20,
@@ -58,7 +58,7 @@ type Store struct {
 	onCall   []func(machine string, op Op, key string)
 }
 
-// object is immutable.
+// object is a stored object. It is never modified: a write replaces it with a new one.
 type object struct {
 	info objstore.Info
 	data []byte

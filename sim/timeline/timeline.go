@@ -28,13 +28,14 @@ const (
 type Entry struct {
 	At   time.Duration
 	Kind Kind
-	// Actor is a node or a client. It is empty for the simulator.
+	// Actor names the node or client that the entry comes from. It is empty for the simulator's own entries.
 	Actor string
 	Text  string
 	// Topic, Partition ("orders-0") and Group say what the entry is about. Group may be a
 	// transactional id. All are empty if it concerns the whole cluster.
 	Topic, Partition, Group string
-	// Cited is set if the violation names this operation or a record that it wrote.
+	// Cited is set if the message of the run's invariant violation mentions this operation, or a record that the
+	// operation wrote.
 	Cited bool
 }
 
@@ -59,7 +60,7 @@ type Sample[V comparable] struct {
 	Value V
 }
 
-// Series is a value over time.
+// Series is the history of a value, with one sample for each change, in time order.
 type Series[V comparable] []Sample[V]
 
 // Set records the value and reports whether it changed.
@@ -99,7 +100,8 @@ type Timeline struct {
 	Linearization string
 }
 
-// Subject returns the partition, or else the group or topic, that the violation names, or "".
+// Subject returns the name of the partition that the violation's message mentions. Failing that, it returns a
+// mentioned group or topic, or "" if there is none.
 func (t *Timeline) Subject() string {
 	words := strings.FieldsFunc(t.Violation, func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '-' && r != '_'
@@ -116,7 +118,8 @@ func (t *Timeline) Subject() string {
 	return ""
 }
 
-// About returns the entries that concern a subject or the whole cluster; all entries for "".
+// About returns the entries that concern either the given partition, group or topic, or the whole cluster. If
+// subject is "", it returns all entries.
 func (t *Timeline) About(subject string) []Entry {
 	return slices.DeleteFunc(slices.Clone(t.Entries), func(e Entry) bool {
 		return subject != "" && !e.general() && e.Partition != subject && e.Group != subject && e.Topic != subject

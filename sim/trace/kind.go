@@ -18,9 +18,9 @@ const (
 	Resume             // a: incarnation
 	Jump               // a: incarnation; b: milliseconds its wall clock jumped by
 	Boot               // a: incarnation; text: its name
-	Draw               // a: stream; b: the number drawn
-	Stream             // a: stream; text: its name
-	Hold               // a: task held back; b: nanoseconds
+	Draw               // a: the random stream; b: the number drawn from it
+	Stream             // a: a random stream; text: its name
+	Hold               // a: the task that the scheduler delays; b: the delay in nanoseconds
 	Policy             // a: scheduling policy; b: the task that the policy starves or demotes, or 0
 )
 
@@ -56,11 +56,11 @@ const (
 	DiskFault
 )
 
-// World events.
+// Events of the simulation as a whole: faults, node events, client operations, checks and phases.
 const (
 	Fault      Kind = iota + 96 // a fault was injected; text: which
 	NodeEvent                   // an event of package node/event; text: its name
-	NodeField                   // a numeric field of that event
+	NodeField                   // a numeric field of the preceding NodeEvent
 	OpStart                     // a client operation begins
 	OpEnd                       // a client operation ends
 	Check                       // a checker ran

@@ -41,9 +41,9 @@ type Log struct {
 	err  error
 }
 
-// Event is one kept event.
+// Event is an event that the Log retains for a failure report; see Log.Keep.
 type Event struct {
-	Seq     uint64 // counts from one
+	Seq     uint64 // the event's number in the run, starting at 1
 	Now     int64  // simulated nanoseconds
 	Kind    Kind
 	A, B, C uint64
@@ -55,7 +55,8 @@ const (
 	mul2 = 0xe7037ed1a0b428db
 )
 
-// fold mixes a and b into the hash h. Adding h at the end preserves the earlier events if the product is zero.
+// fold mixes a and b into the hash h. It adds h at the end so that the result still depends on the earlier
+// events even if the product is zero.
 func fold(h, a, b uint64) uint64 {
 	hi, lo := bits.Mul64(a^h^mul1, b^bits.RotateLeft64(h, 32)^mul2)
 	return hi ^ lo + h
@@ -91,7 +92,7 @@ func (l *Log) AddBytes(k Kind, a, b uint64, p []byte) {
 	l.Add(k, a, b, uint64(crc32.Checksum(p, castagnoli))<<32|uint64(uint32(len(p))))
 }
 
-// CRC is the checksum that AddBytes uses, for payloads that come in pieces.
+// CRC adds p to a running checksum of the kind that AddBytes uses. Use it for a payload that comes in pieces.
 func CRC(crc uint32, p []byte) uint32 { return crc32.Update(crc, castagnoli, p) }
 
 // textHash returns the FNV-1a hash of s. Unlike hash/crc32, it needs no conversion of s to a byte slice.
@@ -158,7 +159,7 @@ func (l *Log) Tail(n int) []Event {
 	return out
 }
 
-// String is the event as its line in a file.
+// String formats the event as the line that [Log.Write] writes for it.
 func (e Event) String() string {
 	return fmt.Sprintf("%d %d.%09d %s %x %x %x %q", e.Seq, e.Now/1e9, e.Now%1e9, e.Kind, e.A, e.B, e.C, e.Text)
 }

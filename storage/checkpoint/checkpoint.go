@@ -47,7 +47,7 @@ const (
 
 // Size limits. A larger file is reported as damaged without being read.
 const (
-	maxListBytes  = 64 << 20 // hundreds of thousands of partitions
+	maxListBytes  = 64 << 20 // enough for a checkpoint that lists hundreds of thousands of partitions
 	maxSmallBytes = 64 << 10
 )
 

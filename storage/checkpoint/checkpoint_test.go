@@ -14,7 +14,8 @@ import (
 	"seedlog/disk/osfs"
 )
 
-// format is one file format with its types erased, for the tests that all of them share.
+// format holds one file format's parser and encoder, with values of type any, so that the same tests can run
+// on every format.
 type format struct {
 	name   string
 	golden []string
@@ -202,7 +203,7 @@ func TestFilesOnDisk(t *testing.T) {
 		if _, err := ReadOffsets(tk, d, path); !errors.Is(err, disk.ErrNotExist) {
 			t.Errorf("missing: %v", err)
 		}
-		// A longer temporary file from a crash must not leave bytes in the new file.
+		// Plant a long .tmp file, as a crash might leave. None of its bytes may end up in the new checkpoint.
 		if err := os.WriteFile(path+".tmp", bytes.Repeat([]byte("junk\n"), 100), 0o644); err != nil {
 			t.Error(err)
 		}

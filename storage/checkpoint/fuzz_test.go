@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// fuzz checks that any input that a parser accepts survives a round trip, and that every parse error is a
-// Damaged.
+// fuzz fuzzes the parser of the named checkpoint format. Any input that the parser accepts must survive a
+// round trip through the encoder, and every parse error must have the type Damaged.
 func fuzz(f *testing.F, name string) {
 	var fm format
 	for _, x := range formats {

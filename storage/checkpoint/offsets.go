@@ -24,7 +24,7 @@ type Epoch struct {
 	StartOffset int64
 }
 
-// listVersion is the version of all line formats.
+// listVersion is the format version in the first line of every offset checkpoint and leader epoch checkpoint.
 const listVersion = "0"
 
 // EncodeOffsets encodes an offset checkpoint, sorted by topic and partition.

@@ -10,7 +10,8 @@ import (
 	"seedlog/disk"
 )
 
-// MetaProperties is the identity of a directory (version 1, of clusters without ZooKeeper).
+// MetaProperties is the content of a meta.properties file, which identifies a directory. Only version 1 of the
+// file is supported, which is the version that KRaft clusters use.
 type MetaProperties struct {
 	ClusterID string
 	NodeID    int32
@@ -86,7 +87,7 @@ type property struct {
 	line       int
 }
 
-// find returns the last property of the key, which is the one that counts.
+// find returns the property with the given key, or nil. If the key is repeated, the last occurrence wins.
 func find(props []property, key string) *property {
 	for i := len(props) - 1; i >= 0; i-- {
 		if props[i].key == key {
@@ -193,7 +194,7 @@ func unescapeProperty(s string) (string, bool) {
 	return b.String(), true
 }
 
-// escapeProperty writes a value so that Java, and parseProperties, read it back.
+// escapeProperty escapes a value so that java.util.Properties and parseProperties read it back unchanged.
 func escapeProperty(s string) string {
 	var b strings.Builder
 	for i, r := range s {

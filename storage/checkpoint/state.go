@@ -58,7 +58,7 @@ type QuorumState struct {
 	DataVersion int16
 	LeaderID    int32 // -1: unknown
 	LeaderEpoch int32
-	VotedID     int32 // -1: none
+	VotedID     int32 // the candidate that this node voted for in LeaderEpoch, or -1 if it has not voted
 	// VotedDirectoryID is only kept in version 1.
 	VotedDirectoryID UUID
 	// Voters are only kept in version 0.

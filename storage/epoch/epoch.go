@@ -25,7 +25,7 @@ type Entry struct {
 	Start int64
 }
 
-// Cache is the entries of one log in order. The zero Cache is empty.
+// Cache holds the leader epoch entries of one log, in ascending order. The zero Cache is empty.
 type Cache struct {
 	entries []Entry
 }
@@ -110,7 +110,7 @@ func (c *Cache) EndOffsetFor(epoch int32, logEnd int64) (int32, int64) {
 	if epoch == c.Latest() {
 		return epoch, logEnd
 	}
-	// The search succeeds, because the latest entry is above epoch.
+	// Find the first entry above epoch. There is one, because epoch < c.Latest() here.
 	i, _ := slices.BinarySearchFunc(c.entries, epoch, func(e Entry, want int32) int {
 		if e.Epoch <= want {
 			return -1
@@ -152,7 +152,7 @@ func (c *Cache) TruncateFromStart(start int64) bool {
 // Clear removes everything.
 func (c *Cache) Clear() { c.entries = nil }
 
-// Clone is an independent copy.
+// Clone returns an independent copy of the cache.
 func (c *Cache) Clone() Cache { return Cache{slices.Clone(c.entries)} }
 
 // FromEntries builds a cache from stored entries. Epochs and offsets must increase strictly.

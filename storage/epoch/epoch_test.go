@@ -64,7 +64,9 @@ func TestConflictingEntriesAreRemoved(t *testing.T) {
 // match the batches.
 func TestConfirmFollowsTheBatches(t *testing.T) {
 	c := of(3, 0, 4, 50, 5, 100)
-	c.Confirm(4, 100) // the power loss undid the truncation that preceded epoch 5
+	// The log was truncated to offset 100 before epoch 5 began. A power loss undid that, so batches of epoch 4 are
+	// back.
+	c.Confirm(4, 100)
 	c.Confirm(4, 120)
 	if got := c.Entries(); !slices.Equal(got, []Entry{{3, 0}, {4, 50}}) {
 		t.Fatal(got)
@@ -75,7 +77,8 @@ func TestConfirmFollowsTheBatches(t *testing.T) {
 	}
 }
 
-// I12: after any operations, epochs and offsets increase strictly, and the stored cache can be read back.
+// After any operations, epochs and offsets increase strictly (I12 in docs/invariants.md), and the stored cache
+// can be read back.
 func TestEpochsAndOffsetsIncrease(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var c Cache

@@ -31,7 +31,8 @@ const (
 // PageSize is the unit in which an index is read from disk. The first key of each page stays in memory.
 const PageSize = 4096
 
-// MaxEntries is how many entries an index of maxBytes holds: Kafka rounds down.
+// MaxEntries returns the number of entries that fit in an index file of maxBytes bytes. It rounds down, as
+// Kafka does.
 func MaxEntries(maxBytes int32, entrySize int) int { return int(maxBytes) / entrySize }
 
 // Offset is an entry of an offset index.

@@ -27,7 +27,7 @@ func TestLayoutsAreKafkas(t *testing.T) {
 	}
 }
 
-// entries draws rising offset entries.
+// entries generates a random list of offset index entries whose offsets and positions strictly increase.
 func entries(t *rapid.T) []Offset {
 	n := rapid.IntRange(0, 2000).Draw(t, "entries")
 	list := make([]Offset, n)

@@ -17,10 +17,10 @@ type Table struct {
 	perPage int
 	n       int     // number of entries
 	written int     // number of entries already written to the file
-	keys    []int64 // of the first entry of each page
-	tail    []byte  // entries from tailAt on
+	keys    []int64 // the key of the first entry of each page
+	tail    []byte  // the encoded entries from index tailAt to the end
 	tailAt  int     // index of the first entry in tail; always starts a page
-	crc     uint32  // of all entries
+	crc     uint32  // the CRC-32C of all entries
 }
 
 // Init sets up an empty table for entries of entrySize bytes.
@@ -62,7 +62,7 @@ func (x *Table) push(entry []byte, key int64) {
 func (x *Table) Load(b []byte, keyOf func(entry []byte) int64) {
 	x.crc = crc32.Update(x.crc, castagnoli, b)
 	for len(b) > 0 {
-		n := min(len(b)/x.size, x.perPage-x.n%x.perPage) // the rest of the page
+		n := min(len(b)/x.size, x.perPage-x.n%x.perPage) // the number of entries from b that fit into the current page
 		x.push(b[:x.size], keyOf(b))
 		x.tail = append(x.tail, b[x.size:n*x.size]...)
 		x.n += n - 1

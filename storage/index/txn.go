@@ -8,9 +8,9 @@ import (
 // Txn is an aborted transaction of one producer in one partition.
 type Txn struct {
 	ProducerID       int64
-	FirstOffset      int64 // of its first record
-	LastOffset       int64 // of its abort marker
-	LastStableOffset int64 // of the partition once the marker was written
+	FirstOffset      int64 // the offset of the transaction's first record
+	LastOffset       int64 // the offset of the transaction's abort marker
+	LastStableOffset int64 // the partition's last stable offset once that marker was written
 }
 
 // AppendTxn appends e's bytes to b.

@@ -14,13 +14,14 @@ const BatchesKept = 5
 // behind b, then a is treated as ahead of b.
 const runMax = 1 << 30
 
-// precedes reports whether sequence a comes before b.
+// precedes reports whether sequence number a comes before b, allowing for wraparound.
 func precedes(a, b int32) bool { return a != b && record.SubSequence(b, a) < runMax }
 
 // None stands for a missing offset.
 const None int64 = -1
 
-// Batch is a batch that was appended.
+// Batch holds the sequence numbers and offsets of a batch that a producer has appended, so that a retry can be
+// recognized.
 type Batch struct {
 	LastSeq     int32
 	LastOffset  int64
@@ -43,9 +44,9 @@ func (b Batch) FirstOffset() int64 { return b.LastOffset - int64(b.OffsetDelta) 
 type Entry struct {
 	ProducerID       int64
 	Epoch            int16
-	CoordinatorEpoch int32 // of the last marker, or -1
-	LastTimestamp    int64 // of the last batch or marker, ms
-	TxnFirstOffset   int64 // of the open transaction, or None
+	CoordinatorEpoch int32 // the coordinator epoch in the producer's last transaction marker, or -1
+	LastTimestamp    int64 // the timestamp of the producer's last batch or marker, in milliseconds
+	TxnFirstOffset   int64 // the first offset of the producer's open transaction, or None
 
 	batches [BatchesKept]Batch // the oldest first
 	n       int
@@ -55,7 +56,9 @@ type Entry struct {
 	// abridged is set if the log may hold earlier batches of the producer that Entry.run does not count. That
 	// happens if the entry came from a snapshot with only the last batch, or from a compacted log.
 	abridged bool
-	// span is the value of State.span when the last batch was applied, or 0 if unknown.
+	// span is the value that State.span had when the producer's last batch was applied, or 0 if unknown. If the
+	// two differ, the state may have skipped compacted offsets since, and with them later batches of this
+	// producer.
 	span int64
 }
 

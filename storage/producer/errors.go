@@ -14,13 +14,15 @@ var (
 	// have arrived out of order. The client should retry. The code is NOT_ENOUGH_REPLICAS, because that code makes
 	// all clients resend the batch unchanged.
 	ErrUnconfirmed = errors.New("producer: unconfirmed first sequence")
-	// ErrEpoch: an epoch below the last seen one (INVALID_PRODUCER_EPOCH).
+	// ErrEpoch means that the producer epoch is below the last one seen for that producer
+	// (INVALID_PRODUCER_EPOCH).
 	ErrEpoch = errors.New("producer: invalid producer epoch")
-	// ErrCoordinatorFenced: a marker from a coordinator that has been replaced
+	// ErrCoordinatorFenced means that a transaction marker comes from a coordinator that has been replaced
 	// (TRANSACTION_COORDINATOR_FENCED).
 	ErrCoordinatorFenced = errors.New("producer: transaction coordinator fenced")
-	// ErrTxnState: a non-transactional batch from a producer that has an open transaction (INVALID_TXN_STATE).
+	// ErrTxnState means that a producer with an open transaction sent a non-transactional batch
+	// (INVALID_TXN_STATE).
 	ErrTxnState = errors.New("producer: invalid transaction state")
-	// ErrSnapshot: a snapshot file that is damaged or of an unknown version.
+	// ErrSnapshot means that a producer snapshot is damaged or has an unknown version.
 	ErrSnapshot = errors.New("producer: corrupt snapshot")
 )

@@ -16,9 +16,9 @@ import (
 // ago: they have an unused ID, no timestamp and no open transaction. The epoch field holds the kind of
 // extension, one of these constants. See docs/formats/producer-snapshot.md.
 const (
-	extBatch      = iota // an earlier batch of the preceding producer, the newest first
+	extBatch      = iota // an older batch of the preceding producer; several such entries are ordered newest first
 	extProducer          // the preceding producer's Entry.run, its flags, and the time of its last write
-	extIncomplete        // see State.Incomplete
+	extIncomplete        // marks a state that may lack some producers; see State.Incomplete
 )
 
 const (
@@ -77,7 +77,8 @@ func (s *State) FullSnapshot() []byte {
 
 func txnField(entry []byte) int64 { return int64(binary.BigEndian.Uint64(entry[38:])) }
 
-// Abridge returns a valid snapshot without its extension entries, as Kafka writes it.
+// Abridge converts a FullSnapshot to a snapshot as Kafka writes it, by removing the extension entries. The
+// argument must be a valid snapshot.
 func Abridge(full []byte) []byte {
 	b := make([]byte, snapshotHeaderSize)
 	for entry := range slices.Chunk(full[snapshotHeaderSize:], snapshotEntrySize) {
@@ -88,7 +89,7 @@ func Abridge(full []byte) []byte {
 	return sealSnapshot(b)
 }
 
-// Matches reports whether full is a valid snapshot that Abridge turns into abridged.
+// Matches reports whether its second argument is a valid snapshot that Abridge converts to its first argument.
 func Matches(abridged, full []byte) bool {
 	return checkSnapshot(full) == nil && bytes.Equal(Abridge(full), abridged)
 }
@@ -153,7 +154,7 @@ func (s *State) applyExtension(e *Entry, kind int16, fields Batch) {
 		e.run, e.activeMs = min(int64(fields.LastSeq), runMax), fields.Timestamp
 		s.setFlags(e, fields.OffsetDelta)
 		if e.n > 0 {
-			e.batches[e.n-1].Timestamp = fields.LastOffset // the main entry may hold a marker's timestamp instead
+			e.batches[e.n-1].Timestamp = fields.LastOffset // LastOffset carries the last batch's timestamp, as the producer's own entry may hold that of a marker
 		}
 	}
 }

@@ -48,7 +48,7 @@ func (s *State) NoteRefused(a *Append, leaderEpoch int32) (again bool) {
 // refuses the first attempt of a batch above sequence 0, normally with ErrUnconfirmed. Regardless of askRetry,
 // it returns ErrOutOfOrder for a batch that would overtake one that was refused earlier.
 func (s *State) CheckFirst(a *Append, leaderEpoch int32, askRetry bool) error {
-	again := s.NoteRefused(a, leaderEpoch) // Apply clears the refusal if the batch is accepted
+	again := s.NoteRefused(a, leaderEpoch) // record a refusal in advance; if the batch is accepted after all, Apply clears it
 	switch lowest := s.refusals[a.ProducerID].lowest; {
 	case a.FirstSeq <= 0:
 	case askRetry && !again && lowest != 0:

@@ -34,9 +34,10 @@ func (s *State) DeferGap(a *Append, leaderEpoch int32, epochStart int64) bool {
 	return true
 }
 
-// forgetRefusals updates the range of a producer's refused sequences after batch a was appended. If a later
-// sequence was refused, that refusal is kept: a may come from a delayed request, and the client has yet to
-// retry the later batch.
+// forgetRefusals clears the sequence numbers that were noted as refused for a producer, now that one of its
+// batches has been appended. The highest refused sequence is kept if it comes after the appended batch. The
+// appended batch may be from a delayed request, and the client has yet to retry the batch with that higher
+// sequence.
 func (s *State) forgetRefusals(a *Append) {
 	r, ok := s.refusals[a.ProducerID]
 	switch {

@@ -78,8 +78,8 @@ func (s *State) SearchFrom(a *Append) (offset int64, ok bool) {
 		return None, false
 	}
 	_, found := e.find(a.FirstSeq, a.LastSeq)
-	// Start at the oldest remembered batch from which the sequences continue without a gap. e may remember still
-	// older batches, which a search for another producer came across, but lack those in between.
+	// The remembered batches of e need not be consecutive, because a search for another producer may have added
+	// much older ones. Start at the oldest batch from which the sequences continue without a gap to the newest.
 	i := slices.IndexFunc(e.Batches(), func(b Batch) bool { return e.appended(b.LastSeq, b.LastSeq) })
 	return e.batches[max(i, 0)].LastOffset, !found && !e.appended(a.FirstSeq, a.LastSeq)
 }
@@ -95,9 +95,10 @@ func (s *State) EndSearch(id int64) {
 // SkippedOffsets reports whether the batches applied to s had a gap in their offsets, as compaction leaves.
 func (s *State) SkippedOffsets() bool { return s.span > 1 }
 
-// AssumeDeleted makes the sequences below the last one of producer id count as already appended. Call it when
-// the backward search (see SearchFrom) has passed deleted or compacted offsets, which may have held those
-// batches. The assumption holds because a leader appends a producer's batches only in sequence order.
+// AssumeDeleted makes all sequences below the given producer's last sequence count as already appended. Call
+// it when the backward search (see SearchFrom) has passed deleted or compacted offsets, which may have held
+// the batches with those sequences. The assumption holds because a leader appends a producer's batches only in
+// sequence order.
 func (s *State) AssumeDeleted(id int64) {
 	if e := s.entries[id]; e != nil {
 		e.run = max(e.run, min(int64(e.LastSeq())+1, runMax))

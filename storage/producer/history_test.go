@@ -16,7 +16,8 @@ func single(id int64, sequence int32) *Append {
 	return &Append{ProducerID: id, FirstSeq: sequence, LastSeq: sequence, FirstOffset: int64(sequence), LastOffset: int64(sequence), MaxTimestamp: int64(sequence) - 1}
 }
 
-// wrote applies the sequences [from, to) of a producer on day 10.
+// wrote sets the clock of s to day 10, and applies one single-record batch of the given producer for each
+// sequence in [from, to). Each batch's offset equals its sequence. It returns s.
 func wrote(s *State, id int64, from, to int32) *State {
 	s.SetClock(10 * dayMs)
 	for sequence := from; sequence < to; sequence++ {

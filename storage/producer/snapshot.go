@@ -77,8 +77,9 @@ func checkSnapshot(b []byte) error {
 	return nil
 }
 
-// DecodeSnapshot decodes a .snapshot file as Kafka does, so extension entries appear as expired producers. It
-// returns ErrSnapshot for an invalid file, which the caller should drop in favor of an older one.
+// DecodeSnapshot decodes a .snapshot file as Kafka does. The extra entries that [State.FullSnapshot] writes
+// therefore appear as expired producers. It returns ErrSnapshot for an invalid file, which the caller should
+// drop in favor of an older one.
 func DecodeSnapshot(b []byte) ([]Entry, error) {
 	if err := checkSnapshot(b); err != nil {
 		return nil, err
@@ -132,7 +133,7 @@ func (s *State) Load(offset int64, entries []Entry, nowMs, expirationMs int64) {
 	}
 }
 
-// insert adds a stored producer.
+// insert adds a producer from a snapshot to the state, along with its open transaction if it has one.
 func (s *State) insert(e *Entry) {
 	s.entries[e.ProducerID] = e
 	if e.TxnFirstOffset != None {

@@ -81,11 +81,11 @@ type State struct {
 	// marker is at or above the high watermark. Both are sorted by first offset.
 	ongoing      []Txn
 	unreplicated []Txn
-	end          int64                   // see End
-	verifying    map[int64]*Verification // by producer id
-	refusals     map[int64]refusal       // by producer id
+	end          int64                   // the state covers the log below this offset
+	verifying    map[int64]*Verification // the tokens of pending transaction verifications (KIP-890), by producer id
+	refusals     map[int64]refusal       // the sequences of batches that were refused and not appended since, by producer id
 	markers      map[int64]Attempt       // by producer id, the newest coordinator request whose marker was accepted
-	nowMs        int64                   // see SetClock
+	nowMs        int64                   // the broker's time, as last set by SetClock
 	// incompleteMs is the time since which the state has been incomplete (see Incomplete), or 0.
 	incompleteMs int64
 	// span identifies the current gapless run of applied offsets. It starts at 1, and increases each time the
@@ -292,7 +292,7 @@ const markerMaxBytes = 1 << 16
 // header of a control batch. If the batch ends a transaction, Replay returns that transaction and true.
 func (s *State) Replay(h *record.Header, batch []byte) (done Completed, ok bool, err error) {
 	if h.BaseOffset > s.end || h.Count == 0 && !h.HasProducerID() {
-		s.span++ // compaction leaves a gap or an empty batch
+		s.span++ // a gap or an empty batch means that compaction removed records, so a new gapless run begins
 	}
 	defer func() { s.end = h.NextOffset() }()
 	if !h.HasProducerID() {
@@ -342,7 +342,7 @@ func (s *State) Expiring(nowMs, expirationMs int64) (ids []int64) {
 func (s *State) Expire(nowMs, expirationMs int64) int {
 	s.expireVerifications(nowMs, expirationMs)
 	if nowMs-s.incompleteMs >= expirationMs {
-		s.incompleteMs = 0 // any producers that the state lacked would have expired by now
+		s.incompleteMs = 0 // the state is complete again: any producer that it lacked would have expired by now
 	}
 	before := len(s.entries)
 	for id, e := range s.entries { //order: each is judged by itself

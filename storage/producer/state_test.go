@@ -19,7 +19,8 @@ type log struct {
 
 func newLog(t *testing.T) *log { return &log{t: t, s: producer.NewState(0)} }
 
-// send appends n records starting at sequence seq, and returns the result for the client.
+// send appends a batch of n records that starts at sequence seq, unless the batch is a duplicate or is
+// rejected. It returns the base offset or the error that the producer would receive.
 func (l *log) send(pid int64, epoch int16, seq, n int32, transactional bool) (base int64, dup bool, err error) {
 	a := producer.Append{
 		ProducerID: pid, Epoch: epoch, FirstSeq: seq, LastSeq: record.AddSequence(seq, n-1),
@@ -206,14 +207,14 @@ func TestMarkersFenceAndAreFenced(t *testing.T) {
 
 func TestMarkersAndOpenTransactionsDelayExpiry(t *testing.T) {
 	l := newLog(t)
-	if _, _, err := l.send(1, 0, 0, 1, true); err != nil { // timestamp 1000
+	if _, _, err := l.send(1, 0, 0, 1, true); err != nil { // send gives the batch timestamp 1000 + the log end offset, here 1000
 		t.Fatal(err)
 	}
 	if n := l.s.Expire(1<<40, 10); n != 0 {
 		t.Error("a producer with an open transaction expired")
 	}
 	l.s.SetEnd(500)
-	if _, _, err := l.mark(1, 0, 1, false); err != nil { // timestamp 1500
+	if _, _, err := l.mark(1, 0, 1, false); err != nil { // at log end offset 500, the marker gets timestamp 1500
 		t.Fatal(err)
 	}
 	if n := l.s.Expire(1509, 10); n != 0 {
@@ -280,7 +281,7 @@ func TestReplayReachesTheLeadersState(t *testing.T) {
 	txn := record.NewOptions(0)
 	txn.ProducerID, txn.ProducerEpoch, txn.BaseSequence, txn.Transactional = 7, 1, 0, true
 	add(txn, 4, 50)
-	add(record.NewOptions(0), 2, 60) // no producer
+	add(record.NewOptions(0), 2, 60) // a batch without a producer ID
 	idem := record.NewOptions(0)
 	idem.ProducerID, idem.ProducerEpoch, idem.BaseSequence = 8, 0, 1000
 	add(idem, 3, 70)
@@ -317,7 +318,9 @@ func TestReplayReachesTheLeadersState(t *testing.T) {
 	if _, ok, err := replica.Replay(&eh, empty); ok || err != nil {
 		t.Errorf("an emptied control batch: %v %v", ok, err)
 	}
-	marker[len(marker)-8] = 9 // corrupts the marker's key; the CRC is not checked here
+	// Replay does not check the CRC, so it must notice by parsing that this marker has a corrupt key and is cut
+	// short.
+	marker[len(marker)-8] = 9
 	if _, _, err := replica.Replay(&h, marker[:70]); err == nil {
 		t.Error("a cut control batch passes")
 	}

@@ -49,8 +49,9 @@ func (s *State) OnHighWatermark(hw int64) {
 	s.unreplicated = slices.DeleteFunc(s.unreplicated, func(t Txn) bool { return t.LastOffset < hw })
 }
 
-// OnLogStart marks transactions that ended below logStart as stable. Producers stay although their batches are
-// deleted (KIP-360). Otherwise the log could reject their next batch or accept an old epoch.
+// OnLogStart marks transactions that ended below logStart as stable. It keeps the state of every producer,
+// even if all of that producer's batches are deleted (KIP-360). Without the state, the log could reject the
+// producer's next batch or accept an old producer epoch.
 func (s *State) OnLogStart(logStart int64) {
 	s.OnHighWatermark(logStart)
 	s.end = max(s.end, logStart)

@@ -14,7 +14,7 @@ import (
 // finished transaction. Tokens are compared by identity, so a new token does not revive a revoked one.
 type Verification struct {
 	epoch     int16
-	lowestSeq int32 // lowest base sequence of the batches that requested it
+	lowestSeq int32 // the lowest base sequence among the batches that asked for this Verification
 	startedMs int64
 }
 
@@ -103,9 +103,11 @@ func (s *State) AdmitTxn(h *record.Header, c TxnCheck) error {
 		return fmt.Errorf("%w: producer %d: the batch is not part of an open transaction", ErrTxnState, h.ProducerID)
 	}
 	if r, ok := s.refusals[h.ProducerID]; ok && !c.V2 && r.epoch == v.epoch && r.lowest == v.lowestSeq {
-		return nil // Leave the order to CheckFirst. Unlike ErrOutOfOrder, its error does not make librdkafka abort the transaction.
+		return nil // let CheckFirst check the sequence: unlike ErrOutOfOrder, its error does not make librdkafka abort
 	}
-	// An unknown producer may start at any sequence, but must not skip a batch whose verification failed.
+	// A producer that is unknown to this partition may normally start at any sequence. But a sequence above
+	// v.lowestSeq would skip an earlier batch whose verification failed. Under protocol version 2, the first
+	// sequence must be 0.
 	if _, known := s.entries[h.ProducerID]; !known && (h.BaseSequence > v.lowestSeq || c.V2 && h.BaseSequence > 0) {
 		return fmt.Errorf("%w: producer %d: sequence %d is not the first of its transaction", ErrOutOfOrder, h.ProducerID, h.BaseSequence)
 	}

@@ -74,7 +74,8 @@ const (
 	deleteHorizonBit Attributes = 0x40
 )
 
-// Codec returns bits 0 to 2; the values 5 to 7 are no codec.
+// Codec returns the compression codec, from bits 0 to 2. The result may be 5, 6 or 7, which are not valid
+// codecs.
 func (a Attributes) Codec() Codec { return Codec(a & codecMask) }
 
 // TimestampType returns bit 3.

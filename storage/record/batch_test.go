@@ -55,7 +55,7 @@ func franzBatch(t testing.TB, codec record.Codec, records []record.Record, pid i
 	b.Records = body
 	b.Length = int32(record.HeaderSize - record.LogOverhead + len(body))
 	out := b.AppendTo(nil)
-	record.SetMaxTimestamp(out, maxTs+1) // forces the CRC to be computed
+	record.SetMaxTimestamp(out, maxTs+1) // change the timestamp and change it back, so that SetMaxTimestamp fills in the CRC
 	record.SetMaxTimestamp(out, maxTs)
 	return out
 }
@@ -214,7 +214,7 @@ func TestEveryCodecRoundTrips(t *testing.T) {
 		b := record.NewBuilder(o, comp)
 		next := o.BaseOffset
 		for i := range records {
-			next += int64(r.IntN(3)) // gaps, as compaction leaves them
+			next += int64(r.IntN(3)) // leave gaps between offsets, as compaction does
 			records[i].Offset = next
 			b.AppendAt(records[i])
 			next++

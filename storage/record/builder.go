@@ -27,7 +27,7 @@ type Options struct {
 	Codec           Codec
 	Level           int // compression level, or DefaultLevel
 	TimestampType   TimestampType
-	LogAppendTimeMs int64 // for TimestampType LogAppendTime
+	LogAppendTimeMs int64 // the append time; used only if TimestampType is LogAppendTime
 	ProducerID      int64
 	ProducerEpoch   int16
 	BaseSequence    int32

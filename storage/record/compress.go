@@ -16,7 +16,7 @@ const DefaultLevel = 0
 // of the high-compression one.
 const lz4FastLevel = 9
 
-// zstdWindowBytes keeps what we write within the window that every decoder must accept.
+// zstdWindowBytes is the encoder's window size. A larger window could be refused by some zstd decoders.
 const zstdWindowBytes = 8 << 20
 
 // Compressor compresses records, and reuses its encoders from one batch to the next. Only one task may use it
@@ -39,8 +39,8 @@ func (a *appender) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// compress appends src, compressed, to dst. level is that of compression.<codec>.level, or
-// DefaultLevel.
+// compress compresses src and appends the result to dst. level is the value of the setting
+// compression.<codec>.level, or DefaultLevel.
 func (c *Compressor) compress(dst []byte, codec Codec, level int, src []byte) ([]byte, error) {
 	switch codec {
 	case None:

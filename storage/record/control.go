@@ -95,8 +95,8 @@ type ControlValue interface {
 	AppendValue(dst []byte) []byte
 }
 
-// AppendControlBatch appends a control batch of the metadata log: one record for each value, in
-// their order, at baseOffset and in leaderEpoch, without producer.
+// AppendControlBatch appends to dst a control batch for the metadata log, with one record per value. The batch
+// has the given base offset and leader epoch, and no producer ID.
 func AppendControlBatch(dst []byte, baseOffset int64, leaderEpoch int32, nowMs int64, values ...ControlValue) ([]byte, error) {
 	o := NewOptions(baseOffset)
 	o.LeaderEpoch, o.Control = leaderEpoch, true

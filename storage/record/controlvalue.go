@@ -9,9 +9,9 @@ import (
 // counts and lengths are unsigned varints plus one, and every struct ends with tagged fields. No tags are
 // defined, and unknown ones are skipped.
 
-// LeaderChangeValue opens an epoch of the metadata log.
+// LeaderChangeValue is the control record with which a new leader begins its epoch in the metadata log.
 type LeaderChangeValue struct {
-	Version        int16 // 0, or 1 with directory IDs
+	Version        int16 // 0 or 1; version 1 adds the voters' directory IDs
 	LeaderID       int32
 	Voters         []LeaderChangeVoter
 	GrantingVoters []LeaderChangeVoter
@@ -26,7 +26,7 @@ type LeaderChangeVoter struct {
 // SnapshotHeaderValue opens a metadata snapshot.
 type SnapshotHeaderValue struct {
 	Version                   int16
-	LastContainedLogTimestamp int64 // ms
+	LastContainedLogTimestamp int64 // in Unix milliseconds
 }
 
 // SnapshotFooterValue closes a metadata snapshot; one without it is incomplete.
@@ -53,7 +53,7 @@ type Voter struct {
 	MaxKRaftVersion int16
 }
 
-// VoterEndpoint is where a voter listens; Name is the listener's.
+// VoterEndpoint is an address on which a voter listens. Name is the listener name.
 type VoterEndpoint struct {
 	Name string
 	Host string
@@ -249,7 +249,8 @@ func (r *fieldReader) uvarint() int {
 	return int(v)
 }
 
-// count reads the length of an array whose elements take size bytes at least.
+// count reads the length of an array. Its argument is the minimum size of an element in bytes, which lets
+// count reject a length that the remaining input cannot hold.
 func (r *fieldReader) count(size int) int {
 	n := r.uvarint() - 1
 	if n < 0 || n > len(r.b)/size {

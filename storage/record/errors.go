@@ -11,13 +11,13 @@ var (
 	// ErrShort means that the data ends inside a header or batch. A reader of a file may just need to read more.
 	// For a client's batch it is INVALID_RECORD.
 	ErrShort = errors.New("record: short data")
-	// ErrMagic: not a batch of magic 2 (INVALID_RECORD). [Peek] tells which magic it is.
+	// ErrMagic means that the data is not a batch of magic 2 (INVALID_RECORD). [Peek] tells which magic it has.
 	ErrMagic = errors.New("record: magic is not 2")
 	// ErrCorrupt means a CRC mismatch or an impossible length (CORRUPT_MESSAGE).
 	ErrCorrupt = errors.New("record: corrupt batch")
 	// ErrInvalid means that the batch arrived intact but is not valid (INVALID_RECORD).
 	ErrInvalid = errors.New("record: invalid record")
-	// ErrInvalidTimestamp: a timestamp outside the topic's limits (INVALID_TIMESTAMP).
+	// ErrInvalidTimestamp means that a timestamp is outside the topic's limits (INVALID_TIMESTAMP).
 	ErrInvalidTimestamp = errors.New("record: invalid timestamp")
 	// ErrTooLarge means that the batch exceeds max.message.bytes, or that its decompressed size exceeds the
 	// caller's limit (MESSAGE_TOO_LARGE).

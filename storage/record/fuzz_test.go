@@ -22,7 +22,7 @@ func FuzzBatch(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if h, err := record.ParseHeader(b); err == nil && h.Size() == len(b) {
-			reseal(b) // otherwise nearly every input would fail the CRC check
+			reseal(b) // recompute the CRC, or nearly every input would fail the CRC check
 		}
 		lim := anyLimits()
 		lim.InflatedMaxBytes = 1 << 20

@@ -15,7 +15,7 @@ const (
 	LogOverhead = 12
 	// PeekSize is the number of bytes that [Peek] needs to read the size and magic of a batch in any format.
 	PeekSize = 17
-	// MagicV2 is the magic of everything that is written today.
+	// MagicV2 is the magic byte of the current record batch format, in which all new batches are written.
 	MagicV2 = 2
 
 	lengthAt          = 8

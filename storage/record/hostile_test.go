@@ -46,7 +46,7 @@ func plain(body []byte) []byte {
 }
 
 func TestWrongLengthsAreRejected(t *testing.T) {
-	huge := []byte{0xfe, 0xff, 0xff, 0xff, 0x0f} // 2^31-1
+	huge := []byte{0xfe, 0xff, 0xff, 0xff, 0x0f} // the zigzag varint for 2^31-1
 	cat := func(parts ...[]byte) []byte { return bytes.Join(parts, nil) }
 	cases := map[string][]byte{
 		"record length 0":           {0},
@@ -158,7 +158,8 @@ func TestABombDoesNotFillTheMemory(t *testing.T) {
 	}
 }
 
-// recordOf is the start of a record whose value is n bytes long.
+// recordOf returns the encoded fields of a record up to and including the value's length, n. The value's bytes
+// are left out.
 func recordOf(n int32) []byte {
 	var b []byte
 	put := func(v int32) {
@@ -193,7 +194,7 @@ func chain(t *testing.T, codec record.Codec, head, batch []byte) []byte {
 }
 
 func TestImpossibleSnappyLengthsAreRejected(t *testing.T) {
-	lie := []byte{0xff, 0xff, 0xff, 0xff, 0x07, 0, 0} // a bare block of 2^31-1 bytes
+	lie := []byte{0xff, 0xff, 0xff, 0xff, 0x07, 0, 0} // an unframed Snappy block that claims to decompress to 2^31-1 bytes
 	big := snappy.Encode(nil, make([]byte, 4<<20))
 	for name, body := range map[string][]byte{
 		"lying block":      lie,
@@ -251,7 +252,7 @@ func TestADecompressorSurvivesWhatItRefused(t *testing.T) {
 		for range 1 + r.IntN(4) {
 			bent[record.HeaderSize+r.IntN(len(bent)-record.HeaderSize)] ^= byte(1 + r.IntN(255))
 		}
-		_, _ = record.ValidateProduce(reseal(bent), anyLimits(), d) // the result does not matter
+		_, _ = record.ValidateProduce(reseal(bent), anyLimits(), d) // the result does not matter; the test is whether d still works after a corrupt batch
 		if _, err := record.ValidateProduce(batch, anyLimits(), d); err != nil {
 			t.Fatalf("%v after a bad batch: %v", codec, err)
 		}

@@ -36,7 +36,7 @@ const SmallWindowBytes = 8 << 20
 // InflateNeeds returns an upper bound for the memory needed to decompress the batch, and the WindowMaxBytes
 // that its Decompressor needs. Both are 0 for an uncompressed batch.
 func InflateNeeds(batch []byte) (bytes int64, windowMaxBytes int) {
-	const slack = 256 << 10 // the 64 KiB windows plus overhead
+	const slack = 256 << 10 // covers the buffers of inflateWindowBytes and the decoder's own overhead
 	h, err := ParseHeader(batch)
 	if err != nil {
 		return 0, 0
@@ -74,11 +74,11 @@ type Decompressor struct {
 
 	codec  Codec
 	src    bytes.Reader
-	head   lz4Head // input of lz4, with the header checksum of magic 0 corrected
+	head   lz4Head // the input of the lz4.Reader; it corrects the faulty frame header checksum of magic 0 messages
 	reader io.Reader
 	buf    []byte
-	window []byte // inflated and not yet consumed
-	total  int64  // inflated so far
+	window []byte // decompressed bytes that have not been consumed yet
+	total  int64  // the number of bytes decompressed from the current batch
 	max    int64  // limit for total
 	large  bool
 	record []byte // where a record that straddles windows is put together

@@ -75,7 +75,7 @@ func NewRecords(batch []byte, d *Decompressor, inflatedMaxBytes int64) *Records 
 	return it
 }
 
-// Reset begins another batch; see NewRecords.
+// Reset reuses the iterator for another batch. Its arguments are the same as those of NewRecords.
 func (it *Records) Reset(batch []byte, d *Decompressor, inflatedMaxBytes int64) {
 	*it = Records{}
 	it.h, it.err = ParseHeader(batch)
@@ -145,7 +145,8 @@ func (it *Records) Next() bool {
 	return true
 }
 
-// body returns the next record without its length. It returns io.EOF at the end.
+// body returns the bytes of the next record without its length prefix. It returns io.EOF after the last
+// record.
 func (it *Records) body() ([]byte, error) {
 	if it.d != nil {
 		return it.d.body()
@@ -209,7 +210,7 @@ func parseRecord(b []byte, r *Record) (offsetDelta int32, err error) {
 	if bad != "" {
 		return 0, invalid(bad)
 	}
-	// walkRecord has checked all lengths.
+	// The code below needs no error checks, because walkRecord has validated all lengths.
 	p := 1
 	_, n := varlong(b[p:])
 	p += n

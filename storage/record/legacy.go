@@ -34,13 +34,13 @@ const (
 // Message is one message of magic 0 or 1. If it is compressed, it is a wrapper: its value holds further
 // messages.
 type Message struct {
-	Offset    int64 // of the last message within, if it is a wrapper
+	Offset    int64 // for a wrapper, the offset of its last inner message
 	Size      int   // in bytes, including the offset and length fields
 	CRC       uint32
 	Magic     int8
 	Codec     Codec
 	Type      TimestampType
-	Timestamp int64 // ms, -1 in magic 0
+	Timestamp int64 // in milliseconds; -1 for magic 0, which has no timestamp
 	Key       []byte
 	Value     []byte
 	valid     bool
@@ -112,8 +112,8 @@ type Messages struct {
 	err  error
 }
 
-// NewMessages iterates over b. A message that b holds only in part ends the iteration without
-// error.
+// NewMessages returns an iterator over the messages in b. An incomplete message at the end of b ends the
+// iteration without an error.
 func NewMessages(b []byte) Messages { return Messages{rest: b} }
 
 // Next advances to the next whole message.
@@ -201,7 +201,8 @@ func (m *Message) unwrap(d *Decompressor) ([]Record, error) {
 	}
 }
 
-// message reads one inner message into memory of its own. It returns io.EOF at the end.
+// message reads the next inner message of a wrapper into a newly allocated slice. It returns io.EOF at the
+// end.
 func (d *Decompressor) message() ([]byte, error) {
 	var head [LogOverhead]byte
 	for i := range head {

@@ -7,8 +7,8 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// Java clients and librdkafka write one LZ4 frame of independent blocks without checksums. Such a frame is
-// decoded straight from the batch, which saves a copy. Any other goes to lz4.Reader.
+// Java clients and librdkafka write one LZ4 frame of independent blocks without checksums. lz4Blocks decodes
+// such a frame straight from the batch, which saves a copy. All other frames are decoded by lz4.Reader.
 
 const (
 	lz4Version   = 1 << 6
@@ -20,7 +20,7 @@ const (
 type lz4Blocks struct {
 	src   []byte // from the next block to the end of the frame
 	block []byte
-	max   int // the frame's block size
+	max   int // the maximum uncompressed block size that the frame declares
 }
 
 // reset starts decoding src. It returns false unless src is exactly one complete frame of independent blocks
@@ -60,8 +60,8 @@ func (l *lz4Blocks) next() ([]byte, error) {
 	if l.src = l.src[end:]; word&lz4Stored != 0 {
 		return chunk, nil
 	}
-	// A block does not declare its uncompressed size, and some clients always declare a maximum of 4 MiB. So the
-	// buffer grows on demand.
+	// The buffer grows until the block fits, because a block does not declare its uncompressed size. Allocating
+	// l.max at once would waste memory, as some clients always declare a maximum of 4 MiB.
 	for size := max(len(l.block), inflateWindowBytes); ; size *= 4 {
 		if size = min(size, l.max); size > len(l.block) {
 			l.block = make([]byte, size)

@@ -26,7 +26,8 @@ var errLz4Frame = errors.New("not an LZ4 frame")
 // decode such a frame, so they would be stuck at that batch.
 var errLz4Dependent = errors.New("an LZ4 frame of dependent blocks")
 
-// lz4Head reads an LZ4 frame with a corrected header checksum.
+// lz4Head is an io.Reader that returns the bytes of an LZ4 frame, with the wrong header checksum of a magic 0
+// message replaced by the correct one.
 type lz4Head struct {
 	head [lz4HeadMax]byte
 	left []byte
@@ -71,8 +72,8 @@ func (h *lz4Head) Read(p []byte) (int, error) {
 	return h.rest.Read(p)
 }
 
-// lz4HeadChecksum is the second byte of XXH32 with seed 0, for the fewer than 16 bytes that a
-// frame descriptor has.
+// lz4HeadChecksum returns the header checksum for the LZ4 frame descriptor b, which is the second byte of its
+// XXH32 hash with seed 0. It implements XXH32 only for inputs shorter than 16 bytes, as all descriptors are.
 func lz4HeadChecksum(b []byte) byte {
 	const (
 		p1 = 2654435761

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// lz4js writes valid frames with dependent blocks, which Java clients cannot read.
+// An LZ4 frame with dependent blocks must be refused, because Java clients cannot read it. Such frames are
+// valid LZ4, and the JavaScript library lz4js writes them.
 func TestDependentLz4BlocksAreRefused(t *testing.T) {
 	good, err := new(Compressor).compress(nil, Lz4, 6, []byte(strings.Repeat("a record ", 1000)))
 	if err != nil {

@@ -20,8 +20,8 @@ const (
 	crcPieceBytes = 6 * 3 * 1344
 )
 
-// shortVarint reads the varint at b[p:], which must have at least four bytes. For a varint longer than three
-// bytes, u is at least shortMax.
+// shortVarint reads the varint at b[p:], without zigzag decoding. At least four bytes must remain in b from
+// position p on. If the varint is longer than three bytes, u is not its value, but is at least shortMax.
 func shortVarint(b []byte, p int) (u, next int) {
 	x := int(binary.LittleEndian.Uint32(b[p:]))
 	if x&0x80 == 0 {
@@ -33,10 +33,10 @@ func shortVarint(b []byte, p int) (u, next int) {
 	return x&0x7f | x>>1&0x3f80 | x>>2&0x3fc000, p + 3
 }
 
-// isLength reports whether a result of shortVarint is complete and not negative.
+// isLength reports whether u, a result of shortVarint, is a non-negative varint of at most three bytes.
 func isLength(u int) bool { return u&(shortMax|1) == 0 }
 
-// zigzagNull is the length -1.
+// zigzagNull is the zigzag encoding of -1, which is the length of a null key or value.
 const zigzagNull = 1
 
 // skim validates records from the start of b until one needs the slow path, and returns the number of bytes
@@ -48,7 +48,7 @@ func (w *walk) skim(b []byte) (n int) {
 	for limit := len(b) - skimSlack; n <= limit && w.info.Count < w.want; {
 		size, p := shortVarint(b, n)
 		end := p + size>>1
-		delta, p := shortVarint(b, p+1) // after the attributes
+		delta, p := shortVarint(b, p+1) // the timestamp delta; p+1 skips the attributes byte
 		offset, p := shortVarint(b, p)
 		key, p := shortVarint(b, p)
 		if !isLength(size) || end > limit || delta >= shortMax || !isLength(offset) || offset>>1 != int(w.info.Count) {

@@ -24,7 +24,8 @@ func walkSlowly(w *walk, b []byte) error {
 	return w.end()
 }
 
-// boundaryRecords have lengths and timestamp deltas around those at which a varint grows.
+// boundaryRecords returns random records whose lengths and timestamp deltas are near the values at which a
+// varint needs another byte.
 func boundaryRecords(r *rand.Rand) []Record {
 	field := func() []byte {
 		if r.IntN(4) == 0 {

@@ -50,11 +50,13 @@ func (s *snappyBlocks) next(left int64) ([]byte, error) {
 	if int64(n) > left {
 		return nil, fmt.Errorf("%w: a snappy block of %d bytes", ErrTooLarge, n)
 	}
-	// Three bytes of snappy expand to at most 64, so a larger declared length is invalid.
+	// Three bytes of snappy expand to at most 64, so a block that declares more than 22 times its compressed size
+	// is invalid.
 	if n > s.max || n > 22*len(chunk) {
 		return nil, fmt.Errorf("%w: %d", errSnappyBlock, n)
 	}
-	// This decoder is in assembly and rejects the S2 extensions, which other clients cannot read.
+	// This snappy decoder was chosen because it is written in assembly and rejects S2, an extension of the snappy
+	// format that other Kafka clients cannot read.
 	s.block, err = snappy.Decode(s.block[:cap(s.block)], chunk)
 	return s.block, err
 }

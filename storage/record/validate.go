@@ -14,8 +14,9 @@ type Limits struct {
 	NowMs         int64
 	BeforeMaxMs   int64 // message.timestamp.before.max.ms
 	AfterMaxMs    int64 // message.timestamp.after.max.ms
-	RequireKey    bool  // cleanup.policy contains compact
-	// ProduceVersion is the version of the Produce request; zstd needs 7.
+	RequireKey    bool  // set if cleanup.policy contains "compact"
+	// ProduceVersion is the version of the Produce request. Batches compressed with zstd require version 7 or
+	// later.
 	ProduceVersion int16
 	// InflatedMaxBytes limits the decompressed size of a batch, and thus the CPU time spent on it. Memory use is
 	// bounded regardless. 0 means no limit.
@@ -171,13 +172,16 @@ func makeWalk(h *Header, lim *Limits) walk {
 			w.hi = lim.NowMs + lim.AfterMaxMs
 		}
 	}
-	// As in Kafka, a batch copied from a LogAppendTime topic may go to a CreateTime topic.
+	// A client may not normally set the LogAppendTime flag. As in Kafka, the flag is tolerated on a CreateTime
+	// topic if the batch's timestamp is within the limits, so that batches can be copied from a LogAppendTime
+	// topic.
 	w.badType = h.TimestampType() == LogAppendTime &&
 		(lim.TimestampType == LogAppendTime || h.MaxTimestamp == NoTimestamp || h.MaxTimestamp < w.lo || h.MaxTimestamp > w.hi)
 	return w
 }
 
-// checkCRC verifies the CRC, and returns the records that the fast path has not validated.
+// checkCRC verifies the CRC, and returns the records that remain to be validated. For an uncompressed batch,
+// checksumAndSkim validates the leading records while it computes the CRC.
 func (w *walk) checkCRC(batch []byte) (records []byte, err error) {
 	var sum uint32
 	if w.info.Header.Codec() == None {
@@ -191,7 +195,7 @@ func (w *walk) checkCRC(batch []byte) (records []byte, err error) {
 	return records, nil
 }
 
-// inPlace walks records that are not compressed.
+// inPlace validates uncompressed records directly in b.
 func (w *walk) inPlace(b []byte) error {
 	for len(b) > 0 {
 		size, n := varint(b)
@@ -211,7 +215,7 @@ func (w *walk) inPlace(b []byte) error {
 	return nil
 }
 
-// inflating walks compressed records, a window at a time.
+// inflating validates compressed records. It decompresses only a part of them at a time, into d.window.
 func (w *walk) inflating(b []byte, d *Decompressor) error {
 	if err := d.open(w.info.Header.Codec(), MagicV2, b, w.inflated); err != nil {
 		return err

@@ -26,7 +26,8 @@ func eventBatch(r *rand.Rand, codec record.Codec, batchBytes, recordBytes int) [
 	return batch
 }
 
-// franzEvents is eventBatch with the framing and checksums that franz-go writes.
+// franzEvents is like eventBatch, but uses franz-go's compressor, so the compressed data has that client's
+// framing and checksums.
 func franzEvents(b *testing.B, r *rand.Rand, codec record.Codec, batchBytes int) []byte {
 	compressor, err := kgo.DefaultCompressor([]kgo.CompressionCodec{
 		record.Gzip: kgo.GzipCompression(), record.Snappy: kgo.SnappyCompression(), record.Lz4: kgo.Lz4Compression(), record.Zstd: kgo.ZstdCompression(),

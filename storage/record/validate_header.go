@@ -27,7 +27,8 @@ func ValidateHeader(batch []byte, lim Limits) (info Info, ok bool) {
 }
 
 // timestampsSuffice reports whether the header alone shows that the timestamps are plausible and within the
-// limits. A header lacks the smallest timestamp, and some clients leave the largest unset.
+// limits. For a topic that uses CreateTime, the header is not enough in two cases: lim.BeforeMaxMs sets a
+// limit (a header lacks the smallest timestamp), or the client left MaxTimestamp unset, as some do.
 func timestampsSuffice(h *Header, lim *Limits) bool {
 	if h.TimestampType() == LogAppendTime {
 		return false
@@ -43,7 +44,7 @@ func startsAs(codec Codec, src []byte) bool {
 	case Gzip:
 		return bytes.HasPrefix(src, []byte("\x1f\x8b"))
 	case Snappy:
-		return true // a bare block has no magic number
+		return true // an unframed Snappy block has no magic number to check
 	case Lz4:
 		return new(lz4Head).reset(src, MagicV2, nil) == nil
 	case Zstd:

@@ -95,7 +95,7 @@ func TestRefusedRecordsAreNamed(t *testing.T) {
 	_, err := record.ValidateProduce(golden(t, "batch-snappy"), lim, nil)
 	var bad *record.ValidationError
 	if !errors.As(err, &bad) || bad.Total != 1 || bad.Records[0].Index != 1 {
-		t.Fatalf("%v", err) // a missing key takes precedence over a bad timestamp
+		t.Fatalf("%v", err) // for a record with both faults, the missing key is reported rather than the bad timestamp
 	}
 	lim.AfterMaxMs = 0
 	_, err = record.ValidateProduce(golden(t, "batch-snappy"), lim, nil)
@@ -148,7 +148,7 @@ func TestDeltasMustBeConsecutive(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	put32(23, 1)(batch) // count 2, last offset delta 1, but the deltas are 0 and 2
+	put32(23, 1)(batch) // set the header's last offset delta to 1, which fits its count of 2; the records' deltas stay 0 and 2
 	if _, err := record.ValidateProduce(batch, anyLimits(), nil); !errors.Is(err, record.ErrInvalid) {
 		t.Errorf("%v", err)
 	}

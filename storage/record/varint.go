@@ -5,7 +5,8 @@ import "math"
 // Kafka's records use zigzag varints of up to 5 bytes for 32 bits, and up to 10 for 64. As in Kafka, a padded
 // encoding is accepted. One that is too long or overflows is rejected.
 
-// varint decodes a 32-bit zigzag varint. n is 0 if b does not begin with one.
+// varint decodes a 32-bit zigzag varint, and returns its value and its size in bytes. The size is 0 if b does
+// not begin with a valid varint.
 func varint(b []byte) (v int32, n int) {
 	if len(b) > 0 && b[0] < 0x80 {
 		return int32(b[0]>>1) ^ -int32(b[0]&1), 1
@@ -30,7 +31,8 @@ func varintLong(b []byte) (int32, int) {
 	return 0, 0
 }
 
-// varlong decodes a 64-bit zigzag varint. n is 0 if b does not begin with one.
+// varlong decodes a 64-bit zigzag varint, and returns its value and its size in bytes. The size is 0 if b does
+// not begin with a valid varint.
 func varlong(b []byte) (v int64, n int) {
 	if len(b) > 0 && b[0] < 0x80 {
 		return int64(b[0]>>1) ^ -int64(b[0]&1), 1

@@ -27,7 +27,7 @@ func walkRecord(b []byte) (w walked, bad string) {
 	if len(b) == 0 {
 		return w, badLength
 	}
-	p := 1 // attributes: none are in use
+	p := 1 // skip the record's attributes byte, which has no bits in use
 	ts, n := varlong(b[p:])
 	if n == 0 {
 		return w, badVarint

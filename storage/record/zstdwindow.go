@@ -36,7 +36,8 @@ func zstdWindow(src []byte) (bytes int, reduced bool) {
 	return int(declared), false
 }
 
-// fitsSmallWindow reports whether there are too few blocks to fill SmallWindowBytes, and no other frame follows.
+// fitsSmallWindow reports whether a frame has so few blocks that its decoded data cannot exceed
+// SmallWindowBytes, and no other frame follows it. The argument is the input after the frame header.
 func fitsSmallWindow(blocks []byte) bool {
 	const checksumBytes = 4
 	for range SmallWindowBytes / zstdBlockMaxBytes {

@@ -38,7 +38,7 @@ func eventTimesOut(s suite, t *task.T) {
 	pause(t, time.Millisecond)
 	group.Stop()
 	group.Wait(t)
-	// Waiters that timed out are not woken, and do not block later ones.
+	// The event must still work after the waits above ended with a timeout and with a stop.
 	e.Set()
 	s.check(e.Wait(t, clock.Never) == task.Woken, "not set")
 }

@@ -153,7 +153,7 @@ func wakeAgainstDeadline(s suite, t *task.T) {
 }
 
 func yields(s suite, t *task.T) {
-	t.Yield() // no other task is runnable
+	t.Yield() // Yield must return even though no other task is runnable
 	t.Wake()
 	t.Yield()
 	s.check(t.Park(in(t, long)) == task.Woken, "the wake is gone")
@@ -170,7 +170,7 @@ func yields(s suite, t *task.T) {
 	}
 	together(t, turn(0), turn(1))
 	t.Group().Stop()
-	t.Yield() // also works in a stopped group
+	t.Yield() // Yield must also return after the task's group has stopped
 }
 
 func wakeEnded(s suite, t *task.T) {

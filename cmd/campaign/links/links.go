@@ -44,7 +44,7 @@ type Rules struct {
 	n       int
 	rules   []Rule
 	rng     *rand.Rand
-	changed chan struct{} // closed at the next change
+	changed chan struct{} // closed when any rule changes, and then replaced by a new channel
 }
 
 // NewRules returns rules that pass all traffic among the nodes and the clients. rng chooses the packets to

@@ -166,7 +166,7 @@ func TestARelayOfANodeThatIsDownResets(t *testing.T) {
 	defer r.Close()
 	c, err := net.Dial("tcp", r.Addr())
 	if err != nil {
-		return // the reset arrived before Dial returned
+		return // also correct: the relay reset the connection before Dial returned
 	}
 	defer c.Close()
 	if n, err := c.Read(make([]byte, 1)); n != 0 || err == nil {
@@ -269,8 +269,8 @@ func TestTheSwitchForwardsCutsAndKeepsOrder(t *testing.T) {
 	}
 	ports[1].in <- packetTo(2, 1)
 	hear(2, 1)
-	// Cut one direction. A later packet to another destination shows that the switch has processed the dropped
-	// one.
+	// Cut the direction from host 1 to host 2, and send a packet that must be dropped. Once a later packet from
+	// host 1 has reached another destination, the switch must have processed the dropped one.
 	rules.Set(1, 2, Rule{Cut: true})
 	ports[1].in <- packetTo(2, 2)
 	ports[1].in <- packetTo(254, 3)

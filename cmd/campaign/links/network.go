@@ -28,7 +28,7 @@ type Network interface {
 	Close()
 }
 
-// In namespaces each node has its own IP address, so all use the same ports.
+// With network namespaces, each node has its own IP address, so all nodes use the same ports.
 const (
 	brokerPort     = 9092
 	controllerPort = 9093
@@ -39,8 +39,8 @@ type namespaces struct {
 	sw     *Switch
 }
 
-// NewNamespaces creates a namespace for each node, and connects them to this process's namespace. The process
-// must have been started by [Again].
+// NewNamespaces creates a network namespace for each node, and connects them to this process's namespace. This
+// process must already run in a network namespace of its own, which [Again] arranges.
 func NewNamespaces(rules *Rules, nodes int) (Network, error) {
 	n := new(namespaces)
 	clients, err := OpenClients()
@@ -159,7 +159,8 @@ func (n *relays) Start(node int, cmd *exec.Cmd) error {
 	return nil
 }
 
-// endpointOf returns the number of the endpoint that opened an accepted connection.
+// endpointOf returns the number of the node whose process opened the accepted connection c, or Clients if no
+// node did.
 func (n *relays) endpointOf(c net.Conn) int {
 	n.mu.Lock()
 	pids := append([]int(nil), n.pids...)

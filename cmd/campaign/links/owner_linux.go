@@ -92,7 +92,7 @@ func diagRequest(local, remote net.Addr) ([]byte, error) {
 	copy(body[12:], l.IP.To4())
 	copy(body[28:], r.IP.To4())
 	for i := 48; i < 56; i++ {
-		body[i] = 0xff // no cookie, so the addresses identify the socket
+		body[i] = 0xff // INET_DIAG_NOCOOKIE: look the socket up by its addresses alone
 	}
 	return b, nil
 }

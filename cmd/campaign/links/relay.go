@@ -101,7 +101,7 @@ func (r *Relay) serve(dialled net.Conn) {
 	}
 	c, err := net.Dial("tcp", r.to)
 	if err != nil {
-		_ = dialled.(*net.TCPConn).SetLinger(0) // too late to refuse the connection, so reset it
+		_ = dialled.(*net.TCPConn).SetLinger(0) // the node is down, but the relay has already accepted the connection, so make its Close send a reset
 		return
 	}
 	if !r.track(c) {

@@ -20,7 +20,7 @@ type Switch struct {
 	ports []io.ReadWriteCloser
 	// portByHost maps the last byte of an address to its port, or to -1.
 	portByHost [256]int
-	held       []chan heldPacket // by direction
+	held       []chan heldPacket // a queue of delayed packets for each pair of source and destination port
 	done       chan struct{}
 	tasks      sync.WaitGroup
 
@@ -57,7 +57,7 @@ func NewSwitch(rules *Rules, ports []io.ReadWriteCloser, hosts []byte) *Switch {
 	return s
 }
 
-// Close ends the switch and its ports.
+// Close stops forwarding, closes the ports and waits for the switch's goroutines.
 func (s *Switch) Close() {
 	close(s.done)
 	for _, p := range s.ports {

@@ -102,7 +102,8 @@ func brokenLinks(t *testing.T, files fs.FS) (problems []string) {
 	return problems
 }
 
-// checkLink returns the problem of a relative link, or "".
+// checkLink returns why a link is broken, or "" if it resolves. The argument "from" is the file that contains
+// the link. Absolute URLs are not checked.
 func checkLink(t *testing.T, files fs.FS, from, link string) string {
 	t.Helper()
 	u, err := url.Parse(link)

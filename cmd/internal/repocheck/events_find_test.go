@@ -26,9 +26,9 @@ type loggedEvent struct {
 // eventFamily describes an event type that is logged under several names. It says where the source code
 // defines those names and their log levels.
 type eventFamily struct {
-	names       string // the declaration whose strings are the names
+	names       string // the full name of the Go declaration whose string literals are the event names
 	levelSwitch string // the function whose switch statement maps the index of a name to its log level
-	alternating bool   // the names alternate between the two levels
+	alternating bool   // the type uses two log levels: the first for names at even indexes, the second for the others
 }
 
 var eventFamilies = map[string]eventFamily{
@@ -40,7 +40,7 @@ var eventFamilies = map[string]eventFamily{
 	"seedlog/node/internal/failure/watchdog.change": {names: "(*seedlog/node/internal/failure/watchdog.Watchdog).emitChanges", alternating: true},
 }
 
-// syntax is a part of a file with its package's types. The zero value is empty.
+// syntax is an AST node together with the type information of its package. The zero value has no node.
 type syntax struct {
 	node ast.Node
 	info *types.Info
@@ -83,7 +83,8 @@ func findEvents(t *testing.T) (events []loggedEvent) {
 	return events
 }
 
-// renamed returns a package's events under the names of a wrapper type, whose Name method replaces a prefix.
+// renamed returns a package's events under the names that a wrapper type gives them. The wrapper's Name method
+// replaces the prefix newAndOld[1] with newAndOld[0].
 func renamed(t *testing.T, events []loggedEvent, newAndOld []string) (out []loggedEvent) {
 	t.Helper()
 	if len(newAndOld) != 2 {

@@ -17,8 +17,8 @@ const (
 	eventsHeader = "| Event | Level | Fields | Meaning |\n|---|---|---|---|\n"
 )
 
-// In the manual's table of log events, the names, levels and fields are generated from the code. The meanings
-// are written by hand.
+// The manual's table of log events must match the code. The table's names, levels and fields are generated
+// from the code, while its meanings are written by hand.
 func TestEventsPageIsCurrent(t *testing.T) {
 	page, err := os.ReadFile(eventsPage)
 	if err != nil {

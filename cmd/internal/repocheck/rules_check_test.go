@@ -290,7 +290,8 @@ func isError(t types.Type) bool {
 	return types.Implements(t, e)
 }
 
-// mutable returns the reason why a variable of the type cannot be a constant table, or "".
+// mutable returns the reason why a package-level variable of type t cannot be treated as read-only, or "" if
+// it can.
 func (w *walker) mutable(t types.Type, seen map[types.Type]bool) string {
 	if seen[t] || isError(t) || immutable[types.TypeString(t, nil)] {
 		return ""
@@ -316,13 +317,14 @@ func (w *walker) mutable(t types.Type, seen map[types.Type]bool) string {
 	return "or holds a " + types.TypeString(t, types.RelativeTo(w.pkg.Types))
 }
 
-// immutable types are safe to share though they are pointers or interfaces.
+// immutable lists the pointer and interface types that a package-level variable may have, because their values
+// are safe to share.
 var immutable = map[string]bool{
 	"*hash/crc32.Table": true, "*regexp.Regexp": true, "*encoding/base64.Encoding": true,
 	"encoding/binary.ByteOrder": true, "*strings.Replacer": true, "reflect.Type": true,
 }
 
-// unchanged reports every place that could change the table v.
+// unchanged reports a problem at every place that could modify the package-level variable v.
 func (w *walker) unchanged(v *types.Var) {
 	for _, f := range w.pkg.Syntax {
 		ast.Inspect(f, func(n ast.Node) bool {
@@ -372,7 +374,8 @@ func (w *walker) changed(v *types.Var, e ast.Expr) {
 	}
 }
 
-// imports checks what a package of any class imports.
+// imports returns a problem for each import that pkg is not allowed to have. Unlike walk, it applies to all
+// packages.
 func imports(pkg *packages.Package, path string) (out []problem) {
 	for _, f := range pkg.Syntax {
 		for _, spec := range f.Imports {

@@ -10,11 +10,12 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-// Records may be removed from a log only if the policy in storage/destroy allows it. A function that uses one
-// of the functions listed in "destructive" must first call one listed in asksPolicy. Otherwise it must be
-// listed as destructive itself, and the rule then applies to its callers.
+// Records may be removed from a log only if the policy in storage/destroy allows it. This file enforces that
+// with two lists of functions, "destructive" and "asksPolicy". A function that uses a destructive one must
+// first call one from asksPolicy, or else be listed as destructive itself, which passes the duty on to its
+// callers.
 
-// destructive functions remove records without asking the policy.
+// destructive lists the functions that remove records without calling destroy.Check themselves.
 var destructive = words(`
 	disk.Disk.Remove disk.File.Truncate checkpoint.Remove files.Active.Truncate segment.Segment.Truncate
 	folder.Folder.Discard folder.Folder.DiscardAll folder.Folder.discardHandle folder.Folder.SwapCleaned folder.Trash.AddFolder folder.Trash.add
@@ -116,8 +117,8 @@ func mayRemove(name string) bool {
 	return slices.Contains(destructive, name)
 }
 
-// firstUnasked returns the first use of a destructive function in body, unless a call from asksPolicy precedes
-// it. A call whose error is discarded does not count. It returns nil if there is no such use.
+// firstUnasked returns the first use of a destructive function in body that no call to an asksPolicy function
+// precedes, or nil if there is none. An asksPolicy call counts only if its error is not discarded.
 func firstUnasked(info *types.Info, body *ast.BlockStmt) (use *ast.Ident) {
 	asked := false
 	ast.PreorderStack(body, nil, func(n ast.Node, stack []ast.Node) bool {

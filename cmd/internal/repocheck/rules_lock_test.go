@@ -174,7 +174,8 @@ func (w *walker) reportWaits(n ast.Node, h held) {
 	})
 }
 
-// mutexCall recognises x.Lock() and x.Unlock() of a task.Mutex.
+// mutexCall returns the source text of x and the method name if call is x.Lock() or x.Unlock() on a
+// task.Mutex. Otherwise it returns empty strings.
 func (w *walker) mutexCall(call *ast.CallExpr) (name, method string) {
 	sel, ok := call.Fun.(*ast.SelectorExpr)
 	fn := w.callee(call)

@@ -121,7 +121,7 @@ func TestEveryBanFires(t *testing.T) {
 		dirs[i] = "./" + dirs[i]
 	}
 	for _, pkg := range load(t, dirs...) {
-		path := "storage" // apply the rules of "storage"; any package with the same rules (class T) would do
+		path := "storage" // check the snippet as if it were package storage, which stands for any package that runs in tasks
 		if strings.HasSuffix(pkg.PkgPath, "/pure") {
 			path = "storage/index"
 		}

@@ -73,16 +73,18 @@ var forbidden = []struct{ from, to, instead string }{
 	{"sim/trace", "seedlog/storage/...", "payloads are traced by their CRC"},
 }
 
-// std lists the standard packages that P and T packages may import.
+// std lists the standard packages that packages of class P (pure) and class T (waiting) may import.
 var std = words(`bytes cmp container/heap container/list crypto/hmac crypto/pbkdf2 crypto/sha256 crypto/sha512 crypto/subtle
 	encoding/base64 encoding/binary encoding/hex encoding/json errors fmt hash hash/crc32 hash/fnv io iter maps math math/bits
 	math/rand/v2 net/netip path regexp regexp/syntax slices sort strconv strings time unicode unicode/utf16 unicode/utf8`)
 
-// third lists the prefixes of the third-party packages that P and T packages may import.
+// third lists the path prefixes of the third-party packages that packages of class P (pure) and class T
+// (waiting) may import.
 var third = words(`github.com/twmb/franz-go/pkg/kmsg github.com/twmb/franz-go/pkg/kbin github.com/twmb/franz-go/pkg/kerr
 	github.com/golang/snappy github.com/klauspost/compress/ github.com/pierrec/lz4/v4`)
 
-// importExceptions are imports ("package import") beyond the allow-list, with the reason.
+// importExceptions lists the imports that are allowed in addition to those in std and third. Each key is
+// "<importing package> <imported package>", and its value is the reason.
 var importExceptions = map[string]string{
 	"clock/task sync":                                         "the seam: task.Mutex is a sync.Mutex in production",
 	"clock/task sync/atomic":                                  "the seam: published values and the stop flag are atomics in production",
@@ -135,11 +137,13 @@ var names = map[string][]string{
 	"math/rand/v2": words("Rand Source New PCG NewPCG"),
 	"fmt": words(`Append Appendf Appendln Errorf Sprint Sprintf Sprintln Fprint Fprintf Fprintln Sscan Sscanf Sscanln
 		Stringer GoStringer Formatter State`),
-	"maps": words("Clone Copy Equal EqualFunc Keys Values All"), // walker.name restricts the last three further
+	// maps.Keys, maps.Values and maps.All iterate in random order. So walker.name accepts them only if the keys
+	// are then sorted, or if an "//order:" comment explains why the order does not matter.
+	"maps": words("Clone Copy Equal EqualFunc Keys Values All"),
 }
 
-// varExceptions are package-level variables that are neither errors nor constant tables. They still must not
-// be modified.
+// varExceptions lists the package-level variables that are exempt from the rule that such a variable must be
+// an error or a constant table. They still must not be modified.
 var varExceptions = map[string]string{
 	"node/config.brokerDefs":       "a constant table of pointers, so that a definition has one identity",
 	"node/config.brokerByName":     "an index of the table",
@@ -153,7 +157,7 @@ const (
 	maxFileLines = 800
 )
 
-// lengthExceptions lists the functions ("pkg.Func") and files that may exceed the limits, each with its
+// lengthExceptions lists the functions ("pkg.Func") and files that may exceed the length limits, each with its
 // reason.
 var lengthExceptions = map[string]string{}
 
@@ -201,7 +205,7 @@ func importProblem(from, to string) string {
 		return ""
 	}
 	if class(from) == "S" && matches("seedlog/sim/...", to) {
-		return "" // simulation code may import sim, even below node and storage
+		return "" // simulation packages may import sim, even those in node/models and storage/models
 	}
 	for _, f := range forbidden {
 		if matches(f.from, from) && matches(f.to, to) {

@@ -82,7 +82,8 @@ func groupRecord(r *record.Record) (key, value string) {
 	return typedRecord(r, version, k, v)
 }
 
-// typedRecord shows a decoded record whose value has version 0.
+// typedRecord formats record r as JSON, given its type and its decoded key k and value v. The value's version
+// is always printed as 0.
 func typedRecord(r *record.Record, typ int16, k, v any) (key, value string) {
 	key = fmt.Sprintf(`{"type":"%d","data":%s}`, typ, toJSON(k))
 	if r.Value == nil {

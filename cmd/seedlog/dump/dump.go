@@ -34,7 +34,7 @@ type Options struct {
 	PrintDataLog       bool // print keys and values; implies DeepIteration
 	DeepIteration      bool // print every record, not only every batch
 	SkipRecordMetadata bool // with PrintDataLog, print only keys and values
-	VerifyIndexOnly    bool // do not print index entries
+	VerifyIndexOnly    bool // verify an index without printing its entries
 	IndexSanityCheck   bool // run only the checks by which a broker decides whether to rebuild an index
 	Decoder            Decoder
 	// MaxBytes bounds how much of a segment is read; 0 means all of it.
@@ -76,17 +76,17 @@ func File(path string, o Options) error {
 	return nil
 }
 
-// dumper dumps one file.
+// dumper holds the state for dumping one file.
 type dumper struct {
 	Options
 	path       string
-	name       string // without directory, and without .deleted, .swap or .cleaned
+	name       string // the file's base name, without a suffix such as .deleted, .swap or .cleaned; it determines the format
 	mismatches int
 }
 
 func kindName(path string) string {
 	name := filepath.Base(path)
-	if stem, ok := strings.CutSuffix(name, ".damaged"); ok { // <segment>.log.<time>.damaged
+	if stem, ok := strings.CutSuffix(name, ".damaged"); ok { // the name has the form <segment>.log.<time>.damaged, so strip the time too
 		return strings.TrimSuffix(stem, filepath.Ext(stem))
 	}
 	for _, suffix := range []string{".deleted", ".cleaned", ".swap"} {
@@ -150,7 +150,7 @@ func (d *dumper) reportDamage(format string, args ...any) {
 	fmt.Fprintf(d.Err, format+"\n", args...)
 }
 
-// read reads a whole file of at most max bytes.
+// read returns the contents of d's file. It returns an error if the file is larger than max bytes.
 func (d *dumper) read(max int64) ([]byte, error) {
 	f, err := os.Open(d.path)
 	if err != nil {

@@ -28,7 +28,7 @@ var update = flag.Bool("update", false, "rewrite testdata")
 
 const segment = "00000000000000000100"
 
-// dir writes a data directory in miniature and returns its path.
+// dir writes small examples of the files of a data directory into a temporary directory, and returns its path.
 func dir(t *testing.T) string {
 	t.Helper()
 	d := t.TempDir()
@@ -88,7 +88,8 @@ func small(put func(string, []byte)) {
 	put(".kafka_cleanshutdown", checkpoint.EncodeCleanShutdown(42))
 }
 
-// internal writes a metadata snapshot, an offsets segment and a transactions segment.
+// internal writes a metadata snapshot, and one segment each of __consumer_offsets and __transaction_state. It
+// calls put with each file's name and content.
 func internal(t *testing.T, put func(string, []byte)) {
 	t.Helper()
 	must := func(b []byte, err error) []byte {

@@ -2,7 +2,7 @@ package dump
 
 import "reflect"
 
-// shownField is how a field appears in Kafka's JSON.
+// shownField describes how Kafka's log dump tool prints one field of a record in JSON.
 type shownField struct {
 	name string
 	// optional marks a tagged or version-specific field, which is omitted if it has its default value.
@@ -68,7 +68,7 @@ var fieldRules = map[string]shownField{
 	"PartitionChangeRecord.LastKnownELR":           {optional: true},
 	"PartitionChangeRecord.Directories":            {optional: true},
 
-	// A record's version is printed before its data, not among the fields.
+	// The Version fields are hidden, because a record's version is already printed before its data.
 	"OffsetCommitKey.Version":   {never: true},
 	"OffsetCommitValue.Version": {never: true},
 	"GroupMetadataKey.Version":  {never: true},

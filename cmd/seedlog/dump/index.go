@@ -11,7 +11,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// Limits on file sizes. No index can be larger, and real snapshots are far smaller.
+// The sizes of the largest index and snapshot files that the dump command reads. No valid index can be larger,
+// and real snapshots are far smaller.
 const (
 	indexMaxBytes    = 1 << 31
 	snapshotMaxBytes = 1 << 30

@@ -13,7 +13,7 @@ import (
 // segment reads a .log batch by batch; only one batch is in memory.
 type segment struct {
 	file *os.File
-	size int64 // the file's size, or the limit of MaxBytes
+	size int64 // the file's size, capped at the MaxBytes option if that is set
 	pos  int64
 	buf  []byte
 }

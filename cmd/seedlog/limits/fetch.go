@@ -13,7 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// requestBytes is the size of a request in the fetch loop, which holds a file offset.
+// requestBytes is the size of the request that Config.consume sends for each frame. The request is a file
+// offset.
 const requestBytes = 8
 
 // fill writes the file that Config.fetch reads, which also puts it in the page cache.
@@ -27,7 +28,8 @@ func (c Config) fill(f *os.File, frames int) error {
 	return nil
 }
 
-// fetch moves the file through a socket to a client, a frame for each request.
+// fetch sends the file over a socket to a client, which requests one frame (c.Frame bytes) at a time and
+// pipelines its requests.
 func (c Config) fetch(f *os.File, frames int) error {
 	client, server, err := connect()
 	if err != nil {

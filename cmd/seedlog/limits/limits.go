@@ -42,7 +42,7 @@ const WritesPerSync = 64
 // Result holds the throughput of a loop.
 type Result struct {
 	Loop  string
-	Frame int       // bytes
+	Frame int       // the frame size in bytes
 	MBps  []float64 // the throughput of each round, in 10^6 bytes per second
 }
 
@@ -92,7 +92,7 @@ func (c Config) measure(ctx context.Context, loop string, round func(*os.File, i
 			c.Progress(loop, c.Frame, i, c.Rounds)
 		}
 		n := frames
-		if i < 0 { // the warm-up may be short
+		if i < 0 { // the warm-up round needs only a quarter of the frames
 			n = max(1, frames/4)
 		}
 		took, err := c.timed(loop, n, round)

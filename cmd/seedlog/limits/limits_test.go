@@ -22,7 +22,7 @@ func TestEveryLoopMeasures(t *testing.T) {
 			dir := t.TempDir()
 			c := small(dir)
 			c.Frame = frame
-			c.Bytes = int64(frame) * 70 // 70 is more than WritesPerSync, and not a multiple of it
+			c.Bytes = int64(frame) * 70 // 70 frames are more than WritesPerSync and not a multiple of it, so the last group of writes is partial
 			rounds := 0
 			c.Progress = func(string, int, int, int) { rounds++ }
 			r, err := loop(t.Context(), c)

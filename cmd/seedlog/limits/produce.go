@@ -100,7 +100,8 @@ func (c Config) produce(f *os.File, frames int) error {
 	return runConcurrently(client, server, send, receive, func() error { return c.store(server, f, frames) })
 }
 
-// store is the server side of produce. It flushes its responses when no further request is buffered.
+// store is the server side of Config.produce: it writes each frame to the file and replies. It flushes its
+// replies when no further request is buffered.
 func (c Config) store(conn *net.TCPConn, f *os.File, frames int) error {
 	r, w := bufio.NewReaderSize(conn, readBuffer), bufio.NewWriter(conn)
 	var header [headerBytes]byte

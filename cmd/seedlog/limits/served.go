@@ -55,7 +55,8 @@ func (c Config) sendAll(s *sockets, frames int) (err error) {
 	return err
 }
 
-// commitAll writes and syncs the frames, and then responds to each.
+// commitAll is the server side of Served. It repeatedly reads the frames that have arrived, writes and syncs
+// them together, and then responds to each.
 func (c Config) commitAll(s *sockets, f *os.File, frames int) (err error) {
 	group, reply := make([]byte, len(s.conns)*c.Frame), make([]byte, replyBytes)
 	var ready []*os.File

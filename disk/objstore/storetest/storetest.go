@@ -15,7 +15,7 @@ import (
 
 // Host is one store to test.
 type Host struct {
-	// Store is empty.
+	// Store is the store under test. It must be empty at the start.
 	Store objstore.Store
 	// Run runs main as a task and returns when it and the tasks it started have ended.
 	Run func(main func(t *task.T))

@@ -67,7 +67,8 @@ func wide(key, version int16, path []int, n int, filled bool) kmsg.Request {
 	return req
 }
 
-// arrays yields the paths to all arrays, as field numbers.
+// arrays yields the path to each array in the struct type t, including nested ones. A path lists the field
+// indexes that lead to the array.
 func arrays(t reflect.Type, path []int) func(func([]int) bool) {
 	return func(yield func([]int) bool) {
 		for i := range t.NumField() {

@@ -22,8 +22,8 @@ import (
 // before the Listener does.
 type Listener struct {
 	c        *coord.Coordinator
-	txns     *coord.TxnCoordinator   // may be nil
-	shares   *coord.ShareCoordinator // may be nil
+	txns     *coord.TxnCoordinator   // nil unless WithTransactions was called
+	shares   *coord.ShareCoordinator // nil unless WithShareState was called
 	replicas *replica.Manager
 	self     int32
 
@@ -31,7 +31,7 @@ type Listener struct {
 	image *meta.Image // the latest image; guarded by the gate above
 }
 
-// New returns a listener for the changes of the metadata; self is this broker's id.
+// New returns a Listener for the group coordinator c. The last argument is this broker's ID.
 func New(c *coord.Coordinator, replicas *replica.Manager, self int32) *Listener {
 	return &Listener{c: c, replicas: replicas, self: self}
 }
@@ -125,7 +125,8 @@ func (h *Listener) follow(c shards, td *meta.TopicDelta) {
 	}
 }
 
-// followPartition starts or ends one shard.
+// followPartition starts the shard of one partition if this broker leads that partition, and otherwise stops
+// it.
 func (h *Listener) followPartition(c shards, topic *meta.Topic, index int32) {
 	p := topic.Partitions[index]
 	if p.Leader != h.self {
@@ -218,7 +219,8 @@ func (l *partitionLog) Read(t *task.T, offset int64, max int32) ([]byte, error) 
 func (l *partitionLog) Committed(next int64) (bool, error) {
 	done, err := l.p.CommittedTo(next, l.epoch)
 	if errors.Is(err, partition.ErrNotEnoughReplicas) {
-		// The ISR has shrunk, but the high watermark has passed the records, so they are committed.
+		// CommittedTo returns this error if the ISR has become too small, but only once the high watermark has passed
+		// the records. So they are committed.
 		return true, nil
 	}
 	return done, err

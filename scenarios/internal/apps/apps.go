@@ -77,7 +77,7 @@ func New(r *harness.Run, rng *rand.Rand, spec Spec) *Apps {
 		a.add(rng, "producer", nil, func(t *task.T, p *process) { p.produce(t) })
 	}
 	for range spec.Transactions {
-		id := fmt.Sprint("txn", rng.IntN(4)) // two applications with one ID fence each other
+		id := fmt.Sprint("txn", rng.IntN(4)) // pick from few IDs, so that two applications sometimes share one and fence each other
 		a.add(rng, "transactions", nil, func(t *task.T, p *process) { p.transact(t, id) })
 	}
 	for range spec.Consumers {
@@ -116,7 +116,8 @@ func (a *Apps) add(rng *rand.Rand, role string, library *libclient.Library, run 
 	p := &process{
 		Apps: a, env: env, rng: env.Rand, pace: harness.LogUniform(rng, 100*time.Millisecond, 400*time.Millisecond),
 		library: cmp.Or(library, []*libclient.Library{libclient.Java, libclient.Librdkafka}[rng.IntN(2)]),
-		// With default settings, these timestamps neither expire nor are rejected as too far in the future.
+		// Some applications use record timestamps in the past or the future. These ages are small enough that, with
+		// default settings, the records neither expire nor are rejected.
 		eventAge: []time.Duration{0, 0, 72 * time.Hour, -50 * time.Minute}[rng.IntN(4)],
 	}
 	a.Add(group, fmt.Sprintf("%s %s (%s)", role, env.Name, p.library.Name), func(t *task.T) { p.live(t, run) })
@@ -133,7 +134,7 @@ func (a *Apps) note(op *contract.Op) {
 	})
 }
 
-// Healed marks the end of the faults.
+// Healed records in the applications' history that the faults have ended.
 func (a *Apps) Healed() { a.history.Begin(contract.Op{Kind: contract.Healed}) }
 
 // ReadAll fetches the groups' committed offsets, and reads every partition from each of its replicas.

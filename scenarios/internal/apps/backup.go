@@ -18,7 +18,8 @@ import (
 	"seedlog/sim/simnet"
 )
 
-// BackedUp is the applications of the scenario "backup". They can run several times, also on a restored cluster.
+// BackedUp holds the applications of the "backup" scenario. They can be started several times, including on a
+// restored cluster.
 type BackedUp struct {
 	*Apps
 	rng    *rand.Rand
@@ -88,7 +89,7 @@ func (b *BackedUp) drawTopic(name string, facts backup.Topic) (*client.Topic, []
 	b.topics[name] = &facts
 	configs := [][2]string{{"internal.segment.bytes", fmt.Sprint(harness.LogUniform[int64](b.rng, 512, 8192))}}
 	if facts.Retention > 0 {
-		configs = append(configs, [2]string{"retention.ms", fmt.Sprint(facts.Retention.Milliseconds() + 2)}) // timestamps are rounded down
+		configs = append(configs, [2]string{"retention.ms", fmt.Sprint(facts.Retention.Milliseconds() + 2)}) // timestamps are rounded down, so add 2 ms to keep every record for at least facts.Retention
 	}
 	if facts.OptedOut {
 		configs = append(configs, [2]string{config.BackupRecords, "false"})
@@ -126,8 +127,9 @@ func (b *BackedUp) ownTopic(p *process, t *task.T) {
 	}
 }
 
-// OriginalName returns the name by which the history knows a restored topic. A restore names a new topic after its ID
-// if the bucket holds only the topic's first tiered segment.
+// OriginalName returns the name that a restored topic has in the applications' history. The two names differ
+// if the bucket held only the topic's first tiered segment. The restore then cannot know the name, and calls
+// the topic "restored-" plus its ID.
 func (b *BackedUp) OriginalName(restored string) string {
 	for _, topic := range b.owned {
 		if restored == fmt.Sprintf("restored-%x", topic.ID) {
@@ -156,7 +158,7 @@ func (b *BackedUp) Prepare(until clock.Instant) {
 		b.add(b.rng, role.name, role.library, func(t *task.T, p *process) {
 			enough, rt := p.env.Enough, t.Runtime().(*sched.Runtime)
 			p.env.Enough = func() bool { return enough() && b.r.World.Now() >= until }
-			p.eventAge = 0 // the checker derives a record's expiry from the time of its send
+			p.eventAge = 0 // do not backdate timestamps: the checker derives a record's expiry from the time at which it was sent
 			b.kills = append(b.kills, func() {
 				p.env.Net.(*simnet.Iface).Kill(true)
 				rt.Kill()

@@ -74,8 +74,9 @@ func (a *Apps) History() (before, after []contract.Op) {
 	return slices.Clip(ops[:a.move.firstOp]), ops[a.move.firstOp:]
 }
 
-// inputOffset returns an offset for a transaction to commit. A unique number tells the checker most. But a mirror
-// caps offsets at its high watermark, so applications that move commit the partition's end offset.
+// inputOffset returns a consumer offset for a transaction to commit. Normally this is a unique number, so that
+// the checker can tell which transaction committed it. Applications that move to a mirror commit the
+// partition's real end offset instead, because a mirror caps copied group offsets at its high watermark.
 func (p *process) inputOffset(t *task.T, of libclient.Partition) int64 {
 	if !p.spec.Moves {
 		return int64(p.named)

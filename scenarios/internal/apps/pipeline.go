@@ -21,7 +21,7 @@ type pipeline struct {
 	transactional bool
 	// purges means that the pipeline deletes its processed input, as Kafka Streams does in repartition topics.
 	purges bool
-	// inputs receives the origin of each record that the pipeline writes.
+	// inputs maps the ID of each record that the pipeline writes to the input record that it was made from.
 	inputs map[string]backup.Input
 }
 

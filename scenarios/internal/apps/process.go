@@ -35,7 +35,7 @@ func (p *process) newClient() *libclient.Client {
 // round sleeps until the application's next unit of work is due, and reports whether that will be the last.
 func (p *process) round(t *task.T) (last bool) {
 	p.sleep(t, p.pace/4, 2*p.pace)
-	for last = p.env.Enough(); last && !p.r.Stopping && !p.move.leaving; { // the last round waits for the faults to end, even if a harness.Reduction stops this client early
+	for last = p.env.Enough(); last && !p.r.Stopping && !p.move.leaving; { // delay the last round until the faults end; when a failing run is minimized, Enough can be true sooner
 		p.sleep(t, p.pace, p.pace)
 	}
 	return last || p.move.leaving
@@ -174,7 +174,7 @@ func (p *process) generation(t *task.T, m *libclient.Member, assigned []libclien
 		if p.oneIn(8) {
 			m.Seek(t, at, libclient.Earliest)
 		}
-		last = m.Poll(t, at) && last // a consumer that cannot fetch has not resumed
+		last = m.Poll(t, at) && last // repeat the last round until a fetch succeeds
 		if !m.Commit(t, at) {
 			return false
 		}

@@ -30,8 +30,9 @@ func copyBucket(to, from *simstore.Store) *simstore.Store {
 	return to
 }
 
-// damageBucket removes or truncates a few packs, and sometimes the first copy of the catalog. If flip is set, it may
-// change one bit of an object instead. It returns the keys of the affected objects.
+// damageBucket removes or truncates a few packs. Sometimes it does the same to the catalog at catalogKey,
+// provided that the store has another copy of a catalog. If flip is set, it may change one bit of an object
+// instead. It returns the keys of the affected objects.
 func damageBucket(store *simstore.Store, rng *rand.Rand, flip bool) []string {
 	keys := store.Keys(packPrefix)
 	rng.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
@@ -57,7 +58,7 @@ func damageBucket(store *simstore.Store, rng *rand.Rand, flip bool) []string {
 func setRestoreFaults(store *simstore.Store, machine string, rng *rand.Rand) {
 	faulty := rng.IntN(3) == 0
 	for _, f := range simstore.Faults() {
-		oneIn := 1 << 30 // 0 would leave the faults of all machines in force
+		oneIn := 1 << 30 // practically never; with 0, this machine would fall back to the fault rate that is set for all machines
 		if faulty && rng.IntN(6) == 0 && f != simstore.ExpiredCredentials {
 			oneIn = 32
 		}
@@ -65,7 +66,8 @@ func setRestoreFaults(store *simstore.Store, machine string, rng *rand.Rand) {
 	}
 }
 
-// readOnly is the source of a rehearsal. An attempt to change it fails the run.
+// readOnly wraps the bucket of a rehearsal, which is a restore that must only read the old cluster's objects.
+// A write or deletion fails the run.
 type readOnly struct {
 	objstore.Store
 	r *harness.Run

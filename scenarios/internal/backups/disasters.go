@@ -15,7 +15,7 @@ import (
 	"seedlog/sim/simstore"
 )
 
-// disaster is what happens after the faults.
+// disaster is an event between the run's fault phase and its calm phase, such as the loss of all disks.
 type disaster struct {
 	name string
 	// run leaves a healthy cluster with a complete backup, or returns false to end the run.
@@ -63,7 +63,8 @@ func (s *Scenario) strike() {
 // settle starts all nodes, and waits until all replicas are in sync.
 func (s *Scenario) settle() bool { return s.r.BlackBox.Settle(func() bool { return true }) }
 
-// rebase makes the cluster's contents the base of the further history.
+// rebase reads the cluster's current contents into s.base. Later checks use these contents in place of the
+// results of all earlier operations, whose records the disaster may have lost.
 func (s *Scenario) rebase() bool {
 	s.base = backup.Base{Contents: s.read(nil), Since: s.now()}
 	return s.wait(time.Millisecond)
@@ -81,7 +82,8 @@ func (s *Scenario) wipe() {
 	s.r.Heal()
 }
 
-// loseDisks restores the whole cluster in place. Sometimes the restored cluster is soon lost as well.
+// loseDisks wipes all disks, and restores the cluster on the same machines. Sometimes it does so a second
+// time, soon after the restored cluster has started.
 func (s *Scenario) loseDisks() bool {
 	if !s.restoreCluster(harness.ClusterID, "restored") {
 		return false
@@ -122,7 +124,8 @@ func (s *Scenario) restoreCluster(from, to string) bool {
 	if slices.ContainsFunc(commands, func(c *command) bool { return !s.finish(c) }) || !s.settle() || !s.rebase() {
 		return false
 	}
-	// Retention has continued since the restore. The backup must already have all that the restore returned.
+	// Extend x.Read to the present, because retention has kept deleting records since the restore. Advance
+	// s.complete too: the cluster's contents came from the backup, so later restores must have them.
 	x.Contents, x.report, x.Read.To, s.complete = s.base.Contents, commands[0].report, s.now(), s.now()
 	s.judge(x)
 	return s.ok()
@@ -185,7 +188,8 @@ func (s *Scenario) electUncleanly() bool {
 		s.checkKept() && s.rebase() && s.awaitBackup()
 }
 
-// checkKept restores every version of the topics, to check that the cluster's loss has not reached the backup.
+// checkKept checks that the backup still has the records that the cluster has lost. It restores the current
+// topics, and then each topic version that the report lists as lost.
 func (s *Scenario) checkKept() bool {
 	want, source := s.expectation(), copyBucket(simstore.New(s.r.World.Sched), s.r.World.Store)
 	var restored []backup.Contents

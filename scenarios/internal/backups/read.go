@@ -89,7 +89,7 @@ func readLog(t *task.T, c *libclient.Client, p libclient.Partition, replica stri
 	return backup.Log{Range: backup.Range{Start: start.Offset, End: end.Offset}, Records: records}
 }
 
-// result is a restore that has been started and read.
+// result holds what was read from a restored cluster, and what is needed to judge it.
 type result struct {
 	backup.Restore
 	// name describes the restore in failure messages.
@@ -123,7 +123,7 @@ func (s *Scenario) byPartition(list []restore.Lost) map[string][]backup.Range {
 
 // judge compares the restored contents with the restore's report and with the applications' history.
 func (s *Scenario) judge(x *result) {
-	if x.damaged || x.Deleted { // a marker may have been deleted before it had a backup
+	if x.damaged || x.Deleted { // accept undecided transactions: a marker may be damaged, or may have been deleted before it was backed up
 		x.Undecided = s.byPartition(x.report.Undecided)
 	}
 	if x.damaged {

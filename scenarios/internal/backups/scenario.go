@@ -29,7 +29,9 @@ type Scenario struct {
 	// These are the backup interval, the time for which deleted records are kept, and the sweep interval.
 	interval, keep, sweep time.Duration
 
-	// base, calm and complete are the current values for the fields of package backup with the same names.
+	// base, calm and complete are passed to the checker as backup.History.Base, backup.Restore.Calm and
+	// backup.Restore.Complete. They are the cluster's contents after its last loss, the period without faults, and
+	// the time up to which the backup is known to be complete.
 	base     backup.Base
 	calm     backup.Period
 	complete time.Duration
@@ -93,7 +95,7 @@ func (s *Scenario) Run() {
 	if s.ok() && s.awaitFirstBackup() && s.runFaults() && s.disaster.run(s) && s.runCalm() && s.rng.IntN(3) == 0 {
 		s.checkIdle()
 	}
-	for _, server := range s.r.Servers { // the cluster would only cost time from here on
+	for _, server := range s.r.Servers { // checkTrials needs only the spare machines, and simulating the cluster would slow it down
 		server.Kill()
 	}
 	s.checkTrials()
@@ -150,7 +152,7 @@ func (s *Scenario) history(base backup.Base) *backup.History {
 	return h
 }
 
-// expectation describes a restore of the bucket as it is now.
+// expectation returns the times by which the checker judges a restore that reads the bucket right now.
 func (s *Scenario) expectation() backup.Restore {
 	return backup.Restore{Read: backup.Period{From: s.now(), To: s.now()}, Calm: s.calm, Complete: s.complete}
 }

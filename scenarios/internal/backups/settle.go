@@ -35,7 +35,8 @@ func limitWaste(r *harness.Run) {
 	}
 }
 
-// await polls pending until it returns "", and fails the run if that takes too long (I49).
+// await polls the given function, which describes what is still pending, until it returns "". If that takes
+// longer than settleWithin, the run fails with invariant I49 of docs/invariants.md.
 func (s *Scenario) await(pending func() string) bool {
 	for until := s.now() + settleWithin; s.ok(); s.wait(100 * time.Millisecond) {
 		why := pending()
@@ -73,7 +74,8 @@ func (s *Scenario) lagging() string {
 	return ""
 }
 
-// awaitBackup waits until the brokers report that all records have a backup. Later restores must prove them right.
+// awaitBackup waits until the brokers report that all records have a backup. It advances s.complete, so later
+// restores must return the records that were acknowledged before this call.
 func (s *Scenario) awaitBackup() bool {
 	began := s.now()
 	ok := s.await(s.lagging)
@@ -99,10 +101,12 @@ func (s *Scenario) heal() bool {
 	return s.r.BlackBox.Settle(s.apps.Done) && s.awaitBackup() && s.awaitTrials() && s.wait(max(recovered-s.now(), 0))
 }
 
-// checkIdle checks the backup of a cluster without applications (I49).
+// checkIdle checks that a cluster without applications stops writing to the store, and that its backup shrinks
+// to fit its logs (invariant I49).
 func (s *Scenario) checkIdle() {
-	// After a disaster, the backup keeps objects that the cluster cannot account for. Only a sweep finds the objects
-	// of failed uploads.
+	// Check the backup's size only if all obsolete objects get deleted during the run. Deleted records must
+	// expire. Sweeps must run, because only they find the objects of failed uploads. And there must have been no
+	// disaster, after which the backup keeps records that the cluster has lost.
 	if s.await(s.busy) && s.keep < long && s.sweep < long && !s.struck && s.await(s.oversized) && s.deleteTopics() {
 		s.await(s.oversized)
 	}
@@ -119,8 +123,9 @@ func (s *Scenario) busy() string {
 	return ""
 }
 
-// oversized describes the size of the packs if the logs do not justify it. A partition's backup may be half as large
-// again as its log, and half of the bytes in the packs may be obsolete.
+// oversized returns a failure message if the packs are more than about three times as large as the logs, and
+// otherwise "". The factor is 3 because a partition's backup may be 1.5 times the size of its log, and half of
+// the bytes in the packs may be obsolete.
 func (s *Scenario) oversized() string {
 	var packs, limit int64
 	for _, key := range s.r.World.Store.Keys(packPrefix) {

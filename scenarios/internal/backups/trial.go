@@ -72,7 +72,8 @@ func (s *Scenario) startTrial() {
 
 // checkDryRun checks that a dry run, which may verify all objects, finds no damage in an intact backup.
 func (s *Scenario) checkDryRun(x *trial, preview *restore.Report) {
-	// A running cluster keeps replaced packs for at least two intervals, and deleted tiered segments for s.keep.
+	// A slow dry run on the live bucket may miss objects that the cluster has deleted meanwhile. The cluster is
+	// only sure to keep replaced packs for two intervals, and deleted tiered segments for s.keep.
 	took := s.now() - x.Read.From
 	overtaken := x.cmd.source == s.r.World.Store && took > s.keep && (s.tiered || took > s.interval)
 	if len(preview.Unreadable) > 0 && !x.damaged && !overtaken && !(s.struck && s.disaster.needsSweep) {
@@ -84,7 +85,7 @@ func (s *Scenario) checkDryRun(x *trial, preview *restore.Report) {
 func (s *Scenario) chooseOptions(x *trial, preview *restore.Report) {
 	spec := &x.cmd.spec
 	if spec.Deleted = s.rng.IntN(2) == 0; spec.Deleted {
-		x.damaged = x.damaged || s.struck && s.disaster.needsSweep // the brokers cannot upload deleted records again
+		x.damaged = x.damaged || s.struck && s.disaster.needsSweep // the disaster may have destroyed packs with deleted records, which no broker can upload again
 		s.r.World.Probe("restore-deleted")
 	}
 	if s.rng.IntN(4) == 0 {

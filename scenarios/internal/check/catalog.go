@@ -5,7 +5,7 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// All returns new instances of the checks of every random run.
+// All returns new instances of the checks that are applied to every random run.
 func All() []harness.Check {
 	return []harness.Check{
 		storedHistory{},

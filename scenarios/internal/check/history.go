@@ -6,7 +6,8 @@ import (
 	"seedlog/scenarios/internal/oracle"
 )
 
-// storedHistory compares the clients' history with the logs on the disks.
+// storedHistory is a check that compares the recorded history of client operations with the logs on the
+// brokers' disks.
 type storedHistory struct{}
 
 func (storedHistory) Start(*harness.Run) {}

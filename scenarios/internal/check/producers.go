@@ -37,7 +37,8 @@ func checkDropped(r *harness.Run, s *harness.Server, f storage.ProducersDropped)
 	if start, ok := r.Monitor.HighestStart(s.Node, name); ok && f.Offset > start {
 		return fmt.Errorf("the follower restarts its log at offset %d, but no replica has deleted the records from offset %d on", f.Offset, start)
 	}
-	// The epoch cache also covers the offset just below the log start, so it may supply the unknown f.Epoch.
+	// f.Epoch is -1 if the follower no longer has the record at f.Offset-1. Its epoch cache may still know that
+	// record's epoch, because the cache also covers the offset just below the log start.
 	if own := s.Recovery.ParseEpochs(f.Path); f.Epoch < 0 && len(own) > 0 && own[0].Start == f.Offset-1 && s.Recovery.ParseLogs(f.Path).LogEndOffset() >= f.Offset {
 		f.Epoch = own[0].Epoch
 	}

@@ -7,8 +7,8 @@ import (
 	"seedlog/scenarios/internal/promise"
 )
 
-// promises runs the checks of package promise, which verifies acknowledgements and state transitions as they
-// happen, and of package deadline, which verifies documented time bounds.
+// promises runs the checks of two packages. Package promise verifies acknowledgements and state transitions as
+// they happen. Package deadline verifies documented time bounds.
 type promises struct{}
 
 func (promises) Start(r *harness.Run) {

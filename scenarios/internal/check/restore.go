@@ -77,7 +77,8 @@ type restoredNode struct {
 	conn    *peer.Client
 }
 
-// run runs fn as a task until it returns.
+// run runs fn as a task in g, and advances the simulation until fn returns. It returns fn's error, or another
+// error if the simulation fails or fn takes over 10 simulated minutes.
 func (x *restoredNode) run(g *task.Group, fn func(t *task.T) error) error {
 	done, err := false, errors.New("the restore does not finish")
 	g.Go("restore", func(t *task.T) { err, done = fn(t), true })
@@ -180,7 +181,8 @@ func (x *restoredNode) read(t *task.T, log *remote.Log) error {
 	return nil
 }
 
-// fetch repeats a request until it returns a batch.
+// fetch returns the batches at offset in log's partition on the restored node. It repeats the Fetch request
+// for up to a minute, until a response has a batch.
 func (x *restoredNode) fetch(t *task.T, log *remote.Log, offset int64) ([]logfile.Batch, error) {
 	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes = log.Location.Partition, offset, 1<<20

@@ -16,7 +16,7 @@ import (
 )
 
 // groupSessions checks that a member's session does not expire while its heartbeats reach the coordinator less
-// than a session timeout apart (I30).
+// than a session timeout apart (invariant I30 in docs/invariants.md).
 type groupSessions struct {
 	r *harness.Run
 	// timeouts holds the shortest session timeout that a classic member of each group asked for.
@@ -59,7 +59,7 @@ func (c *groupSessions) answered(s *harness.Server, a coord.Answered) {
 	case group.Join:
 		asked := time.Duration(cmd.Req.SessionTimeoutMillis) * time.Millisecond
 		c.timeouts[cmd.Req.Group] = min(asked, cmp.Or(c.timeouts[cmd.Req.Group], asked))
-		// A member that joins again may shorten its session.
+		// A member that rejoins may ask for a shorter session timeout, so its session may now expire earlier.
 		k := memberKey{s, s.Boots, cmd.Req.Group, cmd.Req.MemberID}
 		if was, ok := c.members[k]; ok {
 			c.members[k] = session{min(was.lastsUntil, a.Began.Add(asked)), was.timedOut}

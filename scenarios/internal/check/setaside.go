@@ -15,7 +15,7 @@ import (
 type cutRecords struct{}
 
 func (cutRecords) Start(r *harness.Run) {
-	committed := map[string]int64{} // by machine and partition
+	committed := map[string]int64{} // the latest high watermark, by machine and partition
 	r.OnFact(func(s *harness.Server, fact any) {
 		if e, ok := fact.(storage.HighWatermarkRaised); ok {
 			committed[s.Where(fmt.Sprintf("%s-%d", e.Topic, e.Partition))] = e.Offset

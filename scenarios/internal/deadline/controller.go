@@ -8,7 +8,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// pollController checks that the controller moves leadership back to preferred replicas in time (R7).
+// pollController checks that the controller moves leadership back to preferred replicas in time (R7 in
+// docs/invariants.md).
 func (w *watcher) pollController() {
 	v := w.l.Metadata.Latest()
 	if w.r.Cluster == nil || v.Batch == nil {

@@ -162,9 +162,9 @@ func (w *watcher) observeShards(s *harness.Server, e event.Event) {
 		c.failed = slices.DeleteFunc(c.failed, func(f failedReplica) bool { return f == served })
 	case group.MemberRemoved:
 		c.markRemoved(s, member{e.Group, e.Member})
-	case group.Migrated: // as in Kafka, all sessions start again
+	case group.Migrated: // as in Kafka, converting a group to another protocol restarts all its session timeouts
 		c.contact(member{e.Group, ""}).migrations++
-	case group.Rebalanced: // as in Kafka, the sessions of a classic group start again
+	case group.Rebalanced: // as in Kafka, a new generation of a classic group restarts all its session timeouts
 		c.contact(member{e.Group, ""}).generations++
 	case event.Storage:
 		if e.Kind == "log-damaged" && e.Topic == coord.Topic {
@@ -188,12 +188,13 @@ func (w *watcher) pollCoordinators() {
 	c.shards = slices.DeleteFunc(c.shards, func(x *shard) bool { return x.boots != x.server.Boots })
 	for _, x := range c.shards {
 		p := x.log.Terms[len(x.log.Terms)-1]
-		// A follower outside the ISR may be unable to fetch past damage in the leader's log. The high watermark also
-		// waits for such followers if they were recently caught up, so it stalls until the follower counts as lagging.
+		// Damage in the leader's log can stall the high watermark. A follower outside the ISR may be unable to fetch
+		// past the damage. If that follower was recently caught up, the high watermark waits for it until it counts as
+		// lagging.
 		stuck := len(p.ISR) < len(p.Replicas) &&
 			slices.Contains(c.damaged, failedReplica{x.server.ID, x.boots, coordinator.Partition{Topic: x.log.Topic, Index: x.log.Index}})
 		if x.awaitsFollower() || p.LeaderEpoch != x.epoch || stuck || w.belowMinISR(x.log.Topic, p.Partition) {
-			w.postponeAll(x) // the coordinator cannot commit until a replica catches up
+			w.postponeAll(x) // the coordinator may be unable to commit its records now, so it cannot be held to its deadlines
 			continue
 		}
 		stored := x.log.Tip(x.server.ID).Stored()
@@ -253,7 +254,7 @@ func (w *watcher) belowMinISR(topic string, p *meta.Partition) bool {
 	return len(p.ISR) < int(settings.MinInsyncReplicas)
 }
 
-// degraded reports whether a partition may be unable to commit.
+// degraded reports whether a partition may be unable to commit new records, such as a transaction's marker.
 func (w *watcher) degraded(name coordinator.Partition) bool {
 	p := w.l.Metadata.Latest().Topic(name.Topic).Partition(name.Index)
 	if p == nil || w.belowMinISR(name.Topic, p) {
@@ -262,7 +263,8 @@ func (w *watcher) degraded(name coordinator.Partition) bool {
 	c, s := &w.coordinators, w.r.Servers[p.Leader-1]
 	leader := failedReplica{p.Leader, s.Boots, name}
 	loaded := func(x *shard) bool { return x.server == s && x.log.Topic == name.Topic && x.log.Index == name.Index }
-	// A group coordinator that cannot load its partition writes no marker to it.
+	// Transaction markers for __consumer_offsets are written by the group coordinator. It writes none while damage
+	// keeps it from loading the partition.
 	return slices.Contains(c.failed, leader) || slices.Contains(c.damaged, leader) && !slices.ContainsFunc(c.shards, loaded)
 }
 
@@ -319,7 +321,7 @@ func (w *watcher) pollOffsets(x *shard, id string, g coordinator.Group) {
 	}
 	if c := &w.coordinators; oldest >= 0 {
 		state := [3]int64{oldest, x.server.JumpedMs(), int64(c.contact(member{id, ""}).requests)}
-		joining := millis(c.joins[id].rebalanceMs) // a joining member, not yet in any record, prevents expiry
+		joining := millis(c.joins[id].rebalanceMs) // allow time for a rebalance: a joining member prevents expiry before any record lists it
 		w.owes(duty{checker.GroupTimes, x.server, "the expiry of an offset", shardSubject{x, id, state}}, checker.NotLate, millis(x.server.Config.OffsetsRetentionCheckMs)+joining)
 	}
 }

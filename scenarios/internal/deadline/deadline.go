@@ -30,7 +30,8 @@ type watcher struct {
 
 	// calmSince is when the current calm period began, or clock.Never.
 	calmSince clock.Instant
-	// heldUntil is when the tasks that the scheduler holds back will all have run.
+	// heldUntil is the time by which every task that the simulator's scheduler has deliberately delayed will have
+	// run.
 	heldUntil  clock.Instant
 	diskFaults int64
 	duties     map[duty]*owed
@@ -38,8 +39,8 @@ type watcher struct {
 
 	coordinators coordinatorState
 	logs         logState
-	// awaitStore holds the elected leaders that are still waiting for the object store. The value is the server's
-	// boot count.
+	// awaitStore holds the newly elected leaders of tiered partitions that are still waiting for the object store.
+	// The value is the server's boot count at the election, so that the entry is ignored after a restart.
 	awaitStore map[file]int
 	// reports counts the partial failures, such as a stalled disk or an unreachable peer, that each process still
 	// reports.
@@ -57,7 +58,7 @@ type duty struct {
 type owed struct {
 	since clock.Instant
 	round int // the last polling round in which the duty was pending
-	boots int // the server's boot count
+	boots int // the server's boot count when the deadline began; a different count means a restart
 	// disturbed is set while a fault or an unavailable partition suspends the deadline.
 	disturbed bool
 }
@@ -156,7 +157,8 @@ func (w *watcher) owes(d duty, invariant string, limit time.Duration) {
 	}
 }
 
-// overdue reports whether a duty has been open for longer than limit.
+// overdue reports whether duty d has been pending for longer than limit plus slack. A duty whose deadline is
+// suspended is never overdue.
 func (w *watcher) overdue(d duty, limit time.Duration) bool {
 	o := w.duties[d]
 	return o != nil && !o.disturbed && w.r.World.Now().Sub(o.since)-slack > limit

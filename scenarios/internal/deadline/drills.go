@@ -90,7 +90,7 @@ func (d drill) recover() bool {
 		d.RequireNonePending("every ISR is full after a drill", harness.InSyncWithin, d.Cluster.UnderReplicated)
 }
 
-// idleConnection checks connections.max.idle.ms.
+// idleConnection checks that the broker closes an idle connection after connections.max.idle.ms.
 func (d drill) idleConnection() {
 	s, idle := d.Servers[0], millis(d.Config.ConnectionsMaxIdleMs)
 	if idle <= 0 || idle > 30*time.Second || s.Connections() > 0 {
@@ -239,7 +239,8 @@ func (d drill) lag(topic *client.Topic, index int32, leader, follower *harness.S
 	})
 	epoch := d.metadata().Find(topic.ID, index).LeaderEpoch
 	if lag := millis(d.Config.ReplicaLagTimeMaxMs); written {
-		// As in Kafka, the leader checks for lag every half of replica.lag.time.max.ms.
+		// The limit is 1.5 times replica.lag.time.max.ms because, as in Kafka, the leader checks for lag only at
+		// intervals of half that time.
 		d.within(checker.ClusterTimes, checker.ISRFollowsLag, follower.Name+" leaves the ISR", lag+lag/2+slack, func() bool {
 			p := d.metadata().Find(topic.ID, index)
 			return p.LeaderEpoch != epoch || !slices.Contains(p.ISR, follower.ID)

@@ -37,8 +37,8 @@ func (w *watcher) watchEarly(tap *wiretap.Tap) {
 	})
 }
 
-// lastRecord searches backwards from b, inclusive, for a batch with a record for the given id. It returns nil
-// if there is none.
+// lastRecord returns the latest batch, up to and including b, that has a record for the given transactional
+// ID. It returns nil if there is none.
 func lastRecord(b *ledger.Batch, id string) *ledger.Batch {
 	for b != nil && (len(b.Stored.Touched) == 0 || b.Stored.Touched[0] != id) {
 		b = b.Prev
@@ -46,7 +46,8 @@ func lastRecord(b *ledger.Batch, id string) *ledger.Batch {
 	return b
 }
 
-// age returns an upper bound on the age that a node may compute for a record with timestamp wallMs.
+// age returns an upper bound on the age that node s may compute for a record of batch b with the timestamp
+// wallMs. The bound allows for jumps of the node's wall clock.
 func (w *watcher) age(s *harness.Server, b *ledger.Batch, wallMs int64) time.Duration {
 	return max(w.r.World.Now().Sub(b.Time), millis(s.UnixMilli()+s.JumpedMs()-wallMs))
 }
@@ -68,7 +69,7 @@ func (w *watcher) timedOut(s *harness.Server, id string) {
 
 func notBefore(r *harness.Run, s *harness.Server, what string, after, least time.Duration) {
 	r.Verdict.Count(checker.EarlyTimeouts, 1)
-	if after < least-least/500-2*time.Millisecond { // clocks drift, and wall times are rounded
+	if after < least-least/500-2*time.Millisecond { // allow 0.2% for clock drift, and 2 ms for the rounding of wall times
 		r.Rec.Failf(checker.NotEarly, s.Name, "%s happens too early: after %v, want at least %v", what, after, least)
 	}
 }

@@ -15,7 +15,8 @@ import (
 	"seedlog/storage"
 )
 
-// logState is the state for checking the deadlines of logs and their directories.
+// logState is the state for checking that nodes do their background work on logs, such as syncs and
+// checkpoints, in time.
 type logState struct {
 	// chores lists the work that nodes must finish within a time limit.
 	chores []chore

@@ -10,9 +10,10 @@ import (
 	"seedlog/scenarios/internal/partial"
 )
 
-// electionsMax is how many elections one partial failure of a broker may cause in a partition: one to hand the
-// leadership over, and one more if reports of the failure arrive late. In addition, a partition that was not
-// led by its preferred replica may return to that replica.
+// electionsMax is how many elections in a partition may result from one partial failure, such as a stalled
+// disk in a broker that keeps running. One election hands the leadership over, and one more may follow if
+// reports of the failure arrive late. In addition, a partition that was not led by its preferred replica may
+// return to that replica.
 const electionsMax = 2
 
 // process is one boot of a node.
@@ -32,7 +33,8 @@ func (w *watcher) watchReports() {
 	})
 }
 
-// impaired reports whether a node still reports a partial failure, as it does for a while after the fault.
+// impaired reports whether any node still reports a partial failure. Nodes keep reporting one for a while
+// after the fault has ended.
 func (w *watcher) impaired() bool {
 	return slices.ContainsFunc(w.r.Servers, func(s *harness.Server) bool { return !s.Gone && w.reports[process{s, s.Boots}] > 0 })
 }
@@ -44,7 +46,7 @@ type partialDrill struct {
 	// resumes is the time within which writes must succeed again. It is 0 for a failure in which writes may have
 	// to wait until the leader removes its lagging followers from the ISR.
 	resumes time.Duration
-	// withdraws means that the victim must fail its readiness check.
+	// withdraws is set if the broker with the injected failure must report that it is not ready.
 	withdraws bool
 }
 
@@ -94,8 +96,9 @@ func (d drill) drawPartial(victim *harness.Server) partialDrill {
 	if replacement == 0 {
 		drills = append(drills, partialDrill{"bridge", partial.Bridge, link, false})
 	} else if c.BrokerSessionTimeoutMs < max(c.ControllerFetchTimeoutMs, c.ControllerRequestTimeoutMs)+c.BrokerHeartbeatMs {
-		// The broker session is too short for the other drills. A broker looks for a new controller only after its
-		// fetch from the old controller has timed out. By then the new controller would have fenced healthy brokers.
+		// Keep only "unreachable". The victim is the active controller, and the other drills would get it replaced. A
+		// broker looks for the new controller only after its fetch from the old one has timed out. With a session this
+		// short, the new controller would have fenced healthy brokers by then.
 		drills = drills[:1]
 	}
 	return drills[d.rng.IntN(len(drills))]

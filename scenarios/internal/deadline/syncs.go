@@ -11,7 +11,8 @@ import (
 	"seedlog/scenarios/internal/ledger"
 )
 
-// Each partition may exceed log.background.sync.bytes by one step, which is 1/syncSteps of that setting.
+// The broker counts a log's unsynced bytes in whole steps of log.background.sync.bytes/syncSteps. Each
+// partition may therefore exceed that setting by one step.
 const syncSteps = 128
 
 // backlog tracks the bytes that one process has appended in a log directory. On a node with several
@@ -26,7 +27,7 @@ type backlog struct {
 
 type unsyncedBatch struct {
 	*ledger.Batch
-	behind  int64 // the bytes in its log from this batch on
+	behind  int64 // the total size of this batch and the later ones in its log; no longer updated after one step
 	counted int64 // the value of backlog.bytes when the field "behind" reached one step (see syncSteps), or 0
 	due     bool
 }
@@ -40,7 +41,8 @@ func (w *watcher) awaitSync(s *harness.Server, b *ledger.Batch, setting string, 
 	})
 }
 
-// syncByAge watches one unsynced batch of each replica that has flush.ms or log.background.sync.ms.
+// syncByAge checks that s syncs batches within flush.ms or log.background.sync.ms, whichever is shorter. It
+// tracks one unsynced batch per replica at a time.
 func (w *watcher) syncByAge(s *harness.Server, b, _ *ledger.Batch) {
 	setting, limit := "flush.ms", millis(b.Log.FlushMs)
 	if other := millis(s.Config.BackgroundSyncMs); other > 0 && (limit == 0 || other < limit) && b.Log != w.l.Metadata.Log {
@@ -56,10 +58,11 @@ func (w *watcher) syncByAge(s *harness.Server, b, _ *ledger.Batch) {
 	}
 }
 
-// syncBySize expects a batch to be synced once log.background.sync.bytes have followed it.
+// syncBySize checks that s syncs a batch once log.background.sync.bytes of further data have been appended
+// after it.
 func (w *watcher) syncBySize(s *harness.Server, b, _ *ledger.Batch) {
 	limit := s.Config.BackgroundSyncBytes
-	if limit == 0 || limit > 1<<20 || w.calmSince == clock.Never || b.Log == w.l.Metadata.Log { // no run reaches a limit above 1 MiB
+	if limit == 0 || limit > 1<<20 || w.calmSince == clock.Never || b.Log == w.l.Metadata.Log { // no run writes enough data to reach a limit above 1 MiB
 		return
 	}
 	q, step := w.backlogOf(s, b.Log), (limit+syncSteps-1)/syncSteps

@@ -30,7 +30,8 @@ import (
 	"seedlog/storage"
 )
 
-// Check is the [harness.Check] of one run.
+// Check is the [harness.Check] that copies the survivors' disks during one run, and tests the recovery after
+// that run.
 type Check struct {
 	r   *harness.Run
 	rng *rand.Rand // nil if the run has no disaster
@@ -71,7 +72,8 @@ func (c *Check) Start(r *harness.Run) {
 	})
 }
 
-// copyDisks copies the survivors' disks that are due after ops client operations.
+// copyDisks copies the disk of each survivor that has no copy yet and whose copyAt has been reached. The
+// argument is the number of client operations so far.
 func (c *Check) copyDisks(ops int) {
 	if c.survivors == nil {
 		c.chooseSurvivors()

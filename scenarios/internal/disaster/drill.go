@@ -19,7 +19,7 @@ import (
 	"seedlog/sim/simnet"
 )
 
-// stepTimeout is how long a step may take.
+// stepTimeout is the simulated time that one step of the quorum recovery may take.
 const stepTimeout = 3 * time.Minute
 
 // drill is the separate simulation in which the quorum is recovered after a run.
@@ -103,7 +103,8 @@ func (d *drill) configureAll() (err error) {
 	return err
 }
 
-// configure gives a machine its settings, with the static voters or with bootstrap servers.
+// configure sets m's configuration. If the bool argument is true, the configuration lists static voters.
+// Otherwise it lists the quorum's bootstrap servers.
 func (d *drill) configure(m *machine, static bool) (err error) {
 	props := map[string]string{
 		"node.id": fmt.Sprint(m.server.ID), "log.dirs": strings.Join(m.server.Config.LogDirs, ","), "process.roles": "broker",
@@ -177,5 +178,5 @@ func (d *drill) awaitReady(nodes []*machine) error {
 	})
 }
 
-// image is a survivor's metadata.
+// image returns the current metadata image of the first surviving node.
 func (d *drill) image() *meta.Image { return d.stats(d.survived[0]).Metadata }

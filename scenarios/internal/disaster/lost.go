@@ -1,6 +1,7 @@
 package disaster
 
-// This file checks the effects of losing the end of the metadata log.
+// This file checks a cluster after a disaster recovery that may have lost the newest records of the metadata
+// log.
 
 import (
 	"bytes"
@@ -20,7 +21,7 @@ import (
 	"seedlog/scenarios/internal/oracle"
 )
 
-// checkSource requires that no survivor has a newer metadata log than the recovered one.
+// checkSource requires that the quorum was recovered from the newest metadata log on any surviving machine.
 func (d *drill) checkSource() error {
 	source := d.plan.Survivors[0].Position
 	for _, m := range d.survived {
@@ -69,7 +70,8 @@ func (d *drill) checkNumbers() error {
 	return nil
 }
 
-// keptFolder is a folder of a topic that the recovered metadata lacks.
+// keptFolder is a partition folder whose topic is missing from the recovered metadata. The broker must keep
+// the folder's records anyway.
 type keptFolder struct {
 	on        *machine
 	folder    string
@@ -106,8 +108,9 @@ func (d *drill) checkKept() error {
 	return nil
 }
 
-// checkBucket requires that the recovered brokers can use the object store, and that the old quorum no longer
-// owns it. Objects of topics that the recovered metadata lacks must still exist.
+// checkBucket requires that the recovered brokers can use the object store, and that the quorum from before
+// the recovery no longer owns the store. If a topic is missing from the recovered metadata, its objects must
+// still exist.
 func (d *drill) checkBucket() error {
 	if d.r.Tiers == nil {
 		return nil

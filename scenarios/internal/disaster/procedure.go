@@ -26,8 +26,8 @@ var (
 	errNoSurvivor = errors.New("all survivors have new disks")
 )
 
-// tool runs command on a stopped machine, and cuts the machine's power when command returns or limit has
-// passed. In the second case it returns errPowerLoss.
+// tool runs an offline recovery command on the stopped machine m, and cuts the machine's power as soon as the
+// command returns. If the time limit passes first, tool cuts the power then, and returns errPowerLoss.
 func (d *drill) tool(m *machine, limit time.Duration, command func(*task.T, disk.Disk, quorum.StoppedNode) error) error {
 	err, done := errPowerLoss, false
 	kill := m.StartTool("recover", func(t *task.T, fs disk.Disk) { err = command(t, fs, node.Stopped(m.config)) }, func() { done = true })
@@ -71,7 +71,8 @@ func (d *drill) makePlan() error {
 	return d.checkSource()
 }
 
-// apply applies the plan, with power losses, until it succeeds or reports that the plan is already applied.
+// apply applies the recovery plan to m. The first few attempts may be interrupted by a power loss, and are
+// then repeated. Afterwards apply checks that the recovery has backed up all files of the old metadata log.
 func (d *drill) apply(m *machine, force bool) error {
 	old := copyOf(m.Disk)
 	err := errPowerLoss
@@ -100,8 +101,8 @@ func (d *drill) apply(m *machine, force bool) error {
 	return nil
 }
 
-// recoverSurvivors applies the plan to the survivors and starts them in random order. The lost nodes may run
-// meanwhile, unless they would change the object store.
+// recoverSurvivors applies the plan to the survivors and starts them in random order. It sometimes starts the
+// lost nodes too, but never in a run with tiered storage, where they would change the object store.
 func (d *drill) recoverSurvivors() error {
 	for _, m := range d.survived {
 		if err := d.apply(m, false); err != nil {

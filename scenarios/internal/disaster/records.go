@@ -13,7 +13,7 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// expectedLog is what a partition must serve after the recovery.
+// expectedLog is what a partition must serve after the quorum has been recovered.
 type expectedLog struct {
 	topic   *client.Topic
 	index   int32
@@ -107,7 +107,8 @@ func (d *drill) atLeader(t *task.T, l *expectedLog, request func(addr string) er
 }
 
 // readLogs fetches the partitions of d.logs and compares them with the expected batches. It skips a partition
-// whose high watermark may be stuck because its ISR is below min.insync.replicas.
+// that has replicas outside its ISR, because that ISR may be below min.insync.replicas, which keeps the high
+// watermark from advancing.
 func (d *drill) readLogs() error {
 	if err := d.await(d.hasLeaders); err != nil {
 		return err
@@ -173,7 +174,8 @@ func (d *drill) read(t *task.T, c *conn, l *expectedLog) error {
 
 const afterRecovery = "after the recovery"
 
-// writeLogs adds a record to each partition, at an offset that the lost nodes may have used.
+// writeLogs adds a record to each partition. A lost node may have a different record at the same offset, which
+// it must then truncate when it rejoins.
 func (d *drill) writeLogs() error {
 	return d.do(func(t *task.T, c *conn) error {
 		for _, l := range d.logs {
@@ -189,7 +191,7 @@ func (d *drill) writeLogs() error {
 	})
 }
 
-// compareReplicas requires the same batch at each offset that several replicas have.
+// compareReplicas returns an error if two replicas of a partition have different batches at the same offset.
 func (d *drill) compareReplicas() error {
 	image := d.image()
 	folders := make(map[int32][]*folder)

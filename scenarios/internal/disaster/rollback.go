@@ -53,7 +53,7 @@ func (c *Rollback) Start(r *harness.Run) {
 		if e.Name() != "segment-uploaded" {
 			return
 		}
-		if uploads++; c.rng.IntN(uploads) == 0 { // each upload is equally likely to be the moment of the last copy
+		if uploads++; c.rng.IntN(uploads) == 0 { // reservoir sampling: the copy that survives was taken at a uniformly random upload
 			c.disks, c.bucket = copyAllDisks(r), copyBucket(r)
 		}
 	})
@@ -108,7 +108,8 @@ func (c *Rollback) Verify(r *harness.Run) {
 	}
 }
 
-// ageBucket replaces b with the copy, or makes some of its objects old, missing or damaged.
+// ageBucket either replaces *b with c.bucket, the copy that was taken during the run, or makes some objects of
+// b old, missing or damaged.
 func (c *Rollback) ageBucket(b *bucket) {
 	if c.rng.IntN(4) == 0 {
 		*b = c.bucket

@@ -83,7 +83,8 @@ func (d *rollbackDrill) inStore(filter func(key string) bool) batchSet {
 	return held
 }
 
-// onDisks returns the batches on the nodes' disks, including those that are set aside.
+// onDisks returns the batches on the nodes' disks, including those that a broker has set aside in "-stray"
+// folders.
 func (d *rollbackDrill) onDisks() batchSet {
 	held := batchSet{}
 	for _, m := range d.nodes {
@@ -124,7 +125,8 @@ func (d *rollbackDrill) requireHeld() error {
 	return nil
 }
 
-// writeSome writes to each partition that takes writes. It adds the batches that a consumer gets to d.partitions.
+// writeSome produces a few batches to each partition that accepts writes. Each batch that it can fetch back is
+// added to d.partitions, and so must not be erased.
 func (d *rollbackDrill) writeSome() error {
 	image := d.image()
 	return d.do(func(t *task.T, c *conn) error {

@@ -35,9 +35,9 @@ func SegmentFiles(files Files, folder string) (list []SegmentFile) {
 	return list
 }
 
-// LiveFiles lists the files in a partition's folder that would remain after log recovery. Compaction's swap of
-// segments is committed once none of its .cleaned files is left. The result then has the .swap files instead
-// of the files that they replace.
+// LiveFiles lists the files in a partition's folder that would remain after log recovery. Compaction writes
+// new segments as .cleaned files and renames them to .swap. Once no .cleaned file is left, recovery would
+// complete the swap, so the result lists the .swap files instead of the files that they replace.
 func LiveFiles(files Files, dir string) []disk.Info {
 	list := withoutEvicted(files, dir, files.List(dir))
 	isSwap := func(in disk.Info) bool { return strings.HasSuffix(in.Name, ".swap") }

@@ -13,7 +13,7 @@ import (
 // Log holds the contents of one partition's folder as of the last [Log.Update], in the form that package
 // checker/cluster needs.
 type Log struct {
-	// Metadata is set for a metadata log. Only such a log has Batches, one for each entry.
+	// Metadata is set for a metadata log. Only then is Batches filled, with one batch for each element of Entries.
 	Metadata bool
 	Entries  []cluster.Entry
 	Batches  []logfile.Batch
@@ -46,7 +46,7 @@ func (l *Log) Update(r *Reader, folder string, archive *store.Archive, mayBeTorn
 		l.parts, changed = l.parts[1:], true
 	}
 	kept = len(l.Entries)
-	at := 0 // entries before the segment
+	at := 0 // the index in l.Entries of the current segment's first entry
 	for i, file := range files {
 		s, _ := r.Segment(file.Path)
 		if i == len(l.parts) || l.parts[i].Base != file.Base || !s.state.extends(l.parts[i].state) {
@@ -118,7 +118,7 @@ func untorn(before []cluster.Entry, start int64, batches []logfile.Batch) int {
 // HasSegments reports whether the log has a segment, which may be empty.
 func (l *Log) HasSegments() bool { return len(l.parts) > 0 }
 
-// Start returns the base offset of the first segment, or 0.
+// Start returns the base offset of the first segment, or 0 if the log has no segments.
 func (l *Log) Start() int64 {
 	if len(l.parts) == 0 {
 		return 0
@@ -126,7 +126,7 @@ func (l *Log) Start() int64 {
 	return l.parts[0].Base
 }
 
-// End returns the offset after the last batch, or 0.
+// End returns the offset after the last batch, or 0 if the log has no batches.
 func (l *Log) End() int64 {
 	if n := len(l.Entries); n > 0 {
 		return l.Entries[n-1].Last + 1
@@ -134,7 +134,7 @@ func (l *Log) End() int64 {
 	return 0
 }
 
-// Epoch returns the leader epoch of the last batch, or -1.
+// Epoch returns the leader epoch of the last batch, or -1 if the log has no batches.
 func (l *Log) Epoch() int32 {
 	if n := len(l.Entries); n > 0 {
 		return l.Entries[n-1].Epoch
@@ -142,8 +142,9 @@ func (l *Log) Epoch() int32 {
 	return -1
 }
 
-// MetadataStart is like Start, but if a durable snapshot is about to replace the whole metadata log, it
-// returns that snapshot's end offset.
+// MetadataStart is like Start, for a metadata log. If the folder has a durable snapshot that ends beyond the
+// log's end, it returns that snapshot's end offset, because the node is about to replace the whole log with
+// the snapshot.
 func (l *Log) MetadataStart(r *Reader, folder string) int64 {
 	start := l.Start()
 	for _, info := range r.disk.List(folder) {

@@ -75,7 +75,7 @@ func TestIncrementalUpdatesMatchAFullRead(t *testing.T) {
 			half := 0
 			for _, base := range segs {
 				b := slices.Clone(content[base])
-				if base == segs[len(segs)-1] && rng.IntN(3) == 0 { // a batch is being written
+				if base == segs[len(segs)-1] && rng.IntN(3) == 0 { // end the file with a partial batch, as if a write were in progress
 					b = append(b, logBytes(end, 1, epoch)[:30]...)
 					half = 30
 				}

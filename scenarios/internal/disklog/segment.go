@@ -52,7 +52,7 @@ func (s fileState) extends(old fileState) bool {
 	return s.file == old.file && s.rewrites == old.rewrites
 }
 
-// Segment returns the file at a path as it is now, and false if there is none.
+// Segment returns the current parsed content of the named segment file, or false if the file does not exist.
 func (r *Reader) Segment(name string) (Segment, bool) {
 	f, ok := r.disk.File(name)
 	if !ok {

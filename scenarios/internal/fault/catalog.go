@@ -11,7 +11,7 @@ import (
 // Fault is one way to disturb a random run. A seed enables some of the faults that
 // apply, and injects each of them repeatedly.
 type Fault interface {
-	// Applies reports whether the fault makes sense in the run. The nodes have booted.
+	// Applies reports whether the fault makes sense in the run. It is called after the nodes have booted.
 	Applies(r *harness.Run) bool
 	// Inject causes the fault once. It must not wait: [Plan.After] schedules later steps. It
 	// reports whether the fault happened, and whether a node or client could have noticed.

@@ -53,7 +53,7 @@ func (p *Plan) killWhileCopying(s *harness.Server, partition string) {
 	poll()
 }
 
-// folderOf returns the path of a node's replica, or "".
+// folderOf returns the path of the folder in which s stores the partition, or "" if s has none.
 func folderOf(s *harness.Server, partition string) string {
 	for _, dir := range s.Recovery.Dirs() {
 		if oracle.Base(dir) == partition {

@@ -167,7 +167,7 @@ func (x *fileLoss) inFolder(path string, log *store.Partition, start int64) {
 				x.s.Disk.WriteFile(file, b[:x.rng.IntN(len(b))])
 			}
 		case "leader-epoch-checkpoint":
-			if _, evicted := x.s.Recovery.Eviction(path); !evicted && !x.s.Disk.HadFlaws(path) { // a repair needs this file to validate another replica's batches
+			if _, evicted := x.s.Recovery.Eviction(path); !evicted && !x.s.Disk.HadFlaws(path) { // keep this file if the log was damaged, because a repair needs it to validate another replica's batches
 				x.remove(file)
 			}
 		case ".snapshot":

@@ -168,7 +168,7 @@ func fewInodes(rng *rand.Rand, d *simdisk.Disk) int64 {
 	return d.UsedInodes() + rng.Int64N(3) + rng.Int64N(2)*rng.Int64N(1+d.UsedInodes()/3)
 }
 
-// limitSpace applies a limit to one disk for a while.
+// limitSpace calls limit() on the disk of a random server, and lifts the limit after 0.5 to 10 seconds.
 func (p *Plan) limitSpace(rng *rand.Rand, name string, limit func(*simdisk.Disk)) (fired, effective bool) {
 	s := p.PickServer(rng)
 	before := s.TimesFull

@@ -15,7 +15,7 @@ import (
 	"seedlog/sim/simnet"
 )
 
-// messageKind is a kind of request or response.
+// messageKind identifies the requests or the responses of one Kafka API.
 type messageKind struct {
 	key      kmsg.Key
 	response bool
@@ -78,7 +78,9 @@ func (p *Plan) disturb(kind messageKind, from, to string, fate simnet.Fate, d ti
 	p.wire.rules = append(p.wire.rules, rule{kind, from, to, fate, p.Run.World.Now().Add(d)})
 }
 
-// delayMessages delays or loses one kind of message on one link, while everything else flows.
+// delayMessages sets a trigger that picks a random future message. For a while, messages of the same kind
+// between the same machines are then delayed or lost, and other traffic is unaffected. The results are false
+// because the fault is counted only when the trigger fires.
 func (p *Plan) delayMessages(rng *rand.Rand) (fired, effective bool) {
 	p.onRare(rng, func(s signal) bool { return s.source == fromNetwork }, func(s signal) {
 		fate := simnet.Fate{Delay: harness.LogUniform(rng, 20*time.Millisecond, 8*time.Second), Reset: rng.IntN(4) == 0}
@@ -88,8 +90,9 @@ func (p *Plan) delayMessages(rng *rand.Rand) (fired, effective bool) {
 	return false, false
 }
 
-// lag delays the Fetch responses that a node receives: those with metadata, or those with records.
-// Its heartbeats go on, so it stays registered while it falls behind.
+// lag delays the Fetch responses that node s receives: for the metadata log if the metadata argument is true,
+// and otherwise for topic partitions. Heartbeats are not delayed, so the node keeps its session while it falls
+// behind.
 func (p *Plan) lag(s *harness.Server, metadata bool, rng *rand.Rand) {
 	d := harness.LogUniform(rng, 200*time.Millisecond, 8*time.Second)
 	p.disturb(messageKind{kmsg.Fetch, true, metadata}, "", s.Name, simnet.Fate{Delay: d}, d)

@@ -66,7 +66,8 @@ func (m *mistake) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
 	} else if rng.IntN(2) == 0 {
 		p.loseAcknowledgements(rng)
 	}
-	// The damage matters most if another replica is behind.
+	// Losing this node's data is most dangerous if another replica lacks the data too. So often make another node
+	// fall behind first, by isolating or stopping it.
 	switch rng.IntN(5) {
 	case 0:
 		p.isolateServer(other, rng)
@@ -176,7 +177,7 @@ type volume struct {
 	changed []string
 }
 
-// segments lists the segments of each folder.
+// segments returns the paths of the .log files in a backup, grouped by folder.
 func segments(files simdisk.Backup) (folders [][]string) {
 	for _, name := range files.Paths() {
 		if last := len(folders) - 1; path.Ext(name) != ".log" {
@@ -190,7 +191,7 @@ func segments(files simdisk.Backup) (folders [][]string) {
 	return folders
 }
 
-// noteUnreplicated finds the partitions whose last batch no other node has.
+// noteUnreplicated adds to BlackBox.Unreplicated each partition whose last batch is only on this node.
 func (v *volume) noteUnreplicated() {
 	for _, folder := range segments(v.files) {
 		dir := path.Dir(folder[0])
@@ -245,7 +246,8 @@ func (v *volume) replace(prefix string, with simdisk.Backup) {
 func (v *volume) revert() { v.replace(dataDir+"/", v.old) }
 
 // othersHaveMetadata reports whether the other voters have the same quorum state and metadata log end as this
-// node. Raft is unsafe if a voter unknowingly forgets a vote or a record that it has acknowledged.
+// node. Only then may a fault revert the node's metadata log to a backup, because Raft is unsafe if a voter
+// unknowingly forgets a vote or a record that it has acknowledged.
 func (v *volume) othersHaveMetadata() bool {
 	state := func(s *harness.Server) string {
 		files, end := s.Disk.Backup(metadataLog), ""

@@ -8,7 +8,7 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// two picks two random servers.
+// two returns two different servers, chosen at random.
 func (p *Plan) two(rng *rand.Rand) (a, b *harness.Server) {
 	n := len(p.Run.Servers)
 	i := rng.IntN(n)

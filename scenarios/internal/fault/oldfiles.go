@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// oldPartitions lists the segments in the old backup of the node's disk, for each partition that the node
-// still has.
+// oldPartitions returns the segment paths in v.old, an earlier backup of the node's disk, grouped by
+// partition. It leaves out the metadata log and the partitions that the node no longer has.
 func (v *volume) oldPartitions() [][]string {
 	return slices.DeleteFunc(segments(v.old), func(folder []string) bool {
 		id := path.Dir(folder[0]) + "/partition.metadata"
@@ -15,7 +15,7 @@ func (v *volume) oldPartitions() [][]string {
 	})
 }
 
-// copyOver copies the old folders of some partitions over the current ones.
+// copyOver picks random partitions, and copies their files from the backup v.old over the current ones.
 func (v *volume) copyOver() {
 	for _, folder := range v.oldPartitions() {
 		if v.rng.IntN(3) > 0 {

@@ -8,8 +8,8 @@ import (
 	"seedlog/scenarios/internal/partial"
 )
 
-// partialFailure keeps one running broker from doing its work (see package partial), often for long enough
-// that the cluster detects it.
+// partialFailure returns a fault that keeps a random broker from doing its work while its process stays up
+// (see package partial). The fault often lasts long enough for the cluster to detect it.
 func partialFailure(failure partial.Failure) Fault {
 	return when{severalNodes, func(p *Plan, rng *rand.Rand) (fired, effective bool) {
 		s, d := p.PickServer(rng), harness.LogUniform(rng, 500*time.Millisecond, 12*time.Second)

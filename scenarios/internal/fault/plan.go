@@ -11,8 +11,10 @@ import (
 )
 
 // Plan is the random subset of fault kinds that a run injects. Each kind has its own random stream, so
-// disabling one does not change the others. A single node must lose nothing to a kill, and no synced record to
-// a power loss. In a cluster, Run.CanLoseData limits the faults.
+// disabling one does not change the others.
+//
+// In a single-node run, the checks expect that a kill loses nothing, and that a power loss loses no synced
+// record. In a cluster, a fault destroys a node's unsynced data only if Run.CanLoseData allows it.
 //
 // Each injection makes the next one of its kind a little less likely, so that the workload can finish.
 type Plan struct {
@@ -168,14 +170,15 @@ func (p *Plan) supervise() {
 	p.After(500*time.Millisecond, look)
 }
 
-// restartIfNeeded restarts a server in the cases in which an operator would.
+// restartIfNeeded acts as an operator. It restarts s if its process has exited, and sometimes if one of its
+// log directories is offline.
 func (p *Plan) restartIfNeeded(s *harness.Server, rng *rand.Rand) {
 	inc := s.Incarnation()
 	if inc == nil {
 		return
 	}
 	if ended, err := inc.Ended(); ended {
-		// Data that a clean stop has synced must survive a power loss right after it.
+		// Sometimes cut the power right after a clean shutdown, to test that the shutdown has synced all data.
 		power := err == nil && p.Has("power-loss") && rng.IntN(2) == 0
 		s.Crash(power)
 		if err != nil {

@@ -14,7 +14,7 @@ import (
 func (p *Plan) stallLocks(rng *rand.Rand) (fired, effective bool) {
 	s, hooks := p.PickServer(rng), p.Run.World.Sched.Hooks()
 	until, longest := p.Run.World.Now().Add(3*time.Second), harness.LogUniform(rng, time.Millisecond, time.Second)
-	seed, streams := rng.Uint64(), make(map[string]*rand.Rand) // nil for a class that does not stall
+	seed, streams := rng.Uint64(), make(map[string]*rand.Rand) // streams has a random stream for each lock class, or nil if the class is not delayed
 	p.Run.Prompt = false
 	p.Run.NoteFault(s.Name, "tasks stall at locks for up to %v", longest)
 	hooks.Stall = func(machine, class string) time.Duration {

@@ -26,7 +26,8 @@ func (p *Plan) outageWithNewDisk(rng *rand.Rand) (fired, effective bool) {
 	return true, true
 }
 
-// hasForeignFile reports whether the fault [foreignFiles] has put a file into dir.
+// hasForeignFile reports whether dir holds a file that does not belong to the node, put there by the fault
+// [foreignFiles].
 func hasForeignFile(s *harness.Server, dir string) bool {
 	return slices.ContainsFunc(s.Disk.List(dir), func(f disk.Info) bool { return strings.HasPrefix(f.Name, oracle.ForeignPrefix) })
 }

@@ -35,7 +35,9 @@ const CoordinatorTimeout = 7 * time.Second
 // original.
 func (p *Plan) delayRequests(rng *rand.Rand) (fired, effective bool) {
 	for _, key := range []kmsg.Key{kmsg.Produce, kmsg.EndTxn, kmsg.WriteTxnMarkers, kmsg.AddPartitionsToTxn, kmsg.TxnOffsetCommit, kmsg.DeleteRecords, kmsg.AlterPartition} {
-		if p.Run.Rand("late "+key.Name()).IntN(2) > 0 && key != kmsg.WriteTxnMarkers { // the choice depends only on the seed, so a run always delays the same kinds
+		// Skip about half of the kinds. The draw depends only on the seed and the kind, so every call in a run skips
+		// the same ones.
+		if p.Run.Rand("late "+key.Name()).IntN(2) > 0 && key != kmsg.WriteTxnMarkers {
 			continue
 		}
 		p.on(func(s signal) bool { return s.source == fromNetwork && !s.message.response && s.message.key == key }, func(s signal) {
@@ -46,7 +48,8 @@ func (p *Plan) delayRequests(rng *rand.Rand) (fired, effective bool) {
 			p.disturb(s.message, s.machine, s.peer, simnet.Fate{Delay: delay}, 0)
 			p.Run.CountFault("late-requests", true)
 			switch sender, way := p.Run.ServerNamed(s.machine), rng.IntN(4); {
-			case sender == nil, way == 0, delay > CoordinatorTimeout: // no further fault is needed, because the sender will retry
+			case sender == nil, way == 0, delay > CoordinatorTimeout:
+				// Add no second fault. The sender's own retry can overtake the delayed request.
 			case way == 1:
 				p.After(soon(rng), func() { p.strike(sender, rng) })
 			case p.Run.ServerNamed(s.peer) != nil: // move leaderships to the receiver, so that it takes over the sender's work

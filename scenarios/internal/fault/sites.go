@@ -28,7 +28,7 @@ type siteFaults struct {
 type site struct {
 	fault     simdisk.Fault
 	functions string
-	file      string // the result of fileKind
+	file      string // the kind of file, such as ".log"; see fileKind
 	metadata  bool
 }
 
@@ -52,8 +52,8 @@ type sitePlan struct {
 	rng            *rand.Rand
 }
 
-// drawSiteFaults randomly configures the run's siteFaults. It returns nil for a run without them, typically
-// three in four.
+// drawSiteFaults randomly configures the run's siteFaults, or returns nil if the run has none. One run in four
+// has them, unless the run's Profile decides otherwise.
 func drawSiteFaults(p *Plan) *siteFaults {
 	rng := p.Run.Rand("call sites")
 	if !p.Run.Profile.Draws(rng, harness.SiteFaults, 4) {

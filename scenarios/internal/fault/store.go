@@ -43,7 +43,8 @@ func (p *Plan) storeOutage(rng *rand.Rand) (fired, effective bool) {
 	return true, true
 }
 
-// setStoreFault switches a fault on for a while, for one node or for all.
+// setStoreFault makes fault f hit one in oneIn object store requests, for the given time. It affects either
+// one random node or all nodes.
 func (p *Plan) setStoreFault(rng *rand.Rand, f simstore.Fault, oneIn int, length time.Duration) {
 	machine := simstore.All
 	if rng.IntN(2) == 0 {

@@ -76,8 +76,8 @@ func (x succession) stale() time.Duration {
 	return 2 * lag
 }
 
-// unsynced delays the successor's syncs while the leader uploads. It then makes the successor the only ISR
-// member, and cuts its power.
+// unsynced makes the successor lose records that the leader has already uploaded. It delays the successor's
+// syncs, waits for an upload, makes the successor the only ISR member, and cuts its power.
 func (x succession) unsynced() time.Duration {
 	m, s, d := x.partition, x.successor, 2*x.session+harness.LogUniform(x.rng, 2*time.Second, 5*time.Second)
 	until := x.Run.World.Now().Add(d)

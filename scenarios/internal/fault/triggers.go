@@ -64,7 +64,7 @@ func (t *triggers) saw(s signal) {
 	t.armed = slices.DeleteFunc(t.armed, func(fire func(signal) bool) bool { return fire(s) })
 }
 
-// watch subscribes the plan to all signals, once.
+// watch subscribes the plan to all sources of signals. Calls after the first do nothing.
 func (p *Plan) watch() {
 	if p.wire != nil {
 		return

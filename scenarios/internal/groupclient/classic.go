@@ -49,9 +49,9 @@ func joinRequest(group, member string, timeoutMs int32, sub kmsg.ConsumerMemberM
 	}
 }
 
-// rebalance joins and syncs once, and reports whether the member must do so again.
+// rebalance sends one JoinGroup and one SyncGroup, and reports whether the member must rejoin.
 func (m *member) rebalance(t *task.T) (again bool, code int16) {
-	clear(m.leases) // stop assuming that the member owns its partitions: a join succeeds even if it was removed meanwhile
+	clear(m.leases) // stop assuming that the member owns its partitions: its JoinGroup can succeed even after the group removed it
 	sub := kmsg.ConsumerMemberMetadata{Version: 3, Topics: m.topics, Generation: m.epoch}
 	for _, p := range m.owned {
 		sub.OwnedPartitions = append(sub.OwnedPartitions, kmsg.ConsumerMemberMetadataOwnedPartition{Topic: p.topic.Name, Partitions: []int32{p.index}})

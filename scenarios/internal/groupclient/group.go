@@ -17,7 +17,8 @@ import (
 // convergeWithin is how long after the end of the faults the group must have handed out every partition.
 const convergeWithin = 4 * time.Minute
 
-// Group is what the members of one group share.
+// Group is the state that the simulated members of one group share: their settings and what they have
+// observed.
 type Group struct {
 	Topics  []*client.Topic
 	Session time.Duration
@@ -35,7 +36,8 @@ type Group struct {
 	streams  bool // the members are the threads of a streams group
 	// created is the event number at which Create committed the group's first offset.
 	created int64
-	// observations are added to History at the end, when the permitted losses are known.
+	// observations holds what the members saw. Check adds them to History at the end of the run, because only then
+	// is it known which of them a permitted data loss has invalidated.
 	observations []observation
 }
 
@@ -150,7 +152,7 @@ func (g *Group) pending() string {
 	return ""
 }
 
-// resolve returns partitions of the topic with this name or id.
+// resolve finds the topic with the given name or id, and returns its partitions with the given indexes.
 func (g *Group) resolve(name string, id [16]byte, indexes []int32) (ps []partition) {
 	topic := g.Topics[slices.IndexFunc(g.Topics, func(t *client.Topic) bool { return t.Name == name || t.ID == id })]
 	for _, i := range indexes {

@@ -72,8 +72,8 @@ func (m *member) step(t *task.T) bool {
 		m.sleep(t, 2*m.g.Session)
 	}
 	m.steps--
-	// Once the faults have ended, a member restarts only if the coordinator may have lost data during its
-	// lifetime.
+	// A member normally ends, and is restarted, when m.steps runs out. Once the faults have ended it keeps running
+	// instead, unless the coordinator may have lost data during the member's lifetime.
 	return m.running(t) && (m.steps >= 0 || m.Enough() && !m.Rec.LossesOfGroup(m.key).Between(m.born, int64(m.Rec.Now())))
 }
 

@@ -19,9 +19,10 @@ import (
 // a group after a write with an unknown outcome. The groups that were not abandoned are read again later,
 // after failovers and compaction.
 type Committer struct {
-	// Topic has at least two partitions.
+	// Topic is the topic whose offsets are committed. It must have at least two partitions.
 	Topic *client.Topic
-	// Pause is the scale of the waits between operations, and of short retentions.
+	// Pause is the typical wait between two operations. Commits with a short retention use a retention time of
+	// similar length.
 	Pause time.Duration
 
 	histories, complete []*offsetHistory
@@ -89,7 +90,7 @@ func (c *Committer) Run(t *task.T, e *client.Env) {
 	}
 }
 
-// ReadAll reads every completed group once more.
+// ReadAll fetches the committed offset once more for every group that was not abandoned.
 func (c *Committer) ReadAll(t *task.T, e *client.Env) {
 	for _, h := range c.complete {
 		c.reread(t, e, h)
@@ -148,7 +149,8 @@ func (s *session) fetch(t *task.T, index int32, stable bool) (offset int64, ok b
 	return resp.(*kmsg.OffsetFetchResponse).Topics[0].Partitions[0].Offset, true
 }
 
-// observe reads the committed offset, and then finds out whether s.member has stayed in the group until now.
+// observe reads the committed offset. It then checks whether s.member is still in the group, because the
+// offset must not have expired if a subscribed member was present all along.
 func (s *session) observe(t *task.T) {
 	kind := []groups.Kind{groups.Read, groups.ReadStable}[s.Rand.IntN(2)]
 	offset, ok := s.fetch(t, 0, kind == groups.ReadStable)
@@ -184,7 +186,7 @@ func (s *session) delete(t *task.T) bool {
 	if s.producer == nil && s.oneIn(2) {
 		req = &kmsg.DeleteGroupsRequest{Version: s.version(0, 3), Groups: []string{s.key}}
 	}
-	switch _, code := s.read(t, s.c.Topic, req); code { // sent like a read, because a deletion that finds nothing writes nothing, and so may see stale state
+	switch _, code := s.read(t, s.c.Topic, req); code { // s.read first proves the coordinator current; a deposed one could reject the deletion from stale state
 	case 0:
 		return s.record(groups.Delete, 0)
 	case kerr.GroupIDNotFound.Code, kerr.NonEmptyGroup.Code, kerr.GroupSubscribedToTopic.Code:
@@ -245,7 +247,7 @@ func (s *session) stage(t *task.T) bool {
 		resp, code := s.txn.call(t, &kmsg.InitProducerIDRequest{Version: 2, TransactionalID: &s.key, TransactionTimeoutMillis: 10_000})
 		p, _ := resp.(*kmsg.InitProducerIDResponse)
 		if code != 0 || !s.txn.succeeds(t, &kmsg.AddOffsetsToTxnRequest{TransactionalID: s.key, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Group: s.key}) {
-			return true // the group is untouched
+			return true // the outcome is known, because nothing has been sent to the group yet
 		}
 		s.producer = p
 	}

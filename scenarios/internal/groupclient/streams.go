@@ -38,7 +38,8 @@ func (g *Group) CreateStreams(t *task.T, e *client.Env) bool {
 	return false
 }
 
-// thread is a member of a streams group. Its owned partitions stand for its active tasks.
+// thread is a member of a streams group. It keeps its active tasks in member.owned, where each task is
+// represented by the partition that it reads.
 type thread struct {
 	*member
 	process  string
@@ -66,7 +67,7 @@ func (m *member) runThread(t *task.T) {
 			th.receive(resp.(*kmsg.StreamsGroupHeartbeatResponse))
 		case code == unknown:
 			th.audit(t)
-		case code == kerr.InvalidRequest.Code && m.epoch > 0: // a new coordinator does not know the newest partition yet
+		case code == kerr.InvalidRequest.Code && m.epoch > 0: // a new coordinator with lagging metadata rejects a reported task whose partition it does not know yet
 			return
 		default:
 			m.expect(code, kerr.UnsupportedVersion, kerr.FencedMemberEpoch, kerr.UnreleasedInstanceID, kerr.GroupIDNotFound)
@@ -91,8 +92,9 @@ func (th *thread) receive(r *kmsg.StreamsGroupHeartbeatResponse) {
 	}
 }
 
-// commitLate commits an offset with a member epoch and a task that the thread had some time ago. It ignores
-// the response, which package promise checks by watching the network.
+// commitLate prepares an OffsetCommit for one of the thread's tasks. A later call sends it, once the member
+// epoch in it is outdated. The response is ignored here, because package promise checks it by watching the
+// network.
 func (th *thread) commitLate(t *task.T) {
 	switch {
 	case th.delayed == nil && len(th.owned) > 0:

@@ -18,9 +18,9 @@ import (
 	"seedlog/storage"
 )
 
-// BlackBox is for runs that are checked only through what their applications observe. It replaces
-// oracle.Monitor, which inspects the disks, and checks nothing itself. It tracks the state that an operator
-// could see, so that faults make only one node at a time lose data.
+// BlackBox supports runs that are checked only through what their applications observe. Such runs use it in
+// place of oracle.Monitor, which inspects the disks. BlackBox checks nothing itself. It only tracks the state
+// that an operator could see, so that the faults can avoid making more than one node at a time lose data.
 type BlackBox struct {
 	r *Run
 	// Image is the newest metadata that a node has published.
@@ -93,7 +93,9 @@ func (b *BlackBox) handleEvent(s *Server, e event.Event) {
 		if e.Note.Kind == raft.BecameLeader && e.Note.Epoch > b.controllerEpoch {
 			b.controller, b.controllerEpoch = s, e.Note.Epoch
 		}
-	case event.PartitionFailed: // the node must recover from a full disk or a damaged log by itself
+	case event.PartitionFailed:
+		// Setting Offline gets the node restarted. Do not set it for a full disk or a damaged log, from which the node
+		// must recover by itself.
 		s.Offline = s.Offline || !errors.Is(e.Err, storage.ErrFull) && !errors.Is(e.Err, storage.ErrCorrupt)
 	default:
 		if e.Name() == "repair-failed" && s == b.damaged {
@@ -108,7 +110,7 @@ func (b *BlackBox) handleEvent(s *Server, e event.Event) {
 	}
 }
 
-// Damage notes that a node loses data.
+// Damage records that node s is losing data. From then on, Intact returns false until s has recovered.
 func (b *BlackBox) Damage(s *Server) {
 	b.damaged, b.damagedAt, b.unhealthyAt = s, b.Image.Offset, b.r.World.Now()
 }
@@ -122,7 +124,7 @@ func (b *BlackBox) Clone(s *Server, m *sim.Machine, d time.Duration) {
 	settings["listeners"] = strings.ReplaceAll(settings["listeners"], s.Name, m.Name)
 	cfg, _, err := config.Parse(settings)
 	if err != nil {
-		panic(err) // s has already started with these settings
+		panic(err) // unreachable: s has already started with these settings
 	}
 	m.Boot(cfg)
 	b.damaged, b.damagedAt = s, 0

@@ -15,7 +15,8 @@ type Branch struct {
 	// At is the time since the start of the safety phase, in which the workloads run under faults.
 	At   time.Duration
 	Salt uint64
-	// Node names the machine on which something rare happened at that point. It may be empty.
+	// Node names the machine on which the coverage-guided search saw something rare at that point. It may be
+	// empty.
 	Node string
 }
 

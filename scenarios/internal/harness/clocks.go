@@ -2,7 +2,8 @@ package harness
 
 import "time"
 
-// maxClockSkew bounds the difference between broker and client clocks, apart from jumps.
+// maxClockSkew bounds the difference between broker and client clocks, not counting the clock jumps that the
+// simulation injects.
 const maxClockSkew = 10 * time.Second
 
 // ProducersMayExpire reports whether any clock advanced enough for producer state to expire.

@@ -10,11 +10,11 @@ import (
 	"seedlog/sim/simnet"
 )
 
-// Two clocks may jump in opposite directions. A leader's new batches can then be older than
-// producer.id.expiration.ms by a follower's clock.
+// maxJumpSkew must add up the jumps of two clocks, because they may go in opposite directions. The skew
+// matters because it can make a leader's new batches look older than producer.id.expiration.ms to a follower.
 func TestTwoClocksJumpApart(t *testing.T) {
 	for _, c := range []struct {
-		jumps []int64 // by machine
+		jumps []int64 // the jump of each machine's clock, in milliseconds
 		want  int64
 	}{
 		{[]int64{0, 0, 0}, 0},

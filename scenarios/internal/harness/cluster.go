@@ -67,7 +67,8 @@ type Shape struct {
 	Skew   func() sched.ClockParams
 }
 
-// routes returns the initial routes of a new client.
+// routes returns the routing table for a new client. It holds only the bootstrap addresses, one for each
+// server.
 func (c *Cluster) routes() *client.Routes {
 	var out client.Routes
 	for _, s := range c.r.Servers {

@@ -13,7 +13,8 @@ import (
 // InSyncWithin is how long a healed cluster has to elect leaders and to fill every ISR.
 const InSyncWithin = 3 * time.Minute
 
-// RequireNonePending is like Require, but waits until pending returns an empty list.
+// RequireNonePending runs the simulation until pending() returns an empty, non-nil list. It fails the run if
+// that takes longer than limit.
 func (r *Run) RequireNonePending(what string, limit time.Duration, pending func() []string) bool {
 	var last []string
 	step := r.World.Now()
@@ -52,7 +53,8 @@ func (c *Cluster) UnderReplicated() []string {
 	return pending
 }
 
-// differingPartitions lists the partitions whose replicas still differ. All writes must have ended.
+// differingPartitions describes each partition whose replicas still differ. Call it only after all clients
+// have stopped writing.
 func (c *Cluster) differingPartitions() []string {
 	c.r.Monitor.Refresh()
 	pending := []string{}

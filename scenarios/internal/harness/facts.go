@@ -1,7 +1,8 @@
 package harness
 
-// OnFact calls fn for every fact that a node passes to task.Report. fn runs inside the node's task,
-// possibly with locks held, and must not wait or call into the node.
+// OnFact calls fn for every fact, which is a value such as storage.HighWatermarkRaised that a node passes to
+// task.Report for the simulator's checks. fn runs inside the node's task, possibly with locks held, and must
+// not wait or call into the node.
 func (r *Run) OnFact(fn func(s *Server, fact any)) {
 	hooks := r.World.Sched.Hooks()
 	earlier := hooks.Report

@@ -30,7 +30,7 @@ func (r *Run) EnableFault(name string) {
 	}
 }
 
-// planned maps network faults to their names in the fault plan.
+// planned maps network faults to the names under which a fault.Plan injects and counts them.
 var planned = map[simnet.Fault]string{
 	simnet.Partition: "partition", simnet.Clog: "clog", simnet.HalfOpen: "half-open", simnet.Stall: "stalled-reader",
 }

@@ -14,7 +14,8 @@ import (
 type probeState struct {
 	// lastLeader is each partition's latest leader.
 	lastLeader map[string]int32
-	// candidateEpoch is the newest quorum epoch with a candidate, until an election is won.
+	// candidateEpoch is the newest quorum epoch in which a node became a candidate. It is reset when a node wins
+	// an election.
 	candidateEpoch int32
 	// moving is the quorum epoch in which each partition's reassignment began.
 	moving map[string]int32

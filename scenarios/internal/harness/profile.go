@@ -9,7 +9,7 @@ import (
 // Feature is an optional part of a random run.
 type Feature int
 
-// Workloads, and the settings that they need.
+// Each of these features enables a workload, together with the settings that the workload needs.
 const (
 	Traffic Feature = iota // the standard producers and consumers
 	Members
@@ -34,7 +34,7 @@ const (
 	RecordBackup
 	Transactions
 	Groups
-	Streams // needs Groups
+	Streams // streams groups; requires the feature Groups
 	Shares
 	ShareState
 	Security
@@ -48,7 +48,7 @@ const (
 	GroupModel
 	AdminModels
 	LongIdle
-	LongCalm // lets slow timers fire after the faults
+	LongCalm // the run continues for a while after the faults have ended, so that slow timers fire
 
 	// These features take place after the faults. Only runs with a Profile have them.
 	Drills

@@ -23,7 +23,7 @@ type recording struct {
 	stamps     []time.Duration
 	links      []string
 	diskKinds  []simdisk.Fault
-	diskFaults [][]int64 // by node and kind
+	diskFaults [][]int64 // how often each disk fault had fired at the last sample, by node and by index in diskKinds
 	failed     bool
 
 	lastFault   timeline.Entry // the latest fault entry, with its time left zero
@@ -61,7 +61,8 @@ func (c *recording) add(e timeline.Entry) {
 	c.Entries = append(c.Entries, e)
 }
 
-// routineEvents are prefixes of the names of events that are frequent or repeat another event.
+// routineEvents holds the name prefixes of the events that the timeline omits, because they are frequent or
+// repeat another event.
 var routineEvents = []string{
 	"node-state", "log-flushed", "log-created", "peer-", "connection-", "fetcher-failed", "fetch-refused", "authenticated",
 	"follower-began", "group-shard-ended", "txn-shard-ended",

@@ -10,7 +10,7 @@ import (
 	"seedlog/sim/simnet"
 )
 
-// PartKind classifies the parts of a random run.
+// PartKind says whether a [Part] is a fault, a client, a topic or a timing variation.
 type PartKind string
 
 // The kinds of parts.
@@ -81,7 +81,8 @@ type Gate struct {
 	window int
 }
 
-// Gate returns the gate of a part. The name must not depend on which other parts exist.
+// Gate returns the gate of the named [Part], creating it on first use. A [Reduction] identifies parts by name,
+// so the name must stay the same when other parts are removed.
 func (r *Run) Gate(kind PartKind, name string) *Gate {
 	name = r.qualify(name)
 	if g := r.gateByName[name]; g != nil {
@@ -131,7 +132,8 @@ func (g *Gate) Pass() bool {
 	return true
 }
 
-// refresh accounts for what the part has done since its gate was last open.
+// refresh updates the part's count from the callback of CountWith, if there is one. It attributes a fault's
+// new actions to the time window in which the gate was last open.
 func (g *Gate) refresh() {
 	if g.count != nil {
 		g.usage.Count = g.count()
@@ -164,8 +166,9 @@ func (r *Run) StartClient(name string, start func()) bool {
 	return true
 }
 
-// clientStream returns a client's Env.Rand and Env.Enough. Each call of enough() reseeds rng, so that the
-// random choices of the client's next step do not depend on how many retries earlier steps needed.
+// clientStream returns a client's random source (Env.Rand) and the function that tells the client when to stop
+// (Env.Enough). Each call of that function also reseeds rng, so that the random choices of the client's next
+// step do not depend on how many retries earlier steps needed.
 func (r *Run) clientStream(name string, id int) (rng *rand.Rand, enough func() bool) {
 	rng, nextStep := r.World.Sched.Stepped(r.variant(name))
 	return rng, func() bool {
@@ -178,7 +181,8 @@ func (r *Run) clientStream(name string, id int) (rng *rand.Rand, enough func() b
 	}
 }
 
-// FaultSpeedup is what the intervals between faults are divided by.
+// FaultSpeedup returns the factor by which to shorten the intervals between faults: Reduction.Speedup, or 1 if
+// that is not set.
 func (r *Run) FaultSpeedup() int64 {
 	if red := r.Options.Reduction; red != nil {
 		return max(1, red.Speedup)
@@ -228,8 +232,8 @@ func (r *Run) sinceSafetyStart() time.Duration {
 	return r.World.Now().Sub(r.safetyStart)
 }
 
-// reduceNoise removes from the scheduler's and the network's random configurations the timing variations that
-// the run's Reduction leaves out.
+// reduceNoise returns the given scheduler and network configurations, adjusted for the run's Reduction. It
+// turns off the random delaying of tasks and the splitting of writes if the Reduction has removed those parts.
 func (r *Run) reduceNoise(sc sched.Config, drawn simnet.Config) (sched.Config, simnet.Config) {
 	if sc.HoldEvery > 0 && !r.Gate(TimingPart, "held-tasks").Pass() {
 		sc.HoldEvery = 0

@@ -20,12 +20,14 @@ type Options struct {
 	Scenario string
 	// Ops is the target number of client operations. 0 means 500.
 	Ops int
-	// Log, if set, keeps or writes the trace's events. If it is nil, they are only hashed.
+	// Log, if set, receives the events of the run's trace, to keep them or write them out. If Log is nil, the
+	// events only contribute to the trace's hash.
 	Log *trace.Log
 	// Reduction, if set, runs a random scenario with only some of its faults and clients, to narrow down a
 	// failure.
 	Reduction *Reduction
-	// Branches lists the points at which a random scenario is reseeded.
+	// Branches lists the times at which a random scenario is reseeded, to explore another continuation of the same
+	// run.
 	Branches Branches
 	// Schedule, unless it is 0, runs the same faults and clients of a random scenario with other task
 	// orders and latencies.
@@ -70,7 +72,7 @@ type FaultCount struct {
 type Result struct {
 	Seed     uint64
 	Scenario string
-	Draw     string // the seed's choices, for the header of a report
+	Draw     string // describes the setup that was drawn from the seed, for the header of a report
 	Events   uint64
 	Sim      time.Duration
 	Wall     time.Duration

@@ -42,7 +42,8 @@ type Run struct {
 	Broker  *sim.Machine
 	Rec     *client.Recorder
 	Config  *config.Config
-	// Topics are the topics that the standard clients use and the final reader reads.
+	// Topics are the topics that the standard producers and consumers use. They are read back and checked at the
+	// end of the run.
 	Topics []*client.Topic
 	Ops    int
 
@@ -52,12 +53,13 @@ type Run struct {
 	Settings map[string]string
 	// Choices is the random number generator with which a random scenario chooses its setup.
 	Choices *rand.Rand
-	// Description describes what the seed chose, and TopicText what it chose for each topic.
+	// Description is a readable summary of the setup that this seed selected. TopicText has such a summary for
+	// each topic.
 	Description string
 	TopicText   []string
 	Servers     []*Server
 	Cluster     *Cluster         // nil for a single broker
-	Recovery    *oracle.Recovery // the first server's Recovery
+	Recovery    *oracle.Recovery // checks log recovery on the first server
 	BlackBox    *BlackBox        // nil unless UseBlackBox was called
 	SASL        *SASL            // nil unless EnableSASL was called
 	Tiers       *Tiers           // nil without tiered storage
@@ -65,7 +67,8 @@ type Run struct {
 	ClientCount int
 	// Stopping is set when the faults have ended and clients should finish.
 	Stopping bool
-	// Prompt is set if nothing in the run delays a response for long.
+	// Prompt is set if the run has no fault that can delay a response for long. A late response then counts as a
+	// violation.
 	Prompt bool
 	// Focus names a fault that is enabled under every seed. Other faults are then rarer and clients are slower, so
 	// that operations with many steps can complete.
@@ -85,7 +88,8 @@ type Run struct {
 	tap       func(simnet.Write) simnet.Fate
 
 	*shared
-	// prefix and clusterID are the arguments of AddSite. They are empty for the run's first site.
+	// prefix begins the names of this cluster's machines, and clusterID is its ID. Both are set only for an
+	// additional cluster, which AddSite creates.
 	prefix, clusterID string
 }
 
@@ -141,7 +145,7 @@ func execute(s Scenario, o Options, random, record bool) (*Result, *timeline.Tim
 		sc, nc = sched.Calm(), simnet.Calm()
 	}
 	if draw.IntN(2) == 0 {
-		nc = simnet.Calm() // only planned faults disturb the network
+		nc = simnet.Calm() // in half of the runs the network has no random noise, and only injected faults disturb it
 	}
 	if o.Log == nil {
 		o.Log = new(trace.Log)

@@ -11,7 +11,7 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// The users of a run with SASL.
+// The names of the SASL users in a simulation run that has authentication enabled.
 const (
 	NodeUser   = "node"   // nodes log in to each other as this user
 	ClientUser = "client" // clients from Run.Env initially log in as this user
@@ -47,7 +47,7 @@ func (r *Run) EnableSASL(toBrokers, toControllers string) {
 	}
 }
 
-// AddUsers adds users of PLAIN. It must be called before the nodes exist.
+// AddUsers adds SASL/PLAIN users. It must be called before the nodes exist.
 func (s *SASL) AddUsers(users ...string) {
 	s.users = append(s.users, users...)
 	var jaas strings.Builder

@@ -43,12 +43,12 @@ func (r *Run) addServer(name string, dc simdisk.Config, cp sched.ClockParams) *S
 		}
 	})
 	r.Servers, r.allServers = append(r.Servers, s), append(r.allServers, s)
-	s.ID = int32(len(r.Servers)) // each site counts its nodes from 1
+	s.ID = int32(len(r.Servers)) // in a run with several clusters, each numbers its nodes from 1
 	r.Brokers = append(r.Brokers, s.Machine)
 	return s
 }
 
-// RestoreSpace gives the disk its usual size and inodes, and no quota.
+// RestoreSpace resets the disk's capacity and inode limit to their defaults, and removes any quota.
 func (s *Server) RestoreSpace() {
 	s.SpaceLimited = false
 	s.Disk.SetCapacity(DiskBytes)
@@ -135,7 +135,7 @@ func (s *Server) serving() bool {
 	case inc == nil:
 		s.Start()
 		s.WatchReady()
-	case s.Stopping(): // a clean restart was under way
+	case s.Stopping(): // a clean shutdown is in progress; a later call restarts the node
 	case s.Up() && !s.Offline:
 		return s.Ready()
 	default:

@@ -31,7 +31,7 @@ const (
 // readyPoll is the interval for polling a starting server.
 const readyPoll = 5 * time.Millisecond
 
-// WatchReady calls [Server.WatchReady] on every server.
+// WatchReady arranges for each server's recovered logs to be checked as soon as that server is ready.
 func (r *Run) WatchReady() {
 	for _, s := range r.Servers {
 		s.WatchReady()
@@ -42,8 +42,8 @@ func (r *Run) WatchReady() {
 type Driller interface{ Drill(r *Run) }
 
 // Settle ends a run: it heals all faults, requires progress, stops the nodes and verifies the checks. done()
-// must report whether the clients have finished. Settle calls online() after they have, while the nodes still
-// serve.
+// must report whether the clients have finished. Once they have finished, Settle calls online() while the
+// nodes still serve.
 func (r *Run) Settle(done func() bool, online func()) {
 	if r.Aborted() {
 		r.CollectClientFailures()
@@ -108,7 +108,8 @@ func (r *Run) CollectClientFailures() {
 	r.Verdict.Merge(v)
 }
 
-// Heal ends every fault and brings the broker back.
+// Heal ends every fault of the network, the scheduler, the object store and the disks, and resumes paused
+// servers.
 func (r *Run) Heal() {
 	r.World.Net.HealAll()
 	r.World.Net.SetConfig(simnet.Calm())
@@ -194,7 +195,8 @@ func (r *Run) ReportNodeStates() {
 // may still be in flight, and the final reader must see its records. Keep-alive ends the connections of
 // vanished clients. A request may also outlive its connection by a few disk calls.
 func (r *Run) drain() bool {
-	// A corrupted Fetch may ask to wait for days. connections.max.idle.ms bounds that.
+	// Extend the deadline by connections.max.idle.ms. A corrupted Fetch may ask to wait for days, and only that
+	// setting ends such a wait.
 	idle := time.Duration(r.Config.ConnectionsMaxIdleMs) * time.Millisecond
 	if !r.Require("every connection closes", drainWithin+idle, r.withRestarts(r.drained)) {
 		return false
@@ -215,7 +217,8 @@ func (r *Run) AwaitFramesFreed() bool {
 	return !r.Aborted() && held == 0
 }
 
-// drained reports whether no client is connected. Nodes stay connected to each other.
+// drained reports whether no client is connected to any server, and no disk call is still delayed by a fault.
+// It ignores the connections between nodes, which stay open.
 func (r *Run) drained() bool {
 	for _, s := range r.Servers {
 		if s.Disk.Delayed() {
@@ -307,8 +310,8 @@ func (r *Run) StopCleanly() bool {
 	return true
 }
 
-// awaitQuiet waits until no log has been created or deleted for a while. A request whose client
-// has gone may still be on its way to the controller.
+// awaitQuiet waits until no log has been created or deleted for a while. That is needed because a request to
+// create or delete a topic may still be on its way to the controller after its client has gone.
 func (r *Run) awaitQuiet() {
 	quiet := 2 * time.Second
 	if r.Profile.Draws(r.Rand("quiet"), LongCalm, 16) {

@@ -13,7 +13,7 @@ const noisySetupFor = time.Minute
 // lose so much that brokers are fenced faster than the quorum can replicate the fencing records.
 type setupNetwork struct {
 	noisy bool
-	// drawn holds the seed's network configuration while a calm one replaces it.
+	// drawn saves the network configuration that the seed chose, while the fault-free simnet.Calm replaces it.
 	drawn *simnet.Config
 }
 

@@ -45,7 +45,8 @@ func (r *Run) writeTranscript(actor, kind, text string) {
 	}
 }
 
-// compact prints a value without its zero fields. Long strings and bytes are cut.
+// compact formats v for the transcript. It omits fields with zero values, and shortens long strings and byte
+// slices.
 func compact(v any) string {
 	var s strings.Builder
 	printValue(&s, reflect.ValueOf(v), 10)

@@ -39,17 +39,20 @@ func (b *Batch) replay() (err error) {
 	return err
 }
 
-// GroupLog returns the partition that stores a group, or nil.
+// GroupLog returns the partition of __consumer_offsets that stores the group, or nil if that topic does not
+// exist.
 func (l *Ledger) GroupLog(group string) *Log {
 	return l.current(coord.Topic, coord.GroupPartition(l.Metadata.Latest().Image, group))
 }
 
-// TransactionLog returns the partition that stores a transactional id, or nil.
+// TransactionLog returns the partition of __transaction_state that stores the transactional id, or nil if that
+// topic does not exist.
 func (l *Ledger) TransactionLog(id string) *Log {
 	return l.current(coord.TxnTopic, coord.TxnPartition(l.Metadata.Latest().Image, id))
 }
 
-// ShareLog returns the partition that stores a coordinator.ShareKey, or nil.
+// ShareLog returns the partition of __share_group_state that stores the given coordinator.ShareKey, or nil if
+// that topic does not exist.
 func (l *Ledger) ShareLog(key string) *Log {
 	if t := l.Metadata.Latest().Topic(meta.ShareStateTopic); t != nil {
 		return l.Log(t.ID, coord.Partition(key, int32(len(t.Partitions))))

@@ -50,7 +50,8 @@ type Anomalies struct {
 	// OnFork is called for a metadata batch that a majority has synced, but that does not continue the committed
 	// metadata log.
 	OnFork func(*Batch, error)
-	// OnRepairedGap is called for each batch for which [Log.EndsRepairedGap] holds.
+	// OnRepairedGap is called for each empty batch that a repair writes at the end of a gap in a log. See
+	// [Log.EndsRepairedGap].
 	OnRepairedGap func()
 }
 
@@ -124,7 +125,8 @@ func (l *Ledger) OnRename(fn func(s *harness.Server, path string)) {
 // OnMetadata calls fn for each new version of the committed metadata.
 func (l *Ledger) OnMetadata(fn func(v *Version)) { l.onMetadata = append(l.onMetadata, fn) }
 
-// Log returns a partition that the committed metadata has or had, or nil.
+// Log returns the history of a partition, even a deleted one. It returns nil if the committed metadata never
+// had the partition.
 func (l *Ledger) Log(topic meta.UUID, index int32) *Log { return l.logs[logKey{topic, index}] }
 
 // Named returns the given partition of every topic that has ever had this name, oldest first.
@@ -208,7 +210,8 @@ func (l *Ledger) changed(m *sim.Machine, c simdisk.Change) {
 	}
 }
 
-// segment returns the segment that was written, or nil for any other file.
+// Ledger.segment returns the history of the segment file that the disk change c affects. It returns nil if the
+// file is not a segment.
 func (l *Ledger) segment(s *harness.Server, c simdisk.Change) *segment {
 	seg := l.files[c.File]
 	if seg != nil || !strings.Contains(oracle.Base(c.Path), ".log") {

@@ -91,7 +91,7 @@ type replica struct {
 
 // Tip is the end of a node's log at some moment while the node was leader.
 type Tip struct {
-	// Batch is the last one, or nil if there is none.
+	// Batch is the last batch in the node's log, or nil if the log has none.
 	Batch *Batch
 	End   int64
 	event uint64
@@ -127,7 +127,7 @@ func (l *Log) Tips(node int32, since uint64) []Tip {
 	return tips[max(0, n-1):]
 }
 
-// Tip returns the end of a node's log when it last led.
+// Tip returns the end of a node's log as of the last moment at which the node was leader.
 func (l *Log) Tip(node int32) Tip {
 	if tips := l.replica(node).tips; len(tips) > 0 {
 		return tips[len(tips)-1]
@@ -162,7 +162,8 @@ func (l *Log) EndOf(node int32, end int64) *Batch {
 	return nil
 }
 
-// wrote notes a write, and reports whether the node had not written the batch before.
+// wrote records that a node has written a batch to its disk. It returns the corresponding Batch, and whether
+// the node wrote that batch for the first time.
 func (l *Log) wrote(node int32, stored *logfile.Batch, w *sim.World) (b *Batch, first bool) {
 	r, end := l.replica(node), stored.Last+1
 	if b = l.Find(stored.Epoch, stored.Last); b == nil {
@@ -217,7 +218,7 @@ func (l *Log) Rule(epoch int32) Rule {
 // WrittenBy reports whether a node has written the batch.
 func (b *Batch) WrittenBy(node int32) bool { return b.written.has(node) }
 
-// HeldBy reports whether a node has had the batch in its log, or a later one that follows from it.
+// HeldBy reports whether a node has ever written b, or a later batch that leads back to b through Prev.
 func (b *Batch) HeldBy(node int32) bool { return b.held.has(node) }
 
 // DurableOn reports whether a node has synced b and all earlier batches that it wrote, back to the log start.

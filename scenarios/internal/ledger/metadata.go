@@ -43,7 +43,7 @@ type Version struct {
 	*meta.Image
 	Delta  *meta.Delta
 	Voters []cluster.Voter
-	// Batch is nil in the first version.
+	// Batch is the batch that produced this version. It is nil in the first, empty version.
 	Batch *Batch
 	// Event is the trace event number at which the batch was committed, and Time is the simulated time of the
 	// commit.
@@ -110,7 +110,7 @@ func (m *Metadata) Voters(after *Batch) []cluster.Voter {
 func Folder(s *harness.Server) string { return metadataDir(s) + "/" + oracle.MetadataDir }
 
 func metadataDir(s *harness.Server) string {
-	if s.Config == nil { // the node is being formatted
+	if s.Config == nil { // a node has no parsed configuration yet while its storage is being formatted
 		return s.Recovery.LogDirs[0]
 	}
 	return s.Config.MetadataLogDir
@@ -135,8 +135,8 @@ func (m *Metadata) Election(s *harness.Server) Election {
 	return e
 }
 
-// InEpochSince reports whether a node may still have been in epoch at the given trace event, because it had
-// not durably stored a higher one.
+// InEpochSince reports whether a node may still have been in the given epoch at the given trace event number.
+// That is the case unless the node had durably stored a higher epoch before that event.
 func (m *Metadata) InEpochSince(node, epoch int32, event uint64) bool {
 	return !slices.ContainsFunc(m.elections[node], func(e Election) bool { return e.Epoch > epoch && e.since < event })
 }
@@ -154,7 +154,8 @@ func (m *Metadata) Voted(voter cluster.Voter, epoch, candidate int32) bool {
 	return ok && vote == candidate
 }
 
-// appended records a batch that the quorum's leader has written.
+// appended is called when the quorum's leader has written the batch b. It links b to its predecessor, and
+// records the voter set that is in force after b.
 func (m *Metadata) appended(b *Batch) {
 	for _, v := range slices.Backward(m.Versions[1:]) {
 		if v.Batch.Last+1 == b.Base && b.Epoch >= m.Latest().Epoch {
@@ -183,7 +184,7 @@ func (m *Metadata) synced(s *harness.Server, b *Batch) {
 	m.advance(b.Epoch)
 }
 
-// advance commits what a majority has synced in an epoch.
+// advance marks as committed the batches that a majority of the voters has synced in the given epoch.
 func (m *Metadata) advance(epoch int32) {
 	voters := m.voters[m.newest[epoch]]
 	var ends []*Batch
@@ -238,8 +239,8 @@ func (m *Metadata) records(b *Batch) (records []meta.Record) {
 	return records
 }
 
-// follow updates each Log's leader epochs (Term) and commit settings (Rule) from a new version of the
-// metadata.
+// follow applies v, a newly committed version of the metadata, to the Log of each partition. It updates the
+// Log's leader epochs (see Term) and the settings that decide when its records are committed (see Rule).
 func (l *Ledger) follow(v *Version) {
 	if len(v.Delta.Configs) > 0 {
 		clear(l.settings)
@@ -281,7 +282,7 @@ func (l *Ledger) updateRules(v *Version, topic *meta.Topic) {
 	settings, ok := l.settings[topic.ID]
 	if !ok {
 		settings = Settings(l.r.Servers[0], v.Image).Topic(v.Config(meta.TopicResource, topic.Name).Map())
-		for _, s := range l.r.Servers[1:] { // a broker can have its own default
+		for _, s := range l.r.Servers[1:] { // each broker can have its own defaults for these two delays, so use the longest
 			own := Settings(s, v.Image).Topic(v.Config(meta.TopicResource, topic.Name).Map())
 			settings.FlushMs, settings.FileDeleteDelayMs = max(settings.FlushMs, own.FlushMs), max(settings.FileDeleteDelayMs, own.FileDeleteDelayMs)
 		}

@@ -11,8 +11,8 @@ func (b *Batch) Inherit(node int32) {
 	}
 }
 
-// EndsTransactionOf reports whether b is the marker that ends the transaction of the given data batch: the
-// first marker of that producer after it, in some leader's log.
+// EndsTransactionOf reports whether b is the marker that ends the transaction of the given data batch. That is
+// so if, in the log that leads up to b, b is the producer's first marker after the data batch.
 func (b *Batch) EndsTransactionOf(data *Batch) bool {
 	if !b.IsControl() || b.ProducerID != data.ProducerID {
 		return false

@@ -12,8 +12,9 @@ import (
 type Deleter struct {
 	*Client
 	Partition
-	// unconfirmed is the connection on which the last deletion was acknowledged, until a fetch succeeds on it. The
-	// fetch confirms the broker's leader epoch, and the client ignores older leaders from then on.
+	// unconfirmed is the connection on which the last deletion was acknowledged. It is reset to nil once a fetch
+	// succeeds on that connection. That fetch confirms the broker's leader epoch, so the client then ignores older
+	// leaders, which may still have the deleted records.
 	unconfirmed *client.Conn
 }
 

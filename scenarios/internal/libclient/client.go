@@ -47,9 +47,11 @@ type Client struct {
 	Env     client.Env
 	Library *Library
 	History *History
-	// Name differs between the instances on one machine.
+	// Name identifies this client instance. Unlike Env.Name, it differs between the instances that run on one
+	// machine.
 	Name string
-	// Settled is set if the faults are over, so that no replaced leader or coordinator can answer.
+	// Settled is set if the faults are over. The client can then assume that no response comes from a former
+	// leader or coordinator with stale state.
 	Settled bool
 
 	conns        map[string]*client.Conn
@@ -89,7 +91,8 @@ func (c *Client) end(op *contract.Op, ok bool) bool {
 	return ok
 }
 
-// record adds an operation that has succeeded.
+// record adds an operation that has already succeeded to the history. The caller sets op.Call to the time at
+// which the operation began.
 func (c *Client) record(op contract.Op) {
 	added := c.begin(op)
 	added.Call = op.Call
@@ -149,7 +152,8 @@ func (c *Client) call(t *task.T, to destination, req kmsg.Request) (kmsg.Respons
 	}
 }
 
-// try sends a request once.
+// try sends a request once, and returns the response together with c.Library's reaction to it, such as a
+// retry.
 func (c *Client) try(t *task.T, to destination, req kmsg.Request) (kmsg.Response, reaction) {
 	if c.conns == nil {
 		c.conns, c.coordinators = map[string]*client.Conn{}, map[coordinator]string{}

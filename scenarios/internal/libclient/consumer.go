@@ -24,7 +24,8 @@ type Cursor struct {
 	ReadCommitted bool
 	// epoch is the leader epoch that goes with Offset. The client ignores older leaders.
 	epoch int32
-	// consumed is set if the position comes from a fetch or a commit. Only such a position is validated.
+	// consumed is set if the position comes from a fetch or a committed offset, and not from Seek. Only then does
+	// the client check for log truncation after a leader change.
 	consumed bool
 	// validatedIn is the epoch of the last leader that has confirmed the position.
 	validatedIn int32
@@ -157,7 +158,8 @@ func (c *Client) fetch(t *task.T, at *Cursor, replica string) ([]contract.Record
 	return records, r
 }
 
-// advance moves the cursor over a response, and returns the records for the application.
+// advance moves the cursor past the batches in a Fetch response, and returns the records that the application
+// may see. The second result is false if the response has a corrupt batch.
 func (at *Cursor) advance(p *kmsg.FetchResponseTopicPartition) (out []contract.Record, intact bool) {
 	batches, end, _ := logfile.Scan(p.RecordBatches)
 	aborted := p.AbortedTransactions

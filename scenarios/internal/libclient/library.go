@@ -26,13 +26,14 @@ const (
 	// bump increments the producer epoch. A transactional producer aborts its transaction first. An idempotent
 	// producer resends its batches.
 	bump
-	// sequence handles an out-of-order error: it stands for the Library's nextOutOfOrder or laterOutOfOrder.
+	// sequence is a placeholder for the reaction to OUT_OF_ORDER_SEQUENCE_NUMBER. The producer replaces it with
+	// Library.nextOutOfOrder or Library.laterOutOfOrder, depending on the batch.
 	sequence
 	// reset moves a consumer to the end of the log.
 	reset
 	// rejoin joins the group again.
 	rejoin
-	// fatal ends the client, or is an exception that applications do not expect.
+	// fatal means that the client becomes unusable, or throws an exception that applications do not expect.
 	fatal
 )
 
@@ -50,7 +51,7 @@ type rules struct {
 // Library is the behavior of one client library.
 type Library struct {
 	Name string
-	// ReadCommitted is the default isolation level.
+	// ReadCommitted is set if the library's default isolation level is read_committed.
 	ReadCommitted bool
 	apis          map[kmsg.Key]rules
 	// protocol1 is set if transactions use protocol version 1.

@@ -74,7 +74,7 @@ func (l *link) request(batches []*batch) *kmsg.ProduceRequest {
 	p := l.p
 	req := &kmsg.ProduceRequest{Version: p.Library.apis[kmsg.Produce].version, Acks: -1, TimeoutMillis: int32(p.Env.RequestTimeout.Milliseconds())}
 	if p.Library.drains {
-		req.TimeoutMillis /= 2 // librdkafka's default request.timeout.ms is half of its socket.timeout.ms
+		req.TimeoutMillis /= 2 // imitate librdkafka, whose Produce timeout (request.timeout.ms) defaults to half of its socket.timeout.ms
 	}
 	for _, b := range batches {
 		q := b.queue

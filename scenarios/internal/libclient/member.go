@@ -72,7 +72,7 @@ func (m *Member) Heartbeat(t *task.T) bool {
 	return r != rejoin && r != fatal
 }
 
-// Commit commits a position.
+// Commit commits the cursor's offset for the member's group, and reports whether the commit succeeded.
 func (m *Member) Commit(t *task.T, at *Cursor) bool {
 	op := m.begin(contract.Op{Kind: contract.Commit, Group: m.Group, Partition: at.String(), Offset: at.Offset})
 	_, r := m.call(t, m.groupCoordinator(m.Group), &kmsg.OffsetCommitRequest{
@@ -96,8 +96,9 @@ func (c *Client) endCommit(op *contract.Op, ok bool) bool {
 	return c.end(op, ok)
 }
 
-// Committed returns a group's committed position, with offset -1 if it has none. If c also commits offsets, it
-// must use the same group for all commits and reads.
+// Committed returns a group's committed position, with offset -1 if the group has none. A Client that also
+// commits offsets must use one group for all commits and reads, because it remembers the time of its last
+// commit but not the group.
 func (c *Client) Committed(t *task.T, group string, p Partition) (at *Cursor, ok bool) {
 	op := contract.Op{Kind: contract.Committed, Call: c.History.Now(), Group: group, Partition: p.String(), Current: c.Settled}
 	resp, r := c.call(t, c.groupCoordinator(group), &kmsg.OffsetFetchRequest{RequireStable: true, Groups: []kmsg.OffsetFetchRequestGroup{{

@@ -31,7 +31,7 @@ type Producer struct {
 	finished *task.Signal
 }
 
-// Start gets a producer ID. It reports whether the producer is alive.
+// Start obtains a producer ID. It reports whether that succeeded, so that the producer can be used.
 func (p *Producer) Start(t *task.T) bool {
 	p.identity, p.links, p.finished = identity{-1, -1}, map[string]*link{}, task.NewSignal(t.Runtime(), "producer")
 	t.Go("metadata", p.refresh)
@@ -59,7 +59,8 @@ func (p *Producer) init(t *task.T) bool {
 	return r == succeed
 }
 
-// refresh finds the leaders of waiting batches, and sends those whose backoff has ended.
+// refresh periodically looks up the leaders of the partitions that have queued batches, and sends the batches
+// whose retry backoff has ended.
 func (p *Producer) refresh(t *task.T) {
 	for p.Alive() && t.Sleep(t.Now().Add(backoff/2)) {
 		for _, q := range p.queues {
@@ -174,8 +175,8 @@ func (p *Producer) dispatch(t *task.T) {
 	}
 }
 
-// purge fails the queued batches of a failed transaction. The Java client keeps retrying those that it has
-// already sent.
+// purge fails the batches of a failed transaction that are not in flight. When it imitates the Java client, it
+// spares the batches that have been sent before, because that client keeps retrying them.
 func (p *Producer) purge() {
 	for _, q := range p.queues {
 		for _, b := range slices.Clone(q.batches) {

@@ -41,7 +41,8 @@ type queue struct {
 	// next is the sequence number for the next new batch. acknowledged is the sequence number just after the last
 	// acknowledged batch.
 	next, acknowledged int32
-	// draining is set from a failure until the next batch is sent.
+	// draining is set when a batch fails, and cleared when the next one is sent. While it is set, a librdkafka
+	// producer sends nothing until all its batches in flight have their responses.
 	draining bool
 }
 
@@ -60,7 +61,8 @@ func (q *queue) ready(l *Library, current identity, now clock.Instant) *batch {
 	if i < 0 || q.batches[i].retryAt > now {
 		return nil
 	}
-	// Java retries only the oldest batch, and finishes the batches of an old epoch before it begins the new one.
+	// The Java producer retries a batch only if it is the partition's oldest, and finishes the batches of an old
+	// producer epoch before it sends any in the new one. l.drains selects librdkafka's rule instead.
 	waits := i > 0 && (q.batches[i].sequence >= 0 || q.identity != current)
 	if l.drains {
 		waits = q.inFlight() >= inFlightMax || q.draining && q.inFlight() > 0
@@ -83,7 +85,8 @@ func (q *queue) take(b *batch, l *Library, current identity) {
 	b.inFlight, b.renumbered, q.draining = true, false, false
 }
 
-// restart numbers the batches again from 0, in a new epoch.
+// restart switches the queue to the given producer ID and epoch, and gives the batches that were already sent
+// new sequence numbers, starting from 0.
 func (q *queue) restart(current identity) {
 	q.identity, q.acknowledged = current, 0
 	q.renumber(q.batches, 0)

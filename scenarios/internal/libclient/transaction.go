@@ -26,7 +26,8 @@ func (p *Producer) txnCoordinator() destination {
 	return p.coordinator(coordinator{1, p.TransactionalID})
 }
 
-// Begin begins a transaction.
+// Begin starts a transaction with the given name. It only changes the producer's local state, and sends no
+// request.
 func (p *Producer) Begin(name string) {
 	p.txn = transaction{name: name}
 	p.fencing.Call, p.fencing.Timeout = p.History.Now(), p.TxnTimeout-ClockSkew
@@ -83,8 +84,8 @@ func (p *Producer) Commit(t *task.T) bool {
 	return p.end(op, !p.txn.failed && p.endTxn(t, true))
 }
 
-// Abort aborts the transaction, and discards the batches that have not been sent. If the abort fails, the
-// producer dies.
+// Abort aborts the transaction, and discards the batches that have not been sent. If the abort fails and no
+// epoch bump can recover from that, the producer enters a fatal error state.
 func (p *Producer) Abort(t *task.T) {
 	op := p.begin(contract.Op{Kind: contract.AbortTxn, Txn: p.txn.name})
 	p.txn.failed = true

@@ -9,8 +9,8 @@ import (
 	"seedlog/sim/simnet"
 )
 
-// clonedNode starts a copy of each running node in turn. Each copy must exit. The nodes include the quorum's
-// leader, the other voters and a broker.
+// clonedNode starts a clone of each running node in turn, with the same node ID and a copy of its data. Each
+// clone must exit. The cloned nodes include the quorum's leader, the other voters and a broker.
 func clonedNode(w *world) {
 	nodes := w.cluster(4)
 	w.create("orders", nodes...)

@@ -79,7 +79,7 @@ func divergedQuorum(w *world) {
 
 func outvotedSurvivor(w *world) {
 	survivors, others := w.loseMajority()
-	if w.rng.IntN(2) == 0 { // at first only a broker knows of the committed records
+	if w.rng.IntN(2) == 0 { // start the surviving voter last, so that at first only the surviving broker knows of the committed metadata
 		w.boot(survivors[1], others[0])
 		w.Run(nil, 5*time.Second)
 		w.boot(others[1])
@@ -106,7 +106,7 @@ func emptiedVoter(w *world) {
 	default:
 		w.empty(emptied)
 	}
-	for range 2 { // a restart must not make the emptied node a full voter
+	for range 2 { // the emptied node's vote must not elect the lagging node, not even after the emptied node restarts
 		w.boot(emptied, lagging)
 		w.Run(nil, 15*time.Second)
 		w.must(!lagging.Ready(), "a leader without the committed metadata was elected")
@@ -134,14 +134,14 @@ func wrongMetadataLog(w *world) {
 	m.settings["metadata.log.dir"] = "/data"
 
 	m.restore(metadataLog, nil)
-	m.Disk.RemoveFile("/data/metadata-history") // earlier releases did not write this file
+	m.Disk.RemoveFile("/data/metadata-history") // imitate data of an earlier release, which had no such record of the committed metadata
 	w.requireExit(m, "has no records")
 	m.restore("/data", current)
 	w.serves("orders", m)
 	w.Run(nil, time.Second)
 	m.Kill()
 
-	m.restore("/data", current) // only the other directory shows that the metadata log is stale
+	m.restore("/data", current) // roll back all of /data; only the metadata-history file in /new now shows that the metadata log is stale
 	w.requireExit(m, "were committed")
 	m.restore(metadataLog, old)
 	w.requireExit(m, "quorum recover")

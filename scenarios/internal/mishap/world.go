@@ -190,7 +190,8 @@ func (w *world) do(work func(*task.T, *peer.Client)) {
 	w.must(w.Run(func() bool { return done }, time.Minute), "a client does not finish")
 }
 
-// create creates a topic, and returns as soon as its replicas have their folders.
+// create creates a topic with one partition on the given nodes. It returns as soon as each of them serves
+// metadata that has the topic, by which time the node has created the partition's folder.
 func (w *world) create(topic string, replicas ...*machine) {
 	assignment := make([]kmsg.CreateTopicsRequestTopicReplicaAssignment, 1)
 	for _, m := range replicas {

@@ -59,7 +59,8 @@ func (c *Client) Administer(topics []*client.Topic) {
 	}
 }
 
-// alter sets or deletes a configuration.
+// alter changes setting s of the named topic or broker to a random one of its values. One time in three, it
+// deletes the setting instead.
 func (c *conn) alter(kind kmsg.ConfigResourceType, name string, s setting) {
 	change := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: s.name, Value: kmsg.StringPtr(pick(c.Rand, s.values...))}
 	if c.Rand.IntN(3) == 0 {

@@ -31,7 +31,8 @@ func (v *logView) manyWaiters() {
 	}
 }
 
-// pipelined sends several fetches before it reads a response. Each must get its own batch.
+// pipelined sends several Fetch requests on one connection before it reads any response. Each response must
+// contain the batch that its request asked for.
 func (v *logView) pipelined() {
 	wanted := make([]logfile.Batch, 2+v.Rand.IntN(4))
 	for i := range wanted {
@@ -51,7 +52,8 @@ func (v *logView) pipelined() {
 	}
 }
 
-// allPartitions checks that only the first batch of a response may exceed max_bytes (KIP-74).
+// allPartitions fetches all partitions of the topic in one request with a small max_bytes. It checks that only
+// the first batch of the response exceeds that limit (KIP-74).
 func (v *logView) allPartitions() {
 	req := v.fetchRequest(v.start)
 	req.MaxBytes = 1 + v.Rand.Int32N(2000)

@@ -1,6 +1,7 @@
-// Package model holds clients that know what each response must be. They send random valid and
-// invalid requests, in every version, while faults go on. When a fault makes the outcome of a request
-// unknown they drop what they knew and start again, so a fault never causes a false report.
+// Package model holds clients that predict each response from their own model of the broker's state. They send
+// random valid and invalid requests, in every API version, while faults are injected. When a fault makes the
+// outcome of a request unknown, a client discards its model and starts again, so a fault never causes a false
+// report.
 package model
 
 import (
@@ -19,7 +20,7 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// Client is what the model clients share.
+// Client holds the fields and helper methods that all of this package's clients have in common.
 type Client struct {
 	client.Env
 	Run *harness.Run
@@ -40,7 +41,8 @@ func (c *Client) dial(addr string) *conn {
 
 func (c *Client) dialAny() *conn { return c.dial(pick(c.Rand, c.Run.Servers...).Addr()) }
 
-// dialLeader connects to the leader of a partition by the committed metadata, or to any broker.
+// dialLeader connects to the broker that leads the partition according to the committed metadata. If no leader
+// is known, it connects to any broker.
 func (c *Client) dialLeader(topic *client.Topic, index int32) *conn {
 	if m := c.Run.Monitor; m != nil {
 		if p := m.Quorum.State.Find(topic.ID, index); p != nil && p.Leader > 0 {
@@ -63,7 +65,7 @@ func (c *conn) send(req kmsg.Request) {
 	}
 }
 
-// receive returns the next response, or nil.
+// receive returns the next response, or nil if the connection has failed or the request times out.
 func (c *conn) receive() kmsg.Response {
 	if c.c == nil {
 		return nil
@@ -79,7 +81,7 @@ func (c *conn) receive() kmsg.Response {
 	return resp
 }
 
-// call returns the response to a request, or nil.
+// call sends req and returns its response, or nil if none arrives.
 func (c *conn) call(req kmsg.Request) kmsg.Response {
 	c.send(req)
 	return c.receive()
@@ -88,13 +90,13 @@ func (c *conn) call(req kmsg.Request) kmsg.Response {
 // noResponse stands for the error code of a response that did not arrive.
 const noResponse int16 = math.MinInt16
 
-// version draws a request version.
+// version returns a random request version in the range [oldest, newest].
 func (c *Client) version(oldest, newest int16) int16 {
 	return oldest + int16(c.Rand.IntN(int(newest-oldest)+1))
 }
 
-// pause sleeps for a random time of up to d, or up to d/4 in a run with a harness.Profile. It reports whether
-// the client should go on.
+// pause sleeps for a random time of up to d, or up to d/4 in a run that concentrates on one subsystem
+// (harness.Profile). It reports whether the client should go on.
 func (c *Client) pause(d time.Duration) bool {
 	if c.Run.Profile != nil {
 		d /= 4
@@ -114,11 +116,11 @@ func is(code int16, errs ...*kerr.Error) bool {
 	return slices.ContainsFunc(errs, func(e *kerr.Error) bool { return e.Code == code })
 }
 
-// now returns the number of trace events so far.
+// now returns the current logical time, which is the number of trace events so far.
 func (c *Client) now() uint64 { return c.Run.World.Trace.Count() }
 
-// lostSince reports whether a topic has had a permitted data loss since the trace event count was events (see
-// [Client.now]).
+// lostSince reports whether a topic has lost records for a permitted reason, such as an unclean election,
+// since the given time. That time is an earlier result of [Client.now].
 func (c *Client) lostSince(topic *client.Topic, events uint64) bool {
 	return c.Run.LostSince(topic.Name, events)
 }

@@ -19,7 +19,8 @@ import (
 
 var anonymous = client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}
 
-// extremeWriter writes valid batches of extreme shapes to partition 0 of a topic of its own.
+// extremeWriter writes valid batches with extreme sizes, record counts and timestamps. It uses partition 0 of
+// a topic that is dedicated to this check.
 type extremeWriter struct {
 	*Client
 	topic *client.Topic
@@ -68,7 +69,8 @@ func (w *extremeWriter) size(most int) int {
 	return int(harness.LogUniform(w.Rand, 1, int64(max(most, 1))))
 }
 
-// content randomly returns nil, an empty slice, or a slice no longer than its argument.
+// content returns, at random, nil, an empty slice, or a slice of random length. The argument is the maximum
+// length.
 func (w *extremeWriter) content(most int) []byte {
 	return pick(w.Rand, nil, []byte{}, bytes.Repeat([]byte{byte(w.Rand.Uint32())}, w.size(most)))
 }
@@ -146,7 +148,7 @@ func (w *extremeWriter) readBack(sent extremeBatch) {
 	req.Topics[0].Partitions[0].PartitionMaxBytes = pick[int32](w.Rand, 0, 1, 1000)
 	got := v.fetch(req)
 	batches, _, _ := logfile.Scan(got.RecordBatches)
-	unread := got.ErrorCode != 0 || got.HighWatermark <= sent.offset // a new leader's high watermark may lag
+	unread := got.ErrorCode != 0 || got.HighWatermark <= sent.offset // the batch may not be readable yet, because a new leader's high watermark can lag
 	if unread || v.downloading(req.Topics[0].Partitions[0].FetchOffset, &got) || w.compacted && (len(batches) == 0 || batches[0].Base != sent.offset) {
 		return
 	}

@@ -26,8 +26,9 @@ type group struct {
 	leader            string
 	offset            int64 // the last committed offset, or -1
 	topic             string
-	// began is the number of trace events at the start. loads is the number of coordinator loads when the group's
-	// state was last known.
+	// began is the number of trace events when the test of this group started. loads is the result of
+	// coordinatorLoads when the group's state was last known, or -1 if the state must survive a reload of the
+	// coordinator.
 	began uint64
 	loads int64
 	// lost is set once the model no longer knows the group's state.
@@ -99,7 +100,8 @@ func (g *group) expect(code int16, want *kerr.Error, what string) bool {
 	return g.must(kerr.TypedErrorForCode(code) == want, checker.GenerationsIncrease, "%s returns %s, want %v", what, client.CodeName(code), want)
 }
 
-// retried repeats a request while the coordinator restarts: a stable group must survive that.
+// retried sends a request for member m, and returns its error code. While the coordinator is unavailable, it
+// reconnects and resends the request, because a stable group must survive a restart of its coordinator.
 func (g *group) retried(m *member, request func(*member, int32) int16, generation int32) int16 {
 	code := request(m, generation)
 	for unavailable(code) && g.known() && g.rest(g.session/4) {
@@ -118,7 +120,7 @@ func (g *group) renew(m *member, byCommit bool) {
 	}
 }
 
-// idle keeps the group stable for longer than a session.
+// idle renews every member's session for longer than the session timeout, and checks that no rebalance starts.
 func (g *group) idle() {
 	byCommit := g.Rand.IntN(3) == 0
 	for i := 0; i < 5 && !g.lost && g.rest(g.session*2/3); i++ {
@@ -163,7 +165,8 @@ func (g *group) add() {
 	g.rebalance(m, 0)
 }
 
-// drop takes a member out of the model, unless it is the only one.
+// drop removes a random member from the model and returns it, without telling the coordinator. It returns nil
+// if the group has only one member.
 func (g *group) drop() *member {
 	if len(g.members) == 1 {
 		return nil
@@ -202,7 +205,8 @@ func (g *group) rejoin() {
 	g.rebalance(m, 0)
 }
 
-// restartStatic replaces a static member, which keeps its assignment without a rebalance (KIP-345).
+// restartStatic imitates the restart of a static member by joining again without a member ID. The member must
+// keep its assignment, and no rebalance may start (KIP-345).
 func (g *group) restartStatic() {
 	m := pick(g.Rand, g.members...)
 	if m.instance == nil {

@@ -20,7 +20,8 @@ func (g *group) findCoordinator() bool {
 	return g.coordinator != ""
 }
 
-// versionFor draws a version. A static member needs one that has the instance id.
+// versionFor returns a random request version between oldest and newest. For a static member, the lower bound
+// is the static argument: the first version that carries the group instance ID.
 func (m *member) versionFor(oldest, static, newest int16) int16 {
 	if m.instance != nil {
 		oldest = static
@@ -108,7 +109,8 @@ func (g *group) commit(m *member, generation int32) int16 {
 	return code
 }
 
-// fetchOffset checks that the offset of a live group is the last one that was accepted.
+// fetchOffset checks that OffsetFetch on a live group returns the offset of the last commit that the
+// coordinator accepted.
 func (g *group) fetchOffset() {
 	req := &kmsg.OffsetFetchRequest{
 		Version: g.version(1, 9), Group: g.name, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: g.topic, Partitions: []int32{0}}},

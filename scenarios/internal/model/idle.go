@@ -11,7 +11,8 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// dialCoordinator connects to the coordinator of a group, or to any broker.
+// dialCoordinator connects to the coordinator of a group. If FindCoordinator fails, it returns a connection to
+// an arbitrary broker instead.
 func (c *Client) dialCoordinator(group string) *conn {
 	first := c.dialAny()
 	resp, ok := first.call(&kmsg.FindCoordinatorRequest{Version: c.version(0, 3), CoordinatorKey: group}).(*kmsg.FindCoordinatorResponse)

@@ -44,7 +44,8 @@ func (w *extremeWriter) writeMangled() {
 	}
 }
 
-// unsetMaxTimestamp leaves it to the broker to find the largest timestamp, as some clients do.
+// unsetMaxTimestamp sets the maximum timestamp in a batch's header to -1, as some clients do. The broker must
+// then read the records to find it.
 func unsetMaxTimestamp(batch []byte) {
 	binary.BigEndian.PutUint64(batch[35:], math.MaxUint64)
 	client.Seal(batch)

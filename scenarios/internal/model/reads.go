@@ -24,7 +24,7 @@ type logView struct {
 	index, epoch         int32
 	start, highWatermark int64
 	batches              []logfile.Batch
-	// records are those from the log start on.
+	// records holds the records of v.batches that are at or above the log start offset.
 	records []logfile.Record
 }
 
@@ -106,7 +106,8 @@ func (v *logView) read() bool {
 
 func (v *logView) name() string { return fmt.Sprintf("%s-%d", v.topic.Name, v.index) }
 
-// failf reports a violation, unless the view has become outdated.
+// failf reports a violation, unless the view is outdated because the leader epoch or the log start offset has
+// changed.
 func (v *logView) failf(invariant, format string, args ...any) {
 	if now := v.listOffset(-2, v.epoch); now.ErrorCode == 0 && now.Offset == v.start {
 		v.Rec.Failf(invariant, v.name(), "%s (%s leads in epoch %d, log start %d)", fmt.Sprintf(format, args...), v.addr, v.epoch, v.start)

@@ -30,7 +30,8 @@ func (v *logView) server() *harness.Server {
 	return v.Run.Servers[slices.IndexFunc(v.Run.Servers, func(s *harness.Server) bool { return s.Addr() == v.addr })]
 }
 
-// tierBorders compares ListOffsets -4, -5 and -6 with each other and with the manifest (KIP-1005, KIP-1023).
+// tierBorders asks ListOffsets for earliestLocal, latestTiered and earliestPending (KIP-1005, KIP-1023). It
+// checks the three offsets against each other and against the remote log's manifest.
 func (v *logView) tierBorders() {
 	before, stable := v.server().TieringInForce(v.topic.Name)
 	local, last, pending := v.listOffset(earliestLocal, v.epoch), v.listOffset(latestTiered, v.epoch), v.listOffset(earliestPending, v.epoch)
@@ -75,8 +76,9 @@ func (c *Client) CheckTiers(topics []*client.Topic) {
 	}
 }
 
-// AppendAndRead appends a record to partition 0 with acks=all, and fetches from its log start. It returns how
-// long the Produce took and the code of the Fetch. It reports false if the leader has changed.
+// AppendAndRead appends a record to partition 0 with acks=all, and then fetches from the log start offset. It
+// returns the duration of the Produce and the error code of the Fetch. The last result is false if ListOffsets
+// or Produce returned an error code, as they do after a leader change.
 func (c *Client) AppendAndRead(topic *client.Topic) (took time.Duration, code int16, ok bool) {
 	v := &logView{conn: c.dialLeader(topic, 0), topic: topic, epoch: -1}
 	defer v.close()

@@ -23,8 +23,8 @@ type topicModel struct {
 	name       string
 	replicas   int
 	partitions int32               // the highest count requested
-	values     map[string][]string // by setting
-	listed     int                 // entries appended to listSetting
+	values     map[string][]string // every value that was requested, by setting name
+	listed     int                 // the number of entries that appendToList has asked to append
 	// reassigned is set once an operator has reassigned one of the topic's partitions. During a reassignment, a
 	// partition has extra replicas.
 	reassigned bool

@@ -25,12 +25,12 @@ type writer struct {
 	spec client.BatchSpec
 	// acked are the batches of this producer epoch, the oldest first.
 	acked []written
-	// began is the number of trace events when the producer was created. A permitted data loss after that event
-	// may have removed the producer's batches.
+	// began is the position in the simulation's trace at which the producer was created. If a fault was allowed to
+	// destroy records after that point, the producer's batches may be gone.
 	began uint64
 }
 
-// timestampSpreadMs is how far the timestamps of new records lie in the past.
+// timestampSpreadMs is the maximum age of a new record's timestamp. Each record gets a random age below it.
 const timestampSpreadMs = 1000
 
 // written is an acknowledged batch.
@@ -81,7 +81,7 @@ func (w *writer) failf(invariant, format string, args ...any) {
 	w.acked = nil
 }
 
-// batch encodes n records whose timestamps go up and down.
+// batch encodes a batch of n records with random timestamps, which are not in order.
 func (w *writer) batch(spec client.BatchSpec, n int32) []byte {
 	records := make([]client.Record, n)
 	for i := range records {
@@ -124,7 +124,7 @@ func (w *writer) knowsProducer() bool {
 func (w *writer) next() {
 	n := 1 + w.Rand.Int32N(3)
 	batch := w.batch(w.spec, n)
-	if w.Rand.IntN(4) == 0 { // the broker must correct a wrong largest timestamp
+	if w.Rand.IntN(4) == 0 { // sometimes put a wrong MaxTimestamp into the batch header, which the broker must correct
 		binary.BigEndian.PutUint64(batch[35:], uint64(w.T.UnixMilli()-2000))
 		client.Seal(batch)
 	}

@@ -5,7 +5,8 @@ import (
 	"seedlog/checker/store"
 )
 
-// Archive returns what compaction, repairs and operators have removed from a partition.
+// Archive returns the partition's archive, creating it if necessary. The archive keeps the batches that
+// compaction, repairs and operators have removed.
 func (r *Oracle) Archive(partition string) *store.Archive {
 	if r.archives[partition] == nil {
 		r.archives[partition] = store.NewArchive()

@@ -99,7 +99,7 @@ func (g *Recovery) checkAfterRecovery() {
 		rec, after := g.expected[path], g.ParseLogs(path)
 		if rec.Corrupt != "" {
 			g.r.Verdict.Merge(rec.CheckUntouched(after))
-		} else if !g.s.Offline { // a directory that failed meanwhile was perhaps not recovered
+		} else if !g.s.Offline { // recovery may not have finished if a log directory went offline
 			g.r.Verdict.Merge(rec.CheckTail(after))
 		}
 		if g.live(Base(path)) && !slices.ContainsFunc(g.Dirs(), func(now string) bool { return Base(now) == Base(path) }) {
@@ -113,7 +113,7 @@ func (g *Recovery) checkAfterRecovery() {
 func (g *Recovery) checkCorrupt(e event.Storage) {
 	path := fmt.Sprintf("%s/%s-%d", e.Dir, e.Topic, e.Partition)
 	if g.s.Disk.HadFlaws(path) {
-		delete(g.expected, path) // the log is recovered only after its repair
+		delete(g.expected, path) // injected disk damage explains the report; expect no normal recovery
 		return
 	}
 	if g.expected[path].Corrupt == "" && g.s.Intact(checker.Recoveries, path) {

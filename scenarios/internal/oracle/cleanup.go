@@ -22,13 +22,13 @@ import (
 	"seedlog/storage"
 )
 
-// Cleanup checks each step of retention (I24) and compaction (I23) against the disk. It does so at the moment
-// of the file rename that makes the step take effect.
+// Cleanup checks each step of retention and compaction against the disk (I24 and I23 in docs/invariants.md).
+// It does so at the moment of the file rename that makes the step take effect.
 type Cleanup struct {
 	r *Oracle
 	// Policies holds, by topic, the cleanup settings that the scenario has requested. Retention is checked only
-	// for topics with an entry. Each single deletion or compaction is checked against the settings in the node's
-	// own metadata at that moment, which may lag.
+	// for topics with an entry. A node may not have seen the latest request yet, so each deletion or compaction is
+	// judged by the settings in that node's own metadata.
 	Policies map[string][]store.Policy
 
 	starts map[string]int64 // the highest permitted log start offset, by partition
@@ -36,7 +36,7 @@ type Cleanup struct {
 	// decisions holds each replica's retention decisions whose new log start offset is not in the checkpoint file
 	// yet.
 	decisions map[replicaName][]decision
-	// idle holds the logs as they were at NoteIdle.
+	// idle holds each replica's log as it was when NoteIdle was called.
 	idle map[replicaName]*store.Partition
 }
 
@@ -59,7 +59,7 @@ type pass struct {
 type decision struct {
 	offset   int64
 	policies []store.Policy
-	whole    bool // a segment began at the offset
+	whole    bool // offset was a segment's base offset, so only whole segments are deleted
 }
 
 // WatchCleanup starts the checks of [Cleanup] on all nodes. The caller must forward the nodes' events to
@@ -82,7 +82,7 @@ func (r *Oracle) WatchCleanup() *Cleanup {
 	return c
 }
 
-// HandleEvent notes when compactions begin and end.
+// HandleEvent takes an event of node s, and uses it to track which compactions are in progress.
 func (c *Cleanup) HandleEvent(s *Node, e event.Event) {
 	name := func() replicaName {
 		var f event.Fields
@@ -93,14 +93,16 @@ func (c *Cleanup) HandleEvent(s *Node, e event.Event) {
 	case "compaction-started":
 		c.passes[name()] = &pass{c.r.World.Sched.Current(), s.UnixMilli(), s.JumpedMs(), slices.Clone(s.images)}
 	case "log-compacted", "compaction-interrupted", "compaction-failed":
-		// The compaction of a deleted log may end after a new log of the same name has begun its own.
+		// Compare the tasks, because the compaction of a deleted log may end after that of a new log with the same
+		// name has begun.
 		if p := c.passes[name()]; p != nil && p.task == c.r.World.Sched.Current() {
 			delete(c.passes, name())
 		}
 	}
 }
 
-// HandleFact notes the settings with which a node compacts and deletes.
+// HandleFact takes a value that node s passed to task.Report. It records which settings the node had during
+// each compaction and each retention decision.
 func (c *Cleanup) HandleFact(s *Node, fact any) {
 	switch f := fact.(type) {
 	case quorum.Publishing:
@@ -145,7 +147,7 @@ func (c *Cleanup) swapped(s *Node, path string) {
 	name := Base(dir)
 	pass := c.passes[replicaName{s.ID, name}]
 	if pass == nil || pass.task != c.r.World.Sched.Current() {
-		c.repaired(s, path) // this swap is by a repair or a recovery, which may overlap with a compaction
+		c.repaired(s, path) // the current task is not compacting, so the .swap file comes from log repair or recovery
 		return
 	}
 	p := s.Recovery.ParseLogs(dir).Stored()
@@ -286,7 +288,7 @@ func (c *Cleanup) Verify(idleSinceMs map[int32]int64) {
 			if c.r.archives[name] != nil {
 				start := s.Recovery.ReadCheckpoint(Parent(dir) + "/log-start-offset-checkpoint")[name]
 				if evicted {
-					start = max(start, eviction.Below) // below this offset, all replicas read the same remote objects
+					start = max(start, eviction.Below) // replicas need no comparing below this offset, where all read the same remote objects
 				}
 				replicas[name] = append(replicas[name], store.Replica{Node: s.ID, Log: p, Start: start})
 			}

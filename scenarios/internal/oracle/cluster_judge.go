@@ -20,7 +20,8 @@ type ClusterJudge struct {
 	Rec   *client.Recorder
 	// Dead marks the logs whose only replica was destroyed by a permitted loss.
 	Dead map[int]bool
-	// Interval and Segment are index.interval.bytes and segment.bytes, for the topics in which they never changed.
+	// Interval and Segment hold index.interval.bytes and segment.bytes by topic. A topic is listed only if the
+	// setting never changed during the run.
 	Interval, Segment map[string]int64
 	// ProducersExpire means that producer state may have expired during the run.
 	ProducersExpire bool
@@ -30,7 +31,7 @@ type ClusterJudge struct {
 	Unclean map[string]bool
 	// Deprecated: Anew has no effect. Every leader must know every producer.
 	Anew map[string]map[int32]int64
-	// Reader is the client that read everything at the end.
+	// Reader is the number of the client that read all records at the end of the run.
 	Reader int
 }
 

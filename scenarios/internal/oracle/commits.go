@@ -8,8 +8,8 @@ import (
 	"seedlog/storage"
 )
 
-// Committed is called when s raises a high watermark. It checks that the records below it are sufficiently
-// replicated.
+// Committed is called when node s raises a partition's high watermark. It checks that the records below the
+// new high watermark are sufficiently replicated.
 func (g *Monitor) Committed(s *Node, e storage.HighWatermarkRaised) {
 	if e.Topic == metadataTopic {
 		g.metadataCommitted(s, e)
@@ -25,8 +25,8 @@ func (g *Monitor) Committed(s *Node, e storage.HighWatermarkRaised) {
 	if p == nil {
 		return
 	}
-	// Read only this partition first, which is cheap. If a replica's log looks too short, the full check decides
-	// whether that is a violation.
+	// Read only this partition's replicas first, which is cheap. If an ISR or ELR member ends below the new high
+	// watermark, run the more expensive g.Check, which decides whether that is a violation.
 	for _, o := range g.r.nodes {
 		if p.Member(o.ID) {
 			g.partition(o, name)

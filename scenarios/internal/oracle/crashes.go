@@ -85,7 +85,7 @@ func (g *Monitor) lost(s *Node, power bool) func(name string) bool {
 		}
 		if w, ok := before[name]; ok {
 			had = max(had, w.endBeforeDrop, w.End())
-			has = min(has, w.End()) // recovery would not notice records missing below the recovery point; w.End does
+			has = min(has, w.End()) // records may also be missing below the recovery point, which w.End reflects but Recovered does not
 		}
 		return has < had
 	}

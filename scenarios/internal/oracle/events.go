@@ -45,10 +45,10 @@ func (s *Node) HandleEvent(e event.Event) {
 		s.TimesFull++
 	case "dir-offline", "partition-failed":
 		if e, ok := e.(event.PartitionFailed); ok && errors.Is(e.Err, storage.ErrFull) {
-			break // no restart is needed, because the node must create the log by itself when space returns
+			break // do not set s.Offline, which causes a restart: the node must create the log by itself when space returns
 		}
 		if e, ok := e.(event.PartitionFailed); ok && errors.Is(e.Err, storage.ErrCorrupt) && s.Disk.HadFlaws("/") {
-			break // no restart is needed, because the node must repair and reload the log by itself
+			break // do not set s.Offline, which causes a restart: the node must repair and reload the log by itself
 		}
 		if c := s.r.Monitor; c != nil && !s.serves {
 			c.markUnclean(s)
@@ -94,11 +94,11 @@ func (s *Node) HandleEvent(e event.Event) {
 // opened notes a log that was recovered or created.
 func (s *Node) opened(e event.Storage) {
 	if name := fmt.Sprintf("%s-%d", e.Topic, e.Partition); s.serves && s.Disk.HadFlaws(e.Dir+"/"+name) {
-		s.r.Rec.Reload(s.Addr(), name) // a log reopened after a repair rebuilds its producer state
+		s.r.Rec.Reload(s.Addr(), name) // a running node reopens a log after repairing disk damage, and so rebuilds its producer state
 	}
 	folder := fmt.Sprintf("%s/%s-%d", e.Dir, e.Topic, e.Partition)
 	delete(s.Recovery.rebuilding, folder)
-	if _, named := s.Recovery.TopicID(folder); named && e.Kind == "log-created" { // if only a future replica was created, this folder has no topic ID
+	if _, named := s.Recovery.TopicID(folder); named && e.Kind == "log-created" { // the event may be about a future replica, in another folder; this folder then has no topic ID
 		delete(s.movedTo, Base(folder))
 	}
 	if e.Topic != quorum.ClusterMetadata {

@@ -48,7 +48,8 @@ func (s *Node) HandleFact(fact any) {
 // that it is not required to survive.
 func (r *Oracle) LossesOf(partition string) checker.Losses { return r.ledger.Of(partition) }
 
-// noteLoss notes a permitted loss that clients of a partition may notice.
+// noteLoss records that the partition's topic had a permitted data loss at the current trace event. LostSince
+// reads this record.
 func (r *Oracle) noteLoss(partition string) { r.lostAt[topicOf(partition)] = r.World.Trace.Count() }
 
 // LostSince reports whether a topic has had a permitted data loss at or after the given trace event number.
@@ -57,10 +58,12 @@ func (r *Oracle) LostSince(topic string, events uint64) bool {
 	return lost && at >= events
 }
 
-// GroupLosses returns the losses of the partition of __consumer_offsets that holds a group.
+// GroupLosses returns the permitted data losses (see LossesOf) of the __consumer_offsets partition that holds
+// the group.
 func (r *Oracle) GroupLosses(group string) checker.Losses { return r.keyLosses(coord.Topic, group) }
 
-// TxnLosses returns the losses of the partition of __transaction_state that holds a transactional id.
+// TxnLosses returns the permitted data losses (see LossesOf) of the __transaction_state partition that holds
+// the transactional ID.
 func (r *Oracle) TxnLosses(id string) checker.Losses { return r.keyLosses(coord.TxnTopic, id) }
 
 func (r *Oracle) keyLosses(topic, key string) checker.Losses {

@@ -9,7 +9,8 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// watched is a folder's log as of the last scan, with the monitor's state for it.
+// watched is the monitor's state for one partition folder on a node's disk, including the folder's log as of
+// the last scan.
 type watched struct {
 	disklog.Log
 	id    cluster.ID
@@ -41,7 +42,7 @@ type folder struct {
 	written, moved bool
 }
 
-// scanNode reads the changes in a server's partitions.
+// scanNode reads what has changed in the partition folders on a node's disk since the last scan.
 func (g *Monitor) scanNode(i int, s *Node) {
 	seen, listed := g.logs[i], map[string]bool{}
 	var names []string

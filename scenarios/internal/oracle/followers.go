@@ -1,7 +1,7 @@
 package oracle
 
-// readStart records the log start offset on a node's disk, since the node may have crashed after storing the
-// offset and before reporting it.
+// readStart raises g.starts[name] to the partition's log start offset on the disk of s. Watching the node's
+// reports is not enough, since it may have crashed after storing the offset and before reporting it.
 func (g *Monitor) readStart(s *Node, name string) {
 	for _, dir := range s.Recovery.LogDirs {
 		g.starts[name] = max(g.starts[name], s.Recovery.ReadCheckpoint(dir + "/log-start-offset-checkpoint")[name])
@@ -19,7 +19,7 @@ func (g *Monitor) HighestStart(s *Node, name string) (start int64, ok bool) {
 	return g.starts[name], g.r.Rec.Index(name) >= 0
 }
 
-// Followed is the node from which a follower fetches a partition, or nil.
+// Followed returns the leader from which node s fetches the named partition, or nil if s follows none.
 func (g *Monitor) Followed(s *Node, name string) *Node {
 	c, ok := g.followers[processLog{node: s.ID, boots: s.Boots, name: name}]
 	if leader := g.Replicas.LedIn(name, c.epoch); ok && leader > 0 && leader != s.ID {

@@ -48,7 +48,7 @@ type Judge struct {
 	Final  bool
 
 	archives map[string]*store.Archive
-	// node is nil outside the simulator.
+	// node is the simulated node that owns the disk. It is nil if the Judge reads real directories.
 	node *Node
 	// repaired has the base offsets of the segments that were repaired offline, by partition.
 	repaired map[string][]int64
@@ -56,7 +56,8 @@ type Judge struct {
 
 const MetadataDir = "__cluster_metadata-0"
 
-// ForeignPrefix begins the names of the files and folders that a scenario plants among the node's own.
+// ForeignPrefix begins the names of the files and folders that a scenario puts into a node's directories to
+// imitate another program.
 const ForeignPrefix = "foreign"
 
 // Dirs lists the partition directories of every log directory, in order.
@@ -71,9 +72,9 @@ func (j *Judge) Dirs() (paths []string) {
 	return paths
 }
 
-// isPartition reports whether a folder name is a partition's, and not that of a future, stray or deleted
-// replica, which ends in a word instead of a number. Testing for the dot in those names would not work,
-// because a corrupted request from client.Rude can create a topic whose name has a dot.
+// isPartition reports whether name is the folder of a current replica, which ends in a partition number. Other
+// replicas' folders end in ".<id>-future", ".<id>-stray" or ".<id>-delete". Testing for the dot would not
+// work, because a corrupted request from client.Rude can create a topic whose name has a dot.
 func isPartition(name string) bool {
 	i := strings.LastIndexByte(name, '-')
 	if i < 1 || strings.HasPrefix(name, ForeignPrefix) {
@@ -89,8 +90,8 @@ func Base(path string) string { return path[strings.LastIndexByte(path, '/')+1:]
 // Parent returns the directory of a path.
 func Parent(path string) string { return path[:strings.LastIndexByte(path, '/')] }
 
-// Parse parses a partition directory as it is on the disk now. The result also includes the partition's
-// records in the object store, and those that compaction was seen to remove.
+// Parse parses a partition directory as it is on the disk now. The result also includes records that are no
+// longer there: those in the object store, and those that the run archived when compaction removed them.
 func (j *Judge) Parse(path string) (*store.Partition, checker.Verdict) {
 	p, v := j.parse(path, func(string) bool { return true })
 	return j.bothTiers(path, p), v

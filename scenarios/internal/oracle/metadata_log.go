@@ -72,7 +72,8 @@ func (g *Recovery) checkSnapshot(path string, start int64, read func(name string
 	g.Rec.Failf(checker.MetadataOnMajority, path, "the metadata log [%d, %d] has no complete snapshot that ends within it", start, end)
 }
 
-// startMoved checks that a durable snapshot covers the metadata log's new start offset (I35).
+// startMoved handles the event that a log's start offset has moved. For the metadata log, it checks that a
+// durable snapshot covers the records below the new start (invariant I35).
 func (g *Recovery) startMoved(e event.Storage) {
 	if e.Topic == metadataTopic && !g.damaged(e.Dir+"/"+MetadataDir) {
 		g.checkSnapshot(fmt.Sprintf("%s/%s-%d", e.Dir, e.Topic, e.Partition), e.Offset, g.s.Disk.ReadDurable)

@@ -20,8 +20,8 @@ type Monitor struct {
 	Quorum     *cluster.Quorum
 	Replicas   *cluster.Replicas
 	verdict    checker.Verdict
-	logs       []map[string]*watched // by server and path
-	cuts       map[int]cut           // by log
+	logs       []map[string]*watched // the logs read so far, by server index and then by folder path
+	cuts       map[int]cut           // the last permitted loss of records in each log, by the log's number in the client history
 	watermarks map[processLog][]reportedMark
 	followers  map[processLog]followerStart
 	starts     map[string]int64 // the highest log start offset, by partition
@@ -43,7 +43,7 @@ func NewMonitor(r *Oracle, voters []cluster.Voter) *Monitor {
 	return g
 }
 
-// Refresh reads what is new on all disks.
+// Refresh reads the changes to the metadata logs and partition logs on all disks since the previous scan.
 func (g *Monitor) Refresh() {
 	g.refreshMetadata()
 	for i, s := range g.r.nodes {
@@ -70,7 +70,7 @@ func (g *Monitor) loadSnapshot(s *Node) {
 		path, newest := dir+"/"+MetadataDir, ""
 		for _, info := range s.Disk.List(path) {
 			if strings.HasSuffix(info.Name, ".checkpoint") {
-				newest = info.Name // names sort by offset
+				newest = info.Name // the listing is sorted by name, and thus by offset, so the last one is the newest
 			}
 		}
 		if b, ok := s.Disk.ReadFile(path + "/" + newest); ok && len(newest) > 20 {

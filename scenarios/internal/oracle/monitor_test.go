@@ -156,7 +156,7 @@ func TestAnEarlierTopicsDirectoryIsIgnored(t *testing.T) {
 }
 
 // A replica moves between log directories twice before the monitor scans, and the second move leaves its
-// source folder behind.
+// source folder behind. The monitor must treat the folder in the final directory as the replica.
 func TestAFolderThatAMoveLeftBehindIsNotTheReplica(t *testing.T) {
 	s := stoppedNode(t)
 	g := monitorFor(s, "/data", "/more", "/third")
@@ -210,7 +210,7 @@ func TestWhatTheDiskDroppedIsLostWithTheProcess(t *testing.T) {
 			g.Refresh()
 			return bytes.Equal(b, whole) != drops
 		})
-		if !drops { // the process with the failed sync has ended, and its successor truncates
+		if !drops { // nothing was dropped: simulate a restart, after which the new process truncates the log itself
 			g.crashed(s, false)
 			s.Recovery.forgotten = len(s.Disk.Forgotten())
 			s.Disk.WriteFile(segmentPath(0), ledBytes(0, 9))
@@ -293,7 +293,8 @@ func TestACleanStopIsNoCrash(t *testing.T) {
 	}
 }
 
-// failSync repeatedly writes a file and fails its sync with SyncForgets, until enough() returns true.
+// failSync repeatedly writes content to a file and injects simdisk.SyncForgets, which fails the sync and may
+// discard the unsynced data. It stops when enough() returns true after a failed sync.
 func failSync(t *testing.T, w *sim.World, d *simdisk.Disk, path string, content []byte, enough func() bool) {
 	t.Helper()
 	ended := false
@@ -347,13 +348,13 @@ func TestASnapshotTakesTheLogsPlace(t *testing.T) {
 		s.Disk.WriteFile(segment(0), ledBytes(0, 3))
 		s.Disk.WriteFile(segment(3), ledBytes(3, 2))
 		look()
-		look() // committed records are compared only at the next commit
+		look() // scan again, to be sure that the checker has compared the log with the committed records
 		if got := g.Quorum.Committed(); got != 5 {
 			t.Fatalf("committed %d", got)
 		}
 		if c.snapshot != "" {
 			s.Disk.WriteFile(dir+"/"+c.snapshot, ledBytes(0, 1))
-			g.logs[0][dir].snapshots = map[string]bool{c.snapshot: true} // skip the check of its contents
+			g.logs[0][dir].snapshots = map[string]bool{c.snapshot: true} // mark the fake snapshot as already checked, so that the monitor does not parse it
 		}
 		for _, base := range []int64{0, 3} {
 			if !slices.Contains(c.segments, base) {
@@ -363,7 +364,7 @@ func TestASnapshotTakesTheLogsPlace(t *testing.T) {
 		if slices.Contains(c.segments, 9) {
 			s.Disk.WriteFile(segment(9), nil)
 		}
-		g.verdict = checker.Verdict{} // the test's records are not valid metadata
+		g.verdict = checker.Verdict{} // discard the violations so far, which arise because the test's records are not valid metadata
 		look()
 		if lost := strings.Contains(fmt.Sprint(g.verdict), "I35"); lost == c.ok {
 			t.Errorf("snapshot %q, segments %v: %v", c.snapshot, c.segments, g.verdict)

@@ -28,8 +28,9 @@ type Node struct {
 	Segments *disklog.Reader
 	// forgets is the number of failed syncs that had dropped data on this disk by the time the process started.
 	forgets int64
-	// recoveredFrom maps a partition's folder to the number of failed syncs that no longer affect it. Those syncs
-	// dropped data before the start of the last process that recovered the folder's log.
+	// recoveredFrom maps a partition's folder to the number of leading entries of Disk.Forgotten that no longer
+	// affect it. Disk.Forgotten lists the failed syncs that dropped data. Such a sync stops mattering once a
+	// process that started after it has recovered the partition's log.
 	recoveredFrom map[string]int
 	// born is the event number at which the process started. A request sent before that may have been answered by
 	// an earlier process.
@@ -47,7 +48,7 @@ type Node struct {
 	Gone bool
 	// serves is set once the process has recovered its logs.
 	serves bool
-	// bootedAt is the end of the committed metadata when the process started.
+	// bootedAt is the offset up to which the metadata log was committed when the process started.
 	bootedAt int64
 	// images holds the metadata that the process acts on: normally one image, but both the old and the new one
 	// while it applies a change.
@@ -70,7 +71,9 @@ func (r *Oracle) AddNode(m *sim.Machine) *Node {
 	s.Disk.OnForget(func() {
 		s.Recovery.witnessLogs()
 		if c := r.Monitor; c != nil {
-			c.scanNode(int(s.ID-1), s) // scan the logs first, because a response in flight may acknowledge the data that is about to be dropped
+			// A failed sync is about to drop data. Let the Monitor record that data first, because a response in flight
+			// may still acknowledge it.
+			c.scanNode(int(s.ID-1), s)
 		}
 	})
 	return s
@@ -97,7 +100,8 @@ func (s *Node) Where(path string) string {
 	return s.Name + ":" + path
 }
 
-// Crash ends the process by a kill or a power loss. The disks are scanned just before and after.
+// Crash ends the process, by a power loss if power is set and by a kill otherwise. It scans the disks just
+// before and after, so that the checks know what the crash destroyed.
 func (s *Node) Crash(power bool) {
 	if c := s.r.Monitor; c != nil {
 		c.Refresh()
@@ -127,12 +131,12 @@ func (s *Node) Crash(power bool) {
 // the log directory offline after such a sync.
 func (s *Node) dropped() bool { return s.Disk.Count(simdisk.SyncForgets).Fired > s.forgets }
 
-// diskFailed reports whether an error is the disk's.
+// diskFailed reports whether err means that the disk is full, is read-only or had an I/O error.
 func diskFailed(err error) bool {
 	return errors.Is(err, disk.ErrNoSpace) || errors.Is(err, disk.ErrReadOnly) || errors.Is(err, disk.ErrIO)
 }
 
-// DirectoryID is the id that one of the machine's log directories has now.
+// DirectoryID reads the current ID of one of the machine's log directories from its meta.properties.
 func (s *Node) DirectoryID(dir string) (id cluster.ID, ok bool) {
 	b, _ := s.Disk.ReadFile(dir + "/meta.properties")
 	for line := range strings.Lines(string(b)) {

@@ -32,11 +32,12 @@ type Oracle struct {
 	expiries map[string][]expiry
 
 	producerClock producerClock
-	// lostAt has the number of trace events at the last permitted loss of each topic.
+	// lostAt holds, for each topic, when the topic last lost records for a permitted reason. The time is given as
+	// the number of trace events up to that moment.
 	lostAt map[string]uint64
 	// partitions has the partition counts of the coordinators' topics.
 	partitions map[string]int32
-	// archives hold what compaction changed, by partition.
+	// archives holds, for each partition, the originals of the batches that compaction changed or dropped.
 	archives map[string]*store.Archive
 	// localStarts holds the highest local log start offset that each replica has had. The replica serves lower
 	// offsets from the object store.

@@ -7,7 +7,7 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// A record is found only in the broker's own log of that partition.
+// Judge.holds must find a record only if it is in the broker's own log of the given partition.
 func TestRecordLookup(t *testing.T) {
 	s := stoppedNode(t)
 	j := &Judge{Files: s.Disk, LogDirs: []string{"/data"}}

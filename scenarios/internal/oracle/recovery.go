@@ -22,7 +22,8 @@ type Recovery struct {
 	// expected holds the expected result of the current process's recovery, by partition directory.
 	expected map[string]store.Recovered
 	Pending  bool
-	// forgotten is the length of Disk.Forgotten, the files whose data a failed sync has dropped, at the last boot.
+	// forgotten is how many entries Disk.Forgotten had at the last boot. That list names the files that lost data
+	// in a failed sync.
 	forgotten int
 	// The total size of the logs in each log directory when the process started.
 	before     map[string]int64
@@ -156,8 +157,8 @@ func (g *Recovery) afterLoad(dir string) {
 	}
 }
 
-// AfterBoot checks a single broker's recovered logs once the broker is ready. It tolerates missing unsynced
-// data if a sync failed during recovery.
+// AfterBoot checks the recovered logs once the broker is ready. It does so only in runs with a single broker.
+// It tolerates missing unsynced data if a sync failed during recovery.
 func (g *Recovery) AfterBoot() {
 	if !g.Pending || g.r.Monitor != nil {
 		return
@@ -191,7 +192,7 @@ func (g *Recovery) crashed(power, stopped bool) {
 	ends := make(map[string]int64)
 	for _, path := range g.Dirs() {
 		recovered := g.Recovered(path)
-		ends[Base(path)] = max(ends[Base(path)], recovered.LogEndOffset) // a moved replica may have two folders
+		ends[Base(path)] = max(ends[Base(path)], recovered.LogEndOffset) // take the maximum, because a replica that moves between log directories may have two folders
 		if recovered.Restarted {
 			g.r.noteLoss(Base(path)) // recovery empties a log that ends below its start, which loses its producer state
 		}

@@ -23,8 +23,8 @@ func (g *Monitor) Acknowledged(name string, below int64) {
 	g.flushVerdict()
 }
 
-// checkSynced checks I4 for topics that sync before they acknowledge: committed records are durable on every
-// ISR member.
+// checkSynced checks that committed records are durable on every ISR member (invariant I4). It applies only to
+// topics that sync before they acknowledge.
 func (g *Monitor) checkSynced(name string, below int64) {
 	p := g.Quorum.State.Named(name)
 	if p == nil {
@@ -70,7 +70,7 @@ func folderDurableBelow(s *Node, path string, below int64) bool {
 		batches := s.Segments.Durable(strings.TrimSuffix(f.Path, ".swap"))
 		return len(batches) > 0 && batches[len(batches)-1].Last >= below-1
 	}
-	return true // the log starts above the offset
+	return true // the log has no segment below the offset, so there is nothing that could be lost
 }
 
 // processLog identifies one log between a start of a node and its exit. id is the topic id. It is zero in keys
@@ -88,9 +88,9 @@ type reportedMark struct {
 	highWatermark int64
 }
 
-// polled checks I6 for each replica: the high watermark that one process reports never decreases, even across
-// leader changes, except after a permitted loss. Otherwise a consumer that reads from a follower would see
-// records disappear.
+// polled is called with the result of a client's fetch. It checks that the high watermark that one process
+// reports for a replica never decreases, even across leader changes, except after a permitted loss (invariant
+// I6). Otherwise a consumer that reads from a follower would see records disappear.
 func (g *Monitor) polled(p history.Poll) {
 	for _, s := range g.r.nodes {
 		if s.Addr() != p.Node {
@@ -155,8 +155,9 @@ func (g *Monitor) follows(s *Node, e replica.FollowerBegan) {
 	}
 }
 
-// diverged checks a follower's truncation (I1). Records fetched from the current leader cannot diverge from
-// that leader's log, so only older ones may be truncated.
+// diverged checks a follower's truncation (invariant I1). Records fetched from the current leader cannot
+// diverge from that leader's log, so the follower may truncate only records that it had before it began to
+// follow.
 func (g *Monitor) diverged(s *Node, e replica.LogDiverged) {
 	name := fmt.Sprintf("%s-%d", e.Topic, e.Partition)
 	v := processLog{node: s.ID, boots: s.Boots, name: name}
@@ -170,7 +171,7 @@ func (g *Monitor) diverged(s *Node, e replica.LogDiverged) {
 }
 
 // ReportedHighWatermark checks that the high watermark which the node has just returned for partition 0 has
-// not decreased (I6). The last argument is the event number at which the request was sent.
+// not decreased (invariant I6). The last argument is the event number at which the request was sent.
 func (s *Node) ReportedHighWatermark(topic *client.Topic, highWatermark int64, asked history.Stamp) {
 	if g := s.r.Monitor; g != nil {
 		g.checkWatermark(processLog{s.ID, s.Boots, topic.Name + "-0", topic.ID}, highWatermark, asked, s.r.Rec.Stamp())

@@ -63,14 +63,16 @@ func (g *Monitor) leads(log int, addr string) bool {
 	return leader >= 0 && g.addr(leader) == addr
 }
 
-// coordinates implements [client.Recorder.Coordinates].
+// coordinates reports whether the broker at addr is the latest leader of the group's partition of
+// __consumer_offsets. It implements [client.Recorder.Coordinates].
 func (g *Monitor) coordinates(group, addr string) bool {
 	index := coord.Partition(group, max(g.r.partitions[coord.Topic], 1))
 	leader := g.Replicas.Leader(fmt.Sprintf("%s-%d", coord.Topic, index))
 	return leader >= 0 && g.addr(leader) == addr
 }
 
-// ledIn implements [client.Recorder.LedIn].
+// ledIn returns the newest epoch in which the broker at addr had become the log's leader before the given
+// event number, or -1 if there is none. It implements [client.Recorder.LedIn].
 func (g *Monitor) ledIn(log int, addr string, asked history.Stamp) int32 {
 	i := slices.IndexFunc(g.r.nodes, func(s *Node) bool { return s.Addr() == addr })
 	if i < 0 {
@@ -79,7 +81,8 @@ func (g *Monitor) ledIn(log int, addr string, asked history.Stamp) int32 {
 	return g.Replicas.LedBefore(g.r.Rec.Name(log), g.r.Rec.TopicID(log), g.r.nodes[i].ID, uint64(asked))
 }
 
-// reelected implements [client.Recorder.Reelected].
+// reelected reports whether the broker at addr has led the log in an epoch that is greater than the argument
+// "after" and starts at or below offset. It implements [client.Recorder.Reelected].
 func (g *Monitor) reelected(log int, addr string, after int32, offset int64) bool {
 	return slices.ContainsFunc(g.r.nodes, func(s *Node) bool {
 		return s.Addr() == addr && g.Replicas.Reelected(g.r.Rec.Name(log), s.ID, after, offset)
@@ -115,7 +118,7 @@ func (g *Monitor) recordLosses() {
 	for _, loss := range g.Replicas.Losses() {
 		g.r.World.Probe("lawful-loss")
 		if strings.HasPrefix(loss.Name, OffsetsTopic+"-") {
-			g.r.Rec.PowerLoss() // the coordinators may have lost state
+			g.r.Rec.PowerLoss() // group coordinators may have lost state, so let the checks allow for that as after a power loss
 		}
 		g.r.ledger.Lost(loss.Name, loss.Offset, int64(loss.At), loss.Epoch)
 		g.r.noteLoss(loss.Name)

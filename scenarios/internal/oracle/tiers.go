@@ -83,12 +83,13 @@ func (j *Judge) bothTiers(folder string, local *store.Partition) *store.Partitio
 	return local.After(RemoteSegments(log.Listed(), start, local.Segments[0].Base))
 }
 
-// ParseBothTiers is like ParseLogs, with the remote records.
+// ParseBothTiers is like ParseLogs, but also includes the records that are only in the object store.
 func (j *Judge) ParseBothTiers(folder string) *store.Partition {
 	return j.bothTiers(folder, j.ParseLogs(folder))
 }
 
-// ProducerOptions describes which producers this node's replica of a partition may have expired.
+// ProducerOptions returns options for the checks of package store. They say which producers this node's
+// replica of the partition may have expired.
 func (s *Node) ProducerOptions(partition string) store.Options {
 	return store.Options{ProducersExpire: true, Forgotten: s.Recovery.forgottenIn(partition)}
 }
@@ -109,7 +110,8 @@ func (e expiry) equal(o expiry) bool {
 	return e.node == o.node && e.logEnd == o.logEnd && e.idleMs == o.idleMs && slices.Equal(e.removed, o.removed)
 }
 
-// LeftToRemote notes that the node no longer keeps a partition's records below an offset.
+// LeftToRemote notes that the node has no local copy of a partition's records below an offset, and relies on
+// the object store for them.
 func (s *Node) LeftToRemote(partition string, below int64) {
 	key := replicaName{s.ID, partition}
 	s.r.localStarts[key] = max(s.r.localStarts[key], below)
@@ -130,7 +132,7 @@ func (r *Oracle) RemoteLogAbandoned(partition string, below int64) {
 	}
 }
 
-// Tiering returns a topic's settings of tiered storage in an image.
+// Tiering returns a topic's tiered storage settings according to the given metadata image.
 func (s *Node) Tiering(image *meta.Image, topic string) config.TopicTiering {
 	return s.Config.Topic(image.Config(meta.TopicResource, topic).Map()).Tiering
 }

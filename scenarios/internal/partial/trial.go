@@ -10,7 +10,7 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// Trial is one failure in a healthy cluster under load.
+// Trial is an experiment that injects one failure into a healthy cluster under load, for the duration Lasts.
 type Trial struct {
 	Failure Failure
 	// Brokers hold the replicas of a new topic with min.insync.replicas=2. Each broker leads one partition. The

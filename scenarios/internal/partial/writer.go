@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// requestTimeout and writePause are the Java client's request.timeout.ms and retry.backoff.ms.
+	// requestTimeout and writePause equal the Java client's defaults for request.timeout.ms and retry.backoff.ms.
 	requestTimeout = 30 * time.Second
 	writePause     = 100 * time.Millisecond
 )

@@ -14,8 +14,9 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// replaceBroker follows "Move partitions", "Remove a broker" and "Add a broker" of cluster.md. The machine
-// returns with an empty disk, unless the node still hosts replicas or may be a voter.
+// replaceBroker drains, stops, unregisters and restarts a random broker, as the sections "Move partitions",
+// "Remove a broker" and "Add a broker" of docs/cluster.md describe. The broker restarts with an empty disk,
+// unless it still hosts replicas or may be a voter.
 func (o *Operator) replaceBroker() bool {
 	s := o.anyServer()
 	if o.Rand.IntN(2) == 0 {
@@ -55,7 +56,7 @@ func (o *Operator) hosted(s *harness.Server) []*cluster.Partition {
 	return slices.DeleteFunc(slices.Clone(o.metadata().Partitions), func(p *cluster.Partition) bool { return !slices.Contains(p.Replicas, s.ID) })
 }
 
-// drain moves replicas to other brokers, and reports whether none is left.
+// drain requests the reassignment of s's replicas to other brokers, and reports whether s already hosts none.
 func (o *Operator) drain(s *harness.Server) bool {
 	hosted := o.hosted(s)
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
@@ -85,7 +86,8 @@ func (o *Operator) drain(s *harness.Server) bool {
 	return len(hosted) == 0
 }
 
-// throttle limits the replication of the standard topics, or removes the limit if rate is nil.
+// throttle limits the replication of the topics in Run.Topics to rate bytes per second, or removes the limit
+// if rate is nil.
 func (o *Operator) throttle(rate *string) {
 	req := &kmsg.IncrementalAlterConfigsRequest{Version: 1}
 	add := func(kind kmsg.ConfigResourceType, name, setting string, value *string) {
@@ -108,7 +110,8 @@ func (o *Operator) throttle(rate *string) {
 
 func isUnclean(t *client.Topic) bool { return t.Unclean }
 
-// electUncleanly follows "Partitions without a leader" of cluster.md, for topics that may lose records.
+// electUncleanly requests an unclean election for a leaderless partition, as the section "Partitions without a
+// leader" of docs/cluster.md describes. It considers only topics that may lose records (Topic.Unclean).
 func (o *Operator) electUncleanly() bool {
 	return o.retry(func() bool {
 		req := &kmsg.ElectLeadersRequest{Version: int16(1 + o.Rand.IntN(2)), ElectionType: 1, TimeoutMillis: 1000}

@@ -85,7 +85,8 @@ func (o *Operator) removeVoter(s *harness.Server, dir [16]byte) bool {
 	return ok && resp.ErrorCode == 0
 }
 
-// addVoter makes the node a voter once it has no lag, and reports whether it is one.
+// addVoter tries to add s to the voters, and reports whether s is now a voter. It does nothing while s's
+// metadata log is behind the high watermark.
 func (o *Operator) addVoter(s *harness.Server, dir [16]byte) bool {
 	q := o.describeQuorum()
 	if q != nil && slices.ContainsFunc(q.Observers, func(v kmsg.DescribeQuorumResponseTopicPartitionReplicaState) bool {

@@ -62,7 +62,7 @@ func (o *Operator) checkCordon(s *harness.Server, cordoned, topic string, boots 
 		{Dir: cordoned, Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: topic, Partitions: []int32{0}}}},
 	}}).(*kmsg.AlterReplicaLogDirsResponse)
 	if s.Boots != boots {
-		return true // Before the restart, the other directory may have been offline. An operator may also have moved the folder.
+		return true // skip the check: before the restart the other directory may have been offline, or the folder may have been moved
 	}
 	o.Run.Count(checker.Placements, 1)
 	switch {

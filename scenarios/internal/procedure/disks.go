@@ -47,7 +47,8 @@ func hasForeignFiles(s *harness.Server, folder string) (found bool) {
 	return found
 }
 
-// replaceDataDisk follows "Replace a disk" of disks.md for a log directory without the metadata log.
+// replaceDataDisk carries out the procedure "Replace a disk" of docs/disks.md. It replaces a node's second log
+// directory, which does not hold the metadata log.
 func (o *Operator) replaceDataDisk() bool {
 	s := o.anyServer()
 	dir := s.Recovery.LogDirs[1]
@@ -81,7 +82,8 @@ func (o *Operator) replaceDataDisk() bool {
 	})
 }
 
-// moveFolder moves a partition's folder to another log directory of the node, as lost-files.md permits.
+// moveFolder stops a node, and moves a partition's folder to another of the node's log directories, as
+// docs/lost-files.md allows an operator to do.
 func (o *Operator) moveFolder() bool {
 	s := o.anyServer()
 	return o.whileStopped(s, func() (moved bool) {

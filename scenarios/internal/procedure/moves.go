@@ -52,8 +52,8 @@ func Decommission(s *harness.Server) Procedure {
 	}}
 }
 
-// Resize does what `seedlog topic alter --replication-factor` does: it gives a standard topic one more
-// replica than it was created with, and takes one away again.
+// Resize does what `seedlog topic alter --replication-factor` does: it raises the replication factor of a
+// random topic in Run.Topics to one above its initial value, and then lowers it again.
 func Resize() Procedure {
 	return Procedure{Name: "replication-factor", Follow: func(o *Operator) bool {
 		topic := o.Run.Topics[o.Rand.IntN(len(o.Run.Topics))]

@@ -1,6 +1,6 @@
-// Package procedure holds an operator who follows the procedures of the manual, step by step, while
-// faults go on. A step that does not succeed is tried again for a while, and then the procedure is
-// given up. The run's checks judge the outcome: none of the procedures may lose a record.
+// Package procedure simulates an operator who follows the procedures of the manual in docs/, such as replacing
+// a broker, while faults go on. The operator retries a failed step for a while, and then gives the procedure
+// up. The run's checks judge the outcome: none of the procedures may lose a record.
 package procedure
 
 import (
@@ -15,7 +15,7 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// Procedure is one of the manual's procedures.
+// Procedure is one of the operational procedures that the manual in docs/ describes.
 type Procedure struct {
 	Name string
 	// Applies reports whether the procedure is possible with the run's nodes.
@@ -43,7 +43,7 @@ func (o *Operator) Work(p Procedure) {
 // sleep waits for d. It returns false if the task is stopping or the faults have ended.
 func (o *Operator) sleep(d time.Duration) bool { return o.T.Sleep(o.T.Now().Add(d)) && !o.Enough() }
 
-// stepTimeout is how long a step may take.
+// stepTimeout is how long the operator retries one step of a procedure before giving up.
 const stepTimeout = 15 * time.Second
 
 // retry calls step until it returns true. It gives up and returns false after stepTimeout, or when the faults
@@ -82,7 +82,7 @@ func (o *Operator) metadata() *cluster.State {
 	return o.Run.Monitor.Quorum.State
 }
 
-// leader returns the leader of a topic's partition 0, or any server.
+// leader returns the leader of a topic's partition 0, or a random server if no leader is known.
 func (o *Operator) leader(topic *client.Topic) *harness.Server {
 	if o.Run.Cluster != nil {
 		if p := o.Run.Monitor.Quorum.State.Find(topic.ID, 0); p != nil && p.Leader > 0 {
@@ -142,7 +142,9 @@ func isCluster(r *harness.Run) bool { return len(r.Servers) > 1 }
 
 func hasSeveralDirs(r *harness.Run) bool { return len(r.Servers[0].Recovery.LogDirs) > 1 }
 
-// All lists the procedures that need no topic of their own.
+// All lists the general procedures, which any run can use if their Applies function allows it. The others need
+// a particular workload, topic or broker, and have their own constructors, such as [RepairOffline] and
+// [Decommission].
 func All() []Procedure {
 	return []Procedure{
 		{"broker-replacement", func(r *harness.Run) bool { return len(r.Servers) > 3 }, (*Operator).replaceBroker},

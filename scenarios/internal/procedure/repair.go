@@ -71,7 +71,8 @@ func (o *Operator) chooseDamage(s *harness.Server, own *client.Topic) *damage {
 	}
 	i := o.Rand.IntN(len(segment.Batches))
 	x := &damage{s, fmt.Sprintf("%s/%020d.log", folder, segment.Base), segment.Base, segment.Batches[i], -1, loses, slices.Delete(slices.Clone(segment.Batches), i, i+1)}
-	// A changed offset is detectable only if the batch has no gap to either neighbor.
+	// The repair tool can detect a damaged base offset only if there is no offset gap between the batch and either
+	// neighbor.
 	dense := i > 0 && i+1 < len(segment.Batches) && segment.Batches[i-1].Last+1 == x.batch.Base && segment.Batches[i+1].Base == x.batch.Last+1
 	const epochEnd, crcFrom = 16, 17
 	switch {
@@ -85,8 +86,8 @@ func (o *Operator) chooseDamage(s *harness.Server, own *client.Topic) *damage {
 	return x
 }
 
-// repair runs the dry run and then the repair. If a fault stops either, the operator restores the
-// segment from a backup.
+// repair applies the damage x, and runs the offline repair tool, first as a dry run and then for real. If a
+// fault stops either run, the operator restores the segment from a backup.
 func (o *Operator) repair(x *damage) bool {
 	s, folder := x.server, oracle.Parent(x.segment)
 	written, _ := s.Disk.ReadFile(x.segment)

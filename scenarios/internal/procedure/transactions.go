@@ -37,8 +37,9 @@ func (o *Operator) abortOngoing() bool {
 	return ok && (resp.ErrorCode == 0 || resp.ErrorCode == kerr.ConcurrentTransactions.Code)
 }
 
-// AbortHanging opens transactions on a topic without telling any coordinator, and then aborts them as
-// transactions.md says. It needs transaction.partition.verification.enable=false.
+// AbortHanging returns a procedure that opens transactions on a topic without telling any coordinator, and
+// then aborts them as transactions.md describes. It needs transaction.partition.verification.enable=false, or
+// the broker would reject those writes.
 func AbortHanging(topic *client.Topic) Procedure {
 	return Procedure{Name: "hanging-transaction-abort", Follow: func(o *Operator) bool {
 		for range 1 + o.Rand.IntN(3) {
@@ -100,7 +101,8 @@ func (o *Operator) abortHanging(topic *client.Topic, p producerState) bool {
 	return true
 }
 
-// checkNothingCommitted requires that a read_committed consumer is told to skip every batch.
+// checkNothingCommitted fetches partition 0 with read_committed, and checks that the response lists every data
+// batch as part of an aborted transaction.
 func (o *Operator) checkNothingCommitted(topic *client.Topic) {
 	req, part := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	req.Version, req.IsolationLevel, part.PartitionMaxBytes = int16(4+o.Rand.IntN(7)), 1, 1<<20

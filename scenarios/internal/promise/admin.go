@@ -176,7 +176,8 @@ func elements(list string) (all []string) {
 	return all
 }
 
-// requirePartition is like requireState, with a test of one partition's metadata.
+// requirePartition requires that, at some moment since the request was sent, the partition existed in the
+// committed metadata and passed the given test.
 func (m *message) requirePartition(topic string, index int32, test func(*meta.Partition) bool) {
 	m.requireState(checker.AdminResponses, fmt.Sprintf("%s-%d", topic, index), func(v *ledger.Version) bool {
 		p := v.Topic(topic).Partition(index)

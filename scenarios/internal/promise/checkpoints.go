@@ -151,7 +151,8 @@ func (w *watcher) startsAt(s *harness.Server, log *ledger.Log, offset int64) err
 	return nil
 }
 
-// readStart notes where a replica would start after a power loss.
+// readStart raises w.replicas.starts to the log start offset that the replica on s would have after a power
+// loss.
 func (w *watcher) readStart(s *harness.Server, log *ledger.Log) {
 	key := replicaKey{s.ID, log}
 	raise := func(offset int64) { w.replicas.starts[key] = max(w.replicas.starts[key], offset) }
@@ -167,11 +168,11 @@ func (w *watcher) readStart(s *harness.Server, log *ledger.Log) {
 			}
 		})
 		if m := s.Recovery.RemoteLog(folder); m != nil && w.live(m.Location) {
-			continue // a tiered log may start below its first segment
+			continue // a tiered log may start below its first local segment, so its segments do not show the log start
 		}
 		file, _ = s.Disk.ReadDurable(folder + "/" + store.EvictionFile)
 		if e, ok := store.ParseEviction(file); ok {
-			raise(e.Below) // startup removes the evicted segments
+			raise(e.Below) // the segments below e.Below are marked as needing no local copy, so startup would remove them
 		}
 		for _, f := range s.Disk.List(folder) {
 			if base, ok := strings.CutSuffix(f.Name, ".log"); ok {

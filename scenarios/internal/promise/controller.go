@@ -15,7 +15,7 @@ import (
 	"seedlog/scenarios/internal/wiretap"
 )
 
-// controllerState is what the checks of the controller's responses remember.
+// controllerState holds the history that the watcher needs to check the controller's responses.
 type controllerState struct {
 	// attempts holds the trace event at which a broker first sent each numbered request (see control.Attempt). The
 	// controller answers a retry with its cached response, so a retry is checked as of the first sending.
@@ -65,8 +65,8 @@ func (m *message) requireState(check checker.Check, subject any, shows func(*led
 }
 
 // deposed reports whether the response could have come from a controller that did not yet know that it had
-// been replaced. For that, shows(v) must be true for the last metadata version v of an earlier quorum epoch.
-// The leader of that epoch must also still have been in it when the request was sent.
+// been replaced. That is the case if shows(v) is true for the last metadata version v of an earlier quorum
+// epoch, and that epoch's leader had not stored a higher epoch when the request was sent.
 func (m *message) deposed(shows func(*ledger.Version) bool) bool {
 	all := m.l.Metadata.Versions
 	for i := len(all) - 2; i > 0; i-- {
@@ -180,7 +180,7 @@ func partitionAltered(m *message, req *kmsg.AlterPartitionRequest, resp *kmsg.Al
 				case now == nil || now.PartitionEpoch < p.PartitionEpoch || registered(v, req.BrokerID, req.BrokerEpoch) == nil:
 					return false
 				case p.PartitionEpoch > asked.PartitionEpoch+1 || p.LeaderID != req.BrokerID:
-					return false // a stale proposal was accepted
+					return false // the controller accepted a request with a stale partition epoch or from a non-leader
 				}
 				return now.PartitionEpoch > p.PartitionEpoch || now.LeaderEpoch == p.LeaderEpoch && slices.Equal(now.ISR, p.ISR)
 			})
@@ -204,7 +204,7 @@ func directoriesAssigned(m *message, req *kmsg.AssignReplicasToDirsRequest, resp
 				if p.ErrorCode != 0 || resp.ErrorCode != 0 {
 					continue
 				}
-				leaving := false // as in Kafka, the change may complete a reassignment that removes the replica
+				leaving := false // whether a reassignment was removing the replica; as in Kafka, this request may complete the removal
 				m.requireState(checker.ControllerResponses, m.l.Log(t.TopicID, p.Partition), func(v *ledger.Version) bool {
 					now := v.Partition(t.TopicID, p.Partition)
 					if now == nil {

@@ -10,9 +10,9 @@ import (
 	"seedlog/scenarios/internal/ledger"
 )
 
-// requireStored checks that a coordinator's response agrees with the coordinator's log. It tries each log end
-// (ledger.Tip) that the sender has had since the request. At least one must be committed, and must make test()
-// return nil.
+// requireStored checks that a coordinator's response m agrees with the coordinator's log. The log may have
+// changed while the request was handled, so requireStored tries each log end (ledger.Tip) that the coordinator
+// has had since the request. At least one must be committed, and must make test() return nil.
 func (m *message) requireStored(check checker.Check, invariant, id string, log *ledger.Log, test func(ledger.Tip) error) {
 	if log == nil {
 		m.require(check, invariant, id, errors.New("the coordinator's topic does not exist"))

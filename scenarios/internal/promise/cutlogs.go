@@ -13,7 +13,7 @@ import (
 // offset written so far. The records above the leader's log end are lost.
 type cut struct {
 	offset int64
-	// written are the batches that had been written when the leader started.
+	// written holds the batches that had been written to the partition by the time that the new leader began.
 	written []*ledger.Batch
 }
 

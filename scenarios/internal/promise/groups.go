@@ -19,12 +19,13 @@ import (
 	"seedlog/scenarios/internal/wiretap"
 )
 
-// groupState is what the checks of groups remember.
+// groupState holds the history that the watcher needs to check the group coordinator's responses.
 type groupState struct {
 	// recorded holds the trace event at which each classic member first appeared in its group's record in
 	// __consumer_offsets.
 	recorded map[memberKey]uint64
-	// deleting counts, for each offset, the deletion requests that have not had a successful response.
+	// deleting counts the OffsetDelete and DeleteGroups requests that have not had a successful response, by group
+	// and partition. A DeleteGroups request is counted under a key without a partition.
 	deleting map[offsetKey]int
 	// unserved holds the trace event at which a broker last answered a member's Heartbeat without consulting the
 	// group's state, as it does while the coordinator is loading.
@@ -72,7 +73,8 @@ func (w *watcher) groupChanged(s *harness.Server, b *ledger.Batch, id string) {
 	}
 }
 
-// requireGroup is like requireStored, for the state of one group.
+// requireGroup checks a response against the group's state as stored in __consumer_offsets. The test function
+// must return nil for some committed state that the coordinator has had since the request. See requireStored.
 func (m *message) requireGroup(invariant, id string, test func(coordinator.Group) error) {
 	m.requireStored(checker.GroupResponses, invariant, id, m.l.GroupLog(id), func(tip ledger.Tip) error { return test(tip.Stored().Groups[id]) })
 }
@@ -187,7 +189,8 @@ func consumerHeartbeatAccepted(m *message, req *kmsg.ConsumerGroupHeartbeatReque
 	})
 }
 
-// requireMember checks an accepted heartbeat, given the member epochs in the request and in the response.
+// requireMember checks an accepted heartbeat against the stored group. `sent` is the member epoch in the
+// request, and `told` is the one in the response. The last argument checks the response's assignment.
 func (m *message) requireMember(group, id string, instance *string, sent, told int32, assignment func(coordinator.Group) error) {
 	const joining, leaving = 0, -1
 	m.requireGroup(checker.GenerationsIncrease, group, func(g coordinator.Group) error {

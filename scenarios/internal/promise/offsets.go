@@ -15,7 +15,8 @@ import (
 	"seedlog/scenarios/internal/wiretap"
 )
 
-// partitionOf names a partition that a message gives by name or by topic id.
+// partitionOf returns the topic name and index of a partition. A message may identify the topic by name or by
+// id; a known id takes precedence.
 func (w *watcher) partitionOf(name string, id meta.UUID, index int32) coordinator.Partition {
 	if log := w.l.Log(id, 0); log != nil {
 		name = log.Topic
@@ -75,7 +76,7 @@ func (c *commit) answered(p coordinator.Partition, code int16) {
 	if code == 0 {
 		c.accepted = append(c.accepted, p)
 	} else {
-		delete(c.asked, p) // if the request lists a partition twice, either value may be stored
+		delete(c.asked, p) // p may also be listed with success, and it is then unknown which of its values was stored
 	}
 }
 
@@ -256,7 +257,8 @@ func (w *watcher) checkRemovedOffsets(s *harness.Server, id string, before, afte
 	}
 	slices.SortFunc(removed, func(a, b coordinator.Partition) int { return int(before.Offsets[a].Record - before.Offsets[b].Record) })
 	for _, p := range removed {
-		// An offset without a topic id may belong to any topic that has had the name.
+		// An offset may be removed if its topic id belongs to a deleted topic. An offset without a topic id may belong
+		// to any topic that has had the name, which everDeleted allows for below.
 		own := w.l.Log(before.Offsets[p].TopicID, 0)
 		if own != nil && own.Deleted {
 			continue

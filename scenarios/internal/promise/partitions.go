@@ -31,7 +31,8 @@ func (w *watcher) logs(name string, id meta.UUID, index int32) []*ledger.Log {
 	return nil
 }
 
-// requireOfLog requires that test holds for one of the partitions that a message may mean.
+// requireOfLog reports a violation of the invariant unless test returns nil for at least one of logs, the
+// partitions that the message may refer to.
 func (m *message) requireOfLog(check checker.Check, invariant string, logs []*ledger.Log, test func(*ledger.Log) error) {
 	var subject any = "an unknown partition"
 	if len(logs) > 0 {
@@ -79,7 +80,7 @@ func (m *message) stored(log *ledger.Log, sent *logfile.Batch, offset int64, ack
 	absent := fmt.Errorf("the node has not written the batch at offset %d", offset)
 	same := slices.DeleteFunc(slices.Clone(log.EndingAt(offset+int64(sent.Count))), func(b *ledger.Batch) bool {
 		// Ignore a batch that the responding broker never had, unless the batch is below the log start. The broker may
-		// know such a batch from producer state that it got from another replica.
+		// acknowledge a retry of a batch below the log start, using producer state that it got from another replica.
 		if b.Base != offset || b.ProducerID != sent.ProducerID || !b.HeldBy(m.sender.ID) && b.Last >= log.Start {
 			return true
 		}
@@ -143,8 +144,8 @@ func (m *message) follows(log *ledger.Log, epoch int32) error {
 	return nil
 }
 
-// reaches checks that a follower has the record just below its fetch offset, since the leader advances the
-// high watermark by that offset.
+// reaches checks that a follower has the record just below its fetch offset. The leader assumes so when it
+// advances the high watermark.
 func (m *message) reaches(log *ledger.Log, offset int64, lastEpoch int32) error {
 	if offset <= log.Start || len(log.Batches) == 0 || offset <= log.Batches[0].Base {
 		return nil

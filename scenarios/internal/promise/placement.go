@@ -19,8 +19,8 @@ import (
 	"seedlog/scenarios/internal/wiretap"
 )
 
-// placements checks that cordoned brokers get no new replicas (R14). It also checks each reassignment that a
-// controller starts by itself (R15).
+// placements checks that cordoned brokers get no new replicas. It also checks each reassignment that a
+// controller starts by itself. See R14 and R15 in docs/invariants.md.
 type placements struct {
 	*watcher
 	// heard holds, by controller and broker, when the last accepted heartbeat was sent.
@@ -130,8 +130,8 @@ func (p *placements) checkMove(m automaticMove, operators int) error {
 	)
 }
 
-// movesIn returns two counts of ongoing reassignments: those that operators started, and all whose partition
-// has a leader.
+// movesIn counts the reassignments in progress in image. The first result counts those that operators started.
+// The second counts those whose partition has a leader, whoever started them.
 func (p *placements) movesIn(image *meta.Image) (operators, inProgress int) {
 	for t := range image.Topics() {
 		for index, x := range t.Partitions {

@@ -84,7 +84,8 @@ func (w *watcher) watchAnomalies() {
 	}
 }
 
-// judge fails the run unless err is nil. It also counts one use of check in the run's statistics.
+// judge records the outcome of one check on server s. It counts the check in the run's statistics, and fails
+// the run with a violation of the named invariant if err is not nil.
 func (w *watcher) judge(check checker.Check, invariant string, s *harness.Server, subject any, err error) {
 	w.r.Verdict.Count(check, 1)
 	if err != nil && !w.r.Rec.Failed() {
@@ -110,7 +111,8 @@ type message struct {
 	kind   string
 }
 
-// require fails the run unless err is nil.
+// require is like watcher.judge for the message's sender. It adds the API, version and connection to a non-nil
+// err.
 func (m *message) require(check checker.Check, invariant string, subject any, err error) {
 	if err != nil {
 		err = fmt.Errorf("%s v%d %s on connection %d: %w", kmsg.NameForKey(m.Request.Key()), m.Request.GetVersion(), m.kind, m.Conn, err)

@@ -61,7 +61,8 @@ func (m *message) votedFor(candidate, epoch int32) error {
 	return unless(m.l.Metadata.Voted(cluster.Voter{ID: m.sender.ID}, epoch, candidate), "the vote for %d in epoch %d is not durable", candidate, epoch)
 }
 
-// hasMetadata checks that the sender has synced the metadata up to an offset, in its log or a snapshot.
+// hasMetadata checks that the message's sender has durably stored all metadata below the offset end, either in
+// its log or in a snapshot. lastEpoch is the epoch of the record at end-1.
 func (m *message) hasMetadata(end int64, lastEpoch int32) error {
 	if b := m.l.Metadata.Log.Find(lastEpoch, end-1); end == 0 || b != nil && b.SyncedOn(m.sender.ID) {
 		return nil

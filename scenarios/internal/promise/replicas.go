@@ -13,7 +13,7 @@ import (
 	"seedlog/scenarios/internal/ledger"
 )
 
-// replicaState is what the checks of replicas remember.
+// replicaState holds the history that the watcher needs to check the replicas' behavior.
 type replicaState struct {
 	roles map[replicaKey]role
 	// required holds, for each leader epoch, the newest batch that a follower must have in order to join the ISR.
@@ -36,7 +36,8 @@ type termKey struct {
 	epoch int32
 }
 
-// role is the leader epoch in which a replica last began to lead or follow.
+// role records a replica's latest role change: whether it became leader or follower, in which leader epoch, in
+// which boot of its node, and at which trace event.
 type role struct {
 	leads bool
 	epoch int32
@@ -100,7 +101,8 @@ func (w *watcher) leads(s *harness.Server, b *ledger.Batch) error {
 	return nil
 }
 
-// began checks that a replica takes the role that the committed metadata gives it, in ascending epochs.
+// began is called when a replica on s begins to lead or follow. It checks that the committed metadata gives
+// the replica that role, and that the replica's leader epochs ascend.
 func (w *watcher) began(s *harness.Server, topic string, index int32, now role, leader int32) {
 	log, _ := w.l.On(s, topic, index)
 	if log == nil {
@@ -129,7 +131,8 @@ func (w *watcher) acknowledged(check checker.Check, b *ledger.Batch) error {
 	return w.committed(check, b)
 }
 
-// checkJoins checks each replica that a committed change adds to the ISR of a continuing leader.
+// checkJoins checks each replica that metadata version v adds to an ISR. It skips partitions that had no
+// leader before v, or that are recovering from an unclean election.
 func (w *watcher) checkJoins(v *ledger.Version) {
 	eachChange(v, func(id meta.UUID, index int32, was, now *meta.Partition) {
 		log := w.l.Log(id, index)

@@ -53,7 +53,8 @@ func shareAcknowledged(m *message, req *kmsg.ShareAcknowledgeRequest, resp *kmsg
 	}
 }
 
-// requireFinished requires a committed state in which no accepted or rejected offset can be delivered again.
+// requireFinished checks that a share group's acknowledgements for p are durable. __share_group_state must
+// have a committed state in which none of the offsets that acks accepts or rejects can be delivered again.
 func (m *message) requireFinished(group string, p ackedPartition, acks []ackBatch) {
 	const accept, reject, acknowledged = 1, 3, 2
 	var offsets []int64

@@ -56,8 +56,9 @@ func (w *watcher) lostSnapshot(log *ledger.Log, s *coordinator.Share) bool {
 	return s != nil && s.SnapshotOffset < log.Start && w.r.Verdict.Excuse(checker.ShareState, checker.PrunedSnapshot)
 }
 
-// requireShare is like requireStored, for the share-partition key. If appended is set, the log's last batch
-// must also be a record for key that the sender appended after the request.
+// requireShare uses requireStored to check that the stored state of the share-partition with the given key
+// satisfies test(). If `appended` is true, the log's last batch must also be a record for that key, which the
+// responding broker appended after the request.
 func (m *message) requireShare(key string, appended bool, test func(*coordinator.Share) bool) {
 	log := m.l.ShareLog(key)
 	m.requireStored(checker.ShareState, checker.ShareStateDurable, key, log, func(tip ledger.Tip) error {
@@ -69,8 +70,8 @@ func (m *message) requireShare(key string, appended bool, test func(*coordinator
 	})
 }
 
-// inOrder returns a function that yields the partitions of a request one by one. The response has them
-// in the same order.
+// inOrder returns a function that yields the partitions of a request one by one. A response lists its
+// partitions in the same order, so a caller that loops over the response can pair each with its request entry.
 func inOrder[T, P any](topics []T, partitions func(T) []P) (next func() P) {
 	var all []P
 	for _, t := range topics {
@@ -97,7 +98,8 @@ func shareStateInitialized(m *message, req *kmsg.InitializeShareGroupStateReques
 	}
 }
 
-// keepsState reports whether an initialization asks to leave existing state as it is.
+// keepsState reports whether the tagged fields from an InitializeShareGroupState request include Seedlog's
+// private tag that asks the coordinator to leave existing state unchanged.
 func keepsState(tags kmsg.Tags) (keeps bool) {
 	const keepTag = 10001
 	tags.Each(func(tag uint32, _ []byte) { keeps = keeps || tag == keepTag })

@@ -20,7 +20,8 @@ func tasksOf(lists ...[]kmsg.TaskIDs) (tasks []coordinator.Assigned) {
 	return coordinator.SortAssigned(tasks)
 }
 
-// hasTasks checks that the assignment in a response matches the stored tasks of the streams group's member id.
+// hasTasks checks that the assignment a, taken from a response, matches the tasks that streams group g has
+// stored for the member with the given ID.
 func hasTasks(g coordinator.Group, id string, a kmsg.StreamsAssignment) error {
 	stored := g.Members[id]
 	unknown := func(task coordinator.Assigned) bool { return !slices.Contains(stored.Replicas, task) }
@@ -55,7 +56,9 @@ func streamsGroupsDescribed(m *message, _ *kmsg.StreamsGroupDescribeRequest, res
 	}
 }
 
-// mayCommitTasks reports whether a member of a streams group may commit for these partitions.
+// mayCommitTasks reports whether the streams group member that sent c may commit offsets for these partitions.
+// It may if c has its current member epoch. An older epoch is enough if the member has held all the partitions
+// since that epoch.
 func mayCommitTasks(c *commit, g coordinator.Group, partitions []coordinator.Partition) bool {
 	epoch, isMember := g.Generation(c.member)
 	lost := func(p coordinator.Partition) bool { return !g.HeldSince(c.member, p, c.generation) }

@@ -12,13 +12,13 @@ type api struct {
 // Every served API is either here or in withoutPromise.
 func apis() []api {
 	return []api{
-		// Partitions.
+		// APIs that read and write partitions.
 		{kmsg.Produce, nil, response(produced)},
 		{kmsg.Fetch, request(fetching), response(fetched)},
 		{kmsg.ListOffsets, nil, response(offsetsListed)},
 		{kmsg.DeleteRecords, nil, response(recordsDeleted)},
 
-		// Groups.
+		// APIs of the group coordinator.
 		{kmsg.OffsetCommit, nil, response(offsetsCommitted)},
 		{kmsg.TxnOffsetCommit, nil, response(txnOffsetsCommitted)},
 		{kmsg.OffsetFetch, nil, response(offsetsFetched)},
@@ -46,7 +46,7 @@ func apis() []api {
 		{kmsg.DescribeTransactions, nil, response(transactionsDescribed)},
 		{kmsg.ListTransactions, nil, response(transactionsListed)},
 
-		// Share state.
+		// APIs that read and change the delivery state of share groups.
 		{kmsg.ShareFetch, nil, response(shareFetched)},
 		{kmsg.ShareAcknowledge, nil, response(shareAcknowledged)},
 		{kmsg.InitializeShareGroupState, nil, response(shareStateInitialized)},
@@ -55,7 +55,7 @@ func apis() []api {
 		{kmsg.DeleteShareGroupState, nil, response(shareStateDeleted)},
 		{kmsg.ReadShareGroupStateSummary, nil, response(shareStateSummarized)},
 
-		// The quorum.
+		// APIs of the metadata quorum.
 		{kmsg.Vote, request(standing), response(voted)},
 		{kmsg.BeginQuorumEpoch, request(beginning), response(begun)},
 		{kmsg.EndQuorumEpoch, request(resigning), response(resigned)},
@@ -64,7 +64,7 @@ func apis() []api {
 		{kmsg.AddRaftVoter, nil, response(voterAdded)},
 		{kmsg.RemoveRaftVoter, nil, response(voterRemoved)},
 
-		// Nodes and the controller.
+		// APIs that nodes send to the active controller.
 		{kmsg.BrokerRegistration, nil, response(brokerRegistered)},
 		{kmsg.BrokerHeartbeat, request(reporting), response(brokerHeartbeatAccepted)},
 		{kmsg.AlterPartition, request(proposingISR), response(partitionAltered)},

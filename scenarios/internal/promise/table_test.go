@@ -15,7 +15,8 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// served asks a broker and a controller for their APIs.
+// served starts a simulated node, and returns the API keys that its broker and controller listeners list in
+// their ApiVersions responses.
 func served(t *testing.T) map[kmsg.Key]bool {
 	keys := map[kmsg.Key]bool{}
 	res := harness.Execute(harness.Scenario{Name: "apis", Run: func(r *harness.Run) {
@@ -66,7 +67,7 @@ func TestTheDocsListTheSameAPIs(t *testing.T) {
 	promising, rest, _ := strings.Cut(string(page), "These APIs promise nothing")
 	without, _, _ := strings.Cut(rest, "\n## ")
 	require := func(section string, key kmsg.Key) {
-		name := strings.Replace(key.Name(), "AlterPartitionAssignments", "AlterPartitionReassignments", 1) // Kafka's name
+		name := strings.Replace(key.Name(), "AlterPartitionAssignments", "AlterPartitionReassignments", 1) // the docs use Kafka's name for this API, which differs from kmsg's
 		if !regexp.MustCompile(`(?i)\b` + name + `\b`).MatchString(section) {
 			t.Errorf("docs/promises.md lacks %s, or has it in the wrong list", name)
 		}

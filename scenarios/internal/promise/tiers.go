@@ -84,7 +84,7 @@ func (w *watcher) manifestWritten(s *harness.Server, m *remote.Log, added []*rem
 		v.Failf(checker.ValidLogStart, log.String(), "the manifest starts at %d, but no replica has stored a log start offset above %d", m.Start, log.Start)
 	}
 	for _, segment := range added {
-		s := w.r.ServerNamed(uploaders[segment.Key(m.Location)]) // a new leader may commit the upload of an earlier one
+		s := w.r.ServerNamed(uploaders[segment.Key(m.Location)]) // check the node that uploaded the segment: a new leader may add an earlier leader's upload to the manifest
 		w.judge(checker.Uploads, checker.TieredLogComplete, s, log, w.uploadedFrom(s, log, m, segment))
 		w.judge(checker.Uploads, checker.ReadCommittedExact, s, log, outcomesListed(s, log, segment))
 		v.Merge(replayOf(log, m, segment.End).CheckSnapshot(segment.Producers, s.ProducerOptions(log.String())))
@@ -120,7 +120,7 @@ func (w *watcher) uploadedFrom(s *harness.Server, log *ledger.Log, m *remote.Log
 		last = b
 	}
 	if last == nil {
-		return nil // the segment has only a repair's empty batch
+		return nil // nothing to check: the segment holds only the empty batch with which a repair filled a gap
 	}
 	return cmp.Or(w.committed(checker.Uploads, last), unless(last.DurableOn(s.ID), "%v is uploaded before it is synced", last))
 }
@@ -189,7 +189,8 @@ func (w *watcher) evictionStored(s *harness.Server, folder string) {
 	}
 }
 
-// evicted checks I36 for a segment that a replica deletes locally because the remote log has it.
+// evicted checks that the remote log m has the batches of a segment that the replica is deleting locally
+// (invariant I36).
 func (w *watcher) evicted(s *harness.Server, log *ledger.Log, m *remote.Log, path string) {
 	file, _ := s.Segments.Segment(path)
 	batches := file.Batches

@@ -83,7 +83,8 @@ func (w *watcher) noteForced(req *kmsg.WriteTxnMarkersRequest) {
 	}
 }
 
-// notePlanted notes the records that a client writes directly to __transaction_state.
+// notePlanted looks for records that a client produces directly to __transaction_state, and remembers which
+// transactional id owns each producer id in them.
 func (w *watcher) notePlanted(req *kmsg.ProduceRequest) {
 	if len(req.Topics) == 0 || req.Topics[0].Topic != coord.TxnTopic || len(req.Topics[0].Partitions) == 0 {
 		return
@@ -146,7 +147,8 @@ func (w *watcher) completed(s *harness.Server, b *ledger.Batch, id string, t *co
 	}
 }
 
-// producerWrote checks a leader's append for a transaction against the coordinator's log.
+// producerWrote checks that a transactional batch or marker, which a leader has just appended, agrees with the
+// records in __transaction_state.
 func (w *watcher) producerWrote(s *harness.Server, b *ledger.Batch) {
 	p := coordinator.Partition{Topic: b.Log.Topic, Index: b.Log.Index}
 	key, anyEpoch := writeKey{b.ProducerID, b.ProducerEpoch, p}, writeKey{producer: b.ProducerID, Partition: p}

@@ -30,7 +30,7 @@ func instrument(r *harness.Run) {
 		}
 		return knobs[name]
 	}
-	points := make(map[string]*rand.Rand) // nil if the point is off
+	points := make(map[string]*rand.Rand) // the random stream of each buggify point; nil if the point is disabled in this run
 	hooks.Buggify = func(name string) bool {
 		rng, drawn := points[name]
 		odds := r.BuggifyOdds[name]

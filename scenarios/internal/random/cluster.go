@@ -77,7 +77,7 @@ func drawClusterKnobs(r *harness.Run, rng *rand.Rand, sh harness.Shape) {
 	}
 	delete(r.Settings, "connections.max.idle.ms")
 	slowest := int64(1000)
-	if r.Profile != nil && !r.Profile.Has(harness.Drills) { // such runs are short, so use timeouts that can expire several times
+	if r.Profile != nil && !r.Profile.Has(harness.Drills) { // these runs are short, so use short timeouts, which can still expire several times in a run
 		slowest = 300
 	}
 	heartbeat := harness.LogUniform(rng, 100, slowest)

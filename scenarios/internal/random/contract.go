@@ -33,9 +33,9 @@ func Contract(r *harness.Run) {
 	}
 	p := fault.NewContractPlan(r, rng, favorites)
 	r.Description += fmt.Sprintf("; %s; %s; %s; %s; %s", r.Cluster.Text, knobText(r), strings.Join(r.TopicText, ", "), &a.Clients, p)
-	end := r.World.Now().Add(harness.LogUniform(rng, 8*time.Second, 16*time.Second) * time.Duration(r.Ops) / 500) // r.Ops defaults to 500
+	end := r.World.Now().Add(harness.LogUniform(rng, 8*time.Second, 16*time.Second) * time.Duration(r.Ops) / 500) // scale the duration by r.Ops, whose default is 500
 	if spec.Transactions > 0 && p.Has("late-requests") {
-		end = end.Add(fault.CoordinatorTimeout) // so that transactions continue after a marker's retry
+		end = end.Add(fault.CoordinatorTimeout) // run long enough for a coordinator to resend a delayed marker, and for more transactions to follow
 	}
 	r.RunSafetyPhase(func() {
 		p.Start()

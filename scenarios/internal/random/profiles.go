@@ -9,7 +9,7 @@ import (
 
 type features = []h.Feature
 
-// Families of faults, by their names in package fault.
+// These lists group related faults. Each string is the name of a fault in package fault.
 var (
 	crashes      = []string{"kill", "power-loss", "clean-restart", "triggered"}
 	races        = []string{"lock-stall", "slow-files", "message-delay", "pause"}

@@ -133,7 +133,7 @@ func createTopics(r *harness.Run, rng *rand.Rand) bool {
 			configs = append(configs, [2]string{"compression.type", []string{"gzip", "snappy", "lz4", "zstd", "uncompressed"}[rng.IntN(5)]})
 		}
 		configs = append(configs, r.TieredSettings()...)
-		// Clocks jump by hours, so the topic must not reject timestamps.
+		// Injected faults make clocks jump by hours, so the topic must accept timestamps that are far in the future.
 		set("message.timestamp.after.max.ms", 1<<62)
 		text := fmt.Sprintf("%s*%d", topic.Name, topic.Partitions)
 		for _, kv := range configs[:len(configs)-1] {

@@ -2,7 +2,8 @@ package random
 
 import "seedlog/scenarios/internal/harness"
 
-// drawTiers enables tiered storage in a quarter of the runs.
+// drawTiers enables tiered storage in a random quarter of the runs, and in every run for which [Tiered] has
+// set r.Tiers.
 func drawTiers(r *harness.Run) {
 	if rng := r.Rand("tiering"); r.Profile.Draws(rng, harness.Tiering, 4) || r.Tiers != nil {
 		r.Tiers = &harness.Tiers{Rand: rng, Alone: rng.IntN(3) == 0}

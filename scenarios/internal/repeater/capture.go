@@ -77,13 +77,15 @@ type Capture struct {
 	tooLargeAt uint64
 }
 
-// state names a topic's logs on a node, or its coordinators if topic is empty.
+// state identifies something that a node can lose: its logs of one topic or, if the topic is "", the state of
+// its coordinators.
 type state struct {
 	server *harness.Server
 	topic  string
 }
 
-// NewCapture starts to capture. It may be called before the nodes exist.
+// NewCapture returns a Capture that starts sampling the requests of run r. It may be called before the run's
+// nodes exist.
 func NewCapture(r *harness.Run) *Capture {
 	c := &Capture{r: r, topicIDs: map[string][16]byte{}, topicNames: map[[16]byte]string{}, forgotten: map[state]uint64{}, trimmed: map[string]bool{}}
 	c.sandbox.granted = map[string]reflect.Value{}
@@ -114,7 +116,7 @@ func (c *Capture) answered(x *wiretap.Exchange) {
 	s := c.kinds[i]
 	n := s.seen
 	if s.seen++; n > 64 && n%16 != 0 {
-		return // only sample frequent requests, because encoding all would slow the run
+		return // after the first 64 requests of a kind, keep only every 16th: encoding them all would slow the run
 	}
 	o := &original{
 		kind: k, version: x.Request.GetVersion(), body: x.Request.AppendTo(nil), clientID: x.ClientID,

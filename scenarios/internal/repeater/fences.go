@@ -19,21 +19,21 @@ type fence struct {
 	// If `only` is set, the fence applies to just those APIs. It never applies to the APIs in `except`. By default
 	// it applies to every API that has one of the fields.
 	only, except []kmsg.Key
-	// spoil makes one field wrong, or reports that it cannot.
+	// spoil gives the field f a wrong value. It returns false if it cannot.
 	spoil func(f field, rng *rand.Rand) bool
-	// prepare, if set, handles the cases in which Kafka would tolerate the wrong value. It either changes req to
-	// avoid them, or returns false.
+	// prepare is optional. Kafka tolerates the wrong value in some requests, so prepare changes req into one that
+	// Kafka would refuse. It returns false if it cannot.
 	prepare func(req kmsg.Request) bool
 	needs   memory
 	errors  []*kerr.Error
 }
 
-// memory is the kind of state that a node needs in order to recognize a request as stale. A node may
-// legitimately lose that state, and is then not required to refuse the request.
+// memory is the kind of state that a node needs in order to recognize a request as stale. If a fault has made
+// the node lose that state, the node is allowed to accept the request.
 type memory int
 
 const (
-	_ memory = iota // none
+	_ memory = iota // the zero value means that no such state is needed
 	// logMemory stands for the leader epochs and producer state of the request's partitions.
 	logMemory
 	// coordinatorMemory stands for the state of groups and transactional ids.
@@ -58,9 +58,10 @@ var (
 	// coordinated lists the APIs in which only the transaction coordinator validates the producer id and epoch.
 	coordinated = []kmsg.Key{kmsg.InitProducerID, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.EndTxn}
 	ofQuorum    = []kmsg.Key{kmsg.Vote, kmsg.BeginQuorumEpoch, kmsg.EndQuorumEpoch}
-	// ofShareLeader lists the APIs in which missing share state causes an error before an unknown topic id can.
+	// ofShareLeader lists the APIs with which a partition leader reads and writes share state. Given an unknown
+	// topic id, they report that there is no share state (INVALID_REQUEST), not that the topic is unknown.
 	ofShareLeader = []kmsg.Key{kmsg.ReadShareGroupState, kmsg.WriteShareGroupState}
-	// inShareSession are the requests that change their member's session whatever topics they name.
+	// inShareSession lists the APIs that advance the member's share session even if their topic ids are unknown.
 	inShareSession = []kmsg.Key{kmsg.ShareFetch, kmsg.ShareAcknowledge}
 )
 
@@ -101,7 +102,8 @@ var fences = []fence{
 		errors: append([]*kerr.Error{kerr.InvalidTxnState, kerr.MessageTooLarge}, producerErrors...)},
 }
 
-// apply makes the request stale, or reports that the fence does not fit it.
+// apply modifies req so that it is stale in the way that f describes. It returns false if that is not possible
+// for this request.
 func (f *fence) apply(req kmsg.Request, rng *rand.Rand) bool {
 	key := kmsg.Key(req.Key())
 	if f.only != nil && !slices.Contains(f.only, key) || slices.Contains(f.except, key) {
@@ -236,8 +238,8 @@ func notOwned(req kmsg.Request) bool {
 	for _, f := range fields(req, "Topic") {
 		setText(f.Value, Topic)
 	}
-	// Changing topic names has no effect on a request that uses topic ids. And a member of a share group may
-	// always use its previous epoch. Neither request can be made stale this way.
+	// Two kinds of request cannot be made stale this way. A request that uses topic ids is unaffected by the names
+	// changed above. A ShareGroupHeartbeat may always carry the member's previous epoch.
 	return len(encodedFields(req, "TopicID")) == 0 && req.Key() != kmsg.ShareGroupHeartbeat.Int16()
 }
 

@@ -37,7 +37,8 @@ func fields(message any, names ...string) (found []field) {
 	return found
 }
 
-// structs returns the structs that a value holds directly.
+// structs returns the structs in v: v itself, the struct that v points to, or the elements of a slice of
+// structs. It does not descend into their fields.
 func structs(v reflect.Value) (held []reflect.Value) {
 	switch {
 	case v.Kind() == reflect.Struct:
@@ -93,8 +94,9 @@ func encodedFields(req kmsg.Request, names ...string) []field {
 	return slices.DeleteFunc(fields(req, names...), func(f field) bool { return !encoded(req, f) })
 }
 
-// outcomes returns an error code for each innermost element of a response. It is the first non-zero code on
-// the path from the top level.
+// outcomes returns an error code for each innermost element of a response, such as a partition. If an
+// enclosing element, such as the topic or the whole response, has a non-zero code, that code is returned once
+// in place of the inner ones.
 func outcomes(resp kmsg.Response) []int16 {
 	var visit func(v reflect.Value) []int16
 	visit = func(v reflect.Value) (codes []int16) {

@@ -52,8 +52,8 @@ func (r *Repeater) Run(t *task.T) {
 	}
 }
 
-// createTopic creates the sandbox topic. Repeated requests that change state are redirected to this topic to
-// keep them harmless, so a repeated DeleteTopics may have deleted it.
+// createTopic creates the sandbox topic, to which repeated requests that change state are redirected to keep
+// them harmless. Run calls createTopic periodically, because a redirected DeleteTopics can delete the topic.
 func (r *Repeater) createTopic(t *task.T) {
 	resp, _ := r.send(t, oneOf(r.Rand, r.run.Servers...).Addr(), r.Name, &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: longestWaitMs,
 		Topics: []kmsg.CreateTopicsRequestTopic{{Topic: Topic, NumPartitions: 1, ReplicationFactor: int16(min(2, len(r.run.Servers)))}},
@@ -132,7 +132,7 @@ func (r *Repeater) judge(o *original, f *fence, req kmsg.Request, resp kmsg.Resp
 		return
 	}
 	if m := r.run.Monitor; m != nil {
-		m.Check() // the monitor may not have noticed a permitted loss yet
+		m.Check() // bring the monitor up to date: a permitted data loss may have erased the state needed to reject req
 	}
 	if !r.capture.remembers(o, f) && r.run.Excuse(checker.StaleRequests, checker.ForgottenFence) {
 		return
@@ -170,7 +170,8 @@ func (r *Repeater) sendHarmless(t *task.T, o *original) {
 	}
 }
 
-// allowUnclean tells the checker when a request asks for an unclean election in the sandbox topic.
+// allowUnclean tells the run's monitor if req asks for an unclean election in the sandbox topic, so that the
+// election does not count as a violation.
 func (r *Repeater) allowUnclean(req kmsg.Request) {
 	const unclean = 1
 	elect, ok := req.(*kmsg.ElectLeadersRequest)
@@ -187,7 +188,8 @@ func (r *Repeater) allowUnclean(req kmsg.Request) {
 	}
 }
 
-// drawVersion draws the original's version, or any that its listener offers.
+// drawVersion picks a random API version for repeating o: either o's own version, or any version that o's
+// listener supports.
 func (r *Repeater) drawVersion(o *original) int16 {
 	offered := r.offered[o.listener]
 	i := slices.IndexFunc(offered, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == o.key })

@@ -40,9 +40,9 @@ type cluster struct {
 	clients  *task.Group
 	net      *simnet.Iface
 	conn     *client.Conn
-	spent    cost           // the disks' cost so far
-	events   map[string]int // by name
-	round    int            // the number of measurements so far, from which each derives unique names
+	spent    cost           // the disk calls and bytes that Draw has counted so far
+	events   map[string]int // how many events of each name the brokers have emitted
+	round    int            // the number of measurements so far; test cases use it to make their names unique
 }
 
 // Draw implements simdisk.Latency. It counts the call, which takes no time.

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// readers is the number of groups that have offsets of the topic "read".
+	// readers is the number of groups that have committed offsets for the topic named "read".
 	readers = 20
 	// segmentSize is a topic setting so small that each batch from cluster.fill gets its own segment.
 	segmentSize = "internal.segment.bytes=200"
@@ -24,7 +24,7 @@ func (c *cluster) initialRecords() []meta.Record {
 	return records
 }
 
-// populate creates the topics, groups and producers for the cluster's size.
+// populate creates topics, groups and producers in the numbers that c.size specifies.
 func (c *cluster) populate() {
 	c.must(createTopic(coord.Topic, 1, "cleanup.policy=compact"))
 	c.must(createTopic(coord.TxnTopic, 1, "cleanup.policy=compact"))

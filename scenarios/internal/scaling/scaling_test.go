@@ -9,15 +9,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// dimension is a way in which a cluster grows.
+// dimension names a quantity that the scaling tests increase, such as the number of partitions.
 type dimension string
 
 const (
-	partitions dimension = "partitions" // the partitions of the topic "wide"
-	segments   dimension = "segments"   // the segments of the topic "long"
-	groups     dimension = "groups"     // groups that each have one committed offset, for the topic "small"
-	offsets    dimension = "offsets"    // the committed offsets for the topic "read" in each of a fixed number of groups
-	producers  dimension = "producers"  // transactional ids, and producer ids in the topic "small"
+	partitions dimension = "partitions" // the number of partitions of the topic "wide"
+	segments   dimension = "segments"   // the number of segments of the topic "long"
+	groups     dimension = "groups"     // the number of groups, each with one committed offset for the topic "small"
+	offsets    dimension = "offsets"    // the number of offsets that each of a fixed set of groups has committed for the topic "read"
+	producers  dimension = "producers"  // the number of transactional IDs, and also of producer IDs in the topic "small"
 )
 
 type size map[dimension]int
@@ -34,12 +34,14 @@ type row struct {
 	name string
 	// grows lists the dimensions that the work is proportional to.
 	grows []dimension
-	// settings turn a background job on. The brokers restart with them.
+	// settings holds the broker settings that enable the background job to measure. The brokers are restarted to
+	// apply them.
 	settings map[string]string
 	// prepare, if not nil, runs before each measurement. Its cost is not counted.
 	prepare func(c *cluster)
-	// request returns the request to measure. The cost includes all work that the request causes within one
-	// period. If both request and action are nil, the row measures one period of the background jobs.
+	// request returns the request to measure. The cost includes all work that the request causes within the
+	// measuring time, the constant `period`. If both request and action are nil, the row measures only the
+	// background jobs, for the same time.
 	request func(c *cluster) kmsg.Request
 	// action is measured like a request. It may be nil.
 	action func(c *cluster)
@@ -88,8 +90,8 @@ func TestCostsGrowOnlyWithTheWork(t *testing.T) {
 
 func compare(t *testing.T, r row, d dimension, small, large cost) {
 	t.Logf("%s: %v, then %v", r.name, small, large)
-	// Allow proportional work 1.4 times the growth factor, because names get longer and slices double in size.
-	// Quadratic work still exceeds that limit.
+	// If the work is proportional to d, let its cost grow by 1.4 times d's growth factor. The margin is for names
+	// that get longer and slices that double in size. Quadratic work still exceeds that limit.
 	percent := int64(125)
 	if slices.Contains(r.grows, d) {
 		percent = 140 * int64(growthFactor(d))

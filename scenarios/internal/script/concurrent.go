@@ -21,8 +21,8 @@ const (
 	promptLimit      = 3 * time.Second
 )
 
-// Concurrently makes the scheduler interleave tasks, with yields at locks and short delays, and returns an
-// empty set of clients.
+// Concurrently returns an empty set of clients, to be started with Spawn. To provoke races among their
+// requests, it makes the scheduler switch tasks at locks and insert short delays.
 func (s *Script) Concurrently(name string) *ConcurrentClients {
 	rng := s.Rand(name)
 	cfg := sched.Calm()
@@ -31,7 +31,7 @@ func (s *Script) Concurrently(name string) *ConcurrentClients {
 	return &ConcurrentClients{Script: s}
 }
 
-// Spawn starts a client that calls fn n times. Each call must return promptly.
+// Spawn starts a client that calls fn n times. Each call must return within promptLimit.
 func (c *ConcurrentClients) Spawn(what string, n int, fn func(t *task.T, p *client.Plain, i int) error) {
 	c.left++
 	e, group := c.Env(ResponseDeadline)
@@ -73,7 +73,8 @@ func (c *ConcurrentClients) FetchTogether(topic *client.Topic, end int64) {
 	c.Join()
 }
 
-// FetchWhileDeleted deletes a topic while clients wait for its records.
+// FetchWhileDeleted deletes a topic while fetches wait at its end offset, and checks that they return
+// promptly.
 func (c *ConcurrentClients) FetchWhileDeleted(topic *client.Topic, end int64) {
 	for range 3 {
 		c.Spawn("fetch from a topic that is being deleted", 1, func(t *task.T, p *client.Plain, _ int) error {

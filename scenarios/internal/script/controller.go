@@ -53,8 +53,8 @@ func (s *Script) MoveController(from, to *harness.Server) {
 	}
 }
 
-// ProposeISR sends the active controller an AlterPartition request as the partition's leader. epochs are the
-// broker epochs of the ISR's members.
+// ProposeISR impersonates the partition's leader, and sends the active controller an AlterPartition request
+// with the given ISR. epochs holds the broker epoch of each ISR member.
 func (s *Script) ProposeISR(topic *client.Topic, isr []int32, epochs []int64) (code int16) {
 	return s.ProposeAlteredISR(topic, isr, epochs, nil)
 }
@@ -99,7 +99,7 @@ func (s *Script) ProposeAlteredISR(topic *client.Topic, isr []int32, epochs []in
 	return code
 }
 
-// BrokerEpochs are the broker epochs of nodes.
+// BrokerEpochs returns the current broker epoch of each given node, or -1 for a node that is not registered.
 func (s *Script) BrokerEpochs(ids ...int32) (out []int64) {
 	s.Monitor.Refresh()
 	for _, id := range ids {

@@ -8,14 +8,16 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// TwoDirs are the directories that replicas move between.
+// TwoDirs lists the log directories for scenarios that give a broker two, for example to move a replica
+// between them.
 var TwoDirs = []string{"/data", "/more"}
 
 // ThreeDirs is TwoDirs plus a third directory.
 var ThreeDirs = append(slices.Clone(TwoDirs), "/third")
 
-// LocateReplica returns the log directory of a server's replica, whether a future replica exists, and the
-// number of the partition's logs.
+// LocateReplica searches a server's log directories for the partition folder with the given name, such as
+// "t-0". dir is the last directory that has the folder, logs is how many have it, and copied is true if a
+// future replica exists.
 func LocateReplica(s *harness.Server, name string) (dir string, copied bool, logs int) {
 	for _, d := range ThreeDirs {
 		for _, info := range s.Disk.List(d) {

@@ -29,14 +29,16 @@ func (s *Script) CallCoordinator(t *task.T, p *client.Plain, req kmsg.Request, c
 	return nil
 }
 
-// FindCoordinator looks up the coordinator of group "g", which creates the offsets topic.
+// FindCoordinator looks up the coordinator of group "g". As a side effect, the broker creates
+// __consumer_offsets.
 func (s *Script) FindCoordinator(t *task.T, p *client.Plain) bool {
 	find := kmsg.NewPtrFindCoordinatorRequest()
 	find.Version, find.CoordinatorKey = 3, "g"
 	return s.CallCoordinator(t, p, find, func(r kmsg.Response) int16 { return r.(*kmsg.FindCoordinatorResponse).ErrorCode }) != nil
 }
 
-// CommitOffset commits an offset and returns the error code.
+// CommitOffset commits an offset for partition 0 of topic "t" as the given member of group "g", and returns
+// the error code.
 func (s *Script) CommitOffset(t *task.T, p *client.Plain, member string, generation int32, offset int64) int16 {
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Version, req.Group, req.MemberID, req.Generation = 7, "g", member, generation

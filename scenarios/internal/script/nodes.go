@@ -44,7 +44,7 @@ func (s *Script) PowerOff(ids ...int32) {
 	}
 }
 
-// Start starts a node that is down and waits until it serves.
+// Start starts the given nodes, which must be down, and waits until they serve.
 func (s *Script) Start(ids ...int32) bool {
 	for _, id := range ids {
 		if s.Failed || !s.Node(id).Start() {
@@ -70,8 +70,8 @@ func (s *Script) Stop(id int32) bool {
 	return s.AwaitStop(id, inc)
 }
 
-// AwaitStop waits until a stopping process has exited cleanly, which must be well before its controlled
-// shutdown would time out.
+// AwaitStop waits until inc, the stopping process of node id, has exited cleanly. It fails the script after 20
+// seconds, which is well before a controlled shutdown would time out.
 func (s *Script) AwaitStop(id int32, inc *sim.Incarnation) bool {
 	if !s.Until("the node stops", 20*time.Second, func() bool { ended, _ := inc.Ended(); return ended }) {
 		return false
@@ -81,7 +81,7 @@ func (s *Script) AwaitStop(id int32, inc *sim.Incarnation) bool {
 	return s.NoError(err, "clean stop")
 }
 
-// StartBroker starts the broker and waits until it serves.
+// StartBroker starts the first node and waits until it serves.
 func (s *Script) StartBroker() bool {
 	if !s.Boot() {
 		s.Failed = true
@@ -104,7 +104,7 @@ func (s *Script) ExitError() error {
 	return nil
 }
 
-// CrashAndRestart ends the process, by kill or by power loss, and starts it again.
+// CrashAndRestart kills the first node, or cuts its power if power is set, and starts it again.
 func (s *Script) CrashAndRestart(power bool) bool {
 	s.CrashBroker(power)
 	return s.StartBroker()

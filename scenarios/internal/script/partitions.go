@@ -12,7 +12,8 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// ReplicatedTopic creates a topic with one partition on these nodes.
+// ReplicatedTopic creates a topic with one partition that has the given replicas. It waits until the first
+// replica leads and all replicas are in the ISR.
 func (s *Script) ReplicatedTopic(name string, replicas []int32, configs ...[2]string) *client.Topic {
 	topic := &client.Topic{Name: name, Partitions: 1, Replication: int16(len(replicas)), Assignment: [][]int32{replicas}}
 	s.Failed = s.Failed || !s.CreateTopic(topic, configs)

@@ -28,7 +28,7 @@ func (s *Script) TryCreateTopic(id int32, name string, timeoutMillis int32) (cod
 	return code
 }
 
-// CreateOne sends one CreateTopics request and returns its error code.
+// CreateOne requests a topic with one partition and one replica, without retrying, and returns the error code.
 func CreateOne(t *task.T, p *client.Plain, name string, timeoutMillis int32) (code int16, err error) {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Version, req.TimeoutMillis = 7, timeoutMillis
@@ -74,7 +74,8 @@ func (s *Script) DeleteTopic(id int32, name string) {
 	})
 }
 
-// CreateAnyTopic tries each name in turn until a topic is created.
+// CreateAnyTopic checks that the cluster can create a topic. It asks node 4 for each name in turn, a second
+// apart, and fails the script if none is created.
 func (s *Script) CreateAnyTopic(names ...string) { s.CreateAnyTopicAt(4, names...) }
 
 // CreateAnyTopicAt is like CreateAnyTopic, on a chosen node.
@@ -89,7 +90,7 @@ func (s *Script) CreateAnyTopicAt(id int32, names ...string) {
 	s.Must(code == 0, checker.Liveness, "the topic cannot be created: %s", client.CodeName(code))
 }
 
-// Fill appends n plain batches of two records to partition 0.
+// Fill appends n non-idempotent batches of two records each to partition 0, with acks=all.
 func (s *Script) Fill(topic *client.Topic, n int) {
 	s.Client("fill "+topic.Name, func(t *task.T, p *client.Plain) {
 		for i := range n {
@@ -101,7 +102,7 @@ func (s *Script) Fill(topic *client.Topic, n int) {
 	})
 }
 
-// EndOffset is a partition's high watermark as a client sees it.
+// EndOffset returns the high watermark of the topic's partition 0, as reported in a Fetch response.
 func (s *Script) EndOffset(topic *client.Topic) (hw int64) {
 	s.Client("read the end offset of "+topic.Name, func(t *task.T, p *client.Plain) {
 		got, err := p.Fetch(t, topic, 0, 11, 0, -1)
@@ -112,7 +113,7 @@ func (s *Script) EndOffset(topic *client.Topic) (hw int64) {
 	return hw
 }
 
-// FillAll appends to every partition of a topic.
+// FillAll appends one batch of two records to every partition of a topic.
 func (s *Script) FillAll(topic *client.Topic) {
 	s.Client("fill all partitions", func(t *task.T, p *client.Plain) {
 		for i := range topic.Partitions {

@@ -53,7 +53,7 @@ const (
 	adminSteps  = 14
 )
 
-// Run uses one group after the other until the faults end.
+// Run exercises up to adminGroups new groups, one after the other. It returns early when the run's faults end.
 func (a *Admin) Run(t *task.T) {
 	for len(a.groups) < adminGroups && !a.Enough() && !t.Stopping() {
 		g := &adminGroup{starts: slices.Repeat([]int64{noState}, int(a.Topic.Partitions)), doubtful: make([][]int64, a.Topic.Partitions)}
@@ -187,7 +187,8 @@ func (a *Admin) alter(t *task.T, g *adminGroup) {
 	}
 }
 
-// delete deletes the group or only its offsets, and returns the error code.
+// delete deletes the group if its last argument is true, and otherwise only the group's offsets. It returns
+// the error code.
 func (a *Admin) delete(t *task.T, g *adminGroup, whole bool) int16 {
 	var req kmsg.Request = &kmsg.DeleteGroupsRequest{Version: 2, Groups: []string{g.id}}
 	if !whole {
@@ -211,7 +212,7 @@ func (a *Admin) delete(t *task.T, g *adminGroup, whole bool) int16 {
 	return code
 }
 
-// describe returns the start offset of every partition, or nil.
+// describe returns the group's start offset for every partition, or nil if the request fails.
 func (a *Admin) describe(t *task.T, g *adminGroup) (starts []int64) {
 	asked := kmsg.DescribeShareGroupOffsetsRequestGroupTopic{Topic: a.Topic.Name}
 	for index := range a.Topic.Partitions {

@@ -17,11 +17,11 @@ type Group struct {
 	ID         string
 	Partitions []*Partition
 	History    queue.History
-	// Now returns a new event number, and the time.
+	// Now returns the current time together with a new sequence number, which orders the events in History.
 	Now func() queue.Moment
 }
 
-// Partition is a partition with its history.
+// Partition is a partition that the group consumes, with the recorded operations on it (queue.Partition).
 type Partition struct {
 	queue.Partition
 	Topic *client.Topic

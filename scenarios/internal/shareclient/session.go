@@ -39,7 +39,7 @@ func (s *session) close() { s.link.close() }
 
 func (s *session) reset() { s.epoch, s.partitions, s.held = 0, nil, nil }
 
-// sent is the acknowledgements of one partition in a request.
+// The type sent holds the acknowledgements that one request carries for one partition.
 type sent struct {
 	p       *Partition
 	batches []kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch
@@ -86,7 +86,8 @@ func (s *session) takeAcks(now queue.Moment, renewal bool) (all []*sent) {
 	return all
 }
 
-// settle notes the outcome of a partition's acknowledgements.
+// settle handles the error code that the broker returned for partition p's acknowledgements. If the code is 0,
+// it marks them as confirmed in the history.
 func (s *session) settle(all []*sent, p *Partition, code int16) {
 	for _, x := range all {
 		if x.p == p && code == 0 {
@@ -209,7 +210,7 @@ func (s *session) fetch(t *task.T) (delivered bool) {
 func (s *session) receive(p *Partition, got *kmsg.ShareFetchResponseTopicPartition, asked queue.Moment) {
 	batches, _, why := logfile.Scan(got.Records)
 	if why != "" {
-		s.Rec.Note(s.ID, "%s: %s", p.Name, why) // a fault has damaged the log, so let the acquisition locks expire
+		s.Rec.Note(s.ID, "%s: %s", p.Name, why) // the batches are corrupt because of an injected fault; acknowledge nothing and let the locks expire
 		return
 	}
 	for _, a := range got.AcquiredRecords {
@@ -232,7 +233,8 @@ func (s *session) grantOf(p *Partition, a kmsg.ShareFetchResponseTopicPartitionA
 	return nil
 }
 
-// fill notes which offsets of a grant have records, and reports whether the batches cover it.
+// fill records in g which of its acquired offsets have a record in the fetched batches. It returns false if
+// the batches do not cover all offsets of g.
 func fill(g *queue.Grant, batches []logfile.Batch) bool {
 	next := g.First
 	for _, b := range batches {

@@ -82,7 +82,8 @@ func (c *session) bounds(topic *meta.Topic, index int32) (start, end int64) {
 	return start, at.Offset
 }
 
-// lostSource reports whether a mirror exists and cannot continue, because the source has lost the topic or copied records.
+// lostSource reports whether the named mirror exists but cannot continue. That is the case if the source has
+// deleted or recreated the topic, or has lost records that the mirror has already copied.
 func (s *Scenario) lostSource(c *session, name string) bool {
 	local, original := c.topic(name), c.at(s.source).topic(name)
 	if local == nil || original == nil {
@@ -141,7 +142,8 @@ func (s *Scenario) difference(source *session, original *meta.Topic, topic mirro
 	return ""
 }
 
-// offsetDifference compares the offsets of the applications' groups in both clusters.
+// offsetDifference compares the offsets of the applications' groups in both clusters. It describes the first
+// difference, or returns "".
 func (s *Scenario) offsetDifference(c *session, topic *meta.Topic) string {
 	source, standby := c.at(s.source).newConsumer(func(*contract.Op) {}), c.newConsumer(func(*contract.Op) {})
 	defer source.Close()
@@ -165,7 +167,8 @@ func (s *Scenario) offsetDifference(c *session, topic *meta.Topic) string {
 	return ""
 }
 
-// wrongHealth returns "" if the standby's nodes report a stuck mirror exactly if one is failing.
+// wrongHealth checks the health reports of the standby's nodes. Some node must report stuck mirroring if the
+// argument is true, and none may if it is false. It describes the mismatch, or returns "".
 func (s *Scenario) wrongHealth(failing bool) string {
 	var stuck []string
 	for _, server := range slices.DeleteFunc(slices.Clone(s.standby.Servers), func(s *harness.Server) bool { return !s.Up() }) {
@@ -181,7 +184,8 @@ func (s *Scenario) wrongHealth(failing bool) string {
 	return fmt.Sprintf("a mirror is failing: %t, but the nodes report %q", failing, stuck)
 }
 
-// cutOffSource checks that an unreachable source is reported, and delays no write to another topic.
+// cutOffSource cuts the network links to the source. It checks that the mirrors' status shows the source as
+// unreachable, and that writes to an ordinary topic of the standby cluster stay fast.
 func (s *Scenario) cutOffSource(c *session) {
 	write := func() string {
 		began := c.t.Now()

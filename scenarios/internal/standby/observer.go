@@ -36,7 +36,8 @@ type observer struct {
 type logKey struct {
 	topic     meta.UUID
 	partition int32
-	// boots is set for a log that can lose committed records, so that the log is read again after each restart.
+	// boots is the broker's boot count if the log can lose committed records in a crash, and otherwise 0. Such a
+	// log thus gets a new key after each restart, and is read again from its start.
 	boots int
 }
 
@@ -134,7 +135,8 @@ func (o *observer) readCommitted(from *harness.Server, f storage.HighWatermarkRa
 	}
 }
 
-// knowsTopics reports whether no serving standby node has an earlier topic under the name of one of image's topics.
+// knowsTopics reports whether the serving standby nodes have applied all topic deletions in the given image.
+// Until they have, a node may confuse a recreated mirror with the deleted one of the same name.
 func (o *observer) knowsTopics(image *meta.Image) bool {
 	for _, s := range o.standby.Servers {
 		if !s.Ready() || o.images[s] == nil {
@@ -156,7 +158,9 @@ func (o *observer) request(x *wiretap.Exchange) {
 			o.source.Rec.Failf(checker.SourceUntouched, x.Client, "sends %s to the source: %+v", kmsg.NameForKey(x.Request.Key()), x.Request)
 		}
 	}
-	// The operator's deletions in a mirror do not count, because they must not exceed the source's.
+	// Tell the checker which records were deleted on request. Ignore requests to the standby before the
+	// applications have moved: those come from operator.remedy, and must not remove anything that the source has
+	// not deleted too.
 	if req, ok := x.Request.(*kmsg.DeleteRecordsRequest); ok && (toSource || o.movedAt != 0) {
 		for _, topic := range req.Topics {
 			for _, p := range topic.Partitions {

@@ -47,7 +47,7 @@ func (s *Scenario) state(topic string) mirror.State {
 }
 
 func (o *operator) run(c *session) {
-	c.sleep(100*time.Millisecond, 4*time.Second) // cleanup may run in the source before the mirrors exist
+	c.sleep(100*time.Millisecond, 4*time.Second) // give the source time to compact or delete records before the mirrors exist
 	switchAt := c.t.Now().Add(harness.LogUniform(c.Rand, time.Second, 8*time.Second))
 	for step := 1; !c.Enough() && (!o.s.Promotes() || c.t.Now() < switchAt); step++ {
 		o.maintain(c)
@@ -74,7 +74,7 @@ func (o *operator) interfere(c *session) {
 		if pattern := o.creations[name].Pattern; pattern != "" {
 			c.manage(c.anyServer(), mirror.Request{Action: mirror.RemovePattern, Source: sourceName, Pattern: pattern})
 		}
-	case 4: // a failed mirror must fail again
+	case 4: // if the mirror of sideTopic has failed, resuming it must not let it copy on; it must fail again
 		c.manage(c.anyServer(), mirror.Request{Action: mirror.Resume, Topics: []string{sideTopic}})
 	}
 }
@@ -145,7 +145,8 @@ func (o *operator) switchOver(c *session) {
 	if s.promotion == planned {
 		o.promote(c, mirror.Request{Action: mirror.Promote, Topics: s.topics}, func() { o.maintain(c) })
 	}
-	// Unlike real clients, the simulated ones do not forget a topic's leader epochs when its ID changes.
+	// Wait until no broker still describes a deleted mirror. The applications would learn its leader epochs, and
+	// unlike real clients, the simulated ones do not forget those when the topic's ID changes.
 	o.maintainUntil(c, func() bool { return s.observer.knowsTopics(c.site.BlackBox.Image) })
 	if c.t.Stopping() {
 		return
@@ -168,7 +169,8 @@ func (o *operator) force(c *session, topics ...string) {
 	o.s.eachLink(net.Heal)
 }
 
-// promote repeats a request until its topics are promoted. It calls meanwhile between two attempts.
+// promote repeats req until its topics are promoted, and then checks the transactions that the promotion
+// aborted. It calls the given function between attempts.
 func (o *operator) promote(c *session, req mirror.Request, meanwhile func()) {
 	for broker := c.anyServer(); c.sleep(50*time.Millisecond, 300*time.Millisecond); meanwhile() {
 		resp, ok := c.manage(broker, req)

@@ -114,7 +114,8 @@ func (c *session) produce(topic *meta.Topic, partition int32, codec client.Codec
 // newConsumer returns a Java client that passes each of its operations to onReturn.
 func (c *session) newConsumer(onReturn func(*contract.Op)) *libclient.Client {
 	env := *c.Env
-	// The run's Recorder would report that leader epochs fall when a mirror is deleted and created again.
+	// Use a separate Recorder. Leader epochs start over when a mirror is deleted and created again, which the
+	// run's Recorder would report as a violation.
 	env.Routes, env.Rec = new(client.Routes), client.NewRecorder()
 	for _, s := range c.site.Servers {
 		env.Routes.Bootstrap = append(env.Routes.Bootstrap, s.Addr())

@@ -1,8 +1,9 @@
-// Package standby holds the operators, clients and checks of the scenario "mirror". In that scenario, a standby
-// cluster mirrors the topics of a source cluster.
+// Package standby holds the operators, clients and checks of the scenario "mirror". In that scenario, a
+// standby cluster mirrors the topics of a source cluster.
 //
-// The topics of package apps stay within the durability contract, and are promoted. One more topic, sideTopic, is
-// created late, and may be truncated or recreated in the source.
+// The source never loses acknowledged records of the applications' topics (see package apps), and most runs
+// promote the mirrors of those topics. One more topic, sideTopic, is created late, and may be truncated or
+// recreated in the source.
 package standby
 
 import (
@@ -63,7 +64,8 @@ type Scenario struct {
 	// topics names the applications' topics.
 	topics                      []string
 	sourceFaults, standbyFaults *fault.Plan
-	// clients can be removed when a failure is shrunk. The operator cannot, because the applications wait for it.
+	// The clients field holds the clients that the harness may remove when it shrinks a failing run. The required
+	// field holds the operator, which must stay because the applications wait for it.
 	clients, required workload.Clients
 	operator          *operator
 	// leaving is set once the source's consumers must stop. movedAt is when the applications restarted, or 0.
@@ -97,7 +99,7 @@ func Configure(source, standby *harness.Run, rng *rand.Rand) *Scenario {
 		standby.Set(prefix+"sasl.mechanism", "PLAIN")
 		standby.Set(prefix+"sasl.jaas.config", fmt.Sprintf("org.apache.kafka.common.security.plain.PlainLoginModule required username=%q password=%q;", user, password))
 	}
-	if tiered := pick(rng, standby, standby, source); rng.IntN(3) == 0 { // the world has only one bucket
+	if tiered := pick(rng, standby, standby, source); rng.IntN(3) == 0 { // at most one of the clusters uses tiered storage, because the simulation has only one bucket
 		tiered.Tiers = &harness.Tiers{Rand: tiered.Rand("tiering")}
 		tiered.Set("remote.log.storage.system.enable", "true")
 		tiered.Set("remote.log.manager.task.interval.ms", draw(rng, 100, 1500))
@@ -134,7 +136,9 @@ func (s *Scenario) Setup(a *apps.Apps) {
 		add(&s.clients, s.source, "source-reader", s.read)
 		add(&s.clients, s.standby, "mirror-reader", s.read)
 	}
-	// Operator mistakes rely on other replicas, and are not written for tiered logs.
+	// The last argument enables the faults that imitate operator mistakes. Those faults do not support tiered
+	// logs. They also need other replicas to recover from, and sideTopic has only one replica if it is to be
+	// truncated.
 	s.sourceFaults = fault.NewLinkedPlan(s.source, s.standby, s.rng, s.source.Tiers == nil && s.fate != truncated)
 	s.standbyFaults = fault.NewLinkedPlan(s.standby, s.source, s.rng, s.standby.Tiers == nil)
 }

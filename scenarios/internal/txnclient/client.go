@@ -21,7 +21,7 @@ import (
 // attemptsMax is the maximum number of times that a request is sent.
 const attemptsMax = 12
 
-// Client sends requests to leaders and coordinators. One task uses it.
+// Client sends requests to leaders and coordinators. It is not safe for concurrent use.
 type Client struct {
 	client.Env
 	History *transaction.History
@@ -46,7 +46,8 @@ func (c *Client) Close() {
 	c.CloseRoutes()
 }
 
-// destination finds the broker for a request, or returns "".
+// destination says where a request goes. Its find method returns the broker's address, or "" if that is
+// unknown.
 type destination interface {
 	find(t *task.T, c *Client) (addr string)
 }
@@ -120,7 +121,7 @@ func (c *Client) once(t *task.T, to destination, req kmsg.Request) (kmsg.Respons
 	return resp, wiretap.FirstError(resp)
 }
 
-// call repeats a request while its error is temporary.
+// call sends a request, and retries it after a retriable error, for up to attemptsMax attempts.
 func (c *Client) call(t *task.T, to destination, req kmsg.Request) (resp kmsg.Response, code int16) {
 	for range attemptsMax {
 		resp, code = c.once(t, to, req)

@@ -41,7 +41,7 @@ type Producer struct {
 	epoch     int16
 	sequences map[Partition]int32
 	delayed   *task.Group
-	retry     func() // resends an abandoned Produce
+	retry     func() // if not nil, resends a Produce request whose response the producer stopped waiting for
 }
 
 // Run attempts transactions until p.Txns has counted down to 0 or p.Enough reports true.
@@ -105,7 +105,8 @@ func (p *Producer) succeeded(code int16) bool {
 	return code == 0
 }
 
-// transact runs one transaction and reports whether the producer can go on without init.
+// transact runs one transaction. It returns false if the producer must get a new epoch with Producer.init
+// before its next transaction.
 func (p *Producer) transact(t *task.T) bool {
 	x := p.begin()
 	first := pick(p.Client, p.Logs)
@@ -132,7 +133,8 @@ func (p *Producer) transact(t *task.T) bool {
 	return ended && (ok || p.V2)
 }
 
-// send is like call, and sometimes delivers the request again later.
+// send sends req with Client.call, and reports whether it succeeded. With the odds DuplicateOdds, it also
+// delivers a duplicate of the request later.
 func (p *Producer) send(t *task.T, to destination, req kmsg.Request) (kmsg.Response, bool) {
 	resp, code := p.call(t, to, req)
 	if p.oneIn(p.DuplicateOdds) {
@@ -141,8 +143,8 @@ func (p *Producer) send(t *task.T, to destination, req kmsg.Request) (kmsg.Respo
 	return resp, p.succeeded(code)
 }
 
-// enlist sends a request that adds a partition to the transaction, as version 1 of the transaction protocol
-// requires.
+// enlist sends req, an AddPartitionsToTxn or AddOffsetsToTxn, and reports whether it succeeded. Only version 1
+// of the transaction protocol needs these requests, so a version 2 producer sends nothing.
 func (p *Producer) enlist(t *task.T, req kmsg.Request) bool {
 	if p.V2 {
 		return true
@@ -151,7 +153,8 @@ func (p *Producer) enlist(t *task.T, req kmsg.Request) bool {
 	return ok
 }
 
-// version draws a request version for the producer's protocol.
+// version returns a random request version that fits the producer's transaction protocol: from [firstV2,
+// newest] for version 2, and from [oldest, firstV2) for version 1.
 func (p *Producer) version(oldest, firstV2, newest int16) int16 {
 	if p.V2 {
 		return p.between(firstV2, newest)

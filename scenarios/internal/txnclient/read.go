@@ -53,7 +53,7 @@ func (c *Client) Poll(t *task.T, p Partition, from int64, wait time.Duration) (p
 	return poll, true
 }
 
-// readCommitted drops aborted records as Kafka's consumers do.
+// readCommitted fills in poll from the fetch response r. It drops aborted records as Kafka's consumers do.
 func (c *Client) readCommitted(poll *transaction.Poll, r *kmsg.FetchResponseTopicPartition) {
 	poll.LastStable, poll.HighWatermark = r.LastStableOffset, r.HighWatermark
 	batches, _, _ := logfile.Scan(r.RecordBatches)

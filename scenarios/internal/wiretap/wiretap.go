@@ -17,7 +17,8 @@ import (
 // Exchange is a request and, once it has been sent, its response.
 type Exchange struct {
 	Conn uint64
-	// Client and Server are machines, and Listener is the address that the client dialled.
+	// Client and Server are the names of the machines at the two ends of the connection. Listener is the address
+	// that the client dialled.
 	Client, Server, Listener string
 	ClientID                 string
 	Request                  kmsg.Request
@@ -26,8 +27,8 @@ type Exchange struct {
 	Size int
 	// Asked is the length of the run's trace when the request's first byte was sent. It serves as a logical time.
 	Asked uint64
-	// Sent is when the request's last byte was sent. Due is when, in addition, all earlier requests on the
-	// connection had been answered. Answered is when the first byte of the response was sent.
+	// Sent is when the request's last byte was sent. Due is the later of Sent and the time at which all earlier
+	// requests on the connection had been answered. Answered is when the first byte of the response was sent.
 	Sent, Due, Answered clock.Instant
 	// Previous is the last response on the connection before Due, or nil.
 	Previous kmsg.Response

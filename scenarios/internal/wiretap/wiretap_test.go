@@ -20,7 +20,7 @@ func frame(parts ...[]byte) []byte {
 func TestResponsesFindTheirRequestsInAnyPieces(t *testing.T) {
 	format := kmsg.NewRequestFormatter()
 	requests := slices.Concat(
-		format.AppendRequest(nil, &kmsg.ProduceRequest{Version: 3, Acks: 0}, 1), // has no response
+		format.AppendRequest(nil, &kmsg.ProduceRequest{Version: 3, Acks: 0}, 1), // with acks=0, this request gets no response
 		frame([]byte("no request")),
 		format.AppendRequest(nil, &kmsg.HeartbeatRequest{Version: 4, Group: "flexible"}, 1),
 		format.AppendRequest(nil, &kmsg.HeartbeatRequest{Version: 0, Group: "plain"}, 2),

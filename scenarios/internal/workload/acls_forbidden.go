@@ -66,7 +66,8 @@ func (w *acls) sendForbidden(t *task.T, e *client.Env, addr string) {
 	}
 }
 
-// firstErrorCode searches a response for an ErrorCode that is not 0.
+// firstErrorCode returns the first non-zero ErrorCode in a response, or 0. It searches the top level and,
+// recursively, the first element of each list.
 func firstErrorCode(v reflect.Value) (code int16) {
 	if f := v.FieldByName("ErrorCode"); f.IsValid() {
 		code = int16(f.Int())

@@ -18,8 +18,8 @@ func (w *autoJoin) Setup(r *harness.Run, _ *Clients) {
 		return
 	}
 	for _, s := range r.Servers {
-		// Unless the run changes voters freely, give the setting only to the initial voters. In such a run, faults
-		// assume that the other nodes are not voters, and replace their disks without checking that the quorum
+		// If the run does not change voters freely, give the setting only to the initial voters. The faults of such a
+		// run assume that the other nodes are not voters, and replace their disks without checking that the quorum
 		// survives.
 		if (s.Voter || r.Cluster.Voting == harness.ChangingVoters) && rng.IntN(4) > 0 {
 			s.Settings["controller.quorum.auto.join.enable"] = "true" // takes effect at the node's next start

@@ -15,7 +15,8 @@ type Workload interface {
 	Check(r *harness.Run)
 }
 
-// All returns new instances of all workloads.
+// All returns new instances of all workloads. Their order matters, because Configure, Setup and Check are each
+// called in that order.
 func All() []Workload {
 	damages, txns := new(damage), new(transactions)
 	groups, cleanups := &mixedGroups{transactions: txns}, new(cleanup)
@@ -38,7 +39,7 @@ func All() []Workload {
 		txns,
 		groups,
 		&streamsGroup{mixed: groups},
-		&shares{transactions: txns}, // before shareState, so that it chooses the settings of their common topic
+		&shares{transactions: txns}, // before shareState, because the first of the two to create __share_group_state chooses its settings
 		new(shareState),
 		new(repetitions),
 		setupOnly(drawExtremes),
@@ -46,14 +47,14 @@ func All() []Workload {
 		new(autoJoin),
 		new(longIdle),          // late, because it expires data that the other checks need
 		setupOnly(moved.setup), // last, so that no replica moves while the other workloads prepare their topics
-		recordBackup{},         // after tiered, so that it chooses the backup interval
+		recordBackup{},         // after tiered, to override that workload's remote.storage.backup.interval.ms
 		checkOnly(tiered.settle),
 		checkOnly(removeSetAside),
 		checkOnly(requireNothingStuck),
 	}
 }
 
-// checkOnly is a Workload that is only a check.
+// checkOnly adapts a function to a Workload that has only a Check step.
 type checkOnly func(r *harness.Run)
 
 func (checkOnly) Configure(*harness.Run) {}

@@ -23,7 +23,7 @@ import (
 // during the run. The standard clients use that topic too.
 type cleanup struct {
 	rng       *rand.Rand // nil if the run does not have this workload
-	slow      bool       // see slowCompactions
+	slow      bool       // whether this run uses slowCompactions
 	watch     *oracle.Cleanup
 	idleSince map[int32]int64
 }
@@ -64,7 +64,7 @@ func (w *cleanup) Setup(r *harness.Run, c *Clients) {
 	if topic == nil {
 		return
 	}
-	r.Ops += r.Ops / 2 // so that the extra producer does not shorten the run
+	r.Ops += r.Ops / 2 // raise the run's operation budget, or the extra producer would use it up early
 	e, group := r.Env(2 * time.Second)
 	e.Pace = harness.LogUniform(w.rng, 20*time.Millisecond, 300*time.Millisecond)
 	p := &client.Producer{Env: e, Topics: []*client.Topic{topic}, Version: 9, Acks: 1, Budget: 1 << 30, MaxRecords: 3, MaxValue: 400, Depth: 3}

@@ -38,7 +38,7 @@ type credentials struct {
 	// absence of the user. Change i uses sasl.MinIterations+i SCRAM iterations, so the iteration count in a
 	// DescribeUserScramCredentials response shows which change a broker has.
 	changes []*credentialChange
-	newest  map[string]int // by broker, the latest change whose password it has accepted
+	newest  map[string]int // for each broker, the highest index in changes whose password the broker has accepted
 	tokens  tokens
 }
 
@@ -118,7 +118,7 @@ func (w *credentials) tryLogin(t *task.T, e *client.Env, addr string) {
 		return
 	}
 	defer conn.Close()
-	for range e.Rand.IntN(4) { // all but the first are re-authentications
+	for range e.Rand.IntN(4) { // every login after the first re-authenticates on the same connection
 		index := len(w.changes) - 1
 		if e.Rand.IntN(4) == 0 {
 			index = e.Rand.IntN(len(w.changes))
@@ -129,7 +129,7 @@ func (w *credentials) tryLogin(t *task.T, e *client.Env, addr string) {
 		if e.Rand.IntN(2) == 0 {
 			return
 		}
-		t.Sleep(t.Now().Add(w.sessionMax * 5 / 4)) // with room for clock drift
+		t.Sleep(t.Now().Add(w.sessionMax * 5 / 4)) // let the session expire; the extra quarter allows for clock drift
 	}
 	if err == nil || errors.Is(err, peer.ErrAuthentication) {
 		w.intrude(t, e, conn, addr)
@@ -173,7 +173,8 @@ func (w *credentials) Check(r *harness.Run) {
 	eventually(r, checker.CredentialsEnforced, w.converged)
 }
 
-// converged returns an error unless all brokers have the same, permitted credential.
+// converged returns an error unless all brokers have the same credential, and mayRemain accepts that
+// credential.
 func (w *credentials) converged(t *task.T, e *client.Env) error {
 	agreed := -1
 	for _, s := range w.r.Servers {

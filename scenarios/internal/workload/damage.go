@@ -80,7 +80,8 @@ func (d *damage) after(delay time.Duration, fn func()) {
 	d.r.World.Sched.At(d.r.World.Now().Add(delay), fn)
 }
 
-// schedule damages a segment now and then, less and less often.
+// schedule arranges to damage a segment after a random delay of about `mean`. It then repeats, with a mean
+// that grows by an eighth each time, until the run stops.
 func (d *damage) schedule(mean time.Duration) {
 	d.after(harness.LogUniform(d.rng, mean/4, 2*mean), func() {
 		if d.r.Stopping {
@@ -190,8 +191,9 @@ func (d *damage) removeSegment(s *harness.Server) {
 	}
 }
 
-// ascendingBatches returns the valid batches of a segment, and where they end. A crash can leave a
-// tail with right CRCs and wrong offsets, which recovery will cut.
+// ascendingBatches returns a segment's valid batches for as long as their offsets ascend, and the position at
+// which those batches end. It checks the offsets because a crash can leave a tail with correct CRCs but wrong
+// offsets, which recovery will truncate.
 func ascendingBatches(data []byte) ([]logfile.Batch, int64) {
 	batches, end, _ := logfile.Scan(data)
 	for i := 1; i < len(batches); i++ {
@@ -214,7 +216,7 @@ func (site *damageSite) locate(batches []logfile.Batch, data []byte, at int64, c
 		}
 		if valid, _, _ := logfile.Scan(changed[b.Pos:]); len(valid) > 0 {
 			dense := i > 0 && batches[i-1].Last+1 == b.Base && (i+1 == len(batches) || batches[i+1].Base == b.Last+1)
-			dense = dense && (i+1 < len(batches) || valid[0].Base != b.Base+1) // raising the last batch's offset by 1 can go unnoticed, because a valid recovery point may be 1 below the log end
+			dense = dense && (i+1 < len(batches) || valid[0].Base != b.Base+1) // the last batch's offset can rise by 1 unnoticed: a valid recovery point may be 1 below the log end
 			if len(content) > 1 || valid[0].Base != b.Base && !dense {
 				return false
 			}
@@ -270,7 +272,7 @@ func (d *damage) observe(s *harness.Server, e event.Event) {
 			}
 		}
 		if site.kind == "removed-segment" && strings.Contains(site.Path(), "-stray/") {
-			site.Remove() // the hidden file would keep the folder from being removed
+			site.Remove() // the "removed" segment is only hidden, and would keep the stray folder from being deleted
 		}
 		if stored.Kind == "log-recovered" && site.kind == "removed-segment" && site.server == s && site.folder() == fmt.Sprintf("%s/%s-%d", stored.Dir, stored.Topic, stored.Partition) {
 			d.r.Failf(checker.RecoveryKeepsPrefix, s.Where(site.partition), "the log was loaded without the offsets [%d, %d), which nobody deleted", site.from, site.to)

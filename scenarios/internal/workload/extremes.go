@@ -24,7 +24,7 @@ func drawExtremes(r *harness.Run, c *Clients) {
 		MaxBatchBytes: int(harness.LogUniform[int64](rng, 1<<10, 256<<10)),
 	}
 	if rng.IntN(16) == 0 {
-		topic.MaxBatchBytes = 1<<20 + 12 // the default
+		topic.MaxBatchBytes = 1<<20 + 12 // the default of max.message.bytes
 	}
 	policy := oneOf(rng, "delete", "compact")
 	configs := [][2]string{

@@ -21,8 +21,8 @@ type fetchSessions struct {
 	sessions []*watchedSession
 }
 
-// sessionAgreesWithin is how long a session may differ from a full fetch. They are separate
-// requests, and a partition can change between them.
+// sessionAgreesWithin is how long the check waits for a fetch session and a full fetch to agree. They can
+// differ for a while, because a partition can change between the two requests.
 const sessionAgreesWithin = 2 * time.Minute
 
 func (*fetchSessions) Configure(*harness.Run) {}
@@ -167,7 +167,8 @@ func (p *watchedPartition) addTo(req *kmsg.FetchRequest) {
 	req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: p.topic.Name, TopicID: p.topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{part}})
 }
 
-// call sends a Fetch, visits each partition of the response, and returns the session ID.
+// call sends a Fetch and passes each partition of the response to visit(). It returns the session ID, or ok =
+// false if the connection failed or the response has a top-level error.
 func (s *watchedSession) call(t *task.T, e *client.Env, req *kmsg.FetchRequest, visit func(*watchedPartition, *kmsg.FetchResponseTopicPartition)) (id int32, ok bool) {
 	resp, ok := s.send(t, e, req).(*kmsg.FetchResponse)
 	if !ok || resp.ErrorCode != 0 {
@@ -185,7 +186,8 @@ func (s *watchedSession) call(t *task.T, e *client.Env, req *kmsg.FetchRequest, 
 	return resp.SessionID, true
 }
 
-// send returns the response, or nil if the connection fails.
+// send sends req to the session's broker, connecting first if necessary. It returns the response, or nil if
+// the connection fails.
 func (s *watchedSession) send(t *task.T, e *client.Env, req kmsg.Request) kmsg.Response {
 	until := t.Now().Add(e.RequestTimeout)
 	if s.conn == nil {

@@ -21,8 +21,8 @@ type mixedGroups struct {
 	rng       *rand.Rand // nil if the run does not have this workload
 	group     groupclient.Group
 	committer groupclient.Committer
-	// transactions is the transactions workload, which is set up before mixedGroups. If the run has that workload,
-	// __transaction_state gets created.
+	// transactions is the transactions workload, which is set up before mixedGroups. mixedGroups creates
+	// __transaction_state only if that workload has not done so.
 	transactions *transactions
 }
 
@@ -65,8 +65,8 @@ func (w *mixedGroups) Setup(r *harness.Run, c *Clients) {
 	add("committer", w.committer.Run)
 }
 
-// addMembers adds clients for a group's supervisor and members. It returns a function that adds a further
-// client with the same request timeout.
+// addMembers adds one client that runs g.Supervise, and the given number of clients that join g as members. It
+// returns a function that adds a further client with the same request timeout.
 func addMembers(r *harness.Run, c *Clients, g *groupclient.Group, name string, members int) (add func(string, func(*task.T, *client.Env))) {
 	add = func(text string, run func(*task.T, *client.Env)) {
 		e, tasks := r.Env(g.Session + 3*time.Second) // The request timeout must be longer than a rebalance.

@@ -13,12 +13,14 @@ import (
 
 const day = 24 * time.Hour
 
-// longIdle advances the clocks by days and years after the faults, in an eighth of the runs. A new record, its
-// producer's state and a committed offset must each still exist near the end of its default retention period,
-// and must expire after it. Topics without retention must lose nothing, which the run's final read checks.
+// longIdle tests expiry in one run out of eight, by advancing the clocks by days and years once fault
+// injection has ended. A new record, its producer's state and a committed offset must each still exist shortly
+// before their default retention period ends, and must be gone afterwards. Topics with unlimited retention
+// must lose nothing, which the run's final read checks.
 type longIdle struct{ rng *rand.Rand }
 
-// idleCheckInterval is the longest time between two checks for anything that has expired.
+// idleCheckInterval is how often the brokers look for expired records, offsets and producers.
+// longIdle.Configure puts it into their settings.
 const idleCheckInterval = 2 * time.Second
 
 func (w *longIdle) Configure(r *harness.Run) {
@@ -47,7 +49,7 @@ func (w *longIdle) Check(r *harness.Run) {
 		!w.ask(r, "a record and an offset are stored", func(m *model.Client) bool { return m.LeaveRemains(topic) }) {
 		return
 	}
-	apart := time.Duration(0) // the largest difference between two nodes' clocks
+	apart := time.Duration(0) // an upper bound on how far the injected clock jumps have moved two nodes' clocks apart
 	for _, s := range r.Servers {
 		apart += time.Duration(s.JumpedMs()) * time.Millisecond
 	}
@@ -62,7 +64,9 @@ func (w *longIdle) Check(r *harness.Run) {
 // pass advances the clocks of all nodes by d, either while the nodes run or while they are down.
 func (w *longIdle) pass(r *harness.Run, d time.Duration) {
 	r.NoteFault("", "%v pass", d)
-	if r.Cluster == nil && w.rng.IntN(4) == 0 { // also really wait some minutes, so that timers fire; too costly in a cluster
+	// A jump of the wall clock fires no timers, so sometimes also run the simulation for up to 5 minutes. Do that
+	// only for a single node, because it is too costly in a cluster.
+	if r.Cluster == nil && w.rng.IntN(4) == 0 {
 		r.World.Run(r.Aborted, harness.LogUniform(w.rng, 20*time.Second, 5*time.Minute))
 	}
 	for _, s := range r.Servers {

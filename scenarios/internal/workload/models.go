@@ -15,7 +15,8 @@ import (
 	"seedlog/scenarios/internal/oracle"
 )
 
-// addModel adds a client of package model to one run in three, and reports whether it did.
+// addModel adds a model.Client that executes run, if feature f is drawn for this run. By default that happens
+// in one run of three. It reports whether it added the client.
 func addModel(r *harness.Run, c *Clients, f harness.Feature, name string, run func(*model.Client)) bool {
 	if !r.Profile.Draws(r.Rand(name), f, 3) {
 		return false
@@ -47,8 +48,9 @@ func drawModels(r *harness.Run, c *Clients) {
 	}
 }
 
-// createAged creates the topic for the "write-model" client. In some runs its log start offset is just below a
-// power of two, as if retention had deleted years of records.
+// createAged creates the topic for the "write-model" client. In some runs its log starts at a high offset, as
+// if retention had deleted years of records. That offset is just below a power of two, so that the writes
+// expose integer overflows.
 func createAged(r *harness.Run, topic *client.Topic) {
 	rng := r.Rand("aged")
 	configs := [][2]string{

@@ -83,7 +83,7 @@ func alterBroker(r *harness.Run, broker, name string, value *string) {
 func (w *moves) addOperator(r *harness.Run, rng *rand.Rand, c *Clients) {
 	s := oneOf(rng, r.Servers...)
 	possible := []procedure.Procedure{procedure.Rebalance(), procedure.Resize()}
-	cordoning := len(possible) // the procedures appended after this point cordon the broker s
+	cordoning := len(possible) // procedures at this index or later cordon the broker s or one of its log directories
 	if len(r.Servers) > 3 {
 		possible = append(possible, procedure.Decommission(s), procedure.Decommission(s))
 	}

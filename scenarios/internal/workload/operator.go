@@ -28,7 +28,7 @@ func (w *Clients) AddOperators(rng *rand.Rand, r *harness.Run) {
 	drawRaise(r, w)
 }
 
-// drawOperator adds a client that elects leaders, reassigns partitions and changes voters.
+// drawOperator adds, in most runs, a client that elects leaders, reassigns partitions and changes voters.
 func drawOperator(rng *rand.Rand, r *harness.Run, w *Clients) {
 	if rng.IntN(3) > 0 || r.Profile != nil || r.Cluster.Voting != harness.FixedVoters {
 		e, group := r.Env(5 * time.Second)
@@ -46,7 +46,8 @@ func drawOperator(rng *rand.Rand, r *harness.Run, w *Clients) {
 	}
 }
 
-// drawRaise adds a client that raises kraft.version, to half of the clusters with a static quorum.
+// drawRaise may add a client that raises kraft.version to 1. It does so in half of the runs that have a static
+// quorum.
 func drawRaise(r *harness.Run, w *Clients) {
 	rng := r.Rand("raise")
 	if r.Cluster.Dynamic || r.Cluster.Voting == harness.ReplacedVoters || rng.IntN(2) == 0 {

@@ -15,11 +15,13 @@ import (
 // Seedlog's manual.
 type procedures struct {
 	rng *rand.Rand // nil if the run does not have this workload
-	// Some procedures cannot run together with the following workloads, which are configured before this one.
+	// Which procedures can run depends on whether the following workloads are enabled. They are configured before
+	// this workload.
 	damage       *damage
 	transactions *transactions
 	groups       *mixedGroups
-	// hanging is set if leaders accept transactions that no coordinator knows.
+	// hanging is true if the run disables transaction.partition.verification.enable, so that leaders accept
+	// transactions that no coordinator knows.
 	hanging bool
 }
 

@@ -17,7 +17,8 @@ const (
 	meteredClient = "metered"
 	// meteredRate is the highest byte-rate quota that this workload sets for the client id meteredClient.
 	meteredRate = 2000
-	// driftMargin allows for a broker's clock that runs faster than a client's.
+	// driftMargin is a tolerance factor for the timing checks, because a broker's clock may run faster than a
+	// client's.
 	driftMargin = 1.25
 )
 
@@ -56,7 +57,8 @@ func setQuota(t *task.T, e *client.Env, addr, clientID string, rate float64) boo
 	return ok && resp.Entries[0].ErrorCode == 0
 }
 
-// filler is a Produce request that counts against the quota and stores nothing.
+// filler returns a Produce request with the given number of bytes. It counts against the quota, but stores
+// nothing because its topic does not exist.
 func filler(bytes int) kmsg.Request {
 	return client.ProduceRequest(&client.Topic{Name: "no-such-topic"}, 0, 9, 1, make([]byte, bytes))
 }
@@ -106,7 +108,8 @@ func (w *quotas) Check(r *harness.Run) {
 	}
 }
 
-// enforced sets or removes a quota, and checks the effect on every broker.
+// enforced sets a client's quota to rate, or removes the quota if rate is 0. It then sends a large request to
+// each broker, and returns an error unless the broker throttles it exactly when there is a quota.
 func (w *quotas) enforced(t *task.T, e client.Env, rate float64) error {
 	e.Name = "late-" + meteredClient
 	for _, s := range w.r.Servers {

@@ -10,7 +10,8 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// repeat adds a client that runs op against random brokers.
+// repeat adds a client to c, with the argument "text" as its description. The client calls op up to the given
+// number of times. It passes a random node's address to each call, and pauses between calls.
 func repeat(r *harness.Run, c *Clients, text string, times int, op func(t *task.T, e *client.Env, addr string)) {
 	e, group := r.Env(5 * time.Second)
 	c.Add(group, text, func(t *task.T) {

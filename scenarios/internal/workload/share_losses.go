@@ -13,8 +13,9 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// shareLosses finds the permitted losses of committed records (checker.Loss) that may have affected the stored
-// state of a share-partition.
+// shareLosses finds the losses that may have affected the stored state of a share-partition. A loss
+// (checker.Loss) is a power loss or unclean election that removed committed records, here from
+// __share_group_state.
 type shareLosses struct {
 	partitions int32
 	// pruned lists, for each partition of __share_group_state, the times (as event numbers) at which its log start
@@ -41,9 +42,9 @@ func (w *shareLosses) watch(r *harness.Run) {
 }
 
 // The method "of" returns the losses of the __share_group_state partition that stores the given
-// share-partition. A loss normally affects only the state written between its times First and Last. But if the
-// log was pruned in that period, older state may have survived only in new snapshots, which were then lost.
-// Such a loss is returned with First set to 0.
+// share-partition. A loss normally affects only the state written between Loss.First and Loss.Last. But if the
+// log start offset moved in that period, older state may have existed only in new snapshot records, which the
+// loss removed. Such a loss is returned with First set to 0, so that it covers all earlier state.
 func (w *shareLosses) of(r *harness.Run, group string, topic *client.Topic, partition int32) checker.Losses {
 	index := coord.Partition(coordinator.ShareKey(group, topic.ID, partition), max(w.partitions, 1))
 	losses := r.LossesOf(fmt.Sprintf("%s-%d", shareStateTopic, index))

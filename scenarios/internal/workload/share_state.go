@@ -22,7 +22,7 @@ import (
 // and writes overlap and arrive out of order. Package scenarios/internal/promise checks the responses and the
 // share coordinator's log.
 type shareState struct {
-	rng    *rand.Rand // nil if the run has no such clients
+	rng    *rand.Rand // nil if this workload is not active in the run
 	topic  *client.Topic
 	admins shareAdmins
 	// progress holds the approximate epochs and start offset of each of the two groups.
@@ -108,8 +108,9 @@ func nextEpoch(rng *rand.Rand, current *int32, mayRise bool) int32 {
 	return *current
 }
 
-// nextStamp returns the tagged field that orders initializations: metadata offset 0 and a sequence number that
-// is sometimes stale. In a quarter of the calls it omits the field, as Kafka does.
+// nextStamp returns tagged fields with a sharestate.Stamp, which Seedlog uses to order the initializations of
+// a share-partition. The stamp has metadata offset 0 and a sequence number that is sometimes stale. A quarter
+// of the calls return no stamp, to imitate requests from Kafka.
 func nextStamp(rng *rand.Rand, current *int32) (tags kmsg.Tags) {
 	const stampTag = 10000
 	if *current++; rng.IntN(4) > 0 {

@@ -29,8 +29,8 @@ const (
 	drainWithin = 2 * time.Minute
 )
 
-// shares runs a share group with a dead-letter topic in a fifth of the runs. It consumes topics that other workloads
-// write, trim, compact and tier.
+// shares is a workload that runs a share group with a dead-letter topic, in one run out of five. The group
+// consumes topics that other workloads write to, delete records from, compact and move to tiered storage.
 type shares struct {
 	rng          *rand.Rand // nil if the run has no share group
 	group        shareclient.Group
@@ -38,7 +38,9 @@ type shares struct {
 	losses       shareLosses
 	// lateLetters is set if the dead-letter topic is not enabled until a broker has failed to write to it.
 	lateLetters bool
-	drainedFrom int64 // the trace event number at which a last member began to consume the remaining records
+	// After the faults, a single member consumes all remaining records. drainedFrom is the number of the trace
+	// event at which it began.
+	drainedFrom int64
 }
 
 func (w *shares) Configure(r *harness.Run) {

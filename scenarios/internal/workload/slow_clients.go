@@ -91,8 +91,8 @@ func (w *slowClients) hold(t *task.T, e *client.Env, addr string) (held heldConn
 	return held
 }
 
-// stall starts a request or response on a connection and never completes it. Its task ends with the
-// connection.
+// stall starts a task that either sends an incomplete request on conn, or sends a request and never reads the
+// response. The task ends at the latest when conn is closed.
 func (w *slowClients) stall(t *task.T, e *client.Env, conn *client.Conn) {
 	kind, size := e.Rand.IntN(6), harness.LogUniform(e.Rand, w.memory/2, 4*w.memory)
 	sent := min(harness.LogUniform(e.Rand, 1, size), size-100, 128<<10)
@@ -101,7 +101,7 @@ func (w *slowClients) stall(t *task.T, e *client.Env, conn *client.Conn) {
 		head := append(binary.BigEndian.AppendUint32(nil, uint32(size)), 0, byte(kmsg.Produce), 0, 9)
 		switch kind {
 		case 0:
-			_ = conn.Send(t, wideFetch(3000, 0), until) // the response is too large for the receive window in many runs
+			_ = conn.Send(t, wideFetch(3000, 0), until) // in many runs the unread response exceeds the TCP receive window, which blocks the broker's write
 		case 1:
 			parked := wideFetch(1, 10*time.Second)
 			parked.SessionEpoch = 0
@@ -166,7 +166,8 @@ func (w *slowClients) Check(r *harness.Run) {
 	})
 }
 
-// writeBeside produces, with acks=all, a record that is too large for a connection's own buffer.
+// writeBeside checks that an acks=all Produce succeeds while slow clients are connected. Its record is too
+// large for a connection's own buffer, so it needs the broker's shared request memory.
 func writeBeside(t *task.T, e *client.Env, topic *client.Topic) error {
 	record := client.Record{Timestamp: t.UnixMilli(), Value: make([]byte, harness.LogUniform[int64](e.Rand, 9<<10, 60<<10))}
 	batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}, []client.Record{record})
@@ -183,7 +184,8 @@ func writeBeside(t *task.T, e *client.Env, topic *client.Topic) error {
 	return fmt.Errorf("a Produce of %d bytes got %+v", len(batch), resp)
 }
 
-// followBeside sends a Fetch of the size that a follower of many partitions sends.
+// followBeside checks that the broker at addr answers a large Fetch, like that of a follower of many
+// partitions, while slow clients are connected.
 func followBeside(t *task.T, e client.Env, addr string) error {
 	e.Name = "node-99"
 	for until := t.Now().Add(progressWithin); t.Now() < until; t.Sleep(t.Now().Add(200 * time.Millisecond)) {

@@ -122,8 +122,8 @@ func (w *tiers) addForeign(_ *harness.Server, e event.Event) {
 	}
 }
 
-// addExpiring adds the topic named "expiring", whose retention also deletes remote segments. It adds a
-// producer for it, and sometimes a client that switches its tiering off and on.
+// addExpiring adds the topic named "expiring", whose retention also deletes remote segments. It also adds a
+// producer for that topic, and sometimes a client that switches the topic's tiering off and on.
 func (w *tiers) addExpiring(c *Clients) {
 	r, rng := w.r, w.r.Tiers.Rand
 	topic := &client.Topic{Name: expiringTopic, Partitions: 1 + rng.Int32N(2), MaxBatchBytes: int(w.draw(1<<10, 4<<10)), Synced: r.Rec.OffsetsSynced}
@@ -164,7 +164,9 @@ func (w *tiers) addExpiring(c *Clients) {
 	}
 }
 
-// switchTiering takes the expiring topic through the states of KIP-950 in any order, and enables it in the end.
+// switchTiering repeatedly switches the tiering of the topic "expiring" off and on again. It picks at random
+// between the two ways of KIP-950: stopping uploads, or disabling tiering and deleting the remote segments.
+// Tiering is left enabled at the end.
 func switchTiering(t *task.T, r *harness.Run, e *client.Env, enable [][2]string) {
 	keepLocal := [][2]string{{"local.retention.ms", "-2"}, {"local.retention.bytes", "-2"}}
 	alter := func(probe string, settings [][2]string) {

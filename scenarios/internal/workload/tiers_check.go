@@ -26,7 +26,7 @@ const (
 	// tiersSettleWithin is how long the nodes have, once the faults are healed, to upload segments, delete the
 	// local copies, and remove the objects that no manifest lists.
 	tiersSettleWithin = 2 * time.Minute
-	// promptWithin bounds a request to healed nodes that needs no more than a few round trips.
+	// promptWithin is how long a request that needs only a few round trips may take, once the faults are healed.
 	promptWithin = 3 * time.Second
 )
 
@@ -49,8 +49,9 @@ func (w *tiers) checkOnceCompacted() {
 	}
 }
 
-// settle waits until tiering has no work left, and checks that other programs' objects survive. It must run
-// after the checks of all workloads, because those checks may produce records and so create more work.
+// settle waits until tiering has no work left. It then checks that the objects in w.foreign, which imitate
+// other programs' data in the bucket, have not been deleted. It must run after the checks of all workloads,
+// because those checks may produce records and so create more work.
 func (w *tiers) settle(r *harness.Run) {
 	if r.Tiers == nil {
 		return
@@ -65,8 +66,8 @@ func (w *tiers) settle(r *harness.Run) {
 	}
 }
 
-// awaitSettled waits until uploads, local and total retention, and sweeps for unlisted objects have no work
-// left (I40).
+// awaitSettled waits until the nodes have no tiering work left (invariant I40). That work consists of
+// uploading segments, applying local and total retention, and deleting objects that no manifest lists.
 func (w *tiers) awaitSettled() bool {
 	r, pending := w.r, ""
 	for until := r.World.Now().Add(tiersSettleWithin); r.World.Now() < until; r.World.Run(r.Aborted, 500*time.Millisecond) {
@@ -148,7 +149,8 @@ type tieredReplica struct {
 	excuse     func(checker.Check, checker.Exemption) bool
 }
 
-// first returns the end and the age of the first local segment, and the size of the others.
+// first returns the end offset and the age of the first local segment, and the total size of the other local
+// segments.
 func (x *tieredReplica) first() (end, ageMs, rest int64) {
 	newest := int64(-1)
 	for _, b := range x.log.Segments[0].Batches {
@@ -248,12 +250,12 @@ func (w *tiers) checkIdle() {
 	r.Count(checker.SettledTiers, 1)
 }
 
-// maxIdleReads allows for a change of leader, and for a follower that polls with back-off while it waits for
-// an upload.
+// maxIdleReads is how often one node may read an unchanged manifest during checkIdle. It is more than 1 to
+// allow for a change of leader, and for a follower that polls with back-off while it waits for an upload.
 const maxIdleReads = 7
 
-// checkOutage checks I39: while the object store is unresponsive, a partition must accept records without
-// delay, and must not reject an offset as out of range.
+// checkOutage checks that, while the object store is unresponsive, a partition accepts records without delay
+// and rejects no offset as out of range (invariant I39).
 func (w *tiers) checkOutage() {
 	r := w.r
 	topic := &client.Topic{Name: "outage", Partitions: 1, Replication: int16(min(3, len(r.Servers)))}

@@ -56,7 +56,7 @@ func (w *transactions) Configure(r *harness.Run) {
 	if r.Settings["log.cleaner.backoff.ms"] == "" {
 		r.Set("log.cleaner.backoff.ms", w.draw(200, 3000))
 	}
-	if rng.IntN(3) == 0 { // so that acknowledged records survive a power loss
+	if rng.IntN(3) == 0 { // in a third of these runs, sync every write, so that acknowledged records must survive a power loss
 		r.Set("log.flush.interval.messages", "1")
 		r.Rec.OffsetsSynced = true
 	}
@@ -115,12 +115,12 @@ func (w *transactions) createTopic(r *harness.Run, name, policy string) (partiti
 		{"internal.segment.bytes", w.draw(512, 8192)},
 		{"min.cleanable.dirty.ratio", "0.1"}, {"message.timestamp.after.max.ms", strconv.FormatInt(1<<62, 10)},
 	}
-	if r.Cluster == nil { // not in a cluster, where a replica that was down could miss an expired transaction marker
+	if r.Cluster == nil { // expire markers early only on a single broker: in a cluster, a replica that was down could miss one
 		configs = append(configs, [2]string{"delete.retention.ms", w.draw(100, 100_000)})
 	}
 	if policy == "delete" && r.Tiers != nil {
 		configs = append(configs, r.TieredSettings()...)
-		if r.Cluster != nil && r.Settings["min.insync.replicas"] != "2" { // this run is allowed to lose data
+		if r.Cluster != nil && r.Settings["min.insync.replicas"] != "2" { // without min.insync.replicas=2 the run may lose data anyway, so it can also test unclean elections
 			configs = append(configs, [2]string{"unclean.leader.election.enable", "true"})
 		}
 	}

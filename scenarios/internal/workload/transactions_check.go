@@ -17,7 +17,7 @@ import (
 	"seedlog/scenarios/internal/txnclient"
 )
 
-// txnsEndWithin is how long a healed cluster has to end all transactions.
+// txnsEndWithin is how long the cluster has to end all transactions after the injected faults have stopped.
 const txnsEndWithin = time.Minute
 
 // Check waits until no transaction is open, and reads the final state into the history.
@@ -117,7 +117,7 @@ func storedLogs(r *harness.Run, partitions []txnclient.Partition) (logs []transa
 	return logs
 }
 
-// logsAmong returns the log of each of partitions that has an entry in parsed.
+// logsAmong looks up each given partition in the map of parsed logs, and returns the logs that it finds.
 func logsAmong(parsed map[string]*store.Partition, partitions []txnclient.Partition) (logs []transaction.Log) {
 	for _, p := range partitions {
 		if stored := parsed[p.String()]; stored != nil {

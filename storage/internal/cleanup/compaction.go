@@ -36,7 +36,7 @@ type Job struct {
 
 	// Producers returns the producer state at the log end.
 	Producers func() []producer.Entry
-	// Advance is given the new cleaner offset and delete horizon after a complete pass.
+	// Advance is called after a complete pass, with the new cleaner offset and delete horizon.
 	Advance func(offset, horizonMs int64)
 }
 
@@ -56,7 +56,7 @@ type compaction struct {
 	pass    *policy.Pass
 	result  Result
 	charged int64 // bytes already passed to Throttle
-	held    int64 // bytes of the replacement that is being written
+	held    int64 // disk space taken by the replacement segment that is being written
 }
 
 // Compact runs one compaction pass. Errors include space.ErrFull, segment.ErrCorrupt and
@@ -142,7 +142,7 @@ func (x *compaction) pace(t *task.T) error {
 		x.Throttle(t, total-x.charged)
 	}
 	x.charged = total
-	if x.held > 0 { // appends may by now need the disk space that the replacement segment takes
+	if x.held > 0 { // check the free space again: appends may now need the space that the replacement segment takes
 		if err := x.folder.AdmitTemporary(t, x.held, 0); err != nil {
 			return err
 		}
@@ -182,7 +182,7 @@ func (x *compaction) scan(t *task.T, s *segment.Segment, from, limit, end int64,
 	return x.pace(t)
 }
 
-// index fills the offset map from an offset on.
+// index fills the offset map with the keys of the records between the offset `from` and the end of the pass.
 func (x *compaction) index(t *task.T, from int64) error {
 	segs := x.View.Segments
 	for i := segment.Floor(segs, from); segs[i].Base < x.pass.End; i++ {

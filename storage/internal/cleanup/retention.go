@@ -18,7 +18,7 @@ import (
 func PlanRetention(t *task.T, l logview.Log, remember func(logview.OldestRecord)) (*logview.Move, error) {
 	v := l.Snapshot()
 	if len(v.Segments) == 0 {
-		return nil, logview.ErrInterrupted // the log is closed, or waits for a repair
+		return nil, logview.ErrInterrupted // a log has no segments while it is closed, or unloaded because of damage
 	}
 	if v.LogStart < v.Segments[0].Base {
 		return nil, nil // older segments are in remote storage; the leader must expire those first
@@ -65,7 +65,8 @@ func retainedFrom(t *task.T, v *logview.Snapshot, nowMs int64, remember func(log
 		if err != nil || !v.Exact() || start == v.HighWatermark {
 			return start, err
 		}
-		// If the segment's unexpired records are all below the log start, continue with the next segment.
+		// Find where the expired records end within s. If that is the end of s, because its unexpired records are all
+		// below the log start, continue with the next segment.
 		if start, err = firstUnexpired(t, v, s, start, nowMs, remember); err != nil || start < d.End {
 			return start, err
 		}
@@ -90,7 +91,8 @@ func firstUnexpired(t *task.T, v *logview.Snapshot, s *segment.Segment, start, n
 	}
 	to, kept := start, read.NoTime()
 	err = v.Folder.WalkVerified(t, s, max(indexed, start), new([]byte), func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
-		// Records without timestamps expire with a later record, or with their segment.
+		// Skip batches below the log start, and batches without timestamps. The latter are deleted only when a later
+		// record, or their whole segment, expires.
 		if b.LastOffset() < start || b.MaxTimestamp == record.NoTimestamp {
 			return true, nil
 		}

@@ -15,8 +15,8 @@ type Active struct {
 	written bool      // the file was written since the last call of UnpinIfIdle
 }
 
-// Activate opens the .log file of a segment that becomes active. Depending on the mode of h, this creates the
-// file.
+// Activate opens the .log file of a segment that becomes the active one. It creates the file if h's open mode
+// asks for that.
 func (c *Cache) Activate(t *task.T, h *Handle) (*Active, error) {
 	return &Active{cache: c, handle: h}, c.With(t, h, func(disk.File) error { return nil })
 }
@@ -67,12 +67,12 @@ func (a *Active) With(t *task.T, fn func(f disk.File) error) error {
 	return a.cache.With(t, a.handle, fn)
 }
 
-// Truncate is disk.File.Truncate.
+// Truncate sets the file's size, opening the file if necessary.
 func (a *Active) Truncate(t *task.T, size int64) error {
 	return a.With(t, func(f disk.File) error { return f.Truncate(t, size) })
 }
 
-// Sync is disk.File.Sync.
+// Sync syncs the file, opening it if necessary.
 func (a *Active) Sync(t *task.T) error {
 	return a.With(t, func(f disk.File) error { return f.Sync(t) })
 }

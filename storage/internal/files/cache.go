@@ -23,7 +23,7 @@ type Cache struct {
 	disk   disk.Disk
 	limit  int
 	total  int        // bounds the files that are pinned, idle or being sent; 0 is no limit
-	pinned task.Int64 // active segments that stay open
+	pinned task.Int64 // the number of active segments that are kept open
 
 	mu     task.Mutex
 	open   int    // the total number of open descriptors
@@ -38,7 +38,7 @@ type Handle struct {
 	to   string // the new path during a rename
 	mode disk.Mode
 	file disk.File
-	refs task.Int64 // number of users; changes to or from 0 only under Cache.mu, and file is fixed while it is positive
+	refs task.Int64 // the number of users. It changes to or from 0 only under Cache.mu. While it is positive, h.file does not change.
 	dead bool       // close when the last user is done, and never open again
 
 	prev, next *Handle // in the idle ring, or nil
@@ -166,7 +166,7 @@ func (c *Cache) Sync(t *task.T, h *Handle) error {
 // SyncUncached is like Sync, but opens a separate descriptor.
 func (c *Cache) SyncUncached(t *task.T, h *Handle) error { return Sync(t, c.disk, h.path) }
 
-// ReadWhole reads a small file without creating it.
+// ReadWhole returns the contents of a small file. It never creates a missing file, whatever the handle's mode.
 func (c *Cache) ReadWhole(t *task.T, h *Handle) ([]byte, error) {
 	c.mu.Lock()
 	path := h.path
@@ -174,7 +174,8 @@ func (c *Cache) ReadWhole(t *task.T, h *Handle) ([]byte, error) {
 	return Read(t, c.disk, path)
 }
 
-// CreateAs creates and acquires a file, with suffix added to its name. The handle must not be shared yet.
+// CreateAs appends suffix to h's path, creates a new file there, and acquires it. No other task may have
+// access to h yet.
 func (c *Cache) CreateAs(t *task.T, h *Handle, suffix string) error {
 	mode := h.mode
 	h.path, h.mode = h.path+suffix, disk.CreateNew
@@ -185,7 +186,8 @@ func (c *Cache) CreateAs(t *task.T, h *Handle, suffix string) error {
 	return nil
 }
 
-// Retire keeps later opens from recreating the file, and returns its path.
+// Retire changes h so that opening it no longer creates the file if the file is missing. It returns the file's
+// path.
 func (c *Cache) Retire(h *Handle) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -330,7 +332,7 @@ func (c *Cache) CloseIdle(t *task.T) {
 	c.mu.Lock()
 	closing := c.evictTo(0, c.idles)
 	c.mu.Unlock()
-	_ = c.closeAll(t, closing) // see Release
+	_ = c.closeAll(t, closing) // a failed close is harmless, because durability depends only on Sync
 }
 
 // MaySend reports whether the file may stay open until a fetch response has been sent, without exceeding

@@ -107,7 +107,7 @@ type Chunk struct {
 	At  int64 // file position of Buf
 }
 
-// Flush writes Buf at position At and empties it.
+// Flush writes w.Buf to f at position w.At, and then empties w.Buf.
 func (w *Chunk) Flush(t *task.T, f disk.File) error {
 	if len(w.Buf) == 0 {
 		return nil

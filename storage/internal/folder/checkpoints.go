@@ -19,7 +19,8 @@ func ReadMetadata(t *task.T, dk disk.Disk, dir string) ([16]byte, error) {
 	return id, err
 }
 
-// WriteMetadata writes partition.metadata, unless the id is not known.
+// WriteMetadata writes the topic ID to partition.metadata. It does nothing if the ID is zero, which means
+// unknown.
 func WriteMetadata(t *task.T, dk disk.Disk, dir string, id [16]byte) error {
 	if id == ([16]byte{}) {
 		return nil

@@ -26,7 +26,7 @@ const (
 // the checkpoint, whose directory sync also makes that removal durable. A log that has only had epoch 0 needs
 // no copy. All methods require the log's Gate.
 type Epochs struct {
-	// NoCopy is set for the metadata log.
+	// NoCopy disables the copy, so that only the checkpoint is written. It is set for the metadata log.
 	NoCopy bool
 
 	files       generations
@@ -72,7 +72,7 @@ func (e *Epochs) Write(t *task.T, c *epoch.Cache) error {
 	}
 	if err == nil {
 		e.stored, e.truncated = c.Clone(), truncated
-	} else if len(e.files.numbers) > 0 { // remove the copy, which may have the new epochs although the log keeps the previous ones
+	} else if len(e.files.numbers) > 0 { // the write failed, so the log keeps its old epochs; remove the copy, which may already have the new ones
 		e.copied = false
 		err = errors.Join(err, e.files.removeAll(t))
 	}

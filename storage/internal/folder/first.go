@@ -8,7 +8,7 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// NewFirst is like NewActive, for a folder that has no segment files yet. The caller syncs the folder.
+// NewFirst creates the active segment of a folder that has no segment files yet. The caller syncs the folder.
 func (f *Folder) NewFirst(t *task.T, base int64) (*segment.Segment, error) {
 	f.Space().ChargeRoll()
 	for _, suffix := range [...]string{layout.LogSuffix, layout.OffsetsSuffix, layout.TimesSuffix} {

@@ -46,7 +46,8 @@ type Owner interface {
 	// Directory is the log directory that holds the folder now.
 	Directory() Directory
 	Segments() []*segment.Segment
-	// Extent describes a segment. It fails if the segment has left the log.
+	// Extent returns the bounds and leader epochs that the batches of s must match. It fails if s is no longer
+	// part of the log.
 	Extent(s *segment.Segment) (segment.Extent, error)
 	EpochAt(offset int64) int32
 
@@ -70,8 +71,8 @@ type Folder struct {
 
 	mu           *task.Mutex   // the log's mutex; guards the fields below
 	path         string        // changing it also requires the log's Gate
-	snapshotList *snapshotList // nil until the folder is listed
-	loader       *task.T       // see BeginLoading
+	snapshotList *snapshotList // the folder's producer snapshots; nil until the folder's files have been listed
+	loader       *task.T       // the task that is loading the log, between BeginLoading and EndLoading
 	decoders     record.Decoders
 
 	// summarizing serializes the writes of two files: the segment summaries and the [SegmentPoint]. A task that
@@ -113,8 +114,8 @@ func (f *Folder) HeldPath() string { return f.path }
 // Renamed records the folder's new path. The caller holds the log's Gate and mutex.
 func (f *Folder) Renamed(path string) { f.path = path }
 
-// Replaced switches f to the files of another folder, which is now at path. The caller holds the log's Gate
-// and mutex.
+// Replaced makes f take over the files of the folder `by`, which have been moved to the given path. The caller
+// holds the log's Gate and mutex.
 func (f *Folder) Replaced(by *Folder, path string) {
 	f.path, f.snapshotList, f.Manifest, f.Epochs = path, nil, by.Manifest, by.Epochs
 	f.Manifest.files.f, f.Epochs.files.f = f, f
@@ -125,7 +126,7 @@ func (f *Folder) AdmitTemporary(t *task.T, held, n int64) error {
 	return f.Space().AdmitTemporary(t, held, n)
 }
 
-// HasRoom reports whether background work may create a segment.
+// HasRoom reports whether the disk has enough free space for background work to create a segment.
 func (f *Folder) HasRoom(t *task.T) bool { return f.AdmitTemporary(t, 0, 0) == nil }
 
 // WithDecompressor lends fn one of the log's decompressors.

@@ -52,7 +52,7 @@ func generationCRC(b []byte) uint32 { return ^crc32.ChecksumIEEE(b) }
 // add writes content as a new generation. On a full disk it returns noRoom = true, and does not use the disk
 // space that is reserved for emergencies.
 func (g *generations) add(t *task.T, content []byte, sync bool) (noRoom bool, err error) {
-	number := max(t.UnixMilli(), 0) // a time also exceeds the numbers in backups of any folder that this log had before
+	number := max(t.UnixMilli(), 0) // use the time, so that the number also exceeds those in a backup of an earlier folder of this log
 	if n := len(g.numbers); n > 0 {
 		number = max(number, g.numbers[n-1]+1)
 	}

@@ -35,9 +35,9 @@ func Versions(segs []*segment.Segment, below int64) (list []Version) {
 // log's Gate.
 type Manifest struct {
 	files      generations
-	exists     bool // one of the files is intact
+	exists     bool // the folder has at least one intact manifest file
 	versions   []Version
-	reachesEnd map[Version]bool // kept after Remove, for the next Store
+	reachesEnd map[Version]bool // the results of ReachesEnd; Remove keeps them, so that the next Store can write them again
 }
 
 // Exists reports whether the folder has a manifest.
@@ -88,7 +88,7 @@ func (m *Manifest) Store(t *task.T, list []Version) error {
 // last batch.
 func (m *Manifest) Allow(t *task.T, v Version, next int64) error {
 	if !slices.ContainsFunc(m.versions, func(o Version) bool { return o.End > v.Base }) {
-		return nil // the manifest does not reach that segment
+		return nil // the manifest covers only lower offsets, so it need not list this segment
 	}
 	m.NoteEnd(v, next)
 	return m.Store(t, append(slices.Clone(m.versions), v))
@@ -103,7 +103,7 @@ func (m *Manifest) Truncate(t *task.T, offset int64) error {
 	return m.Store(t, kept)
 }
 
-// Remove leaves the folder without a manifest.
+// Remove deletes the folder's manifest files.
 func (m *Manifest) Remove(t *task.T) error {
 	m.exists, m.versions = false, nil
 	return m.files.removeAll(t)

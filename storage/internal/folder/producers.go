@@ -61,8 +61,9 @@ func (f *Folder) LoadProducers(t *task.T, segs []*segment.Segment, end, hw int64
 	return state, f.catchUp(t, segs, state, end)
 }
 
-// NoProducers returns the empty producer state of a log that begins at offset without a snapshot. Such a state
-// may be incomplete, except for the metadata log, which has no producers.
+// NoProducers returns the empty producer state for a log that begins at offset and has no producer snapshot.
+// If offset is above 0, earlier producers are unknown, so the state is marked as incomplete. The metadata log
+// is exempt, because it never has producers.
 func (f *Folder) NoProducers(t *task.T, offset int64) *producer.State {
 	if strings.HasSuffix(f.Path(), "/__cluster_metadata-0") {
 		return producer.NewState(offset)
@@ -188,7 +189,8 @@ func (f *Folder) ProducersAt(t *task.T, at int64) (*producer.State, error) {
 	return state, f.catchUp(t, segs, state, at)
 }
 
-// NewestProducers returns the state in the newest intact snapshot of the list, or an empty state.
+// NewestProducers returns the producer state in the newest intact snapshot, or an empty state if none is
+// intact. The last argument lists the snapshots' offsets in ascending order.
 func (f *Folder) NewestProducers(t *task.T, segs []*segment.Segment, snapshots []int64) (*producer.State, error) {
 	state := f.NoProducers(t, segs[0].Base)
 	for _, o := range slices.Backward(snapshots) {
@@ -213,10 +215,10 @@ func (f *Folder) loadSnapshot(t *task.T, segs []*segment.Segment, offset int64, 
 		}
 		b, dense, err := f.nextBatchOf(t, segs, x.ProducerID, x.FirstOffset)
 		switch {
-		case errors.Is(err, segment.ErrBadBatch): // trust the snapshot, since the log is damaged
+		case errors.Is(err, segment.ErrBadBatch): // the log is too damaged to check the transaction, so keep it open
 		case err != nil:
 			return err
-		case dense: // nothing was compacted, although the first batches may be deleted
+		case dense: // the cleaner removed nothing here, so the transaction stays open
 		case b == nil || !b.IsControl() && b.BaseOffset >= offset:
 			stored.DropTxn(x)
 		}

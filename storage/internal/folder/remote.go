@@ -14,7 +14,8 @@ import (
 // Eviction records that a log's first segments were removed locally and remain in the object store.
 type Eviction struct {
 	Happened bool
-	// Generation identifies the remote log that has the segments.
+	// Generation is the log's TierGeneration at the time of the eviction. It identifies the remote log that has
+	// the segments, because disabling and re-enabling tiering starts a new remote log.
 	Generation int64
 	// Below is the offset below which segments are to be removed.
 	Below int64
@@ -33,7 +34,8 @@ func (e Eviction) encode() []byte {
 	return fmt.Appendf(b, "%08x\n", crc32.ChecksumIEEE(b))
 }
 
-// ReadEviction reads the remote log checkpoint. A damaged one is ignored, so that no segment is removed.
+// ReadEviction reads the Eviction that is stored in the folder's remote log checkpoint file. For a damaged
+// file it returns the zero Eviction, so that no segment is removed.
 func (f *Folder) ReadEviction(t *task.T) (Eviction, error) {
 	b, err := files.Read(t, f.Disk(), f.path+"/"+layout.RemoteLogFile)
 	e := Eviction{Happened: true}

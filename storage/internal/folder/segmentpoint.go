@@ -24,7 +24,7 @@ import (
 type SegmentPoint struct {
 	segment.Prefix
 	HighWatermark int64
-	Producers     []byte // see [producer.State.Encode]
+	Producers     []byte // the producer state at the point, encoded by [producer.State.Encode]
 }
 
 // segmentPointHead is the part of the file that has a fixed size.

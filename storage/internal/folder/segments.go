@@ -89,7 +89,8 @@ func (f *Folder) SyncFiles(t *task.T, segs, sealed []*segment.Segment, from int6
 	if len(sealed) == 0 {
 		return nil
 	}
-	// The producer snapshot at a segment's end is named after the next segment's base offset.
+	// Also sync the producer snapshot at the end of each sealed segment. That file is named after the next
+	// segment's base offset.
 	for i, s := range segs[:len(segs)-1] {
 		if slices.Contains(sealed, s) {
 			if err := f.syncSnapshotIn(t, path, segs[i+1].Base); err != nil {
@@ -161,7 +162,7 @@ func (f *Folder) DeleteDue(t *task.T) clock.Instant {
 	return t.Now().Add(time.Duration(max(f.owner.Settings().FileDeleteDelayMs, 0)) * time.Millisecond)
 }
 
-// ReportRebuilt tells the log that the indexes of a segment were lost or damaged.
+// ReportRebuilt tells the log that the indexes of a segment were rebuilt, because they were lost or damaged.
 func (f *Folder) ReportRebuilt(s *segment.Segment) { f.owner.IndexRebuilt(s.Base) }
 
 // Extent returns a segment together with its current bounds and leader epochs. It fails if the segment has

@@ -19,7 +19,7 @@ const copyReads = 6
 // setAside is a folder in which a truncation saves the tail of a log instead of deleting it.
 type setAside struct {
 	path  string
-	above int64 // segments with a higher base offset are moved there
+	above int64 // segments whose base offset is greater than this are moved into the folder
 }
 
 // BeginSetAside starts saving the tail that a truncation is about to remove. It durably creates a folder at
@@ -72,7 +72,7 @@ func (a *setAside) takes(s *segment.Segment) bool {
 	return a != nil && s.Base > a.above && s.Size() > 0
 }
 
-// moveAside durably moves a segment's .log out of the log.
+// moveAside durably moves a segment's .log file from the partition's folder to the set-aside folder.
 func (f *Folder) moveAside(t *task.T, s *segment.Segment) error {
 	if err := s.SyncLog(t); err != nil {
 		return err

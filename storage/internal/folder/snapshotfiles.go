@@ -52,9 +52,11 @@ func (f *Folder) ReadSnapshot(t *task.T, offset int64) ([]producer.Entry, error)
 	return producer.DecodeSnapshot(b)
 }
 
-// RenewSnapshot reports whether the producer snapshot at offset is intact. If it is, and durable is false,
-// RenewSnapshot also rewrites and syncs it. Set irreplaceable if the batches below offset are deleted, so that
-// no replay could rebuild the snapshot. The rewrite is then atomic, so that a failure cannot damage it.
+// RenewSnapshot reports whether the producer snapshot at offset is intact. It also rewrites and syncs an
+// intact snapshot, unless the durable argument says that the snapshot is already synced.
+//
+// Pass irreplaceable=true if the batches below offset are deleted, so that no replay could rebuild the
+// snapshot. The rewrite is then atomic, so that a failure cannot damage the snapshot.
 func (f *Folder) RenewSnapshot(t *task.T, offset int64, durable, irreplaceable bool) (ok bool, err error) {
 	abridged, full, err := f.readSnapshotFiles(t, offset)
 	if err != nil {
@@ -118,7 +120,7 @@ func (f *Folder) syncSnapshotIn(t *task.T, dir string, offset int64) error {
 // caller syncs the directory.
 func (f *Folder) ReplaceSnapshot(t *task.T, offset int64, full []byte) error {
 	return f.writeSnapshotFiles(t, offset, full, func(path string, b []byte) error {
-		temp := path + layout.CleanedSuffix // Seedlog and Kafka both remove such leftovers at startup
+		temp := path + layout.CleanedSuffix // if a crash leaves this file behind, Seedlog and Kafka both remove it at startup
 		if err := files.Put(t, f.Disk(), temp, b); err != nil {
 			return err
 		}

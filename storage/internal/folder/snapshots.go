@@ -87,7 +87,7 @@ func (f *Folder) Snapshots(t *task.T) ([]int64, error) {
 	return list, nil
 }
 
-// RemoveSnapshots lists the folder and removes each snapshot if which(offset) returns true for it.
+// RemoveSnapshots lists the folder and removes each snapshot whose offset satisfies the given predicate.
 func (f *Folder) RemoveSnapshots(t *task.T, which func(offset int64) bool) error {
 	list, err := f.listSnapshots(t)
 	if err != nil {

@@ -34,15 +34,15 @@ func (f *Folder) SummarizeSealed(segs, sealed []*segment.Segment, end int64) (li
 		case i < 0 || segs[i] != s:
 		case i+1 < len(segs):
 			list = append(list, f.summarize(s, segs[i+1].Base))
-		case end > s.Base: // a clean stop seals the active segment
+		case end > s.Base: // s is the log's last segment, which a clean shutdown has sealed
 			list = append(list, f.summarize(s, end))
 		}
 	}
 	return list
 }
 
-// StoreSummaries writes and syncs the summaries that are not stored yet. Their segments must be durable. It
-// does not need the Gate.
+// StoreSummaries writes and syncs the summaries that are not stored yet. Their segments must be durable. The
+// caller need not hold the log's Gate (its write lock).
 func (f *Folder) StoreSummaries(t *task.T, list []Summarized) error {
 	if len(list) == 0 {
 		return nil

@@ -112,7 +112,7 @@ func (f *Folder) SwapCleaned(t *task.T, paths []string) error {
 	if err != nil {
 		return err
 	}
-	for _, in := range layout.LogFiles(list) { // FinishSwaps would take a leftover .cleaned file to mean that this swap is incomplete
+	for _, in := range layout.LogFiles(list) { // remove other .cleaned files first: FinishSwaps would take them to mean that this swap is incomplete
 		if path, ok := strings.CutSuffix(f.path+"/"+in.Name, layout.CleanedSuffix); ok && !slices.Contains(paths, path) {
 			err = errors.Join(err, dk.Remove(t, path+layout.CleanedSuffix))
 		}

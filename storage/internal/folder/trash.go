@@ -14,7 +14,7 @@ import (
 	"seedlog/storage/internal/layout"
 )
 
-// Trash is the files and folders of a log directory that wait to be unlinked.
+// Trash holds the files and folders of a log directory that are waiting to be unlinked.
 type Trash struct {
 	disk    disk.Disk
 	files   *files.Cache
@@ -22,7 +22,7 @@ type Trash struct {
 	foreign func(path, why string)
 
 	mu      *task.Mutex     // the directory's mutex; guards the fields below
-	entries []entry         // sorted by time
+	entries []entry         // sorted by the time at which they are due
 	trashed map[string]bool // the paths in entries
 }
 
@@ -149,7 +149,8 @@ func (r *Trash) takeDue(until, now clock.Instant) (due []entry) {
 	return due
 }
 
-// removeLogDir removes the files of a deleted log, and its folder unless other files are in it.
+// removeLogDir removes the files of a deleted log. It also removes the log's folder, unless the folder holds
+// files that do not belong to the log.
 func (r *Trash) removeLogDir(t *task.T, path string) error {
 	list, err := r.disk.ReadDir(t, path)
 	if err != nil {

@@ -30,7 +30,7 @@ const (
 	SwapSuffix    = ".swap"
 )
 
-// Suffixes of the folders that are not a partition's log.
+// Suffixes of the folders that hold a deleted, future or stray log rather than a partition's current log.
 const (
 	DeleteDirSuffix = "-delete"
 	FutureDirSuffix = "-future"
@@ -52,10 +52,12 @@ const SegmentPointFile = "segment-recovery-point"
 // NewLogMarker is an empty file in the folder of a log that no recovery point checkpoint has listed yet.
 const NewLogMarker = "recovery-point-pending"
 
-// GapMarker is an empty file in the folder of a log that may have gaps between its offsets above the recovery point.
+// GapMarker is an empty file in a log's folder. It indicates that the log may have offset gaps above its
+// recovery point.
 const GapMarker = "offset-gaps-pending"
 
-// RemoteLogFile is in the folder of a log that has evicted segments to the object store.
+// RemoteLogFile is a checkpoint file in a log's folder. It exists once the log has segments that are stored
+// only in the object store.
 const RemoteLogFile = "remote-log-checkpoint"
 
 // RemoteCacheDir, in a log directory, holds downloaded parts of remote segments. Kafka also skips a folder of
@@ -87,7 +89,7 @@ func OffsetName(name, suffix string) (int64, bool) {
 	return o, err == nil && o >= 0
 }
 
-// The stems that are passed to GenerationName.
+// These are the two file name prefixes that [GenerationName] takes as its stem.
 const (
 	ManifestStem  = checkpoint.PartitionMetadataFile
 	EpochCopyStem = checkpoint.LeaderEpochFile
@@ -101,7 +103,8 @@ func GenerationName(stem string, number int64) string {
 	return stem + "." + FileName(number, DeletedSuffix)
 }
 
-// ParseGeneration parses a GenerationName. The stem is "" for any other name.
+// ParseGeneration splits a name made by [GenerationName] into its stem and number. For any other name it
+// returns an empty stem.
 func ParseGeneration(name string) (stem string, number int64) {
 	for _, stem := range [...]string{ManifestStem, EpochCopyStem} {
 		if rest, ok := strings.CutPrefix(name, stem+"."); ok {
@@ -134,7 +137,7 @@ func IsLogFile(in disk.Info) bool {
 		return false
 	}
 	name, deleted := strings.CutSuffix(in.Name, DeletedSuffix)
-	if deleted { // a number may precede the suffix
+	if deleted { // the name may have the form "<file>.<number>.deleted"
 		name = strings.TrimSuffix(strings.TrimRight(name, "0123456789"), ".")
 	}
 	if n := strings.TrimSuffix(name, ".tmp"); n == checkpoint.PartitionMetadataFile || n == checkpoint.LeaderEpochFile || n == SummariesFile ||
@@ -171,8 +174,8 @@ func ParseLogDir(name string) (topic string, partition int32, ok bool) {
 	return name[:i], int32(p), true
 }
 
-// ParseAnyDir parses the folder name of a log or a future log. It rejects -stray folders, which are left to an
-// operator.
+// ParseAnyDir parses the folder name of a current log or a future log. It returns ok = false for any other
+// name, including that of a "-stray" folder, which only an operator may deal with.
 func ParseAnyDir(name string) (topic string, partition int32, future, ok bool) {
 	if stem, is := cutUniqueSuffix(name, FutureDirSuffix); is {
 		topic, partition, ok = ParseLogDir(stem)
@@ -197,7 +200,7 @@ func cutUniqueSuffix(name, suffix string) (stem string, ok bool) {
 func IsRetiredLogDir(name, suffix string) bool {
 	stem, ok := cutUniqueSuffix(name, suffix)
 	_, _, isLog := ParseLogDir(stem)
-	return ok && (isLog || stem == Trimmed(name)) // a long name loses its partition number
+	return ok && (isLog || stem == Trimmed(name)) // Trimmed may have cut the partition number off a long name
 }
 
 // Trimmed shortens name, if necessary, so that it fits in 255 bytes with ".<32 hex digits>" and

@@ -18,11 +18,12 @@ var ErrInterrupted = errors.New("the log changed during the operation")
 
 // Log is the part of a log that background work uses. Appends and reads continue during that work.
 type Log interface {
-	// Snapshot describes the log now. It does not wait.
+	// Snapshot returns the log's current segments, offsets and settings. It does not wait.
 	Snapshot() Snapshot
 	// Err returns nil while the log is available for background work.
 	Err() error
-	// Exclusive calls fn while nothing else changes the log. fn may call only Snapshot and Err.
+	// Exclusive calls fn while nothing else can change the log. Of the methods of Log, fn may call only Snapshot
+	// and Err.
 	Exclusive(t *task.T, fn func() error) error
 	// Sync makes the records below the offset durable.
 	Sync(t *task.T, offset int64) error
@@ -56,12 +57,12 @@ type Replacement interface {
 // Move is a planned move of the log start offset.
 type Move struct {
 	From, To, Cuts int64
-	DeletedBytes   int64 // size of the segments that were deleted at once because the disk is full
+	DeletedBytes   int64 // the size of the segments that were already deleted during planning, because the disk is full
 }
 
-// Snapshot is a log at one instant.
+// Snapshot holds the segments, offsets and settings that a log had at one instant.
 type Snapshot struct {
-	// Folder reads the segments.
+	// Folder is the log's folder, through which a job reads the segments.
 	Folder   *folder.Folder
 	Segments []*segment.Segment // by offset; the last is active
 	Settings folder.Settings
@@ -71,7 +72,8 @@ type Snapshot struct {
 	// recovery point.
 	Unloaded bool
 
-	// Generation changes when segments leave the log or their batches move.
+	// Generation changes whenever segments are removed from the log, or batches change their positions in the
+	// segment files.
 	Generation int64
 	// Cuts counts truncations and all other changes to the log's content except appends, retention and compaction.
 	Cuts int64

@@ -61,7 +61,7 @@ func (r *Reader) NoteTail(now clock.Instant) {
 	}
 }
 
-// Span is the position of a read in a segment.
+// Span is the byte range of a segment that a read covers.
 type Span struct {
 	Pos, Size int64 // position and size of the first batch; Size is 0 if there is none
 	Limit     int64 // the position at which the read must stop
@@ -88,9 +88,9 @@ func (r *Reader) Verify(t *task.T, f *folder.Folder, s *segment.Segment, offset,
 	return at, err
 }
 
-// Cold is like Verify, for data that is not in the page cache. If consumer is set and other clients are
-// reading at the log end, it is throttled: such reads run one at a time, with pauses that leave the disk idle.
-// Reads of replicas and coordinators do not wait.
+// Cold is like Verify, for data that is not in the page cache. A consumer's read (consumer is true) is
+// throttled while other clients are reading at the log end: such reads run one at a time, with pauses that
+// leave the disk idle. Reads by followers and coordinators are never throttled.
 func (r *Reader) Cold(t *task.T, f *folder.Folder, s *segment.Segment, offset, n, limit int64, consumer bool) (Span, error) {
 	percent := r.coldPercent
 	arrived := t.Now()

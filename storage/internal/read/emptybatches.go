@@ -23,8 +23,8 @@ const (
 	hopBytes = 8 << 10
 )
 
-// hidden reports whether the batch is withheld from consumers. It checks the CRC, so that a damaged batch is
-// not mistaken for an empty one.
+// hidden reports whether batch b is withheld from consumers: it is empty, and ends before the offset that
+// bounds the read. hidden checks the CRC, so that a damaged batch is not mistaken for an empty one.
 func hidden(t *task.T, sc *segment.Scanner, b *segment.Batch, bound int64) (bool, error) {
 	if !b.IsEmpty() || b.NextOffset() >= bound {
 		return false, nil
@@ -45,7 +45,7 @@ func SkipHidden(t *task.T, f *folder.Folder, s *segment.Segment, at Span, offset
 		return b.End() < at.Pos+n, nil
 	})
 	if next > offset {
-		return next, nil // keep the progress; if Walk failed, the next read meets the same error
+		return next, nil // an error from Walk can be dropped here, because the next read starts at `next` and meets it again
 	}
 	return offset, f.Suspect(s, offset, err)
 }
@@ -56,8 +56,9 @@ type VisibleSpan struct {
 	EmptyTail int64 // the size of the span's last batch if that batch has no records, otherwise 0
 }
 
-// ScanVisible returns the byte ranges of the given span that may be sent to consumers. It reads the headers of
-// the batches that begin before the byte position "end".
+// ScanVisible returns the byte ranges of the given span that may be sent to consumers, leaving out the batches
+// that are hidden. The span's first batch is always included. ScanVisible reads the headers of the later
+// batches that begin before the byte position "end".
 func (r *Reader) ScanVisible(t *task.T, s *segment.Segment, at Span, end, bound int64) (visible []VisibleSpan, err error) {
 	visible = []VisibleSpan{{From: at.Pos, To: at.Pos + at.Size}}
 	err = s.WithLog(t, func(file disk.File) error {

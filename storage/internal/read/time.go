@@ -10,7 +10,7 @@ import (
 // InflatedMaxBytes limits the uncompressed size of a batch in a lookup by timestamp.
 const InflatedMaxBytes = 1 << 30
 
-// TimeOffset is a record found by time. Each field is -1 if it is unknown.
+// TimeOffset identifies the record that a lookup by timestamp found. Each field is -1 if it is unknown.
 type TimeOffset struct {
 	Timestamp, Offset int64
 	LeaderEpoch       int32
@@ -100,7 +100,7 @@ func SearchRecords(f *folder.Folder, b *segment.Batch, whole []byte, from, ts in
 				break
 			}
 		}
-		if err = it.Err(); err != nil && b.Codec() != record.None { // a compressed batch may have been appended without decoding its records (see record.ValidateHeader)
+		if err = it.Err(); err != nil && b.Codec() != record.None { // record.ValidateHeader can admit a batch that does not decode; answer from its header
 			if r := record.StandIn(&b.Header, from); r.Offset <= b.LastOffset() && r.Timestamp >= ts {
 				out = TimeOffset{r.Timestamp, r.Offset, b.LeaderEpoch}
 			}

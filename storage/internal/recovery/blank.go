@@ -26,7 +26,8 @@ func (p *loading) settle(t *task.T) (err error) {
 	return p.readManifest(t, infos)
 }
 
-// empty reports whether the listing shows that a segment has its files, and that all of them are empty.
+// empty reports whether, according to the folder's listing, segment s has both index files, no summary, and no
+// bytes in any of its files.
 func (p *loading) empty(s *segment.Segment) bool {
 	offsets, hasOffsets := p.sizeOf(s.Base, layout.OffsetsSuffix)
 	times, hasTimes := p.sizeOf(s.Base, layout.TimesSuffix)
@@ -39,8 +40,8 @@ func (p *loading) empty(s *segment.Segment) bool {
 func (p *loading) blank() bool { return len(p.Segments) == 1 && p.empty(p.Segments[0]) }
 
 // neverWritten reports whether the log is unchanged since its creation, so that a crash cannot have damaged
-// it. Two facts prove this: the leader epoch checkpoint is written before the first batch, and the recovery
-// point checkpoint lists a log only once its creation is durable.
+// it. A log without a leader epoch checkpoint has never had a batch, because that file is written before the
+// first batch. And if the recovery point checkpoint lists the log (p.Listed), the log's creation is durable.
 func (p *loading) neverWritten() bool {
 	_, hasEpochs := p.sizes[checkpoint.LeaderEpochFile]
 	offsets := p.Point + p.Start + p.HighWatermark

@@ -45,8 +45,8 @@ func (p *loading) check(t *task.T, i int) error {
 	}
 	var w rewriter
 	durable := p.extent(i).Verifier(p.End)
-	sure := p.End      // offsets below this are trusted; a batch after a gap may have a damaged offset
-	compacted := false // the cleaner wrote the segment, so all of it was synced
+	sure := p.End      // the log end to use if damage is found; it excludes a last batch after a gap, whose offset may be damaged
+	compacted := false // an offset gap spans the recovery point, so the cleaner wrote this segment and synced all of it
 	bad := s.Walk(t, from, s.Size(), segment.ReplayChunk*4, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
 		if err := sc.Check(t, b); err != nil {
 			return false, err

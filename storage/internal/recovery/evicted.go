@@ -7,7 +7,8 @@ import (
 	"seedlog/storage/internal/layout"
 )
 
-// readEviction reads the remote log checkpoint, if the folder has one.
+// readEviction loads p.Eviction from the partition's remote log checkpoint, if that file exists. The
+// checkpoint records which segments were removed locally and remain in the object store.
 func (p *loading) readEviction(t *task.T) (err error) {
 	if _, ok := p.sizes[layout.RemoteLogFile]; ok {
 		p.Eviction, err = p.Folder.ReadEviction(t)
@@ -25,9 +26,10 @@ func (p *loading) dropEvicted(t *task.T) error {
 	return err
 }
 
-// withdrawEviction resets p.Eviction.Below to 0 and stores the result. It is called before the log is emptied
-// and begins at a new offset, which may be lower than Below. For a tiered log it always records that an
-// eviction has happened, because the object store may have segments that are missing locally.
+// withdrawEviction resets and checkpoints p.Eviction.Below, the offset below which a startup removes local
+// segments. It is called before the log is emptied and restarted at a new offset, which may be lower than
+// Below. For a tiered log it also sets Happened, because the object store may have segments that are missing
+// locally.
 func (p *loading) withdrawEviction(t *task.T) error {
 	next := folder.Eviction{Happened: p.Eviction.Happened, Generation: p.Eviction.Generation}
 	if p.Settings.Tiered {

@@ -51,8 +51,9 @@ func (p *loading) missing(from, to int64) error {
 	return p.corrupt(from, fmt.Errorf("%w: the next segment begins at %d", errSegmentMissing, to))
 }
 
-// continues reports whether segment i belongs to the log although it does not begin at p.End. If not, a crash
-// has lost the tail of segment i-1. It is called only if segment i-1 extends above the recovery point.
+// continues reports whether the log continues with segment i even though that segment does not begin at p.End,
+// the end of segment i-1. A false result means that a crash lost the tail of segment i-1. continues is called
+// only if segment i-1 extends above the recovery point.
 func (p *loading) continues(t *task.T, i int) (bool, error) {
 	prev, base := p.Segments[i-1], p.Segments[i].Base
 	_, durable := p.summaryOf(i - 1)
@@ -63,7 +64,7 @@ func (p *loading) continues(t *task.T, i int) (bool, error) {
 	unknown := p.adopted() && p.NoCleaner
 	_, synced := p.summarizedAfter(i-1, p.End)
 	if p.End < base && (prev.Base < p.Cleaned || unknown || synced) {
-		p.StorePoint = true // the next startup may lack the evidence for this decision
+		p.StorePoint = true // store the recovery point: the next startup may lack the evidence to accept this gap
 		return true, p.checkGap(t, i-1)
 	}
 	if p.End < p.Point {
@@ -151,7 +152,8 @@ func (p *loading) ranLast() (own bool) {
 	return own
 }
 
-// emptied reports whether Kafka's cleaner may have left a sealed segment without batches.
+// emptied reports whether the sealed segment s is empty and no summary says that it once had data. Kafka's
+// cleaner may then have removed all its batches.
 func (p *loading) emptied(s *segment.Segment) bool {
 	return s.Size() == 0 && p.summaries[s.Base].Bytes == 0
 }
@@ -167,8 +169,9 @@ func (p *loading) copiedWhileActive(t *task.T, s *segment.Segment) (bool, error)
 	return !trimmed, err
 }
 
-// indexedFrom reports whether the offset index or the time index of a segment ends with an offset in [end,
-// next). If so, the .log has lost its end, because a cleaner would have rewritten the indexes.
+// indexedFrom reports whether the last entry of s's offset index or time index has an offset in [end, next),
+// the gap after s's last batch. If so, the .log file has lost its tail: had a cleaner removed those batches,
+// it would have rewritten the indexes too.
 func (p *loading) indexedFrom(t *task.T, s *segment.Segment, end, next int64) (bool, error) {
 	for _, suffix := range [...]string{layout.OffsetsSuffix, layout.TimesSuffix} {
 		b, err := files.Read(t, p.Folder.Disk(), layout.SegmentName(p.Folder.HeldPath(), s.Base, suffix))

@@ -29,7 +29,7 @@ func (p *loading) missingHead() []int64 {
 	}
 	first := p.Segments[0]
 	if len(p.Segments) == 1 && first.Size() == 0 && (p.Point < first.Base || p.inferred) {
-		return nil // a crash came while the log was being emptied to begin anew at first.Base
+		return nil // nothing is missing: a crash interrupted a truncation that emptied the log to restart it at first.Base
 	}
 	start := max(p.Start, p.Eviction.Below)
 	earliest, hasEpochs := p.Epochs.Earliest()
@@ -49,7 +49,7 @@ func (p *loading) missingHead() []int64 {
 		}
 		return bases
 	case byEpochs:
-		return bases // the epochs also cover the remote log
+		return bases // in a tiered log the epochs also cover remote segments, so they alone prove no local segment missing
 	case hasEpochs && earliest.Start > 0 && p.StartsLost:
 		return nil
 	case p.StartsLost && p.Folder.Epochs.FormerStart() >= max(first.Base-1, 1):
@@ -117,7 +117,7 @@ func (p *loading) checkStart() {
 		return // the epochs begin below the first segment, so it is the epochs that are outdated
 	}
 	if p.Start <= p.Point && p.oldSummaries(segment.Floor(p.Segments, p.Start)) {
-		return // restoring an old backup brought back deleted segments together with their epochs
+		return // keep the stored start: the segments and epochs below it were brought back from an old backup
 	}
 	if p.Start = earliest.Start; p.Start > 0 && !p.adopted() {
 		p.Start++

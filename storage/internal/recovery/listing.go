@@ -27,10 +27,11 @@ func Inspect(t *task.T, f *folder.Folder, cfg folder.Settings, s Stored, infos [
 // Segments lists the segments that have a .log.
 func (l Listing) Segments() []*segment.Segment { return l.p.Segments }
 
-// Extent describes segment i.
+// Extent returns segment i together with the offset bounds and leader epochs that its batches must match.
 func (l Listing) Extent(i int) segment.Extent { return *l.p.extent(i) }
 
-// Outdated reports whether segment i is older than the rest of the folder.
+// Outdated reports whether segment i is an obsolete version, such as one restored from a backup; see
+// segment.ErrOutdated.
 func (l Listing) Outdated(i int) bool { return l.p.outdated(i) }
 
 // Epochs is the stored leader epoch cache.

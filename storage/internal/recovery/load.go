@@ -25,7 +25,7 @@ type Stored struct {
 	RecoveryPoint int64 // all offsets below it were durable
 	LogStart      int64
 	HighWatermark int64
-	Cleaned       int64 // the cleaner offset
+	Cleaned       int64 // the offset up to which the log was compacted, from the cleaner offset checkpoint
 
 	Listed         bool // the recovery point checkpoint has a line for the log
 	StoppedCleanly bool // the shutdown was clean, but the recovery point checkpoint is lost
@@ -62,7 +62,7 @@ type Loaded struct {
 	StorePoint  bool  // the recovery point must be stored before the log is used
 	Marked      bool  // the folder has layout.NewLogMarker
 	MayHaveGaps bool  // the folder has layout.GapMarker
-	Checked     int64 // bytes that were read
+	Checked     int64 // the number of bytes that recovery read to verify the log
 	Uncovered   int64 // bytes of the active segment that the next recovery would read
 	Committed   int64 // the high watermark stored in the folder.SegmentPoint, if recovery used one
 	Eviction    folder.Eviction
@@ -76,11 +76,12 @@ type loading struct {
 
 	sizes    map[string]int64 // file sizes by name
 	noEpochs bool             // the epochs are to be rebuilt from all segments
-	// startConfirmed is set once a batch has shown the epoch of the record below the log start.
+	// startConfirmed is set once recovery has verified the leader epoch of offset Start-1, the record just below
+	// the log start.
 	startConfirmed bool
-	epochsStale    bool               // a batch has corrected the stored epochs
+	epochsStale    bool               // the stored leader epochs disagreed with a batch, and were corrected
 	rewriteEpochs  bool               // the leader epoch checkpoint and its backup copy differ
-	cut            bool               // a tail was removed
+	cut            bool               // recovery has truncated the log or restarted it empty
 	fresh          bool               // the folder had no segment, so an empty one was created
 	txnsLost       []*segment.Segment // segments whose transaction indexes must be rebuilt
 
@@ -126,7 +127,7 @@ func Load(t *task.T, log Log, s Stored, publish func(Loaded)) (Loaded, error) {
 		err = p.corrupt(p.Start, err)
 	}
 	if err != nil {
-		p.StorePoint = p.StorePoint || p.raised // the repair needs the raised recovery point
+		p.StorePoint = p.StorePoint || p.raised // keep a raised recovery point: it bounds the damaged range to be repaired
 		err = errors.Join(err, p.close(t))
 	}
 	return p.Loaded, err
@@ -296,7 +297,7 @@ func (p *loading) verify(t *task.T) error {
 // a crash during that write could damage the segment.
 func (p *loading) durable(i int) bool { return p.Segments[i+1].Base <= p.Point }
 
-// corrupt is the error for durable bytes that are damaged.
+// corrupt returns a segment.ErrCorrupt error for damage to the durable offsets [from, p.Point).
 func (p *loading) corrupt(from int64, why error) error {
 	if p.inferred {
 		why = fmt.Errorf("%w (the log has no recovery point, so nothing is cut)", why)
@@ -333,7 +334,7 @@ func (p *loading) trust(t *task.T, i int) error {
 		p.End, final = b.NextOffset(), *b
 		return true, nil
 	})
-	if err != nil || p.End != p.Point { // after a clean shutdown the recovery point equals the log end
+	if err != nil || p.End != p.Point { // a cleanly closed log should end at its recovery point, so verify the tail
 		x := p.extent(i)
 		p.End = s.Base
 		err = x.Walk(t, entry, &buf, func(_ *segment.Scanner, b *segment.Batch) (bool, error) {
@@ -363,7 +364,8 @@ func (p *loading) extent(i int) *segment.Extent {
 	return &x
 }
 
-// badTrusted is the error for damage in a segment that was durable.
+// badTrusted converts segment.ErrBadBatch from the durable segment s into segment.ErrCorrupt. It returns any
+// other error unchanged.
 func (p *loading) badTrusted(s *segment.Segment, err error) error {
 	if errors.Is(err, segment.ErrBadBatch) {
 		p.Point = max(p.Point, p.End)
@@ -406,7 +408,7 @@ func (p *loading) finishEpochs(t *task.T) error {
 	if p.startConfirmed {
 		p.Epochs.TruncateFromStart(p.EpochsFrom(p.Start))
 	} else if first, _ := p.Epochs.Earliest(); first.Start != p.EpochsFrom(p.Start) {
-		p.Epochs.TruncateFromStart(p.Start) // the entry below the start may be from before a truncation
+		p.Epochs.TruncateFromStart(p.Start) // drop the unverified epoch below the log start; it may predate a truncation
 	}
 	p.Epochs.TruncateFromEnd(p.End)
 	if p.noEpochs && p.Epochs.Len() == 0 {
@@ -421,7 +423,8 @@ func (p *loading) finishEpochs(t *task.T) error {
 	return nil
 }
 
-// restart begins an empty log at the offset. Any existing segments lie below the log start offset.
+// restart discards all segments and begins an empty log at the given offset. It fails unless all existing
+// records are below the log start offset.
 func (p *loading) restart(t *task.T, at int64) error {
 	p.fresh = len(p.Segments) == 0
 	if err := destroy.Check(0, p.End, destroy.RecordedStart{Offset: p.Start}); err != nil {

@@ -25,14 +25,14 @@ func (p *loading) rebuildEpochs(t *task.T) error {
 			return p.badTrusted(s, err)
 		}
 		if !trusted {
-			r.damaged = r.damaged && err == nil // Write no checkpoint if the scan stopped early, because it could lack durable epochs.
+			r.damaged = r.damaged && err == nil // if a bad batch stopped the scan, skip the checkpoint write below: the cache may lack durable epochs
 			break
 		}
 	}
 	if r.confirm(); !r.damaged {
 		return nil
 	}
-	p.noEpochs = false // Survey and Repair need the checkpoint to find and replace the damaged batch
+	p.noEpochs = false // a batch has a damaged epoch; Survey and Repair need an epoch checkpoint to find and replace that batch
 	return p.Folder.Epochs.Write(t, &p.Epochs)
 }
 

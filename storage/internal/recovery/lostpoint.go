@@ -19,10 +19,11 @@ func (p *loading) markNew(t *task.T) error {
 }
 
 // inferRecoveryPoint chooses a recovery point for a log that has no checkpointed one. Recovery treats invalid
-// bytes below that point as corruption, and those above it as an unfinished write. The point is normally the
-// end of the last intact batch. It is set higher if invalid bytes follow that cannot be an unfinished write:
-// they have the length of a whole batch, the shutdown was clean, or another file shows that the log was
-// longer.
+// bytes below that point as corruption, and those above it as an unfinished write.
+//
+// The point is normally the end of the last intact batch. It is set higher if the invalid bytes after that
+// batch cannot be an unfinished write. Any one of these facts rules that out: the bytes have the length of a
+// whole batch, the shutdown was clean, or another file shows that the log was longer.
 func (p *loading) inferRecoveryPoint(t *task.T) error {
 	s := p.Segments[len(p.Segments)-1]
 	tail, err := s.FindTail(t)

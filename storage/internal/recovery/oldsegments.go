@@ -82,9 +82,9 @@ func (p *loading) checkOutdated(t *task.T) error {
 	return nil
 }
 
-// oldSummaries reports whether one of the first n segments lacks a matching summary although Seedlog shut down
-// cleanly. That is a sign that an old backup was copied over the log's folder. The result is always false if
-// the partition has no other replica.
+// oldSummaries reports whether one of the first n segments has no stored [segment.Summary] that matches it,
+// although Seedlog shut down cleanly. That is a sign that an old backup was copied over the log's folder. The
+// result is always false if the partition has no other replica.
 func (p *loading) oldSummaries(n int) bool {
 	if !p.Clean || !p.Folder.HasPeers || p.adopted() || !p.ranLast() {
 		return false

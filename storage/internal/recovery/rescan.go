@@ -92,7 +92,7 @@ func (x *storedTxns) covers(found []index.Txn) bool {
 	return !x.damaged && x.markers == len(x.list) && !slices.ContainsFunc(found, func(e index.Txn) bool { return !x.has(e.ProducerID, e.LastOffset) })
 }
 
-// rebuildTxns rebuilds the transaction index of a checked segment.
+// rebuildTxns rebuilds the transaction index of s, a segment whose batches recovery has already verified.
 func (p *loading) rebuildTxns(t *task.T, s *segment.Segment) error {
 	i := segment.Floor(p.Segments, s.Base)
 	if i < 0 || p.Segments[i] != s {
@@ -105,7 +105,7 @@ func (p *loading) rebuildTxns(t *task.T, s *segment.Segment) error {
 	return p.writeTxns(t, s, aborted)
 }
 
-// writeTxns makes the list the segment's transaction index, and syncs the file.
+// writeTxns replaces the transaction index of s with the given entries, and syncs the file.
 func (p *loading) writeTxns(t *task.T, s *segment.Segment, list []index.Txn) error {
 	s.SetTxns(list)
 	if _, exists := p.sizeOf(s.Base, layout.TxnsSuffix); !exists && len(list) == 0 {

@@ -60,8 +60,8 @@ func (p *loading) fits(t *task.T, x *segment.Prefix) (bool, error) {
 	return crc == x.TailCRC, err
 }
 
-// resume returns the position from which s must be verified. That is the segment point if it is in s and the
-// indexes match it, and otherwise 0.
+// resume returns the byte position at which to start verifying segment s. If the segment point lies in s and
+// matches the indexes of s, verification starts at the segment point. Otherwise it starts at 0.
 func (p *loading) resume(t *task.T, s *segment.Segment) (pos int64, err error) {
 	if p.inner == nil || p.inner.Base != s.Base || p.inferred {
 		return 0, nil
@@ -85,7 +85,8 @@ func (p *loading) loadProducers(t *task.T) (*producer.State, error) {
 	return p.Folder.LoadProducers(t, p.Segments, p.End, max(p.HighWatermark, p.Start, p.Segments[0].Base))
 }
 
-// uncovered is the bytes of the active segment that a recovery would have to check.
+// uncovered returns how many bytes of the active segment no segment point covers. A recovery after a crash
+// would have to verify those bytes.
 func (p *loading) uncovered() int64 {
 	s := p.Segments[len(p.Segments)-1]
 	if p.inner != nil && p.inner.Base == s.Base && (p.Clean || p.resumed == s) {
@@ -94,7 +95,8 @@ func (p *loading) uncovered() int64 {
 	return s.Size()
 }
 
-// unwritten reports whether verification found no possibly unsynced batch and changed nothing.
+// unwritten reports whether verification left the log unchanged, and found that all of its batches were
+// already synced.
 func (p *loading) unwritten() bool {
 	return !p.cut && !p.rescanned && !p.epochsStale && len(p.txnsLost) == 1 && p.End <= p.Point+1
 }

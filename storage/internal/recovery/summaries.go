@@ -21,7 +21,7 @@ func (p *loading) readSummaries(t *task.T) error {
 // summaryOf returns the stored summary of segment i, and whether it describes the batches that the
 // segment has now.
 func (p *loading) summaryOf(i int) (segment.Summary, bool) {
-	s, end := p.Segments[i], p.Point // after a clean shutdown the recovery point equals the log end
+	s, end := p.Segments[i], p.Point // the last segment is expected to end at the recovery point, as it does after a clean shutdown
 	if i+1 < len(p.Segments) {
 		end = p.Segments[i+1].Base
 	}

@@ -40,9 +40,10 @@ func (p *loading) checkTailHeader(t *task.T, i int, sc *segment.Scanner, b *segm
 // acceptGap reports whether compaction explains the offset gap before b. The argument "next" is the base
 // offset of the following batch, or -1 if that is unknown.
 func (p *loading) acceptGap(b *segment.Batch, next int64) bool {
-	// A log that may have gaps normally has the file layout.GapMarker, but Kafka and earlier releases do not write
-	// it. So a gap is also plausible in a compacted log that they wrote, or after an earlier gap if no single
-	// flipped bit explains it.
+	// Seedlog marks a log that may have gaps with the file layout.GapMarker, but Kafka and earlier Seedlog
+	// releases do not. So a gap is also plausible without the marker, in two cases. Either one of those programs
+	// wrote this log, and the log is compacted. Or the log already has an earlier gap, and the present gap cannot
+	// be the result of one flipped bit in b's base offset.
 	unmarked := p.adopted() && !p.Folder.Epochs.HasCopy() && (p.Settings.Compact || p.Cleaned > 0) || p.earlierGap && !oneBitApart(b.BaseOffset, p.End)
 	switch p.earlierGap = true; {
 	case next >= b.NextOffset():
@@ -56,7 +57,10 @@ func (p *loading) acceptGap(b *segment.Batch, next int64) bool {
 // checkpointIsOld reports whether to trust a batch's leader epoch ("found") over the different epoch that the
 // leader epoch checkpoint has for its offset ("listed"). A crash cannot cause the difference, because an epoch
 // is checkpointed before its first batch is written. So either the batch is damaged or the checkpoint is an
-// old copy. The argument "next" is the epoch of the following batch.
+// old copy.
+//
+// The batch is trusted if the following batch's epoch ("next") agrees with it. If that epoch is unknown, the
+// batch is trusted if found == listed+1 and no single flipped bit explains the difference.
 func checkpointIsOld(listed, found, next int32) bool {
 	return next == found || next == epoch.None && found == listed+1 && !oneBitApart(int64(found), int64(listed))
 }

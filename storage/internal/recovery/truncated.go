@@ -31,10 +31,12 @@ func (p *loading) checkTruncated(s *segment.Segment, b *segment.Batch) error {
 	return p.corrupt(b.BaseOffset, errTruncatedRecords)
 }
 
-// checkTruncationPoints looks for segments that were restored from a backup made before a truncation. A log is
-// truncated where a new leader epoch begins. So it checks the last batch of each durable, sealed segment in
-// which an epoch began, and of the following segment. No other step would read an old copy of such a segment
-// if its size matches the recorded one (see segment.Summary).
+// checkTruncationPoints looks for segments that were restored from a backup made before a truncation. If such
+// an old copy has the size recorded in its segment.Summary, no other step of recovery reads it.
+//
+// Truncations happen where a new leader epoch begins. The function therefore checks the last batch of each
+// segment in which an epoch began, and of the following segment. It skips the active segment and segments that
+// are not yet durable.
 func (p *loading) checkTruncationPoints(t *task.T) error {
 	if !p.Folder.HasPeers {
 		return nil
@@ -53,7 +55,7 @@ func (p *loading) checkTruncationPoints(t *task.T) error {
 		if ok && b.NextOffset() <= p.Segments[i+1].Base && b.BaseOffset >= p.Segments[i].Base {
 			err = p.checkTruncated(p.Segments[i], &b)
 		} else if ok && p.wasTruncated(&b) {
-			delete(p.summaries, p.Segments[i].Base) // the batch's offset may be damaged; a segment without a summary gets scanned in full
+			delete(p.summaries, p.Segments[i].Base) // the batch's offset may be damaged, so drop the summary to force a full scan of the segment
 		}
 		if err != nil {
 			return err
@@ -93,8 +95,8 @@ func (p *loading) setAsideTail(t *task.T, i int, last segment.Batch, adjacent bo
 	} else if err != nil {
 		return false, err
 	}
-	// These snapshots may list the truncated batches. If they stayed, a producer's retry of such a batch would be
-	// acknowledged as a duplicate and not written.
+	// Remove the producer snapshots that may list the truncated batches. Otherwise a producer's retry of such a
+	// batch would be acknowledged as a duplicate and not written.
 	if err := p.Folder.RemoveSnapshots(t, func(o int64) bool { return first.BaseOffset < o && o <= last.NextOffset() }); err != nil {
 		return false, err
 	}
@@ -103,7 +105,7 @@ func (p *loading) setAsideTail(t *task.T, i int, last segment.Batch, adjacent bo
 		fitsEnd = last.NextOffset() == p.Segments[i+1].Base
 	}
 	if first.Pos == last.Pos && fitsEnd && (first.Pos > 0 || adjacent) {
-		return false, nil // the batch may only have a damaged epoch; the repair replaces it either way
+		return false, nil // a lone batch whose offsets fit may just have a damaged epoch; package repair refetches it from a peer anyway
 	}
 	if err := p.SetAside(t, s, segment.Range{From: first.BaseOffset, To: last.NextOffset()}, first.Pos); err != nil {
 		return false, err
@@ -125,7 +127,7 @@ func (p *loading) firstTruncated(t *task.T, s *segment.Segment) (first segment.B
 	err = s.Walk(t, 0, s.Size(), segment.ReplayChunk, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
 		if !inTail {
 			if first = *b; b.End() == s.Size() && b.BaseOffset != v.Next {
-				return false, segment.ErrBadBatch // the damage may be in the batch's offset rather than its epoch
+				return false, segment.ErrBadBatch // the base offset does not follow the previous batch, so this may be damage rather than a truncated batch
 			}
 		}
 		inTail = p.wasTruncated(b)

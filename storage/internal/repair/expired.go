@@ -22,7 +22,8 @@ import (
 type adoption struct {
 	Repairer
 	below int64
-	// The segments that begin in [0, below), divided by whether they have a damaged part (a segment.Hole).
+	// Of the segments that begin in the offsets [0, below), `damaged` lists those with a damaged part (a
+	// segment.Hole), and `intact` the others.
 	damaged, intact []*segment.Segment
 }
 
@@ -131,8 +132,8 @@ func (a adoption) plan(t *task.T, peer Peer) (map[*segment.Segment]*patch, error
 	return patches, nil
 }
 
-// digest adds a batch's offset and CRC to h. It skips empty batches, because each replica has them at its own
-// segment boundaries.
+// digest adds a batch's offset and CRC to h. It skips empty batches, because compaction leaves those at
+// segment boundaries, which differ between replicas.
 func digest(h hash.Hash, b *segment.Batch) {
 	if b.Count > 0 {
 		h.Write(binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, uint64(b.BaseOffset)), b.CRC))

@@ -70,7 +70,7 @@ func scanHoles(t *task.T, x *segment.Extent, sc *segment.Scanner, note func(b *s
 func holeEnd(t *task.T, x *segment.Extent, sc *segment.Scanner, h *segment.Hole, bad *segment.Batch) (pos, offset int64) {
 	s := holeSearch{Extent: x, sc: sc, after: h.From}
 	if bad.Bytes > 0 && bad.Pos == h.Pos {
-		_ = sc.Widen(t, bad) // after an error, the offsets in the batch's header are used
+		_ = sc.Widen(t, bad) // if Widen cannot determine the batch's offset range, the offsets in its header are used instead
 	}
 	// Usually only one field is damaged, so first try the position that the bad batch's length points to.
 	if pos = h.Pos + bad.Bytes; bad.Bytes > 0 && pos < x.Size {
@@ -98,7 +98,7 @@ func holeEnd(t *task.T, x *segment.Extent, sc *segment.Scanner, h *segment.Hole,
 	return x.Size, x.End
 }
 
-// holeSearch looks for the end of a hole.
+// holeSearch is the state of a search for the end of a hole, which is a damaged range of a segment.
 type holeSearch struct {
 	*segment.Extent
 	sc    *segment.Scanner

@@ -8,8 +8,8 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// errEpochsLost is wrapped with ErrNoCopy if a peer may have the offsets, but no leader epoch proves that it
-// has the same history.
+// errEpochsLost is returned together with ErrNoCopy if a peer may have the damaged offsets, but the local
+// leader epoch cache is lost, so nothing proves that the peer's log has the same history as this one.
 var errEpochsLost = errors.New("leader-epoch-checkpoint is lost too, and no copy has the leader epoch of the next local batch; " +
 	"put either file back, or stop the broker and move the partition's folder away, which gives up the records that only this replica has")
 

@@ -21,7 +21,8 @@ type PeerData struct {
 	Batches  []byte
 	Aborted  []AbortedTxn
 	LogStart int64
-	// sameHistory is set if the batches need no comparison with the leader epoch cache.
+	// sameHistory is set if the peer's log is already known to agree with this one. Its batches are then accepted
+	// without comparing their epochs with the local leader epoch cache.
 	sameHistory bool
 }
 
@@ -41,7 +42,8 @@ type patch struct {
 	peers  []Peer
 	// deletedBelow is the offset below which records are deleted, and need not be restored.
 	deletedBelow int64
-	// compacted is set if the peers' batches are larger than the hole, which suggests local compaction.
+	// compacted is set if the peers' batches take more bytes than the hole. That suggests that this replica had
+	// already compacted the damaged range.
 	compacted bool
 	// markers is the segment's index of aborted transactions. The repaired segment must have an abort marker for
 	// each entry, or consumers would never see that transaction end.
@@ -60,7 +62,7 @@ type patch struct {
 	next      int64 // the offset after the last emitted batch
 	bytes     int64
 	identical bool // the batches are uncompacted and fill the hole exactly
-	spansEnd  bool // see errSpansHoleEnd
+	spansEnd  bool // a peer's batch begins in the hole and ends after it; see errSpansHoleEnd
 }
 
 func newPatch(x *segment.Extent, h segment.Hole, deletedBelow int64, peers []Peer) *patch {
@@ -128,7 +130,7 @@ func (p *patch) take(data PeerData, at int64, emit func([]byte) error) (int64, e
 			break
 		}
 		if b.BaseOffset >= p.To && b.LeaderEpoch >= p.epochs.EpochFor(p.To-1) {
-			return p.To, nil // compaction has removed the rest
+			return p.To, nil // the peer has no more batches within the hole, because it has compacted them away
 		}
 		if !p.accepts(&b, data.sameHistory) {
 			p.spansEnd = p.spansEnd || b.BaseOffset < p.To && b.NextOffset() > p.To
@@ -157,7 +159,8 @@ func (p *patch) take(data PeerData, at int64, emit func([]byte) error) (int64, e
 func (p *patch) accepts(b *segment.Batch, sameHistory bool) bool {
 	listed := p.epochs.EpochFor(b.LastOffset())
 	sameHistory = sameHistory || b.LeaderEpoch == listed || b.LeaderEpoch == epoch.None || b.LastOffset() < p.deletedBelow && b.LeaderEpoch >= p.Epoch
-	// A segment may begin inside a compressed message of magic 0 or 1.
+	// The batch must not start below p.next. The exception is a compressed message of magic 0 or 1 at the start of
+	// the segment, because the segment's base offset may lie inside such a message.
 	follows := b.BaseOffset >= p.next || b.Magic < record.MagicV2 && p.Pos == 0 && p.next == p.From
 	return sameHistory && follows && (b.NextOffset() <= p.To || p.Open)
 }

@@ -16,7 +16,8 @@ import (
 // ErrNoCopy means that no replica could supply the damaged offsets.
 var ErrNoCopy = errors.New("no replica has an intact copy")
 
-// errSpansHoleEnd comes with ErrNoCopy if a peer's batch begins in a hole and ends after it.
+// errSpansHoleEnd is returned together with ErrNoCopy if a peer's batch begins inside the offsets of a hole (a
+// damaged range) and ends beyond them.
 var errSpansHoleEnd = errors.New("another replica's batch extends past the damaged offsets")
 
 // Repair fills the holes (damaged or missing parts of segments) that Survey found, using batches from the
@@ -42,13 +43,14 @@ func (r Repairer) repairSegment(t *task.T, s *segment.Segment, peers []Peer) err
 	var failed error
 	for _, h := range x.Holes {
 		p, err := planPatch(t, &x, h, r.log.Snapshot().LogStart, peers)
-		if errors.Is(err, ErrNoCopy) && h.Missing { // the local leader epochs that the copy must match may be lost or outdated too
+		if errors.Is(err, ErrNoCopy) && h.Missing { // the local epoch cache may be lost or outdated too, so retry with the peers that match the batch after the hole
 			if p, err = planPatch(t, &x, h, r.log.Snapshot().LogStart, r.peersByNextBatch(t, h, peers)); errors.Is(err, ErrNoCopy) && x.Epochs.Len() == 0 {
 				err = fmt.Errorf("%w: %w", err, errEpochsLost)
 			}
 		}
 		if errors.Is(err, errSpansHoleEnd) && x.End <= x.Point && !h.Missing {
-			// The batches after the hole only seem intact: a misdirected write put another log's batches there.
+			// A peer's batch overlaps the local batches after the hole, so those only seem intact: a misdirected write put
+			// another log's batches there. Extend the hole to the end of the segment.
 			h.End, h.To = x.Size, x.End
 			if rest, err := planPatch(t, &x, h, r.log.Snapshot().LogStart, peers); err == nil && rest.identical {
 				return errors.Join(failed, r.overwrite(t, s, cuts, rest))
@@ -145,7 +147,8 @@ func (r Repairer) replaceSegment(t *task.T, s *segment.Segment, patches []*patch
 			return err
 		}
 	}
-	// The patches may bring back records that compaction has removed here.
+	// The patches may bring back records that local compaction has removed, so make the cleaner process this
+	// segment again.
 	if err := r.host.Uncompact(t, s.Base); err != nil {
 		return err
 	}
@@ -206,7 +209,7 @@ func patched(t *task.T, x *segment.Extent, patches []*patch, aborted []index.Txn
 			return err
 		}
 		if v.Next >= x.Point {
-			return nil // a torn tail, which recovery would cut
+			return nil // damage at or above the recovery point is a torn tail, which recovery would truncate anyway
 		}
 		x.Segment.ForgetHoles()
 		return fmt.Errorf("%w: more damage was found during the repair: %w", logview.ErrInterrupted, err)
@@ -240,7 +243,7 @@ func (r Repairer) RepairBelow(t *task.T, offset int64, peers []Peer) (repaired b
 		return false, logview.ErrInterrupted // the log was truncated meanwhile
 	}
 	part := h
-	part.To, part.Open = offset, true // the part's size in bytes is unknown
+	part.To, part.Open = offset, true // Open, because the byte position at which this part ends is unknown
 	p, err := planPatch(t, &x, part, r.log.Snapshot().LogStart, peers)
 	if err != nil || !p.identical || !h.Open && p.Pos+p.bytes > h.End || !h.Writable() {
 		return false, err

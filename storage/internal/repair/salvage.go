@@ -109,7 +109,8 @@ func restampFrom(t *task.T, x *segment.Extent, sc *segment.Scanner, h segment.Ho
 	return batches
 }
 
-// readUnstamped reads the batch at a position and checks its CRC. Its offset may be anything, even negative.
+// readUnstamped reads the batch at a position and checks its CRC. It accepts any base offset, even a negative
+// one, because the CRC does not cover that field and the caller will correct it.
 func readUnstamped(t *task.T, sc *segment.Scanner, pos, end int64) (b segment.Batch, whole []byte, err error) {
 	head, err := sc.Peek(t, pos, record.HeaderSize)
 	if err != nil {

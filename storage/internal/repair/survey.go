@@ -43,7 +43,8 @@ func Scrub(t *task.T, log logview.Log, offset, maxBytes int64, buf *[]byte) (nex
 	return next, bytes
 }
 
-// Survey finds the exact damage in the suspected segments.
+// Survey reads each segment that a read or Scrub has marked as suspect, and records its damaged ranges
+// (holes).
 func (r Repairer) Survey(t *task.T) error {
 	for _, s := range r.folder.Segments() {
 		if !s.Doubtful() {

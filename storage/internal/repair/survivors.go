@@ -15,7 +15,8 @@ import (
 
 // A hole (segment.Hole) is a damaged range of a segment. It ends only where a long run of intact batches
 // begins, so it may itself contain intact batches. That is harmless if the whole hole is refilled from another
-// replica. Salvage works without another replica, so it searches each hole for those batches.
+// replica. But [Repairer.Salvage] removes the damage without another replica, so it searches each hole for
+// those batches in order to keep them.
 
 // survivor is a batch inside a hole that has a valid CRC, and plausible offsets and leader epoch.
 type survivor struct {
@@ -42,7 +43,9 @@ func splitHole(t *task.T, x *segment.Extent, h segment.Hole) (parts []segment.Ho
 	for _, b := range ascending(found) {
 		if b.pos > rest.Pos {
 			if b.From == rest.From {
-				continue // b's offset is wrong: the damaged bytes before b held at least one offset
+				// The damaged bytes before b held at least the offset rest.From. b claims that same offset, so b's offset must
+				// be damaged.
+				continue
 			}
 			part := rest
 			part.End, part.To, part.Open = b.pos, b.From, false
@@ -50,7 +53,8 @@ func splitHole(t *task.T, x *segment.Extent, h segment.Hole) (parts []segment.Ho
 		}
 		rest.Pos, rest.From, rest.Epoch = b.end, b.To, max(b.epoch, rest.Epoch)
 	}
-	// Offsets between two adjacent intact batches were removed by compaction or by an earlier repair.
+	// If an intact batch ends exactly where the batch after the hole begins, no damaged bytes remain. An offset
+	// gap between the two then comes from compaction or an earlier repair, and is not a hole.
 	adjacent := rest.Pos == h.End && h.End < x.Size
 	if rest.From < rest.To && !adjacent || len(parts) == 0 {
 		parts = append(parts, rest)
@@ -58,15 +62,15 @@ func splitHole(t *task.T, x *segment.Extent, h segment.Hole) (parts []segment.Ho
 	return parts, err
 }
 
-// survivorSearch reads one hole.
+// survivorSearch searches one hole for survivors.
 type survivorSearch struct {
 	*segment.Extent
 	hole segment.Hole
 	sc   segment.Scanner
 }
 
-// run returns the survivors in the hole. It skips a whole batch if the next batch confirms its length, and
-// otherwise advances byte by byte.
+// run returns the survivors in the hole. It skips a damaged batch in one step if the batch's length field
+// leads to a batch with the expected next offset. Otherwise it searches byte by byte.
 func (s *survivorSearch) run(t *task.T) (found []survivor) {
 	end := min(s.hole.End, s.Size)
 	for pos, atBatch := s.hole.Pos, true; pos+record.LogOverhead < end; {
@@ -89,7 +93,7 @@ func (s *survivorSearch) run(t *task.T) (found []survivor) {
 			s.sc.MoveTo(pos)
 			if b, whole, _ := s.sc.Next(t); whole {
 				if next, ok := s.offsetAt(t, b.End()); ok && next == b.NextOffset() {
-					pos = b.End() // anything inside b that resembles a batch is record data
+					pos = b.End() // skip all of b, because anything inside it that resembles a batch is only record data
 					continue
 				}
 			}
@@ -111,8 +115,8 @@ func (s *survivorSearch) offsetAt(t *task.T, pos int64) (int64, bool) {
 	return segment.BaseOffsetOf(head), true
 }
 
-// intactRun reads consecutive batches from pos for as long as their CRCs are valid. It returns those that fit
-// the hole, and the position at which it stopped reading.
+// intactRun reads consecutive batches from pos for as long as their CRCs are valid. It returns the batches
+// whose offsets and leader epoch are plausible for the hole, and the position at which it stopped reading.
 func (s *survivorSearch) intactRun(t *task.T, pos, end int64) (run []survivor, after int64) {
 	// These are two estimates of the offset after the previous batch: "stated" comes from that batch's header, and
 	// "counted" from adding up the batches of the run.
@@ -120,12 +124,16 @@ func (s *survivorSearch) intactRun(t *task.T, pos, end int64) (run []survivor, a
 	if pos == s.hole.Pos {
 		stated, counted = s.hole.From, s.hole.From
 	}
-	var unconfirmed []survivor // the previous batch, if only the current batch's offset contradicts it
+	// unconfirmed holds the previous batch if its offsets are in doubt: there is an offset gap before it, and the
+	// current batch's base offset does not fit after it.
+	var unconfirmed []survivor
 	for pos < end {
 		s.sc.MoveTo(pos)
 		b, whole, _ := s.sc.Next(t)
 		if !whole || b.End() > end || s.sc.Check(t, &b) != nil || s.sc.Widen(t, &b) != nil {
-			return append(run, unconfirmed...), pos // a damaged batch cannot contradict its predecessor
+			// The current batch is damaged, so its base offset is no evidence against the previous batch. Keep the
+			// previous batch.
+			return append(run, unconfirmed...), pos
 		}
 		v := survivor{segment.Range{From: b.BaseOffset, To: b.NextOffset()}, b.Pos, b.End(), b.LeaderEpoch, 1}
 		next, ok := s.offsetAt(t, v.end)
@@ -144,7 +152,7 @@ func (s *survivorSearch) intactRun(t *task.T, pos, end int64) (run []survivor, a
 		// The CRC does not cover a batch's offset. So if b follows an offset gap, only the next batch can confirm that
 		// b's offset is right.
 		switch unconfirmed = nil; {
-		case !s.fits(&b), !continues && v.From < stated && ok && next != v.To: // b is outside the hole or overlaps its predecessor
+		case !s.fits(&b), !continues && v.From < stated && ok && next != v.To: // drop b: it is outside the hole or overlaps its predecessor
 		case b.Pos > s.hole.Pos && (stated < 0 || continues || ok && v.To <= next && next <= s.hole.To):
 			run = append(run, v)
 		case v.From > stated:
@@ -158,8 +166,8 @@ func (s *survivorSearch) intactRun(t *task.T, pos, end int64) (run []survivor, a
 	return run, pos
 }
 
-// fits reports whether a batch's offsets lie within the hole, above the hole's first offset, and its leader
-// epoch is plausible there.
+// fits reports whether a batch's offsets lie within the hole, and its leader epoch is plausible there. The
+// batch must start above the hole's first offset, which belongs to the damaged batch that begins the hole.
 func (s *survivorSearch) fits(b *segment.Batch) bool {
 	h, listed := &s.hole, s.Epochs.EpochFor(b.LastOffset())
 	sameEpoch := b.LeaderEpoch == listed || b.LeaderEpoch == epoch.None || listed == epoch.None && b.LeaderEpoch >= h.Epoch
@@ -167,7 +175,8 @@ func (s *survivorSearch) fits(b *segment.Batch) bool {
 	return sameEpoch && b.BaseOffset > h.From && below
 }
 
-// isValue reports whether the n bytes at pos follow a varint of n, as a record's key or value does.
+// isValue reports whether the n bytes at pos are preceded by their length as a varint. If so, they are
+// probably a record's key or value, even if they look like batches.
 func (s *survivorSearch) isValue(t *task.T, pos, n int64) bool {
 	length := binary.AppendVarint(nil, n)
 	before, err := s.sc.Peek(t, max(pos-int64(len(length)), 0), len(length))
@@ -179,7 +188,9 @@ func (s *survivorSearch) isValue(t *task.T, pos, n int64) bool {
 // place.
 func ascending(found []survivor) (chosen []survivor) {
 	type chain struct{ last, weight int }
-	var best []chain // ascending by end offset and by weight
+	// best holds the heaviest subsequences so far, each as the index of its last batch and its total weight. It
+	// ascends by end offset and by weight.
+	var best []chain
 	previous := make([]int, len(found))
 	for i, b := range found {
 		endsAbove := func(offset int64) int {

@@ -76,7 +76,8 @@ func (r Repairer) SurveyFiles(t *task.T, salvage bool) (segs []*segment.Segment,
 	return segs, list.Epochs(), nil
 }
 
-// surveyFile indexes segment i and finds its holes. It returns the segments that are missing after it.
+// surveyFile indexes segment i and finds its holes (damaged ranges). It returns placeholders for any segments
+// that are missing after segment i, and whether it found a hole or a missing segment.
 func (r Repairer) surveyFile(t *task.T, v *logview.Snapshot, list recovery.Listing, i int, outdated bool) (missing []*segment.Segment, damaged bool, err error) {
 	s := list.Segments()[i]
 	x, end := list.Extent(i), s.Base
@@ -115,8 +116,8 @@ func (r Repairer) describeMissing(v *logview.Snapshot, h segment.Hole) *segment.
 	return s
 }
 
-// replaceUnloaded swaps a segment of an unloaded log for a patched copy, through .cleaned and .swap files.
-// Call it within Log.Exclusive.
+// replaceUnloaded replaces a segment of a log that failed to load with a patched copy. Like compaction, it
+// writes .cleaned files and installs them by way of .swap files. Call it within Log.Exclusive.
 func (r Repairer) replaceUnloaded(t *task.T, s *segment.Segment, patches []*patch) error {
 	written, err := r.writePatched(t, s, patches)
 	if err != nil {
@@ -125,7 +126,7 @@ func (r Repairer) replaceUnloaded(t *task.T, s *segment.Segment, patches []*patc
 		}
 		return err
 	}
-	_ = s.Close(t) // s describes the old file
+	_ = s.Close(t) // s refers to the file that is about to be replaced, so a failure to close it does not matter
 	if err := r.folder.SwapCleaned(t, written); err != nil {
 		return r.host.Fail(t, err)
 	}
@@ -143,7 +144,7 @@ func (r Repairer) writePatched(t *task.T, s *segment.Segment, patches []*patch) 
 	if err != nil && !errors.Is(err, disk.ErrNotExist) {
 		return nil, err
 	}
-	aborted, _ := s.LoadTxns(t) // a damaged index is copied as it is, so that recovery rebuilds it
+	aborted, _ := s.LoadTxns(t) // ignore the error: a damaged transaction index is copied unchanged, and recovery then rebuilds it
 	seg, log := r.folder.Describe(s.Base, cfg.SegmentIndexBytes), layout.SegmentName(r.folder.HeldPath(), s.Base, layout.LogSuffix)
 	var next int64
 	err = files.WriteNew(t, dk, log+layout.CleanedSuffix, func(emit func([]byte) error) error {
@@ -177,8 +178,9 @@ func (r Repairer) writePatched(t *task.T, s *segment.Segment, patches []*patch) 
 	return written, err
 }
 
-// CutUnloaded truncates an unloaded log at the start of a hole. It removes the later segments first, so that
-// the hole is found again after a crash. Call it within Log.Exclusive.
+// CutUnloaded truncates a log that failed to load at the start of h, a damaged range of segment s. It removes
+// the later segments before it cuts s, so that the damage is found again if a crash interrupts it. Call it
+// within Log.Exclusive.
 func (r Repairer) CutUnloaded(t *task.T, s *segment.Segment, h segment.Hole) error {
 	segs := r.folder.Segments()
 	n := slices.Index(segs, s) + 1

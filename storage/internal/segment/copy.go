@@ -8,7 +8,7 @@ import (
 	"seedlog/storage/internal/files"
 )
 
-// BadBlockBytes is the unit in which a disk fails to read.
+// BadBlockBytes is the size of a disk block. A read error is assumed to affect whole blocks.
 const BadBlockBytes = 4 << 10
 
 // CopyTo copies the segment's .log file, starting at byte pos, into a new file at the path `to`, and syncs the

@@ -28,7 +28,7 @@ type Hole struct {
 	// Missing means that the segment's .log is empty or absent. End is then the size that the file once had, or 0
 	// if that is unknown.
 	Missing bool
-	Dense   bool // the log is known never to have been compacted
+	Dense   bool // set if the log is known never to have been compacted, so that its offsets have no gaps
 	Cause   error
 }
 
@@ -87,8 +87,8 @@ func (s *Segment) Surveyed(holes []Hole) (failedAt int64) {
 // SetHoles sets the known holes. It takes no lock, so no other task may have access to the segment yet.
 func (s *Segment) SetHoles(holes []Hole) { s.holes = holes }
 
-// Filled forgets the hole at the given position after its repair. The segment stays suspected until another
-// scan confirms the repair (see Surveyed).
+// Filled forgets the hole at file position pos, which the caller has rewritten with intact data. The segment
+// is suspected until another scan confirms the repair (see Surveyed).
 func (s *Segment) Filled(pos int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -61,7 +61,7 @@ func (d *Draft) Add(t *task.T, one []byte) (err error) {
 	return d.flush(t)
 }
 
-// Written is the size of the .log file.
+// Written returns the number of bytes written to the .log file so far. Buffered batches do not count.
 func (d *Draft) Written() int64 { return d.seg.Size() - int64(len(d.buf)) }
 
 // Next is the offset after the last batch.
@@ -145,7 +145,7 @@ func (d *Draft) Release(t *task.T, published bool) (paths []string) {
 		}
 	}
 	if !published {
-		_ = d.seg.Close(t) // a failed close loses nothing that is still needed
+		_ = d.seg.Close(t) // the draft is being discarded, so a close error does not matter
 	}
 	return paths
 }

@@ -65,7 +65,8 @@ func (f fixture) copyKafkaFiles(partition string, suffixes ...string) {
 	}
 }
 
-// fill makes the segment active, and indexes the batches as if they had been appended one by one.
+// fill makes the segment active, writes the given batches to its .log file, and indexes them as if they had
+// been appended one by one.
 func (f fixture) fill(batches []byte) {
 	check(f.seg.Activate(f.task, true))
 	f.write(".log", batches)
@@ -94,7 +95,7 @@ func (f fixture) equal(what string, got, want any) {
 	}
 }
 
-// bigEndian concatenates fixed-size values.
+// bigEndian returns the concatenated big-endian encodings of the given fixed-size values.
 func bigEndian(fields ...any) (b []byte) {
 	for _, v := range fields {
 		b = must(binary.Append(b, binary.BigEndian, v))
@@ -102,8 +103,9 @@ func bigEndian(fields ...any) (b []byte) {
 	return b
 }
 
-// rawBatch encodes a one-record batch of the given size in Kafka's magic 2 layout, without package record. Zeros
-// stand in for the record, which a segment never parses.
+// rawBatch encodes a one-record batch of the given size in Kafka's magic 2 layout. It builds the bytes by
+// hand, independently of package storage/record. Zeros stand in for the record, because a segment never parses
+// records.
 func rawBatch(offset, timestamp int64, size int) []byte {
 	covered := bigEndian(int16(0), int32(0), timestamp, timestamp, int64(-1), int16(-1), int32(-1), int32(1), make([]byte, size-61))
 	crc := crc32.Checksum(covered, crc32.MakeTable(crc32.Castagnoli))

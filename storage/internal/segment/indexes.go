@@ -53,7 +53,7 @@ func (s *Segment) setTables(offsets, times index.Table) {
 	}
 }
 
-// lastTime is the last entry of a time index.
+// lastTime returns the last entry of a time index, or false if the index is empty.
 func lastTime(times *index.Table) (index.Time, bool) {
 	n := times.Len()
 	if n == 0 {
@@ -63,7 +63,8 @@ func lastTime(times *index.Table) (index.Time, bool) {
 	return index.TimeAt(b, (n-1)%times.PerPage()), true
 }
 
-// lastOffsetEntry is the last entry of the offset index. The caller holds s.mu.
+// lastOffsetEntry returns the last entry of the offset index, or false if the index is empty. The caller holds
+// s.mu.
 func (s *Segment) lastOffsetEntry() (index.Offset, bool) {
 	n := s.offsets.Len()
 	if n == 0 {
@@ -103,7 +104,8 @@ func (s *Segment) Shadow(t *task.T) *Segment {
 	return shadow
 }
 
-// Rebuild returns a shadow segment with indexes built from the batch headers.
+// Rebuild builds new indexes from the batch headers of s, and returns them in a separate in-memory segment
+// (see Shadow).
 func (s *Segment) Rebuild(t *task.T, intervalBytes int32) (*Segment, error) {
 	shadow := s.Shadow(t)
 	err := ExtentOf([]*Segment{s}, 0).WalkTrusting(t, 0, func(_ *Scanner, b *Batch) (bool, error) {
@@ -168,7 +170,7 @@ func (s *Segment) BeginIndexing() {
 // FinishIndexing writes the offset and time indexes that the calls to Note have built.
 func (s *Segment) FinishIndexing(t *task.T) error {
 	s.mu.Lock()
-	s.noteTime(true) // the final entry, which a clean shutdown and Kafka's recovery also add
+	s.noteTime(true) // add the time index's final entry, as a clean shutdown and Kafka's recovery also do
 	s.mu.Unlock()
 	return s.saveTables(t)
 }
@@ -186,7 +188,7 @@ func (s *Segment) StoreRebuilt(t *task.T) error {
 	return nil
 }
 
-// LastIndexed is the last offset in the offset index, or the base offset.
+// LastIndexed returns the last offset in the offset index, or the segment's base offset if the index is empty.
 func (s *Segment) LastIndexed() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -194,7 +196,8 @@ func (s *Segment) LastIndexed() int64 {
 	return s.Base + int64(e.Rel)
 }
 
-// Resume restores the state that appends need, for a last segment whose indexes are loaded and trusted.
+// Resume restores the in-memory state that is needed to append to the log's last segment. That state is
+// derived from the segment's indexes, so they must already be loaded and known to be valid.
 func (s *Segment) Resume(t *task.T) error {
 	s.mu.Lock()
 	e, ok := s.lastOffsetEntry()

@@ -10,7 +10,8 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// eachKafkaSegment runs test with the base offset of each sealed segment that Kafka wrote.
+// eachKafkaSegment runs a subtest for each sealed segment in testdata/kafka-written. The callback gets a
+// fixture with that segment's base offset, and the name of the segment's partition.
 func eachKafkaSegment(t *testing.T, test func(f fixture, partition string)) {
 	for partition, bases := range map[string][]int64{"codecs-0": {0, 20, 40, 60, 80}, "txn-0": {0, 5}} {
 		for _, base := range bases {
@@ -107,8 +108,8 @@ func TestLookupsInIndexesOfSeveralPages(t *testing.T) {
 	})
 }
 
-// Kafka adds an entry after more than index.interval.bytes. The time index holds the largest timestamp so far, and
-// gets an entry only if that has grown (KIP-33).
+// Kafka adds an index entry once more than index.interval.bytes have been appended since the last one. A time
+// index entry holds the largest timestamp so far, and is added only if that timestamp has grown (KIP-33).
 func TestIndexIntervalAndUnorderedTimestamps(t *testing.T) {
 	withSegment(t, 100, func(f fixture) {
 		var log []byte

@@ -51,7 +51,7 @@ func (x *indexFile) activate(t *task.T, c *files.Cache) error {
 		if err := f.Truncate(t, x.maxSize); !errors.Is(err, disk.ErrFileTooLarge) {
 			return err
 		}
-		return nil // the padding is optional
+		return nil // the file size limit prevents preallocation, but the index works without it
 	})
 }
 
@@ -148,7 +148,8 @@ func loadTable(t *task.T, c *files.Cache, h *files.Handle, entry int, check func
 	return x, err
 }
 
-// fillTable loads the first size bytes of an index file.
+// fillTable checks the entries at the start of the index file f and adds them to x. size is the number of
+// bytes to read, and entry is the size of one entry.
 func fillTable(t *task.T, f disk.File, x *index.Table, entry int, size int64, check func(b []byte) error, keyOf func([]byte) int64) error {
 	if size < 0 || size%int64(entry) != 0 {
 		return fmt.Errorf("%w: %s has %d bytes", index.ErrDamaged, f.Path(), size)

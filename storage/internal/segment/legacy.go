@@ -16,8 +16,9 @@ import (
 // widenMaxBytes bounds the uncompressed size of a message that Widen reads.
 const widenMaxBytes = 64 << 20
 
-// CutStored is like CutBatch, but also accepts messages of magic 0 and 1. Stored and replicated data may have
-// those formats, although producers must send magic 2.
+// CutStored returns the header and the bytes of the first batch in its argument. Unlike CutBatch, it also
+// accepts messages of magic 0 and 1. Stored and replicated data may have those formats, although producers
+// must send magic 2.
 func CutStored(rest []byte) (Batch, []byte, error) {
 	if len(rest) <= legacyCheckedAt || rest[legacyCheckedAt] >= record.MagicV2 {
 		return CutBatch(rest)
@@ -115,7 +116,8 @@ func (v *verifier) verifyLegacy(t *task.T, sc *Scanner, b Batch) error {
 		return fmt.Errorf("%w at position %d: offset %d where %d is next", ErrBadBatch, b.Pos, b.BaseOffset, v.Next)
 	}
 	if b.BaseOffset > v.Next && v.Next < v.Point && !v.holeAt(b.End()) {
-		// The gap is damage, not compaction, if b overlaps the next batch or passes the recovery point.
+		// Offsets are missing before b: either compaction removed them, or b's offset is damaged. The offset is
+		// damaged if b overlaps the next batch or extends past the recovery point.
 		next, err := sc.FirstOffsetAt(t, b.End())
 		if err != nil && !errors.Is(err, ErrBadBatch) {
 			return err

@@ -5,8 +5,9 @@ import (
 	"seedlog/storage/index"
 )
 
-// Floor returns the position of the last indexed batch whose last offset is at or below offset, or 0. A scan
-// for offset can start there. buf is scratch space for an index page.
+// Floor returns the byte position at which a scan for the given offset can start. That is the position of the
+// last indexed batch that ends at or below the offset, or 0 if there is none. buf is scratch space for an
+// index page.
 func (s *Segment) Floor(t *task.T, offset int64, buf *[]byte) (int64, error) {
 	rel := offset - s.Base
 	if rel < 0 {

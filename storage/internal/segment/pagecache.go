@@ -14,7 +14,8 @@ const (
 	ReadAheadBytes = 8 << 20
 	// coldFor is how long a part of a segment counts as cold after a cache miss.
 	coldFor = 10 * time.Second
-	// folioBytes is the largest unit of the page cache. Only whole ones can be dropped.
+	// folioBytes is the size of the largest folio, a group of pages that the Linux page cache manages as one unit.
+	// Only whole folios can be evicted.
 	folioBytes = 2 << 20
 
 	// repeatAfter is the delay after which a second read of an offset counts as a client's retry. Earlier reads
@@ -49,8 +50,9 @@ func (s *Segment) Cached(t *task.T, pos, n int64) bool {
 	return cached
 }
 
-// IsCold reports whether a read misses the page cache. Unless tail is set, data that an earlier cold read
-// prefetched also counts as cold.
+// IsCold reports whether a read of n bytes at pos misses the page cache. Data that is cached only because an
+// earlier cold read prefetched it also counts as cold. That rule does not apply if the argument "tail" is
+// true, which means that the read starts at a recently appended batch.
 func (s *Segment) IsCold(t *task.T, pos, n int64, tail bool) bool {
 	cached := s.Cached(t, pos, n)
 	if tail {
@@ -100,7 +102,7 @@ func NearTail(segs []*Segment, s *Segment, pos int64) bool {
 // Advise tells the kernel how a part of the .log will be used.
 func (s *Segment) Advise(t *task.T, a disk.Advice, pos, n int64) {
 	if n > 0 {
-		_ = s.files.With(t, &s.log, func(f disk.File) error { f.Advise(t, a, pos, n); return nil }) // only a hint
+		_ = s.files.With(t, &s.log, func(f disk.File) error { f.Advise(t, a, pos, n); return nil }) // advice is optional, so errors are ignored
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 // them without reading them. Its fields are part of a file format.
 type Prefix struct {
 	ID
-	TailCRC              uint32 // see [Segment.TailCRC]
+	TailCRC              uint32 // the CRC of the prefix's last bytes; see [Segment.TailCRC]
 	Offsets, Times, Txns IndexPrefix
 
 	// The state that Segment.Note needs to continue indexing.
@@ -57,8 +57,9 @@ func (s *Segment) TailCRC(t *task.T, pos int64) (crc uint32, err error) {
 	return crc, err
 }
 
-// ResumeIndexing is BeginIndexing for the batches after a prefix. It returns false, and changes nothing, if the index
-// files do not match the prefix. The segment must not be shared yet.
+// ResumeIndexing is like BeginIndexing, but keeps the index entries that p covers, so that only the batches
+// after p need indexing. It returns false, and changes nothing, if the index files do not match p. No other
+// task may be using the segment yet.
 func (s *Segment) ResumeIndexing(t *task.T, p *Prefix) (bool, error) {
 	offsets, err1 := s.offsets.readPrefix(t, s, p.Offsets, func(b []byte) int64 { return offsetKey(index.OffsetAt(b, 0)) })
 	times, err2 := s.times.readPrefix(t, s, p.Times, func(b []byte) int64 { return index.TimeAt(b, 0).Timestamp })

@@ -20,7 +20,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // Batch is one batch, or one legacy message (set), found in a segment.
 type Batch struct {
 	record.Header       // for magic 0 and 1, only the fields that those formats have
-	Pos           int64 // in the segment
+	Pos           int64 // the batch's byte position in the segment
 	Bytes         int64
 }
 
@@ -30,7 +30,7 @@ func (b *Batch) End() int64 { return b.Pos + b.Bytes }
 // Scanner iterates over the batches of a file. It reads whole batches only on request.
 type Scanner struct {
 	file  disk.File
-	pos   int64 // of the next batch
+	pos   int64 // the file position of the next batch
 	limit int64 // where the valid part of the file ends
 	chunk int   // bytes read at a time
 	buf   []byte
@@ -43,7 +43,8 @@ const (
 	ReplayChunk = 64 << 10
 )
 
-// NewScanner reads the positions [pos, limit) of a file, chunk bytes at a time. buf is memory to reuse.
+// NewScanner returns a Scanner for the positions [pos, limit) of f. chunk is the number of bytes to read at a
+// time, and buf is a buffer to reuse, or nil.
 func NewScanner(f disk.File, pos, limit int64, chunk int, buf []byte) Scanner {
 	return Scanner{file: f, pos: pos, limit: limit, chunk: chunk, buf: buf[:0]}
 }
@@ -113,7 +114,8 @@ func ParseBatch(head []byte) (Batch, error) {
 	return b, nil
 }
 
-// Positions in a legacy message of its CRC, the first byte that the CRC covers, and its timestamp.
+// These are byte positions within a message of magic 0 or 1. They locate its CRC, the first byte that the CRC
+// covers, and its timestamp.
 const (
 	legacyCRCAt       = 12
 	legacyCheckedAt   = 16
@@ -208,5 +210,6 @@ func (b *Batch) IsEmpty() bool {
 	return b.Bytes == record.HeaderSize && b.Magic == record.MagicV2 && b.Count == 0
 }
 
-// BaseOffsetOf reads the first field of a batch.
+// BaseOffsetOf returns the base offset of the batch that starts at head[0], without parsing the rest of the
+// header.
 func BaseOffsetOf(head []byte) int64 { return int64(binary.BigEndian.Uint64(head)) }

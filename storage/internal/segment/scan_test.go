@@ -79,7 +79,8 @@ func TestATornBatchEndsTheSegment(t *testing.T) {
 	})
 }
 
-// Kafka's CRC does not cover the offset, length, leader epoch and magic, so those need other checks.
+// The walk must stop at a batch in which any one bit is flipped. That includes the offset, length, leader
+// epoch and magic fields, which the batch's CRC does not cover.
 func TestAVerifiedWalkStopsAtAnyFlippedBit(t *testing.T) {
 	withSegment(t, 0, func(f fixture) {
 		walk := func(log []byte) (visited int, err error) {

@@ -8,7 +8,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// ScanFile calls visit for each batch of the .log file f with last offset >= from, until visit returns false.
+// ScanFile calls visit for each batch of the .log file f, until visit returns false. It skips the batches
+// whose last offset is below the argument "from".
 func ScanFile(t *task.T, f disk.File, size, from int64, visit func(*record.Header, []byte) bool) (more bool, err error) {
 	sc := NewScanner(f, 0, size, ReplayChunk, nil)
 	for {
@@ -29,7 +30,7 @@ func ScanFile(t *task.T, f disk.File, size, from int64, visit func(*record.Heade
 	}
 }
 
-// EndOf is the offset after the last batch of a .log file.
+// EndOf returns the offset after the last batch of the .log file at path. base is the segment's base offset.
 func EndOf(t *task.T, d disk.Disk, path string, base int64) (int64, error) {
 	f, err := d.Open(t, path, disk.Read)
 	if err != nil {

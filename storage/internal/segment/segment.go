@@ -13,7 +13,8 @@ import (
 )
 
 // Segment is a run of batches in one .log file, together with its index files. Every segment of a log except
-// the last is sealed: nothing is appended to it.
+// the last is sealed: nothing is appended to it. "The log's Gate" is the task.Gate that serializes changes to
+// the log.
 type Segment struct {
 	Base  int64
 	files *files.Cache
@@ -28,24 +29,24 @@ type Segment struct {
 	offsets     indexFile
 	times       indexFile
 	txns        txnFile
-	maxTs       int64 // largest timestamp, -1 if there is none; known once loaded
+	maxTs       int64 // largest timestamp, or -1 if there is none; valid once the indexes are loaded
 	maxTsOffset int64 // last offset of the first batch that has the timestamp maxTs
 	maxKnown    bool
 	firstTs     int64   // see FirstTimestamp; 0 until it is read
-	summary     Summary // this segment's record in the log's summaries file, if it has one
+	summary     Summary // the recorded index sizes, which let recovery detect lost entries; zero if none were recorded
 	withdrawn   bool    // WithdrawSummary was called, so the segment gets no new summary
 	integrity
 	readHistory
 
-	// NonEmpty is guarded by the mutex of the log.
+	// NonEmpty has the byte ranges that are known to contain no empty batch. The log's mutex guards it.
 	NonEmpty NonEmptySpans
 
-	// Guarded by the log's Gate.
+	// The log's Gate guards the fields below.
 	rollTs      int64 // largest timestamp of the first batch, -1 if unknown
-	foundMs     int64 // modification time of the .log at loading; foundBytes was its size then
+	foundMs     int64 // the .log file's modification time when the segment was loaded; foundBytes is its size at that time
 	foundBytes  task.Int64
 	createdMs   int64
-	sinceIndex  int64 // bytes appended since the last index entry's batch began
+	sinceIndex  int64 // bytes from the start of the last indexed batch to the end of the segment
 	lastIndexTs int64 // timestamp of the last time entry
 	untouched   bool  // the files are unchanged since ActivateUntouched
 }
@@ -63,16 +64,17 @@ func New(rt task.Runtime, c *files.Cache, dir string, base int64, indexBytes int
 	return s
 }
 
-// Found sets the size and the modification time of an existing .log. The segment must not be shared yet.
+// Found records the size and the modification time that the .log has when it is loaded. The segment must not
+// be shared yet.
 func (s *Segment) Found(in disk.Info) {
 	s.SetSize(in.Size)
 	s.createdMs, s.foundMs = in.ModMillis, in.ModMillis
 	s.foundBytes.Store(in.Size)
 }
 
-// AppendedBy returns an upper bound for the time at which b was appended. For a batch found at loading, that
-// is the later of the file's modification time and the batch's timestamp, capped at nowMs. For any other it is
-// nowMs.
+// AppendedBy returns an upper bound for the time at which b was appended. If b was already in the file when
+// the segment was loaded, the bound is the later of the file's modification time and b's timestamp, capped at
+// nowMs. Otherwise the bound is nowMs.
 func (s *Segment) AppendedBy(b *Batch, nowMs int64) int64 {
 	if b.End() > s.foundBytes.Load() || s.foundMs <= 0 {
 		return nowMs
@@ -91,7 +93,8 @@ func (s *Segment) SetSize(n int64) {
 	s.size.Store(n)
 }
 
-// Appender is the .log of an active segment, or nil. The caller holds the log's Gate.
+// Appender returns the .log file to append to, or nil if the segment is not active. The caller holds the log's
+// Gate.
 func (s *Segment) Appender() *files.Active { return s.file }
 
 // WithLog calls fn with the .log open.
@@ -99,7 +102,7 @@ func (s *Segment) WithLog(t *task.T, fn func(f disk.File) error) error {
 	return s.files.With(t, &s.log, fn)
 }
 
-// MaySend reports whether the .log may stay open for a fetch response.
+// MaySend reports whether the limit on open files allows the .log to stay open until a fetch response is sent.
 func (s *Segment) MaySend(t *task.T) bool { return s.files.MaySend(t, &s.log) }
 
 // AgeMs returns the time from the segment's first batch to timestamp. If either timestamp is missing, it returns the
@@ -111,14 +114,15 @@ func (s *Segment) AgeMs(timestamp, nowMs int64) int64 {
 	return nowMs - s.createdMs
 }
 
-// MaxTimestamp is the largest timestamp of a segment whose indexes are loaded, or -1.
+// MaxTimestamp returns the segment's largest timestamp, or -1 if there is none. The indexes must be loaded.
 func (s *Segment) MaxTimestamp() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.maxTs
 }
 
-// IndexesDirty reports whether the index files lack entries. The caller holds the log's Gate.
+// IndexesDirty reports whether some index entries are not yet written to the index files. The caller holds the
+// log's Gate.
 func (s *Segment) IndexesDirty() bool { return s.offsets.Dirty() || s.times.Dirty() }
 
 // SyncLog makes the batches durable.
@@ -295,7 +299,8 @@ func (s *Segment) Close(t *task.T) error {
 	return first
 }
 
-// Walk calls fn for each batch in the positions [from, limit), until fn returns false.
+// Walk calls fn for each batch in the byte positions [from, limit), until fn returns false. The argument
+// "chunk" is the number of bytes to read from the file at a time.
 func (s *Segment) Walk(t *task.T, from, limit int64, chunk int, fn func(sc *Scanner, b *Batch) (bool, error)) error {
 	f, err := s.files.Acquire(t, &s.log)
 	if err != nil {

@@ -19,18 +19,18 @@ type Summary struct {
 	maxTs   int64
 }
 
-// ID distinguishes a segment's contents from those that had the same base offset before a truncation or
-// compaction.
+// ID identifies one version of a segment's contents. The base offset alone does not, because it stays the same
+// when the segment is truncated or compacted.
 type ID struct {
 	Base, End int64
 	Bytes     int64
 	Epoch     int32 // leader epoch of offset End-1
 }
 
-// indexSizes are the bytes of the index files.
+// indexSizes holds the sizes in bytes of the .index, .timeindex and .txnindex files.
 type indexSizes struct{ offsets, times, txns int64 }
 
-// SummarySize is the bytes of an encoded summary.
+// SummarySize is the size in bytes of an encoded summary.
 const SummarySize = 68
 
 // AppendSummary encodes a summary.

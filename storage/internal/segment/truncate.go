@@ -51,7 +51,7 @@ func (s *Segment) reindex(t *task.T, intervalBytes int32) error {
 	return s.WriteIndexes(t, true)
 }
 
-// truncateTxns drops the aborted transactions whose marker was cut off.
+// truncateTxns removes the transaction index entries whose abort marker lies beyond the segment's new size.
 func (s *Segment) truncateTxns(t *task.T, size int64) error {
 	list, err := s.LoadTxns(t)
 	if err != nil || len(list) == 0 {

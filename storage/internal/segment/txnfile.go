@@ -12,7 +12,8 @@ import (
 	"seedlog/storage/producer"
 )
 
-// txnFile is the aborted transactions of a segment. Most segments have none, and no file.
+// txnFile is a segment's .txnindex file, which lists its aborted transactions. Most segments have no aborted
+// transactions, and then the file does not exist.
 type txnFile struct {
 	h      files.Handle
 	list   []index.Txn // guarded by the segment's Mutex; append only
@@ -87,7 +88,7 @@ func encodeTxns(list []index.Txn) (b []byte) {
 // TxnsCRC is the CRC-32C of a transaction index.
 func TxnsCRC(list []index.Txn) uint32 { return crc32.Checksum(encodeTxns(list), castagnoli) }
 
-// TxnEntry is the index entry of an aborted transaction.
+// TxnEntry converts an aborted transaction to its entry in the transaction index.
 func TxnEntry(done producer.Completed) index.Txn {
 	return index.Txn{
 		ProducerID: done.ProducerID, FirstOffset: done.FirstOffset,
@@ -95,13 +96,15 @@ func TxnEntry(done producer.Completed) index.Txn {
 	}
 }
 
-// AddTxn appends to a transaction index that is loaded. The caller holds the log's Gate.
+// AddTxn appends e to the segment's transaction index, which must already be loaded. The caller holds the
+// log's Gate (its write lock).
 func (s *Segment) AddTxn(t *task.T, e index.Txn) error { return s.txns.add(t, s.files, &s.mu, e) }
 
-// SetTxns sets the aborted transactions in memory. The segment must not be shared yet.
+// SetTxns sets the segment's in-memory list of aborted transactions. It takes no lock, so no other task may
+// have access to the segment yet.
 func (s *Segment) SetTxns(list []index.Txn) { s.txns.list, s.txns.loaded = list, true }
 
-// StoreTxns writes and syncs the whole transaction index. The segment must not be shared yet.
+// StoreTxns writes and syncs the whole transaction index. No other task may have access to the segment yet.
 func (s *Segment) StoreTxns(t *task.T) error {
 	return s.files.With(t, &s.txns.h, func(f disk.File) error {
 		if err := f.Truncate(t, 0); err != nil {

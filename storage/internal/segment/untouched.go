@@ -2,17 +2,20 @@ package segment
 
 import "seedlog/storage/index"
 
-// ActivateUntouched is Activate for a segment whose files exist, are durable and have all index entries. It opens none
-// of them, so the indexes are not padded to their full size. The segment must not be shared yet.
+// ActivateUntouched is like Activate, but opens no file, so the indexes are not padded to their full size. The
+// segment's files must already exist, be durable and contain all index entries. The segment must not be shared
+// yet.
 func (s *Segment) ActivateUntouched() {
 	s.file, s.untouched = s.files.Resume(&s.log), true
 	s.offsets.active, s.times.active = true, true
 }
 
-// Untouched reports whether the files are as ActivateUntouched found them. The caller holds the log's Gate.
+// Untouched reports whether the segment was activated by ActivateUntouched and its files have not changed
+// since. The caller holds the log's Gate, the lock that serializes writers.
 func (s *Segment) Untouched() bool { return s.untouched }
 
-// LoadEmpty is Load for a segment whose files are all empty. The segment must not be shared yet.
+// LoadEmpty replaces Load for a segment whose files are known to be empty: it sets up empty indexes without
+// reading the disk. The segment must not be shared yet.
 func (s *Segment) LoadEmpty() {
 	var offsets, times index.Table
 	offsets.Init(index.OffsetEntrySize)

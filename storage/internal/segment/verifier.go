@@ -19,7 +19,7 @@ import (
 type Extent struct {
 	Segment *Segment
 	Size    int64
-	End     int64 // all offsets are below it
+	End     int64 // every offset in the segment must be less than End
 	Point   int64 // the recovery point; from this offset on, a bad batch may be a write that a crash tore
 	Epochs  epoch.Cache
 	Holes   []Hole
@@ -101,7 +101,7 @@ func (v *verifier) VerifyHeader(t *task.T, sc *Scanner, b *Batch) error {
 		offset, e := BaseOffsetOf(head), int32(binary.BigEndian.Uint32(head[record.LogOverhead:]))
 		overlaps := v.Next < offset && offset < b.NextOffset()
 		follows := offset >= b.NextOffset() && offset < v.End && v.Segment.Fits(offset)
-		if gap && (overlaps || !follows && b.NextOffset() < v.Point) { // above the recovery point, the next batch may be torn
+		if gap && (overlaps || !follows && b.NextOffset() < v.Point) { // above the recovery point a crash may have torn the next batch, so only an overlap counts there
 			return fmt.Errorf("%w at position %d: offset %d is followed by %d", ErrBadBatch, b.Pos, b.LastOffset(), offset)
 		}
 		if otherEpoch && e == b.LeaderEpoch && e != v.Epochs.EpochFor(offset) {
@@ -130,7 +130,7 @@ func (x *Extent) Walk(t *task.T, offset int64, buf *[]byte, visit Visitor) error
 		return err
 	}
 	v := x.Verifier(x.Segment.Base)
-	indexed := pos > 0 // according to the index, the first batch ends below offset
+	indexed := pos > 0 // pos came from the offset index, so the batch at pos should end below offset
 	for _, h := range x.Holes {
 		if h.To <= offset && h.End > pos {
 			pos, v.Next, indexed = h.End, h.To, false
@@ -182,7 +182,7 @@ func (x Extent) WalkTrusting(t *task.T, pos int64, visit Visitor) error {
 	})
 }
 
-// Step reads and verifies the next batch. It repeats a read that fails.
+// Step reads and verifies the next batch. It makes up to three attempts if reading fails with disk.ErrIO.
 func (v *verifier) Step(t *task.T, sc *Scanner) (b Batch, err error) {
 	pos := sc.pos
 	for range 3 {

@@ -16,9 +16,9 @@ func (g *Guard) AdmitCopy(t *task.T, n int64) error {
 	return g.admitBackground(t, n, func(r room) bool { return r.ample(n) })
 }
 
-// AdmitTemporary returns ErrFull if a job that has written `held` bytes is not allowed to write n more. It is
-// meant for jobs such as compaction, whose output allows other files to be deleted. With n = 0 it checks
-// whether the job may keep what it has written.
+// AdmitTemporary checks whether a job that has already written `held` bytes may write n more, and returns
+// ErrFull if not. It is meant for jobs such as compaction, which need space only until their output allows
+// other files to be deleted. With n = 0 it checks whether the job may keep what it has written.
 func (g *Guard) AdmitTemporary(t *task.T, held, n int64) error {
 	return g.admitBackground(t, n, func(r room) bool { return r.fitsTemporary(held, n, g.Full()) })
 }

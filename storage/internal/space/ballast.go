@@ -18,7 +18,8 @@ const (
 	BallastInodes = 32
 	// probeFile is a temporary file that is written to test whether the disk has room.
 	probeFile = BallastFile + "-probe"
-	// ReleaseAttempts is how many times a truncation or removal is tried if it fails for lack of space.
+	// ReleaseAttempts is how many times a truncation or removal is tried if it fails for lack of space. On a
+	// copy-on-write file system, even those calls need space.
 	ReleaseAttempts = 4
 )
 
@@ -68,7 +69,7 @@ func (g *Guard) removeBallast(t *task.T, path string) error {
 	return retryRelease(func() error { return g.rawDisk.Remove(t, path) })
 }
 
-// fillBallast makes a file longer, from one size to another.
+// fillBallast writes filler bytes to the byte range [from, to) of a file, creating the file if necessary.
 func (g *Guard) fillBallast(t *task.T, path string, from, to int64) error {
 	return g.changeBallast(t, path, func(f disk.File) (err error) {
 		block := bytes.Repeat([]byte{0xb5}, int(min(to-from, 1<<20))) // nonzero, because a file system may store zeros without using blocks
@@ -101,7 +102,8 @@ func (g *Guard) BeginUse(t *task.T) {
 	_ = g.restoreInodeBallast(t) // the directory is usable even if no inodes are reserved
 }
 
-// restoreBallast brings the ballast to its full size. It takes at most half of the free bytes.
+// restoreBallast brings the ballast to its full size. It leaves the ballast file as it is if growing it would
+// take more than half of the free bytes.
 func (g *Guard) restoreBallast(t *task.T) error {
 	if g.cfg.BallastBytes <= 0 {
 		return nil
@@ -121,8 +123,8 @@ func (g *Guard) restoreBallast(t *task.T) error {
 	return errors.Join(err, g.restoreInodeBallast(t))
 }
 
-// restoreInodeBallast creates the empty ballast files in ascending order of their numbers. releaseInodes
-// removes them in descending order.
+// restoreInodeBallast creates the empty files that reserve inodes. It creates them in ascending order of their
+// numbers, and releaseInodes removes them in descending order. So if the last file exists, none is missing.
 func (g *Guard) restoreInodeBallast(t *task.T) error {
 	if g.inUse.Load() == 0 {
 		return nil
@@ -141,9 +143,9 @@ func (g *Guard) restoreInodeBallast(t *task.T) error {
 	return nil
 }
 
-// ShrinkBallast frees up to n bytes of the ballast, and one inode if inode is set. It reports whether it freed
-// anything. It frees no more than that, because whichever process filled the disk would take the surplus. If
-// there is no space even to truncate the ballast file, it removes the file.
+// ShrinkBallast frees up to n bytes of the ballast, and also one inode if the argument inode is true. It frees
+// only what is asked for, because whichever process filled the disk would take any surplus. If there is no
+// space even to truncate the ballast file, it removes the file. It reports whether it freed anything.
 func (g *Guard) ShrinkBallast(t *task.T, n int64, inode bool) bool {
 	g.gate.Enter(t)
 	defer g.gate.Leave(t)
@@ -152,7 +154,7 @@ func (g *Guard) ShrinkBallast(t *task.T, n int64, inode bool) bool {
 	n = min(n, size)
 	path := g.path + "/" + BallastFile
 	if err != nil || n == 0 {
-		return released || inode && err == nil && g.removeBallast(t, path) == nil // the empty file still holds an inode
+		return released || inode && err == nil && g.removeBallast(t, path) == nil // if no other inode could be freed, remove BallastFile itself, which holds an inode even when empty
 	}
 	err = retryRelease(func() error {
 		return g.changeBallast(t, path, func(f disk.File) error { return f.Truncate(t, size-n) })

@@ -21,7 +21,8 @@ const (
 	descriptorStopWait = 30 * time.Second
 	// descriptorWarnInterval is the least time between two DescriptorsExhausted events.
 	descriptorWarnInterval = 10 * time.Second
-	// inodeWait is how long a call waits for the inode that another task's temporary file may hold.
+	// inodeWait is how long creating a file is retried while the disk has no free inode, because another task's
+	// temporary file may soon release one. inodePause is the pause between the attempts.
 	inodeWait, inodePause = time.Second, 2 * time.Millisecond
 )
 
@@ -53,7 +54,8 @@ func (g *Guard) makeRoom(t *task.T, n int64, err error) bool {
 	return g.owner.UnlinkDeleted(t) || g.ShrinkBallast(t, n+BlockBytes, isNameError(err))
 }
 
-// nameError is the error of a call that creates a file or folder, and may have lacked an inode.
+// nameError wraps the error of a call that creates a file or folder. It tells makeRoom that a lack of space
+// may mean a lack of inodes.
 type nameError struct{ error }
 
 func (e *nameError) Unwrap() error { return e.error }
@@ -143,7 +145,7 @@ func (r retryDisk) SyncDir(t *task.T, path string) error {
 	return r.guard.retryOpen(t, func() error { return r.Disk.SyncDir(t, path) })
 }
 
-// retryOpen is retry for a lack of descriptors only.
+// retryOpen is like Guard.retry, but repeats the call only if it fails for lack of file descriptors.
 func (g *Guard) retryOpen(t *task.T, call func() error) (err error) {
 	_ = g.retry(t, 0, func() error {
 		if err = call(); errors.Is(err, disk.ErrTooManyFiles) {

@@ -70,7 +70,7 @@ func (f *retryFile) Close(t *task.T) error {
 	case f.unsynced.Load() == 0 && f.guard.OutOfSpace(t, 0, err):
 		return nil
 	case !f.isCheckpoint() && !strings.HasSuffix(f.Path(), layout.CleanedSuffix):
-		f.guard.owner.Fail(t, err) // a later sync would not report the loss again
+		f.guard.owner.Fail(t, err) // written data may be lost, and a later sync would not report that
 	}
 	return err
 }

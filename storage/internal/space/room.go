@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// filesPerRoll bounds the files of a segment: its log, three indexes and a producer snapshot.
+	// filesPerRoll is the most files that rolling a segment creates: a log, three indexes and a producer snapshot.
 	filesPerRoll = 5
 	// filesPerLog is the number of inodes that creating a log needs, including temporary files.
 	filesPerLog = 8
@@ -28,7 +28,8 @@ func (l level) spare() int64 { return l.free - l.reserve }
 // room is one measurement of a directory's file system.
 type room struct{ bytes, files level }
 
-// ample reports whether twice the reserve of bytes and inodes stays free after writing n bytes.
+// ample reports whether, after writing n bytes, the free bytes and the free inodes are each still at least
+// twice their reserve.
 func (r room) ample(n int64) bool {
 	return r.bytes.spare()-n >= r.bytes.reserve && r.files.spare() >= r.files.reserve
 }
@@ -81,7 +82,7 @@ func (g *Guard) readRoom(t *task.T) (room, error) {
 		return room{}, err
 	}
 	if files.Total <= 0 || files.Free == 0 && g.withProbe(t, 0, func() error { return nil }) == nil {
-		files = disk.Usage{Total: unlimited, Free: unlimited} // some file systems always report no free inodes
+		files = disk.Usage{Total: unlimited, Free: unlimited} // no inode count, or a false one: a probe file was created although no inodes are reported free
 	}
 	g.fileMax.Store(g.fileSizeLimit())
 	logs := g.owner.LogCount()

@@ -66,7 +66,7 @@ type Guard struct {
 	owner   Owner
 	path    string
 	cfg     Limits
-	rawDisk disk.Disk // without retries
+	rawDisk disk.Disk // the underlying disk; unlike the one that Init returns, it does not retry failed calls
 
 	nextFilesWarning task.Int64 // the clock.Instant from which DescriptorsExhausted is reported again
 
@@ -82,7 +82,7 @@ type Guard struct {
 	exhausted task.Int64 // the resources that failed calls lacked, as bits noBlocks and noInodes
 	inUse     task.Int64 // 1 once the directory has logs: see BeginUse
 	fileMax   task.Int64 // the limit of a file's size, or 0 before the first measurement
-	renames   task.Int64 // number of renames so far: see retryCreate
+	renames   task.Int64 // counts renames, so that retryCreate can tell whether one has happened meanwhile
 }
 
 const (
@@ -90,8 +90,9 @@ const (
 	noInodes
 )
 
-// Init prepares the guard of the directory at the path. It returns the disk to use there, whose calls wait
-// for a free descriptor, and take space from the ballast when the disk is full.
+// Init prepares g to guard the log directory at the given path. It returns a wrapper of the disk `raw`, which
+// the directory must use. The wrapper's calls wait if no file descriptor is free, and release ballast if the
+// disk is full.
 func (g *Guard) Init(rt task.Runtime, raw disk.Disk, path string, cfg Limits, owner Owner) disk.Disk {
 	g.owner, g.path, g.cfg, g.rawDisk = owner, path, cfg, raw
 	g.gate.Init(rt, "storage.Dir.space")
@@ -134,7 +135,7 @@ func (g *Guard) Admit(t *task.T, n int64, priority bool) error {
 	}
 	r, err := g.measure(t, n)
 	if err != nil || !g.Full() || priority && g.exhausted.Load() == 0 && r.fitsPriority(n) {
-		return nil // if the disk cannot be measured, the write itself shows what is wrong
+		return nil // also admit the write if measuring failed: on a broken disk, the write itself will report the error
 	}
 	return g.FullError()
 }
@@ -160,7 +161,7 @@ func (g *Guard) measure(t *task.T, n int64) (room, error) {
 	defer g.gate.Leave(t)
 	r, err := g.readRoom(t)
 	if err == nil && !r.ample(n) {
-		g.gate.Leave(t) // an unlink on a full disk may shrink the ballast, which takes the gate
+		g.gate.Leave(t) // release the gate meanwhile: an unlink on a full disk may shrink the ballast, which needs the gate
 		unlinked := g.owner.UnlinkDeleted(t)
 		g.gate.Enter(t)
 		if unlinked {
@@ -200,7 +201,8 @@ func (g *Guard) measure(t *task.T, n int64) (room, error) {
 	return r, nil
 }
 
-// markFull starts to refuse producers after a write of n bytes did not fit. The caller holds gate.
+// markFull marks the directory as full, so that producers' appends are refused. n is the size of the write
+// that did not fit. The caller holds g.gate.
 func (g *Guard) markFull(t *task.T, n int64, cause error) {
 	if g.Full() {
 		return
@@ -220,8 +222,9 @@ func (g *Guard) holdSpace(t *task.T) (leave func()) {
 	return func() { g.gate.Leave(t) }
 }
 
-// OutOfSpace records that a call that needed n bytes failed with err, and reports whether the directory
-// can stay online.
+// OutOfSpace handles the error of a disk call that needed n bytes. If err is disk.ErrNoSpace and a reserve is
+// configured, it marks the directory as full and returns true, which means that the directory can stay online.
+// Otherwise it returns false.
 func (g *Guard) OutOfSpace(t *task.T, n int64, err error) bool {
 	if g.cfg.ReserveBytes <= 0 || !errors.Is(err, disk.ErrNoSpace) {
 		return false
@@ -237,7 +240,7 @@ func (g *Guard) OutOfSpace(t *task.T, n int64, err error) bool {
 }
 
 // Recheck measures the free space, so that a full directory accepts writes again once there is room.
-func (g *Guard) Recheck(t *task.T) { _, _ = g.measure(t, 0) } // after an error, the directory's periodic task calls it again
+func (g *Guard) Recheck(t *task.T) { _, _ = g.measure(t, 0) } // on an error, the directory's periodic task calls Recheck again
 
 // Due returns when Recheck should next be called.
 func (g *Guard) Due() clock.Instant {
@@ -247,8 +250,9 @@ func (g *Guard) Due() clock.Instant {
 	return clock.Instant(g.expires.Load())
 }
 
-// AdmitLog returns ErrFull if there is no room for a new log. A log of an internal topic is refused only when
-// inodes are lacking, because consumer groups cannot work without those topics.
+// AdmitLog returns ErrFull if there is no room for a new log. The log of an internal topic is refused only
+// when inodes are lacking, because consumer groups cannot work without those topics. The metadata log, for
+// which both flags are set, is never refused.
 func (g *Guard) AdmitLog(t *task.T, internal, metadata bool) error {
 	g.BeginUse(t)
 	g.chargeFiles(filesPerLog)
@@ -267,8 +271,9 @@ func (g *Guard) AdmitLog(t *task.T, internal, metadata bool) error {
 	return nil
 }
 
-// ClaimFolder creates the folder of a new log, and returns ErrFull or nil. It does not release ballast, which
-// would not help if the file system limits the number of subdirectories.
+// ClaimFolder creates the folder of a new log. It returns ErrFull if that fails for lack of space, and ignores
+// any other error. It does not release ballast to make room, because that would not help if the file system
+// limits the number of subdirectories.
 func (g *Guard) ClaimFolder(t *task.T, path string) error {
 	if g.cfg.ReserveBytes <= 0 {
 		return nil

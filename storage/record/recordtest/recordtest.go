@@ -47,8 +47,8 @@ func Bytes(r *rand.Rand, max int) []byte {
 	return b
 }
 
-// Options returns random options for a batch such as a client sends: base offset 0, any codec,
-// with or without a producer.
+// Options returns random options for a batch as a client would send it: base offset 0, any codec, and with or
+// without a producer ID.
 func Options(r *rand.Rand) record.Options {
 	o := record.NewOptions(0)
 	o.Codec = record.Codec(r.IntN(5))
@@ -71,7 +71,8 @@ func Batch(o record.Options, records []record.Record) ([]byte, []record.Record) 
 	return b, records
 }
 
-// Produced builds a random batch of 1 to max records that every topic accepts.
+// Produced builds a random batch of 1 to max records. Every record has a key, so even a compacted topic
+// accepts the batch.
 func Produced(r *rand.Rand, max int) ([]byte, []record.Record) {
 	records := Records(r, 1+r.IntN(max))
 	for i := range records {

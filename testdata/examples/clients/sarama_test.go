@@ -84,7 +84,8 @@ func TestSaramaRetryIsReported(t *testing.T) {
 }
 
 // Sarama holds a mutex while it waits for a response. synctest's virtual time does not advance while another
-// goroutine waits for that mutex, so such a test must fail with an explanation instead of hanging.
+// goroutine waits for that mutex, so a test that uses Sarama in synctest can hang. Package seedlogtest must
+// detect the hang and fail that test with an explanation.
 func TestSaramaInVirtualTimeFailsInsteadOfHanging(t *testing.T) {
 	if os.Getenv("HANG") != "" {
 		synctest.Test(t, func(t *testing.T) {

@@ -102,7 +102,8 @@ func (s *Store) Delete(t *task.T, key string, until clock.Instant) (err error) {
 	return err
 }
 
-// prune removes dir and its parents below the root, as far as they are empty.
+// prune removes dir if it is empty, and then each parent directory that has become empty. It never removes the
+// store's root.
 func (s *Store) prune(dir string) {
 	for dir != s.root && syscall.Rmdir(dir) == nil {
 		dir = filepath.Dir(dir)

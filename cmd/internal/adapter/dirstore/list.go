@@ -41,7 +41,8 @@ type listing struct {
 
 func (l *listing) full() bool { return len(l.page) == objstore.MaxPage }
 
-// walk adds the objects below dir, which is empty or ends with a slash.
+// walk adds the objects below dir to l.page. The string dir is either "" for the store's root, or ends with a
+// slash.
 func (l *listing) walk(dir string) error {
 	entries, err := os.ReadDir(l.s.path(dir))
 	if absent(err) {

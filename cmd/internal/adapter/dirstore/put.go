@@ -87,7 +87,7 @@ func (s *Store) createTemp(t *task.T, dir string, until clock.Instant) (*os.File
 	}
 }
 
-// mkdirs creates dir and its parents, but never the root.
+// mkdirs creates dir and its missing parents, except for the store's root directory, which must already exist.
 func (s *Store) mkdirs(dir string) error {
 	if dir == s.root {
 		return nil

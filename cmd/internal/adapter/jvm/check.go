@@ -20,7 +20,7 @@ const (
 )
 
 // tlsPrefixes are the prefixes of the JVM's properties for TLS, trust and revocation. Such a property is
-// refused unless it is listed below.
+// refused unless acceptedTLS or offByDefault allows it.
 var tlsPrefixes = []string{
 	"com.sun.net.ssl.", "com.sun.security.", "javax.net.ssl.", "jdk.certpath.",
 	"jdk.disabled.namedCurves", "jdk.security.", "jdk.tls.", "jsse.", "ocsp.", "ssl.KeyManagerFactory.", "ssl.ServerSocketFactory.",
@@ -40,7 +40,7 @@ var acceptedTLS = strings.Fields(`
 	jdk.tls.maxHandshakeMessageSize jsse.enableCBCProtection jsse.enableFFDHE jsse.enableMFLNExtension jsse.enableSNIExtension
 	jsse.SSLEngine.acceptLargeFragments sun.security.ssl.allowLegacyHelloMessages sun.security.ssl.allowUnsafeRenegotiation`)
 
-// offByDefault lists the switches that are accepted when they are false.
+// offByDefault lists boolean JVM properties that Seedlog accepts only if they are set to false.
 var offByDefault = strings.Fields(`
 	com.sun.net.ssl.checkRevocation com.sun.security.enableCRLDP com.sun.security.enableAIAcaIssuers ocsp.enable
 	jdk.security.allowNonCaAnchor jdk.tls.trustNameService
@@ -148,7 +148,7 @@ func (o *Options) checkSASLSetting(name, value string) error {
 		return fmt.Errorf("%s does not list the URL", o.describe(allowedURLs))
 	}
 	if strings.HasSuffix(name, "sasl.jaas.config") {
-		if m, err := sasl.ParseJAAS(value); err == nil { // an error is reported where the setting is used
+		if m, err := sasl.ParseJAAS(value); err == nil { // a parse error is ignored here, because the code that uses the setting reports it
 			return o.checkModules(m)
 		}
 	}
@@ -177,7 +177,8 @@ func (o *Options) CheckClientProviders(props map[string]string) error {
 	return nil
 }
 
-// allows reports whether a property is unset or lists the value.
+// allows reports whether the allow list in the given JVM property contains value. An unset property allows
+// every value.
 func (o *Options) allows(property, value string) bool {
 	return o.sources[property] == "" || slices.Contains(config.SplitList(o.properties[property]), value)
 }

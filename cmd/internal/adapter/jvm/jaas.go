@@ -56,7 +56,7 @@ func (o *Options) LoginModules(sections ...string) ([]sasl.LoginModule, error) {
 type parsedJAAS struct {
 	mu       sync.Mutex
 	text     string
-	sections map[string][]sasl.LoginModule // shared, and never changed
+	sections map[string][]sasl.LoginModule // read-only, because parse returns the same map to all callers
 }
 
 func (p *parsedJAAS) parse(text string, properties map[string]string) (map[string][]sasl.LoginModule, error) {
@@ -120,5 +120,6 @@ func readFile(name string) (string, error) {
 	return string(text), err
 }
 
-// maxFileBytes leaves room for a JAAS file with 100,000 users.
+// maxFileBytes limits the size of the files that this package reads. It is large enough for a JAAS file with
+// 100,000 users.
 const maxFileBytes = 16 * config.MaxPropertiesBytes

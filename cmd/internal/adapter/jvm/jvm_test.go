@@ -61,7 +61,8 @@ func TestSecurityOptionsAreAppliedOrRefused(t *testing.T) {
 		{"-Dcom.sun.net.ssl.checkRevocation=true", config.SASLPlaintext, oauth, "revocation"},
 		{"-Dcom.sun.net.ssl.checkRevocation=true", config.SASLPlaintext, plain, "<nil>"},
 		{"-Dcom.sun.net.ssl.checkRevocation=false -Djdk.tls.ephemeralDHKeySize=2048 -Dlog4j=x", config.SSL, nil, "<nil>"},
-		// Kafka 4.4 accepts TLS 1.2 despite jdk.tls.server.protocols and jdk.tls.client.protocols.
+		// These options can be ignored, because they do not restrict Kafka either: Kafka 4.4 accepts TLS 1.2 despite
+		// jdk.tls.server.protocols and jdk.tls.client.protocols.
 		{"-Djdk.tls.server.protocols=TLSv1.3 -Djdk.tls.client.protocols=TLSv1.3 -Dhttps.protocols=TLSv1.3", config.SASLSSL, nil, "<nil>"},
 		{"-Djdk.tls.client.protocols=TLSv1.2 -Dhttps.protocols=TLSv1.2,TLSv1.3", config.SASLSSL, oauth, "<nil>"},
 		{"-Dhttps.protocols=TLSv1.3", config.SASLSSL, oauth, "ssl.enabled.protocols"},
@@ -141,7 +142,7 @@ func TestClientsGetTheTrustStoreAndTheJAASFile(t *testing.T) {
 	}
 }
 
-// An option that enables revocation checks must be detected after any other text.
+// A JVM option that enables certificate revocation checks must be detected, whatever text precedes it.
 func FuzzOptions(f *testing.F) {
 	f.Add(`-Da="b c" '-Dd=e' -Xmx1g`)
 	f.Add(`"-Da=b`)

@@ -57,7 +57,7 @@ type Options struct {
 // FromEnvironment reads the options of this process's environment.
 func FromEnvironment() (*Options, error) { return Parse(os.Getenv) }
 
-// Parse reads the options of an environment.
+// Parse reads the JVM options from the environment variables that getenv returns.
 func Parse(getenv func(name string) string) (*Options, error) {
 	o := &Options{sources: map[string]string{}, properties: map[string]string{"file.separator": "/", "path.separator": ":"}}
 	o.securityProperties = sync.OnceValues(o.readSecurityFile)
@@ -105,7 +105,8 @@ func (o *Options) add(variable string, words []string) error {
 	return nil
 }
 
-// optionsFile returns the file of further options that a word names, or "".
+// optionsFile returns FILE if word is @FILE or -XX:VMOptionsFile=FILE, which make the JVM read more options
+// from that file. Otherwise it returns "".
 func optionsFile(word string) string {
 	for _, prefix := range []string{"@", "-XX:VMOptionsFile="} {
 		if name, ok := strings.CutPrefix(word, prefix); ok {
@@ -147,9 +148,9 @@ func expandFiles(words []string) (expanded []string, err error) {
 }
 
 // splitAtSpaces splits text at white space, even inside quotes, as the shell splits an unquoted variable. It
-// then strips quotes that enclose whole options, as in "-Da=b -Dc=d", because a container's env file may leave
-// such quotes in the value. The JVM refuses to start in that case. Here, a word that began with a quote would
-// not be recognized as an option, and would be silently ignored.
+// then strips quotes that enclose whole options, as in "-Da=b -Dc=d", which a container's env file may leave
+// in the value. The JVM refuses to start with such quotes. If Seedlog kept them, it would not recognize the
+// first word as an option, and would silently ignore it.
 func splitAtSpaces(text string) ([]string, error) {
 	words := strings.FieldsFunc(text, func(r rune) bool { return r == ' ' || r == '\t' || r == '\n' })
 	closing := ""

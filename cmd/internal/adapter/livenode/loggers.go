@@ -48,7 +48,8 @@ func loggerOf(e event.Event) string {
 	return loggerByPackage[path.Base(reflect.TypeOf(e).PkgPath())]
 }
 
-// levelByName has Kafka's levels. No event is below DEBUG or above ERROR.
+// levelByName maps Kafka's log level names to slog levels. No event is below DEBUG or above ERROR, so TRACE
+// acts like DEBUG, and FATAL suppresses all events.
 var levelByName = map[string]slog.Level{
 	"TRACE": slog.LevelDebug, "DEBUG": slog.LevelDebug, "INFO": slog.LevelInfo, "WARN": slog.LevelWarn, "ERROR": slog.LevelError, "FATAL": slog.LevelError + 1,
 }
@@ -97,7 +98,7 @@ func (l *loggers) enabled(e event.Event, level slog.Level) bool {
 	return l.passes(loggerOf(e), level)
 }
 
-// write logs a line whatever the levels are.
+// write logs a line without checking it against the configured levels.
 func (l *loggers) write(level slog.Level, message string, attrs ...slog.Attr) {
 	r := slog.NewRecord(time.Now(), level, message, 0)
 	r.AddAttrs(attrs...)

@@ -62,8 +62,8 @@ func dirWithin(inner, outer string) bool {
 	}
 }
 
-// serverOf returns the same text for the usual spellings of one server's endpoint. All endpoints of Amazon S3
-// give the empty string, because they share their bucket names.
+// serverOf normalizes an endpoint, so that the usual spellings of one server's URL compare equal. It returns
+// "" for every Amazon S3 endpoint, because a bucket name means the same bucket on all of them.
 func serverOf(endpoint string) string {
 	u, err := url.Parse(strings.ToLower(endpoint))
 	if err != nil {

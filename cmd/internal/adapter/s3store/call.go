@@ -18,8 +18,9 @@ import (
 	"seedlog/disk/objstore"
 )
 
-// stallTimeout ends a request that has stopped moving bytes, since the deadline of a large upload may be an hour
-// away. A slow upload appears to stand still while the socket buffers drain: 10 MiB take 40 s at 256 KiB/s.
+// stallTimeout is how long a request may transfer no bytes before it is cancelled. The caller's deadline is
+// not enough, because for a large upload it may be an hour away. The timeout is long because a slow upload
+// shows no progress while the socket buffers drain: 10 MiB take 40 s at 256 KiB/s.
 const stallTimeout = 45 * time.Second
 
 // request is the part of a call that talks to the server.
@@ -50,9 +51,9 @@ func (s *Store) call(t *task.T, until clock.Instant, step func() error, do reque
 		}
 		if err != nil {
 			cancel()
-			result := <-done // the request may be using the caller's buffer
+			result := <-done // wait for the cancelled request to end, because it may still be using the caller's buffer
 			if errors.Is(err, objstore.ErrTimeout) && errors.Is(result, objstore.ErrDenied) {
-				return fmt.Errorf("%w: %v", err, result) // name the credentials as the cause
+				return fmt.Errorf("%w: %v", err, result) // keep ErrTimeout, but add the credentials error that explains it
 			}
 			return err
 		}

@@ -13,7 +13,7 @@ import (
 const (
 	// lookupTimeout bounds one lookup of credentials, including a credential_process.
 	lookupTimeout = 20 * time.Second
-	// Credentials without an expiry time are read again after this time, to pick up a rotated file.
+	// staticRefresh is how often credentials without an expiry time are read again, to pick up a rotated file.
 	staticRefresh = time.Minute
 	failedRefresh = 5 * time.Second
 )
@@ -24,7 +24,7 @@ type credentialCache struct {
 
 	mu        sync.Mutex
 	value     aws.Credentials
-	err       error // of the last lookup
+	err       error // the error of the last lookup, or nil
 	refreshAt time.Time
 	lookup    chan struct{}      // closed when the running lookup ends; nil if none runs
 	cancel    context.CancelFunc // ends the running lookup

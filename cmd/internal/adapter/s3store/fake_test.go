@@ -29,7 +29,8 @@ func s3Error(w http.ResponseWriter, status int, code string) {
 	fmt.Fprintf(w, "<Error><Code>%s</Code><Message>text</Message></Error>", code)
 }
 
-// etag is deliberately not the MD5 of the data, as under SSE-KMS.
+// etag returns an object's ETag. It is deliberately not the MD5 of the data, because real ETags are not either
+// when the bucket uses SSE-KMS encryption.
 func etag(data []byte) string { return fmt.Sprintf(`"%.16x"`, sha256.Sum256(data)) }
 
 func (f *fakeS3) ServeHTTP(w http.ResponseWriter, r *http.Request) {

@@ -20,8 +20,9 @@ import (
 var errNoCredentials = errors.New("no AWS credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, provide a credentials " +
 	"file or a web identity, or set remote.storage.s3.instance.metadata.enable")
 
-// identity finds a store's credentials with the AWS SDK's default chain. The SDK skips a source that is
-// incomplete or unreadable, and would then sign as someone else. This type reports such a source as an error.
+// identity finds a store's credentials with the AWS SDK's default chain. On its own, the SDK skips a source
+// that is incomplete or unreadable, and signs requests with the next source's credentials, which may belong to
+// another principal. This type reports such a source as an error instead.
 type identity struct {
 	profile, region  string
 	instanceMetadata bool
@@ -33,7 +34,7 @@ func (id identity) Retrieve(ctx context.Context) (aws.Credentials, error) {
 	switch {
 	case err != nil:
 	case id.profile == "" && env.Credentials.HasKeys():
-		return env.Credentials, nil // the SDK would also require valid shared files, which these keys do not need
+		return env.Credentials, nil // skip the SDK, which would fail on invalid shared config files although these keys do not need them
 	case id.profile == "" && os.Getenv("AWS_ACCESS_KEY_ID")+os.Getenv("AWS_SECRET_ACCESS_KEY") != "":
 		err = errors.New("AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY: the key ID or the secret key is missing")
 	case id.profile != "" || env.WebIdentityTokenFilePath == "":
@@ -57,12 +58,12 @@ func (id identity) provider(ctx context.Context, env config.EnvConfig) (aws.Cred
 		o.SharedConfigFiles, o.SharedCredentialsFiles = []string{files.config}, []string{files.credentials}
 		o.HTTPClient, o.Logger = client, logging.Nop{}
 		o.EndpointCredentialOptions = func(o *endpointcreds.Options) { o.HTTPClient = client }
-		o.CredentialsCacheOptions = func(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = 0 } // credentialCache renews early
+		o.CredentialsCacheOptions = func(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = 0 } // the SDK need not renew before expiry, because this package's credentialCache does
 		if !id.instanceMetadata {
 			o.EC2IMDSClientEnableState = imds.ClientDisabled
 		}
 		return nil
-	}, config.WithDefaultsMode(aws.DefaultsModeLegacy)) // the mode "auto" would query instance metadata
+	}, config.WithDefaultsMode(aws.DefaultsModeLegacy)) // pin the defaults mode, because the mode "auto" would query EC2 instance metadata
 	if err != nil {
 		return nil, fmt.Errorf("AWS configuration: %w", err)
 	}
@@ -111,7 +112,7 @@ func (f sharedFiles) check() error {
 			return fmt.Errorf("AWS shared files: %w", err)
 		}
 		file, err := ini.Load(text)
-		if err != nil { // the parser's error quotes the line, which may hold a secret
+		if err != nil { // do not return the parser's error: it quotes the line, which may hold a secret
 			return fmt.Errorf("AWS shared files: a line of %s is neither [section] nor name=value", path)
 		}
 		for _, name := range []string{f.profile, "profile " + f.profile} {

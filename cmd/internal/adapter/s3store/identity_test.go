@@ -109,7 +109,7 @@ func TestAHungCredentialProcessIsKilledWithItsChildren(t *testing.T) {
 	if _, err := c.get(impatient); !strings.Contains(fmt.Sprint(err), "has not responded") {
 		t.Fatal(err)
 	}
-	child, err := os.Open(pipe) // returns once the child runs
+	child, err := os.Open(pipe) // opening a FIFO blocks until it has a writer, so this waits for the script's child process to start
 	if err != nil {
 		t.Fatal(err)
 	}

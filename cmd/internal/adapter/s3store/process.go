@@ -41,7 +41,7 @@ type credentialProcess string
 // Retrieve implements aws.CredentialsProvider.
 func (p credentialProcess) Retrieve(ctx context.Context) (aws.Credentials, error) {
 	value, err := processcreds.NewProviderCommand(p).Retrieve(ctx)
-	if err != nil && strings.Contains(err.Error(), "parse failed") { // the SDK's error quotes the output, which may hold a secret
+	if err != nil && strings.Contains(err.Error(), "parse failed") { // replace the SDK's error, because it quotes the command's output, which may hold a secret
 		err = errors.New("the output of credential_process is not the JSON that AWS specifies")
 	}
 	return value, err

@@ -43,7 +43,7 @@ type payload struct {
 	size int64
 	md5  []byte
 	open func(context.Context) io.Reader
-	step func() error // see Store.call
+	step func() error // if not nil, Store.call runs it in the calling task after each wake-up, to supply more of the body
 }
 
 func (s *Store) send(t *task.T, key string, p payload, cond objstore.Condition, until clock.Instant) (version objstore.Version, err error) {
@@ -66,7 +66,8 @@ func (s *Store) send(t *task.T, key string, p payload, cond objstore.Condition, 
 	return version, err
 }
 
-// memoryReader lets the HTTP client read a body that is in memory, without the copies that an upload makes.
+// memoryReader lets the HTTP client read an in-memory body directly. That avoids the chunk copies that the
+// [upload] type makes for other bodies.
 type memoryReader struct {
 	mu   sync.Mutex
 	rest []byte
@@ -83,7 +84,8 @@ func (r *memoryReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// detach ends the access to the caller's memory. The HTTP client may go on reading after a request has failed.
+// detach makes r stop reading the caller's memory. Put calls it before returning, because the HTTP client may
+// go on reading the body after a request has failed.
 func (r *memoryReader) detach() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -135,7 +137,7 @@ func (u *upload) fill() error {
 	}
 	u.off += int64(len(p))
 	u.full <- p
-	u.t.Wake() // the other buffer may be free too
+	u.t.Wake() // makes Store.call run fill again at once, because the other buffer may be free too
 	return nil
 }
 

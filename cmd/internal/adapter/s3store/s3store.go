@@ -25,7 +25,7 @@ import (
 	"seedlog/disk/objstore"
 )
 
-// Config names a bucket.
+// Config says which bucket a Store uses, and how to reach it.
 type Config struct {
 	Bucket string
 	// Endpoint is an http or https URL without a path. Empty means Amazon S3.
@@ -138,7 +138,7 @@ func (s *Store) get(ctx context.Context, c *minio.Core, key string, off int64, p
 		return 0, o, err
 	}
 	defer body.Close()
-	first := int64(0) // a server may ignore the range
+	first := int64(0) // where in the object the body starts; it stays 0 if the server ignores the range and sends everything
 	if r := header.Get("Content-Range"); r != "" {
 		var last int64
 		if _, err := fmt.Sscanf(r, "bytes %d-%d/%d", &first, &last, &o.Size); err != nil || first < 0 || first > off {

@@ -50,7 +50,8 @@ func open(tb testing.TB, endpoint string) *Store {
 	return openWith(tb, Config{Endpoint: endpoint})
 }
 
-// openWith opens the bucket "bucket" in the current environment.
+// openWith returns a Store for the bucket named "bucket". It leaves the AWS environment variables as the test
+// has set them.
 func openWith(tb testing.TB, cfg Config) *Store {
 	cfg.Bucket = "bucket"
 	s, err := New(cfg)

@@ -66,7 +66,8 @@ func credentialClient() *awshttp.BuildableClient {
 		t.DisableKeepAlives = true
 		t.TLSClientConfig.RootCAs = systemRoots() // the SDK adds the CA bundle to this pool
 		t.Proxy = func(r *http.Request) (*url.URL, error) {
-			// A proxy cannot reach the addresses of this host's container and instance credentials.
+			// Bypass the proxy for the endpoints that serve container and instance credentials. Their addresses are local
+			// to this host, so a proxy cannot reach them.
 			if ip, _ := netip.ParseAddr(r.URL.Hostname()); ip.IsLinkLocalUnicast() || netip.MustParsePrefix("fd00:ec2::/32").Contains(ip) {
 				return nil, nil
 			}

@@ -81,7 +81,7 @@ func TestEveryPutAsksForSSEKMSAndTheStoreMustConfirmIt(t *testing.T) {
 	for applied, want := range map[string]string{"aws:kms": "<nil>", "AES256": "did not confirm", "": "did not confirm"} {
 		fake := &fakeS3{objects: map[string][]byte{}}
 		server := serve(t, func(w http.ResponseWriter, r *http.Request) {
-			// Amazon S3 rejects these headers on a GET.
+			// Only a PUT may carry the encryption headers, because Amazon S3 rejects them on a GET.
 			if asked := r.Header.Get(header) == "aws:kms" && r.Header.Get(header+"-Aws-Kms-Key-Id") == "alias/k"; asked != (r.Method == http.MethodPut) {
 				t.Errorf("%s has the headers %v", r.Method, r.Header)
 			}

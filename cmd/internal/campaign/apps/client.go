@@ -89,7 +89,7 @@ func (c *client) end(r result, ops ...*contract.Op) bool {
 	return r.ok()
 }
 
-// observe records a read that has returned.
+// observe records a read that has already succeeded. The first argument is the time at which the read began.
 func (c *client) observe(called time.Duration, op contract.Op) *contract.Op {
 	read := c.begin(op)
 	read.Call, read.OK = called, true

@@ -115,7 +115,7 @@ func (c *franzClient) do(ctx context.Context, req request, resp *response) (err 
 	case poll:
 		resp.Events, err = c.poll(ctx)
 	case commit:
-		if c.session == nil { // a session commits its offsets in End
+		if c.session == nil { // a transactional client commits its offsets later, in GroupTransactSession.End
 			err = c.CommitRecords(ctx, c.polled...)
 		}
 	case initTxn:

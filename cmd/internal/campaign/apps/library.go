@@ -15,8 +15,8 @@ import (
 
 // Library is a Kafka client library. Calls for different clients may be concurrent.
 type Library interface {
-	// do performs a call. It returns an error only if no result arrives. The client's own errors are in the
-	// response.
+	// do performs one call on a client of the library. It returns an error only if no response arrives. An error
+	// from the Kafka client itself is reported in the response.
 	do(context.Context, request) (response, error)
 }
 
@@ -38,12 +38,13 @@ const (
 	send method = "send"
 	// flush returns the Results of the sends since the last flush, in their order.
 	flush method = "flush"
-	// poll returns Events.
+	// poll returns Events: the records consumed and the partitions newly assigned.
 	poll method = "poll"
 	// commit commits the offsets after the records of the last poll, in the transaction if there is one.
 	commit method = "commit"
 
-	// initTxn returns the library's default transaction timeout as TimeoutMs.
+	// initTxn initializes a transactional producer. It returns the library's default transaction timeout as
+	// TimeoutMs.
 	initTxn   method = "init-txn"
 	beginTxn  method = "begin-txn"
 	commitTxn method = "commit-txn"

@@ -14,7 +14,7 @@ import (
 // standard input, writes one response for each, and exits at the end of the input.
 type Program struct {
 	cmd     *exec.Cmd
-	waiting sync.Map // a chan response for each client that has a call in progress
+	waiting sync.Map // maps each client that has a call in progress to the channel that receives its response
 	ended   chan struct{}
 	err     error // set before ended is closed
 
@@ -22,7 +22,7 @@ type Program struct {
 	requests *json.Encoder
 }
 
-// StartProgram starts a command.
+// StartProgram starts cmd, and returns a Program that talks to it over its standard input and output.
 func StartProgram(cmd *exec.Cmd) (*Program, error) {
 	in, err := cmd.StdinPipe()
 	if err != nil {

@@ -82,7 +82,8 @@ func (r *run) record(op contract.Op) *contract.Op {
 	return &op
 }
 
-// noteUnfinished adds a call that was in progress to the error of a failed run.
+// noteUnfinished notes a client call that was still in progress when the run failed, so that the run's error
+// lists it.
 func (r *run) noteUnfinished(req request, called time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

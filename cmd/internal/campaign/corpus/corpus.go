@@ -17,7 +17,8 @@ import (
 const (
 	// An outcome is rare if at most one run in rareOdds reaches it.
 	rareOdds = 20
-	// guardWeight is the weight of a guard, such as an error or epoch check, relative to other conditions.
+	// guardWeight is how many times more likely the search is to branch at a guard, such as an error or epoch
+	// check, than at an equally rare ordinary condition.
 	guardWeight = 4
 	// One in every branchOdds runs is a branch, and the others use fresh seeds. A branch keeps its parent's
 	// settings, so only a fresh seed can try new settings.
@@ -33,7 +34,7 @@ type Corpus struct {
 	// Build identifies the code that Sites and Outcomes belong to.
 	Build    string       `json:"build"`
 	Sites    []guard.Site `json:"sites"`
-	Outcomes []Outcome    `json:"outcomes"` // by guard.Outcome
+	Outcomes []Outcome    `json:"outcomes"` // indexed by guard.Outcome
 	// Runs counts the runs that were added, and Turns the calls of Next.
 	Runs  int    `json:"runs"`
 	Turns uint64 `json:"turns"`

@@ -8,8 +8,8 @@ import (
 	"seedlog/sim/guard"
 )
 
-// WriteGuards lists the guards (conditions such as error or epoch checks) that were never true ("tripped") or
-// never false ("passed") in any run, and then the totals.
+// WriteGuards lists the guards that never tripped or never passed in any run, and then the totals. A guard is
+// a condition such as an error or epoch check. It trips when it is true, and passes when it is false.
 func (c *Corpus) WriteGuards(w io.Writer) {
 	for i, s := range c.Sites {
 		var finding string

@@ -19,8 +19,8 @@ import (
 	"seedlog/sim/guard"
 )
 
-// Tree instruments the packages in and below dirs, and stores the results in the overlay "files". If the
-// overlay already has a file, Tree instruments that version instead of the one on disk.
+// Tree instruments the packages in and below dirs, and stores the instrumented sources in the given overlay.
+// If the overlay already has a version of a file, Tree instruments that version instead of the one on disk.
 func Tree(root string, files overlay.Files, dirs ...string) error {
 	visit := func(path string, d fs.DirEntry, err error) error {
 		switch {

@@ -34,7 +34,7 @@ type Mutant struct {
 
 type filePatch struct {
 	path  string
-	hunks [][2]string // old, new
+	hunks [][2]string // the old and the new text of each hunk
 }
 
 // Read reads a patch.
@@ -144,7 +144,8 @@ func (m *Mutant) header(line string) {
 	}
 }
 
-// Apply returns the patched files.
+// Apply returns the patched contents of the files that m changes in the source tree at root. It writes nothing
+// to disk.
 func (m *Mutant) Apply(root string) (overlay.Files, error) {
 	out := make(overlay.Files)
 	for _, f := range m.files {

@@ -168,7 +168,7 @@ func (s *source) declarations() map[string]ast.Decl {
 			}
 			key = strings.Fields(s.text(d.Specs[0]))[0]
 		}
-		if key == "_" || key == "init" { // these names may repeat
+		if key == "_" || key == "init" { // a file may declare these names more than once, so use the whole declaration as the key
 			key = s.text(decl)
 		}
 		all[key] = decl

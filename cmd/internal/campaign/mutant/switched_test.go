@@ -17,7 +17,8 @@ func TestOneExecutableSwitchesBetweenMutants(t *testing.T) {
 		{"generic", "@@\n-\t\tif n > limit {\n+\t\tif n > limit+1 {\n", "2 70 true"},
 		{"redeclared", "@@\n+\ttotal, extra := N(5), 0\n+\t_ = extra\n next:\n", "2 80 true"},
 		{"idle", "@@\n-\treturn 1\n+\treturn 2\n", "2 30 false"},
-		// Switched cannot include these mutants, so selecting them has no effect.
+		// The function Switched cannot include the next two mutants, so selecting them has no effect. The first
+		// changes a constant, and the second declares a function that the mutant "method" also declares.
 		{"constant", "@@\n-const limit = 3\n+const limit = 4\n", "2 30 false"},
 		{"collision", "@@\n-\tc.n += len(more)\n+\tc.n += seven()\n }\n+\n+func seven() int { return 8 }\n", "2 30 false"},
 	}

@@ -49,7 +49,8 @@ func checkCatalog(m *kmsg.MetadataResponse, nodes []*node, v *checker.Verdict) {
 	}
 }
 
-// topicID returns the topic ID in a partition directory, or "".
+// topicID returns the topic ID from a partition directory's partition.metadata file, or "" if it cannot be
+// read.
 func topicID(path string) (id string) {
 	b, err := os.ReadFile(filepath.Join(path, "partition.metadata"))
 	if err != nil {

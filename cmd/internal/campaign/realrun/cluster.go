@@ -50,7 +50,7 @@ type clusterRun struct {
 	segment  map[string]int64
 	topics   []*client.Topic
 	faults   *faultPlan
-	security *security // nil without -secure
+	security *security // nil unless the -secure flag is set
 	began    time.Time
 	steps    []string // the log of steps, for the report
 }
@@ -94,7 +94,7 @@ func (r *clusterRun) drawSettings() []string {
 		"group.min.session.timeout.ms=100", "offsets.topic.num.partitions=3", "log.flush.offset.checkpoint.interval.ms=2000",
 	}
 	if r.rng.IntN(4) == 0 {
-		return settings // the defaults
+		return settings // a quarter of the runs keep the default timeouts
 	}
 	session := 2000 + r.rng.IntN(5000)
 	return append(settings,
@@ -244,7 +244,8 @@ func (r *clusterRun) await(limit time.Duration, cond func() string) (pending str
 	}
 }
 
-// pendingBrokers returns "" once every node lists all brokers in its metadata.
+// pendingBrokers returns "" if every node lists all brokers in its Metadata response. Otherwise it describes
+// the first node that does not.
 func (r *clusterRun) pendingBrokers() string {
 	for _, n := range r.nodes {
 		m, err := r.metadata(n.broker)
@@ -258,7 +259,8 @@ func (r *clusterRun) pendingBrokers() string {
 	return ""
 }
 
-// pendingISRs returns "" once every node reports a leader and a full ISR for each partition.
+// pendingISRs returns "" if every node reports a leader and a full ISR for each partition. Otherwise it
+// describes the first problem.
 func (r *clusterRun) pendingISRs() string {
 	for _, n := range r.nodes {
 		m, err := r.metadata(n.broker)

@@ -56,7 +56,7 @@ func TestWhereALogEnds(t *testing.T) {
 	if end := n.logEnd("t-0"); end != 2 {
 		t.Errorf("a batch of two records ends at %d", end)
 	}
-	write(t, filepath.Join(dir, "00000000000000000002.log"), batch[:10]) // half written
+	write(t, filepath.Join(dir, "00000000000000000002.log"), batch[:10]) // a new segment with only the first bytes of a batch
 	if end := n.logEnd("t-0"); end != 2 {
 		t.Errorf("half a batch ends at %d", end)
 	}

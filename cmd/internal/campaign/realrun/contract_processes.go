@@ -68,7 +68,8 @@ func (c contractRun) onProcesses(clientLog, faultLog io.Writer) ([]contract.Op, 
 	return history, errors.Join(err, r.stopAll())
 }
 
-// contractFaults implements apps.Faults.
+// contractFaults injects random faults, chosen by seed, for the duration d, and then lets the cluster recover.
+// It is an apps.Faults function.
 func (r *clusterRun) contractFaults(seed uint64, d time.Duration) error {
 	faults := newFaultPlan(r, seed)
 	faults.clientsReachNodes = true

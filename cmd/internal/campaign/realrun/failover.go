@@ -94,7 +94,7 @@ type failover struct {
 	group *task.Group
 	mu    sync.Mutex
 	acks  [failoverPartitions][]time.Time // when each partition acknowledged a record
-	sent  [failoverPartitions][]time.Time // when that record was sent
+	sent  [failoverPartitions][]time.Time // sent[p][i] is the send time of the record that was acknowledged at acks[p][i]
 }
 
 // start starts the nodes, creates the topic and starts the probes.
@@ -216,7 +216,8 @@ func leaderOf(m *kmsg.MetadataResponse, index int32) int32 {
 	return -1
 }
 
-// chooseVictim returns a node that leads partitions. asController selects whether it is the active controller.
+// chooseVictim returns a node that leads at least one partition. The node is the active controller if
+// asController is true, and another node otherwise.
 func (m *failover) chooseVictim(asController bool) (*node, error) {
 	var found *node
 	pending := m.await(fullISRWithin, func() string {
@@ -321,7 +322,8 @@ func (m *failover) measureShutdown(n *node) ([]time.Duration, error) {
 	return gaps, nil
 }
 
-// idleSince names a partition that has acknowledged no record sent after an instant, or returns "".
+// idleSince returns "" if every partition has acknowledged a record that was sent after the given time.
+// Otherwise it returns a message that names a partition that has not.
 func (m *failover) idleSince(at time.Time) string {
 	for p := range failoverPartitions {
 		if m.firstAfter(p, at) == 0 {

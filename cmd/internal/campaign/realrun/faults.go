@@ -33,7 +33,7 @@ type scheduledAction struct {
 	do func() error
 }
 
-// fault is a class of faults, with its weight.
+// fault is a class of faults. Its weight is the relative probability that the class is chosen.
 type fault struct {
 	name   string
 	weight int
@@ -198,7 +198,7 @@ func (p *faultPlan) kill(n *node) error {
 	return nil
 }
 
-// role returns a suffix for the report if the node is the active controller.
+// role returns the text to append to a report line about n if n is the active controller, and "" otherwise.
 func (p *faultPlan) role(n *node) string {
 	if controller(p.r.nodes) == n {
 		return ", the active controller"
@@ -318,7 +318,8 @@ func (p *faultPlan) slow() error {
 	return nil
 }
 
-// applyRule applies a rule to the given directions for a random duration.
+// applyRule applies a network fault for a random duration. Each element of pairs is the sender and the
+// receiver of an affected link.
 func (p *faultPlan) applyRule(pairs [][2]int, rule links.Rule, what string) {
 	d := p.between(200*time.Millisecond, 4*time.Second)
 	if p.rng.IntN(2) == 0 {

@@ -28,7 +28,7 @@ const (
 	nodeStopping // SIGTERM was sent, and the exit is not yet recorded
 )
 
-// node is one process of a cluster with its directory.
+// node is one member of a cluster of real processes. It holds the member's directory and its current process.
 type node struct {
 	id     int
 	binary string
@@ -116,7 +116,7 @@ func (n *node) start() error {
 	return nil
 }
 
-func (n *node) signal(s syscall.Signal) { _ = n.proc.Signal(s) } // the process may have exited
+func (n *node) signal(s syscall.Signal) { _ = n.proc.Signal(s) } // the error is ignored because the process may have exited already
 
 // kill sends SIGKILL without waiting.
 func (n *node) kill() {
@@ -168,7 +168,8 @@ func (n *node) logTail() string {
 	return child.LastLines(text, 60)
 }
 
-// quorumLeader returns the leader and epoch in the node's quorum-state file, or -1 for both.
+// quorumLeader returns the leader ID and epoch in the node's quorum-state file. It returns -1 for both if the
+// file cannot be read.
 func (n *node) quorumLeader() (id, epoch int) {
 	var state struct{ LeaderID, LeaderEpoch int }
 	state.LeaderID = -1

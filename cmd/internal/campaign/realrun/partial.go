@@ -59,7 +59,8 @@ func measurePartial(o realFlags) error {
 	return errors.Join(failed, m.stopAll())
 }
 
-// cutOff cuts a leader's links for partialLasts, and returns the longest gap in any partition's
+// cutOff cuts the links between a partition leader and the other nodes for the duration partialLasts. If
+// bridge is set, the link to the active controller stays up. cutOff returns the longest gap in any partition's
 // acknowledgements.
 func (m *failover) cutOff(asController, bridge bool) (gap time.Duration, err error) {
 	victim, err := m.chooseVictim(asController)

@@ -45,7 +45,7 @@ func Command(args []string) error {
 	f.IntVar(&o.partial, "partial", 0, "measure this many partial network failures of each kind instead")
 	f.BoolVar(&o.verbose, "v", false, "print each step")
 	f.BoolVar(&o.secure, "secure", false, "use mutual TLS, SCRAM and ACLs, and rotate the certificates")
-	_ = f.Parse(args) // exits on an error
+	_ = f.Parse(args) // Parse exits the process on an error
 	if f.NArg() > 0 {
 		return fmt.Errorf("unexpected argument %q", f.Arg(0))
 	}

@@ -40,7 +40,8 @@ func (s *Shard) IdleChecks() []checker.Check {
 	return s.Totals.Counts.Idle(runs)
 }
 
-// CheckRow is a check with its totals.
+// CheckRow is one row of the campaign's report on checks: a check, with the counts of the operations that it
+// verified or skipped.
 type CheckRow struct {
 	checker.Check
 	checker.Share

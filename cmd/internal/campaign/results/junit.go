@@ -27,8 +27,8 @@ type junitProblem struct {
 	Text    string `xml:",chardata"`
 }
 
-// junit returns the results of s, one job's share of a campaign's seeds, as JUnit XML. One test case says
-// whether the job ran to its end, and there is one more for each [Group] of failures.
+// junit returns the results of s as JUnit XML. A Shard is the part of a campaign's seeds that one job runs.
+// The first test case reports whether the job finished, and there is one more for each [Group] of failures.
 func (s *Shard) junit() ([]byte, error) {
 	name := "campaign." + s.Plan.Name()
 	suite := junitSuite{

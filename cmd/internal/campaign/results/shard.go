@@ -67,9 +67,11 @@ type Shard struct {
 	Plan Plan `json:"plan"`
 	// Revision is the commit of the build, if it is known.
 	Revision string `json:"revision,omitempty"`
-	// Workers identifies the workers' executable, if that was compiled from the source tree.
+	// Workers identifies the executable of the worker processes that run the seeds. It is set only if the campaign
+	// compiled that executable from the source tree.
 	Workers string `json:"workers,omitempty"`
-	// All runs below Next are counted in Totals, except those in Pending.
+	// Next and Pending hold run numbers, as passed to [Plan.Run]. Totals includes every run with a number below
+	// Next, except the unfinished ones listed in Pending.
 	Next    uint64   `json:"next"`
 	Pending []uint64 `json:"pending"`
 	// Elapsed is the shard's total wall-clock run time. Starts counts how often it was started or resumed.
@@ -89,7 +91,8 @@ type Findings struct {
 type Group struct {
 	Signature string `json:"signature"`
 	Count     int    `json:"count"`
-	// Examples are the first failing runs, and Report is the report of the first.
+	// Examples lists the group's earliest failing runs, up to maxExamples. Report is the failure report of
+	// Examples[0].
 	Examples []scenarios.Replay `json:"examples"`
 	Report   string             `json:"report"`
 	Shrunk   *Shrunk            `json:"shrunk,omitempty"`
@@ -113,7 +116,8 @@ type Shrunk struct {
 	Others []scenarios.Replay `json:"others,omitempty"`
 }
 
-// AddGroup adds failures to the group with their signature, and reports whether it created the group.
+// AddGroup merges g into the existing group with the same signature. If there is none, it adds g as a new
+// group and returns true.
 func (f *Findings) AddGroup(g Group) bool {
 	i := slices.IndexFunc(f.Groups, func(old *Group) bool { return old.Signature == g.Signature })
 	if i < 0 {
@@ -156,7 +160,8 @@ type ScenarioTotal struct {
 	CPU      time.Duration `json:"cpu_ns"`
 }
 
-// FaultTotal counts one kind of fault.
+// FaultTotal holds the totals for one kind of fault: in how many runs it was enabled and had an effect, and
+// how many times it fired and had an effect.
 type FaultTotal struct {
 	EnabledRuns   int   `json:"enabled_runs"`
 	EffectiveRuns int   `json:"effective_runs"`

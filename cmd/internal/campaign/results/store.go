@@ -74,7 +74,7 @@ func (s *Store) Save(shard *Shard) error {
 	return errors.Join(replaceFile(s.base+".json", []byte(state)), replaceFile(s.base+".xml", junit))
 }
 
-// JSON formats a value for a file.
+// JSON returns v as indented JSON with a final newline.
 func JSON(v any) (string, error) {
 	b, err := json.MarshalIndent(v, "", "  ")
 	return string(b) + "\n", err

@@ -35,12 +35,13 @@ type lane struct {
 	Name                  string
 	Y, Height             int
 	States, Terms, Marks  []mark
-	LogEnd, HighWatermark string // SVG paths
+	LogEnd, HighWatermark string // the SVG path data of the curves of these two offsets
 	Final                 *timeline.Replica
 	labelEnd              int
 }
 
-// mark is a point or a period. Label is drawn, and Text is its tooltip.
+// mark is a moment or a period of time that is drawn on the chart. Label is its visible text, and Text is its
+// tooltip.
 type mark struct {
 	X, Y, Width        int
 	Class, Label, Text string

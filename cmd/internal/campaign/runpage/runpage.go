@@ -17,7 +17,7 @@ import (
 //go:embed page.html
 var source string
 
-// Page is a run to draw.
+// Page holds the data of the simulated run that [Page.Write] renders.
 type Page struct {
 	Title string
 	// Report is the run's report as text.
@@ -26,7 +26,7 @@ type Page struct {
 	Zoom Zoom
 }
 
-// Write writes the page.
+// Write renders the page as HTML to w.
 func (p Page) Write(w io.Writer) error {
 	t, err := template.New("page").Parse(source)
 	if err != nil {
@@ -62,8 +62,9 @@ func span(entries []timeline.Entry) (from, to time.Duration) {
 	return entries[0].At, entries[len(entries)-1].At
 }
 
-// partitions returns the names of the run's partitions. The first is the one that the violation concerns, or
-// else the busiest; the others are sorted. For a run without partitions it returns one empty name.
+// partitions returns the names of the run's partitions. The partition in which an invariant was violated comes
+// first; if there is none, the partition with the most replica changes does. The others are sorted. For a run
+// without partitions it returns one empty name.
 func (p Page) partitions() []string {
 	changes := make(map[string]int)
 	for _, n := range p.Nodes {

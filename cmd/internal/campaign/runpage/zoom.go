@@ -13,7 +13,7 @@ import (
 const DefaultZoom = 2 * time.Second
 
 const (
-	// The close-up's second chart covers 1/magnification of the period of its first.
+	// The close-up has two charts. The second zooms in on the end of the first by this factor.
 	magnification = 20
 	maxEntries    = 100
 )

@@ -50,19 +50,19 @@ const (
 	Unconfirmed   Verdict = "it did not repeat, and the patch does not name it"
 )
 
-// Counts reports whether the mutant is caught.
+// Counts reports whether a failure with this verdict counts as catching the mutant.
 func (v Verdict) Counts() bool { return v == Named || v == Repeats || v == SecondSeed || v == Scripted }
 
 // Judge decides which failures were caused by one particular mutant.
 type Judge struct {
-	// Execute executes a run, with the patch if the run names the mutant.
+	// Execute performs one simulation run. The patch is active only if the Replay's Mutant field names it.
 	Execute func(scenarios.Replay) (Result, error)
 	// Expect lists the invariants that the patch file says its bug will violate.
 	Expect []string
 
 	// unconfirmed maps each failure that was seen only once to the run that had it.
 	unconfirmed map[string]scenarios.Replay
-	// known has the signatures of failures without the patch.
+	// known holds the Result.Signature of each failure that was seen in an unpatched run.
 	known map[string]bool
 }
 

@@ -56,7 +56,9 @@ func TestASecondSeedConfirmsButABranchOfTheFirstDoesNot(t *testing.T) {
 	}
 }
 
-// decide judges the failures of seeds 1 and 2 in turn.
+// decide has one Judge decide a failure of seed 1, then of seed 2, and so on, one seed for each verdict in
+// want. It checks that the Judge returns those verdicts, and that none of them counts as catching the mutant.
+// first returns a seed's original failing result, and execute stands in for the Judge's reruns.
 func decide(t *testing.T, execute func(scenarios.Replay) Result, first func(seed uint64) Result, want ...Verdict) {
 	t.Helper()
 	j := &Judge{Expect: []string{"I4"}, Execute: func(run scenarios.Replay) (Result, error) { return execute(run), nil }}

@@ -18,7 +18,7 @@ import (
 
 // Run is a failing run.
 type Run struct {
-	// Replay.Reduction is nil for the original, unreduced run.
+	// Replay reproduces the run. Its field Reduction is nil for the original, unreduced run.
 	Replay scenarios.Replay
 	Parts  []scenarios.Usage
 	// Activity maps each fault's name to the numbers of the time windows in which it acted, with one entry per
@@ -30,7 +30,7 @@ type Run struct {
 	Aborted bool
 }
 
-// Size measures a run.
+// Size counts the faults, clients and operations of a run. The search tries to minimize it.
 type Size struct {
 	Faults  int `json:"faults"`
 	Clients int `json:"clients"`
@@ -41,7 +41,8 @@ func (s Size) String() string {
 	return fmt.Sprintf("faults=%d clients=%d operations=%d", s.Faults, s.Clients, s.Ops)
 }
 
-// compare orders sizes by faults first.
+// compare orders sizes by the number of faults, and then by clients plus operations, where a client counts as
+// two operations.
 func (s Size) compare(o Size) int {
 	return cmp.Or(cmp.Compare(s.Faults, o.Faults), cmp.Compare(2*s.Clients+s.Ops, 2*o.Clients+o.Ops))
 }
@@ -94,8 +95,8 @@ func Minimize(failing Run, try func(scenarios.Replay) (Run, bool), exhausted fun
 }
 
 type search struct {
-	// Of the failing runs found so far, "current" has the fewest parts and the tightest limits, and "best" has the
-	// smallest Size. They can differ because Size also depends on timing.
+	// current is the latest candidate that failed, from which the search continues. best is the failing run with
+	// the smallest Size. They can differ because removing a part changes the timing, which may increase Size.
 	current, best Run
 	run           func(scenarios.Replay) (Run, bool)
 	exhausted     func() bool
@@ -103,17 +104,17 @@ type search struct {
 	// passed holds the candidates that did not fail.
 	passed map[string]bool
 
-	// evidence estimates how likely the failure is to need each unit (a removable piece of the run). The value is
-	// a factor on the odds, and grows each time that a candidate without the unit passes.
+	// evidence holds, for each unit (a removable piece of the run), a factor that multiplies the estimated odds
+	// that the failure needs the unit. The factor grows each time that a candidate without the unit passes.
 	evidence map[unitID]float64
 	// expected is how many candidates would have reproduced the failure if timing did not matter. failed is how
 	// many did.
 	expected, failed float64
 }
 
-// try applies a change to the current reduction, runs the result, and keeps the change if the run still fails.
-// If the same candidate has passed before, it runs with another task schedule, and sometimes the clients make
-// other random choices.
+// try runs a candidate and reports whether it fails. The candidate is s.current, with its list of parts and
+// limits edited by the callback. A failing candidate becomes s.current. If the same candidate has passed
+// before, it runs with another task schedule, and sometimes the clients make other random choices.
 func (s *search) try(change func(*scenarios.Reduction)) bool {
 	if s.exhausted() {
 		return false
@@ -127,7 +128,7 @@ func (s *search) try(change func(*scenarios.Reduction)) bool {
 			c.Reduction.Variant = 1 + s.rng.IntN(1000)
 		}
 	}
-	// If the violation occurred during the fault phase, skip the later phases.
+	// If the violation occurred during the safety phase, in which faults are injected, skip the later phases.
 	c.Reduction.SafetyOnly = s.current.Aborted
 	r, fails := s.run(c)
 	if c.Reduction.SafetyOnly = false; !fails {
@@ -141,7 +142,7 @@ func (s *search) try(change func(*scenarios.Reduction)) bool {
 	return true
 }
 
-// reduction returns a new reduction that repeats the run.
+// reduction returns a new scenarios.Reduction that keeps all of r's parts, and so repeats r.
 func (r Run) reduction() *scenarios.Reduction {
 	c := &scenarios.Reduction{Length: r.Length, Windows: make(map[string][]int)}
 	if r.Aborted {
@@ -208,7 +209,8 @@ func (s *search) compress(factor int) {
 	})
 }
 
-// narrow tries to keep only the first or only the last actions of a part, and reports success.
+// narrow tries candidates that keep only the first or only the last actions of the named part. It reports
+// whether one of them still fails.
 func (s *search) narrow(name string) bool {
 	i := slices.IndexFunc(s.current.Parts, func(p scenarios.Usage) bool { return p.Name == name })
 	if i < 0 {

@@ -11,9 +11,9 @@ import (
 	"seedlog/scenarios"
 )
 
-// simulate is a fake simulator. Its run fails only if the faults kill#7 and kill#31 happen, a packet is lost
-// in time window 77, and client3 takes a step at second 63. In the unreduced run, clients take one step a
-// second until then, and a packet is lost in each of 200 windows.
+// simulate is a fake simulator. Its run fails only if all of these happen: the fault kill#7, the fault
+// kill#31, a packet loss in time window 77, and a step of client3 at second 63. In the unreduced run, each
+// client takes one step a second up to second 63, and a packet is lost in each of 200 windows.
 func simulate(run scenarios.Replay) (Run, bool) {
 	c := run.Reduction
 	r, causes := Run{Length: c.Length, Activity: make(map[string][]int)}, 0

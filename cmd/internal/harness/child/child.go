@@ -32,7 +32,7 @@ func Start(cmd *exec.Cmd, o Options) (*Process, error) {
 		if err != nil {
 			return nil, err
 		}
-		defer log.Close() // the process has its own descriptor
+		defer log.Close() // safe to close, because the child process gets its own copy of the descriptor
 		cmd.Stdout, cmd.Stderr = log, log
 	}
 	if o.Start == nil {
@@ -72,7 +72,7 @@ func (p *Process) ExitCode() int {
 
 // Kill sends SIGKILL and waits for the process to exit.
 func (p *Process) Kill() {
-	_ = p.Signal(syscall.SIGKILL) // the process may have exited
+	_ = p.Signal(syscall.SIGKILL) // the error is ignored because the process may have exited already
 	<-p.exited
 }
 
@@ -89,7 +89,7 @@ func (p *Process) WaitOrKill(timeout time.Duration) (killed bool) {
 
 // Terminate sends SIGTERM, and SIGKILL after the timeout. It returns the result of Wait.
 func (p *Process) Terminate(timeout time.Duration) error {
-	_ = p.Signal(syscall.SIGTERM) // the process may have exited
+	_ = p.Signal(syscall.SIGTERM) // the error is ignored because the process may have exited already
 	p.WaitOrKill(timeout)
 	return p.Wait()
 }

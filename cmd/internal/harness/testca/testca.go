@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// Authority issues certificates. Its methods panic on a name that no certificate can hold.
+// Authority issues certificates. Its methods panic if they are given a name that cannot be encoded in a
+// certificate.
 type Authority struct {
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey

@@ -48,7 +48,7 @@ type Audit struct {
 	sent         recentRecords
 	resent       map[recordHash]*resentRecord
 	decompressor record.Decompressor
-	readers      map[replica.Key]map[string]*reader // by client ID
+	readers      map[replica.Key]map[string]*reader // by partition, and then by client ID
 	groups       map[string]*group
 	skipped      map[skipKey]*spans
 	transactions map[string]*transaction

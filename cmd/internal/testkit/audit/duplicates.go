@@ -19,7 +19,8 @@ import (
 )
 
 const (
-	// generationRecords is the capacity of each of the two maps in recentRecords.
+	// generationRecords is how many records each of the two maps in recentRecords can hold. A record takes two map
+	// entries: one for its hash with the timestamp, and one for its hash without.
 	generationRecords = 65536
 	// inflatedMaxBytes is how much of a compressed batch is read.
 	inflatedMaxBytes = 64 << 20
@@ -27,7 +28,7 @@ const (
 
 type recordHash uint64
 
-// sentRecord is the history of all equal records of a partition.
+// sentRecord tracks the attempts to produce a record. Equal records of a partition share one sentRecord.
 type sentRecord struct {
 	conn             uint64 // the connection of the last attempt
 	from             int64  // the lowest offset at which the record can be stored

@@ -16,7 +16,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// ackKey groups acknowledged records.
+// ackKey is the key under which the Audit collects the offsets of acknowledged records. The field `epoch` is
+// the leader epoch in which they were acknowledged.
 type ackKey struct {
 	partition replica.Key
 	client    string

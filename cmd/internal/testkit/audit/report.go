@@ -90,7 +90,7 @@ type subject struct {
 	detail, remedy string
 }
 
-// tally counts records and holds the position of the first.
+// tally counts the records that one finding covers, and holds the partition and offset of the first of them.
 type tally struct {
 	records   int64
 	partition int32

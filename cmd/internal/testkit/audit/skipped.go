@@ -97,7 +97,7 @@ func (a *Audit) offsetsFetched(client string, req *kmsg.OffsetFetchRequest, resp
 			a.setOffset(g, key, offset)
 		}
 	}
-	for _, topic := range resp.Topics { // up to version 7
+	for _, topic := range resp.Topics { // responses up to version 7 use Topics, and later ones use Groups
 		for _, p := range topic.Partitions {
 			note(req.Group, replica.Key{Topic: a.topicID(topic.Topic, [16]byte{}), Partition: p.Partition}, p.Offset, p.ErrorCode|resp.ErrorCode)
 		}
@@ -222,7 +222,7 @@ func previousOffset(g *group, key replica.Key, readers []*reader, offset int64, 
 		}
 	}
 	if start < 0 && known == nil && byMember {
-		return offset // the member has run since before the audit began
+		return offset // assume no skip: the member started before the audit, so its position is unknown
 	}
 	return max(start, 0)
 }

@@ -10,7 +10,7 @@ type span struct{ from, to int64 }
 
 func (s span) size() int64 { return max(s.from, s.to) - s.from }
 
-// spans is a set of offsets. Its spans are in order and do not touch.
+// spans is a set of offsets. Its spans are sorted, and neither overlap nor adjoin.
 type spans []span
 
 // firstEndingAt is the index of the first span that ends at or after the offset.

@@ -17,8 +17,9 @@ type transaction struct {
 	ends   int       // counts the attempts to end a transaction
 }
 
-// mayOpen returns a function that marks the transaction as open when a write is accepted. The function does
-// nothing if the producer has tried to end the transaction meanwhile.
+// mayOpen is called for a request that writes in a transaction. It returns a function to call if the broker
+// accepts the write. That function marks the transaction as open, unless the producer has tried to end it
+// since the request.
 func (a *Audit) mayOpen(client string, id *string) (accepted func()) {
 	var txn *transaction
 	if id != nil {
@@ -35,7 +36,9 @@ func (a *Audit) mayOpen(client string, id *string) (accepted func()) {
 	}
 }
 
-// end marks a transaction as ended. The returned function undoes that if the error code requires a retry.
+// end is called for a request that ends a transaction, and marks the transaction as ended. Call the returned
+// function with the response's error code. If that error is retriable, the function marks the transaction as
+// open again.
 func (a *Audit) end(id *string) (responded func(code int16)) {
 	if id == nil || a.transactions[*id] == nil {
 		return func(int16) {}

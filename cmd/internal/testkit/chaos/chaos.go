@@ -38,7 +38,7 @@ type Runner struct {
 
 	// Only the injecting goroutine uses these fields.
 	drops   map[kmsg.Key]*intercept.Rule
-	skipped map[Kind]string // the reason that was printed last
+	skipped map[Kind]string // for each kind of fault, the last printed reason for skipping it; the same reason is not printed twice in a row
 
 	printing sync.Mutex
 	out      io.Writer
@@ -153,7 +153,7 @@ func (r *Runner) noteSkipped(ctx context.Context, k Kind, reason skipError) {
 	}
 }
 
-// announce prints a fault.
+// announce counts a fault, and prints its description.
 func (r *Runner) announce(format string, args ...any) {
 	r.faults.Add(1)
 	r.printf(format, args...)

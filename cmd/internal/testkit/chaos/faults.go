@@ -72,7 +72,8 @@ type movable struct {
 	followers []int32
 }
 
-// movables lists the partitions of the coordinators' topics, or those of all other topics.
+// movables lists the partitions that have an in-sync follower. It considers only the coordinators' internal
+// topics if `coordinators` is true, and only the other topics otherwise.
 func (r *Runner) movables(coordinators bool) (all []movable) {
 	for topic := range r.cluster.Image().Topics() {
 		if coordinators != slices.Contains([]string{coord.Topic, coord.TxnTopic, shareStateTopic}, topic.Name) {

@@ -66,7 +66,7 @@ func (k Kind) nodesMin() int {
 	return 1
 }
 
-// kinds splits the chosen kinds into those that a cluster tolerates and the others.
+// kinds splits the chosen kinds into those for which the cluster has enough nodes, and the rest.
 func (c Config) kinds(nodes int) (used, omitted []Kind) {
 	for _, k := range Kinds() {
 		switch {
@@ -86,7 +86,8 @@ type step struct {
 	pause time.Duration // before the fault
 	// Two random numbers that choose among the possible targets, such as a partition and its new leader.
 	first, second uint32
-	// short and long are the durations of the fault's phases.
+	// short and long are random durations. A kill isolates the node for step.short, and keeps it down for
+	// step.long. Throttling delays each request by step.short, and lasts for step.long.
 	short, long time.Duration
 }
 

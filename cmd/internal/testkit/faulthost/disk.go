@@ -9,7 +9,8 @@ import (
 
 var errDiskOfDead = fmt.Errorf("%w: the node was killed", disk.ErrIO)
 
-// change runs a call that changes the disk, unless the process is dead. Reads need no guard.
+// change runs a call that modifies the disk, unless the process has been killed. Reads need no such check,
+// because they cannot affect a later process.
 func (p *Process) change(call func() error) error {
 	if !p.proceed() {
 		return errDiskOfDead

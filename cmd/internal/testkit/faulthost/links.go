@@ -13,7 +13,7 @@ type Links struct {
 	healed   chan struct{} // closed and replaced by Heal
 }
 
-// NewLinks returns intact links between the nodes that have these addresses.
+// NewLinks returns Links in which no node is isolated. nodeAt maps each address to the ID of its node.
 func NewLinks(nodeAt map[string]int) *Links {
 	return &Links{nodeAt: nodeAt, isolated: map[int]bool{}, healed: make(chan struct{})}
 }

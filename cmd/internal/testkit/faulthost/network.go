@@ -106,7 +106,7 @@ func (l *listener) Accept(t *task.T) (net.Conn, error) {
 type accepted struct {
 	*guardedConn
 	client ClientConn
-	chosen net.Conn // guardedConn or client; set before the first response
+	chosen net.Conn // the connection to use: guardedConn for a node, client for an application; nil until the first byte arrives
 }
 
 func (c *accepted) Read(t *task.T, b []byte, until clock.Instant) (int, error) {
@@ -155,7 +155,8 @@ func (c *guardedConn) Write(t *task.T, parts []net.Part, until clock.Instant) er
 	return c.Conn.Write(t, parts, until)
 }
 
-// abandon fails a write that has not begun.
+// abandon gives up a write before any of it is sent. It releases the write's file ranges, closes the
+// connection and returns err.
 func (c *guardedConn) abandon(parts []net.Part, err error) error {
 	for _, part := range parts {
 		if part.File != nil {
@@ -171,7 +172,8 @@ func (c *guardedConn) Close() {
 	c.Conn.Close()
 }
 
-// dialled is a connection to another node. Isolation is enforced at this end, in both directions.
+// dialled is an outgoing connection to another node. While the link between the two nodes is cut, this end
+// holds back the traffic in both directions.
 type dialled struct {
 	*guardedConn
 	n       *network

@@ -21,7 +21,7 @@ import (
 // Process stands in for a node's operating system process, from one start until it stops or is killed.
 type Process struct {
 	rt     task.Runtime
-	paused atomic.Pointer[chan struct{}] // closed by Resume
+	paused atomic.Pointer[chan struct{}] // nil unless paused; tasks block on the channel until Resume closes it
 	diedAt atomic.Pointer[clock.Instant]
 	died   chan struct{}
 

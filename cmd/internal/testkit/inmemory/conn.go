@@ -119,7 +119,8 @@ func (n nodeConn) writeRange(t *task.T, r *disk.Range) error {
 	return nil
 }
 
-// contractError converts an error to one of package seedlog/net.
+// contractError converts an error of the in-memory connection to the error that the Conn interface of package
+// seedlog/net specifies.
 func (n nodeConn) contractError(op string, err error) error {
 	switch err {
 	case nil, io.EOF:

@@ -33,7 +33,8 @@ func TestNetworkConforms(t *testing.T) {
 	}
 }
 
-// Clients interrupt a read by moving its deadline.
+// Kafka clients interrupt a blocked read by changing the connection's deadline, so the in-memory network must
+// support that.
 func TestANewDeadlineAppliesToAReadThatWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := inmemory.NewNetwork(time.Millisecond)

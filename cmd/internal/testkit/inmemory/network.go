@@ -90,7 +90,8 @@ func asSyscallError(call string, err error) error {
 	return err
 }
 
-// connect returns nil if the address has no listener.
+// connect opens a connection to the given address, and returns the dialer's end. It returns nil if the address
+// has no listener.
 func (n *Network) connect(to address) *conn {
 	time.Sleep(n.latency)
 	n.mu.Lock()

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// windowBytes is how much unread data makes a writer wait.
+// windowBytes is the number of unread bytes in a pipe at which a write blocks.
 const windowBytes = 1 << 20
 
 // pipe is one direction of a connection.
@@ -20,7 +20,7 @@ type pipe struct {
 	mu      sync.Mutex
 	changed sync.Cond
 	buf     bytes.Buffer
-	arrival time.Time // when buf may be read
+	arrival time.Time // the earliest time at which buf may be read, which simulates the latency
 	reader  pipeEnd
 	writer  pipeEnd
 }
@@ -28,7 +28,7 @@ type pipe struct {
 type pipeEnd struct {
 	closed   bool
 	deadline time.Time
-	alarm    *time.Timer // broadcasts at alarmAt
+	alarm    *time.Timer // wakes the waiters on pipe.changed at alarmAt
 	alarmAt  time.Time
 }
 
@@ -68,7 +68,7 @@ func (p *pipe) read(b []byte, late bool) (int, error) {
 	}
 }
 
-// write adds all of b at once, so that concurrent writes do not mix.
+// write appends all of b to the buffer in one step, so that the bytes of concurrent writes do not interleave.
 func (p *pipe) write(b []byte) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -102,8 +102,8 @@ func (p *pipe) arriveAfterLatency(now time.Time) {
 	p.wakeAt(&p.reader, p.arrival)
 }
 
-// wakeAt arranges for the pipe's waiters to be woken no later than the given time. It does nothing for the
-// zero time.
+// wakeAt sets e.alarm so that the goroutines waiting on p.changed wake no later than the given time. It does
+// nothing if that time is zero.
 func (p *pipe) wakeAt(e *pipeEnd, at time.Time) {
 	if at.IsZero() || !e.alarmAt.IsZero() && !at.Before(e.alarmAt) {
 		return

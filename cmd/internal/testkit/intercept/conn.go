@@ -40,7 +40,7 @@ type Conn struct {
 
 // delivery is a response together with when and whether to send it.
 type delivery struct {
-	request *Request // nil if it is unknown
+	request *Request // the request that this response answers, or nil if no pending request matches
 	frame   []byte
 	due     clock.Instant
 	drop    bool
@@ -104,7 +104,8 @@ func (c *Conn) Write(t *task.T, parts []net.Part, until clock.Instant) error {
 	return err
 }
 
-// gather copies the parts to c.out and releases their ranges.
+// gather appends the bytes of all parts to c.out. For a part that is a file range, it reads the range and then
+// releases it.
 func (c *Conn) gather(t *task.T, parts []net.Part) (err error) {
 	for _, part := range parts {
 		r := part.File
@@ -122,7 +123,8 @@ func (c *Conn) gather(t *task.T, parts []net.Part) (err error) {
 	return err
 }
 
-// decide shows a response to the observer and applies the rules.
+// decide passes a response to its request's Responded callback, and applies the Interceptor's rules to
+// determine when and whether the response is sent.
 func (c *Conn) decide(now clock.Instant, frame []byte) delivery {
 	d := delivery{request: c.takeRequest(frame), frame: frame, due: max(now, c.mutedUntil)}
 	if d.request == nil {

@@ -57,7 +57,8 @@ func fieldIs(s reflect.Value, name string, want any) bool {
 	return f.IsValid() && f.Type() == reflect.TypeOf(want) && f.Interface() == want
 }
 
-// setErrorCode sets the outermost error codes that the response's version has. It returns false if there are none.
+// setErrorCode sets the error code fields at one nesting level of resp: the outermost level at which the
+// response's version encodes any. It returns false if that version has no such field.
 func setErrorCode(resp kmsg.Response, code int16) bool {
 	all := levels(resp)
 	switch kmsg.Key(resp.Key()) {

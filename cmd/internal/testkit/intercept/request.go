@@ -15,7 +15,7 @@ import (
 // Request is a request that a broker has received.
 type Request struct {
 	Node     int
-	Conn     uint64 // unique in the cluster
+	Conn     uint64 // identifies the client's connection; unique across all nodes of the cluster
 	ClientID string
 	Body     kmsg.Request
 
@@ -37,7 +37,7 @@ func (r *Request) finish(delivered bool) {
 	}
 }
 
-// expectsResponse is false for a Produce with acks=0.
+// expectsResponse reports whether the broker responds to r, which it does unless r is a Produce with acks=0.
 func (r *Request) expectsResponse() bool {
 	produce, ok := r.Body.(*kmsg.ProduceRequest)
 	return !ok || produce.Acks != 0
@@ -72,7 +72,7 @@ type response struct {
 	decoded     kmsg.Response
 }
 
-// body returns nil if the frame does not decode.
+// body returns the decoded response, or nil if the frame cannot be decoded.
 func (r *response) body() kmsg.Response {
 	if r.decoded != nil {
 		return r.decoded
@@ -88,7 +88,7 @@ func (r *response) body() kmsg.Response {
 	return r.decoded
 }
 
-// encode makes a new frame from the changed body.
+// encode rebuilds r.frame from r.decoded, after the caller has changed r.decoded.
 func (r *response) encode() {
 	r.frame = r.decoded.AppendTo(r.frame[:r.headerBytes:r.headerBytes])
 	binary.BigEndian.PutUint32(r.frame, uint32(len(r.frame)-sizeBytes))

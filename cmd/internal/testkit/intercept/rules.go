@@ -14,7 +14,8 @@ import (
 	"seedlog/net"
 )
 
-// Interceptor holds the observer and the rules of a cluster.
+// Interceptor shows a cluster's requests to an observer, and drops, delays or changes their responses
+// according to rules.
 type Interceptor struct {
 	observe func(*Request) Watch
 	topicID func(name string) [16]byte
@@ -24,7 +25,8 @@ type Interceptor struct {
 	rules []*Rule
 }
 
-// New returns an Interceptor without rules. topicID returns zero for an unknown topic.
+// New returns an Interceptor without rules. observe is called for each request, and returns the callbacks for
+// its response. topicID must return zero for an unknown topic.
 func New(observe func(*Request) Watch, topicID func(name string) [16]byte) *Interceptor {
 	return &Interceptor{observe: observe, topicID: topicID}
 }
@@ -34,7 +36,7 @@ func (i *Interceptor) Wrap(node int, c net.Conn) *Conn {
 	return &Conn{Conn: c, owner: i, node: node, id: i.conns.Add(1)}
 }
 
-// Action is what happens to a response. One field is set.
+// Action describes what a Rule does to a response. Only one of its fields may be set.
 type Action struct {
 	// Drop closes the connection instead of sending the response.
 	Drop      bool
@@ -148,7 +150,7 @@ func rewrite(resp *response, a Action) bool {
 
 // ParseAPI returns the API key for a Kafka request name, such as "Produce".
 func ParseAPI(name string) (kmsg.Key, error) {
-	if name == "AlterPartitionReassignments" { // kmsg has another name
+	if name == "AlterPartitionReassignments" { // kmsg's name for this API differs from Kafka's, so the loop would not find it
 		return kmsg.AlterPartitionAssignments, nil
 	}
 	for key := range kmsg.Key(kmsg.MaxKey + 1) {
@@ -164,7 +166,7 @@ const errorCodeMax = 512
 
 // ParseErrorCode returns the code for a Kafka error name, such as "REQUEST_TIMED_OUT".
 func ParseErrorCode(name string) (int16, error) {
-	if name == "NOT_LEADER_OR_FOLLOWER" { // kerr has its former name
+	if name == "NOT_LEADER_OR_FOLLOWER" { // kerr still uses this error's former name, so the loop would not find it
 		return kerr.NotLeaderForPartition.Code, nil
 	}
 	for code := int16(-1); code < errorCodeMax; code++ {

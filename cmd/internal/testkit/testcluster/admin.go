@@ -20,7 +20,8 @@ import (
 
 const requestTimeout = 5 * time.Second
 
-// errNeedsPlaintext is not retried, unlike connection errors.
+// errNeedsPlaintext means that a node has no PLAINTEXT listener for administrative requests. Unlike a
+// connection error, it is permanent, so the request is not retried.
 var errNeedsPlaintext = errors.New("moves and rebalances need a PLAINTEXT listener for clients")
 
 // CheckAdmin returns an error if the first node has no plaintext listener, which this package needs for its

@@ -31,7 +31,7 @@ import (
 type Spec struct {
 	// Nodes have the IDs 1, 2 and so on.
 	Nodes []NodeSpec
-	// Network is nil for TCP.
+	// Network connects the nodes and their clients. If it is nil, they use real TCP.
 	Network Network
 	// NoFaults runs the nodes as production does, without the wrappers that inject faults and audit client
 	// traffic.
@@ -42,7 +42,7 @@ type Spec struct {
 type NodeSpec struct {
 	Config *config.Config
 	Log    *slog.Logger
-	// Disk is nil for the real file system.
+	// Disk holds the node's files. If it is nil, the node uses the real file system.
 	Disk Disk
 }
 
@@ -98,7 +98,8 @@ func New(spec Spec) *Cluster {
 	return c
 }
 
-// CheckFaults returns why faults cannot be injected, or nil.
+// CheckFaults returns nil if faults can be injected into this cluster, and otherwise an error that says why
+// not.
 func (c *Cluster) CheckFaults() error { return c.noFaults }
 
 // Nodes returns all nodes in the order of their IDs.
@@ -180,7 +181,7 @@ func (c *Cluster) Heal() { c.links.Heal() }
 // in progress finish or ctx ends. An open transaction is reported only if it began no later than
 // transactionsBegunBy.
 func (c *Cluster) Report(ctx context.Context, transactionsBegunBy time.Time) (findings []audit.Finding, unchecked []string) {
-	_ = poll(ctx, func() (bool, error) { return !c.failingOver(), nil }) // after a timeout, the report lists leaderless partitions as unchecked
+	_ = poll(ctx, func() (bool, error) { return !c.failingOver(), nil }) // a timeout can be ignored, because the report then lists the leaderless partitions as unchecked
 	return c.audit.Report(transactionsBegunBy)
 }
 

@@ -12,7 +12,8 @@ import (
 	"seedlog/node/quorum"
 )
 
-// InMemoryAddresses returns each node's addresses for clients and for the quorum on an in-memory network.
+// InMemoryAddresses returns the address of each node's broker listener and controller listener on an in-memory
+// network.
 func InMemoryAddresses(nodes int) (brokers, controllers []string) {
 	for id := 1; id <= nodes; id++ {
 		// A client that bypasses Dial must not reach a real broker. Names in .invalid never resolve.

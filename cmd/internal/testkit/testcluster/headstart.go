@@ -16,7 +16,7 @@ const quorumTask = "quorum"
 // start is used up. The configured timeouts stay the same, so later failovers take as long as in production.
 type headStartRuntime struct {
 	task.Runtime
-	ahead atomic.Int64  // nanoseconds
+	ahead atomic.Int64  // how far the clock has been moved ahead, in nanoseconds
 	left  time.Duration // the remaining head start; only the quorum's task uses it
 }
 

@@ -20,7 +20,7 @@ const retryTimeout = time.Minute
 // retriableError marks an error as temporary.
 type retriableError struct{ error }
 
-// retry repeats step while it returns a retriableError.
+// retry calls step until step returns anything other than a retriableError, or until retryTimeout has passed.
 func retry(ctx context.Context, step func() error) (last error) {
 	ctx, cancel := context.WithTimeout(ctx, retryTimeout)
 	defer cancel()
@@ -159,7 +159,7 @@ func (n *Node) elect(ctx context.Context, p Partition) error {
 // CoordinatorType is the key type of FindCoordinator.
 type CoordinatorType int8
 
-// The coordinators that can be moved.
+// These are the types of coordinator that a test can move to another node.
 const (
 	GroupCoordinator CoordinatorType = iota
 	TxnCoordinator

@@ -133,7 +133,7 @@ func (n *Node) host(rt *live.Runtime, headStart bool) (node.Host, *faulthost.Pro
 	return host, process
 }
 
-// run returns when the node and all tasks that it started in t's group have ended.
+// run runs the node in a subgroup of t's group. It returns when the node and all its tasks have ended.
 func (r *incarnation) run(t *task.T) {
 	g := t.Group().Sub("node")
 	g.Go("ready", func(t *task.T) {
@@ -185,7 +185,7 @@ func (n *Node) Kill() error {
 	if err != nil {
 		return err
 	}
-	n.cluster.Image() // caches the metadata, because this may be the last running node
+	n.cluster.Image() // make the cluster cache the metadata now, because there may be no running node to ask afterwards
 	p.Kill()
 	return n.Stop()
 }

@@ -126,8 +126,8 @@ func (c *Cluster) CheckWhole() error {
 
 func reassigning(p *meta.Partition) bool { return len(p.AddingReplicas)+len(p.RemovingReplicas) > 0 }
 
-// CheckDispensable returns nil if the cluster, when otherwise healthy, would still accept all writes with n
-// down.
+// CheckDispensable returns nil if the cluster could still accept all writes while node n is down, provided
+// that the other nodes are healthy.
 func (c *Cluster) CheckDispensable(n *Node) error {
 	if len(c.nodes) < 3 {
 		return fmt.Errorf("a quorum of %d needs every node", len(c.nodes))

@@ -11,7 +11,8 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
-// filter selects ACLs. A filter without nil or ANY fields also describes an ACL to create.
+// filter selects ACLs. The same type also describes an ACL to create, in which case none of its fields may be
+// nil or ANY.
 type filter = kmsg.DeleteACLsRequestFilter
 
 // selection holds the flags that describe ACLs. They are those of kafka-acls.

@@ -44,7 +44,7 @@ func (r *limitsRun) allocsOf(c *rig.Conn, size int) error {
 	}
 	frame := c.ProduceFrame(topic, -1, batch)
 	n := max(50, min(2000, (16<<20)/len(batch)))
-	if err := c.OneByOne(topic, frame, n); err != nil { // warms up
+	if err := c.OneByOne(topic, frame, n); err != nil { // a warm-up run, which is not measured
 		return err
 	}
 	produce, err := mallocsOf(n, func() error { return c.OneByOne(topic, frame, n) })
@@ -62,8 +62,8 @@ func (r *limitsRun) allocsOf(c *rig.Conn, size int) error {
 	return c.DeleteTopic(topic)
 }
 
-// mallocsOf returns fn's allocations divided by n. It takes the median of three runs, because the node's
-// periodic tasks also allocate.
+// mallocsOf returns the allocations per request, given that one call of fn sends n requests. It takes the
+// median of three calls, because the node's periodic tasks also allocate.
 func mallocsOf(n int, fn func() error) (float64, error) {
 	var runs series
 	for range 3 {

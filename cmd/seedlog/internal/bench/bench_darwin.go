@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// These benchmarks rely on epoll, /proc, /dev/shm or posix_fadvise.
+// These benchmarks are only stubs on macOS, because they need Linux's epoll, /proc, /dev/shm or posix_fadvise.
 
 func benchLimitsCommand() *cobra.Command  { return linuxOnly("limits") }
 func benchClusterCommand() *cobra.Command { return linuxOnly("cluster") }

@@ -150,7 +150,7 @@ func (r *clusterBench) follower() error {
 		return err
 	}
 	var with, without series
-	load.rate(r.window) // warm-up
+	load.rate(r.window) // let the producers warm up, and discard this measurement
 	before := load.rate(r.window)
 	for range r.rounds {
 		if err := r.nodes[victim-1].Signal(syscall.SIGSTOP); err != nil {

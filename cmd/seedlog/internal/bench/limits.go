@@ -62,7 +62,7 @@ type limitsRun struct {
 type limitsRow struct {
 	name        string
 	request     int
-	raw, broker series // MB/s
+	raw, broker series // the throughput of each round, in MB/s
 	cpu         series // broker's processor seconds per GB
 }
 
@@ -149,7 +149,8 @@ func (r *limitsRun) compareProduce(b *rig.Broker, c *rig.Conn, frame int, share 
 	return nil
 }
 
-// loop returns the configuration for one measurement of the same I/O without a broker (see package limits).
+// loop returns the configuration for one round of a raw loop, which does the broker's I/O without a broker
+// (see package limits). The round moves `frames` frames of `frame` bytes each.
 func (r *limitsRun) loop(dir string, frame, frames int) limits.Config {
 	return limits.Config{Dir: dir, Frame: frame, Bytes: int64(frame) * int64(frames), InFlight: inFlight, Rounds: 1}
 }

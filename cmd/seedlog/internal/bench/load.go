@@ -161,7 +161,7 @@ func (f *benchConsumeFlags) bench(c *cobra.Command, topic string) error {
 	return load.report(c.OutOrStdout(), asJSON)
 }
 
-// bar lists the progress bar methods that the type load uses.
+// bar is the part of a progress bar's interface that [load] uses.
 type bar interface {
 	Add64(int64) error
 	Finish() error

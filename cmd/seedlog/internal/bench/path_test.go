@@ -39,7 +39,8 @@ func benchPath(b *testing.B, run func(b *testing.B, c *rig.Conn, topic string, b
 	}
 }
 
-// withTopic starts a node with one topic, in memory if possible, and connects to it.
+// withTopic starts a node with one topic, and calls run() with a connection to that node. The log directory is
+// on tmpfs (/dev/shm) if that exists.
 func withTopic(b *testing.B, settings [][2]string, run func(c *rig.Conn, topic string)) {
 	root := "/dev/shm"
 	if _, err := os.Stat(root); err != nil {
@@ -120,8 +121,8 @@ func BenchmarkCompressed(b *testing.B) {
 	}
 }
 
-// BenchmarkManyProducers has more requests of 1 MB in flight than queued.max.request.bytes holds.
-// Run it with -benchtime 2000x.
+// BenchmarkManyProducers measures 500 producers whose concurrent 1 MB requests together exceed
+// queued.max.request.bytes. Run it with -benchtime 2000x.
 func BenchmarkManyProducers(b *testing.B) {
 	const producers = 500
 	batch, _, err := rig.Batch(1_000_000, 1024)
@@ -212,7 +213,7 @@ func processorTime(b *testing.B) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// slowDisk is a disk whose syncs of files take longer.
+// slowDisk wraps a disk and adds a fixed delay to every file sync.
 type slowDisk struct {
 	disk.Disk
 	delay time.Duration

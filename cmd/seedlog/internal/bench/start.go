@@ -118,7 +118,7 @@ func firstProduce(ctx context.Context, b *rig.Broker, batch []byte, began time.T
 	}
 }
 
-// fsyncMs is how long an fsync of a small new file takes.
+// fsyncMs measures how many milliseconds an fsync of a small new file in dir takes, and returns 20 samples.
 func fsyncMs(dir string) (ms series, err error) {
 	for range 20 {
 		f, err := os.CreateTemp(dir, "seedlog-fsync-*")

@@ -86,10 +86,10 @@ func (f *benchTxnFlags) bench(c *cobra.Command) (err error) {
 	return f.Print(c, result, "%s\n", text)
 }
 
-// txnLoad holds the producers of one cluster.
+// txnLoad holds the transactional producers that the benchmark runs against one cluster.
 type txnLoad struct {
 	benchTxnFlags
-	topic   string // empty until it is created
+	topic   string // the benchmark's topic, or "" until that topic has been created
 	clients []*kgo.Client
 	rates   series
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// BrokerTimeout bounds the wait for each broker when a command queries several. A broker that is down stays in
-// the metadata until it is fenced.
+// BrokerTimeout limits the wait for each broker when a command queries several. The command may query a broker
+// that is down, because such a broker stays in the metadata until it is fenced.
 const BrokerTimeout = 5 * time.Second
 
 // ListTimeout is used instead of BrokerTimeout when the responses may be large.

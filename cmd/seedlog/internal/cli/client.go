@@ -26,7 +26,7 @@ type ClientFlags struct {
 
 	command       *cobra.Command
 	commandConfig string
-	configured    []kgo.Opt // from commandConfig, once it is read
+	configured    []kgo.Opt // the client options parsed from the commandConfig file, once it has been read
 }
 
 // Register adds the flags to a command.

@@ -20,7 +20,7 @@ var ErrInterrupted = errors.New("interrupted")
 // ErrInterrupted, 1 for any other failure.
 func Execute(root *cobra.Command) int {
 	root.SilenceUsage, root.SilenceErrors = true, true
-	began := false // an error before the command begins is about its arguments
+	began := false // set once the arguments have been validated; any error before that is a usage error
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		err := cmp.Or(c.ValidateRequiredFlags(), c.ValidateFlagGroups())
 		began = err == nil

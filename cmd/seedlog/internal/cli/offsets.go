@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The timestamps of ListOffsets that stand for the ends of a log.
+// The special ListOffsets timestamps that ask for a log's end offset and start offset.
 const (
 	latestTimestamp   = -1
 	earliestTimestamp = -2
@@ -91,7 +91,8 @@ func (q *offsetQuery) request(partitions []kadm.PartitionDetail) *kmsg.ListOffse
 	return req
 }
 
-// store stores a response, and returns the partitions that have retriable errors.
+// store adds the offsets in resp to q.listed. It returns those of the requested partitions that got a
+// retriable error.
 func (q *offsetQuery) store(resp *kmsg.ListOffsetsResponse, asked []kadm.PartitionDetail) []kadm.PartitionDetail {
 	q.mu.Lock()
 	defer q.mu.Unlock()

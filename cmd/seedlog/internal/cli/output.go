@@ -79,12 +79,12 @@ func Detailed(err error, message string) error {
 	return fmt.Errorf("%w: %s", err, message)
 }
 
-// UnknownTopic is UNKNOWN_TOPIC_OR_PARTITION with the topic's name.
+// UnknownTopic returns an UNKNOWN_TOPIC_OR_PARTITION error whose message names the topic.
 func UnknownTopic(name string) error {
 	return Detailed(kerr.UnknownTopicOrPartition, fmt.Sprintf("Topic '%s' does not exist.", name))
 }
 
-// ResponseError is the error of a response's code and message, or nil.
+// ResponseError converts a response's error code and message to an error. It returns nil for code 0.
 func ResponseError(code int16, message *string) error {
 	return Detailed(kerr.ErrorForCode(code), Text(message))
 }

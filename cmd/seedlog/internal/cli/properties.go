@@ -47,7 +47,8 @@ func ReadProperties(path string) (map[string]string, error) {
 	return f.Values, nil
 }
 
-// settingName matches lower-case words with dots, and the two client properties that have no dot.
+// settingName matches what looks like the name of a Kafka setting: lower-case words separated by dots, or one
+// of the two client settings without a dot.
 var settingName = regexp.MustCompile(`^(?:[a-z][a-z0-9_-]*(?:\.[a-z0-9_-]+)+|acks|retries)$`)
 
 // Printable returns a safe way to refer to an unknown property in a message. That is the property's name if
@@ -86,7 +87,8 @@ func realPath(name string) (string, error) {
 	return filepath.EvalSymlinks(name)
 }
 
-// commandConfigOptions returns the client options of --command-config, which it reads once.
+// commandConfigOptions returns the client options from the file that --command-config names. It caches the
+// result.
 func (f *ClientFlags) commandConfigOptions() ([]kgo.Opt, error) {
 	if f.commandConfig == "" || f.configured != nil {
 		return f.configured, nil
@@ -120,7 +122,8 @@ func (f *ClientFlags) commandConfigOptions() ([]kgo.Opt, error) {
 	return f.configured, nil
 }
 
-// clientProperties resolves a client's placeholders and applies the JVM options.
+// clientProperties expands the ${provider:...} placeholders in a client's properties, and applies the JVM
+// options from the environment.
 func clientProperties(props map[string]string) (map[string]string, error) {
 	if props["config.providers"] != "" {
 		options, err := jvm.FromEnvironment()

@@ -28,7 +28,8 @@ type Session struct {
 	notes  io.Writer // receives messages for the operator
 }
 
-// NewSession returns a session that tells the operator of its retries on notes.
+// NewSession returns a session that uses client. It writes a message for the operator to the given writer when
+// it starts to retry.
 func NewSession(client *kgo.Client, notes io.Writer) *Session {
 	return &Session{client: client, notes: notes}
 }
@@ -77,7 +78,7 @@ func (s *Session) Retry(ctx context.Context, step func() error) error {
 		if first {
 			fmt.Fprintf(s.notes, "Retrying for up to a minute: %v\n", err)
 		}
-		if answered && len(s.live) > 0 { // this broker may be cut off from the controller
+		if answered && len(s.live) > 0 { // try the next broker, because this one may be cut off from the controller
 			s.live = s.live[1:]
 		}
 	}

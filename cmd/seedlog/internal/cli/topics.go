@@ -13,7 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// topicsPerRequest keeps requests and responses well below the broker's size limits.
+// topicsPerRequest is the most topics that one request names. It keeps requests and responses well below the
+// broker's size limits.
 const topicsPerRequest = 500
 
 // Topics returns a bootstrap server's metadata of the named topics. Without names it returns all topics,
@@ -84,7 +85,8 @@ func MinISR(ctx context.Context, cl *kgo.Client, topics []string) (map[string]in
 	return out, nil
 }
 
-// PartitionState is a partition with its eligible leader replicas.
+// PartitionState is a partition as DescribeTopicPartitions returns it. Unlike a Metadata response, it includes
+// the eligible leader replicas.
 type PartitionState = kmsg.DescribeTopicPartitionsResponseTopicPartition
 
 // EachPartitionState calls fn for the partitions of the topics, whose names must be sorted.
@@ -127,7 +129,7 @@ func WarnOfOfflineCoordinators(ctx context.Context, cl *kgo.Client, topic string
 	}
 }
 
-// namesShown is how many names fit in a line.
+// namesShown is the most names that SomeNames lists.
 const namesShown = 20
 
 // SomeNames formats up to namesShown names, followed by the number of names that it left out.

@@ -10,7 +10,8 @@ import (
 	"seedlog/node/health"
 )
 
-// BackupAge describes the broker that leads the oldest record without a backup.
+// BackupAge is the age of the cluster's oldest record without a backup, and the broker that leads that
+// record's partition.
 type BackupAge struct {
 	Broker int32 `json:"broker"`
 	health.Backup

@@ -17,7 +17,7 @@ func TestHealthShowsTheOldestRecordWithoutABackup(t *testing.T) {
 		"Backup overdue: the oldest record without a backup is 3m11s old, on broker 1; the interval is 1m0s\n": {0, 191_000, 5},
 	} {
 		var h Health
-		h.addBackup(9, new(kmsg.DescribeLogDirsResponse)) // a broker of an earlier release
+		h.addBackup(9, new(kmsg.DescribeLogDirsResponse)) // a broker of an earlier release reports no backup age, and must be ignored
 		for broker, age := range agesMs {
 			var resp kmsg.DescribeLogDirsResponse
 			health.OwnBackup.Set(&resp.UnknownTags, health.Backup{AgeMs: age, IntervalMs: 60_000})

@@ -34,7 +34,7 @@ type State struct {
 	Features   map[string]int16 `json:"features"`
 
 	topics   kadm.TopicDetails
-	quorum   *quorumState // nil without a leader
+	quorum   *quorumState // nil if the metadata quorum has no leader
 	noQuorum error        // the reason why quorum is nil
 }
 
@@ -125,8 +125,8 @@ func (s *State) readBrokers(ctx context.Context, cl *kgo.Client) error {
 	return nil
 }
 
-// readController gets the active controller from DescribeQuorum. Other responses name an arbitrary broker as
-// the controller, because every broker forwards requests to it.
+// readController gets the active controller from DescribeQuorum. Metadata and DescribeCluster responses cannot
+// be used: they name an arbitrary broker, because any broker can forward requests to the real controller.
 func (s *State) readController(ctx context.Context, cl *kgo.Client) error {
 	q, err := readQuorum(ctx, cl)
 	switch {

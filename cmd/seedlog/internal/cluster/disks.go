@@ -34,7 +34,7 @@ func (h *Health) readDisks(ctx context.Context, cl *kgo.Client, brokers []int32)
 	for _, u := range h.Unreachable {
 		h.UncheckedBrokers = append(h.UncheckedBrokers, u.Broker)
 	}
-	responses := make([]*kmsg.DescribeLogDirsResponse, len(brokers)) // nil after an error
+	responses := make([]*kmsg.DescribeLogDirsResponse, len(brokers)) // an entry stays nil if the request to that broker fails
 	var requests sync.WaitGroup
 	for i, id := range brokers {
 		requests.Go(func() {

@@ -44,7 +44,8 @@ func (h *Health) readElections(ctx context.Context, cl *kgo.Client, topics []str
 // election rules.
 func (h *Health) pendingElection(topic string, p *cli.PartitionState) (e PendingElection, waits bool) {
 	online := func(b int32) bool { return h.online[replicaID{topic, p.Partition, b}] }
-	// A replica that was replaced by an empty log is listed as offline until it has fetched from a leader.
+	// A replica that was replaced by an empty log stays in OfflineReplicas until it has fetched from a leader. So
+	// a replica that is listed there although it is online has been replaced.
 	replaced := func(b int32) bool { return online(b) && slices.Contains(p.OfflineReplicas, b) }
 	e = PendingElection{Topic: topic, Partition: p.Partition, CanForce: slices.ContainsFunc(p.Replicas, online)}
 	members := slices.Concat(p.ISR, p.EligibleLeaderReplicas)
@@ -55,7 +56,7 @@ func (h *Health) pendingElection(topic string, p *cli.PartitionState) (e Pending
 		}
 	}
 	e.WaitsFor = slices.DeleteFunc(slices.Clone(e.WaitsFor), online)
-	if len(e.WaitsFor) == 0 && e.CompareLogs { // those brokers are all back, so the controller must be waiting for another replica's log
+	if len(e.WaitsFor) == 0 && e.CompareLogs { // the expected brokers are all online, so infer that the controller waits for the other replicas
 		e.WaitsFor = slices.DeleteFunc(slices.Clone(p.Replicas), online)
 	}
 	slices.Sort(e.WaitsFor)

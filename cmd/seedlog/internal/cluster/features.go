@@ -31,7 +31,7 @@ func FeatureCommand() *cobra.Command {
 	return c
 }
 
-// feature is what `feature describe` prints.
+// feature is one row in the output of `feature describe`.
 type feature struct {
 	Name      string `json:"name"`
 	Min       int16  `json:"supportedMin"`

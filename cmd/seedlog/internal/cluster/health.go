@@ -37,7 +37,7 @@ type Health struct {
 	Warnings []string `json:"warnings"`
 
 	Damaged          []DamagedReplica `json:"damagedReplicas"`
-	FullDirs         []string         `json:"fullLogDirs"`      // broker:path
+	FullDirs         []string         `json:"fullLogDirs"`      // each entry has the form "broker:path"
 	UncheckedBrokers []int32          `json:"uncheckedBrokers"` // brokers for which DescribeLogDirs failed
 
 	StuckUploads  []StuckUpload  `json:"stuckUploads"`
@@ -107,7 +107,7 @@ func readHealth(ctx context.Context, cl *kgo.Client) (*Health, error) {
 	if err != nil {
 		return nil, err
 	}
-	none, nobody := []string{}, []int32{} // empty lists in JSON, not null
+	none, nobody := []string{}, []int32{} // non-nil, so that the JSON output has [] instead of null
 	h := &Health{NoController: s.Controller < 0, FencedBrokers: nobody, Offline: none, UnderMinISR: none, UnderReplicated: none, AtMinISR: none, SilentVoters: nobody}
 	for _, b := range s.Brokers {
 		if b.Fenced {
@@ -196,8 +196,8 @@ func (s *State) readAdding(ctx context.Context, cl *kgo.Client) map[string]map[i
 	return adding
 }
 
-// internalTopicWarnings warns of internal topics that have partitions with a single replica. These are left
-// over when a cluster grows from one broker.
+// internalTopicWarnings warns of internal topics that have partitions with a single replica. Such topics were
+// typically created when the cluster had only one broker.
 func internalTopicWarnings(topics kadm.TopicDetails, brokers int) []string {
 	warnings := []string{}
 	for _, t := range topics.Sorted() {

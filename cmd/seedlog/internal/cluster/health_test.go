@@ -56,9 +56,10 @@ func TestHealthWarnsOfUnreplicatedInternalTopics(t *testing.T) {
 	}
 }
 
-// Whether a voter is silent is judged by the leader's clock alone.
+// A voter is silent if it has not fetched for more than voterSilentMaxMs. That time must be measured on the
+// quorum leader's clock, not on the clock of the machine that runs the command.
 func TestSilentVotersByTheLeadersClock(t *testing.T) {
-	const now = 1_000_000 // decades behind this machine's clock
+	const now = 1_000_000 // the leader's time in Unix milliseconds, decades behind this machine's clock
 	q := &quorumState{Leader: 1, at: 1 << 40, Replicas: []quorumReplica{
 		{ID: 1, Status: "leader", LogEndOffset: 9, LastFetchMs: now},
 		{ID: 2, Status: "follower", LogEndOffset: 9, LastFetchMs: now - voterSilentMaxMs},

@@ -15,8 +15,8 @@ import (
 
 var errNoInventory = errors.New("it runs Kafka or an earlier release, which cannot list what is set aside")
 
-// inventory lists the data that one node keeps only for an operator: stray folders and backups. The list is
-// incomplete if err is set.
+// inventory lists the data that one node no longer uses, but keeps in case an operator needs it: stray folders
+// and backups. The list is incomplete if err is set.
 type inventory struct {
 	health.SetAsideResponse
 	from kmsg.Requestor

@@ -75,7 +75,8 @@ func quorumDescribe() *cobra.Command {
 // errNoLeader means that the broker found no quorum leader within the time that an election takes.
 var errNoLeader = errors.New("the metadata quorum has no leader that can be reached")
 
-// quorumError returns the error of a code, or errNoLeader if the code means that the quorum has no leader.
+// quorumError converts a Kafka error code to an error. It returns errNoLeader for the codes that mean that the
+// quorum has no leader.
 func quorumError(code int16) error {
 	err := kerr.ErrorForCode(code)
 	for _, e := range []error{kerr.LeaderNotAvailable, kerr.NotLeaderForPartition, kerr.NotController, kerr.RequestTimedOut} {

@@ -19,7 +19,7 @@ import (
 type StopCheck struct {
 	ID   int32 `json:"id"`
 	Safe bool  `json:"safe"`
-	// Risks are what stopping the node would break.
+	// Risks lists what would break if the node were stopped.
 	Risks []StopRisk `json:"risks"`
 }
 

@@ -53,7 +53,8 @@ replicas that are still assigned to the broker.`,
 	return c
 }
 
-// checkUnregister returns the partitions that are assigned to a broker, or why it must stay registered.
+// checkUnregister returns an error if the broker must not be unregistered. Otherwise it returns the partitions
+// that still have a replica assigned to the broker.
 func checkUnregister(ctx context.Context, cl *kgo.Client, id int32, force bool) (held []string, err error) {
 	var s State
 	if err := s.readBrokers(ctx, cl); err != nil {

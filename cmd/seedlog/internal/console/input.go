@@ -51,13 +51,13 @@ func splitLayout(layout string) (verbs string, literals []string) {
 	return verbs, append(literals, unescape(layout[from:]))
 }
 
-// input reads records. Where the layout has an unambiguous terminator, the input is cut into
-// lines first, so that a malformed line cannot run into the next.
+// input parses records from a stream. If the record format ends in an unambiguous terminator, the stream is
+// first split into lines at that terminator, so that parsing a malformed line cannot consume the next one.
 type input struct {
 	inputFlags
 	verbs        string
 	valueOnly    bool // the whole line is the value
-	keyOnOneLine bool // the key ends at a separator, even if the value may span lines
+	keyOnOneLine bool // a key cannot span lines, so a newline in a parsed key means that its separator is missing
 	parser       *kgo.RecordReader
 	number       int // the number of the current line or record, starting at 1
 
@@ -180,7 +180,7 @@ func (in *input) readLine() ([]byte, error) {
 	return line, nil
 }
 
-// terminated adds the terminator to input that ends without it.
+// terminated is a reader that appends the record terminator if the underlying input ends without one.
 type terminated struct {
 	r          io.Reader
 	terminator []byte

@@ -12,7 +12,7 @@ type consumedRecord struct {
 	Topic     string     `json:"topic"`
 	Partition int32      `json:"partition"`
 	Offset    int64      `json:"offset"`
-	Timestamp int64      `json:"timestamp"` // ms
+	Timestamp int64      `json:"timestamp"` // in Unix milliseconds
 	Key       *jsonBytes `json:"key"`
 	Value     *jsonBytes `json:"value"`
 	Headers   []jsonPair `json:"headers,omitempty"`

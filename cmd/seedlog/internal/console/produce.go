@@ -92,7 +92,7 @@ func (f *produceFlags) run(c *cobra.Command, topic string) error {
 		return err
 	}
 	defer p.sender.close()
-	p.in.maxLineBytes = max(p.in.maxLineBytes, 2*p.sender.limit(ctx, topic)) // hexadecimal input is twice as long
+	p.in.maxLineBytes = max(p.in.maxLineBytes, 2*p.sender.limit(ctx, topic)) // a record written in hexadecimal needs twice its size
 	read := make(chan error, 1)
 	go func() { read <- p.sendAll(ctx, topic) }() // in a goroutine, because a read of standard input cannot be cancelled
 	return p.wait(ctx, read)

@@ -18,7 +18,8 @@ const (
 	batchMaxBytes   = 1 << 20
 	requestMaxBytes = 100 << 20 // the default of socket.request.max.bytes
 	clientMaxBytes  = 1 << 30   // the largest request or response that the client library allows
-	// recordOverhead bounds what a batch adds to the key and value of its only record.
+	// recordOverhead is the most bytes that a batch of one record needs in addition to that record's key and
+	// value.
 	recordOverhead = 128
 	headerOverhead = 10
 )

@@ -70,7 +70,7 @@ func (f *consumeFlags) readShared(ctx context.Context, topic string, layout func
 	return err
 }
 
-// ackFailure keeps the first error of an acknowledgement.
+// ackFailure remembers the first error that the broker returned for a share acknowledgement.
 type ackFailure struct {
 	mu  sync.Mutex
 	err error
@@ -94,7 +94,7 @@ func (a *ackFailure) first() error {
 func (f *consumeFlags) markDone(cl *kgo.Client, done []*kgo.Record) {
 	if f.shareGroup == "" {
 		cl.MarkCommitRecords(done...)
-	} else if len(done) > 0 { // without records, MarkAcks would accept all
+	} else if len(done) > 0 { // when given no records, MarkAcks would accept every polled record
 		cl.MarkAcks(kgo.AckAccept, done...)
 	}
 }

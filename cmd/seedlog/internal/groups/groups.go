@@ -152,7 +152,8 @@ func (t table) String() string {
 	return b.String()
 }
 
-// cell prints a dash for no value, and quotes text that a terminal would interpret.
+// cell formats v for a table. It returns a dash for a missing value, and quotes text that a terminal would
+// interpret.
 func cell(v any) string {
 	if n, ok := v.(*int64); ok {
 		if n == nil {

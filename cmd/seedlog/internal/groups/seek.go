@@ -40,7 +40,7 @@ func parsePosition(text string, now time.Time) (position, error) {
 	return position{}, cli.Usagef("--to is %q: use start, end, an offset, +N, -N, an age such as 90m or 48h, or a time such as 2026-01-31T12:00:00Z", text)
 }
 
-// move is the change of one offset.
+// move is the planned change of a group's committed offset for one partition.
 type move struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
@@ -65,7 +65,7 @@ func seekCommand() *cobra.Command {
 			}
 			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
 				if !share {
-					share, _ = isShareGroup(ctx, cl, args[0]) // an error is harmless: a share group would reject the ordinary commit
+					share, _ = isShareGroup(ctx, cl, args[0]) // on an error, assume that it is not a share group; if that is wrong, the broker rejects the OffsetCommit
 				}
 				a := kadm.NewClient(cl)
 				moves, err := planSeek(ctx, a, args[0], share, topics, pos)
@@ -148,7 +148,7 @@ func commit(ctx context.Context, cl *kgo.Client, group string, share bool, moves
 	if errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.NonEmptyGroup) {
 		return errors.New("it has members: stop its consumers first")
 	}
-	if share && errors.Is(err, kerr.GroupIDNotFound) { // the group must exist with another type, because the request creates a missing group
+	if share && errors.Is(err, kerr.GroupIDNotFound) { // AlterShareGroupOffsets creates a missing group, so this error means that the ID belongs to another type of group
 		return errors.New("it is not a share group: leave out --share, or use another group ID")
 	}
 	return err

@@ -54,7 +54,8 @@ func shareOffsets(ctx context.Context, a *kadm.Client, group string) (kadm.Offse
 	return starts, lags, cmp.Or(err, described[group].Err)
 }
 
-// alterShareOffsets sets start offsets. Unlike kadm, it keeps the broker's error message.
+// alterShareOffsets sets a share group's start offsets. It sends the request itself, because kadm would drop
+// the broker's error message.
 func alterShareOffsets(ctx context.Context, cl *kgo.Client, group string, offsets kadm.Offsets) error {
 	req := &kmsg.AlterShareGroupOffsetsRequest{GroupID: group}
 	for topic, partitions := range offsets {

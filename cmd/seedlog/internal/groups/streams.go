@@ -39,7 +39,8 @@ func describeStreamsGroup(ctx context.Context, cl *kgo.Client, group string) (*d
 	return d, disabledIsNotFound(kerr.ErrorForCode(g.ErrorCode))
 }
 
-// taskNames writes tasks as Kafka Streams does, such as 0_3.
+// taskNames formats task IDs as Kafka Streams does: the subtopology, an underscore and the partition, such as
+// 0_3.
 func taskNames(tasks []kmsg.TaskIDs) (names []string) {
 	for _, t := range tasks {
 		for _, index := range slices.Sorted(slices.Values(t.Partitions)) {

@@ -40,7 +40,8 @@ type login struct {
 	exclusive bool // the listener is only for nodes, not for clients
 }
 
-// loginOf returns the login of a listener, or the zero value.
+// loginOf returns the login that nodes use on the given listener. It returns the zero value unless that is a
+// controller listener or the inter-broker listener.
 func (r *reader) loginOf(listener string) login {
 	var l login
 	switch {
@@ -121,6 +122,6 @@ func (r *reader) configureMechanism(listener, mechanism string, own login, users
 // without a mechanism prefix.
 func (r *reader) hasOtherJAAS(listener string) bool {
 	options, err := jvm.Parse(func(name string) string { return r.env[name] })
-	return err != nil || options.NamesJAASFile() || // the node reports a parse error when it starts
+	return err != nil || options.NamesJAASFile() || // assume yes if the JVM options do not parse; the node reports that error when it starts
 		r.Settings["sasl.jaas.config"] != "" || r.Settings[listenerPrefix(listener)+"sasl.jaas.config"] != ""
 }

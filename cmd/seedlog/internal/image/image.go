@@ -34,7 +34,7 @@ type Source struct {
 	Root string
 	// File is the path of the properties file. If it is "", the images' standard locations are tried.
 	File string
-	// QuickStart holds the defaults of a single node.
+	// QuickStart holds default settings for a single-node cluster. They apply only if process.roles is not set.
 	QuickStart map[string]string
 }
 
@@ -77,7 +77,8 @@ var (
 	listenerHost      = regexp.MustCompile(`://[^,]*:`)
 )
 
-// Read merges the properties file with the variables.
+// Read builds the node's configuration from the properties file and the environment variables. A variable
+// overrides the same setting in the file.
 func Read(s Source) (*Inputs, error) {
 	r := &reader{Source: s, Inputs: Inputs{Settings: map[string]string{}}, env: map[string]string{}}
 	for _, variable := range s.Environ {
@@ -141,7 +142,7 @@ func (r *reader) readVariables() error {
 func (r *reader) set(name, text string) error {
 	d := config.BrokerDef(name)
 	if d == nil && !strings.HasPrefix(name, "config.providers.") {
-		r.Settings[name] = text // an unknown setting, or the name of a file
+		r.Settings[name] = text // store it unparsed: this is an unknown setting, or a file reference such as ssl.keystore.filename
 		return nil
 	}
 	value, multiline, err := config.ParsePropertyValue(text)
@@ -179,7 +180,8 @@ func (r *reader) setDefaults() error {
 	return nil
 }
 
-// readSecrets replaces the references to files in the secrets directory with settings.
+// readSecrets translates the image's pseudo-settings that name files in secretsDir. ssl.*.filename becomes
+// ssl.*.location, and the content of the file named by ssl.*.credentials becomes ssl.*.password.
 func (r *reader) readSecrets() error {
 	for _, prefix := range []string{"ssl.key.", "ssl.keystore.", "ssl.truststore."} {
 		if name := r.Settings[prefix+"filename"]; name != "" {

@@ -12,7 +12,8 @@ import (
 	"seedlog/node/sasl"
 )
 
-// mount returns a root directory with the files.
+// mount returns a temporary directory that stands in for the container's root. It writes the given files
+// there; the map goes from path to content.
 func mount(t *testing.T, files map[string]string) string {
 	root := t.TempDir()
 	for name, text := range files {

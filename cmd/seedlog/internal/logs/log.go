@@ -124,7 +124,8 @@ func (f *dumpFlags) bar(paths []string) *progressbar.ProgressBar {
 	return cli.NewBar(total, "dumping", true, f.quiet || term.IsTerminal(int(os.Stdout.Fd())))
 }
 
-// dumpPaths expands each directory to the broker's files in it, sorted by name.
+// dumpPaths returns the files to dump. It replaces each directory in args with the files below it whose format
+// can be dumped, sorted by name.
 func dumpPaths(args []string) ([]string, error) {
 	var out []string
 	for _, a := range args {

@@ -63,7 +63,8 @@ func (f *createFlags) run(c *cobra.Command, args []string) error {
 	})
 }
 
-// addPattern only warns of a matching topic that cannot be mirrored, because the pattern is in effect anyway.
+// addPattern makes the cluster mirror all topics that match f.pattern. If a matching topic cannot be mirrored,
+// it prints a warning instead of failing, because the pattern has been added anyway.
 func (f *createFlags) addPattern(ctx context.Context, c *cobra.Command, cl *kgo.Client, req mirror.Request) error {
 	req.Action, req.Pattern = mirror.AddPattern, f.pattern
 	r, err := send(ctx, cli.Bootstrap(cl), req)

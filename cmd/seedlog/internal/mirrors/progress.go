@@ -21,7 +21,7 @@ type progress struct {
 	out       io.Writer
 	bar       *progressbar.ProgressBar // nil without a terminal
 	topics    int
-	mostSteps int64 // the most work that was ever left; the lag can grow while the source has producers
+	mostSteps int64 // the bar's total: the most work ever left, which grows if producers add to the lag
 	line      string
 	printedAt time.Time
 }
@@ -49,7 +49,8 @@ func (p *progress) show(waiting []mirror.Topic) {
 		fmt.Fprintln(p.out, line)
 	}
 	if p.bar != nil {
-		// Each topic counts as one step beside its lag, so the bar is not full before the last promotion.
+		// The work left is the total lag plus one step per waiting topic, so the bar is not full until the last topic
+		// is promoted.
 		steps := lag + int64(len(waiting))
 		p.mostSteps = max(p.mostSteps, steps)
 		p.bar.Describe(fmt.Sprintf("%d offsets to copy", lag))

@@ -174,7 +174,8 @@ func (p *promotion) poll(ctx context.Context) error {
 	return err
 }
 
-// transient excludes the codes for a missing topic. Kafka counts them as retriable, but here the mirror was deleted.
+// transient reports whether err is worth retrying. It is false for an unknown topic: Kafka counts those errors
+// as retriable, but here they mean that the mirror was deleted.
 func transient(err error) bool {
 	return kerr.IsRetriable(err) && !errors.Is(err, kerr.UnknownTopicOrPartition) && !errors.Is(err, kerr.UnknownTopicID)
 }

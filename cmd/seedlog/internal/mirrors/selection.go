@@ -92,7 +92,8 @@ func (s *selection) status(ctx context.Context, cl *kgo.Client) (mirror.Response
 	return r, err
 }
 
-// unpromoted returns the named topics. Without names it returns the selected mirrors whose promotion has not begun.
+// unpromoted returns the topics named on the command line. If none were named, it returns the mirrors that
+// --source and --pattern select and whose promotion has not begun.
 func (s *selection) unpromoted(ctx context.Context, cl *kgo.Client) ([]string, error) {
 	if len(s.topics) > 0 {
 		return s.topics, nil

@@ -63,8 +63,8 @@ A failing mirror does not change the exit code; use "seedlog cluster health" for
 	return c
 }
 
-// currentLag returns -1 unless the partition is copying. In any other condition the source may have grown unseen,
-// so a lag of 0 would mislead.
+// currentLag returns the partition's lag if it is copying, and otherwise -1. In any other condition the source
+// may have grown unseen, so a lag of 0 would mislead.
 func currentLag(p mirror.Partition) int64 {
 	if p.Condition != mirror.Copying {
 		return -1
@@ -86,7 +86,7 @@ func topicLag(t mirror.Topic) (sum int64) {
 	return sum
 }
 
-// orDash formats a number that is negative if it is unknown.
+// orDash formats n, or returns "-" if n is negative, which means unknown.
 func orDash(n int64) string {
 	if n < 0 {
 		return "-"

@@ -61,7 +61,8 @@ func limitConnections() func(net.Conn, http.ConnState) {
 
 type connKey struct{}
 
-// withConn is a ConnContext hook for limitScrapes.
+// withConn is an http.Server.ConnContext hook. It stores the connection in the context, where limitScrapes
+// finds it.
 func withConn(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }

@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// limitedServer starts a server with the hooks of Serve, but without timeouts that could close connections.
+// limitedServer starts a test server that limits its connections as Serve does. It has none of Serve's
+// timeouts, so only a limit can make it close a connection.
 func limitedServer(t *testing.T, h http.Handler) *httptest.Server {
 	s := httptest.NewUnstartedServer(h)
 	s.Config.ConnState, s.Config.ConnContext = limitConnections(), withConn
@@ -51,7 +52,7 @@ func TestSilentConnectionsDoNotKeepAProbeOut(t *testing.T) {
 			sendAndStall(t, s, text)
 		}
 		expectOK(t, s)
-		if n, _ := io.Copy(io.Discard, first); n > 0 { // Copy returns because the server has closed this connection
+		if n, _ := io.Copy(io.Discard, first); n > 0 { // Copy does not block, because the server has closed this oldest connection to make room for newer ones
 			t.Errorf("the oldest connection got %d bytes", n)
 		}
 	}
@@ -85,7 +86,7 @@ func TestScrapesThatCollectSlowlyAreNotClosed(t *testing.T) {
 			go func() {
 				c, _ := net.Pipe()
 				h.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(withConn(context.Background(), c), "GET", "/", nil))
-				errs <- c.SetDeadline(time.Time{}) // fails if c is closed
+				errs <- c.SetDeadline(time.Time{}) // SetDeadline fails on a closed connection, so this checks that the handler left c open
 			}()
 		}
 		for range 2 * maxScrapes {

@@ -15,7 +15,7 @@ import (
 var fieldMetrics = []struct {
 	event, field string
 	scale        float64
-	gauge        bool // the last value, rather than the sum
+	gauge        bool // the metric reports the field's last value instead of the sum of all values
 	name, help   string
 }{
 	{"retention-applied", "bytes", 1, false, "retention_deleted_bytes_total", "Bytes deleted by retention."},
@@ -40,7 +40,7 @@ type eventCounter struct {
 	next                                       event.Sink
 	events                                     *prometheus.CounterVec
 	shrinks, expands, unclean, commits, aborts prometheus.Counter
-	fields                                     map[string]map[string]func(int64) // by event and field
+	fields                                     map[string]map[string]func(int64) // the functions that update fieldMetrics, keyed by event name and then by field name
 }
 
 func newEventCounter(m *Metrics, next event.Sink) *eventCounter {

@@ -25,7 +25,8 @@ import (
 	"seedlog/node/event"
 )
 
-// testNode is a node whose endpoint is up.
+// testNode is a node whose HTTP monitoring endpoint is already serving, at url. The node itself runs only
+// after start is called.
 type testNode struct {
 	*testing.T
 	rt   *live.Runtime

@@ -45,7 +45,7 @@ type listenerMeter struct {
 type requestCounts struct {
 	seconds                     floatSum
 	requestBytes, responseBytes atomic.Int64
-	buckets                     [len(latencyBuckets) + 1]atomic.Uint64 // not cumulative
+	buckets                     [len(latencyBuckets) + 1]atomic.Uint64 // requests per latency bucket; unlike Prometheus buckets, these are not cumulative
 }
 
 func (m *requestMetrics) meter(listener string) conn.Meter {

@@ -18,7 +18,7 @@ func TestAScrapeAddsUpTheShards(t *testing.T) {
 	}
 	registry := prometheus.NewPedanticRegistry()
 	registry.MustRegister(m)
-	families, err := registry.Gather() // sorted by name
+	families, err := registry.Gather() // Gather sorts the metric families by name, which the indexes below rely on
 	if err != nil || len(families) != 3 {
 		t.Fatalf("%d families: %v", len(families), err)
 	}

@@ -13,7 +13,8 @@ import (
 // can be 32 KiB long.
 const labelMaxBytes = 256
 
-// labelValue returns text as a valid label of bounded length. Different texts stay different.
+// labelValue returns text as a valid Prometheus label value of bounded length. If it has to alter the text, it
+// appends a hash, so that different texts stay different.
 func labelValue(text string) string {
 	if len(text) <= labelMaxBytes && utf8.ValidString(text) {
 		return text

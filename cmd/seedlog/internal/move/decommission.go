@@ -134,7 +134,7 @@ func (j *decommission) end(_ context.Context, _ *runner, v *view) (string, error
 }
 
 // checkNoneLeft fails if needsMove is true for any partition. It is called when no more moves can be planned,
-// so such a partition must lack a leader to copy from.
+// which implies that any such partition has no leader to copy from.
 func (v *view) checkNoneLeft(needsMove func(*partition) bool) error {
 	var left []placement.Partition
 	for _, p := range v.partitions {
@@ -149,7 +149,8 @@ func (v *view) checkNoneLeft(needsMove func(*partition) bool) error {
 		len(left), someOf(left, func(p placement.Partition) string { return keyOf(p).String() }))
 }
 
-// someOf lists the first few distinct names.
+// someOf returns a comma-separated list of the first few distinct results of name() for the partitions,
+// followed by a count of the rest.
 func someOf(partitions []placement.Partition, name func(placement.Partition) string) string {
 	const most = 5
 	var names []string

@@ -56,7 +56,8 @@ func (r *runner) awaitOthers(ctx context.Context, moves []placement.Move) error 
 	return err
 }
 
-// start submits a batch, without the partitions that were moved or deleted since the plan was computed.
+// start submits a batch of moves to the controller, and returns those that it submitted. It leaves out the
+// partitions that were moved or deleted since the plan was computed.
 func (r *runner) start(ctx context.Context, batch []placement.Move) ([]placement.Move, error) {
 	now, err := r.readPartitions(ctx, setOf(batch).Topics())
 	if err != nil {
@@ -107,7 +108,8 @@ func reassignError(resp *kmsg.AlterPartitionAssignmentsResponse) error {
 	return cli.ResponseError(resp.ErrorCode, resp.ErrorMessage)
 }
 
-// await waits until no move is in progress, and returns the moves that did not reach their targets.
+// await waits until none of the moves is in progress. It returns the moves that did not reach their targets,
+// because they were cancelled or replaced.
 func (r *runner) await(ctx context.Context, moves []placement.Move, progress *progress) (diverted []placement.Move, err error) {
 	lastMoving := time.Now()
 	pauses := backoff.Exponential{Min: pollFirst, Max: pollMax}

@@ -92,7 +92,7 @@ func (p *progress) close() {
 	}
 }
 
-// formatBytes uses decimal units.
+// formatBytes formats a byte count in decimal units, such as "1.5 MB".
 func formatBytes(n int64) string {
 	if n < 1000 {
 		return fmt.Sprintf("%d B", n)

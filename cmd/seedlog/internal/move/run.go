@@ -69,7 +69,7 @@ type runner struct {
 	job job
 	// once limits the job to one plan. Replanning might never end while partition sizes keep changing.
 	once         bool
-	minISRHidden bool // the user is not authorized to read the topics' settings
+	minISRHidden bool // min.insync.replicas is unknown, because the user is not authorized to read the topics' settings
 	done         []placement.Move
 }
 

@@ -51,7 +51,8 @@ func (r *runner) readMinISR(ctx context.Context, topics []string) (minISR map[st
 	return minISR, err
 }
 
-// warnOfPauses names the topics that refuse writes while the plan copies them.
+// warnOfPauses warns the user about the topics that will refuse writes while the plan copies their new
+// replicas. See movesPauseWrites for the cause.
 func (r *runner) warnOfPauses(ctx context.Context, plan placement.Plan) error {
 	copying := slices.DeleteFunc(slices.Clone(plan.Moves), func(m placement.Move) bool { return len(m.Added()) == 0 })
 	minISR, err := r.readMinISR(ctx, setOf(copying).Topics())

@@ -33,7 +33,8 @@ func Command() *cobra.Command {
 	return c
 }
 
-// onNode calls work with the node that the flags describe.
+// onNode loads a stopped node's settings from the flags, and passes that node and the real disk to the work
+// function.
 func onNode(c *cobra.Command, f *server.NodeFlags, work func(*task.T, disk.Disk, quorum.StoppedNode) error) error {
 	cfg, err := f.Load(slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil)))
 	if err != nil {

@@ -25,11 +25,11 @@ type Broker struct {
 	*child.Process
 	Addr string
 	Dir  string
-	Log  string // the path of the log file
+	Log  string // the path of the file that receives the process's log output
 }
 
-// StartBroker starts a broker on a free port with its data in dir. It does not wait
-// until it serves.
+// StartBroker starts a broker on a free port with its data in dir. It returns without waiting for the broker
+// to accept requests.
 func StartBroker(dir string, settings ...string) (*Broker, error) {
 	return StartBrokerUnder(nil, dir, settings...)
 }
@@ -57,7 +57,7 @@ func StartBrokerUnder(wrap []string, dir string, settings ...string) (*Broker, e
 // data in dir.
 func RunBroker(addr, dir string, args []string) (*Broker, error) {
 	log := dir + ".stderr"
-	if err := os.WriteFile(log, nil, 0o666); err != nil { // discards the log of an earlier start
+	if err := os.WriteFile(log, nil, 0o666); err != nil { // empty the file, which may hold the output of an earlier broker process
 		return nil, err
 	}
 	p, err := child.Start(exec.Command(args[0], args[1:]...), child.Options{Log: log})

@@ -24,7 +24,8 @@ func Batch(size, valueBytes int) (batch []byte, records int, err error) {
 	now := time.Now().UnixMilli()
 	b := record.NewBuilder(record.NewOptions(0), nil)
 	b.Append(record.Record{Timestamp: now, Value: value})
-	most := b.EstimatedSize() - record.HeaderSize + 4 // the offset deltas of later records need more bytes
+	// No further record is larger than the first one plus 4 bytes, which allow for a longer offset delta.
+	most := b.EstimatedSize() - record.HeaderSize + 4
 	for b.EstimatedSize()+most <= size {
 		b.Append(record.Record{Timestamp: now, Value: value})
 	}
@@ -48,9 +49,11 @@ func (c *Conn) ProduceFrame(topic string, acks int16, batch []byte) []byte {
 // ProduceReply checks the responses to a ProduceFrame without decoding them.
 type ProduceReply struct{ codeAt, size int }
 
-// NewProduceReply returns the layout of a topic's produce response.
+// NewProduceReply returns a ProduceReply for the given topic. The length of the topic's name determines where
+// the error code is in a response.
 func NewProduceReply(topic string) ProduceReply {
-	// Skip the correlation ID, tags, topic count and name, and partition count and index.
+	// The error code follows the correlation ID, the header's tags, the topic count, the topic name, the partition
+	// count and the partition index.
 	at := 4 + 1 + 1 + 1 + len(topic) + 1 + 4
 	return ProduceReply{codeAt: at}
 }

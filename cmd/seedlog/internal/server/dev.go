@@ -118,13 +118,13 @@ func (f *DevFlags) run(c *cobra.Command) error {
 	return errors.Join(failures...)
 }
 
-// devNode is one node of the cluster.
+// devNode is one node of the cluster that `seedlog dev` runs.
 type devNode struct {
 	id              int
 	Dir, File       string
-	Broker, control string // host:port
+	Broker, control string // the host:port of the broker listener and of the controller listener
 	self            string // the path of this executable
-	http            string // http.address
+	http            string // the value of the node's http.address setting
 }
 
 // Prepare writes each node's settings, and formats the nodes of a new cluster.

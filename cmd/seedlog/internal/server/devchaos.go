@@ -104,7 +104,7 @@ func (f *DevFlags) runChaos(ctx context.Context, c *cobra.Command, nodes []*devN
 	if err == nil {
 		err = f.chaos.injectAndReport(ctx, c, cluster)
 	} else if errors.Is(err, context.Canceled) {
-		err = nil // the cause is a signal, or a node failure that the cluster's Stop method returns
+		err = nil // ctx was cancelled by a signal, which is no error, or by a node failure, which cluster.Stop returns below
 	}
 	return errors.Join(cluster.Stop(), err)
 }

@@ -56,7 +56,7 @@ func lastWarnings(path string) (warnings []string) {
 	}
 	var kinds []string
 	for _, line := range slices.Backward(strings.Split(tail, "\n")) {
-		fields := strings.Fields(line) // time, level, msg
+		fields := strings.Fields(line) // a log line starts with the fields time, level and msg
 		if len(fields) < 3 || fields[1] != "level=WARN" && fields[1] != "level=ERROR" || slices.Contains(kinds, fields[2]) {
 			continue
 		}

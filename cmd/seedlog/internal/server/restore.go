@@ -74,7 +74,8 @@ old store is only read, and the settings must name an empty one. Use that to reh
 
 // parse validates the flags, and sets the fields that follow from other flags.
 func (f *restoreFlags) parse(c *cobra.Command) error {
-	// An unset shell variable must not turn a rehearsal into a restore that takes over the store.
+	// Reject empty values, which an unset shell variable produces. An empty source flag would count as absent, and
+	// the restore would then take over the old cluster's store instead of only reading it.
 	for _, name := range []string{"source-config", "source-prefix", "source-dir", "source-profile", "at"} {
 		if flag := c.Flag(name); flag.Changed && flag.Value.String() == "" {
 			return cli.Usagef("--%s is empty", name)

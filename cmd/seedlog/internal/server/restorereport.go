@@ -14,7 +14,8 @@ import (
 	"seedlog/node/restore"
 )
 
-// formatTime includes the milliseconds, so that --at selects exactly the backup whose time was printed.
+// formatTime formats a Unix time in milliseconds, or returns "-" if it is negative. It includes the
+// milliseconds, so that passing the text to --at selects exactly the backup whose time was printed.
 func formatTime(ms int64) string {
 	if ms < 0 {
 		return "-"

@@ -22,7 +22,8 @@ var (
 	scramField    = regexp.MustCompile(`^\s*(name|password|salt|saltedpassword|iterations)=(?:"(.*?)"|([^,]*?))\s*(?:,|$)`)
 )
 
-// appendScramRecords appends the credentials of --add-scram. Errors do not quote the arguments.
+// appendScramRecords appends a credential record for each value of --add-scram. Its errors do not quote the
+// values, because those contain passwords.
 func appendScramRecords(records []meta.Record, arguments []string) ([]meta.Record, error) {
 	for i, argument := range arguments {
 		credential, err := parseScram(argument)

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// The salt and password of RFC 7677, with the salted password from Python's hashlib.pbkdf2_hmac.
+// These two arguments describe the same credential, with the salt and password of RFC 7677's example. The
+// salted password was computed independently, with Python's hashlib.pbkdf2_hmac.
 const (
 	withPassword = `SCRAM-SHA-256=[name=user, password="pencil", salt="W22ZaJ0SNY7soEsUEjb6gQ=="]`
 	withSalted   = `SCRAM-SHA-256=[name=user,iterations=4096,salt=W22ZaJ0SNY7soEsUEjb6gQ==,saltedpassword=xKSVEDI6tPlSysH6mUQZOeeOp01r6B3fcJbodRPcYV0=]`

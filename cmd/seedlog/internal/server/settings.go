@@ -29,7 +29,7 @@ var quickStart = map[string]string{
 	"group.initial.rebalance.delay.ms":                 "0",
 }
 
-// NodeFlags choose a node's settings.
+// NodeFlags holds the command-line flags that determine a node's settings.
 type NodeFlags struct {
 	file, dataDir, listen string
 	set                   []string
@@ -150,7 +150,8 @@ func checkPrefixCase(props map[string]string) error {
 	return nil
 }
 
-// checkJVMOptions refuses the security options that Kafka would apply to this node and Seedlog cannot.
+// checkJVMOptions returns an error if the JVM options in the environment, such as KAFKA_OPTS, include a
+// security option that Kafka would apply to this node but Seedlog cannot.
 func checkJVMOptions(cfg *config.Config, props map[string]string) error {
 	var protocols []config.Protocol
 	for _, l := range cfg.Listeners {

@@ -34,7 +34,7 @@ type formatFlags struct {
 	release       string
 	features      []string
 	scram         []string
-	records       []meta.Record // further initial records
+	records       []meta.Record // metadata records to add to the cluster's bootstrap metadata; not set by any flag
 }
 
 // StorageCommand returns `seedlog storage`.
@@ -184,7 +184,7 @@ func (f *formatFlags) voters(cfg *config.Config, spec *quorum.FormatSpec) error 
 	case !f.standalone && !cfg.Alone():
 		return cli.Usagef("Because controller.quorum.voters is not set on this controller, you must specify one of the following: --standalone, --initial-controllers, or --no-initial-controllers.")
 	}
-	if len(listeners) == 0 { // a single node needs no controller listener, so list its broker listeners
+	if len(listeners) == 0 { // a single node may have no controller listener; its voter endpoint is then its first broker listener
 		listeners = cfg.AdvertisedBrokers()
 	}
 	l := listeners[0]

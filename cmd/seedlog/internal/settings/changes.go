@@ -68,7 +68,8 @@ func ParsePairs(pairs []string) (Changes, error) {
 	return changes, nil
 }
 
-// Apply makes all of the changes or none.
+// Apply sends the changes for resource r in one IncrementalAlterConfigs request, so either all of them take
+// effect or none.
 func (ch Changes) Apply(ctx context.Context, cl *kgo.Client, r Resource) error {
 	if len(ch) == 0 {
 		return nil

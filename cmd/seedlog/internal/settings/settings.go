@@ -31,7 +31,7 @@ type Resource struct {
 
 // explain rewords the client's error for a broker that is not in the metadata.
 func (r Resource) explain(err error) error {
-	if err.Error() == "unknown broker" { // the client does not export this error
+	if err.Error() == "unknown broker" { // compare the text, because the Kafka client library does not export this error
 		return fmt.Errorf("broker %s is fenced or not registered, and only it can answer for its settings", r.Name)
 	}
 	return err

@@ -18,7 +18,7 @@ import (
 // replicaWaitMax is how long a move between directories waits for a new replica to be created.
 const replicaWaitMax = 30 * time.Second
 
-// dirMove is a replica for which a plan names a log directory.
+// dirMove describes a replica that a reassignment plan places in a specific log directory.
 type dirMove struct {
 	entry             int // the index in the plan's partitions
 	topic             string

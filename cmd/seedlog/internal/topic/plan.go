@@ -80,14 +80,15 @@ func parsePlanEntry(raw json.RawMessage) (p reassignPart, err error) {
 	return p, err
 }
 
-// field is a member of a JSON object.
+// field describes a member that decodeObject expects in a JSON object, and where to store its value.
 type field struct {
 	name, want string
 	into       any
 	optional   bool
 }
 
-// decodeObject decodes valid JSON that must be an object with exactly these fields, each once.
+// decodeObject decodes raw, which must be valid JSON. It returns an error unless raw is an object that has
+// only the given fields, none of them twice, and all that are not optional.
 func decodeObject(raw json.RawMessage, fields ...field) error {
 	var names []string
 	for _, f := range fields {

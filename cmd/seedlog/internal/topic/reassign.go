@@ -110,7 +110,7 @@ func (f *reassignFlags) run(c *cobra.Command) error {
 	})
 }
 
-// plan reads the plan's file.
+// plan reads and parses the reassignment plan that --reassignment-json-file names.
 func (f *reassignFlags) plan(stdin io.Reader) (*reassignment, error) {
 	if f.file == "" {
 		return nil, cli.Usagef("name the plan with --reassignment-json-file")
@@ -262,7 +262,7 @@ type progress uint8
 const (
 	reassignDone progress = iota
 	reassignMoving
-	reassignElsewhere // not moving, and not on the plan's replicas
+	reassignElsewhere // no reassignment is in progress, but the partition's replicas differ from those in the plan
 )
 
 // verifyResult is one partition in the output of --verify.

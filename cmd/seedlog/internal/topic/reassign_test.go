@@ -124,7 +124,7 @@ func TestGeneratedPlans(t *testing.T) {
 		name    string
 		brokers []placement.Broker
 		now     [][]int32
-		want    string // for each partition, the number of replicas and of replicas to copy
+		want    string // an error text, or two lists by partition: the replication factors, and the numbers of replicas to copy
 	}{
 		{"an even topic stays", brokers, [][]int32{{1, 3}, {4, 2}, {2, 3}, {3, 1}, {1, 4}, {4, 2}}, "[2 2 2 2 2 2] [0 0 0 0 0 0]"},
 		{"each partition keeps its factor", brokers[:3], [][]int32{{1}, {1, 2, 3}, {2, 3, 1}}, "[1 3 3] [0 0 0]"},

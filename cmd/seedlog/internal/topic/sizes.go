@@ -12,8 +12,8 @@ import (
 	"seedlog/node/partition"
 )
 
-// tierSizes are the bytes of a tiered partition on its leader's disk and in the object store. A segment may
-// be in both. -1 is unknown.
+// tierSizes holds a tiered partition's size in bytes on its leader's disk and in the object store. A segment
+// can count toward both. An unknown size is -1.
 type tierSizes struct {
 	Local  int64 `json:"localBytes"`
 	Remote int64 `json:"remoteBytes"`

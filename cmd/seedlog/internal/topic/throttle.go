@@ -16,7 +16,7 @@ import (
 // rollbackTimeout is the timeout for removing the throttle of a move that failed to start.
 const rollbackTimeout = 10 * time.Second
 
-// The settings of a throttle, in Kafka's names.
+// These are the names of Kafka's broker and topic settings that throttle moves.
 const (
 	leaderRate       = "leader.replication.throttled.rate"
 	followerRate     = "follower.replication.throttled.rate"

@@ -31,7 +31,8 @@ func printTable[R any](c *cobra.Command, f *cli.ClientFlags, header string, rows
 	return w.Flush()
 }
 
-// printable quotes a transactional id that has control characters.
+// printable formats a transactional ID for a table. It returns "-" for an empty ID, and quotes an ID that
+// needs escaping, such as one with control characters.
 func printable(id string) string {
 	switch quoted := strconv.Quote(id); {
 	case id == "":

@@ -165,7 +165,8 @@ func findOwners(ctx context.Context, a *kadm.Client, open []openTxn) (map[int64]
 	return owners, nil
 }
 
-// firstTimestamp is the time of a transaction's first batch or, if that cannot be read, of its last.
+// firstTimestamp returns the timestamp of the first batch of p's open transaction. If that batch cannot be
+// fetched, it returns the producer's last timestamp.
 func firstTimestamp(ctx context.Context, cl *kgo.Client, p kadm.DescribedProducer) int64 {
 	m, err := kadm.NewClient(cl).Metadata(ctx, p.Topic)
 	if err != nil {

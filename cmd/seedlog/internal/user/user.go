@@ -28,7 +28,7 @@ func Command() *cobra.Command {
 	return cli.Family("user", "Set, list and delete SCRAM credentials", setCommand(), listCommand(), deleteCommand())
 }
 
-// credential is a row of the output.
+// credential is one SCRAM credential of a user, as the commands print it.
 type credential struct {
 	User       string `json:"user"`
 	Mechanism  string `json:"mechanism"`
@@ -60,7 +60,7 @@ func setCommand() *cobra.Command {
 			}
 			return f.Admin(c, func(ctx context.Context, a *kadm.Client) error {
 				var set []credential
-				for _, m := range mechanisms { // one request can change only one credential of a user
+				for _, m := range mechanisms { // one request per mechanism, because a request may name each user only once
 					upsert := kadm.UpsertSCRAM{User: args[0], Mechanism: m, Iterations: iterations, Password: password}
 					if err := firstError(a.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{upsert})); err != nil {
 						return fmt.Errorf("setting the %s credential: %w", m, err)
@@ -199,6 +199,6 @@ func table(rows []credential) string {
 	for _, r := range rows {
 		fmt.Fprintf(w, "%s\t%s\t%d\n", cli.Cell(r.User), r.Mechanism, r.Iterations)
 	}
-	_ = w.Flush() // a Builder does not fail
+	_ = w.Flush() // writes to a strings.Builder cannot fail
 	return text.String()
 }

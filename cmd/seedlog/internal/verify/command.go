@@ -17,7 +17,7 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
-// The history is kept in memory, so its size is limited.
+// These limits bound the size of the workload, because the history of all its operations is kept in memory.
 const (
 	maxRecords    = 2_000_000
 	maxPartitions = 1000

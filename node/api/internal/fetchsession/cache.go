@@ -35,7 +35,7 @@ type Cache struct {
 	mu       task.Mutex
 	rand     *rand.Rand
 	slots    int
-	byID     task.Map[int32, *Session] // changed under mu
+	byID     task.Map[int32, *Session] // writes require mu; reads do not
 	list     []*Session                // in the order of creation
 	partsMax int
 	parts    int
@@ -56,9 +56,10 @@ func IsFull(q *wire.FetchRequest) bool {
 }
 
 // Open finds or creates the session of a request, and applies the request's partitions to it. `replica` is
-// true if the client is a follower, and `owner` comes from conn.OwnerOf. A full request always succeeds, but
-// may get no session. An incremental request gets a session or a Kafka error code. If Open returns a session,
-// the caller must pass it to Release.
+// true if the client is a follower. `owner` is the client's principal, or its host if it is anonymous.
+//
+// A full request always succeeds, but may get no session. An incremental request gets a session or a Kafka
+// error code. If Open returns a session, the caller must pass it to Release.
 func (c *Cache) Open(q *wire.FetchRequest, replica bool, owner string, now clock.Instant) (s *Session, code int16) {
 	if !IsFull(q) {
 		return c.openIncremental(q, now)
@@ -77,7 +78,7 @@ func (c *Cache) Open(q *wire.FetchRequest, replica bool, owner string, now clock
 }
 
 func (c *Cache) openIncremental(q *wire.FetchRequest, now clock.Instant) (*Session, int16) {
-	if hasLongName(q) { // the client falls back to a full request, which is served without a session
+	if hasLongName(q) { // this error makes the client retry with a full request, which is served without a session
 		return nil, kerr.FetchSessionIDNotFound.Code
 	}
 	s, stale := c.resume(q.SessionID, q.SessionEpoch, now)
@@ -201,8 +202,8 @@ func (c *Cache) release(s *Session) {
 	}
 }
 
-// resize accounts for the new size of a busy session. It evicts a session that is empty or overfills the
-// cache.
+// resize updates the cache's partition count after a request has added partitions to s or removed some. It
+// evicts s if s is now empty or the count exceeds partsMax.
 func (c *Cache) resize(s *Session) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -6,7 +6,8 @@ import (
 	"seedlog/clock"
 )
 
-// refusal remembers the last search that found no session to evict for a consumer.
+// refusal remembers the last search that found no session to evict for a consumer's new session. For a while,
+// similar sessions are then rejected without searching the whole cache again.
 type refusal struct {
 	until clock.Instant
 	size  int    // the number of partitions in the rejected session
@@ -18,7 +19,8 @@ func (r *refusal) covers(size int, owner string, now clock.Instant) bool {
 	return now < r.until && size <= r.size && (r.fair || owner == r.owner && size == r.size)
 }
 
-// victim returns the session to evict for a new one of n partitions, or nil.
+// victim returns the session to evict for a new one of n partitions, or nil. replica is true if the new
+// session is a follower's, and owner is its principal or host (see conn.OwnerOf).
 func (c *Cache) victim(n int, replica bool, owner string, now clock.Instant) *Session {
 	if !replica && c.refusal.covers(n, owner, now) {
 		return nil

@@ -22,26 +22,26 @@ type Session struct {
 	owner   string // the client's principal or host; see conn.OwnerOf
 	parts   []*Partition
 	index   map[partitionKey]*Partition
-	size    int // the partitions counted in Cache.parts; changed under Cache.mu
+	size    int // the number of partitions that this session adds to Cache.parts; written under Cache.mu
 	created clock.Instant
 	replica bool // the client is a follower
 
 	active    []*Partition // the partitions that the next request reads even if they have not changed
 	lastOrder uint64       // the largest Partition.order so far
-	woken     task.Signal  // ends the wait of the request
+	woken     task.Signal  // wakes the Fetch request that is waiting for data
 
 	mu       task.Mutex
 	epoch    int32
 	lastUsed clock.Instant
-	busy     bool // a request is being served
+	busy     bool // a request holds the session, from Cache.Open to Cache.Release
 	evicted  bool // written under both mu and Cache.mu
 
-	// Partitions report their changes under mu.
-	marked  []*Partition // changed since the last read
+	// A partition that changes notifies the session by using the following fields, with mu held.
+	marked  []*Partition // the partitions that have changed since the last read
 	view    View         // the parameters of the last read
 	readAt  clock.Instant
-	serving bool  // a request has begun to read
-	need    int64 // bytes that the request waits for, if positive
+	serving bool  // the current request has begun to read the partitions
+	need    int64 // if positive, the number of bytes that the current request is waiting for
 }
 
 // ID returns the session id.
@@ -74,8 +74,8 @@ type partitionKey struct {
 	index int32
 }
 
-// Partition is one partition of a session. It holds the client's fetch parameters and the offsets last sent
-// to it.
+// Partition is one partition of a session. It holds the client's fetch parameters, and the high watermark and
+// log start offset that were last sent to the client.
 type Partition struct {
 	session      *Session
 	key          partitionKey
@@ -85,7 +85,7 @@ type Partition struct {
 	order        uint64 // partitions are read in ascending order of this number
 	subscription replica.Subscription
 
-	// Under session.mu.
+	// session.mu guards the following fields.
 	marked, active bool
 	last           LastRead
 	counted        int64 // bytes already subtracted from session.need
@@ -162,7 +162,7 @@ func (s *Session) countGain(p *Partition) bool {
 
 // update applies the partitions that a request adds, changes and removes.
 func (s *Session) update(q *wire.FetchRequest) {
-	topic := "" // the last name that was copied: partitions of a topic share it
+	topic := "" // the topic name last copied out of the request, so that a topic's partitions can share one copy
 	s.mu.Lock()
 	for i := range q.Parts {
 		p := &q.Parts[i]
@@ -209,7 +209,7 @@ func (s *Session) MoveToEnd(p *Partition) {
 func (s *Session) remove(p *Partition) {
 	p.subscription.Cancel()
 	s.mu.Lock()
-	s.mark(p) // Session.activate will drop p; marking also reports a follower as caught up
+	s.mark(p) // so that Session.activate drops p from s.active, and an idle follower is reported as caught up
 	s.mu.Unlock()
 	last := len(s.parts) - 1
 	moved := s.parts[last]

@@ -78,7 +78,7 @@ func TestASessionAddsUpdatesAndRemovesPartitions(t *testing.T) {
 		Forgotten: []wire.FetchKey{{Name: []byte("orders"), Index: 0}, {Name: []byte("nothing"), Index: 5}},
 	}
 	s.update(q)
-	q.Parts[0].Name[0] = 'X' // simulate reuse of the frame
+	q.Parts[0].Name[0] = 'X' // overwrite the request's buffer; the session must have made its own copy of the name
 	if len(s.parts) != 3 || len(s.index) != 3 {
 		t.Fatalf("%d partitions, %d indexed", len(s.parts), len(s.index))
 	}
@@ -213,7 +213,7 @@ func TestAFullCacheEvictsTheStaleThenTheSmaller(t *testing.T) {
 		t.Fatal("no session")
 	}
 	c.release(small)
-	fresh := c.begin(2, false, "a", at(121)) // the session `large` has been idle for more than two minutes
+	fresh := c.begin(2, false, "a", at(121)) // evicts the session `large`, which has been idle for more than two minutes
 	if fresh == nil || !large.evicted || small.evicted {
 		t.Fatalf("evicted large %t, small %t", large.evicted, small.evicted)
 	}
@@ -243,7 +243,7 @@ func TestSessionsAreBoundedByPartitionsToo(t *testing.T) {
 
 func TestAFollowerTakesAConsumersSessionAtOnce(t *testing.T) {
 	c := newCache(1)
-	parked := c.begin(1, false, "a", 0) // its request has not ended
+	parked := c.begin(1, false, "a", 0) // a consumer's session that is not released yet, as if its Fetch were still waiting
 	follower := c.begin(1, true, "a", 0)
 	if follower == nil || !parked.Evicted() || !parked.expect(nil, 1) {
 		t.Fatalf("the follower's session is %v; the consumer's request ends: %t", follower, parked.Evicted())

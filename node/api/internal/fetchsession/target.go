@@ -9,7 +9,7 @@ import (
 // Target is one partition that a Fetch request reads, with or without a session.
 type Target struct {
 	Request *wire.FetchPart
-	Cached  *Partition // nil without a session
+	Cached  *Partition // the partition's entry in the fetch session, or nil without a session
 	Topic   string
 	Idle    bool // the session may skip the partition until it changes
 	LastRead
@@ -21,13 +21,13 @@ type LastRead struct {
 	Epoch         int32
 	Leads         bool // this broker was the leader
 	Bound         storage.Bound
-	BytesAppended int64 // the value of Replica.BytesAppended
+	BytesAppended int64 // what Replica.BytesAppended returned at the time of the read
 	End           int64 // the offset up to which the client could read
 	HasUnreadable bool  // the log had records beyond End, which BytesAppended already includes
-	Throttled     bool  // replication is throttled, so new records do not end the wait
+	Throttled     bool  // replication is throttled, so new records do not complete a waiting Fetch
 
 	Loading     bool  // a download from tiered storage is pending
-	RemoteLoads int64 // the value of Replica.RemoteLoads
+	RemoteLoads int64 // what Replica.RemoteLoads returned at the time of the read
 }
 
 // Gained returns how many bytes have become readable since the read. If the second result is true, the
@@ -41,7 +41,9 @@ func (r *LastRead) Gained() (bytes int64, now bool) {
 	case r.readable() <= r.End, r.Throttled:
 		return 0, false
 	case r.HasUnreadable:
-		return 0, true // BytesAppended cannot show how much became readable
+		// r.BytesAppended already includes records that have only now become readable, so the difference below would
+		// miss them.
+		return 0, true
 	}
 	return r.Replica.BytesAppended() - r.BytesAppended, false
 }

@@ -11,7 +11,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// noTags compares messages that have no unknown tags.
+// noTags is a cmp option that compares kmsg.Tags only by their count. That is enough for messages without
+// unknown tags.
 var noTags = cmp.Comparer(func(a, b kmsg.Tags) bool { return a.Len() == b.Len() })
 
 // someTags returns tagged fields that no schema defines.
@@ -272,10 +273,11 @@ func wantFetched(version int16, f *FetchResponse) *kmsg.FetchResponse {
 	return want
 }
 
-// A frame of nothing but tiny elements is refused before it takes memory.
+// A request with a huge number of tiny array elements, here empty topics, is rejected before decoding
+// allocates memory for them.
 func TestFramesOfTinyElementsAreRefused(t *testing.T) {
 	body := []byte{0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0} // null transactional id, acks, timeout
-	body = append(body, 0, 0, 0x7f, 0xff)              // topics
+	body = append(body, 0, 0, 0x7f, 0xff)              // the number of topics, overwritten below with 1<<18
 	for range 1 << 18 {
 		body = append(body, 0, 0, 0, 0, 0, 0) // empty name, no partitions
 	}

@@ -11,8 +11,8 @@ import (
 	"seedlog/node/api/apitest"
 )
 
-// The test encodes each version of each request with kmsg. The result of LayoutOf must find every string in
-// those bytes.
+// The test encodes each version of each request with kmsg, using a long name for every string. TextBytes,
+// which scans the encoded bytes with the layout from LayoutOf, must count all of those names.
 func TestLayoutsFindAllNames(t *testing.T) {
 	name := strings.Repeat("n", shortTextBytes+1)
 	oldest := map[kmsg.Key]int16{kmsg.ListOffsets: 1, kmsg.OffsetForLeaderEpoch: 2} // earlier versions are not served
@@ -21,7 +21,7 @@ func TestLayoutsFindAllNames(t *testing.T) {
 		for version := oldest[key]; layout != nil && version <= key.Request().MaxVersion(); version++ {
 			req := apitest.Filled(key.Int16(), version, 3)
 			if page, ok := req.(*kmsg.DescribeTopicPartitionsRequest); ok {
-				page.Cursor = nil // the layout ends before the cursor
+				page.Cursor = nil // the layout does not describe the cursor, so its topic name would not be counted
 			}
 			encode := kbin.AppendString
 			if req.IsFlexible() {

@@ -7,7 +7,7 @@ import "github.com/twmb/franz-go/pkg/kbin"
 // which can carry megabytes of opaque bytes and may wait for minutes.
 const (
 	costElement = 128 // a struct with its string headers, and its entry in the response
-	costTag     = 448 // a map with one entry
+	costTag     = 448 // kmsg stores unknown tags in a map, so this is the size of a map with one entry
 )
 
 // meter counts the array elements and tagged fields of a request body.
@@ -23,7 +23,8 @@ func newMeter(body []byte, flexible bool) *meter {
 // countTags counts the tags that end a structure.
 func (m *meter) countTags() { m.tags(func(uint32, *reader) { m.tagged++ }) }
 
-// cost is the estimate in bytes, or the error of a body that ends early.
+// cost returns the estimated memory for the request, in bytes. It also returns an error if the body was
+// truncated.
 func (m *meter) cost(body []byte) (int64, error) {
 	return 2*int64(len(body)) + m.elements*costElement + m.tagged*costTag, m.err()
 }
@@ -31,14 +32,14 @@ func (m *meter) cost(body []byte) (int64, error) {
 // MeasureOffsetCommit estimates the bytes of memory needed to decode and handle the request.
 func MeasureOffsetCommit(body []byte, version int16) (int64, error) {
 	m := newMeter(body, version >= 8)
-	m.text()  // group
+	m.text()  // group ID
 	m.Int32() // generation
-	m.text()  // member
+	m.text()  // member ID
 	if version >= 7 {
-		m.nullableText() // instance
+		m.nullableText() // group instance ID
 	}
 	if version <= 4 {
-		m.Int64() // retention
+		m.Int64() // retention time
 	}
 	for topics := m.array(2); topics > 0 && m.err() == nil; topics-- {
 		m.elements++
@@ -66,14 +67,14 @@ func MeasureOffsetCommit(body []byte, version int16) (int64, error) {
 // MeasureJoinGroup estimates the bytes of memory needed to decode and handle the request.
 func MeasureJoinGroup(body []byte, version int16) (int64, error) {
 	m := newMeter(body, version >= 6)
-	m.text()  // group
+	m.text()  // group ID
 	m.Int32() // session timeout
 	if version >= 1 {
 		m.Int32() // rebalance timeout
 	}
-	m.text() // member
+	m.text() // member ID
 	if version >= 5 {
-		m.nullableText() // instance
+		m.nullableText() // group instance ID
 	}
 	m.text() // protocol type
 	m.pairs()
@@ -87,15 +88,15 @@ func MeasureJoinGroup(body []byte, version int16) (int64, error) {
 // MeasureSyncGroup estimates the bytes of memory needed to decode and handle the request.
 func MeasureSyncGroup(body []byte, version int16) (int64, error) {
 	m := newMeter(body, version >= 4)
-	m.text()  // group
+	m.text()  // group ID
 	m.Int32() // generation
-	m.text()  // member
+	m.text()  // member ID
 	if version >= 3 {
-		m.nullableText() // instance
+		m.nullableText() // group instance ID
 	}
 	if version >= 5 {
 		m.nullableText() // protocol type
-		m.nullableText() // protocol
+		m.nullableText() // protocol name
 	}
 	m.pairs()
 	m.countTags()
@@ -120,6 +121,6 @@ func MeasureEnvelope(body []byte, _ int16) (int64, error) {
 		m.nullableBytes()
 	}
 	m.countTags()
-	m.elements = 2 // the envelope and its response
+	m.elements = 2 // the fixed cost: one element each for the Envelope request and its response
 	return m.cost(nil)
 }

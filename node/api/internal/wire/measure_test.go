@@ -57,7 +57,8 @@ func TestGroupRequestsAreMeasuredBeforeTheyAreDecoded(t *testing.T) {
 			if !req.IsFlexible() {
 				continue
 			}
-			// One unknown tag, at the end.
+			// Replace the request's final, empty list of tagged fields with a list of one unknown tag (99) without a
+			// value.
 			tagged := append(body[:len(body)-1:len(body)-1], 1, 99, 0)
 			if got, err := e.measure(tagged, version); got != want+4+costTag || err != nil {
 				t.Errorf("%s %d with a tag: %d, %v, want %d", kmsg.NameForKey(req.Key()), version, got, err, want+4+costTag)

@@ -25,7 +25,7 @@ type reader struct {
 	long     bool // a string was longer than TextMax
 }
 
-// length reads the length of bytes and arrays; -1 is null.
+// length reads the length prefix of a bytes or array field. It returns -1 if the field is null.
 func (r *reader) length() int {
 	if r.flexible {
 		return int(r.Uvarint()) - 1

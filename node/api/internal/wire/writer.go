@@ -80,8 +80,8 @@ type Endpoint struct {
 	NoRack bool
 }
 
-// endpointTags writes the tags that end a Produce or Fetch reply: NodeEndpoints, tag 0, if
-// there are any.
+// endpointTags writes the tagged fields that end a Produce or Fetch response. The only such field is
+// NodeEndpoints (tag 0), which is omitted if the list is empty.
 func (w *Writer) endpointTags(list []Endpoint) {
 	if len(list) == 0 {
 		w.NoTags()

@@ -33,27 +33,30 @@ const (
 	dialTimeout = time.Second
 )
 
-// Env is what a Detector works with.
+// Env holds a Detector's dependencies and settings.
 type Env struct {
 	Net  net.Network
 	Self int32
 	// Listener names the broker listener to connect to. If a broker has no listener of that name, its first
 	// listener is used.
 	Listener string
-	// SessionTimeout is how long refused connections keep being reported.
+	// SessionTimeout is the broker session timeout. Refused connections are reported only for this long, because
+	// the broker's session has expired by then anyway.
 	SessionTimeout time.Duration
 	// Report is called when a broker appears to be dead. It must not block.
 	Report func(controller.Refusal)
 }
 
-// Detector watches the unfenced brokers of the metadata.
+// Detector keeps a connection to each unfenced broker in the metadata, and reports the brokers that appear to
+// have died.
 type Detector struct {
 	env     Env
 	image   task.Published[meta.Image]
 	changed task.Signal
 }
 
-// New returns a Detector. It must be subscribed to the metadata, and its Run started.
+// New returns a Detector. The caller must subscribe it to metadata changes, and start a task that calls
+// [Detector.Run].
 func New(rt task.Runtime, env Env) *Detector {
 	d := &Detector{env: env}
 	d.image.Init(rt, meta.Empty())

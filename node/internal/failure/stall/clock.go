@@ -23,7 +23,7 @@ const limitMax = 500 * time.Millisecond
 type Clock struct {
 	limit   time.Duration
 	lost    time.Duration // the sum of the stalls that have ended
-	stopsAt clock.Instant // in real time
+	stopsAt clock.Instant // the real time at which the clock stops unless Progress is called first
 }
 
 // NewClock returns a clock whose initial reading equals the given real time. timeout is the typical length of

@@ -27,13 +27,13 @@ type Exchange struct {
 
 	mu       task.Mutex
 	sendAt   clock.Instant
-	sent     bool // the last report was not empty
+	sent     bool // the last report sent listed failures, so an empty one must follow when they end
 	received []received
 }
 
 type received struct {
 	health.Report
-	directory [16]byte // tells processes with the same node.id apart
+	directory [16]byte // the sender's directory ID, which tells processes with the same node.id apart
 	at        clock.Instant
 }
 

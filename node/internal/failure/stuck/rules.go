@@ -11,7 +11,7 @@ import (
 type counting uint8
 
 const (
-	warnings counting = iota // events at WARN and ERROR
+	warnings counting = iota // only events at level WARN or ERROR count
 	always
 	never // no event counts, but Repeat, Hold and probes may still report the failure
 )
@@ -23,7 +23,7 @@ type rule struct {
 	attempts int
 	after    time.Duration
 	silence  time.Duration
-	remedy   string // used if the event has no "remedy" field
+	remedy   string // advice for the operator; used if the event has no "remedy" field
 }
 
 func (r rule) counts(e event.Event) bool {

@@ -39,7 +39,7 @@ type world struct {
 	t      *testing.T
 	task   *task.T
 	logged names
-	state  []event.Event // what the probe finds
+	state  []event.Event // the events that the Tracker receives each time it polls for current problems
 }
 
 type names []string

@@ -21,7 +21,8 @@ const (
 	// between its failed attempts so far, clamped to [minSilence, maxSilence].
 	minSilence = 10 * time.Second
 	maxSilence = 75 * time.Second
-	// maxSubjects bounds the entries of one kind. The kinds are the names of events, so they are few.
+	// maxSubjects bounds the table's entries per kind of failure. The number of kinds needs no bound, because each
+	// kind is the name of an event type.
 	maxSubjects = 100
 )
 
@@ -30,8 +31,8 @@ type source uint8
 
 const (
 	attempted source = iota // ends when no attempt has failed for a while
-	probed                  // ends with the first poll that does not find it
-	held                    // ends only with Resolve
+	probed                  // found by a periodic probe; ends when the probes no longer report it
+	held                    // reported with Hold; ends only when Resolve is called
 )
 
 type key struct{ kind, subject string }
@@ -45,7 +46,7 @@ type entry struct {
 	first, last  clock.Instant
 	attempts     int
 	longestPause time.Duration
-	polled       bool // found by the poll under way
+	polled       bool // a probe has reported this failure since the last endPoll
 }
 
 func (e *entry) lapsed(now clock.Instant) bool {

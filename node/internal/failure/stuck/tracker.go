@@ -31,7 +31,7 @@ type Probe = iter.Seq[event.Event]
 type Tracker struct {
 	rt   task.Runtime
 	next event.Sink
-	size task.Int64 // entries in table; lets a node without failures skip the lock
+	size task.Int64 // the number of entries in table; atomic, so that a node without failures need not lock mu
 
 	mu    task.Mutex
 	table table
@@ -73,7 +73,7 @@ func Pass(sink event.Sink, e event.Event) {
 	}
 }
 
-// Hold notes a failure that lasts until Resolve. It does not log it.
+// Hold records a failure that lasts until Resolve is called. The event is not logged.
 func Hold(sink event.Sink, e event.Event) {
 	if k, ok := sink.(*Tracker); ok {
 		k.note(e, held)

@@ -8,9 +8,9 @@ import (
 
 // change is the event for the beginning or the end of a partial failure.
 type change struct {
-	begins, ends string // the names of the events
+	begins, ends string // the event's name if `impaired` is true, and its name otherwise
 	impaired     bool
-	broker       int32 // the other broker, or -1
+	broker       int32 // the other broker that the failure concerns, or -1 if there is none
 }
 
 func (c change) Name() string {

@@ -46,7 +46,7 @@ func (w *Watchdog) probe(t *task.T, client *peer.Client, broker int32) outcome {
 	if resp, err = client.Do(t, endpoint.Addr(), kmsg.NewPtrDescribeClusterRequest(), until); err != nil {
 		return answered
 	}
-	cluster := resp.(*kmsg.DescribeClusterResponse) // the response lists only the unfenced brokers
+	cluster := resp.(*kmsg.DescribeClusterResponse) // DescribeCluster omits fenced brokers, so this broker is fenced if it is not listed
 	if cluster.ErrorCode != 0 || slices.ContainsFunc(cluster.Brokers, func(b kmsg.DescribeClusterResponseBroker) bool { return b.NodeID == w.env.Self }) {
 		return answered
 	}

@@ -15,7 +15,8 @@ const (
 	suspectTicks = timeoutTicks / 2
 )
 
-// Status is what a broker knows of its partial failures.
+// Status is what a broker knows of its partial failures: faults that leave it running, such as a stalled disk
+// or an unreachable peer.
 type Status struct {
 	partition.Impairment
 	// Withdrawn says that clients should use other brokers, because this one is isolated or its disk hangs.
@@ -46,9 +47,10 @@ type link struct {
 	silent  int // ticks for which a response has been outstanding
 }
 
-// view turns observations into a Status. It does no I/O.
+// view computes a Status from the observed progress of heartbeats, disk calls and requests to other brokers.
+// It does no I/O.
 type view struct {
-	sessionTicks     int // broker.session.timeout.ms
+	sessionTicks     int // broker.session.timeout.ms, in ticks
 	heartbeatTicks   int // the longest expected gap between two heartbeat responses
 	controllerSilent int
 	fenced           bool // a peer has reported this broker as fenced since the controller's last response
@@ -142,7 +144,7 @@ func (v *view) status() (s Status) {
 	s.Isolated = v.controllerSilent > v.sessionTicks && (alone || v.fenced)
 	s.DiskStalled = v.diskHold > 0
 	s.Withdrawn = s.Isolated || v.diskBusy >= timeoutTicks && len(v.peers) > 0
-	if v.missesController() { // report no peers: the list would reach the controller only after the network heals, and be stale by then
+	if v.missesController() { // the list of unreachable peers could reach the controller only after the network heals, when it is stale
 		s.Unreachable = nil
 	}
 	return s

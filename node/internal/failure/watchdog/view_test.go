@@ -111,7 +111,7 @@ func TestOnlyOneLongCallIsAStall(t *testing.T) {
 		return v.status()
 	}
 	call := calls.Begin(new(task.T))
-	for range 20 { // the disk is never idle
+	for range 20 { // each call begins before the previous one ends: the disk is never idle, but no call hangs
 		next := calls.Begin(new(task.T))
 		if s := pass(timeoutTicks / 2); s.Any() {
 			t.Fatalf("overlapping calls: %+v", s)

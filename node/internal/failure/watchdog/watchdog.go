@@ -23,12 +23,12 @@ import (
 	"seedlog/node/peer"
 )
 
-// Env is what a Watchdog works with.
+// Env holds a Watchdog's settings and the parts of the node that it uses.
 type Env struct {
 	Self int32
 	// These are partial.failure.timeout.ms, broker.session.timeout.ms and broker.heartbeat.interval.ms.
 	Timeout, SessionTimeout, HeartbeatInterval time.Duration
-	// Listener is the inter-broker listener.
+	// Listener is the name of the inter-broker listener, on which other brokers are probed.
 	Listener  string
 	Image     func() *meta.Image
 	Dial      func(name string) *peer.Client
@@ -61,8 +61,8 @@ func New(rt task.Runtime, env Env) *Watchdog {
 	return w
 }
 
-// sessionTicks converts the session timeout to ticks. It returns at least two, because a tick may follow a
-// heartbeat immediately.
+// sessionTicks converts the session timeout to ticks. It returns at least 2: a tick can come right after a
+// heartbeat, so a timeout of one tick could expire at once.
 func sessionTicks(session, tick time.Duration) int { return max(int(session/tick), 2) }
 
 // heartbeatTicks converts the heartbeat interval to ticks, adding a quarter of the interval for the response.

@@ -31,7 +31,7 @@ type Tasks struct{ Active, Standby []Task }
 // Thread is a member of a streams group. The threads of a process share its local state.
 type Thread struct {
 	Process string
-	// Tasks is the thread's part of the last assignment.
+	// Tasks holds the tasks that the previous assignment gave to this thread.
 	Tasks
 	State []State
 }

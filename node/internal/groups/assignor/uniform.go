@@ -77,7 +77,7 @@ func (s *share) add(p Partition) {
 	s.held[p.Topic] = append(s.held[p.Topic], p.Index)
 }
 
-// take removes a partition of the topic at position i of the queue.
+// take removes one partition of the topic s.queue[i] from the share, and returns that partition.
 func (s *share) take(i int) Partition {
 	t := s.queue[i]
 	s.queue[i] = s.queue[0]
@@ -90,7 +90,7 @@ func (s *share) take(i int) Partition {
 	return p
 }
 
-// ranking is the shares in ascending order of load.
+// ranking holds the members' shares in ascending order of load. A share's load is its number of partitions.
 type ranking []*share
 
 // first is the position of the first share with at least this load.
@@ -118,8 +118,8 @@ func (r ranking) balance() {
 	}
 }
 
-// moveFrom moves one partition of share i to the least loaded share that can take it, if that
-// improves the balance.
+// moveFrom moves one partition from r[i] to the least loaded share that subscribes to the partition's topic,
+// provided that r[i] has at least two partitions more. It reports whether it moved one.
 func (r ranking) moveFrom(i int) bool {
 	from := r[i]
 	for to := 0; r[to].load+1 < from.load; to++ {

@@ -17,7 +17,8 @@ import (
 // ProtocolType is the protocol type of consumers.
 const ProtocolType = "consumer"
 
-// embeddedVersionMax is the newest version of the subscriptions and assignments of classic members.
+// embeddedVersionMax is the newest supported version of the consumer protocol, which is the format of the
+// subscriptions and assignments embedded in JoinGroup and SyncGroup.
 const embeddedVersionMax = 3
 
 // embedded decodes the subscription of a classic member.
@@ -68,8 +69,9 @@ func (g *Group) commonProtocol(m *Subscription) (name string, ok bool) {
 	return "", false
 }
 
-// JoinClassic handles a JoinGroup request. id is the request's member ID or, if that is empty, a new one. The
-// topics and the rack of sub are read from its protocols.
+// JoinClassic handles a JoinGroup request. id is the request's member ID, or a newly generated ID if the
+// request has none. JoinClassic fills in the topics and the rack of sub by decoding the metadata of sub's
+// first protocol.
 func (c *Change) JoinClassic(id string, sub Subscription, req *kmsg.JoinGroupRequest) (generation int32, code int16) {
 	holder := c.HolderOf(req.InstanceID)
 	owned, readable := sub.readEmbedded(c.env.Image)

@@ -16,11 +16,11 @@ type current = membership.Progress[partition]
 type Group struct {
 	*membership.Group[*Subscription, partition]
 	hash     int64               // the hash of the subscribed topics, stored with the group epoch
-	resolved map[string][]string // regular expression to sorted topic names
+	resolved map[string][]string // for each subscribed regular expression, the sorted names of the topics that it matches
 
-	// Indexes.
+	// These counts are derived from the group's records. Group.Index keeps them up to date.
 	holders   membership.Counts[partition]
-	topics    membership.Counts[string] // subscribed by name or matched by an expression
+	topics    membership.Counts[string] // for each topic, how many members subscribe to it by name, plus how many regular expressions match it
 	regexes   membership.Counts[string]
 	assignors membership.Counts[string]
 	protocols membership.Counts[string] // how many classic members support each protocol
@@ -56,7 +56,7 @@ func (g *Group) Stored(k membership.Key, v membership.Value, exists bool) {
 	}
 }
 
-// Index implements membership.Protocol.
+// Index implements membership.Protocol. It updates the group's counts for the record with key k.
 func (g *Group) Index(k membership.Key, by int) (entries int) {
 	switch k.Type {
 	case typeMember:

@@ -77,7 +77,8 @@ func (c *Change) Heartbeat(id string, from Client, req *kmsg.ConsumerGroupHeartb
 	c.update(id, &sub, owned)
 	m := c.Currents[id]
 	resp.MemberEpoch, resp.HeartbeatIntervalMillis = m.Epoch, c.env.Settings.HeartbeatIntervalMs
-	// A client sends all fields when it joins and when it may have missed a response.
+	// A client sends all fields when it joins and when it may have missed a response. It then needs its
+	// assignment, even if that has not changed.
 	full := req.RebalanceTimeoutMillis != -1 && (req.SubscribedTopicNames != nil || req.SubscribedTopicRegex != nil) && owned != nil
 	if full || !maps.Equal(before, m.Assigned) {
 		resp.Assignment = new(kmsg.ConsumerGroupHeartbeatResponseAssignment)
@@ -116,8 +117,9 @@ func reportedPartitions(req *kmsg.ConsumerGroupHeartbeatRequest) partitions {
 	return owned
 }
 
-// admit calls Admit, except for a member that joins with the instance id of a classic member. Such a member
-// replaces the classic one at once.
+// admit checks, by calling Admit, that the heartbeat's sender may be in the group. The exception is a member
+// that joins with the instance id of a member that uses the classic protocol: the new member replaces that one
+// at once.
 func (c *Change) admit(id string, req *kmsg.ConsumerGroupHeartbeatRequest, owned partitions) *membership.Error {
 	if holder := c.HolderOf(req.InstanceID); req.MemberEpoch == membership.EpochJoin && holder != "" && holder != id && c.Members[holder].IsClassic() {
 		c.Replace(holder, id)

@@ -10,10 +10,11 @@ import (
 	"seedlog/node/internal/groups/membership"
 )
 
-// ClassicMember is a member of a classic group that becomes a consumer group.
+// ClassicMember describes one member of a classic group, as input for converting that group to a consumer
+// group (see [Change.Create]).
 type ClassicMember struct {
 	ID           string
-	Subscription Subscription // the topics and rack are taken from the member's JoinGroup protocols
+	Subscription Subscription // Change.Create fills in the topics and rack from the member's JoinGroup protocols
 	Assignment   []byte
 }
 

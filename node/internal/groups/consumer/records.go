@@ -72,7 +72,8 @@ type Classic struct {
 	SupportedProtocols []Protocol
 }
 
-// Protocol is a client-side assignor with the member's encoded subscription.
+// Protocol is one entry of a classic member's JoinGroup protocols: the name of a client-side assignor, and the
+// member's encoded subscription for that assignor.
 type Protocol struct {
 	Name     string
 	Metadata []byte

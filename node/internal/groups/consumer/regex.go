@@ -10,8 +10,8 @@ import (
 	"seedlog/node/internal/security/acl"
 )
 
-// regexSizeMax bounds the size of a regular expression with its repetitions, such as x{100}, expanded. It is
-// twice the longest expression that a record can hold.
+// regexSizeMax bounds the size that a regular expression has once its repetitions are expanded, so that x{100}
+// counts as about 100. The bound is twice the length of the longest expression that a record can hold.
 const regexSizeMax = 1 << 16
 
 // compile returns a matcher for whole topic names. The syntax is RE2's, as in Kafka.
@@ -87,7 +87,7 @@ func (c *Change) offerViewer(expr string, v viewer) {
 		}
 	}
 	if _, ok := c.viewers[expr]; !ok {
-		v.subject.ACLs = nil // Change.visible looks up the current ACLs
+		v.subject.ACLs = nil // do not keep these ACLs, which would become stale; Change.visible fills in the current ones
 		c.viewers[expr], c.checked = v, 0
 	}
 }

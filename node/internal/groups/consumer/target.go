@@ -22,7 +22,7 @@ func (c *Change) refresh(changed bool) {
 		c.Put(typeEpoch, "", &epochValue{c.Epoch() + 1, hash})
 		c.Put(typePartitionMetadata, "", nil)
 	}
-	if len(c.Outcome.Records) == 0 { // The log may still reject new records, and the check must then run again.
+	if len(c.Outcome.Records) == 0 { // Mark the image as checked only if there are no new records, which the log could still reject.
 		c.checked = c.env.Image.Offset + 1
 	}
 }

@@ -18,7 +18,8 @@ const (
 // Blank reports whether a nullable string is present, but empty or all white space.
 func Blank(s *string) bool { return s != nil && strings.TrimSpace(*s) == "" }
 
-// TooLong reports whether a string is too long for a record.
+// TooLong reports whether s is too long to be stored in a group's record, where a string's length must fit in
+// an int16.
 func TooLong(s string) bool { return len(s) > math.MaxInt16 }
 
 // Admit checks that a new member may join, or validates the epoch of a known member. The argument owned is the
@@ -71,7 +72,7 @@ func (g *Group[M, K]) checkEpoch(id string, epoch int32, owned Set[K]) *Error {
 	return Errorf(kerr.FencedMemberEpoch, "The member's epoch is %d, not %d. It must give up its partitions and join again.", m.Epoch, epoch)
 }
 
-// Leave handles a heartbeat with a negative epoch.
+// Leave handles a heartbeat with which a member leaves the group. epoch is EpochLeave or EpochStaticLeave.
 func (c *Change[M, K]) Leave(id string, instance *string, epoch int32) *Error {
 	if err := c.g.Identify(id, instance); err != nil {
 		return err

@@ -16,11 +16,12 @@ type Error struct {
 
 // Errorf returns an Error with a formatted message.
 func Errorf(code *kerr.Error, format string, args ...any) *Error {
-	// The message may quote a request, and must still fit into a string of the protocol.
+	// Truncate the message, which may quote a long field of a request, so that it fits into a string of the
+	// protocol.
 	return &Error{code.Code, fmt.Sprintf("%.2000s", fmt.Sprintf(format, args...))}
 }
 
-// Text is the message for a response: nil if there is none.
+// Text returns e.Message as the nullable string of a response. An empty message becomes nil.
 func (e *Error) Text() *string {
 	if e.Message == "" {
 		return nil
@@ -35,9 +36,9 @@ type Outcome struct {
 	Records []Record
 	// Growth is how many bytes the records add to the group's memory.
 	Growth int64
-	// Removed lists the members that the decision removed or replaced.
+	// Removed lists the IDs of the members that the Change removed or replaced.
 	Removed []string
-	// Assignor names the assignor if the decision computed a target assignment.
+	// Assignor is the name of the assignor that was used, if the Change computed a target assignment.
 	Assignor string
 	// Revoked is true if the member whose request was handled has finished giving up partitions or tasks. The same
 	// change may have asked it to give up more.
@@ -126,7 +127,8 @@ func (c *Change[M, K]) Remove(ids ...string) {
 	}
 }
 
-// drop deletes a member's records, in the order that Kafka's loader requires.
+// drop writes tombstones for a member's records. Kafka's group coordinator requires them in this order when it
+// loads the log.
 func (c *Change[M, K]) drop(id string) {
 	c.Put(c.g.schema.Current, id, nil)
 	c.Put(c.g.schema.Target, id, nil)
@@ -147,7 +149,7 @@ func (c *Change[M, K]) Replace(old, id string) {
 	c.Put(schema.Member, id, member)
 	c.put(Record{Key{schema.Target, id}, target})
 	c.PutCurrent(id, m)
-	if merged { // `id` was a member already, so its former target must be reassigned
+	if merged { // the new ID was already a member; its own target was just overwritten and must be reassigned
 		c.raiseEpoch()
 	}
 }

@@ -6,11 +6,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
-// Value is a record value whose Walk method serves both encoding and decoding. Every value has version 0 and
-// is flexible.
+// Value is the value of a group coordinator record. Its Walk method serves both encoding and decoding. Every
+// value has schema version 0 and uses Kafka's flexible encoding.
 type Value interface{ Walk(*Codec) }
 
-// Codec decodes fields from Codec.in. If that is nil, it encodes them instead, appending to Codec.out.
+// Codec either encodes or decodes fields. If Codec.in is set, it decodes from there. Otherwise it encodes,
+// appending to Codec.out.
 type Codec struct {
 	in  *kbin.Reader
 	out []byte
@@ -88,7 +89,8 @@ type Tag struct {
 	Walk func(*Codec)
 }
 
-// End ends a structure with its tagged fields, which are numbered from 0. Unknown tags are skipped.
+// End encodes or decodes the tagged fields that end a structure. A field's tag number is its index in the
+// arguments. Decoding skips unknown tags.
 func (c *Codec) End(tags ...Tag) {
 	if c.in != nil {
 		c.readTags(tags)

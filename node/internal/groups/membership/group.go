@@ -96,7 +96,8 @@ func (g *Group[M, K]) Replay(k Key, value []byte) error {
 	return nil
 }
 
-// Memory estimates in bytes: the overhead of a record, and one entry in a set.
+// For the group's memory estimate, recordBytes is the overhead of one record, and entryBytes is the size of
+// one entry in a set or index.
 const (
 	recordBytes = 640
 	entryBytes  = 48
@@ -155,8 +156,9 @@ func (g *Group[M, K]) Epoch() int32 {
 }
 
 // NewestMemberEpoch returns the highest epoch that a member can have, which is the assignment epoch. If the
-// record of the assignment epoch is lost, it returns the highest stored member epoch. A static member that has
-// left is stored with epoch -2. Its earlier epoch is not needed, because its successor starts at epoch 0.
+// record of the assignment epoch is lost, it returns the highest stored member epoch. That ignores the last
+// epoch of a static member that has left, which is stored with epoch -2. This is safe, because the member that
+// next joins with the same instance ID starts at epoch 0.
 func (g *Group[M, K]) NewestMemberEpoch() int32 {
 	epoch := g.TargetEpoch.AssignmentEpoch
 	if epoch == 0 {
@@ -223,7 +225,8 @@ func (g *Group[M, K]) State() string {
 	return "Stable"
 }
 
-// CheckFetch validates the member ID and epoch of an OffsetFetch request.
+// CheckFetch validates the member ID and epoch of an OffsetFetch request. It returns a Kafka error code, or 0
+// if both are valid.
 func (g *Group[M, K]) CheckFetch(id string, epoch int32) int16 {
 	switch {
 	case !g.Has(id):

@@ -9,7 +9,7 @@ import (
 	"seedlog/node/meta"
 )
 
-// Partition is what consumer groups and share groups assign.
+// Partition identifies a topic partition in the assignments of consumer groups and share groups.
 type Partition struct {
 	Topic meta.UUID
 	Index int32
@@ -37,7 +37,7 @@ func (c *Codec) TopicPartitions(v *TopicPartitions) {
 	c.End(Tag{v.AssignmentEpochs != nil, func(c *Codec) { Array(c, &v.AssignmentEpochs, c.Int32) }})
 }
 
-// TargetValue is the record of a member's target partitions.
+// TargetValue is the value of the record that stores a member's target assignment.
 type TargetValue struct{ TopicPartitions []TopicPartitions }
 
 // Walk implements Value.
@@ -61,7 +61,8 @@ func ByTopic(ps Partitions) (topics []TopicPartitions) {
 	return topics
 }
 
-// PartitionsOf reverses ByTopic. Partitions without an epoch of their own get the given one.
+// PartitionsOf converts lists of partitions by topic back to a set. A partition that has no entry in
+// AssignmentEpochs gets the given epoch as its assignment epoch.
 func PartitionsOf(topics []TopicPartitions, epoch int32) Partitions {
 	ps := Partitions{}
 	for _, t := range topics {

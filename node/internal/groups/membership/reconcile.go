@@ -2,7 +2,8 @@ package membership
 
 import "maps"
 
-// Member states, numbered as in the records of consumer groups and share groups.
+// The values of Progress.State. They have the same numbers as in the stored records of consumer groups and
+// share groups.
 const (
 	Stable     = 0
 	Unrevoked  = 1 // the member must confirm a revocation
@@ -17,13 +18,14 @@ type Progress[K comparable] struct {
 	Assigned, Revoking Set[K]
 }
 
-// Held returns the assigned elements and those that the member is still revoking.
+// Held returns the partitions or tasks that are assigned to the member, plus those that it is still revoking.
 func (m Progress[K]) Held() Set[K] { return m.Assigned.With(m.Revoking) }
 
 // Holds reports whether k is in m.Held().
 func (m Progress[K]) Holds(k K) bool { return m.Assigned.Has(k) || m.Revoking.Has(k) }
 
-// HeldSince reports whether the member has held k without a break since an epoch (KIP-1251).
+// HeldSince reports whether the member got k in the given member epoch or earlier, and has held it ever since
+// (KIP-1251).
 func (m Progress[K]) HeldSince(k K, epoch int32) bool {
 	since, ok := m.Revoking[k]
 	if !ok {
@@ -32,7 +34,7 @@ func (m Progress[K]) HeldSince(k K, epoch int32) bool {
 	return ok && since <= epoch
 }
 
-// Rules say how one member moves towards its target.
+// Rules holds the inputs that decide how one member moves towards its target assignment.
 type Rules[K comparable] struct {
 	// Owned is the assignment that the member reports, or nil if the heartbeat omits the assignment. If Owned is
 	// empty but not nil, revocations complete at once.

@@ -20,13 +20,17 @@ type Record struct {
 
 // Schema describes the records of one group type in __consumer_offsets.
 type Schema struct {
-	// Name is the type as ListGroups shows it. It is also the protocol type.
+	// Name is the group type's name, as ListGroups shows it. It is also the protocol type of such groups.
 	Name string
-	// The record types that every group type has.
+	// These are the type numbers of the records that every group type has. In order, the records hold the group
+	// epoch, a member's metadata, the target assignment's epoch, a member's target assignment, and a member's
+	// current assignment.
 	Epoch, Member, TargetEpoch, Target, Current int16
-	// Regex is the record type whose key has a regular expression, or 0.
+	// Regex is the type of the records whose key contains a regular expression, or 0 if this group type has no
+	// such records.
 	Regex int16
-	// Types lists all record types in the order of deletion that Kafka's loader requires.
+	// Types lists all record types, in the order in which their tombstones are written. Kafka's group coordinator
+	// requires this order when it loads the log.
 	Types []int16
 	// Offsets is true if groups of this type commit offsets. Only such groups expire.
 	Offsets bool

@@ -48,7 +48,7 @@ func (s Set[K]) At(epoch int32) Set[K] {
 	return out
 }
 
-// With returns the union of s and other. An element that is in both keeps its epoch from other.
+// With returns the union of two sets. An element that is in both gets the epoch that it has in the argument.
 func (s Set[K]) With(other Set[K]) Set[K] {
 	out := Set[K]{}
 	maps.Copy(out, s)

@@ -28,8 +28,8 @@ type Group struct {
 	metadata metadataValue
 	topology topology // its subtopologies are in the order of their ids
 
-	// Indexes.
-	readers   map[string]*subtopology // by input topic
+	// These fields are derived from the topology and the members, to speed up lookups.
+	readers   map[string]*subtopology // maps each input topic to the subtopology that reads it
 	holders   map[taskID][]string     // sorted IDs of the members that hold the task; an ID repeats for each role held
 	endpoints int                     // the number of members with an endpoint
 
@@ -42,7 +42,7 @@ type Group struct {
 	targetComplete bool
 }
 
-// New returns a group without records.
+// New returns an empty group, to which no record has been applied yet.
 func New(id string) *Group {
 	g := &Group{metadata: *newMetadataValue(0), topology: topology{Epoch: noEpoch}, holders: map[taskID][]string{}}
 	g.Group = membership.New[*member, task](id, Schema(), g)

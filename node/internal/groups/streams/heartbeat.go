@@ -23,8 +23,8 @@ type Reply struct {
 	Missing []kmsg.CreateTopicsRequestTopic
 }
 
-// Heartbeat handles a heartbeat that has passed CheckHeartbeat. After an error, the records of the change must
-// be discarded. Otherwise the caller calls [Group.Remember] once they are stored.
+// Heartbeat handles a heartbeat that has passed CheckHeartbeat. If it returns an error, the caller must
+// discard the records collected in c. Otherwise the caller stores them and then calls [Group.Remember].
 func (c *Change) Heartbeat(from Client, req *kmsg.StreamsGroupHeartbeatRequest) (Reply, *membership.Error) {
 	id, resp := req.MemberID, kmsg.NewPtrStreamsGroupHeartbeatResponse()
 	resp.Version, resp.MemberID, resp.MemberEpoch, resp.Status = req.Version, id, req.MemberEpoch, []status{}

@@ -51,7 +51,8 @@ type layout struct {
 	missing []kmsg.CreateTopicsRequestTopic
 	// partitions is the partition count of each internal topic, and tasks is the task count of each subtopology.
 	partitions, tasks map[string]int32
-	// routeByMember caches routes under this layout. Replaying a member's record drops its entry.
+	// routeByMember caches each member's route, which lists the input partitions for which the member answers
+	// interactive queries. A member's entry is dropped when one of its records is replayed.
 	routeByMember map[string]route
 }
 
@@ -72,7 +73,7 @@ func (g *Group) layoutFor(image *meta.Image) *layout {
 	return g.layout
 }
 
-// planner fills a layout.
+// planner computes a layout from a topology and the topics in a metadata image.
 type planner struct {
 	*layout
 	topology *topology

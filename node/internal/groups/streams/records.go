@@ -130,7 +130,7 @@ func (v *member) RevocationTimeoutMs() int32 { return v.RebalanceTimeoutMs }
 type taskIDs struct {
 	SubtopologyID    string
 	Partitions       []int32
-	AssignmentEpochs []int32 // only of active tasks in a current assignment
+	AssignmentEpochs []int32 // set only for the active tasks of a member's current assignment
 }
 
 func walkTasks(c *codec, lists ...*[]taskIDs) {

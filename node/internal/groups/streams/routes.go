@@ -78,8 +78,8 @@ func (g *Group) routeOf(id string, inputs map[string][]*meta.Topic) route {
 	return r
 }
 
-// inputPartitions returns the topic partitions that the listed tasks read. An input topic may have fewer
-// partitions than its subtopology has tasks.
+// inputPartitions returns the topic partitions that the listed tasks read. Task n of a subtopology reads
+// partition n of each input topic, except of those topics that have too few partitions.
 func inputPartitions(inputs map[string][]*meta.Topic, list []taskIDs) (out []activePartitions) {
 	for _, ids := range list {
 		for _, topic := range inputs[ids.SubtopologyID] {

@@ -5,13 +5,13 @@ import (
 	"seedlog/node/internal/groups/membership"
 )
 
-// assignorName is the only task assignor.
+// assignorName is the name of the only task assignor that Seedlog implements.
 const assignorName = "sticky"
 
 // assignIfDue computes the target assignment for the current group epoch, unless the initial delay or the
 // minimum interval between assignments has yet to pass.
 func (c *Change) assignIfDue() {
-	if c.TargetEpoch.AssignmentEpoch == 0 { // Kafka does not store its first assignment epoch
+	if c.TargetEpoch.AssignmentEpoch == 0 { // no assignment epoch is stored yet: store the initial value 1, which Kafka leaves implicit
 		c.Put(typeTargetEpoch, "", &membership.TargetEpochValue{AssignmentEpoch: 1})
 	}
 	if c.env.Delayed || !c.AssignmentDue(c.env.Settings.AssignmentIntervalMs) {
@@ -19,7 +19,7 @@ func (c *Change) assignIfDue() {
 	}
 	var sizes []assignor.Subtopology
 	numbers := map[string]int{}
-	if l := c.currentLayout(); l.ready() { // otherwise all tasks are revoked
+	if l := c.currentLayout(); l.ready() { // if the topology's topics are not ready, sizes stays empty and the new target revokes all tasks
 		for i, s := range c.topology.Subtopologies {
 			numbers[s.SubtopologyID] = i
 			sizes = append(sizes, assignor.Subtopology{Tasks: l.tasks[s.SubtopologyID], Stateful: len(s.StateChangelogTopics) > 0})
@@ -65,7 +65,8 @@ func (c *Change) lostTarget(l *layout) bool {
 	return !c.targetComplete
 }
 
-// thread describes a member to the assignor. numbers maps the subtopologies being assigned to their indexes.
+// thread converts member id to the assignor's input. The map gives the assignor's index of each subtopology
+// that is being assigned, by subtopology ID.
 func (c *Change) thread(id string, numbers map[string]int) assignor.Thread {
 	th := assignor.Thread{Process: c.Members[id].ProcessID}
 	for t := range c.Targets[id] { //order: the assignor's result does not depend on it

@@ -8,7 +8,7 @@ import (
 	"seedlog/node/internal/groups/membership"
 )
 
-// role is what a member does with a task.
+// role is the way in which a member runs a stream task: as an active, standby or warm-up task.
 type role int8
 
 const (
@@ -35,7 +35,7 @@ type task struct {
 	role role
 }
 
-// tasks is a set of tasks in any role. Only active tasks have an epoch.
+// tasks is a set of tasks in any role. It maps each active task to its assignment epoch, and all others to 0.
 type tasks = membership.Set[task]
 
 // byRole converts set to one sorted list per role, the form in which __consumer_offsets records store tasks.
@@ -55,7 +55,8 @@ func byRole(set tasks, withEpochs bool) (lists [roles][]taskIDs) {
 	return lists
 }
 
-// tasksOf reverses byRole. Active tasks without an epoch of their own get the given one.
+// tasksOf converts the lists that byRole returns back to a set. An active task for which the lists have no
+// assignment epoch gets the given epoch.
 func tasksOf(epoch int32, lists ...[]taskIDs) tasks {
 	set := tasks{}
 	for r, list := range lists {

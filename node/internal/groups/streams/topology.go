@@ -11,7 +11,7 @@ import (
 	"seedlog/node/internal/groups/membership"
 )
 
-// topologyOf converts the topology of a request.
+// topologyOf converts the topology in a StreamsGroupHeartbeat request to this package's type.
 func topologyOf(req *kmsg.StreamsGroupHeartbeatRequestTopology) *topology {
 	topic := func(t kmsg.TopicInfo) topicInfo {
 		configs := convert(t.Configs, func(c kmsg.TopicInfoConfig) keyValue { return keyValue{c.Key, c.Value} })
@@ -90,7 +90,8 @@ func invalidTopology(format string, args ...any) *membership.Error {
 	return membership.Errorf(kerr.StreamsInvalidTopology, format, args...)
 }
 
-// check validates a sorted topology, regardless of which topics exist.
+// check validates the structure of t, without looking at which topics exist. The caller must have called
+// t.sort.
 func (t *topology) check() *membership.Error {
 	if t.Epoch < 0 {
 		return invalidTopology("The topology epoch is negative.")
@@ -102,7 +103,7 @@ func (t *topology) check() *membership.Error {
 			return invalidTopology("Two subtopologies have the id %s.", s.SubtopologyID)
 		}
 		for _, name := range s.inputs() {
-			if readers[name] != s { // otherwise two tasks would commit offsets for the same partition
+			if readers[name] != s { // if two subtopologies read one topic, two tasks would commit offsets for the same partition
 				return invalidTopology("Two subtopologies read the topic %s.", name)
 			}
 		}

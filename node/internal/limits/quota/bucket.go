@@ -20,7 +20,7 @@ const (
 	delayMax = math.MaxInt32 * time.Millisecond
 )
 
-// RateOf converts a quota's value, to a Rate of at least 1.
+// RateOf converts a quota's configured value to a Rate, clamped to [1, rateMax].
 func RateOf(value float64) Rate {
 	if math.IsNaN(value) {
 		return rateMax

@@ -17,8 +17,8 @@ const (
 	Fetch                   // bytes per second
 	RequestTime             // percent of one thread
 	Mutations               // partitions created or deleted per second
-	Connections             // per second, from one IP address
-	Accepts                 // connections per second, of a listener or the broker
+	Connections             // new connections per second from one IP address
+	Accepts                 // new connections per second on one listener or on the whole broker
 )
 
 var kindNames = [...]string{
@@ -29,7 +29,7 @@ var kindNames = [...]string{
 // String returns Kafka's name of the quota.
 func (k Kind) String() string { return kindNames[k] }
 
-// Entity types.
+// These are Kafka's names for the types of entity on which a quota can be set.
 const (
 	User     = "user"
 	ClientID = "client-id"

@@ -9,7 +9,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// The entities are in the order of Kafka's documentation, from the least specific.
+// The test adds quotas from the least specific entity to the most specific, by the precedence in Kafka's
+// documentation. Each new quota must override the earlier ones.
 func TestTheMostSpecificQuotaApplies(t *testing.T) {
 	u, c := "u", "c"
 	user, anyUser := meta.QuotaEntity{Type: User, Name: &u}, meta.QuotaEntity{Type: User}
@@ -29,7 +30,8 @@ func TestTheMostSpecificQuotaApplies(t *testing.T) {
 	}
 }
 
-// The example of KIP-599: 560 mutations at a rate of 5 with a burst of 500 cost 12 seconds.
+// This is the example from KIP-599. With a burst of 500, a request for 560 mutations leaves a debt of 60,
+// which takes 12 seconds to repay at 5 per second.
 func TestABucketSavesUpToItsBurst(t *testing.T) {
 	var start clock.Instant
 	b := NewBucket(Limit{Key{Kind: Mutations}, RateOf(5)}, config.QuotaWindow{Count: 100, Size: time.Second}, start)

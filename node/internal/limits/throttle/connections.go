@@ -26,8 +26,8 @@ type Connections struct {
 type connectionLimits struct {
 	cfg    *config.Config
 	quotas *meta.Quotas
-	counts map[string]int        // by address
-	rates  map[string]quota.Rate // by address; "" is the default
+	counts map[string]int        // the maximum number of connections, by client IP address
+	rates  map[string]quota.Rate // the maximum rate of new connections, by client IP address; the key "" holds the default
 }
 
 // NewConnections returns a Connections that enforces the limits in cfg until Update is called.

@@ -25,7 +25,7 @@ func (e Exceeded) Fields(f *event.Fields) {
 	f.Int("throttle-ms", int64(e.Delay/time.Millisecond))
 }
 
-// Unresolved reports a host of max.connections.per.ip.overrides whose addresses are unknown.
+// Unresolved reports that a host name in max.connections.per.ip.overrides could not be resolved to addresses.
 type Unresolved struct {
 	Host string
 	Err  error

@@ -23,7 +23,8 @@ const (
 	logEvery = time.Minute
 )
 
-// Usage holds the buckets of one node. Any task may use it.
+// Usage holds the token buckets that track each client's quota usage on one node. It is safe for concurrent
+// use.
 type Usage struct {
 	rt     task.Runtime
 	cfg    config.Quotas // only the quota window settings are used; they cannot change at run time
@@ -40,7 +41,7 @@ type account struct {
 	mu task.Mutex
 	*quota.Bucket
 	logAt   clock.Instant
-	dropped bool // a sweep has removed the account
+	dropped bool // Usage.sweep has removed the account, so a Memo that still points to it must look it up again
 }
 
 // Memo caches the bucket that a connection charged last, so that charging it again does not take the node-wide

@@ -94,7 +94,7 @@ func (c *Cleaner) schedule(t *task.T) (b Backlog) {
 	return b
 }
 
-// available reports that a log is neither being compacted nor pausing after a failure.
+// available reports whether r's log is neither being compacted nor waiting to retry a failed compaction.
 func (c *Cleaner) available(r Replica, now clock.Instant) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -224,8 +224,9 @@ func (c *Cleaner) forgetFailure(r Replica) {
 	stuck.Resolve(c.env.Failures, CompactionFailed{LogID: idOf(r)})
 }
 
-// throttleBurst is how much time that has already passed the throttle may deduct from a pause. Without this
-// allowance, the time spent on the I/O itself would come on top of the pauses, and lower the rate.
+// throttleBurst is the most elapsed time that the throttle subtracts from a pause. If it subtracted nothing,
+// the time spent on the I/O itself would add to the pauses, and the cleaner would run below the configured
+// rate.
 const throttleBurst = 100 * time.Millisecond
 
 // throttle charges bytes of I/O, and sleeps as needed to keep all workers together below

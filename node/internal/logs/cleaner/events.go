@@ -79,7 +79,8 @@ func (e LogCompacted) Fields(f *event.Fields) {
 	f.Int("took-ms", e.TookMs)
 }
 
-// CompactionInterrupted reports that a pass ended early because its log changed or the broker stops.
+// CompactionInterrupted reports that a compaction pass ended early, because its log changed or the broker is
+// stopping.
 type CompactionInterrupted struct {
 	LogID
 }
@@ -102,7 +103,8 @@ func (e CompactionFailed) Fields(f *event.Fields) {
 	f.Err(e.Err)
 }
 
-// Backlog reports that the cleaner's gauges have new values.
+// Backlog reports how far behind compaction is across all logs. It carries new values for the cleaner's gauge
+// metrics.
 type Backlog struct {
 	MaxDirtyPPM int64 // the highest dirty ratio, in parts per million
 	MaxDelayMs  int64 // the longest overrun of max.compaction.lag.ms

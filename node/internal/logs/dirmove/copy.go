@@ -23,8 +23,8 @@ func (e copyEpochs) EndOffsetForEpoch(epoch int32) (int32, int64) {
 }
 
 // admit returns storage.ErrFull unless the uncopied part of the log fits into the target directory. If that
-// directory is so full that it rejects producers, admit also empties the future log to free space. It does not
-// do so once the new directory has been reported to the controller.
+// directory is so full that it rejects producers, admit also empties the future log to free space. The future
+// log is kept, however, if the move has been announced to the controller.
 func (x *move) admit(t *task.T, source storage.Standing) error {
 	d, copied := x.target.Dir, x.future.Size()
 	err := d.AdmitCopy(t, max(x.r.log.Size()-copied, 0))
@@ -34,12 +34,13 @@ func (x *move) admit(t *task.T, source storage.Standing) error {
 	return err
 }
 
-// positions reads the future log's offsets, and then takes an atomic snapshot of the current log's.
+// positions returns the offsets of the current log and of the future log. It reads the future log's offsets
+// first, and then takes an atomic snapshot of the current log's offsets.
 func (x *move) positions(t *task.T) (storage.Standing, partition.Copied) {
 	o, local := x.future.Offsets(), x.future.LocalStartOffset()
 	s := x.r.log.Standing(o.LatestEpoch)
 	if o.LogEnd < s.LocalStart || local > s.LocalStart || x.epochlessTailDiffers(t, o) {
-		return s, partition.Copied{LogStart: -1, LogEnd: -1, LatestEpoch: -1} // the copy must start over
+		return s, partition.Copied{LogStart: -1, LogEnd: -1, LatestEpoch: -1} // -1 makes the caller restart the copy
 	}
 	return s, partition.Copied{LogStart: o.LogStart, LogEnd: o.LogEnd, LatestEpoch: o.LatestEpoch}
 }
@@ -58,7 +59,7 @@ func original(s storage.Standing) partition.Original {
 	return partition.Original{LogStart: s.LogStart, LogEnd: s.LogEnd, Epoch: s.Epoch, EpochEnd: s.EpochEnd}
 }
 
-// correct makes the future log a prefix of the current log.
+// correct applies the decision d to the future log, so that it becomes a prefix of the current log.
 func (x *move) correct(t *task.T, source storage.Standing, d partition.MoveDecision) error {
 	f := x.future
 	from := f.LogEndOffset()

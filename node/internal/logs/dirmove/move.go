@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// announceAgain is how long a move waits for the controller before it resends the assignment.
+	// announceAgain is how long a move waits for the controller to confirm the replica's directory assignment
+	// (AssignReplicasToDirs) before it sends the assignment again.
 	announceAgain = 2 * time.Second
 	// throttlePause is how long a throttled move waits before it checks the rate again.
 	throttlePause = 100 * time.Millisecond

@@ -54,7 +54,7 @@ func New(rt task.Runtime, env Env) *Manager {
 	return m
 }
 
-// add hands a move to its directory's task.
+// add passes move x to the task of its target directory, and starts that task if necessary.
 func (m *Manager) add(x *move) {
 	m.mu.Lock()
 	v := m.movers[x.target.Dir]

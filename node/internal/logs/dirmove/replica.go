@@ -16,7 +16,7 @@ var ErrNoReplica = errors.New("this broker has no replica of the partition")
 // Stage is a milestone of a move.
 type Stage uint8
 
-// The stages. Began and Resumed are reported before the move can take a step.
+// These are the stages of a move. Began or Resumed is reported first, before the move does any work.
 const (
 	Began Stage = iota
 	Resumed
@@ -27,7 +27,8 @@ const (
 // Host is implemented by the code that manages a replica. A move calls it to reach the controller, delete a
 // future log and report progress.
 type Host interface {
-	// TellPlace queues the replica's directory assignment for the controller. It must not wait.
+	// TellPlace queues a request that tells the controller which log directory to assign the replica to. It must
+	// not block.
 	TellPlace()
 	// Swapped is called once the log is synced in its new directory.
 	Swapped(from, to *storage.Dir)

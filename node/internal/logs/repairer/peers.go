@@ -1,6 +1,6 @@
 package repairer
 
-// Reading from the other replicas of a damaged log.
+// This file fetches batches from a partition's other replicas, to repair a damaged local log.
 
 import (
 	"slices"
@@ -81,8 +81,8 @@ func (r *Repairer) dropDiverged(t *task.T, p Replica, peers []storage.Peer) bool
 		return false
 	}
 	if common > first.From {
-		// If the peers' batches cannot repair the damage, truncate and fetch again, but only after this replica has
-		// left the ISR.
+		// Truncate, and so refetch from the leader, only if the peers' batches cannot repair the damage and this
+		// replica has left the ISR. An ISR member must not drop records that may be committed.
 		if repaired, err := p.Log().RepairBelow(t, common, peers); repaired || err != nil || slices.Contains(reg.ISR, r.env.Self) {
 			return false
 		}

@@ -26,7 +26,7 @@ const (
 	warnInterval = 10 * time.Minute
 )
 
-// Replica is a hosted replica.
+// Replica is the interface through which the Repairer uses one of this broker's replicas.
 type Replica interface {
 	Log() *storage.Log
 	// Registration returns the partition's leader, epochs and ISR from the newest metadata.
@@ -57,9 +57,10 @@ type Env struct {
 	Self        int32
 	BrokerEpoch func() int64
 	Replicas    iter.Seq[Replica]
-	// Address returns where another broker is reached.
+	// Address returns the network address of another broker, and whether it is known.
 	Address func(broker int32) (addr string, ok bool)
-	// Dial may be nil if the broker never connects to other brokers.
+	// Dial returns a client for requests to other brokers. The field may be nil if this broker never connects to
+	// others.
 	Dial func() Remote
 	// Store returns a replica's remote log as the repair source of last resort, or nil if the replica is not
 	// tiered. The field itself may be nil.
@@ -70,14 +71,14 @@ type Env struct {
 type Repairer struct {
 	env    Env
 	due    task.Signal
-	remote Remote // nil between attempts
+	remote Remote // the connection to other brokers during a repair attempt; nil between attempts
 }
 
 // schedule holds the retry times of one log's repair.
 type schedule struct {
 	pause        time.Duration
 	at, warnFrom clock.Instant
-	damage       []storage.Damage // what the last attempt worked on
+	damage       []storage.Damage // the damage that the last attempt tried to repair
 }
 
 // New returns a Repairer that does nothing until Run.
@@ -90,7 +91,7 @@ func New(rt task.Runtime, env Env) *Repairer {
 // Wake makes Run check for damaged logs. It does not block.
 func (r *Repairer) Wake() { r.due.Raise() }
 
-// Run repairs until t's group stops.
+// Run repairs damaged logs as they are found, until t's group stops.
 func (r *Repairer) Run(t *task.T) {
 	var retries map[*storage.Log]schedule
 	for !t.Stopping() {

@@ -44,7 +44,7 @@ type scrubber struct {
 
 type entry struct {
 	position
-	round int64 // the number of the last call of scrubber.round that found the log in Env.Logs
+	round int64 // the value of scrubber.rounds when Env.Logs last listed this log; reveals removed logs
 }
 
 // position is the progress of a pass, which is one verification of a log from start to end.
@@ -68,7 +68,8 @@ func interval(cfg *config.Config) time.Duration {
 	return time.Duration(cfg.ScrubIntervalMs) * time.Millisecond
 }
 
-// round gives each log a turn, and forgets the logs that are gone.
+// round calls scrubber.turn once for each log, and forgets the logs that Env.Logs no longer lists. It reports
+// whether any log was read.
 func (s *scrubber) round(t *task.T) (worked bool) {
 	s.rounds++
 	listed := 0

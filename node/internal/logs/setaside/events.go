@@ -13,8 +13,8 @@ type removed struct{ path string }
 func (removed) Name() string             { return "set-aside-removed" }
 func (e removed) Fields(f *event.Fields) { f.Str("path", e.path) }
 
-// scanFailed reports that scanning a log directory for set-aside data failed, so its list of items is
-// incomplete.
+// scanFailed reports that scanning a log directory for set-aside data failed. The list of that directory's
+// set-aside items is therefore incomplete.
 type scanFailed struct {
 	dir string
 	err error

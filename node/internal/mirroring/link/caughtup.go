@@ -9,7 +9,8 @@ import (
 // the tombstones and markers that the mirror still needs for RetentionMs after that time.
 type CaughtUp struct {
 	AtMs int64
-	// RetentionMs is the delete.retention.ms of that time. Raising the setting later brings no tombstone back.
+	// RetentionMs is the value that delete.retention.ms had at AtMs. A later, higher value does not count, because
+	// it cannot bring back tombstones that the source has already removed.
 	RetentionMs int64
 }
 

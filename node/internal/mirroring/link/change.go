@@ -30,16 +30,16 @@ const (
 	Create         Kind = "create"           // Origin, SourceTopicID, Partitions, Settings
 	AddPattern     Kind = "add-pattern"      // Origin
 	RemovePattern  Kind = "remove-pattern"   // Origin
-	Follow         Kind = "follow"           // SourceTopicID, Partitions, Settings
+	Follow         Kind = "follow"           // SourceTopicID, Partitions, Settings: the mirror adopts the source's values
 	SkipTo         Kind = "skip-to"          // Partition, LeaderEpoch, Offset: the log begins again at Offset
-	RecordCaughtUp Kind = "record-caught-up" // Leadership, Text
+	RecordCaughtUp Kind = "record-caught-up" // Leadership, Text: stores Text in CaughtUpSetting
 	Pause          Kind = "pause"
 	Resume         Kind = "resume"
 	Fail           Kind = "fail"    // Partition, LeaderEpoch, Text
 	Promote        Kind = "promote" // Leadership, LogStarts
 	ForcePromote   Kind = "force-promote"
-	RecordAborts   Kind = "record-aborts" // Leadership, Text
-	Finish         Kind = "finish"        // Leadership
+	RecordAborts   Kind = "record-aborts" // Leadership, Text: stores Text in AbortedSetting
+	Finish         Kind = "finish"        // Leadership: completes a promotion
 )
 
 // Change is one change of a mirror or pattern.
@@ -47,10 +47,11 @@ type Change struct {
 	Kind  Kind
 	Topic string    `json:",omitempty"`
 	ID    meta.UUID `json:",omitzero"`
-	// Origin has the source and the operator's choices. Its Pattern is empty if the operator named the topic.
+	// Origin holds the source's name and the operator's options for the mirror, such as its replication factor.
+	// Origin.Pattern is empty if the operator named the topic instead of giving a pattern.
 	Origin        mirror.Pattern `json:",omitzero"`
 	SourceTopicID meta.UUID      `json:",omitzero"`
-	// Partitions and Settings are the source's.
+	// Partitions and Settings are the partition count and the settings of the source's topic.
 	Partitions int32             `json:",omitempty"`
 	Settings   map[string]string `json:",omitempty"`
 

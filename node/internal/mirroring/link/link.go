@@ -56,7 +56,8 @@ func Followed() []string {
 	}
 }
 
-// Link is a topic of one metadata image, with the settings that tie it to its source.
+// Link describes one mirror as of a metadata image: the topic, and the settings that tie the topic to its
+// source.
 type Link struct {
 	*meta.Topic
 	Settings meta.Config
@@ -72,7 +73,8 @@ func StateOf(image *meta.Image, topic string) mirror.State {
 	return mirror.State(state)
 }
 
-// Of returns the Link of a mirror, which may be promoted. It returns nil for any other name.
+// Of returns the Link of the named topic if that topic is a mirror, even one that has been promoted. Otherwise
+// it returns nil.
 func Of(image *meta.Image, topic string) *Link {
 	state := StateOf(image, topic)
 	if state == "" || image.Topic(topic) == nil {
@@ -131,13 +133,15 @@ func (l *Link) FollowsLogStart() bool {
 	return l.Follows("retention.ms")
 }
 
-// AllowsOutdated returns the value of OutdatedSetting.
+// AllowsOutdated reports whether the mirror may keep copying after it has lagged so long that it may have
+// missed tombstones (OutdatedSetting).
 func (l *Link) AllowsOutdated() bool {
 	return strings.EqualFold(strings.TrimSpace(l.Get(OutdatedSetting)), "true")
 }
 
-// AllowsOvertaken returns the value of OvertakenSetting. The default is true for the repartition topics of Kafka
-// Streams, which deletes their records as soon as it has processed them.
+// AllowsOvertaken reports whether the mirror may drop its records and continue at the source's log start, when
+// the source has deleted records that were not yet copied (OvertakenSetting). The default is true for the
+// repartition topics of Kafka Streams, which deletes their records as soon as it has processed them.
 func (l *Link) AllowsOvertaken() bool {
 	if value, set := l.Settings.Get(OvertakenSetting); set {
 		return strings.EqualFold(strings.TrimSpace(value), "true")

@@ -26,7 +26,8 @@ const reportMax = 2 * time.Second
 type broker struct {
 	Env
 	links task.Published[[]*link.Link]
-	// A Query with Final set uses the slow pool, because serving it takes further queries.
+	// These pools hold the connections to other brokers. A Query with Final set uses the slow pool. Its receiver
+	// sends ordinary queries in turn, and those must not wait for a connection that a final query occupies.
 	quick, slow *peerpool.Pool
 	ownReport   func(*task.T, Query) Report
 }
@@ -90,7 +91,8 @@ func (b *broker) propose(t *task.T, changes []link.Change, until clock.Instant) 
 // reports holds the Report of every unfenced broker, in the order of their IDs.
 type reports []Report
 
-// gather asks all unfenced brokers about the mirrors. See [Query] for "final".
+// gather sends a [Query] about the given mirrors to all unfenced brokers, and returns their reports. The
+// boolean argument sets Query.Final.
 func (b *broker) gather(t *task.T, links []*link.Link, final bool, until clock.Instant) reports {
 	image, pool := b.Image(), b.slow
 	if !final {
@@ -131,7 +133,8 @@ func (all reports) failure() string {
 	return ""
 }
 
-// partitions returns all partitions of a mirror. It uses only reports from the leader epochs in l.
+// partitions returns the status of each partition of the mirror l. It ignores a report whose leader epoch
+// differs from the partition's epoch in l. A partition without a valid report is shown as offline.
 func (all reports) partitions(l *link.Link) []mirror.Partition {
 	out := make([]mirror.Partition, len(l.Partitions))
 	for i := range out {
@@ -154,7 +157,8 @@ func offline(l *link.Link, index int, detail string) mirror.Partition {
 	}
 }
 
-// leading returns this broker's replica of a partition, if that leads in the epoch that l has.
+// leading returns this broker's replica of a partition of l. It returns an error unless the replica is the
+// leader in the leader epoch that l shows.
 func (b *broker) leading(l *link.Link, index int) (replica.Mirrored, error) {
 	epoch := l.Partitions[index].LeaderEpoch
 	p, err := b.Replicas.Partition(replica.Key{Topic: l.ID, Partition: int32(index)})

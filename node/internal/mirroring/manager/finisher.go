@@ -37,7 +37,8 @@ func (f *finisher) run(t *task.T) {
 	for pause := pauses.Min; !t.Stopping(); pause = pauses.Next(pause) {
 		seen, links, unfinished := f.wake.Generation(), *f.links.Load(), false
 		for _, l := range links {
-			// The leaders of a promoted topic check too, because a crash or an unclean election can lose markers.
+			// Abort the copied transactions that are still open. Do so even after the promotion is complete, because a
+			// crash or an unclean election can lose the abort markers.
 			if l.State == mirror.Promoted || l.State == mirror.Promoting && l.Get(link.AbortedSetting) != "" {
 				unfinished = !f.abortAll(t, l) || unfinished
 			}

@@ -115,7 +115,7 @@ func (m *Manager) MetadataChanged(t *task.T, d *meta.Delta) {
 		return link.StateOf(d.From, x.Name) != "" || link.StateOf(d.To, x.Name) != ""
 	})
 	for _, r := range d.Configs {
-		if r.Type == meta.BrokerResource { // the patterns may have changed
+		if r.Type == meta.BrokerResource { // mirror patterns are stored in a broker setting, so they may have changed
 			m.findUndefined(d.To)
 			for _, s := range m.sources {
 				s.topics.wake.Raise()
@@ -138,8 +138,9 @@ func (m *Manager) MetadataChanged(t *task.T, d *meta.Delta) {
 	}
 }
 
-// findUndefined updates m.undefined. A broker needs every source even if it leads no mirror, because it may
-// coordinate groups or be the first broker.
+// findUndefined updates m.undefined. Every source must be defined even on a broker that leads no mirror. That
+// broker may still copy offsets as a group coordinator, or copy topic settings as the active broker with the
+// lowest ID.
 func (m *Manager) findUndefined(image *meta.Image) {
 	var names []string
 	for _, l := range *m.links.Load() {

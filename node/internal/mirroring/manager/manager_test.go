@@ -89,7 +89,8 @@ func (s *site) committed(group string) kadm.Offset {
 	return offsets["t"][0].Offset
 }
 
-// expect reads the committed records of partition 0, each as "offset=value".
+// expect consumes topic "t" with read_committed, and fails the test unless the records, formatted as
+// "offset=value", equal want.
 func (s *site) expect(want ...string) {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)

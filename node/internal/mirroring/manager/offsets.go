@@ -59,8 +59,9 @@ func (o *offsetCopier) run(t *task.T) {
 	}
 }
 
-// offsetPass is one copy of all offsets. A periodic pass skips partitions that are not being copied, and a final
-// one fails instead.
+// offsetPass is one pass that copies the source's offsets for all of this broker's groups. A periodic pass
+// skips the partitions whose records are not being copied. The final pass before a promotion fails if there is
+// such a partition.
 type offsetPass struct {
 	*offsetCopier
 	mirrors      []*link.Link
@@ -68,7 +69,7 @@ type offsetPass struct {
 	until        clock.Instant
 	coordinators *meta.Topic // __consumer_offsets, or nil
 	digests      map[string]uint64
-	waiting      map[string]string // see Report.Waiting
+	waiting      map[string]string // by topic, why its promotion must wait; see Report.Waiting
 }
 
 func (o *offsetCopier) copy(t *task.T, links []*link.Link, final bool, until clock.Instant) (*offsetPass, error) {
@@ -145,8 +146,10 @@ type target struct {
 	partitions []mirror.Partition
 }
 
-// targets returns the mirrors by name. Offsets name their topic without its ID, so the source's IDs are checked
-// after the offsets were read. "before" is the source's metadata from before that read.
+// targets returns, by topic name, the mirrors into which the offsets that were just read may be copied. Those
+// offsets identify their topics only by name. So targets reads the source's metadata again, to check that the
+// cluster ID and topic IDs are still the expected ones. The argument "before" is the source's metadata from
+// before the offsets were read.
 func (p *offsetPass) targets(t *task.T, before *plan.View, links []*link.Link) (map[string]target, *plan.Failure) {
 	v, f := p.source.Metadata(t, link.Names(links), p.until)
 	if f != nil {

@@ -14,8 +14,9 @@ import (
 	"seedlog/node/mirror"
 )
 
-// promoter begins the planned promotions of one source. Nothing can fence the source's clients, so it requires
-// that they have stopped: the source's end offsets and group offsets must stay unchanged for promotion.quiet.ms.
+// promoter begins the planned (not forced) promotions of one source's mirrors. It cannot fence the source's
+// clients, so it waits until they have stopped: the source's end offsets and group offsets must stay unchanged
+// for promotion.quiet.ms.
 type promoter struct {
 	topics *topicFollower
 	mu     task.Mutex
@@ -28,7 +29,8 @@ func newPromoter(topics *topicFollower) *promoter {
 	return p
 }
 
-// attempt checks some mirrors once. Each step removes the mirrors that must wait.
+// attempt is one check of whether some mirrors are ready for promotion. Each step of the check removes from
+// attempt.mirrors those that must wait.
 type attempt struct {
 	*topicFollower
 	mirrors []*link.Link
@@ -104,8 +106,9 @@ func detail(f *plan.Failure) string {
 	return string(f.Condition) + ": " + f.Detail
 }
 
-// sourceTopics includes the source's __consumer_offsets, because ListGroups silently omits the groups of a
-// partition without a leader.
+// sourceTopics returns the source's topics whose leaders the attempt checks: the mirrored topics and
+// __consumer_offsets. The latter matters because ListGroups silently omits the groups of a partition without a
+// leader.
 func (a *attempt) sourceTopics() []string { return append(link.Names(a.mirrors), meta.OffsetsTopic) }
 
 func (a *attempt) identify(t *task.T) {
@@ -140,8 +143,9 @@ func (a *attempt) followSettings(t *task.T) {
 
 func (a *attempt) readMirrors(t *task.T) { a.reports = a.gather(t, a.mirrors, false, a.until) }
 
-// compareEnds reads the source's end offsets, and compares them with the last reports. It asks for the high
-// watermark too, because only that request is sure to be refused by a broker that does not lead.
+// compareEnds holds back each mirror that, according to a.reports, has not reached the source's end offsets.
+// It also asks the source for its high watermarks, because only that request is sure to be refused by a broker
+// that is not the leader.
 func (a *attempt) compareEnds(t *task.T) {
 	routes := a.view.Routes(link.Names(a.mirrors)) // confirmLeaders has checked that every partition has a leader
 	starts := a.source.Offsets(t, routes, source.LogStart, a.until)
@@ -158,8 +162,9 @@ func (a *attempt) compareEnds(t *task.T) {
 	})
 }
 
-// copyOffsets has every broker sync its logs and copy the offsets of its groups. If the brokers disagree about who
-// coordinates which group, some group may have been left out.
+// copyOffsets has every broker sync its mirror logs and copy the offsets of the groups that it coordinates. It
+// holds back all mirrors if the brokers disagree about the leaders of __consumer_offsets, because a group may
+// then have been left out.
 func (a *attempt) copyOffsets(t *task.T) {
 	coordinators := link.Leadership(a.Image().Topic(meta.OffsetsTopic))
 	a.reports = a.gather(t, a.mirrors, true, a.until)

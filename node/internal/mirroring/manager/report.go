@@ -27,7 +27,7 @@ const (
 
 // Query asks a broker about the mirror partitions that it leads.
 type Query struct {
-	// Topics is empty for all mirrors.
+	// Topics names the mirrors to report on. An empty list means all mirrors.
 	Topics []string
 	// Offset is the metadata offset that the broker must have applied before it responds.
 	Offset int64
@@ -42,8 +42,9 @@ type Report struct {
 	Error      string
 	Partitions map[string][]mirror.Partition // by topic ID
 	Problems   []mirror.Problem
-	// With Query.Final, Digests sums up the source's group offsets by topic name. Coordinators is the
-	// link.Leadership of __consumer_offsets by which the broker has selected its groups.
+	// Digests and Coordinators are set only for Query.Final. Digests holds, by topic name, a hash of the source's
+	// group offsets, so that the sender can detect a change. Coordinators is the link.Leadership of
+	// __consumer_offsets in the metadata from which the broker determined the groups that it coordinates.
 	Digests      map[string]uint64
 	Coordinators int64
 	// With Query.Final, Waiting says by topic name why some group offsets were not copied.
@@ -112,7 +113,7 @@ func (m *Manager) describeLed(l *link.Link) (led []mirror.Partition) {
 			continue
 		}
 		out := offline(l, i, "")
-		out.Open = openTransactions(l, p) // read first, so that LogEnd includes the marker of every other transaction
+		out.Open = openTransactions(l, p) // read before LogEnd, so that any transaction not listed has its marker below LogEnd
 		o := p.Log().Offsets()
 		out.LogStart, out.HighWatermark, out.LogEnd = o.LogStart, o.HighWatermark, o.LogEnd
 		switch {
@@ -148,7 +149,7 @@ func (m *Manager) problems() []mirror.Problem {
 	return all
 }
 
-// Stats returns this broker's part of the read-only mirrors. It does not wait.
+// Stats returns statistics for the partitions of read-only mirrors that this broker leads. It does not wait.
 func (m *Manager) Stats() mirror.Stats {
 	stats := mirror.Stats{Problems: m.problems(), CopiedBytes: map[string]int64{}}
 	for _, s := range m.sources {
@@ -174,7 +175,7 @@ func (m *Manager) Failures(yield func(event.Event) bool) {
 			continue
 		}
 		for _, p := range m.describeLed(l) {
-			if l.State == mirror.Failed && p.Index == 0 { // one broker reports for the whole topic
+			if l.State == mirror.Failed && p.Index == 0 { // only the leader of partition 0 reports the failure of the whole topic
 				p.Condition, p.Detail = mirror.Diverged, l.Get(link.FailureSetting)
 			}
 			if p.Condition.Failing() {

@@ -133,7 +133,7 @@ func (c *call) create(t *task.T) mirror.Response {
 		topic := mirror.Topic{Name: name, Error: c.errs[name]}
 		if l := link.Of(c.Image(), name); l != nil {
 			topic.Source, topic.State = l.Source, l.State
-		} else if topic.Error == nil { // this broker's metadata lags
+		} else if topic.Error == nil { // the mirror was created, but is not yet in this broker's metadata
 			topic.Source, topic.State = c.Source, mirror.Mirroring
 		}
 		resp.Topics = append(resp.Topics, topic)
@@ -184,7 +184,7 @@ func (c *call) promote(t *task.T) {
 			c.errs[l.Name] = c.unconfigured(l.Source)
 		}
 	}
-	until := c.until.Add(-min(c.until.Sub(t.Now())/4, reportMax)) // leaves time for the status
+	until := c.until.Add(-min(c.until.Sub(t.Now())/4, reportMax)) // stop early, to leave time to gather the mirrors' status for the response
 	try := func(t *task.T, s *sourceTasks) map[string]string {
 		return s.promoter.try(t, mirroring(links, s.Name), until)
 	}

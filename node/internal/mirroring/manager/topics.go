@@ -28,7 +28,7 @@ type topicFollower struct {
 	wake     task.Signal
 	problems task.Published[[]mirror.Problem]
 
-	// Only run uses these fields.
+	// Only the task that calls topicFollower.run uses these fields.
 	next    int                       // the index of the mirror at which the next pass begins
 	byTopic map[string]mirror.Problem // the result of each mirror's last pass
 }
@@ -59,7 +59,8 @@ func (f *topicFollower) run(t *task.T) {
 	}
 }
 
-// followSome follows the mirrors whose turn it is, and returns the problems of all.
+// followSome updates the partition counts and settings of the next topicsPerPass mirrors. It returns the
+// problems of all the source's mirrors, including those found by earlier passes.
 func (f *topicFollower) followSome(t *task.T) (problems []mirror.Problem) {
 	links, until := mirroring(*f.links.Load(), f.source.Name), t.Now().Add(timeoutMax)
 	if len(links) == 0 {
@@ -74,7 +75,8 @@ func (f *topicFollower) followSome(t *task.T) (problems []mirror.Problem) {
 	if failure != nil {
 		return []mirror.Problem{f.problem("settings", "", failure.Detail)}
 	}
-	// The partitions report a topic that is missing or has been created again.
+	// Skip a topic that is missing from the source or has been recreated there. The condition of the mirror's
+	// partitions already reports that problem.
 	found := f.follow(t, v, filter(links[from:to], func(l *link.Link) bool { return v.Identifies(l) == nil }), until)
 	for i, l := range links {
 		if old, ok := f.byTopic[l.Name]; ok && (i < from || i >= to) {
@@ -93,7 +95,8 @@ func (f *topicFollower) followSome(t *task.T) (problems []mirror.Problem) {
 func (f *topicFollower) recordCaughtUp(t *task.T, links []*link.Link) {
 	links = filter(links, func(l *link.Link) bool {
 		old := l.CaughtUp()
-		// Without a copied delete.retention.ms, the source hides its settings and may be compacted.
+		// A mirror lacks delete.retention.ms if the source denies DescribeConfigs. Include such a mirror, because its
+		// source topic may be compacted.
 		return (strings.Contains(l.Get("cleanup.policy"), "compact") || l.Get("delete.retention.ms") == "") && t.UnixMilli()-old.AtMs > old.RetentionMs/8
 	})
 	if len(links) == 0 {
@@ -112,8 +115,8 @@ func (f *topicFollower) recordCaughtUp(t *task.T, links []*link.Link) {
 	f.propose(t, changes, until) // the next pass repeats a change that fails
 }
 
-// follow gives the mirrors the partition counts and settings of their sources, which v must identify. It returns
-// the problems by topic.
+// follow gives the mirrors the partition counts and settings of their source topics, and returns the problems
+// by topic. The caller must have checked each mirror with v.Identifies.
 func (f *topicFollower) follow(t *task.T, v *plan.View, links []*link.Link, until clock.Instant) map[string]mirror.Problem {
 	problems, settings := map[string]mirror.Problem{}, f.source.Settings(t, v, link.Names(links), until)
 	var changes []link.Change
@@ -193,8 +196,8 @@ func (f *topicFollower) create(t *task.T, v *plan.View, origin mirror.Pattern, t
 	return errs
 }
 
-// matches returns the sorted topics of the source that a pattern selects. Kafka's internal topics, and those of
-// many tools, begin with two underscores.
+// matches returns the sorted topics of the source that a pattern selects. It omits names that begin with two
+// underscores, because Kafka and many tools use those for internal topics.
 func matches(v *plan.View, pattern string) []string {
 	match, err := link.Matcher(pattern)
 	return filter(slices.Sorted(maps.Keys(v.Topics)), func(name string) bool {

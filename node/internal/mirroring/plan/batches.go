@@ -13,7 +13,7 @@ import (
 const (
 	// inflatedMaxBytes limits the uncompressed size of a batch that must be rebuilt or compared.
 	inflatedMaxBytes = 256 << 20
-	// spanMax is the number of offsets after which a Copy ends. The offsets of one append must fit in a segment.
+	// spanMax limits the range of offsets in one Copy, because the offsets of one append must fit in a segment.
 	spanMax = 1 << 30
 )
 
@@ -106,8 +106,8 @@ func (c *Copy) unshare() {
 type batch struct {
 	record.Header
 	bytes   []byte
-	size    int  // in the response; 0 if the response ends inside the batch
-	rebuilt bool // bytes is not a part of the response
+	size    int  // the batch's size in the Fetch response; 0 if the response ends inside the batch
+	rebuilt bool // the batch was re-encoded, so batch.bytes does not point into the response
 	// useless is set for a batch with neither records nor a transaction marker. Copying an empty transactional
 	// batch could open a transaction whose marker the source has removed.
 	useless bool
@@ -176,8 +176,8 @@ func (b *batch) trim(from int64) (err error) {
 	return b.verify()
 }
 
-// convert turns a message of format 0 or 1 into a batch. Those formats have no field for the leader epoch, by
-// which replicas compare their logs.
+// convert turns a message of format 0 or 1 into a batch of format 2. The mirror's replicas compare their logs
+// by leader epoch, and the old formats have no field for it.
 func convert(message []byte) ([]byte, error) {
 	m, err := record.ParseMessage(message)
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 // it. So a gap is harmless for that long after the mirror was empty, or had all of the source's records.
 type Freshness struct {
 	Last link.CaughtUp
-	// The source's log ended at the offset "goal" at the time "next". Committing that offset moves Last, so a
-	// mirror that always lags a little stays fresh.
+	// goal is the source's end offset as observed at the time next.AtMs. Once the mirror has committed up to goal,
+	// Last advances to that time. Last therefore advances even if the mirror always lags a little.
 	goal int64
 	next link.CaughtUp
 }
@@ -26,7 +26,8 @@ func (f *Freshness) Assume(c link.CaughtUp) {
 	}
 }
 
-// Observe takes the mirror's high watermark, and the source's high watermark at the given time.
+// Observe updates f.Last from the mirror's high watermark and from the high watermark that the source had at
+// the given time.
 func (f *Freshness) Observe(committed, sourceEnd int64, at link.CaughtUp) {
 	if committed >= f.goal {
 		f.Assume(f.next)

@@ -23,7 +23,8 @@ func Failf(c mirror.Condition, format string, args ...any) *Failure {
 
 func (f *Failure) Error() string { return f.Detail }
 
-// Refusal returns the Failure for the source's error code for a topic or partition, or nil for code 0.
+// Refusal converts an error code that the source returned for a topic or partition into a Failure. It returns
+// nil for code 0.
 func Refusal(code int16) *Failure {
 	condition := mirror.Unreachable
 	switch code {

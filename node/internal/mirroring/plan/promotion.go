@@ -31,8 +31,9 @@ func Behind(partitions []mirror.Partition, sourceEnds []int64) string {
 	return ""
 }
 
-// Compared returns nil if the source is known to have all of the mirror's records. A leader that still waits for a
-// lost source counts as copying, so the caller must read sourceEnds after it has got the partitions.
+// Compared returns nil if the source is known to have all of the mirror's records: every partition is copying,
+// and the source's log is at least as long. A partition still counts as copying while its Fetch waits for a
+// source that has gone away. So the caller must read sourceEnds after it has collected the partitions' status.
 func Compared(partitions []mirror.Partition, sourceEnds []int64) *Failure {
 	for i, p := range partitions {
 		if p.Condition != mirror.Copying {

@@ -19,7 +19,7 @@ const epochsReliable = 9
 // View is the source's metadata according to one of its brokers.
 type View struct {
 	ClusterID string
-	Brokers   map[int32]string // addresses
+	Brokers   map[int32]string // each broker's address, by broker ID
 	// Topics have their partitions sorted by index, without gaps.
 	Topics map[string]*kmsg.MetadataResponseTopic
 }
@@ -51,7 +51,7 @@ func NewView(resp *kmsg.MetadataResponse) *View {
 	return v
 }
 
-// Exists returns nil if the source has a topic of that name, and shows it to the mirror.
+// Exists returns nil if the source's metadata lists the topic without an error, such as a denial of access.
 func (v *View) Exists(topic string) *Failure {
 	if v.Topics[topic] == nil {
 		return Refusal(kerr.UnknownTopicOrPartition.Code)
@@ -67,8 +67,8 @@ func (v *View) SameCluster(id string) *Failure {
 	return nil
 }
 
-// Identifies returns nil if the source still has the topic from which the mirror was created. Kafka before 2.8
-// has no topic IDs.
+// Identifies returns nil if the source still has the topic from which the mirror was created, judging by the
+// cluster ID and the topic ID. It skips the topic ID if that is unknown, as with Kafka before 2.8.
 func (v *View) Identifies(l *link.Link) *Failure {
 	if f := cmp.Or(v.SameCluster(l.Get(link.ClusterIDSetting)), v.Exists(l.Name)); f != nil {
 		return f
@@ -88,7 +88,7 @@ type Route struct {
 	LeaderEpoch int32 // -1 if unknown
 }
 
-// Route returns the route to a partition of a topic that Exists.
+// Route returns the route to a partition. The caller must have checked the topic with [View.Exists].
 func (v *View) Route(topic string, partition int32) (Route, *Failure) {
 	t := v.Topics[topic]
 	if int(partition) >= len(t.Partitions) {
@@ -101,7 +101,8 @@ func (v *View) Route(topic string, partition int32) (Route, *Failure) {
 	return Route{topic, t.TopicID, partition, v.Brokers[p.Leader], p.LeaderEpoch}, nil
 }
 
-// Routes returns the routes to all partitions that have a leader, for topics that exist.
+// Routes returns the routes to those partitions of the topics that have a leader. The caller must have checked
+// each topic with [View.Exists].
 func (v *View) Routes(topics []string) (routes []Route) {
 	for _, topic := range topics {
 		for i := range v.Topics[topic].Partitions {

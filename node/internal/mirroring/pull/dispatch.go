@@ -107,7 +107,8 @@ func (r *round) checkRanges(t *task.T) {
 		case start.Value < p.end && end.Failure != nil:
 			r.backOff(p, end.Failure, t.Now())
 		case start.Value < p.end && end.Value < p.end:
-			// This is no proof of divergence, because a leader that is cut off from its cluster looks the same.
+			// The source's log is shorter than the mirror's. That does not prove divergence, because a former leader that
+			// is cut off from its cluster also has a short log. So only mark the partition as suspect.
 			p.suspect = true
 			r.backOff(p, plan.Failf(mirror.Truncated, "the source's log ends at offset %d, and the mirror's at %d", end.Value, p.end), t.Now())
 		default:
@@ -128,7 +129,7 @@ func (r *round) propose(t *task.T) {
 		switch {
 		case err != nil:
 			f = cmp.Or(f, localFailure(err))
-		case f != nil: // if an operator resumes the mirror, equal records are needed, and are enough
+		case f != nil: // divergence recorded; after a resume, copying continues only if the last records match
 			p.divergence, p.suspect, p.sourceEpoch = nil, true, record.NoLeaderEpoch
 		default:
 			r.env.Events.Emit(startSkipped{p.topic, p.key.Partition, p.end, r.changes[i].Offset})

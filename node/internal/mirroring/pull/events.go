@@ -18,7 +18,7 @@ type Failed struct {
 // Name implements event.Event.
 func (Failed) Name() string { return "mirror-failed" }
 
-// Level is Info for the conditions that every election causes for a moment.
+// Level returns Info for the conditions that any leader election causes briefly, and Warn for the others.
 func (e Failed) Level() event.Level {
 	if e.Failure.Condition == mirror.Unreachable || e.Failure.Condition == mirror.Offline {
 		return event.Info
@@ -35,7 +35,8 @@ func (e Failed) Fields(f *event.Fields) {
 	f.Str("remedy", plan.Remedy(e.Failure.Condition))
 }
 
-// copying reports that a partition is copied again after a failure, or without a comparison with the source.
+// copying reports that the copying of a partition has resumed after a failure, or has begun although the
+// mirror's last records could not be compared with the source's.
 type copying struct {
 	topic     string
 	partition int32

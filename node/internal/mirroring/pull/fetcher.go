@@ -19,7 +19,8 @@ import (
 // failing would otherwise fill the source's session cache.
 const lingerFor = time.Minute
 
-// fetcherKey selects a fetcher. A request names either all its topics by ID, or none.
+// fetcherKey identifies a fetcher. Topics with and without IDs need separate fetchers, because a Fetch request
+// names either all its topics by ID, or none.
 type fetcherKey struct {
 	addr string
 	byID bool
@@ -38,11 +39,11 @@ type fetcher struct {
 
 	session  session
 	requests int64
-	// currentMs is the time of the last request that was fully served. The source omits unchanged partitions from a
-	// response, so the partitions that are caught up lacked nothing at that time.
+	// currentMs is the send time of the last Fetch that the source answered without throttling. The source omits
+	// unchanged partitions from a response, so the partitions that are caught up lacked nothing at that time.
 	currentMs  task.Int64
 	retentions map[string]int64             // the source's delete.retention.ms by topic, for one response
-	leaving    map[*partition]*plan.Failure // the members to return to the Puller
+	leaving    map[*partition]*plan.Failure // the partitions to return to the Puller, each with its failure or nil
 }
 
 func newFetcher(u *Puller, key fetcherKey) *fetcher {
@@ -117,7 +118,8 @@ func (f *fetcher) releaseAll(t *task.T, failure *plan.Failure) {
 	f.release(t)
 }
 
-// endIdleness credits a partition for the time in which it was caught up, and reports whether it was.
+// endIdleness clears p.caughtUp and returns its previous value. If p was caught up, endIdleness records in
+// p.freshness that p still had all of the source's records at f.currentMs.
 func (f *fetcher) endIdleness(p *partition) (was bool) {
 	if was, p.caughtUp = p.caughtUp, false; was {
 		p.observe(p.end, f.currentMs.Load())
@@ -129,7 +131,8 @@ func (f *fetcher) endIdleness(p *partition) (was bool) {
 type exchange struct {
 	*kmsg.FetchResponse
 	sentMs int64
-	// empty is set if no partition has records. The source always sends the first batch that it finds.
+	// empty is set if no partition in the response has records. No size limit can be the cause, because the source
+	// always sends the first batch that it finds.
 	empty bool
 }
 
@@ -143,7 +146,7 @@ func (f *fetcher) fetch(t *task.T, client *peer.Client) {
 		return
 	}
 	if x.FetchResponse = resp.(*kmsg.FetchResponse); x.ErrorCode != 0 {
-		if f.session.restart(); req.SessionEpoch == 0 { // an error in a later epoch usually means that the session was evicted
+		if f.session.restart(); req.SessionEpoch == 0 { // give up only if a full fetch failed; otherwise the session was probably just evicted
 			f.session.id = 0
 			f.releaseAll(t, plan.Refusal(x.ErrorCode))
 		}
@@ -163,7 +166,7 @@ func (f *fetcher) fetch(t *task.T, client *peer.Client) {
 	env.Throttle.wait(t, bytes)
 	t.Sleep(received.Add(min(time.Duration(x.ThrottleMillis)*time.Millisecond, env.Source.RequestTimeout)))
 	if bytes > 0 && x.Version < fetchByID && t.Now().Sub(received) > env.Source.MetadataMaxAge {
-		f.releaseAll(t, nil) // a topic could have been deleted, created and filled again in that time
+		f.releaseAll(t, nil) // recheck the topic IDs: this Fetch version has none, and a topic may have been recreated meanwhile
 	}
 }
 
@@ -219,7 +222,8 @@ func (f *fetcher) apply(t *task.T, x *exchange, p *partition, r *kmsg.FetchRespo
 	return bytes, failure
 }
 
-// copy appends the batches of a response to a request of time sentMs, and returns their size.
+// copy appends the fetched batches in r to the mirror's log, and returns their size. sentMs is when the Fetch
+// request was sent.
 func (f *fetcher) copy(t *task.T, p *partition, l *link.Link, r *kmsg.FetchResponseTopicPartition, sentMs int64) (int, *plan.Failure) {
 	c, err := plan.Translate(r.RecordBatches, p.end, r.HighWatermark, p.epoch)
 	if err != nil {
@@ -259,7 +263,7 @@ func (f *fetcher) checkGap(t *task.T, p *partition, l *link.Link) *plan.Failure 
 	return p.freshness.CheckGap(nowMs, ms, l.AllowsOutdated(), len(p.local.Log().OngoingTxns()) > 0)
 }
 
-// publish stores the result of a fetch at the log end in p.shared.
+// publish updates p.shared, which status reports read, after a Fetch from the mirror's log end offset.
 func (f *fetcher) publish(t *task.T, p *partition, r *kmsg.FetchResponseTopicPartition, copied, progressed bool) {
 	now := t.Now()
 	f.puller.mu.Lock()

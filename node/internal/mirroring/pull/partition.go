@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// windowBytes limits the records that a leader has copied and its followers lack, to twice this size. A fast
-	// source could otherwise push the followers out of the ISR.
+	// windowBytes bounds how far a mirror's leader copies ahead of its followers: by about twice this many bytes
+	// at most. A fast source could otherwise push the followers out of the ISR.
 	windowBytes = 32 << 20
 	// comparisonSlack is added to the size of the fetch that gets the source's version of the last batch.
 	comparisonSlack = 4 << 10
@@ -36,7 +36,7 @@ type partition struct {
 
 	// The task that owns the partition uses the remaining fields.
 	end         int64 // the mirror's log end
-	sourceEpoch int32 // the source's leader epoch of the batch before end, or -1
+	sourceEpoch int32 // the leader epoch that the mirror's last batch has in the source, or -1
 	freshness   plan.Freshness
 	caughtUp    bool  // the last response in the present fetch session left nothing to copy
 	servedIn    int64 // the number of the fetcher's last request that returned records
@@ -44,11 +44,11 @@ type partition struct {
 	compareBytes int32         // the size of the fetch that compares the last batch; 0 once that is done
 	unconfirmed  bool          // the last comparison found nothing to compare
 	outOfRange   bool          // the source has refused the fetch offset
-	lastDeleted  bool          // the source's log starts at end
+	lastDeleted  bool          // the source has deleted the mirror's last batch: its log starts where the mirror's ends
 	suspect      bool          // the source's log has been shorter than the mirror's since the last confirmation
-	divergence   *plan.Failure // found, but not yet recorded by the controller
+	divergence   *plan.Failure // a divergence from the source that the controller has not recorded yet
 
-	windowStart, windowUsed int64 // an offset, and the bytes appended after it
+	windowStart, windowUsed int64 // the start offset of the current window (see windowBytes), and the bytes appended since
 }
 
 // sharedState is the part of a partition that several tasks use.
@@ -80,7 +80,8 @@ func newPartition(l *link.Link, key replica.Key, epoch int32) *partition {
 
 func localFailure(err error) *plan.Failure { return plan.Failf(mirror.Offline, "%v", err) }
 
-// attach finds the partition's replica, which must lead.
+// attach sets p.local to this broker's replica of the partition. It fails unless that replica is the leader in
+// p.epoch.
 func (p *partition) attach(replicas *replica.Manager) error {
 	hosted, err := replicas.Partition(p.key)
 	if err == nil {
@@ -108,7 +109,7 @@ func (p *partition) outrunsFollowers() bool {
 // so that local damage is not taken for divergence.
 func (p *partition) lastBatch(t *task.T) ([]byte, *plan.Failure) {
 	b, err := p.local.Log().ReadInto(t, p.end-1, 1, storage.ToLogEnd, true, nil)
-	if errors.Is(err, storage.ErrNotLocal) && p.sourceEpoch < 0 { // with an epoch to compare, copying does not depend on the object store
+	if errors.Is(err, storage.ErrNotLocal) && p.sourceEpoch < 0 { // read the object store only if no source epoch is known that could be compared instead
 		b, err = p.lastRemoteBatch(t)
 	}
 	if errors.Is(err, storage.ErrOffsetOutOfRange) || errors.Is(err, storage.ErrNotLocal) || err == nil && len(b) == 0 {
@@ -124,7 +125,8 @@ func (p *partition) lastBatch(t *task.T) ([]byte, *plan.Failure) {
 	return b, nil
 }
 
-// lastRemoteBatch fails with replica.ErrRemotePending until the batch is downloaded.
+// lastRemoteBatch reads the mirror's last batch from the object store. It fails with replica.ErrRemotePending
+// until the batch has been downloaded.
 func (p *partition) lastRemoteBatch(t *task.T) ([]byte, error) {
 	var f storage.Fetched
 	defer f.Release()
@@ -166,8 +168,9 @@ func (p *partition) beginComparison(t *task.T) *plan.Failure {
 // kept the source from sending a batch.
 func (p *partition) compare(t *task.T, fetched []byte, exhaustive bool) *plan.Failure {
 	if len(fetched) == 0 {
-		// Compaction in older Kafka releases can remove a log's last batch. A topic without compaction may be tiered,
-		// and an empty response then means that the download is slow.
+		// The source sent no batch. In a compacted topic, conclude that the batch was removed: compaction in older
+		// Kafka releases can remove a log's last batch. In any other topic, fetch again: the topic may be tiered, and
+		// the source may still be downloading the batch.
 		if exhaustive && p.local.Settings().CleanupCompact {
 			return p.endComparison(plan.Removed)
 		}

@@ -29,7 +29,8 @@ import (
 
 const (
 	retryMin = 20 * time.Millisecond
-	// lookupMax limits a lookup in the source, because all partitions without a fetcher wait for it.
+	// lookupMax is the timeout of a metadata or offset request to the source. It is short because all partitions
+	// without a fetcher wait for that request.
 	lookupMax = 10 * time.Second
 	// stalledAfter is how long a partition may make no progress before that is reported.
 	stalledAfter = time.Minute
@@ -54,7 +55,7 @@ type Puller struct {
 	bytes task.Int64
 
 	mu       task.Mutex   // also guards partition.shared and fetcher.inbox
-	all      []*partition // replaced as a whole
+	all      []*partition // never modified in place; SetMirrors builds a new slice
 	byKey    map[replica.Key]*partition
 	fetchers map[fetcherKey]*fetcher
 }
@@ -172,8 +173,9 @@ func (u *Puller) Run(t *task.T) {
 	}
 }
 
-// sort returns the partitions to give to fetchers now, those that have a fetcher, and when the next one is due. A
-// partition may cut its back-off in half, so that many share one lookup.
+// sort returns the partitions to give to fetchers now, those that already have a fetcher, and the time at
+// which the next back-off ends. Once any partition is due, those that are at least halfway through their
+// back-off count as due too, so that they share one Metadata request.
 func (u *Puller) sort(now clock.Instant) (due, running []*partition, next clock.Instant) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -209,8 +211,9 @@ func (u *Puller) lookUp(t *task.T, parts []*partition) (*plan.View, *plan.Failur
 	return u.env.Source.Metadata(t, topics, t.Now().Add(lookupMax))
 }
 
-// review recalls the partitions whose source has a new leader or identity. A leader that is cut off from its
-// cluster reports no error, so fetches alone would not notice.
+// review takes a partition back from its fetcher if the source partition has a new leader, or the source's
+// cluster ID or topic ID has changed. Fetches alone might not notice, because a former leader that is cut off
+// from its cluster reports no error.
 func (u *Puller) review(t *task.T, running []*partition) {
 	v, f := u.lookUp(t, running)
 	if f != nil {
@@ -254,8 +257,8 @@ func (u *Puller) followLogStarts(t *task.T, running []*partition) {
 	}
 }
 
-// backOff makes the Puller own the partition, and schedules the next attempt. With a nil Failure, the partition
-// keeps the one that it has.
+// backOff returns p to the Puller's ownership, and schedules the next attempt to copy it. It records f as p's
+// failure; if f is nil, p keeps its previous failure.
 func (u *Puller) backOff(p *partition, f *plan.Failure, now clock.Instant) {
 	u.mu.Lock()
 	s := &p.shared

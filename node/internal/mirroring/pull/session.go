@@ -14,7 +14,7 @@ import (
 
 // Versions of Fetch.
 const (
-	fetchMin            = 5 // reports the log start offset
+	fetchMin            = 5 // the first version whose response has the log start offset
 	fetchComparesEpochs = 12
 	fetchByID           = 13
 	fetchMax            = 16
@@ -84,7 +84,8 @@ func (p *partition) fetchEntry(maxBytes int32) kmsg.FetchRequestTopicPartition {
 	return e
 }
 
-// advance takes the session ID of a response, which is 0 if the source has granted no session.
+// advance moves to the next session epoch after a response with the given session ID. An ID of 0 means that
+// the source granted no session, so the next request is a full fetch again.
 func (s *session) advance(id int32) {
 	if s.id, s.epoch = id, s.epoch%math.MaxInt32+1; id == 0 {
 		s.epoch = 0

@@ -8,8 +8,8 @@ import (
 	"seedlog/node/internal/limits/quota"
 )
 
-// throttleStep is the share of a second's bytes that one fetch may ask for, and the longest time for which a
-// waiting fetcher overlooks a changed rate.
+// throttleStep is the throttle's granularity. One fetch asks for at most the bytes that the rate allows in
+// this time, and a waiting fetcher checks at this interval whether the rate was raised.
 const throttleStep = time.Second / 4
 
 // Throttle enforces mirror.throttled.rate for all fetchers of a broker.

@@ -21,8 +21,9 @@ const (
 	// groupsPerRequest and partitionsPerRequest limit one OffsetFetch.
 	groupsPerRequest     = 100
 	partitionsPerRequest = 10_000
-	// searchMax limits the pairs of a group and a partition that one coordinator is asked about, in topics for which
-	// the group has no committed offset.
+	// searchMax limits the search for offsets in open transactions (see GroupQuery.uncommitted). It is the most
+	// (group, partition) pairs that one coordinator is asked about, counting only topics in which the group has no
+	// committed offset.
 	searchMax = 100_000
 )
 
@@ -80,7 +81,7 @@ func (c *Cluster) coordinatorOffsets(t *task.T, addr string, q GroupQuery, until
 	}
 	list := resp.(*kmsg.ListGroupsResponse)
 	out := newGroupOffsets(plan.Refusal(list.ErrorCode))
-	var groups []kmsg.OffsetFetchRequestGroup // without topics, which asks for all committed offsets
+	var groups []kmsg.OffsetFetchRequestGroup // their Topics stay nil, which asks for all committed offsets
 	for _, g := range list.Groups {
 		if g.ProtocolType != "share" && q.Wanted(g.Group) {
 			groups = append(groups, kmsg.OffsetFetchRequestGroup{Group: g.Group, MemberEpoch: -1})
@@ -97,7 +98,7 @@ func (c *Cluster) coordinatorOffsets(t *task.T, addr string, q GroupQuery, until
 			left = left[out.read(req, resp.(*kmsg.OffsetFetchResponse)):]
 		}
 	}
-	if q.Stable == nil || len(groups) > q.searchedGroups() { // otherwise the second fetch names every partition anyway
+	if q.Stable == nil || len(groups) > q.searchedGroups() { // skipped if the fetch below asks every group about every partition
 		fetch(groups)
 	}
 	if q.Stable != nil && out.Failure == nil {
@@ -106,7 +107,8 @@ func (c *Cluster) coordinatorOffsets(t *task.T, addr string, q GroupQuery, until
 	return out
 }
 
-// searchedGroups returns how many groups can be asked about every partition of q.Stable.
+// searchedGroups returns how many groups can be asked about every partition of q.Stable without exceeding
+// searchMax.
 func (q GroupQuery) searchedGroups() int {
 	partitions := 0
 	for _, l := range q.Stable {
@@ -151,7 +153,8 @@ func otherPartitions(l *link.Link, known []int32) (rest []int32) {
 	return rest
 }
 
-// request returns an OffsetFetch for the first few groups. In older versions, it covers only the first.
+// request returns an OffsetFetch request for as many of the groups, from the first on, as the limits per
+// request allow. If it is sent in a version below offsetFetchBatches, it covers only the first group.
 func (q GroupQuery) request(groups []kmsg.OffsetFetchRequestGroup) *kmsg.OffsetFetchRequest {
 	req := &kmsg.OffsetFetchRequest{Version: offsetFetchBatches, Group: groups[0].Group, RequireStable: q.Stable != nil}
 	for _, topic := range groups[0].Topics {

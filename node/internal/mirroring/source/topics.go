@@ -35,7 +35,8 @@ func (c *Cluster) Metadata(t *task.T, topics []string, until clock.Instant) (_ *
 	return nil, failure
 }
 
-// metadataFrom uses at most half of the remaining time, so that the caller can go on if the broker hangs.
+// metadataFrom asks the broker at addr for metadata. It uses at most half of the remaining time, so that the
+// caller can try another broker if this one hangs.
 func (c *Cluster) metadataFrom(t *task.T, addr string, topics []string, until clock.Instant) (*plan.View, *plan.Failure) {
 	req := &kmsg.MetadataRequest{Version: 12}
 	if topics != nil {
@@ -44,7 +45,7 @@ func (c *Cluster) metadataFrom(t *task.T, addr string, topics []string, until cl
 	for i := range topics {
 		req.Topics[i].Topic = &topics[i]
 	}
-	resp, f := c.do(t, addr, req, 4, t.Now().Add(until.Sub(t.Now())/2)) // earlier versions create missing topics
+	resp, f := c.do(t, addr, req, 4, t.Now().Add(until.Sub(t.Now())/2)) // versions below 4 could auto-create missing topics
 	if f != nil {
 		return nil, f
 	}
@@ -59,7 +60,7 @@ func (c *Cluster) metadataFrom(t *task.T, addr string, topics []string, until cl
 func (c *Cluster) Survey(t *task.T, v *plan.View, topics []string, until clock.Instant) plan.Survey {
 	survey, ids := plan.Survey{}, slices.Sorted(maps.Keys(v.Brokers))
 	views := InParallel(t, ids, func(t *task.T, id int32) *plan.View {
-		own, _ := c.metadataFrom(t, v.Brokers[id], topics, until) // Survey.Confirms reports a broker that matters
+		own, _ := c.metadataFrom(t, v.Brokers[id], topics, until) // ignore a failure: Survey.Confirms reports any ISR member that did not respond
 		return own
 	})
 	for i, own := range views {
@@ -70,7 +71,8 @@ func (c *Cluster) Survey(t *task.T, v *plan.View, topics []string, until clock.I
 	return survey
 }
 
-// Settings are a topic's effective values of link.Followed, without those that Seedlog does not accept.
+// Settings holds a source topic's effective values of the settings that [link.Followed] lists. It omits any
+// value that Seedlog does not accept.
 type Settings struct {
 	Values map[string]string
 	// Hidden is set if the source does not grant DescribeConfigs on the topic.
@@ -125,7 +127,8 @@ func omitted() *plan.Failure {
 	return &plan.Failure{Condition: mirror.Unreadable, Detail: "the source's response is incomplete"}
 }
 
-// settingMaxBytes is far above the length of any sensible value of a followed setting.
+// settingMaxBytes limits the length of a setting's value that is copied from the source. Any sensible value is
+// far shorter.
 const settingMaxBytes = 64
 
 func readSettings(r *kmsg.DescribeConfigsResponseResource) Settings {
@@ -157,7 +160,8 @@ type Offset struct {
 	Failure *plan.Failure
 }
 
-// Offsets returns a bound of each partition, in the order of the routes.
+// Offsets asks the source's leaders for the offset that bound selects in each partition. The results are in
+// the order of the routes.
 func (c *Cluster) Offsets(t *task.T, routes []plan.Route, bound Bound, until clock.Instant) []Offset {
 	type name struct {
 		topic     string

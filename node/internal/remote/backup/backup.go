@@ -45,7 +45,8 @@ type Env struct {
 	// ShareOffsets is like Offsets, but returns the start offsets of the share groups in that partition. It may be
 	// nil.
 	ShareOffsets func(t *task.T, partition int32) ([]group.CommittedOffset, int16)
-	// OffsetsCovered reports whether the backup of records stores the offsets instead. It may be nil.
+	// OffsetsCovered reports whether the continuous backup (package records) stores the group offsets, in which
+	// case the Writer skips them. The field may be nil.
 	OffsetsCovered func() bool
 }
 
@@ -61,14 +62,15 @@ const recheckAfter = 6 * time.Hour
 type Writer struct {
 	env    Env
 	store  objstore.Store
-	stored map[string]position // by key
+	stored map[string]position // by object key, the log position that the stored object reflects
 
 	mu           task.Mutex
 	err          error
 	failingSince clock.Instant
 }
 
-// position is the state of the source log when an object was last written.
+// position identifies the state of the log from which a backup object is made: the metadata log or a partition
+// of __consumer_offsets.
 type position struct {
 	topic  meta.UUID
 	epoch  int32
@@ -235,7 +237,7 @@ func sameContents(a, b *bucket.Backup) bool {
 	sameRecord := func(a, b bucket.Record) bool { return bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Value, b.Value) }
 	return slices.EqualFunc(a.Records, b.Records, sameRecord) && slices.EqualFunc(a.Shares, b.Shares, sameRecord) &&
 		(b.Retention == nil || a.Retention != nil && *a.Retention == *b.Retention) &&
-		(b.Writer == nil || a.Writer != nil && *a.Writer == *b.Writer) // the guard detects older disks by the Writer
+		(b.Writer == nil || a.Writer != nil && *a.Writer == *b.Writer) // bucket.Guard needs a current Writer to detect disks that were rolled back
 }
 
 type backupStored struct {

@@ -50,7 +50,8 @@ func (w *world) Emit(e event.Event) {
 	w.events = append(w.events, fmt.Sprint(e.Name(), f.List))
 }
 
-// start runs the guard of a broker for a minute. Brokers 1 and 2 are active.
+// start creates the Guard of the given broker in the cluster that id identifies, lets it run for a simulated
+// minute, and returns it. The cluster's metadata has the active brokers 1 and 2.
 func (w *world) start(id bucket.Owner, broker int32) *bucket.Guard {
 	records := append(meta.BootstrapRecords(), meta.InstanceIDRecord(id.InstanceID), meta.RestoreIDRecord(id.RestoreID),
 		meta.Record{Body: &meta.RegisterBrokerRecord{BrokerID: 1}}, meta.Record{Body: &meta.RegisterBrokerRecord{BrokerID: 2}})
@@ -151,7 +152,7 @@ func TestAPrefixWithoutAnOwner(t *testing.T) {
 		g := w.start(first, 1)
 		w.store.Remove(bucket.OwnerKey)
 		w.refuses(g, "is empty")
-		w.refuses(w.start(first, 1), "is empty") // after a restart
+		w.refuses(w.start(first, 1), "is empty") // the refusal must survive a restart
 		w.store.Set(bucket.MetadataKey, bucket.Encode(bucket.Backup{Stamp: bucket.Stamp{Owner: first}}))
 		if w.wait(); w.put(g) != nil {
 			w.Errorf("the cluster does not recognize its own backup: %v", g.Err())

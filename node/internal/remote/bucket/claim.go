@@ -118,8 +118,8 @@ func (g *Guard) readMarker(t *task.T) error {
 	return nil
 }
 
-// Used reports whether this broker has ever used an object store. The result known is false until Run has looked
-// for MarkerFile.
+// Used reports whether this broker has ever used an object store. The second result is false while that is
+// still unknown, because Run has not yet looked for MarkerFile.
 func (g *Guard) Used() (used, known bool) {
 	p := g.used.Load()
 	return p != nil && *p, p != nil

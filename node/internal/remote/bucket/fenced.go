@@ -56,7 +56,7 @@ func (f Fenced) List(t *task.T, prefix, token string, until clock.Instant) ([]ob
 	return f.Store.List(t, prefix, token, until)
 }
 
-// ownerMaxBytes exceeds the size of any encoded Owner.
+// ownerMaxBytes limits how much ReadOwner reads. Any valid encoded Owner is smaller.
 const ownerMaxBytes = 4096
 
 // ReadOwner reads the [Owner] object with a single request.

@@ -32,8 +32,8 @@ type Env struct {
 }
 
 const (
-	// readsTrusted is how long after a successful check of the [Owner] object reads are allowed without another
-	// check.
+	// readsTrusted is how long a successful check of the [Owner] object stays valid for reads. Within that time,
+	// reads need no further check.
 	readsTrusted = 10 * time.Second
 	firstBackoff = 100 * time.Millisecond
 	lastBackoff  = 10 * time.Second
@@ -51,7 +51,7 @@ var errUnchecked = errors.New("it has not been checked yet")
 // write conditional on an object version that the restore replaces.
 type Guard struct {
 	env     Env
-	changed task.Signal // err has changed
+	changed task.Signal // raised when Guard.err changes
 	used    task.Published[bool]
 	checks  task.Int64
 
@@ -60,7 +60,7 @@ type Guard struct {
 	owner    Owner
 	verified clock.Instant // when the last successful check of the owner began
 
-	probed bool // only Run uses this field
+	probed bool // whether the store has passed Probe; only Run uses this field
 }
 
 // NewGuard returns a guard that refuses all requests until Run has checked the store.
@@ -71,7 +71,8 @@ func NewGuard(env Env) *Guard {
 	return g
 }
 
-// Store is the guarded store. It returns objstore.ErrNotReady while the store may not be used.
+// Store returns the guarded object store. Its methods return objstore.ErrNotReady while the store may not be
+// used.
 func (g *Guard) Store() objstore.Store { return Fenced{g.env.Objects, g.allow} }
 
 // Err returns why the store may not be used, or nil. It sends no request.
@@ -81,7 +82,8 @@ func (g *Guard) Err() error {
 	return g.err
 }
 
-// Checks counts how often the store has become usable. After the count changes, any object may be missing or old.
+// Checks returns how many times the store has become usable. If the count has changed, the store was unusable
+// in between, so a caller must not assume that the objects it wrote earlier are still present and current.
 func (g *Guard) Checks() int64 { return g.checks.Load() }
 
 // Await waits until the store may be used, and returns this cluster's identity. It reports false if the
@@ -141,7 +143,8 @@ func (g *Guard) acquire(t *task.T) bool {
 		if t.Stopping() {
 			break
 		}
-		// In a new cluster it is normal to wait a moment for the controller or another broker.
+		// Do not report errWaiting or errBehind during the first few attempts. In a new cluster it is normal to wait a
+		// moment for the controller or another broker.
 		if expected := (errors.Is(err, errWaiting) || errors.Is(err, errBehind)) && backoff < lastBackoff/2; !expected {
 			g.set(err)
 			stuck.Hold(g.env.Events, storeUnusable{err, remedyFor(err)})

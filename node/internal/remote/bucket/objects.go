@@ -23,7 +23,7 @@ import (
 	"seedlog/node/config"
 )
 
-// The keys, and the prefixes of keys.
+// These are the keys and key prefixes of the objects that the package comment lists.
 const (
 	OwnerKey      = "owner"
 	ClusterPrefix = "cluster/"
@@ -98,7 +98,7 @@ var (
 const (
 	formatVersion = 1
 	headerFormat  = "seedlog %d %08x"
-	// maxObjectBytes is room for about five million partitions or offsets.
+	// maxObjectBytes limits the size of an object. It leaves room for about five million partitions or offsets.
 	maxObjectBytes = 512 << 20
 	// minBytesPerSecond is the slowest transfer that does not time out.
 	minBytesPerSecond = 1 << 20

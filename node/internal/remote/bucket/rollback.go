@@ -13,8 +13,9 @@ import (
 
 var errRolledBack = errors.New("the object store is newer than this cluster's metadata, as after putting back a copy of the disks")
 
-// errBehind ends when the broker's metadata reaches the offset of the backup. Only then can the broker tell its own
-// lag from a rollback.
+// errBehind means that the stored backup has a higher metadata offset than this broker has applied. Either the
+// broker lags, or the cluster's disks were rolled back. The broker can tell which only once its metadata has
+// reached that offset.
 var errBehind = errors.New("the object store is newer than this cluster's metadata, or this broker's metadata lags")
 
 // rollbackFile is a local file that keeps errRolledBack in force across restarts. After a restart, comparing

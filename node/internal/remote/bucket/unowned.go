@@ -117,8 +117,8 @@ func (g *Guard) recognizeLogs(t *task.T, image *meta.Image, objects []objstore.I
 	return own, nil
 }
 
-// mayClaimEmpty returns nil if this broker may start the cluster's store. A cluster has only one store, so an
-// empty prefix is a wrong setting once any broker has used a store.
+// mayClaimEmpty returns nil if this broker may claim an empty prefix for the cluster. A cluster has only one
+// store. So once any broker has used a store, an empty prefix indicates wrong remote.storage.* settings.
 func (g *Guard) mayClaimEmpty(image *meta.Image) error {
 	if used, _ := g.Used(); used {
 		return fmt.Errorf("%w (%s)", errEmpty, path.Join(g.env.Dir, MarkerFile))

@@ -25,8 +25,9 @@ type Catalog struct {
 	MetadataOffset int64
 
 	Owner Owner
-	// Series is a random number in the keys of new packs. It changes whenever the backup continues from a catalog
-	// that may not be the newest, as after a restore. Unlisted packs of another series are never deleted.
+	// Series is a random number that is part of the keys of new packs. It changes whenever the backup continues
+	// from a catalog that may not be the newest, as after a restore. A pack of another series that this catalog
+	// does not list may belong to such a newer catalog, so it is never deleted.
 	Series uint64
 	// KeepMs is how long deleted topics and records stay in the backup.
 	KeepMs int64
@@ -89,7 +90,8 @@ type Topic struct {
 	Partitions []Partition
 }
 
-// Current reports whether the entry follows a topic that exists in the cluster.
+// Current reports whether t is the ongoing backup of an existing topic, as opposed to that of a deleted topic
+// or of lost records.
 func (t *Topic) Current() bool { return t.Version == 0 }
 
 // Selector is the name by which an operator chooses this entry for a restore.
@@ -108,11 +110,11 @@ type Partition struct {
 	// TieredEnd is the offset below which tiered storage holds the records, so that they need no extents.
 	// TieredGeneration is the generation of those objects; see remotelog.Location.
 	TieredEnd, TieredGeneration int64
-	// Extents is sorted, and no two overlap. Offsets between two extents left the broker's disk before they could
-	// be copied.
+	// Extents is sorted, and no two overlap. A gap between two extents means that those records were removed from
+	// the broker's disk before they could be copied.
 	Extents []Extent
-	// Deleted holds the extents with records below Start, for Catalog.KeepMs. It is sorted by Base, and its
-	// extents may overlap later ones.
+	// Deleted holds the extents that have records below Start. They are kept for Catalog.KeepMs after the
+	// deletion. The list is sorted by Base, and its extents may overlap later ones.
 	Deleted []DeletedExtent
 }
 
@@ -134,7 +136,8 @@ type Extent struct {
 	MaxTimestamp int64
 	// Pos and Bytes are the extent's byte range in the pack, and CRC is the CRC-32C of that range.
 	Pos, Bytes, CRC uint32
-	// LastCRC and LastEpoch come from the header of the last batch. A new leader compares them with its log.
+	// LastCRC and LastEpoch come from the header of the extent's last batch. A new leader compares them with its
+	// own log, to detect that the log has diverged from the backup.
 	LastCRC   uint32
 	LastEpoch int32
 	// Stale means that the offsets must be copied again, because the pack is missing or a restore changed them.
@@ -152,7 +155,7 @@ func (c *Catalog) PackIndex(id int64) (int, bool) {
 	return slices.BinarySearchFunc(c.Packs, id, func(p Pack, id int64) int { return cmp.Compare(p.ID, id) })
 }
 
-// AddPack lists a pack, and returns the ID that it assigned.
+// AddPack appends p to c.Packs with a new ID, and returns that ID.
 func (c *Catalog) AddPack(p Pack) int64 {
 	p.ID = 1
 	if n := len(c.Packs); n > 0 {

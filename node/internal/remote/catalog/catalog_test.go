@@ -45,7 +45,7 @@ func TestTheDocumentedFormatIsRead(t *testing.T) {
 		varints(0, 0, 0, 5, 1000, 0, -1, -1, 1, 0, 0),                                          // the fields before the packs
 		varints(1, 5, 6, 9, 1, 70, 0),                                                          // one pack
 		varints(1), []byte{15: 1}, varints(1), []byte("a"), varints(0, 3, 0, 0, 0, 0, 0, 0, 0), // one topic
-		varints(1, 10, 0, 0, 14, -2, 1, 77),            // its partition, up to the cut
+		varints(1, 10, 0, 0, 14, -2, 1, 77),            // the topic's only partition, up to and including the fields of its Cut
 		varints(1, 10, 4, 1, 99, 0, 70, 2, 3, 8, 0, 0), // one extent, and no deleted ones
 	)
 	want := &Catalog{

@@ -12,8 +12,9 @@ func (c *Catalog) NextVersion(name string) (version int64) {
 	return version + 1
 }
 
-// KeepLost adds extents that a partition of topic t has lost to an entry for lost records, and returns that entry's
-// selector. The partitions that a topic loses at the same time share an entry.
+// KeepLost preserves extents whose records a partition of topic t has lost. It adds them to a separate entry
+// of c.Topics that has LostMs set, and returns that entry's [Topic.Selector]. Partitions of one topic that
+// lose records at the same time share an entry.
 func (c *Catalog) KeepLost(t Topic, partition int, extents []Extent, nowMs int64) string {
 	end := extents[len(extents)-1].End
 	lost := Partition{Start: max(extents[0].Base, t.Partitions[partition].Start), Cut: Cut{Offset: end, Stable: end}, Extents: extents}
@@ -27,7 +28,8 @@ func (c *Catalog) KeepLost(t Topic, partition int, extents []Extent, nowMs int64
 	}
 	t.Version, t.LostMs, t.Partitions = c.NextVersion(t.Name), nowMs, make([]Partition, len(t.Partitions))
 	t.Partitions[partition] = lost
-	// Tiered storage holds the log that the cluster kept, so it must not be restored along with this entry.
+	// Disable tiering for the new entry. The topic's tiered segments belong to the log that the cluster kept, and
+	// must not be restored together with the lost records.
 	t.Settings = slices.DeleteFunc(slices.Clone(t.Settings), func(s Setting) bool { return s.Name == "remote.storage.enable" })
 	c.Topics = append(c.Topics, t)
 	return t.Selector()

@@ -25,8 +25,8 @@ type scheduler struct {
 	// left counts each pack's unscheduled extents. ready lists those among them that are next in their log.
 	left  map[int64]int
 	ready map[int64][]Item
-	// waiting lists the packs that have ready extents, and whole those whose remaining extents are all ready. Both
-	// lists may also hold packs that have been scheduled since.
+	// The field "waiting" lists the packs that have ready extents. The field "whole" lists those whose remaining
+	// extents are all ready. Both lists may also hold packs that have been scheduled since.
 	waiting, whole []int64
 	downloads      []Download
 }
@@ -55,7 +55,8 @@ func Schedule(logs [][]catalog.Extent) []Download {
 	return s.downloads
 }
 
-// offer notes that an extent is the next of its log.
+// offer marks an extent as ready to download, because all earlier extents of its log are scheduled. It ignores
+// an Item past the end of the log.
 func (s *scheduler) offer(it Item) {
 	if it.Extent == len(s.logs[it.Log]) {
 		return
@@ -69,8 +70,8 @@ func (s *scheduler) offer(it Item) {
 	}
 }
 
-// choose returns the pack to read next. If every pack still waits for another, it takes the one with the most
-// ready extents.
+// choose returns the pack to read next. It prefers a pack whose remaining extents are all ready. If there is
+// none, it takes the pack with the most ready extents.
 func (s *scheduler) choose() (pack int64, ok bool) {
 	if len(s.whole) > 0 {
 		pack, s.whole = s.whole[0], s.whole[1:]

@@ -31,7 +31,8 @@ func TestEachExtentIsDeliveredOnceAndInOrder(t *testing.T) {
 	})
 }
 
-// Merging moves a log's oldest records to a newer pack than its later records.
+// When the backup merges small extents, a log's oldest records end up in a newer pack than its later records.
+// Schedule must still read each pack with one request.
 func TestMergedExtentsCostOneRequestPerPack(t *testing.T) {
 	logs := make([][]catalog.Extent, 1000)
 	for i := range logs {

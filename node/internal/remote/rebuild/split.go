@@ -11,15 +11,16 @@ type found struct {
 	pos int
 }
 
-// Split divides an extent whose bytes fail their checksum into intact parts and stale parts. data holds those
-// bytes, and may end early. minEpoch is the leader epoch of the log before the extent.
+// Split divides an extent whose bytes fail their checksum into intact parts and damaged parts. The damaged
+// parts have Stale set. data holds the extent's bytes, and may end early. minEpoch is the leader epoch of the
+// log before the extent.
 //
-// A batch's own checksum does not cover its base offset and leader epoch. Split therefore keeps a batch only if
-// those fields fit between the neighboring batches.
+// A batch's own checksum does not cover its base offset and leader epoch. Split therefore keeps a batch only
+// if those fields fit between the neighboring batches.
 func Split(e catalog.Extent, data []byte, minEpoch int32) (parts []catalog.Extent) {
 	batches, bytes := scan(data)
-	// If all batches have valid checksums, the damage is in an uncovered field. A gap between offsets may then be
-	// that damage rather than the result of compaction.
+	// If all batches have valid checksums, the damage is in a field that those checksums do not cover, such as a
+	// base offset. A gap between offsets may then be that damage rather than the result of compaction.
 	gapsAllowed := bytes < int(e.Bytes)
 	next, pos := e.Base, 0
 	lose := func(end int64) {

@@ -26,14 +26,15 @@ type Writer struct {
 
 	// covered is the end of the offsets that have been appended or given up.
 	covered int64
-	// begun is set once the log has been moved to its first offset.
+	// begun is set once the empty log has been reset to begin at the first offset to restore.
 	begun bool
 	// open maps the producer ID of each open transaction to the transaction's first offset.
 	open map[int64]int64
-	// lostEnd is the end of the last lost offsets. A transaction that is still open from before that may have been
-	// aborted by a lost marker, so it must not commit.
+	// lostEnd is the end of the latest range of lost offsets. An open transaction that began below it must not
+	// commit, because its abort marker may have been in that range.
 	lostEnd int64
-	// firstAborted is the result of FirstAborted.
+	// firstAborted is the lowest first offset of a transaction whose commit marker was turned into an abort
+	// because of the cut, or math.MaxInt64.
 	firstAborted int64
 	undecided    []Range
 }
@@ -58,8 +59,9 @@ func NewWriter(t *task.T, log *storage.Log, p *catalog.Partition, tiered *storag
 	return w, err
 }
 
-// Reset empties a log of a directory that is being restored, and lets it begin at the given offset. Any records
-// come from an interrupted restore, because no node starts on the directory before a restore has finished.
+// Reset empties a log in a directory that is being restored, and makes the log begin at the given offset.
+// Discarding its records is safe. They can only come from an interrupted restore, because no node starts on
+// the directory before a restore has finished.
 func Reset(t *task.T, log *storage.Log, offset int64) error {
 	if log.LogStartOffset() == offset && log.LogEndOffset() == offset {
 		return nil
@@ -107,10 +109,12 @@ func (w *Writer) Append(t *task.T, e catalog.Extent, data []byte) error {
 	return err
 }
 
-// Skip gives up the next extent, because it cannot be read.
+// Skip treats the offsets of the next extent as lost. It is called instead of Append if the extent cannot be
+// read.
 func (w *Writer) Skip(t *task.T, e catalog.Extent) error { return w.fill(t, e.End, e.LastEpoch) }
 
-// begin moves the empty log to the log start offset, or to the first batch if that batch contains the start.
+// begin resets the empty log to begin at the partition's log start offset. If that offset is inside the first
+// batch, the log begins at the batch's base offset instead. Only the first call has an effect.
 func (w *Writer) begin(t *task.T, firstBatch int64) error {
 	if w.begun {
 		return nil
@@ -119,13 +123,14 @@ func (w *Writer) begin(t *task.T, firstBatch int64) error {
 	return Reset(t, w.log, min(w.start, firstBatch))
 }
 
-// fill marks the uncovered offsets below end as lost. It uses the first of them to end the open transactions.
-// Otherwise a transaction whose marker is lost would merge with its producer's next one.
+// fill treats the offsets [w.covered, end) as lost, and fills them with empty batches. It first uses some of
+// those offsets for markers that end the open transactions. Otherwise a transaction whose marker is lost would
+// merge with its producer's next one.
 func (w *Writer) fill(t *task.T, end int64, leaderEpoch int32) error {
 	if end <= w.covered {
 		return nil
 	}
-	if w.covered < w.cut.Offset { // above the cut, the outcome of a transaction does not depend on its marker
+	if w.covered < w.cut.Offset { // only a marker lost below the cut matters; above it, the cut decides each outcome
 		w.lostEnd = end
 	}
 	if err := w.appendMarkers(t, end, max(w.log.LatestEpoch(), 0), record.NoTimestamp); err != nil {
@@ -174,8 +179,9 @@ func (w *Writer) settle(h *record.Header, batch []byte) (abort []byte) {
 // committed after the cut. The result is math.MaxInt64 if there is none.
 func (w *Writer) FirstAborted() int64 { return w.firstAborted }
 
-// mayCommit reports whether no marker can have been lost since a transaction began. If one can, mayCommit adds the
-// transaction's offsets to the result of Undecided.
+// mayCommit reports whether the transaction at the offsets [first, end) may be committed. It may not if
+// offsets were lost after it began, because they could have held its abort marker. If such a transaction began
+// below the cut, mayCommit adds its offsets to w.undecided.
 func (w *Writer) mayCommit(first, end int64) bool {
 	if first < min(w.lostEnd, w.cut.Offset) && end > w.start {
 		w.undecided = append(w.undecided, Range{max(first, w.start), end})
@@ -210,7 +216,8 @@ func (w *Writer) EndTransactions(t *task.T, leaderEpoch int32, nowMs int64) erro
 	return w.appendMarkers(t, math.MaxInt64, leaderEpoch, nowMs)
 }
 
-// appendMarkers ends as many open transactions as the offsets from w.covered to limit have room for.
+// appendMarkers appends a marker for each open transaction. Each marker takes one offset, from w.covered on,
+// and appendMarkers stops when it reaches the given limit.
 func (w *Writer) appendMarkers(t *task.T, limit int64, leaderEpoch int32, nowMs int64) error {
 	if err := w.pad(t, record.NoLeaderEpoch); err != nil {
 		return err

@@ -31,7 +31,7 @@ type Agent struct {
 	reply   response
 	sampler *sampler
 	copier  *copier // nil until the cut reaches stepCopy
-	// buffers is the memory that the copier of the last stored cut has left for the next copier.
+	// buffers holds the pack buffers of the previous copier, for the next copier to reuse.
 	buffers [packBuffers][]byte
 }
 
@@ -64,7 +64,7 @@ func (a *Agent) Serve(t *task.T, message []byte) []byte {
 		encoded, err = codec.Encode(resp.fields)
 	}
 	if err != nil {
-		encoded, _ = codec.Encode((&response{refusal: err.Error()}).fields) // a refusal is far below the size limit
+		encoded, _ = codec.Encode((&response{refusal: err.Error()}).fields) // cannot fail, because a refusal is far below the size limit
 	}
 	return encoded
 }
@@ -93,7 +93,8 @@ func (a *Agent) handle(t *task.T, req *request) (response, error) {
 	return a.reply, nil
 }
 
-// advance carries out a step of the current cut for the first time.
+// advance carries out a step of the current cut. It is called once per step, even if the coordinator repeats
+// its request.
 func (a *Agent) advance(t *task.T, req *request) (resp response) {
 	if req.step == stepSample && task.Buggify(t.Runtime(), "slow-backup-step") {
 		t.Sleep(t.Now().Add(firstPause / 2))

@@ -21,9 +21,11 @@ import (
 )
 
 const (
-	// cutAttempts is how many cuts one backup may take before it stores the catalog with the previous cut.
+	// cutAttempts is how often one backup tries to take a consistent cut. If all attempts fail, it stores the
+	// catalog with the previous cut.
 	cutAttempts = 4
-	// firstPause is the longest that the first of these cuts may delay commits. It doubles with each attempt.
+	// firstPause is the longest time for which the first attempt at a cut may delay transaction commits. The limit
+	// doubles with each attempt.
 	firstPause = 250 * time.Millisecond
 	// checkEvery bounds how long a change of the settings or of the coordinator goes unnoticed.
 	checkEvery = time.Second
@@ -45,8 +47,8 @@ type Coordinator struct {
 
 	// keeper is nil while this broker does not coordinate.
 	keeper *keeper
-	// caughtUp means that the last jobs left no new records uncopied. Rewrites wait for that, because they are
-	// discarded unless the same backup also stores a new cut.
+	// caughtUp is true if the last copy jobs left no new records uncopied. Only then are rewrites (see
+	// plan.Job.Rewrite) planned, because a rewrite is discarded unless the same backup also stores a new cut.
 	caughtUp bool
 	// behindSince is when the metadata was first found to be older than the catalog's, or clock.Never.
 	behindSince clock.Instant
@@ -118,7 +120,7 @@ func (c *Coordinator) report(t *task.T, err error) {
 	if c.failures++; err == nil || t.Stopping() {
 		c.failures = 0
 	}
-	// A single failure is normal while leadership moves, so the log starts with the second.
+	// Log the 2nd, 4th, 8th and so on of consecutive failures. A single failure is normal while leadership moves.
 	if c.failures > 1 && c.failures&(c.failures-1) == 0 {
 		stuck.Pass(c.env.Events, backupIncomplete{err})
 	}
@@ -142,8 +144,8 @@ func (c *Coordinator) backUp(t *task.T, owner catalog.Owner) error {
 		if err := c.followMetadata(t, last, owner); err != nil {
 			return err
 		}
-		// No coordinator could ever delete the packs of a series that the store does not know. So a new series is
-		// stored before its first upload.
+		// Store a catalog with the new series before uploading any of its packs. Unlisted packs are deleted only if
+		// they have the stored catalog's series, so a crash would otherwise leave them behind forever.
 		if k.planner.Catalog.Series != k.storedSeries {
 			k.planner.UndoRewrites()
 			if err := k.commit(t); err != nil {
@@ -193,7 +195,7 @@ func (c *Coordinator) followMetadata(t *task.T, from *cut, owner catalog.Owner) 
 		cat.Series = c.env.random()
 	}
 	topics := describeTopics(image, cfg)
-	if !sameHistory && cat.Owner.RestoreID == owner.RestoreID { // a restore never begins with older metadata
+	if !sameHistory && cat.Owner.RestoreID == owner.RestoreID { // the metadata may have been rolled back; a new restore ID rules that out
 		c.reportLost(c.keeper.planner.KeepLongerRetention(topics, t.UnixMilli()))
 	}
 	cat.Owner, cat.MetadataOffset, cat.KeepMs = owner, image.Offset, settings.KeepMs
@@ -223,7 +225,8 @@ func describeTopics(image *meta.Image, cfg *config.Config) (list []plan.Topic) {
 	return list
 }
 
-// copyUpTo has the leaders copy their records up to a cut. It sets to.err unless the backup then matches the cut.
+// copyUpTo has the leaders copy their records up to the given cut. If the backup does not match the cut
+// afterwards, it stores the reason in the cut's err field.
 func (c *Coordinator) copyUpTo(t *task.T, to *cut) {
 	p := c.keeper.planner
 	jobs := p.Jobs(to.samples, to.err == nil && c.caughtUp)

@@ -51,8 +51,8 @@ func (c *copier) await(t *task.T, until clock.Instant) response {
 	return c.reply
 }
 
-// keepUploaded ends each result before its first extent in a pack whose upload failed. It returns the packs that
-// were stored.
+// keepUploaded truncates each result's extents at the first one whose pack failed to upload, and marks that
+// result as failed. It returns the packs that were stored.
 func keepUploaded(results []plan.Result, uploads []*upload) (packs []catalog.Pack) {
 	for i := range results {
 		r := &results[i]

@@ -35,7 +35,8 @@ type cut struct {
 	takenMs int64
 	// image is at least as new as the metadata of the brokers, unless err is set.
 	image *meta.Image
-	// samples has the reports of the leaders that image confirms. They may be copied even if err is set.
+	// samples holds each partition's report, provided that its leader epoch matches the one in cut.image. The
+	// records up to these samples may be copied even if err is set.
 	samples []plan.Sample
 	// err says why the samples are not a consistent cut of all partitions. If lasting is set, taking another cut at
 	// once would not help.
@@ -75,7 +76,8 @@ func takeCut(t *task.T, env *Env, local *Agent, pause time.Duration) *cut {
 	return c
 }
 
-// collect checks that each partition was reported by the broker that led it throughout the cut.
+// collect fills c.samples from the brokers' responses, and adds the transactions that are being committed. It
+// sets c.err unless each partition was reported by the broker that led it throughout the cut.
 func (c *cut) collect(t *task.T, responses []response, commits []commit) {
 	until := t.Now().Add(stepTimeout)
 	for _, r := range responses {

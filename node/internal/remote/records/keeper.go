@@ -23,11 +23,12 @@ type keeper struct {
 	// planner holds the catalog with the changes that are not stored yet. It is nil until the first load.
 	planner *plan.Planner
 
-	// loaded means that version and copies are believed to match the store.
+	// loaded is true while keeper.version and keeper.copies are believed to match the object store.
 	loaded  bool
 	version objstore.Version
 	copies  []catalog.CopyName
-	// stored is the digest of the catalog that the store holds twice, or zero if the catalog must be written again.
+	// stored is the digest of the catalog that the store holds both at catalog.LatestKey and as a copy. It is zero
+	// if the catalog must be written again.
 	stored  digest
 	sweepAt clock.Instant
 	// checks is the last result of bucket.Guard.Checks, which changes when objects may have been lost.
@@ -77,8 +78,8 @@ func (k *keeper) refresh(t *task.T) error {
 	return nil
 }
 
-// adopt continues from the store's catalog, unless the one in memory is at least as new. The store's may be older
-// because the bucket was put back from a copy.
+// adopt replaces the catalog in memory with the one found in the store, unless the one in memory is at least
+// as new. The store's catalog can be the older one if the bucket was put back from a copy.
 func (k *keeper) adopt(t *task.T, found Catalogs) {
 	if k.planner == nil || found.Latest != k.version {
 		k.sweepAt, k.stored = t.Now(), digest{}

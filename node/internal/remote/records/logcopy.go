@@ -29,7 +29,8 @@ type logCopy struct {
 	skipped bool
 }
 
-// run copies the job's offsets. If the job only adds records, run gives up at the deadline.
+// run copies the job's offsets. After the deadline it may stop with plan.Postponed, unless the job is a
+// rewrite, which must copy everything.
 func (c *logCopy) run(t *task.T, until clock.Instant) (plan.Outcome, error) {
 	for _, last := range c.job.Compare {
 		outcome, err := c.compare(t, last)
@@ -39,8 +40,9 @@ func (c *logCopy) run(t *task.T, until clock.Instant) (plan.Outcome, error) {
 			return outcome, nil
 		}
 	}
-	// Compaction removes a tombstone only in a later pass than the value that it deletes. A copy from the log start
-	// therefore never gets the value without the tombstone, provided that no such pass begins during the copy.
+	// A copy must not contain a deleted value without its tombstone. Compaction removes a tombstone only in a
+	// later pass than the value. So a copy from the log start is safe if no pass that removes tombstones begins
+	// meanwhile, which Hold ensures.
 	expiry, fromStart := replica.ExpiryOf(c.replica), c.job.From <= c.log.LogStartOffset()
 	if fromStart {
 		defer expiry.Hold()()
@@ -49,7 +51,8 @@ func (c *logCopy) run(t *task.T, until clock.Instant) (plan.Outcome, error) {
 		if err := c.out.makeRoom(t); err != nil {
 			return plan.Failed, err
 		}
-		// A copy does not stop in the compacted part of a log, because its continuation would be Outdated.
+		// Stop at the deadline, but not midway through the compacted part of the log. A job that resumed there could
+		// have missed a tombstone, and the whole log would have to be copied again (plan.Outdated).
 		if !c.job.Rewrite && t.Now() >= until && len(c.out.sealed) > 0 && (c.next == c.job.From || c.next >= c.log.CleanerOffset()) {
 			return plan.Postponed, nil
 		}
@@ -68,8 +71,8 @@ func (c *logCopy) run(t *task.T, until clock.Instant) (plan.Outcome, error) {
 	return plan.Copied, nil
 }
 
-// compactedAfterCut reports whether a record above the cut may have caused a gap in the copy, by having the same
-// key as the removed record.
+// compactedAfterCut reports whether compaction may have removed a record from the copied offsets because a
+// record above the cut has the same key. The copy would then not match the cut.
 func (c *logCopy) compactedAfterCut() bool {
 	if c.firstGap == c.job.To || c.log.HighWatermark() == c.job.CutOffset {
 		return false
@@ -78,7 +81,7 @@ func (c *logCopy) compactedAfterCut() bool {
 	return len(segments) > 0 && c.firstGap < segments[len(segments)-1].BaseOffset
 }
 
-// read returns the next verified batches of the job, and an extent with their offsets and headers.
+// read returns the job's next batches, after verifying them, and an extent that describes them.
 func (c *logCopy) read(t *task.T) ([]byte, catalog.Extent, error) {
 	dst, room := c.out.spare()
 	data, err := c.log.ReadInto(t, c.next, room, storage.ToHighWatermark, true, dst)
@@ -118,7 +121,7 @@ func (c *logCopy) read(t *task.T) ([]byte, catalog.Extent, error) {
 	return data[:n], e, nil
 }
 
-// add appends the result of read to the open pack, and to the job's extents.
+// add appends batches to the open pack, and their extent e to the job's result. Both come from logCopy.read.
 func (c *logCopy) add(batches []byte, e catalog.Extent) {
 	if c.next = e.End; e.Base == e.End {
 		return

@@ -32,7 +32,8 @@ type request struct {
 	limitMs int64
 	// committing lists, for stepOffsets, the producer IDs whose pending offsets count as committed.
 	committing []int64
-	// jobs are the copies of stepCopy, and packs has the series and the sequence number for their keys.
+	// For stepCopy, jobs lists what to copy, and packs gives the series and the sequence number for the keys of
+	// the new packs.
 	jobs  []plan.Job
 	packs catalog.PackName
 }

@@ -17,7 +17,8 @@ import (
 const (
 	// slowBytesPerSecond is the slowest transfer that does not time out.
 	slowBytesPerSecond = 256 << 10
-	// readAttempts is how often a catalog must be found missing, damaged or denied before that is believed.
+	// readAttempts is how many reads must find a catalog missing, damaged or denied before ReadCatalog returns
+	// that error.
 	readAttempts = 4
 )
 
@@ -51,13 +52,14 @@ type Catalogs struct {
 
 // ReadCatalogs finds the newest readable catalog in a store.
 func ReadCatalogs(t *task.T, s objstore.Store) (found Catalogs, err error) {
-	listing, err := objstore.ListAll(t, s, catalog.LatestKey, bucket.RequestTimeout) // this key is also a prefix of the copies' keys
+	listing, err := objstore.ListAll(t, s, catalog.LatestKey, bucket.RequestTimeout) // one listing also finds the copies, because their keys begin with LatestKey
 	if err != nil {
 		return found, err
 	}
 	read := func(key string) (*catalog.Catalog, objstore.Version, error) {
 		c, version, err := ReadCatalog(t, s, key)
-		// An archived object is denied. That is harmless if the catalog's other copy can be read.
+		// Reading an object that was moved to an archive storage class fails with ErrDenied. If that happens at
+		// catalog.LatestKey and a copy exists, treat the object as damaged, so that the copy is read.
 		if errors.Is(err, catalog.ErrDamaged) || errors.Is(err, objstore.ErrDenied) && key == catalog.LatestKey && len(listing) > 1 {
 			found.Damaged, err = append(found.Damaged, key), nil
 		} else if errors.Is(err, objstore.ErrNotExist) {

@@ -16,7 +16,8 @@ const (
 	// packBuffers is how many packs a broker holds in memory. It fills one, and uploads the others.
 	packBuffers = 4
 	putAttempts = 3
-	// smallPackBytes is the size up to which a pack's buffer grows gradually, as suits a quiet broker.
+	// smallPackBytes is the size up to which a pack's buffer grows gradually, so that a quiet broker uses little
+	// memory. Beyond it, the buffer grows to a full pack's size at once.
 	smallPackBytes = 1 << 20
 	// readBytes is the size of one read from a log. It is small enough that the batches are still in the CPU's cache
 	// when their checksums are computed.
@@ -69,7 +70,7 @@ func (p *packer) spare() ([]byte, int32) {
 // add appends batches to the open pack.
 func (p *packer) add(batches []byte) {
 	if need := len(p.buf) + len(batches); need > max(cap(p.buf), smallPackBytes) {
-		// A pack ends with a whole batch, so it may exceed the limit by one batch.
+		// Allocate more than p.limit: a pack ends with a whole batch, so it may exceed the limit by one batch.
 		p.buf = slices.Grow(p.buf, max(need, p.limit+smallPackBytes)-len(p.buf))
 	}
 	p.buf = append(p.buf, batches...)
@@ -128,7 +129,8 @@ func (p *packer) release() (buffers [packBuffers][]byte) {
 func putPack(t *task.T, s objstore.Store, key string, body []byte) error {
 	pauses := retry.Backoff{Min: 100 * time.Millisecond, Max: time.Second}
 	for attempt := 1; ; attempt++ {
-		// The parallel uploads share the broker's bandwidth.
+		// Allow time for packBuffers times the pack's size, because that many uploads may share the broker's
+		// bandwidth.
 		_, err := s.Put(t, key, objstore.Bytes(body), objstore.Condition{}, Deadline(t, packBuffers*int64(len(body))))
 		if err == nil || attempt == putAttempts || errors.Is(err, objstore.ErrDenied) || !t.Sleep(t.Now().Add(pauses.After(attempt-1))) {
 			return err

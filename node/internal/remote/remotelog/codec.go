@@ -100,7 +100,8 @@ func (r *reader) close() error {
 	return r.err
 }
 
-// count reads the length of a list whose elements have size bytes each.
+// count reads the number of elements in a list, and checks that they fit in the rest of the object. The size
+// parameter is the length of one element in bytes.
 func (r *reader) count(size int) int {
 	n := int(r.Int32())
 	if r.require(n >= 0 && n <= len(r.Src)/size, "a list is longer than the object"); r.err != nil {

@@ -12,9 +12,9 @@ import (
 // larger.
 const ChunkBytes = 4 << 20
 
-// Chunk is consecutive whole batches of a remote segment. It is the unit of downloads and checksums.
+// Chunk is a run of consecutive whole batches in a remote segment. It is the unit of downloads and checksums.
 type Chunk struct {
-	Base, End    int64 // offsets
+	Base, End    int64 // the chunk covers the offsets [Base, End)
 	Pos, Bytes   int64 // the byte range within the segment object
 	MaxTimestamp int64
 	CRC          uint32

@@ -51,8 +51,8 @@ const (
 	SegmentObject  Kind = "log"
 	IndexObject    Kind = "index"
 	PageObject     Kind = "page"
-	// DeletionMark is an empty object. Its key states that the segments that begin below its base offset had left the
-	// manifest by the time Object.DeletedMs.
+	// DeletionMark is an empty object whose key holds an offset (Object.Base) and a time (Object.DeletedMs). It
+	// states that all segments that begin below that offset had been removed from the manifest by that time.
 	DeletionMark Kind = "deleted"
 )
 

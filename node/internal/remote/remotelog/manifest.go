@@ -11,8 +11,8 @@ import (
 // PageEntries is how many entries a manifest moves to a page at once.
 const PageEntries = 512
 
-// RebuildStep is added to the sequence number of a rebuilt manifest, because replicas may remember manifests of
-// which the store has no trace.
+// RebuildStep is added to the sequence number of a rebuilt manifest. Replicas may remember newer manifests
+// than the store still has, and the rebuilt manifest needs a higher number than all of those.
 const RebuildStep = 1 << 20
 
 // Entry is a remote segment. It has every batch with offsets in [Base, End).

@@ -37,7 +37,7 @@ func TestOnlyOurOwnKeysParse(t *testing.T) {
 	}
 }
 
-// The bytes follow docs/formats/remote-log.md.
+// The expected bytes are those that docs/formats/remote-log.md specifies.
 func TestManifestBytes(t *testing.T) {
 	id := ID{1, 2, 3, 4}
 	m := Manifest{ID: id, Location: location, TopicName: "t", LeaderEpoch: 5}
@@ -51,8 +51,9 @@ func TestManifestBytes(t *testing.T) {
 	}
 }
 
-// commit changes a manifest as a leader does, and adds and deletes the corresponding entries of the objects
-// map.
+// commit returns the manifest that a leader would write after m: it raises the log start offset and, if
+// records > 0, appends a segment with that many records. It also updates the objects map, which stands for the
+// object store.
 func commit(m Manifest, objects map[string][]byte, start, records int64, pageSize int) Manifest {
 	m.ID.Sequence++
 	for _, key := range m.RaiseStart(start) {
@@ -148,7 +149,7 @@ func TestDamageAndLaterVersionsAreRefused(t *testing.T) {
 			if !errors.Is(c.decode(flipped), ErrDamaged) || !errors.Is(c.decode(c.object[:i]), ErrDamaged) {
 				t.Fatalf("%.4s: damage at byte %d passes", c.object, i)
 			}
-			err := c.decode(seal(flipped[:len(flipped)-4])) // must not panic
+			err := c.decode(seal(flipped[:len(flipped)-4])) // with a recomputed CRC the damage reaches the parser, which must not panic
 			if i == 4 && !errors.Is(err, ErrVersion) {
 				t.Errorf("%.4s: a later version gives %v", c.object, err)
 			}

@@ -37,15 +37,16 @@ func batches(data []byte) iter.Seq[batch] {
 	}
 }
 
-// run is consecutive batches, with the offsets that they cover.
+// run holds consecutive batches and the offset range that they cover.
 type run struct {
 	Range
 	batches []batch
 }
 
-// intactRuns returns the trustworthy parts of a chunk whose checksum is wrong. A batch's CRC covers neither its base
-// offset nor its leader epoch. Unless damage elsewhere explains the checksum, the base offset must therefore fit a
-// neighbour or an end of the chunk, and the epoch must be that of the manifest m or of a neighbour.
+// intactRuns returns the trustworthy parts of a chunk whose checksum is wrong. If every batch passes its own
+// CRC, the damage must be in a base offset or a leader epoch, which that CRC does not cover. A batch is then
+// trusted only if its offsets adjoin a neighbouring batch or an end of the chunk, and its epoch matches the
+// manifest m or a neighbouring batch.
 func intactRuns(chunk run, chunkBytes int64, m *remotelog.Manifest) (runs []run) {
 	all, next, damagedBytes := chunk.batches, chunk.From, chunkBytes
 	for _, x := range all {

@@ -46,7 +46,8 @@ func (b *builder) skipExpired(start int64) (int64, error) {
 	return start, nil
 }
 
-// endAt drops the offsets from end on.
+// endAt truncates the new remote log at the given offset, and shortens or drops the piece that spans that
+// offset.
 func (b *builder) endAt(end int64) error {
 	b.end = min(b.end, end)
 	i := slices.IndexFunc(b.pieces, func(p piece) bool { return p.End > end })
@@ -57,7 +58,7 @@ func (b *builder) endAt(end int64) error {
 	if b.pieces = b.pieces[:i]; last.Base >= end || b.BackedUp.From <= last.Base && end <= b.BackedUp.To {
 		return nil
 	}
-	p, err := b.reindex(last, end) // the stored index has the producers of a later offset
+	p, err := b.reindex(last, end) // the stored index is unusable: its producer snapshot is from the end of the whole segment
 	if errors.Is(err, ErrUnreadable) {
 		b.bad, err = append(b.bad, b.segmentKey(last)), nil
 	}
@@ -79,7 +80,8 @@ func (b *builder) endAtFirstLoss(from int64, usable func(piece) bool) {
 	}
 }
 
-// preferOtherCopies applies Spec.Leader and Spec.BackedUp, and returns the new log start offset.
+// preferOtherCopies ends the remote log before lost offsets if the leader's log (Spec.Leader) or the backup
+// (Spec.BackedUp) can supply the records from there on. It returns the new log start offset.
 func (b *builder) preferOtherCopies(start int64) int64 {
 	readable, known := start, b.end
 	if n := len(b.pieces); n > 0 {

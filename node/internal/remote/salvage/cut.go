@@ -14,14 +14,15 @@ import (
 // lateTxns collects the transactions that committed after a cut, from the batches of a log.
 type lateTxns struct {
 	cut  *catalog.Cut
-	open map[int64]int64 // the first offset of each producer's open transaction, unless that is known to abort
+	open map[int64]int64 // by producer ID, the first offset of the open transaction; omits transactions that an index lists as aborted
 	next int64           // the offset after the last batch
 	list []index.Txn
-	// aborted is the list in the index of the last batch's segment.
+	// aborted holds the aborted transactions from the index of the segment that add examined last.
 	aborted []index.Txn
 }
 
-// end closes a producer's transaction at an offset. The argument early says that its marker lies below the cut.
+// end closes a producer's transaction at the given offset, and adds it to l.list unless it had committed at
+// the cut. The early flag means that the transaction's marker lies below the cut.
 func (l *lateTxns) end(producerID, offset int64, early bool) {
 	first, open := l.open[producerID]
 	if delete(l.open, producerID); open && !early && first >= l.cut.Stable && !l.cut.Commits(producerID, first) {
@@ -29,7 +30,8 @@ func (l *lateTxns) end(producerID, offset int64, early bool) {
 	}
 }
 
-// add examines the next batches. The argument aborted is the list in their segment's index.
+// add tracks the transactions in r, the next batches of the log. The last argument holds the aborted
+// transactions from the index of r's segment.
 func (l *lateTxns) add(r run, aborted []index.Txn) {
 	l.next, l.aborted = r.To, aborted
 	for _, x := range r.batches {
@@ -69,8 +71,9 @@ func (b *builder) findLate() (_ []index.Txn, err error) {
 	return l.list, err
 }
 
-// endOpen closes the transactions that are open at l.next, where lost offsets begin or the remote log ends. An
-// index says only that a transaction committed at some time, so it takes the marker to prove a commit before the cut.
+// endOpen closes the transactions that are open at l.next, where lost offsets begin or the remote log ends. It
+// searches for their markers, because a segment's index shows whether a transaction committed, but not whether
+// it did so before the cut.
 func (b *builder) endOpen(l *lateTxns) (err error) {
 	producers, search := slices.Sorted(maps.Keys(l.open)), &markerSearch{reached: l.next}
 	if l.next < b.Cut.Offset {
@@ -82,10 +85,12 @@ func (b *builder) endOpen(l *lateTxns) (err error) {
 		m, found := search.found[id]
 		l.end(id, l.next, found && m.offset < b.Cut.Offset)
 	}
-	if search.reached >= b.Cut.Offset || l.next >= b.end { // the caller reports the losses above the remote log
+	if search.reached >= b.Cut.Offset || l.next >= b.end { // no marker below the cut is lost, or the loss lies above the remote log and Rebuild's caller reports it
 		return nil
 	}
-	// An interrupted restore may have aborted some of the transactions already. The one at Cut.Stable was certainly open.
+	// A commit marker may be among the lost offsets, so report the transactions aborted at l.next as undecided.
+	// l.aborted has those that an interrupted restore already aborted. The transaction that begins at Cut.Stable
+	// is not reported, because it was certainly open at the cut.
 	for _, a := range slices.Concat(l.aborted, l.list) {
 		if a.LastOffset == l.next && a.FirstOffset > b.Cut.Stable {
 			b.addUndecided(Range{a.FirstOffset, l.next})

@@ -105,7 +105,8 @@ func (b *builder) scan(key string, size int64, visit func(batch) bool) error {
 	return nil
 }
 
-// neighbour returns the index of b.pieces[i] if that piece begins or ends at the offset, and otherwise nil.
+// neighbour returns the segment index of b.pieces[i] if that piece begins or ends at the given offset. It
+// returns nil otherwise, or if the index object is lost or unreadable.
 func (b *builder) neighbour(i int, offset int64) (*remotelog.Index, error) {
 	if i < 0 || i >= len(b.pieces) || b.pieces[i].Base != offset && b.pieces[i].End != offset {
 		return nil, nil
@@ -130,7 +131,7 @@ func (b *builder) finishIndexes() error {
 		}
 		var encoded []byte
 		p.Entry, encoded = p.index.Finish(p.ID, p.Base, p.End, p.UploadedMs)
-		if !b.mustCopy(*p) { // a copy gets its own index
+		if !b.mustCopy(*p) { // if the piece must be copied, rewrite stores an index with the copy instead
 			if err := b.put(b.indexKey(p.Entry), encoded); err != nil {
 				return err
 			}
@@ -142,7 +143,8 @@ func (b *builder) finishIndexes() error {
 	return nil
 }
 
-// addOutcomes adds to the index of b.pieces[i] those of its open transactions that abort.
+// addOutcomes looks up the outcome of each transaction that is open at the end of b.pieces[i], and adds the
+// aborted ones to that piece's index.
 func (b *builder) addOutcomes(i int) error {
 	p := &b.pieces[i]
 	var producers []int64

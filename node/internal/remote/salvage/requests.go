@@ -125,7 +125,8 @@ func (b *builder) progress(bytes int64) {
 	}
 }
 
-// stat describes an object, which may be newer than the listing. The size of a missing object is -1.
+// stat returns an object's info from the listing. If the listing lacks the key, stat asks the store, because
+// the object may have been written since. The size of a missing object is -1.
 func (b *builder) stat(key string) (info objstore.Info, err error) {
 	if info, ok := b.listed[key]; ok {
 		return info, nil

@@ -28,7 +28,7 @@ func (b *builder) rewriteAll(late []index.Txn) error {
 	defer g.Stop()
 	for w := range errs {
 		g.Go("salvage", func(t *task.T) {
-			worker := *b // rewrite changes no field of its builder
+			worker := *b // each task needs its own t; a shallow copy is safe because rewrite changes no builder field
 			worker.t = t
 			for i := int(next.Add(1) - 1); i < len(results); i = int(next.Add(1) - 1) {
 				p := b.pieces[i]
@@ -59,8 +59,10 @@ func overlapping(all []index.Txn, r Range) (list []index.Txn) {
 	return list
 }
 
-// mustCopy reports whether an intact piece needs new objects. A restore does not add an index to an unlisted segment,
-// because the segment's writer may still store its own index, with other outcomes, under the same key.
+// mustCopy reports whether an intact piece must be written to new objects. One such case is a restore that has
+// rebuilt the index of a segment which the stored manifest does not list. The broker that uploaded the segment
+// may still write its own index, with different transaction outcomes, so the rebuilt index needs a different
+// key.
 func (b *builder) mustCopy(p piece) bool {
 	listed := b.old.From(p.Base)
 	return b.Target != nil || p.fromBackup || p.shortened || p.reindexed && b.Leader == nil && (len(listed) == 0 || listed[0].ID != p.ID)
@@ -122,7 +124,8 @@ func (b *builder) copiedBefore(p piece, id remotelog.ID, base int64) (done piece
 	return done, err == nil
 }
 
-// readRuns returns the trustworthy batches of consecutive chunks of p, and whether those are all of their batches.
+// readRuns returns the trustworthy batches in the given consecutive chunks of p. The intact result is false if
+// any of the data is damaged or missing.
 func (b *builder) readRuns(p piece, chunks []remotelog.Chunk) (runs []run, intact bool, err error) {
 	if p.fromBackup {
 		offsets := Range{chunks[0].Base, chunks[len(chunks)-1].End}

@@ -49,14 +49,17 @@ type Spec struct {
 	Cut *catalog.Cut
 	// Backup, if not nil, supplies the offsets that no segment holds.
 	Backup *Backup
-	// BackedUp holds offsets that the caller can append to the remote log from a backup. The manifest ends before lost
-	// offsets in that range, unless later segments reach beyond the range.
+	// BackedUp is the offset range that the caller can restore from a backup, after the end of the remote log. If
+	// offsets in this range are lost, the new manifest ends before them, so that the backup supplies the rest.
+	// That does not apply if readable segments reach beyond the range.
 	BackedUp Range
 	// DryRun writes no object. The resulting manifest must then not be committed.
 	DryRun bool
-	// Leader is nil unless the caller is a leader. The new manifest then covers the offsets that the leader has evicted.
-	// Lost offsets that the leader still has get no gap entry, provided that it has all later ones too. The manifest
-	// ends before them instead, and the leader uploads them again.
+	// Leader describes the caller's log if the caller is the partition's leader, and is nil otherwise. If it is
+	// set, the new manifest covers all offsets that the leader no longer has on disk.
+	//
+	// If the store has lost offsets, but the leader's disk has them and all later ones, they get no gap entry. The
+	// manifest ends before them instead, and the leader uploads them again.
 	Leader *Log
 }
 
@@ -66,7 +69,7 @@ type Log struct{ Start, LocalStart, End int64 }
 // Range is the offsets [From, To).
 type Range struct{ From, To int64 }
 
-// Result is a remote log that consumers can read to its end.
+// Result describes the rebuilt remote log, which consumers can read to its end.
 type Result struct {
 	// Manifest is to replace the stored manifest, on condition that the stored one still has Version.
 	Manifest remotelog.Manifest
@@ -85,10 +88,10 @@ type Result struct {
 type builder struct {
 	Spec
 	t       *task.T
-	old     remotelog.Manifest // without the entries of lost pages
+	old     remotelog.Manifest // the stored manifest, without the entries of lost pages
 	listed  map[string]objstore.Info
 	copied  map[string]bool    // the keys in Spec.Target
-	uploads []remotelog.Object // one for each ID of a segment or index, by base offset and then newest first
+	uploads []remotelog.Object // the segments whose .log or .index object is in the listing, sorted by base offset and then newest first
 
 	pieces []piece // the readable segments, in order
 	next   int64   // the offset after the last piece
@@ -121,7 +124,7 @@ func Rebuild(t *task.T, spec Spec) (Result, error) {
 	} else {
 		r.Manifest.ID.Sequence = max(spec.ID.Sequence, b.old.ID.Sequence+1)
 	}
-	if b.Target != nil { // the objects that other nodes copy from a later state must not look like successors
+	if b.Target != nil { // other nodes may copy newer segments to Target, whose sequence numbers must not make this manifest look outdated
 		r.Manifest.ID.Sequence += remotelog.RebuildStep
 	}
 	r.Notes, r.Unreadable, r.Undecided = b.notes, b.bad, b.undecided
@@ -140,7 +143,7 @@ func (b *builder) findPieces() (start int64, err error) {
 		}
 		start = min(start, b.end)
 	}
-	if b.Leader == nil { // this comes early, so that no segment is rewritten in vain
+	if b.Leader == nil { // drop the pieces that the backup replaces now, so that rewriteAll does not copy them in vain
 		start = b.preferOtherCopies(start)
 	}
 	if start, err = b.fillFromBackup(start); err != nil {
@@ -226,7 +229,8 @@ func (b *builder) findUploads() {
 	slices.SortFunc(b.uploads, func(x, y remotelog.Object) int {
 		return cmp.Or(cmp.Compare(x.Base, y.Base), cmp.Compare(rank(y), rank(x)), cmp.Compare(x.ID.Attempt, y.ID.Attempt))
 	})
-	// The random part keeps concurrent rebuilds from writing different objects under one key.
+	// b.ID.Attempt is random. Mixing it into the sequence number keeps concurrent rebuilds from writing different
+	// objects under one key.
 	b.uploads, b.ID.Sequence = slices.Compact(b.uploads), newest+remotelog.RebuildStep+int64(b.ID.Attempt%(remotelog.RebuildStep/2))
 }
 
@@ -234,7 +238,7 @@ func (b *builder) findUploads() {
 func (b *builder) collect(start int64) error {
 	b.next, b.end = start, max(start, b.old.End)
 	for _, e := range b.old.From(start) {
-		if e.IsGap() { // the lost objects may have been put back
+		if e.IsGap() { // adoptBelow searches the gap's offsets again, because the lost objects may have been put back
 			continue
 		}
 		if err := b.adoptBelow(e.Base); err != nil {
@@ -280,7 +284,7 @@ func (b *builder) adoptBelow(limit int64) error {
 			return err
 		}
 		if p.End > b.next {
-			// A gap entry may cover this segment because an earlier rebuild found the segment damaged.
+			// Always verify a segment that a gap entry covers, because an earlier rebuild may have found it damaged.
 			covering := b.old.From(p.Base)
 			if err := b.add(p, b.Verify || len(covering) > 0 && covering[0].IsGap()); err != nil {
 				return err
@@ -292,9 +296,10 @@ func (b *builder) adoptBelow(limit int64) error {
 	return nil
 }
 
-// choose returns the best upload that has the base offset and the sequence number of uploads[0]. An upload with a
-// lower sequence number was never committed, or no leader would have uploaded the same base offset again. The best
-// upload is one that another upload continues, or else the longest. The result is zero if none is usable.
+// choose returns the best upload that has the base offset and the sequence number of uploads[0], or the zero
+// piece if none is usable. It prefers an upload that ends where another begins, and otherwise takes the
+// longest. It ignores lower sequence numbers: had such an upload been committed, no leader would have uploaded
+// the same base offset again.
 func (b *builder) choose(uploads []remotelog.Object, limit int64) (best piece, err error) {
 	for _, o := range uploads {
 		if o.Base != uploads[0].Base || o.ID.Sequence != uploads[0].ID.Sequence {

@@ -28,17 +28,17 @@ var at = remotelog.Location{Topic: [16]byte{1}}
 
 func epochAt(offset int64) int32 { return int32(offset / 7) }
 
-// remoteLog is the script in a simulated store.
+// remoteLog is a tiered partition in a simulated object store. The constant script describes its records.
 type remoteLog struct {
 	*testing.T
 	*simstore.Store
 	task       *task.T
 	client     objstore.Store
 	manifest   remotelog.Manifest
-	manifests  [][]byte        // every version
+	manifests  [][]byte        // every version of the manifest that upload has written, oldest first
 	unreadable []string        // from the last rebuild
 	undecided  []salvage.Range // from the last rebuild
-	prefix     string          // of the keys that get reads
+	prefix     string          // the get method prepends this to every key
 }
 
 func withLog(t *testing.T, fn func(l *remoteLog)) {

@@ -35,8 +35,9 @@ func (b *builder) indexKey(e remotelog.Entry) string {
 	return b.At.Key(remotelog.IndexObject, e.Base, e.ID)
 }
 
-// checkListed adds what is readable of an entry of the stored manifest. It always reads the newest index, which a
-// restored leader needs.
+// checkListed checks the objects of e, an entry of the stored manifest, and adds what is readable to b.pieces.
+// For the manifest's last entry it reads the index even without Spec.Verify, because a restored leader needs
+// that index.
 func (b *builder) checkListed(e remotelog.Entry) error {
 	segment, err := b.stat(b.segmentKey(e))
 	if err != nil || segment.Size < 0 {
@@ -61,7 +62,8 @@ func (b *builder) describe(o remotelog.Object, limit int64) (piece, error) {
 	e := remotelog.Entry{Base: o.Base, ID: o.ID}
 	p, err := b.readIndex(b.Store, e)
 	if isLost(err) {
-		// An upload lacks its index while it runs, and for good if a deletion of its records has overtaken it.
+		// A missing index is not reported as damage if the upload or copy may be unfinished. The index is written
+		// after the segment, and is never written if the segment's records were deleted during the upload.
 		unfinished := o.ID.Sequence == b.old.ID.Sequence+1 || o.Base < b.old.Start && (len(b.old.Entries) == 0 || b.old.Entries[0].ID != o.ID)
 		copying := o.ID.Sequence > b.old.ID.Sequence && o.ID.Attempt == remotelog.CopyAttempt(o.Base)
 		if !unfinished && !copying || !errors.Is(err, objstore.ErrNotExist) {
@@ -83,7 +85,7 @@ func (b *builder) readIndex(s objstore.Store, e remotelog.Entry) (p piece, err e
 	return p, err
 }
 
-// indexOf returns the index of a piece that was added.
+// indexOf returns the segment index of p. It reads the index from the store if p.index is nil.
 func (b *builder) indexOf(p piece) (_ *remotelog.Index, err error) {
 	if p.index == nil {
 		p, err = b.readIndex(b.Store, p.Entry)
@@ -128,8 +130,9 @@ func (b *builder) readEpochs(e remotelog.Entry, chunks []remotelog.Chunk) (epoch
 	return epochs, nil
 }
 
-// addEpochs adds the leader epochs of p, the last entry of m. Most segments have only the epoch of their
-// predecessor, and their last chunk proves that.
+// addEpochs adds to m the leader epochs of p, which is m's last entry. If p's batches have not been read yet,
+// it reads only the last chunk at first. Usually that chunk is still in the epoch in which the previous
+// segment ended, which proves that no epoch begins in p.
 func (b *builder) addEpochs(m *remotelog.Manifest, p piece) error {
 	if p.epochs == nil && p.index == nil {
 		index, err := b.indexOf(p)

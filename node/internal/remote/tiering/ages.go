@@ -12,12 +12,12 @@ import (
 
 const (
 	agesFile = cacheDir + "/newest-timestamps"
-	// maxAgesBytes is room for about 400,000 partitions.
+	// maxAgesBytes is the size limit of agesFile. It is enough for about 400,000 partitions.
 	maxAgesBytes = 64 << 20
 )
 
-// age states that no remote segment at a location below the offset End is newer than NewestMs. Remote segments never
-// change, so the statement stays true.
+// age bounds the timestamps of the remote log at the location At: no segment below the offset End is newer
+// than NewestMs. Remote segments never change, so the bound stays valid.
 type age struct {
 	At            remotelog.Location
 	End, NewestMs int64
@@ -36,7 +36,7 @@ func ageOf(m *remotelog.Manifest) age {
 type ageCache struct {
 	m       *Manager
 	ages    task.Published[map[remotelog.Location]age]
-	written []age // only Manager.run uses this field
+	written []age // the list that was last saved to the file; only Manager.run uses this field
 }
 
 func (c *ageCache) get(at remotelog.Location) age {
@@ -113,7 +113,7 @@ func (c *ageCache) save(t *task.T) {
 	done := len(list) == 0
 	for _, d := range c.m.env.Dirs {
 		if d.Err() == nil && !d.Full() {
-			_ = c.m.env.Disk.Remove(t, d.Path()+agesFile) // an old file that stays is still true
+			_ = c.m.env.Disk.Remove(t, d.Path()+agesFile) // a failure is harmless, because the timestamp bounds in an old file stay valid
 			done = done || c.m.chunks.writeFile(t, d, d.Path()+agesFile, bucket.Encode(list)) == nil
 		}
 	}

@@ -132,7 +132,7 @@ func walkRecords(b []byte, from, since int64, visit func(r *record.Record, leade
 			for since >= 0 && it.Next() {
 				each(it.Record())
 			}
-			if err = it.Err(); err != nil && h.Codec() != record.None { // see record.ValidateHeader
+			if err = it.Err(); err != nil && h.Codec() != record.None { // Produce may accept a compressed batch without decoding it (see record.ValidateHeader), so use a placeholder
 				each(new(record.StandIn(&h, from)))
 				err = nil
 			}

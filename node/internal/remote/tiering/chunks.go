@@ -18,7 +18,8 @@ import (
 )
 
 const (
-	// cacheDir is a folder in each log directory. Kafka does not mistake this name for a partition.
+	// cacheDir is the cache's folder in each log directory. It has the name of Kafka's own remote index cache, so
+	// Kafka does not mistake it for a partition if it opens the log directory.
 	cacheDir    = "/remote-log-index-cache"
 	chunkSuffix = ".chunk"
 	// memoryCacheBytes bounds the chunks that are kept in memory while they cannot be written to any disk.
@@ -44,7 +45,7 @@ type chunk struct {
 	batchTable
 	crc    uint32
 	path   string
-	memory []byte // if there is no path
+	memory []byte // holds the batches if path is empty
 }
 
 // chunkCache keeps downloaded chunks in files, so that they can be sent to consumers in the same way as local
@@ -54,8 +55,8 @@ type chunkCache struct {
 	files, memory *cache.Cache[chunkKey, *chunk]
 	buffers       buffers
 	cleaned       task.Event // set once the chunk files from before the broker's restart are removed
-	written       task.Int64 // numbers the files
-	noDiskUntil   task.Int64 // a clock.Instant
+	written       task.Int64 // counter that gives each chunk file its name
+	noDiskUntil   task.Int64 // the clock.Instant until which new chunks are cached in memory instead of on disk
 }
 
 func newChunkCache(m *Manager) *chunkCache {
@@ -211,7 +212,8 @@ func (c *chunkCache) writeFile(t *task.T, d *storage.Dir, path string, b []byte)
 	return err
 }
 
-// open returns a chunk's bytes for the caller to close, or ErrPending. It pins the chunk in the cache.
+// open returns a cached chunk and a file with its bytes, and pins the chunk in the cache. The caller must
+// close the file. The error is ErrPending until the chunk is downloaded.
 func (c *chunkCache) open(t *task.T, p *Partition, at remotelog.Location, e remotelog.Entry, want remotelog.Chunk) (*chunk, chunkFile, error) {
 	from := c.current(t.Now())
 	key, source := c.source(p, from, at, e, want)
@@ -236,7 +238,7 @@ func (c *chunkCache) open(t *task.T, p *Partition, at remotelog.Location, e remo
 		c.noDiskUntil.Store(int64(t.Now().Add(diskPause)))
 	}
 	from.Forget(t, key)
-	p.Loaded() // the next read downloads it again
+	p.Loaded() // wake the waiting readers, whose next read downloads the chunk again
 	return nil, nil, ErrPending
 }
 

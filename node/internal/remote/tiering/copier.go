@@ -27,7 +27,7 @@ var (
 // copierState is the state that a partition keeps between calls of [Partition.maintain]. Each call is one
 // pass.
 type copierState struct {
-	view     view // the view that the last pass used
+	view     view // the replica's role and remote location in the last pass
 	failures int
 	// divergedAt is the end offset of a remote log that has diverged from the local log. It is remembered because
 	// leader epochs may not reveal the divergence once the local log is longer: disks restored from a backup reuse
@@ -38,7 +38,7 @@ type copierState struct {
 	sweepAt        clock.Instant
 	evictAt        clock.Instant
 	unfinished     *segmentUpload // a failed upload whose segment object may be in the store
-	timeouts       int            // how often the deadline for a segment's bytes has been doubled
+	timeouts       int            // the number of timed-out segment uploads, capped; each doubles the transfer time that later uploads get
 	// On a leader, lastEnd is the log end offset, and appendedAt is when a pass first saw that value.
 	lastEnd    int64
 	appendedAt clock.Instant
@@ -98,7 +98,7 @@ func (p *Partition) rollIdle(t *task.T) error {
 	if t.Now().Sub(c.appendedAt) < millis(p.m.config().TaskIntervalMs)/2 || p.replica.Settings().Tiering.CopyDisabled || log.Dir().Full() {
 		return nil
 	}
-	if t.Now().Sub(c.appendedAt).Milliseconds() > p.replica.Settings().SegmentMs { // the records' timestamps may be in the future
+	if t.Now().Sub(c.appendedAt).Milliseconds() > p.replica.Settings().SegmentMs { // RollIfExpired goes by record timestamps, which may be in the future, so go by the idle time too
 		return log.Roll(t)
 	}
 	return log.RollIfExpired(t)
@@ -131,7 +131,7 @@ func (p *Partition) lead(t *task.T, v view) (again clock.Instant, err error) {
 		return t.Now(), cmp.Or(p.commitPending(t, v), err)
 	}
 	if err == nil && (c.mayHaveGarbage || t.Now() >= c.sweepAt) {
-		if fresh, err := p.refresh(t, v); err != nil || fresh.ID != s.ID { // an earlier leader may have written since
+		if fresh, err := p.refresh(t, v); err != nil || fresh.ID != s.ID { // an earlier leader may have replaced the manifest since s was read
 			return t.Now(), err
 		}
 		if err = p.sweep(t, v, s); c.pending != nil {
@@ -162,7 +162,7 @@ func (p *Partition) applyRetention(t *task.T, v view, s *stored) (plan.Log, erro
 	}
 	recorded := max(l.Start, s.Start)
 	if recorded >= s.End {
-		// Partition.checkManifest has established that any offsets between here and the local log were deleted.
+		// Partition.checkManifest has established that any offsets in [recorded, l.LocalStart) were deleted, not lost.
 		recorded = max(recorded, l.LocalStart)
 	}
 	start := max(recorded, plan.LogStart(&s.Manifest, l, p.retention(), t.UnixMilli()))
@@ -194,8 +194,8 @@ func (p *Partition) expireWithoutManifest(t *task.T, v view) error {
 	return p.expire(t, l, l.Start, start)
 }
 
-// expire raises the log start offset of l to start. An earlier decision has deleted the offsets below recorded, and
-// retention deletes the rest.
+// expire raises the log start offset from l.Start to start. The offsets [l.Start, recorded) were already
+// deleted by an earlier decision, so expire checks only that retention may delete [recorded, start).
 func (p *Partition) expire(t *task.T, l plan.Log, recorded, start int64) error {
 	why := destroy.Retention{Deletes: p.replica.Settings().CleanupDelete, Committed: l.HighWatermark}
 	if err := destroy.Check(recorded, start, why); err != nil {
@@ -332,7 +332,7 @@ func (p *Partition) sweep(t *task.T, v view, s *stored) error {
 			deleted = append(deleted, o)
 		} else if s.Obsolete(o) && destroy.Check(o.Base, o.Base+1, destroy.FailedUpload{Own: p.m.wrote(o.ID)}) == nil {
 			obsolete = append(obsolete, o.Key())
-		} else if o.ID.Sequence == s.ID.Sequence+1 { // an abandoned upload, or that of a leader with newer metadata
+		} else if o.ID.Sequence == s.ID.Sequence+1 { // an uncommitted upload; it counts as abandoned unless a leader with newer metadata wrote it
 			undecided = undecided || o.ID.MetadataOffset <= seen || o.ID.Cluster != remotelog.ClusterTag(p.m.env.ClusterID)
 		}
 		return p.checkNotOutdated(s, o)
@@ -381,14 +381,17 @@ func (p *Partition) evict(t *task.T, v view) error {
 	if err := p.evictSegments(t, v, l, unwanted); err != nil {
 		return err
 	}
-	// While uploads are behind, a roll would only add a small segment at each check.
+	// If the active segment is past local retention too, roll it so that it can be uploaded and evicted. Wait
+	// until all older segments are evicted: while uploads are behind, rolling would only add a small segment at
+	// each check.
 	if len(unwanted) == len(l.Segments) && log.LocalStartOffset() >= unwanted[len(unwanted)-1].Base && !topic.Tiering.CopyDisabled && !log.Dir().Full() {
 		return log.Roll(t)
 	}
 	return nil
 }
 
-// maxConfirmed is about how many remote segments one pass looks up in the store before it evicts their records.
+// maxConfirmed is the approximate limit on the remote segments that one eviction pass checks with
+// confirmStored.
 const maxConfirmed = 16
 
 // evictSegments removes the local copy of each of the given segments that is already in the object store.
@@ -415,7 +418,7 @@ func (p *Partition) evictSegments(t *task.T, v view, l plan.Log, unwanted []plan
 	if end < 0 {
 		return nil
 	}
-	if next := s.From(l.LocalStart); len(next) > maxConfirmed { // a failure then repeats only a few requests
+	if next := s.From(l.LocalStart); len(next) > maxConfirmed { // evict in steps, so that a failure in confirmStored repeats only a few requests
 		n := sort.Search(len(unwanted), func(i int) bool { return unwanted[i].Base >= next[maxConfirmed].Base })
 		if nearer := plan.Evictable(&s.Manifest, l, unwanted[:n]); nearer >= 0 && nearer < end {
 			end, c.evictAt = nearer, 0

@@ -61,7 +61,8 @@ func (p *Partition) noteDownload(now clock.Instant, key chunkKey, from, to int64
 	}
 }
 
-// hasDamagedObject reports whether an object that the log still needs counts as lost because of its contents.
+// hasDamagedObject reports whether an object that the log still needs counts as lost because it is damaged, as
+// opposed to missing.
 func (p *Partition) hasDamagedObject() bool {
 	start := p.replica.Log().LogStartOffset()
 	p.mu.Lock()
@@ -69,8 +70,9 @@ func (p *Partition) hasDamagedObject() bool {
 	return p.suspect != nil && p.suspect.to > start && errors.Is(p.suspect.lost, remotelog.ErrDamaged)
 }
 
-// recentDamage returns the error of a chunk or index that counts as lost because of its contents, unless it is
-// time for another attempt. The pause is long because each attempt downloads the damaged bytes again.
+// recentDamage returns the saved error if the given chunk or index is known to be damaged and was last
+// downloaded less than BackoffMaxMs ago. The caller then skips the download. The pause is long because each
+// attempt downloads the damaged bytes again.
 func (p *Partition) recentDamage(now clock.Instant, key chunkKey) error {
 	pause := millis(p.m.config().BackoffMaxMs)
 	p.mu.Lock()

@@ -1,7 +1,8 @@
 package tiering
 
-// This file detects that the object store and a replica disagree because one of them is older, or because an object
-// is missing. Neither side may then erase the other. rebuild.go is the way out.
+// This file detects that the object store and a replica disagree because one of them is older, or because an
+// object is missing. The data on both sides must then be kept. rebuild.go resolves the disagreement if the
+// operator allows it.
 
 import (
 	"cmp"
@@ -34,7 +35,9 @@ func (m *Manager) wrote(id remotelog.ID) bool {
 
 // checkManifest returns an error if a manifest that was just read cannot be the partition's current one.
 func (p *Partition) checkManifest(t *task.T, v view, s *stored) error {
-	// A quorum recovery raises the leader epochs of all partitions, so a partition with a low epoch was added later.
+	// A quorum recovery raises the leader epochs of all partitions, so a partition with a low epoch was created
+	// after the recovery. A manifest from before the recovery then belongs to an earlier partition that the
+	// recovery lost.
 	if s.Exists() && !p.m.wrote(s.ID) && p.m.env.Image().Recovery().ID != "" && v.LeaderEpoch < meta.RecoveryEpochGap(0) {
 		return fmt.Errorf("%s: %w", v.at.Prefix(), errLostPartition)
 	}
@@ -44,7 +47,8 @@ func (p *Partition) checkManifest(t *task.T, v view, s *stored) error {
 		return nil
 	}
 	// The offsets [from, to) are in neither tier. That is harmless only if they were deleted, and the replica's
-	// checkpoint of its log start is out of date. A deletion leaves only the leader epoch of the last deleted offset.
+	// checkpoint of its log start is out of date. A deletion drops the leader epochs of all deleted offsets but
+	// the last. So if the log still knows the epoch at to-2, the offsets were not deleted.
 	lost := fmt.Errorf("%s lacks offsets %d to %d: %w", v.at.ManifestKey(), from, to-1, errManifestLost)
 	if from < to-1 && l.EpochAt(to-2) >= 0 {
 		return lost
@@ -79,7 +83,7 @@ func (p *Partition) confirmStored(t *task.T, v view, s *stored, from, to int64) 
 		if err == nil {
 			err = p.m.confirmObject(t, v.at.Key(remotelog.IndexObject, e.Base, e.ID), e.IndexBytes)
 		}
-		if errors.Is(err, errOnlyLocal) { // retention or a repair may have replaced the manifest
+		if errors.Is(err, errOnlyLocal) { // the object is not lost if retention or a manifest rebuild has dropped e since s was read
 			if fresh, readErr := p.refresh(t, v); readErr != nil || !slices.Contains(fresh.Entries, e) {
 				return cmp.Or(readErr, storage.ErrInterrupted)
 			}

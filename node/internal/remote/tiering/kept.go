@@ -13,8 +13,9 @@ import (
 	"seedlog/node/internal/remote/tiering/plan"
 )
 
-// keepMs returns how long deleted segments stay. With the backup of records, that is at least two backup intervals,
-// because the group offsets of the last cut may still point into those segments.
+// keepMs returns how long deleted segments stay in the store, which is 0 unless the continuous backup is
+// enabled. With the backup it is at least two backup intervals, because the group offsets in the latest backup
+// may still point into those segments.
 func (m *Manager) keepMs() int64 {
 	cfg := m.env.Config()
 	if backup := cfg.Backup(); backup.Enabled {
@@ -23,8 +24,9 @@ func (m *Manager) keepMs() int64 {
 	return 0
 }
 
-// keptMs is like keepMs, but turning the backup off does not shorten the result if wasEnabled is set. Segments that
-// were deleted while the backup was on then stay for their full time.
+// keptMs is like keepMs, for segments that may have been deleted while the backup was enabled. If wasEnabled
+// is set, it returns at least remote.storage.backup.deleted.retention.ms even if the backup has been disabled
+// since, so that those segments stay for their full time.
 func (m *Manager) keptMs(wasEnabled bool) int64 {
 	if wasEnabled {
 		return max(m.keepMs(), m.env.Config().Backup().KeepMs)
@@ -38,7 +40,8 @@ func (m *Manager) hasCatalog(t *task.T) (bool, error) {
 	return len(found) > 0, err
 }
 
-// keptSweepInterval is the time between the sweeps of a partition that may have kept segments.
+// keptSweepInterval is the time between the sweeps of a partition whose deleted segments may still be in the
+// store.
 func (m *Manager) keptSweepInterval() time.Duration {
 	ms := m.config().SweepIntervalMs
 	if keep := m.keptMs(true); keep > 0 {
@@ -47,8 +50,9 @@ func (m *Manager) keptSweepInterval() time.Duration {
 	return millis(ms)
 }
 
-// release returns the keys that a sweep may delete now, out of the objects below the log start and the deletion
-// marks. The result keeps is true if other objects have to stay.
+// release is given a partition's deletion marks and its objects below the log start offset. It returns the
+// keys that a sweep may delete now, and whether any of the objects must stay longer. It also writes a deletion
+// mark for staying objects that no mark covers yet.
 func (m *Manager) release(t *task.T, at remotelog.Location, objects []remotelog.Object) (keys []string, keeps bool, err error) {
 	var deleted, marks []remotelog.Object
 	for _, o := range objects {
@@ -57,7 +61,7 @@ func (m *Manager) release(t *task.T, at remotelog.Location, objects []remotelog.
 			deleted = append(deleted, o)
 		case m.wrote(o.ID):
 			marks = append(marks, o)
-		default: // a restore may have brought the marked segments back
+		default: // discard a mark of another cluster or from before a recovery: a restore may have brought its segments back
 			keys = append(keys, o.Key())
 		}
 	}

@@ -14,7 +14,8 @@ import (
 
 // The look-ups of this file wait for the store. At their deadline they return ErrPending.
 
-// errLogChanged restarts a look-up.
+// errLogChanged makes Partition.lookUp start over, because the offsets that it was searching have been
+// deleted.
 var errLogChanged = errors.New("the log start has moved")
 
 func noRecord() storage.TimeOffset {
@@ -40,7 +41,7 @@ func (p *Partition) await(t *task.T, until clock.Instant, offset int64, try func
 	}
 }
 
-// UploadedEnd is the first offset that a leader has not uploaded, or -1 if the store has no record.
+// UploadedEnd returns the first offset that the leader has not uploaded, or -1 if the remote log is empty.
 func (p *Partition) UploadedEnd(t *task.T, until clock.Instant) (end int64, err error) {
 	err = p.await(t, until, -1, func() error {
 		v, _ := p.view()
@@ -108,7 +109,7 @@ func (p *Partition) MaxTimestamp(t *task.T, until clock.Instant) (storage.TimeOf
 				newest = max(newest, e.MaxTimestamp)
 			}
 		}
-		if remote[0].Base < start { // its largest timestamp may be that of a deleted record
+		if remote[0].Base < start { // the first segment's MaxTimestamp may belong to a deleted record, so read its remaining records
 			err = p.walk(t, until, s, remote[0], start, &newest, func(r *record.Record, _ int32) int64 { newest = r.Timestamp; return newest })
 		}
 		found := noRecord()

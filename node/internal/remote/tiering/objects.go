@@ -86,7 +86,7 @@ func (m *Manager) create(t *task.T, key string, b []byte) error {
 	return err
 }
 
-// delete removes objects, and stops at the first error.
+// delete removes the objects with several parallel tasks. Each task stops at its first error.
 func (m *Manager) delete(t *task.T, keys []string) error {
 	if len(keys) == 0 {
 		return nil
@@ -106,7 +106,7 @@ func (m *Manager) delete(t *task.T, keys []string) error {
 	return cmp.Or(errs...)
 }
 
-// list visits the objects below a prefix whose keys remotelog.ParseKey accepts.
+// list calls visit for each object under the prefix. It skips keys that remotelog.ParseKey rejects.
 func (m *Manager) list(t *task.T, prefix string, visit func(remotelog.Object) error) error {
 	for token := ""; ; {
 		page, next, err := m.env.Objects.List(t, prefix, token, deadline(t, 0))

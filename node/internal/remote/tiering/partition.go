@@ -57,10 +57,10 @@ type Partition struct {
 	reload       bool       // a reader needs the manifest to be read again
 	reloadAt     clock.Instant
 	readers      readers
-	gaps         []gap // the most recent last
+	gaps         []gap // known offset ranges without records, the most recently noted last
 	restart      *restartRequest
 	wroteIn      int32 // the last leader epoch in which this process began a manifest change, or -1
-	failure      error // the error of the last pass
+	failure      error // the error of the latest background work, or nil; see finish
 	failingSince clock.Instant
 	suspect      *suspect
 }
@@ -114,7 +114,8 @@ func (p *Partition) known(at remotelog.Location) *stored {
 	return p.stored
 }
 
-// refresh reads the manifest.
+// refresh reads the manifest from the store and caches it. It returns errManifestLost if the manifest is
+// damaged, is older than the cached one, or lacks offsets that the replica has evicted.
 func (p *Partition) refresh(t *task.T, v view) (*stored, error) {
 	before := &remotelog.Manifest{Location: v.at}
 	if s := p.known(v.at); s != nil {
@@ -147,7 +148,7 @@ func (p *Partition) publish(s stored) *stored {
 	if old != nil && old.Location == s.Location {
 		if old.ID.Sequence > s.ID.Sequence {
 			s.Manifest, s.version = old.Manifest, old.version
-		} else if s.ID.Sequence >= old.ID.Sequence+remotelog.RebuildStep { // other objects may now hold the offsets
+		} else if s.ID.Sequence >= old.ID.Sequence+remotelog.RebuildStep { // the manifest was rebuilt, so the known gaps and failures may concern objects that it no longer lists
 			p.gaps, p.suspect = nil, nil
 		}
 		s.readInEpoch, s.readAtLocalStart = max(s.readInEpoch, old.readInEpoch), max(s.readAtLocalStart, old.readAtLocalStart)
@@ -170,10 +171,10 @@ func (p *Partition) Loaded() {
 // Loads returns a counter that changes whenever a pending read may succeed.
 func (p *Partition) Loads() int64 { return p.loads.Load() }
 
-// offsets describes the log without its segments.
+// offsets returns the local log's offsets as a plan.Log with no Segments.
 func (p *Partition) offsets() plan.Log {
 	log := p.replica.Log()
-	local := log.LocalStartOffset() // read first; if the log start passes it meanwhile, the max below corrects it
+	local := log.LocalStartOffset() // read before Offsets; if the log start offset overtakes this value meanwhile, the max below corrects that
 	o := log.Offsets()
 	return plan.Log{Start: o.LogStart, LocalStart: max(local, o.LogStart), LastStable: o.LastStable, HighWatermark: o.HighWatermark, End: o.LogEnd, EpochAt: log.EpochAt}
 }
@@ -195,7 +196,8 @@ type Stats struct {
 	LocalStart int64
 	// RemoteEnd is the first offset that is not uploaded.
 	RemoteEnd, RemoteBytes, RemoteSegments int64
-	// LagBytes and LagSegments are a leader's sealed segments that are not known to be uploaded.
+	// LagBytes and LagSegments are the size and number of a leader's sealed segments that are not known to be
+	// uploaded.
 	LagBytes, LagSegments int64
 	// Failing is the time since background work began to fail, or since a remote object was found to be lost. Err
 	// is the latest error.

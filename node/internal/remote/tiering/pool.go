@@ -19,7 +19,7 @@ type pool struct {
 	delayed task.Signal
 
 	mu      task.Mutex          // guards what follows
-	pending map[*Partition]bool // queued, running or delayed; true if it was added again meanwhile
+	pending map[*Partition]bool // the partitions that are queued, running or delayed; the value is true if add was called again meanwhile
 	queue   []*Partition
 	later   []delayedRun // sorted by time
 	workers int

@@ -54,7 +54,7 @@ func (p *Partition) Read(t *task.T, offset int64, maxBytes int32, bound storage.
 			return err
 		case r.offset < s.Start:
 			if p.m.copiers.add(p); p.replica.Role().Leads {
-				return ErrPending // an offset reset would loop until this replica adopts the manifest's log start
+				return ErrPending // until this replica adopts s.Start, an out-of-range error would reset the consumer to a deleted offset again
 			}
 			return fmt.Errorf("%w: the remote log starts at %d, asked for %d", storage.ErrOffsetOutOfRange, s.Start, r.offset)
 		case r.offset >= s.End:
@@ -119,7 +119,8 @@ type fetch struct {
 	out                   *storage.Fetched
 }
 
-// readChunk serves a read from the chunk that contains its offset, or else moves the offset past that chunk.
+// readChunk serves the read r from the chunk that contains r.offset. If that chunk has no more batches for the
+// consumer, it moves r.offset past the chunk and returns false.
 func (p *Partition) readChunk(t *task.T, s *stored, r *fetch) (done bool, err error) {
 	e := s.From(r.offset)[0]
 	index, err := p.index(t.Now(), s.Location, e)
@@ -145,7 +146,7 @@ func (p *Partition) readChunk(t *task.T, s *stored, r *fetch) (done bool, err er
 		limit -= record.HeaderSize
 	}
 	if pos+max(r.maxBytes, size) >= limit { // this read finishes the chunk
-		if c.End >= p.replica.Log().LocalStartOffset() { // no later remote read will release the chunk
+		if c.End >= p.replica.Log().LocalStartOffset() { // noteRead normally releases a chunk at the next remote read, but the consumer's next read is local
 			chunks.Release(key)
 		}
 		chunks.Unpin(key)

@@ -36,7 +36,8 @@ func TestAChunkIsReleasedWhenItsLastReaderLeaves(t *testing.T) {
 	}
 }
 
-// slowStore has one object, and times out after it has sent perRequest bytes.
+// slowStore is a store with one object. Each Get sends at most perRequest bytes, and times out if more were
+// requested.
 type slowStore struct {
 	objstore.Store
 	object           string

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// maxReaders is how many consumers of one partition are told apart.
+	// maxReaders is how many consumer positions are tracked for one partition.
 	maxReaders = 16
 	// A consumer's chunks are held in the cache for several times its pause between fetches, within these bounds.
 	minHold, maxHold = 30 * time.Second, 10 * time.Minute

@@ -13,9 +13,10 @@ import (
 	"seedlog/storage/record"
 )
 
-// rebuildIfAllowed replaces the manifest with one that lists only readable objects, if remote.storage.repair.enable
-// is set and the remote log is known to be incomplete. The replica must lead or recover. The argument failure is the
-// result of the replica's latest work.
+// rebuildIfAllowed replaces the manifest with one that lists only readable objects, if
+// remote.storage.repair.enable is set and the remote log is known to be incomplete. The evidence is either a
+// lost object that a reader has found, or the given error from the replica's latest background work. The
+// caller must ensure that v.Leads or v.Recovers is set.
 func (p *Partition) rebuildIfAllowed(t *task.T, v view, failure error) (rebuilt bool, err error) {
 	if !p.m.env.Config().RepairsRemoteLogs() {
 		return false, nil
@@ -26,7 +27,7 @@ func (p *Partition) rebuildIfAllowed(t *task.T, v view, failure error) (rebuilt 
 	}
 	x := p.newChange(v, cmp.Or(p.known(v.at), new(stored)))
 	spec := salvage.Spec{Store: p.m.env.Objects, At: v.at, ID: x.next.ID, Suspect: suspect, Leader: &salvage.Log{Start: l.Start, LocalStart: l.LocalStart, End: l.End}}
-	if v.Recovers { // the local records may differ from the remote ones, and so cannot replace them
+	if v.Recovers { // before recovery, the local records may differ from the remote ones, so do not offer them as replacements
 		spec.Leader.End = l.LocalStart
 	}
 	if spec.Objects, err = objstore.ListAll(t, spec.Store, v.at.Prefix(), requestTimeout); err != nil {

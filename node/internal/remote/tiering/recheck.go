@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	// recheckInterval is shorter than the silence after which package stuck considers a failure to be over.
+	// recheckInterval is the time between retries of a failed download. Package stuck considers a failure to be
+	// over if it is not reported again for a while, and this interval must be shorter than that.
 	recheckInterval = 5 * time.Second
 	// maxRechecks bounds the failed downloads that a broker keeps repeating.
 	maxRechecks = 8
@@ -25,11 +26,11 @@ type rechecker struct {
 	running bool
 }
 
-// recheck is a download of a chunk or an index.
+// recheck describes the download of a chunk or an index, so that the rechecker can repeat it after a failure.
 type recheck struct {
 	p   *Partition
 	key chunkKey
-	end int64 // the first offset that does not need the download
+	end int64 // the end offset of the chunk, or of the index's segment
 	// retry asks the cache for the value again, and returns the cache's error. It does not wait.
 	retry func(now clock.Instant) error
 }
@@ -66,14 +67,14 @@ func (r *rechecker) run(t *task.T) {
 	}
 }
 
-// needed reports whether another attempt is useful. It is not once the partition is known to have a damaged
-// object, because Partition.Stats then reports the failure without further downloads.
+// needed reports whether the download should be retried. Retries stop once the partition is known to have a
+// damaged object, because Partition.Stats then reports the failure without further downloads.
 func (x recheck) needed() bool {
 	v, tiered := x.p.view()
 	s := x.p.known(v.at)
 	if !tiered || v.at != x.key.at || s == nil || x.end <= max(s.Start, x.p.replica.Log().LogStartOffset()) {
 		return false
 	}
-	listed := s.From(x.end - 1) // a repair may have replaced the object
+	listed := s.From(x.end - 1) // check that the manifest still lists the segment, because a rebuild may have replaced it
 	return len(listed) > 0 && listed[0].ID == x.key.id && !x.p.hasDamagedObject()
 }

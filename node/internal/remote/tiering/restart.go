@@ -131,8 +131,9 @@ func (p *Partition) readProducers(t *task.T, v view, e remotelog.Entry) (remotel
 	return index, err
 }
 
-// restartAfter replaces the local log with an empty one at the offset end. If onlyCopy is set, the local records
-// are set aside.
+// restartAfter replaces the local log with an empty one that begins at the given offset. onlyCopy means that
+// the store has lost records that the local log has. The old local records are then set aside on disk instead
+// of being deleted.
 func (p *Partition) restartAfter(t *task.T, s *stored, end int64, producers []byte, onlyCopy bool) error {
 	log := p.replica.Log()
 	from := log.LogEndOffset()
@@ -150,7 +151,7 @@ func (p *Partition) restartAfter(t *task.T, s *stored, end int64, producers []by
 // only the store knows.
 func (p *Partition) recover(t *task.T, v view) error {
 	s, err := p.fence(t, v)
-	if errors.Is(err, errDiverged) || errors.Is(err, errLostPartition) { // both logs stay, and the leader reports the error
+	if errors.Is(err, errDiverged) || errors.Is(err, errLostPartition) { // lead without changing the local or the remote log; Partition.maintain reports the error
 		p.replica.Recovered(t, v.LeaderEpoch, v.at.Generation)
 		return nil
 	} else if err != nil {
@@ -162,7 +163,7 @@ func (p *Partition) recover(t *task.T, v view) error {
 	if !s.Empty() && l.Start < s.End && (!plan.Continues(&s.Manifest, l) || len(open) > 0 && open[0].FirstOffset < s.End) {
 		e := s.Entries[len(s.Entries)-1]
 		switch index, err := p.readProducers(t, v, e); {
-		case errors.Is(err, errIndexLost): // otherwise the partition would never have a leader again
+		case errors.Is(err, errIndexLost): // continue without the index, or the partition would never have a leader again
 			p.m.env.Emit(ObjectLost{p.id(), e.Base, e.End, fmt.Errorf("the leader goes on without the producers and the outcomes of transactions: %w", err)})
 		case err != nil:
 			return err
@@ -186,7 +187,7 @@ func (p *Partition) recover(t *task.T, v view) error {
 // fence writes the replica's leader epoch into the stored manifest, so that no earlier leader can change it.
 // It returns that manifest.
 func (p *Partition) fence(t *task.T, v view) (*stored, error) {
-	var objects []remotelog.Object // listed first, so that the manifest is at least as new
+	var objects []remotelog.Object // list before reading the manifest, so that a concurrent upload cannot make the manifest look outdated
 	if err := p.m.list(t, v.at.Prefix(), func(o remotelog.Object) error { objects = append(objects, o); return nil }); err != nil {
 		return nil, err
 	}
@@ -209,8 +210,9 @@ func (p *Partition) fence(t *task.T, v view) (*stored, error) {
 	return s, err
 }
 
-// fencingChange returns the successor of the manifest s with which a new leader takes the remote log over. It returns
-// an error if continuing s would reuse the offsets of other objects, or replace newer local records.
+// fencingChange returns the manifest change with which a new leader takes over the remote log. It returns
+// errDiverged if the local log has newer records at offsets of the manifest s. It returns errManifestLost if
+// one of the objects shows that s is outdated, because the leader would then reuse that object's offsets.
 func (p *Partition) fencingChange(t *task.T, v view, s *stored, objects []remotelog.Object) (*change, error) {
 	if plan.Supersedes(p.offsets(), &s.Manifest) {
 		return nil, errDiverged
@@ -246,7 +248,7 @@ func (p *Partition) adopt(t *task.T, v view, s *stored, last *remotelog.Index, o
 		return err
 	}
 	if state := link.StateOf(p.m.env.Image(), log.Topic()); state.ReadOnly() && state != mirror.Promoting {
-		return log.Flush(t) // a mirror's next offsets belong to its source, which also has the markers
+		return log.Flush(t) // append no markers: a mirror must keep its source's offsets, and will copy the markers from the source
 	}
 	for _, e := range log.Producers() {
 		if e.TxnFirstOffset == producer.None || e.TxnFirstOffset >= s.End {

@@ -52,7 +52,8 @@ type keptTopic struct {
 	deletedMs int64
 }
 
-// reason returns why the objects may be deleted. The caller knows that the topic was in an earlier image.
+// reason returns why the objects may be deleted. It treats a topic that the image lacks as deleted, so the
+// caller must know that the topic existed in an earlier image.
 func (d deadObjects) reason(image *meta.Image) destroy.Reason {
 	if topic := image.TopicByID(d.topic); topic != nil {
 		return destroy.TieringDisabled{Generation: d.generation, Current: generationIn(image, topic)}
@@ -224,7 +225,8 @@ func (s *sweeper) deleteDead(t *task.T) error {
 	return nil
 }
 
-// dueOf returns the objects to delete now, out of dead and s.kept. It leaves the other deleted topics in s.kept.
+// dueOf returns the objects to delete now. An ended generation of an existing topic is due at once. A deleted
+// topic waits in s.kept, and is returned by the first call at least keepMs after its deletion.
 func (s *sweeper) dueOf(dead []deadObjects, keepMs, nowMs int64) (due []deadObjects) {
 	image := s.m.env.Image()
 	for _, d := range dead {
@@ -245,7 +247,8 @@ func (s *sweeper) dueOf(dead []deadObjects, keepMs, nowMs int64) (due []deadObje
 	return due
 }
 
-// deleteAll deletes the manifests last, because they may be the only proof that this cluster wrote the generation.
+// deleteAll deletes the objects that d identifies. It deletes the manifests last: if it is interrupted, they
+// may be the only proof for a later scan that this cluster wrote the generation.
 func (s *sweeper) deleteAll(t *task.T, d deadObjects) error {
 	var objects, manifests []string
 	prefix := remotelog.TopicPrefix(d.topic)

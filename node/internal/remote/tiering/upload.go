@@ -70,8 +70,8 @@ func (p *Partition) upload(t *task.T, x *change, l plan.Log) error {
 	return nil
 }
 
-// putSegment writes the segment object that continues the manifest next. It records the upload in
-// p.copier.unfinished first, because a request that fails may still store the object.
+// putSegment uploads the segment object that begins at next.End. It records the upload in p.copier.unfinished
+// first, because a request that fails may still store the object.
 func (p *Partition) putSegment(t *task.T, next *remotelog.Manifest) error {
 	var index remotelog.Index
 	base, chunkBytes := next.End, task.Knob(t.Runtime(), "remote-chunk-bytes", 1, int64(remotelog.ChunkBytes))

@@ -1,12 +1,13 @@
-// Package backuprpc carries the messages of package records between brokers. Each message is a tagged field of
-// a ListOffsets request or response without topics. Kafka and earlier releases ignore the field.
+// Package backuprpc carries the backup messages of package node/internal/remote/records between brokers. Each
+// message is a tagged field of a ListOffsets request or response that lists no topics. Kafka and earlier
+// Seedlog releases ignore the field.
 package backuprpc
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
 const tag = 10080
 
-// Request returns the request in which the broker with the given ID sends a message.
+// Request returns a ListOffsets request that carries the message. self is the ID of the sending broker.
 func Request(self int32, message []byte) *kmsg.ListOffsetsRequest {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.Version, req.ReplicaID = 7, self

@@ -25,9 +25,9 @@ const principalVersion = 0
 func Wrap(req kmsg.Request, from Client) *kmsg.EnvelopeRequest {
 	kind, name, _ := strings.Cut(from.Principal, ":")
 	principal := kbin.AppendCompactString(kbin.AppendCompactString(kbin.AppendInt16(nil, principalVersion), kind), name)
-	principal = append(principal, 0, 0) // not authenticated by a token; no tags
+	principal = append(principal, 0, 0) // the TokenAuthenticated flag (false) and the number of tagged fields
 	addr := config.ParseIP(from.Host)
-	if !addr.IsValid() { // a simulated host has only a name
+	if !addr.IsValid() { // in the simulator, a client has a host name but no IP address
 		addr = netip.IPv4Unspecified()
 	}
 	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID(from.ID)).AppendRequest(nil, req, 0)
@@ -85,7 +85,7 @@ func (r *Request) Respond(resp kmsg.Response) *kmsg.EnvelopeResponse {
 // memory with the envelope, whose connection reuses its buffer for the next client's response.
 func Unwrap(e *kmsg.EnvelopeResponse, req kmsg.Request) (kmsg.Response, error) {
 	resp, r := req.ResponseKind(), kbin.Reader{Src: bytes.Clone(e.ResponseData)}
-	r.Int32() // the correlation id
+	r.Int32() // skip the correlation ID
 	body, err := afterHeader(&r, resp.IsFlexible())
 	if err != nil {
 		return nil, err

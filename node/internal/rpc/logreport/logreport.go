@@ -53,8 +53,8 @@ type History struct {
 	LastEpochStart int64
 }
 
-// Supersedes reports whether r's log is known to have all committed records of the other report's log. It
-// requires r.LastEpoch > older.LastEpoch.
+// Supersedes reports whether r's log is known to have all committed records of the other report's log. The
+// caller must ensure that r.LastEpoch > older.LastEpoch.
 func (r Report) Supersedes(older Report) bool {
 	continues := r.PreviousEpoch == older.LastEpoch && r.LastEpochStart >= older.LogEnd
 	return continues || r.CommittedEpoch > max(older.LastEpoch, 0)

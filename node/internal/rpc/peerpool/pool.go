@@ -41,8 +41,8 @@ type Pool struct {
 
 type connection struct {
 	*peer.Client
-	turn  task.Gate // held until the response has been read
-	users int       // under the pool's mu
+	turn  task.Gate // held from sending a request until its response has been read
+	users int       // the number of tasks that use or wait for this connection; guarded by Pool.mu
 }
 
 // New returns a pool without connections. name identifies its connections in errors and events.
@@ -76,7 +76,7 @@ func (c *connection) do(t *task.T, addr string, req kmsg.Request, until clock.In
 	defer c.turn.Leave(t)
 	resp, err := c.Do(t, addr, req, until)
 	if err != nil && !errors.Is(err, peer.ErrUnsent) && t.Now() < until {
-		// The other side may have closed an idle connection.
+		// Retry once, because the other broker may have closed the connection while it was idle.
 		first := err
 		if resp, err = c.Do(t, addr, req, until); errors.Is(err, peer.ErrUnsent) {
 			err = first
@@ -98,7 +98,8 @@ func (p *Pool) address(broker int32) (string, error) {
 	return "", fmt.Errorf("broker %d has no listener %s", broker, listener)
 }
 
-// take returns an idle connection, a new one, or the least busy one; nil after Close.
+// take returns a connection to the broker: an idle one if there is one, otherwise a new one, or the least busy
+// one once p.limit is reached. It returns nil after Close.
 func (p *Pool) take(broker int32) *connection {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -19,7 +19,8 @@ import (
 
 const (
 	tag = 10021
-	// ResponseBytes is the size at which a response is full.
+	// ResponseBytes is the budget for encoded producer state in one response. Once it is used up, no further
+	// partition's state is added.
 	ResponseBytes = 8 << 20
 	// stateBytesMax limits one partition's encoded state, to keep the response within the peer client's size
 	// limit. It is enough for about 700,000 producers.
@@ -31,7 +32,8 @@ const (
 // ErrNotReady says that the other replica cannot export its state yet.
 var ErrNotReady = errors.New("the other replica cannot send its producer state yet")
 
-// Query asks for a partition's producer state that results from the batches below an offset.
+// Query asks for a partition's producer state as of Offset, that is, the state built from the batches below
+// that offset.
 type Query struct {
 	Topic                  string
 	TopicID                [16]byte
@@ -75,8 +77,8 @@ func Asked(p *kmsg.ListOffsetsRequestTopicPartition) (q Query, ok bool) {
 	return Query{TopicID: [16]byte(b), Partition: p.Partition, LeaderEpoch: p.CurrentLeaderEpoch, Offset: int64(binary.BigEndian.Uint64(b[16:]))}, true
 }
 
-// Only reports whether topic has partitions and each carries a [Query], so that none is an ordinary
-// ListOffsets lookup.
+// Only reports whether topic contains only producer state queries: it has at least one partition, and each
+// partition carries a [Query] instead of an ordinary ListOffsets lookup.
 func Only(topic *kmsg.ListOffsetsRequestTopic) bool {
 	for i := range topic.Partitions {
 		if _, ok := Asked(&topic.Partitions[i]); !ok {
@@ -103,7 +105,8 @@ func (q Query) Respond(t *task.T, log *storage.Log, out *kmsg.ListOffsetsRespons
 	return len(value)
 }
 
-// Result returns the state in the response to the query. It is nil if the other replica has none to give.
+// Result decodes the producer state that resp carries for q. It returns nil if the other replica has no state
+// to give, and [ErrNotReady] if the query should be retried.
 func (q Query) Result(resp kmsg.Response) (*producer.State, error) {
 	for _, topic := range resp.(*kmsg.ListOffsetsResponse).Topics {
 		for i := range topic.Partitions {

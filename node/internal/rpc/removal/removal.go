@@ -1,10 +1,11 @@
-// Package removal encodes the request by which a broker has the controller record what is removed from
-// partitions (see meta.Removals). It is an AlterPartition request without topics, with one tagged field:
+// Package removal encodes the request in which a broker tells the controller that DeleteRecords or compaction
+// removes records from a partition. The controller stores this in meta.Removals, so that a replica that missed
+// the removal cannot undo it. The request is an AlterPartition without topics, with one tagged field:
 //
 //	request   for each entry: topic ID, partition int32, leader epoch int32, kind int8, offset int64
 //	response  for each entry: error code int16
 //
-// Kafka and earlier releases see an empty request, and respond without the field.
+// Kafka and earlier Seedlog releases see an empty request, and respond without the field.
 package removal
 
 import (
@@ -28,11 +29,12 @@ type Kind int8
 const (
 	// Deletion is the removal of records by a DeleteRecords request. The leader reports it.
 	Deletion Kind = iota
-	// Expiry is any replica's intent to remove expired tombstones and markers. It requires a full ISR.
+	// Expiry announces that compaction is about to remove expired tombstones and transaction markers. Any replica
+	// may send it, but the controller accepts it only if all replicas are in the ISR.
 	Expiry
 )
 
-// Entry is a removal of committed offsets from one partition.
+// Entry describes a removal from one partition. It affects committed records at offsets less than Below.
 type Entry struct {
 	Topic       [16]byte
 	Partition   int32

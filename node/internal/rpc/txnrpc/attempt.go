@@ -32,7 +32,7 @@ func (b *Broker) stamp(m *kmsg.WriteTxnMarkersRequestMarker) {
 	}
 }
 
-// attempt is the value of an attemptTag, or zero.
+// attempt is the decoded value of an attemptTag. It is zero if the request has no valid tag.
 type attempt struct {
 	serial       int64
 	leaderEpochs map[int32]int32 // by partition

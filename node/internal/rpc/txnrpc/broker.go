@@ -23,7 +23,8 @@ import (
 const (
 	// commitTimeout is how long a leader waits for markers to be committed.
 	commitTimeout = 5 * time.Second
-	// requestTimeout leaves the other broker time to report a commit that timed out.
+	// requestTimeout limits a request to another broker. It exceeds commitTimeout, so that the other broker has
+	// time to report that its markers were not committed in time.
 	requestTimeout = commitTimeout + 2*time.Second
 )
 
@@ -48,8 +49,8 @@ type Broker struct {
 	self int32
 	// An AddPartitionsToTxn request may wait for a WriteTxnMarkers request, so the two must not share connections.
 	enlistments, markers *peerpool.Pool
-	// serial numbers the WriteTxnMarkers requests; see attemptTag. It need not be persisted: a restart raises the
-	// coordinator epoch, which leaders compare before the serial number.
+	// serial is the counter that gives each WriteTxnMarkers request its serial number; see attemptTag. It need not
+	// be persisted: a restart raises the coordinator epoch, which leaders compare before the serial number.
 	serial task.Int64
 }
 
@@ -81,7 +82,8 @@ func (b *Broker) Close() {
 	b.markers.Close()
 }
 
-// delayInSimulation simulates a slow network, even if the request is a local function call.
+// delayInSimulation sometimes sleeps in the simulator, so that even a request that is a local function call
+// can be delayed as if by a slow network.
 func delayInSimulation(t *task.T, point string) {
 	if task.Buggify(t.Runtime(), point) {
 		t.Sleep(t.Now().Add(100 * time.Millisecond))

@@ -34,7 +34,7 @@ func partitionCode(err error) int16 {
 	return kerr.KafkaStorageError.Code
 }
 
-// partitionCodes holds the codes of another broker's response.
+// partitionCodes holds the error code of each partition in another broker's response.
 type partitionCodes struct {
 	codes   map[txn.Partition]int16
 	missing int16 // the code for a partition that the response omits

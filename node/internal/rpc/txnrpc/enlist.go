@@ -78,7 +78,7 @@ func (tx *Transaction) clientCode(code int16) int16 {
 			return kerr.InvalidTxnState.Code
 		}
 	case kerr.NotCoordinator.Code, kerr.CoordinatorLoadInProgress.Code,
-		kerr.UnknownTopicOrPartition.Code, kerr.OperationNotAttempted.Code: // the coordinator's metadata lags
+		kerr.UnknownTopicOrPartition.Code, kerr.OperationNotAttempted.Code: // these two mean that the coordinator's metadata does not have the partition yet
 		return kerr.CoordinatorNotAvailable.Code
 	}
 	return code

@@ -19,19 +19,21 @@ import (
 const (
 	backoffMin = 10 * time.Millisecond
 	backoffMax = 500 * time.Millisecond
-	// warnEvery is how often a marker that cannot be written is logged.
+	// warnEvery is the interval between warnings about a transaction marker that still cannot be written.
 	warnEvery = 30 * time.Second
 )
 
-// delivery lists the partitions of one leader that need a transaction's marker, and the error codes they
-// return.
+// delivery lists the partitions on one leader that need a transaction's marker. It also holds the error code
+// that the leader returned for each.
 type delivery struct {
 	leader     int32
 	partitions []txn.Partition
 	codes      partitionCodes
 }
 
-// SendMarkers implements coord.TxnEnv.SendMarkers. It skips deleted partitions.
+// SendMarkers writes a transaction's commit or abort marker to each of its partitions that still exists. It
+// retries until it succeeds, and returns false only if t is stopped first. It implements
+// coord.TxnEnv.SendMarkers.
 func (b *Broker) SendMarkers(t *task.T, m txn.Markers, coordinatorEpoch int32) bool {
 	warnAt := t.Now().Add(warnEvery)
 	var failing MarkerDelayed // describes the last failed attempt
@@ -67,7 +69,7 @@ func (b *Broker) SendMarkers(t *task.T, m txn.Markers, coordinatorEpoch int32) b
 	return false
 }
 
-// route groups the partitions that still exist by leader.
+// route groups the partitions by leader. It leaves out those that no longer exist.
 func (b *Broker) route(partitions []txn.Partition) (deliveries []delivery) {
 	image := b.env.Image()
 	for _, p := range partitions {
@@ -76,7 +78,7 @@ func (b *Broker) route(partitions []txn.Partition) (deliveries []delivery) {
 			continue
 		}
 		if s := link.StateOf(image, p.Topic); s.ReadOnly() && s != mirror.Promoting {
-			continue // a mirror joins no transaction, so the transaction wrote to a deleted topic of the same name
+			continue // a read-only mirror topic cannot be in a transaction, so the marker is for a deleted topic of the same name
 		}
 		i := slices.IndexFunc(deliveries, func(d delivery) bool { return d.leader == state.Leader })
 		if i < 0 {
@@ -132,7 +134,8 @@ func (d *delivery) read(resp kmsg.Response) {
 	}
 }
 
-// MarkerDelayed reports a partition that keeps a decided transaction from completing.
+// MarkerDelayed reports that a transaction cannot complete, because its commit or abort marker could not yet
+// be written to Partition.
 type MarkerDelayed struct {
 	ID        string
 	Partition txn.Partition

@@ -22,7 +22,7 @@ type markerWrite struct {
 	marker record.EndTxnMarker
 	part   *replica.Partition
 	next   int64  // the offset after the marker
-	code   *int16 // points into the response
+	code   *int16 // points to this partition's error code in the response
 }
 
 // WriteMarkers appends the markers of a request and waits until they are committed.

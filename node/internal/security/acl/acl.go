@@ -22,7 +22,7 @@ type (
 	Operation = kmsg.ACLOperation
 )
 
-// The operations that requests need.
+// These are the operations for which a request may need permission.
 const (
 	Read            = kmsg.ACLOperationRead
 	Write           = kmsg.ACLOperationWrite
@@ -49,7 +49,8 @@ const (
 	clusterName = "kafka-cluster"
 )
 
-// Operations is a set with one bit per operation, as in the authorized-operations fields.
+// Operations is a set of operations, with one bit for each. The authorized-operations fields of Kafka's
+// responses use the same encoding.
 type Operations int32
 
 const everything Operations = -1

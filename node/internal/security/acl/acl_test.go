@@ -63,7 +63,8 @@ func TestHosts(t *testing.T) {
 	}
 }
 
-// Decisions must be cheap, because a connection caches them only for a limited number of topics.
+// An authorization decision must be cheap, because a connection caches decisions only for a limited number of
+// topics.
 func TestADecisionDoesNotAllocate(t *testing.T) {
 	s := subjectWith(t, "::1",
 		Entry{ResourceName: "t", PatternType: prefixed, Principal: "User:0", Host: "0:0:0:0:0:0:0:1", Operation: int8(Read), PermissionType: allow})

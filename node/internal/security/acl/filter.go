@@ -55,10 +55,11 @@ func Check(e *Entry) error {
 	return nil
 }
 
-// Filter selects ACLs for DescribeAcls and DeleteAcls. Nil and ANY match everything.
+// Filter selects ACLs for DescribeAcls and DeleteAcls. A field that is nil or ANY matches every value.
 type Filter kmsg.DeleteACLsRequestFilter
 
-// anyValue is ANY in each of a filter's enumerations.
+// anyValue is the numeric code of ANY, which is the same for a filter's resource type, pattern type, operation
+// and permission type.
 const anyValue = 1
 
 // Check returns an error if the filter has an unknown value.

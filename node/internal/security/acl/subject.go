@@ -26,7 +26,7 @@ type Subject struct {
 	allowByDefault bool
 }
 
-// NewSubject returns a subject without ACLs.
+// NewSubject returns the Subject for a client. Its ACLs field is nil until the caller sets it.
 func NewSubject(cfg config.Authorizer, principal, host string) Subject {
 	return Subject{
 		Principal: principal, Host: host, addr: config.ParseIP(host),
@@ -56,12 +56,14 @@ func (s *Subject) Authorize(op Operation, r Resource) int16 {
 // Can reports whether the operation is allowed, and logs nothing.
 func (s *Subject) Can(op Operation, r Resource) bool { return !s.restricted || s.Operations(r).Has(op) }
 
-// CanCreate reports whether an ACL on the cluster or on the topic allows its creation.
+// CanCreate reports whether the subject may create the topic. That needs CREATE permission on either the
+// cluster or the topic.
 func (s *Subject) CanCreate(topic string) bool {
 	return s.Can(Create, Cluster()) || s.Can(Create, Topic(topic))
 }
 
-// AuthorizeCreate is Authorize for a new topic.
+// AuthorizeCreate returns 0 if the subject may create the topic (see CanCreate). Otherwise it logs the denial
+// and returns its error code.
 func (s *Subject) AuthorizeCreate(topic string) int16 {
 	if s.CanCreate(topic) {
 		return 0
@@ -69,7 +71,7 @@ func (s *Subject) AuthorizeCreate(topic string) int16 {
 	return s.Authorize(Create, Topic(topic))
 }
 
-// verdict sums up the ACLs of the patterns that match a resource.
+// verdict accumulates the operations that are allowed and denied by the ACLs that match a resource.
 type verdict struct {
 	allowed, denied Operations
 	protected       bool // an ACL matches the resource, for any principal

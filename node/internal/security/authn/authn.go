@@ -2,7 +2,7 @@
 // connections to other nodes. It reloads the configuration when settings or key store files change. A reload
 // never makes a listener's TLS weaker than it was at startup.
 //
-// node/conn and node/peer run the exchanges, and node/sasl implements the mechanisms.
+// node/conn and node/peer send and receive the SASL messages, and node/sasl implements the mechanisms.
 package authn
 
 import (
@@ -19,8 +19,8 @@ import (
 	"seedlog/node/sasl"
 )
 
-// Provider does the I/O and cryptography that the simulator cannot reproduce from a seed. PLAIN and SCRAM work
-// without a Provider.
+// Provider does the I/O and cryptography for authentication. It is an interface because the simulator cannot
+// reproduce that work from a seed. PLAIN and SCRAM work without a Provider.
 type Provider interface {
 	// LoadTLS reads the key store and trust store that s specifies. The last argument is the TLS configuration in
 	// use, or nil; LoadTLS returns that same value if nothing has changed.
@@ -103,7 +103,8 @@ func New(t *task.T, env Env, cfg *config.Config) (*Manager, error) {
 	return m, nil
 }
 
-// Listener returns the value of conn.Config.Security for a listener.
+// Listener returns a function that gets the named listener's current TLS and SASL configuration, for use as
+// conn.Config.Security. It returns nil for a PLAINTEXT listener.
 func (m *Manager) Listener(name string) func() *conn.Security {
 	for _, l := range m.listeners {
 		if l.name == name {

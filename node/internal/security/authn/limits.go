@@ -96,7 +96,8 @@ func (l *listener) checkTrustStore(old *state, cfg *config.Config) error {
 	return errors.New("a trust store cannot be added to a running listener: set it in the properties file and restart the node")
 }
 
-// awaitsRestart reports whether limitTLS holds back a setting of cfg.
+// awaitsRestart reports whether cfg has a TLS setting that takes effect only after a restart, because it is
+// weaker than the one at startup (see limitTLS).
 func (l *listener) awaitsRestart(cfg *config.Config) bool {
 	wanted := allowedSettings(l.name, cfg)
 	return cfg.Protocol(l.name).UsesTLS() && !maps.Equal(wanted, limitTLS(wanted, l.state.Load().started))

@@ -173,9 +173,9 @@ func (m *Manager) newLogin(t *task.T, name string, settings config.Security, mod
 	}}, err
 }
 
-// mechanismSettings returns a mechanism's settings and login module. Like Kafka, it looks for the
-// module in the prefixed setting and then in the JAAS file. Where Kafka would then fail, it uses
-// sasl.jaas.config without the mechanism's prefix.
+// mechanismSettings returns a SASL mechanism's settings and login module. Like Kafka, it looks for the module
+// first in listener.name.LISTENER.MECHANISM.sasl.jaas.config and then in the JAAS file. If neither has one,
+// Kafka fails, but this function falls back to sasl.jaas.config without the mechanism's prefix.
 func (m *Manager) mechanismSettings(cfg *config.Config, listener, name string) (settings config.Security, module sasl.LoginModule, err error) {
 	if err := sasl.CheckMechanism(name); err != nil {
 		return nil, module, err

@@ -109,9 +109,9 @@ func hasTrustStore(s config.Security) bool {
 	return s["ssl.truststore.location"] != "" || s["ssl.truststore.certificates"] != ""
 }
 
-// CheckStart checks the listeners under cfg, which includes the dynamic settings on disk. obstacles lists the
-// settings that work in Kafka but not in Seedlog; the node can still run with them. err means that brokers
-// could not connect to each other, a setup that Kafka also refuses to start with.
+// CheckStart checks the listeners' security settings in cfg, which includes the dynamic settings on disk. The
+// first result lists the settings that work in Kafka but not in Seedlog; the node can still run with them. An
+// error means that brokers could not connect to each other, in which case Kafka also refuses to start.
 func (m *Manager) CheckStart(t *task.T, cfg *config.Config) (obstacles []error, err error) {
 	for _, l := range m.listeners {
 		if err := checkClientAuth(l.name, cfg); err != nil {

@@ -14,10 +14,11 @@ import (
 // the whole subject applies.
 type principalRules []principalRule
 
-// principalRule is RULE:pattern/replacement/[LU]. The zero value is DEFAULT.
+// principalRule is one entry of ssl.principal.mapping.rules, of the form RULE:pattern/replacement/[LU]. The
+// zero value is the rule DEFAULT, which keeps the subject unchanged.
 type principalRule struct {
 	pattern    *javaPattern
-	template   string // in the syntax of regexp.Expand
+	template   string // the rule's replacement, converted to the syntax of Regexp.Expand
 	letterCase string
 }
 
@@ -60,7 +61,7 @@ func (rules principalRules) user(subject string) (string, error) {
 			continue
 		}
 		user := r.pattern.replaceAll(subject, r.template)
-		switch r.letterCase { // strings.ToLower would turn "admİn" into "admin", unlike Java
+		switch r.letterCase { // use package cases to match Java: strings.ToLower would turn "admİn" into "admin"
 		case "L":
 			user = cases.Lower(language.English).String(user)
 		case "U":

@@ -18,8 +18,8 @@ func TestPrincipalRules(t *testing.T) {
 		{documentedRules, "O=x", "O=x"},
 		{`RULE:^CN=a\/(.*)$/$1_x\/$10$2\$/U`, "CN=a/b", "B_X/B0$2$"},
 		{`RULE:^CN=(?<name>.*)$/${name}/`, "CN=a", "a"},
-		{`RULE:CN=admin/root/`, "CN=admin2", ""}, // only a whole subject matches
-		// The results of Kafka 4.4 on Java 17.
+		{`RULE:CN=admin/root/`, "CN=admin2", ""}, // a rule applies only if its pattern matches the whole subject
+		// The expected names in the following cases are what Kafka 4.4 on Java 17 returns.
 		{`RULE:.*/admin/`, "CN=a", "adminadmin"},
 		{`RULE:(.*)/$1@corp/`, "CN=a", "CN=a@corp@corp"},
 		{`RULE:^(.*)$/$1@corp/`, "CN=a", "CN=a@corp"},

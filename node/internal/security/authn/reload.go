@@ -14,7 +14,8 @@ import (
 // watchInterval is how often key store and trust store files are checked for changes.
 const watchInterval = 2 * time.Second
 
-// Check validates the settings that a request would apply. It changes nothing.
+// Check validates the listeners' security settings in cfg, the configuration that a request to alter settings
+// would produce. It changes nothing.
 func (m *Manager) Check(t *task.T, cfg *config.Config) error {
 	for _, l := range m.listeners {
 		if err := m.checkListener(t, l, cfg); err != nil {

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// pollInterval is how often a write checks whether a topic that it has created exists, or a download from
-	// tiered storage has finished.
+	// pollInterval is how often a Writer polls while it waits for a newly created topic to appear, or for a
+	// download from tiered storage to finish.
 	pollInterval = 20 * time.Millisecond
 	// inflatedMaxBytes bounds the decompressed size of a source batch. Produce has applied the same limit.
 	inflatedMaxBytes = 1 << 30
@@ -100,7 +100,7 @@ func (w *Writer) build(t *task.T, job Job, settings *config.Topic) (batch []byte
 type source struct {
 	led     *replica.Partition
 	records []record.Record // starts at the offset that was last requested
-	end     int64           // records is complete below this offset
+	end     int64           // the offset up to which s.records has been loaded (exclusive)
 	bytes   int
 }
 

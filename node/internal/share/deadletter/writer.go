@@ -46,7 +46,8 @@ type Env struct {
 	Propose func(t *task.T, req kmsg.Request, until clock.Instant) (resp kmsg.Response, offset int64, err error)
 }
 
-// Job is the dead letters of one group for one partition.
+// Job holds the dead letters that one share group has to write for one source partition. Topic is the
+// dead-letter topic.
 type Job struct {
 	Group, Topic string
 	// CopyRecords adds each record's key and value, if the log still has them.
@@ -58,7 +59,7 @@ type Job struct {
 // Writer writes the dead letters of a broker. Any task may use it.
 type Writer struct {
 	env     Env
-	copying task.Gate // one source batch at a time is in memory
+	copying task.Gate // held while a source batch is read, so that only one is in memory at a time
 }
 
 // New returns a Writer.

@@ -33,7 +33,8 @@ var (
 	ErrNoRenewal     = errors.New("share.renew.acknowledge.enable is false for the group")
 )
 
-// Validate checks the form of one partition's acknowledgements. renewal is the request's IsRenewAck.
+// Validate checks that one partition's acknowledgements are in ascending order, do not overlap and have valid
+// types. The bool argument is the request's IsRenewAck field, without which the type Renew is invalid.
 func Validate(acks []Ack, renewal bool) error {
 	unknown := func(t int8) bool { return t < Gap || t > Renew || t == Renew && !renewal }
 	previous := int64(-1)

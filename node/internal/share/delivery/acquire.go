@@ -20,8 +20,8 @@ type Request struct {
 	// MaxRecords may be exceeded to complete a batch, unless Exact is set (KIP-1206).
 	MaxRecords int64
 	Exact      bool
-	// BatchSize limits the acquired ranges of records that are delivered for the first time. Once such a range has
-	// BatchSize offsets, it ends at the next batch boundary.
+	// BatchSize splits the records that are delivered for the first time into several acquired ranges. Once a
+	// range has BatchSize offsets, it ends at the next batch boundary.
 	BatchSize int64
 }
 
@@ -41,7 +41,8 @@ const offsetsMax = 32_000
 // write fails.
 func (w *Window) room() int64 { return w.Rules.MaxLocks - (w.end - w.storedStart) }
 
-// Reach returns the last offset needed to acquire the given number of records, if every offset has a record.
+// Reach returns the last offset that a fetch must read from the log to acquire the given number of records. It
+// assumes that every offset has a record.
 func (w *Window) Reach(records int64) int64 {
 	for i := w.find(w.summary.firstAcquirable); i < len(w.spans); i++ {
 		if s := &w.spans[i]; s.acquirable() {
@@ -54,9 +55,9 @@ func (w *Window) Reach(records int64) int64 {
 	return w.end + min(records, max(w.room(), 0)) - 1
 }
 
-// Acquire locks records of the given batches, and appends the acquired ranges to the slice out, in ascending
-// order. The batches must come from a log read that began at the offset in the parameter "from", which Next
-// must have returned. Offsets in gaps between the batches are archived.
+// Acquire locks records of the given batches for r.Holder, and appends the acquired ranges to out in ascending
+// order. The caller must get the offset `from` by calling Next, and read the batches from the log at that
+// offset. Offsets in gaps between the batches have no records, so they are archived.
 func (w *Window) Acquire(r Request, from int64, batches []Batch, out []Range) []Range {
 	a := acquisition{Request: r, w: w, out: out[len(out):]}
 	for _, b := range batches {
@@ -114,7 +115,8 @@ type acquisition struct {
 	Request
 	w   *Window
 	out []Range
-	// suspects, if not 0, restricts the acquisition to records with this delivery count; see admit.
+	// suspects is nonzero while the acquisition isolates records that have failed often. It is their delivery
+	// count, and only records with that count may be acquired.
 	suspects int16
 }
 
@@ -128,7 +130,7 @@ func (a *acquisition) takeBatch(first, last int64) bool {
 		if !ok {
 			return false
 		}
-		if s.acquirable() && s.Count >= a.w.Rules.DeliveryLimit { // the limit has been lowered
+		if s.acquirable() && s.Count >= a.w.Rules.DeliveryLimit { // possible if DeliveryLimit was lowered after these records became available
 			a.w.giveUp(&a.w.cut(s.First, s.Last)[0], false)
 			a.w.advance()
 		} else if s.acquirable() {

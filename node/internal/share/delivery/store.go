@@ -7,8 +7,8 @@ type storage uint8
 
 const (
 	stored  storage = iota
-	writing         // part of the write in flight
-	changed         // part of the next write
+	writing         // the span's state is in the write that is in flight
+	changed         // the span's state has changed, and the next write will include it
 )
 
 // WriteID numbers the writes of one window from 1.
@@ -35,7 +35,7 @@ func Load(rules Rules, start int64, ranges []Range) *Window {
 			switch r.State {
 			case Acknowledged, Archived:
 			case Archiving:
-				s.rejected = r.Count < rules.DeliveryLimit // the reason for archiving is not stored, so infer it: below the delivery limit, a consumer rejected the records
+				s.rejected = r.Count < rules.DeliveryLimit // the cause is not stored, but below the delivery limit it must have been a consumer's rejection
 			default:
 				s.State, s.width = Available, widthOf(r)
 			}
@@ -66,7 +66,8 @@ func (w *Window) KeepLocks(old *Window) {
 // Unwritten reports whether the window has changes that no write to the share coordinator has included yet.
 func (w *Window) Unwritten() bool { return w.unwritten }
 
-// pendingWrite is the write after which every change so far is stored.
+// pendingWrite returns the ID of the write that must complete for all changes so far to be stored. That write
+// may not have begun yet.
 func (w *Window) pendingWrite() WriteID {
 	if w.unwritten {
 		return w.begun + 1
@@ -74,7 +75,8 @@ func (w *Window) pendingWrite() WriteID {
 	return w.begun
 }
 
-// BeginWrite collects the changes since the last write, which must have ended. It appends their ranges to buf.
+// BeginWrite starts a write and returns its contents: the changes since the previous write. It appends the
+// changed ranges to buf. The caller must have ended the previous write with [Window.EndWrite].
 func (w *Window) BeginWrite(buf []Range) Update {
 	u := Update{Start: w.start, Ranges: buf, Finished: int32(min(w.summary.finished, math.MaxInt32))}
 	for i := range w.spans {

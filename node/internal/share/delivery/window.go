@@ -23,7 +23,7 @@ import (
 // State is the delivery state of an offset. The numeric values are the same as in Kafka.
 type State int8
 
-// The states.
+// The delivery states. The package comment shows the transitions between them.
 const (
 	Available State = iota
 	Acquired
@@ -67,7 +67,7 @@ type span struct {
 	deadline clock.Instant
 }
 
-// SpanBytes is the memory of one range in a window.
+// SpanBytes is the memory, in bytes, that a Window uses for each range of offsets.
 const SpanBytes = 48
 
 // acquirable reports whether the span may be delivered. A released span must wait until the share coordinator
@@ -84,7 +84,8 @@ func (s *span) become(state State) {
 	}
 }
 
-// continues reports whether s differs from the span before it only in its offsets.
+// continues reports whether s can be merged into o, the span before it, because the two differ only in their
+// offsets.
 func (s *span) continues(o *span) bool {
 	return s.State == o.State && s.Count == o.Count && s.storage == o.storage && s.rejected == o.rejected &&
 		s.width == o.width && s.holder == o.holder && s.deadline == o.deadline
@@ -187,7 +188,7 @@ func (w *Window) settle() {
 	}
 }
 
-// keptSpans is the capacity that a window keeps however few ranges it has.
+// keptSpans is the capacity of Window.spans that is kept for reuse even when the window has few spans.
 const keptSpans = 64
 
 func (m *summary) add(s *span) {

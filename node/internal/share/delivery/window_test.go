@@ -74,7 +74,8 @@ func TestAHugeBatchIsDeliveredInPartsWhoseRangesCanBeStored(t *testing.T) {
 	}
 }
 
-// Kafka, too, moves the start offset only after the write of an acknowledgement.
+// Accepted records count against MaxLocks until the acknowledgement has been stored, because only then does
+// the start offset advance. Kafka does the same.
 func TestAnAcknowledgementMakesRoomOnceItIsStored(t *testing.T) {
 	w, log := Load(Rules{DeliveryLimit: 5, MaxLocks: 10}, 0, nil), []Batch{{First: 0, Last: 9}, {First: 10, Last: 19}}
 	fetch(w, 1, log...)

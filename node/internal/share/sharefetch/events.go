@@ -20,7 +20,8 @@ func (s Subject) fields(f *event.Fields) {
 	f.Int("partition", int64(s.Partition))
 }
 
-// LimitReached means that a share consumer was refused a session or a partition.
+// LimitReached means that the broker refused a share consumer a session or a partition, because a limit was
+// reached.
 type LimitReached struct{ Group, Reason string }
 
 func (LimitReached) Name() string       { return "share-limit-reached" }
@@ -49,7 +50,8 @@ func (e StateUnavailable) Fields(f *event.Fields) {
 	f.Str("message", e.Message)
 }
 
-// DeadLetterFailed means that dead letters could not be written. Their records are kept, and the leader keeps trying.
+// DeadLetterFailed means that the partition leader could not write records to the group's dead-letter topic.
+// The leader keeps the records and tries again.
 type DeadLetterFailed struct {
 	Subject
 	Offset      int64

@@ -18,7 +18,7 @@ type Limits struct {
 	Deadline              clock.Instant
 	MinBytes, MaxBytes    int64
 	MaxRecords, BatchSize int64
-	// Exact forbids exceeding MaxRecords to complete a batch.
+	// Exact makes MaxRecords a strict limit. Otherwise a fetch may exceed it in order to acquire a whole batch.
 	Exact bool
 	// ErrorCode converts a log's error to a Kafka error code.
 	ErrorCode func(error) int16
@@ -32,7 +32,7 @@ type fetch struct {
 	acquired bool     // the response has records
 	failed   bool     // the response has an error that the client should act on now
 	final    bool     // the fetch will not wait again
-	resting  []*entry // entries with an error that another visit would only repeat
+	resting  []*entry // entries that this fetch does not read again, because they would return the same error
 }
 
 // Fetch acquires records from the session's partitions. If none are available, it waits for records until
@@ -111,8 +111,8 @@ type verdict uint8
 
 const (
 	readNow    verdict = iota
-	staysReady         // the entry has an error
-	leftReady          // the entry is in a queue of its partition, or in fetch.resting
+	staysReady         // the entry cannot be read because of an error, and stays in session.ready
+	leftReady          // the entry has moved from session.ready to a wait queue of its partition, or to fetch.resting
 )
 
 // prepare looks up e's partition. If there is nothing to read, it puts e in one of the partition's wait

@@ -181,10 +181,11 @@ func (k *keeper) write(t *task.T) {
 	k.startDeadLetters()
 }
 
-// keptRanges bounds the buffer that is kept between writes.
+// keptRanges is the largest capacity at which the buffer keeper.ranges is kept for the next write.
 const keptRanges = 64
 
-// ackFailure converts a failed write to the error for its acknowledgements.
+// ackFailure returns the error to report for the acknowledgements that a failed write of the share state was
+// meant to store.
 func ackFailure(r sharestate.Result) Failure {
 	switch r.Code {
 	case kerr.FencedLeaderEpoch.Code, kerr.FencedStateEpoch.Code:
@@ -205,7 +206,7 @@ func (k *keeper) failed(t *task.T, operation string, r sharestate.Result) {
 		lasting = notLeader()
 	case kerr.InvalidRequest.Code:
 		lasting = Failure{kerr.OffsetNotAvailable.Code, "The share group has no state for the partition. It gets one when a member subscribes to the topic."}
-	case kerr.FencedStateEpoch.Code: // the offsets were reset
+	case kerr.FencedStateEpoch.Code: // the group's offsets were reset, which is no failure: just read the new state
 	default:
 		failed := StateUnavailable{k.subject(), operation, r.Code, r.Message}
 		stuck.Repeat(k.m.env.Events, failed)
@@ -280,7 +281,7 @@ func (k *keeper) storeInitialOffset(t *task.T, read sharestate.State) sharestate
 	s := *k.configure()
 	k.mu.Unlock()
 	latest := k.latest
-	if k.window != nil { // the group's offsets were deleted after the first fetch, so k.latest is stale
+	if k.window != nil { // the state was loaded once and then deleted, so k.latest, from the first fetch, is stale
 		latest = k.led.Log().HighWatermark()
 	}
 	start, err := s.initialOffset(t, k.led, latest)

@@ -33,13 +33,13 @@ import (
 const (
 	sessionBytes   = 1 << 10
 	entryBytes     = 256
-	partitionBytes = 16 << 10 // mostly the stack of its task
+	partitionBytes = 16 << 10 // mostly the stack of the partition's background task
 )
 
 // warnInterval is the least time between two warnings about the same problem.
 const warnInterval = 30 * time.Second
 
-// Store is the share coordinator.
+// Store reads and writes the delivery state that the share coordinator keeps.
 type Store interface {
 	Read(t *task.T, key sharestate.Key, leaderEpoch int32, until clock.Instant) sharestate.Result
 	Write(t *task.T, key sharestate.Key, state sharestate.State, until clock.Instant) sharestate.Result
@@ -130,8 +130,8 @@ func stateKey(group string, k replica.Key) sharestate.Key {
 	return sharestate.Key{Group: group, Topic: k.Topic, Partition: k.Partition}
 }
 
-// join attaches e to its group's delivery state for a leader replica and epoch. It returns false if that state
-// must be created and there is no memory for it.
+// join attaches e to its group's delivery state for the given leader replica and leader epoch, creating that
+// state if needed. It returns false if there is no memory to create it.
 func (m *Manager) join(e *entry, led *replica.Partition, epoch int32) bool {
 	key := stateKey(e.session.key.group, e.key)
 	m.mu.Lock()
@@ -147,7 +147,7 @@ func (m *Manager) join(e *entry, led *replica.Partition, epoch int32) bool {
 	p.add(e, led, epoch)
 	m.partitions[key] = p
 	m.env.Tasks.Go("share partition "+led.String(), func(t *task.T) {
-		if previous != nil { // the previous state's last write must precede the new state's first read
+		if previous != nil { // let the old task finish writing to the share coordinator before this one reads from it
 			previous.ended.Wait(t, clock.Never)
 			previous = nil
 		}
@@ -205,7 +205,7 @@ type Stats struct {
 	// Locked counts the acquired records, and PendingDeadLetters those whose dead letter is not written yet.
 	Locked, PendingDeadLetters int64
 
-	// Totals of records.
+	// These fields count records since the broker started.
 	Acquired, Accepted, Released, Rejected, Renewed, Expired, DeadLetters int64
 	// Totals of operations. Refused counts the requests that were refused because of the session limit or the
 	// memory limit.

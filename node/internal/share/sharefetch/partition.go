@@ -23,7 +23,7 @@ type partition struct {
 	// latest is the high watermark at the time of the first fetch. By default, a new group starts at this offset.
 	latest int64
 
-	locked, pendingDeadLetters task.Int64 // for Stats
+	locked, pendingDeadLetters task.Int64 // copies of the window's counters, which Stats reads without locking mu
 	work                       task.Signal
 	ended                      task.Event
 
@@ -43,13 +43,13 @@ type partition struct {
 	offered *entry        // the entry that has first claim on the available records; see partition.offer
 	retryAt clock.Instant // when to repeat a read of the log that found nothing, or 0
 
-	loading               []*entry // entries that wait for a read of the state
+	loading               []*entry // entries that wait for the state to be read from the share coordinator
 	wantsRead             bool
 	readsBegun, readsDone int64
-	trustedUntil          clock.Instant // after this time, the state must be read before the next write
+	trustedUntil          clock.Instant // after this time, the state must be reread from the share coordinator before a write; see trustTime
 
-	confirmations []confirmation // in order of their writes
-	archiving     bool           // a task writes dead letters
+	confirmations []confirmation // ordered by the state write that each one waits for
+	archiving     bool           // a task is currently writing records to the dead-letter topic
 }
 
 // confirmation is a consumer's acknowledgement whose response waits until the share coordinator has stored it.
@@ -171,7 +171,8 @@ func (p *partition) hasRecords() bool {
 	return ok && next < s.end(p.led.Log())
 }
 
-// changed must be called after every change of the window. mu is held.
+// changed updates the memory accounting and the counters that derive from p.window, and wakes the partition's
+// background task if needed. Call it after every change of the window, with mu held.
 func (p *partition) changed() {
 	w := p.window
 	if bytes := w.Bytes(); bytes != p.windowBytes {
@@ -246,8 +247,8 @@ func (p *partition) admit(e *entry, impatient bool) (admitted bool, closed Failu
 	return false, Failure{}
 }
 
-// acknowledge applies acknowledgements. It stores their outcome in r, either at once or through
-// session.confirm.
+// acknowledge applies a session's acknowledgements to the window, and puts their outcome in r. If the share
+// coordinator must store them first, the outcome arrives later, through session.confirm.
 func (p *partition) acknowledge(now clock.Instant, s *session, r *Result, acks []delivery.Ack) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -19,7 +19,8 @@ import (
 const (
 	// emptyReadRetry is the pause after a read that found nothing, for example because a download is pending.
 	emptyReadRetry = 100 * time.Millisecond
-	// A read's size is estimated from the record sizes of the previous read, and is at least readBytesMin.
+	// A partition's first read asks for firstReadBytes. The size of each later read is estimated from the record
+	// sizes of the previous read, and is at least readBytesMin.
 	readBytesMin   = 64 << 10
 	firstReadBytes = 1 << 20
 	// Batch headers are normally read one at a time. After a batch of at most smallBatchBytes, more small batches
@@ -31,7 +32,8 @@ const (
 	keptReaders = 8
 )
 
-// reader finds the batches of one read of a log. Only their headers are copied.
+// reader reads a range of a log and locates the batches in it. It parses only their headers, and leaves the
+// records in the log files.
 type reader struct {
 	fetched storage.Fetched
 	batches []delivery.Batch
@@ -70,7 +72,7 @@ func (m *Manager) putReader(r *reader) {
 	}
 }
 
-// plan is the offsets that a fetch is about to read.
+// plan is the range of offsets that a fetch is about to read.
 type plan struct {
 	window      *delivery.Window // nil if there is nothing to read
 	first, last int64
@@ -105,7 +107,8 @@ func (r *reader) read(t *task.T, led *replica.Partition, pl plan, bytes int64, m
 	return err
 }
 
-// readableBytes returns how many bytes a fetch would find. It does not look beyond the given number of bytes.
+// readableBytes returns how many bytes a fetch from p would find now. The argument "most" is the size limit of
+// the read.
 func (p *partition) readableBytes(t *task.T, most int64) int64 {
 	pl := p.plan(1)
 	if pl.window == nil {
@@ -114,12 +117,13 @@ func (p *partition) readableBytes(t *task.T, most int64) int64 {
 	r := p.m.takeReader()
 	defer p.m.putReader(r)
 	if r.read(t, p.led, pl, most, true) != nil {
-		return most // ends the wait, so that the fetch reports the error now
+		return most // claim enough bytes, so that the fetch stops waiting for data and reports the read error now
 	}
 	return r.fetched.Size
 }
 
-// acquire reads batch headers into r and locks their records. The caller holds p.reading.
+// acquire reads batch headers into r, and acquires records of those batches for the fetching member. It
+// returns the acquired offset ranges. The caller holds p.reading.
 func (p *partition) acquire(t *task.T, r *reader, f *fetch) ([]delivery.Range, error) {
 	pl := p.plan(f.MaxRecords)
 	if pl.window == nil {
@@ -189,7 +193,7 @@ func (r *reader) scan(t *task.T, pl plan) error {
 			}
 			h, err := parseHeader(ahead, next)
 			if size = int64(h.Size()); errors.Is(err, record.ErrShort) || err == nil && pos+size > in.Len {
-				return nil // the read ends within the batch
+				return nil // the fetched range ends in the middle of this batch, so the batch is left out
 			} else if err != nil {
 				return err
 			} else if h.LastOffset() < max(next, h.BaseOffset) || h.LastOffset() >= r.fetched.HighWatermark {
@@ -252,8 +256,9 @@ func (r *reader) add(h *record.Header, at place) delivery.Batch {
 	return b
 }
 
-// slices returns pinned file ranges for the batches that contain acquired offsets, and their total size. It
-// includes the transaction markers between those batches, so that fewer ranges are needed.
+// slices returns the file ranges of the batches that contain acquired offsets, and their total size. Each
+// range keeps its file open until it is released. The ranges include the transaction markers between those
+// batches, so that fewer ranges are needed.
 func (r *reader) slices(acquired []delivery.Range) (ranges []*disk.Range, bytes int64) {
 	var runs []place
 	for i, b := range r.batches {

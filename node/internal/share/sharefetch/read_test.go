@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// Logs that come from Kafka may hold messages of magic 0 and 1. A compressed one has the offset of its last record.
+// Logs that come from Kafka may hold messages of magic 0 and 1. A compressed message of these formats wraps
+// several records, and its header has only the offset of the last one.
 func TestAnOldMessageCoversTheOffsetsUpToItsOwn(t *testing.T) {
 	message := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, 9), 22)
 	message = append(message, 0, 0, 0, 0, 1) // the CRC, and magic 1

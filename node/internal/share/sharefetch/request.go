@@ -50,7 +50,7 @@ type Operation struct {
 	results []*Result
 	byKey   map[replica.Key]*Result
 
-	// LockMs is how long the group's locks last.
+	// LockMs is how long a member's acquisition lock on a record lasts in this share group.
 	LockMs int32
 }
 

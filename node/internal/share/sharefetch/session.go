@@ -40,7 +40,7 @@ type session struct {
 	mu          task.Mutex
 	ready       []*entry // the entries that may have records or an error, in the order in which a fetch visits them
 	parked      bool     // a fetch waits for an entry to become ready
-	offers      []offer  // the offers received while parked
+	offers      []offer  // reservations of records that partitions have made for the waiting fetch
 	unconfirmed int      // acknowledgements of the current request that wait for a write
 	contenders  int      // the number of requests that wait to enter s.turn
 }
@@ -51,7 +51,7 @@ type session struct {
 type entry struct {
 	session   *session
 	key       replica.Key
-	partition *partition // nil until it is visited
+	partition *partition // nil until a fetch first visits the entry
 	read      int64      // the entry waits until partition.readsDone reaches this value
 	forgotten bool
 }
@@ -168,7 +168,8 @@ func (m *Manager) insert(s *session) (added bool, limit string) {
 
 func (s *session) fixedBytes() int64 { return sessionBytes + int64(len(s.key.group)) }
 
-// close releases the session's records.
+// close ends the session: it removes all entries, which releases the records that the member has acquired. The
+// caller holds s.turn.
 func (s *session) close() {
 	if s.closed {
 		return
@@ -215,7 +216,8 @@ func (s *session) add(key replica.Key) bool {
 	return true
 }
 
-// forget stops fetching from partitions, and removes the entries that hold no locks.
+// forget stops fetching from the given partitions. A forgotten entry stays in the session while it holds
+// record locks; forget removes those that hold none.
 func (s *session) forget(keys []replica.Key) {
 	s.forgotten = slices.DeleteFunc(s.forgotten, func(e *entry) bool { return !e.forgotten })
 	for _, key := range keys {
@@ -293,7 +295,8 @@ func (s *session) park(t *task.T, until clock.Instant, polling bool) (offers []o
 	return offers, s.contenders == 0 && !t.Stopping()
 }
 
-// expectConfirmation counts an acknowledgement that waits for a write.
+// expectConfirmation notes that one more acknowledgement of the current request is waiting for a write to the
+// share coordinator. A call of confirm ends that wait.
 func (s *session) expectConfirmation() {
 	s.mu.Lock()
 	s.unconfirmed++

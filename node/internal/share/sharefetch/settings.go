@@ -25,7 +25,7 @@ type settings struct {
 type settingsCache struct {
 	settings
 	config *config.Config
-	offset int64 // the metadata offset of the cached settings
+	offset int64 // the offset of the metadata image from which the cached settings were resolved
 }
 
 func (c *settingsCache) get(env *Env, group string) *settings {
@@ -56,7 +56,8 @@ func (s *settings) end(log *storage.Log) int64 {
 	return log.HighWatermark()
 }
 
-// initialOffset is where the group starts in a partition.
+// initialOffset returns the offset at which the group starts reading a partition for the first time, according
+// to the group's offset reset policy.
 func (s *settings) initialOffset(t *task.T, led *replica.Partition, latest int64) (int64, error) {
 	switch {
 	case s.reset.Earliest:

@@ -36,7 +36,7 @@ type (
 	progress  = membership.Progress[partition]
 )
 
-// firstEpoch is the epoch of a group that has no record of its epoch.
+// firstEpoch is the group epoch that is assumed until the group has written a record with its epoch.
 const firstEpoch = 1
 
 // Group is one share group.
@@ -88,7 +88,7 @@ func (g *Group) CurrentValue(m progress) membership.Value {
 	return &currentValue{m.Epoch, m.Previous, membership.Stable, membership.ByTopic(m.Assigned)}
 }
 
-// State is Empty or Stable, as Kafka names them.
+// State returns the group's state under Kafka's name for it: "Empty" without members, and "Stable" otherwise.
 func (g *Group) State() string {
 	if g.Size() == 0 {
 		return "Empty"
@@ -135,7 +135,7 @@ func (g *Group) Describe(image *meta.Image) kmsg.ShareGroupDescribeResponseGroup
 // Env holds the inputs of a [Change] other than the group itself.
 type Env struct {
 	Image    *meta.Image
-	Settings config.ShareGroups // with the group's own overrides
+	Settings config.ShareGroups // the broker's settings, with the group's overrides applied
 	NowMs    int64
 }
 

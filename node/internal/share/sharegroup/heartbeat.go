@@ -110,7 +110,7 @@ func (c *Change) refresh(resubscribed bool) {
 			states.plan(t, allPartitions(t))
 		}
 	})
-	if len(c.Outcome.Records) == 0 { // if there are records, the log could still reject them, so the check must run again
+	if len(c.Outcome.Records) == 0 { // skip later refreshes only if no records were produced, because appending them may still fail
 		c.checked = c.env.Image.Offset + 1
 	}
 }

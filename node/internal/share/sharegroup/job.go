@@ -33,7 +33,7 @@ type Start struct {
 // Topics lists the topics that have, or may have, share state.
 func (g *Group) Topics() []meta.UUID { return g.topics.ids() }
 
-// HasTopic reports whether a topic is among Topics.
+// HasTopic reports whether the group has, or may have, share state for the topic.
 func (g *Group) HasTopic(id meta.UUID) bool {
 	_, ok := g.topics[id]
 	return ok
@@ -52,7 +52,7 @@ func (g *Group) HasWork() bool {
 	return false
 }
 
-// Initialized lists the share-partitions that have state, by topic id and index.
+// Initialized lists the group's initialized share-partitions, sorted by topic id and partition index.
 func (g *Group) Initialized() (keys []sharestate.Key) {
 	for _, id := range g.topics.ids() {
 		keys = append(keys, g.keys(id, g.topics[id].initialized)...)
@@ -97,7 +97,8 @@ func (g *Group) NextJob(image *meta.Image) Job {
 	return job
 }
 
-// DropDeletedTopics forgets the topics that no longer exist.
+// DropDeletedTopics forgets the topics that no longer exist. The edit is empty because editTopics itself drops
+// them.
 func (c *Change) DropDeletedTopics() { c.editTopics(func(topicStates) {}) }
 
 // Alter returns the job that sets new start offsets for a group without members. The partitions must exist,
@@ -189,7 +190,7 @@ func Outdated(r sharestate.Result) bool {
 	return r.Code == kerr.FencedStateEpoch.Code && r.StateEpoch < 1<<30
 }
 
-// Failure returns the first result that failed, or a result without error.
+// Failure returns the first result that has an error code, or the zero Result if all succeeded.
 func Failure(results []sharestate.Result) sharestate.Result {
 	if i := slices.IndexFunc(results, func(r sharestate.Result) bool { return r.Code != 0 }); i >= 0 {
 		return results[i]

@@ -60,7 +60,7 @@ func (m *Member) Walk(c *membership.Codec) {
 // Instance is nil: share groups have no static members.
 func (*Member) Instance() *string { return nil }
 
-// RevocationTimeoutMs is 0: share groups wait for no revocation.
+// RevocationTimeoutMs returns 0, because a share group never waits for a member to give up partitions.
 func (*Member) RevocationTimeoutMs() int32 { return 0 }
 
 type groupEpochValue struct {

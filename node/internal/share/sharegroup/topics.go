@@ -9,8 +9,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// topicState tracks the initialization and deletion of one topic's share state. The lists are sorted and
-// disjoint, are never changed in place, and are empty while the state is being deleted.
+// topicState tracks the initialization and deletion of one topic's share state. Its two lists of partitions
+// are sorted and disjoint, and are never changed in place. Both are empty while the state is being deleted.
 type topicState struct {
 	name                      string
 	initializing, initialized []int32
@@ -67,7 +67,7 @@ func (states topicStates) plan(topic *meta.Topic, partitions []int32) {
 	}
 }
 
-// complete marks partitions of a known topic as initialized.
+// complete marks the given partitions as initialized. It does nothing if the topic has no entry in states.
 func (states topicStates) complete(id meta.UUID, partitions []int32) {
 	if t, ok := states[id]; ok {
 		t.initialized = membership.SortedSet(slices.Concat(t.initialized, partitions))

@@ -13,7 +13,7 @@ import (
 	"seedlog/node/meta"
 )
 
-// Reader reads lags for one broker. Any task may use it.
+// Reader computes the lag of share-partitions on behalf of one broker. It is safe for concurrent use.
 type Reader struct {
 	Self      int32
 	Image     func() *meta.Image
@@ -54,7 +54,7 @@ func (r *Reader) Read(t *task.T, keys []sharestate.Key, until clock.Instant) []P
 	return progress
 }
 
-// leaderQuery is the partitions of one leader, and the end offsets that it gave.
+// leaderQuery holds the partitions whose end offsets are requested from one leader, and that leader's answers.
 type leaderQuery struct {
 	leader     int32
 	partitions membership.Partitions
@@ -103,7 +103,7 @@ func (r *Reader) ask(t *task.T, image *meta.Image, q *leaderQuery, until clock.I
 		}
 		req.Topics = append(req.Topics, asked)
 	}
-	_ = r.Peers.Do(t, q.leader, req, until, func(resp kmsg.Response) { // a failure leaves the lags unknown
+	_ = r.Peers.Do(t, q.leader, req, until, func(resp kmsg.Response) { // the error is ignored: q.ends then lacks the partitions, and their lag is reported as unknown
 		for _, listed := range resp.(*kmsg.ListOffsetsResponse).Topics {
 			for _, p := range listed.Partitions {
 				if topic := image.Topic(listed.Topic); topic != nil && p.ErrorCode == 0 && p.Offset >= 0 {

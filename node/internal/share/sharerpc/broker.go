@@ -28,7 +28,8 @@ type Env struct {
 	Config func() *config.Config
 	Image  func() *meta.Image
 	Dial   func(name string) *peer.Client
-	// CreateTopic tries to create sharestate.Topic. The caller checks the image for the result.
+	// CreateTopic tries to create the topic __share_group_state. It returns no result: the caller looks for the
+	// topic in the metadata image.
 	CreateTopic func(t *task.T)
 }
 

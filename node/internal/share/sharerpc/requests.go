@@ -26,7 +26,8 @@ func byTopic[P any](calls []call, convert func(call) P) iter.Seq2[meta.UUID, []P
 	}
 }
 
-// encodeRequest builds the request for calls of one kind and one group.
+// encodeRequest builds one Kafka request for the calls, which must all have the same Kind and the same share
+// group.
 func encodeRequest(calls []call) kmsg.Request {
 	switch group := calls[0].Group; calls[0].Kind {
 	case sharestate.Initialize:
@@ -91,7 +92,8 @@ func summaryPartition(c call) kmsg.ReadShareGroupStateSummaryRequestTopicPartiti
 	return kmsg.ReadShareGroupStateSummaryRequestTopicPartition{Partition: c.Partition}
 }
 
-// wireBatch has the fields of a state batch in any message.
+// wireBatch is the wire form of a state batch. Package kmsg has a separate type for it in each message, but
+// all have the same fields, so this one stands for them all.
 type wireBatch = kmsg.ReadShareGroupStateResponseTopicPartitionStateBatch
 
 func toWire(b sharestate.Batch) wireBatch {

@@ -10,7 +10,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// The results of Initialize and Delete have the same fields as those of Write.
+// These aliases name the per-partition results of the share state requests. The results of Initialize and
+// Delete have the same fields as that of Write, so plainResult can represent all three.
 type (
 	plainResult      = kmsg.WriteShareGroupStateResponseTopicPartition
 	initializeResult = kmsg.InitializeShareGroupStateResponseTopicPartition

@@ -29,7 +29,7 @@ const (
 	unknownPartition int16 = 3 // UNKNOWN_TOPIC_OR_PARTITION
 )
 
-// call is an operation and where its result goes.
+// call pairs a share state operation with the place to store its result.
 type call struct {
 	sharestate.Op
 	result *sharestate.Result
@@ -85,12 +85,12 @@ func (b *Broker) do(t *task.T, ops []sharestate.Op, until clock.Instant) []share
 	return results
 }
 
-// settled reports whether another attempt would change nothing.
+// settled reports whether c's result is final, so that c is not retried.
 func (b *Broker) settled(c call) bool {
 	switch c.result.Code {
 	case coord.CodeNotCoordinator, coord.CodeNotAvailable, coord.CodeLoadInProgress, kerr.RequestTimedOut.Code:
 		return false
-	case unknownPartition: // the coordinator's metadata may lag
+	case unknownPartition: // retry if this broker knows the partition, because the coordinator's metadata may lag
 		return b.env.Image().Partition(c.Topic, c.Partition) == nil
 	}
 	return true

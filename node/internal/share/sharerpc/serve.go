@@ -21,7 +21,8 @@ func (b *Broker) Serve(t *task.T, req kmsg.Request) kmsg.Response {
 	return encodeResponse(req, calls)
 }
 
-// responseBatchesMax bounds the memory of a response: a small request can name a large state many times.
+// responseBatchesMax limits the number of state batches in one response. Without the limit, a small request
+// could use a lot of memory by listing a share-partition with a large state many times.
 const responseBatchesMax = 200_000
 
 func limitBatches(calls []call) {
@@ -33,7 +34,7 @@ func limitBatches(calls []call) {
 	}
 }
 
-// Refuse returns the response to a share state request with an error for every partition.
+// Refuse returns a response to the share state request req in which every partition has the given error code.
 func Refuse(req kmsg.Request, code int16) kmsg.Response {
 	ops, _ := decodeRequest(req)
 	calls, _ := newCalls(ops)

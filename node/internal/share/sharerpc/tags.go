@@ -6,10 +6,11 @@ import (
 	"seedlog/node/internal/share/sharestate"
 )
 
-// Seedlog's own tagged fields of a partition. Kafka skips them.
+// These are the tagged fields that Seedlog adds to each partition entry of the share coordinator's RPCs. Kafka
+// skips them.
 const (
-	stampTag = 10000 // in Initialize, Write and Delete, and in the response to Read
-	keepTag  = 10001 // in Initialize, without content
+	stampTag = 10000 // carries a sharestate.Stamp in Initialize, Write and Delete requests, and in Read responses
+	keepTag  = 10001 // an empty field in an Initialize request, which asks to leave any existing state unchanged
 )
 
 func encodeTags(stamp sharestate.Stamp, keep bool) (tags kmsg.Tags) {

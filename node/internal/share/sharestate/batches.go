@@ -43,7 +43,8 @@ func (r *ranges) add(first, last int64, like Batch) {
 	*r = append(*r, Batch{first, last, like.State, like.Count})
 }
 
-// merge combines two sorted, disjoint lists into a new one without the offsets below start.
+// merge combines two lists, each sorted and disjoint, into a new one without the offsets below start. The rule
+// `both` decides the state of the offsets that are in both lists.
 func merge(a, b []Batch, start int64, both rule) []Batch {
 	var out ranges
 	for at := start; ; {

@@ -161,7 +161,8 @@ func (s *Shard) snapshot(k Key, e *entry, next State) *Record {
 	return r
 }
 
-// nextSnapshot is like snapshot, but keeps track of whether a leader has advanced the state.
+// nextSnapshot is like snapshot, but also sets Record.Advanced, which says whether a leader has moved the
+// start offset or written state batches.
 func (s *Shard) nextSnapshot(k Key, e *entry, next State) *Record {
 	r := s.snapshot(k, e, next)
 	r.Advanced = e.advancedAt(next)

@@ -32,7 +32,7 @@ func (e *entry) bytes(k Key) int64 {
 	return int64(entryBytes + len(k.Group) + batchBytes*len(e.Batches))
 }
 
-// set replaces an entry, or removes it if e is nil.
+// set stores e as the entry for k, or removes the entry if e is nil. It updates the shard's memory usage.
 func (s *Shard) set(k Key, e *entry) { s.charge(store(s.entries, k, e), 0) }
 
 // setDeleted remembers that k was deleted, or forgets the deletion if e is nil. e holds the deletion's

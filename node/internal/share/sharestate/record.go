@@ -23,12 +23,14 @@ const (
 	completedTag = 0
 	// advancedTag is an empty tagged field for Record.Advanced. Only Seedlog knows it; Kafka skips it.
 	advancedTag = 10000
-	// stampTag is the tagged field for the Stamp. Only Seedlog knows it.
+	// stampTag is the tagged field for State.Stamp, which identifies the request that initialized the state. Only
+	// Seedlog knows the tag.
 	stampTag          = 10001
 	encodedBatchBytes = 20
 )
 
-// Record is Kafka's ShareSnapshot or ShareUpdate. An update has no StateEpoch, no Stamp and no times.
+// Record is Kafka's ShareSnapshot or ShareUpdate record. A ShareUpdate does not use the fields StateEpoch,
+// Stamp, CreateMs and WriteMs.
 type Record struct {
 	Type int16
 	Key
@@ -83,7 +85,7 @@ func (r *Record) appendTags(b []byte) []byte {
 	return b
 }
 
-// Decode parses a record of [Topic]. The result does not refer to key or value.
+// Decode parses a record of __share_group_state. The result shares no memory with the arguments.
 func Decode(key, value []byte) (Record, error) {
 	k := kbin.Reader{Src: key}
 	r := Record{Type: k.Int16(), Tombstone: value == nil}

@@ -33,13 +33,14 @@ type Now struct {
 // Effects lists what the caller must do after a step, which is one call of a Shard method such as
 // [Shard.Handle].
 type Effects struct {
-	// Records are appended as one batch. [Shard.Appended] or [Shard.Refused] must follow.
+	// The caller must append Records as one batch, and then call [Shard.Appended] or [Shard.Refused].
 	Records []Encoded
 	// Results, if not nil, completes the request. It is in the order of the request's operations.
 	Results []Result
 	Timers  []Timer
 	Events  []event.Event
-	// PruneBelow, if positive, is the offset where the log may start once all records are committed.
+	// PruneBelow, if positive, is the offset to which the caller may raise the log start offset, once all records
+	// appended so far are committed.
 	PruneBelow int64
 }
 
@@ -53,10 +54,11 @@ type entry struct {
 	snapshotEpoch  int32
 	snapshotOffset int64         // the log offset of the entry's latest snapshot; earlier records are not needed
 	updates        int           // the number of update records since the snapshot
-	stampedAt      clock.Instant // when Stamp was stored, or 0 if it was loaded
+	stampedAt      clock.Instant // when State.Stamp was stored, or 0 if the entry was loaded from the log
 }
 
-// Shard holds the share-partitions of one partition of [Topic]. One task uses it.
+// Shard is the share coordinator's state for one partition of [Topic]: the share-partitions that are stored
+// there. It is not safe for concurrent use.
 type Shard struct {
 	// Unserved counts the replayed records of unknown types and versions.
 	Unserved int64
@@ -69,10 +71,10 @@ type Shard struct {
 	memory   memory
 	upkeep   upkeep
 
-	// The step in progress.
+	// The following fields hold the state of the request or maintenance step that is in progress.
 	now       Now
 	fx        Effects
-	ops       []Op // the remaining operations; the record of the first is being appended
+	ops       []Op // the request's unfinished operations; the record of ops[0] is being appended
 	results   []Result
 	appending []Encoded
 }

@@ -198,7 +198,7 @@ func TestKeysParse(t *testing.T) {
 	}
 }
 
-// The bytes are those of Kafka 4.4's ShareCoordinatorRecordSerde.
+// The expected bytes are what Kafka 4.4's ShareCoordinatorRecordSerde produces for these records.
 func TestRecordsHaveKafkasBytes(t *testing.T) {
 	k, batches := Key{"g", topicA, 7}, []Batch{{10, 12, Acknowledged, 3}}
 	for want, r := range map[string]Record{

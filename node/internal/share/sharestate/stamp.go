@@ -47,10 +47,11 @@ func (s Stamp) before(o Stamp) bool {
 	return s != Stamp{} && o != Stamp{} && cmp.Or(cmp.Compare(s.MetadataOffset, o.MetadataOffset), cmp.Compare(s.Sequence, o.Sequence)) < 0
 }
 
-// stamped returns the entry of a share-partition, or else the entry of its deletion, or nil.
+// stamped returns the entry that holds the stored stamp of share-partition k: its live entry, or else the
+// entry that records its deletion. It returns nil if there is neither.
 func (s *Shard) stamped(k Key) *entry { return cmp.Or(s.entries[k], s.deleted[k]) }
 
-// age is for how long this shard has known an entry's stamp.
+// age returns the time since e got its stamp or since the shard was loaded, whichever is shorter.
 func (s *Shard) age(e *entry) time.Duration { return s.now.Mono.Sub(max(e.stampedAt, s.loadedAt)) }
 
 // overtaken reports whether an initialization or deletion with a later stamp than op's has been stored. It
@@ -64,7 +65,8 @@ func (s *Shard) overtaken(op *Op) bool {
 	return e.Stamp.MetadataOffset <= s.cfg.MetadataOffset || s.age(e) < metadataLagMax
 }
 
-// stampAfter returns the stamp to store for an initialization or a deletion.
+// stampAfter returns the stamp to store for op, an initialization or a deletion. That is op's own stamp, or
+// the stamp already stored if op has none.
 func (s *Shard) stampAfter(op *Op) Stamp {
 	if e := s.stamped(op.Key); e != nil {
 		return cmp.Or(op.Stamp, e.Stamp)

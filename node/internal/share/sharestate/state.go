@@ -59,7 +59,7 @@ type Batch struct {
 	Count       int16
 }
 
-// State is what is stored of a share-partition, or a change to it.
+// State is the stored state of a share-partition. In a Write operation, it describes a change to that state.
 type State struct {
 	StateEpoch, LeaderEpoch int32
 	// StartOffset is -1 until the leader has chosen it. In a write, -1 leaves it unchanged.
@@ -72,23 +72,25 @@ type State struct {
 	Stamp Stamp
 }
 
-// Init gives a share-partition a new state. StartOffset -1 leaves the choice to the leader.
+// Init asks to initialize a share-partition's state. If StartOffset is -1, the partition's leader chooses the
+// start offset.
 type Init struct {
 	Key
 	StateEpoch  int32
 	StartOffset int64
-	// Keep leaves existing state as it is, whatever its epoch.
+	// Keep limits the initialization to a share-partition that has no state yet. Existing state stays as it is,
+	// whatever its epoch.
 	Keep bool
 }
 
 // Kind is what an operation does.
 type Kind uint8
 
-// The kinds, with the fields of the operation's State that they use.
+// These are the kinds of Op. The comment on each names the fields of Op.State that it uses.
 const (
 	Initialize Kind = iota + 1 // StateEpoch, StartOffset, Stamp
 	Read                       // LeaderEpoch
-	Write                      // all
+	Write                      // all fields
 	Delete                     // Stamp
 	Summarize
 )
@@ -98,7 +100,7 @@ type Op struct {
 	Kind Kind
 	Key
 	State
-	Keep bool // see Init
+	Keep bool // in an Initialize operation, leaves any existing state as it is; see Init.Keep
 }
 
 // Result is the outcome of an operation. Read returns the State, and Summarize the State without

@@ -14,18 +14,18 @@ const rewriteBytes = 16 << 10
 type Job uint8
 
 const (
-	findCold Job = iota // choose the entries whose latest snapshot is old, which keeps the log start from advancing
+	findCold Job = iota // choose the entries whose latest snapshot is old; such snapshots keep the log start offset from advancing
 	rewrite             // append new snapshots of the chosen entries, and tombstones for deleted topics
-	prune               // move the log start
+	prune               // raise the log start offset, which deletes the records that newer snapshots have replaced
 )
 
-// Timer asks for a call of [Shard.Expired].
+// Timer asks the Shard's caller to call [Shard.Expired] with Job at the time At.
 type Timer struct {
 	Job Job
 	At  clock.Instant
 }
 
-// upkeep keeps the log short.
+// upkeep holds the state of the background jobs that keep the shard's log short; see Job.
 type upkeep struct {
 	scheduled bool
 	coldBelow int64 // the log end when findCold last ran

@@ -28,8 +28,8 @@ func (m *machine) checkSessions(before *meta.Image) {
 	}
 }
 
-// staleHeartbeat sends a heartbeat from an earlier process, or from one that has not read its own
-// registration.
+// staleHeartbeat checks how the controller handles a heartbeat with an earlier broker epoch, and one from a
+// broker that has not yet read its own registration in the metadata log.
 func (m *machine) staleHeartbeat() {
 	b := m.image.Broker(m.broker())
 	if b == nil {
@@ -63,7 +63,8 @@ func (m *machine) allocateProducerIDs() {
 	}
 }
 
-// registerClone registers a second process with the id of a broker that has just sent a heartbeat.
+// registerClone tries to register a second process with the ID of a broker that has just sent a heartbeat. The
+// controller must reject it as a duplicate.
 func (m *machine) registerClone() {
 	id := m.broker()
 	if !m.nodes[id].running || !m.active(id) || m.heartbeat(id, nil).IsFenced {

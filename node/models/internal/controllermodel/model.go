@@ -18,7 +18,8 @@ import (
 	"seedlog/sim/model"
 )
 
-// Model is the model-based test of package controller.
+// Model is the model-based test of package controller. It checks that every replica that the controller may
+// elect has all committed records.
 var Model = model.Model{
 	Name: "controller", Doc: "whoever the controller may elect has all committed records (I3, I8, I10, I33)", Run: run, Cases: 6,
 	Probes: []string{
@@ -309,8 +310,8 @@ func (m *machine) breakDir() {
 	m.heartbeat(id, nil)
 }
 
-// assignDirs assigns a directory to a replica that has none, or whose directory is gone. In the second case
-// the replica is empty.
+// assignDirs picks a random replica, and assigns it a log directory if it has none or its directory is gone. A
+// replica whose directory is gone starts again with an empty log.
 func (m *machine) assignDirs() {
 	t, k, p := m.drawPartition()
 	b := model.Pick(m.t, "replica", p.Replicas)
@@ -358,8 +359,8 @@ func (m *machine) failover() {
 	m.append(m.state.Activate(m.now, nil))
 }
 
-// heal restarts all brokers and fills the ISR of some partitions, so that later faults have committed records
-// to lose.
+// heal starts all stopped brokers and fills the ISR of some partitions, so that later faults have committed
+// records to lose.
 func (m *machine) heal() {
 	for id := int32(1); id <= brokers; id++ {
 		if !m.nodes[id].running {

@@ -11,7 +11,7 @@ import (
 	"seedlog/sim/model"
 )
 
-// The values of ElectionType and UpgradeType.
+// askPreferred is an ElectionType of ElectLeaders. The other two are UpgradeType values of UpdateFeatures.
 const (
 	askPreferred  = 0
 	upgrade       = 1
@@ -107,14 +107,15 @@ func (m *machine) configure() {
 	m.ask(req)
 }
 
-// features turns ELR on and off.
+// features sends an UpdateFeatures request that enables ELR if it is off, and occasionally disables it if it
+// is on. The controller must refuse to disable ELR while an election waits for log reports.
 func (m *machine) features() {
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	req.Version = 2
 	u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
 	u.Feature, u.MaxVersionLevel, u.UpgradeType = meta.ELRVersionFeature, 1, upgrade
 	if m.elrEnabled() {
-		if model.Range(m.t, "off", 0, 9) > 0 { // keep the ELR enabled most of the time
+		if model.Range(m.t, "off", 0, 9) > 0 { // disable ELR only one time in ten, so that it is mostly on
 			return
 		}
 		u.MaxVersionLevel, u.UpgradeType = 0, safeDowngrade
@@ -160,5 +161,5 @@ func (m *machine) unregister() {
 	req := kmsg.NewPtrUnregisterBrokerRequest()
 	req.BrokerID = id
 	m.ask(req)
-	m.nodes[id].lossy = true // the controller must treat it as a new broker when it returns
+	m.nodes[id].lossy = true // the controller has forgotten the broker, so its next start counts as unclean
 }

@@ -23,10 +23,11 @@ type oracle struct {
 	proposed bool
 	// forced means that the current command is an operator's unclean election.
 	forced bool
-	// reports is true if the brokers' heartbeats carry log reports; see package logreport. If it is false, they
-	// behave like Kafka brokers, which send none.
+	// reports is true if the brokers' heartbeats report their log end offsets for leaderless partitions; see
+	// package logreport. If it is false, the brokers behave like Kafka's, which send no such reports.
 	reports bool
-	// voluntary is the partition whose reassignment the present command replaces or cancels.
+	// voluntary is the partition whose reassignment the current command replaces or cancels. judgeReassignment
+	// skips it, because that reassignment may end without having completed.
 	voluntary partitionKey
 	before    *meta.Image
 }
@@ -82,7 +83,8 @@ func (g *oracle) serves(p *meta.Partition, b int32) bool {
 	return dir != meta.DirLost && !slices.Contains(n.broken, dir)
 }
 
-// produce appends to the leader, and advances the high watermark from the leader's view.
+// produce appends n records to the leader's log. It then advances the high watermark as far as the follower
+// offsets known to the leader allow.
 func (g *oracle) produce(k partitionKey, p *meta.Partition, n int) {
 	if p.Leader < 0 || !g.serves(p, p.Leader) {
 		return
@@ -149,7 +151,7 @@ func (g *oracle) judge(records []meta.Record) {
 			k := partitionKey{t.ID, int32(id)}
 			old := g.before.Partition(t.ID, int32(id))
 			if byLog := old == nil || old.Leader != p.Leader || old != p && !g.proposed; byLog && p.Leader >= 0 {
-				g.nodes[p.Leader].knows = g.image // the leader must have read this change to act on it
+				g.nodes[p.Leader].knows = g.image // the leader can learn of this change only from the metadata log, so assume it has read the log up to here
 			}
 			if old == nil || old.PartitionEpoch != p.PartitionEpoch {
 				g.t.Logf("  %v: leader %d, replicas %v, ISR %v, ELR %v, last known ELR %v", k, p.Leader, p.Replicas, p.ISR, p.ELR, p.LastKnownELR)
@@ -228,7 +230,7 @@ func (g *oracle) follow(k partitionKey, old, now *meta.Partition) {
 		g.judgeElection(k, old, now)
 		g.judgeRecovery(k, old, now)
 		if now.LeaderRecoveryState == 1 || !g.elrEnabled() {
-			l.hw = min(l.hw, l.leo[now.Leader]) // permitted in an election marked as unclean, or without ELR
+			l.hw = min(l.hw, l.leo[now.Leader]) // losing committed records is permitted if the election is marked as unclean, or if ELR is disabled
 		}
 		l.seen = map[int32]int{now.Leader: l.leo[now.Leader]}
 	}
@@ -299,7 +301,7 @@ func (g *oracle) judgeMembers(k partitionKey, p *meta.Partition) {
 			delete(g.joined, m)
 			continue
 		}
-		epoch := int64(-1) // the last ISR member stays in the ISR even if it is unregistered
+		epoch := int64(-1) // -1 stands for an unregistered broker, which stays in the ISR if it is the last member
 		if x := g.image.Broker(b); x != nil {
 			epoch = x.Epoch
 		}

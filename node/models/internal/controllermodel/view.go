@@ -8,7 +8,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// view reads the metadata by Kafka's rules, without the controller's help.
+// view answers questions about a metadata image by Kafka's rules. It calls no code of the controller, so that
+// the model checks the controller independently.
 type view struct {
 	image        *meta.Image
 	staticMinISR int
@@ -55,9 +56,9 @@ func without(list []int32, others ...int32) []int32 {
 func within(list, others []int32) []int32   { return without(list, without(list, others...)...) }
 func containsAll(list, others []int32) bool { return len(without(others, list...)) == 0 }
 
-// awaitsLogReports reports whether any leaderless partition has an empty ISR and ELR, although its last known
-// leader is available. Before it elects a leader for such a partition, the controller waits for the replicas
-// to describe their logs in broker heartbeats.
+// awaitsLogReports reports whether the controller is postponing an election until the replicas have described
+// their logs in broker heartbeats. The controller does so for a leaderless partition whose ISR and ELR are
+// empty, and whose last known leader is available.
 func (v view) awaitsLogReports() bool {
 	for t := range v.image.Topics() {
 		for _, p := range t.Partitions {

@@ -10,7 +10,7 @@ import (
 	"seedlog/sim/model"
 )
 
-// Model is the model of package delivery.
+// Model is the randomized model test of package delivery.
 var Model = model.Model{
 	Name: "share-delivery", Doc: "a share-partition locks, redelivers and stores each offset as KIP-932 says", Run: run, Cases: 25,
 }
@@ -103,7 +103,8 @@ func (m *spec) acquirable(o int64) bool {
 	return o >= m.start && m.cells[o].state == delivery.Available && m.cells[o].storage == stored
 }
 
-// acquire returns the acquired offsets.
+// acquire is the reference implementation of Window.Acquire. It returns the offsets that request r acquires
+// from the batches.
 func (m *spec) acquire(r delivery.Request, from, storedStart int64, batches []delivery.Batch) (got []int64) {
 	threshold, suspects := max(2, (m.rules.DeliveryLimit+1)/2), int16(0)
 	for _, b := range batches {
@@ -207,7 +208,7 @@ type machine struct {
 	coordinator spec
 	log         []delivery.Batch
 	now         clock.Instant
-	write       *delivery.Update // in flight
+	write       *delivery.Update // the write to the share coordinator that is in flight, or nil
 	accepted    map[int64]delivery.WriteID
 	confirmed   map[int64]bool
 }
@@ -324,7 +325,8 @@ func (x *machine) restorage(from, to storage) {
 	}
 }
 
-// step begins a write, or completes the one in flight.
+// step begins a write of the window's changes to the share coordinator, or completes the write that is in
+// flight.
 func (x *machine) step() {
 	if x.write != nil {
 		x.coordinator.store(*x.write)

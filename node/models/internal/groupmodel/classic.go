@@ -71,18 +71,19 @@ func (m *classic) wait(*client) {
 type classic struct {
 	t *model.T
 	h *host
-	// From the log: the newest generation, whether it has an assignment, and its members.
+	// These fields come from the group's latest record in the log: its generation, whether that generation has an
+	// assignment (stable), and its members.
 	generation int32
 	stable     bool
 	members    []string
 	// roster is the number of members with which each generation began.
 	roster map[int32]int
-	// owner is the member that was assigned a partition in a generation.
+	// owner maps "generation/partition" to the member that was assigned that partition in that generation.
 	owner   map[string]string
 	offsets map[topicPartition]int64
 	commits map[topicPartition]int64 // wall-clock time of the last commit
 	emptyAt int64                    // wall-clock time of the last group record without members
-	// The clients' own state.
+	// The remaining fields track the simulated clients and their outstanding requests.
 	clients []*client
 	syncs   map[group.Ticket]int32 // the generation that a sync asked for
 	joins   map[group.Ticket]*client
@@ -169,8 +170,8 @@ func (m *classic) groupRecord(value []byte, now int64) {
 	m.generation = v.Generation
 }
 
-// expired checks that an offset may expire: no member subscribes to its topic, and the retention time has
-// passed.
+// expired is called when the log gets a tombstone for tp's committed offset. It checks that the offset was
+// allowed to expire: no member subscribes to its topic, and the retention time has passed.
 func (m *classic) expired(tp topicPartition, now int64) {
 	last, ok := m.commits[tp]
 	if !ok {

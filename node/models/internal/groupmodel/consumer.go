@@ -34,7 +34,8 @@ func runConsumer(t *model.T) {
 	}, nil)
 }
 
-// consumers is a group whose members follow the protocol, but revoke slowly and lose responses.
+// consumers simulates a consumer group whose members follow the protocol, but are slow to revoke partitions
+// and sometimes lose heartbeat responses.
 type consumers struct {
 	*host
 	members []*consumer
@@ -43,7 +44,7 @@ type consumers struct {
 type consumer struct {
 	id              string
 	epoch           int32
-	newest          int32 // the epoch of the last response, which may have been lost
+	newest          int32 // the member epoch in the coordinator's last response, even if the member never received that response
 	assigned, owned []int32
 }
 
@@ -63,7 +64,7 @@ func (g *consumers) heartbeat(m *consumer) {
 		return
 	}
 	m.epoch, m.assigned = r.MemberEpoch, nil
-	for _, topic := range r.Assignment.Topics { // a full request always gets the assignment
+	for _, topic := range r.Assignment.Topics { // Assignment is never nil: beatOf sends a full heartbeat, which always gets the assignment
 		m.assigned = topic.Partitions
 	}
 	g.t.Logf("  epoch %d, partitions %v", m.epoch, m.assigned)

@@ -27,7 +27,7 @@ type host struct {
 	now     group.Now
 	timers  map[group.TimerKey]clock.Instant
 	log     []group.Record
-	at      []int64 // when each record was appended, wall clock
+	at      []int64 // at[i] is the wall-clock time at which log[i] was appended
 	next    group.Ticket
 	open    map[group.Ticket]string
 	refuse  int16 // the code that the next append fails with
@@ -51,8 +51,8 @@ func (h *host) boot() {
 	h.finish(h.shard.Loaded(h.now))
 }
 
-// loseAfterCompaction calls the given function, and then simulates losing the records that it appended, after
-// compaction has already removed the older records with the same keys. It then reloads the shard.
+// loseAfterCompaction simulates a log that loses its tail after compaction. It calls write(), removes the
+// records appended during that call and all older records with the same keys, and reloads the shard.
 func (h *host) loseAfterCompaction(write func()) {
 	cut := len(h.log)
 	write()
@@ -223,7 +223,7 @@ func (h *host) ask(c group.Command) (reply any) {
 	return reply
 }
 
-// refused is the error code of an append that the log rejects.
+// refused is MESSAGE_TOO_LARGE, the error code that a test puts in host.refuse to make the next append fail.
 const refused = 10
 
 // checkReplay compares the live shard with a replay of its log. At random, the log is replayed unchanged, half

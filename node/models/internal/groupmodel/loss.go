@@ -8,7 +8,8 @@ import (
 	"seedlog/sim/model"
 )
 
-// Loss is the model of groups whose log has lost records.
+// Loss is a randomized test of consumer, streams and share groups. It checks that a group reaches a complete
+// assignment again after its coordinator's compacted log has lost records.
 var Loss = model.Model{
 	Name: "group-loss", Doc: "groups converge after their compacted log is truncated", Run: runLoss, Cases: 10,
 }
@@ -69,7 +70,8 @@ func sendShareHeartbeat(h *shareHost, m *heartbeater) {
 	}
 }
 
-// lossyGroup is a group that reads four partitions.
+// lossyGroup is the group that [Loss] tests, together with its coordinator and its simulated members. The
+// group reads four partitions.
 type lossyGroup struct {
 	*shareHost
 	send    sendHeartbeat
@@ -97,7 +99,8 @@ func (g *lossyGroup) remove(i int, epoch int32) {
 	g.members = slices.Delete(g.members, i, i+1)
 }
 
-// replace restarts a static member.
+// replace restarts the static member at index i: that member leaves with epoch -2, and a new one joins with
+// the same instance ID.
 func (g *lossyGroup) replace(i int) {
 	instance := g.members[i].instance
 	g.remove(i, -2)

@@ -20,7 +20,7 @@ var Offsets = model.Model{
 type offsets struct {
 	t     *model.T
 	shard *group.Shard
-	log   []func() // each replays one record or marker
+	log   []func() // the simulated log; each function replays one record or transaction marker into m.shard
 	last  int64
 	// committed holds the expected offset of each partition. pending holds the offsets of open transactions,
 	// indexed by producer and partition. Zero means no offset.
@@ -47,7 +47,8 @@ func (m *offsets) failOver() {
 	m.shard.Loaded(group.Now{})
 }
 
-// write handles a commit, and reports whether the log accepted it.
+// write passes the commit c to the shard and appends the resulting records to m.log. One time in eight it
+// fails the append instead, and returns false.
 func (m *offsets) write(c group.Command) bool {
 	fx, base, id := m.shard.Handle(c, group.Now{}), int64(len(m.log)), int64(-1)
 	if len(fx.Records) == 0 || len(fx.Replies) > 0 {

@@ -62,7 +62,8 @@ func runShare(t *model.T) {
 	h.expect("stored partitions", len(h.states), fmt.Sprint(len(initialized)))
 }
 
-// shareHost is a consumerHost with a share coordinator, whose jobs a test completes one by one.
+// shareHost runs a group coordinator against a fake share coordinator. The group coordinator's requests to
+// initialize or delete share state queue up in jobs, and the model completes them one by one.
 type shareHost struct {
 	*host
 	jobs    []group.ShareJob

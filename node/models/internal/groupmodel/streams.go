@@ -10,7 +10,7 @@ import (
 	"seedlog/sim/model"
 )
 
-// Streams is the model of streams groups (KIP-1071).
+// Streams is the random model test of streams groups (KIP-1071).
 var Streams = model.Model{
 	Name: "streams-group", Doc: "no two threads hold a task, and no process holds one twice (I25, I27)", Run: runStreams, Cases: 3,
 }

@@ -62,7 +62,8 @@ func (l *leader) update(reg partition.Registration) {
 	}
 }
 
-// accepts checks the leader epoch of a fetch (KIP-320).
+// accepts reports whether the partition.Leader accepts a fetch with the given leader epoch. It checks that an
+// older or newer epoch gets the error that KIP-320 prescribes.
 func (l *leader) accepts(leaderEpoch int32) bool {
 	err := l.core.CheckEpoch(leaderEpoch)
 	l.m.expect("FENCED_LEADER_EPOCH", errors.Is(err, partition.ErrFencedLeaderEpoch), leaderEpoch < l.reg.LeaderEpoch)
@@ -107,7 +108,8 @@ func (l *leader) keepsUp(id int32) bool {
 	return l.followers[id].offset == l.n.end() || l.m.now.Sub(l.followers[id].caughtUpAt) <= lagMax
 }
 
-// eligible reports whether a follower may join the ISR under KIP-841 and KIP-903.
+// eligible reports whether a follower may join the ISR. Its broker must be neither fenced nor shutting down
+// (KIP-841), and its fetches must carry the broker's current epoch (KIP-903).
 func (l *leader) eligible(id int32) bool {
 	return l.m.brokers[id] == partition.Standing{Known: true, Epoch: l.followers[id].brokerEpoch}
 }
@@ -170,7 +172,8 @@ func (l *leader) alterPartition() {
 	}
 }
 
-// propose reports whether the leader proposes an ISR change.
+// propose lets the partition.Leader propose an ISR change, and compares its decision with the reference
+// model's. It reports whether a change was proposed.
 func (l *leader) propose() bool {
 	m := l.m
 	want := slices.DeleteFunc(slices.Clone(l.reg.Replicas), func(id int32) bool {

@@ -153,7 +153,8 @@ func (m *cluster) applyMetadata(n *replica) {
 	m.advance(n)
 }
 
-// produce appends on a node that considers itself the leader.
+// produce appends one to three records to the log of n. The node believes that it is the leader, but may
+// already have been replaced.
 func (m *cluster) produce(n *replica) {
 	for range model.Range(m.t, "records", 1, 3) {
 		m.next++

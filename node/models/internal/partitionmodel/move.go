@@ -7,7 +7,8 @@ import (
 	"seedlog/sim/model"
 )
 
-// Move is the model of a move between log directories.
+// Move is the randomized test of [partition.Move], which decides the steps of a replica's move between log
+// directories.
 var Move = model.Model{
 	Name: "dir-move", Doc: "a future replica replaces its log only with the same records", Run: runMove, Cases: 100,
 }

@@ -44,8 +44,8 @@ type cluster struct {
 	level   int16
 	net     []envelope
 	cut     map[[2]int32]bool
-	calm    bool // no faults are injected
-	busy    bool // the voters change more often, and no snapshots are taken
+	calm    bool // if set, no faults are injected
+	busy    bool // if set, the voters change more often and no snapshots are taken
 	nextRec int
 	oracle  oracle
 	t       *model.T
@@ -206,7 +206,7 @@ func (n *node) step(e raft.Event, records *envelope) {
 
 // apply performs the effects that the raft.Core has returned. The node may crash between any two of them.
 func (n *node) apply(out raft.Effects, records *envelope) {
-	voters := n.storedVoters() // the voters that decided this step's commit; the same step may append new ones
+	voters := n.storedVoters() // read now: the high watermark was computed with these voters, and the stages below may append new ones
 	stages := []func(){
 		func() { n.persist(out.Persist) },
 		func() { n.resigned(out) },
@@ -347,7 +347,8 @@ func (n *node) sync() {
 	n.queue = append(n.queue, raft.Synced{End: n.disk.end()})
 }
 
-// checkGranting checks that a majority voted for the leader, and for no other candidate.
+// checkGranting checks that the votes that the new leader n counted form a majority, and that each of those
+// voters really voted for n in this epoch.
 func (m *cluster) checkGranting(n *node, b *raft.Begin) {
 	voters := n.storedVoters()
 	if len(b.Granting) <= len(voters)/2 {
@@ -479,7 +480,8 @@ func isIn(voters []raft.Voter, k raft.ReplicaKey) bool {
 	return slices.ContainsFunc(voters, func(v raft.Voter) bool { return v.Key.ID == k.ID })
 }
 
-// checkJoiners requires that a leader adds only voters that replicate from it (KIP-853).
+// checkJoiners checks that a leader adds a node to the voters only if that node has fetched from the leader
+// (KIP-853).
 func (n *node) checkJoiners(e raft.Event, before []raft.Voter) {
 	if n.core == nil || n.core.Role() != raft.Leader {
 		return

@@ -15,7 +15,7 @@ import (
 	"seedlog/sim/model"
 )
 
-// Model is the model of package raft.
+// Model is the randomized model test of package raft.
 var Model = model.Model{
 	Name: "raft", Doc: "a quorum keeps one committed log through crashes, losses and voter changes (I9, I10, I35)", Run: run, Cases: 8,
 	Probes: []string{
@@ -56,7 +56,8 @@ func (m *cluster) isolateLeader() {
 	}
 }
 
-// deliver hands over the i-th message on the network.
+// deliver removes the i-th message from the network and passes it to its recipient. The message is lost if the
+// recipient is down or the link is cut.
 func (m *cluster) deliver(i int) {
 	e := m.net[i]
 	m.net = slices.Delete(m.net, i, i+1)
@@ -187,7 +188,7 @@ func (m *cluster) work(n *node) {
 	}
 }
 
-// snapshot takes a snapshot at the node's high watermark, and removes some or all of the log below it.
+// snapshot takes a snapshot at the node's high watermark, and removes the log below it.
 func (m *cluster) snapshot(n *node) {
 	d := &n.disk
 	if n.core == nil || n.core.HighWatermark() <= d.start {
@@ -199,7 +200,7 @@ func (m *cluster) snapshot(n *node) {
 		s.voters = &raft.VoterSet{Offset: end - 1, Voters: n.core.VotersAt(end)}
 	}
 	if d.synced < int(end-d.start) {
-		return // a leader's own sync may lag behind the majority
+		return // the log is not synced up to the high watermark, as happens if a majority syncs before the leader
 	}
 	d.snap = s
 	gone := end - d.start
@@ -237,7 +238,7 @@ func (m *cluster) heal() {
 	m.calm = true
 	clear(m.cut)
 	for _, n := range m.nodes {
-		n.crash() // also restarts the nodes that were asked to shut down
+		n.crash() // crash every node, so that those that were asked to shut down start afresh too
 		n.start()
 	}
 	until := m.now.Add(120 * time.Second)
@@ -286,7 +287,8 @@ func (m *cluster) settled() bool {
 			return false
 		}
 	}
-	// The leader can raise kraft.version only once it has heard of all static voters.
+	// The cluster counts as recovered only if a dry run of raising kraft.version succeeds. In a static quorum,
+	// that requires the leader to have heard from every voter.
 	raise := raft.RaiseVersion{Epoch: leader.disk.state.Epoch, Version: 1, ValidateOnly: true}
 	out := leader.core.Step(raft.Request{Body: raise}, m.now, m.rnd)
 	leader.pending[0] = envelope{body: raise}

@@ -19,7 +19,7 @@ type snapshot struct {
 type store struct {
 	start   int64
 	entries []entry
-	synced  int // entries that survive a crash
+	synced  int // the number of leading entries that survive a crash
 	snap    *snapshot
 	state   raft.ElectionState
 }

@@ -15,7 +15,7 @@ import (
 	"seedlog/sim/model"
 )
 
-// Model is the model of package sharestate.
+// Model is the randomized test that compares a sharestate.Shard with the reference implementation.
 var Model = model.Model{
 	Name: "share-state", Doc: "the share coordinator fences, merges and prunes without losing state (I43)", Run: run, Cases: 8,
 }
@@ -47,7 +47,8 @@ func (w *world) operate() {
 	}
 }
 
-// upkeep fires some of the timers.
+// upkeep fires the shard's pending timers. Each has a 1 in 3 chance of staying pending, which simulates a late
+// timer.
 func (w *world) upkeep() {
 	for _, job := range slices.Sorted(maps.Keys(w.due)) {
 		if w.due[job] && !w.t.OneIn(3, "late") {
@@ -57,8 +58,9 @@ func (w *world) upkeep() {
 	}
 }
 
-// check reads every share-partition from a new shard that has replayed the pruned log. It avoids the live
-// shard because a Read operation appends a record.
+// check replays the pruned log into a new shard, and compares each of its share-partitions with the reference
+// state. It does not read from the live shard, because a Read operation can append a record and so change the
+// state under test.
 func (w *world) check() {
 	memory := new(task.Int64)
 	other := &world{t: w.t, shard: w.replayed(memory), log: slices.Clip(w.log), due: map[sharestate.Job]bool{}}

@@ -12,7 +12,7 @@ import (
 	"seedlog/storage/epoch"
 )
 
-// Model is the model of package plan.
+// Model checks package plan's retention, eviction and upload decisions on random partitions.
 var Model = model.Model{
 	Name: "tiering", Doc: "tiered storage uploads only stable records, and removes only what it may (I36)", Run: run, Cases: 300,
 }

@@ -11,7 +11,7 @@ import (
 	"seedlog/sim/model"
 )
 
-// Model is the model of package txn.
+// Model is the randomized test that compares package txn with the reference model.
 var Model = model.Model{
 	Name: "txn", Doc: "the transaction coordinator answers, writes and times out as Kafka's does", Run: run, Cases: 8,
 	Probes: []string{
@@ -59,7 +59,8 @@ func run(t *model.T) {
 	}, h.checkDescriptions)
 }
 
-// age gives the ID a record whose producer epoch is nearly exhausted.
+// age starts the transactional ID's log with a record whose producer epoch is a few steps below the maximum,
+// so that the run soon exhausts the epochs.
 func (x *transactionalID) age() {
 	p := &x.granted[0]
 	p.Epoch = fencingEpoch - model.Range[int16](x.t, "epochs left", 1, 4)

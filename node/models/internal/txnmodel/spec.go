@@ -31,7 +31,8 @@ const (
 
 var nobody = txn.Producer{ID: txn.NoProducerID, Epoch: -1}
 
-// stored is what survives a failover.
+// stored is the part of a transactional id's state that is written to the log, and so survives a coordinator
+// failover.
 type stored struct {
 	exists            bool
 	state             kmsg.TransactionState
@@ -58,7 +59,7 @@ type request struct {
 	untilMs int64
 }
 
-// environment is what all transactional ids share.
+// environment holds the settings and clocks that the models of all transactional ids share.
 type environment struct {
 	t              *model.T
 	cfg            txn.Config
@@ -71,18 +72,19 @@ type spec struct {
 	*environment
 	stored
 	id      string
-	history []stored // one for each record
+	history []stored // the state that each record in the log should hold, oldest first
 	// retrier is the producer that has bumped its epoch with InitProducerId, and may have missed the response.
 	retrier    txn.Producer
 	deadlineMs int64
 	waiting    []request
 
-	// accepts is the number of records that the log still accepts in this step.
+	// accepts is the number of writes that will still succeed in this step of the model. Later writes get an
+	// injected failure.
 	accepts int
 	want    output
 }
 
-// output is what a step sends.
+// output holds the replies and transaction markers that the coordinator sends in one step of the model.
 type output struct {
 	replies []txn.Reply
 	markers []txn.Markers
@@ -247,8 +249,8 @@ func (s *spec) initProducer(r request, c txn.Init) {
 	}
 }
 
-// fenced returns the state in which the coordinator aborts an open transaction. It bumps the epoch in both
-// protocol versions.
+// fenced returns the PrepareAbort state that the coordinator writes when it aborts an open transaction itself.
+// The producer epoch is bumped in both versions of the transaction protocol.
 func (s *spec) fenced() stored {
 	next := s.stored
 	next.state, next.producer, next.next = prepareAbort, bumped(s.producer), bumped(s.producer)
@@ -348,7 +350,8 @@ func (s *spec) complete() {
 	}
 }
 
-// dueMs is when tick has something to do.
+// dueMs returns the next time at which s.tick has work: the state's timer fires, or a waiting request times
+// out.
 func (s *spec) dueMs() int64 {
 	if len(s.waiting) > 0 {
 		return min(s.deadlineMs, s.waiting[0].untilMs)

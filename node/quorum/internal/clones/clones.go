@@ -24,7 +24,7 @@ const (
 // Process describes the sender of a request, as reported by that sender.
 type Process struct {
 	ID      uint64
-	Started clock.Instant // by the receiver's clock
+	Started clock.Instant // when the process started, on the receiver's clock
 	Address string        // the address of its controller listener, if it has one
 	// Ticket is the last ticket that the process received from this Registry, or 0.
 	Ticket uint64
@@ -84,7 +84,7 @@ func (r *Registry) note(replica raft.ReplicaKey, p Process, now clock.Instant) s
 		list = append(list[:i], sighting{Process: p, first: r.tickets})
 	}
 	s := &list[i]
-	s.Started, s.Ticket, s.last = min(s.Started, p.Started), max(s.Ticket, p.Ticket), now // a delayed request overestimates Started
+	s.Started, s.Ticket, s.last = min(s.Started, p.Started), max(s.Ticket, p.Ticket), now // keep the earliest Started, because a delayed request makes the start seem later
 	r.seen[replica] = list
 	return *s
 }

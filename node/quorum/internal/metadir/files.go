@@ -32,8 +32,9 @@ const (
 	// CatchingUpFile is an empty file that exists while the node may lack records or votes that it once had. It
 	// preserves raft.Config.CatchingUp across restarts.
 	CatchingUpFile = "catching-up"
-	// SupersededFile exists if the quorum was recovered without this node and has rejected the node's requests.
-	// The file holds the quorum's generation, which is the number of its recoveries.
+	// SupersededFile exists if `seedlog quorum recover` has rebuilt the quorum without this node, and that quorum
+	// has rejected the node's requests. The file holds the quorum's generation, which is the number of its
+	// recoveries.
 	SupersededFile = "superseded"
 	// DeletedFile lists deleted topics, one base64 ID per line. It is written when a leader's snapshot replaces
 	// the log, because a snapshot does not record deletions.

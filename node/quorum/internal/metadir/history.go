@@ -10,15 +10,16 @@ import (
 	"seedlog/storage"
 )
 
-// HistoryDir is a log directory. It holds one copy of HistoryFile, which records the metadata that the node
-// knows to be committed.
+// HistoryDir is a log directory. It holds one copy of HistoryFile, which records the epochs and offsets of the
+// metadata log that the node knows to be committed.
 type HistoryDir struct {
 	Disk disk.Disk
 	Path string
-	Data *storage.Dir // nil for the metadata log's directory, and on a stopped node
+	Data *storage.Dir // the open directory; nil if it holds the metadata log, or if the node is stopped
 }
 
-// HistoryDirs returns the log directories of a stopped node, starting with metadataLogDir.
+// HistoryDirs returns a HistoryDir for each log directory of a stopped node. The one for metadataLogDir comes
+// first.
 func HistoryDirs(d disk.Disk, metadataLogDir string, logDirs []string) []HistoryDir {
 	dirs := []HistoryDir{{Disk: d, Path: metadataLogDir}}
 	for _, dir := range logDirs {

@@ -8,8 +8,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// EachControl calls visit with each control record in batch and its offset. It skips record types that this
-// build does not know.
+// EachControl calls visit for each control record in the batch, passing the record's offset and decoded value.
+// It skips record types that this build does not know.
 func EachControl(batch []byte, visit func(offset int64, v record.ControlValue) error) error {
 	it := record.NewRecords(batch, nil, InflatedMaxBytes)
 	defer it.Close()

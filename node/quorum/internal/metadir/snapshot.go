@@ -167,8 +167,9 @@ func SnapshotImage(s *Snapshot, id raft.SnapshotID) (*meta.Image, error) {
 	return image, nil
 }
 
-// BootstrapRecords returns a snapshot's records without kraft.version, which belongs to the quorum and is not
-// in the image. It modifies s.Records.
+// BootstrapRecords returns a snapshot's records, except for the FeatureLevelRecord of kraft.version. That
+// feature is tracked by the Raft quorum and is not part of the metadata image. BootstrapRecords modifies
+// s.Records.
 func BootstrapRecords(s *Snapshot) []meta.Record {
 	return slices.DeleteFunc(s.Records, func(r meta.Record) bool {
 		f, ok := r.Body.(*meta.FeatureLevelRecord)

@@ -72,7 +72,7 @@ func ListSnapshots(t *task.T, d disk.Disk, path string) ([]raft.SnapshotID, erro
 // of a snapshot plus ".tmp" or ".part". It may also contain a number that makes it unique, which Kafka puts
 // before ".checkpoint" and Seedlog after.
 func isPartialSnapshot(in disk.Info) bool {
-	const stem = 31 // offset, hyphen, epoch
+	const stem = 31 // the length of a snapshot name without its suffix: 20 digits of offset, a hyphen, 10 digits of epoch
 	if in.Dir || len(in.Name) < stem {
 		return false
 	}

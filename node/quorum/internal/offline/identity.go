@@ -11,14 +11,14 @@ import (
 	"seedlog/storage/checkpoint"
 )
 
-// Identity mirrors quorum.Identity, which documents the fields.
+// Identity holds the IDs in a directory's meta.properties. It has the same fields as quorum.Identity.
 type Identity struct {
 	ClusterID   string
 	NodeID      int32
 	DirectoryID meta.UUID
 }
 
-// Found mirrors quorum.Found, which documents the fields.
+// Found is the result of Load. It has the same fields as quorum.Found, which documents them.
 type Found struct {
 	IDs        map[string]Identity
 	Missing    []string

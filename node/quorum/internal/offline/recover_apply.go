@@ -25,7 +25,8 @@ var (
 	ErrUnplanned = errors.New("the plan does not cover this node")
 )
 
-// backupPrefix, with a number, names a copy of the metadata log's folder in the metadata log directory.
+// backupPrefix starts the name of each backup of the metadata log's folder, and is followed by a number. The
+// backups are stored in the metadata log directory.
 const backupPrefix = "quorum-backup."
 
 // ApplyOptions mirrors quorum.ApplyOptions, which documents the fields.
@@ -62,7 +63,9 @@ func ApplyRecovery(t *task.T, d disk.Disk, n StoppedNode, p *RecoveryPlan, o App
 	if err != nil {
 		return nil, err
 	}
-	if in.Image.Recovery().ID == image.Recovery().ID { // already applied, but that attempt may have been killed before its last sync
+	// If the recovery IDs match, an earlier attempt has applied the plan. That attempt may have been killed before
+	// its last sync, so sync the directory again.
+	if in.Image.Recovery().ID == image.Recovery().ID {
 		return nil, cmp.Or(d.SyncDir(t, n.logPath()), fmt.Errorf("%w to node %d: start it", ErrRecovered, n.NodeID))
 	}
 	if err := cmp.Or(p.checkReplaces(in, image), p.checkKeptLog(id, in.position())); err != nil {
@@ -108,7 +111,8 @@ func (p *RecoveryPlan) image() (*meta.Image, error) {
 	return image, err
 }
 
-// checkReplaces returns an error unless the plan's snapshot is a successor of the node's log.
+// checkReplaces returns an error unless the plan's snapshot can replace the node's metadata log. The node must
+// not have applied a later or a conflicting plan, and its log must end below the snapshot's offset and epoch.
 func (p *RecoveryPlan) checkReplaces(in *Scan, image *meta.Image) error {
 	has, r := in.Image.Recovery(), image.Recovery()
 	if has.Generation > r.Generation {
@@ -144,7 +148,8 @@ func checkStillLost(listening []string) error {
 		ErrUnplanned, strings.Join(listening, ", "))
 }
 
-// checkCovers returns ErrUnplanned unless the node is a survivor whose log is no newer than the recovered one.
+// checkCovers returns ErrUnplanned unless the plan has an export of this node (see RecoveryPlan.Survivors),
+// and the node's log, which ends at the given position, is no newer than the log that the plan recovers.
 func (p *RecoveryPlan) checkCovers(id Identity, at LogPosition) error {
 	const remedy = "export it and plan again, or pass --force to give up what only this node has"
 	switch s := p.survivor(id.NodeID); {

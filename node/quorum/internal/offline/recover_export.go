@@ -37,7 +37,8 @@ type LogPosition struct {
 	LastRecordMs int64
 }
 
-// compare orders logs as a Raft election does.
+// compare orders logs by how up to date they are: first by recovery generation, and then, as a Raft election
+// does, by last epoch and end offset.
 func (p LogPosition) compare(o LogPosition) int {
 	return cmp.Or(cmp.Compare(p.Generation, o.Generation), cmp.Compare(p.Epoch, o.Epoch), cmp.Compare(p.EndOffset, o.EndOffset))
 }

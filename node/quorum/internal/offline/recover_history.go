@@ -10,7 +10,8 @@ import (
 	"seedlog/storage/checkpoint"
 )
 
-// exportHistory sets the export's History and Incomplete fields.
+// exportHistory sets e.History to the node's record of which metadata it has seen committed. It sets
+// e.Incomplete if the node is still catching up, or if its metadata log ends before that history does.
 func (n *StoppedNode) exportHistory(t *task.T, d disk.Disk, e *NodeExport) error {
 	known, err := metadir.ReadHistory(t, metadir.HistoryDirs(d, n.MetadataLogDir, n.LogDirs), nil)
 	if err != nil {
@@ -41,10 +42,10 @@ func checkOneHistory(exports []*NodeExport) error {
 	return nil
 }
 
-// giveUpHistory removes the files that would keep the node from voting in the recovered quorum, whose
-// generation is given. These are metadir.CatchingUpFile, and any metadir.HistoryFile of that or a later
-// generation, which can only describe a lost log. A history file of an earlier generation stays, in case the
-// operator undoes the recovery.
+// giveUpHistory removes the files that would keep the node from voting in the recovered quorum. generation is
+// this recovery's number, which rises with each recovery. The files are metadir.CatchingUpFile, and any
+// metadir.HistoryFile of this or a later generation, which can only describe a lost log. A history file of an
+// earlier generation stays, in case the operator undoes the recovery.
 func (n *StoppedNode) giveUpHistory(t *task.T, d disk.Disk, generation int32) error {
 	for _, dir := range metadir.HistoryDirs(d, n.MetadataLogDir, n.LogDirs) {
 		if known, err := dir.Read(t); err == nil && known.Generation >= generation {

@@ -21,7 +21,8 @@ func skipEpochs(epoch int32) int32 {
 	return epoch + meta.RecoveryEpochGap(epoch)
 }
 
-// writeSnapshot sets the plan's snapshot: the old image without anything that the lost records may contradict.
+// writeSnapshot sets p.Snapshot, the metadata with which the recovered quorum starts. The snapshot is the old
+// image, minus the state that records in the lost tail of the log may have changed, such as leaders and ISRs.
 func (p *RecoveryPlan) writeSnapshot(old *meta.Image, voters []record.Voter, id string) error {
 	source := p.Survivors[0].Position
 	var end int64
@@ -64,7 +65,7 @@ func (p *RecoveryPlan) resetRecords(old *meta.Image) (records []meta.Record, los
 				}
 			}
 		case *meta.RegisterControllerRecord, *meta.ProducerIdsRecord:
-			continue // controllers register again
+			continue // drop these: controllers register again, and writeSnapshot adds a new ProducerIdsRecord
 		}
 		records = append(records, r)
 	}

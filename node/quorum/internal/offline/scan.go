@@ -52,7 +52,7 @@ func (in *Scan) read(t *task.T, d disk.Disk, path string) error {
 		return err
 	}
 	var newest raft.SnapshotID
-	for _, f := range slices.Backward(list) { // names sort by offset
+	for _, f := range slices.Backward(list) { // names sort by offset, so the first snapshot found is the newest
 		if end, epoch, ok := metadir.ParseSnapshotName(f.Name); ok && !f.Dir {
 			newest = raft.SnapshotID{EndOffset: end, Epoch: epoch}
 			if err := in.readSnapshot(t, d, path+"/"+f.Name, newest); err != nil {
@@ -63,7 +63,9 @@ func (in *Scan) read(t *task.T, d disk.Disk, path string) error {
 	}
 	in.End = newest
 	snapshot, next := in.Image, newest.EndOffset
-	if next == 0 { // a snapshot at offset 0 has at most bootstrap records, which matter only while the log is new
+	// A snapshot at offset 0 contains at most the bootstrap records, which only serve to initialize an empty log.
+	// So ignore that snapshot, and replay the log onto an empty image.
+	if next == 0 {
 		in.Image = meta.Empty()
 	}
 	err = storage.ScanIntactLog(t, d, path, next-1, func(h *record.Header, batch []byte) bool {
@@ -145,9 +147,9 @@ func (in *Scan) apply(h *record.Header, batch []byte, at raft.SnapshotID) error 
 	return it.Err()
 }
 
-// selfContained reports whether b is still replayed after an undecodable record was skipped. These record
-// types do not depend on skipped ones, and quorum.Inspect needs them to explain why the node cannot serve the
-// metadata.
+// selfContained reports whether b is of a record type that Scan keeps applying after it has skipped an
+// undecodable record. These types do not depend on the skipped records, and quorum.Inspect needs them to
+// explain why the node cannot serve the metadata.
 func selfContained(b meta.Body) bool {
 	switch b.(type) {
 	case *meta.FeatureLevelRecord, *meta.AccessControlEntryRecord, *meta.RemoveAccessControlEntryRecord,

@@ -3,7 +3,7 @@ package groups
 
 import "seedlog/scenarios/internal/harness"
 
-// Scenarios lists the suite.
+// Scenarios lists this package's scenarios.
 var Scenarios = []harness.Scenario{
 	{Name: "silent-member", Doc: "a member without heartbeats is removed after its session timeout", Run: silentMember},
 	{Name: "stale-member", Doc: "invariant I28: commits from stale generations and unknown members are refused", Run: staleMember},

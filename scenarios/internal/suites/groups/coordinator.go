@@ -150,7 +150,7 @@ func coordinatorsDisk(r *harness.Run) {
 	r.Set("offsets.topic.num.partitions", "1")
 	script.Single(r, func(s *script.Script) {
 		s.Topic("t", 1)
-		s.Topic("u", 2) // makes the broker place __consumer_offsets in the log directory without the metadata log
+		s.Topic("u", 2) // a new log goes to the directory with the fewest partitions; "u" steers __consumer_offsets to the second
 		s.Client("find", func(t *task.T, p *client.Plain) {
 			if s.FindCoordinator(t, p) {
 				readOffset(s, t, p)
@@ -179,7 +179,7 @@ func coordinatorsDisk(r *harness.Run) {
 		})
 		commit("t", 0)
 		commit("t", 0)
-		before := 1 // skip the first commit's write, unless it has already taken effect
+		before := 1 // the number of writes to let pass before the fault: the first commit's, unless it is on disk already
 		s.Broker.Disk.Walk(func(path string, size int64) {
 			if isOffsetsSegment(path) && size > 0 {
 				before = 0
@@ -266,7 +266,7 @@ func longTexts(r *harness.Run) {
 	})
 }
 
-// commitOf commits an offset of each of the partitions.
+// commitOf commits the same offset for each of the given partitions in group "g", and returns the error code.
 func commitOf(s *script.Script, t *task.T, p *client.Plain, offset int64, topic string, partitions ...int32) int16 {
 	return commitIn(s, t, p, "g", offset, topic, partitions...)
 }

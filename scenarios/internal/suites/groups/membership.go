@@ -88,7 +88,7 @@ func groupState(s *script.Script, t *task.T, p *client.Plain, want, when string)
 	}
 }
 
-// staleMember checks that commits are fenced by generation and member.
+// staleMember checks that the coordinator rejects an offset commit with the wrong generation or member ID.
 func staleMember(r *harness.Run) {
 	r.Set("group.min.session.timeout.ms", "100")
 	script.Single(r, func(s *script.Script) {

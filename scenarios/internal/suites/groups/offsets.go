@@ -225,7 +225,7 @@ func recreatedOffsets(r *harness.Run) {
 					code := int16(0)
 					for range 100 {
 						code = s.CommitOffset(t, p, "", -1, offset)
-						if code != kerr.NotCoordinator.Code && code != kerr.UnknownTopicOrPartition.Code { // these errors mean that the broker's metadata still lags
+						if code != kerr.NotCoordinator.Code && code != kerr.UnknownTopicOrPartition.Code { // retry after these two errors, which mean that the broker's metadata still lags
 							break
 						}
 						t.Sleep(t.Now().Add(100 * time.Millisecond))
@@ -248,7 +248,7 @@ func recreatedOffsets(r *harness.Run) {
 		s.AwaitISR(again, 2)
 		s.ClientAt(4, "read", func(t *task.T, p *client.Plain) {
 			got, code := readOffset(s, t, p)
-			for i := 0; i < 100 && got != -1 && !s.Failed; i++ { // the broker's metadata may still lag
+			for i := 0; i < 100 && got != -1 && !s.Failed; i++ { // retry, because the broker serves the old offset until its metadata has caught up
 				t.Sleep(t.Now().Add(100 * time.Millisecond))
 				got, code = readOffset(s, t, p)
 			}

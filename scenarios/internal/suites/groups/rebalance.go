@@ -268,7 +268,8 @@ func abandonedSync(r *harness.Run) {
 	})
 }
 
-// subscriber is a group member that offers protocols in order of preference, each with its subscription.
+// subscriber is a member of a classic group. `offers` lists the protocols that it supports, in order of
+// preference. `reads` stands for its subscription, and goes into the metadata of each protocol.
 type subscriber struct {
 	id       string
 	offers   []string
@@ -278,13 +279,14 @@ type subscriber struct {
 
 func (m *subscriber) metadata(protocol string) string { return protocol + ": " + m.reads }
 
-// subscribe sends JoinGroup without waiting for the response.
+// subscribe sends m's JoinGroup request from a new task, and returns at once. The response appears in
+// m.response.
 func subscribe(s *script.Script, t *task.T, p *client.Plain, m *subscriber) {
 	m.response = nil
 	req := joinRequest(time.Second, 5*time.Second)
 	req.MemberID, req.Protocols = m.id, nil
 	if m.reads == "c" {
-		req.RebalanceTimeoutMillis = 1000 // must have no effect, since a group uses the longest timeout of its members
+		req.RebalanceTimeoutMillis = 1000 // this shorter timeout must have no effect, since a group uses the longest timeout of its members
 	}
 	for _, name := range m.offers {
 		proto := kmsg.NewJoinGroupRequestProtocol()
@@ -343,7 +345,7 @@ func changedSubscription(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		s.Client("subscribe, then change the subscription", func(t *task.T, p *client.Plain) {
 			p.RequestTimeout = 20 * time.Second
-			if !s.FindCoordinator(t, p) || committedOffset(s, t, p) != -1 { // waits until the coordinator has loaded
+			if !s.FindCoordinator(t, p) || committedOffset(s, t, p) != -1 { // committedOffset is called to wait until the coordinator has loaded its state
 				return
 			}
 			first := &subscriber{reads: "a", offers: []string{"range", "sticky"}}

@@ -78,12 +78,14 @@ func sharedMemory(r *harness.Run) {
 		})
 		s.Client("produce during a delayed fetch", func(t *task.T, p *client.Plain) {
 			answered := false
-			for range 5 { // together, their frames exceed the request memory
+			for range 5 { // these five Fetch requests together exceed queued.max.request.bytes
 				t.Go("a consumer", func(t *task.T) {
 					q := client.Open(t, p.Env)
 					defer q.Close()
 					q.RequestTimeout = 20 * time.Second
-					_, err := q.Call(t, q.Wide(quiet, 450, 9*time.Second)) // the request is above 8 KiB, but small enough for the broker to let it long-poll
+					// Only requests above 8 KiB count against queued.max.request.bytes. This Fetch is above that size, but small
+					// enough for the broker to let it long-poll.
+					_, err := q.Call(t, q.Wide(quiet, 450, 9*time.Second))
 					s.NoError(err, "fetch")
 					answered = true
 				})
@@ -97,7 +99,7 @@ func sharedMemory(r *harness.Run) {
 		})
 		s.Client("produce while another client does not read its response", func(t *task.T, deaf *client.Plain) {
 			all := deaf.Wide(topic, 2500, 0)
-			all.MaxBytes = 4 << 20 // more than the connection can buffer
+			all.MaxBytes = 4 << 20 // the response exceeds the connection's buffers, so the broker's write blocks
 			if !s.NoError(deaf.Conn.Send(t, all, t.Now().Add(deaf.RequestTimeout)), "fetch") {
 				return
 			}
@@ -124,7 +126,7 @@ func brokenFrames(r *harness.Run) {
 		s.Client("abandon large requests, then send a complete one", func(t *task.T, p *client.Plain) {
 			for range 30 {
 				q := client.Open(t, p.Env)
-				_ = q.Conn.Raw(t, client.HalfFrame(rng, 200<<10), t.Now().Add(time.Second)) // the broker may close the connection first
+				_ = q.Conn.Raw(t, client.HalfFrame(rng, 200<<10), t.Now().Add(time.Second)) // ignore the error: the broker may close the connection during this write
 				t.Sleep(t.Now().Add(time.Duration(rng.IntN(20)) * time.Millisecond))
 				q.Close()
 			}

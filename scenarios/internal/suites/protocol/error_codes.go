@@ -75,7 +75,7 @@ func produceCodes(s *script.Script, t *task.T, p *client.Plain, topic, compacted
 	spec := script.NoProducer
 	spec.Codec = client.Zstd
 	send(topic, 6, -1, script.Batch(now, spec, 2, 50, 0), kerr.UnsupportedCompressionType, "zstd below version 7")
-	for range 30 { // each batch reserves 10 MiB of the 256 MiB for decompression, so 30 would exhaust that if the memory leaked
+	for range 30 { // each batch reserves 10 MiB of the broker's 256 MiB of decompression memory, so 30 batches reveal a leak
 		b = script.Batch(now, spec, 2, 50, 0)
 		b[60]++
 		client.Seal(b)

@@ -80,7 +80,7 @@ func idleProducers(r *harness.Run) {
 			}
 			send := func(id int64, seq int32, want *kerr.Error, what string) {
 				n++
-				shiftMs := map[int64]int64{idle: 600_000, busy: -600_000}[id] // record timestamps must not affect expiry
+				shiftMs := map[int64]int64{idle: 600_000, busy: -600_000}[id] // give the idle producer future timestamps and the busy one old ones, which must not affect expiry
 				a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli()+shiftMs, client.BatchSpec{ProducerID: id, BaseSequence: seq}, 1, 100, n))
 				_ = s.NoError(err, "produce") && s.ExpectCode(a.Code, want, what)
 			}
@@ -207,7 +207,7 @@ func idempotence(r *harness.Run) {
 		})
 		for _, power := range []bool{false, true} {
 			if power {
-				s.RestartBroker() // everything is synced by a clean stop
+				s.RestartBroker() // a clean shutdown syncs everything, so the power loss below loses no records
 			}
 			if !s.CrashAndRestart(power) {
 				return

@@ -24,7 +24,7 @@ func promptAnswers(r *harness.Run) {
 		}
 		const each = 80
 		c := s.Concurrently("jostle")
-		producers := 1 + rng.IntN(3) // with one producer, no other append can hide a missed wake-up
+		producers := 1 + rng.IntN(3) // sometimes use just one producer, so that no other producer's append can hide a missed wake-up
 		next := int64(0)
 		for range producers {
 			c.Spawn("produce", each, func(t *task.T, p *client.Plain, _ int) error {
@@ -33,7 +33,7 @@ func promptAnswers(r *harness.Run) {
 			})
 		}
 		c.Spawn("fetch", each, func(t *task.T, p *client.Plain, _ int) error {
-			if next >= int64(producers)*each { // the producers may be done
+			if next >= int64(producers)*each { // stop here, because the producers may be done and the fetch would then wait until its deadline
 				return nil
 			}
 			got, err := p.Await(t, topic, 0, next, script.ResponseDeadline)
@@ -51,8 +51,8 @@ func promptAnswers(r *harness.Run) {
 	})
 }
 
-// produceAndFetch pipelines a Fetch behind Produce requests. The Fetch is served after their delayed
-// responses, so it must see the acknowledged records.
+// produceAndFetch pipelines two Produce requests and a Fetch on one connection. The broker serves the Fetch
+// only after it has responded to the Produce requests, so the Fetch must see their records.
 func produceAndFetch(t *task.T, p *client.Plain, topic *client.Topic) error {
 	until := t.Now().Add(script.ResponseDeadline)
 	for range 2 {
@@ -96,7 +96,7 @@ func promptGroups(r *harness.Run) {
 			return
 		}
 		c := s.Concurrently("jostle")
-		for range 1 + rng.IntN(2) { // with one client, no other request can hide a missed wake-up
+		for range 1 + rng.IntN(2) { // sometimes use just one client, so that no other client's commit can hide a missed wake-up
 			c.Spawn("commit", 60, func(t *task.T, p *client.Plain, i int) error {
 				s.ExpectCode(s.CommitOffset(t, p, "", -1, int64(i)), nil, "commit without a member id")
 				return nil

@@ -205,8 +205,8 @@ func installingVoter(r *harness.Run) {
 	})
 }
 
-// awaitSnapshotInstall starts a client that impersonates the given voter, and repeatedly downloads the
-// leader's newest snapshot in small pieces.
+// awaitSnapshotInstall starts a client that impersonates the given voter, and returns without waiting for it.
+// The client repeatedly downloads the leader's newest snapshot in small pieces, until *done is set.
 func awaitSnapshotInstall(s *script.Script, leader *harness.Server, voter int32, done *bool) (left func() int) {
 	e, group := s.Env(time.Second)
 	group.Go("install", func(t *task.T) {
@@ -242,7 +242,7 @@ func awaitSnapshotInstall(s *script.Script, leader *harness.Server, voter int32,
 // newestSnapshot returns the path of a server's newest metadata snapshot, or "" if it has none.
 func newestSnapshot(n *harness.Server) (path string) {
 	dir := n.Recovery.LogDirs[0] + "/" + oracle.MetadataDir + "/"
-	for _, info := range n.Disk.List(dir[:len(dir)-1]) { // in the order of names
+	for _, info := range n.Disk.List(dir[:len(dir)-1]) { // List sorts by name, so the last match is the newest snapshot
 		if base, ok := strings.CutSuffix(info.Name, ".checkpoint"); ok && len(base) == 31 {
 			path = dir + info.Name
 		}

@@ -25,9 +25,10 @@ func withDefaultTimeouts(r *harness.Run, fn func(s *script.Script, active *harne
 	})
 }
 
-// fastFailover kills a partition's leader twice. Leadership must move within 1 s the first time, and within 2
-// s the second time, when the leader is also the active controller. A third leader loses power, which closes
-// no connection, so that failover must wait for the broker's session to time out.
+// fastFailover makes a partition's leader fail three times. The first leader is killed, and leadership must
+// move within 1 s. The second is killed while it is also the active controller, and leadership must move
+// within 2 s. The third loses power. That closes no connection, so failover must wait for the broker's session
+// to time out.
 func fastFailover(r *harness.Run) {
 	withDefaultTimeouts(r, func(s *script.Script, active *harness.Server) {
 		others := otherServers(s, active)
@@ -52,7 +53,8 @@ func fastFailover(r *harness.Run) {
 }
 
 // flakyLink breaks the link between the active controller and another node 60 times, by resetting and refusing
-// connections. The quorum must hold no election, and the other node's broker must be fenced only once.
+// connections. The quorum must hold no election. The other node's broker must be fenced only once: fast
+// failover mistakes the first break for its death, and then ignores further breaks for 5 minutes.
 func flakyLink(r *harness.Run) {
 	withDefaultTimeouts(r, func(s *script.Script, active *harness.Server) {
 		s.Wait(time.Second)

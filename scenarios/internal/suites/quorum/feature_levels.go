@@ -79,7 +79,7 @@ func mixedLevels(r *harness.Run) {
 	})
 }
 
-// expectRefused starts a node, which must exit with an error that contains line.
+// expectRefused starts a node, and checks that it exits with an error whose text contains the last argument.
 func expectRefused(s *script.Script, id int32, line string) bool {
 	n := s.Node(id)
 	if s.Failed || !n.Start() {
@@ -157,7 +157,8 @@ func traffic(s *script.Script, topic *client.Topic, ids ...int32) (end func() in
 	}
 }
 
-// raise requests kraft.version 1 through node 4, and checks the error code and message.
+// raise asks node 4 to raise kraft.version to 1, or only to validate that request if dry is true. The
+// response's error must equal `want`, and its message must contain `words`.
 func raise(s *script.Script, dry bool, want *kerr.Error, words string) bool {
 	return s.ClientAt(4, "raise", func(t *task.T, p *client.Plain) {
 		code, text, err := raiseOne(t, p, 1, 1, dry)
@@ -225,7 +226,8 @@ func awaitKRaftVersion(s *script.Script, want int16, ids ...int32) {
 	}
 }
 
-// unknownVoter checks that the upgrade is rejected while no running process knows a voter's directory id.
+// unknownVoter checks that raising kraft.version is rejected while no running process knows voter 3's
+// directory ID. To get there, it kills all voters and restarts only 1 and 2.
 func unknownVoter(s *script.Script) {
 	s.Kill(1, 2, 3)
 	s.Start(1, 2)
@@ -272,7 +274,8 @@ func refusedLevel(r *harness.Run) {
 	})
 }
 
-// raisedAlone has an isolated quorum leader append the kraft.version upgrade and then lose power.
+// raisedAlone makes an isolated quorum leader append the kraft.version upgrade and then lose power. The
+// upgrade must not be acknowledged or take effect.
 func raisedAlone(s *script.Script) {
 	c := s.AwaitController(func(c *harness.Server) bool { return true })
 	if s.Failed {
@@ -288,7 +291,7 @@ func raisedAlone(s *script.Script) {
 	}
 	a := startRaise(s, 4)
 	s.Until("the quorum leader appends the new kraft.version", 10*time.Second, func() bool { return raised == c })
-	awaitKRaftVersion(s, 0, c.ID) // the upgrade is not committed
+	awaitKRaftVersion(s, 0, c.ID) // the isolated leader must still report level 0, because it cannot commit the upgrade
 	s.AwaitController(func(now *harness.Server) bool { return now != c })
 	s.OnEvent = nil
 	s.PowerOff(c.ID)

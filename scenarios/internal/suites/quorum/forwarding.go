@@ -34,7 +34,7 @@ func forwardedOnce(r *harness.Run) {
 
 // lateCreation delivers a CreateTopics request long after the broker abandoned its connection.
 func lateCreation(s *script.Script, name string) {
-	s.TryCreateTopic(4, "warm", 20_000) // opens the forwarding connection
+	s.TryCreateTopic(4, "warm", 20_000) // makes node 4 open its forwarding connection to the controller, which is stalled below
 	first := s.Cluster.Controller()
 	if !s.Must(first != nil, checker.StepsSucceed, "there is no active controller") {
 		return
@@ -155,7 +155,7 @@ func startCreate(s *script.Script, id int32, name string) *script.PendingProduce
 	return a
 }
 
-// awaitDeleted expects that a node does not know the topic.
+// awaitDeleted checks, with a Metadata request, that node id does not know the named topic.
 func awaitDeleted(s *script.Script, id int32, name string) {
 	s.ClientAt(id, "metadata", func(t *task.T, p *client.Plain) {
 		req := kmsg.NewPtrMetadataRequest()

@@ -51,11 +51,12 @@ func voterChanges(r *harness.Run) {
 		removeVoter(s, leader, old.ID, 100*time.Millisecond)
 		s.Reconnect()
 		s.Until("the quorum has a running leader", 30*time.Second, func() bool { c := s.Cluster.Controller(); return c != nil && c.Up() })
-		s.Wait(time.Second) // if the leader accepted the removal, it appends the record once the other voter fetches
+		s.Wait(time.Second) // wait for the other voter to fetch; a leader that accepted the removal then appends its record
 		s.Start(old.ID)
 		s.CreateAnyTopic("one", "two", "three", "four", "five", "six", "seven", "eight")
 		s.Wait(2 * time.Second)
-		// Request two voter changes, of which the first cannot be committed.
+		// Request two voter removals. A network cut keeps the first from being committed, so the leader must not start
+		// the second.
 		if leader = s.Cluster.Controller(); s.Failed || !s.Must(leader != nil, checker.Liveness, "the quorum has no leader") {
 			return
 		}
@@ -174,8 +175,8 @@ func reelect(s *script.Script, old *harness.Server) {
 	}
 }
 
-// removesItself has the quorum's leader remove itself from the voters, and resign once the removal is
-// committed. The leader's own log does not count toward that commit, so both other voters need the record.
+// removesItself makes the quorum's leader remove itself from the voters. The leader resigns once the removal
+// is committed. Its own log does not count toward that commit, so both other voters need the record.
 func removesItself(s *script.Script) {
 	c := s.AwaitController(func(c *harness.Server) bool { return true })
 	if s.Failed {

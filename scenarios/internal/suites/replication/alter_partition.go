@@ -21,7 +21,7 @@ func fencedReplica(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("fenced", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "2"})
 		s.Produce(4, topic, -1, 10, nil)
-		s.Disconnect(6, 1, 2, 3) // node 6 keeps fetching, but its heartbeats are lost
+		s.Disconnect(6, 1, 2, 3) // node 6 keeps fetching from the leader, but its heartbeats no longer reach the controllers
 		s.AwaitISR(topic, 2)
 		s.Produce(4, topic, -1, 10, nil)
 		s.Until("the fenced broker catches up", 10*time.Second, func() bool { return s.LogEnds(topic)[6] == 20 })
@@ -169,13 +169,13 @@ func lateProposal(r *harness.Run) {
 		reconnect(s, 6, 4)
 		s.Until("node 6 replicates the record", 10*time.Second, func() bool { return s.LogEnds(topic)[6] == 11 })
 		s.Wait(500 * time.Millisecond)
-		s.Disconnect(6, 1, 2, 3, 4) // node 6 stays fenced
+		s.Disconnect(6, 1, 2, 3, 4) // without heartbeats, node 6 will stay fenced after the next line fences it
 		wantsFence(s, 6)
-		s.Wait(15 * time.Second) // the leader retries the proposal
+		s.Wait(15 * time.Second) // wait for the leader to retry the proposal
 		s.Produce(4, topic, -1, 5, nil)
 		reconnect(s, 6, 1, 2, 3)
-		s.Wait(10 * time.Second) // node 6 is unfenced
-		s.Reconnect()            // the original proposal arrives
+		s.Wait(10 * time.Second) // wait for node 6's heartbeats to unfence it
+		s.Reconnect()            // ends the stall, so the original proposal now reaches the controller
 		s.Disconnect(6, 4)
 		s.Wait(5 * time.Second)
 		p := s.Partition(topic)

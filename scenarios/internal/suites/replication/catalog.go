@@ -6,7 +6,7 @@ import (
 	"seedlog/scenarios/internal/partial"
 )
 
-// Scenarios lists the suite.
+// Scenarios lists the scripted scenarios of this package.
 var Scenarios = []harness.Scenario{
 	{Name: "high-watermark", Doc: "with the leader at offset 5 and followers at 5 and 4, the high watermark is 4", Run: highWatermarkExample},
 	{Name: "acks-table", Doc: "five combinations of acks and min.insync.replicas give the specified results", Run: acksTable},

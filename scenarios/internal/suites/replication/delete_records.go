@@ -50,7 +50,9 @@ func followedStart(r *harness.Run) {
 	})
 }
 
-// startDeleteRecords sends DeleteRecords to a node in the background.
+// startDeleteRecords asks the node with the given id to delete the records of partition 0 below an offset. The
+// last argument is the request's timeout. The request runs in the background, and its outcome appears in the
+// returned value.
 func startDeleteRecords(s *script.Script, id int32, topic *client.Topic, before int64, within time.Duration) *script.PendingProduce {
 	a := &script.PendingProduce{}
 	e, group := s.Env(2 * time.Minute)
@@ -96,7 +98,8 @@ func waitingDeletion(r *harness.Run) {
 		awaitProduce(s, a, nil, "the only replica that has the records was fenced")
 		s.Reconnect()
 		s.AwaitEqualLogs(topic, 11)
-		// The next leader has not heard from one of its followers.
+		// Make node 5 the leader while node 6 cannot reach it. DeleteRecords must wait for node 6, and thus time out,
+		// although node 6 has never fetched from node 5.
 		s.Wait(time.Second)
 		s.Disconnect(6, 5)
 		s.Kill(4)

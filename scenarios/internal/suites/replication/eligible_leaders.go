@@ -19,8 +19,8 @@ import (
 // have lost records (KIP-966).
 func uncleanlyStopped(r *harness.Run) { stoppedUncleanly(r, "false") }
 
-// uncleanlyLed is like uncleanlyStopped with unclean elections enabled. The returning broker is elected at
-// once, but uncleanly.
+// uncleanlyLed is like uncleanlyStopped, but with unclean leader election enabled. The broker that lost
+// records is then elected, in an unclean election, as soon as the leader stops.
 func uncleanlyLed(r *harness.Run) { stoppedUncleanly(r, "true") }
 
 func stoppedUncleanly(r *harness.Run, allowed string) {
@@ -31,7 +31,7 @@ func stoppedUncleanly(r *harness.Run, allowed string) {
 		s.Stop(6)
 		s.AwaitISR(topic, 2)
 		s.Produce(4, topic, -1, 10, nil)
-		s.PowerOff(5) // loses all 20 records, since none was synced
+		s.PowerOff(5) // node 5 may lose all 20 records, since none was synced
 		s.AwaitISR(topic, 1)
 		p := s.Partition(topic)
 		s.Must(slices.Equal(p.ELR, []int32{5}), checker.ValidISR, "the ELR is %v and the ISR %v, want the ELR [5]", p.ELR, p.ISR)
@@ -44,7 +44,7 @@ func stoppedUncleanly(r *harness.Run, allowed string) {
 		p = s.Partition(topic)
 		if allowed == "true" {
 			s.AwaitLeader(topic, 5)
-			end := s.LogEnds(topic)[5] // whatever survived the power loss
+			end := s.LogEnds(topic)[5] // the number of node 5's records that survived the power loss
 			s.Reconnect()
 			s.Start(4, 6)
 			s.AwaitEqualLogs(topic, end)
@@ -89,7 +89,7 @@ func eligibleLeaders(r *harness.Run) {
 		s.AwaitISR(topic, 1)
 		p := s.Partition(topic)
 		s.Must(len(p.ELR) == 1 && p.ELR[0] == 5, checker.ValidISR, "the ELR is %v and the ISR %v, want the ELR [5]", p.ELR, p.ISR)
-		s.PowerOff(4) // loses all 20 records, since none was synced
+		s.PowerOff(4) // node 4 may lose all 20 records, since none was synced
 		s.Until("nobody leads", 20*time.Second, func() bool { return s.Partition(topic).Leader == -1 })
 		s.Start(4)
 		s.Wait(3 * time.Second)
@@ -155,7 +155,7 @@ func settingWithISR(r *harness.Run) {
 		topic := s.ReplicatedTopic("behind", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "2"})
 		s.Produce(4, topic, -1, 10, nil)
 		s.Disconnect(4, 1, 2, 3, 6)
-		s.Disconnect(6, 1, 2, 3) // node 6 stays fenced
+		s.Disconnect(6, 1, 2, 3) // so that no heartbeat of node 6 can undo the fencing below
 		a := startProduce(s, 4, topic)
 		s.Wait(time.Second)
 		s.ClientAt(5, "alter", func(t *task.T, p *client.Plain) {
@@ -265,7 +265,7 @@ func keptOrNot(r *harness.Run) {
 	})
 }
 
-// levelOfELR raises or lowers the level of eligible.leader.replicas.version.
+// levelOfELR sets the feature eligible.leader.replicas.version to the given level, 0 or 1.
 func levelOfELR(s *script.Script, level int16) {
 	s.ClientAt(1, "finalize", func(t *task.T, p *client.Plain) {
 		req := kmsg.NewPtrUpdateFeaturesRequest()

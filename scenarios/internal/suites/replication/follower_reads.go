@@ -99,7 +99,8 @@ func uncommittedTail(r *harness.Run) {
 			s.Must(hw == 10 && n == 10, checker.ReadRecordsStay, "node %d returns the high watermark %d and %d records, but 10 are committed", id, hw, n)
 		}
 		// Node 6 becomes the leader and commits past the log ends of the other replicas. Meanwhile a consumer waits at
-		// the old leader.
+		// the old leader, node 4. When node 4 learns the new high watermark, it must not serve its own five
+		// uncommitted records.
 		s.Disconnect(4, 1, 2, 3, 5)
 		s.Kill(5)
 		s.AwaitLeader(topic, 6)

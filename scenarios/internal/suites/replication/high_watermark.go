@@ -25,7 +25,8 @@ func cleanlyBehind(r *harness.Run) {
 		s.AwaitISR(topic, 2)
 		s.Produce(4, topic, -1, 39, nil)
 		reconnect(s, 6, 4, 5)
-		// Node 6 fetches one batch at a time. The first response already has high watermark 50.
+		// With replica.fetch.max.bytes=1, node 6 fetches one batch at a time. The first response already carries the
+		// leader's high watermark of 50, far above node 6's log end.
 		s.World.Run(func() bool { return s.Aborted() || s.LogEnds(topic)[6] > 10 }, 20*time.Second)
 		for _, id := range []int32{4, 5} {
 			s.World.Net.Partition(s.Node(id).Name, s.Node(6).Name)
@@ -163,8 +164,9 @@ func demotedLeader(r *harness.Run) {
 	})
 }
 
-// highWatermarkExample has the leader at offset 5 and followers at 5 and 4. Consumers can read up to 4, and up
-// to 5 once the last follower catches up.
+// highWatermarkExample checks that the high watermark is the lowest log end offset in the ISR. With the leader
+// at offset 5 and followers at 5 and 4, consumers can read up to 4. They can read up to 5 once the slower
+// follower catches up.
 func highWatermarkExample(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("hw", []int32{4, 5, 6})
@@ -180,7 +182,7 @@ func highWatermarkExample(r *harness.Run) {
 		hw, n := s.HighWatermark(4, topic, 0)
 		s.Must(hw == 4 && n == 4, checker.HighWatermarkIsMinimum, "the high watermark is %d and %d records are readable, want 4 and 4", hw, n)
 		s.ClientAt(4, "look up", func(t *task.T, p *client.Plain) {
-			for _, when := range []int64{began, -3} { // by timestamp, and by largest timestamp
+			for _, when := range []int64{began, -3} { // look up by timestamp and by MAX_TIMESTAMP (-3); neither may reveal the uncommitted record
 				got, err := client.ListOffset(t, p.Env, p.Conn, topic, 0, when)
 				if s.NoError(err, "ListOffsets") {
 					s.Must(got == -1, checker.ReadRecordsStay, "ListOffsets for time %d returns offset %d, which is not committed", when, got)
@@ -205,8 +207,9 @@ func acksTable(r *harness.Run) {
 		alone := s.ReplicatedTopic("alone", []int32{4}, min("2"))
 		s.Produce(4, alone, -1, 1, nil)
 		s.AwaitHighWatermark(4, alone, 1)
-		// With min.insync.replicas=3, a dead ISR member blocks the response. After it leaves the ISR, the high
-		// watermark still does not move (KIP-966).
+		// With acks=all, the Produce first times out, because the dead node 5 is still in the ISR. Once node 5 has
+		// left, the ISR is below min.insync.replicas=3, so the high watermark still does not move (KIP-966) and the
+		// next Produce is refused.
 		s.Kill(5)
 		s.Produce(4, three, -1, 1, kerr.RequestTimedOut)
 		s.AwaitISR(three, 2)
@@ -217,7 +220,7 @@ func acksTable(r *harness.Run) {
 		s.AwaitISR(two, 1)
 		s.AwaitISR(one, 1)
 		s.Produce(4, two, -1, 1, kerr.NotEnoughReplicas)
-		s.Produce(4, one, -1, 1, nil) // acks=all with an ISR of one
+		s.Produce(4, one, -1, 1, nil) // with min.insync.replicas=1, acks=all succeeds although only the leader is in the ISR
 		hw, _ := s.HighWatermark(4, one, 0)
 		s.Must(hw == 2, checker.AcksObeyed, "acks=all with min.insync.replicas=1: the high watermark is %d, want 2", hw)
 		// With the ISR below min.insync.replicas, an acks=1 write succeeds, but consumers cannot see the record (R1).

@@ -84,7 +84,7 @@ func unheardController(r *harness.Run) {
 		s.Produce(4, topic, -1, 10, nil)
 		s.Disconnect(5, 4)
 		s.Produce(4, topic, 1, 1, nil)
-		s.AwaitISR(topic, 1) // this proposal opens the connection to the controller
+		s.AwaitISR(topic, 1) // shrinking the ISR opens the leader's connection to the controller, which the next proposal reuses
 		s.Produce(4, topic, -1, 9, nil)
 		reconnect(s, 5, 4)
 		// Run until node 5 has caught up, which is just before the leader proposes to add it to the ISR.
@@ -143,7 +143,8 @@ func zombieController(r *harness.Run) {
 		s.World.Net.Partition(s.Node(5).Name, s.Node(4).Name)
 		a := startProduce(s, 4, topic)
 		s.Until("the Produce request completes", 30*time.Second, func() bool { return a.Done })
-		// The next controller removes node 5 from the ISR, or elects it.
+		// The new controller either removes node 5 from the ISR or elects it leader. Node 5 lacks the record, so the
+		// Produce request may succeed only in the first case.
 		if p := s.Partition(topic); s.NoError(a.Err, "produce") && a.Code == 0 {
 			s.Must(len(p.ISR) == 1, checker.ElectableReplicasComplete, "the record was acknowledged while node 5 is in the ISR %v; the log end offsets are %v", p.ISR, s.LogEnds(topic))
 		}
@@ -165,7 +166,7 @@ func behindTheEpoch(r *harness.Run) {
 		s.Produce(4, topic, -1, 19, nil)
 		s.Stop(1)
 		s.AwaitISR(topic, 3)
-		s.Produce(5, other, -1, 10, nil) // so that node 5 exceeds its replication throttle
+		s.Produce(5, other, -1, 10, nil) // node 5 thereby exceeds its replication throttle, so as leader it will send node 1 no records
 		s.Produce(4, topic, -1, 1, nil)
 		s.World.Net.Partition(s.Node(5).Name, s.Node(6).Name)
 		s.World.Net.Partition(s.Node(6).Name, s.Node(5).Name)
@@ -206,8 +207,8 @@ func expectLatestOffset(s *script.Script, topic *client.Topic) {
 	})
 }
 
-// patientLeader checks that a new leader gives an ISR member that has not fetched yet the full
-// replica.lag.time.max.ms.
+// patientLeader checks that a new leader waits the full replica.lag.time.max.ms before it removes a follower
+// that has not fetched yet from the ISR.
 func patientLeader(r *harness.Run) {
 	const lag = 10 * time.Second
 	r.Set("replica.lag.time.max.ms", strconv.FormatInt(lag.Milliseconds(), 10))

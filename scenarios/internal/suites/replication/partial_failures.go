@@ -80,7 +80,8 @@ func balanced(s *script.Script) bool {
 	return pending == 0
 }
 
-// quorumDown cuts the power of all voters. The other brokers still reach each other, and go on serving.
+// quorumDown cuts the power of all voters. The broker-only nodes can still reach each other, so they must stay
+// ready and keep accepting writes.
 func quorumDown(r *harness.Run) {
 	withDefaultTimeouts(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("t", []int32{4, 5, 6})
@@ -113,7 +114,8 @@ func cutFromControllers(r *harness.Run) {
 	})
 }
 
-// asksTwice reports whether a node answers two Metadata requests on one connection.
+// asksTwice sends two Metadata requests to a node on one connection, and reports whether the second is
+// answered. That shows whether the node keeps the connection open after a Metadata response.
 func asksTwice(s *script.Script, id int32, clientID string) (answered bool) {
 	s.Do("metadata", time.Minute, func(t *task.T, e *client.Env) {
 		until := t.Now().Add(10 * time.Second)
@@ -156,7 +158,8 @@ func unreportedDirFailure(r *harness.Run) {
 	})
 }
 
-// topicInSecondDir creates topics on a broker until one is not in the directory of the metadata log.
+// topicInSecondDir returns a new topic whose only replica is in the given broker's second log directory. (The
+// first directory holds the metadata log.) It creates up to three topics to get one placed there.
 func topicInSecondDir(s *script.Script, id int32) *client.Topic {
 	for i := range 3 {
 		topic := s.ReplicatedTopic(fmt.Sprintf("t%d-%d", id, i), []int32{id})

@@ -55,7 +55,8 @@ func (s sequencer) sendEight(node int32, acks int16) {
 	}
 }
 
-// retryEight resends the sequences 0 to 7, and expects the leader to recognize them as duplicates.
+// retryEight resends the sequences 0 to 7, and expects the leader to recognize them as duplicates. A leader
+// remembers the offsets of only the last five batches, so the first three get DUPLICATE_SEQUENCE_NUMBER.
 func (s sequencer) retryEight(node int32) {
 	s.AwaitLeader(s.topic, node)
 	for sequence := range int32(8) {
@@ -136,7 +137,7 @@ func retriesAfterRestart(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(sc *script.Script) {
 		s := newSequencer(sc, 4)
 		s.sendEight(4, -1)
-		s.restartWithout(4, ".producers") // Kafka and earlier releases do not write this file
+		s.restartWithout(4, ".producers") // imitate data from Kafka or an earlier release, which write no .producers file
 		s.retryEight(4)
 	})
 }

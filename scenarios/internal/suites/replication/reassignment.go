@@ -15,7 +15,8 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// shrinkingReassignment checks that replicas are removed only when all remaining ones are in sync (I33).
+// shrinkingReassignment checks that a reassignment to fewer replicas removes a replica only when all remaining
+// ones are in sync (invariant I33).
 func shrinkingReassignment(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("fewer", []int32{4, 5, 6})
@@ -123,7 +124,8 @@ func takenBackUncleanly(r *harness.Run) {
 }
 
 // failedOverReassignment checks that a reassignment survives a controller failover, and that the new
-// controller can cancel it. The added replica must be deleted completely (B79).
+// controller can cancel it. The cancellation must delete the added replica completely (see bug B79 in
+// testdata/mutants).
 func failedOverReassignment(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("over", []int32{4, 5})
@@ -200,7 +202,8 @@ func setRate(s *script.Script, id int32, rate string) {
 	})
 }
 
-// checkThrottle adds a replica to a topic with a throttle setting, and checks how long it takes to catch up.
+// checkThrottle creates and fills a topic with the given throttled-replicas setting. It then adds a replica,
+// and checks that the replica catches up no faster than throttledRate allows.
 func checkThrottle(s *script.Script, name string, setting [2]string) {
 	topic := s.ReplicatedTopic(name, []int32{4, 5}, setting)
 	s.Produce(4, topic, -1, 1, nil)

@@ -46,7 +46,8 @@ func missedDeletion(r *harness.Run) {
 	})
 }
 
-// In forgottenDeletion, both replicas lose their log start offsets. The follower returns first.
+// In forgottenDeletion, records are deleted, and then both replicas stop and lose the checkpoint of their log
+// start offsets. The follower restarts first.
 func forgottenDeletion(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("orders", []int32{4, 5})
@@ -115,9 +116,9 @@ func damagedTombstone(r *harness.Run) {
 	})
 }
 
-// withDeletedKey writes two keys to a compacted topic on nodes 4 and 5, and calls fault. fault must call
-// deleteKey, which writes a tombstone for one key and waits until the tombstone has expired on node 4. Node 5
-// must not have that key afterwards.
+// withDeletedKey writes two keys to a compacted topic on nodes 4 and 5, and runs the callback "fault". That
+// callback must call deleteKey, which writes a tombstone for one key and waits until the tombstone has expired
+// on node 4. Afterwards withDeletedKey checks that node 5 does not have that key.
 func withDeletedKey(r *harness.Run, fault func(s *script.Script, topic *client.Topic, deleteKey func())) {
 	r.Set("log.cleaner.backoff.ms", "200")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
@@ -160,7 +161,8 @@ func copyDisk(s *script.Script, n *harness.Server) (restore func()) {
 	}
 }
 
-// readKeys returns the keys of a node's records below an offset.
+// readKeys fetches partition 0 of the topic from node id, up to the offset end, and returns the keys of the
+// records.
 func readKeys(s *script.Script, id int32, topic *client.Topic, end int64) (keys []string) {
 	s.ClientAt(id, "fetch", func(t *task.T, p *client.Plain) {
 		for next := int64(0); next < end && !s.Failed; {

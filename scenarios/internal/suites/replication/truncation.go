@@ -173,8 +173,8 @@ func unknownEpoch(r *harness.Run) {
 	})
 }
 
-// expectEpochStart checks that a leader knows its epoch's start offset before its first append (I12,
-// KAFKA-7415).
+// expectEpochStart checks that the leader, node id, reports `at` as the start offset of its epoch even before
+// its first append (KAFKA-7415).
 func expectEpochStart(s *script.Script, id int32, topic *client.Topic, at int64) {
 	epoch := s.Partition(topic).LeaderEpoch
 	s.ClientAt(id, "OffsetForLeaderEpoch", func(t *task.T, p *client.Plain) {
@@ -199,7 +199,7 @@ func expectEpochStart(s *script.Script, id int32, topic *client.Topic, at int64)
 	})
 }
 
-// equalOn waits until two replicas are equal.
+// equalOn waits until the replicas on nodes a and b have identical logs with the given end offset.
 func equalOn(s *script.Script, topic *client.Topic, end int64, a, b int32) {
 	s.Until("two replicas are equal", 20*time.Second, func() bool {
 		ends := s.LogEnds(topic)
@@ -252,7 +252,8 @@ func fastFailovers(r *harness.Run) {
 		s.AwaitLeader(topic, 6)
 		s.Produce(6, topic, -1, 2, nil)
 		s.Reconnect()
-		// First start the node whose epoch the leader lacks. The leader must respond with an epoch that both have.
+		// Start node 5 first. The leader has no records of node 5's last epoch, so it must respond with an earlier
+		// epoch that both logs have.
 		s.Start(5)
 		s.Start(4)
 		s.AwaitEqualLogs(topic, 12)
@@ -302,7 +303,7 @@ func fencedReaders(r *harness.Run) {
 	})
 }
 
-// olderLeader checks that a follower discards a late Fetch response from its previous leader (I1).
+// olderLeader checks that a follower discards a late Fetch response from its previous leader.
 func olderLeader(r *harness.Run) {
 	r.Set("replica.fetch.wait.max.ms", "10000")
 	r.Set("replica.lag.time.max.ms", "60000")
@@ -310,7 +311,7 @@ func olderLeader(r *harness.Run) {
 		topic := s.ReplicatedTopic("older", []int32{4, 5, 6})
 		s.Produce(4, topic, -1, 10, nil)
 		s.Wait(time.Second)
-		s.Disconnect(4, 1, 2, 3) // node 4 still serves nodes 5 and 6
+		s.Disconnect(4, 1, 2, 3) // node 4 is cut off from the controllers only, so it still answers fetches from nodes 5 and 6
 		s.AwaitLeader(topic, 5)
 		s.Wait(time.Second)
 		s.Produce(4, topic, 1, 3, nil)

@@ -20,7 +20,7 @@ import (
 func isolatedTxnCoordinator(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		s.ReplicatedTopic(coord.TxnTopic, []int32{4, 5, 6})
-		s.Wait(time.Second) // until the coordinator is loaded
+		s.Wait(time.Second) // give the coordinator time to load its partition
 		commit := func() (code int16) {
 			s.ClientAt(4, "commit", func(t *task.T, p *client.Plain) {
 				req := &kmsg.EndTxnRequest{Version: 5, TransactionalID: "payments", ProducerID: 7, Commit: true}

@@ -90,7 +90,8 @@ func movedReplica(r *harness.Run) {
 }
 
 // leftoverFolder moves a replica to another log directory, and makes the removal of its old folder fail. It
-// then produces more records, and restarts the broker without the new directory.
+// then produces more records, and restarts the broker without the new directory. The broker must not serve the
+// old folder, which lacks those records.
 func leftoverFolder(r *harness.Run) {
 	r.Set("log.dirs", strings.Join(script.ThreeDirs, ","))
 	script.Single(r, func(s *script.Script) {
@@ -125,7 +126,8 @@ func leftoverFolder(r *harness.Run) {
 	})
 }
 
-// awaitMove waits until a move is over.
+// awaitMove runs the simulation until over() reports that the move of the topic's partition 0 on broker b has
+// ended. It fails the scenario if that takes more than 30 seconds.
 func awaitMove(s *script.Script, b *harness.Server, topic *client.Topic, over func() bool) {
 	if !s.Failed {
 		dir, copied, logs := script.LocateReplica(b, topic.Name+"-0")
@@ -136,13 +138,15 @@ func awaitMove(s *script.Script, b *harness.Server, topic *client.Topic, over fu
 
 // movedFollower checks truncation of a future replica (KIP-101). An isolated leader copies its unreplicated
 // records to another directory. It then learns of its successor, and truncates its log. The future replica
-// must be truncated too, and must match the other replicas after the move. The move is so slow that the log
-// has grown past its old end before the next read, so the offsets alone do not reveal the truncation.
+// must be truncated too, and must match the other replicas after the move.
+//
+// The move is throttled so much that the truncated log grows past its old end before the next batch is copied.
+// So comparing end offsets does not reveal the truncation.
 func movedFollower(r *harness.Run) {
 	r.Set("log.dirs", strings.Join(script.TwoDirs, ","))
 	r.Set("replica.lag.time.max.ms", "60000")
 	r.Set("replica.fetch.max.bytes", "1")
-	r.Set("replica.alter.log.dirs.io.max.bytes.per.second", "125") // fourteen batches in ten seconds
+	r.Set("replica.alter.log.dirs.io.max.bytes.per.second", "125") // throttles the move to about fourteen batches in ten seconds
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("cut", []int32{4, 5, 6})
 		s.Produce(4, topic, -1, 10, nil)
@@ -175,7 +179,9 @@ func unfinishedMove(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		topic, b := s.Topic("t", 1), s.ServerOn(s.Broker)
 		s.Fill(topic, 5)
-		if dir, _, _ := script.LocateReplica(b, "t-0"); dir == script.TwoDirs[0] { // move the replica out of the metadata log's directory, because the broker cannot restart without that one
+		// The broker will restart without the replica's directory, but it cannot start without TwoDirs[0], which holds
+		// the metadata log. So first move the replica out of TwoDirs[0].
+		if dir, _, _ := script.LocateReplica(b, "t-0"); dir == script.TwoDirs[0] {
 			s.Client("move away", func(t *task.T, p *client.Plain) { moveReplica(s, t, p, topic, script.TwoDirs[1]) })
 			awaitMove(s, b, topic, func() bool {
 				now, copied, _ := script.LocateReplica(b, "t-0")
@@ -200,7 +206,8 @@ func unfinishedMove(r *harness.Run) {
 		produce := func(what string, want *kerr.Error) {
 			s.Client(what, func(t *task.T, p *client.Plain) {
 				a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 100, 0))
-				for i := 0; err == nil && a.Code == kerr.NotLeaderForPartition.Code && i < 100; i++ { // the broker has just restarted
+				// Retry, because the broker has just restarted and may not lead the partition yet.
+				for i := 0; err == nil && a.Code == kerr.NotLeaderForPartition.Code && i < 100; i++ {
 					t.Sleep(t.Now().Add(50 * time.Millisecond))
 					a, err = p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 100, 0))
 				}

@@ -23,7 +23,7 @@ func unreadableDirectory(r *harness.Run) {
 	r.Set("log.dirs", strings.Join(script.TwoDirs, ","))
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		b := s.Node(6)
-		in := map[string]*client.Topic{} // by node 6's log directory
+		in := map[string]*client.Topic{} // maps each log directory of node 6 to a topic that has its replica there
 		for _, name := range []string{"a", "b", "c"} {
 			topic := s.ReplicatedTopic(name, []int32{6, 4, 5})
 			dir, _, _ := script.LocateReplica(b, name+"-0")
@@ -56,8 +56,9 @@ func unreadableDirectory(r *harness.Run) {
 	})
 }
 
-// fullBroker fills the disk of a leader's only log directory (KIP-112). The process keeps running, because it
-// can still write its metadata log (decision 0005). Leadership moves to another replica that has all records.
+// fullBroker makes a partition's write fail for lack of space, in the leader's only log directory (KIP-112).
+// The process must keep running, because writes to its metadata log still succeed (see 0005 in
+// docs/decisions). Leadership moves to another replica that has all records.
 func fullBroker(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("full", []int32{4, 5})
@@ -75,7 +76,8 @@ func fullBroker(r *harness.Run) {
 	})
 }
 
-// failedFsync fails one fsync of a log, with the dirty pages dropped, and goes on producing.
+// failedFsync fails one fsync of a log, with the dirty pages dropped, and goes on producing. No further batch
+// may be acknowledged, and the 10 records synced earlier must survive a power loss.
 func failedFsync(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		topic := s.Topic("t", 1, [2]string{"flush.messages", "1"})
@@ -91,7 +93,9 @@ func failedFsync(r *harness.Run) {
 			}
 		})
 		s.Must(in.Fired, checker.StepsSucceed, "no fsync failed")
-		// After a kill, the page cache may still serve data that looks clean but is not on the device.
+		// In half of the runs, kill and restart the process before the power loss. Its recovery may then read records
+		// that are in the page cache but never reached the device. Those that it keeps must survive the power loss
+		// too.
 		end := int64(10)
 		if s.Rand("how").IntN(2) == 0 {
 			if !s.CrashAndRestart(false) {
@@ -273,7 +277,8 @@ func diskFull(r *harness.Run) {
 	})
 }
 
-// metadataLost makes an fsync of the metadata log fail.
+// metadataLost makes an fsync of the metadata log fail. The process must exit with an error, and work again
+// after a restart.
 func metadataLost(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		s.Topic("t", 1)

@@ -45,7 +45,7 @@ func leaderEpochs(r *harness.Run) {
 			if s.Failed || rng.IntN(2) == 0 && !s.CrashAndRestart(rng.IntN(2) == 0) {
 				return
 			}
-			s.Fill(topic, 1) // an epoch shows in the log only if it has a batch
+			s.Fill(topic, 1) // give the current leader epoch a batch, because epochStarts finds epochs by reading batches
 		}
 		if s.StopBroker() {
 			s.CheckLogs()
@@ -73,9 +73,9 @@ func epochStarts(s *script.Script, topic *client.Topic) (lines []epochStart, sta
 	return lines, start, end
 }
 
-// checkEpochLookups compares OffsetForLeaderEpoch with the batches. It must return the largest epoch at or
-// below the requested one, and the start of the next (KIP-101). It also checks ListOffsets for the first
-// record.
+// checkEpochLookups checks the broker's OffsetForLeaderEpoch responses against the epochs in the batches. A
+// response must hold the largest epoch at or below the requested one, and the start offset of the next epoch
+// (KIP-101). The function also checks the ListOffsets response for the first record.
 func checkEpochLookups(s *script.Script, topic *client.Topic) {
 	lines, _, end := epochStarts(s, topic)
 	if s.Failed || !s.Must(len(lines) > 0, checker.StepsSucceed, "no epochs") {
@@ -130,7 +130,7 @@ func smallIndex(r *harness.Run) {
 func longIndex(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		topic := s.Topic("t", 1, [2]string{"index.interval.bytes", "64"})
-		const records = 1200 // one batch and index entry each; an index page has 512 entries
+		const records = 1200 // each record gets its own batch and index entry, so the index spans several pages of 512 entries
 		s.Client("fetch from many offsets", func(t *task.T, p *client.Plain) {
 			began := t.UnixMilli() - records
 			for i := range records {
@@ -175,7 +175,7 @@ func lookUpByTime(r *harness.Run) {
 					stamps = append(stamps, records[i].Timestamp)
 				}
 				b := client.Encode(script.NoProducer, records)
-				if rng.IntN(4) == 0 { // the broker must not trust the batch's max timestamp
+				if rng.IntN(4) == 0 { // falsify the max timestamp in the batch header, which the broker must not trust
 					binary.BigEndian.PutUint64(b[35:], uint64(began-2000+rng.Int64N(4000)))
 					client.Seal(b)
 				}
@@ -221,7 +221,8 @@ func lookUp(s *script.Script, t *task.T, p *client.Plain, topic *client.Topic, s
 	}
 }
 
-// lookUpBehindStart repeats the lookups as the log start advances, finally past the largest timestamp.
+// lookUpBehindStart checks lookups by timestamp after each of several DeleteRecords requests. The last request
+// moves the log start offset past the first record with the largest timestamp.
 func lookUpBehindStart(s *script.Script, t *task.T, p *client.Plain, topic *client.Topic, stamps []int64) {
 	newest := int64(slices.Index(stamps, slices.Max(stamps)))
 	for _, start := range []int64{int64(len(stamps) / 3), newest, newest + 1} {

@@ -24,7 +24,7 @@ func lostDirectory(r *harness.Run) {
 		for _, name := range []string{"a1", "b1", "b2", "a2", "a3", "b3"} { // node 4 leads the "a" topics, and node 5 the "b" topics
 			topic := s.ReplicatedTopic(name, map[byte][]int32{'a': {4, 5, 6}, 'b': {5, 4, 6}}[name[0]])
 			if dir, _, _ := script.LocateReplica(b, name+"-0"); dir != script.TwoDirs[1] {
-				continue // the metadata log's directory must not fail
+				continue // use only the second directory: the first holds the metadata log, so it must not fail
 			}
 			if name[0] == 'a' {
 				idle = topic
@@ -66,7 +66,7 @@ func addedBesideLost(r *harness.Run) {
 		var lost *client.Topic
 		for _, name := range []string{"a", "b", "c"} {
 			topic := s.ReplicatedTopic(name, []int32{5, 6})
-			if dir, _, _ := script.LocateReplica(b, name+"-0"); dir == script.TwoDirs[1] { // the metadata log's directory must not fail
+			if dir, _, _ := script.LocateReplica(b, name+"-0"); dir == script.TwoDirs[1] { // the second directory will fail, since the first holds the metadata log
 				lost = topic
 			}
 		}
@@ -92,15 +92,15 @@ func addedBesideLost(r *harness.Run) {
 	})
 }
 
-// withoutDirectory stops a broker cleanly and restarts it with one directory removed from log.dirs. It must
-// leave the ELR of that directory's partitions, and must not lead them even if no other replica is up
+// withoutDirectory stops a broker cleanly and restarts it with one directory removed from log.dirs. The broker
+// must leave the ELR of that directory's partitions, and must not lead them even if no other replica is up
 // (KIP-858, KIP-966).
 func withoutDirectory(r *harness.Run) {
 	r.Set("log.dirs", strings.Join(script.TwoDirs, ","))
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		b := s.Node(6)
 		var topic *client.Topic
-		dir := script.TwoDirs[0] // holds the metadata log, so it must stay
+		dir := script.TwoDirs[0] // this directory holds the metadata log, so create topics until one lands in the other
 		for _, name := range []string{"a", "b", "c"} {
 			if topic = s.ReplicatedTopic(name, []int32{4, 6}, [2]string{"min.insync.replicas", "2"}); s.Failed {
 				return

@@ -41,15 +41,17 @@ func durableCheckpoints(r *harness.Run) {
 }
 
 // sealedSegments cuts the power around segment rolls. Everything below the recovery point must be durable,
-// including the indexes of sealed segments. oracle.Recovery checks that before each start (I16).
+// including the indexes of sealed (no longer active) segments. oracle.Recovery checks this before each start
+// of the broker (I16 in docs/invariants.md).
 func sealedSegments(r *harness.Run) {
 	r.Set("log.flush.offset.checkpoint.interval.ms", "20")
 	rng := r.Rand("sealed")
 	script.Single(r, func(s *script.Script) {
 		topic := s.Topic("t", 1, [2]string{"flush.messages", "4"}, [2]string{"internal.segment.bytes", "1000"}, [2]string{"index.interval.bytes", "100"})
-		// A new segment's directory entry may survive while the data written meanwhile does not.
+		// Make a power loss keep either all or none of each file's unsynced data. A new segment file may then survive
+		// while the data written around the roll does not.
 		s.Broker.Disk.SetPower(simdisk.Power{All: 1, None: 1})
-		for range 80 { // a segment has three batches
+		for range 80 { // a segment holds only three batches, so every power loss is close to a roll
 			for range 1 + rng.IntN(3) {
 				s.Fill(topic, 1+rng.IntN(2))
 				if rng.IntN(3) > 0 {
@@ -63,8 +65,9 @@ func sealedSegments(r *harness.Run) {
 	})
 }
 
-// tornTail cuts the power when one topic is synced and another is not, so that random parts of the unsynced
-// data survive. It checks the offsets after the restart, and oracle.Recovery compares the bytes (I16).
+// tornTail cuts the power while one topic is fully synced and another has unsynced data, of which the
+// simulated disk keeps random parts. After the restart, the scenario checks the offsets, and oracle.Recovery
+// compares the bytes (I16 in docs/invariants.md).
 func tornTail(r *harness.Run) {
 	rng := r.Rand("torn")
 	script.Single(r, func(s *script.Script) {
@@ -86,7 +89,8 @@ func tornTail(r *harness.Run) {
 	})
 }
 
-// corruption damages bytes below a log's recovery point while the node is down.
+// corruption damages bytes below a log's recovery point while the node is down. The broker must take that log
+// offline without truncating it, and keep serving the other log.
 func corruption(r *harness.Run) {
 	r.Set("log.flush.offset.checkpoint.interval.ms", "100")
 	rng := r.Rand("damage")
@@ -99,9 +103,9 @@ func corruption(r *harness.Run) {
 		s.CrashBroker(false)
 		const log = "/data/t-0/00000000000000000000.log"
 		size, _ := s.Broker.Disk.Size(log)
-		at := size/2 + rng.Int64N(size/4) // usually inside a record, where only the CRC detects it
+		at := size/2 + rng.Int64N(size/4) // this position is usually inside a record, where only the CRC can reveal damage
 		if rng.IntN(2) == 0 {
-			at = size/20*(10+rng.Int64N(5)) + rng.Int64N(16) // the offset, length or epoch, which the CRC does not cover
+			at = size/20*(10+rng.Int64N(5)) + rng.Int64N(16) // damage a batch's offset, length or epoch instead, which the CRC does not cover
 		}
 		s.Must(s.Broker.Disk.FlipBits(log, at, 0x10), checker.StepsSucceed, "the segment of %d bytes is too short to damage", size)
 		if !s.StartBroker() {

@@ -14,7 +14,8 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// produceAged produces one record with the key "k" and the timestamp (now - age).
+// produceAged produces one record with the key "k" and the timestamp (now - age). The last argument is the
+// expected error, or nil for success.
 func produceAged(s *script.Script, topic *client.Topic, age time.Duration, want *kerr.Error) {
 	s.Client("produce", func(t *task.T, p *client.Plain) {
 		r := client.Record{Timestamp: t.UnixMilli() - age.Milliseconds(), Key: []byte("k"), Value: make([]byte, 600)}

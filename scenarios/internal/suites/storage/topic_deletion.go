@@ -112,7 +112,7 @@ func (x *recreating) create(t *task.T, p *client.Plain, topic *client.Topic) boo
 	case kerr.TopicAlreadyExists.Code:
 		return true
 	}
-	return false // too few nodes are up
+	return false // the caller retries; creation fails while too few nodes are up
 }
 
 // write tries each node until the leader accepts some records. Their content does not matter.

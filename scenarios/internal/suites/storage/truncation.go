@@ -21,7 +21,7 @@ import (
 
 // lostMark cuts the power of the only in-sync replica, which loses records below its checkpointed high
 // watermark. A later restart must not apply that high watermark to the uncommitted records that reuse those
-// offsets (I5).
+// offsets (invariant I5).
 func lostMark(r *harness.Run) {
 	markedLog(r, func(s *script.Script, topic *client.Topic) (leader, follower int32) {
 		s.Kill(5)
@@ -46,7 +46,7 @@ func cutMark(r *harness.Run) {
 		s.PowerOff(4)
 		s.Start(4)
 		s.AwaitLeader(topic, 4)
-		s.Start(5) // node 5 truncates
+		s.Start(5) // node 5 truncates the records that its leader, node 4, lost in the power failure
 		s.AwaitISR(topic, 2)
 		s.Kill(4)
 		s.AwaitLeader(topic, 5)
@@ -209,7 +209,7 @@ func unfinishedTruncation(r *harness.Run) {
 			}
 			return err
 		})
-		for range 2 { // the second start checks what the first one left
+		for range 2 { // start twice, to check that the first recovery also leaves a log that loads
 			x.run(harness.ReadyWithin, func(t *task.T, env storage.Env) error {
 				_, err := x.load(t, env)
 				return err
@@ -218,7 +218,8 @@ func unfinishedTruncation(r *harness.Run) {
 	}
 }
 
-// processes runs successive processes on one directory, and kills each.
+// processes runs one simulated process after another on the log directory at root. Each process is killed
+// instead of shutting down cleanly.
 type processes struct {
 	*harness.Run
 	rng  *rand.Rand

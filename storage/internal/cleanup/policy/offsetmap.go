@@ -10,7 +10,7 @@ import (
 // SlotBytes is the memory that one slot of an OffsetMap takes.
 const SlotBytes = 20
 
-// Million is the unit of ratios: they are integers, in parts per million.
+// Million represents the ratio 1. Ratios in this package are integers, in parts per million.
 const Million = 1_000_000
 
 // digest identifies a key. A key of up to 15 bytes is stored whole, with its length. A longer key is stored as
@@ -40,9 +40,9 @@ type slot struct {
 type OffsetMap struct {
 	slots       []slot
 	used, limit int
-	base        int64 // one below the first offset
+	base        int64 // one less than the first offset put in the map, so that a used slot's delta is never 0
 	seed        uint64
-	prefetched  uint32 // keeps the compiler from removing the reads of prefetch
+	prefetched  uint32 // prefetch stores what it reads here, so that the compiler cannot remove those reads
 }
 
 // Reset empties the map and sizes it for the given number of keys, using at most maxBytes. The map then
@@ -91,8 +91,8 @@ func (m *OffsetMap) prefetch(group []lookup) {
 	m.prefetched = sum
 }
 
-// put records a key's offset, which must be above all earlier ones. It returns false if the map
-// has no room for the key, or the offset is 2^32-1 or more above the first.
+// put records a key's offset, which must be higher than all offsets put before. It returns false if the map
+// has no room for the key, or if the offset is too far above the map's first offset to fit in slot.delta.
 func (m *OffsetMap) put(d digest, offset int64) bool {
 	if m.used == 0 {
 		m.base = offset - 1

@@ -11,7 +11,8 @@ import (
 
 // Options describes one compaction pass.
 type Options struct {
-	// From and To bound the dirty offsets, [From, To). All transactions below To are decided.
+	// [From, To) is the range of dirty offsets, which have not been compacted yet. All transactions below To are
+	// committed or aborted.
 	From, To int64
 	// AllTombstones adds the tombstones below From to the offset map too, in case records that they delete are
 	// still in the log.
@@ -28,10 +29,11 @@ type Options struct {
 	InflatedMaxBytes int64
 }
 
-// Pass is one compaction of one log. Give the dirty batches to Index, then all batches from the
-// start of the log to Filter. Both take them in offset order, with their CRCs checked.
+// Pass is one compaction of one log. The caller first passes the dirty batches to Index, and then all batches
+// from the start of the log to Filter. It must pass them in offset order, and must already have checked their
+// CRCs.
 type Pass struct {
-	// End is the offset below which the pass leaves the log clean.
+	// End is the offset below which the log is compacted once the pass has finished.
 	End int64
 	// NextHorizonMs is the earliest delete horizon of the tombstones and markers that were kept,
 	// or 0 if there are none.
@@ -42,7 +44,7 @@ type Pass struct {
 	producers
 	opts   Options
 	latest *OffsetMap
-	epoch  int32 // the previous batch's leader epoch; starts at 0, as no divergence check needs epoch 0's first batch
+	epoch  int32 // the highest leader epoch so far. Filter keeps the first batch of each epoch above 0, for divergence checks.
 
 	records  record.Records
 	inflater record.Decompressor
@@ -52,7 +54,7 @@ type Pass struct {
 	out      []byte
 }
 
-// NewPass begins a pass with an empty offset map.
+// NewPass begins a compaction pass. The offset map m must be empty.
 func NewPass(o Options, m *OffsetMap) *Pass {
 	return &Pass{
 		End: o.To, producers: newProducers(o.Aborted), opts: o, latest: m,
@@ -153,7 +155,8 @@ func (p *Pass) Filter(batch []byte, last bool) (Filtered, error) {
 	return p.rewrite(&h, batch, kept, tombstones && h.LastOffset() < p.End)
 }
 
-// selectRecords fills p.keep, and reports how many records stay and whether one is a tombstone.
+// selectRecords decides which records of the batch to keep, and stores the decisions in p.keep. It returns how
+// many records are kept, and whether any of those is a tombstone.
 func (p *Pass) selectRecords(h *record.Header, batch []byte) (kept int32, tombstones bool, err error) {
 	if p.abortedTxn(h) != nil {
 		return 0, false, nil

@@ -12,10 +12,10 @@ import (
 // producers tracks producers and their transactions during one compaction of a log.
 type producers struct {
 	aborted []index.Txn            // ascending by producer and marker offset
-	recent  map[int64]bool         // last offsets of the batches that hold a producer's sequences
+	recent  map[int64]bool         // last offsets of producers' latest batches, which are kept for their sequence numbers
 	fenced  map[producerEpoch]bool // producers' current epochs that appear only in a transaction marker, not in a data batch
-	open    map[int64]bool         // producers whose current transaction needs its marker
-	seen    map[int64]bool         // producers whose current transaction had batches when the pass began
+	open    map[int64]bool         // producers whose next marker must stay, because a kept batch or a snapshot shows an open transaction
+	seen    map[int64]bool         // producers with a data batch, kept or dropped, since their last marker
 }
 
 type producerEpoch struct {

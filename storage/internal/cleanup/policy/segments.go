@@ -9,7 +9,8 @@ import (
 type Segment struct {
 	Base, End int64 // it covers the offsets [Base, End)
 	Size      int64 // bytes
-	// NewestMs is its largest timestamp, or its file's modification time if it has none.
+	// NewestMs is the segment's largest record timestamp. If no record has a timestamp, it is the modification
+	// time of the segment's file.
 	NewestMs int64
 }
 

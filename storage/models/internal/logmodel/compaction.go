@@ -95,7 +95,8 @@ func readCommitted(t *task.T, l *storage.Log) (out []keyed) {
 	return out
 }
 
-// table is the state that a consumer builds from records.
+// table returns the latest record of each key, as a consumer of a compacted topic would keep it. A tombstone
+// removes its key.
 func table(records []keyed) map[string]keyed {
 	out := map[string]keyed{}
 	for _, r := range records {
@@ -112,7 +113,7 @@ type keyedWrite struct {
 	Producer int64
 	Keys     []int // negative for a tombstone
 	Snappy   bool
-	End      int // 1 commits the transaction, 2 aborts it
+	End      int // after the batch: 0 leaves the transaction open, 1 commits it, 2 aborts it
 	NewEpoch bool
 }
 
@@ -206,7 +207,7 @@ func (k *keyedModel) compare(t *task.T, l *storage.Log) {
 func (k *keyedModel) boot(crashAt int, power bool, main func(t *task.T, l *storage.Log, crashAt *int)) {
 	k.m.boot(func(t *task.T, env storage.Env) {
 		env.Disk = k.m.crashing(env.Disk, &crashAt)
-		// Recovery must not depend on the current cleanup.policy.
+		// Open the log with compaction off, to check that recovery does not depend on the current cleanup.policy.
 		l := must(openDir(t, env, logDir).Open(t, "a", [16]byte{1}, 0, storage.Config{SegmentBytes: k.cfg.SegmentBytes}))
 		l.SetConfig(k.cfg)
 		k.compare(t, l)

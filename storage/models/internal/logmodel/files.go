@@ -40,7 +40,9 @@ func (m *spec) verifySegment(base int64, rest []batch) []batch {
 	durable, _ := m.mc.d.ReadDurable(path)
 	ensure(len(content) <= int(m.cfg.SegmentBytes), "S2: segment %d has %d bytes", base, len(content))
 	pos, newestMs := 0, int64(-1)
-	positions, times := map[int64]int{}, map[int64]int64{} // by the last offset of a batch
+	// These maps hold the expected index entries, keyed by a batch's last offset. positions has the batch's file
+	// position, and times has the largest timestamp up to and including that batch.
+	positions, times := map[int64]int{}, map[int64]int64{}
 	for it := record.NewBatches(content); it.Next(); {
 		h := it.Header()
 		newestMs = max(newestMs, h.MaxTimestamp)

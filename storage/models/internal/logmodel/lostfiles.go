@@ -87,7 +87,8 @@ func (m *machine) lose(r *rand.Rand) {
 	}
 }
 
-// loseAll leaves a partition's folder as if its segments had been copied into a new directory.
+// loseAll removes every file that can be rebuilt from the batches, as if an operator had copied only the
+// segments into a new directory.
 func (m *machine) loseAll() {
 	for _, dir := range []string{logDir, logFolder} {
 		for _, in := range m.d.List(dir) {
@@ -140,7 +141,8 @@ type served struct {
 	newestMs      int64
 }
 
-// visibleRecords reads batch by batch, and leaves out those that the read reports as aborted.
+// visibleRecords returns the records that a read_committed consumer would see. It reads the log one batch at a
+// time, and skips the batches that Log.Read reports as aborted.
 func visibleRecords(t *task.T, l *storage.Log) (out []keyed) {
 	var f storage.Fetched
 	defer f.Release()
@@ -227,7 +229,8 @@ func (k *keyedModel) playLoss(r lossRound) {
 	})
 }
 
-// expectCommitted checks that only committed records are served, and that they begin with the prefix.
+// expectCommitted checks that every record that the log serves (s.committed) was committed, and that the
+// served records begin with those in prefix.
 func (k *keyedModel) expectCommitted(s served, prefix []keyed) {
 	for _, r := range s.committed {
 		ensure(slices.Contains(k.committed, r), "%v is served and was not committed", r)

@@ -26,7 +26,7 @@ type machine struct {
 	d     *simdisk.Disk
 	trace trace.Log
 	boots int
-	rt    *sched.Runtime // of the last process
+	rt    *sched.Runtime // the runtime of the process that boot started last
 }
 
 // newMachine returns a machine whose scheduler the caller must close.
@@ -70,7 +70,7 @@ func (m *machine) crashing(d disk.Disk, left *int) disk.Disk {
 	}}
 }
 
-// failf fails the case from within a task.
+// failf fails the current test case by panicking, which works from inside a simulated task.
 func failf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }
 
 func fetchedBytes(t *task.T, f *storage.Fetched) (all []byte) {

@@ -51,7 +51,8 @@ func (p process) checkStep() {
 	}
 }
 
-// stop prepares the end of the process, and reports whether a power loss follows.
+// stop runs just before the simulated process ends. It randomly decides whether to close the log directory
+// cleanly and whether a power loss follows, and returns the latter decision.
 func (p process) stop() (powerLoss bool) {
 	p.mc.t.Logf("stop")
 	powerLoss = p.mc.t.OneIn(2, "power loss")
@@ -142,7 +143,7 @@ func (p process) appendInvalid() {
 		p.epoch++
 		p.l.Fence(p.t, p.epoch)
 		_, err = p.l.Append(p.t, p.epoch-1, b, storage.Client)
-	case "later epoch": // KAFKA-18723
+	case "later epoch": // a follower must skip a batch from a later leader epoch than the one it fetched in (KAFKA-18723)
 		must(p.l.AppendFetched(p.t, p.epoch-1, b))
 		return
 	case "overlap":
@@ -253,7 +254,7 @@ func (m *spec) newBatch(edit func(o *record.Options)) []byte {
 	})
 }
 
-// batchOf builds a batch of n records whose values have size bytes.
+// batchOf builds a batch of n records. size is the length of each record's value.
 func batchOf(n, size int, ts int64, edit func(o *record.Options)) []byte {
 	o := record.NewOptions(0)
 	if edit != nil {

@@ -33,7 +33,8 @@ func (m *spec) verifyRead(t *task.T, l *storage.Log) {
 	bound := []storage.Bound{storage.ToHighWatermark, storage.ToLastStable, storage.ToLogEnd}[m.r.IntN(3)]
 	lso, aborted := m.stable(m.batches)
 	if got := l.LastStableOffset(); got != lso {
-		// A transaction that began below the log start is forgotten at a restart.
+		// After a restart, the log may have forgotten a transaction that began below the log start offset. So also
+		// accept the last stable offset that follows from the remaining batches alone.
 		if rest, _ := m.stable(m.live()); got != rest {
 			failf("last stable offset %d, want %d or %d, %v", got, lso, rest, m)
 		}

@@ -56,7 +56,7 @@ func (m *machine) append() {
 	}
 	n := model.Range[int32](m.t, "n", 1, 3)
 	if epoch, batches := m.epoch(a.ProducerID); model.Range(m.t, "good", 0, 2) > 0 && epoch >= 0 {
-		a.Epoch, a.FirstSeq = epoch, 0 // usually send the expected next batch
+		a.Epoch, a.FirstSeq = epoch, 0 // two times in three, use the producer's current epoch and next sequence, so that the batch is valid
 		if len(batches) > 0 {
 			a.FirstSeq = addSequence(batches[len(batches)-1].LastSeq, 1)
 		}
@@ -68,7 +68,7 @@ func (m *machine) append() {
 	a.LastSeq, a.LastOffset = addSequence(a.FirstSeq, n-1), a.FirstOffset+int64(n)-1
 	m.now++
 	m.s.SetClock(m.now)
-	a.MaxTimestamp = m.t.Rand.Int64N(2 * m.now) // random, because expiry must depend only on the broker's clock
+	a.MaxTimestamp = m.t.Rand.Int64N(2 * m.now) // a random timestamp, to check that producer expiry depends only on the broker's clock
 	wantDup, wantErr := m.check(&a)
 	dup, isDup, err := m.s.Check(&a)
 	if !errors.Is(err, wantErr) || (err == nil) != (wantErr == nil) {

@@ -12,7 +12,8 @@ type event struct {
 	marker *producer.Marker
 }
 
-// spec is the naive producer state: the whole log, searched from the end each time.
+// spec is the reference implementation of the producer state. It keeps the whole log, and answers each
+// question by scanning that log.
 type spec struct {
 	log []event
 	hw  int64
@@ -141,7 +142,8 @@ func (m *spec) unstable(pids []int64) int64 {
 	return least
 }
 
-// coordinatorEpoch is that of the producer's last marker, or -1.
+// coordinatorEpoch returns the coordinator epoch in the producer's last marker, or -1 if the producer has no
+// marker.
 func (m *spec) coordinatorEpoch(pid int64) int32 {
 	for _, e := range slices.Backward(m.of(pid)) {
 		if e.marker != nil {
@@ -151,5 +153,5 @@ func (m *spec) coordinatorEpoch(pid int64) int32 {
 	return -1
 }
 
-// addSequence wraps to zero after the largest sequence.
+// addSequence returns seq+n, wrapping from 2^31-1 to 0 as producer sequences do.
 func addSequence(seq, n int32) int32 { return int32((int64(seq) + int64(n)) % (1 << 31)) }

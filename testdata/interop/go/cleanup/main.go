@@ -101,7 +101,8 @@ func (t *target) history(deleteRetentionMs int) {
 			}
 		}
 	}
-	// Compaction will empty this batch, but keep it for its producer's sequence number.
+	// target.compact later writes the same key, so compaction will empty this batch. It must keep the empty batch,
+	// which holds the producer's last sequence number.
 	gen.Fatal(producers[2].ProduceSync(t.ctx, kgo.KeyStringRecord(rollKey, "")).FirstErr())
 }
 
@@ -112,7 +113,7 @@ func drawRecord(rng *rand.Rand, round int) *kgo.Record {
 		Timestamp: time.UnixMilli(1_700_000_000_000 + rng.Int64N(1000)),
 		Headers:   []kgo.RecordHeader{{Key: "round", Value: fmt.Append(nil, round)}},
 	}
-	if special := [][]byte{nil, {}, {0, 0, 0, 0}, {0, 0, 0, 1}}; k < len(special) { // the last two are the keys of markers
+	if special := [][]byte{nil, {}, {0, 0, 0, 0}, {0, 0, 0, 1}}; k < len(special) { // the last two equal the keys of the abort and commit markers
 		r.Key = special[k]
 	}
 	if rng.IntN(6) == 0 {

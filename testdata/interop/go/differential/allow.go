@@ -9,8 +9,8 @@ import (
 // An allowance accepts and explains a known difference from Kafka. Its first two fields are patterns that must
 // match a whole string. In them, * matches any text, and A|B matches the word A or the word B.
 type allowance struct {
-	cases      string // the case's name
-	difference string // a line as it is printed: "PATH: seedlog=VALUE kafka=VALUE"
+	cases      string // matches the name of a test case
+	difference string // matches a difference as it is printed: "PATH: seedlog=VALUE kafka=VALUE"
 	reason     string
 }
 
@@ -23,7 +23,7 @@ type allowEntry struct {
 	used    bool
 }
 
-// eitherWord finds A|B in a quoted pattern.
+// eitherWord matches the A|B syntax of an allowance's pattern, after regexp.QuoteMeta has escaped the pattern.
 var eitherWord = regexp.MustCompile(`(\w+)\\\|(\w+)`)
 
 func newAllowList(allowances []allowance) allowList {

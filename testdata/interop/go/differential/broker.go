@@ -17,7 +17,7 @@ type broker struct {
 	addr         string
 	admin, login login
 	conns        map[login]*wire.Conn
-	vars         map[string]any // by "$name"
+	vars         map[string]any // the values that requests can refer to, keyed by variable name including the "$"
 	changes      int            // number of metadata changes that broker.settle has made
 }
 
@@ -107,7 +107,7 @@ func (b *broker) prepare() {
 func (b *broker) settle() {
 	defer func(l login) { b.login = l }(b.login)
 	b.login = b.admin
-	for range 2 { // the second change becomes visible only after the first is fully applied
+	for range 2 { // make two changes: the first may be visible while still being applied, but is complete once the second shows
 		b.changes++
 		value := strconv.Itoa(1e9 + b.changes)
 		b.alter(topicResource, "~settle", opSet, "retention.ms", value)

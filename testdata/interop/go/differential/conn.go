@@ -19,7 +19,8 @@ import (
 // waitMax bounds every wait for a broker.
 const waitMax = 2 * time.Minute
 
-// A login is a SASL principal. The zero value does not authenticate.
+// A login holds the SASL credentials with which dial authenticates. With the zero value, dial skips
+// authentication.
 type login struct {
 	user, password string
 	// controller selects the controller listener, whose port is the broker listener's plus one.
@@ -72,7 +73,7 @@ func authenticate(conn *wire.Conn, l login) (refusal kmsg.Response, ok bool) {
 	return nil, true
 }
 
-// roundTrip returns nil if the broker closes the connection.
+// roundTrip sends req and returns the response, or nil if the broker closes the connection.
 func roundTrip(conn *wire.Conn, req kmsg.Request) kmsg.Response {
 	if conn.SetDeadline(time.Now().Add(waitMax)) != nil {
 		return nil

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// differences lists the differing fields, sorted. Where error codes differ, it omits the rest of
-// that struct.
+// differences describes each field in which Seedlog's response differs from Kafka's, in sorted order. If a
+// struct's error code differs, the struct's other fields are left out.
 func differences(seedlog, kafka fields) []string {
 	if maps.Equal(seedlog, kafka) {
 		return nil
@@ -62,7 +62,8 @@ func succeeded(resp kmsg.Response) bool {
 	return slices.Equal(flatten(resp).errorCodes(), []string{"NONE"})
 }
 
-// only keeps the fields whose path contains one of the parts.
+// The function "only" filters f in place, and keeps the fields whose path contains at least one of the given
+// substrings.
 func only(f fields, parts ...string) fields {
 	maps.DeleteFunc(f, func(path, _ string) bool {
 		return !slices.ContainsFunc(parts, func(p string) bool { return strings.Contains(path, p) })

@@ -18,7 +18,7 @@ var (
 // printedMax is how many differences of one case are printed without -v.
 const printedMax = 8
 
-// A pair runs the cases of a suite on both brokers and counts the results.
+// A pair runs the cases of a suite on one Seedlog broker and one Kafka broker, and counts the results.
 type pair struct {
 	seedlog, kafka           *broker
 	allowed                  allowList

@@ -16,7 +16,7 @@ func (b *broker) fill(req kmsg.Request, body string) {
 	b.parse(reflect.ValueOf(req).Elem(), tokenize("{"+strings.ReplaceAll(body, "~", prefix)+"}"))
 }
 
-// tokenize splits text, which ends in a bracket, into brackets, quoted strings and words.
+// tokenize splits text into brackets, quoted strings and words. The text must end with a bracket.
 func tokenize(text string) (tokens []string) {
 	const separators = " \t\n:"
 	for text != "" {

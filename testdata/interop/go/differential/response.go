@@ -32,7 +32,8 @@ var (
 	uuidSuffix = regexp.MustCompile(`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 )
 
-// flatten lists a response's fields. A struct with an error contributes only its code and its lists.
+// flatten returns a response's fields by path. For a struct with a nonzero error code, it includes only that
+// code and the struct's list fields.
 func flatten(resp kmsg.Response, skip ...string) fields {
 	if resp == nil {
 		return fields{"Connection": "closed"}

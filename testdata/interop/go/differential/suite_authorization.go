@@ -42,7 +42,7 @@ type apiCall struct {
 	key     kmsg.Key
 	version int16
 	body    string
-	skip    string // fields that differ between the brokers for every principal
+	skip    string // response fields not to compare, because Kafka and Seedlog differ in them for every principal
 }
 
 const (
@@ -179,7 +179,8 @@ var controllerCalls = []apiCall{
 	{kmsg.Envelope, 0, `RequestData:$forwarded RequestPrincipal:x ClientHostAddress:$host`, ""},
 }
 
-// grant returns ACLs for one operation on all resources of some types.
+// grant returns ACLs, as the text of CreateACLs entries, that allow or deny the named user one operation on
+// all resources of the given types.
 func grant(name string, permission kmsg.ACLPermissionType, op kmsg.ACLOperation, types ...kmsg.ACLResourceType) (acls string) {
 	for _, t := range types {
 		resource := "*"

@@ -22,7 +22,7 @@ var duplicatesAllowed = []allowance{
 
 const describedOnce = "Seedlog returns identical results once, so that a small request cannot cause a huge response."
 
-// duplicates names the same topic, partition, group or setting twice in one request.
+// duplicates sends requests that each name the same topic, partition, group or setting twice.
 func duplicates(p *pair) {
 	p.create("p", 2, "")
 	duplicateTopics(p)

@@ -6,7 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// loggers compares the BROKER_LOGGER resource. The root is the only logger that both brokers have.
+// loggers compares how Kafka and Seedlog describe and alter the BROKER_LOGGER config resource. It uses the
+// root logger, which is the only one that both have.
 func loggers(p *pair) {
 	describe := func(what, node string) {
 		p.send(what, kmsg.DescribeConfigs, 4, fmt.Sprintf(`IncludeSynonyms:true Resources:[{ResourceType:8 ResourceName:'%s' ConfigNames:[root nope]}]`, node))

@@ -45,7 +45,8 @@ func quotas(p *pair) {
 	alter("{Type:user Name:limited}", "{Key:controller_mutation_rate Remove:true} {Key:producer_byte_rate Remove:true}")
 }
 
-// throttledRequests compares which requests are refused and which get a throttle time.
+// throttledRequests sends requests as a user with tiny quotas. It compares which of them the two brokers
+// refuse, and which get a throttle time.
 func throttledRequests(p *pair) {
 	p.as(user("limited"))
 	defer p.as(user("admin"))

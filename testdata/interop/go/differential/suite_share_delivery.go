@@ -12,7 +12,7 @@ var shareDeliveryAllowed = []allowance{
 	{"ShareFetch v2: sessions: GroupID:''", "*ErrorCode: seedlog=NONE|OFFSET_NOT_AVAILABLE kafka=UNKNOWN_SERVER_ERROR", "Kafka fails to read the state of a group without a name. Seedlog answers NONE, or OFFSET_NOT_AVAILABLE once it has found no state."},
 }
 
-// The types of an acknowledgement.
+// These are the values of AcknowledgeTypes in ShareFetch and ShareAcknowledge requests.
 const (
 	ackAccept = iota + 1
 	ackRelease

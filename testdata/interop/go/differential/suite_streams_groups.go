@@ -22,8 +22,8 @@ var streamsGroupsAllowed = []allowance{
 }
 
 const (
-	// noRoutes replaces the endpoint information epoch in a request, because real epochs differ between the
-	// brokers.
+	// noRoutes sets a heartbeat's endpoint information epoch to -1. A real epoch cannot be sent to both brokers,
+	// because Seedlog and Kafka use different values.
 	noRoutes = ` EndpointInformationEpoch:-1 `
 	noTasks  = ` ActiveTasks:[] StandbyTasks:[] WarmupTasks:[] `
 	// counting is a stateful subtopology whose changelog topic, "~store", already exists.
@@ -237,7 +237,7 @@ func streamsConversion(p *pair) {
 	p.send("after both conversions", kmsg.OffsetFetch, 9, `Groups:[{Group:~c}]`)
 }
 
-// groupSettings covers the settings of all group types.
+// groupSettings compares how Seedlog and Kafka describe and validate the settings of all group types.
 func groupSettings(p *pair) {
 	p.send("defaults", kmsg.DescribeConfigs, 4, `IncludeSynonyms:true Resources:[{ResourceType:32 ResourceName:~none}]`)
 	p.tryEach(groupResource, "~settings", opSet, `streams.session.timeout.ms=50000 streams.session.timeout.ms=1000 streams.heartbeat.interval.ms=20000

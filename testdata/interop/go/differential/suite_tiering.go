@@ -22,8 +22,9 @@ log.retention.check.interval.ms=200
 log.initial.task.delay.ms=200
 transaction.state.log.num.partitions=1`
 
-// tieringAllowed lists the accepted differences from Kafka. One more is avoided by not testing it: if tiering
-// is disabled and enabled again, Kafka evicts segments without uploading them.
+// tieringAllowed lists the accepted differences from Kafka. One known difference is not listed, because the
+// suite never triggers it: if tiering is disabled and enabled again, Kafka evicts segments without uploading
+// them.
 var tieringAllowed = []allowance{
 	{"ListOffsets v11: tiered, time -3", "*", "Kafka looks for the largest timestamp only in the local segments."},
 }
@@ -45,7 +46,7 @@ func tiering(p *pair) {
 			p.offsets("written")
 		}
 	}
-	// An aborted transaction whose marker lies two segments after its first record.
+	// Write an aborted transaction whose marker lies two segments after its first record.
 	p.each(func(b *broker) {
 		b.retry(kmsg.FindCoordinator, 3, `CoordinatorType:1 CoordinatorKey:x`)
 		b.retry(kmsg.InitProducerID, 4, `TransactionalID:x TransactionTimeoutMillis:60000`)
@@ -59,7 +60,7 @@ func tiering(p *pair) {
 		}
 		b.step(endStep(3, false), 0)
 	})
-	for i := range int64(4) { // the segments now begin at 0, 6, 12, 18, 24, 31 and 37
+	for i := range int64(4) { // after this loop, the segments begin at offsets 0, 6, 12, 18, 24, 31 and 37
 		p.produce(fmt.Sprint("batch ", 9+i), 9, "x", 0, batch(large, at(nowMs+3000_400+100*i)))
 	}
 	p.awaitOffset(-5, 36)

@@ -20,7 +20,8 @@ var tokensAllowed = []allowance{
 
 var tokenTimes = []string{"IssueTimestamp", "ExpiryTimestamp", "MaxTimestamp", "TokenID", "HMAC"}
 
-// delegationTokens follows a token that the user "allowed" owns and the user "limited" may renew.
+// delegationTokens compares the two brokers over the life cycle of a delegation token. The user named
+// "allowed" owns the token, and the user named "limited" may renew it.
 func delegationTokens(p *pair) {
 	const allow = kmsg.ACLPermissionTypeAllow
 	p.create("a", 1, "")

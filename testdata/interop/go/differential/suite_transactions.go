@@ -58,7 +58,8 @@ func offsetsStep(version int16) txnStep {
 	return txnStep{"offsets", kmsg.TxnOffsetCommit, version, txnOwner + `Group:$txn Topics:[{Topic:~x TopicID:$id-x Partitions:[{Offset:7}]}]`}
 }
 
-// step sends a request with the current epoch plus delta, and waits until no markers are pending.
+// step sends the request s with the current producer epoch plus delta. It then waits until the coordinator has
+// finished writing any transaction markers.
 func (b *broker) step(s txnStep, delta int16) (resp kmsg.Response) {
 	epoch := b.vars["$epoch"].(int16) + delta
 	b.vars["$e"], b.vars["$batch"] = epoch, batch(attributes(16), sequence(b.vars["$producer"].(int64), epoch, 0))
@@ -83,7 +84,8 @@ func (b *broker) describeTxn() *kmsg.DescribeTransactionsResponse {
 	return b.do(kmsg.DescribeTransactions, 0, `TransactionalIDs:[$txn]`).(*kmsg.DescribeTransactionsResponse)
 }
 
-// newTxn selects a new transactional id, raises its epoch above 1 and runs the steps.
+// newTxn selects a new transactional id and runs the steps on both brokers. It first raises the producer epoch
+// to 2, so that a later step can send an older epoch.
 func (p *pair) newTxn(steps ...txnStep) {
 	p.set("$txn", fmt.Sprint(prefix, p.total))
 	p.each(func(b *broker) {
@@ -93,7 +95,8 @@ func (p *pair) newTxn(steps ...txnStep) {
 	})
 }
 
-// step compares the response to a step and the state that it leaves.
+// step sends s to Seedlog and to Kafka, with the current producer epoch plus delta. It compares their
+// responses, except for the fields in skip, and the resulting transaction states.
 func (p *pair) step(name string, s txnStep, delta int16, skip ...string) {
 	p.compare(fmt.Sprintf("%s v%d: %s, %s, epoch %+d", s.key.Name(), s.version, s.name, name, delta), func(b *broker) fields {
 		f := flatten(b.step(s, delta), skip...)

@@ -26,7 +26,7 @@ const (
 	Stale = "STALE"
 )
 
-// Record is a record as its topic must hold it; nil key or value is null.
+// Record is the expected content of a record. A nil Key or Value stands for null.
 type Record struct {
 	Key, Value []byte
 	Headers    []Header

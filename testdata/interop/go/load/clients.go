@@ -21,7 +21,7 @@ func (o *options) producer(opts ...kgo.Opt) *kgo.Client {
 func tail(o *options) result {
 	producer, ends := o.atSource().producer(), o.endOffsets(o.client())
 	consumer, began := o.client(kgo.ConsumePartitions(ends.KOffsets())), time.Now()
-	defer consumer.Close() // ends its fetch session
+	defer consumer.Close() // closing the consumer also ends its fetch session on the broker
 	sent := 0
 	send := func(start time.Time) {
 		value := binary.BigEndian.AppendUint64(make([]byte, o.recordBytes-8, o.recordBytes), uint64(start.Sub(began)))

@@ -102,7 +102,8 @@ func main() {
 	gen.Fatal(json.NewEncoder(os.Stdout).Encode(workloads[os.Args[1]](&o)))
 }
 
-// measure runs the workers concurrently until each has returned.
+// measure runs the workers concurrently, giving each the time at which the round ends. It returns their
+// combined results and the CPU time used meanwhile.
 func (o *options) measure(workers ...func(end time.Time) tally) result {
 	brokerCPU, clientCPU, began := o.brokerCPU(), cpuSeconds(os.Getpid()), time.Now()
 	tallies := make(chan tally)
@@ -136,7 +137,8 @@ func (o *options) brokerCPU() (seconds float64) {
 	return seconds
 }
 
-// cpuSeconds reads the clock that clock_getcpuclockid(3) returns for a process on Linux.
+// cpuSeconds returns the CPU time that a process has used. It builds the Linux clock ID that
+// clock_getcpuclockid(3) would return for pid, and reads that clock.
 func cpuSeconds(pid int) float64 {
 	var t unix.Timespec
 	gen.Fatal(unix.ClockGettime(int32(^pid<<3|2), &t))

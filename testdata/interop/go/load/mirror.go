@@ -29,7 +29,8 @@ func (o *options) endOffsets(cl *kgo.Client) (ends kadm.ListedOffsets) {
 	return ends
 }
 
-// copyBacklog measures the time from SIGCONT until the topic has as many records as it has in the source.
+// copyBacklog measures how long a mirror takes to catch up. It sends SIGCONT to the stopped process -victim,
+// and waits until the topic has as many records as it has in the -source cluster.
 func copyBacklog(o *options) result {
 	if o.victim <= 0 || o.source == "" {
 		gen.Fatal(errors.New("copy needs -victim and -source"))

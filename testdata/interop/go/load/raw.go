@@ -70,7 +70,8 @@ func (e *exchange) probe() error {
 	return err
 }
 
-// saturate keeps inFlight requests outstanding until the end, or until maxBytes were sent.
+// saturate keeps inFlight requests outstanding. It stops sending at the given end time, or once it has sent
+// maxBytes.
 func (e *exchange) saturate(end time.Time, inFlight int, maxBytes int64) (t tally) {
 	var starts []time.Time
 	for now := time.Now(); ; {

@@ -24,7 +24,7 @@ type Conn struct {
 	buf       []byte
 }
 
-// NewConn wraps a connection.
+// NewConn returns a Conn that sends requests over c, with clientID in their headers.
 func NewConn(c net.Conn, clientID string) *Conn {
 	return &Conn{Conn: c, in: bufio.NewReader(c), formatter: kmsg.NewRequestFormatter(kmsg.FormatterClientID(clientID))}
 }
@@ -51,7 +51,7 @@ func (c *Conn) Receive(resp kmsg.Response) error {
 	}
 	headerSize := 4 // the correlation ID
 	if resp.IsFlexible() && resp.Key() != kmsg.ApiVersions.Int16() {
-		headerSize++ // an empty list of tags
+		headerSize++ // a flexible header ends with tagged fields; assume there are none, which takes one byte
 	}
 	if err := resp.ReadFrom(c.buf[headerSize:n]); err != nil {
 		return fmt.Errorf("%w: %w", ErrMalformed, err)

@@ -38,7 +38,8 @@ var suiteParts = map[string]string{
 	"sha1": "*_sha", "sha-1": "*_sha", "hmacsha1": "*_sha",
 }
 
-// group is a key exchange group. curve is its name in certificates, if it has one.
+// group is a TLS key exchange group. Its curve field is the name that certificates use for the same elliptic
+// curve, or "" if there is none.
 type group struct {
 	name  string
 	id    tls.CurveID
@@ -58,7 +59,7 @@ var groups = []group{
 
 // Policy restricts TLS versions, cipher suites, groups and key sizes. The zero value allows everything.
 type Policy struct {
-	// Groups is the value of tls.Config.CurvePreferences.
+	// Groups lists the allowed key exchange groups, for use as tls.Config.CurvePreferences.
 	Groups []tls.CurveID
 
 	names           []string // the names of the disabled TLS versions and key exchange groups
@@ -156,7 +157,8 @@ func (p Policy) AllowsVersion(name string) bool {
 // AllowsSuite reports whether the cipher suite with this standard name is allowed.
 func (p Policy) AllowsSuite(name string) bool { return !matches(strings.ToLower(name), p.suites) }
 
-// CheckChain refuses a certificate whose key is too small or on a disabled curve.
+// CheckChain returns an error if any certificate in the chain has a key that is too small or uses a disabled
+// curve.
 func (p Policy) CheckChain(chain []*x509.Certificate) error {
 	for _, cert := range chain {
 		allowed := true

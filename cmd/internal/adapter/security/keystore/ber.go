@@ -6,7 +6,7 @@ import (
 	"errors"
 )
 
-// maxNesting is far above the depth of any PKCS12 structure.
+// maxNesting limits the recursion of toDER. It is far above the depth of any real PKCS12 structure.
 const maxNesting = 32
 
 var errBER = errors.New("invalid ASN.1")
@@ -71,7 +71,8 @@ func definiteContent(data []byte) (content, rest []byte, err error) {
 	return data[:size], data[size:], nil
 }
 
-// octets joins the parts of an octet string, which may have an implicit tag.
+// octets returns the content of the octet string v, joining its parts if BER has split it. It does not check
+// v's tag, which may be implicit.
 func octets(v asn1.RawValue) (joined []byte, err error) {
 	if !v.IsCompound {
 		return v.Bytes, nil

@@ -8,14 +8,17 @@ import (
 	"testing"
 )
 
-// limitIterations keeps a mutated iteration count from stalling the fuzzer.
+// limitIterations lowers the limit on key derivation iterations for the duration of the test, so that an input
+// with a huge iteration count cannot stall the fuzzer.
 func limitIterations(f *testing.F) {
 	old := maxIterations
 	maxIterations = 10_000
 	f.Cleanup(func() { maxIterations = old })
 }
 
-// fuzzStores reads each input without a password too, which skips the integrity check.
+// fuzzStores fuzzes the parsing of key stores, starting from the named test files. It adds each file both with
+// and without the store's password. An empty password skips the integrity check, which a mutated store would
+// fail.
 func fuzzStores(f *testing.F, seeds ...string) {
 	limitIterations(f)
 	for _, names := range seeds {

@@ -113,7 +113,7 @@ func TestTrustedCertificates(t *testing.T) {
 		{"trust.p12", "wrong", "", ""},
 		{"trust.p12", "", "", ""},
 		{"server.p12", "store-secret", "ca localhost", ""},
-		{"server.jks", "store-secret", "localhost", ""}, // the CA is only part of the key's chain
+		{"server.jks", "store-secret", "localhost", ""}, // the CA is not trusted: this store has it only within the key's chain
 		{"legacy.p12", "store-secret", "localhost", ""},
 		{"rare/key-password.p12", "store-secret", "localhost", ""},
 		{"key.pem", "", "", ""},
@@ -150,7 +150,8 @@ func TestPEMVariantsThatKafkaReads(t *testing.T) {
 	}
 }
 
-// indefinite rewrites DER with indefinite lengths, and splits each octet string in two.
+// indefinite converts DER to equivalent BER that uses indefinite lengths, and in which each octet string is
+// split in two.
 func indefinite(t *testing.T, der []byte) (ber []byte) {
 	for len(der) > 0 {
 		var v asn1.RawValue

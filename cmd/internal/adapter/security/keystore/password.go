@@ -20,7 +20,7 @@ func spellings(password string) []string {
 	return slices.Compact([]string{password, string(latin1)})
 }
 
-// utf16BE is the encoding of passwords in JKS stores.
+// utf16BE encodes text as big-endian UTF-16, the encoding that JKS stores use for passwords.
 func utf16BE(text string) (b []byte) {
 	for _, unit := range utf16.Encode([]rune(text)) {
 		b = binary.BigEndian.AppendUint16(b, unit)
@@ -28,7 +28,8 @@ func utf16BE(text string) (b []byte) {
 	return b
 }
 
-// bmpPassword is the encoding of passwords in RFC 7292, appendix B.1.
+// bmpPassword encodes a password for PKCS #12, as NUL-terminated big-endian UTF-16 (RFC 7292, appendix B.1).
+// The special value "\x00" gives no bytes at all; see spellings.
 func bmpPassword(password string) []byte {
 	if password == "\x00" {
 		return nil

@@ -1,6 +1,7 @@
 package keystore
 
-// Password-based encryption: PBES1 and PBES2 of RFC 8018, and the schemes of RFC 7292.
+// This file decrypts data under password-based encryption: PBES1 and PBES2 of RFC 8018, and the PKCS12 schemes
+// of RFC 7292.
 
 import (
 	"bytes"
@@ -37,7 +38,7 @@ func unsupported(algorithm pkix.AlgorithmIdentifier) error {
 }
 
 var hmacHashes = map[string]func() hash.Hash{
-	"":                    sha1.New, // the default
+	"":                    sha1.New, // RFC 8018's default, for parameters that name no hash
 	"1.2.840.113549.2.7":  sha1.New,
 	"1.2.840.113549.2.8":  sha256.New224,
 	"1.2.840.113549.2.9":  sha256.New,

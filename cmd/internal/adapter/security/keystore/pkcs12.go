@@ -1,6 +1,6 @@
 package keystore
 
-// PKCS12 files (RFC 7292), read as Java's KeyStore reads them.
+// This file reads PKCS12 keystores (RFC 7292) in the same way as Java's KeyStore.
 
 import (
 	"bytes"
@@ -70,8 +70,8 @@ type safeBag struct {
 	} `asn1:"optional,set"`
 }
 
-// decodePKCS12 checks the password only if the file has a MAC and a password is given. The JDK's
-// cacerts has neither a MAC nor encryption, so it opens with any password.
+// decodePKCS12 decodes a PKCS12 file. It verifies the password only if the file has a MAC and a password is
+// given. The JDK's cacerts has neither a MAC nor encryption, so it opens with any password.
 func decodePKCS12(data []byte, password string) (contents, error) {
 	var pfx struct {
 		Version int
@@ -120,7 +120,7 @@ func (m macData) start(password string) (hash.Hash, error) {
 	if h := macHashes[algorithm.Algorithm.String()]; h != nil && p.valid() {
 		return hmac.New(h, pkcs12KDF(h, password, p, purposeMAC, h().Size())), nil
 	}
-	var params pbes2Params // RFC 9579
+	var params pbes2Params // otherwise expect PBMAC1 (RFC 9579), whose parameters have the same form as those of PBES2
 	_, err := asn1.Unmarshal(algorithm.Parameters.FullBytes, &params)
 	h := hmacHashes[params.Scheme.Algorithm.String()]
 	if err != nil || algorithm.Algorithm.String() != oidPBMAC1 || h == nil {

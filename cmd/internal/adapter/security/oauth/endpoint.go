@@ -28,10 +28,11 @@ type endpoint struct {
 	setting  string
 	url      *url.URL
 	client   *http.Client // nil for a file
-	warnings []string     // about the settings of HTTPS
+	warnings []string     // warnings about the HTTPS settings
 }
 
-// newEndpoint reads a URL setting. As in Kafka, the login module's ssl.* options configure HTTPS.
+// newEndpoint returns the endpoint whose URL is the value of the named setting. As in Kafka, the login
+// module's ssl.* options configure HTTPS.
 func newEndpoint(s config.Security, setting string, module sasl.LoginModule) (*endpoint, error) {
 	if s[setting] == "" {
 		return nil, fmt.Errorf("set %s: unsigned tokens are not supported", setting)

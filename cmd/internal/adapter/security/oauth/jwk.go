@@ -36,7 +36,7 @@ type verificationKey struct {
 	public        publicKey
 }
 
-// skippedKey is a member of a key set that is not used.
+// skippedKey describes an unusable key in a JSON Web Key Set, and why it was skipped.
 type skippedKey struct {
 	index  int
 	id     string

@@ -126,7 +126,7 @@ func TestPublishedKeySetReplacesTheKeys(t *testing.T) {
 		} {
 			document.Store(step.document)
 			publish(t, path, step.document)
-			if url == server.URL { // only keys from a server are cached; a file is reread for each token
+			if url == server.URL { // let the cached keys expire; only a server's keys are cached, while a file is reread for each token
 				now = now.Add(2 * time.Second)
 			}
 			if _, err := v.Validate(token(0, nil), now); (err == nil) != step.ok {

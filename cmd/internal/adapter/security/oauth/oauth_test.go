@@ -25,7 +25,8 @@ func signingKey(id int32) ed25519.PrivateKey {
 	return ed25519.NewKeyFromSeed(fmt.Appendf(nil, "%32d", id))
 }
 
-// token returns a token for alice that lasts a day, with some claims replaced.
+// token returns a JWT for alice that is valid for a day, signed with the test key of the given number. The
+// claims in `replaced` override the default ones.
 func token(key int32, replaced map[string]any) string {
 	now := time.Now().Unix()
 	claims := map[string]any{"sub": "alice", "iss": "idp", "aud": "kafka", "iat": now, "exp": now + 86400}
@@ -35,7 +36,8 @@ func token(key int32, replaced map[string]any) string {
 	return text + "." + encode(ed25519.Sign(signingKey(key), []byte(text)))
 }
 
-// provider is an identity provider behind HTTPS. It is down while its key is negative.
+// provider is a fake identity provider that is served over HTTPS. Its field `key` is the number of its current
+// signing key; a negative number simulates an outage.
 type provider struct {
 	key, requests atomic.Int32
 	settings      config.Security

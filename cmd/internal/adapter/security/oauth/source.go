@@ -34,7 +34,7 @@ type Source struct {
 	err                error // the error of the last token request
 }
 
-// NewSource checks the settings. It requests no token yet.
+// NewSource validates the OAuth settings and returns a Source for them. It does not request a token yet.
 func NewSource(s config.Security, module sasl.LoginModule) (*Source, error) {
 	e, err := newEndpoint(s, "sasl.oauthbearer.token.endpoint.url", module)
 	if err != nil {

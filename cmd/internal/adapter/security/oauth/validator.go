@@ -21,7 +21,7 @@ var algorithms = []jose.SignatureAlgorithm{
 	jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
 }
 
-// Validator verifies tokens against a JSON Web Key Set. It is safe for concurrent use.
+// Validator verifies OAuth bearer tokens against a JSON Web Key Set. It is safe for concurrent use.
 type Validator struct {
 	keys      keyCache
 	expected  jwt.Expected
@@ -85,7 +85,7 @@ func (v *Validator) Validate(token string, now time.Time) (sasl.Identity, error)
 	if user = strings.TrimSpace(user); user == "" || claims.Expiry == nil || claims.IssuedAt == nil {
 		return sasl.Identity{}, fmt.Errorf("the token lacks one of the claims %s, exp and iat", v.userClaim)
 	}
-	claims.IssuedAt = nil // Kafka accepts an issue time in the future
+	claims.IssuedAt = nil // skip the check of the issue time, because Kafka accepts one in the future
 	if err := claims.ValidateWithLeeway(v.expected.WithTime(now), v.skew); err != nil {
 		return sasl.Identity{}, fmt.Errorf("token of user %q: %w", user, err)
 	}

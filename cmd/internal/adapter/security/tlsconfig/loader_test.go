@@ -31,8 +31,8 @@ func TestTheJVMsRestrictionsApplyToBothSides(t *testing.T) {
 	ca := testca.New()
 	keys := ca.KeyStore("node")
 	for _, c := range []struct {
-		disabled, groups string // the JVM restrictions of one side
-		protocols, only  string // the TLS versions and the only group of the other side
+		disabled, groups string // jdk.tls.disabledAlgorithms and jdk.tls.namedGroups on one side of the connection
+		protocols, only  string // the TLS versions that the other side enables and, if set, its only key exchange group
 		connects         bool
 	}{
 		{"SSLv3, TLSv1, RC4, DH keySize < 2048, RSA keySize < 2048, TLS_RSA_*", "", "TLSv1.2", "", true},
@@ -78,7 +78,7 @@ func TestTrustAnchorsAreExemptFromKeySizes(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct {
-		bits    []uint // from the leaf to the trust anchor
+		bits    []uint // the RSA key size of each certificate, from the leaf to the trust anchor
 		allowed bool
 	}{{[]uint{3072, 2048}, true}, {[]uint{2048}, true}, {[]uint{2048, 4096}, false}, {[]uint{3072, 2048, 4096}, false}} {
 		var chain []*x509.Certificate

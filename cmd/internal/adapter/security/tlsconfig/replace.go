@@ -13,8 +13,9 @@ import (
 	"seedlog/cmd/internal/adapter/security/keystore"
 )
 
-// checkReplaces refuses a reload that would change the node's principal, drop a name that clients
-// verify, or replace a valid certificate with one that is not.
+// checkReplaces returns an error if c cannot safely replace the Config `old` in a running node. A reload must
+// not remove a store, change the node's principal, drop a host name that clients verify, or replace a valid
+// certificate with an invalid one.
 func (c *Config) checkReplaces(old *Config) error {
 	switch {
 	case old.keys.source != "" && c.keys.source == "":
@@ -40,7 +41,8 @@ func (c *Config) checkReplaces(old *Config) error {
 	return nil
 }
 
-// anyPair returns nil if a certificate passes the check, and otherwise the last error.
+// anyPair calls check() on the leaf certificate of each key pair. It returns nil if any of them passes, and
+// otherwise the last error.
 func anyPair(pairs []keystore.KeyPair, check func(leaf *x509.Certificate) error) (err error) {
 	for _, pair := range pairs {
 		if err = check(pair.Leaf); err == nil {
@@ -75,7 +77,7 @@ func subject(cert *x509.Certificate) string {
 }
 
 func nameText(name asn1.RawValue) string {
-	const ipAddress = 7 // its tag in RFC 5280
+	const ipAddress = 7 // the ASN.1 tag of a subject alternative name that is an IP address (RFC 5280)
 	if name.Tag == ipAddress {
 		return stdnet.IP(name.Bytes).String()
 	}

@@ -54,7 +54,8 @@ func ClientSettings(props map[string]string) (config.Security, error) {
 	return s, err
 }
 
-// Load is Loader.Load for stores that are used once.
+// Load calls [Loader.Load] on a new Loader. It is for callers that read their stores only once, and so do not
+// need a Loader's cache of decoded stores.
 func Load(s config.Security, previous *Config) (*Config, error) { return new(Loader).Load(s, previous) }
 
 // Load reads the stores that s names. The second argument is the Config that is currently in use, or nil. Load
@@ -122,7 +123,8 @@ func (c *Config) decode(l *Loader) (err error) {
 	if c.policy, err = algorithms.Parse(c.settings); err != nil {
 		return err
 	}
-	// A client cannot use a response until all of it has arrived, so small TLS records would only cost CPU.
+	// Disable dynamic record sizing, which starts a connection with small TLS records. A Kafka client cannot use a
+	// response until all of it has arrived, so small records would only cost CPU.
 	c.tls = &tls.Config{DynamicRecordSizingDisabled: true, VerifyConnection: c.verifyClient, CurvePreferences: c.policy.Groups}
 	if err := c.decodeKeys(l); err != nil {
 		return fmt.Errorf("%s: %w", c.keys.source, err)
@@ -164,7 +166,8 @@ func (c *Config) decodeTrust(l *Loader) error {
 	return err
 }
 
-// record lists certificates for monitoring, and warns of those that are not valid now.
+// record adds the certificates to c.certificates, which monitoring reads. It also adds a warning for each one
+// that is expired or not yet valid.
 func (c *Config) record(from store, certs []*x509.Certificate, trusted bool) {
 	for _, cert := range certs {
 		c.certificates = append(c.certificates, net.Certificate{Subject: cert.Subject.String(), Trusted: trusted, NotAfterUnixMs: cert.NotAfter.UnixMilli()})

@@ -155,7 +155,7 @@ func TestAnExpiredLeafIsNotMistakenForAnExpiredRoot(t *testing.T) {
 
 func TestServerNegotiatesOnlyListedTLS13Suites(t *testing.T) {
 	ca := testca.New()
-	client := load(t, "", ca.TrustStore()) // offers all suites
+	client := load(t, "", ca.TrustStore()) // without ssl.cipher.suites, the client offers all suites
 	for _, suite := range tls13Suites {
 		server := load(t, ca.KeyStore("b1"), "", "ssl.cipher.suites", tls.CipherSuiteName(suite))
 		verify, negotiated := server.tls.VerifyConnection, uint16(0)

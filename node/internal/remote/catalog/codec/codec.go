@@ -15,7 +15,8 @@ import (
 // MaxBytes limits the size of an encoded value before compression.
 const MaxBytes = 512 << 20
 
-// snappyMaxRatio is above the best compression ratio that Snappy's format allows.
+// snappyMaxRatio is above the best compression ratio that Snappy's format allows. Decode rejects input that
+// claims a higher ratio, before it allocates memory.
 const snappyMaxRatio = 32
 
 // ErrMalformed means that the input of Decode is not the result of Encode.
@@ -85,7 +86,8 @@ func (c *Coder) Bool(values ...*bool) {
 	}
 }
 
-// length writes n, or reads a length and checks that the remaining input has at least that many bytes.
+// length writes or reads a length prefix, and returns it. When reading, it ignores n, and fails unless the
+// remaining input has at least as many bytes as the prefix says.
 func (c *Coder) length(n int) int {
 	if Int(c, &n); c.reading && (n < 0 || n > len(c.buf)) {
 		c.fail()
@@ -94,7 +96,7 @@ func (c *Coder) length(n int) int {
 	return n
 }
 
-// Bytes writes or reads a length and that many bytes.
+// Bytes writes or reads a byte slice, preceded by its length.
 func (c *Coder) Bytes(v *[]byte) {
 	if n := c.length(len(*v)); !c.reading {
 		c.buf = append(c.buf, *v...)

@@ -23,8 +23,8 @@ func (p *Planner) expire(nowMs int64) {
 	}
 }
 
-// ExpiredPacks returns the packs that have been unused since the given time, and that hold no deleted records
-// which c still keeps. They may be deleted once c is stored.
+// ExpiredPacks returns the packs that became unused at or before sinceMs, except those with deleted records
+// that c still keeps. The caller may delete the returned packs once it has stored c.
 func ExpiredPacks(c *catalog.Catalog, sinceMs int64) (packs []catalog.Pack) {
 	for _, pack := range c.Packs {
 		if pack.UnusedMs != 0 && pack.UnusedMs <= sinceMs {
@@ -46,9 +46,9 @@ func ExpiredPacks(c *catalog.Catalog, sinceMs int64) (packs []catalog.Pack) {
 	return slices.DeleteFunc(packs, func(pack catalog.Pack) bool { return listed[pack.ID] })
 }
 
-// ExpiredCopies returns the earlier catalogs that may be deleted. The list must be sorted by sequence number. A
-// catalog expires if it was replaced by sinceMs. The others are thinned out, so that the time between two of
-// them is at most a quarter of their age.
+// ExpiredCopies returns the stored copies of earlier catalogs that may be deleted. The input must be sorted by
+// sequence number. A copy expires if a newer catalog replaced it at or before sinceMs. To thin out the rest, a
+// copy also expires if the time between its two neighbors is less than a quarter of the newer neighbor's age.
 func ExpiredCopies(copies []catalog.CopyName, sinceMs int64) (expired []catalog.CopyName) {
 	keptMs := int64(0)
 	for i := 0; i+1 < len(copies); i++ {

@@ -80,8 +80,8 @@ const (
 	Failed Outcome = iota
 	// Copied means that all offsets were copied.
 	Copied
-	// Overtaken means that all remaining offsets were copied, but that retention or compaction may have removed
-	// records since the cut. Only a later cut is consistent with the copy.
+	// Overtaken means that the leader copied all the records that its log still had, but retention or compaction
+	// may have removed some since the cut. The copy is therefore consistent only with a later cut.
 	Overtaken
 	// Postponed means that the time for copying ran out.
 	Postponed

@@ -52,8 +52,8 @@ func (p *Planner) matches(s *Sample) bool {
 // floor returns the first offset that the extents of a partition must cover.
 func floor(b *catalog.Partition, s *Sample) int64 { return max(b.Start, b.TieredEnd, s.Start) }
 
-// Jobs returns, by broker ID, the copies that bring the backup up to the samples. If rewrite is set, it adds
-// jobs that replace existing extents.
+// Jobs returns, by broker ID, the jobs that extend each partition's backup to the cut offset in its sample. If
+// rewrite is set, it adds jobs that replace existing extents.
 func (p *Planner) Jobs(samples []Sample, rewrite bool) map[int32][]Job {
 	jobs := map[int32][]Job{}
 	for i := range samples {
@@ -88,7 +88,8 @@ func (s *Sample) job(from, to int64, rewrite bool) Job {
 	return Job{Key: s.Key, LeaderEpoch: s.LeaderEpoch, From: from, To: to, CutOffset: s.Cut.Offset, Rewrite: rewrite}
 }
 
-// observe applies the parts of a sample that do not depend on the cut.
+// observe updates the partition backup b with what the sample says about tiered storage. If b has no extents,
+// there is nothing to compare, so observe also records that the leader's log matches b.
 func (p *Planner) observe(b *catalog.Partition, s *Sample) {
 	if s.TieredExact || s.TieredGeneration != b.TieredGeneration || s.TieredEnd > b.TieredEnd {
 		b.TieredEnd, b.TieredGeneration = s.TieredEnd, s.TieredGeneration
@@ -132,7 +133,8 @@ func (p *Planner) Apply(jobs []Job, results []Result, packs []catalog.Pack, nowM
 	return lost
 }
 
-// replace substitutes the copy that a rewrite made for the extents that it overlaps.
+// replace removes from b the extents that overlap the offsets of the rewrite job j, and inserts the newly
+// copied extents in their place.
 func (p *Planner) replace(b *catalog.Partition, j Job, copied []catalog.Extent, nowMs int64) {
 	if _, saved := p.undo[j.Key]; !saved {
 		p.undo[j.Key] = *b
@@ -205,22 +207,22 @@ func (p *Planner) Settle(samples []Sample, offsetsTopic [16]byte, nowMs int64) {
 	clear(p.undo)
 }
 
-// Finish prepares the catalog for being stored. It calls UndoRewrites, and applies the passage of time to deleted
-// records and unused packs.
+// Finish prepares the catalog for being stored. It calls UndoRewrites, drops the records that were deleted at
+// least Catalog.KeepMs ago, and marks the packs that have become unused.
 func (p *Planner) Finish(nowMs int64) {
 	p.UndoRewrites()
 	p.expire(nowMs)
 }
 
-// UndoRewrites undoes the rewrites that no Settle has followed. They must not be stored, because compaction may have
-// removed records from them that a restore to the older cut needs.
+// UndoRewrites undoes the rewrites made since the last Settle. The catalog still has the cut of that Settle,
+// and a restore to that cut may need records that compaction removed before the rewrites copied the log.
 func (p *Planner) UndoRewrites() {
 	for k := range p.undo { //order: each key changes only its own partition
 		p.revert(k)
 	}
 }
 
-// revert undoes all changes to a partition from its first rewrite after the last Settle onward.
+// revert returns a partition to the state saved in p.undo, if there is one.
 func (p *Planner) revert(k Key) {
 	if old, ok := p.undo[k]; ok {
 		*p.partition(k) = old

@@ -14,7 +14,8 @@ type Limits struct {
 	// Extents is the number of extents in the catalog above which small extents are merged. MergeWidth is the
 	// least number of extents that one merge combines.
 	Extents, MergeWidth int
-	// WasteBytes is the amount of obsolete data that never justifies a copy.
+	// WasteBytes is how much obsolete data is always tolerated. Records are copied again to free space only if
+	// more than this is wasted.
 	WasteBytes int64
 	// RewriteBytes is how much one broker copies for one cut merely to make the backup smaller. The last job may
 	// exceed it.
@@ -33,7 +34,8 @@ func addSpan(list []span, s span) []span {
 	return append(list, s)
 }
 
-// repairs returns the offsets that lie in stale extents, or that no extent covers although a later one exists.
+// repairs returns the offset ranges of b that must be copied again: those of stale extents, and the gaps
+// before and between the extents.
 func repairs(b *catalog.Partition, s *Sample) (list []span) {
 	next := floor(b, s)
 	for _, e := range b.Extents {
@@ -56,8 +58,9 @@ func (p *Planner) addRewrites(jobs map[int32][]Job, samples []Sample) {
 	for _, b := range p.Catalog.Partitions {
 		extents += len(b.Extents)
 	}
-	// A rewrite of a compacted log usually needs another cut. If that cut got optional rewrites as well, the
-	// backup might never settle.
+	// Optional rewrites only make the backup smaller. They are skipped while earlier rewrites wait for Settle:
+	// rewriting a compacted log usually requires another cut, so if every cut added rewrites, Settle might never
+	// run.
 	optional := len(p.undo) == 0
 	for i := range samples {
 		s := &samples[i]
@@ -118,8 +121,8 @@ func (p *Planner) mergeable(extents []catalog.Extent) (first, end int) {
 	return first, end
 }
 
-// usedBytes returns, by pack ID, the size of the extents that are not deleted. A pack with lost records counts
-// as full, because no leader could copy those records to another pack.
+// usedBytes returns, by pack ID, the size of the extents that are not deleted. A pack with records that the
+// cluster has lost counts as full, because no leader could copy those records to another pack.
 func (p *Planner) usedBytes() map[int64]int64 {
 	c := p.Catalog
 	used := make(map[int64]int64, len(c.Packs))
@@ -134,8 +137,9 @@ func (p *Planner) usedBytes() map[int64]int64 {
 	return used
 }
 
-// sparsePacks returns the IDs of the packs whose remaining extents should move to new packs. While less than
-// half of the bytes in the used packs are needed, it chooses the emptiest of them.
+// sparsePacks returns the IDs of the packs whose remaining extents should move to new packs. It picks the
+// emptiest packs first. It stops once the wasted bytes no longer exceed both the needed bytes and
+// Limits.WasteBytes, or once the extents to move reach Limits.RewriteBytes.
 func (p *Planner) sparsePacks() map[int64]bool {
 	used := p.usedBytes()
 	var candidates []catalog.Pack

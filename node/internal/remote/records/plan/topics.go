@@ -66,9 +66,10 @@ func (p *Planner) Follow(topics []Topic, wasDeleted func(id [16]byte) bool, nowM
 	return lost
 }
 
-// KeepLongerRetention is called before Follow if the cluster's metadata may be older than the catalog's. The old
-// metadata may have a shorter retention, which nobody has chosen for the records in the backup. The backup of such a
-// topic is therefore also kept as lost records, with the retention that it had.
+// KeepLongerRetention protects the backup from outdated retention settings. Call it before Follow if the
+// cluster's metadata may be older than the catalog's. If a topic's retention is shorter in the cluster than in
+// the catalog, KeepLongerRetention also lists the topic's extents in a catalog entry for lost records, which
+// keeps the longer retention.
 func (p *Planner) KeepLongerRetention(topics []Topic, nowMs int64) (lost []Lost) {
 	c, retention := p.Catalog, map[[16]byte]catalog.Retention{}
 	for _, t := range topics {
@@ -101,7 +102,8 @@ func (p *Planner) update(from Topic) {
 	t.Partitions = append(t.Partitions, make([]catalog.Partition, max(from.Partitions-len(t.Partitions), 0))...)
 }
 
-// retire makes a current entry stop following the cluster.
+// retire turns the current catalog entry t into a numbered earlier version of its topic, which receives no
+// more records.
 func (p *Planner) retire(t *catalog.Topic) {
 	for i := range t.Partitions {
 		k := Key{t.ID, int32(i)}
@@ -124,7 +126,7 @@ func (p *Planner) setAside(k Key, r *Result, nowMs int64) Lost {
 	if b.Extents = slices.Clone(b.Extents[:n]); b.Cut.Offset > from {
 		b.Cut = catalog.Cut{Offset: from, Stable: min(b.Cut.Stable, from)}
 	}
-	if p.Catalog.Topics[p.current[k.Topic]].Retention.Compacts { // the remaining extents may lack records that the lost ones had superseded
+	if p.Catalog.Topics[p.current[k.Topic]].Retention.Compacts { // compaction may have dropped older values of the lost records' keys, so copy the remaining extents again
 		for i := range b.Extents {
 			b.Extents[i].Stale = true
 		}

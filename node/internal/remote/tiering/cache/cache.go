@@ -27,8 +27,9 @@ const (
 	readerGrace = time.Second
 	// maxTurn is the time after a value's load at which all pins end, so that a slow reader cannot starve others.
 	maxTurn = 5 * time.Second
-	// pinPause is how long Get sets no pins after a load has waited for a reader that did not return. That reader
-	// may itself be waiting for the load, as a client does that fetches its partitions one after another.
+	// pinPause is how long Get stops pinning values after a pin has delayed a load and then expired without
+	// another read. The reader that set the pin may itself have been waiting for that load, for example a client
+	// that fetches its partitions one after another.
 	pinPause = 10 * time.Second
 	// failureBytes is the cache size charged for a failed load.
 	failureBytes = 1 << 10
@@ -44,7 +45,8 @@ type Limits struct {
 	Pause time.Duration
 }
 
-// Waiter is notified when a load has ended. Values must be comparable, and Loaded must not wait.
+// Waiter is notified when a load has ended. The implementing type must be comparable, and its Loaded method
+// must not block.
 type Waiter interface{ Loaded() }
 
 // Source loads a value. Bytes is an upper bound on the value's size.
@@ -73,7 +75,7 @@ type Cache[K comparable, V any] struct {
 	loaders      int
 	checkHoldsAt clock.Instant
 	blockedAt    clock.Instant // when a load last had to wait for room
-	noPinsUntil  clock.Instant // see pinPause
+	noPinsUntil  clock.Instant // Get pins no value before this time; see pinPause
 	hits, misses int64
 }
 
@@ -86,7 +88,7 @@ type item[K comparable, V any] struct {
 	place   *list.Element
 	waiters []Waiter
 	done    bool // the load has ended
-	awaited bool // a reader has missed the value, and no reader has got it since
+	awaited bool // Get has returned ErrPending for this item, and has not returned its value since
 	// The item is not evicted before pinnedUntil. After a failed load, that is also the time of the next attempt.
 	loadedAt, pinnedUntil, heldUntil clock.Instant
 }
@@ -163,9 +165,11 @@ func (c *Cache[K, V]) update(key K, change func(*item[K, V])) {
 	}
 }
 
-// Prefetch returns a value if it is loaded, and otherwise starts its load unless many loads are queued. It holds
-// the value until the given time. Prefetched values may take half of the room that the values passed to Hold
-// leave; the other half is for new readers. Prefetch does not repeat a failed load.
+// Prefetch returns a value if it is loaded, and otherwise starts its load unless many loads are queued. It
+// holds the value until the given time, and does not repeat a failed load.
+//
+// Values passed to [Cache.Hold] have priority for the cache's space. Prefetched values may take half of the
+// remaining space; the other half is for new readers.
 func (c *Cache[K, V]) Prefetch(now clock.Instant, key K, s Source[V], until clock.Instant) (v V, loaded bool) {
 	limits, start := c.limits(), false
 	c.mu.Lock()

@@ -12,7 +12,8 @@ import (
 	"seedlog/sim/trace"
 )
 
-// simulate runs main, whose group is stopped when it returns.
+// simulate runs main as a task in the simulator, and then stops the tasks that main has started. It fails the
+// test if the simulation fails or a task does not end.
 func simulate(tb rapid.TB, seed uint64, main func(t *task.T)) {
 	s := sched.New(seed, sched.DrawConfig(sched.Stream(seed, "config")), new(trace.Log))
 	defer s.Close()

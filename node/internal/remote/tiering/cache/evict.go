@@ -79,7 +79,8 @@ func (c *Cache[K, V]) remove(x *item[K, V], gone []V) []V {
 	return gone
 }
 
-// evict removes unpinned items of the classes up to highest until c.bytes <= bytes, and returns their values.
+// evict removes unpinned items until c.bytes <= bytes, and returns their values. It considers only items with
+// class <= highest.
 func (c *Cache[K, V]) evict(bytes int64, highest class, now clock.Instant) (gone []V) {
 	c.expireHolds(now)
 	c.each(idle, highest, func(x *item[K, V]) bool {

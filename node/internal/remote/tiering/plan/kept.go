@@ -6,11 +6,12 @@ import (
 	"seedlog/node/internal/remote/remotelog"
 )
 
-// Release decides which segments below the log start a sweep deletes, if the store is to keep them for keepMs.
-// The argument deleted holds the objects of those segments, and marks holds the partition's deletion marks.
+// Release decides which objects a sweep deletes, given that a segment stays in the store for keepMs after it
+// has left the manifest. The first argument holds the objects below the log start offset, and the second holds
+// the partition's deletion marks; see remotelog.DeletionMark.
 //
-// The result due holds the objects and marks to delete. If unmarked is not 0, the caller must write a deletion mark
-// with that offset, which starts the period for the objects that no mark covers yet.
+// Release returns the objects and marks to delete now. If its second result is not 0, the caller must write a
+// deletion mark with that offset, which starts the keepMs period for the objects that no mark covers yet.
 func Release(deleted, marks []remotelog.Object, keepMs, nowMs int64) (due []remotelog.Object, unmarked int64) {
 	if keepMs == 0 {
 		return slices.Concat(deleted, marks), 0

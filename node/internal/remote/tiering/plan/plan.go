@@ -32,7 +32,8 @@ type Log struct {
 // Limits holds an age limit in milliseconds and a size limit in bytes. A negative value means unlimited.
 type Limits struct{ Ms, Bytes int64 }
 
-// exceeded reports whether a log's oldest segment is outside the limits. total is the size of the whole log.
+// exceeded reports whether the limits allow deleting a log's oldest segment, given that segment's newest
+// timestamp and size, and the total size of the log.
 func (r Limits) exceeded(newestMs, size, total, nowMs int64) bool {
 	return r.Ms >= 0 && newestMs < nowMs-r.Ms || r.Bytes >= 0 && total-size >= r.Bytes
 }
@@ -58,8 +59,9 @@ func Supersedes(l Log, m *remotelog.Manifest) bool {
 	return last >= l.Start && l.EpochAt(last) > m.LeaderEpoch
 }
 
-// Outdates reports whether an object proves that m was replaced by a manifest with more records from the log start
-// on. An object's sequence number is one above that of the manifest that its writer had read.
+// Outdates reports whether the object o proves that a newer manifest than m existed, and o holds undeleted
+// offsets that m lacks. An object's sequence number is one above that of the manifest that its writer had
+// read, so a number above m.ID.Sequence+1 means that the writer had read a successor of m.
 func Outdates(o remotelog.Object, m *remotelog.Manifest, logStart int64) bool {
 	return o.Kind != remotelog.PageObject && o.ID.Sequence > m.ID.Sequence+1 && o.Base >= max(m.End, logStart)
 }

@@ -69,7 +69,8 @@ func TestAnEmptyManifestRaisesNoLogStart(t *testing.T) {
 	}
 }
 
-// The manifest says that the offsets below 50 were deleted, and the local log has other records there.
+// A leader in epoch 3 wrote a manifest that says the offsets below 50 were deleted. If the local log has
+// records of a later epoch at those offsets, it has reused them, and so does not continue the remote log.
 func TestADeletionDoesNotApplyToReusedOffsets(t *testing.T) {
 	m := &remotelog.Manifest{LeaderEpoch: 3, Start: 50, End: 50}
 	for epoch, want := range map[int32]bool{3: true, 4: false} {

@@ -1,4 +1,4 @@
-// Command sample is what the tests patch.
+// Command sample is a small program to which the tests of package mutant apply their patches.
 package main
 
 import (
