@@ -107,6 +107,7 @@ func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 			part++
 		}
 	}
+	op.confirmMirrors(t, r)
 	c.exempt = op.Acks == acksNone
 	op.ThrottleMs = s.throttle(t, r, s.chargeBytes(t, c, quota.Produce, int64(len(r.Body))))
 	op.finish(t)

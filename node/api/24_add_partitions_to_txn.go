@@ -65,7 +65,7 @@ func (s *Service) addToTxn(t *task.T, c *caller, version int16, tx *kmsg.AddPart
 		denied = deniedInTxn(c, tx)
 	}
 	if !tx.VerifyOnly {
-		refuseMirrors(denied, image, tx)
+		s.refuseMirrors(t, denied, image, tx)
 	}
 	result := txn.Failed(kerr.OperationNotAttempted.Code)
 	if len(denied) == 0 && !slices.ContainsFunc(add.Partitions, unknown) {

@@ -46,17 +46,53 @@ func (s *Service) mirrors(t *task.T, r *conn.Request, req *kmsg.DescribeClusterR
 	return resp
 }
 
+// mirrorRefusal decides for one request whether writes to mirrors get POLICY_VIOLATION, which producers do not
+// retry. A broker that was fenced may have missed a whole promotion, so the decision needs current metadata.
+type mirrorRefusal struct {
+	s              *Service
+	asked, current bool
+}
+
+// final reports whether the topic is known to be a mirror whose promotion has not begun.
+func (m *mirrorRefusal) final(t *task.T, topic string) bool {
+	if !m.asked {
+		m.asked, m.current = true, m.s.Mirrors == nil || m.s.Mirrors.SyncMetadata(t)
+	}
+	state := link.StateOf(m.s.Image(), topic)
+	return m.current && state.ReadOnly() && state != mirror.Promoting
+}
+
+// confirmMirrors replaces each POLICY_VIOLATION that is not final with an error that producers retry.
+func (op *produceOp) confirmMirrors(t *task.T, r *conn.Request) {
+	refusal := mirrorRefusal{s: op.s}
+	for i := range op.Parts {
+		p := &op.Parts[i]
+		if p.Code != kerr.PolicyViolation.Code || op.Acks == acksNone {
+			continue
+		}
+		topic := op.image.Topic(op.Topics[p.Topic].Name)
+		if op.Version >= 13 {
+			topic = op.image.TopicByID(op.Topics[p.Topic].ID)
+		}
+		r.Conn.Prompt() // do not hold this response back for batching: the next request may wait for the controller too
+		if !refusal.final(t, topic.Name) {
+			p.Fail(kerr.NotLeaderForPartition.Code, "the broker cannot confirm that the topic is still a read-only mirror")
+		}
+	}
+}
+
 // refuseMirrors adds an error code to the map for each read-only mirror that a client wants to add to its
-// transaction. The transaction's marker would take an offset that belongs to the source. During a promotion the
-// code is one that producers retry.
-func refuseMirrors(denied map[string]int16, image *meta.Image, tx *kmsg.AddPartitionsToTxnRequestTransaction) {
+// transaction. The transaction's marker would take an offset that belongs to the source. If a promotion may have
+// begun, the code is one that producers retry.
+func (s *Service) refuseMirrors(t *task.T, denied map[string]int16, image *meta.Image, tx *kmsg.AddPartitionsToTxnRequestTransaction) {
+	refusal := mirrorRefusal{s: s}
 	for _, topic := range tx.Topics {
 		switch state := link.StateOf(image, topic.Topic); {
-		case denied[topic.Topic] != 0:
-		case state == mirror.Promoting:
-			denied[topic.Topic] = kerr.UnknownTopicOrPartition.Code
-		case state.ReadOnly():
+		case denied[topic.Topic] != 0, !state.ReadOnly():
+		case state != mirror.Promoting && refusal.final(t, topic.Topic):
 			denied[topic.Topic] = kerr.PolicyViolation.Code
+		default:
+			denied[topic.Topic] = kerr.UnknownTopicOrPartition.Code
 		}
 	}
 }

@@ -51,6 +51,7 @@ type Manager struct {
 	*broker
 	sources  []*sourceTasks
 	finisher *finisher
+	barrier  *barrier
 	// undefined has a problem for each source that is in use, but is missing from this broker's settings.
 	undefined task.Published[[]mirror.Problem]
 }
@@ -68,7 +69,7 @@ type sourceTasks struct {
 func New(env Env) *Manager {
 	m := new(Manager)
 	m.broker = newBroker(env, m.Report)
-	m.finisher = newFinisher(m.broker)
+	m.finisher, m.barrier = newFinisher(m.broker), newBarrier(m.broker)
 	m.undefined.Init(env.RT, new([]mirror.Problem))
 	throttle := pull.NewThrottle(env.RT, env.Config)
 	for _, c := range env.Sources {
