@@ -77,6 +77,8 @@ func (s *Scenario) writeMirrors(c *session) {
 		op.OK = c.produce(topic, 0, client.Uncompressed, client.Record{Timestamp: c.t.UnixMilli(), Key: []byte(id), Value: []byte(id)})
 		if state := s.state(topic.Name); op.OK && state != mirror.Promoted {
 			c.site.Failf(checker.PromotionFences, op.Partition, "a write is acknowledged in the state %q", state)
+		} else if !op.OK {
+			s.strayFailedAt = c.site.World.Now()
 		}
 		s.strayWrites = append(s.strayWrites, op)
 	}

@@ -20,6 +20,9 @@ import (
 // settleWithin is how long healed clusters have to catch up, or to report why they cannot.
 const settleWithin = 90 * time.Second
 
+// delayMax is longer than any delay that a fault adds to a client's request.
+const delayMax = 10 * time.Second
+
 // Finish heals the faults, lets the promotion and the clients finish, and runs the final checks.
 func (s *Scenario) Finish() {
 	s.apps.Healed()
@@ -52,6 +55,9 @@ func (c *session) await(invariant, where string, pending func() string) {
 }
 
 func (s *Scenario) checkMirrors(c *session) {
+	if s.Promotes() && s.strayFailedAt != 0 {
+		c.t.Sleep(c.t.Now().Add(delayMax - c.site.World.Now().Sub(s.strayFailedAt))) // a delayed write must not arrive between the final reads
+	}
 	for _, name := range s.operator.mirrored {
 		invariant := checker.MirrorsCatchUp
 		if s.state(name).ReadOnly() && s.lostSource(c, name) {

@@ -73,6 +73,8 @@ type Scenario struct {
 	movedAt clock.Instant
 	// strayWrites are the attempts to write to mirrors. They may succeed after the promotion.
 	strayWrites []contract.Op
+	// strayFailedAt is when one of those attempts last failed, or 0.
+	strayFailedAt clock.Instant
 }
 
 // Configure chooses the course of the run and the brokers' settings. It must be called before the nodes exist.
