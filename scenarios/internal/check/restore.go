@@ -146,11 +146,26 @@ func (x *restoredNode) restore(t *task.T, rt *sched.Runtime, logs []*remote.Log)
 		bounds[fmt.Sprintf("%s-%d", p.Topic, p.Partition)] = [2]int64{p.Start, p.End}
 	}
 	for _, log := range logs {
-		if got := bounds[partitionOf(log)]; got != [2]int64{log.Start, log.End} {
+		if got := bounds[partitionOf(log)]; got[0] != log.Start || got[1] != log.End && !x.uploadEndsAt(log, got[1]) {
 			return fmt.Errorf("%s is reported as %v, but its manifest has [%d %d]", partitionOf(log), got, log.Start, log.End)
 		}
 	}
 	return nil
+}
+
+// uploadEndsAt reports whether the store has a segment from the end of log's manifest to the given offset. The run
+// may have ended between that upload and the manifest that would list it, and a restore returns such a segment too.
+func (x *restoredNode) uploadEndsAt(log *remote.Log, end int64) bool {
+	store := x.r.World.Store
+	for _, key := range store.Keys(remote.Root) {
+		if at, kind, ok := remote.ParseKey(key); ok && kind == remote.SegmentKind && at == log.Location {
+			data, _ := store.Object(key)
+			if batches, _, _ := logfile.Scan(data); len(batches) > 0 && batches[0].Base == log.End && batches[len(batches)-1].Last+1 == end {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // read fetches log's partition from the restored node, and compares the result with the segments that the
