@@ -70,7 +70,8 @@ type Input struct {
 	// them.
 	KRaftVersion int16
 	Voters       []int32
-	// Caller is the client whose ACLs apply to each topic and configuration. The zero value may do everything.
+	// Caller is the client that sent the request. Each topic and config resource in the request is authorized
+	// against this client's ACLs. The zero value may do everything.
 	Caller acl.Subject
 	// Charge reports whether the client's quota allows creating or deleting the given number of partitions. If
 	// Charge is nil, there is no limit.

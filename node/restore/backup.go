@@ -216,7 +216,7 @@ func (s *Spec) selects(topic string) bool {
 	return len(s.Topics) == 0 || slices.ContainsFunc(s.Topics, func(selector string) bool { return selector == topic || strings.HasPrefix(selector, topic+"@") })
 }
 
-// dropUnselected removes the topics that the spec does not select.
+// dropUnselected removes the topics that the spec does not select, except __consumer_offsets.
 func (c *cluster) dropUnselected(spec *Spec) error {
 	for _, selector := range spec.Topics {
 		if name, _, _ := strings.Cut(selector, "@"); c.topics[name] == nil {

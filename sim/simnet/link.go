@@ -22,7 +22,7 @@ type link struct {
 
 	refusesUntil clock.Instant // new connections are refused until then
 
-	key               uint64 // a hash of the two machines' names, which helps seed the random sizes of faults
+	key               uint64 // a hash of the two machines' names, so that each link draws its own random values
 	latency, loss     *rand.Rand
 	tail, lost, reset *rand.Rand
 	split, rebind     countdown

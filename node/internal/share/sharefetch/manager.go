@@ -110,7 +110,8 @@ func (m *Manager) memoryMessage() string {
 	return fmt.Sprintf("The broker's share sessions and delivery state have reached share.delivery.memory.max.bytes (%d).", m.env.Config().ShareDelivery.MemoryMaxBytes)
 }
 
-// refuse emits LimitReached for the operator, and returns the error to send to the client.
+// refuse returns the error to send to the client. It also emits LimitReached for the operator, at most once
+// per warnInterval.
 func (m *Manager) refuse(group string, code int16, message string) Failure {
 	m.totals.refused.Add(1)
 	now := m.env.RT.Now()

@@ -23,8 +23,9 @@ func (p *Planner) expire(nowMs int64) {
 	}
 }
 
-// ExpiredPacks returns the packs that became unused at or before sinceMs, except those with deleted records
-// that c still keeps. The caller may delete the returned packs once it has stored c.
+// ExpiredPacks returns the packs that became unused at or before sinceMs. It omits a pack while c lists an
+// extent in it, as c does for Catalog.KeepMs after the extent's records were deleted. The caller may delete
+// the returned packs once it has stored c.
 func ExpiredPacks(c *catalog.Catalog, sinceMs int64) (packs []catalog.Pack) {
 	for _, pack := range c.Packs {
 		if pack.UnusedMs != 0 && pack.UnusedMs <= sinceMs {
