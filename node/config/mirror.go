@@ -121,13 +121,15 @@ func (c *Config) mirrorSource(name string) MirrorSource {
 // MirrorThrottledRate returns mirror.throttled.rate in bytes per second, or [Unthrottled].
 func (c *Config) MirrorThrottledRate() int64 { return c.num("mirror.throttled.rate") }
 
+func isSourceName(name string) bool { return regexp.MustCompile(`^[\w-]{1,64}$`).MatchString(name) }
+
 func (c *Config) checkMirrorSources() error {
 	if _, set := c.static["mirror.patterns"]; set {
 		return rulef("mirror.patterns cannot be set in the properties file: run seedlog mirror create --pattern")
 	}
 	for _, s := range c.MirrorSources() {
 		prefix := sourcePrefix + s.Name + "."
-		if valid, _ := regexp.MatchString(`^[\w-]{1,64}$`, s.Name); !valid {
+		if !isSourceName(s.Name) {
 			return rulef("the name of the mirror source %s must consist of 1 to 64 letters, digits, '_' and '-'", strconv.Quote(s.Name))
 		}
 		if len(s.Bootstrap) == 0 {
