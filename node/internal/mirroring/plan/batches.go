@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"seedlog/node/internal/logs/batchtrim"
 	"seedlog/node/mirror"
 	"seedlog/storage/producer"
 	"seedlog/storage/record"
@@ -149,30 +150,12 @@ func (b *batch) verify() (err error) {
 }
 
 // trim rebuilds the batch so that it begins at the given offset. A log can start inside a batch after DeleteRecords.
-func (b *batch) trim(from int64) (err error) {
-	o := record.Options{
-		BaseOffset: from, LeaderEpoch: b.LeaderEpoch, Codec: b.Codec(), TimestampType: b.TimestampType(), LogAppendTimeMs: b.MaxTimestamp,
-		ProducerID: b.ProducerID, ProducerEpoch: b.ProducerEpoch, BaseSequence: b.BaseSequence,
-		Transactional: b.IsTransactional(), Control: b.IsControl(), DeleteHorizonMs: record.NoTimestamp,
-	}
-	if b.BaseSequence >= 0 {
-		o.BaseSequence = record.AddSequence(b.BaseSequence, int32(from-b.BaseOffset))
-	}
-	out, it := record.NewBuilder(o, nil), record.NewRecords(b.bytes, nil, inflatedMaxBytes)
-	defer it.Close()
-	for it.Next() {
-		if it.Record().Offset >= from {
-			out.AppendAt(*it.Record())
-		}
-	}
-	if b.useless = out.Count() == 0; b.useless || it.Err() != nil {
-		return it.Err()
-	}
-	out.KeepLastOffset(b.LastOffset())
-	if b.bytes, err = out.Build(nil); err != nil {
+func (b *batch) trim(from int64) error {
+	trimmed, err := batchtrim.From(&b.Header, b.bytes, from)
+	if b.useless = trimmed == nil; b.useless || err != nil {
 		return err
 	}
-	b.rebuilt = true
+	b.bytes, b.rebuilt = trimmed, true
 	return b.verify()
 }
 

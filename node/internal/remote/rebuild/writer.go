@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"seedlog/clock/task"
+	"seedlog/node/internal/logs/batchtrim"
 	"seedlog/node/internal/remote/catalog"
 	"seedlog/storage"
 	"seedlog/storage/destroy"
@@ -74,9 +75,6 @@ func Reset(t *task.T, log *storage.Log, offset int64) error {
 
 // Append adds the next extent, whose bytes the caller has verified.
 func (w *Writer) Append(t *task.T, e catalog.Extent, data []byte) error {
-	if h, _, err := catalog.FirstBatch(data); err == nil {
-		e.Base = min(e.Base, h.BaseOffset) // DeleteRecords can put the start of an extent inside a batch
-	}
 	if err := w.fill(t, e.Base, record.NoLeaderEpoch); err != nil {
 		return err
 	}
@@ -86,8 +84,16 @@ func (w *Writer) Append(t *task.T, e catalog.Extent, data []byte) error {
 		if err != nil {
 			return err
 		}
-		if n == 0 && (h.NextOffset() <= w.covered || w.begun && h.BaseOffset < w.log.LogEndOffset()) {
+		if n == 0 && h.NextOffset() <= w.covered {
 			data = data[len(batch):]
+			continue
+		}
+		if n == 0 && w.begun && h.BaseOffset < w.log.LogEndOffset() { // the remote log or the lost offsets end inside this batch
+			trimmed, err := batchtrim.From(&h, batch, w.log.LogEndOffset())
+			if err != nil {
+				return err
+			}
+			data = slices.Concat(trimmed, data[len(batch):])
 			continue
 		}
 		if err := w.begin(t, h.BaseOffset); err != nil {
