@@ -109,6 +109,8 @@ func (d *nodeDirs) write(t *task.T, w *replicaWriter) error {
 		if err := create(t, spec.Disk, path.Join(spec.Config.MetadataLogDir, bucket.MarkerFile), ""); err != nil {
 			return err
 		}
+	} else if err := w.recallLosses(t); err != nil {
+		return err
 	}
 	if _, err := quorum.Format(t, spec.Disk, format); err != nil {
 		return err

@@ -23,6 +23,38 @@ type losses struct {
 type nodeLosses struct {
 	Node int32  `json:"node"`
 	Lost []Lost `json:"lostOffsets"`
+	// Undecided and Unreadable are the node's additions to the fields of the same names in [Report].
+	Undecided  []Lost   `json:"undecidedTransactions,omitempty"`
+	Unreadable []string `json:"unreadableObjects,omitempty"`
+}
+
+// lossesIn returns the losses that the stale extents of a plan's contents show.
+func lossesIn(contents *catalog.Catalog) nodeLosses {
+	found := nodeLosses{Lost: lostOffsets(contents)}
+	for _, p := range contents.Partitions {
+		found.Unreadable = appendStaleKeys(found.Unreadable, contents, p.Extents)
+	}
+	slices.Sort(found.Unreadable)
+	found.Unreadable = slices.Compact(found.Unreadable)
+	return found
+}
+
+// recallLosses sets w.losses to what this node found in an earlier run. It is for a restore that was interrupted
+// after it had written the logs, and so does not download them again.
+func (w *replicaWriter) recallLosses(t *task.T) error {
+	if !w.spec.Config.IsBroker || len(w.contents.Topics) == 0 {
+		return nil
+	}
+	var all losses
+	if _, err := readObject(t, w.store, bucket.LossesKey, &all); err != nil && !bucket.IsLost(err) {
+		return err
+	}
+	if i := slices.IndexFunc(all.Nodes, func(n nodeLosses) bool { return n.Node == w.spec.Config.NodeID }); i >= 0 && all.RestoreID == w.plan.RestoreID {
+		w.losses = all.Nodes[i]
+	} else {
+		w.plan.Report.warnf("%s is missing or damaged, so this report may omit lost offsets. The flag --verify lists them.", bucket.LossesKey)
+	}
+	return nil
 }
 
 // agreeOnLosses checks that this node lacks the same offsets as the other restored nodes, in the partitions that
@@ -35,7 +67,9 @@ func (w *replicaWriter) agreeOnLosses(t *task.T) error {
 	} else if all.RestoreID != w.plan.RestoreID {
 		all = losses{Stamp: w.plan.Stamp}
 	}
-	own := nodeLosses{w.spec.Config.NodeID, lostOffsets(w.contents)}
+	own := lossesIn(w.contents)
+	own.Node, own.Undecided = w.spec.Config.NodeID, w.losses.Undecided
+	w.losses = own
 	all.Nodes = slices.DeleteFunc(all.Nodes, func(other nodeLosses) bool { return other.Node == own.Node })
 	for _, other := range all.Nodes {
 		unshared := func(l Lost) bool {

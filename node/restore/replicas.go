@@ -25,6 +25,8 @@ type replicaWriter struct {
 	contents *catalog.Catalog
 	// store is the new cluster's store.
 	store objstore.Store
+	// losses holds what this node lacks. Before the download, that is only what the plan knows.
+	losses nodeLosses
 }
 
 // localReplica is a replica of this node that gets records from the backup.
@@ -139,7 +141,7 @@ func (w *replicaWriter) writeRecords(t *task.T, list []localReplica) error {
 	})
 	for i, r := range list {
 		for _, x := range d.writers[i].Undecided() {
-			w.plan.Report.addUndecided(Lost{r.topic.Name, r.index, x.Start, x.End})
+			w.losses.Undecided = append(w.losses.Undecided, Lost{r.topic.Name, r.index, x.Start, x.End})
 		}
 	}
 	return err

@@ -202,16 +202,17 @@ func (r *Report) addBackup(b *recordBackup, spec *Spec) {
 	}
 }
 
-// finalReport returns the plan's report, after adding the lost offsets and unreadable packs of the given
-// catalog. It also adds a warning if the restored transactions may be incomplete.
-func (p *plan) finalReport(spec *Spec, contents *catalog.Catalog) *Report {
+// finalReport adds the given losses to the report of the plan, and returns that report. It also adds a warning
+// if the restored transactions may be incomplete.
+func (p *plan) finalReport(spec *Spec, found nodeLosses) *Report {
 	r := &p.Report
-	for _, l := range lostOffsets(contents) {
+	for _, l := range found.Lost {
 		r.addLost(l)
 	}
-	for _, x := range contents.Partitions {
-		r.Unreadable = appendStaleKeys(r.Unreadable, contents, x.Extents)
+	for _, l := range found.Undecided {
+		r.addUndecided(l)
 	}
+	r.Unreadable = append(r.Unreadable, found.Unreadable...)
 	slices.Sort(r.Unreadable)
 	r.Unreadable = slices.Compact(r.Unreadable)
 	cause := ""

@@ -83,7 +83,7 @@ func Preview(t *task.T, spec Spec) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	return p.finalReport(&spec, contents), nil
+	return p.finalReport(&spec, lossesIn(contents)), nil
 }
 
 // Run restores one node into empty directories. Unless spec.Source is set, the old cluster cannot use the object
@@ -139,8 +139,9 @@ func Run(t *task.T, spec Spec) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = dirs.write(t, &replicaWriter{&spec, p, image, contents, store})
-	return p.finalReport(&spec, contents), err
+	w := &replicaWriter{&spec, p, image, contents, store, lossesIn(contents)}
+	err = dirs.write(t, w)
+	return p.finalReport(&spec, w.losses), err
 }
 
 // takeOver records the new cluster as the owner of the object store, unless it is the owner already.
