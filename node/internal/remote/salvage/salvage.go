@@ -256,7 +256,11 @@ func (b *builder) collect(start int64) error {
 		return err
 	}
 	b.pieces = slices.DeleteFunc(b.pieces, func(p piece) bool { return p.End <= start })
-	if slices.ContainsFunc(b.uploads, func(o remotelog.Object) bool { return plan.Outdates(o, &b.old, start) }) {
+	// A rebuild's copy does not prove that a manifest is lost, because that rebuild may have been interrupted.
+	provesLoss := func(o remotelog.Object) bool {
+		return plan.Outdates(o, &b.old, start) && o.ID.Attempt != remotelog.CopyAttempt(o.Base)
+	}
+	if slices.ContainsFunc(b.uploads, provesLoss) {
 		b.bad = append(b.bad, b.At.ManifestKey())
 	}
 	if !b.old.Exists() && len(b.uploads) > 0 {
