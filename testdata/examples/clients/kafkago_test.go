@@ -23,7 +23,7 @@ func kafkaGoProduce(t *testing.T, cluster *seedlogtest.Cluster, values ...string
 	defer writer.Close()
 	for _, value := range values {
 		err := writer.WriteMessages(t.Context(), kafka.Message{Value: []byte(value)})
-		for errors.Is(err, kafka.UnknownTopicOrPartition) { // retry until the new topic appears in the writer's metadata cache
+		for errors.Is(err, kafka.UnknownTopicOrPartition) { // until the new topic appears in the writer's metadata cache
 			time.Sleep(100 * time.Millisecond)
 			err = writer.WriteMessages(t.Context(), kafka.Message{Value: []byte(value)})
 		}

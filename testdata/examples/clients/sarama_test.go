@@ -83,9 +83,7 @@ func TestSaramaRetryIsReported(t *testing.T) {
 	reportsRetry(t, "sarama", saramaProduce)
 }
 
-// Sarama holds a mutex while it waits for a response. synctest's virtual time does not advance while another
-// goroutine waits for that mutex, so a test that uses Sarama in synctest can hang. Package seedlogtest must
-// detect the hang and fail that test with an explanation.
+// Sarama holds a mutex while it waits for a response, which stops virtual time.
 func TestSaramaInVirtualTimeFailsInsteadOfHanging(t *testing.T) {
 	if os.Getenv("HANG") != "" {
 		synctest.Test(t, func(t *testing.T) {

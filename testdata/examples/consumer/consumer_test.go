@@ -30,7 +30,7 @@ func ship(ctx context.Context, opts []kgo.Opt, commitFirst bool, process func(*k
 	for ctx.Err() == nil {
 		orders := client.PollFetches(ctx).Records()
 		if commitFirst {
-			client.CommitRecords(ctx, orders...) // the bug: orders are lost if processing stops after this commit
+			client.CommitRecords(ctx, orders...) // the bug
 		}
 		for _, order := range orders {
 			if ctx.Err() != nil {

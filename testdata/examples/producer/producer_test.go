@@ -35,7 +35,7 @@ func pay(t *testing.T, cluster *seedlogtest.Cluster, opts ...kgo.Opt) {
 func TestPayments(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster := seedlogtest.Start(t, seedlogtest.Nodes(3), seedlogtest.InMemory(), seedlogtest.Chaos(7))
-		pay(t, cluster) // passing kgo.DisableIdempotentWrite() here makes the test fail
+		pay(t, cluster) // fails with kgo.DisableIdempotentWrite()
 		for _, finding := range cluster.Report() {
 			t.Error(finding)
 		}
