@@ -309,7 +309,7 @@ var sendfileCall = regexp.MustCompile(`sendfile\(\d+, \d+, \[(\d+)\] => \[\d+\],
 
 func TestFetchesUseSendfile(t *testing.T) {
 	trace := filepath.Join(t.TempDir(), "trace")
-	wrap := []string{"strace", "-D", "-f", "-qq", "--seccomp-bpf", "-e", "trace=sendfile", "-o", trace}
+	wrap := []string{"strace", "-D", "-f", "-qq", "--seccomp-bpf", "-e", "trace=sendfile", "-e", "signal=none", "-o", trace}
 	if out, err := exec.Command(wrap[0], append(wrap[1:], "true")...).CombinedOutput(); err != nil {
 		t.Skipf("NOT TESTED: strace cannot trace here (%v: %s); net/tcp counts sendfile calls in its own tests", err, bytes.TrimSpace(out))
 	}
