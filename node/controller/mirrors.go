@@ -80,9 +80,9 @@ func (c mirrorChange) decide() ([]meta.Record, *apiError) {
 	case c.Kind == link.Promote && copying, c.Kind == link.ForcePromote && beforePromotion:
 		return c.fence(l, mirror.Promoting), nil
 	case c.Kind == link.RecordAborts && l.State == mirror.Promoting && l.Get(link.AbortedSetting) == "":
-		return setMirrorSetting(l, link.AbortedSetting, c.Text), checkValueSize(c.Text)
+		return append(c.copyEnds(l), setMirrorSetting(l, link.AbortedSetting, c.Text)...), checkValueSize(c.Text)
 	case c.Kind == link.Finish && l.State == mirror.Promoting:
-		return c.fence(l, mirror.Promoted), nil
+		return append(c.copyEnds(l), c.fence(l, mirror.Promoted)...), nil
 	case c.Kind == link.Pause && beforePromotion, c.Kind == link.ForcePromote:
 		return nil, nil
 	}
@@ -115,6 +115,18 @@ func (c mirrorChange) fence(l *link.Link, state mirror.State) []meta.Record {
 			records = appendLogStart(records, l, int32(id), c.LogStarts[id])
 		}
 		records = c.appendNewEpoch(records, l, int32(id))
+	}
+	return records
+}
+
+// copyEnds returns the records that store c.LogEnds as the end of each partition's copied records.
+func (c mirrorChange) copyEnds(l *link.Link) (records []meta.Record) {
+	for id, p := range l.Partitions {
+		if id < len(c.LogEnds) && p.Removals.CopyEnd == (meta.CopyEnd{}) {
+			change := meta.RemovalsChange{PartitionID: int32(id), TopicID: l.ID, Removals: p.Removals}
+			change.Removals.CopyEnd = meta.CopyEnd{Offset: c.LogEnds[id], LeaderEpoch: p.LeaderEpoch}
+			records = append(records, meta.Record{Body: &meta.NoOpRecord{Change: change}})
+		}
 	}
 	return records
 }

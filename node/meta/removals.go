@@ -18,13 +18,28 @@ type Removals struct {
 	DeletedEpoch int32
 	// ExpiredBelow is the offset below which compaction may have removed expired tombstones and transaction markers.
 	ExpiredBelow int64
+	// CopyEnd is set once the promotion of a mirror has fixed which copied records the partition keeps.
+	CopyEnd CopyEnd `json:",omitzero"`
+}
+
+// CopyEnd is the end of the records that a mirror has copied from its source. A replica that was out of sync during
+// the promotion can have further copies, which must never be served.
+type CopyEnd struct {
+	Offset int64
+	// LeaderEpoch is the epoch in which the promotion read Offset. All copied records have lower epochs.
+	LeaderEpoch int32
+}
+
+func (e *CopyEnd) walk(c *codec) {
+	c.int64(&e.Offset)
+	c.int32(&e.LeaderEpoch)
 }
 
 func (r *Removals) walk(c *codec) {
 	c.int64(&r.DeletedBelow)
 	c.int32(&r.DeletedEpoch)
 	c.int64(&r.ExpiredBelow)
-	c.tags()
+	c.tags(tag{0, r.CopyEnd != CopyEnd{}, func() { r.CopyEnd.walk(c) }})
 }
 
 // RemovalsChange replaces the Removals of a partition. A NoOpRecord carries it, because a PartitionChangeRecord

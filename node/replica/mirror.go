@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"seedlog/clock/task"
+	"seedlog/node/event"
+	"seedlog/node/meta"
 	"seedlog/node/mirror"
 	"seedlog/storage"
 	"seedlog/storage/producer"
@@ -68,6 +70,42 @@ func (m Mirrored) Abort(t *task.T, e *producer.Entry) error {
 	marker := record.EndTxnMarker{Type: record.Abort, CoordinatorEpoch: max(e.CoordinatorEpoch, 0)}
 	_, err := m.appendIn(t, m.Epoch, record.AppendEndTxnBatch(nil, e.ProducerID, e.Epoch, marker, t.UnixMilli()), storage.Coordinator, nil)
 	return err
+}
+
+// cutLateCopies removes the copied records beyond the end that the mirror's promotion has recorded. Records that
+// may be committed are set aside. The caller holds m.role, and is about to begin m.Epoch as the leader.
+func (m Mirrored) cutLateCopies(t *task.T) error {
+	state := m.env.image.Load().Partition(m.key.Topic, m.key.Partition)
+	if state == nil || state.Removals.CopyEnd == (meta.CopyEnd{}) {
+		return nil
+	}
+	defer m.env.diskCalls.Begin(t).End()
+	m.log.Fence(t, m.Epoch) // a leader that missed the promotion may still be copying
+	end, from := state.Removals.CopyEnd, m.log.LogEndOffset()
+	to := max(end.Offset, m.log.LocalStartOffset())
+	if last := m.log.EpochAt(from - 1); from <= to || last < 0 || last >= end.LeaderEpoch {
+		return nil
+	}
+	err := m.log.CutDiverged(t, storage.Divergence{Offset: to, UncleanEpoch: state.UncleanEpoch})
+	if err == nil {
+		m.env.emit(lateCopiesCut{m.topic, m.key.Partition, from, m.log.LogEndOffset()})
+	}
+	return err
+}
+
+// lateCopiesCut reports that cutLateCopies has moved the log end.
+type lateCopiesCut struct {
+	topic     string
+	partition int32
+	from, to  int64
+}
+
+func (lateCopiesCut) Name() string       { return "mirror-tail-truncated" }
+func (lateCopiesCut) Level() event.Level { return event.Info }
+func (e lateCopiesCut) Fields(f *event.Fields) {
+	partitionFields(f, e.topic, e.partition)
+	f.Int("from", e.from)
+	f.Int("to", e.to)
 }
 
 // Sync makes the log durable up to its end.

@@ -66,6 +66,9 @@ func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 	if err := p.repeatDeletion(t); err != nil {
 		return err
 	}
+	if err := (Mirrored{p, reg.LeaderEpoch}).cutLateCopies(t); err != nil {
+		return err
+	}
 	call := p.env.diskCalls.Begin(t)
 	start, err := p.log.BeginEpoch(t, reg.LeaderEpoch)
 	call.End()

@@ -38,8 +38,8 @@ const (
 	Fail           Kind = "fail"    // Partition, LeaderEpoch, Text
 	Promote        Kind = "promote" // Leadership, LogStarts
 	ForcePromote   Kind = "force-promote"
-	RecordAborts   Kind = "record-aborts" // Leadership, Text: stores Text in AbortedSetting
-	Finish         Kind = "finish"        // Leadership: completes a promotion
+	RecordAborts   Kind = "record-aborts" // Leadership, LogEnds, Text: stores Text in AbortedSetting
+	Finish         Kind = "finish"        // Leadership, LogEnds: completes a promotion
 )
 
 // Change is one change of a mirror or pattern.
@@ -60,6 +60,8 @@ type Change struct {
 	Text                   string `json:",omitempty"`
 	// LogStarts are the log start offsets of the source's partitions.
 	LogStarts []int64 `json:",omitempty"`
+	// LogEnds are the log end offsets of the mirror's partitions before any transaction is aborted.
+	LogEnds []int64 `json:",omitempty"`
 	// Leadership is the result of [Leadership] when the sender checked the partitions. The controller refuses the
 	// change after an election, because the new leader's log may differ.
 	Leadership int64 `json:",omitempty"`

@@ -50,10 +50,11 @@ func describeCondition(p mirror.Partition) string {
 	return strings.TrimSuffix(fmt.Sprintf("partition %d is %s: %s", p.Index, p.Condition, p.Detail), ": ")
 }
 
-// NextPromotionStep returns the change that advances a mirror in the state Promoting, or what to wait for. Open
-// transactions are recorded before the leaders abort them, so that the list survives any failure.
+// NextPromotionStep returns the change that advances a mirror in the state Promoting, or what to wait for. The log
+// ends and open transactions are recorded before the leaders abort anything, so that no election changes either.
 func NextPromotionStep(l *link.Link, partitions []mirror.Partition) (step link.Change, waiting string) {
 	var open []mirror.Transaction
+	var ends []int64
 	for _, p := range partitions {
 		switch {
 		case p.Condition != mirror.Stopped:
@@ -61,16 +62,17 @@ func NextPromotionStep(l *link.Link, partitions []mirror.Partition) (step link.C
 		case p.HighWatermark < p.LogEnd:
 			return step, fmt.Sprintf("partition %d is not yet replicated to min.insync.replicas replicas", p.Index)
 		}
-		open = append(open, p.Open...)
+		open, ends = append(open, p.Open...), append(ends, p.LogEnd)
 	}
-	switch {
-	case len(open) == 0:
-		return l.Change(link.Finish), ""
-	case l.Get(link.AbortedSetting) != "":
-		return step, fmt.Sprintf("partition %d is aborting its open transactions", open[0].Partition)
+	step = l.Change(link.Finish)
+	switch recorded := l.Get(link.AbortedSetting) != ""; {
+	case recorded && len(open) > 0:
+		return link.Change{}, fmt.Sprintf("partition %d is aborting its open transactions", open[0].Partition)
+	case len(open) > 0:
+		step.Kind, step.LogEnds, step.Text = link.RecordAborts, ends, link.EncodeAborted(open)
+	case !recorded:
+		step.LogEnds = ends
 	}
-	step = l.Change(link.RecordAborts)
-	step.Text = link.EncodeAborted(open)
 	return step, ""
 }
 
