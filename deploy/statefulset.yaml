@@ -50,7 +50,7 @@ spec:
   serviceName: seedlog
   replicas: 3
   podManagementPolicy: Parallel  # no node is ready without a majority
-  minReadySeconds: 30  # time to rejoin the ISR in a rolling update
+  minReadySeconds: 30  # time for clients to find a restarted node before the next one stops
   selector:
     matchLabels: {app.kubernetes.io/name: seedlog}
   template:
@@ -103,7 +103,7 @@ spec:
           livenessProbe:
             httpGet: {path: /healthz, port: http}
           readinessProbe:
-            httpGet: {path: /readyz, port: http}
+            httpGet: {path: /readyz/in-sync, port: http}
           resources:
             requests: {cpu: 500m, memory: 1Gi}
           securityContext:

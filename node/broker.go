@@ -27,6 +27,7 @@ type brokerRole struct {
 	objects     *objectStore  // nil without tiered storage
 	backup      *recordBackup // nil without tiered storage
 	replicas    *replica.Manager
+	catchUp     *catchUpListener
 	assigner    *assigner
 	groups      *coord.Coordinator
 	txns        *txnrpc.Broker
@@ -53,6 +54,7 @@ func newBrokerRole(s *services, h *handles) *brokerRole {
 	})
 	b.replicas = b.newReplicaManager()
 	h.setReplicas(b.replicas)
+	b.catchUp = newCatchUpListener(e)
 	b.tasks = task.NewGroup(e.RT, "broker")
 	b.groups = b.newGroupCoordinator()
 	b.txns = txnrpc.New(txnrpc.Env{
@@ -106,7 +108,7 @@ func (b *brokerRole) newGroupCoordinator() *coord.Coordinator {
 // subscribeReplicas subscribes the metadata listeners that must process a change before request handlers can
 // see it.
 func (b *brokerRole) subscribeReplicas() {
-	b.subscribeOnceRegistered(listenerFunc(b.recoverLogs), b.replicas)
+	b.subscribeOnceRegistered(listenerFunc(b.recoverLogs), b.replicas, b.catchUp)
 }
 
 // subscribeFeatures subscribes the metadata listeners that process a change after it has become visible to

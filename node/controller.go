@@ -12,8 +12,9 @@ import (
 // so stop with the quorum.
 type controllerRole struct {
 	*services
-	host    *control.Host
-	serving *task.Group // the tasks that serve connections to the controller listeners
+	host      *control.Host
+	registrar *registrar  // set by start
+	serving   *task.Group // the tasks that serve connections to the controller listeners
 }
 
 func newControllerRole(s *services) *controllerRole {
@@ -40,7 +41,8 @@ func (c *controllerRole) watchBrokers(g *task.Group) {
 // start launches the controller task, and a task that keeps this node registered with the active controller.
 func (c *controllerRole) start(g *task.Group) {
 	c.env.state.goCritical(g, "controller", c.host.Run)
-	g.Go("controller registration", newRegistrar(c.env, c.quorum, c.routers.lifecycle).run)
+	c.registrar = newRegistrar(c.env, c.quorum, c.routers.lifecycle)
+	g.Go("controller registration", c.registrar.run)
 }
 
 // serve accepts connections on the controller listeners. It does not wait for metadata, because the quorum

@@ -33,6 +33,13 @@ func newRegistrar(e *env, q *quorum.Host, router *control.Router) *registrar {
 	return r
 }
 
+// registeredIn reports whether image has the registration of this process, or the node needs no registration.
+// Any task may call it.
+func (r *registrar) registeredIn(image *meta.Image) bool {
+	known := image.Controller(r.env.cfg.NodeID)
+	return len(r.env.cfg.ControllerListeners) == 0 || known != nil && known.IncarnationID == r.incarnation
+}
+
 var errDisplaced = errors.New("another process has registered with this node.id: give each node a node.id of its own")
 
 // registerMax is the timeout of one registration attempt.
@@ -55,7 +62,7 @@ func (r *registrar) run(t *task.T) {
 	for pause := backoff.Min; !t.Stopping(); {
 		image := r.env.image.Load()
 		known := image.Controller(r.env.cfg.NodeID)
-		if image.MetadataVersion() == 0 || known != nil && known.IncarnationID == r.incarnation {
+		if image.MetadataVersion() == 0 || r.registeredIn(image) {
 			r.quorum.WaitPublished(t, image.Offset+1, clock.Never)
 			continue
 		}
@@ -83,8 +90,7 @@ func (r *registrar) reclaims(t *task.T) bool {
 	if !t.Sleep(t.Now().Add(r.displaced)) {
 		return false
 	}
-	known := r.env.image.Load().Controller(r.env.cfg.NodeID)
-	if known != nil && known.IncarnationID == r.incarnation {
+	if r.registeredIn(r.env.image.Load()) {
 		return false
 	}
 	noteRequest(r.env.Events, "the registration of this controller", errDisplaced)

@@ -128,6 +128,13 @@ func (h *Host) WithoutLeader(now clock.Instant) string { return h.view.explainNo
 // OtherVoters returns the IDs of the other voters in the log's latest voter set.
 func (h *Host) OtherVoters() []int32 { return h.view.otherVoters() }
 
+// Votes reports whether this node is in the log's latest voter set.
+func (h *Host) Votes() bool { return h.view.isVoter() }
+
+// CatchingUp reports whether this node started without its log or its vote, and has not caught up with a leader
+// since. Such a node cannot take the place of a stopped voter.
+func (h *Host) CatchingUp() bool { return logStatus(h.view.logStatus.Load()) == catchingUp }
+
 // NamesakeVotes reports whether the voter set has an entry with this node's ID but a different directory ID.
 func (h *Host) NamesakeVotes() bool { return h.view.hasVoterWithOtherDirectory() }
 

@@ -84,6 +84,10 @@ func (w *view) otherVoters() (ids []int32) {
 	return ids
 }
 
+func (w *view) isVoter() bool {
+	return slices.ContainsFunc(w.voters(), func(v raft.Voter) bool { return v.Key.Matches(w.self.key) })
+}
+
 func (w *view) hasVoterWithOtherDirectory() bool {
 	self := w.self.key
 	return slices.ContainsFunc(w.voters(), func(v raft.Voter) bool { return v.Key.ID == self.ID && !v.Key.Matches(self) })

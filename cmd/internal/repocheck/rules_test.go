@@ -5,7 +5,7 @@ import "strings"
 // pure lists the packages of class P, which compute decisions without I/O, locks or clocks.
 var pure = []string{
 	"node/internal/remote/catalog/...", "node/internal/remote/records/plan", "node/internal/rpc/backuprpc", "node/internal/logs/batchtrim",
-	"node/quorum/internal/lineage", "node/quorum/internal/clones",
+	"node/quorum/internal/lineage", "node/quorum/internal/clones", "node/internal/failure/insync",
 	"node/placement", "node/internal/retry", "node/internal/remote/remotelog", "node/internal/remote/tiering/plan",
 	"node/internal/security/acl", "node/internal/limits/quota", "node/internal/rpc/logreport", "node/internal/rpc/removal", "node/internal/failure/stall", "node/health",
 	"node/mirror", "node/internal/mirroring/link", "node/internal/mirroring/plan",

@@ -113,11 +113,13 @@ func TestEndpointFromStartToStop(t *testing.T) {
 	n := newTestNode(t, "http.pprof.enable", "true")
 	n.expect("/healthz", 200, "ok")
 	n.expect("/readyz", 503, "starting")
+	n.expect("/readyz/in-sync", 503, "starting")
 	n.expect("/metrics", 200, "seedlog_ready 0")
 	n.expect("/debug/pprof/heap", 200)
 	n.expect("/debug/pprof/cmdline", 404)
 	stop := n.start("a\"b\n")
 	n.expect("/readyz", 200, "ok")
+	n.expect("/readyz/in-sync", 200, "ok")
 	n.expect("/metrics", 200, "seedlog_ready 1", "seedlog_active_controller 1", "seedlog_under_replicated_partitions 0",
 		`seedlog_partition_high_watermark{partition="0",topic="t"} 5`,
 		`seedlog_group_committed_offset{group="a\"b\n",partition="0",topic="t"} 2`,
@@ -125,6 +127,7 @@ func TestEndpointFromStartToStop(t *testing.T) {
 		`seedlog_request_duration_seconds_count{api="Produce",listener="PLAINTEXT"} 5`)
 	stop()
 	n.expect("/readyz", 503, "stopping")
+	n.expect("/readyz/in-sync", 503, "stopping")
 	if log := n.log.String(); strings.Contains(log, "level=WARN") || !strings.Contains(log, "stage=serving took-ms=") {
 		t.Errorf("want named fields and no warning:\n%s", log)
 	}

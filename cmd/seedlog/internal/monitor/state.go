@@ -36,6 +36,7 @@ func (c *stateCollector) Describe(chan<- *prometheus.Desc) {}
 func (c *stateCollector) Collect(out chan<- prometheus.Metric) {
 	s := scrape(out)
 	s.single("ready", "1 if /readyz succeeds.", oneIf(c.node.CheckReady() == nil))
+	s.single("in_sync", "1 if /readyz/in-sync succeeds.", oneIf(c.node.CheckInSync() == nil))
 	s.stuck(c.node.Stuck())
 	stats, ok := c.node.Stats()
 	if !ok {
