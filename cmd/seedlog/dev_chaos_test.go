@@ -66,13 +66,13 @@ func TestDevRefusesChaosFlagsThatCannotWork(t *testing.T) {
 	}
 }
 
-// Only devchaos.go may import the fault injectors, so no setting or environment variable can enable them in
+// Only devchaos*.go may import the fault injectors, so no setting or environment variable can enable them in
 // `seedlog start`.
 func TestFaultsCannotBeInjectedIntoStart(t *testing.T) {
 	expectError(t, 2, []string{"start", "--chaos"}, "unknown flag")
 	injectors := []string{"cmd/internal/testkit/chaos", "cmd/internal/testkit/faulthost", "cmd/internal/testkit/intercept", "cmd/internal/campaign/realrun", "cmd/internal/testkit/testcluster", "cmd/seedlogtest"}
 	users := append([]string{"cmd/campaign", "cmd/internal/testkit/audit"}, injectors...)
-	const devChaos = "cmd/seedlog/internal/server/devchaos.go"
+	const devChaos = "cmd/seedlog/internal/server/devchaos"
 	root := filepath.Join("..", "..")
 	err := fs.WalkDir(os.DirFS(root), ".", func(name string, entry fs.DirEntry, err error) error {
 		switch {
@@ -80,7 +80,7 @@ func TestFaultsCannotBeInjectedIntoStart(t *testing.T) {
 			return err
 		case entry.IsDir() && (entry.Name() == "testdata" || entry.Name()[0] == '.' || slices.Contains(users, name)):
 			return fs.SkipDir
-		case path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") || name == devChaos:
+		case path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") || strings.HasPrefix(name, devChaos):
 			return nil
 		}
 		source, err := os.ReadFile(filepath.Join(root, name))
@@ -93,7 +93,7 @@ func TestFaultsCannotBeInjectedIntoStart(t *testing.T) {
 		}
 		for _, imported := range file.Imports {
 			if slices.Contains(injectors, strings.TrimPrefix(strings.Trim(imported.Path.Value, `"`), "seedlog/")) {
-				t.Errorf("%s imports %s, which only %s may", name, imported.Path.Value, devChaos)
+				t.Errorf("%s imports %s, which only %s*.go may", name, imported.Path.Value, devChaos)
 			}
 		}
 		if strings.Contains(string(source), "runChaos") && name != "cmd/seedlog/internal/server/dev.go" {

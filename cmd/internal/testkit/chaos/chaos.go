@@ -17,6 +17,7 @@ import (
 
 	"seedlog/cmd/internal/testkit/intercept"
 	"seedlog/cmd/internal/testkit/testcluster"
+	"seedlog/cmd/internal/testkit/timeline"
 )
 
 const (
@@ -42,6 +43,7 @@ type Runner struct {
 
 	printing sync.Mutex
 	out      io.Writer
+	timeline *timeline.Timeline // may be nil
 }
 
 // Check returns why a cluster cannot run under chaos, or nil.
@@ -67,16 +69,23 @@ func Start(c *testcluster.Cluster, cfg Config, out io.Writer) *Runner {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &Runner{
 		cluster: c, began: time.Now(), cancel: cancel, done: make(chan struct{}), turn: make(chan struct{}, 1),
-		drops: map[kmsg.Key]*intercept.Rule{}, skipped: map[Kind]string{}, out: out,
+		drops: map[kmsg.Key]*intercept.Rule{}, skipped: map[Kind]string{}, out: out, timeline: cfg.Timeline,
 	}
 	kinds, omitted := cfg.kinds(len(c.Nodes()))
 	r.printf("seed %d, a fault about every %v: %v", cfg.Seed, cfg.Interval, kinds)
 	if len(omitted) > 0 {
 		r.printf("no %v: the cluster has too few nodes; three tolerate all kinds", omitted)
 	}
+	var watchers sync.WaitGroup
+	if r.timeline != nil {
+		watchers.Go(func() { r.watchLeaders(ctx) })
+		watchers.Go(func() { r.watchFindings(ctx) })
+	}
 	go func() {
 		defer close(r.done)
 		r.err = r.run(ctx, newPlan(cfg, kinds))
+		cancel()
+		watchers.Wait()
 		for _, rule := range r.drops {
 			c.Rules().Remove(rule)
 		}
@@ -156,13 +165,20 @@ func (r *Runner) noteSkipped(ctx context.Context, k Kind, reason skipError) {
 // announce counts a fault, and prints its description.
 func (r *Runner) announce(format string, args ...any) {
 	r.faults.Add(1)
-	r.printf(format, args...)
+	r.print(timeline.Fault, fmt.Sprintf(format, args...))
 }
 
 func (r *Runner) printf(format string, args ...any) {
+	r.print(timeline.Note, fmt.Sprintf(format, args...))
+}
+
+func (r *Runner) print(kind timeline.Kind, text string) {
+	if r.timeline != nil {
+		r.timeline.Add(kind, text)
+	}
 	r.printing.Lock()
 	defer r.printing.Unlock()
-	fmt.Fprintf(r.out, "chaos %6.1fs: %s\n", time.Since(r.began).Seconds(), fmt.Sprintf(format, args...))
+	fmt.Fprintf(r.out, "chaos %6.1fs: %s\n", time.Since(r.began).Seconds(), text)
 }
 
 // sleep returns false if ctx ends first.

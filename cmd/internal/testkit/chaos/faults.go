@@ -15,6 +15,10 @@ import (
 // shareStateTopic is the internal topic of the share coordinators.
 const shareStateTopic = "__share_group_state"
 
+func isCoordinatorTopic(name string) bool {
+	return name == coord.Topic || name == coord.TxnTopic || name == shareStateTopic
+}
+
 // sparedMin is the minimum number of an API's responses that are delivered between two drops.
 const sparedMin = 5
 
@@ -76,7 +80,7 @@ type movable struct {
 // topics if `coordinators` is true, and only the other topics otherwise.
 func (r *Runner) movables(coordinators bool) (all []movable) {
 	for topic := range r.cluster.Image().Topics() {
-		if coordinators != slices.Contains([]string{coord.Topic, coord.TxnTopic, shareStateTopic}, topic.Name) {
+		if coordinators != isCoordinatorTopic(topic.Name) {
 			continue
 		}
 		for i, p := range topic.Partitions {

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"seedlog/cmd/internal/testkit/timeline"
 )
 
 // Kind is a kind of fault. Its text is a value of `seedlog dev --chaos-faults`.
@@ -38,6 +40,8 @@ type Config struct {
 	// Kinds selects the faults. If it is empty, all kinds that the cluster tolerates are used.
 	Kinds    []Kind
 	Interval time.Duration
+	// Timeline receives the faults, leader changes and findings. It may be nil.
+	Timeline *timeline.Timeline
 }
 
 // Check validates the Config for a cluster with the given number of nodes.

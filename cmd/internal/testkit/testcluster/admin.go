@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/internal/harness/rawclient"
-	"seedlog/cmd/internal/testkit/faulthost"
 	"seedlog/node/config"
 )
 
@@ -50,17 +49,12 @@ func request[R kmsg.Response](ctx context.Context, n *Node, req kmsg.Request, ve
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	c, err := n.cluster.Dial(ctx, "tcp", addr)
+	c, err := n.cluster.DialUnobserved(ctx, "tcp", addr)
 	if err != nil {
 		return resp, err
 	}
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { c.Close() })()
-	if n.cluster.noFaults == nil {
-		if _, err := c.Write([]byte{faulthost.Marker}); err != nil {
-			return resp, err
-		}
-	}
 	req.SetVersion(version)
 	body, err := rawclient.New(c, "seedlog").Request(req)
 	if err != nil {

@@ -36,6 +36,8 @@ type Spec struct {
 	// NoFaults runs the nodes as production does, without the wrappers that inject faults and audit client
 	// traffic.
 	NoFaults bool
+	// PlacementSeed fixes the replica placement of each topic name. If it is nil, placement is random.
+	PlacementSeed *int
 }
 
 // NodeSpec describes one node.
@@ -60,20 +62,21 @@ type Disk interface {
 
 // Cluster is a set of nodes. Its methods may be called concurrently.
 type Cluster struct {
-	nodes       []*Node
-	network     Network
-	noFaults    error // why faults cannot be injected, or nil
-	links       *faulthost.Links
-	interceptor *intercept.Interceptor
-	audit       *audit.Audit
-	image       atomic.Pointer[meta.Image]
-	started     atomic.Bool
-	failed      chan struct{} // receives a value when a node fails
+	nodes         []*Node
+	network       Network
+	placementSeed *int
+	noFaults      error // why faults cannot be injected, or nil
+	links         *faulthost.Links
+	interceptor   *intercept.Interceptor
+	audit         *audit.Audit
+	image         atomic.Pointer[meta.Image]
+	started       atomic.Bool
+	failed        chan struct{} // receives a value when a node fails
 }
 
 // New returns a cluster whose nodes are stopped.
 func New(spec Spec) *Cluster {
-	c := &Cluster{network: spec.Network, failed: make(chan struct{}, 1)}
+	c := &Cluster{network: spec.Network, placementSeed: spec.PlacementSeed, failed: make(chan struct{}, 1)}
 	c.image.Store(meta.Empty())
 	if spec.NoFaults {
 		c.noFaults = errors.New("faults are turned off")
@@ -125,6 +128,20 @@ func (c *Cluster) Dial(ctx context.Context, network, address string) (stdnet.Con
 		return new(stdnet.Dialer).DialContext(ctx, network, address)
 	}
 	return c.network.DialContext(ctx, network, address)
+}
+
+// DialUnobserved connects to a node for a tool that is not part of the application under test. No rule
+// changes the connection's responses, and the report ignores its requests.
+func (c *Cluster) DialUnobserved(ctx context.Context, network, address string) (stdnet.Conn, error) {
+	conn, err := c.Dial(ctx, network, address)
+	if err != nil || c.noFaults != nil {
+		return conn, err
+	}
+	if _, err := conn.Write([]byte{faulthost.Marker}); err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return conn, nil
 }
 
 // Start starts every stopped node and waits until all serve.

@@ -1,0 +1,49 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"seedlog/cmd/internal/testkit/chaos"
+	"seedlog/cmd/internal/testkit/testcluster"
+)
+
+// reportTimeout is how long printReport waits for partitions to get a leader.
+const reportTimeout = 10 * time.Second
+
+// injectAndReport injects faults until ctx ends, and then prints the report.
+func (f *chaosFlags) injectAndReport(ctx context.Context, c *cobra.Command, cluster *testcluster.Cluster) error {
+	runner := chaos.Start(cluster, f.config, c.ErrOrStderr())
+	select {
+	case <-ctx.Done():
+	case <-runner.Done():
+	}
+	ended := time.Now()
+	err := runner.Stop()
+	return errors.Join(err, printReport(c.OutOrStdout(), cluster, ended))
+}
+
+// printReport prints what the audit of client traffic found during a --chaos run (see package audit). It
+// returns an error if there are any findings.
+func printReport(out io.Writer, cluster *testcluster.Cluster, ended time.Time) error {
+	cluster.AwaitTransactions(ended)
+	ctx, cancel := context.WithTimeout(context.Background(), reportTimeout)
+	defer cancel()
+	findings, unchecked := cluster.Report(ctx, ended)
+	for _, what := range unchecked {
+		fmt.Fprintf(out, "report: not checked: %s\n", what)
+	}
+	for _, finding := range findings {
+		fmt.Fprintf(out, "report: %v\n", finding)
+	}
+	if len(findings) > 0 {
+		return errors.New("the report has findings")
+	}
+	_, err := fmt.Fprintln(out, "report: no findings")
+	return err
+}
