@@ -176,7 +176,10 @@ func (q *offsetQuery) run(t *task.T) kmsg.ListOffsetsResponseTopicPartition {
 	if q.req.Version >= 4 {
 		current = q.p.CurrentLeaderEpoch
 	}
-	epoch, err := part.LeaderEpoch(current)
+	// A debugging client may ask any replica for its log end offset. A request that names a leader epoch is meant
+	// for the leader, so a follower refuses it.
+	anyReplica := q.req.ReplicaID == debuggingReplica && q.p.Timestamp == timeLatest && current < 0
+	epoch, _, err := part.Serves(current, anyReplica)
 	if err != nil {
 		return q.failed(errorCode(err))
 	}
