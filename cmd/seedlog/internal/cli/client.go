@@ -31,8 +31,13 @@ type ClientFlags struct {
 
 // Register adds the flags to a command.
 func (f *ClientFlags) Register(c *cobra.Command) {
-	c.Flags().StringSliceVarP(&f.Brokers, "bootstrap-server", "b", []string{"127.0.0.1:9092"}, "brokers to connect to, host:port,...")
+	f.RegisterConnection(c)
 	c.Flags().StringVar(&f.format, "format", "text", "output: text or json")
+}
+
+// RegisterConnection adds all flags but --format, for a command that prints no results.
+func (f *ClientFlags) RegisterConnection(c *cobra.Command) {
+	c.Flags().StringSliceVarP(&f.Brokers, "bootstrap-server", "b", []string{"127.0.0.1:9092"}, "brokers to connect to, host:port,...")
 	c.Flags().StringVar(&f.commandConfig, "command-config", "", "file with Kafka client properties, for TLS and SASL")
 	f.command = c
 }

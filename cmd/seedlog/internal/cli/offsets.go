@@ -23,6 +23,38 @@ const (
 // the last stable offset. A partition whose leader is missing or does not respond gets offset -1 and an error.
 // LogBounds waits at most BrokerTimeout.
 func LogBounds(ctx context.Context, cl *kgo.Client, topics kadm.TopicDetails, committedOnly bool) (starts, ends kadm.ListedOffsets) {
+	first, last := newOffsetQuery(earliestTimestamp), newOffsetQuery(latestTimestamp)
+	if committedOnly {
+		last.isolation = 1
+	}
+	queryLeaders(ctx, cl, topics, first, last)
+	return first.listed, last.listed
+}
+
+// OffsetsAt returns each partition's first offset whose timestamp is at least ms, or -1 if there is none. It
+// also accepts the special timestamps of ListOffsets, and reports failures as LogBounds does.
+func OffsetsAt(ctx context.Context, cl *kgo.Client, topics kadm.TopicDetails, ms int64) kadm.ListedOffsets {
+	q := newOffsetQuery(ms)
+	queryLeaders(ctx, cl, topics, q)
+	return q.listed
+}
+
+// ReplicaEnds returns the log end offsets of one broker's replicas, whether it leads or follows them. The
+// partitions must be sorted by topic.
+func ReplicaEnds(ctx context.Context, cl *kgo.Client, broker int32, partitions []kadm.PartitionDetail) (kadm.ListedOffsets, error) {
+	const debuggingReplica = -2
+	q := newOffsetQuery(latestTimestamp)
+	req := q.request(partitions)
+	req.ReplicaID = debuggingReplica
+	resp, err := req.RequestWith(ctx, cl.Broker(int(broker)))
+	if err == nil {
+		q.store(resp, nil)
+	}
+	return q.listed, err
+}
+
+// queryLeaders runs the queries in order on each leader, and on all leaders at once.
+func queryLeaders(ctx context.Context, cl *kgo.Client, topics kadm.TopicDetails, queries ...*offsetQuery) {
 	ctx, cancel := context.WithTimeout(ctx, BrokerTimeout)
 	defer cancel()
 	byLeader := map[int32][]kadm.PartitionDetail{}
@@ -31,20 +63,15 @@ func LogBounds(ctx context.Context, cl *kgo.Client, topics kadm.TopicDetails, co
 			byLeader[p.Leader] = append(byLeader[p.Leader], p)
 		}
 	}
-	first := &offsetQuery{timestamp: earliestTimestamp, listed: kadm.ListedOffsets{}}
-	last := &offsetQuery{timestamp: latestTimestamp, listed: kadm.ListedOffsets{}}
-	if committedOnly {
-		last.isolation = 1
-	}
 	var leaders sync.WaitGroup
 	for leader, partitions := range byLeader {
 		leaders.Go(func() {
-			first.queryLeader(ctx, cl, leader, partitions)
-			last.queryLeader(ctx, cl, leader, partitions)
+			for _, q := range queries {
+				q.queryLeader(ctx, cl, leader, partitions)
+			}
 		})
 	}
 	leaders.Wait()
-	return first.listed, last.listed
 }
 
 // offsetQuery collects one kind of offset from several leaders.
@@ -54,6 +81,10 @@ type offsetQuery struct {
 
 	mu     sync.Mutex
 	listed kadm.ListedOffsets
+}
+
+func newOffsetQuery(timestamp int64) *offsetQuery {
+	return &offsetQuery{timestamp: timestamp, listed: kadm.ListedOffsets{}}
 }
 
 // ListOffsets is retried, because a new leader rejects it for a moment.

@@ -120,3 +120,15 @@ func NewBar(total int64, what string, bytes, quiet bool) *progressbar.ProgressBa
 	}
 	return progressbar.Default(total, what)
 }
+
+// FormatBytes formats a byte count in decimal units, such as "1.5 MB".
+func FormatBytes(n int64) string {
+	if n < 1000 {
+		return fmt.Sprintf("%d B", n)
+	}
+	value, units := float64(n)/1000, "kMGTPE"
+	for ; value >= 1000; value /= 1000 {
+		units = units[1:]
+	}
+	return fmt.Sprintf("%.1f %cB", value, units[0])
+}

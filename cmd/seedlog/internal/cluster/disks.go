@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -34,18 +33,10 @@ func (h *Health) readDisks(ctx context.Context, cl *kgo.Client, brokers []int32)
 	for _, u := range h.Unreachable {
 		h.UncheckedBrokers = append(h.UncheckedBrokers, u.Broker)
 	}
-	responses := make([]*kmsg.DescribeLogDirsResponse, len(brokers)) // an entry stays nil if the request to that broker fails
-	var requests sync.WaitGroup
-	for i, id := range brokers {
-		requests.Go(func() {
-			if resp, err := kmsg.NewPtrDescribeLogDirsRequest().RequestWith(ctx, cl.Broker(int(id))); err == nil && resp.ErrorCode == 0 {
-				responses[i] = resp
-			}
-		})
-	}
-	requests.Wait()
-	for i, resp := range responses {
-		if resp == nil {
+	h.dirs = cli.LogDirs(ctx, cl, brokers, nil)
+	for i, result := range h.dirs {
+		resp := result.Response
+		if result.Err != nil {
 			h.UncheckedBrokers = append(h.UncheckedBrokers, brokers[i])
 			continue
 		}

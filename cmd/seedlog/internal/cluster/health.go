@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
@@ -50,6 +49,7 @@ type Health struct {
 	Stuck    []StuckCondition `json:"stuckConditions"`
 	SetAside []SetAsideTotal  `json:"setAside"`
 
+	dirs    []cli.BrokerDirs
 	reports []health.Report
 	online  map[replicaID]bool // the replicas that their brokers describe as undamaged
 }
@@ -107,6 +107,10 @@ func readHealth(ctx context.Context, cl *kgo.Client) (*Health, error) {
 	if err != nil {
 		return nil, err
 	}
+	return s.checkHealth(ctx, cl)
+}
+
+func (s *State) checkHealth(ctx context.Context, cl *kgo.Client) (*Health, error) {
 	none, nobody := []string{}, []int32{} // non-nil, so that the JSON output has [] instead of null
 	h := &Health{NoController: s.Controller < 0, FencedBrokers: nobody, Offline: none, UnderMinISR: none, UnderReplicated: none, AtMinISR: none, SilentVoters: nobody}
 	for _, b := range s.Brokers {
@@ -211,50 +215,4 @@ func internalTopicWarnings(topics kadm.TopicDetails, brokers int) []string {
 		}
 	}
 	return warnings
-}
-
-func (h *Health) print(w io.Writer) error {
-	if h.Healthy {
-		fmt.Fprintln(w, "Healthy")
-	}
-	if h.NoController {
-		fmt.Fprintln(w, "No controller: the metadata quorum has no leader")
-	}
-	if h.QuorumError != "" {
-		fmt.Fprintf(w, "  %s\n", cli.Cell(h.QuorumError))
-	}
-	for _, u := range h.Unreachable {
-		fmt.Fprintf(w, "Broker %d is down, or its advertised.listeners is wrong for this machine: %s: %s\n", u.Broker, cli.Cell(u.Address), cli.Cell(u.Error))
-	}
-	line := func(what string, names []string) {
-		if len(names) > 0 {
-			fmt.Fprintf(w, "%s (%d): %v\n", what, len(names), names)
-		}
-	}
-	if len(h.FencedBrokers) > 0 {
-		fmt.Fprintf(w, "Fenced brokers: %s\n", cli.IDList(h.FencedBrokers))
-	}
-	if len(h.SilentVoters) > 0 {
-		fmt.Fprintf(w, "Voters that do not fetch: %s\n", cli.IDList(h.SilentVoters))
-	}
-	if len(h.UncheckedBrokers) > 0 {
-		fmt.Fprintf(w, "Brokers that did not describe their log directories: %s\n", cli.IDList(h.UncheckedBrokers))
-	}
-	for _, d := range h.Damaged {
-		fmt.Fprintf(w, "Damaged replica: %s-%d on broker %d, offsets %d to %d\n", d.Topic, d.Partition, d.Broker, d.FirstOffset, d.LastOffset)
-	}
-	h.printImpairments(w)
-	h.printTiering(w)
-	h.printBackup(w)
-	h.printStuck(w)
-	line("Full log directories", h.FullDirs)
-	line("Offline partitions", h.Offline)
-	printElections(w, h.Elections)
-	line("Partitions below min.insync.replicas", h.UnderMinISR)
-	line("Under-replicated partitions", h.UnderReplicated)
-	line("Partitions at min.insync.replicas", h.AtMinISR)
-	for _, warning := range h.Warnings {
-		fmt.Fprintln(w, "Warning:", warning)
-	}
-	return nil
 }

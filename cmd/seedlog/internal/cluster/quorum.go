@@ -171,18 +171,20 @@ func (q *quorumState) caughtUpAfter(ms int64) (ids []int32) {
 	return ids
 }
 
+// Ago formats the age of a time on the leader's clock. It returns "-" if the time is unknown.
+func (q *quorumState) Ago(ms int64) string {
+	if ms < 0 {
+		return "-"
+	}
+	return fmt.Sprintf("%v ago", time.Duration(max(q.at-ms, 0))*time.Millisecond)
+}
+
 func (q *quorumState) print(w io.Writer) error {
 	fmt.Fprintf(w, "Leader %d in epoch %d, high watermark %d\n", q.Leader, q.LeaderEpoch, q.HighWatermark)
 	tw := tabwriter.NewWriter(w, 0, 8, 2, ' ', 0)
 	fmt.Fprintln(tw, "NODE\tDIRECTORY\tSTATUS\tLOG END\tLAG\tLAST FETCH\tLAST CAUGHT UP")
-	ago := func(ms int64) string {
-		if ms < 0 {
-			return "-"
-		}
-		return fmt.Sprintf("%v ago", time.Duration(max(q.at-ms, 0))*time.Millisecond)
-	}
 	for _, r := range q.Replicas {
-		fmt.Fprintf(tw, "%d\t%s\t%s\t%d\t%d\t%s\t%s\n", r.ID, r.DirectoryID, r.Status, r.LogEndOffset, r.Lag, ago(r.LastFetchMs), ago(r.LastCaughtUpMs))
+		fmt.Fprintf(tw, "%d\t%s\t%s\t%d\t%d\t%s\t%s\n", r.ID, r.DirectoryID, r.Status, r.LogEndOffset, r.Lag, q.Ago(r.LastFetchMs), q.Ago(r.LastCaughtUpMs))
 	}
 	return tw.Flush()
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
 )
@@ -149,18 +148,10 @@ func (m *remaining) skipGaps(ctx context.Context) error {
 // nextRecord fetches at s.next, and returns an offset below which there is nothing to print. It sends its own
 // request, because the consuming client hides responses without records.
 func (m *remaining) nextRecord(ctx context.Context, topic kadm.TopicDetail, partition int32, s *span) int64 {
-	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, s.next, 16<<10
-	req := kmsg.NewPtrFetchRequest()
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: topic.Topic, TopicID: topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-	if m.committedOnly {
-		req.IsolationLevel = 1
-	}
-	resp, err := req.RequestWith(ctx, m.cl.Broker(int(topic.Partitions[partition].Leader)))
-	if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+	raw, throttled, err := cli.Fetch{Topic: topic, Partition: partition, Offset: s.next, MaxBytes: 16 << 10, CommittedOnly: m.committedOnly}.Send(ctx, m.cl)
+	if err != nil {
 		return s.next
 	}
-	raw := &resp.Topics[0].Partitions[0]
 	opts := kgo.ProcessFetchPartitionOpts{Topic: m.topic, Partition: partition, Offset: s.next, IsolationLevel: isolation(m.committedOnly)}
 	fetched, next := kgo.ProcessFetchPartition(opts, raw, kgo.DefaultDecompressor(), nil)
 	switch {
@@ -168,7 +159,7 @@ func (m *remaining) nextRecord(ctx context.Context, topic kadm.TopicDetail, part
 		return s.next
 	case len(fetched.Records) > 0:
 		return fetched.Records[0].Offset
-	case len(raw.RecordBatches) == 0 && resp.ThrottleMillis == 0:
+	case len(raw.RecordBatches) == 0 && !throttled:
 		return raw.LastStableOffset
 	}
 	return next

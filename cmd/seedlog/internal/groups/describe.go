@@ -16,13 +16,13 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
-// description is what `group describe` prints.
-type description struct {
-	summary
+// Description is what `group describe` prints.
+type Description struct {
+	Summary
 	Assignor   string      `json:"assignor"`
 	Lag        int64       `json:"lag"`
 	Members    []member    `json:"members"`
-	Partitions []*progress `json:"partitions"`
+	Partitions []*Progress `json:"partitions"`
 }
 
 type member struct {
@@ -51,10 +51,7 @@ the first offset that is not finished, and LAG leaves out the finished records a
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
-				d, err := describe(ctx, cl, args[0])
-				if err == nil {
-					err = d.addOffsets(ctx, cl)
-				}
+				d, err := DescribeWithLag(ctx, cl, args[0])
 				if err == nil {
 					err = addTimeLag(ctx, &f, d.Partitions)
 				}
@@ -69,9 +66,19 @@ the first offset that is not finished, and LAG leaves out the finished records a
 	return c
 }
 
+// DescribeWithLag returns a group's state, members, offsets and lag, but not its time lag. If only the offsets
+// cannot be read, it returns the rest together with the error.
+func DescribeWithLag(ctx context.Context, cl *kgo.Client, group string) (*Description, error) {
+	d, err := describe(ctx, cl, group)
+	if err != nil {
+		return nil, err
+	}
+	return d, d.addOffsets(ctx, cl)
+}
+
 // describe returns the state and the members of a group of any type, or kerr.GroupIDNotFound.
-func describe(ctx context.Context, cl *kgo.Client, group string) (d *description, err error) {
-	for _, as := range []func(context.Context, *kgo.Client, string) (*description, error){
+func describe(ctx context.Context, cl *kgo.Client, group string) (d *Description, err error) {
+	for _, as := range []func(context.Context, *kgo.Client, string) (*Description, error){
 		describeClassicGroup, describeConsumerGroup, describeShareGroup, describeStreamsGroup,
 	} {
 		if d, err = as(ctx, cl, group); !errors.Is(err, kerr.GroupIDNotFound) {
@@ -81,13 +88,13 @@ func describe(ctx context.Context, cl *kgo.Client, group string) (d *description
 	return d, err
 }
 
-func describeClassicGroup(ctx context.Context, cl *kgo.Client, group string) (*description, error) {
+func describeClassicGroup(ctx context.Context, cl *kgo.Client, group string) (*Description, error) {
 	classic, err := kadm.NewClient(cl).DescribeGroups(ctx, group)
 	g := classic[group]
 	if err = cmp.Or(err, g.Err); errors.Is(err, kerr.GroupIDNotFound) || g.State == "Dead" {
 		return nil, kerr.GroupIDNotFound
 	}
-	d := &description{summary: summary{group, "classic", g.State, g.Coordinator.NodeID}, Assignor: g.Protocol, Members: []member{}}
+	d := &Description{Summary: Summary{group, "classic", g.State, g.Coordinator.NodeID}, Assignor: g.Protocol, Members: []member{}}
 	for _, m := range g.Members {
 		var assigned kadm.TopicsSet
 		if c, ok := m.Assigned.AsConsumer(); ok {
@@ -100,10 +107,10 @@ func describeClassicGroup(ctx context.Context, cl *kgo.Client, group string) (*d
 	return d, err
 }
 
-func describeConsumerGroup(ctx context.Context, cl *kgo.Client, group string) (*description, error) {
+func describeConsumerGroup(ctx context.Context, cl *kgo.Client, group string) (*Description, error) {
 	described, err := kadm.NewClient(cl).DescribeConsumerGroups(ctx, group)
 	g := described[group]
-	d := &description{summary: summary{group, "consumer", g.State, g.Coordinator.NodeID}, Assignor: g.AssignorName, Members: []member{}}
+	d := &Description{Summary: Summary{group, "consumer", g.State, g.Coordinator.NodeID}, Assignor: g.AssignorName, Members: []member{}}
 	for _, m := range g.Members {
 		protocol := "consumer"
 		if m.MemberType == 0 {
@@ -114,7 +121,7 @@ func describeConsumerGroup(ctx context.Context, cl *kgo.Client, group string) (*
 	return d, disabledIsNotFound(cmp.Or(err, g.Err))
 }
 
-func (d *description) String() string {
+func (d *Description) String() string {
 	text := table{
 		{"GROUP", "TYPE", "STATE", "COORDINATOR", "ASSIGNOR", "MEMBERS", "LAG"},
 		{d.Group, d.Type, d.State, d.Coordinator, d.Assignor, len(d.Members), d.Lag},

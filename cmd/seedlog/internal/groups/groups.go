@@ -23,12 +23,32 @@ func Command() *cobra.Command {
 	return cli.Family("group", "List, describe, seek and delete consumer, share and streams groups", listCommand(), describeCommand(), seekCommand(), deleteCommand())
 }
 
-// summary is one line of `group list`.
-type summary struct {
+// Summary is one line of `group list`.
+type Summary struct {
 	Group       string `json:"group"`
 	Type        string `json:"type"`
 	State       string `json:"state"`
 	Coordinator int32  `json:"coordinator"`
+}
+
+// OffsetsTopic is the internal topic that stores all groups.
+const OffsetsTopic = "__consumer_offsets"
+
+// List returns the groups of the given types and states, sorted by ID. An empty filter matches all. If some
+// brokers fail, List returns an error together with the other brokers' groups.
+func List(ctx context.Context, cl *kgo.Client, types, states []string, warnings io.Writer) ([]Summary, error) {
+	limited, cancel := context.WithTimeout(ctx, cli.ListTimeout)
+	defer cancel()
+	listed, err := kadm.NewClient(cl).ListGroupsByType(limited, types, states...)
+	if err != nil && len(listed) == 0 {
+		return nil, err
+	}
+	out := []Summary{}
+	for _, g := range listed.Sorted() {
+		out = append(out, Summary{g.Group, g.GroupType, g.State, g.Coordinator})
+	}
+	cli.WarnOfOfflineCoordinators(ctx, cl, OffsetsTopic, warnings)
+	return out, err
 }
 
 func listCommand() *cobra.Command {
@@ -41,18 +61,14 @@ func listCommand() *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
-				limited, cancel := context.WithTimeout(ctx, cli.ListTimeout)
-				defer cancel()
-				listed, err := kadm.NewClient(cl).ListGroupsByType(limited, types, states...)
-				if err != nil && len(listed) == 0 {
+				out, err := List(ctx, cl, types, states, c.ErrOrStderr())
+				if err != nil && len(out) == 0 {
 					return err
 				}
-				out, t := []summary{}, table{{"GROUP", "TYPE", "STATE", "COORDINATOR"}}
-				for _, g := range listed.Sorted() {
-					out = append(out, summary{g.Group, g.GroupType, g.State, g.Coordinator})
-					t.add(g.Group, g.GroupType, g.State, g.Coordinator)
+				t := table{{"GROUP", "TYPE", "STATE", "COORDINATOR"}}
+				for _, g := range out {
+					t.add(g.Group, g.Type, g.State, g.Coordinator)
 				}
-				cli.WarnOfOfflineCoordinators(ctx, cl, "__consumer_offsets", c.ErrOrStderr())
 				return errors.Join(f.Print(c, out, "%s", t), err) // print even if a broker failed, because the other brokers' groups are still useful
 			})
 		},

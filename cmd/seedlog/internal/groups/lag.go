@@ -16,8 +16,8 @@ import (
 // If the record does not arrive in time, that lag stays unknown.
 const leaderWait = 10 * time.Second
 
-// progress is a group's position in one partition. Nil fields are unknown.
-type progress struct {
+// Progress is a group's position in one partition. Nil fields are unknown.
+type Progress struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Committed *int64 `json:"committed"`
@@ -36,7 +36,7 @@ type topicPartition struct {
 
 // addOffsets adds to d.Partitions the offsets and lag of each partition that is assigned to a member or has a
 // committed offset.
-func (d *description) addOffsets(ctx context.Context, cl *kgo.Client) error {
+func (d *Description) addOffsets(ctx context.Context, cl *kgo.Client) error {
 	committed, shareLags, err := groupOffsets(ctx, kadm.NewClient(cl), d.Group, d.Type == typeShare)
 	if err != nil {
 		return err
@@ -48,7 +48,7 @@ func (d *description) addOffsets(ctx context.Context, cl *kgo.Client) error {
 			owners[topicPartition{topic, index}] = append(owners[topicPartition{topic, index}], m.ID)
 		})
 	}
-	if d.Partitions = []*progress{}; len(all) == 0 {
+	if d.Partitions = []*Progress{}; len(all) == 0 {
 		return nil
 	}
 	// An offline partition must not hide the others, so failures only leave its offsets unknown.
@@ -56,7 +56,7 @@ func (d *description) addOffsets(ctx context.Context, cl *kgo.Client) error {
 	starts, ends := cli.LogBounds(ctx, cl, topics, false)
 	for _, t := range all.Sorted() {
 		for _, index := range t.Partitions {
-			p := &progress{Topic: t.Topic, Partition: index, Member: strings.Join(owners[topicPartition{t.Topic, index}], ",")}
+			p := &Progress{Topic: t.Topic, Partition: index, Member: strings.Join(owners[topicPartition{t.Topic, index}], ",")}
 			p.Committed, p.End = committedOffset(committed, t.Topic, index), listedOffset(ends, t.Topic, index)
 			if start := listedOffset(starts, t.Topic, index); start != nil && p.Committed != nil && p.End != nil {
 				p.unread = max(*p.Committed, *start)
@@ -96,8 +96,8 @@ func listedOffset(offsets kadm.ListedOffsets, topic string, index int32) *int64 
 }
 
 // addTimeLag sets each partition's TimeLagMs, by fetching its first unread record if it has one.
-func addTimeLag(ctx context.Context, f *cli.ClientFlags, partitions []*progress) error {
-	waiting, from := map[topicPartition]*progress{}, map[string]map[int32]kgo.Offset{}
+func addTimeLag(ctx context.Context, f *cli.ClientFlags, partitions []*Progress) error {
+	waiting, from := map[topicPartition]*Progress{}, map[string]map[int32]kgo.Offset{}
 	for _, p := range partitions {
 		switch {
 		case p.Lag == nil:
@@ -137,7 +137,7 @@ func addTimeLag(ctx context.Context, f *cli.ClientFlags, partitions []*progress)
 // setTimeLag sets p.TimeLagMs to the age of the unread record r. It returns false if r is a transaction marker
 // and the next record must be tried. A marker at the log end gives a lag of 0, because a consumer that has
 // read all data often commits the offset of that marker rather than the log end.
-func (p *progress) setTimeLag(r *kgo.Record) bool {
+func (p *Progress) setTimeLag(r *kgo.Record) bool {
 	switch {
 	case r.Attrs.IsControl() && r.Offset+1 < *p.End:
 		return false

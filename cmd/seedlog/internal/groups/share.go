@@ -16,13 +16,13 @@ import (
 
 const typeShare = "share"
 
-func describeShareGroup(ctx context.Context, cl *kgo.Client, group string) (*description, error) {
+func describeShareGroup(ctx context.Context, cl *kgo.Client, group string) (*Description, error) {
 	if _, err := coordinatorFor(ctx, cl, group, kmsg.ShareGroupDescribe); err != nil {
 		return nil, err
 	}
 	described, err := kadm.NewClient(cl).DescribeShareGroups(ctx, group)
 	g := described[group]
-	d := &description{summary: summary{group, typeShare, g.GroupState, g.Coordinator.NodeID}, Assignor: g.Assignor, Members: []member{}}
+	d := &Description{Summary: Summary{group, typeShare, g.GroupState, g.Coordinator.NodeID}, Assignor: g.Assignor, Members: []member{}}
 	for _, m := range g.Members {
 		d.Members = append(d.Members, member{ID: m.MemberID, ClientID: m.ClientID, Host: m.ClientHost, Protocol: typeShare, assigned: m.Assignment})
 	}

@@ -15,7 +15,7 @@ import (
 
 const typeStreams = "streams"
 
-func describeStreamsGroup(ctx context.Context, cl *kgo.Client, group string) (*description, error) {
+func describeStreamsGroup(ctx context.Context, cl *kgo.Client, group string) (*Description, error) {
 	coordinator, err := coordinatorFor(ctx, cl, group, kmsg.StreamsGroupDescribe)
 	if err != nil {
 		return nil, err
@@ -28,7 +28,7 @@ func describeStreamsGroup(ctx context.Context, cl *kgo.Client, group string) (*d
 		return nil, fmt.Errorf("the coordinator described %d groups instead of one", len(resp.Groups))
 	}
 	g := resp.Groups[0]
-	d := &description{summary: summary{group, typeStreams, g.State, coordinator}, Assignor: cli.Text(g.AssignorName), Members: []member{}}
+	d := &Description{Summary: Summary{group, typeStreams, g.State, coordinator}, Assignor: cli.Text(g.AssignorName), Members: []member{}}
 	for _, m := range g.Members {
 		d.Members = append(d.Members, member{
 			ID: m.MemberID, InstanceID: m.InstanceID, ClientID: m.ClientID, Host: m.ClientHost, Protocol: typeStreams,

@@ -26,6 +26,26 @@ type topicStatus struct {
 	Lag int64 `json:"lag"`
 }
 
+// Summary is the state of one mirror.
+type Summary struct {
+	mirror.Topic
+	// Lag is -1 unless every partition is copying.
+	Lag int64
+	// Conditions counts the partitions, as in "5 copying, 1 unreachable".
+	Conditions string
+}
+
+// Summarize returns the state of all mirrors, and sentences that explain their problems.
+func Summarize(ctx context.Context, cl *kgo.Client) (mirrors []Summary, explanations []string, err error) {
+	r, err := new(selection).status(ctx, cl)
+	for _, t := range r.Topics {
+		if t.Error == nil {
+			mirrors = append(mirrors, Summary{t, topicLag(t), countConditions(t)})
+		}
+	}
+	return mirrors, slices.DeleteFunc(notes(r), func(line string) bool { return line == "" }), errors.Join(err, topicErrors(r.Topics))
+}
+
 func statusCommand() *cobra.Command {
 	var f selection
 	var partitions bool

@@ -82,7 +82,7 @@ func (p *progress) show(at amount, obstacle string) {
 		_ = p.bar.Set64(at.steps())
 	case at == p.total || time.Since(p.printedAt) >= lineEvery:
 		p.printedAt = time.Now()
-		fmt.Fprintf(p.out, "Moved %d of %d partitions, %s of %s%s.\n", at.partitions, p.total.partitions, formatBytes(at.bytes), formatBytes(p.total.bytes), obstacle)
+		fmt.Fprintf(p.out, "Moved %d of %d partitions, %s of %s%s.\n", at.partitions, p.total.partitions, cli.FormatBytes(at.bytes), cli.FormatBytes(p.total.bytes), obstacle)
 	}
 }
 
@@ -90,16 +90,4 @@ func (p *progress) close() {
 	if p.bar != nil && !p.bar.IsFinished() {
 		_ = p.bar.Exit()
 	}
-}
-
-// formatBytes formats a byte count in decimal units, such as "1.5 MB".
-func formatBytes(n int64) string {
-	if n < 1000 {
-		return fmt.Sprintf("%d B", n)
-	}
-	value, units := float64(n)/1000, "kMGTPE"
-	for ; value >= 1000; value /= 1000 {
-		units = units[1:]
-	}
-	return fmt.Sprintf("%.1f %cB", value, units[0])
 }

@@ -35,7 +35,7 @@ func newReport(plan placement.Plan, dryRun bool) report {
 }
 
 func (r report) totals() string {
-	return fmt.Sprintf("%d partitions, copying %d replicas (%s)", len(r.Moves), r.CopiedReplicas, formatBytes(r.CopiedBytes))
+	return fmt.Sprintf("%d partitions, copying %d replicas (%s)", len(r.Moves), r.CopiedReplicas, cli.FormatBytes(r.CopiedBytes))
 }
 
 func printPlan(c *cobra.Command, client *cli.ClientFlags, plan placement.Plan, awaited int) error {
@@ -48,7 +48,7 @@ func printPlan(c *cobra.Command, client *cli.ClientFlags, plan placement.Plan, a
 		rows = append(rows, "PARTITION\tFROM\tTO\tSIZE")
 	}
 	for _, m := range r.Moves {
-		rows = append(rows, fmt.Sprintf("%s-%d\t%s\t%s\t%s", m.Topic, m.Partition, cli.IDList(m.From), cli.IDList(m.To), formatBytes(m.Bytes)))
+		rows = append(rows, fmt.Sprintf("%s-%d\t%s\t%s\t%s", m.Topic, m.Partition, cli.IDList(m.From), cli.IDList(m.To), cli.FormatBytes(m.Bytes)))
 	}
 	return client.PrintTable(c, r, append(rows, "Would change "+r.totals()+"."))
 }

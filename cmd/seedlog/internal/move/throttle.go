@@ -92,7 +92,7 @@ func (r *runner) removeThrottle(ctx context.Context, finished bool) error {
 		}
 	}
 	if r.throttle == 0 || !finished {
-		if moving, err := r.listReassignments(ctx); err != nil || len(moving) > 0 {
+		if moving, err := ListReassignments(ctx, r); err != nil || len(moving) > 0 {
 			fmt.Fprintf(r.notes, "The throttle stays in %s. The next run that finishes removes it.\n", throttleSetting)
 			return nil
 		}

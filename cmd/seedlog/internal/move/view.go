@@ -129,7 +129,7 @@ func (c *conn) readPartitions(ctx context.Context, topics []string) (byKey map[p
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
 	}
 	err = c.Retry(ctx, func() error {
-		moving, err := c.listReassignments(ctx)
+		moving, err := ListReassignments(ctx, c)
 		if err != nil {
 			return err
 		}
@@ -142,10 +142,11 @@ func (c *conn) readPartitions(ctx context.Context, topics []string) (byKey map[p
 	return byKey, err
 }
 
-func (c *conn) listReassignments(ctx context.Context) ([]kmsg.ListPartitionReassignmentsResponseTopic, error) {
+// ListReassignments returns the reassignments in progress.
+func ListReassignments(ctx context.Context, to kmsg.Requestor) ([]kmsg.ListPartitionReassignmentsResponseTopic, error) {
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
 	req.TimeoutMillis = int32(cli.RequestTimeout.Milliseconds() / 2)
-	resp, err := req.RequestWith(ctx, c)
+	resp, err := req.RequestWith(ctx, to)
 	if err != nil {
 		return nil, err
 	}
@@ -205,7 +206,7 @@ func (v *view) checkSpace(plan placement.Plan) error {
 	}
 	for _, b := range v.brokers {
 		if b.freeBytes >= 0 && growth[b.ID] > b.freeBytes {
-			return fmt.Errorf("broker %d would gain %s, and has %s free; --force moves the replicas anyway", b.ID, formatBytes(growth[b.ID]), formatBytes(b.freeBytes))
+			return fmt.Errorf("broker %d would gain %s, and has %s free; --force moves the replicas anyway", b.ID, cli.FormatBytes(growth[b.ID]), cli.FormatBytes(b.freeBytes))
 		}
 	}
 	return nil

@@ -107,11 +107,11 @@ func (ch Changes) checkDeletions(ctx context.Context, cl *kgo.Client, r Resource
 		if ch[name] != nil || definition(r.Type, name) != nil {
 			continue
 		}
-		known, err := describe(ctx, cl, r, true)
+		known, err := Describe(ctx, cl, r, true)
 		if err != nil {
 			return err
 		}
-		if !slices.ContainsFunc(known, func(d described) bool { return d.Name == name }) {
+		if !slices.ContainsFunc(known, func(d Described) bool { return d.Name == name }) {
 			return fmt.Errorf("--delete-config: there is no setting %s", name)
 		}
 	}

@@ -88,8 +88,8 @@ func (f *resourceFlags) resource(c *cobra.Command) (Resource, error) {
 	return r, nil
 }
 
-// described is one setting in the output of `config describe`.
-type described struct {
+// Described is one setting in the output of `config describe`.
+type Described struct {
 	Name          string  `json:"name"`
 	Value         *string `json:"value"` // null if unset or sensitive
 	Source        string  `json:"source"`
@@ -99,7 +99,7 @@ type described struct {
 
 // note returns the first sentence of the setting's documentation if that sentence says that the setting has no
 // effect. Otherwise it returns "".
-func (d described) note() string {
+func (d Described) note() string {
 	if !strings.HasPrefix(d.Documentation, config.NoEffectPrefix) {
 		return ""
 	}
@@ -121,7 +121,7 @@ func describeCommand() *cobra.Command {
 				return err
 			}
 			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
-				list, err := describe(ctx, cl, r, all)
+				list, err := Describe(ctx, cl, r, all)
 				if err != nil {
 					return err
 				}
@@ -142,7 +142,9 @@ func describeCommand() *cobra.Command {
 	return c
 }
 
-func describe(ctx context.Context, cl *kgo.Client, r Resource, all bool) ([]described, error) {
+// Describe returns a resource's dynamic settings, sorted by name. If `all` is set, it includes static settings
+// and defaults.
+func Describe(ctx context.Context, cl *kgo.Client, r Resource, all bool) ([]Described, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.IncludeDocumentation = true
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: r.Type, ResourceName: r.Name}}
@@ -150,18 +152,18 @@ func describe(ctx context.Context, cl *kgo.Client, r Resource, all bool) ([]desc
 	if err != nil {
 		return nil, r.explain(err)
 	}
-	out := []described{}
+	out := []Described{}
 	for _, resource := range resp.Resources {
 		if err := cli.ResponseError(resource.ErrorCode, resource.ErrorMessage); err != nil {
 			return nil, err
 		}
 		for _, c := range resource.Configs {
 			if all || c.Source != kmsg.ConfigSourceDefaultConfig && c.Source != kmsg.ConfigSourceStaticBrokerConfig {
-				out = append(out, described{c.Name, c.Value, c.Source.String(), c.IsSensitive, cli.Text(c.Documentation)})
+				out = append(out, Described{c.Name, c.Value, c.Source.String(), c.IsSensitive, cli.Text(c.Documentation)})
 			}
 		}
 	}
-	slices.SortFunc(out, func(a, b described) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(out, func(a, b Described) int { return cmp.Compare(a.Name, b.Name) })
 	return out, nil
 }
 

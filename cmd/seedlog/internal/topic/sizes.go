@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"seedlog/node/partition"
+	"seedlog/cmd/seedlog/internal/cli"
 )
 
 // tierSizes holds a tiered partition's size in bytes on its leader's disk and in the object store. A segment
@@ -69,19 +69,10 @@ func addSizes(ctx context.Context, cl *kgo.Client, all []described) {
 			for _, topic := range dir.Topics {
 				for _, p := range topic.Partitions {
 					if sizes := wanted[replica{topic.Topic, p.Partition, shard.Meta.NodeID}]; sizes != nil && !p.IsFuture {
-						sizes.read(p)
+						sizes.Local, sizes.Remote = p.Size, cli.RemoteBytes(p)
 					}
 				}
 			}
 		}
 	}
-}
-
-func (s *tierSizes) read(p kmsg.DescribeLogDirsResponseDirTopicPartition) {
-	s.Local = p.Size
-	p.UnknownTags.Each(func(tag uint32, value []byte) {
-		if remote, ok := partition.ParseRemote(value); tag == partition.RemoteTag && ok {
-			s.Remote = remote.Bytes
-		}
-	})
 }

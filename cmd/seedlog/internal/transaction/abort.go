@@ -74,11 +74,11 @@ func abortByID(ctx context.Context, cl *kgo.Client, id string) error {
 	return kerr.ErrorForCode(resp.ErrorCode)
 }
 
-func abortHanging(ctx context.Context, cl *kgo.Client, s scope, start int64) (openTxn, error) {
+func abortHanging(ctx context.Context, cl *kgo.Client, s scope, start int64) (OpenTxn, error) {
 	open, err := s.findOpen(ctx, cl)
-	i := slices.IndexFunc(open, func(o openTxn) bool { return o.StartOffset == start })
+	i := slices.IndexFunc(open, func(o OpenTxn) bool { return o.StartOffset == start })
 	if i < 0 {
-		return openTxn{}, cmp.Or(err, fmt.Errorf("no open transaction starts at offset %d of %s-%d", start, s.topic, s.partition))
+		return OpenTxn{}, cmp.Or(err, fmt.Errorf("no open transaction starts at offset %d of %s-%d", start, s.topic, s.partition))
 	}
 	o := open[i]
 	if !o.Hanging {

@@ -24,7 +24,7 @@ func (s *scope) register(c *cobra.Command) {
 	c.Flags().Int32VarP(&s.partition, "partition", "p", -1, "the partition of --topic")
 }
 
-func (s *scope) findOpen(ctx context.Context, cl *kgo.Client) ([]openTxn, error) {
+func (s *scope) findOpen(ctx context.Context, cl *kgo.Client) ([]OpenTxn, error) {
 	var names []string
 	if s.topic != "" {
 		names = []string{s.topic}
@@ -44,6 +44,12 @@ func (s *scope) findOpen(ctx context.Context, cl *kgo.Client) ([]openTxn, error)
 		partitions = kadm.TopicsSet{s.topic: {s.partition: {}}}
 	}
 	return findOpen(ctx, cl, partitions)
+}
+
+// FindAllOpen lists the transactions that are open on any partition. On an error it also returns the partial
+// result.
+func FindAllOpen(ctx context.Context, cl *kgo.Client) ([]OpenTxn, error) {
+	return (&scope{partition: -1}).findOpen(ctx, cl)
 }
 
 func findHangingCommand() *cobra.Command {
@@ -68,8 +74,8 @@ consumers cannot pass it. --all also shows the transactions that are still in pr
 				if err != nil && open == nil {
 					return err
 				}
-				rows := slices.DeleteFunc(open, func(o openTxn) bool { return !o.Hanging && !all })
-				err = errors.Join(printTable(c, &f, openHeader, rows, openTxn.line), err)
+				rows := slices.DeleteFunc(open, func(o OpenTxn) bool { return !o.Hanging && !all })
+				err = errors.Join(printTable(c, &f, openHeader, rows, OpenTxn.line), err)
 				if len(rows) < len(open) {
 					fmt.Fprintln(c.ErrOrStderr(), "Transactions in progress also hold back the last stable offset; --all shows them.")
 				}

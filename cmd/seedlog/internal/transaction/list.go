@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 	"time"
@@ -16,8 +17,8 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
-// description is a transactional id as its coordinator sees it.
-type description struct {
+// Description is a transactional id as its coordinator sees it.
+type Description struct {
 	ID            string    `json:"transactionalId"`
 	Coordinator   int32     `json:"coordinator"`
 	ProducerID    int64     `json:"producerId"`
@@ -26,18 +27,18 @@ type description struct {
 	TimeoutMs     int32     `json:"timeoutMs"`
 	OpenSince     time.Time `json:"openSince,omitzero"`
 	Partitions    []string  `json:"partitions"`
-	Open          []openTxn `json:"open,omitempty"`
+	Open          []OpenTxn `json:"open,omitempty"`
 }
 
 const descriptionHeader = "TRANSACTIONAL ID\tCOORDINATOR\tPRODUCER\tEPOCH\tSTATE\tTIMEOUT\tPARTITIONS\tOPEN SINCE"
 
-func (d description) line() string {
+func (d Description) line() string {
 	return fmt.Sprintf("%s\t%d\t%d\t%d\t%s\t%v\t%d\t%s", printable(d.ID), d.Coordinator, d.ProducerID, d.ProducerEpoch, d.State,
 		time.Duration(d.TimeoutMs)*time.Millisecond, len(d.Partitions), since(d.OpenSince))
 }
 
-func newDescription(t kadm.DescribedTransaction) description {
-	d := description{ID: t.TxnID, Coordinator: t.Coordinator, ProducerID: t.ProducerID, ProducerEpoch: t.ProducerEpoch, State: t.State,
+func newDescription(t kadm.DescribedTransaction) Description {
+	d := Description{ID: t.TxnID, Coordinator: t.Coordinator, ProducerID: t.ProducerID, ProducerEpoch: t.ProducerEpoch, State: t.State,
 		TimeoutMs: t.TimeoutMillis, Partitions: []string{}}
 	for _, topic := range t.Topics.Sorted() {
 		for _, p := range topic.Partitions {
@@ -48,6 +49,20 @@ func newDescription(t kadm.DescribedTransaction) description {
 		d.OpenSince = time.UnixMilli(t.StartTimestamp).UTC()
 	}
 	return d
+}
+
+// List describes the transactional IDs in the given states, or all of them. If some coordinators fail, it
+// returns an error together with the results from the others.
+func List(ctx context.Context, cl *kgo.Client, states []string, warnings io.Writer) (rows []Description, err error) {
+	txns, err := listTxns(ctx, kadm.NewClient(cl), nil, states)
+	if err != nil && len(txns) == 0 {
+		return nil, err
+	}
+	for _, t := range txns {
+		rows = append(rows, newDescription(t))
+	}
+	cli.WarnOfOfflineCoordinators(ctx, cl, stateTopic, warnings)
+	return rows, err
 }
 
 func listCommand() *cobra.Command {
@@ -67,16 +82,11 @@ func listCommand() *cobra.Command {
 				states[i] = state.String()
 			}
 			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
-				txns, err := listTxns(ctx, kadm.NewClient(cl), nil, states)
-				if err != nil && len(txns) == 0 {
+				rows, err := List(ctx, cl, states, c.ErrOrStderr())
+				if err != nil && len(rows) == 0 {
 					return err
 				}
-				var rows []description
-				for _, t := range txns {
-					rows = append(rows, newDescription(t))
-				}
-				cli.WarnOfOfflineCoordinators(ctx, cl, stateTopic, c.ErrOrStderr())
-				return errors.Join(printTable(c, &f, descriptionHeader, rows, description.line), err)
+				return errors.Join(printTable(c, &f, descriptionHeader, rows, Description.line), err)
 			})
 		},
 	}
@@ -100,7 +110,7 @@ func describeCommand() *cobra.Command {
 				}
 				d := newDescription(t)
 				d.Open, err = findOpen(ctx, cl, t.Topics) // If one partition fails, such as an offline one, findOpen still returns the results of the others.
-				d.Open = slices.DeleteFunc(d.Open, func(o openTxn) bool { return o.ProducerID != d.ProducerID })
+				d.Open = slices.DeleteFunc(d.Open, func(o OpenTxn) bool { return o.ProducerID != d.ProducerID })
 				return errors.Join(printDescription(c, &f, d), err)
 			})
 		},
@@ -109,13 +119,13 @@ func describeCommand() *cobra.Command {
 	return c
 }
 
-func printDescription(c *cobra.Command, f *cli.ClientFlags, d description) error {
+func printDescription(c *cobra.Command, f *cli.ClientFlags, d Description) error {
 	if asJSON, _ := f.JSON(); asJSON {
 		return cli.PrintJSON(c.OutOrStdout(), d)
 	}
-	if err := printTable(c, f, descriptionHeader, []description{d}, description.line); err != nil || len(d.Open) == 0 {
+	if err := printTable(c, f, descriptionHeader, []Description{d}, Description.line); err != nil || len(d.Open) == 0 {
 		return err
 	}
 	fmt.Fprintln(c.OutOrStdout())
-	return printTable(c, f, openHeader, d.Open, openTxn.line)
+	return printTable(c, f, openHeader, d.Open, OpenTxn.line)
 }

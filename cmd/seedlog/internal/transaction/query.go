@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/storage/record"
@@ -51,8 +50,8 @@ func describeTxn(ctx context.Context, a *kadm.Client, id string) (kadm.Described
 	return described[id], err
 }
 
-// openTxn is a transaction that is open on one partition.
-type openTxn struct {
+// OpenTxn is a transaction that is open on one partition.
+type OpenTxn struct {
 	Topic         string `json:"topic"`
 	Partition     int32  `json:"partition"`
 	StartOffset   int64  `json:"startOffset"`
@@ -70,7 +69,7 @@ type openTxn struct {
 
 const openHeader = "TOPIC\tPARTITION\tSTART OFFSET\tPRODUCER\tEPOCH\tTRANSACTIONAL ID\tHOLDS LSO\tHANGING\tSINCE"
 
-func (o openTxn) line() string {
+func (o OpenTxn) line() string {
 	return fmt.Sprintf("%s\t%d\t%d\t%d\t%d\t%s\t%v\t%v\t%s", o.Topic, o.Partition, o.StartOffset, o.ProducerID, o.ProducerEpoch,
 		printable(o.ID), o.HoldsLSO, o.Hanging, since(o.Since))
 }
@@ -78,7 +77,7 @@ func (o openTxn) line() string {
 // findOpen lists the transactions that are open on the given partitions. On an error it also returns the
 // partial result. It queries the partition leaders, then the coordinators, and then the leaders again, so that
 // a transaction that begins or ends meanwhile is not reported as hanging.
-func findOpen(ctx context.Context, cl *kgo.Client, partitions kadm.TopicsSet) (open []openTxn, err error) {
+func findOpen(ctx context.Context, cl *kgo.Client, partitions kadm.TopicsSet) (open []OpenTxn, err error) {
 	a := kadm.NewClient(cl)
 	before, errBefore := describeOpen(ctx, a, partitions)
 	if len(before) == 0 {
@@ -107,11 +106,11 @@ func findOpen(ctx context.Context, cl *kgo.Client, partitions kadm.TopicsSet) (o
 	return open, cmp.Or(errBefore, err)
 }
 
-func comparePositions(a, b openTxn) int {
+func comparePositions(a, b OpenTxn) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.StartOffset, b.StartOffset))
 }
 
-func describeOpen(ctx context.Context, a *kadm.Client, partitions kadm.TopicsSet) (open []openTxn, err error) {
+func describeOpen(ctx context.Context, a *kadm.Client, partitions kadm.TopicsSet) (open []OpenTxn, err error) {
 	if len(partitions) == 0 {
 		return nil, nil
 	}
@@ -125,7 +124,7 @@ func describeOpen(ctx context.Context, a *kadm.Client, partitions kadm.TopicsSet
 		first := len(open)
 		for _, p := range part.ActiveProducers {
 			if p.CurrentTxnStartOffset >= 0 {
-				open = append(open, openTxn{Topic: p.Topic, Partition: p.Partition, StartOffset: p.CurrentTxnStartOffset,
+				open = append(open, OpenTxn{Topic: p.Topic, Partition: p.Partition, StartOffset: p.CurrentTxnStartOffset,
 					ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, producer: p})
 			}
 		}
@@ -139,7 +138,7 @@ func describeOpen(ctx context.Context, a *kadm.Client, partitions kadm.TopicsSet
 
 // findOwners returns the transactional ids by producer id. It fails if a coordinator is offline, because all
 // of that coordinator's transactions would be reported as hanging.
-func findOwners(ctx context.Context, a *kadm.Client, open []openTxn) (map[int64]kadm.DescribedTransaction, error) {
+func findOwners(ctx context.Context, a *kadm.Client, open []OpenTxn) (map[int64]kadm.DescribedTransaction, error) {
 	m, err := a.Metadata(ctx, stateTopic)
 	if err != nil {
 		return nil, err
@@ -172,13 +171,9 @@ func firstTimestamp(ctx context.Context, cl *kgo.Client, p kadm.DescribedProduce
 	if err != nil {
 		return p.LastTimestamp
 	}
-	part := kmsg.NewFetchRequestTopicPartition()
-	part.Partition, part.FetchOffset, part.PartitionMaxBytes = p.Partition, p.CurrentTxnStartOffset, 1
-	req := kmsg.NewPtrFetchRequest()
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: p.Topic, TopicID: m.Topics[p.Topic].ID, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
-	resp, err := req.RequestWith(ctx, cl.Broker(int(p.Leader)))
-	if err == nil && len(resp.Topics) == 1 && len(resp.Topics[0].Partitions) == 1 {
-		if h, err := record.ParseHeader(resp.Topics[0].Partitions[0].RecordBatches); err == nil {
+	fetched, _, err := cli.Fetch{Topic: m.Topics[p.Topic], Partition: p.Partition, Offset: p.CurrentTxnStartOffset, MaxBytes: 1}.Send(ctx, cl)
+	if err == nil {
+		if h, err := record.ParseHeader(fetched.RecordBatches); err == nil {
 			return h.MaxTimestamp
 		}
 	}

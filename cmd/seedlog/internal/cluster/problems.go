@@ -1,0 +1,106 @@
+package cluster
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"seedlog/cmd/seedlog/internal/cli"
+)
+
+// section prints one kind of problem. It prints nothing if the cluster does not have that problem.
+type section struct {
+	print func(io.Writer)
+	// remedy is empty if the printed text or an earlier section already has one.
+	remedy string
+}
+
+// sections returns the parts of the health report in order. The function `list` formats a list of names.
+func (h *Health) sections(list func([]string) string) []section {
+	names := func(what string, names []string) func(io.Writer) {
+		return func(w io.Writer) {
+			if len(names) > 0 {
+				fmt.Fprintf(w, "%s (%d): %s\n", what, len(names), list(names))
+			}
+		}
+	}
+	nodes := func(what string, ids []int32) func(io.Writer) {
+		return func(w io.Writer) {
+			if len(ids) > 0 {
+				fmt.Fprintf(w, "%s: %s\n", what, cli.IDList(ids))
+			}
+		}
+	}
+	offline := func(w io.Writer) {
+		names("Offline partitions", h.Offline)(w)
+		printElections(w, h.Elections)
+	}
+	return []section{
+		{h.printController, "Start or reconnect a majority of the voters. If their disks are lost, see: seedlog quorum recover --help"},
+		{h.printUnreachable, "Start the broker, or correct its advertised.listeners."},
+		{nodes("Fenced brokers", h.FencedBrokers), "Start these brokers. If one is running, look for node-waiting in its log."},
+		{nodes("Voters that do not fetch", h.SilentVoters), "Start these controllers, and check that they reach the leader's controller listener."},
+		{nodes("Brokers that did not describe their log directories", h.UncheckedBrokers), "Check that these brokers respond. Until then, the state of their disks is unknown."},
+		{h.printDamage, "Keep the other replicas online, so that the broker can repair its copy. For the only copy, see: seedlog log repair --help"},
+		{h.printImpairments, "Check the network and the disks of these brokers."},
+		{h.printTiering, "Check the object store, and the brokers' credentials for it."},
+		{h.printBackup, "Check that the broker can write to the object store, and that all partitions have leaders."},
+		{h.printStuck, ""},
+		{names("Full log directories", h.FullDirs), "Free disk space, shorten retention, or move replicas to other brokers."},
+		{offline, "Start the brokers that hold the replicas of these partitions."},
+		{names("Partitions below min.insync.replicas", h.UnderMinISR), "Bring the missing replicas back. Until then, writes with acks=all fail."},
+		{names("Under-replicated partitions", h.UnderReplicated), "Start any stopped broker. Its replicas catch up by themselves."},
+		{names("Partitions at min.insync.replicas", h.AtMinISR), "Do not stop another broker, because writes with acks=all would fail."},
+	}
+}
+
+func (h *Health) print(w io.Writer) error {
+	if h.Healthy {
+		fmt.Fprintln(w, "Healthy")
+	}
+	for _, s := range h.sections(func(names []string) string { return fmt.Sprint(names) }) {
+		s.print(w)
+	}
+	for _, warning := range h.Warnings {
+		fmt.Fprintln(w, "Warning:", warning)
+	}
+	return nil
+}
+
+// Problem is one reason why a cluster is unhealthy. The text may have several lines.
+type Problem struct{ Text, Remedy string }
+
+// Problems returns the problems that `cluster health` prints, with remedies and with long lists shortened.
+func (h Health) Problems() (problems []Problem) {
+	if !h.backupOverdue() {
+		h.Backup = nil // the command also prints the age of a timely backup, which is not a problem
+	}
+	for _, s := range h.sections(cli.SomeNames) {
+		var text strings.Builder
+		if s.print(&text); text.Len() > 0 {
+			problems = append(problems, Problem{strings.TrimSpace(text.String()), s.remedy})
+		}
+	}
+	return problems
+}
+
+func (h *Health) printController(w io.Writer) {
+	if h.NoController {
+		fmt.Fprintln(w, "No controller: the metadata quorum has no leader")
+	}
+	if h.QuorumError != "" {
+		fmt.Fprintf(w, "  %s\n", cli.Cell(h.QuorumError))
+	}
+}
+
+func (h *Health) printUnreachable(w io.Writer) {
+	for _, u := range h.Unreachable {
+		fmt.Fprintf(w, "Broker %d is down, or its advertised.listeners is wrong for this machine: %s: %s\n", u.Broker, cli.Cell(u.Address), cli.Cell(u.Error))
+	}
+}
+
+func (h *Health) printDamage(w io.Writer) {
+	for _, d := range h.Damaged {
+		fmt.Fprintf(w, "Damaged replica: %s-%d on broker %d, offsets %d to %d\n", d.Topic, d.Partition, d.Broker, d.FirstOffset, d.LastOffset)
+	}
+}
