@@ -36,6 +36,9 @@ type Host struct {
 	Net  net.Network
 	// Rand returns the random number generator for the named subsystem.
 	Rand func(name string) *rand.Rand
+	// PlacementRand returns the generator that places a topic's new partitions. Test clusters set it to make
+	// placement repeatable. If it is nil, the controller's generator from Rand is used.
+	PlacementRand func(topic string) *rand.Rand
 	// Entropy fills a buffer with random bytes, for globally unique IDs.
 	Entropy func([]byte)
 	// Events receives the node's events; it may be nil.

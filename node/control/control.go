@@ -51,6 +51,8 @@ type Host struct {
 	// Events receives the controller's decisions once their records are queued for the log. It may be nil, and
 	// must be set before Run.
 	Events event.Sink
+	// PlacementRand is passed on in each [controller.Input]. It may be nil, and must be set before Run.
+	PlacementRand func(topic string) *rand.Rand
 
 	q    *quorum.Host
 	cfg  *config.Config
@@ -338,7 +340,7 @@ func (h *Host) take() []*command {
 
 // decide handles the command c and stores its result in c. A returned error ends the controller's term.
 func (h *Host) decide(t *task.T, c *command) error {
-	in := controller.Input{Rand: h.rand, UnixMs: t.UnixMilli()}
+	in := controller.Input{Rand: h.rand, PlacementRand: h.PlacementRand, UnixMs: t.UnixMilli()}
 	req, err := h.admit(c.req, &in)
 	if err != nil {
 		c.fail(err)

@@ -90,7 +90,7 @@ func (s *State) moreAssignments(t *meta.Topic, req kmsg.CreatePartitionsRequestT
 	have, factor := len(t.Partitions), len(t.Partitions[0].Replicas)
 	additional := int(req.Count) - have
 	if req.Assignment == nil {
-		return s.place(have, additional, factor, in.Rand)
+		return s.place(have, additional, factor, in.placementRand(t.Name))
 	}
 	if len(req.Assignment) != additional {
 		return nil, failf(kerr.InvalidReplicaAssignment, "Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", additional, len(req.Assignment))

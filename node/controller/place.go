@@ -9,6 +9,13 @@ import (
 	"seedlog/node/meta"
 )
 
+func (in Input) placementRand(topic string) *rand.Rand {
+	if in.PlacementRand == nil {
+		return in.Rand
+	}
+	return in.PlacementRand(topic)
+}
+
 // place chooses the replicas of new partitions among the cluster's brokers; see [Place] for the arguments. A
 // fenced broker can be chosen as a follower but not as a leader. Brokers that are cordoned or in controlled
 // shutdown get no replicas.

@@ -66,6 +66,8 @@ type Input struct {
 	Now        clock.Instant
 	UnixMs     int64
 	Rand       *rand.Rand
+	// PlacementRand returns the generator that places a topic's new partitions. If it is nil, Rand is used.
+	PlacementRand func(topic string) *rand.Rand
 	// The quorum's kraft.version and the IDs of its other voters. UpdateFeatures needs them, and the image lacks
 	// them.
 	KRaftVersion int16

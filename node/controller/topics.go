@@ -235,7 +235,7 @@ func (s *State) assignments(req *kmsg.CreateTopicsRequestTopic, in Input) ([][]i
 	if partitions > maxRecordsPerRequest {
 		return nil, failf(kerr.PolicyViolation, "Unable to perform excessively large batch operation.")
 	}
-	return s.place(0, int(partitions), int(factor), in.Rand)
+	return s.place(0, int(partitions), int(factor), in.placementRand(req.Topic))
 }
 
 func (s *State) manualAssignments(req *kmsg.CreateTopicsRequestTopic) ([][]int32, *apiError) {
