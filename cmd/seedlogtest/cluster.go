@@ -38,6 +38,9 @@ type Cluster struct {
 	chaos    *chaos.Runner // nil without the Chaos option
 	closed   atomic.Bool
 	returned sync.Map // the findings that Report has returned
+
+	expectationsDue atomic.Bool              // the cluster has expectations, and Report has not been called
+	unchecked       atomic.Pointer[[]string] // what the last Report could not check
 }
 
 // Start creates a cluster and returns when every node serves clients.
@@ -54,6 +57,7 @@ func Start(tb testing.TB, opts ...Option) *Cluster {
 	}
 	c := &Cluster{tb: tb, inMemory: o.inMemory, virtual: inVirtualTime()}
 	c.must(c.create(o))
+	c.expectationsDue.Store(len(o.expectations) > 0)
 	tb.Cleanup(c.close)
 	c.Start()
 	if o.chaos != nil {

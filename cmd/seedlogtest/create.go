@@ -36,6 +36,11 @@ func (o *options) check() error {
 	case o.chaosInterval != nil:
 		o.chaos.Interval = *o.chaosInterval
 	}
+	for _, e := range o.expectations {
+		if err := e.Check(); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -63,6 +68,9 @@ func (c *Cluster) create(o options) error {
 		return err
 	}
 	spec := testcluster.Spec{NoFaults: o.noFaults}
+	if o.chaos != nil {
+		spec.PlacementSeed = &o.chaos.Seed
+	}
 	for i, addr := range brokers {
 		n, err := c.configure(o, i+1, addr, controllers)
 		if err != nil {
@@ -81,6 +89,7 @@ func (c *Cluster) create(o options) error {
 		spec.Network = inmemory.NewNetwork(0)
 	}
 	c.inner = testcluster.New(spec)
+	c.inner.Audit().Expect(o.expectations)
 	for i, n := range c.inner.Nodes() {
 		c.nodes = append(c.nodes, &Node{cluster: c, inner: n, addr: brokers[i]})
 	}

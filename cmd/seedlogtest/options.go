@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"time"
 
+	"seedlog/cmd/internal/testkit/audit"
 	"seedlog/cmd/internal/testkit/chaos"
 )
 
@@ -17,6 +18,7 @@ type options struct {
 	inMemory      bool
 	chaos         *chaos.Config
 	chaosInterval *time.Duration
+	expectations  []audit.Expectation
 	noFaults      bool // leave out the fault injection layer; set only by this package's benchmarks of the broker
 }
 
@@ -42,8 +44,9 @@ func InMemory() Option { return func(o *options) { o.inMemory = true } }
 // given, it uses every kind that the cluster is large enough for: [Kills] needs three nodes, and [LeaderMoves]
 // and [CoordinatorMoves] need two.
 //
-// The seed fixes the sequence of faults, but not how goroutines are scheduled. With the same seed, a fault can
-// therefore hit the application at a different point, and a failure may take several runs to reproduce.
+// The seed fixes the sequence of faults and the placement of replicas, but not how goroutines are scheduled.
+// With the same seed, a fault can therefore hit the application at a different point, and a failure may take
+// several runs to reproduce.
 func Chaos(seed int, kinds ...Fault) Option {
 	cfg := chaos.Config{Seed: seed, Interval: chaos.DefaultInterval}
 	for _, k := range kinds {
@@ -54,6 +57,23 @@ func Chaos(seed int, kinds ...Fault) Option {
 
 // ChaosInterval sets the mean pause between two faults of [Chaos]. The default is 2 s.
 func ChaosInterval(d time.Duration) Option { return func(o *options) { o.chaosInterval = &d } }
+
+// ExpectAtLeastOnce expects that each key of the topic `input` appears in the topic `output`. Only committed
+// records count. [Cluster.Report] checks the expectation, so call it after the application has processed its
+// input. If the test never calls Report, the expectation is checked when the test ends, and can fail it.
+func ExpectAtLeastOnce(input, output string) Option {
+	return expect(audit.Expectation{Input: input, Output: output})
+}
+
+// ExpectExactlyOnce is like [ExpectAtLeastOnce], and also expects that no key appears more often in `output`
+// than in `input`.
+func ExpectExactlyOnce(input, output string) Option {
+	return expect(audit.Expectation{Input: input, Output: output, ExactlyOnce: true})
+}
+
+func expect(e audit.Expectation) Option {
+	return func(o *options) { o.expectations = append(o.expectations, e) }
+}
 
 // Fault is a kind of fault that [Chaos] injects.
 type Fault string

@@ -2,13 +2,14 @@
 // records clients' requests and responses, and compares them with the leaders' logs when a report is
 // requested.
 //
-// It reports nothing if a correct application could have caused the same traffic.
+// If the traffic fits a correct application as well as a mistake, the report lists the case as not checked.
 //
-// It uses less than 64 MiB: at most stateMaxBytes for offsets and names, plus a fixed-size cache of record
-// hashes (recentRecords).
+// Between reports it uses less than 128 MiB: at most stateMaxBytes for offsets and names, plus two bounded
+// tables of record hashes (recentRecords and unconfirmedRecords).
 package audit
 
 import (
+	"fmt"
 	"hash/maphash"
 	"sync"
 
@@ -52,6 +53,17 @@ type Audit struct {
 	groups       map[string]*group
 	skipped      map[skipKey]*spans
 	transactions map[string]*transaction
+	unconfirmed  unconfirmedRecords
+	repeaters    map[repeater]*struct{}
+	unchecked    map[string]*struct{} // lines for the report's list of what was not checked
+	expectations []Expectation
+
+	clients    map[string]*client
+	openConns  map[uint64]bool
+	newestConn uint64 // the highest connection ID so far; later connections have higher IDs
+	traffic    Traffic
+	crashes    int32 // the number of calls of NoteCrash
+	exited     bool
 }
 
 // New returns an Audit that has recorded nothing yet.
@@ -60,6 +72,8 @@ func New(c Cluster) *Audit {
 		cluster: c, seed: maphash.MakeSeed(), freeBytes: stateMaxBytes,
 		acknowledged: map[ackKey]*spans{}, resent: map[recordHash]*resentRecord{}, readers: map[replica.Key]map[string]*reader{},
 		groups: map[string]*group{}, skipped: map[skipKey]*spans{}, transactions: map[string]*transaction{},
+		unconfirmed: unconfirmedRecords{map[payload]*attempt{}, map[recordHash]uint8{}},
+		repeaters:   map[repeater]*struct{}{}, unchecked: map[string]*struct{}{}, clients: map[string]*client{}, openConns: map[uint64]bool{},
 	}
 }
 
@@ -68,13 +82,23 @@ func New(c Cluster) *Audit {
 func (a *Audit) Observe(r *intercept.Request) intercept.Watch {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	closed := a.noteClient(r)
+	watch := a.watch(r)
+	watch.Closed = closed
+	return watch
+}
+
+func (a *Audit) watch(r *intercept.Request) intercept.Watch {
 	switch req := r.Body.(type) {
 	case *kmsg.ProduceRequest:
 		return a.produce(r, req)
 	case *kmsg.FetchRequest:
 		return onResponse(a, func(resp *kmsg.FetchResponse) { a.fetched(r.ClientID, resp) })
+	case *kmsg.ShareFetchRequest:
+		a.traffic.Transfers++
+		a.noteUnchecked("how client %q acknowledges the records of its share group", r.ClientID)
 	case *kmsg.ListOffsetsRequest:
-		return onResponse(a, func(resp *kmsg.ListOffsetsResponse) { a.listed(r.ClientID, resp) })
+		return onResponse(a, func(resp *kmsg.ListOffsetsResponse) { a.listed(r.ClientID, req, resp) })
 	case *kmsg.OffsetFetchRequest:
 		return onResponse(a, func(resp *kmsg.OffsetFetchResponse) { a.offsetsFetched(r.ClientID, req, resp) })
 	case *kmsg.OffsetCommitRequest:
@@ -103,6 +127,12 @@ func onResponse[R kmsg.Response](a *Audit, fn func(R)) intercept.Watch {
 		defer a.mu.Unlock()
 		fn(resp.(R))
 	}}
+}
+
+// noteUnchecked adds a line to every later report's list of what was not checked.
+func (a *Audit) noteUnchecked(format string, args ...any) {
+	line := fmt.Sprintf(format, args...)
+	entry(a, a.unchecked, line, len(line))
 }
 
 // reserveMemory charges bytes to the memory budget, and reports whether they fit. After one failure it always fails.

@@ -4,43 +4,59 @@ package audit
 // log has it twice. Records are compared one by one, because clients form new batches for a retry. Some
 // clients also set new timestamps, so each record is tracked twice: with and without its timestamp.
 //
-// An application may also send equal records on purpose. A record that was acknowledged twice, or that was in
-// flight twice on one connection, cannot be a retry, and is never reported.
+// An application may also send equal records on purpose. A copy cannot be a retry if the record was already
+// acknowledged, is in flight on the same connection, or comes from another client ID. A copy that could be
+// either a retry or intended is listed as not checked.
 
 import (
-	"fmt"
 	"hash/maphash"
 	"math"
 
 	"seedlog/clock/task"
-	"seedlog/cmd/internal/testkit/intercept"
+	"seedlog/node/meta"
 	"seedlog/node/replica"
 	"seedlog/storage/record"
 )
 
+// generationRecords is how many records each of the two maps in recentRecords can hold. A record takes two map
+// entries: one for its hash with the timestamp, and one for its hash without.
+const generationRecords = 65536
+
+// These are the indexes of a record's two hashes.
 const (
-	// generationRecords is how many records each of the two maps in recentRecords can hold. A record takes two map
-	// entries: one for its hash with the timestamp, and one for its hash without.
-	generationRecords = 65536
-	// inflatedMaxBytes is how much of a compressed batch is read.
-	inflatedMaxBytes = 64 << 20
+	withTimestamp = iota
+	withoutTimestamp
 )
 
 type recordHash uint64
 
 // sentRecord tracks the attempts to produce a record. Equal records of a partition share one sentRecord.
 type sentRecord struct {
-	conn             uint64 // the connection of the last attempt
-	from             int64  // the lowest offset at which the record can be stored
-	inFlight, acked  int32
-	failed, intended bool
+	from int64 // the lowest offset at which the record can be stored
+
+	// These fields describe the last attempt.
+	client           *client
+	conn, newestConn uint64
+	node, crashes    int32
+
+	inFlight                int32
+	acked, failed, intended bool
 }
 
 // resentRecord is a record that may have been stored twice.
 type resentRecord struct {
 	*sentRecord
 	partition replica.Key
-	client    string
+	clientID  string
+	restamped bool   // a copy had a new timestamp
+	doubt     string // why a copy may have been intended, or empty
+}
+
+// repeater is a client ID that has sent equal records to a topic on purpose.
+type repeater struct {
+	client string
+	topic  meta.UUID
+	hash   int // withTimestamp if the records' timestamps were equal too
 }
 
 // recentRecords is a cache of recently sent records. When the map `young` is full, it replaces the map `old`,
@@ -62,81 +78,98 @@ func (r *recentRecords) get(h recordHash, from int64) *sentRecord {
 	return s
 }
 
-// hashes returns two hashes that identify a record. The first omits its timestamp, and the second includes it.
-func (a *Audit) hashes(partition replica.Key, r *record.Record) [2]recordHash {
+// hashes returns the two hashes that identify a record, whose payload is p, in a partition.
+func (a *Audit) hashes(partition replica.Key, p payload, r *record.Record) (hashes [2]recordHash) {
 	var h maphash.Hash
 	h.SetSeed(a.seed)
-	field := func(b []byte) {
-		maphash.WriteComparable(&h, len(b))
-		h.Write(b)
-	}
 	maphash.WriteComparable(&h, partition)
-	field(r.Key)
-	field(r.Value)
+	maphash.WriteComparable(&h, p)
 	for _, header := range r.Headers {
-		field([]byte(header.Key))
-		field(header.Value)
+		maphash.WriteComparable(&h, [2]uint64{maphash.String(a.seed, header.Key), maphash.Bytes(a.seed, header.Value)})
 	}
-	content := h.Sum64()
+	hashes[withoutTimestamp] = recordHash(h.Sum64())
 	maphash.WriteComparable(&h, r.Timestamp)
-	return [2]recordHash{recordHash(content), recordHash(h.Sum64())}
+	hashes[withTimestamp] = recordHash(h.Sum64())
+	return hashes
 }
 
-// sending records an attempt to produce a batch. The caller must later report the outcome by calling settle().
-func (a *Audit) sending(r *intercept.Request, partition replica.Key, batch []byte) (attempts []*sentRecord) {
-	own := a.cluster.Replica(r.Node, partition)
-	if own == nil {
-		return nil
-	}
-	from := own.Log().HighWatermark()
-	records := record.NewRecords(batch, &a.decompressor, inflatedMaxBytes)
-	defer records.Close()
-	for records.Next() && len(attempts) < 2*generationRecords {
-		for _, h := range a.hashes(partition, records.Record()) {
-			s := a.sent.get(h, from)
-			switch {
-			case s.inFlight > 0 && s.conn == r.Conn:
-				s.intended = true
-			case s.acked == 0 && !s.intended && (s.failed || s.inFlight > 0):
-				if resent := entry(a, a.resent, h, len(r.ClientID)); resent != nil {
-					*resent = resentRecord{s, partition, r.ClientID}
-				}
-			}
-			s.conn, s.inFlight = r.Conn, s.inFlight+1
-			attempts = append(attempts, s)
+// sending records an attempt to produce one record of b without idempotence. The caller must later report the
+// outcome by calling settle().
+func (a *Audit) sending(node int, b *inFlight, hashes [2]recordHash) {
+	sender, restamped := a.clients[b.client], false
+	for i, h := range hashes {
+		s := a.sent.get(h, b.from)
+		if resent := a.resent[h]; resent != nil {
+			s = resent.sentRecord // the cache may have forgotten the record
 		}
+		// A client has one connection for producing to a node, and opens another only after the first has failed.
+		otherInstance := s.node == int32(node) && s.conn != b.conn && b.conn <= s.newestConn
+		switch {
+		case s.client == nil:
+			restamped = true
+		case s.client != sender || s.crashes != a.crashes || s.inFlight > 0 && s.conn == b.conn:
+			s.intended = true
+		case s.acked:
+			s.intended = true
+			// If the connection has closed, the client may have missed the acknowledgement and retried.
+			if restamped || a.openConns[s.conn] {
+				entry(a, a.repeaters, repeater{b.client, b.partition.Topic, i}, len(b.client))
+			}
+		case !s.intended:
+			if otherInstance && s.inFlight > 0 {
+				entry(a, a.repeaters, repeater{b.client, b.partition.Topic, i}, len(b.client))
+			}
+			a.noteResent(h, s, b, restamped, otherInstance)
+		}
+		s.client, s.conn, s.newestConn, s.node, s.crashes = sender, b.conn, a.newestConn, int32(node), a.crashes
+		s.inFlight++
+		b.sent = append(b.sent, s)
 	}
-	return attempts
+}
+
+func (a *Audit) noteResent(h recordHash, s *sentRecord, b *inFlight, restamped, otherInstance bool) {
+	r := entry(a, a.resent, h, len(b.client))
+	if r == nil {
+		return
+	}
+	r.sentRecord, r.partition, r.clientID, r.restamped = s, b.partition, b.client, r.restamped || restamped
+	if otherInstance {
+		r.doubt = "several producers seem to share this client ID, and each may have sent its own copy"
+	} else if restamped && s.client.keepsTimestamps {
+		r.doubt = "the copy has a new timestamp, so the application sent it, as a retry or on purpose"
+	}
 }
 
 func settle(attempts []*sentRecord, acknowledged bool) {
 	for _, s := range attempts {
 		s.inFlight--
-		if acknowledged {
-			s.acked = min(s.acked+1, 2)
-		} else {
-			s.failed = true
-		}
+		s.intended = s.intended || s.acked && acknowledged
+		s.acked, s.failed = s.acked || acknowledged, s.failed || !acknowledged
 	}
 }
 
 // retry is a record that was sent again because its producer did not learn that it was stored.
 type retry struct {
-	client string
-	from   int64
-	stored bool // the scan has already found one copy
+	client, doubt string
+	from          int64
+	stored        bool // the scan has already found one copy
 }
 
 func (a *Audit) retries() map[replica.Key]map[recordHash]*retry {
 	all := map[replica.Key]map[recordHash]*retry{}
 	for h, r := range a.resent {
-		if !r.failed || r.intended || r.acked > 1 {
+		if !r.failed {
 			continue
+		}
+		x := &retry{client: r.clientID, doubt: r.doubt, from: r.from}
+		repeats := func(hash int) bool { return a.repeaters[repeater{r.clientID, r.partition.Topic, hash}] != nil }
+		if r.intended || repeats(withTimestamp) || r.restamped && repeats(withoutTimestamp) {
+			x.doubt = "the application also sends equal records on purpose"
 		}
 		if all[r.partition] == nil {
 			all[r.partition] = map[recordHash]*retry{}
 		}
-		all[r.partition][h] = &retry{client: r.client, from: r.from}
+		all[r.partition][h] = x
 	}
 	return all
 }
@@ -152,21 +185,26 @@ func (r *report) findDuplicates(t *task.T, partition replica.Key, retries map[re
 			return
 		}
 		var repeated *retry
-		for _, hash := range r.audit.hashes(partition, rec) {
+		for _, hash := range r.audit.hashes(partition, r.audit.payloadOf(rec), rec) {
 			if x := retries[hash]; x != nil && rec.Offset >= x.from {
-				if x.stored {
+				if x.stored && repeated == nil {
 					repeated = x
 				}
 				x.stored = true
 			}
 		}
 		if repeated != nil {
-			remedy := "set enable.idempotence=true on the producer, and leave retries to the client library"
-			r.count(subject{Duplicated, repeated.client, partition.Topic, "", remedy}, partition.Partition, rec.Offset, 1)
+			r.count(repeated.subject(partition.Topic), partition.Partition, rec.Offset, 1)
 		}
 	})
 }
 
-func describeDuplicated(records, place, _ string) string {
-	return fmt.Sprintf("stored %s again (%s): it retried without idempotence a request that had taken effect", records, place)
+func (x *retry) subject(topic meta.UUID) subject {
+	s := subject{kind: Duplicated, client: x.client, topic: topic, doubt: x.doubt}
+	s.problem = problem{"may have stored ", " again after a failed request", ""}
+	if x.doubt == "" {
+		s.problem = problem{"stored ", " again", ": it retried without idempotence a request that had taken effect"}
+		s.remedy = "set enable.idempotence=true on the producer, and leave retries to the client library"
+	}
+	return s
 }

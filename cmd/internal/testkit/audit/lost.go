@@ -6,14 +6,8 @@ package audit
 // which firstOffset allows for.
 
 import (
-	"fmt"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"seedlog/cmd/internal/testkit/intercept"
 	"seedlog/node/replica"
 	"seedlog/storage"
-	"seedlog/storage/record"
 )
 
 // ackKey is the key under which the Audit collects the offsets of acknowledged records. The field `epoch` is
@@ -56,63 +50,13 @@ type ack struct {
 	offsets span
 }
 
-// produce records a Produce request and its response, for detecting lost records, duplicates and open
-// transactions.
-func (a *Audit) produce(r *intercept.Request, req *kmsg.ProduceRequest) intercept.Watch {
-	counts, attempts := map[replica.Key]int64{}, map[replica.Key][]*sentRecord{}
-	for _, topic := range req.Topics {
-		id := a.topicID(topic.Topic, topic.TopicID)
-		for _, p := range topic.Partitions {
-			key := replica.Key{Topic: id, Partition: p.Partition}
-			if h, err := record.ParseHeader(p.Records); err == nil && req.Acks != 0 {
-				counts[key] = int64(h.Count)
-				if !h.HasProducerID() {
-					attempts[key] = append(attempts[key], a.sending(r, key, p.Records)...)
-				}
-			}
-		}
+// ack describes a batch that a node has accepted at baseOffset. An unknown epoch is -1.
+func (a *Audit) ack(node int, b *inFlight, baseOffset int64) *ack {
+	key := ackKey{partition: b.partition, client: b.client, epoch: -1}
+	if own := a.cluster.Replica(node, key.partition); own != nil && baseOffset >= 0 {
+		key.epoch, key.exposure = own.Log().EpochAt(baseOffset), a.exposure(own, b.acks)
 	}
-	var acks []ack
-	opened := a.mayOpen(r.ClientID, req.TransactionID)
-	watch := onResponse(a, func(resp *kmsg.ProduceResponse) {
-		if acks = a.acks(r, req.Acks, resp, counts); len(acks) > 0 {
-			opened()
-		}
-	})
-	watch.Finished = func(delivered bool) {
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		for i := 0; delivered && i < len(acks); i++ {
-			key := acks[i].key
-			if key.epoch >= 0 {
-				a.addSpan(entry(a, a.acknowledged, key, len(key.client)), acks[i].offsets)
-			}
-			settle(attempts[key.partition], true)
-			delete(attempts, key.partition)
-		}
-		for _, records := range attempts {
-			settle(records, false)
-		}
-	}
-	return watch
-}
-
-// acks returns the offset ranges that a response acknowledges. An unknown epoch is -1.
-func (a *Audit) acks(r *intercept.Request, requiredAcks int16, resp *kmsg.ProduceResponse, counts map[replica.Key]int64) (acks []ack) {
-	for _, topic := range resp.Topics {
-		id := a.topicID(topic.Topic, topic.TopicID)
-		for _, p := range topic.Partitions {
-			if p.ErrorCode != 0 {
-				continue
-			}
-			key := ackKey{partition: replica.Key{Topic: id, Partition: p.Partition}, client: r.ClientID, epoch: -1}
-			if own := a.cluster.Replica(r.Node, key.partition); own != nil && p.BaseOffset >= 0 {
-				key.epoch, key.exposure = own.Log().EpochAt(p.BaseOffset), a.exposure(own, requiredAcks)
-			}
-			acks = append(acks, ack{key, span{p.BaseOffset, p.BaseOffset + counts[key.partition]}})
-		}
-	}
-	return acks
+	return &ack{key, span{baseOffset, baseOffset + b.count}}
 }
 
 func (a *Audit) exposure(own *replica.Partition, requiredAcks int16) exposure {
@@ -139,9 +83,14 @@ func (r *report) findLost(key ackKey, acknowledged spans) {
 	}
 	held := epochSpan(log, key.epoch)
 	deleted := span{0, firstOffset(log)}
+	if len(acknowledged) > 0 && acknowledged[0].from < deleted.to {
+		r.notChecked("the deleted records of topic %q", log.Topic())
+	}
 	for _, lost := range acknowledged.without(spans{held}).without(spans{deleted}) {
 		cause, remedy := key.exposure.explain()
-		r.count(subject{Lost, key.client, key.partition.Topic, cause, remedy}, key.partition.Partition, lost.from, lost.size())
+		s := subject{kind: Lost, client: key.client, topic: key.partition.Topic, remedy: remedy}
+		s.problem = problem{"lost ", " after the acknowledgement", ": " + cause}
+		r.count(s, key.partition.Partition, lost.from, lost.size())
 	}
 }
 
@@ -167,8 +116,4 @@ func epochSpan(log *storage.Log, epoch int32) span {
 		}
 	}
 	return span{}
-}
-
-func describeLost(records, place, cause string) string {
-	return fmt.Sprintf("lost %s after the acknowledgement (%s): %s", records, place, cause)
 }

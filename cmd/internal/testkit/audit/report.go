@@ -11,7 +11,6 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/meta"
 	"seedlog/node/replica"
-	"seedlog/storage"
 	"seedlog/storage/record"
 )
 
@@ -24,9 +23,17 @@ const (
 	Duplicated Kind = "duplicate-records"
 	Skipped    Kind = "skipped-records"
 	LeftOpen   Kind = "open-transaction"
+	Abandoned  Kind = "abandoned-records"
+
+	MissingKeys  Kind = "missing-keys"
+	RepeatedKeys Kind = "repeated-keys"
+	Unverifiable Kind = "unverifiable-expectation"
 )
 
-// Finding is one mistake of one client.
+// OfExpectation reports whether findings of this kind come from an Expectation.
+func (k Kind) OfExpectation() bool { return k == MissingKeys || k == RepeatedKeys || k == Unverifiable }
+
+// Finding is one mistake of one client, or an Expectation that does not hold.
 type Finding struct {
 	Kind            Kind
 	ClientID        string
@@ -34,17 +41,46 @@ type Finding struct {
 }
 
 func (f Finding) String() string {
+	if f.Kind.OfExpectation() {
+		return fmt.Sprintf("%s: %s. Fix: %s.", f.Kind, f.Problem, f.Remedy)
+	}
 	return fmt.Sprintf("%s: client %q %s. Fix: %s.", f.Kind, f.ClientID, f.Problem, f.Remedy)
 }
 
+// Grace is how long a running application gets to end its transactions and to retry before a report.
+const Grace = 10 * time.Second
+
+// Settled reports whether the transactions and writes that began no later than begunBy have their outcome.
+func (a *Audit) Settled(begunBy time.Time) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, at := range a.unconfirmed.latest {
+		if !at.at.After(begunBy) && a.underWay(at) {
+			return false
+		}
+	}
+	if !a.exited && len(a.openTransactions(begunBy)) > 0 {
+		return false
+	}
+	return !slices.ContainsFunc(a.expectations, func(e Expectation) bool { return a.awaitsMarkers(e.Input) || a.awaitsMarkers(e.Output) })
+}
+
 // Report returns the findings and a list of what could not be checked. It ignores transactions that began
-// after begunBy. The caller must not pause or kill a node during the call.
+// after begunBy. A zero begunBy gives an interim report, without transactions and expectations. The caller must
+// not pause or kill a node during the call.
 func (a *Audit) Report(begunBy time.Time) (findings []Finding, unchecked []string) {
 	a.mu.Lock()
-	acknowledged, skipped, retries, full := cloneSpans(a.acknowledged), cloneSpans(a.skipped), a.retries(), !a.reserveMemory(0)
+	acknowledged, skipped, retries, suspects := cloneSpans(a.acknowledged), a.skips(), a.retries(), a.suspects()
+	r := &report{
+		audit: a, image: a.cluster.Image(), tallies: map[subject]*tally{}, commits: map[replica.Key]map[int64]spans{},
+		findings: a.openTransactions(begunBy), unchecked: slices.Collect(maps.Keys(a.unchecked)),
+	}
+	if !a.reserveMemory(0) {
+		r.notChecked("the requests after the report had used its %d MiB", stateMaxBytes>>20)
+	}
+	expectations := a.expectations
 	a.mu.Unlock()
 
-	r := &report{audit: a, image: a.cluster.Image(), tallies: map[subject]*tally{}, unchecked: map[string]bool{}}
 	for key, offsets := range acknowledged {
 		r.findLost(key, offsets)
 	}
@@ -52,16 +88,20 @@ func (a *Audit) Report(begunBy time.Time) (findings []Finding, unchecked []strin
 		for partition, records := range retries {
 			r.findDuplicates(t, partition, records)
 		}
+		for topic, records := range suspects {
+			r.findUnstored(t, topic, records)
+		}
 		for key, offsets := range skipped {
 			r.findSkipped(t, key, offsets)
 		}
+		for i := 0; i < len(expectations) && !begunBy.IsZero(); i++ {
+			r.checkExpectation(t, expectations[i])
+		}
 	})
-	if full {
-		r.unchecked[fmt.Sprintf("the requests after the report had used its %d MiB", stateMaxBytes>>20)] = true
-	}
-	findings = append(r.findings(), a.OpenTransactions(begunBy)...)
-	slices.SortFunc(findings, func(a, b Finding) int { return cmp.Compare(a.String(), b.String()) })
-	return findings, slices.Sorted(maps.Keys(r.unchecked))
+	r.describeTallies()
+	slices.SortFunc(r.findings, func(a, b Finding) int { return cmp.Compare(a.String(), b.String()) })
+	slices.Sort(r.unchecked)
+	return slices.Compact(r.findings), slices.Compact(r.unchecked)
 }
 
 func cloneSpans[K comparable](m map[K]*spans) map[K]spans {
@@ -79,16 +119,32 @@ type report struct {
 	image        *meta.Image
 	decompressor record.Decompressor
 	tallies      map[subject]*tally
-	unchecked    map[string]bool
+	buf          []byte
+	commits      map[replica.Key]map[int64]spans // the results of findCommits
+	findings     []Finding
+	unchecked    []string
 }
 
-// subject is the key by which records are grouped into findings.
-type subject struct {
-	kind           Kind
-	client         string
-	topic          meta.UUID
-	detail, remedy string
+func (r *report) notChecked(format string, args ...any) {
+	r.unchecked = append(r.unchecked, fmt.Sprintf(format, args...))
 }
+
+// subject is the key by which records are grouped into lines of the report.
+type subject struct {
+	kind    Kind
+	client  string
+	topic   meta.UUID
+	problem problem
+	remedy  string
+	// doubt is why a correct application could have done the same. If it is set, the line is not a finding.
+	doubt string
+}
+
+// problem is the text around the two computed parts of a line: the number of records and the place of the first.
+type problem struct{ beforeRecords, beforePlace, afterPlace string }
+
+// noOffset is the offset of a record that no log has.
+const noOffset = -1
 
 // tally counts the records that one finding covers, and holds the partition and offset of the first of them.
 type tally struct {
@@ -109,71 +165,28 @@ func (r *report) count(s subject, partition int32, offset, records int64) {
 	t.records += records
 }
 
-func (r *report) findings() (findings []Finding) {
-	describe := map[Kind]func(records, place, detail string) string{Lost: describeLost, Duplicated: describeDuplicated, Skipped: describeSkipped}
+func (r *report) describeTallies() {
 	for s, t := range r.tallies {
-		records, place := "1 record", fmt.Sprintf("partition %d, offset %d", t.partition, t.offset)
+		place := fmt.Sprint("partition ", t.partition)
+		if t.offset != noOffset {
+			place += fmt.Sprint(", offset ", t.offset)
+		}
 		if t.records > 1 {
-			records, place = fmt.Sprint(t.records, " records"), "first at "+place
+			place = "first at " + place
 		}
-		records += fmt.Sprintf(" of topic %q", r.image.TopicByID(s.topic).Name)
-		findings = append(findings, Finding{s.kind, s.client, describe[s.kind](records, place, s.detail), s.remedy})
-	}
-	return findings
-}
-
-// leaderLog returns the log of the partition's leader, or nil if the topic was deleted or there is no leader.
-func (r *report) leaderLog(key replica.Key) *storage.Log {
-	if r.image.Partition(key.Topic, key.Partition) == nil {
-		return nil
-	}
-	leader := r.audit.cluster.LeaderReplica(key)
-	if leader == nil {
-		r.skip(key, "a partition has no leader")
-		return nil
-	}
-	return leader.Log()
-}
-
-func (r *report) skip(key replica.Key, why any) {
-	r.unchecked[fmt.Sprintf("topic %q: %v", r.image.TopicByID(key.Topic).Name, why)] = true
-}
-
-const scanBytes = 1 << 20
-
-// scan calls visit() for each application record of the given partition in the range [offsets.from,
-// offsets.to). It reads only what is on the leader's local disk.
-func (r *report) scan(t *task.T, key replica.Key, offsets span, visit func(*record.Header, *record.Record)) {
-	log := r.leaderLog(key)
-	if log == nil {
-		return
-	}
-	var buf []byte
-	for next, end := offsets.from, min(offsets.to, log.LogEndOffset()); ; {
-		from := max(next, log.LocalStartOffset())
-		if from >= end {
-			return
-		}
-		var err error
-		if buf, err = log.ReadInto(t, from, scanBytes, storage.ToLogEnd, true, buf); err != nil {
-			r.skip(key, err)
-			return
-		}
-		for batches := record.NewBatches(buf); next < end && batches.Next(); next = batches.Header().NextOffset() {
-			r.visitBatch(batches.Bytes(), span{from, end}, visit)
-		}
-		if next <= from {
-			return
+		p, topic := s.problem, r.image.TopicByID(s.topic).Name
+		text := fmt.Sprintf("%s%s of topic %q%s (%s)%s", p.beforeRecords, countRecords(t.records), topic, p.beforePlace, place, p.afterPlace)
+		if s.doubt == "" {
+			r.findings = append(r.findings, Finding{s.kind, s.client, text, s.remedy})
+		} else {
+			r.notChecked("client %q %s; %s", s.client, text, s.doubt)
 		}
 	}
 }
 
-func (r *report) visitBatch(batch []byte, offsets span, visit func(*record.Header, *record.Record)) {
-	records := record.NewRecords(batch, &r.decompressor, inflatedMaxBytes)
-	defer records.Close()
-	for !records.Header().IsControl() && records.Next() {
-		if rec := records.Record(); rec.Offset >= offsets.from && rec.Offset < offsets.to {
-			visit(records.Header(), rec)
-		}
+func countRecords(n int64) string {
+	if n == 1 {
+		return "1 record"
 	}
+	return fmt.Sprint(n, " records")
 }

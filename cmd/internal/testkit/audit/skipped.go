@@ -14,35 +14,32 @@ import (
 	"seedlog/storage/record"
 )
 
-// listedMax is how many results of ListOffsets are kept for a client and a partition.
-const listedMax = 8
+// toolClientID is the client ID of the seedlog command.
+const toolClientID = "seedlog"
 
-// reader holds the offsets of one partition that one client ID has fetched or listed.
-type reader struct {
-	fetched spans
-	listed  []int64 // the latest results of ListOffsets
-}
+// skipCause says why a client moved past records. If several causes fit, the one with the highest value counts.
+type skipCause uint8
+
+const (
+	commitAhead skipCause = iota // the committed offset is one that no consumer had reached
+	seekForward                  // to an offset or a time that the application chose
+	seekToEnd
+	offsetReset     // after OFFSET_OUT_OF_RANGE
+	outsideCommit   // by a client that is no member of the group
+	uncommittedSeek // to the end, without a commit that passes the records
+)
 
 type group struct {
-	clients map[string]*struct{} // the client IDs that have fetched or committed the group's offsets
-	offsets map[replica.Key]*int64
+	clients    map[string]*struct{} // the client IDs that have fetched or committed the group's offsets
+	offsets    map[replica.Key]*int64
+	hadMembers bool
+	resumed    bool // a client has asked for the committed offsets
 }
 
 type skipKey struct {
 	partition     replica.Key
 	group, client string
-}
-
-// reader returns a client's state for a partition, and creates it if needed. It returns nil at the memory
-// limit.
-func (a *Audit) reader(client string, key replica.Key) *reader {
-	if a.readers[key] == nil {
-		if !a.reserveMemory(2 * entryBytes) {
-			return nil
-		}
-		a.readers[key] = map[string]*reader{}
-	}
-	return entry(a, a.readers[key], client, len(client))
+	cause         skipCause
 }
 
 // group returns the state of the group with the given id, and records that client belongs to it. It returns
@@ -50,7 +47,7 @@ func (a *Audit) reader(client string, key replica.Key) *reader {
 func (a *Audit) group(id, client string) *group {
 	g := entry(a, a.groups, id, 2*entryBytes+len(id))
 	if g != nil && g.clients == nil {
-		*g = group{map[string]*struct{}{}, map[replica.Key]*int64{}}
+		*g = group{clients: map[string]*struct{}{}, offsets: map[replica.Key]*int64{}}
 	}
 	if g == nil || entry(a, g.clients, client, len(client)) == nil {
 		return nil
@@ -58,42 +55,13 @@ func (a *Audit) group(id, client string) *group {
 	return g
 }
 
-func (a *Audit) fetched(client string, resp *kmsg.FetchResponse) {
-	for _, topic := range resp.Topics {
-		for _, p := range topic.Partitions {
-			offsets := span{-1, -1}
-			for batches := record.NewBatches(p.RecordBatches); batches.Next(); {
-				if offsets.to = batches.Header().NextOffset(); offsets.from < 0 {
-					offsets.from = batches.Header().BaseOffset
-				}
-			}
-			if offsets.size() == 0 {
-				continue
-			}
-			if r := a.reader(client, replica.Key{Topic: a.topicID(topic.Topic, topic.TopicID), Partition: p.Partition}); r != nil {
-				a.addSpan(&r.fetched, offsets)
-			}
-		}
-	}
-}
-
-func (a *Audit) listed(client string, resp *kmsg.ListOffsetsResponse) {
-	for _, topic := range resp.Topics {
-		id := a.topicID(topic.Topic, [16]byte{})
-		for _, p := range topic.Partitions {
-			if p.ErrorCode != 0 {
-				continue
-			}
-			if r := a.reader(client, replica.Key{Topic: id, Partition: p.Partition}); r != nil && !slices.Contains(r.listed, p.Offset) {
-				r.listed = append(r.listed[max(0, len(r.listed)-listedMax+1):], p.Offset)
-			}
-		}
-	}
-}
-
 func (a *Audit) offsetsFetched(client string, req *kmsg.OffsetFetchRequest, resp *kmsg.OffsetFetchResponse) {
+	if client == toolClientID {
+		return // describing a group does not make `seedlog consume` one of its consumers
+	}
 	note := func(groupID string, key replica.Key, offset int64, code int16) {
 		if g := a.group(groupID, client); g != nil && code == 0 {
+			g.resumed = true
 			a.setOffset(g, key, offset)
 		}
 	}
@@ -170,24 +138,34 @@ func (a *Audit) committed(c commit, key replica.Key) {
 		return
 	}
 	readers := a.readersOf(g, key)
-	gaps := spans{{previousOffset(g, key, readers, offset, c.byMember), offset}}
+	gaps := spans{{previousOffset(g, key, readers, offset), offset}}
 	a.setOffset(g, key, offset)
-	if a.isSeek(c, key) {
-		return
+	g.hadMembers = g.hadMembers || c.byMember
+	own := a.readers[key][c.client]
+	if !c.byMember && (c.client == toolClientID || own != nil && len(own.fetched) == 0) {
+		return // a tool has looked up an offset and moved the group there
+	}
+	if own != nil {
+		if own.group != nil && own.group != g {
+			a.noteUnchecked("several groups read a partition with the client ID %q, so the fetches of one can hide what another skips", c.client)
+		}
+		own.group = g
 	}
 	for _, r := range readers {
 		gaps = gaps.without(r.fetched)
 	}
 	for _, gap := range gaps.without(nil) {
-		a.addSpan(entry(a, a.skipped, skipKey{key, c.group, c.client}, len(c.group)+len(c.client)), gap)
+		cause := commitAhead
+		for _, r := range readers {
+			cause = max(cause, r.causeOfMove(gap.to))
+		}
+		// A tool may share its client ID with the consumers. Unlike a consumer, it fetches nothing after a seek.
+		// A consumer with manual assignment may commit automatically, and never use the committed offsets.
+		if !c.byMember && (own == nil || g.hadMembers || cause != commitAhead && (gap.to == offset || !g.resumed)) {
+			cause = outsideCommit
+		}
+		a.addSpan(entry(a, a.skipped, skipKey{key, c.group, c.client, cause}, len(c.group)+len(c.client)), gap)
 	}
-}
-
-// isSeek reports whether a commit comes from `seedlog group seek`, or from another tool that looked up
-// offsets and fetched nothing.
-func (a *Audit) isSeek(c commit, key replica.Key) bool {
-	own := a.readers[key][c.client]
-	return !c.byMember && (c.client == "seedlog" || own != nil && len(own.fetched) == 0)
 }
 
 // readersOf returns the readers of the group's clients. If none of them has fetched from the partition, it
@@ -207,7 +185,7 @@ func (a *Audit) readersOf(g *group, key replica.Key) []*reader {
 
 // previousOffset returns a group's position before a commit. If the group had no committed offset, it returns
 // the latest position at which the group can have started.
-func previousOffset(g *group, key replica.Key, readers []*reader, offset int64, byMember bool) int64 {
+func previousOffset(g *group, key replica.Key, readers []*reader, offset int64) int64 {
 	known := g.offsets[key]
 	if known != nil && *known >= 0 {
 		return *known
@@ -216,27 +194,68 @@ func previousOffset(g *group, key replica.Key, readers []*reader, offset int64, 
 	for _, r := range readers {
 		start = max(start, r.fetched.lastStart(offset))
 		for _, listed := range r.listed {
-			if listed <= offset {
-				start = max(start, listed)
+			if listed.offset <= offset {
+				start = max(start, listed.offset)
 			}
 		}
 	}
-	if start < 0 && known == nil && byMember {
-		return offset // assume no skip: the member started before the audit, so its position is unknown
+	if start < 0 {
+		return offset // a new group may start at any offset
 	}
-	return max(start, 0)
+	return start
 }
 
-// findSkipped counts the records that the log has at skipped offsets. Markers and deleted records do not count.
+// skips returns the offsets that commits have skipped, and those that a client has skipped by its latest seek
+// to the end if no commit covers them.
+func (a *Audit) skips() map[skipKey]spans {
+	all, committed := cloneSpans(a.skipped), map[replica.Key][]spans{}
+	for key, offsets := range all {
+		committed[key.partition] = append(committed[key.partition], offsets)
+	}
+	for partition, readers := range a.readers {
+		for client, r := range readers {
+			if r.jump.cause != seekToEnd || len(r.fetched) == 0 || client == toolClientID {
+				continue
+			}
+			gaps := spans{{r.fetched[0].from, r.jump.offset}}.without(r.fetched)
+			for _, offsets := range committed[partition] {
+				gaps = gaps.without(offsets)
+			}
+			all[skipKey{partition: partition, client: client, cause: uncommittedSeek}] = gaps
+		}
+	}
+	return all
+}
+
+// findSkipped counts the records that the log has at skipped offsets. Markers, aborted records and deleted
+// records do not count.
 func (r *report) findSkipped(t *task.T, key skipKey, skipped spans) {
-	remedy := "commit the offset after the last processed record, not a later one"
+	s := key.subject()
 	for _, gap := range skipped {
-		r.scan(t, key.partition, gap, func(_ *record.Header, rec *record.Record) {
-			r.count(subject{Skipped, key.client, key.partition.Topic, key.group, remedy}, key.partition.Partition, rec.Offset, 1)
+		r.scanCommitted(t, key.partition, gap, func(_ *record.Header, rec *record.Record) {
+			r.count(s, key.partition.Partition, rec.Offset, 1)
 		})
 	}
 }
 
-func describeSkipped(records, place, group string) string {
-	return fmt.Sprintf("committed offsets of group %q past %s that the group had not fetched (%s)", group, records, place)
+func (k skipKey) subject() subject {
+	s := subject{kind: Skipped, client: k.client, topic: k.partition.Topic}
+	s.problem = problem{fmt.Sprintf("committed offsets of group %q past ", k.group), " that the group had not fetched", ""}
+	switch k.cause {
+	case commitAhead:
+		s.remedy = "commit the offset after the last processed record, not a later one"
+	case seekToEnd:
+		s.problem.beforeRecords = fmt.Sprintf("did a seek to the end, which moved group %q past ", k.group)
+		s.remedy = "resume from the committed offset, and do not seek to the end on assignment or after an error"
+	case seekForward:
+		s.doubt = "it did a seek to an offset or a time, which may be intended"
+	case offsetReset:
+		s.doubt = "its offset was out of range, and auto.offset.reset chose the new one"
+	case outsideCommit:
+		s.doubt = "it is no member of the group, so this may be a seek by a tool or by a consumer that chooses its own offsets"
+	case uncommittedSeek:
+		s.problem = problem{"did a seek to the end, past ", " that it had not fetched", ""}
+		s.doubt = "a consumer without a committed offset may start at the end on purpose"
+	}
+	return s
 }

@@ -53,3 +53,8 @@ func (set spans) lastStart(offset int64) int64 {
 	}
 	return set[i-1].from
 }
+
+func (set spans) contains(offset int64) bool {
+	i := set.firstEndingAt(offset + 1)
+	return i < len(set) && set[i].from <= offset
+}

@@ -53,10 +53,8 @@ func (a *Audit) end(id *string) (responded func(code int16)) {
 	}
 }
 
-// OpenTransactions returns a finding for each open transaction that began at or before begunBy.
-func (a *Audit) OpenTransactions(begunBy time.Time) (findings []Finding) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
+// openTransactions returns a finding for each open transaction that began at or before begunBy.
+func (a *Audit) openTransactions(begunBy time.Time) (findings []Finding) {
 	for id, txn := range a.transactions {
 		if !txn.opened.IsZero() && !txn.opened.After(begunBy) {
 			findings = append(findings, Finding{

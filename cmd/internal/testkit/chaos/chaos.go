@@ -106,6 +106,9 @@ func (r *Runner) Stop() error {
 // node has failed.
 func (r *Runner) Done() <-chan struct{} { return r.done }
 
+// Faults returns the number of faults so far.
+func (r *Runner) Faults() int { return int(r.faults.Load()) }
+
 // Suspend waits for the end of the current fault, and holds back the next one until resume is called.
 func (r *Runner) Suspend() (resume func()) {
 	r.turn <- struct{}{}
@@ -162,8 +165,8 @@ func (r *Runner) noteSkipped(ctx context.Context, k Kind, reason skipError) {
 	}
 }
 
-// announce counts a fault, and prints its description.
-func (r *Runner) announce(format string, args ...any) {
+// Announce counts a fault, and prints its description.
+func (r *Runner) Announce(format string, args ...any) {
 	r.faults.Add(1)
 	r.print(timeline.Fault, fmt.Sprintf(format, args...))
 }

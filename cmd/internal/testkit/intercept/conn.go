@@ -34,6 +34,7 @@ type Conn struct {
 	mu      sync.Mutex
 	closed  bool
 	pending []*Request // the requests that have no response yet
+	onClose []func()   // the Closed callbacks of the requests so far
 	delayed []delivery
 	sender  *task.T // the task that sends the delayed responses; nil if there are none
 }
@@ -78,13 +79,19 @@ func (c *Conn) begin(r *Request) {
 	r.Node, r.Conn = c.node, c.id
 	r.watch = c.owner.observe(r)
 	c.mu.Lock()
-	waits := !c.closed && r.expectsResponse()
+	closed, waits := c.closed, !c.closed && r.expectsResponse()
+	if !closed && r.watch.Closed != nil {
+		c.onClose = append(c.onClose, r.watch.Closed)
+	}
 	if waits {
 		c.pending = append(c.pending, r)
 	}
 	c.mu.Unlock()
 	if !waits {
 		r.finish(!r.expectsResponse())
+	}
+	if closed && r.watch.Closed != nil {
+		r.watch.Closed()
 	}
 }
 
@@ -217,12 +224,15 @@ func (c *Conn) send(t *task.T, d delivery, until clock.Instant) error {
 // Close implements net.Conn.
 func (c *Conn) Close() {
 	c.mu.Lock()
-	pending, sender := c.pending, c.sender
-	c.closed, c.pending = true, nil
+	pending, onClose, sender := c.pending, c.onClose, c.sender
+	c.closed, c.pending, c.onClose = true, nil, nil
 	c.mu.Unlock()
 	c.Conn.Close()
 	for _, r := range pending {
 		r.finish(false)
+	}
+	for _, closed := range onClose {
+		closed()
 	}
 	if sender != nil {
 		sender.Wake()

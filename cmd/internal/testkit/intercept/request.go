@@ -23,12 +23,14 @@ type Request struct {
 	watch       Watch
 }
 
-// Watch holds an observer's callbacks for one request. Either may be nil.
+// Watch holds an observer's callbacks for one request. Each may be nil.
 type Watch struct {
 	// Responded gets the broker's response before any rule applies. It must not keep the response.
 	Responded func(kmsg.Response)
-	// Finished is called last. Its argument is false if the client got no response or got an injected error.
+	// Finished is called next. Its argument is false if the client got no response or got an injected error.
 	Finished func(delivered bool)
+	// Closed is called when the request's connection has closed, which may be long after Finished.
+	Closed func()
 }
 
 func (r *Request) finish(delivered bool) {

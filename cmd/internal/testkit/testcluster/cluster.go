@@ -202,15 +202,15 @@ func (c *Cluster) Report(ctx context.Context, transactionsBegunBy time.Time) (fi
 	return c.audit.Report(transactionsBegunBy)
 }
 
-// transactionWaitMax is how long AwaitTransactions waits for clients to commit or abort.
-const transactionWaitMax = 10 * time.Second
+// Audit returns the recorder of the clients' traffic.
+func (c *Cluster) Audit() *audit.Audit { return c.audit }
 
-// AwaitTransactions waits up to transactionWaitMax for the end of the transactions that began no later than
+// AwaitClients waits up to audit.Grace for the outcome of the transactions and writes that began no later than
 // begunBy.
-func (c *Cluster) AwaitTransactions(begunBy time.Time) {
-	ctx, cancel := context.WithTimeout(context.Background(), transactionWaitMax)
+func (c *Cluster) AwaitClients(begunBy time.Time) {
+	ctx, cancel := context.WithTimeout(context.Background(), audit.Grace)
 	defer cancel()
-	_ = poll(ctx, func() (bool, error) { return len(c.audit.OpenTransactions(begunBy)) == 0, nil })
+	_ = poll(ctx, func() (bool, error) { return c.audit.Settled(begunBy), nil })
 }
 
 // poll calls done() repeatedly until it returns true or an error, or until ctx ends.

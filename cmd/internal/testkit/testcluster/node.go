@@ -2,8 +2,10 @@ package testcluster
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -125,6 +127,11 @@ func (n *Node) host(rt *live.Runtime, headStart bool) (node.Host, *faulthost.Pro
 	}
 	if c.network != nil {
 		host.Net = c.network
+	}
+	if c.placementSeed != nil {
+		host.PlacementRand = func(topic string) *rand.Rand {
+			return rand.New(rand.NewChaCha8(sha256.Sum256(fmt.Append(nil, *c.placementSeed, "/", topic))))
+		}
 	}
 	if c.noFaults != nil {
 		return host, nil

@@ -40,7 +40,7 @@ type DevFlags struct {
 func DevCommand() *cobra.Command {
 	var f DevFlags
 	c := &cobra.Command{
-		Use:   "dev",
+		Use:   "dev [flags] [--chaos -- COMMAND...]",
 		Short: "Run a cluster on this machine",
 		Long: `Run a cluster on this machine. Each node is a process on the loopback interface, is both broker and
 controller, and has its own directory below --data-dir.
@@ -54,10 +54,15 @@ are taken, each node picks a free loopback port and logs it.
 
 With --chaos, the nodes run inside this process, and suffer a sequence of faults that a correct
 application must survive. Each fault is printed. The seed fixes the faults, not the scheduling of
-your application. Ctrl-C prints a report of the mistakes of clients; the exit code is 1 if it has any.`,
-		Example: "  seedlog dev --nodes 3\n  seedlog dev --nodes 5 --port 19092 --data-dir /tmp/five --set min.insync.replicas=2\n  seedlog dev --chaos --seed 7",
-		Args:    cobra.NoArgs,
-		RunE:    func(c *cobra.Command, _ []string) error { return f.run(c) },
+your application. Ctrl-C prints a report of the mistakes of clients; the exit code is 1 if it has any.
+
+With --chaos and a command after --, the command runs against a temporary cluster on free ports,
+whose address is in $SEEDLOG_BOOTSTRAP_SERVERS. The exit code is 1 if the command fails, exceeds
+--timeout or never connects, or if the report has findings.`,
+		Example: "  seedlog dev --nodes 3\n  seedlog dev --nodes 5 --port 19092 --data-dir /tmp/five --set min.insync.replicas=2\n  seedlog dev --chaos --seed 7\n" +
+			"  seedlog dev --chaos --seeds 1-20 --kill-program 2 --expect-exactly-once orders:invoices -- python billing.py",
+		Args: cobra.ArbitraryArgs,
+		RunE: func(c *cobra.Command, _ []string) error { return f.run(c) },
 	}
 	c.Flags().IntVar(&f.Nodes, "nodes", 3, "number of nodes")
 	c.Flags().StringVar(&f.Dir, "data-dir", "seedlog-dev", "parent directory of the nodes' data")
@@ -80,6 +85,9 @@ func (f *DevFlags) run(c *cobra.Command) error {
 	}
 	if err := f.chaos.check(c, f.Nodes); err != nil {
 		return err
+	}
+	if c.Flags().NArg() > 0 {
+		return f.runProgram(c)
 	}
 	if f.chaos.on {
 		f.http = ""

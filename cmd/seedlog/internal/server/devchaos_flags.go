@@ -1,39 +1,48 @@
 package server
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"seedlog/cmd/internal/testkit/audit"
 	"seedlog/cmd/internal/testkit/chaos"
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
 type chaosFlags struct {
-	on     bool
-	kinds  []string
-	config chaos.Config
+	on      bool
+	kinds   []string
+	config  chaos.Config
+	program programFlags
+
+	atLeastOnce, exactlyOnce []string
+	expectations             []audit.Expectation
 }
 
 func (f *chaosFlags) register(c *cobra.Command) {
 	c.Flags().BoolVar(&f.on, "chaos", false, "inject faults, and report the mistakes of clients at the end")
-	c.Flags().IntVar(&f.config.Seed, "seed", 0, "seed of the faults of --chaos (default: a random one)")
+	c.Flags().IntVar(&f.config.Seed, "seed", 0, "seed of the faults and the replica placement of --chaos (default: a random one)")
 	c.Flags().StringSliceVar(&f.kinds, "chaos-faults", nil, fmt.Sprintf("comma-separated kinds of faults, from %v (default: all)", chaos.Kinds()))
 	c.Flags().DurationVar(&f.config.Interval, "chaos-interval", chaos.DefaultInterval, "mean pause between two faults")
+	c.Flags().StringArrayVar(&f.atLeastOnce, "expect-at-least-once", nil, "for two topics `IN:OUT`, expect each key of IN in OUT; may be repeated")
+	c.Flags().StringArrayVar(&f.exactlyOnce, "expect-exactly-once", nil, "for two topics `IN:OUT`, expect each key of IN in OUT, and no more often; may be repeated")
+	f.program.register(c)
 }
 
 // check validates the flags and completes the config.
 func (f *chaosFlags) check(c *cobra.Command, nodes int) error {
-	for _, name := range []string{"seed", "chaos-faults", "chaos-interval"} {
-		if !f.on && c.Flags().Changed(name) {
-			return cli.Usagef("--%s needs --chaos", name)
-		}
+	if !f.on && c.ArgsLenAtDash() == 0 && c.Flags().NArg() > 0 {
+		return cli.Usagef("a command after -- needs --chaos")
 	}
-	for _, name := range []string{"restart", "http"} {
-		if f.on && c.Flags().Changed(name) {
-			return cli.Usagef("--%s does not work with --chaos", name)
-		}
+	if !f.on {
+		return cmp.Or(refuseFlags(c, "needs --chaos", "seed", "chaos-faults", "chaos-interval", "expect-at-least-once", "expect-exactly-once"), f.program.check(c, 0))
+	}
+	if err := refuseFlags(c, "does not work with --chaos", "restart", "http"); err != nil {
+		return err
 	}
 	if c.Flags().Changed("chaos-faults") && len(f.kinds) == 0 {
 		return cli.Usagef("--chaos-faults is empty; the kinds are %v", chaos.Kinds())
@@ -46,6 +55,29 @@ func (f *chaosFlags) check(c *cobra.Command, nodes int) error {
 	}
 	if err := f.config.Check(nodes); err != nil {
 		return cli.Usagef("--chaos: %v", err)
+	}
+	return cmp.Or(f.expect("expect-at-least-once", f.atLeastOnce, false), f.expect("expect-exactly-once", f.exactlyOnce, true), f.program.check(c, f.config.Seed))
+}
+
+// expect parses the values of a flag into f.expectations.
+func (f *chaosFlags) expect(flag string, values []string, exactlyOnce bool) error {
+	for _, value := range values {
+		e := audit.Expectation{ExactlyOnce: exactlyOnce}
+		e.Input, e.Output, _ = strings.Cut(value, ":")
+		if err := e.Check(); err != nil {
+			return cli.Usagef("--%s %q: want two topics as IN:OUT: %v", flag, value, err)
+		}
+		f.expectations = append(f.expectations, e)
+	}
+	return nil
+}
+
+// refuseFlags returns a usage error with the reason if one of the flags was given.
+func refuseFlags(c *cobra.Command, reason string, names ...string) error {
+	for _, name := range names {
+		if c.Flags().Changed(name) {
+			return cli.Usagef("--%s %s", name, reason)
+		}
 	}
 	return nil
 }

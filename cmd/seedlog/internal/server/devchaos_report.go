@@ -25,17 +25,18 @@ func (f *chaosFlags) injectAndReport(ctx context.Context, c *cobra.Command, clus
 	}
 	ended := time.Now()
 	err := runner.Stop()
-	return errors.Join(err, printReport(c.OutOrStdout(), cluster, ended))
+	return errors.Join(err, f.printReport(c.OutOrStdout(), cluster, ended))
 }
 
 // printReport prints what the audit of client traffic found during a --chaos run (see package audit). It
 // returns an error if there are any findings.
-func printReport(out io.Writer, cluster *testcluster.Cluster, ended time.Time) error {
-	cluster.AwaitTransactions(ended)
+func (f *chaosFlags) printReport(out io.Writer, cluster *testcluster.Cluster, ended time.Time, alsoUnchecked ...string) error {
+	cluster.Audit().Expect(f.expectations)
+	cluster.AwaitClients(ended)
 	ctx, cancel := context.WithTimeout(context.Background(), reportTimeout)
 	defer cancel()
 	findings, unchecked := cluster.Report(ctx, ended)
-	for _, what := range unchecked {
+	for _, what := range append(unchecked, alsoUnchecked...) {
 		fmt.Fprintf(out, "report: not checked: %s\n", what)
 	}
 	for _, finding := range findings {

@@ -1,0 +1,72 @@
+package audit
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/internal/testkit/intercept"
+)
+
+// client is the state of one client ID, which several instances of a client library may share.
+type client struct {
+	connections int // the number of open connections
+	// keepsTimestamps is set if the library's own retry of a record has the timestamp of the first attempt.
+	keepsTimestamps bool
+}
+
+// Traffic counts what clients have done. Only differences between two values are meaningful.
+type Traffic struct {
+	Requests int64
+	// Transfers grows when a client produces or fetches records.
+	Transfers int64
+}
+
+// Traffic returns the counts so far.
+func (a *Audit) Traffic() Traffic {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.traffic
+}
+
+// NoteCrash records that the application was killed, and so could not finish its retries and transactions.
+// Call it after the application has died and before it starts again.
+func (a *Audit) NoteCrash() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.crashes++
+	for _, txn := range a.transactions {
+		*txn = transaction{client: txn.client, ends: txn.ends + 1}
+	}
+}
+
+// NoteExit records that the application has ended for good, so that the report need not wait for it.
+func (a *Audit) NoteExit() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.exited = true
+}
+
+// noteClient records the sender of a request. For the first request of a connection, it returns a function to
+// call when the connection closes.
+func (a *Audit) noteClient(r *intercept.Request) (closed func()) {
+	a.traffic.Requests++
+	a.newestConn = max(a.newestConn, r.Conn)
+	c, conn := entry(a, a.clients, r.ClientID, len(r.ClientID)), r.Conn
+	if c == nil {
+		return nil
+	}
+	// Sarama and kafka-go set timestamps when they encode a request. Of the two, only Sarama sends its name.
+	if hello, ok := r.Body.(*kmsg.ApiVersionsRequest); ok && hello.ClientSoftwareName != "" && hello.ClientSoftwareName != "sarama" {
+		c.keepsTimestamps = true
+	}
+	if a.openConns[conn] {
+		return nil
+	}
+	a.openConns[conn] = true
+	c.connections++
+	return func() {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		delete(a.openConns, conn)
+		c.connections--
+	}
+}

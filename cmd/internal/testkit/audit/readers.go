@@ -1,0 +1,118 @@
+package audit
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/replica"
+	"seedlog/storage/record"
+)
+
+const (
+	// listedMax is how many results of ListOffsets are kept for a client and a partition.
+	listedMax = 8
+	// latestTimestamp is the timestamp by which ListOffsets asks for the end of a partition.
+	latestTimestamp = -1
+)
+
+// reader holds the offsets of one partition that one client ID has fetched or listed.
+type reader struct {
+	fetched    spans
+	listed     []lookup // the latest results of ListOffsets
+	jump       lookup   // the latest result of ListOffsets at which the reader began a new range of fetched offsets
+	outOfRange bool     // the last fetch failed with OFFSET_OUT_OF_RANGE
+	group      *group   // the last group for which the client ID has committed an offset of the partition
+}
+
+// lookup is a result of ListOffsets.
+type lookup struct {
+	offset int64
+	cause  skipCause // how to explain a move to this offset
+}
+
+// causeOfMove explains why the reader continued at an offset. It returns commitAhead if the reader has neither
+// looked the offset up nor begun to fetch there.
+func (r *reader) causeOfMove(offset int64) skipCause {
+	cause := commitAhead
+	if r.fetched.lastStart(offset) == offset {
+		cause = seekForward
+	}
+	for _, l := range append([]lookup{r.jump}, r.listed...) {
+		if l.offset == offset {
+			cause = max(cause, l.cause)
+		}
+	}
+	return cause
+}
+
+// reader returns a client's state for a partition, and creates it if needed. It returns nil at the memory
+// limit.
+func (a *Audit) reader(client string, key replica.Key) *reader {
+	if a.readers[key] == nil {
+		if !a.reserveMemory(2 * entryBytes) {
+			return nil
+		}
+		a.readers[key] = map[string]*reader{}
+	}
+	return entry(a, a.readers[key], client, len(client)+listedMax*spanBytes)
+}
+
+func (a *Audit) fetched(client string, resp *kmsg.FetchResponse) {
+	for _, topic := range resp.Topics {
+		for _, p := range topic.Partitions {
+			offsets, outOfRange := span{-1, -1}, p.ErrorCode == kerr.OffsetOutOfRange.Code
+			for batches := record.NewBatches(p.RecordBatches); batches.Next(); {
+				if offsets.to = batches.Header().NextOffset(); offsets.from < 0 {
+					offsets.from = batches.Header().BaseOffset
+				}
+			}
+			if offsets.size() == 0 && !outOfRange {
+				continue
+			}
+			a.traffic.Transfers++
+			if r := a.reader(client, replica.Key{Topic: a.topicID(topic.Topic, topic.TopicID), Partition: p.Partition}); r != nil {
+				if cause := r.causeOfMove(offsets.from); cause >= seekToEnd && !r.fetched.contains(offsets.from-1) {
+					r.jump = lookup{offsets.from, cause}
+				}
+				r.outOfRange = outOfRange
+				a.addSpan(&r.fetched, offsets)
+			}
+		}
+	}
+}
+
+func (a *Audit) listed(client string, req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse) {
+	asksForEnd := map[replica.Key]bool{}
+	for _, topic := range req.Topics {
+		id := a.topicID(topic.Topic, [16]byte{})
+		for _, p := range topic.Partitions {
+			asksForEnd[replica.Key{Topic: id, Partition: p.Partition}] = p.Timestamp == latestTimestamp
+		}
+	}
+	for _, topic := range resp.Topics {
+		id := a.topicID(topic.Topic, [16]byte{})
+		for _, p := range topic.Partitions {
+			if p.ErrorCode != 0 {
+				continue
+			}
+			key := replica.Key{Topic: id, Partition: p.Partition}
+			if r := a.reader(client, key); r != nil {
+				r.noteLookup(p.Offset, asksForEnd[key])
+			}
+		}
+	}
+}
+
+func (r *reader) noteLookup(offset int64, isEnd bool) {
+	l := lookup{offset, seekForward}
+	if r.outOfRange {
+		l.cause = offsetReset
+	} else if isEnd {
+		l.cause = seekToEnd
+	}
+	if !slices.Contains(r.listed, l) {
+		r.listed = append(r.listed[max(0, len(r.listed)-listedMax+1):], l)
+	}
+}

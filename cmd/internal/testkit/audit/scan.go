@@ -1,0 +1,128 @@
+package audit
+
+import (
+	"math"
+
+	"seedlog/clock/task"
+	"seedlog/node/replica"
+	"seedlog/storage"
+	"seedlog/storage/record"
+)
+
+const (
+	scanBytes = 1 << 20
+	// unreadable is the result of a scan of a partition that has no leader or whose log cannot be read.
+	unreadable = math.MaxInt64
+
+	doubtDeleted = "retention, compaction or tiering has removed records from the leader's disk"
+)
+
+// leaderLog returns the log of the partition's leader, or nil if the topic was deleted or there is no leader.
+func (r *report) leaderLog(key replica.Key) *storage.Log {
+	if r.image.Partition(key.Topic, key.Partition) == nil {
+		r.notChecked("the records of deleted topics")
+		return nil
+	}
+	leader := r.audit.cluster.LeaderReplica(key)
+	if leader == nil {
+		r.notChecked("topic %q: a partition has no leader", r.image.TopicByID(key.Topic).Name)
+		return nil
+	}
+	return leader.Log()
+}
+
+// scanBatches calls visit() for each batch on the leader's local disk that overlaps the offsets. It returns
+// the offset from which no record of that range has been removed, or `unreadable`.
+func (r *report) scanBatches(t *task.T, key replica.Key, offsets span, visit func(h *record.Header, batch []byte)) (wholeFrom int64) {
+	log := r.leaderLog(key)
+	if log == nil {
+		return unreadable
+	}
+	for next, end := offsets.from, min(offsets.to, log.LogEndOffset()); next < end; {
+		if start := max(log.LocalStartOffset(), log.LogStartOffset()); start > next {
+			next, wholeFrom = start, start
+			continue
+		}
+		var err error
+		if r.buf, err = log.ReadInto(t, next, scanBytes, storage.ToLogEnd, true, r.buf); err != nil {
+			r.notChecked("topic %q: %v", log.Topic(), err)
+			return unreadable
+		}
+		from := next
+		for batches := record.NewBatches(r.buf); next < end && batches.Next(); next = batches.Header().NextOffset() {
+			h := batches.Header()
+			if h.Count <= h.LastOffsetDelta {
+				wholeFrom = h.NextOffset()
+			} else if h.BaseOffset > next {
+				wholeFrom = h.BaseOffset
+			}
+			visit(h, batches.Bytes())
+		}
+		if next <= from {
+			return end
+		}
+	}
+	return wholeFrom
+}
+
+// scan calls visit() for each application record at the offsets. Its result is that of scanBatches.
+func (r *report) scan(t *task.T, key replica.Key, offsets span, visit func(*record.Header, *record.Record)) (wholeFrom int64) {
+	var failure error
+	wholeFrom = r.scanBatches(t, key, offsets, func(h *record.Header, batch []byte) {
+		records := record.NewRecords(batch, &r.decompressor, inflatedMaxBytes)
+		defer records.Close()
+		for !h.IsControl() && records.Next() {
+			if rec := records.Record(); rec.Offset >= offsets.from && rec.Offset < offsets.to {
+				visit(h, rec)
+			}
+		}
+		if records.Err() != nil {
+			failure = records.Err()
+		}
+	})
+	if failure != nil {
+		r.notChecked("topic %q: %v", r.image.TopicByID(key.Topic).Name, failure)
+		return unreadable
+	}
+	return wholeFrom
+}
+
+// scanCommitted is like scan, but leaves out the records of aborted and open transactions.
+func (r *report) scanCommitted(t *task.T, key replica.Key, offsets span, visit func(*record.Header, *record.Record)) (wholeFrom int64) {
+	if r.commits[key] == nil {
+		if r.commits[key] = r.findCommits(t, key); r.commits[key] == nil {
+			return unreadable
+		}
+	}
+	commits := r.commits[key]
+	return r.scan(t, key, offsets, func(h *record.Header, rec *record.Record) {
+		if !h.IsTransactional() || commits[h.ProducerID].contains(rec.Offset) {
+			visit(h, rec)
+		}
+	})
+}
+
+// findCommits returns, for each producer ID, the offsets of a partition at which that producer's records are
+// committed. It returns nil if the partition is unreadable.
+func (r *report) findCommits(t *task.T, key replica.Key) map[int64]spans {
+	commits, lastMarker := map[int64]spans{}, map[int64]int64{}
+	result := r.scanBatches(t, key, span{0, math.MaxInt64}, func(h *record.Header, batch []byte) {
+		if !h.IsControl() {
+			return
+		}
+		records := record.NewRecords(batch, &r.decompressor, inflatedMaxBytes)
+		defer records.Close()
+		if records.Next() {
+			if typ, err := record.ParseControlKey(records.Record().Key); err == nil && typ == record.Commit {
+				set := commits[h.ProducerID]
+				set.add(span{lastMarker[h.ProducerID], h.BaseOffset})
+				commits[h.ProducerID] = set
+			}
+		}
+		lastMarker[h.ProducerID] = h.BaseOffset
+	})
+	if result == unreadable {
+		return nil
+	}
+	return commits
+}

@@ -1,0 +1,171 @@
+package audit
+
+// A record is unconfirmed from the moment that it is sent until a record with its key and value is
+// acknowledged. That may happen through any producer and in any topic, so a dead letter counts. An unconfirmed
+// record that the topic lacks was lost if it was sent with acks=0, and abandoned otherwise.
+
+import (
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/clock/task"
+	"seedlog/node/meta"
+	"seedlog/node/replica"
+	"seedlog/storage/record"
+)
+
+const (
+	// unconfirmedMax is how many unconfirmed records are followed. Records with acks=0 are never confirmed, so
+	// they may fill only acksZeroMax of that room.
+	unconfirmedMax = 150_000
+	acksZeroMax    = 100_000
+	// retryWindow is how long a connected client may take to send a record again. It is the default of the Java
+	// producer's delivery.timeout.ms.
+	retryWindow = 2 * time.Minute
+)
+
+type unconfirmedRecords struct {
+	latest map[payload]*attempt
+	// reuses counts, for the key and for the value of each failed record, the acknowledged records that have had
+	// the same key or value since the failure. The count stops at 2.
+	reuses map[recordHash]uint8
+}
+
+// add records the latest attempt to send a payload. It returns false if there is no room.
+func (u *unconfirmedRecords) add(p payload, at *attempt) bool {
+	if u.latest[p] == nil && (len(u.latest) >= unconfirmedMax || at.acks == 0 && len(u.latest) >= acksZeroMax) {
+		return false
+	}
+	u.latest[p] = at
+	return true
+}
+
+func (u *unconfirmedRecords) fail(payloads []payload) {
+	for _, p := range payloads {
+		for _, h := range []recordHash{p.key, p.value} {
+			if _, known := u.reuses[h]; !known && h != 0 && u.latest[p] != nil && len(u.reuses) < 2*unconfirmedMax {
+				u.reuses[h] = 0
+			}
+		}
+	}
+}
+
+func (u *unconfirmedRecords) confirm(payloads []payload) {
+	for _, p := range payloads {
+		delete(u.latest, p)
+		for _, h := range []recordHash{p.key, p.value} {
+			if n, known := u.reuses[h]; known {
+				u.reuses[h] = min(n+1, 2)
+			}
+		}
+	}
+	if len(u.latest) == 0 {
+		clear(u.reuses)
+	}
+}
+
+// mayHaveChangedCopy reports whether the application may have sent a failed record again with another key or
+// another value. A key or value that many records share says nothing about one of them.
+func (u *unconfirmedRecords) mayHaveChangedCopy(p payload) bool {
+	return u.reuses[p.key] == 1 || u.reuses[p.value] == 1
+}
+
+// underWay reports whether a broker may still store the attempt's records, or their producer may still retry.
+func (a *Audit) underWay(at *attempt) bool {
+	age := time.Since(at.at)
+	switch {
+	case !at.finished:
+		return true
+	case at.acks == 0:
+		return a.openConns[at.conn] && age < Grace
+	case a.exited || isPermanentRefusal(at.errorCode):
+		return false
+	}
+	c := a.clients[at.client]
+	return age < Grace || age < retryWindow && (c == nil || c.connections > 0)
+}
+
+// isPermanentRefusal reports whether a broker would refuse the same record again.
+func isPermanentRefusal(code int16) bool {
+	switch kerr.ErrorForCode(code) {
+	case kerr.MessageTooLarge, kerr.RecordListTooLarge, kerr.InvalidRecord, kerr.InvalidTimestamp, kerr.CorruptMessage,
+		kerr.InvalidTopicException, kerr.TopicAuthorizationFailed, kerr.PolicyViolation:
+		return true
+	}
+	return false
+}
+
+// suspect is an unconfirmed record that the report looks for in its topic.
+type suspect struct {
+	attempt
+	doubt string // why the record's absence would prove no mistake, or empty
+}
+
+func (a *Audit) suspects() map[meta.UUID]map[payload]suspect {
+	all := map[meta.UUID]map[payload]suspect{}
+	for p, at := range a.unconfirmed.latest {
+		s := suspect{attempt: *at}
+		switch {
+		case a.underWay(at):
+			s.doubt = "the client may still be sending; close it before the report"
+		case at.acks == 0:
+		case isPermanentRefusal(at.errorCode):
+			s.doubt = "a retry could not succeed, and brokers cannot see whether the application handled the error"
+		case at.crashes != a.crashes:
+			s.doubt = "the application was killed later, perhaps before it could retry"
+		case a.unconfirmed.mayHaveChangedCopy(p):
+			s.doubt = "a later record with the same key or value may be a changed copy"
+		}
+		if all[at.partition.Topic] == nil {
+			all[at.partition.Topic] = map[payload]suspect{}
+		}
+		all[at.partition.Topic][p] = s
+	}
+	return all
+}
+
+// findUnstored counts the suspects that their topic lacks. It reads all partitions, because an earlier attempt
+// may have stored a record in another one.
+func (r *report) findUnstored(t *task.T, id meta.UUID, suspects map[payload]suspect) {
+	topic := r.image.TopicByID(id)
+	if topic == nil {
+		return
+	}
+	wholeFrom := map[int32]int64{}
+	for i := int32(0); int(i) < len(topic.Partitions) && len(suspects) > 0; i++ {
+		wholeFrom[i] = r.scan(t, replica.Key{Topic: id, Partition: i}, span{0, math.MaxInt64}, func(_ *record.Header, rec *record.Record) {
+			delete(suspects, r.audit.payloadOf(rec))
+		})
+		if wholeFrom[i] == unreadable {
+			return
+		}
+	}
+	for _, s := range suspects {
+		found := subject{kind: Abandoned, client: s.client, topic: id, doubt: s.doubt}
+		if s.from < wholeFrom[s.partition.Partition] {
+			found.doubt = doubtDeleted
+		}
+		switch {
+		case s.acks == 0:
+			found.kind, found.remedy = Lost, "set acks=all on the producer"
+			found.problem = problem{"sent ", " that the topic lacks", ": with acks=0, a producer never learns that a write failed"}
+		default:
+			found.remedy = "check the result of every send and send failed records again, or let the client library retry"
+			found.problem = problem{"did not send ", " again after " + describeFailure(s.errorCode), ", and the topic has no copy"}
+		}
+		r.count(found, s.partition.Partition, noOffset, 1)
+	}
+}
+
+func describeFailure(code int16) string {
+	switch code {
+	case 0:
+		return "a request without a response"
+	case kerr.NotLeaderForPartition.Code: // kerr still uses this error's former name
+		return "the error NOT_LEADER_OR_FOLLOWER"
+	}
+	return fmt.Sprint("the error ", kerr.TypedErrorForCode(code).Message)
+}
