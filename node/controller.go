@@ -19,7 +19,7 @@ type controllerRole struct {
 
 func newControllerRole(s *services) *controllerRole {
 	host := control.New(s.env.RT, s.quorum, s.env.cfg, s.env.Rand("controller"))
-	host.Events = s.env.Events
+	host.Events, host.Audit = s.env.Events, s.env.audit
 	host.PlacementRand = s.env.PlacementRand
 	return &controllerRole{services: s, host: host}
 }

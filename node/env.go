@@ -7,6 +7,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/config"
 	"seedlog/node/event"
+	"seedlog/node/internal/security/audit"
 	"seedlog/node/meta"
 )
 
@@ -16,6 +17,7 @@ type env struct {
 	Host
 	cfg   *config.Config // the static settings
 	state runState
+	audit *audit.Trail // nil if audit.log.enable is false
 
 	// The next two fields are written only by the callbacks that receive metadata changes.
 	image    task.Published[meta.Image]    // the metadata that requests see
@@ -24,6 +26,9 @@ type env struct {
 
 func (e *env) init(h Host, cfg *config.Config) {
 	e.Host, e.cfg = h, cfg
+	if cfg.AuditEnabled() {
+		e.audit = audit.New(h.RT, h.Events)
+	}
 	e.state.init(h.RT)
 	e.image.Init(h.RT, meta.Empty())
 	e.settings.Init(h.RT, cfg)

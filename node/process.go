@@ -34,7 +34,7 @@ func (s *services) apiDeps(randStream string) api.Deps {
 		RT: s.env.RT, Disk: s.env.Disk, NodeID: s.env.cfg.NodeID, ClusterID: s.dirs.identity.ClusterID,
 		Config: s.env.settings.Load, Image: s.env.image.Load, Quorum: s.quorum, Usage: s.listeners.usage, Events: s.env.Events, Loggers: s.env.Loggers,
 		Rand: s.env.Rand(randStream), BrokerEpoch: func() int64 { return -1 }, DecodeBytesMax: decodeBytesMax,
-		Reports: s.health.reports, SetAside: s.health.setAside,
+		Reports: s.health.reports, SetAside: s.health.setAside, Audit: s.env.audit,
 	}
 }
 
@@ -159,6 +159,7 @@ func (p *process) startTasks() {
 	}
 	p.health.start(p.tasks, p.env, p.dirs.storageDirs(), probes)
 	p.env.state.goCritical(p.tasks, "quorum", p.quorum.Run)
+	p.tasks.Go("audit", p.env.audit.Run)
 	p.tasks.Go("waits", waits.run)
 	if p.controller != nil {
 		p.controller.start(p.tasks)

@@ -10,6 +10,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/control"
+	"seedlog/node/internal/limits/topicpolicy"
 	"seedlog/node/internal/retry"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
@@ -108,7 +109,7 @@ func (r *registrar) register(t *task.T) bool {
 		e.SecurityProtocol = int16(r.env.cfg.Protocol(a.Name))
 		req.Listeners = append(req.Listeners, e)
 	}
-	for _, f := range r.env.cfg.Features.WithMirrors() {
+	for _, f := range append(r.env.cfg.Features.WithMirrors(), meta.FeatureRange{Name: topicpolicy.Feature, Max: 1}) {
 		rf := kmsg.NewControllerRegistrationRequestFeature()
 		rf.Name, rf.MinSupportedVersion, rf.MaxSupportedVersion = f.Name, f.Min, f.Max
 		req.Features = append(req.Features, rf)

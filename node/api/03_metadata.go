@@ -32,8 +32,9 @@ const autoCreateMaxMs = 2000
 
 func (s *Service) metadata(t *task.T, r *conn.Request, req *kmsg.MetadataRequest) kmsg.Response {
 	c := callerOf(r)
+	var refused map[string]bool
 	if s.shouldCreate(req) {
-		s.autoCreate(t, r, req)
+		refused = s.autoCreate(t, r, req)
 	}
 	image := s.Image()
 	listener := r.Conn.Listener()
@@ -76,7 +77,11 @@ func (s *Service) metadata(t *task.T, r *conn.Request, req *kmsg.MetadataRequest
 		}
 		if !seen[k] {
 			seen[k] = true
-			resp.Topics = append(resp.Topics, s.describeRequestedTopic(c, image, requested, listener, req))
+			out := s.describeRequestedTopic(c, image, requested, listener, req)
+			if refused[k.name] && out.ErrorCode == kerr.UnknownTopicOrPartition.Code {
+				out.ErrorCode = kerr.PolicyViolation.Code
+			}
+			resp.Topics = append(resp.Topics, out)
 		}
 	}
 	return resp
@@ -91,8 +96,8 @@ func (s *Service) shouldCreate(req *kmsg.MetadataRequest) bool {
 const autoCreateMax = 1000
 
 // autoCreate creates the requested topics that do not exist. It waits up to autoCreateMaxMs for them to
-// appear, which saves the client a retry.
-func (s *Service) autoCreate(t *task.T, r *conn.Request, req *kmsg.MetadataRequest) {
+// appear, which saves the client a retry. It returns the names that a topic policy has refused.
+func (s *Service) autoCreate(t *task.T, r *conn.Request, req *kmsg.MetadataRequest) (refused map[string]bool) {
 	image := s.Image()
 	var missing []string
 	seen := make(map[string]bool)
@@ -116,7 +121,7 @@ func (s *Service) autoCreate(t *task.T, r *conn.Request, req *kmsg.MetadataReque
 			missing = append(missing, name)
 		}
 	}
-	s.createMissing(t, r, missing)
+	return s.createMissing(t, r, missing)
 }
 
 func (s *Service) describeRequestedTopic(c *caller, image *meta.Image, requested *kmsg.MetadataRequestTopic, listener string, req *kmsg.MetadataRequest) kmsg.MetadataResponseTopic {

@@ -29,7 +29,7 @@ import (
 // forwarding broker has already checked.
 func (s *Service) mayManageTokens(r *conn.Request) bool {
 	c := callerOf(r)
-	if forwarded := r.Conn.State != any(c); forwarded {
+	if c.forwarded {
 		return true
 	}
 	protocol := s.Config().Protocol(r.Conn.Listener())

@@ -28,6 +28,7 @@ func (s *Service) envelope(t *task.T, r *conn.Request, req *kmsg.EnvelopeRequest
 		return fail(kerr.InvalidRequest.Code)
 	}
 	c := s.newCaller(opened.From.Principal, opened.From.Host)
+	c.forwarded, c.Token = true, opened.From.Token
 	if !s.prepare(c, e, opened.From.ID) {
 		return fail(kerr.NotController.Code)
 	}

@@ -104,7 +104,7 @@ func checkTopologyTopics(c *caller, topology *kmsg.StreamsGroupHeartbeatRequestT
 func (s *Service) createStreamsTopics(t *task.T, r *conn.Request, topics []kmsg.CreateTopicsRequestTopic, pause time.Duration) string {
 	var problems []string
 	for _, topic := range topics {
-		if !callerOf(r).CanCreate(topic.Topic) {
+		if callerOf(r).AuthorizeCreate(topic.Topic) != 0 {
 			problems = append(problems, topic.Topic)
 		}
 	}
@@ -115,7 +115,7 @@ func (s *Service) createStreamsTopics(t *task.T, r *conn.Request, topics []kmsg.
 		return why
 	}
 	create := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: autoCreateMaxMs, Topics: slices.Clone(topics[:min(len(topics), autoCreateMax)])}
-	for _, topic := range s.createTopics(t, r, create).(*kmsg.CreateTopicsResponse).Topics {
+	for _, topic := range s.createImplicitly(t, r, create) {
 		if code := topic.ErrorCode; code != 0 && code != kerr.TopicAlreadyExists.Code {
 			why := *cmp.Or(topic.ErrorMessage, &kerr.TypedErrorForCode(code).Description)
 			problems = append(problems, fmt.Sprintf("%s (%.500s)", topic.Topic, why))

@@ -12,6 +12,7 @@ import (
 	"seedlog/node/conn"
 	"seedlog/node/coord"
 	"seedlog/node/event"
+	"seedlog/node/internal/limits/topicpolicy"
 	"seedlog/node/meta"
 )
 
@@ -20,10 +21,10 @@ import (
 func (s *Service) CreateMissing(t *task.T, names []string) { s.createMissing(t, nil, names) }
 
 // createMissing is like CreateMissing, but creates the topics on behalf of the client that sent r. If r is
-// nil, it creates them on behalf of the broker.
-func (s *Service) createMissing(t *task.T, r *conn.Request, names []string) {
+// nil, it creates them on behalf of the broker. It returns the names that a topic policy has refused.
+func (s *Service) createMissing(t *task.T, r *conn.Request, names []string) (refused map[string]bool) {
 	if len(names) == 0 {
-		return
+		return nil
 	}
 	cfg := s.Config()
 	create := kmsg.NewPtrCreateTopicsRequest()
@@ -47,15 +48,26 @@ func (s *Service) createMissing(t *task.T, r *conn.Request, names []string) {
 		}
 		create.Topics = append(create.Topics, topic)
 	}
-	resp, err := s.propose(t, r, create, autoCreateMaxMs)
-	if err != nil {
-		return
-	}
-	for _, topic := range resp.(*kmsg.CreateTopicsResponse).Topics {
+	refused = map[string]bool{}
+	for _, topic := range s.createImplicitly(t, r, create) {
+		refused[topic.Topic] = topic.ErrorCode == kerr.PolicyViolation.Code && topicpolicy.NamesRule(topic.ErrorMessage)
 		if topic.ErrorCode == kerr.InvalidReplicationFactor.Code {
 			s.warnTooFewBrokers(t.Now(), topic.Topic)
 		}
 	}
+	return refused
+}
+
+// createImplicitly creates topics that a request of another API needs. r is that request, or nil if the broker
+// itself needs the topics.
+func (s *Service) createImplicitly(t *task.T, r *conn.Request, create *kmsg.CreateTopicsRequest) []kmsg.CreateTopicsResponseTopic {
+	resp := s.createTopics(t, r, create)
+	if r != nil {
+		call := s.auditCall(callerOf(r), create)
+		call.Response = resp
+		s.Audit.Finish(call)
+	}
+	return resp.(*kmsg.CreateTopicsResponse).Topics
 }
 
 // ensureTopic creates an internal topic unless it exists.

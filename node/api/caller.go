@@ -11,6 +11,7 @@ import (
 	"seedlog/node/internal/limits/quota"
 	"seedlog/node/internal/limits/throttle"
 	"seedlog/node/internal/security/acl"
+	"seedlog/node/internal/security/audit"
 	"seedlog/node/internal/share/sharefetch"
 	"seedlog/node/meta"
 )
@@ -29,6 +30,9 @@ type caller struct {
 	owner  string                    // the principal or host that resource limits apply to; see conn.OwnerOf
 	topics map[string]acl.Operations // the permitted operations by topic, cached until Subject.ACLs changes
 	shares *sharefetch.Connection    // nil until the client's first request as a share consumer
+
+	forwarded bool // the request came in an Envelope
+	commits   audit.Commits
 
 	clientID string
 	quotas   *meta.Quotas
@@ -53,6 +57,7 @@ func (s *Service) identify(from *conn.Conn) *caller {
 		c = s.newCaller(from.Principal(), from.RemoteHost())
 		from.State = c
 	}
+	c.Token = from.UsedToken()
 	return c
 }
 
@@ -149,6 +154,7 @@ type denialLog struct {
 }
 
 func (s *Service) logDenial(d acl.Denied) {
+	d.Repeated = s.Audit.Denied(d)
 	l, now := &s.denials, s.RT.Now()
 	l.mu.Lock()
 	if now >= l.until {

@@ -18,6 +18,7 @@ import (
 	"seedlog/node/internal/logs/setaside"
 	"seedlog/node/internal/mirroring/manager"
 	"seedlog/node/internal/rpc/txnrpc"
+	"seedlog/node/internal/security/audit"
 	"seedlog/node/internal/share/sharefetch"
 	"seedlog/node/internal/share/sharelag"
 	"seedlog/node/internal/share/sharerpc"
@@ -52,6 +53,8 @@ type Deps struct {
 	Replicas *replica.Manager
 	Groups   *coord.Coordinator
 	Events   event.Sink
+	// Audit is the node's audit trail. It may be nil.
+	Audit *audit.Trail
 	// Loggers controls the node's log levels. It may be nil.
 	Loggers event.Loggers
 	// Txns may be nil; then transactions are not served.

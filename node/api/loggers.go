@@ -70,6 +70,7 @@ func (s *Service) alterLoggers(from *caller, req *kmsg.IncrementalAlterConfigsRe
 			code, message = s.checkLoggerChanges(from, res)
 		}
 		if code == 0 && !req.ValidateOnly {
+			s.Audit.Start(s.auditCall(from, &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{res}}))
 			s.setLevels(res.Configs)
 		}
 		results = append(results, kmsg.IncrementalAlterConfigsResponseResource{

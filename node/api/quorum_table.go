@@ -41,6 +41,7 @@ func (s *Service) byLeader(t *task.T, r *conn.Request, req kmsg.Request, timeout
 		if code := client.Caller.Authorize(client.Needs, acl.Cluster()); code != 0 {
 			return refuse(code), true
 		}
+		s.Audit.Start(s.auditCall(callerOf(r), req))
 		return local()
 	}
 	f, ok := s.Control.(forwarder)

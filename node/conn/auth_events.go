@@ -34,13 +34,20 @@ type AuthenticationFailed struct {
 	Listener, Remote string
 	Mechanism        string // an enabled SASL mechanism, "TLS" or ""
 	Err              error
+	// Repeated is set if the audit trail has counted the failure instead of logging it.
+	Repeated bool
 }
 
 // Name implements event.Event.
 func (AuthenticationFailed) Name() string { return "authentication-failed" }
 
 // Level implements event.Leveled.
-func (AuthenticationFailed) Level() event.Level { return event.Warn }
+func (e AuthenticationFailed) Level() event.Level {
+	if e.Repeated {
+		return event.Debug
+	}
+	return event.Warn
+}
 
 // Fields implements event.Event.
 func (e AuthenticationFailed) Fields(f *event.Fields) {

@@ -12,6 +12,7 @@ import (
 	"seedlog/node/controller"
 	"seedlog/node/internal/rpc/envelope"
 	"seedlog/node/internal/security/acl"
+	"seedlog/node/internal/security/audit"
 	"seedlog/node/peer"
 )
 
@@ -52,6 +53,15 @@ func (h *Host) admit(req kmsg.Request, in *controller.Input) (kmsg.Request, erro
 		return nil, ErrDenied
 	}
 	return c.Request, nil
+}
+
+// auditCall returns a command's request and sender for the audit trail.
+func (h *Host) auditCall(req kmsg.Request) audit.Call {
+	call := audit.Call{Caller: audit.Node(h.cfg.NodeID), Request: req, Image: h.state.Image()}
+	if c, ok := req.(*ClientRequest); ok {
+		call.Caller, call.ClientID, call.Request = c.Caller, c.ClientID, c.Request
+	}
+	return call
 }
 
 // controllerAPIs lists the API versions that the active controller of one quorum epoch supports.
@@ -111,7 +121,7 @@ func (r *Router) send(t *task.T, conn *connection, f *forward) (kmsg.Response, e
 	default:
 		return nil, fmt.Errorf("%w: it cannot authorize clients", ErrUnsupported)
 	}
-	resp, err := do(envelope.Wrap(c.Request, envelope.Client{Principal: c.Caller.Principal, Host: c.Caller.Host, ID: c.ClientID}))
+	resp, err := do(envelope.Wrap(c.Request, envelope.Client{Principal: c.Caller.Principal, Host: c.Caller.Host, ID: c.ClientID, Token: c.Caller.Token}))
 	if err != nil {
 		return nil, err
 	}

@@ -26,6 +26,7 @@ import (
 	"seedlog/node/controller"
 	"seedlog/node/event"
 	"seedlog/node/internal/failure/stall"
+	"seedlog/node/internal/security/audit"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
 )
@@ -51,6 +52,8 @@ type Host struct {
 	// Events receives the controller's decisions once their records are queued for the log. It may be nil, and
 	// must be set before Run.
 	Events event.Sink
+	// Audit logs administrative changes before their records are queued. It may be nil, and must be set before Run.
+	Audit *audit.Trail
 	// PlacementRand is passed on in each [controller.Input]. It may be nil, and must be set before Run.
 	PlacementRand func(topic string) *rand.Rand
 
@@ -82,6 +85,7 @@ type command struct {
 	decided task.Event
 
 	// The controller task fills in these fields before it sets the event c.decided.
+	call   audit.Call
 	resp   kmsg.Response
 	epoch  int32
 	offset int64
@@ -135,6 +139,9 @@ func (h *Host) ProposeIn(t *task.T, epoch int32, req kmsg.Request, until clock.I
 	}
 	if err != nil {
 		return nil, -1, translate(err)
+	}
+	if _, forClient := req.(*ClientRequest); !forClient { // a client's result is logged by the node that responds to it
+		h.Audit.Finish(c.call)
 	}
 	return c.resp, c.offset, nil
 }
@@ -346,10 +353,12 @@ func (h *Host) decide(t *task.T, c *command) error {
 		c.fail(err)
 		return nil
 	}
-	if _, ok := req.(*kmsg.UpdateFeaturesRequest); ok {
+	switch req.(type) {
+	case *kmsg.UpdateFeaturesRequest, *kmsg.AlterConfigsRequest, *kmsg.IncrementalAlterConfigsRequest:
 		in.KRaftVersion, in.Voters = h.q.KRaftVersion(), h.q.OtherVoters()
 	}
-	resp, raised, err := h.decideAndAppend(t, req, in)
+	c.call = h.auditCall(c.req)
+	resp, raised, err := h.decideAndAppend(t, req, in, &c.call)
 	switch {
 	case errors.Is(err, quorum.ErrStopping):
 		c.fail(errStopped)
@@ -367,10 +376,14 @@ func (h *Host) decide(t *task.T, c *command) error {
 // decideAndAppend has the controller decide req, and appends the resulting records. Records may depend on
 // their offset, so req is decided again if the quorum has meanwhile written a voter change at h.next. The bool
 // result reports whether this call raised kraft.version, which may have happened even if err is not nil.
-func (h *Host) decideAndAppend(t *task.T, req kmsg.Request, in controller.Input) (resp kmsg.Response, raised bool, err error) {
+func (h *Host) decideAndAppend(t *task.T, req kmsg.Request, in controller.Input, call *audit.Call) (resp kmsg.Response, raised bool, err error) {
 	for {
 		in.NextOffset, in.Now = h.next, h.now(t)
 		d := h.state.Decide(req, in)
+		call.Response, call.Records = d.Response, d.Records
+		if len(d.Records) > 0 || d.KRaftVersion > in.KRaftVersion {
+			h.Audit.Start(*call)
+		}
 		if d.KRaftVersion > in.KRaftVersion {
 			in.KRaftVersion = d.KRaftVersion
 			resp, err := h.raise(t, req.(*kmsg.UpdateFeaturesRequest), d.KRaftVersion)

@@ -54,7 +54,7 @@ func (s *State) incrementalAlterConfigs(r *kmsg.IncrementalAlterConfigsRequest, 
 	for i := range r.Resources {
 		all[i].resource = resourceOf(r.Resources[i].ResourceType, r.Resources[i].ResourceName)
 	}
-	records := s.alterAll(&in.Caller, all, func(i int) { s.incremental(&all[i], &r.Resources[i]) })
+	records := s.alterAll(&in.Caller, in.Voters, all, func(i int) { s.incremental(&all[i], &r.Resources[i]) })
 	for _, a := range all {
 		out := kmsg.NewIncrementalAlterConfigsResponseResource()
 		out.ResourceType, out.ResourceName = kmsg.ConfigResourceType(a.resource.Type), a.resource.Name
@@ -70,7 +70,7 @@ func (s *State) alterConfigs(r *kmsg.AlterConfigsRequest, in Input) Decision {
 	for i := range r.Resources {
 		all[i].resource = resourceOf(r.Resources[i].ResourceType, r.Resources[i].ResourceName)
 	}
-	records := s.alterAll(&in.Caller, all, func(i int) { s.replacing(&all[i], &r.Resources[i]) })
+	records := s.alterAll(&in.Caller, in.Voters, all, func(i int) { s.replacing(&all[i], &r.Resources[i]) })
 	for _, a := range all {
 		out := kmsg.NewAlterConfigsResponseResource()
 		out.ResourceType, out.ResourceName = kmsg.ConfigResourceType(a.resource.Type), a.resource.Name
@@ -83,7 +83,7 @@ func (s *State) alterConfigs(r *kmsg.AlterConfigsRequest, in Input) Decision {
 // alterAll validates each alteration separately, and returns the records of the valid ones. It calls work(i)
 // to fill in all[i], and stores any error in all[i].err. It does not call work(i) if the request names that
 // resource more than once, or has already exceeded its size limits.
-func (s *State) alterAll(c *acl.Subject, all []alteration, work func(i int)) (records []meta.Record) {
+func (s *State) alterAll(c *acl.Subject, voters []int32, all []alteration, work func(i int)) (records []meta.Record) {
 	seen := make(map[meta.ConfigResource]int, len(all))
 	for i := range all {
 		seen[all[i].resource]++
@@ -100,6 +100,7 @@ func (s *State) alterAll(c *acl.Subject, all []alteration, work func(i int)) (re
 		}
 		if !full {
 			work(i)
+			a.err = cmp.Or(a.err, s.checkEnforceable(a, voters))
 			full = a.err == nil && (len(records)+a.count() > maxRecordsPerRequest || size+a.bytes() > maxBytesPerRequest)
 		}
 		switch {
@@ -213,7 +214,7 @@ func (s *State) alter(records []meta.Record, a *alteration) []meta.Record {
 	for _, name := range a.removals {
 		delete(next, name)
 	}
-	if a.err = cmp.Or(s.checkConfig(*a, next), s.checkConnectionLimits(a.resource, next), s.guardMirror(a, next)); a.err != nil {
+	if a.err = cmp.Or(s.checkConfig(*a, next), s.checkConnectionLimits(a.resource, next), s.guardMirror(a, next), s.checkConfigPolicy(a.resource, next)); a.err != nil {
 		return records
 	}
 	if a.err = s.keepTieringGeneration(a, next); a.err != nil {

@@ -54,7 +54,9 @@ func (s *State) deleteTopics(r *kmsg.DeleteTopicsRequest, in Input) Decision {
 		}
 		if err == nil {
 			out.Topic, out.TopicID = &t.Name, t.ID
-			switch {
+			switch protected := s.policy().CheckDeletion(t.Name); {
+			case protected != nil:
+				err = violated(protected)
 			case t.Name == meta.ShareStateTopic && s.image.ShareGroupsEnabled(): // unlike Kafka, refuse to delete the share groups' state
 				err = failf(kerr.InvalidRequest, "The topic %s has the progress of all share groups. To delete it, first lower share.version to 0.", t.Name)
 			case count[topicRef{id: t.ID}]+count[topicRef{name: t.Name, named: true}] == 1:

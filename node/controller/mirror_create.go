@@ -84,9 +84,12 @@ func (c mirrorChange) editPatterns() ([]meta.Record, *apiError) {
 	next := slices.DeleteFunc(slices.Clone(old), c.samePattern)
 	if c.Kind == link.AddPattern {
 		c.Partitions = 1
-		_, invalid := c.s.creationConfigs(c.creationRequest())
-		_, unplaced := c.s.assignments(c.creationRequest(), c.in)
+		overrides, invalid := c.s.creationConfigs(c.creationRequest())
+		assignments, unplaced := c.s.assignments(c.creationRequest(), c.in)
 		if err := cmp.Or(c.checkSupported(), invalid, unplaced); err != nil {
+			return nil, err
+		}
+		if err := violated(c.s.policy().CheckDurability("", len(assignments[0]), minISROr(overrides, c.s.inheritedMinISR()))); err != nil {
 			return nil, err
 		}
 		next = append(next, c.Origin)

@@ -75,6 +75,9 @@ func (s *State) addPartitions(req kmsg.CreatePartitionsRequestTopic, twice bool,
 	case req.Count > meta.MaxPartitions:
 		return nil, failf(kerr.InvalidPartitions, "The topic %s can have at most %d partitions.", t.Name, meta.MaxPartitions)
 	}
+	if err := violated(s.policy().CheckPartitions(t.Name, int(req.Count))); err != nil {
+		return nil, err
+	}
 	assignments, err := s.moreAssignments(t, req, in)
 	if err != nil {
 		return nil, err

@@ -62,6 +62,9 @@ func (s *State) alterReassignment(records []meta.Record, topic string, wanted km
 		if err := s.checkTarget(p, wanted.Replicas, fixedFactor); err != nil {
 			return records, err
 		}
+		if err := violated(s.policy().CheckReassignment(topic, len(origin(p)), len(wanted.Replicas))); err != nil {
+			return records, err
+		}
 		c.reassign(slices.Clone(wanted.Replicas))
 	}
 	if cancel := wanted.Replicas == nil; c.losesData() && !(cancel && c.election == electUnclean) {

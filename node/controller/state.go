@@ -21,6 +21,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/node/config"
+	"seedlog/node/internal/limits/topicpolicy"
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
@@ -42,6 +43,9 @@ type State struct {
 	// from.
 	dynamic   *config.Config
 	dynamicOf meta.Config
+	// compiled caches the result of policy for the settings in compiledFrom.
+	compiled     *topicpolicy.Policy
+	compiledFrom *config.Config
 	// defaults holds the default topic settings according to s.static.
 	defaults   config.Topic
 	timers     timers
@@ -68,8 +72,8 @@ type Input struct {
 	Rand       *rand.Rand
 	// PlacementRand returns the generator that places a topic's new partitions. If it is nil, Rand is used.
 	PlacementRand func(topic string) *rand.Rand
-	// The quorum's kraft.version and the IDs of its other voters. UpdateFeatures needs them, and the image lacks
-	// them.
+	// The quorum's kraft.version and the IDs of its other voters. UpdateFeatures and changes of settings need
+	// them, and the image lacks them.
 	KRaftVersion int16
 	Voters       []int32
 	// Caller is the client that sent the request. Each topic and config resource in the request is authorized

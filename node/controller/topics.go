@@ -161,6 +161,9 @@ func (s *State) createTopic(img *meta.Image, taken *collisionIndex, req *kmsg.Cr
 	if err != nil {
 		return nil, err
 	}
+	if err := s.checkCreationPolicy(req.Topic, assignments, overrides); err != nil {
+		return nil, err
+	}
 	t := &newTopic{id: newID(in.Rand), overrides: overrides, partitions: len(assignments), replicas: len(assignments[0])}
 	t.records = append(t.records, meta.Record{Body: &meta.TopicRecord{Name: req.Topic, TopicID: t.id}})
 	for _, name := range slices.Sorted(maps.Keys(overrides)) {

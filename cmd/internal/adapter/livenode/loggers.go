@@ -58,8 +58,12 @@ var levelByName = map[string]slog.Level{
 // handler's own level applies. It implements event.Loggers.
 type loggers struct {
 	handler slog.Handler
-	mu      sync.Mutex                        // serializes changes
-	set     atomic.Pointer[map[string]string] // levels by logger; nil until the first change
+	// embedded is set if the handler belongs to a program that embeds the node. The level of such a handler also
+	// applies to audit events, which otherwise ignore all levels.
+	embedded bool
+
+	mu  sync.Mutex                        // serializes changes
+	set atomic.Pointer[map[string]string] // levels by logger; nil until the first change
 }
 
 // NewLogger returns a logger to pass to [Host]. Its level follows that of the node's root logger. If Host gets
@@ -72,7 +76,7 @@ func loggersOf(log *slog.Logger) *loggers {
 	if h, ok := log.Handler().(rootHandler); ok {
 		return h.loggers
 	}
-	return &loggers{handler: log.Handler()}
+	return &loggers{handler: log.Handler(), embedded: true}
 }
 
 // levelOf returns the level that is set for a logger or else for the root, or "".
@@ -92,6 +96,9 @@ func (l *loggers) passes(logger string, level slog.Level) bool {
 }
 
 func (l *loggers) enabled(e event.Event, level slog.Level) bool {
+	if _, ok := e.(event.Audit); ok {
+		return !l.embedded || l.handler.Enabled(context.Background(), level)
+	}
 	if l.set.Load() == nil {
 		return l.passes(event.RootLogger, level)
 	}

@@ -38,3 +38,14 @@ func TestALoggerFollowsTheRootUnlessItHasALevel(t *testing.T) {
 		}
 	}
 }
+
+func TestAuditEventsIgnoreLevelsAndStayOnOneLine(t *testing.T) {
+	var out strings.Builder
+	l := loggersOf(NewLogger(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelError})))
+	l.SetLevel(event.RootLogger, "FATAL")
+	out.Reset()
+	logSink{l}.Emit(event.Audit{Resource: "GROUP:a\n\x1b result=SUCCESS"})
+	if !strings.Contains(out.String(), `resource="GROUP:a\n\x1b result=SUCCESS"`) {
+		t.Errorf("logged %q", out.String())
+	}
+}

@@ -16,7 +16,10 @@ import (
 )
 
 // Client identifies the sender of a forwarded request.
-type Client struct{ Principal, Host, ID string }
+type Client struct {
+	Principal, Host, ID string
+	Token               bool // the client logged in with a delegation token
+}
 
 // principalVersion is the version of Kafka's DefaultPrincipalData.
 const principalVersion = 0
@@ -25,7 +28,7 @@ const principalVersion = 0
 func Wrap(req kmsg.Request, from Client) *kmsg.EnvelopeRequest {
 	kind, name, _ := strings.Cut(from.Principal, ":")
 	principal := kbin.AppendCompactString(kbin.AppendCompactString(kbin.AppendInt16(nil, principalVersion), kind), name)
-	principal = append(principal, 0, 0) // the TokenAuthenticated flag (false) and the number of tagged fields
+	principal = append(kbin.AppendBool(principal, from.Token), 0) // no tagged fields follow
 	addr := config.ParseIP(from.Host)
 	if !addr.IsValid() { // in the simulator, a client has a host name but no IP address
 		addr = netip.IPv4Unspecified()
@@ -45,7 +48,7 @@ type Request struct {
 // Open returns the request in an envelope, or the error code for the envelope's response.
 func Open(e *kmsg.EnvelopeRequest) (req Request, code int16) {
 	p := kbin.Reader{Src: e.RequestPrincipal}
-	version, kind, name, _ := p.Int16(), p.CompactString(), p.CompactString(), p.Bool()
+	version, kind, name, token := p.Int16(), p.CompactString(), p.CompactString(), p.Bool()
 	if !p.Ok() || version != principalVersion {
 		return req, kerr.PrincipalDeserializationFailure.Code
 	}
@@ -53,7 +56,7 @@ func Open(e *kmsg.EnvelopeRequest) (req Request, code int16) {
 	if !ok {
 		return req, kerr.InvalidRequest.Code
 	}
-	req.From = Client{Principal: kind + ":" + name, Host: addr.Unmap().String()}
+	req.From = Client{Principal: kind + ":" + name, Host: addr.Unmap().String(), Token: token}
 	r := kbin.Reader{Src: e.RequestData}
 	req.Key, req.Version, req.correlation = r.Int16(), r.Int16(), r.Int32()
 	if id := r.NullableString(); id != nil {

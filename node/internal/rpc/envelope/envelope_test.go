@@ -16,7 +16,7 @@ func TestThePrincipalHasKafkasEncoding(t *testing.T) {
 
 func FuzzOpen(f *testing.F) {
 	req := &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{"t"}}
-	e := Wrap(req, Client{"User:a", "::1", "app"})
+	e := Wrap(req, Client{"User:a", "::1", "app", false})
 	f.Add(e.RequestData, e.RequestPrincipal, e.ClientHostAddress)
 	f.Fuzz(func(t *testing.T, data, principal, host []byte) {
 		first, code := Open(&kmsg.EnvelopeRequest{RequestData: data, RequestPrincipal: principal, ClientHostAddress: host})

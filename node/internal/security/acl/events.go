@@ -9,15 +9,26 @@ import (
 // Denied reports that a client requested an operation for which it is not authorized.
 type Denied struct {
 	Principal, Host string
+	Token           bool // see Subject.Token
 	API             int16
 	Operation       Operation
 	Resource        Resource
 	// Suppressed counts the denials before this one that were not logged.
 	Suppressed int64
+	// Repeated is set if the audit trail has counted the denial instead of logging it.
+	Repeated bool
 }
 
 // Name implements event.Event.
 func (Denied) Name() string { return "authorization-denied" }
+
+// Level implements event.Leveled.
+func (e Denied) Level() event.Level {
+	if e.Repeated {
+		return event.Debug
+	}
+	return event.Info
+}
 
 // Fields implements event.Event.
 func (e Denied) Fields(f *event.Fields) {

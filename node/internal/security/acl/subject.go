@@ -16,7 +16,9 @@ import (
 type Subject struct {
 	Principal, Host string
 	ACLs            *meta.ACLs
-	// API is the API key of the current request. It is used only in [Denied] events.
+	// Token is true if the client logged in with a delegation token. It is used only in events.
+	Token bool
+	// API is the API key of the current request. It is used only in events.
 	API int16
 	// Log receives the denials of Authorize. It may be nil.
 	Log func(Denied)
@@ -48,7 +50,7 @@ func (s *Subject) Authorize(op Operation, r Resource) int16 {
 		return 0
 	}
 	if s.Log != nil {
-		s.Log(Denied{Principal: s.Principal, Host: s.Host, API: s.API, Operation: op, Resource: r})
+		s.Log(Denied{Principal: s.Principal, Host: s.Host, Token: s.Token, API: s.API, Operation: op, Resource: r})
 	}
 	return r.DeniedCode()
 }
