@@ -328,6 +328,7 @@ func (w *writer) write(t *task.T, batches []byte, cfg *Config) (err error) {
 	}
 	w.deferred.scheduleIndexWrite(t, s)
 	w.background.grew(t, pos-at)
+	w.sampleAppend(t, s, at, pos)
 	w.gaps.expire(t, w)
 	if cfg.FlushMessages != 1 {
 		w.background.writeBack(s, at, pos)

@@ -13,6 +13,7 @@ import (
 	"seedlog/storage/checkpoint"
 	"seedlog/storage/internal/files"
 	"seedlog/storage/internal/folder"
+	"seedlog/storage/internal/hotwindow"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/read"
 	"seedlog/storage/internal/recovery"
@@ -39,6 +40,9 @@ type Dir struct {
 	syncs     syncScheduler
 	onSuspect task.Published[func()]
 	offline   task.Int64 // 1 once err is set; lets requests check for failure without locking mu
+
+	decompressors folder.Decompressors
+	appends       hotwindow.Sampler[appendPlace]
 
 	everSuspected task.Int64 // see EverSuspected
 
@@ -122,6 +126,8 @@ func newDir(env Env, path string, cfg DirConfig) *Dir {
 		d.cfg.MaxOpenFiles = min(d.cfg.MaxOpenFiles, cfg.DescriptorLimit/4)
 	}
 	d.env.Disk = d.space.Init(env.RT, env.Disk, path, space.Limits{BallastBytes: cfg.BallastBytes, ReserveBytes: cfg.ReserveBytes}, guardedDir{d})
+	d.decompressors.Init(env.RT)
+	d.appends.Init(env.RT)
 	d.reader.Init(env.RT, &d.mu, cfg.ColdReadPercent)
 	d.SetRecoveryThreads(cfg.RecoveryThreads)
 	d.mu.Init(env.RT, "storage.Dir")

@@ -16,7 +16,7 @@ func (f folderLog) Settings() folder.Settings {
 
 func (f folderLog) Directory() folder.Directory {
 	d := f.l.Dir()
-	return folder.Directory{Disk: d.env.Disk, Files: &d.files, Space: &d.space, Trash: &d.trash}
+	return folder.Directory{Disk: d.env.Disk, Files: &d.files, Space: &d.space, Trash: &d.trash, Decompressors: &d.decompressors}
 }
 
 func (f folderLog) Segments() []*segment.Segment { return *f.l.segs.Load() }

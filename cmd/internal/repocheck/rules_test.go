@@ -21,7 +21,7 @@ var waiting = []string{
 	"node/api/internal/wire", "node/api/internal/fetchsession",
 	"node/internal/mirroring/source", "node/internal/mirroring/pull", "node/internal/mirroring/manager",
 	"node/internal/failure/failover", "node/internal/failure/watchdog", "node/internal/remote/tiering", "node/internal/remote/tiering/cache",
-	"node/internal/remote/salvage",
+	"node/internal/remote/salvage", "storage/internal/hotwindow",
 	"storage/internal/cleanup", "storage/internal/files", "storage/internal/folder", "storage/internal/layout", "storage/internal/logview",
 	"storage/internal/read", "storage/internal/recovery", "storage/internal/repair", "storage/internal/segment", "storage/internal/space",
 	"clock/task", "storage", "storage/checkpoint", "node", "node/conn", "node/api",

@@ -96,9 +96,9 @@ func firstUnexpired(t *task.T, v *logview.Snapshot, s *segment.Segment, start, n
 		if b.LastOffset() < start || b.MaxTimestamp == record.NoTimestamp {
 			return true, nil
 		}
-		whole, err := sc.Bytes(t, b)
-		if err == nil && b.MaxTimestamp >= cutoff {
-			kept, err = read.SearchRecords(v.Folder, b, whole, start, cutoff)
+		var err error
+		if b.MaxTimestamp >= cutoff {
+			kept, err = read.SearchRecords(t, v.Folder, sc, b, start, cutoff)
 		}
 		if kept.Offset < 0 {
 			to = b.NextOffset()

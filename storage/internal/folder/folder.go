@@ -13,7 +13,6 @@ import (
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/segment"
 	"seedlog/storage/internal/space"
-	"seedlog/storage/record"
 )
 
 // Settings are the topic's settings that matter to its files and to their cleanup.
@@ -38,6 +37,8 @@ type Directory struct {
 	Files *files.Cache
 	Space *space.Guard
 	Trash *Trash
+
+	Decompressors *Decompressors
 }
 
 // Owner is the log that a folder belongs to. Its methods must not block.
@@ -73,7 +74,6 @@ type Folder struct {
 	path         string        // changing it also requires the log's Gate
 	snapshotList *snapshotList // the folder's producer snapshots; nil until the folder's files have been listed
 	loader       *task.T       // the task that is loading the log, between BeginLoading and EndLoading
-	decoders     record.Decoders
 
 	// summarizing serializes the writes of two files: the segment summaries and the [SegmentPoint]. A task that
 	// holds it must not enter another task.Gate of the log.
@@ -128,14 +128,3 @@ func (f *Folder) AdmitTemporary(t *task.T, held, n int64) error {
 
 // HasRoom reports whether the disk has enough free space for background work to create a segment.
 func (f *Folder) HasRoom(t *task.T) bool { return f.AdmitTemporary(t, 0, 0) == nil }
-
-// WithDecompressor lends fn one of the log's decompressors.
-func (f *Folder) WithDecompressor(fn func(d *record.Decompressor)) {
-	f.mu.Lock()
-	d := f.decoders.Get()
-	f.mu.Unlock()
-	fn(d)
-	f.mu.Lock()
-	f.decoders.Put(d)
-	f.mu.Unlock()
-}

@@ -74,24 +74,25 @@ func searchTime(t *task.T, f *folder.Folder, s *segment.Segment, from, ts int64)
 		if b.MaxTimestamp < ts || b.LastOffset() < from {
 			return true, nil
 		}
-		whole, err := sc.Bytes(t, b)
-		if err != nil {
-			return false, err
-		}
-		out, err = SearchRecords(f, b, whole, from, ts)
+		out, err = SearchRecords(t, f, sc, b, from, ts)
 		return out.Offset < 0, err
 	})
 	return out, err
 }
 
-// SearchRecords returns the first record of b with offset >= from and timestamp >= ts. The argument "whole"
-// holds the bytes of b, which must have been verified.
-func SearchRecords(f *folder.Folder, b *segment.Batch, whole []byte, from, ts int64) (out TimeOffset, err error) {
-	if b.Magic < record.MagicV2 {
-		return searchLegacy(whole, from, ts)
-	}
+// SearchRecords returns the first record of b with offset >= from and timestamp >= ts. The batch must come from
+// sc, and must have been verified.
+func SearchRecords(t *task.T, f *folder.Folder, sc *segment.Scanner, b *segment.Batch, from, ts int64) (out TimeOffset, err error) {
 	out = NoTime()
-	f.WithDecompressor(func(d *record.Decompressor) {
+	f.WithDecompressor(t, func(d *record.Decompressor) {
+		var whole []byte
+		if whole, err = sc.Bytes(t, b); err != nil {
+			return
+		}
+		if b.Magic < record.MagicV2 {
+			out, err = searchLegacy(whole, from, ts)
+			return
+		}
 		it := record.NewRecords(whole, d, InflatedMaxBytes)
 		defer it.Close()
 		for it.Next() {
@@ -140,11 +141,8 @@ func scanMax(t *task.T, f *folder.Folder, segs []*segment.Segment, start int64) 
 			}
 			ts := b.MaxTimestamp
 			if b.BaseOffset < start {
-				whole, err := sc.Bytes(t, b)
-				if err != nil {
-					return false, err
-				}
-				if ts, err = maxFrom(f, b, whole, start, ts); err != nil {
+				var err error
+				if ts, err = maxFrom(t, f, sc, b, start, ts); err != nil {
 					return false, err
 				}
 			}
@@ -165,10 +163,10 @@ func scanMax(t *task.T, f *folder.Folder, segs []*segment.Segment, start int64) 
 
 // maxFrom returns the largest timestamp among the records of b with offset >= from. It stops searching once it
 // finds a timestamp of at least limit.
-func maxFrom(f *folder.Folder, b *segment.Batch, whole []byte, from, limit int64) (int64, error) {
+func maxFrom(t *task.T, f *folder.Folder, sc *segment.Scanner, b *segment.Batch, from, limit int64) (int64, error) {
 	best := int64(record.NoTimestamp)
 	for best < limit {
-		found, err := SearchRecords(f, b, whole, from, best+1)
+		found, err := SearchRecords(t, f, sc, b, from, best+1)
 		if err != nil || found.Offset < 0 {
 			return best, err
 		}

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	offsetsWait   = time.Second
-	offsetsMaxAge = 2 * time.Minute
+	readWait   = time.Second
+	readMaxAge = 2 * time.Minute
 )
 
 var (
@@ -62,9 +62,9 @@ func readShareLags(rt *live.Runtime, n *node.Node, limit int) (list []node.Share
 	return list
 }
 
-// offsetReader calls its function `read` in the background and keeps the last result. A scrape can thus go
-// ahead while the group coordinator is blocked, waiting for replication.
-type offsetReader[E any] struct {
+// backgroundReader calls its function `read` in the background and keeps the last result. A scrape can thus go
+// ahead while the group coordinator waits for replication, or while a disk hangs.
+type backgroundReader[E any] struct {
 	read func() []E
 
 	mu      sync.Mutex
@@ -73,8 +73,8 @@ type offsetReader[E any] struct {
 	readAt  time.Time
 }
 
-// recent reads the offsets. If that takes too long, it returns the previous result.
-func (r *offsetReader[E]) recent() []E {
+// recent calls r.read. If that takes too long, it returns the previous result.
+func (r *backgroundReader[E]) recent() []E {
 	r.mu.Lock()
 	if r.pending == nil {
 		r.pending = make(chan struct{})
@@ -84,17 +84,17 @@ func (r *offsetReader[E]) recent() []E {
 	r.mu.Unlock()
 	select {
 	case <-pending:
-	case <-time.After(offsetsWait):
+	case <-time.After(readWait):
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if time.Since(r.readAt) > offsetsMaxAge {
+	if time.Since(r.readAt) > readMaxAge {
 		return nil
 	}
 	return r.last
 }
 
-func (r *offsetReader[E]) refresh() {
+func (r *backgroundReader[E]) refresh() {
 	list := r.read()
 	r.mu.Lock()
 	defer r.mu.Unlock()

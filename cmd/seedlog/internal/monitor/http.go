@@ -26,6 +26,7 @@ func (m *Metrics) Serve(rt *live.Runtime, n *node.Node, cfg config.Monitoring, l
 	state := &stateCollector{node: n, maxSeries: cfg.MetricsMaxSeries}
 	state.offsets.read = func() []committed { return readOffsets(rt, n, cfg.MetricsMaxSeries) }
 	state.shareLags.read = func() []node.SharePartitionLag { return readShareLags(rt, n, cfg.MetricsMaxSeries) }
+	state.hotWindows.read = func() []hotWindow { return readHotWindows(rt, n) }
 	m.registry.MustRegister(state)
 	errorLog := slog.NewLogLogger(log.Handler(), slog.LevelWarn)
 	server := &http.Server{

@@ -161,9 +161,9 @@ func TestBlockedCoordinatorDoesNotBlockScrapes(t *testing.T) {
 		results := make(chan []committed, 1)
 		defer close(results)
 		results <- []committed{{group: "g"}}
-		r := offsetReader[committed]{read: func() []committed { return <-results }}
+		r := backgroundReader[committed]{read: func() []committed { return <-results }}
 		fresh, previous := r.recent(), r.recent()
-		time.Sleep(offsetsMaxAge)
+		time.Sleep(readMaxAge)
 		if got := fmt.Sprint(len(fresh), len(previous), len(r.recent())); got != "1 1 0" {
 			t.Errorf("fresh, previous and expired offsets: %s, want 1 1 0", got)
 		}

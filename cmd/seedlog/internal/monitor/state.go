@@ -23,10 +23,11 @@ var (
 
 // stateCollector reads a node's state from memory, so scrapes work while a disk hangs.
 type stateCollector struct {
-	node      *node.Node
-	maxSeries int
-	offsets   offsetReader[committed]
-	shareLags offsetReader[node.SharePartitionLag]
+	node       *node.Node
+	maxSeries  int
+	offsets    backgroundReader[committed]
+	shareLags  backgroundReader[node.SharePartitionLag]
+	hotWindows backgroundReader[hotWindow]
 }
 
 // Describe implements prometheus.Collector. It declares nothing, because the metrics depend on the node's state.
@@ -52,6 +53,7 @@ func (c *stateCollector) Collect(out chan<- prometheus.Metric) {
 	s.cluster(stats.Metadata)
 	s.certificates(stats.Certificates)
 	s.dirs(stats.Dirs, replicas)
+	s.hotWindows(c.hotWindows.recent())
 	s.setAside(&stats)
 	s.replicas(replicas, c.maxSeries)
 	s.tiering(stats.ObjectStore, replicas, c.maxSeries)
