@@ -63,6 +63,11 @@ func (l *listeners) kind(i int) listenerKind {
 func (l *listeners) accept(g *task.Group, kind listenerKind, svc *api.Service, disconnect *task.Signal) {
 	budget, nodeBudget := conn.NewBudget(l.env.RT, l.env.cfg.QueuedMaxRequestBytes), conn.NewBudget(l.env.RT, l.env.cfg.QueuedMaxRequestBytes)
 	l.handles.addBudgets(budget, nodeBudget)
+	var socketBytes int64
+	if memory := l.env.cfg.MemoryLimit(); memory.Tight() {
+		socketBytes = int64(memory) / 8
+		budget.LimitUnread(int64(memory) / 8)
+	}
 	for i, ln := range l.bound {
 		if l.kind(i) != kind {
 			continue
@@ -71,7 +76,7 @@ func (l *listeners) accept(g *task.Group, kind listenerKind, svc *api.Service, d
 			Name: l.env.cfg.Listeners[i].Name, FrameMaxBytes: l.env.cfg.SocketRequestMaxBytes, Buffers: net.Buffers(l.env.cfg.ListenerBuffers()),
 			IdleMaxMs: l.env.cfg.ConnectionsMaxIdleMs, MaxConnections: func() int { return l.descriptors.connections(int(l.env.settings.Load().MaxConnections), kind) },
 			Limiter: l.connections, Budget: budget, Events: l.env.Events, Security: l.authn.Listener(l.env.cfg.Listeners[i].Name),
-			SpareConnections: l.descriptors.spareConnections(), Disconnect: disconnect,
+			SpareConnections: l.descriptors.spareConnections(), Disconnect: disconnect, SocketBytes: socketBytes,
 		}
 		if kind == controllerListener || cfg.Name == l.env.cfg.InterBrokerListener {
 			cfg.Origin, cfg.NodeBudget = svc.Origin, nodeBudget

@@ -2,7 +2,6 @@ package tcp
 
 import (
 	"io"
-	"sync"
 	"syscall"
 	"unsafe"
 
@@ -22,8 +21,6 @@ const (
 	// smallRangeBytes is the size up to which a file range is copied into a buffer, and written together with the
 	// neighboring parts, instead of being sent with sendfile.
 	smallRangeBytes = 32 << 10
-	// copyBytes is the buffer size for writes that cannot use sendfile.
-	copyBytes = 128 << 10
 )
 
 // sender makes the system calls for one write at a time. Its callbacks are created once, so that a write does
@@ -166,11 +163,11 @@ func (c *conn) writeRange(t *task.T, r *disk.Range, more bool) error {
 	if from, ok := r.File().(disk.Descriptor); ok && useSendfile {
 		return c.out.file(t, c.raw, r, from)
 	}
-	buf := copyPool.Get().(*[copyBytes]byte)
-	defer copyPool.Put(buf)
+	buf := c.n.buffers.get()
+	defer c.n.buffers.put(buf)
 	var one [1]net.Part
 	for off := int64(0); off < r.Len; {
-		n, err := c.readPiece(t, r, buf[:], off)
+		n, err := c.readPiece(t, r, buf, off)
 		if err != nil {
 			return err
 		}
@@ -201,8 +198,8 @@ func (c *conn) readPiece(t *task.T, r *disk.Range, p []byte, off int64) (int, er
 
 // copyParts writes everything through one buffer, so that small parts share a system call and a TLS record.
 func (c *conn) copyParts(t *task.T, parts []net.Part) error {
-	buf := copyPool.Get().(*[copyBytes]byte)
-	defer copyPool.Put(buf)
+	buf := c.n.buffers.get()
+	defer c.n.buffers.put(buf)
 	fill := 0
 	flush := func() error {
 		out := [1]net.Part{{Bytes: buf[:fill]}}
@@ -243,5 +240,3 @@ func (c *conn) copyParts(t *task.T, parts []net.Part) error {
 	}
 	return nil
 }
-
-var copyPool = sync.Pool{New: func() any { return new([copyBytes]byte) }}

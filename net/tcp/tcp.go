@@ -39,16 +39,22 @@ type Config struct {
 	ServerTLS *tls.Config
 	// ClientTLS encrypts dialled connections; nil for plaintext.
 	ClientTLS *tls.Config
+	// CopyMemoryBytes bounds the memory of the large buffers through which writes are copied and encrypted. Further
+	// writes use 16 KiB each. 0 is unlimited.
+	CopyMemoryBytes int64
 }
 
 // Network implements net.Network with the operating system's TCP sockets.
 type Network struct {
 	cfg      Config
 	counters counters
+	buffers  copyBuffers
 }
 
 // New returns a Network with the given TLS settings.
-func New(cfg Config) *Network { return &Network{cfg: cfg} }
+func New(cfg Config) *Network {
+	return &Network{cfg: cfg, buffers: copyBuffers{limit: cfg.CopyMemoryBytes}}
+}
 
 // Counters returns the network's counters. After the first call every write updates them, which causes
 // contention on a machine with many cores.

@@ -41,6 +41,12 @@ func TestConformanceTLS(t *testing.T) {
 	nettest.Run(t, func(t *testing.T) *nettest.World { return world(t, tcp.New(cfg)) })
 }
 
+func TestConformanceTLSWithSmallBuffers(t *testing.T) {
+	cfg := selfSigned(t)
+	cfg.CopyMemoryBytes = 1
+	nettest.Run(t, func(t *testing.T) *nettest.World { return world(t, tcp.New(cfg)) })
+}
+
 func selfSigned(t testing.TB) tcp.Config {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

@@ -109,6 +109,10 @@ func (w *recordWriter) encrypt(secure *tls.Conn, plaintext []byte) error {
 	if err := secure.Handshake(); err != nil { // handshake records must be sent at once, not batched
 		return err
 	}
+	if cap(plaintext) <= smallCopyBytes { // memory is short, and a small buffer normally yields only one record
+		_, err := secure.Write(plaintext)
+		return err
+	}
 	batch := recordPool.Get().(*[]byte)
 	defer recordPool.Put(batch)
 	*batch = (*batch)[:0]

@@ -18,7 +18,13 @@ import (
 
 // BenchmarkTLSWrite reports the sender's CPU time for responses of 1 MiB.
 func BenchmarkTLSWrite(b *testing.B) {
+	b.Run("large buffers", func(b *testing.B) { benchmarkTLSWrite(b, 0) })
+	b.Run("small buffers", func(b *testing.B) { benchmarkTLSWrite(b, 1) })
+}
+
+func benchmarkTLSWrite(b *testing.B, copyMemoryBytes int64) {
 	cfg := selfSigned(b)
+	cfg.CopyMemoryBytes = copyMemoryBytes
 	ln, err := stdnet.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		b.Fatal(err)

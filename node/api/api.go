@@ -71,6 +71,7 @@ func New(d Deps, role Role) *Service {
 	initFreeLists(&s.produces, d.RT, "api.produces")
 	initFreeLists(&s.fetches, d.RT, "api.fetches")
 	s.codecs.init(d.RT)
+	s.fitMemory(d.Config().MemoryLimit())
 	for _, e := range table() {
 		if e.at&role == 0 || e.txn && d.Txns == nil {
 			continue

@@ -5,6 +5,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/node/config"
 )
 
 // budget limits the memory of requests that are being decoded and handled to `total` bytes. Usage is tracked
@@ -15,6 +16,7 @@ import (
 type budget struct {
 	mu        task.Mutex
 	total     int64
+	soft      int64 // a lower limit for a node with little memory, or 0; see belowSoftLimit
 	wantedMax int64 // limit on all.wanted, or negative for none; needed because each waiting request keeps its frame in memory
 	all       demand
 	owners    map[string]demand
@@ -39,10 +41,35 @@ func (b *budget) init(rt task.Runtime, total, wantedMax int64) {
 
 // fits reports whether an owner may take n more bytes now, given its current demand. b.mu must be held.
 func (b *budget) fits(own demand, n int64) bool {
+	if b.soft > 0 && !b.belowSoftLimit(own, n) {
+		return false
+	}
 	if reserve := b.total / reserveParts; n <= b.total/smallParts {
 		return b.all.held+n <= b.total+reserve && own.held+n <= b.total+reserve/2
 	}
 	return b.all.held+n <= b.total && own.held <= b.total/2
+}
+
+// belowSoftLimit reports whether b.soft lets an owner take n more bytes now. The last admitted request may exceed
+// b.soft, so a node with little memory accepts the same requests as any other, but handles fewer at once. Small
+// requests have a higher limit, and the smallest ones, such as heartbeats, have none. b.mu must be held.
+func (b *budget) belowSoftLimit(own demand, n int64) bool {
+	if n <= b.total/smallParts {
+		return n <= b.soft/smallParts || b.all.held < 2*b.soft
+	}
+	return b.all.held < b.soft && own.held <= b.soft/2
+}
+
+// fitMemory lowers the concurrency of clients' requests if the node has little memory. It leaves the budget of other
+// nodes' requests unchanged, because the number of nodes bounds those requests.
+func (s *Service) fitMemory(memory config.MemoryLimit) {
+	if !memory.Tight() {
+		return
+	}
+	for _, b := range []*budget{&s.budget, &s.slow, &s.wideFetches, &s.wideProduces} {
+		b.soft = memory.Budget(b.total, 16)
+	}
+	s.codecs.decoders.Keep = int(memory.Budget(int64(s.codecs.decoders.Keep), 128<<20))
 }
 
 // mayWait reports whether the queue has room for a request. One owner may fill three quarters of the queue. mu

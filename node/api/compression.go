@@ -99,6 +99,10 @@ func (s *Service) validate(t *task.T, owner string, batch []byte, limits record.
 	return info, err
 }
 
+// zstdEncoderBytes is roughly the memory of a zstd encoder. A node with little memory reserves at least this much to
+// compress a batch, which bounds the number of encoders.
+const zstdEncoderBytes = 12 << 20
+
 // recompress converts a batch to another codec. `inflated` is the size of the batch's decompressed records.
 // The function reserves twice that much memory, for the records and the output. It rejects the batch if that
 // exceeds the memory limit for requests.
@@ -107,6 +111,9 @@ func (s *Service) recompress(t *task.T, owner string, batch []byte, codec record
 	held := needs + 2*inflated
 	if codec == record.None {
 		held = needs + 2*min(inflated, int64(settings.MaxMessageBytes)) // the output cannot exceed max.message.bytes
+	}
+	if codec == record.Zstd && s.budget.soft > 0 {
+		held = max(held, min(zstdEncoderBytes, s.budget.total))
 	}
 	if err := s.budget.reserve(t, owner, held); errors.Is(err, errOverBudget) {
 		return nil, fmt.Errorf("%w: inflates to %d bytes, which is too much to be compressed as %v", record.ErrTooLarge, inflated, codec)

@@ -8,6 +8,7 @@ import (
 // brokerDefs is every broker setting of Kafka 4.4, and the few that Seedlog adds.
 var brokerDefs = slices.Concat(
 	networkDefs(),
+	memoryDefs(),
 	logDefs(),
 	replicationDefs(),
 	rebalanceDefs(),

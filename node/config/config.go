@@ -181,7 +181,7 @@ func (c *Config) text(name string) string {
 	if v, _, ok := c.lookup(name); ok {
 		return v
 	}
-	return brokerByName[name].Default
+	return c.defaultOf(name, brokerByName[name].Default)
 }
 
 func (c *Config) num(name string) int64 {

@@ -149,7 +149,7 @@ func (c *Config) layers(names []synonym) []Synonym {
 	layer(c.static, SourceStatic)
 	for _, s := range names {
 		if d := BrokerDef(s.name); !d.Unset {
-			add(s.name, d.Default, SourceDefault)
+			add(s.name, c.defaultOf(s.name, d.Default), SourceDefault)
 		}
 	}
 	return out

@@ -102,7 +102,7 @@ func (c *Config) MirrorSources() (sources []MirrorSource) {
 func (c *Config) mirrorSource(name string) MirrorSource {
 	s := securityDefaults()
 	for _, d := range sourceDefs() {
-		s[d.Name] = d.Default
+		s[d.Name] = c.defaultOf(sourcePrefix+d.Name, d.Default)
 	}
 	for _, key := range sortedKeys(c.static) {
 		if base, ok := strings.CutPrefix(key, sourcePrefix+name+"."); ok {

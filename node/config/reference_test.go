@@ -68,6 +68,9 @@ func defaultCell(d *Def) string {
 	} else if d.Default == "" {
 		cell = "empty"
 	}
+	if memoryDivisor(strings.Replace(d.Name, "NAME.", "", 1)) != 0 {
+		cell += ", or [less](limits.md#under-a-memory-limit)"
+	}
 	if len(d.synonyms) > 0 {
 		cell += ", from `" + d.synonyms[0].name + "`"
 	}

@@ -92,6 +92,13 @@ func NewBudget(rt task.Runtime, limit int64) *Budget {
 	return b
 }
 
+// LimitUnread lowers the memory for unread responses to the given size, and that for incomplete SASL messages in
+// proportion. It must be called before the Budget is used.
+func (b *Budget) LimitUnread(bytes int64) {
+	b.unread.limit = int(min(bytes, unreadMax))
+	b.handshakes.limit = b.unread.limit / (unreadMax / handshakesMax)
+}
+
 // tryGrow returns the frame's next buffer, or nil if there is no room for it now. On success, the previous
 // buffer is no longer charged.
 func (b *Budget) tryGrow(a *arrival) []byte {

@@ -87,7 +87,7 @@ func (s *server) accept(t *task.T) {
 	for s.awaitRoom(t) {
 		nc, err := s.ln.Accept(t)
 		if err == nil {
-			s.cfg.Buffers.Apply(nc)
+			s.sizeBuffers(nc)
 			s.paceAccepts(t)
 			s.open(t, nc)
 			continue

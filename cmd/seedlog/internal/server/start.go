@@ -99,12 +99,16 @@ func (f *startFlags) serve(log *slog.Logger) error {
 	if cfg.Pprof && cfg.HTTPAddress == "" {
 		log.Warn("setting has no effect", "name", "http.pprof.enable", "reason", "http.address is not set")
 	}
+	if cfg, err = fitMemory(cfg, log); err != nil {
+		return err
+	}
 	paceCollector()
 	go releaseWhenIdle()
 	raiseDescriptors(log)
 
 	rt := live.New(live.Options{})
 	host := livenode.Host(rt, log)
+	host.Net = networkWithin(cfg.MemoryLimit())
 	// Only a node without a properties file formats its directory automatically. A configured node whose disk is
 	// not mounted could otherwise format the mount point, and vote in the quorum with an empty log.
 	host.Format = f.file == "" && f.base == nil

@@ -24,6 +24,8 @@ const (
 	chunkSuffix = ".chunk"
 	// memoryCacheBytes bounds the chunks that are kept in memory while they cannot be written to any disk.
 	memoryCacheBytes = 64 << 20
+	// verifyBytes is the buffer size for checking a chunk file. It is small because every Fetch may check one.
+	verifyBytes = 64 << 10
 	// diskPause is how long new chunks are cached in memory after a chunk could not be written to any disk.
 	diskPause = time.Minute
 )
@@ -66,7 +68,8 @@ func newChunkCache(m *Manager) *chunkCache {
 	c.files = cache.New[chunkKey](m.tasks, func() cache.Limits { return m.cacheLimits(c.capacity()) }, func(t *task.T, x *chunk) {
 		_ = m.env.Disk.Remove(t, x.path) // if this fails, the broker removes the file when it next starts
 	})
-	c.memory = cache.New[chunkKey, *chunk](m.tasks, func() cache.Limits { return m.cacheLimits(min(c.capacity(), memoryCacheBytes)) }, nil)
+	inMemory := m.env.Config().MemoryLimit().Budget(memoryCacheBytes, 32)
+	c.memory = cache.New[chunkKey, *chunk](m.tasks, func() cache.Limits { return m.cacheLimits(min(c.capacity(), inMemory)) }, nil)
 	return c
 }
 
@@ -250,9 +253,16 @@ func (x *chunk) verify(t *task.T, f disk.File) error {
 	if prober, ok := f.(disk.CacheProber); x.size == 0 || ok && prober.Cached(0, x.size) {
 		return nil
 	}
-	b := make([]byte, x.size)
-	if n, err := f.ReadAt(t, b, 0); n < len(b) || crc32.Checksum(b, castagnoli) != x.crc {
-		return errors.Join(disk.ErrIO, err)
+	buf, crc := make([]byte, min(x.size, verifyBytes)), uint32(0)
+	for off := int64(0); off < x.size; off += verifyBytes {
+		b := buf[:min(x.size-off, verifyBytes)]
+		if n, err := f.ReadAt(t, b, off); n < len(b) {
+			return errors.Join(disk.ErrIO, err)
+		}
+		crc = crc32.Update(crc, castagnoli, b)
+	}
+	if crc != x.crc {
+		return disk.ErrIO
 	}
 	return nil
 }

@@ -150,7 +150,7 @@ func (p *Partition) walk(t *task.T, until clock.Instant, s *stored, e remotelog.
 		if *since < 0 || c.MaxTimestamp < *since {
 			continue
 		}
-		var b []byte
+		var walkErr error
 		err := p.await(t, until, c.End-1, func() error {
 			x, f, err := p.m.chunks.open(t, p, s.Location, e, c)
 			if err != nil {
@@ -158,14 +158,17 @@ func (p *Partition) walk(t *task.T, until clock.Instant, s *stored, e remotelog.
 			}
 			defer f.Close(t)
 			p.m.chunks.current(t.Now()).Unpin(chunkKey{s.Location, e.ID, c.End})
-			b = make([]byte, x.size)
+			p.m.searching.Enter(t)
+			defer p.m.searching.Leave(t)
+			b := make([]byte, x.size)
 			if n, err := f.ReadAt(t, b, 0); n < len(b) {
 				return err
 			}
+			walkErr = walkRecords(b, start, *since, visit)
 			return nil
 		})
 		if err == nil {
-			err = walkRecords(b, start, *since, visit)
+			err = walkErr
 		}
 		if err != nil {
 			return err

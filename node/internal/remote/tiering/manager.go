@@ -61,6 +61,7 @@ type Manager struct {
 	chunks             *chunkCache
 	ages               *ageCache
 	rechecks           rechecker
+	searching          task.Gate // held while a search by timestamp has a whole chunk in memory
 
 	mu                    task.Mutex // guards env.Rand and what follows
 	copyQuota, fetchQuota plan.Quota
@@ -87,7 +88,9 @@ func New(g *task.Group, env Env) *Manager {
 	m.copiers = newPool(g, "remote copy", func() int { return m.config().CopierThreads }, (*Partition).maintain)
 	m.followers = newPool(g, "remote follow", func() int { return m.config().FollowerThreads }, (*Partition).catchUp)
 	m.sweeper = newSweeper(m)
-	m.indexes = cache.New[chunkKey, *remotelog.Index](g, func() cache.Limits { return m.cacheLimits(indexCacheBytes) }, nil)
+	m.searching.Init(g.Runtime(), "tiering.Manager.searching")
+	indexBytes := env.Config().MemoryLimit().Budget(indexCacheBytes, 64)
+	m.indexes = cache.New[chunkKey, *remotelog.Index](g, func() cache.Limits { return m.cacheLimits(indexBytes) }, nil)
 	m.chunks = newChunkCache(m)
 	m.ages = &ageCache{m: m}
 	return m
