@@ -121,6 +121,7 @@ const (
 	Liveness              = "liveness"
 	NotLate               = "late"
 	NotEarly              = "early"
+	ReadyOnlyInSync       = "ready-before-in-sync"
 	CleanStop             = "clean-stop"
 	KafkaErrorCodes       = "codes"
 	StaleRequestsFenced   = "fencing"

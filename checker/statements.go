@@ -113,6 +113,7 @@ var invariants = map[string]struct{ name, statement string }{
 	NoUnexpectedRecord:        {"", "Every stored record was sent to that partition with that content."},
 	RecordsReadable:           {"", "Every stored record can be consumed."},
 	Liveness:                  {"", "The cluster makes progress once all faults are healed."},
+	ReadyOnlyInSync:           {"", "A restarted broker reports that it is in sync only after it has rejoined its ISRs."},
 	NotLate:                   {"", "In a calm period, a node acts within the time that the documentation gives."},
 	NotEarly:                  {"", "No timeout ends before its time."},
 	CleanStop:                 {"", "A clean shutdown succeeds and leaks no task, file or memory."},

@@ -28,6 +28,10 @@ type Partition struct {
 	// joined is the metadata offset at which each member joined the ISR, or 0 if the checker learned of the member
 	// from a snapshot.
 	joined map[int32]int64
+	// changed is the metadata offset of the latest change, or 0. lastInISR holds, for each broker, the offset of the
+	// latest change before which the broker was in the ISR.
+	changed   int64
+	lastInISR map[int32]int64
 
 	// outsiderEpoch is the latest epoch whose leader came from outside the ISR and ELR, by an unclean election or
 	// as the last known leader. It is -1 if there is none.
@@ -118,6 +122,7 @@ type State struct {
 	finalized   []featureLevel // the feature levels that the current batch has changed
 	elrEnds     bool           // the current batch disables the ELR feature
 	loading     bool           // a snapshot is loading, and counts as one batch
+	snapshotEnd int64          // the end offset of the last loaded snapshot
 	// beforeSnapshot holds the partitions as they were before the snapshot that is loading.
 	beforeSnapshot map[partKey]*Partition
 	// uncleanElections lists the current batch's unclean elections that bypassed a live ISR or ELR member.
@@ -143,7 +148,7 @@ func (s *State) load() {
 // count as having joined before it.
 func (s *State) loaded(end int64) {
 	s.judge(end)
-	s.loading, s.beforeSnapshot = false, nil
+	s.loading, s.beforeSnapshot, s.snapshotEnd = false, nil, end
 }
 
 // skipEpochs handles the leader epochs of p that the checker skipped by loading a snapshot. The parameter
@@ -415,6 +420,7 @@ func (s *State) change(r partitionChange, at int64) {
 		return
 	}
 	s.touch(p)
+	p.noteChange(at)
 	was := *p
 	set := func(to *[]int32, v []int32) {
 		if v != nil {
