@@ -75,7 +75,7 @@ func (l *listeners) accept(g *task.Group, kind listenerKind, svc *api.Service, d
 		cfg := conn.Config{
 			Name: l.env.cfg.Listeners[i].Name, FrameMaxBytes: l.env.cfg.SocketRequestMaxBytes, Buffers: net.Buffers(l.env.cfg.ListenerBuffers()),
 			IdleMaxMs: l.env.cfg.ConnectionsMaxIdleMs, MaxConnections: func() int { return l.descriptors.connections(int(l.env.settings.Load().MaxConnections), kind) },
-			Limiter: l.connections, Budget: budget, Events: l.env.Events, Security: l.authn.Listener(l.env.cfg.Listeners[i].Name),
+			Limiter: l.connections, Budget: budget, Events: l.env.audit.WatchLogins(l.env.Events), Security: l.authn.Listener(l.env.cfg.Listeners[i].Name),
 			SpareConnections: l.descriptors.spareConnections(), Disconnect: disconnect, SocketBytes: socketBytes,
 		}
 		if kind == controllerListener || cfg.Name == l.env.cfg.InterBrokerListener {

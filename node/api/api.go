@@ -28,6 +28,7 @@ import (
 	"seedlog/node/internal/limits/quota"
 	"seedlog/node/internal/limits/throttle"
 	"seedlog/node/internal/security/acl"
+	"seedlog/node/internal/security/audit"
 )
 
 // Service implements conn.Service for the listeners of one role.
@@ -78,6 +79,9 @@ func New(d Deps, role Role) *Service {
 		}
 		for int(e.key) >= len(s.entries) {
 			s.entries = append(s.entries, nil)
+		}
+		if d.Audit != nil && audit.Covers(e.key) {
+			e.handle = audited(e.handle, e.access.by)
 		}
 		s.entries[e.key] = &e
 	}

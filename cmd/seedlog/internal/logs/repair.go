@@ -10,6 +10,7 @@ import (
 
 	"seedlog/clock/live"
 	"seedlog/clock/task"
+	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/disk"
 	"seedlog/disk/osfs"
 	"seedlog/storage"
@@ -43,6 +44,9 @@ Do not use this while another replica has the records: a running node repairs it
 			}
 			if err == nil || len(found) > 0 {
 				printRepair(c.OutOrStdout(), filepath.Base(folder), found, dryRun)
+			}
+			if err == nil && len(found) > 0 && !dryRun {
+				cli.AuditOffline(c, "RepairLog", folder)
 			}
 			return err
 		},

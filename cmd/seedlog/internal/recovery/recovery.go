@@ -120,6 +120,9 @@ A lost node that has returned needs --force. Data that only it has is discarded.
 				if err != nil {
 					return err
 				}
+				if !o.DryRun {
+					cli.AuditOffline(c, "RecoverQuorum", n.LogDirs...)
+				}
 				return printApplied(c.OutOrStdout(), n.NodeID, applied, o.DryRun)
 			})
 		},

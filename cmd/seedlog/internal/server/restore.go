@@ -151,6 +151,9 @@ func (f *restoreFlags) run(c *cobra.Command) error {
 	if progress.end(); err != nil {
 		return err
 	}
+	if !f.dryRun {
+		cli.AuditOffline(c, "RestoreStorage", cfg.LogDirs...)
+	}
 	return f.conclude(c.OutOrStdout(), report, cfg.NodeID)
 }
 
