@@ -130,6 +130,10 @@ const (
 	Promotions
 	SourceRequests
 
+	// Administration.
+	AuditedChanges
+	TopicPolicies
+
 	numChecks
 )
 
@@ -264,6 +268,9 @@ var checks = [numChecks]struct {
 	ElectionCounts: {"election-counts", ProfileRuns, "partial failures"},
 
 	DelayedOperations: {"delayed-operations", AllRuns, "waiting requests on an idle broker, for each partition"},
+
+	AuditedChanges: {"audited-changes", AllRuns, "administrative changes"},
+	TopicPolicies:  {"topic-policies", ProfileRuns, "metadata batches under a topic policy"},
 
 	Contract: {"contract", ContractRuns, "operations of applications"},
 }

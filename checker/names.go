@@ -131,6 +131,8 @@ const (
 	FeatureLevelsFit      = "levels"
 	CredentialsEnforced   = "authentication"
 	ACLsEnforced          = "authorization"
+	ChangesAudited        = "audit"
+	TopicPoliciesEnforced = "topic-policy"
 	QuotasEnforced        = "quota"
 	NoDamageServed        = "damage-served"
 	ForeignFilesStay      = "foreign-file-lost"

@@ -125,6 +125,8 @@ var invariants = map[string]struct{ name, statement string }{
 	FeatureLevelsFit:          {"", "Every registered node and every metadata record fits the finalized feature levels."},
 	CredentialsEnforced:       {"", "A broker serves only sessions with current credentials, and keeps every credential change."},
 	ACLsEnforced:              {"", "A request succeeds or has an effect only if an ACL permits it, and no ACL is lost."},
+	ChangesAudited:            {"", "Every administrative change is logged with its principal before it takes effect."},
+	TopicPoliciesEnforced:     {"", "No committed change breaks the topic policies in force."},
 	QuotasEnforced:            {"", "A broker throttles clients as their current quotas require."},
 	NoDamageServed:            {"", "Damaged bytes are never served as records."},
 	ForeignFilesStay:          {"", "A node leaves files that it did not create."},

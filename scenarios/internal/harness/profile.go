@@ -39,6 +39,7 @@ const (
 	ShareState
 	Security
 	Quotas
+	TopicPolicies
 	SlowClients
 	FetchSessions
 	Repeater

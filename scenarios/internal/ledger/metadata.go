@@ -45,6 +45,8 @@ type Version struct {
 	Voters []cluster.Voter
 	// Batch is the batch that produced this version. It is nil in the first, empty version.
 	Batch *Batch
+	// Applied holds the metadata records in Batch.
+	Applied []meta.Record
 	// Event is the trace event number at which the batch was committed, and Time is the simulated time of the
 	// commit.
 	Event uint64
@@ -207,13 +209,14 @@ func (m *Metadata) advance(epoch int32) {
 }
 
 func (m *Metadata) commit(b *Batch) {
-	image, delta, err := m.Latest().Apply(m.records(b), b.Last, b.Epoch)
+	records := m.records(b)
+	image, delta, err := m.Latest().Apply(records, b.Last, b.Epoch)
 	if err != nil || b.Prev != m.Latest().Batch {
 		m.l.OnFork(b, err)
 		return
 	}
 	w := m.l.r.World
-	v := &Version{Image: image, Delta: delta, Voters: m.voters[b], Batch: b, Event: w.Trace.Count(), Time: w.Now()}
+	v := &Version{Image: image, Delta: delta, Voters: m.voters[b], Batch: b, Applied: records, Event: w.Trace.Count(), Time: w.Now()}
 	m.Versions, b.committed = append(m.Versions, v), true
 	m.l.follow(v)
 	for _, fn := range m.l.onMetadata {

@@ -51,6 +51,11 @@ var profiles = []profile{
 		Maybe:  features{h.Traffic, h.Security, h.Quotas, h.Repeater, h.Snapshots},
 		Faults: faults(crashes, races, controllers), Length: 6 * time.Second,
 	}},
+	{"dense-policies", "topic policies and the audit trail", []int{1, 3, 3}, h.Profile{
+		Always: features{h.TopicPolicies},
+		Maybe:  features{h.Security, h.Snapshots},
+		Faults: faults(crashes, races, controllers), Length: 6 * time.Second,
+	}},
 	{"dense-transactions", "transactions", []int{1, 1, 1, 3}, h.Profile{
 		Always: features{h.Transactions},
 		Maybe:  features{h.Cleanup, h.RecordBackup},

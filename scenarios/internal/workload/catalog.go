@@ -35,6 +35,7 @@ func All() []Workload {
 		new(fetchSessions),
 		new(acls), // after credentials, which enables SASL
 		new(quotas),
+		new(policies),
 		new(slowClients),
 		txns,
 		groups,
