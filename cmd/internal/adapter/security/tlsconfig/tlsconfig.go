@@ -11,6 +11,8 @@ import (
 	"maps"
 	stdnet "net"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	"seedlog/cmd/internal/adapter/security/algorithms"
@@ -63,10 +65,10 @@ func Load(s config.Security, previous *Config) (*Config, error) { return new(Loa
 func (l *Loader) Load(s config.Security, previous *Config) (*Config, error) {
 	c := &Config{settings: s}
 	var err error
-	if c.keys, err = readStore(s, "ssl.keystore.location", "ssl.keystore.key", "ssl.keystore.certificate.chain"); err != nil {
+	if c.keys, err = readStore(s, readKeys, "ssl.keystore.location", "ssl.keystore.key", "ssl.keystore.certificate.chain"); err != nil {
 		return nil, err
 	}
-	if c.trust, err = readStore(s, "ssl.truststore.location", "ssl.truststore.certificates"); err != nil {
+	if c.trust, err = readStore(s, readFile, "ssl.truststore.location", "ssl.truststore.certificates"); err != nil {
 		return nil, err
 	}
 	if previous != nil && maps.Equal(s, previous.settings) && bytes.Equal(c.keys.data, previous.keys.data) && bytes.Equal(c.trust.data, previous.trust.data) {
@@ -83,7 +85,7 @@ func (l *Loader) Load(s config.Security, previous *Config) (*Config, error) {
 
 // readStore reads a store from the file named by s[location], or else from the concatenated PEM text of the
 // settings listed in "inline".
-func readStore(s config.Security, location string, inline ...string) (store, error) {
+func readStore(s config.Security, read func(path string) ([]byte, error), location string, inline ...string) (store, error) {
 	var pem []byte
 	for _, name := range inline {
 		pem = append(pem, s[name]...)
@@ -94,13 +96,28 @@ func readStore(s config.Security, location string, inline ...string) (store, err
 	case len(pem) > 0:
 		return store{strings.Join(inline, " and "), pem}, nil
 	case path != "":
-		data, err := readFile(path)
+		data, err := read(path)
 		if err != nil {
 			err = fmt.Errorf("%s: %w", location, err)
 		}
 		return store{location + " " + path, data}, err
 	}
 	return store{}, nil
+}
+
+// readKeys reads a key store. The path names a file, or a directory with the two PEM files of a Kubernetes TLS
+// Secret. If the Secret is renewed between the two reads, the key does not match, and the next reload succeeds.
+func readKeys(path string) ([]byte, error) {
+	keyFile := filepath.Join(path, "tls.key")
+	if _, err := os.Stat(keyFile); err != nil {
+		return readFile(path)
+	}
+	key, err := readFile(keyFile)
+	if err != nil {
+		return nil, err
+	}
+	chain, err := readFile(filepath.Join(path, "tls.crt"))
+	return slices.Concat(key, []byte("\n"), chain), err
 }
 
 func readFile(path string) ([]byte, error) {
