@@ -13,6 +13,7 @@ import (
 	"seedlog/cmd/seedlog/internal/cluster"
 	"seedlog/cmd/seedlog/internal/console"
 	"seedlog/cmd/seedlog/internal/groups"
+	"seedlog/cmd/seedlog/internal/kubernetes"
 	"seedlog/cmd/seedlog/internal/logs"
 	"seedlog/cmd/seedlog/internal/mirrors"
 	"seedlog/cmd/seedlog/internal/quota"
@@ -45,6 +46,7 @@ func main() {
 		server.StartCommand(),
 		server.DevCommand(),
 		server.ContainerCommand(),
+		kubernetes.Command(),
 		server.StorageCommand(),
 		cluster.Command(),
 		quorum,

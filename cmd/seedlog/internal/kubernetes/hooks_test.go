@@ -1,0 +1,105 @@
+package kubernetes
+
+import (
+	"encoding/base64"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/cmd/seedlog/internal/cluster"
+	"seedlog/cmd/seedlogtest"
+)
+
+func startBroker(t *testing.T) *kgo.Client {
+	c := seedlogtest.Start(t, seedlogtest.Setting("super.users", "User:ANONYMOUS"),
+		seedlogtest.Setting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Brokers()...))
+	must(t, err)
+	t.Cleanup(cl.Close)
+	return cl
+}
+
+// await waits until the result of read contains want, because a broker applies a change after the controller does.
+func await(t *testing.T, want string, read func() any) {
+	t.Helper()
+	for deadline := time.Now().Add(time.Minute); !strings.Contains(fmt.Sprint(read()), want); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("got %v, want %s", read(), want)
+		}
+	}
+}
+
+func TestRemovedNodesComeFromTheInstalledStatefulSet(t *testing.T) {
+	fake, api := startAPI(t)
+	var five object
+	five.Metadata.Annotations = map[string]string{nodesAnnotation: `{"brokers":[0,1,2,3,4],"controllers":[0,1,2]}`}
+	fake.objects["five"] = five
+	for name, want := range map[string]string{"five": "{[3 4] [1 2]}", "missing": "{[] []}"} {
+		got, err := removedNodes(t.Context(), api, name, cluster.Nodes{Brokers: []int32{0, 1, 2}, Controllers: []int32{0}})
+		if err != nil || fmt.Sprint(got) != want {
+			t.Errorf("%s: %v, %v; want %s", name, got, err, want)
+		}
+	}
+}
+
+func TestOnlyAnEmptyCordonedBrokerMayBeRemoved(t *testing.T) {
+	cl := startBroker(t)
+	admin, one := kadm.NewClient(cl), cluster.Nodes{Brokers: []int32{1}}
+	expect := func(nodes cluster.Nodes, want string) {
+		t.Helper()
+		await(t, want, func() any { return cluster.CheckRemoval(t.Context(), cl, nodes) })
+	}
+	expect(cluster.Nodes{Brokers: []int32{7}, Controllers: []int32{7}}, "<nil>")
+	expect(cluster.Nodes{Controllers: []int32{1}}, "is a voter")
+	expect(one, "not cordoned")
+	_, err := admin.CreateTopic(t.Context(), 1, 1, nil, "orders")
+	must(t, err)
+	_, err = admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "cordoned.log.dirs", Value: new("*")}}, 1)
+	must(t, err)
+	expect(one, "has replicas (1): orders-0")
+	_, err = admin.DeleteTopic(t.Context(), "orders")
+	must(t, err)
+	expect(one, "<nil>")
+}
+
+func TestSyncDeletesOnlyItsOwnUsersAndACLs(t *testing.T) {
+	fake, api := startAPI(t)
+	fake.objects["given"] = object{Data: map[string]string{"key": base64.StdEncoding.EncodeToString([]byte("secret\n"))}}
+	cl, file := startBroker(t), filepath.Join(t.TempDir(), "users.json")
+	describe := func() any {
+		users, err := kadm.NewClient(cl).DescribeUserSCRAMs(t.Context())
+		must(t, err)
+		acls, err := describeACLs(t.Context(), cl, []string{"ann", "bob", "eve"})
+		must(t, err)
+		var all []string
+		users.Each(func(u kadm.DescribedUserSCRAM) { all = append(all, fmt.Sprint(u.User, "/", len(u.CredInfos))) })
+		for _, b := range acls {
+			all = append(all, fmt.Sprintf("%s/%s/%s/%s/%s", b.principal, b.permission, b.operation, b.pattern, b.name))
+		}
+		slices.Sort(all)
+		return all
+	}
+	const eve = "User:eve/ALLOW/DESCRIBE_CONFIGS/LITERAL/kafka-cluster"
+	for _, step := range []struct{ state, users, want string }{
+		{"other", `[{"name":"eve","secret":"eve","acls":[{"resource":"cluster","operations":["describe-configs"]}]}]`, eve + " eve/2"},
+		{"own", `[{"name":"ann","secret":"given","key":"key","acls":[{"resource":"topic","name":"a","operations":["read"]}]},{"name":"bob","secret":"bob"}]`,
+			"User:ann/ALLOW/READ/LITERAL/a " + eve + " ann/2 bob/2 eve/2"},
+		{"own", `[{"name":"ann","secret":"ann","acls":[{"resource":"transactional-id","name":"a","prefixed":true,"deny":true,"operations":["write"]}]}]`,
+			"User:ann/DENY/WRITE/PREFIXED/a " + eve + " ann/2 eve/2"},
+		{"own", `[]`, eve + " eve/2"},
+		{"own", `[]`, eve + " eve/2"},
+	} {
+		must(t, os.WriteFile(file, []byte(step.users), 0o600))
+		users, err := readUsers(t.Context(), api, file)
+		must(t, err)
+		must(t, syncUsers(t.Context(), api, ref{"ConfigMap", step.state}, cl, users))
+		await(t, "["+step.want+"]", describe)
+	}
+}
