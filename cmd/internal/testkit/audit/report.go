@@ -70,7 +70,7 @@ func (a *Audit) Settled(begunBy time.Time) bool {
 // not pause or kill a node during the call.
 func (a *Audit) Report(begunBy time.Time) (findings []Finding, unchecked []string) {
 	a.mu.Lock()
-	acknowledged, skipped, retries, suspects := cloneSpans(a.acknowledged), a.skips(), a.retries(), a.suspects()
+	acknowledged, skipped, retries, suspects := cloneSpans(a.acknowledged), a.skips(), a.retries(), a.suspects(begunBy.IsZero())
 	r := &report{
 		audit: a, image: a.cluster.Image(), tallies: map[subject]*tally{}, commits: map[replica.Key]map[int64]spans{},
 		findings: a.openTransactions(begunBy), unchecked: slices.Collect(maps.Keys(a.unchecked)),

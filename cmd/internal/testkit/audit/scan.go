@@ -31,9 +31,10 @@ func (r *report) leaderLog(key replica.Key) *storage.Log {
 	return leader.Log()
 }
 
-// scanBatches calls visit() for each batch on the leader's local disk that overlaps the offsets. It returns
-// the offset from which no record of that range has been removed, or `unreadable`.
-func (r *report) scanBatches(t *task.T, key replica.Key, offsets span, visit func(h *record.Header, batch []byte)) (wholeFrom int64) {
+// scanBatches calls visit() for each batch on the leader's local disk that overlaps the offsets, with the
+// lowest offset that is both wanted and retained. It returns the offset from which no record of the range has
+// been removed, or `unreadable`.
+func (r *report) scanBatches(t *task.T, key replica.Key, offsets span, visit func(h *record.Header, batch []byte, from int64)) (wholeFrom int64) {
 	log := r.leaderLog(key)
 	if log == nil {
 		return unreadable
@@ -56,7 +57,7 @@ func (r *report) scanBatches(t *task.T, key replica.Key, offsets span, visit fun
 			} else if h.BaseOffset > next {
 				wholeFrom = h.BaseOffset
 			}
-			visit(h, batches.Bytes())
+			visit(h, batches.Bytes(), from)
 		}
 		if next <= from {
 			return end
@@ -68,11 +69,11 @@ func (r *report) scanBatches(t *task.T, key replica.Key, offsets span, visit fun
 // scan calls visit() for each application record at the offsets. Its result is that of scanBatches.
 func (r *report) scan(t *task.T, key replica.Key, offsets span, visit func(*record.Header, *record.Record)) (wholeFrom int64) {
 	var failure error
-	wholeFrom = r.scanBatches(t, key, offsets, func(h *record.Header, batch []byte) {
+	wholeFrom = r.scanBatches(t, key, offsets, func(h *record.Header, batch []byte, from int64) {
 		records := record.NewRecords(batch, &r.decompressor, inflatedMaxBytes)
 		defer records.Close()
 		for !h.IsControl() && records.Next() {
-			if rec := records.Record(); rec.Offset >= offsets.from && rec.Offset < offsets.to {
+			if rec := records.Record(); rec.Offset >= from && rec.Offset < offsets.to {
 				visit(h, rec)
 			}
 		}
@@ -106,7 +107,7 @@ func (r *report) scanCommitted(t *task.T, key replica.Key, offsets span, visit f
 // committed. It returns nil if the partition is unreadable.
 func (r *report) findCommits(t *task.T, key replica.Key) map[int64]spans {
 	commits, lastMarker := map[int64]spans{}, map[int64]int64{}
-	result := r.scanBatches(t, key, span{0, math.MaxInt64}, func(h *record.Header, batch []byte) {
+	result := r.scanBatches(t, key, span{0, math.MaxInt64}, func(h *record.Header, batch []byte, _ int64) {
 		if !h.IsControl() {
 			return
 		}

@@ -104,11 +104,14 @@ type suspect struct {
 	doubt string // why the record's absence would prove no mistake, or empty
 }
 
-func (a *Audit) suspects() map[meta.UUID]map[payload]suspect {
+// suspects returns the unconfirmed records by topic. An interim report leaves out those that are under way.
+func (a *Audit) suspects(interim bool) map[meta.UUID]map[payload]suspect {
 	all := map[meta.UUID]map[payload]suspect{}
 	for p, at := range a.unconfirmed.latest {
 		s := suspect{attempt: *at}
 		switch {
+		case interim && a.underWay(at):
+			continue
 		case a.underWay(at):
 			s.doubt = "the client may still be sending; close it before the report"
 		case at.acks == 0:
@@ -148,11 +151,10 @@ func (r *report) findUnstored(t *task.T, id meta.UUID, suspects map[payload]susp
 		if s.from < wholeFrom[s.partition.Partition] {
 			found.doubt = doubtDeleted
 		}
-		switch {
-		case s.acks == 0:
+		if s.acks == 0 {
 			found.kind, found.remedy = Lost, "set acks=all on the producer"
 			found.problem = problem{"sent ", " that the topic lacks", ": with acks=0, a producer never learns that a write failed"}
-		default:
+		} else {
 			found.remedy = "check the result of every send and send failed records again, or let the client library retry"
 			found.problem = problem{"did not send ", " again after " + describeFailure(s.errorCode), ", and the topic has no copy"}
 		}

@@ -68,7 +68,11 @@ func (f *programFlags) check(c *cobra.Command, seed int) error {
 
 // runProgram tests the command on each seed, and then prints how to replay the seeds that failed.
 func (f *DevFlags) runProgram(c *cobra.Command) error {
-	ctx, stop := signal.NotifyContext(c.Context(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) { // nohup ignores the signal
+		signals = append(signals, syscall.SIGHUP)
+	}
+	ctx, stop := signal.NotifyContext(c.Context(), signals...)
 	defer stop()
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // a closed output must not end this process before it cleans up
 	var failed []int
