@@ -48,12 +48,46 @@ func BugOnlyUnderChaos(t *testing.T, app App) {
 	})
 }
 
+// namedWithin is the number of seeds within which the report must name a bug.
+const namedWithin = 20
+
+// Named checks that the buggy version gets a finding with the given kind and text within namedWithin seeds,
+// and that the fixed version [Survives] two seeds, or up to 100 with SEEDS. Topics have three partitions, so
+// that every node leads one.
+func Named(t *testing.T, kind seedlogtest.FindingKind, text string, app App, opts ...seedlogtest.Option) {
+	opts = append(opts, seedlogtest.Setting("num.partitions", "3"))
+	t.Run("buggy", func(t *testing.T) {
+		first, named := fromEnvironment(t, "FIRST_SEED", 0), false
+		for seed := first; seed < first+namedWithin && !named; seed++ {
+			InCluster(t, func(t *testing.T, cluster *seedlogtest.Cluster) {
+				if err := app(t, cluster, true); err != nil {
+					t.Error(err)
+				}
+				for _, finding := range cluster.Report() {
+					t.Logf("seed %d: %v", seed, finding)
+					named = named || finding.Kind == kind && strings.Contains(finding.String(), text)
+				}
+			}, append([]seedlogtest.Option{seedlogtest.Chaos(seed)}, opts...)...)
+		}
+		if !named {
+			t.Errorf("none of %d seeds gave a finding %s with %q", namedWithin, kind, text)
+		}
+	})
+	t.Run("fixed", func(t *testing.T) {
+		survives(t, min(fromEnvironment(t, "SEEDS", 2), 100), func(t *testing.T, cluster *seedlogtest.Cluster) error { return app(t, cluster, false) }, opts...)
+	})
+}
+
 // Survives runs app under seedlogtest.Chaos with the given number of seeds. Each run must succeed and leave
 // the cluster's report empty. The environment variable SEEDS overrides that number, and FIRST_SEED sets the
 // first seed.
 func Survives(t *testing.T, seeds int, app func(*testing.T, *seedlogtest.Cluster) error, opts ...seedlogtest.Option) {
+	survives(t, fromEnvironment(t, "SEEDS", seeds), app, opts...)
+}
+
+func survives(t *testing.T, seeds int, app func(*testing.T, *seedlogtest.Cluster) error, opts ...seedlogtest.Option) {
 	first := fromEnvironment(t, "FIRST_SEED", 0)
-	for i := range fromEnvironment(t, "SEEDS", seeds) {
+	for i := range seeds {
 		t.Run(fmt.Sprint("seed ", first+i), func(t *testing.T) {
 			t.Parallel()
 			InCluster(t, func(t *testing.T, cluster *seedlogtest.Cluster) { passes(t, cluster, app(t, cluster)) },

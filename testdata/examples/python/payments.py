@@ -1,11 +1,12 @@
-"""Sends payments and checks that each is stored once. Usage: payments.py BOOTSTRAP_SERVERS IDEMPOTENCE"""
+"""Sends payments and checks that each is stored once. Usage: seedlog dev --chaos -- python payments.py IDEMPOTENCE"""
 
+import os
 import sys
 import time
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-servers, idempotence = sys.argv[1:]
+servers, idempotence = os.environ["SEEDLOG_BOOTSTRAP_SERVERS"], sys.argv[1]
 payments = [f"payment {i}".encode() for i in range(50)]
 settings = {"bootstrap.servers": servers, "client.id": "checkout", "reconnect.backoff.max.ms": 500}
 
