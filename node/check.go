@@ -77,7 +77,7 @@ func (l *logDirs) inspect(t *task.T, cfg quorum.Config) (*quorum.Inspection, err
 	}
 	if err == nil && len(in.Obstacles) == 0 {
 		readable := slices.DeleteFunc(paths, func(dir string) bool { return l.unreadable[dir] != nil })
-		err = in.CheckLogDirs(t, l.env.Disk, l.env.cfg.MetadataLogDir, readable, cfg)
+		err = inSettings(in.CheckLogDirs(t, l.env.Disk, l.env.cfg.MetadataLogDir, readable, cfg))
 	}
 	if err != nil {
 		return nil, l.unchanged(err)

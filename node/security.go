@@ -32,10 +32,10 @@ func (s *security) load(t *task.T) (err error) {
 	s.authn, err = authn.New(t, authn.Env{
 		Provider: s.env.Security, Entropy: s.env.Entropy, Events: s.env.Events, Credentials: s.scramCredentials,
 	}, s.env.cfg)
-	if err != nil {
-		return err
+	if err == nil {
+		err = s.loadSources(t)
 	}
-	return s.loadSources(t)
+	return inSettings(err)
 }
 
 // check validates the listeners' security settings, including the dynamic ones in the metadata on disk. If the
@@ -53,7 +53,7 @@ func (s *security) check(t *task.T, in *quorum.Inspection) error {
 	if in.Image.RegisteredByKafka(s.env.cfg.NodeID) {
 		in.Obstacles = append(in.Obstacles, obstacles...)
 	}
-	return err
+	return inSettings(err)
 }
 
 // loadCredentials reads the SCRAM credentials from the metadata on disk. Controller listeners authenticate

@@ -16,8 +16,17 @@ import (
 // ErrInterrupted means that a signal ended a command before the end of its input.
 var ErrInterrupted = errors.New("interrupted")
 
+// ExitError is a failure with an exit code of its own.
+type ExitError struct {
+	Code int
+	Err  error
+}
+
+func (e *ExitError) Error() string { return e.Err.Error() }
+func (e *ExitError) Unwrap() error { return e.Err }
+
 // Execute runs the root command and returns the exit code: 2 for invalid arguments, 130 for
-// ErrInterrupted, 1 for any other failure.
+// ErrInterrupted, the code of an ExitError, and 1 for any other failure.
 func Execute(root *cobra.Command) int {
 	root.SilenceUsage, root.SilenceErrors = true, true
 	began := false // set once the arguments have been validated; any error before that is a usage error
@@ -33,6 +42,9 @@ func Execute(root *cobra.Command) int {
 	fmt.Fprintln(os.Stderr, "seedlog: "+err.Error())
 	if errors.Is(err, ErrInterrupted) {
 		return 130
+	}
+	if exit, ok := errors.AsType[*ExitError](err); ok {
+		return exit.Code
 	}
 	var usage *usageError
 	if !began || errors.As(err, &usage) {

@@ -4,7 +4,6 @@ package server
 import (
 	"log/slog"
 	"os"
-	"os/signal"
 	"runtime"
 	"strconv"
 	"syscall"
@@ -12,10 +11,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"seedlog/clock/live"
-	"seedlog/clock/task"
 	"seedlog/cmd/internal/adapter/livenode"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/monitor"
+	"seedlog/cmd/seedlog/internal/systemd"
 	"seedlog/node"
 )
 
@@ -53,6 +52,8 @@ formatted on the first start. With a file the directories must have been formatt
 }
 
 func (f *startFlags) register(c *cobra.Command) {
+	c.PreRun = func(*cobra.Command, []string) { ignoreHangupWithoutTerminal() }
+	c.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return systemd.SettingsFailure(err) })
 	f.Register(c)
 	c.Flags().BoolVarP(&f.verbose, "verbose", "v", false, "also log DEBUG events")
 	c.Flags().StringVar(&f.logFormat, "log-format", "text", "format of the log: text or json")
@@ -63,7 +64,7 @@ func (f *startFlags) register(c *cobra.Command) {
 func (f *startFlags) run() error {
 	log, err := newLogger(f.logFormat, f.verbose)
 	if err != nil {
-		return err
+		return systemd.SettingsFailure(err)
 	}
 	if f.http != "" {
 		f.set = append(f.set, "http.address="+f.http)
@@ -94,13 +95,13 @@ func newLogger(format string, verbose bool) (*slog.Logger, error) {
 func (f *startFlags) serve(log *slog.Logger) error {
 	cfg, err := f.Load(log)
 	if err != nil {
-		return err
+		return systemd.SettingsFailure(err)
 	}
 	if cfg.Pprof && cfg.HTTPAddress == "" {
 		log.Warn("setting has no effect", "name", "http.pprof.enable", "reason", "http.address is not set")
 	}
 	if cfg, err = fitMemory(cfg, log); err != nil {
-		return err
+		return systemd.SettingsFailure(err)
 	}
 	paceCollector()
 	go releaseWhenIdle()
@@ -114,37 +115,26 @@ func (f *startFlags) serve(log *slog.Logger) error {
 	host.Format = f.file == "" && f.base == nil
 	objects, release, err := livenode.NodeObjectStore(cfg, log)
 	if err != nil {
-		return err
+		return systemd.SettingsFailure(err)
 	}
 	defer release()
 	host.Objects = objects
-	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	signals := stopSignals()
 	var metrics *monitor.Metrics
 	if cfg.HTTPAddress != "" {
 		metrics = monitor.Instrument(&host)
 	}
+	service := systemd.Watch(&host)
 	n := node.New(host, *cfg)
 	if metrics != nil {
 		server, err := metrics.Serve(rt, n, cfg.Monitoring, log)
 		if err != nil {
-			return err
+			return systemd.StartFailure(err)
 		}
 		defer server.Close()
 	}
-	go stopOn(signals, n, log)
-	live.Main(rt, func(t *task.T) { err = n.Run(t) })
-	return err
-}
-
-// stopOn stops the node on the first signal and ends the process on the second.
-func stopOn(signals <-chan os.Signal, n *node.Node, log *slog.Logger) {
-	s := <-signals
-	log.Info("stopping", "signal", s.String())
-	n.Stop()
-	<-signals
-	log.Error("exiting at a second signal; the next start will recover the logs")
-	os.Exit(130)
+	go stopOn(signals, n.Stop, log)
+	return service.Run(rt, n, log)
 }
 
 // raiseDescriptors raises the soft limit of open files to the hard limit, because partitions and connections

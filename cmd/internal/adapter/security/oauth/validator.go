@@ -15,6 +15,9 @@ import (
 	"seedlog/node/sasl"
 )
 
+// ErrUnavailable means that NewValidator could not fetch the keys over the network. A later attempt may succeed.
+var ErrUnavailable = errors.New("cannot fetch the identity provider's keys")
+
 // algorithms lists the accepted signature algorithms. It excludes "none". It also excludes HMAC, because an
 // attacker could sign tokens by using a public key as the HMAC secret.
 var algorithms = []jose.SignatureAlgorithm{
@@ -59,8 +62,11 @@ func NewValidator(s config.Security, module sasl.LoginModule, log *slog.Logger) 
 		if err == nil {
 			return v, v.checkUsable()
 		}
-		if jwks.client == nil || time.Now().After(deadline) {
+		if jwks.client == nil {
 			return nil, err
+		}
+		if time.Now().After(deadline) {
+			return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
 		}
 		time.Sleep(min(pauses.Next(), time.Until(deadline)))
 	}
