@@ -26,7 +26,7 @@ type barrier struct {
 
 func newBarrier(broker *broker) *barrier {
 	b := &barrier{broker: broker}
-	b.ended.Init(b.RT, "manager.barrier")
+	b.ended.Init(b.RT, "manager.barrier.ended")
 	b.mu.Init(b.RT, "manager.barrier")
 	return b
 }
