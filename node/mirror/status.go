@@ -82,6 +82,7 @@ type Partition struct {
 	// Detail explains a failing Condition.
 	Detail        string `json:"detail,omitempty"`
 	LogStart      int64  `json:"logStart"`
+	LastStable    int64  `json:"lastStable"`
 	HighWatermark int64  `json:"highWatermark"`
 	LogEnd        int64  `json:"logEnd"`
 	// SourceEnd is the source's high watermark in its last response, or its log end if it has refused the fetch offset.

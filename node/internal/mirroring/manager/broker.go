@@ -153,7 +153,7 @@ func (all reports) partitions(l *link.Link) []mirror.Partition {
 func offline(l *link.Link, index int, detail string) mirror.Partition {
 	return mirror.Partition{
 		Index: int32(index), Leader: l.Partitions[index].Leader, LeaderEpoch: l.Partitions[index].LeaderEpoch,
-		Condition: mirror.Offline, Detail: detail, LogStart: -1, HighWatermark: -1, LogEnd: -1, SourceEnd: -1,
+		Condition: mirror.Offline, Detail: detail, LogStart: -1, LastStable: -1, HighWatermark: -1, LogEnd: -1, SourceEnd: -1,
 	}
 }
 

@@ -113,9 +113,9 @@ func (m *Manager) describeLed(l *link.Link) (led []mirror.Partition) {
 			continue
 		}
 		out := offline(l, i, "")
-		out.Open = openTransactions(l, p) // read before LogEnd, so that any transaction not listed has its marker below LogEnd
+		out.Open = openTransactions(l, p)
 		o := p.Log().Offsets()
-		out.LogStart, out.HighWatermark, out.LogEnd = o.LogStart, o.HighWatermark, o.LogEnd
+		out.LogStart, out.LastStable, out.HighWatermark, out.LogEnd = o.LogStart, o.LastStable, o.HighWatermark, o.LogEnd
 		switch {
 		case l.State != mirror.Mirroring:
 			if out.Condition = mirror.Stopped; s != nil {

@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/node/internal/mirroring/link"
+	"seedlog/node/meta"
+	"seedlog/node/mirror"
 	"seedlog/storage/record"
 	"seedlog/storage/record/recordtest"
 )
@@ -168,5 +170,17 @@ func BenchmarkTranslate(b *testing.B) {
 		if c, err := Translate(fetched, 0, 64, 2); err != nil || c.End != 64 {
 			b.Fatal(c.End, err)
 		}
+	}
+}
+
+func TestAPromotionFinishesOnlyWhenItsMarkersAreCommitted(t *testing.T) {
+	l := &link.Link{Topic: &meta.Topic{Name: "t"}, State: mirror.Promoting}
+	p := mirror.Partition{Condition: mirror.Stopped, LastStable: 16, HighWatermark: 26, LogEnd: 26}
+	if step, waiting := NextPromotionStep(l, []mirror.Partition{p}); waiting == "" {
+		t.Errorf("took the step %+v while a marker was being appended", step)
+	}
+	p.LastStable = 26
+	if step, _ := NextPromotionStep(l, []mirror.Partition{p}); step.Kind != link.Finish || !slices.Equal(step.LogEnds, []int64{26}) {
+		t.Errorf("took the step %+v, want to finish at offset 26", step)
 	}
 }

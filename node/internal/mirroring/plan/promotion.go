@@ -59,7 +59,9 @@ func NextPromotionStep(l *link.Link, partitions []mirror.Partition) (step link.C
 		switch {
 		case p.Condition != mirror.Stopped:
 			return step, describeCondition(p)
-		case p.HighWatermark < p.LogEnd:
+		// A marker that is being appended closes its transaction before it raises the log end. Only the last stable
+		// offset shows that such a marker is not yet committed.
+		case p.HighWatermark < p.LogEnd, len(p.Open) == 0 && p.LastStable < p.LogEnd:
 			return step, fmt.Sprintf("partition %d is not yet replicated to min.insync.replicas replicas", p.Index)
 		}
 		open, ends = append(open, p.Open...), append(ends, p.LogEnd)
