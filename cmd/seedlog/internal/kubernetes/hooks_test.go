@@ -63,7 +63,7 @@ func TestOnlyAnEmptyCordonedBrokerMayBeRemoved(t *testing.T) {
 	must(t, err)
 	_, err = admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: "cordoned.log.dirs", Value: new("*")}}, 1)
 	must(t, err)
-	expect(one, "has replicas (1): orders-0")
+	expect(one, "has replicas (1): [orders-0]")
 	_, err = admin.DeleteTopic(t.Context(), "orders")
 	must(t, err)
 	expect(one, "<nil>")

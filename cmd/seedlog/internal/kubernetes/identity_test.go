@@ -103,7 +103,7 @@ func TestAVolumeWithoutMetaPropertiesIsNotEmpty(t *testing.T) {
 	in := install(t)
 	must(t, os.Mkdir(filepath.Join(in.dir(1), "orders-0"), 0o700))
 	must(t, os.Remove(filepath.Join(in.dir(1), "meta.properties")))
-	in.expect(1, "holds orders-0")
+	in.expect(1, "holds [orders-0]")
 }
 
 func TestAnAPIErrorIsNotAMissingClusterID(t *testing.T) {
