@@ -22,6 +22,7 @@ import (
 	"seedlog/cmd/seedlog/internal/settings"
 	"seedlog/cmd/seedlog/internal/topic"
 	"seedlog/cmd/seedlog/internal/transaction"
+	"seedlog/cmd/seedlog/internal/ui"
 	"seedlog/cmd/seedlog/internal/user"
 	"seedlog/cmd/seedlog/internal/verify"
 )
@@ -40,7 +41,7 @@ func main() {
   seedlog consume orders -o start -e          read it back`,
 	}
 	root.SetVersionTemplate("{{.Version}}\n")
-	quorum := cluster.QuorumCommand()
+	quorum := cluster.QuorumCommand(new(server.NodeFlags))
 	quorum.AddCommand(recovery.Command())
 	root.AddCommand(
 		server.StartCommand(),
@@ -61,6 +62,7 @@ func main() {
 		console.ProduceCommand(),
 		console.ConsumeCommand(),
 		groups.Command(),
+		ui.Command(),
 		logs.Command(),
 		verify.Command(),
 		bench.Command(),

@@ -20,8 +20,8 @@ import (
 )
 
 // QuorumCommand returns `seedlog quorum`.
-func QuorumCommand() *cobra.Command {
-	return cli.Family("quorum", "Describe the metadata quorum, and change its voters", quorumDescribe(), quorumAdd(), quorumRemove())
+func QuorumCommand(node NodeFlags) *cobra.Command {
+	return cli.Family("quorum", "Describe the metadata quorum, and change its voters", quorumDescribe(), quorumAdd(node), quorumRemove())
 }
 
 // quorumState is what `quorum describe` prints.

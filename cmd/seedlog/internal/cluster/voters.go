@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/cmd/seedlog/internal/server"
 	"seedlog/node/config"
 	"seedlog/node/meta"
 	"seedlog/storage/checkpoint"
@@ -21,9 +20,14 @@ import (
 
 const addVoterTimeoutMs = 30_000
 
-func quorumAdd() *cobra.Command {
+// NodeFlags are the flags that select a node's settings, as for `seedlog start`.
+type NodeFlags interface {
+	Register(*cobra.Command)
+	Load(*slog.Logger) (*config.Config, error)
+}
+
+func quorumAdd(node NodeFlags) *cobra.Command {
 	var f cli.ClientFlags
-	var node server.NodeFlags
 	c := &cobra.Command{
 		Use:     "add-controller",
 		Aliases: []string{"add-voter"},

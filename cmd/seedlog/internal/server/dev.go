@@ -23,6 +23,7 @@ import (
 	"seedlog/cmd/internal/adapter/livenode"
 	"seedlog/cmd/internal/harness/child"
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/ui"
 )
 
 // DevFlags holds the flags of `seedlog dev`, which runs a cluster on this machine.
@@ -33,6 +34,7 @@ type DevFlags struct {
 	set     []string
 	restart time.Duration
 	http    string
+	ui      string
 	chaos   chaosFlags
 }
 
@@ -70,6 +72,7 @@ whose address is in $SEEDLOG_BOOTSTRAP_SERVERS. The exit code is 1 if the comman
 	c.Flags().StringArrayVar(&f.set, "set", nil, "a setting of every node, name=value; may be repeated")
 	c.Flags().DurationVar(&f.restart, "restart", time.Second, "delay before a dead node is restarted; negative: never")
 	c.Flags().StringVar(&f.http, "http", devHTTPAddress, "host:port of node 1's metrics and health checks; empty: none")
+	c.Flags().StringVar(&f.ui, "ui", ui.DefaultAddress, "loopback host:port of the web console, or a free port if that one is taken; empty: none")
 	f.chaos.register(c)
 	return c
 }
@@ -121,6 +124,8 @@ func (f *DevFlags) run(c *cobra.Command) error {
 	if err := f.announce(ctx, c, stderr, nodes); err != nil && ctx.Err() == nil {
 		stop()
 		failures = append(failures, err)
+	} else if err == nil {
+		defer f.startConsole(c, stderr, nodes, ui.Config{})()
 	}
 	running.Wait()
 	return errors.Join(failures...)

@@ -15,6 +15,7 @@ import (
 	"seedlog/cmd/internal/testkit/testcluster"
 	"seedlog/cmd/internal/testkit/timeline"
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/ui"
 )
 
 // runChaos runs a cluster under chaos until ctx ends or a node fails.
@@ -28,6 +29,7 @@ func (f *DevFlags) runChaos(ctx context.Context, c *cobra.Command, nodes []*devN
 		if err := f.announce(ctx, c, stderr, nodes); err != nil {
 			return err
 		}
+		defer f.startConsole(c, stderr, nodes, ui.Config{Timeline: f.chaos.config.Timeline, Dial: cluster.DialUnobserved})()
 		return f.chaos.injectAndReport(ctx, c, cluster)
 	})
 }

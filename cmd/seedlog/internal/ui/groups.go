@@ -1,0 +1,88 @@
+package ui
+
+import (
+	"context"
+	"errors"
+	"io"
+	"math"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/groups"
+)
+
+// groupPages loads the pages about groups.
+type groupPages struct{ lags *lagHistory }
+
+type groupRow struct {
+	groups.Summary
+	Chart *chart // nil until the group's lag has been sampled
+}
+
+func (g groupPages) loadList(ctx context.Context, cl *kgo.Client, p *page) (any, error) {
+	all, err := groups.List(ctx, cl, nil, nil, p)
+	p.unknown("the groups of every broker", err)
+	shown := paginate(p, "page", slices.DeleteFunc(all, func(s groups.Summary) bool { return !p.matches(s.Group) }))
+	g.lags.awaitSamples(ctx, shown.Rows)
+	out := paged[groupRow]{pager: shown.pager}
+	for _, s := range shown.Rows {
+		out.Rows = append(out.Rows, groupRow{s, newChart(g.lags.view(s.Group))})
+	}
+	return out, nil
+}
+
+type groupDetail struct {
+	Group      *groups.Description
+	Chart      *chart
+	LagMax     int64
+	Partitions paged[*groups.Progress]
+	Members    any
+}
+
+func (g groupPages) loadGroup(ctx context.Context, cl *kgo.Client, p *page) (any, error) {
+	id := p.Query.Get("id")
+	p.Title = id
+	var d *groups.Description
+	err := checkGroupsExist(ctx, cl, id)
+	if err == nil {
+		d, err = groups.DescribeWithLag(ctx, cl, id)
+	}
+	if errors.Is(err, kerr.GroupIDNotFound) || errors.Is(err, kerr.InvalidGroupID) {
+		return nil, notFound("Group %q does not exist.", clip(id, 300))
+	} else if d == nil {
+		return nil, err
+	}
+	p.unknown("the group's offsets", err)
+	now := newSample(d, err)
+	if err == nil && now.Lag.Missing > 0 {
+		p.notice("The lag of some partitions is unknown. Their leaders may be down, or their topics deleted or not authorized.")
+	}
+	detail := groupDetail{Group: d, Chart: newChart(append(g.lags.view(id), now)), Partitions: paginate(p, "page", d.Partitions), Members: paginate(p, "members", d.Members)}
+	for _, partition := range d.Partitions {
+		detail.LagMax = max(detail.LagMax, integer(partition.Lag))
+	}
+	return detail, nil
+}
+
+// checkGroupsExist returns nil only if it is safe to look up a group's coordinator. On a cluster that has never
+// had a group, that lookup would create the offsets topic.
+func checkGroupsExist(ctx context.Context, cl *kgo.Client, id string) error {
+	topics, err := cli.Topics(ctx, cl, groups.OffsetsTopic)
+	switch state := topics[groups.OffsetsTopic].Err; {
+	case len(id) > math.MaxInt16, errors.Is(state, kerr.UnknownTopicOrPartition):
+		return kerr.GroupIDNotFound
+	case err != nil, state == nil:
+		return err
+	}
+	// The user may not describe the offsets topic, but any listed group proves that the topic exists.
+	listed, err := groups.List(ctx, cl, nil, nil, io.Discard)
+	if len(listed) > 0 {
+		return nil
+	} else if err == nil {
+		err = notFound("The console's user cannot see any group.")
+	}
+	return err
+}

@@ -1,0 +1,232 @@
+"""Tests the web console in headless Chromium, against `seedlog dev`. Start it with ./run."""
+
+import contextlib
+import json
+import os
+import random
+import re
+import shutil
+import signal
+import socket
+import subprocess
+import tempfile
+import time
+import unittest
+from pathlib import Path
+
+from confluent_kafka import Producer
+from playwright.sync_api import expect, sync_playwright
+
+SEEDLOG = os.environ["SEEDLOG"]
+MARKUP = "\"><img id=injected src=x onerror=alert(1)><script>alert(2)</script>"
+WAIT_SECONDS = 90
+
+
+def free_ports(count: int) -> int:
+    """Returns the first of `count` consecutive free ports."""
+    while True:
+        first = random.randrange(20000, 30000)
+        with contextlib.suppress(OSError):
+            for port in range(first, first + count):
+                socket.create_server(("127.0.0.1", port)).close()
+            return first
+
+
+class Process:
+    """A seedlog command that runs until the end of a test."""
+
+    def __init__(self, test: unittest.TestCase, *args: str) -> None:
+        self.log = Path(test.enterContext(tempfile.TemporaryDirectory()), "output")
+        with self.log.open("w") as out:
+            process = subprocess.Popen([SEEDLOG, *args], stdout=out, stderr=out, cwd=self.log.parent)
+        test.addCleanup(process.wait)
+        test.addCleanup(process.terminate)
+
+    def printed(self, pattern: str) -> str:
+        """Waits until the output matches, and returns the pattern's first group."""
+        deadline = time.monotonic() + WAIT_SECONDS
+        while not (match := re.search(pattern, self.log.read_text())):
+            if time.monotonic() > deadline:
+                raise AssertionError(f"the output lacks {pattern}: {self.log.read_text()}")
+            time.sleep(0.1)
+        return match[1]
+
+
+class Cluster(Process):
+    """A `seedlog dev` cluster with its console."""
+
+    def __init__(self, test: unittest.TestCase, *flags: str) -> None:
+        internal = ("offsets.topic", "transaction.state.log", "share.coordinator.state.topic")
+        small = [f"--set={topic}.num.partitions=3" for topic in internal]
+        super().__init__(test, "dev", f"--port={free_ports(6)}", *small, *flags)
+        self.brokers = self.printed(r"bootstrap.servers=(.*)\n")
+        self.url = self.printed(r"console: (.*)\n")
+
+    def run(self, command: str, *args: str, stdin: str = "") -> None:
+        line = [SEEDLOG, *command.split(), *args, "-b", self.brokers]
+        subprocess.run(line, input=stdin, text=True, check=True, stdout=subprocess.DEVNULL, timeout=WAIT_SECONDS)
+
+    def pid(self, node: int) -> int:
+        return int(self.printed(rf"node {node}: .* process (\d+),"))
+
+    def send_orders(self, numbers: range) -> None:
+        orders = ({"id": 2**63 + n, "item": f"book-{n}", "price": 9.5 + n % 40, "paid": n % 3 > 0} for n in numbers)
+        lines = "".join(f"customer-{n % 97}\t{json.dumps(order)}\n" for n, order in enumerate(orders))
+        self.run(r"produce orders -f %k\t%v\n", stdin=lines)
+
+
+class ConsoleTest(unittest.TestCase):
+    def setUp(self) -> None:
+        browser = self.enterContext(sync_playwright()).chromium.launch(
+            executable_path=shutil.which("chromium"),
+            args=["--disable-gpu", "--disable-quic", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"],
+        )
+        self.addCleanup(browser.close)
+        expect.set_options(timeout=WAIT_SECONDS * 1000)
+        self.page = browser.new_page(viewport={"width": 1280, "height": 800})
+        self.main = self.page.locator("main")
+        self.messages: list[str] = []  # includes violations of the content security policy
+        self.requests: list[str] = []
+        self.page.on("console", lambda message: self.messages.append(message.text))
+        self.page.on("request", lambda request: self.requests.append(request.url))
+
+    def click(self, *links: str) -> None:
+        for link in links:
+            self.page.get_by_role("link", name=link, exact=True).first.click()
+            self.page.wait_for_load_state()
+
+    def await_live(self, text: str) -> None:
+        self.click("Go live")
+        expect(self.main).to_contain_text(text)
+        self.click("Pause")
+
+    def check(self, name: str, *texts: str) -> None:
+        """Checks the page's texts, and the properties that every page must have."""
+        for text in texts:
+            expect(self.main).to_contain_text(text)
+        self.page.wait_for_load_state()
+        self.assertEqual(self.page.locator("script, #injected").count(), 0)
+        self.assertEqual([m for m in self.messages if "status of 404" not in m], [])
+        self.assertEqual([url for url in self.requests if not url.startswith("http://127.0.0.1:")], [])
+        self.assertTrue(self.page.evaluate("document.documentElement.scrollWidth <= innerWidth"))
+        backgrounds = set()
+        for scheme in ("dark", "light"):
+            self.page.emulate_media(color_scheme=scheme)
+            backgrounds.add(self.page.evaluate("getComputedStyle(document.body).backgroundColor"))
+            if folder := os.environ.get("SCREENSHOTS"):
+                self.page.screenshot(path=Path(folder, f"{name}-{scheme}.png"))
+        self.assertEqual(len(backgrounds), 2)
+
+    def test_cluster(self) -> None:
+        source = Cluster(self, "--nodes=1")
+        source.run("topic create inventory -p 2")
+        cluster = Cluster(self, "--restart=-1s", f"--set=mirror.source.old.bootstrap.servers={source.brokers}")
+        cluster.run("mirror create inventory --source old")
+        cluster.run("topic create orders -p 6 -c retention.ms=86400000")
+        cluster.run("topic create audit -p 3 --replication-factor 1")
+        cluster.send_orders(range(3000))
+        for group in ("billing", MARKUP, ".."):
+            cluster.run("consume orders -o start -e -g", group)
+        Process(self, "consume", "orders", "--share-group=workers", "-b", cluster.brokers)
+        Process(self, "consume", "orders", "--group=shipping", "-b", cluster.brokers)
+        self.page.goto(cluster.url)
+        self.await_live("2 copying")
+        self.check("overview", "Healthy", "3 of 3")
+        self.browse_topics(cluster)
+        self.browse_markup(cluster)
+        self.browse_groups(cluster)
+        self.browse_without_a_broker(cluster)
+        self.page.goto(cluster.url + "/topics/missing")
+        self.check("error", "does not exist")
+
+    def browse_topics(self, cluster: Cluster) -> None:
+        self.click("Topics")
+        self.check("topics", "3,000")
+        self.click("orders")
+        self.check("partitions", "Partition 5")
+        expect(self.page.locator("svg.bar")).to_have_count(18)
+        self.click("Settings")
+        self.check("settings", "86400000")
+        self.click("Records", "Older", "Live tail")
+        cluster.send_orders(range(3000, 3020))
+        expect(self.main).to_contain_text("book-3019")
+        self.click("Pause")
+        self.page.get_by_label("Search").fill('book-7"')
+        self.page.get_by_role("button", name="Show").click()
+        self.check("search", "1 shown, 3,020 searched")
+        self.page.locator(".records a").click()
+        self.check("record", f'"id": {2**63 + 7}')
+        self.click("Hex")
+        self.check("hex", "7b 22 69 64 22")
+
+    def browse_markup(self, cluster: Cluster) -> None:
+        producer = Producer({"bootstrap.servers": cluster.brokers, "transactional.id": MARKUP, "log_level": 0})
+        producer.init_transactions()
+        producer.begin_transaction()
+        for value in (MARKUP, json.dumps({MARKUP: MARKUP}), bytes(range(256)) * 999, None):
+            producer.produce("orders", value, key="<b>key</b>", headers={"<i>": MARKUP})
+        producer.flush()
+        self.click("Records")
+        self.check("records", MARKUP, "<b>key</b>", "pending", "00 01 02")
+        self.page.locator(".records a").first.click()
+        self.check("headers", MARKUP, "null")
+        self.click("Transactions")
+        self.check("transactions", MARKUP, "Ongoing")
+        self.click("By partition")
+        self.check("open", MARKUP, "holds the last stable offset")
+        producer.abort_transaction()
+
+    def browse_groups(self, cluster: Cluster) -> None:
+        cluster.send_orders(range(100))
+        self.click("Groups")
+        self.await_live("125")  # 20 and 100 orders, and a transaction of four records and a marker
+        self.check("groups", MARKUP)
+        for name, group in (("group", "billing"), ("group-markup", MARKUP), ("group-dots", "..")):
+            self.click("Groups", group)
+            self.check(name, group, "125")
+            expect(self.page.locator(".line")).to_have_attribute("d", re.compile(r"(\d+,\d+ ){2}"))
+        self.click("Groups", "workers")
+        self.check("share-group", "Start offset")
+
+    def browse_without_a_broker(self, cluster: Cluster) -> None:
+        os.kill(cluster.pid(1), signal.SIGSTOP)
+        try:
+            self.click("Topics", "orders")
+            self.check("frozen", "Could not read the log end offsets on broker 1")
+        finally:
+            os.kill(cluster.pid(1), signal.SIGKILL)
+        self.click("Overview")
+        self.await_live("Fenced brokers: 1")
+        self.check("dead-overview", "Not healthy", "Offline partitions", "Start these brokers")
+        self.click("Topics")
+        self.check("dead-topics", "1 offline", "6 under-replicated", "unknown")
+
+    def test_timeline_on_a_taken_port(self) -> None:
+        taken = self.enterContext(socket.create_server(("127.0.0.1", 0))).getsockname()[1]
+        faults = ("--chaos", "--seed=7", "--chaos-faults=lost-responses,leader-moves", "--chaos-interval=500ms")
+        cluster = Cluster(self, f"--ui=127.0.0.1:{taken}", *faults)
+        self.page.goto(cluster.url)
+        self.click("Timeline")
+        expect(self.main).to_contain_text("No findings")
+        producer = Producer({"bootstrap.servers": cluster.brokers, "client.id": "<b>checkout</b>", "log_level": 0})
+        deadline = time.monotonic() + WAIT_SECONDS
+        while "duplicate-records" not in self.main.inner_text() and time.monotonic() < deadline:
+            producer.produce("payments", str(time.time()))
+            producer.flush()
+            time.sleep(0.2)
+        expect(self.page.locator(".lanes .info circle").first).to_be_visible()
+        self.click("Pause")
+        self.check("timeline", "duplicate-records", "<b>checkout</b>")
+
+    def test_token(self) -> None:
+        token = Path(self.enterContext(tempfile.TemporaryDirectory()), "token")
+        token.write_text("0123456789abcdef\n")
+        brokers = Cluster(self, "--nodes=1").brokers
+        url = Process(self, "ui", "--listen=:0", f"--token-file={token}", "-b", brokers).printed(r"console: (.*)\n")
+        self.assertEqual(self.page.request.get(url).status, 401)
+        self.page.goto(url.replace("//", "//anyone:0123456789abcdef@"))
+        expect(self.main).to_contain_text("Healthy")
+
+
+if __name__ == "__main__":
+    unittest.main()
