@@ -8,13 +8,16 @@ import (
 )
 
 // promises runs the checks of two packages. Package promise verifies acknowledgements and state transitions as
-// they happen. Package deadline verifies documented time bounds.
+// they happen. Package deadline verifies documented time bounds. The checks of the audit trail and of topic
+// policies start here too, because they need the same ledger.
 type promises struct{}
 
 func (promises) Start(r *harness.Run) {
 	l, tap := ledger.New(r), r.Wire()
 	promise.Watch(r, l, tap)
 	deadline.Watch(r, l, tap)
+	watchAudit(r, l, tap)
+	watchPolicies(r, l)
 }
 
 func (promises) Drill(r *harness.Run) { deadline.Drill(r) }
