@@ -32,6 +32,7 @@ nfpms:
     scripts:
       postinstall: deploy/debian/postinst
       preremove: deploy/debian/prerm
+      postremove: deploy/debian/postrm
 
 changelog:
   disable: true

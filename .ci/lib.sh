@@ -3,6 +3,8 @@
 # With -trimpath, clones in different directories share the build cache.
 export GOFLAGS="${GOFLAGS:-} -buildvcs=false -trimpath"
 
+export LAST_RELEASE=917d19a1c3118d04ead88788c889d518ff1400f5 # 0.3.0
+
 # step NAME COMMAND... runs a command and reports how long it took.
 step() {
   local name=$1 began=$SECONDS
@@ -23,11 +25,27 @@ retry() {
   return 1
 }
 
-# need PACKAGE installs a Debian package unless a command of that name exists.
+# need COMMAND [PACKAGE] installs a Debian package, by default of the command's name, unless the command exists.
 need() {
   local sudo=()
   if command -v "$1" >/dev/null; then return 0; fi
   if [ "$(id -u)" != 0 ]; then sudo=(sudo); fi
   retry "${sudo[@]}" apt-get update -qq
-  retry "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq "$1"
+  retry "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq "${2:-$1}"
+}
+
+# await COMMAND... repeats a command until it succeeds. After a minute, await shows the command's output and fails.
+await() {
+  local end=$((SECONDS + 60)) output
+  until output=$("$@" 2>&1); do
+    if [ "$SECONDS" -ge "$end" ]; then echo "timed out: $*: $output" >&2 && return 1; fi
+    sleep 0.3
+  done
+}
+
+# prints TEXT COMMAND... fails unless the command succeeds and prints exactly the text.
+prints() {
+  local output
+  output=$("${@:2}") || return
+  if [ "$output" != "$1" ]; then echo "${*:2}: printed '$output', want '$1'" >&2 && return 1; fi
 }
