@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/internal/testkit/timeline"
 	"seedlog/cmd/seedlogtest"
 )
 
@@ -122,4 +123,23 @@ func TestARuleOfTheTestComesBeforeThoseOfChaos(t *testing.T) {
 			}
 		}
 	}, seedlogtest.Chaos(1, seedlogtest.Throttling, seedlogtest.LostResponses))
+}
+
+func TestTheTimelineShowsFaultsLeadersAndFindingsWhileChaosRuns(t *testing.T) {
+	var line timeline.Timeline
+	chaosOutput(t, func(c client) {
+		c.DropResponses(nextProduce)
+		c.eventually(func() error { return c.produce("tea") })
+		if time.Sleep(10 * time.Second); !line.Snapshot().CheckedAt.IsZero() {
+			c.t.Error("findings were computed before the timeline had a reader")
+		}
+		time.Sleep(10 * time.Second)
+		shown, kinds := line.Snapshot(), map[timeline.Kind]bool{}
+		for _, e := range shown.Events {
+			kinds[e.Kind] = true
+		}
+		if !kinds[timeline.Fault] || !kinds[timeline.LeaderChange] || len(shown.Findings) != 1 || shown.Findings[0].Kind != "duplicate-records" {
+			c.t.Errorf("the timeline has %+v", shown)
+		}
+	}, three, seedlogtest.Chaos(1, seedlogtest.Kills, seedlogtest.LeaderMoves), seedlogtest.Timeline(&line))
 }

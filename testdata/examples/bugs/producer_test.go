@@ -16,15 +16,17 @@ import (
 	"seedlog-examples/expect"
 )
 
-const orders = 250
+const orders = 1000
 
+// options adds the common options. Without AlwaysRetryEOF, franz-go gives up if a broker dies before its first
+// response on a connection.
 func options(cluster *seedlogtest.Cluster, opts ...kgo.Opt) []kgo.Opt {
-	return append([]kgo.Opt{kgo.SeedBrokers(cluster.Brokers()...), kgo.Dialer(cluster.Dial), kgo.AllowAutoTopicCreation()}, opts...)
+	return append([]kgo.Opt{kgo.SeedBrokers(cluster.Brokers()...), kgo.Dialer(cluster.Dial), kgo.AllowAutoTopicCreation(), kgo.AlwaysRetryEOF()}, opts...)
 }
 
-// placeOrders sends ten orders a second, and calls delivered() with the result of each.
+// placeOrders sends four orders every 100 ms, and calls delivered() with the result of each.
 func placeOrders(t *testing.T, cluster *seedlogtest.Cluster, delivered func(*kgo.Record, error), opts ...kgo.Opt) error {
-	client, err := kgo.NewClient(options(cluster, append(opts, kgo.ClientID("checkout"), kgo.MetadataMinAge(250*time.Millisecond))...)...)
+	client, err := kgo.NewClient(options(cluster, append(opts, kgo.ClientID("checkout"))...)...)
 	if err != nil {
 		return err
 	}
@@ -32,7 +34,9 @@ func placeOrders(t *testing.T, cluster *seedlogtest.Cluster, delivered func(*kgo
 	for i := range orders {
 		order := &kgo.Record{Topic: "orders", Key: fmt.Append(nil, "order-", i), Value: []byte("tea")}
 		client.Produce(t.Context(), order, delivered)
-		time.Sleep(100 * time.Millisecond)
+		if i%4 == 3 {
+			time.Sleep(100 * time.Millisecond)
+		}
 	}
 	return client.Flush(t.Context())
 }
