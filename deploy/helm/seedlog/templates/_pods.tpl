@@ -1,0 +1,168 @@
+{{/* The fields that all pods share. */}}
+{{- define "seedlog.podFields" -}}
+automountServiceAccountToken: false
+enableServiceLinks: false
+securityContext: {{ toJson .Values.podSecurityContext }}
+{{- with .Values.nodeSelector }}
+nodeSelector: {{ toJson . }}
+{{- end }}
+{{- with .Values.tolerations }}
+tolerations: {{ toJson . }}
+{{- end }}
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ quote . }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The fields that all containers share. */}}
+{{- define "seedlog.containerFields" -}}
+image: "{{ .Values.image.repository }}:{{ .Values.image.tag }}"
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+terminationMessagePolicy: FallbackToLogsOnError
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+{{- end }}
+
+{{/* The fields that both containers of a node share. The last field is the list of mounts. */}}
+{{- define "seedlog.nodeContainerFields" -}}
+{{ include "seedlog.containerFields" . }}
+env:
+  - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+  - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+  - {name: HOST_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
+  {{- range .Values.extraEnv }}
+  - {{ toJson . }}
+  {{- end }}
+{{- with .Values.bucket.credentialsSecret }}
+envFrom:
+  - secretRef: {name: {{ quote . }}}
+{{- end }}
+volumeMounts:
+  - {name: data, mountPath: /var/lib/kafka/data}
+  - {name: config, mountPath: /etc/seedlog, readOnly: true}
+  - {name: run, mountPath: /run/seedlog}
+  {{- if include "seedlog.secretSources" . }}
+  - {name: secrets, mountPath: /etc/seedlog-secrets, readOnly: true}
+  {{- end }}
+  {{- range .Values.extraVolumeMounts }}
+  - {{ toJson . }}
+  {{- end }}
+{{- end }}
+
+{{/* The sources of a node's volume with Secrets. The kubelet updates the files when a Secret changes. */}}
+{{- define "seedlog.secretSources" -}}
+{{- if .Values.tls.enabled }}
+- secret:
+    name: {{ include "seedlog.tlsSecret" . | quote }}
+    items: [{key: tls.key, path: tls/tls.key}, {key: tls.crt, path: tls/tls.crt}]
+- secret:
+    name: {{ .Values.tls.caSecret | default (include "seedlog.tlsSecret" .) | quote }}
+    items: [{key: ca.crt, path: tls/ca.crt}]
+{{- end }}
+{{- range $name, $source := .Values.mirrorSources }}
+{{- with $source.caSecret }}
+- secret:
+    name: {{ quote . }}
+    items: [{key: ca.crt, path: mirror-{{ $name }}/ca.crt}]
+{{- end }}
+{{- with $source.certificateSecret }}
+- secret:
+    name: {{ quote . }}
+    items: [{key: tls.key, path: mirror-{{ $name }}/tls.key}, {key: tls.crt, path: mirror-{{ $name }}/tls.crt}]
+{{- end }}
+{{- end }}
+{{- range $setting, $secret := include "seedlog.givenSettings" (list . "secretSettings") | fromYaml }}
+- secret:
+    name: {{ quote $secret.name }}
+    items: [{key: {{ quote $secret.key }}, path: {{ $setting }}}]
+{{- end }}
+{{- end }}
+
+{{/* The service account's token as an explicit volume, so that the broker's container does not get the token. */}}
+{{- define "seedlog.tokenVolume" -}}
+- name: token
+  projected:
+    sources:
+      - serviceAccountToken: {path: token}
+      - configMap: {name: kube-root-ca.crt}
+      - downwardAPI:
+          items: [{path: namespace, fieldRef: {fieldPath: metadata.namespace}}]
+{{- end }}
+
+{{- define "seedlog.tokenMount" -}}
+- {name: token, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
+{{- end }}
+
+{{/*
+The pod of a Job that runs `seedlog kubernetes COMMAND` as the service account NAME-COMMAND. The argument is a map
+with root, command, args, optional and input. If optional is true, the pod starts even without the release's files.
+The ConfigMap that input names is mounted at /input.
+*/}}
+{{- define "seedlog.jobPod" -}}
+{{- $ := .root }}
+{{- $name := include "seedlog.name" $ -}}
+metadata:
+  labels:
+    {{- include "seedlog.labels" $ | nindent 4 }}
+spec:
+  restartPolicy: Never
+  serviceAccountName: {{ $name }}-{{ .command }}
+  {{- include "seedlog.podFields" $ | nindent 2 }}
+  containers:
+    - name: {{ .command }}
+      args: {{ concat (list "kubernetes" .command "--command-config=/etc/seedlog/client.properties") .args | toJson }}
+      {{- include "seedlog.containerFields" $ | nindent 6 }}
+      resources:
+        requests: {cpu: 50m, memory: 64Mi}
+        limits: {memory: 512Mi}
+      volumeMounts:
+        {{- include "seedlog.tokenMount" $ | nindent 8 }}
+        - {name: config, mountPath: /etc/seedlog, readOnly: true}
+        - {name: login, mountPath: /run/seedlog, readOnly: true}
+        - {name: ca, mountPath: /etc/seedlog-secrets/tls, readOnly: true}
+        {{- if .input }}
+        - {name: input, mountPath: /input, readOnly: true}
+        {{- end }}
+  volumes:
+    {{- include "seedlog.tokenVolume" $ | nindent 4 }}
+    - name: config
+      configMap: {name: {{ $name }}, optional: {{ .optional }}}
+    - name: login
+      secret: {secretName: {{ $name }}-node-login, optional: {{ .optional }}}
+    - name: ca
+      secret:
+        secretName: {{ $.Values.tls.caSecret | default (include "seedlog.tlsSecret" $) | quote }}
+        items: [{key: ca.crt, path: ca.crt}]
+        optional: {{ or .optional (not $.Values.tls.enabled) }}
+    {{- with .input }}
+    - name: input
+      configMap: {name: {{ . }}}
+    {{- end }}
+{{- end }}
+
+{{/* A ServiceAccount with a Role. The argument is a map with root, suffix, rules and annotations. */}}
+{{- define "seedlog.account" -}}
+{{- $name := print (include "seedlog.name" .root) .suffix }}
+{{- $metadata := printf "%s\n  annotations: %s" (include "seedlog.metadata" (list .root .suffix)) (.annotations | default dict | toJson) -}}
+apiVersion: v1
+kind: ServiceAccount
+{{ $metadata }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+{{ $metadata }}
+rules:
+  {{- .rules | trim | nindent 2 }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+{{ $metadata }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: {{ $name }}}
+subjects:
+  - {kind: ServiceAccount, name: {{ $name }}, namespace: {{ quote .root.Release.Namespace }}}
+{{- end }}

@@ -1,0 +1,24 @@
+{{- /*
+This hook runs before the release changes, so it connects with the client.properties of the running cluster. Its
+account is a hook too, because Argo CD also runs pre-upgrade hooks before the first installation.
+*/}}
+{{- $name := include "seedlog.name" . }}
+{{- $ids := include "seedlog.nodeIDs" . | fromJson }}
+{{- $hook := dict "helm.sh/hook" "pre-upgrade,pre-rollback" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+{{- $rules := printf "- {apiGroups: [apps], resources: [statefulsets], resourceNames: [%s], verbs: [get]}" $name }}
+{{- include "seedlog.account" (dict "root" . "suffix" "-check-removal" "rules" $rules "annotations" $hook) }}
+---
+apiVersion: batch/v1
+kind: Job
+{{ include "seedlog.metadata" (list . "-check-removal") }}
+  annotations:
+    {{- toYaml $hook | nindent 4 }}
+    helm.sh/hook-weight: "1"
+    helm.sh/hook-output-log-policy: hook-failed
+spec:
+  backoffLimit: 0
+  activeDeadlineSeconds: 300
+  ttlSecondsAfterFinished: 3600
+  template:
+    {{- $args := list (print "--statefulset=" $name) (print "--brokers=" (join "," $ids.brokers)) (print "--controllers=" (join "," $ids.controllers)) }}
+    {{- include "seedlog.jobPod" (dict "root" . "command" "check-removal" "args" $args "optional" true) | nindent 4 }}

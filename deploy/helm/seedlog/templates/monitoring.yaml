@@ -1,0 +1,39 @@
+{{- /* The entries of files/ are symbolic links into deploy/monitoring. `helm package` stores their content. */}}
+{{- $monitoring := .Values.monitoring }}
+{{- if $monitoring.podMonitor }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+{{ include "seedlog.metadata" (list . "") }}
+    {{- with $monitoring.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+spec:
+  selector:
+    matchLabels:
+      {{- include "seedlog.nodeLabels" . | nindent 6 }}
+  podMetricsEndpoints:
+    - port: http
+      interval: {{ $monitoring.interval }}
+      relabelings:
+        # The rules expect one job for each cluster, with a name that starts with "seedlog".
+        - {action: replace, targetLabel: job, replacement: seedlog/{{ .Release.Namespace }}/{{ .Release.Name }}}
+        - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
+{{- end }}
+{{- if $monitoring.rules }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+{{ include "seedlog.metadata" (list . "") }}
+    {{- with $monitoring.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+spec:
+  {{- .Files.Get "files/rules.yaml" | nindent 2 }}
+{{- end }}
+{{- if $monitoring.dashboard }}
+---
+apiVersion: v1
+kind: ConfigMap
+{{ include "seedlog.metadata" (list . "-dashboard") }}
+    grafana_dashboard: "1"
+data:
+  seedlog.json: |
+    {{- .Files.Get "files/dashboard.json" | nindent 4 }}
+{{- end }}

@@ -1,0 +1,27 @@
+{{- if .Values.networkPolicy.enabled }}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+{{ include "seedlog.metadata" (list . "") }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "seedlog.nodeLabels" . | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: 9093}, {port: 9094}]
+      from:
+        - podSelector:
+            matchLabels:
+              {{- include "seedlog.labels" . | nindent 14 }}
+    - ports: [{port: 9092}]
+      {{- with .Values.networkPolicy.clientsFrom }}
+      from: {{ toJson . }}
+      {{- end }}
+    - ports: [{port: 9644}]
+      {{- with .Values.networkPolicy.metricsFrom }}
+      from: {{ toJson . }}
+      {{- end }}
+    {{- if .Values.external.enabled }}
+    - ports: [{port: 9095}]
+    {{- end }}
+{{- end }}
