@@ -34,6 +34,17 @@ need() {
   retry "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq "${2:-$1}"
 }
 
+# need_conda NAME PACKAGE... installs conda-forge packages with micromamba, in a cached environment, and adds them to PATH.
+need_conda() {
+  local prefix=${XDG_CACHE_HOME:-$HOME/.cache}/seedlog/$1
+  if ! grep -qsxF "${*:2}" "$prefix/installed"; then
+    if ! command -v micromamba >/dev/null; then echo "install micromamba, which is needed for ${*:2}" >&2 && return 1; fi
+    retry micromamba create -q -y -p "$prefix" -c conda-forge "${@:2}"
+    echo "${*:2}" >"$prefix/installed"
+  fi
+  PATH=$prefix/bin:$PATH
+}
+
 # await COMMAND... repeats a command until it succeeds. After a minute, await shows the command's output and fails.
 await() {
   local end=$((SECONDS + 60)) output

@@ -1,0 +1,290 @@
+"""The chart's scenarios. Start them with ./run, which provides the private namespaces."""
+
+import http.server
+import json
+import os
+import ssl
+import sys
+import threading
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from control_plane import HOST, NAMESPACE, ControlPlane, Failed, run, wait
+from kubelet import Kubelet
+from machine import Machine
+from release import CHART, DOMAIN, HERE, Load, Release
+
+RECORDS = "".join(f"{n}\n" for n in range(100))
+
+
+def step(text: str) -> None:
+    print(time.strftime("%T"), text)
+
+
+@contextmanager
+def refused(reason: str) -> Iterator[None]:
+    try:
+        yield
+    except Failed as error:
+        assert reason in str(error), error
+    else:
+        raise AssertionError(f"not refused: {reason}")
+
+
+def issue_certificate(r: Release) -> str:
+    return r.issue_certificate("certificate", [f"*.{r.name}-nodes.{DOMAIN}", f"{r.name}.{DOMAIN}"])
+
+
+def lifecycle(r: Release) -> None:
+    step("install with TLS and SCRAM")
+    issue_certificate(r)
+    r.helm("install", "-f", HERE / "secure.yaml", "--wait")
+    r.await_healthy()
+    cluster_id, passwords = r.info()["clusterId"], [r.password("node-login"), r.password("user-shop")]
+    run(*r.client("admin", "topic create orders -p 10"))
+    with refused("AUTHORIZATION_FAILED"):
+        run(*r.client("shop", "topic delete orders"))
+    load = Load(r)
+    for change in (roll, renew_certificate, grow, lose_first_volume, shrink):
+        step(change.__name__)
+        change(r)
+        r.await_healthy()
+    load.stop()
+    load.verify()
+
+    step("uninstall, and install over the kept volumes")
+    run("helm", "uninstall", r.name)
+    wait("stopped pods", lambda: not r.pod_uids())
+    r.helm("install", "-f", HERE / "secure.yaml", "--wait")
+    r.await_healthy()
+    load.verify()
+    assert (cluster_id, passwords) == (r.info()["clusterId"], [r.password("node-login"), r.password("user-shop")])
+    public = json.dumps([r.api("configmaps"), r.api("pods")]) + "".join(f.read_text() for f in r.plane.work.glob("logs/pod-*"))
+    assert not any(password in public for password in passwords)
+
+
+def roll(r: Release) -> None:
+    before = r.pod_uids()
+    r.kubelet.ready_counts.clear()
+    r.upgrade(r"settings.num\.partitions=4")
+    r.await_ready()
+    assert not before & r.pod_uids() and min(r.kubelet.ready_counts) == 2
+    assert "num.partitions=4" in r.admin("config describe --broker 0 --all")
+
+
+def renew_certificate(r: Release) -> None:
+    renewed = issue_certificate(r)
+    wait("the new certificate", lambda: all(ssl.get_server_certificate((f"{r.name}-{n}.{r.name}-nodes.{DOMAIN}", 9092)) == renewed for n in range(3)))
+
+
+def grow(r: Release) -> None:
+    before = r.pod_uids()
+    r.upgrade("replicas=5")
+    r.await_healthy()
+    assert before < r.pod_uids() and sorted(r.voters()) == [0, 1, 2]
+    r.admin("cluster rebalance")
+    wait("even replicas", lambda: [b["replicas"] for b in r.info()["brokers"]] == [6] * 5)
+
+
+def lose_first_volume(r: Release) -> None:
+    before = r.voters()
+    eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": f"{r.name}-1"}}
+    r.api(f"pods/{r.name}-1/eviction?dryRun=All", "POST", eviction)
+    r.kill(0, lose_volumes=True)
+    with refused("disruption budget"):
+        r.api(f"pods/{r.name}-1/eviction?dryRun=All", "POST", eviction)
+    r.await_healthy()
+    after = r.voters()
+    assert after.pop(0) != before.pop(0) and after == before
+
+
+def shrink(r: Release) -> None:
+    before = r.pod_uids()
+    for values, reason in (("replicas=3", "broker 3 has replicas"), ("controllers.separate=true", "node 0 is a voter")):
+        with refused("check-removal"):
+            r.upgrade(values)
+        r.await_log("check-removal", reason)
+    with refused("check-removal"):
+        run("helm", "rollback", r.name, 1)
+    r.await_log("check-removal", "broker 3 has replicas")
+    assert r.pod_uids() == before
+    r.admin("cluster decommission --id 3,4")
+    run("helm", "rollback", r.name, 1)
+    r.await_ready()
+    for broker in (3, 4):
+        r.admin(f"cluster unregister --id {broker}")
+
+
+def lost_volumes(r: Release) -> None:
+    step("apply the default values with helm template")
+    r.apply()
+    r.await_healthy()
+    cluster_id = r.info()["clusterId"]
+    assert sorted(r.voters()) == [0, 1, 2] and "min.insync.replicas=2" in r.admin("config describe --broker-defaults")
+    r.admin("produce orders", RECORDS)
+    for loss in (lose_identity, lose_majority):
+        step(loss.__name__)
+        loss(r)
+        r.await_healthy()
+        assert r.info()["clusterId"] == cluster_id and r.admin("consume orders -o start -e") == RECORDS
+
+    step("lose all volumes")
+    r.kill(0, 1, 2, lose_volumes=True)
+    r.apply()
+    for pod in range(3):
+        r.await_log(pod, "If all volumes are lost")
+    assert_no_cluster(r, 0, 1, 2)
+    step("create a new cluster on purpose")
+    r.api(f"configmaps/{r.name}-identity", "DELETE")
+    r.await_healthy()
+    assert r.info()["clusterId"] != cluster_id
+
+
+def assert_no_cluster(r: Release, *pods: int) -> None:
+    """Checks that the pods have no metadata after the time of several elections."""
+    time.sleep(10)
+    for pod in (r.kubelet.pods[f"{r.name}-{n}"] for n in pods):
+        assert not pod.ready and not any(f.stat().st_size for f in pod.volumes["data"].glob("__cluster_metadata-0/*.log"))
+
+
+def lose_identity(r: Release) -> None:
+    """Loses the first pod's volume together with the recorded cluster ID."""
+    r.api(f"configmaps/{r.name}-identity", "DELETE")
+    r.kill(0, lose_volumes=True)
+    r.await_log(0, "have not reported an empty volume")
+    r.kill(1)
+
+
+def lose_majority(r: Release) -> None:
+    """Loses two volumes while the third pod is cut off, and recovers the quorum as the manual describes."""
+    survivor = r.kubelet.pods[f"{r.name}-2"].sandbox
+    survivor.partition(True)
+    r.kill(0, 1, lose_volumes=True)
+    for pod in (0, 1):
+        r.await_log(pod, "no controller of cluster")
+    survivor.partition(False)
+    for pod in (0, 1):
+        r.await_log(pod, "Formatted")
+    assert_no_cluster(r, 0, 1)
+
+    r.apply("--set", "maintenance=true")
+    run("kubectl", "delete", "pods", "--selector", "seedlog/node")
+    for pod in range(3):
+        r.await_log(pod, "held for maintenance")
+    config = f"--config /etc/seedlog/{r.name}-2.properties"
+    r.exec(2, f"quorum recover export {config} --output /run/seedlog/export")
+    r.exec(2, "quorum recover plan --lost 0,1 --output /run/seedlog/plan /run/seedlog/export")
+    r.exec(2, f"quorum recover apply {config} --plan /run/seedlog/plan")
+    r.apply()
+    run("kubectl", "delete", "pods", "--selector", "seedlog/node")
+
+
+def start_bucket() -> list[str]:
+    """Starts a server that denies all requests, and returns the growing list of their paths and signatures."""
+    requests = []
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_GET(self) -> None:
+            self.send_error(403)
+
+        do_PUT = do_GET
+
+        def log_message(self, format: str, *args: object) -> None:
+            requests.append(f"{self.path} {self.headers['Authorization']}")
+
+    threading.Thread(target=http.server.ThreadingHTTPServer((HOST, 8333), Handler).serve_forever, daemon=True).start()
+    return requests
+
+
+def define_resource(r: Release, group: str, kind: str) -> str:
+    """Defines a custom resource that accepts any fields, and returns the path of the release's object."""
+    plural, schema = kind.lower() + "s", {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
+    version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": schema}}
+    spec = {"group": group, "scope": "Namespaced", "names": {"kind": kind, "plural": plural}, "versions": [version]}
+    r.api("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", "POST", {"metadata": {"name": f"{plural}.{group}"}, "spec": spec})
+    return f"/apis/{group}/v1/namespaces/{NAMESPACE}/{plural}/{r.name}"
+
+
+def options(r: Release) -> None:
+    certificate = define_resource(r, "cert-manager.io", "Certificate")
+    rules = define_resource(r, "monitoring.coreos.com", "PrometheusRule")
+    monitor = define_resource(r, "monitoring.coreos.com", "PodMonitor")
+    step("install one node with a NodePort, as the mirror source")
+    source = Release(r.plane, r.kubelet, "seedlog-source")
+    issue_certificate(source)
+    source.helm("install", "-f", HERE / "secure.yaml", "--wait", "--set", "replicas=1,external.enabled=true,external.type=NodePort,external.host=a.test")
+    assert "EXTERNAL://a.test:30092" in source.admin("config describe --broker 0 --all")
+    source.admin("produce orders", RECORDS)
+
+    step("apply separate controllers and the other options")
+    requests = start_bucket()
+    r.put_secret("source-login", {"jaas": source.jaas("admin")})
+    r.put_secret("s3", {"AWS_ACCESS_KEY_ID": "testkey", "AWS_SECRET_ACCESS_KEY": "testsecret"})
+    r.put_secret("tokens", {"key": "test"})
+    r.put_secret(f"{r.name}-user-admin", {"password": "chosen $(POD)"})
+    r.apply("-f", HERE / "options.yaml")
+    spec = r.api(certificate)["spec"]
+    r.issue_certificate(spec["secretName"], spec["dnsNames"])
+    r.await_ready()
+    wait("the user", lambda: run(*r.client("admin", "mirror create orders --source old")))
+    step("lose the first controller's volume")
+    r.kill("controller-0", lose_volumes=True)
+    r.await_ready()
+    assert sorted(r.voters()) == [1000, 1001, 1002]
+    outside = "-b kafka-0.outside.test:9095"
+    wait("the mirror", lambda: run(*r.client("admin", f"consume orders -o start -e {outside}")) == RECORDS)
+    brokers = json.loads(run(*r.client("admin", f"cluster info --format json {outside}")))["brokers"]
+    assert sorted((b["address"], b["rack"]) for b in brokers) == [(f"kafka-{n}.outside.test:9095", f"zone-{n}") for n in range(2)]
+    assert "log.retention.bytes=10000000000" in r.admin("config describe --broker 0 --all")
+    assert any(q.startswith(f"/logs/{NAMESPACE}/{r.name}/") and "=testkey/" in q and "/test-1/" in q for q in requests), requests
+    assert json.dumps(r.api(rules)["spec"]).count('"alert":') == (CHART / "../../monitoring/rules.yaml").read_text().count("- alert:")
+    selector = ",".join(f"{name}={value}" for name, value in r.api(monitor)["spec"]["selector"]["matchLabels"].items())
+    assert len(r.api(f"pods?labelSelector={selector}")["items"]) == 5
+
+
+def bad_values(r: Release) -> None:
+    step("refuse bad values")
+    for values, reason in {
+        "replicaCount=5": "schema",
+        "replicas=0": "schema",
+        "controllers.replicas=2": "schema",
+        "auth.enabled=true,auth.users[0].name=seedlog-node": "schema",
+        "auth.users[0].name=shop": "auth.enabled is false",
+        "tls.enabled=true": "needs either",
+        "tls.existingSecret=certificate": "tls.enabled is false",
+        "external.enabled=true": "full access",
+        "external.enabled=true,auth.enabled=true,external.host=a.test": "its own address",
+        "bucket.backup=true": "needs bucket.name",
+        r"settings.controller\.quorum\.voters=0@a.test:9093": "the chart controls",
+        r"mirrorSources.old.bootstrapServers=a.test:9092,mirrorSources.old.settings.sasl\.jaas\.config=x": "stored in a ConfigMap",
+    }.items():
+        with refused(reason):
+            r.helm("template", "--set", values)
+
+
+def main() -> None:
+    if os.getpid() != 1:
+        sys.exit("This program changes mounts and network devices. Start it with ./run.")
+    work, binary = map(Path, sys.argv[1:3])
+    scenarios = {f.__name__: f for f in (bad_values, lifecycle, lost_volumes, options)}
+    environment = {"PATH": os.environ["PATH"], "HOME": str(work)}
+    os.environ.clear()
+    os.environ.update(environment)
+    (work / "logs").mkdir()
+    machine = Machine(work, binary)
+    plane = ControlPlane(work)
+    kubelet = Kubelet(plane.client(), machine)
+    for name in sys.argv[3:] or scenarios:
+        scenarios[name](Release(plane, kubelet, "seedlog-" + name.replace("_", "-")))
+        assert not kubelet.crashes, kubelet.crashes
+        for log in work.glob("logs/pod-*"):
+            assert not any(warning in log.read_text() for warning in ("unknown setting", "has no effect", "listener-warning")), log
+        run("kubectl", "delete", "statefulsets,jobs", "--all")
+        wait("stopped pods", lambda: not kubelet.pods)
+    step("passed")
+
+
+if __name__ == "__main__":
+    main()
