@@ -199,7 +199,7 @@ class ConsoleTest(unittest.TestCase):
         self.await_live("Fenced brokers: 1")
         self.check("dead-overview", "Not healthy", "Offline partitions", "Start these brokers")
         self.click("Topics")
-        self.check("dead-topics", "1 offline", "6 under-replicated", "unknown")
+        self.check("dead-topics", "1 offline", "6 not in sync", "unknown")
 
     def test_timeline_on_a_taken_port(self) -> None:
         taken = self.enterContext(socket.create_server(("127.0.0.1", 0))).getsockname()[1]

@@ -70,12 +70,13 @@ func (h *Health) print(w io.Writer) error {
 // Problem is one reason why a cluster is unhealthy. The text may have several lines.
 type Problem struct{ Text, Remedy string }
 
-// Problems returns the problems that `cluster health` prints, with remedies and with long lists shortened.
-func (h Health) Problems() (problems []Problem) {
+// Problems returns the problems that `cluster health` prints, with remedies. The function `list` formats
+// a list of names.
+func (h Health) Problems(list func([]string) string) (problems []Problem) {
 	if !h.backupOverdue() {
 		h.Backup = nil // the command also prints the age of a timely backup, which is not a problem
 	}
-	for _, s := range h.sections(cli.SomeNames) {
+	for _, s := range h.sections(list) {
 		var text strings.Builder
 		if s.print(&text); text.Len() > 0 {
 			problems = append(problems, Problem{strings.TrimSpace(text.String()), s.remedy})

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -25,10 +26,13 @@ type Survey struct {
 	Quorum               *quorumState
 	Health               *Health
 	QuorumErr, HealthErr error
+
+	state *State
 }
 
-// ReadSurvey surveys a cluster. A quorum that does not respond within quorumWait counts as having no leader.
-func ReadSurvey(ctx context.Context, cl *kgo.Client, quorumWait time.Duration) (*Survey, error) {
+// BeginSurvey reads the brokers, the topics and the quorum. A quorum that does not respond within quorumWait
+// counts as having no leader.
+func BeginSurvey(ctx context.Context, cl *kgo.Client, quorumWait time.Duration) (*Survey, error) {
 	var s State
 	if err := s.readBrokers(ctx, cl); err != nil {
 		return nil, err
@@ -42,17 +46,20 @@ func ReadSurvey(ctx context.Context, cl *kgo.Client, quorumWait time.Duration) (
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
 		s.Controller, s.noQuorum, err = -1, fmt.Errorf("%w: no response in %v", errNoLeader, quorumWait), nil
 	}
-	out := &Survey{ClusterID: s.ClusterID, Brokers: s.Brokers, Topics: s.topics, Quorum: s.quorum, QuorumErr: err, HealthErr: err}
-	if err == nil {
-		out.QuorumErr = s.noQuorum
-		out.Health, out.HealthErr = s.checkHealth(ctx, cl)
+	return &Survey{ClusterID: s.ClusterID, Brokers: s.Brokers, Topics: s.topics, Quorum: s.quorum, QuorumErr: cmp.Or(err, s.noQuorum), HealthErr: err, state: &s}, nil
+}
+
+// Finish adds the health and the log directories. If the quorum did not respond to BeginSurvey, pass a new
+// client, because the unanswered request still blocks the old client's connection.
+func (s *Survey) Finish(ctx context.Context, cl *kgo.Client) {
+	if s.HealthErr == nil {
+		s.Health, s.HealthErr = s.state.checkHealth(ctx, cl)
 	}
-	if h := out.Health; h != nil {
+	if h := s.Health; h != nil {
 		// If ctx ended during the check, the report lists the brokers that were not checked.
-		out.Unreachable, out.Dirs, out.HealthErr = h.Unreachable, h.dirs, nil
-	} else {
-		out.Unreachable = s.unreachable(ctx, cl)
-		out.Dirs = cli.LogDirs(ctx, cl, s.usable(out.Unreachable), nil)
+		s.Unreachable, s.Dirs, s.HealthErr = h.Unreachable, h.dirs, nil
+		return
 	}
-	return out, nil
+	s.Unreachable = s.state.unreachable(ctx, cl)
+	s.Dirs = cli.LogDirs(ctx, cl, s.state.usable(s.Unreachable), nil)
 }

@@ -14,14 +14,12 @@ import (
 
 // formats holds the templates' functions. They return plain strings, which html/template escapes.
 var formats = template.FuncMap{
-	"name":   func(s string) string { return visible(clip(s, 300), "") },
-	"text":   func(s string) string { return visible(clip(s, 8<<10), "\n") },
-	"number": formatNumber,
-	"bytes":  formatBytes,
-	"ids":    cli.IDList,
-	"some": func(names []string) string {
-		return strings.NewReplacer("[", "", "]", "").Replace(cli.SomeNames(names))
-	},
+	"name":    func(s string) string { return visible(clip(s, 300), "") },
+	"text":    func(s string) string { return visible(clip(s, 8<<10), "\n") },
+	"number":  formatNumber,
+	"bytes":   formatBytes,
+	"ids":     cli.IDList,
+	"some":    someNames(20),
 	"reason":  reason,
 	"percent": percent,
 	"tone":    tone,
@@ -29,6 +27,16 @@ var formats = template.FuncMap{
 	"clock":   func(t time.Time) string { return t.UTC().Format(time.TimeOnly) },
 	"age":     func(t time.Time) time.Duration { return max(time.Since(t), 0).Round(time.Second) },
 	"millis":  formatMillis,
+}
+
+// someNames returns a function that lists up to `limit` names, and counts the others.
+func someNames(limit int) func([]string) string {
+	return func(names []string) string {
+		if len(names) > limit {
+			return fmt.Sprintf("%s and %d more", strings.Join(names[:limit], ", "), len(names)-limit)
+		}
+		return strings.Join(names, ", ")
+	}
 }
 
 // tone returns the CSS class that colors a state.

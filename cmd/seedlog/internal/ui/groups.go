@@ -58,7 +58,7 @@ func (g groupPages) loadGroup(ctx context.Context, cl *kgo.Client, p *page) (any
 	p.unknown("the group's offsets", err)
 	now := newSample(d, err)
 	if err == nil && now.Lag.Missing > 0 {
-		p.notice("The lag of some partitions is unknown. Their leaders may be down, or their topics deleted or not authorized.")
+		p.notice("The lag of some partitions is unknown. A broker may be down, a topic may be deleted or not authorized, or a share group has not fetched yet.")
 	}
 	detail := groupDetail{Group: d, Chart: newChart(append(g.lags.view(id), now)), Partitions: paginate(p, "page", d.Partitions), Members: paginate(p, "members", d.Members)}
 	for _, partition := range d.Partitions {

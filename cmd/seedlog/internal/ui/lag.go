@@ -40,7 +40,9 @@ func newSample(d *groups.Description, err error) sample {
 	if d != nil {
 		s.Members = len(d.Members)
 		for _, p := range d.Partitions {
-			if p.Committed != nil || p.End == nil { // a partition without a committed offset has no lag
+			// A partition without a committed offset has no lag. In a share group, however, a missing start offset
+			// may mean that the share coordinator did not respond.
+			if p.Committed != nil || p.End == nil || d.Type == "share" {
 				s.Lag.add(integer(p.Lag))
 			}
 		}

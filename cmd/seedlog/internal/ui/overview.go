@@ -62,9 +62,15 @@ func loadOverview(ctx context.Context, clients *pool, p *page) (any, error) {
 		o.MirrorsErr = clients.with(ctx, func(cl *kgo.Client) error { return o.readMirrors(ctx, cl, p) })
 	})
 	err := clients.with(ctx, func(cl *kgo.Client) (err error) {
-		o.Survey, err = cluster.ReadSurvey(ctx, cl, forwardedWait)
+		o.Survey, err = cluster.BeginSurvey(ctx, cl, forwardedWait)
 		return err
 	})
+	if err == nil {
+		err = clients.with(ctx, func(cl *kgo.Client) error {
+			o.Finish(ctx, cl)
+			return nil
+		})
+	}
 	queries.Wait()
 	if err != nil {
 		return nil, err
@@ -78,6 +84,9 @@ func loadOverview(ctx context.Context, clients *pool, p *page) (any, error) {
 	return &o, nil
 }
 
+// Problems returns the problems in o.Health, which must not be nil.
+func (o *overview) Problems() []cluster.Problem { return o.Health.Problems(someNames(3)) }
+
 // BackupAge describes the age of the oldest record without a backup.
 func (o *overview) BackupAge() string {
 	h := o.Health
@@ -89,10 +98,10 @@ func (o *overview) BackupAge() string {
 			age = "≥ " + age
 		}
 		return age
-	case !complete:
-		return "unknown"
-	case h.Backup == nil:
+	case h != nil && h.Backup == nil && o.Stored.Known > 0:
 		return "no backup"
+	case !complete || h.Backup == nil:
+		return "unknown"
 	}
 	return "up to date"
 }

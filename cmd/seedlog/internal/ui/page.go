@@ -19,8 +19,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-
-	"seedlog/cmd/seedlog/internal/cli"
 )
 
 //go:embed static
@@ -119,7 +117,9 @@ func reason(err error) string {
 	case errors.Is(err, context.DeadlineExceeded):
 		return "the cluster did not respond in time"
 	case errors.Is(err, errSilent), errors.Is(err, net.ErrClosed):
-		return "a broker does not respond"
+		return "no response from the broker"
+	case errors.Is(err, io.EOF):
+		return "the broker closed the connection; it may be stopping or isolated, or need TLS or SASL settings in --command-config"
 	case err.Error() == "unknown broker": // the client library does not export this error
 		return "the broker is fenced or not registered"
 	}
@@ -149,8 +149,6 @@ func (p *page) fail(w http.ResponseWriter, err error) {
 		status, heading = e.status, http.StatusText(e.status)
 	} else if e, ok := errors.AsType[*kerr.Error](err); ok && strings.HasSuffix(e.Message, "AUTHORIZATION_FAILED") {
 		status, heading = http.StatusForbidden, "The console's user is not authorized"
-	} else if errors.Is(err, io.EOF) {
-		err = cli.Explain(err, nil)
 	}
 	p.render(w, status, "error", struct{ Heading, Text string }{heading, reason(err)})
 }

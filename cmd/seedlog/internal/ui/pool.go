@@ -18,7 +18,7 @@ const (
 )
 
 // pool lends each Kafka client to one query at a time. Queries cannot share a client, because a broker answers
-// a connection's requests in order, and cancelling one request closes the connection.
+// a connection's requests in order, so one slow request would delay all pages.
 type pool struct {
 	cluster  *cli.ClientFlags
 	watchdog *watchdog
@@ -52,8 +52,15 @@ func (p *pool) with(ctx context.Context, query func(*kgo.Client) error) error {
 	if err != nil {
 		return err
 	}
-	defer p.put(cl)
-	return query(cl.Client)
+	began := time.Now()
+	err = query(cl.Client)
+	// A slow or cancelled query may have abandoned a request, which would delay the client's next query.
+	if ctx.Err() != nil || time.Since(began) >= forwardedWait {
+		go cl.Close()
+	} else {
+		p.put(cl)
+	}
+	return err
 }
 
 func (p *pool) take() (pooledClient, error) {
