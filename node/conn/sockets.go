@@ -9,8 +9,10 @@ import (
 const (
 	// tunedSocketBytes is roughly the memory of a busy socket whose buffers the kernel sizes.
 	tunedSocketBytes = 8 << 20
-	// fixedBufferMin and fixedBufferMax bound the size of other sockets' buffers. The maximum is Kafka's default.
-	fixedBufferMin, fixedBufferMax = 32 << 10, 100 << 10
+	// fixedBufferBytes is the buffer size of other sockets. Linux doubles the value, which gives the size that a
+	// receive buffer starts with. A smaller buffer would drop packets that the TCP handshake has already allowed,
+	// and the client would pause for seconds before it sends them again.
+	fixedBufferBytes = 64 << 10
 )
 
 // buffersOf returns the socket buffers of a listener's nth open connection, counting from 1. A cgroup may charge
@@ -20,8 +22,7 @@ func (c *Config) buffersOf(n int64) net.Buffers {
 	if c.SocketBytes == 0 || n*tunedSocketBytes <= c.SocketBytes {
 		return c.Buffers
 	}
-	size := int(min(max(c.SocketBytes/n/2, fixedBufferMin), fixedBufferMax)) // Linux doubles the requested size
-	return net.Buffers{Send: cmp.Or(c.Buffers.Send, size), Receive: cmp.Or(c.Buffers.Receive, size)}
+	return net.Buffers{Send: cmp.Or(c.Buffers.Send, fixedBufferBytes), Receive: cmp.Or(c.Buffers.Receive, fixedBufferBytes)}
 }
 
 // sizeBuffers sets the socket buffers of a connection that was just accepted.
