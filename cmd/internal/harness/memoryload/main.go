@@ -1,0 +1,86 @@
+// Memoryload checks that a broker with little memory survives a heavy load over TLS, and answers every request. Its
+// arguments are the command that runs the seedlog binary under a memory limit; see .ci/memory.
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"flag"
+	"fmt"
+	"log"
+	"os"
+	"os/exec"
+	"regexp"
+	"time"
+
+	"seedlog/cmd/internal/harness/child"
+	"seedlog/cmd/internal/harness/testca"
+	"seedlog/cmd/port"
+)
+
+func main() {
+	var l load
+	flag.IntVar(&l.producers, "producers", 400, "connections that each send two requests of 1 MB")
+	flag.IntVar(&l.consumers, "consumers", 500, "connections that each fetch 8 MB, and are slow to read them")
+	if flag.Parse(); flag.NArg() == 0 {
+		log.Fatal("usage: memoryload [flags] [WRAPPER...] SEEDLOG")
+	}
+	if err := run(&l, flag.Args()); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func run(l *load, command []string) error {
+	dir, err := os.MkdirTemp("", "memoryload")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	broker, err := startBroker(l, dir, command)
+	if err != nil {
+		return err
+	}
+	defer broker.Kill()
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
+	defer cancel()
+	go func() {
+		<-broker.Exited()
+		cancel()
+	}()
+	if err = l.run(ctx); err == nil {
+		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", broker.PID()))
+		log.Printf("every request was answered; %s", regexp.MustCompile(`VmHWM:.*`).Find(status))
+	}
+	if exit := broker.Terminate(time.Minute); exit != nil {
+		err = errors.Join(err, fmt.Errorf("the broker ended: %w", exit))
+	}
+	if err != nil {
+		output, _ := os.ReadFile(dir + "/log")
+		return fmt.Errorf("%w\n%s", err, child.LastLines(string(output), 20))
+	}
+	return nil
+}
+
+// startBroker starts a single node with a TLS listener, and stores in l how to connect to the node.
+func startBroker(l *load, dir string, command []string) (*child.Process, error) {
+	at, err := port.Free(1)
+	if err != nil {
+		return nil, err
+	}
+	ca := testca.New()
+	l.addr, l.tls = fmt.Sprint("127.0.0.1:", at), &tls.Config{RootCAs: x509.NewCertPool()}
+	l.tls.RootCAs.AppendCertsFromPEM([]byte(ca.TrustStore()))
+	if err := os.WriteFile(dir+"/key.pem", []byte(ca.KeyStore("broker", "127.0.0.1")), 0o600); err != nil {
+		return nil, err
+	}
+	command = append(command, "start", "--data-dir", dir+"/data")
+	for _, setting := range []string{
+		"listeners=SSL://" + l.addr, "inter.broker.listener.name=SSL", "ssl.keystore.type=PEM", "ssl.keystore.location=" + dir + "/key.pem",
+		"ssl.truststore.type=PEM", "ssl.truststore.certificates=" + ca.TrustStore(), "log.cleaner.backoff.ms=100",
+	} {
+		command = append(command, "--set", setting)
+	}
+	return child.Start(exec.Command(command[0], command[1:]...), child.Options{Log: dir + "/log"})
+}
