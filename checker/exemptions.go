@@ -78,6 +78,7 @@ const (
 	// Deprecated: No longer needed. A broker's session timeout is measured from the last controller election.
 	SecondElection
 	ShortLagLimit
+	MissedSharePause
 
 	numExemptions
 )
@@ -173,6 +174,8 @@ var exemptions = [numExemptions]struct {
 		"A permitted loss took the newer records of this group or transactional id, after compaction had removed the older ones."},
 	DeposedShareLeader: {"deposed-share-leader", OneRange, ShareDeliveries, "share-reload-forgets-acceptances",
 		"A leader delivered these offsets after a later leader had begun to deliver. Acquisitions are not stored, so no fence stops them."},
+	MissedSharePause: {"missed-share-pause", TimeWindow, ShareLocks, "share-pause-only-local",
+		"Two brokers delivered to one member while a broker was fenced, unreachable or restarting. A last attempt does not wait for such a broker."},
 	LostShareState: {"lost-share-state", TimeWindow, ShareDeliveries, "share-failed-write-confirms",
 		"A permitted loss took a write of this share-partition's log, or of its group's, from the time in which the request needed it."},
 	CompactedProducer: {"compacted-producer", OneKey, Sequences, "producers-not-replayed",

@@ -39,6 +39,7 @@ var invariantsOf = map[Check][]string{
 	Sequences:           {"I10", "I18"},
 	SettledTiers:        {"I40"},
 	ShareDeliveries:     {"I45"},
+	ShareLocks:          {"I44", "I50"},
 	ShareState:          {"I43"},
 	Snapshots:           {"I17"},
 	StaleRequests:       {"fencing"},

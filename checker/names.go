@@ -61,6 +61,7 @@ const (
 	BackupComplete            = "I47"
 	RestoreConsistent         = "I48"
 	BackupSettles             = "I49"
+	LastAttemptAlone          = "I50"
 )
 
 // The invariants of mirroring.

@@ -76,6 +76,7 @@ var invariants = map[string]struct{ name, statement string }{
 	ShareStateDurable:         {"share-state-not-durable", "Share state never moves back or takes a write from a fenced leader, and the coordinator's state equals a replay of its pruned log."},
 	OneHolderPerRecord:        {"share-record-held-twice", "In one leader epoch, a record has at most one holder in a share group, and no batch is delivered beyond the lock limit."},
 	ShareAcksHold:             {"share-record-returns", "A confirmed acceptance or rejection is stored, and its record is not delivered again. Delivery counts rise, up to the limit."},
+	LastAttemptAlone:          {"share-last-attempt-not-alone", "A member of a share group holds no other record, from any broker, together with a last delivery attempt."},
 	ShareRecordsDelivered:     {"share-record-lost", "A share group's start offset passes only records that were accepted, deleted or aborted, or that have a dead letter."},
 	BackupComplete:            {"backup-differs", "A restore returns every backed-up record and group offset unchanged, or lists the offsets that it cannot read."},
 	RestoreConsistent:         {"restore-inconsistent", "A restore returns a transaction whole or not at all, with its input and offsets. No group skips input whose output is lost."},

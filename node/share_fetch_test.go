@@ -274,7 +274,7 @@ func TestADeadLetterIsKeptUntilItsTopicTakesIt(t *testing.T) {
 	a.expect("0-1:1")
 	a.acknowledge(0, 0, kgo.AckReject)
 	a.acknowledge(1, 1, kgo.AckRelease)
-	a.expect("1-1:2")
+	q.await("last attempt", func() bool { return acquired(a.fetch(a.request(patience/2))) == "1-1:2" })
 	a.acknowledge(1, 1, kgo.AckRelease)
 	failing := func() bool { s := q.stats(); return s.FailedDeadLetterWrites > 0 && s.PendingDeadLetters == 2 }
 	q.await("failure for a missing topic", failing)

@@ -14,6 +14,7 @@ import (
 	"seedlog/node/group"
 	"seedlog/node/internal/rpc/peerpool"
 	"seedlog/node/internal/share/deadletter"
+	"seedlog/node/internal/share/pause"
 	"seedlog/node/internal/share/sharefetch"
 	"seedlog/node/internal/share/sharelag"
 	"seedlog/node/internal/share/sharerpc"
@@ -29,6 +30,9 @@ type ShareStats = sharefetch.Stats
 // RecordsAcquired reports to the simulator that a leader has locked offsets for a member of a share group.
 type RecordsAcquired = sharefetch.RecordsAcquired
 
+// SharePauseMissed reports to the simulator that a broker may deliver records to a member during a last delivery attempt.
+type SharePauseMissed = pause.Missed
+
 // shareStateTimeout bounds one attempt to reach the share coordinators.
 const shareStateTimeout = 10 * time.Second
 
@@ -42,6 +46,7 @@ type shareGroups struct {
 	lag             *sharelag.Reader
 	fetches         *sharefetch.Manager
 	deadLetterPeers *peerpool.Pool
+	pausePeers      *peerpool.Pool
 	jobSequence     task.Int64 // the sequence number of the latest job
 }
 
@@ -69,8 +74,10 @@ func newShareGroups(e *env, d shareDeps) *shareGroups {
 	writer := deadletter.New(deadletter.Env{
 		RT: e.RT, Config: e.settings.Load, Image: e.image.Load, Replicas: d.replicas, Peers: s.deadLetterPeers, Propose: d.forwarding.Propose,
 	})
+	s.pausePeers = peerpool.New(peers, "share pauses")
 	s.fetches = sharefetch.New(sharefetch.Env{
 		RT: e.RT, Tasks: d.tasks, Events: e.Events, Config: e.settings.Load, Image: e.image.Load, Store: s.state, WriteDeadLetters: writer.Write,
+		Peers: s.pausePeers,
 	})
 	return s
 }
@@ -80,6 +87,7 @@ func (s *shareGroups) close() {
 	s.state.Close()
 	s.lag.Peers.Close()
 	s.deadLetterPeers.Close()
+	s.pausePeers.Close()
 }
 
 // runJob initializes or deletes share state on behalf of the group coordinator. The epoch is the leader epoch

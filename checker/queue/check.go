@@ -19,15 +19,20 @@ type judge struct {
 // Check verifies the deliveries and acknowledgements of each partition in the history, and returns the
 // violations.
 func (h *History) Check() (v checker.Verdict) {
+	var judges []*judge
 	for _, p := range h.Partitions {
-		j := judge{History: h, Partition: p, acks: map[int64][]*Ack{}}
+		j := &judge{History: h, Partition: p, acks: map[int64][]*Ack{}}
 		for _, a := range p.Acks {
 			j.acks[a.Offset] = append(j.acks[a.Offset], a)
 		}
+		judges = append(judges, j)
+	}
+	for _, j := range judges {
 		newest := int32(-1)
-		for i, g := range p.Grants {
+		for i, g := range j.Grants {
 			newest = max(newest, g.Epoch)
-			j.checkLocks(g, p.Grants[:i])
+			j.checkLocks(g, j.Grants[:i])
+			j.checkAlone(g, judges)
 			j.checkReturns(g, g.Epoch < newest)
 		}
 		j.checkFinished()
@@ -188,6 +193,7 @@ func (j *judge) checkFinished() {
 		d, dead := letters[r.Offset]
 		switch {
 		case dead && (!j.CopiesRecords || bytes.Equal(d.Value, r.Value)), !dead && j.sent(r.Offset, Accept):
+		case dead && d.Value == nil && j.Oversized[r.Offset]:
 		case j.mayBeRewritten(r.Offset), !dead && j.mayBeBack(r.Offset), !dead && j.LetterLosses.Overlap(j.firstGranted(r.Offset), math.MaxInt64):
 			j.Excuse(checker.ShareRecords, checker.LostRecords)
 		case dead:

@@ -33,6 +33,13 @@ func acceptedWithLoss(first, last int64) func(*History, *Partition) {
 	}
 }
 
+func lastAttemptElsewhere(event int64, missed ...MissedPause) func(*History, *Partition) {
+	return func(h *History, _ *Partition) {
+		g := &Grant{Moment: Moment{Event: event}, Member: "a", Broker: "other", Count: h.DeliveryLimit}
+		h.Partitions, h.MissedPauses = append(h.Partitions, &Partition{Grants: []*Grant{g}}), missed
+	}
+}
+
 func TestEachRuleIsChecked(t *testing.T) {
 	for name, c := range map[string]struct {
 		want   string
@@ -55,12 +62,17 @@ func TestEachRuleIsChecked(t *testing.T) {
 			p.Grants = append(p.Grants, &Grant{Moment: Moment{Event: 35}, Member: "a", Epoch: 1, First: 1, Last: 1, Count: 3, Session: 1})
 			p.StateLosses = checker.Losses{{First: 5, At: 8, Last: 8}}
 		}},
-		"count falls back":      {"I45", func(_ *History, p *Partition) { p.Grants[1].Count = 1 }},
-		"count above the limit": {"I45", func(_ *History, p *Partition) { p.Grants[1].Count = 4 }},
-		"aborted":               {"I20", func(_ *History, p *Partition) { p.Markers = map[int64]Marker{0: {2, true}} }},
-		"no dead letter":        {"I46", func(_ *History, p *Partition) { p.DeadLetters = nil }},
-		"needless dead letter":  {"I46", func(_ *History, p *Partition) { p.Acks = p.Acks[:2] }},
-		"wrong copy":            {"I46", func(_ *History, p *Partition) { p.DeadLetters[0].Value = nil }},
+		"count falls back":              {"I45", func(_ *History, p *Partition) { p.Grants[1].Count = 1 }},
+		"count above the limit":         {"I45", func(_ *History, p *Partition) { p.Grants[1].Count = 4 }},
+		"aborted":                       {"I20", func(_ *History, p *Partition) { p.Markers = map[int64]Marker{0: {2, true}} }},
+		"no dead letter":                {"I46", func(_ *History, p *Partition) { p.DeadLetters = nil }},
+		"needless dead letter":          {"I46", func(_ *History, p *Partition) { p.Acks = p.Acks[:2] }},
+		"oversized letter":              {"", func(_ *History, p *Partition) { p.DeadLetters[0].Value, p.Oversized = nil, map[int64]bool{1: true} }},
+		"accompanied last attempt":      {"I50", lastAttemptElsewhere(15)},
+		"last attempt alone":            {"", lastAttemptElsewhere(25)},
+		"missed pause":                  {"", lastAttemptElsewhere(15, MissedPause{Member: "a"})},
+		"another member's missed pause": {"I50", lastAttemptElsewhere(15, MissedPause{Member: "b"})},
+		"wrong copy":                    {"I46", func(_ *History, p *Partition) { p.DeadLetters[0].Value = nil }},
 	} {
 		h, p := validHistory()
 		c.change(h, p)

@@ -28,6 +28,7 @@ type History struct {
 	// LetterLosses are the permitted losses of the group's dead letters. A loss is permitted if the faults that
 	// caused it exceed what the cluster guarantees to survive.
 	LetterLosses checker.Losses
+	MissedPauses []MissedPause
 }
 
 // Partition is the history of one of the group's partitions. Its lists are in the order of their events.
@@ -44,6 +45,8 @@ type Partition struct {
 	Records     []Record
 	Markers     map[int64]Marker
 	DeadLetters []DeadLetter
+	// Oversized has the offsets whose keys and values may not fit into a dead letter.
+	Oversized map[int64]bool
 	// Losses are the permitted losses of the partition's records. StateLosses are those of the __share_group_state
 	// partition that stores its share state.
 	Losses, StateLosses checker.Losses

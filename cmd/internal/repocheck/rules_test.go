@@ -29,6 +29,7 @@ var waiting = []string{
 	"node/internal/security/authn", "node/internal/security/audit", "node/internal/rpc/envelope", "node/internal/limits/throttle",
 	"node/internal/rpc/txnrpc", "node/internal/rpc/producersync", "node/internal/logs/dirmove", "node/internal/logs/repairer", "node/internal/logs/scrubber",
 	"node/internal/rpc/peerpool", "node/internal/share/sharerpc", "node/internal/share/sharelag", "node/internal/share/sharefetch", "node/internal/share/deadletter",
+	"node/internal/share/pause",
 	"node/internal/remote/bucket", "node/internal/remote/backup", "node/internal/remote/records", "node/internal/remote/rebuild", "node/restore", "node/internal/failure/stuck", "node/internal/logs/setaside",
 }
 

@@ -10,13 +10,24 @@ import (
 	"seedlog/scenarios/client"
 )
 
+// Reaction is what a member does when it has a poison record.
+type Reaction string
+
+// The reactions to a poison record. The last two affect all records that the member has, from any broker.
+const (
+	ReleaseRecord Reaction = "release"
+	ReleasePoll   Reaction = "release-poll"
+	Die           Reaction = "die"
+)
+
 // Member consumes the group's partitions. It accepts most records, and releases, rejects, renews or abandons others.
 type Member struct {
 	client.Env
 	Group *Group
 	// With probability 1/TroubleOdds, a record is not accepted at once. A record with offset%PoisonOdds == 1 is
-	// always released.
+	// a poison record, and is never accepted.
 	TroubleOdds, PoisonOdds int
+	OnPoison                Reaction
 	// Think is the longest pause between two rounds. In a round, the member sends one request to each leader.
 	Think time.Duration
 
@@ -75,7 +86,28 @@ func (m *Member) round(t *task.T) (delivered bool) {
 			delivered = s.fetch(t) || delivered
 		}
 	}
+	m.reactToPoison()
 	return delivered
+}
+
+func (m *Member) isPoison(h held) bool { return !h.gap && h.first%int64(m.PoisonOdds) == 1 }
+
+// reactToPoison treats the records of all sessions as one poll, as the Java client does.
+func (m *Member) reactToPoison() {
+	if !slices.ContainsFunc(m.sessions, func(s *session) bool { return slices.ContainsFunc(s.held, m.isPoison) }) {
+		return
+	}
+	for _, s := range m.sessions {
+		switch m.OnPoison {
+		case ReleasePoll:
+			for i := range s.held {
+				s.held[i].failed = true
+			}
+		case Die:
+			s.close()
+			s.reset()
+		}
+	}
 }
 
 func (m *Member) sessionAt(addr string) *session {
@@ -86,11 +118,11 @@ func (m *Member) sessionAt(addr string) *session {
 	return m.sessions[i]
 }
 
-// decide chooses how to acknowledge the record at offset. ok is false if the record is not to be acknowledged
+// decide chooses how to acknowledge the record h. ok is false if the record is not to be acknowledged
 // yet.
-func (m *Member) decide(offset int64, renewal bool) (kind queue.Kind, ok bool) {
+func (m *Member) decide(h held, renewal bool) (kind queue.Kind, ok bool) {
 	switch {
-	case offset%int64(m.PoisonOdds) == 1:
+	case h.failed || m.isPoison(h):
 		return queue.Release, true
 	case !m.oneIn(m.TroubleOdds):
 		return queue.Accept, true

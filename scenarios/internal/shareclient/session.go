@@ -31,6 +31,7 @@ type held struct {
 	p           *Partition
 	first, last int64
 	gap         bool
+	failed      bool // the record was in one poll with a poison record
 	count       int16
 	notBefore   time.Duration // the earliest time to acknowledge it, which simulates slow processing
 }
@@ -64,7 +65,7 @@ func (x *sent) add(h held, kind queue.Kind) {
 func (s *session) takeAcks(now queue.Moment, renewal bool) (all []*sent) {
 	slices.SortStableFunc(s.held, func(a, b held) int { return cmp.Or(cmp.Compare(a.p.Name, b.p.Name), cmp.Compare(a.first, b.first)) })
 	s.held = slices.DeleteFunc(s.held, func(h held) bool {
-		kind, ok := s.decide(h.first, renewal)
+		kind, ok := s.decide(h, renewal)
 		switch {
 		case h.gap:
 			kind = queue.Gap

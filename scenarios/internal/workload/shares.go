@@ -27,6 +27,8 @@ const (
 	// drainWithin is how long a single member may take to consume all remaining records after the faults have
 	// ended.
 	drainWithin = 2 * time.Minute
+	// letterOverhead is an upper bound on the size of a batch with one dead letter that has no key and no value.
+	letterOverhead = 340
 )
 
 // shares is a workload that runs a share group with a dead-letter topic, in one run out of five. The group
@@ -38,6 +40,8 @@ type shares struct {
 	losses       shareLosses
 	// lateLetters is set if the dead-letter topic is not enabled until a broker has failed to write to it.
 	lateLetters bool
+	// letterBytes is the dead-letter topic's max.message.bytes. In half of the runs, many records exceed it.
+	letterBytes int
 	// After the faults, a single member consumes all remaining records. drainedFrom is the number of the trace
 	// event at which it began.
 	drainedFrom int64
@@ -53,6 +57,9 @@ func (w *shares) Configure(r *harness.Run) {
 		DeliveryLimit: int16(2 + rng.IntN(5)), MaxLocks: 100, LockDuration: time.Duration(1+rng.IntN(8)) * time.Second,
 		ReadCommitted: rng.IntN(3) > 0, CopiesRecords: rng.IntN(2) == 0, Alive: map[int]int64{},
 	}}
+	if w.letterBytes = 2 << 20; rng.IntN(2) == 0 {
+		w.letterBytes = letterOverhead + int(harness.LogUniform[int64](rng, 1, 1000))
+	}
 	w.group.Now = func() queue.Moment {
 		return queue.Moment{Event: int64(r.Rec.Stamp()), Time: time.Duration(r.World.Now())}
 	}
@@ -82,7 +89,8 @@ func (w *shares) Setup(r *harness.Run, c *Clients) {
 	for range 2 + w.rng.IntN(3) {
 		e, tasks := r.Env(harness.LogUniform(w.rng, time.Second, 8*time.Second))
 		m := w.member(r, e)
-		c.Add(tasks, fmt.Sprintf("share-member trouble=1/%d", m.TroubleOdds), m.Run)
+		m.OnPoison = []shareclient.Reaction{shareclient.ReleaseRecord, shareclient.ReleaseRecord, shareclient.ReleasePoll, shareclient.Die}[w.rng.IntN(4)]
+		c.Add(tasks, fmt.Sprintf("share-member trouble=1/%d poison=%s", m.TroubleOdds, m.OnPoison), m.Run)
 	}
 }
 
@@ -135,7 +143,7 @@ func (w *shares) createTopics(r *harness.Run) bool {
 	with := func(more ...[2]string) [][2]string { return slices.Concat(configs, more) }
 	return createPrivate(r, &client.Topic{Name: shareStateTopic, Partitions: 1 + w.rng.Int32N(2), Replication: replicas}, with([2]string{"internal.segment.bytes", "16000"})) &&
 		createPrivate(r, &client.Topic{Name: deadLetterTopic, Partitions: 1, Replication: replicas}, with(
-			[2]string{deadLetterSetting, strconv.FormatBool(!w.lateLetters)}, [2]string{"internal.segment.bytes", "2097152"}, [2]string{"max.message.bytes", "2097152"},
+			[2]string{deadLetterSetting, strconv.FormatBool(!w.lateLetters)}, [2]string{"internal.segment.bytes", "2097152"}, [2]string{"max.message.bytes", fmt.Sprint(w.letterBytes)},
 			[2]string{"message.timestamp.type", "LogAppendTime"}))
 }
 
@@ -174,6 +182,7 @@ func enableDeadLetters(t *task.T, e *client.Env) error {
 
 // Start implements harness.Check.
 func (w *shares) Start(r *harness.Run) {
+	w.watchPauses(r)
 	r.OnFact(func(s *harness.Server, fact any) {
 		got, ok := fact.(node.RecordsAcquired)
 		if !ok || got.Group != w.group.ID {
@@ -183,6 +192,25 @@ func (w *shares) Start(r *harness.Run) {
 			p.Grants = append(p.Grants, &queue.Grant{
 				Moment: w.group.Now(), Member: got.Member, Broker: s.Addr(), Epoch: got.LeaderEpoch, First: got.First, Last: got.Last, Count: got.Count,
 			})
+		}
+	})
+}
+
+// watchPauses fills in the history's MissedPauses. A restarted broker has forgotten its pauses.
+func (w *shares) watchPauses(r *harness.Run) {
+	h, boots := &w.group.History, map[*harness.Server]int{}
+	for _, s := range r.Servers {
+		boots[s] = s.Boots
+	}
+	r.OnFact(func(s *harness.Server, fact any) {
+		now := time.Duration(r.World.Now())
+		switch fact := fact.(type) {
+		case node.SharePauseMissed:
+			h.MissedPauses = append(h.MissedPauses, queue.MissedPause{Member: fact.ID, Time: now})
+		case node.RecordsAcquired:
+			if boots[s] != s.Boots {
+				boots[s], h.MissedPauses = s.Boots, append(h.MissedPauses, queue.MissedPause{Time: now})
+			}
 		}
 	})
 }

@@ -1,7 +1,8 @@
 // Package deadletter writes the records that a share group has given up on to its dead-letter topic (KIP-1191).
 //
-// A write is one batch with acks=all. It makes one attempt: the caller keeps the records and tries again, so a dead
-// letter may be written twice.
+// A write is one batch with acks=all. No record's contents can make a write fail for good: a record that is too
+// large or unreadable gets a letter with headers only. After any other failure the caller keeps the records and tries
+// again, so a dead letter may be written twice.
 package deadletter
 
 import (
@@ -31,6 +32,11 @@ const (
 	// batchBytesMax bounds a batch of several records. A single record is bounded only by max.message.bytes.
 	batchBytesMax  = 1 << 20
 	produceVersion = 12
+	// requestOverhead is an upper bound on the bytes of a Produce request other than its batch.
+	requestOverhead = 1 << 10
+	// pollInterval is how often a Writer polls while it waits for a newly created topic to appear, or for a
+	// download from tiered storage to finish.
+	pollInterval = 20 * time.Millisecond
 
 	enableSetting = "errors.deadletterqueue.group.enable"
 )
@@ -52,8 +58,22 @@ type Job struct {
 	Group, Topic string
 	// CopyRecords adds each record's key and value, if the log still has them.
 	CopyRecords bool
+	// SkipDamaged leaves out the key and value of a damaged record, instead of failing with ErrDamaged.
+	SkipDamaged bool
 	Source      *replica.Partition
 	Due         []delivery.DeadLetters
+}
+
+// Written describes a committed batch of dead letters. Last is its highest source offset.
+type Written struct {
+	Last    int64
+	Omitted []Omission
+}
+
+// Omission is a source record whose key and value could not be copied to its dead letter.
+type Omission struct {
+	Offset int64
+	Reason error
 }
 
 // Writer writes the dead letters of a broker. Any task may use it.
@@ -69,30 +89,54 @@ func New(env Env) *Writer {
 	return w
 }
 
-// Write produces as many of job's dead letters as fit into one batch, and waits until they are committed. last
-// is the highest source offset written. An error's text tells an operator what to fix.
-func (w *Writer) Write(t *task.T, job Job) (last int64, err error) {
+// Write produces as many of job's dead letters as fit into one batch, and waits until they are committed. An
+// error's text tells an operator what to fix.
+func (w *Writer) Write(t *task.T, job Job) (Written, error) {
 	topic, settings, err := w.destination(t, job.Topic)
 	if err != nil {
-		return 0, err
+		return Written{}, err
 	}
-	batch, last, err := w.build(t, job, &settings)
-	if err != nil {
-		return 0, err
+	from := job.Source.Key().Partition
+	d := draft{
+		options: record.NewOptions(0), compacted: settings.CleanupCompact, keyPrefix: fmt.Sprintf("%s:%s:%d:", job.Group, job.Source.Topic(), from),
+		maxBytes: int(min(settings.MaxMessageBytes, settings.SegmentBytes, w.env.Config().SocketRequestMaxBytes-requestOverhead)),
 	}
-	index := job.Source.Key().Partition % int32(len(topic.Partitions))
-	switch leader := topic.Partition(index).Leader; leader {
-	case meta.NoLeader:
-		err = kerr.LeaderNotAvailable
-	case w.env.Config().NodeID:
-		err = w.append(t, replica.Key{Topic: topic.ID, Partition: index}, batch, &settings)
-	default:
-		err = w.produce(t, leader, topic.Name, index, batch)
+	if codec, err := record.ParseCodec(settings.CompressionType); err == nil {
+		d.options.Codec, d.options.Level = codec, settings.CompressionLevel
 	}
-	if err != nil {
-		return 0, fmt.Errorf("writing to partition %d: %w", index, err)
+	if d.letters, err = w.collect(t, job, d.maxBytes); err != nil {
+		return Written{}, err
 	}
-	return last, nil
+	d.timestamp = t.UnixMilli()
+	for index := from % int32(len(topic.Partitions)); ; {
+		batch, err := d.encode()
+		if err == nil {
+			err = w.send(t, topic, index, batch, &settings)
+		}
+		if err == nil {
+			return d.written(), nil
+		}
+		if !d.adapt(err) {
+			return Written{}, fmt.Errorf("writing to partition %d: %w", index, err)
+		}
+	}
+}
+
+// send writes a batch to the leader of a partition. With an authorizer, a broker sends a Produce request even to
+// itself, because only the inter-broker listener can tell the broker's principal and address.
+func (w *Writer) send(t *task.T, topic *meta.Topic, index int32, batch []byte, settings *config.Topic) error {
+	leader := topic.Partition(index).Leader
+	if leader == meta.NoLeader {
+		return kerr.LeaderNotAvailable
+	}
+	if cfg := w.env.Config(); leader == cfg.NodeID && !cfg.Authorizer.Enabled {
+		return w.append(t, replica.Key{Topic: topic.ID, Partition: index}, batch, settings)
+	}
+	err := w.produce(t, leader, topic.Name, index, batch)
+	if errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return fmt.Errorf("the brokers' principal needs Write on the topic: %w", err)
+	}
+	return err
 }
 
 // destination checks that a topic may receive dead letters, and creates it if that is allowed.
@@ -167,9 +211,6 @@ func (w *Writer) append(t *task.T, key replica.Key, batch []byte, settings *conf
 	led, err := w.env.Replicas.Partition(key)
 	if err != nil {
 		return err
-	}
-	if len(batch) > int(settings.MaxMessageBytes) {
-		return fmt.Errorf("%w: %d bytes, and max.message.bytes is %d", record.ErrTooLarge, len(batch), settings.MaxMessageBytes)
 	}
 	if settings.LogAppendTime {
 		record.SetLogAppendTime(batch, t.UnixMilli())

@@ -23,6 +23,8 @@ type Request struct {
 	// BatchSize splits the records that are delivered for the first time into several acquired ranges. Once a
 	// range has BatchSize offsets, it ends at the next batch boundary.
 	BatchSize int64
+	// NoLastAttempt makes the acquisition stop before a record that has only one delivery attempt left.
+	NoLastAttempt bool
 }
 
 // Next returns the lowest offset that is available for acquisition; the log might not have reached it yet. ok
@@ -31,6 +33,14 @@ func (w *Window) Next() (offset int64, ok bool) {
 	offset = w.summary.firstAcquirable
 	return offset, offset < w.end || w.room() > 0
 }
+
+// LastAttemptIsNext reports whether the offset that Next returns has only one delivery attempt left.
+func (w *Window) LastAttemptIsNext() bool {
+	next := w.summary.firstAcquirable
+	return next < w.end && w.Rules.oneAttemptLeft(&w.spans[w.find(next)])
+}
+
+func (r *Rules) oneAttemptLeft(s *span) bool { return s.Count == r.DeliveryLimit-1 }
 
 // offsetsMax bounds how far the window may grow beyond Rules.MaxLocks in order to deliver a whole batch. Each
 // offset can become a range of its own, and the share coordinator stores at most 40,000 ranges.
@@ -164,6 +174,9 @@ func (a *acquisition) spanAt(first, last int64) (s span, ok bool) {
 // admit shortens s to the part that the request may acquire. Records that have failed often are delivered
 // separately and in shrinking numbers, which isolates a poison record.
 func (a *acquisition) admit(s *span) bool {
+	if a.NoLastAttempt && a.w.Rules.oneAttemptLeft(s) {
+		return false
+	}
 	most, suspect := a.w.Rules.redeliverySize(s)
 	if suspect && len(a.out) == 0 {
 		a.suspects, a.Exact, a.MaxRecords = s.Count, true, min(a.MaxRecords, most)
@@ -183,10 +196,10 @@ func (a *acquisition) admit(s *span) bool {
 func (r *Rules) redeliverySize(s *span) (most int64, limited bool) {
 	threshold := max(2, (r.DeliveryLimit+1)/2)
 	switch {
+	case r.oneAttemptLeft(s):
+		return 1, true
 	case s.Count < threshold:
 		return 0, false
-	case s.Count == r.DeliveryLimit-1:
-		return 1, true
 	}
 	return max(1, int64(s.width)>>(s.Count-threshold+1)), true
 }

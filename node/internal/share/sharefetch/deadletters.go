@@ -1,6 +1,10 @@
 package sharefetch
 
 import (
+	"errors"
+	"time"
+
+	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/internal/failure/stuck"
 	"seedlog/node/internal/share/deadletter"
@@ -9,6 +13,10 @@ import (
 
 // deadLettersMax bounds the records of one write to a dead-letter topic.
 const deadLettersMax = 500
+
+// repairWait is how long a dead letter waits for the repair of a damaged source record. The letter is then
+// written without a copy of the record.
+const repairWait = time.Minute
 
 // startDeadLetters starts the task that writes dead letters, if there are any. mu is held.
 func (p *partition) startDeadLetters() {
@@ -23,6 +31,7 @@ func (p *partition) startDeadLetters() {
 // dead-letter topic.
 func (p *partition) writeDeadLetters(t *task.T) {
 	var failures backoff
+	repairBy := clock.Never
 	for !t.Stopping() {
 		job, window := p.nextDeadLetters()
 		if window == nil {
@@ -32,13 +41,17 @@ func (p *partition) writeDeadLetters(t *task.T) {
 		if job.Topic == "" {
 			p.m.env.Events.Emit(DeadLettersDropped{p.subject(), job.Due[0].First, last})
 		} else {
-			last, err = p.m.env.WriteDeadLetters(t, job)
+			job.SkipDamaged = t.Now() >= repairBy
+			last, err = p.writeBatch(t, job)
 		}
 		if err == nil {
-			failures.delay = 0
+			failures.delay, repairBy = 0, clock.Never
 			stuck.Resolve(p.m.env.Events, DeadLetterFailed{Subject: p.subject()})
 			p.archive(job, window, last)
 			continue
+		}
+		if errors.Is(err, deadletter.ErrDamaged) {
+			repairBy = min(repairBy, t.Now().Add(repairWait))
 		}
 		p.m.totals.failedDeadLetterOps.Add(1)
 		retryAt, warn := failures.fail(t.Now())
@@ -50,6 +63,15 @@ func (p *partition) writeDeadLetters(t *task.T) {
 		}
 		t.Sleep(retryAt)
 	}
+}
+
+// writeBatch writes the job's first dead letters, and returns the highest source offset among them.
+func (p *partition) writeBatch(t *task.T, job deadletter.Job) (last int64, err error) {
+	written, err := p.m.env.WriteDeadLetters(t, job)
+	if omitted := written.Omitted; len(omitted) > 0 {
+		p.m.env.Events.Emit(DeadLetterIncomplete{p.subject(), omitted[0], len(omitted)})
+	}
+	return written.Last, err
 }
 
 // nextDeadLetters returns the next dead letters to write, and the window that they are from. The window is nil

@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"seedlog/node/event"
+	"seedlog/node/internal/share/deadletter"
 )
 
 // Subject is the group and partition that an event is about.
@@ -67,6 +68,23 @@ func (e DeadLetterFailed) Fields(f *event.Fields) {
 	f.Int("offset", e.Offset)
 	f.Str("destination", e.Destination)
 	f.Err(e.Err)
+}
+
+// DeadLetterIncomplete means that some dead letters of a batch were written without their records' keys and values.
+type DeadLetterIncomplete struct {
+	Subject
+	First   deadletter.Omission
+	Records int
+}
+
+func (DeadLetterIncomplete) Name() string       { return "dead-letter-incomplete" }
+func (DeadLetterIncomplete) Level() event.Level { return event.Warn }
+
+func (e DeadLetterIncomplete) Fields(f *event.Fields) {
+	e.fields(f)
+	f.Int("offset", e.First.Offset)
+	f.Int("records", int64(e.Records))
+	f.Err(e.First.Reason)
 }
 
 // DeadLettersDropped means that records were archived without being written to a dead-letter topic, because an

@@ -1,6 +1,7 @@
 package sharefetch
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -12,6 +13,10 @@ import (
 
 // minBytesPoll is how often a fetch checks again while it has records, but fewer than MinBytes.
 const minBytesPoll = 20 * time.Millisecond
+
+// deferredPoll is how often a fetch checks again while a last delivery attempt keeps it from reading a partition.
+// Another member may take that attempt, and the partition does not wake entries that are already ready.
+const deferredPoll = 100 * time.Millisecond
 
 // Limits holds the limits of a ShareFetch request.
 type Limits struct {
@@ -33,6 +38,11 @@ type fetch struct {
 	failed   bool     // the response has an error that the client should act on now
 	final    bool     // the fetch will not wait again
 	resting  []*entry // entries that this fetch does not read again, because they would return the same error
+
+	began      clock.Instant
+	alone      bool       // the fetch is using the session's claim, and acquires only a last attempt
+	deferred   int        // how many ready entries the latest visit has left unread because of a last attempt
+	needsClaim *partition // the first partition of the latest visit whose next record has one attempt left
 }
 
 // Fetch acquires records from the session's partitions. If none are available, it waits for records until
@@ -41,9 +51,12 @@ func (op *Operation) Fetch(t *task.T, limits Limits) {
 	if op.closing || limits.MaxRecords <= 0 {
 		return
 	}
-	f := fetch{Operation: op, Limits: limits}
+	f := fetch{Operation: op, Limits: limits, began: t.Now()}
 	var offers []offer
 	for ok := true; ok; {
+		if f.useClaim(t) {
+			break
+		}
 		f.final = t.Now() >= f.Deadline
 		short := !f.final && f.MinBytes > 1 && !f.hasMinBytes(t)
 		if !short {
@@ -53,11 +66,14 @@ func (op *Operation) Fetch(t *task.T, limits Limits) {
 		if offers = nil; f.acquired || f.failed || f.final {
 			break
 		}
-		until := f.Deadline
+		f.shortenForPause(t.Now())
+		until, ignored := f.Deadline, f.deferred
 		if short {
-			until = min(until, t.Now().Add(minBytesPoll))
+			until, ignored = min(until, t.Now().Add(minBytesPoll)), math.MaxInt
+		} else if f.deferred > 0 {
+			until = min(until, t.Now().Add(deferredPoll))
 		}
-		offers, ok = op.s.park(t, until, short)
+		offers, ok = op.s.park(t, until, ignored)
 	}
 	endOffers(offers)
 	op.s.putBack(f.resting)
@@ -75,18 +91,22 @@ func endOffers(offers []offer) {
 func (f *fetch) visitReady(t *task.T) {
 	ready := f.s.takeReady()
 	var served []*entry
+	f.deferred, f.needsClaim = 0, nil
 	ready = slices.DeleteFunc(ready, func(e *entry) bool {
-		if f.MaxRecords <= 0 || f.MaxBytes <= 0 && f.acquired {
+		if f.MaxRecords <= 0 || (f.MaxBytes <= 0 || f.alone) && f.acquired {
 			return false
 		}
 		next := f.prepare(e)
-		if next == readNow && f.acquireFrom(t, e) {
+		if next == readNow && f.mayRead(t.Now(), e.partition) && f.acquireFrom(t, e) {
 			served = append(served, e)
 			return true
 		}
 		return next == leftReady
 	})
 	f.s.putBack(append(append(ready, f.s.takeReady()...), served...))
+	if f.needsClaim != nil {
+		f.s.claimFor(f.needsClaim)
+	}
 }
 
 // hasMinBytes reports whether the fetch should visit its ready entries now. It is false only if they have some
@@ -98,7 +118,9 @@ func (f *fetch) hasMinBytes(t *task.T) bool {
 			return false
 		}
 		next := f.prepare(e)
-		if next == readNow {
+		if next == readNow && e.partition.lastAttemptIsNext() {
+			found = want // a last attempt is delivered alone, so waiting would add no bytes
+		} else if next == readNow {
 			found += e.partition.readableBytes(t, want-found)
 		}
 		return next == leftReady
@@ -127,9 +149,9 @@ func (f *fetch) prepare(e *entry) verdict {
 		e.detach()
 	}
 	if m := f.s.m; e.partition == nil && !m.join(e, led, epoch) {
-		return f.rest(e, m.refuse(f.s.key.group, kerr.UnknownServerError.Code, m.memoryMessage()))
+		return f.rest(e, m.refuse(f.s.key.Group, kerr.UnknownServerError.Code, m.memoryMessage()))
 	}
-	admitted, closed := e.partition.admit(e, f.final)
+	admitted, closed := e.partition.admit(e, f.final || f.alone)
 	switch {
 	case closed.Code != 0:
 		e.detach()

@@ -9,7 +9,7 @@
 // that writes the changes to the share coordinator. Only one write is in flight at a time, so concurrent
 // acknowledgements share a write. After a failed write, the keeper reads the stored state again.
 //
-// Lock order: replica.Watchers or Manager, then partition, then session.
+// Lock order: replica.Watchers or Manager, then partition, then session or pause.Broker.
 package sharefetch
 
 import (
@@ -23,6 +23,7 @@ import (
 	"seedlog/node/event"
 	"seedlog/node/internal/share/deadletter"
 	"seedlog/node/internal/share/delivery"
+	"seedlog/node/internal/share/pause"
 	"seedlog/node/internal/share/sharestate"
 	"seedlog/node/meta"
 	"seedlog/node/replica"
@@ -53,18 +54,22 @@ type Env struct {
 	Config func() *config.Config
 	Image  func() *meta.Image
 	Store  Store
+	Peers  pause.Peers
 	// WriteDeadLetters is [deadletter.Writer.Write].
-	WriteDeadLetters func(t *task.T, job deadletter.Job) (last int64, err error)
+	WriteDeadLetters func(t *task.T, job deadletter.Job) (deadletter.Written, error)
 }
 
 // Manager has the share sessions of a broker, and the delivery state of the partitions that they use.
 type Manager struct {
+	// Pauses keeps other records away from a member that gets a last delivery attempt.
+	Pauses *pause.Broker
+
 	env    Env
 	memory task.Int64
 	totals totals
 
 	mu         task.Mutex
-	sessions   map[sessionKey]*session
+	sessions   map[pause.Member]*session
 	partitions map[sharestate.Key]*partition
 	holders    delivery.Holder
 	readers    []*reader // idle readers for reuse
@@ -80,8 +85,11 @@ type totals struct {
 
 // New returns a Manager without sessions.
 func New(env Env) *Manager {
-	m := &Manager{env: env, sessions: map[sessionKey]*session{}, partitions: map[sharestate.Key]*partition{}}
+	m := &Manager{env: env, sessions: map[pause.Member]*session{}, partitions: map[sharestate.Key]*partition{}}
 	m.mu.Init(env.RT, "sharefetch.Manager")
+	m.Pauses = pause.New(pause.Env{
+		RT: env.RT, Tasks: env.Tasks, Self: env.Config().NodeID, Image: env.Image, Peers: env.Peers, Holds: m.holds, Wake: m.wake,
+	})
 	return m
 }
 
@@ -134,7 +142,7 @@ func stateKey(group string, k replica.Key) sharestate.Key {
 // join attaches e to its group's delivery state for the given leader replica and leader epoch, creating that
 // state if needed. It returns false if there is no memory to create it.
 func (m *Manager) join(e *entry, led *replica.Partition, epoch int32) bool {
-	key := stateKey(e.session.key.group, e.key)
+	key := stateKey(e.session.key.Group, e.key)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	previous := m.partitions[key]

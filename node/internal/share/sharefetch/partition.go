@@ -100,6 +100,7 @@ func (p *partition) leave(e *entry) {
 		p.window.ReleaseAll(e.session.holder)
 		p.changed()
 	}
+	e.session.setSource(p, false)
 	if p.users--; p.users == 0 {
 		p.work.Raise()
 	}
@@ -112,10 +113,13 @@ func (p *partition) dequeue(e *entry) {
 	p.waiting, p.loading = slices.DeleteFunc(p.waiting, is), slices.DeleteFunc(p.loading, is)
 }
 
-func (p *partition) isHeldBy(h delivery.Holder) bool {
+// isHeldBy reports whether s has locked records of p, and updates s.sources accordingly.
+func (p *partition) isHeldBy(s *session) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.window != nil && p.closed.Code == 0 && p.window.Holds(h)
+	held := p.window != nil && p.closed.Code == 0 && p.window.Holds(s.holder)
+	s.setSource(p, held)
+	return held
 }
 
 // close stops serving the partition. Earlier changes are still written. mu is held.

@@ -150,14 +150,19 @@ func (p *partition) lockRecords(t *task.T, r *reader, f *fetch, pl plan) []deliv
 	if !p.serves() || p.window != pl.window {
 		return nil
 	}
+	f.s.setSource(p, true) // before Admit, so that a pause that begins after Admit finds the new locks
+	if !f.alone && !p.m.Pauses.Admit(now, f.s.key) {
+		return nil
+	}
 	want := delivery.Request{Holder: f.s.holder, Deadline: now.Add(p.configure().lock), MaxRecords: f.MaxRecords, Exact: f.Exact, BatchSize: f.BatchSize}
+	want.NoLastAttempt = !f.alone
 	acquired := p.window.Acquire(want, pl.first, r.batches, nil)
 	if task.Checked(p.m.env.RT) {
 		for _, a := range acquired {
-			task.Report(p.m.env.RT, RecordsAcquired{p.key.Group, f.s.key.member, p.key.Topic, p.key.Partition, p.epoch, a.First, a.Last, a.Count})
+			task.Report(p.m.env.RT, RecordsAcquired{p.key.Group, f.s.key.ID, p.key.Topic, p.key.Partition, p.epoch, a.First, a.Last, a.Count})
 		}
 	}
-	if next, _ := p.window.Next(); next == pl.first && !f.acquired {
+	if next, _ := p.window.Next(); next == pl.first && !f.acquired && (f.alone || !p.window.LastAttemptIsNext()) {
 		p.retryAt = now.Add(emptyReadRetry)
 	}
 	p.changed()

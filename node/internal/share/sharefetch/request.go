@@ -8,6 +8,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/node/internal/share/delivery"
+	"seedlog/node/internal/share/pause"
 	"seedlog/node/replica"
 )
 
@@ -69,6 +70,9 @@ func (m *Manager) Begin(t *task.T, r *Request) (*Operation, Failure) {
 		}
 	}
 	op := &Operation{s: s, resolve: r.Resolve, closing: r.Epoch == CloseEpoch, byKey: map[replica.Key]*Result{}}
+	if op.closing {
+		s.quarantine() // before the acknowledgements end the locks
+	}
 	op.LockMs = int32(s.settings.get(&m.env, r.Group).lock.Milliseconds())
 	for _, p := range joinRepeated(r.Partitions) {
 		if result := op.result(p.Key); len(p.Acks) > 0 || !r.Fetches {
@@ -76,11 +80,12 @@ func (m *Manager) Begin(t *task.T, r *Request) (*Operation, Failure) {
 		}
 	}
 	s.forget(r.Forgotten)
+	s.endFinishedClaim()
 	return op, Failure{}
 }
 
 func (m *Manager) sessionFor(t *task.T, r *Request) (*session, Failure) {
-	key := sessionKey{r.Group, r.Member}
+	key := pause.Member{Group: r.Group, ID: r.Member}
 	switch {
 	case r.Epoch != OpenEpoch:
 		return m.resume(t, key, r.Epoch)
@@ -124,7 +129,7 @@ func (op *Operation) acknowledge(t *task.T, r *Result, acks []delivery.Ack, rene
 	if _, _, r.AckFailure.Code = op.resolve(r.Key); r.AckFailure.Code != 0 || len(acks) == 0 {
 		return
 	}
-	if p := op.s.m.find(op.s.key.group, r.Key); p != nil {
+	if p := op.s.m.find(op.s.key.Group, r.Key); p != nil {
 		p.acknowledge(t.Now(), op.s, r, acks)
 	} else {
 		r.AckFailure = Failure{kerr.UnknownTopicOrPartition.Code, "The group has not fetched from this leader of the partition."}

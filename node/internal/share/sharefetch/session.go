@@ -5,12 +5,14 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/internal/share/delivery"
+	"seedlog/node/internal/share/pause"
 	"seedlog/node/replica"
 )
 
@@ -20,12 +22,10 @@ const (
 	CloseEpoch = -1
 )
 
-type sessionKey struct{ group, member string }
-
 // session is a member's share session on this broker.
 type session struct {
 	m      *Manager
-	key    sessionKey
+	key    pause.Member
 	holder delivery.Holder
 	opener *Connection
 
@@ -35,6 +35,8 @@ type session struct {
 	forgotten []*entry // entries that the client has removed, but that still hold locks
 	settings  settingsCache
 	closed    bool
+	claim     *pause.Claim  // the latest claim for a last delivery attempt, or nil
+	patience  time.Duration // see firstPatience
 
 	changed     task.Signal
 	mu          task.Mutex
@@ -43,6 +45,9 @@ type session struct {
 	offers      []offer  // reservations of records that partitions have made for the waiting fetch
 	unconfirmed int      // acknowledgements of the current request that wait for a write
 	contenders  int      // the number of requests that wait to enter s.turn
+
+	sources      map[replica.Key]*partition // the partitions in which the session may hold locks; guarded by mu
+	pauseChanged bool                       // a pause or claim has changed since a fetch last waited; guarded by mu
 }
 
 // entry is one partition of a session. Until the client removes it, it is in exactly one place: in
@@ -86,11 +91,9 @@ func (s *session) addContender(n int) {
 }
 
 // take acquires session.turn of a member's session and returns the session, or nil if there is none.
-func (m *Manager) take(t *task.T, key sessionKey) *session {
+func (m *Manager) take(t *task.T, key pause.Member) *session {
 	for {
-		m.mu.Lock()
-		s := m.sessions[key]
-		m.mu.Unlock()
+		s := m.session(key)
 		if s == nil {
 			return nil
 		}
@@ -102,7 +105,7 @@ func (m *Manager) take(t *task.T, key sessionKey) *session {
 }
 
 // resume acquires an existing session, and validates the request's epoch.
-func (m *Manager) resume(t *task.T, key sessionKey, epoch int32) (*session, Failure) {
+func (m *Manager) resume(t *task.T, key pause.Member, epoch int32) (*session, Failure) {
 	s := m.take(t, key)
 	switch {
 	case s == nil:
@@ -120,7 +123,7 @@ func (m *Manager) resume(t *task.T, key sessionKey, epoch int32) (*session, Fail
 // open creates a session and acquires its session.turn. A member that reopens its session on the same
 // connection keeps its record locks. A member that reopens it on another connection may have missed a
 // response, so its locks are released.
-func (m *Manager) open(t *task.T, key sessionKey, c *Connection) (*session, Failure) {
+func (m *Manager) open(t *task.T, key pause.Member, c *Connection) (*session, Failure) {
 	for {
 		s := m.take(t, key)
 		if s != nil && s.opener == c {
@@ -133,12 +136,13 @@ func (m *Manager) open(t *task.T, key sessionKey, c *Connection) (*session, Fail
 			s.turn.Leave(t)
 		}
 		s = &session{m: m, key: key, opener: c, epoch: 1, entries: map[replica.Key]*entry{}}
+		s.sources, s.patience = map[replica.Key]*partition{}, firstPatience
 		s.turn.Init(m.env.RT, "sharefetch.session.turn")
 		s.changed.Init(m.env.RT, "sharefetch.session.changed")
 		s.mu.Init(m.env.RT, "sharefetch.session")
 		s.turn.Enter(t)
 		if added, limit := m.insert(s); limit != "" {
-			return nil, m.refuse(key.group, kerr.ShareSessionLimitReached.Code, limit)
+			return nil, m.refuse(key.Group, kerr.ShareSessionLimitReached.Code, limit)
 		} else if added {
 			return s, Failure{}
 		}
@@ -166,7 +170,7 @@ func (m *Manager) insert(s *session) (added bool, limit string) {
 	return true, ""
 }
 
-func (s *session) fixedBytes() int64 { return sessionBytes + int64(len(s.key.group)) }
+func (s *session) fixedBytes() int64 { return sessionBytes + int64(len(s.key.Group)) }
 
 // close ends the session: it removes all entries, which releases the records that the member has acquired. The
 // caller holds s.turn.
@@ -174,8 +178,12 @@ func (s *session) close() {
 	if s.closed {
 		return
 	}
+	s.quarantine()
 	for _, key := range slices.SortedFunc(maps.Keys(s.entries), replica.Key.Compare) {
 		s.remove(s.entries[key])
+	}
+	if s.claim != nil {
+		s.claim.End()
 	}
 	s.closed, s.entries, s.forgotten = true, nil, nil
 	s.takeReady()
@@ -232,7 +240,7 @@ func (s *session) forget(keys []replica.Key) {
 		s.putBack(slices.DeleteFunc(s.takeReady(), func(e *entry) bool { return e.forgotten }))
 	}
 	s.forgotten = slices.DeleteFunc(s.forgotten, func(e *entry) bool {
-		if e.partition != nil && e.partition.isHeldBy(s.holder) {
+		if e.partition != nil && e.partition.isHeldBy(s) {
 			return false
 		}
 		s.remove(e)
@@ -278,12 +286,12 @@ func (s *session) putBack(entries []*entry) {
 	s.mu.Unlock()
 }
 
-// park waits until an entry is ready or the deadline passes, and returns the offers received meanwhile. If
-// polling is true, it waits even if entries are already ready. ok is false if the request must end.
-func (s *session) park(t *task.T, until clock.Instant, polling bool) (offers []offer, ok bool) {
+// park waits until more than the given number of entries are ready, a pause changes or the deadline passes. It
+// returns the offers received meanwhile. ok is false if the request must end.
+func (s *session) park(t *task.T, until clock.Instant, ignored int) (offers []offer, ok bool) {
 	seen := s.changed.Generation()
 	s.mu.Lock()
-	wait := s.contenders == 0 && (polling || len(s.ready) == 0)
+	wait := s.contenders == 0 && !s.pauseChanged && len(s.ready) <= ignored
 	s.parked = wait
 	s.mu.Unlock()
 	if wait {
@@ -291,7 +299,7 @@ func (s *session) park(t *task.T, until clock.Instant, polling bool) (offers []o
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	offers, s.offers, s.parked = s.offers, nil, false
+	offers, s.offers, s.parked, s.pauseChanged = s.offers, nil, false, false
 	return offers, s.contenders == 0 && !t.Stopping()
 }
 

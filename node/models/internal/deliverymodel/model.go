@@ -106,7 +106,7 @@ func (m *spec) acquirable(o int64) bool {
 // acquire is the reference implementation of Window.Acquire. It returns the offsets that request r acquires
 // from the batches.
 func (m *spec) acquire(r delivery.Request, from, storedStart int64, batches []delivery.Batch) (got []int64) {
-	threshold, suspects := max(2, (m.rules.DeliveryLimit+1)/2), int16(0)
+	threshold, suspects := min(max(2, (m.rules.DeliveryLimit+1)/2), m.rules.DeliveryLimit-1), int16(0)
 	for _, b := range batches {
 		m.skip(from, b.First)
 		first := max(from, b.First)
@@ -129,6 +129,9 @@ func (m *spec) acquire(r delivery.Request, from, storedStart int64, batches []de
 			if c.count >= m.rules.DeliveryLimit {
 				m.giveUp(o)
 				continue
+			}
+			if r.NoLastAttempt && c.count == m.rules.DeliveryLimit-1 {
+				return got
 			}
 			if c.count >= threshold && len(got) == 0 {
 				suspects, r.Exact = c.count, true
@@ -240,6 +243,7 @@ func (x *machine) acquire() {
 		return
 	}
 	r := delivery.Request{Holder: drawHolder(x.t), Deadline: x.now + 10, MaxRecords: model.Range[int64](x.t, "max", 1, 20), Exact: x.t.OneIn(2, "exact"), BatchSize: model.Range[int64](x.t, "batch", 1, 20)}
+	r.NoLastAttempt = x.t.OneIn(3, "no last attempt")
 	batches := slices.DeleteFunc(slices.Clone(x.log), func(b delivery.Batch) bool { return b.Last < from })
 	batches = batches[:min(len(batches), model.Range(x.t, "batches", 1, 8))]
 	want := x.m.acquire(r, from, x.coordinator.start, batches)

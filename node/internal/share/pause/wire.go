@@ -1,0 +1,93 @@
+package pause
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+)
+
+const (
+	// tag is the tagged field of ReadShareGroupStateSummary that carries a message or its status. Kafka ignores
+	// the field. docs/formats/share-state.md has the encoding.
+	tag = 10095
+
+	requestTimeout = 2 * time.Second
+	// silence is how long claims skip a broker after a timeout, so that they do not each wait for that broker.
+	silence = 5 * time.Second
+)
+
+// message asks a broker to pause a member or to resume deliveries.
+type message struct {
+	member Member
+	ticket ticket
+	resume bool
+}
+
+func (m message) encode() kmsg.Request {
+	b := kbin.AppendString(nil, m.member.ID)
+	b = kbin.AppendInt32(b, m.ticket.broker)
+	b = kbin.AppendInt64(b, m.ticket.sequence)
+	req := &kmsg.ReadShareGroupStateSummaryRequest{GroupID: m.member.Group}
+	req.UnknownTags.Set(tag, kbin.AppendBool(b, m.resume))
+	return req
+}
+
+func field(tags *kmsg.Tags) (r kbin.Reader) {
+	tags.Each(func(key uint32, b []byte) {
+		if key == tag {
+			r.Src = b
+		}
+	})
+	return r
+}
+
+// Serve handles another broker's message. It returns nil if the request carries none.
+func (b *Broker) Serve(request kmsg.Request) kmsg.Response {
+	req, ok := request.(*kmsg.ReadShareGroupStateSummaryRequest)
+	if !ok {
+		return nil
+	}
+	r := field(&req.UnknownTags)
+	m := message{Member{req.GroupID, r.String()}, ticket{r.Int32(), r.Int64()}, r.Bool()}
+	if !r.Ok() {
+		return nil
+	}
+	resp := new(kmsg.ReadShareGroupStateSummaryResponse)
+	resp.UnknownTags.Set(tag, []byte{byte(b.handle(m))})
+	return resp
+}
+
+func (b *Broker) handle(m message) status {
+	if m.resume {
+		b.resume(m.member, m.ticket)
+		return queued
+	}
+	return b.pause(m.member, m.ticket)
+}
+
+// send delivers m to a broker. ok is false if that broker is unreachable or does not support pauses.
+func (b *Broker) send(t *task.T, to int32, m message) (s status, ok bool) {
+	if to == b.env.Self {
+		return b.handle(m), true
+	}
+	b.mu.Lock()
+	silentUntil := b.silentUntil[to]
+	b.mu.Unlock()
+	if t.Now() < silentUntil {
+		return queued, false
+	}
+	until := t.Now().Add(requestTimeout)
+	err := b.env.Peers.Do(t, to, m.encode(), until, func(resp kmsg.Response) {
+		r := field(&resp.(*kmsg.ReadShareGroupStateSummaryResponse).UnknownTags)
+		s, ok = status(r.Int8()), r.Ok()
+	})
+	if now := t.Now(); err != nil && now >= until {
+		b.mu.Lock()
+		b.silentUntil[to] = now.Add(silence)
+		b.mu.Unlock()
+	}
+	return s, ok
+}
