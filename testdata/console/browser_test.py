@@ -14,7 +14,7 @@ import time
 import unittest
 from pathlib import Path
 
-from confluent_kafka import Producer
+from confluent_kafka import Consumer, Producer
 from playwright.sync_api import expect, sync_playwright
 
 SEEDLOG = os.environ["SEEDLOG"]
@@ -187,6 +187,14 @@ class ConsoleTest(unittest.TestCase):
             expect(self.page.locator(".line")).to_have_attribute("d", re.compile(r"(\d+,\d+ ){2}"))
         self.click("Groups", "workers")
         self.check("share-group", "Start offset")
+        member = {"group.id": "search", "group.protocol": "consumer", "client.id": MARKUP, "group.instance.id": "one"}
+        with contextlib.closing(Consumer({"bootstrap.servers": cluster.brokers, **member})) as consumer:
+            consumer.subscribe(["inventory"])
+            self.click("Groups")
+            self.await_live("search")
+            self.click("search")
+            self.page.get_by_role("columnheader", name="Client").scroll_into_view_if_needed()
+            self.check("consumer-group", "uniform", MARKUP)
 
     def browse_without_a_broker(self, cluster: Cluster) -> None:
         os.kill(cluster.pid(1), signal.SIGSTOP)
@@ -217,6 +225,10 @@ class ConsoleTest(unittest.TestCase):
         expect(self.page.locator(".lanes .info circle").first).to_be_visible()
         self.click("Pause")
         self.check("timeline", "duplicate-records", "<b>checkout</b>")
+        for _ in range(20):
+            expect(self.page.request.get(cluster.url + "/topics/payments/records")).to_be_ok()
+            time.sleep(0.2)
+        self.assertNotIn('client "seedlog"', cluster.log.read_text())  # no fault has hit the console's fetches
 
     def test_token(self) -> None:
         token = Path(self.enterContext(tempfile.TemporaryDirectory()), "token")

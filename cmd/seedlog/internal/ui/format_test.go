@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http/httptest"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"seedlog/cmd/seedlog/internal/groups"
 	"seedlog/cmd/seedlog/internal/settings"
 )
 
@@ -36,6 +38,18 @@ func TestSensitiveSettingsStayHidden(t *testing.T) {
 	newPage(httptest.NewRequest("GET", "/", nil), "Topics", "settings", false).render(w, 200, "settings",
 		map[string][]settings.Described{"Own": {{Name: "a.password", Value: new("hunter2"), Sensitive: true}}})
 	if body := w.Body.String(); !strings.Contains(body, "a.password") || strings.Contains(body, "hunter2") {
+		t.Error(body)
+	}
+}
+
+func TestStreamsMembersShowTheirTasks(t *testing.T) {
+	var d groups.Description
+	if err := json.Unmarshal([]byte(`{"type":"streams","members":[{"activeTasks":["0_0","0_1"],"standbyTasks":["1_0"]}]}`), &d); err != nil {
+		t.Fatal(err)
+	}
+	w, p := httptest.NewRecorder(), newPage(httptest.NewRequest("GET", "/", nil), "Groups", "group", false)
+	p.render(w, 200, "group", groupDetail{Group: &d, Chart: newChart([]sample{newSample(&d, nil)}), Members: paginate(p, "members", d.Members)})
+	if body := w.Body.String(); !strings.Contains(body, "Active tasks: 0_0, 0_1") || !strings.Contains(body, "Standby tasks: 1_0") {
 		t.Error(body)
 	}
 }
