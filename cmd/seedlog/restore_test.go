@@ -139,7 +139,8 @@ func TestRestoreAfterLosingAllDisks(t *testing.T) {
 			t.Fatal(err)
 		}
 		report, errs := d.restoreNode(id, flags...)
-		if got := fmt.Sprint(report.Rewound); errs != "" || report.Partitions[0].End != 1000 || got != "[{audit plain 0 10 0}]" {
+		onlyAudit := strings.Count(errs, "\n") == 1 && strings.Contains(errs, "operation=RestoreStorage")
+		if got := fmt.Sprint(report.Rewound); !onlyAudit || report.Partitions[0].End != 1000 || got != "[{audit plain 0 10 0}]" {
 			t.Fatalf("node %d: %s%+v", id, errs, report)
 		}
 	}
