@@ -3,6 +3,7 @@ package node_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -49,4 +50,38 @@ func TestADeadLetterNeedsWritePermissionOnItsOwnBroker(t *testing.T) {
 	q.await("refusal", func() bool { s := q.stats(); return s.FailedDeadLetterWrites > 1 && s.DeadLetters == 0 })
 	q.admin.createACLs(topicACL("dlq.orders", "ANONYMOUS"))
 	q.await("dead letter", func() bool { return q.stats().DeadLetters == 1 })
+}
+
+func TestALastAttemptExcludesTheRecordsOfOtherBrokers(t *testing.T) {
+	c := newCluster(t, 2, false, withShareCoordinator(map[string]string{"group.share.delivery.count.limit": "2"}))
+	c.start()
+	c.createOn("__share_group_state", 1)
+	var sessions []*worker
+	for i, topic := range []string{"first", "second"} {
+		c.createOn(topic, int32(i+1))
+		r := &running{t: t, addr: c.members[i].broker}
+		r.produce(topic, "v", 2)
+		q := r.workQueue(topic)
+		q.admin = (&running{t: t, addr: c.members[0].broker}).raw() // the share coordinator
+		q.initialize(1, 0)
+		sessions = append(sessions, q.worker("a"))
+		sessions[i].expect("0-1:1")
+	}
+	fetch := func(w *worker) string { return acquired(w.fetch(w.request(100 * time.Millisecond))) }
+	gets := func(w *worker, want string) { w.q.await(want, func() bool { return fetch(w) == want }) }
+	first, second := sessions[0], sessions[1]
+	first.acknowledge(0, 1, kgo.AckRelease)
+	if got := fetch(first); got != "" {
+		t.Fatalf("acquired %s while the member has records of the other broker", got)
+	}
+	second.acknowledge(0, 1, kgo.AckAccept)
+	gets(first, "0-0:2")
+	second.q.produce("second", "v", 1)
+	if got := fetch(first) + fetch(second); got != "" {
+		t.Fatalf("acquired %s during a last attempt", got)
+	}
+	first.acknowledge(0, 0, kgo.AckRelease)
+	gets(second, "2-2:1")
+	second.acknowledge(2, 2, kgo.AckAccept)
+	gets(first, "1-1:2")
 }
