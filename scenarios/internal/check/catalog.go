@@ -15,6 +15,7 @@ func All() []harness.Check {
 		restoredState{},
 		forgottenProducers{},
 		resources{},
+		readiness{},
 		new(groupSessions),
 		promises{},
 		restores{}, // this check and those after it come last, because they run only if all others have passed

@@ -63,7 +63,8 @@ func (p *Plan) powerLossOfSeveral(rng *rand.Rand) (fired, effective bool) {
 	return n > 1, n > 1 && after > before
 }
 
-// roll restarts one node after the other, cleanly.
+// roll restarts one node after the other, cleanly. It goes on either after a random pause, or as soon as the
+// restarted node reports that it is in sync.
 func (p *Plan) roll(rng *rand.Rand) (fired, effective bool) {
 	if p.rolling {
 		return false, false
@@ -82,8 +83,23 @@ func (p *Plan) rollFrom(rng *rand.Rand, i int) {
 	if s.Ready() {
 		s.Stop()
 		p.Run.World.Probe("rolling-restart")
+		if rng.IntN(2) == 0 {
+			p.whenInSync(s, func() { p.rollFrom(rng, i+1) })
+			return
+		}
 	}
 	p.After(harness.LogUniform(rng, 500*time.Millisecond, 5*time.Second), func() { p.rollFrom(rng, i+1) })
+}
+
+// whenInSync calls next once s passes the readiness check for restarts, or has left the cluster.
+func (p *Plan) whenInSync(s *harness.Server, next func()) {
+	p.After(50*time.Millisecond, func() {
+		if s.Gone || s.Ready() && !s.Stopping() && s.Incarnation().Node.CheckInSync() == nil {
+			next()
+		} else {
+			p.whenInSync(s, next)
+		}
+	})
 }
 
 func (p *Plan) kill(rng *rand.Rand) (fired, effective bool) {
