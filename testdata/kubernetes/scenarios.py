@@ -181,6 +181,36 @@ def lose_majority(r: Release) -> None:
     run("kubectl", "delete", "pods", "--selector", "seedlog/node")
 
 
+def later_changes(r: Release) -> None:
+    step("repair an installation that has an invalid setting")
+    r.helm("install", "--set", r"replicas=1,settings.num\.partitions=many")
+    r.await_log(0, "num.partitions")
+    r.upgrade(r"settings.num\.partitions=1")
+    r.await_healthy()
+    r.kubelet.crashes.clear()
+    r.admin("produce orders", RECORDS)
+
+    step("grow from one voter to three")
+    r.upgrade("replicas=3")
+    r.await_healthy()
+    assert sorted(r.voters()) == [0, 1, 2]
+
+    step("enable TLS and SCRAM")
+    issue_certificate(r)
+    r.helm("upgrade", "--reuse-values", "-f", HERE / "secure.yaml", "--no-hooks")
+    run("kubectl", "delete", "pods", "--selector", "seedlog/node")
+    r.helm("upgrade", "--reuse-values")
+    r.await_healthy()
+    consume = r.client("shop", "consume orders -o start -e")
+    assert run(*consume) == RECORDS
+
+    step("remove a user")
+    r.helm("upgrade", "--reuse-values", "--set-json", 'auth.users=[{"name":"admin","superUser":true}]')
+    with refused("SASL_AUTHENTICATION_FAILED"):
+        run(*consume)
+    assert "shop" not in r.admin("acl list")
+
+
 def start_bucket() -> list[str]:
     """Starts a server that denies all requests, and returns the growing list of their paths and signatures."""
     requests = []
@@ -257,6 +287,7 @@ def bad_values(r: Release) -> None:
         "external.enabled=true": "full access",
         "external.enabled=true,auth.enabled=true,external.host=a.test": "its own address",
         "bucket.backup=true": "needs bucket.name",
+        r"settings.log\.retention\.ms=9223372036854775807": "would round",
         r"settings.controller\.quorum\.voters=0@a.test:9093": "the chart controls",
         r"mirrorSources.old.bootstrapServers=a.test:9092,mirrorSources.old.settings.sasl\.jaas\.config=x": "stored in a ConfigMap",
     }.items():
@@ -268,7 +299,7 @@ def main() -> None:
     if os.getpid() != 1:
         sys.exit("This program changes mounts and network devices. Start it with ./run.")
     work, binary = map(Path, sys.argv[1:3])
-    scenarios = {f.__name__: f for f in (bad_values, lifecycle, lost_volumes, options)}
+    scenarios = {f.__name__: f for f in (bad_values, lifecycle, lost_volumes, later_changes, options)}
     environment = {"PATH": os.environ["PATH"], "HOME": str(work)}
     os.environ.clear()
     os.environ.update(environment)

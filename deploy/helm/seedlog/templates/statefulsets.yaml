@@ -20,7 +20,7 @@ spec:
     matchLabels: {{ toJson $labels }}
   template:
     metadata:
-      labels: {{ merge (dict) $labels $.Values.podLabels | toJson }}
+      labels: {{ merge (dict) $labels ($.Values.podLabels | default dict) | toJson }}
       annotations:
         {{- /* The checksum covers only the first pod's file, so that adding brokers restarts no pod. */}}
         {{- range include "seedlog.nodes" $ | fromYamlArray }}

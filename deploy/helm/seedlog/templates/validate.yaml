@@ -48,5 +48,7 @@
 {{- range $name, $value := include "seedlog.givenSettings" (list . "settings") | fromYaml }}
   {{- if regexMatch "(password|passphrase|secret|secret\\.key|keystore\\.key|jaas\\.config)$" $name }}
     {{- fail (printf "%s would be stored in a ConfigMap: move it to secretSettings" $name) }}
+  {{- else if and (kindIs "float64" $value) (gt $value 9e15) }}
+    {{- fail (printf "Helm would round the value of %s: write it in quotes, or use --set-string" $name) }}
   {{- end }}
 {{- end }}
