@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -29,7 +30,10 @@ func (d *devCluster) must(stdin string, args ...string) string {
 	return out
 }
 
-// restoreNode runs `storage restore` with a node's settings.
+var restoreAudit = regexp.MustCompile(`(?m)^.* msg=audit .* operation=RestoreStorage .*\n`)
+
+// restoreNode runs `storage restore` with a node's settings. It checks that a restore logs its audit event, and
+// returns the rest of standard error.
 func (d *devCluster) restoreNode(id int, flags ...string) (report restore.Report, errs string) {
 	d.t.Helper()
 	out, errs, code := runSeedlog(d.t, "", append([]string{"storage", "restore", "--format", "json", "--config", filepath.Join(d.node(id), "server.properties")}, flags...)...)
@@ -37,8 +41,11 @@ func (d *devCluster) restoreNode(id int, flags ...string) (report restore.Report
 		if err := json.Unmarshal([]byte(out), &report); err != nil {
 			d.t.Fatalf("%v: %s", err, out)
 		}
+		if audited := restoreAudit.MatchString(errs); audited == slices.Contains(flags, "--dry-run") {
+			d.t.Fatalf("storage restore %v: audit event logged: %v\n%s", flags, audited, errs)
+		}
 	}
-	return report, errs
+	return report, restoreAudit.ReplaceAllString(errs, "")
 }
 
 func tieredSettings(dir string) []string {
@@ -139,8 +146,7 @@ func TestRestoreAfterLosingAllDisks(t *testing.T) {
 			t.Fatal(err)
 		}
 		report, errs := d.restoreNode(id, flags...)
-		onlyAudit := strings.Count(errs, "\n") == 1 && strings.Contains(errs, "operation=RestoreStorage")
-		if got := fmt.Sprint(report.Rewound); !onlyAudit || report.Partitions[0].End != 1000 || got != "[{audit plain 0 10 0}]" {
+		if got := fmt.Sprint(report.Rewound); errs != "" || report.Partitions[0].End != 1000 || got != "[{audit plain 0 10 0}]" {
 			t.Fatalf("node %d: %s%+v", id, errs, report)
 		}
 	}
