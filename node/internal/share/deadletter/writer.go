@@ -123,13 +123,14 @@ func (w *Writer) Write(t *task.T, job Job) (Written, error) {
 }
 
 // send writes a batch to the leader of a partition. With an authorizer, a broker sends a Produce request even to
-// itself, because only the inter-broker listener can tell the broker's principal and address.
+// itself, because only the inter-broker listener can tell the broker's principal and address. A node without a
+// controller listener has no principal: it never connects to a broker, and loads no credentials for that.
 func (w *Writer) send(t *task.T, topic *meta.Topic, index int32, batch []byte, settings *config.Topic) error {
 	leader := topic.Partition(index).Leader
 	if leader == meta.NoLeader {
 		return kerr.LeaderNotAvailable
 	}
-	if cfg := w.env.Config(); leader == cfg.NodeID && !cfg.Authorizer.Enabled {
+	if cfg := w.env.Config(); leader == cfg.NodeID && (!cfg.Authorizer.Enabled || cfg.Alone()) {
 		return w.append(t, replica.Key{Topic: topic.ID, Partition: index}, batch, settings)
 	}
 	err := w.produce(t, leader, topic.Name, index, batch)
