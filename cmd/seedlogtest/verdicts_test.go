@@ -111,8 +111,12 @@ func (c client) deleteRecordsBefore(topic string, offset int64) {
 func TestARefusedRecordIsReportedOnlyIfItWasAbandoned(t *testing.T) {
 	inEachCase(t, map[string]func(client){
 		"never sent again": func(c client) {
-			c.produceEach("milk", "bread")
+			c.write(topic, "second=tea", "third=tea")
 			c.expectReport(seedlogtest.AbandonedRecords, "did not send 1 record of", "NOT_LEADER_OR_FOLLOWER")
+		},
+		"among equal records": func(c client) {
+			c.produceEach("tea", "tea")
+			c.expectUndecided("each failed record")
 		},
 		"sent to another topic by another client": func(c client) {
 			c.createTopic("letters", -1)
@@ -122,7 +126,7 @@ func TestARefusedRecordIsReportedOnlyIfItWasAbandoned(t *testing.T) {
 			}
 		},
 		"sent again with another value": func(c client) {
-			c.produceEach("tea, second attempt")
+			c.produceEach("tea, second attempt", "milk")
 			c.expectUndecided("changed copy")
 		},
 		"with a producer that is still connected": func(c client) {
@@ -196,6 +200,22 @@ func TestAMovePastRecordsIsExplained(t *testing.T) {
 			c.expectUndecided("did a seek to the end, past 3 records")
 			c.commit(5)
 			c.expectReport(seedlogtest.SkippedRecords, "seek to the end", "past 3 records", "offset 1")
+		},
+		"a seek to the end of a topic that gets no more records": func(c client) {
+			c = c.as("restarted")
+			resume(c)
+			c.listLatest()
+			c.fetchOne(4)
+			c.expectUndecided("did a seek to the end, past 3 records")
+		},
+		"a seek past a backlog that another client has loaded": func(c client) {
+			resume(c)
+			for offset := range int64(4) {
+				c.as("loader").fetchOne(offset)
+			}
+			readFromEnd(c)
+			c.commit(5)
+			c.expectUndecided("another client had fetched")
 		},
 		"manual assignment that always starts at the end": func(c client) {
 			readFromEnd(c)

@@ -4,8 +4,8 @@
 //
 // If the traffic fits a correct application as well as a mistake, the report lists the case as not checked.
 //
-// Between reports it uses less than 128 MiB: at most stateMaxBytes for offsets and names, plus two bounded
-// tables of record hashes (recentRecords and unconfirmedRecords).
+// Between reports it uses less than 128 MiB: at most stateMaxBytes for offsets and names, plus three bounded
+// tables of record hashes: those recently sent, those recently acknowledged, and the unconfirmed ones.
 package audit
 
 import (
@@ -54,6 +54,8 @@ type Audit struct {
 	skipped      map[skipKey]*spans
 	transactions map[string]*transaction
 	unconfirmed  unconfirmedRecords
+	confirmed    map[recordHash]bool // recently acknowledged records, by client ID, topic, key and value
+	outcomes     map[producedTopic]*outcomes
 	repeaters    map[repeater]*struct{}
 	unchecked    map[string]*struct{} // lines for the report's list of what was not checked
 	expectations []Expectation
@@ -73,7 +75,8 @@ func New(c Cluster) *Audit {
 		acknowledged: map[ackKey]*spans{}, resent: map[recordHash]*resentRecord{}, readers: map[replica.Key]map[string]*reader{},
 		groups: map[string]*group{}, skipped: map[skipKey]*spans{}, transactions: map[string]*transaction{},
 		unconfirmed: unconfirmedRecords{map[payload]*attempt{}, map[recordHash]uint8{}},
-		repeaters:   map[repeater]*struct{}{}, unchecked: map[string]*struct{}{}, clients: map[string]*client{}, openConns: map[uint64]bool{},
+		confirmed:   map[recordHash]bool{}, outcomes: map[producedTopic]*outcomes{},
+		repeaters: map[repeater]*struct{}{}, unchecked: map[string]*struct{}{}, clients: map[string]*client{}, openConns: map[uint64]bool{},
 	}
 }
 
@@ -93,6 +96,7 @@ func (a *Audit) watch(r *intercept.Request) intercept.Watch {
 	case *kmsg.ProduceRequest:
 		return a.produce(r, req)
 	case *kmsg.FetchRequest:
+		a.fetching(r.ClientID, req)
 		return onResponse(a, func(resp *kmsg.FetchResponse) { a.fetched(r.ClientID, resp) })
 	case *kmsg.ShareFetchRequest:
 		a.traffic.Transfers++

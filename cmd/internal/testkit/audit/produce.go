@@ -31,11 +31,12 @@ type attempt struct {
 // inFlight is an attempt with the state that is needed only until its response.
 type inFlight struct {
 	*attempt
-	count     int64
-	payloads  []payload
-	sent      []*sentRecord
-	untracked bool // some of the records did not fit into Audit.unconfirmed
-	accepted  *ack
+	count         int64
+	transactional bool
+	payloads      []payload
+	sent          []*sentRecord
+	untracked     bool // some of the records did not fit into Audit.unconfirmed
+	accepted      *ack
 }
 
 // payload identifies a record by the hashes of its key and its value. An empty key or value has the hash 0.
@@ -61,7 +62,7 @@ func (a *Audit) produce(r *intercept.Request, req *kmsg.ProduceRequest) intercep
 		for _, p := range topic.Partitions {
 			key := replica.Key{Topic: id, Partition: p.Partition}
 			if h, err := record.ParseHeader(p.Records); err == nil && batches[key] == nil {
-				batches[key] = &inFlight{count: int64(h.Count), attempt: &attempt{
+				batches[key] = &inFlight{count: int64(h.Count), transactional: h.IsTransactional(), attempt: &attempt{
 					partition: key, client: client, conn: r.Conn, at: time.Now(), crashes: a.crashes, acks: req.Acks,
 				}}
 				a.beginAttempt(r.Node, batches[key], p.Records)
@@ -108,7 +109,7 @@ func (a *Audit) beginAttempt(node int, b *inFlight, batch []byte) {
 			a.sending(node, b, a.hashes(b.partition, p, records.Record()))
 		}
 		// A transactional producer responds to a failure by aborting, and need not send the records again.
-		if !records.Header().IsTransactional() && !a.unconfirmed.add(p, b.attempt) {
+		if !b.transactional && !a.unconfirmed.add(p, b.attempt) {
 			b.untracked = true
 		}
 	}
@@ -117,6 +118,7 @@ func (a *Audit) beginAttempt(node int, b *inFlight, batch []byte) {
 func (a *Audit) finishAttempt(b *inFlight, acknowledged bool) {
 	b.finished, b.at = true, time.Now()
 	settle(b.sent, acknowledged || b.acks == 0)
+	a.noteOutcome(b, acknowledged)
 	switch {
 	case acknowledged:
 		a.unconfirmed.confirm(b.payloads)

@@ -59,6 +59,24 @@ func (a *Audit) reader(client string, key replica.Key) *reader {
 	return entry(a, a.readers[key], client, len(client)+listedMax*spanBytes)
 }
 
+// fetching notes a move to an offset that the client has looked up. No record may ever arrive at that offset.
+func (a *Audit) fetching(client string, req *kmsg.FetchRequest) {
+	for _, topic := range req.Topics {
+		id := a.topicID(topic.Topic, topic.TopicID)
+		for _, p := range topic.Partitions {
+			if r := a.readers[replica.Key{Topic: id, Partition: p.Partition}][client]; r != nil {
+				r.noteMove(p.FetchOffset)
+			}
+		}
+	}
+}
+
+func (r *reader) noteMove(offset int64) {
+	if cause := r.causeOfMove(offset); cause >= seekToEnd && !r.fetched.contains(offset-1) {
+		r.jump = lookup{offset, cause}
+	}
+}
+
 func (a *Audit) fetched(client string, resp *kmsg.FetchResponse) {
 	for _, topic := range resp.Topics {
 		for _, p := range topic.Partitions {
@@ -73,9 +91,7 @@ func (a *Audit) fetched(client string, resp *kmsg.FetchResponse) {
 			}
 			a.traffic.Transfers++
 			if r := a.reader(client, replica.Key{Topic: a.topicID(topic.Topic, topic.TopicID), Partition: p.Partition}); r != nil {
-				if cause := r.causeOfMove(offsets.from); cause >= seekToEnd && !r.fetched.contains(offsets.from-1) {
-					r.jump = lookup{offsets.from, cause}
-				}
+				r.noteMove(offsets.from)
 				r.outOfRange = outOfRange
 				a.addSpan(&r.fetched, offsets)
 			}

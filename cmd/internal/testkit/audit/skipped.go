@@ -5,6 +5,7 @@ package audit
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,6 +25,7 @@ const (
 	commitAhead skipCause = iota // the committed offset is one that no consumer had reached
 	seekForward                  // to an offset or a time that the application chose
 	seekToEnd
+	handOver        // a seek to the end, past records that a client outside any other group had fetched
 	offsetReset     // after OFFSET_OUT_OF_RANGE
 	outsideCommit   // by a client that is no member of the group
 	uncommittedSeek // to the end, without a commit that passes the records
@@ -164,6 +166,9 @@ func (a *Audit) committed(c commit, key replica.Key) {
 		if !c.byMember && (own == nil || g.hadMembers || cause != commitAhead && (gap.to == offset || !g.resumed)) {
 			cause = outsideCommit
 		}
+		if cause == seekToEnd && a.fetchedForGroup(g, key, gap) {
+			cause = handOver
+		}
 		a.addSpan(entry(a, a.skipped, skipKey{key, c.group, c.client, cause}, len(c.group)+len(c.client)), gap)
 	}
 }
@@ -181,6 +186,18 @@ func (a *Audit) readersOf(g *group, key replica.Key) []*reader {
 		return own
 	}
 	return all
+}
+
+// fetchedForGroup reports whether clients that commit for no other group have fetched all offsets of a gap. An
+// application may load a backlog with one client, and let its group continue from the end.
+func (a *Audit) fetchedForGroup(g *group, key replica.Key, gap span) bool {
+	rest := spans{gap}
+	for client, r := range a.readers[key] {
+		if client != toolClientID && (r.group == nil || r.group == g) {
+			rest = rest.without(r.fetched)
+		}
+	}
+	return len(rest) == 0
 }
 
 // previousOffset returns a group's position before a commit. If the group had no committed offset, it returns
@@ -214,10 +231,10 @@ func (a *Audit) skips() map[skipKey]spans {
 	}
 	for partition, readers := range a.readers {
 		for client, r := range readers {
-			if r.jump.cause != seekToEnd || len(r.fetched) == 0 || client == toolClientID {
+			if r.jump.cause != seekToEnd || client == toolClientID {
 				continue
 			}
-			gaps := spans{{r.fetched[0].from, r.jump.offset}}.without(r.fetched)
+			gaps := spans{{a.firstPosition(client, partition, r), r.jump.offset}}.without(r.fetched)
 			for _, offsets := range committed[partition] {
 				gaps = gaps.without(offsets)
 			}
@@ -225,6 +242,20 @@ func (a *Audit) skips() map[skipKey]spans {
 		}
 	}
 	return all
+}
+
+// firstPosition returns the lowest offset at which a client has fetched, or from which one of its groups resumes.
+func (a *Audit) firstPosition(client string, key replica.Key, r *reader) int64 {
+	first := int64(math.MaxInt64)
+	if len(r.fetched) > 0 {
+		first = r.fetched[0].from
+	}
+	for _, g := range a.groups {
+		if offset := g.offsets[key]; offset != nil && *offset >= 0 && g.clients[client] != nil {
+			first = min(first, *offset)
+		}
+	}
+	return first
 }
 
 // findSkipped counts the records that the log has at skipped offsets. Markers, aborted records and deleted
@@ -249,13 +280,15 @@ func (k skipKey) subject() subject {
 		s.remedy = "resume from the committed offset, and do not seek to the end on assignment or after an error"
 	case seekForward:
 		s.doubt = "it did a seek to an offset or a time, which may be intended"
+	case handOver:
+		s.doubt = "it did a seek to the end, but another client had fetched these records, perhaps for the same application"
 	case offsetReset:
 		s.doubt = "its offset was out of range, and auto.offset.reset chose the new one"
 	case outsideCommit:
 		s.doubt = "it is no member of the group, so this may be a seek by a tool or by a consumer that chooses its own offsets"
 	case uncommittedSeek:
 		s.problem = problem{"did a seek to the end, past ", " that it had not fetched", ""}
-		s.doubt = "a consumer without a committed offset may start at the end on purpose"
+		s.doubt = "it committed no offset past them, and may start at the end on purpose"
 	}
 	return s
 }

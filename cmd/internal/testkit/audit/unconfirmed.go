@@ -6,6 +6,7 @@ package audit
 
 import (
 	"fmt"
+	"hash/maphash"
 	"math"
 	"time"
 
@@ -22,6 +23,8 @@ const (
 	// they may fill only acksZeroMax of that room.
 	unconfirmedMax = 150_000
 	acksZeroMax    = 100_000
+	// confirmedMax is how many acknowledged records are remembered, in order to notice equal ones.
+	confirmedMax = 65536
 	// retryWindow is how long a connected client may take to send a record again. It is the default of the Java
 	// producer's delivery.timeout.ms.
 	retryWindow = 2 * time.Minute
@@ -68,9 +71,40 @@ func (u *unconfirmedRecords) confirm(payloads []payload) {
 }
 
 // mayHaveChangedCopy reports whether the application may have sent a failed record again with another key or
-// another value. A key or value that many records share says nothing about one of them.
+// another value. Any later record of the key may be that copy, because a value often holds the time or the number
+// of its attempt. A value that many keys share says nothing about one of them.
 func (u *unconfirmedRecords) mayHaveChangedCopy(p payload) bool {
-	return u.reuses[p.key] == 1 || u.reuses[p.value] == 1
+	return u.reuses[p.key] > 0 || u.reuses[p.value] == 1
+}
+
+// producedTopic is a topic that a client ID produces to.
+type producedTopic struct {
+	client string
+	topic  meta.UUID
+}
+
+// outcomes summarizes the attempts of one producedTopic.
+type outcomes struct{ failed, repeated bool }
+
+// noteOutcome detects a client that has failed writes and also writes equal records. An equal record then passes
+// for the copy of a failed one, and can hide that it was abandoned.
+func (a *Audit) noteOutcome(b *inFlight, acknowledged bool) {
+	key := producedTopic{b.client, b.partition.Topic}
+	o := entry(a, a.outcomes, key, len(b.client))
+	if o == nil || b.transactional {
+		return
+	}
+	o.failed = o.failed || !acknowledged
+	for i := 0; acknowledged && !o.repeated && i < len(b.payloads); i++ {
+		if len(a.confirmed) >= confirmedMax {
+			clear(a.confirmed)
+		}
+		h := recordHash(maphash.Comparable(a.seed, key) ^ maphash.Comparable(a.seed, b.payloads[i]))
+		o.repeated, a.confirmed[h] = a.confirmed[h], true
+	}
+	if topic := a.cluster.Image().TopicByID(key.topic); o.failed && o.repeated && topic != nil {
+		a.noteUnchecked("whether client %q sent each failed record of topic %q again; it also sends equal records", b.client, topic.Name)
+	}
 }
 
 // underWay reports whether a broker may still store the attempt's records, or their producer may still retry.
@@ -120,7 +154,7 @@ func (a *Audit) suspects(interim bool) map[meta.UUID]map[payload]suspect {
 		case at.crashes != a.crashes:
 			s.doubt = "the application was killed later, perhaps before it could retry"
 		case a.unconfirmed.mayHaveChangedCopy(p):
-			s.doubt = "a later record with the same key or value may be a changed copy"
+			s.doubt = "a later record with the same key or value may be a changed copy; give each record its own key to find out"
 		}
 		if all[at.partition.Topic] == nil {
 			all[at.partition.Topic] = map[payload]suspect{}
