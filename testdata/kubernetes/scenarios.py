@@ -109,6 +109,9 @@ def shrink(r: Release) -> None:
     with refused("check-removal"):
         run("helm", "rollback", r.name, 1)
     r.await_log("check-removal", "broker 3 has replicas")
+    history = json.loads(run("helm", "history", r.name, "--output", "json"))
+    run("helm", "rollback", r.name, next(h["revision"] for h in history if h["status"] == "deployed"))
+    r.upgrade("replicas=5")
     assert r.pod_uids() == before
     r.admin("cluster decommission --id 3,4")
     run("helm", "rollback", r.name, 1)

@@ -35,7 +35,7 @@ If the upgrade removes no node, the brokers are not contacted, so an upgrade can
 				return err
 			}
 			if err := f.Connect(c, func(ctx context.Context, cl *kgo.Client) error { return cluster.CheckRemoval(ctx, cl, removed) }); err != nil {
-				return fmt.Errorf("refusing to remove nodes: %w", err)
+				return fmt.Errorf("refusing to remove nodes: %w. If Helm now shows pending-rollback, roll back to the deployed revision", err)
 			}
 			return nil
 		}),

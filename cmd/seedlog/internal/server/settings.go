@@ -105,6 +105,9 @@ func (f *NodeFlags) Load(log *slog.Logger) (*config.Config, error) {
 		if config.BrokerDef(name) != nil && f.source.HasUTF8(name) {
 			warnOfUTF8(log, name)
 		}
+		if config.BrokerDef(name) != nil && strings.HasPrefix(name, config.TopicPolicyPrefix) && !cfg.IsController {
+			log.Warn("setting has no effect", "name", name, "reason", "only controllers enforce topic policies; set it with `seedlog config alter --broker-defaults`")
+		}
 	}
 	if err := cmp.Or(checkPrefixCase(props), checkJVMOptions(cfg, props), checkHTTPAddress(cfg.HTTPAddress), livenode.CheckObjectStore(cfg)); err != nil {
 		return nil, err
