@@ -122,14 +122,20 @@ func (c *Client) validate(t *task.T, at *Cursor) reaction {
 }
 
 // ReadAll reads a partition from one replica, up to the leader's high watermark. It begins with the
-// replica's own first offset.
+// replica's own first offset. That can be above the leader's, if the replica deleted records as an earlier leader.
+// No request returns it, so ReadAll tries each offset, and the checkers decide whether those records may be absent.
 func (c *Client) ReadAll(t *task.T, p Partition, replica string) []contract.Record {
 	op := contract.Op{Kind: contract.FinalRead, Call: c.History.Now(), Partition: p.String()}
 	at, end := &Cursor{Partition: p, ReadCommitted: true}, &Cursor{Partition: p}
 	for c.Seek(t, end, Latest); at.Offset < end.Offset && c.Alive() && !t.Stopping(); {
 		records, r := c.fetch(t, at, replica)
-		if op.Records = append(op.Records, records...); r == reset {
-			c.Seek(t, at, Earliest)
+		if op.Records = append(op.Records, records...); r != reset {
+			continue
+		}
+		refused := at.Offset
+		if c.Seek(t, at, Earliest) && at.Offset <= refused && len(op.Records) == 0 {
+			at.Offset = refused + 1
+		} else {
 			t.Sleep(t.Now().Add(backoff))
 		}
 	}
