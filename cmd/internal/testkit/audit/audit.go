@@ -66,6 +66,7 @@ type Audit struct {
 	traffic    Traffic
 	crashes    int32 // the number of calls of NoteCrash
 	exited     bool
+	untracked  bool // a record without an acknowledgement did not fit into `unconfirmed`
 }
 
 // New returns an Audit that has recorded nothing yet.

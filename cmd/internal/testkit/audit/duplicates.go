@@ -61,7 +61,10 @@ type repeater struct {
 
 // recentRecords is a cache of recently sent records. When the map `young` is full, it replaces the map `old`,
 // whose records are forgotten.
-type recentRecords struct{ young, old map[recordHash]*sentRecord }
+type recentRecords struct {
+	young, old map[recordHash]*sentRecord
+	overflowed bool // a record was forgotten before its retry could be recognized
+}
 
 func (r *recentRecords) get(h recordHash, from int64) *sentRecord {
 	if s := r.young[h]; s != nil {
@@ -72,6 +75,9 @@ func (r *recentRecords) get(h recordHash, from int64) *sentRecord {
 		s = &sentRecord{from: from}
 	}
 	if r.young == nil || len(r.young) >= 2*generationRecords {
+		for forgotten, x := range r.old {
+			r.overflowed = r.overflowed || !x.acked && (x.failed || x.inFlight > 0) && r.young[forgotten] == nil && forgotten != h
+		}
 		r.young, r.old = map[recordHash]*sentRecord{}, r.young
 	}
 	r.young[h] = s

@@ -131,6 +131,7 @@ func (a *Audit) finishAttempt(b *inFlight, acknowledged bool) {
 		a.unconfirmed.fail(b.payloads)
 	}
 	if b.untracked && !acknowledged {
+		a.untracked = true
 		a.noteUnchecked("client %q has more records without an acknowledgement than the report can follow", b.client)
 	}
 }

@@ -78,6 +78,10 @@ func (a *Audit) Report(begunBy time.Time) (findings []Finding, unchecked []strin
 	if !a.reserveMemory(0) {
 		r.notChecked("the requests after the report had used its %d MiB", stateMaxBytes>>20)
 	}
+	if a.sent.overflowed {
+		r.notChecked("retries that came more than %d records after their first attempt", generationRecords)
+	}
+	r.partial = a.untracked || a.sent.overflowed || !a.reserveMemory(0)
 	expectations := a.expectations
 	a.mu.Unlock()
 
@@ -123,6 +127,7 @@ type report struct {
 	commits      map[replica.Key]map[int64]spans // the results of findCommits
 	findings     []Finding
 	unchecked    []string
+	partial      bool // a limit was reached, so counts may be too low
 }
 
 func (r *report) notChecked(format string, args ...any) {
@@ -175,6 +180,9 @@ func (r *report) describeTallies() {
 			place = "first at " + place
 		}
 		p, topic := s.problem, r.image.TopicByID(s.topic).Name
+		if r.partial {
+			p.beforeRecords += "at least "
+		}
 		text := fmt.Sprintf("%s%s of topic %q%s (%s)%s", p.beforeRecords, countRecords(t.records), topic, p.beforePlace, place, p.afterPlace)
 		if s.doubt == "" {
 			r.findings = append(r.findings, Finding{s.kind, s.client, text, s.remedy})
