@@ -39,6 +39,7 @@ func TestDevRunsAProgram(t *testing.T) {
 			"throttling --chaos-interval 1h --seed 4 -- sh -c 'sleep", `= '\''5'\'' ]' `,
 		}},
 		{"--timeout 100ms", "wait", 1, []string{"time limit of 100ms", "never connected"}},
+		{"--ui 127.0.0.1:0 --set num.partitons=3", create, 0, []string{"console: http://127.0.0.1:", `unknown setting "num.partitons"`}},
 		{"--expect-at-least-once t:u", create, 1, []string{"report: unverifiable-expectation", "FAILED: the report has findings"}},
 		{"--kill-program 1 --chaos-interval 50ms", `[ $SEEDLOG_RESTARTS = 1 ] && exit; ` + create + `echo x | "$0" produce t -b $SEEDLOG_BOOTSTRAP_SERVERS; wait`, 0,
 			[]string{"kill the program", "report: no findings"}},

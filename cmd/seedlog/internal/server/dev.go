@@ -24,6 +24,7 @@ import (
 	"seedlog/cmd/internal/harness/child"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/ui"
+	"seedlog/node/config"
 )
 
 // DevFlags holds the flags of `seedlog dev`, which runs a cluster on this machine.
@@ -82,8 +83,12 @@ func (f *DevFlags) run(c *cobra.Command) error {
 		return cli.Usagef("--nodes %d and --port %d are invalid: at least one node is needed, and each uses two ports from 1 to 65535", f.Nodes, f.Port)
 	}
 	for _, kv := range f.set {
-		if _, _, err := cli.SplitSetting(kv); err != nil {
+		name, value, err := cli.SplitSetting(kv)
+		if err != nil {
 			return err
+		}
+		if _, unknown, _ := config.Parse(map[string]string{name: value}); len(unknown) > 0 { // the nodes log only to files
+			c.PrintErrf("warning: unknown setting %q is ignored\n", name)
 		}
 	}
 	if err := f.chaos.check(c, f.Nodes); err != nil {

@@ -18,8 +18,10 @@ import (
 
 	"seedlog/cmd/internal/testkit/program"
 	"seedlog/cmd/internal/testkit/testcluster"
+	"seedlog/cmd/internal/testkit/timeline"
 	"seedlog/cmd/port"
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/ui"
 )
 
 // programFlags holds the flags of `seedlog dev --chaos -- COMMAND`.
@@ -53,8 +55,8 @@ func (f *programFlags) check(c *cobra.Command, seed int) error {
 	if _, err := exec.LookPath(f.Command[0]); err != nil {
 		return cli.Usagef("cannot run the program: %v", err)
 	}
-	if err := refuseFlags(c, "does not work with a command", "ui"); err != nil || !c.Flags().Changed("seeds") {
-		return err
+	if !c.Flags().Changed("seeds") {
+		return nil
 	}
 	first, last, _ := strings.Cut(f.seeds, "-")
 	var firstErr, lastErr error
@@ -109,6 +111,11 @@ func (f *DevFlags) runProgram(c *cobra.Command) error {
 func (f *DevFlags) runSeed(ctx context.Context, c *cobra.Command, seed int) (result program.Result, err error) {
 	run := *f
 	run.chaos.config.Seed, run.http = seed, ""
+	if c.Flags().Changed("ui") {
+		run.chaos.config.Timeline = new(timeline.Timeline)
+	} else {
+		run.ui = ""
+	}
 	// Kafka's 50 partitions for each internal topic would only slow a run down.
 	run.set = append([]string{"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "share.coordinator.state.topic.num.partitions=3"}, f.set...)
 	if !c.Flags().Changed("data-dir") {
@@ -134,7 +141,9 @@ func (f *DevFlags) runSeed(ctx context.Context, c *cobra.Command, seed int) (res
 	}
 	result.Failure = errors.New("the cluster did not start")
 	err = run.withChaosCluster(ctx, nodes, func(ctx context.Context, cluster *testcluster.Cluster) (err error) {
-		if err = run.announce(ctx, c, &syncPrinter{w: c.ErrOrStderr()}, nodes); err == nil {
+		stderr := &syncPrinter{w: c.ErrOrStderr()}
+		if err = run.announce(ctx, c, stderr, nodes); err == nil {
+			defer run.startConsole(c, stderr, nodes, ui.Config{Timeline: run.chaos.config.Timeline, Dial: cluster.DialUnobserved})()
 			result, err = run.chaos.testProgram(ctx, c, cluster, nodes)
 		}
 		return err

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -109,7 +110,7 @@ func (f *NodeFlags) Load(log *slog.Logger) (*config.Config, error) {
 			log.Warn("setting has no effect", "name", name, "reason", "only controllers enforce topic policies; set it with `seedlog config alter --broker-defaults`")
 		}
 	}
-	if err := cmp.Or(checkPrefixCase(props), checkJVMOptions(cfg, props), checkHTTPAddress(cfg.HTTPAddress), livenode.CheckObjectStore(cfg)); err != nil {
+	if err := cmp.Or(checkPrefixCase(props), checkJVMOptions(cfg, props), checkHTTPAddress(cfg.HTTPAddress), checkDistinctAddresses(cfg), livenode.CheckObjectStore(cfg)); err != nil {
 		return nil, err
 	}
 	return cfg, nil
@@ -131,6 +132,24 @@ func checkHTTPAddress(addr string) error {
 	}
 	if err != nil {
 		return fmt.Errorf("http.address (--http) must be a free host:port: %w", err)
+	}
+	return nil
+}
+
+// checkDistinctAddresses refuses listeners that can never be bound together. Binding would report the address as in
+// use, and a service manager would keep restarting the node.
+func checkDistinctAddresses(cfg *config.Config) error {
+	all := slices.Clone(cfg.Listeners)
+	if host, text, err := net.SplitHostPort(cfg.HTTPAddress); err == nil {
+		port, _ := strconv.ParseInt(text, 10, 32) // the name of a service gives 0, which is not compared
+		all = append(all, config.Listener{Name: "http.address", Host: host, Port: int32(port)})
+	}
+	for i, a := range all {
+		for _, b := range all[:i] {
+			if a.Port != 0 && a.Port == b.Port && (a.Host == b.Host || a.Host == "" || b.Host == "") {
+				return fmt.Errorf("each listener must have a different port, but %s and %s both use %d", b.Name, a.Name, a.Port)
+			}
+		}
 	}
 	return nil
 }

@@ -42,6 +42,20 @@ func TestSettingsThatKafkaReadsDifferentlyAreReported(t *testing.T) {
 	}
 }
 
+func TestSettingsThatCannotWorkOnThisNodeAreReported(t *testing.T) {
+	const broker = "process.roles=broker\nnode.id=1\ncontroller.listener.names=CONTROLLER\ncontroller.quorum.bootstrap.servers=127.0.0.1:9093\n"
+	for text, want := range map[string]string{
+		"listeners=PLAINTEXT://127.0.0.1:1,SASL_PLAINTEXT://127.0.0.1:1": "PLAINTEXT and SASL_PLAINTEXT both use 1",
+		"listeners=PLAINTEXT://127.0.0.1:1\nhttp.address=:1":             "PLAINTEXT and http.address both use 1",
+		"listeners=PLAINTEXT://127.0.0.1:1\nhttp.address=127.0.0.2:1":    "<nil>",
+		broker + "topic.policy.max.partitions=5":                         "only controllers enforce",
+	} {
+		if got := loadFile(t, text); !strings.Contains(got, want) {
+			t.Errorf("%q: got %s, want %s", text, got, want)
+		}
+	}
+}
+
 func TestAMalformedHTTPAddressIsRefusedWithoutBindingIt(t *testing.T) {
 	for addr, want := range map[string]string{":9644": "<nil>", "9644": "host:port", "a:99999": "host:port"} {
 		if got := loadFile(t, "http.address="+addr); !strings.Contains(got, want) {
