@@ -204,7 +204,7 @@ class ConsoleTest(unittest.TestCase):
         finally:
             os.kill(cluster.pid(1), signal.SIGKILL)
         self.click("Overview")
-        self.await_live("Fenced brokers: 1")
+        self.await_live("Fenced brokers: ID 1")
         self.check("dead-overview", "Not healthy", "Offline partitions", "Start these brokers")
         self.click("Topics")
         self.check("dead-topics", "1 offline", "6 not in sync", "unknown")

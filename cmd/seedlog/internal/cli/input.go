@@ -90,7 +90,7 @@ func ParseTime(text string, now time.Time) (time.Time, bool) {
 	if d, err := time.ParseDuration(text); err == nil && text[0] != '+' {
 		return now.Add(-d.Abs()), true
 	}
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", time.DateTime, time.DateOnly} {
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateTime, "2006-01-02 15:04", time.DateOnly} {
 		if at, err := time.Parse(layout, text); err == nil {
 			return at, true
 		}

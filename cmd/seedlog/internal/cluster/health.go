@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -124,11 +125,12 @@ func (s *State) checkHealth(ctx context.Context, cl *kgo.Client) (*Health, error
 		h.SilentVoters = append(h.SilentVoters, s.quorum.silentVoters(voterSilentMaxMs)...)
 		h.reports = s.quorum.reports
 	}
+	h.Warnings = internalTopicWarnings(s.topics, len(s.Brokers))
 	leaderless, err := h.readPartitions(ctx, cl, s)
 	if err != nil {
 		return nil, err
 	}
-	h.Unreachable, h.Warnings = s.unreachable(ctx, cl), internalTopicWarnings(s.topics, len(s.Brokers))
+	h.Unreachable = s.unreachable(ctx, cl)
 	h.Warnings = append(h.Warnings, move.ThrottleWarnings(ctx, cl)...)
 	h.readDisks(ctx, cl, s.usable(h.Unreachable))
 	h.addReports(h.reports)
@@ -141,9 +143,17 @@ func (s *State) checkHealth(ctx context.Context, cl *kgo.Client) (*Health, error
 
 // readPartitions classifies all partitions, and returns the topics that have offline partitions.
 func (h *Health) readPartitions(ctx context.Context, cl *kgo.Client, s *State) (leaderless []string, err error) {
-	adding := s.readAdding(ctx, cl)
-	minISR, err := cli.MinISR(ctx, cl, s.topics.Names())
-	if err != nil {
+	short := slices.DeleteFunc(s.topics.Names(), func(topic string) bool {
+		return !slices.ContainsFunc(s.topics[topic].Partitions.Sorted(), func(p kadm.PartitionDetail) bool { return len(p.ISR) < len(p.Replicas) })
+	})
+	var adding map[string]map[int32]int
+	if len(short) > 0 && s.quorum != nil {
+		adding = readAdding(ctx, cl)
+	}
+	minISR, err := cli.MinISR(ctx, cl, short)
+	if errors.Is(err, kerr.TopicAuthorizationFailed) {
+		h.Warnings = append(h.Warnings, fmt.Sprintf("Under-replicated partitions may also be below min.insync.replicas. Could not read %v", err))
+	} else if err != nil {
 		return nil, err
 	}
 	for _, topic := range s.topics.Sorted() {
@@ -178,12 +188,7 @@ func (h *Health) classifyPartition(p kadm.PartitionDetail, minISR, adding int) {
 
 // readAdding counts the replicas that reassignments are adding, by topic and partition. If the controller does
 // not respond, the result is empty, so a partition that is being reassigned appears under-replicated.
-func (s *State) readAdding(ctx context.Context, cl *kgo.Client) map[string]map[int32]int {
-	short := false
-	s.topics.EachPartition(func(p kadm.PartitionDetail) { short = short || len(p.ISR) < len(p.Replicas) })
-	if !short || s.quorum == nil {
-		return nil
-	}
+func readAdding(ctx context.Context, cl *kgo.Client) map[string]map[int32]int {
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
 	req.TimeoutMillis = int32(cli.BrokerTimeout.Milliseconds())
 	resp, err := req.RequestWith(ctx, cli.Bootstrap(cl))

@@ -15,8 +15,9 @@ type section struct {
 	remedy string
 }
 
-// sections returns the parts of the health report in order. The function `list` formats a list of names.
-func (h *Health) sections(list func([]string) string) []section {
+// sections returns the parts of the health report in order. The functions `list` and `idList` format lists of names
+// and of node IDs.
+func (h *Health) sections(list func([]string) string, idList func([]int32) string) []section {
 	names := func(what string, names []string) func(io.Writer) {
 		return func(w io.Writer) {
 			if len(names) > 0 {
@@ -27,7 +28,7 @@ func (h *Health) sections(list func([]string) string) []section {
 	nodes := func(what string, ids []int32) func(io.Writer) {
 		return func(w io.Writer) {
 			if len(ids) > 0 {
-				fmt.Fprintf(w, "%s: %s\n", what, cli.IDList(ids))
+				fmt.Fprintf(w, "%s: %s\n", what, idList(ids))
 			}
 		}
 	}
@@ -58,7 +59,7 @@ func (h *Health) print(w io.Writer) error {
 	if h.Healthy {
 		fmt.Fprintln(w, "Healthy")
 	}
-	for _, s := range h.sections(func(names []string) string { return fmt.Sprint(names) }) {
+	for _, s := range h.sections(func(names []string) string { return fmt.Sprint(names) }, cli.IDList) {
 		s.print(w)
 	}
 	for _, warning := range h.Warnings {
@@ -76,7 +77,7 @@ func (h Health) Problems(list func([]string) string) (problems []Problem) {
 	if !h.backupOverdue() {
 		h.Backup = nil // the command also prints the age of a timely backup, which is not a problem
 	}
-	for _, s := range h.sections(list) {
+	for _, s := range h.sections(list, func(ids []int32) string { return "ID " + cli.IDList(ids) }) {
 		var text strings.Builder
 		if s.print(&text); text.Len() > 0 {
 			problems = append(problems, Problem{strings.TrimSpace(text.String()), s.remedy})

@@ -117,6 +117,16 @@ func describeOpen(ctx context.Context, a *kadm.Client, partitions kadm.TopicsSet
 	ctx, cancel := context.WithTimeout(ctx, cli.ListTimeout)
 	defer cancel()
 	described, err := a.DescribeProducers(ctx, partitions)
+	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok {
+		var missing []string
+		partitions.Each(func(topic string, index int32) {
+			if _, found := described[topic].Partitions[index]; !found {
+				missing = append(missing, fmt.Sprintf("%s-%d", topic, index))
+			}
+		})
+		slices.Sort(missing)
+		err = fmt.Errorf("%s: %w", cli.SomeNames(missing), shards.Errs[0].Err)
+	}
 	for _, part := range described.SortedPartitions() {
 		if part.Err != nil && err == nil {
 			err = fmt.Errorf("%s-%d: %w", part.Topic, part.Partition, part.Err)

@@ -10,7 +10,7 @@ import (
 // chartSize is the width and height of a chart's SVG viewBox, which the browser stretches.
 const chartSize = 1000
 
-// chart plots lag over time. A sample whose lag is not fully known leaves a gap.
+// chart plots lag over time. A sample whose lag could not be read leaves a gap.
 type chart struct {
 	Latest sample
 	// Stale means that the latest sample is old enough for a page to show its age.
@@ -34,7 +34,9 @@ func newChart(samples []sample) *chart {
 	half, axis := roundUp(highest/2+1), newTimeAxis(samples[0].At, latest.At)
 	var line, area, points strings.Builder
 	left := 0
-	plotted := func(i int) bool { return i < len(samples) && samples[i].Lag.Known > 0 && samples[i].Lag.Missing == 0 }
+	plotted := func(i int) bool {
+		return i < len(samples) && samples[i].Lag.Known > 0 && samples[i].Lag.Missing == samples[i].Uncommitted
+	}
 	for i, s := range samples {
 		if !plotted(i) {
 			continue

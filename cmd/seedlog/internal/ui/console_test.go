@@ -18,6 +18,7 @@ import (
 
 	"seedlog/cmd/internal/testkit/timeline"
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/groups"
 	"seedlog/cmd/seedlogtest"
 )
 
@@ -129,6 +130,7 @@ func TestPagesOfRecordsListEachRecordOnce(t *testing.T) {
 		"from=oldest":              {0, 1, 200},
 		"from=10&partition=1":      {31, 3, 57},
 		"from=1970-01-01T00:02:00": {120, 1, 80},
+		"from=1970-01-01+00:03":    {180, 1, 20},
 		"from=5m":                  {},
 		"q=order-0":                {99, -1, 100},
 	} {
@@ -146,7 +148,7 @@ func TestPagesOfRecordsListEachRecordOnce(t *testing.T) {
 		}
 	}
 	for _, query := range []string{"partition=3", "partition=-1", "partition=2-1", "from=-5", "from=soon", "cursor=x"} {
-		f.expect("/topics/orders/records?"+query, 400)
+		f.expect("/topics/orders/records?"+query, 400, "Start at")
 	}
 	f.expect("/topics/orders/record?partition=2&offset=1", 200, "Partition 2 Offset 1 .* order-005")
 	f.expect("/topics/orders/record?partition=0&offset=999", 404, "outside the log")
@@ -216,6 +218,27 @@ func TestDeniedDataIsUnknown(t *testing.T) {
 	f.expect("/topics/orders/records", 403, "TOPIC_AUTHORIZATION_FAILED")
 	f.expect("/topics/orders/settings", 403, "TOPIC_AUTHORIZATION_FAILED")
 	f.expect("/transactions/partitions", 200, "Unknown, because")
+}
+
+func TestHealthNeedsNoTopicSettings(t *testing.T) {
+	f := start(t, seedlogtest.Nodes(3), seedlogtest.Setting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+		seedlogtest.Setting("allow.everyone.if.no.acl.found", "true"))
+	f.fill(1, 5)
+	_, err := f.admin.CreateACLs(t.Context(), kadm.NewACLs().Topics("orders").Operations(kadm.OpDescribe).Allow("User:ANONYMOUS").ResourcePatternType(kadm.ACLPatternLiteral))
+	f.must(err)
+	f.expect("/topics/orders/settings", 403)
+	f.expect("/", 200, "Healthy")
+	f.cluster.Node(3).Kill()
+	f.expect("/", 200, "Not healthy", "Under-replicated partitions .*orders-0", "may also be below min.insync.replicas")
+}
+
+func TestLagIsALowerBoundWhileAPartitionHasNoCommit(t *testing.T) {
+	s := newSample(&groups.Description{Partitions: []*groups.Progress{
+		{Committed: new(int64(3)), End: new(int64(5)), Lag: new(int64(2))}, {End: new(int64(500))}, {End: new(int64(0))},
+	}}, nil)
+	if lag := s.Lag.Number(); !strings.HasPrefix(lag, "≥") || !strings.HasSuffix(lag, "2") || newChart([]sample{s}).Line == "" {
+		t.Errorf("the lag is %q, and the chart %+v", lag, newChart([]sample{s}))
+	}
 }
 
 func TestDegradedClusterGivesPartialPages(t *testing.T) {

@@ -29,6 +29,8 @@ type sample struct {
 	At      time.Time
 	Lag     total
 	Members int
+	// Uncommitted counts the terms of Lag that are missing only because the group has no committed offset.
+	Uncommitted int
 }
 
 // newSample converts the results of groups.DescribeWithLag.
@@ -40,10 +42,12 @@ func newSample(d *groups.Description, err error) sample {
 	if d != nil {
 		s.Members = len(d.Members)
 		for _, p := range d.Partitions {
-			// A partition without a committed offset has no lag. In a share group, however, a missing start offset
-			// may mean that the share coordinator did not respond.
-			if p.Committed != nil || p.End == nil || d.Type == "share" {
+			switch {
+			case p.Committed != nil, p.End == nil, d.Type == "share": // the share coordinator may not have responded
 				s.Lag.add(integer(p.Lag))
+			case *p.End > 0: // the member may be stuck at the first record, or have started at the end
+				s.Lag.Missing++
+				s.Uncommitted++
 			}
 		}
 	}

@@ -6,10 +6,14 @@ import (
 	"time"
 
 	"seedlog/cmd/internal/testkit/timeline"
+	"seedlog/cmd/seedlog/internal/cli"
 )
 
 // lanesSpan is how far back the timeline's chart reaches. The table below it lists older events too.
 const lanesSpan = 5 * time.Minute
+
+// checkWait is how long a page that does not reload itself waits for the check that its visit has requested.
+const checkWait = 2 * time.Second
 
 type timelinePage struct {
 	CheckedAt  time.Time
@@ -30,11 +34,16 @@ type lane struct {
 type mark struct{ Place, Text string }
 
 func timelineLoader(source *timeline.Timeline) loader {
-	return func(_ context.Context, p *page) (any, error) {
+	return func(ctx context.Context, p *page) (any, error) {
 		if source == nil {
 			return nil, notFound("Only the console of seedlog dev --chaos has a timeline.")
 		}
 		s := source.Snapshot()
+		ctx, cancel := context.WithTimeout(ctx, checkWait)
+		defer cancel()
+		for !p.Live && s.CheckedAt.Before(p.Now) && cli.Sleep(ctx, checkWait/20) {
+			s = source.Snapshot()
+		}
 		out := timelinePage{CheckedAt: s.CheckedAt, NotChecked: s.NotChecked, Findings: paginate(p, "findings", s.Findings)}
 		out.drawLanes(s.Events, time.Now())
 		slices.Reverse(s.Events)
