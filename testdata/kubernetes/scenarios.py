@@ -102,13 +102,18 @@ def lose_first_volume(r: Release) -> None:
 
 def shrink(r: Release) -> None:
     before = r.pod_uids()
-    for values, reason in (("replicas=3", "broker 3 has replicas"), ("controllers.separate=true", "node 0 is a voter")):
-        with refused("check-removal"):
+    for values, reason in {
+        "replicas=3": "broker 3 has replicas",
+        "controllers.separate=true": "node 0 is a voter",
+        "tls.enabled=false,tls.existingSecret=": "from SASL_SSL to SASL_PLAINTEXT",
+        r"settings.log\.retention\.hours=7d": "log.retention.hours",
+    }.items():
+        with refused("check-upgrade"):
             r.upgrade(values)
-        r.await_log("check-removal", reason)
-    with refused("check-removal"):
+        r.await_log("check-upgrade", reason)
+    with refused("check-upgrade"):
         run("helm", "rollback", r.name, 1)
-    r.await_log("check-removal", "broker 3 has replicas")
+    r.await_log("check-upgrade", "broker 3 has replicas")
     history = json.loads(run("helm", "history", r.name, "--output", "json"))
     run("helm", "rollback", r.name, next(h["revision"] for h in history if h["status"] == "deployed"))
     r.upgrade("replicas=5")
@@ -290,6 +295,8 @@ def bad_values(r: Release) -> None:
         "external.enabled=true": "full access",
         "external.enabled=true,auth.enabled=true,external.host=a.test": "its own address",
         "bucket.backup=true": "needs bucket.name",
+        "bucket.region=test-1": "needs bucket.name",
+        "auth.enabled=true,auth.users[0].name=a,auth.users[0].acls[0].resource=cluster,auth.users[0].acls[0].operations={all},auth.users[0].acls[0].host=a.test": "does not match pattern",
         r"settings.log\.retention\.ms=9223372036854775807": "would round",
         r"settings.controller\.quorum\.voters=0@a.test:9093": "the chart controls",
         r"mirrorSources.old.bootstrapServers=a.test:9092,mirrorSources.old.settings.sasl\.jaas\.config=x": "stored in a ConfigMap",

@@ -15,13 +15,14 @@ resources:
   requests: {cpu: 500m, memory: 2Gi}
   limits: {memory: 2Gi}
 
-# Kubernetes does not let an upgrade change these values.
+# Kubernetes does not let an upgrade change these values. To grow a volume, edit its PersistentVolumeClaim.
 storage:
   size: 20Gi
   className: ""  # empty for the default class
 
 controllers:
-  # The number of voters. It can be raised, but not lowered.
+  # The number of voters. It can be raised, but not lowered. Unless they are separate, the voters are at most the
+  # largest odd number of brokers.
   replicas: 3
   # If false, the first brokers are also the controllers. If true, the controllers have their own pods, with IDs
   # from 1000 and the resources and storage below. An upgrade cannot change this value.
@@ -56,7 +57,7 @@ auth:
     - {name: admin, superUser: true}
   # - name: shop
   #   passwordSecret: {name: shop, key: password}  # by default, generated in the Secret NAME-user-shop
-  #   acls:  # an entry may also have `deny: true` and `host`
+  #   acls:  # an entry may also have `deny: true`, and an IP address or range as `host`
   #     - {resource: topic, name: orders, operations: [read, write]}
   #     - {resource: group, name: shop-, prefixed: true, operations: [read]}
 
@@ -69,6 +70,7 @@ external:
   firstNodePort: 30092  # with NodePort, broker N has this port plus N
   annotations: {}
   loadBalancerSourceRanges: []
+  externalTrafficPolicy: Cluster  # only with Local do ACLs and the audit trail see the client's address
   allowAnonymous: false  # must be true if auth.enabled is false
 
 # Sets broker.rack to a label of the pod's Kubernetes node, and spreads the pods over the racks. This creates a

@@ -51,7 +51,8 @@ func (r rule) bindings(user string) (out []binding) {
 }
 
 // syncACLs leaves the managed users with exactly the ACLs that are listed in users. It adds before it deletes,
-// so a client keeps its access while one rule replaces another.
+// so a client keeps its access while one rule replaces another. It adds denials first, so that a failure grants no
+// access that the list denies.
 func syncACLs(ctx context.Context, cl *kgo.Client, managed []string, users []user) error {
 	var wanted []binding
 	for _, u := range users {
@@ -63,8 +64,11 @@ func syncACLs(ctx context.Context, cl *kgo.Client, managed []string, users []use
 	if err != nil {
 		return err
 	}
-	if err := createACLs(ctx, cl, without(wanted, present)); err != nil {
-		return err
+	for _, permission := range []kmsg.ACLPermissionType{kmsg.ACLPermissionTypeDeny, kmsg.ACLPermissionTypeAllow} {
+		missing := slices.DeleteFunc(without(wanted, present), func(b binding) bool { return b.permission != permission })
+		if err := createACLs(ctx, cl, missing); err != nil {
+			return err
+		}
 	}
 	return deleteACLs(ctx, cl, without(present, wanted))
 }

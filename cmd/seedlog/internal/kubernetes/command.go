@@ -15,7 +15,7 @@ import (
 
 // Command returns `seedlog kubernetes`.
 func Command() *cobra.Command {
-	return cli.Family("kubernetes", "Run the steps of the Helm chart inside a pod", prepareCommand(), checkRemovalCommand(), syncUsersCommand())
+	return cli.Family("kubernetes", "Run the steps of the Helm chart inside a pod", prepareCommand(), checkUpgradeCommand(), syncUsersCommand())
 }
 
 // inPod returns a cobra RunE function that calls run with a client for the pod's API server.

@@ -39,12 +39,29 @@ func await(t *testing.T, want string, read func() any) {
 func TestRemovedNodesComeFromTheInstalledStatefulSet(t *testing.T) {
 	fake, api := startAPI(t)
 	var five object
-	five.Metadata.Annotations = map[string]string{nodesAnnotation: `{"brokers":[0,1,2,3,4],"controllers":[0,1,2]}`}
+	five.Metadata.Annotations = map[string]string{nodesAnnotation: `{"brokers":[0,1,2,3,4],"controllers":[0,1,2]}`, protocolAnnotation: "SSL"}
 	fake.objects["five"] = five
 	for name, want := range map[string]string{"five": "{[3 4] [1 2]}", "missing": "{[] []}"} {
-		got, err := removedNodes(t.Context(), api, name, cluster.Nodes{Brokers: []int32{0, 1, 2}, Controllers: []int32{0}})
+		got, err := upgrade{statefulSet: name, protocol: "SSL", kept: cluster.Nodes{Brokers: []int32{0, 1, 2}, Controllers: []int32{0}}}.check(t.Context(), api)
 		if err != nil || fmt.Sprint(got) != want {
 			t.Errorf("%s: %v, %v; want %s", name, got, err, want)
+		}
+	}
+}
+
+func TestAnUpgradeThatWouldKeepPodsDownIsRefused(t *testing.T) {
+	fake, api := startAPI(t)
+	var installed object
+	installed.Metadata.Annotations = map[string]string{nodesAnnotation: "{}", protocolAnnotation: "SASL_SSL"}
+	fake.objects["secure"] = installed
+	for _, c := range []struct{ protocol, settings, want string }{
+		{"PLAINTEXT", "", "from SASL_SSL to PLAINTEXT"},
+		{"SASL_SSL", "num.partitions=3\nlog.retention.hours=7d", "log.retention.hours"},
+		{"SASL_SSL", "num.partitions=${env:PARTITIONS}\nunknown.setting=1", "<nil>"},
+	} {
+		_, err := upgrade{statefulSet: "secure", protocol: c.protocol, settings: c.settings}.check(t.Context(), api)
+		if !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%+v: %v", c, err)
 		}
 	}
 }

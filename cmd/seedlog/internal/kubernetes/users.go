@@ -55,7 +55,7 @@ left alone. The command retries until the cluster has accepted all changes.`,
 				err := f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
 					return syncUsers(ctx, api, ref{"ConfigMap", state}, cl, users)
 				})
-				if err == nil || errors.Is(err, kerr.InvalidRequest) {
+				if err == nil || isBadInput(err) {
 					return "", err
 				}
 				return err.Error(), nil
@@ -67,6 +67,12 @@ left alone. The command retries until the cluster has accepted all changes.`,
 	c.Flags().StringVar(&state, "state", "", "the ConfigMap that records which users this command has set")
 	cli.Require(c, "file", "state")
 	return c
+}
+
+// isBadInput reports whether the cluster has refused a user or an ACL, so that waiting cannot help.
+func isBadInput(err error) bool {
+	return slices.ContainsFunc([]error{kerr.InvalidRequest, kerr.UnsupportedVersion, kerr.PolicyViolation, kerr.UnacceptableCredential},
+		func(refusal error) bool { return errors.Is(err, refusal) })
 }
 
 func readUsers(ctx context.Context, api *apiClient, file string) (users []user, err error) {

@@ -39,7 +39,10 @@ metadata:
 {{- $name := include "seedlog.name" . }}
 {{- $voters := int .Values.controllers.replicas }}
 {{- $separate := .Values.controllers.separate }}
-{{- if $separate }}
+{{- if not $separate }}
+  {{- /* An even number of voters tolerates no more failures than one voter less. */}}
+  {{- $voters = min $voters (sub .Values.replicas (sub 1 (mod .Values.replicas 2))) | int }}
+{{- else }}
 {{- range until $voters }}
 - {pod: {{ $name }}-controller-{{ . }}, id: {{ add 1000 . }}, controller: true}
 {{- end }}

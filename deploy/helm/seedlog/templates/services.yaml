@@ -32,6 +32,9 @@ kind: Service
 spec:
   type: {{ $external.type }}
   publishNotReadyAddresses: true  # a broker that is still catching up may already lead some partitions
+  {{- if ne $external.type "ClusterIP" }}
+  externalTrafficPolicy: {{ $external.externalTrafficPolicy }}
+  {{- end }}
   {{- with $external.loadBalancerSourceRanges }}
   loadBalancerSourceRanges: {{ toJson . }}
   {{- end }}

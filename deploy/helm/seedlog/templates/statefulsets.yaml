@@ -11,6 +11,7 @@ kind: StatefulSet
 {{ include "seedlog.metadata" (list $ .suffix) }}
   annotations:
     seedlog/nodes: {{ include "seedlog.nodeIDs" $ | squote }}
+    seedlog/protocol: {{ include "seedlog.protocol" $ }}
 spec:
   serviceName: {{ $name }}-nodes
   replicas: {{ .values.replicas }}

@@ -7,7 +7,7 @@
   {{- $sources := list .existingSecret .certManager.issuerRef.name | compact | len }}
   {{- if and .enabled (ne $sources 1) }}
     {{- fail "tls.enabled needs either tls.existingSecret or tls.certManager.issuerRef.name" }}
-  {{- else if and (not .enabled) $sources }}
+  {{- else if and (not .enabled) (or $sources .caSecret) }}
     {{- fail "a certificate is configured, but tls.enabled is false" }}
   {{- end }}
 {{- end }}
@@ -35,8 +35,10 @@
   {{- end }}
 {{- end }}
 
-{{- if and .Values.bucket.backup (not .Values.bucket.name) }}
-  {{- fail "bucket.backup needs bucket.name" }}
+{{- range $name, $value := .Values.bucket }}
+  {{- if and $value (not $.Values.bucket.name) }}
+    {{- fail (printf "bucket.%s needs bucket.name" $name) }}
+  {{- end }}
 {{- end }}
 
 {{- range $name, $source := .Values.mirrorSources }}

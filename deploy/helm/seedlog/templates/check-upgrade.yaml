@@ -6,11 +6,11 @@ account is a hook too, because Argo CD also runs pre-upgrade hooks before the fi
 {{- $ids := include "seedlog.nodeIDs" . | fromJson }}
 {{- $hook := dict "helm.sh/hook" "pre-upgrade,pre-rollback" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
 {{- $rules := printf "- {apiGroups: [apps], resources: [statefulsets], resourceNames: [%s], verbs: [get]}" $name }}
-{{- include "seedlog.account" (dict "root" . "suffix" "-check-removal" "rules" $rules "annotations" $hook) }}
+{{- include "seedlog.account" (dict "root" . "suffix" "-check-upgrade" "rules" $rules "annotations" $hook) }}
 ---
 apiVersion: batch/v1
 kind: Job
-{{ include "seedlog.metadata" (list . "-check-removal") }}
+{{ include "seedlog.metadata" (list . "-check-upgrade") }}
   annotations:
     {{- toYaml $hook | nindent 4 }}
     helm.sh/hook-weight: "1"
@@ -21,4 +21,6 @@ spec:
   ttlSecondsAfterFinished: 3600
   template:
     {{- $args := list (print "--statefulset=" $name) (print "--brokers=" (join "," $ids.brokers)) (print "--controllers=" (join "," $ids.controllers)) }}
-    {{- include "seedlog.jobPod" (dict "root" . "command" "check-removal" "args" $args "optional" true) | nindent 4 }}
+    {{- $settings := include "seedlog.givenSettings" (list . "settings") | fromYaml | include "seedlog.properties" | trim }}
+    {{- $args = concat $args (list (print "--protocol=" (include "seedlog.protocol" .)) (print "--settings=" $settings)) }}
+    {{- include "seedlog.jobPod" (dict "root" . "command" "check-upgrade" "args" $args "optional" true) | nindent 4 }}
