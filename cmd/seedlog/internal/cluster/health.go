@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -143,14 +144,8 @@ func (s *State) checkHealth(ctx context.Context, cl *kgo.Client) (*Health, error
 
 // readPartitions classifies all partitions, and returns the topics that have offline partitions.
 func (h *Health) readPartitions(ctx context.Context, cl *kgo.Client, s *State) (leaderless []string, err error) {
-	short := slices.DeleteFunc(s.topics.Names(), func(topic string) bool {
-		return !slices.ContainsFunc(s.topics[topic].Partitions.Sorted(), func(p kadm.PartitionDetail) bool { return len(p.ISR) < len(p.Replicas) })
-	})
-	var adding map[string]map[int32]int
-	if len(short) > 0 && s.quorum != nil {
-		adding = readAdding(ctx, cl)
-	}
-	minISR, err := cli.MinISR(ctx, cl, short)
+	adding := s.readAdding(ctx, cl)
+	minISR, err := cli.MinISR(ctx, cl, s.withShortISR())
 	if errors.Is(err, kerr.TopicAuthorizationFailed) {
 		h.Warnings = append(h.Warnings, fmt.Sprintf("Under-replicated partitions may also be below min.insync.replicas. Could not read %v", err))
 	} else if err != nil {
@@ -186,9 +181,23 @@ func (h *Health) classifyPartition(p kadm.PartitionDetail, minISR, adding int) {
 	}
 }
 
+// withShortISR returns the topics that have a replica outside its ISR.
+func (s *State) withShortISR() []string {
+	short := kadm.TopicsSet{}
+	s.topics.EachPartition(func(p kadm.PartitionDetail) {
+		if len(p.ISR) < len(p.Replicas) {
+			short.Add(p.Topic)
+		}
+	})
+	return slices.Sorted(maps.Keys(short))
+}
+
 // readAdding counts the replicas that reassignments are adding, by topic and partition. If the controller does
 // not respond, the result is empty, so a partition that is being reassigned appears under-replicated.
-func readAdding(ctx context.Context, cl *kgo.Client) map[string]map[int32]int {
+func (s *State) readAdding(ctx context.Context, cl *kgo.Client) map[string]map[int32]int {
+	if s.quorum == nil || len(s.withShortISR()) == 0 {
+		return nil
+	}
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
 	req.TimeoutMillis = int32(cli.BrokerTimeout.Milliseconds())
 	resp, err := req.RequestWith(ctx, cli.Bootstrap(cl))
