@@ -158,7 +158,10 @@ func TestFutureTimestampsDelayNeitherUploadsNorEviction(t *testing.T) {
 
 func TestDeletedSegmentsStayWhileTheBackupKeepsDeletedRecords(t *testing.T) {
 	const keep = "remote.storage.backup.deleted.retention.ms"
-	c := newTiered(t, 1, map[string]string{"remote.storage.backup.records.enable": "true", "remote.log.sweep.interval.ms": "50"}, 1)
+	c := newTiered(t, 1, map[string]string{
+		"remote.storage.backup.records.enable": "true", "remote.log.sweep.interval.ms": "50",
+		"remote.storage.backup.interval.ms": "1000", // segments stay for at least two intervals
+	}, 1)
 	c.produce(30)
 	c.awaitEvicted(1)
 	keptUntilDue := func(before, after int) {
