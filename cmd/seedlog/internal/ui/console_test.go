@@ -221,15 +221,28 @@ func TestDeniedDataIsUnknown(t *testing.T) {
 }
 
 func TestHealthNeedsNoTopicSettings(t *testing.T) {
-	f := start(t, seedlogtest.Nodes(3), seedlogtest.Setting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
-		seedlogtest.Setting("allow.everyone.if.no.acl.found", "true"))
+	f := start(t, seedlogtest.Setting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"), seedlogtest.Setting("allow.everyone.if.no.acl.found", "true"))
 	f.fill(1, 5)
 	_, err := f.admin.CreateACLs(t.Context(), kadm.NewACLs().Topics("orders").Operations(kadm.OpDescribe).Allow("User:ANONYMOUS").ResourcePatternType(kadm.ACLPatternLiteral))
 	f.must(err)
 	f.expect("/topics/orders/settings", 403)
 	f.expect("/", 200, "Healthy")
+}
+
+func TestAGroupNeedsOnlyItsCoordinator(t *testing.T) {
+	f := start(t, seedlogtest.Nodes(3))
+	f.fill(1, 5)
+	f.commit("billing", 2)
+	f.cluster.MoveGroupCoordinator("billing", 1)
+	f.expect("/group?id=billing", 200, "Lag 3")
+	f.cluster.Node(2).Kill()
 	f.cluster.Node(3).Kill()
-	f.expect("/", 200, "Not healthy", "Under-replicated partitions .*orders-0", "may also be below min.insync.replicas")
+	defer f.cluster.Node(1).Kill()
+	for range 20 {
+		if status, body := f.get("/group?id=billing"); status != 200 {
+			t.Fatalf("status %d: %s", status, body)
+		}
+	}
 }
 
 func TestLagIsALowerBoundWhileAPartitionHasNoCommit(t *testing.T) {

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"io"
 	"math"
+	"net"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -48,7 +50,7 @@ func (g groupPages) loadGroup(ctx context.Context, cl *kgo.Client, p *page) (any
 	var d *groups.Description
 	err := checkGroupsExist(ctx, cl, id)
 	if err == nil {
-		d, err = groups.DescribeWithLag(ctx, cl, id)
+		d, err = describeGroup(ctx, cl, id)
 	}
 	if errors.Is(err, kerr.GroupIDNotFound) || errors.Is(err, kerr.InvalidGroupID) {
 		return nil, notFound("Group %q does not exist.", clip(id, 300))
@@ -57,14 +59,42 @@ func (g groupPages) loadGroup(ctx context.Context, cl *kgo.Client, p *page) (any
 	}
 	p.unknown("the group's offsets", err)
 	now := newSample(d, err)
-	if err == nil && now.Lag.Missing > 0 {
+	if err == nil && now.Lag.Missing > now.Uncommitted {
 		p.notice("The lag of some partitions is unknown. A broker may be down, a topic may be deleted or not authorized, or a share group has not fetched yet.")
+	} else if err == nil && now.Uncommitted > 0 {
+		p.notice("Some partitions have records, but no committed offset. Their lag is unknown.")
 	}
 	detail := groupDetail{Group: d, Chart: newChart(append(g.lags.view(id), now)), Partitions: paginate(p, "page", d.Partitions), Members: paginate(p, "members", d.Members)}
 	for _, partition := range d.Partitions {
 		detail.LagMax = max(detail.LagMax, integer(partition.Lag))
 	}
 	return detail, nil
+}
+
+// lookupsMax is how often describeGroup tries to find a group's coordinator.
+const lookupsMax = 12
+
+// describeGroup calls groups.DescribeWithLag until the lookup of the coordinator reaches a live broker. Without a
+// quorum, dead brokers stay in the metadata. The client library asks the brokers in turn, but does not repeat this
+// request after a dial error.
+func describeGroup(ctx context.Context, cl *kgo.Client, id string) (d *groups.Description, err error) {
+	for range lookupsMax {
+		if d, err = groups.DescribeWithLag(ctx, cl, id); d != nil || !reachedNoBroker(err) {
+			break
+		}
+	}
+	return d, err
+}
+
+// reachedNoBroker reports whether err is a dial error of a request that was not meant for a particular broker.
+func reachedNoBroker(err error) bool {
+	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && shards.Errs[0].Broker.NodeID < 0 {
+		err = shards.Errs[0].Err
+	} else if ok {
+		return false
+	}
+	dial, ok := errors.AsType[*net.OpError](err)
+	return ok && dial.Op == "dial"
 }
 
 // checkGroupsExist returns nil only if it is safe to look up a group's coordinator. On a cluster that has never

@@ -155,7 +155,7 @@ func (h *lagHistory) sampleAll(ctx context.Context, clients *pool) {
 	for _, group := range h.due(listed) {
 		var d *groups.Description
 		err := query(func(ctx context.Context, cl *kgo.Client) (err error) {
-			d, err = groups.DescribeWithLag(ctx, cl, group)
+			d, err = describeGroup(ctx, cl, group)
 			return err
 		})
 		h.mu.Lock()
