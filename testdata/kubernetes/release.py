@@ -74,6 +74,12 @@ class Release:
             self.api(f"pods/{pod.name}", "DELETE", {"gracePeriodSeconds": 0})
         wait("new pods", lambda: all(self.kubelet.pods.get(pod.name, pod) is not pod for pod in pods))
 
+    def delete_pods(self) -> None:
+        """Restarts all nodes at once. If kubectl waited, it could take a new pod for the old one of the same name, and hang."""
+        before = self.pod_uids()
+        run("kubectl", "delete", "pods", "--selector", "seedlog/node", "--wait=false")
+        wait("deleted pods", lambda: not before & self.pod_uids())
+
     def put_secret(self, name: str, data: dict[str, str]) -> None:
         run("kubectl", "apply", "-f", "-", stdin=json.dumps({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}, "stringData": data}))
 

@@ -178,7 +178,7 @@ def lose_majority(r: Release) -> None:
     assert_no_cluster(r, 0, 1)
 
     r.apply("--set", "maintenance=true")
-    run("kubectl", "delete", "pods", "--selector", "seedlog/node")
+    r.delete_pods()
     for pod in range(3):
         r.await_log(pod, "held for maintenance")
     config = f"--config /etc/seedlog/{r.name}-2.properties"
@@ -186,7 +186,7 @@ def lose_majority(r: Release) -> None:
     r.exec(2, "quorum recover plan --lost 0,1 --output /run/seedlog/plan /run/seedlog/export")
     r.exec(2, f"quorum recover apply {config} --plan /run/seedlog/plan")
     r.apply()
-    run("kubectl", "delete", "pods", "--selector", "seedlog/node")
+    r.delete_pods()
 
 
 def later_changes(r: Release) -> None:
@@ -206,7 +206,7 @@ def later_changes(r: Release) -> None:
     step("enable TLS and SCRAM")
     issue_certificate(r)
     r.helm("upgrade", "--reuse-values", "-f", HERE / "secure.yaml", "--no-hooks")
-    run("kubectl", "delete", "pods", "--selector", "seedlog/node")
+    r.delete_pods()
     r.helm("upgrade", "--reuse-values")
     r.await_healthy()
     consume = r.client("shop", "consume orders -o start -e")
