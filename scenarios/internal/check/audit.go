@@ -31,6 +31,9 @@ type auditTrail struct {
 	timed map[[2]int64]bool
 }
 
+// auditedNameBytes is the documented length after which an event cuts a name.
+const auditedNameBytes = 1024
+
 type auditedChange struct{ operation, resource string }
 
 type auditedRequest struct{ operation, clientID, principal string }
@@ -91,6 +94,9 @@ func (a *auditTrail) require(changes []auditedChange) {
 			continue
 		}
 		a.r.Count(checker.AuditedChanges, 1)
+		if kind, name, _ := strings.Cut(c.resource, ":"); len(name) > auditedNameBytes {
+			c.resource = kind + ":" + strings.ToValidUTF8(name[:auditedNameBytes], "") + "..."
+		}
 		if a.started[c]--; a.started[c] < 0 {
 			a.r.Rec.Failf(checker.ChangesAudited, c.resource, "%s took effect without a STARTED event", c.operation)
 		}
