@@ -30,9 +30,9 @@ func (c mirrorChange) create() ([]meta.Record, *apiError) {
 		return nil, err
 	}
 	c.taken.add(c.Topic)
-	empty := link.CaughtUp{AtMs: c.in.UnixMs, RetentionMs: c.s.brokerConfig().Topic(topic.overrides).DeleteRetentionMs}
+	retentionMs := c.s.brokerConfig().Topic(topic.overrides).DeleteRetentionMs
 	settings := []meta.Record{
-		topicSettingRecord(c.Topic, link.CaughtUpSetting, new(empty.Encode(nil))),
+		topicSettingRecord(c.Topic, link.CaughtUpSetting, new(link.NeverCaughtUp(retentionMs, c.SourceLeaders))),
 		topicSettingRecord(c.Topic, link.SourceSetting, &c.Origin.Source),
 		topicSettingRecord(c.Topic, link.ClusterIDSetting, &c.Origin.ClusterID),
 		topicSettingRecord(c.Topic, link.CreatedSetting, new(decimal(c.in.UnixMs))),

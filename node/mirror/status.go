@@ -87,8 +87,8 @@ type Partition struct {
 	LogEnd        int64  `json:"logEnd"`
 	// SourceEnd is the source's high watermark in its last response, or its log end if it has refused the fetch offset.
 	SourceEnd int64 `json:"sourceEnd"`
-	// CaughtUpMs is the last time at which, as far as the leader knows, the mirror's partition was empty or had
-	// all of the source's records. It is 0 if no such time is known.
+	// CaughtUpMs is the last time at which, as far as the leader knows, the mirror's partition had all
+	// of the source's records. It is 0 if no such time is known.
 	CaughtUpMs int64 `json:"caughtUpMs,omitempty"`
 	// Unconfirmed is set if the leader continued without comparing its last batch with the source's, because
 	// retention or compaction had removed that batch.

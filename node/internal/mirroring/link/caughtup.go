@@ -6,7 +6,7 @@ import (
 )
 
 // CaughtUp is a time at which a mirror was empty, or had committed all of its source's records. The source keeps
-// the tombstones and markers that the mirror still needs for RetentionMs after that time.
+// the tombstones and markers that the mirror still needs for RetentionMs after that time; see plan.Freshness.
 type CaughtUp struct {
 	AtMs int64
 	// RetentionMs is the value that delete.retention.ms had at AtMs. A later, higher value does not count, because
@@ -14,26 +14,42 @@ type CaughtUp struct {
 	RetentionMs int64
 }
 
-// Encode returns the value of CaughtUpSetting for a mirror. l is nil for a mirror that is being created.
-func (c CaughtUp) Encode(l *Link) string {
-	return fmt.Sprintf("%d:%d:%s", c.AtMs, c.RetentionMs, l.history())
+// NeverCaughtUp returns the value of CaughtUpSetting for a new mirror. sourceLeaders is Change.SourceLeaders.
+func NeverCaughtUp(retentionMs, sourceLeaders int64) string {
+	return fmt.Sprintf("0:%d:%d:0", retentionMs, sourceLeaders)
 }
 
-// CaughtUp returns the recorded time. After an unclean election or a restore from a backup, it returns the time of
-// the mirror's creation instead, because the log may then be of any age.
-func (l *Link) CaughtUp() (c CaughtUp) {
-	var history string
-	if _, err := fmt.Sscanf(l.Get(CaughtUpSetting), "%d:%d:%s", &c.AtMs, &c.RetentionMs, &history); err != nil || history != l.history() {
-		c.AtMs, _ = strconv.ParseInt(l.Get(CreatedSetting), 10, 64)
-	}
+// Encode returns the value of CaughtUpSetting for a mirror that has caught up.
+func (c CaughtUp) Encode(l *Link) string {
+	_, sourceLeaders := l.Created()
+	return fmt.Sprintf("%d:%d:%d:%s", c.AtMs, c.RetentionMs, sourceLeaders, l.history())
+}
+
+// CaughtUp returns the recorded time at which the mirror had all of the source's records, or else the time 0. An
+// unclean election or a restore from a backup voids that time, because the log may then be of any age.
+func (l *Link) CaughtUp() CaughtUp {
+	c, _ := l.decodeCaughtUp()
 	return c
+}
+
+// Created returns the time at which the mirror was created empty, and the source's leaders at that time.
+func (l *Link) Created() (c CaughtUp, sourceLeaders int64) {
+	c, sourceLeaders = l.decodeCaughtUp()
+	c.AtMs, _ = strconv.ParseInt(l.Get(CreatedSetting), 10, 64)
+	return c, sourceLeaders
+}
+
+func (l *Link) decodeCaughtUp() (c CaughtUp, sourceLeaders int64) {
+	var history string
+	_, err := fmt.Sscanf(l.Get(CaughtUpSetting), "%d:%d:%d:%s", &c.AtMs, &c.RetentionMs, &sourceLeaders, &history)
+	if err != nil || history != l.history() {
+		c.AtMs = 0
+	}
+	return c, sourceLeaders
 }
 
 // history returns a text that changes with each unclean election and each restore.
 func (l *Link) history() string {
-	if l == nil {
-		return "0"
-	}
 	var unclean int64
 	for _, p := range l.Partitions {
 		unclean += int64(p.UncleanEpoch)

@@ -27,7 +27,7 @@ type Kind string
 
 // The kinds of change, with the fields of Change that they use besides Topic and ID.
 const (
-	Create         Kind = "create"           // Origin, SourceTopicID, Partitions, Settings
+	Create         Kind = "create"           // Origin, SourceTopicID, SourceLeaders, Partitions, Settings
 	AddPattern     Kind = "add-pattern"      // Origin
 	RemovePattern  Kind = "remove-pattern"   // Origin
 	Follow         Kind = "follow"           // SourceTopicID, Partitions, Settings: the mirror adopts the source's values
@@ -51,6 +51,8 @@ type Change struct {
 	// Origin.Pattern is empty if the operator named the topic instead of giving a pattern.
 	Origin        mirror.Pattern `json:",omitzero"`
 	SourceTopicID meta.UUID      `json:",omitzero"`
+	// SourceLeaders is the topic's entry in plan.View.Leaders.
+	SourceLeaders int64 `json:",omitempty"`
 	// Partitions and Settings are the partition count and the settings of the source's topic.
 	Partitions int32             `json:",omitempty"`
 	Settings   map[string]string `json:",omitempty"`

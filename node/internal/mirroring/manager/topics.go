@@ -186,7 +186,7 @@ func (f *topicFollower) create(t *task.T, v *plan.View, origin mirror.Pattern, t
 			continue
 		}
 		changes = append(changes, link.Change{
-			Kind: link.Create, Topic: name, Origin: origin, SourceTopicID: v.Topics[name].TopicID,
+			Kind: link.Create, Topic: name, Origin: origin, SourceTopicID: v.Topics[name].TopicID, SourceLeaders: v.Leaders[name],
 			Partitions: int32(len(v.Topics[name].Partitions)), Settings: plan.InitialSettings(settings[name].Values),
 		})
 	}

@@ -52,7 +52,7 @@ func Remedy(c mirror.Condition) string {
 	case mirror.Overtaken:
 		return "To delete the mirror's records too and continue at the source's log start, set mirror.overtaken.allow=true on it."
 	case mirror.Outdated:
-		return "Raise delete.retention.ms on the source above the time that a full copy takes. Then delete the mirror and create it again. " +
+		return "Delete the mirror and create it again. If it lagged, first raise delete.retention.ms on the source above the time that a full copy takes. " +
 			"If only tombstones may be gone, mirror.outdated.allow=true continues instead, and deleted keys may survive."
 	case mirror.Offline, mirror.Stalled, mirror.Unreadable:
 		return "Check the partition in both clusters."

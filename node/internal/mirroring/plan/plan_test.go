@@ -142,6 +142,35 @@ func TestAGapIsRefusedOnceTombstonesMayHaveExpired(t *testing.T) {
 	}
 }
 
+func TestAFirstCopyCrossesGapsOnlyOnOneReplica(t *testing.T) {
+	leader := func(id, epoch int32, replicas ...int32) int64 {
+		return hashLeaders(kmsg.MetadataResponseTopicPartition{Leader: id, LeaderEpoch: epoch, Replicas: replicas})
+	}
+	for name, c := range map[string]struct {
+		first, next       int64
+		caughtUp, refused bool
+	}{
+		"the same leader":              {first: leader(1, 0, 1, 2), next: leader(1, 0, 1, 2)},
+		"the only replica restarts":    {first: leader(1, 0, 1), next: leader(1, 2, 1)},
+		"another leader":               {first: leader(1, 0, 1, 2), next: leader(2, 1, 1, 2), refused: true},
+		"another leader without epoch": {first: leader(1, -1, 1, 2), next: leader(2, -1, 1, 2), refused: true},
+		"the leader returns":           {first: leader(1, 0, 1, 2), next: leader(1, 2, 1, 2), refused: true},
+		"another leader after the end": {first: leader(1, 0, 1, 2), next: leader(2, 1, 1, 2), caughtUp: true},
+	} {
+		var f Freshness
+		began := link.CaughtUp{AtMs: 1000, RetentionMs: 100}
+		f.ReadFrom(c.first)
+		f.AssumeEmpty(began)
+		if f.Observe(0, 10, began); c.caughtUp {
+			f.Observe(10, 20, link.CaughtUp{AtMs: 1010, RetentionMs: 100})
+		}
+		f.ReadFrom(c.next)
+		if got := f.CheckGap(1050, 100, false, false); (got != nil) != c.refused {
+			t.Errorf("%s: got %v", name, got)
+		}
+	}
+}
+
 func TestASurveyExposesALeaderThatIsCutOff(t *testing.T) {
 	view := func(leader, epoch int32) *View {
 		return NewView(&kmsg.MetadataResponse{

@@ -22,11 +22,13 @@ type View struct {
 	Brokers   map[int32]string // each broker's address, by broker ID
 	// Topics have their partitions sorted by index, without gaps.
 	Topics map[string]*kmsg.MetadataResponseTopic
+	// Leaders has a hash for each topic, which changes when another replica may have led one of its partitions.
+	Leaders map[string]int64
 }
 
 // NewView indexes a response, and keeps references to it.
 func NewView(resp *kmsg.MetadataResponse) *View {
-	v := &View{Brokers: map[int32]string{}, Topics: map[string]*kmsg.MetadataResponseTopic{}}
+	v := &View{Brokers: map[int32]string{}, Topics: map[string]*kmsg.MetadataResponseTopic{}, Leaders: map[string]int64{}}
 	if resp.ClusterID != nil {
 		v.ClusterID = *resp.ClusterID
 	}
@@ -45,10 +47,22 @@ func NewView(resp *kmsg.MetadataResponse) *View {
 			}
 		}
 		if topic.Topic != nil {
-			v.Topics[*topic.Topic] = topic
+			v.Topics[*topic.Topic], v.Leaders[*topic.Topic] = topic, hashLeaders(topic.Partitions...)
 		}
 	}
 	return v
+}
+
+// hashLeaders combines the leaders and leader epochs of partitions. It leaves out a partition with a single replica,
+// whose log stays the same when its broker restarts.
+func hashLeaders(partitions ...kmsg.MetadataResponseTopicPartition) (hash int64) {
+	const prime = 1_000_003
+	for i := range partitions {
+		if p := &partitions[i]; len(p.Replicas) != 1 {
+			hash = (hash*prime+int64(p.Leader)+1)*prime + int64(p.LeaderEpoch) + 2
+		}
+	}
+	return hash
 }
 
 // Exists returns nil if the source's metadata lists the topic without an error, such as a denial of access.
@@ -86,6 +100,7 @@ type Route struct {
 	Partition   int32
 	Addr        string
 	LeaderEpoch int32 // -1 if unknown
+	Leader      int64 // as View.Leaders, for this partition alone
 }
 
 // Route returns the route to a partition. The caller must have checked the topic with [View.Exists].
@@ -98,7 +113,7 @@ func (v *View) Route(topic string, partition int32) (Route, *Failure) {
 	if v.Brokers[p.Leader] == "" {
 		return Route{}, Failf(mirror.Unreachable, "%s-%d has no leader in the source", topic, partition)
 	}
-	return Route{topic, t.TopicID, partition, v.Brokers[p.Leader], p.LeaderEpoch}, nil
+	return Route{topic, t.TopicID, partition, v.Brokers[p.Leader], p.LeaderEpoch, hashLeaders(*p)}, nil
 }
 
 // Routes returns the routes to those partitions of the topics that have a leader. The caller must have checked

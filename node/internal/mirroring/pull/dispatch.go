@@ -72,6 +72,7 @@ func (r *round) route(t *task.T, parts []*partition) {
 		}
 		if f == nil {
 			p.route, f = v.Route(p.topic, p.key.Partition)
+			p.topicLeaders = v.Leaders[p.topic]
 		}
 		switch p.lastDeleted = false; {
 		case f != nil:

@@ -57,7 +57,7 @@ func (f *fetcher) run(t *task.T) {
 	defer f.puller.env.Source.HangUp(client)
 	for !t.Stopping() {
 		seen := f.wake.Generation()
-		f.readInbox()
+		f.readLeaderEnds(t, f.readInbox())
 		if f.release(t); len(f.session.members) > 0 {
 			f.fetch(t, client)
 		} else if f.wake.Wait(t, seen, t.Now().Add(lingerFor)) == task.TimedOut && f.retire() {
@@ -75,20 +75,42 @@ func (f *fetcher) retire() bool {
 	return len(f.inbox.added) == 0
 }
 
-func (f *fetcher) readInbox() {
+// readInbox updates the session's members, and returns the new ones.
+func (f *fetcher) readInbox() (added []*partition) {
 	f.puller.mu.Lock()
 	defer f.puller.mu.Unlock()
-	if len(f.inbox.added) > 0 {
+	if added = f.inbox.added; len(added) > 0 {
 		f.session.members, f.inbox.added = append(f.session.members, f.inbox.added...), nil
 		f.session.restart()
 	}
 	if !f.inbox.recalls {
-		return
+		return added
 	}
 	f.inbox.recalls = false
 	for _, p := range f.session.members {
 		if p.shared.recalled {
 			f.leaving[p] = nil
+		}
+	}
+	return added
+}
+
+// readLeaderEnds asks for the log ends of the partitions whose leaders are new to the mirror; see
+// partition.isCurrent. A failure does not stop the copying.
+func (f *fetcher) readLeaderEnds(t *task.T, parts []*partition) {
+	var asked []*partition
+	var routes []plan.Route
+	for _, p := range parts {
+		if p.leaderEnd.route != p.route {
+			asked, routes = append(asked, p), append(routes, p.route)
+		}
+	}
+	if len(asked) == 0 {
+		return
+	}
+	for i, end := range f.puller.env.Source.Offsets(t, routes, source.LogEnd, t.Now().Add(lookupMax)) {
+		if p := asked[i]; end.Failure == nil {
+			p.leaderEnd = leaderEnd{p.route, end.Value}
 		}
 	}
 }
@@ -230,8 +252,9 @@ func (f *fetcher) copy(t *task.T, p *partition, l *link.Link, r *kmsg.FetchRespo
 		return 0, plan.Failf(mirror.Unreadable, "%v", err)
 	}
 	p.observe(r.HighWatermark, sentMs)
+	p.freshness.ReadFrom(p.route.Leader)
 	if log := p.local.Log(); log.LogStartOffset() == p.end && len(log.OngoingTxns()) == 0 {
-		p.freshness.Assume(link.CaughtUp{AtMs: sentMs, RetentionMs: p.local.Settings().DeleteRetentionMs})
+		p.freshness.AssumeEmpty(link.CaughtUp{AtMs: sentMs, RetentionMs: p.local.Settings().DeleteRetentionMs})
 	} else if c.Compacted {
 		if failure := f.checkGap(t, p, l); failure != nil {
 			return 0, failure
@@ -260,6 +283,9 @@ func (f *fetcher) checkGap(t *task.T, p *partition, l *link.Link) *plan.Failure 
 		f.retentions[p.topic] = ms
 	}
 	p.freshness.Assume(l.CaughtUp())
+	if created, leaders := l.Created(); leaders == p.topicLeaders {
+		p.freshness.AssumeEmpty(created)
+	}
 	return p.freshness.CheckGap(nowMs, ms, l.AllowsOutdated(), len(p.local.Log().OngoingTxns()) > 0)
 }
 
@@ -268,7 +294,7 @@ func (f *fetcher) publish(t *task.T, p *partition, r *kmsg.FetchResponseTopicPar
 	now := t.Now()
 	f.puller.mu.Lock()
 	s := &p.shared
-	s.copiedEnd = p.end
+	s.copiedEnd, s.sourceCurrent = p.end, p.isCurrent(r.HighWatermark)
 	began := copied && !s.copying && (s.failure != nil || p.unconfirmed && !s.unconfirmed)
 	if s.sourceEnd, s.caughtUpMs = r.HighWatermark, p.freshness.Last.AtMs; copied {
 		s.copying, s.failure, s.sourceStart, s.unconfirmed = !s.recalled, nil, r.LogStartOffset, p.unconfirmed

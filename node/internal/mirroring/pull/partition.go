@@ -30,14 +30,16 @@ type partition struct {
 	epoch  int32
 	shared sharedState
 
-	// Only the Puller's task writes these two, and only while it owns the partition.
-	local replica.Mirrored
-	route plan.Route
+	// Only the Puller's task writes these three, and only while it owns the partition.
+	local        replica.Mirrored
+	route        plan.Route
+	topicLeaders int64 // the topic's entry in the plan.View.Leaders from which route comes
 
 	// The task that owns the partition uses the remaining fields.
 	end         int64 // the mirror's log end
 	sourceEpoch int32 // the leader epoch that the mirror's last batch has in the source, or -1
 	freshness   plan.Freshness
+	leaderEnd   leaderEnd
 	caughtUp    bool  // the last response in the present fetch session left nothing to copy
 	servedIn    int64 // the number of the fetcher's last request that returned records
 
@@ -49,6 +51,12 @@ type partition struct {
 	divergence   *plan.Failure // a divergence from the source that the controller has not recorded yet
 
 	windowStart, windowUsed int64 // the start offset of the current window (see windowBytes), and the bytes appended since
+}
+
+// leaderEnd is a log end offset that the source's leader had in the leader epoch of a route.
+type leaderEnd struct {
+	route  plan.Route
+	offset int64
 }
 
 // sharedState is the part of a partition that several tasks use.
@@ -63,6 +71,7 @@ type sharedState struct {
 	copying, unconfirmed   bool
 	failure                *plan.Failure
 	sourceStart, sourceEnd int64
+	sourceCurrent          bool  // partition.isCurrent holds for sourceEnd
 	copiedEnd              int64 // the log end when sourceEnd was received
 	caughtUpMs             int64
 	progressAt             clock.Instant
@@ -215,7 +224,15 @@ func (p *partition) confirm(comparesEpochs bool) *plan.Failure {
 	return nil
 }
 
+// isCurrent reports whether a high watermark of the source covers all of its committed records. That of a new
+// leader can be lower than its predecessor's, while other replicas already compact the records in between.
+func (p *partition) isCurrent(highWatermark int64) bool {
+	return p.sourceEpoch >= 0 && p.sourceEpoch == p.route.LeaderEpoch || p.leaderEnd.route == p.route && highWatermark >= p.leaderEnd.offset
+}
+
 // observe records the source's high watermark at a time.
 func (p *partition) observe(sourceEnd, atMs int64) {
-	p.freshness.Observe(p.local.Log().HighWatermark(), sourceEnd, link.CaughtUp{AtMs: atMs, RetentionMs: p.local.Settings().DeleteRetentionMs})
+	if p.isCurrent(sourceEnd) {
+		p.freshness.Observe(p.local.Log().HighWatermark(), sourceEnd, link.CaughtUp{AtMs: atMs, RetentionMs: p.local.Settings().DeleteRetentionMs})
+	}
 }

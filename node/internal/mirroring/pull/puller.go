@@ -121,7 +121,7 @@ func (u *Puller) Describe(topic meta.UUID, out *mirror.Partition, now clock.Inst
 	if p := u.byKey[replica.Key{Topic: topic, Partition: out.Index}]; p != nil && p.epoch == out.LeaderEpoch && p.shared.active {
 		s = p.shared
 	}
-	if s.copying && out.HighWatermark >= s.sourceEnd {
+	if s.copying && s.sourceCurrent && out.HighWatermark >= s.sourceEnd {
 		s.caughtUpMs = max(s.caughtUpMs, s.fetcher.currentMs.Load())
 	}
 	u.mu.Unlock()

@@ -1,0 +1,27 @@
+package pull
+
+import (
+	"testing"
+
+	"seedlog/node/internal/mirroring/plan"
+)
+
+func TestTheHighWatermarkOfANewLeaderIsNotCurrentAtOnce(t *testing.T) {
+	old, route := plan.Route{Addr: "a", LeaderEpoch: 0}, plan.Route{Addr: "b", LeaderEpoch: 1}
+	for name, c := range map[string]struct {
+		end           leaderEnd
+		sourceEpoch   int32
+		highWatermark int64
+		current       bool
+	}{
+		"below the leader's log end":       {leaderEnd{route, 26}, 0, 12, false},
+		"at the leader's log end":          {leaderEnd{route, 26}, 0, 26, true},
+		"at an earlier leader's log end":   {leaderEnd{old, 12}, 0, 12, false},
+		"past a batch of the leader epoch": {leaderEnd{}, 1, 12, true},
+	} {
+		p := partition{route: route, leaderEnd: c.end, sourceEpoch: c.sourceEpoch}
+		if got := p.isCurrent(c.highWatermark); got != c.current {
+			t.Errorf("%s: got %v", name, got)
+		}
+	}
+}
