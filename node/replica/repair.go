@@ -55,6 +55,7 @@ func (m *maintenance) repairables(a activator) iter.Seq[repairer.Replica] {
 }
 
 func (p repairable) Registration() partition.Registration { return p.registration() }
+func (p repairable) DeletedBelow() int64                  { return p.deletedBelow() }
 func (p repairable) HandOver(t *task.T)                   { p.handOver(t, storage.ErrCorrupt) }
 func (p repairable) Reload(t *task.T) error               { return p.activator.reload(t, p.Partition) }
 

@@ -41,6 +41,7 @@ func (r *Repairer) ask(t *task.T, broker int32, req kmsg.Request) kmsg.Response 
 func (r *Repairer) peer(p Replica, broker int32) storage.Peer {
 	reachable := true
 	return func(t *task.T, offset int64) (data storage.PeerData) {
+		data.LogStart = p.DeletedBelow() // this replica may have missed the deletion, and may even be the leader
 		if !reachable {
 			return data
 		}
@@ -60,7 +61,7 @@ func (r *Repairer) peer(p Replica, broker int32) storage.Peer {
 			data.Aborted = append(data.Aborted, storage.AbortedTxn{ProducerID: a.ProducerID, FirstOffset: a.FirstOffset})
 		}
 		if broker == p.Registration().Leader { // only the leader's log start offset is authoritative
-			data.LogStart = got.LogStartOffset
+			data.LogStart = max(data.LogStart, got.LogStartOffset)
 		}
 		return data
 	}

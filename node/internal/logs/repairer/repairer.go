@@ -33,6 +33,8 @@ type Replica interface {
 	Registration() partition.Registration
 	// ExpiredBelow is the offset below which replicas may have removed expired tombstones and markers.
 	ExpiredBelow() int64
+	// DeletedBelow is the offset below which a DeleteRecords that the metadata records has deleted the log's records.
+	DeletedBelow() int64
 	// HandOver requests that leadership move to another replica, if this replica is the leader.
 	HandOver(t *task.T)
 	// DropDamaged truncates the log at the damaged range that contains offset, and reports whether it did. It does
