@@ -133,6 +133,9 @@ func (p *loading) doubtsGap(t *task.T, s *segment.Segment, end, next int64) (boo
 	if p.adopted() {
 		return p.ownFiles, nil
 	}
+	if p.Folder.Epochs.HasCopy() {
+		return true, nil // Kafka deletes that copy when it starts, and the summaries would cover a gap from before then
+	}
 	if m, ok := p.summaryOfSize(s); ok && m.End == end && (next > p.Cleaned || p.ranLast()) {
 		return true, nil // the segment and its summary agree, but both may have been restored from an old backup
 	}
