@@ -9,6 +9,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/storage/internal/layout"
+	"seedlog/storage/record"
 )
 
 var unmerged = Config{Compact: true, DeleteRetentionMs: 1000, SegmentBytes: 100}
@@ -88,6 +89,39 @@ func TestOldSegmentsComeFromAPeer(t *testing.T) {
 				expect("records", contents(t, l), c.want)
 			})
 		}
+	}
+}
+
+// A follower has copied a compacted log, but has not compacted it, and so has no manifest. Its first segment and
+// its summaries are then overwritten with backups.
+func TestAGapWithoutAManifestIsDoubtedUnlessKafkaHasRun(t *testing.T) {
+	for _, kafkaRan := range []bool{false, true} {
+		m, backup := newMachine(t, 1), map[string][]byte{}
+		m.boot(func(t *task.T, env Env) {
+			l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, Config{Compact: true}))
+			copyAt := func(offset int64) {
+				b := plainBatch()
+				record.Stamp(b, offset, 1)
+				must(l.AppendFollower(t, b))
+			}
+			copyAt(0)
+			check(l.Flush(t))
+			for _, name := range []string{layout.FileName(0, layout.LogSuffix), layout.FileName(0, layout.TimesSuffix), layout.SummariesFile} {
+				backup[name], _ = m.d.ReadFile(lossFolder + "/" + name)
+			}
+			copyAt(1)
+			check(l.Roll(t))
+			copyAt(2)
+			copyAt(9)
+			check(l.Dir().CloseClean(t, 1))
+		})
+		for name, content := range backup {
+			m.d.WriteFile(lossFolder+"/"+name, content)
+		}
+		if kafkaRan {
+			removeDeleted(m, lossFolder)
+		}
+		m.boot(func(t *task.T, env Env) { expect("the log is offline", loadMixed(t, env, true).Unloaded(), !kafkaRan) })
 	}
 }
 
