@@ -2,7 +2,9 @@ package workload
 
 import (
 	"fmt"
+	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -85,11 +87,26 @@ func (w *tiers) awaitSettled() bool {
 	return false
 }
 
+// deletedInTheFuture reports whether a key is a deletion mark from a clock that was ahead of some node's, or an object
+// below such a mark. The time for which the backup keeps deleted segments has then not begun on that node.
+func (w *tiers) deletedInTheFuture(key string, keys []string) bool {
+	return slices.ContainsFunc(keys, func(mark string) bool {
+		name, ok := strings.CutSuffix(mark, ".deleted")
+		if !ok || path.Dir(mark) != path.Dir(key) {
+			return false
+		}
+		below, _, _ := strings.Cut(name, "-")
+		ms, _ := strconv.ParseInt(name[strings.LastIndexByte(name, '-')+1:], 16, 64)
+		return (key == mark || key < below) && slices.ContainsFunc(w.r.Servers, func(s *harness.Server) bool { return s.UnixMilli() < ms })
+	})
+}
+
 // unsettled describes some work that is left, or returns "".
 func (w *tiers) unsettled() string {
 	r := w.r
-	for _, key := range r.World.Store.Keys(remote.Root) {
-		if _, _, ours := remote.ParseKey(key); ours && !r.Bucket.Needs(key) {
+	keys := r.World.Store.Keys(remote.Root)
+	for _, key := range keys {
+		if _, _, ours := remote.ParseKey(key); ours && !r.Bucket.Needs(key) && !w.deletedInTheFuture(key, keys) {
 			return "no manifest lists the object " + key
 		}
 	}
