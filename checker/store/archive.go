@@ -15,6 +15,8 @@ type Archive struct {
 	removed map[int64]bool // the offsets of the records that compaction removed on any replica
 	decoded map[batchID][]logfile.Record
 	end     int64
+	// misplaced lists the batches whose base offset a fault has raised.
+	misplaced []batchID
 	// expired lists the offsets of the tombstones and markers that the last checked [Swap] removed because they
 	// had expired.
 	expired []int64
@@ -44,6 +46,14 @@ type archived struct {
 	versions []batchID // the IDs of the original batch and of its compacted versions
 	dropped  bool      // some replica removed the whole batch
 	emptied  bool      // some replica removed all its records
+}
+
+// Misplace records that a fault has changed the base offset of a stored copy of b. The gap before that copy is
+// then never taken for the result of compaction.
+func (a *Archive) Misplace(b *logfile.Batch, base int64) {
+	id := idOf(b)
+	id.base = base
+	a.misplaced = append(a.misplaced, id)
 }
 
 // Removed reports whether compaction removed the record at an offset from any replica.
@@ -200,6 +210,9 @@ func (a *Archive) Restore(next int64, epoch int32, batches []logfile.Batch) []lo
 // offset, gap prefers the one from that epoch: compaction never drops an epoch's first batch, so no new epoch
 // should begin inside the gap.
 func (a *Archive) gap(from int64, epoch int32, b *logfile.Batch) (out []logfile.Batch) {
+	if len(a.misplaced) > 0 && slices.Contains(a.misplaced, idOf(b)) {
+		return nil
+	}
 	for end := b.Base; end > from; {
 		var best *archived
 		for _, e := range a.byLast[end-1] {

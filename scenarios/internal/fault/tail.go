@@ -36,6 +36,7 @@ func (p *Plan) flipLastOffset(rng *rand.Rand) (fired, effective bool) {
 		}
 		p.Crash(s, false)
 		s.Disk.FlipBits(segment, last.Pos+7-int64(bit/8), 1<<(bit%8))
+		p.Run.Archive(oracle.Base(dir)).Misplace(&last, last.Base|1<<bit)
 		p.Run.Monitor.Replicas.Crashed(s.ID, func(name string) bool { return name == oracle.Base(dir) })
 		return true, true
 	}
