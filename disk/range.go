@@ -38,6 +38,13 @@ type Descriptor interface {
 	Release()
 }
 
+// InMemory is implemented by files that exist only in memory and never change, so that a sender need not copy
+// them.
+type InMemory interface {
+	// Contents returns the whole file. The bytes are valid while a Range of the file is pinned.
+	Contents() []byte
+}
+
 // File is the pinned file.
 func (r *Range) File() File { return r.file }
 

@@ -31,6 +31,7 @@ type sender struct {
 	// The byte parts being sent. iov[first:n] is still unsent.
 	iov      [maxVec]unix.Iovec
 	first, n int
+	size     int // the total size of the parts
 	flags    uintptr
 	msg      unix.Msghdr
 	sendIov  func(fd uintptr) bool
@@ -53,7 +54,7 @@ func (s *sender) init(t tally) {
 
 // bytes sends parts that are in memory. `more` is true if further data follows in the same write.
 func (s *sender) bytes(raw syscall.RawConn, parts []net.Part, more bool) error {
-	s.first, s.n, s.err = 0, 0, nil
+	s.first, s.n, s.size, s.err = 0, 0, 0, nil
 	s.flags = unix.MSG_NOSIGNAL
 	if more {
 		s.flags |= msgMore
@@ -62,7 +63,7 @@ func (s *sender) bytes(raw syscall.RawConn, parts []net.Part, more bool) error {
 		if b := parts[i].Bytes; len(b) > 0 {
 			s.iov[s.n].Base = unsafe.SliceData(b)
 			s.iov[s.n].SetLen(len(b))
-			s.n++
+			s.n, s.size = s.n+1, s.size+len(b)
 		}
 	}
 	if s.n == 0 {
@@ -82,7 +83,7 @@ func (s *sender) iovStep(fd uintptr) bool {
 	for s.first < s.n {
 		s.msg.Iov = &s.iov[s.first]
 		s.msg.SetIovlen(s.n - s.first)
-		n, errno := sendmsg(fd, &s.msg, s.flags)
+		n, errno := sendmsg(fd, &s.msg, s.size, s.flags)
 		switch errno {
 		case 0:
 		case unix.EINTR:
@@ -163,9 +164,17 @@ func (c *conn) writeRange(t *task.T, r *disk.Range, more bool) error {
 	if from, ok := r.File().(disk.Descriptor); ok && useSendfile {
 		return c.out.file(t, c.raw, r, from)
 	}
+	var one [1]net.Part
+	if from, ok := r.File().(disk.InMemory); ok {
+		if !r.Begin() {
+			return cutErr(r.File().Path(), r.Off, r.Len)
+		}
+		defer r.End()
+		one[0].Bytes = from.Contents()[r.Off : r.Off+r.Len]
+		return c.out.bytes(c.raw, one[:], more)
+	}
 	buf := c.n.buffers.get()
 	defer c.n.buffers.put(buf)
-	var one [1]net.Part
 	for off := int64(0); off < r.Len; {
 		n, err := c.readPiece(t, r, buf, off)
 		if err != nil {
