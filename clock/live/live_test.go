@@ -80,6 +80,20 @@ func TestParkAndWakeAllocateNothing(t *testing.T) {
 	})
 }
 
+func TestTheDeadlineOfAnEarlierWaitDoesNotAffectTheNext(t *testing.T) {
+	live.Main(live.New(live.Options{}), func(tk *task.T) {
+		for _, abandoned := range []time.Duration{20 * time.Millisecond, time.Hour} {
+			time.AfterFunc(time.Millisecond, tk.Wake)
+			for tk.Park(tk.Now().Add(abandoned)) != task.Woken {
+			}
+			until := tk.Now().Add(50 * time.Millisecond)
+			if r := tk.Park(until); r != task.TimedOut || tk.Now() < until {
+				t.Errorf("after a wait for %v: %v, %v after the deadline", abandoned, r, tk.Now().Sub(until))
+			}
+		}
+	})
+}
+
 func BenchmarkPingPong(b *testing.B) {
 	b.ReportAllocs()
 	live.Main(live.New(live.Options{}), func(tk *task.T) {

@@ -8,8 +8,7 @@ import "sync"
 type Mutex struct {
 	mu     sync.Mutex
 	policy Policy
-	class  string
-	ready  bool
+	class  string // empty until Init
 
 	// State is for the use of the runtime's [Policy]. Other code must not touch it.
 	State MutexState
@@ -18,9 +17,9 @@ type Mutex struct {
 // MutexState is a Policy's state for one Mutex. The simulator runs one task at a time, so it uses only this
 // state and no real lock.
 type MutexState struct {
-	Held    bool
 	Owner   *T // nil if locked outside any task
 	ClassID int32
+	Held    bool
 }
 
 // NewMutex returns an unlocked Mutex. Lock order is checked by class; for example, the locks of all logs share
@@ -33,7 +32,9 @@ func NewMutex(rt Runtime, class string) *Mutex {
 
 // Init initializes an embedded Mutex.
 func (m *Mutex) Init(rt Runtime, class string) {
-	m.policy, m.class, m.ready = rt.Policy(), class, true
+	if m.policy, m.class = rt.Policy(), class; class == "" {
+		m.class = "unnamed"
+	}
 }
 
 // Class is the lock-order class.
@@ -47,7 +48,7 @@ func (m *Mutex) Lock() {
 		}
 		return
 	}
-	if !m.ready {
+	if m.class == "" {
 		panic("task: Mutex used before Init")
 	}
 	m.mu.Lock()
