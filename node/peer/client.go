@@ -33,8 +33,9 @@ const (
 	// dialMax is the timeout of a dial. It is short because Close cannot interrupt a dial, so shutdown must wait
 	// until the dial ends.
 	dialMax = 2 * time.Second
-	// keepBytes is the largest buffer that is reused for the next request.
-	keepBytes = 4 << 20
+	// A buffer of up to keepBytes is always reused for the next request. A larger one is reused while messages fill
+	// at least 1/keepParts of it, as they do when a follower catches up.
+	keepBytes, keepParts = 4 << 20, 8
 )
 
 // Env holds the dependencies and settings of a Client.
@@ -281,9 +282,9 @@ func (c *Client) fail(addr string, err error) error {
 	return err
 }
 
-// reuse returns b emptied, or nil if b has grown too large to keep.
+// reuse returns b emptied, or nil if b is far larger than the last message, which it still holds.
 func reuse(b []byte) []byte {
-	if cap(b) > keepBytes {
+	if cap(b) > max(keepBytes, keepParts*len(b)) {
 		return nil
 	}
 	return b[:0]

@@ -10,11 +10,6 @@ import (
 	"seedlog/net"
 )
 
-// externalKeepBytes is the largest response buffer that a client of another cluster reuses. It exceeds
-// keepBytes because fetches from another cluster are larger, to make up for the network's possibly high
-// latency.
-const externalKeepBytes = 16 << 20
-
 // Ranged is a request that an External client may send in any version from Min up to the request's own. The
 // client sets the request's version to the one that it uses.
 type Ranged struct {

@@ -25,9 +25,7 @@ const (
 
 // read reads one frame and returns it without its size prefix. The result points into c.in.
 func (c *Client) read(t *task.T, conn net.Conn, until clock.Instant) ([]byte, error) {
-	if c.in = c.in[:0]; !c.env.External || cap(c.in) > externalKeepBytes {
-		c.in = reuse(c.in)
-	}
+	c.in = reuse(c.in)
 	if err := c.fill(t, conn, sizeBytes, until); err != nil {
 		return nil, err
 	}

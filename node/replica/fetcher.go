@@ -43,15 +43,17 @@ type fetcher struct {
 	// Only the fetcher's task uses the remaining fields.
 	session   fetchSession
 	req       kmsg.FetchRequest
-	revisit   []Key             // partitions to examine for the next request, because they were in the last response or are paused
-	lacking   []*followed       // the partitions left out of the last request because their logs lack producer state
-	requested map[Key]*followed // the partitions in the last request or its session
-	failures  int               // consecutive failed requests
-	retryAt   clock.Instant     // the earliest time of the next request
+	revisit   []Key              // partitions to examine for the next request, because they were in the last response or are paused
+	lacking   []*followed        // the partitions left out of the last request because their logs lack producer state
+	requested map[Key]*followed  // the partitions in the last request or its session
+	fetched   []fetchedPartition // the memory that requestedIn reuses
+	responses int64              // the number of Fetch responses so far
+	failures  int                // consecutive failed requests
+	retryAt   clock.Instant      // the earliest time of the next request
 }
 
 // followed is the fetch state of a partition in one leader epoch. The fields f, p and epoch are immutable, and
-// only the fetcher's task uses the others.
+// only the fetcher's task uses the others, or the one task to which applyAll has passed the partition.
 type followed struct {
 	f         *fetcher
 	p         *Partition
@@ -68,6 +70,7 @@ type followed struct {
 	// producer state at the queried offset, noHistoryAt is that offset plus 1. It is initially 0.
 	noHistoryAt  int64
 	subscription Subscription
+	lastResponse int64 // the number of the last response that had the partition; see fetcher.responses
 }
 
 // Changed implements Subscriber. It marks the partition as dirty and ends the subscription, which the fetcher
@@ -307,22 +310,17 @@ func (f *fetcher) fetch(t *task.T) {
 	f.failures, f.retryAt = 0, 0
 	f.moveLogStarts(t, r)
 	var outside, moved []*followed
-	for i := range r.Topics {
-		topic := &r.Topics[i]
-		for j := range topic.Partitions {
-			p := &topic.Partitions[j]
-			x := f.requested[Key{topic.TopicID, p.Partition}]
-			if x == nil {
-				continue
-			}
-			f.revisit = append(f.revisit, x.p.key)
-			if f.handlePartition(t, x, p) == partition.AskOffsets {
-				outside = append(outside, x)
-			} else if x.movedToRemote(p.ErrorCode) {
-				moved = append(moved, x)
-			}
+	parts, bytes := f.requestedIn(r)
+	f.applyAll(t, parts, bytes)
+	for _, p := range parts {
+		f.revisit = append(f.revisit, p.x.p.key)
+		if p.step == partition.AskOffsets {
+			outside = append(outside, p.x)
+		} else if p.x.movedToRemote(p.response.ErrorCode) {
+			moved = append(moved, p.x)
 		}
 	}
+	clear(parts)
 	if len(outside) > 0 {
 		f.handleOutOfRange(t, outside)
 	}

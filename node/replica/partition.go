@@ -44,11 +44,12 @@ func (k Key) hash() uint32 { return binary.BigEndian.Uint32(k.Topic[12:]) + uint
 //
 // Locks are taken in this order: the gate inside p.moves, p.role, a Watchers lock, p.mu, and the log's locks.
 type Partition struct {
-	key   Key
-	topic string
-	env   *brokerEnv
-	isr   *isrKeeper
-	log   *storage.Log
+	key       Key
+	isrQueued bool // the partition is in isrKeeper.queue; guarded by isrKeeper.mu
+	topic     string
+	env       *brokerEnv
+	isr       *isrKeeper
+	log       *storage.Log
 	// remote is nil on a broker without tiered storage.
 	remote *tiering.Partition
 
@@ -66,7 +67,6 @@ type Partition struct {
 	expiry         expiryState
 	leaderHW       task.Int64 // the high watermark in the leader's last response
 	fetchedBy      *fetcher   // the fetcher that replicates this partition, or nil; guarded by fetcherPool.mu
-	isrQueued      bool       // the partition is in isrKeeper.queue; guarded by isrKeeper.mu
 
 	reloading task.Int64 // 1 while a repaired log returns to service
 	replaced  task.Int64 // 1 while the log is an empty replacement for one in a lost log directory; see replacesLost
@@ -79,6 +79,7 @@ type Partition struct {
 	brokers         standings              // the state of the replicas' brokers in the newest metadata
 	closed          bool                   // the replica was removed, or the node is stopping
 	syncing         bool                   // a task is syncing the log
+	unsettled       bool                   // the pending ISR proposal must be sent again
 	wantSync        int64                  // the offset up to which a sync was requested
 	syncRequests    int                    // calls of syncSoon since the last sync began
 	lastSyncRequest clock.Instant          // when syncSoon was last called
@@ -86,7 +87,6 @@ type Partition struct {
 	history         historySearch
 	syncer          *task.T // the task that waits in p.gather for more producers to request a sync
 
-	unsettled    bool          // the pending ISR proposal must be sent again
 	proposeAfter clock.Instant // delays the next proposal after a rejection
 
 	handingOver   *partition.Leader // set to p.leader when this broker wants to hand its leadership to another replica
