@@ -66,11 +66,12 @@ type Decompressor struct {
 	WindowMaxBytes int
 	BlockMaxBytes  int
 
-	gzip   *gzip.Reader
-	zstd   *zstd.Decoder
-	lz4    *lz4.Reader
-	blocks lz4Blocks // used instead of the lz4.Reader while blocks.src is set
-	snappy snappyBlocks
+	gzip      *gzip.Reader
+	zstd      *zstd.Decoder
+	zstdBlock []byte // the output of decodeSmallZstd
+	lz4       *lz4.Reader
+	blocks    lz4Blocks // used instead of the lz4.Reader while blocks.src is set
+	snappy    snappyBlocks
 
 	codec  Codec
 	src    bytes.Reader
@@ -192,6 +193,17 @@ func (d *Decompressor) openZstd(src []byte) error {
 	if err := h.Decode(src); err != nil {
 		return err
 	}
+	if d.zstd == nil {
+		z, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
+			zstd.WithDecoderMaxWindow(uint64(d.windowMax())), zstd.WithDecodeBuffersBelow(0), zstd.WithDecodeAllCapLimit(true))
+		if err != nil {
+			return err
+		}
+		d.zstd = z
+	}
+	if d.decodeSmallZstd(src, &h) {
+		return nil
+	}
 	var frame io.Reader = &d.src
 	if _, reduced := zstdWindow(src); reduced {
 		h.WindowSize = SmallWindowBytes
@@ -199,16 +211,28 @@ func (d *Decompressor) openZstd(src []byte) error {
 		frame = io.MultiReader(bytes.NewReader(append(src[:zstdWindowAt:zstdWindowAt], zstdSmallWindow)), &d.src)
 	}
 	d.large = max(h.WindowSize, h.FrameContentSize) > keepWindowBytes
-	if d.zstd == nil {
-		z, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
-			zstd.WithDecoderMaxWindow(uint64(d.windowMax())), zstd.WithDecodeBuffersBelow(0))
-		if err != nil {
-			return err
-		}
-		d.zstd = z
-	}
 	d.reader = d.zstd
 	return d.zstd.Reset(frame)
+}
+
+// decodeSmallZstd decodes a frame of one block in a single step, which saves the streaming decoder's copies. If it
+// returns false, that decoder must handle the frame, and reports any error.
+func (d *Decompressor) decodeSmallZstd(src []byte, h *zstd.Header) bool {
+	if h.Skippable || h.WindowSize > SmallWindowBytes || !fitsBlocks(src[h.HeaderSize:], 1) {
+		return false
+	}
+	if d.zstdBlock == nil {
+		const slack = 64 // lets the decoder copy whole words
+		d.zstdBlock = make([]byte, 0, zstdBlockMaxBytes+slack)
+	}
+	whole, err := d.zstd.DecodeAll(src, d.zstdBlock)
+	if err != nil || d.count(whole) != nil {
+		d.total = 0
+		return false
+	}
+	d.src.Reset(nil)
+	d.reader = &d.src
+	return true
 }
 
 // close ends the current batch and drops the references to its bytes.

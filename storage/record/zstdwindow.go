@@ -30,17 +30,17 @@ func zstdWindow(src []byte) (bytes int, reduced bool) {
 	if declared <= SmallWindowBytes || declared > LargeWindowBytes { // the decoder will reject a window above LargeWindowBytes
 		return SmallWindowBytes, false
 	}
-	if !h.SingleSegment && fitsSmallWindow(src[h.HeaderSize:]) {
+	if !h.SingleSegment && fitsBlocks(src[h.HeaderSize:], SmallWindowBytes/zstdBlockMaxBytes) {
 		return SmallWindowBytes, true
 	}
 	return int(declared), false
 }
 
-// fitsSmallWindow reports whether a frame has so few blocks that its decoded data cannot exceed
-// SmallWindowBytes, and no other frame follows it. The argument is the input after the frame header.
-func fitsSmallWindow(blocks []byte) bool {
+// fitsBlocks reports whether a frame has at most n blocks, and no other frame follows it. The first argument is
+// the input after the frame header.
+func fitsBlocks(blocks []byte, n int) bool {
 	const checksumBytes = 4
-	for range SmallWindowBytes / zstdBlockMaxBytes {
+	for range n {
 		if len(blocks) < zstdBlockHeaderBytes {
 			return false
 		}
