@@ -42,7 +42,7 @@ func (w *writer) appendLeader(t *task.T, leaderEpoch int32, batches []byte, orig
 		return AppendInfo{}, err
 	}
 	w.mu.Lock()
-	next, latest, cfg := w.nextOffset(), max(w.epochs.Latest(), w.fence), w.cfg
+	next, latest, cfg := w.nextOffset(), max(w.epochs.Latest(), w.fence), *w.cfg
 	w.mu.Unlock()
 	cfg.SegmentBytes = w.Dir().space.LimitSegment(cfg.SegmentBytes)
 	if leaderEpoch < latest {
@@ -176,7 +176,7 @@ func (w *writer) appendFetched(t *task.T, leaderEpoch int32, batches []byte) (Ap
 		return info, err
 	}
 	w.mu.Lock()
-	next, latest, cfg := w.leo.offset, w.epochs.Latest(), w.cfg
+	next, latest, cfg := w.leo.offset, w.epochs.Latest(), *w.cfg
 	w.mu.Unlock()
 	cfg.SegmentBytes = w.Dir().space.LimitSegment(cfg.SegmentBytes)
 	n, err := w.checkFetched(batches, next, latest, leaderEpoch)

@@ -141,8 +141,8 @@ func (l *Log) Audit(settings Config) {
 		fail("I11", "the log ends at %+v, not at the end of segment %d", l.leo, active.Base)
 	case l.recent.n > 0 && l.recent.ring[(l.recent.n-1)%recentBatches].last >= o.LogEnd:
 		fail("I29", "the position of a truncated batch is still cached")
-	case l.cfg != settings.withDefaults():
-		fail("I31", "the log uses the settings %+v instead of %+v", l.cfg, settings)
+	case *l.cfg != settings.withDefaults():
+		fail("I31", "the log uses the settings %+v instead of %+v", *l.cfg, settings)
 	case l.audited <= l.truncations && o.Next == o.LogEnd:
 		l.audited = l.truncations + 1
 		task.Report(l.env.RT, StateRestored{l.folder.HeldPath(), o, l.epochs.Clone(), l.producers.Entries()})

@@ -220,6 +220,11 @@ func (d *Dir) dropLoaded(logs []*Log) {
 			d.mu.Unlock()
 		}
 	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, m := range []*map[string]int64{&d.points, &d.starts, &d.marks, &d.cleaned} {
+		*m = maps.Collect(maps.All(*m)) //order: a copy, because a map never shrinks
+	}
 }
 
 // prune forgets the checkpoint entries of logs whose folders no longer exist. It skips the metadata log, which

@@ -44,7 +44,8 @@ type Dir struct {
 	decompressors folder.Decompressors
 	appends       hotwindow.Sampler[appendPlace]
 
-	everSuspected task.Int64 // see EverSuspected
+	everSuspected task.Int64             // see EverSuspected
+	lastConfig    task.Published[Config] // the cache of shareConfig
 
 	// These fields describe the state in which the previous process left the directory.
 	clean      bool
@@ -290,10 +291,21 @@ func (d *Dir) random(n int64) int64 {
 	return d.rand.Int64N(n)
 }
 
+// shareConfig returns a pointer to an equal Config. The partitions of a topic are set up together, so they get the
+// same one.
+func (d *Dir) shareConfig(c Config) *Config {
+	if last := d.lastConfig.Load(); last != nil && *last == c {
+		return last
+	}
+	shared := new(c)
+	d.lastConfig.Store(shared)
+	return shared
+}
+
 // newLog returns a log that is not loaded yet. It does no I/O.
 func (d *Dir) newLog(topic string, id [16]byte, partition int32, cfg Config) *Log {
 	l := &Log{env: &d.env, topic: topic, id: id, partition: partition}
-	l.cfg = cfg.withDefaults()
+	l.cfg = d.shareConfig(cfg.withDefaults())
 	l.dir.Store(d)
 	l.folder.Init(d.env.RT, d.path+"/"+layout.LogName(topic, partition), &l.mu, folderLog{l})
 	connectParts(l)
@@ -355,7 +367,7 @@ func (d *Dir) makeLog(t *task.T, l *Log) error {
 	if err := folder.WriteFirstMetadata(t, d.env.Disk, l.folder.HeldPath(), l.id); err != nil {
 		return err
 	}
-	created, err := l.load(t, recovery.Stored{}, []disk.Info{}, nil) // Stored.Clean is false, so the load also syncs the folder
+	created, err := l.load(t, recovery.Stored{}, recovery.Log{Files: []disk.Info{}}) // Stored.Clean is false, so the load also syncs the folder
 	if err != nil {
 		return err
 	}
@@ -416,7 +428,7 @@ func (d *Dir) Open(t *task.T, topic string, id [16]byte, partition int32, cfg Co
 	} else if err := folder.WriteMetadata(t, d.env.Disk, path, id); err != nil {
 		return nil, d.fault(t, err)
 	}
-	err := d.loadLog(t, l, nil, nil)
+	err := d.loadLog(t, l, recovery.Log{})
 	if aerr := d.add(t, l); aerr != nil {
 		return nil, aerr
 	}

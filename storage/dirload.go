@@ -12,10 +12,14 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// Load recovers the logs in the directory, num.recovery.threads.per.data.dir at a time, and returns them
-// sorted by name. progress, if not nil, is called after every segment. A log with damage below its recovery
-// point is returned too, unchanged, and its Err describes the damage. Load's own error concerns the whole
-// directory.
+// recoverySyncs is how many more logs may wait for their syncs while others are read after a crash. A file system
+// serves concurrent syncs with one commit of its journal.
+const recoverySyncs = 24
+
+// Load recovers the logs in the directory, and returns them sorted by name. It reads
+// num.recovery.threads.per.data.dir logs at a time. progress, if not nil, is called after every segment. A log
+// with damage below its recovery point is returned too, unchanged, and its Err describes the damage. Load's own
+// error concerns the whole directory.
 func (d *Dir) Load(t *task.T, cfgOf func(topic string, id [16]byte) Config, progress func(Progress)) ([]*Log, error) {
 	if err := d.Err(); err != nil {
 		return nil, err
@@ -26,7 +30,11 @@ func (d *Dir) Load(t *task.T, cfgOf func(topic string, id [16]byte) Config, prog
 	}
 	r := d.newLoad(found, cfgOf, progress)
 	logs := r.logs
-	if err := d.each(t, "recover", d.cfg.RecoveryThreads, len(logs), r.load); err != nil {
+	tasks := d.cfg.RecoveryThreads
+	if !d.clean {
+		tasks += task.Knob(d.env.RT, "recovery-syncs", 1, recoverySyncs)
+	}
+	if err := d.each(t, "recover", tasks, len(logs), r.load); err != nil {
 		for _, l := range logs {
 			err = errors.Join(err, l.closeSegments(t)) // close the files of the logs that were loaded before the failure
 		}
@@ -126,9 +134,10 @@ func (d *Dir) discover(t *task.T) (found []logFolder, err error) {
 
 // dirLoad is the state of one call of Dir.Load, shared by the tasks that recover the logs.
 type dirLoad struct {
-	logs   []*Log
-	files  [][]disk.Info // the folder listing of each log, until it is loaded
-	report func(Progress)
+	logs    []*Log
+	files   [][]disk.Info // the folder listing of each log, until it is loaded
+	report  func(Progress)
+	readers *task.Queue[struct{}] // holds an element for each task that is reading a log
 
 	mu       task.Mutex
 	progress Progress
@@ -136,7 +145,7 @@ type dirLoad struct {
 
 // newLoad prepares to load the folders that are logs, and warns about the others.
 func (d *Dir) newLoad(found []logFolder, cfgOf func(topic string, id [16]byte) Config, report func(Progress)) *dirLoad {
-	r := &dirLoad{report: report}
+	r := &dirLoad{report: report, readers: task.NewQueue[struct{}](d.env.RT, "storage.recovery.readers", d.cfg.RecoveryThreads)}
 	r.mu.Init(d.env.RT, "storage.recovery")
 	var last *Log
 	for _, f := range found {
@@ -145,12 +154,12 @@ func (d *Dir) newLoad(found []logFolder, cfgOf func(topic string, id [16]byte) C
 			continue
 		}
 		if last != nil && last.topic == f.topic && last.id == f.id {
-			last = d.newLog(last.topic, f.id, f.partition, last.cfg)
+			last = d.newLog(last.topic, f.id, f.partition, *last.cfg)
 		} else {
 			last = d.newLog(f.topic, f.id, f.partition, cfgOf(f.topic, f.id))
 		}
 		last.folder.Renamed(f.path)
-		last.future = f.future
+		last.future, last.noBackups = f.future, !f.hasBackups
 		if c, ok := d.catalog.(replicaCatalog); ok {
 			last.folder.HasPeers = c.Replicated(f.id, f.partition)
 		}
@@ -163,13 +172,22 @@ func (d *Dir) newLoad(found []logFolder, cfgOf func(topic string, id [16]byte) C
 
 // load loads r.logs[i]. It returns nil for a corrupt log, which is left offline.
 func (r *dirLoad) load(t *task.T, i int) (err error) {
-	l, files := r.logs[i], r.files[i]
+	l, log := r.logs[i], recovery.Log{Files: r.files[i], OnSegment: func() { r.done(0, 1) }, Syncing: r.syncing}
 	r.files[i] = nil
-	if err := l.Dir().loadLog(t, l, files, func() { r.done(0, 1) }); err != nil && !errors.Is(err, ErrCorrupt) {
+	r.readers.Push(t, struct{}{})
+	defer r.readers.TryPop()
+	if err := l.Dir().loadLog(t, l, log); err != nil && !errors.Is(err, ErrCorrupt) {
 		return err
 	}
 	r.done(1, 0)
 	return nil
+}
+
+// syncing lets another log be read while this one is synced.
+func (r *dirLoad) syncing(t *task.T, sync func(*task.T) error) error {
+	r.readers.TryPop()
+	defer r.readers.Push(t, struct{}{})
+	return sync(t)
 }
 
 func (r *dirLoad) done(logs, segments int) {
@@ -183,9 +201,8 @@ func (r *dirLoad) done(logs, segments int) {
 	}
 }
 
-// loadLog loads one log. Corruption takes only that log offline, not the directory. files is the listing of
-// its folder, or nil.
-func (d *Dir) loadLog(t *task.T, l *Log, files []disk.Info, onSegment func()) error {
+// loadLog loads one log. Corruption takes only that log offline, not the directory. [Log.load] describes opts.
+func (d *Dir) loadLog(t *task.T, l *Log, opts recovery.Log) error {
 	name := l.Name()
 	d.mu.Lock()
 	point, known := d.points[name]
@@ -195,7 +212,7 @@ func (d *Dir) loadLog(t *task.T, l *Log, files []disk.Info, onSegment func()) er
 	}
 	d.mu.Unlock()
 	s.Clean = s.Clean && !l.Unloaded()
-	got, err := l.load(t, s, files, onSegment)
+	got, err := l.load(t, s, opts)
 	if err == nil && s.Clean && got.End > s.RecoveryPoint { // after a clean shutdown the recovery point equals the log end, so this checkpoint is outdated
 		d.pointsOld.Store(1)
 	}
@@ -218,11 +235,11 @@ func (d *Dir) loadLog(t *task.T, l *Log, files []disk.Info, onSegment func()) er
 }
 
 // load recovers the log's state from its folder. Either the log is not shared yet, or the caller holds its
-// Gate.
-func (l *Log) load(t *task.T, s recovery.Stored, files []disk.Info, onSegment func()) (recovery.Loaded, error) {
+// Gate. Of opts, only the optional fields Files, OnSegment and Syncing are used.
+func (l *Log) load(t *task.T, s recovery.Stored, opts recovery.Log) (recovery.Loaded, error) {
 	log := recovery.Log{
-		Name: l.Name(), Folder: &l.folder, Settings: l.cfg.settings(), Files: files, EpochsFrom: l.epochsFrom, OnSegment: onSegment,
-		Snapshotted: l.topic == MetadataTopic,
+		Name: l.Name(), Folder: &l.folder, Settings: l.cfg.settings(), EpochsFrom: l.epochsFrom, Snapshotted: l.topic == MetadataTopic,
+		Files: opts.Files, OnSegment: opts.OnSegment, Syncing: opts.Syncing,
 		SetAside: func(t *task.T, s *segment.Segment, r segment.Range, pos int64) error {
 			if _, err := l.folder.BeginSetAside(t, l.Dir().retiredPath(l, layout.StrayDirSuffix), l.id, s, r.From, pos); err != nil {
 				return err

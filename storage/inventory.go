@@ -49,8 +49,8 @@ func NewInventory(d *Dir) *Inventory { return &Inventory{dir: d} }
 func (v *Inventory) Items() []SetAside { return v.items }
 
 // Scan refreshes Items from the disk. Unless thorough is set, it skips the folders of logs that had no
-// .damaged backups at the last scan, because those backups are made only while the node is stopped. After an
-// error, Items has what could be read.
+// .damaged backups at the last scan or when they were loaded, because those backups are made only while the node
+// is stopped. After an error, Items has what could be read.
 func (v *Inventory) Scan(t *task.T, thorough bool) error {
 	infos, err := v.dir.env.Disk.ReadDir(t, v.dir.path)
 	if err != nil {
@@ -66,7 +66,7 @@ func (v *Inventory) Scan(t *task.T, thorough bool) error {
 			return ErrInterrupted
 		}
 		kind, live := setAsideKind(in)
-		if kind == "" || live && v.searched && !thorough && !hadBackups[in.Name] {
+		if kind == "" || live && !thorough && !hadBackups[in.Name] && (v.searched || v.loadedWithoutBackups(in.Name)) {
 			continue
 		}
 		found, failure := v.scanFolder(t, in, kind)
@@ -74,6 +74,13 @@ func (v *Inventory) Scan(t *task.T, thorough bool) error {
 	}
 	v.items, v.searched = items, err == nil
 	return err
+}
+
+func (v *Inventory) loadedWithoutBackups(name string) bool {
+	v.dir.mu.Lock()
+	defer v.dir.mu.Unlock()
+	l := v.dir.logs[name]
+	return l != nil && l.noBackups && !l.future
 }
 
 // setAsideKind returns the [SetAside.Kind] of the data that a directory entry is or may contain, or "". live

@@ -23,6 +23,7 @@ type Log struct {
 	id        [16]byte
 	partition int32
 	future    bool // the log is the destination of a move between log directories; see Future
+	noBackups bool // Dir.Load listed the folder, and found no .damaged backup
 
 	dir    task.Published[Dir] // Exchange changes dir, under gate. dir.Init is never called, so that dir.Load does not yield in simulation.
 	folder folder.Folder
@@ -118,17 +119,17 @@ func (l *Log) errLocked() error {
 func (l *Log) Config() Config {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.cfg
+	return *l.cfg
 }
 
 // SetConfig replaces the settings. Index sizes apply from the next segment on.
 func (l *Log) SetConfig(c Config) {
 	l.mu.Lock()
-	if c = c.withDefaults(); c != l.cfg {
+	if c = c.withDefaults(); c != *l.cfg {
 		if l.cfg.Tiered && (!c.Tiered || c.TierGeneration != l.cfg.TierGeneration) {
 			l.tier.forgetRemote()
 		}
-		l.cfg = c
+		l.cfg = l.Dir().shareConfig(c)
 		l.cfgVersion++
 	}
 	l.mu.Unlock()

@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"seedlog/clock/task"
@@ -41,10 +42,11 @@ type logFolder struct {
 	future      bool
 
 	// The remaining fields are set by examine.
-	id       [16]byte
-	files    []disk.Info // only the files that belong to a log
-	segments int
-	foreign  string // the reason why the folder is not one of the broker's logs, or "" if it is one
+	id         [16]byte
+	files      []disk.Info // only the files that belong to a log
+	segments   int
+	hasBackups bool   // the folder has a .damaged backup
+	foreign    string // the reason why the folder is not one of the broker's logs, or "" if it is one
 }
 
 // examine reads the folder f, and fills in its topic ID and files. It sets f.foreign if the folder is not one
@@ -64,6 +66,7 @@ func (d *Dir) examine(t *task.T, f *logFolder) error {
 		return err
 	}
 	all, bytes := len(files), int64(0)
+	f.hasBackups = slices.ContainsFunc(files, layout.IsDamagedBackup)
 	files = layout.LogFiles(files)
 	f.files = files
 	for _, in := range files {

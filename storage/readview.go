@@ -27,14 +27,14 @@ type readView struct {
 
 	mu      *task.Mutex // the log's mutex; guards the fields below
 	offsets *offsetState
-	cfg     *Config
+	service *serviceState
 }
 
 func newReadView(l *Log, segs []*segment.Segment, generation int64) readView {
 	return readView{
 		segs: segs, generation: generation,
 		folder: &l.folder, dir: &l.dir, metadata: l.topic == MetadataTopic,
-		mu: &l.mu, offsets: &l.offsetState, cfg: &l.cfg,
+		mu: &l.mu, offsets: &l.offsetState, service: &l.serviceState,
 	}
 }
 
@@ -164,7 +164,7 @@ func (v *readView) locate(t *task.T, s *segment.Segment, offset, n int64, bound 
 	v.mu.Lock()
 	p, size, tail := v.offsets.recent.findSized(offset)
 	tail = tail && v.offsets.truncations == v.generation && p.base == s.Base && p.pos+size <= at.Limit
-	reach := max(n, size) + int64(v.cfg.IndexIntervalBytes)
+	reach := max(n, size) + int64(v.service.cfg.IndexIntervalBytes)
 	v.mu.Unlock()
 	if !tail {
 		if p.pos, err = v.folder.IndexedPosition(t, s, offset, &f.scratch); err != nil && !s.Doubtful() {

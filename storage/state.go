@@ -68,9 +68,9 @@ type syncState struct {
 // serviceState holds a log's settings and whether it is online. Once set, the fields "closed" and "err" are
 // never cleared, except that Reload clears the error of an unloaded log.
 type serviceState struct {
-	cfg        Config
-	cfgVersion int64 // counts the changes of cfg
-	jitterMs   int64 // subtracted from segment.ms for the active segment
+	cfg        *Config // shared with other logs, and never changed in place
+	cfgVersion int64   // counts the changes of cfg
+	jitterMs   int64   // subtracted from segment.ms for the active segment
 	err        error
 	closed     bool
 	unloaded   bool // the log is offline because its recovery met damage; see Unloaded

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"seedlog/clock/task"
+	"seedlog/storage/internal/recovery"
 	"seedlog/storage/internal/segment"
 )
 
@@ -76,7 +77,7 @@ func (l *Log) Reload(t *task.T) error {
 	}
 	d := l.Dir()
 	w.resetSegments(t, nil)
-	if err := d.loadLog(t, l, nil, nil); err != nil {
+	if err := d.loadLog(t, l, recovery.Log{}); err != nil {
 		return d.fault(t, err)
 	}
 	l.mu.Lock()

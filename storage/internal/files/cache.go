@@ -34,12 +34,12 @@ type Cache struct {
 
 // Handle is one file, open or not. Its path changes when the file is renamed.
 type Handle struct {
-	path string // guarded by Cache.mu, like the other fields
-	to   string // the new path during a rename
-	mode disk.Mode
+	path string  // guarded by Cache.mu, like the other fields
+	to   *string // the new path during a rename
 	file disk.File
 	refs task.Int64 // the number of users. It changes to or from 0 only under Cache.mu. While it is positive, h.file does not change.
-	dead bool       // close when the last user is done, and never open again
+	mode disk.Mode
+	dead bool // close when the last user is done, and never open again
 
 	prev, next *Handle // in the idle ring, or nil
 }
@@ -84,8 +84,8 @@ func (c *Cache) Acquire(t *task.T, h *Handle) (disk.File, error) {
 			return f, nil
 		}
 		path, mode, dead := h.path, h.mode, h.dead || c.closed
-		if path == missed && h.to != "" {
-			path = h.to
+		if path == missed && h.to != nil {
+			path = *h.to
 		}
 		c.mu.Unlock()
 		if dead {
@@ -94,7 +94,7 @@ func (c *Cache) Acquire(t *task.T, h *Handle) (disk.File, error) {
 		f, err := c.disk.Open(t, path, mode)
 		c.mu.Lock()
 		if err != nil {
-			renamed := h.path != path || h.to != ""
+			renamed := h.path != path || h.to != nil
 			c.mu.Unlock()
 			if renamed && missed == "" && errors.Is(err, disk.ErrNotExist) {
 				missed = path
@@ -267,14 +267,14 @@ func (c *Cache) SetMode(t *task.T, h *Handle, mode disk.Mode) error {
 func (c *Cache) Rename(t *task.T, h *Handle, to string) error {
 	c.mu.Lock()
 	from := h.path
-	h.to = to
+	h.to = &to
 	c.mu.Unlock()
 	err := c.disk.Rename(t, from, to)
 	c.mu.Lock()
 	if err == nil {
 		h.path = to
 	}
-	h.to = ""
+	h.to = nil
 	c.mu.Unlock()
 	return err
 }

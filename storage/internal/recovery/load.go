@@ -48,6 +48,8 @@ type Log struct {
 	// the log.
 	OnSegment func()
 	OnCut     func(offset, bytes int64, why error)
+	// Syncing, if not nil, must call sync. That step only waits for the disk, so other logs can be read meanwhile.
+	Syncing func(t *task.T, sync func(*task.T) error) error
 	// SetAside durably copies a segment's batches, starting at pos, into a -stray folder.
 	SetAside func(t *task.T, s *segment.Segment, offsets segment.Range, pos int64) error
 }
@@ -414,7 +416,8 @@ func (p *loading) finishEpochs(t *task.T) error {
 	if p.noEpochs && p.Epochs.Len() == 0 {
 		return nil // a log without epochs needs no file
 	}
-	if !p.noEpochs && !p.rewriteEpochs && !p.cut && slices.Equal(before, p.Epochs.Entries()) && (p.Clean || p.unwritten()) {
+	// A checkpoint gets its name only after it was synced, so an unchanged one needs only the sync of the folder.
+	if !p.noEpochs && !p.rewriteEpochs && !p.cut && slices.Equal(before, p.Epochs.Entries()) && (p.Clean || p.undamaged()) {
 		return nil
 	}
 	if err := p.Folder.Epochs.Write(t, &p.Epochs); err != nil {
@@ -472,6 +475,14 @@ func (p *loading) activate(t *task.T) error {
 	if err := p.settleSnapshots(t); err != nil {
 		return err
 	}
+	if p.Syncing != nil {
+		return p.Syncing(t, p.syncVerified)
+	}
+	return p.syncVerified(t)
+}
+
+// syncVerified syncs the segments that may not be durable, and the folder.
+func (p *loading) syncVerified(t *task.T) error {
 	for i, s := range p.Segments {
 		if p.fresh || i+1 < len(p.Segments) && p.durable(i) {
 			continue // the segment is empty or already durable
@@ -479,7 +490,7 @@ func (p *loading) activate(t *task.T) error {
 		if err := s.SyncLog(t); err != nil {
 			return err
 		}
-		if p.unwritten() {
+		if p.undamaged() {
 			continue // the indexes are synced when the segment is sealed or gets a segment point
 		}
 		if err := s.SyncIndexes(t); err != nil {

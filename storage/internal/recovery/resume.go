@@ -95,8 +95,7 @@ func (p *loading) uncovered() int64 {
 	return s.Size()
 }
 
-// unwritten reports whether verification left the log unchanged, and found that all of its batches were
-// already synced.
-func (p *loading) unwritten() bool {
-	return !p.cut && !p.rescanned && !p.epochsStale && len(p.txnsLost) == 1 && p.End <= p.Point+1
+// undamaged reports whether only the last segment had to be verified, and verification left the log unchanged.
+func (p *loading) undamaged() bool {
+	return !p.cut && !p.rescanned && !p.epochsStale && len(p.txnsLost) == 1
 }
