@@ -111,6 +111,12 @@ type Source interface {
 	ReadAt(t *task.T, p []byte, off int64) (int, error)
 }
 
+// Digested is implemented by a Source that may know its checksum. A store then need not read it to compute one.
+type Digested interface {
+	// MD5 returns the MD5 hash of all bytes, or nil if it is not known.
+	MD5() []byte
+}
+
 // Bytes is a Source in memory.
 type Bytes []byte
 

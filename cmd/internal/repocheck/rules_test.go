@@ -75,7 +75,7 @@ var forbidden = []struct{ from, to, instead string }{
 }
 
 // std lists the standard packages that packages of class P (pure) and class T (waiting) may import.
-var std = words(`bytes cmp container/heap container/list crypto/hmac crypto/pbkdf2 crypto/sha256 crypto/sha512 crypto/subtle
+var std = words(`bytes cmp container/heap container/list crypto/hmac crypto/md5 crypto/pbkdf2 crypto/sha256 crypto/sha512 crypto/subtle
 	encoding/base64 encoding/binary encoding/hex encoding/json errors fmt hash hash/crc32 hash/fnv io iter maps math math/bits
 	math/rand/v2 net/netip path regexp regexp/syntax slices sort strconv strings time unicode unicode/utf16 unicode/utf8`)
 

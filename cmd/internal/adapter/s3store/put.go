@@ -15,10 +15,10 @@ import (
 	"seedlog/disk/objstore"
 )
 
-const chunkBytes = 1 << 20
+const chunkBytes = 256 << 10
 
-// Put implements objstore.Store. It reads body twice: first to compute Content-MD5, which lets the server
-// reject a damaged upload, and then to send it.
+// Put implements objstore.Store. It sends Content-MD5, which lets the server reject a damaged upload. Unless
+// body knows that hash, Put reads it twice.
 func (s *Store) Put(t *task.T, key string, body objstore.Source, cond objstore.Condition, until clock.Instant) (version objstore.Version, err error) {
 	defer wrap(&err, "put", key)
 	if err := objstore.CheckPut(key, body, cond); err != nil {
@@ -111,6 +111,9 @@ func newUpload(t *task.T, body objstore.Source) *upload {
 }
 
 func (u *upload) checksum(until clock.Instant) ([]byte, error) {
+	if d, ok := u.body.(objstore.Digested); ok && d.MD5() != nil {
+		return d.MD5(), nil
+	}
 	hash, buf := md5.New(), <-u.free
 	for off := int64(0); off < u.size; off += chunkBytes {
 		p := buf[:min(u.size-off, chunkBytes)]

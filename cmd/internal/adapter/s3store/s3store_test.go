@@ -2,6 +2,7 @@ package s3store
 
 import (
 	"crypto/rand"
+	"encoding/base64"
 	"errors"
 	"flag"
 	"fmt"
@@ -83,6 +84,39 @@ func TestABodyThatIsNotInMemoryArrivesWhole(t *testing.T) {
 		}
 		if got, _, err := objstore.ReadAll(tk, s, "k", data.Size(), clock.Never); string(got) != string(data) {
 			t.Errorf("read %d bytes that differ from the %d written: %v", len(got), len(data), err)
+		}
+	})
+}
+
+// digestedBody knows its hash, and counts the bytes that are read.
+type digestedBody struct {
+	objstore.Source
+	hash []byte
+	read int64
+}
+
+func (b *digestedBody) MD5() []byte { return b.hash }
+
+func (b *digestedBody) ReadAt(t *task.T, p []byte, off int64) (int, error) {
+	b.read += int64(len(p))
+	return b.Source.ReadAt(t, p, off)
+}
+
+func TestABodyThatKnowsItsHashIsReadOnce(t *testing.T) {
+	const helloMD5 = "XUFAKrxLKna5cZ2REBfFkg=="
+	var sent atomic.Value
+	s := open(t, serve(t, func(w http.ResponseWriter, r *http.Request) {
+		sent.Store(r.Header.Get("Content-MD5"))
+		_, _ = io.Copy(io.Discard, r.Body)
+		w.Header().Set("ETag", `"1"`)
+	}))
+	hash, _ := base64.StdEncoding.DecodeString(helloMD5)
+	run(func(tk *task.T) {
+		for i, known := range [][]byte{hash, nil} {
+			body := &digestedBody{Source: objstore.Bytes("hello"), hash: known}
+			if _, err := s.Put(tk, "k", body, objstore.Condition{}, clock.Never); err != nil || sent.Load() != helloMD5 || body.read != 5*int64(i+1) {
+				t.Errorf("with the hash %x: Content-MD5 %v after reading %d bytes: %v", known, sent.Load(), body.read, err)
+			}
 		}
 	})
 }

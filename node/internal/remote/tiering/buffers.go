@@ -10,21 +10,30 @@ const bufferBytes = remotelog.ChunkBytes + 1<<20 + 4<<10
 
 // buffers is a pool of download buffers. Reusing them avoids the cost of zeroing and garbage collection.
 type buffers struct {
+	rt   task.Runtime
 	mu   task.Mutex
 	free [][]byte
+	used bool // get was called since the last call of release
+}
+
+func (b *buffers) init(rt task.Runtime) {
+	b.rt = rt
+	b.mu.Init(rt, "tiering.buffers")
 }
 
 // get returns a buffer of n bytes, which is not zeroed.
 func (b *buffers) get(n int64) []byte {
-	if n < bufferBytes/2 || n > bufferBytes {
-		return make([]byte, n)
-	}
 	var buf []byte
+	pooled := n >= bufferBytes/2 && n <= bufferBytes
 	b.mu.Lock()
-	if last := len(b.free) - 1; last >= 0 {
+	b.used = true
+	if last := len(b.free) - 1; pooled && last >= 0 {
 		buf, b.free[last], b.free = b.free[last], nil, b.free[:last]
 	}
 	b.mu.Unlock()
+	if !pooled {
+		return make([]byte, n)
+	}
 	if buf == nil {
 		buf = make([]byte, bufferBytes)
 	}
@@ -40,9 +49,13 @@ func (b *buffers) put(buf []byte) {
 	}
 }
 
-// release leaves the unused buffers to the garbage collector.
-func (b *buffers) release() {
+// release reports whether get was called since its last call. If not, it leaves the free buffers to the garbage
+// collector.
+func (b *buffers) release() (used bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.free = nil
+	if used, b.used = b.used, false; !used {
+		b.free = nil
+	}
+	return used
 }

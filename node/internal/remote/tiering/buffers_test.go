@@ -9,7 +9,7 @@ import (
 
 func TestABufferHasOneUserAtATime(t *testing.T) {
 	var b buffers
-	b.mu.Init(live.New(live.Options{}), "buffers")
+	b.init(live.New(live.Options{}))
 	first := b.get(remotelog.ChunkBytes)
 	b.put(first)
 	b.put(b.get(100))
@@ -19,7 +19,10 @@ func TestABufferHasOneUserAtATime(t *testing.T) {
 		t.Errorf("got %p of %d bytes and %p after putting %p back; %d are kept", again, len(again), other, first, len(b.free))
 	}
 	b.put(again)
-	if b.release(); len(b.free) != 0 {
-		t.Error("a buffer is kept after release")
+	if !b.release() || len(b.free) != 1 {
+		t.Error("a buffer is dropped during downloads")
+	}
+	if b.release() || len(b.free) != 0 {
+		t.Error("a buffer is kept although nothing is downloaded")
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"io"
 	"strconv"
 	"strings"
 	"time"
@@ -22,7 +21,8 @@ const (
 	// Kafka does not mistake it for a partition if it opens the log directory.
 	cacheDir    = "/remote-log-index-cache"
 	chunkSuffix = ".chunk"
-	// memoryCacheBytes bounds the chunks that are kept in memory while they cannot be written to any disk.
+	// memoryCacheBytes bounds the [residents], and the chunks that are kept in memory while they cannot be written
+	// to any disk.
 	memoryCacheBytes = 64 << 20
 	// verifyBytes is the buffer size for checking a chunk file. It is small because every Fetch may check one.
 	verifyBytes = 64 << 10
@@ -47,7 +47,8 @@ type chunk struct {
 	batchTable
 	crc    uint32
 	path   string
-	memory []byte // holds the batches if path is empty
+	memory []byte    // holds the batches if path is empty
+	buffer *resident // if not nil, memory is valid only for the users of this buffer
 }
 
 // chunkCache keeps downloaded chunks in files, so that they can be sent to consumers in the same way as local
@@ -56,6 +57,7 @@ type chunkCache struct {
 	m             *Manager
 	files, memory *cache.Cache[chunkKey, *chunk]
 	buffers       buffers
+	residents     residents  // some values of the cache "files"
 	cleaned       task.Event // set once the chunk files from before the broker's restart are removed
 	written       task.Int64 // counter that gives each chunk file its name
 	noDiskUntil   task.Int64 // the clock.Instant until which new chunks are cached in memory instead of on disk
@@ -63,12 +65,21 @@ type chunkCache struct {
 
 func newChunkCache(m *Manager) *chunkCache {
 	c := &chunkCache{m: m}
-	c.buffers.mu.Init(m.tasks.Runtime(), "tiering.buffers")
+	c.buffers.init(m.tasks.Runtime())
 	c.cleaned.Init(m.tasks.Runtime(), "tiering.chunkCache.cleaned")
 	c.files = cache.New[chunkKey](m.tasks, func() cache.Limits { return m.cacheLimits(c.capacity()) }, func(t *task.T, x *chunk) {
-		_ = m.env.Disk.Remove(t, x.path) // if this fails, the broker removes the file when it next starts
+		if x.buffer != nil {
+			x.buffer.release()
+		} else {
+			_ = m.env.Disk.Remove(t, x.path) // if this fails, the broker removes the file when it next starts
+		}
 	})
 	inMemory := m.env.Config().MemoryLimit().Budget(memoryCacheBytes, 32)
+	c.residents.buffers, c.residents.limit = &c.buffers, inMemory
+	if small := task.Knob(m.tasks.Runtime(), "remote-resident-bytes", 1, int64(1<<14)); small < 1<<14 {
+		c.residents.limit = small
+	}
+	c.residents.mu.Init(m.tasks.Runtime(), "tiering.residents")
 	c.memory = cache.New[chunkKey, *chunk](m.tasks, func() cache.Limits { return m.cacheLimits(min(c.capacity(), inMemory)) }, nil)
 	return c
 }
@@ -107,7 +118,13 @@ func (c *chunkCache) removeLeftovers(t *task.T) {
 // trim drops the chunks of deleted records and releases unused memory. If a log directory is full, it evicts
 // all chunk files.
 func (c *chunkCache) trim(t *task.T) {
-	c.buffers.release()
+	if !c.buffers.release() { // nothing was downloaded since the last call
+		for _, key := range c.residents.keys() {
+			if c.files.ForgetIdle(t, key) {
+				c.residents.noteDropped(key, c.capacity())
+			}
+		}
+	}
 	if bytes, _, _ := c.stats(); bytes > 0 {
 		starts := map[remotelog.Location]int64{}
 		for p := range c.m.env.Partitions {
@@ -141,30 +158,41 @@ func (c *chunkCache) current(now clock.Instant) *cache.Cache[chunkKey, *chunk] {
 // errNoDisk means that a downloaded chunk could not be written to disk. The next read caches it in memory.
 var errNoDisk = fmt.Errorf("%w: no log directory takes the cache's files", ErrPending)
 
-// source returns a chunk's cache key and loader.
-func (c *chunkCache) source(p *Partition, into *cache.Cache[chunkKey, *chunk], at remotelog.Location, e remotelog.Entry, want remotelog.Chunk) (chunkKey, cache.Source[*chunk]) {
+// source returns a chunk's cache key and loader. once is true if only one consumer is expected to read the chunk.
+func (c *chunkCache) source(p *Partition, into *cache.Cache[chunkKey, *chunk], at remotelog.Location, e remotelog.Entry, want remotelog.Chunk, once bool) (chunkKey, cache.Source[*chunk]) {
 	load := func(t *task.T) (*chunk, error) {
 		var b []byte
+		x := new(chunk)
 		if into == c.memory {
 			b = make([]byte, want.Bytes)
 		} else {
 			b = c.buffers.get(want.Bytes)
-			defer c.buffers.put(b)
+			defer func(b []byte) {
+				if x.buffer == nil {
+					c.buffers.put(b)
+				}
+			}(b)
 		}
 		err := p.download(t, at, e, want, b)
 		c.m.rechecks.note(recheck{p, chunkKey{at, e.ID, want.End}, want.End, func(now clock.Instant) error {
 			from := c.current(now)
-			key, source := c.source(p, from, at, e, want)
+			key, source := c.source(p, from, at, e, want, false)
 			_, err := from.Get(now, key, source, p)
 			return err
 		}}, err)
 		if err != nil {
 			return nil, err
 		}
-		x := new(chunk)
 		if b, x.batchTable, err = visibleBatches(b, want.Base); err != nil || into == c.memory {
 			x.memory = b
 			return x, err
+		}
+		if once {
+			x.buffer = c.residents.admit(chunkKey{at, e.ID, want.End}, b, c.capacity(), func(old chunkKey) bool { return c.files.ForgetIdle(t, old) })
+		}
+		if x.buffer != nil {
+			x.memory = b
+			return x, nil
 		}
 		if x.crc = want.CRC; x.size != want.Bytes {
 			x.crc = crc32.Checksum(b, castagnoli)
@@ -219,12 +247,18 @@ func (c *chunkCache) writeFile(t *task.T, d *storage.Dir, path string, b []byte)
 // close the file. The error is ErrPending until the chunk is downloaded.
 func (c *chunkCache) open(t *task.T, p *Partition, at remotelog.Location, e remotelog.Entry, want remotelog.Chunk) (*chunk, chunkFile, error) {
 	from := c.current(t.Now())
-	key, source := c.source(p, from, at, e, want)
+	key, source := c.source(p, from, at, e, want, false)
 	x, err := from.Get(t.Now(), key, source, p)
 	if err != nil {
 		return nil, nil, err
 	}
-	if x.path == "" {
+	switch {
+	case x.buffer != nil && x.buffer.acquire():
+		return x, &memoryFile{bytes: x.memory, release: x.buffer.release}, nil
+	case x.buffer != nil: // the chunk was just evicted
+		p.Loaded()
+		return nil, nil, ErrPending
+	case x.path == "":
 		return x, &memoryFile{bytes: x.memory}, nil
 	}
 	f, err := c.m.env.Disk.Open(t, x.path, disk.Read)
@@ -273,24 +307,3 @@ type chunkFile interface {
 	Range(off, n int64) *disk.Range
 	Close(t *task.T) error
 }
-
-// memoryFile lets a connection send a chunk from memory. It has only the methods that a sender uses.
-type memoryFile struct {
-	disk.File
-	bytes []byte
-	pins  disk.Pins
-}
-
-func (f *memoryFile) ReadAt(_ *task.T, p []byte, off int64) (int, error) {
-	if n := copy(p, f.bytes[min(off, int64(len(f.bytes))):]); n < len(p) {
-		return n, io.EOF
-	}
-	return len(p), nil
-}
-
-func (f *memoryFile) ReadPinned(t *task.T, p []byte, off int64) (int, error) {
-	return f.ReadAt(t, p, off)
-}
-func (f *memoryFile) Range(off, n int64) *disk.Range { return f.pins.New(f, off, n) }
-func (f *memoryFile) Close(*task.T) error            { return nil }
-func (f *memoryFile) Path() string                   { return "a remote chunk in memory" }

@@ -199,7 +199,7 @@ func (p *Partition) readAhead(now clock.Instant, s *stored, c remotelog.Chunk, c
 		}
 		chunks := index.From(c.End)
 		for i := 0; i < min(window, len(chunks)) && chunks[i].Base < local; i++ {
-			key, source := p.m.chunks.source(p, into, s.Location, e, chunks[i])
+			key, source := p.m.chunks.source(p, into, s.Location, e, chunks[i], consumer.inOrder && consumer.last)
 			into.Prefetch(now, key, source, until)
 		}
 		window, indexes = window-len(chunks), indexes-len(chunks)

@@ -19,6 +19,7 @@ type reader struct {
 	chunk   chunkKey
 	offset  int64
 	inOrder bool          // the consumer has advanced at least once
+	last    bool          // no other consumer is known to be behind this one
 	movedAt clock.Instant // when the consumer first asked for offset
 	pause   time.Duration // how long the consumer stayed at its previous offset
 }
@@ -54,6 +55,7 @@ func (rs *readers) note(now clock.Instant, chunk chunkKey, offset int64) (r read
 	}
 	old := list[at].chunk
 	copy(list[1:], list[:at])
+	r.last = !slices.ContainsFunc(list[1:], func(x reader) bool { return x.inOrder && x.offset <= offset && now < x.holdUntil(x.movedAt) })
 	list[0], *rs = r, list
 	for _, key := range []chunkKey{old, old.index()} {
 		if !slices.ContainsFunc(list, func(x reader) bool { return (x.chunk == key || x.chunk.index() == key) && now < x.holdUntil(x.movedAt) }) &&

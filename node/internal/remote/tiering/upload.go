@@ -1,8 +1,10 @@
 package tiering
 
 import (
+	"crypto/md5"
 	"errors"
 	"fmt"
+	"hash"
 	"slices"
 	"sort"
 
@@ -75,7 +77,12 @@ func (p *Partition) upload(t *task.T, x *change, l plan.Log) error {
 func (p *Partition) putSegment(t *task.T, next *remotelog.Manifest) error {
 	var index remotelog.Index
 	base, chunkBytes := next.End, task.Knob(t.Runtime(), "remote-chunk-bytes", 1, int64(remotelog.ChunkBytes))
+	sum, pace := p.m.newDigest(), plan.NewPacer(p.m.config().CopyBytesPerSecond, t.Now())
 	export, err := p.replica.Log().Export(t, base, func(h *record.Header, batch []byte) {
+		if sum != nil {
+			sum.Write(batch)
+		}
+		t.Sleep(pace.After(int64(len(batch)), t.Now()))
 		newest := h.MaxTimestamp
 		if h.Count == 0 {
 			newest = record.NoTimestamp
@@ -94,7 +101,10 @@ func (p *Partition) putSegment(t *task.T, next *remotelog.Manifest) error {
 	c := &p.copier
 	c.unfinished, c.mayHaveGarbage = &segmentUpload{entry, export.Epochs, indexObject}, true
 	until := deadline(t, entry.Bytes<<c.timeouts)
-	body := &checkedBatches{file: export.Batches, chunks: index.Chunks}
+	body := &checkedBatches{file: export.Batches, chunks: index.Chunks, pace: pace}
+	if sum != nil {
+		body.md5 = sum.Sum(nil)
+	}
 	_, err = p.m.env.Objects.Put(t, next.Location.Key(remotelog.SegmentObject, base, next.ID), body, objstore.Condition{}, until)
 	if err != nil && t.Now() >= until {
 		c.timeouts = min(c.timeouts+1, maxDeadlineDoublings)
@@ -102,18 +112,32 @@ func (p *Partition) putSegment(t *task.T, next *remotelog.Manifest) error {
 	return err
 }
 
+// newDigest returns the hash with which the store checks uploads, or nil if it needs none.
+func (m *Manager) newDigest() hash.Hash {
+	if m.env.Config().ObjectStore().Bucket == "" {
+		return nil
+	}
+	return md5.New()
+}
+
 // checkedBatches is the body of a segment upload. It rereads the segment from disk one chunk at a time, and
 // checks each chunk against the CRC that was computed when the index was built.
 type checkedBatches struct {
 	file   *disk.Range
 	chunks []remotelog.Chunk
+	pace   plan.Pacer
+	md5    []byte // may be nil
 	buf    []byte // one chunk
 	at     int64  // the position of buf in the segment
 }
 
 func (b *checkedBatches) Size() int64 { return b.file.Len }
 
+// MD5 implements objstore.Digested.
+func (b *checkedBatches) MD5() []byte { return b.md5 }
+
 func (b *checkedBatches) ReadAt(t *task.T, p []byte, off int64) (n int, err error) {
+	t.Sleep(b.pace.After(int64(len(p)), t.Now()))
 	for n < len(p) {
 		pos := off + int64(n)
 		if pos < b.at || pos >= b.at+int64(len(b.buf)) {

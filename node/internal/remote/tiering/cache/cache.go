@@ -200,6 +200,19 @@ func (c *Cache[K, V]) Forget(t *task.T, key K) {
 	c.dropAll(t, gone)
 }
 
+// ForgetIdle evicts a value unless it is pinned or held, and reports whether it did.
+func (c *Cache[K, V]) ForgetIdle(t *task.T, key K) bool {
+	var gone []V
+	now := t.Now()
+	c.mu.Lock()
+	if x := c.items[key]; x != nil && x.done && x.pinnedUntil <= now && (x.class == idle || x.heldUntil <= now) {
+		gone = c.remove(x, gone)
+	}
+	c.mu.Unlock()
+	c.dropAll(t, gone)
+	return len(gone) > 0
+}
+
 // ForgetIf evicts the values for whose keys the callback returns true. The callback must not call the cache's
 // methods.
 func (c *Cache[K, V]) ForgetIf(t *task.T, unneeded func(K) bool) {

@@ -34,6 +34,38 @@ func (q *Quota) Delay(rate int64, now clock.Instant) time.Duration {
 // Add adds a transfer's bytes to the debt.
 func (q *Quota) Add(bytes int64) { q.owed += bytes }
 
+const (
+	// An upload reads its segment twice. It may do so at paceFactor times the quota, and so ends before the next
+	// upload may begin.
+	paceFactor = 3
+	// paceMin keeps the pauses far below the timeouts of a request.
+	paceMin = 4 << 20
+	// paceSlack is how far an upload may run ahead of its rate, because shorter sleeps are not precise. After a
+	// delay, it catches up by no more than that.
+	paceSlack = time.Millisecond
+)
+
+// Pacer spreads the work of one upload over the time that the quota gives it, so that the upload does not take a
+// core and the network in bursts.
+type Pacer struct {
+	rate int64
+	due  clock.Instant // when the bytes so far are due
+}
+
+// NewPacer returns a Pacer for a quota in bytes per second.
+func NewPacer(quota int64, now clock.Instant) Pacer {
+	return Pacer{rate: max(min(quota, math.MaxInt64/paceFactor)*paceFactor, paceMin), due: now}
+}
+
+// After counts bytes, and returns the time at which the upload may go on.
+func (p *Pacer) After(bytes int64, now clock.Instant) clock.Instant {
+	p.due = max(p.due, now.Add(-paceSlack)).Add(time.Duration(mulDiv(bytes, int64(time.Second), p.rate)))
+	if p.due.Sub(now) < paceSlack {
+		return now
+	}
+	return p.due
+}
+
 // mulDiv returns a*b/c for positive arguments, computed without overflow and capped at math.MaxInt64.
 func mulDiv(a, b, c int64) int64 {
 	hi, lo := bits.Mul64(uint64(a), uint64(b))
