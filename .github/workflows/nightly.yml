@@ -65,7 +65,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [seeds, guards, race, race_tests, contract, mutants, interop, examples, console, packaging, kubernetes, memory, fuzz]
+        part: [seeds, guards, race, race_tests, contract, mutants, interop, examples, console, packaging, kubernetes, memory, soak, fuzz]
     steps:
       - uses: actions/checkout@v5
         with:

@@ -1,0 +1,135 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// load runs the workloads, each as an endless series of turns.
+type load struct {
+	cluster *cluster
+	admin   *kadm.Client
+	began   time.Time
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+
+	mu        sync.Mutex
+	workloads []*workload
+	latencies []time.Duration // of the steady producer, since the last sample
+}
+
+// workload is one kind of client. load.mu guards its results.
+type workload struct {
+	name  string
+	pause time.Duration // between turns
+	// turn does one client's work. It returns the number of records or other things that it has handled.
+	turn func(ctx context.Context, number int) (int, error)
+
+	turns, failures, handled int
+	progressAt               time.Time
+	lastErr                  error
+}
+
+// errWrong marks a result that no correct broker gives. Other errors may be timeouts on a busy machine.
+var errWrong = errors.New("wrong result")
+
+func startLoad(ctx context.Context, c *cluster) (*load, error) {
+	if err := c.checkHealth(ctx); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	l := &load{cluster: c, began: time.Now(), cancel: cancel}
+	l.admin = kadm.NewClient(l.client(ctx))
+	if err := l.createTopics(ctx); err != nil {
+		l.stop()
+		return nil, err
+	}
+	l.workloads = l.allWorkloads()
+	for _, w := range l.workloads {
+		l.running.Go(func() { l.repeat(ctx, w) })
+	}
+	return l, nil
+}
+
+func (l *load) stop() {
+	l.cancel()
+	l.running.Wait()
+	l.admin.Close()
+}
+
+// client returns a new client. Once ctx ends, it sends no more requests, like a process that was killed.
+func (l *load) client(ctx context.Context, opts ...kgo.Opt) *kgo.Client {
+	cl, err := kgo.NewClient(l.options(ctx, opts...)...)
+	if err != nil {
+		panic(err) // the options are constant
+	}
+	return cl
+}
+
+func (l *load) options(ctx context.Context, opts ...kgo.Opt) []kgo.Opt {
+	var seeds []string
+	for _, n := range l.cluster.nodes {
+		seeds = append(seeds, n.address)
+	}
+	return append(opts, kgo.WithContext(ctx), kgo.SeedBrokers(seeds...), kgo.DialTLSConfig(l.cluster.tls), kgo.MetadataMinAge(250*time.Millisecond),
+		kgo.ClientID(fmt.Sprint("client-", time.Since(l.began).Microseconds())), kgo.ProducerBatchCompression(kgo.NoCompression()))
+}
+
+func (l *load) repeat(ctx context.Context, w *workload) {
+	for number := 0; ; number++ {
+		turnCtx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+		handled, err := w.turn(turnCtx, number)
+		if cancel(); ctx.Err() != nil {
+			return
+		}
+		if l.record(w, handled, err); err != nil {
+			sleep(ctx, time.Second)
+		}
+		sleep(ctx, w.pause)
+	}
+}
+
+func (l *load) record(w *workload, handled int, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if w.turns, w.handled = w.turns+1, w.handled+handled; handled > 0 {
+		w.progressAt = time.Now()
+	}
+	if err != nil {
+		log.Printf("%s: %v", w.name, err)
+		if w.failures++; !errors.Is(w.lastErr, errWrong) {
+			w.lastErr = err
+		}
+	}
+}
+
+// verdict fails if a workload got a wrong result, failed in over a twentieth of its turns, or has made no progress for
+// the given time. Resources would level off under such a load too.
+func (l *load) verdict(recently time.Duration) (err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	fmt.Printf("\n%-22s %8s %8s %10s\n", "workload", "turns", "failed", "handled")
+	for _, w := range l.workloads {
+		fmt.Printf("%-22s %8d %8d %10d\n", w.name, w.turns, w.failures, w.handled)
+		if errors.Is(w.lastErr, errWrong) || 20*w.failures > w.turns {
+			err = errors.Join(err, fmt.Errorf("%s: %w", w.name, w.lastErr))
+		} else if time.Since(w.progressAt) > max(recently, time.Minute) {
+			err = errors.Join(err, fmt.Errorf("%s makes no progress", w.name))
+		}
+	}
+	return err
+}
+
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+}
