@@ -10,6 +10,7 @@ from functools import partial
 from pathlib import Path
 
 import bench_backup
+import bench_crowd
 import bench_disk
 import bench_kafka
 import bench_mirror
@@ -34,8 +35,10 @@ COMPARISONS = {
     "single": Part(1, False, {
         "first-memory": partial(bench_kafka.memory, when="Memory after start"),
         "records": bench_kafka.single_records,
-        "16k": partial(bench_kafka.batches, name="16 KiB", size=16384),
-        "1m": partial(bench_kafka.batches, name="1 MB", size=1_000_000),
+        "16k": partial(bench_kafka.batches, acks="all"),
+        "acks-0": partial(bench_kafka.batches, acks="0"),
+        "prebuilt-16k": partial(bench_kafka.prebuilt, name="16 KiB", size=16384),
+        "1m": partial(bench_kafka.prebuilt, name="1 MB", size=1_000_000),
         **{codec: partial(bench_kafka.compressed, codec=codec) for codec in ("zstd", "snappy", "lz4", "gzip")},
         "perf-test": bench_kafka.perf_tests,
         "consume": bench_kafka.consume,
@@ -47,6 +50,7 @@ COMPARISONS = {
     "shares": Part(1, False, {"shares": bench_kafka.shares}),
     "synced": Part(1, True, {"flush": bench_kafka.flush, "start-up": bench_kafka.start_up}),
     "sustained": Part(1, True, {"sustained": bench_disk.sustained}),
+    "disk-limit": Part(1, True, {"disk-limit": bench_disk.limit}),
     "recovery": Part(1, True, {"recovery": bench_recovery.recovery}),
     "replicated": Part(3, False, {
         "replicated-records": bench_kafka.replicated_records,
@@ -59,6 +63,7 @@ WORKLOADS = [name for part in COMPARISONS.values() for name in part.workloads]
 PARTITIONS = {
     "partitions-replicated": (bench_partitions.replicated, 10_000),
     "partitions-single": (bench_partitions.single, 100_000),
+    "partitions-written": (bench_partitions.written, 3_000),
     "partitions-mirrored": (bench_mirror.idle, 5_000),
 }
 
@@ -66,16 +71,17 @@ PARTITIONS = {
 def parser() -> argparse.ArgumentParser:
     names = [f"  {name}: {', '.join(part.workloads)}" for name, part in COMPARISONS.items()]
     names.append("  mirror: beside MirrorMaker 2, and not by default")
-    epilog = "\n".join(["parts and their workloads:", *names, f"  {', '.join([*PARTITIONS, *bench_backup.WORKLOADS])}: Seedlog only, and not by default"])
+    epilog = "\n".join(["parts and their workloads:", *names, f"  {', '.join([*PARTITIONS, 'crowd', *bench_backup.WORKLOADS])}: Seedlog only, and not by default"])
     p = argparse.ArgumentParser(prog="bench", description=__doc__, epilog=epilog, formatter_class=argparse.RawDescriptionHelpFormatter)
     p.add_argument("names", nargs="*", metavar="NAME", help="parts or workloads to run (default: the whole comparison)")
     p.add_argument("--rounds", type=int, default=3, help="measured rounds of each workload (default 3)")
     p.add_argument("--warm-up", type=float, default=90, metavar="SECONDS", help="longest warm-up of Kafka for each workload (default 90)")
     p.add_argument("--recovery-gb", type=float, default=4.5, metavar="GB", help="data in active segments at kill -9 (default 4.5)")
     p.add_argument("--catch-up-gb", type=float, default=1, metavar="GB", help="data that an empty follower copies (default 1)")
-    p.add_argument("--partitions", type=int, help="idle partitions (default 10,000 on three nodes, 100,000 on one, and 5,000 mirrored)")
+    p.add_argument("--disk-gb", type=float, default=bench_disk.beyond_memory_gb(), metavar="GB", help="data of disk-limit (default: 1.25 times the memory)")
+    p.add_argument("--partitions", type=int, help="partitions (default 10,000 on three nodes, 100,000 on one, 3,000 written and 5,000 mirrored)")
     p.add_argument("--memory-dir", default="/dev/shm", help="tmpfs with 4 GiB free (default /dev/shm)")
-    p.add_argument("--dir", default="/var/tmp", help="directory on disk with 6 GB free (default /var/tmp)")
+    p.add_argument("--dir", default="/var/tmp", help="directory on disk with room for --disk-gb (default /var/tmp)")
     p.add_argument("--json", type=Path, metavar="FILE", help="save each result in FILE, beside the other workloads that it has")
     p.add_argument("--no-run", action="store_true", help="measure nothing, and print the table from the --json file")
     p.add_argument("--write-docs", action="store_true", help="rewrite the table and the chart of docs/performance.md")
@@ -91,10 +97,10 @@ def arguments() -> tuple[argparse.Namespace, dict[str, list[Row]]]:
     """Also returns the results of earlier runs, by workload."""
     p = parser()
     args = p.parse_intermixed_args()
-    if unknown := set(args.names) - {*COMPARISONS, *WORKLOADS, *PARTITIONS, *bench_backup.WORKLOADS, "mirror"}:
+    if unknown := set(args.names) - {*COMPARISONS, *WORKLOADS, *PARTITIONS, *bench_backup.WORKLOADS, "mirror", "crowd"}:
         p.error(f"unknown names {sorted(unknown)}; --help lists them")
-    if args.rounds < 1 or min(args.recovery_gb, args.catch_up_gb) <= 0:
-        p.error("--rounds, --recovery-gb and --catch-up-gb must be positive")
+    if args.rounds < 1 or min(args.recovery_gb, args.catch_up_gb, args.disk_gb) <= 0:
+        p.error("--rounds, --recovery-gb, --catch-up-gb and --disk-gb must be positive")
     if args.no_run and (args.names or not args.json):
         p.error("--no-run needs --json, and takes no names")
     try:
@@ -109,7 +115,7 @@ def arguments() -> tuple[argparse.Namespace, dict[str, list[Row]]]:
 
 def compare(args: argparse.Namespace, part: Part, names: list[str], results: dict[str, list[Row]]) -> None:
     need("seedlog", "go/load", "kafka")
-    options = bench_kafka.Options(args.rounds, args.warm_up, args.recovery_gb, args.catch_up_gb)
+    options = bench_kafka.Options(args.rounds, args.warm_up, args.recovery_gb, args.catch_up_gb, args.disk_gb)
     with (
         tempfile.TemporaryDirectory(prefix="seedlog-bench-", dir=args.dir if part.on_disk else args.memory_dir) as directory,
         bench_kafka.pair(Path(directory), part.nodes, options) as pair,
@@ -124,9 +130,17 @@ def compare(args: argparse.Namespace, part: Part, names: list[str], results: dic
 def idle_partitions(args: argparse.Namespace, name: str) -> None:
     need("seedlog", "go/load")
     measure, partitions = PARTITIONS[name]
-    with tempfile.TemporaryDirectory(prefix="seedlog-bench-", dir=args.memory_dir) as directory:
-        print(f"\n| {args.partitions or partitions:,} idle partitions | Result |\n|---|---|", flush=True)
+    with tempfile.TemporaryDirectory(prefix="seedlog-bench-", dir=args.dir if measure is bench_partitions.written else args.memory_dir) as directory:
+        print(f"\n| {args.partitions or partitions:,} partitions | Result |\n|---|---|", flush=True)
         for what, result in measure(Path(directory), args.partitions or partitions):
+            print(f"| {what} | {result} |", flush=True)
+
+
+def crowd(args: argparse.Namespace) -> None:
+    need("seedlog", "go/load", f"release/{bench_crowd.UNBOUNDED_RELEASE}")
+    with tempfile.TemporaryDirectory(prefix="seedlog-bench-", dir=args.memory_dir) as directory:
+        print(f"\n| {bench_crowd.PRODUCERS:,} producers | Result |\n|---|---|", flush=True)
+        for what, result in bench_crowd.compare(Path(directory), args.rounds):
             print(f"| {what} | {result} |", flush=True)
 
 
@@ -143,7 +157,7 @@ def backup_costs(args: argparse.Namespace, name: str) -> None:
 
 def mirror(args: argparse.Namespace) -> None:
     need("seedlog", "go/load")
-    options = bench_kafka.Options(args.rounds, args.warm_up, args.recovery_gb, args.catch_up_gb)
+    options = bench_kafka.Options(args.rounds, args.warm_up, args.recovery_gb, args.catch_up_gb, args.disk_gb)
     with tempfile.TemporaryDirectory(prefix="seedlog-bench-", dir=args.memory_dir) as directory:
         print("", bench_report.HEADER[0].replace("Kafka", "MirrorMaker 2 and Kafka"), bench_report.HEADER[1], sep="\n")
         for row in bench_mirror.compare(Path(directory), options):
@@ -162,6 +176,8 @@ def main() -> None:
         bench_report.write_docs(rows)
     if "mirror" in args.names:
         mirror(args)
+    if "crowd" in args.names:
+        crowd(args)
     for name in args.names:
         if name in PARTITIONS:
             idle_partitions(args, name)

@@ -1,14 +1,16 @@
 """Sustained writes to a real disk, beside a loop that only appends to files."""
 
 import os
+import shutil
 from collections.abc import Iterator
 from functools import partial
 from operator import attrgetter
 from statistics import median
 
 from bench_cluster import Cluster, Round
-from bench_kafka import Pair, cpu_per_gb, note, row
+from bench_kafka import Pair, Results, cpu_per_gb, mb_per_second, note, row
 from bench_report import Row
+from world import expect
 
 PARTITIONS = 8
 LOAD = {"partitions": PARTITIONS, "record_bytes": 10_000, "rate": 10_000}
@@ -35,4 +37,30 @@ def sustained(p: Pair) -> Iterator[Row]:
     for measure, value in PERCENTILES.items():
         note(f"{name}, raw loop: {measure} {median(map(value, raw)):.3g} ({min(map(value, raw)):.3g}–{max(map(value, raw)):.3g})")
         yield row(name, measure, results, value)
+    yield row(name, "CPU s/GB", results, cpu_per_gb)
+
+
+def beyond_memory_gb() -> float:
+    return round(1.25 * os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") / 1e9, 1)
+
+
+def limit(p: Pair) -> Iterator[Row]:
+    """Writes as fast as the disk allows. One round on each broker is enough, because it takes long."""
+    gigabytes, directory = p.options.disk_gb, p.seedlog.nodes[0].data.parent
+    expect(shutil.disk_usage(directory).free > 1.1e9 * gigabytes, f"{directory} has no room for {gigabytes:g} GB; see --dir and --disk-gb")
+    size = {"partitions": PARTITIONS, "max_bytes": int(gigabytes * 1e9), "duration": "1h"}
+
+    def fill(cluster: Cluster, **flags: object) -> Round:
+        with cluster.topic(PARTITIONS) as topic:
+            os.sync()
+            return cluster.load("send", topic, timeout=3700, **{**size, **flags}, connections=PARTITIONS, record_bytes=10_000, batch_bytes=500_000)
+
+    p.warm_kafka(partial(fill, duration="2s"))
+    ours, (theirs, jit_share) = fill(p.seedlog), p.on_kafka(fill)
+    results = Results([ours], [theirs], [jit_share])
+    os.sync()
+    raw = p.seedlog.load("append", "", timeout=3700, **size, dir=directory, record_bytes=500_000)
+    name = f"{gigabytes:.0f} GB to disk at full speed"
+    note(f"{name}, raw loop: {mb_per_second(raw):.0f} MB/s")
+    yield row(name, "MB/s", results, mb_per_second)
     yield row(name, "CPU s/GB", results, cpu_per_gb)

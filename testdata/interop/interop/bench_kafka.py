@@ -26,6 +26,7 @@ class Options:
     warm_up: float  # the longest time that Kafka runs a workload before it is measured
     recovery_gb: float
     catch_up_gb: float
+    disk_gb: float
 
 
 @dataclass(frozen=True)
@@ -105,16 +106,17 @@ def byte_rows(name: str, results: Results[Round]) -> list[Row]:
     return [row(name, "CPU s/GB", results, cpu_per_gb), row(name, "MB/s", results, mb_per_second)]
 
 
-def produce(cluster: Cluster, partitions: int = 4, settings: tuple[str, ...] = (), **flags: object) -> Round:
+def produce(cluster: Cluster, partitions: int = 4, settings: tuple[str, ...] = (), workload: str = "send", **flags: object) -> Round:
+    """Produces to a new topic. The workload "send" uses franz-go, and "produce" prebuilt requests."""
     with cluster.topic(partitions, *settings) as topic:
-        return cluster.load("produce", topic, partitions=partitions, **flags)
+        return cluster.load(workload, topic, partitions=partitions, **flags)
 
 
 def on_topic(p: Pair, topic: str, partitions: int, workload: str, **flags: object) -> Results[Round]:
     for cluster in (p.seedlog, p.kafka):
         cluster.create(topic, partitions)
         if workload == "consume":
-            cluster.load("produce", topic, partitions=partitions, batch_bytes=16384, max_bytes=512 * MIB, connections=4, in_flight=5)
+            cluster.load("produce", topic, partitions=partitions, batch_bytes=16384, max_bytes=1024 * MIB, connections=4, in_flight=5)
     return p.alternate(lambda cluster: cluster.load(workload, topic, partitions=partitions, **flags))
 
 
@@ -142,12 +144,18 @@ def single_records(p: Pair) -> Iterator[Row]:
     yield from request_rows("Produce, one record per request", p.alternate(partial(produce, connections=16)))
 
 
-def batches(p: Pair, name: str, size: int) -> Iterator[Row]:
-    yield from byte_rows(f"Produce, {name} batches", p.alternate(partial(produce, batch_bytes=size, max_bytes=2048 * MIB, connections=4, in_flight=5)))
+def batches(p: Pair, acks: str) -> Iterator[Row]:
+    results = p.alternate(partial(produce, batch_bytes=16384, max_bytes=2048 * MIB, connections=4, no_acks=acks == "0"))
+    yield from byte_rows(f"Produce, 16 KiB batches, acks={acks}", results)
+
+
+def prebuilt(p: Pair, name: str, size: int) -> Iterator[Row]:
+    results = p.alternate(partial(produce, workload="produce", batch_bytes=size, max_bytes=2048 * MIB, connections=4, in_flight=5))
+    yield from byte_rows(f"Prebuilt requests, {name} batches", results)
 
 
 def compressed(p: Pair, codec: str) -> Iterator[Row]:
-    yield from byte_rows(f"Produce, {codec}", p.alternate(partial(produce, batch_bytes=65536, codec=codec, connections=4, in_flight=5)))
+    yield row(f"Produce, {codec}", "CPU s/GB", p.alternate(partial(produce, batch_bytes=65536, codec=codec, connections=4)), cpu_per_gb)
 
 
 def perf_tests(p: Pair) -> Iterator[Row]:
@@ -185,7 +193,7 @@ def shares(p: Pair) -> Iterator[Row]:
 
 
 def flush(p: Pair) -> Iterator[Row]:
-    results = p.alternate(partial(produce, settings=("flush.messages=1",), connections=64, in_flight=5))
+    results = p.alternate(partial(produce, workload="produce", settings=("flush.messages=1",), connections=64, in_flight=5))
     yield from request_rows("flush.messages=1 on disk", results)
 
 
@@ -198,11 +206,11 @@ def replicated_records(p: Pair) -> Iterator[Row]:
 
 
 def replicated_batches(p: Pair) -> Iterator[Row]:
-    load = partial(produce, partitions=6, connections=6, in_flight=5, batch_bytes=16384, max_bytes=768 * MIB)
+    load = partial(produce, partitions=6, connections=6, batch_bytes=16384, max_bytes=768 * MIB)
     results = p.alternate(load)
     yield from byte_rows("3 nodes, 16 KiB batches", results)
     half = median(map(operations_per_second, results.kafka)) / 2
-    yield row("3 nodes, half of Kafka's maximum", "p99 ms", p.alternate(partial(load, rate=half), warm_up=False), lambda r: r.p99_ms)
+    yield row("3 nodes, half of Kafka's maximum", "p99 ms", p.alternate(partial(load, workload="produce", rate=half), warm_up=False), lambda r: r.p99_ms)
 
 
 def failover(p: Pair) -> Iterator[Row]:

@@ -1,4 +1,4 @@
-"""What idle partitions cost Seedlog."""
+"""What many partitions cost Seedlog."""
 
 import time
 from collections.abc import Iterator
@@ -71,3 +71,15 @@ def single(directory: Path, partitions: int) -> Iterator[tuple[str, str]]:
         yield "Create", f"{create(cluster, partitions):.1f} s"
         yield from idle(cluster)
         yield from restarts(cluster)
+
+
+def written(directory: Path, partitions: int) -> Iterator[tuple[str, str]]:
+    """Kills the node right after each partition has got a record, so that none is synced."""
+    with start(directory, SEEDLOG, 1) as cluster:
+        cluster.create("written", partitions)
+        writes, starts = [], []
+        for _ in range(5):
+            writes.append(cluster.load("resume", "written", partitions=partitions).seconds)
+            starts.append(cluster.restart(clean=False))
+        for what, seconds in (("Start after kill -9", starts), ("The first record of every partition, from one producer", writes[1:])):
+            yield what, f"{median(seconds):.1f} s ({min(seconds):.1f}–{max(seconds):.1f})"

@@ -1,9 +1,11 @@
 // Command load runs one round of a workload against Seedlog or Kafka, and prints the result as JSON.
 //
 //	load produce  [flags]   sends prebuilt Produce requests, as fast as possible or at -rate
-//	load consume  [flags]   reads the topic from its start, again and again
-//	load commit   [flags]   commits offsets, one group per connection
+//	load crowd    [flags]   sends one prebuilt request on each connection, all at once
 //	load share    [flags]   consumes partition 0 in a new share group, and accepts every record
+//	load send     [flags]   sends records with franz-go, as fast as possible
+//	load consume  [flags]   reads the topic from its start with franz-go
+//	load commit   [flags]   commits offsets with franz-go, one group per client
 //	load tail     [flags]   sends -rate records a second from one franz-go client to another
 //	load sustain  [flags]   sends -rate records a second with franz-go
 //	load trickle  [flags]   sends one record to every partition, -rate times a second
@@ -13,7 +15,7 @@
 //	load reassign [flags]   moves the topic to -replicas and waits until they are in sync
 //	load copy     [flags]   continues the suspended -victim and waits until it has copied the topic from -source
 //
-// The first four do not encode or decode records during the round, so that the broker is the
+// The first three do not encode or decode records during the round, so that the broker is the
 // bottleneck. The topic must exist.
 package main
 
@@ -45,10 +47,11 @@ type options struct {
 	duration                time.Duration
 	partitions              int
 	partition, victim       int
+	noAcks                  bool
 }
 
 // result holds the measurements of one round. Operations counts records for the workloads "share", "tail",
-// "sustain" and "append", passes for "trickle", and requests for the others.
+// "sustain" and "append", passes for "trickle", batches for "send", polls for "consume", and requests for the others.
 type result struct {
 	Operations       int64   `json:"operations"`
 	Bytes            int64   `json:"bytes"`
@@ -73,11 +76,11 @@ func must[V any](v V, err error) V {
 
 func main() {
 	workloads := map[string]func(*options) result{
-		"produce": produce, "consume": consume, "commit": commit, "share": share, "tail": tail, "trickle": trickle,
+		"produce": produce, "crowd": crowd, "send": clientProduce, "consume": clientConsume, "commit": clientCommit, "share": share, "tail": tail, "trickle": trickle,
 		"failover": failover, "resume": resume, "reassign": reassign, "sustain": sustain, "append": appendFiles, "copy": copyBacklog,
 	}
 	if len(os.Args) < 2 || workloads[os.Args[1]] == nil {
-		gen.Fatal(fmt.Errorf("usage: load produce|consume|commit|share|tail|failover|resume|reassign|sustain|trickle|append|copy [flags]"))
+		gen.Fatal(fmt.Errorf("usage: load produce|crowd|send|consume|commit|share|tail|failover|resume|reassign|sustain|trickle|append|copy [flags]"))
 	}
 	o := options{ctx: context.Background()}
 	f := flag.NewFlagSet(os.Args[1], flag.ExitOnError)
@@ -88,6 +91,7 @@ func main() {
 	f.StringVar(&o.replicas, "replicas", "", "broker ids for reassign, separated by commas")
 	f.StringVar(&o.dir, "dir", "", "directory that append writes to")
 	f.StringVar(&o.codec, "codec", "none", "compression of produced batches")
+	f.BoolVar(&o.noAcks, "no-acks", false, "send uses acks=0")
 	f.IntVar(&o.connections, "connections", 1, "connections, spread over the partitions")
 	f.IntVar(&o.inFlight, "in-flight", 1, "requests in flight on each connection, without -rate")
 	f.IntVar(&o.batchBytes, "batch-bytes", 0, "uncompressed size of a batch; 0 is one record")

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -109,6 +108,14 @@ func (e *exchange) paced(end time.Time, rate float64) (t tally) {
 	return t
 }
 
+const produceVersion = 11
+
+func (o *options) produceRequest(partition int32, batch []byte) kmsg.Request {
+	return &kmsg.ProduceRequest{Version: produceVersion, Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{
+		{Topic: o.topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}}},
+	}}
+}
+
 func produce(o *options) result {
 	rng := rand.New(rand.NewPCG(1, 2))
 	batches := make([][]byte, max(1, min(16, (1<<20)/max(o.batchBytes, 1))))
@@ -121,15 +128,13 @@ func produce(o *options) result {
 		if err != nil {
 			return nil, err
 		}
-		resp := kmsg.ProduceResponse{Version: 11}
+		resp := kmsg.ProduceResponse{Version: produceVersion}
 		e := &exchange{Conn: c, check: func() error {
 			gen.Fatal(c.Receive(&resp))
 			return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 		}}
 		for _, b := range batches {
-			e.frames = append(e.frames, c.Frame(&kmsg.ProduceRequest{Version: resp.Version, Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{
-				{Topic: o.topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: b}}},
-			}}))
+			e.frames = append(e.frames, c.Frame(o.produceRequest(partition, b)))
 		}
 		return func(end time.Time) tally {
 			if o.rate > 0 {
@@ -138,63 +143,4 @@ func produce(o *options) result {
 			return e.saturate(end, o.inFlight, o.maxBytes/int64(o.connections))
 		}, e.probe()
 	})
-}
-
-func commit(o *options) result {
-	return o.eachConnection(func(cl *kgo.Client, i int) (worker, error) {
-		group := fmt.Sprint("load-", i)
-		coordinator := kadm.NewClient(cl).FindGroupCoordinators(o.ctx, group)[group]
-		if coordinator.Err != nil {
-			return nil, coordinator.Err
-		}
-		c, resp := dial(coordinator.Host, coordinator.Port), kmsg.OffsetCommitResponse{Version: 8}
-		e := &exchange{Conn: c, check: func() error {
-			gen.Fatal(c.Receive(&resp))
-			return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
-		}}
-		for offset := range int64(16) {
-			e.frames = append(e.frames, c.Frame(&kmsg.OffsetCommitRequest{Version: resp.Version, Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
-				{Topic: o.topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}}},
-			}}))
-		}
-		return func(end time.Time) tally { return e.saturate(end, o.inFlight, o.maxBytes) }, e.probe()
-	})
-}
-
-func consume(o *options) result {
-	return o.eachConnection(func(cl *kgo.Client, i int) (worker, error) {
-		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition, p.PartitionMaxBytes = int32(i%o.partitions), 1<<20
-		c, err := o.dialLeader(cl, p.Partition)
-		if err != nil {
-			return nil, err
-		}
-		req := kmsg.NewPtrFetchRequest()
-		req.Version, req.MinBytes, req.MaxWaitMillis, req.SessionEpoch = 12, 1, 500, -1
-		req.Topics = []kmsg.FetchRequestTopic{{Topic: o.topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-		return func(end time.Time) (t tally) {
-			resp, offset := kmsg.FetchResponse{Version: req.Version}, &req.Topics[0].Partitions[0].FetchOffset
-			for start := time.Now(); start.Before(end); start = time.Now() {
-				must(c.Write(c.Frame(req)))
-				gen.Fatal(c.Receive(&resp))
-				got := &resp.Topics[0].Partitions[0]
-				gen.Fatal(kerr.ErrorForCode(got.ErrorCode))
-				next, bytes := wholeBatches(got.RecordBatches)
-				if bytes == 0 {
-					gen.Fatal(errors.New("a fetch returned no records"))
-				}
-				*offset = next % got.HighWatermark
-				t.bytes, t.latencies = t.bytes+bytes, append(t.latencies, time.Since(start))
-			}
-			return t
-		}, nil
-	})
-}
-
-// wholeBatches returns the offset after the last complete batch, and the size up to there.
-func wholeBatches(data []byte) (next, bytes int64) {
-	for b := new(kmsg.RecordBatch); b.ReadFrom(data[bytes:]) == nil; {
-		next, bytes = b.FirstOffset+int64(b.LastOffsetDelta)+1, bytes+12+int64(b.Length)
-	}
-	return next, bytes
 }

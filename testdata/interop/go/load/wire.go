@@ -41,6 +41,16 @@ func (o *options) client(opts ...kgo.Opt) *kgo.Client {
 		kgo.MetadataMinAge(10*time.Millisecond), kgo.UnknownTopicRetries(-1))...))
 }
 
+func (o *options) compression() kgo.CompressionCodec {
+	codec, ok := map[string]kgo.CompressionCodec{
+		"none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
+	}[o.codec]
+	if !ok {
+		gen.Fatal(fmt.Errorf("unknown codec %q", o.codec))
+	}
+	return codec
+}
+
 // batch builds a record batch of JSON events, compressed as franz-go would.
 func (o *options) batch(rng *rand.Rand) []byte {
 	now := time.Now().UnixMilli()
@@ -52,13 +62,7 @@ func (o *options) batch(rng *rand.Rand) []byte {
 		b.NumRecords++
 	}
 	if o.codec != "none" {
-		codec, ok := map[string]kgo.CompressionCodec{
-			"gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
-		}[o.codec]
-		if !ok {
-			gen.Fatal(fmt.Errorf("unknown codec %q", o.codec))
-		}
-		records, kind := must(kgo.DefaultCompressor(codec)).Compress(new(bytes.Buffer), b.Records)
+		records, kind := must(kgo.DefaultCompressor(o.compression())).Compress(new(bytes.Buffer), b.Records)
 		b.Records, b.Attributes = records, int16(kind)
 	}
 	const lengthEnd, crcAt = 12, 17

@@ -1,0 +1,38 @@
+package main
+
+import (
+	"math/rand/v2"
+	"net"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog-interop/gen"
+	"seedlog-interop/wire"
+)
+
+// javaSendBuffer is the default of the Java producer's send.buffer.bytes.
+const javaSendBuffer = 128 << 10
+
+// crowd sends one prebuilt request on each of many new connections to a single broker, all at once.
+func crowd(o *options) result {
+	batch, frames := o.batch(rand.New(rand.NewPCG(1, 2))), make([][]byte, o.partitions)
+	workers := make([]worker, o.connections)
+	for i := range workers {
+		socket := must(net.Dial("tcp", o.brokers))
+		gen.Fatal(socket.(*net.TCPConn).SetWriteBuffer(javaSendBuffer))
+		c, partition := wire.NewConn(socket, "load"), i%o.partitions
+		if frames[partition] == nil {
+			frames[partition] = c.Frame(o.produceRequest(int32(partition), batch))
+		}
+		workers[i] = func(time.Time) tally {
+			began, resp := time.Now(), kmsg.ProduceResponse{Version: produceVersion}
+			must(c.Write(frames[partition]))
+			gen.Fatal(c.Receive(&resp))
+			gen.Fatal(kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
+			return tally{int64(len(batch)), []time.Duration{time.Since(began)}}
+		}
+	}
+	return o.measure(workers...)
+}
