@@ -136,6 +136,8 @@ type keyedModel struct {
 	sequences [4]int32
 	epoch     int32
 	end       int64
+
+	producersExpired bool // see compactAsKafka
 }
 
 func (k *keyedModel) write(t *task.T, l *storage.Log, w keyedWrite) {

@@ -101,7 +101,8 @@ func (m *machine) loseAll() {
 
 // compactAsKafka removes the batches that Seedlog's cleaner keeps but Kafka's does not: empty batches, and
 // markers of transactions without data. It rewrites the sealed segments that end at or before the given
-// offset, and always keeps the last batch of that range.
+// offset, and always keeps the last batch of that range. It also removes a producer's last batches, as Kafka does
+// once it has expired the producer. Such a producer cannot count on continuing its sequence.
 func (m *machine) compactAsKafka(below int64) {
 	segments := m.segmentBytes()
 	names := slices.Sorted(maps.Keys(segments))
@@ -178,6 +179,9 @@ func (k *keyedModel) playLoss(r lossRound) {
 	var before served
 	k.m.boot(func(t *task.T, env storage.Env) {
 		l := k.openLog(t, env)
+		if k.producersExpired {
+			k.adoptSequences(l)
+		}
 		for i, w := range r.Writes {
 			if k.write(t, l, w); i == len(r.Writes)/2 {
 				check(errors.Join(l.Flush(t), l.Dir().CheckpointRecoveryPoints(t)))
@@ -197,6 +201,7 @@ func (k *keyedModel) playLoss(r lossRound) {
 	})
 	if r.Kafka && r.Clean {
 		k.m.compactAsKafka(before.stable)
+		k.producersExpired = true
 	}
 	if k.m.lose(k.m.t.Rand); r.Copied {
 		k.m.loseAll()
@@ -223,10 +228,14 @@ func (k *keyedModel) playLoss(r lossRound) {
 		compacted := observeLog(t, l)
 		k.expectCommitted(compacted, nil)
 		expect("the table after compaction", fmt.Sprint(table(compacted.committed)), fmt.Sprint(table(after.committed)))
-		for _, e := range l.Producers() {
-			k.sequences[e.ProducerID] = e.LastSeq() + 1
-		}
+		k.adoptSequences(l)
 	})
+}
+
+func (k *keyedModel) adoptSequences(l *storage.Log) {
+	for _, e := range l.Producers() {
+		k.sequences[e.ProducerID] = e.LastSeq() + 1
+	}
 }
 
 // expectCommitted checks that every record that the log serves (s.committed) was committed, and that the
