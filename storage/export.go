@@ -45,7 +45,7 @@ func (l *Log) RollIfExpired(t *task.T) error {
 // Export syncs and verifies the batches from the given offset to the end of its segment, and calls visit for
 // each. It returns ErrInterrupted unless the segment is sealed and below the last stable offset. It also
 // returns ErrInterrupted if batches or leader epochs may have been removed during the call: the log was
-// truncated, the segment left the log, or the log start offset passed the given offset.
+// truncated, the segment left the log, or the log start offset passed the given offset before the first visit.
 func (l *Log) Export(t *task.T, from int64, visit func(h *record.Header, batch []byte)) (Export, error) {
 	v := logView{l}.Snapshot()
 	i := max(segment.Floor(v.Segments, from), 0)
@@ -53,8 +53,17 @@ func (l *Log) Export(t *task.T, from int64, visit func(h *record.Header, batch [
 		return Export{}, ErrInterrupted
 	}
 	e := exporter{owner: partOwner{l}, syncer: &l.syncer, view: v}
-	x, err := e.export(t, i, from, visit)
-	if _, gone := l.folder.Extent(v.Segments[i]); gone != nil || logview.Uncut(logView{l}, v.Cuts) != nil || l.LogStartOffset() > from {
+	// Once the first batch is reached, the export has all that a higher log start would remove. A start that moves often
+	// must not interrupt every attempt.
+	began, complete := false, false
+	x, err := e.export(t, i, from, func(h *record.Header, batch []byte) {
+		if !began {
+			began, complete = true, l.LogStartOffset() <= from
+		}
+		visit(h, batch)
+	})
+	passed := (err != nil || !complete) && l.LogStartOffset() > from
+	if _, gone := l.folder.Extent(v.Segments[i]); gone != nil || logview.Uncut(logView{l}, v.Cuts) != nil || passed {
 		if err == nil {
 			x.Batches.Release()
 		}
@@ -100,6 +109,7 @@ func (e *exporter) export(t *task.T, i int, from int64, visit func(h *record.Hea
 	if x.Aborted, err = abortedIn(t, v.Segments[i:], from, x.End); err != nil {
 		return x, err
 	}
+	x.Epochs = e.owner.allEpochs()
 	if err := v.Folder.Load(t, s); err != nil {
 		return x, err
 	}
@@ -117,7 +127,6 @@ func (e *exporter) export(t *task.T, i int, from int64, visit func(h *record.Hea
 	if err != nil {
 		return x, err
 	}
-	x.Epochs = e.owner.allEpochs()
 	err = s.WithLog(t, func(f disk.File) error { x.Batches = f.Range(s.Size()-bytes, bytes); return nil })
 	return x, err
 }

@@ -218,14 +218,20 @@ func TestAnExportHasTheOutcomeOfItsOpenTransactions(t *testing.T) {
 	})
 }
 
-func TestAnExportEndsWhenTheLogStartPassesItsOffset(t *testing.T) {
+func TestAnExportEndsOnlyIfTheLogStartPassesItsOffsetBeforeItsFirstBatch(t *testing.T) {
 	newMachine(t, 1).boot(func(t *task.T, env Env) {
 		l := tieredLog(t, env)
 		check(l.MoveLogStart(t, 12))
 		_, err := l.Export(t, 8, func(*record.Header, []byte) {})
 		expectThat(errors.Is(err, ErrInterrupted), l)
-		_, err = l.Export(t, 12, func(*record.Header, []byte) { check(l.MoveLogStart(t, 14)) })
-		expectThat(errors.Is(err, ErrInterrupted), l)
+		export := func(visit func(*record.Header, []byte)) (int64, string) {
+			x := must(l.Export(t, 12, visit))
+			defer x.Batches.Release()
+			return x.Batches.Len, fmt.Sprint(x.End, x.Epochs, x.Aborted)
+		}
+		wantBytes, want := export(func(*record.Header, []byte) {})
+		gotBytes, got := export(func(*record.Header, []byte) { check(l.MoveLogStart(t, 14)) })
+		expectThat(gotBytes == wantBytes && got == want && l.LogStartOffset() == 14, l)
 	})
 }
 

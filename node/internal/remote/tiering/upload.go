@@ -13,6 +13,7 @@ import (
 	"seedlog/disk/objstore"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/internal/remote/tiering/plan"
+	"seedlog/storage"
 	"seedlog/storage/epoch"
 	"seedlog/storage/record"
 )
@@ -77,12 +78,12 @@ func (p *Partition) upload(t *task.T, x *change, l plan.Log) error {
 func (p *Partition) putSegment(t *task.T, next *remotelog.Manifest) error {
 	var index remotelog.Index
 	base, chunkBytes := next.End, task.Knob(t.Runtime(), "remote-chunk-bytes", 1, int64(remotelog.ChunkBytes))
-	sum, pace := p.m.newDigest(), plan.NewPacer(p.m.config().CopyBytesPerSecond, t.Now())
+	sum, pace := p.m.newDigest(), &uploadPace{p: p}
 	export, err := p.replica.Log().Export(t, base, func(h *record.Header, batch []byte) {
 		if sum != nil {
 			sum.Write(batch)
 		}
-		t.Sleep(pace.After(int64(len(batch)), t.Now()))
+		_ = pace.wait(t, len(batch)) // an upload that is no longer needed fails when it reads its body
 		newest := h.MaxTimestamp
 		if h.Count == 0 {
 			newest = record.NoTimestamp
@@ -112,6 +113,24 @@ func (p *Partition) putSegment(t *task.T, next *remotelog.Manifest) error {
 	return err
 }
 
+// uploadPace slows an upload to the rate that the current quota allows.
+type uploadPace struct {
+	p     *Partition
+	pacer plan.Pacer
+}
+
+// wait counts bytes, and pauses if the upload is ahead. It fails instead of pausing once the upload can no longer be
+// committed, for example because its topic was deleted, so that other partitions get the copier.
+func (u *uploadPace) wait(t *task.T, bytes int) error {
+	now := t.Now()
+	until := u.pacer.After(int64(bytes), u.p.m.config().CopyBytesPerSecond, now)
+	if until > now && !u.p.isCurrent(u.p.copier.view) {
+		return storage.ErrInterrupted
+	}
+	t.Sleep(until)
+	return nil
+}
+
 // newDigest returns the hash with which the store checks uploads, or nil if it needs none.
 func (m *Manager) newDigest() hash.Hash {
 	if m.env.Config().ObjectStore().Bucket == "" {
@@ -125,7 +144,7 @@ func (m *Manager) newDigest() hash.Hash {
 type checkedBatches struct {
 	file   *disk.Range
 	chunks []remotelog.Chunk
-	pace   plan.Pacer
+	pace   *uploadPace
 	md5    []byte // may be nil
 	buf    []byte // one chunk
 	at     int64  // the position of buf in the segment
@@ -137,7 +156,9 @@ func (b *checkedBatches) Size() int64 { return b.file.Len }
 func (b *checkedBatches) MD5() []byte { return b.md5 }
 
 func (b *checkedBatches) ReadAt(t *task.T, p []byte, off int64) (n int, err error) {
-	t.Sleep(b.pace.After(int64(len(p)), t.Now()))
+	if err := b.pace.wait(t, len(p)); err != nil {
+		return 0, err
+	}
 	for n < len(p) {
 		pos := off + int64(n)
 		if pos < b.at || pos >= b.at+int64(len(b.buf)) {

@@ -48,18 +48,13 @@ const (
 // Pacer spreads the work of one upload over the time that the quota gives it, so that the upload does not take a
 // core and the network in bursts.
 type Pacer struct {
-	rate int64
-	due  clock.Instant // when the bytes so far are due
+	due clock.Instant // when the bytes so far are due
 }
 
-// NewPacer returns a Pacer for a quota in bytes per second.
-func NewPacer(quota int64, now clock.Instant) Pacer {
-	return Pacer{rate: max(min(quota, math.MaxInt64/paceFactor)*paceFactor, paceMin), due: now}
-}
-
-// After counts bytes, and returns the time at which the upload may go on.
-func (p *Pacer) After(bytes int64, now clock.Instant) clock.Instant {
-	p.due = max(p.due, now.Add(-paceSlack)).Add(time.Duration(mulDiv(bytes, int64(time.Second), p.rate)))
+// After counts bytes under a quota in bytes per second, and returns the time at which the upload may go on.
+func (p *Pacer) After(bytes, quota int64, now clock.Instant) clock.Instant {
+	rate := max(min(quota, math.MaxInt64/paceFactor)*paceFactor, paceMin)
+	p.due = max(p.due, now.Add(-paceSlack)).Add(time.Duration(mulDiv(bytes, int64(time.Second), rate)))
 	if p.due.Sub(now) < paceSlack {
 		return now
 	}

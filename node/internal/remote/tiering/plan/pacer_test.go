@@ -18,17 +18,17 @@ func TestAPacedUploadKeepsUpWithItsQuotaWithoutBursts(t *testing.T) {
 		{1, 20 * time.Second, time.Minute},
 		{math.MaxInt64, 0, 0},
 	} {
-		now := clock.Instant(0)
-		p := NewPacer(c.quota, now)
+		var now clock.Instant
+		var p Pacer
 		for range 2 * segment / piece {
-			now = p.After(piece, now)
+			now = p.After(piece, c.quota, now)
 		}
 		if took := time.Duration(now); took < c.least || took > c.most {
 			t.Errorf("quota %d: took %v, want %v to %v", c.quota, took, c.least, c.most)
 		}
 	}
-	p, late := NewPacer(50_000_000, 0), clock.Instant(time.Hour)
-	if p.After(1_000_000, late) == late {
+	p, late := Pacer{}, clock.Instant(time.Hour)
+	if p.After(1_000_000, 50_000_000, late) == late {
 		t.Error("an upload makes up for a delay in a burst")
 	}
 }
