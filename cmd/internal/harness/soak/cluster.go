@@ -36,7 +36,6 @@ share.coordinator.state.topic.num.partitions=6
 share.coordinator.state.topic.prune.interval.ms=20000
 share.coordinator.cold.partition.snapshot.interval.ms=20000
 transactional.id.expiration.ms=60000
-transaction.remove.expired.transaction.cleanup.interval.ms=10000
 producer.id.expiration.ms=60000
 producer.id.expiration.check.interval.ms=10000
 metadata.log.max.snapshot.interval.ms=60000

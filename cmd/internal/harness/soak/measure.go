@@ -63,10 +63,10 @@ func (l *load) takeP99() time.Duration {
 }
 
 func (n *node) measure(ctx context.Context, profilePath string) ([]reading, error) {
-	// The first request makes the node collect its garbage, so that the heap is what is still in use.
-	summary, err1 := n.get(ctx, "/debug/pprof/heap?gc=1&debug=1")
-	profile, err2 := n.get(ctx, "/debug/pprof/heap")
-	metrics, err3 := n.get(ctx, "/metrics")
+	// Both profiles make the node collect its garbage. The second collection also empties its pools of buffers.
+	metrics, err1 := n.get(ctx, "/metrics")
+	profile, err2 := n.get(ctx, "/debug/pprof/heap?gc=1")
+	summary, err3 := n.get(ctx, "/debug/pprof/heap?gc=1&debug=1")
 	inUse, err4 := find(summary, `# HeapAlloc =`)
 	goroutines, err5 := find(metrics, "go_goroutines")
 	descriptors, err6 := find(metrics, "process_open_fds")
