@@ -160,6 +160,9 @@ func (w *writer) pointStoredBelow(offset int64) bool {
 	return w.storedPoint.dir == w.Dir() && w.storedPoint.offset < offset
 }
 
+// staleNamesKept is by how many the names of removed logs may outnumber a directory's logs.
+const staleNamesKept = 64
+
 // markStale notes that the checkpoint files may have entries for this log name, which a later log of the same
 // name must not inherit. The caller holds mu.
 func (d *Dir) markStale(name string) {

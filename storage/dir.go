@@ -60,25 +60,26 @@ type Dir struct {
 	storedMarks writtenOffsets // guarded by checkpoints
 	startsDirty task.Int64     // 1 if a log was emptied and now starts above its checkpointed start offset
 
-	mu         task.Mutex // guards the fields below
-	err        error
-	onOffline  []func(error)
-	logs       map[string]*Log  // by name; change it only through setLog, which invalidates the sorted cache
-	sorted     []*Log           // cache of sortedLogs, or nil; never modified in place
-	points     map[string]int64 // this and the next three: checkpoint entries read at startup, by log name
-	starts     map[string]int64
-	marks      map[string]int64
-	cleaned    map[string]int64
-	compacted  bool             // the directory has a cleaner checkpoint, or needs one
-	stale      map[string]int64 // log names whose checkpoint entries may outlive the log, each with staleMarks at the time it was added
-	staleMarks int64
-	rand       *rand.Rand
-	pending    []*deferredWork
-	pinning    []*Log // logs that may be keeping their active segment's files open
-	sweepAt    clock.Instant
-	trash      folder.Trash
-	runner     *task.T
-	wakeAt     clock.Instant
+	mu          task.Mutex // guards the fields below
+	err         error
+	onOffline   []func(error)
+	logs        map[string]*Log  // by name; change it only through setLog, which invalidates the sorted cache
+	sorted      []*Log           // cache of sortedLogs, or nil; never modified in place
+	points      map[string]int64 // this and the next three: checkpoint entries read at startup, by log name
+	starts      map[string]int64
+	marks       map[string]int64
+	cleaned     map[string]int64
+	compacted   bool             // the directory has a cleaner checkpoint, or needs one
+	stale       map[string]int64 // log names whose checkpoint entries may outlive the log, each with staleMarks at the time it was added
+	staleMarks  int64
+	removedLogs int // the logs removed since create last emptied d.stale because of their number
+	rand        *rand.Rand
+	pending     []*deferredWork
+	pinning     []*Log // logs that may be keeping their active segment's files open
+	sweepAt     clock.Instant
+	trash       folder.Trash
+	runner      *task.T
+	wakeAt      clock.Instant
 
 	stages      int // number of write buffers (see stage) allocated
 	spareStages []*stage
@@ -254,6 +255,7 @@ func (d *Dir) Logs() []*Log {
 func (d *Dir) setLog(name string, l *Log) {
 	if d.sorted = nil; l == nil {
 		delete(d.logs, name)
+		d.removedLogs++
 	} else {
 		d.logs[name] = l
 	}
@@ -331,6 +333,9 @@ func (d *Dir) create(t *task.T, l *Log) (*Log, error) {
 	d.mu.Lock()
 	_, exists := d.logs[name]
 	_, stale := d.stale[name]
+	if d.removedLogs > len(d.logs)+task.Knob(d.env.RT, "stale-names", 1, staleNamesKept) {
+		stale, d.removedLogs = true, 0 // the rewrite also lets d.stale drop the names that are never used again
+	}
 	d.mu.Unlock()
 	if exists {
 		return nil, fmt.Errorf("%w: %s in %s", ErrExists, name, d.path)

@@ -16,11 +16,11 @@ import (
 )
 
 // shortestRun leaves the nodes time to reach their steady state in its first third.
-const shortestRun = 15 * time.Minute
+const shortestRun = 35 * time.Minute
 
 func main() {
 	var settings []string
-	duration := flag.Duration("duration", time.Hour, "length of the run; one below 15m only tries the load, and judges no growth")
+	duration := flag.Duration("duration", time.Hour, "length of the run; one below 35m only tries the load, and judges no growth")
 	flag.Func("set", "an additional broker setting, as NAME=VALUE", func(s string) error {
 		settings = append(settings, s)
 		return nil

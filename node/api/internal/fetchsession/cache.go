@@ -19,6 +19,10 @@ const (
 	// evictionAge is the idle time after which a session can be evicted. It is also the age after which a session
 	// that is in use can be evicted for a larger one.
 	evictionAge = 2 * time.Minute
+	// abandonedAge is the idle time after which a session is removed even if the cache has room. A client that
+	// returns later sends a full request. The cache looks for such sessions when it adds one, at most once in
+	// abandonedAge/10.
+	abandonedAge = 10 * time.Minute
 	// All sessions together may hold at most partitionsPerSlot times as many partitions as the cache has slots.
 	partitionsPerSlot = 1000
 	// searchPause is how long a full cache remembers that it found no session to evict (see refusal). Meanwhile it
@@ -40,6 +44,7 @@ type Cache struct {
 	partsMax int
 	parts    int
 	refusal  refusal
+	sweepAt  clock.Instant // the earliest time of the next search for abandoned sessions
 }
 
 // Init prepares an empty cache with the given number of slots. Session ids are drawn from rand.
@@ -115,6 +120,7 @@ func (c *Cache) begin(n int, replica bool, owner string, now clock.Instant) *Ses
 	if c.slots <= 0 || n > c.partsMax {
 		return nil
 	}
+	c.removeAbandoned(now)
 	for c.parts+n > c.partsMax || len(c.list) >= c.slots {
 		victim := c.victim(n, replica, owner, now)
 		if victim == nil {
@@ -129,6 +135,20 @@ func (c *Cache) begin(n int, replica bool, owner string, now clock.Instant) *Ses
 	c.list = append(c.list, s)
 	c.parts += n
 	return s
+}
+
+// removeAbandoned removes the sessions of clients that have disappeared without closing them.
+func (c *Cache) removeAbandoned(now clock.Instant) {
+	if now < c.sweepAt {
+		return
+	}
+	age := task.Knob(c.rt, "abandoned-session-age", time.Second, abandonedAge)
+	c.sweepAt = now.Add(age / 10)
+	for _, s := range slices.Clone(c.list) {
+		if last, busy := s.lastUse(); !busy && now.Sub(last) > age {
+			c.remove(s)
+		}
+	}
 }
 
 func (c *Cache) newID() int32 {

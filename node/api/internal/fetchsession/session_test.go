@@ -308,3 +308,16 @@ func TestOpenValidatesIncrementalRequests(t *testing.T) {
 		}
 	}
 }
+
+func TestAnAbandonedSessionIsRemovedAlthoughThereIsRoom(t *testing.T) {
+	c, at := newCache(10), func(minutes time.Duration) clock.Instant { return clock.Instant(minutes * time.Minute) }
+	abandoned := newIdleSession(t, c, 1, 0)
+	waiting, _ := c.Open(requestFor("t", 1), false, "", 0)
+	paused := newIdleSession(t, c, 1, at(5))
+	if abandoned.Evicted() {
+		t.Error("a session is removed after five minutes")
+	}
+	if newIdleSession(t, c, 1, at(11)); !abandoned.Evicted() || waiting.Evicted() || paused.Evicted() || c.parts != 3 {
+		t.Errorf("removed: abandoned %v, waiting %v, paused %v; %d partitions", abandoned.Evicted(), waiting.Evicted(), paused.Evicted(), c.parts)
+	}
+}
