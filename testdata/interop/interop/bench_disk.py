@@ -1,11 +1,10 @@
-"""Sustained writes to a real disk, beside a loop that only appends to files."""
+"""Sustained writes to a real disk."""
 
 import os
 import shutil
 from collections.abc import Iterator
 from functools import partial
 from operator import attrgetter
-from statistics import median
 
 from bench_cluster import Cluster, Round
 from bench_kafka import Pair, Results, cpu_per_gb, mb_per_second, note, row
@@ -24,18 +23,11 @@ def to_broker(cluster: Cluster, seconds: int) -> Round:
         return cluster.load("sustain", topic, duration=f"{seconds}s", **LOAD)
 
 
-def to_files(cluster: Cluster) -> Round:
-    os.sync()
-    return cluster.load("append", "", dir=cluster.nodes[0].data.parent, duration=f"{SECONDS}s", **LOAD)
-
-
 def sustained(p: Pair) -> Iterator[Row]:
     name = f"100 MB/s to disk for {SECONDS} s"
     p.warm_kafka(partial(to_broker, seconds=5))
     results = p.alternate(partial(to_broker, seconds=SECONDS), warm_up=False)
-    raw = [to_files(p.seedlog) for _ in range(p.options.rounds)]
     for measure, value in PERCENTILES.items():
-        note(f"{name}, raw loop: {measure} {median(map(value, raw)):.3g} ({min(map(value, raw)):.3g}–{max(map(value, raw)):.3g})")
         yield row(name, measure, results, value)
     yield row(name, "CPU s/GB", results, cpu_per_gb)
 
@@ -45,7 +37,7 @@ def beyond_memory_gb() -> float:
 
 
 def limit(p: Pair) -> Iterator[Row]:
-    """Writes as fast as the disk allows. One round on each broker is enough, because it takes long."""
+    """Writes as fast as the disk allows, once on each broker. A loop that only appends to files shows that limit."""
     gigabytes, directory = p.options.disk_gb, p.seedlog.nodes[0].data.parent
     expect(shutil.disk_usage(directory).free > 1.1e9 * gigabytes, f"{directory} has no room for {gigabytes:g} GB; see --dir and --disk-gb")
     size = {"partitions": PARTITIONS, "max_bytes": int(gigabytes * 1e9), "duration": "1h"}

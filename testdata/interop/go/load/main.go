@@ -9,7 +9,7 @@
 //	load tail     [flags]   sends -rate records a second from one franz-go client to another
 //	load sustain  [flags]   sends -rate records a second with franz-go
 //	load trickle  [flags]   sends one record to every partition, -rate times a second
-//	load append   [flags]   writes the same bytes to files in -dir, without a broker
+//	load append   [flags]   writes -max-bytes to files in -dir, without a broker
 //	load failover [flags]   kills -victim and waits for the next acknowledgement on -partition
 //	load resume   [flags]   waits until each partition of a starting broker has acknowledged a record
 //	load reassign [flags]   moves the topic to -replicas and waits until they are in sync

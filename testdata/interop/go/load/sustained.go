@@ -33,9 +33,8 @@ func sustain(o *options) result {
 	})
 }
 
-// appendFiles runs the "append" workload, a baseline for "sustain" that needs no broker. It appends the same
-// bytes to one file per partition in the -dir directory, and leaves their writeback to the kernel. Without a
-// rate, it writes -max-bytes as fast as it can.
+// appendFiles runs the "append" workload, a baseline that needs no broker. It appends -max-bytes to one file per
+// partition in the -dir directory, and leaves their writeback to the kernel.
 func appendFiles(o *options) result {
 	files := make([]*os.File, o.partitions)
 	for i := range files {
@@ -45,16 +44,10 @@ func appendFiles(o *options) result {
 	}
 	value := event(rand.New(rand.NewPCG(1, 1)), o.recordBytes)
 	return o.measure(func(end time.Time) tally {
-		t := o.pacedTally()
-		write := func(start time.Time) {
+		var t tally
+		for start := time.Now(); t.bytes < o.maxBytes && start.Before(end); start = time.Now() {
 			t.bytes += int64(must(files[len(t.latencies)%len(files)].Write(value)))
 			t.latencies = append(t.latencies, time.Since(start))
-		}
-		if o.rate > 0 {
-			pace(o.rate, end, write)
-		}
-		for o.rate == 0 && t.bytes < o.maxBytes && time.Now().Before(end) {
-			write(time.Now())
 		}
 		return t
 	})
