@@ -49,6 +49,7 @@ class CPUTimes:
 @dataclass
 class Cluster:
     nodes: list[Node]
+    load_timeout: float = TIMEOUT
 
     @property
     def address(self) -> str:
@@ -65,10 +66,10 @@ class Cluster:
                     compilers[int(thread.name)] = int((thread / "schedstat").read_text().split()[0]) / 1e9
         return CPUTimes({n.process.pid: n.cpu_seconds() for n in self.nodes}, compilers)
 
-    def load(self, workload: str, topic: str, *, timeout: float = TIMEOUT, **flags: object) -> Round:
+    def load(self, workload: str, topic: str, **flags: object) -> Round:
         pids = ",".join(str(n.process.pid) for n in self.nodes)
         options = [f"-{name.replace('_', '-')}={value}" for name, value in flags.items()]
-        return Round(**json.loads(run([WORK / "bin" / "load", workload, "-brokers", self.address, "-topic", topic, "-pids", pids, *options], timeout)))
+        return Round(**json.loads(run([WORK / "bin" / "load", workload, "-brokers", self.address, "-topic", topic, "-pids", pids, *options], self.load_timeout)))
 
     def create(self, topic: str, partitions: int, *settings: str) -> None:
         self.nodes[0].cli("topic", "create", topic, "-p", partitions, "-r", len(self.nodes), *(f"--config={s}" for s in settings))

@@ -45,13 +45,14 @@ def limit(p: Pair) -> Iterator[Row]:
     def fill(cluster: Cluster, **flags: object) -> Round:
         with cluster.topic(PARTITIONS) as topic:
             os.sync()
-            return cluster.load("send", topic, timeout=3700, **{**size, **flags}, connections=PARTITIONS, record_bytes=10_000, batch_bytes=500_000)
+            return cluster.load("send", topic, **{**size, **flags}, connections=PARTITIONS, record_bytes=10_000, batch_bytes=500_000)
 
+    p.seedlog.load_timeout = p.kafka.load_timeout = 3700
     p.warm_kafka(partial(fill, duration="2s"))
     ours, (theirs, jit_share) = fill(p.seedlog), p.on_kafka(fill)
     results = Results([ours], [theirs], [jit_share])
     os.sync()
-    raw = p.seedlog.load("append", "", timeout=3700, **size, dir=directory, record_bytes=500_000)
+    raw = p.seedlog.load("append", "", **size, dir=directory, record_bytes=500_000)
     name = f"{gigabytes:.0f} GB to disk at full speed"
     note(f"{name}, raw loop: {mb_per_second(raw):.0f} MB/s")
     yield row(name, "MB/s", results, mb_per_second)
