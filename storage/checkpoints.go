@@ -226,7 +226,9 @@ func (d *Dir) dropLoaded(logs []*Log) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for _, m := range []*map[string]int64{&d.points, &d.starts, &d.marks, &d.cleaned} {
-		*m = maps.Collect(maps.All(*m)) //order: a copy, because a map never shrinks
+		small := map[string]int64{} // a map never shrinks, so replace it
+		maps.Copy(small, *m)
+		*m = small
 	}
 }
 
