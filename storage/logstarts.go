@@ -16,7 +16,7 @@ import (
 func (l *Log) PlanDeleteRecords(t *task.T, before int64) (int64, *StartMove, error) {
 	w := l.enter(t)
 	defer l.gate.Leave(t)
-	to, err := w.startAfterDeletion(before)
+	to, err := l.StartAfterDeletion(before)
 	if err != nil || to == l.LogStartOffset() {
 		return to, nil, err
 	}
@@ -24,19 +24,20 @@ func (l *Log) PlanDeleteRecords(t *task.T, before int64) (int64, *StartMove, err
 	return to, newStartMove(l, m), err
 }
 
-// startAfterDeletion returns the log start offset that DeleteRecords would set for the given offset.
-func (w *writer) startAfterDeletion(before int64) (int64, error) {
-	if err := w.Err(); err != nil {
+// StartAfterDeletion returns the log start offset that [Log.DeleteRecords] would set for the given offset. Unlike
+// [Log.PlanDeleteRecords], it has no effect.
+func (l *Log) StartAfterDeletion(before int64) (int64, error) {
+	if err := l.Err(); err != nil {
 		return -1, err
 	}
-	w.mu.Lock()
-	start, hw := w.start, w.hw.offset
-	w.mu.Unlock()
+	l.mu.Lock()
+	start, hw := l.start, l.hw.offset
+	l.mu.Unlock()
 	if before == -1 {
 		before = hw
 	}
 	if before < 0 || destroy.Check(start, before, destroy.Deletion{Committed: hw}) != nil {
-		return -1, fmt.Errorf("%w: %s: deleting below %d, high watermark %d", ErrOffsetOutOfRange, w.Name(), before, hw)
+		return -1, fmt.Errorf("%w: %s: deleting below %d, high watermark %d", ErrOffsetOutOfRange, l.Name(), before, hw)
 	}
 	return max(before, start), nil
 }

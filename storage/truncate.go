@@ -320,7 +320,7 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 func (l *Log) DeleteRecords(t *task.T, before int64) (int64, error) {
 	w := l.enter(t)
 	defer l.gate.Leave(t)
-	to, err := w.startAfterDeletion(before)
+	to, err := l.StartAfterDeletion(before)
 	if err != nil || to == l.LogStartOffset() {
 		return to, err
 	}

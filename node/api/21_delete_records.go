@@ -3,6 +3,9 @@ package api
 // DeleteRecords advances a partition's log start offset; -1 stands for the high watermark. The response waits,
 // up to the timeout, until the metadata log has recorded the deletion and every live replica has applied it.
 //
+// Nothing is deleted before it is recorded. Otherwise a consumer could be told that its offset is out of range, and be
+// reset on a next leader that still has the records.
+//
 // Changes by version:
 //
 //	0-1  identical     2  flexible
@@ -40,7 +43,6 @@ type deleteOp struct {
 // deletePart is one partition of a DeleteRecords request.
 type deletePart struct {
 	part   *replica.Partition // nil if the result is already final, so that there is no low watermark to wait for
-	move   *storage.StartMove // the planned change of the log start offset; nil if that offset does not change
 	wanted replica.Deletion   // the response waits until the low watermark reaches wanted.LogStart
 	low    int64
 	code   int16
@@ -48,9 +50,10 @@ type deletePart struct {
 
 func (s *Service) deleteRecords(t *task.T, r *conn.Request, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 	image := s.Image()
-	op := &deleteOp{parts: s.deleteAll(t, callerOf(r), image, req.Topics)}
+	op := &deleteOp{parts: s.checkDeletions(callerOf(r), image, req.Topics)}
 	until := r.Received.Add(millis(min(int64(max(req.TimeoutMillis, 0)), proposeMaxMs)))
 	op.record(t, s, max(until, t.Now().Add(millis(recordMinMs))))
+	op.moveStarts(t, s)
 	if !op.Ready() {
 		op.wait(t, s, until)
 	}
@@ -76,9 +79,9 @@ func (s *Service) deleteRecords(t *task.T, r *conn.Request, req *kmsg.DeleteReco
 	return resp
 }
 
-// deleteAll advances the log start of every requested partition. As in Kafka, a partition that is listed
+// checkDeletions checks every requested partition. As in Kafka, a partition that is listed
 // several times is handled once, with the offset of its last entry.
-func (s *Service) deleteAll(t *task.T, c *caller, image *meta.Image, topics []kmsg.DeleteRecordsRequestTopic) (parts []*deletePart) {
+func (s *Service) checkDeletions(c *caller, image *meta.Image, topics []kmsg.DeleteRecordsRequestTopic) (parts []*deletePart) {
 	type partitionKey struct {
 		topic string
 		index int32
@@ -89,29 +92,39 @@ func (s *Service) deleteAll(t *task.T, c *caller, image *meta.Image, topics []km
 			offsets[partitionKey{topic.Topic, p.Partition}] = p.Offset
 		}
 	}
-	var moving []*deletePart
 	for _, topic := range topics {
 		for _, p := range topic.Partitions {
 			at := partitionKey{topic.Topic, p.Partition}
 			if done[at] == nil {
-				done[at] = s.planDeletion(t, c, image, topic.Topic, p.Partition, offsets[at])
-				if done[at].move != nil {
-					moving = append(moving, done[at])
-				}
+				done[at] = s.checkDeletion(c, image, topic.Topic, p.Partition, offsets[at])
 			}
 			parts = append(parts, done[at])
 		}
 	}
-	s.moveStarts(t, moving)
 	return parts
 }
 
-// moveStarts advances the log start offsets as planned by planDeletion. It writes each log directory's
-// checkpoint only once for all the parts.
-func (s *Service) moveStarts(t *task.T, parts []*deletePart) {
-	moves := make([]*storage.StartMove, len(parts))
-	for i, p := range parts {
-		moves[i] = p.move
+// pending returns the partitions whose result is not final, each once.
+func (op *deleteOp) pending() (parts []*deletePart) {
+	listed := make(map[*deletePart]bool)
+	for _, p := range op.parts {
+		if p.part != nil && !listed[p] {
+			parts, listed[p] = append(parts, p), true
+		}
+	}
+	return parts
+}
+
+// moveStarts applies the recorded deletions. It writes each log directory's checkpoint only once.
+func (op *deleteOp) moveStarts(t *task.T, s *Service) {
+	var parts []*deletePart
+	var moves []*storage.StartMove
+	for _, p := range op.pending() {
+		if move, err := p.wanted.Plan(t); err != nil {
+			p.part, p.code = nil, errorCode(err)
+		} else if move != nil {
+			parts, moves = append(parts, p), append(moves, move)
+		}
 	}
 	for i, stored := range storage.StoreLogStarts(t, moves) {
 		p := parts[i]
@@ -126,8 +139,8 @@ func (s *Service) moveStarts(t *task.T, parts []*deletePart) {
 	}
 }
 
-// planDeletion checks the request for one partition and plans to move the start of its log.
-func (s *Service) planDeletion(t *task.T, c *caller, image *meta.Image, topic string, index int32, offset int64) *deletePart {
+// checkDeletion checks the request for one partition, and finds its new log start offset.
+func (s *Service) checkDeletion(c *caller, image *meta.Image, topic string, index int32, offset int64) *deletePart {
 	failed := func(code int16) *deletePart { return &deletePart{low: -1, code: code} }
 	if code := c.Authorize(acl.Delete, acl.Topic(topic)); code != 0 {
 		return failed(code)
@@ -147,7 +160,7 @@ func (s *Service) planDeletion(t *task.T, c *caller, image *meta.Image, topic st
 		return failed(kerr.PolicyViolation.Code)
 	}
 	behind := part.BehindEpochStart()
-	start, move, err := part.Log().PlanDeleteRecords(t, offset)
+	start, err := part.Log().StartAfterDeletion(offset)
 	if behind && errors.Is(err, storage.ErrOffsetOutOfRange) && offset > 0 && offset <= part.Log().LogEndOffset() {
 		// This leader is new, and its high watermark may lag. The previous leader may have committed the requested
 		// offset and even begun this deletion, so return an error that the client retries.
@@ -156,17 +169,14 @@ func (s *Service) planDeletion(t *task.T, c *caller, image *meta.Image, topic st
 	if err != nil {
 		return failed(errorCode(err))
 	}
-	return &deletePart{part: part, move: move, wanted: replica.Deletion{Partition: part, LeaderEpoch: epoch, LogStart: start}, low: -1}
+	return &deletePart{part: part, wanted: replica.Deletion{Partition: part, LeaderEpoch: epoch, LogStart: start}, low: -1}
 }
 
-// record stores the deletions in the metadata log. The followers apply them meanwhile.
+// record stores the deletions in the metadata log.
 func (op *deleteOp) record(t *task.T, s *Service, until clock.Instant) {
 	var deletions []*replica.Deletion
-	listed := make(map[*deletePart]bool)
-	for _, p := range op.parts {
-		if p.part != nil && !listed[p] {
-			deletions, listed[p] = append(deletions, &p.wanted), true
-		}
+	for _, p := range op.pending() {
+		deletions = append(deletions, &p.wanted)
 	}
 	replica.RecordDeletions(t, s.Control, deletions, until)
 	for _, p := range op.parts {

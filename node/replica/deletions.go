@@ -4,6 +4,7 @@ package replica
 // at the time, or lost the offset in a crash, can then still apply it.
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -15,10 +16,11 @@ import (
 	"seedlog/node/internal/rpc/removal"
 	"seedlog/node/meta"
 	"seedlog/node/partition"
+	"seedlog/storage"
 	"seedlog/storage/destroy"
 )
 
-// Deletion is a log start offset that DeleteRecords has set in a leader epoch.
+// Deletion is a log start offset that DeleteRecords sets in a leader epoch.
 type Deletion struct {
 	Partition   *Partition
 	LeaderEpoch int32
@@ -45,6 +47,19 @@ func RecordDeletions(t *task.T, c Controller, all []*Deletion, until clock.Insta
 			}
 		}
 	}
+}
+
+// Plan plans the change of the log start offset, which is nil if there is none. It fails if the leader epoch has
+// ended, because the offsets may then belong to other records. The next leader applies a recorded deletion itself.
+func (d *Deletion) Plan(t *task.T) (*storage.StartMove, error) {
+	p := d.Partition
+	p.role.Enter(t)
+	defer p.role.Leave(t)
+	if !p.Leads(d.LeaderEpoch) {
+		return nil, cmp.Or(p.log.Err(), ErrNotLeader)
+	}
+	_, move, err := p.log.PlanDeleteRecords(t, d.LogStart)
+	return move, err
 }
 
 func (d *Deletion) recorded() bool {

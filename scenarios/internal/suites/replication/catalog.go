@@ -85,6 +85,7 @@ var Scenarios = []harness.Scenario{
 	{Name: "late-proposal", Doc: "KIP-497, invariant I3: a delayed duplicate of a rejected ISR change is not accepted", Run: lateProposal},
 	{Name: "waiting-deletion", Doc: "invariants I24, I30: DeleteRecords waits for every live replica, but not for fenced ones", Run: waitingDeletion},
 	{Name: "missed-deletion", Doc: "invariant I24: a replica that was down during a DeleteRecords applies it when it is elected", Run: missedDeletion},
+	{Name: "unrecorded-deletion", Doc: "invariant I24: a leader that cannot reach the controller deletes no records", Run: unrecordedDeletion},
 	{Name: "forgotten-deletion", Doc: "invariant I24: a DeleteRecords holds although every replica loses its log start offset", Run: forgottenDeletion},
 	{Name: "missed-tombstone", Doc: "invariant I23: an old copy of a replica does not bring back a key whose tombstone has expired", Run: missedTombstone},
 	{Name: "damaged-tombstone", Doc: "invariant I23: a repair does not bring back a key whose tombstone has expired on the other replica", Run: damagedTombstone},

@@ -115,3 +115,23 @@ func waitingDeletion(r *harness.Run) {
 		s.AwaitEqualLogs(topic, 11)
 	})
 }
+
+// unrecordedDeletion checks that a leader deletes nothing while it cannot reach the controller. It may have been
+// replaced, and its OFFSET_OUT_OF_RANGE would reset a consumer whose records the next leader still has.
+func unrecordedDeletion(r *harness.Run) {
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		topic := s.ReplicatedTopic("kept", []int32{4, 5, 6})
+		s.Produce(4, topic, -1, 10, nil)
+		s.Disconnect(4, 1, 2, 3)
+		a := startDeleteRecords(s, 4, topic, 7, 100*time.Millisecond)
+		s.World.Run(func() bool { return a.Done || s.Aborted() }, 10*time.Second)
+		_ = s.Must(a.Done, checker.TimelyResponses, "no answer") && s.NoError(a.Err, "delete records") && s.ExpectCode(a.Code, kerr.RequestTimedOut, "a DeleteRecords without the controller")
+		s.ClientAt(4, "fetch", func(t *task.T, p *client.Plain) {
+			if f, err := p.Fetch(t, topic, 0, 11, 8, -1); s.NoError(err, "fetch") {
+				s.Must(f.LogStart == 0, checker.ValidLogStart, "the log starts at %d after a deletion that was not recorded", f.LogStart)
+			}
+		})
+		s.Reconnect()
+		s.AwaitEqualLogs(topic, 10)
+	})
+}
