@@ -29,7 +29,7 @@ var destructive = words(`
 `)
 
 // asksPolicy lists destroy.Check, and the functions that call it on behalf of their callers.
-var asksPolicy = words(`destroy.Check storage.writer.giveUpTail storage.writer.startAfterDeletion`)
+var asksPolicy = words(`destroy.Check storage.writer.giveUpTail storage.Log.StartAfterDeletion`)
 
 // needsNoDecision lists the functions that call a destructive function but destroy no records, grouped by what
 // they remove.

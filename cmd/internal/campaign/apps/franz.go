@@ -62,6 +62,9 @@ func (f *Franz) open(ctx context.Context, req request) (err error) {
 	c := new(franzClient)
 	log := kgo.BasicLogger(f.Log, kgo.LogLevelInfo, func() string { return time.Now().Format("15:04:05.000 ") + req.Client + " " })
 	opts := append(slices.Clone(f.Options), kgo.WithContext(ctx), kgo.WithLogger(log), kgo.ClientID(req.Client), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	// By default, franz-go takes a connection that ends before its first response for a wrong configuration, and gives
+	// up. No broker can prevent that, so the contract requires this option.
+	opts = append(opts, kgo.AlwaysRetryEOF())
 	if req.ReadCommitted {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
