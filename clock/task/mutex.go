@@ -17,9 +17,9 @@ type Mutex struct {
 // MutexState is a Policy's state for one Mutex. The simulator runs one task at a time, so it uses only this
 // state and no real lock.
 type MutexState struct {
+	Held    bool
 	Owner   *T // nil if locked outside any task
 	ClassID int32
-	Held    bool
 }
 
 // NewMutex returns an unlocked Mutex. Lock order is checked by class; for example, the locks of all logs share
