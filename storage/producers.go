@@ -11,8 +11,8 @@ import (
 )
 
 // checkProducer checks a batch against the producer state. h must already have the batch's base offset and
-// leader epoch. For a duplicate it returns the original batch and true. If askRetry is set, a batch whose
-// predecessor in sequence is unknown is refused on its first attempt; see [producer.State.CheckFirst].
+// leader epoch. For a duplicate it returns the original batch and true. For askRetry, see
+// [producer.State.CheckFirst].
 func (w *writer) checkProducer(t *task.T, h *record.Header, one []byte, origin Origin, askRetry bool) (producer.Batch, bool, error) {
 	if !h.HasProducerID() {
 		return producer.Batch{}, false, nil

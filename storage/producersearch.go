@@ -18,9 +18,9 @@ func (w *writer) searchBatch(t *task.T, a *producer.Append) error {
 	w.mu.Lock()
 	from, missing := w.producers.SearchFrom(a)
 	w.mu.Unlock()
-	segs, compacted := *w.segs.Load(), false
+	segs, start, compacted := *w.segs.Load(), w.LogStartOffset(), false
 	for i := max(segment.Floor(segs, from), 0); missing && i >= 0; i-- {
-		earlier, more, err := w.replaySegment(t, segs, i, a)
+		earlier, before, err := w.replaySegment(t, segs, i, a)
 		if errors.Is(err, segment.ErrBadBatch) || errors.Is(err, ErrCorrupt) {
 			return fmt.Errorf("%w: %s: looking for a batch of producer %d: %w", ErrCorrupt, w.Name(), a.ProducerID, err)
 		} else if err != nil {
@@ -29,8 +29,8 @@ func (w *writer) searchBatch(t *task.T, a *producer.Append) error {
 		compacted = compacted || earlier.SkippedOffsets()
 		w.mu.Lock()
 		w.producers.Extend(earlier)
-		if _, missing = w.producers.SearchFrom(a); missing && (i == 0 || !more) {
-			if compacted || more && segs[0].Base > 0 {
+		if _, missing = w.producers.SearchFrom(a); missing && (i == 0 || before == noBatches) {
+			if deleted := before == someBatches && start >= segs[0].Base; deleted || compacted {
 				w.producers.AssumeDeleted(a.ProducerID)
 			}
 			w.producers.EndSearch(a.ProducerID)
@@ -41,24 +41,35 @@ func (w *writer) searchBatch(t *task.T, a *producer.Append) error {
 	return nil
 }
 
+// earlierBatches is what the snapshot at a segment's base offset says about a producer's batches before it.
+type earlierBatches int8
+
+const (
+	noSnapshot earlierBatches = iota
+	noBatches
+	someBatches
+)
+
 // replaySegment returns the producer state at the end of segment i. It also reports whether earlier segments
-// may have batches with a.ProducerID and a.Epoch.
-func (w *writer) replaySegment(t *task.T, segs []*segment.Segment, i int, a *producer.Append) (state *producer.State, more bool, err error) {
+// have batches with a.ProducerID and a.Epoch.
+func (w *writer) replaySegment(t *task.T, segs []*segment.Segment, i int, a *producer.Append) (state *producer.State, before earlierBatches, err error) {
 	base, end := segs[i].Base, w.LogEndOffset()
 	if i+1 < len(segs) {
 		end = segs[i+1].Base
 	}
 	switch state, err = w.folder.ReadProducers(t, base); {
 	case err == nil:
-		e, known := state.Entry(a.ProducerID)
-		more = known && e.Epoch == a.Epoch
+		before = noBatches
+		if e, known := state.Entry(a.ProducerID); known && e.Epoch == a.Epoch && len(e.Batches()) > 0 {
+			before = someBatches
+		}
 	case errors.Is(err, disk.ErrNotExist), errors.Is(err, producer.ErrSnapshot):
-		state, more = producer.NewState(base), true
+		state = producer.NewState(base)
 	default:
-		return nil, false, err
+		return nil, before, err
 	}
 	if err := w.folder.Load(t, segs[i]); err != nil {
-		return nil, false, err
+		return nil, before, err
 	}
-	return state, more, folder.ReplayProducers(t, segs[:i+1], state, base, end, nil)
+	return state, before, folder.ReplayProducers(t, segs[:i+1], state, base, end, nil)
 }

@@ -31,12 +31,16 @@ func TestARetryOfACompactedBatchIsADuplicate(t *testing.T) {
 			}
 			check(errors.Join(send(0), send(1), send(2)))
 			sealKeyed(t, l)
-			restartWithout(".producers")
+			want := error(nil) // compaction keeps the headers of the batches that the producer state has
+			if !replayed {
+				restartWithout(".producers")
+				want = producer.ErrDuplicate
+			}
 			if compactNow(t, l); replayed { // rebuild the producer state from the compacted log alone, as a replica that copies the log must
 				restartWithout(".snapshot")
 			}
-			err := send(1)
-			ensure(errors.Is(err, producer.ErrDuplicate), "replayed=%t: the retry gets %v", replayed, err)
+			end, err := l.LogEndOffset(), send(1)
+			ensure(errors.Is(err, want) && l.LogEndOffset() == end, "replayed=%t: the retry gets %v", replayed, err)
 			ensure(errors.Is(send(4), producer.ErrOutOfOrder), "a gap is accepted")
 		})
 	}

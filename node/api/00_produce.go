@@ -103,7 +103,10 @@ func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 		topic := &op.Topics[i]
 		id := op.resolve(topic)
 		for range topic.Count {
-			op.append(t, topic, id, &op.Parts[part])
+			p := &op.Parts[part]
+			if op.append(t, c, topic, id, p); p.Code != 0 {
+				order{c, topic, id, p}.noteRefusal(t, s.Config().ProducerIDExpirationMs)
+			}
 			part++
 		}
 	}
@@ -153,13 +156,14 @@ func (op *produceOp) resolve(topic *wire.ProduceTopic) *meta.Topic {
 }
 
 // append validates and appends the batch of one partition.
-func (op *produceOp) append(t *task.T, topic *wire.ProduceTopic, found *meta.Topic, p *producePart) {
+func (op *produceOp) append(t *task.T, c *caller, topic *wire.ProduceTopic, found *meta.Topic, p *producePart) {
 	part, code := op.target(found, p)
 	if code != 0 {
 		p.Fail(code, "")
 		op.hint(found, p)
 		return
 	}
+	order{c, topic, found, p}.keep(t, part)
 	settings := part.Settings()
 	limits := record.Limits{
 		MaxBytes:         settings.MaxMessageBytes,
@@ -214,9 +218,6 @@ func (op *produceOp) target(found *meta.Topic, p *producePart) (*replica.Partiti
 	case len(p.Records) == 0:
 		return nil, kerr.InvalidRecord.Code
 	case op.s.withdrawnFrom(found.Partition(p.Index)):
-		if part, code := op.s.localReplica(op.image, replica.Key{Topic: found.ID, Partition: p.Index}); code == 0 {
-			part.NoteRefused(p.Records)
-		}
 		return nil, kerr.NotLeaderForPartition.Code
 	}
 	return op.s.localReplica(op.image, replica.Key{Topic: found.ID, Partition: p.Index})

@@ -6,6 +6,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/node/api/internal/refused"
 	"seedlog/node/api/internal/wire"
 	"seedlog/node/conn"
 	"seedlog/node/internal/limits/quota"
@@ -30,6 +31,8 @@ type caller struct {
 	owner  string                    // the principal or host that resource limits apply to; see conn.OwnerOf
 	topics map[string]acl.Operations // the permitted operations by topic, cached until Subject.ACLs changes
 	shares *sharefetch.Connection    // nil until the client's first request as a share consumer
+
+	refused refused.Batches
 
 	forwarded bool // the request came in an Envelope
 	commits   audit.Commits

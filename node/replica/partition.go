@@ -211,9 +211,6 @@ func (p *Partition) appendChecked(t *task.T, ownEpoch int32, batches []byte, ori
 	if toSearch.ISR != nil {
 		err = p.searchHistory(t, toSearch, batches)
 	}
-	if origin == storage.Client && errors.Is(err, partition.ErrNotEnoughReplicas) {
-		p.log.NoteRefused(epoch, batches)
-	}
 	if errors.Is(err, ErrNotLeader) {
 		// A replica with a damaged log never becomes leader. Report the damage to the client rather than ErrNotLeader.
 		err = cmp.Or(p.log.Err(), err)
@@ -223,7 +220,6 @@ func (p *Partition) appendChecked(t *task.T, ownEpoch int32, batches []byte, ori
 	}
 	info, err := p.appendIn(t, epoch, batches, origin, check)
 	if errors.Is(err, storage.ErrFull) {
-		p.log.NoteRefused(epoch, batches)
 		p.handOver(t, err)
 	} else if check == nil && errors.Is(err, producer.ErrOutOfOrder) {
 		err = p.deferGap(epoch, batches, err)

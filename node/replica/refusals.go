@@ -6,7 +6,8 @@ import (
 	"seedlog/storage/producer"
 )
 
-// NoteRefused records that a client's batch was rejected with a retriable error before it reached Append.
+// NoteRefused records that a client's batch was rejected with a retriable error, so that the producer's next
+// batch does not overtake it. It reads only the batch's header.
 func (p *Partition) NoteRefused(batch []byte) {
 	_, epoch := p.Leader()
 	p.log.NoteRefused(epoch, batch)

@@ -2,6 +2,7 @@ package producer
 
 import (
 	"cmp"
+	"slices"
 
 	"seedlog/storage/record"
 )
@@ -54,7 +55,7 @@ type Entry struct {
 	// activeMs is the broker's time when it applied the last batch or marker, or 0 without a clock.
 	activeMs int64
 	// abridged is set if the log may hold earlier batches of the producer that Entry.run does not count. That
-	// happens if the entry came from a snapshot with only the last batch, or from a compacted log.
+	// happens if the entry came from a snapshot with only the last batch.
 	abridged bool
 	// span is the value that State.span had when the producer's last batch was applied, or 0 if unknown. If the
 	// two differ, the state may have skipped compacted offsets since, and with them later batches of this
@@ -114,6 +115,14 @@ func (e *Entry) find(firstSeq, lastSeq int32) (Batch, bool) {
 		}
 	}
 	return Batch{}, false
+}
+
+// overlaps reports whether a remembered batch has any of these sequences. Unless find returns that batch, the
+// client has built another batch from the same sequences, possibly with other records.
+func (e *Entry) overlaps(firstSeq, lastSeq int32) bool {
+	return slices.ContainsFunc(e.Batches(), func(b Batch) bool {
+		return !precedes(lastSeq, b.FirstSeq()) && !precedes(b.LastSeq, firstSeq)
+	})
 }
 
 // appended reports whether the sequences firstSeq to lastSeq are known to be in the log, that is, whether they

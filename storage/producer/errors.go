@@ -10,9 +10,8 @@ var (
 	// ErrDuplicate means a duplicate of a batch so old that its offsets are forgotten (DUPLICATE_SEQUENCE_NUMBER).
 	// Clients treat it as an acknowledgement.
 	ErrDuplicate = errors.New("producer: duplicate sequence number")
-	// ErrUnconfirmed means that the log does not know the batch that precedes this one in sequence, so the two may
-	// have arrived out of order. The client should retry. The code is NOT_ENOUGH_REPLICAS, because that code makes
-	// all clients resend the batch unchanged.
+	// ErrUnconfirmed means that the log lacks the batch that precedes this one in sequence, and that the client is
+	// about to retry that batch. The code is NOT_ENOUGH_REPLICAS, which all clients retry.
 	ErrUnconfirmed = errors.New("producer: unconfirmed first sequence")
 	// ErrEpoch means that the producer epoch is below the last one seen for that producer
 	// (INVALID_PRODUCER_EPOCH).

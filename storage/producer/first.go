@@ -2,11 +2,12 @@ package producer
 
 import "fmt"
 
-// A producer that the log does not know may have expired, so its first batch may have any sequence. But a
-// batch with sequence 5, say, may also have overtaken the batch with sequence 0, which was refused or sent to
-// another broker. Accepting 5 would make 0 out of order forever (KAFKA-15591). So a leader refuses each first
-// batch above sequence 0 once. Clients retry their oldest batch first, and the leader accepts a retry unless
-// it has refused a lower sequence.
+// A producer that the log does not know may have expired, or its topic may have been created again. So its
+// first batch may have any sequence, as in Kafka. The exception is a batch that was pipelined behind one that
+// this leader refused: appending it would make the refused batch out of order forever (KAFKA-15591).
+//
+// A batch must not be refused on suspicion alone. After any error, KafkaJS reuses the sequences of the whole
+// request for other records, which are then taken for duplicates.
 
 // refusalsMax bounds the producers whose refusals one log remembers.
 const refusalsMax = 1 << 14
@@ -44,17 +45,18 @@ func (s *State) NoteRefused(a *Append, leaderEpoch int32) (again bool) {
 	return again
 }
 
-// CheckFirst checks a batch whose predecessor in sequence is unknown to the log. If askRetry is set, it
-// refuses the first attempt of a batch above sequence 0, normally with ErrUnconfirmed. Regardless of askRetry,
-// it returns ErrOutOfOrder for a batch that would overtake one that was refused earlier.
+// CheckFirst checks a batch whose predecessor in sequence is unknown to the log. It accepts the batch unless
+// NoteRefused has recorded an earlier one, which it would overtake. It then returns ErrOutOfOrder, or
+// ErrUnconfirmed if askRetry is set. In the latter case it accepts a retry that no earlier batch has preceded,
+// because the client has given that batch up.
 func (s *State) CheckFirst(a *Append, leaderEpoch int32, askRetry bool) error {
-	again := s.NoteRefused(a, leaderEpoch) // record a refusal in advance; if the batch is accepted after all, Apply clears it
-	switch lowest := s.refusals[a.ProducerID].lowest; {
-	case a.FirstSeq <= 0:
-	case askRetry && !again && lowest != 0:
-		return fmt.Errorf("%w: producer %d begins at sequence %d; retry its oldest batch", ErrUnconfirmed, a.ProducerID, a.FirstSeq)
-	case a.FirstSeq != lowest:
-		return fmt.Errorf("%w: producer %d: sequence %d before the refused %d", ErrOutOfOrder, a.ProducerID, a.FirstSeq, lowest)
+	r, refused := s.refusals[a.ProducerID]
+	switch {
+	case !refused || r.leaderEpoch != leaderEpoch || r.epoch != a.Epoch || a.FirstSeq <= 0 || !precedes(r.lowest, a.FirstSeq):
+	case !askRetry:
+		return fmt.Errorf("%w: producer %d: sequence %d before the refused %d", ErrOutOfOrder, a.ProducerID, a.FirstSeq, r.lowest)
+	case s.deferOnce(a, leaderEpoch):
+		return fmt.Errorf("%w: producer %d: sequence %d follows the refused %d; retry the oldest batch", ErrUnconfirmed, a.ProducerID, a.FirstSeq, r.lowest)
 	}
 	return nil
 }

@@ -14,13 +14,22 @@ type gaps struct {
 }
 
 // DeferGap reports whether the leader should answer an out-of-order batch with a retriable error instead of
-// OUT_OF_ORDER_SEQUENCE_NUMBER. epochStart is the offset at which leaderEpoch began.
+// OUT_OF_ORDER_SEQUENCE_NUMBER. epochStart is the offset at which leaderEpoch began. It never does so for a
+// batch that reuses stored sequences, because no retry can make that batch fit.
 func (s *State) DeferGap(a *Append, leaderEpoch int32, epochStart int64) bool {
-	if _, refused := s.refusals[a.ProducerID]; !refused && s.entries[a.ProducerID] != nil {
-		if last, ok := s.entries[a.ProducerID].LastBatch(); ok && last.LastOffset >= epochStart {
+	if e := s.entries[a.ProducerID]; e != nil {
+		_, refused := s.refusals[a.ProducerID]
+		last, ok := e.LastBatch()
+		if ok && (e.Epoch == a.Epoch && !precedes(last.LastSeq, a.FirstSeq) || !refused && last.LastOffset >= epochStart) {
 			return false
 		}
 	}
+	return s.deferOnce(a, leaderEpoch)
+}
+
+// deferOnce records a refusal of the batch and returns true, unless the batch is the retry of a deferred one
+// and no earlier batch has arrived in between.
+func (s *State) deferOnce(a *Append, leaderEpoch int32) bool {
 	s.NoteRefused(a, leaderEpoch)
 	r := s.refusals[a.ProducerID]
 	switch {

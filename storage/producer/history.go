@@ -96,9 +96,8 @@ func (s *State) EndSearch(id int64) {
 func (s *State) SkippedOffsets() bool { return s.span > 1 }
 
 // AssumeDeleted makes all sequences below the given producer's last sequence count as already appended. Call
-// it when the backward search (see SearchFrom) has passed deleted or compacted offsets, which may have held
-// the batches with those sequences. The assumption holds because a leader appends a producer's batches only in
-// sequence order.
+// it when the backward search (see SearchFrom) has passed deleted batches of the producer, or compacted offsets.
+// The assumption is wrong only for a first batch that was overtaken; see CheckFirst.
 func (s *State) AssumeDeleted(id int64) {
 	if e := s.entries[id]; e != nil {
 		e.run = max(e.run, min(int64(e.LastSeq())+1, runMax))

@@ -87,28 +87,57 @@ func TestGapIsNoDuplicateAfterAllSequencesWereUsed(t *testing.T) {
 	}
 }
 
-func TestUnknownProducerBeginsWithItsOldestBatch(t *testing.T) {
-	s := NewState(0)
-	for i, step := range []struct {
+// Kafka 4.4 accepts any first sequence. Each step with refused set is an earlier refusal of the leader.
+func TestUnknownProducerIsRefusedOnlyBehindARefusedBatch(t *testing.T) {
+	type step struct {
+		refused               bool
 		leaderEpoch, sequence int32
 		want                  error
-	}{{0, 41, ErrUnconfirmed}, {1, 41, ErrUnconfirmed}, {1, 42, ErrUnconfirmed}, {1, 40, ErrUnconfirmed}, {1, 41, ErrOutOfOrder}, {1, 40, nil}} {
-		if err := s.CheckFirst(single(7, step.sequence), step.leaderEpoch, true); !errors.Is(err, step.want) {
-			t.Errorf("step %d: %v, want %v", i, err, step.want)
+	}
+	for name, steps := range map[string][]step{
+		"expired producer":       {{false, 0, 41, nil}},
+		"retry":                  {{true, 0, 40, nil}, {false, 0, 40, nil}},
+		"pipelined":              {{true, 0, 40, nil}, {false, 0, 41, ErrUnconfirmed}, {false, 0, 42, ErrUnconfirmed}, {false, 0, 40, nil}},
+		"refused again":          {{true, 0, 40, nil}, {false, 0, 41, ErrUnconfirmed}, {true, 0, 40, nil}, {false, 0, 41, ErrUnconfirmed}},
+		"given up":               {{true, 0, 40, nil}, {false, 0, 41, ErrUnconfirmed}, {false, 0, 42, ErrUnconfirmed}, {false, 0, 41, nil}},
+		"another leader between": {{true, 0, 40, nil}, {false, 2, 41, nil}},
+	} {
+		s := NewState(0)
+		for i, x := range steps {
+			if x.refused {
+				s.NoteRefused(single(7, x.sequence), x.leaderEpoch)
+			} else if err := s.CheckFirst(single(7, x.sequence), x.leaderEpoch, true); !errors.Is(err, x.want) {
+				t.Errorf("%s: step %d: %v, want %v", name, i, err, x.want)
+			}
 		}
 	}
 }
 
-// Pipelined batches of an expired producer must get a retriable error, because librdkafka would abort its
+// A batch behind one whose verification failed must get a retriable error, because librdkafka would abort its
 // transaction after OUT_OF_ORDER_SEQUENCE_NUMBER.
-func TestExpiredTransactionalProducerMayPipeline(t *testing.T) {
+func TestTransactionalBatchBehindARefusedOneIsRetried(t *testing.T) {
 	s := NewState(0)
-	for sequence := int32(40); sequence < 45; sequence++ {
+	if _, err := s.StartVerification(7, 0, 40, 0); err != nil {
+		t.Fatal(err)
+	}
+	s.NoteRefused(single(7, 40), 0)
+	for sequence := int32(41); sequence < 45; sequence++ {
 		v, _ := s.StartVerification(7, 0, sequence, 0)
 		admitted := s.AdmitTxn(&record.Header{ProducerID: 7, BaseSequence: sequence}, TxnCheck{Verify: true, Verification: v})
 		if err := s.CheckFirst(single(7, sequence), 0, true); admitted != nil || !errors.Is(err, ErrUnconfirmed) {
 			t.Errorf("sequence %d: %v, %v", sequence, admitted, err)
 		}
+	}
+}
+
+// KafkaJS and Sarama can put other records under sequences that they have used. Kafka then answers
+// OUT_OF_ORDER_SEQUENCE_NUMBER, while DUPLICATE_SEQUENCE_NUMBER would acknowledge those records.
+func TestABatchWithOtherBoundsIsNoDuplicate(t *testing.T) {
+	s := NewState(0)
+	s.Apply(&Append{ProducerID: 7, FirstSeq: 0, LastSeq: 3, LastOffset: 3})
+	a := single(7, 1)
+	if _, _, err := s.Check(a); !errors.Is(err, ErrOutOfOrder) || s.DeferGap(a, 1, 4) {
+		t.Errorf("got %v, want a final ErrOutOfOrder", err)
 	}
 }
 
@@ -161,5 +190,17 @@ func TestASearchDoesNotSkipWhatAnotherLeftOut(t *testing.T) {
 	s.Extend(wrote(NewState(0), 7, 0, 2))
 	if from, ok := s.SearchFrom(single(7, 5)); !ok || from != 7 {
 		t.Errorf("the search for offset 5 goes backwards from %d (%t)", from, ok)
+	}
+}
+
+// A replica that has copied a compacted log must not acknowledge a first batch that its successor overtook.
+func TestAnOvertakenBatchIsNoDuplicate(t *testing.T) {
+	s := NewState(0)
+	if _, _, err := s.Replay(&record.Header{BaseOffset: 100, Count: 1, ProducerID: 7, BaseSequence: 1}, nil); err != nil {
+		t.Fatal(err)
+	}
+	_, _, err := s.Check(single(7, 0))
+	if _, search := s.SearchFrom(single(7, 0)); search || !errors.Is(err, ErrOutOfOrder) {
+		t.Errorf("got %v, search=%t", err, search)
 	}
 }

@@ -193,7 +193,7 @@ func (e *Entry) checkSequence(a *Append) error {
 		return nil
 	}
 	kind := ErrOutOfOrder
-	if e.appended(a.FirstSeq, a.LastSeq) {
+	if e.appended(a.FirstSeq, a.LastSeq) && !e.overlaps(a.FirstSeq, a.LastSeq) {
 		kind = ErrDuplicate
 	}
 	return fmt.Errorf("%w: producer %d at offset %d: sequence %d after %d", kind, a.ProducerID, a.FirstOffset, a.FirstSeq, last)
@@ -301,9 +301,6 @@ func (s *State) Replay(h *record.Header, batch []byte) (done Completed, ok bool,
 	if !h.IsControl() {
 		a := FromHeader(h, h.BaseOffset, Replication)
 		s.Apply(&a)
-		if s.SkippedOffsets() && a.FirstSeq > 0 && s.entries[a.ProducerID].run == a.LastOffset-a.FirstOffset+1 {
-			s.entries[a.ProducerID].abridged = true // compaction may have removed the producer's previous batches
-		}
 		return Completed{}, false, nil
 	}
 	m, isMarker, err := ReadMarker(h, batch, Replication)

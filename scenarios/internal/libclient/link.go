@@ -33,7 +33,7 @@ func (l *link) ready(now clock.Instant) (batches []*batch) {
 	}
 	for _, q := range p.queues {
 		if b := q.ready(p.Library, p.identity, now); b != nil && (len(batches) == 0 || !p.Library.drains) {
-			if addr, _ := p.Env.Leader(q.Topic, q.Index); addr == l.addr {
+			if addr, _ := p.Env.Leader(q.Topic, q.Index); addr == l.addr && !q.awaitsOtherBroker(p.Library, addr) {
 				batches = append(batches, b)
 			}
 		}
@@ -79,6 +79,7 @@ func (l *link) request(batches []*batch) *kmsg.ProduceRequest {
 	for _, b := range batches {
 		q := b.queue
 		q.take(b, p.Library, p.identity)
+		b.sentTo = l.addr
 		spec := client.BatchSpec{ProducerID: q.id, ProducerEpoch: q.epoch, BaseSequence: b.sequence}
 		if p.TransactionalID != "" {
 			req.TransactionID, spec.Attributes = &p.TransactionalID, 0x10

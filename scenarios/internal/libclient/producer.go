@@ -126,7 +126,7 @@ func (p *Producer) complete(b *batch, code int16, offset int64, now clock.Instan
 		for p.Library.drains && q.batches[0] != b && !q.batches[0].inFlight {
 			p.finish(q.batches[0], true, -1)
 		}
-		q.acknowledged = max(q.acknowledged, b.sequence+b.size())
+		q.acknowledged, q.stored = max(q.acknowledged, b.sequence+b.size()), true
 		p.finish(b, true, offset)
 	case r == retry:
 	case r == reroute:

@@ -25,6 +25,7 @@ type batch struct {
 	// sequence is -1 until the batch is first sent.
 	sequence int32
 	inFlight bool
+	sentTo   string
 	// renumbered is set if the sequence has changed since the batch was last sent.
 	renumbered bool
 	retryAt    clock.Instant
@@ -44,6 +45,8 @@ type queue struct {
 	// draining is set when a batch fails, and cleared when the next one is sent. While it is set, a librdkafka
 	// producer sends nothing until all its batches in flight have their responses.
 	draining bool
+	// stored is set once a batch has been acknowledged.
+	stored bool
 }
 
 func (q *queue) inFlight() (n int) {
@@ -71,6 +74,14 @@ func (q *queue) ready(l *Library, current identity, now clock.Instant) *batch {
 		return nil
 	}
 	return q.batches[i]
+}
+
+// awaitsOtherBroker reports whether nothing may be sent to addr yet, because a former leader has a batch in
+// flight. librdkafka always waits for that batch. The Java producer does not. So if it has stored nothing in the
+// partition, the new leader takes the later batch for the first one of an expired producer. The contract
+// excludes that case, and the model waits there too.
+func (q *queue) awaitsOtherBroker(l *Library, addr string) bool {
+	return (l.drains || !q.stored) && slices.ContainsFunc(q.batches, func(b *batch) bool { return b.inFlight && b.sentTo != addr })
 }
 
 // take assigns a sequence number to a ready batch, if it needs one, and marks it as in flight.

@@ -35,8 +35,7 @@ func sequences(r *harness.Run) {
 			if id, _, err = p.ProducerID(t); !s.NoError(err, "producer id") {
 				return
 			}
-			s.ExpectCode(send(t, p, 0, math.MaxInt32-3).Code, kerr.NotEnoughReplicas, "a first sequence that is not 0")
-			next(t, p, 0, math.MaxInt32-3, "its retry")
+			next(t, p, 0, math.MaxInt32-3, "a first sequence that is not 0")
 			stamp := next(t, p, 0, math.MaxInt32-1, "the largest sequence")
 			next(t, p, 0, 0, "the sequence after the largest")
 			next(t, p, 0, 2, "the one after it")
@@ -91,8 +90,7 @@ func idleProducers(r *harness.Run) {
 				t.Sleep(t.Now().Add(500 * time.Millisecond))
 			}
 			send(busy, 17, kerr.OutOfOrderSequenceNumber, "a sequence gap of a continuously active producer")
-			send(idle, 7, kerr.NotEnoughReplicas, "the first batch of an expired producer")
-			send(idle, 7, nil, "its retry")
+			send(idle, 7, nil, "the first batch of an expired producer")
 			send(idle, 9, kerr.OutOfOrderSequenceNumber, "a sequence gap of the expired producer after it wrote again")
 		})
 		s.Recovery.ProducersExpire = true

@@ -106,11 +106,29 @@ func uncommittedDuplicate(r *harness.Run) {
 
 func overtakenFirstBatch(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(sc *script.Script) {
-		s := newSequencer(sc, 4, 5)
-		s.send(4, -1, 1, kerr.NotEnoughReplicas)
-		s.send(4, -1, 2, kerr.NotEnoughReplicas)
-		s.sendEight(4, -1)
+		sc.ClientAt(4, "produce while the topic is created", func(t *task.T, p *client.Plain) {
+			send := func(id int64, sequence int32, want *kerr.Error, what string) {
+				batch := script.Batch(t.UnixMilli(), client.BatchSpec{ProducerID: id, BaseSequence: sequence}, 1, 10, 0)
+				resp, err := p.Call(t, client.ProduceRequest(&client.Topic{Name: "new"}, 0, 9, -1, batch))
+				_ = sc.NoError(err, what) && sc.ExpectCode(resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode, want, what)
+			}
+			send(8, 0, kerr.UnknownTopicOrPartition, "the first batch")
+			_, err := p.Call(t, &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 5000, Topics: []kmsg.CreateTopicsRequestTopic{{
+				Topic: "new", NumPartitions: -1, ReplicationFactor: -1,
+				ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{4, 5}}},
+			}}})
+			sc.NoError(err, "create the topic")
+			t.Sleep(t.Now().Add(5 * time.Second))
+			send(8, 1, kerr.NotEnoughReplicas, "the second batch")
+			send(8, 2, kerr.NotEnoughReplicas, "the third batch")
+			for sequence := range int32(3) {
+				send(8, sequence, nil, "a retry")
+			}
+			send(9, 5, nil, "a producer that continues its sequence in the new topic")
+		})
 
+		s := newSequencer(sc, 4, 5)
+		s.sendEight(4, -1)
 		s.send(4, -1, 9, kerr.OutOfOrderSequenceNumber)
 		s.Stop(4)
 		s.AwaitLeader(s.topic, 5)

@@ -76,7 +76,7 @@ func (m *spec) check(a *producer.Append) (dup *producer.Append, err error) {
 		return nil, m.checkTxn(a)
 	}
 	appended := map[int32]bool{}
-	for _, b := range batches {
+	for _, b := range batches[:max(0, len(batches)-5)] { // as in Kafka, a part of one of the last five is out of order
 		for s := b.FirstSeq; ; s = addSequence(s, 1) {
 			appended[s] = true
 			if s == b.LastSeq {

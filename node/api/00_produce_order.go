@@ -1,0 +1,65 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/clock/task"
+	"seedlog/node/api/internal/refused"
+	"seedlog/node/api/internal/wire"
+	"seedlog/node/meta"
+	"seedlog/node/replica"
+	"seedlog/storage/record"
+)
+
+// order keeps a batch from overtaking one that was refused on the same connection; see package refused.
+type order struct {
+	caller *caller
+	topic  *wire.ProduceTopic
+	found  *meta.Topic // nil if the topic is unknown
+	part   *producePart
+}
+
+// requested identifies the partition as the request does.
+func (o order) requested() refused.Partition {
+	if o.topic.Name != "" {
+		return refused.Partition{Topic: []byte(o.topic.Name), Index: o.part.Index}
+	}
+	return refused.Partition{Topic: o.topic.ID[:], Index: o.part.Index}
+}
+
+// resolved identifies the partition by its topic ID if possible, so that a refusal does not apply to a later
+// topic of the same name.
+func (o order) resolved() refused.Partition {
+	if o.found == nil {
+		return o.requested()
+	}
+	return refused.Partition{Topic: o.found.ID[:], Index: o.part.Index}
+}
+
+// noteRefusal remembers the batch if its error is retriable. The refusal ends before the producer can have
+// expired, because another leader may store the retry.
+func (o order) noteRefusal(t *task.T, producerExpirationMs int64) {
+	h, err := record.ParseHeader(o.part.Records)
+	if err == nil && kerr.IsRetriable(kerr.ErrorForCode(o.part.Code)) {
+		o.caller.refused.Add(o.resolved(), &h, t.Now().Add(min(refused.Lifetime, millis(producerExpirationMs))))
+	}
+}
+
+// keep tells the replica if the batch directly follows a refused one.
+func (o order) keep(t *task.T, to *replica.Partition) {
+	if !o.caller.refused.Holds() {
+		return
+	}
+	h, err := record.ParseHeader(o.part.Records)
+	if err != nil {
+		return
+	}
+	sequence, ok := o.caller.refused.Before(o.resolved(), &h, t.Now())
+	if !ok {
+		sequence, ok = o.caller.refused.Before(o.requested(), &h, t.Now())
+	}
+	if ok {
+		h.BaseSequence = sequence
+		to.NoteRefused(record.AppendEmptyBatch(nil, h))
+	}
+}

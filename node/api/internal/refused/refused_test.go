@@ -1,0 +1,51 @@
+package refused
+
+import (
+	"math"
+	"testing"
+
+	"seedlog/clock"
+	"seedlog/storage/record"
+)
+
+func TestOnlyTheDirectSuccessorFollowsARefusal(t *testing.T) {
+	orders := Partition{[]byte("orders"), 1}
+	for _, c := range []struct {
+		name string
+		to   Partition
+		next record.Header
+		now  clock.Instant
+		want bool
+	}{
+		{"successor, after the sequence wraps", orders, record.Header{ProducerID: 7, BaseSequence: 1}, 99, true},
+		{"too late", orders, record.Header{ProducerID: 7, BaseSequence: 1}, 100, false},
+		{"retry", orders, record.Header{ProducerID: 7, BaseSequence: math.MaxInt32}, 0, false},
+		{"a batch between them went elsewhere", orders, record.Header{ProducerID: 7, BaseSequence: 2}, 0, false},
+		{"new epoch", orders, record.Header{ProducerID: 7, ProducerEpoch: 1, BaseSequence: 1}, 0, false},
+		{"other producer", orders, record.Header{ProducerID: 8, BaseSequence: 1}, 0, false},
+		{"other partition", Partition{orders.Topic, 2}, record.Header{ProducerID: 7, BaseSequence: 1}, 0, false},
+		{"other topic", Partition{[]byte("bills"), 1}, record.Header{ProducerID: 7, BaseSequence: 1}, 0, false},
+	} {
+		var b Batches
+		b.Add(orders, &record.Header{ProducerID: 7, BaseSequence: math.MaxInt32, LastOffsetDelta: 1}, 100)
+		if sequence, ok := b.Before(c.to, &c.next, c.now); ok != c.want || ok && sequence != math.MaxInt32 {
+			t.Errorf("%s: got %d, %t", c.name, sequence, ok)
+		}
+		if _, again := b.Before(c.to, &c.next, c.now); again {
+			t.Errorf("%s: the refusal counts twice", c.name)
+		}
+	}
+}
+
+func TestRefusalsAreBoundedAndFreed(t *testing.T) {
+	var b Batches
+	for i := range int32(3 * batchesMax) {
+		b.Add(Partition{Index: i}, &record.Header{ProducerID: 7}, 100)
+	}
+	if !b.Holds() || len(b.last) > batchesMax {
+		t.Errorf("%d refusals", len(b.last))
+	}
+	if b.Before(Partition{}, &record.Header{}, 100); b.Holds() {
+		t.Error("expired refusals are kept")
+	}
+}
