@@ -21,7 +21,8 @@ func (s *State) checkElection(was, p *Partition, at int64) {
 	if reassignmentEnded(was, p) && sameSet(p.Replicas, target(was)) {
 		return // the leader may be new to the ISR: the record that completes a reassignment can both add and elect it
 	}
-	if p.Leader < 0 || was.Member(p.Leader) && !(p.recovering && s.dirLost(was, p.Leader)) {
+	doubted := was.doubted()
+	if p.Leader < 0 || was.Member(p.Leader) && !doubted && !(p.recovering && s.dirLost(was, p.Leader)) {
 		return
 	}
 	p.outsiderEpoch = p.LeaderEpoch
@@ -29,13 +30,19 @@ func (s *State) checkElection(was, p *Partition, at int64) {
 		s.v.Failf(checker.ElectionsPermitted, p.Name(), "broker %d, from outside the ISR %v and the ELR %v, is elected in epoch %d without the recovering state (metadata offset %d)", p.Leader, was.ISR, was.ELR, p.LeaderEpoch, at)
 	}
 	p.outsiderSpans = append(p.outsiderSpans, epochSpan{p.LeaderEpoch - 1, p.LeaderEpoch})
-	left := slices.DeleteFunc(slices.Concat(was.ISR, was.ELR), func(id int32) bool { return slices.Contains(s.registered, id) || s.dirLost(was, id) })
+	left := slices.DeleteFunc(slices.Concat(was.ISR, was.ELR), func(id int32) bool { return doubted || slices.Contains(s.registered, id) || s.dirLost(was, id) })
 	switch alive := s.mayLead(p, left); {
 	case s.Unclean(p.Topic) && len(alive) > 0:
 		s.uncleanElections = append(s.uncleanElections, uncleanElection{p, p.Leader, p.LeaderEpoch, alive, at})
 	case len(left) > 0 && !s.Unclean(p.Topic):
 		s.v.Failf(checker.ElectableReplicasComplete, p.Name(), "broker %d is elected in epoch %d from outside the ISR %v and the ELR %v, but unclean elections are disabled (metadata offset %d)", p.Leader, p.LeaderEpoch, was.ISR, was.ELR, at)
 	}
+}
+
+// doubted reports whether p's last ISR member may have lost records, and so is not eligible. Without ELR, that
+// member stays in the ISR, and the partition is recovering.
+func (p *Partition) doubted() bool {
+	return p.Leader < 0 && p.recovering && len(p.ISR) == 1 && len(p.Replicas) > 1
 }
 
 // dirLost reports whether broker id has lost the log directory that its replica of p is assigned to. It

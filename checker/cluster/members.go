@@ -72,7 +72,7 @@ func (s *State) checkPartition(p *Partition, at int64) {
 // reassigns the replica or elects a leader uncleanly.
 func (s *State) droppedWithoutReason(p *Partition, id int32) bool {
 	switch {
-	case s.loading, !s.ELR(), s.elrEnds, len(p.ISR) >= s.MinISR(p), p.outsiderEpoch == p.LeaderEpoch && p.LeaderEpoch > p.wasEpoch:
+	case s.loading, !s.ELR(), s.elrEnds, p.wasDoubted, len(p.ISR) >= s.MinISR(p), p.outsiderEpoch == p.LeaderEpoch && p.LeaderEpoch > p.wasEpoch:
 		return false
 	case slices.Contains(p.ELR, id), slices.Contains(p.ISR, id), !slices.Contains(p.Replicas, id), slices.Contains(p.replaced, id):
 		return false

@@ -46,6 +46,8 @@ type Partition struct {
 	recovering bool
 	// wasELR is the ELR before the current batch.
 	wasELR []int32
+	// wasDoubted is the result of doubted before the current batch.
+	wasDoubted bool
 	// replaced lists the ELR members whose lost directory the current batch replaces with a new one.
 	replaced []int32
 	// wasEpoch is the leader epoch before the current batch.
@@ -373,7 +375,7 @@ func (p *Partition) noteElectable() { p.maxElectable = max(p.maxElectable, len(p
 func (s *State) touch(p *Partition) {
 	if !p.touched {
 		p.touched, p.wasISR, p.wasEpoch = true, slices.Clone(p.ISR), p.LeaderEpoch
-		p.wasELR, p.replaced = slices.Clone(p.ELR), nil
+		p.wasELR, p.replaced, p.wasDoubted = slices.Clone(p.ELR), nil, p.doubted()
 		if p.wasEligible = p.wasELR; len(p.ELR) == 0 {
 			p.wasEligible = slices.Clone(p.known)
 		}

@@ -180,7 +180,7 @@ func (s *State) stopped(r *kmsg.BrokerRegistrationRequest, cleanly bool) []meta.
 		return cleanly && meta.HasDir(r.LogDirs, dir)
 	}
 	if !s.elrEnabled() {
-		return append(s.markLastMemberRecovering(id, intact), s.partitionUpdates(brokerEvent{removed: id, added: -1, unclean: -1}, inISR(id))...)
+		return append(s.doubtLastMember(id, intact), s.partitionUpdates(brokerEvent{removed: id, added: -1, unclean: -1}, inISR(id))...)
 	}
 	records := s.partitionUpdates(brokerEvent{removed: id, added: -1, unclean: -1}, func(p *meta.Partition) bool {
 		return intact(p) && slices.Contains(p.ISR, id)

@@ -77,14 +77,22 @@ func (c *change) leader() (broker int32, unclean bool) {
 // ISR, or in the ELR while the ISR is empty.
 func (c *change) mayBeElected(b int32) bool {
 	eligible := slices.Contains(c.isr, b) || len(c.isr) == 0 && slices.Contains(c.targetELR, b)
-	return b >= 0 && eligible && c.acceptable(b)
+	return b >= 0 && eligible && !lastMemberInDoubt(c.partition) && c.acceptable(b)
 }
 
-// lastKnownLeader returns the last leader, if the ISR and the ELR are empty and that broker is available.
+// lastKnownLeader returns the last leader, if no replica is eligible and that broker is available.
 func (c *change) lastKnownLeader() (int32, bool) {
-	last := c.partition.LastKnownELR
-	if !c.elr || len(c.isr) > 0 || len(c.targetELR) > 0 || len(last) == 0 {
+	last := lastComplete(c.partition)
+	if len(last) == 0 || len(c.eligible()) > 0 {
 		return 0, false
 	}
 	return last[0], slices.Contains(c.replicas, last[0]) && c.acceptable(last[0])
+}
+
+// eligible returns the replicas that are known to have all committed records.
+func (c *change) eligible() []int32 {
+	if lastMemberInDoubt(c.partition) {
+		return nil
+	}
+	return slices.Concat(c.isr, c.targetELR)
 }

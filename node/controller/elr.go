@@ -132,6 +132,9 @@ func (s *State) fencedLeaveISR() []meta.Record {
 		for id, p := range t.Partitions {
 			c := s.newChange(t, int32(id))
 			c.isr = slices.DeleteFunc(slices.Clone(p.ISR), func(b int32) bool { return !s.active(b) })
+			if lastMemberInDoubt(p) { // it must not become eligible, and the election must still compare all logs
+				c.isr, c.uncleanlyStopped, c.replacedBroker = nil, p.ISR[0], p.ISR[0]
+			}
 			out = s.appendChange(out, c)
 		}
 	}

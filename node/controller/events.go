@@ -238,7 +238,7 @@ func electionKind(old, now *meta.Partition) string {
 		return HowNone
 	case slices.Contains(old.ELR, leader) && !slices.Contains(old.ISR, leader) && !lossy:
 		return HowELR
-	case lossy && len(old.ISR) == 0 && len(old.ELR) == 0 && slices.Contains(old.LastKnownELR, leader):
+	case lossy && (len(old.ISR)+len(old.ELR) == 0 || lastMemberInDoubt(old)) && slices.Contains(lastComplete(old), leader):
 		return HowLastKnown
 	case lossy && (old.LeaderRecoveryState == 0 || !slices.Contains(old.ISR, leader)):
 		return HowUnclean

@@ -142,15 +142,16 @@ func (c *change) recoveredLeader() (leader candidate, ok bool) {
 
 // mayRecover reports whether enough replicas have reported to elect one while unclean elections are disabled.
 func (c *change) mayRecover() bool {
-	r, lastKnown := c.logs, c.partition.LastKnownELR
+	r, lastKnown := c.logs, lastComplete(c.partition)
 	replaced := func(b int32) bool {
 		return slices.ContainsFunc(r.reported, func(x candidate) bool { return x.broker == b && x.Replaced })
 	}
-	members := slices.Concat(c.isr, c.targetELR)
+	members := c.eligible()
 	if slices.ContainsFunc(members, func(b int32) bool { return !replaced(b) }) {
 		return false // wait for that ISR or ELR member: it has all committed records, and may come back
 	}
-	needsAll := len(members) > 0 || len(lastKnown) == 0 || slices.ContainsFunc(lastKnown, replaced)
+	needsAll := len(members) > 0 || len(lastKnown) == 0 || slices.ContainsFunc(lastKnown, replaced) ||
+		lastMemberInDoubt(c.partition) && c.effectiveMinISR() > 1
 	return !slices.ContainsFunc(r.unreported, func(x candidate) bool {
 		return needsAll && !x.lost || slices.Contains(lastKnown, x.broker) || r.now < x.waitUntil
 	})
@@ -164,7 +165,7 @@ func (c *change) mayRecover() bool {
 // epoch may never have been committed, and a later leader may have committed records of an older epoch at the
 // same offsets.
 func (c *change) longest(logs []candidate) (best candidate, ok bool) {
-	outside := func(x candidate) bool { return !slices.Contains(c.partition.LastKnownELR, x.broker) }
+	outside := func(x candidate) bool { return !slices.Contains(lastComplete(c.partition), x.broker) }
 	if member, ok := c.compareLogs(slices.DeleteFunc(slices.Clone(logs), outside)); ok && member.LogEnd > 0 {
 		logs = slices.DeleteFunc(slices.Clone(logs), func(x candidate) bool {
 			return outside(x) && x.LastEpoch > member.LastEpoch && x.LogStart <= member.LogEnd && !x.Supersedes(member.Report)
@@ -178,7 +179,7 @@ func (c *change) compareLogs(logs []candidate) (best candidate, ok bool) {
 		return best, false
 	}
 	start := slices.MaxFunc(logs, func(a, b candidate) int { return cmp.Compare(a.LogStart, b.LogStart) }).LogStart
-	ledLast := func(x candidate) bool { return slices.Index(c.partition.LastKnownELR, x.broker) == 0 }
+	ledLast := func(x candidate) bool { return slices.Index(lastComplete(c.partition), x.broker) == 0 }
 	return slices.MaxFunc(logs, func(a, b candidate) int {
 		return cmp.Or(prefer(a.LogEnd >= start, b.LogEnd >= start), cmp.Compare(a.LastEpoch, b.LastEpoch), cmp.Compare(a.LogEnd, b.LogEnd),
 			prefer(!a.Replaced, !b.Replaced), prefer(a.active, b.active), prefer(ledLast(a), ledLast(b)))

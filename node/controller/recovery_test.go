@@ -217,3 +217,47 @@ func TestAnOperatorsElectionTakesTheLongestLiveLog(t *testing.T) {
 	o.force()
 	o.wantLeader(2)
 }
+
+// Without ELR, the last member stays in the ISR after a power loss. The others may have what it has lost.
+func TestWithoutELRTheLogsAreComparedAfterAnUncleanStop(t *testing.T) {
+	begin := func(t *testing.T, min string) outage {
+		o := newOutage(t, minISR(min), func(w *world) { w.finalize(safeDowngrade, false, meta.ELRVersionFeature, 0) })
+		o.restart(3, 4, 1)
+		return o
+	}
+	t.Run("every replica is awaited", func(t *testing.T) {
+		o := begin(t, "2")
+		o.restart(1, 4, 5)
+		o.wait()
+		o.wantLeader(-1)
+		o.restart(2, 4, 9)
+		o.wantLeader(2)
+	})
+	t.Run("also after ELR is enabled", func(t *testing.T) {
+		o := begin(t, "2")
+		o.finalize(upgrade, false, meta.ELRVersionFeature, 1)
+		o.restart(1, 4, 5)
+		o.wait()
+		o.wantLeader(-1)
+		o.restart(2, 4, 9)
+		o.wantLeader(2)
+	})
+	t.Run("an operator elects the longest available log", func(t *testing.T) {
+		o := begin(t, "2")
+		o.restart(1, 4, 5)
+		o.force()
+		o.wantLeader(1)
+	})
+	t.Run("min.insync.replicas=1 waits for no other replica", func(t *testing.T) {
+		o := begin(t, "1")
+		o.wait()
+		o.wantLeader(3)
+	})
+	t.Run("a broker of Kafka cannot report", func(t *testing.T) {
+		o := begin(t, "2")
+		o.register(1, 2, -1, "")
+		o.heartbeat(1, nil)
+		o.report(3)
+		o.wantLeader(3)
+	})
+}

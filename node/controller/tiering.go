@@ -72,27 +72,6 @@ func (s *State) lacksTiering(features meta.Levels) bool {
 	return s.static.Tiering.Enabled && !features.ServesTiering() && len(s.image.TieredTopics()) > 0
 }
 
-// markLastMemberRecovering handles a broker that may have lost records. It returns the metadata records that
-// set the leader recovery state RECOVERING on each tiered partition whose only ISR member is that broker,
-// unless intact(p) is true. With the ELR disabled, the broker leads such a partition again, although it may
-// lack records that another replica has uploaded. RECOVERING makes the broker check the object store first.
-func (s *State) markLastMemberRecovering(broker int32, intact func(*meta.Partition) bool) (records []meta.Record) {
-	if !s.static.Tiering.Enabled {
-		return nil
-	}
-	for _, name := range s.image.TieredTopics() {
-		t := s.image.Topic(name)
-		for id, p := range t.Partitions {
-			if len(p.Replicas) > 1 && slices.Equal(p.ISR, []int32{broker}) && p.LeaderRecoveryState == 0 && !intact(p) {
-				r := meta.NewPartitionChange(t.ID, int32(id))
-				r.LeaderRecoveryState = 1
-				records = append(records, s.partitionRecord(r))
-			}
-		}
-	}
-	return records
-}
-
 // soleMayLackTiered reports whether a reassignment would leave a single replica that may lack records that are
 // already in the object store. The argument lists the replicas that would remain. The reassignment must not
 // complete then, because a partition's only replica leads without comparing its log with the store.

@@ -96,7 +96,7 @@ func TestWithoutELRTheLastMemberOfATieredPartitionRecoversAfterACrash(t *testing
 		w.do(req)
 		w.heartbeat(1, nil)
 		w.want("t", fmt.Sprint("leader=1 isr=[1] elr=[] last=[] recovering=", want))
-		w.want("local", "leader=1 isr=[1] elr=[] last=[] recovering=0")
+		w.want("local", fmt.Sprint("leader=1 isr=[1] elr=[] last=[] recovering=", want))
 	}
 }
 

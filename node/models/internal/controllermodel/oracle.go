@@ -247,19 +247,28 @@ func (g *oracle) judgeElection(k partitionKey, old, now *meta.Partition) {
 		was, is := g.before.Broker(b), g.image.Broker(b)
 		return was == nil || is == nil || was.Epoch != is.Epoch || !g.dirOnline(old, b)
 	})
-	if len(eligible) > 0 && !known && !g.proposed && !g.forced && !g.uncleanElection(topic) {
+	if len(eligible) > 0 && !doubted(old) && !known && !g.proposed && !g.forced && !g.uncleanElection(topic) {
 		g.t.Fatalf("%v: %d is elected uncleanly from %+v", k, now.Leader, *old)
 	}
 }
 
-// judgeRecovery checks an election from an empty ISR and ELR. The new leader must be the member of
-// LastKnownELR with the longest log, unless an unclean election was allowed.
+// doubted reports whether p's last ISR member has stopped uncleanly while ELR was disabled.
+func doubted(p *meta.Partition) bool {
+	return p.Leader < 0 && p.LeaderRecoveryState == 1 && len(p.ISR) == 1 && len(p.Replicas) > 1
+}
+
+// judgeRecovery checks an election without an eligible replica. No member of LastKnownELR may have a longer
+// log than the new leader, unless an unclean election was allowed. Without ELR, that holds for all replicas if
+// min.insync.replicas promises a second copy.
 func (g *oracle) judgeRecovery(k partitionKey, old, now *meta.Partition) {
-	recovered := len(old.ISR)+len(old.ELR) == 0 && !g.nodes[now.Leader].lossy
+	rivals, recovered := old.LastKnownELR, (len(old.ISR)+len(old.ELR) == 0 || doubted(old)) && !g.nodes[now.Leader].lossy
+	if doubted(old) && g.minISR(g.image.TopicByID(k.topic).Name) > 1 {
+		rivals = old.Replicas
+	}
 	if !recovered || !g.reports || g.forced || g.uncleanElection(g.image.TopicByID(k.topic).Name) {
 		return
 	}
-	for _, b := range within(old.LastKnownELR, now.Replicas) {
+	for _, b := range within(rivals, now.Replicas) {
 		if l := g.truth(k); l.leo[b] > l.leo[now.Leader] {
 			g.t.Fatalf("%v: %d is elected with %d records, and %d has %d: %+v", k, now.Leader, l.leo[now.Leader], b, l.leo[b], *old)
 		}
@@ -315,6 +324,9 @@ func (g *oracle) judgeMembers(k partitionKey, p *meta.Partition) {
 // judgeLeader checks that a partition is leaderless only if no replica can be elected.
 func (g *oracle) judgeLeader(p *meta.Partition) {
 	if p.Leader >= 0 {
+		return
+	}
+	if doubted(p) {
 		return
 	}
 	candidates := p.ISR
