@@ -37,6 +37,9 @@ type TxnEnv struct {
 	// SendMarkers writes a transaction's commit or abort marker to each of its partitions. It returns true once
 	// the marker is below the high watermark in all of them, or false if t is stopped first.
 	SendMarkers func(t *task.T, m txn.Markers, coordinatorEpoch int32) bool
+	// Inspect lists the open transactions of partitions. It returns false if t is stopped first. It is needed if
+	// the settings have WritesMissingMarkers.
+	Inspect func(t *task.T, in txn.Inspection) (txn.Inspected, bool)
 	// Replicated reports whether another broker could take over as the coordinator of a transactional id; see
 	// [TxnCoordinator.Decide]. Nil means that none could.
 	Replicated func(id string) bool

@@ -60,5 +60,13 @@ func (c *txnCore) convert(fx txn.Effects) txnEffects {
 			return txn.MarkersWritten{ID: m.ID}, c.env.SendMarkers(t, m, c.epoch)
 		})
 	}
+	for _, m := range fx.Missing {
+		out.actions = append(out.actions, func(t *task.T) (txn.Command, bool) {
+			return txn.MissingWritten{ID: m.ID, Partitions: m.Partitions}, c.env.SendMarkers(t, m, c.epoch)
+		})
+	}
+	for _, in := range fx.Inspect {
+		out.actions = append(out.actions, func(t *task.T) (txn.Command, bool) { return c.env.Inspect(t, in) })
+	}
 	return out
 }

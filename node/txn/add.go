@@ -4,7 +4,7 @@ import "slices"
 
 func (c Add) apply(s *Shard, k Ticket) {
 	e := s.ids[c.ID]
-	if e != nil && e.prepared() {
+	if e != nil && (e.prepared() || s.takeover.blocks(c)) {
 		s.awaitMarkers(e, k, c)
 		return
 	}

@@ -19,6 +19,8 @@ type Config struct {
 	IDExpirationMs int64
 	// PrepareWaitMs is how long a command waits for the markers of the previous transaction.
 	PrepareWaitMs int64
+	// WritesMissingMarkers is set if the caller carries out Effects.Inspect and Effects.Missing.
+	WritesMissingMarkers bool
 }
 
 // Now is the current time, as passed to a Shard. The Shard uses Mono for deadlines, and UnixMs for the
@@ -163,6 +165,10 @@ type Effects struct {
 	Markers []Markers
 	Timers  []Timer
 	Events  []event.Event
+	// Inspect and Missing also wait for that commit. Missing holds markers of transactions that other software
+	// has completed. The caller writes them, and then sends [MissingWritten].
+	Inspect []Inspection
+	Missing []Markers
 }
 
 // Barrier checks that this coordinator has not been replaced, by committing a record that has no effect: a

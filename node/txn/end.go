@@ -107,6 +107,6 @@ func (s *Shard) complete(e *entry) {
 	if e.state == prepareCommit {
 		m.state = completeCommit
 	}
-	m.producer, m.nextID, m.partitions = e.successor(), NoProducerID, nil
+	m.producer, m.nextID, m.partitions, m.marked = e.successor(), NoProducerID, nil, s.cfg.WritesMissingMarkers
 	s.propose(e.id, &m, nil, s.retryLater(e))
 }

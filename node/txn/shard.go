@@ -11,13 +11,14 @@ import (
 
 // Shard holds the transactional ids of one partition of __transaction_state. One task uses it.
 type Shard struct {
-	cfg    Config
-	now    Now
-	ids    map[string]*entry
-	staged *stage
-	ready  []waiter // commands whose wait for markers is over
-	pause  pause
-	fx     Effects
+	cfg      Config
+	now      Now
+	ids      map[string]*entry
+	staged   *stage
+	ready    []waiter // commands whose wait for markers is over
+	pause    pause
+	takeover takeover
+	fx       Effects
 	// Unserved counts the records that Replay skipped because their version is unknown.
 	Unserved int64
 }
@@ -57,9 +58,11 @@ func (s *Shard) Replay(key, value []byte) error {
 	case err != nil:
 		return err
 	case m == nil:
+		s.takeover.replayed(id, nil, nil)
 		delete(s.ids, id)
 	default:
 		e := s.ids[id]
+		s.takeover.replayed(id, e, m)
 		if e == nil {
 			e = &entry{id: id}
 			s.ids[id] = e
@@ -85,6 +88,7 @@ func (s *Shard) Loaded(now Now) Effects {
 	for _, id := range slices.Sorted(maps.Keys(s.ids)) {
 		s.enter(s.ids[id], s.ids[id].startMs)
 	}
+	s.takeover.begin(s)
 	return s.end()
 }
 
@@ -128,9 +132,7 @@ func (s *Shard) Refused(code int16, now Now) Effects {
 func (s *Shard) enter(e *entry, startMs int64) {
 	switch {
 	case e.prepared():
-		s.fx.Markers = append(s.fx.Markers, Markers{
-			ID: e.id, Producer: e.producer, Commit: e.state == prepareCommit, Version: e.version, Partitions: e.partitions,
-		})
+		s.fx.Markers = append(s.fx.Markers, e.markers())
 		e.deadline = clock.Never
 	case e.state == ongoing:
 		e.deadline = s.endOf(startMs, int64(e.timeoutMs))
@@ -139,6 +141,11 @@ func (s *Shard) enter(e *entry, startMs int64) {
 		e.deadline = s.endOf(e.updateMs, s.cfg.IDExpirationMs)
 	}
 	s.setTimer(e)
+}
+
+// markers describes the markers of e's prepared transaction.
+func (e *entry) markers() Markers {
+	return Markers{ID: e.id, Producer: e.producer, Commit: e.state == prepareCommit, Version: e.version, Partitions: e.partitions}
 }
 
 // transition returns a copy of e's metadata with the current update time, which the caller edits into the next

@@ -40,6 +40,8 @@ type metadata struct {
 	// a retry of that request. Kafka does not store this field, and so fences a producer whose retry reaches
 	// another coordinator.
 	bumpedBy *Producer
+	// marked is set if a completed transaction is known to have all its markers; see takeover.go.
+	marked bool
 }
 
 // bumpedByTag is the tag under which metadata.bumpedBy is stored, as a producer ID and an epoch.
@@ -124,6 +126,11 @@ func (m *metadata) encode(level int16) []byte {
 	if m.state != empty {
 		v.Topics = []kmsg.TxnMetadataValueTopic{} // Kafka accepts a null topic list only in the state Empty
 	}
+	if m.completed() && m.marked {
+		// A topic without a name or partitions stands for metadata.marked. Version 0 has no tagged fields, and to
+		// Kafka the list is still empty.
+		v.Topics = append(v.Topics, kmsg.TxnMetadataValueTopic{})
+	}
 	for topic, indexes := range ByTopic(m.partitions) {
 		v.Topics = append(v.Topics, kmsg.TxnMetadataValueTopic{Topic: topic, Partitions: indexes})
 	}
@@ -155,6 +162,7 @@ func decode(key, value []byte) (id string, m *metadata, err error) {
 		producer: Producer{v.ProducerID, v.ProducerEpoch}, previousID: v.PreviousProducerID, nextID: v.NextProducerID,
 		timeoutMs: v.TimeoutMillis, state: v.State, startMs: v.StartTimestamp, updateMs: v.LastUpdateTimestamp, version: v.ClientTransactionVersion,
 	}
+	m.marked = len(v.Topics) == 1 && v.Topics[0].Topic == ""
 	v.UnknownTags.Each(func(tag uint32, b []byte) {
 		if tag == bumpedByTag && len(b) == 10 {
 			m.bumpedBy = &Producer{int64(binary.BigEndian.Uint64(b)), int16(binary.BigEndian.Uint16(b[8:]))}

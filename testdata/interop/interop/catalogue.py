@@ -12,6 +12,7 @@ import frameworks
 import franz_tests
 import gaps
 import groups
+import markers
 import migration
 import mirroring
 import monitoring
@@ -52,6 +53,7 @@ CASES = [
     Case("backup", backup.case, ["seaweedfs", "java"]),
     Case("migration", migration.kafka_case, ["java"]),
     Case("migration-handover", migration.handover_case, ["java"]),
+    Case("migration-markers", markers.case, ["java"]),
     Case("migration-refusals", migration.refusal_case, ["java"]),
     Case("mirroring", mirroring.case, ["java", "kcat", "python/confluent-kafka"]),
     Case("rolling-upgrade", migration.release_case, ["java", *(f"release/{commit}" for commit in migration.RELEASES)]),

@@ -1,7 +1,8 @@
-// Package txnrpc carries the two requests between transaction coordinators and partition leaders:
+// Package txnrpc carries the requests between transaction coordinators and partition leaders:
 //
 //	leader ── AddPartitionsToTxn ──> coordinator    before a transaction's first write (Enlist)
 //	leader <── WriteTxnMarkers ───── coordinator    after the decision (SendMarkers, WriteMarkers)
+//	leader <── DescribeProducers ─── coordinator    after taking over from Kafka (inspect)
 //
 // Between brokers they are Kafka's requests. Within a broker they are function calls.
 package txnrpc
@@ -60,7 +61,7 @@ func New(env Env) *Broker {
 	peers := peerpool.Env{RT: env.RT, Config: env.Config, Image: env.Image, Dial: env.Dial}
 	b.enlistments, b.markers = peerpool.New(peers, "transaction verification"), peerpool.New(peers, "transaction markers")
 	b.Coordinator = coord.NewTxn(coord.TxnEnv{
-		RT: env.RT, Tasks: env.Tasks, Events: env.Events, Config: b.coreConfig, SendMarkers: b.SendMarkers, Replicated: b.replicated,
+		RT: env.RT, Tasks: env.Tasks, Events: env.Events, Config: b.coreConfig, SendMarkers: b.SendMarkers, Inspect: b.inspect, Replicated: b.replicated,
 	}, env.Config().TxnTopicPartitions)
 	return b
 }
@@ -73,7 +74,10 @@ func (b *Broker) replicated(id string) bool {
 
 func (b *Broker) coreConfig() txn.Config {
 	c := b.env.Config()
-	return txn.Config{Version: b.env.Image().Feature(meta.TransactionVersionFeature), IDExpirationMs: c.TxnIDExpirationMs, PrepareWaitMs: c.TxnPrepareWaitMs}
+	return txn.Config{
+		Version: b.env.Image().Feature(meta.TransactionVersionFeature), IDExpirationMs: c.TxnIDExpirationMs, PrepareWaitMs: c.TxnPrepareWaitMs,
+		WritesMissingMarkers: true,
+	}
 }
 
 // Close closes the connections to other brokers and fails the requests on them.

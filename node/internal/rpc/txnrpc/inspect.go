@@ -1,0 +1,116 @@
+package txnrpc
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/node/event"
+	"seedlog/node/replica"
+	"seedlog/node/txn"
+	"seedlog/storage/producer"
+)
+
+// inspectedMax limits the partitions of one DescribeProducers request, whose response lists all their producers.
+const inspectedMax = 100
+
+// inspector finds the open transactions of partitions; see txn.Inspection.
+type inspector struct {
+	*Broker
+	open map[txn.Partition][]txn.Producer
+}
+
+// inspect implements coord.TxnEnv.Inspect. It returns once it has a result for at least one partition.
+func (b *Broker) inspect(t *task.T, in txn.Inspection) (out txn.Inspected, ok bool) {
+	x := inspector{b, map[txn.Partition][]txn.Producer{}}
+	for pause := in.Again; len(x.open) == 0; pause = true {
+		if pause && !t.Sleep(t.Now().Add(backoffMax)) {
+			return out, false
+		}
+		deliveries := b.route(in.Partitions)
+		for _, p := range in.Partitions {
+			x.open[p] = nil // a partition that is not routed has been deleted
+		}
+		for _, d := range deliveries {
+			for _, p := range d.partitions {
+				delete(x.open, p)
+			}
+			x.ask(t, d)
+		}
+	}
+	left := slices.DeleteFunc(slices.Clone(in.Partitions), func(p txn.Partition) bool { _, done := x.open[p]; return done })
+	return txn.Inspected{Open: x.open, Left: left}, true
+}
+
+func (x inspector) ask(t *task.T, d delivery) {
+	if d.leader == x.self {
+		for _, p := range d.partitions {
+			x.readLocal(p)
+		}
+		return
+	}
+	for some := range slices.Chunk(d.partitions, inspectedMax) {
+		req := kmsg.NewPtrDescribeProducersRequest()
+		for topic, indexes := range txn.ByTopic(some) {
+			req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: topic, Partitions: indexes})
+		}
+		if d.leader < 0 || x.markers.Do(t, d.leader, req, t.Now().Add(requestTimeout), func(resp kmsg.Response) { x.read(some, resp) }) != nil {
+			return
+		}
+	}
+}
+
+func (x inspector) readLocal(p txn.Partition) {
+	topic := x.env.Image().Topic(p.Topic)
+	if topic == nil {
+		return
+	}
+	part, err := x.env.Replicas.Partition(replica.Key{Topic: topic.ID, Partition: p.Index})
+	if err != nil || part.Log().Err() != nil {
+		return
+	}
+	x.open[p] = nil
+	if len(part.Log().OngoingTxns()) == 0 {
+		return
+	}
+	for _, e := range part.Log().Producers() {
+		if e.TxnFirstOffset != producer.None {
+			x.open[p] = append(x.open[p], txn.Producer{ID: e.ProducerID, Epoch: e.Epoch})
+		}
+	}
+}
+
+func (x inspector) read(asked []txn.Partition, resp kmsg.Response) {
+	for _, topic := range resp.(*kmsg.DescribeProducersResponse).Topics {
+		for _, result := range topic.Partitions {
+			i := slices.Index(asked, txn.Partition{Topic: topic.Topic, Index: result.Partition})
+			denied := result.ErrorCode == kerr.TopicAuthorizationFailed.Code
+			if i < 0 || result.ErrorCode != 0 && !denied {
+				continue
+			}
+			p := asked[i] // its name does not point into the response
+			if x.open[p] = nil; denied {
+				x.env.Events.Emit(inspectionDenied{p})
+			}
+			for _, e := range result.ActiveProducers {
+				if e.CurrentTxnStartOffset >= 0 {
+					x.open[p] = append(x.open[p], txn.Producer{ID: e.ProducerID, Epoch: int16(e.ProducerEpoch)})
+				}
+			}
+		}
+	}
+}
+
+// inspectionDenied reports that the broker's principal may not list the producers of a partition.
+type inspectionDenied struct{ txn.Partition }
+
+func (inspectionDenied) Name() string { return "txn-markers-unchecked" }
+
+func (inspectionDenied) Level() event.Level { return event.Info }
+
+func (e inspectionDenied) Fields(f *event.Fields) {
+	f.Str("topic", e.Topic)
+	f.Int("partition", int64(e.Index))
+}

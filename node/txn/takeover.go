@@ -1,0 +1,170 @@
+package txn
+
+import (
+	"maps"
+	"slices"
+
+	"seedlog/node/event"
+)
+
+// Kafka's coordinator sends no marker to a partition without a leader, and still completes the transaction.
+// That happens while the broker of a sole replica shuts down. The records then stay open, and the producer's
+// next transaction decides them. So a shard that loads completions of other software repairs that:
+//
+//	Loaded ── Effects.Inspect ──> the leaders list their open transactions ── Inspected ──> barrier record
+//	       ── Effects.Missing ──> the leaders write the markers ── MissingWritten
+//
+// Until then, the transactional id cannot add such a partition to a new transaction. The barrier proves that no
+// later coordinator had admitted one when the leaders answered.
+
+// Inspection asks for the open transactions of some partitions. The caller reports them with [Inspected].
+type Inspection struct {
+	Partitions []Partition // sorted
+	// Again is set if an earlier attempt has failed, so that the caller should pause first.
+	Again bool
+}
+
+// Inspected is the result of an [Inspection]. It has no reply.
+type Inspected struct {
+	// Open holds the producers with an open transaction, for each partition that was inspected.
+	Open map[Partition][]Producer
+	// Left lists the partitions whose leader did not answer.
+	Left []Partition
+}
+
+// MissingWritten reports that every partition has committed one of Effects.Missing. It has no reply.
+type MissingWritten struct {
+	ID         string
+	Partitions []Partition
+}
+
+// takeover holds the last decision for each transactional id and partition, if its marker may be missing.
+type takeover struct {
+	decisions map[string]map[Partition]*Markers
+	loaded    bool
+}
+
+// replayed notes that the log's next record changes a transactional id from old to m. Either may be nil.
+func (x *takeover) replayed(id string, old *entry, m *metadata) {
+	switch {
+	case x.loaded, m != nil && !m.completed():
+	case m == nil, m.marked, old == nil, !old.prepared(), old.startMs != m.startMs: // compaction may have removed the decision
+		delete(x.decisions, id)
+	default:
+		if x.decisions == nil {
+			x.decisions = map[string]map[Partition]*Markers{}
+		}
+		if x.decisions[id] == nil {
+			x.decisions[id] = map[Partition]*Markers{}
+		}
+		decision := old.markers()
+		decision.Partitions = nil
+		for _, p := range old.partitions {
+			x.decisions[id][p] = &decision
+		}
+	}
+}
+
+// begin ends the replay, and asks for the inspection.
+func (x *takeover) begin(s *Shard) {
+	if x.loaded = true; !s.cfg.WritesMissingMarkers {
+		x.decisions = nil
+	}
+	var all []Partition
+	for _, decisions := range x.decisions { //order: sorted below
+		all = slices.AppendSeq(all, maps.Keys(decisions)) //order: sorted below
+	}
+	s.inspect(all, false)
+}
+
+func (s *Shard) inspect(partitions []Partition, again bool) {
+	if len(partitions) > 0 {
+		s.fx.Inspect = append(s.fx.Inspect, Inspection{Sorted(partitions), again})
+	}
+}
+
+// blocks reports whether c must wait, because one of its partitions may still hold an earlier transaction.
+func (x *takeover) blocks(c Add) bool {
+	decisions := x.decisions[c.ID]
+	return len(decisions) > 0 && !c.VerifyOnly && slices.ContainsFunc(c.Partitions, func(p Partition) bool { return decisions[p] != nil })
+}
+
+// settle records that the partitions need no further marker, and resumes the commands that wait.
+func (x *takeover) settle(s *Shard, id string, partitions []Partition) {
+	for _, p := range partitions {
+		delete(x.decisions[id], p)
+	}
+	if len(x.decisions[id]) == 0 {
+		delete(x.decisions, id)
+	}
+	if e := s.ids[id]; e != nil && !e.prepared() && len(partitions) > 0 {
+		s.ready, e.waiters = append(s.ready, e.waiters...), nil
+	}
+}
+
+func (c Inspected) apply(s *Shard, _ Ticket) {
+	s.inspect(c.Left, true)
+	var missing []Markers
+	var lacking []Partition
+	for _, id := range slices.Sorted(maps.Keys(s.takeover.decisions)) {
+		decisions, first := s.takeover.decisions[id], len(missing)
+		var settled []Partition
+		for _, p := range slices.SortedFunc(maps.Keys(decisions), comparePartitions) {
+			open, inspected := c.Open[p]
+			switch d := decisions[p]; {
+			case !inspected:
+			case !slices.ContainsFunc(open, func(o Producer) bool { return d.ends(o, s.ids[id], p) }):
+				settled = append(settled, p)
+			default:
+				if last := len(missing) - 1; last < first || !missing[last].decidesAs(d) {
+					missing = append(missing, *d)
+				}
+				missing[len(missing)-1].Partitions = append(missing[len(missing)-1].Partitions, p)
+				lacking = append(lacking, p)
+			}
+		}
+		s.takeover.settle(s, id, settled)
+	}
+	if len(missing) == 0 {
+		return
+	}
+	s.propose("", nil, func(*entry) {
+		s.fx.Missing = missing
+		for _, m := range missing {
+			s.fx.Events = append(s.fx.Events, MarkerMissing(m))
+		}
+	}, func(int16) { s.inspect(lacking, true) })
+}
+
+// ends reports whether d decided the transaction that the producer `open` has open in partition p. e is the
+// current state of d's transactional id, or nil.
+func (d *Markers) ends(open Producer, e *entry, p Partition) bool {
+	// Under protocol version 1, the next transaction has the marker's epoch too. Once it includes p, the two
+	// cannot be told apart.
+	ambiguous := d.Version >= Version2 || e != nil && e.has(p)
+	return open.ID == d.Producer.ID && (open.Epoch < d.Producer.Epoch || open.Epoch == d.Producer.Epoch && !ambiguous)
+}
+
+func (d *Markers) decidesAs(other *Markers) bool {
+	return d.Producer == other.Producer && d.Commit == other.Commit && d.Version == other.Version
+}
+
+func (c MissingWritten) apply(s *Shard, _ Ticket) { s.takeover.settle(s, c.ID, c.Partitions) }
+
+// MarkerMissing reports that a completed transaction is still open in some partitions, and now gets its markers.
+type MarkerMissing Markers
+
+// Name implements event.Event.
+func (MarkerMissing) Name() string { return "txn-marker-missing" }
+
+// Level implements event.Leveled.
+func (MarkerMissing) Level() event.Level { return event.Info }
+
+// Fields implements event.Event.
+func (e MarkerMissing) Fields(f *event.Fields) {
+	f.Str("transactional_id", e.ID)
+	f.Str("result", map[bool]string{true: "commit", false: "abort"}[e.Commit])
+	f.Str("topic", e.Partitions[0].Topic)
+	f.Int("partition", int64(e.Partitions[0].Index))
+	f.Int("partitions", int64(len(e.Partitions)))
+}
