@@ -396,6 +396,9 @@ func (h *Host) decideAndAppend(t *task.T, req kmsg.Request, in controller.Input,
 			}
 			continue
 		}
+		if len(d.Records) == 0 && describesTopics(d.Response) && len(h.q.OtherVoters()) > 0 {
+			d.Records = []meta.Record{{Body: &meta.NoOpRecord{}}}
+		}
 		moved, err := h.tryAppend(t, d.Records)
 		if err != nil || !moved {
 			return d.Response, raised, err

@@ -27,14 +27,18 @@ func isolatedController(r *harness.Run) {
 		if !s.Must(old != nil, checker.Liveness, "the quorum has no leader") {
 			return
 		}
+		s.CreateAnyTopic("earlier")
 		for id := int32(1); id <= 3; id++ {
 			if id != old.ID {
 				s.World.Net.Partition(old.Name, s.Node(id).Name)
 				s.World.Net.Partition(s.Node(id).Name, old.Name)
 			}
 		}
-		// The isolated leader cannot commit anything.
-		code := s.TryCreateTopic(4, "alone", 1000)
+		// The isolated leader cannot know whether a successor has deleted a topic.
+		code := s.TryCreateTopic(4, "earlier", 100)
+		s.Must(code != kerr.TopicAlreadyExists.Code || s.Cluster.Controller() != old, checker.MetadataMatchesLog, "an isolated controller says that a topic exists")
+		// It cannot commit anything.
+		code = s.TryCreateTopic(4, "alone", 1000)
 		known := func(name string) bool {
 			s.Monitor.Refresh()
 			return s.Monitor.Quorum.State.Named(name+"-0") != nil
