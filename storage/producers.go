@@ -32,16 +32,19 @@ func (w *writer) checkProducer(t *task.T, h *record.Header, one []byte, origin O
 	}
 	a := producer.FromHeader(h, h.BaseOffset, from)
 	dup, isDup, err := w.checkSequence(t, &a, h.LeaderEpoch, askRetry)
-	if !errors.Is(err, producer.ErrOutOfOrder) {
-		return dup, isDup, err
+	if errors.Is(err, producer.ErrOutOfOrder) {
+		if err := w.admit(t, 1, false); err != nil { // a full disk probably caused the sequence gap, so report that instead; the client then does not bump its epoch
+			return dup, false, err
+		}
+		if err := w.searchBatch(t, &a); err != nil {
+			return dup, false, err
+		}
+		dup, isDup, err = w.checkSequence(t, &a, h.LeaderEpoch, askRetry)
 	}
-	if err := w.admit(t, 1, false); err != nil { // a full disk probably caused the sequence gap, so report that instead; the client then does not bump its epoch
-		return dup, false, err
+	if errors.Is(err, producer.ErrDuplicate) && w.storesOtherRecords(t, h, one, dup) {
+		err = fmt.Errorf("%w: producer %d: sequence %d was used for other records", producer.ErrOutOfOrder, a.ProducerID, a.FirstSeq)
 	}
-	if err := w.searchBatch(t, &a); err != nil {
-		return dup, false, err
-	}
-	return w.checkSequence(t, &a, h.LeaderEpoch, askRetry)
+	return dup, isDup, err
 }
 
 func (w *writer) checkSequence(t *task.T, a *producer.Append, leaderEpoch int32, askRetry bool) (producer.Batch, bool, error) {

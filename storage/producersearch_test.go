@@ -45,3 +45,26 @@ func TestARetryOfACompactedBatchIsADuplicate(t *testing.T) {
 		})
 	}
 }
+
+// Sarama takes DUPLICATE_SEQUENCE_NUMBER for success, and can give used sequences to new records.
+func TestAnOldSequenceWithOtherRecordsIsOutOfOrder(t *testing.T) {
+	for _, between := range []int32{0, 3, 200} {
+		newMachine(t, 1).boot(func(t *task.T, env Env) {
+			l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, Config{}))
+			send := func(id int64, sequence int32, record string) error {
+				_, err := l.Append(t, 0, keyedBatch(1000, idempotent(id, 0, sequence), record), Client)
+				return err
+			}
+			for sequence := range int32(8) {
+				check(send(7, sequence, "a=1"))
+				for i := range between {
+					check(send(8, sequence*between+i, "b=1"))
+				}
+			}
+			for sequence := range int32(3) {
+				ensure(errors.Is(send(7, sequence, "a=1"), producer.ErrDuplicate), "the retry of sequence %d is not recognized", sequence)
+				ensure(errors.Is(send(7, sequence, "a=2"), producer.ErrOutOfOrder), "other records are acknowledged as sequence %d", sequence)
+			}
+		})
+	}
+}
