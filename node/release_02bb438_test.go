@@ -19,12 +19,15 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-// The archives in secondData and thirdData hold the same data as those in releaseData, plus the data that
+// The archives in secondData, thirdData and fourthData hold the same data as those in releaseData, plus the data that
 // these constants describe. writeExtendedRelease writes the additional data.
 const (
 	secondData = "../testdata/release-02bb438" // written by release 0.2.0
 	thirdData  = "../testdata/release-917d19a" // written by release 0.3.0
 	secondPort = 25510                         // the lowest port of the archived cluster, in which each node uses two ports
+
+	fourthData = "../testdata/release-10b03ac6" // written by release 0.4.0
+	fourthPort = 16510
 
 	// The topic "prices" is compacted. Round r writes priceOf(key, r) for each key.
 	priceKeys, priceRounds = 5, 12
@@ -66,13 +69,31 @@ func secondSettings() map[string]string {
 
 func priceOf(key string, round int) string { return fmt.Sprintf("%s costs %040d", key, round) }
 
-func TestOpensDataOfTheSecondRelease(t *testing.T) { testExtendedRelease(t, secondData) }
+func TestOpensDataOfTheSecondRelease(t *testing.T) { testExtendedRelease(t, secondData, secondPort) }
 
-func TestOpensDataOfTheThirdRelease(t *testing.T) { testExtendedRelease(t, thirdData) }
+func TestOpensDataOfTheThirdRelease(t *testing.T) { testExtendedRelease(t, thirdData, secondPort) }
+
+func TestOpensDataOfTheFourthRelease(t *testing.T) { testExtendedRelease(t, fourthData, fourthPort) }
+
+// Release 0.4.0 records a DeleteRecords in the metadata log. Without their checkpoints of the log start offset,
+// the replicas know of the deletion only from that record.
+func TestAppliesDeletionsThatTheFourthReleaseRecorded(t *testing.T) {
+	for _, name := range []string{"single", "single-killed"} {
+		t.Run(name, func(t *testing.T) {
+			dir := unpackRelease(t, fourthData, name)
+			requireNoError(t, os.Remove(filepath.Join(dir, "written-at")), os.Remove(filepath.Join(dir, "log-start-offset-checkpoint")))
+			r := start(t, dir, secondSettings(), nil)
+			defer r.stop()
+			client := r.client(kgo.ConsumeTopics("orders", "accounts"), kgo.FetchMaxWait(100*time.Millisecond))
+			defer client.Close()
+			checkReleaseRecords(t, client, releaseRecords)
+		})
+	}
+}
 
 // testExtendedRelease opens each archive in folder and checks its contents. It then adds records,
 // commits the open transaction, restarts the nodes and checks again.
-func testExtendedRelease(t *testing.T, folder string) {
+func testExtendedRelease(t *testing.T, folder string, port int) {
 	open := func(t *testing.T, name string) (dir string, settings map[string]string) {
 		dir, settings = unpackRelease(t, folder, name), secondSettings()
 		written, err := os.ReadFile(filepath.Join(dir, "written-at"))
@@ -100,7 +121,7 @@ func testExtendedRelease(t *testing.T, folder string) {
 	t.Run("three-nodes", func(t *testing.T) {
 		dir, settings := open(t, "three-nodes")
 		settings["listener.security.protocol.map"] = "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT"
-		c := clusterOnRelease(t, dir, secondPort, settings)
+		c := clusterOnRelease(t, dir, port, settings)
 		secure := freePorts(t, len(c.members))
 		for i, m := range c.members {
 			m.settings["listeners"] += ",SASL_PLAINTEXT://" + secure[i]

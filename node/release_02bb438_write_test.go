@@ -17,30 +17,38 @@ import (
 var (
 	secondBinary = flag.String("second-release-binary", "", "regenerate "+secondData+" with this seedlog binary")
 	thirdBinary  = flag.String("third-release-binary", "", "regenerate "+thirdData+" with this seedlog binary")
+	fourthBinary = flag.String("fourth-release-binary", "", "regenerate "+fourthData+" with this seedlog binary")
 )
 
 func TestWriteSecondReleaseData(t *testing.T) {
 	if *secondBinary == "" {
 		t.Skip("regenerates test data; needs -second-release-binary")
 	}
-	writeExtendedRelease(t, *secondBinary, secondData)
+	writeExtendedRelease(t, *secondBinary, secondData, secondPort)
 }
 
 func TestWriteThirdReleaseData(t *testing.T) {
 	if *thirdBinary == "" {
 		t.Skip("regenerates test data; needs -third-release-binary")
 	}
-	writeExtendedRelease(t, *thirdBinary, thirdData)
+	writeExtendedRelease(t, *thirdBinary, thirdData, secondPort)
+}
+
+func TestWriteFourthReleaseData(t *testing.T) {
+	if *fourthBinary == "" {
+		t.Skip("regenerates test data; needs -fourth-release-binary")
+	}
+	writeExtendedRelease(t, *fourthBinary, fourthData, fourthPort)
 }
 
 // writeExtendedRelease is like writeRelease, and also stores users, ACLs, a compacted topic,
 // transactions and group members.
-func writeExtendedRelease(t *testing.T, binary, folder string) {
+func writeExtendedRelease(t *testing.T, binary, folder string, port int) {
 	settings := []string{"transaction.state.log.num.partitions=2", "log.cleaner.backoff.ms=100", "log.segment.delete.delay.ms=0"}
 	for name, value := range secondSettings() {
 		settings = append(settings, name+"="+value)
 	}
-	writeRelease(t, binary, folder, secondPort, settings, func(dir, addr string, nodes int16) {
+	writeRelease(t, binary, folder, port, settings, func(dir, addr string, nodes int16) {
 		connect := func(opts ...kgo.Opt) *kgo.Client {
 			client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(addr), kgo.MetadataMinAge(50*time.Millisecond))...)
 			requireNoError(t, err)

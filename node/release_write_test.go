@@ -102,7 +102,7 @@ func fillRelease(t *testing.T, addr string, nodes int16) {
 func packRelease(t *testing.T, dir, to string) {
 	// Leave these files out of the archive. The ballast files only reserve disk space. The others belong to
 	// "seedlog dev" and contain local paths.
-	for _, pattern := range []string{".ballast*", "node-?/data/.ballast*", "node-?/*.*"} {
+	for _, pattern := range []string{".ballast*", "node-?/data/.ballast*", "node-?/*.*", "node-?/log"} {
 		paths, err := filepath.Glob(filepath.Join(dir, pattern))
 		requireNoError(t, err)
 		for _, path := range paths {

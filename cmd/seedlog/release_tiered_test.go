@@ -15,21 +15,30 @@ import (
 // The archive holds data written by an earlier release. Its topic has the offsets 5 to 29, all of them only in
 // the object store, and the record at offset n has the value n. A group has committed offset 15.
 func TestTieredDataOfTheThirdRelease(t *testing.T) {
-	if testing.Short() {
-		t.Skip("NOT TESTED: four starts of a node take seconds; leave -short out")
-	}
-	t.Parallel()
-	archive, err := zip.OpenReader("../../testdata/release-917d19a/tiered.zip")
+	testTieredRelease(t, "../../testdata/release-917d19a/tiered.zip")
+}
+
+func TestTieredDataOfTheFourthRelease(t *testing.T) { testTieredRelease(t, fourthData+"tiered.zip") }
+
+// unpack replaces the directory `to` with a folder of the archive.
+func unpack(t *testing.T, file, folder, to string) {
+	t.Helper()
+	archive, err := zip.OpenReader(file)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer archive.Close()
-	unpack := func(name, to string) {
-		from, err := fs.Sub(archive, name)
-		if err := errors.Join(err, os.RemoveAll(to), os.CopyFS(to, from)); err != nil {
-			t.Fatal(err)
-		}
+	from, err := fs.Sub(archive, folder)
+	if err := errors.Join(err, os.RemoveAll(to), os.CopyFS(to, from)); err != nil {
+		t.Fatal(err)
 	}
+}
+
+func testTieredRelease(t *testing.T, archive string) {
+	if testing.Short() {
+		t.Skip("NOT TESTED: four starts of a node take seconds; leave -short out")
+	}
+	t.Parallel()
 	values := func(from, to int) (text string) {
 		for n := from; n < to; n++ {
 			text += fmt.Sprintln(n)
@@ -40,9 +49,9 @@ func TestTieredDataOfTheThirdRelease(t *testing.T) {
 		bucket := t.TempDir()
 		d := startDev(t, 1, "-1s", append(tieredSettings(bucket), "offsets.retention.minutes=52560000")...)
 		d.stop()
-		unpack("bucket", bucket)
+		unpack(t, archive, "bucket", bucket)
 		data := filepath.Join(d.node(1), "data")
-		if unpack("data", data); restores {
+		if unpack(t, archive, "data", data); restores {
 			if err := os.RemoveAll(data); err != nil {
 				t.Fatal(err)
 			}

@@ -1,0 +1,192 @@
+package main
+
+import (
+	"archive/zip"
+	"bytes"
+	"errors"
+	"flag"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/cmd/seedlog/internal/cluster"
+)
+
+const fourthData = "../../testdata/release-10b03ac6/" // written by release 0.4.0
+
+var fourthBinary = flag.String("fourth-release-binary", "", "run this seedlog binary, and regenerate the backup and the mirror in "+fourthData)
+
+// lastingSettings keep the archived data from expiring.
+var lastingSettings = []string{
+	"log.retention.ms=-1", "offsets.retention.minutes=52560000", "remote.storage.backup.deleted.retention.ms=3153600000000",
+	"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=1", "log.index.size.max.bytes=1024",
+}
+
+func lastingBackup(bucket string) []string {
+	return slices.Concat(tieredSettings(bucket), lastingSettings, []string{backupEnabled})
+}
+
+func lastingMirror(source *devCluster) []string {
+	settings := append(slices.Clone(lastingSettings), "mirror.source.old.bootstrap.servers="+source.brokers[0])
+	for _, name := range []string{"metadata.max.age.ms", "group.offsets.interval.ms", "promotion.quiet.ms"} {
+		settings = append(settings, "mirror.source.old."+name+"=200")
+	}
+	return settings
+}
+
+func (d *devCluster) shell() shell { return shell{d.t, strings.Join(d.brokers, ",")} }
+
+func (d *devCluster) data() string { return filepath.Join(d.node(1), "data") }
+
+// writeArchivedTopics leaves "orders" with the offsets 5 to 29, where the record at offset n has the value n, and
+// the group "billing" at offset 15. The topic "ledger" gets a committed, an aborted and a committed transaction.
+func (d *devCluster) writeArchivedTopics() {
+	s := d.shell()
+	s.expect(0, numbers(0, 29), "produce orders", "")
+	s.expect(0, "", "topic delete-records orders -p 0 -o 5", "")
+	s.prints("consume orders -g billing -o start -n 10", numbers(5, 14))
+	s.expect(0, "", "topic create ledger", "")
+	for _, commit := range []kgo.TransactionEndTry{kgo.TryCommit, kgo.TryAbort, kgo.TryCommit} {
+		if err := s.openTransaction("ledger").EndTransaction(d.t.Context(), commit); err != nil {
+			d.t.Fatal(err)
+		}
+	}
+	s.await("", "topic describe ledger", "End: 6")
+}
+
+// checkArchivedTopics expects what writeArchivedTopics wrote, and further records in "orders" up to offset `last`.
+func (d *devCluster) checkArchivedTopics(last int) {
+	d.t.Helper()
+	s := d.shell()
+	s.prints("consume orders -o start -e", numbers(5, last))
+	s.prints(`consume orders -o 20 -n 1 -f %o=%v`, "20=20")
+	s.prints(`consume ledger -o start -e -f %o,`, "0,2,4,")
+	s.prints(`consume ledger -o start -e -f %o, --isolation-level read_committed`, "0,4,")
+}
+
+func TestWriteFourthReleaseBackupAndMirror(t *testing.T) {
+	if *fourthBinary == "" {
+		t.Skip("regenerates test data; needs -fourth-release-binary")
+	}
+	bucket := t.TempDir()
+	d := startDev(t, 1, "-1s", lastingBackup(bucket)...)
+	d.writeArchivedTopics()
+	d.must(numbers(0, 9), "produce", "gone")
+	d.await("backed up", backedUp)
+	d.must("", "topic", "delete", "gone")
+	d.await("aware of the deletion", func(h cluster.Health) bool {
+		out, _, _ := runSeedlog(t, "", "storage", "restore", "--dry-run", "--source-dir", bucket)
+		return backedUp(h) && strings.Contains(out, "RECOVERABLE")
+	})
+	d.stop()
+	pack(t, fourthData+"backup.zip", map[string]string{"bucket": bucket, "data": d.data()})
+
+	source := startDev(t, 1, "-1s", lastingSettings...)
+	source.writeArchivedTopics()
+	target := startDev(t, 1, "-1s", lastingMirror(source)...)
+	to := target.shell()
+	to.expect(0, "", "mirror create ledger --source old", "")
+	to.expect(0, "", "mirror create --pattern orders.* --source old", "")
+	to.awaitMirrors("--partitions", "ledger 0 1 copying 0 6 6 0 0 orders 0 1 copying 5 30 30 0 0")
+	to.await("", "group describe billing", "orders")
+	target.stop()
+	source.stop()
+	pack(t, fourthData+"mirror.zip", map[string]string{"source": source.data(), "target": target.data()})
+}
+
+// pack archives directories under the given names. It leaves out the ballast files, which only reserve disk space.
+func pack(t *testing.T, file string, folders map[string]string) {
+	root := t.TempDir()
+	for name, dir := range folders {
+		ballast, err := filepath.Glob(filepath.Join(dir, ".ballast*"))
+		for _, path := range ballast {
+			err = errors.Join(err, os.Remove(path))
+		}
+		if err := errors.Join(err, os.CopyFS(filepath.Join(root, name), os.DirFS(dir))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var archive bytes.Buffer
+	w := zip.NewWriter(&archive)
+	if err := errors.Join(w.AddFS(os.DirFS(root)), w.Close(), os.WriteFile(file, archive.Bytes(), 0o644)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// prepareDev returns a stopped node that has only its settings, so that a test can give it other data.
+func prepareDev(t *testing.T, settings []string) *devCluster {
+	if testing.Short() {
+		t.Skip("NOT TESTED: several starts of a node take seconds; leave -short out")
+	}
+	d := startDev(t, 1, "-1s", settings...)
+	d.stop()
+	if err := os.RemoveAll(d.data()); err != nil {
+		t.Fatal(err)
+	}
+	return d
+}
+
+func (d *devCluster) resume() {
+	d.start(1)
+	d.await("healthy", func(h cluster.Health) bool { return h.Healthy })
+}
+
+// A node is upgraded, or restored from the archived bucket. It continues the backup, from which a rehearsal
+// then gets the old records, the new ones and the deleted topic.
+func TestContinuesTheBackupOfTheFourthRelease(t *testing.T) {
+	t.Parallel()
+	for _, how := range []string{"upgraded", "restored"} {
+		t.Run(how, func(t *testing.T) {
+			bucket := t.TempDir()
+			d := prepareDev(t, lastingBackup(bucket))
+			unpack(t, fourthData+"backup.zip", "bucket", bucket)
+			mustRunSeedlog(t, "storage", "restore", "--verify", "--source-dir", bucket)
+			if how == "upgraded" {
+				unpack(t, fourthData+"backup.zip", "data", d.data())
+			} else {
+				old, _ := d.restoreNode(1, "--dry-run")
+				if report, errs := d.restoreNode(1, "--from", old.From, "--cluster-id", "restored", "--standalone"); errs != "" || len(report.Lost)+len(report.Unreadable) > 0 {
+					t.Fatalf("%s%q", errs, report.Warnings)
+				}
+			}
+			d.resume()
+			d.checkArchivedTopics(29)
+			d.shell().prints("consume orders -g billing -n 5", numbers(15, 19))
+			d.must(numbers(30, 39), "produce", "orders")
+			d.await("backed up", backedUp)
+
+			spare := startRehearsal(t, "--source-dir", bucket)
+			spare.checkArchivedTopics(39)
+			spare.shell().prints("consume orders -g billing -n 20", numbers(20, 39))
+			startRehearsal(t, "--source-dir", bucket, "--topic", "gone").shell().prints("consume gone -o start -e", numbers(0, 9))
+		})
+	}
+}
+
+func TestContinuesAndPromotesTheMirrorsOfTheFourthRelease(t *testing.T) {
+	t.Parallel()
+	source := prepareDev(t, lastingSettings)
+	target := prepareDev(t, lastingMirror(source))
+	unpack(t, fourthData+"mirror.zip", "source", source.data())
+	unpack(t, fourthData+"mirror.zip", "target", target.data())
+	target.resume()
+	from, to := source.shell(), target.shell()
+	target.checkArchivedTopics(29)
+	to.await("", "group describe billing --format json", `"committed": 15`)
+	to.expect(1, "x\n", "produce orders", "POLICY_VIOLATION")
+
+	source.resume()
+	from.expect(0, numbers(30, 39), "produce orders", "")
+	from.prints("consume orders -g billing -n 20", numbers(15, 34))
+	from.expect(0, "new\n", "produce orders-2", "")
+	to.awaitMirrors("", "orders-2 old mirroring 0 1 copying")
+	to.expect(0, "", "mirror promote --source old --timeout 1m", "Promoted topic ledger")
+	to.expect(0, "40\n", "produce orders", "offset 40")
+	target.checkArchivedTopics(40)
+	to.prints("consume orders -g billing -n 6", numbers(35, 40))
+	to.prints("consume orders-2 -o start -e", "new\n")
+}
