@@ -1,11 +1,13 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -40,6 +42,17 @@ func (f *ClientFlags) RegisterConnection(c *cobra.Command) {
 	c.Flags().StringSliceVarP(&f.Brokers, "bootstrap-server", "b", []string{"127.0.0.1:9092"}, "brokers to connect to, host:port,...")
 	c.Flags().StringVar(&f.commandConfig, "command-config", "", "file with Kafka client properties, for TLS and SASL")
 	f.command = c
+}
+
+// Args returns the flags with which another command reaches the same cluster as the same user, from any
+// working directory.
+func (f *ClientFlags) Args() []string {
+	args := []string{"-b", strings.Join(f.Brokers, ",")}
+	if f.commandConfig != "" {
+		path, _ := filepath.Abs(f.commandConfig) // empty if the working directory is unknown
+		args = append(args, "--command-config", cmp.Or(path, f.commandConfig))
+	}
+	return args
 }
 
 // JSON reports whether --format is json.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -46,9 +47,10 @@ func Topics(ctx context.Context, cl *kgo.Client, names ...string) (kadm.TopicDet
 }
 
 // TopicConfigs returns the named settings of each topic, or all settings if none is named. It skips topics
-// that were deleted.
+// that were deleted. With an error, it returns the settings of the topics that it could read.
 func TopicConfigs(ctx context.Context, cl *kgo.Client, topics []string, names ...string) (map[string][]kmsg.DescribeConfigsResponseResourceConfig, error) {
 	configs := map[string][]kmsg.DescribeConfigsResponseResourceConfig{}
+	var refused error
 	for some := range slices.Chunk(topics, topicsPerRequest) {
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		for _, topic := range some {
@@ -56,16 +58,17 @@ func TopicConfigs(ctx context.Context, cl *kgo.Client, topics []string, names ..
 		}
 		resp, err := req.RequestWith(ctx, Bootstrap(cl))
 		if err != nil {
-			return nil, err
+			return configs, err
 		}
 		for _, r := range resp.Resources {
 			if err := ResponseError(r.ErrorCode, r.ErrorMessage); err != nil && r.ErrorCode != kerr.UnknownTopicOrPartition.Code {
-				return nil, fmt.Errorf("the settings of topic %s: %w", r.ResourceName, err)
+				refused = cmp.Or(refused, fmt.Errorf("the settings of topic %s: %w", r.ResourceName, err))
+				continue
 			}
 			configs[r.ResourceName] = r.Configs
 		}
 	}
-	return configs, nil
+	return configs, refused
 }
 
 // MinISR returns min.insync.replicas of each topic.

@@ -16,13 +16,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/seedlog/internal/checklist"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/move"
+	"seedlog/node/meta"
 )
 
 // Command returns `seedlog cluster`.
 func Command() *cobra.Command {
-	return cli.Family("cluster", "Inspect and rebalance a cluster, and remove nodes", clusterInfo(), clusterHealth(), clusterSafeToStop(), clusterLogDirs(), clusterSetAside(),
+	return cli.Family("cluster", "Inspect and rebalance a cluster, and remove nodes", clusterInfo(), clusterHealth(), clusterCheck(), clusterSafeToStop(), clusterLogDirs(), clusterSetAside(),
 		move.RebalanceCommand(), move.DecommissionCommand(), clusterUnregister(), clusterUnregisterController())
 }
 
@@ -36,6 +38,9 @@ type State struct {
 	topics   kadm.TopicDetails
 	quorum   *quorumState // nil if the metadata quorum has no leader
 	noQuorum error        // the reason why quorum is nil
+
+	levels     checklist.Features   // nil if the bootstrap server knows no finalized levels
+	connection checklist.Connection // for the commands in remedies
 }
 
 type Broker struct {
@@ -99,7 +104,7 @@ func (s *State) print(w io.Writer) error {
 
 // readCluster reads the cluster's brokers, controller, features and topics.
 func readCluster(ctx context.Context, cl *kgo.Client) (*State, error) {
-	s := &State{Features: map[string]int16{}}
+	s := &State{}
 	for _, step := range []func(context.Context, *kgo.Client) error{s.readBrokers, s.readController, s.readFeatures, s.readTopics} {
 		if err := step(ctx, cl); err != nil {
 			return nil, err
@@ -142,10 +147,15 @@ func (s *State) readController(ctx context.Context, cl *kgo.Client) error {
 
 func (s *State) readFeatures(ctx context.Context, cl *kgo.Client) error {
 	features, err := readFeatures(ctx, cl)
+	s.Features, s.levels = map[string]int16{}, checklist.Features{}
 	for _, f := range features {
+		s.levels[f.Name] = checklist.Feature{Finalized: f.Finalized, Supported: f.Max}
 		if f.Finalized > 0 {
 			s.Features[f.Name] = f.Finalized
 		}
+	}
+	if s.Features[meta.MetadataVersionFeature] == 0 {
+		s.levels = nil
 	}
 	return err
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/seedlog/internal/checklist"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/move"
 	"seedlog/node/health"
@@ -36,6 +37,8 @@ type Health struct {
 	QuorumError string `json:"quorumError,omitempty"`
 	// Warnings do not make the cluster unhealthy.
 	Warnings []string `json:"warnings"`
+	// ELRWarning repeats the warning that replicated partitions have no eligible leader replicas.
+	ELRWarning string `json:"eligibleLeaderReplicasWarning,omitempty"`
 
 	Damaged          []DamagedReplica `json:"damagedReplicas"`
 	FullDirs         []string         `json:"fullLogDirs"`      // each entry has the form "broker:path"
@@ -81,7 +84,7 @@ exit code.`,
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
-				h, err := readHealth(ctx, cl)
+				h, err := readHealth(ctx, cl, f.Args())
 				if err != nil {
 					return err
 				}
@@ -104,11 +107,12 @@ exit code.`,
 	return c
 }
 
-func readHealth(ctx context.Context, cl *kgo.Client) (*Health, error) {
+func readHealth(ctx context.Context, cl *kgo.Client, connection []string) (*Health, error) {
 	s, err := readCluster(ctx, cl)
 	if err != nil {
 		return nil, err
 	}
+	s.connection = connection
 	return s.checkHealth(ctx, cl)
 }
 
@@ -127,6 +131,9 @@ func (s *State) checkHealth(ctx context.Context, cl *kgo.Client) (*Health, error
 		h.reports = s.quorum.reports
 	}
 	h.Warnings = internalTopicWarnings(s.topics, len(s.Brokers))
+	if warning := checklist.ELRWarning(s.levels, s.connection); warning != "" && s.replicated() {
+		h.Warnings, h.ELRWarning = append(h.Warnings, warning), warning
+	}
 	leaderless, err := h.readPartitions(ctx, cl, s)
 	if err != nil {
 		return nil, err
@@ -154,7 +161,7 @@ func (h *Health) readPartitions(ctx context.Context, cl *kgo.Client, s *State) (
 	for _, topic := range s.topics.Sorted() {
 		offline := len(h.Offline)
 		for _, p := range topic.Partitions.Sorted() {
-			h.classifyPartition(p, minISR[topic.Topic], adding[topic.Topic][p.Partition])
+			h.classifyPartition(p, minISR[topic.Topic], len(adding[topic.Topic][p.Partition]))
 		}
 		if len(h.Offline) > offline {
 			leaderless = append(leaderless, topic.Topic)
@@ -181,6 +188,12 @@ func (h *Health) classifyPartition(p kadm.PartitionDetail, minISR, adding int) {
 	}
 }
 
+// replicated reports whether any partition has several replicas.
+func (s *State) replicated() (found bool) {
+	s.topics.EachPartition(func(p kadm.PartitionDetail) { found = found || len(p.Replicas) > 1 })
+	return found
+}
+
 // withShortISR returns the topics that have a replica outside its ISR.
 func (s *State) withShortISR() []string {
 	short := kadm.TopicsSet{}
@@ -192,9 +205,9 @@ func (s *State) withShortISR() []string {
 	return slices.Sorted(maps.Keys(short))
 }
 
-// readAdding counts the replicas that reassignments are adding, by topic and partition. If the controller does
+// readAdding lists the replicas that reassignments are adding, by topic and partition. If the controller does
 // not respond, the result is empty, so a partition that is being reassigned appears under-replicated.
-func (s *State) readAdding(ctx context.Context, cl *kgo.Client) map[string]map[int32]int {
+func (s *State) readAdding(ctx context.Context, cl *kgo.Client) map[string]map[int32][]int32 {
 	if s.quorum == nil || len(s.withShortISR()) == 0 {
 		return nil
 	}
@@ -204,11 +217,11 @@ func (s *State) readAdding(ctx context.Context, cl *kgo.Client) map[string]map[i
 	if err != nil {
 		return nil
 	}
-	adding := map[string]map[int32]int{}
+	adding := map[string]map[int32][]int32{}
 	for _, t := range resp.Topics {
-		adding[t.Topic] = map[int32]int{}
+		adding[t.Topic] = map[int32][]int32{}
 		for _, p := range t.Partitions {
-			adding[t.Topic][p.Partition] = len(p.AddingReplicas)
+			adding[t.Topic][p.Partition] = p.AddingReplicas
 		}
 	}
 	return adding

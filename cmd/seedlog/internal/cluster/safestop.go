@@ -176,7 +176,7 @@ func quorumRisk(id int32, voters, live []int32) []StopRisk {
 
 // partitionRisks returns the partitions that would be offline or below min.insync.replicas if node `id`
 // stopped, grouped by kind of risk. Only in-sync replicas on the brokers in `usable` count.
-func partitionRisks(id int32, topics kadm.TopicDetails, minISR map[string]int, adding map[string]map[int32]int, usable []int32) []StopRisk {
+func partitionRisks(id int32, topics kadm.TopicDetails, minISR map[string]int, adding map[string]map[int32][]int32, usable []int32) []StopRisk {
 	risks := []StopRisk{
 		{Kind: "offline", Message: "Partitions that would be offline"},
 		{Kind: "offline", Message: "Partitions that would be offline, because this is their only replica", Unavoidable: true},
@@ -186,7 +186,7 @@ func partitionRisks(id int32, topics kadm.TopicDetails, minISR map[string]int, a
 	for _, topic := range topics.Sorted() {
 		for _, p := range topic.Partitions.Sorted() {
 			left := len(slices.DeleteFunc(without(p.ISR, id), func(b int32) bool { return !slices.Contains(usable, b) }))
-			if !slices.Contains(p.Replicas, id) || left >= max(1, min(minISR[p.Topic], len(p.Replicas)-adding[p.Topic][p.Partition])) {
+			if !slices.Contains(p.Replicas, id) || left >= max(1, min(minISR[p.Topic], len(p.Replicas)-len(adding[p.Topic][p.Partition]))) {
 				continue
 			}
 			r := &risks[slices.IndexFunc(risks, func(r StopRisk) bool {

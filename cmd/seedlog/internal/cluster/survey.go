@@ -30,15 +30,14 @@ type Survey struct {
 	state *State
 }
 
-// BeginSurvey reads the brokers, the topics and the quorum. A quorum that does not respond within quorumWait
-// counts as having no leader.
-func BeginSurvey(ctx context.Context, cl *kgo.Client, quorumWait time.Duration) (*Survey, error) {
-	var s State
-	if err := s.readBrokers(ctx, cl); err != nil {
-		return nil, err
-	}
-	if err := s.readTopics(ctx, cl); err != nil {
-		return nil, err
+// BeginSurvey reads the brokers, the features, the topics and the quorum. A quorum that does not respond within
+// quorumWait counts as having no leader. The commands in remedies get the flags in `connection`.
+func BeginSurvey(ctx context.Context, cl *kgo.Client, connection []string, quorumWait time.Duration) (*Survey, error) {
+	s := State{connection: connection}
+	for _, step := range []func(context.Context, *kgo.Client) error{s.readBrokers, s.readFeatures, s.readTopics} {
+		if err := step(ctx, cl); err != nil {
+			return nil, err
+		}
 	}
 	limited, cancel := context.WithTimeout(ctx, quorumWait)
 	defer cancel()

@@ -100,6 +100,7 @@ func (c *Console) routes() http.Handler {
 		load                    loader
 	}{
 		{"/{$}", "Overview", "overview", func(ctx context.Context, p *page) (any, error) { return loadOverview(ctx, c.clients, p) }},
+		{"/check", "Checklist", "check", func(ctx context.Context, _ *page) (any, error) { return loadCheck(ctx, c.clients) }},
 		{"/topics", "Topics", "topics", c.connected(loadTopics)},
 		{"/topics/{topic}", "Topics", "partitions", c.connected(loadPartitions)},
 		{"/topics/{topic}/settings", "Topics", "settings", c.connected(loadSettings)},

@@ -6,6 +6,7 @@ import (
 	"html"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"regexp"
 	"slices"
@@ -15,8 +16,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/internal/testkit/timeline"
+	"seedlog/cmd/seedlog/internal/checklist"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/groups"
 	"seedlog/cmd/seedlogtest"
@@ -119,6 +122,30 @@ func TestBrowsingCreatesNoTopic(t *testing.T) {
 	}
 	if topics, err := f.admin.ListTopicsWithInternal(t.Context()); err != nil || len(topics) > 0 {
 		t.Errorf("topics %v, error %v", topics.Names(), err)
+	}
+}
+
+func TestChecklistAndHealthShowTheirCommands(t *testing.T) {
+	f := start(t, seedlogtest.Nodes(3))
+	f.fill(1, 0)
+	f.expect("/check", 200, "meets the conditions", "advice racks")
+	_, err := (&kmsg.UpdateFeaturesRequest{TimeoutMillis: 10_000, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
+		{Feature: "eligible.leader.replicas.version", UpgradeType: 2},
+	}}).RequestWith(t.Context(), f.client())
+	f.must(err)
+	command := "seedlog feature upgrade --feature eligible.leader.replicas.version=1 -b " + f.cluster.Brokers()[0]
+	f.expect("/check", 200, "misses conditions", "missed eligible-leader-replicas .* "+command)
+	f.expect("/", 200, "Healthy", "Warnings .* eligible leader replicas.* "+command)
+	f.cluster.Node(3).Stop()
+	f.expect("/check", 200, "unchecked broker-settings .* Brokers: 3 ")
+}
+
+func TestChecklistShowsMarkupAsText(t *testing.T) {
+	w, text := httptest.NewRecorder(), []string{markup}
+	finding := checklist.Finding{Message: markup, Topics: text, Remedy: markup, Commands: text}
+	(&page{Query: url.Values{}}).render(w, http.StatusOK, "check", checklist.Report{Findings: []checklist.Finding{finding}})
+	if body := w.Body.String(); strings.Count(body, html.EscapeString(markup)) != 4 || strings.Contains(body, "<blink") {
+		t.Error(body)
 	}
 }
 

@@ -44,11 +44,11 @@ func tone(state string) string {
 	switch state {
 	case "active", "in sync", "committed", "mirroring", "Stable":
 		return "good"
-	case "leader", "promoting", "Ongoing":
+	case "leader", "promoting", "Ongoing", "advice":
 		return "info"
-	case "out of sync", "cordoned", "paused", "pending", "fault", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "NotReady":
+	case "out of sync", "cordoned", "paused", "pending", "fault", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "NotReady", "unchecked":
 		return "warn"
-	case "fenced", "unreachable", "offline", "no leader", "failed", "aborted", "hanging":
+	case "fenced", "unreachable", "offline", "no leader", "failed", "aborted", "hanging", "missed":
 		return "bad"
 	}
 	return ""

@@ -61,11 +61,8 @@ func loadOverview(ctx context.Context, clients *pool, p *page) (any, error) {
 	queries.Go(func() {
 		o.MirrorsErr = clients.with(ctx, func(cl *kgo.Client) error { return o.readMirrors(ctx, cl, p) })
 	})
-	err := clients.with(ctx, func(cl *kgo.Client) (err error) {
-		o.Survey, err = cluster.BeginSurvey(ctx, cl, forwardedWait)
-		return err
-	})
-	if err == nil {
+	var err error
+	if o.Survey, err = beginSurvey(ctx, clients); err == nil {
 		err = clients.with(ctx, func(cl *kgo.Client) error {
 			o.Finish(ctx, cl)
 			return nil
@@ -82,6 +79,14 @@ func loadOverview(ctx context.Context, clients *pool, p *page) (any, error) {
 		o.addBroker(p, b)
 	}
 	return &o, nil
+}
+
+func beginSurvey(ctx context.Context, clients *pool) (survey *cluster.Survey, err error) {
+	err = clients.with(ctx, func(cl *kgo.Client) (err error) {
+		survey, err = cluster.BeginSurvey(ctx, cl, clients.cluster.Args(), forwardedWait)
+		return err
+	})
+	return survey, err
 }
 
 // Problems returns the problems in o.Health, which must not be nil.

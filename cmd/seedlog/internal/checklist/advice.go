@@ -1,0 +1,91 @@
+package checklist
+
+import (
+	"fmt"
+	"slices"
+
+	"seedlog/node/config"
+)
+
+func (c *checker) advise() {
+	c.adviseOnSpareReplicas()
+	c.adviseOnQuorum()
+	c.adviseOnRacks()
+	c.adviseOnBackup()
+	c.adviseOnListeners()
+}
+
+func (c *checker) adviseOnSpareReplicas() {
+	f := Finding{
+		Check: "spare-replica", Level: Advice, Message: "Topics need all replicas in sync, so they refuse writes with acks=all while one broker is down",
+		Remedy: "Lower min.insync.replicas, or add replicas.",
+	}
+	inherited, permitted := c.highest(minISR), c.highest(policyMinISR)
+	for _, t := range c.Topics {
+		need := t.Settings.number(minISR)
+		if t.Settings != nil && !t.Settings[minISR].Own {
+			need = max(need, inherited)
+		}
+		if replicas, _ := t.replicaCounts(); replicas >= needReplicas && need >= replicas {
+			f.Topics = append(f.Topics, t.Name)
+			if replicas > permitted {
+				f.Commands = append(f.Commands, c.Connection.alterTopic(t.Name, "-c", fmt.Sprintf("%s=%d", minISR, replicas-1)))
+			}
+		}
+	}
+	c.addIfAny(f)
+}
+
+func (c *checker) adviseOnRacks() {
+	rackOf, all := map[int32]string{}, []int32{}
+	for _, b := range c.Brokers {
+		rackOf[b.ID], all = b.Rack, append(all, b.ID)
+	}
+	racksOf := func(brokers []int32) int {
+		var racks []string
+		for _, id := range brokers {
+			racks = append(racks, rackOf[id])
+		}
+		slices.Sort(racks)
+		return len(slices.Compact(racks))
+	}
+	rebalance := c.Connection.Command("cluster rebalance")
+	remedy := fmt.Sprintf("Run the brokers in %d racks or zones. Set broker.rack in each server.properties, restart one broker at a time, and run `%s`.", needReplicas, rebalance)
+	if missing := c.brokersWhere(func(b Broker) bool { return b.Rack == "" }); len(missing) > 0 {
+		c.add(Finding{Check: "racks", Level: Advice, Message: "Brokers have no broker.rack, so the replicas of a partition may fail together", Brokers: missing, Remedy: remedy})
+		return
+	}
+	racks := racksOf(all)
+	if racks < needReplicas {
+		c.add(Finding{Check: "racks", Level: Advice, Message: fmt.Sprintf("The brokers are in fewer than %d racks, so one rack holds most replicas of a partition", needReplicas), Remedy: remedy})
+	}
+	f := Finding{Check: "rack-spread", Level: Advice, Message: "Topics have partitions in fewer racks than they could be", Remedy: "Move their replicas.", Commands: []string{rebalance}}
+	for _, t := range c.Topics {
+		if slices.ContainsFunc(t.Partitions, func(replicas []int32) bool { return racksOf(replicas) < min(len(replicas), racks) }) {
+			f.Topics = append(f.Topics, t.Name)
+		}
+	}
+	c.addIfAny(f)
+}
+
+func (c *checker) adviseOnBackup() {
+	off := rule{name: config.BackupRecords, value: "true", broken: func(s Settings) bool { return s != nil && !s.is(config.BackupRecords, "true") }}
+	f := Finding{
+		Check: "backup", Level: Advice, Message: "Records have no backup, and replicas do not protect against a deletion or the loss of the cluster",
+		Brokers: c.brokersWhere(func(b Broker) bool { return off.broken(b.Settings) }), Remedy: "Enable the backup. It first copies all records to the object store.", Commands: c.fixDefault(off),
+	}
+	switch {
+	case len(f.Brokers) == 0:
+		f = Finding{Check: "backup-topics", Level: Advice, Message: "Topics are left out of the backup", Remedy: "Include those that cannot be rebuilt."}
+		for _, t := range c.Topics {
+			if t.Settings.is(config.BackupRecords, "false") {
+				f.Topics, f.Commands = append(f.Topics, t.Name), append(f.Commands, c.Connection.alterTopic(t.Name, "--delete-config", config.BackupRecords))
+			}
+		}
+	case slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.Settings != nil && !b.Settings.has(config.BackupRecords) }):
+		f.Remedy, f.Commands = "Kafka, and Seedlog before 0.4.0, cannot back up records. Replace these brokers, or mirror the topics to another cluster.", nil
+	case slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.Settings.is("remote.log.storage.system.enable", "false") }):
+		f.Remedy, f.Commands = fmt.Sprintf("Set remote.log.storage.system.enable=true and remote.storage.s3.bucket in each server.properties, restart one node at a time, and run `%s`.", f.Commands[0]), nil
+	}
+	c.addIfAny(f)
+}

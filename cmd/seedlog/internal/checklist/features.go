@@ -1,0 +1,89 @@
+package checklist
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"seedlog/node/meta"
+)
+
+// Features maps the name of a feature to its levels. It lacks the features that the cluster does not support.
+type Features map[string]Feature
+
+// Feature has the finalized level of a feature, and the highest that the bootstrap server supports.
+type Feature struct{ Finalized, Supported int16 }
+
+// off and below are false if the features are unknown.
+func (f Features) off(name string) bool { return f.below(name, 1) }
+
+func (f Features) below(name string, level int16) bool { return f != nil && f[name].Finalized < level }
+
+const upgradeNodes = "Upgrade all nodes to a release that can raise the level."
+
+// raise completes a finding with the commands that raise a feature to a level.
+func (f *Facts) raise(finding Finding, name string, level int16) Finding {
+	if f.Features[name].Supported < level {
+		finding.Remedy = upgradeNodes
+		return finding
+	}
+	if name == meta.ELRVersionFeature && f.Features.below(meta.MetadataVersionFeature, meta.MetadataVersion40IV1) {
+		finding.Remedy = "Raise metadata.version, which cannot be undone, and then the feature. Kafka 3.9 can no longer run this cluster."
+		finding.Commands = []string{f.Connection.Command("feature upgrade --metadata 4.0")}
+	}
+	finding.Commands = append(finding.Commands, f.Connection.Command("feature upgrade --feature", fmt.Sprintf("%s=%d", name, level)))
+	return finding
+}
+
+func (f *Facts) elrFinding() Finding {
+	return f.raise(Finding{
+		Check: "eligible-leader-replicas", Level: Missed, Remedy: "Raise the level.",
+		Message: "The cluster runs without eligible leader replicas, so a replica that lost records in a power loss may lead",
+	}, meta.ELRVersionFeature, 1)
+}
+
+// ELRWarning returns one line with the commands that enable eligible leader replicas, or "" unless they are off.
+func ELRWarning(features Features, connection Connection) string {
+	if !features.off(meta.ELRVersionFeature) {
+		return ""
+	}
+	f := (&Facts{Features: features, Connection: connection}).elrFinding()
+	if len(f.Commands) == 0 {
+		return f.Message + ". " + f.Remedy
+	}
+	return f.Message + ". Run: " + strings.Join(f.Commands, " && ")
+}
+
+func (c *checker) checkFeatures() {
+	if c.Features.off(meta.ELRVersionFeature) {
+		c.add(c.elrFinding())
+	}
+	if c.Features.below(meta.TransactionVersionFeature, 2) {
+		c.add(c.raise(Finding{
+			Check: "transaction-version", Level: Missed, Remedy: "Raise the level.",
+			Message: "transaction.version is below 2, so a delayed request of any client may end or join its next transaction",
+		}, meta.TransactionVersionFeature, 2))
+	}
+}
+
+func (c *checker) adviseOnQuorum() {
+	if c.Features.off(meta.KRaftVersionFeature) {
+		f := c.raise(Finding{
+			Check: "kraft-version", Level: Advice, Message: "kraft.version is 0, so the quorum is static and its voters cannot be added or moved",
+			Remedy: "Raise the level, which cannot be undone. Then replace controller.quorum.voters with controller.quorum.bootstrap.servers on each node.",
+		}, meta.KRaftVersionFeature, 1)
+		if c.Features[meta.MetadataVersionFeature].Supported < meta.MetadataVersion41IV1 { // Kafka before 4.1 lists level 1, but only for new clusters
+			f.Remedy, f.Commands = upgradeNodes, nil
+		}
+		c.add(f)
+	}
+	controllers := slices.DeleteFunc(slices.Clone(c.Voters), func(id int32) bool {
+		return slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.ID == id })
+	})
+	if len(controllers) > 0 {
+		c.add(Finding{
+			Check: "controller-settings", Level: Advice, Message: fmt.Sprintf("The files of the controllers %v are not checked, because only brokers describe their settings to clients", controllers),
+			Remedy: fmt.Sprintf("The active controller applies its own defaults. Give each the brokers' %s, %s and %s, and secure its listener.", defaultFactor, minISR, unclean),
+		})
+	}
+}
