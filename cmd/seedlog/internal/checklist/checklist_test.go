@@ -103,6 +103,10 @@ func TestFindings(t *testing.T) {
 			changes{feature(elr, 0, 1), feature("metadata.version", 21, 33)},
 			[]string{"missed eligible-leader-replicas [] []; seedlog feature upgrade --metadata 4.0; seedlog feature upgrade --feature " + elr + "=1"},
 		},
+		"ELR must not bring a controller's lower minimum": {
+			changes{feature(elr, 0, 1), func(f *Facts) { f.Voters = []int32{7, 8, 9} }},
+			[]string{"missed eligible-leader-replicas [] []" + fixDefault + "; seedlog feature upgrade --feature " + elr + "=1", "advice controller-settings [] []"},
+		},
 		"Kafka 3.9 cannot raise its levels": {
 			changes{func(f *Facts) { f.Features = Features{"metadata.version": {21, 21}, "kraft.version": {0, 1}} }},
 			[]string{"missed eligible-leader-replicas [] []", "missed transaction-version [] []", "advice kraft-version [] []"},

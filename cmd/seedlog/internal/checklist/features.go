@@ -28,7 +28,7 @@ func (f *Facts) raise(finding Finding, name string, level int16) Finding {
 		return finding
 	}
 	if name == meta.ELRVersionFeature && f.Features.below(meta.MetadataVersionFeature, meta.MetadataVersion40IV1) {
-		finding.Remedy = "Raise metadata.version, which cannot be undone, and then the feature. Kafka 3.9 can no longer run this cluster."
+		finding.Remedy = "Raise metadata.version first, which cannot be undone and rules out Kafka 3.9. " + finding.Remedy
 		finding.Commands = []string{f.Connection.Command("feature upgrade --metadata 4.0")}
 	}
 	finding.Commands = append(finding.Commands, f.Connection.Command("feature upgrade --feature", fmt.Sprintf("%s=%d", name, level)))
@@ -37,8 +37,8 @@ func (f *Facts) raise(finding Finding, name string, level int16) Finding {
 
 func (f *Facts) elrFinding() Finding {
 	return f.raise(Finding{
-		Check: "eligible-leader-replicas", Level: Missed, Remedy: "Raise the level.",
-		Message: "The cluster runs without eligible leader replicas, so a replica that lost records in a power loss may lead",
+		Check: "eligible-leader-replicas", Level: Missed, Message: "The cluster runs without eligible leader replicas, which the durability contract needs",
+		Remedy: "Enabling them gives all brokers the active controller's default of min.insync.replicas.",
 	}, meta.ELRVersionFeature, 1)
 }
 
@@ -48,15 +48,21 @@ func ELRWarning(features Features, connection Connection) string {
 		return ""
 	}
 	f := (&Facts{Features: features, Connection: connection}).elrFinding()
-	if len(f.Commands) == 0 {
-		return f.Message + ". " + f.Remedy
+	warning := f.Message + ". " + f.Remedy
+	if len(f.Commands) > 0 {
+		warning += " Run: " + strings.Join(f.Commands, " && ")
 	}
-	return f.Message + ". Run: " + strings.Join(f.Commands, " && ")
+	return warning
 }
 
 func (c *checker) checkFeatures() {
 	if c.Features.off(meta.ELRVersionFeature) {
-		c.add(c.elrFinding())
+		f := c.elrFinding()
+		if len(f.Commands) > 0 && c.elrMayLowerMinISR() {
+			keep := c.Connection.Command("config alter --broker-defaults -c", fmt.Sprintf("%s=%d", minISR, c.highest(minISR)))
+			f.Commands = append([]string{keep}, f.Commands...)
+		}
+		c.add(f)
 	}
 	if c.Features.below(meta.TransactionVersionFeature, 2) {
 		c.add(c.raise(Finding{
@@ -64,6 +70,20 @@ func (c *checker) checkFeatures() {
 			Message: "transaction.version is below 2, so a delayed request of any client may end or join its next transaction",
 		}, meta.TransactionVersionFeature, 2))
 	}
+}
+
+// elrMayLowerMinISR reports whether the brokers have a sufficient min.insync.replicas that the controller may
+// not share. Enabling ELR removes their own values, and overrides their files.
+func (c *checker) elrMayLowerMinISR() bool {
+	insufficient := slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.Settings.below(minISR, needInSync) })
+	own := slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.Settings[minISR].Own })
+	return !insufficient && c.highest(minISR) > 0 && (own || len(c.dedicatedControllers()) > 0)
+}
+
+func (c *checker) dedicatedControllers() []int32 {
+	return slices.DeleteFunc(slices.Clone(c.Voters), func(id int32) bool {
+		return slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.ID == id })
+	})
 }
 
 func (c *checker) adviseOnQuorum() {
@@ -77,10 +97,7 @@ func (c *checker) adviseOnQuorum() {
 		}
 		c.add(f)
 	}
-	controllers := slices.DeleteFunc(slices.Clone(c.Voters), func(id int32) bool {
-		return slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.ID == id })
-	})
-	if len(controllers) > 0 {
+	if controllers := c.dedicatedControllers(); len(controllers) > 0 {
 		c.add(Finding{
 			Check: "controller-settings", Level: Advice, Message: fmt.Sprintf("The files of the controllers %v are not checked, because only brokers describe their settings to clients", controllers),
 			Remedy: fmt.Sprintf("The active controller applies its own defaults. Give each the brokers' %s, %s and %s, and secure its listener.", defaultFactor, minISR, unclean),
