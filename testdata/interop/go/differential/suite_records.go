@@ -13,8 +13,6 @@ import (
 var recordsAllowed = []allowance{
 	{"Produce v9: *gzip*", "*ErrorCode: seedlog=INVALID_RECORD kafka=UNKNOWN_SERVER_ERROR",
 		"Both reject the malformed batch. Kafka's code comes from an unhandled exception."},
-	{"Produce v9: new producer begins at sequence 7 *", "*", "Seedlog asks for a retry, because the batch may have overtaken an earlier one (KAFKA-15591)."},
-	{"Produce v9: then its sequence 0 arrives", "*", "Seedlog stores it. In Kafka the later batch has locked it out."},
 	{"Produce v9: recent repeat*", "*LogAppendTime: seedlog=set:false kafka=set:true",
 		"The protocol specifies -1 for CreateTime topics. Kafka returns the batch's max timestamp for a retry."},
 	{"Produce v9: old repeat", "*ErrorCode: seedlog=DUPLICATE_SEQUENCE_NUMBER kafka=OUT_OF_ORDER_SEQUENCE_NUMBER",
