@@ -13,6 +13,7 @@ import franz_tests
 import gaps
 import groups
 import markers
+import matrix
 import migration
 import mirroring
 import monitoring
@@ -26,6 +27,7 @@ from harness import Case
 
 CASES = [
     Case("clients", clients.case, ["go/franz"], quick=True),
+    Case("matrix", matrix.case, ["kafka", "go/matrix"], quick=True),
     Case("differential", differential.case, ["kafka", "go/differential"], quick=True),
     Case("kafka-tools", tools.case, ["kafka"], quick=True),
     Case("kafka-dump-log", dumps.seedlog_written_case, ["kafka", "go/franz"], quick=True),

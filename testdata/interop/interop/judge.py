@@ -1,0 +1,101 @@
+"""Compares what a producer was told with what a consumer read, and Seedlog's faults with Kafka's."""
+
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+# The severity of each kind of fault: the application sees errors, must replace its producer, or is misled.
+SEVERITY = {
+    "errors": 1,
+    "stopped": 2,
+    "lost": 3,
+    "duplicated": 3,
+    "reordered": 3,
+    "wrong offset": 3,
+    "aborted but visible": 3,
+    "partly committed": 3,
+    "never sent": 3,
+}
+Faults = dict[str, str]  # an example of each kind
+
+
+class Stored(NamedTuple):
+    partition: int
+    offset: int
+    value: int
+
+
+@dataclass
+class Round:
+    """Sends that were in flight together, or one transaction. Values ascend in the order of sending."""
+
+    sends: list[list[int]]
+    transaction: str | None = None  # committed, aborted or unknown
+    acked: dict[int, tuple[int, int]] = field(default_factory=dict)  # partition and offset; the offset may be -1
+    errors: list[str] = field(default_factory=list)
+
+    @property
+    def values(self) -> list[int]:
+        return [value for send in self.sends for value in send]
+
+
+@dataclass(frozen=True)
+class Promises:
+    idempotent: bool = True
+    orders_sends: bool = True  # sends that are in flight together keep their order
+
+
+def judge(rounds: Sequence[Round], stored: Sequence[Stored], promises: Promises) -> Faults:
+    """Returns the faults of one producer. Stored has each partition's committed records in the order of the log."""
+    found: dict[str, list[str]] = defaultdict(list)
+    for kind, example in (*_availability(rounds), *_contents(rounds, stored, promises), *_order(rounds, stored, promises)):
+        found[kind].append(example)
+    return {kind: f"{len(found[kind])} times, first {found[kind][0]}" for kind in SEVERITY if kind in found}
+
+
+def _availability(rounds: Sequence[Round]) -> Iterator[tuple[str, str]]:
+    for r in rounds:
+        if r.errors or set(r.acked) != set(r.values):
+            yield "stopped" if r is rounds[-1] else "errors", r.errors[0] if r.errors else "a record without an outcome"
+
+
+def _contents(rounds: Sequence[Round], stored: Sequence[Stored], promises: Promises) -> Iterator[tuple[str, str]]:
+    copies, places = Counter(s.value for s in stored), set(stored)
+    for value in copies.keys() - {value for r in rounds for value in r.values}:
+        yield "never sent", f"record {value}"
+    for r in rounds:
+        visible = [value for value in r.values if copies[value]]
+        if promises.idempotent:
+            yield from (("duplicated", f"record {value}") for value in visible if copies[value] > 1)
+        if r.transaction == "aborted":
+            yield from (("aborted but visible", f"record {value}") for value in visible)
+        elif r.transaction == "unknown":
+            if visible and not r.acked.keys() <= set(visible):
+                yield "partly committed", f"records {visible} of {r.values}"
+        else:
+            for value, (partition, offset) in r.acked.items():
+                where = f"record {value}, acknowledged at offset {offset} of partition {partition}"
+                if not copies[value]:
+                    yield "lost", where
+                elif offset >= 0 and Stored(partition, offset, value) not in places:
+                    yield "wrong offset", where
+
+
+def _order(rounds: Sequence[Round], stored: Sequence[Stored], promises: Promises) -> Iterator[tuple[str, str]]:
+    """Checks the first copy of each acknowledged record. A send that failed may still arrive later."""
+    source = {value: (i, k) for i, r in enumerate(rounds) for k, send in enumerate(r.sends) for value in send if value in r.acked}
+    last_round: dict[int, int] = {}
+    last_value: dict[object, int] = {}
+    for s in stored:
+        if s.value in source:
+            i, k = source.pop(s.value)
+            sequence = s.partition if promises.orders_sends else (s.partition, i, k)
+            if i < last_round.get(s.partition, i) or s.value < last_value.get(sequence, s.value):
+                yield "reordered", f"record {s.value} at offset {s.offset} of partition {s.partition}"
+            last_round[s.partition], last_value[sequence] = i, s.value
+
+
+def worse(seedlog: Faults, kafka: Faults) -> bool:
+    """Reports whether Seedlog has a fault that is more severe than all of Kafka's."""
+    return max(map(SEVERITY.__getitem__, seedlog), default=0) > max(map(SEVERITY.__getitem__, kafka), default=0)

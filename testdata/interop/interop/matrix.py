@@ -1,0 +1,224 @@
+"""The client matrix: each client, in each mode, goes through each event on Seedlog and on Kafka."""
+
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor, wait
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from harness import Check, Run
+from judge import Faults, Promises, Stored, judge, worse
+from ledger import SENDS, Ledger
+from nodes import Node, running_cluster
+from world import HERE, JAVA, SEEDLOG, WORK, Kafka, expect, java, need, run
+
+ROUNDS = 9  # before and after the event
+START_SECONDS = 180  # for the rounds before the event
+RECOVERY_SECONDS = 60  # for the rounds after it
+LEADER_CHANGES = 6
+SETTINGS = [
+    "auto.create.topics.enable=false",
+    "auto.leader.rebalance.enable=false",
+    "producer.id.expiration.check.interval.ms=200",
+    "transaction.state.log.num.partitions=3",
+    # Many processes share a busy machine.
+    "broker.session.timeout.ms=30000",
+    "controller.quorum.fetch.timeout.ms=10000",
+    "controller.quorum.request.timeout.ms=10000",
+]
+REPLICATED = ["transaction.state.log.replication.factor=3", "transaction.state.log.min.isr=2", "min.insync.replicas=2"]
+
+
+@dataclass(frozen=True)
+class Client:
+    name: str
+    needs: list[str]
+    argv: Sequence[object]
+    promises: Promises = field(default_factory=Promises)
+
+    @property
+    def modes(self) -> list[str]:
+        return [mode for mode in SENDS if self.promises.idempotent or mode != "transactional"]
+
+
+OLD_JAVA, OLD_SARAMA = "maven/kafka-clients/2.8.2", "1.45.2"
+GO = WORK / "bin" / "ledger"
+PYTHON = [WORK / "venv" / "bin" / "python", "-u", "python/ledger_driver.py"]
+CLIENTS = [
+    Client("java", ["java"], java("Ledger")),
+    Client("java-old", ["java", OLD_JAVA], [*JAVA, "-cp", f"{WORK}/java/classes:{WORK / OLD_JAVA}/*", "Ledger"]),
+    Client("librdkafka", ["python/confluent-kafka"], [*PYTHON, "confluent-kafka"]),
+    Client("franz-go", ["go/ledger"], [GO, "franz-go"]),
+    Client("kafkajs", ["js"], ["env", f"NODE_PATH={WORK}/js/node_modules", "node", "js/ledger.js"], Promises(orders_sends=False)),
+    Client("sarama", ["go/ledger"], [GO, "sarama"]),
+    Client("sarama-old", [f"sarama/{OLD_SARAMA}"], [f"{GO}-sarama-{OLD_SARAMA}", "sarama"]),
+    Client("kafka-go", ["go/ledger"], [GO, "kafka-go"], Promises(idempotent=False)),
+    Client("aiokafka", ["python/aiokafka"], [*PYTHON, "aiokafka"]),
+    Client("kafka-python", ["python/kafka-python"], [*PYTHON, "kafka-python"]),
+]
+
+
+@dataclass(frozen=True)
+class Topics:
+    """The topics of one event."""
+
+    nodes: list[Node]
+    names: list[str]
+
+    @property
+    def brokers(self) -> str:
+        return ",".join(n.address for n in self.nodes)
+
+    def do(self, verb: str, *more: str) -> list[str]:
+        return run([WORK / "bin" / "matrix", verb, self.brokers, *self.names, *more], timeout=300).splitlines()
+
+
+def restart(topics: Topics) -> None:
+    for node in topics.nodes:
+        node.clean_exit = 0 if node.binary else Kafka.clean_exit
+        node.stop()
+        time.sleep(2)  # every producer finds the broker down
+        node.start().await_health()
+
+
+def change_leaders(topics: Topics) -> None:
+    for _ in range(LEADER_CHANGES):
+        topics.do("move", "__transaction_state")
+        time.sleep(2)
+
+
+@dataclass(frozen=True)
+class Event:
+    name: str
+    cause: Callable[[Topics], object]  # fails unless the event happened
+    nodes: int = 1
+    busy: bool = False  # the producers send during the event
+    deletes: bool = False
+
+
+EVENTS = [
+    Event("expiry", lambda topics: topics.do("expire")),
+    Event("emptied", lambda topics: topics.do("empty"), deletes=True),
+    Event("recreated", lambda topics: topics.do("recreate"), deletes=True),
+    Event("restart", restart, busy=True),
+    Event("leader-change", change_leaders, nodes=3, busy=True),
+]
+# In these events the producers are idle, so that the results do not depend on timing.
+QUICK = ["java", "librdkafka", "franz-go", "kafkajs", "expiry", "emptied"]
+
+
+@dataclass(frozen=True)
+class Cell:
+    version: str
+    faults: Faults
+
+
+Cells = dict[tuple[str, str], Cell]  # by client and mode
+
+
+def case(r: Run) -> None:
+    """Each client sends to four partitions before and after an event, once on Seedlog and once on Kafka. It has one producer and one topic
+    for each mode. A send has three records. The *keyless* producer waits for each send, the *concurrent* one starts eight sends
+    with keys at once, and the *transactional* one aborts every third transaction.
+
+    | event | what happens |
+    |---|---|
+    | expiry | The producers are idle until DescribeProducers lists none of them. |
+    | emptied | DeleteRecords moves each log start offset to the end. |
+    | recreated | The topics are deleted, and created with new IDs. |
+    | restart | The only node stops cleanly and starts, while the producers send. |
+    | leader-change | On three nodes, every leader and transaction coordinator changes six times, while the producers send. |
+
+    A `read_committed` consumer reads the topics, and its records are compared with what each producer was told. There are three levels of faults:
+    *errors*, after which the producer continues; a producer that has *stopped*, because it fails or hangs for a minute; and records that are
+    *lost*, *duplicated*, *reordered*, at a *wrong offset*, *aborted but visible* or *partly committed*.
+    A check fails if a mode reaches a higher level on Seedlog than on Kafka. The result names every fault of both.
+    """
+    parts = r.select([c.name for c in CLIENTS] + [e.name for e in EVENTS]) if r.parts else QUICK if r.quick else []
+    clients = [c for c in CLIENTS if c.name in parts] or CLIENTS
+    events = [e for e in EVENTS if e.name in parts] or EVENTS
+    r.check("the judge's unit tests", lambda: run([sys.executable, "-B", HERE / "interop" / "judge_test.py"]))
+    need(*(name for c in clients for name in c.needs))
+    for size in sorted({e.nodes for e in events}):
+        chosen = [e for e in events if e.nodes == size]
+        results = []
+        for name, binary in ("seedlog", SEEDLOG), ("kafka", None):
+            directory = r.directory / f"{name}-{size}"
+            nodes = [Node(directory, i + 1, binary) for i in range(size)]
+            with running_cluster(nodes, SETTINGS + (REPLICATED if size > 1 else [])):
+                results.append([go_through(event, clients, nodes) for event in chosen])
+        for event, seedlog, kafka in zip(chosen, *results, strict=True):
+            for client in clients:
+                r.add(compare(event, client, seedlog, kafka))
+
+
+def go_through(event: Event, clients: list[Client], nodes: list[Node]) -> Cells:
+    began, broker = time.monotonic(), "Seedlog" if nodes[0].binary else "Kafka"
+    cells = {f"{event.name}.{c.name}.{mode}": (c, mode) for c in clients for mode in c.modes}
+    topics = Topics(nodes, list(cells))
+    topics.do("create")
+    with ExitStack() as drivers:
+        ledgers = []
+        for topic, (client, mode) in cells.items():
+            ledgers.append(Ledger(client.argv, topics.brokers, topic, mode, nodes[0].directory))
+            drivers.callback(ledgers[-1].kill)
+        with playing(ledgers, START_SECONDS):
+            pass
+        # A driver that does not work must not count as a client's bug on both brokers.
+        errors = {ledger.topic: r.errors[0] for ledger in ledgers for r in ledger.rounds if r.errors}
+        expect(not errors, f"errors on {broker} before the event: {errors}")
+        wrong = set(topics.do("producers")) ^ {topic for topic, (client, _) in cells.items() if client.promises.idempotent}
+        expect(not wrong, f"DescribeProducers on {broker} contradicts the idempotence of {sorted(wrong)}")
+        lines = topics.do("read") if event.deletes else []
+        if not event.busy:
+            event.cause(topics)
+        with playing(ledgers, RECOVERY_SECONDS):
+            if event.busy:
+                event.cause(topics)
+    stored: dict[str, list[Stored]] = {topic: [] for topic in cells}
+    for topic, *numbers in map(str.split, lines + topics.do("read")):
+        stored[topic].append(Stored(*map(int, numbers)))
+    print(f"-- {event.name} on {broker}: {sum(map(len, stored.values()))} records in {time.monotonic() - began:.0f} s", flush=True)
+    result = {}
+    for ledger, (client, mode) in zip(ledgers, cells.values(), strict=True):
+        faults = judge(ledger.rounds, stored[ledger.topic], client.promises)
+        result[client.name, mode] = Cell(ledger.version, faults)
+        for kind, example in faults.items():
+            print(f"   {client.name}, {mode}: {kind}: {example[:300]}", flush=True)
+    return result
+
+
+@contextmanager
+def playing(ledgers: list[Ledger], seconds: float) -> Iterator[None]:
+    """The producers send during the block, and ROUNDS times after it. Those that take longer than seconds for that are killed."""
+    over = threading.Event()
+    with ThreadPoolExecutor(len(ledgers)) as pool:
+        plays = {pool.submit(ledger.play, ROUNDS, over): ledger for ledger in ledgers}
+        try:
+            yield
+            over.set()
+            wait(plays, seconds)
+        finally:
+            for play, ledger in plays.items():
+                if not play.done():
+                    ledger.kill()
+    for play in plays:
+        play.result()
+
+
+def compare(event: Event, client: Client, seedlog: Cells, kafka: Cells) -> Check:
+    notes, failed = [], False
+    for mode in client.modes:
+        ours, theirs = seedlog[client.name, mode].faults, kafka[client.name, mode].faults
+        failed |= worse(ours, theirs)
+        if ours.keys() != theirs.keys():
+            notes.append(f"{mode}: {', '.join(ours) or 'no fault'} on Seedlog, {', '.join(theirs) or 'no fault'} on Kafka")
+        elif ours:
+            notes.append(f"{mode}: {', '.join(ours)} on both")
+    if not client.promises.idempotent:
+        notes.append("has no idempotence or transactions")
+    name = f"{event.name}: {client.name.removesuffix('-old')} {seedlog[client.name, client.modes[0]].version}"
+    return Check(name, 0, ("FAILED" if failed else "ok") + (f": {'; '.join(notes)}" if notes else ""))

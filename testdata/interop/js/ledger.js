@@ -1,0 +1,74 @@
+// The client matrix's driver for KafkaJS. interop/ledger.py describes its protocol.
+// usage: ledger.js BROKERS TOPIC [TRANSACTIONAL_ID]
+const readline = require("node:readline");
+const { Kafka, Partitioners, logLevel } = require("kafkajs");
+const { version } = require("kafkajs/package.json");
+
+/** @typedef {import("kafkajs").Message & {chosen?: number}} Message */
+
+const [brokers, topic, transactionalId] = process.argv.slice(2);
+const retry = { retries: 1000, maxRetryTime: 1000 }; // outlasts a restart
+
+/**
+ * The default partitioner. It notes its choice, because a response has only one offset for each partition.
+ * @type {import("kafkajs").ICustomPartitioner}
+ */
+function createPartitioner() {
+  const choose = Partitioners.DefaultPartitioner();
+  return (args) => {
+    const chosen = choose(args);
+    Object.assign(args.message, { chosen });
+    return chosen;
+  };
+}
+
+/** @param {unknown} error */
+function describe(error) {
+  return JSON.stringify(String(error));
+}
+
+/**
+ * @param {Pick<import("kafkajs").Producer, "send">} sender
+ * @param {string} records
+ */
+async function send(sender, records) {
+  /** @type {Message[]} */
+  const messages = records.split(",").map((record) => {
+    const [key, value] = record.split("=");
+    return { key: key || null, value };
+  });
+  try {
+    const responses = await sender.send({ topic, messages });
+    for (const message of messages) {
+      const base = Number(responses.find((r) => r.partition === message.chosen)?.baseOffset ?? -1);
+      const index = messages.filter((m) => m.chosen === message.chosen).indexOf(message);
+      console.log(`acked ${message.value} ${message.chosen} ${base < 0 ? -1 : base + index}`);
+    }
+  } catch (error) {
+    for (const message of messages) console.log(`failed ${message.value} ${describe(error)}`);
+  }
+}
+
+async function main() {
+  const kafka = new Kafka({ brokers: brokers.split(","), logLevel: logLevel.NOTHING, retry });
+  const producer = kafka.producer({ idempotent: true, transactionalId, createPartitioner, retry });
+  await producer.connect();
+  console.log(`ok ${version}`);
+  /** @type {import("kafkajs").Transaction | undefined} */
+  let transaction;
+  for await (const line of readline.createInterface({ input: process.stdin })) {
+    const [verb, ...sends] = line.split(" ");
+    try {
+      if (verb === "begin") transaction = await producer.transaction();
+      else if (verb === "commit") await transaction?.commit();
+      else if (verb === "abort") await transaction?.abort();
+      else await Promise.all(sends.map((records) => send(transaction ?? producer, records)));
+      console.log("ok");
+    } catch (error) {
+      console.log(`error ${describe(error)}`);
+    }
+  }
+  process.exit();
+}
+
+main();
