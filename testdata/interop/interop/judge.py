@@ -51,13 +51,13 @@ def judge(rounds: Sequence[Round], stored: Sequence[Stored], promises: Promises)
     found: dict[str, list[str]] = defaultdict(list)
     for kind, example in (*_availability(rounds), *_contents(rounds, stored, promises), *_order(rounds, stored, promises)):
         found[kind].append(example)
-    return {kind: f"{len(found[kind])} times, first {found[kind][0]}" for kind in SEVERITY if kind in found}
+    return {kind: f"{found[kind][0]} (1 of {len(found[kind])})" for kind in SEVERITY if kind in found}
 
 
 def _availability(rounds: Sequence[Round]) -> Iterator[tuple[str, str]]:
-    for r in rounds:
-        if r.errors or set(r.acked) != set(r.values):
-            yield "stopped" if r is rounds[-1] else "errors", r.errors[0] if r.errors else "a record without an outcome"
+    failed = [r for r in rounds if r.errors or set(r.acked) != set(r.values)]
+    for r in failed:
+        yield "stopped" if failed[-1] is rounds[-1] else "errors", r.errors[0] if r.errors else "a record without an outcome"
 
 
 def _contents(rounds: Sequence[Round], stored: Sequence[Stored], promises: Promises) -> Iterator[tuple[str, str]]:

@@ -35,6 +35,7 @@ class JudgeTest(unittest.TestCase):
             ([failed(1), acked([2])], [2, 1], PLAIN, ["errors"]),
             ([failed(1), acked([2])], [1, 1, 2], PLAIN, ["errors", "duplicated"]),
             ([acked([1]), failed(2)], [1], PLAIN, ["stopped"]),
+            ([failed(1), acked([2]), failed(3)], [2], PLAIN, ["stopped"]),
             ([Round([[1]])], [1], PLAIN, ["stopped"]),
             ([acked([1, 2], transaction="committed")], [2], PLAIN, ["lost"]),
             ([acked([1, 2], transaction="aborted")], [], PLAIN, []),

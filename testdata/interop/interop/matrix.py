@@ -18,7 +18,8 @@ from world import HERE, JAVA, SEEDLOG, WORK, Kafka, expect, java, need, run
 ROUNDS = 9  # before and after the event
 START_SECONDS = 180  # for the rounds before the event
 RECOVERY_SECONDS = 60  # for the rounds after it
-LEADER_CHANGES = 6
+RESTARTS = 3
+LEADER_CHANGES = 12
 SETTINGS = [
     "auto.create.topics.enable=false",
     "auto.leader.rebalance.enable=false",
@@ -63,10 +64,11 @@ CLIENTS = [
 
 @dataclass(frozen=True)
 class Topics:
-    """The topics of one event."""
+    """The topics of one event, and their producers."""
 
     nodes: list[Node]
     names: list[str]
+    ledgers: list[Ledger] = field(default_factory=list)
 
     @property
     def brokers(self) -> str:
@@ -75,19 +77,28 @@ class Topics:
     def do(self, verb: str, *more: str) -> list[str]:
         return run([WORK / "bin" / "matrix", verb, self.brokers, *self.names, *more], timeout=300).splitlines()
 
+    def await_progress(self) -> None:
+        """Lets each producer meet the last change before the next one, however fast the broker is. One that hangs is judged later."""
+        goals = [(ledger, len(ledger.rounds) + 3) for ledger in self.ledgers]
+        late = time.monotonic() + 10
+        while time.monotonic() < late and not all(ledger.ended or len(ledger.rounds) >= goal for ledger, goal in goals):
+            time.sleep(0.1)
+
 
 def restart(topics: Topics) -> None:
-    for node in topics.nodes:
-        node.clean_exit = 0 if node.binary else Kafka.clean_exit
+    (node,) = topics.nodes
+    node.clean_exit = 0 if node.binary else Kafka.clean_exit
+    for _ in range(RESTARTS):
+        topics.await_progress()
         node.stop()
-        time.sleep(2)  # every producer finds the broker down
+        time.sleep(1)  # every producer finds the broker down
         node.start().await_health()
 
 
 def change_leaders(topics: Topics) -> None:
     for _ in range(LEADER_CHANGES):
+        topics.await_progress()
         topics.do("move", "__transaction_state")
-        time.sleep(2)
 
 
 @dataclass(frozen=True)
@@ -102,6 +113,7 @@ class Event:
 EVENTS = [
     Event("expiry", lambda topics: topics.do("expire")),
     Event("emptied", lambda topics: topics.do("empty"), deletes=True),
+    Event("emptied-expired", lambda topics: topics.do("expire") + topics.do("empty"), deletes=True),
     Event("recreated", lambda topics: topics.do("recreate"), deletes=True),
     Event("restart", restart, busy=True),
     Event("leader-change", change_leaders, nodes=3, busy=True),
@@ -128,9 +140,10 @@ def case(r: Run) -> None:
     |---|---|
     | expiry | The producers are idle until DescribeProducers lists none of them. |
     | emptied | DeleteRecords moves each log start offset to the end. |
+    | emptied-expired | Both, as when retention has deleted the records of an idle topic. |
     | recreated | The topics are deleted, and created with new IDs. |
-    | restart | The only node stops cleanly and starts, while the producers send. |
-    | leader-change | On three nodes, every leader and transaction coordinator changes six times, while the producers send. |
+    | restart | The only node stops cleanly and starts three times, while the producers send. |
+    | leader-change | On three nodes, every leader and transaction coordinator changes twelve times, while the producers send. |
 
     A `read_committed` consumer reads the topics, and its records are compared with what each producer was told. There are three levels of faults:
     *errors*, after which the producer continues; a producer that has *stopped*, because it fails or hangs for a minute; and records that are
@@ -160,8 +173,8 @@ def go_through(event: Event, clients: list[Client], nodes: list[Node]) -> Cells:
     cells = {f"{event.name}.{c.name}.{mode}": (c, mode) for c in clients for mode in c.modes}
     topics = Topics(nodes, list(cells))
     topics.do("create")
+    ledgers = topics.ledgers
     with ExitStack() as drivers:
-        ledgers = []
         for topic, (client, mode) in cells.items():
             ledgers.append(Ledger(client.argv, topics.brokers, topic, mode, nodes[0].directory))
             drivers.callback(ledgers[-1].kill)

@@ -11,13 +11,16 @@ const retry = { retries: 1000, maxRetryTime: 1000 }; // outlasts a restart
 
 /**
  * The default partitioner. It notes its choice, because a response has only one offset for each partition.
+ * If a retry chooses another partition, the record's place is unknown.
  * @type {import("kafkajs").ICustomPartitioner}
  */
 function createPartitioner() {
   const choose = Partitioners.DefaultPartitioner();
   return (args) => {
     const chosen = choose(args);
-    Object.assign(args.message, { chosen });
+    /** @type {Message} */
+    const message = args.message;
+    message.chosen = (message.chosen ?? chosen) === chosen ? chosen : -1;
     return chosen;
   };
 }
@@ -39,8 +42,9 @@ async function send(sender, records) {
   });
   try {
     const responses = await sender.send({ topic, messages });
+    const known = messages.every((m) => m.chosen !== -1);
     for (const message of messages) {
-      const base = Number(responses.find((r) => r.partition === message.chosen)?.baseOffset ?? -1);
+      const base = Number(responses.find((r) => known && r.partition === message.chosen)?.baseOffset ?? -1);
       const index = messages.filter((m) => m.chosen === message.chosen).indexOf(message);
       console.log(`acked ${message.value} ${message.chosen} ${base < 0 ? -1 : base + index}`);
     }

@@ -2,11 +2,18 @@ package main
 
 import (
 	"context"
+	"errors"
+	"sync/atomic"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-type franz struct{ *kgo.Client }
+type franz struct {
+	*kgo.Client
+	topic     string
+	recreated atomic.Bool
+}
 
 func openFranz(o options) (producer, error) {
 	opts := []kgo.Opt{kgo.SeedBrokers(o.brokers...), kgo.DefaultProduceTopic(o.topic), kgo.ProducerLinger(0), kgo.ProducerBatchMaxBytes(512)}
@@ -14,19 +21,25 @@ func openFranz(o options) (producer, error) {
 		opts = append(opts, kgo.TransactionalID(o.transactionalID))
 	}
 	cl, err := kgo.NewClient(opts...)
-	return franz{cl}, err
+	return &franz{Client: cl, topic: o.topic}, err
 }
 
-func (p franz) send(records []record) error {
+func (p *franz) send(records []record) error {
+	if p.recreated.Swap(false) {
+		p.PurgeTopicsFromClient(p.topic) // as franz-go documents
+	}
 	for _, r := range records {
 		p.Produce(context.Background(), &kgo.Record{Key: r.key, Value: r.value}, func(r *kgo.Record, err error) {
+			if errors.Is(err, kerr.UnknownTopicID) {
+				p.recreated.Store(true)
+			}
 			report(r.Value, r.Partition, r.Offset, err)
 		})
 	}
 	return nil
 }
 
-func (p franz) transact(verb string) error {
+func (p *franz) transact(verb string) error {
 	if verb == "begin" {
 		return p.BeginTransaction()
 	}
