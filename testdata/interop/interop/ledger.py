@@ -24,11 +24,12 @@ from world import HERE, tail
 SENDS = {"keyless": 1, "concurrent": 8, "transactional": 2}  # in flight together, by mode
 RECORDS = 3  # of a send; with one more partition, a send that is partitioned again meets old and new partitions
 VALUE_SIZE = 100  # a batch of 512 bytes has four records, so that a round takes several requests
-PAUSE = 0.05
+PAUSE = 0.1
+BACKOFF = 1.0  # after errors; the last round must come after kafka-go has refreshed its metadata, which takes up to 6 s
 
 
 class Ended(Exception):
-    """The producer cannot continue."""
+    """The driver has exited."""
 
 
 class Ledger:
@@ -57,23 +58,20 @@ class Ledger:
             except Ended as e:
                 r.errors.append(str(e))
                 self.ended = True
-            time.sleep(PAUSE)
+            time.sleep(BACKOFF if r.errors else PAUSE)
 
     def transact(self, r: Round, commit: bool) -> None:
         r.transaction = "aborted"  # until a commit is requested
-        if not self.ask(r, "begin"):
-            raise Ended("cannot begin a transaction")
-        if self.send(r) and commit:
+        if self.ask(r, "begin") and self.send(r) and commit:
             r.transaction = "unknown"
             if self.ask(r, "commit"):
                 r.transaction = "committed"
                 return
-        if not self.ask(r, "abort"):
-            raise Ended("cannot abort the transaction")
+        self.ask(r, "abort")
 
     def send(self, r: Round) -> bool:
         def record(value: int) -> str:
-            return f"{value if self.mode == 'concurrent' else ''}={value:0{VALUE_SIZE}}"
+            return f"{'' if self.mode == 'keyless' else value}={value:0{VALUE_SIZE}}"
 
         return self.ask(r, " ".join(["send", *(",".join(map(record, send)) for send in r.sends)]))
 

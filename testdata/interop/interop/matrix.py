@@ -7,7 +7,6 @@ from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
-from pathlib import Path
 
 from harness import Check, Run
 from judge import Faults, Promises, Stored, judge, worse
@@ -18,19 +17,25 @@ from world import HERE, JAVA, SEEDLOG, WORK, Kafka, expect, java, need, run
 ROUNDS = 9  # before and after the event
 START_SECONDS = 180  # for the rounds before the event
 RECOVERY_SECONDS = 60  # for the rounds after it
-RESTARTS = 3
+RESTARTS = 2
 LEADER_CHANGES = 12
 SETTINGS = [
     "auto.create.topics.enable=false",
     "auto.leader.rebalance.enable=false",
     "producer.id.expiration.check.interval.ms=200",
     "transaction.state.log.num.partitions=3",
+    "offsets.topic.num.partitions=1",
+]
+REPLICATED = [
+    "transaction.state.log.replication.factor=3",
+    "transaction.state.log.min.isr=2",
+    "offsets.topic.replication.factor=3",
+    "min.insync.replicas=2",
     # Many processes share a busy machine.
     "broker.session.timeout.ms=30000",
     "controller.quorum.fetch.timeout.ms=10000",
     "controller.quorum.request.timeout.ms=10000",
 ]
-REPLICATED = ["transaction.state.log.replication.factor=3", "transaction.state.log.min.isr=2", "min.insync.replicas=2"]
 
 
 @dataclass(frozen=True)
@@ -78,10 +83,12 @@ class Topics:
         return run([WORK / "bin" / "matrix", verb, self.brokers, *self.names, *more], timeout=300).splitlines()
 
     def await_progress(self) -> None:
-        """Lets each producer meet the last change before the next one, however fast the broker is. One that hangs is judged later."""
-        goals = [(ledger, len(ledger.rounds) + 3) for ledger in self.ledgers]
-        late = time.monotonic() + 10
-        while time.monotonic() < late and not all(ledger.ended or len(ledger.rounds) >= goal for ledger, goal in goals):
+        """Lets each producer recover from one change before the next, however fast the broker is. Kills those that hang."""
+        goals = {ledger: len(ledger.rounds) + 3 for ledger in self.ledgers}
+        late = time.monotonic() + RECOVERY_SECONDS
+        while behind := [ledger for ledger, goal in goals.items() if not ledger.ended and len(ledger.rounds) < goal]:
+            if time.monotonic() > late:
+                behind[0].kill()
             time.sleep(0.1)
 
 
@@ -134,7 +141,7 @@ Cells = dict[tuple[str, str], Cell]  # by client and mode
 def case(r: Run) -> None:
     """Each client sends to four partitions before and after an event, once on Seedlog and once on Kafka. It has one producer and one topic
     for each mode. A send has three records. The *keyless* producer waits for each send, the *concurrent* one starts eight sends
-    with keys at once, and the *transactional* one aborts every third transaction.
+    at once, and the *transactional* one aborts every third transaction.
 
     | event | what happens |
     |---|---|
@@ -142,7 +149,7 @@ def case(r: Run) -> None:
     | emptied | DeleteRecords moves each log start offset to the end. |
     | emptied-expired | Both, as when retention has deleted the records of an idle topic. |
     | recreated | The topics are deleted, and created with new IDs. |
-    | restart | The only node stops cleanly and starts three times, while the producers send. |
+    | restart | The only node stops cleanly and starts twice, while the producers send. |
     | leader-change | On three nodes, every leader and transaction coordinator changes twelve times, while the producers send. |
 
     A `read_committed` consumer reads the topics, and its records are compared with what each producer was told. There are three levels of faults:

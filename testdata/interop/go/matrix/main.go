@@ -57,8 +57,10 @@ func (c cluster) create() {
 		_, err := c.offsets(c.ListEndOffsets)
 		return err
 	})
-	// Sarama waits for __consumer_offsets if it finds no transaction coordinator.
-	await("a transaction coordinator exists", func() error { return c.FindTxnCoordinators(ctx, c.topics...).Error() })
+	// Sarama waits for __consumer_offsets whenever it finds no transaction coordinator.
+	await("the internal topics exist", func() error {
+		return errors.Join(c.FindTxnCoordinators(ctx, c.topics...).Error(), c.FindGroupCoordinators(ctx, c.topics...).Error())
+	})
 }
 
 // expire shortens producer.id.expiration.ms only until the producers are gone, so that none expires while it sends.
