@@ -126,7 +126,7 @@ EVENTS = [
     Event("leader-change", change_leaders, nodes=3, busy=True),
 ]
 # In these events the producers are idle, so that the results do not depend on timing.
-QUICK = ["java", "librdkafka", "franz-go", "kafkajs", "expiry", "emptied"]
+QUICK = ["java", "librdkafka", "franz-go", "kafkajs", "expiry", "emptied-expired", "recreated"]
 
 
 @dataclass(frozen=True)
