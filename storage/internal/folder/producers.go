@@ -164,7 +164,7 @@ func (f *Folder) ProducersBefore(t *task.T, offset, start int64) (*producer.Stat
 		if o > offset {
 			continue
 		}
-		if stored, err := f.ReadProducers(t, o); !errors.Is(err, producer.ErrSnapshot) {
+		if stored, err := f.comparedProducers(t, f.owner.Segments(), o); !errors.Is(err, producer.ErrSnapshot) {
 			return stored, err
 		}
 	}
@@ -205,7 +205,7 @@ func (f *Folder) NewestProducers(t *task.T, segs []*segment.Segment, snapshots [
 // transaction that is open in the snapshot, including its marker. A replay would never end that transaction,
 // so it is dropped here.
 func (f *Folder) loadSnapshot(t *task.T, segs []*segment.Segment, offset int64, state *producer.State) error {
-	stored, err := f.ReadProducers(t, offset)
+	stored, err := f.CheckedProducers(t, segs, offset)
 	if err != nil {
 		return err
 	}

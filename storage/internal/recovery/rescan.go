@@ -163,9 +163,9 @@ func (p *loading) transactionsBefore(t *task.T, i int) (*producer.State, error) 
 	}
 	n, _ := slices.BinarySearch(p.snapshots, base+1)
 	for ; n > 0 && p.snapshots[n-1] >= state.End(); n-- {
-		entries, err := p.Folder.ReadSnapshot(t, p.snapshots[n-1])
+		stored, err := p.Folder.CheckedProducers(t, p.Segments, p.snapshots[n-1])
 		if err == nil {
-			state.Load(p.snapshots[n-1], entries, 0, math.MaxInt64)
+			state.Load(p.snapshots[n-1], stored.Entries(), 0, math.MaxInt64)
 			break
 		}
 		if !errors.Is(err, producer.ErrSnapshot) && !errors.Is(err, disk.ErrNotExist) {
