@@ -10,6 +10,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/storage/checkpoint"
+	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/repair"
 )
@@ -25,17 +26,52 @@ type Salvaged struct {
 	Cause    error
 }
 
+// RestoreTopicID writes the partition.metadata of a partition's folder that has lost it, and reports whether the file
+// was missing or damaged. It fails if the file has another ID. The node must be stopped: otherwise the error is
+// disk.ErrLocked.
+func RestoreTopicID(t *task.T, env Env, path string, id [16]byte, dryRun bool) (lost bool, err error) {
+	if _, _, err := parseFolder(path); err != nil {
+		return false, err
+	}
+	if _, err := env.Disk.Stat(t, path); err != nil {
+		return false, err
+	}
+	lock, err := env.Disk.Lock(t, parent(path)+"/"+layout.LockFile)
+	if err != nil {
+		return false, err
+	}
+	defer func() { err = errors.Join(err, lock.Close(t)) }()
+	switch stored, err := folder.ReadMetadata(t, env.Disk, path); {
+	case err != nil || stored == id:
+		return false, err
+	case stored != [16]byte{}:
+		return false, fmt.Errorf("%s belongs to the topic with the ID %s", path, checkpoint.FormatUUID(stored))
+	case dryRun:
+		return true, nil
+	}
+	return true, folder.WriteMetadata(t, env.Disk, path, id)
+}
+
+// parseFolder returns the partition whose folder an operator has asked to repair.
+func parseFolder(folder string) (topic string, partition int32, err error) {
+	topic, partition, ok := layout.ParseLogDir(path.Base(folder))
+	if !ok {
+		return "", 0, fmt.Errorf("%s is not a partition's folder, which is named <topic>-<partition>", folder)
+	}
+	if topic == MetadataTopic {
+		return "", 0, errors.New("the metadata log cannot be repaired, because all of its records are needed: replace the node's disk")
+	}
+	return topic, partition, nil
+}
+
 // Salvage makes the log in a partition's folder readable without another replica, by removing its
 // damaged batches. All other records keep their offsets. Each changed segment is first copied to a
 // backup. The node must be stopped: otherwise the error is disk.ErrLocked. With an error it also
 // returns what it has already changed.
 func Salvage(t *task.T, env Env, folder string, dryRun bool) (done []Salvaged, err error) {
-	topic, partition, ok := layout.ParseLogDir(path.Base(folder))
-	if !ok {
-		return nil, fmt.Errorf("%s is not a partition's folder, which is named <topic>-<partition>", folder)
-	}
-	if topic == MetadataTopic {
-		return nil, errors.New("the metadata log cannot be repaired, because all of its records are needed: replace the node's disk")
+	topic, partition, err := parseFolder(folder)
+	if err != nil {
+		return nil, err
 	}
 	list, err := env.Disk.ReadDir(t, folder)
 	if err != nil {

@@ -179,7 +179,7 @@ func (c *catalog) adopt(dirs []Dir, skip []string) {
 
 // claim returns all that the catalog has for an assignment: the hosted partition, the loaded logs and the
 // future log. Each may be nil. The caller becomes the owner of the loaded logs, but the catalog keeps the
-// future log.
+// future log. If no log has the topic's ID, the loaded logs are the unidentified ones with the partition's name.
 func (c *catalog) claim(a assignment) (p *Partition, logs []*storage.Log, future *storage.Log) {
 	k := a.key()
 	c.mu.Lock()
@@ -188,6 +188,9 @@ func (c *catalog) claim(a assignment) (p *Partition, logs []*storage.Log, future
 	if l := c.withheld[k]; l != nil {
 		delete(c.withheld, k)
 		logs = append(logs, l)
+	}
+	if p == nil && len(logs) == 0 {
+		logs = c.unclaimed.takeUnidentified(a.name())
 	}
 	return p, logs, c.futures[k]
 }

@@ -31,7 +31,7 @@ func (o *logOpener) discardUnclaimed(t *task.T) {
 // "-stray" and is left for an operator.
 func (o *logOpener) discard(t *task.T, l *storage.Log) error {
 	deleted := o.catalog.topicDeleted(l.TopicID())
-	if deleted || l.TopicID() == (meta.UUID{}) && l.LogEndOffset() == 0 && l.Err() == nil {
+	if deleted || unfinishedLog(l) {
 		return deleteLog(t, l, destroy.TopicDeleted{Recorded: deleted})
 	}
 	if image := o.env.image.Load(); l.Err() == nil && movedAway(image, keyOf(l), o.env.self, l.LatestEpoch()) {
@@ -47,6 +47,9 @@ func (o *logOpener) dropWithheld(t *task.T, k Key, why destroy.Reason) {
 	log := o.catalog.takeWithheld(k)
 	if log == nil {
 		return
+	}
+	if unidentified(log) {
+		why = nil // the decision may be about another topic
 	}
 	if err := deleteLog(t, log, why); err != nil {
 		o.env.emit(event.PartitionFailed{Topic: log.Topic(), Partition: k.Partition, Err: err})

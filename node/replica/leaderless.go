@@ -1,6 +1,10 @@
 package replica
 
-import "seedlog/node/internal/rpc/logreport"
+import (
+	"errors"
+
+	"seedlog/node/internal/rpc/logreport"
+)
 
 // logReporter describes this broker's logs of leaderless partitions, so that the controller can elect the
 // replica with the best log. Only the heartbeat task uses it.
@@ -20,6 +24,8 @@ func (l *logReporter) next(most int) (reports []logreport.Report, more bool) {
 			if r, ok := p.logReport(); ok {
 				reports = append(reports, r)
 			}
+		} else if e, ok := errors.AsType[*unidentifiedError](err); ok {
+			reports = append(reports, e.report())
 		}
 	}
 	return reports, len(l.unreported) > 0

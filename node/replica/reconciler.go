@@ -202,6 +202,12 @@ func (r *reconciler) host(t *task.T, image *meta.Image, a assignment) (*Partitio
 		return p, nil
 	}
 	log := r.logs.chooseNewest(t, loaded, a.state())
+	if log != nil && unidentified(log) {
+		if err := r.logs.setAsideUnidentified(t, a, log); err != nil {
+			return nil, err
+		}
+		log = nil
+	}
 	cfg := r.env.config()
 	settings := r.topicSettings(cfg, image, a.topic.Name)
 	var err error

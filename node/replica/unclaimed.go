@@ -50,6 +50,10 @@ func (u *unclaimedLogs) takeByKey(k Key) []*storage.Log { return u.takeAll(u.byK
 
 func (u *unclaimedLogs) takeByName(n partitionName) []*storage.Log { return u.takeAll(u.byName[n]) }
 
+func (u *unclaimedLogs) takeUnidentified(n partitionName) []*storage.Log {
+	return u.takeAll(slices.DeleteFunc(slices.Clone(u.byName[n]), func(l *storage.Log) bool { return !unidentified(l) }))
+}
+
 func (u *unclaimedLogs) takeAll(logs []*storage.Log) []*storage.Log {
 	logs = slices.Clone(logs) // u.take modifies the slice that was passed in
 	for _, l := range logs {

@@ -14,10 +14,12 @@ import (
 	"seedlog/disk"
 	"seedlog/disk/osfs"
 	"seedlog/storage"
+	"seedlog/storage/checkpoint"
 )
 
 func logRepairCommand() *cobra.Command {
 	var dryRun bool
+	var topicID string
 	c := &cobra.Command{
 		Use:   "repair PARTITION_DIR",
 		Short: "Remove damaged batches from the only copy of a partition",
@@ -26,7 +28,9 @@ func logRepairCommand() *cobra.Command {
 The records in those batches are lost. All others keep their offsets. Each changed segment is first
 copied to a backup beside it. The node must be stopped.
 
-Do not use this while another replica has the records: a running node repairs itself from it.`,
+Do not use this while another replica has the records: a running node repairs itself from it.
+
+With --topic-id, the command only writes a missing or damaged partition.metadata.`,
 		Example: "  seedlog log repair --dry-run seedlog-data/orders-0\n  seedlog log repair seedlog-data/orders-0",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -34,25 +38,52 @@ Do not use this while another replica has the records: a running node repairs it
 			if err != nil {
 				return err
 			}
-			var found []storage.Salvaged
+			var damaged bool
 			rt := live.New(live.Options{})
 			live.Main(rt, func(t *task.T) {
-				found, err = storage.Salvage(t, storage.Env{RT: rt, Disk: osfs.New(osfs.Options{})}, folder, dryRun)
+				if env := (storage.Env{RT: rt, Disk: osfs.New(osfs.Options{})}); c.Flags().Changed("topic-id") {
+					damaged, err = restoreTopicID(t, env, c.OutOrStdout(), folder, topicID, dryRun)
+				} else {
+					damaged, err = salvage(t, env, c.OutOrStdout(), folder, dryRun)
+				}
 			})
 			if errors.Is(err, disk.ErrLocked) {
 				return fmt.Errorf("stop the node first: %w", err)
 			}
-			if err == nil || len(found) > 0 {
-				printRepair(c.OutOrStdout(), filepath.Base(folder), found, dryRun)
-			}
-			if err == nil && len(found) > 0 && !dryRun {
+			if err == nil && damaged && !dryRun {
 				cli.AuditOffline(c, "RepairLog", folder)
 			}
 			return err
 		},
 	}
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "report what would be lost and change nothing")
+	c.Flags().StringVar(&topicID, "topic-id", "", "write this topic `ID` to a missing or damaged partition.metadata")
 	return c
+}
+
+func salvage(t *task.T, env storage.Env, w io.Writer, folder string, dryRun bool) (damaged bool, err error) {
+	found, err := storage.Salvage(t, env, folder, dryRun)
+	if err == nil || len(found) > 0 {
+		printRepair(w, filepath.Base(folder), found, dryRun)
+	}
+	return len(found) > 0, err
+}
+
+func restoreTopicID(t *task.T, env storage.Env, w io.Writer, folder, text string, dryRun bool) (lost bool, err error) {
+	id, err := checkpoint.ParseUUID(text)
+	if err != nil || id == (checkpoint.UUID{}) {
+		return false, fmt.Errorf("--topic-id: %q is not a topic ID", text)
+	}
+	switch lost, err = storage.RestoreTopicID(t, env, folder, id, dryRun); {
+	case err != nil:
+	case !lost:
+		fmt.Fprintf(w, "%s already has this topic ID.\n", filepath.Base(folder))
+	case dryRun:
+		fmt.Fprintf(w, "%s has no topic ID. Nothing was changed.\n", filepath.Base(folder))
+	default:
+		fmt.Fprintf(w, "Wrote the topic ID of %s.\n", filepath.Base(folder))
+	}
+	return lost, err
 }
 
 func printRepair(w io.Writer, name string, found []storage.Salvaged, dryRun bool) {
