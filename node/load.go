@@ -67,14 +67,21 @@ func (l *logDirs) loadDir(t *task.T, d *openDir, image *meta.Image) error {
 // knows of while the logs are loaded.
 type catalog struct {
 	byID       map[meta.UUID]*meta.Topic
-	partitions map[string]int // maps a topic name to the highest partition count of the topics that have had that name
+	partitions map[string]int       // maps a topic name to the highest partition count of the topics that have had that name
+	onlyIDs    map[string]meta.UUID // maps the name of a stored topic to its ID, unless several topics have had the name
 }
 
 // newCatalog returns a catalog of the topics in image and of the stored topics, which the node knew before it
 // restarted.
 func newCatalog(stored []*meta.Topic, image *meta.Image) catalog {
-	c := catalog{map[meta.UUID]*meta.Topic{}, map[string]int{}}
+	c := catalog{map[meta.UUID]*meta.Topic{}, map[string]int{}, map[string]meta.UUID{}}
+	for _, topic := range stored {
+		c.onlyIDs[topic.Name] = topic.ID
+	}
 	for _, topic := range slices.AppendSeq(slices.Clip(stored), image.Topics()) {
+		if c.onlyIDs[topic.Name] != topic.ID {
+			delete(c.onlyIDs, topic.Name)
+		}
 		c.byID[topic.ID] = topic
 		c.partitions[topic.Name] = max(c.partitions[topic.Name], len(topic.Partitions))
 	}
@@ -89,6 +96,18 @@ func (c catalog) HasName(topic string, partition int32) bool {
 func (c catalog) Replicated(id [16]byte, partition int32) bool {
 	p := c.byID[id].Partition(partition)
 	return p != nil && len(p.Replicas) > 1
+}
+
+func (c catalog) Sole(id [16]byte, partition int32) (deletedBelow int64, sole bool) {
+	if p := c.byID[id].Partition(partition); p != nil {
+		return p.Removals.DeletedBelow, len(p.Replicas) == 1
+	}
+	return 0, false
+}
+
+func (c catalog) OnlyID(topic string) (id [16]byte, ok bool) {
+	id, ok = c.onlyIDs[topic]
+	return id, ok
 }
 
 func (c catalog) Contradicts(id [16]byte, topic string, partition int32) bool {

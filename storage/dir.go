@@ -69,8 +69,9 @@ type Dir struct {
 	starts      map[string]int64
 	marks       map[string]int64
 	cleaned     map[string]int64
-	compacted   bool             // the directory has a cleaner checkpoint, or needs one
-	stale       map[string]int64 // log names whose checkpoint entries may outlive the log, each with staleMarks at the time it was added
+	missing     map[string]missingLog // by log name; see OpenMissing
+	compacted   bool                  // the directory has a cleaner checkpoint, or needs one
+	stale       map[string]int64      // log names whose checkpoint entries may outlive the log, each with staleMarks at the time it was added
 	staleMarks  int64
 	removedLogs int // the logs removed since create last emptied d.stale because of their number
 	rand        *rand.Rand

@@ -45,6 +45,7 @@ func (d *Dir) Load(t *task.T, cfgOf func(topic string, id [16]byte) Config, prog
 			return nil, err
 		}
 	}
+	d.noteMissing()
 	d.prune()
 	if slices.ContainsFunc(logs, d.markAbove) {
 		if err := d.CheckpointHighWatermarks(t); err != nil {
@@ -163,6 +164,9 @@ func (d *Dir) newLoad(found []logFolder, cfgOf func(topic string, id [16]byte) C
 		if c, ok := d.catalog.(replicaCatalog); ok {
 			last.folder.HasPeers = c.Replicated(f.id, f.partition)
 		}
+		if c, ok := d.catalog.(soleCatalog); ok && !f.future {
+			last.sole.DeletedBelow, last.sole.Is = c.Sole(f.id, f.partition)
+		}
 		r.logs, r.files = append(r.logs, last), append(r.files, f.files)
 		r.progress.SegmentsTotal += f.segments
 	}
@@ -239,7 +243,7 @@ func (d *Dir) loadLog(t *task.T, l *Log, opts recovery.Log) error {
 func (l *Log) load(t *task.T, s recovery.Stored, opts recovery.Log) (recovery.Loaded, error) {
 	log := recovery.Log{
 		Name: l.Name(), Folder: &l.folder, Settings: l.cfg.settings(), EpochsFrom: l.epochsFrom, Snapshotted: l.topic == MetadataTopic,
-		Files: opts.Files, OnSegment: opts.OnSegment, Syncing: opts.Syncing,
+		Sole: l.sole, Files: opts.Files, OnSegment: opts.OnSegment, Syncing: opts.Syncing,
 		SetAside: func(t *task.T, s *segment.Segment, r segment.Range, pos int64) error {
 			if _, err := l.folder.BeginSetAside(t, l.Dir().retiredPath(l, layout.StrayDirSuffix), l.id, s, r.From, pos); err != nil {
 				return err

@@ -30,6 +30,14 @@ type replicaCatalog interface {
 	Replicated(id [16]byte, partition int32) bool
 }
 
+// soleCatalog is a Catalog that also knows which partitions have no other replica to take their offsets from.
+type soleCatalog interface {
+	// Sole reports whether the partition has one replica, and returns the offset of its last DeleteRecords.
+	Sole(id [16]byte, partition int32) (deletedBelow int64, sole bool)
+	// OnlyID returns the topic's ID if the node knew it before this start, and knows no other topic of that name.
+	OnlyID(topic string) (id [16]byte, ok bool)
+}
+
 // SetCatalog lets Load recognize folders that only look like partitions, such as an operator's
 // copy of one. Without a catalog, Load goes by names and contents alone.
 func (d *Dir) SetCatalog(c Catalog) { d.catalog = c }

@@ -10,8 +10,10 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/storage/checkpoint"
+	"seedlog/storage/destroy"
 	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/recovery"
 	"seedlog/storage/internal/repair"
 )
 
@@ -83,8 +85,6 @@ func Salvage(t *task.T, env Env, folder string, dryRun bool) (done []Salvaged, e
 	}
 	if has(layout.SwapSuffix) {
 		return nil, fmt.Errorf("%s has an unfinished compaction or repair: start and stop the node first", folder)
-	} else if !has(layout.LogSuffix) {
-		return nil, fmt.Errorf("%s has no segments", folder)
 	}
 	reader := &repair.Rereader{Disk: env.Disk}
 	env.Disk = reader
@@ -106,6 +106,9 @@ func Salvage(t *task.T, env Env, folder string, dryRun bool) (done []Salvaged, e
 	// Treat everything below the high watermark as durable, even above the recovery point. If damage were left
 	// there, recovery would truncate all that follows it, including committed records.
 	l.unloaded, l.start, l.synced, l.progress.CleanerOffset = true, stored[0], max(stored[1], stored[2]), stored[3]
+	if !has(layout.LogSuffix) {
+		return l.skipLostSegments(t, list, dryRun)
+	}
 	if l.synced == 0 && slices.ContainsFunc(list, func(in disk.Info) bool { return in.Size > 0 && strings.HasSuffix(in.Name, layout.LogSuffix) }) {
 		return nil, fmt.Errorf("the checkpoints in %s do not say where %s ends; repair it inside its log directory", d.path, l.Name())
 	}
@@ -125,4 +128,33 @@ func Salvage(t *task.T, env Env, folder string, dryRun bool) (done []Salvaged, e
 		err = l.folder.Manifest.Remove(t) // the manifest lists the valid versions of segments; once it is gone, the log accepts outdated ones
 	}
 	return done, err
+}
+
+// skipLostSegments gives up the offsets of a log that has lost all its segments, so that it continues at its recovery
+// point. It removes the files that describe those segments.
+func (l *Log) skipLostSegments(t *task.T, list []disk.Info, dryRun bool) ([]Salvaged, error) {
+	dk, dir := l.Dir().env.Disk, l.Path()
+	if l.synced <= l.start {
+		return nil, fmt.Errorf("%s has no segments, and the checkpoints show no records; start the node first", dir)
+	}
+	done := []Salvaged{{Damage: Damage{l.start, l.synced}, Segment: layout.SegmentName(dir, l.start, layout.LogSuffix), Cause: recovery.ErrNoSegments}}
+	if destroy.Check(l.start, l.synced, destroy.Operator{Confirmed: !dryRun}) != nil {
+		return done, nil
+	}
+	for _, in := range list {
+		if in.Name == checkpoint.PartitionMetadataFile || in.Name == layout.RemoteLogFile {
+			continue
+		}
+		if err := dk.Remove(t, dir+"/"+in.Name); err != nil {
+			return nil, err
+		}
+	}
+	if err := dk.SyncDir(t, dir); err != nil {
+		return nil, err
+	}
+	s, err := l.folder.NewFirst(t, l.synced)
+	if err != nil {
+		return nil, err
+	}
+	return done, errors.Join(s.Close(t), dk.SyncDir(t, dir))
 }

@@ -17,7 +17,8 @@ var errMissing = errors.New("the partition's folder or its last segments are mis
 // checkMissing decides whether a replica whose log was not found at startup may get an empty one. It returns
 // errMissing if the controller could still elect the replica in the belief that the replica has its records.
 // That includes an out-of-sync replica with an assigned directory, which an unclean election could choose. For
-// a partition's only replica, checkMissing emits a warning and returns nil.
+// a partition's only replica, checkMissing emits a warning and returns nil: storage keeps that log offline if it is
+// known to have had records.
 func (o *logOpener) checkMissing(a assignment, state *meta.Partition) error {
 	if a.atStart && len(state.Replicas) == 1 {
 		o.env.emit(replicaMissing{a.topic.Name, a.index})
@@ -43,6 +44,18 @@ func (o *logOpener) checkShortened(t *task.T, a assignment, state *meta.Partitio
 	}
 	_ = log.AcceptLostTail(t) // on failure, either the directory is now offline, or the next checkpoint records the shorter log
 	return nil
+}
+
+// openMissing returns an offline log for a sole replica that has lost its folder, if a log directory shows that the
+// replica has had records. Otherwise it returns nil.
+func (o *logOpener) openMissing(t *task.T, a assignment, cfg storage.Config) (log *storage.Log, err error) {
+	for _, d := range o.env.dirs {
+		if log, err = d.Dir.OpenMissing(t, a.topic.Name, a.topic.ID, a.index, cfg); log != nil || err != nil {
+			o.catalog.countInDir(d.Dir, 1)
+			break
+		}
+	}
+	return log, err
 }
 
 // expectsRecords reports whether the controller expects this broker's replica to have committed records.

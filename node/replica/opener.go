@@ -67,6 +67,11 @@ func (o *logOpener) openNew(t *task.T, a assignment, future *storage.Log, cfg st
 	if err := o.clearName(t, a.name()); err != nil {
 		return nil, err
 	}
+	if a.atStart {
+		if log, err := o.openMissing(t, a, cfg); log != nil || err != nil {
+			return log, err
+		}
+	}
 	// Create a newly assigned replica's log with tiering off, and turn it on afterwards. A log that is created
 	// with tiering on counts as the replacement of a lost log, whose records may be in the object store.
 	first := cfg

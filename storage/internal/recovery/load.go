@@ -40,6 +40,7 @@ type Log struct {
 	Settings folder.Settings
 	// Snapshotted is set for the metadata log, whose owner checks the log start against the metadata snapshots.
 	Snapshotted bool
+	Sole        Sole
 	// Files is the log's files, if the caller has listed them. Otherwise it is nil.
 	Files []disk.Info
 	// EpochsFrom returns, for a given log start offset, the lowest offset whose leader epoch the log keeps.
@@ -288,6 +289,9 @@ func (p *loading) verify(t *task.T) error {
 			p.OnSegment()
 		}
 	}
+	if err := p.checkSoleEnd(); err != nil {
+		return err
+	}
 	if !p.Clean && p.End < p.Point && len(p.Segments) > 0 && p.Point > p.Start {
 		return p.corrupt(p.End, fmt.Errorf("the log ends at %d", p.End))
 	}
@@ -433,9 +437,6 @@ func (p *loading) restart(t *task.T, at int64) error {
 	if err := destroy.Check(0, p.End, destroy.RecordedStart{Offset: p.Start}); err != nil {
 		return err
 	}
-	if err := p.Folder.DiscardAll(t, p.Segments, false); err != nil {
-		return err
-	}
 	if err := p.withdrawEviction(t); err != nil {
 		return err
 	}
@@ -447,13 +448,20 @@ func (p *loading) restart(t *task.T, at int64) error {
 	if err != nil {
 		return err
 	}
-	p.Segments = []*segment.Segment{s}
-	p.End = at
+	old := p.Segments
+	p.Segments, p.End, p.cut = append(old, s), at, true
 	p.Epochs.Clear()
-	p.cut = true
 	if p.fresh {
 		return p.markNew(t)
 	}
+	// Make the new segment durable first, because a folder without segments counts as damaged.
+	if err := p.Folder.Disk().SyncDir(t, p.Folder.HeldPath()); err != nil {
+		return err
+	}
+	if err := p.Folder.DiscardAll(t, old, false); err != nil {
+		return err
+	}
+	p.Segments = []*segment.Segment{s}
 	return nil
 }
 

@@ -13,9 +13,10 @@ import (
 // resumption is the state of a recovery that begins at a segment point: a stored position inside a segment, up
 // to which the log is durable (see [folder.SegmentPoint]).
 type resumption struct {
-	inner   *folder.SegmentPoint // the segment point, or nil if it is absent or does not match the log
-	raised  bool                 // the segment point has raised the recovery point
-	resumed *segment.Segment     // the segment whose verification began at the segment point, or nil
+	inner    *folder.SegmentPoint // the segment point, or nil if it is absent or does not match the log
+	pointEnd int64                // the end offset in the segment point, even if that does not match the log
+	raised   bool                 // the segment point has raised the recovery point
+	resumed  *segment.Segment     // the segment whose verification began at the segment point, or nil
 }
 
 // readSegmentPoint reads the segment point and, after a crash, raises the recovery point to that position. A
@@ -27,6 +28,7 @@ func (p *loading) readSegmentPoint(t *task.T) error {
 	}
 	point, ok, err := p.Folder.ReadSegmentPoint(t)
 	if ok {
+		p.pointEnd = point.End
 		ok, err = p.fits(t, &point.Prefix)
 	}
 	if err != nil {

@@ -1,0 +1,71 @@
+package storage
+
+// This file keeps a sole replica from starting again at offset 0 after its folder was removed.
+
+import (
+	"errors"
+	"fmt"
+
+	"seedlog/clock/task"
+	"seedlog/storage/internal/folder"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/recovery"
+)
+
+// missingLog is what the checkpoints said about a sole replica whose folder Load did not find.
+type missingLog struct {
+	id                       [16]byte
+	start, end, deletedBelow int64
+}
+
+// noteMissing fills d.missing. It must run before prune drops the checkpoint entries of such logs.
+func (d *Dir) noteMissing() {
+	c, ok := d.catalog.(soleCatalog)
+	if !ok {
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.missing = map[string]missingLog{}
+	for name := range d.stale { //order: each is judged by itself
+		topic, partition, _ := layout.ParseLogDir(name)
+		id, known := c.OnlyID(topic) // otherwise the entries may be those of a deleted topic
+		end := max(d.points[name], d.marks[name])
+		if deletedBelow, sole := c.Sole(id, partition); known && sole && end > 0 && d.logs[name] == nil {
+			d.missing[name] = missingLog{id, d.starts[name], end, deletedBelow}
+		}
+	}
+}
+
+// OpenMissing returns the log of a sole replica whose folder Load did not find, although the checkpoints show that it
+// has had records. It returns nil for any other partition. It creates the folder without segments, so the log is
+// offline until they are put back or [Salvage] gives their offsets up.
+func (d *Dir) OpenMissing(t *task.T, topic string, id [16]byte, partition int32, cfg Config) (*Log, error) {
+	l := d.newLog(topic, id, partition, cfg)
+	name, path := l.Name(), l.Path()
+	d.mu.Lock()
+	m, found := d.missing[name]
+	delete(d.missing, name)
+	d.mu.Unlock()
+	if !found || m.id != id {
+		return nil, nil
+	}
+	if err := d.claimName(t, path); err != nil {
+		return nil, err
+	}
+	d.mu.Lock()
+	d.starts[name], d.points[name] = m.start, m.end
+	d.mu.Unlock()
+	if err := errors.Join(d.CheckpointLogStarts(t), d.CheckpointRecoveryPoints(t)); err != nil {
+		return nil, err
+	}
+	dk := d.env.Disk
+	if err := errors.Join(dk.MkdirAll(t, path), folder.WriteMetadata(t, dk, path, id), dk.SyncDir(t, d.path)); err != nil {
+		return nil, d.fault(t, fmt.Errorf("creating %s: %w", path, err))
+	}
+	l.sole = recovery.Sole{Is: true, DeletedBelow: m.deletedBelow}
+	if err := d.loadLog(t, l, recovery.Log{}); err != nil && !errors.Is(err, ErrCorrupt) {
+		return nil, d.fault(t, err)
+	}
+	return l, d.add(t, l)
+}

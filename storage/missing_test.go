@@ -1,0 +1,109 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"seedlog/clock/task"
+	"seedlog/storage/internal/layout"
+)
+
+// allSole is a catalog in which every partition has one replica.
+type allSole struct {
+	allReplicated
+	recreated bool
+}
+
+func (allSole) Replicated([16]byte, int32) bool    { return false }
+func (allSole) Sole([16]byte, int32) (int64, bool) { return 0, true }
+func (c allSole) OnlyID(string) ([16]byte, bool)   { return [16]byte{1}, !c.recreated }
+
+// loadSole returns the log in lossDir as a node would open it, or nil if the node would create a new one.
+func loadSole(t *task.T, env Env, c allSole) *Log {
+	d := openDir(t, env, lossDir)
+	d.SetCatalog(c)
+	if logs := must(d.Load(t, func(string, [16]byte) Config { return Config{} }, nil)); len(logs) > 0 {
+		return logs[0]
+	}
+	return must(d.OpenMissing(t, "a", [16]byte{1}, 0, Config{}))
+}
+
+// stopSole writes the offsets 0 and 1 to one segment and 2 and 3 to another.
+func stopSole(t *testing.T, stop string) *machine {
+	m := newMachine(t, 1)
+	m.boot(func(t *task.T, env Env) {
+		l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, Config{}))
+		writeProduced(t, l, 0, "p p | p p")
+		switch l.SetHighWatermark(4); stop {
+		case "clean":
+			check(l.Dir().CloseClean(t, 1))
+		case "checkpointed":
+			check(errors.Join(l.Dir().CheckpointRecoveryPoints(t), l.Dir().CheckpointHighWatermarks(t)))
+		}
+	})
+	return m
+}
+
+func TestASoleReplicaReusesNoOffsetsUnasked(t *testing.T) {
+	for name, c := range map[string]struct {
+		damage     func(m *machine)
+		killedEnds int64 // where the log is known to end without a checkpoint, or 0 if the loss does not show then
+	}{
+		"all .log files": {func(m *machine) { m.removeSegment(0, layout.LogSuffix); m.removeSegment(2, layout.LogSuffix) }, 2},
+		"all segments":   {func(m *machine) { m.removeSegment(0, segmentSuffixes...); m.removeSegment(2, segmentSuffixes...) }, 1},
+		"last segment":   {func(m *machine) { m.removeSegment(2, segmentSuffixes...) }, 0},
+		"last batches":   {func(m *machine) { m.d.WriteFile(layout.SegmentName(lossFolder, 2, layout.LogSuffix), nil) }, 0},
+		"folder":         {func(m *machine) { m.d.RemoveFolder(lossFolder) }, 0},
+	} {
+		for stop, end := range map[string]int64{"clean": 4, "checkpointed": 4, "killed": c.killedEnds} {
+			if end == 0 {
+				continue
+			}
+			t.Run(fmt.Sprint(name, "/", stop), func(t *testing.T) {
+				m := stopSole(t, stop)
+				c.damage(m)
+				for range 2 {
+					m.boot(func(t *task.T, env Env) {
+						l := loadSole(t, env, allSole{})
+						ensure(l.Unloaded() && strings.Contains(l.Err().Error(), "seedlog log repair "+lossFolder), "the log's error: %v", l.Err())
+						check(l.Survey(t))
+						check(l.Dir().CloseClean(t, 2))
+					})
+				}
+				m.boot(func(t *task.T, env Env) {
+					ensure(len(must(Salvage(t, env, lossFolder, false))) > 0, "the repair finds nothing")
+					l := loadSole(t, env, allSole{})
+					expect("next offset", must(l.Append(t, 1, keyedBatch(1, nil, "a=1"), Client)).BaseOffset, end)
+				})
+				m.boot(func(t *task.T, env Env) { check(loadSole(t, env, allSole{}).Err()) })
+			})
+		}
+	}
+}
+
+func TestASoleReplicaServesAgainWhenItsFolderIsPutBack(t *testing.T) {
+	m := stopSole(t, "clean")
+	files := m.d.Backup(lossFolder)
+	m.d.RemoveFolder(lossFolder)
+	m.boot(func(t *task.T, env Env) { ensure(loadSole(t, env, allSole{}).Unloaded(), "the log is served") })
+	m.d.Restore(files)
+	m.boot(func(t *task.T, env Env) {
+		expect("records", len(visibleRecords(t, committed(loadSole(t, env, allSole{})))), 4)
+	})
+}
+
+func committed(l *Log) *Log {
+	check(l.Err())
+	l.SetHighWatermark(l.LogEndOffset())
+	return l
+}
+
+func TestTheCheckpointsOfADeletedTopicDoNotKeepItsSuccessorOffline(t *testing.T) {
+	m := stopSole(t, "checkpointed")
+	m.d.RemoveFolder(lossFolder)
+	m.boot(func(t *task.T, env Env) {
+		ensure(loadSole(t, env, allSole{recreated: true}) == nil, "a log was opened")
+	})
+}
