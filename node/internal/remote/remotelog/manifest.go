@@ -145,6 +145,11 @@ func (m *Manifest) RaiseStart(start int64) (unlisted []string) {
 	return unlisted
 }
 
+// Reset empties m at the given offset, which may be below its start.
+func (m *Manifest) Reset(offset int64) {
+	m.Start, m.End, m.Epochs, m.Pages, m.Entries = offset, offset, nil, nil, nil
+}
+
 // Append adds the entry e, which must begin at m.End. epochs holds the leader epochs of the local log from
 // which e's segment was uploaded.
 func (m *Manifest) Append(e Entry, epochs []epoch.Entry) {

@@ -113,6 +113,12 @@ func (p *Partition) lead(t *task.T, v view) (again clock.Instant, err error) {
 			return 0, cmp.Or(err, p.expireWithoutManifest(t, v))
 		}
 	}
+	if s.LeaderEpoch <= v.LeaderEpoch && p.expiredElsewhere(&s.Manifest) {
+		if x := p.newChange(v, s); p.reclaim(x) {
+			c.pending = x
+			return t.Now(), p.commitPending(t, v)
+		}
+	}
 	l, err := p.applyRetention(t, v, s)
 	if err != nil {
 		return 0, err
@@ -411,7 +417,7 @@ func (p *Partition) evictSegments(t *task.T, v view, l plan.Log, unwanted []plan
 		c.rereadAt = t.Now().Add(c.idlePause)
 		c.idlePause = retry.Backoff{Min: millis(p.m.env.Config().RetentionCheckMs), Max: millis(p.m.config().SweepIntervalMs)}.Next(c.idlePause)
 	}
-	if s == nil {
+	if s == nil || p.expiredElsewhere(&s.Manifest) {
 		return nil
 	}
 	end := plan.Evictable(&s.Manifest, l, unwanted)

@@ -61,6 +61,23 @@ func (p *Partition) checkManifest(t *task.T, v view, s *stored) error {
 	})
 }
 
+// expiredElsewhere reports whether the manifest m, which is from before the last quorum recovery, has dropped records
+// that the local log has. The disks may have been put back to undo that, so m's log start does not apply to them.
+func (p *Partition) expiredElsewhere(m *remotelog.Manifest) bool {
+	return m.Exists() && p.m.env.Image().Recovery().ID != "" && !p.m.wrote(m.ID) && plan.HasExpired(p.offsets(), m)
+}
+
+// reclaim empties the manifest x.next at the local log start, so that the leader uploads its records again, and
+// reports whether it did. It does so if they have expired elsewhere, and the remote log has no others.
+func (p *Partition) reclaim(x *change) bool {
+	l := p.offsets()
+	if !p.expiredElsewhere(&x.base.Manifest) || !plan.Covers(l, &x.next) {
+		return false
+	}
+	x.next.Reset(l.LocalStart)
+	return true
+}
+
 // checkNotOutdated returns errManifestLost if an object proves that the manifest s had a successor with more records.
 func (p *Partition) checkNotOutdated(s *stored, o remotelog.Object) error {
 	if plan.Outdates(o, &s.Manifest, p.replica.Log().LogStartOffset()) {
@@ -117,6 +134,9 @@ func (m *Manager) confirmObject(t *task.T, key string, size int64) error {
 // holdsOnlyCopy reports whether the store has lost records that the local log has below the offset end.
 func (p *Partition) holdsOnlyCopy(t *task.T, v view, s *stored, end int64) (bool, error) {
 	l := p.offsets()
+	if p.m.env.Image().Recovery().ID != "" && plan.HasExpired(l, &s.Manifest) {
+		return true, nil // the writer of s is no evidence here, because an elected replica has already fenced the manifest
+	}
 	err := p.confirmStored(t, v, s, l.LocalStart, min(l.End, end))
 	if errors.Is(err, errOnlyLocal) {
 		return true, nil

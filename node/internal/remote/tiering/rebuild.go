@@ -9,6 +9,7 @@ import (
 	"seedlog/disk/objstore"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/internal/remote/salvage"
+	"seedlog/node/internal/remote/tiering/plan"
 	"seedlog/storage/epoch"
 	"seedlog/storage/record"
 )
@@ -38,6 +39,9 @@ func (p *Partition) rebuildIfAllowed(t *task.T, v view, failure error) (rebuilt 
 		return false, err
 	}
 	m := &result.Manifest
+	if p.m.env.Image().Recovery().ID != "" && plan.HasExpired(l, m) && plan.Covers(l, m) {
+		m.Reset(l.LocalStart) // as in Partition.reclaim
+	}
 	if m.LeaderEpoch > v.LeaderEpoch {
 		return false, errFenced
 	}

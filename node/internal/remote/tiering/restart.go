@@ -228,6 +228,7 @@ func (p *Partition) fencingChange(t *task.T, v view, s *stored, objects []remote
 			return nil, err
 		}
 	}
+	p.reclaim(x)
 	return x, nil
 }
 

@@ -59,6 +59,14 @@ func Supersedes(l Log, m *remotelog.Manifest) bool {
 	return last >= l.Start && l.EpochAt(last) > m.LeaderEpoch
 }
 
+// HasExpired reports whether the local log has records below the start of the remote log m.
+func HasExpired(l Log, m *remotelog.Manifest) bool { return l.LocalStart < min(m.Start, l.End) }
+
+// Covers reports whether the local log has every record of the remote log m.
+func Covers(l Log, m *remotelog.Manifest) bool {
+	return m.Empty() || l.LocalStart <= m.Start && Continues(m, l)
+}
+
 // Outdates reports whether the object o proves that a newer manifest than m existed, and o holds undeleted
 // offsets that m lacks. An object's sequence number is one above that of the manifest that its writer had
 // read, so a number above m.ID.Sequence+1 means that the writer had read a successor of m.

@@ -79,3 +79,22 @@ func TestADeletionDoesNotApplyToReusedOffsets(t *testing.T) {
 		}
 	}
 }
+
+func TestRecordsThatTheStoreHasDropped(t *testing.T) {
+	l := Log{LocalStart: 10, End: 50, EpochAt: func(int64) int32 { return -1 }}
+	for name, c := range map[string]struct {
+		start, end      int64
+		expired, covers bool
+	}{
+		"only evicted ones":             {10, 40, false, true},
+		"none, and it has earlier ones": {0, 40, false, false},
+		"some":                          {20, 40, true, true},
+		"some, and it has later ones":   {20, 60, true, false},
+		"all, and later ones too":       {70, 70, true, true},
+	} {
+		m := &remotelog.Manifest{Start: c.start, End: c.end}
+		if HasExpired(l, m) != c.expired || Covers(l, m) != c.covers {
+			t.Errorf("%s: expired %v, covers %v", name, HasExpired(l, m), Covers(l, m))
+		}
+	}
+}
