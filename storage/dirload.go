@@ -264,7 +264,7 @@ func (l *Log) load(t *task.T, s recovery.Stored, opts recovery.Log) (recovery.Lo
 		l.segs.Store(&segs)
 		l.writer.loadedPoint = got.Point
 		l.writer.gaps = gapMarker{got.MayHaveGaps, got.End}
-		l.lostTail = replaced || s.Listed && got.End < got.Point || s.StoppedCleanly && got.End < s.HighWatermark
+		l.lostTail = replaced || got.LostTail
 		l.progress.CleanerOffset, l.progress.Unconfirmed = s.Cleaned, s.Cleaned > 0
 		l.start, l.leo, l.synced = got.Start, position{got.End, last.Base, last.Size()}, got.End
 		l.epochs, l.producers = got.Epochs, got.Producers

@@ -9,7 +9,7 @@ import (
 	"seedlog/storage/epoch"
 	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/layout"
-	"seedlog/storage/internal/recovery"
+	"seedlog/storage/internal/recovery/decision"
 	"seedlog/storage/internal/segment"
 )
 
@@ -25,7 +25,7 @@ type Log struct {
 	partition int32
 	future    bool          // the log is the destination of a move between log directories; see Future
 	noBackups bool          // Dir.Load listed the folder, and found no .damaged backup
-	sole      recovery.Sole // as the catalog had it when the log was loaded
+	sole      decision.Sole // as the catalog had it when the log was loaded
 
 	dir    task.Published[Dir] // Exchange changes dir, under gate. dir.Init is never called, so that dir.Load does not yield in simulation.
 	folder folder.Folder

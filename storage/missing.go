@@ -10,6 +10,7 @@ import (
 	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/recovery"
+	"seedlog/storage/internal/recovery/decision"
 )
 
 // missingLog is what the checkpoints said about a sole replica whose folder Load did not find.
@@ -63,7 +64,7 @@ func (d *Dir) OpenMissing(t *task.T, topic string, id [16]byte, partition int32,
 	if err := errors.Join(dk.MkdirAll(t, path), folder.WriteMetadata(t, dk, path, id), dk.SyncDir(t, d.path)); err != nil {
 		return nil, d.fault(t, fmt.Errorf("creating %s: %w", path, err))
 	}
-	l.sole = recovery.Sole{Is: true, DeletedBelow: m.deletedBelow}
+	l.sole = decision.Sole{Is: true, DeletedBelow: m.deletedBelow}
 	if err := d.loadLog(t, l, recovery.Log{}); err != nil && !errors.Is(err, ErrCorrupt) {
 		return nil, d.fault(t, err)
 	}

@@ -13,7 +13,7 @@ import (
 	"seedlog/storage/destroy"
 	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/layout"
-	"seedlog/storage/internal/recovery"
+	"seedlog/storage/internal/recovery/decision"
 	"seedlog/storage/internal/repair"
 )
 
@@ -137,7 +137,7 @@ func (l *Log) skipLostSegments(t *task.T, list []disk.Info, dryRun bool) ([]Salv
 	if l.synced <= l.start {
 		return nil, fmt.Errorf("%s has no segments, and the checkpoints show no records; start the node first", dir)
 	}
-	done := []Salvaged{{Damage: Damage{l.start, l.synced}, Segment: layout.SegmentName(dir, l.start, layout.LogSuffix), Cause: recovery.ErrNoSegments}}
+	done := []Salvaged{{Damage: Damage{l.start, l.synced}, Segment: layout.SegmentName(dir, l.start, layout.LogSuffix), Cause: decision.ErrNoSegments}}
 	if destroy.Check(l.start, l.synced, destroy.Operator{Confirmed: !dryRun}) != nil {
 		return done, nil
 	}

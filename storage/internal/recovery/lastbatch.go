@@ -10,14 +10,14 @@ import (
 
 // lastBatch returns the header of a segment's last batch. ok is false if the segment is empty or cannot be parsed.
 // It reads from the last index entry, or from the start if the index does not fit the .log.
-func (p *loading) lastBatch(t *task.T, s *segment.Segment) (last segment.Batch, ok bool, err error) {
+func (c *contents) lastBatch(t *task.T, s *segment.Segment) (last segment.Batch, ok bool, err error) {
 	walk := func(from int64) error {
 		return s.Walk(t, from, s.Size(), segment.LookupChunk, func(_ *segment.Scanner, b *segment.Batch) (bool, error) {
 			last = *b
 			return true, nil
 		})
 	}
-	if pos := p.lastIndexedPosition(t, s); pos <= 0 || pos >= s.Size() || walk(pos) != nil {
+	if pos := c.lastIndexedPosition(t, s); pos <= 0 || pos >= s.Size() || walk(pos) != nil {
 		err = walk(0)
 	}
 	if segment.IsDamage(err) {
@@ -27,12 +27,12 @@ func (p *loading) lastBatch(t *task.T, s *segment.Segment) (last segment.Batch, 
 }
 
 // lastIndexedPosition returns the position in the last entry of a segment's offset index, or 0 if it cannot be read.
-func (p *loading) lastIndexedPosition(t *task.T, s *segment.Segment) int64 {
-	size, _ := p.sizeOf(s.Base, layout.OffsetsSuffix)
+func (c *contents) lastIndexedPosition(t *task.T, s *segment.Segment) int64 {
+	size, _ := c.sizeOf(s.Base, layout.OffsetsSuffix)
 	if size < index.OffsetEntrySize {
 		return 0
 	}
-	f, err := p.Folder.Disk().Open(t, layout.SegmentName(p.Folder.HeldPath(), s.Base, layout.OffsetsSuffix), disk.Read)
+	f, err := c.folder.Disk().Open(t, layout.SegmentName(c.folder.HeldPath(), s.Base, layout.OffsetsSuffix), disk.Read)
 	if err != nil {
 		return 0
 	}

@@ -14,20 +14,20 @@ import (
 // damaged, and those above the log end, which describe lost batches. It rewrites and syncs the intact ones
 // above the recovery point, since an earlier sync may have failed. The caller must sync the directory, because
 // no later startup checks a snapshot once the recovery point has passed it.
-func (p *loading) settleSnapshots(t *task.T) error {
-	list, err := p.Folder.Snapshots(t)
+func settleSnapshots(t *task.T, f *folder.Folder, log *Loaded, listed bool) error {
+	list, err := f.Snapshots(t)
 	if err != nil {
 		return err
 	}
 	var bad []int64
 	for _, o := range list {
 		switch {
-		case o > p.End:
+		case o > log.End:
 			bad = append(bad, o)
-		case o >= p.Point:
-			ok, err := p.Folder.RenewSnapshot(t, o, o == p.Point, len(p.Segments) == 0 || o <= p.Segments[0].Base)
-			if ok && o == p.Point && !p.Listed { // the recovery point was inferred, not read from a checkpoint, so the snapshot may be unsynced
-				err = p.Folder.SyncSnapshot(t, o)
+		case o >= log.Point:
+			ok, err := f.RenewSnapshot(t, o, o == log.Point, o <= log.Segments[0].Base)
+			if ok && o == log.Point && !listed { // the recovery point was inferred, not read from a checkpoint, so the snapshot may be unsynced
+				err = f.SyncSnapshot(t, o)
 			}
 			if err != nil {
 				return err
@@ -37,26 +37,27 @@ func (p *loading) settleSnapshots(t *task.T) error {
 			}
 		}
 	}
-	return p.Folder.RemoveSnapshots(t, func(o int64) bool { return slices.Contains(bad, o) })
+	return f.RemoveSnapshots(t, func(o int64) bool { return slices.Contains(bad, o) })
 }
 
 // restoreSnapshots rewrites the missing or torn producer snapshots at segment boundaries. Without those
 // snapshots, the log would forget a producer once the producer's batches are deleted. The rewriting stops at a
 // damaged batch, which is left to package repair.
-func (p *loading) restoreSnapshots(t *task.T) error {
-	have := p.Folder.ListedSnapshots() // LoadProducers has already filled the cache of snapshot offsets
+func restoreSnapshots(t *task.T, log *Log, segs []*segment.Segment) error {
+	f := log.Folder
+	have := f.ListedSnapshots() // LoadProducers has already filled the cache of snapshot offsets
 	var state *producer.State
-	for i, s := range p.Segments {
+	for i, s := range segs {
 		n, exists := slices.BinarySearch(have, s.Base)
 		if i == 0 || exists {
 			continue
 		}
 		var err error
 		if state == nil || n > 0 && have[n-1] > state.End() {
-			state, err = p.Folder.NewestProducers(t, p.Segments, have[:n])
+			state, err = f.NewestProducers(t, segs, have[:n])
 		}
 		if err == nil {
-			err = folder.ReplayProducers(t, p.Segments[:i], state, state.End(), s.Base, nil)
+			err = folder.ReplayProducers(t, segs[:i], state, state.End(), s.Base, nil)
 		}
 		if errors.Is(err, segment.ErrBadBatch) {
 			break
@@ -64,13 +65,13 @@ func (p *loading) restoreSnapshots(t *task.T) error {
 			return err
 		}
 		state.OnHighWatermark(s.Base)
-		state.Expire(t.UnixMilli(), p.Settings.ProducerExpirationMs)
-		if err := p.Folder.ReplaceSnapshot(t, s.Base, state.FullSnapshot()); err != nil {
+		state.Expire(t.UnixMilli(), log.Settings.ProducerExpirationMs)
+		if err := f.ReplaceSnapshot(t, s.Base, state.FullSnapshot()); err != nil {
 			return err
 		}
 	}
 	if state == nil {
 		return nil
 	}
-	return p.Folder.Disk().SyncDir(t, p.Folder.HeldPath())
+	return f.Disk().SyncDir(t, f.HeldPath())
 }

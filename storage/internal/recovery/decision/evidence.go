@@ -1,0 +1,144 @@
+// Package decision decides what recovery does with a log. [Decide] turns the [Evidence] in the log's folder and its
+// directory's checkpoints into a [Plan]. The plan also judges what only reading the batches reveals: gaps between
+// them, and where they end.
+//
+// Evidence that contradicts itself has one outcome, [Damage]. The log then stays offline, unchanged, until another
+// replica or an operator repairs it.
+package decision
+
+import "seedlog/storage/epoch"
+
+// Evidence is what is known of a log before its batches are read.
+type Evidence struct {
+	Stored
+	Sole Sole
+
+	HasPeers bool // the partition has other replicas
+	Compact  bool // cleanup.policy includes "compact"
+	Tiered   bool
+	// Snapshotted is set for the metadata log, whose owner checks the log start against the metadata snapshots.
+	Snapshotted bool
+
+	Segments  []Segment         // ascending
+	Orphans   []int64           // base offsets with indexes but no .log, ascending
+	Snapshots []int64           // offsets of the producer snapshots, ascending
+	Summaries map[int64]Summary // by base offset
+
+	// Epochs is the log's leader epoch cache, which recovery corrects as it reads batches.
+	Epochs      *epoch.Cache
+	EpochsFile  bool  // the leader epoch checkpoint exists
+	EpochsLost  bool  // it is missing or damaged, so the epochs are to be rebuilt from all segments
+	FormerStart int64 // where the copy of the epochs begins, if only the copy is left
+
+	Traces       Traces
+	Eviction     Eviction
+	Manifest     Manifest
+	SegmentPoint SegmentPoint
+	Tail         Tail // set only if the log is not Listed and not Traces.NewLog
+}
+
+// Stored holds a log's entries in the log directory's checkpoints. The zero value describes a new log.
+type Stored struct {
+	Clean         bool  // the directory was cleanly stopped
+	RecoveryPoint int64 // all offsets below it were durable
+	LogStart      int64
+	HighWatermark int64
+	Cleaned       int64 // the offset up to which the log was compacted, from the cleaner offset checkpoint
+
+	Listed         bool // the recovery point checkpoint has a line for the log
+	StoppedCleanly bool // the shutdown was clean, but the recovery point checkpoint is lost
+	StartsLost     bool // the directory has no readable log start offset checkpoint
+	NoCleaner      bool // the directory has no cleaner offsets
+}
+
+// Sole says whether the log is known to be its partition's only replica.
+type Sole struct {
+	Is           bool
+	DeletedBelow int64 // the offset of the last DeleteRecords, according to the metadata
+}
+
+// Segment describes a .log file.
+type Segment struct {
+	Base, Bytes int64
+	Blank       bool      // it has both index files, and no bytes in any of its files
+	Versions    []Version // what the manifest lists for Base
+}
+
+// Version is a valid version of a sealed segment, according to the manifest.
+type Version struct {
+	End, Bytes int64
+	// EndsEarly means that this version's batches reach End, and those of the segment do not.
+	EndsEarly bool
+}
+
+// Manifest holds the offsets [From, To) for which the manifest lists the valid versions of segments.
+type Manifest struct {
+	Exists   bool
+	From, To int64
+}
+
+// Summary is the stored description of a durable segment.
+type Summary struct {
+	Base, End int64
+	Bytes     int64
+	Epoch     int32 // leader epoch of offset End-1
+}
+
+// Eviction says which segments were removed locally and remain in the object store.
+type Eviction struct {
+	Happened bool
+	Holds    bool // the current remote log can contain the offsets below the first segment
+	Below    int64
+}
+
+// SegmentPoint is a stored position inside a segment, up to which the log was durable.
+type SegmentPoint struct {
+	Base, End int64
+	Epoch     int32
+	Matches   bool // the segment still has the bytes that the point describes
+}
+
+// Tail describes what follows the last intact batch of the last segment.
+type Tail struct {
+	Offset     int64 // the offset after that batch
+	Invalid    bool  // more bytes follow
+	WholeBatch bool  // they begin with a batch that is complete but corrupt
+}
+
+// Traces says which of the files that only Seedlog writes are in the folder.
+type Traces struct {
+	Summaries, NewLog, GapMarker bool
+	Others                       bool // a segment point or any .producers file
+	NewestProducers              bool // the .producers file of the newest snapshot
+	EpochCopy                    bool // an intact copy of the leader epochs, which other software deletes
+}
+
+// Origin says which software has last used a folder. Kafka and earlier releases of Seedlog count as other software.
+// They leave the summaries outdated, and Kafka's cleaner leaves gaps between segments.
+type Origin int
+
+// The origins, from the least to the most evidence of Seedlog.
+const (
+	Foreign     Origin = iota // no file shows Seedlog
+	Stripped                  // Seedlog has used the folder, but its summaries are lost
+	Shared                    // Seedlog has used the folder, and other software may have since
+	ProbablyOwn               // Seedlog wrote the newest producer snapshot
+	Own                       // no other software has started since Seedlog
+)
+
+func (t Traces) origin() Origin {
+	switch summarized := t.Summaries || t.NewLog; {
+	case !summarized && !t.Others:
+		return Foreign
+	case !summarized:
+		return Stripped
+	case t.EpochCopy:
+		return Own
+	case t.NewestProducers:
+		return ProbablyOwn
+	}
+	return Shared
+}
+
+// Summarized reports whether Seedlog has kept summaries for the folder.
+func (o Origin) Summarized() bool { return o >= Shared }

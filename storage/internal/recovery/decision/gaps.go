@@ -1,0 +1,127 @@
+package decision
+
+import (
+	"math"
+	"slices"
+)
+
+// A segment may end below the base of the next one for three reasons:
+//
+//	Kafka's cleaner removed the batches     accepted; Seedlog's cleaner leaves no such gap
+//	a crash lost an unsynced tail           the log is cut there
+//	a .log file was removed or shortened    damage: the log stays unloaded until it is repaired
+
+// Gap describes the offsets between the last batch of a segment and the next segment.
+type Gap struct {
+	After int   // the index of the segment
+	End   int64 // the offset after its last batch
+	// Indexed means that an index of the segment points into the gap. Its .log has then lost its tail: had a cleaner
+	// removed those batches, it would have rewritten the indexes too.
+	Indexed bool
+	// Preallocated means that the offset index ends with unused space, which a roll or a cleaner would have trimmed. The
+	// files are then a backup taken while the segment was active.
+	Preallocated bool
+	// Compacted means that the log has traces of compaction: a .swap file, or skipped offsets within a segment. The
+	// topic's cleanup.policy may have changed since.
+	Compacted bool
+}
+
+// Adjoins reports whether segment i, whose batches end at the given offset, leaves no gap that needs an explanation.
+func (p *Plan) Adjoins(i int, end int64) bool {
+	next := p.Segments[i+1].Base
+	m, ok := p.SummaryOfSize(i)
+	return end >= next || tooWide(p.Segments[i].Base, next) || ok && m.End == next
+}
+
+// Boundary is what it means that a segment which is not durable does not end where the next one begins.
+type Boundary int
+
+const (
+	Torn       Boundary = iota // a crash lost the segment's tail
+	Continuous                 // nothing is missing
+	Synced                     // no crash left the gap; see [Plan.MissingIn]
+)
+
+// BoundaryAfter classifies the boundary after segment i, whose batches end at the given offset.
+func (p *Plan) BoundaryAfter(i int, end int64) Boundary {
+	base, next := p.Segments[i].Base, p.Segments[i+1].Base
+	if tooWide(base, next) || end < next && p.MatchesSummary(i) {
+		return Continuous
+	}
+	// Without Seedlog's files or a cleaner checkpoint, it is unknown which segments Kafka has compacted.
+	unknown := !p.Origin.Summarized() && p.NoCleaner
+	if _, summarized := p.summarizedAfter(i, end); end < next && (base < p.Cleaned || unknown || summarized) {
+		return Synced
+	}
+	return Torn
+}
+
+// tooWide reports whether the offsets [base, next) exceed the 32-bit relative offsets of one segment.
+func tooWide(base, next int64) bool { return next-1-base > math.MaxInt32 }
+
+// MissingIn returns the base offsets of the segments that are missing in a gap for which Adjoins is false. The result
+// "dense" is true if the log was never compacted, in which case every gap is damage.
+func (p *Plan) MissingIn(g Gap) (bases []int64, dense bool) {
+	// Kafka's cleaner may have removed all batches of an empty segment, unless a summary says that it once had some.
+	emptied := func(s Segment) bool { return s.Bytes == 0 && p.Summaries[s.Base].Bytes == 0 }
+	dense = p.Segments[g.After].Base >= p.Cleaned && !p.Compact && !g.Compacted && !slices.ContainsFunc(p.Segments[:len(p.Segments)-1], emptied)
+	if dense || g.Indexed && p.Durable(g.After) || p.HasPeers && p.doubts(g) {
+		bases = append(bases, g.End)
+	}
+	for _, base := range p.Orphans {
+		if g.End <= base && base < p.Segments[g.After+1].Base {
+			bases = append(bases, base)
+		}
+	}
+	if summarized, _ := p.summarizedAfter(g.After, g.End); len(bases) > 0 || !p.summariesOutdated() {
+		bases = append(bases, summarized...)
+	}
+	slices.Sort(bases)
+	return slices.Compact(bases), dense
+}
+
+// doubts reports whether a gap's offsets may have been lost rather than compacted away. Only a comparison with
+// another replica can settle that.
+func (p *Plan) doubts(g Gap) bool {
+	s, next := p.Segments[g.After], p.Segments[g.After+1].Base
+	m, summarized := p.SummaryOfSize(g.After)
+	switch {
+	case p.Manifest.Exists:
+		return !slices.Contains(s.Versions, Version{End: next, Bytes: s.Bytes})
+	case p.Origin == Foreign:
+		return false
+	case p.Origin == Stripped, p.Origin == Own: // the summaries would cover a gap that Kafka left
+		return true
+	case summarized && m.End == g.End && (next > p.Cleaned || p.Origin == ProbablyOwn):
+		return true // the segment and its summary agree, but both may have been restored from an old backup
+	}
+	return g.Preallocated || s.Base >= p.Cleaned && !g.Compacted
+}
+
+// summarizedAfter returns the base offsets of the segments that the summaries list between segments i and i+1.
+// The argument "end" is the offset after segment i's last batch. The second result is true if the listed
+// segments fill the whole gap, and the last of them has the expected leader epoch.
+func (p *Plan) summarizedAfter(i int, end int64) (bases []int64, all bool) {
+	next := p.Segments[i+1].Base
+	m, ok := p.SummaryOfSize(i)
+	for ok = ok && m.End >= end; ok && m.End < next; {
+		if m, ok = p.Summaries[m.End]; m.End <= m.Base || m.End > next {
+			return bases, false
+		}
+		if m.Bytes > 0 {
+			bases = append(bases, m.Base)
+		}
+	}
+	return bases, ok && len(bases) > 0 && m.Epoch == p.Epochs.EpochFor(next-1)
+}
+
+// summariesOutdated reports whether any durable segment differs from its summary or has none. In that case
+// Kafka may have run on the log, and its cleaner may have removed segments that the summaries still list.
+func (p *Plan) summariesOutdated() bool {
+	for i, s := range p.Segments {
+		if _, ok := p.SummaryOfSize(i); !ok && p.Durable(i) && s.Bytes > 0 {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,82 @@
+package decision
+
+import (
+	"maps"
+	"slices"
+)
+
+// The first segment's name does not prove where a log starts, because an earlier segment may have been removed
+// by hand. The leader epoch checkpoint is better evidence: Kafka and Seedlog both trim that file whenever they
+// raise the log start offset. So the log must have every offset that the leader epochs cover, except those
+// below the checkpointed log start offset.
+
+// missingHead returns the base offsets of the segments that are missing before the first one.
+func (p *Plan) missingHead() []int64 {
+	if len(p.Segments) == 0 || p.Snapshotted {
+		return nil
+	}
+	first := p.Segments[0]
+	if len(p.Segments) == 1 && first.Bytes == 0 && (p.Point < first.Base || p.Inferred) {
+		return nil // nothing is missing: a crash interrupted a truncation that emptied the log to restart it at first.Base
+	}
+	earliest, hasEpochs := p.Epochs.Earliest()
+	start := max(p.Start, p.Eviction.Below, earliest.Start)
+	if start >= first.Base {
+		return nil
+	}
+	// The +1 is needed because Seedlog, unlike Kafka, keeps the epoch of the record just below the log start.
+	byEpochs := hasEpochs && earliest.Start+1 < first.Base
+	// Only a clean shutdown summarizes the active segment, and it drops the summaries of deleted segments.
+	_, summariesCurrent := p.SummaryOfSize(len(p.Segments) - 1)
+	bases := p.formerSegments(start, first.Base)
+	switch {
+	case (byEpochs || p.startsAboveCheckpoint()) && !p.Tiered && !p.Eviction.Happened:
+		if len(bases) == 0 || bases[0] > start+1 {
+			bases = slices.Insert(bases, 0, start)
+		}
+		return bases
+	case byEpochs:
+		return bases // in a tiered log the epochs also cover remote segments, so they alone prove no local segment missing
+	case hasEpochs && earliest.Start > 0 && p.StartsLost:
+		return nil
+	case p.StartsLost && p.FormerStart >= max(first.Base-1, 1):
+		// The copy of the epochs proves that the log start was raised. The summaries may still list the deleted
+		// segments, because a shutdown cannot rewrite that file on a full disk.
+		return nil
+	case len(bases) > 0 && (summariesCurrent || slices.Contains(p.Orphans, bases[0])):
+		return bases
+	}
+	return nil
+}
+
+// startsAboveCheckpoint reports whether a log without a leader epoch checkpoint must ask its peers about the
+// offsets between its checkpointed start and its first segment. The local files cannot show whether those
+// offsets are missing, because Kafka does not checkpoint a log start that equals a segment's base offset.
+func (p *Plan) startsAboveCheckpoint() bool {
+	first := p.Segments[0].Base
+	return !p.EpochsFile && p.HasPeers && !p.StartsLost && p.RecoveryPoint > first && !tooWide(p.Start, first)
+}
+
+// formerSegments returns the base offsets of missing segments in [from, to) whose indexes or summaries still
+// exist.
+func (p *Plan) formerSegments(from, to int64) (bases []int64) {
+	end := int64(-1)
+	for _, base := range slices.Sorted(maps.Keys(p.Summaries)) {
+		// Skip a summary that overlaps its predecessor: compaction has merged the two segments.
+		if m := p.Summaries[base]; base >= end && m.End <= to && m.Bytes > 0 {
+			if end = m.End; end > from {
+				bases = append(bases, base)
+			}
+		}
+	}
+	for _, base := range p.Orphans {
+		// An index without a .log is evidence of a missing segment even if base < from, as long as base is not below
+		// the stored log start. The reason is that `from` can be too high: it may come from leader epochs that were
+		// rebuilt after a compaction, and such epochs begin inside the first segment.
+		if kept := !p.StartsLost && base >= max(p.Start, p.Eviction.Below); (kept || from <= base) && base < to {
+			bases = append(bases, base)
+		}
+	}
+	slices.Sort(bases)
+	return slices.Compact(bases)
+}

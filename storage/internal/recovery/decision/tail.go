@@ -1,0 +1,45 @@
+package decision
+
+import (
+	"math/bits"
+
+	"seedlog/storage/epoch"
+)
+
+// Jump describes a batch above the recovery point that does not begin where the previous one ends. The CRC does not
+// cover the base offset. If damage raised it and went unnoticed, the replica would never fetch the skipped records.
+type Jump struct {
+	Expected  int64 // the offset after the previous batch
+	Base, End int64 // the batch's offsets
+	Next      int64 // the base offset of the following batch, or -1 if that is unknown
+	Again     bool  // it is not the log's first jump
+}
+
+// Accepts reports whether compaction explains a jump.
+func (p *Plan) Accepts(j Jump) bool {
+	switch {
+	case j.Next >= j.End:
+		return true
+	case j.Next == j.Expected+j.End-j.Base:
+		return false // the batch would fit exactly between its neighbors, so its base offset is damaged
+	}
+	// Seedlog marks a log that may have gaps with the file layout.GapMarker, but Kafka and earlier Seedlog
+	// releases do not. So a gap is also plausible without the marker, in two cases. Either one of those programs
+	// wrote this log, and the log is compacted. Or the log already has an earlier gap, and the present gap cannot
+	// be the result of one flipped bit in the base offset.
+	unmarked := !p.Origin.Summarized() && !p.Traces.EpochCopy && (p.Compact || p.Cleaned > 0) || j.Again && !oneBitApart(j.Base, j.Expected)
+	return p.Traces.GapMarker || unmarked || j.Next <= j.Expected && j.End <= p.HighWatermark
+}
+
+// CheckpointIsOld reports whether to trust a batch's leader epoch ("found") over the different epoch that the
+// leader epoch checkpoint has for its offset ("listed"). A crash cannot cause the difference, because an epoch
+// is checkpointed before its first batch is written. So either the batch is damaged or the checkpoint is an
+// old copy.
+//
+// The batch is trusted if the following batch's epoch ("next") agrees with it. If that epoch is unknown, the
+// batch is trusted if found == listed+1 and no single flipped bit explains the difference.
+func CheckpointIsOld(listed, found, next int32) bool {
+	return next == found || next == epoch.None && found == listed+1 && !oneBitApart(int64(found), int64(listed))
+}
+
+func oneBitApart(a, b int64) bool { return bits.OnesCount64(uint64(a^b)) == 1 }

@@ -1,0 +1,215 @@
+package recovery
+
+import (
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/storage/destroy"
+	"seedlog/storage/internal/files"
+	"seedlog/storage/internal/folder"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/segment"
+)
+
+// finisher makes a log whose end the scan has found durable and ready for appends.
+type finisher struct {
+	*scan
+	fresh bool // the folder had no segment, so an empty one was created
+}
+
+func (f *finisher) run(t *task.T) error {
+	if err := f.removeOrphans(t); err != nil {
+		return err
+	}
+	if f.End < f.Start || len(f.Segments) == 0 {
+		if err := f.restart(t, max(f.Start, f.End)); err != nil {
+			return err
+		}
+	}
+	if !f.Eviction.Holds(f.log.Settings) {
+		f.Start = max(f.Start, f.Segments[0].Base)
+	}
+	if err := f.epochs.finish(t, f.log.EpochsFrom(f.Start), f.Start, f.End, f.plan.Clean && !f.cut || f.undamaged()); err != nil {
+		return err
+	}
+	if err := f.activate(t); err != nil {
+		return err
+	}
+	if err := f.restoreProducers(t); err != nil {
+		return err
+	}
+	active, point := f.Segments[len(f.Segments)-1], &f.found.point
+	if f.Uncovered = active.Size(); f.plan.Resumes && point.Base == active.Base && (f.plan.Clean || f.resumed == active) {
+		f.Uncovered -= point.Bytes
+	}
+	f.LostTail = f.End < f.plan.Reached
+	return f.settleManifest(t)
+}
+
+// undamaged reports whether only the last segment had to be verified, and verification left the log unchanged.
+func (f *finisher) undamaged() bool {
+	return !f.cut && len(f.rescanned) == 0 && !f.epochs.stale && len(f.checked) == 1
+}
+
+// removeOrphans removes the indexes that have no .log. The scan has verified that no segment is missing.
+func (f *finisher) removeOrphans(t *task.T) error {
+	for _, base := range f.plan.Orphans {
+		for _, suffix := range [...]string{layout.OffsetsSuffix, layout.TimesSuffix, layout.TxnsSuffix} {
+			if _, has := f.found.sizeOf(base, suffix); !has {
+				continue
+			}
+			if err := f.log.Folder.Disk().Remove(t, layout.SegmentName(f.log.Folder.HeldPath(), base, suffix)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// restart discards all segments and begins an empty log at the given offset. It fails unless all existing
+// records are below the log start offset.
+func (f *finisher) restart(t *task.T, at int64) error {
+	dir, old := f.log.Folder, f.Segments
+	if err := destroy.Check(0, f.End, destroy.RecordedStart{Offset: f.Start}); err != nil {
+		return err
+	}
+	if err := f.withdrawEviction(t); err != nil {
+		return err
+	}
+	create := dir.NewActive
+	if f.fresh = len(old) == 0; f.fresh {
+		create = dir.NewFirst
+	}
+	s, err := create(t, at)
+	if err != nil {
+		return err
+	}
+	f.Segments, f.End, f.cut = append(old, s), at, true
+	if f.Epochs.Clear(); f.fresh {
+		return f.markNew(t)
+	}
+	// Make the new segment durable first, because a folder without segments counts as damaged.
+	if err := dir.Disk().SyncDir(t, dir.HeldPath()); err != nil {
+		return err
+	}
+	if err := dir.DiscardAll(t, old, false); err != nil {
+		return err
+	}
+	f.Segments, f.checked, f.resumed = []*segment.Segment{s}, nil, nil
+	return nil
+}
+
+// withdrawEviction resets and checkpoints f.Eviction.Below, the offset below which a startup removes local
+// segments. It is called before the log is emptied and restarted at a new offset, which may be lower than
+// Below. For a tiered log it also sets Happened, because the object store may have segments that are missing
+// locally.
+func (f *finisher) withdrawEviction(t *task.T) error {
+	next := folder.Eviction{Happened: f.Eviction.Happened, Generation: f.Eviction.Generation}
+	if f.log.Settings.Tiered {
+		next = folder.Eviction{Happened: true, Generation: f.log.Settings.TierGeneration}
+	}
+	if next == f.Eviction {
+		return nil
+	}
+	f.Eviction = next
+	return f.log.Folder.WriteEviction(t, f.Eviction)
+}
+
+// markNew creates the files that distinguish a new log from a log written by Kafka or an earlier release. The
+// caller syncs the directory.
+func (f *finisher) markNew(t *task.T) error {
+	f.Marked = true
+	for _, name := range [...]string{layout.NewLogMarker, layout.SummariesFile} {
+		if err := files.PutEmpty(t, f.log.Folder.Disk(), f.log.Folder.HeldPath()+"/"+name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// activate opens the last segment for appending, and syncs the segments that may not be durable.
+func (f *finisher) activate(t *task.T) error {
+	s := f.Segments[len(f.Segments)-1]
+	if f.plan.Clean && !f.cut && len(f.rescanned) == 0 {
+		s.ActivateUntouched()
+		return nil
+	}
+	if s.Appender() == nil {
+		if err := s.Activate(t, false); err != nil {
+			return err
+		}
+	}
+	if err := s.WriteIndexes(t, true); err != nil {
+		return err
+	}
+	if err := settleSnapshots(t, f.log.Folder, &f.Loaded, f.plan.Listed); err != nil {
+		return err
+	}
+	if f.log.Syncing != nil {
+		return f.log.Syncing(t, f.syncVerified)
+	}
+	return f.syncVerified(t)
+}
+
+// syncVerified syncs the segments that may not be durable, and the folder.
+func (f *finisher) syncVerified(t *task.T) error {
+	for i, s := range f.Segments {
+		if f.fresh || i+1 < len(f.Segments) && f.plan.Durable(i) {
+			continue // the segment is empty or already durable
+		}
+		if err := s.SyncLog(t); err != nil {
+			return err
+		}
+		if f.undamaged() {
+			continue // the indexes are synced when the segment is sealed or gets a segment point
+		}
+		if err := s.SyncIndexes(t); err != nil {
+			return err
+		}
+	}
+	return f.log.Folder.Disk().SyncDir(t, f.log.Folder.HeldPath())
+}
+
+// restoreProducers rebuilds the transaction indexes and the producer state.
+func (f *finisher) restoreProducers(t *task.T) (err error) {
+	for _, s := range f.checked {
+		if err := f.txns.rebuild(t, f.Segments, segment.Floor(f.Segments, s.Base), s == f.resumed); err != nil {
+			return err
+		}
+	}
+	if f.resumed != nil {
+		f.Producers, err = f.log.Folder.ResumeProducers(t, f.Segments, &f.found.point, f.End)
+	} else {
+		f.Producers, err = f.log.Folder.LoadProducers(t, f.Segments, f.End, max(f.plan.HighWatermark, f.Start, f.Segments[0].Base))
+	}
+	if err != nil {
+		return err
+	}
+	return restoreSnapshots(t, f.log, f.Segments)
+}
+
+// settleManifest updates the manifest to match the loaded log. The two differ if the log has lost segments, or
+// has kept outdated segments because there is no other replica to repair them from.
+func (f *finisher) settleManifest(t *task.T) error {
+	m, listed := &f.log.Folder.Manifest, map[folder.Version]bool{}
+	for _, v := range m.Versions() {
+		listed[v] = true
+	}
+	list, end := folder.Versions(f.Segments, f.plan.Manifest.To), f.Segments[0].Base
+	if n := len(list); n > 0 {
+		end = list[n-1].End
+	}
+	if end >= f.plan.Manifest.To && !slices.ContainsFunc(list, func(v folder.Version) bool { return !listed[v] }) {
+		return nil
+	}
+	return m.Store(t, list)
+}
+
+// storeSummaries stores the summaries of the sealed segments that loading has read and synced.
+func (f *finisher) storeSummaries(t *task.T) error {
+	list := f.log.Folder.SummarizeSealed(f.Segments, slices.Concat(f.rescanned, f.checked), -1)
+	if f.plan.Traces.Summaries || f.fresh {
+		return f.log.Folder.StoreSummaries(t, list)
+	}
+	return f.log.Folder.CreateSummaries(t, list)
+}

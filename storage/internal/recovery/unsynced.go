@@ -1,0 +1,223 @@
+package recovery
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/storage/destroy"
+	"seedlog/storage/epoch"
+	"seedlog/storage/internal/recovery/decision"
+	"seedlog/storage/internal/segment"
+	"seedlog/storage/record"
+)
+
+// unsyncedSegment is the verification of s, the scan's i-th segment, which a crash may have damaged.
+type unsyncedSegment struct {
+	*scan
+	i int
+	s *segment.Segment
+
+	good      int64 // the position after the last good batch
+	epoch     int32 // the highest leader epoch so far
+	sure      int64 // the log end to use if damage is found; it excludes a last batch after a gap, whose offset may be damaged
+	compacted bool  // an offset gap spans the recovery point, so the cleaner wrote this segment and synced all of it
+}
+
+// check verifies the size, CRC and offsets of each batch, except those that a [folder.SegmentPoint] shows to be
+// durable. It rebuilds the indexes, and compares the batches' leader epochs with the stored ones.
+//
+// It truncates the log at the first bad batch at or above the recovery point, even if good ones follow,
+// because a crash may lose any part of the unsynced data. Batches that are kept above the recovery point are
+// written again; see rewriter.
+func (u *unsyncedSegment) check(t *task.T) error {
+	s := u.s
+	if u.i > 0 && s.Base != u.End {
+		switch u.plan.BoundaryAfter(u.i-1, u.End) {
+		case decision.Torn:
+			return u.cutFrom(t, u.i)
+		case decision.Synced:
+			u.StorePoint = true // store the recovery point: the next startup may lack the evidence to accept this gap
+			if err := u.gaps.check(t, u.i-1, u.End); err != nil {
+				return err
+			}
+		case decision.Continuous:
+		}
+	}
+	if err := u.begin(t); err != nil {
+		return err
+	}
+	var w rewriter
+	from, durable := u.good, extentOf(u.plan, u.Segments, u.i, u.epochs.lost).Verifier(u.End)
+	bad := s.Walk(t, from, s.Size(), segment.ReplayChunk*4, func(sc *segment.Scanner, b *segment.Batch) (more bool, err error) {
+		if err = u.checkOrder(t, sc, b); err == nil && u.End < u.Point {
+			err = durable.VerifyHeader(t, sc, b)
+		} else if err == nil {
+			err = u.checkTailHeader(t, sc, b)
+		}
+		if err == nil {
+			err = checkTruncated(u.plan, u.log.Folder, s, b)
+		}
+		if err == nil && b.NextOffset() > u.Point {
+			err = w.add(t, sc, b)
+		}
+		if err == nil {
+			u.accept(b)
+		}
+		return err == nil, err
+	})
+	if err := s.WithLog(t, func(f disk.File) error { return w.Flush(t, f) }); err != nil {
+		return err
+	}
+	u.Checked += u.good - from
+	switch {
+	case bad == nil:
+	case !errors.Is(bad, segment.ErrBadBatch):
+		return bad
+	case u.End < u.Point || u.compacted:
+		return &decision.Damage{From: u.sure, Cause: bad}
+	default:
+		if err := u.cutTail(t, bad); err != nil {
+			return err
+		}
+	}
+	u.checked = append(u.checked, s)
+	return s.FinishIndexing(t)
+}
+
+// begin chooses where the verification starts. That is the segment point if it lies in the segment and matches the
+// indexes, and otherwise the first byte.
+func (u *unsyncedSegment) begin(t *task.T) error {
+	u.End, u.epoch = max(u.End, u.s.Base), record.NoLeaderEpoch
+	if u.sure = u.End; u.i > 0 {
+		u.epoch = u.Epochs.EpochFor(u.s.Base - 1)
+	}
+	u.s.BeginIndexing()
+	u.s.SetTxns(nil)
+	point := &u.found.point
+	if !u.plan.Resumes || point.Base != u.s.Base || u.plan.Inferred {
+		return nil
+	}
+	if ok, err := u.s.ResumeIndexing(t, &point.Prefix); !ok {
+		return err
+	}
+	u.resumed, u.End, u.sure, u.good, u.epoch = u.s, point.End, point.End, point.Bytes, point.Epoch
+	if u.s.Base < u.Start && u.Start <= u.End && u.Epochs.EpochFor(u.End-1) == point.Epoch {
+		u.epochs.startConfirmed = true
+	}
+	// The producer state stored with the segment point omits the transactions that ended below the high watermark
+	// of that time. It is therefore valid only if the log's high watermark is at least as high.
+	u.Committed = max(u.Committed, point.HighWatermark)
+	return nil
+}
+
+// checkOrder verifies a batch's CRC, and that its offsets and leader epoch may follow the previous batch.
+func (u *unsyncedSegment) checkOrder(t *task.T, sc *segment.Scanner, b *segment.Batch) error {
+	if err := sc.Check(t, b); err != nil {
+		return err
+	}
+	if b.BaseOffset < u.End || !u.s.Fits(b.LastOffset()) {
+		return fmt.Errorf("%w at position %d: offsets [%d, %d], expected %d or above in segment %d",
+			segment.ErrBadBatch, b.Pos, b.BaseOffset, b.LastOffset(), u.End, u.s.Base)
+	}
+	// The CRC covers neither the offset nor the epoch. If damage raised an offset, the following synced batches
+	// would seem to lie above the recovery point, and would be truncated. So a gap across the recovery point is
+	// accepted only if compaction can explain it. cleanup.policy is not consulted, because the log may have been
+	// compacted under an earlier policy.
+	u.compacted = u.compacted || b.BaseOffset > u.End && u.End < u.Point && b.LastOffset() > u.Point
+	if u.compacted && (u.i+1 == len(u.Segments) || b.NextOffset() > u.Segments[u.i+1].Base) {
+		return fmt.Errorf("%w at position %d: offset %d, expected %d", segment.ErrBadBatch, b.Pos, b.BaseOffset, u.End)
+	}
+	if b.LeaderEpoch != record.NoLeaderEpoch && b.LeaderEpoch < u.epoch {
+		return fmt.Errorf("%w at position %d: offset %d has epoch %d, the one before it %d", segment.ErrBadBatch, b.Pos, b.BaseOffset, b.LeaderEpoch, u.epoch)
+	}
+	return nil
+}
+
+// checkTailHeader checks the offset and the leader epoch of b, which is above the recovery point.
+func (u *unsyncedSegment) checkTailHeader(t *task.T, sc *segment.Scanner, b *segment.Batch) error {
+	listed := u.Epochs.EpochFor(b.BaseOffset)
+	gap := b.BaseOffset > u.End
+	otherEpoch := !u.epochs.lost && !u.epochs.stale && !u.plan.Snapshotted && listed >= 0 && b.LeaderEpoch != listed && b.LeaderEpoch != epoch.None
+	if b.Magic < record.MagicV2 || !gap && !otherEpoch {
+		return nil
+	}
+	next, err := u.successor(t, sc, b)
+	if err != nil {
+		return err
+	}
+	if gap && !u.plan.Accepts(decision.Jump{Expected: u.End, Base: b.BaseOffset, End: b.NextOffset(), Next: next.Start, Again: u.jumped}) {
+		return fmt.Errorf("%w at position %d: offset %d, expected %d", segment.ErrBadBatch, b.Pos, b.BaseOffset, u.End)
+	}
+	if u.jumped = u.jumped || gap; otherEpoch && !decision.CheckpointIsOld(listed, b.LeaderEpoch, next.Epoch) {
+		// A wrong epoch means damage, not a write torn by a crash.
+		why := fmt.Errorf("%w at position %d: offset %d has leader epoch %d, expected %d", segment.ErrBadBatch, b.Pos, b.BaseOffset, b.LeaderEpoch, listed)
+		return &decision.Damage{From: u.sure, To: b.NextOffset(), Cause: why}
+	}
+	return nil
+}
+
+// successor returns the offset and leader epoch that follow a batch. Either is -1 if it is unknown.
+func (u *unsyncedSegment) successor(t *task.T, sc *segment.Scanner, b *segment.Batch) (epoch.Entry, error) {
+	next := epoch.Entry{Epoch: epoch.None, Start: -1}
+	switch {
+	case b.End()+record.LogOverhead+4 <= u.s.Size():
+		head, err := sc.Peek(t, b.End(), record.LogOverhead+4)
+		if err != nil {
+			return next, err
+		}
+		next.Start, next.Epoch = segment.BaseOffsetOf(head), int32(binary.BigEndian.Uint32(head[record.LogOverhead:]))
+	case u.i+1 < len(u.Segments):
+		next.Start = u.Segments[u.i+1].Base
+	}
+	return next, nil
+}
+
+// accept makes a verified batch part of the log.
+func (u *unsyncedSegment) accept(b *segment.Batch) {
+	u.s.Note(b, u.log.Settings.IndexIntervalBytes)
+	u.epochs.confirm(b)
+	if u.sure = u.End; b.BaseOffset == u.End {
+		u.sure = b.NextOffset()
+	}
+	u.End, u.good, u.epoch = b.NextOffset(), b.End(), max(u.epoch, b.LeaderEpoch)
+}
+
+// cutTail removes the damaged end of the segment and all later segments.
+func (u *unsyncedSegment) cutTail(t *task.T, why error) error {
+	size := u.s.Size()
+	if err := destroy.Check(u.End, math.MaxInt64, destroy.TornTail{RecoveryPoint: u.Point}); err != nil {
+		return &decision.Damage{From: u.End, Cause: err}
+	}
+	if err := u.s.WithLog(t, func(f disk.File) error { return f.Truncate(t, u.good) }); err != nil {
+		return err
+	}
+	u.s.SetSize(u.good)
+	u.cut = true
+	u.log.OnCut(u.End, size-u.good, why)
+	if u.i+1 < len(u.Segments) {
+		return u.cutFrom(t, u.i+1)
+	}
+	return nil
+}
+
+// cutFrom removes the segments from the i-th on, the last one first.
+func (u *unsyncedSegment) cutFrom(t *task.T, i int) error {
+	if destroy.Check(u.End, math.MaxInt64, destroy.TornTail{RecoveryPoint: u.Point}) != nil {
+		return &decision.Damage{From: u.End, Cause: fmt.Errorf("the next segment begins at %d", u.Segments[i].Base)}
+	}
+	var bytes int64
+	for _, s := range slices.Backward(u.Segments[i:]) {
+		bytes += s.Size()
+		if err := u.log.Folder.Discard(t, s, false); err != nil {
+			return err
+		}
+	}
+	u.Segments, u.cut = u.Segments[:i], true
+	u.log.OnCut(u.End, bytes, nil)
+	return nil
+}
