@@ -27,6 +27,7 @@ import (
 //   - The disks are current. The store is the copy, or has single objects that are old, missing or damaged.
 //   - The disks are empty, and are restored from such a store.
 //   - The disks are the copy, with or without a recovery of the quorum. The store is current.
+//   - The disks and the store are current, but sole replicas lack their segments or topic IDs.
 //
 // The nodes then take writes, sweep, and crash together. No record may be erased (I36). After a restore or a repair,
 // a consumer must get every record that is left.
@@ -76,7 +77,7 @@ func (c *Rollback) Verify(r *harness.Run) {
 	d := &rollbackDrill{partitions: committedLogs(state)}
 	var kind string
 	var steps []func() error
-	switch c.rng.IntN(6) {
+	switch c.rng.IntN(8) {
 	case 0, 1:
 		kind, steps = "older-bucket", []func() error{d.start, d.workLosingUploads, d.requireReports, d.repair, d.readAll}
 		c.ageBucket(&state.bucket)
@@ -88,9 +89,14 @@ func (c *Rollback) Verify(r *harness.Run) {
 		}
 	case 4:
 		kind, steps, state.survivors = "older-disks", []func() error{d.start, d.work}, c.disks
-	case 5:
-		recoverQuorum := func() error { return runSteps(d.makePlan, d.recoverSurvivors) }
+	case 5, 6:
+		recoverQuorum := func() error {
+			return runSteps(d.makePlan, d.recoverSurvivors, func() error { return d.keepRestored(c.bucket) })
+		}
 		kind, steps, state.survivors = "older-disks-recovered", []func() error{recoverQuorum, d.work}, c.disks
+	case 7:
+		kind, steps = "lost-sole-files", []func() error{d.start, d.requireNoReuse}
+		d.loseSoleFiles(state)
 	}
 	d.drill = newDrill(state)
 	defer d.world.Close()
@@ -138,6 +144,8 @@ type rollbackDrill struct {
 	*drill
 	// partitions holds the batches that must not be erased.
 	partitions []*expectedLog
+	// usedOffsets holds the former end offsets of the sole replicas that have lost files.
+	usedOffsets map[*expectedLog]int64
 }
 
 // start kills the nodes that run, and starts all nodes.

@@ -31,6 +31,8 @@ func mistakes() (kinds []kind) {
 		{name: "old-folder", edit: func(v *volume) { v.replaceFolders(v.old) }, needsCopy: true},
 		{name: "copied-over", edit: (*volume).copyOver, needsCopy: true},
 		{name: "old-segment", edit: (*volume).revertSegments, needsCopy: true},
+		{name: "old-derived-files", edit: (*volume).revertDerived, needsCopy: true},
+		{name: "lost-topic-ids", edit: (*volume).loseTopicIDs},
 		{name: "removed-folder", edit: func(v *volume) { v.replaceFolders(nil) }},
 		{name: "removed-segments", edit: (*volume).removeSegments},
 		{name: "removed-derived-files", edit: (*volume).removeDerived},
@@ -294,6 +296,23 @@ func (v *volume) removeAll(suffixes ...string) {
 		maps.DeleteFunc(v.files, func(name string, _ simdisk.CopiedFile) bool {
 			return strings.HasSuffix(name, suffix) && path.Dir(name) != metadataLog
 		})
+	}
+}
+
+// loseTopicIDs picks random partitions, and removes or damages their partition.metadata.
+func (v *volume) loseTopicIDs() {
+	for _, folder := range segments(v.files) {
+		name := path.Dir(folder[0]) + "/partition.metadata"
+		file, exists := v.files[name]
+		if !exists || path.Dir(name) == metadataLog || v.rng.IntN(3) == 0 {
+			continue
+		}
+		v.changed = append(v.changed, name)
+		if file.Content = oracle.WithoutTopicID(v.rng, file.Content); file.Content == nil {
+			delete(v.files, name)
+		} else {
+			v.files[name] = file
+		}
 	}
 }
 

@@ -34,6 +34,20 @@ func (v *volume) revertSegments() {
 	}
 }
 
+// revertDerived picks random kinds of derived file, and restores those of all partitions from v.old.
+func (v *volume) revertDerived() {
+	kinds := [][]string{{".snapshot", ".producers"}, {".snapshot"}, {".producers"}, {".txnindex"}, {".index", ".timeindex"}, {"segment-summaries", "segment-recovery-point"}}
+	suffixes := slices.Concat(kinds[v.rng.IntN(2)*v.rng.IntN(len(kinds))], kinds[v.rng.IntN(len(kinds))])
+	for _, folder := range v.oldPartitions() {
+		for _, name := range v.old.Paths() {
+			if path.Dir(name) == path.Dir(folder[0]) && slices.ContainsFunc(suffixes, func(s string) bool { return strings.HasSuffix(name, s) }) {
+				v.files[name] = v.old[name]
+			}
+		}
+	}
+	v.changed = append(v.changed, suffixes...)
+}
+
 // putBack restores the files whose paths start with prefix from v.old. It removes no files.
 func (v *volume) putBack(prefix string) {
 	v.changed = append(v.changed, prefix)

@@ -73,7 +73,7 @@ func drawApps(rng *rand.Rand) (s apps.Spec, favorites []string) {
 		return apps.Spec{Events: true, Table: coin(), Transactions: 2, Consumers: rng.IntN(2)},
 			[]string{"late-requests", "txn-coordinator-failover"}
 	case 4:
-		return apps.Spec{Events: true, Deleter: rng.IntN(4) == 0, Producers: 3}, []string{"copied-over", "old-segment", "old-folder"}
+		return apps.Spec{Events: true, Deleter: rng.IntN(4) == 0, Producers: 3}, []string{"copied-over", "old-segment", "old-folder", "old-derived-files"}
 	}
 	s = apps.Spec{Table: coin(), Deleter: coin(), Recreator: rng.IntN(4) == 0, Transactions: rng.IntN(3), Consumers: rng.IntN(3)}
 	s.Events, s.Producers = !s.Table || coin(), max(1-s.Transactions, rng.IntN(4))

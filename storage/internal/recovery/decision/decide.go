@@ -150,7 +150,7 @@ func (p *Plan) reached() int64 {
 	if len(p.Segments) == 0 && !restarting {
 		reached = max(reached, p.HighWatermark, last(p.Snapshots), last(p.Orphans))
 		if epochs := p.Epochs.Entries(); len(epochs) > 0 {
-			reached = max(reached, epochs[len(epochs)-1].Start+1, p.Start+1)
+			reached = max(reached, epochs[len(epochs)-1].Start+1, p.Start+1, p.Eviction.Below+1)
 		}
 	}
 	return reached
