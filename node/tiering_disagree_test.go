@@ -13,6 +13,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/clock/live"
+	"seedlog/clock/task"
+	"seedlog/disk/osfs"
+	"seedlog/storage"
 )
 
 func (c *tiered) setOnBrokers(name, value string) {
@@ -41,6 +46,13 @@ func (c *tiered) removeLocal(name string) {
 	requireNoError(c.t, err, os.RemoveAll(path))
 }
 
+// loseLog removes the folder and the checkpoints that show how long the log was, as a replaced disk does.
+func (c *tiered) loseLog() {
+	for _, name := range []string{"../recovery-point-offset-checkpoint", "../replication-offset-checkpoint", ""} {
+		c.removeLocal(name)
+	}
+}
+
 func (c *tiered) dropRange(from, to int64) {
 	c.visible = slices.DeleteFunc(c.visible, func(r *kgo.Record) bool { return from <= r.Offset && r.Offset < to })
 }
@@ -55,7 +67,7 @@ func TestALostManifestErasesNothingAndIsRepaired(t *testing.T) {
 		},
 		"old, with an empty disk": func(c *tiered, key string, old []byte) {
 			c.store.set(key, old)
-			c.removeLocal("")
+			c.loseLog()
 			c.dropRange(56, 60)
 		},
 		"old, like the whole store": func(c *tiered, key string, old []byte) {
@@ -91,9 +103,32 @@ func TestALeaderWithoutItsFilesCommitsTheLastUpload(t *testing.T) {
 	old := c.store.data(key)
 	c.produce(5)
 	c.awaitEvicted(1)
-	c.restart(c.members[0], func() { c.store.set(key, old); c.removeLocal("") })
+	c.restart(c.members[0], func() { c.store.set(key, old); c.loseLog() })
 	c.dropRange(14, 15)
 	c.produce(1)
+	c.readBack()
+}
+
+func TestASoleReplicaWithoutItsFolderSkipsTheLostOffsetsOnceRepaired(t *testing.T) {
+	c := newTiered(t, 1, nil, 1)
+	c.produce(30)
+	c.awaitEvicted(1)
+	c.restart(c.members[0], func() { c.removeLocal("") })
+	c.await("the refusal", func() bool { return c.replica(1).Log().Unloaded() })
+	c.restart(c.members[0], func() {
+		rt := live.New(live.Options{})
+		live.Main(rt, func(tk *task.T) {
+			if _, err := storage.Salvage(tk, storage.Env{RT: rt, Disk: osfs.New(osfs.Options{})}, filepath.Join(c.members[0].dir, "t-0"), false); err != nil {
+				t.Error(err)
+			}
+		})
+	})
+	c.dropRange(28, 30)
+	c.produce(20)
+	if got := c.visible[28].Offset; got != 30 {
+		t.Errorf("the first new record has offset %d", got)
+	}
+	c.awaitEvicted(1)
 	c.readBack()
 }
 

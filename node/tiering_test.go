@@ -339,11 +339,7 @@ func TestALeaderWithoutItsFilesContinuesTheRemoteLog(t *testing.T) {
 			c.awaitEvicted(1)
 			var end int64
 			c.await("uploads", func() bool { s := c.replica(1).Tiering(); end = s.RemoteEnd; return s.LagSegments == 0 })
-			c.restart(c.members[0], func() {
-				if err := os.RemoveAll(filepath.Join(c.members[0].dir, "t-0")); err != nil {
-					t.Fatal(err)
-				}
-			})
+			c.restart(c.members[0], c.loseLog)
 			c.visible = slices.DeleteFunc(c.visible, func(r *kgo.Record) bool { return r.Offset >= end })
 			c.produce(1)
 			if got := c.visible[len(c.visible)-1].Offset; got != end+1 {
@@ -485,9 +481,7 @@ func TestALostIndexDoesNotKeepAPartitionWithoutALeader(t *testing.T) {
 	c.awaitEvicted(1)
 	c.restart(c.members[0], func() {
 		c.store.remove(c.store.keys(".index")[3])
-		if err := os.RemoveAll(filepath.Join(c.members[0].dir, "t-0")); err != nil {
-			t.Fatal(err)
-		}
+		c.loseLog()
 	})
 	c.await("a leader", func() bool { return c.replica(1).Stats().Leads })
 	c.expectOffset(1, -1, 28)
