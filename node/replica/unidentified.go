@@ -26,7 +26,11 @@ type unidentifiedError struct {
 	key         Key
 	path        string
 	leaderEpoch int32
+	electing    bool // the controller has yet to choose among several replicas
 }
+
+// Is makes the replica count as missing while an election may still give it a leader, which needs no operator.
+func (e *unidentifiedError) Is(target error) bool { return e.electing && target == errMissing }
 
 func (e *unidentifiedError) Error() string {
 	return fmt.Sprintf("%s/partition.metadata is missing or damaged, and no other replica leads. If the folder is this topic's, "+
@@ -50,7 +54,7 @@ func (o *logOpener) setAsideUnidentified(t *task.T, a assignment, log *storage.L
 		err = o.checkMissing(a, state)
 	}
 	if err == nil && (state.Leader == meta.NoLeader || state.Leader == o.env.self) {
-		err = &unidentifiedError{a.key(), log.Path(), state.LeaderEpoch}
+		err = &unidentifiedError{a.key(), log.Path(), state.LeaderEpoch, len(state.Replicas) > 1 && state.Leader == meta.NoLeader}
 		o.catalog.noteLeader(a.key(), state)
 	}
 	if err != nil {

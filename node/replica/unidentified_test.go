@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -68,6 +69,9 @@ func TestALogWithoutItsTopicIDIsSetAsideOnlyOnceAnotherReplicaLeads(t *testing.T
 		h.apply(change)
 		if reports, _ := h.m.LogReports(10); len(reports) != 1 || !reports[0].Replaced || reports[0].LogEnd != 0 {
 			t.Errorf("reports: %+v", reports)
+		}
+		if _, err := h.m.Partition(k); !errors.Is(err, errMissing) {
+			t.Errorf("during the election: %v", err)
 		}
 		for _, leader := range []int32{self, 2} {
 			change = meta.NewPartitionChange(k.Topic, 0)
