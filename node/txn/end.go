@@ -107,6 +107,7 @@ func (s *Shard) complete(e *entry) {
 	if e.state == prepareCommit {
 		m.state = completeCommit
 	}
-	m.producer, m.nextID, m.partitions, m.marked = e.successor(), NoProducerID, nil, s.cfg.WritesMissingMarkers
+	m.producer, m.nextID, m.partitions = e.successor(), NoProducerID, nil
+	m.marked = s.cfg.WritesMissingMarkers && len(s.takeover.decisions[e.id]) == 0
 	s.propose(e.id, &m, nil, s.retryLater(e))
 }

@@ -40,7 +40,7 @@ type metadata struct {
 	// a retry of that request. Kafka does not store this field, and so fences a producer whose retry reaches
 	// another coordinator.
 	bumpedBy *Producer
-	// marked is set if a completed transaction is known to have all its markers; see takeover.go.
+	// marked is set if a completed transaction and all earlier ones are known to have their markers; see takeover.go.
 	marked bool
 }
 

@@ -162,3 +162,17 @@ func TestOwnCompletionsAreNotInspected(t *testing.T) {
 		}
 	}
 }
+
+func TestALaterTransactionDoesNotHideAMissingMarker(t *testing.T) {
+	k, down := kafkaHistory{producer: Producer{7, 0}}, Partition{"down", 0}
+	k.write(prepareCommit, 1, []Partition{down})
+	k.write(completeCommit, 1, nil)
+	s, _ := loadHistory(t, k.log)
+	for _, c := range []Command{Add{ID: id, Producer: k.producer, Partitions: orders}, End{ID: id, Producer: k.producer}, MarkersWritten{id}} {
+		k.log = append(k.log, *s.Handle(0, c, Now{}).Record)
+		s.Appended(Now{})
+	}
+	if _, fx := loadHistory(t, k.log); len(fx.Inspect) != 1 || !slices.Contains(fx.Inspect[0].Partitions, down) {
+		t.Errorf("the next coordinator inspects %+v", fx.Inspect)
+	}
+}
