@@ -3,7 +3,6 @@ package checklist
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"seedlog/node/meta"
 )
@@ -37,23 +36,21 @@ func (f *Facts) raise(finding Finding, name string, level int16) Finding {
 
 func (f *Facts) elrFinding() Finding {
 	return f.raise(Finding{
-		Check: "eligible-leader-replicas", Level: Missed, Message: "The cluster runs without eligible leader replicas, which the durability contract needs",
+		Check: "eligible-leader-replicas", Level: Missed, Message: withoutELR,
 		Remedy: "Enabling them gives all brokers the active controller's default of min.insync.replicas.",
 	}, meta.ELRVersionFeature, 1)
 }
 
-// ELRWarning returns one line with the commands that enable eligible leader replicas, or "" unless they are off.
+// ELRWarning returns one line if eligible leader replicas are off, and otherwise "". It leaves the commands that
+// enable them to the checklist, which knows whether min.insync.replicas must be set first.
 func ELRWarning(features Features, connection Connection) string {
 	if !features.off(meta.ELRVersionFeature) {
 		return ""
 	}
-	f := (&Facts{Features: features, Connection: connection}).elrFinding()
-	warning := f.Message + ". " + f.Remedy
-	if len(f.Commands) > 0 {
-		warning += " Run: " + strings.Join(f.Commands, " && ")
-	}
-	return warning
+	return withoutELR + ". For the commands that enable them, run: " + connection.Command("cluster check")
 }
+
+const withoutELR = "The cluster runs without eligible leader replicas, which the durability contract needs"
 
 func (c *checker) checkFeatures() {
 	if c.Features.off(meta.ELRVersionFeature) {
