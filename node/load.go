@@ -68,20 +68,22 @@ func (l *logDirs) loadDir(t *task.T, d *openDir, image *meta.Image) error {
 type catalog struct {
 	byID       map[meta.UUID]*meta.Topic
 	partitions map[string]int       // maps a topic name to the highest partition count of the topics that have had that name
-	onlyIDs    map[string]meta.UUID // maps the name of a stored topic to its ID, unless several topics have had the name
+	knownIDs   map[string]meta.UUID // maps the name of a current topic to its ID, if that topic is also stored
+	reused     map[string]bool      // the names that several topics have had
 }
 
 // newCatalog returns a catalog of the topics in image and of the stored topics, which the node knew before it
 // restarted.
 func newCatalog(stored []*meta.Topic, image *meta.Image) catalog {
-	c := catalog{map[meta.UUID]*meta.Topic{}, map[string]int{}, map[string]meta.UUID{}}
+	c := catalog{map[meta.UUID]*meta.Topic{}, map[string]int{}, map[string]meta.UUID{}, map[string]bool{}}
 	for _, topic := range stored {
-		c.onlyIDs[topic.Name] = topic.ID
+		if current := image.Topic(topic.Name); current != nil && current.ID == topic.ID {
+			c.knownIDs[topic.Name] = topic.ID
+		} else {
+			c.reused[topic.Name] = true
+		}
 	}
 	for _, topic := range slices.AppendSeq(slices.Clip(stored), image.Topics()) {
-		if c.onlyIDs[topic.Name] != topic.ID {
-			delete(c.onlyIDs, topic.Name)
-		}
 		c.byID[topic.ID] = topic
 		c.partitions[topic.Name] = max(c.partitions[topic.Name], len(topic.Partitions))
 	}
@@ -105,9 +107,8 @@ func (c catalog) Sole(id [16]byte, partition int32) (deletedBelow int64, sole bo
 	return 0, false
 }
 
-func (c catalog) OnlyID(topic string) (id [16]byte, ok bool) {
-	id, ok = c.onlyIDs[topic]
-	return id, ok
+func (c catalog) KnownID(topic string) (id [16]byte, reused bool) {
+	return c.knownIDs[topic], c.reused[topic]
 }
 
 func (c catalog) Contradicts(id [16]byte, topic string, partition int32) bool {

@@ -165,7 +165,11 @@ func (d *Dir) newLoad(found []logFolder, cfgOf func(topic string, id [16]byte) C
 			last.folder.HasPeers = c.Replicated(f.id, f.partition)
 		}
 		if c, ok := d.catalog.(soleCatalog); ok && !f.future {
-			last.sole.DeletedBelow, last.sole.Is = c.Sole(f.id, f.partition)
+			id := f.id
+			if id == [16]byte{} { // partition.metadata may be lost together with the segments
+				id = d.checkpointedID(c, f.topic)
+			}
+			last.sole.DeletedBelow, last.sole.Is = c.Sole(id, f.partition)
 		}
 		r.logs, r.files = append(r.logs, last), append(r.files, f.files)
 		r.progress.SegmentsTotal += f.segments

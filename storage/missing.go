@@ -19,6 +19,15 @@ type missingLog struct {
 	start, end, deletedBelow int64
 }
 
+// checkpointedID returns the ID of the topic that the checkpoints' entries with this name describe, or zero if
+// they may describe a deleted one. A clean shutdown leaves no entries of deleted logs.
+func (d *Dir) checkpointedID(c soleCatalog, topic string) (none [16]byte) {
+	if id, reused := c.KnownID(topic); !reused || d.clean {
+		return id
+	}
+	return none
+}
+
 // noteMissing fills d.missing. It must run before prune drops the checkpoint entries of such logs.
 func (d *Dir) noteMissing() {
 	c, ok := d.catalog.(soleCatalog)
@@ -30,9 +39,8 @@ func (d *Dir) noteMissing() {
 	d.missing = map[string]missingLog{}
 	for name := range d.stale { //order: each is judged by itself
 		topic, partition, _ := layout.ParseLogDir(name)
-		id, known := c.OnlyID(topic) // otherwise the entries may be those of a deleted topic
-		end := max(d.points[name], d.marks[name])
-		if deletedBelow, sole := c.Sole(id, partition); known && sole && end > 0 && d.logs[name] == nil {
+		id, end := d.checkpointedID(c, topic), max(d.points[name], d.marks[name])
+		if deletedBelow, sole := c.Sole(id, partition); sole && end > 0 && d.logs[name] == nil {
 			d.missing[name] = missingLog{id, d.starts[name], end, deletedBelow}
 		}
 	}

@@ -16,9 +16,9 @@ type allSole struct {
 	recreated bool
 }
 
-func (allSole) Replicated([16]byte, int32) bool    { return false }
-func (allSole) Sole([16]byte, int32) (int64, bool) { return 0, true }
-func (c allSole) OnlyID(string) ([16]byte, bool)   { return [16]byte{1}, !c.recreated }
+func (allSole) Replicated([16]byte, int32) bool         { return false }
+func (allSole) Sole(id [16]byte, _ int32) (int64, bool) { return 0, id != [16]byte{} }
+func (c allSole) KnownID(string) ([16]byte, bool)       { return [16]byte{1}, c.recreated }
 
 // loadSole returns the log in lossDir as a node would open it, or nil if the node would create a new one.
 func loadSole(t *task.T, env Env, c allSole) *Log {
@@ -83,6 +83,26 @@ func TestASoleReplicaReusesNoOffsetsUnasked(t *testing.T) {
 	}
 }
 
+func TestAnEmptiedFolderKeepsItsOffsetsAndTheOperatorsFiles(t *testing.T) {
+	m := stopSole(t, "clean")
+	for _, in := range m.d.List(lossFolder) {
+		m.d.RemoveFile(lossFolder + "/" + in.Name)
+	}
+	m.boot(func(t *task.T, env Env) {
+		l := loadSole(t, env, allSole{})
+		ensure(l.Unloaded(), "the log is served")
+		check(l.Dir().CloseClean(t, 2))
+	})
+	compressed := layout.SegmentName(lossFolder, 0, ".log.gz")
+	m.d.WriteFile(compressed, []byte("records"))
+	m.boot(func(t *task.T, env Env) {
+		must(RestoreTopicID(t, env, lossFolder, [16]byte{1}, false))
+		must(Salvage(t, env, lossFolder, false))
+		expect("log end", loadSole(t, env, allSole{}).LogEndOffset(), int64(4))
+		must(env.Disk.Stat(t, compressed))
+	})
+}
+
 func TestASoleReplicaServesAgainWhenItsFolderIsPutBack(t *testing.T) {
 	m := stopSole(t, "clean")
 	files := m.d.Backup(lossFolder)
@@ -105,5 +125,14 @@ func TestTheCheckpointsOfADeletedTopicDoNotKeepItsSuccessorOffline(t *testing.T)
 	m.d.RemoveFolder(lossFolder)
 	m.boot(func(t *task.T, env Env) {
 		ensure(loadSole(t, env, allSole{recreated: true}) == nil, "a log was opened")
+	})
+}
+
+func TestAfterACleanStopTheCheckpointsDescribeTheRecreatedTopic(t *testing.T) {
+	m := stopSole(t, "clean")
+	m.d.RemoveFolder(lossFolder)
+	m.boot(func(t *task.T, env Env) {
+		l := loadSole(t, env, allSole{recreated: true})
+		ensure(l != nil && l.Unloaded(), "the partition starts empty")
 	})
 }

@@ -34,8 +34,9 @@ type replicaCatalog interface {
 type soleCatalog interface {
 	// Sole reports whether the partition has one replica, and returns the offset of its last DeleteRecords.
 	Sole(id [16]byte, partition int32) (deletedBelow int64, sole bool)
-	// OnlyID returns the topic's ID if the node knew it before this start, and knows no other topic of that name.
-	OnlyID(topic string) (id [16]byte, ok bool)
+	// KnownID returns the topic's ID if the node knew it before this start, and otherwise zero. It also reports
+	// whether the node knows another topic of that name.
+	KnownID(topic string) (id [16]byte, reused bool)
 }
 
 // SetCatalog lets Load recognize folders that only look like partitions, such as an operator's

@@ -142,7 +142,7 @@ func (l *Log) skipLostSegments(t *task.T, list []disk.Info, dryRun bool) ([]Salv
 		return done, nil
 	}
 	for _, in := range list {
-		if in.Name == checkpoint.PartitionMetadataFile || in.Name == layout.RemoteLogFile {
+		if !layout.IsLogFile(in) || in.Name == checkpoint.PartitionMetadataFile || in.Name == layout.RemoteLogFile {
 			continue
 		}
 		if err := dk.Remove(t, dir+"/"+in.Name); err != nil {
