@@ -19,7 +19,7 @@ import (
 //
 // A replica counts as replaced if its log was lost and another has taken its place. Except in a forced
 // election, the controller waits up to one session timeout for the remaining reports, and elects a replaced
-// replica only if every replica has reported.
+// replica only if every replica has reported, and none has a log that an operator could still make usable.
 
 type logKey struct {
 	topic meta.UUID
@@ -120,6 +120,7 @@ func (c *change) recoveredLeader() (leader candidate, ok bool) {
 	} else {
 		leader, ok = c.longest(r.reported)
 	}
+	ok = ok && leader.LogEnd != logreport.Unusable
 	if c.election == electForced {
 		// A replica that has not reported yet is a better choice than one whose log was lost and replaced by an empty
 		// one.
@@ -131,13 +132,23 @@ func (c *change) recoveredLeader() (leader candidate, ok bool) {
 	ok = ok && leader.active && (leader.Replaced || c.acceptable(leader.broker))
 	// Compare with the logs of inactive brokers too, because a broker reports its log before it is unfenced.
 	overall, _ := c.longest(r.reported)
-	if !ok || leader.Replaced && (len(r.unreported) > 0 || !overall.Replaced) {
+	unusable := slices.ContainsFunc(r.reported, func(x candidate) bool { return x.LogEnd == logreport.Unusable })
+	if !ok || leader.Replaced && (len(r.unreported) > 0 || unusable || !overall.Replaced) {
 		return leader, false
 	}
 	if unclean {
 		return leader, !slices.ContainsFunc(r.unreported, func(x candidate) bool { return c.acceptable(x.broker) && r.now < x.waitUntil })
 	}
-	return leader, c.mayRecover()
+	return leader, c.mayRecover() && !c.passesOverUnusable(leader.broker)
+}
+
+// passesOverUnusable reports whether the broker may lack committed records that only an unusable log has. An
+// operator can make that log usable, whereas the election would make its broker set it aside.
+func (c *change) passesOverUnusable(broker int32) bool {
+	complete := slices.Concat(c.isr, c.targetELR, c.partition.LastKnownELR)
+	return !slices.Contains(complete, broker) && slices.ContainsFunc(c.logs.reported, func(x candidate) bool {
+		return x.LogEnd == logreport.Unusable && (len(complete) == 0 || slices.Contains(complete, x.broker))
+	})
 }
 
 // mayRecover reports whether enough replicas have reported to elect one while unclean elections are disabled.

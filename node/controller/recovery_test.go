@@ -261,3 +261,38 @@ func TestWithoutELRTheLogsAreComparedAfterAnUncleanStop(t *testing.T) {
 		o.wantLeader(3)
 	})
 }
+
+// A log without its topic ID may be the only copy. Electing a shorter log would make its broker set it aside.
+func TestNoIncompleteReplicaIsElectedBesideAnUnusableLog(t *testing.T) {
+	unusable := func(o outage, id int32) {
+		o.restartWithNewDisk(id)
+		o.logs[id] = logreport.Report{LastEpoch: -1, LogEnd: logreport.Unusable, Replaced: true}
+		o.report(id)
+	}
+	for name, c := range map[string]struct {
+		third        func(o outage)
+		want, forced int32
+	}{
+		"unusable":    {func(o outage) { unusable(o, 1) }, -1, -1},
+		"empty":       {func(o outage) { o.restartWithNewDisk(1) }, -1, 1},
+		"out of sync": {func(o outage) { o.restart(1, 4, 5) }, -1, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			o := newOutage(t, minISR("2"), nil)
+			unusable(o, 3)
+			unusable(o, 2)
+			c.third(o)
+			o.wait()
+			o.wantLeader(c.want)
+			o.force()
+			o.wantLeader(c.forced)
+		})
+	}
+	t.Run("another replica was in sync", func(t *testing.T) {
+		o := newOutage(t, minISR("2"), nil)
+		unusable(o, 3)
+		o.restart(2, 4, 9)
+		o.restart(1, 4, 5)
+		o.wantLeader(2)
+	})
+}

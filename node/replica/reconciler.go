@@ -181,7 +181,14 @@ func (r *reconciler) assign(t *task.T, image *meta.Image, a assignment) {
 
 // assignFailed records a replica's failure and emits an event for it.
 func (r *reconciler) assignFailed(a assignment, err error) {
-	switch previous := r.catalog.setFailure(a.key(), err); {
+	previous := r.catalog.setFailure(a.key(), err)
+	if now, ok := errors.AsType[*unidentifiedError](err); ok && now.electing {
+		if _, known := errors.AsType[*unidentifiedError](previous); !known {
+			r.env.emit(topicIDMissing{now})
+		}
+		return
+	}
+	switch {
 	case isDeferred(err) && isDeferred(previous), errors.Is(err, errMissing) && errors.Is(previous, errMissing):
 		// An earlier attempt emitted the event.
 	case errors.Is(err, errMissing):

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"seedlog/clock/task"
+	"seedlog/node/event"
 	"seedlog/node/internal/rpc/logreport"
 	"seedlog/node/meta"
 	"seedlog/storage"
@@ -37,11 +38,10 @@ func (e *unidentifiedError) Error() string {
 		"stop the node and run: seedlog log repair --topic-id=%s %[1]s", e.path, meta.UUIDString(e.key.Topic))
 }
 
-// report describes the replica as a lost one, so that an election does not wait for it. The controller elects it
-// only if all replicas are lost, and the partition then stays offline.
+// report tells the controller neither to wait for the replica nor to elect it.
 func (e *unidentifiedError) report() logreport.Report {
 	return logreport.Report{
-		Topic: e.key.Topic, Partition: e.key.Partition, LeaderEpoch: e.leaderEpoch, LastEpoch: epoch.None, Replaced: true,
+		Topic: e.key.Topic, Partition: e.key.Partition, LeaderEpoch: e.leaderEpoch, LastEpoch: epoch.None, LogEnd: logreport.Unusable, Replaced: true,
 		History: logreport.History{CommittedEpoch: epoch.None, PreviousEpoch: epoch.None},
 	}
 }
@@ -63,3 +63,10 @@ func (o *logOpener) setAsideUnidentified(t *task.T, a assignment, log *storage.L
 	}
 	return o.discard(t, log)
 }
+
+// topicIDMissing reports an unidentified log whose partition has no leader.
+type topicIDMissing struct{ err error }
+
+func (topicIDMissing) Name() string             { return "topic-id-missing" }
+func (topicIDMissing) Level() event.Level       { return event.Warn }
+func (e topicIDMissing) Fields(f *event.Fields) { f.Err(e.err) }

@@ -10,6 +10,7 @@ import (
 	"seedlog/clock/live"
 	"seedlog/clock/task"
 	"seedlog/disk/osfs"
+	"seedlog/node/internal/rpc/logreport"
 	"seedlog/node/meta"
 	"seedlog/storage"
 )
@@ -67,7 +68,7 @@ func TestALogWithoutItsTopicIDIsSetAsideOnlyOnceAnotherReplicaLeads(t *testing.T
 		change := meta.NewPartitionChange(k.Topic, 0)
 		change.Directories = []meta.UUID{meta.DirLost, {9}}
 		h.apply(change)
-		if reports, _ := h.m.LogReports(10); len(reports) != 1 || !reports[0].Replaced || reports[0].LogEnd != 0 {
+		if reports, _ := h.m.LogReports(10); len(reports) != 1 || !reports[0].Replaced || reports[0].LogEnd != logreport.Unusable {
 			t.Errorf("reports: %+v", reports)
 		}
 		if _, err := h.m.Partition(k); !errors.Is(err, errMissing) {

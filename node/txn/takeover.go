@@ -28,8 +28,8 @@ type Inspection struct {
 type Inspected struct {
 	// Open holds the producers with an open transaction, for each partition that was inspected.
 	Open map[Partition][]Producer
-	// Left lists the partitions whose leader did not answer.
-	Left []Partition
+	// Left holds the other partitions. The shard asks for each of these inspections, which run independently.
+	Left []Inspection
 }
 
 // MissingWritten reports that every partition has committed one of Effects.Missing. It has no reply.
@@ -103,7 +103,7 @@ func (x *takeover) settle(s *Shard, id string, partitions []Partition) {
 }
 
 func (c Inspected) apply(s *Shard, _ Ticket) {
-	s.inspect(c.Left, true)
+	s.fx.Inspect = append(s.fx.Inspect, c.Left...)
 	var missing []Markers
 	var lacking []Partition
 	for _, id := range slices.Sorted(maps.Keys(s.takeover.decisions)) {

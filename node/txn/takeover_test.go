@@ -91,7 +91,10 @@ func TestATakeoverWritesExactlyTheMissingMarkers(t *testing.T) {
 				for _, in := range fx.Inspect {
 					commands = append(commands, func() Command {
 						answered := rapid.IntRange(1, len(in.Partitions)).Draw(t, "answered")
-						c := Inspected{Open: map[Partition][]Producer{}, Left: in.Partitions[answered:]}
+						c := Inspected{Open: map[Partition][]Producer{}}
+						if left := in.Partitions[answered:]; len(left) > 0 {
+							c.Left = []Inspection{{Partitions: left}}
+						}
 						for _, p := range in.Partitions[:answered] {
 							c.Open[p] = []Producer{{8, 0}}
 							if epoch, ok := k.open[p]; ok {

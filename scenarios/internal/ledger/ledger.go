@@ -181,6 +181,10 @@ func (l *Ledger) observe(s *harness.Server, e event.Event) {
 		}
 	case event.LeaderBegan:
 		if log, _ := l.On(s, e.Topic, e.Partition); log != nil {
+			// A leader applies a recorded DeleteRecords first, even one that a crash kept every replica from applying.
+			if p := l.Metadata.Latest().Partition(log.TopicID, log.Index); p != nil && p.Removals.DeletedBelow == e.Offset {
+				log.Start = max(log.Start, e.Offset)
+			}
 			log.replica(s.ID).addTip(l.r.World.Trace.Count(), log.EndOf(s.ID, e.Offset), e.Offset)
 		}
 	}

@@ -54,7 +54,8 @@ func ruleFor(kind string) rule {
 		"group-record-skipped", "txn-record-skipped", "share-state-record-skipped":
 		return rule{counting: never}
 	// These events begin a state that the health report already shows while it lasts.
-	case "dir-full", "ballast-released", "hand-over-requested", "log-damaged", "broker-isolated", "disk-stalled", "peer-unreachable":
+	case "dir-full", "ballast-released", "hand-over-requested", "log-damaged", "broker-isolated", "disk-stalled", "peer-unreachable",
+		"topic-id-missing":
 		return rule{counting: never}
 
 	// These events are normal, and indicate a problem only if they keep repeating.

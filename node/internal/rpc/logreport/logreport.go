@@ -42,6 +42,9 @@ type Report struct {
 	History
 }
 
+// Unusable as Report.LogEnd means that the replica has a log that it cannot serve, and that may have any records.
+const Unusable = -1
+
 // History holds the epochs by which [Report.Supersedes] tells whether a log continues an older log or has
 // diverged from it. The zero value proves neither.
 type History struct {

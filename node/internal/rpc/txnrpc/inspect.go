@@ -22,10 +22,11 @@ type inspector struct {
 	open map[txn.Partition][]txn.Producer
 }
 
-// inspect implements coord.TxnEnv.Inspect. It returns once it has a result for at least one partition.
+// inspect implements coord.TxnEnv.Inspect. It asks only one leader, so that a hung broker delays no other
+// partitions. If there are several leaders, it leaves an inspection for each.
 func (b *Broker) inspect(t *task.T, in txn.Inspection) (out txn.Inspected, ok bool) {
 	x := inspector{b, map[txn.Partition][]txn.Producer{}}
-	for pause := in.Again; len(x.open) == 0; pause = true {
+	for pause := in.Again; len(x.open) == 0 && len(out.Left) < 2; pause = true {
 		if pause && !t.Sleep(t.Now().Add(backoffMax)) {
 			return out, false
 		}
@@ -33,15 +34,26 @@ func (b *Broker) inspect(t *task.T, in txn.Inspection) (out txn.Inspected, ok bo
 		for _, p := range in.Partitions {
 			x.open[p] = nil // a partition that is not routed has been deleted
 		}
+		out.Left = nil
 		for _, d := range deliveries {
 			for _, p := range d.partitions {
 				delete(x.open, p)
 			}
-			x.ask(t, d)
+			if len(deliveries) == 1 {
+				x.ask(t, d)
+			}
+			if left := slices.DeleteFunc(d.partitions, x.inspected); len(left) > 0 {
+				out.Left = append(out.Left, txn.Inspection{Partitions: left, Again: len(deliveries) == 1})
+			}
 		}
 	}
-	left := slices.DeleteFunc(slices.Clone(in.Partitions), func(p txn.Partition) bool { _, done := x.open[p]; return done })
-	return txn.Inspected{Open: x.open, Left: left}, true
+	out.Open = x.open
+	return out, true
+}
+
+func (x inspector) inspected(p txn.Partition) bool {
+	_, ok := x.open[p]
+	return ok
 }
 
 func (x inspector) ask(t *task.T, d delivery) {
