@@ -58,6 +58,7 @@ func (s *State) CheckFirst(a *Append, leaderEpoch int32, askRetry bool) error {
 	case s.deferOnce(a, leaderEpoch):
 		return fmt.Errorf("%w: producer %d: sequence %d follows the refused %d; retry the oldest batch", ErrUnconfirmed, a.ProducerID, a.FirstSeq, r.lowest)
 	}
+	s.NoteRefused(a, leaderEpoch) // a full disk may still refuse the batch; otherwise Apply clears this
 	return nil
 }
 
