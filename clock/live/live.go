@@ -1,7 +1,8 @@
 // Package live is the task.Runtime for production: every task is a goroutine, and time comes from the system
 // clock.
 //
-// Park and Wake do not allocate. Goroutines that are not tasks may also call Wake.
+// Park and Wake do not allocate. Each task has a channel of capacity one that holds a pending wake-up, and a
+// timer that is created on first use and then reused. Goroutines that are not tasks may also call Wake.
 //
 // With [Options.Chaos], tasks yield at random before they lock a task.Mutex and wherever task.Policy.Explore
 // is called. This is for running a real node under the race detector, which finds no races in the simulator
@@ -52,15 +53,19 @@ func (rt *Runtime) Policy() task.Policy { return rt.policy }
 // Cores implements task.Parallel.
 func (rt *Runtime) Cores() int { return runtime.GOMAXPROCS(0) }
 
+// parker is the runtime's state for one task. Only that task uses the timer.
+type parker struct {
+	token chan struct{}
+	timer *time.Timer
+}
+
 // Start runs fn as a goroutine. If the task ends by a panic or by runtime.Goexit, the process crashes with a
 // message that names the task.
 func (rt *Runtime) Start(t *task.T, fn func(t *task.T)) {
-	p := &parker{signal: make(chan struct{}, 1)}
-	t.Impl = p
+	t.Impl = &parker{token: make(chan struct{}, 1)}
 	go func() {
 		returned := false
 		defer func() {
-			p.stopTimer()
 			if !returned {
 				panic("task " + t.Name() + " ended by a panic or by Goexit")
 			}
@@ -72,14 +77,46 @@ func (rt *Runtime) Start(t *task.T, fn func(t *task.T)) {
 
 // Park implements task.Runtime.
 func (rt *Runtime) Park(t *task.T, until clock.Instant) task.Reason {
-	return t.Impl.(*parker).park(rt, until)
+	p := t.Impl.(*parker)
+	if until == clock.Never {
+		<-p.token
+		return task.Woken
+	}
+	select {
+	case <-p.token:
+		return task.Woken
+	default:
+	}
+	d := until.Sub(rt.Now())
+	if d <= 0 {
+		return task.TimedOut
+	}
+	// The timer can be reused without draining its channel: since Go 1.23, neither Reset nor Stop leaves an old
+	// tick there.
+	if p.timer == nil {
+		p.timer = time.NewTimer(d)
+	} else {
+		p.timer.Reset(d)
+	}
+	select {
+	case <-p.token:
+		p.timer.Stop()
+		return task.Woken
+	case <-p.timer.C:
+		return task.TimedOut
+	}
 }
 
 // Yield implements task.Runtime.
 func (rt *Runtime) Yield(*task.T) { runtime.Gosched() }
 
 // Wake implements task.Runtime.
-func (rt *Runtime) Wake(t *task.T) { t.Impl.(*parker).wake() }
+func (rt *Runtime) Wake(t *task.T) {
+	select {
+	case t.Impl.(*parker).token <- struct{}{}:
+	default:
+	}
+}
 
 // Main runs fn as the task "main" of a new group. Call it from a goroutine that is not a task. When fn
 // returns, the group is stopped. Main blocks until all of the group's tasks have ended.

@@ -65,7 +65,7 @@ func (c *conn) Read(t *task.T, p []byte, until clock.Instant) (int, error) {
 	if c.tls != nil {
 		n, err = c.tls.Read(p)
 	} else {
-		n, err = c.in.read(c.raw, p, true)
+		n, err = c.c.Read(p)
 	}
 	if n > 0 || err == nil {
 		return n, nil
@@ -84,7 +84,7 @@ func (c *conn) Read(t *task.T, p []byte, until clock.Instant) (int, error) {
 // readArrived reads without waiting. It leaves io.EOF and socket errors for the next Read to report.
 func (c *conn) readArrived(p []byte) (int, error) {
 	if c.tls == nil {
-		if n, _ := c.in.read(c.raw, p, false); n > 0 {
+		if n := c.in.arrived(c.raw, p); n > 0 {
 			return n, nil
 		}
 	}

@@ -31,7 +31,6 @@ type sender struct {
 	// The byte parts being sent. iov[first:n] is still unsent.
 	iov      [maxVec]unix.Iovec
 	first, n int
-	size     int // the total size of the parts
 	flags    uintptr
 	msg      unix.Msghdr
 	sendIov  func(fd uintptr) bool
@@ -54,7 +53,7 @@ func (s *sender) init(t tally) {
 
 // bytes sends parts that are in memory. `more` is true if further data follows in the same write.
 func (s *sender) bytes(raw syscall.RawConn, parts []net.Part, more bool) error {
-	s.first, s.n, s.size, s.err = 0, 0, 0, nil
+	s.first, s.n, s.err = 0, 0, nil
 	s.flags = unix.MSG_NOSIGNAL
 	if more {
 		s.flags |= msgMore
@@ -63,7 +62,7 @@ func (s *sender) bytes(raw syscall.RawConn, parts []net.Part, more bool) error {
 		if b := parts[i].Bytes; len(b) > 0 {
 			s.iov[s.n].Base = unsafe.SliceData(b)
 			s.iov[s.n].SetLen(len(b))
-			s.n, s.size = s.n+1, s.size+len(b)
+			s.n++
 		}
 	}
 	if s.n == 0 {
@@ -83,7 +82,7 @@ func (s *sender) iovStep(fd uintptr) bool {
 	for s.first < s.n {
 		s.msg.Iov = &s.iov[s.first]
 		s.msg.SetIovlen(s.n - s.first)
-		n, errno := sendmsg(fd, &s.msg, s.size, s.flags)
+		n, errno := sendmsg(fd, &s.msg, s.flags)
 		switch errno {
 		case 0:
 		case unix.EINTR:

@@ -14,25 +14,16 @@ const (
 )
 
 // sendmsg goes through the C library, because macOS has no stable system call numbers.
-func sendmsg(fd uintptr, msg *unix.Msghdr, _ int, flags uintptr) (uintptr, unix.Errno) {
+func sendmsg(fd uintptr, msg *unix.Msghdr, flags uintptr) (uintptr, unix.Errno) {
 	buffers := make([][]byte, 0, maxVec)
 	for _, v := range unsafe.Slice(msg.Iov, msg.Iovlen) {
 		buffers = append(buffers, unsafe.Slice(v.Base, v.Len))
 	}
 	n, err := unix.SendmsgBuffers(int(fd), buffers, nil, nil, int(flags))
-	return uintptr(n), errnoOf(err)
-}
-
-func receive(fd uintptr, p []byte) (int, unix.Errno) {
-	n, err := unix.Read(int(fd), p)
-	return n, errnoOf(err)
-}
-
-func errnoOf(err error) unix.Errno {
-	if err == nil {
-		return 0
+	if err != nil {
+		errno := unix.EIO
+		errors.As(err, &errno)
+		return 0, errno
 	}
-	errno := unix.EIO
-	errors.As(err, &errno)
-	return errno
+	return uintptr(n), 0
 }
