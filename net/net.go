@@ -26,6 +26,9 @@ var (
 	ErrTimeout = errors.New("i/o timeout")
 	// ErrRefused means that the address has no listener.
 	ErrRefused = errors.New("connection refused")
+	// ErrDNS means that a host name could not be resolved. If the deadline passed first, the error is also
+	// ErrTimeout.
+	ErrDNS = errors.New("DNS look-up failed")
 	// ErrInUse means that the address already has a listener.
 	ErrInUse = errors.New("address already in use")
 	// ErrCut means that a file range was too short or was truncated while being sent. The connection ends, because

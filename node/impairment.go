@@ -87,6 +87,7 @@ func (m *impairmentMonitor) heartbeatTo(t *task.T, c *meta.RegisterControllerRec
 		}
 		req, client := build(), m.dialController("stalled heartbeats")
 		logreport.Attach(req, nil)
+		client.Expect(c.ControllerID)
 		resp, err := client.Do(t, e.Addr(), req, t.Now().Add(m.timeout/5))
 		client.Close()
 		return err == nil && resp.(*kmsg.BrokerHeartbeatResponse).ErrorCode == 0

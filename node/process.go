@@ -95,6 +95,7 @@ func (p *process) open(t *task.T) error {
 	if err := p.dirs.identify(t, p.listeners.advertised(p.env.cfg.AdvertisedBrokers())); err != nil {
 		return err
 	}
+	p.security.clusterID = p.dirs.identity.ClusterID
 	cfg.Identity = p.dirs.identity
 	if err := p.openQuorum(t, cfg); err != nil {
 		return err

@@ -21,6 +21,7 @@ type SecurityProvider = authn.Provider
 // security holds a node's credentials, and creates the clients that use them to reach other nodes. Its
 // fields are set before the node opens or accepts a connection.
 type security struct {
+	clusterID         string // set once the log directories are identified
 	env               *env
 	authn             *authn.Manager
 	storedCredentials *meta.Image       // the SCRAM credentials on disk, used until the first metadata image is published
@@ -88,5 +89,8 @@ func (s *security) fetcherClient(name string) replica.Remote {
 }
 
 func (s *security) peerEnv(credentials peer.Credentials) peer.Env {
-	return peer.Env{RT: s.env.RT, Net: s.env.Net, ClientID: fmt.Sprintf("node-%d", s.env.cfg.NodeID), Events: s.env.Events, Credentials: credentials}
+	return peer.Env{
+		RT: s.env.RT, Net: s.env.Net, ClientID: fmt.Sprintf("node-%d", s.env.cfg.NodeID), Events: s.env.Events, Credentials: credentials,
+		ClusterID: s.clusterID,
+	}
 }

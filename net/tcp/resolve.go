@@ -1,16 +1,133 @@
 package tcp
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	stdnet "net"
+	"net/netip"
+	"sync"
+	"time"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/net"
 )
+
+const (
+	// lookupMax bounds a look-up. A resolver takes 5 s for each name server that is down, which is longer than
+	// most dials may take. So look-ups run on their own, and a later dial gets the result.
+	lookupMax = 30 * time.Second
+	// lookupGrace is how long a dial waits for a look-up if the host's previous addresses are known.
+	lookupGrace = 250 * time.Millisecond
+	// hostsMax bounds the remembered hosts.
+	hostsMax = 4096
+)
+
+// resolver looks a host up for every dial. It uses the previous result only while the name servers are slow or
+// unreachable.
+type resolver struct {
+	lookup func(ctx context.Context, host string) ([]string, error) // nil is the system's resolver
+
+	mu    sync.Mutex
+	hosts map[string]*hostState
+}
+
+// hostState is guarded by resolver.mu.
+type hostState struct {
+	addrs []string      // the last result, or nil
+	err   error         // the error of the last look-up
+	began time.Time     // when the running look-up began
+	done  chan struct{} // closed when the running look-up ends; nil if none runs
+}
 
 // LookupHost implements net.Resolver.
 func (n *Network) LookupHost(t *task.T, host string, until clock.Instant) ([]string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), until.Sub(t.Now()))
+	return n.resolver.resolve(host, deadline(t, until))
+}
+
+// resolve returns the addresses of a host. A zero deadline means none.
+func (r *resolver) resolve(host string, deadline time.Time) ([]string, error) {
+	if _, err := netip.ParseAddr(host); err == nil || host == "" {
+		return []string{host}, nil
+	}
+	h, done, wait := r.begin(host)
+	if !deadline.IsZero() {
+		wait = min(wait, time.Until(deadline))
+	}
+	timer := time.NewTimer(wait)
+	defer timer.Stop()
+	select {
+	case <-done:
+	case <-timer.C:
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case h.addrs != nil:
+		return h.addrs, nil
+	case h.done == done:
+		return nil, fmt.Errorf("%w: no answer for %s yet: %w", net.ErrDNS, host, net.ErrTimeout)
+	}
+	return nil, fmt.Errorf("%w: %w", net.ErrDNS, h.err)
+}
+
+// begin starts a look-up unless one is running, and returns how long to wait for it.
+func (r *resolver) begin(host string) (h *hostState, done chan struct{}, wait time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if h = r.hosts[host]; h == nil {
+		if r.hosts == nil || len(r.hosts) >= hostsMax {
+			r.hosts = map[string]*hostState{}
+		}
+		h = &hostState{}
+		r.hosts[host] = h
+	}
+	if h.done == nil {
+		h.began, h.done = time.Now(), make(chan struct{})
+		go r.run(host, h)
+	}
+	if h.addrs != nil {
+		return h, h.done, lookupGrace - time.Since(h.began)
+	}
+	return h, h.done, lookupMax
+}
+
+func (r *resolver) run(host string, h *hostState) {
+	ctx, cancel := context.WithTimeout(context.Background(), lookupMax)
 	defer cancel()
-	return stdnet.DefaultResolver.LookupHost(ctx, host)
+	lookup := r.lookup
+	if lookup == nil {
+		lookup = stdnet.DefaultResolver.LookupHost
+	}
+	addrs, err := lookup(ctx, host)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if failure, ok := errors.AsType[*stdnet.DNSError](err); err == nil || ok && failure.IsNotFound {
+		h.addrs = addrs
+	}
+	close(h.done)
+	h.err, h.done = err, nil
+}
+
+// dial connects to the first address of addr's host that accepts. The addresses share the time.
+func (r *resolver) dial(addr string, deadline time.Time) (stdnet.Conn, error) {
+	host, port, err := stdnet.SplitHostPort(addr)
+	if err != nil {
+		return nil, err
+	}
+	ips, err := r.resolve(host, deadline)
+	for i, ip := range ips {
+		d := stdnet.Dialer{Deadline: deadline}
+		if !deadline.IsZero() {
+			d.Deadline = time.Now().Add(time.Until(deadline) / time.Duration(len(ips)-i))
+		}
+		c, failure := d.Dial("tcp", stdnet.JoinHostPort(ip, port))
+		if failure == nil {
+			return c, nil
+		}
+		err = cmp.Or(err, failure)
+	}
+	return nil, err
 }

@@ -49,6 +49,7 @@ type Network struct {
 	cfg      Config
 	counters counters
 	buffers  copyBuffers
+	resolver resolver
 }
 
 // New returns a Network with the given TLS settings.
@@ -71,8 +72,7 @@ func (n *Network) Listen(_ *task.T, addr string) (net.Listener, error) {
 
 // Dial implements net.Network.
 func (n *Network) Dial(t *task.T, addr string, until clock.Instant) (net.Conn, error) {
-	d := stdnet.Dialer{Deadline: deadline(t, until)}
-	c, err := d.DialContext(context.Background(), "tcp", addr)
+	c, err := n.resolver.dial(addr, deadline(t, until))
 	if err != nil {
 		return nil, mapErr("dial", addr, err)
 	}
@@ -145,7 +145,7 @@ func mapErr(op, addr string, err error) error {
 	}
 	kind := net.ErrReset
 	switch {
-	case errors.Is(err, net.ErrCut), errors.Is(err, net.ErrClosed):
+	case errors.Is(err, net.ErrCut), errors.Is(err, net.ErrClosed), errors.Is(err, net.ErrDNS):
 		return err
 	case errors.Is(err, stdnet.ErrClosed):
 		kind = net.ErrClosed

@@ -17,6 +17,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
+	"seedlog/node/internal/rpc/identity"
 	"seedlog/node/meta"
 )
 
@@ -31,6 +32,7 @@ func (s *Service) apiVersions(t *task.T, r *conn.Request, req *kmsg.ApiVersionsR
 		}
 	}
 	s.addFeatures(r.Version, resp)
+	identity.Answer(req, resp, s.NodeID, s.ClusterID)
 	return resp
 }
 

@@ -265,6 +265,7 @@ func (r *Router) acquire(t *task.T, leader Leader, owner string, until clock.Ins
 		case closed:
 			return nil, ErrStopping
 		case c != nil:
+			peer.Expect(c.peer, leader.ID)
 			return c, nil
 		}
 		switch r.freed.Wait(t, seen, until) {

@@ -34,7 +34,8 @@ type Credentials interface {
 }
 
 func isRejection(err error) bool {
-	return errors.Is(err, ErrAuthentication) || errors.Is(err, net.ErrHandshake) || errors.Is(err, ErrVersion)
+	return errors.Is(err, ErrAuthentication) || errors.Is(err, net.ErrHandshake) || errors.Is(err, ErrVersion) ||
+		errors.Is(err, ErrWrongNode) || errors.Is(err, net.ErrDNS)
 }
 
 // encrypt wraps a new connection if the listener uses TLS.

@@ -12,6 +12,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/net"
 	"seedlog/node/event"
+	"seedlog/node/internal/rpc/identity"
 )
 
 // Errors of Do, which wraps them with the client's name. Do also returns the errors of package net, such as
@@ -53,6 +54,8 @@ type Env struct {
 	// External means that the other node belongs to another cluster, and may run any release of Kafka. The client
 	// then negotiates the version of every request; see [Ranged].
 	External bool
+	// ClusterID is the cluster of the nodes that [Client.Expect] names. If it is empty, only node IDs are compared.
+	ClusterID string
 }
 
 // Client sends requests to one node at a time. Concurrent calls take turns.
@@ -61,17 +64,20 @@ type Client struct {
 	name      string
 	formatter *kmsg.RequestFormatter
 
-	mu     task.Mutex // guards the fields below
-	closed bool
-	busy   bool      // a call is using the connection
-	queue  []*waiter // the calls that wait for their turn
-	conn   net.Conn
+	mu       task.Mutex // guards the fields below
+	closed   bool
+	busy     bool      // a call is using the connection
+	queue    []*waiter // the calls that wait for their turn
+	conn     net.Conn
+	expected int32 // the node that requests are meant for, or AnyNode
 
 	// Only the call whose turn it is uses these fields.
 	addr        string                    // the address of conn
-	replaceAt   clock.Instant             // when conn's SASL session is about to expire
+	replaceAt   clock.Instant             // when conn must be replaced, as before its SASL session expires
 	rejected    bool                      // the last call failed to authenticate or to negotiate
 	versions    *kmsg.ApiVersionsResponse // the versions that conn's node serves; nil until a request needs them
+	node        identity.Node             // the node that sent versions, if identified is set
+	identified  bool
 	correlation int32
 	out, in     []byte
 	parts       [1]net.Part
@@ -85,7 +91,7 @@ func NewClient(env Env, name string) *Client {
 	if env.MaxBytes <= 0 {
 		env.MaxBytes = defaultMaxBytes
 	}
-	c := &Client{env: env, name: name, formatter: kmsg.NewRequestFormatter(kmsg.FormatterClientID(env.ClientID))}
+	c := &Client{env: env, name: name, expected: AnyNode, formatter: kmsg.NewRequestFormatter(kmsg.FormatterClientID(env.ClientID))}
 	c.mu.Init(env.RT, "peer.Client")
 	return c
 }
@@ -107,6 +113,9 @@ func (c *Client) DoAs(t *task.T, addr, clientID string, req kmsg.Request, until 
 		return nil, fmt.Errorf("%s: %w: %w", c.name, ErrUnsent, err)
 	}
 	conn, err := c.connect(t, addr, until)
+	if err == nil {
+		err = c.checkNode(t, conn, until)
+	}
 	if err == nil {
 		req, err = c.negotiate(t, conn, req, until)
 	}

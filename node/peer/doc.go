@@ -1,6 +1,7 @@
 // Package peer sends Kafka requests to another node, over one connection and one at a time.
 //
 //	Do --> wait for earlier calls --> dial if not connected to addr
+//	   --> check which node that is
 //	   --> write the request --> read and decode the response
 //
 //	request   size int32 | key int16 | version int16 | correlation id int32 | client id string

@@ -18,6 +18,7 @@ import (
 	"seedlog/net"
 	"seedlog/net/tcp"
 	"seedlog/node/event"
+	"seedlog/node/internal/rpc/identity"
 	"seedlog/node/peer"
 	"seedlog/sim/sched"
 	"seedlog/sim/simnet"
@@ -482,7 +483,7 @@ func TestVersionsAreNegotiatedPerConnection(t *testing.T) {
 			if kmsg.Key(binary.BigEndian.Uint16(req)) != kmsg.ApiVersions {
 				return voteResponse(req)
 			}
-			resp := kmsg.ApiVersionsResponse{ApiKeys: []kmsg.ApiVersionsResponseApiKey{{ApiKey: int16(kmsg.Vote), MaxVersion: int16(asked.Add(1))}}}
+			resp := kmsg.ApiVersionsResponse{Version: 3, ApiKeys: []kmsg.ApiVersionsResponseApiKey{{ApiKey: int16(kmsg.Vote), MaxVersion: int16(asked.Add(1))}}}
 			return frame(binary.BigEndian.Uint32(req[4:]), nil, resp.AppendTo(nil))
 		})
 		if err != nil {
@@ -501,6 +502,38 @@ func TestVersionsAreNegotiatedPerConnection(t *testing.T) {
 			if !errors.Is(err, step.err) || err == nil && resp.GetVersion() != step.version || req.Version != 2 {
 				return fmt.Errorf("step %d: %+v, %v", i, resp, err)
 			}
+		}
+		return nil
+	})
+}
+
+func TestNoRequestReachesTheWrongNode(t *testing.T) {
+	everywhere(t, func(tk *task.T, w *world) error {
+		var connections, votes atomic.Int32
+		n, err := w.node(tk, func(_ *task.T, _ net.Conn, req []byte) []byte {
+			if kmsg.Key(binary.BigEndian.Uint16(req)) != kmsg.ApiVersions {
+				votes.Add(1)
+				return voteResponse(req)
+			}
+			// The address leads to node 3, then to node 2 of another cluster, and then to the right node.
+			resp, at := &kmsg.ApiVersionsResponse{Version: 3}, connections.Add(1)-1
+			identity.Answer(identity.Request("ours"), resp, []int32{3, 2, 2}[at], []string{"ours", "theirs", "ours"}[at])
+			return frame(binary.BigEndian.Uint32(req[4:]), nil, resp.AppendTo(nil))
+		})
+		if err != nil {
+			return err
+		}
+		defer n.close(tk)
+		c := w.peer(nil)
+		defer c.Close()
+		c.Expect(2)
+		for _, expected := range []error{peer.ErrWrongNode, peer.ErrWrongNode, nil, nil} {
+			if err := want(check(tk, c, n.ln.Addr(), 1), expected); err != nil {
+				return err
+			}
+		}
+		if connections.Load() != 3 || votes.Load() != 2 {
+			return fmt.Errorf("%d checks and %d requests, want 3 and 2", connections.Load(), votes.Load())
 		}
 		return nil
 	})

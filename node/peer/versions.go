@@ -10,6 +10,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/net"
+	"seedlog/node/internal/rpc/identity"
 )
 
 // ErrVersion means that the other node serves no version that can express the request.
@@ -86,11 +87,16 @@ func (c *Client) loadVersions(t *task.T, conn net.Conn, until clock.Instant) err
 	if c.versions != nil {
 		return nil
 	}
-	resp, err := c.exchange(t, conn, "", kmsg.NewPtrApiVersionsRequest(), until)
+	req := kmsg.NewPtrApiVersionsRequest()
+	if !c.env.External {
+		req = identity.Request(c.env.ClusterID)
+	}
+	resp, err := c.exchange(t, conn, "", req, until)
 	if err != nil {
 		return err
 	}
 	c.versions = resp.(*kmsg.ApiVersionsResponse)
+	c.node, c.identified = identity.Of(c.versions)
 	if err := kerr.ErrorForCode(c.versions.ErrorCode); err != nil {
 		return fmt.Errorf("ApiVersions: %w", err)
 	}

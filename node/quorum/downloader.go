@@ -82,6 +82,7 @@ func (dl *downloader) run(t *task.T) {
 			}
 			if target = next; target != nil {
 				client = dl.dialer.newClient("quorum snapshot fetcher")
+				client.Expect(target.To.ID)
 				number++
 				c, d := client, &download{target: target, part: dl.partPath(target, number)}
 				t.Go("metadata-download", func(t *task.T) {

@@ -56,6 +56,7 @@ func (x *exchanger) roundTrip(t *task.T, c *memberConn, addr string, s *raft.Sen
 	if fetch {
 		wait += f.MaxWait
 	}
+	c.client.Expect(s.To.ID)
 	sent := t.Now()
 	resp, err := x.dialer.do(t, c.client, addr, x.filter.sign(t, x.codec.encode(s, x.fetchLimit)), sent.Add(wait))
 	if err != nil {
@@ -70,6 +71,7 @@ func (x *exchanger) roundTrip(t *task.T, c *memberConn, addr string, s *raft.Sen
 	}
 	reply, records, err := x.codec.decode(resp)
 	if err != nil {
+		c.client.Disconnect() // the address may have led to another cluster
 		x.guard.checkRecovery(t, err)
 		x.guard.checkClusterID(addr, err)
 		x.reportBadResponse(c, addr, err)

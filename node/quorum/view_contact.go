@@ -2,12 +2,15 @@ package quorum
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/net"
+	"seedlog/node/peer"
 	"seedlog/node/raft"
 )
 
@@ -69,12 +72,14 @@ func (w *view) explainNoLeader(now clock.Instant) string {
 		relevant = append(relevant, w.self.address(v.Endpoints))
 	}
 	slices.SortFunc(failures, func(a, b contactFailure) int { return cmp.Compare(a.addr, b.addr) })
+	misrouted := false
 	for _, f := range failures {
 		if f.addr != "" && (len(voters) == 0 || slices.Contains(relevant, f.addr)) {
 			parts = append(parts, fmt.Sprintf("cannot reach %s: %v", f.addr, f.err))
+			misrouted = misrouted || errors.Is(f.err, net.ErrDNS) || errors.Is(f.err, peer.ErrWrongNode)
 		}
 	}
-	if why := logStatus(w.logStatus.Load()).explain(); why != "" {
+	if why := logStatus(w.logStatus.Load()).explain(); why != "" && !misrouted { // the other voters may be intact
 		parts = append(parts, why)
 	}
 	return strings.Join(parts, "; ")

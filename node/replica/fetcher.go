@@ -14,6 +14,7 @@ import (
 	"seedlog/node/internal/failure/stuck"
 	"seedlog/node/internal/retry"
 	"seedlog/node/partition"
+	"seedlog/node/peer"
 	"seedlog/storage"
 )
 
@@ -345,6 +346,7 @@ func (f *fetcher) do(t *task.T, req kmsg.Request) (kmsg.Response, error) {
 	if remote == nil {
 		return nil, errStaleFetch
 	}
+	peer.Expect(remote, f.source.broker)
 	f.env.watchdog.RequestBegan(f.source.broker)
 	resp, err := remote.Do(t, addr, req, t.Now().Add(millis(int64(f.env.config().ReplicaSocketTimeoutMs))))
 	f.env.watchdog.RequestEnded(f.source.broker, err)

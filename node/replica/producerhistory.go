@@ -11,6 +11,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/internal/rpc/producersync"
 	"seedlog/node/partition"
+	"seedlog/node/peer"
 	"seedlog/storage"
 	"seedlog/storage/record"
 )
@@ -122,6 +123,7 @@ func (p *Partition) requestHistory(t *task.T, broker int32, q producersync.Query
 	}
 	remote := p.env.dial("producer state")
 	defer remote.Close()
+	peer.Expect(remote, broker)
 	resp, err := remote.Do(t, addr, producersync.Request(p.env.self, q), t.Now().Add(historyTimeout))
 	if err != nil {
 		return err

@@ -76,9 +76,18 @@ func (n *Net) RefuseFor(from, to string, d time.Duration) {
 // Heal ends a partition or clog of the link.
 func (n *Net) Heal(from, to string) { n.link(from, to).unblock() }
 
-// HealAll ends all partitions, clogs, filters, refusals and stalls.
+// Misresolve makes the dials of the machine `from` for a host name go to another machine, as a stale DNS record
+// does. It ends when `to` is that host again. Open connections are not affected.
+func (n *Net) Misresolve(from, host, to string) {
+	if n.stale == nil {
+		n.stale = map[[2]string]string{}
+	}
+	n.stale[[2]string{from, host}] = to
+}
+
+// HealAll ends all partitions, clogs, filters, stale names, refusals and stalls.
 func (n *Net) HealAll() {
-	n.filtered = nil
+	n.filtered, n.stale = nil, nil
 	for _, l := range n.linkList {
 		l.unblock()
 		l.refusesUntil = 0

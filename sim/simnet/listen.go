@@ -117,6 +117,9 @@ func (i *Iface) Dial(t *task.T, addr string, until clock.Instant) (net.Conn, err
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", addr, err)
 	}
+	if to, ok := i.n.stale[[2]string{i.m.name, m.name}]; ok {
+		m = i.n.machine(to)
+	}
 	i.n.log.AddString(trace.NetDial, uint64(port), m.addr(port))
 	d := &dialing{ifc: i, m: m, addr: m.addr(port), port: i.m.port(), t: t}
 	i.n.s.At(i.n.after(i.n.link(i.m.name, m.name).delay()), d.arrive)

@@ -46,6 +46,7 @@ type Net struct {
 	open     []*end  // the dialling ends of connections that may still be open, oldest first
 	pruneAt  int     // prune runs when len(open) reaches this value
 	filtered []filter
+	stale    map[[2]string]string // by machine and host name, the machine to which the name leads instead
 	lastConn uint64
 	faults   *rand.Rand // picks the connection that a fault hits
 	counts   [numFaults]Count

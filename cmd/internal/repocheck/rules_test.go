@@ -7,7 +7,7 @@ var pure = []string{
 	"node/internal/remote/catalog/...", "node/internal/remote/records/plan", "node/internal/rpc/backuprpc", "node/internal/logs/batchtrim",
 	"node/quorum/internal/lineage", "node/quorum/internal/clones", "node/internal/failure/insync",
 	"node/placement", "node/internal/retry", "node/internal/remote/remotelog", "node/internal/remote/tiering/plan",
-	"node/internal/security/acl", "node/internal/limits/quota", "node/internal/limits/topicpolicy", "node/internal/rpc/logreport", "node/internal/rpc/removal", "node/internal/failure/stall", "node/health",
+	"node/internal/security/acl", "node/internal/limits/quota", "node/internal/limits/topicpolicy", "node/internal/rpc/logreport", "node/internal/rpc/identity", "node/internal/rpc/removal", "node/internal/failure/stall", "node/health",
 	"node/api/internal/refused", "node/mirror", "node/internal/mirroring/link", "node/internal/mirroring/plan",
 	"wheel", "storage/destroy", "storage/record", "storage/index", "storage/epoch", "storage/producer", "storage/internal/cleanup/policy", "storage/internal/recovery/decision",
 	"node/internal/share/sharestate", "node/internal/share/sharegroup", "node/internal/share/delivery",

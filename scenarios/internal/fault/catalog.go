@@ -64,6 +64,7 @@ func catalog() []kind {
 		{name: "bridge", fault: partialFailure(partial.Bridge)},
 		{name: "hung-disk", fault: partialFailure(partial.HangDisk)},
 		{name: "false-suspicion", fault: when{severalNodes, (*Plan).falseSuspicion}},
+		{name: "stale-dns", fault: when{severalNodes, (*Plan).staleDNS}},
 		{name: "broker-clog", fault: when{severalNodes, (*Plan).clogBrokers}},
 		{name: "controller-kill", fault: when{severalNodes, (*Plan).killController}},
 		{name: "controller-pause", fault: when{severalNodes, (*Plan).pauseController}},

@@ -31,6 +31,17 @@ func (p *Plan) cut(rng *rand.Rand) (fired, effective bool) {
 	return true, a.Up() && b.Up()
 }
 
+// staleDNS makes one node resolve another's name to a third address, or to its own. Its connections to that
+// node are reset, so that it dials while the name is wrong.
+func (p *Plan) staleDNS(rng *rand.Rand) (fired, effective bool) {
+	a, b := p.two(rng)
+	net, wrong := p.Run.World.Net, p.PickServer(rng)
+	net.Misresolve(a.Name, b.Name, wrong.Name)
+	net.ResetAll(a.Name, b.Name)
+	p.After(harness.LogUniform(rng, 50*time.Millisecond, 15*time.Second), func() { net.Misresolve(a.Name, b.Name, b.Name) })
+	return true, a.Up() && wrong != b
+}
+
 // isolate blocks the traffic between one broker and all other nodes, in one direction or both. Clients may
 // still reach the broker.
 func (p *Plan) isolate(rng *rand.Rand) (fired, effective bool) {

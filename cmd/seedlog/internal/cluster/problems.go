@@ -37,7 +37,7 @@ func (h *Health) sections(list func([]string) string, idList func([]int32) strin
 		printElections(w, h.Elections)
 	}
 	return []section{
-		{h.printController, "Start or reconnect a majority of the voters. If their disks are lost, see: seedlog quorum recover --help"},
+		{h.printController, "Start or reconnect a majority of the voters, and check their DNS records. Only if their disks are lost, see: seedlog quorum recover --help"},
 		{h.printUnreachable, "Start the broker, or correct its advertised.listeners."},
 		{nodes("Fenced brokers", h.FencedBrokers), "Start these brokers. If one is running, look for node-waiting in its log."},
 		{nodes("Voters that do not fetch", h.SilentVoters), "Start these controllers, and check that they reach the leader's controller listener."},

@@ -13,6 +13,7 @@ import (
 // true.
 func (w *Watchdog) probeWhileNeeded(t *task.T, client *peer.Client, broker int32) {
 	defer client.Close()
+	client.Expect(broker)
 	for needed := true; needed; {
 		w.RequestBegan(broker)
 		w.ended(broker, w.probe(t, client, broker))

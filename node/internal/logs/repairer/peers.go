@@ -10,6 +10,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/partition"
+	"seedlog/node/peer"
 	"seedlog/storage"
 )
 
@@ -29,6 +30,7 @@ func (r *Repairer) ask(t *task.T, broker int32, req kmsg.Request) kmsg.Response 
 	if r.remote == nil {
 		r.remote = r.env.Dial()
 	}
+	peer.Expect(r.remote, broker)
 	resp, err := r.remote.Do(t, addr, req, t.Now().Add(requestTimeout))
 	if err != nil {
 		return nil

@@ -177,6 +177,9 @@ func (f *fetcher) fetch(t *task.T, client *peer.Client) {
 	received := t.Now()
 	f.session.advance(x.SessionID)
 	bytes := f.applyAll(t, &x)
+	if bytes == 0 && len(f.leaving) == len(f.session.members) {
+		client.Disconnect() // the broker serves none of these partitions, so DNS may have led to another one
+	}
 	f.release(t)
 	if x.ThrottleMillis <= 0 {
 		f.currentMs.Store(x.sentMs)

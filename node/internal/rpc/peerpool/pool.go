@@ -109,6 +109,7 @@ func (p *Pool) take(broker int32) *connection {
 	list := p.brokers[broker]
 	if len(list) < p.limit && !slices.ContainsFunc(list, func(c *connection) bool { return c.users == 0 }) {
 		c := &connection{Client: p.env.Dial(p.name)}
+		c.Expect(broker)
 		c.turn.Init(p.env.RT, "peerpool.connection")
 		list = append(list, c)
 		p.brokers[broker], p.all = list, append(p.all, c.Client)

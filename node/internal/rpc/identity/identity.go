@@ -1,0 +1,48 @@
+// Package identity lets a node ask which node it has connected to. A host name can lead to another node while
+// DNS has an old address.
+//
+// The question is a tagged field of ApiVersions with the asker's cluster ID, or no bytes if that is unknown.
+// The answer is a tagged field of the response: the node ID (int32), and whether the cluster IDs differ (bool).
+// Kafka and earlier releases ignore the question. KIP-1242 is not used, because it does not cover controllers.
+package identity
+
+import (
+	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const tag = 10100
+
+// Node describes the node that has answered.
+type Node struct {
+	ID           int32
+	OtherCluster bool
+}
+
+// Request returns an ApiVersions request with the question.
+func Request(clusterID string) *kmsg.ApiVersionsRequest {
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 3, "seedlog", "peer"
+	req.UnknownTags.Set(tag, []byte(clusterID))
+	return req
+}
+
+// Answer adds the answer to resp, if req has the question.
+func Answer(req *kmsg.ApiVersionsRequest, resp *kmsg.ApiVersionsResponse, nodeID int32, clusterID string) {
+	req.UnknownTags.Each(func(key uint32, asked []byte) {
+		if key == tag {
+			resp.UnknownTags.Set(tag, kbin.AppendBool(kbin.AppendInt32(nil, nodeID), len(asked) > 0 && string(asked) != clusterID))
+		}
+	})
+}
+
+// Of returns the answer in resp, if there is one.
+func Of(resp *kmsg.ApiVersionsResponse) (n Node, ok bool) {
+	resp.UnknownTags.Each(func(key uint32, value []byte) {
+		if r := (kbin.Reader{Src: value}); key == tag {
+			n = Node{r.Int32(), r.Bool()}
+			ok = r.Ok()
+		}
+	})
+	return n, ok
+}
