@@ -211,6 +211,27 @@ func TestRegexFollowsTopics(t *testing.T) {
 	h.expectBeat(regex(`x|x\d`, 3), "4 [0 1]")
 }
 
+// Matching needs the compiled expression, and compiling this one allocates over a thousand times.
+func TestRegexIsNotMatchedAgainWithoutANewTopic(t *testing.T) {
+	h := consumerHost(t)
+	var expr string
+	for i := range 500 {
+		expr += fmt.Sprintf("(t%d)?", i)
+	}
+	req := beatOf("a", 0)
+	req.SubscribedTopicNames, req.SubscribedTopicRegex = nil, &expr
+	h.expectBeat(req, "2")
+	req = beatOf("a", 2)
+	req.SubscribedTopicNames = nil
+	allocations := testing.AllocsPerRun(10, func() {
+		h.publish(&meta.NoOpRecord{})
+		h.shard.Handle(ConsumerHeartbeat{Ticket: 1, Req: req}, h.now)
+	})
+	if allocations > 100 {
+		t.Errorf("a heartbeat after an unrelated change allocates %v times", allocations)
+	}
+}
+
 func TestMigrationDuringRebalanceAndFailover(t *testing.T) {
 	h := consumerHost(t)
 	id := h.joinClassic("", nil, 0, 1, 2, 3).MemberID

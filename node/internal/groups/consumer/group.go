@@ -32,13 +32,15 @@ type Group struct {
 	// viewers maps each regular expression to the member whose ACLs decide which topics match. It is not
 	// persisted.
 	viewers map[string]viewer
+	// matches caches the last result of Change.match for each regular expression.
+	matches map[string]matches
 }
 
 // New returns a group without records.
 func New(id string) *Group {
 	g := &Group{
 		resolved: map[string][]string{}, holders: map[partition]int{}, topics: map[string]int{}, regexes: map[string]int{},
-		assignors: map[string]int{}, protocols: map[string]int{}, viewers: map[string]viewer{},
+		assignors: map[string]int{}, protocols: map[string]int{}, viewers: map[string]viewer{}, matches: map[string]matches{},
 	}
 	g.Group = membership.New[*Subscription, partition](id, Schema(), g)
 	return g

@@ -8,6 +8,7 @@ import (
 
 	"seedlog/node/internal/groups/membership"
 	"seedlog/node/internal/security/acl"
+	"seedlog/node/meta"
 )
 
 // regexSizeMax bounds the size that a regular expression has once its repetitions are expanded, so that x{100}
@@ -46,26 +47,68 @@ func (c *Change) resolveRegexes() bool {
 			c.Put(typeRegex, expr, nil)
 		}
 	}
+	for expr := range c.matches { //order: filters a map
+		if c.regexes[expr] == 0 {
+			delete(c.matches, expr)
+		}
+	}
 	for _, expr := range membership.SortedKeys(c.regexes) {
 		old, known := c.resolved[expr]
 		if known && c.checked == c.env.Image.Offset+1 {
 			continue
 		}
-		re, err := compile(expr)
+		topics, err := c.match(expr)
 		if err != nil {
 			continue // Kafka stored this expression, but it does not compile here; keep its recorded matches
-		}
-		var topics []string
-		for t := range c.env.Image.Topics() {
-			if re.MatchString(t.Name) && c.visible(expr, t.Name) {
-				topics = append(topics, t.Name)
-			}
 		}
 		if !known || !slices.Equal(old, topics) {
 			c.Put(typeRegex, expr, &regexValue{topics, c.env.Image.Offset, c.env.NowMs})
 		}
 	}
 	return len(c.Outcome.Records) > before
+}
+
+// matches holds the topics that an expression matched among some names, under some ACLs.
+type matches struct {
+	topics []string // sorted; never changed in place
+	among  meta.TopicSet
+	acls   *meta.ACLs
+	viewed bool
+}
+
+// match returns the sorted topics that expr matches. Unless the ACLs or the viewer have changed, it tests only
+// the names that were created since its last call.
+func (c *Change) match(expr string) ([]string, error) {
+	image, m := c.env.Image, c.matches[expr]
+	_, viewed := c.viewers[expr]
+	if c.env.Settings.Authorized && (m.acls != image.ACLs() || !m.viewed || !viewed) {
+		m = matches{}
+	}
+	var re *regexp.Regexp
+	var created, deleted []string
+	for name, exists := range image.TopicSet().Since(m.among) {
+		if !exists {
+			deleted = append(deleted, name)
+			continue
+		}
+		if re == nil {
+			var err error
+			if re, err = compile(expr); err != nil {
+				return nil, err
+			}
+		}
+		if re.MatchString(name) && c.visible(expr, name) {
+			created = append(created, name)
+		}
+	}
+	if len(created)+len(deleted) > 0 {
+		m.topics = slices.DeleteFunc(membership.SortedSet(slices.Concat(m.topics, created)), func(name string) bool {
+			_, gone := slices.BinarySearch(deleted, name)
+			return gone
+		})
+	}
+	c.matches[expr] = matches{m.topics, image.TopicSet(), image.ACLs(), viewed}
+	return m.topics, nil
 }
 
 // viewer is the member whose ACLs decide which topics a regular expression matches. The member keeps that role
@@ -89,6 +132,7 @@ func (c *Change) offerViewer(expr string, v viewer) {
 	if _, ok := c.viewers[expr]; !ok {
 		v.subject.ACLs = nil // do not keep these ACLs, which would become stale; Change.visible fills in the current ones
 		c.viewers[expr], c.checked = v, 0
+		delete(c.matches, expr)
 	}
 }
 

@@ -1,0 +1,46 @@
+package meta
+
+import "iter"
+
+// TopicSet is the set of an image's topic names. The zero value is empty.
+type TopicSet struct{ chunks [][]entry[string, *Topic] }
+
+// TopicSet returns the names of the image's topics, without copying them.
+func (i *Image) TopicSet() TopicSet { return TopicSet{i.byName.chunks} }
+
+// Since yields in order each name that only one of the two sets has, with true if that is s. It skips the
+// chunks that their images share, so it does not visit every topic.
+func (s TopicSet) Since(old TopicSet) iter.Seq2[string, bool] {
+	return func(yield func(string, bool) bool) {
+		was, is := topicCursor{rest: old.chunks}, topicCursor{rest: s.chunks}
+		for was.fill(); is.fill() || len(was.chunk) > 0; was.fill() {
+			switch a, b := was.chunk, is.chunk; {
+			case len(a) > 0 && len(a) == len(b) && &a[0] == &b[0]:
+				was.chunk, is.chunk = nil, nil
+			case len(b) == 0 || len(a) > 0 && a[0].key < b[0].key:
+				if was.chunk = a[1:]; !yield(a[0].key, false) {
+					return
+				}
+			case len(a) == 0 || b[0].key < a[0].key:
+				if is.chunk = b[1:]; !yield(b[0].key, true) {
+					return
+				}
+			default:
+				was.chunk, is.chunk = a[1:], b[1:]
+			}
+		}
+	}
+}
+
+type topicCursor struct {
+	chunk []entry[string, *Topic] // the unread entries of the current chunk
+	rest  [][]entry[string, *Topic]
+}
+
+// fill moves to the next chunk if the current one is used up, and reports whether an entry is left.
+func (c *topicCursor) fill() bool {
+	if len(c.chunk) == 0 && len(c.rest) > 0 {
+		c.chunk, c.rest = c.rest[0], c.rest[1:]
+	}
+	return len(c.chunk) > 0
+}
