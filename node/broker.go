@@ -15,6 +15,7 @@ import (
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
 	"seedlog/node/replica"
+	"seedlog/storage/record"
 )
 
 // brokerRole is the part of a node that only a broker has. It wires up the broker's components, such as the
@@ -96,7 +97,7 @@ func (b *brokerRole) newGroupCoordinator() *coord.Coordinator {
 	e, memory := b.env, new(task.Int64)
 	return coord.New(coord.Env{
 		RT: e.RT, Tasks: b.tasks, Events: e.Events, Rand: e.Rand, Act: b.groupAction,
-		CommitTimeout: millis(e.cfg.OffsetsCommitTimeoutMs),
+		CommitTimeout: millis(e.cfg.OffsetsCommitTimeoutMs), Codec: record.Codec(e.cfg.OffsetsTopicCodec),
 		Config: func() group.Config {
 			cfg := coord.GroupConfig(e.settings.Load())
 			cfg.Metadata, cfg.Memory = e.image.Load(), memory

@@ -63,6 +63,7 @@ type Config struct {
 	OffsetsTopicPartitions       int32
 	OffsetsTopicReplication      int16
 	OffsetsTopicSegmentBytes     int32
+	OffsetsTopicCodec            int8
 	OffsetsCommitTimeoutMs       int64
 	OffsetsRetentionMs           int64
 	OffsetsRetentionCheckMs      int64
@@ -270,6 +271,7 @@ func (c *Config) resolveGroups() {
 	c.OffsetsTopicSegmentBytes = int32(c.num("offsets.topic.segment.bytes"))
 	c.OffsetsRetentionMs = c.num("offsets.retention.minutes") * 60_000
 	c.OffsetsRetentionCheckMs = c.millis("offsets.retention.check.interval.ms")
+	c.OffsetsTopicCodec = int8(c.num("offsets.topic.compression.codec"))
 	c.OffsetsCommitTimeoutMs = c.millis("offsets.commit.timeout.ms")
 	c.OffsetMetadataMaxBytes = int32(c.num("offset.metadata.max.bytes"))
 	c.GroupInitialRebalanceDelayMs = c.millis("group.initial.rebalance.delay.ms")

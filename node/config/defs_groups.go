@@ -32,9 +32,11 @@ func groupDefs() []*Def {
 		def("offsets.load.buffer.size", Int, "5242880", "").atLeast(1).noEffect(jvmTuning),
 		def("offsets.retention.check.interval.ms", Long, "600000", "How often offsets are checked for expiry, in milliseconds.").atLeast(1),
 		def("offsets.retention.minutes", Int, "10080", "How long the offsets of an unused group are kept, in minutes.").atLeast(1),
-		def("offsets.topic.compression.codec", Int, "0", "").noEffect(notImplemented),
+		def("offsets.topic.compression.codec", Int, "0", "How the group coordinator compresses its records: "+codecIDs).between(0, 4),
 		def("offsets.topic.num.partitions", Int, "50", "How many partitions __consumer_offsets is created with.").atLeast(1),
 		def("offsets.topic.replication.factor", Short, "3", "The replication factor __consumer_offsets is created with.").atLeast(1),
 		def("offsets.topic.segment.bytes", Int, "104857600", "The segment size of __consumer_offsets.").atLeast(1),
 	}
 }
+
+const codecIDs = "0 (none), 1 (gzip), 2 (snappy), 3 (lz4) or 4 (zstd)."

@@ -11,6 +11,7 @@ type ShareCoordinator struct {
 	ColdSnapshotMs     int64
 	PruneMs            int64
 	WriteTimeoutMs     int64
+	TopicCodec         int8
 	MemoryMaxBytes     int64
 }
 
@@ -23,7 +24,7 @@ func shareCoordinatorDefs() []*Def {
 		def("share.coordinator.load.buffer.size", Int, "5242880", "").atLeast(1).noEffect(jvmTuning),
 		def("share.coordinator.memory.max.bytes", Long, "268435456", "The memory for share state above which a broker refuses new share-partitions.").atLeast(1).dynamic(ClusterWide),
 		def("share.coordinator.snapshot.update.records.per.snapshot", Int, "500", "How many updates of a share-partition lie between two of its snapshots.").between(0, 500),
-		def("share.coordinator.state.topic.compression.codec", Int, "0", "").noEffect(notImplemented),
+		def("share.coordinator.state.topic.compression.codec", Int, "0", "How the share coordinator compresses its records: "+codecIDs).between(0, 4),
 		def("share.coordinator.state.topic.min.isr", Short, "2", "The min.insync.replicas that __share_group_state is created with.").atLeast(1),
 		def("share.coordinator.state.topic.num.partitions", Int, "50", "How many partitions __share_group_state is created with.").atLeast(1),
 		def("share.coordinator.state.topic.prune.interval.ms", Int, "300000", "How often the records that snapshots have replaced are deleted.").atLeast(1).internal(),
@@ -41,6 +42,7 @@ func (c *Config) ShareCoordinator() ShareCoordinator {
 		TopicReplication:   int16(c.num("share.coordinator.state.topic.replication.factor")),
 		TopicMinISR:        int32(c.num("share.coordinator.state.topic.min.isr")),
 		TopicSegmentBytes:  int32(c.num("share.coordinator.state.topic.segment.bytes")),
+		TopicCodec:         int8(c.num("share.coordinator.state.topic.compression.codec")),
 		UpdatesPerSnapshot: int(c.num("share.coordinator.snapshot.update.records.per.snapshot")),
 		ColdSnapshotMs:     c.millis("share.coordinator.cold.partition.snapshot.interval.ms"),
 		PruneMs:            c.millis("share.coordinator.state.topic.prune.interval.ms"),

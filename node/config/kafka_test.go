@@ -26,7 +26,8 @@ var ownValidators = map[string]string{
 		controller.quorum.voters controller.quorum.bootstrap.servers log.dir log.dirs`,
 	"Kafka refuses the same values later": `broker.id connections.max.idle.ms default.replication.factor log.flush.interval.ms
 		log.flush.scheduler.interval.ms log.retention.ms log.roll.ms log.roll.jitter.ms replica.selector.class
-		authorizer.class.name max.connections.per.ip.overrides group.share.assignors`,
+		authorizer.class.name max.connections.per.ip.overrides group.share.assignors
+		offsets.topic.compression.codec share.coordinator.state.topic.compression.codec`,
 	"a node cannot work with the refused values": `broker.heartbeat.interval.ms broker.session.timeout.ms
 		controller.quorum.election.timeout.ms controller.quorum.fetch.timeout.ms controller.quorum.request.timeout.ms
 		group.max.session.timeout.ms initial.broker.registration.timeout.ms internal.segment.bytes max.connections

@@ -10,6 +10,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/event"
 	"seedlog/node/group"
+	"seedlog/storage/record"
 )
 
 // Topic is the name of the topic that groups and offsets are stored in.
@@ -38,6 +39,8 @@ type Env struct {
 	Config func() group.Config
 	// CommitTimeout is offsets.commit.timeout.ms. Zero selects the default, commitTimeoutMs.
 	CommitTimeout time.Duration
+	// Codec compresses the batches that the coordinator writes.
+	Codec record.Codec
 	// Act runs an action, such as a request to another broker, for a shard in the given leader epoch. It returns a
 	// command that carries the result. The shard handles that command only if ok is true.
 	Act func(t *task.T, epoch int32, a group.Action) (done group.Command, ok bool)
@@ -55,7 +58,7 @@ type Coordinator struct {
 func New(env Env, partitions int32) *Coordinator {
 	c := &Coordinator{}
 	c.init(env.RT, "group", env.Tasks, env.Events, partitions)
-	c.commitTimeout = cmp.Or(env.CommitTimeout, c.commitTimeout)
+	c.commitTimeout, c.batches.codec = cmp.Or(env.CommitTimeout, c.commitTimeout), env.Codec
 	c.newCore = func(name string, epoch int32) core[group.Command, group.TimerKey] {
 		// Each leader epoch has its own random stream. Otherwise the new shard would generate the same member ids as
 		// the shard of the previous epoch.

@@ -19,6 +19,7 @@ type host[C any, K comparable] struct {
 	newCore func(name string, epoch int32) core[C, K]
 
 	commitTimeout time.Duration
+	batches       batchBuilder
 
 	mu     task.Mutex
 	shards map[int32]*shard[C, K]
@@ -30,6 +31,7 @@ func (c *host[C, K]) init(rt task.Runtime, kind string, tasks *task.Group, event
 	c.shards, c.count = map[int32]*shard[C, K]{}, partitions
 	c.commitTimeout = commitTimeoutMs * time.Millisecond
 	c.mu.Init(rt, "coord.host")
+	c.batches.mu.Init(rt, "coord.batchBuilder")
 }
 
 // SetPartitions sets the number of partitions of the coordinator's topic.

@@ -173,12 +173,7 @@ func (s *shard[C, K]) append(t *task.T, records []record.Record, inTxn bool) (in
 	if inTxn {
 		opts.Transactional, opts.ProducerID, opts.ProducerEpoch, opts.BaseSequence = true, s.txn.Producer.ID, s.txn.Producer.Epoch, 0
 	}
-	b := record.NewBuilder(opts, nil)
-	now := t.UnixMilli()
-	for _, r := range records {
-		b.Append(record.Record{Timestamp: now, Key: r.Key, Value: r.Value})
-	}
-	batch, err := b.Build(s.builder[:0])
+	batch, err := s.c.batches.build(s.builder[:0], opts, records, t.UnixMilli())
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", ErrTooLarge, err)
 	}

@@ -29,6 +29,8 @@ type ShareEnv struct {
 	Config func() sharestate.Config
 	// WriteTimeout is share.coordinator.write.timeout.ms. Zero selects the default, commitTimeoutMs.
 	WriteTimeout time.Duration
+	// Codec compresses the batches that the coordinator writes.
+	Codec record.Codec
 }
 
 // ShareCoordinator is the share coordinator of one broker.
@@ -40,7 +42,7 @@ type ShareCoordinator struct {
 func NewShare(env ShareEnv) *ShareCoordinator {
 	c := &ShareCoordinator{}
 	c.init(env.RT, "share", env.Tasks, env.Events, 0)
-	c.commitTimeout = cmp.Or(env.WriteTimeout, c.commitTimeout)
+	c.commitTimeout, c.batches.codec = cmp.Or(env.WriteTimeout, c.commitTimeout), env.Codec
 	c.label = func(e event.Event) event.Event { return ShareShardEvent{e} }
 	c.newCore = func(string, int32) core[[]sharestate.Op, sharestate.Job] {
 		return &shareCore{shard: sharestate.NewShard(env.Config()), config: env.Config}

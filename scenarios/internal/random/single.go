@@ -54,6 +54,8 @@ func drawKnobs(r *harness.Run, rng *rand.Rand) {
 	maybe(6, "metadata.log.segment.ms", harness.LogUniform[int64](rng, 300, 30_000))
 	maybe(6, "metadata.max.retention.bytes", harness.LogUniform[int64](rng, 1<<10, 64<<10))
 	maybe(6, "metadata.max.retention.ms", harness.LogUniform[int64](rng, 300, 30_000))
+	maybe(8, "offsets.topic.compression.codec", 1)
+	maybe(8, "share.coordinator.state.topic.compression.codec", 1)
 	maybe(4, "offsets.commit.timeout.ms", harness.LogUniform[int64](rng, 1000, 5000))
 	maybe(3, "max.incremental.fetch.session.cache.slots", harness.LogUniform[int64](rng, 1, 1000))
 	maybe(3, "queued.max.request.bytes", harness.LogUniform[int64](rng, 256<<10, 128<<20))

@@ -18,6 +18,7 @@ import (
 	"seedlog/node/internal/share/sharestate"
 	"seedlog/node/meta"
 	"seedlog/node/peer"
+	"seedlog/storage/record"
 )
 
 // Env holds the parts of the node that a Broker uses.
@@ -50,8 +51,9 @@ type Broker struct {
 func New(env Env) *Broker {
 	b := &Broker{env: env, self: env.Config().NodeID}
 	b.peers = peerpool.New(peerpool.Env{RT: env.RT, Config: env.Config, Image: env.Image, Dial: env.Dial}, "share state")
-	timeout := time.Duration(env.Config().ShareCoordinator().WriteTimeoutMs) * time.Millisecond
-	b.Coordinator = coord.NewShare(coord.ShareEnv{RT: env.RT, Tasks: env.Tasks, Events: env.Events, WriteTimeout: timeout, Config: func() sharestate.Config {
+	cfg := env.Config().ShareCoordinator()
+	timeout, codec := time.Duration(cfg.WriteTimeoutMs)*time.Millisecond, record.Codec(cfg.TopicCodec)
+	b.Coordinator = coord.NewShare(coord.ShareEnv{RT: env.RT, Tasks: env.Tasks, Events: env.Events, WriteTimeout: timeout, Codec: codec, Config: func() sharestate.Config {
 		image := env.Image()
 		return sharestate.Config{
 			ShareCoordinator: env.Config().ShareCoordinator(), Metadata: image, MetadataOffset: image.Offset,
