@@ -117,8 +117,10 @@ func (op *fetchOp) selectRequested() {
 
 // read reads every target and reports whether the response can be sent now.
 func (op *fetchOp) read(t *task.T) bool {
+	var follower replica.FollowerRead
 	if op.fromReplica() && !op.deniedReplica {
-		defer op.s.Replicas.BeginFollowerRead(t, op.ReplicaID).End(t)
+		follower = op.s.Replicas.BeginFollowerRead(t, op.ReplicaID)
+		defer func() { follower.End(t) }()
 	}
 	op.image = op.s.Image()
 	empty := len(op.Parts) == 0
@@ -138,6 +140,7 @@ func (op *fetchOp) read(t *task.T) bool {
 		code := op.resolve(target, result)
 		if code == 0 {
 			code = op.readOne(t, target, result, left, got == 0 && !op.overQuota)
+			follower.Progress(t)
 		}
 		if code != 0 {
 			op.fail(target, result, code)

@@ -43,6 +43,15 @@ func (k *isrKeeper) beginFollowerRead(t *task.T, follower int32) FollowerRead {
 	return FollowerRead{k, read, k.env.diskCalls.Begin(t)}
 }
 
+// Progress notes that one partition has been read. Many slow reads then do not add up to a disk call that hangs.
+// It does nothing for the zero FollowerRead.
+func (r *FollowerRead) Progress(t *task.T) {
+	if r.keeper != nil {
+		r.call.End()
+		r.call = r.keeper.env.diskCalls.Begin(t)
+	}
+}
+
 // End notes that the read is over.
 func (r FollowerRead) End(t *task.T) {
 	r.call.End()
