@@ -87,3 +87,10 @@ type Conn interface {
 	// if possible. A second call has no effect.
 	Close()
 }
+
+// CloseDetector is an optional interface of a [Conn].
+type CloseDetector interface {
+	// Ended reports whether either side has closed the connection, even if bytes remain to be read. It does not
+	// wait.
+	Ended() bool
+}

@@ -28,6 +28,31 @@ type TLSConn interface {
 	Handshake(t *task.T, until clock.Instant) (subject string, err error)
 }
 
+// LoginStep is a part of a server's handshake that needs the CPU.
+type LoginStep uint8
+
+const (
+	// ClientHello is the response to a client's first message.
+	ClientHello LoginStep = iota
+	// NodeHello is the same for a peer that claims to be a node of the cluster (see [NodeTLS]).
+	NodeHello
+	// LaterStep is the handling of any later message.
+	LaterStep
+)
+
+// PacedHandshaker is an optional interface of a server's [TLSConn].
+type PacedHandshaker interface {
+	// PacedHandshake is Handshake, but calls await before each step, once the peer's message has arrived. await
+	// returns the handshake's new deadline, or an error that ends the handshake.
+	PacedHandshake(t *task.T, until clock.Instant, await func(LoginStep) (clock.Instant, error)) (subject string, err error)
+}
+
+// NodeTLS is an optional interface of [TLS].
+type NodeTLS interface {
+	// ForNodes returns the same certificates for connections to other nodes, which see a [NodeHello].
+	ForNodes() TLS
+}
+
 // PeerCertifier is an optional interface of a [TLSConn].
 type PeerCertifier interface {
 	// HasPeerCertificate reports whether the peer presented a certificate in the handshake.

@@ -10,7 +10,8 @@ import (
 const (
 	msgMore = 0 // macOS has no MSG_MORE flag
 	// File ranges are copied: sendfile on macOS can send a part and fail, which fileStep does not expect.
-	useSendfile = false
+	useSendfile    = false
+	pollPeerClosed = unix.POLLHUP // macOS has no POLLRDHUP
 )
 
 // sendmsg goes through the C library, because macOS has no stable system call numbers.

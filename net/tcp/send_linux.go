@@ -7,8 +7,9 @@ import (
 )
 
 const (
-	msgMore     = unix.MSG_MORE
-	useSendfile = true
+	msgMore        = unix.MSG_MORE
+	useSendfile    = true
+	pollPeerClosed = unix.POLLRDHUP
 )
 
 func sendmsg(fd uintptr, msg *unix.Msghdr, flags uintptr) (uintptr, unix.Errno) {

@@ -84,6 +84,7 @@ type recordWriter struct {
 	stdnet.Conn
 	raw     syscall.RawConn
 	closing atomic.Bool
+	pacer   pacer // only the reading task uses it
 
 	mu    sync.Mutex // keeps records in order, because reading can write alerts and key updates
 	batch *[]byte    // collects records during encrypt

@@ -177,7 +177,7 @@ func (op *produceOp) append(t *task.T, c *caller, topic *wire.ProduceTopic, foun
 	if settings.LogAppendTime {
 		limits.TimestampType = record.LogAppendTime
 	}
-	batch, info, err := op.admit(t, found, p.Records, limits, settings)
+	batch, info, err := op.admit(t, c, found, p.Records, limits, settings)
 	if err == nil && info.Header.IsTransactional() {
 		op.appendTxn(t, p, batch)
 		op.hint(found, p)

@@ -163,6 +163,7 @@ func (s *Service) describeRequestedTopic(c *caller, image *meta.Image, requested
 }
 
 func (s *Service) describeTopic(c *caller, image *meta.Image, topic *meta.Topic, listener string, req *kmsg.MetadataRequest) kmsg.MetadataResponseTopic {
+	c.spend(1+len(topic.Partitions), describeCost)
 	out := kmsg.NewMetadataResponseTopic()
 	out.Topic, out.TopicID = ptr(topic.Name), topic.ID
 	out.IsInternal = isInternal(topic.Name)

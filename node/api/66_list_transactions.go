@@ -8,6 +8,7 @@ package api
 
 import (
 	"regexp"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,9 +22,12 @@ import (
 // txnPatternMax bounds a pattern, in bytes: its compiled form can be thousands of times larger.
 const txnPatternMax = 4096
 
+// repeatMax is the highest count in a repetition such as x{100}.
+const repeatMax = 1000
+
 func (s *Service) listTransactions(t *task.T, r *conn.Request, req *kmsg.ListTransactionsRequest) kmsg.Response {
 	resp := kmsg.NewPtrListTransactionsResponse()
-	matches := txnIDFilter(req.TransactionalIDPattern)
+	matches := txnIDFilter(callerOf(r), req.TransactionalIDPattern)
 	if matches == nil {
 		resp.ErrorCode = kerr.InvalidRegularExpression.Code
 		return resp
@@ -50,19 +54,27 @@ func (s *Service) listTransactions(t *task.T, r *conn.Request, req *kmsg.ListTra
 
 // txnIDFilter returns a function that reports whether an entire transactional id matches the pattern. It
 // returns nil if the pattern is invalid.
-func txnIDFilter(pattern *string) func(id string) bool {
+func txnIDFilter(c *caller, pattern *string) func(id string) bool {
 	if pattern == nil || *pattern == "" {
 		return func(string) bool { return true }
 	}
 	if len(*pattern) > txnPatternMax {
 		return nil
 	}
+	c.spend(1, compileCost)
 	re, err := regexp.Compile(*pattern)
 	if err != nil {
 		return nil
 	}
 	re.Longest()
-	return func(id string) bool { return re.FindString(id) == id }
+	size := len(*pattern)
+	if strings.Contains(*pattern, "{") {
+		size *= repeatMax
+	}
+	return func(id string) bool {
+		c.spend(len(id)*size, matchCost)
+		return re.FindString(id) == id
+	}
 }
 
 func txnStateFilter(names []string) (states map[kmsg.TransactionState]bool, unknown []string) {

@@ -32,6 +32,9 @@ func (s *Service) consumerGroupHeartbeat(t *task.T, r *conn.Request, req *kmsg.C
 			return denial(req, code)
 		}
 	}
+	if req.SubscribedTopicRegex != nil && *req.SubscribedTopicRegex != "" {
+		callerOf(r).spend(1, compileCost) // the coordinator's task does the work
+	}
 	cmd := group.ConsumerHeartbeat{ClientID: clientID(r), ClientHost: clientHost(r), Caller: callerOf(r).Subject, Req: req}
 	msg, code := s.Groups.Do(t, req.Group, func(k group.Ticket) group.Command {
 		cmd.Ticket = k

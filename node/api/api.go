@@ -27,6 +27,7 @@ import (
 	"seedlog/node/event"
 	"seedlog/node/internal/limits/quota"
 	"seedlog/node/internal/limits/throttle"
+	"seedlog/node/internal/limits/turnstile"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/internal/security/audit"
 )
@@ -48,7 +49,8 @@ type Service struct {
 	produces          task.Shards[freeList[produceOp]]
 	fetches           task.Shards[freeList[fetchOp]]
 	codecs            codecs
-	nextTooFewBrokers task.Int64 // the earliest clock.Instant at which another TooFewBrokers event may be emitted
+	turnstile         turnstile.Turnstile // paces the CPU-heavy requests of clients
+	nextTooFewBrokers task.Int64          // the earliest clock.Instant at which another TooFewBrokers event may be emitted
 
 	streamsFailures creationFailures
 }
@@ -72,6 +74,7 @@ func New(d Deps, role Role) *Service {
 	initFreeLists(&s.produces, d.RT, "api.produces")
 	initFreeLists(&s.fetches, d.RT, "api.fetches")
 	s.codecs.init(d.RT)
+	s.turnstile.Init(d.RT)
 	s.fitMemory(d.Config().MemoryLimit())
 	for _, e := range table() {
 		if e.at&role == 0 || e.txn && d.Txns == nil {
@@ -135,7 +138,10 @@ func (s *Service) Serve(t *task.T, r *conn.Request, reply *conn.Reply) {
 		return
 	}
 	c := s.identify(r.Conn)
-	r.Caller = c
+	r.Caller, c.work = c, turnstile.Meter{}
+	if !fromNode(r) {
+		c.work = s.turnstile.Meter(t)
+	}
 	if !s.prepare(c, e, clientID(r)) && e.access.by != byNobody {
 		reply.Close("the ACLs are not loaded yet, and " + c.Principal + " is not in super.users")
 		return

@@ -11,6 +11,7 @@ import (
 	"seedlog/node/conn"
 	"seedlog/node/internal/limits/quota"
 	"seedlog/node/internal/limits/throttle"
+	"seedlog/node/internal/limits/turnstile"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/internal/security/audit"
 	"seedlog/node/internal/share/sharefetch"
@@ -33,6 +34,7 @@ type caller struct {
 	shares *sharefetch.Connection    // nil until the client's first request as a share consumer
 
 	refused refused.Batches
+	work    turnstile.Meter // the CPU cost of the current request
 
 	forwarded bool // the request came in an Envelope
 	commits   audit.Commits

@@ -65,11 +65,11 @@ func (c *codecs) putEncoder(e *record.Compressor) {
 // admit validates a batch and converts it for storage: it corrects the maximum timestamp and applies the
 // topic's codec. Memory for decompression counts against the memory limit for requests (Service.budget).
 // Without that limit, memory use would grow by one decompression window for each concurrent client.
-func (s *Service) admit(t *task.T, owner string, batch []byte, limits record.Limits, settings *config.Topic) ([]byte, record.Info, error) {
+func (s *Service) admit(t *task.T, c *caller, batch []byte, limits record.Limits, settings *config.Topic) ([]byte, record.Info, error) {
 	if settings.MaxMessageBytes == 0 { // a limit of 0 must reject every batch, but record.Limits would treat it as unlimited
 		return nil, record.Info{}, fmt.Errorf("%w: %d bytes, max.message.bytes is 0", record.ErrTooLarge, len(batch))
 	}
-	info, err := s.validate(t, owner, batch, limits)
+	info, err := s.validate(t, c, batch, limits)
 	if err != nil {
 		return nil, info, err
 	}
@@ -80,22 +80,25 @@ func (s *Service) admit(t *task.T, owner string, batch []byte, limits record.Lim
 	if want == info.Header.Codec() {
 		return batch, info, nil
 	}
-	batch, err = s.recompress(t, owner, batch, want, info.InflatedBytes, settings)
+	batch, err = s.recompress(t, c, batch, want, info.InflatedBytes, settings)
 	return batch, info, err
 }
 
-func (s *Service) validate(t *task.T, owner string, batch []byte, limits record.Limits) (record.Info, error) {
+func (s *Service) validate(t *task.T, c *caller, batch []byte, limits record.Limits) (record.Info, error) {
 	needs, window := record.InflateNeeds(batch)
 	if needs == 0 {
 		return record.ValidateProduce(batch, limits, nil)
 	}
-	if err := s.budget.reserve(t, owner, needs); err != nil {
+	c.spend(len(batch), inflateByteCost) // a large batch waits here, before it holds a decompressor
+	if err := s.budget.reserve(t, c.owner, needs); err != nil {
 		return record.Info{}, err
 	}
 	d := s.codecs.decoder(window)
+	d.Observer = c
 	info, err := record.ValidateProduce(batch, limits, d)
+	d.Observer = nil
 	s.codecs.putDecoder(d)
-	s.budget.release(owner, needs)
+	s.budget.release(c.owner, needs)
 	return info, err
 }
 
@@ -106,7 +109,7 @@ const zstdEncoderBytes = 12 << 20
 // recompress converts a batch to another codec. `inflated` is the size of the batch's decompressed records.
 // The function reserves twice that much memory, for the records and the output. It rejects the batch if that
 // exceeds the memory limit for requests.
-func (s *Service) recompress(t *task.T, owner string, batch []byte, codec record.Codec, inflated int64, settings *config.Topic) ([]byte, error) {
+func (s *Service) recompress(t *task.T, c *caller, batch []byte, codec record.Codec, inflated int64, settings *config.Topic) ([]byte, error) {
 	needs, window := record.InflateNeeds(batch)
 	held := needs + 2*inflated
 	if codec == record.None {
@@ -115,16 +118,17 @@ func (s *Service) recompress(t *task.T, owner string, batch []byte, codec record
 	if codec == record.Zstd && s.budget.soft > 0 {
 		held = max(held, min(zstdEncoderBytes, s.budget.total))
 	}
-	if err := s.budget.reserve(t, owner, held); errors.Is(err, errOverBudget) {
+	if err := s.budget.reserve(t, c.owner, held); errors.Is(err, errOverBudget) {
 		return nil, fmt.Errorf("%w: inflates to %d bytes, which is too much to be compressed as %v", record.ErrTooLarge, inflated, codec)
 	} else if err != nil {
 		return nil, err
 	}
+	c.spend(int(inflated), compressByteCost)
 	d, e := s.codecs.decoder(window), s.codecs.encoder()
 	out, err := record.Recompress(nil, batch, codec, settings.CompressionLevel, d, e, inflated, settings.MaxMessageBytes)
 	s.codecs.putEncoder(e)
 	s.codecs.putDecoder(d)
-	s.budget.release(owner, held)
+	s.budget.release(c.owner, held)
 	return out, err
 }
 

@@ -45,6 +45,7 @@ func (s *Service) decode(t *task.T, e *entry, r *conn.Request) (req kmsg.Request
 	if err := held.take(t, b, callerOf(r).owner, needs); err != nil {
 		return nil, held, err
 	}
+	callerOf(r).spend(len(r.Body), decodeByteCost)
 	req = kmsg.RequestForKey(r.Key)
 	req.SetVersion(r.Version)
 	if err := req.ReadFrom(r.Body); err != nil {

@@ -105,7 +105,13 @@ func (c *Conn) authenticate(t *task.T) error {
 }
 
 func (c *Conn) handshakeTLS(t *task.T, security *Security) error {
-	subject, err := c.nc.(net.TLSConn).Handshake(t, c.session.deadline)
+	var subject string
+	var err error
+	if paced, ok := c.nc.(net.PacedHandshaker); ok {
+		subject, err = paced.PacedHandshake(t, c.session.deadline, func(step net.LoginStep) (clock.Instant, error) { return c.awaitTurn(t, step) })
+	} else {
+		subject, err = c.nc.(net.TLSConn).Handshake(t, c.session.deadline)
+	}
 	if errors.Is(err, net.ErrHandshake) {
 		return c.failAuthentication(t, "TLS", err)
 	}

@@ -13,7 +13,7 @@
 // # Authentication
 //
 // On a listener with [Security], the reading task first runs the TLS handshake and the SASL exchange. Until
-// they succeed, only ApiVersions reaches the Service.
+// they succeed, only ApiVersions reaches the Service. Each step waits for its turn on the CPU (pace.go).
 //
 // # Order
 //

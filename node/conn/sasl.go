@@ -48,6 +48,9 @@ func (c *Conn) exchangeSASL(t *task.T) error {
 		if err != nil {
 			return err
 		}
+		if _, err := c.awaitTurn(t, net.LaterStep); err != nil {
+			return err
+		}
 		response, id, err := step(message)
 		resp := &kmsg.SASLAuthenticateResponse{SASLAuthBytes: response}
 		if id != nil {

@@ -11,6 +11,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/net"
 	"seedlog/node/event"
+	"seedlog/node/internal/limits/turnstile"
 )
 
 // acceptRetry is how long accepting pauses after an error (out of descriptors, mostly).
@@ -27,6 +28,7 @@ type server struct {
 	group *task.Group
 
 	holdBytes int
+	logins    turnstile.Turnstile
 
 	mu          task.Mutex
 	conns       []*Conn
@@ -49,6 +51,7 @@ func Serve(t *task.T, cfg Config, ln net.Listener, svc Service) {
 		holdBytes: task.Knob(t.Runtime(), "conn.holdBytes", 1, holdBytes),
 	}
 	s.mu.Init(t.Runtime(), "conn.server")
+	s.logins.Init(s.rt)
 	task.Audit(s.rt, s.audit)
 	s.group.Go("accept-"+cfg.Name, s.accept)
 	if cfg.Disconnect != nil {

@@ -30,6 +30,7 @@ type slotState struct {
 	granted bool    // the connection counts against MaxConnections
 	node    bool    // the peer is another node
 	waiting *task.T // the reading task, while it waits for a slot
+	queued  bool    // its login waits for the CPU (see awaitTurn)
 	closed  bool
 }
 
@@ -155,7 +156,7 @@ func (s *server) reclaim(now clock.Instant) {
 	for _, h := range holders {
 		owner := h.slot.owner
 		w := -1
-		if owner == "" && now.Sub(h.slot.opened) >= silentTime {
+		if owner == "" && !h.slot.queued && now.Sub(h.slot.opened) >= silentTime {
 			w = len(waiters) - 1
 		} else if owner != "" && 2*slots[owner] > len(holders) && h.conn.idleFor(now, majorityIdleTime) {
 			w = slices.IndexFunc(waiters, func(w slotHolder) bool { return slots[w.slot.owner]+1 < slots[owner] })

@@ -297,3 +297,6 @@ func (e *end) forget() {
 		}
 	}
 }
+
+// Ended implements net.CloseDetector.
+func (e *end) Ended() bool { return e.shutDown || e.eof || e.broken }

@@ -65,6 +65,8 @@ type Decompressor struct {
 	// WindowMaxBytes and BlockMaxBytes bound the memory; 0 means LargeWindowBytes and DefaultBlockMaxBytes.
 	WindowMaxBytes int
 	BlockMaxBytes  int
+	// Observer, if not nil, is told of each window.
+	Observer Observer
 
 	gzip      *gzip.Reader
 	zstd      *zstd.Decoder
@@ -83,6 +85,12 @@ type Decompressor struct {
 	max    int64  // limit for total
 	large  bool
 	record []byte // where a record that straddles windows is put together
+}
+
+// Observer follows the progress of a [Decompressor].
+type Observer interface {
+	// Decompressed is called with the size of each window of decompressed bytes.
+	Decompressed(bytes int)
 }
 
 // Decoders is a free list of decompressors. It is not safe for concurrent use.
@@ -302,6 +310,9 @@ func (d *Decompressor) count(window []byte) error {
 	d.total += int64(len(window))
 	if d.total > d.max {
 		return fmt.Errorf("%w: inflates beyond %d bytes", ErrTooLarge, d.max)
+	}
+	if d.Observer != nil {
+		d.Observer.Decompressed(len(window))
 	}
 	d.window = window
 	return nil

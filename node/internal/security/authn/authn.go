@@ -139,7 +139,14 @@ func (m *Manager) credentials(loginSetting string) peer.Credentials {
 }
 
 // TLS implements peer.Credentials.
-func (l *listener) TLS() net.TLS { return l.state.Load().server.TLS }
+func (l *listener) TLS() net.TLS {
+	if tls, ok := l.stores().(net.NodeTLS); ok {
+		return tls.ForNodes()
+	}
+	return l.stores()
+}
+
+func (l *listener) stores() net.TLS { return l.state.Load().server.TLS }
 
 // SASL implements peer.Credentials.
 func (l *listener) SASL(t *task.T) (string, sasl.Client, error) {
@@ -162,7 +169,7 @@ func (m *Manager) Secures() bool { return len(m.listeners) > 0 }
 func (m *Manager) Certificates() map[string][]net.Certificate {
 	certs := map[string][]net.Certificate{}
 	for _, l := range m.listeners {
-		if tls, ok := l.TLS().(net.TLSInspector); ok {
+		if tls, ok := l.stores().(net.TLSInspector); ok {
 			certs[l.name] = tls.Certificates()
 		}
 	}

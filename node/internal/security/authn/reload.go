@@ -46,7 +46,7 @@ func (m *Manager) checkRestart(t *task.T, l *listener, cfg *config.Config) error
 	if err != nil || next.server.TLS == nil {
 		return err
 	}
-	return l.role.checkReplacement(l.TLS(), next.server.TLS)
+	return l.role.checkReplacement(l.stores(), next.server.TLS)
 }
 
 // Started records the current TLS settings as a minimum that later changes cannot weaken. Before Started is
@@ -80,7 +80,7 @@ func (m *Manager) Reconfigure(t *task.T, cfg *config.Config) {
 
 // Watch starts a task in g that reloads stores when their files change.
 func (m *Manager) Watch(g *task.Group) {
-	if !slices.ContainsFunc(m.listeners, func(l *listener) bool { return l.TLS() != nil }) {
+	if !slices.ContainsFunc(m.listeners, func(l *listener) bool { return l.stores() != nil }) {
 		return
 	}
 	g.Go("certificate watcher", func(t *task.T) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"seedlog/net/tcp"
 	"seedlog/node/config"
 )
 
@@ -44,8 +45,12 @@ func (c *Config) selectProtocols() error {
 		return errors.New("ssl.enabled.protocols, ssl.cipher.suites and jdk.tls.disabledAlgorithms allow neither TLSv1.3 nor TLSv1.2 with a supported ECDHE cipher suite")
 	}
 	c.tls.MinVersion, c.tls.MaxVersion = slices.Min(versions), slices.Max(versions)
-	if c.tls.MaxVersion == tls.VersionTLS13 && slices.ContainsFunc(tls13Suites, c.forbids) {
-		c.tls.GetConfigForClient = c.hideForbiddenSuites
+	hides := c.tls.MaxVersion == tls.VersionTLS13 && slices.ContainsFunc(tls13Suites, c.forbids)
+	c.tls.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		if err := tcp.PaceHello(hello); err != nil || !hides {
+			return nil, err
+		}
+		return c.hideForbiddenSuites(hello)
 	}
 	return nil
 }

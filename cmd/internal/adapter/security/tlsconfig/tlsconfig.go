@@ -212,6 +212,17 @@ func (c *Config) Client(conn net.Conn, addr string) net.TLSConn {
 	return tcp.TLSClient(conn, c.ForServer(addr))
 }
 
+// ForNodes implements net.NodeTLS.
+func (c *Config) ForNodes() net.TLS { return nodeConfig{c} }
+
+type nodeConfig struct{ *Config }
+
+func (c nodeConfig) Client(conn net.Conn, addr string) net.TLSConn {
+	cfg := c.ForServer(addr)
+	cfg.NextProtos = []string{tcp.NodeProtocol}
+	return tcp.TLSClient(conn, cfg)
+}
+
 // Dial opens a TLS connection to addr, and returns it as a standard library net.Conn.
 func (c *Config) Dial(ctx context.Context, network, addr string) (stdnet.Conn, error) {
 	return (&tls.Dialer{Config: c.ForServer(addr)}).DialContext(ctx, network, addr)

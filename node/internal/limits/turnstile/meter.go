@@ -1,0 +1,37 @@
+package turnstile
+
+import (
+	"time"
+
+	"seedlog/clock/task"
+)
+
+const (
+	// free is how much a request may cost without passing the turnstile. Ordinary requests cost less.
+	free = 128 * time.Microsecond
+	// slice is how much more work each pass allows. Longer work takes turns with that of other clients.
+	slice = 16 * time.Millisecond
+	// passCostMin is the least that a pass counts for, because the rest of the request's work is unknown.
+	passCostMin = time.Millisecond
+)
+
+// Meter adds up the work of one request, which passes a Turnstile if it turns out to be heavy. Only the
+// request's task may use it. The zero Meter never waits.
+type Meter struct {
+	turnstile *Turnstile
+	t         *task.T
+	left      time.Duration
+}
+
+// Meter returns the Meter for a request that t handles.
+func (s *Turnstile) Meter(t *task.T) Meter {
+	return Meter{s, t, task.Knob(t.Runtime(), "turnstile.free", 1, free)}
+}
+
+// Spend counts work of the given cost. It may wait, so the caller must hold no lock.
+func (m *Meter) Spend(cost time.Duration) {
+	if m.left -= cost; m.left < 0 && m.turnstile != nil {
+		m.turnstile.Pass(m.t, max(cost, passCostMin))
+		m.left = slice
+	}
+}
