@@ -55,15 +55,12 @@ func (b descriptorBudget) spareConnections() int {
 	return min(cmp.Or(b.sparePerListener, spareConnectionsMax), spareConnectionsMax)
 }
 
-// connections returns a listener's connection limit. That is the configured limit, capped at the number of
-// descriptors budgeted for a listener of this kind. 0 means no limit.
-func (b descriptorBudget) connections(configured int, kind listenerKind) int {
-	share := b.perBrokerListener
-	if kind == controllerListener {
-		share = b.perControllerListener
+// brokerListenerLimit returns how many connections a broker listener may have, given those of the other broker
+// listeners. Each listener lends its unused descriptors to the others, except for a quarter of its share.
+func (b descriptorBudget) brokerListenerLimit(others []int) int {
+	limit, kept := b.perBrokerListener, b.perBrokerListener/4
+	for _, connections := range others {
+		limit += b.perBrokerListener - max(connections, kept)
 	}
-	if share > 0 && (configured == 0 || configured > share) {
-		return share
-	}
-	return configured
+	return max(limit, kept)
 }

@@ -31,11 +31,13 @@ type listeners struct {
 	usage       *throttle.Usage
 	connections *throttle.Connections
 	bound       []net.Listener // in the order of cfg.Listeners
+	gauges      []conn.Gauge   // likewise
 }
 
 // bind sets up the quotas and binds the sockets, without accepting connections yet.
 func (l *listeners) bind(t *task.T, auth *authn.Manager, descriptors descriptorBudget) error {
 	l.authn, l.descriptors = auth, descriptors
+	l.gauges = make([]conn.Gauge, len(l.env.cfg.Listeners))
 	l.usage = throttle.NewUsage(l.env.RT, l.env.cfg.Quotas, l.env.Events)
 	l.connections = throttle.NewConnections(t, l.usage, l.env.Net, l.env.cfg)
 	var addrs []string
@@ -74,7 +76,7 @@ func (l *listeners) accept(g *task.Group, kind listenerKind, svc *api.Service, d
 		}
 		cfg := conn.Config{
 			Name: l.env.cfg.Listeners[i].Name, FrameMaxBytes: l.env.cfg.SocketRequestMaxBytes, Buffers: net.Buffers(l.env.cfg.ListenerBuffers()),
-			IdleMaxMs: l.env.cfg.ConnectionsMaxIdleMs, MaxConnections: func() int { return l.descriptors.connections(int(l.env.settings.Load().MaxConnections), kind) },
+			IdleMaxMs: l.env.cfg.ConnectionsMaxIdleMs, MaxConnections: func() int { return l.limit(i) }, Gauge: &l.gauges[i],
 			Limiter: l.connections, Budget: budget, Events: l.env.audit.WatchLogins(l.env.Events), Security: l.authn.Listener(l.env.cfg.Listeners[i].Name),
 			SpareConnections: l.descriptors.spareConnections(), Disconnect: disconnect, SocketBytes: socketBytes,
 		}

@@ -153,7 +153,7 @@ func (p *process) startTasks() {
 		p.controller.watchBrokers(p.tasks)
 	}
 	waits := &waitReporter{env: p.env, quorum: p.quorum}
-	probes := []stuck.Probe{p.dirs.failures, waits.failures}
+	probes := []stuck.Probe{p.dirs.failures, waits.failures, p.listeners.failures}
 	if p.broker != nil {
 		waits.broker = p.broker.lifecycle
 		probes = append(probes, p.broker.probes()...)

@@ -57,6 +57,8 @@ type Stats struct {
 	// SetAside lists the data that the node no longer uses but keeps for an operator to inspect, such as stray
 	// partitions. The list is from the last scan of the log directories.
 	SetAside []SetAsideItem
+	// Listeners are in configuration order.
+	Listeners []ListenerStats
 }
 
 // Stats returns the node's state without waiting. ok is false while the node starts or stops.
@@ -69,7 +71,7 @@ func (n *Node) Stats() (s Stats, ok bool) {
 	if b := p.broker; b != nil {
 		s.ObjectStore, s.Impairment = b.objects.stats(b.replicas), b.impairments.watchdog.Status().Impairment
 	}
-	s.SetAside = n.health.setAside.Items()
+	s.SetAside, s.Listeners = n.health.setAside.Items(), p.listeners.stats()
 	if b := p.broker; b != nil {
 		s.Purgatory, s.Shares = b.replicas.Purgatory().Len(), b.shares.fetches.Stats()
 	}

@@ -105,6 +105,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is stuck in {{ $labels.kind }}. `seedlog cluster health` and node-stuck in its log give the cause and a remedy."
 
+      - alert: SeedlogConnectionsNearLimit
+        expr: seedlog_connections / seedlog_connections_limit > 0.8
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Listener {{ $labels.listener }} on {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its connections. From 90%, `seedlog cluster health` names the client with the most."
+
       - alert: SeedlogDataSetAside
         expr: seedlog_set_aside_bytes > 0
         for: 1h

@@ -14,12 +14,15 @@ import (
 // or its client id is one that only nodes use.
 func (s *Service) Origin(c *conn.Conn, key, version int16, clientID []byte) conn.Origin {
 	e := s.entry(key)
-	if e == nil || !onlyNodesSend(e, version) && !isNodeClientID(unsafeText(clientID)) {
+	command := unsafeText(clientID) == commandLineClient && key != int16(kmsg.Fetch) && key != int16(kmsg.ShareFetch)
+	if e == nil || !onlyNodesSend(e, version) && !isNodeClientID(unsafeText(clientID)) && !command {
 		return conn.FromClient
 	}
 	caller := s.identify(c)
 	s.refreshACLs(caller)
 	switch {
+	case command && caller.Can(acl.Describe, acl.Cluster()): // an operator must be able to ask why the listener is full
+		return conn.Forwarded
 	case !caller.Can(acl.ClusterAction, acl.Cluster()):
 		return conn.FromClient
 	case e.slow, e.access.by == byController, key == int16(kmsg.Envelope):

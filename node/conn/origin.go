@@ -15,8 +15,9 @@ const (
 	// FromNode is a request that another node sends on its own behalf. It is charged to Config.NodeBudget, so it
 	// does not compete with clients for memory. It is served even if max.connections is reached (see slots.go).
 	FromNode
-	// Forwarded is a request that a node relays for a client. Its memory is charged to Config.Budget, like that of
-	// a client's request, but it is served even if max.connections is reached.
+	// Forwarded is a request that a node relays for a client, or one of an operator's command. Its memory is
+	// charged to Config.Budget, like that of a client's request, but it is served even if max.connections is
+	// reached.
 	Forwarded
 )
 

@@ -86,6 +86,8 @@ type Config struct {
 	Events event.Sink
 	// Meter, if not nil, receives the duration and sizes of each finished request.
 	Meter Meter
+	// Gauge, if not nil, shows the listener's connections. Each listener needs its own.
+	Gauge *Gauge
 	// Disconnect, if set, closes all open connections each time that it is raised.
 	Disconnect *task.Signal
 }
@@ -102,6 +104,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.SpareConnections <= 0 {
 		c.SpareConnections = 2
+	}
+	if c.Gauge == nil {
+		c.Gauge = new(Gauge)
 	}
 	if c.NodeBudget == nil {
 		c.NodeBudget = c.Budget

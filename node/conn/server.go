@@ -52,6 +52,7 @@ func Serve(t *task.T, cfg Config, ln net.Listener, svc Service) {
 	}
 	s.mu.Init(t.Runtime(), "conn.server")
 	s.logins.Init(s.rt)
+	s.cfg.Gauge.server.Store(s)
 	task.Audit(s.rt, s.audit)
 	s.group.Go("accept-"+cfg.Name, s.accept)
 	if cfg.Disconnect != nil {
@@ -138,6 +139,7 @@ func (s *server) open(t *task.T, nc net.Conn) {
 		}
 		s.conns = append(s.conns, c)
 		s.perIP[ip]++
+		s.updateGauge()
 	}
 	s.mu.Unlock()
 	if refused {
@@ -164,6 +166,7 @@ func (s *server) closed(c *Conn) {
 	}
 	acceptor := s.acceptor
 	successor := s.vacate(c)
+	s.updateGauge()
 	s.mu.Unlock()
 	if successor != nil {
 		successor.Wake()

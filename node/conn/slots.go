@@ -114,6 +114,7 @@ func (c *Conn) acquireSlot(t *task.T) error {
 func (s *server) giveSlot(c *Conn) {
 	c.slot.granted = true
 	s.spare = slices.DeleteFunc(s.spare, func(o *Conn) bool { return o == c })
+	s.updateGauge()
 }
 
 // vacate marks c as closed. If a slot is then free, vacate gives the slot to the oldest waiting connection,

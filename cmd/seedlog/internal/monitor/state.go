@@ -51,6 +51,7 @@ func (c *stateCollector) Collect(out chan<- prometheus.Metric) {
 	s.single("unreachable_brokers", "Unfenced brokers that this broker cannot fetch from.", float64(len(stats.Impairment.Unreachable)))
 	replicas := c.node.Replicas()
 	s.cluster(stats.Metadata)
+	s.listeners(stats.Listeners)
 	s.certificates(stats.Certificates)
 	s.dirs(stats.Dirs, replicas)
 	s.hotWindows(c.hotWindows.recent())
