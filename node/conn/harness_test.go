@@ -30,6 +30,7 @@ type env struct {
 	cfg            Config
 	svc            *fakeService
 	events         *recorder
+	hooks          *sched.Hooks // nil outside the simulator
 
 	addr   string
 	budget *Budget
@@ -63,7 +64,7 @@ func onSim(t *testing.T, seeds uint64, net simnet.Config, set func(e *env), fn f
 			s := sched.New(seed, cfg, nil)
 			defer s.Close()
 			n := simnet.New(s, net)
-			e := &env{t: t, listen: ":9092",
+			e := &env{t: t, listen: ":9092", hooks: s.Hooks(),
 				server: n.Attach(s.NewRuntime("m1", sched.ClockParams{})),
 				client: n.Attach(s.NewRuntime("c1", sched.ClockParams{}))}
 			e.run = func(fn func(t *task.T) error) {

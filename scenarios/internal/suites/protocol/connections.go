@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -142,5 +143,41 @@ func brokenFrames(r *harness.Run) {
 		})
 		s.World.Run(func() bool { return s.Broker.Connections() == 0 }, time.Minute)
 		s.AwaitFramesFreed()
+	})
+}
+
+// fullListener lets one client leak connections until the listener is full.
+func fullListener(r *harness.Run) {
+	r.Set("max.connections", "20")
+	r.Set("connections.max.idle.ms", "600000")
+	script.Single(r, func(s *script.Script) {
+		node := s.ServerOn(s.Broker).Incarnation().Node
+		s.Do("leak connections", 5*time.Minute, func(t *task.T, e *client.Env) {
+			var conns []*client.Conn
+			served := func(clientID string) bool {
+				until := t.Now().Add(time.Second)
+				conn, err := client.Dial(t, e.Net, s.ServerOn(s.Broker).Addr(), clientID, until)
+				if err == nil {
+					conns = append(conns, conn)
+					_, err = conn.Call(t, kmsg.NewPtrMetadataRequest(), until)
+				}
+				return err == nil
+			}
+			for range 18 {
+				s.Must(served("leaky"), checker.TimelyResponses, "a client below the limit is not served")
+			}
+			t.Sleep(t.Now().Add(20 * time.Second))
+			stuck := node.Stuck()
+			s.Must(len(stuck) == 1 && stuck[0].Kind == "listener-full" && strings.Contains(stuck[0].Cause, `client ID "leaky"`), checker.NotLate, "at 90%% of the limit the node reports %v", stuck)
+			s.Must(served("a") && served("b") && !served("c"), checker.TimelyResponses, "the listener does not serve exactly 20 clients")
+			stats, _ := node.Stats()
+			l := stats.Listeners[0]
+			s.Must(l.Connections == 20 && l.Limit == 20 && l.Spare == 1, checker.NotLate, "a full listener shows %+v", l)
+			s.Must(served("seedlog"), checker.TimelyResponses, "a full listener does not serve the seedlog command")
+			for _, conn := range conns {
+				conn.Close()
+			}
+		})
+		s.Until("the report ends", time.Minute, func() bool { return len(node.Stuck()) == 0 })
 	})
 }

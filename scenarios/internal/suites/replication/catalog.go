@@ -102,6 +102,7 @@ var Scenarios = []harness.Scenario{
 	{Name: "bridged-leader", Doc: "a leader on the minority side of a bridged network partition gives up its leadership", Run: partialFailure{failure: partial.Bridge, nodes: 5}.run},
 	{Name: "bridged-follower", Doc: "in a network partition that a replica bridges, leaders stay and remove the far side from the ISR", Run: partialFailure{failure: partial.Bridge, nodes: 3, keepsLead: true}.run},
 	{Name: "hung-leader", Doc: "a leader whose disk hangs gives up its leadership and redirects its clients", Run: partialFailure{failure: partial.HangDisk, nodes: 3, withdraws: true}.run},
+	{Name: "slow-reads", Doc: "many slow reads for one fetch of a follower do not count as a disk that hangs", Run: slowReads},
 	{Name: "hung-controller", Doc: "an active controller whose disk hangs gives up its leadership and redirects its clients", Run: partialFailure{failure: partial.HangDisk, nodes: 3, controller: true, withdraws: true}.run},
 	{Name: "isolated-leader", Doc: "a leader that only clients can reach redirects them", Run: partialFailure{failure: partial.Isolate, nodes: 3, withdraws: true}.run},
 	{Name: "isolated-active-controller", Doc: "an active controller that only clients can reach redirects them", Run: partialFailure{failure: partial.Isolate, nodes: 3, controller: true, withdraws: true}.run},

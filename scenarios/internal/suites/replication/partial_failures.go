@@ -11,6 +11,7 @@ import (
 
 	"seedlog/checker"
 	"seedlog/clock/task"
+	"seedlog/node/event"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/partial"
@@ -78,6 +79,38 @@ func balanced(s *script.Script) bool {
 		}
 	}
 	return pending == 0
+}
+
+// slowReads makes one fetch of a follower read many partitions. Together the reads take longer than
+// partial.failure.timeout.ms, but none of them hangs.
+func slowReads(r *harness.Run) {
+	const partitions = 40
+	withDefaultTimeouts(r, script.SixNodes(1), func(s *script.Script) {
+		topic := &client.Topic{Name: "cold", Partitions: partitions, Replication: 2, Assignment: slices.Repeat([][]int32{{4, 5}}, partitions)}
+		s.Do("create", time.Minute, func(t *task.T, e *client.Env) { s.NoError(client.Create(t, e, topic, nil), "create") })
+		s.Wait(5 * time.Second)
+		r.Observe(func(_ *harness.Server, e event.Event) {
+			s.Must(e.Name() != "disk-stalled", checker.NotEarly, "a slow disk counts as stalled")
+		})
+		reads := 0
+		r.Prompt = false
+		s.Node(4).Disk.HoldFor(simdisk.OpRead, 300*time.Millisecond, func(path string) bool {
+			slow := strings.Contains(path, topic.Name) && strings.HasSuffix(path, ".log")
+			if slow {
+				reads++
+			}
+			return slow
+		})
+		s.ClientAt(4, "produce", func(t *task.T, p *client.Plain) {
+			for index := range int32(partitions) {
+				got, err := p.Produce(t, topic, index, 9, 1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 50, 0))
+				_ = s.NoError(err, "produce") && s.ExpectCode(got.Code, nil, "produce")
+			}
+		})
+		s.Wait(time.Minute)
+		s.Must(reads >= partitions, checker.StepsSucceed, "only %d reads were slow", reads)
+		s.Node(4).Disk.HoldFor(simdisk.OpRead, 0, nil)
+	})
 }
 
 // quorumDown cuts the power of all voters. The broker-only nodes can still reach each other, so they must stay

@@ -1,0 +1,66 @@
+package api
+
+import (
+	"testing"
+
+	"seedlog/clock/live"
+	"seedlog/clock/task"
+	"seedlog/node/config"
+	"seedlog/storage/record"
+	"seedlog/storage/record/recordtest"
+)
+
+// yieldCounter is a runtime with one core that counts how often its tasks let others run.
+type yieldCounter struct {
+	*live.Runtime
+	yields int
+}
+
+func (*yieldCounter) Cores() int      { return 1 }
+func (r *yieldCounter) Yield(*task.T) { r.yields++ }
+
+func TestOnlyHeavyRequestsGiveWay(t *testing.T) {
+	produce := func(codec record.Codec, bytes int, topicCodec string) func(*task.T, *Service, *caller) {
+		return func(tk *task.T, s *Service, c *caller) {
+			o := record.NewOptions(0)
+			o.Codec = codec
+			batch, _ := recordtest.Batch(o, []record.Record{{Value: make([]byte, bytes)}})
+			settings := &config.Topic{MaxMessageBytes: 64 << 20, CompressionType: topicCodec, CompressionLevel: record.DefaultLevel}
+			if _, _, err := s.admit(tk, c, batch, record.Limits{TimestampType: record.LogAppendTime, ProduceVersion: 9}, settings); err != nil {
+				t.Error(err)
+			}
+		}
+	}
+	match := func(pattern string) func(*task.T, *Service, *caller) {
+		return func(_ *task.T, _ *Service, c *caller) {
+			matches := txnIDFilter(c, &pattern)
+			for range 100 {
+				matches("a-transactional-id")
+			}
+		}
+	}
+	for name, x := range map[string]struct {
+		request     func(*task.T, *Service, *caller)
+		least, most int
+	}{
+		"a small batch":           {produce(record.Gzip, 16<<10, "producer"), 0, 0},
+		"an uncompressed batch":   {produce(record.None, 1<<20, "producer"), 0, 0},
+		"a batch that inflates":   {produce(record.Zstd, 40<<20, "producer"), 2, 3},
+		"a batch to be converted": {produce(record.None, 1<<20, "lz4"), 1, 1},
+		"a simple pattern":        {match("a.*"), 0, 0},
+		"a pattern that expands":  {match("(a?){1000}(b?){1000}"), 3, 10},
+	} {
+		rt, done := &yieldCounter{Runtime: live.New(live.Options{})}, make(chan struct{})
+		task.NewGroup(rt, "test").Go(name, func(tk *task.T) {
+			defer close(done)
+			s := new(Service)
+			s.budget.init(rt, 256<<20, -1)
+			s.codecs.init(rt)
+			s.turnstile.Init(rt)
+			x.request(tk, s, &caller{work: s.turnstile.Meter(tk)})
+		})
+		if <-done; rt.yields < x.least || rt.yields > x.most {
+			t.Errorf("%s gave way %d times, want %d to %d", name, rt.yields, x.least, x.most)
+		}
+	}
+}
