@@ -85,6 +85,7 @@ func balanced(s *script.Script) bool {
 // partial.failure.timeout.ms, but none of them hangs.
 func slowReads(r *harness.Run) {
 	const partitions = 40
+	r.Set("replica.fetch.max.bytes", "1024") // smaller than a batch, so that the leader reads each header before it responds
 	withDefaultTimeouts(r, script.SixNodes(1), func(s *script.Script) {
 		topic := &client.Topic{Name: "cold", Partitions: partitions, Replication: 2, Assignment: slices.Repeat([][]int32{{4, 5}}, partitions)}
 		s.Do("create", time.Minute, func(t *task.T, e *client.Env) { s.NoError(client.Create(t, e, topic, nil), "create") })
@@ -103,7 +104,7 @@ func slowReads(r *harness.Run) {
 		})
 		s.ClientAt(4, "produce", func(t *task.T, p *client.Plain) {
 			for index := range int32(partitions) {
-				got, err := p.Produce(t, topic, index, 9, 1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 50, 0))
+				got, err := p.Produce(t, topic, index, 9, 1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 2000, 0))
 				_ = s.NoError(err, "produce") && s.ExpectCode(got.Code, nil, "produce")
 			}
 		})
