@@ -36,12 +36,6 @@ func (d *Dir) readCheckpoint(t *task.T, file string) (offsets map[string]int64, 
 
 // CheckpointRecoveryPoints writes the recovery points of all logs.
 func (d *Dir) CheckpointRecoveryPoints(t *task.T) error {
-	if d.startsDirty.Load() != 0 { // write the start offsets first: recovery treats offsets missing between the stored start and the recovery point as damage
-		d.startsDirty.Store(0)
-		if err := d.CheckpointLogStarts(t); err != nil {
-			return err
-		}
-	}
 	marked := d.markedLogs()
 	if err := d.writeOffsets(t, checkpoint.RecoveryPointFile, d.points, func(l *Log) int64 { return l.syncer.recoveryPoint() }); err != nil {
 		return err
@@ -52,8 +46,11 @@ func (d *Dir) CheckpointRecoveryPoints(t *task.T) error {
 
 // CheckpointLogStarts writes the log start offsets of all logs.
 func (d *Dir) CheckpointLogStarts(t *task.T) error {
-	return d.writeOffsets(t, checkpoint.LogStartOffsetFile, d.starts, func(l *Log) int64 { return max(l.start, l.nextStart, l.plannedStart) })
+	return d.writeOffsets(t, checkpoint.LogStartOffsetFile, d.starts, logStartToStore)
 }
+
+// logStartToStore returns the log's entry for the log start offset checkpoint. The caller holds l.mu.
+func logStartToStore(l *Log) int64 { return max(l.start, l.nextStart, l.plannedStart) }
 
 // CheckpointHighWatermarks writes the high watermarks of all logs.
 func (d *Dir) CheckpointHighWatermarks(t *task.T) error {
@@ -103,12 +100,24 @@ func (d *Dir) CheckpointCleanerOffsets(t *task.T) error {
 	return d.writeOffsets(t, checkpoint.CleanerOffsetFile, d.cleaned, func(l *Log) int64 { return l.progress.CleanerOffset })
 }
 
-// writeOffsets replaces a checkpoint file. Logs that are not loaded yet keep their entries. A log start offset
-// or cleaner offset of 0 is omitted. A recovery point of 0 is written, so that the next startup can tell a log
-// with nothing synced from a log that the checkpoint does not know.
+// writeOffsets makes a checkpoint file at least as new as this call. Concurrent callers share a write, so that
+// truncating many logs does not rewrite the file once for each.
 func (d *Dir) writeOffsets(t *task.T, file string, stored map[string]int64, of func(l *Log) int64) error {
+	t.NoteSync()
+	call := d.checkpointCalls.Add(1)
 	d.checkpoints.Enter(t)
 	defer d.checkpoints.Leave(t)
+	if d.callsServed[file] >= call {
+		return d.Err()
+	}
+	return d.replaceOffsets(t, file, stored, of)
+}
+
+// replaceOffsets replaces a checkpoint file. Logs that are not loaded yet keep their entries. A log start offset
+// or cleaner offset of 0 is omitted. A recovery point of 0 is written, so that the next startup can tell a log
+// with nothing synced from a log that the checkpoint does not know. The caller holds d.checkpoints.
+func (d *Dir) replaceOffsets(t *task.T, file string, stored map[string]int64, of func(l *Log) int64) error {
+	calls := d.checkpointCalls.Load() // before the offsets are read, so that they include these callers' changes
 	if err := d.Err(); err != nil {
 		return err
 	}
@@ -130,9 +139,17 @@ func (d *Dir) writeOffsets(t *task.T, file string, stored map[string]int64, of f
 			list = append(list, checkpoint.Offset{Topic: l.topic, Partition: l.partition, Offset: offset})
 		}
 	}
+	// Write the start offsets first: recovery treats offsets missing between the stored start and the recovery point
+	// as damage. Check only now, because another task may have emptied a log just before its point was read.
+	if file == checkpoint.RecoveryPointFile && d.startsDirty.CompareAndSwap(1, 0) {
+		if err := d.replaceOffsets(t, checkpoint.LogStartOffsetFile, d.starts, logStartToStore); err != nil {
+			return err
+		}
+	}
 	if err := checkpoint.WriteOffsets(t, d.env.Disk, d.path+"/"+file, list); err != nil {
 		return d.fault(t, err)
 	}
+	d.callsServed[file] = calls
 	if file == checkpoint.HighWatermarkFile {
 		d.storedMarks = writtenOffsets{logs, offsets}
 	}

@@ -60,6 +60,13 @@ type Dir struct {
 	storedMarks writtenOffsets // guarded by checkpoints
 	startsDirty task.Int64     // 1 if a log was emptied and now starts above its checkpointed start offset
 
+	checkpointCalls task.Int64       // numbers the calls of writeOffsets
+	callsServed     map[string]int64 // for each file, the last call that its content covers; guarded by checkpoints
+
+	// scarceRoll lets one log at a time roll for retention while the disk is short of space. It is taken after a
+	// log's Gate and before checkpoints.
+	scarceRoll task.Gate
+
 	mu          task.Mutex // guards the fields below
 	err         error
 	onOffline   []func(error)
@@ -135,6 +142,8 @@ func newDir(env Env, path string, cfg DirConfig) *Dir {
 	d.SetRecoveryThreads(cfg.RecoveryThreads)
 	d.mu.Init(env.RT, "storage.Dir")
 	d.checkpoints.Init(env.RT, "storage.Dir.checkpoints")
+	d.callsServed = map[string]int64{}
+	d.scarceRoll.Init(env.RT, "storage.Dir.scarceRoll")
 	d.files.Init(env.RT, d.env.Disk, d.cfg.MaxOpenFiles, cfg.DescriptorLimit)
 	d.trash.Init(d.env.Disk, &d.files, &d.mu, d.wakeFor, d.warnForeign)
 	d.group = task.NewGroup(env.RT, "dir "+path)

@@ -87,8 +87,13 @@ func (l *Log) closeSegments(t *task.T) error {
 	return first
 }
 
-// closeTasks is how many logs a clean shutdown syncs at once.
-const closeTasks = 8
+// closeTasks returns how many logs a clean shutdown syncs at once. Each needs descriptors.
+func (d *Dir) closeTasks() int {
+	if limit := d.cfg.DescriptorLimit; limit > 0 {
+		return min(task.DiskTasks, max(limit/2, 1))
+	}
+	return task.DiskTasks
+}
 
 // CloseClean flushes and closes every log and writes the checkpoints. If all that succeeds, it writes the
 // clean-shutdown marker with the broker's epoch. It then releases the directory's lock.
@@ -99,7 +104,7 @@ func (d *Dir) CloseClean(t *task.T, brokerEpoch int64) error {
 	logs := slices.DeleteFunc(all, func(l *Log) bool { return l.ownErr() != nil })
 	corrupt := len(logs) < len(all)
 	if err == nil {
-		err = d.each(t, "close", closeTasks, len(logs), func(t *task.T, i int) error { return logs[i].closeClean(t) })
+		err = d.each(t, "close", d.closeTasks(), len(logs), func(t *task.T, i int) error { return logs[i].closeClean(t) })
 	}
 	if err == nil {
 		err = errors.Join(d.CheckpointRecoveryPoints(t), d.CheckpointLogStarts(t), d.CheckpointHighWatermarks(t))

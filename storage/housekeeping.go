@@ -40,7 +40,12 @@ func (d *Dir) Housekeep(t *task.T) clock.Instant {
 	pending := d.pending
 	d.pending = nil
 	d.mu.Unlock()
-	pending = slices.DeleteFunc(pending, func(w *deferredWork) bool { return w.runDue(t, d, now) })
+	task.Overlap(t, "deferred work", len(pending), func(t *task.T, i int) {
+		if pending[i].runDue(t, d, now) {
+			pending[i] = nil
+		}
+	})
+	pending = slices.DeleteFunc(pending, func(w *deferredWork) bool { return w == nil })
 	d.mu.Lock()
 	d.pending = append(pending, d.pending...)
 	d.mu.Unlock()

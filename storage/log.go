@@ -298,6 +298,17 @@ func (w *writer) deferEpoch(e int32, offset int64) bool {
 	return true
 }
 
+// StoreEpoch writes the leader epoch that BeginEpoch has put off, if any, so that the next append need not. It does
+// nothing in a full directory, which would refuse that append.
+func (l *Log) StoreEpoch(t *task.T) error {
+	w := l.enterStaged(t)
+	defer l.gate.Leave(t)
+	if err := l.Err(); err != nil || l.Dir().Full() {
+		return err
+	}
+	return w.storeDeferredEpoch(t)
+}
+
 // storeDeferredEpoch stores an epoch that deferEpoch only cached. It is called before every write of batches.
 func (w *writer) storeDeferredEpoch(t *task.T) error {
 	if !w.epochDeferred {

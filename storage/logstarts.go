@@ -2,7 +2,7 @@ package storage
 
 // The log start offsets of a directory share one checkpoint file. To raise many of them with a single write of
 // that file, plan a StartMove for each log, pass all the moves to StoreLogStarts, and call Apply on each
-// result.
+// result. RaiseLogStarts takes these three steps.
 
 import (
 	"fmt"
@@ -65,6 +65,23 @@ func (l *Log) PlanLeaderStart(t *task.T, to int64) *StartMove {
 	}
 	m, _ := w.planStart(t, to) // the error needs no handling here, because a failure already takes the log offline
 	return newStartMove(l, m)
+}
+
+// RaiseLogStarts raises the log start offsets of n distinct logs. It calls plan for every i in [0, n), stores the
+// moves that are not nil, and calls apply for each of those, which must call [StoredStart.Apply]. Both callbacks
+// may sync, so their calls overlap as in [task.Overlap].
+func RaiseLogStarts(t *task.T, n int, plan func(t *task.T, i int) *StartMove, apply func(t *task.T, i int, stored StoredStart)) {
+	planned := make([]*StartMove, n)
+	task.Overlap(t, "plan log starts", n, func(t *task.T, i int) { planned[i] = plan(t, i) })
+	var moves []*StartMove
+	var indexes []int
+	for i, m := range planned {
+		if m != nil {
+			moves, indexes = append(moves, m), append(indexes, i)
+		}
+	}
+	stored := StoreLogStarts(t, moves)
+	task.Overlap(t, "move log starts", len(moves), func(t *task.T, j int) { apply(t, indexes[j], stored[j]) })
 }
 
 // StoredStart is a StartMove together with the outcome of checkpointing its log start offset. [StoreLogStarts]

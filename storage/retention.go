@@ -2,14 +2,13 @@ package storage
 
 import (
 	"errors"
-	"slices"
 
 	"seedlog/clock/task"
 	"seedlog/storage/internal/cleanup"
 	"seedlog/storage/internal/logview"
 )
 
-// StartMove is a planned move of a log start offset, to be passed to [MoveLogStarts].
+// StartMove is a planned move of a log start offset, for [RaiseLogStarts] or [StoreLogStarts].
 type StartMove struct {
 	Log      *Log
 	From, To int64
@@ -56,17 +55,12 @@ func newStartMove(l *Log, m *logview.Move) *StartMove {
 // MoveLogStarts raises log start offsets and deletes the segments below them. It writes one
 // checkpoint per directory, whereas [Log.MoveLogStart] writes one per log. It skips logs that were
 // truncated since the move was planned. A disk error takes the directory offline.
+//
+// Deprecated: Use [RaiseLogStarts].
 func MoveLogStarts(t *task.T, moves []*StartMove) {
-	var stored []*Dir
-	for _, m := range moves {
-		if d := m.Log.Dir(); !slices.Contains(stored, d) {
-			if d.CheckpointLogStarts(t) != nil {
-				continue
-			}
-			stored = append(stored, d)
-		}
-		m.Done = m.apply(t) == nil
-	}
+	RaiseLogStarts(t, len(moves),
+		func(_ *task.T, i int) *StartMove { return moves[i] },
+		func(t *task.T, i int, stored StoredStart) { moves[i].Done = stored.Apply(t) == nil })
 }
 
 func (m *StartMove) apply(t *task.T) error {
@@ -117,6 +111,10 @@ func (view logView) RaiseStart(t *task.T, v logview.Snapshot, to int64) (*logvie
 		return w.planStart(t, to)
 	}
 	active, roomy := v.Segments[len(v.Segments)-1], l.folder.HasRoom(t)
+	if d := l.Dir(); !roomy {
+		d.scarceRoll.Enter(t)
+		defer d.scarceRoll.Leave(t)
+	}
 	if end := l.LogEndOffset(); end > v.LogEnd && !v.Exact() {
 		to = max(v.LogStart, active.Base)
 	} else if l.active() == active && (roomy || to == end) {

@@ -398,7 +398,7 @@ func TestAStopTakesNoBallastForSnapshots(t *testing.T) {
 	m.d.SetCapacity(64 << 20)
 	m.boot(func(tk *task.T, env Env) {
 		d := openWithReserve(tk, env)
-		for i := range int32(2 * closeTasks) {
+		for i := range int32(2 * task.DiskTasks) {
 			must(must(d.Create(tk, "a", [16]byte{1}, i, Config{})).Append(tk, 0, plainBatch(), Client))
 		}
 		for _, l := range d.Logs() {

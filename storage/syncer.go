@@ -125,6 +125,7 @@ func (s *syncer) exclusive(t *task.T, sync func(*task.T) error) error {
 // await parks t, which the caller has added to s.waiters, until a sync or truncation ends or the log goes
 // offline.
 func (s *syncer) await(t *task.T) {
+	t.NoteSync()
 	t.ParkHard()
 	s.forgetWaiter(t)
 }

@@ -125,18 +125,11 @@ func (s *syncScheduler) syncGrown(t *task.T) {
 // again.
 func (s *syncScheduler) syncRound(t *task.T, logs []*backgroundSync, unlist func(*growth)) {
 	n := min(1+len(logs)/logsPerSyncer, syncersMax)
-	share := func(t *task.T, first int) {
-		for i := first; i < len(logs) && !t.Stopping(); i += n {
+	task.Spread(t, "sync "+s.path, n, n, len(logs), func(t *task.T, i int) {
+		if !t.Stopping() {
 			logs[i].run(t, s, unlist)
 		}
-	}
-	others := s.group.Sub("sync " + s.path)
-	for first := 1; first < n; first++ {
-		others.Go("sync "+s.path, func(t *task.T) { share(t, first) })
-	}
-	share(t, 0)
-	others.Wait(t)
-	others.Stop()
+	})
 }
 
 // addWriteback queues a range for writeback.

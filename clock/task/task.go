@@ -72,6 +72,7 @@ type T struct {
 	fn    func(t *T)
 
 	number uint32
+	syncs  uint32 // counts the calls of NoteSync; only the task itself uses it
 
 	// `in` is the wait list that the task is in, and next and prev are its neighbours there. The Mutex of the
 	// list's owner guards all three.

@@ -65,13 +65,20 @@ type produceOp struct {
 	held         reservation
 	delayed      replica.Delayed
 	watch        []*replica.Watchers
+
+	// The appends of a request overlap once one of them has waited for a sync. They take mu only after a failure.
+	caller     *caller
+	appendStep func(*task.T, int) // appendPart, bound once so that a request allocates nothing for it
+	mu         task.Mutex         // guards hints, recordErrors and caller.refused during the appends
+	refusals   task.Int64         // 1 if caller.refused may hold a batch
 }
 
 type producePart = wire.ProducePart[appendState]
 
 // appendState is the handler's state for one partition of a Produce request.
 type appendState struct {
-	txn *txnrpc.Write // set for a transactional batch
+	topic *meta.Topic   // nil if the topic is unknown
+	txn   *txnrpc.Write // set for a transactional batch
 
 	part     *replica.Partition // the replica to wait for, or nil if the result is final
 	required int64              // the offset up to which the log must be committed or synced
@@ -98,18 +105,7 @@ func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 		op.enlist(t)
 	}
 	op.TxnID = nil
-	part := 0
-	for i := range op.Topics {
-		topic := &op.Topics[i]
-		id := op.resolve(topic)
-		for range topic.Count {
-			p := &op.Parts[part]
-			if op.append(t, c, topic, id, p); p.Code != 0 {
-				order{c, topic, id, p}.noteRefusal(t, s.Config().ProducerIDExpirationMs)
-			}
-			part++
-		}
-	}
+	op.appendAll(t, c)
 	op.confirmMirrors(t, r)
 	c.exempt = op.Acks == acksNone
 	op.ThrottleMs = s.throttle(t, r, s.chargeBytes(t, c, quota.Produce, int64(len(r.Body))))
@@ -155,6 +151,47 @@ func (op *produceOp) resolve(topic *wire.ProduceTopic) *meta.Topic {
 	return found
 }
 
+// appendAll appends the batches. Those of one partition keep their order.
+func (op *produceOp) appendAll(t *task.T, c *caller) {
+	if op.appendStep == nil {
+		op.appendStep = op.appendPart
+		op.mu.Init(op.s.RT, "api.produceOp")
+	}
+	if op.caller = c; c.refused.Holds() {
+		op.refusals.Store(1)
+	}
+	part := 0
+	for i := range op.Topics {
+		found := op.resolve(&op.Topics[i])
+		for range op.Topics[i].Count {
+			op.Parts[part].State.topic = found
+			part++
+		}
+	}
+	type key struct {
+		topic *meta.Topic
+		index int32
+	}
+	task.OverlapByKey(t, "append", len(op.Parts), func(i int) key { return key{op.Parts[i].State.topic, op.Parts[i].Index} }, op.appendStep)
+	if op.caller = nil; op.refusals.Load() != 0 {
+		op.refusals.Store(0)
+	}
+}
+
+// appendPart appends the batch of op.Parts[i], and notes a refusal.
+func (op *produceOp) appendPart(t *task.T, i int) {
+	p := &op.Parts[i]
+	topic, found := &op.Topics[p.Topic], p.State.topic
+	if op.append(t, op.caller, topic, found, p); p.Code != 0 {
+		now := t.Now()
+		op.mu.Lock()
+		order{op.caller, topic, found, p}.noteRefusal(now, op.s.Config().ProducerIDExpirationMs)
+		op.mu.Unlock()
+		op.refusals.Store(1)
+	}
+	p.State.topic = nil
+}
+
 // append validates and appends the batch of one partition.
 func (op *produceOp) append(t *task.T, c *caller, topic *wire.ProduceTopic, found *meta.Topic, p *producePart) {
 	part, code := op.target(found, p)
@@ -163,7 +200,12 @@ func (op *produceOp) append(t *task.T, c *caller, topic *wire.ProduceTopic, foun
 		op.hint(found, p)
 		return
 	}
-	order{c, topic, found, p}.keep(t, part)
+	if op.refusals.Load() != 0 {
+		now := t.Now()
+		op.mu.Lock()
+		order{c, topic, found, p}.keep(now, part)
+		op.mu.Unlock()
+	}
 	settings := part.Settings()
 	limits := record.Limits{
 		MaxBytes:         settings.MaxMessageBytes,
@@ -187,8 +229,10 @@ func (op *produceOp) append(t *task.T, c *caller, topic *wire.ProduceTopic, foun
 		p.Fail(errorCode(err), err.Error())
 		var bad *record.ValidationError
 		if errors.As(err, &bad) {
+			op.mu.Lock()
 			p.RecordErrors = bad.Records[:min(len(bad.Records), recordErrorsMax-op.recordErrors)]
 			op.recordErrors += len(p.RecordErrors)
+			op.mu.Unlock()
 		}
 		return
 	}
@@ -225,6 +269,8 @@ func (op *produceOp) target(found *meta.Topic, p *producePart) (*replica.Partiti
 
 func (op *produceOp) hint(found *meta.Topic, p *producePart) {
 	if found != nil && op.Version >= 10 && op.s.givesHint(p.Code) {
+		op.mu.Lock()
+		defer op.mu.Unlock()
 		p.Leader, p.LeaderEpoch, p.HasLeader = op.hints.hint(op.image, replica.Key{Topic: found.ID, Partition: p.Index}, op.listener)
 	}
 }

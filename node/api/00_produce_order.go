@@ -3,7 +3,7 @@ package api
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"seedlog/clock/task"
+	"seedlog/clock"
 	"seedlog/node/api/internal/refused"
 	"seedlog/node/api/internal/wire"
 	"seedlog/node/meta"
@@ -38,15 +38,15 @@ func (o order) resolved() refused.Partition {
 
 // noteRefusal remembers the batch if its error is retriable. The refusal ends before the producer can have
 // expired, because another leader may store the retry.
-func (o order) noteRefusal(t *task.T, producerExpirationMs int64) {
+func (o order) noteRefusal(now clock.Instant, producerExpirationMs int64) {
 	h, err := record.ParseHeader(o.part.Records)
 	if err == nil && kerr.IsRetriable(kerr.ErrorForCode(o.part.Code)) {
-		o.caller.refused.Add(o.resolved(), &h, t.Now().Add(min(refused.Lifetime, millis(producerExpirationMs))))
+		o.caller.refused.Add(o.resolved(), &h, now.Add(min(refused.Lifetime, millis(producerExpirationMs))))
 	}
 }
 
 // keep tells the replica if the batch directly follows a refused one.
-func (o order) keep(t *task.T, to *replica.Partition) {
+func (o order) keep(now clock.Instant, to *replica.Partition) {
 	if !o.caller.refused.Holds() {
 		return
 	}
@@ -54,9 +54,9 @@ func (o order) keep(t *task.T, to *replica.Partition) {
 	if err != nil {
 		return
 	}
-	sequence, ok := o.caller.refused.Before(o.resolved(), &h, t.Now())
+	sequence, ok := o.caller.refused.Before(o.resolved(), &h, now)
 	if !ok {
-		sequence, ok = o.caller.refused.Before(o.requested(), &h, t.Now())
+		sequence, ok = o.caller.refused.Before(o.requested(), &h, now)
 	}
 	if ok {
 		h.BaseSequence = sequence

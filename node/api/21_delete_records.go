@@ -13,6 +13,7 @@ package api
 import (
 	"cmp"
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -79,6 +80,31 @@ func (s *Service) deleteRecords(t *task.T, r *conn.Request, req *kmsg.DeleteReco
 	return resp
 }
 
+// deletionsToAudit returns a copy of req without the entries that delete nothing. Kafka Streams repeats those
+// periodically. If such an entry has the offset -1, it is replaced in req by the high watermark, so that the
+// request cannot delete records that are committed meanwhile without an audit event.
+func (s *Service) deletionsToAudit(req *kmsg.DeleteRecordsRequest) *kmsg.DeleteRecordsRequest {
+	image, changes := s.Image(), *req
+	changes.Topics = slices.Clone(req.Topics)
+	for i, topic := range req.Topics {
+		changes.Topics[i].Partitions = nil
+		for j, p := range topic.Partitions {
+			if part, code := s.localReplicaByName(image, topic.Topic, p.Partition); code == 0 {
+				offset := p.Offset
+				if offset == -1 {
+					offset = part.Log().HighWatermark()
+				}
+				if _, err := part.LeaderEpoch(-1); err == nil && part.AlreadyDeleted(offset) {
+					topic.Partitions[j].Offset = offset
+					continue
+				}
+			}
+			changes.Topics[i].Partitions = append(changes.Topics[i].Partitions, p)
+		}
+	}
+	return &changes
+}
+
 // checkDeletions checks every requested partition. As in Kafka, a partition that is listed
 // several times is handled once, with the offset of its last entry.
 func (s *Service) checkDeletions(c *caller, image *meta.Image, topics []kmsg.DeleteRecordsRequestTopic) (parts []*deletePart) {
@@ -117,16 +143,15 @@ func (op *deleteOp) pending() (parts []*deletePart) {
 
 // moveStarts applies the recorded deletions. It writes each log directory's checkpoint only once.
 func (op *deleteOp) moveStarts(t *task.T, s *Service) {
-	var parts []*deletePart
-	var moves []*storage.StartMove
-	for _, p := range op.pending() {
-		if move, err := p.wanted.Plan(t); err != nil {
+	parts := op.pending()
+	storage.RaiseLogStarts(t, len(parts), func(t *task.T, i int) *storage.StartMove {
+		p := parts[i]
+		move, err := p.wanted.Plan(t)
+		if err != nil {
 			p.part, p.code = nil, errorCode(err)
-		} else if move != nil {
-			parts, moves = append(parts, p), append(moves, move)
 		}
-	}
-	for i, stored := range storage.StoreLogStarts(t, moves) {
+		return move
+	}, func(t *task.T, i int, stored storage.StoredStart) {
 		p := parts[i]
 		err := stored.Apply(t)
 		s.Replicas.Purgatory().Check(&p.part.Appended) // wake waiting fetches, so that their sessions report the new log start offset
@@ -136,7 +161,7 @@ func (op *deleteOp) moveStarts(t *task.T, s *Service) {
 		if err != nil {
 			p.part, p.code = nil, errorCode(err)
 		}
-	}
+	})
 }
 
 // checkDeletion checks the request for one partition, and finds its new log start offset.
@@ -168,6 +193,9 @@ func (s *Service) checkDeletion(c *caller, image *meta.Image, topic string, inde
 	}
 	if err != nil {
 		return failed(errorCode(err))
+	}
+	if part.AlreadyDeleted(offset) {
+		start = offset // do not record, or wait for, a log start offset that retention has raised since
 	}
 	return &deletePart{part: part, wanted: replica.Deletion{Partition: part, LeaderEpoch: epoch, LogStart: start}, low: -1}
 }

@@ -19,7 +19,7 @@ func audited(handle handler, by enforcer) handler {
 		if !finish {
 			return handle(s, t, r, req)
 		}
-		call := s.auditCall(callerOf(r), withOwnResources(req))
+		call := s.auditCall(callerOf(r), s.requestToAudit(req))
 		if start && by != byController {
 			s.Audit.Start(call)
 		}
@@ -53,10 +53,12 @@ func auditStages(r *conn.Request, req kmsg.Request) (start, finish bool) {
 	return true, !c.forwarded // the forwarding broker logs the result that the client gets
 }
 
-// withOwnResources copies a request that alters settings, because its handler removes the resources that the
-// controller must not see. It returns other requests unchanged.
-func withOwnResources(req kmsg.Request) kmsg.Request {
+// requestToAudit returns the request that the audit trail describes. It copies a request that alters settings,
+// because its handler removes the resources that the controller must not see.
+func (s *Service) requestToAudit(req kmsg.Request) kmsg.Request {
 	switch req := req.(type) {
+	case *kmsg.DeleteRecordsRequest:
+		return s.deletionsToAudit(req)
 	case *kmsg.AlterConfigsRequest:
 		own := *req
 		own.Resources = slices.Clone(req.Resources)

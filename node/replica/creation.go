@@ -30,24 +30,26 @@ func isDeferred(err error) bool {
 func (r *reconciler) createDeferred(t *task.T) {
 	for t.Sleep(t.Now().Add(createRetryInterval)) {
 		keys := slices.SortedFunc(maps.Keys(r.catalog.failures()), Key.Compare)
-		for _, k := range keys {
-			r.retryCreate(t, k)
+		for batch := range slices.Chunk(keys, r.backlog.batchSize()) {
+			r.retryCreate(t, batch)
 		}
 	}
 }
 
-func (r *reconciler) retryCreate(t *task.T, k Key) {
+func (r *reconciler) retryCreate(t *task.T, keys []Key) {
 	r.gate.Enter(t)
 	defer r.gate.Leave(t)
-	if !isDeferred(r.catalog.failure(k)) || t.Stopping() {
-		return
-	}
+	keys = slices.DeleteFunc(keys, func(k Key) bool { return !isDeferred(r.catalog.failure(k)) || t.Stopping() })
 	image := r.env.image.Load()
-	r.assign(t, image, assignment{topic: image.TopicByID(k.Topic), index: k.Partition, fresh: true})
-	if _, err := r.catalog.lookup(k); err == nil {
-		r.env.reportDir(k)
-		if r.created != nil {
-			r.created(t, k)
+	task.Overlap(t, "assign", len(keys), func(t *task.T, i int) {
+		r.assign(t, image, assignment{topic: image.TopicByID(keys[i].Topic), index: keys[i].Partition, fresh: true})
+	})
+	for _, k := range keys {
+		if _, err := r.catalog.lookup(k); err == nil {
+			r.env.reportDir(k)
+			if r.created != nil {
+				r.created(t, k)
+			}
 		}
 	}
 }

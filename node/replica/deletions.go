@@ -62,9 +62,17 @@ func (d *Deletion) Plan(t *task.T) (*storage.StartMove, error) {
 	return move, err
 }
 
-func (d *Deletion) recorded() bool {
-	r := d.Partition.removals()
-	return d.LogStart == 0 || r.DeletedEpoch == d.LeaderEpoch && r.DeletedBelow >= d.LogStart
+func (d *Deletion) recorded() bool { return d.Partition.recordsDeletion(d.LogStart) }
+
+// recordsDeletion reports whether the metadata already has the deletion of this log's records below offset.
+func (p *Partition) recordsDeletion(offset int64) bool {
+	return offset == 0 || offset <= p.deletedBelow()
+}
+
+// AlreadyDeleted reports whether a DeleteRecords below offset would change neither the log nor the metadata. Records
+// that only retention has removed do not count, because another replica could still bring them back.
+func (p *Partition) AlreadyDeleted(offset int64) bool {
+	return offset >= 0 && offset <= p.log.LogStartOffset() && p.recordsDeletion(offset)
 }
 
 // removals returns what the newest metadata records about the partition's DeleteRecords requests and its

@@ -14,13 +14,14 @@ import (
 // image. Such a log's topic was deleted or recreated, or its replica reassigned, while the broker was down.
 func (o *logOpener) discardUnclaimed(t *task.T) {
 	for _, d := range o.env.dirs {
-		for _, l := range d.Dir.Logs() {
-			if o.catalog.claimLog(l) {
+		logs := d.Dir.Logs()
+		task.Overlap(t, "discard logs", len(logs), func(t *task.T, i int) {
+			if l := logs[i]; o.catalog.claimLog(l) {
 				if err := o.discard(t, l); err != nil {
 					o.env.emit(event.PartitionFailed{Topic: l.Topic(), Partition: l.Partition(), Err: err})
 				}
 			}
-		}
+		})
 	}
 	o.catalog.forgetUnclaimed()
 }
@@ -72,11 +73,12 @@ func (o *logOpener) dropFutures(t *task.T) {
 		return
 	}
 	for _, d := range o.env.dirs {
-		for _, l := range d.Dir.Logs() {
-			if o.catalog.isUnusedFuture(l) {
-				o.dropFuture(t, keyOf(l))
+		logs := d.Dir.Logs()
+		task.Overlap(t, "discard logs", len(logs), func(t *task.T, i int) {
+			if o.catalog.isUnusedFuture(logs[i]) {
+				o.dropFuture(t, keyOf(logs[i]))
 			}
-		}
+		})
 	}
 }
 

@@ -51,10 +51,12 @@ type fetcher struct {
 	responses int64              // the number of Fetch responses so far
 	failures  int                // consecutive failed requests
 	retryAt   clock.Instant      // the earliest time of the next request
+
+	applyStep func(*task.T, int) // applyOne, bound once so that a response allocates nothing for it
 }
 
 // followed is the fetch state of a partition in one leader epoch. The fields f, p and epoch are immutable, and
-// only the fetcher's task uses the others, or the one task to which applyAll has passed the partition.
+// only the fetcher's task uses the others, or the one task to which it has passed the partition.
 type followed struct {
 	f         *fetcher
 	p         *Partition
@@ -85,6 +87,7 @@ func (x *followed) Changed() (keep bool) {
 
 func newFetcher(env *brokerEnv, s source) *fetcher {
 	f := &fetcher{env: env, source: s, parts: map[Key]*followed{}, requested: map[Key]*followed{}}
+	f.applyStep = f.applyOne
 	f.mu.Init(env.rt, "replica.fetcher")
 	f.changed.Init(env.rt, "replica.fetcher.changed")
 	return f
@@ -225,8 +228,13 @@ func (f *fetcher) buildRequest(t *task.T) (more clock.Instant) {
 	f.session.begin(req)
 	due := f.due()
 	f.revisit = due[:0]
-	for _, k := range due {
+	synced := false
+	for i, k := range due {
 		x := f.find(k)
+		if !synced && x != nil && x.p.mustSync() {
+			f.syncAll(t, due[i:])
+			synced = true
+		}
 		at, retryAt, ok := f.fetchable(t, x)
 		if ok {
 			x.requested, f.requested[k] = at, x
@@ -248,6 +256,15 @@ func (f *fetcher) buildRequest(t *task.T) (more clock.Instant) {
 		req.MaxWaitMillis = min(req.MaxWaitMillis, int32(max(more.Sub(t.Now()).Milliseconds(), 1)))
 	}
 	return more
+}
+
+// syncAll overlaps the syncs that Partition.position would make one by one.
+func (f *fetcher) syncAll(t *task.T, keys []Key) {
+	task.Overlap(t, "sync fetched", len(keys), func(t *task.T, i int) {
+		if x := f.find(keys[i]); x != nil && !x.abandoned {
+			_, _ = x.p.position(t, x.epoch) // fetchable gets the error again
+		}
+	})
 }
 
 // fetchable returns the position to fetch a partition from, or else when to try again. x is nil for
@@ -309,10 +326,10 @@ func (f *fetcher) fetch(t *task.T) {
 	}
 	f.resolveFailure()
 	f.failures, f.retryAt = 0, 0
-	f.moveLogStarts(t, r)
 	var outside, moved []*followed
 	parts, bytes := f.requestedIn(r)
-	f.applyAll(t, parts, bytes)
+	moveLogStarts(t, parts)
+	f.applyAll(t, bytes)
 	for _, p := range parts {
 		f.revisit = append(f.revisit, p.x.p.key)
 		if p.step == partition.AskOffsets {
@@ -500,7 +517,8 @@ func (f *fetcher) handleOutOfRange(t *task.T, outside []*followed) {
 	if err != nil {
 		f.failed(t, err)
 	}
-	for _, x := range outside {
+	task.Overlap(t, "out of range", len(outside), func(t *task.T, i int) {
+		x := outside[i]
 		start, ok1 := starts[x.p.key]
 		end, ok2 := ends[x.p.key]
 		step := partition.RetryLater
@@ -511,7 +529,7 @@ func (f *fetcher) handleOutOfRange(t *task.T, outside []*followed) {
 			}
 		}
 		f.scheduleNext(t, x, step, failure, kerr.OffsetOutOfRange.Code)
-	}
+	})
 }
 
 // listOffsets sends ListOffsets to the leader. The result omits partitions that failed.

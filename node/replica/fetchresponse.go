@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
@@ -19,6 +21,12 @@ type fetchedPartition struct {
 	x        *followed
 	response *kmsg.FetchResponseTopicPartition
 	step     partition.Step // the outcome of applying it
+}
+
+// beginsEpoch reports whether the records are probably the first of the current leader epoch, which the log must
+// store before it appends them.
+func (p fetchedPartition) beginsEpoch() bool {
+	return len(p.response.RecordBatches) > 0 && p.x.requested.lastEpoch < p.x.epoch
 }
 
 // requestedIn returns the partitions of r that the fetcher asked for, each at most once, and the size of their
@@ -40,27 +48,20 @@ func (f *fetcher) requestedIn(r *kmsg.FetchResponse) (parts []fetchedPartition, 
 	return parts, bytes
 }
 
-// applyAll applies the partitions of a response, and returns when all are done. The next fetch must not begin
+// applyAll applies the partitions that requestedIn found, and returns when all are done. The next fetch must not begin
 // earlier, because its offsets tell the leader what this replica has written.
-func (f *fetcher) applyAll(t *task.T, parts []fetchedPartition, bytes int) {
-	tasks := min(bytes/task.Knob(f.env.rt, "append-share-bytes", 16, appendShareBytes), len(parts), appendTasks)
-	if tasks <= 1 {
-		for i := range parts {
-			parts[i].step = f.handlePartition(t, parts[i].x, parts[i].response)
-		}
-		return
+func (f *fetcher) applyAll(t *task.T, bytes int) {
+	tasks := min(bytes/task.Knob(f.env.rt, "append-share-bytes", 16, appendShareBytes), appendTasks)
+	if len(f.fetched) > 1 && slices.ContainsFunc(f.fetched, fetchedPartition.beginsEpoch) {
+		// Do not wait for the first sync. A producer with few requests in flight reaches only a few partitions per
+		// response, so after a failover that wait would be repeated many times.
+		tasks = task.DiskTasks
 	}
-	var taken task.Int64
-	apply := func(t *task.T) {
-		for i := taken.Add(1) - 1; i < int64(len(parts)); i = taken.Add(1) - 1 {
-			parts[i].step = f.handlePartition(t, parts[i].x, parts[i].response)
-		}
-	}
-	others := t.Group().Sub("append fetched")
-	defer others.Stop()
-	for range tasks - 1 {
-		others.Go("append fetched", apply)
-	}
-	apply(t)
-	others.Wait(t)
+	task.Spread(t, "append fetched", tasks, task.DiskTasks, len(f.fetched), f.applyStep)
+}
+
+// applyOne applies f.fetched[i].
+func (f *fetcher) applyOne(t *task.T, i int) {
+	p := &f.fetched[i]
+	p.step = f.handlePartition(t, p.x, p.response)
 }

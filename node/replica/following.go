@@ -53,6 +53,11 @@ func (p *Partition) position(t *task.T, epoch int32) (position, error) {
 	return position{offset: o.LogEnd, lastEpoch: o.LatestEpoch, logStart: o.LogStart}, nil
 }
 
+// mustSync reports whether position would have to sync the log.
+func (p *Partition) mustSync() bool {
+	return p.syncsEveryAppend() && p.log.SyncedEnd() < p.log.LogEndOffset()
+}
+
 // follows reports whether this broker follows the leader of the epoch.
 func (p *Partition) follows(epoch int32) bool {
 	p.mu.Lock()

@@ -8,29 +8,26 @@ import (
 	"seedlog/storage"
 )
 
-// moveLogStarts raises the log start offsets of the partitions in r to the leader's, and checkpoints them
+// moveLogStarts raises the log start offsets of the fetched partitions to the leader's, and checkpoints them
 // together. Retention on the leader raises many at once, and a checkpoint write for each would stall
 // replication.
-func (f *fetcher) moveLogStarts(t *task.T, r *kmsg.FetchResponse) {
-	var moves []*storage.StartMove
-	for i := range r.Topics {
-		for j := range r.Topics[i].Partitions {
-			p := &r.Topics[i].Partitions[j]
-			if p.ErrorCode != 0 || p.DivergingEpoch.EndOffset >= 0 || p.LogStartOffset <= 0 {
-				continue
-			}
-			x := f.requested[Key{r.Topics[i].TopicID, p.Partition}]
-			if x == nil || p.LogStartOffset <= x.p.log.LogStartOffset() {
-				continue
-			}
-			if m := x.planLogStart(t, p); m != nil {
-				moves = append(moves, m)
-			}
+func moveLogStarts(t *task.T, parts []fetchedPartition) {
+	var behind []fetchedPartition
+	for _, part := range parts {
+		r := part.response
+		if r.ErrorCode == 0 && r.DivergingEpoch.EndOffset < 0 && r.LogStartOffset > 0 && r.LogStartOffset > part.x.p.log.LogStartOffset() {
+			behind = append(behind, part)
 		}
 	}
-	for i, stored := range storage.StoreLogStarts(t, moves) {
-		f.requested[keyOf(moves[i].Log)].applyLogStart(t, stored)
+	if len(behind) > 0 {
+		raiseLogStarts(t, behind)
 	}
+}
+
+func raiseLogStarts(t *task.T, parts []fetchedPartition) {
+	storage.RaiseLogStarts(t, len(parts),
+		func(t *task.T, i int) *storage.StartMove { return parts[i].x.planLogStart(t, parts[i].response) },
+		func(t *task.T, i int, stored storage.StoredStart) { parts[i].x.applyLogStart(t, stored) })
 }
 
 // planLogStart plans the change of log start that appendFetched would make for this response. It returns nil

@@ -54,7 +54,8 @@ func (f *fetcher) fetchHistories(t *task.T) {
 		f.failed(t, err)
 		return
 	}
-	for i, x := range list {
+	task.Overlap(t, "import producer state", len(list), func(t *task.T, i int) {
+		x := list[i]
 		if err := x.applyHistory(t, queries[i], resp); err != nil {
 			x.failures++
 			x.retryAt = t.Now().Add(f.pause(x.failures))
@@ -62,7 +63,7 @@ func (f *fetcher) fetchHistories(t *task.T) {
 		} else if _, missing := x.p.historyQuery(x.epoch); missing {
 			x.noHistoryAt = queries[i].Offset + 1
 		}
-	}
+	})
 }
 
 func (x *followed) applyHistory(t *task.T, q producersync.Query, resp kmsg.Response) error {

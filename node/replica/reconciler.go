@@ -55,10 +55,11 @@ func (r *reconciler) apply(t *task.T, d *meta.Delta) {
 		r.catalog.setDeletedTopics(d.Deleted)
 	}
 	var work []assignment
+	var deleted []*meta.Topic
 	for i := range d.Topics {
 		topic := &d.Topics[i]
 		if topic.New == nil {
-			r.deleteTopic(t, topic.Old)
+			deleted = append(deleted, topic.Old)
 			continue
 		}
 		for _, index := range topic.Changed() {
@@ -69,6 +70,7 @@ func (r *reconciler) apply(t *task.T, d *meta.Delta) {
 			work = append(work, assignment{topic: topic.New, index: index, fresh: fresh, atStart: d.From.Offset < 0})
 		}
 	}
+	r.deleteTopics(t, deleted)
 	r.raiseMinISR(d)
 	r.assignAll(t, d.To, append(r.backlog.postpone(work), r.postponedLeaders(d)...))
 	if d.From.Offset < 0 {
@@ -132,31 +134,20 @@ func (a assignment) key() Key               { return Key{a.topic.ID, a.index} }
 func (a assignment) name() partitionName    { return partitionName{a.topic.Name, a.index} }
 func (a assignment) state() *meta.Partition { return a.topic.Partitions[a.index] }
 
-// reconciler.assign waits for the disk, so a change of many partitions is spread over several tasks.
+// A change of many partitions is spread over several tasks even if it needs no sync.
 const (
 	assignTasks = 8
-	assignAlone = 4 // for up to this many partitions, assignAll starts no extra tasks
+	assignAlone = 4 // for up to this many partitions, assignAll starts extra tasks only after a sync
 )
 
 func (r *reconciler) assignAll(t *task.T, image *meta.Image, work []assignment) {
 	defer r.logs.forgetStrayStarts(t)
 	defer r.catalog.unlistRemoved()
+	tasks := assignTasks
 	if len(work) <= task.Knob(r.env.rt, "assign-alone", 1, assignAlone) {
-		for _, a := range work {
-			r.assign(t, image, a)
-		}
-		return
+		tasks = 1
 	}
-	group := task.NewGroup(r.env.rt, "assign")
-	var taken task.Int64
-	for range min(assignTasks, len(work)) {
-		group.Go("assign", func(t *task.T) {
-			for i := taken.Add(1) - 1; i < int64(len(work)); i = taken.Add(1) - 1 {
-				r.assign(t, image, work[i])
-			}
-		})
-	}
-	group.Wait(t)
+	task.Spread(t, "assign", tasks, task.DiskTasks, len(work), func(t *task.T, i int) { r.assign(t, image, work[i]) })
 }
 
 // assign creates or removes one replica, or changes its role, to match the metadata.
@@ -240,13 +231,17 @@ func (r *reconciler) host(t *task.T, image *meta.Image, a assignment) (*Partitio
 	return p, nil
 }
 
-func (r *reconciler) deleteTopic(t *task.T, topic *meta.Topic) {
-	for i := range topic.Partitions {
-		k := Key{topic.ID, int32(i)}
-		r.backlog.cancel(k)
-		r.remove(t, k)
+func (r *reconciler) deleteTopics(t *task.T, topics []*meta.Topic) {
+	var keys []Key
+	for _, topic := range topics {
+		for i := range topic.Partitions {
+			k := Key{topic.ID, int32(i)}
+			r.backlog.cancel(k)
+			keys = append(keys, k)
+		}
+		r.catalog.forgetPreferredDirs(topic)
 	}
-	r.catalog.forgetPreferredDirs(topic)
+	task.Overlap(t, "delete logs", len(keys), func(t *task.T, i int) { r.remove(t, keys[i]) })
 }
 
 // remove closes a replica and deletes its log. The replica stays in the result of catalog.all until

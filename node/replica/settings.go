@@ -49,6 +49,7 @@ func (r *reconciler) configsChanged(t *task.T, d *meta.Delta) {
 	cfg := r.env.config()
 	r.fetchers.resize(cfg.NumReplicaFetchers, r.catalog.all)
 	var newlyTiered []*storage.Dir
+	var remote []*Partition
 	r.eachReconfigured(d, func(p *Partition, settings *config.Topic) {
 		configure := func(l *storage.Log) {
 			if settings.Tiering.Enabled && !l.Config().Tiered && l.LogStartOffset() > 0 && !slices.Contains(newlyTiered, l.Dir()) {
@@ -65,9 +66,12 @@ func (r *reconciler) configsChanged(t *task.T, d *meta.Delta) {
 		p.advanceHighWatermark()
 		p.notifyWaiters()
 		if p.remote != nil {
-			_ = p.log.FinishDisabling(t) // the error needs no handling here, because a failure already takes the log offline
-			r.resumeElection(t, p)
+			remote = append(remote, p)
 		}
+	})
+	task.Overlap(t, "reconfigure tiering", len(remote), func(t *task.T, i int) {
+		_ = remote[i].log.FinishDisabling(t) // the error needs no handling here, because a failure already takes the log offline
+		r.resumeElection(t, remote[i])
 	})
 	// Checkpoint the log start offsets of the logs that have just become tiered. Their oldest records may soon be
 	// only in the object store, so the name of the first local segment will no longer give the log start offset.

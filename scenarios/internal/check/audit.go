@@ -29,6 +29,9 @@ type auditTrail struct {
 	sent       map[auditedRequest]bool
 	// timed holds the epoch and last offset of each batch that no request has caused, such as an automatic rebalance.
 	timed map[[2]int64]bool
+	image *meta.Image // the committed metadata
+	// deleted is, for each topic, the sum of the recorded DeleteRecords offsets that events have been matched with.
+	deleted map[meta.UUID]int64
 }
 
 // auditedNameBytes is the documented length after which an event cuts a name.
@@ -39,7 +42,7 @@ type auditedChange struct{ operation, resource string }
 type auditedRequest struct{ operation, clientID, principal string }
 
 func watchAudit(r *harness.Run, l *ledger.Ledger, tap *wiretap.Tap) {
-	a := &auditTrail{r, map[auditedChange]int{}, map[uint64]string{}, map[auditedRequest]bool{}, map[[2]int64]bool{}}
+	a := &auditTrail{r, map[auditedChange]int{}, map[uint64]string{}, map[auditedRequest]bool{}, map[[2]int64]bool{}, meta.Empty(), map[meta.UUID]int64{}}
 	tap.OnRequest(a.requested)
 	tap.OnResponse(a.answered)
 	r.OnFact(func(_ *harness.Server, fact any) {
@@ -108,7 +111,7 @@ func (a *auditTrail) answered(x *wiretap.Exchange) {
 	switch resp := x.Response.(type) {
 	case *kmsg.DeleteRecordsResponse:
 		for _, t := range resp.Topics {
-			if slices.ContainsFunc(t.Partitions, func(p kmsg.DeleteRecordsResponseTopicPartition) bool { return p.ErrorCode == 0 }) {
+			if slices.ContainsFunc(t.Partitions, func(p kmsg.DeleteRecordsResponseTopicPartition) bool { return p.ErrorCode == 0 }) && a.deletedMore(t.Topic) {
 				changes = append(changes, auditedChange{"DeleteRecords", "TOPIC:" + t.Topic})
 			}
 		}
@@ -122,7 +125,26 @@ func (a *auditTrail) answered(x *wiretap.Exchange) {
 	a.require(changes)
 }
 
+// deletedMore reports whether the metadata has recorded a DeleteRecords for the topic since the last call. A request
+// that only repeats a recorded deletion changes nothing, and has no event.
+func (a *auditTrail) deletedMore(name string) bool {
+	topic := a.image.Topic(name)
+	if topic == nil {
+		return false
+	}
+	var sum int64
+	for _, p := range topic.Partitions {
+		if p != nil {
+			sum += p.Removals.DeletedBelow
+		}
+	}
+	more := sum > a.deleted[topic.ID]
+	a.deleted[topic.ID] = sum
+	return more
+}
+
 func (a *auditTrail) committed(v *ledger.Version) {
+	a.image = v.Delta.To
 	if v.Delta.From.MetadataVersion() == 0 || a.timed[[2]int64{int64(v.Epoch), v.Offset}] {
 		return // the records come from formatting or a timer, not from a request
 	}

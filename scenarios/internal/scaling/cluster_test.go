@@ -41,14 +41,18 @@ type cluster struct {
 	net      *simnet.Iface
 	conn     *client.Conn
 	spent    cost           // the disk calls and bytes that Draw has counted so far
+	chain    *syncChain     // if set, it counts the syncs and gives them a duration
 	events   map[string]int // how many events of each name the brokers have emitted
 	round    int            // the number of measurements so far; test cases use it to make their names unique
 }
 
-// Draw implements simdisk.Latency. It counts the call, which takes no time.
-func (c *cluster) Draw(_ simdisk.Op, bytes int, _ *rand.Rand) time.Duration {
+// Draw implements simdisk.Latency. It counts the call, which takes no time unless c.chain is set.
+func (c *cluster) Draw(op simdisk.Op, bytes int, _ *rand.Rand) time.Duration {
 	c.spent.diskCalls++
 	c.spent.diskBytes += int64(bytes)
+	if op == simdisk.OpSync && c.chain != nil {
+		return c.chain.add(c.world.Now())
+	}
 	return 0
 }
 

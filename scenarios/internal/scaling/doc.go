@@ -4,4 +4,6 @@
 // partitions, segments, groups, offsets or producers. It counts disk calls, disk bytes and allocations. Each
 // test case (a row) lists the dimensions with which its cost may grow linearly, and the cost must not grow
 // with the others. Work that neither allocates nor uses the disk is not measured.
+//
+// For work that must sync many partitions, it also counts how many of the syncs run one after another.
 package scaling

@@ -142,6 +142,7 @@ func (r retryDisk) Remove(t *task.T, path string) error {
 // SyncDir is retried only if the directory could not be opened. After a failed sync, a second one may succeed
 // although the changes are lost.
 func (r retryDisk) SyncDir(t *task.T, path string) error {
+	t.NoteSync()
 	return r.guard.retryOpen(t, func() error { return r.Disk.SyncDir(t, path) })
 }
 

@@ -47,6 +47,7 @@ func (f *retryFile) Truncate(t *task.T, size int64) error {
 }
 
 func (f *retryFile) Sync(t *task.T) error {
+	t.NoteSync()
 	f.unsynced.Store(0)
 	if f.content == nil {
 		return f.File.Sync(t)

@@ -1,6 +1,8 @@
 package cleaner
 
 import (
+	"slices"
+
 	"seedlog/clock/task"
 	"seedlog/node/internal/failure/stuck"
 	"seedlog/storage"
@@ -34,26 +36,23 @@ func (c *Cleaner) trackRetention(before, now []RetentionFailed) {
 }
 
 func (c *Cleaner) checkRetention(t *task.T) (failed []RetentionFailed) {
-	var moves []*storage.StartMove
-	var replicas []Replica
-	for r := range c.env.Replicas {
-		if t.Stopping() {
-			break
+	replicas := slices.Collect(c.env.Replicas)
+	moves, errs := make([]*storage.StartMove, len(replicas)), make([]error, len(replicas))
+	storage.RaiseLogStarts(t, len(replicas), func(t *task.T, i int) *storage.StartMove {
+		if !t.Stopping() {
+			moves[i], errs[i] = replicas[i].Log().PlanRetention(t)
 		}
-		m, err := r.Log().PlanRetention(t)
-		if err != nil {
-			failed = append(failed, RetentionFailed{idOf(r), err})
-			c.env.Emit(failed[len(failed)-1])
-		}
-		if m != nil {
-			moves, replicas = append(moves, m), append(replicas, r)
-		}
-	}
-	storage.MoveLogStarts(t, moves)
-	for i, m := range moves {
-		if m.Done {
+		return moves[i]
+	}, func(t *task.T, i int, stored storage.StoredStart) {
+		if m := moves[i]; stored.Apply(t) == nil {
 			replicas[i].LogStartMoved()
 			c.env.Emit(RetentionApplied{idOf(replicas[i]), m.From, m.To, m.DeletedBytes})
+		}
+	})
+	for i, err := range errs {
+		if err != nil {
+			failed = append(failed, RetentionFailed{idOf(replicas[i]), err})
+			c.env.Emit(failed[len(failed)-1])
 		}
 	}
 	return failed

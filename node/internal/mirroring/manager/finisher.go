@@ -57,13 +57,13 @@ func (f *finisher) run(t *task.T) {
 
 // abortAll aborts the copied transactions that are open in this broker's partitions, and reports whether it could.
 func (f *finisher) abortAll(t *task.T, l *link.Link) bool {
-	done := true
-	for i, state := range l.Partitions {
-		if state.Leader == f.Self && f.abort(t, l, i) != nil {
-			done = false
+	var failures task.Int64
+	task.Overlap(t, "abort copied transactions", len(l.Partitions), func(t *task.T, i int) {
+		if l.Partitions[i].Leader == f.Self && f.abort(t, l, i) != nil {
+			failures.Add(1)
 		}
-	}
-	return done
+	})
+	return failures.Load() == 0
 }
 
 func (f *finisher) abort(t *task.T, l *link.Link, index int) error {

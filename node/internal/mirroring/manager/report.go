@@ -81,13 +81,17 @@ func (m *Manager) prepareFinal(t *task.T, links []*link.Link, asked int, r *Repo
 	if s == nil {
 		return m.unconfigured(links[0].Source)
 	}
+	var syncs []func(*task.T) error
 	for _, l := range links {
 		for i := range l.Partitions {
 			if p, err := m.leading(l, i); err == nil {
-				_ = p.Sync(t) // a failure takes the log offline, which the report shows
+				syncs = append(syncs, p.Sync)
 			}
 		}
 	}
+	task.Overlap(t, "sync mirrors", len(syncs), func(t *task.T, i int) {
+		_ = syncs[i](t) // a failure takes the log offline, which the report shows
+	})
 	pass, err := s.offsets.copy(t, links, true, until)
 	if err != nil {
 		return fmt.Errorf("copying group offsets: %w", err)

@@ -13,6 +13,7 @@ import (
 	"seedlog/node/internal/mirroring/source"
 	"seedlog/node/mirror"
 	"seedlog/node/peer"
+	"seedlog/storage"
 )
 
 // lingerFor is how long a fetcher without partitions keeps its connection and its session. Partitions that keep
@@ -201,6 +202,7 @@ func (f *fetcher) applyAll(t *task.T, x *exchange) (bytes int64) {
 	clear(f.retentions)
 	hasRecords := func(r kmsg.FetchResponseTopicPartition) bool { return len(r.RecordBatches) > 0 }
 	x.empty = !slices.ContainsFunc(x.Topics, func(topic kmsg.FetchResponseTopic) bool { return slices.ContainsFunc(topic.Partitions, hasRecords) })
+	f.storeEpochs(t, x)
 	for _, topic := range x.Topics {
 		for i := range topic.Partitions {
 			r := &topic.Partitions[i]
@@ -218,6 +220,20 @@ func (f *fetcher) applyAll(t *task.T, x *exchange) (bytes int64) {
 		}
 	}
 	return bytes
+}
+
+// storeEpochs overlaps the syncs that the first append of a leader epoch makes in each partition.
+func (f *fetcher) storeEpochs(t *task.T, x *exchange) {
+	var logs []*storage.Log
+	for _, topic := range x.Topics {
+		for i := range topic.Partitions {
+			r := &topic.Partitions[i]
+			if p := f.session.index[sourceKey{topic.Topic, topic.TopicID, r.Partition}]; p != nil && len(r.RecordBatches) > 0 {
+				logs = append(logs, p.local.Log())
+			}
+		}
+	}
+	task.Overlap(t, "store epochs", len(logs), func(t *task.T, i int) { _ = logs[i].StoreEpoch(t) }) // the append reports a failure
 }
 
 func (f *fetcher) apply(t *task.T, x *exchange, p *partition, r *kmsg.FetchResponseTopicPartition) (bytes int, failure *plan.Failure) {

@@ -239,22 +239,19 @@ func (u *Puller) review(t *task.T, running []*partition) {
 // followLogStarts deletes the records that the source has deleted, with one checkpoint for each log directory. A
 // failed deletion is repeated by the next call.
 func (u *Puller) followLogStarts(t *task.T, running []*partition) {
-	var moves []*storage.StartMove
-	var moved []*partition
-	for _, p := range running {
+	storage.RaiseLogStarts(t, len(running), func(t *task.T, i int) *storage.StartMove {
+		p := running[i]
 		s, o := u.state(p), p.local.Log().Offsets()
 		to := min(s.sourceStart, o.HighWatermark)
 		if to <= o.LogStart || !s.copying || !s.link.FollowsLogStart() || !p.local.Leads(p.epoch) {
-			continue
+			return nil
 		}
-		if _, m, err := p.local.Log().PlanDeleteRecords(t, to); err == nil && m != nil {
-			moves, moved = append(moves, m), append(moved, p)
-		}
-	}
-	for i, stored := range storage.StoreLogStarts(t, moves) {
+		_, m, _ := p.local.Log().PlanDeleteRecords(t, to) // m is nil after an error
+		return m
+	}, func(t *task.T, i int, stored storage.StoredStart) {
 		_ = stored.Apply(t)
-		moved[i].local.LogStartMoved()
-	}
+		running[i].local.LogStartMoved()
+	})
 }
 
 // backOff returns p to the Puller's ownership, and schedules the next attempt to copy it. It records f as p's

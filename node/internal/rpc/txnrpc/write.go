@@ -29,19 +29,24 @@ type markerWrite struct {
 func (b *Broker) WriteMarkers(t *task.T, req *kmsg.WriteTxnMarkersRequest) *kmsg.WriteTxnMarkersResponse {
 	until := t.Now().Add(commitTimeout)
 	resp, writes := b.resolve(req)
-	var appended, offsets []*markerWrite
+	var direct, offsets []*markerWrite
 	for _, w := range writes {
 		if w.part.Topic() == coord.Topic {
 			offsets = append(offsets, w)
-		} else if *w.code = w.append(t); *w.code == 0 {
-			appended = append(appended, w)
+		} else {
+			direct = append(direct, w)
 		}
 	}
+	task.OverlapByKey(t, "append markers", len(direct),
+		func(i int) *replica.Partition { return direct[i].part },
+		func(t *task.T, i int) { *direct[i].code = direct[i].append(t) })
 	for _, w := range offsets {
 		*w.code = b.writeToGroups(t, w, until)
 	}
-	for _, w := range appended {
-		*w.code = b.awaitCommit(t, w, until)
+	for _, w := range direct {
+		if *w.code == 0 {
+			*w.code = b.awaitCommit(t, w, until)
+		}
 	}
 	return resp
 }
