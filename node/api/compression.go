@@ -3,6 +3,7 @@ package api
 import (
 	"errors"
 	"fmt"
+	"time"
 	"slices"
 
 	"seedlog/clock/task"
@@ -89,12 +90,13 @@ func (s *Service) validate(t *task.T, c *caller, batch []byte, limits record.Lim
 	if needs == 0 {
 		return record.ValidateProduce(batch, limits, nil)
 	}
-	c.spend(len(batch), inflateByteCost) // a large batch waits here, before it holds a decompressor
+	work := inflation{c.work.For(t)}
+	work.Decompressed(len(batch)) // a large batch waits here, before it holds a decompressor
 	if err := s.budget.reserve(t, c.owner, needs); err != nil {
 		return record.Info{}, err
 	}
 	d := s.codecs.decoder(window)
-	d.Observer = c
+	d.Observer = work
 	info, err := record.ValidateProduce(batch, limits, d)
 	d.Observer = nil
 	s.codecs.putDecoder(d)
@@ -123,7 +125,7 @@ func (s *Service) recompress(t *task.T, c *caller, batch []byte, codec record.Co
 	} else if err != nil {
 		return nil, err
 	}
-	c.spend(int(inflated), compressByteCost)
+	c.work.For(t).Spend(time.Duration(inflated) * compressByteCost)
 	d, e := s.codecs.decoder(window), s.codecs.encoder()
 	out, err := record.Recompress(nil, batch, codec, settings.CompressionLevel, d, e, inflated, settings.MaxMessageBytes)
 	s.codecs.putEncoder(e)

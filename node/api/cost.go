@@ -1,6 +1,10 @@
 package api
 
-import "time"
+import (
+	"time"
+
+	"seedlog/node/internal/limits/turnstile"
+)
 
 // These are rough CPU costs of the work that a client's request can cause (see package turnstile).
 const (
@@ -18,5 +22,7 @@ const (
 // spend counts n units of work toward the current request, which may then wait for its turn.
 func (c *caller) spend(n int, each time.Duration) { c.work.Spend(time.Duration(n) * each) }
 
-// Decompressed implements record.Observer.
-func (c *caller) Decompressed(bytes int) { c.spend(bytes, inflateByteCost) }
+// inflation counts decompressed bytes. It implements record.Observer.
+type inflation struct{ *turnstile.Meter }
+
+func (x inflation) Decompressed(bytes int) { x.Spend(time.Duration(bytes) * inflateByteCost) }

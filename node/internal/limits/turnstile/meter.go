@@ -28,6 +28,18 @@ func (s *Turnstile) Meter(t *task.T) Meter {
 	return Meter{s, t, task.Knob(t.Runtime(), "turnstile.free", 1, free)}
 }
 
+// For returns m if t handles the request, and otherwise a new Meter for t, which does a part of its work.
+func (m *Meter) For(t *task.T) *Meter {
+	if m.t == t {
+		return m
+	}
+	if m.turnstile == nil {
+		return new(Meter)
+	}
+	other := m.turnstile.Meter(t)
+	return &other
+}
+
 // Spend counts work of the given cost. It may wait, so the caller must hold no lock.
 func (m *Meter) Spend(cost time.Duration) {
 	if m.left -= cost; m.left < 0 && m.turnstile != nil {
