@@ -139,16 +139,20 @@ func (c *change) recoveredLeader() (leader candidate, ok bool) {
 	if unclean {
 		return leader, !slices.ContainsFunc(r.unreported, func(x candidate) bool { return c.acceptable(x.broker) && r.now < x.waitUntil })
 	}
-	return leader, c.mayRecover() && !c.passesOverUnusable(leader.broker)
+	return leader, c.mayRecover() && !c.needsUnusable()
 }
 
-// passesOverUnusable reports whether the broker may lack committed records that only an unusable log has. An
-// operator can make that log usable, whereas the election would make its broker set it aside.
-func (c *change) passesOverUnusable(broker int32) bool {
+// needsUnusable reports whether committed records may exist only in an unusable log. An operator can make that
+// log usable, whereas an election would make its broker set it aside.
+func (c *change) needsUnusable() (needs bool) {
 	complete := slices.Concat(c.isr, c.targetELR, c.partition.LastKnownELR)
-	return !slices.Contains(complete, broker) && slices.ContainsFunc(c.logs.reported, func(x candidate) bool {
-		return x.LogEnd == logreport.Unusable && (len(complete) == 0 || slices.Contains(complete, x.broker))
-	})
+	for _, x := range c.logs.reported {
+		if slices.Contains(complete, x.broker) && !x.Replaced {
+			return false
+		}
+		needs = needs || x.LogEnd == logreport.Unusable && (len(complete) == 0 || slices.Contains(complete, x.broker))
+	}
+	return needs
 }
 
 // mayRecover reports whether enough replicas have reported to elect one while unclean elections are disabled.
