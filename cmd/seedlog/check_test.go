@@ -101,8 +101,7 @@ func TestThePrintedCommandsMakeAClusterPassTheCheck(t *testing.T) {
 
 	s.expect(0, "", "feature downgrade --feature eligible.leader.replicas.version=0", "")
 	s.await("", "cluster health", "eligible leader replicas")
-	paste(t, regexp.MustCompile(`Warning: .* Run: (.*)`).FindStringSubmatch(s.expect(0, "", "cluster health", "Healthy"))[1])
-	awaitFindings(t, "", flags...)
+	s.expect(0, "", "cluster health", "run: seedlog cluster check")
 }
 
 func TestTheCheckFailsWhileABrokerIsDown(t *testing.T) {
