@@ -135,7 +135,7 @@ func TestChecklistAndHealthShowTheirCommands(t *testing.T) {
 	f.must(err)
 	command := "seedlog feature upgrade --feature eligible.leader.replicas.version=1 -b " + f.cluster.Brokers()[0]
 	f.expect("/check", 200, "misses conditions", "missed eligible-leader-replicas .* "+command)
-	f.expect("/", 200, "Healthy", "Warnings .* eligible leader replicas.* "+command)
+	f.expect("/", 200, "Healthy", "Warnings .* eligible leader replicas.* seedlog cluster check -b ")
 	f.cluster.Node(3).Stop()
 	f.expect("/check", 200, "unchecked broker-settings .* Brokers: 3 ")
 }
