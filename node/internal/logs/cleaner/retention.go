@@ -1,8 +1,6 @@
 package cleaner
 
 import (
-	"slices"
-
 	"seedlog/clock/task"
 	"seedlog/node/internal/failure/stuck"
 	"seedlog/storage"
@@ -11,13 +9,14 @@ import (
 // runRetention applies retention to the logs periodically. Each interval is measured from the start of a
 // check, so that the time a check takes does not delay the next one.
 func (c *Cleaner) runRetention(t *task.T) {
+	var buffer []retentionCheck
 	cfg := c.env.Config()
 	next := t.Now().Add(millis(min(cfg.RetentionInitialDelayMs, cfg.RetentionCheckMs)))
 	var failed []RetentionFailed
 	for t.Sleep(next) && !t.Stopping() {
 		next = t.Now().Add(millis(cfg.RetentionCheckMs))
 		before := failed
-		failed = c.checkRetention(t)
+		failed = c.checkRetention(t, &buffer)
 		c.trackRetention(before, failed)
 	}
 }
@@ -35,23 +34,36 @@ func (c *Cleaner) trackRetention(before, now []RetentionFailed) {
 	}
 }
 
-func (c *Cleaner) checkRetention(t *task.T) (failed []RetentionFailed) {
-	replicas := slices.Collect(c.env.Replicas)
-	moves, errs := make([]*storage.StartMove, len(replicas)), make([]error, len(replicas))
-	storage.RaiseLogStarts(t, len(replicas), func(t *task.T, i int) *storage.StartMove {
+// retentionCheck is one replica's part of a retention check.
+type retentionCheck struct {
+	Replica
+	move *storage.StartMove
+	err  error
+}
+
+// checkRetention keeps its list in *buffer, so that a check that deletes nothing allocates little.
+func (c *Cleaner) checkRetention(t *task.T, buffer *[]retentionCheck) (failed []RetentionFailed) {
+	checks := (*buffer)[:0]
+	for r := range c.env.Replicas {
+		checks = append(checks, retentionCheck{Replica: r})
+	}
+	*buffer = checks
+	defer clear(checks)
+	storage.RaiseLogStarts(t, len(checks), func(t *task.T, i int) *storage.StartMove {
+		x := &checks[i]
 		if !t.Stopping() {
-			moves[i], errs[i] = replicas[i].Log().PlanRetention(t)
+			x.move, x.err = x.Log().PlanRetention(t)
 		}
-		return moves[i]
+		return x.move
 	}, func(t *task.T, i int, stored storage.StoredStart) {
-		if m := moves[i]; stored.Apply(t) == nil {
-			replicas[i].LogStartMoved()
-			c.env.Emit(RetentionApplied{idOf(replicas[i]), m.From, m.To, m.DeletedBytes})
+		if x := checks[i]; stored.Apply(t) == nil {
+			x.LogStartMoved()
+			c.env.Emit(RetentionApplied{idOf(x.Replica), x.move.From, x.move.To, x.move.DeletedBytes})
 		}
 	})
-	for i, err := range errs {
-		if err != nil {
-			failed = append(failed, RetentionFailed{idOf(replicas[i]), err})
+	for _, x := range checks {
+		if x.err != nil {
+			failed = append(failed, RetentionFailed{idOf(x.Replica), x.err})
 			c.env.Emit(failed[len(failed)-1])
 		}
 	}
