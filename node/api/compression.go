@@ -3,8 +3,8 @@ package api
 import (
 	"errors"
 	"fmt"
-	"time"
 	"slices"
+	"time"
 
 	"seedlog/clock/task"
 	"seedlog/node/config"
