@@ -165,7 +165,7 @@ func failedCreation(r *harness.Run) {
 		in := s.Broker.Disk.Arm(&simdisk.Injection{Fault: simdisk.WriteError, Match: func(path string) bool {
 			return strings.HasPrefix(path, script.TwoDirs[1]+"/t-")
 		}})
-		topic := s.Topic("t", 4)
+		topic := s.Topic("t", 2) // one for each directory, because a log that is complete would fail with its directory
 		s.Must(in.Fired, checker.StepsSucceed, "the fault in %s did not fire", script.TwoDirs[1])
 		s.FillAll(topic)
 		if s.CrashAndRestart(false) {

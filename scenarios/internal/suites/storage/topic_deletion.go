@@ -199,7 +199,8 @@ func unseenDeletion(r *harness.Run) {
 		installed = installed || s.ID == 6 && e.Name() == "metadata-snapshot-installed"
 	}
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		many := &client.Topic{Name: "many", Partitions: 60, Replication: 1, Assignment: slices.Repeat([][]int32{{6}}, 60)}
+		const count = 40 * task.DiskTasks // enough to keep all tasks that delete them busy
+		many := &client.Topic{Name: "many", Partitions: count, Replication: 1, Assignment: slices.Repeat([][]int32{{6}}, count)}
 		disk := s.Node(6).Disk
 		left := func() (n int) {
 			for _, info := range disk.List("/data") {
@@ -210,10 +211,10 @@ func unseenDeletion(r *harness.Run) {
 			return n
 		}
 		s.Failed = s.Failed || !s.CreateTopic(many, nil)
-		s.Until("all replicas are created", time.Minute, func() bool { return left() == 60 })
+		s.Until("all replicas are created", time.Minute, func() bool { return left() == count })
 		disk.SetRate(simdisk.Slow, 1, func(path string) bool { return path == "/data" })
 		s.DeleteTopic(4, "many")
-		s.Until("the deletion of the replicas begins", time.Minute, func() bool { return left() < 60 })
+		s.Until("the deletion of the replicas begins", time.Minute, func() bool { return left() < count })
 		s.Disconnect(6, 1, 2, 3)
 		for i := range 20 {
 			s.CreateAnyTopic(fmt.Sprint("more-", i))
