@@ -52,6 +52,9 @@ func (r *resolver) resolve(host string, deadline time.Time) ([]string, error) {
 	if _, err := netip.ParseAddr(host); err == nil || host == "" {
 		return []string{host}, nil
 	}
+	if r == nil {
+		r = new(resolver)
+	}
 	h, done, wait := r.begin(host)
 	if !deadline.IsZero() {
 		wait = min(wait, time.Until(deadline))

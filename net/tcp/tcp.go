@@ -49,12 +49,12 @@ type Network struct {
 	cfg      Config
 	counters counters
 	buffers  copyBuffers
-	resolver resolver
+	resolver *resolver // nil in a zero Network
 }
 
 // New returns a Network with the given TLS settings.
 func New(cfg Config) *Network {
-	return &Network{cfg: cfg, buffers: copyBuffers{limit: cfg.CopyMemoryBytes}}
+	return &Network{cfg: cfg, resolver: new(resolver), buffers: copyBuffers{limit: cfg.CopyMemoryBytes}}
 }
 
 // Counters returns the network's counters. After the first call every write updates them, which causes
