@@ -93,7 +93,9 @@ func (d *rollbackDrill) onDisks() batchSet {
 			if strings.HasSuffix(name, "-stray") {
 				name = name[:strings.LastIndexByte(name, '.')]
 			}
-			held.add(f.topic, oracle.PartitionOfFolder(name), f.batches)
+			if strings.Contains(oracle.Base(name), "-") { // an operator's folder may have segments too
+				held.add(f.topic, oracle.PartitionOfFolder(name), f.batches)
+			}
 		}
 	}
 	return held
