@@ -177,10 +177,16 @@ func (d *rollbackDrill) consume(mayStop func(l *expectedLog, leader *machine) bo
 		if len(l.batches) == 0 {
 			continue
 		}
-		if d.image().Partition(l.topic.ID, l.index) == nil {
+		p := d.image().Partition(l.topic.ID, l.index)
+		if p == nil {
 			return fmt.Errorf("%s does not exist", l.name())
 		}
-		seen, offset, stopped := batchSet{}, l.batches[0].Last, false
+		// A DeleteRecords that timed out may be recorded and not applied. The next leader then applies it.
+		deleted := p.Removals.DeletedBelow
+		seen, offset, stopped := batchSet{}, max(l.batches[0].Last, deleted), false
+		if offset > l.batches[len(l.batches)-1].Last {
+			continue
+		}
 		var leader *machine
 		if err := d.do(func(t *task.T, c *conn) (err error) {
 			for err == nil && !stopped && offset <= l.batches[len(l.batches)-1].Last {
@@ -203,7 +209,7 @@ func (d *rollbackDrill) consume(mayStop func(l *expectedLog, leader *machine) bo
 		local := cmp.Or(find(copyOf(leader.Disk).folders(), l.name(), l.topic.ID), new(folder))
 		for _, b := range l.batches {
 			same := func(x logfile.Batch) bool { return bytes.Equal(x.Raw, b.Raw) }
-			if b.Last < offset && !seen.has(l, b) && (stored.has(l, b) || slices.ContainsFunc(local.batches, same)) {
+			if b.Last >= deleted && b.Last < offset && !seen.has(l, b) && (stored.has(l, b) || slices.ContainsFunc(local.batches, same)) {
 				return fmt.Errorf("%s: a consumer skips batch %d-%d", l.name(), b.Base, b.Last)
 			}
 		}
