@@ -28,3 +28,13 @@ func (l *Log) DeferGap(leaderEpoch int32, epochStart int64, batch []byte) bool {
 	defer l.mu.Unlock()
 	return err == nil && l.producers.DeferGap(&a, leaderEpoch, epochStart)
 }
+
+// SkipsSequences takes a batch whose append has failed with producer.ErrOutOfOrder. It reports whether earlier
+// batches that this log lacks could make it fit.
+func (l *Log) SkipsSequences(batch []byte) bool {
+	h, err := record.ParseHeader(batch)
+	a := producer.FromHeader(&h, producer.None, producer.Client)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return err == nil && !l.producers.Reuses(&a)
+}

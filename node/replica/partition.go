@@ -222,7 +222,7 @@ func (p *Partition) appendChecked(t *task.T, ownEpoch int32, batches []byte, ori
 	if errors.Is(err, storage.ErrFull) {
 		p.handOver(t, err)
 	} else if check == nil && errors.Is(err, producer.ErrOutOfOrder) {
-		err = p.deferGap(epoch, batches, err)
+		err = p.deferGap(t, epoch, batches, err)
 	}
 	return info, epoch, err
 }

@@ -117,15 +117,19 @@ func (p *Partition) searchHistory(t *task.T, reg partition.Registration, batch [
 	return nil
 }
 
-func (p *Partition) requestHistory(t *task.T, broker int32, q producersync.Query) error {
+func (p *Partition) queryReplica(t *task.T, broker int32, q producersync.Query) (kmsg.Response, error) {
 	addr, ok := brokerAddr(p.env.image.Load(), broker, p.env.listener)
 	if !ok {
-		return errNoAddress
+		return nil, errNoAddress
 	}
 	remote := p.env.dial("producer state")
 	defer remote.Close()
 	peer.Expect(remote, broker)
-	resp, err := remote.Do(t, addr, producersync.Request(p.env.self, q), t.Now().Add(historyTimeout))
+	return remote.Do(t, addr, producersync.Request(p.env.self, q), t.Now().Add(historyTimeout))
+}
+
+func (p *Partition) requestHistory(t *task.T, broker int32, q producersync.Query) error {
+	resp, err := p.queryReplica(t, broker, q)
 	if err != nil {
 		return err
 	}

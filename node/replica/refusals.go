@@ -3,6 +3,8 @@ package replica
 import (
 	"fmt"
 
+	"seedlog/clock/task"
+	"seedlog/node/internal/rpc/producersync"
 	"seedlog/storage/producer"
 )
 
@@ -14,19 +16,42 @@ func (p *Partition) NoteRefused(batch []byte) {
 }
 
 // deferGap chooses the error for a batch that the log rejected with the given out-of-order sequence error. If
-// the producer may still resend the missing earlier batch, it returns the retriable producer.ErrUnconfirmed.
-// Otherwise it returns the original error. A partition with one replica always gets the original error, as in
-// Kafka.
-func (p *Partition) deferGap(epoch int32, batch []byte, gap error) error {
+// the producer may still resend the missing earlier batch, or a newer leader may have it, it returns the retriable
+// producer.ErrUnconfirmed. Otherwise it returns the original error. A partition with one replica always gets the
+// original error, as in Kafka.
+func (p *Partition) deferGap(t *task.T, epoch int32, batch []byte, gap error) error {
 	p.mu.Lock()
 	if _, err := p.leaderEpoch(epoch); err != nil {
 		p.mu.Unlock()
 		return fmt.Errorf("%s: %w in epoch %d", p, ErrNotLeader, epoch)
 	}
-	start, replicated := p.leader.EpochStart(), len(p.leader.Registration().Replicas) > 1
+	start, replicated, isr := p.leader.EpochStart(), len(p.leader.Registration().Replicas) > 1, p.leader.MaximalISR()
 	p.mu.Unlock()
 	if replicated && p.log.DeferGap(epoch, start, batch) {
 		return fmt.Errorf("%w: retry the oldest batch (%v)", producer.ErrUnconfirmed, gap)
 	}
+	if p.log.SkipsSequences(batch) {
+		if err := p.confirmEpoch(t, epoch, isr); err != nil {
+			return fmt.Errorf("%w: %v (%v)", producer.ErrUnconfirmed, err, gap)
+		}
+	}
 	return gap
+}
+
+// confirmEpoch asks the other ISR members, one of which any successor would be, whether they know a later leader
+// epoch. A leader that was replaced unknowingly sees a gap where its successor has stored batches. Reporting that gap
+// would make the producer send them again in a new producer epoch.
+func (p *Partition) confirmEpoch(t *task.T, epoch int32, isr []int32) error {
+	q := producersync.Query{Topic: p.topic, TopicID: p.key.Topic, Partition: p.key.Partition, LeaderEpoch: epoch}
+	for _, id := range isr {
+		if id == p.env.self || p.env.dial == nil {
+			continue
+		}
+		if resp, err := p.queryReplica(t, id, q); err != nil {
+			return fmt.Errorf("broker %d has not confirmed leader epoch %d: %w", id, epoch, err)
+		} else if producersync.Fenced(resp) {
+			return fmt.Errorf("broker %d knows a leader epoch above %d", id, epoch)
+		}
+	}
+	return nil
 }

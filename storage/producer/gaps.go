@@ -19,12 +19,21 @@ type gaps struct {
 func (s *State) DeferGap(a *Append, leaderEpoch int32, epochStart int64) bool {
 	if e := s.entries[a.ProducerID]; e != nil {
 		_, refused := s.refusals[a.ProducerID]
-		last, ok := e.LastBatch()
-		if ok && (e.Epoch == a.Epoch && !precedes(last.LastSeq, a.FirstSeq) || !refused && last.LastOffset >= epochStart) {
+		if last, ok := e.LastBatch(); s.Reuses(a) || ok && !refused && last.LastOffset >= epochStart {
 			return false
 		}
 	}
 	return s.deferOnce(a, leaderEpoch)
+}
+
+// Reuses reports whether a batch begins at a sequence that its producer has already stored.
+func (s *State) Reuses(a *Append) bool {
+	e := s.entries[a.ProducerID]
+	if e == nil {
+		return false
+	}
+	last, ok := e.LastBatch()
+	return ok && e.Epoch == a.Epoch && !precedes(last.LastSeq, a.FirstSeq)
 }
 
 // deferOnce records a refusal of the batch and returns true, unless the batch is the retry of a deferred one

@@ -10,6 +10,7 @@ import (
 	"encoding/binary"
 	"errors"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
@@ -120,4 +121,16 @@ func (q Query) Result(resp kmsg.Response) (*producer.State, error) {
 		}
 	}
 	return nil, nil
+}
+
+// Fenced reports whether the other replica knows a later leader epoch than a query in the request.
+func Fenced(resp kmsg.Response) bool {
+	for _, topic := range resp.(*kmsg.ListOffsetsResponse).Topics {
+		for i := range topic.Partitions {
+			if topic.Partitions[i].ErrorCode == kerr.FencedLeaderEpoch.Code {
+				return true
+			}
+		}
+	}
+	return false
 }

@@ -138,6 +138,24 @@ func overtakenFirstBatch(r *harness.Run) {
 	})
 }
 
+func gapAtReplacedLeader(r *harness.Run) {
+	r.Set("partial.failure.timeout.ms", "600000")
+	script.Cluster(r, script.SixNodes(1), func(sc *script.Script) {
+		s := newSequencer(sc, 4, 5)
+		s.sendEight(4, -1)
+		s.Disconnect(4, 1, 2, 3, 5)
+		s.AwaitLeader(s.topic, 5)
+		s.send(5, -1, 8, nil)
+		s.send(5, -1, 9, nil)
+		s.send(4, -1, 9, kerr.NotEnoughReplicas) // node 5 does not respond
+		s.Reconnect()
+		s.Disconnect(4, 1, 2, 3)
+		s.send(4, -1, 9, kerr.NotEnoughReplicas) // node 5 knows a later epoch
+		s.Reconnect()
+		s.send(5, -1, 9, nil)
+	})
+}
+
 func gapWithOldTimestamps(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(sc *script.Script) {
 		s := sequencer{sc, sc.ReplicatedTopic("t", []int32{4}, [2]string{"cleanup.policy", "compact"})}
