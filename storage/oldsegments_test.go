@@ -186,3 +186,40 @@ func TestAnOldFolderLowersNeitherTheStartNorTheEpoch(t *testing.T) {
 		expect("start and epoch", fmt.Sprint(l.LogStartOffset(), l.LatestEpoch()), "3 1")
 	})
 }
+
+// The repair replaces a segment that is not known to be durable, and the segment after that one is missing.
+func TestARepairDoesNotExplainAGapThatItHasNotChecked(t *testing.T) {
+	m, oldFirst := newMachine(t, 1), []byte(nil)
+	first := layout.SegmentName(lossFolder, 0, layout.LogSuffix)
+	m.boot(func(t *task.T, env Env) {
+		for _, dir := range []string{"/data/1", lossDir} {
+			l := must(openDir(t, env, dir).Create(t, "a", [16]byte{1}, 0, unmerged))
+			sealKeyed(t, l, "a=1", "b=1")
+			oldFirst, _ = m.d.ReadFile(first)
+			sealKeyed(t, l, "c=1", "a=")
+			compactNow(t, l)
+			if dir != lossDir { // only the peer's tombstone expires, so the repair replaces its segment too
+				t.Sleep(t.Now().Add(time.Minute))
+				compactNow(t, l)
+			}
+			check(l.Dir().CheckpointCleanerOffsets(t))
+			sealKeyed(t, l, "d=1", "e=1")
+		}
+	})
+	m.d.WriteFile(first, oldFirst)
+	for _, suffix := range segmentSuffixes {
+		m.d.RemoveFile(layout.SegmentName(lossFolder, 4, suffix))
+	}
+	m.boot(func(t *task.T, env Env) {
+		l, peer := loadMixed(t, env, true), loadReplica(t, env, 1)
+		for range 3 {
+			if l.Unloaded() {
+				check(errors.Join(l.Survey(t), l.RepairCompacted(t, peersOf(peer), 4)))
+				_ = l.Reload(t) // fails while there is more to repair
+			}
+		}
+		check(l.Err())
+		l.SetHighWatermark(6)
+		expect("records", contents(t, l), "1:b=1 2:c=1 4:d=1 5:e=1")
+	})
+}

@@ -173,7 +173,11 @@ func (r Repairer) writePatched(t *task.T, s *segment.Segment, patches []*patch) 
 		err = write(layout.TxnsSuffix, txns)
 	}
 	if err == nil && x.End != math.MaxInt64 {
-		err = r.folder.Manifest.Allow(t, folder.Version{Base: s.Base, End: x.End, Bytes: seg.Size()}, next)
+		v := folder.Version{Base: s.Base, End: x.End, Bytes: seg.Size()}
+		if x.End > x.Point {
+			v.End = max(next, s.Base) // no survey has checked the gap after this segment, so the manifest must not explain it
+		}
+		err = r.folder.Manifest.Allow(t, v, next)
 	}
 	return written, err
 }
