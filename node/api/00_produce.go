@@ -65,6 +65,7 @@ type produceOp struct {
 	held         reservation
 	delayed      replica.Delayed
 	watch        []*replica.Watchers
+	awaited      task.Int64 // the first of Parts that Ready has not found to have a final result
 
 	// The appends of a request overlap once one of them has waited for a sync. They take mu only after a failure.
 	caller     *caller
@@ -330,10 +331,12 @@ func (op *produceOp) finishUnacknowledged() {
 	op.recycle()
 }
 
-// Ready implements replica.Operation. It reports whether every partition has a final result.
+// Ready implements replica.Operation. It reports whether every partition has a final result. It runs whenever one
+// of them commits, so it continues where the previous call stopped.
 func (op *produceOp) Ready() bool {
-	for i := range op.Parts {
+	for i := int(op.awaited.Load()); i < len(op.Parts); i++ {
 		if _, done := produceOutcome(&op.Parts[i]); !done {
+			op.awaited.Store(int64(i))
 			return false
 		}
 	}
@@ -380,6 +383,7 @@ func (op *produceOp) recycle() {
 	clear(op.watch)
 	op.reply, op.image, op.hints.endpoints = nil, nil, op.hints.endpoints[:0]
 	op.recordErrors = 0
+	op.awaited.Store(0)
 	op.held.release()
 	if max(cap(op.Parts), cap(op.Topics)) <= keepParts {
 		op.pool.put(op)
