@@ -12,6 +12,7 @@ from pathlib import Path
 import bench_backup
 import bench_crowd
 import bench_disk
+import bench_disruptions
 import bench_kafka
 import bench_mirror
 import bench_partitions
@@ -71,6 +72,7 @@ PARTITIONS = {
 def parser() -> argparse.ArgumentParser:
     names = [f"  {name}: {', '.join(part.workloads)}" for name, part in COMPARISONS.items()]
     names.append("  mirror: beside MirrorMaker 2, and not by default")
+    names.append("  disruptions: with slow syncs, and not by default")
     epilog = "\n".join(["parts and their workloads:", *names, f"  {', '.join([*PARTITIONS, 'crowd', *bench_backup.WORKLOADS])}: Seedlog only, and not by default"])
     p = argparse.ArgumentParser(prog="bench", description=__doc__, epilog=epilog, formatter_class=argparse.RawDescriptionHelpFormatter)
     p.add_argument("names", nargs="*", metavar="NAME", help="parts or workloads to run (default: the whole comparison)")
@@ -79,7 +81,7 @@ def parser() -> argparse.ArgumentParser:
     p.add_argument("--recovery-gb", type=float, default=4.5, metavar="GB", help="data in active segments at kill -9 (default 4.5)")
     p.add_argument("--catch-up-gb", type=float, default=1, metavar="GB", help="data that an empty follower copies (default 1)")
     p.add_argument("--disk-gb", type=float, default=bench_disk.beyond_memory_gb(), metavar="GB", help="data of disk-limit (default: 1.25 times the memory)")
-    p.add_argument("--partitions", type=int, help="partitions (default 10,000 on three nodes, 100,000 on one, 3,000 written and 5,000 mirrored)")
+    p.add_argument("--partitions", type=int, help="partitions (default 10,000 on three nodes, 100,000 on one, 3,000 written or disrupted, and 5,000 mirrored)")
     p.add_argument("--memory-dir", default="/dev/shm", help="tmpfs with 4 GiB free (default /dev/shm)")
     p.add_argument("--dir", default="/var/tmp", help="directory on disk with room for --disk-gb (default /var/tmp)")
     p.add_argument("--json", type=Path, metavar="FILE", help="save each result in FILE, beside the other workloads that it has")
@@ -97,7 +99,7 @@ def arguments() -> tuple[argparse.Namespace, dict[str, list[Row]]]:
     """Also returns the results of earlier runs, by workload."""
     p = parser()
     args = p.parse_intermixed_args()
-    if unknown := set(args.names) - {*COMPARISONS, *WORKLOADS, *PARTITIONS, *bench_backup.WORKLOADS, "mirror", "crowd"}:
+    if unknown := set(args.names) - {*COMPARISONS, *WORKLOADS, *PARTITIONS, *bench_backup.WORKLOADS, "mirror", "crowd", "disruptions"}:
         p.error(f"unknown names {sorted(unknown)}; --help lists them")
     if args.rounds < 1 or min(args.recovery_gb, args.catch_up_gb, args.disk_gb) <= 0:
         p.error("--rounds, --recovery-gb, --catch-up-gb and --disk-gb must be positive")
@@ -164,6 +166,13 @@ def mirror(args: argparse.Namespace) -> None:
             print(row.markdown(), flush=True)
 
 
+def disruptions(args: argparse.Namespace) -> None:
+    need("seedlog", "go/load", "kafka")
+    with tempfile.TemporaryDirectory(prefix="seedlog-bench-", dir=args.dir) as directory:
+        rows = bench_disruptions.compare(Path(directory), args.partitions or bench_disruptions.PARTITIONS, args.rounds, args.warm_up)
+        print("\n" + bench_report.table(list(rows)), end="", flush=True)
+
+
 def main() -> None:
     args, results = arguments()
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # unwind, so that brokers are stopped
@@ -176,6 +185,8 @@ def main() -> None:
         bench_report.write_docs(rows)
     if "mirror" in args.names:
         mirror(args)
+    if "disruptions" in args.names:
+        disruptions(args)
     if "crowd" in args.names:
         crowd(args)
     for name in args.names:

@@ -4,7 +4,7 @@ import json
 import time
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from background import until
@@ -30,6 +30,7 @@ class Round:
     p50_ms: float
     p99_ms: float
     p999_ms: float
+    max_ms: float
 
 
 @dataclass(frozen=True)
@@ -50,6 +51,7 @@ class CPUTimes:
 class Cluster:
     nodes: list[Node]
     load_timeout: float = TIMEOUT
+    load_flags: dict[str, object] = field(default_factory=dict)
 
     @property
     def address(self) -> str:
@@ -66,10 +68,13 @@ class Cluster:
                     compilers[int(thread.name)] = int((thread / "schedstat").read_text().split()[0]) / 1e9
         return CPUTimes({n.process.pid: n.cpu_seconds() for n in self.nodes}, compilers)
 
+    def load_command(self, workload: str, topic: str, **flags: object) -> list[str]:
+        options = [f"-{name.replace('_', '-')}={value}" for name, value in (self.load_flags | flags).items()]
+        return [str(WORK / "bin" / "load"), workload, "-brokers", self.address, "-topic", topic, *options]
+
     def load(self, workload: str, topic: str, **flags: object) -> Round:
         pids = ",".join(str(n.process.pid) for n in self.nodes)
-        options = [f"-{name.replace('_', '-')}={value}" for name, value in flags.items()]
-        return Round(**json.loads(run([WORK / "bin" / "load", workload, "-brokers", self.address, "-topic", topic, "-pids", pids, *options], self.load_timeout)))
+        return Round(**json.loads(run(self.load_command(workload, topic, **{"pids": pids} | flags), self.load_timeout)))
 
     def create(self, topic: str, partitions: int, *settings: str) -> None:
         self.nodes[0].cli("topic", "create", topic, "-p", partitions, "-r", len(self.nodes), *(f"--config={s}" for s in settings))
@@ -108,8 +113,7 @@ class Cluster:
         partitions = json.loads(self.nodes[0].cli("topic", "describe", topic, "--format", "json"))[0]["partitions"]
         partition = next(p for p in partitions if (p["leader"] == active) == controller)
         victim = next(n for n in self.nodes if n.id == partition["leader"])
-        flags = ["-brokers", self.address, "-topic", topic, "-partition", partition["partition"], "-victim", victim.process.pid]
-        seconds = Round(**json.loads(run([WORK / "bin" / "load", "failover", *flags]))).seconds
+        seconds = self.load("failover", topic, pids="", partition=partition["partition"], victim=victim.process.pid).seconds
         victim.process.wait()
         victim.start()
         self.await_health()
@@ -117,7 +121,7 @@ class Cluster:
 
 
 @contextmanager
-def start(directory: Path, binary: Path | None, size: int, extra: Iterable[str] = (), cluster_id: str = CLUSTER_ID) -> Iterator[Cluster]:
+def start(directory: Path, binary: Path | None, size: int, extra: Iterable[str] = (), cluster_id: str = CLUSTER_ID, node: type[BenchNode] = BenchNode) -> Iterator[Cluster]:
     """Starts Seedlog, or Kafka if binary is None. Apart from replication, prompt deletion and extra, all settings are the defaults."""
     settings = [
         f"offsets.topic.replication.factor={size}",
@@ -129,5 +133,5 @@ def start(directory: Path, binary: Path | None, size: int, extra: Iterable[str] 
         *([] if binary else ["log.initial.task.delay.ms=0"]),
         *extra,
     ]
-    with running_cluster([BenchNode(directory, i + 1, binary) for i in range(size)], settings, cluster_id=cluster_id) as nodes:
+    with running_cluster([node(directory, i + 1, binary) for i in range(size)], settings, cluster_id=cluster_id) as nodes:
         yield Cluster(nodes)

@@ -125,10 +125,10 @@ class Server:
             raise
         return self
 
-    def stop(self) -> None:
+    def stop(self, timeout: float = 60) -> None:
         """A clean stop."""
         self.process.send_signal(signal.SIGTERM)
-        if self.process.wait(timeout=60) != self.clean_exit:
+        if self.process.wait(timeout=timeout) != self.clean_exit:
             raise Failure(f"the broker ended with {self.process.returncode} on SIGTERM")
 
     def kill(self) -> None:

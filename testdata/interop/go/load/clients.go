@@ -60,18 +60,15 @@ func tail(o *options) result {
 	})
 }
 
-// failover measures the time from kill -9 until a record sent afterwards is acknowledged.
+// failover measures the time from kill -9 until each partition has acknowledged a record sent afterwards.
 func failover(o *options) result {
 	if o.victim <= 0 {
 		gen.Fatal(errors.New("failover needs -victim"))
 	}
-	producer := o.producer(kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }))
-	write := func() {
-		gen.Fatal(producer.ProduceSync(o.ctx, &kgo.Record{Partition: int32(o.partition), Value: make([]byte, o.recordBytes)}).FirstErr())
-	}
-	write()
+	producer := o.producer(retryQuickly())
+	gen.Fatal(o.writeAll(producer))
 	return o.once(func() {
 		gen.Fatal(syscall.Kill(o.victim, syscall.SIGKILL))
-		write()
+		gen.Fatal(o.writeAll(producer))
 	})
 }

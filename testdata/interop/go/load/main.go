@@ -10,7 +10,10 @@
 //	load sustain  [flags]   sends -rate records a second with franz-go
 //	load trickle  [flags]   sends one record to every partition, -rate times a second
 //	load append   [flags]   writes -max-bytes to files in -dir, without a broker
-//	load failover [flags]   kills -victim and waits for the next acknowledgement on -partition
+//	load failover [flags]   kills -victim and waits for the next acknowledgement of each partition
+//	load steady   [flags]   sends -rate records a second until its standard input ends
+//	load purge    [flags]   writes to every partition, and deletes all records
+//	load storm    [flags]   opens -connections TLS connections at once
 //	load resume   [flags]   waits until each partition of a starting broker has acknowledged a record
 //	load reassign [flags]   moves the topic to -replicas and waits until they are in sync
 //	load copy     [flags]   continues the suspended -victim and waits until it has copied the topic from -source
@@ -38,7 +41,7 @@ import (
 type options struct {
 	ctx                     context.Context
 	brokers, topic, codec   string
-	source                  string
+	source, ca              string
 	pids, replicas, dir     string
 	connections, inFlight   int
 	batchBytes, recordBytes int
@@ -61,6 +64,7 @@ type result struct {
 	P50Ms            float64 `json:"p50_ms"`
 	P99Ms            float64 `json:"p99_ms"`
 	P999Ms           float64 `json:"p999_ms"`
+	MaxMs            float64 `json:"max_ms"`
 }
 
 // tally holds the bytes and latencies of one connection.
@@ -78,14 +82,16 @@ func main() {
 	workloads := map[string]func(*options) result{
 		"produce": produce, "crowd": crowd, "send": clientProduce, "consume": clientConsume, "commit": clientCommit, "share": share, "tail": tail, "trickle": trickle,
 		"failover": failover, "resume": resume, "reassign": reassign, "sustain": sustain, "append": appendFiles, "copy": copyBacklog,
+		"steady": steady, "purge": purge, "storm": storm,
 	}
 	if len(os.Args) < 2 || workloads[os.Args[1]] == nil {
-		gen.Fatal(fmt.Errorf("usage: load produce|crowd|send|consume|commit|share|tail|failover|resume|reassign|sustain|trickle|append|copy [flags]"))
+		gen.Fatal(fmt.Errorf("usage: load produce|crowd|send|consume|commit|share|tail|failover|resume|reassign|sustain|trickle|append|copy|steady|purge|storm [flags]"))
 	}
 	o := options{ctx: context.Background()}
 	f := flag.NewFlagSet(os.Args[1], flag.ExitOnError)
 	f.StringVar(&o.brokers, "brokers", "", "bootstrap servers")
 	f.StringVar(&o.source, "source", "", "bootstrap servers of the cluster that -brokers mirrors; tail produces there")
+	f.StringVar(&o.ca, "ca", "", "certificate to trust; the franz-go clients then use TLS")
 	f.StringVar(&o.topic, "topic", "", "topic")
 	f.StringVar(&o.pids, "pids", "", "broker processes whose CPU time is measured, separated by commas")
 	f.StringVar(&o.replicas, "replicas", "", "broker ids for reassign, separated by commas")
@@ -100,7 +106,7 @@ func main() {
 	f.Float64Var(&o.rate, "rate", 0, "operations a second")
 	f.DurationVar(&o.duration, "duration", 2*time.Second, "length of the round")
 	f.IntVar(&o.partitions, "partitions", 1, "partitions of the topic")
-	f.IntVar(&o.partition, "partition", 0, "partition that failover writes to")
+	f.IntVar(&o.partition, "partition", 0, "first partition that failover writes to")
 	f.IntVar(&o.victim, "victim", 0, "process that failover kills, or that copy continues")
 	f.Parse(os.Args[2:])
 	gen.Fatal(json.NewEncoder(os.Stdout).Encode(workloads[os.Args[1]](&o)))
@@ -130,7 +136,7 @@ func (o *options) measure(workers ...func(end time.Time) tally) result {
 	slices.Sort(latencies)
 	r.Operations = int64(len(latencies))
 	r.P50Ms, r.P99Ms = latencies[len(latencies)/2].Seconds()*1000, latencies[len(latencies)*99/100].Seconds()*1000
-	r.P999Ms = latencies[len(latencies)*999/1000].Seconds() * 1000
+	r.P999Ms, r.MaxMs = latencies[len(latencies)*999/1000].Seconds()*1000, latencies[len(latencies)-1].Seconds()*1000
 	return r
 }
 

@@ -26,16 +26,8 @@ func (o *options) once(operation func()) result {
 // resume measures the time until every partition has acknowledged a record. It can be run while the broker is
 // still starting.
 func resume(o *options) result {
-	producer := o.producer(kgo.DisableIdempotentWrite(), kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }))
-	return o.once(func() {
-		retry(func() error {
-			records := make([]*kgo.Record, o.partitions)
-			for i := range records {
-				records[i] = &kgo.Record{Partition: int32(i), Value: make([]byte, o.recordBytes)}
-			}
-			return producer.ProduceSync(o.ctx, records...).FirstErr()
-		})
-	})
+	producer := o.producer(kgo.DisableIdempotentWrite(), retryQuickly())
+	return o.once(func() { retry(func() error { return o.writeAll(producer) }) })
 }
 
 // reassign moves every partition to the brokers in the -replicas flag, and measures the time until every

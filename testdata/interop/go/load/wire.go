@@ -37,6 +37,9 @@ func retry(attempt func() error) {
 }
 
 func (o *options) client(opts ...kgo.Opt) *kgo.Client {
+	if o.ca != "" {
+		opts = append(opts, kgo.DialTLSConfig(o.tlsConfig()))
+	}
 	return must(kgo.NewClient(append(opts, kgo.SeedBrokers(strings.Split(o.brokers, ",")...), kgo.DefaultProduceTopic(o.topic),
 		kgo.MetadataMinAge(10*time.Millisecond), kgo.UnknownTopicRetries(-1))...))
 }

@@ -1,0 +1,154 @@
+"""Three nodes with thousands of written partitions, TLS and slow syncs, during a failover, restarts, purges and a storm."""
+
+import json
+import subprocess
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+
+from background import until
+from bench_cluster import BenchNode, Cluster, Round, start
+from bench_kafka import cpu_per_operation, note
+from bench_report import Row
+from nodes import TIMEOUT
+from world import SEEDLOG, expect, run
+
+PARTITIONS = 3000
+SYNC_DELAY_US = 2000
+PURGED, CLIENTS, TRICKLED = 300, 10_000, 1000
+
+
+class SlowNode(BenchNode):
+    """A node whose only client listener uses TLS, and whose syncs are delayed."""
+
+    def command(self) -> list[str]:
+        delay = ["-e", "trace=fsync,fdatasync", "-e", f"inject=fsync,fdatasync:delay_exit={SYNC_DELAY_US}"]
+        return ["strace", "-D", "-f", "--seccomp-bpf", "-o", "/dev/null", *delay, *super().command()]
+
+    def cli(self, *args: object) -> str:
+        return super().cli(*args, "--command-config", self.directory.parent / "client.properties")
+
+
+def tls_settings(directory: Path) -> list[str]:
+    directory.mkdir()
+    key, certificate = directory / "key.pem", directory / "ca.pem"
+    run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=bench", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", certificate])
+    (directory / "server.pem").write_text(key.read_text() + certificate.read_text())
+    trust = ["ssl.truststore.type=PEM", f"ssl.truststore.location={certificate}"]
+    (directory / "client.properties").write_text("\n".join(["security.protocol=SSL", *trust, ""]))
+    return [
+        "listeners=SSL://$address,CONTROLLER://$controller",
+        "listener.security.protocol.map=SSL:SSL,CONTROLLER:PLAINTEXT",
+        "inter.broker.listener.name=SSL",
+        "ssl.keystore.type=PEM",
+        f"ssl.keystore.location={directory / 'server.pem'}",
+        *trust,
+    ]
+
+
+@dataclass
+class Trials:
+    """Each trial returns one round's value of its row."""
+
+    cluster: Cluster
+    partitions: int
+
+    def prepare(self) -> None:
+        for topic, partitions in (("wide", self.partitions), ("purged", PURGED)):
+            self.cluster.create(topic, partitions)
+            self.cluster.await_health()
+            self.cluster.load("resume", topic, partitions=partitions)
+
+    def balance(self) -> None:
+        self.cluster.await_health()
+        until("preferred leaders", lambda: self.cluster.nodes[0].succeeds("topic", "elect-leaders", "--all-topic-partitions"), TIMEOUT)
+        self.cluster.load("resume", "wide", partitions=self.partitions)
+
+    def quorum(self) -> dict[str, int]:
+        return dict(json.loads(self.cluster.nodes[0].cli("quorum", "describe", "--format", "json")))
+
+    @contextmanager
+    def producing(self, results: list[Round]) -> Iterator[None]:
+        """Sends 200 records a second over all partitions meanwhile, and appends the outcome to results."""
+        argv = self.cluster.load_command("steady", "wide", partitions=self.partitions, rate=200)
+        with subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as load:
+            try:
+                expect(load.stdout and load.stdout.readline(), "the producer has failed")
+                yield
+                output = load.communicate(timeout=TIMEOUT)[0]
+            finally:
+                load.kill()
+        expect(output, "the producer has failed")
+        results.append(Round(**json.loads(output)))
+
+    def beside(self, disruption: Callable[[], object]) -> Round:
+        results: list[Round] = []
+        with self.producing(results):
+            disruption()
+        return results[0]
+
+    def cpu(self) -> float:
+        return cpu_per_operation(self.cluster.load("trickle", "wide", partitions=TRICKLED, rate=5, duration="8s")) / TRICKLED
+
+    def purge(self) -> float:
+        return self.beside(lambda: self.cluster.load("purge", "purged", partitions=PURGED)).max_ms
+
+    def storm(self) -> float:
+        epoch = self.quorum()["leaderEpoch"]
+        # The clients stand for other machines, so they get only the CPU time that the brokers leave.
+        p99 = self.beside(lambda: run(["nice", "-n", 19, *self.cluster.load_command("storm", "", connections=CLIENTS)], TIMEOUT)).p99_ms
+        note(f"{self.quorum()['leaderEpoch'] - epoch} quorum elections in the storm")
+        return p99
+
+    def failover(self) -> float:
+        active = self.quorum()["leader"]
+        victim = next(n for n in self.cluster.nodes if n.id != active)
+        seconds = self.cluster.load("failover", "wide", pids="", partitions=self.partitions, victim=victim.process.pid).seconds
+        victim.process.wait()
+        victim.start()
+        self.balance()
+        return seconds
+
+    def roll(self) -> float:
+        def restart_each() -> None:
+            for n in self.cluster.nodes:
+                n.stop(TIMEOUT)
+                n.start()
+                n.await_health()
+        longest = self.beside(restart_each).max_ms
+        self.balance()
+        return longest
+
+
+TRIALS = {
+    "cpu": (f"One-record batches for {TRICKLED:,} partitions", "CPU µs/batch", Trials.cpu),
+    "purge": (f"Beside a purge of {PURGED} partitions", "longest wait, ms", Trials.purge),
+    "storm": (f"While {CLIENTS:,} TLS clients connect", "p99 ms", Trials.storm),
+    "failover": ("From kill -9 until every partition acknowledges", "seconds", Trials.failover),
+    "roll": ("Rolling restart", "longest wait, ms", Trials.roll),
+}
+
+
+def measure(directory: Path, binary: Path | None, partitions: int, rounds: int, warm_up: float) -> dict[str, list[float]]:
+    results = {}
+    with start(directory, binary, 3, tls_settings(directory), node=SlowNode) as cluster:
+        cluster.load_flags = {"ca": directory / "ca.pem"}
+        trials = Trials(cluster, partitions)
+        trials.prepare()
+        warm = time.monotonic() + warm_up
+        while time.monotonic() < warm:
+            trials.cpu()
+        for name, (_, _, trial) in TRIALS.items():
+            results[name] = [trial(trials) for _ in range(rounds)]
+            note(f"{directory.name}, {name}: {results[name]}")
+    return results
+
+
+def compare(directory: Path, partitions: int, rounds: int, warm_up: float) -> Iterator[Row]:
+    """Runs one cluster after the other, because an idle one of this size would disturb the other."""
+    ours = measure(directory / "seedlog", SEEDLOG, partitions, rounds, 1)
+    theirs = measure(directory / "kafka", None, partitions, rounds, warm_up)
+    for name, (workload, unit, _) in TRIALS.items():
+        yield Row(workload, unit, ours[name], theirs[name], [])
