@@ -131,7 +131,7 @@ func checkInMemory(cfg *config.Config) error {
 		}
 	}
 	if inVirtualTime() && cfg.ObjectStore().Bucket != "" {
-		return errors.New("connections to S3 would stop the clock of testing/synctest: set remote.storage.dir instead")
+		return errors.New("connections to an object store would stop the clock of testing/synctest: set remote.storage.dir instead")
 	}
 	return nil
 }

@@ -3,9 +3,11 @@
 // A write is atomic per key and durable when it returns. Reads and listings see it at once.
 //
 // Each call makes one attempt. It returns by its deadline, or when the task's group stops. Retrying is the
-// caller's job, so that the retry code also runs in the simulator. A Put or Delete that fails may have been
-// applied, or may be applied later, even after the process has ended, unless [Rejected] is true for the error.
-// A retry can therefore get ErrPrecondition because of its own first attempt.
+// caller's job, so that the retry code also runs in the simulator. Only an attempt that the store has rejected
+// may be repeated within a call, for example on a store that allows one write per key and second. A Put or
+// Delete that fails may have been applied, or may be applied later, even after the process has ended, unless
+// [Rejected] is true for the error. A retry can therefore get ErrPrecondition because of its own first
+// attempt.
 //
 // Keys are slash-separated names; see [CheckKey]. Callers must not use a key together with keys below it, such
 // as "a" and "a/b". All methods may be called by several tasks at once.
@@ -23,7 +25,8 @@ import (
 
 // Errors that implementations return, wrapped with the operation and the key.
 var (
-	// ErrNotExist means that the bucket has no such object.
+	// ErrNotExist means that the bucket has no such object. Only the store's own statement counts: a missing
+	// bucket, a denied request, a proxy's error page and an incomplete response are other errors.
 	ErrNotExist = errors.New("no such object")
 	// ErrPrecondition means that the condition of a Put did not hold.
 	ErrPrecondition = errors.New("precondition failed")

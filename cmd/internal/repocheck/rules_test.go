@@ -35,8 +35,9 @@ var waiting = []string{
 
 // In the packages of these three lists, only the imports are checked.
 var (
-	contracts  = []string{"clock", "disk", "disk/objstore", "net"}
-	adapters   = []string{"clock/live", "disk/osfs", "net/tcp", "cmd/internal/adapter/dirstore", "cmd/internal/adapter/s3store"}
+	contracts = []string{"clock", "disk", "disk/objstore", "net"}
+	adapters  = []string{"clock/live", "disk/osfs", "net/tcp", "cmd/internal/adapter/dirstore", "cmd/internal/adapter/httpstore",
+		"cmd/internal/adapter/s3store", "cmd/internal/adapter/azurestore", "cmd/internal/adapter/gcsstore"}
 	simulation = []string{"sim", "sim/...", "scenarios", "scenarios/...", "node/models/...", "storage/models/..."}
 )
 

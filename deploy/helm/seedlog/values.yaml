@@ -81,11 +81,14 @@ racks:
 
 # The object store for tiered storage and the backup.
 bucket:
-  name: ""
-  region: ""
-  endpoint: ""  # empty for Amazon S3
+  service: ""  # s3 (the default), azure or gcs
+  name: ""  # on Azure, the container
+  account: ""  # only Azure
+  region: ""  # only S3
+  endpoint: ""  # empty for the service's public cloud
   prefix: ""  # by default NAMESPACE/NAME
-  credentialsSecret: ""  # has AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; or use serviceAccount.annotations
+  credentialsSecret: ""  # has AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AZURE_STORAGE_KEY; or use serviceAccount.annotations
+  workloadIdentity: false  # only Azure and GCS: allows the identity in serviceAccount.annotations
   backup: false  # backs up the records of all topics
 
 # Clusters whose topics can be mirrored.

@@ -5,14 +5,21 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 
+	"seedlog/cmd/internal/adapter/azurestore"
 	"seedlog/cmd/internal/adapter/dirstore"
+	"seedlog/cmd/internal/adapter/gcsstore"
+	"seedlog/cmd/internal/adapter/httpstore"
 	"seedlog/cmd/internal/adapter/s3store"
 	"seedlog/disk/objstore"
 	"seedlog/node/config"
 )
+
+// StoreSettings lists the settings that name an object store, for messages.
+const StoreSettings = "remote.storage.s3.bucket, remote.storage.azure.container, remote.storage.gcs.bucket or remote.storage.dir"
 
 // CheckObjectStore reports what is wrong with the settings of the object store. It does not use the store.
 func CheckObjectStore(cfg *config.Config) error {
@@ -22,7 +29,7 @@ func CheckObjectStore(cfg *config.Config) error {
 	}
 	switch {
 	case o.Bucket != "":
-		_, err := newS3(o)
+		_, _, err := openBucket(o)
 		return err
 	case o.Dir != "":
 		for _, dir := range append(slices.Clone(cfg.LogDirs), cfg.MetadataLogDir) {
@@ -31,7 +38,7 @@ func CheckObjectStore(cfg *config.Config) error {
 			}
 		}
 	case o.Enabled && cfg.IsBroker:
-		return errors.New("remote.log.storage.system.enable needs remote.storage.s3.bucket or remote.storage.dir")
+		return errors.New("remote.log.storage.system.enable needs " + StoreSettings)
 	}
 	return nil
 }
@@ -80,21 +87,28 @@ func NodeObjectStore(cfg *config.Config, log *slog.Logger) (store objstore.Store
 	return store, release, nil
 }
 
-func openBucket(o config.ObjectStore) (store objstore.Store, release func(), err error) {
-	s, err := newS3(o)
-	if err != nil {
-		return nil, nil, err
-	}
-	return objstore.WithPrefix(s, o.Prefix), s.Close, nil
-}
+// checksumProbe is the object with which a store finds out whether its service enforces CRC-32C.
+const checksumProbe = "probe/checksum"
 
-func newS3(o config.ObjectStore) (*s3store.Store, error) {
-	s, err := s3store.New(s3store.Config{
-		Bucket: o.Bucket, Endpoint: o.Endpoint, Region: o.Region, InstanceMetadata: o.InstanceMetadata,
-		Profile: o.Profile, AddressingStyle: o.AddressingStyle, KMSKeyID: o.KMSKeyID,
-	})
-	if err != nil {
-		return nil, fmt.Errorf("remote.storage.s3: %w", err)
+func openBucket(o config.ObjectStore) (store objstore.Store, release func(), err error) {
+	var service httpstore.Service
+	probe := path.Join(o.Prefix, checksumProbe)
+	switch o.Service {
+	case config.StoreS3:
+		service, err = s3store.New(s3store.Config{
+			Bucket: o.Bucket, Endpoint: o.Endpoint, Region: o.Region, InstanceMetadata: o.InstanceMetadata,
+			Profile: o.Profile, AddressingStyle: o.AddressingStyle, Encryption: o.SSEAlgorithm, KMSKeyID: o.KMSKeyID,
+		})
+	case config.StoreAzure:
+		probe = "" // Azure has no CRC-32C
+		service, err = azurestore.New(azurestore.Config{
+			Account: o.Account, Container: o.Bucket, Endpoint: o.Endpoint, AccountKey: o.AccountKey, SASToken: o.SASToken, WorkloadIdentity: o.InstanceMetadata,
+		})
+	case config.StoreGCS:
+		service, err = gcsstore.New(gcsstore.Config{Bucket: o.Bucket, Endpoint: o.Endpoint, CredentialsFile: o.CredentialsFile, WorkloadIdentity: o.InstanceMetadata})
 	}
-	return s, nil
+	if err != nil {
+		return nil, nil, fmt.Errorf("%s: %w", o.Service.Settings(), err)
+	}
+	return objstore.WithPrefix(httpstore.New(service, probe), o.Prefix), service.Close, nil
 }

@@ -1,6 +1,7 @@
 package livenode
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/url"
@@ -8,7 +9,10 @@ import (
 	"path/filepath"
 	"strings"
 
+	"seedlog/cmd/internal/adapter/azurestore"
 	"seedlog/cmd/internal/adapter/dirstore"
+	"seedlog/cmd/internal/adapter/gcsstore"
+	"seedlog/cmd/internal/adapter/s3store"
 	"seedlog/disk/objstore"
 	"seedlog/node/config"
 )
@@ -31,8 +35,8 @@ func CheckSeparate(source, destination config.ObjectStore) error {
 	switch a, b := source, destination; {
 	case a.Dir != "" && b.Dir != "" && (dirWithin(a.Dir, b.Dir) || dirWithin(b.Dir, a.Dir)):
 		return fmt.Errorf("the new cluster's remote.storage.dir %s overlaps the source %s: choose a directory outside the source", b.Dir, a.Dir)
-	case a.Bucket != "" && a.Bucket == b.Bucket && serverOf(a.Endpoint) == serverOf(b.Endpoint) && (prefixWithin(a.Prefix, b.Prefix) || prefixWithin(b.Prefix, a.Prefix)):
-		return fmt.Errorf("the new cluster's remote.storage.s3.prefix %q overlaps the source's prefix %q in bucket %s: choose a prefix outside the source, or another bucket", b.Prefix, a.Prefix, a.Bucket)
+	case a.Bucket != "" && a.Bucket == b.Bucket && a.Account == b.Account && serverOf(a) == serverOf(b) && (prefixWithin(a.Prefix, b.Prefix) || prefixWithin(b.Prefix, a.Prefix)):
+		return fmt.Errorf("the new cluster's %s.prefix %q overlaps the source's prefix %q in bucket %s: choose a prefix outside the source, or another bucket", b.Service.Settings(), b.Prefix, a.Prefix, a.Bucket)
 	}
 	return nil
 }
@@ -63,15 +67,26 @@ func dirWithin(inner, outer string) bool {
 }
 
 // serverOf normalizes an endpoint, so that the usual spellings of one server's URL compare equal. It returns
-// "" for every Amazon S3 endpoint, because a bucket name means the same bucket on all of them.
-func serverOf(endpoint string) string {
+// one name for all endpoints of a cloud, because a bucket name means the same bucket on all of them.
+func serverOf(o config.ObjectStore) string {
+	endpoint := o.Endpoint
+	switch o.Service {
+	case config.StoreS3:
+		endpoint = cmp.Or(endpoint, s3store.DefaultEndpoint(), "https://s3.amazonaws.com")
+	case config.StoreAzure:
+		endpoint = cmp.Or(endpoint, azurestore.DefaultEndpoint(o.Account))
+	case config.StoreGCS:
+		endpoint = cmp.Or(endpoint, gcsstore.DefaultEndpoint)
+	}
 	u, err := url.Parse(strings.ToLower(endpoint))
 	if err != nil {
 		return endpoint
 	}
 	host, port := u.Hostname(), u.Port()
-	if host == "" || strings.HasSuffix(host, ".amazonaws.com") {
-		return ""
+	for _, cloud := range []string{".amazonaws.com", ".core.windows.net", ".googleapis.com"} {
+		if strings.HasSuffix(host, cloud) {
+			return cloud
+		}
 	}
 	if net.ParseIP(host).IsLoopback() {
 		host = "localhost"

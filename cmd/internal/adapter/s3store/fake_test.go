@@ -5,7 +5,9 @@ import (
 	"crypto/md5"
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"maps"
 	"net/http"
@@ -19,6 +21,8 @@ import (
 type fakeS3 struct {
 	mu      sync.Mutex
 	objects map[string][]byte
+	// ignoreCRC makes the server accept any CRC-32C.
+	ignoreCRC bool
 }
 
 var fakeTime = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
@@ -36,7 +40,10 @@ func etag(data []byte) string { return fmt.Sprintf(`"%.16x"`, sha256.Sum256(data
 func (f *fakeS3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body)
 	sum := md5.Sum(body)
-	key, inBucket := strings.CutPrefix(r.URL.Path, "/bucket/")
+	crc := binary.BigEndian.AppendUint32(nil, crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli)))
+	sentCRC := r.Header.Get("X-Amz-Checksum-Crc32c")
+	key, inBucket := strings.CutPrefix(r.URL.Path, "/bucket")
+	key = strings.TrimPrefix(key, "/")
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	data, exists := f.objects[key]
@@ -62,7 +69,8 @@ func (f *fakeS3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		w.Header().Set("ETag", etag(data))
 		http.ServeContent(w, r, "", fakeTime, bytes.NewReader(data))
-	case r.Header.Get("Content-MD5") != base64.StdEncoding.EncodeToString(sum[:]):
+	case sentCRC == "" && r.Header.Get("Content-MD5") != base64.StdEncoding.EncodeToString(sum[:]),
+		sentCRC != "" && sentCRC != base64.StdEncoding.EncodeToString(crc) && !f.ignoreCRC:
 		s3Error(w, 400, "BadDigest")
 	case exists && r.Header.Get("If-None-Match") == "*", match != "" && match != etag(data):
 		s3Error(w, 412, "PreconditionFailed")

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/config"
@@ -50,6 +51,17 @@ func (id identity) Retrieve(ctx context.Context) (aws.Credentials, error) {
 	return provider.Retrieve(ctx)
 }
 
+// lookup is Retrieve for httpstore.Credentials.
+func (id identity) lookup(ctx context.Context) (value aws.Credentials, expires time.Time, err error) {
+	if value, err = id.Retrieve(ctx); err == nil && !value.HasKeys() {
+		err = errors.New("the AWS credentials are incomplete")
+	}
+	if value.CanExpire {
+		expires = value.Expires
+	}
+	return value, expires, err
+}
+
 // provider returns the source of credentials that the SDK selects, unless the settings rule that source out.
 func (id identity) provider(ctx context.Context, env config.EnvConfig) (aws.CredentialsProvider, error) {
 	files, client := id.files(env), credentialClient()
@@ -58,7 +70,7 @@ func (id identity) provider(ctx context.Context, env config.EnvConfig) (aws.Cred
 		o.SharedConfigFiles, o.SharedCredentialsFiles = []string{files.config}, []string{files.credentials}
 		o.HTTPClient, o.Logger = client, logging.Nop{}
 		o.EndpointCredentialOptions = func(o *endpointcreds.Options) { o.HTTPClient = client }
-		o.CredentialsCacheOptions = func(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = 0 } // the SDK need not renew before expiry, because this package's credentialCache does
+		o.CredentialsCacheOptions = func(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = 0 } // the SDK need not renew before expiry, because httpstore.Credentials does
 		if !id.instanceMetadata {
 			o.EC2IMDSClientEnableState = imds.ClientDisabled
 		}

@@ -10,6 +10,11 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+
+	"seedlog/cmd/internal/adapter/httpstore"
 )
 
 // file writes an executable file and returns its path.
@@ -81,7 +86,7 @@ func TestCredentialSources(t *testing.T) {
 				"AWS_ENDPOINT_URL_STS", server, "AWS_EC2_METADATA_SERVICE_ENDPOINT", metadata,
 				"AWS_CONFIG_FILE", file(t, "[default]\n"+c.config+"\n"), "AWS_SHARED_CREDENTIALS_FILE", file(t, "[named]\n"+keyPair("named")),
 			}, strings.Fields(c.env)...)...)
-			value, err := openWith(t, Config{Endpoint: server, Profile: c.profile}).credentials.get(t.Context())
+			value, err := openWith(t, Config{Endpoint: server, Profile: c.profile}).service.credentials.Get(t.Context())
 			if text := fmt.Sprint(err); value.AccessKeyID != c.want || !strings.Contains(text, c.wantErr) || strings.Contains(text, "hunter2") {
 				t.Errorf("key %q, error %v", value.AccessKeyID, err)
 			}
@@ -103,10 +108,14 @@ func TestAHungCredentialProcessIsKilledWithItsChildren(t *testing.T) {
 		t.Fatal(err)
 	}
 	setEnvironment(t, "AWS_CONFIG_FILE", file(t, "[default]\ncredential_process="+file(t, "#!/bin/sh\n(sleep 60; echo survived) >"+pipe+" &\nwait\n")))
-	c := &credentialCache{source: identity{}}
+	var lookupErr error
+	c := &httpstore.Credentials[aws.Credentials]{Lookup: func(ctx context.Context) (value aws.Credentials, expires time.Time, err error) {
+		value, expires, lookupErr = identity{}.lookup(ctx)
+		return value, expires, lookupErr
+	}}
 	impatient, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := c.get(impatient); !strings.Contains(fmt.Sprint(err), "has not responded") {
+	if _, err := c.Get(impatient); !strings.Contains(fmt.Sprint(err), "has not responded") {
 		t.Fatal(err)
 	}
 	child, err := os.Open(pipe) // opening a FIFO blocks until it has a writer, so this waits for the script's child process to start
@@ -114,8 +123,8 @@ func TestAHungCredentialProcessIsKilledWithItsChildren(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer child.Close()
-	c.stop()
-	if out, _ := io.ReadAll(child); len(out) > 0 || !strings.Contains(fmt.Sprint(c.err), "timed out") {
-		t.Errorf("the child wrote %q, and the error is %v", out, c.err)
+	c.Stop()
+	if out, _ := io.ReadAll(child); len(out) > 0 || !strings.Contains(fmt.Sprint(lookupErr), "timed out") {
+		t.Errorf("the child wrote %q, and the error is %v", out, lookupErr)
 	}
 }

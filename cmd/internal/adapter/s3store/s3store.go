@@ -1,34 +1,28 @@
-// Package s3store is an object store on S3 or a compatible server, through minio-go.
-//
-// A request runs in a goroutine while its task is parked, so that a deadline or a stop cancels it.
+// Package s3store is an object store on S3 or a compatible server, through the AWS SDK.
 package s3store
 
 import (
 	"cmp"
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
-	"io"
-	"net"
-	"net/http"
 	"net/url"
-	"os"
-	"strconv"
 	"strings"
 
-	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/encrypt"
-	"github.com/minio/minio-go/v7/pkg/s3utils"
+	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"seedlog/clock"
-	"seedlog/clock/task"
+	"seedlog/cmd/internal/adapter/httpstore"
 	"seedlog/disk/objstore"
 )
 
-// Config says which bucket a Store uses, and how to reach it.
+// Config says which bucket a Service uses, and how to reach it.
 type Config struct {
 	Bucket string
-	// Endpoint is an http or https URL without a path. Empty means Amazon S3.
+	// Endpoint is an http or https URL without a path. Empty means [DefaultEndpoint].
 	Endpoint string
 	// Region defaults to the first of these that is set: $AWS_REGION, $AWS_DEFAULT_REGION, the region in an Amazon
 	// Endpoint, or us-east-1.
@@ -41,178 +35,148 @@ type Config struct {
 	// AddressingStyle is "virtual" to put the bucket's name in the host name, or "path" to put it in the path.
 	// With any other value, the style depends on the endpoint.
 	AddressingStyle string
+	// Encryption, if set, is how the server must encrypt each new object: "AES256" or "aws:kms".
+	Encryption string
 	// KMSKeyID, if set, is the key with which the server must encrypt each new object (SSE-KMS).
 	KMSKeyID string
 }
 
-// Store implements objstore.Store on one S3 bucket.
-type Store struct {
-	bucket, region string
-	endpoint       *url.URL
-	transport      *http.Transport
-	credentials    *credentialCache
-	addressing     minio.BucketLookupType
-	encryption     encrypt.ServerSide // nil leaves encryption to the bucket's default
+// Service implements httpstore.Service on one S3 bucket.
+type Service struct {
+	cfg         Config // with the defaults filled in
+	api         *s3.Client
+	client      *httpstore.Client
+	credentials *httpstore.Credentials[aws.Credentials]
+	ifMatch     ifMatchForm
 }
 
-var _ objstore.Store = (*Store)(nil)
-
-// New validates cfg and returns a Store. It sends no request and looks up no credentials.
-func New(cfg Config) (*Store, error) {
-	if err := s3utils.CheckValidBucketName(cfg.Bucket); err != nil {
-		return nil, fmt.Errorf("bucket %q: %w", cfg.Bucket, err)
-	}
-	endpoint, err := url.Parse(cmp.Or(cfg.Endpoint, "https://s3.amazonaws.com"))
-	if err != nil {
-		return nil, fmt.Errorf("endpoint: %w", errors.Unwrap(err))
-	}
-	region := cmp.Or(cfg.Region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"), s3utils.GetRegionFromURL(*endpoint), "us-east-1")
-	id := identity{cfg.Profile, region, cfg.InstanceMetadata}
-	transport, err := newTransport(endpoint.Scheme == "https", id)
+// New validates cfg and returns a Service. It sends no request and looks up no credentials.
+func New(cfg Config) (*Service, error) {
+	e, err := resolveEndpoint(cfg)
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{bucket: cfg.Bucket, region: region, endpoint: endpoint, transport: transport, credentials: &credentialCache{source: id}}
-	switch cfg.AddressingStyle {
-	case "path":
-		s.addressing = minio.BucketLookupPath
-	case "virtual":
-		if net.ParseIP(endpoint.Hostname()) != nil {
-			return nil, errors.New("virtual-host addressing needs an endpoint with a host name, not an IP address")
-		}
-		s.addressing = minio.BucketLookupDNS
+	id := identity{cfg.Profile, e.region, cfg.InstanceMetadata}
+	client, err := newClient(!strings.HasPrefix(e.url, "http:"), id)
+	if err != nil {
+		return nil, err
 	}
-	if cfg.KMSKeyID != "" {
-		if s.encryption, err = encrypt.NewSSEKMS(cfg.KMSKeyID, nil); err != nil {
-			return nil, err
-		}
+	if cfg.Endpoint, cfg.Region = cmp.Or(e.url, "Amazon S3"), e.region; cfg.KMSKeyID != "" {
+		cfg.Encryption = string(types.ServerSideEncryptionAwsKms)
 	}
-	if _, err := minio.NewCore(endpoint.Host, &minio.Options{Transport: transport}); err != nil {
-		return nil, fmt.Errorf("endpoint: %w", err)
-	}
+	s := &Service{cfg: cfg, client: client, credentials: &httpstore.Credentials[aws.Credentials]{Lookup: id.lookup}}
+	s.api = s3.New(s3.Options{
+		// The SDK accepts only host labels as regions, but other servers have names such as my_site.
+		Region: strings.ReplaceAll(e.region, "_", "-"), BaseEndpoint: optional(e.url), UsePathStyle: !e.virtual,
+		Credentials: aws.CredentialsProviderFunc(s.credentials.Get), HTTPClient: client, Retryer: aws.NopRetryer{},
+		// Many compatible servers lack trailing checksums and "Expect: 100-continue".
+		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired, ContinueHeaderThresholdBytes: -1,
+		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenRequired,
+	}, s3.WithSigV4SigningRegion(e.region))
 	return s, nil
 }
 
-// Close closes the idle connections, and ends a lookup of credentials that is still running.
-func (s *Store) Close() {
-	s.credentials.stop()
-	s.transport.CloseIdleConnections()
-}
-
-// Get implements objstore.Store.
-func (s *Store) Get(t *task.T, key string, off int64, p []byte, until clock.Instant) (n int, info objstore.Info, err error) {
-	defer wrap(&err, "get", key)
-	if err := objstore.CheckGet(key, off); err != nil {
-		return 0, info, err
-	}
-	err = s.call(t, until, nil, func(ctx context.Context, c *minio.Core) (err error) {
-		var o minio.ObjectInfo
-		if n, o, err = s.get(ctx, c, key, off, p); errors.Is(err, errChanged) {
-			n, o, err = s.get(ctx, c, key, off, p)
-		}
-		if err == nil {
-			info = infoOf(o)
-			err = checkVersion(info.Version)
-		}
-		return err
-	})
-	return n, info, err
-}
-
-// errChanged means that the server rejected a read as beyond the object's end, but the follow-up request for
-// the object's size showed that it has grown since.
-var errChanged = errors.New("the object changed during the request")
-
-func (s *Store) get(ctx context.Context, c *minio.Core, key string, off int64, p []byte) (int, minio.ObjectInfo, error) {
-	var opts minio.GetObjectOptions
-	if err := opts.SetRange(off, off+int64(max(len(p), 1))-1); err != nil {
-		return 0, minio.ObjectInfo{}, err
-	}
-	body, o, header, err := c.GetObject(ctx, s.bucket, key, opts)
-	if minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable {
-		if o, err = c.StatObject(ctx, s.bucket, key, minio.StatObjectOptions{}); err == nil && o.Size > off {
-			err = errChanged
-		}
-		return 0, o, err
-	} else if err != nil {
-		return 0, o, err
-	}
-	defer body.Close()
-	first := int64(0) // where in the object the body starts; it stays 0 if the server ignores the range and sends everything
-	if r := header.Get("Content-Range"); r != "" {
-		var last int64
-		if _, err := fmt.Sscanf(r, "bytes %d-%d/%d", &first, &last, &o.Size); err != nil || first < 0 || first > off {
-			return 0, o, errors.New("unexpected Content-Range " + strconv.Quote(r))
-		}
-	}
-	if o.Size < 0 {
-		return 0, o, errors.New("the response does not state the object's size")
-	}
-	if off >= o.Size {
-		return 0, o, nil
-	}
-	if _, err := io.CopyN(io.Discard, body, off-first); err != nil {
-		return 0, o, err
-	}
-	n, err := io.ReadFull(body, p[:min(int64(len(p)), o.Size-off)])
-	return n, o, err
-}
-
-// Delete implements objstore.Store.
-func (s *Store) Delete(t *task.T, key string, until clock.Instant) (err error) {
-	defer wrap(&err, "delete", key)
-	if err := objstore.CheckKey(key); err != nil {
-		return err
-	}
-	err = s.call(t, until, nil, func(ctx context.Context, c *minio.Core) error {
-		return c.RemoveObject(ctx, s.bucket, key, minio.RemoveObjectOptions{})
-	})
-	if errors.Is(err, objstore.ErrNotExist) {
+func optional(s string) *string {
+	if s == "" {
 		return nil
 	}
-	return err
+	return &s
 }
 
-// List implements objstore.Store. It leaves out names that are not valid keys, such as folder markers.
-func (s *Store) List(t *task.T, prefix, token string, until clock.Instant) (page []objstore.Info, next string, err error) {
-	defer wrap(&err, "list", prefix)
-	if err := objstore.CheckPrefix(prefix); err != nil {
-		return nil, "", err
+// Close implements httpstore.Service.
+func (s *Service) Close() {
+	s.credentials.Stop()
+	s.client.Transport.CloseIdleConnections()
+}
+
+// unsignedPayload spares the SHA-256 hash of an upload. The signature covers the upload's checksum instead.
+func unsignedPayload(o *s3.Options) {
+	o.APIOptions = append(o.APIOptions, v4.SwapComputePayloadSHA256ForUnsignedPayloadMiddleware)
+}
+
+// Put implements httpstore.Service.
+func (s *Service) Put(ctx context.Context, key string, body httpstore.Body, cond objstore.Condition) (objstore.Version, error) {
+	in := &s3.PutObjectInput{
+		Bucket: &s.cfg.Bucket, Key: &key, ContentLength: &body.Size,
+		ContentMD5: optional(base64.StdEncoding.EncodeToString(body.MD5)), ChecksumCRC32C: optional(base64.StdEncoding.EncodeToString(body.CRC32C)),
+		ServerSideEncryption: types.ServerSideEncryption(s.cfg.Encryption), SSEKMSKeyId: optional(s.cfg.KMSKeyID),
 	}
-	var result minio.ListBucketV2Result
-	err = s.call(t, until, nil, func(_ context.Context, c *minio.Core) (err error) {
-		if result, err = c.ListObjectsV2(s.bucket, prefix, "", token, "", objstore.MaxPage); err == nil && result.Name == "" {
-			return errors.New("the response is not a listing")
-		}
-		return err
+	if body.Size > 0 {
+		in.Body = body.Reader
+	}
+	if body.CRC32C != nil {
+		in.ChecksumAlgorithm = types.ChecksumAlgorithmCrc32c
+	}
+	bare, known := s.ifMatch.get()
+	switch {
+	case cond.Absent:
+		in.IfNoneMatch = new("*")
+	case cond.Match != "" && bare:
+		in.IfMatch = new(string(cond.Match))
+	case cond.Match != "":
+		in.IfMatch = new(`"` + string(cond.Match) + `"`)
+	}
+	out, err := s.api.PutObject(ctx, in, unsignedPayload)
+	if err = s.classify(err); cond.Match != "" && !known {
+		err = s.learnIfMatch(ctx, key, cond.Match, bare, err)
+	}
+	if err != nil {
+		return "", err
+	}
+	if !strings.HasPrefix(string(out.ServerSideEncryption), s.cfg.Encryption) {
+		return "", fmt.Errorf("the store did not confirm %s encryption: use a store that supports it, or remove remote.storage.s3.sse.*", s.cfg.Encryption)
+	}
+	return httpstore.ETagVersion(aws.ToString(out.ETag)), nil
+}
+
+// Get implements httpstore.Service.
+func (s *Service) Get(ctx context.Context, key string, off, n int64) (httpstore.Download, error) {
+	out, err := s.api.GetObject(ctx, &s3.GetObjectInput{Bucket: &s.cfg.Bucket, Key: &key, Range: new(fmt.Sprintf("bytes=%d-%d", off, off+n-1))})
+	if err != nil {
+		return httpstore.Download{}, s.classify(err)
+	}
+	return httpstore.Download{Info: httpstore.InfoOf(&key, out.ContentLength, out.ETag, out.LastModified), ContentRange: aws.ToString(out.ContentRange), Body: out.Body}, nil
+}
+
+// Stat implements httpstore.Service.
+func (s *Service) Stat(ctx context.Context, key string) (objstore.Info, error) {
+	out, err := s.api.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &s.cfg.Bucket, Key: &key})
+	if _, ok := errors.AsType[*types.NotFound](err); ok { // the response has no body that could say what is missing
+		return objstore.Info{}, httpstore.ErrRepeat
+	} else if err != nil {
+		return objstore.Info{}, s.classify(err)
+	}
+	return httpstore.InfoOf(&key, out.ContentLength, out.ETag, out.LastModified), nil
+}
+
+// Delete implements httpstore.Service.
+func (s *Service) Delete(ctx context.Context, key string) error {
+	_, err := s.api.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &s.cfg.Bucket, Key: &key})
+	return s.classify(err)
+}
+
+// List implements httpstore.Service.
+func (s *Service) List(ctx context.Context, prefix, token string) (page []objstore.Info, next string, err error) {
+	out, err := s.api.ListObjectsV2(ctx, &s3.ListObjectsV2Input{
+		Bucket: &s.cfg.Bucket, Prefix: &prefix, ContinuationToken: optional(token), MaxKeys: aws.Int32(objstore.MaxPage),
+		EncodingType: types.EncodingTypeUrl, // a foreign object's name may have characters that XML forbids
 	})
 	if err != nil {
-		return nil, "", err
+		return nil, "", s.classify(err)
 	}
-	for _, o := range result.Contents {
-		if strings.HasPrefix(o.Key, prefix) && objstore.CheckKey(o.Key) == nil {
-			page = append(page, infoOf(o))
+	truncated := aws.ToBool(out.IsTruncated)
+	if truncated {
+		next = aws.ToString(out.NextContinuationToken)
+	}
+	if aws.ToString(out.Name) == "" || truncated && next == "" {
+		return nil, "", httpstore.ErrNotListing
+	}
+	for _, o := range out.Contents {
+		info := httpstore.InfoOf(o.Key, o.Size, o.ETag, o.LastModified)
+		if key, err := url.QueryUnescape(info.Key); err == nil && out.EncodingType == types.EncodingTypeUrl {
+			info.Key = key
 		}
-	}
-	if result.IsTruncated {
-		next = result.NextContinuationToken
+		page = append(page, info)
 	}
 	return page, next, nil
-}
-
-func infoOf(o minio.ObjectInfo) objstore.Info {
-	return objstore.Info{Key: o.Key, Size: o.Size, Version: objstore.Version(strings.Trim(o.ETag, `"`)), ModMillis: o.LastModified.UnixMilli()}
-}
-
-func checkVersion(v objstore.Version) error {
-	if v == "" {
-		return errors.New("the response has no ETag")
-	}
-	return nil
-}
-
-func wrap(err *error, op, key string) {
-	if *err != nil {
-		*err = fmt.Errorf("%s %s: %w", op, key, *err)
-	}
 }

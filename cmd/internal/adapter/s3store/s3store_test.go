@@ -18,6 +18,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/live"
 	"seedlog/clock/task"
+	"seedlog/cmd/internal/adapter/httpstore"
 	"seedlog/disk/objstore"
 	"seedlog/disk/objstore/storetest"
 )
@@ -46,21 +47,27 @@ func serve(tb testing.TB, h http.HandlerFunc) string {
 	return server.URL
 }
 
-func open(tb testing.TB, endpoint string) *Store {
+// store is a Service, with the httpstore.Store on top of it.
+type store struct {
+	objstore.Store
+	service *Service
+}
+
+func open(tb testing.TB, endpoint string) store {
 	setEnvironment(tb, "AWS_ACCESS_KEY_ID", "testkey", "AWS_SECRET_ACCESS_KEY", "testsecret")
 	return openWith(tb, Config{Endpoint: endpoint})
 }
 
 // openWith returns a Store for the bucket named "bucket". It leaves the AWS environment variables as the test
 // has set them.
-func openWith(tb testing.TB, cfg Config) *Store {
+func openWith(tb testing.TB, cfg Config) store {
 	cfg.Bucket = "bucket"
 	s, err := New(cfg)
 	if err != nil {
 		tb.Fatal(err)
 	}
 	tb.Cleanup(s.Close)
-	return s
+	return store{httpstore.New(s, "probe"), s}
 }
 
 func TestConformance(t *testing.T) {
@@ -69,14 +76,14 @@ func TestConformance(t *testing.T) {
 			return storetest.Host{Store: objstore.WithPrefix(open(tb, *serverFlag), rand.Text()), Run: run}
 		}
 		fake := &fakeS3{objects: make(map[string][]byte)}
-		return storetest.Host{Store: open(tb, serve(tb, fake.ServeHTTP)), Run: run}
+		return storetest.Host{Store: objstore.WithPrefix(open(tb, serve(tb, fake.ServeHTTP)), "suite"), Run: run}
 	})
 }
 
 // The conformance suite uploads objstore.Bytes, which Put does not pass through chunks.
 func TestABodyThatIsNotInMemoryArrivesWhole(t *testing.T) {
 	fake := &fakeS3{objects: make(map[string][]byte)}
-	s, data := open(t, serve(t, fake.ServeHTTP)), make(objstore.Bytes, 3*chunkBytes+1)
+	s, data := open(t, serve(t, fake.ServeHTTP)), make(objstore.Bytes, 3<<18+1)
 	rand.Read(data)
 	run(func(tk *task.T) {
 		if _, err := s.Put(tk, "k", struct{ objstore.Source }{data}, objstore.Condition{}, clock.Never); err != nil {
@@ -122,7 +129,7 @@ func TestABodyThatKnowsItsHashIsReadOnce(t *testing.T) {
 }
 
 // everyCall returns the errors of a Put, a Get, a Delete and a List.
-func everyCall(t *task.T, s *Store, timeout time.Duration) []error {
+func everyCall(t *task.T, s store, timeout time.Duration) []error {
 	_, putErr := s.Put(t, "k", objstore.Bytes("x"), objstore.IfAbsent(), t.Now().Add(timeout))
 	_, _, getErr := s.Get(t, "k", 0, make([]byte, 10), t.Now().Add(timeout))
 	_, _, listErr := s.List(t, "", "", t.Now().Add(timeout))
@@ -142,6 +149,7 @@ func TestErrorsAreClassifiedAndNotRetried(t *testing.T) {
 		{400, "ExpiredToken", objstore.ErrDenied},
 		{400, "KMS.DisabledException", objstore.ErrDenied},
 		{400, "KMS.ThrottlingException", objstore.ErrThrottled},
+		{429, "TooManyRequests", objstore.ErrThrottled},
 		{409, "ConditionalRequestConflict", objstore.ErrConflict},
 		{503, "SlowDown", objstore.ErrThrottled},
 		{501, "NotImplemented", objstore.ErrUnsupported},
@@ -159,7 +167,11 @@ func TestErrorsAreClassifiedAndNotRetried(t *testing.T) {
 			fmt.Fprint(w, "<html>not S3</html>")
 		}))
 		run(func(tk *task.T) {
-			for i, err := range everyCall(tk, s, time.Minute) {
+			timeout := time.Minute
+			if c.want == objstore.ErrThrottled {
+				timeout = 2 * time.Second // too short to repeat a write
+			}
+			for i, err := range everyCall(tk, s, timeout) {
 				if deleted := c.status == 200 && i == 3; !deleted && !errors.Is(err, c.want) {
 					t.Errorf("%d %s, call %d: %v, want %v", c.status, c.code, i, err, c.want)
 				}

@@ -2,44 +2,30 @@ package s3store
 
 import (
 	"context"
-	"crypto/x509"
 	"fmt"
 	"net/http"
-	"net/netip"
-	"net/url"
 	"os"
 
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/config"
-	"github.com/minio/minio-go/v7"
+
+	"seedlog/cmd/internal/adapter/httpstore"
 )
 
-// idleConnections is how many idle HTTP connections are kept for reuse. It exceeds the number of uploads and
-// downloads that a broker runs at once.
-const idleConnections = 128
-
-// newTransport returns the transport for requests to the bucket.
-func newTransport(secure bool, id identity) (*http.Transport, error) {
-	transport, err := minio.DefaultTransport(secure)
-	if err != nil {
-		return nil, err
-	}
-	transport.MaxIdleConnsPerHost = idleConnections
-	transport.ResponseHeaderTimeout = 0 // each call has its own deadline
+// newClient returns the HTTP client for requests to the bucket.
+func newClient(secure bool, id identity) (*httpstore.Client, error) {
+	client := httpstore.NewClient()
 	if path := caBundle(id); secure && path != "" {
 		pem, err := os.ReadFile(path)
 		if err != nil {
 			return nil, fmt.Errorf("AWS_CA_BUNDLE or ca_bundle: %w", err)
 		}
-		tls := transport.TLSClientConfig
-		if tls.RootCAs == nil {
-			tls.RootCAs = systemRoots()
-		}
-		if !tls.RootCAs.AppendCertsFromPEM(pem) {
+		roots := httpstore.SystemRoots()
+		if client.Transport.TLSClientConfig.RootCAs = roots; !roots.AppendCertsFromPEM(pem) {
 			return nil, fmt.Errorf("AWS_CA_BUNDLE or ca_bundle: %s has no PEM certificate", path)
 		}
 	}
-	return transport, nil
+	return client, nil
 }
 
 // caBundle returns the path of a file with additional trusted certificates, or "". It ignores errors in the AWS
@@ -53,25 +39,11 @@ func caBundle(id identity) string {
 	return profile.CustomCABundle
 }
 
-func systemRoots() *x509.CertPool {
-	if pool, err := x509.SystemCertPool(); err == nil {
-		return pool
-	}
-	return x509.NewCertPool()
-}
-
 // credentialClient returns the HTTP client for STS and the other services that issue credentials.
 func credentialClient() *awshttp.BuildableClient {
-	return awshttp.NewBuildableClient().WithTimeout(lookupTimeout).WithTransportOptions(func(t *http.Transport) {
+	return awshttp.NewBuildableClient().WithTimeout(httpstore.LookupTimeout).WithTransportOptions(func(t *http.Transport) {
 		t.DisableKeepAlives = true
-		t.TLSClientConfig.RootCAs = systemRoots() // the SDK adds the CA bundle to this pool
-		t.Proxy = func(r *http.Request) (*url.URL, error) {
-			// Bypass the proxy for the endpoints that serve container and instance credentials. Their addresses are local
-			// to this host, so a proxy cannot reach them.
-			if ip, _ := netip.ParseAddr(r.URL.Hostname()); ip.IsLinkLocalUnicast() || netip.MustParsePrefix("fd00:ec2::/32").Contains(ip) {
-				return nil, nil
-			}
-			return http.ProxyFromEnvironment(r)
-		}
+		t.TLSClientConfig.RootCAs = httpstore.SystemRoots() // the SDK adds the CA bundle to this pool
+		t.Proxy = httpstore.Proxy
 	})
 }

@@ -5,23 +5,20 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
-
-	"github.com/minio/minio-go/v7"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
 )
 
-func useStore(s *Store) (err error) {
+func useStore(s store) (err error) {
 	run(func(t *task.T) { err = errors.Join(everyCall(t, s, time.Minute)...) })
 	return err
 }
@@ -38,7 +35,7 @@ func TestTheCABundleIsTrustedForTheBucketAndForSTS(t *testing.T) {
 		profiles := file(t, "[default]\n"+line+keyPair("testkey")+"[profile role]\n"+line+"role_arn=r\nsource_profile=default\n")
 		setEnvironment(t, "AWS_CA_BUNDLE", variable, "AWS_CONFIG_FILE", profiles, "AWS_ENDPOINT_URL_STS", sts.URL)
 		plain, role := openWith(t, Config{Endpoint: bucket.URL}), openWith(t, Config{Endpoint: bucket.URL, Profile: "role"})
-		value, err := role.credentials.get(t.Context())
+		value, err := role.service.credentials.Get(t.Context())
 		if err = errors.Join(err, useStore(plain)); err != nil || value.AccessKeyID != "testkey+r" {
 			t.Errorf("AWS_CA_BUNDLE=%s: key %q, error %v", variable, value.AccessKeyID, err)
 		}
@@ -59,14 +56,14 @@ func TestAddressingStyles(t *testing.T) {
 			if style == "virtual" {
 				r.URL.Path = "/bucket" + r.URL.Path
 			}
-			if r.Host != host || strings.TrimSuffix(r.URL.Path, "k") != "/bucket/" {
+			if r.Host != host || strings.TrimRight(r.URL.Path, "/k") != "/bucket" {
 				t.Errorf("%s: a request for %s%s", style, r.Host, r.RequestURI)
 			}
 			fake.ServeHTTP(w, r)
 		})
 		s := openWith(t, Config{Endpoint: "http://s3.test:9000", AddressingStyle: style})
-		s.transport.Proxy = nil
-		s.transport.DialContext = func(context.Context, string, string) (net.Conn, error) {
+		s.service.client.Transport.Proxy = nil
+		s.service.client.Transport.DialContext = func(context.Context, string, string) (net.Conn, error) {
 			return net.Dial("tcp", strings.TrimPrefix(server, "http://"))
 		}
 		if err := useStore(s); err != nil {
@@ -75,59 +72,62 @@ func TestAddressingStyles(t *testing.T) {
 	}
 }
 
-func TestEveryPutAsksForSSEKMSAndTheStoreMustConfirmIt(t *testing.T) {
+func TestEndpointsAreUsedAsGiven(t *testing.T) {
+	for _, c := range []struct{ env, endpoint, region, want string }{
+		{want: "bucket.s3.us-east-1.amazonaws.com us-east-1"},
+		{region: "cn-north-1", want: "bucket.s3.cn-north-1.amazonaws.com.cn cn-north-1"},
+		{endpoint: "https://s3.amazonaws.com", region: "af-south-1", want: "bucket.s3.af-south-1.amazonaws.com af-south-1"},
+		{endpoint: "https://s3.eu-west-1.amazonaws.com", want: "bucket.s3.eu-west-1.amazonaws.com eu-west-1"},
+		{endpoint: "https://s3-fips.us-gov-west-1.amazonaws.com", want: "bucket.s3-fips.us-gov-west-1.amazonaws.com us-gov-west-1"},
+		{endpoint: "https://bucket.vpce-1a-2b.s3.eu-west-2.vpce.amazonaws.com", want: "bucket.bucket.vpce-1a-2b.s3.eu-west-2.vpce.amazonaws.com eu-west-2"},
+		{endpoint: "https://store.elb.eu-west-1.amazonaws.com", want: "store.elb.eu-west-1.amazonaws.com us-east-1"},
+		{endpoint: "http://set.test", region: "my_site", env: "AWS_ENDPOINT_URL_S3 http://s3.test", want: "set.test my_site"},
+		{env: "AWS_ENDPOINT_URL_S3 http://s3.test/ AWS_ENDPOINT_URL http://all.test", want: "s3.test us-east-1"},
+		{env: "AWS_ENDPOINT_URL http://all.test AWS_REGION auto", want: "all.test auto"},
+		{env: "AWS_ENDPOINT_URL_S3 http://s3.test AWS_IGNORE_CONFIGURED_ENDPOINT_URLS true", want: "bucket.s3.us-east-1.amazonaws.com us-east-1"},
+	} {
+		setEnvironment(t, append(strings.Fields(c.env), "AWS_ACCESS_KEY_ID", "testkey", "AWS_SECRET_ACCESS_KEY", "testsecret")...)
+		s, got := openWith(t, Config{Endpoint: c.endpoint, Region: c.region}), ""
+		s.service.client.Transport.Proxy = func(r *http.Request) (*url.URL, error) { // it runs before any lookup or connection
+			got = r.URL.Host + " " + strings.Split(r.Header.Get("Authorization"), "/")[2]
+			return nil, errors.New("not sent")
+		}
+		if err := s.service.Delete(t.Context(), "k"); got != c.want {
+			t.Errorf("%+v: %s (%v)", c, got, err)
+		}
+	}
+	setEnvironment(t, "AWS_ENDPOINT_URL_S3", "http://a:hunter2@127.0.0.1")
+	if _, err := New(Config{Bucket: "bucket"}); err == nil || strings.Contains(err.Error(), "hunter2") {
+		t.Errorf("an endpoint with a password: %v", err)
+	}
+}
+
+func TestEveryPutAsksForEncryptionAndTheStoreMustConfirmIt(t *testing.T) {
 	const header = "X-Amz-Server-Side-Encryption"
 	setEnvironment(t, "AWS_ACCESS_KEY_ID", "testkey", "AWS_SECRET_ACCESS_KEY", "testsecret")
-	for applied, want := range map[string]string{"aws:kms": "<nil>", "AES256": "did not confirm", "": "did not confirm"} {
-		fake := &fakeS3{objects: map[string][]byte{}}
-		server := serve(t, func(w http.ResponseWriter, r *http.Request) {
-			// Only a PUT may carry the encryption headers, because Amazon S3 rejects them on a GET.
-			if asked := r.Header.Get(header) == "aws:kms" && r.Header.Get(header+"-Aws-Kms-Key-Id") == "alias/k"; asked != (r.Method == http.MethodPut) {
-				t.Errorf("%s has the headers %v", r.Method, r.Header)
-			}
-			w.Header().Set(header, applied)
-			fake.ServeHTTP(w, r)
-		})
-		if err := useStore(openWith(t, Config{Endpoint: server, KMSKeyID: "alias/k"})); !strings.Contains(fmt.Sprint(err), want) || objstore.Rejected(err) {
-			t.Errorf("the store applies %q: %v", applied, err)
-		}
-	}
-}
-
-// slowServer takes a second for each KiB of a request's body, and hangs after the given number of seconds.
-type slowServer struct{ seconds int }
-
-func (s slowServer) RoundTrip(r *http.Request) (*http.Response, error) {
-	for range s.seconds {
-		if _, err := io.CopyN(io.Discard, r.Body, 1<<10); err == io.EOF && r.Context().Err() == nil {
-			return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, nil
-		}
-		time.Sleep(time.Second)
-	}
-	<-r.Context().Done()
-	return nil, r.Context().Err()
-}
-
-func TestAnUploadIsCutOffOnlyWhenItStandsStill(t *testing.T) {
-	for seconds, want := range map[int]error{1000: nil, 100: objstore.ErrTimeout} {
-		synctest.Test(t, func(t *testing.T) {
-			s, began := open(t, "http://127.0.0.1:1"), time.Now()
-			s.transport.RegisterProtocol("http", slowServer{seconds})
-			err := s.attempt(t.Context(), func(ctx context.Context, c *minio.Core) error {
-				body := strings.NewReader(strings.Repeat("x", 500<<10))
-				_, err := c.PutObject(ctx, "bucket", "k", body, body.Size(), "", "", minio.PutObjectOptions{DisableContentSha256: true})
-				return err
+	for algorithm, cfg := range map[string]Config{"aws:kms": {KMSKeyID: "alias/k"}, "AES256": {Encryption: "AES256"}} {
+		for _, applied := range []string{"aws:kms", "AES256", ""} {
+			fake := &fakeS3{objects: map[string][]byte{}}
+			cfg.Endpoint = serve(t, func(w http.ResponseWriter, r *http.Request) {
+				// Only a PUT may carry the encryption headers, because Amazon S3 rejects them on a GET.
+				if asked := r.Header.Get(header) == algorithm && r.Header.Get(header+"-Aws-Kms-Key-Id") == cfg.KMSKeyID; asked != (r.Method == http.MethodPut) {
+					t.Errorf("%s has the headers %v", r.Method, r.Header)
+				}
+				w.Header().Set(header, applied)
+				fake.ServeHTTP(w, r)
 			})
-			if took := time.Since(began); !errors.Is(err, want) || took > time.Duration(seconds)*time.Second+stallTimeout {
-				t.Errorf("a server that works for %d s: %v after %v", seconds, err, took)
+			err := useStore(openWith(t, cfg))
+			if applied == algorithm && err != nil || applied != algorithm && !strings.Contains(fmt.Sprint(err), "did not confirm") || objstore.Rejected(err) {
+				t.Errorf("the store applies %q for %s: %v", applied, algorithm, err)
 			}
-		})
+		}
 	}
 }
 
 func TestABrokenDownloadReturnsTheBytesThatArrived(t *testing.T) {
 	s := open(t, serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Last-Modified", fakeTime.Format(http.TimeFormat))
+		w.Header().Set("ETag", `"v"`)
 		w.Header().Set("Content-Length", "10")
 		fmt.Fprint(w, "0123")
 	}))

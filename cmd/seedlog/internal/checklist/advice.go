@@ -85,7 +85,7 @@ func (c *checker) adviseOnBackup() {
 	case slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.Settings != nil && !b.Settings.has(config.BackupRecords) }):
 		f.Remedy, f.Commands = "Kafka, and Seedlog before 0.4.0, cannot back up records. Replace these brokers, or mirror the topics to another cluster.", nil
 	case slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.Settings.is("remote.log.storage.system.enable", "false") }):
-		f.Remedy, f.Commands = fmt.Sprintf("Set remote.log.storage.system.enable=true and remote.storage.s3.bucket in each server.properties, restart one node at a time, and run `%s`.", f.Commands[0]), nil
+		f.Remedy, f.Commands = fmt.Sprintf("Set remote.log.storage.system.enable=true and a store (remote.storage.s3.bucket, .azure.container or .gcs.bucket) in each server.properties, restart one node at a time, and run `%s`.", f.Commands[0]), nil
 	}
 	c.addIfAny(f)
 }

@@ -136,7 +136,7 @@ func (f *restoreFlags) run(c *cobra.Command) error {
 		defer release()
 	}
 	if objects == nil && (!f.dryRun || spec.Source == nil) {
-		return errors.New("the node's settings name no object store: set remote.storage.s3.bucket or remote.storage.dir, on a controller with --set")
+		return errors.New("the node's settings name no object store: set " + livenode.StoreSettings + ", on a controller with --set")
 	}
 	do, progress := restore.Preview, restoreProgress{what: "verifying", quiet: f.quiet}
 	if !f.dryRun {

@@ -58,7 +58,10 @@ func (f *sourceFlags) settings(destination config.ObjectStore) (source config.Ob
 		}
 	}
 	if source.Bucket == "" && f.prefix+f.profile != "" {
-		return source, cli.Usagef("--source-prefix and --source-profile need remote.storage.s3.bucket; for a directory, use --source-dir")
+		return source, cli.Usagef("--source-prefix and --source-profile need a bucket, such as remote.storage.s3.bucket; for a directory, use --source-dir")
+	}
+	if source.Service != config.StoreS3 && f.profile != "" {
+		return source, cli.Usagef("--source-profile is only for S3: put the source's credentials in the file of --source-config")
 	}
 	if f.prefix != "" {
 		source.Prefix = strings.Trim(f.prefix, "/")
@@ -90,7 +93,7 @@ func readStoreSettings(path string) (none config.ObjectStore, err error) {
 	case len(unknown) > 0: // ignoring a misspelt endpoint or profile would select another server or identity
 		return none, fmt.Errorf("%s has the unknown setting %s", path, file.Printable(unknown[0]))
 	case !cfg.ObjectStore().Named():
-		return none, fmt.Errorf("%s sets neither remote.storage.s3.bucket nor remote.storage.dir", path)
+		return none, fmt.Errorf("%s sets neither a bucket nor a directory: it needs %s", path, livenode.StoreSettings)
 	}
 	return cfg.ObjectStore(), nil
 }

@@ -135,13 +135,16 @@ listener.name.{{ . }}.plain.sasl.jaas.config: {{ include "seedlog.nodeLogin" $ }
 {{- if $bucket.name }}
 remote.log.storage.system.enable: true
 remote.storage.backup.records.enable: {{ $bucket.backup }}
-remote.storage.s3.bucket: {{ quote $bucket.name }}
-remote.storage.s3.prefix: {{ $bucket.prefix | default (printf "%s/%s" .Release.Namespace (include "seedlog.name" .)) | quote }}
-{{- with $bucket.region }}
-remote.storage.s3.region: {{ quote . }}
+{{- $service := $bucket.service | default "s3" }}
+remote.storage.{{ $service }}.{{ eq $service "azure" | ternary "container" "bucket" }}: {{ quote $bucket.name }}
+remote.storage.{{ $service }}.prefix: {{ $bucket.prefix | default (printf "%s/%s" .Release.Namespace (include "seedlog.name" .)) | quote }}
+{{- range $name := list "account" "region" "endpoint" }}
+{{- with get $bucket $name }}
+remote.storage.{{ $service }}.{{ $name }}: {{ quote . }}
 {{- end }}
-{{- with $bucket.endpoint }}
-remote.storage.s3.endpoint: {{ quote . }}
+{{- end }}
+{{- if $bucket.workloadIdentity }}
+remote.storage.{{ $service }}.workload.identity.enable: true
 {{- end }}
 {{- end }}
 {{- end }}

@@ -40,6 +40,15 @@
     {{- fail (printf "bucket.%s needs bucket.name" $name) }}
   {{- end }}
 {{- end }}
+{{- $service := .Values.bucket.service | default "s3" }}
+{{- range $name := get (dict "s3" (list "account" "workloadIdentity") "azure" (list "region") "gcs" (list "account" "region")) $service }}
+  {{- if get $.Values.bucket $name }}
+    {{- fail (printf "bucket.%s does not apply to bucket.service=%s" $name $service) }}
+  {{- end }}
+{{- end }}
+{{- if and (eq $service "azure") (not .Values.bucket.account) }}
+  {{- fail "bucket.service=azure needs bucket.account" }}
+{{- end }}
 
 {{- range $name, $source := .Values.mirrorSources }}
   {{- if and (or $source.caSecret $source.certificateSecret) (not (dig "settings" "security.protocol" "" $source | upper | hasSuffix "SSL")) }}

@@ -204,13 +204,13 @@ func (e storeUnusable) Fields(f *event.Fields) {
 func remedyFor(err error) string {
 	switch {
 	case errors.Is(err, objstore.ErrNoBucket):
-		return "create the bucket, or correct remote.storage.s3.bucket, .endpoint and .region, or remote.storage.dir"
+		return "create the bucket, or correct the bucket, endpoint and region in remote.storage.*, or remote.storage.dir"
 	case errors.Is(err, objstore.ErrDenied):
-		return "provide credentials that allow s3:GetObject, s3:PutObject, s3:DeleteObject and s3:ListBucket"
+		return "provide credentials that may read, write, delete and list objects (on S3: s3:GetObject, s3:PutObject, s3:DeleteObject and s3:ListBucket)"
 	case errors.Is(err, ErrNoConditions):
 		return "upgrade the object store, or use another"
 	case errors.Is(err, ErrForeign):
-		return "give each cluster its own remote.storage.s3.prefix; to recover a lost cluster, run seedlog storage restore"
+		return "give each cluster its own remote.storage.s3.prefix, .azure.prefix or .gcs.prefix; to recover a lost cluster, run seedlog storage restore"
 	case errors.Is(err, errEmpty):
 		return "correct the bucket, prefix or directory; to give up the tiered data, remove " + MarkerFile + " on each broker, restart it, " +
 			"and then disable and enable remote.storage.enable on each tiered topic"

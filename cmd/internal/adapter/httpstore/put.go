@@ -1,14 +1,10 @@
-package s3store
+package httpstore
 
 import (
 	"context"
-	"crypto/md5"
-	"encoding/base64"
 	"errors"
 	"io"
 	"sync"
-
-	"github.com/minio/minio-go/v7"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
@@ -17,53 +13,67 @@ import (
 
 const chunkBytes = 256 << 10
 
-// Put implements objstore.Store. It sends Content-MD5, which lets the server reject a damaged upload. Unless
-// body knows that hash, Put reads it twice.
+// Body is the body of an upload. It can be read once.
+type Body struct {
+	io.Reader
+	Size int64
+	Checksum
+}
+
+// Put implements objstore.Store. It sends a checksum, which lets the server reject a damaged upload. Unless
+// body knows its MD5 hash, Put reads it twice.
 func (s *Store) Put(t *task.T, key string, body objstore.Source, cond objstore.Condition, until clock.Instant) (version objstore.Version, err error) {
 	defer wrap(&err, "put", key)
 	if err := objstore.CheckPut(key, body, cond); err != nil {
 		return "", err
 	}
-	if data, ok := body.(objstore.Bytes); ok {
-		r, sum := &memoryReader{rest: data}, md5.Sum(data)
-		defer r.detach()
-		return s.send(t, key, payload{body.Size(), sum[:], func(context.Context) io.Reader { return r }, nil}, cond, until)
-	}
-	u := newUpload(t, body)
-	sum, err := u.checksum(until)
+	sum, err := s.checksum(t, body, until)
 	if err != nil {
 		return "", err
 	}
-	open := func(ctx context.Context) io.Reader { return &uploadReader{ctx: ctx, u: u} }
-	return s.send(t, key, payload{u.size, sum, open, u.fill}, cond, until)
-}
-
-// payload is the body of a PUT request.
-type payload struct {
-	size int64
-	md5  []byte
-	open func(context.Context) io.Reader
-	step func() error // if not nil, Store.call runs it in the calling task after each wake-up, to supply more of the body
-}
-
-func (s *Store) send(t *task.T, key string, p payload, cond objstore.Condition, until clock.Instant) (version objstore.Version, err error) {
-	opts := minio.PutObjectOptions{DisableContentSha256: true, ServerSideEncryption: s.encryption}
-	if cond.Absent {
-		opts.SetMatchETagExcept("*")
-	} else if cond.Match != "" {
-		opts.SetMatchETag(string(cond.Match))
-	}
-	err = s.call(t, until, p.step, func(ctx context.Context, c *minio.Core) error {
-		info, err := c.PutObject(ctx, s.bucket, key, p.open(ctx), p.size, base64.StdEncoding.EncodeToString(p.md5), "", opts)
-		if version = objstore.Version(info.ETag); err != nil {
-			return err
-		}
-		return checkVersion(version)
-	})
-	if cond.Match != "" && errors.Is(err, objstore.ErrNotExist) {
-		return "", objstore.ErrPrecondition
+	version, err = s.put(t, key, body, sum, cond, until)
+	if sum.CRC32C != nil && errors.Is(err, ErrChecksum) {
+		s.crc.forget()
 	}
 	return version, err
+}
+
+func (s *Store) put(t *task.T, key string, body objstore.Source, sum Checksum, cond objstore.Condition, until clock.Instant) (version objstore.Version, err error) {
+	err = write(t, until, func() (err error) {
+		if version, err = s.send(t, key, body, sum, cond, until); errors.Is(err, ErrRepeat) {
+			version, err = s.send(t, key, body, sum, cond, until)
+		}
+		return err
+	})
+	return version, err
+}
+
+// send makes one attempt at a Put.
+func (s *Store) send(t *task.T, key string, body objstore.Source, sum Checksum, cond objstore.Condition, until clock.Instant) (version objstore.Version, err error) {
+	var open func(context.Context) io.Reader
+	var step func() error
+	if data, ok := body.(objstore.Bytes); ok {
+		r := &memoryReader{rest: data}
+		defer r.detach()
+		open = func(context.Context) io.Reader { return r }
+	} else {
+		u := newUpload(t, body)
+		open, step = func(ctx context.Context) io.Reader { return &uploadReader{ctx: ctx, u: u} }, u.fill
+	}
+	size := body.Size()
+	err = call(t, until, step, func(ctx context.Context) (err error) {
+		switch version, err = s.service.Put(ctx, key, Body{open(ctx), size, sum}, cond); {
+		case errors.Is(err, objstore.ErrNotExist) && cond.Match != "":
+			return objstore.ErrPrecondition
+		case err == nil && version == "":
+			return errNoVersion
+		}
+		return err
+	})
+	if err != nil {
+		return "", err
+	}
+	return version, nil
 }
 
 // memoryReader lets the HTTP client read an in-memory body directly. That avoids the chunk copies that the
@@ -110,25 +120,6 @@ func newUpload(t *task.T, body objstore.Source) *upload {
 	return u
 }
 
-func (u *upload) checksum(until clock.Instant) ([]byte, error) {
-	if d, ok := u.body.(objstore.Digested); ok && d.MD5() != nil {
-		return d.MD5(), nil
-	}
-	hash, buf := md5.New(), <-u.free
-	for off := int64(0); off < u.size; off += chunkBytes {
-		p := buf[:min(u.size-off, chunkBytes)]
-		if err := expired(u.t, until); err != nil {
-			return nil, err
-		}
-		if err := objstore.ReadFull(u.t, u.body, p, off); err != nil {
-			return nil, err
-		}
-		hash.Write(p)
-	}
-	u.free <- buf
-	return hash.Sum(nil), nil
-}
-
 // fill reads the next chunk if a buffer is free. It runs in the task.
 func (u *upload) fill() error {
 	if u.off == u.size || len(u.free) == 0 {
@@ -140,7 +131,7 @@ func (u *upload) fill() error {
 	}
 	u.off += int64(len(p))
 	u.full <- p
-	u.t.Wake() // makes Store.call run fill again at once, because the other buffer may be free too
+	u.t.Wake() // makes call run fill again at once, because the other buffer may be free too
 	return nil
 }
 

@@ -1,0 +1,85 @@
+package httpstore_test
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"seedlog/clock"
+	"seedlog/clock/live"
+	"seedlog/clock/task"
+	"seedlog/cmd/internal/adapter/azurestore"
+	"seedlog/cmd/internal/adapter/gcsstore"
+	"seedlog/cmd/internal/adapter/httpstore"
+	"seedlog/cmd/internal/adapter/s3store"
+	"seedlog/disk/objstore"
+)
+
+// response is a raw HTTP response, after which the server closes the connection.
+type response string
+
+func whole(head, body string) response {
+	return response(fmt.Sprintf("HTTP/1.1 %s\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s", head, len(body), body))
+}
+
+func (r response) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
+	if conn, _, err := http.NewResponseController(w).Hijack(); err == nil {
+		fmt.Fprint(conn, r)
+		conn.Close()
+	}
+}
+
+func TestOnlyADefiniteAnswerMeansMissing(t *testing.T) {
+	t.Setenv("AWS_ACCESS_KEY_ID", "testkey")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "testsecret")
+	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	const xml, version = "\r\nContent-Type: application/xml", "\r\nETag: \"1\"\r\nX-Goog-Generation: 1"
+	short := whole("200 OK"+version, "0123456789")
+	for name, r := range map[string]response{
+		"no response":          "",
+		"a proxy's page":       whole("404 Not Found", "<html>Not Found</html>"),
+		"a proxy's JSON":       whole("404 Not Found", `{"error": {"code": 404, "message": "no route"}}`),
+		"an empty 404":         whole("404 Not Found"+xml, ""),
+		"a cut error":          whole("404 Not Found"+xml, "<Error><Code>NoSuch"),
+		"no S3 bucket":         whole("404 Not Found"+xml, "<Error><Code>NoSuchBucket</Code></Error>"),
+		"no Azure container":   whole("404 Not Found\r\nX-Ms-Error-Code: ContainerNotFound", ""),
+		"no Google bucket":     whole("404 Not Found", "The specified bucket does not exist."),
+		"denied":               whole("403 Forbidden\r\nX-Ms-Error-Code: BlobNotFound"+xml, "<Error><Code>NoSuchKey</Code></Error>"),
+		"a redirect":           whole("302 Found\r\nLocation: /login", ""),
+		"a login page":         whole("200 OK", "<html>Log in</html>"),
+		"an empty 200":         whole("200 OK", ""),
+		"an empty JSON object": whole("200 OK", "{}"),
+		"a short body":         short[:len(short)-3],
+		"a part of something":  whole("206 Partial Content"+version, "012"),
+		"a range error":        whole("416 Range Not Satisfiable", ""),
+		"a cut S3 listing":     whole("200 OK"+xml, "<ListBucketResult><Name>bucket</Name><Contents><Key>k</Key><Size>1</Size></Contents>"),
+		"a cut Azure listing":  whole("200 OK"+xml, `<EnumerationResults ContainerName="bucket"><Blobs></Blobs>`),
+		"a cut Google listing": whole("200 OK", `{"kind": "storage#objects", "items": [`),
+		"no next page":         whole("200 OK"+xml, "<ListBucketResult><Name>bucket</Name><IsTruncated>true</IsTruncated></ListBucketResult>"),
+	} {
+		server := httptest.NewServer(r)
+		s3, s3Err := s3store.New(s3store.Config{Bucket: "bucket", Endpoint: server.URL})
+		azure, azureErr := azurestore.New(azurestore.Config{Container: "bucket", Endpoint: server.URL, SASToken: "sv=1&sig=hunter2"})
+		gcs, gcsErr := gcsstore.New(gcsstore.Config{Bucket: "bucket", Endpoint: server.URL})
+		if err := errors.Join(s3Err, azureErr, gcsErr); err != nil {
+			t.Fatal(err)
+		}
+		live.Main(live.New(live.Options{}), func(tk *task.T) {
+			for _, service := range []httpstore.Service{s3, azure, gcs} {
+				s := httpstore.New(service, "")
+				_, _, getErr := s.Get(tk, "k", 0, make([]byte, 10), clock.Never)
+				_, _, listErr := s.List(tk, "", "", clock.Never)
+				for i, err := range []error{getErr, listErr} {
+					if err == nil || errors.Is(err, objstore.ErrNotExist) || strings.Contains(err.Error(), "hunter2") {
+						t.Errorf("%s, %T, call %d: %v", name, service, i, err)
+					}
+				}
+				service.Close()
+			}
+		})
+		server.Close()
+	}
+}
