@@ -65,14 +65,14 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [seeds, guards, race, race_tests, contract, mutants, interop, examples, console, packaging, kubernetes, memory, soak, fuzz]
+        part: [seeds, guards, race, race_tests, contract, mutants, interop, stores, examples, console, packaging, kubernetes, memory, soak, fuzz]
     steps:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0
       - uses: ./.github/actions/toolchains
       - uses: mamba-org/setup-micromamba@v2
-        if: ${{ matrix.part == 'kubernetes' }}
+        if: ${{ matrix.part == 'kubernetes' || matrix.part == 'stores' }}
       - run: .ci/nightly ${{ matrix.part }}
         env:
           SEEDLOG_CONTRACT_OUT: ${{ runner.temp }}/contract
