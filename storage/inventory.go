@@ -20,6 +20,8 @@ const (
 	SetAsideStray        = "stray"         // a former replica, or records that were truncated after a leader election
 	SetAsideDamaged      = "damaged"       // a segment as it was before an offline repair
 	SetAsideQuorumBackup = "quorum-backup" // the metadata log as it was before a recovery
+	// SetAsideRestoreLosses is also the name of its file, which lists what a restore from a backup could not return.
+	SetAsideRestoreLosses = "restore-losses"
 )
 
 // ErrNotSetAside means that the last [Inventory.Scan] did not list a path.
@@ -64,6 +66,9 @@ func (v *Inventory) Scan(t *task.T, thorough bool) error {
 	for _, in := range infos {
 		if t.Stopping() {
 			return ErrInterrupted
+		}
+		if !in.Dir && in.Name == SetAsideRestoreLosses {
+			items = append(items, SetAside{v.dir.path + "/" + in.Name, SetAsideRestoreLosses, in.Size, in.ModMillis})
 		}
 		kind, live := setAsideKind(in)
 		if kind == "" || live && !thorough && !hadBackups[in.Name] && (v.searched || v.loadedWithoutBackups(in.Name)) {

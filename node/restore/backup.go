@@ -26,6 +26,8 @@ type recordBackup struct {
 	image *meta.Image
 	// missing holds the IDs of the catalog's packs that are not in the store.
 	missing map[int64]bool
+	// resized holds the IDs of the packs that are stored with a wrong size.
+	resized map[int64]bool
 	// newerPacks counts the stored packs that were uploaded for a later catalog.
 	newerPacks int
 }
@@ -78,27 +80,47 @@ func readEarlier(t *task.T, s objstore.Store, copies []catalog.CopyName, atMs in
 
 func (b *recordBackup) findMissing(t *task.T, s objstore.Store) error {
 	objects, err := listObjects(t, s, catalog.PackPrefix)
-	stored := make(map[catalog.PackName]bool, len(objects))
+	sizes := make(map[catalog.PackName]int64, len(objects))
 	for _, o := range objects {
 		name, ok := catalog.ParsePackKey(o.Key)
 		// Packs for the very next catalog are normal: the cluster was in the middle of a backup.
-		if stored[name] = ok; ok && (!b.exists() || name.Series == b.Series && name.Sequence > b.Sequence+1) {
+		if sizes[name] = o.Size; ok && (!b.exists() || name.Series == b.Series && name.Sequence > b.Sequence+1) {
 			b.newerPacks++
 		}
 	}
+	b.resized = map[int64]bool{}
 	for _, pack := range b.Packs {
-		b.missing[pack.ID] = !stored[pack.Name]
+		size, stored := sizes[pack.Name]
+		b.missing[pack.ID], b.resized[pack.ID] = !stored, stored && size != pack.Bytes
 	}
 	if err != nil {
 		return final{err}
 	}
-	return nil
+	return b.confirm(t, s)
+}
+
+// confirm checks the signs that the newest catalog is lost. The store may only have refused it, or a running cluster
+// may have stored later catalogs since.
+func (b *recordBackup) confirm(t *task.T, s objstore.Store) error {
+	for _, key := range b.found.Damaged {
+		if _, _, err := s.Get(t, key, 0, make([]byte, 1), records.Deadline(t, 0)); isRefusal(err) {
+			return err
+		}
+	}
+	if b.newerPacks == 0 {
+		return nil
+	}
+	now, err := records.ReadCatalogs(t, s)
+	if err == nil && now.Newest != nil && (b.found.Newest == nil || now.Newest.Sequence > b.found.Newest.Sequence) {
+		b.newerPacks = 0
+	}
+	return err
 }
 
 // metadata returns the newer of the catalog's metadata and the object at bucket.MetadataKey. The warning is that of
 // readMetadata.
 func (b *recordBackup) metadata(t *task.T, spec *Spec, s objstore.Store, logs *remoteLogs) (stored bucket.Backup, warning string, err error) {
-	if stored, warning, err = readMetadata(t, s, logs); !b.exists() || errors.Is(err, bucket.ErrNewer) {
+	if stored, warning, err = readMetadata(t, s, logs); !b.exists() || err != nil && !errors.Is(err, errNothing) {
 		return stored, warning, err
 	}
 	own := bucket.Backup{
@@ -124,13 +146,13 @@ func bucketRecords(list []catalog.Record) []bucket.Record {
 }
 
 // offsets returns the group offsets of the cut. Without a cut, it returns the result of readOffsets.
-func (b *recordBackup) offsets(t *task.T, spec *Spec, s objstore.Store, warnf func(string, ...any)) (offsets, shares []group.CommittedOffset, err error) {
+func (b *recordBackup) offsets(t *task.T, spec *Spec, s objstore.Store, report *Report) (offsets, shares []group.CommittedOffset, err error) {
 	if b.CutMs == 0 && spec.AtMs != 0 { // readOffsets would return offsets that are newer than the records
-		warnf("The backup of that time has no consistent cut, so no group offsets are restored.")
+		report.warnf("The backup of that time has no consistent cut, so no group offsets are restored.")
 		return nil, nil, nil
 	}
 	if b.CutMs == 0 {
-		return readOffsets(t, s, warnf)
+		return readOffsets(t, s, report)
 	}
 	backups := make([]bucket.Backup, len(b.Groups))
 	for i, g := range b.Groups {

@@ -69,6 +69,10 @@ type partition struct {
 	manifest remotelog.Manifest
 	lost     []salvage.Range
 	notes    []string
+	// losses repeats some of notes; see Report.OtherLosses.
+	losses []string
+	// skipped has the offsets of Report.Skipped.
+	skipped []salvage.Range
 	// unreadable is set if the store refuses the objects that would show where the partition ends.
 	unreadable bool
 	// cut decides which transactions are kept. If it is nil, all keep their outcome.

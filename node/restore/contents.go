@@ -69,6 +69,7 @@ func (b *recordBackup) contents(c *cluster, spec *Spec) *catalog.Catalog {
 			if p := t.partitions[i]; !p.unreadable {
 				p.local = b.localLog(p, t.backup.Partitions[i], spec.Deleted && b.KeepMs > 0)
 				entry.Partitions[i] = p.local
+				p.findSkipped(&t.backup.Partitions[i])
 			}
 		}
 		if out.Topics = append(out.Topics, entry); spec.Deleted || t.undeleted || spec.AtMs != 0 {
@@ -129,10 +130,25 @@ func (t *topic) keepEverything() {
 	t.settings["retention.ms"], t.settings["retention.bytes"] = "-1", "-1"
 }
 
-// lostRanges returns the offsets of a local log that are in no extent or in a stale one.
-func lostRanges(p *catalog.Partition) (lost []salvage.Range) {
+// findSkipped adds to p.skipped the gaps between the extents of p.local. The cluster deleted those records before it
+// could back them up. In a tiered partition, a gap above the log start may instead be that of a lost segment.
+func (p *partition) findSkipped(from *catalog.Partition) {
+	next := max(p.local.Start, p.local.TieredEnd)
+	for _, e := range p.local.Extents {
+		if e.Base > next && (e.Base <= from.Start || !p.topic.tiered()) {
+			p.skipped = append(p.skipped, salvage.Range{From: next, To: e.Base})
+		}
+		next = e.End
+	}
+}
+
+// lostRanges returns the offsets of a local log that are in a stale extent, or in a gap that is not listed as skipped.
+func lostRanges(p *catalog.Partition, skipped ...salvage.Range) (lost []salvage.Range) {
 	next := max(p.Start, p.TieredEnd)
 	for _, e := range p.Extents {
+		if slices.Contains(skipped, salvage.Range{From: next, To: e.Base}) {
+			next = e.Base
+		}
 		end := e.Base
 		if e.Stale {
 			end = e.End
@@ -163,15 +179,14 @@ func readPrefixes(t *task.T, s objstore.Store, c *cluster) ([]tieredPrefix, erro
 		list[i] = tieredPrefix{p.topic.name, p.index, storage.RemotePrefix{
 			Generation: m.Location.Generation, LogStart: m.Start, End: m.End, Epochs: m.EpochsBelow(m.End), Producers: index.Producers,
 		}}
-		if unreadable(err) {
+		if isLost(err) {
 			p.notes, err = append(p.notes, "The transactions that were open at the end of its tiered records are unknown."), nil
 		}
 		return err
 	})
 }
 
-// unreadable reports whether an error of salvage.Read means that one object is missing, damaged or refused, as
-// opposed to a failure of the whole store.
-func unreadable(err error) bool {
-	return errors.Is(err, objstore.ErrNotExist) || errors.Is(err, remotelog.ErrDamaged) || errors.Is(err, salvage.ErrUnreadable)
+// isLost reports whether an error of salvage.Read means that the object is missing or damaged.
+func isLost(err error) bool {
+	return errors.Is(err, objstore.ErrNotExist) || errors.Is(err, remotelog.ErrDamaged)
 }

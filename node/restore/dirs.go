@@ -13,6 +13,7 @@ import (
 	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
+	"seedlog/storage"
 	"seedlog/storage/checkpoint"
 )
 
@@ -35,7 +36,7 @@ func inspectDirs(t *task.T, spec *Spec) (*nodeDirs, error) {
 	if err != nil {
 		return nil, err
 	}
-	begun, err := readProgress(t, spec.Disk, path.Join(paths[0], bucket.RestoreFile))
+	begun, err := readFile(t, spec.Disk, path.Join(paths[0], bucket.RestoreFile))
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +44,7 @@ func inspectDirs(t *task.T, spec *Spec) (*nodeDirs, error) {
 		return nil, fmt.Errorf("%s holds an interrupted restore as cluster %q: use that cluster ID, or empty the directory", f.LogDirs[0], begun)
 	}
 	for _, dir := range paths {
-		own, err := readProgress(t, spec.Disk, path.Join(dir, bucket.RestoreFile))
+		own, err := readFile(t, spec.Disk, path.Join(dir, bucket.RestoreFile))
 		id, formatted := found.IDs[dir]
 		switch {
 		case found.Unreadable[dir] != nil:
@@ -63,7 +64,8 @@ func inspectDirs(t *task.T, spec *Spec) (*nodeDirs, error) {
 	return d, nil
 }
 
-func readProgress(t *task.T, d disk.Disk, name string) (clusterID string, err error) {
+// readFile returns the contents of a file, or "" if there is none.
+func readFile(t *task.T, d disk.Disk, name string) (string, error) {
 	f, err := d.Open(t, name, disk.Read)
 	if errors.Is(err, disk.ErrNotExist) {
 		return "", nil
@@ -71,12 +73,16 @@ func readProgress(t *task.T, d disk.Disk, name string) (clusterID string, err er
 		return "", err
 	}
 	defer f.Close(t)
-	text := make([]byte, 1024)
-	n, err := f.ReadAt(t, text, 0)
-	if err != nil && err != io.EOF {
+	var text []byte
+	for buf := make([]byte, 64<<10); err == nil; {
+		var n int
+		n, err = f.ReadAt(t, buf, int64(len(text)))
+		text = append(text, buf[:n]...)
+	}
+	if err != io.EOF {
 		return "", err
 	}
-	return string(text[:n]), nil
+	return string(text), nil
 }
 
 func checkEmpty(t *task.T, d disk.Disk, dir string, all []string, begun bool) error {
@@ -106,20 +112,48 @@ func (d *nodeDirs) write(t *task.T, w *replicaWriter) error {
 		if err := w.write(t); err != nil {
 			return err
 		}
+		if err := recordLosses(t, spec, w.report().Losses()); err != nil {
+			return err
+		}
 		if err := create(t, spec.Disk, path.Join(spec.Config.MetadataLogDir, bucket.MarkerFile), ""); err != nil {
 			return err
 		}
 	} else if err := w.recallLosses(t); err != nil {
 		return err
 	}
+	if err := spec.accept(w.report()); err != nil {
+		return err
+	}
 	if _, err := quorum.Format(t, spec.Disk, format); err != nil {
 		return err
 	}
-	// The first directory's file goes last, because inspectDirs recognizes an interrupted restore by that file.
-	for _, dir := range slices.Backward(format.LogDirs) {
-		if err := checkpoint.Remove(t, spec.Disk, path.Join(dir, bucket.RestoreFile)); err != nil && !errors.Is(err, disk.ErrNotExist) {
+	for _, name := range []string{progressFile + ".tmp", progressFile} {
+		if err := remove(t, spec.Disk, path.Join(format.LogDirs[0], name)); err != nil {
 			return err
 		}
+	}
+	// The first directory's file goes last, because inspectDirs recognizes an interrupted restore by that file.
+	for _, dir := range slices.Backward(format.LogDirs) {
+		if err := remove(t, spec.Disk, path.Join(dir, bucket.RestoreFile)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// recordLosses writes the file that keeps a broker's losses visible until an operator removes it.
+func recordLosses(t *task.T, spec *Spec, losses []string) error {
+	name := path.Join(spec.Format.LogDirs[0], storage.SetAsideRestoreLosses)
+	if len(losses) == 0 || !spec.Config.IsBroker {
+		return remove(t, spec.Disk, name) // an earlier attempt may have had losses
+	}
+	return create(t, spec.Disk, name, strings.Join(losses, "\n")+"\n")
+}
+
+// remove durably removes a file, if it exists.
+func remove(t *task.T, d disk.Disk, name string) error {
+	if err := checkpoint.Remove(t, d, name); !errors.Is(err, disk.ErrNotExist) {
+		return err
 	}
 	return nil
 }

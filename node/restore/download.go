@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -14,8 +15,8 @@ import (
 	"seedlog/node/internal/remote/tiering"
 )
 
-// downloader reads and verifies extents with several requests at a time. It marks an extent as stale if it cannot be
-// read.
+// downloader reads and verifies extents with several requests at a time. It marks an extent as stale if its pack is
+// missing or damaged.
 type downloader struct {
 	store    objstore.Store
 	contents *catalog.Catalog
@@ -23,6 +24,10 @@ type downloader struct {
 	logs     [][]catalog.Extent
 	writers  []*rebuild.Writer
 	progress func(done, total int64)
+	// reached is set together with writers. The downloader leaves out the extents that it lists as written.
+	reached *progress
+	// only, if not nil, holds the IDs of the packs to check. All others count as intact.
+	only map[int64]bool
 
 	// written counts, for each log, the extents that have been passed to its writer.
 	written []task.Int64
@@ -35,13 +40,12 @@ type downloader struct {
 }
 
 func (d *downloader) run(t *task.T) error {
-	downloads, total := rebuild.Schedule(d.logs), int64(0)
+	downloads, total := d.schedule(), int64(0)
 	for _, x := range downloads {
 		total += x.Bytes
 	}
 	d.mu.Init(t.Runtime(), "restore.splits")
 	d.splits = map[rebuild.Item][]catalog.Extent{}
-	d.written = make([]task.Int64, len(d.logs))
 	d.changed.Init(t.Runtime(), "restore.downloader")
 	buffers := task.NewQueue[[]byte](t.Runtime(), "restore.buffers", parallelism)
 	var done task.Int64
@@ -53,6 +57,7 @@ func (d *downloader) run(t *task.T) error {
 		buf = slices.Grow(buf[:0], int(x.Bytes))[:x.Bytes]
 		defer buffers.TryPush(buf)
 		defer d.changed.Raise()
+		missing := d.logs[x.Items[0].Log][x.Items[0].Extent].Stale
 		parts, damaged, err := d.fetch(t, x, buf)
 		for i, data := range damaged {
 			if parts[i] == nil && data != nil {
@@ -61,7 +66,7 @@ func (d *downloader) run(t *task.T) error {
 			}
 		}
 		if err == nil && d.writers != nil {
-			err = d.write(t, x, parts)
+			err = d.write(t, x, parts, missing)
 		}
 		if err != nil {
 			d.failed.Store(1)
@@ -72,6 +77,24 @@ func (d *downloader) run(t *task.T) error {
 		}
 		return nil
 	})
+}
+
+// schedule returns the downloads that are still needed, and sets d.written.
+func (d *downloader) schedule() []rebuild.Download {
+	d.written = make([]task.Int64, len(d.logs))
+	left := slices.Clone(d.logs)
+	for i := range d.writers {
+		n := d.reached.extents(i)
+		left[i] = left[i][n:]
+		d.written[i].Store(int64(n))
+	}
+	downloads := rebuild.Schedule(left)
+	for _, x := range downloads {
+		for i, it := range x.Items {
+			x.Items[i].Extent += len(d.logs[it.Log]) - len(left[it.Log])
+		}
+	}
+	return slices.DeleteFunc(downloads, func(x rebuild.Download) bool { return d.only != nil && !d.only[x.Pack] })
 }
 
 // split finds the intact batches in the bytes of a damaged extent.
@@ -131,7 +154,9 @@ func (d *downloader) fetch(t *task.T, x *rebuild.Download, buf []byte) (parts, d
 			return err
 		})
 	}
-	if err != nil && !unreadable(err) {
+	if errors.Is(err, salvage.ErrUnreadable) {
+		return nil, nil, fmt.Errorf("%w; make the object readable, or delete it to give up its records, and run the same command again", err)
+	} else if err != nil && !isLost(err) {
 		return nil, nil, err
 	}
 	for i := range parts {
@@ -142,8 +167,9 @@ func (d *downloader) fetch(t *task.T, x *rebuild.Download, buf []byte) (parts, d
 	return parts, damaged, nil
 }
 
-// write passes each item of a download to its writer, after the earlier extents of the same log.
-func (d *downloader) write(t *task.T, x *rebuild.Download, parts [][]byte) (err error) {
+// write passes each item of a download to its writer, after the earlier extents of the same log. missing
+// means that the plan already lacks the pack, so that another attempt would not read it either.
+func (d *downloader) write(t *task.T, x *rebuild.Download, parts [][]byte, missing bool) (err error) {
 	for i, it := range x.Items {
 		for seen := d.changed.Generation(); d.written[it.Log].Load() < int64(it.Extent); seen = d.changed.Generation() {
 			if d.failed.Load() != 0 {
@@ -162,6 +188,7 @@ func (d *downloader) write(t *task.T, x *rebuild.Download, parts [][]byte) (err 
 				return err
 			}
 		}
+		d.reached.advance(it.Log, it.Extent+1, d.writers[it.Log], missing || parts[i] != nil || x.Bytes == 0)
 		d.written[it.Log].Add(1)
 	}
 	return nil

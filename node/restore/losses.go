@@ -5,6 +5,7 @@ package restore
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"seedlog/clock/task"
 	"seedlog/node/internal/remote/bucket"
@@ -29,14 +30,38 @@ type nodeLosses struct {
 }
 
 // lossesIn returns the losses that the stale extents of a plan's contents show.
-func lossesIn(contents *catalog.Catalog) nodeLosses {
-	found := nodeLosses{Lost: lostOffsets(contents)}
-	for _, p := range contents.Partitions {
-		found.Unreadable = appendStaleKeys(found.Unreadable, contents, p.Extents)
+func (p *plan) lossesIn(contents *catalog.Catalog) (found nodeLosses) {
+	skipped := map[Lost][]salvage.Range{} // the keys have no offsets
+	for _, l := range p.Report.Skipped {
+		key := Lost{Topic: l.Topic, Partition: l.Partition}
+		skipped[key] = append(skipped[key], salvage.Range{From: l.Start, To: l.End})
+	}
+	for _, entry := range contents.Topics {
+		for i := range int32(len(entry.Partitions)) {
+			for _, r := range lostRanges(&entry.Partitions[i], skipped[Lost{Topic: entry.Name, Partition: i}]...) {
+				found.Lost = append(found.Lost, Lost{entry.Name, i, r.From, r.To})
+			}
+			found.Unreadable = appendStaleKeys(found.Unreadable, contents, entry.Partitions[i].Extents)
+		}
 	}
 	slices.Sort(found.Unreadable)
 	found.Unreadable = slices.Compact(found.Unreadable)
 	return found
+}
+
+// namedLosses is the most losses that an error names.
+const namedLosses = 10
+
+// accept returns ErrIncomplete if the spec forbids the report's losses.
+func (s *Spec) accept(r *Report) error {
+	losses := r.Losses()
+	if !s.Strict || len(losses) == 0 {
+		return nil
+	}
+	if n := len(losses); n > namedLosses {
+		losses = append(losses[:namedLosses], fmt.Sprintf("There are %d more losses, which --verify lists.", n-namedLosses))
+	}
+	return fmt.Errorf("%w; put the objects back, or accept these losses by leaving out --strict:\n%s", ErrIncomplete, strings.Join(losses, "\n"))
 }
 
 // recallLosses sets w.losses to what this node found in an earlier run. It is for a restore that was interrupted
@@ -67,9 +92,7 @@ func (w *replicaWriter) agreeOnLosses(t *task.T) error {
 	} else if all.RestoreID != w.plan.RestoreID {
 		all = losses{Stamp: w.plan.Stamp}
 	}
-	own := lossesIn(w.contents)
-	own.Node, own.Undecided = w.spec.Config.NodeID, w.losses.Undecided
-	w.losses = own
+	own := w.losses
 	all.Nodes = slices.DeleteFunc(all.Nodes, func(other nodeLosses) bool { return other.Node == own.Node })
 	for _, other := range all.Nodes {
 		unshared := func(l Lost) bool {

@@ -6,8 +6,11 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/catalog"
+	"seedlog/node/internal/remote/records"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/internal/remote/salvage"
+	"seedlog/node/meta"
 )
 
 // remoteLogs is a listing of the tiered storage objects, grouped by partition.
@@ -15,6 +18,8 @@ type remoteLogs struct {
 	store     objstore.Store
 	locations []remotelog.Location
 	objects   map[remotelog.Location][]objstore.Info
+	// manifests holds the result of survey, to which addPages may add the pages.
+	manifests map[remotelog.Location]remotelog.Manifest
 }
 
 func listRemoteLogs(t *task.T, store objstore.Store) (*remoteLogs, error) {
@@ -45,7 +50,7 @@ func (r *remoteLogs) newestWrite(at remotelog.Location, id remotelog.ID) remotel
 // stored manifest cannot be read, only the ID and the location are set.
 func (r *remoteLogs) survey(t *task.T) ([]remotelog.Manifest, error) {
 	manifests := make([]remotelog.Manifest, len(r.locations))
-	return manifests, each(t, len(manifests), func(t *task.T, i int) error {
+	err := each(t, len(manifests), func(t *task.T, i int) error {
 		m, _, err := salvage.ReadManifest(t, r.store, r.locations[i])
 		m.ID = r.newestWrite(m.Location, m.ID)
 		if manifests[i] = m; err == nil || errors.Is(err, salvage.ErrUnreadable) {
@@ -53,6 +58,34 @@ func (r *remoteLogs) survey(t *task.T) ([]remotelog.Manifest, error) {
 		}
 		return fmt.Errorf("%s: %w", m.Location.ManifestKey(), err)
 	})
+	r.manifests = make(map[remotelog.Location]remotelog.Manifest, len(manifests))
+	for _, m := range manifests {
+		r.manifests[m.Location] = m
+	}
+	return manifests, err
+}
+
+// addPages completes the manifests of the deleted and lost topics in a catalog, as far as their pages exist.
+func (r *remoteLogs) addPages(t *task.T, c *catalog.Catalog) error {
+	former := map[meta.UUID]bool{}
+	for _, entry := range c.Topics {
+		former[entry.ID] = former[entry.ID] || !entry.Current()
+	}
+	for _, at := range r.locations {
+		m := r.manifests[at]
+		if !former[at.Topic] {
+			continue
+		}
+		if err := m.AddPages(new(remotelog.Manifest), func(key string) ([]byte, error) {
+			data, _, err := objstore.ReadAll(t, r.store, key, remotelog.MaxManifestBytes, records.Deadline(t, 0))
+			return data, err
+		}); err == nil {
+			r.manifests[at] = m
+		} else if !isLost(err) && !isRefusal(err) {
+			return err
+		}
+	}
+	return nil
 }
 
 // bytes returns the size of the partitions' objects.

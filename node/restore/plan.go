@@ -39,6 +39,8 @@ type plan struct {
 	Manifests []storedManifest `json:"manifests,omitempty"`
 	// Selection is the result of Spec.selection on the first node.
 	Selection string `json:"selection,omitempty"`
+	// TieredSizes means that the bytes and timestamps in Report.Partitions omit Contents. Plans of Seedlog 0.4.0 include it.
+	TieredSizes bool `json:"tieredSizes,omitempty"`
 }
 
 // purpose says what a plan is for, and so how much work newPlan does.
@@ -67,11 +69,11 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 	if err != nil {
 		return nil, err
 	}
-	offsets, shares, err := b.offsets(t, spec, source, c.warnf)
+	offsets, shares, err := b.offsets(t, spec, source, &c.report)
 	if err != nil {
 		return nil, err
 	}
-	p := &plan{Stamp: bucket.Stamp{MetadataOffset: -1, WrittenMs: t.UnixMilli()}, Retention: c.retention, Selection: spec.selection()}
+	p := &plan{Stamp: bucket.Stamp{MetadataOffset: -1, WrittenMs: t.UnixMilli()}, Retention: c.retention, Selection: spec.selection(), TieredSizes: true}
 	if why != checking {
 		if p.Manifests, err = (tieredRestore{spec, logs, b, store, why == previewing}).run(t, c); err != nil {
 			return nil, err
@@ -80,7 +82,7 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 	contents := b.contents(c, spec)
 	if why == restoring {
 		p.Prefixes, err = readPrefixes(t, store, c)
-	} else if why == previewing && spec.Verify {
+	} else if why == previewing {
 		var keys []string
 		keys, err = b.verify(t, spec, source, contents)
 		c.report.Unreadable = append(c.report.Unreadable, keys...)
@@ -91,7 +93,7 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 	if err != nil {
 		return nil, err
 	}
-	c.report.addBackup(b, spec)
+	c.report.addBackup(b, spec, logs)
 	c.keepRetention(c.retention, spec.Config)
 	c.suspendExpiry(spec.Config, t.UnixMilli())
 	if len(offsets)+len(shares) > 0 {
@@ -122,12 +124,15 @@ func readCluster(t *task.T, spec *Spec, b *recordBackup, logs *remoteLogs) (*clu
 		return nil, fmt.Errorf("%s: %w", bucket.MetadataKey, err)
 	}
 	if warning != "" {
-		c.warnf("%s", warning)
+		c.report.lossf("%s", warning)
 	}
 	if err := b.chooseTopics(c, spec); err != nil {
 		return nil, err
 	}
 	manifests, err := logs.survey(t)
+	if err == nil {
+		err = logs.addPages(t, b.Catalog)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -159,15 +164,15 @@ func (s *Spec) selection() string {
 }
 
 // readOffsets returns all backed-up committed offsets, and separately the start offsets of share groups.
-// It skips an object that cannot be read, with a warning.
-func readOffsets(t *task.T, s objstore.Store, warnf func(string, ...any)) (offsets, shares []group.CommittedOffset, err error) {
+// It skips an object that is missing or damaged, and reports that loss.
+func readOffsets(t *task.T, s objstore.Store, report *Report) (offsets, shares []group.CommittedOffset, err error) {
 	keys, err := offsetsKeys(t, s)
 	if err != nil {
 		return nil, nil, err
 	}
 	backups, errs := make([]bucket.Backup, len(keys)), make([]error, len(keys))
 	if err := each(t, len(keys), func(t *task.T, i int) error {
-		if _, errs[i] = readObject(t, s, keys[i], &backups[i]); bucket.IsLost(errs[i]) || errors.Is(errs[i], salvage.ErrUnreadable) {
+		if _, errs[i] = readObject(t, s, keys[i], &backups[i]); bucket.IsLost(errs[i]) {
 			return nil
 		}
 		return errs[i]
@@ -176,7 +181,7 @@ func readOffsets(t *task.T, s objstore.Store, warnf func(string, ...any)) (offse
 	}
 	for i, err := range errs {
 		if err != nil {
-			warnf("The group offsets in %s are not restored: %v.", keys[i], err)
+			report.lossf("The group offsets in %s are not restored: %v.", keys[i], err)
 		}
 	}
 	slices.SortStableFunc(backups, func(a, b bucket.Backup) int { return int(min(max(b.WrittenMs-a.WrittenMs, -1), 1)) })
@@ -324,7 +329,7 @@ func (p *plan) replaceBackups(t *task.T, store objstore.Store, image *meta.Image
 		var old bucket.Backup
 		version, err := readObject(t, store, keys[i], &old)
 		if errors.Is(err, salvage.ErrUnreadable) && keys[i] != bucket.MetadataKey {
-			return nil // readOffsets has warned of this object
+			return nil // the plan has its offsets from the catalog, or readOffsets would have failed
 		}
 		if err != nil && !bucket.IsLost(err) || old.RestoreID == p.RestoreID {
 			return err

@@ -65,6 +65,9 @@ func (w *replicaWriter) write(t *task.T) (err error) {
 	if err == nil && len(w.contents.Topics) > 0 {
 		list := w.localReplicas(dirs)
 		if err = w.writeRecords(t, list); err == nil {
+			err = w.spec.accept(w.report())
+		}
+		if err == nil {
 			err = withRetries(t, func() error { return w.agreeOnLosses(t) })
 		}
 		if err == nil {
@@ -113,23 +116,44 @@ func (w *replicaWriter) writeRecords(t *task.T, list []localReplica) error {
 	d := downloader{
 		store: cmp.Or(w.spec.Source, w.spec.Objects), contents: w.contents, progress: w.spec.Progress,
 		logs: make([][]catalog.Extent, len(list)), writers: make([]*rebuild.Writer, len(list)),
+		reached: newProgress(t, w.spec, w.plan.RestoreID, len(list)),
+	}
+	saved, err := d.reached.load(t)
+	if err != nil {
+		return err
 	}
 	if err := each(t, len(list), func(t *task.T, i int) error {
 		r := &list[i]
 		log, err := r.dir.Open(t, r.topic.Name, r.topic.ID, r.index, r.config)
+		if err != nil {
+			return err
+		}
+		d.logs[i], d.reached.logs[i] = r.from.Extents, log
+		at := saved[log.Name()]
+		if d.writers[i], err = rebuild.Resume(t, log, r.from, at.Writer); d.writers[i] != nil {
+			d.reached.advance(i, at.Extents, d.writers[i], true)
+			return nil
+		}
 		if err == nil {
 			err = rebuild.Reset(t, log, 0)
 		}
-		if d.logs[i] = r.from.Extents; err == nil {
+		if err == nil {
 			d.writers[i], err = rebuild.NewWriter(t, log, r.from, r.tiered)
 		}
 		return err
 	}); err != nil {
 		return err
 	}
-	if err := d.run(t); err != nil {
-		return err
-	}
+	return d.reached.saveDuring(t, func() error {
+		if err := d.run(t); err != nil {
+			return err
+		}
+		return w.finishLogs(t, list, &d)
+	})
+}
+
+// finishLogs ends the open transactions of the downloaded logs, and sets w.losses.
+func (w *replicaWriter) finishLogs(t *task.T, list []localReplica, d *downloader) error {
 	err := each(t, len(list), func(t *task.T, i int) error {
 		r := &list[i]
 		if r.from.Extents, r.firstAborted = d.result(i), d.writers[i].FirstAborted(); !r.mirror {
@@ -137,8 +161,14 @@ func (w *replicaWriter) writeRecords(t *task.T, list []localReplica) error {
 				return err
 			}
 		}
-		return d.writers[i].Finish(t)
+		if err := d.writers[i].Finish(t); err != nil {
+			return err
+		}
+		d.reached.advance(i, len(d.logs[i]), d.writers[i], true)
+		return nil
 	})
+	w.losses = w.plan.lossesIn(w.contents)
+	w.losses.Node = w.spec.Config.NodeID
 	for i, r := range list {
 		for _, x := range d.writers[i].Undecided() {
 			w.losses.Undecided = append(w.losses.Undecided, Lost{r.topic.Name, r.index, x.Start, x.End})
@@ -146,3 +176,6 @@ func (w *replicaWriter) writeRecords(t *task.T, list []localReplica) error {
 	}
 	return err
 }
+
+// report returns the plan's report, with what this node has found so far.
+func (w *replicaWriter) report() *Report { return w.plan.finalReport(w.spec, w.contents, w.losses) }

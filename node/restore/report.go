@@ -8,6 +8,7 @@ import (
 
 	"seedlog/node/group"
 	"seedlog/node/internal/remote/catalog"
+	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/meta"
 )
 
@@ -31,6 +32,10 @@ type Report struct {
 	Warnings   []string    `json:"warnings"`
 	// Lost lists the offsets whose objects are missing or damaged. Warnings describes them too.
 	Lost []Lost `json:"lostOffsets,omitempty"`
+	// OtherLosses repeats the warnings about losses that Lost does not list, such as that of group offsets.
+	OtherLosses []string `json:"otherLosses,omitempty"`
+	// Skipped lists the offsets that the old cluster had deleted, and that the backup does not hold. They are no loss.
+	Skipped []Lost `json:"skippedOffsets,omitempty"`
 	// Undecided lists the offsets of the transactions that were aborted because their markers may be among the lost
 	// offsets. Only Run finds them, and only in the replicas of its node.
 	Undecided []Lost `json:"undecidedTransactions,omitempty"`
@@ -76,7 +81,7 @@ type Partition struct {
 	Start     int64  `json:"startOffset"`
 	End       int64  `json:"endOffset"`
 	Bytes     int64  `json:"bytes"`
-	// NewestMs is the largest timestamp in the last tiered segment and the backed-up records, or -1.
+	// NewestMs is the largest timestamp of the restored records, or -1.
 	NewestMs int64 `json:"newestTimestamp"`
 }
 
@@ -105,7 +110,14 @@ func (c *cluster) finishReport() Report {
 		for _, p := range t.partitions {
 			c.report.Partitions = append(c.report.Partitions, p.describe())
 			for _, note := range p.notes {
-				c.warnf("%s-%d: %s", t.name, p.index, note)
+				if slices.Contains(p.losses, note) {
+					c.report.lossf("%s-%d: %s", t.name, p.index, note)
+				} else {
+					c.warnf("%s-%d: %s", t.name, p.index, note)
+				}
+			}
+			for _, r := range p.skipped {
+				c.report.Skipped = append(c.report.Skipped, Lost{t.name, p.index, r.From, r.To})
 			}
 			for _, r := range p.lost {
 				c.report.addLost(Lost{t.name, p.index, r.From, r.To})
@@ -115,20 +127,34 @@ func (c *cluster) finishReport() Report {
 	return c.report
 }
 
-// describe returns a partition's line of the report, which covers both its remote and its local log.
+// describe returns a partition's line of the report, without the bytes and timestamps of its local log. Those are
+// known only after the download; see plan.finalReport.
 func (p *partition) describe() Partition {
 	m := &p.manifest
 	d := Partition{
 		Topic: p.topic.name, Partition: p.index, Tiered: p.topic.tiered(),
-		Start: max(m.Start, p.local.Start), End: p.end(), Bytes: m.Bytes() + extentBytes(&p.local), NewestMs: -1,
+		Start: max(m.Start, p.local.Start), End: p.end(), NewestMs: -1,
 	}
-	if len(m.Entries) > 0 {
-		d.NewestMs = m.Entries[len(m.Entries)-1].MaxTimestamp
-	}
-	for _, e := range p.local.Extents {
-		d.NewestMs = max(d.NewestMs, e.MaxTimestamp)
-	}
+	d.addSegments(m.From(d.Start))
 	return d
+}
+
+// addSegments counts the segments of a remote log, without those that stand for lost offsets.
+func (d *Partition) addSegments(entries []remotelog.Entry) {
+	for _, e := range entries {
+		if !e.IsGap() {
+			d.Bytes, d.NewestMs = d.Bytes+e.Bytes, max(d.NewestMs, e.MaxTimestamp)
+		}
+	}
+}
+
+// add counts the readable extents of a local log.
+func (d *Partition) add(extents []catalog.Extent) {
+	for _, e := range extents {
+		if !e.Stale {
+			d.Bytes, d.NewestMs = d.Bytes+int64(e.Bytes), max(d.NewestMs, e.MaxTimestamp)
+		}
+	}
 }
 
 func extentBytes(p *catalog.Partition) (n int64) {
@@ -142,31 +168,42 @@ func (r *Report) warnf(format string, args ...any) {
 	r.Warnings = append(r.Warnings, fmt.Sprintf(format, args...))
 }
 
+func (r *Report) lossf(format string, args ...any) {
+	r.warnf(format, args...)
+	r.OtherLosses = append(r.OtherLosses, fmt.Sprintf(format, args...))
+}
+
+// Losses returns a sentence for each thing that the backup had and the restore does not return.
+func (r *Report) Losses() (list []string) {
+	for _, l := range r.Lost {
+		list = append(list, lostText(l))
+	}
+	if len(r.Lost)+len(r.Unreadable) > 0 { // otherwise the markers were deleted before their backup
+		for _, l := range r.Undecided {
+			list = append(list, undecidedText(l))
+		}
+	}
+	return append(list, r.OtherLosses...)
+}
+
+func lostText(l Lost) string {
+	return fmt.Sprintf("%s-%d lacks offsets %d to %d, whose objects are missing or damaged. Consumers skip them.", l.Topic, l.Partition, l.Start, l.End-1)
+}
+
+func undecidedText(l Lost) string {
+	return fmt.Sprintf("%s-%d has a transaction within offsets %d to %d whose outcome is lost. It is aborted.", l.Topic, l.Partition, l.Start, l.End-1)
+}
+
 func (r *Report) addLost(l Lost) {
-	r.Lost = append(r.Lost, l)
-	r.warnf("%s-%d lacks offsets %d to %d, whose objects are missing or damaged. Consumers skip them.", l.Topic, l.Partition, l.Start, l.End-1)
+	r.Lost, r.Warnings = append(r.Lost, l), append(r.Warnings, lostText(l))
 }
 
 func (r *Report) addUndecided(l Lost) {
-	r.Undecided = append(r.Undecided, l)
-	r.warnf("%s-%d has a transaction within offsets %d to %d whose outcome is lost. It is aborted.", l.Topic, l.Partition, l.Start, l.End-1)
-}
-
-// lostOffsets lists the offsets that the restored local logs lack. Its argument is the catalog that
-// recordBackup.contents returns.
-func lostOffsets(contents *catalog.Catalog) (list []Lost) {
-	for _, entry := range contents.Topics {
-		for i := range entry.Partitions {
-			for _, r := range lostRanges(&entry.Partitions[i]) {
-				list = append(list, Lost{entry.Name, int32(i), r.From, r.To})
-			}
-		}
-	}
-	return list
+	r.Undecided, r.Warnings = append(r.Undecided, l), append(r.Warnings, undecidedText(l))
 }
 
 // addBackup adds to r the times of the backup b, its recoverable topics, and warnings about its state.
-func (r *Report) addBackup(b *recordBackup, spec *Spec) {
+func (r *Report) addBackup(b *recordBackup, spec *Spec, logs *remoteLogs) {
 	r.BackupMs, r.CutMs = b.WrittenMs, b.CutMs
 	for _, name := range b.found.Copies {
 		r.Times = append(r.Times, name.WrittenMs)
@@ -180,7 +217,7 @@ func (r *Report) addBackup(b *recordBackup, spec *Spec) {
 		r.Unreadable = append(r.Unreadable, catalog.LatestKey)
 	}
 	if b.newerPacks > 0 && spec.AtMs == 0 {
-		r.warnf("%d objects below %s are newer than any readable catalog, so their records are not restored. If the bucket is a copy, complete it first.",
+		r.lossf("%d objects below %s are newer than any readable catalog, so their records are not restored. If the bucket is a copy, complete it first.",
 			b.newerPacks, catalog.PackPrefix)
 	}
 	behind := 0
@@ -188,7 +225,9 @@ func (r *Report) addBackup(b *recordBackup, spec *Spec) {
 		x := Recoverable{Name: entry.Selector(), DeletedMs: entry.DeletedMs, LostMs: entry.LostMs}
 		for i := range entry.Partitions {
 			p := &entry.Partitions[i]
-			if x.Bytes += extentBytes(p); entry.Current() && p.End() > p.Cut.Offset {
+			if !entry.Current() {
+				x.Bytes += b.recoverableBytes(&entry, i, logs)
+			} else if p.End() > p.Cut.Offset {
 				behind++
 			}
 		}
@@ -202,10 +241,49 @@ func (r *Report) addBackup(b *recordBackup, spec *Spec) {
 	}
 }
 
-// finalReport adds the given losses to the report of the plan, and returns that report. It also adds a warning
+// recoverableBytes returns the size of one partition of a deleted or lost topic, in both tiers.
+func (b *recordBackup) recoverableBytes(entry *catalog.Topic, index int, logs *remoteLogs) int64 {
+	p, d := &entry.Partitions[index], Partition{}
+	var m remotelog.Manifest
+	if p.TieredEnd > p.Start || entry.LostMs == 0 {
+		m = logs.manifests[remotelog.Location{Topic: entry.ID, Generation: p.TieredGeneration, Partition: int32(index)}]
+	}
+	d.addSegments(m.From(p.Start))
+	d.add(slices.DeleteFunc(b.extents(p, false), func(e catalog.Extent) bool { return e.End <= max(p.Start, m.End) }))
+	return d.Bytes
+}
+
+// plannedReport returns the report of a restore that finds no further damage.
+func (p *plan) plannedReport(spec *Spec) (*Report, error) {
+	contents, err := p.contents()
+	if err != nil {
+		return nil, err
+	}
+	return p.finalReport(spec, contents, p.lossesIn(contents)), nil
+}
+
+// addLocalLogs adds the extents of a plan's contents to r.Partitions.
+func (r *Report) addLocalLogs(contents *catalog.Catalog) {
+	byName := map[string][]catalog.Partition{}
+	for _, entry := range contents.Topics {
+		byName[entry.Name] = entry.Partitions
+	}
+	r.Partitions = slices.Clone(r.Partitions)
+	for i, d := range r.Partitions {
+		if logs := byName[d.Topic]; int(d.Partition) < len(logs) {
+			r.Partitions[i].add(logs[d.Partition].Extents)
+		}
+	}
+}
+
+// finalReport returns the report of the plan, with the given local logs and losses. It also adds a warning
 // if the restored transactions may be incomplete.
-func (p *plan) finalReport(spec *Spec, found nodeLosses) *Report {
-	r := &p.Report
+func (p *plan) finalReport(spec *Spec, contents *catalog.Catalog, found nodeLosses) *Report {
+	r := new(p.Report)
+	r.Warnings, r.Lost, r.Undecided, r.Unreadable = slices.Clone(r.Warnings), slices.Clone(r.Lost), slices.Clone(r.Undecided), slices.Clone(r.Unreadable)
+	if p.TieredSizes {
+		r.addLocalLogs(contents)
+	}
 	for _, l := range found.Lost {
 		r.addLost(l)
 	}

@@ -19,6 +19,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"time"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
@@ -64,10 +65,19 @@ type Spec struct {
 	Verify bool
 	// Progress, if not nil, is told how many bytes have been read. Several tasks may call it at once.
 	Progress func(done, total int64)
+	// Waiting, if not nil, is called at intervals while requests to a store fail. left is the time until the restore
+	// gives up.
+	Waiting func(cause error, left time.Duration)
+	// Strict makes Run fail with ErrIncomplete if [Report.Losses] is not empty. The node is then not formatted.
+	Strict bool
 }
+
+// ErrIncomplete means that a restore with Spec.Strict has found losses.
+var ErrIncomplete = errors.New("the restore would be incomplete")
 
 // Preview returns what Run would restore, and writes nothing. It does not use Disk, Format, From and Join.
 func Preview(t *task.T, spec Spec) (*Report, error) {
+	retryRequests(t, &spec)
 	source := cmp.Or(spec.Source, spec.Objects)
 	owner, err := sourceOwner(t, source, spec.From)
 	if err != nil {
@@ -79,17 +89,14 @@ func Preview(t *task.T, spec Spec) (*Report, error) {
 		return nil, err
 	}
 	p.Report.From = owner.ClusterID
-	contents, err := p.contents()
-	if err != nil {
-		return nil, err
-	}
-	return p.finalReport(&spec, lossesIn(contents)), nil
+	return p.plannedReport(&spec)
 }
 
 // Run restores one node into empty directories. Unless spec.Source is set, the old cluster cannot use the object
 // store from then on.
 func Run(t *task.T, spec Spec) (*Report, error) {
-	claim := takeOver
+	objects, claim := spec.Objects, takeOver
+	retries := retryRequests(t, &spec)
 	if spec.Source != nil {
 		spec.Source, claim = readOnly(spec.Source), claimEmpty
 	} else if len(spec.Topics) > 0 || spec.Deleted || spec.AtMs != 0 {
@@ -109,16 +116,17 @@ func Run(t *task.T, spec Spec) (*Report, error) {
 	}); err != nil {
 		return nil, err
 	}
-	store := bucket.Fenced{Store: spec.Objects, Allow: func(t *task.T, changes bool, until clock.Instant) error {
+	fenced := bucket.Fenced{Store: objects, Allow: func(t *task.T, changes bool, until clock.Instant) error {
 		if !changes {
 			return nil
 		}
-		now, _, err := bucket.ReadOwner(t, spec.Objects, until)
+		now, _, err := bucket.ReadOwner(t, objects, until)
 		if err == nil && now.RestoreID != owner.RestoreID {
-			return fmt.Errorf("cluster %q has taken the prefix meanwhile", now.ClusterID)
+			return retries.giveUp(fmt.Errorf("cluster %q has taken the prefix meanwhile", now.ClusterID))
 		}
 		return err
 	}}
+	store := retrying{fenced, retries} // each attempt of a write checks the owner
 	p, err := agreeOnPlan(t, &spec, store, owner)
 	if err != nil {
 		return nil, err
@@ -139,9 +147,11 @@ func Run(t *task.T, spec Spec) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := &replicaWriter{&spec, p, image, contents, store, lossesIn(contents)}
-	err = dirs.write(t, w)
-	return p.finalReport(&spec, w.losses), err
+	w := &replicaWriter{&spec, p, image, contents, store, p.lossesIn(contents)}
+	if err = spec.accept(w.report()); err == nil {
+		err = dirs.write(t, w)
+	}
+	return w.report(), err
 }
 
 // takeOver records the new cluster as the owner of the object store, unless it is the owner already.
@@ -169,11 +179,7 @@ func takeOver(t *task.T, spec *Spec) (bucket.Owner, error) {
 
 // becomeOwner checks that the restore can succeed, and then replaces the given version of the owner object.
 func becomeOwner(t *task.T, spec *Spec, version objstore.Version) (owner bucket.Owner, err error) {
-	p, err := newPlan(t, spec, spec.Objects, checking)
-	if err == nil {
-		_, err = p.check(spec)
-	}
-	if err != nil {
+	if err := checkPlan(t, spec); err != nil {
 		return owner, final{err}
 	}
 	var random meta.UUID
@@ -183,6 +189,26 @@ func becomeOwner(t *task.T, spec *Spec, version objstore.Version) (owner bucket.
 		return owner, err
 	}
 	return owner, bucket.Write(t, spec.Objects, bucket.OwnerKey, owner, version)
+}
+
+// checkPlan returns an error if the node could not start, or if Spec.Strict forbids the losses that a dry run finds.
+func checkPlan(t *task.T, spec *Spec) error {
+	why := checking
+	if spec.Strict {
+		why = previewing
+	}
+	p, err := newPlan(t, spec, spec.Objects, why)
+	if err != nil {
+		return err
+	}
+	if _, err = p.check(spec); err != nil {
+		return err
+	}
+	report, err := p.plannedReport(spec)
+	if err != nil {
+		return err
+	}
+	return spec.accept(report)
 }
 
 // agreeOnPlan returns the plan that all nodes of this restore share. It reads the plan from the object store,

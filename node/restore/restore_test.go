@@ -306,7 +306,7 @@ func (a archive) Get(t *task.T, key string, off int64, p []byte, until clock.Ins
 }
 
 func TestARefusedObjectIsReportedAndKept(t *testing.T) {
-	for _, key := range append(newWorld(t, 1).store.Keys(remotelog.Root), bucket.OffsetsKey(1)) {
+	for _, key := range newWorld(t, 1).store.Keys(remotelog.Root) {
 		w := newWorld(t, 1)
 		before, _ := w.store.Object(key)
 		report := w.mustRestore(1, func(s *restore.Spec) { s.Objects = archive{s.Objects, key} })

@@ -59,6 +59,7 @@ func (c *cluster) suspendExpiry(node *config.Config, nowMs int64) {
 		s, expired := settings.Topic(t.settings), 0
 		for _, p := range t.partitions {
 			d := p.describe()
+			d.add(p.local.Extents)
 			if n := len(p.manifest.Entries); n > 0 {
 				d.NewestMs = max(d.NewestMs, p.manifest.Entries[n-1].NewestMs()) // a segment without timestamps ages from its upload
 			}

@@ -102,21 +102,30 @@ func (r tieredRestore) restore(t *task.T, p *partition, how salvage.Spec) (resul
 	if r.spec.AtMs != 0 && how.Until == nil {
 		result.Notes = append(result.Notes, "The backup of that time omits this topic, so its tiered records are restored as they are now.")
 	}
-	switch refused := errors.Is(err, salvage.ErrUnreadable); {
-	case refused && r.spec.Source != nil:
-		p.manifest, p.notes = remotelog.Manifest{}, []string{fmt.Sprintf("The tiered records are not restored: %v.", err)}
-		return salvage.Result{Unreadable: []string{at.Prefix()}}, nil
-	case refused:
+	// A partition that the restore need not copy or extend can stay as it is, because nothing is lost that way.
+	if errors.Is(err, salvage.ErrUnreadable) && r.spec.Source == nil && p.topic.backup == nil {
 		p.unreadable, p.notes = true, []string{fmt.Sprintf("The partition is left as it is, and may have no leader until the store serves its objects: %v.", err)}
-		return salvage.Result{Unreadable: []string{at.Prefix()}}, nil
-	case err != nil:
+		p.losses = p.notes
+		return salvage.Result{}, nil
+	} else if err != nil {
 		return result, err
+	}
+	for _, gap := range result.Lost {
+		// Deleted records are not lost if they were neither tiered nor backed up, or have expired since.
+		held := slices.ContainsFunc(extents, func(e catalog.Extent) bool { return e.Base < gap.To && gap.From < e.End })
+		switch {
+		case gap.To <= from.Start && (!r.spec.Deleted || r.backup.KeepMs == 0): // the restored log starts later
+		case r.spec.Deleted && gap.To <= max(from.Start, p.manifest.Start) && !held && len(result.Unreadable) == 0:
+			p.skipped = append(p.skipped, gap)
+		default:
+			p.lost = append(p.lost, gap)
+		}
 	}
 	m := &result.Manifest
 	if m.TopicName = p.topic.name; m.Empty() && len(extents) > 0 && extents[0].Base < m.Start { // the backup still has records that the remote log has deleted, so lower the log start to include them
 		m.Start, m.End, m.Epochs = extents[0].Base, extents[0].Base, nil
 	}
-	if p.manifest, p.lost, p.notes = *m, result.Lost, result.Notes; !r.dryRun && how.Target == nil {
+	if p.manifest, p.notes, p.losses = *m, result.Notes, result.Losses; !r.dryRun && how.Target == nil {
 		data := objstore.Bytes(m.Encode())
 		_, err = r.store.Put(t, at.ManifestKey(), data, objstore.IfVersion(result.Version), records.Deadline(t, data.Size()))
 	}

@@ -12,12 +12,16 @@ import (
 
 // verify reads all extents of contents, and marks the unreadable ones as stale. If the whole backup is being checked,
 // verify also reads the deleted records and the earlier catalogs, and returns the keys of those that are unreadable.
+// Without Spec.Verify, it reads only the packs whose size is wrong.
 func (b *recordBackup) verify(t *task.T, spec *Spec, s objstore.Store, contents *catalog.Catalog) (keys []string, err error) {
 	d := downloader{store: s, contents: contents, progress: spec.Progress}
+	if !spec.Verify {
+		d.only, d.progress = b.resized, nil
+	}
 	for _, p := range contents.Partitions {
 		d.logs = append(d.logs, p.Extents)
 	}
-	whole := len(spec.Topics) == 0 && spec.AtMs == 0
+	whole := spec.Verify && len(spec.Topics) == 0 && spec.AtMs == 0
 	for entry, p := range b.Partitions {
 		if !whole {
 			break
@@ -55,7 +59,7 @@ func (b *recordBackup) verify(t *task.T, spec *Spec, s objstore.Store, contents 
 	}
 	for _, name := range b.found.Copies {
 		err := withRetries(t, func() error { _, _, err := records.ReadCatalog(t, s, name.Key()); return err })
-		if errors.Is(err, catalog.ErrDamaged) || errors.Is(err, objstore.ErrDenied) {
+		if errors.Is(err, catalog.ErrDamaged) {
 			keys = append(keys, name.Key())
 		} else if err != nil && !errors.Is(err, objstore.ErrNotExist) { // a running cluster deletes old catalogs
 			return nil, err

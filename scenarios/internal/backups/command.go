@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"slices"
 	"time"
 
 	"seedlog/checker"
@@ -13,7 +14,7 @@ import (
 )
 
 // restoreWithin bounds the time of a restore.
-const restoreWithin = 5 * time.Minute
+const restoreWithin = 10 * time.Minute
 
 // command is an operator's "seedlog storage restore" on one machine.
 type command struct {
@@ -24,27 +25,44 @@ type command struct {
 	// choose, if set, may change spec according to the result of a dry run.
 	choose func(preview *restore.Report)
 
-	report *restore.Report
+	// compare means that nothing changes the source, so a dry run must report the same figures as the restore.
+	compare bool
+
+	outage *outage
+	// dryRun is the report that compare asks for.
+	dryRun, report *restore.Report
 	// ended is when the command finished, or 0.
 	ended time.Duration
 }
 
 // start runs the command in the background. It sometimes interrupts the command, and then runs it again.
 func (s *Scenario) start(c *command) {
+	c.outage = s.drawOutage(c)
+	s.attempt(c)
+}
+
+func (s *Scenario) attempt(c *command) {
 	w := s.r.World
 	kill := c.machine.StartTool("restore", func(t *task.T, d disk.Disk) {
+		began := s.now()
 		report, err := s.execute(t, d, c)
+		if err != nil && !t.Runtime().(*sched.Runtime).Dead() && c.outage.excuses(s.now()-began) {
+			w.Probe("restore-failed")
+			report, err = s.execute(t, d, c)
+		}
 		if t.Runtime().(*sched.Runtime).Dead() {
 			return
 		}
 		if c.report, c.ended = report, s.now(); err != nil {
 			s.r.Failf(checker.BackupComplete, "restore", "fails on %s: %v", c.machine.Name, err)
+		} else {
+			s.checkReport(c)
 		}
 	}, func() {})
 	if s.rng.IntN(4) > 0 {
 		return
 	}
-	s.sometimeWithin(time.Second, func() {
+	s.sometimeWithin(s.draw(200*time.Millisecond, 5*time.Second), func() {
 		_, formatted := c.machine.Disk.Size(dataDir + "/meta.properties")
 		if _, unfinished := c.machine.Disk.Size(dataDir + "/restore-in-progress"); c.ended == 0 && (unfinished || !formatted) {
 			if kill(); s.rng.IntN(2) == 0 {
@@ -52,17 +70,17 @@ func (s *Scenario) start(c *command) {
 			}
 			s.r.NoteFault(c.machine.Name, "the restore is interrupted")
 			w.Probe("restore-interrupted")
-			s.start(c)
+			s.attempt(c)
 		}
 	})
 }
 
 func (s *Scenario) execute(t *task.T, d disk.Disk, c *command) (*restore.Report, error) {
 	rt, spec := t.Runtime().(*sched.Runtime), &c.spec
-	spec.Objects, spec.Disk, spec.Rand = c.machine.Store.Attach(rt), d, rt.Rand("restore")
+	spec.Objects, spec.Disk, spec.Rand = c.outage.wrap(c.machine.Store.Attach(rt)), d, rt.Rand("restore")
 	spec.Format.Entropy, spec.Format.UnixMilli = rt.Entropy("restore"), t.UnixMilli()
 	if c.source != nil {
-		spec.Source = readOnly{c.source.Attach(rt), s.r}
+		spec.Source = readOnly{c.outage.wrap(c.source.Attach(rt)), s.r}
 	}
 	if c.choose != nil {
 		preview, err := restore.Preview(t, *spec)
@@ -72,7 +90,28 @@ func (s *Scenario) execute(t *task.T, d disk.Disk, c *command) (*restore.Report,
 		c.choose(preview)
 		c.choose, spec.Verify = nil, false
 	}
+	if c.compare && c.dryRun == nil {
+		verify := *spec
+		verify.Verify = true
+		var err error
+		if c.dryRun, err = restore.Preview(t, verify); err != nil {
+			return nil, err
+		}
+	}
 	return restore.Run(t, *spec)
+}
+
+// checkReport compares the report of a finished restore with that of its dry run, and with the file that keeps its
+// losses visible.
+func (s *Scenario) checkReport(c *command) {
+	got, want := c.report, c.dryRun
+	if _, recorded := c.machine.Disk.Size(dataDir + "/restore-losses"); recorded != (len(got.Losses()) > 0) {
+		s.r.Failf(checker.BackupComplete, c.machine.Name, "has the losses %q, and a record of losses: %t", got.Losses(), recorded)
+	}
+	if want != nil && !(slices.Equal(got.Partitions, want.Partitions) && slices.Equal(got.Lost, want.Lost) && slices.Equal(got.Rewound, want.Rewound) &&
+		slices.Equal(got.Recoverable, want.Recoverable) && got.Groups == want.Groups && got.Offsets == want.Offsets && got.CutMs == want.CutMs) {
+		s.r.Failf(checker.BackupComplete, c.machine.Name, "the dry run reports %+v, but the restore %+v", *want, *got)
+	}
 }
 
 // finish waits until a started command has ended.

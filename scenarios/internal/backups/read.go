@@ -145,6 +145,9 @@ func (s *Scenario) judge(x *result) {
 	if !x.damaged && !x.expiring && len(x.report.Unreadable) > 0 {
 		v.Failf(checker.BackupComplete, "restore", "cannot read %v, although nobody else has changed the bucket", x.report.Unreadable)
 	}
+	if !x.damaged && !x.expiring && len(x.report.Losses()) > 0 {
+		v.Failf(checker.BackupComplete, "restore", "reports the losses %q, although nobody else has changed the bucket", x.report.Losses())
+	}
 	if !v.OK() {
 		v.Violations = v.Violations[:min(len(v.Violations), 4)]
 		v.Failf(v.Violations[0].Invariant, "restore", "%s read the bucket in %v, with the cut at %v, and reported %+v", x.name, x.Read, s.timeOf(x.report.CutMs), *x.report)

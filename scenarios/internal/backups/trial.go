@@ -58,7 +58,7 @@ func (s *Scenario) startTrial() {
 	if c.source != w.Store && s.rng.IntN(2) == 0 {
 		c.machine.Store, c.source = c.source, nil
 	}
-	c.spec.Verify = s.rng.IntN(4) == 0
+	c.spec.Verify, c.compare = s.rng.IntN(4) == 0, c.source != w.Store && s.rng.IntN(2) == 0
 	c.choose = func(preview *restore.Report) {
 		s.checkDryRun(x, preview)
 		if c.spec.From = preview.From; c.source != nil {

@@ -53,6 +53,8 @@ type Health struct {
 
 	Stuck    []StuckCondition `json:"stuckConditions"`
 	SetAside []SetAsideTotal  `json:"setAside"`
+	// RestoreLosses lists the files in which a restore has recorded losses that no operator has accepted yet.
+	RestoreLosses []health.SetAsideItem `json:"restoreLosses,omitempty"`
 
 	dirs    []cli.BrokerDirs
 	reports []health.Report
@@ -78,6 +80,7 @@ A broker that is isolated, whose disk hangs or that cannot reach another one is 
 So is any node with work that has kept failing for 15 seconds; the cause and a remedy are printed.
 With the backup of records, the command prints the age of the oldest record without a backup, and fails
 if that age exceeds three backup intervals plus 10 seconds.
+After a restore that lost records, it fails until you accept the loss.
 For an offline partition it names the brokers that the election waits for. Warnings do not change the
 exit code.`,
 		Example: "  seedlog cluster health --format json",
@@ -145,7 +148,7 @@ func (s *State) checkHealth(ctx context.Context, cl *kgo.Client) (*Health, error
 	h.readSetAside(ctx, cl, s.usable(h.Unreachable))
 	h.readElections(ctx, cl, leaderless)
 	h.Healthy = !h.NoController && !h.backupOverdue() && len(h.Damaged)+len(h.FullDirs)+len(h.StuckUploads)+len(h.StoreProblems)+len(h.Unreachable)+len(h.Impaired) == 0 &&
-		len(h.FencedBrokers)+len(h.Offline)+len(h.UnderMinISR)+len(h.UnderReplicated)+len(h.SilentVoters)+len(h.Stuck) == 0
+		len(h.FencedBrokers)+len(h.Offline)+len(h.UnderMinISR)+len(h.UnderReplicated)+len(h.SilentVoters)+len(h.Stuck)+len(h.RestoreLosses) == 0
 	return h, ctx.Err()
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/node/health"
+	"seedlog/storage"
 )
 
 // StuckCondition is work that keeps failing on a node.
@@ -63,6 +64,11 @@ func (h *Health) readSetAside(ctx context.Context, cl *kgo.Client, brokers []int
 		return slices.Contains(h.UncheckedBrokers, id) || slices.ContainsFunc(h.Impaired, func(b ImpairedBroker) bool { return b.Broker == id })
 	})
 	for _, in := range scanBrokers(ctx, cl, brokers, false) {
+		for _, x := range in.Items {
+			if x.Kind == storage.SetAsideRestoreLosses {
+				h.RestoreLosses = append(h.RestoreLosses, x)
+			}
+		}
 		if in.err == nil {
 			totals[in.Node] = health.Total(in.Items)
 		}
@@ -73,6 +79,13 @@ func (h *Health) readSetAside(ctx context.Context, cl *kgo.Client, brokers []int
 			h.SetAside = append(h.SetAside, SetAsideTotal{node, total})
 			h.Warnings = append(h.Warnings, fmt.Sprintf("node %d keeps %d bytes in stray folders or backups (%d). Run: seedlog cluster set-aside list", node, total.Bytes, total.Items))
 		}
+	}
+}
+
+func (h *Health) printRestoreLosses(w io.Writer) {
+	for _, x := range h.RestoreLosses {
+		fmt.Fprintf(w, "The restore of broker %d has lost data, which is listed in %s on that node\n", x.Node, cli.Cell(x.Path))
+		fmt.Fprintf(w, "  To accept the loss: seedlog cluster set-aside remove --broker %d --execute %s\n", x.Node, cli.Cell(x.Path))
 	}
 }
 

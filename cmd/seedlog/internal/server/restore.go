@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -25,6 +26,7 @@ type restoreFlags struct {
 	// choices holds the flags that are fields of restore.Spec.
 	choices       restore.Spec
 	at, output    string
+	maxAge        time.Duration
 	dryRun, quiet bool
 }
 
@@ -42,8 +44,12 @@ By default the new cluster takes over the store that its remote.storage.* settin
 loses that store for good, even if it still runs. With --source-config, --source-prefix or --source-dir, the
 old store is only read, and the settings must name an empty one. Use that to rehearse or to undo a deletion.
 
---dry-run changes nothing, and prints the ID for --from. If a restore is interrupted, run it again.`,
-		Example: "  seedlog storage restore --config server.properties --verify\n" +
+--dry-run changes nothing, and prints the ID for --from. If the store fails, the command waits for three minutes.
+If a restore fails or is interrupted, run it again, and it continues.
+
+Records in missing or damaged objects are left out, unless you pass --strict. "seedlog cluster health" then
+fails until you accept the loss.`,
+		Example: "  seedlog storage restore --config server.properties --verify --max-age 10m\n" +
 			"  seedlog storage restore --config server.properties --from OLD_ID --cluster-id NEW_ID --standalone --brokers 1\n" +
 			"  seedlog storage restore --config spare.properties --source-prefix production --topic orders --cluster-id NEW_ID --standalone --brokers 1",
 		Args: cobra.NoArgs,
@@ -57,6 +63,8 @@ old store is only read, and the settings must name an empty one. Use that to reh
 	fs.Int32SliceVar(&f.choices.Brokers, "brokers", nil, "the IDs of the new cluster's brokers, if they are not the old ones")
 	fs.BoolVar(&f.dryRun, "dry-run", false, "only print what would be restored")
 	fs.BoolVar(&f.choices.Verify, "verify", false, "like --dry-run, but read and check every object; exit with 1 if any is missing or damaged")
+	fs.DurationVar(&f.maxAge, "max-age", 0, "with --verify or --dry-run, exit with 1 if the backup of records is older than this, such as 10m")
+	fs.BoolVar(&f.choices.Strict, "strict", false, "fail instead of leaving out what is missing or damaged")
 	fs.StringSliceVar(&f.choices.Topics, "topic", nil, "restore only these topics, each as NAME or NAME@N; needs a source")
 	fs.BoolVar(&f.choices.Deleted, "deleted", false, "also restore deleted topics and records, with unlimited retention; needs a source")
 	fs.StringVar(&f.at, "at", "", "use the last backup up to a time such as 2026-01-31T12:00:00Z, or an age such as 90m; needs a source")
@@ -101,6 +109,8 @@ func (f *restoreFlags) parse(c *cobra.Command) error {
 		return cli.Usagef("--topic is empty")
 	case takesOver && f.source.profile != "":
 		return cli.Usagef("--source-profile needs --source-config or --source-prefix")
+	case c.Flag("max-age").Changed && (f.maxAge <= 0 || !f.dryRun):
+		return cli.Usagef("--max-age needs a positive duration, and --verify or --dry-run")
 	case f.dryRun:
 	case takesOver && (len(s.Topics) > 0 || s.Deleted || s.AtMs != 0):
 		return cli.Usagef("--topic, --deleted and --at restore into another store: name the old one with --source-config, --source-prefix or --source-dir")
@@ -146,6 +156,9 @@ func (f *restoreFlags) run(c *cobra.Command) error {
 		spec.Format.UnixMilli, do, progress.what = rt.UnixMilli(), restore.Run, "restoring"
 	}
 	spec.Progress = progress.update
+	spec.Waiting = func(cause error, left time.Duration) {
+		log.Warn("waiting for the object store", "error", cause, "retrying_for", left.Round(time.Second))
+	}
 	var report *restore.Report
 	live.Main(rt, func(t *task.T) { report, err = do(t, spec) })
 	if progress.end(); err != nil {
@@ -154,7 +167,7 @@ func (f *restoreFlags) run(c *cobra.Command) error {
 	if !f.dryRun {
 		cli.AuditOffline(c, "RestoreStorage", cfg.LogDirs...)
 	}
-	return f.conclude(c.OutOrStdout(), report, cfg.NodeID)
+	return f.conclude(c.OutOrStdout(), report, cfg.NodeID, time.Now())
 }
 
 // prepareNode sets spec.Format. If the new cluster gets a store of its own, prepareNode also creates
@@ -176,20 +189,29 @@ func (f *restoreFlags) prepareNode(host node.Host, spec *restore.Spec) (err erro
 	return nil
 }
 
-// conclude prints the report, and returns an error if --verify has found a loss.
-func (f *restoreFlags) conclude(w io.Writer, r *restore.Report, nodeID int32) error {
+// conclude prints the report. It returns an error if a dry run has found what its flags forbid.
+func (f *restoreFlags) conclude(w io.Writer, r *restore.Report, nodeID int32, now time.Time) error {
 	var failure error
+	out, losses := restoreOutput{Report: r}, len(r.Losses())
+	if at := cmp.Or(r.CutMs, r.BackupMs); at > 0 && f.dryRun {
+		out.AgeMs = new(max(now.UnixMilli()-at, 0))
+	}
 	conclusion := "Nothing was changed."
 	switch {
 	case !f.dryRun:
 		conclusion = fmt.Sprintf("Restored node %d with cluster.id=%s. Restore all nodes, then start them.", nodeID, f.clusterID)
-	case f.choices.Verify && len(r.Unreadable)+len(r.Lost) > 0:
-		failure = fmt.Errorf("the backup is incomplete (missing or damaged objects: %d, lost offset ranges: %d)", len(r.Unreadable), len(r.Lost))
+		if losses > 0 {
+			conclusion = "The restore is incomplete: see the warnings. The cluster is unhealthy until you accept that.\n" + conclusion
+		}
+	case f.choices.Verify && len(r.Unreadable)+losses > 0, f.choices.Strict && losses > 0:
+		failure = fmt.Errorf("the backup is incomplete (missing or damaged objects: %d, lost offset ranges: %d, other losses: %d)",
+			len(r.Unreadable), len(r.Lost), losses-len(r.Lost))
 	case f.choices.Verify:
 		conclusion = "All objects are intact. " + conclusion
 	}
+	failure = errors.Join(failure, out.checkAge(f.maxAge))
 	if f.output == "json" {
-		return errors.Join(cli.PrintJSON(w, r), failure)
+		return errors.Join(cli.PrintJSON(w, out), failure)
 	}
-	return errors.Join(printRestoreReport(w, r, conclusion), failure)
+	return errors.Join(printRestoreReport(w, out, conclusion), failure)
 }

@@ -79,11 +79,12 @@ func TestRestoreReport(t *testing.T) {
 		Partitions:  []restore.Partition{{Topic: "orders", End: 7, Bytes: 90, NewestMs: 2000}, {Topic: "cache", NewestMs: -1}},
 		Recoverable: []restore.Recoverable{{Name: "gone@1", DeletedMs: 1000, Bytes: 70}, {Name: "orders@1", LostMs: 2000, Bytes: 80}},
 		Unreadable:  []string{"records/packs/1"},
-	}, 1)
+	}, 1, time.UnixMilli(93_000))
 	const want = `Old cluster: old
 Metadata stored: 1970-01-01T00:00:01.000Z
 Records stored: 1970-01-01T00:00:03.500Z
 Transactions and group offsets as of: 1970-01-01T00:00:03.000Z
+Backup age: 1m30s
 Backups for --at: 2, from 1970-01-01T00:00:01.000Z to 1970-01-01T00:00:03.500Z
 Brokers: 1
 ACLs: 0

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -23,8 +24,30 @@ func formatTime(ms int64) string {
 	return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z")
 }
 
+// restoreOutput is what `storage restore` prints.
+type restoreOutput struct {
+	*restore.Report
+	// AgeMs is the time since the backup's last cut or, without one, since records were stored. It is set only in a
+	// dry run, and only if there is a backup of records.
+	AgeMs *int64 `json:"ageMs,omitempty"`
+}
+
+func (r restoreOutput) age() time.Duration { return time.Duration(*r.AgeMs) * time.Millisecond }
+
+// checkAge returns an error unless the backup is at most as old as limit, or limit is 0.
+func (r restoreOutput) checkAge(limit time.Duration) error {
+	switch {
+	case limit == 0:
+	case r.AgeMs == nil:
+		return errors.New("--max-age is set, but the store has no backup of records")
+	case r.age() > limit:
+		return fmt.Errorf("the backup is %v old, and --max-age is %v", r.age(), limit)
+	}
+	return nil
+}
+
 // printRestoreReport prints the report as text, and ends it with the given conclusion.
-func printRestoreReport(out io.Writer, r *restore.Report, conclusion string) error {
+func printRestoreReport(out io.Writer, r restoreOutput, conclusion string) error {
 	w := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
 	fmt.Fprintf(w, "Old cluster: %s\nMetadata stored: %s\n", cli.Cell(r.From), formatTime(r.MetadataMs))
 	if r.BackupMs > 0 {
@@ -33,14 +56,22 @@ func printRestoreReport(out io.Writer, r *restore.Report, conclusion string) err
 	if r.CutMs > 0 {
 		fmt.Fprintf(w, "Transactions and group offsets as of: %s\n", formatTime(r.CutMs))
 	}
+	if r.AgeMs != nil {
+		fmt.Fprintf(w, "Backup age: %v\n", r.age().Round(time.Second))
+	} else if r.BackupMs == 0 {
+		fmt.Fprintln(w, "Records stored: none, apart from tiered segments")
+	}
 	if len(r.Times) > 1 {
 		fmt.Fprintf(w, "Backups for --at: %d, from %s to %s\n", len(r.Times), formatTime(slices.Min(r.Times)), formatTime(slices.Max(r.Times)))
 	}
 	fmt.Fprintf(w, "Brokers: %s\nACLs: %d\nGroups: %d, with %d offsets\n\n", cli.IDList(r.Brokers), r.ACLs, r.Groups, r.Offsets)
-	printRestoredPartitions(w, r)
+	printRestoredPartitions(w, r.Report)
 	printRecoverable(w, r.Recoverable)
 	for _, o := range r.Rewound {
 		fmt.Fprintf(w, "Group %s goes back from offset %d to the end of %s-%d, %d.\n", cli.Cell(o.Group), o.From, cli.Cell(o.Topic), o.Partition, o.To)
+	}
+	for _, l := range r.Skipped {
+		fmt.Fprintf(w, "Offsets %d to %d of %s-%d were deleted, and the backup does not hold them.\n", l.Start, l.End-1, cli.Cell(l.Topic), l.Partition)
 	}
 	for _, key := range r.Unreadable {
 		fmt.Fprintln(w, "Missing or damaged:", cli.Cell(key))

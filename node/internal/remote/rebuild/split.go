@@ -43,11 +43,12 @@ func Split(e catalog.Extent, data []byte, minEpoch int32) (parts []catalog.Exten
 			lose(b.BaseOffset)
 		}
 		if b.pos > pos || len(parts) == 0 {
-			parts = append(parts, catalog.Extent{Base: next, Pack: e.Pack, MaxTimestamp: e.MaxTimestamp, Pos: e.Pos + uint32(b.pos)})
+			parts = append(parts, catalog.Extent{Base: next, Pack: e.Pack, MaxTimestamp: record.NoTimestamp, Pos: e.Pos + uint32(b.pos)})
 		}
 		next, pos, minEpoch = b.NextOffset(), b.pos+b.Size(), b.LeaderEpoch
 		last := &parts[len(parts)-1]
 		last.End, last.Bytes, last.LastEpoch = next, last.Bytes+uint32(b.Size()), minEpoch
+		last.MaxTimestamp = max(last.MaxTimestamp, b.MaxTimestamp)
 	}
 	minEpoch = e.LastEpoch
 	lose(e.End)

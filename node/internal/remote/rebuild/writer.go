@@ -6,6 +6,7 @@ package rebuild
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 
@@ -58,6 +59,42 @@ func NewWriter(t *task.T, log *storage.Log, p *catalog.Partition, tiered *storag
 		w.open[x.ProducerID] = x.FirstOffset
 	}
 	return w, err
+}
+
+// State is what a Writer needs to continue a log that another Writer has begun.
+type State struct {
+	LogStart     int64           `json:"logStart"`
+	LogEnd       int64           `json:"logEnd"`
+	Covered      int64           `json:"covered"`
+	LostEnd      int64           `json:"lostEnd"`
+	FirstAborted int64           `json:"firstAborted"`
+	Open         map[int64]int64 `json:"open,omitempty"`
+	Undecided    []Range         `json:"undecided,omitempty"`
+}
+
+// State returns the writer's state between two extents, or after Finish.
+func (w *Writer) State() State {
+	return State{w.log.LogStartOffset(), w.log.LogEndOffset(), w.covered, w.lostEnd, w.firstAborted, maps.Clone(w.open), slices.Clone(w.undecided)}
+}
+
+// Resume removes what was appended to the log after s, and returns a writer that continues there. It returns nil if
+// the log does not have the batches of s, or had none. The caller must then Reset the log.
+func Resume(t *task.T, log *storage.Log, p *catalog.Partition, s State) (*Writer, error) {
+	if log.LogStartOffset() != s.LogStart || s.LogEnd <= max(s.LogStart, log.LocalStartOffset()) || s.LogEnd > log.LogEndOffset() {
+		return nil, nil
+	}
+	if err := destroy.Check(s.LogEnd, log.LogEndOffset(), destroy.UnfinishedCopy{Unfinished: true}); err != nil {
+		return nil, err
+	}
+	if err := log.TruncateTo(t, s.LogEnd); err != nil || log.LogEndOffset() != s.LogEnd {
+		return nil, err
+	}
+	w := &Writer{
+		log: log, start: p.Start, cut: p.Cut, covered: s.Covered, begun: true,
+		open: map[int64]int64{}, lostEnd: s.LostEnd, firstAborted: s.FirstAborted, undecided: s.Undecided,
+	}
+	maps.Copy(w.open, s.Open)
+	return w, nil
 }
 
 // Reset empties a log in a directory that is being restored, and makes the log begin at the given offset.

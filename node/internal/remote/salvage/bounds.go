@@ -3,7 +3,6 @@ package salvage
 // This file decides at which offsets the new manifest starts and ends.
 
 import (
-	"errors"
 	"slices"
 
 	"seedlog/node/internal/remote/remotelog"
@@ -59,9 +58,6 @@ func (b *builder) endAt(end int64) error {
 		return nil
 	}
 	p, err := b.reindex(last, end) // the stored index is unusable: its producer snapshot is from the end of the whole segment
-	if errors.Is(err, ErrUnreadable) {
-		b.bad, err = append(b.bad, b.segmentKey(last)), nil
-	}
 	if p.shortened = true; p.End > p.Base {
 		b.pieces = append(b.pieces, p)
 	}
@@ -97,7 +93,7 @@ func (b *builder) preferOtherCopies(start int64) int64 {
 	default:
 		b.endAtFirstLoss(max(other.From, start), func(p piece) bool { return !p.reindexed && !p.damaged })
 		if known > other.To {
-			b.notef("The tiered records at offsets %d to %d are lost, and the log ends before them.", other.To, known-1)
+			b.lossf("The tiered records at offsets %d to %d are lost, and the log ends before them.", other.To, known-1)
 		}
 	}
 	return start

@@ -1,7 +1,6 @@
 package salvage
 
 import (
-	"errors"
 	"math"
 	"slices"
 
@@ -56,7 +55,7 @@ func (b *builder) findMarkers(from int64, producers []int64) (*markerSearch, err
 // readPiece sets p.index. It then visits the readable batches of the chunks that end above the given offset, until
 // visit returns false.
 func (b *builder) readPiece(p *piece, from int64, visit func(run) bool) (err error) {
-	if p.index, err = b.indexOf(*p); isLost(err) || errors.Is(err, ErrUnreadable) {
+	if p.index, err = b.indexOf(*p); isLost(err) {
 		return nil
 	} else if err != nil {
 		return err

@@ -1,7 +1,6 @@
 package salvage
 
 import (
-	"errors"
 	"slices"
 
 	"seedlog/node/internal/remote/remotelog"
@@ -106,13 +105,13 @@ func (b *builder) scan(key string, size int64, visit func(batch) bool) error {
 }
 
 // neighbour returns the segment index of b.pieces[i] if that piece begins or ends at the given offset. It
-// returns nil otherwise, or if the index object is lost or unreadable.
+// returns nil otherwise, or if the index object is lost.
 func (b *builder) neighbour(i int, offset int64) (*remotelog.Index, error) {
 	if i < 0 || i >= len(b.pieces) || b.pieces[i].Base != offset && b.pieces[i].End != offset {
 		return nil, nil
 	}
 	x, err := b.indexOf(b.pieces[i])
-	if isLost(err) || errors.Is(err, ErrUnreadable) {
+	if isLost(err) {
 		return nil, nil
 	}
 	return x, err

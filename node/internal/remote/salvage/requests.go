@@ -44,37 +44,46 @@ func isLost(err error) bool { return isDamage(err) || errors.Is(err, objstore.Er
 
 // Read calls the function read, which reads and decodes one object, until the outcome is certain. The error is
 // objstore.ErrNotExist only if a listing lacks the key too, and ErrDamaged only after several reads. It is
-// ErrUnreadable if the reads fail while listings work.
+// ErrUnreadable if the store denies the reads while listings work. No other error says anything about the object.
 func Read(t *task.T, s objstore.Store, key string, read func() error) error {
 	isListed := func() (bool, error) {
 		all, err := objstore.ListAll(t, s, key, bucket.RequestTimeout)
 		return slices.ContainsFunc(all, func(o objstore.Info) bool { return o.Key == key }), err
 	}
-	var err error
-	for failed, damaged, denied := 0, 0, 0; failed < attempts && denied < verdicts && !t.Stopping(); {
-		switch err = read(); {
-		case err == nil, errors.Is(err, remotelog.ErrVersion), errors.Is(err, bucket.ErrNewer):
-			return err
+	for failed, damaged, denied := 0, 0, 0; ; {
+		err := read()
+		switch {
 		case isDamage(err):
 			if damaged++; damaged == verdicts {
 				return err
 			}
 			continue
 		case errors.Is(err, objstore.ErrDenied):
-			denied++
-			continue
+			if denied++; denied < verdicts {
+				continue
+			}
+			if _, listErr := isListed(); listErr != nil {
+				return listErr
+			}
+			return fmt.Errorf("%w: %v", ErrUnreadable, err)
 		case errors.Is(err, objstore.ErrNotExist):
-			if listed, listErr := isListed(); listErr == nil && !listed {
+			listed, listErr := isListed()
+			if listErr == nil && !listed {
 				return err
 			}
+			err = cmp.Or(listErr, fmt.Errorf("%w: %s is listed, but cannot be found", objstore.ErrUnavailable, key))
 		}
-		pause(t, failed)
+		if !isPassing(err) || failed == attempts-1 || !pause(t, failed) {
+			return err
+		}
 		failed++
 	}
-	if _, listErr := isListed(); listErr != nil {
-		return listErr
-	}
-	return fmt.Errorf("%w: %v", ErrUnreadable, err)
+}
+
+// isPassing reports whether a request that has failed with err may soon succeed.
+func isPassing(err error) bool {
+	passing := []error{objstore.ErrTimeout, objstore.ErrUnavailable, objstore.ErrThrottled, objstore.ErrConflict, objstore.ErrNotReady}
+	return slices.ContainsFunc(passing, func(e error) bool { return errors.Is(err, e) })
 }
 
 // readAll reads a whole object of at most limit bytes, and passes it to decode.
@@ -150,7 +159,7 @@ func (b *builder) put(key string, data []byte) error {
 	}
 	for failed := 0; ; failed++ {
 		_, err := cmp.Or(b.Target, b.Store).Put(b.t, key, objstore.Bytes(data), objstore.Condition{}, deadline(b.t, int64(len(data))))
-		if err == nil || failed == attempts || errors.Is(err, objstore.ErrDenied) || !pause(b.t, failed) {
+		if !isPassing(err) || failed == attempts || !pause(b.t, failed) {
 			return err
 		}
 	}

@@ -73,7 +73,7 @@ func (b *builder) rewrite(p piece, late []index.Txn) (out []piece, damaged bool,
 	if !p.damaged && (b.DryRun || !b.mustCopy(p)) && len(late) == 0 {
 		return []piece{p}, false, nil
 	}
-	if p.index, err = b.indexOf(p); isLost(err) || errors.Is(err, ErrUnreadable) {
+	if p.index, err = b.indexOf(p); isLost(err) {
 		return nil, true, nil
 	} else if err != nil {
 		return nil, false, err
@@ -136,7 +136,7 @@ func (b *builder) readRuns(p piece, chunks []remotelog.Chunk) (runs []run, intac
 	for _, c := range chunks {
 		data, err := b.readRange(b.segmentKey(p.Entry), c.Pos, c.Bytes, c.Check)
 		found := []run{{Range{c.Base, c.End}, slices.Collect(batches(data))}}
-		if isLost(err) || errors.Is(err, ErrUnreadable) {
+		if isLost(err) {
 			found, intact = intactRuns(found[0], c.Bytes, &b.old), false
 		} else if err != nil {
 			return nil, false, err

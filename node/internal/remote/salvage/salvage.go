@@ -78,10 +78,12 @@ type Result struct {
 	Lost []Range
 	// Undecided has the offsets of each transaction that was aborted because its marker may be lost.
 	Undecided []Range
-	// Unreadable holds the keys of the objects that are missing, damaged or refused.
+	// Unreadable holds the keys of the objects that are missing or damaged.
 	Unreadable []string
 	// Notes describes the other findings, in sentences for an operator.
 	Notes []string
+	// Losses repeats those notes which say that consumers will not get some records.
+	Losses []string
 }
 
 // builder holds the state of one call of Rebuild.
@@ -97,6 +99,7 @@ type builder struct {
 	next   int64   // the offset after the last piece
 	end    int64   // the highest offset that the remote log is known to have reached
 	notes  []string
+	losses []string
 	bad    []string // see Result.Unreadable
 
 	undecided []Range
@@ -127,7 +130,7 @@ func Rebuild(t *task.T, spec Spec) (Result, error) {
 	if b.Target != nil { // other nodes may copy newer segments to Target, whose sequence numbers must not make this manifest look outdated
 		r.Manifest.ID.Sequence += remotelog.RebuildStep
 	}
-	r.Notes, r.Unreadable, r.Undecided = b.notes, b.bad, b.undecided
+	r.Notes, r.Losses, r.Unreadable, r.Undecided = b.notes, b.losses, b.bad, b.undecided
 	return r, err
 }
 
@@ -169,6 +172,12 @@ func (b *builder) notef(format string, args ...any) {
 	if text := fmt.Sprintf(format, args...); !slices.Contains(b.notes, text) {
 		b.notes = append(b.notes, text)
 	}
+}
+
+// lossf adds a note that is also one of Result.Losses.
+func (b *builder) lossf(format string, args ...any) {
+	b.notef(format, args...)
+	b.losses = append(b.losses, fmt.Sprintf(format, args...))
 }
 
 // readOld reads the stored manifest and its pages. The result complete is false if a page is lost.
@@ -219,6 +228,11 @@ func (b *builder) findUploads() {
 			}
 		}
 	}
+	// A deletion removes a segment and its index in any order, so the index of deleted records may be left alone.
+	b.uploads = slices.DeleteFunc(b.uploads, func(o remotelog.Object) bool {
+		_, listed := b.listed[o.Key()]
+		return !listed && o.Base < b.old.Start
+	})
 	// An interrupted rebuild may have copied only a part of a segment, so its copies rank below the original.
 	rank := func(o remotelog.Object) int64 {
 		if o.ID.Sequence > committed {
@@ -244,9 +258,9 @@ func (b *builder) collect(start int64) error {
 		if err := b.adoptBelow(e.Base); err != nil {
 			return err
 		}
-		if err := b.checkListed(e); errors.Is(err, ErrUnreadable) {
-			b.notef("Offsets %d to %d cannot be read: %v.", e.Base, e.End-1, err)
-			b.pieces, b.bad = append(b.pieces, piece{Entry: e}), append(b.bad, b.segmentKey(e))
+		if err := b.checkListed(e); errors.Is(err, ErrUnreadable) && b.Target == nil { // it stays listed, so nothing is given up
+			b.lossf("Offsets %d to %d cannot be read: %v.", e.Base, e.End-1, err)
+			b.pieces = append(b.pieces, piece{Entry: e})
 		} else if err != nil {
 			return err
 		}

@@ -1,11 +1,13 @@
 package salvage_test
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
 	"time"
 
+	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
 	"seedlog/node/internal/remote/catalog"
@@ -410,5 +412,49 @@ func TestACopyEndsAtTheRequestedOffset(t *testing.T) {
 				t.Errorf("until %d: got %s, want %s; unreadable: %q", until, got, want, l.unreadable)
 			}
 		})
+	}
+}
+
+func TestTheIndexOfAnExpiredSegmentIsNoLoss(t *testing.T) {
+	withLog(t, func(l *remoteLog) {
+		l.manifest.RaiseStart(8)
+		l.Set(at.ManifestKey(), l.manifest.Encode())
+		l.Remove(segmentKey(0))
+		if got := l.rebuild(salvage.Spec{KeepFrom: new(int64(0))}); got != "????"+script[4:] || len(l.unreadable) > 0 {
+			t.Errorf("got %s, and unreadable objects %q", got, l.unreadable)
+		}
+	})
+}
+
+// failing is a store in which every read of one object fails.
+type failing struct {
+	objstore.Store
+	key string
+	err error
+}
+
+func (s failing) Get(t *task.T, key string, off int64, p []byte, until clock.Instant) (int, objstore.Info, error) {
+	if key == s.key {
+		return 0, objstore.Info{}, s.err
+	}
+	return s.Store.Get(t, key, off, p, until)
+}
+
+func TestAnUnreachableObjectChangesNoOutcome(t *testing.T) {
+	for _, failure := range []error{objstore.ErrThrottled, objstore.ErrTimeout, objstore.ErrUnavailable, objstore.ErrDenied, objstore.ErrNotExist} {
+		for i := range int64(10) {
+			key := []string{segmentKey(i / 2), indexKey(i / 2)}[i%2]
+			withLog(t, func(l *remoteLog) {
+				if key != indexKey(1) {
+					l.Remove(indexKey(1)) // the repair needs the neighbours to rebuild this index
+				}
+				spec := l.copying()
+				spec.Store, spec.At = failing{l.client, key, failure}, at
+				spec.Objects, _ = objstore.ListAll(l.task, l.client, at.Prefix(), time.Minute)
+				if r, err := salvage.Rebuild(l.task, spec); err == nil || errors.Is(err, objstore.ErrNotExist) {
+					t.Errorf("%s fails with %q: error %v, lost %v", key, failure, err, r.Lost)
+				}
+			})
+		}
 	}
 }

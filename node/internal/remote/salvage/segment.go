@@ -144,7 +144,7 @@ func (b *builder) addEpochs(m *remotelog.Manifest, p piece) error {
 			p.epochs, err = b.readEpochs(p.Entry, index.Chunks)
 		}
 		if isLost(err) {
-			b.notef("%s is damaged, and consumers stop there.", b.segmentKey(p.Entry))
+			b.lossf("%s is damaged, and consumers stop there.", b.segmentKey(p.Entry))
 		} else if err != nil {
 			return err
 		}

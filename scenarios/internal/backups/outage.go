@@ -1,0 +1,104 @@
+package backups
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+)
+
+// outage is a period in which a restore's requests to its stores fail. A restore must outlast a short one. After a
+// lasting one it may fail, and must then succeed when it is run again. Neither may cost it any record.
+type outage struct {
+	s       *Scenario
+	machine string
+	err     error
+	length  time.Duration
+	lasting bool
+	// onlyReads and onlyRecords limit the outage to reads, and to the objects that hold records.
+	onlyReads, onlyRecords bool
+	// skip counts down the affected requests that still succeed.
+	skip int
+	// until is the end of the outage, or 0 before it begins.
+	until time.Duration
+}
+
+// drawOutage returns the outage of a command, or nil.
+func (s *Scenario) drawOutage(c *command) *outage {
+	if s.rng.IntN(3) > 0 {
+		return nil
+	}
+	errs := []error{objstore.ErrThrottled, objstore.ErrUnavailable, objstore.ErrTimeout, objstore.ErrDenied}
+	o := &outage{s: s, machine: c.machine.Name, err: errs[s.rng.IntN(len(errs))], length: s.draw(time.Second, 20*time.Second), skip: 1 + s.rng.IntN(60)}
+	if o.onlyReads = s.rng.IntN(3) > 0; o.onlyReads && s.rng.IntN(3) > 0 {
+		o.onlyRecords, o.skip = true, s.rng.IntN(16)
+	}
+	// Minutes are cheap to simulate only if no running cluster waits for the restore.
+	if (c.source == nil || c.source != s.r.World.Store && c.choose != nil) && s.rng.IntN(2) == 0 && !(o.err == objstore.ErrDenied && s.tiered) {
+		o.lasting, o.length = true, 2*restoreWithin
+	}
+	return o
+}
+
+// check returns the error of a request, if the outage affects it.
+func (o *outage) check(key string, reads bool) error {
+	if o.onlyReads && !reads || o.onlyRecords && !strings.HasPrefix(key, packPrefix) && !strings.HasSuffix(key, ".log") {
+		return nil
+	}
+	if o.skip--; o.skip == -1 {
+		o.until = o.s.now() + o.length
+		o.s.r.NoteFault(o.machine, "the store fails for %v: %v", o.length, o.err)
+		o.s.r.World.Probe("restore-outage")
+	}
+	if o.s.now() < o.until {
+		return fmt.Errorf("%s: %w", key, o.err)
+	}
+	return nil
+}
+
+// excuses reports whether a restore that has just failed had a right to. It then ends the outage. A restore does not
+// wait if its first request is denied, which can happen if it was interrupted during the outage.
+func (o *outage) excuses(took time.Duration) bool {
+	if o == nil || o.s.now() >= o.until || !o.lasting && (o.err != objstore.ErrDenied || took > time.Second) {
+		return false
+	}
+	o.until = o.s.now()
+	return true
+}
+
+// wrap returns a store that is subject to the outage.
+func (o *outage) wrap(store objstore.Store) objstore.Store {
+	if o == nil {
+		return store
+	}
+	return failingStore{store, o}
+}
+
+type failingStore struct {
+	objstore.Store
+	outage *outage
+}
+
+func (s failingStore) Get(t *task.T, key string, off int64, p []byte, until clock.Instant) (int, objstore.Info, error) {
+	if err := s.outage.check(key, true); err != nil {
+		return 0, objstore.Info{}, err
+	}
+	return s.Store.Get(t, key, off, p, until)
+}
+
+func (s failingStore) List(t *task.T, prefix, token string, until clock.Instant) ([]objstore.Info, string, error) {
+	if err := s.outage.check(prefix, false); err != nil {
+		return nil, "", err
+	}
+	return s.Store.List(t, prefix, token, until)
+}
+
+func (s failingStore) Put(t *task.T, key string, body objstore.Source, cond objstore.Condition, until clock.Instant) (objstore.Version, error) {
+	if err := s.outage.check(key, false); err != nil {
+		return "", err
+	}
+	return s.Store.Put(t, key, body, cond, until)
+}
