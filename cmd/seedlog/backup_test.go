@@ -15,12 +15,11 @@ const backupEnabled = "remote.storage.backup.records.enable=true"
 
 func backedUp(h cluster.Health) bool { return h.Healthy && h.Backup != nil && h.Backup.AgeMs == 0 }
 
-// startRehearsal runs `seedlog storage restore` with the given flags for a new single node, and starts that
-// node. The node gets its own object store, so the original cluster's store is only read.
-func startRehearsal(t *testing.T, flags ...string) *devCluster {
+// newSpare writes the settings of a single node that uses the given directory as its object store.
+func newSpare(t *testing.T, store string) *devCluster {
 	t.Helper()
 	d := &devCluster{t: t, dir: t.TempDir(), brokers: []string{fmt.Sprint("127.0.0.1:", freePorts(t, 1))}}
-	settings := append(tieredSettings(filepath.Join(d.dir, "store")), "node.id=1", "listeners=PLAINTEXT://"+d.brokers[0],
+	settings := append(tieredSettings(store), "node.id=1", "listeners=PLAINTEXT://"+d.brokers[0],
 		"log.dirs="+filepath.Join(d.node(1), "data"), "offsets.topic.replication.factor=1")
 	if err := os.Mkdir(d.node(1), 0o755); err != nil {
 		t.Fatal(err)
@@ -28,6 +27,14 @@ func startRehearsal(t *testing.T, flags ...string) *devCluster {
 	if err := os.WriteFile(filepath.Join(d.node(1), "server.properties"), []byte(strings.Join(settings, "\n")), 0o644); err != nil {
 		t.Fatal(err)
 	}
+	return d
+}
+
+// startRehearsal runs `seedlog storage restore` with the given flags for a new single node, and starts that
+// node. The node gets its own object store, so the original cluster's store is only read.
+func startRehearsal(t *testing.T, flags ...string) *devCluster {
+	t.Helper()
+	d := newSpare(t, filepath.Join(t.TempDir(), "store"))
 	if _, errs := d.restoreNode(1, append(flags, "--cluster-id", "rehearsal")...); errs != "" {
 		t.Fatal(errs)
 	}

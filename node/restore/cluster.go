@@ -73,6 +73,8 @@ type partition struct {
 	losses []string
 	// skipped has the offsets of Report.Skipped.
 	skipped []salvage.Range
+	// deletedBelow is the log start offset of the stored manifest, which the restore may lower.
+	deletedBelow int64
 	// unreadable is set if the store refuses the objects that would show where the partition ends.
 	unreadable bool
 	// cut decides which transactions are kept. If it is nil, all keep their outcome.
@@ -179,7 +181,7 @@ func (c *cluster) addManifests(manifests []remotelog.Manifest, owner string) {
 			c.warnf("%s holds objects of %s from before a quorum recovery. They are not restored.", remotelog.TopicPrefix(at.Topic), t.name)
 		case t != nil && at.Generation == t.generation() && at.Partition < meta.MaxPartitions:
 			t.grow(int(at.Partition) + 1)
-			t.partitions[at.Partition].manifest = m
+			t.partitions[at.Partition].manifest, t.partitions[at.Partition].deletedBelow = m, m.Start
 		}
 	}
 }

@@ -135,19 +135,27 @@ func (t *topic) keepEverything() {
 func (p *partition) findSkipped(from *catalog.Partition) {
 	next := max(p.local.Start, p.local.TieredEnd)
 	for _, e := range p.local.Extents {
-		if e.Base > next && (e.Base <= from.Start || !p.topic.tiered()) {
-			p.skipped = append(p.skipped, salvage.Range{From: next, To: e.Base})
+		if end := gapEnd(e); end > next && (end <= max(from.Start, p.deletedBelow) || !p.topic.tiered() && end == e.Base) {
+			p.skipped = append(p.skipped, salvage.Range{From: next, To: end})
 		}
 		next = e.End
 	}
+}
+
+// gapEnd returns where the gap before an extent ends. The extent that localLog adds for tiered offsets is part of it.
+func gapEnd(e catalog.Extent) int64 {
+	if e.Stale && e.Pack == 0 {
+		return e.End
+	}
+	return e.Base
 }
 
 // lostRanges returns the offsets of a local log that are in a stale extent, or in a gap that is not listed as skipped.
 func lostRanges(p *catalog.Partition, skipped ...salvage.Range) (lost []salvage.Range) {
 	next := max(p.Start, p.TieredEnd)
 	for _, e := range p.Extents {
-		if slices.Contains(skipped, salvage.Range{From: next, To: e.Base}) {
-			next = e.Base
+		if slices.Contains(skipped, salvage.Range{From: next, To: gapEnd(e)}) {
+			next = gapEnd(e)
 		}
 		end := e.Base
 		if e.Stale {

@@ -188,7 +188,7 @@ func (d *downloader) write(t *task.T, x *rebuild.Download, parts [][]byte, missi
 				return err
 			}
 		}
-		d.reached.advance(it.Log, it.Extent+1, d.writers[it.Log], missing || parts[i] != nil || x.Bytes == 0)
+		d.reached.advance(it.Log, it.Extent+1, d.writers[it.Log], missing || x.Bytes == 0 || !d.logs[it.Log][it.Extent].Stale)
 		d.written[it.Log].Add(1)
 	}
 	return nil

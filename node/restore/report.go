@@ -299,6 +299,8 @@ func (p *plan) finalReport(spec *Spec, contents *catalog.Catalog, found nodeLoss
 		cause = "The records and the group offsets were stored at different times, which remote.storage.backup.records.enable=true prevents."
 	case len(r.Lost) > 0:
 		cause = "Some records are lost, which a restore with an earlier --at may avoid."
+	case len(r.Skipped) > 0 && !spec.Deleted:
+		cause = "Some records were deleted after the last consistent cut."
 	case spec.PartialTransactions:
 		cause = "Transactions after the last consistent cut are kept."
 	case len(spec.Topics) > 0 || p.optsOut():

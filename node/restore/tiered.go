@@ -115,7 +115,7 @@ func (r tieredRestore) restore(t *task.T, p *partition, how salvage.Spec) (resul
 		held := slices.ContainsFunc(extents, func(e catalog.Extent) bool { return e.Base < gap.To && gap.From < e.End })
 		switch {
 		case gap.To <= from.Start && (!r.spec.Deleted || r.backup.KeepMs == 0): // the restored log starts later
-		case r.spec.Deleted && gap.To <= max(from.Start, p.manifest.Start) && !held && len(result.Unreadable) == 0:
+		case gap.To <= max(from.Start, p.deletedBelow) && !held && len(result.Unreadable) == 0:
 			p.skipped = append(p.skipped, gap)
 		default:
 			p.lost = append(p.lost, gap)

@@ -1,0 +1,178 @@
+package main
+
+// These tests follow docs/backup.md.
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"seedlog/cmd/seedlog/internal/cluster"
+	"seedlog/node/restore"
+)
+
+// backedUpNode is a single node whose backup is enabled in its file or, if dynamic is set, as a broker default.
+type backedUpNode struct {
+	*devCluster
+	store   string
+	dynamic bool
+}
+
+// withBackup runs test once with the settings in the node's file, and once with dynamic ones.
+func withBackup(t *testing.T, settings []string, test func(*testing.T, backedUpNode)) {
+	t.Parallel()
+	for _, dynamic := range []bool{false, true} {
+		t.Run(fmt.Sprint("dynamic=", dynamic), func(t *testing.T) {
+			n, all := backedUpNode{store: t.TempDir(), dynamic: dynamic}, append([]string{backupEnabled}, settings...)
+			file := tieredSettings(n.store)
+			if !dynamic {
+				file, all = append(file, all...), nil
+			}
+			n.devCluster = startDev(t, 1, "-1s", file...)
+			n.must("", "topic", "create", "orders")
+			n.must(numbered(0, 10), "produce", "orders")
+			for _, s := range all {
+				n.must("", "config", "alter", "--broker-defaults", "-c", s)
+			}
+			n.await("backed up", backedUp)
+			test(t, n)
+		})
+	}
+}
+
+// awaitDryRun returns the first report of a dry run for which holds is true.
+func (n backedUpNode) awaitDryRun(what string, holds func(restore.Report) bool) (r restore.Report) {
+	n.t.Helper()
+	n.await(what, func(cluster.Health) bool {
+		r, _ = n.restoreNode(1, "--dry-run")
+		return holds(r)
+	})
+	return r
+}
+
+// replace stops the node, and restores and starts one whose file has only the store's settings.
+func (n backedUpNode) replace(flags ...string) (*devCluster, restore.Report) {
+	n.t.Helper()
+	n.stop()
+	d := newSpare(n.t, n.store)
+	preview, _ := d.restoreNode(1, "--dry-run")
+	report, errs := d.restoreNode(1, append(flags, "--from", preview.From, "--cluster-id", "restored")...)
+	if errs != "" || !slices.Equal(report.Partitions, preview.Partitions) {
+		n.t.Fatalf("the dry run has %+v, and the restore %+v: %s", preview, report, errs)
+	}
+	d.start(1)
+	return d, report
+}
+
+func (d *devCluster) wantOutput(command string, wants ...string) {
+	d.t.Helper()
+	out := strings.Join(strings.Fields(d.must("", strings.Fields(command)...)), " ")
+	for _, want := range wants {
+		if !strings.Contains(out, want) {
+			d.t.Errorf("%s prints %q, without %q", command, out, want)
+		}
+	}
+}
+
+func (d *devCluster) wantRecords(topic string, from, to int) {
+	d.t.Helper()
+	if got := d.must("", "consume", topic, "-o", "start", "-e"); got != numbered(from, to) {
+		d.t.Errorf("%s has %q, want the records %d to %d", topic, got, from, to-1)
+	}
+}
+
+func TestARestoreKeepsTheBackupAndTheRetention(t *testing.T) {
+	withBackup(t, []string{"remote.storage.backup.deleted.retention.ms=999999999", "log.retention.ms=888888888"}, func(t *testing.T, n backedUpNode) {
+		n.must("", "topic", "create", "cache", "-c", "remote.storage.backup.records.enable=false", "-c", "max.message.bytes=7777")
+		n.must(numbered(0, 5), "produce", "cache")
+		n.must(numbered(10, 20), "produce", "orders")
+		n.awaitDryRun("complete", func(r restore.Report) bool { return len(r.Partitions) == 2 && r.Partitions[1].End == 20 })
+		if backsUp := startRehearsal(t, "--source-dir", n.store).health().Backup != nil; backsUp != n.dynamic {
+			t.Errorf("the rehearsal has a backup: %t", backsUp)
+		}
+		d, _ := n.replace("--strict")
+		d.await("backed up", backedUp)
+		d.wantRecords("orders", 0, 20)
+		d.wantRecords("cache", 0, 0)
+		d.wantOutput("config describe --topic cache", "7777")
+		d.wantOutput("config describe --topic orders --all", "888888888")
+		d.wantOutput("config describe --broker-defaults", "999999999")
+		d.must(numbered(20, 30), "produce", "orders")
+		backedUpNode{devCluster: d}.awaitDryRun("continued", func(r restore.Report) bool { return len(r.Partitions) == 2 && r.Partitions[1].End == 30 })
+	})
+}
+
+func TestFormerTopicsAreRecoverable(t *testing.T) {
+	withBackup(t, nil, func(t *testing.T, n backedUpNode) {
+		n.must("", "topic", "delete", "orders")
+		n.must("", "topic", "create", "orders")
+		n.must(numbered(10, 15), "produce", "orders")
+		n.awaitDryRun("replaced", func(r restore.Report) bool { return len(r.Partitions) == 1 && r.Partitions[0].End == 5 })
+		n.must("", "config", "alter", "--topic", "orders", "-c", "remote.storage.backup.records.enable=false")
+		listed := n.awaitDryRun("left out", func(r restore.Report) bool { return len(r.Recoverable) == 2 }).Recoverable
+		for i, offsets := range [][2]int{{0, 10}, {10, 15}} {
+			if r, _ := n.restoreNode(1, "--dry-run", "--topic", listed[i].Name); len(r.Partitions) != 1 || r.Partitions[0].Bytes != listed[i].Bytes {
+				t.Errorf("%+v is restored as %+v", listed[i], r.Partitions)
+			}
+			spare := startRehearsal(t, "--source-dir", n.store, "--topic", fmt.Sprint("orders@", i+1))
+			spare.wantRecords("orders", offsets[0], offsets[1])
+			spare.wantOutput("config describe --topic orders", "retention.ms=-1")
+		}
+	})
+}
+
+func TestNothingDeletedIsKeptWithoutRetention(t *testing.T) {
+	withBackup(t, []string{"remote.storage.backup.deleted.retention.ms=0"}, func(t *testing.T, n backedUpNode) {
+		n.must("", "topic", "delete", "orders")
+		n.await("rid of the packs", func(cluster.Health) bool {
+			packs, err := filepath.Glob(filepath.Join(n.store, "records", "packs", "*"))
+			return err == nil && len(packs) == 0
+		})
+		if _, errs := n.restoreNode(1, "--dry-run", "--topic", "orders"); !strings.Contains(errs, "has no topic") {
+			t.Errorf("the deleted topic is restored: %s", errs)
+		}
+	})
+}
+
+func TestABackupThatIsTurnedOffStaysAndAges(t *testing.T) {
+	withBackup(t, nil, func(t *testing.T, n backedUpNode) {
+		n.must("", "config", "alter", "--broker-defaults", "-c", "remote.storage.backup.records.enable=false")
+		n.awaitDryRun("without a cut", func(r restore.Report) bool { return r.BackupMs != 0 && r.CutMs == 0 })
+		n.must(numbered(10, 20), "produce", "orders")
+		for limit, want := range map[string]int{"1h": 0, "1ms": 1, "0s": 2} {
+			out, errs, code := runSeedlog(t, "", "storage", "restore", "--verify", "--source-dir", n.store, "--max-age", limit)
+			if code != want || code < 2 && !strings.Contains(out, "Backup age: ") {
+				t.Errorf("--max-age %s: exit code %d: %s%s", limit, code, out, errs)
+			}
+		}
+		d, _ := n.replace()
+		d.await("healthy without a backup", func(h cluster.Health) bool { return h.Healthy && h.Backup == nil })
+		d.wantRecords("orders", 0, 10)
+	})
+}
+
+func TestLossesStayInHealthUntilTheyAreAccepted(t *testing.T) {
+	withBackup(t, nil, func(t *testing.T, n backedUpNode) {
+		lost, _ := filepath.Glob(filepath.Join(n.store, "records", "packs", "*"))
+		n.must(numbered(10, 20), "produce", "orders")
+		n.awaitDryRun("complete", func(r restore.Report) bool { return len(r.Partitions) == 1 && r.Partitions[0].End == 20 })
+		n.stop()
+		for _, pack := range lost {
+			if err := os.Remove(pack); err != nil {
+				t.Fatal(err)
+			}
+		}
+		d, _ := n.replace()
+		d.await("unhealthy only because of the loss", func(h cluster.Health) bool { return len(h.RestoreLosses) == 1 && len(h.Offline) == 0 })
+		d.wantRecords("orders", 10, 20)
+		h := d.health()
+		if text, err := os.ReadFile(h.RestoreLosses[0].Path); h.Healthy || !strings.HasPrefix(string(text), "orders-0 lacks offsets 0 to 9") {
+			t.Errorf("healthy: %t; the record is %q (%v)", h.Healthy, text, err)
+		}
+		d.must("", "cluster", "set-aside", "remove", "--broker", "1", "--execute", h.RestoreLosses[0].Path)
+		d.await("healthy", backedUp)
+	})
+}

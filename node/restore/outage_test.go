@@ -1,0 +1,218 @@
+package restore_test
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/bucket"
+	"seedlog/node/internal/remote/catalog"
+	"seedlog/node/restore"
+	"seedlog/sim/sched"
+	"seedlog/sim/simstore"
+	"seedlog/storage"
+	"seedlog/storage/record"
+)
+
+const packs = 100
+
+func packKey(i int64) string { return catalog.PackName{Sequence: 1, Random: uint64(i)}.Key() }
+
+// backUp stores a backup of plain-0, which node 3 hosts, and of orders-0 after its tiered records. Pack i holds the
+// offset i of the former with the timestamp i, and the offset 120+i of the latter.
+func (w *world) backUp(changes ...func(plain *catalog.Partition)) *world {
+	c := catalog.Catalog{Sequence: 1, WrittenMs: 1, CutMs: 1, KeepMs: 1, Owner: catalog.Owner(oldOwner), Topics: []catalog.Topic{
+		{ID: plain, Name: "plain", Partitions: []catalog.Partition{{}}},
+		{ID: orders, Name: "orders", Partitions: []catalog.Partition{{Start: 20, TieredEnd: 120}}},
+	}}
+	for i := range int64(packs) {
+		var pack []byte
+		for _, p := range c.Partitions {
+			offset := p.End()
+			batch, err := record.AppendBatch(nil, record.NewOptions(offset), nil, record.Record{Timestamp: i})
+			if err != nil {
+				w.Fatal(err)
+			}
+			record.Stamp(batch, offset, 7)
+			p.Extents = append(p.Extents, catalog.Extent{
+				Base: offset, End: offset + 1, Pack: i + 1, MaxTimestamp: i, LastEpoch: 7,
+				Pos: uint32(len(pack)), Bytes: uint32(len(batch)), CRC: catalog.UpdateCRC(0, batch),
+			})
+			pack, p.Cut = append(pack, batch...), catalog.Cut{Offset: offset + 1, Stable: offset + 1}
+		}
+		c.AddPack(catalog.Pack{Name: catalog.PackName{Sequence: 1, Random: uint64(i)}, Bytes: int64(len(pack))})
+		w.store.Set(packKey(i), pack)
+	}
+	for _, change := range changes {
+		change(&c.Topics[0].Partitions[0])
+	}
+	data, err := c.Encode()
+	if err != nil {
+		w.Fatal(err)
+	}
+	w.store.Set(catalog.LatestKey, data)
+	return w
+}
+
+// records counts the records in the logs of node 3.
+func (w *world) records() (n int32) {
+	w.start(3, func(t *task.T, spec restore.Spec) {
+		for _, path := range []string{"/a/plain-0", "/b/plain-0", "/a/orders-0", "/b/orders-0"} {
+			_ = storage.ScanLog(t, spec.Disk, path, 0, func(h *record.Header, _ []byte) bool { n += h.Count; return true }) // each log is in one directory
+		}
+	})
+	w.finish()
+	return n
+}
+
+func (w *world) preview(changes ...func(*restore.Spec)) (report *restore.Report, err error) {
+	w.start(3, func(t *task.T, spec restore.Spec) {
+		for _, change := range changes {
+			change(&spec)
+		}
+		report, err = restore.Preview(t, spec)
+	})
+	w.finish()
+	return report, err
+}
+
+// outage fails the reads of a key for some time after the first one.
+type outage struct {
+	objstore.Store
+	key    string
+	err    error
+	length time.Duration
+	until  clock.Instant
+}
+
+func (o *outage) Get(t *task.T, key string, off int64, p []byte, until clock.Instant) (int, objstore.Info, error) {
+	if key == o.key && o.until == 0 {
+		o.until = t.Now().Add(o.length)
+	}
+	if key == o.key && t.Now() < o.until {
+		return 0, objstore.Info{}, fmt.Errorf("get %s: %w", key, o.err)
+	}
+	return o.Store.Get(t, key, off, p, until)
+}
+
+func (o outage) apply(s *restore.Spec) { o.Store, s.Objects = s.Objects, &o }
+
+func verify(s *restore.Spec) { s.Verify = true }
+func strict(s *restore.Spec) { s.Strict = true }
+
+func TestARestoreOutlastsAShortOutage(t *testing.T) {
+	for failure, length := range map[error]time.Duration{
+		objstore.ErrThrottled: 2 * time.Minute, objstore.ErrTimeout: 2 * time.Minute, errors.New("unknown"): 2 * time.Minute,
+		objstore.ErrDenied: 20 * time.Second, objstore.ErrNoBucket: 20 * time.Second, objstore.ErrNotExist: 3 * time.Second,
+	} {
+		w, notices := newWorld(t, 1).backUp(), 0
+		count := func(s *restore.Spec) { s.Waiting = func(error, time.Duration) { notices++ } }
+		report := w.mustRestore(3, outage{key: packKey(50), err: failure, length: length}.apply, count)
+		if n := w.records(); n != 2*packs || len(report.Losses()) > 0 || notices < int(length/(20*time.Second)) {
+			t.Errorf("%v: %d records, %d notices, losses %q", failure, n, notices, report.Losses())
+		}
+	}
+}
+
+func TestNoObjectIsLostBecauseItIsUnreachable(t *testing.T) {
+	for _, key := range slices.DeleteFunc(newWorld(t, 1).backUp().store.Keys(""), func(key string) bool {
+		return strings.HasPrefix(key, catalog.PackPrefix) && key != packKey(50) || key == bucket.OffsetsKey(1)
+	}) {
+		w, fail := newWorld(t, 1).backUp(), outage{key: key, err: objstore.ErrUnavailable, length: time.Hour}.apply
+		if report, err := w.preview(verify, fail); err == nil {
+			t.Errorf("%s is verified: %+v", key, report)
+		}
+		if report, err := w.restore(3, fail); err == nil || time.Duration(w.sim.Now()) > 7*time.Minute {
+			t.Errorf("%s: after %v: %+v, %v", key, w.sim.Now(), report, err)
+		}
+	}
+	if _, err := newWorld(t, 1).restore(1, func(s *restore.Spec) { s.Objects = archive{s.Objects, bucket.OffsetsKey(1)} }); err == nil {
+		t.Error("a restore leaves out refused group offsets")
+	}
+}
+
+func TestARestoreContinuesWithoutDownloadingAgain(t *testing.T) {
+	for _, failure := range []error{objstore.ErrUnavailable, objstore.ErrDenied, objstore.ErrNotExist, objstore.ErrTimeout} {
+		w, fail := newWorld(t, 1).backUp(), outage{key: packKey(90), err: failure, length: time.Hour}.apply
+		w.store.Remove(packKey(5))
+		var rt *sched.Runtime
+		rt = w.start(3, func(tk *task.T, spec restore.Spec) {
+			if fail(&spec); failure == objstore.ErrTimeout {
+				w.sim.Sched.At(w.sim.Now().Add(time.Minute), func() { w.disk(3).PowerLoss(); rt.Kill() })
+			}
+			if _, err := restore.Run(tk, spec); err == nil {
+				t.Errorf("%v: the restore succeeds", failure)
+			}
+		})
+		w.finish()
+		reads := 0
+		w.store.OnCall(func(_ string, _ simstore.Op, key string) {
+			if strings.HasPrefix(key, catalog.PackPrefix) {
+				reads++
+			}
+		})
+		if report := w.mustRestore(3); reads != packs-90 || w.records() != 2*packs-2 || len(report.Lost) != 2 {
+			t.Errorf("%v: %d reads, %d records, lost %v", failure, reads, w.records(), report.Lost)
+		}
+	}
+}
+
+func TestStrictRefusesLosses(t *testing.T) {
+	for name, damage := range map[string]func(w *world, pack []byte){
+		"missing": func(w *world, _ []byte) { w.store.Remove(packKey(7)) },
+		"short":   func(w *world, pack []byte) { w.store.Set(packKey(7), pack[:9]) },
+		"changed": func(w *world, pack []byte) { w.store.Set(packKey(7), make([]byte, len(pack))) },
+	} {
+		for _, putBack := range []bool{false, true} {
+			w := newWorld(t, 1).backUp()
+			pack, _ := w.store.Object(packKey(7))
+			damage(w, pack)
+			_, err := w.restore(3, strict)
+			_, formatted := w.disk(3).Size("/a/meta.properties")
+			if puts := w.store.Counts(simstore.All).Puts; !errors.Is(err, restore.ErrIncomplete) || formatted || puts > 0 && name != "changed" {
+				t.Errorf("%s: %v; formatted: %t, %d writes", name, err, formatted, puts)
+			}
+			want := int32(2*packs - 2)
+			if putBack {
+				w.store.Set(packKey(7), pack)
+				want += 2
+			}
+			w.mustRestore(3, func(s *restore.Spec) { s.Strict = putBack })
+			if _, recorded := w.disk(3).Size("/a/restore-losses"); recorded == putBack || w.records() != want {
+				t.Errorf("%s, put back %t: %d records, and a record of losses: %t", name, putBack, w.records(), recorded)
+			}
+		}
+	}
+}
+
+func TestADryRunCountsOnlyWhatComesBack(t *testing.T) {
+	w := newWorld(t, 1).backUp()
+	pack, _ := w.store.Object(packKey(98))
+	w.store.Set(packKey(98), pack[:9])
+	w.store.Remove(packKey(99))
+	want := restore.Partition{Topic: "plain", End: packs, Bytes: 98 * int64(len(pack)) / 2, NewestMs: 97}
+	dryRun, err := w.preview()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := w.mustRestore(3); !slices.Equal(dryRun.Partitions, got.Partitions) || !slices.Equal(dryRun.Lost, got.Lost) || !slices.Contains(got.Partitions, want) {
+		t.Errorf("the dry run has %+v, the restore %+v, want %+v", dryRun, got, want)
+	}
+}
+
+func TestRecordsDeletedBeforeTheirBackupAreNoLoss(t *testing.T) {
+	w := newWorld(t, 1).backUp(func(p *catalog.Partition) {
+		p.Start, p.Deleted, p.Extents = 10, []catalog.DeletedExtent{{Extent: p.Extents[0]}, {Extent: p.Extents[4]}}, p.Extents[10:]
+	})
+	w.store.Remove(packKey(4))
+	r, err := w.preview(verify, func(s *restore.Spec) { s.Deleted = true })
+	if err != nil || fmt.Sprint(r.Skipped) != "[{plain 0 1 4} {plain 0 5 10}]" || fmt.Sprint(r.Lost) != "[{orders 0 124 125} {plain 0 4 5}]" {
+		t.Errorf("%+v, %v", r, err)
+	}
+}
