@@ -101,7 +101,7 @@ func (s *Scenario) loseDisks() bool {
 // restoreCluster wipes all nodes, restores them, and checks the result. Its arguments are the old and the new
 // cluster ID.
 func (s *Scenario) restoreCluster(from, to string) bool {
-	x := &result{Restore: s.expectation(), base: s.base, name: "the cluster " + to}
+	x := &result{Restore: s.expectation(), base: s.base, name: "the cluster " + to, rewritten: true}
 	if s.wipe(); !s.awaitTrials() {
 		return false
 	}
