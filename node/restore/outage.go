@@ -131,7 +131,7 @@ func (r *retrier) notify(now clock.Instant, cause error, until clock.Instant) {
 	}
 }
 
-// retrying is a store whose requests are repeated by a retrier, which also sets their deadlines.
+// retrying is a store whose reads and writes are repeated by a retrier, which also sets their deadlines.
 type retrying struct {
 	objstore.Store
 	r *retrier
@@ -150,8 +150,4 @@ func (s retrying) List(t *task.T, prefix, token string, _ clock.Instant) (page [
 func (s retrying) Put(t *task.T, key string, body objstore.Source, cond objstore.Condition, _ clock.Instant) (v objstore.Version, err error) {
 	err = s.r.do(t, body.Size(), func(until clock.Instant) error { v, err = s.Store.Put(t, key, body, cond, until); return err })
 	return v, err
-}
-
-func (s retrying) Delete(t *task.T, key string, _ clock.Instant) error {
-	return s.r.do(t, 0, func(until clock.Instant) error { return s.Store.Delete(t, key, until) })
 }

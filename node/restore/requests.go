@@ -32,7 +32,10 @@ func (f final) Unwrap() error { return f.error }
 // withRetries repeats a step of several requests if it has lost a race with another writer, or has read damaged
 // bytes. Single requests are repeated by a retrier.
 func withRetries(t *task.T, fn func() error) error {
-	passing := []error{objstore.ErrUnavailable, objstore.ErrPrecondition, bucket.ErrDamaged, remotelog.ErrDamaged}
+	passing := []error{
+		objstore.ErrPrecondition, bucket.ErrDamaged, remotelog.ErrDamaged,
+		objstore.ErrUnavailable, objstore.ErrTimeout, objstore.ErrThrottled, // the deletion in bucket.Probe has no retrier
+	}
 	backoff := retry.Backoff{Min: firstBackoff, Max: lastBackoff}
 	for attempt, races := 1, 0; ; attempt++ {
 		err := fn()

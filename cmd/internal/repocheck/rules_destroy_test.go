@@ -37,7 +37,7 @@ var needsNoDecision = map[string][]string{
 	"indexes, producer snapshots and markers": words(`
 		segment.Segment.EmptyIndexes segment.Segment.StoreTxns segment.txnFile.reset segment.indexFile.seal segment.indexFile.save
 		segment.indexFile.activate recovery.finisher.removeOrphans folder.Folder.discardFile folder.Folder.writeSnapshotFiles folder.Folder.WithdrawSegmentPoint
-		folder.generations.keepNewest storage.takeCleanMarker storage.takeLastEpochs storage.Dir.unmark storage.gapMarker.expire restore.nodeDirs.write
+		folder.generations.keepNewest storage.takeCleanMarker storage.takeLastEpochs storage.Dir.unmark storage.gapMarker.expire restore.remove
 		metadir.EndCatchUp offline.ApplyRecovery offline.StoppedNode.giveUpHistory`),
 	"their own unfinished or empty files": words(`
 		checkpoint.Replace checkpoint.writeTemp files.Put files.PutEmpty files.WriteNew segment.Segment.Activate folder.Folder.BeginSetAside
