@@ -170,7 +170,7 @@ func (b *brokerRole) serve() {
 	d.Replicas, d.Groups, d.Txns, d.Mirrors = b.replicas, b.groups, b.txns, b.mirrors
 	d.ShareState, d.ShareLag, d.ShareFetches = b.shares.state, b.shares.lag, b.shares.fetches
 	d.StoreProblem, d.Watchdog, d.CheckSecurity = b.objects.problem, b.impairments.watchdog, b.security.authn.Check
-	d.Backup, d.BackupHealth = b.backup.serve, b.backup.health
+	d.Backup, d.BackupHealth, d.AwaitBackup = b.backup.serve, b.backup.health, b.backup.await
 	b.serving = task.NewGroup(b.env.RT, "serving")
 	b.service.Store(api.New(d, api.Broker))
 	b.listeners.accept(b.serving, brokerListener, b.service.Load(), b.impairments.disconnect)

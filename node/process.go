@@ -203,12 +203,16 @@ func (p *process) leaderMoved() {
 	p.env.state.changed.Raise()
 }
 
-// stop shuts down the parts that have started, in reverse order. If clean is set, a broker first gives up
-// its leaderships, and finally marks its directories as cleanly shut down.
+// stop shuts down the parts that have started, in reverse order. If clean is set, a broker first tries a last
+// backup and gives up its leaderships, and finally marks its directories as cleanly shut down.
 func (p *process) stop(t *task.T, clean bool) error {
 	cleanBroker := clean && p.broker != nil
-	if cleanBroker && p.env.cfg.ControlledShutdown {
-		p.broker.lifecycle.controlledShutdown(t)
+	if cleanBroker {
+		p.broker.backup.leave(t, func() {
+			if p.env.cfg.ControlledShutdown {
+				p.broker.lifecycle.controlledShutdown(t)
+			}
+		})
 	}
 	p.listeners.close(brokerListener)
 	if p.broker != nil {

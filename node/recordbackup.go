@@ -12,8 +12,9 @@ import (
 // recordBackup is a broker's part in the continuous backup of records. It is nil without an object store, and its
 // methods then do nothing.
 type recordBackup struct {
-	env   records.Env
-	agent *records.Agent
+	env     records.Env
+	agent   *records.Agent
+	started bool
 }
 
 func newRecordBackup(b *brokerRole) *recordBackup {
@@ -32,8 +33,26 @@ func newRecordBackup(b *brokerRole) *recordBackup {
 
 func (r *recordBackup) start() {
 	if r != nil {
+		r.started = true
 		r.env.Tasks.Go("record backup", records.NewCoordinator(r.agent).Run)
 	}
+}
+
+// leave tries a last backup before a clean stop, and then calls handOver.
+func (r *recordBackup) leave(t *task.T, handOver func()) {
+	if r == nil || !r.started {
+		handOver()
+		return
+	}
+	r.agent.Leave(t, handOver)
+}
+
+// await implements api.Deps.AwaitBackup.
+func (r *recordBackup) await(t *task.T, ticket health.BackupTicket) health.BackupProgress {
+	if r == nil {
+		return health.BackupProgress{Disabled: true}
+	}
+	return r.agent.Flush(t, ticket)
 }
 
 // close fails the requests to other brokers, so that the backup's tasks can end.
@@ -65,7 +84,7 @@ type BackupStats struct {
 }
 
 func (r *recordBackup) stats() (BackupStats, bool) {
-	if r == nil || !r.env.Config().Backup().Enabled {
+	if r == nil || !r.env.Enabled() {
 		return BackupStats{}, false
 	}
 	return BackupStats{r.agent.Age(), millis(r.env.Config().ObjectStore().BackupIntervalMs), r.agent.UploadedBytes()}, true

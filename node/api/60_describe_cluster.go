@@ -34,6 +34,15 @@ func (s *Service) describeCluster(t *task.T, r *conn.Request, req *kmsg.Describe
 	if command, ok := health.SetAsideCommand.Get(&req.UnknownTags, health.RequestMaxBytes); ok && s.SetAside != nil {
 		return s.setAside(t, r, req, command)
 	}
+	if ticket, ok := health.BackupCommand.Get(&req.UnknownTags, health.RequestMaxBytes); ok && s.AwaitBackup != nil {
+		if code := callerOf(r).Authorize(acl.Alter, acl.Cluster()); code != 0 {
+			return denial(req, code)
+		}
+		resp := kmsg.NewPtrDescribeClusterResponse()
+		resp.ClusterID = s.ClusterID
+		health.BackupResult.Set(&resp.UnknownTags, s.AwaitBackup(t, ticket))
+		return resp
+	}
 	if resp := s.mirrors(t, r, req); resp != nil {
 		return resp
 	}

@@ -74,6 +74,8 @@ type Deps struct {
 	StoreProblem func() error
 	// Backup serves a message from the broker that coordinates the backup of records. It may be nil.
 	Backup func(t *task.T, message []byte) []byte
+	// AwaitBackup serves a request of `seedlog cluster backup`. It may be nil.
+	AwaitBackup func(t *task.T, ticket health.BackupTicket) health.BackupProgress
 	// BackupHealth returns the state of the backup of records, and whether that backup is enabled. The field may be nil.
 	BackupHealth func() (health.Backup, bool)
 	// Watchdog reports whether the broker is isolated or its disk is stalled. It may be nil.

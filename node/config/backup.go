@@ -6,7 +6,7 @@ import (
 )
 
 // BackupRecords is the name of the broker setting that enables the continuous backup of records. It is also the
-// name of the topic setting with which a topic opts out.
+// name of the topic setting with which a topic opts in or out.
 const BackupRecords = "remote.storage.backup.records.enable"
 
 // BackupKeep is the name of the broker setting for [Backup].KeepMs.
@@ -31,7 +31,7 @@ func (c *Config) Backup() Backup {
 	return Backup{Enabled: c.flag(BackupRecords), KeepMs: c.millis(BackupKeep)}
 }
 
-// CheckBackup returns an error if the given broker settings enable the backup of records, although
+// CheckBackup returns an error if the given broker or topic settings enable the backup of records, although
 // remote.log.storage.system.enable is off on this node.
 func (c *Config) CheckBackup(settings map[string]string) error {
 	if !c.Tiering.Enabled && strings.EqualFold(strings.TrimSpace(settings[BackupRecords]), "true") {

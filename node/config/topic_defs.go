@@ -55,7 +55,7 @@ var topicDefs = []*Def{
 	def("remote.copy.lag.ms", Long, "0", "A sealed segment is uploaded once it is this old, in milliseconds, or after remote.copy.lag.bytes; -1 follows local.retention.ms, and 0 uploads at once.").atLeast(-1).from("log.remote.copy.lag.ms"),
 	def("remote.log.copy.disable", Boolean, "false", "Whether uploads stop while the remote segments stay readable."),
 	def("remote.log.delete.on.disable", Boolean, "false", "Whether remote.storage.enable may be switched off, which deletes the remote segments."),
-	def(BackupRecords, Boolean, "true", "Whether the backup of records, if the brokers enable it, includes this topic. Kafka does not have this setting.").internal(),
+	def(BackupRecords, Boolean, "true", "Whether the backup of records includes this topic. If it is not set, the broker setting of this name decides. Kafka does not have this setting.").internal(),
 	def("remote.storage.enable", Boolean, "false", "Whether sealed segments are uploaded to the object store."),
 	def("retention.bytes", Long, "-1", "How large a partition may grow before its oldest segments are deleted, in bytes; -1 is unlimited.").from("log.retention.bytes"),
 	def("retention.exact.enable", Boolean, "false", "Whether retention.ms applies to records instead of whole segments. Kafka does not have this setting.").internal(),

@@ -10,3 +10,26 @@ type Backup struct {
 	// IntervalMs is remote.storage.backup.interval.ms.
 	IntervalMs int64 `json:"intervalMs"`
 }
+
+// BackupCommand in a DescribeCluster request asks a broker to wait for a backup, and BackupResult is its response.
+const (
+	BackupCommand Field[BackupTicket]   = 10086
+	BackupResult  Field[BackupProgress] = 10086
+)
+
+// BackupTicket identifies the moment at which a broker was first asked to wait for a backup. It is zero in that
+// first request.
+type BackupTicket struct {
+	Process int64 `json:"process"`
+	At      int64 `json:"at"`
+}
+
+// BackupProgress tells whether the records that were acknowledged before a [BackupTicket] have a backup.
+type BackupProgress struct {
+	Done bool `json:"done"`
+	// Disabled means that the backup of records is not enabled on the broker.
+	Disabled bool `json:"disabled,omitempty"`
+	// Ticket is for the next request, and Reason says why another one is needed.
+	Ticket BackupTicket `json:"ticket"`
+	Reason string       `json:"reason,omitempty"`
+}

@@ -24,7 +24,7 @@ import (
 
 // Command returns `seedlog cluster`.
 func Command() *cobra.Command {
-	return cli.Family("cluster", "Inspect and rebalance a cluster, and remove nodes", clusterInfo(), clusterHealth(), clusterCheck(), clusterSafeToStop(), clusterLogDirs(), clusterSetAside(),
+	return cli.Family("cluster", "Inspect and rebalance a cluster, and remove nodes", clusterInfo(), clusterHealth(), clusterCheck(), clusterSafeToStop(), clusterBackup(), clusterLogDirs(), clusterSetAside(),
 		move.RebalanceCommand(), move.DecommissionCommand(), clusterUnregister(), clusterUnregisterController())
 }
 

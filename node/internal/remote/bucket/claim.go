@@ -92,8 +92,8 @@ func (g *Guard) check(t *task.T) (self Owner, err error) {
 		return self, nil
 	}
 	err = Write(t, g.env.Objects, OwnerKey, self, version)
-	if errors.Is(err, objstore.ErrPrecondition) || errors.Is(err, objstore.ErrConflict) {
-		return self, fmt.Errorf("%w: another broker is claiming it", errWaiting)
+	if errors.Is(err, objstore.ErrPrecondition) || errors.Is(err, objstore.ErrConflict) || errors.Is(err, objstore.ErrThrottled) {
+		return self, fmt.Errorf("%w: another broker may be claiming it: %v", errWaiting, err)
 	}
 	return self, err
 }

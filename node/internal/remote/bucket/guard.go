@@ -97,6 +97,14 @@ func (g *Guard) Await(t *task.T) (Owner, bool) {
 	return g.owner, true
 }
 
+// AwaitUntil is like Await, but returns at the deadline with the reason why the store may not be used.
+func (g *Guard) AwaitUntil(t *task.T, until clock.Instant) (Owner, error) {
+	g.wait(t, until, func(err error) bool { return err == nil })
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.owner, g.err
+}
+
 func (g *Guard) wait(t *task.T, until clock.Instant, done func(error) bool) bool {
 	for {
 		seen := g.changed.Generation()

@@ -82,7 +82,7 @@ func (g *Guard) recognizeCatalog(t *task.T, image *meta.Image, self Owner, objec
 		if err != nil {
 			return false, err
 		}
-		if c, err := catalog.Decode(b); err == nil && Owner(c.Owner) != self && !precedes(Owner(c.Owner), self, image) {
+		if c, err := catalog.DecodeHead(b); err == nil && Owner(c.Owner) != self && !precedes(Owner(c.Owner), self, image) {
 			return false, foreignError(Owner(c.Owner), self)
 		} else if err == nil {
 			return true, nil

@@ -58,8 +58,8 @@ func TestTheDocumentedFormatIsRead(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("%v (-want +got):\n%s", err, diff)
 	}
-	if _, err := Decode(frame(2, body)); !errors.Is(err, ErrNewer) {
-		t.Errorf("version 2: %v", err)
+	if _, err := Decode(frame(3, body)); !errors.Is(err, ErrNewer) {
+		t.Errorf("version 3: %v", err)
 	}
 	for n := range body {
 		if _, err := Decode(frame(1, append(body[:n:n], varints(1<<40)...))); !errors.Is(err, ErrDamaged) {

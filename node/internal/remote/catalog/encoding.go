@@ -10,11 +10,10 @@ import (
 )
 
 const (
-	magic         = "SLBC"
-	formatVersion = 1
-	// HeaderBytes is the size of an encoded catalog's header. The header holds the fields that change even while
-	// the cluster is idle, so two catalogs describe the same backup if the bytes after their headers are equal.
-	HeaderBytes = 42
+	magic = "SLBC"
+	// An object of completeVersion holds the whole catalog, and one of layeredVersion only a patch; see [Chain].
+	completeVersion, layeredVersion = 1, 2
+	headerBytes                     = 42
 	// MaxBytes is above the size of any encoded catalog.
 	MaxBytes = codec.MaxBytes / 4 * 5
 
@@ -36,39 +35,70 @@ func (c *Catalog) headerNumbers() []*int64 {
 	return []*int64{&c.Sequence, &c.WrittenMs, &c.CutMs, &c.MetadataOffset}
 }
 
-// Encode returns the contents of the catalog's object.
+// Body returns the uncompressed encoding of c without its header. The header holds the fields that change even
+// while the cluster is idle, so two catalogs describe the same backup if their bodies are equal.
+func (c *Catalog) Body() ([]byte, error) {
+	body, err := codec.Marshal(c.fields)
+	if err != nil {
+		return nil, fmt.Errorf("the backup's catalog is too large: %w", err)
+	}
+	return body, nil
+}
+
+// Encode returns an object that holds the whole catalog.
 func (c *Catalog) Encode() ([]byte, error) {
 	body, err := codec.Encode(c.fields)
 	if err != nil {
 		return nil, fmt.Errorf("the backup's catalog is too large: %w", err)
 	}
-	b := make([]byte, versionAt, HeaderBytes+len(body))
+	return c.frame(completeVersion, body), nil
+}
+
+func (c *Catalog) frame(version uint16, contents []byte) []byte {
+	b := make([]byte, versionAt, headerBytes+len(contents))
 	copy(b, magic)
-	b = binary.BigEndian.AppendUint16(b, formatVersion)
+	b = binary.BigEndian.AppendUint16(b, version)
 	for _, n := range c.headerNumbers() {
 		b = binary.BigEndian.AppendUint64(b, uint64(*n))
 	}
-	b = append(b, body...)
+	b = append(b, contents...)
 	binary.BigEndian.PutUint32(b[crcAt:], UpdateCRC(0, b[versionAt:]))
-	return b, nil
+	return b
+}
+
+// DecodeHead decodes the object that [Catalog.Encode] or [Stack.Encode] has returned.
+func DecodeHead(b []byte) (h *Head, err error) {
+	if len(b) < headerBytes || string(b[:crcAt]) != magic || binary.BigEndian.Uint32(b[crcAt:]) != UpdateCRC(0, b[versionAt:]) {
+		return nil, fmt.Errorf("%w: wrong header or checksum", ErrDamaged)
+	}
+	h = new(Head)
+	for i, n := range h.catalog.headerNumbers() {
+		*n = int64(binary.BigEndian.Uint64(b[numbersAt+8*i:]))
+	}
+	switch v := binary.BigEndian.Uint16(b[versionAt:]); v {
+	case completeVersion:
+		err = codec.Decode(b[headerBytes:], h.catalog.fields)
+		h.Owner, h.Chain.Sequence = h.catalog.Owner, h.catalog.Sequence
+	case layeredVersion:
+		if err = codec.Decode(b[headerBytes:], h.fields); h.Chain.Layers < 1 || h.Chain.Layers > MaxLayers {
+			err = codec.ErrMalformed
+		}
+	default:
+		return nil, fmt.Errorf("%w: version %d, and this release reads up to %d", ErrNewer, v, layeredVersion)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %v", ErrDamaged, err)
+	}
+	return h, nil
 }
 
 // Decode is the inverse of [Catalog.Encode].
 func Decode(b []byte) (*Catalog, error) {
-	if len(b) < HeaderBytes || string(b[:crcAt]) != magic || binary.BigEndian.Uint32(b[crcAt:]) != UpdateCRC(0, b[versionAt:]) {
-		return nil, fmt.Errorf("%w: wrong header or checksum", ErrDamaged)
+	h, err := DecodeHead(b)
+	if err != nil {
+		return nil, err
 	}
-	if v := binary.BigEndian.Uint16(b[versionAt:]); v != formatVersion {
-		return nil, fmt.Errorf("%w: version %d, and this release reads %d", ErrNewer, v, formatVersion)
-	}
-	c := new(Catalog)
-	for i, n := range c.headerNumbers() {
-		*n = int64(binary.BigEndian.Uint64(b[numbersAt+8*i:]))
-	}
-	if err := codec.Decode(b[HeaderBytes:], c.fields); err != nil {
-		return nil, fmt.Errorf("%w: %v", ErrDamaged, err)
-	}
-	return c, nil
+	return h.Catalog(nil)
 }
 
 func (c *Catalog) fields(x *codec.Coder) {

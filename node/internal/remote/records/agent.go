@@ -1,16 +1,22 @@
 package records
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/catalog/codec"
 	"seedlog/node/internal/remote/records/plan"
+	"seedlog/node/internal/rpc/backuprpc"
 	"seedlog/node/meta"
+	"seedlog/node/replica"
 )
 
 // stepTimeout is the longest that an agent waits before it responds.
@@ -20,9 +26,11 @@ var errOtherCut = errors.New("the broker has restarted, or has moved on to anoth
 
 // Agent carries out the coordinator's requests on one broker.
 type Agent struct {
-	env      *Env
-	uploaded task.Int64
-	stored   task.Published[storedCut]
+	env     *Env
+	process int64 // a random number that identifies this run of the broker
+	duty    duty
+	meter   meter
+	stored  task.Published[storedCut]
 
 	gate task.Gate // held while a request is served; guards the fields below
 	// cut and step identify the latest request, and reply is the response to it.
@@ -45,7 +53,9 @@ type storedCut struct {
 
 // NewAgent returns a broker's agent.
 func NewAgent(env *Env) *Agent {
-	a, rt := &Agent{env: env}, env.Tasks.Runtime()
+	a, rt := &Agent{env: env, process: int64(env.random())}, env.Tasks.Runtime()
+	a.duty.init(env)
+	a.meter.mu.Init(rt, "records.meter")
 	a.gate.Init(rt, "records.Agent")
 	a.stored.Init(rt, &storedCut{at: rt.Now()})
 	return a
@@ -70,6 +80,12 @@ func (a *Agent) Serve(t *task.T, message []byte) []byte {
 }
 
 func (a *Agent) handle(t *task.T, req *request) (response, error) {
+	switch req.step {
+	case stepDemand:
+		return response{}, a.demand(t)
+	case stepAppoint:
+		return response{}, a.duty.accept(t, req)
+	}
 	a.gate.Enter(t)
 	defer a.gate.Leave(t)
 	switch {
@@ -109,12 +125,20 @@ func (a *Agent) advance(t *task.T, req *request) (resp response) {
 	case stepResume:
 		resp.samples = a.sampler.resume(t)
 	case stepCopy:
-		a.copier = startCopier(t, a.env, req, &a.uploaded, a.buffers)
+		a.copier = startCopier(t, a.env, req, &a.meter, a.buffers)
 		clear(a.buffers[:])
+	case stepCommits:
+		resp = readCommits(t, a.env, req.jobs)
 	case stepStored:
 		stored := &storedCut{a.sampler.began, make(map[plan.Key]int64, len(a.sampler.led))}
+		named := make(map[plan.Key]bool, len(req.jobs))
+		for _, job := range req.jobs {
+			named[job.Key] = true
+		}
 		for _, p := range a.sampler.led {
-			stored.ends[p.Key] = p.Cut.Offset
+			if len(named) == 0 || named[p.Key] {
+				stored.ends[p.Key] = p.Cut.Offset
+			}
 		}
 		a.stored.Store(stored)
 		if clear(a.buffers[:]); a.copier != nil && a.copier.done.IsSet() {
@@ -127,31 +151,61 @@ func (a *Agent) advance(t *task.T, req *request) (resp response) {
 
 // CoversOffsets reports whether the catalog holds the group offsets, so that package backup need not store them.
 func (a *Agent) CoversOffsets() bool {
-	return a.env.Config().Backup().Enabled && a.stored.Load().ends != nil
+	return a.env.Enabled() && a.stored.Load().ends != nil
 }
 
 // UploadedBytes returns the size of the packs that this broker has stored since it started.
-func (a *Agent) UploadedBytes() int64 { return a.uploaded.Load() }
+func (a *Agent) UploadedBytes() int64 { return a.meter.uploaded.Load() }
 
 // Age returns for how long the oldest committed record or group offset on this broker's leaders has lacked a
 // backup. It counts from the last stored cut, so it may be too high by up to one backup interval. The result is 0
 // if nothing lacks a backup.
 func (a *Agent) Age() time.Duration {
-	if !a.env.Config().Backup().Enabled {
+	if !a.env.Enabled() {
 		return 0
 	}
-	stored, image := a.stored.Load(), a.env.Image()
+	stored := a.stored.Load()
 	age := a.env.Tasks.Runtime().Now().Sub(stored.at)
 	if stored.ends == nil && age > 2*a.env.interval() {
 		return age // no backup has succeeded, perhaps because the coordinating broker has the setting disabled
 	}
-	for _, p := range a.env.Replicas.Partitions() {
-		if leader, _ := p.Leader(); leader != a.env.Self || internal(p.Topic()) && p.Topic() != meta.OffsetsTopic {
-			continue
-		}
-		if o := p.Log().Offsets(); o.HighWatermark > max(o.LogStart, stored.ends[plan.Key(p.Key())]) && inCut(image, p.Topic()) {
+	for _, p := range a.led() {
+		if a.lacks(logEnd{p, p.Log().HighWatermark()}) {
 			return age
 		}
 	}
 	return 0
+}
+
+// led returns the partitions that this broker leads, if their records or group offsets need a backup.
+func (a *Agent) led() (list []*replica.Partition) {
+	image, all := a.env.Image(), a.env.Config().Backup().Enabled
+	for _, p := range a.env.Replicas.Partitions() {
+		if leader, _ := p.Leader(); leader == a.env.Self && (!internal(p.Topic()) || p.Topic() == meta.OffsetsTopic) && inCut(image, p.Topic(), all) {
+			list = append(list, p)
+		}
+	}
+	return list
+}
+
+// call sends a request to the agent of a broker, which may be this one.
+func (a *Agent) call(t *task.T, broker int32, req request) (resp response, err error) {
+	message, err := codec.Encode(req.fields)
+	switch {
+	case err != nil:
+	case broker == a.env.Self:
+		message = a.Serve(t, message)
+	default:
+		err = a.env.Peers.Do(t, broker, backuprpc.Request(a.env.Self, message), t.Now().Add(requestTimeout), func(r kmsg.Response) {
+			tags := &r.(*kmsg.ListOffsetsResponse).UnknownTags
+			message, resp.outdated = slices.Clone(backuprpc.Message(tags)), !backuprpc.ReadsLayers(tags)
+		})
+	}
+	if err != nil || len(message) == 0 {
+		return resp, cmp.Or(err, errNoAgent)
+	}
+	if err = codec.Decode(message, resp.fields); err == nil && resp.refusal != "" {
+		err = errors.New(resp.refusal)
+	}
+	return resp, err
 }

@@ -32,6 +32,10 @@ const (
 	// behindFor is how long the metadata must be older than the catalog's before the coordinator concludes that the
 	// cluster's disks were put back from a copy. Until then it assumes that this broker merely lags.
 	behindFor = 30 * time.Second
+	// absentFor is how long an absent broker is expected to return with a release that cannot read layers.
+	absentFor = time.Hour
+	// maxSetbacks is the number of backups without a cut after which rewrites are given up, unless a backlog is the cause.
+	maxSetbacks = 3
 )
 
 var (
@@ -40,47 +44,81 @@ var (
 	errBehind    = errors.New("this broker's metadata is older than the backup's")
 )
 
-// Coordinator runs the backup of the whole cluster while this broker is the [bucket.Writer].
+// storeError is a failure to read or store the catalog.
+type storeError struct{ error }
+
+// Coordinator runs the backup of the whole cluster while that is this broker's duty.
 type Coordinator struct {
 	env   *Env
 	agent *Agent
+	duty  *duty
 
 	// keeper is nil while this broker does not coordinate.
 	keeper *keeper
 	// caughtUp is true if the last copy jobs left no new records uncopied. Only then are rewrites (see
-	// plan.Job.Rewrite) planned, because a rewrite is discarded unless the same backup also stores a new cut.
+	// plan.Job.Rewrite) planned, because a rewrite counts only with a new cut.
 	caughtUp bool
 	// behindSince is when the metadata was first found to be older than the catalog's, or clock.Never.
 	behindSince clock.Instant
 	// failures counts the consecutive backups that stored no new cut.
 	failures int
+	// setbacks counts those among them that had another cause than a backlog.
+	setbacks int
+	// completeUntil is the time until which catalogs are stored without layers.
+	completeUntil clock.Instant
+	// asked counts the brokers that were asked to be the deputy.
+	asked int
 	// dropAt is when to call dropCut if the backup is disabled. It is clock.Never once that call has succeeded.
 	dropAt clock.Instant
 }
 
 // NewCoordinator returns the coordinator of the broker that has the given agent.
-func NewCoordinator(agent *Agent) *Coordinator { return &Coordinator{env: agent.env, agent: agent} }
+func NewCoordinator(agent *Agent) *Coordinator {
+	return &Coordinator{env: agent.env, agent: agent, duty: &agent.duty}
+}
 
-// Run makes a backup at each interval, until the task's group stops.
+// Run makes a backup at each interval and on demand, until the task's group stops.
 func (c *Coordinator) Run(t *task.T) {
 	c.agent.stored.Store(&storedCut{at: t.Now()})
 	for began, err := t.Now(), error(nil); !t.Stopping(); {
-		enabled, due := c.env.Config().Backup().Enabled, began.Add(c.pauseAfter(err))
-		switch {
-		case !enabled || bucket.Writer(c.env.Image()) != c.env.Self:
-			c.standBy(t, enabled)
+		seen, enabled, due := c.duty.changed.Generation(), c.env.Enabled(), began.Add(c.pauseAfter(err))
+		switch writer, coordinates := c.duty.mandate(t.Now()); {
+		case !enabled || !coordinates:
+			c.duty.changed.Wait(t, seen, c.standBy(t, enabled))
 		case c.keeper == nil:
 			c.keeper, c.behindSince, err = &keeper{env: c.env, store: c.env.Guard.Store()}, clock.Never, errBacklog
-		case t.Now() < due:
-			t.Sleep(min(due, t.Now().Add(checkEvery)))
+			c.completeUntil = t.Now().Add(absentFor)
+		case t.Now() < due && !c.duty.demanded():
+			c.duty.changed.Wait(t, seen, min(due, t.Now().Add(checkEvery)))
 		default:
 			began = t.Now()
-			if owner, ok := c.env.Guard.Await(t); ok {
-				err = c.backUp(t, catalog.Owner(owner))
-				c.report(t, err)
+			if err = c.attempt(t); writer == c.env.Self && c.duty.storeFailures.Load() > 1 {
+				c.handOver(t)
 			}
 		}
 	}
+}
+
+// attempt makes one backup, and publishes its outcome.
+func (c *Coordinator) attempt(t *task.T) error {
+	number := c.duty.begun.Add(1)
+	owner, err := c.env.Guard.AwaitUntil(t, t.Now().Add(checkEvery))
+	result := errBacklog // the guard reports its own errors, and has provided the pause
+	if err == nil {
+		err = c.backUp(t, catalog.Owner(owner))
+		c.report(t, err)
+		result = err
+	} else {
+		err = storeError{fmt.Errorf("the object store may not be used: %w", err)}
+	}
+	if errors.As(err, new(storeError)) {
+		c.duty.storeFailures.Add(1)
+	} else {
+		c.duty.storeFailures.Store(0)
+	}
+	c.duty.ended.Store(&outcome{number, err})
+	c.duty.changed.Raise()
+	return result
 }
 
 // pauseAfter returns the time from the start of a backup with the given result to the start of the next.
@@ -95,17 +133,21 @@ func (c *Coordinator) pauseAfter(err error) time.Duration {
 	}
 }
 
-// standBy waits a moment while the backup is disabled or another broker coordinates it.
-func (c *Coordinator) standBy(t *task.T, enabled bool) {
+// resign forgets the state of the backup, which another broker may change from now on.
+func (c *Coordinator) resign(t *task.T) {
 	if c.keeper != nil {
 		c.keeper, c.failures, c.dropAt = nil, 0, t.Now()
+		c.duty.storeFailures.Store(0)
 		stuck.Resolve(c.env.Events, backupIncomplete{})
 		stuck.Resolve(c.env.Events, cleanupFailed{})
 	}
-	if enabled {
+}
+
+// standBy is called while the backup is disabled or another broker coordinates it. It returns when to look again.
+func (c *Coordinator) standBy(t *task.T, enabled bool) clock.Instant {
+	if c.resign(t); enabled {
 		c.dropAt = t.Now()
-		t.Sleep(t.Now().Add(min(checkEvery, c.env.interval()/2)))
-		return
+		return t.Now().Add(min(checkEvery, c.env.interval()/2))
 	}
 	c.agent.stored.Store(&storedCut{at: t.Now()})
 	if t.Now() >= c.dropAt && bucket.Writer(c.env.Image()) == c.env.Self && c.env.Guard.Err() == nil {
@@ -113,7 +155,7 @@ func (c *Coordinator) standBy(t *task.T, enabled bool) {
 			c.dropAt = clock.Never
 		}
 	}
-	t.Sleep(t.Now().Add(checkEvery))
+	return t.Now().Add(checkEvery)
 }
 
 func (c *Coordinator) report(t *task.T, err error) {
@@ -127,20 +169,22 @@ func (c *Coordinator) report(t *task.T, err error) {
 	stuck.Set(c.env.Events, backupIncomplete{err}, c.failures > 0)
 }
 
-// backUp copies the new records and stores the catalog. If it finds no consistent cut, it still stores the
-// records, together with the previous cut, and returns the reason.
+// backUp copies the new records and stores the catalog. If it finds no cut of all partitions, it still stores the
+// records, and returns the reason.
 func (c *Coordinator) backUp(t *task.T, owner catalog.Owner) error {
 	k := c.keeper
 	if err := k.refresh(t); err != nil {
-		return err
+		return storeError{err}
 	}
 	var last *cut
 	for attempt := 0; attempt < cutAttempts && (last == nil || last.err != nil && !last.lasting); attempt++ {
-		if !t.Sleep(t.Now().Add(time.Duration(attempt)*firstPause/10)) || bucket.Writer(c.env.Image()) != c.env.Self {
+		awake := t.Sleep(t.Now().Add(time.Duration(attempt) * firstPause / 10))
+		writer, coordinates := c.duty.mandate(t.Now())
+		if !awake || !coordinates {
 			c.keeper.planner, c.keeper.loaded = nil, false
 			return nil
 		}
-		last = takeCut(t, c.env, c.agent, firstPause<<attempt)
+		last = takeCut(t, c.env, c.agent, writer, firstPause<<attempt)
 		if err := c.followMetadata(t, last, owner); err != nil {
 			return err
 		}
@@ -148,30 +192,62 @@ func (c *Coordinator) backUp(t *task.T, owner catalog.Owner) error {
 		// they have the stored catalog's series, so a crash would otherwise leave them behind forever.
 		if k.planner.Catalog.Series != k.storedSeries {
 			k.planner.UndoRewrites()
-			if err := k.commit(t); err != nil {
-				return err
+			if err := k.commit(t, c.needsComplete(t, last)); err != nil {
+				return storeError{err}
 			}
 		}
 		c.copyUpTo(t, last)
 	}
 	incomplete := last.err
-	if incomplete == nil {
-		var offsetsTopic meta.UUID
-		if topic := last.image.Topic(meta.OffsetsTopic); topic != nil {
-			offsetsTopic = topic.ID
-		}
-		k.planner.Settle(last.samples, offsetsTopic, last.takenMs)
-	}
+	c.settle(t, last)
 	k.planner.Finish(t.UnixMilli())
-	if err := k.commit(t); err != nil {
-		return err
+	if err := k.commit(t, c.needsComplete(t, last)); err != nil {
+		return storeError{err}
 	}
 	if incomplete == nil {
-		last.broadcast(t, request{step: stepStored})
+		last.announce(t)
 	}
-	err := k.deleteExpired(t)
+	err := k.deleteExpired(t, func() bool { return c.duty.demanded() || c.duty.leaving.Load() != 0 })
 	stuck.Set(c.env.Events, cleanupFailed{err}, err != nil)
 	return incomplete
+}
+
+// settle makes the given cut that of the catalog, for all partitions or for as many as possible.
+func (c *Coordinator) settle(t *task.T, last *cut) {
+	p := c.keeper.planner
+	if last.err == nil {
+		_, ends, _ := last.txnSamples()
+		p.Settle(last.samples, last.offsetsTopic(), last.takenMs)
+		p.Excluded, c.setbacks = &plan.Excluded{From: ends}, 0
+		return
+	}
+	// A long rewrite leaves a backlog, so it must outlast the cuts that fail for that reason. But the stored catalog
+	// gets no new records of its partition meanwhile, so it is given up if the cuts keep failing for another.
+	if last.err != errBacklog {
+		if c.setbacks++; c.setbacks >= maxSetbacks {
+			p.UndoRewrites()
+		}
+	}
+	if p.Excluded != nil && p.Catalog.CutMs != 0 {
+		if part, ok := last.partial(t, p.Excluded.From); ok {
+			p.SettlePart(part)
+		}
+	}
+}
+
+// needsComplete reports whether the catalog must be stored without layers, because the next coordinator may run
+// Seedlog 0.4.0. A rollback begins with a clean stop, after which the broker is absent, and then outdated.
+func (c *Coordinator) needsComplete(t *task.T, last *cut) bool {
+	absent := -len(last.brokers)
+	for range last.image.Brokers() {
+		absent++
+	}
+	if last.outdated {
+		c.completeUntil = t.Now().Add(absentFor)
+	} else if absent == 0 || c.keeper.layered {
+		c.completeUntil = 0
+	}
+	return t.Now() < c.completeUntil || c.duty.leaving.Load() != 0
 }
 
 // followMetadata updates the catalog's metadata and topics from the image of a cut.
@@ -188,11 +264,11 @@ func (c *Coordinator) followMetadata(t *task.T, from *cut, owner catalog.Owner) 
 		sameHistory = false
 	}
 	settings := cfg.Backup()
-	if !settings.Enabled || image.InTransaction() {
+	if settings.Enabled != from.all || !c.env.Enabled() || image.InTransaction() {
 		return errors.New("the metadata is changing")
 	}
 	if c.behindSince = clock.Never; !sameHistory {
-		cat.Series = c.env.random()
+		cat.Series, c.keeper.planner.Excluded = c.env.random(), nil
 	}
 	topics := describeTopics(image, cfg)
 	if !sameHistory && cat.Owner.RestoreID == owner.RestoreID { // the metadata may have been rolled back; a new restore ID rules that out
@@ -215,7 +291,7 @@ func describeTopics(image *meta.Image, cfg *config.Config) (list []plan.Topic) {
 		t := plan.Topic{
 			ID: topic.ID, Name: topic.Name, Partitions: len(topic.Partitions), Replicas: int32(len(first.Replicas) - len(first.RemovingReplicas)),
 			Retention: catalog.Retention{Ms: s.RetentionMs, Bytes: s.RetentionBytes, Deletes: s.CleanupDelete, Compacts: s.CleanupCompact},
-			OptedOut:  config.OptsOutOfBackup(overrides),
+			OptedOut:  config.OptsOutOfBackup(overrides), Skipped: !inCut(image, topic.Name, cfg.Backup().Enabled),
 		}
 		for _, name := range slices.Sorted(maps.Keys(overrides)) {
 			t.Settings = append(t.Settings, catalog.Setting{Name: name, Value: overrides[name]})
@@ -241,7 +317,7 @@ func (c *Coordinator) copyUpTo(t *task.T, to *cut) {
 		for n, result := range r.results {
 			switch {
 			case result.Outcome == plan.Overtaken:
-				to.err = cmp.Or(to.err, errOvertaken)
+				to.err, to.overtaken[jobs[broker][n].Key] = cmp.Or(to.err, errOvertaken), true
 			case result.Outcome == plan.Postponed:
 				to.err, c.caughtUp = cmp.Or(to.err, errBacklog), false
 			case result.Outcome == plan.Failed && !jobs[broker][n].Rewrite && c.caughtUp:

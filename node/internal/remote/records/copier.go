@@ -20,11 +20,11 @@ type copier struct {
 	buffers [packBuffers][]byte
 }
 
-func startCopier(t *task.T, env *Env, req *request, uploaded *task.Int64, buffers [packBuffers][]byte) *copier {
+func startCopier(t *task.T, env *Env, req *request, meter *meter, buffers [packBuffers][]byte) *copier {
 	c, until := &copier{tasks: env.Tasks.Sub("backup copy")}, t.Now().Add(millis(req.limitMs))
 	c.done.Init(t.Runtime(), "records.copier")
 	c.tasks.Go("backup copy", func(t *task.T) {
-		out := newPacker(t, env, req.packs, uploaded, buffers)
+		out := newPacker(t, env, req.packs, meter, buffers)
 		c.reply.results = make([]plan.Result, len(req.jobs))
 		for i, job := range req.jobs {
 			r, err := env.Replicas.Partition(replica.Key(job.Key))

@@ -7,13 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/internal/remote/catalog/codec"
 	"seedlog/node/internal/remote/records/plan"
-	"seedlog/node/internal/rpc/backuprpc"
 	"seedlog/node/meta"
 )
 
@@ -27,14 +24,21 @@ type cut struct {
 	env   *Env
 	local *Agent
 	id    uint64
+	// writer is the bucket.Writer on whose behalf this broker coordinates.
+	writer int32
+	// all is false if the cut covers only the topics that opt in.
+	all bool
 	// brokers lists the unfenced brokers that have carried out every request so far.
 	brokers []int32
 	// dropped is set if a broker has been removed from that list.
 	dropped bool
+	// outdated is set if one of the brokers cannot read catalogs with layers.
+	outdated bool
 
 	takenMs int64
-	// image is at least as new as the metadata of the brokers, unless err is set.
-	image *meta.Image
+	// image is at least as new as the metadata of the brokers, unless lagged is set.
+	image  *meta.Image
+	lagged bool
 	// samples holds each partition's report, provided that its leader epoch matches the one in cut.image. The
 	// records up to these samples may be copied even if err is set.
 	samples []plan.Sample
@@ -42,11 +46,13 @@ type cut struct {
 	// once would not help.
 	err     error
 	lasting bool
+	// overtaken has the partitions whose job ended as plan.Overtaken.
+	overtaken map[plan.Key]bool
 }
 
 // takeCut runs the five steps of a cut. Commits of transactions wait for at most the given time.
-func takeCut(t *task.T, env *Env, local *Agent, pause time.Duration) *cut {
-	c := &cut{env: env, local: local, id: env.random(), image: env.Image()}
+func takeCut(t *task.T, env *Env, local *Agent, writer int32, pause time.Duration) *cut {
+	c := &cut{env: env, local: local, id: env.random(), writer: writer, all: env.Config().Backup().Enabled, image: env.Image(), overtaken: map[plan.Key]bool{}}
 	for b := range c.image.Brokers() {
 		if !b.Fenced {
 			c.brokers = append(c.brokers, b.ID)
@@ -57,20 +63,19 @@ func takeCut(t *task.T, env *Env, local *Agent, pause time.Duration) *cut {
 			c.err = fmt.Errorf("%s-%d has no leader", topic.Name, index)
 		}
 	})
-	c.broadcast(t, request{step: stepBegin})
+	c.outdated = slices.ContainsFunc(c.broadcast(t, request{step: stepBegin}), func(r response) bool { return r.outdated })
+	c.lasting, c.takenMs = c.err != nil, t.UnixMilli()
 	var commits []commit
-	if c.lasting, c.takenMs = c.err != nil, t.UnixMilli(); !c.lasting {
-		var committing []int64
-		for _, r := range c.broadcast(t, request{step: stepPause, limitMs: pause.Milliseconds()}) {
-			commits = append(commits, r.commits...)
-		}
-		for _, x := range commits {
-			if x.topic == meta.OffsetsTopic {
-				committing = append(committing, x.producerID)
-			}
-		}
-		c.broadcast(t, request{step: stepOffsets, committing: committing})
+	var committing []int64
+	for _, r := range c.broadcast(t, request{step: stepPause, limitMs: pause.Milliseconds()}) {
+		commits = append(commits, r.commits...)
 	}
+	for _, x := range commits {
+		if x.topic == meta.OffsetsTopic {
+			committing = append(committing, x.producerID)
+		}
+	}
+	c.broadcast(t, request{step: stepOffsets, committing: committing})
 	c.broadcast(t, request{step: stepSample})
 	c.collect(t, c.broadcast(t, request{step: stepResume}), commits)
 	return c
@@ -83,7 +88,7 @@ func (c *cut) collect(t *task.T, responses []response, commits []commit) {
 	for _, r := range responses {
 		for c.env.Image().Offset < r.metadataOffset {
 			if t.Now() >= until || !t.Sleep(t.Now().Add(5*time.Millisecond)) {
-				c.err = cmp.Or(c.err, errors.New("this broker's metadata lags behind that of the others"))
+				c.err, c.lagged = cmp.Or(c.err, errors.New("this broker's metadata lags behind that of the others")), true
 				break
 			}
 		}
@@ -118,7 +123,7 @@ func (c *cut) collect(t *task.T, responses []response, commits []commit) {
 // eachPartition visits the partitions that the cut must include.
 func (c *cut) eachPartition(visit func(topic *meta.Topic, index int32, p *meta.Partition)) {
 	for topic := range c.image.Topics() {
-		if !inCut(c.image, topic.Name) {
+		if !inCut(c.image, topic.Name, c.all) {
 			continue
 		}
 		for i, p := range topic.Partitions {
@@ -148,25 +153,28 @@ func (c *cut) exchange(t *task.T, fn func(t *task.T, broker int32) (response, er
 	return responses
 }
 
-func (c *cut) call(t *task.T, broker int32, req request) (resp response, err error) {
-	req.cut, req.coordinator = c.id, c.env.Self
-	message, err := codec.Encode(req.fields)
-	switch {
-	case err != nil:
-	case broker == c.env.Self:
-		message = c.local.Serve(t, message)
-	default:
-		err = c.env.Peers.Do(t, broker, backuprpc.Request(c.env.Self, message), t.Now().Add(requestTimeout), func(r kmsg.Response) {
-			message = slices.Clone(backuprpc.Message(&r.(*kmsg.ListOffsetsResponse).UnknownTags))
-		})
+func (c *cut) call(t *task.T, broker int32, req request) (response, error) {
+	req.cut, req.coordinator = c.id, c.writer
+	return c.local.call(t, broker, req)
+}
+
+// offsetsTopic returns the ID of __consumer_offsets, or zero if that topic does not exist.
+func (c *cut) offsetsTopic() (id meta.UUID) {
+	if topic := c.image.Topic(meta.OffsetsTopic); topic != nil {
+		id = topic.ID
 	}
-	if err != nil || len(message) == 0 {
-		return resp, cmp.Or(err, errNoAgent)
+	return id
+}
+
+// announce tells the brokers that the store holds everything up to the cut.
+func (c *cut) announce(t *task.T) {
+	req := request{step: stepStored}
+	for i := 0; i < len(c.samples) && !c.all; i++ {
+		req.jobs = append(req.jobs, plan.Job{Key: c.samples[i].Key})
 	}
-	if err = codec.Decode(message, resp.fields); err == nil && resp.refusal != "" {
-		err = errors.New(resp.refusal)
+	if c.all || len(req.jobs) > 0 {
+		c.broadcast(t, req)
 	}
-	return resp, err
 }
 
 // copyOn sends a request of stepCopy, and waits for its results for as long as the broker stays unfenced.

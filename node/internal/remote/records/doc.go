@@ -2,7 +2,8 @@
 // objects, and package plan decides what to copy and delete.
 //
 // Every broker has an [Agent], which reads the partitions that the broker leads. One broker, chosen by
-// bucket.Writer, also acts as the [Coordinator]. Once per backup interval, the coordinator
+// bucket.Writer or appointed by that one, also acts as the [Coordinator].
+// Once per backup interval, and on demand, the coordinator
 //
 //  1. takes a cut, which is a consistent set of log offsets, group offsets and committed transactions;
 //  2. has the agents upload the new records up to the cut;

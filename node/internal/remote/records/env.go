@@ -54,14 +54,20 @@ func internal(topic string) bool {
 	return topic == meta.OffsetsTopic || topic == coord.TxnTopic || topic == meta.ShareStateTopic
 }
 
-// inCut reports whether a cut must include the partitions of a topic.
-func inCut(image *meta.Image, topic string) bool {
+// Enabled reports whether the broker's setting or that of a topic enables the backup.
+func (e *Env) Enabled() bool { return e.Config().Backup().Enabled || bucket.TopicOptsIn(e.Image()) }
+
+// inCut reports whether a cut must include the partitions of a topic. If all is false, it covers only the topics
+// that opt in.
+func inCut(image *meta.Image, topic string, all bool) bool {
 	if internal(topic) {
 		return topic != meta.ShareStateTopic
 	}
 	overrides := image.Config(meta.TopicResource, topic)
-	_, set := overrides.Get(config.BackupRecords)
-	return !set || !config.OptsOutOfBackup(overrides.Map())
+	if _, set := overrides.Get(config.BackupRecords); !set {
+		return all
+	}
+	return !config.OptsOutOfBackup(overrides.Map())
 }
 
 // inParallel calls fn for every i in [0, n), each on a task of its own. It stops these tasks at the deadline, and

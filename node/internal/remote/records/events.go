@@ -59,3 +59,27 @@ func (e recordsSetAside) Fields(f *event.Fields) {
 	f.Int("to", e.To)
 	f.Str("remedy", "to read the records, pass this name to seedlog storage restore --topic")
 }
+
+// backupHandedOver reports that another broker coordinates the backup, because this one cannot use the store.
+type backupHandedOver struct {
+	deputy int32
+	err    error
+}
+
+func (backupHandedOver) Name() string       { return "backup-handed-over" }
+func (backupHandedOver) Level() event.Level { return event.Warn }
+func (e backupHandedOver) Fields(f *event.Fields) {
+	f.Int("broker", int64(e.deputy))
+	f.Err(e.err)
+	f.Str("remedy", "check this broker's credentials and its connection to the object store; the partitions that it leads get no backup")
+}
+
+// lastBackupMissed reports that a broker stops although some of its records have no backup.
+type lastBackupMissed struct{ err error }
+
+func (lastBackupMissed) Name() string       { return "backup-incomplete-at-stop" }
+func (lastBackupMissed) Level() event.Level { return event.Warn }
+func (e lastBackupMissed) Fields(f *event.Fields) {
+	f.Err(e.err)
+	f.Str("remedy", "the next leaders back the records up; before you give up the disks, stop the producers and run seedlog cluster backup")
+}

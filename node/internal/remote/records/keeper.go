@@ -35,6 +35,12 @@ type keeper struct {
 	checks int64
 	// storedSeries is the Series of the last catalog that was read or written, or 0.
 	storedSeries uint64
+
+	// stack has the layers of the last catalog that this keeper stored. layered tells whether the stored catalog has
+	// layers, whoever wrote it.
+	stack   catalog.Stack
+	layered bool
+	layers  layerFiles
 }
 
 // digest identifies the contents of a catalog, apart from its times and sequence number.
@@ -44,11 +50,11 @@ type digest struct {
 }
 
 func encode(c *catalog.Catalog) ([]byte, digest, error) {
-	data, err := c.Encode()
+	body, err := c.Body()
 	if err != nil {
 		return nil, digest{}, err
 	}
-	return data, digest{sha256.Sum256(data[catalog.HeaderBytes:]), c.CutMs != 0}, nil
+	return body, digest{sha256.Sum256(body), c.CutMs != 0}, nil
 }
 
 // refresh reads the catalog if it may have changed. It also compares the catalog with the stored packs, after
@@ -68,6 +74,9 @@ func (k *keeper) refresh(t *task.T) error {
 		return nil
 	}
 	packs, err := ListPacks(t, k.store)
+	if err == nil {
+		err = k.layers.list(t, k.store)
+	}
 	if err != nil {
 		return err
 	}
@@ -83,6 +92,9 @@ func (k *keeper) refresh(t *task.T) error {
 func (k *keeper) adopt(t *task.T, found Catalogs) {
 	if k.planner == nil || found.Latest != k.version {
 		k.sweepAt, k.stored = t.Now(), digest{}
+	}
+	if k.layered = found.Layered; k.planner == nil || found.Latest != k.version || found.FromCopy || len(found.Damaged) > 0 {
+		k.stack = catalog.Stack{}
 	}
 	if c := found.Newest; k.planner == nil || c != nil && c.Sequence > k.planner.Catalog.Sequence {
 		if c == nil {
@@ -112,20 +124,26 @@ func limits(rt task.Runtime) plan.Limits {
 	}
 }
 
-// commit stores the catalog if it has changed.
-func (k *keeper) commit(t *task.T) error {
-	next := *k.planner.Catalog
+// commit stores the catalog if it has changed. If complete is set, the stored catalog has no layers afterwards.
+func (k *keeper) commit(t *task.T, complete bool) error {
+	next := k.planner.Storable()
 	next.Sequence, next.WrittenMs = next.Sequence+1, t.UnixMilli()
-	data, sum, err := encode(&next)
-	if err != nil || sum == k.stored {
+	body, sum, err := encode(next)
+	if err != nil || sum == k.stored && !(complete && k.layered) {
 		return err
 	}
 	k.loaded, k.stored = false, digest{}
+	data, err := k.prepare(t, next, body, complete || len(body) < task.Knob(t.Runtime(), "backup-layered-bytes", 1, 8<<10))
+	if err != nil {
+		k.stack = catalog.Stack{} // a failed write may still arrive, so its key must not be used again
+		return err
+	}
 	version, err := putCatalog(t, k.store, catalog.LatestKey, data, objstore.IfVersion(k.version))
 	if err != nil {
 		return err
 	}
-	*k.planner.Catalog, k.version, k.storedSeries = next, version, next.Series
+	k.planner.Catalog.Sequence, k.planner.Catalog.WrittenMs = next.Sequence, next.WrittenMs
+	k.version, k.storedSeries, k.layered = version, next.Series, k.stack.Layers > 0
 	k.env.Events.Emit(catalogStored{next.Sequence, int64(len(data))})
 	if _, err := putCatalog(t, k.store, next.CopyName().Key(), data, objstore.Condition{}); err != nil {
 		return err
@@ -134,22 +152,55 @@ func (k *keeper) commit(t *task.T) error {
 	return nil
 }
 
-// deleteExpired deletes expired packs and earlier catalogs, for at most half a backup interval. It must follow a
-// successful commit, because the stored catalog is what records the decision to delete a pack.
-func (k *keeper) deleteExpired(t *task.T) error {
+// prepare returns the object of a catalog, after storing any new layer that it needs.
+func (k *keeper) prepare(t *task.T, c *catalog.Catalog, body []byte, complete bool) ([]byte, error) {
+	if complete {
+		k.stack = catalog.Stack{}
+		return c.Encode()
+	}
+	data, layer, err := k.stack.Encode(c, body, task.Knob(t.Runtime(), "backup-layer-uses", 1, 8), k.env.random())
+	if err == nil && layer != nil {
+		err = k.layers.put(t, k.store, k.stack.Chain, layer)
+	}
+	return data, err
+}
+
+// deleteExpired deletes expired packs, catalogs and layers, for at most half a backup interval or until hurry
+// returns true. It must follow a successful commit, because the stored catalog is what records the decision to
+// delete a pack.
+func (k *keeper) deleteExpired(t *task.T, hurry func() bool) error {
 	c, interval := k.planner.Catalog, k.env.interval()
+	until := t.Now().Add(interval / 2)
+	stop := func() bool { return t.Now() >= until || hurry() }
 	// Objects stay for at least two intervals, because a restore may still be reading the previous catalog.
 	sinceMs := t.UnixMilli() - max(c.KeepMs, 2*interval.Milliseconds())
 	var keys []string
 	for _, name := range plan.ExpiredCopies(k.copies, sinceMs) {
 		keys = append(keys, name.Key())
 	}
-	for _, pack := range plan.ExpiredPacks(c, sinceMs) {
+	for _, pack := range plan.ExpiredPacks(k.planner.Storable(), sinceMs) {
 		keys = append(keys, pack.Name.Key())
 	}
-	done, errs, until := make([]bool, len(keys)), make([]error, min(deleters, len(keys))), t.Now().Add(interval/2)
+	deleted, err := k.deleteAll(t, keys, stop)
+	if len(keys) > 0 {
+		k.copies = slices.DeleteFunc(k.copies, func(name catalog.CopyName) bool { return deleted[name.Key()] })
+		c.Packs = slices.DeleteFunc(c.Packs, func(pack catalog.Pack) bool { return pack.UnusedMs != 0 && deleted[pack.Name.Key()] })
+	}
+	if err != nil || len(k.copies) == 0 || stop() {
+		return err
+	}
+	if keys, err = k.layers.expired(t, k.store, k.copies[0], k.stack.Chain); len(keys) > 0 {
+		deleted, err = k.deleteAll(t, keys, stop)
+		k.layers.names = slices.DeleteFunc(k.layers.names, func(name catalog.LayerName) bool { return deleted[name.Key()] })
+	}
+	return err
+}
+
+// deleteAll deletes objects until stop returns true, and returns those that are gone.
+func (k *keeper) deleteAll(t *task.T, keys []string, stop func() bool) (map[string]bool, error) {
+	done, errs := make([]bool, len(keys)), make([]error, min(deleters, len(keys)))
 	inParallel(t, len(errs), clock.Never, func(t *task.T, first int) {
-		for i := first; i < len(keys) && errs[first] == nil && t.Now() < until; i += len(errs) {
+		for i := first; i < len(keys) && errs[first] == nil && !stop(); i += len(errs) {
 			errs[first] = k.store.Delete(t, keys[i], Deadline(t, 0))
 			done[i] = errs[first] == nil
 		}
@@ -158,9 +209,5 @@ func (k *keeper) deleteExpired(t *task.T) error {
 	for i, key := range keys {
 		deleted[key] = done[i]
 	}
-	if len(keys) > 0 {
-		k.copies = slices.DeleteFunc(k.copies, func(name catalog.CopyName) bool { return deleted[name.Key()] })
-		c.Packs = slices.DeleteFunc(c.Packs, func(pack catalog.Pack) bool { return pack.UnusedMs != 0 && deleted[pack.Name.Key()] })
-	}
-	return cmp.Or(errs...)
+	return deleted, cmp.Or(errs...)
 }

@@ -53,7 +53,7 @@ func (c *logCopy) run(t *task.T, until clock.Instant) (plan.Outcome, error) {
 		}
 		// Stop at the deadline, but not midway through the compacted part of the log. A job that resumed there could
 		// have missed a tombstone, and the whole log would have to be copied again (plan.Outdated).
-		if !c.job.Rewrite && t.Now() >= until && len(c.out.sealed) > 0 && (c.next == c.job.From || c.next >= c.log.CleanerOffset()) {
+		if !c.job.Rewrite && t.Now() >= until && c.out.progressed() && (c.next == c.job.From || c.next >= c.log.CleanerOffset()) {
 			return plan.Postponed, nil
 		}
 		batches, e, err := c.read(t)
@@ -74,7 +74,7 @@ func (c *logCopy) run(t *task.T, until clock.Instant) (plan.Outcome, error) {
 // compactedAfterCut reports whether compaction may have removed a record from the copied offsets because a
 // record above the cut has the same key. The copy would then not match the cut.
 func (c *logCopy) compactedAfterCut() bool {
-	if c.firstGap == c.job.To || c.log.HighWatermark() == c.job.CutOffset {
+	if c.firstGap == c.job.To || c.log.HighWatermark() <= c.job.CutOffset {
 		return false
 	}
 	segments := c.log.Segments() // compaction never changes the last segment
@@ -84,7 +84,11 @@ func (c *logCopy) compactedAfterCut() bool {
 // read returns the job's next batches, after verifying them, and an extent that describes them.
 func (c *logCopy) read(t *task.T) ([]byte, catalog.Extent, error) {
 	dst, room := c.out.spare()
-	data, err := c.log.ReadInto(t, c.next, room, storage.ToHighWatermark, true, dst)
+	bound := storage.ToHighWatermark
+	if c.job.To > c.log.HighWatermark() { // see sampler.readEnds
+		bound = storage.ToLogEnd
+	}
+	data, err := c.log.ReadInto(t, c.next, room, bound, true, dst)
 	if start := min(c.log.LocalStartOffset(), c.job.To); err != nil && start > c.next && !c.job.Rewrite {
 		c.skipped = true
 		return nil, catalog.Extent{Base: start, End: start}, nil

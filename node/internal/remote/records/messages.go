@@ -20,6 +20,15 @@ const (
 	stepCopy
 	// stepStored announces that the store holds everything up to the cut.
 	stepStored
+	// stepCommits takes the place of stepStored in an incomplete cut. Its jobs are ranges of __transaction_state.
+	stepCommits
+
+	// The remaining requests belong to no cut. Seedlog 0.4.0 refuses them.
+
+	// stepDemand asks the coordinator for a backup.
+	stepDemand
+	// stepAppoint makes a broker the deputy of request.coordinator.
+	stepAppoint
 )
 
 // request is a message to an agent. Receiving it twice is harmless.
@@ -28,12 +37,13 @@ type request struct {
 	coordinator int32
 	// cut is a random number that all requests of one cut share.
 	cut uint64
-	// limitMs bounds the pause for stepPause, and the time spent on a backlog for stepCopy.
+	// limitMs bounds the pause for stepPause, the time spent on a backlog for stepCopy, and the appointment for
+	// stepAppoint.
 	limitMs int64
 	// committing lists, for stepOffsets, the producer IDs whose pending offsets count as committed.
 	committing []int64
 	// For stepCopy, jobs lists what to copy, and packs gives the series and the sequence number for the keys of
-	// the new packs.
+	// the new packs. For stepStored, jobs names the partitions of the cut if it covers only the topics that opt in.
 	jobs  []plan.Job
 	packs catalog.PackName
 }
@@ -56,7 +66,9 @@ type commit struct {
 
 type response struct {
 	// refusal says why the agent did not carry out the request. It is empty on success.
-	refusal        string
+	refusal string
+	// outdated is not sent. It means that the broker cannot read catalogs with layers.
+	outdated       bool
 	metadataOffset int64
 	// commits is the result of stepPause, and samples is the result of stepResume.
 	commits []commit

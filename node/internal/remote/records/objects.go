@@ -44,9 +44,11 @@ type Catalogs struct {
 	Latest objstore.Version
 	// FromCopy means that Newest was read from a copy, because catalog.LatestKey is missing, damaged or older.
 	FromCopy bool
+	// Layered means that Newest has layers.
+	Layered bool
 	// Copies is sorted by sequence number.
 	Copies []catalog.CopyName
-	// Damaged has the keys of the damaged catalogs that were skipped.
+	// Damaged has the keys of the damaged catalogs that were skipped, and of the lost copies of Newest's layers.
 	Damaged []string
 }
 
@@ -57,7 +59,10 @@ func ReadCatalogs(t *task.T, s objstore.Store) (found Catalogs, err error) {
 		return found, err
 	}
 	read := func(key string) (*catalog.Catalog, objstore.Version, error) {
-		c, version, err := ReadCatalog(t, s, key)
+		got, err := load(t, s, key)
+		if err == nil {
+			found.Layered, found.Damaged = got.layered, append(found.Damaged, got.damaged...)
+		}
 		// Reading an object that was moved to an archive storage class fails with ErrDenied. If that happens at
 		// catalog.LatestKey and a copy exists, treat the object as damaged, so that the copy is read.
 		if errors.Is(err, catalog.ErrDamaged) || errors.Is(err, objstore.ErrDenied) && key == catalog.LatestKey && len(listing) > 1 {
@@ -65,7 +70,7 @@ func ReadCatalogs(t *task.T, s objstore.Store) (found Catalogs, err error) {
 		} else if errors.Is(err, objstore.ErrNotExist) {
 			err = fmt.Errorf("%w: %s is listed, but cannot be found", objstore.ErrUnavailable, key)
 		}
-		return c, version, err
+		return got.catalog, got.version, err
 	}
 	for _, o := range listing {
 		if name, ok := catalog.ParseCopyKey(o.Key); ok {
@@ -90,8 +95,50 @@ func ReadCatalogs(t *task.T, s objstore.Store) (found Catalogs, err error) {
 	return found, nil
 }
 
-// ReadCatalog reads the catalog at a key. It returns the object's version even if the catalog is damaged.
-func ReadCatalog(t *task.T, s objstore.Store, key string) (c *catalog.Catalog, version objstore.Version, err error) {
+// ReadCatalog reads the catalog at a key, with its layers. It returns the object's version even if the catalog is
+// damaged.
+func ReadCatalog(t *task.T, s objstore.Store, key string) (*catalog.Catalog, objstore.Version, error) {
+	got, err := load(t, s, key)
+	return got.catalog, got.version, err
+}
+
+type loaded struct {
+	catalog *catalog.Catalog
+	version objstore.Version
+	layered bool
+	// damaged has the keys of layers whose other copy was used.
+	damaged []string
+}
+
+func load(t *task.T, s objstore.Store, key string) (got loaded, err error) {
+	for {
+		// A running cluster deletes layers after their catalogs. So lost layers count only if the catalog is still the same.
+		head, version, headErr := readHead(t, s, key)
+		if headErr != nil || err != nil && version == got.version {
+			return loaded{version: version}, cmp.Or(headErr, err)
+		}
+		var layers []catalog.Patch
+		got = loaded{version: version, layered: head.Chain.Layers > 0}
+		if layers, got.damaged, err = readLayers(t, s, head.Chain); err == nil {
+			got.catalog, err = head.Catalog(layers)
+		}
+		if !errors.Is(err, catalog.ErrDamaged) {
+			return got, err
+		}
+		err = fmt.Errorf("%s: %w", key, err)
+	}
+}
+
+func readHead(t *task.T, s objstore.Store, key string) (head *catalog.Head, version objstore.Version, err error) {
+	version, err = readObject(t, s, key, func(b []byte) (err error) {
+		head, err = catalog.DecodeHead(b)
+		return err
+	})
+	return head, version, err
+}
+
+// readObject reads a catalog or a layer, and passes it to decode.
+func readObject(t *task.T, s objstore.Store, key string, decode func([]byte) error) (version objstore.Version, err error) {
 	for size, failures := int64(64<<10), 0; failures < readAttempts; {
 		data := make([]byte, size)
 		n, info, getErr := s.Get(t, key, 0, data, Deadline(t, size))
@@ -100,15 +147,15 @@ func ReadCatalog(t *task.T, s objstore.Store, key string) (c *catalog.Catalog, v
 			continue
 		}
 		if version, err = info.Version, getErr; err == nil {
-			if c, err = catalog.Decode(data[:n]); err != nil {
+			if err = decode(data[:n]); err != nil {
 				err = fmt.Errorf("%s: %w", key, err)
 			}
 		}
-		if failures++; !errors.Is(err, catalog.ErrDamaged) && !errors.Is(err, objstore.ErrNotExist) && !errors.Is(err, objstore.ErrDenied) {
+		if failures++; !isLost(err) && !errors.Is(err, objstore.ErrDenied) {
 			break
 		}
 	}
-	return c, version, err
+	return version, err
 }
 
 // ListPacks returns the names and sizes of the packs in a store.
@@ -138,14 +185,16 @@ func (found *Catalogs) Replace(t *task.T, s objstore.Store) error {
 }
 
 func putCatalog(t *task.T, s objstore.Store, key string, data []byte, cond objstore.Condition) (objstore.Version, error) {
-	return s.Put(t, key, objstore.Bytes(data), cond, Deadline(t, int64(len(data))))
+	return bucket.RepeatPut(t, func() (objstore.Version, error) {
+		return s.Put(t, key, objstore.Bytes(data), cond, Deadline(t, int64(len(data))))
+	})
 }
 
-// dropCut removes the cut from the stored catalog. It is called once the backup of records is disabled. Tiered
+// dropCut stores the catalog without its cut and without layers. It is called once the backup of records is disabled. Tiered
 // storage and the backup of group offsets continue then, and a restore must not take them back to that old cut.
 func dropCut(t *task.T, s objstore.Store) error {
 	found, err := ReadCatalogs(t, s)
-	if err != nil || found.Newest == nil || found.Newest.CutMs == 0 {
+	if err != nil || found.Newest == nil || found.Newest.CutMs == 0 && !found.Layered {
 		return err
 	}
 	found.Newest.CutMs, found.Newest.Groups = 0, nil

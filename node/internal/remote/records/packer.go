@@ -9,6 +9,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
 	"seedlog/node/internal/remote/catalog"
+	tierplan "seedlog/node/internal/remote/tiering/plan"
 	"seedlog/node/internal/retry"
 )
 
@@ -24,12 +25,34 @@ const (
 	readBytes = 256 << 10
 )
 
+// meter counts a broker's uploads, and holds them to remote.log.manager.copy.max.bytes.per.second.
+type meter struct {
+	uploaded task.Int64
+	mu       task.Mutex
+	quota    tierplan.Quota
+}
+
+func (m *meter) charge(bytes int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.quota.Add(int64(bytes))
+}
+
+func (m *meter) delay(t *task.T, env *Env) time.Duration {
+	rate, now := env.Config().Tiering.CopyBytesPerSecond, t.Now()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.quota.Delay(rate, now)
+}
+
 // packer collects batches into packs, and uploads each full pack in the background. One task uses it.
 type packer struct {
-	env      *Env
-	name     catalog.PackName
-	limit    int
-	uploaded *task.Int64
+	env   *Env
+	name  catalog.PackName
+	limit int
+	meter *meter
+	// throttled is set once the quota has delayed this packer.
+	throttled bool
 
 	buf     []byte // the contents of the open pack
 	free    *task.Queue[[]byte]
@@ -45,9 +68,9 @@ type upload struct {
 }
 
 // newPacker returns a packer that reuses the given buffers, which come from [packer.release].
-func newPacker(t *task.T, env *Env, name catalog.PackName, uploaded *task.Int64, buffers [packBuffers][]byte) *packer {
+func newPacker(t *task.T, env *Env, name catalog.PackName, meter *meter, buffers [packBuffers][]byte) *packer {
 	p := &packer{
-		env: env, name: name, limit: int(packBytes(t.Runtime())), uploaded: uploaded,
+		env: env, name: name, limit: int(packBytes(t.Runtime())), meter: meter,
 		free: task.NewQueue[[]byte](t.Runtime(), "records.packer", packBuffers), uploads: t.Group().Sub("backup uploads"),
 	}
 	p.failure.Init(t.Runtime(), nil)
@@ -74,13 +97,20 @@ func (p *packer) add(batches []byte) {
 		p.buf = slices.Grow(p.buf, max(need, p.limit+smallPackBytes)-len(p.buf))
 	}
 	p.buf = append(p.buf, batches...)
+	p.meter.charge(len(batches))
 }
 
-// makeRoom seals the open pack if it is full. It returns an error once any upload has failed.
+// progressed reports whether the packer has done enough that its jobs may stop at their deadline.
+func (p *packer) progressed() bool { return len(p.sealed) > 0 || p.throttled && len(p.buf) > 0 }
+
+// makeRoom seals the open pack if it is full, and waits for the quota. It returns an error once any upload has failed.
 func (p *packer) makeRoom(t *task.T) error {
 	if len(p.buf) >= p.limit {
 		p.seal()
 		p.buf, _ = p.free.Pop(t, clock.Never)
+	}
+	for d := p.meter.delay(t, p.env); d > 0 && t.Sleep(t.Now().Add(d)); d = p.meter.delay(t, p.env) {
+		p.throttled = true
 	}
 	if err := p.failure.Load(); err != nil {
 		return *err
@@ -98,7 +128,7 @@ func (p *packer) seal() {
 		if u.err = putPack(t, p.env.Guard.Store(), u.pack.Name.Key(), body); u.err != nil {
 			p.failure.Store(&u.err)
 		} else {
-			p.uploaded.Add(u.pack.Bytes)
+			p.meter.uploaded.Add(u.pack.Bytes)
 		}
 		p.free.TryPush(body[:0])
 	})

@@ -41,7 +41,7 @@ func beginCut(t *task.T, env *Env, cut uint64) *sampler {
 	s, image := &sampler{env: env, cut: cut, began: t.Now()}, env.Image()
 	for _, r := range env.Replicas.Partitions() {
 		leader, epoch := r.Leader()
-		if leader != env.Self || !r.Leads(epoch) || !inCut(image, r.Topic()) {
+		if leader != env.Self || !r.Leads(epoch) || !inCut(image, r.Topic(), true) {
 			continue
 		}
 		log := r.Log()
@@ -100,6 +100,13 @@ func (s *sampler) readEnds() {
 		behind := p.replica.BehindEpochStart()
 		o := p.replica.Log().Offsets()
 		p.Cut = catalog.Cut{Offset: o.HighWatermark, Stable: o.LastStable}
+		if behind && !internal(p.replica.Topic()) && p.replica.Stats().UnderMinISR {
+			// The high watermark cannot rise until a replica returns. Everything that was acknowledged is below the start
+			// of the leader's epoch, and this leader will commit all of that.
+			if p.Cut.Offset = p.replica.Log().Standing(p.LeaderEpoch - 1).EpochEnd; p.Cut.Offset >= o.HighWatermark {
+				behind = false
+			}
+		}
 		p.sampled = !behind && p.replica.Leads(p.LeaderEpoch)
 	}
 }

@@ -26,6 +26,7 @@ import (
 	"seedlog/disk/objstore"
 	"seedlog/node/config"
 	"seedlog/node/event"
+	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/internal/remote/tiering/cache"
 	"seedlog/node/internal/remote/tiering/plan"
@@ -61,7 +62,8 @@ type Manager struct {
 	chunks             *chunkCache
 	ages               *ageCache
 	rechecks           rechecker
-	searching          task.Gate // held while a search by timestamp has a whole chunk in memory
+	optedIn            task.Int64 // 1 if a topic's own setting enabled the backup of records when the last pass began
+	searching          task.Gate  // held while a search by timestamp has a whole chunk in memory
 
 	mu                    task.Mutex // guards env.Rand and what follows
 	copyQuota, fetchQuota plan.Quota
@@ -108,6 +110,11 @@ func (m *Manager) run(t *task.T) {
 	m.chunks.removeLeftovers(t)
 	m.ages.load(t)
 	for t.Sleep(t.Now().Add(millis(min(m.config().TaskIntervalMs, m.env.Config().RetentionCheckMs)))) {
+		if bucket.TopicOptsIn(m.env.Image()) {
+			m.optedIn.Store(1)
+		} else {
+			m.optedIn.Store(0)
+		}
 		for p := range m.env.Partitions {
 			m.copiers.add(p)
 		}

@@ -5,7 +5,11 @@ package backuprpc
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-const tag = 10080
+const (
+	tag = 10080
+	// layersTag has no contents. Its sender reads catalogs with layers, which Seedlog 0.4.0 does not.
+	layersTag = 10085
+)
 
 // Request returns a ListOffsets request that carries the message. self is the ID of the sending broker.
 func Request(self int32, message []byte) *kmsg.ListOffsetsRequest {
@@ -16,7 +20,16 @@ func Request(self int32, message []byte) *kmsg.ListOffsetsRequest {
 }
 
 // Attach adds a message to the tagged fields of a request or response.
-func Attach(tags *kmsg.Tags, message []byte) { tags.Set(tag, message) }
+func Attach(tags *kmsg.Tags, message []byte) {
+	tags.Set(tag, message)
+	tags.Set(layersTag, nil)
+}
+
+// ReadsLayers reports whether the sender of a message reads catalogs with layers.
+func ReadsLayers(tags *kmsg.Tags) (found bool) {
+	tags.Each(func(key uint32, _ []byte) { found = found || key == layersTag })
+	return found
+}
 
 // Message returns the message in the tagged fields of a request or response, or nil if there is none.
 func Message(tags *kmsg.Tags) (message []byte) {

@@ -28,13 +28,31 @@ type Coder struct {
 	reading, failed bool
 }
 
-// Encode returns the compressed encoding of the fields that the callback passes to the Coder.
-func Encode(fields func(*Coder)) ([]byte, error) {
+// Marshal returns the uncompressed encoding of the fields that the callback passes to the Coder.
+func Marshal(fields func(*Coder)) ([]byte, error) {
 	var c Coder
 	if fields(&c); len(c.buf) > MaxBytes {
 		return nil, fmt.Errorf("the encoding has %d bytes, and the limit is %d", len(c.buf), MaxBytes)
 	}
-	return snappy.Encode(nil, c.buf), nil
+	return c.buf, nil
+}
+
+// Unmarshal is the inverse of Marshal. The decoded fields share memory with data.
+func Unmarshal(data []byte, fields func(*Coder)) error {
+	c := Coder{buf: data, reading: true}
+	if fields(&c); c.failed || len(c.buf) > 0 {
+		return ErrMalformed
+	}
+	return nil
+}
+
+// Encode is like Marshal, but compresses the result.
+func Encode(fields func(*Coder)) ([]byte, error) {
+	buf, err := Marshal(fields)
+	if err != nil {
+		return nil, err
+	}
+	return snappy.Encode(nil, buf), nil
 }
 
 // Decode is the inverse of Encode. The decoded fields share no memory with data.
@@ -43,11 +61,10 @@ func Decode(data []byte, fields func(*Coder)) error {
 		return ErrMalformed
 	}
 	buf, err := snappy.Decode(nil, data)
-	c := Coder{buf: buf, reading: true}
-	if fields(&c); err != nil || c.failed || len(c.buf) > 0 {
+	if err != nil {
 		return ErrMalformed
 	}
-	return nil
+	return Unmarshal(buf, fields)
 }
 
 func (c *Coder) fail() { c.buf, c.failed = nil, true }

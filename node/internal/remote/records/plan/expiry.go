@@ -16,6 +16,11 @@ func (p *Planner) expire(nowMs int64) {
 		b.Deleted = slices.DeleteFunc(b.Deleted, func(d catalog.DeletedExtent) bool { return nowMs-d.DeletedMs >= c.KeepMs })
 	}
 	used := p.usedBytes()
+	for _, old := range p.undo { //order: only sums are computed
+		for _, e := range old.Extents {
+			used[e.Pack] += int64(e.Bytes)
+		}
+	}
 	for i := range c.Packs {
 		if pack := &c.Packs[i]; pack.UnusedMs == 0 && used[pack.ID] == 0 {
 			pack.UnusedMs = nowMs

@@ -2,7 +2,7 @@
 // memory, and package records does the I/O.
 //
 // The caller takes a cut (see package catalog), and then calls Follow, Jobs, Apply and, if all went well, Settle.
-// It may repeat these steps with a new cut. It calls Finish before it stores the catalog.
+// It may repeat these steps with a new cut. It calls Finish, and then stores the result of Storable.
 package plan
 
 import (
@@ -15,7 +15,9 @@ import (
 // Planner holds the next catalog, and what is known about the leaders' logs.
 type Planner struct {
 	Catalog *catalog.Catalog
-	limits  Limits
+	// Excluded is nil if it is not known which transactions the catalog's cut leaves out.
+	Excluded *Excluded
+	limits   Limits
 
 	// current maps a topic ID to the position of its current entry in Catalog.Topics. Follow rebuilds it.
 	current map[[16]byte]int
@@ -30,7 +32,7 @@ type Planner struct {
 // New returns a planner that continues from c.
 func New(c *catalog.Catalog, limits Limits) *Planner {
 	return &Planner{
-		Catalog: c, limits: limits,
+		Catalog: c, Excluded: readExcluded(c), limits: limits,
 		compared: map[Key]int32{}, outdated: map[Key]bool{}, undo: map[Key]catalog.Partition{},
 	}
 }
@@ -138,6 +140,7 @@ func (p *Planner) Apply(jobs []Job, results []Result, packs []catalog.Pack, nowM
 func (p *Planner) replace(b *catalog.Partition, j Job, copied []catalog.Extent, nowMs int64) {
 	if _, saved := p.undo[j.Key]; !saved {
 		p.undo[j.Key] = *b
+		b.Deleted = slices.Clone(b.Deleted)
 	}
 	var before, after []catalog.Extent
 	for _, e := range b.Extents {
@@ -155,11 +158,11 @@ func (p *Planner) replace(b *catalog.Partition, j Job, copied []catalog.Extent, 
 	}
 }
 
-// addDeleted inserts e into b.Deleted. It leaves the old slice unchanged, because Planner.undo may share it.
+// addDeleted inserts e into b.Deleted.
 func addDeleted(b *catalog.Partition, e catalog.Extent, nowMs int64) {
 	at := len(b.Deleted)
-	for ; at > 0 && b.Deleted[at-1].Base > e.Base; at-- {
-		b.Deleted = slices.Clip(b.Deleted)
+	for at > 0 && b.Deleted[at-1].Base > e.Base {
+		at--
 	}
 	b.Deleted = slices.Insert(b.Deleted, at, catalog.DeletedExtent{Extent: e, DeletedMs: nowMs})
 }
@@ -168,15 +171,15 @@ func addDeleted(b *catalog.Partition, e catalog.Extent, nowMs int64) {
 func (p *Planner) Uncovered(samples []Sample) (Key, bool) {
 	for i := range samples {
 		s := &samples[i]
-		b := p.partition(s.Key)
-		if b == nil {
-			continue
-		}
-		if !p.matches(s) || p.outdated[s.Key] || max(b.End(), s.Start) < s.Cut.Offset || s.Cut.Offset < b.Cut.Offset || len(repairs(b, s)) > 0 {
+		if b := p.partition(s.Key); b != nil && !p.covers(b, s) {
 			return s.Key, true
 		}
 	}
 	return Key{}, false
+}
+
+func (p *Planner) covers(b *catalog.Partition, s *Sample) bool {
+	return p.matches(s) && !p.outdated[s.Key] && max(b.End(), s.Start) >= s.Cut.Offset && s.Cut.Offset >= b.Cut.Offset && len(repairs(b, s)) == 0
 }
 
 // Settle makes the samples the catalog's cut. They must form a valid cut of all partitions, Uncovered must have
@@ -207,15 +210,33 @@ func (p *Planner) Settle(samples []Sample, offsetsTopic [16]byte, nowMs int64) {
 	clear(p.undo)
 }
 
-// Finish prepares the catalog for being stored. It calls UndoRewrites, drops the records that were deleted at
-// least Catalog.KeepMs ago, and marks the packs that have become unused.
-func (p *Planner) Finish(nowMs int64) {
-	p.UndoRewrites()
-	p.expire(nowMs)
+// Finish prepares the catalog for being stored. It drops the records that were deleted at least Catalog.KeepMs
+// ago, and marks the packs that have become unused.
+func (p *Planner) Finish(nowMs int64) { p.expire(nowMs) }
+
+// Storable returns the catalog to store, which shares memory with p.Catalog. Each partition that has rewrites since
+// its last cut is as it was before them, because a restore to that cut may need records that compaction removed
+// before the rewrites copied the log. The rewrites are kept for a later cut.
+func (p *Planner) Storable() *catalog.Catalog {
+	c := *p.Catalog
+	writeExcluded(&c, p.Excluded)
+	if len(p.undo) == 0 {
+		return &c
+	}
+	c.Topics = slices.Clone(c.Topics)
+	for i := range c.Topics {
+		t := &c.Topics[i]
+		t.Partitions = slices.Clone(t.Partitions)
+		for n := range t.Partitions {
+			if old, ok := p.undo[Key{t.ID, int32(n)}]; ok && t.Current() {
+				t.Partitions[n] = old
+			}
+		}
+	}
+	return &c
 }
 
-// UndoRewrites undoes the rewrites made since the last Settle. The catalog still has the cut of that Settle,
-// and a restore to that cut may need records that compaction removed before the rewrites copied the log.
+// UndoRewrites gives up the rewrites that still wait for a cut.
 func (p *Planner) UndoRewrites() {
 	for k := range p.undo { //order: each key changes only its own partition
 		p.revert(k)

@@ -16,6 +16,8 @@ type Topic struct {
 	Partitions int
 	Retention  catalog.Retention
 	OptedOut   bool
+	// Skipped means that the backup is enabled only for other topics. What it has of this one stays.
+	Skipped bool
 }
 
 // Lost describes records that the backup has and the cluster lacks, although nobody deleted them.
@@ -59,7 +61,7 @@ func (p *Planner) Follow(topics []Topic, wasDeleted func(id [16]byte) bool, nowM
 		}
 	}
 	for _, from := range topics {
-		if !from.OptedOut {
+		if _, listed := p.current[from.ID]; !from.OptedOut && (listed || !from.Skipped) {
 			p.update(from)
 		}
 	}

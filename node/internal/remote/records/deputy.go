@@ -1,0 +1,63 @@
+package records
+
+// This file hands the coordination to another broker while the bucket.Writer cannot use the store.
+
+import (
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/node/internal/failure/stuck"
+	"seedlog/node/internal/remote/bucket"
+)
+
+// candidates is how many brokers one call of handOver asks.
+const candidates = 3
+
+// handOver appoints a deputy if this broker cannot write to the store but another can. It returns when this broker
+// should try again itself.
+func (c *Coordinator) handOver(t *task.T) {
+	var others []int32
+	for b := range c.env.Image().Brokers() {
+		if b.Active() && b.ID != c.env.Self {
+			others = append(others, b.ID)
+		}
+	}
+	if len(others) == 0 {
+		return
+	}
+	cause := c.duty.probe(t)
+	for i := 0; cause != nil && i < min(candidates, len(others)); i++ {
+		deputy := others[c.asked%len(others)]
+		if c.asked++; c.appoint(t, deputy, lease) {
+			c.superviseDeputy(t, backupHandedOver{deputy, cause})
+			return
+		}
+	}
+}
+
+// superviseDeputy renews an appointment until the deputy fails or this broker can use the store again.
+func (c *Coordinator) superviseDeputy(t *task.T, e backupHandedOver) {
+	c.resign(t)
+	c.duty.deputy.Store(&e.deputy)
+	stuck.Pass(c.env.Events, e)
+	stuck.Hold(c.env.Events, e)
+	for probeAt := t.Now().Add(2 * c.env.interval()); t.Sleep(t.Now().Add(checkEvery)); {
+		if t.Now() >= probeAt {
+			if probeAt = t.Now().Add(c.env.interval()); c.duty.probe(t) == nil {
+				break
+			}
+		}
+		if !c.env.Enabled() || bucket.Writer(c.env.Image()) != c.env.Self || !c.appoint(t, e.deputy, lease) {
+			break
+		}
+	}
+	c.appoint(t, e.deputy, 0)
+	c.duty.deputy.Store(nil)
+	stuck.Resolve(c.env.Events, e)
+}
+
+// appoint asks a broker to coordinate for the given time, and reports whether it does.
+func (c *Coordinator) appoint(t *task.T, broker int32, length time.Duration) bool {
+	_, err := c.agent.call(t, broker, request{step: stepAppoint, coordinator: c.env.Self, limitMs: length.Milliseconds()})
+	return err == nil
+}

@@ -1,0 +1,122 @@
+package records
+
+// This file waits for a backup, for `seedlog cluster backup` and at a clean stop.
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/health"
+	"seedlog/node/internal/remote/bucket"
+	"seedlog/node/internal/remote/records/plan"
+	"seedlog/node/meta"
+	"seedlog/node/replica"
+)
+
+const (
+	// A stopping broker waits handOverWait for its last backup if other brokers can take over all its partitions, and
+	// otherwise lastCopyWait.
+	handOverWait = 2 * time.Second
+	lastCopyWait = 8 * time.Second
+	// demandPause is the time between two demands for a backup.
+	demandPause = 250 * time.Millisecond
+)
+
+var errLate = errors.New("producers wrote records after the last backup")
+
+// logEnd is the log end offset that a partition had when the wait began.
+type logEnd struct {
+	replica *replica.Partition
+	offset  int64
+}
+
+func (a *Agent) logEnds() (ends []logEnd) {
+	for _, p := range a.led() {
+		ends = append(ends, logEnd{p, p.Log().LogEndOffset()})
+	}
+	return ends
+}
+
+// lacks reports whether the last stored cut is below e.
+func (a *Agent) lacks(e logEnd) bool {
+	return e.offset > max(e.replica.Log().LogStartOffset(), a.stored.Load().ends[plan.Key(e.replica.Key())])
+}
+
+// demandBackup asks the coordinator for a backup, and waits a short time for the result.
+func (a *Agent) demandBackup(t *task.T, until clock.Instant) error {
+	err := errRunning
+	inParallel(t, 1, until, func(t *task.T, _ int) {
+		if _, failure := a.call(t, bucket.Writer(a.env.Image()), request{step: stepDemand}); !t.Stopping() {
+			err = failure
+		}
+	})
+	return err
+}
+
+// Flush serves one request of `seedlog cluster backup`. The command repeats it with the returned ticket, until
+// the store has a cut that began after that ticket was issued.
+func (a *Agent) Flush(t *task.T, ticket health.BackupTicket) health.BackupProgress {
+	if !a.env.Enabled() {
+		return health.BackupProgress{Disabled: true}
+	}
+	if ticket.Process != a.process {
+		// Only replicated records are backed up, so wait for those that were acknowledged with acks=1.
+		until := t.Now().Add(stepTimeout)
+		for _, e := range a.logEnds() {
+			for e.replica.Log().HighWatermark() < e.offset {
+				if t.Now() >= until || !t.Sleep(t.Now().Add(5*time.Millisecond)) {
+					return health.BackupProgress{Reason: fmt.Sprintf("%s has records that are not replicated to min.insync.replicas", e.replica)}
+				}
+			}
+		}
+		ticket = health.BackupTicket{Process: a.process, At: int64(t.Now())}
+	}
+	done := func() bool { s := a.stored.Load(); return s.ends != nil && s.at > clock.Instant(ticket.At) }
+	var err error
+	if !done() {
+		err = a.demandBackup(t, t.Now().Add(stepTimeout))
+	}
+	if done() {
+		return health.BackupProgress{Ticket: ticket, Done: true}
+	}
+	return health.BackupProgress{Ticket: ticket, Reason: cmp.Or(err, errRunning).Error()}
+}
+
+// Leave tries to back up the records of this broker's leaders, and then calls handOver, which gives up their
+// leadership. It warns if records stay without a backup.
+func (a *Agent) Leave(t *task.T, handOver func()) {
+	if !a.env.Enabled() {
+		handOver()
+		return
+	}
+	a.duty.leaving.Store(1)
+	ends, image, until := a.logEnds(), a.env.Image(), t.Now().Add(handOverWait)
+	if slices.ContainsFunc(ends, func(e logEnd) bool {
+		p := image.TopicByID(e.replica.Key().Topic).Partition(e.replica.Key().Partition)
+		return p != nil && len(p.ISR) < 2 && a.lacks(e)
+	}) {
+		until = t.Now().Add(lastCopyWait)
+	}
+	// Ask once even if nothing lacks a backup. If all brokers stop together, the others need this one for their cut.
+	err := a.demandBackup(t, min(until, t.Now().Add(handOverWait)))
+	for slices.ContainsFunc(ends, a.lacks) && t.Now().Add(demandPause) < until && t.Sleep(t.Now().Add(demandPause)) {
+		if next := a.demandBackup(t, until); next != errRunning || err == nil {
+			err = next
+		}
+	}
+	missed := slices.ContainsFunc(ends, a.lacks)
+	handOver()
+	if missed {
+		a.env.Events.Emit(lastBackupMissed{cmp.Or(err, errRunning)})
+	} else if slices.ContainsFunc(ends, func(e logEnd) bool {
+		leader, _ := e.replica.Leader()
+		return (leader == a.env.Self || leader == meta.NoLeader) && !internal(e.replica.Topic()) && a.lacks(logEnd{e.replica, e.replica.Log().LogEndOffset()})
+	}) {
+		a.env.Events.Emit(lastBackupMissed{errLate})
+	}
+}
