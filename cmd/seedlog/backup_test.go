@@ -76,6 +76,30 @@ func TestDeletionsAreUndoneBesideTheRunningCluster(t *testing.T) {
 	d.await("still the owner of its store", backedUp)
 }
 
+func TestATopicOptsInAndIsBackedUpOnDemandAndAtAStop(t *testing.T) {
+	t.Parallel()
+	store := t.TempDir()
+	d := startDev(t, 1, "-1s", "remote.log.storage.system.enable=true", "remote.storage.dir="+store, "remote.storage.backup.interval.ms=3600000")
+	d.shell().expect(1, "", "cluster backup", "nor on any topic")
+	d.must("", "topic", "create", "orders", "-c", backupEnabled)
+	d.must("", "topic", "create", "scratch")
+	d.must("", "cluster", "backup")
+	d.must(numbered(0, 100), "produce", "orders")
+	d.must(numbered(0, 100), "produce", "scratch")
+	d.must("", "cluster", "backup")
+	check := func(end int) {
+		t.Helper()
+		spare := startRehearsal(t, "--source-dir", store)
+		if got := spare.must("", "consume", "orders", "-o", "start", "-e") + spare.must("", "consume", "scratch", "-o", "start", "-e"); got != numbered(0, end) {
+			t.Errorf("%d records are restored, want %d", strings.Count(got, "\n"), end)
+		}
+	}
+	check(100)
+	d.must(numbered(100, 200), "produce", "orders")
+	d.stop()
+	check(200)
+}
+
 func TestAnOutageAndADamagedBackupAreReported(t *testing.T) {
 	if testing.Short() {
 		t.Skip("NOT TESTED: a cluster takes seconds; leave -short out")

@@ -251,6 +251,11 @@ func (s *State) checkConfig(a alteration, next map[string]string) *apiError {
 		if s.image.Topic(name) == nil {
 			return failf(kerr.UnknownTopicOrPartition, "")
 		}
+		if old, _ := s.image.Config(meta.TopicResource, name).Get(config.BackupRecords); old != next[config.BackupRecords] {
+			if err := s.static.CheckBackup(next); err != nil {
+				return failf(kerr.InvalidConfig, "%s", err)
+			}
+		}
 		return cmp.Or(s.checkTopicConfig(next), s.checkTiering(name, next))
 	case meta.BrokerResource:
 		return s.checkBrokerConfig(a)

@@ -213,6 +213,9 @@ func (s *State) creationConfigs(req *kmsg.CreateTopicsRequestTopic) (map[string]
 	if err := s.checkTopicConfig(overrides); err != nil {
 		return nil, err
 	}
+	if err := s.static.CheckBackup(overrides); err != nil {
+		return nil, failf(kerr.InvalidConfig, "%s", err)
+	}
 	return overrides, s.checkTiering(req.Topic, overrides)
 }
 

@@ -87,7 +87,7 @@ func (c *cluster) keepBackupSettings(b *recordBackup, spec *Spec) (out []meta.Re
 		}
 	}
 	now := c.settingsOn(spec.Config).Backup()
-	if !now.Enabled {
+	if !now.Enabled && !b.OnlyOptedIn(config.BackupRecords) {
 		set(config.BackupRecords, "true")
 	}
 	if now.KeepMs < b.KeepMs {

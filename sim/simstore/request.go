@@ -105,8 +105,26 @@ func (c *Client) refusal(r *request) error {
 		return objstore.ErrThrottled
 	case r.conditional && c.hits(Conflict, r.key) != nil:
 		return objstore.ErrConflict
+	case r.op == OpPut && c.store.tooSoon(r.key):
+		return objstore.ErrThrottled
 	}
 	return nil
+}
+
+// tooSoon applies Config.RewriteInterval to a Put.
+func (s *Store) tooSoon(key string) bool {
+	if s.Config.RewriteInterval == 0 {
+		return false
+	}
+	if at, ok := s.putAt[key]; ok && s.sched.Now().Sub(at) < s.Config.RewriteInterval {
+		s.effects[Throttle]++
+		return true
+	}
+	if s.putAt == nil {
+		s.putAt = map[string]clock.Instant{}
+	}
+	s.putAt[key] = s.sched.Now()
+	return false
 }
 
 func (c *Client) hitsWrite(f Fault, r *request) *rand.Rand {

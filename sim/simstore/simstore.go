@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"seedlog/clock"
 	"seedlog/disk/objstore"
 	"seedlog/sim/sched"
 	"seedlog/sim/trace"
@@ -32,6 +33,9 @@ type Config struct {
 	// MaxDelay limits the delay that the Slow fault adds, and how long after the caller's deadline a LateWrite
 	// takes effect.
 	MaxDelay time.Duration
+	// RewriteInterval is the least time between two Puts of one key. A Put that comes earlier is refused with
+	// ErrThrottled, and counts as an effect of the Throttle fault.
+	RewriteInterval time.Duration
 }
 
 // DefaultConfig returns the latency and speed of a store in the same data centre as its clients.
@@ -49,7 +53,8 @@ type Store struct {
 
 	sched    *sched.Scheduler
 	objects  map[string]object
-	keys     []string // the keys of objects, sorted
+	keys     []string                 // the keys of objects, sorted
+	putAt    map[string]clock.Instant // when each key's last Put was accepted, while Config.RewriteInterval is set
 	rates    map[string]*[numFaults]int
 	effects  [numFaults]int64
 	counts   map[string]*Counts

@@ -91,9 +91,10 @@ func (b *BackedUp) drawTopic(name string, facts backup.Topic) (*client.Topic, []
 	if facts.Retention > 0 {
 		configs = append(configs, [2]string{"retention.ms", fmt.Sprint(facts.Retention.Milliseconds() + 2)}) // timestamps are rounded down, so add 2 ms to keep every record for at least facts.Retention
 	}
-	if facts.OptedOut {
-		configs = append(configs, [2]string{config.BackupRecords, "false"})
-	} else if b.tiered && b.rng.IntN(3) > 0 {
+	if byDefault := b.r.Settings[config.BackupRecords] == "true"; facts.OptedOut == byDefault {
+		configs = append(configs, [2]string{config.BackupRecords, fmt.Sprint(!byDefault)})
+	}
+	if !facts.OptedOut && b.tiered && b.rng.IntN(3) > 0 {
 		configs = append(configs, [2]string{"remote.storage.enable", "true"}, [2]string{"local.retention.bytes", fmt.Sprint(b.rng.IntN(3) * 1000)})
 	}
 	return &client.Topic{Name: name, Partitions: 1 + b.rng.Int32N(2), Replication: 3}, configs
@@ -147,6 +148,17 @@ func (b *BackedUp) Write(t *task.T, env *client.Env, topic *client.Topic) {
 		producer.Send(t, libclient.Partition{Topic: topic}, t.UnixMilli(), contract.Record{ID: b.name("r")})
 	}
 	producer.Flush(t, 0)
+	producer.Close()
+}
+
+// WriteTransaction commits one record to the first partition of a topic.
+func (b *BackedUp) WriteTransaction(t *task.T, env *client.Env, topic *client.Topic) {
+	c := (&process{Apps: b.Apps, env: *env, library: libclient.Java}).newClient()
+	producer := &libclient.Producer{Client: c, TransactionalID: topic.Name, TxnTimeout: time.Minute}
+	producer.Start(t)
+	producer.Begin(b.name("t"))
+	producer.Send(t, libclient.Partition{Topic: topic}, t.UnixMilli(), contract.Record{ID: b.name("r")})
+	producer.Commit(t)
 	producer.Close()
 }
 

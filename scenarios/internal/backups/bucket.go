@@ -1,8 +1,10 @@
 package backups
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 
 	"seedlog/checker"
 	"seedlog/clock"
@@ -14,8 +16,9 @@ import (
 
 // The keys of the backup's objects; see docs/formats/backup.md.
 const (
-	catalogKey = "records/catalog"
-	packPrefix = "records/packs/"
+	catalogKey  = "records/catalog"
+	packPrefix  = "records/packs/"
+	layerPrefix = "records/layers/"
 )
 
 // copyBucket makes the objects of one store equal to those of another, and returns the changed store.
@@ -31,13 +34,19 @@ func copyBucket(to, from *simstore.Store) *simstore.Store {
 }
 
 // damageBucket removes or truncates a few packs. Sometimes it does the same to the catalog at catalogKey,
-// provided that the store has another copy of a catalog. If flip is set, it may change one bit of an object
+// provided that the store has another copy of a catalog, and to one copy of a layer.
+// If flip is set, it may change one bit of an object
 // instead. It returns the keys of the affected objects.
 func damageBucket(store *simstore.Store, rng *rand.Rand, flip bool) []string {
 	keys := store.Keys(packPrefix)
 	rng.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
 	if keys = keys[:min(len(keys), 1+rng.IntN(3))]; rng.IntN(3) == 0 && len(store.Keys(catalogKey)) > 1 {
 		keys = append(keys, catalogKey)
+	}
+	// The second copy of a layer is stored after the first, so the first is there too.
+	layers := slices.DeleteFunc(store.Keys(layerPrefix), func(key string) bool { return !strings.HasSuffix(key, "-1") })
+	if len(layers) > 0 && rng.IntN(2) == 0 {
+		keys = append(keys, strings.TrimSuffix(layers[rng.IntN(len(layers))], "1")+fmt.Sprint(rng.IntN(2)))
 	}
 	for _, key := range keys {
 		switch object, _ := store.Object(key); {

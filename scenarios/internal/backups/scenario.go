@@ -26,6 +26,8 @@ type Scenario struct {
 	apps     *apps.BackedUp
 	disaster disaster
 	tiered   bool
+	// optIn means that the topics enable the backup, and the brokers do not.
+	optIn bool
 	// These are the backup interval, the time for which deleted records are kept, and the sweep interval.
 	interval, keep, sweep time.Duration
 
@@ -56,7 +58,14 @@ func Configure(r *harness.Run, rng *rand.Rand) *Scenario {
 		s.sweep = s.draw(2*time.Second, 4*time.Second)
 	}
 	set := func(name string, d time.Duration) { r.Set(name, fmt.Sprint(d.Milliseconds())) }
-	r.Set(config.BackupRecords, "true")
+	s.optIn = s.disaster.name != "unclean-election" && rng.IntN(6) == 0
+	r.Set(config.BackupRecords, fmt.Sprint(!s.optIn))
+	if rng.IntN(6) == 0 {
+		r.Set("remote.log.manager.copy.max.bytes.per.second", fmt.Sprint(harness.LogUniform[int64](rng, 20_000, 200_000)))
+	}
+	if rng.IntN(6) == 0 {
+		r.World.Store.Config.RewriteInterval = time.Second // until the faults end
+	}
 	r.Set("remote.log.storage.system.enable", "true")
 	set("remote.storage.backup.interval.ms", s.interval)
 	set("remote.storage.backup.deleted.retention.ms", s.keep)
@@ -65,7 +74,7 @@ func Configure(r *harness.Run, rng *rand.Rand) *Scenario {
 	set("remote.log.manager.task.retry.backoff.max.ms", time.Second)
 	set("log.retention.check.interval.ms", s.draw(300*time.Millisecond, 2*time.Second))
 	r.World.Store.Config.MaxLatency = s.draw(2*time.Millisecond, 10*time.Millisecond)
-	limitWaste(r)
+	scaleDown(r, rng.IntN(4) > 0)
 	return s
 }
 
@@ -92,7 +101,7 @@ func (s *Scenario) sometimeWithin(d time.Duration, fn func()) {
 // Run runs the scenario on the started cluster.
 func (s *Scenario) Run() {
 	s.apps = apps.NewBackedUp(s.r, s.rng, s.tiered)
-	if s.ok() && s.awaitFirstBackup() && s.runFaults() && s.disaster.run(s) && s.runCalm() && s.rng.IntN(3) == 0 {
+	if s.ok() && s.awaitFirstBackup() && s.runFaults() && s.disaster.run(s) && s.runDrill() && s.runCalm() && s.rng.IntN(3) == 0 {
 		s.checkIdle()
 	}
 	for _, server := range s.r.Servers { // checkTrials needs only the spare machines, and simulating the cluster would slow it down
@@ -122,7 +131,7 @@ func (s *Scenario) runFaults() bool {
 		plan.InjectAtBranches()
 		s.apps.StartWith(r.StartClient)
 	}, func() bool { return s.now() > end })
-	r.Stopping = true
+	r.Stopping, r.World.Store.Config.RewriteInterval = true, 0
 	return s.ok()
 }
 

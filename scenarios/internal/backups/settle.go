@@ -23,13 +23,16 @@ const (
 	wasteBytes = 256
 )
 
-// limitWaste makes the backup remove obsolete data even from logs as small as those of a run.
-func limitWaste(r *harness.Run) {
+// scaleDown makes the backup remove obsolete data even from logs as small as those of a run. If layered is set, it
+// also stores catalogs of any size in layers.
+func scaleDown(r *harness.Run, layered bool) {
 	hooks := r.World.Sched.Hooks()
 	knob := hooks.Knob
 	hooks.Knob = func(name string, least, usual int64) int64 {
 		if name == "backup-waste-bytes" {
 			usual = wasteBytes
+		} else if name == "backup-layered-bytes" && layered {
+			usual = least
 		}
 		return knob(name, least, usual)
 	}
@@ -106,8 +109,9 @@ func (s *Scenario) heal() bool {
 func (s *Scenario) checkIdle() {
 	// Check the backup's size only if all obsolete objects get deleted during the run. Deleted records must
 	// expire. Sweeps must run, because only they find the objects of failed uploads. And there must have been no
-	// disaster, after which the backup keeps records that the cluster has lost.
-	if s.await(s.busy) && s.keep < long && s.sweep < long && !s.struck && s.await(s.oversized) && s.deleteTopics() {
+	// disaster, after which the backup keeps records that the cluster has lost. Deleting the last topic that opts in
+	// turns the backup off, which deletes nothing.
+	if s.await(s.busy) && s.keep < long && s.sweep < long && !s.struck && s.await(s.oversized) && !s.optIn && s.deleteTopics() {
 		s.await(s.oversized)
 	}
 }

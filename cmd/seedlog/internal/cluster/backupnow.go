@@ -31,6 +31,7 @@ var errNoBackup = errors.New("cannot make a backup")
 
 func clusterBackup() *cobra.Command {
 	var f cli.ClientFlags
+	var timeout time.Duration
 	c := &cobra.Command{
 		Use:   "backup",
 		Short: "Back up now, and wait until all acknowledged records are stored",
@@ -42,8 +43,13 @@ until --timeout, and then says what is in the way. It needs ALTER on the cluster
 		Example: "  seedlog cluster backup --timeout 10m",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
+			if timeout <= 0 {
+				return cli.Usagef("--timeout must be positive")
+			}
 			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
 				began := time.Now()
+				ctx, cancel := context.WithTimeout(ctx, timeout)
+				defer cancel()
 				if err := awaitBackup(ctx, cl); err != nil {
 					return err
 				}
@@ -52,6 +58,7 @@ until --timeout, and then says what is in the way. It needs ALTER on the cluster
 		},
 	}
 	f.Register(c)
+	c.Flags().DurationVar(&timeout, "timeout", 5*time.Minute, "fail if the backup is not complete after this long")
 	return c
 }
 
@@ -59,7 +66,7 @@ until --timeout, and then says what is in the way. It needs ALTER on the cluster
 // others report only a backup of all partitions.
 func awaitBackup(ctx context.Context, cl *kgo.Client) error {
 	progress := map[int32]*health.BackupProgress{}
-	for reason := errors.New("the brokers have not finished it"); ; {
+	for round, reason := 0, errors.New("the brokers have not finished it"); ; round++ {
 		metadata, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, cl)
 		if err != nil && len(progress) == 0 {
 			return err
@@ -73,7 +80,8 @@ func awaitBackup(ctx context.Context, cl *kgo.Client) error {
 				}
 			}
 			requests.Wait()
-			if err = errors.Join(errs...); err == nil || errors.Is(err, errNoBackup) || errors.Is(err, kerr.ClusterAuthorizationFailed) {
+			// A broker may not have seen a setting yet that was changed a moment ago.
+			if err = errors.Join(errs...); err == nil || errors.Is(err, errNoBackup) && round > 1 || errors.Is(err, kerr.ClusterAuthorizationFailed) {
 				return err
 			} else if ctx.Err() == nil {
 				reason = cmp.Or(errs...)
@@ -81,7 +89,7 @@ func awaitBackup(ctx context.Context, cl *kgo.Client) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("the backup is not complete after --timeout: %v", reason)
+			return fmt.Errorf("the backup is not complete yet: %v", reason)
 		case <-time.After(backupPause):
 		}
 	}

@@ -182,6 +182,15 @@ func TestAStoreWithoutConditionsIsRefused(t *testing.T) {
 	}
 }
 
+func TestAStoreThatAllowsOneWritePerKeyAndSecondIsClaimed(t *testing.T) {
+	inWorld(t, 1, func(w *world) {
+		w.store.Config.RewriteInterval = time.Second
+		if err := w.start(bucket.Owner{ClusterID: "one", InstanceID: "a"}, 1).Err(); err != nil || len(w.events) != 1 {
+			w.Errorf("%v, with the events %q", err, w.events)
+		}
+	})
+}
+
 func TestWrongCredentialsAreNamedAndRetried(t *testing.T) {
 	inWorld(t, 1, func(w *world) {
 		w.store.SetFault(simstore.All, simstore.ExpiredCredentials, 1)

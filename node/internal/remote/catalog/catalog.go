@@ -175,3 +175,16 @@ func (c *Catalog) Partitions(yield func(*Topic, *Partition) bool) {
 		}
 	}
 }
+
+// OnlyOptedIn reports whether the backup has current topics, and each of them overrides the given setting, which
+// enables the backup.
+func (c *Catalog) OnlyOptedIn(setting string) (found bool) {
+	for i := range c.Topics {
+		if t := &c.Topics[i]; t.Current() {
+			if found = slices.ContainsFunc(t.Settings, func(s Setting) bool { return s.Name == setting }); !found {
+				break
+			}
+		}
+	}
+	return found
+}

@@ -150,3 +150,61 @@ func TestTheRetentionOfOlderMetadataErasesNothing(t *testing.T) {
 		t.Errorf("%d bytes are stored", stored)
 	}
 }
+
+func TestARewriteWaitsForALaterCut(t *testing.T) {
+	c := newCluster(0, 1000)
+	c.backUp(10, 0)
+	c.samples[0].CleanerOffset, c.samples[0].Bytes = 10, recordBytes
+	c.Apply(c.jobs(), []Result{{Outcome: Overtaken, Extents: []catalog.Extent{{End: 10, Pack: 1, Bytes: recordBytes}}}}, []catalog.Pack{{ID: 1, Bytes: recordBytes}}, c.nowMs)
+	c.Finish(c.nowMs)
+	stored := c.Storable()
+	if e := stored.Topics[0].Partitions[0].Extents; len(e) != 1 || e[0].Bytes != 10*recordBytes || len(ExpiredPacks(stored, c.nowMs)) > 0 {
+		t.Errorf("without a cut, the catalog has %+v in %+v", e, stored.Packs)
+	}
+	if size := c.backUp(0, 0); size != recordBytes || c.uploaded != 10*recordBytes {
+		t.Errorf("after the next cut, %d bytes are stored, and %d were uploaded again", size, c.uploaded-10*recordBytes)
+	}
+}
+
+func TestATransactionAdvancesInAllItsPartitionsOrInNone(t *testing.T) {
+	c := newCluster(0, 1000)
+	c.Catalog.Metadata, c.topics[0].Partitions, c.Excluded = make([]catalog.Record, 1), 5, new(Excluded)
+	key := func(i int32) Key { return Key{c.topics[0].ID, i} }
+	offsets := Key{Topic: [16]byte{2}}
+	for round, step := range []struct {
+		missing int32
+		commits [][]Key
+		want    []int64
+	}{
+		{0, [][]Key{{key(0), key(1)}, {key(2), key(1)}, {key(3)}}, []int64{0, 0, 0, 1, 1}},
+		{0, [][]Key{{key(4), offsets}}, []int64{0, 0, 0, 2, 1}},
+		{3, nil, []int64{3, 3, 3, 2, 1}},
+	} {
+		c.samples = nil
+		for i := range int32(5) {
+			if i != step.missing {
+				c.samples = append(c.samples, Sample{Key: key(i), Start: int64(round + 1), Cut: catalog.Cut{Offset: int64(round + 1)}})
+			}
+		}
+		c.jobs()
+		c.SettlePart(Partial{Samples: c.samples, Commits: step.commits, OffsetsTopic: offsets.Topic})
+		c.Planner = New(c.Storable(), c.limits) // another broker takes over
+		var got []int64
+		for _, p := range c.Catalog.Partitions {
+			got = append(got, p.Cut.Offset)
+		}
+		if !slices.Equal(got, step.want) {
+			t.Errorf("round %d: the cut is at %v, want %v", round, got, step.want)
+		}
+	}
+}
+
+func TestOptingInKeepsTheBackupOfOtherTopics(t *testing.T) {
+	c := newCluster(0, 1000)
+	c.backUp(10, 0)
+	c.topics[0].Skipped = true
+	c.topics = append(c.topics, Topic{ID: [16]byte{2}, Name: "b", Partitions: 1, Skipped: true})
+	if stored := c.backUp(0, 0); stored != 10*recordBytes || len(c.Catalog.Topics) != 1 {
+		t.Errorf("%d bytes of %d topics are stored", stored, len(c.Catalog.Topics))
+	}
+}
