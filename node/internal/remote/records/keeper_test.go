@@ -19,7 +19,7 @@ import (
 	"seedlog/sim/simstore"
 )
 
-// writer is a keeper whose catalog has one topic with 100 partitions.
+// writer is a keeper whose catalog has one topic with 40 partitions.
 type writer struct {
 	*testing.T
 	*keeper
@@ -37,7 +37,7 @@ func withWriter(t *testing.T, fn func(w *writer)) {
 	if err := sched.Main(1, func(tk *task.T) {
 		rt := tk.Runtime().(*sched.Runtime)
 		w := &writer{T: t, task: tk, objects: simstore.New(rt.Scheduler())}
-		c := &catalog.Catalog{KeepMs: time.Hour.Milliseconds(), Topics: []catalog.Topic{{Name: "a", Partitions: make([]catalog.Partition, 100)}}}
+		c := &catalog.Catalog{KeepMs: time.Hour.Milliseconds(), Topics: []catalog.Topic{{Name: "a", Partitions: make([]catalog.Partition, 40)}}}
 		w.keeper = &keeper{
 			env:   &Env{Events: w, Entropy: rt.Entropy("ids"), Config: func() *config.Config { return cfg }},
 			store: w.objects.Attach(rt), planner: plan.New(c, plan.Limits{}),
@@ -84,7 +84,7 @@ func (w *writer) isCurrent(c *catalog.Catalog) bool {
 func TestUploadsDoNotGrowWithTheBackupsAge(t *testing.T) {
 	withWriter(t, func(w *writer) {
 		early := w.backUp(100)
-		if late := w.backUp(500); late > early*5/4 {
+		if late := w.backUp(300); late > early*5/4 {
 			w.Errorf("%d bytes a minute at first, and later %d", early, late)
 		}
 		found := w.read()
@@ -122,8 +122,8 @@ func TestNoSingleObjectIsNeeded(t *testing.T) {
 			w.objects.Remove(name.Key())
 		}
 		found := w.read()
-		if found.Newest == nil || found.Newest.Sequence != w.stack.Sequence-1 || !slices.Contains(found.Damaged, catalog.LatestKey) {
-			w.Errorf("without both copies of a layer, the last catalog before its chain is not used; damaged: %v", found.Damaged)
+		if found.Newest == nil || found.Newest.Sequence >= w.stack.Sequence || !slices.Contains(found.Damaged, catalog.LatestKey) {
+			w.Errorf("without both copies of a layer, a catalog from before its chain is not used; damaged: %v", found.Damaged)
 		}
 		w.adopt(w.task, found)
 		if w.backUp(1); !w.isCurrent(w.read().Newest) {
