@@ -156,8 +156,13 @@ func TestContinuesTheBackupOfTheFourthRelease(t *testing.T) {
 			d.resume()
 			d.checkArchivedTopics(29)
 			d.shell().prints("consume orders -g billing -n 5", numbers(15, 19))
+			d.must("", "topic", "create", "wide", "--partitions", "120") // makes the catalog large enough for layers
+			d.must("", "cluster", "backup")
 			d.must(numbers(30, 39), "produce", "orders")
 			d.await("backed up", backedUp)
+			if layers, err := os.ReadDir(filepath.Join(bucket, "records", "layers")); len(layers) == 0 {
+				t.Errorf("the catalog has no layers: %v", err)
+			}
 
 			spare := startRehearsal(t, "--source-dir", bucket)
 			spare.checkArchivedTopics(39)

@@ -13,6 +13,7 @@ import (
 	"seedlog/checker"
 	"seedlog/checker/contract"
 	"seedlog/clock/task"
+	"seedlog/node/config"
 	"seedlog/node/coord"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -104,6 +105,9 @@ func (a *Apps) create(rng *rand.Rand, name, policy string) (partitions []libclie
 		configs = append(configs, [2]string{"delete.retention.ms", draw(100, 1000)}, [2]string{"min.cleanable.dirty.ratio", "0.01"})
 	} else {
 		configs = append(configs, a.r.TieredSettings()...)
+	}
+	if a.r.Settings[config.BackupRecords] == "false" {
+		configs = append(configs, [2]string{config.BackupRecords, "true"})
 	}
 	a.r.TopicText = append(a.r.TopicText, fmt.Sprintf("%s*%d %v", name, topic.Partitions, configs))
 	a.r.CreateTopic(topic, configs)

@@ -28,9 +28,11 @@ var errOtherCut = errors.New("the broker has restarted, or has moved on to anoth
 type Agent struct {
 	env     *Env
 	process int64 // a random number that identifies this run of the broker
-	duty    duty
-	meter   meter
-	stored  task.Published[storedCut]
+	// probesLeft counts down from probedCopies.
+	probesLeft task.Int64
+	duty       duty
+	meter      meter
+	stored     task.Published[storedCut]
 
 	gate task.Gate // held while a request is served; guards the fields below
 	// cut and step identify the latest request, and reply is the response to it.
@@ -125,7 +127,7 @@ func (a *Agent) advance(t *task.T, req *request) (resp response) {
 	case stepResume:
 		resp.samples = a.sampler.resume(t)
 	case stepCopy:
-		a.copier = startCopier(t, a.env, req, &a.meter, a.buffers)
+		a.copier = a.startCopier(t, req)
 		clear(a.buffers[:])
 	case stepCommits:
 		resp = readCommits(t, a.env, req.jobs)

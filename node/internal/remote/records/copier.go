@@ -20,11 +20,24 @@ type copier struct {
 	buffers [packBuffers][]byte
 }
 
-func startCopier(t *task.T, env *Env, req *request, meter *meter, buffers [packBuffers][]byte) *copier {
+// probedCopies is how many copiers in a row first probe the store after a failed upload. A store that hangs then
+// delays the backup of the other brokers only briefly. The next copier does not, in case the store is merely slow.
+const probedCopies = 7
+
+func (a *Agent) startCopier(t *task.T, req *request) *copier {
+	env, buffers := a.env, a.buffers
 	c, until := &copier{tasks: env.Tasks.Sub("backup copy")}, t.Now().Add(millis(req.limitMs))
 	c.done.Init(t.Runtime(), "records.copier")
 	c.tasks.Go("backup copy", func(t *task.T) {
-		out := newPacker(t, env, req.packs, meter, buffers)
+		out := newPacker(t, env, req.packs, &a.meter, buffers)
+		if a.probesLeft.Load() > 0 {
+			a.probesLeft.Add(-1)
+			if err := a.duty.probe(t); err != nil {
+				out.failure.Store(&err)
+			} else {
+				a.probesLeft.Store(0)
+			}
+		}
 		c.reply.results = make([]plan.Result, len(req.jobs))
 		for i, job := range req.jobs {
 			r, err := env.Replicas.Partition(replica.Key(job.Key))
@@ -36,6 +49,9 @@ func startCopier(t *task.T, env *Env, req *request, meter *meter, buffers [packB
 			}
 		}
 		c.reply.packs = keepUploaded(c.reply.results, out.finish(t))
+		if len(c.reply.packs) < len(out.sealed) {
+			a.probesLeft.Store(probedCopies)
+		}
 		c.buffers = out.release()
 		c.done.Set()
 		c.tasks.Stop()

@@ -76,7 +76,14 @@ func (a *Agent) Flush(t *task.T, ticket health.BackupTicket) health.BackupProgre
 		}
 		ticket = health.BackupTicket{Process: a.process, At: int64(t.Now())}
 	}
-	done := func() bool { s := a.stored.Load(); return s.ends != nil && s.at > clock.Instant(ticket.At) }
+	done := func() bool {
+		// The cut may lack a topic if the coordinator has other settings than this broker.
+		s := a.stored.Load()
+		return s.ends != nil && s.at > clock.Instant(ticket.At) && !slices.ContainsFunc(a.logEnds(), func(e logEnd) bool {
+			_, included := s.ends[plan.Key(e.replica.Key())]
+			return !included && a.lacks(e)
+		})
+	}
 	var err error
 	if !done() {
 		err = a.demandBackup(t, t.Now().Add(stepTimeout))
