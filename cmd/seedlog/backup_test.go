@@ -100,6 +100,15 @@ func TestATopicOptsInAndIsBackedUpOnDemandAndAtAStop(t *testing.T) {
 	check(200)
 }
 
+func TestATopicCannotOptInWithoutAStore(t *testing.T) {
+	t.Parallel()
+	d := startDev(t, 1, "-1s")
+	d.must("", "topic", "create", "orders")
+	for _, command := range []string{"topic create other -c ", "config alter --topic orders -c "} {
+		d.shell().expect(1, "", command+backupEnabled, "needs remote.log.storage.system.enable=true")
+	}
+}
+
 func TestAnOutageAndADamagedBackupAreReported(t *testing.T) {
 	if testing.Short() {
 		t.Skip("NOT TESTED: a cluster takes seconds; leave -short out")

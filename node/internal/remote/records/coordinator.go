@@ -238,13 +238,13 @@ func (c *Coordinator) settle(t *task.T, last *cut) {
 // needsComplete reports whether the catalog must be stored without layers, because the next coordinator may run
 // Seedlog 0.4.0. A rollback begins with a clean stop, after which the broker is absent, and then outdated.
 func (c *Coordinator) needsComplete(t *task.T, last *cut) bool {
-	absent := -len(last.brokers)
-	for range last.image.Brokers() {
-		absent++
+	absent := false
+	for b := range last.image.Brokers() {
+		absent = absent || !b.Active() || !slices.Contains(last.brokers, b.ID)
 	}
 	if last.outdated {
 		c.completeUntil = t.Now().Add(absentFor)
-	} else if absent == 0 || c.keeper.layered {
+	} else if !absent || c.keeper.layered {
 		c.completeUntil = 0
 	}
 	return t.Now() < c.completeUntil || c.duty.leaving.Load() != 0
