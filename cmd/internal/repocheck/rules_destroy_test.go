@@ -49,7 +49,7 @@ var needsNoDecision = map[string][]string{
 	"a damaged segment, for its repaired copy": words(`repair.Repairer.replaceSegment repair.Repairer.replaceUnloaded`),
 	"what an earlier step has decided to remove": words(`
 		folder.Trash.UnlinkDue folder.Trash.removeLogDir folder.FinishSwaps storage.Dir.discover storage.replacement.swap
-		storage.StartMove.apply storage.writer.applyForgotten records.keeper.deleteExpired`),
+		storage.StartMove.apply storage.writer.applyForgotten records.keeper.deleteAll`),
 }
 
 func TestOnlyThePolicyDestroysRecords(t *testing.T) {

@@ -6,9 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-	"github.com/google/go-cmp/cmp/cmpopts"
-
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
 	"seedlog/node/config"
@@ -78,7 +75,12 @@ func (w *writer) read() Catalogs {
 }
 
 func (w *writer) isCurrent(c *catalog.Catalog) bool {
-	return cmp.Equal(w.planner.Catalog, c, cmpopts.EquateEmpty())
+	if c == nil {
+		return false
+	}
+	want, _ := w.planner.Catalog.Encode()
+	got, _ := c.Encode()
+	return slices.Equal(got, want)
 }
 
 func TestUploadsDoNotGrowWithTheBackupsAge(t *testing.T) {
