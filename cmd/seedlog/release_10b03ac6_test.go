@@ -156,7 +156,7 @@ func TestContinuesTheBackupOfTheFourthRelease(t *testing.T) {
 			d.resume()
 			d.checkArchivedTopics(29)
 			d.shell().prints("consume orders -g billing -n 5", numbers(15, 19))
-			d.must("", "topic", "create", "wide", "--partitions", "120") // makes the catalog large enough for layers
+			d.must("", "topic", "create", "wide", "--partitions", "200") // makes the catalog large enough for layers
 			d.must("", "cluster", "backup")
 			d.must(numbers(30, 39), "produce", "orders")
 			d.await("backed up", backedUp)
