@@ -102,3 +102,27 @@ func (h ProducerHistory) mergeSnapshots(t *task.T, first int64, other *producer.
 	}
 	return f.Disk().SyncDir(t, f.HeldPath())
 }
+
+// Census lists the log's producers. It returns nil if the log may lack unexpired ones.
+func (h ProducerHistory) Census() *producer.Census {
+	h.Log.mu.Lock()
+	defer h.Log.mu.Unlock()
+	return h.Log.producers.Census()
+}
+
+// Forget removes the producers that have expired according to the census of a log that continues this one; see
+// [producer.State.Forget]. It returns how many remain.
+func (h ProducerHistory) Forget(c *producer.Census, nowMs int64) (kept int) {
+	h.Log.mu.Lock()
+	defer h.Log.mu.Unlock()
+	return h.forget(c, nowMs)
+}
+
+// forget is Forget for a caller that holds the log's mu.
+func (h ProducerHistory) forget(c *producer.Census, nowMs int64) (kept int) {
+	l := h.Log
+	if ids := l.producers.Forget(c, nowMs-l.cfg.ProducerExpirationMs); len(ids) > 0 && task.Checked(l.env.RT) {
+		task.Report(l.env.RT, ProducersForgotten{l.folder.HeldPath(), l.producers.End(), ids})
+	}
+	return l.producers.Len()
+}

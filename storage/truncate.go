@@ -228,7 +228,9 @@ func (w *writer) afterTruncation(t *task.T, end int64) error {
 	}
 	w.mu.Lock()
 	state.OnHighWatermark(w.hw.offset)
+	before := w.producers.Census()
 	w.producers = state
+	ProducerHistory{w.Log}.forget(before, t.UnixMilli()) // the replay has revived the producers that had expired
 	w.mu.Unlock()
 	return nil
 }

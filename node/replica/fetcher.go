@@ -72,6 +72,7 @@ type followed struct {
 	// noHistoryAt keeps a futile query for producer state from being repeated. If the leader had no complete
 	// producer state at the queried offset, noHistoryAt is that offset plus 1. It is initially 0.
 	noHistoryAt  int64
+	census       censusState
 	subscription Subscription
 	lastResponse int64 // the number of the last response that had the partition; see fetcher.responses
 }
@@ -430,7 +431,9 @@ func (f *fetcher) handlePartition(t *task.T, x *followed, p *kmsg.FetchResponseT
 	if restarted, err := x.restartIfOutdated(t, a, p.RecordBatches); restarted || err != nil {
 		return f.scheduleNext(t, x, partition.AskAgain, err, 0)
 	}
+	old := a.HighWatermark > x.requested.offset || x.p.leaderHW.Load() == 0 // committed without this replica, or just recovered
 	step, err := x.p.applyResponse(t, x.epoch, x.requested, a, p.RecordBatches)
+	x.census.wanted = err == nil && step == partition.Append && (old || x.census.wanted)
 	return f.scheduleNext(t, x, step, err, p.ErrorCode)
 }
 

@@ -34,10 +34,18 @@ func (p *Partition) historyQuery(epoch int32) (q producersync.Query, missing boo
 	return producersync.Query{Topic: p.topic, TopicID: p.key.Topic, Partition: p.key.Partition, LeaderEpoch: epoch, Offset: offset}, missing
 }
 
-// lacksHistory reports whether the follower must request producer state before it fetches.
+// lacksHistory reports whether the follower must request producer state or a census before it fetches.
 func (x *followed) lacksHistory() bool {
+	_, due := x.nextQuery()
+	return due
+}
+
+func (x *followed) nextQuery() (q producersync.Query, due bool) {
 	q, missing := x.p.historyQuery(x.epoch)
-	return missing && x.noHistoryAt != q.Offset+1
+	if due = missing && x.noHistoryAt != q.Offset+1; !due && x.needsCensus() {
+		q.Offset, due = producersync.CensusOffset, true
+	}
+	return q, due
 }
 
 // fetchHistories requests the producer state of the partitions in f.lacking, which are left out of Fetch
@@ -47,7 +55,7 @@ func (f *fetcher) fetchHistories(t *task.T) {
 	f.lacking = nil
 	queries := make([]producersync.Query, len(list))
 	for i, x := range list {
-		queries[i], _ = x.p.historyQuery(x.epoch)
+		queries[i], _ = x.nextQuery()
 	}
 	resp, err := f.do(t, producersync.Request(f.env.self, queries...))
 	if err != nil {
@@ -60,7 +68,7 @@ func (f *fetcher) fetchHistories(t *task.T) {
 			x.failures++
 			x.retryAt = t.Now().Add(f.pause(x.failures))
 			f.env.emit(x.p.refusal(0, err))
-		} else if _, missing := x.p.historyQuery(x.epoch); missing {
+		} else if _, missing := x.p.historyQuery(x.epoch); missing && queries[i].Offset != producersync.CensusOffset {
 			x.noHistoryAt = queries[i].Offset + 1
 		}
 	})
@@ -71,6 +79,9 @@ func (x *followed) applyHistory(t *task.T, q producersync.Query, resp kmsg.Respo
 	defer x.p.role.Leave(t)
 	if !x.p.follows(x.epoch) {
 		return nil
+	}
+	if q.Offset == producersync.CensusOffset {
+		return x.applyCensus(t, q, resp)
 	}
 	return x.p.importHistory(t, q, resp)
 }

@@ -344,10 +344,14 @@ func (s *State) Expire(nowMs, expirationMs int64) int {
 	before := len(s.entries)
 	for id, e := range s.entries { //order: each is judged by itself
 		if e.expired(nowMs, expirationMs) {
-			delete(s.entries, id)
-			delete(s.refusals, id)
-			delete(s.markers, id)
+			s.remove(id)
 		}
 	}
 	return before - len(s.entries)
+}
+
+func (s *State) remove(id int64) {
+	delete(s.entries, id)
+	delete(s.refusals, id)
+	delete(s.markers, id)
 }

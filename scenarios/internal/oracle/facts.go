@@ -41,6 +41,8 @@ func (s *Node) HandleFact(fact any) {
 		s.noteProducerWrite(partitionOfFolder(Base(f.Path)), f.LastOffset)
 	case storage.ProducersExpired:
 		s.noteExpiry(partitionOfFolder(Base(f.Path)), f.LogEnd, f.IDs)
+	case storage.ProducersForgotten:
+		s.noteForgetting(partitionOfFolder(Base(f.Path)), f)
 	}
 }
 
@@ -132,6 +134,16 @@ func (s *Node) mayExpireProducers(partition string, logEnd int64) {
 func (s *Node) noteExpiry(partition string, logEnd int64, removed []int64) {
 	s.readClock()
 	s.r.expiries[partition] = append(s.r.expiries[partition], expiry{s.ID, logEnd, s.LatestUnixMilli() - s.Config.ProducerIDExpirationMs, removed})
+}
+
+// noteForgetting records that a replica has followed a census. That is lawful only for producers that some replica
+// may have expired before, so the time of that expiry counts, and not this node's clock.
+func (s *Node) noteForgetting(partition string, f storage.ProducersForgotten) {
+	e := expiry{s.ID, f.LogEnd, math.MinInt64, f.IDs}
+	for _, earlier := range s.r.expiries[partition] {
+		e.idleMs = max(e.idleMs, earlier.idleMs)
+	}
+	s.r.expiries[partition] = append(s.r.expiries[partition], e)
 }
 
 // partitionOfFolder returns the partition of a folder. It also accepts the folder of a future replica.

@@ -93,7 +93,10 @@ func NewCapture(r *harness.Run) *Capture {
 	r.Observe(c.observe)
 	c.expired = map[state]uint64{}
 	r.OnFact(func(s *harness.Server, fact any) {
-		if f, ok := fact.(storage.ProducersExpired); ok {
+		switch f := fact.(type) {
+		case storage.ProducersExpired:
+			c.mayExpire(s, oracle.TopicOfFolder(f.Path))
+		case storage.ProducersForgotten:
 			c.mayExpire(s, oracle.TopicOfFolder(f.Path))
 		}
 	})

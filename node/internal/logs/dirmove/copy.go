@@ -108,6 +108,11 @@ func (x *move) copy(t *task.T, source storage.Standing) error {
 	}
 	x.r.m.env.Copied(int64(len(b)), t.Now())
 	f.SetHighWatermark(source.HighWatermark)
+	if x.census.Due(f.ProducerCount()) { // keep the expired producers out of the copy's memory and snapshots
+		if census := (storage.ProducerHistory{Log: log}).Census(); log.Stands(source) {
+			x.census.Taken(census, storage.ProducerHistory{Log: f}.Forget(census, t.UnixMilli()))
+		}
+	}
 	return nil
 }
 

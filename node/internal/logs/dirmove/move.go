@@ -8,6 +8,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/partition"
 	"seedlog/storage"
+	"seedlog/storage/producer"
 )
 
 const (
@@ -33,6 +34,7 @@ type move struct {
 	pausedUntil clock.Instant // the move takes no step before this time
 	resendAt    clock.Instant // when to resend the assignment
 	buf         []byte
+	census      producer.CensusSchedule
 }
 
 // step takes the move's next step, and returns the time at which another is due.

@@ -4,6 +4,8 @@
 // the requester's first segment. The other replica, which need not be the leader, responds with the same tag.
 // There the field holds the output of [producer.State.Encode], or is empty if the requester should retry.
 // Kafka and earlier releases ignore the field, and the requester then continues without the state.
+//
+// In the same way, a follower asks its leader which producers have not expired; see [CensusOffset].
 package producersync
 
 import (
@@ -18,7 +20,8 @@ import (
 )
 
 const (
-	tag = 10021
+	stateTag  = 10021
+	censusTag = 10022
 	// ResponseBytes is the budget for encoded producer state in one response. Once it is used up, no further
 	// partition's state is added.
 	ResponseBytes = 8 << 20
@@ -48,7 +51,7 @@ func Request(self int32, queries ...Query) *kmsg.ListOffsetsRequest {
 	for _, q := range queries {
 		p := kmsg.NewListOffsetsRequestTopicPartition()
 		p.Partition, p.CurrentLeaderEpoch, p.Timestamp = q.Partition, q.LeaderEpoch, earliestTimestamp
-		p.UnknownTags.Set(tag, binary.BigEndian.AppendUint64(q.TopicID[:], uint64(q.Offset)))
+		p.UnknownTags.Set(q.tag(), binary.BigEndian.AppendUint64(q.TopicID[:], uint64(q.Offset)))
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != q.Topic {
 			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: q.Topic})
 		}
@@ -58,7 +61,7 @@ func Request(self int32, queries ...Query) *kmsg.ListOffsetsRequest {
 	return req
 }
 
-func field(tags *kmsg.Tags) (value []byte, ok bool) {
+func field(tags *kmsg.Tags, tag uint32) (value []byte, ok bool) {
 	tags.Each(func(key uint32, b []byte) {
 		if key == tag {
 			value, ok = b, true
@@ -70,7 +73,10 @@ func field(tags *kmsg.Tags) (value []byte, ok bool) {
 // Asked decodes the [Query] in one partition of a ListOffsets request. It leaves q.Topic empty. ok is false if
 // the partition carries no query.
 func Asked(p *kmsg.ListOffsetsRequestTopicPartition) (q Query, ok bool) {
-	b, _ := field(&p.UnknownTags)
+	b, ok := field(&p.UnknownTags, stateTag)
+	if !ok {
+		b, _ = field(&p.UnknownTags, censusTag)
+	}
 	if len(b) != 24 {
 		return q, false
 	}
@@ -91,6 +97,9 @@ func Only(topic *kmsg.ListOffsetsRequestTopic) bool {
 // Respond adds the log's producer state to a response, and returns the size of the encoded state. If log is
 // nil, the response tells the requester to retry.
 func (q Query) Respond(t *task.T, log *storage.Log, out *kmsg.ListOffsetsResponseTopicPartition) int {
+	if q.Offset == CensusOffset {
+		return respondCensus(log, out)
+	}
 	var value []byte
 	if log != nil {
 		state, err := storage.ProducerHistory{Log: log}.Export(t, q.Offset)
@@ -101,19 +110,28 @@ func (q Query) Respond(t *task.T, log *storage.Log, out *kmsg.ListOffsetsRespons
 			return 0
 		}
 	}
-	out.UnknownTags.Set(tag, value)
+	out.UnknownTags.Set(stateTag, value)
 	return len(value)
 }
 
 // Result decodes the producer state that resp carries for q. It returns nil if the other replica has no state
 // to give, and [ErrNotReady] if the query should be retried.
 func (q Query) Result(resp kmsg.Response) (*producer.State, error) {
+	value, err := q.value(resp)
+	if value == nil {
+		return nil, err
+	}
+	return producer.Decode(value)
+}
+
+// value returns the field that resp carries for q, or nil.
+func (q Query) value(resp kmsg.Response) ([]byte, error) {
 	for _, topic := range resp.(*kmsg.ListOffsetsResponse).Topics {
 		for i := range topic.Partitions {
 			if p := &topic.Partitions[i]; p.Partition != q.Partition || topic.Topic != q.Topic {
 				continue
-			} else if value, ok := field(&p.UnknownTags); len(value) > 0 {
-				return producer.Decode(value)
+			} else if value, ok := field(&p.UnknownTags, q.tag()); len(value) > 0 {
+				return value, nil
 			} else if ok {
 				return nil, ErrNotReady
 			}

@@ -15,6 +15,7 @@ var Scenarios = []harness.Scenario{
 	{Name: "gap-with-old-timestamps", Doc: "old record timestamps do not let a producer skip a sequence in a compacted topic", Run: gapWithOldTimestamps},
 	{Name: "retries-after-restart", Doc: "invariant I17: retries are recognized after a start from Kafka's snapshots", Run: retriesAfterRestart},
 	{Name: "retries-at-rebuilt-replica", Doc: "invariant I17: a replica that starts at its leader's log start gets the producers", Run: retriesAtRebuiltReplica},
+	{Name: "expired-producers-stay-expired", Doc: "a replica that copies or replays old batches keeps only its leader's producers", Run: expiredProducersStayExpired},
 	{Name: "retries-after-lost-snapshots", Doc: "invariant I17: followers and leaders get lost producers from another replica", Run: retriesAfterLostSnapshots},
 	{Name: "isolated-txn-coordinator", Doc: "C5: a coordinator that may have been replaced returns no fatal error", Run: isolatedTxnCoordinator},
 	{Name: "late-marker", Doc: "KAFKA-17754: a late marker of protocol version 1 does not end the next transaction", Run: lateMarker},

@@ -197,3 +197,45 @@ func retriesAfterLostSnapshots(r *harness.Run) {
 		s.send(5, -1, 4, kerr.DuplicateSequenceNumber)
 	})
 }
+
+func expiredProducersStayExpired(r *harness.Run) {
+	r.Set("producer.id.expiration.ms", "60000")
+	r.Set("producer.id.expiration.check.interval.ms", "1000")
+	r.Set("replica.fetch.max.bytes", "500")
+	script.Cluster(r, script.SixNodes(1), func(sc *script.Script) {
+		s := sequencer{sc, sc.ReplicatedTopic("t", []int32{4, 5}, [2]string{"retention.ms", "-1"})}
+		expectOne := func(node int32, what string) {
+			n := s.Node(node).Incarnation().Node.Replicas()[0].Log().ProducerCount()
+			s.Must(n == 1, checker.ProducerStateMatchesLog, "%s has %d producers, want 1", what, n)
+		}
+		s.Stop(5)
+		for id := range int64(100) {
+			s.ClientAt(4, "a short-lived producer", func(t *task.T, p *client.Plain) {
+				a, err := p.Produce(t, s.topic, 0, 9, 1, script.Batch(t.UnixMilli(), client.BatchSpec{ProducerID: 100 + id}, 1, 10, 0))
+				_ = s.NoError(err, "produce") && s.ExpectCode(a.Code, nil, "produce")
+			})
+		}
+		s.Wait(62 * time.Second)
+		live := script.Batch(1000, client.BatchSpec{ProducerID: 7}, 1, 10, 0)
+		sendLive := func(node int32) {
+			s.ClientAt(node, "an active producer with old timestamps", func(t *task.T, p *client.Plain) {
+				a, err := p.Produce(t, s.topic, 0, 9, 1, live)
+				s.Must(err == nil && a.Code == 0 && a.Base == 100, checker.ProducerStateMatchesLog, "got %+v, %v, want offset 100", a, err)
+			})
+		}
+		sendLive(4)
+		s.Start(5)
+		s.AwaitISR(s.topic, 2)
+		expectOne(5, "a follower that has caught up")
+		s.Kill(5)
+		s.Start(5)
+		s.Wait(5 * time.Second)
+		s.AwaitISR(s.topic, 2)
+		expectOne(5, "a follower that has replayed its log")
+		s.Reassign(s.topic, []int32{6})
+		s.AwaitLeader(s.topic, 6)
+		s.Wait(time.Second)
+		expectOne(6, "a new replica")
+		sendLive(6)
+	})
+}
