@@ -9,6 +9,7 @@ import (
 	"seedlog/node/coord/hosted"
 	"seedlog/node/group"
 	"seedlog/node/internal/failure/stuck"
+	"seedlog/node/internal/limits/throttle"
 	"seedlog/node/internal/mirroring/manager"
 	"seedlog/node/internal/rpc/logreport"
 	"seedlog/node/internal/rpc/txnrpc"
@@ -28,6 +29,7 @@ type brokerRole struct {
 	objects     *objectStore  // nil without tiered storage
 	backup      *recordBackup // nil without tiered storage
 	replicas    *replica.Manager
+	producers   *throttle.Producers
 	catchUp     *catchUpListener
 	assigner    *assigner
 	groups      *coord.Coordinator
@@ -55,6 +57,7 @@ func newBrokerRole(s *services, h *handles) *brokerRole {
 	})
 	b.replicas = b.newReplicaManager()
 	h.setReplicas(b.replicas)
+	b.producers = newProducerLimit(e, b.replicas)
 	b.catchUp = newCatchUpListener(e)
 	b.tasks = task.NewGroup(e.RT, "broker")
 	b.groups = b.newGroupCoordinator()
@@ -171,6 +174,8 @@ func (b *brokerRole) serve() {
 	d.ShareState, d.ShareLag, d.ShareFetches = b.shares.state, b.shares.lag, b.shares.fetches
 	d.StoreProblem, d.Watchdog, d.CheckSecurity = b.objects.problem, b.impairments.watchdog, b.security.authn.Check
 	d.Backup, d.BackupHealth = b.backup.serve, b.backup.health
+	d.Producers = b.producers
+	b.producers.Recount()
 	b.serving = task.NewGroup(b.env.RT, "serving")
 	b.service.Store(api.New(d, api.Broker))
 	b.listeners.accept(b.serving, brokerListener, b.service.Load(), b.impairments.disconnect)
@@ -190,7 +195,7 @@ func (b *brokerRole) stop(t *task.T) {
 // probes returns the broker's health probes. Each reports the operations of one component that fail
 // repeatedly.
 func (b *brokerRole) probes() []stuck.Probe {
-	return []stuck.Probe{replica.Failures(b.replicas), b.groups.Failures, b.mirrors.Failures, b.txns.Coordinator.Failures, b.shares.state.Coordinator.Failures}
+	return []stuck.Probe{replica.Failures(b.replicas), b.groups.Failures, b.mirrors.Failures, b.txns.Coordinator.Failures, b.shares.state.Coordinator.Failures, b.producers.Failures}
 }
 
 // groupAction carries out an action that the group coordinator has requested. It returns the command that

@@ -59,6 +59,8 @@ type Stats struct {
 	SetAside []SetAsideItem
 	// Listeners are in configuration order.
 	Listeners []ListenerStats
+	// Producers is zero on a node that is not a broker.
+	Producers ProducerStats
 }
 
 // Stats returns the node's state without waiting. ok is false while the node starts or stops.
@@ -74,6 +76,7 @@ func (n *Node) Stats() (s Stats, ok bool) {
 	s.SetAside, s.Listeners = n.health.setAside.Items(), p.listeners.stats()
 	if b := p.broker; b != nil {
 		s.Purgatory, s.Shares = b.replicas.Purgatory().Len(), b.shares.fetches.Stats()
+		s.Producers.Entries, s.Producers.Limit, s.Producers.Throttled = b.producers.Usage()
 	}
 	return s, true
 }

@@ -102,6 +102,14 @@ func (l *Log) ProducerCount() int {
 	return l.producers.Len()
 }
 
+// HasProducer reports whether the log remembers a producer.
+func (l *Log) HasProducer(id int64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	_, known := l.producers.Entry(id)
+	return known
+}
+
 // Producers describes the producers, ascending by id (DescribeProducers).
 func (l *Log) Producers() []producer.Entry {
 	l.mu.Lock()

@@ -112,6 +112,13 @@ groups:
         annotations:
           summary: "Listener {{ $labels.listener }} on {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its connections. From 90%, `seedlog cluster health` names the client with the most."
 
+      - alert: SeedlogProducerStateNearLimit
+        expr: seedlog_producer_state_entries / seedlog_producer_state_entries_limit > 0.7
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its producer state, and throttles new producers from 80%. `seedlog cluster health` names the client that creates the most."
+
       - alert: SeedlogDataSetAside
         expr: seedlog_set_aside_bytes > 0
         for: 1h

@@ -65,6 +65,7 @@ type produceOp struct {
 	held         reservation
 	delayed      replica.Delayed
 	watch        []*replica.Watchers
+	producers    newProducers
 
 	// The appends of a request overlap once one of them has waited for a sync. They take mu only after a failure.
 	caller     *caller
@@ -100,7 +101,8 @@ func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 	if c.Restricted() {
 		op.authorize(c)
 	}
-	if op.Transactional && s.Txns != nil {
+	op.admitProducers(c)
+	if op.Transactional && s.Txns != nil && !op.producers.refused {
 		r.Conn.Prompt() // do not hold this response back for batching: the next request may block on the coordinator
 		op.enlist(t)
 	}
@@ -108,7 +110,8 @@ func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 	op.appendAll(t, c)
 	op.confirmMirrors(t, r)
 	c.exempt = op.Acks == acksNone
-	op.ThrottleMs = s.throttle(t, r, s.chargeBytes(t, c, quota.Produce, int64(len(r.Body))))
+	mute, throttleMs := op.chargeProducers(t, r)
+	op.ThrottleMs = max(throttleMs, s.throttle(t, r, max(mute, s.chargeBytes(t, c, quota.Produce, int64(len(r.Body))))))
 	op.finish(t)
 }
 
@@ -206,6 +209,10 @@ func (op *produceOp) append(t *task.T, c *caller, topic *wire.ProduceTopic, foun
 		order{c, topic, found, p}.keep(now, part)
 		op.mu.Unlock()
 	}
+	if op.producers.refused {
+		p.Fail(kerr.NotEnoughReplicas.Code, tooManyProducers) // every client retries this code
+		return
+	}
 	settings := part.Settings()
 	limits := record.Limits{
 		MaxBytes:         settings.MaxMessageBytes,
@@ -220,6 +227,9 @@ func (op *produceOp) append(t *task.T, c *caller, topic *wire.ProduceTopic, foun
 		limits.TimestampType = record.LogAppendTime
 	}
 	batch, info, err := op.admit(t, c, found, p.Records, limits, settings)
+	if err == nil && info.Header.HasProducerID() && !part.Log().HasProducer(info.Header.ProducerID) {
+		defer op.producers.note(p, info.Header.ProducerID)
+	}
 	if err == nil && info.Header.IsTransactional() {
 		op.appendTxn(t, p, batch)
 		op.hint(found, p)

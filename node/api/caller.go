@@ -33,8 +33,9 @@ type caller struct {
 	topics map[string]acl.Operations // the permitted operations by topic, cached until Subject.ACLs changes
 	shares *sharefetch.Connection    // nil until the client's first request as a share consumer
 
-	refused refused.Batches
-	work    turnstile.Meter // the CPU cost of the current request
+	refused   refused.Batches
+	producers throttle.ProducerClient
+	work      turnstile.Meter // the CPU cost of the current request
 
 	forwarded bool // the request came in an Envelope
 	commits   audit.Commits
@@ -51,6 +52,7 @@ func callerOf(r *conn.Request) *caller { return r.Caller.(*caller) }
 func (s *Service) newCaller(principal, host string) *caller {
 	c := &caller{Subject: acl.NewSubject(s.Config().Authorizer, principal, host)}
 	c.owner = conn.OwnerOf(principal, host)
+	c.producers.Owner, c.producers.Host = c.owner, host
 	c.Log = s.logDenial
 	return c
 }

@@ -82,6 +82,8 @@ type Deps struct {
 	Reports *stuck.Exchange
 	// SetAside lists and removes stray folders and backups. It may be nil.
 	SetAside *setaside.Keeper
+	// Producers limits the producer state that clients add. It may be nil.
+	Producers *throttle.Producers
 	// Mirrors serves the requests about mirrors. It may be nil.
 	Mirrors *manager.Manager
 	// Usage tracks the clients' quota usage, and is shared by the Services of a node. If it is nil, the Service

@@ -59,6 +59,7 @@ type Config struct {
 	BrokerSessionTimeoutMs       int64
 	ProducerIDExpirationMs       int64
 	ProducerIDExpirationCheckMs  int64
+	ProducerStateMaxEntries      int64 // never 0
 	TransactionMaxTimeoutMs      int32
 	OffsetsTopicPartitions       int32
 	OffsetsTopicReplication      int16
@@ -239,6 +240,7 @@ func (c *Config) resolve() error {
 	c.BrokerHeartbeatMs = c.num("broker.heartbeat.interval.ms")
 	c.BrokerSessionTimeoutMs = c.num("broker.session.timeout.ms")
 	c.ProducerIDExpirationMs = c.num("producer.id.expiration.ms")
+	c.ProducerStateMaxEntries = cmp.Or(c.num("producer.state.max.entries"), c.MemoryLimit().producerEntries())
 	c.ProducerIDExpirationCheckMs = c.num("producer.id.expiration.check.interval.ms")
 	c.resolveTransactions()
 	c.resolveGroups()

@@ -42,6 +42,15 @@ func (m MemoryLimit) Budget(full, divisor int64) int64 {
 	return min(full, max(int64(m)/divisor, 1))
 }
 
+// producerEntries returns the default of producer.state.max.entries. An entry takes about 256 bytes, so producer
+// state gets a quarter of the limit, or 2 GiB.
+func (m MemoryLimit) producerEntries() int64 {
+	if m <= 0 {
+		return 8 << 20
+	}
+	return int64(m) >> 10
+}
+
 // MemoryLimit returns memory.limit.bytes.
 func (c *Config) MemoryLimit() MemoryLimit {
 	n, _ := strconv.ParseInt(c.static[memoryLimitSetting], 10, 64) // an absent setting yields the default, 0

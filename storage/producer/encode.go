@@ -35,12 +35,12 @@ func (s *State) Encode(end int64) (b []byte) {
 	for _, x := range s.unreplicated {
 		put(x.ProducerID, x.FirstOffset, x.LastOffset)
 	}
-	if !s.Incomplete() && !slices.ContainsFunc(entries, func(e Entry) bool { return e.activeMs != 0 }) {
+	if !s.Incomplete() && !slices.ContainsFunc(entries, func(e *Entry) bool { return e.activeMs != 0 }) {
 		return b
 	}
 	put(s.incompleteMs)
 	for _, e := range entries {
-		put(e.activeMs, int64(s.flags(&e)))
+		put(e.activeMs, int64(s.flags(e)))
 	}
 	return b
 }

@@ -51,7 +51,7 @@ func (s *State) setFlags(e *Entry, flags int32) {
 // FullSnapshot is like Snapshot, but adds the state needed to detect duplicates and expire producers.
 // [Restore] reads it.
 func (s *State) FullSnapshot() []byte {
-	b, unusedID := make([]byte, snapshotHeaderSize), int64(math.MaxInt64)
+	b, unusedID := make([]byte, snapshotHeaderSize, snapshotHeaderSize+2*s.Len()*snapshotEntrySize), int64(math.MaxInt64)
 	extend := func(kind int16, fields Batch) {
 		for s.entries[unusedID] != nil {
 			unusedID--
@@ -62,12 +62,12 @@ func (s *State) FullSnapshot() []byte {
 		b, unusedID = appendEntry(b, &x), unusedID-1
 	}
 	for _, e := range s.sorted() {
-		b = appendEntry(b, &e)
+		b = appendEntry(b, e)
 		for i := e.n - 2; i >= 0; i-- {
 			extend(extBatch, e.batches[i])
 		}
 		last, _ := e.LastBatch()
-		extend(extProducer, Batch{LastSeq: int32(e.run), LastOffset: last.Timestamp, OffsetDelta: s.flags(&e), Timestamp: e.activeMs})
+		extend(extProducer, Batch{LastSeq: int32(e.run), LastOffset: last.Timestamp, OffsetDelta: s.flags(e), Timestamp: e.activeMs})
 	}
 	if s.Incomplete() {
 		extend(extIncomplete, Batch{Timestamp: s.incompleteMs})
@@ -108,8 +108,8 @@ func RestorePair(offset int64, abridged, full []byte, nowMs int64) (*State, erro
 	s.incompleteMs = max(nowMs, 1)
 	if other, err := Restore(offset, full, nowMs); err == nil {
 		for _, e := range other.sorted() {
-			if own := s.entries[e.ProducerID]; own != nil && bytes.Equal(appendEntry(nil, own), appendEntry(nil, &e)) {
-				*own = e
+			if own := s.entries[e.ProducerID]; own != nil && bytes.Equal(appendEntry(nil, own), appendEntry(nil, e)) {
+				*own = *e
 			}
 		}
 	}

@@ -26,7 +26,8 @@ func (s *State) Incomplete() bool { return s.incompleteMs != 0 }
 // forever.
 func (s *State) Merge(other *State) {
 	s.Extend(other)
-	for _, e := range other.sorted() {
+	for _, shared := range other.sorted() {
+		e := *shared
 		if last, _ := e.LastBatch(); s.entries[e.ProducerID] == nil && last.LastOffset < s.end {
 			latest := e.span == other.span && other.end >= s.end
 			e.TxnFirstOffset, e.span = None, 0

@@ -128,19 +128,20 @@ func (s *State) Entry(id int64) (*Entry, bool) {
 // Entries returns a copy of all producers, sorted by ID. The copies omit replica-local state, such as when a
 // batch was applied.
 func (s *State) Entries() []Entry {
-	list := s.sorted()
-	for i := range list {
+	list := make([]Entry, len(s.entries))
+	for i, e := range s.sorted() {
+		list[i] = *e
 		list[i].activeMs, list[i].span = 0, 0
 	}
 	return list
 }
 
-func (s *State) sorted() []Entry {
-	list := make([]Entry, 0, len(s.entries))
+func (s *State) sorted() []*Entry {
+	list := make([]*Entry, 0, len(s.entries))
 	for _, e := range s.entries { //order: sorted below
-		list = append(list, *e)
+		list = append(list, e)
 	}
-	slices.SortFunc(list, func(a, b Entry) int { return cmp.Compare(a.ProducerID, b.ProducerID) })
+	slices.SortFunc(list, func(a, b *Entry) int { return cmp.Compare(a.ProducerID, b.ProducerID) })
 	return list
 }
 

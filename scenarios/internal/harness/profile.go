@@ -41,6 +41,7 @@ const (
 	Quotas
 	TopicPolicies
 	SlowClients
+	ProducerFlood
 	FetchSessions
 	Repeater
 	Extremes

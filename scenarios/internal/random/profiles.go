@@ -78,7 +78,7 @@ var profiles = []profile{
 	}},
 	{"dense-replication", "leader changes, truncation and the ISR", []int{3, 3, 3, 4}, h.Profile{
 		Always: features{h.Traffic},
-		Maybe:  features{h.Trimming, h.ReplicaTrimming, h.FollowerReads, h.WriteModel, h.ReadModel, h.Repeater},
+		Maybe:  features{h.Trimming, h.ReplicaTrimming, h.FollowerReads, h.WriteModel, h.ReadModel, h.Repeater, h.ProducerFlood},
 		Faults: faults(crashes, leaders, leaders, races, []string{"stalled-log", "lost-derived-files"}), Length: 8 * time.Second,
 	}},
 	{"dense-elections", "elections after several replicas fail or lose data", []int{3, 4, 5}, h.Profile{

@@ -37,6 +37,7 @@ func All() []Workload {
 		new(quotas),
 		new(policies),
 		new(slowClients),
+		new(producerFlood),
 		txns,
 		groups,
 		&streamsGroup{mixed: groups},

@@ -52,6 +52,7 @@ func (c *stateCollector) Collect(out chan<- prometheus.Metric) {
 	replicas := c.node.Replicas()
 	s.cluster(stats.Metadata)
 	s.listeners(stats.Listeners)
+	s.producers(stats.Producers)
 	s.certificates(stats.Certificates)
 	s.dirs(stats.Dirs, replicas)
 	s.hotWindows(c.hotWindows.recent())

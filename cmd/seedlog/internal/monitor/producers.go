@@ -1,0 +1,14 @@
+package monitor
+
+import "seedlog/node"
+
+var producersThrottled = describe("producer_state_throttled_total", "Produce requests that were refused because they would add producer state.")
+
+func (s scrape) producers(stats node.ProducerStats) {
+	if stats.Limit == 0 {
+		return
+	}
+	s.single("producer_state_entries", "Producers that the broker's replicas remember, counted once for each replica.", float64(stats.Entries))
+	s.single("producer_state_entries_limit", "The value of producer.state.max.entries in effect.", float64(stats.Limit))
+	s.counter(producersThrottled, float64(stats.Throttled))
+}

@@ -1,0 +1,206 @@
+package throttle
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/event"
+)
+
+// A broker has one entry of producer state for each producer in each replica. Entries leave only by expiry, so
+// the only way to bound them is to refuse new ones. A delay would not do: a client that creates a producer for
+// each request also opens a new connection for it. These are the uses of the limit, in percent, from which:
+const (
+	reportPercent     = 70 // the health report names the largest client
+	connectionPercent = 80 // connections with more than connectionIDsMax producer IDs are refused
+	ownerPercent      = 90 // the largest clients are refused
+)
+
+const (
+	connectionIDsMax = 100
+	// ownersMax bounds the clients whose entries are counted. The smaller ones make room.
+	ownersMax = 1024
+	// ProducerPause is the throttle time of a refused request.
+	ProducerPause = time.Second
+)
+
+// Producers keeps a broker's producer state within producer.state.max.entries. It is safe for concurrent use.
+type Producers struct {
+	limit, count func() int64
+	entries      task.Int64 // the last count, plus the entries added since; written under mu
+	throttled    task.Int64
+
+	mu        task.Mutex
+	owners    map[string]*producerOwner
+	largest   *producerOwner
+	uncounted int64 // the entries added since the last count
+}
+
+// producerOwner is a principal, or the host of anonymous clients.
+type producerOwner struct {
+	name  string
+	added int64
+	// host and clientID are those that added the majority of the entries, if any did. They lead by votes.
+	host, clientID string
+	votes          int64
+}
+
+// ProducerClient is the state of one connection. Only one task may use it.
+type ProducerClient struct {
+	Owner, Host string
+	lastID      int64
+	ids         int // how often the ID of a new entry has changed
+	muteAt      clock.Instant
+}
+
+// NewProducers returns the limiter. count returns the entries of all replicas, and must not wait.
+func NewProducers(rt task.Runtime, limit, count func() int64) *Producers {
+	p := &Producers{limit: limit, count: count, owners: map[string]*producerOwner{}, largest: new(producerOwner)}
+	p.mu.Init(rt, "throttle.Producers")
+	return p
+}
+
+// Usage returns the number of entries, their limit, and how many requests were refused. It takes no lock.
+func (p *Producers) Usage() (entries, limit, throttled int64) {
+	return p.entries.Load(), p.limit(), p.throttled.Load()
+}
+
+// Scarce reports whether requests must pass Admit. It takes no lock.
+func (p *Producers) Scarce() bool { return p.reached(connectionPercent) }
+
+func (p *Producers) reached(percent int64) bool { return 100*p.entries.Load()/percent >= p.limit() }
+
+// Admit reports whether a request of c may add n entries.
+func (p *Producers) Admit(c *ProducerClient, n int64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	limit := p.limit()
+	free := limit - p.entries.Load()
+	refuse := n > free || c.ids > connectionIDsMax && p.reached(connectionPercent)
+	if o := p.owners[c.Owner]; o != nil && o.added > limit/100 && p.reached(ownerPercent) {
+		refuse = refuse || o.added >= min(p.largest.added/2, free)
+	}
+	if refuse {
+		p.throttled.Add(1)
+	}
+	return !refuse
+}
+
+// Mute returns how long to stop reading from the connection after a refusal. It is muted for at most half of the
+// time, so that requests which it has already sent do not wait for one pause each.
+func (c *ProducerClient) Mute(now clock.Instant) time.Duration {
+	if now < c.muteAt {
+		return 0
+	}
+	c.muteAt = now.Add(2 * ProducerPause)
+	return ProducerPause
+}
+
+// Added records that a request of c has added n entries, the last of them for producerID.
+func (p *Producers) Added(c *ProducerClient, clientID string, producerID, n int64) {
+	if c.lastID != producerID {
+		c.lastID, c.ids = producerID, c.ids+1
+	}
+	p.mu.Lock()
+	o := p.owner(c.Owner)
+	if o.added += n; o.added > p.largest.added {
+		p.largest = o
+	}
+	o.vote(c.Host, clientID[:min(len(clientID), 200)], n)
+	p.entries.Add(n)
+	p.uncounted += n
+	stale := p.uncounted > p.limit()/100 // the followed partitions may have grown as fast
+	p.mu.Unlock()
+	if stale {
+		p.Recount()
+	}
+}
+
+func (o *producerOwner) vote(host, clientID string, n int64) {
+	if host == o.host && clientID == o.clientID {
+		o.votes += n
+	} else if o.votes -= n; o.votes < 0 {
+		o.host, o.clientID, o.votes = host, strings.Clone(clientID), -o.votes
+	}
+}
+
+// owner finds or adds an owner. The caller holds mu.
+func (p *Producers) owner(name string) *producerOwner {
+	if p.owners[name] != nil {
+		return p.owners[name]
+	}
+	if len(p.owners) >= ownersMax {
+		small := 2 * p.attributed() / ownersMax // at least half of the owners have no more
+		for key, o := range p.owners {          //order: filters a map
+			if o.added <= small {
+				delete(p.owners, key)
+			}
+		}
+	}
+	p.owners[name] = &producerOwner{name: name}
+	return p.owners[name]
+}
+
+func (p *Producers) attributed() (sum int64) {
+	for _, o := range p.owners { //order: sums
+		sum += o.added
+	}
+	return sum
+}
+
+// Recount counts the entries again. If fewer are left than clients have added, all clients' numbers shrink in
+// proportion, because the owner of an expired entry is unknown.
+func (p *Producers) Recount() {
+	entries := p.count()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.entries.Store(entries)
+	p.uncounted, p.largest = 0, new(producerOwner)
+	sum := max(p.attributed(), entries, 1)
+	for _, name := range slices.Sorted(maps.Keys(p.owners)) {
+		o := p.owners[name]
+		if sum > entries {
+			o.added, o.votes = o.added*entries/sum, o.votes*entries/sum
+		}
+		if o.added == 0 {
+			delete(p.owners, name)
+		} else if o.added > p.largest.added {
+			p.largest = o
+		}
+	}
+}
+
+// Failures is a stuck.Probe. It counts the entries, and yields an event if they are near their limit.
+func (p *Producers) Failures(yield func(event.Event) bool) {
+	if p.Recount(); !p.reached(reportPercent) {
+		return
+	}
+	p.mu.Lock()
+	e := producersFull{p.entries.Load(), p.limit(), *p.largest}
+	p.mu.Unlock()
+	yield(e)
+}
+
+// producersFull is the event for producer state that is at or near its limit.
+type producersFull struct {
+	entries, limit int64
+	largest        producerOwner
+}
+
+func (producersFull) Name() string       { return "producer-state-full" }
+func (producersFull) Level() event.Level { return event.Warn }
+func (e producersFull) Fields(f *event.Fields) {
+	client := "they were added through other brokers, or before this one started"
+	if o := e.largest; o.added > e.limit/100 {
+		client = fmt.Sprintf("%.200q has added %d through this broker, such as from %s with client ID %q", o.name, o.added, o.host, o.clientID)
+	} else if o.added > 0 {
+		client = "no client has added more than 1% through this broker since it started"
+	}
+	f.Str("detail", fmt.Sprintf("%d of %d entries of producer state are in use; %s", e.entries, e.limit, client))
+	f.Str("remedy", "New producers are throttled near the limit. Make the client reuse its producers, lower producer.id.expiration.ms, or raise producer.state.max.entries.")
+}

@@ -1,0 +1,97 @@
+package throttle
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"seedlog/clock/live"
+	"seedlog/node/event"
+)
+
+const testLimit = 100_000
+
+// producerBroker is a broker whose followed partitions grow by followed entries for each one that a client adds.
+type producerBroker struct {
+	*Producers
+	held, followed, counts int64
+}
+
+func newProducerBroker(held, followed int64) *producerBroker {
+	b := &producerBroker{held: held, followed: followed}
+	b.Producers = NewProducers(live.New(live.Options{}), func() int64 { return testLimit }, func() int64 { b.counts++; return b.held })
+	b.Recount()
+	return b
+}
+
+// write has a new producer write to ten partitions.
+func (b *producerBroker) write(c *ProducerClient, clientID string) bool {
+	if b.Scarce() && !b.Admit(c, 10) {
+		return false
+	}
+	b.held += 10 * (1 + b.followed)
+	b.Added(c, clientID, b.held, 10)
+	return true
+}
+
+func (b *producerBroker) flood(owner func(i int) string) {
+	for i := range testLimit / 5 {
+		b.write(&ProducerClient{Owner: owner(i), Host: "10.0.0.1"}, "leaky")
+	}
+}
+
+func (b *producerBroker) expect(t *testing.T, leastPercent, mostPercent int64) {
+	t.Helper()
+	if 100*b.held < leastPercent*testLimit || 100*b.held > mostPercent*testLimit {
+		t.Errorf("the broker has %d entries, want %d to %d%% of %d", b.held, leastPercent, mostPercent, testLimit)
+	}
+}
+
+func TestAFloodLeavesRoomForOtherClients(t *testing.T) {
+	for _, followed := range []int64{0, 2} {
+		b := newProducerBroker(0, followed)
+		for restarts := range int64(3) {
+			b = newProducerBroker(b.held, followed)
+			b.flood(func(int) string { return "User:a" })
+			b.expect(t, 90, 91+followed+restarts*(1+followed))
+			if !b.write(&ProducerClient{Owner: "User:b"}, "ordinary") {
+				t.Errorf("another client is refused at %d entries", b.held)
+			}
+			if b.counts > 110 {
+				t.Errorf("the flood caused %d counts of all replicas", b.counts)
+			}
+		}
+	}
+}
+
+func TestAFloodingConnectionLeavesRoomForItsHost(t *testing.T) {
+	b, leaky := newProducerBroker(0, 0), &ProducerClient{Owner: "10.0.0.1", Host: "10.0.0.1"}
+	for b.write(leaky, "leaky") {
+	}
+	b.expect(t, 80, 80)
+	if !b.write(&ProducerClient{Owner: leaky.Owner, Host: leaky.Host}, "ordinary") {
+		t.Error("another connection is refused")
+	}
+	var report []event.Event
+	for e := range b.Failures {
+		report = append(report, e)
+	}
+	if len(report) != 1 || !strings.Contains(fmt.Sprint(report), "leaky") {
+		t.Errorf("the report is %v", report)
+	}
+	b.held = 0
+	for e := range b.Failures {
+		t.Errorf("after the expiry, the report has %v", e)
+	}
+	if !b.write(leaky, "leaky") || b.largest.added != 10 {
+		t.Errorf("after the expiry, the client is refused or charged for %d entries", b.largest.added)
+	}
+}
+
+func TestManySmallClientsStayWithinTheLimit(t *testing.T) {
+	b := newProducerBroker(0, 0)
+	b.flood(func(i int) string { return fmt.Sprint(i) })
+	if b.expect(t, 100, 100); len(b.owners) > ownersMax {
+		t.Errorf("%d clients are remembered", len(b.owners))
+	}
+}

@@ -1,0 +1,22 @@
+package node
+
+import (
+	"seedlog/node/internal/limits/throttle"
+	"seedlog/node/replica"
+)
+
+// ProducerStats counts a broker's producer state, which has one entry for each producer in each replica.
+type ProducerStats struct {
+	Entries, Limit int64
+	// Throttled is the number of Produce requests that were refused to keep Entries within Limit.
+	Throttled int64
+}
+
+func newProducerLimit(e *env, replicas *replica.Manager) *throttle.Producers {
+	return throttle.NewProducers(e.RT, func() int64 { return e.settings.Load().ProducerStateMaxEntries }, func() (entries int64) {
+		for _, p := range replicas.Partitions() {
+			entries += int64(p.Log().ProducerCount())
+		}
+		return entries
+	})
+}
