@@ -65,6 +65,7 @@ type produceOp struct {
 	held         reservation
 	delayed      replica.Delayed
 	watch        []*replica.Watchers
+	pending      task.Int64 // where Ready begins in Parts; any value is valid
 	producers    newProducers
 
 	// The appends of a request overlap once one of them has waited for a sync. They take mu only after a failure.
@@ -340,10 +341,16 @@ func (op *produceOp) finishUnacknowledged() {
 	op.recycle()
 }
 
-// Ready implements replica.Operation. It reports whether every partition has a final result.
+// Ready implements replica.Operation. It reports whether every partition has a final result. It runs after
+// each partition's commit, so it begins at the partition that was pending last time.
 func (op *produceOp) Ready() bool {
-	for i := range op.Parts {
+	from := int(op.pending.Load())
+	for n := range op.Parts {
+		i := (from + n) % len(op.Parts)
 		if _, done := produceOutcome(&op.Parts[i]); !done {
+			if i != from {
+				op.pending.Store(int64(i))
+			}
 			return false
 		}
 	}
