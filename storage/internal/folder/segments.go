@@ -69,6 +69,11 @@ func (f *Folder) WalkVerified(t *task.T, s *segment.Segment, offset int64, buf *
 // SyncFiles syncs the .log file of each segment that reaches the given offset or lies above it. For the
 // segments listed in sealed, it syncs all files.
 func (f *Folder) SyncFiles(t *task.T, segs, sealed []*segment.Segment, from int64, path string) error {
+	first := from
+	for _, s := range sealed {
+		first = min(first, s.Base)
+	}
+	segs = segs[max(segment.Floor(segs, first), 0):]
 	for i, s := range segs {
 		last := i == len(segs)-1
 		if !last && segs[i+1].Base <= from && !slices.Contains(sealed, s) {

@@ -22,10 +22,9 @@ func FirstAtTime(t *task.T, f *folder.Folder, segs []*segment.Segment, start, ts
 		if i+1 < len(segs) && segs[i+1].Base <= start {
 			continue
 		}
-		if err := f.Load(t, s); err != nil {
+		if newest, err := maxTimestamp(t, f, s); err != nil {
 			return NoTime(), err
-		}
-		if s.MaxTimestamp() < ts {
+		} else if newest < ts {
 			continue
 		}
 		found, err := searchTime(t, f, s, max(start, s.Base), ts)
@@ -42,10 +41,9 @@ func Newest(t *task.T, f *folder.Folder, segs []*segment.Segment, start int64) (
 	var best *segment.Segment
 	var bestTs int64 = record.NoTimestamp
 	for _, s := range segs {
-		if err := f.Load(t, s); err != nil {
+		if ts, err := maxTimestamp(t, f, s); err != nil {
 			return NoTime(), err
-		}
-		if ts := s.MaxTimestamp(); ts > bestTs {
+		} else if ts > bestTs {
 			best, bestTs = s, ts
 		}
 	}
@@ -60,11 +58,23 @@ func Newest(t *task.T, f *folder.Folder, segs []*segment.Segment, start int64) (
 	return found, err
 }
 
+// maxTimestamp returns the largest timestamp of s. It reads the indexes only if the segment has no summary.
+func maxTimestamp(t *task.T, f *folder.Folder, s *segment.Segment) (int64, error) {
+	if ts, ok := s.KnownMaxTimestamp(); ok {
+		return ts, nil
+	}
+	err := f.Load(t, s)
+	return s.MaxTimestamp(), err
+}
+
 // NoTime returns the result of a search that found nothing.
 func NoTime() TimeOffset { return TimeOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1} }
 
 // searchTime returns the first record of s with offset >= from and timestamp >= ts.
 func searchTime(t *task.T, f *folder.Folder, s *segment.Segment, from, ts int64) (TimeOffset, error) {
+	if err := f.Load(t, s); err != nil {
+		return NoTime(), err
+	}
 	indexed, err := s.FloorTime(t, ts)
 	if err != nil {
 		return NoTime(), err

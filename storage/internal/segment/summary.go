@@ -70,6 +70,16 @@ func (s *Segment) Summarize(end int64, epoch int32) Summary {
 	return m
 }
 
+// KnownMaxTimestamp returns the largest timestamp if the loaded indexes or the stored summary have it.
+func (s *Segment) KnownMaxTimestamp() (ts int64, ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.offsets.loaded && s.times.loaded {
+		return s.maxTs, true
+	}
+	return s.summary.maxTs, s.summary.Bytes > 0 && s.summary.Bytes == s.Size()
+}
+
 // StoredSummary returns the summary that is stored for the segment, if there is one.
 func (s *Segment) StoredSummary() (Summary, bool) {
 	s.mu.Lock()
