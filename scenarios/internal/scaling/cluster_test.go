@@ -1,6 +1,7 @@
 package scaling
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -78,7 +79,7 @@ func (c *cluster) config(id int) *config.Config {
 		"node.id": fmt.Sprint(id), "log.dirs": "/data,/more", "process.roles": "broker", "listeners": fmt.Sprintf("PLAINTEXT://b%d:9092", id),
 		"controller.listener.names": "CONTROLLER", "controller.quorum.voters": "1@b1:9093",
 		"authorizer.class.name": config.StandardAuthorizer, "super.users": "User:ANONYMOUS",
-		"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1",
+		"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1",
 
 		"log.scrub.max.bytes.per.second": "0", "log.cleaner.enable": "false", "auto.leader.rebalance.enable": "false",
 		"log.initial.task.delay.ms": never, "log.retention.check.interval.ms": never, "log.segment.delete.delay.ms": "0",
@@ -184,7 +185,7 @@ func firstError(v reflect.Value) (code int16) {
 func (c *cluster) total() cost {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
-	return cost{c.spent.diskCalls, c.spent.diskBytes, int64(m.Mallocs), int64(m.TotalAlloc)}
+	return cost{c.spent.diskCalls, c.spent.diskBytes, int64(m.Mallocs), int64(m.TotalAlloc), *cmp.Or(stepCounter, new(int64))}
 }
 
 // measure runs the test case r once and returns its cost. It fails the test if the case did not do the work
@@ -196,6 +197,9 @@ func (c *cluster) measure(r row) cost {
 	c.round++
 	if r.prepare != nil {
 		r.prepare(c)
+	}
+	if r.restart {
+		c.start(r.settings)
 	}
 	var req kmsg.Request
 	var resp kmsg.Response
@@ -209,6 +213,7 @@ func (c *cluster) measure(r row) cost {
 	if r.action != nil {
 		r.action(c)
 	}
+	steps := c.total().steps - before.steps // without the wait, in which periodic jobs look at every partition
 	c.wait(period)
 	after := c.total()
 	if code := firstError(reflect.ValueOf(resp)); code != r.code {
@@ -217,5 +222,5 @@ func (c *cluster) measure(r row) cost {
 	if r.event != "" && c.events[r.event] == seen {
 		c.t.Errorf("%s: no %s event", r.name, r.event)
 	}
-	return cost{after.diskCalls - before.diskCalls, after.diskBytes - before.diskBytes, after.allocations - before.allocations, after.allocatedBytes - before.allocatedBytes}
+	return cost{after.diskCalls - before.diskCalls, after.diskBytes - before.diskBytes, after.allocations - before.allocations, after.allocatedBytes - before.allocatedBytes, steps}
 }

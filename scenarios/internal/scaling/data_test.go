@@ -30,16 +30,22 @@ func (c *cluster) populate() {
 	c.must(createTopic(coord.TxnTopic, 1, "cleanup.policy=compact"))
 	c.must(createTopic("__share_group_state", 1))
 	c.must(createTopic("small", 1))
-	c.must(createTopic("read", 10*baseSize()[offsets]))
+	c.must(createTopic("read", max(1, 10*min(c.size[offsets], baseSize()[offsets]))))
 	c.must(createTopic("wide", c.size[partitions]))
 	c.must(createTopic("long", 1, segmentSize))
+	for _, name := range c.manyTopics() {
+		c.must(createTopic(name, 1))
+	}
 	c.wait(period)
+	for _, name := range c.manyTopics() {
+		c.fill(name, 1, 1)
+	}
 	c.fill("wide", c.size[partitions], 1)
 	c.fill("long", 1, c.size[segments])
 	for i := range c.size[groups] {
 		c.must(commit(fmt.Sprint("group-", i), "small", 1))
 	}
-	for i := range readers {
+	for i := 0; i < readers && c.size[offsets] > 0; i++ {
 		c.must(commit(fmt.Sprint("reader-", i), "read", c.size[offsets]))
 	}
 	for i := range c.size[producers] {
@@ -70,13 +76,17 @@ func (c *cluster) fill(topic string, n, batches int) {
 }
 
 func (c *cluster) produce(topic string, n int, spec client.BatchSpec) {
+	c.must(c.produceRequest(topic, n, spec))
+}
+
+func (c *cluster) produceRequest(topic string, n int, spec client.BatchSpec) *kmsg.ProduceRequest {
 	batch := client.Encode(spec, []client.Record{{Timestamp: c.world.Machines()[0].UnixMilli(), Key: []byte("k"), Value: make([]byte, 100)}})
-	c.must(&kmsg.ProduceRequest{Version: 9, Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{
+	return &kmsg.ProduceRequest{Version: 9, Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{
 		Topic: topic,
 		Partitions: each(n, func(i int32) kmsg.ProduceRequestTopicPartition {
 			return kmsg.ProduceRequestTopicPartition{Partition: i, Records: batch}
 		}),
-	}}})
+	}}}
 }
 
 // create creates a topic and waits until both brokers have it.

@@ -20,14 +20,6 @@ func always(req kmsg.Request) func(*cluster) kmsg.Request {
 }
 
 func lookupRows() []row {
-	listOffsets := func(topic string, n int, timestamp int64) kmsg.Request {
-		return &kmsg.ListOffsetsRequest{Version: 7, ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{
-			Topic: topic,
-			Partitions: each(n, func(i int32) kmsg.ListOffsetsRequestTopicPartition {
-				return kmsg.ListOffsetsRequestTopicPartition{Partition: i, CurrentLeaderEpoch: -1, Timestamp: timestamp}
-			}),
-		}}}
-	}
 	return []row{
 		{name: "ApiVersions", request: always(&kmsg.ApiVersionsRequest{})},
 		{name: "Metadata of one topic", request: always(&kmsg.MetadataRequest{Version: 12, Topics: []kmsg.MetadataRequestTopic{{Topic: new("small")}}})},
@@ -35,9 +27,6 @@ func lookupRows() []row {
 		{name: "DescribeTopicPartitions, one page", request: always(&kmsg.DescribeTopicPartitionsRequest{
 			Topics: []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: "wide"}}, ResponsePartitionLimit: 10,
 		})},
-		{name: "ListOffsets of a wide topic", grows: with(partitions), request: func(c *cluster) kmsg.Request { return listOffsets("wide", c.size[partitions], -1) }},
-		{name: "ListOffsets by time", request: always(listOffsets("long", 1, 1<<60))},
-		{name: "ListOffsets of the largest timestamp", request: always(listOffsets("long", 1, -3))},
 		{name: "OffsetForLeaderEpoch", request: always(&kmsg.OffsetForLeaderEpochRequest{Version: 4, ReplicaID: -1, Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{
 			Topic: "long", Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{CurrentLeaderEpoch: -1}},
 		}}})},

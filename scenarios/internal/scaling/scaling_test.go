@@ -14,6 +14,7 @@ type dimension string
 
 const (
 	partitions dimension = "partitions" // the number of partitions of the topic "wide"
+	topics     dimension = "topics"     // the number of topics with one partition
 	segments   dimension = "segments"   // the number of segments of the topic "long"
 	groups     dimension = "groups"     // the number of groups, each with one committed offset for the topic "small"
 	offsets    dimension = "offsets"    // the number of offsets that each of a fixed set of groups has committed for the topic "read"
@@ -27,18 +28,22 @@ func baseSize() size {
 }
 
 // cost is what the two brokers and the client together spend on one test case.
-type cost struct{ diskCalls, diskBytes, allocations, allocatedBytes int64 }
+type cost struct{ diskCalls, diskBytes, allocations, allocatedBytes, steps int64 }
 
 // row is one test case: a request or background job whose cost is measured.
 type row struct {
 	name string
 	// grows lists the dimensions that the work is proportional to.
 	grows []dimension
+	// scans lists further dimensions with which only the steps may grow.
+	scans []dimension
 	// settings holds the broker settings that enable the background job to measure. The brokers are restarted to
 	// apply them.
 	settings map[string]string
 	// prepare, if not nil, runs before each measurement. Its cost is not counted.
 	prepare func(c *cluster)
+	// restart restarts the brokers after prepare.
+	restart bool
 	// request returns the request to measure. The cost includes all work that the request causes within the
 	// measuring time, the constant `period`. If both request and action are nil, the row measures only the
 	// background jobs, for the same time.
@@ -55,12 +60,12 @@ func rows() []row { return append(requestRows(), jobRows()...) }
 
 // costs measures every test case twice, and keeps the lower result. That leaves out one-time work, such as the
 // growth of a map.
-func costs(t *testing.T, s size) map[string]cost {
+func costs(t *testing.T, s size, rows []row) map[string]cost {
 	c, all := newCluster(t, s), map[string]cost{}
 	defer c.world.Close()
-	for _, r := range rows() {
+	for _, r := range rows {
 		a, b := c.measure(r), c.measure(r)
-		all[r.name] = cost{min(a.diskCalls, b.diskCalls), min(a.diskBytes, b.diskBytes), min(a.allocations, b.allocations), min(a.allocatedBytes, b.allocatedBytes)}
+		all[r.name] = cost{min(a.diskCalls, b.diskCalls), min(a.diskBytes, b.diskBytes), min(a.allocations, b.allocations), min(a.allocatedBytes, b.allocatedBytes), min(a.steps, b.steps)}
 	}
 	return all
 }
@@ -75,26 +80,39 @@ func growthFactor(d dimension) int {
 }
 
 func TestCostsGrowOnlyWithTheWork(t *testing.T) {
-	base := costs(t, baseSize())
-	for _, d := range slices.Sorted(maps.Keys(baseSize())) {
+	checkGrowth(t, rows(), baseSize(), growthFactor)
+}
+
+func TestClientRequestsCostOnlyWhatTheyTouch(t *testing.T) {
+	if stepCounter == nil {
+		rerunWithSteps(t)
+		return
+	}
+	checkGrowth(t, clientRows(), size{partitions: 20, topics: 20, segments: 30, groups: 30, producers: 50}, func(dimension) int { return 10 })
+}
+
+// checkGrowth measures the rows at the base size, and again after enlarging each of its dimensions.
+func checkGrowth(t *testing.T, rows []row, baseSize size, factor func(dimension) int) {
+	base := costs(t, baseSize, rows)
+	for _, d := range slices.Sorted(maps.Keys(baseSize)) {
 		t.Run(string(d), func(t *testing.T) {
-			s := baseSize()
-			s[d] *= growthFactor(d)
-			grown := costs(t, s)
-			for _, r := range rows() {
-				compare(t, r, d, base[r.name], grown[r.name])
+			s := maps.Clone(baseSize)
+			s[d] *= factor(d)
+			grown := costs(t, s, rows)
+			for _, r := range rows {
+				compare(t, r, d, factor(d), base[r.name], grown[r.name])
 			}
 		})
 	}
 }
 
-func compare(t *testing.T, r row, d dimension, small, large cost) {
+func compare(t *testing.T, r row, d dimension, factor int, small, large cost) {
 	t.Logf("%s: %v, then %v", r.name, small, large)
 	// If the work is proportional to d, let its cost grow by 1.4 times d's growth factor. The margin is for names
 	// that get longer and slices that double in size. Quadratic work still exceeds that limit.
 	percent := int64(125)
 	if slices.Contains(r.grows, d) {
-		percent = 140 * int64(growthFactor(d))
+		percent = 140 * int64(factor)
 	}
 	for _, m := range []struct {
 		unit                string
@@ -102,21 +120,26 @@ func compare(t *testing.T, r row, d dimension, small, large cost) {
 	}{
 		{"disk calls", small.diskCalls, large.diskCalls, 16},
 		{"disk bytes", small.diskBytes, large.diskBytes, 2 << 10},
+		{"steps", small.steps, large.steps, 400},
 		{"allocations", small.allocations, large.allocations, 150},
 		// Allow for more noise here, because the simulated disk allocates memory in large pieces.
 		{"allocated bytes", small.allocatedBytes, large.allocatedBytes, 48<<10 + small.allocatedBytes/4},
 	} {
+		percent := percent
+		if m.unit == "steps" && slices.Contains(r.scans, d) {
+			percent = 140 * int64(factor)
+		}
 		if limit := m.small*percent/100 + m.noise; m.large > limit {
-			t.Errorf("%s: %d %s become %d with %d times the %s; the limit is %d", r.name, m.small, m.unit, m.large, growthFactor(d), d, limit)
+			t.Errorf("%s: %d %s become %d with %d times the %s; the limit is %d", r.name, m.small, m.unit, m.large, factor, d, limit)
 		}
 	}
 }
 
 // clientAPIs lists the APIs that producers, consumers and brokers send in their normal work. They need no test
-// case in rows(), but every other API does.
+// case in rows(), but every other API does. clientRows has the most frequent ones.
 func clientAPIs() []kmsg.Key {
 	return []kmsg.Key{
-		kmsg.Produce, kmsg.Fetch, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.ConsumerGroupHeartbeat, kmsg.SASLHandshake,
+		kmsg.Produce, kmsg.Fetch, kmsg.ListOffsets, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.ConsumerGroupHeartbeat, kmsg.SASLHandshake,
 		kmsg.SASLAuthenticate, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.EndTxn, kmsg.TxnOffsetCommit,
 		kmsg.StreamsGroupHeartbeat, kmsg.StreamsGroupTopologyDescriptionUpdate,
 		kmsg.ShareGroupHeartbeat, kmsg.ShareFetch, kmsg.ShareAcknowledge,
