@@ -65,7 +65,8 @@ type produceOp struct {
 	held         reservation
 	delayed      replica.Delayed
 	watch        []*replica.Watchers
-	awaited      task.Int64 // the first of Parts that Ready has not found to have a final result
+	pending      task.Int64 // where Ready begins in Parts; any value is valid
+	producers    newProducers
 
 	// The appends of a request overlap once one of them has waited for a sync. They take mu only after a failure.
 	caller     *caller
@@ -101,7 +102,8 @@ func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 	if c.Restricted() {
 		op.authorize(c)
 	}
-	if op.Transactional && s.Txns != nil {
+	op.admitProducers(c)
+	if op.Transactional && s.Txns != nil && !op.producers.refused {
 		r.Conn.Prompt() // do not hold this response back for batching: the next request may block on the coordinator
 		op.enlist(t)
 	}
@@ -109,7 +111,8 @@ func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 	op.appendAll(t, c)
 	op.confirmMirrors(t, r)
 	c.exempt = op.Acks == acksNone
-	op.ThrottleMs = s.throttle(t, r, s.chargeBytes(t, c, quota.Produce, int64(len(r.Body))))
+	mute, throttleMs := op.chargeProducers(t, r)
+	op.ThrottleMs = max(throttleMs, s.throttle(t, r, max(mute, s.chargeBytes(t, c, quota.Produce, int64(len(r.Body))))))
 	op.finish(t)
 }
 
@@ -207,6 +210,10 @@ func (op *produceOp) append(t *task.T, c *caller, topic *wire.ProduceTopic, foun
 		order{c, topic, found, p}.keep(now, part)
 		op.mu.Unlock()
 	}
+	if op.producers.refused {
+		p.Fail(kerr.NotEnoughReplicas.Code, tooManyProducers) // every client retries this code
+		return
+	}
 	settings := part.Settings()
 	limits := record.Limits{
 		MaxBytes:         settings.MaxMessageBytes,
@@ -221,6 +228,9 @@ func (op *produceOp) append(t *task.T, c *caller, topic *wire.ProduceTopic, foun
 		limits.TimestampType = record.LogAppendTime
 	}
 	batch, info, err := op.admit(t, c, found, p.Records, limits, settings)
+	if err == nil && info.Header.HasProducerID() && !part.Log().HasProducer(info.Header.ProducerID) {
+		defer op.producers.note(p, info.Header.ProducerID)
+	}
 	if err == nil && info.Header.IsTransactional() {
 		op.appendTxn(t, p, batch)
 		op.hint(found, p)
@@ -331,12 +341,16 @@ func (op *produceOp) finishUnacknowledged() {
 	op.recycle()
 }
 
-// Ready implements replica.Operation. It reports whether every partition has a final result. It runs whenever one
-// of them commits, so it continues where the previous call stopped.
+// Ready implements replica.Operation. It reports whether every partition has a final result. It runs after
+// each partition's commit, so it begins at the partition that was pending last time.
 func (op *produceOp) Ready() bool {
-	for i := int(op.awaited.Load()); i < len(op.Parts); i++ {
+	from := int(op.pending.Load())
+	for n := range op.Parts {
+		i := (from + n) % len(op.Parts)
 		if _, done := produceOutcome(&op.Parts[i]); !done {
-			op.awaited.Store(int64(i))
+			if i != from {
+				op.pending.Store(int64(i))
+			}
 			return false
 		}
 	}
@@ -383,7 +397,6 @@ func (op *produceOp) recycle() {
 	clear(op.watch)
 	op.reply, op.image, op.hints.endpoints = nil, nil, op.hints.endpoints[:0]
 	op.recordErrors = 0
-	op.awaited.Store(0)
 	op.held.release()
 	if max(cap(op.Parts), cap(op.Topics)) <= keepParts {
 		op.pool.put(op)

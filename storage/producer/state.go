@@ -128,19 +128,20 @@ func (s *State) Entry(id int64) (*Entry, bool) {
 // Entries returns a copy of all producers, sorted by ID. The copies omit replica-local state, such as when a
 // batch was applied.
 func (s *State) Entries() []Entry {
-	list := s.sorted()
-	for i := range list {
+	list := make([]Entry, len(s.entries))
+	for i, e := range s.sorted() {
+		list[i] = *e
 		list[i].activeMs, list[i].span = 0, 0
 	}
 	return list
 }
 
-func (s *State) sorted() []Entry {
-	list := make([]Entry, 0, len(s.entries))
+func (s *State) sorted() []*Entry {
+	list := make([]*Entry, 0, len(s.entries))
 	for _, e := range s.entries { //order: sorted below
-		list = append(list, *e)
+		list = append(list, e)
 	}
-	slices.SortFunc(list, func(a, b Entry) int { return cmp.Compare(a.ProducerID, b.ProducerID) })
+	slices.SortFunc(list, func(a, b *Entry) int { return cmp.Compare(a.ProducerID, b.ProducerID) })
 	return list
 }
 
@@ -344,10 +345,14 @@ func (s *State) Expire(nowMs, expirationMs int64) int {
 	before := len(s.entries)
 	for id, e := range s.entries { //order: each is judged by itself
 		if e.expired(nowMs, expirationMs) {
-			delete(s.entries, id)
-			delete(s.refusals, id)
-			delete(s.markers, id)
+			s.remove(id)
 		}
 	}
 	return before - len(s.entries)
+}
+
+func (s *State) remove(id int64) {
+	delete(s.entries, id)
+	delete(s.refusals, id)
+	delete(s.markers, id)
 }
