@@ -35,7 +35,6 @@ type recordBackup struct {
 // readBackup reads the catalog that the spec asks for. If fence is set, it also replaces that catalog, so that an
 // in-flight write of the old cluster fails.
 func readBackup(t *task.T, spec *Spec, s objstore.Store, fence bool) (b *recordBackup, err error) {
-	s = patient{s}
 	err = withRetries(t, func() (err error) {
 		b = &recordBackup{Catalog: new(catalog.Catalog), missing: map[int64]bool{}}
 		if b.found, err = records.ReadCatalogs(t, s); err != nil {

@@ -116,7 +116,7 @@ func (w *replicaWriter) keepUnrestored(t *task.T, replicas []localReplica) error
 	if w.spec.Source != nil || len(replicas) == 0 {
 		return nil
 	}
-	found, err := records.ReadCatalogs(t, patient{w.store})
+	found, err := records.ReadCatalogs(t, w.store)
 	c := found.Newest
 	if err != nil || c == nil || c.Owner.RestoreID == w.plan.RestoreID { // in the last case, the new cluster has begun its own backups
 		return err
@@ -138,7 +138,7 @@ func (w *replicaWriter) keepUnrestored(t *task.T, replicas []localReplica) error
 			c.KeepLost(c.Topics[at], int(r.index), kept, w.plan.WrittenMs)
 		}
 	}
-	return found.Replace(t, patient{w.store})
+	return found.Replace(t, w.store)
 }
 
 // markStale makes the new cluster back up a partition again from the given offset on, because the restore may have

@@ -82,6 +82,3 @@ func each(t *task.T, n int, fn func(t *task.T, i int) error) error {
 	workers.Stop()
 	return cmp.Or(errs...)
 }
-
-// patient marks a store that must repeat failed requests; see retryRequests.
-type patient struct{ objstore.Store }

@@ -46,7 +46,7 @@ func currentOwner(t *task.T, s objstore.Store, from string) (owner bucket.Owner,
 		}
 	}
 	var found records.Catalogs
-	if err := withRetries(t, func() (err error) { found, err = records.ReadCatalogs(t, patient{s}); return err }); err != nil {
+	if err := withRetries(t, func() (err error) { found, err = records.ReadCatalogs(t, s); return err }); err != nil {
 		return owner, version, false, err
 	} else if found.Newest != nil {
 		return bucket.Owner(found.Newest.Owner), version, false, nil

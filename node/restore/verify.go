@@ -75,7 +75,7 @@ func stillNeeded(t *task.T, s objstore.Store, keys []string) ([]string, error) {
 		return nil, nil
 	}
 	var found records.Catalogs
-	if err := withRetries(t, func() (err error) { found, err = records.ReadCatalogs(t, patient{s}); return err }); err != nil || found.Newest == nil {
+	if err := withRetries(t, func() (err error) { found, err = records.ReadCatalogs(t, s); return err }); err != nil || found.Newest == nil {
 		return keys, err
 	}
 	needed := map[string]bool{}
