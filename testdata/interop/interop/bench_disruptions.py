@@ -42,6 +42,7 @@ def tls_settings(directory: Path) -> list[str]:
         "listeners=SSL://$address,CONTROLLER://$controller",
         "listener.security.protocol.map=SSL:SSL,CONTROLLER:PLAINTEXT",
         "inter.broker.listener.name=SSL",
+        "socket.listen.backlog.size=4096",  # Seedlog always uses the kernel's limit
         "ssl.keystore.type=PEM",
         f"ssl.keystore.location={directory / 'server.pem'}",
         *trust,
@@ -131,7 +132,8 @@ TRIALS = {
 }
 
 
-def measure(directory: Path, binary: Path | None, partitions: int, rounds: int, warm_up: float) -> dict[str, list[float]]:
+def measure(directory: Path, binary: Path | None, partitions: int, rounds: int, warm_up: float) -> dict[str, tuple[list[float], float]]:
+    """Returns each trial's values, and the JIT compiler's share of the CPU time meanwhile."""
     results = {}
     with start(directory, binary, 3, tls_settings(directory), node=SlowNode) as cluster:
         cluster.load_flags = {"ca": directory / "ca.pem"}
@@ -141,7 +143,8 @@ def measure(directory: Path, binary: Path | None, partitions: int, rounds: int, 
         while time.monotonic() < warm:
             trials.cpu()
         for name, (_, _, trial) in TRIALS.items():
-            results[name] = [trial(trials) for _ in range(rounds)]
+            before = cluster.cpu_times()
+            results[name] = [trial(trials) for _ in range(rounds)], cluster.cpu_times().jit_share(before)
             note(f"{directory.name}, {name}: {results[name]}")
     return results
 
@@ -151,4 +154,4 @@ def compare(directory: Path, partitions: int, rounds: int, warm_up: float) -> It
     ours = measure(directory / "seedlog", SEEDLOG, partitions, rounds, 1)
     theirs = measure(directory / "kafka", None, partitions, rounds, warm_up)
     for name, (workload, unit, _) in TRIALS.items():
-        yield Row(workload, unit, ours[name], theirs[name], [])
+        yield Row(workload, unit, ours[name][0], theirs[name][0], [theirs[name][1]])

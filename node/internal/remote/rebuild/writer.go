@@ -39,6 +39,7 @@ type Writer struct {
 	// because of the cut, or math.MaxInt64.
 	firstAborted int64
 	undecided    []Range
+	expiry       producer.CensusSchedule
 }
 
 // Range is the offsets [Start, End).
@@ -149,7 +150,15 @@ func (w *Writer) Append(t *task.T, e catalog.Extent, data []byte) error {
 	_, err := w.log.AppendFollower(t, data)
 	w.covered = max(w.covered, e.End)
 	w.log.SetHighWatermark(w.log.LogEndOffset())
+	// Replaying the batches has revived their producers. No other replica knows which had expired, so go by timestamps.
+	if w.expiry.Due(w.log.ProducerCount()) {
+		w.expiry.Taken(nil, w.expireProducers(t))
+	}
 	return err
+}
+
+func (w *Writer) expireProducers(t *task.T) (kept int) {
+	return storage.ProducerHistory{Log: w.log}.Forget(&producer.Census{End: math.MaxInt64}, t.UnixMilli())
 }
 
 // Skip treats the offsets of the next extent as lost. It is called instead of Append if the extent cannot be
@@ -292,5 +301,6 @@ func (w *Writer) Finish(t *task.T) error {
 			return err
 		}
 	}
+	w.expireProducers(t)
 	return w.log.Flush(t)
 }

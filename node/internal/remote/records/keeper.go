@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"slices"
+	"time"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
@@ -14,6 +15,10 @@ import (
 
 // deleters is the number of parallel deletions.
 const deleters = 8
+
+// idleRefresh is how much newer a cut must be for an unchanged catalog to be stored again. Without that, a reader
+// could not tell an idle cluster from a backup that has stopped.
+const idleRefresh = 5 * time.Minute
 
 // keeper loads and stores the coordinator's catalog, and deletes the objects that have expired. Only the
 // coordinator's task uses it.
@@ -29,8 +34,10 @@ type keeper struct {
 	copies  []catalog.CopyName
 	// stored is the digest of the catalog that the store holds both at catalog.LatestKey and as a copy. It is zero
 	// if the catalog must be written again.
-	stored  digest
-	sweepAt clock.Instant
+	stored digest
+	// storedCutMs is the time of the cut in the last catalog that was read or written.
+	storedCutMs int64
+	sweepAt     clock.Instant
 	// checks is the last result of bucket.Guard.Checks, which changes when objects may have been lost.
 	checks int64
 	// storedSeries is the Series of the last catalog that was read or written, or 0.
@@ -103,6 +110,7 @@ func (k *keeper) adopt(t *task.T, found Catalogs) {
 		if k.storedSeries = c.Series; found.Newest == nil || found.FromCopy || len(found.Damaged) > 0 {
 			c.Series = k.env.random()
 		} else {
+			k.storedCutMs = c.CutMs
 			_, k.stored, _ = encode(c) // on an error, commit encodes the catalog again and reports it
 		}
 		k.planner = plan.New(c, limits(t.Runtime()))
@@ -124,12 +132,13 @@ func limits(rt task.Runtime) plan.Limits {
 	}
 }
 
-// commit stores the catalog if it has changed. If complete is set, the stored catalog has no layers afterwards.
+// commit stores the catalog if it has changed, or its stored cut is old. If complete is set, the stored catalog has no layers afterwards.
 func (k *keeper) commit(t *task.T, complete bool) error {
 	next := k.planner.Storable()
 	next.Sequence, next.WrittenMs = next.Sequence+1, t.UnixMilli()
 	body, sum, err := encode(next)
-	if err != nil || sum == k.stored && !(complete && k.layered) {
+	fresh := next.CutMs-k.storedCutMs < task.Knob(t.Runtime(), "backup-idle-refresh", 5*time.Second, idleRefresh).Milliseconds()
+	if err != nil || sum == k.stored && fresh && !(complete && k.layered) {
 		return err
 	}
 	k.loaded, k.stored = false, digest{}
@@ -148,7 +157,7 @@ func (k *keeper) commit(t *task.T, complete bool) error {
 	if _, err := putCatalog(t, k.store, next.CopyName().Key(), data, objstore.Condition{}); err != nil {
 		return err
 	}
-	k.loaded, k.stored, k.copies = true, sum, append(k.copies, next.CopyName())
+	k.loaded, k.stored, k.storedCutMs, k.copies = true, sum, next.CutMs, append(k.copies, next.CopyName())
 	return nil
 }
 

@@ -159,3 +159,18 @@ func TestAStoreThatAllowsOneWritePerKeyAndSecondGetsEveryCatalog(t *testing.T) {
 		}
 	})
 }
+
+func TestAnIdleClusterStoresANewCutEveryFiveMinutes(t *testing.T) {
+	withWriter(t, func(w *writer) {
+		w.backUp(1)
+		for minute := range int64(20) {
+			w.planner.Catalog.CutMs = 1 + minute*time.Minute.Milliseconds()
+			if err := w.commit(w.task, false); err != nil {
+				w.Error(err)
+			}
+			if got, want := w.read().Newest.CutMs, 1+minute/5*5*time.Minute.Milliseconds(); got != want {
+				w.Errorf("minute %d: the stored cut is at %d, want %d", minute, got, want)
+			}
+		}
+	})
+}

@@ -88,15 +88,9 @@ func storm(o *options) result {
 	for i := range workers {
 		workers[i] = func(time.Time) tally {
 			began := time.Now()
-			retry(func() (err error) {
-				if conns[i], err = tls.Dial("tcp", brokers[i%len(brokers)], config); err != nil {
-					return err
-				}
-				if _, err = wire.NewConn(conns[i], "load").Request(kmsg.NewPtrApiVersionsRequest()); err != nil {
-					conns[i].Close()
-				}
-				return err
-			})
+			for conns[i] = greet(brokers[i%len(brokers)], config); conns[i] == nil; conns[i] = greet(brokers[i%len(brokers)], config) {
+				time.Sleep(time.Second) // the default of reconnect.backoff.max.ms
+			}
 			return tally{latencies: []time.Duration{time.Since(began)}}
 		}
 	}
@@ -105,4 +99,17 @@ func storm(o *options) result {
 		c.Close()
 	}
 	return r
+}
+
+// greet returns a connection that has had a response, or nil.
+func greet(broker string, config *tls.Config) *tls.Conn {
+	c, err := tls.Dial("tcp", broker, config)
+	if err != nil {
+		return nil
+	}
+	if _, err = wire.NewConn(c, "load").Request(kmsg.NewPtrApiVersionsRequest()); err != nil {
+		c.Close()
+		return nil
+	}
+	return c
 }
