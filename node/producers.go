@@ -8,7 +8,7 @@ import (
 // ProducerStats counts a broker's producer state, which has one entry for each producer in each replica.
 type ProducerStats struct {
 	Entries, Limit int64
-	// Throttled is the number of Produce requests that were refused to keep Entries within Limit.
+	// Throttled is the number of requests that were refused to keep Entries within Limit.
 	Throttled int64
 }
 

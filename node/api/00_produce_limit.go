@@ -27,10 +27,14 @@ func (op *produceOp) admitProducers(c *caller) {
 	for i := range op.Parts {
 		p := &op.Parts[i]
 		part, code := op.target(op.lookup(&op.Topics[p.Topic]), p)
-		if h, err := record.ParseHeader(p.Records); code == 0 && err == nil && h.HasProducerID() && !part.Log().HasProducer(h.ProducerID) {
-			if leader, _ := part.Leader(); leader == op.s.NodeID {
-				unknown++
-			}
+		h, err := record.ParseHeader(p.Records)
+		if code != 0 || err != nil || !h.HasProducerID() {
+			continue
+		}
+		if part.Log().HasProducer(h.ProducerID) {
+			c.producers.Established = true
+		} else if leader, _ := part.Leader(); leader == op.s.NodeID {
+			unknown++
 		}
 	}
 	op.producers.refused = unknown > 0 && !op.s.Producers.Admit(&c.producers, unknown)

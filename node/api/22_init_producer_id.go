@@ -28,7 +28,14 @@ func (s *Service) initProducerID(t *task.T, r *conn.Request, req *kmsg.InitProdu
 	if code := authorizeProducer(callerOf(r), req.TransactionalID); code != 0 {
 		return &kmsg.InitProducerIDResponse{ErrorCode: code, ProducerID: -1, ProducerEpoch: -1}
 	}
-	result := s.withProducerID(t, func(unused int64) txn.Result { return s.initProducer(t, req, unused) })
+	result := s.withProducerID(t, func(unused int64) txn.Result {
+		result := s.initProducer(t, req, unused)
+		// Even if all its batches are refused, a transaction adds producer state with its markers.
+		if result.NeedsID && req.TransactionalID != nil && s.Producers != nil && s.Producers.Scarce() && !s.Producers.Admit(&callerOf(r).producers, 1) {
+			return txn.Failed(kerr.CoordinatorLoadInProgress.Code)
+		}
+		return result
+	})
 	return &kmsg.InitProducerIDResponse{ErrorCode: result.Code, ProducerID: result.Producer.ID, ProducerEpoch: result.Producer.Epoch}
 }
 

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"time"
+
 	"seedlog/clock/task"
 	"seedlog/node/config"
 	"seedlog/node/event"
@@ -83,9 +85,16 @@ func (m *maintenance) checkpointEvery(name string, ms int64, write func(*storage
 }
 
 // expireProducers periodically removes, on leaders and followers, the state of producers that have been idle
-// for producer.id.expiration.ms.
+// for producer.id.expiration.ms. It also does so soon after that setting is lowered.
 func (m *maintenance) expireProducers(t *task.T) {
-	for t.Sleep(t.Now().Add(millis(m.env.config().ProducerIDExpirationCheckMs))) {
+	const settingCheck = 10 * time.Second
+	interval, expirationMs := millis(m.env.config().ProducerIDExpirationCheckMs), m.env.config().ProducerIDExpirationMs
+	for due := t.Now().Add(interval); t.Sleep(min(due, t.Now().Add(settingCheck))); {
+		before := expirationMs
+		if expirationMs = m.env.config().ProducerIDExpirationMs; t.Now() < due && expirationMs >= before {
+			continue
+		}
+		due = t.Now().Add(interval)
 		for _, p := range m.partitions() {
 			p.log.ExpireProducers(t.UnixMilli())
 		}

@@ -2,7 +2,7 @@ package monitor
 
 import "seedlog/node"
 
-var producersThrottled = describe("producer_state_throttled_total", "Produce requests that were refused because they would add producer state.")
+var producersThrottled = describe("producer_state_throttled_total", "Requests that were refused because they would add producer state.")
 
 func (s scrape) producers(stats node.ProducerStats) {
 	if stats.Limit == 0 {

@@ -23,6 +23,11 @@ const (
 
 const (
 	connectionIDsMax = 100
+	// ownerIDsMax is how many producers a client may have without counting as a flood, however wide they write.
+	ownerIDsMax = 10
+	// reservePercent of the limit is always left to this broker's clients, even if replication, markers or a replay
+	// after a crash have filled it.
+	reservePercent = 5
 	// ownersMax bounds the clients whose entries are counted. The smaller ones make room.
 	ownersMax = 1024
 	// ProducerPause is the throttle time of a refused request.
@@ -38,21 +43,26 @@ type Producers struct {
 	mu        task.Mutex
 	owners    map[string]*producerOwner
 	largest   *producerOwner
+	added     int64 // the sum over owners
 	uncounted int64 // the entries added since the last count
 }
 
 // producerOwner is a principal, or the host of anonymous clients.
 type producerOwner struct {
-	name  string
-	added int64
+	name       string
+	added, ids int64
 	// host and clientID are those that added the majority of the entries, if any did. They lead by votes.
 	host, clientID string
 	votes          int64
 }
 
+func (o *producerOwner) floods(limit int64) bool { return o.added > limit/100 && o.ids > ownerIDsMax }
+
 // ProducerClient is the state of one connection. Only one task may use it.
 type ProducerClient struct {
 	Owner, Host string
+	// Established is set once a partition already knew the connection's producer, which is therefore not a new one.
+	Established bool
 	lastID      int64
 	ids         int // how often the ID of a new entry has changed
 	muteAt      clock.Instant
@@ -81,8 +91,8 @@ func (p *Producers) Admit(c *ProducerClient, n int64) bool {
 	defer p.mu.Unlock()
 	limit := p.limit()
 	free := limit - p.entries.Load()
-	refuse := n > free || c.ids > connectionIDsMax && p.reached(connectionPercent)
-	if o := p.owners[c.Owner]; o != nil && o.added > limit/100 && p.reached(ownerPercent) {
+	refuse := n > free && 100*(p.added+n)/reservePercent > limit || c.ids > connectionIDsMax && p.reached(connectionPercent)
+	if o := p.owners[c.Owner]; o != nil && !c.Established && o.floods(limit) && p.reached(ownerPercent) {
 		refuse = refuse || o.added >= min(p.largest.added/2, free)
 	}
 	if refuse {
@@ -103,17 +113,17 @@ func (c *ProducerClient) Mute(now clock.Instant) time.Duration {
 
 // Added records that a request of c has added n entries, the last of them for producerID.
 func (p *Producers) Added(c *ProducerClient, clientID string, producerID, n int64) {
-	if c.lastID != producerID {
-		c.lastID, c.ids = producerID, c.ids+1
-	}
 	p.mu.Lock()
 	o := p.owner(c.Owner)
+	if c.lastID != producerID {
+		c.lastID, c.ids, o.ids = producerID, c.ids+1, o.ids+1
+	}
 	if o.added += n; o.added > p.largest.added {
 		p.largest = o
 	}
 	o.vote(c.Host, clientID[:min(len(clientID), 200)], n)
 	p.entries.Add(n)
-	p.uncounted += n
+	p.added, p.uncounted = p.added+n, p.uncounted+n
 	stale := p.uncounted > p.limit()/100 // the followed partitions may have grown as fast
 	p.mu.Unlock()
 	if stale {
@@ -165,7 +175,7 @@ func (p *Producers) Recount() {
 	for _, name := range slices.Sorted(maps.Keys(p.owners)) {
 		o := p.owners[name]
 		if sum > entries {
-			o.added, o.votes = o.added*entries/sum, o.votes*entries/sum
+			o.added, o.ids, o.votes = o.added*entries/sum, o.ids*entries/sum, o.votes*entries/sum
 		}
 		if o.added == 0 {
 			delete(p.owners, name)
@@ -173,6 +183,7 @@ func (p *Producers) Recount() {
 			p.largest = o
 		}
 	}
+	p.added = p.attributed()
 }
 
 // Failures is a stuck.Probe. It counts the entries, and yields an event if they are near their limit.
@@ -196,10 +207,10 @@ func (producersFull) Name() string       { return "producer-state-full" }
 func (producersFull) Level() event.Level { return event.Warn }
 func (e producersFull) Fields(f *event.Fields) {
 	client := "they were added through other brokers, or before this one started"
-	if o := e.largest; o.added > e.limit/100 {
+	if o := e.largest; o.floods(e.limit) {
 		client = fmt.Sprintf("%.200q has added %d through this broker, such as from %s with client ID %q", o.name, o.added, o.host, o.clientID)
 	} else if o.added > 0 {
-		client = "no client has added more than 1% through this broker since it started"
+		client = "no client has created many producers through this broker since it started"
 	}
 	f.Str("detail", fmt.Sprintf("%d of %d entries of producer state are in use; %s", e.entries, e.limit, client))
 	f.Str("remedy", "New producers are throttled near the limit. Make the client reuse its producers, lower producer.id.expiration.ms, or raise producer.state.max.entries.")

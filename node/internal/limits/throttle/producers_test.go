@@ -95,3 +95,26 @@ func TestManySmallClientsStayWithinTheLimit(t *testing.T) {
 		t.Errorf("%d clients are remembered", len(b.owners))
 	}
 }
+
+func TestEntriesFromElsewhereLockNobodyOut(t *testing.T) {
+	b, wide := newProducerBroker(2*testLimit, 0), &ProducerClient{Owner: "User:a"}
+	b.Added(wide, "wide", 1, 2*testLimit/100)
+	if !b.write(&ProducerClient{Owner: "User:a"}, "second") || !b.write(&ProducerClient{Owner: "User:b"}, "ordinary") {
+		t.Error("a client with few producers is refused")
+	}
+	for e := range b.Failures {
+		if e.(producersFull).largest.floods(testLimit) {
+			t.Errorf("the report blames %v", e)
+		}
+	}
+	b.flood(func(i int) string { return fmt.Sprint(i) })
+	b.expect(t, 200, 205)
+}
+
+func TestAnEstablishedProducerReachesNewPartitionsBesideAFlood(t *testing.T) {
+	b := newProducerBroker(0, 0)
+	b.flood(func(int) string { return "User:a" })
+	if b.write(&ProducerClient{Owner: "User:a"}, "new") || !b.write(&ProducerClient{Owner: "User:a", Established: true}, "old") {
+		t.Error("only the established producer must be admitted")
+	}
+}
