@@ -280,7 +280,7 @@ func (w *watcher) pollMembers(x *shard, id string, g coordinator.Group) {
 		if g.Classic != nil {
 			seen.generations = c.contact(member{id, ""}).generations
 		}
-		d := duty{checker.GroupTimes, x.server, "the removal of a silent member", shardSubject{x, memberID, seen}}
+		d := duty{checker.GroupTimes, x.server, "the removal of a silent member", shardSubject{x, memberID + " of " + id, seen}}
 		// Do not require the expiry of a member that the coordinator might not know. That happens if compaction
 		// removed the member's record, and a permitted data loss then removed its tombstone: the coordinator loads
 		// neither, but this check still has the record.
@@ -301,7 +301,7 @@ func (w *watcher) pollMembers(x *shard, id string, g coordinator.Group) {
 	for _, memberID := range slices.Sorted(maps.Keys(g.Members)) {
 		silent(memberID, millis(max(joins.sessionMs, x.server.Config.ConsumerGroups.SessionTimeoutMs)))
 		if m := g.Members[memberID]; len(m.Revoking) > 0 && !x.removed[member{id, memberID}] {
-			d := duty{checker.GroupTimes, x.server, "the removal of a member that does not revoke", shardSubject{x, memberID, fmt.Sprint(m.Epoch, m.Revoking)}}
+			d := duty{checker.GroupTimes, x.server, "the removal of a member that does not revoke", shardSubject{x, memberID + " of " + id, fmt.Sprint(m.Epoch, m.Revoking)}}
 			w.owes(d, checker.NotLate, millis(m.RebalanceTimeoutMs))
 		}
 	}
