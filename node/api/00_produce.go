@@ -211,7 +211,8 @@ func (op *produceOp) append(t *task.T, c *caller, topic *wire.ProduceTopic, foun
 		op.mu.Unlock()
 	}
 	if op.producers.refused {
-		p.Fail(kerr.NotEnoughReplicas.Code, tooManyProducers) // every client retries this code
+		// KafkaJS does not retry this code. Its retries assign keyless records to other partitions, and can lose them.
+		p.Fail(kerr.ThrottlingQuotaExceeded.Code, tooManyProducers)
 		return
 	}
 	settings := part.Settings()

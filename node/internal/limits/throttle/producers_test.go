@@ -103,7 +103,7 @@ func TestEntriesFromElsewhereLockNobodyOut(t *testing.T) {
 		t.Error("a client with few producers is refused")
 	}
 	for e := range b.Failures {
-		if e.(producersFull).largest.floods(testLimit) {
+		if o := e.(producersFull).largest; o.floods(testLimit) {
 			t.Errorf("the report blames %v", e)
 		}
 	}
