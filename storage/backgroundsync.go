@@ -22,6 +22,9 @@ import (
 //	syncScheduler.step() / pointShare * (1 + producers/producersPerShare)
 const pointShare, producersPerShare = 16, 64
 
+// A new point is also due once the expired producers exceed 1/expiredShare of the others.
+const expiredShare = 8
+
 // backgroundSync tracks one log's appends, queues the log with its directory's syncScheduler, and stores its
 // segment points. The growth field is guarded by the log's Gate (its write lock). All methods except run and
 // storePoint must be called with the Gate held.
@@ -55,6 +58,7 @@ type backgroundOwner interface {
 // growth counts the appends since a log's last background sync.
 type growth struct {
 	uncovered  int64 // bytes after the segment point
+	expired    int   // producers that have expired since the segment point
 	unreported int64 // bytes that the scheduler has not counted
 	byAge      bool  // the log is in the queue of logs that are synced after DirConfig.SyncMs
 	bySize     bool  // the log is in the queue of logs that are synced after DirConfig.SyncBytes
@@ -85,6 +89,19 @@ func (b *backgroundSync) grew(t *task.T, n int64) {
 		s.addGrown(b, g.unreported, !g.bySize)
 		g.unreported, g.bySize = 0, true
 	}
+}
+
+// noteExpired records that n producers have expired. Replaying their batches after a crash would revive them, so
+// enough of them justify a segment point, however few bytes it covers.
+func (b *backgroundSync) noteExpired(t *task.T, n int) {
+	if b.growth.expired += n; !b.disabled && b.pointDue() {
+		b.queueByAge(t)
+	}
+}
+
+func (b *backgroundSync) pointDue() bool {
+	g := &b.growth
+	return g.uncovered >= b.pointBytes() || g.uncovered > 0 && g.expired > b.owner.producerCount()/expiredShare
 }
 
 func (b *backgroundSync) queueByAge(t *task.T) {
@@ -148,12 +165,12 @@ func (b *backgroundSync) run(t *task.T, s *syncScheduler, unlist func(*growth)) 
 }
 
 func (b *backgroundSync) takePointIfDue(t *task.T) *pendingPoint {
-	if b.growth.unreported = 0; b.owner.err() != nil || b.growth.uncovered < b.pointBytes() {
+	if b.growth.unreported = 0; b.owner.err() != nil || !b.pointDue() {
 		return nil
 	}
 	p := b.owner.takePoint(t)
 	if p != nil {
-		p.covers, b.growth.uncovered = b.growth.uncovered, 0
+		p.covers, b.growth.uncovered, b.growth.expired = b.growth.uncovered, 0, 0
 	}
 	return p
 }

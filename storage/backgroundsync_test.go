@@ -221,3 +221,18 @@ func TestFailedWritebackTakesTheLogOffline(t *testing.T) {
 		}
 	})
 }
+
+func TestACrashRevivesNoProducerThatExpiredBeforeTheLastSync(t *testing.T) {
+	m, cfg := newMachine(t, 1), DirConfig{SyncBytes: DefaultSyncBytes, SyncMs: 1000}
+	withSyncedLog(m, cfg, func(t *task.T, l *Log) {
+		for id := range int64(30) {
+			must(l.Append(t, 1, keyedBatch(t.UnixMilli(), idempotent(id, 0, 0), "a=1"), Client))
+			if l.SetHighWatermark(id + 1); id == 27 {
+				pause(t, 25*time.Hour) // producer.id.expiration.ms is a day
+			}
+		}
+		l.ExpireProducersDurably(t)
+		pause(t, 3*time.Second)
+	})
+	withSyncedLog(m, cfg, func(_ *task.T, l *Log) { expect("producers", l.ProducerCount(), 2) })
+}

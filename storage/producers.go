@@ -133,3 +133,15 @@ func (l *Log) ExpireProducers(nowMs int64) int {
 	}
 	return l.producers.Expire(nowMs, l.cfg.ProducerExpirationMs)
 }
+
+// ExpireProducersDurably is like ExpireProducers. It also has the background sync store the remaining producers, so
+// that a crash brings few of the expired ones back.
+func (l *Log) ExpireProducersDurably(t *task.T) {
+	if n := l.ExpireProducers(t.UnixMilli()); n > 0 {
+		w := l.enter(t)
+		defer l.gate.Leave(t)
+		if l.Err() == nil {
+			w.background.noteExpired(t, n)
+		}
+	}
+}

@@ -96,7 +96,7 @@ func (m *maintenance) expireProducers(t *task.T) {
 		}
 		due = t.Now().Add(interval)
 		for _, p := range m.partitions() {
-			p.log.ExpireProducers(t.UnixMilli())
+			p.log.ExpireProducersDurably(t)
 		}
 	}
 }

@@ -25,8 +25,8 @@ const (
 	connectionIDsMax = 100
 	// ownerIDsMax is how many producers a client may have without counting as a flood, however wide they write.
 	ownerIDsMax = 10
-	// reservePercent of the limit is always left to this broker's clients, even if replication, markers or a replay
-	// after a crash have filled it.
+	// reservePercent of the limit is always left to the clients that do not flood, even if replication, markers or a
+	// replay after a crash have filled it.
 	reservePercent = 5
 	// ownersMax bounds the clients whose entries are counted. The smaller ones make room.
 	ownersMax = 1024
@@ -43,7 +43,7 @@ type Producers struct {
 	mu        task.Mutex
 	owners    map[string]*producerOwner
 	largest   *producerOwner
-	added     int64 // the sum over owners
+	modest    int64 // the entries of the owners that do not flood
 	uncounted int64 // the entries added since the last count
 }
 
@@ -91,9 +91,9 @@ func (p *Producers) Admit(c *ProducerClient, n int64) bool {
 	defer p.mu.Unlock()
 	limit := p.limit()
 	free := limit - p.entries.Load()
-	refuse := n > free && 100*(p.added+n)/reservePercent > limit || c.ids > connectionIDsMax && p.reached(connectionPercent)
-	if o := p.owners[c.Owner]; o != nil && !c.Established && o.floods(limit) && p.reached(ownerPercent) {
-		refuse = refuse || o.added >= min(p.largest.added/2, free)
+	refuse := n > free && 100*(p.modest+n)/reservePercent > limit || c.ids > connectionIDsMax && p.reached(connectionPercent)
+	if o := p.owners[c.Owner]; o != nil && o.floods(limit) && p.reached(ownerPercent) {
+		refuse = refuse || n > free || !c.Established && o.added >= min(p.largest.added/2, free)
 	}
 	if refuse {
 		p.throttled.Add(1)
@@ -123,7 +123,9 @@ func (p *Producers) Added(c *ProducerClient, clientID string, producerID, n int6
 	}
 	o.vote(c.Host, clientID[:min(len(clientID), 200)], n)
 	p.entries.Add(n)
-	p.added, p.uncounted = p.added+n, p.uncounted+n
+	if p.uncounted += n; !o.floods(p.limit()) {
+		p.modest += n
+	}
 	stale := p.uncounted > p.limit()/100 // the followed partitions may have grown as fast
 	p.mu.Unlock()
 	if stale {
@@ -170,12 +172,15 @@ func (p *Producers) Recount() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.entries.Store(entries)
-	p.uncounted, p.largest = 0, new(producerOwner)
+	p.uncounted, p.modest, p.largest = 0, 0, new(producerOwner)
 	sum := max(p.attributed(), entries, 1)
 	for _, name := range slices.Sorted(maps.Keys(p.owners)) {
 		o := p.owners[name]
 		if sum > entries {
 			o.added, o.ids, o.votes = o.added*entries/sum, o.ids*entries/sum, o.votes*entries/sum
+		}
+		if !o.floods(p.limit()) {
+			p.modest += o.added
 		}
 		if o.added == 0 {
 			delete(p.owners, name)
@@ -183,7 +188,6 @@ func (p *Producers) Recount() {
 			p.largest = o
 		}
 	}
-	p.added = p.attributed()
 }
 
 // Failures is a stuck.Probe. It counts the entries, and yields an event if they are near their limit.

@@ -117,4 +117,8 @@ func TestAnEstablishedProducerReachesNewPartitionsBesideAFlood(t *testing.T) {
 	if b.write(&ProducerClient{Owner: "User:a"}, "new") || !b.write(&ProducerClient{Owner: "User:a", Established: true}, "old") {
 		t.Error("only the established producer must be admitted")
 	}
+	b.held += testLimit / 5 // the flood goes on through another leader
+	if b.Recount(); !b.write(&ProducerClient{Owner: "User:b"}, "ordinary") || b.write(&ProducerClient{Owner: "User:a", Established: true}, "old") {
+		t.Error("above the limit, only the other client must be admitted")
+	}
 }
