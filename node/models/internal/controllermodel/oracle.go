@@ -262,7 +262,7 @@ func doubted(p *meta.Partition) bool {
 // min.insync.replicas promises a second copy.
 func (g *oracle) judgeRecovery(k partitionKey, old, now *meta.Partition) {
 	rivals, recovered := old.LastKnownELR, (len(old.ISR)+len(old.ELR) == 0 || doubted(old)) && !g.nodes[now.Leader].lossy
-	if doubted(old) && g.minISR(g.image.TopicByID(k.topic).Name) > 1 {
+	if doubted(old) && min(g.minISR(g.image.TopicByID(k.topic).Name), len(old.Replicas)-len(old.AddingReplicas)) > 1 {
 		rivals = old.Replicas
 	}
 	if !recovered || !g.reports || g.forced || g.uncleanElection(g.image.TopicByID(k.topic).Name) {
