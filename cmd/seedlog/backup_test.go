@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"seedlog/cmd/seedlog/internal/cluster"
+	"seedlog/node/restore"
 )
 
 const backupEnabled = "remote.storage.backup.records.enable=true"
@@ -105,6 +107,54 @@ func TestATopicOptsInAndIsBackedUpOnDemandAndAtAStop(t *testing.T) {
 	d.must(numbered(100, 200), "produce", "orders")
 	d.stop()
 	check(200)
+}
+
+func TestADemandedBackupReplacesLostObjects(t *testing.T) {
+	t.Parallel()
+	store := t.TempDir()
+	d := startDev(t, 1, "-1s", "remote.log.storage.system.enable=true", "remote.storage.dir="+store, "remote.storage.backup.interval.ms=3600000", backupEnabled)
+	d.must("", "topic", "create", "orders")
+	d.must("", "cluster", "backup")
+	early, _ := os.ReadDir(filepath.Join(store, "records", "catalogs"))
+	d.must(numbered(0, 100), "produce", "orders")
+	d.must("", "cluster", "backup")
+	verify := func(more ...string) (string, string, int) {
+		return runSeedlog(t, "", append([]string{"storage", "restore", "--verify", "--config", filepath.Join(d.node(1), "server.properties")}, more...)...)
+	}
+	const newest = "catalogs/*" // stands for the catalogs that have records
+	for _, pattern := range []string{newest, "packs/*", "catalog*", "*", "nothing"} {
+		lost, _ := filepath.Glob(filepath.Join(store, "records", pattern))
+		if pattern == newest {
+			lost = append(lost[len(early):], filepath.Join(store, "records", "catalog"))
+		}
+		for _, path := range lost {
+			if err := os.RemoveAll(path); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if out, errs, code := verify(); code != min(len(lost), 1) {
+			t.Errorf("without %s: exit code %d: %s%s", pattern, code, out, errs)
+		}
+		began := time.Now().UnixMilli()
+		d.must("", "cluster", "backup")
+		var report restore.Report
+		out, errs, code := verify("--format", "json")
+		if err := json.Unmarshal([]byte(out), &report); err != nil || code != 0 || report.CutMs < began || len(report.Partitions) != 1 || report.Partitions[0].End != 100 {
+			t.Errorf("after losing %s, and a backup at %d: exit code %d: %s%s", pattern, began, code, out, errs)
+		}
+	}
+}
+
+func TestRecordsOfAnIncompleteCutCountAsBackedUp(t *testing.T) {
+	t.Parallel()
+	d := startDev(t, 3, "-1s", append(tieredSettings(t.TempDir()), backupEnabled)...)
+	d.must("", "topic", "create", "lonely", "-p", "3", "-r", "1")
+	d.must("", "topic", "create", "orders", "-r", "3")
+	d.must("", "cluster", "backup")
+	d.kill(3)
+	d.await("without a leader", func(h cluster.Health) bool { return len(h.Offline) > 0 })
+	d.must(numbered(0, 100), "produce", "orders")
+	d.await("backed up", func(h cluster.Health) bool { return h.Backup != nil && h.Backup.AgeMs == 0 })
 }
 
 func TestATopicCannotOptInWithoutAStore(t *testing.T) {

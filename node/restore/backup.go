@@ -10,6 +10,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
+	"seedlog/node/config"
 	"seedlog/node/group"
 	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/catalog"
@@ -67,6 +68,13 @@ func readBackup(t *task.T, spec *Spec, s objstore.Store, fence bool) (b *recordB
 
 func (b *recordBackup) exists() bool { return b.Sequence > 0 }
 
+// expectsCatalog reports whether the old cluster had the backup of records enabled. The node's own settings count
+// only for Spec.Verify on its own store, because otherwise they may be meant for the new cluster.
+func (c *cluster) expectsCatalog(spec *Spec) bool {
+	_, dynamic := c.image.Config(meta.BrokerResource, "").Get(config.BackupRecords)
+	return bucket.TopicOptsIn(c.image) || (dynamic || spec.Verify && spec.Source == nil) && c.settingsOn(spec.Config).Backup().Enabled
+}
+
 func readEarlier(t *task.T, s objstore.Store, copies []catalog.CopyName, atMs int64) (*catalog.Catalog, error) {
 	for _, name := range slices.Backward(copies) {
 		if name.WrittenMs <= atMs {
@@ -82,8 +90,10 @@ func (b *recordBackup) findMissing(t *task.T, s objstore.Store) error {
 	sizes := make(map[catalog.PackName]int64, len(objects))
 	for _, o := range objects {
 		name, ok := catalog.ParsePackKey(o.Key)
-		// Packs for the very next catalog are normal: the cluster was in the middle of a backup.
-		if sizes[name] = o.Size; ok && (!b.exists() || name.Series == b.Series && name.Sequence > b.Sequence+1) {
+		// Packs for the very next catalog are normal: the cluster was in the middle of a backup. But if the
+		// object at catalog.LatestKey is gone, it may have been that catalog.
+		newer := name.Sequence > b.Sequence+1 || name.Sequence > b.Sequence && b.found.Latest == ""
+		if sizes[name] = o.Size; ok && (!b.exists() || name.Series == b.Series && newer) {
 			b.newerPacks++
 		}
 	}

@@ -94,6 +94,9 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 		return nil, err
 	}
 	c.report.addBackup(b, spec, logs)
+	if !b.exists() && b.newerPacks == 0 && c.expectsCatalog(spec) {
+		c.report.lossf("The backup of records is enabled, but there is no readable %s. It was deleted, or the first backup has not finished.", catalog.LatestKey)
+	}
 	c.keepRetention(c.retention, spec.Config)
 	c.suspendExpiry(spec.Config, t.UnixMilli())
 	if len(offsets)+len(shares) > 0 {

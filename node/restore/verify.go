@@ -44,8 +44,10 @@ func (b *recordBackup) verify(t *task.T, spec *Spec, s objstore.Store, contents 
 		return nil, err
 	}
 	restored := 0
+	var lost []string
 	for _, p := range contents.Partitions {
 		p.Extents = d.result(restored)
+		lost = appendStaleKeys(lost, contents, p.Extents)
 		restored++
 	}
 	if !whole {
@@ -54,8 +56,17 @@ func (b *recordBackup) verify(t *task.T, spec *Spec, s objstore.Store, contents 
 	for _, extents := range d.logs[restored:] {
 		keys = appendStaleKeys(keys, contents, extents)
 	}
-	if keys, err = stillNeeded(t, s, keys); err != nil {
+	expired, err := expiredPacks(t, s, append(lost, keys...))
+	if err != nil {
 		return nil, err
+	}
+	keys = slices.DeleteFunc(keys, func(key string) bool { return expired[key] })
+	for _, p := range contents.Partitions {
+		for i := range p.Extents {
+			if e := &p.Extents[i]; e.Stale && e.Pack != 0 && expired[packKey(contents, e.Pack)] {
+				e.Stale = false
+			}
+		}
 	}
 	for _, name := range b.found.Copies {
 		err := withRetries(t, func() error { _, _, err := records.ReadCatalog(t, s, name.Key()); return err })
@@ -68,26 +79,29 @@ func (b *recordBackup) verify(t *task.T, spec *Spec, s objstore.Store, contents 
 	return keys, nil
 }
 
-// stillNeeded returns those of the given packs in which the newest catalog has extents. A running cluster deletes
-// the others, so their absence is no damage.
-func stillNeeded(t *task.T, s objstore.Store, keys []string) ([]string, error) {
+// expiredPacks returns those of the given packs in which the newest catalog has no extents. A running cluster deletes
+// them, so their absence is no damage.
+func expiredPacks(t *task.T, s objstore.Store, keys []string) (map[string]bool, error) {
 	if len(keys) == 0 {
 		return nil, nil
 	}
 	var found records.Catalogs
 	if err := withRetries(t, func() (err error) { found, err = records.ReadCatalogs(t, s); return err }); err != nil || found.Newest == nil {
-		return keys, err
+		return nil, err
 	}
-	needed := map[string]bool{}
+	expired := map[string]bool{}
+	for _, key := range keys {
+		expired[key] = true
+	}
 	for _, p := range found.Newest.Partitions {
 		for _, e := range p.Extents {
-			needed[packKey(found.Newest, e.Pack)] = true
+			delete(expired, packKey(found.Newest, e.Pack))
 		}
 		for _, e := range p.Deleted {
-			needed[packKey(found.Newest, e.Pack)] = true
+			delete(expired, packKey(found.Newest, e.Pack))
 		}
 	}
-	return slices.DeleteFunc(keys, func(key string) bool { return !needed[key] }), nil
+	return expired, nil
 }
 
 // appendStaleKeys appends the keys of the packs of the stale extents.

@@ -152,6 +152,8 @@ func (s *Scenario) harmBucket(harm func(*simstore.Store)) bool {
 		for _, server := range s.r.Servers {
 			server.Kill()
 		}
+	} else if s.rng.IntN(2) == 0 && !s.backUpOnDemand() {
+		return false
 	}
 	return s.settle() && s.wait(s.sweep+4*s.interval) && s.awaitBackup()
 }

@@ -3,6 +3,7 @@ package backups
 // This file has the drills, which test one promise each on the healthy cluster before the calm phase.
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/node/config"
+	"seedlog/node/event"
 	"seedlog/node/health"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -22,22 +24,21 @@ const takeOverWithin = 20 * time.Second
 
 // runDrill runs one drill or none, and leaves a healthy cluster with a complete backup.
 func (s *Scenario) runDrill() bool {
-	switch s.rng.IntN(6) {
+	switch s.rng.IntN(7) {
 	case 0:
-		return s.backUpOnDemand()
+		return s.work(s.interval/2) && s.backUpOnDemand()
 	case 1:
 		return s.stopAll()
 	case 2, 3:
 		return s.breakOneBroker()
+	case 4:
+		return s.stopUnderLoad()
 	}
 	return true
 }
 
 // backUpOnDemand does what `seedlog cluster backup` does. A restore must then have everything from before.
 func (s *Scenario) backUpOnDemand() bool {
-	if !s.work(s.interval / 2) {
-		return false
-	}
 	began := s.now()
 	s.r.World.Probe("backup-on-demand")
 	if !s.r.Do("cluster backup", settleWithin, func(t *task.T, e *client.Env) {
@@ -65,17 +66,65 @@ func (s *Scenario) stopAll() bool {
 	}
 	began, inTurn := s.now(), s.rng.IntN(2) == 0
 	s.r.World.Probe("backup-at-stop")
-	stopped := func() bool {
-		return !slices.ContainsFunc(s.r.Servers, func(x *harness.Server) bool { return x.Stopping() })
-	}
 	for n, i := range s.rng.Perm(len(s.r.Servers)) {
-		if s.r.Servers[i].Stop(); (inTurn || n == len(s.r.Servers)-1) && !s.r.Require("the nodes stop", 2*time.Minute, stopped) {
+		if s.r.Servers[i].Stop(); (inTurn || n == len(s.r.Servers)-1) && !s.r.Require("the nodes stop", 2*time.Minute, s.stopped) {
 			return false
 		}
 	}
 	s.complete = began
 	s.startTrial()
 	return s.awaitTrials() && s.settle() && s.awaitBackup()
+}
+
+// stopUnderLoad stops nodes cleanly while a producer writes. The stop of a single node must cause no warning.
+// If all stop and none warns, a restore must have every acknowledged record.
+func (s *Scenario) stopUnderLoad() bool {
+	r, order, warned := s.r, s.rng.Perm(len(s.r.Servers)), ""
+	topic := &client.Topic{Name: "late", Partitions: 1, Replication: 3, Assignment: [][]int32{nil}}
+	for _, i := range order[:3] {
+		topic.Assignment[0] = append(topic.Assignment[0], r.Servers[i].ID)
+	}
+	if !r.CreateTopic(topic, [][2]string{{config.BackupRecords, "true"}}) || !s.write(topic) || !s.awaitBackup() {
+		return false
+	}
+	r.Observe(func(x *harness.Server, e event.Event) {
+		if e.Name() == "backup-incomplete-at-stop" {
+			warned = fmt.Sprint(x.Name, " warns ", e)
+		}
+	})
+	usual, gap := r.World.Store.Config.MaxLatency, s.draw(10*time.Millisecond, time.Second)
+	if s.rng.IntN(3) == 0 {
+		order = order[:1]
+	} else {
+		r.World.Store.Config.MaxLatency = s.draw(usual, 200*time.Millisecond)
+	}
+	env, producer := r.Env(5 * time.Second)
+	producer.Go("late writer", func(t *task.T) {
+		for until := t.Now().Add(s.draw(gap, 4*gap)); t.Now() < until && t.Sleep(t.Now().Add(gap/16)); {
+			s.apps.Write(t, &env, topic)
+		}
+	})
+	for _, i := range order {
+		r.Servers[i].Stop()
+		s.wait(gap)
+	}
+	if !r.Require("the nodes stop", 2*time.Minute, s.stopped) {
+		return false
+	}
+	producer.Stop()
+	switch r.World.Store.Config.MaxLatency = usual; {
+	case len(order) == 1 && warned != "":
+		r.Failf(checker.BackupComplete, topic.Name, "in a rolling restart, %s", warned)
+	case len(order) > 1 && warned == "":
+		r.World.Probe("backup-at-stop-under-load")
+		s.complete = s.now()
+		s.startTrial()
+	}
+	return s.awaitTrials() && s.settle() && s.awaitBackup()
+}
+
+func (s *Scenario) stopped() bool {
+	return !slices.ContainsFunc(s.r.Servers, func(x *harness.Server) bool { return x.Stopping() })
 }
 
 // breakOneBroker takes the store away from one broker, or kills it while it has the only replica of a partition.
@@ -93,19 +142,23 @@ func (s *Scenario) breakOneBroker() bool {
 	}
 	r.World.Probe("backup-without-one-broker")
 	r.NoteFault(broken.Name, "drops out of the backup")
+	fault, within := []simstore.Fault{simstore.Outage, simstore.ExpiredCredentials, simstore.Hang}[s.rng.IntN(3)], takeOverWithin
 	if s.rng.IntN(3) == 0 {
 		broken.Kill()
-	} else {
-		r.World.Store.SetFault(broken.Name, []simstore.Fault{simstore.Outage, simstore.ExpiredCredentials}[s.rng.IntN(2)], 1)
+	} else if r.World.Store.SetFault(broken.Name, fault, 1); fault == simstore.Hang {
+		// The first requests that hang delay all brokers. Later ones must not.
+		if within /= 2; !s.write(lonely) || !s.wait(time.Minute+s.draw(10*time.Second, time.Minute)) {
+			return false
+		}
 	}
-	if !commit() || !s.wait(takeOverWithin) {
+	if !commit() || !s.wait(within) {
 		return false
 	}
 	c := s.newSpare()
 	c.source, c.spec.Topics = copyBucket(simstore.New(r.World.Sched), r.World.Store), []string{ledger.Name}
 	s.start(c)
 	if n := len(s.inspect(c).Logs["ledger-0"].Records); s.ok() && n != 2 {
-		r.Failf(checker.BackupComplete, "ledger-0", "has %d of 2 transactions, %v after %s dropped out; stuck: %q", n, takeOverWithin, broken.Name, s.stuck())
+		r.Failf(checker.BackupComplete, "ledger-0", "has %d of 2 transactions, %v after %s dropped out; stuck: %q", n, within, broken.Name, s.stuck())
 	}
 	s.sometimeWithin(2*s.interval, s.startTrial)
 	if !s.ok() || !s.work(2*s.interval) || !s.wait(2*s.interval) {

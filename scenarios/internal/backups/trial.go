@@ -74,9 +74,10 @@ func (s *Scenario) startTrial() {
 // checkDryRun checks that a dry run, which may verify all objects, finds no damage in an intact backup.
 func (s *Scenario) checkDryRun(x *trial, preview *restore.Report) {
 	// A slow dry run on the live bucket may miss objects that the cluster has deleted meanwhile. The cluster is
-	// only sure to keep replaced packs for two intervals, and deleted tiered segments for s.keep.
+	// only sure to keep replaced packs for two intervals, and deleted tiered segments for s.keep. Verify must
+	// recognize such packs.
 	took := s.now() - x.Read.From
-	overtaken := x.cmd.source == s.r.World.Store && took > s.keep && (s.tiered || took > s.interval)
+	overtaken := x.cmd.source == s.r.World.Store && took > s.keep && (s.tiered || took > s.interval && !x.cmd.spec.Verify)
 	if len(preview.Unreadable) > 0 && !x.damaged && !overtaken && !(s.struck && s.disaster.needsSweep) {
 		s.r.Failf(checker.BackupComplete, x.name, "a dry run cannot read %v, although nobody else has changed the bucket", preview.Unreadable)
 	}

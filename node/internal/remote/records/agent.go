@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -28,11 +29,11 @@ var errOtherCut = errors.New("the broker has restarted, or has moved on to anoth
 type Agent struct {
 	env     *Env
 	process int64 // a random number that identifies this run of the broker
-	// probesLeft counts down from probedCopies.
-	probesLeft task.Int64
-	duty       duty
-	meter      meter
-	stored     task.Published[storedCut]
+	// failing is 1 from a failed upload until the store has answered a probe.
+	failing task.Int64
+	duty    duty
+	meter   meter
+	stored  task.Published[storedCut]
 
 	gate task.Gate // held while a request is served; guards the fields below
 	// cut and step identify the latest request, and reply is the response to it.
@@ -45,12 +46,23 @@ type Agent struct {
 	buffers [packBuffers][]byte
 }
 
-// storedCut is the newest cut that is known to be in the store.
+// storedCut is what this broker knows to be in the store.
 type storedCut struct {
-	at clock.Instant
-	// ends has the high watermarks of the partitions that this broker led. It is nil if no cut has been stored
-	// since the broker started or the backup was enabled, and "at" is then the time of that event.
-	ends map[plan.Key]int64
+	// at is when the newest complete cut began. complete is false if none has been stored since the broker started
+	// or the backup was enabled, and "at" is then the time of that event.
+	at       clock.Instant
+	complete bool
+	// checkedAt is like "at", for the backups that have carried out stepCheck.
+	checkedAt clock.Instant
+	// ends covers this broker's replicas. Incomplete cuts advance it too.
+	ends map[plan.Key]storedEnd
+}
+
+// storedEnd is a partition's high watermark and leader epoch in the cut that began at the given time.
+type storedEnd struct {
+	offset int64
+	epoch  int32
+	at     clock.Instant
 }
 
 // NewAgent returns a broker's agent.
@@ -83,8 +95,13 @@ func (a *Agent) Serve(t *task.T, message []byte) []byte {
 
 func (a *Agent) handle(t *task.T, req *request) (response, error) {
 	switch req.step {
-	case stepDemand:
-		return response{}, a.demand(t)
+	case stepDemand, stepCheck:
+		return response{}, a.demand(t, req.step)
+	case stepStay:
+		if a.duty.leaving.Load() != 0 || !a.env.Enabled() {
+			return response{}, errors.New("it will make no further backup")
+		}
+		return response{}, nil
 	case stepAppoint:
 		return response{}, a.duty.accept(t, req)
 	}
@@ -131,18 +148,8 @@ func (a *Agent) advance(t *task.T, req *request) (resp response) {
 		clear(a.buffers[:])
 	case stepCommits:
 		resp = readCommits(t, a.env, req.jobs)
-	case stepStored:
-		stored := &storedCut{a.sampler.began, make(map[plan.Key]int64, len(a.sampler.led))}
-		named := make(map[plan.Key]bool, len(req.jobs))
-		for _, job := range req.jobs {
-			named[job.Key] = true
-		}
-		for _, p := range a.sampler.led {
-			if len(named) == 0 || named[p.Key] {
-				stored.ends[p.Key] = p.Cut.Offset
-			}
-		}
-		a.stored.Store(stored)
+	case stepStored, stepPartStored:
+		a.noteStored(req)
 		if clear(a.buffers[:]); a.copier != nil && a.copier.done.IsSet() {
 			a.buffers = a.copier.buffers
 		}
@@ -151,9 +158,30 @@ func (a *Agent) advance(t *task.T, req *request) (resp response) {
 	return resp
 }
 
+// noteStored carries out stepStored and stepPartStored.
+func (a *Agent) noteStored(req *request) {
+	old, began := a.stored.Load(), a.sampler.began
+	next := *old
+	next.ends = make(map[plan.Key]storedEnd, len(old.ends))
+	if req.step == stepPartStored {
+		maps.Copy(next.ends, old.ends)
+	} else if next.at, next.complete = began, true; len(req.jobs) == 0 { // Seedlog 0.4.0 sends no jobs
+		for _, p := range a.sampler.led {
+			next.ends[p.Key] = storedEnd{p.Cut.Offset, p.LeaderEpoch, began}
+		}
+	}
+	for _, job := range req.jobs {
+		next.ends[job.Key] = storedEnd{job.To, job.LeaderEpoch, began}
+	}
+	if req.limitMs != 0 {
+		next.checkedAt = began
+	}
+	a.stored.Store(&next)
+}
+
 // CoversOffsets reports whether the catalog holds the group offsets, so that package backup need not store them.
 func (a *Agent) CoversOffsets() bool {
-	return a.env.Enabled() && a.stored.Load().ends != nil
+	return a.env.Enabled() && a.stored.Load().complete
 }
 
 // UploadedBytes returns the size of the packs that this broker has stored since it started.
@@ -166,17 +194,17 @@ func (a *Agent) Age() time.Duration {
 	if !a.env.Enabled() {
 		return 0
 	}
-	stored := a.stored.Load()
-	age := a.env.Tasks.Runtime().Now().Sub(stored.at)
-	if stored.ends == nil && age > 2*a.env.interval() {
+	stored, now := a.stored.Load(), a.env.Tasks.Runtime().Now()
+	if age := now.Sub(stored.at); !stored.complete && age > 2*a.env.interval() {
 		return age // no backup has succeeded, perhaps because the coordinating broker has the setting disabled
 	}
+	oldest := now
 	for _, p := range a.led() {
-		if a.lacks(logEnd{p, p.Log().HighWatermark()}) {
-			return age
+		if stored.lacks(logEnd{p, p.Log().HighWatermark()}) {
+			oldest = min(oldest, max(stored.at, stored.ends[plan.Key(p.Key())].at))
 		}
 	}
-	return 0
+	return now.Sub(oldest)
 }
 
 // led returns the partitions that this broker leads, if their records or group offsets need a backup.

@@ -105,7 +105,7 @@ func (c *Coordinator) attempt(t *task.T) error {
 	owner, err := c.env.Guard.AwaitUntil(t, t.Now().Add(checkEvery))
 	result := errBacklog // the guard reports its own errors, and has provided the pause
 	if err == nil {
-		err = c.backUp(t, catalog.Owner(owner))
+		err = c.backUp(t, catalog.Owner(owner), c.duty.toCheck.Load() >= number)
 		c.report(t, err)
 		result = err
 	} else {
@@ -170,9 +170,12 @@ func (c *Coordinator) report(t *task.T, err error) {
 }
 
 // backUp copies the new records and stores the catalog. If it finds no cut of all partitions, it still stores the
-// records, and returns the reason.
-func (c *Coordinator) backUp(t *task.T, owner catalog.Owner) error {
+// records, and returns the reason. With check set, it relies on nothing that it has stored earlier.
+func (c *Coordinator) backUp(t *task.T, owner catalog.Owner, check bool) error {
 	k := c.keeper
+	if check {
+		k.sweepAt = t.Now()
+	}
 	if err := k.refresh(t); err != nil {
 		return storeError{err}
 	}
@@ -198,28 +201,32 @@ func (c *Coordinator) backUp(t *task.T, owner catalog.Owner) error {
 		}
 		c.copyUpTo(t, last)
 	}
-	incomplete := last.err
-	c.settle(t, last)
+	incomplete, announcement := last.err, request{step: stepStored}
+	if incomplete != nil {
+		announcement.step = stepPartStored
+	} else if check {
+		k.stored, announcement.limitMs = digest{}, 1 // the write renews the backup's age, and confirms the prefix's owner
+	}
+	settled := c.settle(t, last)
 	k.planner.Finish(t.UnixMilli())
 	if err := k.commit(t, c.needsComplete(t, last)); err != nil {
 		return storeError{err}
 	}
-	if incomplete == nil {
-		last.announce(t)
-	}
+	last.announce(t, announcement, settled)
 	err := k.deleteExpired(t, func() bool { return c.duty.demanded() || c.duty.leaving.Load() != 0 })
 	stuck.Set(c.env.Events, cleanupFailed{err}, err != nil)
 	return incomplete
 }
 
-// settle makes the given cut that of the catalog, for all partitions or for as many as possible.
-func (c *Coordinator) settle(t *task.T, last *cut) {
+// settle makes the given cut that of the catalog, for all partitions or for as many as possible. It returns
+// their samples.
+func (c *Coordinator) settle(t *task.T, last *cut) []plan.Sample {
 	p := c.keeper.planner
 	if last.err == nil {
 		_, ends, _ := last.txnSamples()
 		p.Settle(last.samples, last.offsetsTopic(), last.takenMs)
 		p.Excluded, c.setbacks = &plan.Excluded{From: ends}, 0
-		return
+		return last.samples
 	}
 	// A long rewrite leaves a backlog, so it must outlast the cuts that fail for that reason. But the stored catalog
 	// gets no new records of its partition meanwhile, so it is given up if the cuts keep failing for another.
@@ -230,9 +237,10 @@ func (c *Coordinator) settle(t *task.T, last *cut) {
 	}
 	if p.Excluded != nil && p.Catalog.CutMs != 0 {
 		if part, ok := last.partial(t, p.Excluded.From); ok {
-			p.SettlePart(part)
+			return p.SettlePart(part)
 		}
 	}
+	return nil
 }
 
 // needsComplete reports whether the catalog must be stored without layers, because the next coordinator may run

@@ -6,6 +6,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/disk/objstore"
 	"seedlog/node/internal/remote/catalog"
 	"seedlog/node/internal/remote/records/plan"
 	"seedlog/node/replica"
@@ -20,9 +21,26 @@ type copier struct {
 	buffers [packBuffers][]byte
 }
 
-// probedCopies is how many copiers in a row first probe the store after a failed upload. A store that hangs then
-// delays the backup of the other brokers only briefly. The next copier does not, in case the store is merely slow.
-const probedCopies = 7
+// reachStore returns nil unless an upload has failed, and the store has not answered a probe since. It waits only
+// briefly, so that a store that hangs does not delay the backup of the other brokers. The probe runs on, in case
+// the store is merely slow.
+func (a *Agent) reachStore(t *task.T) error {
+	if a.failing.Load() == 0 {
+		return nil
+	}
+	var err error
+	done := task.NewEvent(t.Runtime(), "records.probed")
+	a.env.Tasks.Go("backup probe", func(t *task.T) {
+		if err = a.duty.probe(t, Deadline(t, 0)); err == nil {
+			a.failing.Store(0)
+		}
+		done.Set()
+	})
+	if done.Wait(t, t.Now().Add(stepTimeout)); !done.IsSet() {
+		return objstore.ErrTimeout
+	}
+	return err
+}
 
 func (a *Agent) startCopier(t *task.T, req *request) *copier {
 	env, buffers := a.env, a.buffers
@@ -30,13 +48,8 @@ func (a *Agent) startCopier(t *task.T, req *request) *copier {
 	c.done.Init(t.Runtime(), "records.copier")
 	c.tasks.Go("backup copy", func(t *task.T) {
 		out := newPacker(t, env, req.packs, &a.meter, buffers)
-		if a.probesLeft.Load() > 0 {
-			a.probesLeft.Add(-1)
-			if err := a.duty.probe(t); err != nil {
-				out.failure.Store(&err)
-			} else {
-				a.probesLeft.Store(0)
-			}
+		if err := a.reachStore(t); err != nil {
+			out.failure.Store(&err)
 		}
 		c.reply.results = make([]plan.Result, len(req.jobs))
 		for i, job := range req.jobs {
@@ -50,7 +63,7 @@ func (a *Agent) startCopier(t *task.T, req *request) *copier {
 		}
 		c.reply.packs = keepUploaded(c.reply.results, out.finish(t))
 		if len(c.reply.packs) < len(out.sealed) {
-			a.probesLeft.Store(probedCopies)
+			a.failing.Store(1)
 		}
 		c.buffers = out.release()
 		c.done.Set()

@@ -166,15 +166,25 @@ func (c *cut) offsetsTopic() (id meta.UUID) {
 	return id
 }
 
-// announce tells the brokers that the store holds everything up to the cut.
-func (c *cut) announce(t *task.T) {
-	req := request{step: stepStored}
-	for i := 0; i < len(c.samples) && !c.all; i++ {
-		req.jobs = append(req.jobs, plan.Job{Key: c.samples[i].Key})
+// announce sends a request of stepStored or stepPartStored, for the partitions that the store holds up to the cut.
+// Followers are told too, because they may be the last to stop.
+func (c *cut) announce(t *task.T, req request, stored []plan.Sample) {
+	if len(stored) == 0 && (c.err != nil || !c.all) {
+		return
 	}
-	if c.all || len(req.jobs) > 0 {
-		c.broadcast(t, req)
+	jobs := map[int32][]plan.Job{}
+	for _, s := range stored {
+		to := c.brokers // a request without jobs would stand for all topics
+		if c.all {
+			to = c.image.TopicByID(s.Topic).Partition(s.Partition).Replicas
+		}
+		for _, broker := range to {
+			jobs[broker] = append(jobs[broker], plan.Job{Key: s.Key, LeaderEpoch: s.LeaderEpoch, To: s.Cut.Offset})
+		}
 	}
+	c.exchange(t, func(t *task.T, broker int32) (response, error) {
+		return c.call(t, broker, request{step: req.step, limitMs: req.limitMs, jobs: jobs[broker]})
+	})
 }
 
 // copyOn sends a request of stepCopy, and waits for its results for as long as the broker stays unfenced.

@@ -16,16 +16,11 @@ const candidates = 3
 // handOver appoints a deputy if this broker cannot write to the store but another can. It returns when this broker
 // should try again itself.
 func (c *Coordinator) handOver(t *task.T) {
-	var others []int32
-	for b := range c.env.Image().Brokers() {
-		if b.Active() && b.ID != c.env.Self {
-			others = append(others, b.ID)
-		}
-	}
+	others := c.env.otherBrokers()
 	if len(others) == 0 {
 		return
 	}
-	cause := c.duty.probe(t)
+	cause := c.duty.probe(t, t.Now().Add(stepTimeout))
 	for i := 0; cause != nil && i < min(candidates, len(others)); i++ {
 		deputy := others[c.asked%len(others)]
 		if c.asked++; c.appoint(t, deputy, lease) {
@@ -43,7 +38,7 @@ func (c *Coordinator) superviseDeputy(t *task.T, e backupHandedOver) {
 	stuck.Hold(c.env.Events, e)
 	for probeAt := t.Now().Add(2 * c.env.interval()); t.Sleep(t.Now().Add(checkEvery)); {
 		if t.Now() >= probeAt {
-			if probeAt = t.Now().Add(c.env.interval()); c.duty.probe(t) == nil {
+			if probeAt = t.Now().Add(c.env.interval()); c.duty.probe(t, t.Now().Add(stepTimeout)) == nil {
 				break
 			}
 		}

@@ -37,8 +37,9 @@ type duty struct {
 	// storeFailures counts the consecutive backups in which the coordinator could not read or store the catalog.
 	storeFailures task.Int64
 	// begun counts the backups, and wanted is the number of one that somebody waits for.
-	begun, wanted task.Int64
-	ended         task.Published[outcome]
+	// toCheck is the number of one that must carry out stepCheck.
+	begun, wanted, toCheck task.Int64
+	ended                  task.Published[outcome]
 	// leaving is 1 once the broker shuts down.
 	leaving task.Int64
 }
@@ -71,9 +72,9 @@ func (d *duty) mandate(now clock.Instant) (writer int32, ok bool) {
 func (d *duty) demanded() bool { return d.wanted.Load() > d.begun.Load() }
 
 // probe checks that this broker can write to the store.
-func (d *duty) probe(t *task.T) error {
+func (d *duty) probe(t *task.T, until clock.Instant) error {
 	key := fmt.Sprintf("%sbackup-%d", bucket.ProbePrefix, d.env.Self)
-	_, err := d.env.Guard.Store().Put(t, key, objstore.Bytes{0}, objstore.Condition{}, t.Now().Add(stepTimeout))
+	_, err := d.env.Guard.Store().Put(t, key, objstore.Bytes{0}, objstore.Condition{}, until)
 	return err
 }
 
@@ -85,7 +86,7 @@ func (d *duty) accept(t *task.T, req *request) (err error) {
 	case !d.env.Enabled():
 		err = errDisabled
 	case !serving || d.storeFailures.Load() > 0:
-		err = d.probe(t)
+		err = d.probe(t, t.Now().Add(stepTimeout))
 	}
 	a := appointment{by: req.coordinator}
 	if err == nil && req.limitMs > 0 {
@@ -96,17 +97,20 @@ func (d *duty) accept(t *task.T, req *request) (err error) {
 	return err
 }
 
-// demand carries out stepDemand. It has the coordinator begin a backup at once, and returns that backup's error. If
+// demand carries out stepDemand or stepCheck. It has the coordinator begin a backup at once, and returns that backup's error. If
 // the backup takes too long, it returns the previous one's error, or errRunning.
-func (a *Agent) demand(t *task.T) error {
+func (a *Agent) demand(t *task.T, kind step) error {
 	d := &a.duty
 	if deputy := d.deputy.Load(); deputy != nil {
-		_, err := a.call(t, *deputy, request{step: stepDemand})
+		_, err := a.call(t, *deputy, request{step: kind})
 		return err
 	} else if _, ok := d.mandate(t.Now()); !ok || !a.env.Enabled() {
 		return fmt.Errorf("broker %d does not coordinate a backup", a.env.Self)
 	}
 	wanted := d.begun.Load() + 1
+	if kind == stepCheck {
+		d.toCheck.Store(wanted)
+	}
 	d.wanted.Store(wanted)
 	d.changed.Raise()
 	for until := t.Now().Add(demandWait); ; {

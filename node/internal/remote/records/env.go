@@ -44,6 +44,16 @@ func (e *Env) random() uint64 {
 
 func (e *Env) interval() time.Duration { return millis(e.Config().ObjectStore().BackupIntervalMs) }
 
+// otherBrokers returns the active brokers apart from this one.
+func (e *Env) otherBrokers() (ids []int32) {
+	for b := range e.Image().Brokers() {
+		if b.Active() && b.ID != e.Self {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids
+}
+
 func millis(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }
 
 // packBytes returns the size at which a pack takes no more batches.

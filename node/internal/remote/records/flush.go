@@ -14,7 +14,6 @@ import (
 	"seedlog/node/health"
 	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/records/plan"
-	"seedlog/node/meta"
 	"seedlog/node/replica"
 )
 
@@ -27,7 +26,7 @@ const (
 	demandPause = 250 * time.Millisecond
 )
 
-var errLate = errors.New("producers wrote records after the last backup")
+var errLate = errors.New("producers wrote records after the last known backup, and no leader stays to store them")
 
 // logEnd is the log end offset that a partition had when the wait began.
 type logEnd struct {
@@ -42,16 +41,20 @@ func (a *Agent) logEnds() (ends []logEnd) {
 	return ends
 }
 
-// lacks reports whether the last stored cut is below e.
-func (a *Agent) lacks(e logEnd) bool {
-	return e.offset > max(e.replica.Log().LogStartOffset(), a.stored.Load().ends[plan.Key(e.replica.Key())])
+// lacks reports whether the log has records below e that are not stored. After an unclean election, these may
+// have offsets below the stored end.
+func (s *storedCut) lacks(e logEnd) bool {
+	log, end := e.replica.Log(), s.ends[plan.Key(e.replica.Key())]
+	return e.offset > log.LogStartOffset() && (e.offset > end.offset || log.EpochAt(e.offset-1) > end.epoch)
 }
 
-// demandBackup asks the coordinator for a backup, and waits a short time for the result.
-func (a *Agent) demandBackup(t *task.T, until clock.Instant) error {
+func (a *Agent) lacks(e logEnd) bool { return a.stored.Load().lacks(e) }
+
+// demandBackup sends stepDemand or stepCheck to the coordinator, and waits a short time for the result.
+func (a *Agent) demandBackup(t *task.T, kind step, until clock.Instant) error {
 	err := errRunning
 	inParallel(t, 1, until, func(t *task.T, _ int) {
-		if _, failure := a.call(t, bucket.Writer(a.env.Image()), request{step: stepDemand}); !t.Stopping() {
+		if _, failure := a.call(t, bucket.Writer(a.env.Image()), request{step: kind}); !t.Stopping() {
 			err = failure
 		}
 	})
@@ -59,7 +62,7 @@ func (a *Agent) demandBackup(t *task.T, until clock.Instant) error {
 }
 
 // Flush serves one request of `seedlog cluster backup`. The command repeats it with the returned ticket, until
-// the store has a cut that began after that ticket was issued.
+// the store has a cut that began after that ticket was issued, and all objects that its catalog needs.
 func (a *Agent) Flush(t *task.T, ticket health.BackupTicket) health.BackupProgress {
 	if !a.env.Enabled() {
 		return health.BackupProgress{Disabled: true}
@@ -79,14 +82,14 @@ func (a *Agent) Flush(t *task.T, ticket health.BackupTicket) health.BackupProgre
 	done := func() bool {
 		// The cut may lack a topic if the coordinator has other settings than this broker.
 		s := a.stored.Load()
-		return s.ends != nil && s.at > clock.Instant(ticket.At) && !slices.ContainsFunc(a.logEnds(), func(e logEnd) bool {
+		return s.complete && s.checkedAt > clock.Instant(ticket.At) && !slices.ContainsFunc(a.logEnds(), func(e logEnd) bool {
 			_, included := s.ends[plan.Key(e.replica.Key())]
 			return !included && a.lacks(e)
 		})
 	}
 	var err error
 	if !done() {
-		err = a.demandBackup(t, t.Now().Add(stepTimeout))
+		err = a.demandBackup(t, stepCheck, t.Now().Add(stepTimeout))
 	}
 	if done() {
 		return health.BackupProgress{Ticket: ticket, Done: true}
@@ -110,9 +113,9 @@ func (a *Agent) Leave(t *task.T, handOver func()) {
 		until = t.Now().Add(lastCopyWait)
 	}
 	// Ask once even if nothing lacks a backup. If all brokers stop together, the others need this one for their cut.
-	err := a.demandBackup(t, min(until, t.Now().Add(handOverWait)))
+	err := a.demandBackup(t, stepDemand, min(until, t.Now().Add(handOverWait)))
 	for slices.ContainsFunc(ends, a.lacks) && t.Now().Add(demandPause) < until && t.Sleep(t.Now().Add(demandPause)) {
-		if next := a.demandBackup(t, until); next != errRunning || err == nil {
+		if next := a.demandBackup(t, stepDemand, until); next != errRunning || err == nil {
 			err = next
 		}
 	}
@@ -120,10 +123,41 @@ func (a *Agent) Leave(t *task.T, handOver func()) {
 	handOver()
 	if missed {
 		a.env.Events.Emit(lastBackupMissed{cmp.Or(err, errRunning)})
-	} else if slices.ContainsFunc(ends, func(e logEnd) bool {
-		leader, _ := e.replica.Leader()
-		return (leader == a.env.Self || leader == meta.NoLeader) && !internal(e.replica.Topic()) && a.lacks(logEnd{e.replica, e.replica.Log().LogEndOffset()})
-	}) {
-		a.env.Events.Emit(lastBackupMissed{errLate})
+		return
+	}
+	staying := a.staying(t)
+	a.env.Tasks.Go("late records", func(t *task.T) {
+		t.Sleep(clock.Never) // producers can write until their connections close, and this group stops after that
+		a.warnOfLateRecords(staying)
+	})
+}
+
+// staying returns the other brokers that confirm that they have not begun to shut down.
+func (a *Agent) staying(t *task.T) (list []int32) {
+	others := a.env.otherBrokers()
+	confirmed := make([]bool, len(others))
+	inParallel(t, len(others), t.Now().Add(stepTimeout/2), func(t *task.T, i int) {
+		_, err := a.call(t, others[i], request{step: stepStay})
+		confirmed[i] = err == nil
+	})
+	for i, id := range others {
+		if confirmed[i] {
+			list = append(list, id)
+		}
+	}
+	return list
+}
+
+// warnOfLateRecords warns if a replica has records without a backup, unless its leader is staying. That broker
+// backs them up, or makes this check after this one. So the last of a partition's replicas to stop always warns,
+// however the leadership has moved meanwhile.
+func (a *Agent) warnOfLateRecords(staying []int32) {
+	image, all := a.env.Image(), a.env.Config().Backup().Enabled
+	for _, p := range a.env.Replicas.Partitions() {
+		leader, _ := p.Leader()
+		if !slices.Contains(staying, leader) && !internal(p.Topic()) && inCut(image, p.Topic(), all) && a.lacks(logEnd{p, p.Log().LogEndOffset()}) {
+			a.env.Events.Emit(lastBackupMissed{fmt.Errorf("%s: %w", p, errLate)})
+			return
+		}
 	}
 }

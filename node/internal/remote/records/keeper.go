@@ -137,7 +137,7 @@ func (k *keeper) commit(t *task.T, complete bool) error {
 	next := k.planner.Storable()
 	next.Sequence, next.WrittenMs = next.Sequence+1, t.UnixMilli()
 	body, sum, err := encode(next)
-	fresh := next.CutMs-k.storedCutMs < task.Knob(t.Runtime(), "backup-idle-refresh", 5*time.Second, idleRefresh).Milliseconds()
+	fresh := next.CutMs-k.storedCutMs < task.Knob(t.Runtime(), "backup-idle-refresh", 20*time.Second, idleRefresh).Milliseconds()
 	if err != nil || sum == k.stored && fresh && !(complete && k.layered) {
 		return err
 	}

@@ -22,6 +22,8 @@ const (
 	stepStored
 	// stepCommits takes the place of stepStored in an incomplete cut. Its jobs are ranges of __transaction_state.
 	stepCommits
+	// stepPartStored follows stepCommits, and announces the partitions that have advanced. Seedlog 0.4.0 ignores it.
+	stepPartStored
 
 	// The remaining requests belong to no cut. Seedlog 0.4.0 refuses them.
 
@@ -29,6 +31,10 @@ const (
 	stepDemand
 	// stepAppoint makes a broker the deputy of request.coordinator.
 	stepAppoint
+	// stepCheck is like stepDemand, but that backup first compares the catalog with the store.
+	stepCheck
+	// stepStay is refused by a broker that shuts down.
+	stepStay
 )
 
 // request is a message to an agent. Receiving it twice is harmless.
@@ -38,12 +44,12 @@ type request struct {
 	// cut is a random number that all requests of one cut share.
 	cut uint64
 	// limitMs bounds the pause for stepPause, the time spent on a backlog for stepCopy, and the appointment for
-	// stepAppoint.
+	// stepAppoint. For stepStored it is 1 if the backup has carried out stepCheck.
 	limitMs int64
 	// committing lists, for stepOffsets, the producer IDs whose pending offsets count as committed.
 	committing []int64
 	// For stepCopy, jobs lists what to copy, and packs gives the series and the sequence number for the keys of
-	// the new packs. For stepStored, jobs names the partitions of the cut if it covers only the topics that opt in.
+	// the new packs. For stepStored and stepPartStored, jobs has the stored end of the broker's replicas.
 	jobs  []plan.Job
 	packs catalog.PackName
 }

@@ -58,8 +58,8 @@ type Partial struct {
 // is left out so far ties it to a partition that cannot advance. Every transaction thus stays whole or absent.
 //
 // The group offsets never advance, because a group may have written its output to any partition. The log starts
-// therefore stay too. p.Excluded must not be nil.
-func (p *Planner) SettlePart(cut Partial) {
+// therefore stay too. p.Excluded must not be nil. SettlePart returns the samples that have become cuts.
+func (p *Planner) SettlePart(cut Partial) (settled []Sample) {
 	ready := map[Key]bool{}
 	for i := range cut.Samples {
 		s := &cut.Samples[i]
@@ -79,11 +79,12 @@ func (p *Planner) SettlePart(cut Partial) {
 	}
 	for i := range cut.Samples {
 		if s := &cut.Samples[i]; ready[s.Key] {
-			p.partition(s.Key).Cut = s.Cut
+			p.partition(s.Key).Cut, settled = s.Cut, append(settled, *s)
 			delete(p.undo, s.Key)
 		}
 	}
 	p.Excluded = next
+	return settled
 }
 
 // connected merges the lists that share a key. The keys stay in the order of their first appearance.
