@@ -131,11 +131,12 @@ func (t *topic) keepEverything() {
 }
 
 // findSkipped adds to p.skipped the gaps between the extents of p.local. The cluster deleted those records before it
-// could back them up. In a tiered partition, a gap above the log start may instead be that of a lost segment.
+// could back them up. In a tiered partition, a gap below the recorded end of the tiered records may instead be that of a
+// lost segment.
 func (p *partition) findSkipped(from *catalog.Partition) {
 	next := max(p.local.Start, p.local.TieredEnd)
 	for _, e := range p.local.Extents {
-		if end := gapEnd(e); end > next && (end <= max(from.Start, p.deletedBelow) || !p.topic.tiered() && end == e.Base) {
+		if end := gapEnd(e); end > next && (end <= max(from.Start, p.deletedBelow) || end == e.Base && (!p.topic.tiered() || next >= from.TieredEnd)) {
 			p.skipped = append(p.skipped, salvage.Range{From: next, To: end})
 		}
 		next = e.End

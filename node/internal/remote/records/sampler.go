@@ -45,12 +45,16 @@ func beginCut(t *task.T, env *Env, cut uint64) *sampler {
 			continue
 		}
 		log := r.Log()
+		localStart := log.LocalStartOffset() // before the log start, so that a deletion in between does not look like an eviction
 		p := &ledPartition{replica: r, Sample: plan.Sample{
 			Key: plan.Key(r.Key()), Leader: leader, LeaderEpoch: epoch, TieredGeneration: r.Settings().Tiering.Generation,
 			Start: log.LogStartOffset(), Bytes: log.Size(), CleanerOffset: log.CleanerOffset(), TieredExact: true,
 		}}
 		if tier := r.Tiering(); tier.Tiered {
-			p.TieredEnd, p.TieredExact = max(log.LocalStartOffset(), tier.RemoteEnd), tier.Known
+			p.TieredEnd, p.TieredExact = tier.RemoteEnd, tier.Known
+			if localStart > p.Start { // otherwise the earlier records were deleted, and may never have been uploaded
+				p.TieredEnd = max(p.TieredEnd, localStart)
+			}
 		}
 		switch s.led = append(s.led, p); r.Topic() {
 		case coord.TxnTopic:
