@@ -92,8 +92,8 @@ func (b *builder) preferOtherCopies(start int64) int64 {
 		return b.end
 	default:
 		b.endAtFirstLoss(max(other.From, start), func(p piece) bool { return !p.reindexed && !p.damaged })
-		if known > other.To {
-			b.lossf("The tiered records at offsets %d to %d are lost, and the log ends before them.", other.To, known-1)
+		if from := max(other.To, b.old.Start); known > from { // offsets below the stored log start were deleted
+			b.lossf("The tiered records at offsets %d to %d are lost, and the log ends before them.", from, known-1)
 		}
 	}
 	return start
