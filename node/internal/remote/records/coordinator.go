@@ -92,7 +92,7 @@ func (c *Coordinator) Run(t *task.T) {
 			c.duty.changed.Wait(t, seen, min(due, t.Now().Add(checkEvery)))
 		default:
 			began = t.Now()
-			if err = c.attempt(t); writer == c.env.Self && c.duty.storeFailures.Load() > 0 {
+			if err = c.attempt(t); writer == c.env.Self && c.duty.storeFailures.Load()+c.agent.failing.Load() > 0 {
 				c.handOver(t)
 			}
 		}

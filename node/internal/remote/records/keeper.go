@@ -9,6 +9,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/catalog"
 	"seedlog/node/internal/remote/records/plan"
 )
@@ -199,10 +200,23 @@ func (k *keeper) deleteExpired(t *task.T, hurry func() bool) error {
 		return err
 	}
 	if keys, err = k.layers.expired(t, k.store, k.copies[0], k.stack.Chain); len(keys) > 0 {
+		if k.loaded, err = k.knowsOldestCopy(t); !k.loaded {
+			return err
+		}
 		deleted, err = k.deleteAll(t, keys, stop)
 		k.layers.names = slices.DeleteFunc(k.layers.names, func(name catalog.LayerName) bool { return deleted[name.Key()] })
 	}
 	return err
+}
+
+// knowsOldestCopy reports whether the store has no copy of a catalog before k.copies[0]. The previous coordinator's
+// last one may have arrived after the listing, and still needs its layers.
+func (k *keeper) knowsOldestCopy(t *task.T) (bool, error) {
+	listing, err := objstore.ListAll(t, k.store, catalog.LatestKey, bucket.RequestTimeout)
+	return err == nil && !slices.ContainsFunc(listing, func(o objstore.Info) bool {
+		name, ok := catalog.ParseCopyKey(o.Key)
+		return ok && name.Sequence < k.copies[0].Sequence
+	}), err
 }
 
 // deleteAll deletes objects until stop returns true, and returns those that are gone.
