@@ -145,7 +145,11 @@ func (d *downloader) fetch(t *task.T, x *rebuild.Download, buf []byte) (parts, d
 				if to := from + int(e.Bytes); parts[i] == nil && to <= n && catalog.UpdateCRC(0, buf[from:to]) == e.CRC {
 					parts[i] = buf[from:to]
 				} else if parts[i] == nil {
-					damaged[i], err = buf[min(from, n):min(to, n)], fmt.Errorf("%s: %w", key, remotelog.ErrDamaged)
+					// Keep the best read, because one may have been damaged further on its way.
+					if read := buf[min(from, n):min(to, n)]; damaged[i] == nil || rebuild.IntactBytes(read) > rebuild.IntactBytes(damaged[i]) {
+						damaged[i] = read
+					}
+					err = fmt.Errorf("%s: %w", key, remotelog.ErrDamaged)
 				}
 			}
 			if err != nil {

@@ -55,6 +55,12 @@ func Split(e catalog.Extent, data []byte, minEpoch int32) (parts []catalog.Exten
 	return parts
 }
 
+// IntactBytes returns the size of the batches in data that have a valid checksum.
+func IntactBytes(data []byte) int {
+	_, bytes := scan(data)
+	return bytes
+}
+
 // scan returns the batches in data that have a valid checksum, and their total size.
 func scan(data []byte) (batches []found, bytes int) {
 	const magicAt = 16
