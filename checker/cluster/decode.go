@@ -26,7 +26,7 @@ type (
 		elr, known                      []int32
 		dirs                            []ID
 		recovering                      int8
-		expiredBelow                    int64
+		deletedBelow, expiredBelow      int64
 	}
 	partitionChange struct {
 		index                                int32
@@ -326,7 +326,7 @@ func (r *reader) partition(version uint64) any {
 		case 2:
 			rec.known = in.int32s()
 		case removalsTag:
-			rec.expiredBelow = in.expiredBelow()
+			rec.deletedBelow, rec.expiredBelow = in.deletedBelow(), in.int64()
 		}
 	})
 	return rec

@@ -11,6 +11,7 @@ const removalsTag = 10050
 type removalsChange struct {
 	index        int32
 	topic        ID
+	deletedBelow int64
 	expiredBelow int64
 }
 
@@ -18,15 +19,16 @@ func (r *reader) noOp() (rec any) {
 	rec = noOp{}
 	r.tags(func(tag uint64, in *reader) {
 		if tag == removalsTag {
-			rec = removalsChange{in.int32(), in.uuid(), in.expiredBelow()}
+			rec = removalsChange{in.int32(), in.uuid(), in.deletedBelow(), in.int64()}
 		}
 	})
 	return rec
 }
 
-func (r *reader) expiredBelow() int64 {
-	r.take(8 + 4) // skip the offset and the leader epoch of the last deletion
-	return r.int64()
+func (r *reader) deletedBelow() int64 {
+	offset := r.int64()
+	r.take(4) // skip the leader epoch of the deletion
+	return offset
 }
 
 // removals applies r, and checks I23: the offset below which tombstones and transaction markers may expire
@@ -41,5 +43,5 @@ func (s *State) removals(r removalsChange, at int64) {
 		s.v.Failf(checker.CompactionKeepsLatest, p.Name(), "the expiry bound moves from %d to %d with the ISR %v of the replicas %v (metadata offset %d)",
 			p.ExpiredBelow, r.expiredBelow, p.ISR, p.Replicas, at)
 	}
-	p.ExpiredBelow = r.expiredBelow
+	p.DeletedBelow, p.ExpiredBelow = r.deletedBelow, r.expiredBelow
 }

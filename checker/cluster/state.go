@@ -22,6 +22,8 @@ type Partition struct {
 	Placed int64
 	// ExpiredBelow is the offset below which tombstones and markers may expire.
 	ExpiredBelow int64
+	// DeletedBelow is the offset of the last recorded DeleteRecords.
+	DeletedBelow int64
 	// maxElectable is the largest combined size of the ISR and ELR since ELR was enabled. Only that many replicas
 	// are sure to have the committed records.
 	maxElectable int
@@ -397,7 +399,7 @@ func (s *State) partition(r partitionRecord, at int64) {
 		s.v.Failf(checker.EpochsMonotonic, p.Name(), "leader epoch %d and partition epoch %d do not advance from %d and %d (metadata offset %d)", r.leaderEpoch, r.epoch, p.LeaderEpoch, p.Epoch, at)
 	}
 	s.touch(p)
-	p.Placed, p.ExpiredBelow = at, r.expiredBelow
+	p.Placed, p.DeletedBelow, p.ExpiredBelow = at, r.deletedBelow, r.expiredBelow
 	p.join(r.isr, at)
 	p.Replicas, p.ISR, p.ELR, p.known, p.Adding, p.Removing = r.replicas, r.isr, r.elr, r.known, r.adding, r.removing
 	p.Leader, p.LeaderEpoch, p.Epoch, p.dirs, p.recovering = r.leader, r.leaderEpoch, r.epoch, r.dirs, r.recovering == 1

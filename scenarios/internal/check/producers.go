@@ -34,7 +34,9 @@ func (forgottenProducers) Verify(*harness.Run) {}
 // matches up to there.
 func checkDropped(r *harness.Run, s *harness.Server, f storage.ProducersDropped) error {
 	name := oracle.Base(f.Path)
-	if start, ok := r.Monitor.HighestStart(s.Node, name); ok && f.Offset > start {
+	m := r.Cluster.Partition(name)
+	recorded := m != nil && f.Offset == m.DeletedBelow // a DeleteRecords that no replica may have applied yet
+	if start, ok := r.Monitor.HighestStart(s.Node, name); ok && f.Offset > start && !recorded {
 		return fmt.Errorf("the follower restarts its log at offset %d, but no replica has deleted the records from offset %d on", f.Offset, start)
 	}
 	// f.Epoch is -1 if the follower no longer has the record at f.Offset-1. Its epoch cache may still know that
@@ -42,7 +44,7 @@ func checkDropped(r *harness.Run, s *harness.Server, f storage.ProducersDropped)
 	if own := s.Recovery.ParseEpochs(f.Path); f.Epoch < 0 && len(own) > 0 && own[0].Start == f.Offset-1 && s.Recovery.ParseLogs(f.Path).LogEndOffset() >= f.Offset {
 		f.Epoch = own[0].Epoch
 	}
-	if m := r.Cluster.Partition(name); m != nil && s.Recovery.ParseLogs(f.Path).LogEndOffset() < m.ExpiredBelow {
+	if m != nil && s.Recovery.ParseLogs(f.Path).LogEndOffset() < m.ExpiredBelow {
 		return nil // the follower may have missed an expired tombstone, and must then copy the whole log again
 	}
 	leader := r.Monitor.Followed(s.Node, name)
