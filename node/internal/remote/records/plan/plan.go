@@ -96,10 +96,14 @@ func (p *Planner) observe(b *catalog.Partition, s *Sample) {
 	if s.TieredExact || s.TieredGeneration != b.TieredGeneration || s.TieredEnd > b.TieredEnd {
 		b.TieredEnd, b.TieredGeneration = s.TieredEnd, s.TieredGeneration
 	}
-	if len(b.Extents) == 0 {
-		// The log start can fall, for example if an unclean election chose an empty replica.
-		b.Start, b.Cut.Offset = min(b.Start, s.Start), min(b.Cut.Offset, s.Cut.Offset)
+	// The log start can fall, for example if an unclean election chose an empty replica, or if older disks were put
+	// back. The records above it must then be copied again.
+	if len(b.Extents) == 0 || s.Start < b.Start {
+		b.Start = min(b.Start, s.Start)
 		b.Deleted = slices.DeleteFunc(b.Deleted, func(d catalog.DeletedExtent) bool { return d.Base >= b.Start })
+	}
+	if len(b.Extents) == 0 {
+		b.Cut.Offset = min(b.Cut.Offset, s.Cut.Offset)
 		p.compared[s.Key] = s.LeaderEpoch
 		delete(p.outdated, s.Key)
 	}
