@@ -55,9 +55,11 @@ func Split(e catalog.Extent, data []byte, minEpoch int32) (parts []catalog.Exten
 	return parts
 }
 
-// IntactBytes returns the size of the batches in data that have a valid checksum.
-func IntactBytes(data []byte) int {
-	_, bytes := scan(data)
+// IntactBytes returns the size of the batches that Split keeps.
+func IntactBytes(e catalog.Extent, data []byte) (bytes uint32) {
+	for _, part := range Split(e, data, 0) {
+		bytes += part.Bytes
+	}
 	return bytes
 }
 
