@@ -13,25 +13,37 @@ import (
 // CompileAll applies every mutant and compiles the packages that it changes. Mutants of different files share
 // one build. If that build fails, they are compiled one by one to find the culprit.
 func CompileAll(root string, list []*Mutant) error {
-	var batches [][]*Mutant
+	type batch struct {
+		files   overlay.Files
+		mutants []*Mutant
+	}
+	var batches []*batch
 	for _, m := range list {
-		if _, err := m.Apply(root); err != nil {
+		files, err := m.Apply(root)
+		if err != nil {
 			return err
 		}
-		i := slices.IndexFunc(batches, func(b []*Mutant) bool { return !slices.ContainsFunc(b, m.overlaps) })
+		names := slices.Collect(maps.Keys(files))
+		i := slices.IndexFunc(batches, func(b *batch) bool {
+			return !slices.ContainsFunc(names, func(name string) bool { return b.files[name] != nil })
+		})
 		if i < 0 {
-			i = len(batches)
-			batches = append(batches, nil)
+			i, batches = len(batches), append(batches, &batch{files: make(overlay.Files)})
 		}
-		batches[i] = append(batches[i], m)
+		maps.Copy(batches[i].files, files)
+		batches[i].mutants = append(batches[i].mutants, m)
 	}
 	var failures []error
-	for _, batch := range batches {
-		if compile(root, batch...) == nil {
+	for _, b := range batches {
+		if compile(root, b.files) == nil {
 			continue
 		}
-		for _, m := range batch {
-			if err := compile(root, m); err != nil {
+		for _, m := range b.mutants {
+			files, err := m.Apply(root)
+			if err == nil {
+				err = compile(root, files)
+			}
+			if err != nil {
 				failures = append(failures, fmt.Errorf("%s does not compile: %w", m.Name, err))
 			}
 		}
@@ -39,23 +51,10 @@ func CompileAll(root string, list []*Mutant) error {
 	return errors.Join(failures...)
 }
 
-// overlaps reports whether two mutants change the same file.
-func (m *Mutant) overlaps(o *Mutant) bool {
-	return slices.ContainsFunc(m.files, func(f filePatch) bool {
-		return slices.ContainsFunc(o.files, func(g filePatch) bool { return f.path == g.path })
-	})
-}
-
-func compile(root string, list ...*Mutant) error {
-	files, packages := make(overlay.Files), make(map[string]bool)
-	for _, m := range list {
-		patched, err := m.Apply(root)
-		if err != nil {
-			return err
-		}
-		for name, content := range patched {
-			files[name], packages["./"+path.Dir(name)] = content, true
-		}
+func compile(root string, files overlay.Files) error {
+	packages := make(map[string]bool)
+	for name := range files {
+		packages["./"+path.Dir(name)] = true
 	}
 	return files.Build(root, slices.Sorted(maps.Keys(packages))...)
 }

@@ -3,7 +3,6 @@
 package mutant
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"errors"
@@ -13,12 +12,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-
-	"seedlog/cmd/internal/campaign/overlay"
 )
 
-// Mutant is one patch of testdata/mutants: a header of "# key: value" lines, then a unified diff. Line numbers
-// are ignored, so the old lines of a hunk must occur exactly once in the file.
+// Mutant is one patch of testdata/mutants: a header of "# key: value" lines, then hunks. The README in that
+// directory describes the format.
 type Mutant struct {
 	Name string
 	// ID changes with the patch's content.
@@ -29,12 +26,15 @@ type Mutant struct {
 	Scenarios []string
 	Swarm     string
 	Doc       string
-	files     []filePatch
+	imports   []string
+	hunks     []hunk
 }
 
-type filePatch struct {
-	path  string
-	hunks [][2]string // the old and the new text of each hunk
+// hunk replaces code in the top-level declaration decl of the package directory pkg. A hunk of a unified diff has
+// a file instead, and replaces exact lines.
+type hunk struct {
+	pkg, decl, file string
+	old, new        string
 }
 
 // Read reads a patch.
@@ -88,78 +88,55 @@ func Pick(list []*Mutant, n int, salt string) []*Mutant {
 }
 
 func (m *Mutant) parse(text string) error {
-	var old, new strings.Builder
-	inHunk := false
-	flush := func() {
-		if inHunk && len(m.files) > 0 {
-			f := &m.files[len(m.files)-1]
-			f.hunks = append(f.hunks, [2]string{old.String(), new.String()})
-		}
-		old.Reset()
-		new.Reset()
-		inHunk = false
-	}
-	for _, line := range strings.Split(strings.TrimSuffix(text, "\n"), "\n") {
+	var h *hunk
+	file := ""
+	for line := range strings.SplitSeq(strings.TrimSuffix(text, "\n"), "\n") {
+		fields := strings.Fields(line)
 		switch {
 		case strings.HasPrefix(line, "# "):
 			m.header(line[2:])
 		case strings.HasPrefix(line, "--- "):
-			flush()
-		case strings.HasPrefix(line, "+++ "):
-			path := strings.Fields(line[4:])[0]
-			m.files = append(m.files, filePatch{path: strings.TrimPrefix(path, "b/")})
+			h = nil
+		case strings.HasPrefix(line, "+++ ") && len(fields) > 1:
+			file = strings.TrimPrefix(fields[1], "b/")
 		case strings.HasPrefix(line, "@@"):
-			flush()
-			inHunk = true
-		case !inHunk:
+			m.hunks = append(m.hunks, hunk{file: file})
+			if h = &m.hunks[len(m.hunks)-1]; file != "" {
+				break
+			}
+			if len(fields) != 3 {
+				return fmt.Errorf("%q: begin a hunk with `@@ PACKAGE NAME`, such as `@@ node/raft Core.grantsVote`", line)
+			}
+			h.pkg, h.decl = fields[1], fields[2]
+		case h == nil || strings.HasPrefix(line, `\`):
 		case strings.HasPrefix(line, "-"):
-			old.WriteString(line[1:] + "\n")
+			h.old += line[1:] + "\n"
 		case strings.HasPrefix(line, "+"):
-			new.WriteString(line[1:] + "\n")
-		case strings.HasPrefix(line, `\`):
+			h.new += line[1:] + "\n"
 		default:
-			line = strings.TrimPrefix(line, " ")
-			old.WriteString(line + "\n")
-			new.WriteString(line + "\n")
+			line = strings.TrimPrefix(line, " ") + "\n"
+			h.old, h.new = h.old+line, h.new+line
 		}
 	}
-	flush()
-	if len(m.files) == 0 || len(m.Expect) == 0 {
-		return errors.New("a mutant needs a diff and a line `# expect: I..`")
+	if len(m.hunks) == 0 || len(m.Expect) == 0 {
+		return errors.New("a mutant needs a hunk and a line `# expect: I..`")
 	}
 	return nil
 }
 
 func (m *Mutant) header(line string) {
 	key, value, _ := strings.Cut(line, ":")
+	list := strings.FieldsFunc(value, func(r rune) bool { return r == ',' || r == ' ' })
 	switch strings.TrimSpace(key) {
 	case "expect":
-		m.Expect = strings.FieldsFunc(value, func(r rune) bool { return r == ',' || r == ' ' })
+		m.Expect = list
 	case "scenarios":
-		m.Scenarios = strings.FieldsFunc(value, func(r rune) bool { return r == ',' || r == ' ' })
+		m.Scenarios = list
+	case "import":
+		m.imports = list
 	case "swarm":
 		m.Swarm = strings.TrimSpace(value)
 	case "what":
 		m.Doc = strings.TrimSpace(value)
 	}
-}
-
-// Apply returns the patched contents of the files that m changes in the source tree at root. It writes nothing
-// to disk.
-func (m *Mutant) Apply(root string) (overlay.Files, error) {
-	out := make(overlay.Files)
-	for _, f := range m.files {
-		b, err := out.Read(root, f.path)
-		if err != nil {
-			return nil, err
-		}
-		for i, h := range f.hunks {
-			if n := bytes.Count(b, []byte(h[0])); n != 1 {
-				return nil, fmt.Errorf("%s: hunk %d matches %s %d times instead of once", m.Name, i+1, f.path, n)
-			}
-			b = bytes.Replace(b, []byte(h[0]), []byte(h[1]), 1)
-		}
-		out[f.path] = b
-	}
-	return out, nil
 }

@@ -156,18 +156,11 @@ func parseSource(root, name string, files overlay.Files) (s *source, err error) 
 func (s *source) declarations() map[string]ast.Decl {
 	all := make(map[string]ast.Decl)
 	for _, decl := range s.syntax.Decls {
-		var key string
-		switch d := decl.(type) {
-		case *ast.FuncDecl:
-			if key = d.Name.Name; d.Recv != nil {
-				key = strings.TrimPrefix(s.text(d.Recv.List[0].Type), "*") + "." + key
-			}
-		case *ast.GenDecl:
-			if d.Tok == token.IMPORT || len(d.Specs) == 0 {
-				continue
-			}
-			key = strings.Fields(s.text(d.Specs[0]))[0]
+		names := s.names(decl)
+		if len(names) == 0 {
+			continue
 		}
+		key := names[0]
 		if key == "_" || key == "init" { // a file may declare these names more than once, so use the whole declaration as the key
 			key = s.text(decl)
 		}
