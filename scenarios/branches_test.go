@@ -1,3 +1,5 @@
+//lint:file-ignore SA1019 branches stay for the replay files of earlier releases
+
 package scenarios_test
 
 import (

@@ -21,12 +21,20 @@ type (
 	Usage = harness.Usage
 	// Branch is an instant at which all random streams of a run are reseeded, so that the run continues
 	// differently.
+	//
+	// Deprecated: Only guided search used it, which was removed.
 	Branch = harness.Branch
 	// Branches lists the branches of a run.
+	//
+	// Deprecated: Only guided search used it, which was removed.
 	Branches = harness.Branches
 	// Locator gives code outside a run access to the run's current Position.
+	//
+	// Deprecated: Only guided search used it, which was removed.
 	Locator = harness.Locator
 	// Position identifies a moment in a run, and the node that is executing at that moment.
+	//
+	// Deprecated: Only guided search used it, which was removed.
 	Position = harness.Position
 )
 

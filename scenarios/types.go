@@ -11,6 +11,8 @@ type (
 	Scenario = harness.Scenario
 	// Options selects the scenario and the seed.
 	Options = harness.Options
+	// Observer is told the settings and requests of a run.
+	Observer = harness.Observer
 	// Run is the state of a run in progress.
 	Run = harness.Run
 	// Result is the outcome of a run.

@@ -20,7 +20,7 @@ var (
 	scenario   = flag.String("scenario", "", "scenario to run (default: swarm with -seed, otherwise all)")
 	replayPath = flag.String("replay", "", "replay file of campaign shrink; a relative path starts at the repository's root")
 	ops        = flag.Int("ops", 0, "client operations of the run with -seed")
-	branches   = flag.String("branches", "", "branches of the run with -seed, as a guided campaign prints them")
+	branches   = flag.String("branches", "", "deprecated: instants at which the run with -seed is reseeded")
 	schedule   = flag.Uint64("schedule", 0, "run the faults of -seed under another schedule")
 	events     = flag.String("events", "", "file to write every event of the run to")
 	transcript = flag.String("transcript", "", "file to write the faults, requests, responses and node events of the run to")
@@ -75,6 +75,7 @@ func TestSim(t *testing.T) {
 		replayFile(t)
 		return
 	case given["seed"]:
+		//lint:ignore SA1019 the flag stays for earlier releases' commands
 		replay(t, scenarios.Replay{Seed: *seed, Scenario: *scenario, Ops: *ops, Branches: scenarios.Branches(*branches), Schedule: *schedule})
 		return
 	case given["events"] || given["transcript"] || given["ops"] || given["branches"] || given["schedule"]:

@@ -65,7 +65,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [seeds, guards, race, race_tests, contract, mutants, interop, stores, examples, console, packaging, kubernetes, memory, soak, fuzz]
+        part: [seeds, reach, race, race_tests, contract, mutants, interop, stores, examples, console, packaging, kubernetes, memory, soak, fuzz]
     steps:
       - uses: actions/checkout@v5
         with:
@@ -76,6 +76,13 @@ jobs:
       - run: .ci/nightly ${{ matrix.part }}
         env:
           SEEDLOG_CONTRACT_OUT: ${{ runner.temp }}/contract
+          SEEDLOG_REACH_OUT: ${{ runner.temp }}/reach.txt
+      - uses: actions/upload-artifact@v5
+        if: ${{ matrix.part == 'reach' }}
+        with:
+          name: reach
+          path: ${{ runner.temp }}/reach.txt
+          overwrite: true
       - uses: actions/upload-artifact@v5
         if: ${{ failure() && matrix.part == 'contract' }}
         with:

@@ -12,10 +12,8 @@ import (
 	"slices"
 	"strings"
 
-	"seedlog/cmd/internal/campaign/instrument"
 	"seedlog/cmd/internal/campaign/mutant"
 	"seedlog/cmd/internal/campaign/overlay"
-	"seedlog/sim/guard"
 	"seedlog/sim/mutantswitch"
 )
 
@@ -23,8 +21,7 @@ import (
 const mutantDir = "testdata/mutants"
 
 // build holds the executables that worker processes run. Workers use the running executable if possible.
-// Others are compiled only if the running one lacks a requested mutant (a bug injected by a patch) or the
-// coverage counters.
+// Others are compiled only if the running one lacks a requested mutant (a bug injected by a patch).
 type build struct {
 	self string
 	// shared is the executable for the unmodified code, and for the mutants that can be switched on at run time.
@@ -33,22 +30,20 @@ type build struct {
 	switched map[string]bool
 	// build.own maps each mutant that cannot be switched on at run time to the executable compiled for it.
 	own map[string]string
-	// counters is set if the executables have branch counters.
-	counters bool
-	tmp      string
+	tmp string
 }
 
 // newBuild prepares the shared executable. The caller must then call [build.include] for each mutant.
 //
 // If any mutant is compiled from the source tree, so is the shared executable. The running executable may be
 // older than the tree, and the runs with and without a patch must differ only in the patch.
-func newBuild(counters bool, mutants ...*mutant.Mutant) (b *build, err error) {
-	b = &build{counters: counters, own: make(map[string]string), switched: make(map[string]bool)}
+func newBuild(mutants ...*mutant.Mutant) (b *build, err error) {
+	b = &build{own: make(map[string]string), switched: make(map[string]bool)}
 	if b.self, err = os.Executable(); err != nil {
 		return nil, err
 	}
 	b.shared = b.self
-	if !needsTree(counters, mutants) {
+	if !needsTree(mutants) {
 		for _, m := range mutants {
 			b.switched[m.Name] = true
 		}
@@ -58,7 +53,7 @@ func newBuild(counters bool, mutants ...*mutant.Mutant) (b *build, err error) {
 	if files, b.switched, err = mutant.Switched(".", mutants); err != nil {
 		return nil, err
 	}
-	fmt.Fprintf(os.Stderr, "compiling the simulator: mutants=%d counters=%v\n", len(b.switched), counters)
+	fmt.Fprintf(os.Stderr, "compiling the simulator: mutants=%d\n", len(b.switched))
 	b.shared, err = b.compile("campaign", files)
 	if err != nil && len(b.switched) > 0 && !errors.Is(err, errInterrupted) {
 		fmt.Fprintf(os.Stderr, "note: each mutant gets its own executable, because of %v\n", err)
@@ -73,22 +68,22 @@ func newBuild(counters bool, mutants ...*mutant.Mutant) (b *build, err error) {
 }
 
 // needsTree reports whether workers must be compiled from the source tree, because the running executable
-// lacks the requested branch counters or the current version of a mutant.
-func needsTree(counters bool, mutants []*mutant.Mutant) bool {
-	return counters && len(guard.Sites()) == 0 || slices.ContainsFunc(mutants, func(m *mutant.Mutant) bool { return !mutantswitch.Includes(m.ID) })
+// lacks the current version of a mutant.
+func needsTree(mutants []*mutant.Mutant) bool {
+	return slices.ContainsFunc(mutants, func(m *mutant.Mutant) bool { return !mutantswitch.Includes(m.ID) })
 }
 
 // buildWith returns a build that includes the named mutant, or no mutant if name is empty.
-func buildWith(counters bool, name string) (*build, *mutant.Mutant, error) {
+func buildWith(name string) (*build, *mutant.Mutant, error) {
 	if name == "" {
-		b, err := newBuild(counters)
+		b, err := newBuild()
 		return b, nil, err
 	}
 	m, err := mutant.Read(filepath.Join(mutantDir, name+".patch"))
 	if err != nil {
 		return nil, nil, fmt.Errorf("cannot load the mutant; run this in the repository's root: %w", err)
 	}
-	b, err := newBuild(counters, m)
+	b, err := newBuild(m)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -123,7 +118,7 @@ func (b *build) exclude(m *mutant.Mutant) {
 	}
 }
 
-func (b *build) compile(name string, files overlay.Files) (binary string, err error) {
+func (b *build) compile(name string, files overlay.Files, flags ...string) (binary string, err error) {
 	if b.tmp == "" {
 		if b.tmp, err = os.MkdirTemp("", "seedlog-campaign"); err != nil {
 			return "", err
@@ -136,20 +131,15 @@ func (b *build) compile(name string, files overlay.Files) (binary string, err er
 	defer stop()
 	// A campaign's saved state is valid only for an executable with the same hash. With -buildvcs=false, new
 	// commits and untracked files do not change that hash.
-	if err = compileSimulator(binary, files, b.counters, "-buildvcs=false"); ctx.Err() != nil {
+	if err = compileSimulator(binary, files, append(flags, "-buildvcs=false")...); ctx.Err() != nil {
 		err = errInterrupted
 	}
 	return binary, err
 }
 
-func compileSimulator(binary string, files overlay.Files, counters bool, flags ...string) error {
+func compileSimulator(binary string, files overlay.Files, flags ...string) error {
 	if _, err := os.Stat("cmd/campaign/main.go"); err != nil {
 		return errors.New("compiling the simulator needs the repository's root as the working directory")
-	}
-	if counters {
-		if err := instrument.Tree(".", files, "node", "storage"); err != nil {
-			return err
-		}
 	}
 	return files.Build(".", append(flags, "-o", binary, "./cmd/campaign")...)
 }
@@ -195,16 +185,17 @@ func treeHash() (string, error) {
 	return fmt.Sprintf("%.6x", sum.Sum(nil)), err
 }
 
-// buildCommand implements "campaign build". It writes an executable that can run coverage-guided campaigns and
-// most mutants on a machine without a Go compiler.
+// buildCommand implements "campaign build". It writes an executable that can run most mutants on a machine
+// without a Go compiler.
 func buildCommand(args []string) error {
 	f := flag.NewFlagSet("build", flag.ExitOnError)
 	out := f.String("o", "bin/campaign", "executable to write")
 	names := f.String("mutants", "", "mutants to compile in, separated by commas, or all")
-	counters := f.Bool("guided", true, "add the branch counters that guided search needs")
+	guided := guidedFlag(f)
 	if err := parseFlags(f, args); err != nil {
 		return err
 	}
+	noteGuided(*guided)
 	var list []*mutant.Mutant
 	var err error
 	if *names == "all" {
@@ -219,7 +210,7 @@ func buildCommand(args []string) error {
 	if err != nil {
 		return err
 	}
-	if err := compileSimulator(*out, files, *counters); err != nil {
+	if err := compileSimulator(*out, files); err != nil {
 		return err
 	}
 	fmt.Printf("wrote %s with %d of %d mutants\n", *out, len(included), len(list))

@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -38,7 +37,6 @@ type campaign struct {
 
 	mu    sync.Mutex
 	shard *results.Shard
-	guide *guide // nil unless the search is guided
 	// repeat lists the runs that were in progress when the campaign was last stopped.
 	repeat []uint64
 	// offered is how many of shard.Groups, the groups of similar failures, nextGroup has looked at.
@@ -79,7 +77,7 @@ func (c *campaign) run(plan results.Plan, workers int) (err error) {
 	}
 	wg.Wait()
 	s.Finished = ctx.Err() == nil
-	return errors.Join(append(errs, c.save(), c.guide.save(true))...)
+	return errors.Join(append(errs, c.save())...)
 }
 
 // checkWorkers returns an error if a resumed campaign's worker executable has changed, so that the results of
@@ -94,13 +92,10 @@ func (c *campaign) checkWorkers() error {
 	if err != nil {
 		return err
 	}
-	// The same source gives different executables with and without coverage counters, so compare only hashes of
-	// the same kind.
-	kind := fmt.Sprintf("counters=%v/", c.build.counters)
-	if strings.HasPrefix(s.Workers, kind) && s.Workers != kind+id {
+	if s.Workers != "" && s.Workers != id {
 		return fmt.Errorf("the source tree has changed since %s in %s began; use a new directory", s.Plan.Name(), c.dir)
 	}
-	s.Workers = kind + id
+	s.Workers = id
 	return nil
 }
 
@@ -119,13 +114,10 @@ func (c *campaign) work(ctx context.Context) (err error) {
 	return err
 }
 
-// job is one run for a worker. If its planned field is true, the job is run number n of the shard's plan.
-// Otherwise the coverage-guided search proposed it. If the campaign is killed and resumed, only unfinished
-// planned runs are repeated.
+// job is run number n of the shard's plan.
 type job struct {
-	run     scenarios.Replay
-	planned bool
-	n       uint64
+	run scenarios.Replay
+	n   uint64
 }
 
 func (c *campaign) nextJob() (job, bool) {
@@ -135,19 +127,14 @@ func (c *campaign) nextJob() (job, bool) {
 	if len(c.repeat) > 0 {
 		n, c.repeat = c.repeat[0], c.repeat[1:]
 		run, _ := plan.Run(n)
-		return job{run, true, n}, true
+		return job{run, n}, true
 	}
 	run, ok := plan.Run(n)
 	if !ok || n > 0 && c.duration > 0 && time.Since(c.origin) >= c.duration {
 		return job{}, false
 	}
-	if c.guide != nil {
-		if branched, ok := c.guide.Next(run.Seed, plan.Includes); ok {
-			return job{run: branched}, true
-		}
-	}
 	c.shard.Next, c.shard.Pending = n+1, append(c.shard.Pending, n)
-	return job{run, true, n}, true
+	return job{run, n}, true
 }
 
 // nextGroup returns the next group of failures that needs shrinking, and its first failing run. The group is
@@ -166,33 +153,23 @@ func (c *campaign) nextGroup() (*results.Group, scenarios.Replay) {
 
 func (c *campaign) runJob(ctx context.Context, w *worker, j job) error {
 	run := j.run
-	o, err := w.send(request{Run: run, Report: true, Guards: c.guide != nil})
+	o, err := w.send(request{Run: run, Report: true})
 	if err != nil || o.Kind == "crash" && ctx.Err() != nil {
 		return err // an interrupt may have killed the worker, so leave the run pending; a resumed campaign repeats it
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.shard.Pending = slices.DeleteFunc(c.shard.Pending, func(p uint64) bool { return j.planned && p == j.n })
+	c.shard.Pending = slices.DeleteFunc(c.shard.Pending, func(p uint64) bool { return p == j.n })
 	c.shard.Totals.Add(o.totals(run.Scenario))
-	if run.Branches != "" {
-		c.shard.Totals.Branched++
-	}
-	if c.guide != nil {
-		c.guide.Add(run, o.Hits, o.OK)
-	}
 	if !o.OK {
 		isNew := c.shard.AddGroup(results.Group{Signature: o.Signature, Count: 1, Examples: []scenarios.Replay{run}, Report: o.Report})
 		if isNew || c.store == nil {
 			fmt.Println(o.Report)
 		}
-		if isNew && c.store != nil && run.Branches != "" {
-			run.Verdict, run.Trace = o.Found, o.Trace
-			err = writeReplay(filepath.Join(c.dir, results.BaseName(run)+".whole.json"), run)
-		}
 	} else if time.Since(c.saved) < saveEvery {
 		return nil
 	}
-	err = errors.Join(err, c.save(), c.guide.save(false))
+	err = c.save()
 	c.showProgress()
 	return err
 }

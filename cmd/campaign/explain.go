@@ -59,9 +59,6 @@ func writePage(path string, w *worker, run scenarios.Replay, zoom runpage.Zoom) 
 	if run.Mutant != "" {
 		title += " with " + run.Mutant
 	}
-	if run.Branches != "" {
-		title += ", branched"
-	}
 	if run.Reduction != nil {
 		title += ", shrunk"
 	}

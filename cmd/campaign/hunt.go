@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"seedlog/checker"
-	"seedlog/cmd/internal/campaign/corpus"
 	"seedlog/cmd/internal/campaign/mix"
 	"seedlog/cmd/internal/campaign/mutant"
 	"seedlog/cmd/internal/campaign/results"
@@ -32,7 +31,6 @@ type hunter struct {
 	// randomOnly skips scripted scenarios, and lets a violation of any invariant catch the mutant. This measures
 	// what the random search finds without hints from the patch.
 	randomOnly bool
-	guided     bool
 	state      string
 	// scenarios, if set, lists the only scenarios to run. It overrides both the default mix and the scenarios that
 	// a patch's header names.
@@ -81,10 +79,7 @@ type scenarioShare struct {
 // hunt runs the scripted scenarios that the mutant's patch names, and then random scenarios, until the mutant
 // is caught or g.budget is spent.
 func (g *hunter) hunt(h *hunt) error {
-	search, err := g.newSearch(h.m)
-	if err != nil {
-		return err
-	}
+	search := g.newSearch(h.m)
 	workers := map[string]*worker{"": g.build.worker(""), h.m.Name: g.build.worker(h.m.Name)}
 	defer workers[""].close()
 	defer workers[h.m.Name].close()
@@ -99,7 +94,7 @@ func (g *hunter) hunt(h *hunt) error {
 		return o.result(), nil
 	}}
 	next := func() (request, bool) {
-		return request{Run: search.next(), Guards: g.guided}, h.Caught == nil && h.Spent < g.budget && g.ctx.Err() == nil
+		return request{Run: search.next()}, h.Caught == nil && h.Spent < g.budget && g.ctx.Err() == nil
 	}
 	return drive(g.workers, func() *worker { return g.build.worker(h.m.Name) }, next, func(run scenarios.Replay, o *outcome) error {
 		if h.Caught != nil {
@@ -180,7 +175,6 @@ type search struct {
 	mutant  string
 	scripts []scenarios.Replay
 	shares  []*scenarioShare
-	corpus  *corpus.Corpus // nil unless the search is guided
 }
 
 // sharesOf divides the CPU time for m among scenarios. If g.randomOnly is set, it ignores the scenario that
@@ -205,21 +199,14 @@ func (g *hunter) sharesOf(m *mutant.Mutant) (shares []*scenarioShare) {
 	return shares
 }
 
-func (g *hunter) newSearch(m *mutant.Mutant) (*search, error) {
+func (g *hunter) newSearch(m *mutant.Mutant) *search {
 	s := &search{mutant: m.Name, shares: g.sharesOf(m)}
 	for _, name := range m.Scenarios {
 		for seed := uint64(1); seed <= scriptSeeds && !g.randomOnly && g.scenarios == nil; seed++ {
 			s.scripts = append(s.scripts, scenarios.Replay{Scenario: name, Seed: seed, Mutant: m.Name})
 		}
 	}
-	if g.guided {
-		sites, err := g.build.sites(m.Name)
-		if err != nil {
-			return nil, err
-		}
-		s.corpus = corpus.New("", sites)
-	}
-	return s, nil
+	return s
 }
 
 func (s *search) next() (run scenarios.Replay) {
@@ -230,21 +217,13 @@ func (s *search) next() (run scenarios.Replay) {
 	behind := slices.MinFunc(s.shares, func(a, b *scenarioShare) int {
 		return cmp.Compare(a.spent.Seconds()/a.weight, b.spent.Seconds()/b.weight)
 	})
-	if s.corpus != nil {
-		if run, ok := s.corpus.Next(0, func(kept scenarios.Replay) bool { return kept.Scenario == behind.scenario }); ok {
-			return run
-		}
-	}
 	behind.seeds++
 	return scenarios.Replay{Scenario: behind.scenario, Seed: behind.seeds, Mutant: s.mutant}
 }
 
 func (s *search) add(run scenarios.Replay, o *outcome) {
 	i := slices.IndexFunc(s.shares, func(sh *scenarioShare) bool { return sh.scenario == run.Scenario })
-	if i < 0 {
-		return
-	}
-	if s.shares[i].spent += o.CPU; s.corpus != nil && scenarios.IsRandom(run.Scenario) {
-		s.corpus.Add(run, o.Hits, o.OK)
+	if i >= 0 {
+		s.shares[i].spent += o.CPU
 	}
 }

@@ -8,8 +8,8 @@
 //	campaign replay  -seed N                                    print the report of a run
 //	campaign verify  -seeds A-B                                 run twice, and compare hashes
 //	campaign mutants [-only NAMES]                              check that injected bugs are caught
-//	campaign coverage -seeds A-B                                list guards and lines that random runs miss
-//	campaign build   -o FILE                                    build with coverage counters and injected bugs
+//	campaign coverage -budget D                                 list the branches and inputs that the mix misses
+//	campaign build   -o FILE                                    build with injected bugs
 //	campaign real    -seed N -duration D [-nodes N]             inject faults into real processes
 //	campaign real    -failover K                                measure how long failovers take
 //	campaign contract -client NAME -seed N -duration D          check the contract with a real client library
@@ -80,16 +80,15 @@ func main() {
 func usage() {
 	fmt.Fprintln(os.Stderr, `usage:
   campaign run       -seeds A-B [-workers W] [-scenario NAME] [-ops N]
-  campaign run       -duration D [-shard I/N] [-out DIR] [-seeds A-] [-shrink D] [-mutant NAME] [-guided | -corpus FILE]
+  campaign run       -duration D [-shard I/N] [-out DIR] [-seeds A-] [-shrink D] [-mutant NAME]
   campaign report    [-o FILE] DIR...
   campaign shrink    (-seed N [-scenario NAME] [-mutant NAME] | -replay FILE) [-o FILE] [-budget D]
   campaign explain   (-seed N [-scenario NAME] [-mutant NAME] | -replay FILE) [-o FILE] [-zoom D] [-at D]
   campaign replay    (-seed N [-scenario NAME] [-mutant NAME] | -replay FILE)
   campaign verify    -seeds A-B [-scenario NAME] [-ops N]
-  campaign mutants   [-only NAMES] [-budget SECONDS] [-workers W] [-pick N -salt TEXT] [-random-only] [-scenario NAMES] [-guided] [-shrink D] [-state DIR] [-compile] [-dir PATH]
-  campaign coverage  [-seeds A-B] [-workers W] [-o PROFILE] [-lines=false]
-  campaign coverage  -corpus FILE
-  campaign build     [-o FILE] [-mutants NAMES|all] [-guided=false]
+  campaign mutants   [-only NAMES] [-budget SECONDS] [-workers W] [-pick N -salt TEXT] [-random-only] [-scenario NAMES] [-shrink D] [-state DIR] [-compile] [-dir PATH]
+  campaign coverage  [-budget D] [-seeds A-B] [-workers W] [-o PROFILE]
+  campaign build     [-o FILE] [-mutants NAMES|all]
   campaign real      -seed N -duration D [-nodes N] [-network auto|namespaces|relay] [-binary PATH] [-dir PATH] [-v]
   campaign real      -failover K [-nodes N] [-binary PATH]
   campaign contract  [-client franz-go|java|librdkafka] [-seed N] [-duration D] [-binary PATH] [-out DIR]
@@ -111,6 +110,18 @@ func parseFlags(f *flag.FlagSet, args []string) error {
 		return fmt.Errorf("%s: unexpected argument %q", f.Name(), f.Arg(0))
 	}
 	return nil
+}
+
+// noEffect describes a flag that is accepted only because earlier releases had it.
+const noEffect = "has no effect"
+
+func guidedFlag(f *flag.FlagSet) *bool { return f.Bool("guided", false, noEffect) }
+
+// noteGuided prints a notice if the flags asked for guided search.
+func noteGuided(asked bool) {
+	if asked {
+		fmt.Fprintln(os.Stderr, "note: guided search was removed; -guided and -corpus have no effect, and only ordinary seeds run")
+	}
 }
 
 // isSet reports whether a flag was given.

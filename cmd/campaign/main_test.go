@@ -19,10 +19,9 @@ func TestCampaignsThatWouldRunNothingAreRefused(t *testing.T) {
 		{mutantsCommand, "-budget 0", "-budget"},
 		{runCommand, "-seeds 1-1 -workers 0", "-workers"},
 		{runCommand, "-seeds 1-1 -scenario no-such-story", "no-such-story"},
-		{runCommand, "-seeds 1-1 -guided=false -corpus file", "-corpus"},
 		{replayCommand, "-seed 1 -branches soon", "invalid branch"},
 		{shrinkCommand, "-seed 1 -o no-such-directory/bug.json", "no-such-directory"},
-		{coverageCommand, "-corpus no-such-file", "no-such-file"},
+		{coverageCommand, "-budget -1s", "-budget"},
 		{verifyCommand, "-seeds 1-1 -scenario no-such-story", "no-such-story"},
 		{verifyCommand, "-seeds 1-1 1-1000", "1-1000"},
 	} {

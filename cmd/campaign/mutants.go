@@ -38,12 +38,13 @@ func mutantsCommand(args []string) error {
 		g.scenarios, err = parseScenarios(list)
 		return err
 	})
-	f.BoolVar(&g.guided, "guided", false, "branch the runs that reach rare code")
+	guided := guidedFlag(f)
 	f.DurationVar(&g.shrinkBudget, "shrink", 0, "CPU time for shrinking the failure that catches each mutant")
 	f.StringVar(&g.state, "state", "", "directory that keeps each mutant's result, so that a run can resume")
 	if err := parseFlags(f, args); err != nil {
 		return err
 	}
+	noteGuided(*guided)
 	names := strings.FieldsFunc(*only, func(r rune) bool { return r == ',' })
 	switch {
 	case !(*budget > 0) || g.workers < 1:
@@ -129,7 +130,7 @@ func (g *hunter) identify() error {
 			return err
 		}
 	}
-	if needsTree(g.guided, g.mutants) {
+	if needsTree(g.mutants) {
 		slices.Reverse(g.codes[:])
 	}
 	return os.MkdirAll(g.state, 0o755)
@@ -159,7 +160,7 @@ func (g *hunter) resume(m *mutant.Mutant) (*hunt, error) {
 		return h, err
 	}
 	if g.build == nil {
-		if g.build, err = newBuild(g.guided, g.mutants...); err != nil {
+		if g.build, err = newBuild(g.mutants...); err != nil {
 			return h, err
 		}
 	}
@@ -179,7 +180,7 @@ func (g *hunter) resume(m *mutant.Mutant) (*hunt, error) {
 }
 
 func (g *hunter) statePath(m *mutant.Mutant) string {
-	name := fmt.Sprintf("%s-%v-random=%v-guided=%v", m.Name, g.budget, g.randomOnly, g.guided)
+	name := fmt.Sprintf("%s-%v-random=%v-guided=false", m.Name, g.budget, g.randomOnly) // as earlier releases named it
 	if g.scenarios != nil {
 		name += fmt.Sprintf("-scenarios=%08x", crc32.ChecksumIEEE(fmt.Append(nil, g.scenarios)))
 	}
@@ -234,30 +235,27 @@ func printHunts(out io.Writer, hunts []*hunt) (err error) {
 			fmt.Fprintf(out, "DOUBTFUL: %s was caught by a signature that the unmodified code has, too: %s\n", h.m.Name, h.Caught.Signature)
 		}
 	}
-	survived, expected, branched := 0, 0, 0
+	survived, expected := 0, 0
 	w := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
-	fmt.Fprintf(w, "mutant\tcaught by\tscenario\tseed\tseeds run\tcore-seconds\tbranches\tfaults\n")
+	fmt.Fprintf(w, "mutant\tcaught by\tscenario\tseed\tseeds run\tcore-seconds\tfaults\n")
 	for _, h := range hunts {
 		c := h.Caught
 		if c == nil {
 			survived++
-			fmt.Fprintf(w, "%s\tSURVIVED\t\t\t%d\t%.1f\t\t\n", h.m.Name, h.Runs, h.Spent.Seconds())
+			fmt.Fprintf(w, "%s\tSURVIVED\t\t\t%d\t%.1f\t\n", h.m.Name, h.Runs, h.Spent.Seconds())
 			continue
 		}
 		if slices.Contains(h.m.Expect, c.By) {
 			expected++
 		}
-		if c.Run.Branches != "" {
-			branched++
-		}
 		faults := h.NotShrunk
 		if s := h.Shrunk; s != nil {
 			faults = fmt.Sprintf("%d -> %d", s.Before.Faults, s.After.Faults)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%.1f\t%s\t%s\n", h.m.Name, c.By, c.Run.Scenario, c.Run.Seed, h.Runs, h.Spent.Seconds(), c.Run.Branches, faults)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%.1f\t%s\n", h.m.Name, c.By, c.Run.Scenario, c.Run.Seed, h.Runs, h.Spent.Seconds(), faults)
 	}
 	w.Flush()
-	fmt.Fprintf(out, "caught %d of %d, %d of them by an invariant that the patch names, %d in a branched run\n", len(hunts)-survived, len(hunts), expected, branched)
+	fmt.Fprintf(out, "caught %d of %d, %d of them by an invariant that the patch names\n", len(hunts)-survived, len(hunts), expected)
 	if survived > 0 {
 		err = errors.Join(fmt.Errorf("%d of %d mutants survived", survived, len(hunts)), err)
 	}

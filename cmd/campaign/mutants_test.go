@@ -39,7 +39,7 @@ func TestAFailureWithoutThePatchFailsTheCommand(t *testing.T) {
 
 func TestARandomHuntTakesNoHintFromThePatch(t *testing.T) {
 	runs := func(g *hunter, m *mutant.Mutant) (names []string) {
-		for s := must(g.newSearch(m)); len(names) < 100; {
+		for s := g.newSearch(m); len(names) < 100; {
 			run := s.next()
 			s.add(run, &outcome{CPU: time.Second})
 			names = append(names, run.Scenario)

@@ -7,9 +7,7 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"path/filepath"
 	"runtime"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -28,8 +26,7 @@ func runCommand(args []string) error {
 	ops := f.Int("ops", 0, "client operations per seed")
 	shard := f.String("shard", "0/1", "I/N runs the seeds that equal I modulo N")
 	mutant := f.String("mutant", "", "patch of testdata/mutants to apply")
-	guided := f.Bool("guided", false, "also branch the runs that reach rare code (default true with -corpus)")
-	corpusFile := f.String("corpus", "", "file that keeps the rare runs between campaigns (default: in the -out directory)")
+	guided, corpus := guidedFlag(f), f.String("corpus", "", noEffect)
 	f.DurationVar(&c.duration, "duration", 0, "stop after this wall-clock time, including the time before a resume")
 	f.StringVar(&c.dir, "out", "", "directory for results; the same command resumes from it")
 	f.DurationVar(&c.shrinkBudget, "shrink", time.Minute, "CPU time for shrinking each kind of failure; needs -out")
@@ -49,38 +46,15 @@ func runCommand(args []string) error {
 		return err
 	}
 	plan.Ops, plan.Mutant = *ops, *mutant
-	if !isSet(f, "guided") {
-		*guided = *corpusFile != ""
-	}
-	if *corpusFile != "" && !*guided {
-		return errors.New("-corpus needs guided search")
-	}
-	if *corpusFile == "" && c.dir != "" {
-		*corpusFile = filepath.Join(c.dir, fmt.Sprintf("corpus-%d-of-%d.json", plan.Index, plan.Count))
-	}
-	if *guided && *corpusFile != "" {
-		lock, err := results.Lock(*corpusFile)
-		if err != nil {
-			return err
-		}
-		defer lock.Close()
-	}
-	if err := c.prepare(plan, *guided); err != nil {
+	noteGuided(*guided || *corpus != "")
+	if c.build, _, err = buildWith(plan.Mutant); err != nil {
 		return err
 	}
 	defer c.build.remove()
-	if c.guide != nil && *corpusFile != "" {
-		if err := c.guide.load(*corpusFile); err != nil {
-			return err
-		}
-	}
 	if err := c.run(plan, *workers); err != nil {
 		return err
 	}
 	printSummary(os.Stdout, c.shard)
-	if c.guide != nil {
-		fmt.Printf("branched runs: %d; %s\n", c.shard.Totals.Branched, c.guide.Summary())
-	}
 	if c.dir != "" && !c.shard.Finished {
 		return errResumable
 	}
@@ -94,20 +68,6 @@ func runCommand(args []string) error {
 		return errInterrupted
 	}
 	return nil
-}
-
-// prepare compiles what the workers need.
-func (c *campaign) prepare(plan results.Plan, guided bool) (err error) {
-	if i := slices.IndexFunc(plan.Expanded(), func(name string) bool { return !scenarios.IsRandom(name) }); guided && i >= 0 {
-		return fmt.Errorf("%s is a scripted scenario; only random ones can be guided", plan.Expanded()[i])
-	}
-	if c.build, _, err = buildWith(guided, plan.Mutant); err != nil || !guided {
-		return err
-	}
-	if c.guide, err = newGuide(c.build, plan); err != nil {
-		c.build.remove()
-	}
-	return err
 }
 
 // errInterrupted has its own exit code, so that a job runner can tell it from a failing seed.

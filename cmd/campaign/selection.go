@@ -26,7 +26,7 @@ func withSelection(f *flag.FlagSet, args []string, fn func(context.Context, *sel
 	f.Uint64Var(&s.run.Seed, "seed", 0, "seed; with -mutant, the default is the first that fails")
 	f.StringVar(&s.run.Scenario, "scenario", "", "scenario (default swarm, or the random scenario that the mutant names)")
 	f.IntVar(&s.run.Ops, "ops", 0, "client operations")
-	f.StringVar((*string)(&s.run.Branches), "branches", "", "branches of the seed, as a guided campaign prints them")
+	f.StringVar((*string)(&s.run.Branches), "branches", "", "deprecated: instants at which the run is reseeded")
 	f.Uint64Var(&s.run.Schedule, "schedule", 0, "run the same faults under another schedule")
 	f.StringVar(&s.run.Mutant, "mutant", "", "patch of testdata/mutants to apply")
 	file := f.String("replay", "", "replay file, instead of the other flags that select a run")
@@ -55,7 +55,7 @@ func withSelection(f *flag.FlagSet, args []string, fn func(context.Context, *sel
 	ctx, stop := interruptible()
 	defer stop()
 	var m *mutant.Mutant
-	if s.build, m, err = buildWith(false, s.run.Mutant); err != nil {
+	if s.build, m, err = buildWith(s.run.Mutant); err != nil {
 		return err
 	}
 	defer s.build.remove()

@@ -15,8 +15,8 @@ import (
 
 	"seedlog/checker"
 	"seedlog/cmd/internal/campaign/mix"
+	"seedlog/cmd/internal/campaign/reach"
 	"seedlog/scenarios"
-	"seedlog/sim/guard"
 	"seedlog/sim/mutantswitch"
 	"seedlog/sim/timeline"
 	"seedlog/sim/trace"
@@ -43,10 +43,8 @@ type outcome struct {
 	// PatchIdle is set if the run tests a mutant (a deliberately injected bug) but never called a function that
 	// the mutant changes. This is known only for mutants that are selected at run time (package mutantswitch).
 	PatchIdle bool
-	// Hits records the code branches that the run took, if request.Guards asked for them. Sites lists all
-	// instrumented branches, if request.Sites asked for them.
-	Hits  guard.Hits
-	Sites []guard.Site
+	// Inputs is set if the request asked for it.
+	Inputs reach.Inputs `json:",omitempty"`
 
 	// Signature, Parts, Activity, Length and Aborted describe a failure.
 	Signature string
@@ -62,10 +60,9 @@ type outcome struct {
 type request struct {
 	Run              scenarios.Replay
 	Report, Timeline bool
-	// Guards requests a record of which code branches the run takes. Sites requests the list of all instrumented
-	// branches instead of a run.
-	Guards, Sites bool
-	traceFile     string
+	// Inputs asks for the values of the request fields and settings in the run.
+	Inputs    bool
+	traceFile string
 }
 
 // maxRequestBytes limits the size of a request. It is enough for a scenarios.Reduction that lists 100,000
@@ -118,9 +115,6 @@ func workerCommand(args []string) error {
 }
 
 func (req request) execute() (_ *outcome, err error) {
-	if req.Sites {
-		return &outcome{Sites: guard.Sites()}, nil
-	}
 	o := req.Run.Options()
 	if req.traceFile != "" {
 		var file *os.File
@@ -131,16 +125,20 @@ func (req request) execute() (_ *outcome, err error) {
 		o.Log.Write(file)
 		defer func() { err = errors.Join(err, o.Log.Flush(), file.Close()) }()
 	}
+	inputs := make(reach.Inputs)
+	if req.Inputs {
+		o.Observer = inputs
+	}
 	cpu := cpuTime()
 	mutantswitch.Ran() // clears the record of patched functions that earlier runs called
-	r, hits, err := executeCounting(o, req.Guards)
+	r, err := scenarios.Execute(o)
 	if err != nil {
 		return nil, err
 	}
 	w := &outcome{
 		Seed: r.Seed, OK: r.OK(), Found: r.Found(), Line: r.Line(), Events: r.Events, Sim: r.Sim, CPU: cpuTime() - cpu,
 		Ops: r.Ops, Trace: r.Trace, Faults: r.Faults, Probes: r.Probes, Counts: r.Verdict.Counts(),
-		Hits: hits, PatchIdle: mutantswitch.Includes(req.Run.Mutant) && !mutantswitch.Ran() && !patchRanAtStart,
+		Inputs: inputs, PatchIdle: mutantswitch.Includes(req.Run.Mutant) && !mutantswitch.Ran() && !patchRanAtStart,
 	}
 	if r.Failure != nil {
 		w.Kind = r.Failure.Kind
@@ -163,21 +161,6 @@ func (req request) execute() (_ *outcome, err error) {
 // patchRanAtStart is set if a function changed by the active mutant ran during package initialization. The
 // mutant may then affect any run, so no run is reported as PatchIdle.
 var patchRanAtStart = mutantswitch.Ran()
-
-// executeCounting calls scenarios.Execute. If counting is set, it also returns the code branches that the
-// nodes took.
-func executeCounting(o scenarios.Options, counting bool) (r *scenarios.Result, hits guard.Hits, err error) {
-	if !counting {
-		r, err = scenarios.Execute(o)
-		return r, hits, err
-	}
-	o.Locator = new(scenarios.Locator)
-	hits = guard.Record(func() (time.Duration, string, bool) {
-		p, ok := o.Locator.Locate()
-		return p.At, p.Node, ok
-	}, func() { r, err = scenarios.Execute(o) })
-	return r, hits, err
-}
 
 // cpuTime is the processor time of this process.
 func cpuTime() time.Duration {

@@ -1,8 +1,6 @@
 // Package guard records which way the branches of the broker's code went in a simulated run.
 //
-// No file of the broker imports it. Package cmd/internal/campaign/instrument adds the calls when it builds
-// the simulator, so the production binary has none. The state is global: a process records one
-// run at a time.
+// Deprecated: Guided search was removed, and no build calls this package any more. Use "campaign coverage".
 package guard
 
 import "time"

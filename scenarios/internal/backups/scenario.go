@@ -128,7 +128,6 @@ func (s *Scenario) runFaults() bool {
 	end := s.now() + length
 	r.RunSafetyPhase(func() {
 		plan.Start()
-		plan.InjectAtBranches()
 		s.apps.StartWith(r.StartClient)
 	}, func() bool { return s.now() > end })
 	r.Stopping, r.World.Store.Config.RewriteInterval = true, 0

@@ -15,8 +15,7 @@ type Branch struct {
 	// At is the time since the start of the safety phase, in which the workloads run under faults.
 	At   time.Duration
 	Salt uint64
-	// Node names the machine on which the coverage-guided search saw something rare at that point. It may be
-	// empty.
+	// Node has no effect.
 	Node string
 }
 
@@ -53,39 +52,21 @@ func (b Branches) List() (list []Branch, err error) {
 	return list, nil
 }
 
-const (
-	latestBranch = 24 * time.Hour
-	// After a run's last branch, the workloads and faults continue until this much time or this many trace events
-	// have passed.
-	branchLength = 4 * time.Second
-	branchEvents = 100_000
-)
+const latestBranch = 24 * time.Hour
 
-// Branches returns the run's branches.
-func (r *Run) Branches() []Branch {
-	list, _ := r.Options.Branches.List() // scenarios.Execute has rejected an invalid list
-	return list
-}
-
-// startWindows passes r.Options.Schedule and the run's branches to the scheduler. The returned function
-// reports whether the workloads and faults must continue, because the last branch is recent or still to come.
-func (r *Run) startWindows() (extended func() bool) {
+// startWindows passes r.Options.Schedule and the run's branches to the scheduler.
+func (r *Run) startWindows() {
 	var points []sched.Branch
 	for _, b := range r.Branches() {
 		points = append(points, sched.Branch{At: b.At, Salt: b.Salt})
 	}
 	r.World.Sched.StartWindows(r.Options.Schedule, points)
-	if len(points) == 0 {
-		return func() bool { return false }
-	}
-	last, eventsAtLast := points[len(points)-1].At, r.World.Trace.Count()
-	return func() bool {
-		now, events := r.sinceSafetyStart(), r.World.Trace.Count()
-		if now <= last {
-			eventsAtLast = events
-		}
-		return now < last+branchLength && events < eventsAtLast+branchEvents
-	}
+}
+
+// Branches returns the run's branches.
+func (r *Run) Branches() []Branch {
+	list, _ := r.Options.Branches.List() // scenarios.Execute has rejected an invalid list
+	return list
 }
 
 // Position identifies a moment in a run, and the node that is executing at that moment.
@@ -97,7 +78,7 @@ type Position struct {
 	At time.Duration
 }
 
-// Locator gives code outside a run, such as code coverage counters, access to the run's current Position.
+// Locator gives code outside a run access to the run's current Position.
 type Locator struct{ r *Run }
 
 // Locate returns the position, or false if no task of a node is running.

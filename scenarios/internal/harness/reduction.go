@@ -204,15 +204,13 @@ func (r *Run) RunSafetyPhase(start func(), clientsDone func() bool) {
 	r.endSetup()
 	r.World.Phase("safety")
 	r.safetyStart = r.World.Now()
-	extended := r.startWindows()
+	r.startWindows()
 	start()
 	limit, events := r.safetyLimits()
 	events *= uint64(len(r.sites))
 	red, lastEvent := r.Options.Reduction, r.World.Trace.Count()+events
 	if red != nil {
 		limit = red.Length
-	} else if branches := r.Branches(); len(branches) > 0 {
-		limit = max(limit, branches[len(branches)-1].At+branchLength)
 	}
 	r.World.Run(func() bool {
 		if red != nil {
@@ -220,7 +218,7 @@ func (r *Run) RunSafetyPhase(start func(), clientsDone func() bool) {
 			// remaining faults are injected.
 			return r.sinceSafetyStart() >= limit || r.Rec.Ops() >= 8*max(r.Ops, defaultOps) || r.Aborted()
 		}
-		return !extended() && (r.Rec.Ops() >= r.Ops || clientsDone() || r.World.Trace.Count() > lastEvent) || r.Aborted()
+		return r.Rec.Ops() >= r.Ops || clientsDone() || r.World.Trace.Count() > lastEvent || r.Aborted()
 	}, limit)
 	r.safetyLength, r.safetyAborted = r.sinceSafetyStart(), r.Aborted()
 }

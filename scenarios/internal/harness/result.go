@@ -36,6 +36,8 @@ type Options struct {
 	Locator *Locator
 	// Transcript, if set, gets a line for each fault, request, response, node event and call of task.Report.
 	Transcript io.Writer
+	// Observer, if set, is told what the nodes are asked to do. It does not change the run.
+	Observer Observer
 }
 
 // defaultOps is the default of Options.Ops.

@@ -85,6 +85,7 @@ type Run struct {
 
 	observers []func(s *Server, e event.Event)
 	checks    []Check
+	hidden    []string // see HideFromObserver
 	tap       func(simnet.Write) simnet.Fate
 
 	*shared
@@ -123,7 +124,7 @@ func (r *Run) Wire() *wiretap.Tap {
 func Execute(s Scenario, o Options, random bool) *Result {
 	res, _ := execute(s, o, random, false)
 	res.timeline = sync.OnceValue(func() *timeline.Timeline {
-		o.Log, o.Locator, o.Transcript = new(trace.Log), nil, nil
+		o.Log, o.Locator, o.Transcript, o.Observer = new(trace.Log), nil, nil, nil
 		if again, t := execute(s, o, random, true); again.Trace == res.Trace {
 			return t
 		}
@@ -169,6 +170,9 @@ func execute(s Scenario, o Options, random, record bool) (*Result, *timeline.Tim
 	}
 	if o.Transcript != nil {
 		r.transcribe()
+	}
+	if o.Observer != nil {
+		r.observeRequests()
 	}
 	s.Run(r)
 	res := r.result(s.Name, began)

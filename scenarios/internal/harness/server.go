@@ -94,6 +94,9 @@ func (s *Server) Start() bool {
 	if s.Config, s.Offline = cfg, false; s.r.BlackBox == nil {
 		s.BeforeBoot(cfg)
 	}
+	if o := s.r.Options.Observer; o != nil {
+		o.Started(s.allSettings())
+	}
 	s.Boot(cfg)
 	return true
 }

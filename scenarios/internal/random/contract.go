@@ -39,7 +39,6 @@ func Contract(r *harness.Run) {
 	}
 	r.RunSafetyPhase(func() {
 		p.Start()
-		p.InjectAtBranches()
 		a.StartWith(r.StartClient)
 	}, func() bool { return r.World.Now() > end })
 	a.Healed()

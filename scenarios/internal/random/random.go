@@ -42,7 +42,6 @@ func explore(r *harness.Run, rng *rand.Rand, boot func() bool) {
 	r.Description = fmt.Sprintf("%s; %s; %s; %s; %s", r.Description, knobText(r), strings.Join(r.TopicText, ", "), clients, p)
 	r.RunSafetyPhase(func() {
 		p.Start()
-		p.InjectAtBranches()
 		clients.StartWith(r.StartClient)
 	}, clients.Done)
 	if red := r.Options.Reduction; red != nil && red.SafetyOnly {

@@ -154,7 +154,6 @@ func add(to *workload.Clients, site *harness.Run, role string, run func(*session
 func (s *Scenario) Start() {
 	s.sourceFaults.Start()
 	s.standbyFaults.Start()
-	s.standbyFaults.InjectAtBranches()
 	s.apps.StartWith(s.source.StartClient)
 	s.clients.StartWith(s.source.StartClient)
 	s.required.Start()

@@ -23,6 +23,7 @@ func (w *repetitions) Setup(r *harness.Run, c *Clients) {
 	}
 	for _, timeout := range []time.Duration{200 * time.Millisecond, 500 * time.Millisecond, 2 * time.Second} {
 		e, group := r.Env(timeout)
+		r.HideFromObserver(e.Name)
 		e.Pace = timeout / 10
 		c.Add(group, "repeater", repeater.New(w.capture, e).Run)
 	}

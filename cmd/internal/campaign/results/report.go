@@ -97,8 +97,8 @@ func (r *Report) read(dir string) error {
 }
 
 // mergeCopies takes two results of the same [Shard], and returns the one that ran longer. It first adds the
-// groups of failures that only the shorter one has. The shorter one can have such failures because a
-// coverage-guided campaign chooses different runs each time.
+// groups of failures that only the shorter one has. The shorter one can have such failures if an earlier
+// release wrote it with guided search.
 func mergeCopies(kept, other *Shard) *Shard {
 	if other.Elapsed > kept.Elapsed {
 		kept, other = other, kept

@@ -4,7 +4,6 @@ package results
 
 import (
 	"fmt"
-	"hash/crc32"
 	"slices"
 	"time"
 
@@ -49,18 +48,8 @@ func (p Plan) Expanded() (names []string) {
 	return names
 }
 
-// Includes reports whether a run matches the plan's scenarios, operation count and mutant.
-func (p Plan) Includes(run scenarios.Replay) bool {
-	return slices.Contains(p.Expanded(), run.Scenario) && run.Ops == p.Ops && run.Mutant == p.Mutant
-}
-
 // BaseName is the name of a run's files, without an extension.
-func BaseName(run scenarios.Replay) string {
-	if run.Branches == "" {
-		return fmt.Sprintf("%s-%d", run.Scenario, run.Seed)
-	}
-	return fmt.Sprintf("%s-%d-%08x", run.Scenario, run.Seed, crc32.ChecksumIEEE([]byte(run.Branches)))
-}
+func BaseName(run scenarios.Replay) string { return fmt.Sprintf("%s-%d", run.Scenario, run.Seed) }
 
 // Shard is the state of one shard.
 type Shard struct {
@@ -136,10 +125,8 @@ func (f *Findings) AddGroup(g Group) bool {
 
 // Totals are sums over runs.
 type Totals struct {
-	Runs     int `json:"runs"`
-	Failures int `json:"failures"`
-	// Branched counts the runs that the coverage-guided search derived from earlier runs.
-	Branched int           `json:"branched"`
+	Runs     int           `json:"runs"`
+	Failures int           `json:"failures"`
 	Events   uint64        `json:"events"`
 	Ops      int           `json:"operations"`
 	CPU      time.Duration `json:"cpu_ns"`
@@ -173,7 +160,6 @@ type FaultTotal struct {
 func (t *Totals) Add(o Totals) {
 	t.Runs += o.Runs
 	t.Failures += o.Failures
-	t.Branched += o.Branched
 	t.Events += o.Events
 	t.Ops += o.Ops
 	t.CPU += o.CPU

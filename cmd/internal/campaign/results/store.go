@@ -22,7 +22,7 @@ type Store struct {
 // Open locks a shard's files and returns its saved state, or a new one.
 func Open(dir string, plan Plan) (*Store, *Shard, error) {
 	base := filepath.Join(dir, plan.Name())
-	lock, err := Lock(base)
+	lock, err := lockFile(base)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -40,9 +40,9 @@ func Open(dir string, plan Plan) (*Store, *Shard, error) {
 	return &Store{base, lock}, shard, nil
 }
 
-// Lock locks the file base+".lock", creating its directory if needed. Closing the returned file releases the
+// lockFile locks the file base+".lock", creating its directory if needed. Closing the returned file releases the
 // lock.
-func Lock(base string) (*os.File, error) {
+func lockFile(base string) (*os.File, error) {
 	if err := os.MkdirAll(filepath.Dir(base), 0o755); err != nil {
 		return nil, err
 	}

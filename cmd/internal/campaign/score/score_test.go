@@ -40,14 +40,14 @@ func TestOnlyFailuresThatFollowFromThePatchCount(t *testing.T) {
 	}
 }
 
-func TestASecondSeedConfirmsButABranchOfTheFirstDoesNot(t *testing.T) {
+func TestASecondSeedConfirmsButAnotherScheduleOfTheFirstDoesNot(t *testing.T) {
 	j := judge("I9", once)
 	for _, c := range []struct {
 		run  scenarios.Replay
 		want Verdict
 	}{
 		{scenarios.Replay{Seed: 1, Mutant: "m"}, Unconfirmed},
-		{scenarios.Replay{Seed: 1, Mutant: "m", Branches: "1s/1/b1"}, Unconfirmed},
+		{scenarios.Replay{Seed: 1, Mutant: "m", Schedule: 1}, Unconfirmed},
 		{scenarios.Replay{Seed: 2, Mutant: "m"}, SecondSeed},
 	} {
 		if got, err := j.Decide(c.run, Result{}, "I4"); err != nil || got != c.want {
