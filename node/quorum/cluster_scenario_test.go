@@ -186,12 +186,18 @@ func TestAnUnseenDeletionOutlivesTheLog(t *testing.T) {
 	}
 }
 
-// A node that lost its quorum-state file recovers the epoch from its log, and rejoins.
+// A node that lost its quorum-state file has forgotten its vote. It grants none until it has rejoined.
 func TestALostQuorumStateAllowsNoSecondVote(t *testing.T) {
 	c := newCluster(t, 6, 3, sched.Calm())
 	c.up(3)
 	c.moreAcked(10)
 	for _, m := range c.members {
+		c.converge()
+		_, epoch := m.inc.host.Leader()
+		c.isolate(m)
+		if !c.grantsVote(m, epoch+1, c.members[m.id%3]) {
+			t.Fatalf("%s refuses its first vote", m.name)
+		}
 		m.kill(true)
 		c.do(m.name+"/lose", func(tk *task.T, rt *sched.Runtime) error {
 			d := m.disk.Mount(rt)
@@ -202,9 +208,40 @@ func TestALostQuorumStateAllowsNoSecondVote(t *testing.T) {
 			return d.SyncDir(tk, "/data/__cluster_metadata-0")
 		})
 		m.boot()
+		c.until("the restart", time.Minute, func() bool { return m.inc.host != nil })
+		delete(c.votes, [2]int32{epoch + 1, m.id}) // noteVote cannot tell a provisional vote from a granted one
+		if c.grantsVote(m, epoch+1, c.members[(m.id+1)%3]) {
+			t.Fatalf("%s votes twice in epoch %d", m.name, epoch+1)
+		}
+		for _, o := range c.members {
+			c.net.Heal(m.name, o.name)
+			c.net.Heal(o.name, m.name)
+		}
+		c.until("the voter catches up", time.Minute, func() bool { return !m.inc.host.CatchingUp() })
 		c.moreAcked(10)
-		c.converge()
 	}
+	c.converge()
+}
+
+// grantsVote asks a voter to vote for a candidate whose log is longer than its own.
+func (c *cluster) grantsVote(voter *member, epoch int32, candidate *member) (granted bool) {
+	c.Helper()
+	req := &kmsg.VoteRequest{Version: 2, VoterID: voter.id, Topics: []kmsg.VoteRequestTopic{{
+		Topic: quorum.ClusterMetadata,
+		Partitions: []kmsg.VoteRequestTopicPartition{{
+			CandidateEpoch: epoch, CandidateID: candidate.id, CandidateDirectoryID: candidate.dir, VoterDirectoryID: voter.dir,
+			LastOffsetEpoch: epoch - 1, LastOffset: 1 << 30,
+		}},
+	}}}
+	c.runOn(voter, func(t *task.T, h *quorum.Host) {
+		resp := h.Vote(t, req, "CONTROLLER")
+		if resp.ErrorCode != 0 || resp.Topics[0].Partitions[0].ErrorCode != 0 {
+			c.Errorf("%s did not consider the request: %+v", voter.name, resp)
+			return
+		}
+		granted = resp.Topics[0].Partitions[0].VoteGranted
+	})
+	return granted
 }
 
 func TestVotersAreAddedAndRemoved(t *testing.T) {

@@ -230,15 +230,12 @@ func TestAWindowBeyondTheBoundIsRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := rand.New(rand.NewPCG(13, 14))
-	big := make([]byte, 9<<20)
-	for i := range big {
-		big[i] = byte(r.IntN(256))
-	}
-	batch := put16(21, int16(record.Zstd))(plain(z.EncodeAll(big, nil)))
-	d := &record.Decompressor{WindowMaxBytes: 1 << 20}
-	if _, err := record.ValidateProduce(batch, anyLimits(), d); !errors.Is(err, record.ErrInvalid) {
-		t.Errorf("%v", err)
+	uncompressed, _ := recordtest.Batch(record.NewOptions(0), []record.Record{{Timestamp: 5, Value: make([]byte, 9<<20)}})
+	batch := put16(21, int16(record.Zstd))(plain(z.EncodeAll(uncompressed[record.HeaderSize:], nil)))
+	for bound, want := range map[int]error{8 << 20: nil, 4 << 20: record.ErrInvalid} {
+		if _, err := record.ValidateProduce(batch, anyLimits(), &record.Decompressor{WindowMaxBytes: bound}); !errors.Is(err, want) {
+			t.Errorf("a window of 8 MiB under a bound of %d: got %v, want %v", bound, err, want)
+		}
 	}
 }
 
