@@ -1,6 +1,8 @@
 package main
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -28,6 +30,20 @@ func TestCampaignsThatWouldRunNothingAreRefused(t *testing.T) {
 		if err := c.run(strings.Fields(c.args)); err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "seeds failed") {
 			t.Errorf("%s: %v, want %s", c.args, err, c.want)
 		}
+	}
+}
+
+func TestTheFlagsOfGuidedSearchRunAnOrdinaryCampaign(t *testing.T) {
+	dir := t.TempDir()
+	corpus := filepath.Join(dir, "corpus.json")
+	if err := runCommand([]string{"-scenario", "model-txn", "-seeds", "1-2", "-workers", "1", "-out", dir, "-guided", "-corpus", corpus}); err != nil {
+		t.Fatal(err)
+	}
+	if state := string(must(os.ReadFile(filepath.Join(dir, "shard-0-of-1.json")))); !strings.Contains(state, `"runs": 2`) {
+		t.Errorf("the campaign did not run both seeds:\n%s", state)
+	}
+	if _, err := os.Stat(corpus); err == nil {
+		t.Error("a corpus was written")
 	}
 }
 

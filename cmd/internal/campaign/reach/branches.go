@@ -82,9 +82,10 @@ func readFile(name string, blocks []cover.ProfileBlock) (list []*function, waits
 	f.lines = positions.File(syntax.Pos())
 	for _, decl := range syntax.Decls {
 		fn := &function{name: "var", file: path.Base(name), line: f.lines.Line(decl.Pos())}
-		if d, ok := decl.(*ast.FuncDecl); ok && d.Body != nil {
+		if d, ok := decl.(*ast.FuncDecl); ok && d.Body != nil && len(d.Body.List) > 0 {
 			if fn.name = d.Name.Name; d.Recv != nil {
-				fn.name = strings.TrimPrefix(types.ExprString(d.Recv.List[0].Type), "*") + "." + fn.name
+				receiver, _, _ := strings.Cut(strings.TrimPrefix(types.ExprString(d.Recv.List[0].Type), "*"), "[")
+				fn.name = receiver + "." + fn.name
 			}
 			f.count(fn, whole, d.Pos(), d.Body.Lbrace, d.Body.List)
 		}

@@ -38,7 +38,9 @@ func never(b bool) {
 	}
 }
 
-func plain() {}
+func plain() { println() }
+
+func marker() {}
 
 func main() { _ = partly(1, nil) }
 `
