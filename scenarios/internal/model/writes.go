@@ -107,6 +107,9 @@ func (w *writer) produce(batch []byte) (code int16, offset int64) {
 			if p := resp.Topics[0].Partitions[0]; !kerr.IsRetriable(kerr.ErrorForCode(p.ErrorCode)) || is(p.ErrorCode, kerr.CorruptMessage) {
 				w.Rec.Count(checker.ModelWrites, 1)
 				return p.ErrorCode, p.BaseOffset
+			} else if is(p.ErrorCode, kerr.NotEnoughReplicas) && len(w.acked) == 0 && w.Run.Cluster == nil {
+				// The broker cannot tell this producer from an expired one, whose client may not survive a retry.
+				w.Rec.Failf(checker.KafkaErrorCodes, w.topic.Name+"-0", "a single broker refuses a producer's first batch, with sequence %d", w.spec.BaseSequence)
 			}
 		}
 		if w.leader.close(); !w.rest(500 * time.Millisecond) {
