@@ -23,6 +23,7 @@ type end struct {
 	id            uint64 // twice the connection's number, plus one on the accepting side
 	local, remote string
 	in, out       *pipe
+	misled        bool // see Write.Misled
 
 	shutDown bool // closed by its own side: by Close, a failed write, or a kill
 	vanished bool // closed without notifying the peer

@@ -117,6 +117,7 @@ func (i *Iface) Dial(t *task.T, addr string, until clock.Instant) (net.Conn, err
 	if err != nil {
 		return nil, fmt.Errorf("dial %s: %w", addr, err)
 	}
+	named := m
 	if to, ok := i.n.stale[[2]string{i.m.name, m.name}]; ok {
 		m = i.n.machine(to)
 	}
@@ -137,6 +138,7 @@ func (i *Iface) Dial(t *task.T, addr string, until clock.Instant) (net.Conn, err
 	if d.err != nil {
 		return nil, fmt.Errorf("dial %s: %w", addr, d.err)
 	}
+	d.c.misled = m != named
 	return d.c, nil
 }
 

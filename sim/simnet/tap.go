@@ -11,6 +11,8 @@ type Write struct {
 	// side that accepted the connection.
 	From, To string
 	Response bool
+	// Misled is set if the sender dialled another machine's name; see [Net.Misresolve].
+	Misled bool
 	// Head is the first part of the written bytes. It is valid only until the callback that received this Write
 	// returns.
 	Head []byte
@@ -28,7 +30,7 @@ type Fate struct {
 func (n *Net) Tap(fn func(Write) Fate) { n.tap = fn }
 
 func (e *end) describe(head []byte) Write {
-	w := Write{Conn: e.id / 2, Listener: e.remote, From: e.out.l.from, To: e.out.l.to, Response: e.id&1 == 1, Head: head}
+	w := Write{Conn: e.id / 2, Listener: e.remote, From: e.out.l.from, To: e.out.l.to, Response: e.id&1 == 1, Misled: e.misled, Head: head}
 	if w.Response {
 		w.Listener = e.local
 	}

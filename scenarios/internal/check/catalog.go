@@ -16,6 +16,7 @@ func All() []harness.Check {
 		forgottenProducers{},
 		resources{},
 		readiness{},
+		addresses{},
 		new(groupSessions),
 		promises{},
 		restores{}, // this check and those after it come last, because they run only if all others have passed

@@ -79,12 +79,12 @@ var profiles = []profile{
 	{"dense-replication", "leader changes, truncation and the ISR", []int{3, 3, 3, 4}, h.Profile{
 		Always: features{h.Traffic},
 		Maybe:  features{h.Trimming, h.ReplicaTrimming, h.FollowerReads, h.WriteModel, h.ReadModel, h.Repeater, h.ProducerFlood},
-		Faults: faults(crashes, leaders, leaders, races, []string{"stalled-log", "lost-derived-files"}), Length: 8 * time.Second,
+		Faults: faults(crashes, leaders, leaders, races, []string{"stalled-log", "lost-derived-files", "stale-dns"}), Length: 8 * time.Second,
 	}},
 	{"dense-elections", "elections after several replicas fail or lose data", []int{3, 4, 5}, h.Profile{
 		Always: features{h.Traffic},
 		Maybe:  features{h.Operators, h.Procedures, h.AdminModels, h.RecordBackup},
-		Faults: faults(crashes, losses, leaders, []string{"rolling-restart"}), Length: 8 * time.Second,
+		Faults: faults(crashes, losses, leaders, []string{"rolling-restart", "stale-dns"}), Length: 8 * time.Second,
 	}},
 	{"dense-quorum", "the metadata quorum, its voters, snapshots and feature levels", []int{3, 3, 4, 5}, h.Profile{
 		Always: features{h.Operators, h.TopicChurn},

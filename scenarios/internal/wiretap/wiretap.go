@@ -23,6 +23,8 @@ type Exchange struct {
 	ClientID                 string
 	Request                  kmsg.Request
 	Response                 kmsg.Response
+	// Misled is set if the client meant to reach another machine.
+	Misled bool
 	// Size is the size of the request in bytes.
 	Size int
 	// Asked is the length of the run's trace when the request's first byte was sent. It serves as a logical time.
@@ -124,7 +126,7 @@ func (t *Tap) request(c *connection, w simnet.Write, frame []byte) {
 	req, version := kmsg.RequestForKey(r.Int16()), r.Int16()
 	x := &Exchange{
 		Conn: w.Conn, Client: w.From, Server: w.To, Listener: w.Listener, correlation: r.Int32(), Size: len(frame),
-		Asked: c.requests.began, Sent: t.world.Now(), Due: t.world.Now(), Previous: c.previous,
+		Asked: c.requests.began, Sent: t.world.Now(), Due: t.world.Now(), Previous: c.previous, Misled: w.Misled,
 	}
 	if id := r.NullableString(); id != nil {
 		x.ClientID = *id
