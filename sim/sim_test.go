@@ -75,7 +75,6 @@ func TestSim(t *testing.T) {
 		replayFile(t)
 		return
 	case given["seed"]:
-		//lint:ignore SA1019 the flag stays for earlier releases' commands
 		replay(t, scenarios.Replay{Seed: *seed, Scenario: *scenario, Ops: *ops, Branches: scenarios.Branches(*branches), Schedule: *schedule})
 		return
 	case given["events"] || given["transcript"] || given["ops"] || given["branches"] || given["schedule"]:
