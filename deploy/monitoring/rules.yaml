@@ -228,6 +228,16 @@ groups:
         annotations:
           summary: "Mirror {{ $labels.topic }} is {{ $value | humanize }} offsets behind {{ $labels.source }}."
 
+      # Set the threshold to the time span of records that a failover may lose. A deleted source topic does not count.
+      - alert: SeedlogMirrorStale
+        expr: >-
+          max by (job, source, topic) (seedlog_mirror_age_seconds) > 900
+          unless on (job, source, topic) seedlog_mirror_partitions{condition="missing"}
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirror {{ $labels.topic }} was last complete {{ $value | humanizeDuration }} ago."
+
       - alert: SeedlogMirrorPaused
         expr: sum by (job, source) (seedlog_mirror_partitions{state="paused"}) > 0
         for: 1h

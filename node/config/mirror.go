@@ -118,6 +118,13 @@ func (c *Config) mirrorSource(name string) MirrorSource {
 	}
 }
 
+// OwnsRetention reports whether a mirror with this value of mirror.local.configs has its own retention. If one limit
+// is local, so is the other, which could otherwise delete the records that the operator wants to keep.
+func OwnsRetention(localConfigs string) bool {
+	local := SplitList(localConfigs)
+	return contains(local, "retention.ms") || contains(local, "retention.bytes")
+}
+
 // MirrorThrottledRate returns mirror.throttled.rate in bytes per second, or [Unthrottled].
 func (c *Config) MirrorThrottledRate() int64 { return c.num("mirror.throttled.rate") }
 

@@ -105,6 +105,9 @@ func (c *Config) Topic(overrides map[string]string) Topic {
 	if t.Tiering = r.tiering(); t.Tiering.Enabled {
 		t.CleanupCompact = false // A tiered topic is never compacted. Both are enabled only if a broker default changed later.
 	}
+	if state := overrides["mirror.state"]; state != "" && state != "promoted" && !OwnsRetention(overrides["mirror.local.configs"]) {
+		t.RetentionMs, t.RetentionBytes = -1, -1 // the mirror follows its source's log start, which no inherited limit can know
+	}
 	if t.FlushMs == 0 {
 		t.FlushMessages = 1 // flush.ms=0 means that every record is synced at once
 	}

@@ -25,7 +25,35 @@ func (c mirrorChange) create() ([]meta.Record, *apiError) {
 	case c.Origin.Pattern != "" && !slices.ContainsFunc(link.Patterns(c.s.image), c.samePattern):
 		return nil, failf(kerr.InvalidRequest, "The pattern has been removed.")
 	}
-	topic, err := c.s.createTopic(c.s.image, c.taken, c.creationRequest(), false, c.in)
+	return c.createAs(c.creationRequest())
+}
+
+// restart replaces a mirror by an empty one with the same settings. Its offsets cannot go back, so it needs a new topic ID.
+func (c mirrorChange) restart(l *link.Link) ([]meta.Record, *apiError) {
+	if err := cmp.Or(violated(c.s.policy().CheckDeletion(l.Name)), checkValueSize(c.Text)); err != nil {
+		return nil, err
+	}
+	settings := l.Settings.Map()
+	maps.DeleteFunc(settings, func(name, _ string) bool { return link.Guarded(name) || name == config.TieringGeneration })
+	maps.Copy(settings, c.Settings)
+	removal := c.s.withDeletionTimes([]meta.Record{{Body: &meta.RemoveTopicRecord{TopicID: l.ID}}}, c.in.UnixMs)
+	c.s, c.Origin.Source, c.Origin.ReplicationFactor = c.s.after(removal), l.Source, int16(l.Replicas())
+	*c.taken = collisionIndex{img: c.s.image}
+	creation, err := c.createAs(c.requestWith(settings))
+	*c.taken = collisionIndex{} // it must list the topic again, even after an error
+	return slices.Concat(removal, creation, []meta.Record{topicSettingRecord(l.Name, link.FailureSetting, &c.Text)}), err
+}
+
+// forgetRestart removes the reason why a mirror has begun again, which shares a setting with the reason for a failure.
+func forgetRestart(l *link.Link) []meta.Record {
+	if l.State == mirror.Failed {
+		return nil
+	}
+	return setMirrorSetting(l, link.FailureSetting, "")
+}
+
+func (c mirrorChange) createAs(req *kmsg.CreateTopicsRequestTopic) ([]meta.Record, *apiError) {
+	topic, err := c.s.createTopic(c.s.image, c.taken, req, false, c.in)
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +70,13 @@ func (c mirrorChange) create() ([]meta.Record, *apiError) {
 		settings = append(settings, topicSettingRecord(c.Topic, link.TopicIDSetting, new(meta.UUIDString(c.SourceTopicID))))
 	}
 	// The settings precede the partitions, so that no leader ever sees a writable topic.
-	return slices.Insert(topic.records, 1, settings...), checkValueSize(c.Origin.ClusterID)
+	records := slices.Insert(topic.records, 1, settings...)
+	if len(c.Own) > 0 {
+		c.s = c.s.after(records)
+		l := link.Of(c.s.image, c.Topic)
+		records = append(records, c.adopt(l, l.Settings.Map())...)
+	}
+	return records, checkValueSize(c.Origin.ClusterID)
 }
 
 // creationRequest returns the CreateTopics entry for a new mirror. It combines the source topic's settings
@@ -61,6 +95,10 @@ func (c mirrorChange) creationRequest() *kmsg.CreateTopicsRequestTopic {
 			settings[link.LocalSetting] = local
 		}
 	}
+	return c.requestWith(settings)
+}
+
+func (c mirrorChange) requestWith(settings map[string]string) *kmsg.CreateTopicsRequestTopic {
 	req := &kmsg.CreateTopicsRequestTopic{Topic: c.Topic, NumPartitions: c.Partitions, ReplicationFactor: cmp.Or(c.Origin.ReplicationFactor, -1)}
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		req.Configs = append(req.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: new(settings[name])})
@@ -71,6 +109,9 @@ func (c mirrorChange) creationRequest() *kmsg.CreateTopicsRequestTopic {
 func (c mirrorChange) checkSupported() *apiError {
 	if id, found := c.s.image.NodeWithout(meta.MirrorFeature); found {
 		return failf(kerr.UnsupportedVersion, "Node %d does not support mirrors. Upgrade it, or unregister it.", id)
+	}
+	if id, found := c.s.image.NodeBelow(meta.MirrorFeature, 2); found && c.Origin.Exclude != "" {
+		return failf(kerr.UnsupportedVersion, "Node %d does not support exclusions. Upgrade it, or unregister it.", id)
 	}
 	return nil
 }
@@ -96,10 +137,15 @@ func (c mirrorChange) editPatterns() ([]meta.Record, *apiError) {
 	} else if len(next) == len(old) {
 		return nil, failf(kerr.ResourceNotFound, "Source %s has no pattern %q.", c.Origin.Source, c.Origin.Pattern)
 	}
+	record, err := patternsRecord(next)
+	return []meta.Record{record}, err
+}
+
+func patternsRecord(patterns []mirror.Pattern) (meta.Record, *apiError) {
 	record := &meta.ConfigRecord{ResourceType: meta.BrokerResource, Name: link.PatternsSetting}
-	text, _ := json.Marshal(next) // strings and integers always encode
-	if len(next) > 0 {
+	text, _ := json.Marshal(patterns) // strings and integers always encode
+	if len(patterns) > 0 {
 		record.Value = new(string(text))
 	}
-	return []meta.Record{{Body: record}}, checkValueSize(string(text))
+	return meta.Record{Body: record}, checkValueSize(string(text))
 }

@@ -1,9 +1,6 @@
 package controller
 
 import (
-	"maps"
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -62,15 +59,20 @@ func (c mirrorChange) decide() ([]meta.Record, *apiError) {
 	if err := c.checkCurrent(l); err != nil {
 		return nil, err
 	}
-	copying := l.State == mirror.Mirroring
-	beforePromotion := l.State != mirror.Promoting && l.State != mirror.Promoted
+	copying, beforePromotion := l.State == mirror.Mirroring, l.BeforePromotion()
 	switch {
 	case c.Kind == link.Follow && copying:
 		return c.follow(l)
 	case c.Kind == link.SkipTo && copying:
 		return c.appendNewEpoch(appendLogStart(nil, l, c.Partition, c.Offset), l, c.Partition), nil
-	case c.Kind == link.RecordCaughtUp && copying:
-		return setMirrorSetting(l, link.CaughtUpSetting, c.Text), checkValueSize(c.Text)
+	case c.Kind == link.Restart && copying:
+		return c.restart(l)
+	case c.Kind == link.BeginCopy && copying:
+		change := meta.RemovalsChange{PartitionID: c.Partition, TopicID: l.ID, Removals: l.Partitions[c.Partition].Removals}
+		change.Removals.FirstCopy = c.FirstCopy
+		return []meta.Record{{Body: &meta.NoOpRecord{Change: change}}}, nil
+	case c.Kind == link.RecordCaughtUp && beforePromotion:
+		return append(setMirrorSetting(l, link.CaughtUpSetting, c.Text), forgetRestart(l)...), checkValueSize(c.Text)
 	case c.Kind == link.Fail && copying:
 		return append(setMirrorState(l, mirror.Failed), setMirrorSetting(l, link.FailureSetting, c.Text)...), checkValueSize(c.Text)
 	case c.Kind == link.Pause && copying:
@@ -78,7 +80,7 @@ func (c mirrorChange) decide() ([]meta.Record, *apiError) {
 	case c.Kind == link.Resume && beforePromotion:
 		return append(setMirrorState(l, mirror.Mirroring), setMirrorSetting(l, link.FailureSetting, "")...), nil
 	case c.Kind == link.Promote && copying, c.Kind == link.ForcePromote && beforePromotion:
-		return c.fence(l, mirror.Promoting), nil
+		return append(forgetRestart(l), c.fence(l, mirror.Promoting)...), nil
 	case c.Kind == link.RecordAborts && l.State == mirror.Promoting && l.Get(link.AbortedSetting) == "":
 		return append(c.copyEnds(l), setMirrorSetting(l, link.AbortedSetting, c.Text)...), checkValueSize(c.Text)
 	case c.Kind == link.Finish && l.State == mirror.Promoting:
@@ -97,7 +99,10 @@ func (c mirrorChange) checkCurrent(l *link.Link) *apiError {
 	case link.SkipTo, link.Fail:
 		p := l.Partition(c.Partition)
 		current = p != nil && p.LeaderEpoch == c.LeaderEpoch
-	case link.RecordCaughtUp, link.Promote, link.RecordAborts, link.Finish:
+	case link.BeginCopy: // a delayed request must not replace a later one
+		p := l.Partition(c.Partition)
+		current = p != nil && p.LeaderEpoch == c.LeaderEpoch && l.FirstCopy(c.Partition).AtMs == c.Offset
+	case link.Restart, link.RecordCaughtUp, link.Promote, link.RecordAborts, link.Finish:
 		current = c.Leadership == link.Leadership(l.Topic)
 	}
 	if !current {
@@ -144,26 +149,6 @@ func appendLogStart(records []meta.Record, l *link.Link, partition int32, offset
 	deletion := meta.RemovalsChange{PartitionID: partition, TopicID: l.ID, Removals: p.Removals}
 	deletion.Removals.DeletedBelow, deletion.Removals.DeletedEpoch = max(offset, p.Removals.DeletedBelow), p.LeaderEpoch
 	return append(records, meta.Record{Body: &meta.NoOpRecord{Change: deletion}})
-}
-
-func (c mirrorChange) follow(l *link.Link) (records []meta.Record, err *apiError) {
-	if int(c.Partitions) > len(l.Partitions) {
-		grow := kmsg.CreatePartitionsRequestTopic{Topic: l.Name, Count: min(c.Partitions, int32(len(l.Partitions))+maxRecordsPerRequest)}
-		if records, err = c.s.addPartitions(grow, false, maxRecordsPerRequest, c.in); err != nil {
-			return nil, err
-		}
-	}
-	if l.Get(link.TopicIDSetting) == "" && c.SourceTopicID != (meta.UUID{}) {
-		records = append(records, setMirrorSetting(l, link.TopicIDSetting, meta.UUIDString(c.SourceTopicID))...)
-	}
-	next := l.Settings.Map()
-	for _, name := range slices.Sorted(maps.Keys(c.Settings)) {
-		if l.Follows(name) {
-			next[name] = c.Settings[name]
-			records = append(records, topicSettingRecord(l.Name, name, new(c.Settings[name])))
-		}
-	}
-	return records, c.s.checkTopicConfig(next)
 }
 
 func setMirrorState(l *link.Link, state mirror.State) []meta.Record {

@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"seedlog/node/internal/mirroring/link"
+	"seedlog/node/meta"
 	"seedlog/node/mirror"
 )
 
@@ -17,6 +18,8 @@ type CopyOffsets struct {
 	Ticket  Ticket
 	Group   string
 	Offsets []SourceOffset
+	// Initial stores only the offsets that the group lacks. DryRun stores none.
+	Initial, DryRun bool
 }
 
 func (CopyOffsets) isCommand() {}
@@ -27,6 +30,8 @@ type CopyReply struct {
 	// Behind lists the skipped topics in which the group lags behind the source: its offset in this cluster is
 	// lower or missing. A topic appears once for each such partition.
 	Behind []string
+	// Ahead lists in the same way the topics in which the group keeps a higher offset that was committed in this cluster.
+	Ahead []string
 }
 
 // SourceOffset is a committed offset in the source of a mirror.
@@ -43,12 +48,12 @@ type SourceOffset struct {
 
 func (s *Shard) copyOffsets(c CopyOffsets) {
 	g := s.groups[c.Group]
-	var behind []string
+	var reply CopyReply
 	var records []Record
 	var growth int64
 	for _, from := range c.Offsets {
-		topic := s.image().TopicByID(from.TopicID)
-		if topic == nil || link.StateOf(s.image(), topic.Name) != mirror.Mirroring {
+		topic := s.mirroring(from.TopicID)
+		if topic == nil {
 			continue
 		}
 		// The copy has no leader epoch. The source's epochs mean nothing here, and would make a Java consumer rewind
@@ -60,13 +65,16 @@ func (s *Shard) copyOffsets(c CopyOffsets) {
 		if tp := (topicPartition{topic.Name, from.Partition}); g != nil {
 			old, ok := g.offsets[tp]
 			ok = ok && old.belongsTo(topic.ID)
+			if ok && !old.Mirrored && old.Offset.Offset > from.Offset {
+				reply.Ahead = append(reply.Ahead, topic.Name)
+			}
 			if !g.takesCopies(topic.Name) {
 				if !ok || old.Offset.Offset < next.Offset {
-					behind = append(behind, topic.Name)
+					reply.Behind = append(reply.Behind, topic.Name)
 				}
 				continue
 			}
-			if ok && !s.copyReplaces(old.Offset, next, from.Offset) {
+			if ok && (c.Initial || !s.copyReplaces(old.Offset, next, from.Offset)) {
 				continue
 			}
 			growth -= g.offsetSize(tp)
@@ -75,14 +83,22 @@ func (s *Shard) copyOffsets(c CopyOffsets) {
 		records = append(records, offsetRecord(OffsetKey{c.Group, topic.Name, from.Partition}, next))
 	}
 	switch {
-	case len(records) == 0:
-		s.reply(c.Ticket, CopyReply{Behind: behind})
+	case len(records) == 0, c.DryRun:
+		s.reply(c.Ticket, reply)
 	case !s.hasRoom(c.Group, growth, g == nil):
 		s.reply(c.Ticket, CopyReply{Code: kerr.InvalidCommitOffsetSize.Code})
 	default:
 		s.propose(stage{records: records})
-		s.staged.reply(s, c.Ticket, CopyReply{Behind: behind}, func(code int16) any { return CopyReply{Code: code} })
+		s.staged.reply(s, c.Ticket, reply, func(code int16) any { return CopyReply{Code: code} })
 	}
+}
+
+// mirroring returns the topic if it is a mirror that takes copied offsets, and otherwise nil.
+func (s *Shard) mirroring(id meta.UUID) *meta.Topic {
+	if topic := s.image().TopicByID(id); topic != nil && link.StateOf(s.image(), topic.Name) == mirror.Mirroring {
+		return topic
+	}
+	return nil
 }
 
 // takesCopies reports whether offsets from a mirror's source may be copied into g for the topic. g must be a

@@ -27,6 +27,8 @@ type ShareAlter struct {
 	Ticket Ticket
 	Group  string
 	Starts []sharegroup.Start
+	// Copied marks offsets from a mirror's source, which are dropped once its promotion has begun.
+	Copied bool
 }
 
 // ShareForget deletes the state that an empty share group has for the given topics. The reply is a
@@ -90,6 +92,9 @@ func (s *Shard) idleShareGroup(id string, t Ticket) *hostedShare {
 }
 
 func (c ShareAlter) handleShare(s *Shard) {
+	if c.Copied {
+		c.Starts = slices.DeleteFunc(slices.Clone(c.Starts), func(start sharegroup.Start) bool { return s.mirroring(start.Topic) == nil })
+	}
 	if s.groups[c.Group] != nil {
 		g := s.idleShareGroup(c.Group, c.Ticket)
 		if g == nil {

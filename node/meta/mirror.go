@@ -1,21 +1,25 @@
 package meta
 
 // MirrorFeature is listed in the registration of nodes that support mirrors. It is never finalized, and is hidden
-// from clients. While any mirror is read-only, the controller rejects the registration of a node without it.
+// from clients. While any mirror is read-only, the controller rejects the registration of a node without it. Level 2
+// adds the exclusions of patterns.
 const MirrorFeature = "seedlog.mirror.version"
 
 // WithMirrors returns the levels with MirrorFeature added.
-func (l Levels) WithMirrors() Levels { return l.with(FeatureRange{MirrorFeature, 0, 1}) }
+func (l Levels) WithMirrors() Levels { return l.with(FeatureRange{MirrorFeature, 0, 2}) }
 
 // NodeWithout returns a registered node that does not list the feature, if there is one.
-func (i *Image) NodeWithout(feature string) (id int32, found bool) {
+func (i *Image) NodeWithout(feature string) (id int32, found bool) { return i.NodeBelow(feature, 1) }
+
+// NodeBelow returns a registered node that does not support a level of the feature, if there is one.
+func (i *Image) NodeBelow(feature string, level int16) (id int32, found bool) {
 	for b := range i.Brokers() {
-		if Levels(b.Features).Newest(feature) == 0 {
+		if Levels(b.Features).Newest(feature) < level {
 			return b.ID, true
 		}
 	}
 	for c := range i.Controllers() {
-		if Levels(c.Features).Newest(feature) == 0 {
+		if Levels(c.Features).Newest(feature) < level {
 			return c.ControllerID, true
 		}
 	}

@@ -20,6 +20,27 @@ type Removals struct {
 	ExpiredBelow int64
 	// CopyEnd is set once the promotion of a mirror has fixed which copied records the partition keeps.
 	CopyEnd CopyEnd `json:",omitzero"`
+	// FirstCopy is set when an empty partition of a compacted mirror begins to copy.
+	FirstCopy FirstCopy `json:",omitzero"`
+}
+
+// FirstCopy binds an empty mirror to one replica of its source, up to an offset. Replicas compact independently, so
+// one can still have a value whose tombstone another has removed.
+type FirstCopy struct {
+	// Replica is the source's broker from which all records below End are read. End is its high watermark at AtMs.
+	Replica   int32
+	End, AtMs int64
+	// RetentionMs is delete.retention.ms at AtMs, and LeaderEpoch is the epoch in which the mirror was empty.
+	RetentionMs int64
+	LeaderEpoch int32
+}
+
+func (f *FirstCopy) walk(c *codec) {
+	c.int32(&f.Replica)
+	c.int64(&f.End)
+	c.int64(&f.AtMs)
+	c.int64(&f.RetentionMs)
+	c.int32(&f.LeaderEpoch)
 }
 
 // CopyEnd is the end of the records that a mirror has copied from its source. A replica that was out of sync during
@@ -39,7 +60,7 @@ func (r *Removals) walk(c *codec) {
 	c.int64(&r.DeletedBelow)
 	c.int32(&r.DeletedEpoch)
 	c.int64(&r.ExpiredBelow)
-	c.tags(tag{0, r.CopyEnd != CopyEnd{}, func() { r.CopyEnd.walk(c) }})
+	c.tags(tag{0, r.CopyEnd != CopyEnd{}, func() { r.CopyEnd.walk(c) }}, tag{1, r.FirstCopy != FirstCopy{}, func() { r.FirstCopy.walk(c) }})
 }
 
 // RemovalsChange replaces the Removals of a partition. A NoOpRecord carries it, because a PartitionChangeRecord

@@ -45,6 +45,8 @@ const (
 	// Promote begins a promotion if nothing would be lost, and otherwise sets Topic.Waiting. The client repeats
 	// the request, to the same broker, until Topic.Done is true.
 	Promote Action = "promote"
+	// Check reports the Findings of a planned promotion without beginning it.
+	Check Action = "check"
 )
 
 // Request is one action on mirrors.
@@ -55,6 +57,8 @@ type Request struct {
 	Source string `json:"source,omitempty"`
 	// Pattern is an RE2 expression that must match a topic's whole name.
 	Pattern string `json:"pattern,omitempty"`
+	// Exclude is an RE2 expression for the whole names that Pattern does not select. Seedlog 0.4 ignores it.
+	Exclude string `json:"exclude,omitempty"`
 	// ReplicationFactor applies to new mirrors. 0 selects default.replication.factor.
 	ReplicationFactor int16 `json:"replicationFactor,omitempty"`
 	// Configs are topic settings of new mirrors. They take precedence over the source's settings.
@@ -80,6 +84,8 @@ type Response struct {
 	Topics   []Topic   `json:"topics,omitempty"`
 	Patterns []Pattern `json:"patterns,omitempty"`
 	Problems []Problem `json:"problems,omitempty"`
+	// NowMs is the broker's time, from which ages are measured. Seedlog 0.4 does not set it.
+	NowMs int64 `json:"nowMs,omitempty"`
 }
 
 // ErrUnsupported means that the broker's response lacks ResponseField, so the broker does not support

@@ -30,6 +30,7 @@ type Condition string
 const (
 	Copying      Condition = "copying"
 	Connecting   Condition = "connecting"   // the leader has not yet compared its log with the source's
+	Queued       Condition = "queued"       // the first copy of a compacted partition waits for other such copies to end
 	Stopped      Condition = "stopped"      // the topic's State is not Mirroring
 	Offline      Condition = "offline"      // the mirror's partition has no leader that responds and can write
 	Unconfigured Condition = "unconfigured" // the leader's broker has no mirror.source.NAME.* settings for the source
@@ -45,8 +46,11 @@ const (
 	Stalled      Condition = "stalled"      // the mirror lags and makes no progress, although nothing reports an error
 )
 
-// Failing reports whether c is a failure. A failure needs an operator's attention if it persists.
-func (c Condition) Failing() bool { return c != Copying && c != Connecting && c != Stopped }
+// Failing reports whether c is a failure. A failure needs an operator's attention if it persists. Missing is
+// none, because deleting a topic is routine.
+func (c Condition) Failing() bool {
+	return c != Copying && c != Connecting && c != Queued && c != Stopped && c != Missing
+}
 
 // Topic describes one mirror.
 type Topic struct {
@@ -64,6 +68,30 @@ type Topic struct {
 	// Aborted lists up to MaxAborted of the transactions that the promotion aborted. AbortedCount counts them all.
 	Aborted      []Transaction `json:"aborted,omitempty"`
 	AbortedCount int           `json:"abortedCount,omitempty"`
+	Findings
+}
+
+// Findings is what the checks of a planned promotion have found for a topic. The lists of sentences and groups are
+// limited to a few hundred entries.
+type Findings struct {
+	// Blockers say what prevents the promotion even after the source's clients have stopped.
+	Blockers []string `json:"blockers,omitempty"`
+	// Omissions say what the source has, and the promoted topic lacks.
+	Omissions []string `json:"omissions,omitempty"`
+	// Groups are the source's groups that have offsets in the topic.
+	Groups []string `json:"groups,omitempty"`
+}
+
+// AgeSeconds returns the highest age of the topic's partitions, or -1 if any is unknown.
+func (t Topic) AgeSeconds(nowMs int64) int64 {
+	oldest := int64(-1)
+	for _, p := range t.Partitions {
+		if p.AgeSeconds(nowMs) < 0 {
+			return -1
+		}
+		oldest = max(oldest, p.AgeSeconds(nowMs))
+	}
+	return oldest
 }
 
 // MaxAborted is the maximum length of Topic.Aborted. The brokers log every aborted transaction, including
@@ -106,6 +134,15 @@ func (p Partition) Lag() int64 {
 	return max(p.SourceEnd-p.HighWatermark, 0)
 }
 
+// AgeSeconds returns how long ago the partition was last known to have all of the source's records, rounded up, or -1.
+// A failover loses at most what the source has received since.
+func (p Partition) AgeSeconds(nowMs int64) int64 {
+	if p.CaughtUpMs == 0 || nowMs == 0 {
+		return -1
+	}
+	return (max(nowMs-p.CaughtUpMs, 0) + 999) / 1000
+}
+
 // Transaction identifies a copied transaction in one partition.
 type Transaction struct {
 	Partition int32 `json:"partition"`
@@ -118,6 +155,7 @@ type Transaction struct {
 type Pattern struct {
 	Source            string            `json:"source"`
 	Pattern           string            `json:"pattern"`
+	Exclude           string            `json:"exclude,omitempty"`
 	ReplicationFactor int16             `json:"replicationFactor,omitempty"`
 	Configs           map[string]string `json:"configs,omitempty"`
 	// ClusterID is the ID that the source had when the pattern was added.
@@ -128,7 +166,7 @@ type Pattern struct {
 type Problem struct {
 	Broker int32  `json:"broker"`
 	Source string `json:"source"`
-	// Work is "topics", "settings", "group offsets", "topics and group offsets" or "certificates".
+	// Work is "topics", "settings", "records", "group offsets", "topics and group offsets" or "certificates".
 	Work string `json:"work"`
 	// Topic is empty if the problem concerns the whole source.
 	Topic  string `json:"topic,omitempty"`
@@ -145,4 +183,6 @@ type Stats struct {
 	Problems []Problem
 	// CopiedBytes counts the bytes that the broker has copied since its start, for each source in its settings.
 	CopiedBytes map[string]int64
+	// NowMs is the broker's time.
+	NowMs int64
 }

@@ -28,6 +28,8 @@ type expiryState struct {
 	// requested is the offset below which this replica last asked the controller to allow expiry. [Expiry.Below]
 	// needs it because compaction may run before that offset appears in this broker's metadata.
 	requested task.Int64
+	// dueMs is when a mirror's tombstones became due for expiry, or 0; see Mirrored.mayExpire.
+	dueMs task.Int64
 }
 
 // Expiry is for backups, which must not miss tombstones and transaction markers while they copy a compacted
@@ -51,7 +53,7 @@ func (e Expiry) Hold() (release func()) {
 // metadata.
 func (p cleanable) RecordExpiry(t *task.T) bool {
 	_, epoch := p.Leader()
-	if !p.FullyReplicated() || p.log.NeedsRepair() || p.expiry.holds.Load() > 0 {
+	if !p.FullyReplicated() || p.log.NeedsRepair() || p.expiry.holds.Load() > 0 || !(Mirrored{p.Partition, epoch}).mayExpire(t.UnixMilli()) {
 		return false
 	}
 	e := removal.Entry{Topic: p.key.Topic, Partition: p.key.Partition, LeaderEpoch: epoch, Kind: removal.Expiry, Below: p.log.CleanerOffset()}

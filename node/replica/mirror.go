@@ -6,6 +6,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/event"
+	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/meta"
 	"seedlog/node/mirror"
 	"seedlog/storage"
@@ -70,6 +71,21 @@ func (m Mirrored) Abort(t *task.T, e *producer.Entry) error {
 	marker := record.EndTxnMarker{Type: record.Abort, CoordinatorEpoch: max(e.CoordinatorEpoch, 0)}
 	_, err := m.appendIn(t, m.Epoch, record.AppendEndTxnBatch(nil, e.ProducerID, e.Epoch, marker, t.UnixMilli()), storage.Coordinator, nil)
 	return err
+}
+
+// mayExpire reports whether the tombstones that are due may be removed. A mirror must first have caught up with its
+// source again, because the delete.retention.ms that it has inherited may have been raised there.
+func (m Mirrored) mayExpire(nowMs int64) bool {
+	l := link.Of(m.env.image.Load(), m.topic)
+	if l == nil || !l.State.ReadOnly() || !l.Follows("delete.retention.ms") {
+		return true
+	}
+	m.expiry.dueMs.CompareAndSwap(0, nowMs)
+	if l.CaughtUp().AtMs < m.expiry.dueMs.Load() {
+		return false
+	}
+	m.expiry.dueMs.Store(0)
+	return true
 }
 
 // cutLateCopies removes the copied records beyond the end that the mirror's promotion has recorded. Records that

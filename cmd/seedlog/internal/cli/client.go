@@ -94,11 +94,11 @@ func (f *ClientFlags) Admin(c *cobra.Command, fn func(ctx context.Context, a *ka
 }
 
 // Connect opens a client and runs fn with it.
-func (f *ClientFlags) Connect(c *cobra.Command, fn func(ctx context.Context, cl *kgo.Client) error) error {
+func (f *ClientFlags) Connect(c *cobra.Command, fn func(ctx context.Context, cl *kgo.Client) error, opts ...kgo.Opt) error {
 	if _, err := f.JSON(); err != nil {
 		return err // reject a bad --format before the command changes anything
 	}
-	cl, err := f.Client()
+	cl, err := f.Client(opts...)
 	if err != nil {
 		return err
 	}

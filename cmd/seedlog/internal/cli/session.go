@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,9 @@ const (
 // Session sends all requests to the same broker until a request fails. It avoids switching brokers, because
 // another broker's metadata could be older than what the command has already seen.
 type Session struct {
+	// Timeout replaces RequestTimeout, unless it is 0.
+	Timeout time.Duration
+
 	client *kgo.Client
 	live   []int32   // live brokers; requests go to the first
 	notes  io.Writer // receives messages for the operator
@@ -53,7 +57,7 @@ func (s *Session) Connect(ctx context.Context) error {
 
 // Request implements kmsg.Requestor. After a failure, the next request goes to another broker.
 func (s *Session) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	ctx, cancel := context.WithTimeout(ctx, RequestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.Timeout, RequestTimeout))
 	defer cancel()
 	if len(s.live) == 0 {
 		if err := s.Connect(ctx); err != nil {

@@ -1,6 +1,7 @@
 package mirrors
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -27,9 +28,10 @@ func createCommand() *cobra.Command {
 		Long: `Create read-only copies of another cluster's topics, with the same names and offsets.
 
 Every broker's properties file must define the source, with mirror.source.NAME.bootstrap.servers.
-With --pattern, the cluster also mirrors matching topics that the source gets later.`,
+With --pattern, the cluster also mirrors matching topics that the source gets later, except those
+that match --exclude. The command names the matching topics that it cannot mirror.`,
 		Example: `  seedlog mirror create orders payments --source old
-  seedlog mirror create --pattern 'shop-.*' --source old -r 3`,
+  seedlog mirror create --pattern 'shop-.*' --exclude '.*-tmp' --source old -r 3`,
 		RunE: f.run,
 	}
 	f.register(c)
@@ -60,14 +62,21 @@ func (f *createFlags) run(c *cobra.Command, args []string) error {
 		}
 		r, err := send(ctx, cli.Bootstrap(cl), req)
 		return errors.Join(err, printChanged(c, &f.ClientFlags, r.Topics, "Created"))
-	})
+	}, patient)
 }
 
 // addPattern makes the cluster mirror all topics that match f.pattern. If a matching topic cannot be mirrored,
 // it prints a warning instead of failing, because the pattern has been added anyway.
 func (f *createFlags) addPattern(ctx context.Context, c *cobra.Command, cl *kgo.Client, req mirror.Request) error {
-	req.Action, req.Pattern = mirror.AddPattern, f.pattern
-	r, err := send(ctx, cli.Bootstrap(cl), req)
+	req.Action, req.Pattern, req.Exclude = mirror.AddPattern, f.pattern, f.exclude()
+	session := cli.NewSession(cl, c.ErrOrStderr())
+	if session.Timeout = workMax + cli.RequestTimeout; req.Exclude != "" {
+		probe := mirror.Request{Action: mirror.Match, Source: f.source, Pattern: f.pattern}
+		if r, err := send(ctx, session, probe); err != nil || r.NowMs == 0 {
+			return cmp.Or(err, errors.New("the broker would ignore --exclude: upgrade it"))
+		}
+	}
+	r, err := send(ctx, session, req)
 	if err != nil {
 		return err
 	}
@@ -85,7 +94,7 @@ func (f *createFlags) addPattern(ctx context.Context, c *cobra.Command, cl *kgo.
 	} else if len(r.Topics) > 0 {
 		matches = "None of the matching topics can be mirrored"
 	}
-	added := map[string]any{"source": f.source, "pattern": f.pattern, "topics": orEmpty(r.Topics)}
+	added := map[string]any{"source": f.source, "pattern": f.pattern, "exclude": req.Exclude, "topics": orEmpty(r.Topics)}
 	return f.Print(c, added, "Added pattern '%s' for source %s. %s.\n", cli.Cell(f.pattern), f.source, matches)
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -49,6 +50,12 @@ func stateCommand(action mirror.Action, short, pastTense string) *cobra.Command 
 	return c
 }
 
+// workMax is how long a broker may work on a request that reads the source, which can be far away.
+const workMax = time.Minute
+
+// patient is the client option for such requests.
+var patient = kgo.RequestTimeoutOverhead(workMax + 10*time.Second)
+
 // send splits req into requests of at most mirror.MaxTopics topics, and merges the responses. After an error it
 // also returns the results so far.
 func send(ctx context.Context, to kmsg.Requestor, req mirror.Request) (merged mirror.Response, err error) {
@@ -60,7 +67,7 @@ func send(ctx context.Context, to kmsg.Requestor, req mirror.Request) (merged mi
 		if err != nil {
 			return merged, err
 		}
-		merged.Topics, merged.Patterns = append(merged.Topics, r.Topics...), r.Patterns
+		merged.Topics, merged.Patterns, merged.NowMs = append(merged.Topics, r.Topics...), r.Patterns, r.NowMs
 		for _, p := range r.Problems {
 			if !slices.Contains(merged.Problems, p) {
 				merged.Problems = append(merged.Problems, p)
@@ -71,6 +78,12 @@ func send(ctx context.Context, to kmsg.Requestor, req mirror.Request) (merged mi
 }
 
 func sendOne(ctx context.Context, to kmsg.Requestor, req mirror.Request) (mirror.Response, error) {
+	if req.Action != mirror.Status && req.Action != mirror.Pause && req.Action != mirror.Resume && req.Action != mirror.RemovePattern && !req.Force {
+		req.TimeoutMs = int32(workMax.Milliseconds())
+	}
+	if deadline, ok := ctx.Deadline(); ok && req.TimeoutMs > 0 { // no promotion may begin after the command has given up
+		req.TimeoutMs = int32(max(min(time.Until(deadline), workMax).Milliseconds(), 1))
+	}
 	resp, err := req.Message().RequestWith(ctx, to)
 	if err != nil {
 		return mirror.Response{}, err

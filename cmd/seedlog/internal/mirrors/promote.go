@@ -20,8 +20,8 @@ const pollInterval = 300 * time.Millisecond
 
 type promoteFlags struct {
 	selection
-	force   bool
-	timeout time.Duration
+	force, dryRun bool
+	timeout       time.Duration
 }
 
 func promoteCommand() *cobra.Command {
@@ -33,10 +33,16 @@ func promoteCommand() *cobra.Command {
 
 Stop the topics' producers and consumers on the source first. The command waits until all records and group
 offsets are copied, no transaction is open, and the source has been quiet for a few seconds. Each topic is
-promoted as soon as it is ready. If you interrupt the command, the other topics keep copying.
+promoted as soon as it is ready. If you interrupt the command, the other topics keep copying. The command
+warns of the records, settings and groups that stay behind.
 
---force needs no source. It gives up the records that were not copied, and aborts and lists open transactions.`,
-		Example: `  seedlog mirror promote orders payments
+--dry-run lists all that would block the promotion or stay behind, while the clients may still run. It exits
+with 1 if something blocks it.
+
+--force needs no source. It gives the age of each copy, gives up the records that were not copied, and aborts
+and lists open transactions.`,
+		Example: `  seedlog mirror promote --source old --dry-run
+  seedlog mirror promote orders payments
   seedlog mirror promote --source primary --force`,
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := f.parseRequired(c, args); err != nil {
@@ -45,36 +51,52 @@ promoted as soon as it is ready. If you interrupt the command, the other topics 
 			if f.timeout < 0 {
 				return cli.Usagef("--timeout must not be negative")
 			}
-			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error { return f.run(ctx, c, cl) })
+			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error { return f.run(ctx, c, cl) }, patient)
 		},
 	}
 	f.register(c)
 	c.Flags().BoolVar(&f.force, "force", false, "promote without the source, even if records are lost")
+	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "promote nothing; list what would block the promotion or stay behind")
 	c.Flags().DurationVar(&f.timeout, "timeout", 0, "stop waiting after this long; 0 is never")
 	return c
 }
 
 func (f *promoteFlags) run(ctx context.Context, c *cobra.Command, cl *kgo.Client) error {
-	before, err := f.status(ctx, cl)
-	switch err = errors.Join(err, topicErrors(before.Topics)); {
-	case ctx.Err() != nil:
-		return fmt.Errorf("%w: nothing was promoted", cli.ErrInterrupted)
-	case err != nil:
-		return fmt.Errorf("nothing was promoted: %w", err)
-	case len(before.Topics) == 0:
-		return errNoMatch
-	}
-	f.warn(c, before)
 	if f.timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, f.timeout)
 		defer cancel()
 	}
-	if f.pattern != "" && !f.force {
-		f.warnUnmirrored(ctx, c, cl, before.Topics)
+	session := cli.NewSession(cl, c.ErrOrStderr())
+	var before mirror.Response
+	err := session.Connect(ctx)
+	if err == nil {
+		err = session.Retry(ctx, func() (err error) {
+			before, err = f.statusFrom(ctx, session)
+			return err
+		})
 	}
-	p := &promotion{session: cli.NewSession(cl, c.ErrOrStderr()), force: f.force, waiting: before.Topics}
+	switch err = errors.Join(err, topicErrors(before.Topics)); {
+	case ctx.Err() != nil:
+		return fmt.Errorf("%w: nothing was promoted", stopCause(ctx))
+	case err != nil:
+		return fmt.Errorf("nothing was promoted: %w", err)
+	case len(before.Topics) == 0:
+		return errNoMatch
+	}
+	if f.warn(c, before); !f.force {
+		session.Timeout = workMax + cli.RequestTimeout
+		f.warnUnmirrored(ctx, c, session, before)
+	}
+	switch {
+	case f.dryRun && f.force:
+		return f.Print(c, result{before.Topics}, "Nothing was promoted.\n")
+	case f.dryRun:
+		return f.check(ctx, c, session, namesOf(before.Topics))
+	}
+	p := &promotion{session: session, force: f.force, waiting: before.Topics, warned: map[[2]string]bool{}}
 	err = p.await(ctx, newProgress(c.ErrOrStderr(), len(before.Topics)))
+	p.ended = f.skipDeleted(c, p.ended)
 	var text strings.Builder
 	for _, t := range p.ended {
 		if t.Error == nil {
@@ -90,6 +112,11 @@ func (f *promoteFlags) run(ctx context.Context, c *cobra.Command, cl *kgo.Client
 func (f *promoteFlags) warn(c *cobra.Command, before mirror.Response) {
 	for _, line := range problemLines(before.Problems) {
 		c.PrintErrln(line)
+	}
+	if f.force {
+		for _, line := range ageLines(before) {
+			c.PrintErrln("Warning:", line, "Later records of the source are lost.")
+		}
 	}
 	var unknown []string
 	for _, t := range before.Topics {
@@ -108,19 +135,31 @@ func (f *promoteFlags) warn(c *cobra.Command, before mirror.Response) {
 	}
 }
 
-// warnUnmirrored names the topics that match --pattern in the sources of the selected mirrors, but have no mirror.
-func (f *promoteFlags) warnUnmirrored(ctx context.Context, c *cobra.Command, cl *kgo.Client, selected []mirror.Topic) {
+// warnUnmirrored names the source's topics that have no mirror, although they match --pattern or, with only --source,
+// one of the cluster's patterns.
+func (f *promoteFlags) warnUnmirrored(ctx context.Context, c *cobra.Command, session *cli.Session, selected mirror.Response) {
 	bySource := map[string][]string{}
-	for _, t := range selected {
+	for _, t := range selected.Topics {
 		bySource[t.Source] = append(bySource[t.Source], t.Name)
 	}
+	patterns := selected.Patterns
+	if f.pattern != "" || len(f.topics) > 0 {
+		patterns = nil
+	}
 	for _, source := range cli.SortedKeys(bySource) {
-		r, err := send(ctx, cli.Bootstrap(cl), mirror.Request{Action: mirror.Match, Source: source, Pattern: f.pattern})
-		missing := slices.DeleteFunc(namesOf(r.Topics), func(name string) bool { return slices.Contains(bySource[source], name) })
+		if f.pattern != "" {
+			patterns = append(patterns, mirror.Pattern{Source: source, Pattern: f.pattern})
+		}
+	}
+	for _, p := range patterns {
+		r, err := send(ctx, session, mirror.Request{Action: mirror.Match, Source: p.Source, Pattern: p.Pattern, Exclude: p.Exclude})
+		missing := slices.DeleteFunc(namesOf(r.Topics), func(name string) bool {
+			return slices.Contains(bySource[p.Source], name) || !f.includes(p.Source, name)
+		})
 		if err != nil {
-			c.PrintErrf("Warning: cannot check source %s for matching topics without a mirror: %v\n", source, err)
+			c.PrintErrf("Warning: cannot check source %s for matching topics without a mirror: %v\n", p.Source, err)
 		} else if len(missing) > 0 {
-			c.PrintErrf("Warning: source %s has matching topics without a mirror: %s\n", source, cli.Cell(cli.SomeNames(missing)))
+			c.PrintErrf("Warning: source %s has matching topics without a mirror: %s\n", p.Source, cli.Cell(cli.SomeNames(missing)))
 		}
 	}
 }
@@ -138,6 +177,7 @@ type promotion struct {
 	session        *cli.Session
 	force          bool
 	waiting, ended []mirror.Topic
+	warned         map[[2]string]bool // the topics and omissions that have been printed
 }
 
 func (p *promotion) await(ctx context.Context, progress *progress) error {
@@ -146,6 +186,10 @@ func (p *promotion) await(ctx context.Context, progress *progress) error {
 		if err := p.session.Retry(ctx, func() error { return p.poll(ctx) }); err != nil {
 			return p.unfinished(ctx, err)
 		}
+		for _, line := range findingLines(slices.Concat(p.ended, p.waiting), "Warning: left behind by", p.newOmissions) {
+			progress.clear()
+			fmt.Fprintln(progress.out, line)
+		}
 		if progress.show(p.waiting); len(p.waiting) == 0 {
 			return nil
 		}
@@ -153,6 +197,15 @@ func (p *promotion) await(ctx context.Context, progress *progress) error {
 			return p.unfinished(ctx, ctx.Err())
 		}
 	}
+}
+
+func (p *promotion) newOmissions(t mirror.Topic) (texts []string) {
+	for _, text := range t.Omissions {
+		if key := [2]string{t.Name, text}; !p.warned[key] {
+			p.warned[key], texts = true, append(texts, text)
+		}
+	}
+	return texts
 }
 
 // poll asks once for the promotion of the waiting topics. It returns the last transient error of a topic, so that
@@ -166,12 +219,22 @@ func (p *promotion) poll(ctx context.Context) error {
 		case t.Error != nil && transient(t.Error):
 			err = topicErrors([]mirror.Topic{t})
 		case t.Error != nil || t.Done():
+			t.Findings = lastFindings(t, p.waiting[i])
 			p.ended, p.waiting = append(p.ended, t), slices.Delete(p.waiting, i, i+1)
 		default:
+			t.Findings = lastFindings(t, p.waiting[i])
 			p.waiting[i] = t
 		}
 	}
 	return err
+}
+
+// lastFindings returns the findings of the last check. There is none once the promotion has begun.
+func lastFindings(t, before mirror.Topic) mirror.Findings {
+	if promotionBegun(before) {
+		return before.Findings
+	}
+	return t.Findings
 }
 
 // transient reports whether err is worth retrying. It is false for an unknown topic: Kafka counts those errors
@@ -180,13 +243,17 @@ func transient(err error) bool {
 	return kerr.IsRetriable(err) && !errors.Is(err, kerr.UnknownTopicOrPartition) && !errors.Is(err, kerr.UnknownTopicID)
 }
 
+func stopCause(ctx context.Context) error {
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return errors.New("--timeout has passed")
+	}
+	return cli.ErrInterrupted
+}
+
 // unfinished returns the error of a command that ends while topics still wait.
 func (p *promotion) unfinished(ctx context.Context, cause error) error {
-	switch {
-	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		cause = errors.New("--timeout has passed")
-	case ctx.Err() != nil:
-		cause = cli.ErrInterrupted
+	if ctx.Err() != nil {
+		cause = stopCause(ctx)
 	}
 	return fmt.Errorf("%w\nStill waiting for %s%s\nA promotion that has begun finishes by itself. For the others, run the command again", cause, cli.SomeNames(namesOf(p.waiting)), obstacle(p.waiting))
 }

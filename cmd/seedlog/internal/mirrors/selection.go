@@ -5,9 +5,11 @@ import (
 	"errors"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/node/mirror"
@@ -20,7 +22,9 @@ type selection struct {
 	cli.ClientFlags
 	topics          []string
 	source, pattern string
-	compiled        *regexp.Regexp // nil without --pattern
+	exclusions      []string
+	// These are nil without --pattern and without --exclude.
+	compiled, excluded *regexp.Regexp
 }
 
 func (s *selection) register(c *cobra.Command) {
@@ -28,6 +32,27 @@ func (s *selection) register(c *cobra.Command) {
 	c.Flags().StringArrayVarP(&s.topics, "topic", "t", nil, "a topic, if it is not an argument; may be repeated")
 	c.Flags().StringVar(&s.source, "source", "", "the NAME in the brokers' settings mirror.source.NAME.*")
 	c.Flags().StringVar(&s.pattern, "pattern", "", "a regular expression (RE2) that matches the whole name of a topic")
+	c.Flags().StringArrayVar(&s.exclusions, "exclude", nil, "a regular expression for whole names to leave out; may be repeated")
+}
+
+// exclude returns one expression for all exclusions.
+func (s *selection) exclude() string {
+	if len(s.exclusions) > 1 {
+		return "(?:" + strings.Join(s.exclusions, ")|(?:") + ")"
+	}
+	return strings.Join(s.exclusions, "")
+}
+
+func compile(flag, expression string) (*regexp.Regexp, error) {
+	re, err := regexp.Compile(expression)
+	switch {
+	case expression == "":
+		return nil, cli.Usagef("%s is empty", flag)
+	case err != nil:
+		return nil, cli.Usagef("%s is not a regular expression such as 'orders-.*': %v", flag, err)
+	}
+	re.Longest()
+	return re, nil
 }
 
 // parseTopics checks the topics and the pattern. An empty flag is an error, so that an unset shell variable
@@ -37,18 +62,23 @@ func (s *selection) parseTopics(c *cobra.Command, args []string) (err error) {
 	switch {
 	case c.Flags().Changed("source") && s.source == "":
 		return cli.Usagef("--source is empty")
-	case !c.Flags().Changed("pattern"):
-		return nil
-	case s.pattern == "":
-		return cli.Usagef("--pattern is empty")
-	case len(s.topics) > 0:
+	case len(s.topics) > 0 && c.Flags().Changed("pattern"):
 		return cli.Usagef("give either topics or --pattern")
+	case len(s.topics) > 0 && len(s.exclusions) > 0:
+		return cli.Usagef("give either topics or --exclude")
 	}
-	if s.compiled, err = regexp.Compile(s.pattern); err != nil {
-		return cli.Usagef("--pattern is not a regular expression such as 'orders-.*': %v", err)
+	for _, expression := range s.exclusions {
+		if _, err := compile("--exclude", expression); err != nil {
+			return err
+		}
 	}
-	s.compiled.Longest()
-	return nil
+	if len(s.exclusions) > 0 {
+		s.excluded, err = compile("--exclude", s.exclude())
+	}
+	if c.Flags().Changed("pattern") && err == nil {
+		s.compiled, err = compile("--pattern", s.pattern)
+	}
+	return err
 }
 
 // parse checks the arguments of a command that acts on existing mirrors.
@@ -76,6 +106,8 @@ func (s *selection) includes(source, topic string) bool {
 		return false
 	case topic == "":
 		return true
+	case s.excluded != nil && s.excluded.FindString(topic) == topic:
+		return false
 	case s.compiled != nil:
 		return s.compiled.FindString(topic) == topic
 	}
@@ -85,7 +117,11 @@ func (s *selection) includes(source, topic string) bool {
 
 // status returns the selected mirrors, with the patterns and problems that may concern them.
 func (s *selection) status(ctx context.Context, cl *kgo.Client) (mirror.Response, error) {
-	r, err := send(ctx, cli.Bootstrap(cl), mirror.Request{Action: mirror.Status, Topics: s.topics})
+	return s.statusFrom(ctx, cli.Bootstrap(cl))
+}
+
+func (s *selection) statusFrom(ctx context.Context, to kmsg.Requestor) (mirror.Response, error) {
+	r, err := send(ctx, to, mirror.Request{Action: mirror.Status, Topics: s.topics})
 	r.Topics = slices.DeleteFunc(r.Topics, func(t mirror.Topic) bool { return !s.includes(t.Source, t.Name) })
 	r.Patterns = slices.DeleteFunc(r.Patterns, func(p mirror.Pattern) bool { return !s.includes(p.Source, "") })
 	r.Problems = slices.DeleteFunc(r.Problems, func(p mirror.Problem) bool { return !s.includes(p.Source, p.Topic) })

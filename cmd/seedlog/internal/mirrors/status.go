@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -23,7 +24,8 @@ type status struct {
 
 type topicStatus struct {
 	mirror.Topic
-	Lag int64 `json:"lag"`
+	Lag        int64 `json:"lag"`
+	AgeSeconds int64 `json:"ageSeconds"`
 }
 
 // Summary is the state of one mirror.
@@ -55,6 +57,7 @@ func statusCommand() *cobra.Command {
 		Long: `Show the state and lag of mirrors, and why any of them is not copying.
 
 LAG counts the source's offsets that consumers cannot read here yet. It is "-" unless every partition is copying.
+A copy's age is the time since it was last known to have all of the source's records.
 A failing mirror does not change the exit code; use "seedlog cluster health" for that.`,
 		Example: "  seedlog mirror status\n  seedlog mirror status orders --partitions",
 		RunE: func(c *cobra.Command, args []string) error {
@@ -68,7 +71,7 @@ A failing mirror does not change the exit code; use "seedlog cluster health" for
 				}
 				out := status{[]topicStatus{}, orEmpty(r.Patterns), orEmpty(r.Problems)}
 				for _, t := range r.Topics {
-					out.Topics = append(out.Topics, topicStatus{t, topicLag(t)})
+					out.Topics = append(out.Topics, topicStatus{t, topicLag(t), t.AgeSeconds(r.NowMs)})
 				}
 				rows := topicRows
 				if partitions {
@@ -86,7 +89,7 @@ A failing mirror does not change the exit code; use "seedlog cluster health" for
 // currentLag returns the partition's lag if it is copying, and otherwise -1. In any other condition the source
 // may have grown unseen, so a lag of 0 would mislead.
 func currentLag(p mirror.Partition) int64 {
-	if p.Condition != mirror.Copying {
+	if p.Condition != mirror.Copying && p.Condition != mirror.Queued {
 		return -1
 	}
 	return p.Lag()
@@ -161,12 +164,46 @@ func notes(r mirror.Response) (lines []string) {
 	for _, t := range r.Topics {
 		lines = append(lines, topicNotes(t)...)
 	}
-	lines = append(lines, problemLines(r.Problems)...)
+	lines = slices.Concat(lines, ageLines(r), problemLines(r.Problems))
 	for _, p := range r.Patterns {
-		lines = append(lines, fmt.Sprintf("New topics of source %s are mirrored if they match '%s'.", p.Source, cli.Cell(p.Pattern)))
+		line := fmt.Sprintf("New topics of source %s are mirrored if they match '%s'", p.Source, cli.Cell(p.Pattern))
+		if p.Exclude != "" {
+			line += fmt.Sprintf(", but not '%s'", cli.Cell(p.Exclude))
+		}
+		lines = append(lines, line+".")
 	}
 	if len(lines) > 0 {
 		lines = slices.Insert(lines, 0, "")
+	}
+	return lines
+}
+
+// freshSeconds is the age up to which copies share one line. The source's leaders are confirmed every few seconds, so
+// the age of a healthy copy varies.
+const freshSeconds = 15
+
+// ageLines gives the age of each copy whose promotion has not begun, the oldest first.
+func ageLines(r mirror.Response) (lines []string) {
+	byAge, fresh := map[int64][]string{}, int64(0)
+	topics := slices.DeleteFunc(slices.Clone(r.Topics), func(t mirror.Topic) bool { return t.Error != nil || promotionBegun(t) })
+	for _, t := range topics {
+		if age := t.AgeSeconds(r.NowMs); age <= freshSeconds {
+			fresh = max(fresh, age)
+		}
+	}
+	for _, t := range topics {
+		age := t.AgeSeconds(r.NowMs)
+		if age >= 0 {
+			age = max(age, fresh)
+		}
+		byAge[age] = append(byAge[age], t.Name)
+	}
+	if byAge[-1] != nil {
+		lines = append(lines, fmt.Sprintf("The age of %s is unknown: no time is on record at which the copy was complete.", cli.SomeNames(byAge[-1])))
+		delete(byAge, -1)
+	}
+	for _, age := range slices.Backward(slices.Sorted(maps.Keys(byAge))) {
+		lines = append(lines, fmt.Sprintf("The copy of %s was last known to be complete %d seconds ago.", cli.SomeNames(byAge[age]), age))
 	}
 	return lines
 }
@@ -181,7 +218,9 @@ func topicNotes(t mirror.Topic) (lines []string) {
 	}
 	groups := byCondition(t)
 	for _, condition := range cli.SortedKeys(groups) {
-		if p := groups[condition][0]; condition.Failing() && p.Detail != "" && p.Detail != t.Failure {
+		if p := groups[condition][0]; condition == mirror.Missing {
+			lines = append(lines, fmt.Sprintf("Notice: the source no longer has %s. Delete the mirror, or keep its records with promote --force.", t.Name))
+		} else if condition.Failing() && p.Detail != "" && p.Detail != t.Failure {
 			lines = append(lines, fmt.Sprintf("%s-%d (%s): %s", t.Name, p.Index, condition, cli.Cell(p.Detail)))
 		}
 	}
@@ -229,6 +268,9 @@ func describeProblem(p mirror.Problem, topics []string) string {
 	}
 	if !slices.Contains(topics, "") {
 		subject += " for " + cli.SomeNames(topics)
+	}
+	if p.Work == "records" {
+		return fmt.Sprintf("%s: %s: %s", level, cli.SomeNames(topics), cli.Cell(p.Detail))
 	}
 	return fmt.Sprintf("%s: broker %d cannot follow the %s of %s: %s", level, p.Broker, p.Work, subject, cli.Cell(p.Detail))
 }

@@ -3,6 +3,8 @@ package link
 import (
 	"fmt"
 	"strconv"
+
+	"seedlog/node/meta"
 )
 
 // CaughtUp is a time at which a mirror was empty, or had committed all of its source's records. The source keeps
@@ -46,6 +48,15 @@ func (l *Link) decodeCaughtUp() (c CaughtUp, sourceLeaders int64) {
 		c.AtMs = 0
 	}
 	return c, sourceLeaders
+}
+
+// FirstCopy returns the recorded beginning of a partition's first copy. It is zero if there is none, or if an unclean
+// election may have brought back records from before it.
+func (l *Link) FirstCopy(partition int32) meta.FirstCopy {
+	if p := l.Partition(partition); p != nil && p.UncleanEpoch <= p.Removals.FirstCopy.LeaderEpoch {
+		return p.Removals.FirstCopy
+	}
+	return meta.FirstCopy{}
 }
 
 // history returns a text that changes with each unclean election and each restore.

@@ -27,10 +27,12 @@ type Kind string
 
 // The kinds of change, with the fields of Change that they use besides Topic and ID.
 const (
-	Create         Kind = "create"           // Origin, SourceTopicID, SourceLeaders, Partitions, Settings
+	Create         Kind = "create"           // Origin, SourceTopicID, SourceLeaders, Partitions, Settings, Own
 	AddPattern     Kind = "add-pattern"      // Origin
 	RemovePattern  Kind = "remove-pattern"   // Origin
-	Follow         Kind = "follow"           // SourceTopicID, Partitions, Settings: the mirror adopts the source's values
+	Follow         Kind = "follow"           // Origin.ClusterID, SourceTopicID, Partitions, Settings, Own: the mirror adopts the source's values
+	Restart        Kind = "restart"          // as Create, and Leadership, Text: replaces the mirror by an empty one
+	BeginCopy      Kind = "begin-copy"       // Partition, LeaderEpoch, FirstCopy; Offset is the AtMs of the FirstCopy to replace
 	SkipTo         Kind = "skip-to"          // Partition, LeaderEpoch, Offset: the log begins again at Offset
 	RecordCaughtUp Kind = "record-caught-up" // Leadership, Text: stores Text in CaughtUpSetting
 	Pause          Kind = "pause"
@@ -56,6 +58,9 @@ type Change struct {
 	// Partitions and Settings are the partition count and the settings of the source's topic.
 	Partitions int32             `json:",omitempty"`
 	Settings   map[string]string `json:",omitempty"`
+	// Own holds the Portable settings that the source's topic overrides. The controller skips those that it cannot accept.
+	Own       map[string]string `json:",omitempty"`
+	FirstCopy meta.FirstCopy    `json:",omitzero"`
 
 	Partition, LeaderEpoch int32  `json:",omitempty"`
 	Offset                 int64  `json:",omitempty"`

@@ -47,12 +47,23 @@ func Guarded(name string) bool {
 }
 
 // Followed returns the topic settings that a mirror takes from its source. They decide which records a topic
-// keeps and accepts. Settings of replication, syncing and tiering belong to each cluster.
+// keeps and accepts.
 func Followed() []string {
 	return []string{
 		"cleanup.policy", "compression.type", "delete.retention.ms", "max.compaction.lag.ms", "max.message.bytes",
 		"message.timestamp.after.max.ms", "message.timestamp.before.max.ms", "message.timestamp.type",
 		"min.cleanable.dirty.ratio", "min.compaction.lag.ms", "retention.bytes", "retention.ms", "segment.bytes", "segment.ms",
+	}
+}
+
+// Portable returns the other settings that a mirror takes if its source topic overrides them and it does not. The
+// settings of tiering, backup and throttling belong to each cluster.
+func Portable() []string {
+	return []string{
+		"compression.gzip.level", "compression.lz4.level", "compression.validation", "compression.zstd.level",
+		"errors.deadletterqueue.group.enable", "file.delete.delay.ms", "flush.messages", "flush.ms", "index.interval.bytes",
+		"min.insync.replicas", "preallocate", "retention.exact.enable", "segment.index.bytes", "segment.jitter.ms",
+		"unclean.leader.election.enable",
 	}
 }
 
@@ -115,17 +126,43 @@ func (l *Link) Follows(name string) bool {
 	return IsFollowed(name, l.Get(LocalSetting))
 }
 
-// IsFollowed reports whether a mirror with the given value of LocalSetting takes a setting from its source. If one
-// retention limit is local, so is the other, which could otherwise delete the records that the operator wants to keep.
+// IsFollowed reports whether a mirror with the given value of LocalSetting takes a setting from its source.
 func IsFollowed(name, localSetting string) bool {
-	local := config.SplitList(localSetting)
-	if isRetention(name) {
-		return !slices.ContainsFunc(local, isRetention)
+	if name == "retention.ms" || name == "retention.bytes" {
+		return !config.OwnsRetention(localSetting)
 	}
-	return slices.Contains(Followed(), name) && !slices.Contains(local, name)
+	return slices.Contains(Followed(), name) && !slices.Contains(config.SplitList(localSetting), name)
 }
 
-func isRetention(name string) bool { return name == "retention.ms" || name == "retention.bytes" }
+// Owns reports whether LocalSetting lists the setting.
+func (l *Link) Owns(name string) bool {
+	return slices.Contains(config.SplitList(l.Get(LocalSetting)), name)
+}
+
+// Adopts reports whether the mirror would take a Portable setting that its source topic overrides.
+func (l *Link) Adopts(name string) bool {
+	_, set := l.Settings.Get(name)
+	return !set && slices.Contains(Portable(), name) && !l.Owns(name)
+}
+
+// Compacts reports whether the mirror's cleanup.policy includes compaction.
+func (l *Link) Compacts() bool { return strings.Contains(l.Get("cleanup.policy"), "compact") }
+
+// MayHaveGaps reports whether the source may compact the topic. A mirror lacks delete.retention.ms if the source
+// denies DescribeConfigs.
+func (l *Link) MayHaveGaps() bool {
+	return l.Compacts() || l.Owns("cleanup.policy") || l.Get("delete.retention.ms") == ""
+}
+
+// Replicas returns the mirror's replication factor.
+func (l *Link) Replicas() int {
+	return len(l.Partitions[0].Replicas) - len(l.Partitions[0].RemovingReplicas)
+}
+
+// BeforePromotion reports whether the mirror copies, or can be resumed.
+func (l *Link) BeforePromotion() bool {
+	return l.State != mirror.Promoting && l.State != mirror.Promoted
+}
 
 // FollowsLogStart reports whether the mirror deletes the records that its source has deleted. A mirror with its
 // own retention does not.
@@ -140,13 +177,13 @@ func (l *Link) AllowsOutdated() bool {
 }
 
 // AllowsOvertaken reports whether the mirror may drop its records and continue at the source's log start, when
-// the source has deleted records that were not yet copied (OvertakenSetting). The default is true for the
-// repartition topics of Kafka Streams, which deletes their records as soon as it has processed them.
+// the source has deleted records that were not yet copied (OvertakenSetting). The default is true if the
+// mirror follows the source's deletions anyway.
 func (l *Link) AllowsOvertaken() bool {
 	if value, set := l.Settings.Get(OvertakenSetting); set {
 		return strings.EqualFold(strings.TrimSpace(value), "true")
 	}
-	return strings.HasSuffix(l.Name, "-repartition") && l.FollowsLogStart()
+	return l.FollowsLogStart()
 }
 
 // Leadership returns a number that grows whenever the topic gains a partition or a leader epoch. It is 0 for nil.
@@ -172,7 +209,10 @@ func EncodeAborted(all []mirror.Transaction) string {
 
 // Describe returns what the metadata says about the mirror.
 func (l *Link) Describe() mirror.Topic {
-	out := mirror.Topic{Name: l.Name, Source: l.Source, State: l.State, Failure: l.Get(FailureSetting)}
+	out := mirror.Topic{Name: l.Name, Source: l.Source, State: l.State}
+	if l.State != mirror.Mirroring && l.State != mirror.Paused {
+		out.Failure = l.Get(FailureSetting)
+	}
 	count, list, _ := strings.Cut(l.Get(AbortedSetting), ",")
 	out.AbortedCount, _ = strconv.Atoi(count)
 	for _, text := range config.SplitList(list) {

@@ -54,6 +54,11 @@ func mirroring(links []*link.Link, source string) []*link.Link {
 	return filter(links, func(l *link.Link) bool { return l.State == mirror.Mirroring && l.Source == source })
 }
 
+// unpromoted returns those of the links that are being copied from the source, or can be resumed.
+func unpromoted(links []*link.Link, source string) []*link.Link {
+	return filter(links, func(l *link.Link) bool { return l.BeforePromotion() && l.Source == source })
+}
+
 func filter[V any](all []V, keep func(V) bool) []V {
 	return slices.DeleteFunc(slices.Clone(all), func(v V) bool { return !keep(v) })
 }
@@ -91,14 +96,14 @@ func (b *broker) propose(t *task.T, changes []link.Change, until clock.Instant) 
 // reports holds the Report of every unfenced broker, in the order of their IDs.
 type reports []Report
 
-// gather sends a [Query] about the given mirrors to all unfenced brokers, and returns their reports. The
-// boolean argument sets Query.Final.
-func (b *broker) gather(t *task.T, links []*link.Link, final bool, until clock.Instant) reports {
-	image, pool := b.Image(), b.slow
-	if !final {
-		pool, until = b.quick, min(until, t.Now().Add(reportMax))
-	}
-	q := Query{Offset: image.Offset, Final: final, TimeoutMs: int32(until.Sub(t.Now()).Milliseconds() * 9 / 10)}
+// gather asks all unfenced brokers about their partitions of the given mirrors.
+func (b *broker) gather(t *task.T, links []*link.Link, until clock.Instant) reports {
+	return b.query(t, b.quick, Query{}, links, min(until, t.Now().Add(reportMax)))
+}
+
+func (b *broker) query(t *task.T, pool *peerpool.Pool, q Query, links []*link.Link, until clock.Instant) reports {
+	image := b.Image()
+	q.Offset, q.TimeoutMs = image.Offset, int32(until.Sub(t.Now()).Milliseconds()*9/10)
 	if len(links) <= mirror.MaxTopics {
 		q.Topics = link.Names(links)
 	}
@@ -137,8 +142,8 @@ func (all reports) failure() string {
 // differs from the partition's epoch in l. A partition without a valid report is shown as offline.
 func (all reports) partitions(l *link.Link) []mirror.Partition {
 	out := make([]mirror.Partition, len(l.Partitions))
-	for i := range out {
-		out[i] = offline(l, i, "no leader has responded")
+	for i, recorded := 0, l.CaughtUp(); i < len(out); i++ {
+		out[i] = offline(l, i, recorded, "no leader has responded")
 	}
 	for _, r := range all {
 		for _, p := range r.Partitions[meta.UUIDString(l.ID)] {
@@ -150,10 +155,10 @@ func (all reports) partitions(l *link.Link) []mirror.Partition {
 	return out
 }
 
-func offline(l *link.Link, index int, detail string) mirror.Partition {
+func offline(l *link.Link, index int, recorded link.CaughtUp, detail string) mirror.Partition {
 	return mirror.Partition{
 		Index: int32(index), Leader: l.Partitions[index].Leader, LeaderEpoch: l.Partitions[index].LeaderEpoch,
-		Condition: mirror.Offline, Detail: detail, LogStart: -1, LastStable: -1, HighWatermark: -1, LogEnd: -1, SourceEnd: -1,
+		Condition: mirror.Offline, Detail: detail, LogStart: -1, LastStable: -1, HighWatermark: -1, LogEnd: -1, SourceEnd: -1, CaughtUpMs: recorded.AtMs,
 	}
 }
 

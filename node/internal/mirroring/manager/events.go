@@ -17,6 +17,15 @@ func (e stateChanged) Fields(f *event.Fields) {
 	f.Str("state", string(e.state))
 }
 
+// restarted reports that a mirror was replaced by an empty one.
+type restarted struct{ topic, reason string }
+
+func (restarted) Name() string { return "mirror-restarted" }
+func (e restarted) Fields(f *event.Fields) {
+	f.Str("topic", e.topic)
+	f.Str("reason", e.reason)
+}
+
 // syncFailed describes a mirror.Problem for the health report.
 type syncFailed mirror.Problem
 

@@ -93,7 +93,7 @@ func (f *finisher) advance(t *task.T, links []*link.Link) (delays []event.Event)
 		return nil
 	}
 	until := t.Now().Add(proposeMax)
-	all := f.gather(t, links, false, until)
+	all := f.gather(t, links, until)
 	var steps []link.Change
 	for _, l := range links {
 		step, waiting := plan.NextPromotionStep(l, all.partitions(l))

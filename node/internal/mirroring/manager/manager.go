@@ -2,7 +2,8 @@
 //
 //	every leader        copies records (package pull), and aborts open transactions at a promotion (finisher)
 //	every coordinator   copies the offsets of its groups (offsetCopier)
-//	the first broker    follows patterns, partition counts and settings (topicFollower), and completes promotions
+//	the first broker    follows patterns, partition counts and settings, records ages and restarts outdated mirrors
+//	                    (topicFollower), and completes promotions
 //	the asked broker    checks that a planned promotion loses nothing (promoter)
 //
 // The first broker is the active one with the lowest ID. Two brokers may take that role at once, because the
@@ -20,6 +21,7 @@ import (
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/mirroring/pull"
 	"seedlog/node/internal/mirroring/source"
+	"seedlog/node/internal/share/sharestate"
 	"seedlog/node/meta"
 	"seedlog/node/mirror"
 	"seedlog/node/peer"
@@ -43,7 +45,9 @@ type Env struct {
 	Replicas           *replica.Manager
 	Groups             *coord.Coordinator
 	CreateOffsetsTopic func(*task.T)
-	Sources            []*source.Cluster
+	// ShareStarts reads the start offsets of share groups.
+	ShareStarts func(t *task.T, keys []sharestate.Key, until clock.Instant) []sharestate.Result
+	Sources     []*source.Cluster
 }
 
 // Manager connects the parts that the package comment lists.
@@ -86,6 +90,7 @@ func (m *Manager) Start(g *task.Group) {
 	g.Go("mirror promotions", m.finisher.run)
 	for _, s := range m.sources {
 		g.Go("mirror records "+s.Name, s.puller.Run)
+		g.Go("mirror leaders "+s.Name, s.puller.WatchLeaders)
 		g.Go("mirror topics "+s.Name, s.topics.run)
 		g.Go("mirror offsets "+s.Name, s.offsets.run)
 	}

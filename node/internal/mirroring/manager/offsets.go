@@ -2,30 +2,19 @@ package manager
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
-
-	"github.com/twmb/franz-go/pkg/kerr"
+	"time"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
-	"seedlog/node/group"
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/mirroring/plan"
 	"seedlog/node/internal/mirroring/source"
 	"seedlog/node/meta"
 	"seedlog/node/mirror"
-)
-
-const (
-	// commitBytesMax limits the estimated size of the records in one batch of __consumer_offsets.
-	commitBytesMax = 64 << 10
-	// commitsAtOnce is how many groups wait together for their copies to be replicated.
-	commitsAtOnce = 32
 )
 
 // offsetCopier copies the source's offsets of the groups that this broker coordinates. The coordinator does this
@@ -37,12 +26,29 @@ type offsetCopier struct {
 	busy     task.Int64 // 1 during a pass; unlike a Gate, this can be awaited with a deadline
 	freed    task.Signal
 	problems task.Published[[]mirror.Problem]
+
+	// The pass that runs uses the remaining fields. The mirrors have all outputs of "safe". The snapshots in "held" wait
+	// for that: the oldest, which lets the offsets advance while a mirror lags, and the newest.
+	safe *snapshot
+	held []*snapshot
 	// creating is set once a pass has asked for the creation of __consumer_offsets.
 	creating bool
+	starts   copiedStarts
+}
+
+// snapshot holds the offsets that groups had in the source at one time.
+type snapshot struct {
+	source.GroupOffsets
+	at clock.Instant
+	// ids has the mirrors whose source topics still existed after the offsets were read. Offsets identify their topics
+	// only by name.
+	ids     map[string]meta.UUID
+	outputs plan.Outputs
+	view    *plan.View
 }
 
 func newOffsetCopier(b *broker, c *source.Cluster) *offsetCopier {
-	o := &offsetCopier{broker: b, source: c}
+	o := &offsetCopier{broker: b, source: c, starts: copiedStarts{}}
 	o.selected, _ = link.Matcher(c.Groups) // config.Parse has checked the expression
 	o.freed.Init(b.RT, "manager.offsetCopier")
 	o.problems.Init(b.RT, new([]mirror.Problem))
@@ -50,177 +56,207 @@ func newOffsetCopier(b *broker, c *source.Cluster) *offsetCopier {
 }
 
 func (o *offsetCopier) run(t *task.T) {
-	for t.Sleep(t.Now().Add(o.source.OffsetsInterval)) {
-		var problems []mirror.Problem
-		if _, err := o.copy(t, mirroring(*o.links.Load(), o.source.Name), false, t.Now().Add(timeoutMax)); err != nil {
-			problems = []mirror.Problem{{Broker: o.Self, Source: o.source.Name, Work: "group offsets", Detail: err.Error()}}
-		}
+	for interval := o.source.OffsetsInterval; t.Sleep(t.Now().Add(interval)) && o.enter(t, clock.Never); {
+		problems := o.copyPeriodic(t, t.Now().Add(timeoutMax))
+		again := len(o.held) > 0
+		o.leave()
 		o.problems.Store(&problems)
+		if again && t.Sleep(t.Now().Add(interval/5)) && o.enter(t, clock.Never) { // a mirror that keeps up has the outputs by now
+			_, _ = o.release(t, t.Now().Add(timeoutMax)) // the next pass reports a failure
+			o.leave()
+		}
 	}
 }
 
-// offsetPass is one pass that copies the source's offsets for all of this broker's groups. A periodic pass
-// skips the partitions whose records are not being copied. The final pass before a promotion fails if there is
-// such a partition.
-type offsetPass struct {
-	*offsetCopier
-	mirrors      []*link.Link
-	final        bool
-	until        clock.Instant
-	coordinators *meta.Topic // __consumer_offsets, or nil
-	digests      map[string]uint64
-	waiting      map[string]string // by topic, why its promotion must wait; see Report.Waiting
-}
-
-func (o *offsetCopier) copy(t *task.T, links []*link.Link, final bool, until clock.Instant) (*offsetPass, error) {
+func (o *offsetCopier) enter(t *task.T, until clock.Instant) bool {
 	for seen := o.freed.Generation(); !o.busy.CompareAndSwap(0, 1); seen = o.freed.Generation() {
 		if o.freed.Wait(t, seen, until) != task.Woken {
-			return nil, errors.New("an earlier copy is still running")
+			return false
 		}
 	}
-	defer o.freed.Raise()
-	defer o.busy.Store(0)
-	p := &offsetPass{o, links, final, until, o.Image().Topic(meta.OffsetsTopic), map[string]uint64{}, map[string]string{}}
-	if len(links) == 0 || o.source.Groups == "" {
-		return p, nil
-	}
-	return p, p.copyAll(t)
+	return true
 }
 
-func (p *offsetPass) copyAll(t *task.T) error {
-	brokers, f := p.source.Metadata(t, []string{}, p.until)
-	if f != nil {
-		return f
+func (o *offsetCopier) leave() {
+	o.busy.Store(0)
+	o.freed.Raise()
+}
+
+// copyPeriodic reads the source's offsets, and stores the newest ones whose outputs the mirrors have.
+func (o *offsetCopier) copyPeriodic(t *task.T, until clock.Instant) (problems []mirror.Problem) {
+	report := func(notice bool, detail string) {
+		problems = append(problems, mirror.Problem{Broker: o.Self, Source: o.source.Name, Work: "group offsets", Detail: detail, Notice: notice})
 	}
-	q := source.GroupQuery{Wanted: p.coordinates}
-	if p.final {
-		q.Stable = p.mirrors
+	links := unpromoted(*o.links.Load(), o.source.Name)
+	if len(mirroring(links, o.source.Name)) == 0 || o.source.Groups == "" {
+		o.safe, o.held = nil, nil
+		return nil
 	}
-	found := p.source.GroupOffsets(t, brokers, q, p.until)
-	for topic, id := range found.Pending { //order: fills a map
-		p.waiting[topic] = fmt.Sprintf("group %.100q has offsets in an open transaction of the source", id)
-	}
-	used := p.mirrorsIn(found.Commits)
-	if len(used) > 0 && p.coordinators == nil {
-		p.CreateOffsetsTopic(t)
-		if !p.creating && !p.final { // a new cluster lacks the topic, which is a problem only if the creation fails
-			p.creating = true
-			return nil
-		}
-		return errors.New(meta.OffsetsTopic + " does not exist yet")
-	}
-	if len(used) > 0 {
-		targets, f := p.targets(t, brokers, used)
-		if f != nil {
-			return f
-		}
-		if err := p.storeAll(t, found.Commits, targets); err != nil {
-			return err
+	s, f := o.read(t, links, source.GroupQuery{Wanted: o.wanted(o.Image().Topic(meta.OffsetsTopic), false)}, until)
+	if f == nil {
+		o.hold(t, s, links, until)
+		if f = s.Failure; len(s.Denied) > 0 {
+			report(true, deniedGroups(s.Denied))
 		}
 	}
-	if found.Failure != nil {
-		return found.Failure
+	behind, err := o.release(t, until)
+	if len(o.held) > 0 && t.Now().Sub(o.held[0].at) > 2*o.source.OffsetsInterval {
+		age := t.Now().Sub(o.held[0].at).Round(time.Second)
+		report(true, fmt.Sprintf("they have waited %v for the mirrors %s, which may lack the groups' output or have open transactions", age, someNames(behind)))
 	}
-	return nil
-}
-
-func (p *offsetPass) coordinates(group string) bool {
-	state := p.coordinators.Partition(p.Groups.PartitionFor(group))
-	return (state == nil || state.Leader == p.Self || p.final && state.Leader == meta.NoLeader) && p.selected(group)
-}
-
-// mirrorsIn returns the mirrors for which some group has an offset.
-func (p *offsetPass) mirrorsIn(commits map[string][]source.Commit) []*link.Link {
-	used := map[string]bool{}
-	for _, list := range commits { //order: fills a map
-		for _, c := range list {
-			used[c.Topic] = true
-		}
+	if err != nil {
+		report(false, err.Error())
+	} else if f != nil {
+		report(false, f.Detail)
 	}
-	return filter(p.mirrors, func(l *link.Link) bool { return used[l.Name] })
+	return problems
 }
 
-// target is a mirror that takes copied offsets.
-type target struct {
-	id         meta.UUID
-	partitions []mirror.Partition
+// wanted returns whether this broker copies a group's offsets. The final pass also takes the groups without a
+// coordinator, so that it fails.
+func (o *offsetCopier) wanted(coordinators *meta.Topic, final bool) func(group string) bool {
+	return func(group string) bool {
+		state := coordinators.Partition(o.Groups.PartitionFor(group))
+		return (state == nil || state.Leader == o.Self || final && state.Leader == meta.NoLeader) && o.selected(group)
+	}
 }
 
-// targets returns, by topic name, the mirrors into which the offsets that were just read may be copied. Those
-// offsets identify their topics only by name. So targets reads the source's metadata again, to check that the
-// cluster ID and topic IDs are still the expected ones. The argument "before" is the source's metadata from
-// before the offsets were read.
-func (p *offsetPass) targets(t *task.T, before *plan.View, links []*link.Link) (map[string]target, *plan.Failure) {
-	v, f := p.source.Metadata(t, link.Names(links), p.until)
+// read returns the source's offsets. The snapshot has no view if no group has an offset for the mirrors.
+func (o *offsetCopier) read(t *task.T, links []*link.Link, q source.GroupQuery, until clock.Instant) (*snapshot, *plan.Failure) {
+	brokers, f := o.source.Metadata(t, []string{}, until)
 	if f != nil {
 		return nil, f
 	}
-	targets, all := map[string]target{}, p.gather(t, links, false, p.until)
+	s := &snapshot{GroupOffsets: o.source.GroupOffsets(t, brokers, q, until), at: t.Now(), ids: map[string]meta.UUID{}}
+	names := slices.Sorted(slices.Values(link.Names(links)))
+	mirrored := func(c source.Commit) bool {
+		_, found := slices.BinarySearch(names, c.Topic)
+		return found
+	}
+	maps.DeleteFunc(s.Groups, func(_ string, g *source.Group) bool { return !slices.ContainsFunc(g.Commits, mirrored) })
+	if len(s.Groups) == 0 {
+		return s, nil
+	}
+	if s.view, f = o.source.Metadata(t, names, until); f != nil {
+		return nil, f
+	}
 	for _, l := range links {
-		partitions := all.partitions(l)
-		switch f := cmp.Or(before.SameCluster(v.ClusterID), v.Identifies(l)); {
-		case f != nil && p.final:
-			return nil, f
-		case p.final && !allCopying(partitions):
-			return nil, plan.Failf(mirror.Offline, "a partition of %s is not being copied", l.Name)
-		case f == nil:
-			targets[l.Name] = target{l.ID, partitions}
+		if s.view.Identifies(l) == nil {
+			s.ids[l.Name] = l.ID
 		}
 	}
-	return targets, nil
+	return s, brokers.SameCluster(s.view.ClusterID)
 }
 
-func allCopying(partitions []mirror.Partition) bool {
-	return !slices.ContainsFunc(partitions, func(p mirror.Partition) bool { return p.Condition != mirror.Copying })
-}
-
-func (p *offsetPass) storeAll(t *task.T, commits map[string][]source.Commit, targets map[string]target) (err error) {
-	var commands []group.CopyOffsets
-	for _, id := range slices.Sorted(maps.Keys(commits)) {
-		size := commitBytesMax
-		for _, c := range commits[id] {
-			to := targets[c.Topic]
-			if c.Partition < 0 || int(c.Partition) >= len(to.partitions) || to.partitions[c.Partition].Condition != mirror.Copying {
-				continue
-			}
-			if size >= commitBytesMax {
-				commands, size = append(commands, group.CopyOffsets{Group: id}), 0
-			}
-			size += 64 + len(id) + len(c.Topic) + len(c.Metadata)
-			last := &commands[len(commands)-1]
-			last.Offsets = append(last.Offsets, group.SourceOffset{
-				TopicID: to.id, Partition: c.Partition, Offset: c.Offset, Metadata: c.Metadata, HighWatermark: to.partitions[c.Partition].HighWatermark,
-			})
-			if p.final {
-				sum := sha256.Sum256(fmt.Appendf(nil, "%d %d %s", c.Partition, c.Offset, id))
-				p.digests[c.Topic] += binary.BigEndian.Uint64(sum[:])
+// hold finds the outputs of a snapshot, and adds it to those that wait for them.
+func (o *offsetCopier) hold(t *task.T, s *snapshot, links []*link.Link, until clock.Instant) {
+	if len(s.Groups) == 0 || o.safe != nil && maps.Equal(s.ids, o.safe.ids) && maps.EqualFunc(s.Groups, o.safe.Groups, sameCommits) {
+		o.safe, o.held = s, nil
+		return
+	}
+	var routes []plan.Route
+	s.outputs = plan.Outputs{}
+	survey := o.source.Survey(t, s.view, link.Names(links), until)
+	for _, l := range links {
+		if !survey.Deleted(s.view, l.Name) {
+			s.outputs[l.ID] = nil
+		}
+		if _, exists := s.ids[l.Name]; exists && survey.Confirms(s.view, l.Name) == nil {
+			s.outputs[l.ID] = make([]int64, len(s.view.Topics[l.Name].Partitions))
+			for i := range s.outputs[l.ID] {
+				route, _ := s.view.Route(l.Name, int32(i)) // Confirms has checked the route
+				routes = append(routes, route)
 			}
 		}
 	}
-	for chunk := range slices.Chunk(commands, commitsAtOnce) {
-		for i, reply := range source.InParallel(t, chunk, p.store) {
-			err = cmp.Or(err, p.readReply(chunk[i].Group, reply))
+	for i, mark := range o.source.Offsets(t, routes, source.HighWatermark, until) {
+		if id := s.ids[routes[i].Topic]; mark.Failure != nil {
+			s.outputs[id] = nil
+		} else if s.outputs[id] != nil {
+			s.outputs[id][routes[i].Partition] = mark.Value
 		}
 	}
-	return err
+	switch {
+	case len(o.held) == 0:
+		o.held = []*snapshot{s}
+	case o.held[0].outputs.Reachable(s.outputs):
+		o.held = []*snapshot{o.held[0], s}
+	default:
+		s.at, o.held = o.held[0].at, []*snapshot{s}
+	}
 }
 
-func (p *offsetPass) store(t *task.T, c group.CopyOffsets) group.CopyReply {
-	reply, code := p.Groups.Do(t, c.Group, func(k group.Ticket) group.Command {
-		return group.CopyOffsets{Ticket: k, Group: c.Group, Offsets: c.Offsets}
-	})
-	if code != 0 {
-		return group.CopyReply{Code: code}
-	}
-	return reply.(group.CopyReply)
+func sameCommits(a, b *source.Group) bool {
+	return a.Share == b.Share && slices.Equal(a.Commits, b.Commits)
 }
 
-func (p *offsetPass) readReply(id string, reply group.CopyReply) error {
-	if reply.Code != 0 {
-		return fmt.Errorf("group %.100q: this cluster's coordinator responds with %s", id, kerr.TypedErrorForCode(reply.Code).Message)
+// release stores the newest snapshot whose outputs the mirrors have. It returns the mirrors that a newer one waits for.
+func (o *offsetCopier) release(t *task.T, until clock.Instant) (behind []string, err error) {
+	if len(o.held) == 0 && (o.safe == nil || len(o.safe.Groups) == 0) {
+		return nil, nil
 	}
-	for _, topic := range slices.Compact(reply.Behind) {
-		p.waiting[topic] = fmt.Sprintf("group %.100q is behind its offsets in the source, but is in use on this cluster: stop its members here", id)
+	links := unpromoted(*o.links.Load(), o.source.Name)
+	all := o.gather(t, links, until)
+	for i, s := range slices.Backward(o.held) {
+		if behind = link.Names(filter(links, func(l *link.Link) bool { return !s.outputs.Copied(l.ID, all.partitions(l)) })); len(behind) == 0 {
+			o.safe, o.held = s, o.held[i+1:]
+			break
+		}
+	}
+	if o.Image().Topic(meta.OffsetsTopic) == nil {
+		o.CreateOffsetsTopic(t)
+		if !o.creating { // a new cluster lacks the topic, which is a problem only if the creation fails
+			o.creating = true
+			return behind, nil
+		}
+		return behind, errNoOffsetsTopic
+	}
+	w := offsetWriter{offsetCopier: o, mirrors: links, reports: all, until: until}
+	if o.safe != nil {
+		err = w.store(t, o.safe)
+	}
+	if len(o.held) > 0 && t.Now().Sub(o.held[0].at) > o.source.OffsetsInterval {
+		w.initial = true
+		err = cmp.Or(err, w.store(t, o.held[len(o.held)-1]))
+	}
+	return behind, err
+}
+
+var errNoOffsetsTopic = errors.New(meta.OffsetsTopic + " does not exist yet")
+
+// copyFinal copies the offsets for a planned promotion of the mirrors, and fills in the report's results.
+func (o *offsetCopier) copyFinal(t *task.T, links []*link.Link, dryRun bool, r *Report, until clock.Instant) error {
+	if !o.enter(t, until) {
+		return errors.New("an earlier copy is still running")
+	}
+	defer o.leave()
+	coordinators, found := o.Image().Topic(meta.OffsetsTopic), newGroupFindings(r)
+	if r.Coordinators = link.Leadership(coordinators); o.source.Groups != ".*" {
+		found.omitFromAll(links, fmt.Sprintf("only the groups that match mirror.source.%s.groups are copied", o.source.Name))
+	}
+	if o.source.Groups == "" {
+		return nil
+	}
+	s, f := o.read(t, links, source.GroupQuery{Wanted: o.wanted(coordinators, true), Stable: links}, until)
+	if f != nil {
+		return f
+	}
+	found.compare(o.Image(), s, links)
+	if len(s.Groups) > 0 {
+		if coordinators == nil {
+			o.CreateOffsetsTopic(t)
+			return errNoOffsetsTopic
+		}
+		if !dryRun {
+			o.safe, o.held = nil, nil // these are older than what is stored now
+		}
+		w := offsetWriter{offsetCopier: o, mirrors: links, reports: o.gather(t, links, until), until: until, findings: found, dryRun: dryRun}
+		if err := w.store(t, s); err != nil {
+			return err
+		}
+	}
+	if s.Failure != nil {
+		return s.Failure
 	}
 	return nil
 }

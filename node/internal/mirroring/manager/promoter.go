@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/mirroring/plan"
-	"seedlog/node/internal/mirroring/source"
 	"seedlog/node/meta"
 	"seedlog/node/mirror"
 )
@@ -29,56 +29,86 @@ func newPromoter(topics *topicFollower) *promoter {
 	return p
 }
 
-// attempt is one check of whether some mirrors are ready for promotion. Each step of the check removes from
-// attempt.mirrors those that must wait.
-type attempt struct {
-	*topicFollower
-	mirrors []*link.Link
-	until   clock.Instant
-	waiting map[string]string
+func (p *promoter) newAttempt(links []*link.Link, dryRun bool, until clock.Instant) *attempt {
+	a := &attempt{topicFollower: p.topics, mirrors: links, dryRun: dryRun, until: until, results: map[string]*mirror.Topic{}, digests: map[string]uint64{}}
+	for _, l := range links {
+		a.results[l.Name] = new(mirror.Topic)
+	}
+	return a
+}
 
-	view         *plan.View
-	starts, ends map[string][]int64
-	reports      reports
+// check returns what a promotion would find.
+func (p *promoter) check(t *task.T, links []*link.Link, until clock.Instant) map[string]*mirror.Topic {
+	a := p.newAttempt(links, true, until)
+	a.run(t, a.identify, a.confirmLeaders, a.followSettings, a.readMirrors, a.compareEnds, func(t *task.T) { a.copyOffsets(t, a.mirrors, true) })
+	return a.results
 }
 
 // try moves the mirrors that would lose nothing to the state Promoting. It returns what each other one waits for.
-func (p *promoter) try(t *task.T, links []*link.Link, until clock.Instant) map[string]string {
-	a, began := &attempt{topicFollower: p.topics, mirrors: links, until: until, waiting: map[string]string{}}, t.Now()
-	// The source is read again at the end, because the last copy of group offsets can take a while.
-	for _, step := range []func(*task.T){a.identify, a.confirmLeaders, a.followSettings, a.readMirrors, a.compareEnds, a.copyOffsets, a.compareEnds, a.confirmLeaders} {
-		if len(a.mirrors) > 0 {
-			step(t)
-		}
+func (p *promoter) try(t *task.T, links []*link.Link, until clock.Instant) map[string]*mirror.Topic {
+	p.awaitQuiet(t, links, until)
+	a, began := p.newAttempt(links, false, until), t.Now()
+	// Offsets are stored only for the mirrors that are about to be promoted. Those of running applications must wait for
+	// their output; see plan.Outputs.
+	var ripe []*link.Link
+	copyOffsets := func(t *task.T) {
+		ripe = filter(a.mirrors, func(l *link.Link) bool { return p.isRipe(l, a.bounds[l.Name], began) })
+		a.copyOffsets(t, filter(a.mirrors, func(l *link.Link) bool { return !slices.Contains(ripe, l) }), true)
+		a.copyOffsets(t, ripe, false)
 	}
-	a.hold(func(l *link.Link) string { return p.checkQuiet(a, l, began, t.Now()) })
+	// The source is read again at the end, because the last copy of group offsets can take a while.
+	a.run(t, a.identify, a.confirmLeaders, a.followSettings, a.readMirrors, a.compareEnds, copyOffsets, a.compareEnds, a.confirmLeaders)
+	a.wait(func(l *link.Link) string {
+		if p.observe(a, l, began, t.Now()) < a.source.PromotionQuiet || !slices.Contains(ripe, l) {
+			return fmt.Sprintf("the source's end offsets and group offsets must stay unchanged for %v", a.source.PromotionQuiet)
+		}
+		return ""
+	})
 	var changes []link.Change
 	for _, l := range a.mirrors {
 		c := l.Change(link.Promote)
-		c.LogStarts = a.starts[l.Name]
+		for _, b := range a.bounds[l.Name] {
+			c.LogStarts = append(c.LogStarts, b.Start)
+		}
 		changes = append(changes, c)
 	}
 	for i, err := range a.propose(t, changes, until) {
 		if err != nil {
-			a.waiting[changes[i].Topic] = err.Message
+			a.results[changes[i].Topic].Waiting = err.Message
 		}
 	}
 	p.forgetFinished(a.Image())
-	return a.waiting
+	return a.results
 }
 
-func (p *promoter) checkQuiet(a *attempt, l *link.Link, from, to clock.Instant) string {
-	var digest uint64
-	for _, r := range a.reports {
-		digest += r.Digests[l.Name]
+// awaitQuiet waits until the first of the mirrors may have been quiet for long enough. An earlier attempt would only
+// load the source, and delay the one that succeeds.
+func (p *promoter) awaitQuiet(t *task.T, links []*link.Link, until clock.Instant) {
+	first := t.Now().Add(until.Sub(t.Now()) / 4)
+	p.mu.Lock()
+	for _, l := range links {
+		if q := p.quiet[l.ID]; q != nil {
+			first = min(first, q.Since().Add(p.topics.source.PromotionQuiet))
+		} else {
+			first = t.Now()
+		}
 	}
+	p.mu.Unlock()
+	t.Sleep(first)
+}
+
+func (p *promoter) isRipe(l *link.Link, bounds []plan.Bounds, at clock.Instant) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	q := p.quiet[l.ID]
+	return q != nil && q.SameEnds(bounds) && at.Sub(q.Since()) >= p.topics.source.PromotionQuiet
+}
+
+func (p *promoter) observe(a *attempt, l *link.Link, from, to clock.Instant) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.quiet[l.ID] = cmp.Or(p.quiet[l.ID], new(plan.Quiet))
-	if p.quiet[l.ID].Observe(a.ends[l.Name], digest, from, to) < a.source.PromotionQuiet {
-		return fmt.Sprintf("the source's end offsets and group offsets must stay unchanged for %v", a.source.PromotionQuiet)
-	}
-	return ""
+	return p.quiet[l.ID].Observe(a.bounds[l.Name], a.digests[l.Name], from, to)
 }
 
 func (p *promoter) forgetFinished(image *meta.Image) {
@@ -88,92 +118,5 @@ func (p *promoter) forgetFinished(image *meta.Image) {
 		if topic := image.TopicByID(id); topic == nil || link.StateOf(image, topic.Name) != mirror.Mirroring {
 			delete(p.quiet, id)
 		}
-	}
-}
-
-// hold removes each mirror for which the function returns a reason to wait.
-func (a *attempt) hold(reason func(*link.Link) string) {
-	a.mirrors = filter(a.mirrors, func(l *link.Link) bool {
-		a.waiting[l.Name] = reason(l)
-		return a.waiting[l.Name] == ""
-	})
-}
-
-func detail(f *plan.Failure) string {
-	if f == nil {
-		return ""
-	}
-	return string(f.Condition) + ": " + f.Detail
-}
-
-// sourceTopics returns the source's topics whose leaders the attempt checks: the mirrored topics and
-// __consumer_offsets. The latter matters because ListGroups silently omits the groups of a partition without a
-// leader.
-func (a *attempt) sourceTopics() []string { return append(link.Names(a.mirrors), meta.OffsetsTopic) }
-
-func (a *attempt) identify(t *task.T) {
-	var f *plan.Failure
-	a.view, f = a.source.Metadata(t, a.sourceTopics(), a.until)
-	a.hold(func(l *link.Link) string {
-		if f != nil {
-			return detail(f)
-		}
-		return detail(a.view.Identifies(l))
-	})
-}
-
-func (a *attempt) confirmLeaders(t *task.T) {
-	survey := a.source.Survey(t, a.view, a.sourceTopics(), a.until)
-	var coordinators *plan.Failure
-	if a.source.Groups != "" && a.view.Exists(meta.OffsetsTopic) == nil {
-		coordinators = survey.Confirms(a.view, meta.OffsetsTopic)
-	}
-	a.hold(func(l *link.Link) string { return detail(cmp.Or(survey.Confirms(a.view, l.Name), coordinators)) })
-}
-
-func (a *attempt) followSettings(t *task.T) {
-	problems := a.follow(t, a.view, a.mirrors, a.until)
-	a.hold(func(l *link.Link) string {
-		if p, ok := problems[l.Name]; ok && !p.Notice {
-			return "copying the settings: " + p.Detail
-		}
-		return ""
-	})
-}
-
-func (a *attempt) readMirrors(t *task.T) { a.reports = a.gather(t, a.mirrors, false, a.until) }
-
-// compareEnds holds back each mirror that, according to a.reports, has not reached the source's end offsets.
-// It also asks the source for its high watermarks, because only that request is sure to be refused by a broker
-// that is not the leader.
-func (a *attempt) compareEnds(t *task.T) {
-	routes := a.view.Routes(link.Names(a.mirrors)) // confirmLeaders has checked that every partition has a leader
-	starts := a.source.Offsets(t, routes, source.LogStart, a.until)
-	ends, marks := a.source.Offsets(t, routes, source.LogEnd, a.until), a.source.Offsets(t, routes, source.HighWatermark, a.until)
-	failures := map[string]*plan.Failure{}
-	a.starts, a.ends = map[string][]int64{}, map[string][]int64{}
-	for i, r := range routes {
-		a.starts[r.Topic] = append(a.starts[r.Topic], starts[i].Value)
-		a.ends[r.Topic] = append(a.ends[r.Topic], max(ends[i].Value, marks[i].Value))
-		failures[r.Topic] = cmp.Or(failures[r.Topic], marks[i].Failure, ends[i].Failure, starts[i].Failure)
-	}
-	a.hold(func(l *link.Link) string {
-		return cmp.Or(detail(failures[l.Name]), plan.Behind(a.reports.partitions(l), a.ends[l.Name]))
-	})
-}
-
-// copyOffsets has every broker sync its mirror logs and copy the offsets of the groups that it coordinates. It
-// holds back all mirrors if the brokers disagree about the leaders of __consumer_offsets, because a group may
-// then have been left out.
-func (a *attempt) copyOffsets(t *task.T) {
-	coordinators := link.Leadership(a.Image().Topic(meta.OffsetsTopic))
-	a.reports = a.gather(t, a.mirrors, true, a.until)
-	reason := a.reports.failure()
-	if slices.ContainsFunc(a.reports, func(r Report) bool { return r.Coordinators != coordinators }) {
-		reason = cmp.Or(reason, "a group coordinator of this cluster has moved")
-	}
-	a.hold(func(*link.Link) string { return reason })
-	for _, r := range a.reports {
-		a.hold(func(l *link.Link) string { return r.Waiting[l.Name] })
 	}
 }

@@ -32,8 +32,9 @@ type Query struct {
 	// Offset is the metadata offset that the broker must have applied before it responds.
 	Offset int64
 	// Final prepares a planned promotion. The broker first syncs its logs and copies the offsets of its groups.
-	Final     bool
-	TimeoutMs int32
+	// With DryRun, it only reports what that would do.
+	Final, DryRun bool
+	TimeoutMs     int32
 }
 
 // Report is the response to a Query.
@@ -48,7 +49,8 @@ type Report struct {
 	Digests      map[string]uint64
 	Coordinators int64
 	// With Query.Final, Waiting says by topic name why some group offsets were not copied.
-	Waiting map[string]string
+	Waiting  map[string]string
+	Findings map[string]mirror.Findings
 }
 
 // Report serves a Query.
@@ -60,7 +62,7 @@ func (m *Manager) Report(t *task.T, q Query) Report {
 	}
 	links := m.named(q.Topics)
 	if q.Final {
-		if err := m.prepareFinal(t, links, len(q.Topics), &r, until); err != nil {
+		if err := m.prepareFinal(t, links, q, &r, until); err != nil {
 			r.Error = err.Error()
 		}
 	}
@@ -72,9 +74,9 @@ func (m *Manager) Report(t *task.T, q Query) Report {
 	return r
 }
 
-// prepareFinal does the work of Query.Final for mirrors of one source. "asked" is the number of topics in the query.
-func (m *Manager) prepareFinal(t *task.T, links []*link.Link, asked int, r *Report, until clock.Instant) error {
-	if len(links) == 0 || len(mirroring(links, links[0].Source)) != asked {
+// prepareFinal does the work of Query.Final for mirrors of one source.
+func (m *Manager) prepareFinal(t *task.T, links []*link.Link, q Query, r *Report, until clock.Instant) error {
+	if len(links) == 0 || len(mirroring(links, links[0].Source)) != len(q.Topics) {
 		return errors.New("the state of a mirror has changed")
 	}
 	s := m.source(links[0].Source)
@@ -84,7 +86,7 @@ func (m *Manager) prepareFinal(t *task.T, links []*link.Link, asked int, r *Repo
 	var syncs []func(*task.T) error
 	for _, l := range links {
 		for i := range l.Partitions {
-			if p, err := m.leading(l, i); err == nil {
+			if p, err := m.leading(l, i); err == nil && !q.DryRun {
 				syncs = append(syncs, p.Sync)
 			}
 		}
@@ -92,11 +94,9 @@ func (m *Manager) prepareFinal(t *task.T, links []*link.Link, asked int, r *Repo
 	task.Overlap(t, "sync mirrors", len(syncs), func(t *task.T, i int) {
 		_ = syncs[i](t) // a failure takes the log offline, which the report shows
 	})
-	pass, err := s.offsets.copy(t, links, true, until)
-	if err != nil {
+	if err := s.offsets.copyFinal(t, links, q.DryRun, r, until); err != nil {
 		return fmt.Errorf("copying group offsets: %w", err)
 	}
-	r.Digests, r.Coordinators, r.Waiting = pass.digests, link.Leadership(pass.coordinators), pass.waiting
 	return nil
 }
 
@@ -106,28 +106,26 @@ func (m *Manager) unconfigured(source string) *mirror.Error {
 
 // describeLed describes the partitions of a mirror that this broker leads. It does not wait.
 func (m *Manager) describeLed(l *link.Link) (led []mirror.Partition) {
-	s, now := m.source(l.Source), m.RT.Now()
+	s, now, recorded := m.source(l.Source), m.RT.Now(), l.CaughtUp()
 	for i, state := range l.Partitions {
 		if state.Leader != m.Self {
 			continue
 		}
 		p, err := m.leading(l, i)
 		if err != nil {
-			led = append(led, offline(l, i, err.Error()))
+			led = append(led, offline(l, i, recorded, err.Error()))
 			continue
 		}
-		out := offline(l, i, "")
+		out := offline(l, i, recorded, "")
 		out.Open = openTransactions(l, p)
 		o := p.Log().Offsets()
 		out.LogStart, out.LastStable, out.HighWatermark, out.LogEnd = o.LogStart, o.LastStable, o.HighWatermark, o.LogEnd
-		switch {
-		case l.State != mirror.Mirroring:
-			if out.Condition = mirror.Stopped; s != nil {
-				out.SourceEnd = s.puller.SourceEnd(p.Key())
-			}
-		case s == nil:
+		if l.State != mirror.Mirroring {
+			out.Condition = mirror.Stopped
+		} else if s == nil {
 			out.Condition, out.Detail = mirror.Unconfigured, m.unconfigured(l.Source).Message
-		default:
+		}
+		if s != nil {
 			s.puller.Describe(l.ID, &out, now)
 		}
 		led = append(led, out)
@@ -155,13 +153,13 @@ func (m *Manager) problems() []mirror.Problem {
 
 // Stats returns statistics for the partitions of read-only mirrors that this broker leads. It does not wait.
 func (m *Manager) Stats() mirror.Stats {
-	stats := mirror.Stats{Problems: m.problems(), CopiedBytes: map[string]int64{}}
+	stats := mirror.Stats{Problems: m.problems(), CopiedBytes: map[string]int64{}, NowMs: m.RT.UnixMilli()}
 	for _, s := range m.sources {
 		stats.CopiedBytes[s.Name] = s.puller.Bytes()
 	}
 	for _, l := range *m.links.Load() {
 		if l.State.ReadOnly() {
-			stats.Topics = append(stats.Topics, mirror.Topic{Name: l.Name, Source: l.Source, State: l.State, Failure: l.Get(link.FailureSetting), Partitions: m.describeLed(l)})
+			stats.Topics = append(stats.Topics, mirror.Topic{Name: l.Name, Source: l.Source, State: l.State, Failure: l.Describe().Failure, Partitions: m.describeLed(l)})
 		}
 	}
 	return stats

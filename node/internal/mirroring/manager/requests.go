@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -33,15 +34,16 @@ type call struct {
 	*Manager
 	mirror.Request
 	until clock.Instant
-	// errs and waiting hold the results by topic.
+	// errs and checked hold the results by topic.
 	errs    map[string]*mirror.Error
-	waiting map[string]string
+	checked map[string]*mirror.Topic
 }
 
 // Handle serves a request. The caller has authorized it.
-func (m *Manager) Handle(t *task.T, req mirror.Request) mirror.Response {
+func (m *Manager) Handle(t *task.T, req mirror.Request) (resp mirror.Response) {
+	defer func() { resp.NowMs = t.UnixMilli() }()
 	req.Topics = slices.Compact(slices.Sorted(slices.Values(req.Topics)))
-	c := &call{m, req, deadline(t, req.TimeoutMs), map[string]*mirror.Error{}, map[string]string{}}
+	c := &call{m, req, deadline(t, req.TimeoutMs), map[string]*mirror.Error{}, map[string]*mirror.Topic{}}
 	if err := c.validate(); err != nil {
 		return mirror.Response{Error: err}
 	}
@@ -58,7 +60,7 @@ func (m *Manager) Handle(t *task.T, req mirror.Request) mirror.Response {
 		c.changeAll(t, link.Pause, m.named(c.Topics))
 	case mirror.Resume:
 		c.changeAll(t, link.Resume, m.named(c.Topics))
-	case mirror.Promote:
+	case mirror.Promote, mirror.Check:
 		c.promote(t)
 		return c.status(t)
 	default:
@@ -72,11 +74,11 @@ func (c *call) validate() *mirror.Error {
 	switch {
 	case len(c.Topics) > mirror.MaxTopics:
 		return link.Errorf(kerr.InvalidRequest, "a request may name at most %d topics", mirror.MaxTopics)
-	case len(c.Pattern) > patternMaxBytes:
-		return link.Errorf(kerr.InvalidRequest, "a pattern may have at most %d bytes", patternMaxBytes)
+	case max(len(c.Pattern), len(c.Exclude)) > patternMaxBytes:
+		return link.Errorf(kerr.InvalidRequest, "a pattern or its exclusions may have at most %d bytes", patternMaxBytes)
 	case byPattern && (c.Pattern == "" || len(c.Topics) > 0):
 		return link.Errorf(kerr.InvalidRequest, "%s takes a pattern and no topics", c.Action)
-	case !byPattern && (c.Pattern != "" || len(c.Topics) == 0 && c.Action != mirror.Status):
+	case !byPattern && (c.Pattern+c.Exclude != "" || len(c.Topics) == 0 && c.Action != mirror.Status):
 		return link.Errorf(kerr.InvalidRequest, "%.64s takes topics and no pattern", c.Action)
 	}
 	for _, name := range c.Topics {
@@ -84,8 +86,10 @@ func (c *call) validate() *mirror.Error {
 			return link.Errorf(kerr.InvalidTopicException, "%s", why)
 		}
 	}
-	if _, err := link.Matcher(c.Pattern); err != nil {
-		return link.Errorf(kerr.InvalidRequest, "invalid pattern: %v", err)
+	for _, expression := range []string{c.Pattern, c.Exclude} {
+		if _, err := link.Matcher(expression); err != nil {
+			return link.Errorf(kerr.InvalidRequest, "invalid pattern: %v", err)
+		}
 	}
 	return nil
 }
@@ -119,7 +123,7 @@ func (c *call) readSource(t *task.T) (*plan.View, *mirror.Error) {
 }
 
 func (c *call) origin(v *plan.View) mirror.Pattern {
-	return mirror.Pattern{Source: c.Source, Pattern: c.Pattern, ReplicationFactor: c.ReplicationFactor, Configs: c.Configs, ClusterID: v.ClusterID}
+	return mirror.Pattern{Source: c.Source, Pattern: c.Pattern, Exclude: c.Exclude, ReplicationFactor: c.ReplicationFactor, Configs: c.Configs, ClusterID: v.ClusterID}
 }
 
 func (c *call) create(t *task.T) mirror.Response {
@@ -141,17 +145,24 @@ func (c *call) create(t *task.T) mirror.Response {
 	return resp
 }
 
-// matchPattern lists the topics that the pattern selects. For AddPattern, it also stores the pattern.
+// matchPattern lists the topics that the pattern selects. For AddPattern, it also stores the pattern and creates
+// the mirrors.
 func (c *call) matchPattern(t *task.T) (resp mirror.Response) {
 	v, err := c.readSource(t)
 	if err != nil {
 		return mirror.Response{Error: err}
 	}
+	topics := c.source(c.Source).topics
 	if c.Action == mirror.AddPattern {
-		resp = c.editPatterns(t, link.AddPattern, c.origin(v))
+		if resp = c.editPatterns(t, link.AddPattern, c.origin(v)); resp.Error == nil {
+			resp.Topics = topics.applyPattern(t, v, c.origin(v), c.until)
+		}
+		return resp
 	}
-	for _, name := range matches(v, c.Pattern) {
-		resp.Topics = append(resp.Topics, mirror.Topic{Name: name, Source: c.Source, Error: c.source(c.Source).topics.nameTaken(name)})
+	for _, name := range matches(v, c.origin(v)) {
+		if !strings.HasPrefix(name, "__") {
+			resp.Topics = append(resp.Topics, mirror.Topic{Name: name, Source: c.Source, Error: topics.skips(name)})
+		}
 	}
 	return resp
 }
@@ -172,8 +183,8 @@ func (c *call) changeAll(t *task.T, kind link.Kind, links []*link.Link) {
 }
 
 func (c *call) promote(t *task.T) {
-	links := filter(c.named(c.Topics), func(l *link.Link) bool { return l.State != mirror.Promoting && l.State != mirror.Promoted })
-	if c.Force {
+	links := filter(c.named(c.Topics), (*link.Link).BeforePromotion)
+	if c.Force && c.Action == mirror.Promote {
 		c.changeAll(t, link.ForcePromote, links)
 		return
 	}
@@ -185,17 +196,20 @@ func (c *call) promote(t *task.T) {
 		}
 	}
 	until := c.until.Add(-min(c.until.Sub(t.Now())/4, reportMax)) // stop early, to leave time to gather the mirrors' status for the response
-	try := func(t *task.T, s *sourceTasks) map[string]string {
+	try := func(t *task.T, s *sourceTasks) map[string]*mirror.Topic {
+		if c.Action == mirror.Check {
+			return s.promoter.check(t, mirroring(links, s.Name), until)
+		}
 		return s.promoter.try(t, mirroring(links, s.Name), until)
 	}
-	for _, waiting := range source.InParallel(t, c.sources, try) {
-		maps.Copy(c.waiting, waiting)
+	for _, results := range source.InParallel(t, c.sources, try) {
+		maps.Copy(c.checked, results)
 	}
 }
 
 func (c *call) status(t *task.T) mirror.Response {
 	links := c.named(c.Topics)
-	all := c.gather(t, links, false, c.until)
+	all := c.gather(t, links, c.until)
 	resp := mirror.Response{Topics: c.describe(links, all), Patterns: link.Patterns(c.Image())}
 	relevant := func(p mirror.Problem) bool {
 		concerns := func(l *link.Link) bool {
@@ -213,8 +227,8 @@ func (c *call) status(t *task.T) mirror.Response {
 // entries have no partitions if the reports are nil.
 func (c *call) describe(links []*link.Link, all reports) (topics []mirror.Topic) {
 	for _, l := range links {
-		topic := l.Describe()
-		topic.Error, topic.Waiting = c.errs[l.Name], c.waiting[l.Name]
+		topic, checked := l.Describe(), cmp.Or(c.checked[l.Name], new(mirror.Topic))
+		topic.Error, topic.Waiting, topic.Findings = cmp.Or(c.errs[l.Name], checked.Error), checked.Waiting, checked.Findings
 		if all != nil {
 			topic.Partitions = all.partitions(l)
 		}

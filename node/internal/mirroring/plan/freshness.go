@@ -66,7 +66,7 @@ func (f *Freshness) CheckGap(nowMs, deleteRetentionMs int64, allowed, inTransact
 	if f.empty.AtMs > f.Last.AtMs {
 		basis = &f.empty
 	} else if f.Last.AtMs == 0 {
-		cause = "the source's leader has changed before the first copy of a compacted topic was complete"
+		cause = "the mirror of a compacted topic is of unknown age, or its first copy has changed replicas"
 	}
 	basis.RetentionMs = min(basis.RetentionMs, deleteRetentionMs)
 	switch {

@@ -50,10 +50,12 @@ func Remedy(c mirror.Condition) string {
 	case mirror.Denied:
 		return "Check the source's TLS and SASL settings, and grant its principal Read and Describe on the topic."
 	case mirror.Overtaken:
-		return "To delete the mirror's records too and continue at the source's log start, set mirror.overtaken.allow=true on it."
+		return "The mirror has records that the source has deleted. To delete them too and continue at the source's log start, set mirror.overtaken.allow=true on it."
 	case mirror.Outdated:
-		return "Delete the mirror and create it again. If it lagged, first raise delete.retention.ms on the source above the time that a full copy takes. " +
+		return "The mirror begins again by itself, unless it has records that the source lacks: see seedlog mirror status. " +
 			"If only tombstones may be gone, mirror.outdated.allow=true continues instead, and deleted keys may survive."
+	case mirror.Missing:
+		return "Delete the mirror, or keep its records with seedlog mirror promote --force."
 	case mirror.Offline, mirror.Stalled, mirror.Unreadable:
 		return "Check the partition in both clusters."
 	}

@@ -1,8 +1,8 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -12,18 +12,36 @@ import (
 	"seedlog/node/mirror"
 )
 
-// Behind returns what a planned promotion would lose now, or "" if it would lose no record. sourceEnds are the
-// log end offsets of the source's partitions.
-func Behind(partitions []mirror.Partition, sourceEnds []int64) string {
-	if len(partitions) != len(sourceEnds) {
-		return fmt.Sprintf("the source has %d partitions, and the mirror has %d", len(sourceEnds), len(partitions))
+// Bounds are offsets of a partition in the source. End includes records that were acknowledged with acks=1 and are not
+// replicated yet.
+type Bounds struct {
+	Start, HighWatermark, End int64
+	Failure                   *Failure
+}
+
+// Stopped describes the first partition whose condition prevents a planned promotion, or returns "".
+func Stopped(partitions []mirror.Partition) string {
+	for _, p := range partitions {
+		if p.Condition != mirror.Copying && p.Condition != mirror.Connecting && p.Condition != mirror.Queued {
+			return describeCondition(p)
+		}
+	}
+	return ""
+}
+
+// Behind returns what a planned promotion would lose now, or "" if it would lose no record.
+func Behind(partitions []mirror.Partition, source []Bounds) string {
+	if len(partitions) != len(source) {
+		return fmt.Sprintf("the source has %d partitions, and the mirror has %d", len(source), len(partitions))
 	}
 	for i, p := range partitions {
-		switch end := sourceEnds[i]; {
+		switch b := source[i]; {
+		case b.Failure != nil:
+			return string(b.Failure.Condition) + ": " + b.Failure.Detail
 		case p.Condition != mirror.Copying:
 			return describeCondition(p)
-		case p.HighWatermark != end || p.LogEnd != end:
-			return fmt.Sprintf("partition %d is committed up to offset %d, and the source's log ends at %d", i, p.HighWatermark, end)
+		case p.HighWatermark != b.End || p.LogEnd != b.End:
+			return fmt.Sprintf("partition %d is committed up to offset %d, and the source's log ends at %d", i, p.HighWatermark, b.End)
 		case len(p.Open) > 0:
 			return fmt.Sprintf("producer %d has an open transaction in partition %d", p.Open[0].ProducerID, i)
 		}
@@ -31,15 +49,31 @@ func Behind(partitions []mirror.Partition, sourceEnds []int64) string {
 	return ""
 }
 
-// Compared returns nil if the source is known to have all of the mirror's records: every partition is copying,
-// and the source's log is at least as long. A partition still counts as copying while its Fetch waits for a
-// source that has gone away. So the caller must read sourceEnds after it has collected the partitions' status.
-func Compared(partitions []mirror.Partition, sourceEnds []int64) *Failure {
+// OmittedRecords describes the older records that only the source has, or returns "".
+func OmittedRecords(partitions []mirror.Partition, source []Bounds) string {
+	var first string
+	var count int
+	for i, p := range partitions[:min(len(partitions), len(source))] {
+		if b := source[i]; b.Failure == nil && b.Start < p.LogStart {
+			count++
+			first = cmp.Or(first, fmt.Sprintf("partition %d lacks the offsets %d to %d, which the source still has", i, b.Start, p.LogStart-1))
+		}
+	}
+	if count > 1 {
+		return fmt.Sprintf("%s, and %d more partitions lack older records", first, count-1)
+	}
+	return first
+}
+
+// Compared returns nil if the source is known to have all of the mirror's records: every partition is copying or
+// queued, and no longer than the source's. A partition still counts as copying while its Fetch waits for a source that
+// has gone away. So the caller must read the source's bounds after it has collected the partitions' status.
+func Compared(partitions []mirror.Partition, source []Bounds) *Failure {
 	for i, p := range partitions {
-		if p.Condition != mirror.Copying {
+		if p.Condition != mirror.Copying && p.Condition != mirror.Queued {
 			return Failf(p.Condition, "%s", describeCondition(p))
 		}
-		if i >= len(sourceEnds) || sourceEnds[i] < p.LogEnd {
+		if i >= len(source) || source[i].Failure != nil || source[i].End < p.LogEnd {
 			return Failf(mirror.Truncated, "the source has not confirmed that partition %d reaches offset %d", i, p.LogEnd)
 		}
 	}
@@ -85,32 +119,25 @@ type Quiet struct {
 	since   clock.Instant
 }
 
-// Observe takes the source's end offsets and a digest of its group offsets, which were read between the two given
+func endsOf(source []Bounds) (ends []int64) {
+	for _, b := range source {
+		ends = append(ends, b.End)
+	}
+	return ends
+}
+
+// Since returns when the source's present offsets were first seen.
+func (q *Quiet) Since() clock.Instant { return q.since }
+
+// SameEnds reports whether the source's logs have not grown since then.
+func (q *Quiet) SameEnds(source []Bounds) bool { return slices.Equal(q.ends, endsOf(source)) }
+
+// Observe takes the source's bounds and a digest of its group offsets, which were read between the two given
 // times. It returns for how long they have certainly been unchanged, or a negative duration if they have changed.
-func (q *Quiet) Observe(ends []int64, offsets uint64, from, to clock.Instant) time.Duration {
-	if !slices.Equal(q.ends, ends) || q.offsets != offsets {
-		*q = Quiet{ends, offsets, to}
+func (q *Quiet) Observe(source []Bounds, offsets uint64, from, to clock.Instant) time.Duration {
+	if !q.SameEnds(source) || q.offsets != offsets {
+		*q = Quiet{endsOf(source), offsets, to}
 		return -1
 	}
 	return from.Sub(q.since)
-}
-
-// ChangedSettings returns those of the source's settings that the mirror must still adopt.
-func ChangedSettings(l *link.Link, source map[string]string) map[string]string {
-	changed := map[string]string{}
-	for _, name := range link.Followed() {
-		own, set := l.Settings.Get(name)
-		if value, ok := source[name]; ok && (!set || own != value) && l.Follows(name) {
-			changed[name] = value
-		}
-	}
-	return changed
-}
-
-// InitialSettings returns the settings of a new mirror. Where the source does not reveal its cleanup settings,
-// the mirror keeps everything, because this cluster's defaults could delete records that the source keeps.
-func InitialSettings(source map[string]string) map[string]string {
-	settings := map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}
-	maps.Copy(settings, source)
-	return settings
 }

@@ -2,7 +2,6 @@ package plan
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -81,9 +80,12 @@ func (v *View) SameCluster(id string) *Failure {
 	return nil
 }
 
-// Identifies returns nil if the source still has the topic from which the mirror was created, judging by the
-// cluster ID and the topic ID. It skips the topic ID if that is unknown, as with Kafka before 2.8.
+// Identifies returns nil if the source still has the topic from which the mirror was created. The topic ID decides,
+// because a restore keeps it and changes the cluster ID. Kafka before 2.8 has only the latter.
 func (v *View) Identifies(l *link.Link) *Failure {
+	if v.Exists(l.Name) == nil && meta.UUIDString(v.Topics[l.Name].TopicID) == l.Get(link.TopicIDSetting) {
+		return nil
+	}
 	if f := cmp.Or(v.SameCluster(l.Get(link.ClusterIDSetting)), v.Exists(l.Name)); f != nil {
 		return f
 	}
@@ -93,11 +95,15 @@ func (v *View) Identifies(l *link.Link) *Failure {
 	return nil
 }
 
+// Restored reports whether a source that [View.Identifies] accepts has a new cluster ID. It may have lost records.
+func (v *View) Restored(l *link.Link) bool { return v.ClusterID != l.Get(link.ClusterIDSetting) }
+
 // Route names a partition of the source and its leader.
 type Route struct {
 	Topic       string
 	TopicID     meta.UUID // zero if the source has none
 	Partition   int32
+	Broker      int32
 	Addr        string
 	LeaderEpoch int32 // -1 if unknown
 	Leader      int64 // as View.Leaders, for this partition alone
@@ -107,55 +113,11 @@ type Route struct {
 func (v *View) Route(topic string, partition int32) (Route, *Failure) {
 	t := v.Topics[topic]
 	if int(partition) >= len(t.Partitions) {
-		return Route{}, Failf(mirror.Missing, "the source's topic has only %d partitions", len(t.Partitions))
+		return Route{}, Failf(mirror.Truncated, "the source's topic has only %d partitions", len(t.Partitions))
 	}
 	p := &t.Partitions[partition]
 	if v.Brokers[p.Leader] == "" {
 		return Route{}, Failf(mirror.Unreachable, "%s-%d has no leader in the source", topic, partition)
 	}
-	return Route{topic, t.TopicID, partition, v.Brokers[p.Leader], p.LeaderEpoch, hashLeaders(*p)}, nil
-}
-
-// Routes returns the routes to those partitions of the topics that have a leader. The caller must have checked
-// each topic with [View.Exists].
-func (v *View) Routes(topics []string) (routes []Route) {
-	for _, topic := range topics {
-		for i := range v.Topics[topic].Partitions {
-			if route, f := v.Route(topic, int32(i)); f == nil {
-				routes = append(routes, route)
-			}
-		}
-	}
-	return routes
-}
-
-// Survey holds the View of each broker of the source that has responded, by broker ID.
-type Survey map[int32]*View
-
-// Confirms returns nil if v has the topic's current leaders. A broker that is cut off from its cluster keeps
-// acting as a leader, with old offsets and settings. Its successor comes from the ISR, so all members of the ISR
-// must have responded, and all responses must agree.
-func (s Survey) Confirms(v *View, topic string) *Failure {
-	want := v.Topics[topic]
-	for i := range want.Partitions {
-		p := &want.Partitions[i]
-		if _, f := v.Route(topic, p.Partition); f != nil {
-			return f
-		}
-		for _, id := range p.ISR {
-			if s[id] == nil {
-				return Failf(mirror.Unreachable, "broker %d of the source, an in-sync replica of %s-%d, does not respond", id, topic, i)
-			}
-		}
-	}
-	sameLeader := func(a, b kmsg.MetadataResponseTopicPartition) bool {
-		return a.Leader == b.Leader && a.LeaderEpoch == b.LeaderEpoch
-	}
-	for _, id := range slices.Sorted(maps.Keys(s)) {
-		got := s[id].Topics[topic]
-		if s[id].ClusterID != v.ClusterID || got == nil || got.TopicID != want.TopicID || !slices.EqualFunc(got.Partitions, want.Partitions, sameLeader) {
-			return Failf(mirror.Unreachable, "the source's brokers disagree about the leaders of %s", topic)
-		}
-	}
-	return nil
+	return Route{topic, t.TopicID, partition, p.Leader, v.Brokers[p.Leader], p.LeaderEpoch, hashLeaders(*p)}, nil
 }

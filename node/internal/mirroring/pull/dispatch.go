@@ -6,10 +6,11 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"seedlog/clock/task"
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/mirroring/plan"
-	"seedlog/node/internal/mirroring/source"
 	"seedlog/node/meta"
 	"seedlog/node/mirror"
 	"seedlog/node/replica"
@@ -19,8 +20,14 @@ import (
 // round is one attempt to give partitions to fetchers.
 type round struct {
 	*Puller
-	ready      []*partition
-	outOfRange []*partition
+	view    *plan.View
+	beganMs int64
+	ready   []*partition
+	// The partitions in "unbounded" need the source's bounds first.
+	unbounded []*partition
+	// free is how many more large first copies may begin, once they are counted.
+	free    int
+	counted bool
 	// The partitions in "proposing" wait for the controller, each for the change at the same index.
 	proposing []*partition
 	changes   []link.Change
@@ -28,13 +35,16 @@ type round struct {
 
 // dispatch gives each of the partitions to a fetcher, or makes it back off.
 func (u *Puller) dispatch(t *task.T, due []*partition) {
-	r := round{Puller: u}
+	r := round{Puller: u, beganMs: t.UnixMilli()}
 	if due = slices.DeleteFunc(due, func(p *partition) bool { return !r.checkLocal(t, p) }); len(due) > 0 {
 		r.route(t, due)
-		r.checkRanges(t)
+		r.checkBounds(t)
 	}
 	r.ready = slices.DeleteFunc(r.ready, func(p *partition) bool {
-		f := p.beginComparison(t)
+		f := r.chooseReplica(p, r.state(p).link)
+		if f == nil {
+			f = p.beginComparison(t)
+		}
 		if f != nil {
 			u.backOff(p, f, t.Now())
 		}
@@ -64,58 +74,79 @@ func (r *round) checkLocal(t *task.T, p *partition) bool {
 
 // route checks the source's identity, and finds each partition's leader.
 func (r *round) route(t *task.T, parts []*partition) {
-	v, unreachable := r.lookUp(t, parts)
+	var unreachable *plan.Failure
+	r.view, unreachable = r.env.Source.Metadata(t, topicsOf(parts), t.Now().Add(lookupMax))
 	for _, p := range parts {
-		f := unreachable
+		f, l := unreachable, r.state(p).link
 		if f == nil {
-			f = v.Identifies(r.state(p).link)
+			f = r.view.Identifies(l)
 		}
 		if f == nil {
-			p.route, f = v.Route(p.topic, p.key.Partition)
-			p.topicLeaders = v.Leaders[p.topic]
+			p.route, f = r.view.Route(p.topic, p.key.Partition)
+			p.topicLeaders = r.view.Leaders[p.topic]
+			if r.view.Restored(l) { // a restore can reuse leader epochs
+				p.suspect, p.sourceEpoch = true, record.NoLeaderEpoch
+			}
 		}
 		switch p.lastDeleted = false; {
 		case f != nil:
 			r.backOff(p, f, t.Now())
-		case p.outOfRange:
-			r.outOfRange = append(r.outOfRange, p)
+		case p.outOfRange || p.beginsFirstCopy(l, r.beganMs):
+			r.unbounded = append(r.unbounded, p)
 		default:
 			r.ready = append(r.ready, p)
 		}
 	}
 }
 
-// checkRanges finds out why the source has refused the fetch offsets of some partitions.
-func (r *round) checkRanges(t *task.T) {
-	routes, until := make([]plan.Route, len(r.outOfRange)), t.Now().Add(lookupMax)
-	for i, p := range r.outOfRange {
+// checkBounds compares the source's bounds with the ends of the partitions that begin a first copy, or whose fetch
+// offset the source has refused.
+func (r *round) checkBounds(t *task.T) {
+	if len(r.unbounded) == 0 {
+		return
+	}
+	routes, until := make([]plan.Route, len(r.unbounded)), t.Now().Add(lookupMax)
+	for i, p := range r.unbounded {
 		routes[i] = p.route
 	}
-	starts, ends := r.env.Source.Offsets(t, routes, source.LogStart, until), r.env.Source.Offsets(t, routes, source.LogEnd, until)
-	for i, p := range r.outOfRange {
-		if ends[i].Failure == nil {
+	bounds := r.env.Source.Bounds(t, routes, until)
+	survey := r.env.Source.Survey(t, r.view, topicsOf(r.unbounded), until)
+	for i, p := range r.unbounded {
+		b, l := bounds[i], r.state(p).link
+		if b.Failure == nil {
 			r.mu.Lock()
-			p.shared.sourceEnd = ends[i].Value
+			p.shared.sourceEnd = b.End
 			r.mu.Unlock()
 		}
-		switch start, end := starts[i], ends[i]; {
-		case start.Failure != nil:
-			r.backOff(p, start.Failure, t.Now())
-		case start.Value > p.end && (p.local.Log().LogStartOffset() == p.end || r.state(p).link.AllowsOvertaken()):
-			r.addChange(p, link.Change{Kind: link.SkipTo, Offset: start.Value})
-		case start.Value > p.end:
-			r.backOff(p, plan.Failf(mirror.Overtaken, "the source has deleted offsets %d to %d before they were copied", p.end, start.Value-1), t.Now())
-		case start.Value < p.end && end.Failure != nil:
-			r.backOff(p, end.Failure, t.Now())
-		case start.Value < p.end && end.Value < p.end:
-			// The source's log is shorter than the mirror's. That does not prove divergence, because a former leader that
-			// is cut off from its cluster also has a short log. So only mark the partition as suspect.
+		// A former leader that is cut off from its cluster has a short log, so a low bound counts only if it is confirmed.
+		doubt := survey.ConfirmsLeader(r.view, p.topic, p.key.Partition)
+		switch begins := p.beginsFirstCopy(l, r.beganMs) && (b.HighWatermark > p.end || p.first.proposedMs != 0); {
+		case b.Failure != nil:
+			r.backOff(p, b.Failure, t.Now())
+		case b.Start > p.end:
+			r.skip(t, p, l, b.Start)
+		case doubt != nil && (b.End < p.end || begins):
+			r.backOff(p, doubt, t.Now())
+		case b.End < p.end: // not yet a divergence: the source may recover its records
 			p.suspect = true
-			r.backOff(p, plan.Failf(mirror.Truncated, "the source's log ends at offset %d, and the mirror's at %d", end.Value, p.end), t.Now())
+			r.backOff(p, plan.Failf(mirror.Truncated, "the source's log ends at offset %d, and the mirror's at %d", b.End, p.end), t.Now())
+		case begins:
+			p.outOfRange = false
+			r.beginFirstCopy(t, p, b.HighWatermark)
 		default:
-			p.outOfRange, p.lastDeleted = false, start.Value == p.end
+			p.outOfRange, p.lastDeleted = false, b.Start == p.end
 			r.ready = append(r.ready, p)
 		}
+	}
+}
+
+// skip continues at the source's log start, which has passed the mirror's end. That deletes the mirror's records. By
+// default it does so only if the source has deleted the same ones, and the mirror follows such deletions.
+func (r *round) skip(t *task.T, p *partition, l *link.Link, start int64) {
+	if p.local.Log().LogStartOffset() == p.end || l.AllowsOvertaken() && (!p.suspect || l.Get(link.OvertakenSetting) != "") {
+		r.addChange(p, link.Change{Kind: link.SkipTo, Offset: start})
+	} else {
+		r.backOff(p, plan.Failf(mirror.Overtaken, "the source has deleted offsets %d to %d before they were copied", p.end, start-1), t.Now())
 	}
 }
 
@@ -128,6 +159,12 @@ func (r *round) propose(t *task.T) {
 	for i, err := range r.env.Propose(t, r.changes, t.Now().Add(lookupMax)) {
 		p, f := r.proposing[i], r.proposing[i].divergence
 		switch {
+		case r.changes[i].Kind == link.BeginCopy && (err == nil || err.Code == kerr.InvalidRequest.Code):
+			p.first.refused = err != nil
+			r.mu.Lock()
+			p.shared.retryAt = t.Now()
+			r.mu.Unlock()
+			continue
 		case err != nil:
 			f = cmp.Or(f, localFailure(err))
 		case f != nil: // divergence recorded; after a resume, copying continues only if the last records match
@@ -142,12 +179,21 @@ func (r *round) propose(t *task.T) {
 // assign passes the partitions to their fetchers, and starts the fetchers that do not run yet.
 func (u *Puller) assign(t *task.T, parts []*partition) {
 	var created, changed []*fetcher
+	var rerouted bool
 	u.mu.Lock()
 	for _, p := range parts {
 		if !p.shared.active {
 			continue
 		}
-		key := fetcherKey{p.route.Addr, p.route.TopicID != meta.UUID{}, (int32(p.key.Topic[15]) + p.key.Partition) % u.env.Source.Fetchers}
+		if p.shared.route != p.route {
+			p.shared.route, p.shared.confirmedMs, rerouted = p.route, 0, true
+		}
+		if p.first.large {
+			p.shared.turn = admitted
+		} else {
+			u.setTurn(p, unlimited, t.Now())
+		}
+		key := fetcherKey{p.addr(), p.route.TopicID != meta.UUID{}, p.first.large, (int32(p.key.Topic[15]) + p.key.Partition) % u.env.Source.Fetchers}
 		f := u.fetchers[key]
 		if f == nil {
 			f = newFetcher(u, key)
@@ -164,5 +210,8 @@ func (u *Puller) assign(t *task.T, parts []*partition) {
 	}
 	for _, f := range changed {
 		f.wake.Raise()
+	}
+	if rerouted {
+		u.rerouted.Raise()
 	}
 }

@@ -18,9 +18,10 @@ type Failed struct {
 // Name implements event.Event.
 func (Failed) Name() string { return "mirror-failed" }
 
-// Level returns Info for the conditions that any leader election causes briefly, and Warn for the others.
+// Level returns Info for the conditions that any leader election causes briefly and for a deleted topic, and Warn for
+// the others.
 func (e Failed) Level() event.Level {
-	if e.Failure.Condition == mirror.Unreachable || e.Failure.Condition == mirror.Offline {
+	if c := e.Failure.Condition; c == mirror.Unreachable || c == mirror.Offline || c == mirror.Missing {
 		return event.Info
 	}
 	return event.Warn

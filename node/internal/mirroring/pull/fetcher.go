@@ -23,9 +23,10 @@ const lingerFor = time.Minute
 // fetcherKey identifies a fetcher. Topics with and without IDs need separate fetchers, because a Fetch request
 // names either all its topics by ID, or none.
 type fetcherKey struct {
-	addr string
-	byID bool
-	slot int32
+	addr  string
+	byID  bool
+	large bool // for large first copies
+	slot  int32
 }
 
 // fetcher is a task that copies partitions from one broker of the source, over one connection.
@@ -102,7 +103,7 @@ func (f *fetcher) readLeaderEnds(t *task.T, parts []*partition) {
 	var asked []*partition
 	var routes []plan.Route
 	for _, p := range parts {
-		if p.leaderEnd.route != p.route {
+		if p.leaderEnd.route != p.route && p.first.follower == "" {
 			asked, routes = append(asked, p), append(routes, p.route)
 		}
 	}
@@ -124,7 +125,7 @@ func (f *fetcher) release(t *task.T) {
 	f.session.members = slices.DeleteFunc(f.session.members, func(p *partition) bool {
 		failure, leaves := f.leaving[p]
 		if leaves {
-			f.endIdleness(p)
+			f.endIdleness(p, f.puller.state(p))
 			f.puller.backOff(p, failure, t.Now())
 		}
 		return leaves
@@ -143,7 +144,8 @@ func (f *fetcher) releaseAll(t *task.T, failure *plan.Failure) {
 
 // endIdleness clears p.caughtUp and returns its previous value. If p was caught up, endIdleness records in
 // p.freshness that p still had all of the source's records at f.currentMs.
-func (f *fetcher) endIdleness(p *partition) (was bool) {
+func (f *fetcher) endIdleness(p *partition, s sharedState) (was bool) {
+	p.confirmedMs = s.confirmedMs
 	if was, p.caughtUp = p.caughtUp, false; was {
 		p.observe(p.end, f.currentMs.Load())
 	}
@@ -211,7 +213,7 @@ func (f *fetcher) applyAll(t *task.T, x *exchange) (bytes int64) {
 				continue
 			}
 			n, failure := f.apply(t, x, p, r)
-			if failure != nil || p.outOfRange || p.outrunsFollowers() {
+			if failure != nil || p.outOfRange || p.outrunsFollowers() || p.endsFirstCopy() {
 				f.leaving[p] = failure
 			}
 			if bytes += int64(n); n > 0 {
@@ -237,15 +239,16 @@ func (f *fetcher) storeEpochs(t *task.T, x *exchange) {
 }
 
 func (f *fetcher) apply(t *task.T, x *exchange, p *partition, r *kmsg.FetchResponseTopicPartition) (bytes int, failure *plan.Failure) {
-	s, idle := f.puller.state(p), f.endIdleness(p)
+	s := f.puller.state(p)
+	idle := f.endIdleness(p, s)
 	switch {
 	case s.recalled:
 		return 0, nil
 	case r.ErrorCode != 0 && r.ErrorCode != kerr.OffsetOutOfRange.Code:
 		return 0, plan.Refusal(r.ErrorCode)
-	case r.ErrorCode == 0 && r.DivergingEpoch.EndOffset >= 0:
+	case r.ErrorCode == 0 && r.DivergingEpoch.EndOffset >= 0 && p.first.follower == "": // a follower may merely lag
 		return 0, p.diverge("the source has replaced the records from offset %d on, or earlier", r.DivergingEpoch.EndOffset)
-	case r.ErrorCode != 0, r.HighWatermark < p.end:
+	case r.ErrorCode != 0, r.HighWatermark < p.end, r.DivergingEpoch.EndOffset >= 0:
 		p.outOfRange = true
 		return 0, nil
 	case p.compareBytes > 0:
@@ -270,9 +273,17 @@ func (f *fetcher) copy(t *task.T, p *partition, l *link.Link, r *kmsg.FetchRespo
 	if err != nil {
 		return 0, plan.Failf(mirror.Unreadable, "%v", err)
 	}
+	if failure := p.checkReplica(l); failure != nil {
+		return 0, failure
+	}
 	p.observe(r.HighWatermark, sentMs)
-	p.freshness.ReadFrom(p.route.Leader)
-	if log := p.local.Log(); log.LogStartOffset() == p.end && len(log.OngoingTxns()) == 0 {
+	if p.first.follower == "" {
+		p.freshness.ReadFrom(p.route.Leader)
+	} else {
+		p.detour = plan.Detour{}
+		p.freshness.ReadFrom(^int64(p.first.Replica))
+	}
+	if p.empty() {
 		p.freshness.AssumeEmpty(link.CaughtUp{AtMs: sentMs, RetentionMs: p.local.Settings().DeleteRetentionMs})
 	} else if c.Compacted {
 		if failure := f.checkGap(t, p, l); failure != nil {
@@ -296,7 +307,7 @@ func (f *fetcher) checkGap(t *task.T, p *partition, l *link.Link) *plan.Failure 
 	ms, known := f.retentions[p.topic]
 	if !known {
 		var failure *plan.Failure
-		if ms, failure = f.puller.env.Source.DeleteRetentionMs(t, p.route, p.local.Settings().DeleteRetentionMs); failure != nil {
+		if ms, failure = f.puller.env.Source.DeleteRetentionMs(t, f.key.addr, p.route, p.local.Settings().DeleteRetentionMs); failure != nil {
 			return failure
 		}
 		f.retentions[p.topic] = ms
@@ -304,6 +315,9 @@ func (f *fetcher) checkGap(t *task.T, p *partition, l *link.Link) *plan.Failure 
 	p.freshness.Assume(l.CaughtUp())
 	if created, leaders := l.Created(); leaders == p.topicLeaders {
 		p.freshness.AssumeEmpty(created)
+	}
+	if !p.first.abandoned {
+		p.freshness.AssumeEmpty(link.CaughtUp{AtMs: p.first.AtMs, RetentionMs: p.first.RetentionMs})
 	}
 	return p.freshness.CheckGap(nowMs, ms, l.AllowsOutdated(), len(p.local.Log().OngoingTxns()) > 0)
 }
@@ -315,7 +329,7 @@ func (f *fetcher) publish(t *task.T, p *partition, r *kmsg.FetchResponseTopicPar
 	s := &p.shared
 	s.copiedEnd, s.sourceCurrent = p.end, p.isCurrent(r.HighWatermark)
 	began := copied && !s.copying && (s.failure != nil || p.unconfirmed && !s.unconfirmed)
-	if s.sourceEnd, s.caughtUpMs = r.HighWatermark, p.freshness.Last.AtMs; copied {
+	if s.sourceEnd, s.caughtUpMs = r.HighWatermark, max(s.caughtUpMs, p.freshness.Last.AtMs); copied {
 		s.copying, s.failure, s.sourceStart, s.unconfirmed = !s.recalled, nil, r.LogStartOffset, p.unconfirmed
 	}
 	if copied && progressed {

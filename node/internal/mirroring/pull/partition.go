@@ -30,16 +30,19 @@ type partition struct {
 	epoch  int32
 	shared sharedState
 
-	// Only the Puller's task writes these three, and only while it owns the partition.
+	// Only the Puller's task writes these, and only while it owns the partition.
 	local        replica.Mirrored
 	route        plan.Route
 	topicLeaders int64 // the topic's entry in the plan.View.Leaders from which route comes
+	first        firstCopy
 
 	// The task that owns the partition uses the remaining fields.
 	end         int64 // the mirror's log end
 	sourceEpoch int32 // the leader epoch that the mirror's last batch has in the source, or -1
 	freshness   plan.Freshness
 	leaderEnd   leaderEnd
+	confirmedMs int64 // a copy of sharedState.confirmedMs
+	detour      plan.Detour
 	caughtUp    bool  // the last response in the present fetch session left nothing to copy
 	servedIn    int64 // the number of the fetcher's last request that returned records
 
@@ -47,7 +50,7 @@ type partition struct {
 	unconfirmed  bool          // the last comparison found nothing to compare
 	outOfRange   bool          // the source has refused the fetch offset
 	lastDeleted  bool          // the source has deleted the mirror's last batch: its log starts where the mirror's ends
-	suspect      bool          // the source's log has been shorter than the mirror's since the last confirmation
+	suspect      bool          // the source was restored, or its log has been shorter than the mirror's, since the last confirmation
 	divergence   *plan.Failure // a divergence from the source that the controller has not recorded yet
 
 	windowStart, windowUsed int64 // the start offset of the current window (see windowBytes), and the bytes appended since
@@ -67,6 +70,12 @@ type sharedState struct {
 	recalled bool     // the fetcher must return the partition
 	retryAt  clock.Instant
 	pause    time.Duration
+	turn     turn
+
+	// route is that of the last assignment to a fetcher. confirmedMs is the last time at which the source's other
+	// replicas are known to have accepted its leader, or 0.
+	route       plan.Route
+	confirmedMs int64
 
 	copying, unconfirmed   bool
 	failure                *plan.Failure
@@ -104,6 +113,12 @@ func (p *partition) attach(replicas *replica.Manager) error {
 		p.end, p.sourceEpoch, p.freshness, p.windowStart, p.windowUsed = end, record.NoLeaderEpoch, plan.Freshness{}, end, 0
 	}
 	return nil
+}
+
+// empty reports whether the mirror's log has no records, and no transaction that an earlier record has opened.
+func (p *partition) empty() bool {
+	log := p.local.Log()
+	return log.LogStartOffset() == p.end && len(log.OngoingTxns()) == 0
 }
 
 // outrunsFollowers reports whether copying must wait for the high watermark.
@@ -217,22 +232,26 @@ func (p *partition) diverge(format string, args ...any) *plan.Failure {
 // says whether the source compares leader epochs (KIP-595), which works even if the records are gone.
 func (p *partition) confirm(comparesEpochs bool) *plan.Failure {
 	p.unconfirmed = p.unconfirmed && !(comparesEpochs && p.sourceEpoch >= 0)
-	if p.unconfirmed && p.suspect {
-		return p.diverge("the source was truncated below offset %d, and no record is left to compare", p.end)
+	if p.unconfirmed = p.unconfirmed && p.local.Log().LogStartOffset() < p.end; p.unconfirmed && p.suspect {
+		return p.diverge("the source was truncated or restored, and no record below offset %d is left to compare", p.end)
 	}
-	p.suspect, p.unconfirmed = false, p.unconfirmed && p.local.Log().LogStartOffset() < p.end
+	p.suspect = false
 	return nil
 }
 
 // isCurrent reports whether a high watermark of the source covers all of its committed records. That of a new
 // leader can be lower than its predecessor's, while other replicas already compact the records in between.
 func (p *partition) isCurrent(highWatermark int64) bool {
+	if p.first.follower != "" {
+		return false
+	}
 	return p.sourceEpoch >= 0 && p.sourceEpoch == p.route.LeaderEpoch || p.leaderEnd.route == p.route && highWatermark >= p.leaderEnd.offset
 }
 
-// observe records the source's high watermark at a time.
+// observe records the source's high watermark at a time. The leader may have been cut off since it was last confirmed,
+// so no later time counts.
 func (p *partition) observe(sourceEnd, atMs int64) {
 	if p.isCurrent(sourceEnd) {
-		p.freshness.Observe(p.local.Log().HighWatermark(), sourceEnd, link.CaughtUp{AtMs: atMs, RetentionMs: p.local.Settings().DeleteRetentionMs})
+		p.freshness.Observe(p.local.Log().HighWatermark(), sourceEnd, link.CaughtUp{AtMs: min(atMs, p.confirmedMs), RetentionMs: p.local.Settings().DeleteRetentionMs})
 	}
 }

@@ -53,6 +53,8 @@ type Puller struct {
 	env   Env
 	wake  task.Signal
 	bytes task.Int64
+	// rerouted is raised when a partition gets a leader that is not confirmed yet.
+	rerouted task.Signal
 
 	mu       task.Mutex   // also guards partition.shared and fetcher.inbox
 	all      []*partition // never modified in place; SetMirrors builds a new slice
@@ -65,6 +67,7 @@ func New(env Env) *Puller {
 	u := &Puller{env: env, fetchers: map[fetcherKey]*fetcher{}}
 	u.mu.Init(env.RT, "pull.Puller")
 	u.wake.Init(env.RT, "pull.Puller.wake")
+	u.rerouted.Init(env.RT, "pull.Puller.rerouted")
 	return u
 }
 
@@ -114,21 +117,27 @@ func (u *Puller) MarkBehind(topics map[meta.UUID]bool) {
 	}
 }
 
-// Describe fills in the Condition of a partition that is being mirrored, and what is known about its source.
+// Describe adds what is known about the source to the status of a partition. If the partition is being mirrored, it
+// also sets the Condition.
 func (u *Puller) Describe(topic meta.UUID, out *mirror.Partition, now clock.Instant) {
 	u.mu.Lock()
 	s := sharedState{progressAt: now, sourceEnd: -1}
-	if p := u.byKey[replica.Key{Topic: topic, Partition: out.Index}]; p != nil && p.epoch == out.LeaderEpoch && p.shared.active {
+	if p := u.byKey[replica.Key{Topic: topic, Partition: out.Index}]; p != nil && p.epoch == out.LeaderEpoch {
+		if s := &p.shared; s.copying && s.sourceCurrent && out.HighWatermark >= s.sourceEnd {
+			s.caughtUpMs = max(s.caughtUpMs, min(s.fetcher.currentMs.Load(), s.confirmedMs))
+		}
 		s = p.shared
 	}
-	if s.copying && s.sourceCurrent && out.HighWatermark >= s.sourceEnd {
-		s.caughtUpMs = max(s.caughtUpMs, s.fetcher.currentMs.Load())
-	}
 	u.mu.Unlock()
-	out.SourceEnd, out.Unconfirmed, out.CaughtUpMs = s.sourceEnd, s.unconfirmed, s.caughtUpMs
+	out.SourceEnd, out.Unconfirmed, out.CaughtUpMs = s.sourceEnd, s.unconfirmed, max(out.CaughtUpMs, s.caughtUpMs)
 	switch {
+	case out.Condition == mirror.Stopped:
+	case !s.active:
+		out.Condition = mirror.Connecting
 	case s.failure != nil:
 		out.Condition, out.Detail = s.failure.Condition, s.failure.Detail
+	case s.turn == queued:
+		out.Condition = mirror.Queued
 	case (!s.copying || out.LogEnd < s.sourceEnd) && now.Sub(s.progressAt) > stalledAfter && !u.env.Throttle.limits():
 		out.Condition, out.Detail = mirror.Stalled, fmt.Sprintf("the source sends no records at offset %d", out.LogEnd)
 		if out.HighWatermark < out.LogEnd {
@@ -141,29 +150,18 @@ func (u *Puller) Describe(topic meta.UUID, out *mirror.Partition, now clock.Inst
 	}
 }
 
-// SourceEnd returns the last known end of a partition's source, or -1. It also works for a stopped partition.
-func (u *Puller) SourceEnd(key replica.Key) int64 {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if p := u.byKey[key]; p != nil {
-		return p.shared.sourceEnd
-	}
-	return -1
-}
-
 // Run works until t's group stops. The fetchers run in the same group.
 func (u *Puller) Run(t *task.T) {
-	var reviewAt clock.Instant
+	var followAt clock.Instant
 	for !t.Stopping() {
 		seen := u.wake.Generation()
 		due, running, next := u.sort(t.Now())
-		if len(running) > 0 && t.Now() >= reviewAt {
+		if len(running) > 0 && t.Now() >= followAt {
 			u.followLogStarts(t, running)
-			u.review(t, running)
-			reviewAt = t.Now().Add(u.env.Source.MetadataMaxAge)
+			followAt = t.Now().Add(u.env.Source.MetadataMaxAge)
 		}
 		if len(running) > 0 {
-			next = min(next, reviewAt)
+			next = min(next, followAt)
 		}
 		if len(due) > 0 {
 			u.dispatch(t, due)
@@ -201,39 +199,14 @@ func (u *Puller) state(p *partition) sharedState {
 	return p.shared
 }
 
-func (u *Puller) lookUp(t *task.T, parts []*partition) (*plan.View, *plan.Failure) {
-	var topics []string
+// topicsOf returns the topics of partitions that are grouped by topic.
+func topicsOf(parts []*partition) (topics []string) {
 	for i, p := range parts {
 		if i == 0 || parts[i-1].topic != p.topic {
 			topics = append(topics, p.topic)
 		}
 	}
-	return u.env.Source.Metadata(t, topics, t.Now().Add(lookupMax))
-}
-
-// review takes a partition back from its fetcher if the source partition has a new leader, or the source's
-// cluster ID or topic ID has changed. Fetches alone might not notice, because a former leader that is cut off
-// from its cluster reports no error.
-func (u *Puller) review(t *task.T, running []*partition) {
-	v, f := u.lookUp(t, running)
-	if f != nil {
-		return // the fetchers report their own failures
-	}
-	for i, p := range running {
-		if i == 0 || running[i-1].key.Topic != p.key.Topic {
-			f = v.Identifies(u.state(p).link)
-		}
-		changed := f != nil && f.Condition == mirror.Recreated
-		if f == nil {
-			route, _ := v.Route(p.topic, p.key.Partition)
-			changed = route.Addr != "" && route != p.route && route.LeaderEpoch >= p.route.LeaderEpoch
-		}
-		if changed {
-			u.mu.Lock()
-			p.shared.recall()
-			u.mu.Unlock()
-		}
-	}
+	return topics
 }
 
 // followLogStarts deletes the records that the source has deleted, with one checkpoint for each log directory. A
@@ -260,9 +233,13 @@ func (u *Puller) backOff(p *partition, f *plan.Failure, now clock.Instant) {
 	u.mu.Lock()
 	s := &p.shared
 	fresh := f != nil && s.active && (s.failure == nil || s.failure.Condition != f.Condition)
-	if s.copying {
+	if s.copying || s.turn == queued {
 		s.progressAt = now
 	}
+	if f != nil {
+		u.setTurn(p, unlimited, now)
+	}
+	s.caughtUpMs = max(s.caughtUpMs, p.freshness.Last.AtMs)
 	s.pause = retry.Backoff{Min: retryMin, Max: u.env.Source.MetadataMaxAge}.Next(s.pause)
 	s.fetcher, s.recalled, s.copying, s.retryAt, s.failure = nil, false, false, now.Add(s.pause), cmp.Or(f, s.failure)
 	u.mu.Unlock()

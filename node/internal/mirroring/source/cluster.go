@@ -23,7 +23,7 @@ import (
 
 const (
 	// idleMax is how many unused connections to one broker stay open.
-	idleMax = 2
+	idleMax = 6
 	// avoidFor is for how long a broker that has failed is the last to be asked for metadata.
 	avoidFor = 30 * time.Second
 )
@@ -176,6 +176,9 @@ func Classify(err error) *plan.Failure {
 
 // InParallel calls fn for each item in a task of its own, and returns the results in the order of the items.
 func InParallel[I, R any](t *task.T, items []I, fn func(*task.T, I) R) []R {
+	if len(items) == 1 {
+		return []R{fn(t, items[0])}
+	}
 	results, tasks := make([]R, len(items)), t.Group().Sub("mirror requests")
 	for i, item := range items {
 		tasks.Go(tasks.Name(), func(t *task.T) { results[i] = fn(t, item) })

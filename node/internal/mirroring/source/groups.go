@@ -18,6 +18,8 @@ import (
 const (
 	// offsetFetchBatches is the first version of OffsetFetch that takes several groups.
 	offsetFetchBatches = 8
+	// listsGroupTypes is the first version of ListGroups whose brokers may have group settings.
+	listsGroupTypes = 5
 	// groupsPerRequest and partitionsPerRequest limit one OffsetFetch.
 	groupsPerRequest     = 100
 	partitionsPerRequest = 10_000
@@ -27,12 +29,22 @@ const (
 	searchMax = 100_000
 )
 
-// Commit is a group's committed offset in the source.
+// Commit is a group's committed offset in the source, or a share group's start offset.
 type Commit struct {
 	Topic     string
 	Partition int32
 	Offset    int64
 	Metadata  string
+	// Lag is the number of offsets that a share group has not finished, or -1.
+	Lag int64
+}
+
+// Group is what the source has stored for a group.
+type Group struct {
+	Share   bool
+	Commits []Commit
+	// Settings has the names and values of the group's overrides. It is read only for the groups of GroupQuery.Stable.
+	Settings [][2]string
 }
 
 // GroupQuery selects committed offsets.
@@ -45,15 +57,17 @@ type GroupQuery struct {
 
 // GroupOffsets is the result of a GroupQuery.
 type GroupOffsets struct {
-	// Commits holds the offsets by group. After a Failure, it has the groups that could be read.
-	Commits map[string][]Commit
+	// Groups holds the groups that have offsets. After a Failure, it has those that could be read.
+	Groups map[string]*Group
 	// Pending maps a topic to one of the groups that have offsets for it in an open transaction.
 	Pending map[string]string
+	// Denied lists the groups that the source lists but does not describe. On a shared cluster, they belong to others.
+	Denied  []string
 	Failure *plan.Failure
 }
 
 func newGroupOffsets(f *plan.Failure) GroupOffsets {
-	return GroupOffsets{map[string][]Commit{}, map[string]string{}, f}
+	return GroupOffsets{Groups: map[string]*Group{}, Pending: map[string]string{}, Failure: f}
 }
 
 // GroupOffsets reads committed offsets from all brokers in v.
@@ -61,29 +75,34 @@ func (c *Cluster) GroupOffsets(t *task.T, v *plan.View, q GroupQuery, until cloc
 	all := newGroupOffsets(nil)
 	read := func(t *task.T, id int32) GroupOffsets { return c.coordinatorOffsets(t, v.Brokers[id], q, until) }
 	for _, own := range InParallel(t, slices.Sorted(maps.Keys(v.Brokers)), read) {
-		all.Failure = cmp.Or(all.Failure, own.Failure)
+		all.Failure, all.Denied = cmp.Or(all.Failure, own.Failure), append(all.Denied, own.Denied...)
 		maps.Copy(all.Pending, own.Pending)
-		for _, group := range slices.Sorted(maps.Keys(own.Commits)) {
-			if _, twice := all.Commits[group]; twice {
-				all.Commits[group], all.Failure = nil, plan.Failf(mirror.Unreachable, "two brokers of the source coordinate the group %.100q", group)
-			} else {
-				all.Commits[group] = own.Commits[group]
+		for _, id := range slices.Sorted(maps.Keys(own.Groups)) {
+			if all.Groups[id] != nil {
+				own.Groups[id], all.Failure = new(Group), plan.Failf(mirror.Unreachable, "two brokers of the source coordinate the group %.100q", id)
 			}
+			all.Groups[id] = own.Groups[id]
 		}
 	}
+	all.Denied = slices.Compact(slices.Sorted(slices.Values(all.Denied)))
 	return all
 }
 
 func (c *Cluster) coordinatorOffsets(t *task.T, addr string, q GroupQuery, until clock.Instant) GroupOffsets {
-	resp, f := c.do(t, addr, &kmsg.ListGroupsRequest{Version: 4}, 0, until)
+	resp, f := c.do(t, addr, &kmsg.ListGroupsRequest{Version: listsGroupTypes}, 0, until)
 	if f != nil {
 		return newGroupOffsets(f)
 	}
 	list := resp.(*kmsg.ListGroupsResponse)
 	out := newGroupOffsets(plan.Refusal(list.ErrorCode))
 	var groups []kmsg.OffsetFetchRequestGroup // their Topics stay nil, which asks for all committed offsets
+	var shares []kmsg.DescribeShareGroupOffsetsRequestGroup
 	for _, g := range list.Groups {
-		if g.ProtocolType != "share" && q.Wanted(g.Group) {
+		switch {
+		case !q.Wanted(g.Group):
+		case g.ProtocolType == "share":
+			shares = append(shares, kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: g.Group})
+		default:
 			groups = append(groups, kmsg.OffsetFetchRequestGroup{Group: g.Group, MemberEpoch: -1})
 		}
 	}
@@ -98,13 +117,39 @@ func (c *Cluster) coordinatorOffsets(t *task.T, addr string, q GroupQuery, until
 			left = left[out.read(req, resp.(*kmsg.OffsetFetchResponse)):]
 		}
 	}
-	if q.Stable == nil || len(groups) > q.searchedGroups() { // skipped if the fetch below asks every group about every partition
-		fetch(groups)
+	if fetch(groups); q.Stable != nil && out.Failure == nil {
+		fetch(q.uncommitted(slices.DeleteFunc(groups, out.denies()), out.Groups))
 	}
-	if q.Stable != nil && out.Failure == nil {
-		fetch(q.uncommitted(groups, out.Commits))
+	for chunk := range slices.Chunk(shares, groupsPerRequest) {
+		if resp, f := c.do(t, addr, &kmsg.DescribeShareGroupOffsetsRequest{Version: 1, Groups: chunk}, 0, until); f != nil {
+			out.Failure = f
+		} else {
+			out.readShares(len(chunk), resp.(*kmsg.DescribeShareGroupOffsetsResponse))
+		}
+	}
+	if ids := q.readers(out.Groups); len(ids) > 0 && list.Version >= listsGroupTypes {
+		c.readGroupSettings(t, addr, out.Groups, ids, until)
 	}
 	return out
+}
+
+func (o *GroupOffsets) denies() func(kmsg.OffsetFetchRequestGroup) bool {
+	slices.Sort(o.Denied)
+	return func(g kmsg.OffsetFetchRequestGroup) bool {
+		_, denied := slices.BinarySearch(o.Denied, g.Group)
+		return denied
+	}
+}
+
+// readers returns the groups that have offsets in a topic of q.Stable.
+func (q GroupQuery) readers(groups map[string]*Group) []string {
+	topics := slices.Sorted(slices.Values(link.Names(q.Stable)))
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(groups)), func(id string) bool {
+		return !slices.ContainsFunc(groups[id].Commits, func(c Commit) bool {
+			_, found := slices.BinarySearch(topics, c.Topic)
+			return found
+		})
+	})
 }
 
 // searchedGroups returns how many groups can be asked about every partition of q.Stable without exceeding
@@ -120,12 +165,14 @@ func (q GroupQuery) searchedGroups() int {
 // uncommitted returns queries for the partitions of q.Stable in which the groups have no known commit. If a group's
 // first offset of a partition is in an open transaction, only a query that names the partition reveals it. Each group
 // is asked about the topics that it has offsets for. The groups with the fewest offsets are asked about all topics.
-func (q GroupQuery) uncommitted(groups []kmsg.OffsetFetchRequestGroup, commits map[string][]Commit) (queries []kmsg.OffsetFetchRequestGroup) {
-	fewest := func(a, b kmsg.OffsetFetchRequestGroup) int { return len(commits[a.Group]) - len(commits[b.Group]) }
+func (q GroupQuery) uncommitted(groups []kmsg.OffsetFetchRequestGroup, found map[string]*Group) (queries []kmsg.OffsetFetchRequestGroup) {
+	none := new(Group)
+	commits := func(g kmsg.OffsetFetchRequestGroup) []Commit { return cmp.Or(found[g.Group], none).Commits }
+	fewest := func(a, b kmsg.OffsetFetchRequestGroup) int { return len(commits(a)) - len(commits(b)) }
 	searched := q.searchedGroups()
 	for i, g := range slices.SortedStableFunc(slices.Values(groups), fewest) {
 		known := map[string][]int32{}
-		for _, c := range commits[g.Group] {
+		for _, c := range commits(g) {
 			known[c.Topic] = append(known[c.Topic], c.Partition)
 		}
 		for _, l := range q.Stable {
@@ -200,12 +247,40 @@ func (o *GroupOffsets) add(group, topic string, p kmsg.OffsetFetchResponseGroupT
 		return
 	}
 	if o.check(group, p.ErrorCode); p.ErrorCode == 0 && p.Offset >= 0 {
-		o.Commits[group] = append(o.Commits[group], Commit{topic, p.Partition, p.Offset, *cmp.Or(p.Metadata, new(string))})
+		o.store(group, false, Commit{topic, p.Partition, p.Offset, *cmp.Or(p.Metadata, new(string)), -1})
+	}
+}
+
+func (o *GroupOffsets) store(id string, share bool, c Commit) {
+	if o.Groups[id] == nil {
+		o.Groups[id] = &Group{Share: share}
+	}
+	o.Groups[id].Commits = append(o.Groups[id].Commits, c)
+}
+
+// readShares adds the start offsets of share groups. They are -1 in partitions that a group has not fetched from yet.
+func (o *GroupOffsets) readShares(asked int, resp *kmsg.DescribeShareGroupOffsetsResponse) {
+	if len(resp.Groups) != asked {
+		o.Failure = omitted()
+	}
+	for _, g := range resp.Groups {
+		o.check(g.GroupID, g.ErrorCode)
+		for _, topic := range g.Topics {
+			for _, p := range topic.Partitions {
+				if o.check(g.GroupID, p.ErrorCode); p.ErrorCode == 0 {
+					o.store(g.GroupID, true, Commit{Topic: topic.Topic, Partition: p.Partition, Offset: max(p.StartOffset, -1), Lag: p.Lag})
+				}
+			}
+		}
 	}
 }
 
 func (o *GroupOffsets) check(group string, code int16) {
-	if f := plan.Refusal(code); f != nil && code != kerr.GroupIDNotFound.Code {
+	switch f := plan.Refusal(code); {
+	case f == nil, code == kerr.GroupIDNotFound.Code, f.Condition == mirror.Missing: // the group or the topic was just deleted
+	case code == kerr.GroupAuthorizationFailed.Code:
+		o.Denied = append(o.Denied, group)
+	default:
 		o.Failure = plan.Failf(f.Condition, "group %.100q: %s", group, f.Detail)
 	}
 }

@@ -16,10 +16,10 @@ func TestTheSearchForPendingOffsetsGrowsOnlyWithTheTopicsInUse(t *testing.T) {
 		q.Stable = append(q.Stable, &link.Link{Topic: &meta.Topic{Name: fmt.Sprint("t", i), Partitions: make([]*meta.Partition, 30)}})
 	}
 	var groups []kmsg.OffsetFetchRequestGroup
-	commits := map[string][]Commit{}
+	commits := map[string]*Group{}
 	for i := range 5000 {
 		groups = append(groups, kmsg.OffsetFetchRequestGroup{Group: fmt.Sprint(i)})
-		commits[fmt.Sprint(i)] = []Commit{{Topic: "t7", Partition: 3}}
+		commits[fmt.Sprint(i)] = &Group{Commits: []Commit{{Topic: "t7", Partition: 3}}}
 	}
 	total, asked := 0, map[string]int{}
 	for _, g := range q.uncommitted(append(groups, kmsg.OffsetFetchRequestGroup{Group: "new"}), commits) {

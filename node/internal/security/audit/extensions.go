@@ -46,7 +46,7 @@ func mirrorResult(err *mirror.Error) result {
 }
 
 func manageMirrors(r *report, command mirror.Request, resp *kmsg.DescribeClusterResponse) {
-	if command.Action == mirror.Status || command.Action == mirror.Match {
+	if command.Action == mirror.Status || command.Action == mirror.Match || command.Action == mirror.Check {
 		return
 	}
 	r.operation, r.polled = "AlterMirrors", command.Action == mirror.Promote
@@ -70,6 +70,9 @@ func manageMirrors(r *report, command mirror.Request, resp *kmsg.DescribeCluster
 	if command.Source != "" {
 		action += " from source " + word(command.Source)
 	}
+	if command.Exclude != "" {
+		action += " except " + word(command.Exclude)
+	}
 	if command.Pattern != "" {
 		resource := "MIRROR_PATTERN:" + clip(command.Pattern)
 		r.add(resource, r.overall, "%s", action)
@@ -89,12 +92,13 @@ func mirrorChanges(r *report, req *kmsg.AlterPartitionRequest, resp *kmsg.AlterP
 	}
 	r.Caller, r.operation = Node(req.BrokerID), "AlterMirrors"
 	for i, err := range link.ReadOutcome(resp, len(changes)).Errors {
-		if c, res := &changes[i], mirrorResult(err); c.Kind == link.Follow || c.Kind == link.Create && c.Origin.Pattern != "" {
+		if c, res := &changes[i], mirrorResult(err); c.Kind == link.Follow || c.Kind == link.Restart || c.Kind == link.Create && c.Origin.Pattern != "" {
 			r.add(topic(c.Topic), res, "%s", c.Kind)
 			if c.Partitions > 0 {
 				r.add(topic(c.Topic), res, "partition count %d", c.Partitions)
 			}
 			addTopicSettings(r, topic(c.Topic), res, c.Settings)
+			addTopicSettings(r, topic(c.Topic), res, c.Own)
 		}
 	}
 }

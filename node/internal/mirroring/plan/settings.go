@@ -1,0 +1,78 @@
+package plan
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"seedlog/node/internal/mirroring/link"
+)
+
+// Settings are the settings of a source's topic.
+type Settings struct {
+	// Followed holds the effective values of the settings that [link.Followed] lists, if Seedlog accepts them.
+	Followed map[string]string
+	// Other holds the remaining overrides of the topic, and the followed values that Seedlog does not accept.
+	Other map[string]string
+	// MinISR is the effective min.insync.replicas, or 0.
+	MinISR int
+	// Hidden is set if the source does not grant DescribeConfigs on the topic.
+	Hidden  bool
+	Failure *Failure
+}
+
+// Changed returns the followed settings that the mirror must still take.
+func (s Settings) Changed(l *link.Link) map[string]string {
+	changed := map[string]string{}
+	for _, name := range link.Followed() {
+		own, set := l.Settings.Get(name)
+		if value, ok := s.Followed[name]; ok && (!set || own != value) && l.Follows(name) {
+			changed[name] = value
+		}
+	}
+	return changed
+}
+
+// Own returns the overrides that the mirror may adopt. l is nil for a new mirror.
+func (s Settings) Own(l *link.Link) map[string]string {
+	own := map[string]string{}
+	for _, name := range link.Portable() {
+		if value, ok := s.Other[name]; ok && (l == nil || l.Adopts(name)) {
+			own[name] = value
+		}
+	}
+	return own
+}
+
+// Initial returns the followed settings of a new mirror. Where the source does not reveal its cleanup settings,
+// the mirror keeps everything, because this cluster's defaults could delete records that the source keeps.
+func (s Settings) Initial() map[string]string {
+	settings := map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}
+	maps.Copy(settings, s.Followed)
+	return settings
+}
+
+// Omissions describes the settings that the mirror lacks, and a durability below the source's. The arguments are the
+// mirror's effective min.insync.replicas, and the source's replication factor.
+func (s Settings) Omissions(l *link.Link, minISR, sourceReplicas int) (list []string) {
+	if s.Hidden {
+		list = append(list, "the source does not grant DescribeConfigs, so the topic's settings are not copied")
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.Other)) {
+		switch own, set := l.Settings.Get(name); {
+		case set && own == s.Other[name], strings.HasPrefix(name, link.Prefix), strings.HasSuffix(name, ".throttled.replicas"):
+		case set:
+			list = append(list, fmt.Sprintf("%s is %s in the source, and %s here", name, s.Other[name], own))
+		default:
+			list = append(list, fmt.Sprintf("the setting %s=%s is not copied", name, s.Other[name]))
+		}
+	}
+	if _, own := s.Other["min.insync.replicas"]; !own && minISR < s.MinISR {
+		list = append(list, fmt.Sprintf("the brokers' default of min.insync.replicas is %d in the source, and %d applies here", s.MinISR, minISR))
+	}
+	if l.Replicas() < sourceReplicas {
+		list = append(list, fmt.Sprintf("the replication factor is %d in the source, and %d here", sourceReplicas, l.Replicas()))
+	}
+	return list
+}

@@ -1,0 +1,51 @@
+package pull
+
+import (
+	"seedlog/clock/task"
+	"seedlog/node/mirror"
+)
+
+// WatchLeaders checks the source's leaders until t's group stops. Fetches alone are not enough, because a former leader
+// that is cut off from its cluster reports no error.
+func (u *Puller) WatchLeaders(t *task.T) {
+	for interval := u.env.Source.MetadataMaxAge; !t.Stopping(); {
+		seen, began := u.rerouted.Generation(), t.Now()
+		if _, running, _ := u.sort(began); len(running) > 0 {
+			u.review(t, running)
+		}
+		if t.Sleep(began.Add(interval / 10)) {
+			u.rerouted.Wait(t, seen, began.Add(interval))
+		}
+	}
+}
+
+// review takes a partition back from its fetcher if the source has a new leader for it, or another topic of its name.
+// It notes the time for each leader that the other replicas confirm.
+func (u *Puller) review(t *task.T, running []*partition) {
+	topics, beganMs := topicsOf(running), t.UnixMilli()
+	v, f := u.env.Source.Metadata(t, topics, t.Now().Add(lookupMax))
+	if f != nil {
+		return // the fetchers report their own failures
+	}
+	survey := u.env.Source.Survey(t, v, topics, t.Now().Add(lookupMax))
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for i, p := range running {
+		s := &p.shared
+		if i == 0 || running[i-1].key.Topic != p.key.Topic {
+			f = v.Identifies(s.link)
+		}
+		if f != nil {
+			if f.Condition == mirror.Recreated {
+				s.recall()
+			}
+			continue
+		}
+		switch route, _ := v.Route(p.topic, p.key.Partition); {
+		case route == s.route && survey.ConfirmsLeader(v, p.topic, p.key.Partition) == nil:
+			s.confirmedMs = beganMs
+		case route.Addr != "" && route != s.route && route.LeaderEpoch >= s.route.LeaderEpoch:
+			s.recall()
+		}
+	}
+}

@@ -1,0 +1,114 @@
+package source
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/config"
+	"seedlog/node/internal/mirroring/link"
+	"seedlog/node/internal/mirroring/plan"
+)
+
+// These limit the settings that are read from the source. Any sensible name or value is far shorter.
+const (
+	settingMaxBytes = 128
+	overridesMax    = 100
+)
+
+// Settings reads the settings of topics that exist in v. Brokers can have different defaults, so it always asks
+// the leader of a topic's first partition.
+func (c *Cluster) Settings(t *task.T, v *plan.View, topics []string, until clock.Instant) map[string]plan.Settings {
+	var routes []plan.Route
+	out := map[string]plan.Settings{}
+	for _, topic := range topics {
+		route, f := v.Route(topic, 0)
+		if out[topic] = (plan.Settings{Failure: f}); f == nil {
+			routes = append(routes, route)
+		}
+	}
+	for _, a := range c.askLeaders(t, routes, func(routes []plan.Route) kmsg.Request { return settingsRequest(routes, nil) }, 1, until) {
+		for _, r := range a.routes {
+			out[r.Topic] = plan.Settings{Failure: cmp.Or(a.failure, omitted())}
+		}
+		if a.failure == nil {
+			for _, r := range a.Response.(*kmsg.DescribeConfigsResponse).Resources {
+				out[r.ResourceName] = readSettings(&r)
+			}
+		}
+	}
+	return out
+}
+
+func settingsRequest(routes []plan.Route, names []string) *kmsg.DescribeConfigsRequest {
+	req := &kmsg.DescribeConfigsRequest{Version: 4}
+	for _, r := range routes {
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: r.Topic, ConfigNames: names})
+	}
+	return req
+}
+
+// DeleteRetentionMs asks a broker for a topic's delete.retention.ms. If the source does not reveal the setting,
+// it returns the given default.
+func (c *Cluster) DeleteRetentionMs(t *task.T, addr string, r plan.Route, dflt int64) (int64, *plan.Failure) {
+	const name = "delete.retention.ms"
+	resp, f := c.do(t, addr, settingsRequest([]plan.Route{r}, []string{name}), 1, clock.Never)
+	if f != nil || len(resp.(*kmsg.DescribeConfigsResponse).Resources) != 1 {
+		return 0, cmp.Or(f, omitted())
+	}
+	s := readSettings(&resp.(*kmsg.DescribeConfigsResponse).Resources[0])
+	if ms, err := strconv.ParseInt(s.Followed[name], 10, 64); err == nil {
+		return ms, s.Failure
+	}
+	return dflt, s.Failure
+}
+
+func readSettings(r *kmsg.DescribeConfigsResponseResource) plan.Settings {
+	if r.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+		return plan.Settings{Hidden: true}
+	}
+	s, followed := plan.Settings{Followed: map[string]string{}, Other: map[string]string{}, Failure: plan.Refusal(r.ErrorCode)}, link.Followed()
+	for _, e := range r.Configs {
+		if e.Value == nil {
+			continue
+		}
+		if e.Name == "min.insync.replicas" {
+			s.MinISR, _ = strconv.Atoi(*e.Value)
+		}
+		switch follows := slices.Contains(followed, e.Name); {
+		case follows && len(*e.Value) <= settingMaxBytes && config.CheckTopic(e.Name, *e.Value) == nil:
+			s.Followed[e.Name] = *e.Value
+		case (follows || e.Source == kmsg.ConfigSourceDynamicTopicConfig) && len(s.Other) < overridesMax:
+			s.Other[clip(e.Name)] = clip(*e.Value)
+		}
+	}
+	return s
+}
+
+func clip(text string) string { return fmt.Sprintf("%.*s", settingMaxBytes, text) }
+
+// readGroupSettings adds the overrides of some groups. It ignores failures, because a source may lack group settings,
+// or may not grant DescribeConfigs on groups.
+func (c *Cluster) readGroupSettings(t *task.T, addr string, groups map[string]*Group, ids []string, until clock.Instant) {
+	req := &kmsg.DescribeConfigsRequest{Version: 4}
+	for _, id := range ids {
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: id})
+	}
+	resp, f := c.do(t, addr, req, 1, until)
+	if f != nil {
+		return
+	}
+	for _, r := range resp.(*kmsg.DescribeConfigsResponse).Resources {
+		for _, e := range r.Configs {
+			if g := groups[r.ResourceName]; g != nil && e.Source == kmsg.ConfigSourceGroupConfig && e.Value != nil && len(g.Settings) < overridesMax {
+				g.Settings = append(g.Settings, [2]string{clip(e.Name), clip(*e.Value)})
+			}
+		}
+	}
+}
