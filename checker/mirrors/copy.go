@@ -3,6 +3,7 @@ package mirrors
 import (
 	"math"
 	"slices"
+	"time"
 
 	"seedlog/checker"
 	"seedlog/checker/logfile"
@@ -16,6 +17,7 @@ type Copy struct {
 	// violations mostly follow from the first.
 	failed map[string]bool
 
+	created time.Duration
 	records []*record
 	end     int64
 	open    transactions

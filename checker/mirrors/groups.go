@@ -69,6 +69,7 @@ func (c *Checker) CommitSourceOffsets(partition int32, b logfile.Batch) error {
 	}
 	records, err := decode(b)
 	for _, r := range records {
+		r.at, r.ended = c.Now, c.Now
 		if g.open[partition].apply(r); r.hasType(offsetRecord) && r.Value != nil {
 			key, value, invalid := decodeOffset(r)
 			g.source[key], err = append(g.source[key], sourceCommit{r, value.Offset}), errors.Join(err, invalid)
@@ -127,6 +128,7 @@ func (c *Checker) checkCopiedOffset(key offsetKey, v *kmsg.OffsetCommitValue) {
 	case local.TopicID == v.TopicID && v.Offset < local.Offset:
 		fail("rewinds the local commit %d", local.Offset)
 	}
+	c.checkOutputs(key, v.Offset, mirror)
 	g.copies = append(g.copies, contract.Op{Kind: contract.Commit, Client: "source", Group: key.group, Partition: mirror.source.name, Offset: v.Offset})
 }
 

@@ -7,12 +7,18 @@ package mirrors
 
 import (
 	"fmt"
+	"time"
 
 	"seedlog/checker"
 )
 
 // Checker holds what both clusters have committed.
 type Checker struct {
+	// Now is the time at which the source commits the batches that the caller passes next.
+	Now time.Duration
+	// Standby lists the partitions whose records a failover would need, or is nil; see [Checker.checkOutputs].
+	Standby func() []*Copy
+
 	verdict *checker.Verdict
 	sources map[string]*Source
 	copies  map[copyKey]*Copy
@@ -33,7 +39,7 @@ func New(v *checker.Verdict) *Checker {
 func (c *Checker) Source(topic string, partition int32) *Source {
 	name := fmt.Sprintf("%s-%d", topic, partition)
 	if c.sources[name] == nil {
-		c.sources[name] = &Source{name: name, logs: map[[16]byte]*sourceLog{}, at: map[int64][]*record{}}
+		c.sources[name] = &Source{name: name, now: &c.Now, logs: map[[16]byte]*sourceLog{}, at: map[int64][]*record{}}
 	}
 	return c.sources[name]
 }
@@ -44,6 +50,7 @@ func (c *Checker) Copy(topic string, id [16]byte, partition int32) *Copy {
 	key := copyKey{source.name, id}
 	if c.copies[key] == nil {
 		c.copies[key] = newCopy(c.verdict, source)
+		c.copies[key].created = c.Now
 	}
 	return c.copies[key]
 }

@@ -3,6 +3,7 @@ package mirrors
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"seedlog/checker/logfile"
 )
@@ -28,6 +29,8 @@ type record struct {
 	previous *record
 	// original is the source's record of which this one is a copy, or nil.
 	original *record
+	// at is when the source committed the record, and ended when it committed the record's outcome.
+	at, ended time.Duration
 }
 
 // visible reports whether a read_committed consumer gets the record.
@@ -68,7 +71,7 @@ func (x transactions) apply(r *record) (ended []*record) {
 		ended = x[r.producer]
 		delete(x, r.producer)
 		for _, o := range ended {
-			o.outcome = r.outcome
+			o.outcome, o.ended = r.outcome, r.at
 		}
 	case r.outcome == open:
 		x[r.producer] = append(x[r.producer], r)
@@ -85,6 +88,7 @@ type Source struct {
 	DeletedBelow int64
 
 	name string
+	now  *time.Duration
 	logs map[[16]byte]*sourceLog // by topic ID
 	at   map[int64][]*record
 }
@@ -111,6 +115,7 @@ func (s *Source) Commit(topic [16]byte, b logfile.Batch) error {
 		case r.Offset > 0:
 			r.previous = l.records[r.Offset-1]
 		}
+		r.at, r.ended = *s.now, *s.now
 		l.records, s.at[r.Offset] = append(l.records[:r.Offset], r), append(s.at[r.Offset], r)
 		l.open.apply(r)
 	}

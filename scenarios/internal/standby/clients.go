@@ -32,6 +32,7 @@ func (s *Scenario) changeSource(c *session) {
 			c.set(kmsg.ConfigResourceTypeTopic, topic.Name, "delete.retention.ms", draw(c.Rand, 200, 20_000))
 		case step == 2:
 			c.set(kmsg.ConfigResourceTypeTopic, sideTopic, "message.timestamp.type", pick(c.Rand, "CreateTime", "LogAppendTime"))
+			c.set(kmsg.ConfigResourceTypeTopic, topic.Name, "index.interval.bytes", "100")
 		case step == 3 && s.fate == recreated:
 			c.site.NoteFault("", "the source deletes the topic %s", sideTopic)
 			c.deleteTopic(side)
@@ -48,7 +49,11 @@ func (s *Scenario) createSideTopic(c *session) {
 	if s.fate == truncated {
 		topic.Replication = 1
 	}
-	if err := client.Create(c.t, c.Env, topic, nil); err != nil {
+	var configs [][2]string
+	if s.fate == intact && s.standby.Tiers == nil { // the source's only segment never expires, so neither may the mirror's small ones
+		configs = [][2]string{{"internal.segment.bytes", "1000000"}, {"segment.index.bytes", "10000"}, {"retention.bytes", "1"}}
+	}
+	if err := client.Create(c.t, c.Env, topic, configs); err != nil {
 		c.Rec.Failf(checker.StepsSucceed, sideTopic, "%v", err)
 	}
 }

@@ -67,7 +67,7 @@ func (s *Scenario) checkMirrors(c *session) {
 	}
 	lost := s.lostSource(c, sideTopic)
 	if c.Rand.IntN(8) == 0 { // a node reports a failure only after many seconds, which is costly to simulate
-		c.await(checker.MirrorsCatchUp, "health", func() string { return s.wrongHealth(lost) })
+		c.await(checker.MirrorsCatchUp, "health", func() string { return s.wrongHealth(s.stopped(c)) })
 	}
 	switch {
 	case lost:
@@ -106,10 +106,17 @@ func (s *Scenario) lostSource(c *session, name string) bool {
 	return false
 }
 
+// stopped reports whether the mirror of sideTopic needs the operator. A topic that the source has deleted does not.
+func (s *Scenario) stopped(c *session) bool {
+	return s.lostSource(c, sideTopic) && (c.at(s.source).topic(sideTopic) != nil || s.state(sideTopic) == mirror.Failed)
+}
+
 // unsettled returns "" if a mirror is promoted, equals its source, or reports that it has lost its source.
 func (s *Scenario) unsettled(c *session, name string) string {
 	original := c.at(s.source).topic(name)
-	if state := s.state(name); state == mirror.Promoted || state == "" && original == nil {
+	if state := s.state(name); state == mirror.Promoted && s.promotion == planned {
+		return s.shareDifference(c, original, true)
+	} else if state == mirror.Promoted || state == "" && original == nil {
 		return ""
 	}
 	status := s.operator.maintain(c)
@@ -119,7 +126,10 @@ func (s *Scenario) unsettled(c *session, name string) string {
 	}
 	topic := status.Topics[i]
 	if !s.lostSource(c, name) {
-		return cmp.Or(s.difference(c.at(s.source), original, topic), s.offsetDifference(c, original))
+		if why := s.difference(c.at(s.source), original, topic); why != "" || s.stopped(c) { // group offsets wait for all mirrors
+			return why
+		}
+		return cmp.Or(s.offsetDifference(c, original), s.shareDifference(c, original, false))
 	}
 	if topic.State == mirror.Failed || hasCondition(topic, mirror.Missing, mirror.Recreated, mirror.Truncated) {
 		return ""
@@ -140,7 +150,7 @@ func (s *Scenario) difference(source *session, original *meta.Topic, topic mirro
 			return fmt.Sprintf("the source has the offsets %d to %d, but the mirror is %s: %+v", start, end, p.Condition, p)
 		}
 	}
-	for _, name := range []string{"cleanup.policy", "delete.retention.ms", "message.timestamp.type"} {
+	for _, name := range []string{"cleanup.policy", "delete.retention.ms", "message.timestamp.type", "index.interval.bytes"} {
 		if want, got := setting(s.source.BlackBox.Image, topic.Name, name), setting(s.standby.BlackBox.Image, topic.Name, name); want != "" && got != want {
 			return fmt.Sprintf("%s is %s in the source, but %s in the mirror", name, want, got)
 		}

@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
 	"seedlog/checker/logfile"
+	"seedlog/checker/mirrors"
 	"seedlog/node/coord"
 	"seedlog/node/event"
 	"seedlog/node/meta"
@@ -31,6 +33,8 @@ type observer struct {
 	ends map[logKey]int64
 	// images has the metadata that each standby node has last applied.
 	images map[*harness.Server]*meta.Image
+	// aheadMs is the most by which a standby node's wall clock has been ahead of the simulated time.
+	aheadMs int64
 }
 
 type logKey struct {
@@ -42,7 +46,8 @@ type logKey struct {
 }
 
 func observe(s *Scenario) *observer {
-	o := &observer{s, map[logKey]int64{}, map[*harness.Server]*meta.Image{}}
+	o := &observer{s, map[logKey]int64{}, map[*harness.Server]*meta.Image{}, 0}
+	s.checker.Standby = o.standbyCopies
 	s.source.OnFact(o.sourceFact)
 	s.standby.OnFact(o.standbyFact)
 	s.source.Wire().OnRequest(o.request)
@@ -52,7 +57,37 @@ func observe(s *Scenario) *observer {
 	return o
 }
 
+// tick passes the time to the checker.
+func (o *observer) tick() {
+	o.checker.Now = time.Duration(o.source.World.Now())
+	for _, s := range o.standby.Servers {
+		o.aheadMs = max(o.aheadMs, s.LatestUnixMilli()-o.checker.Now.Milliseconds())
+	}
+}
+
+// notBefore returns the earliest simulated time at which a standby node's wall clock can have had a reading.
+func (o *observer) notBefore(unixMs int64) time.Duration {
+	o.tick()
+	return time.Duration(unixMs-o.aheadMs-2) * time.Millisecond
+}
+
+// standbyCopies returns the partitions of the mirrors whose source loses nothing. It returns none once the applications
+// leave for a planned promotion, which checks its own topics only.
+func (o *observer) standbyCopies() (copies []*mirrors.Copy) {
+	for _, name := range o.operator.mirrored {
+		topic := o.standby.BlackBox.Image.Topic(name)
+		if topic == nil || o.leaving || name == sideTopic && o.fate != intact || o.state(name) == mirror.Promoting || o.state(name) == mirror.Promoted {
+			continue
+		}
+		for i := range int32(len(topic.Partitions)) {
+			copies = append(copies, o.checker.Copy(name, topic.ID, i))
+		}
+	}
+	return copies
+}
+
 func (o *observer) sourceFact(from *harness.Server, fact any) {
+	o.tick()
 	switch f := fact.(type) {
 	case quorum.Publishing:
 		for topic := range f.Image.Topics() {
@@ -75,6 +110,7 @@ func (o *observer) sourceFact(from *harness.Server, fact any) {
 }
 
 func (o *observer) standbyFact(from *harness.Server, fact any) {
+	o.tick()
 	switch f := fact.(type) {
 	case quorum.Publishing:
 		if f.Done {
@@ -101,6 +137,8 @@ func (o *observer) noteState(topic *meta.Topic, image *meta.Image) {
 	}
 	for i, p := range topic.Partitions {
 		switch state {
+		case mirror.Mirroring:
+			o.checker.Copy(topic.Name, topic.ID, int32(i)) // the checker notes when the partition appears
 		case mirror.Promoting:
 			o.checker.Copy(topic.Name, topic.ID, int32(i)).Promoting(p.LeaderEpoch)
 		case mirror.Promoted:
@@ -158,10 +196,8 @@ func (o *observer) request(x *wiretap.Exchange) {
 			o.source.Rec.Failf(checker.SourceUntouched, x.Client, "sends %s to the source: %+v", kmsg.NameForKey(x.Request.Key()), x.Request)
 		}
 	}
-	// Tell the checker which records were deleted on request. Ignore requests to the standby before the
-	// applications have moved: those come from operator.remedy, and must not remove anything that the source has
-	// not deleted too.
-	if req, ok := x.Request.(*kmsg.DeleteRecordsRequest); ok && (toSource || o.movedAt != 0) {
+	// Tell the checker which records were deleted on request.
+	if req, ok := x.Request.(*kmsg.DeleteRecordsRequest); ok {
 		for _, topic := range req.Topics {
 			for _, p := range topic.Partitions {
 				source := o.checker.Source(topic.Topic, p.Partition)
@@ -185,7 +221,7 @@ func onlyReads(req kmsg.Request) bool {
 	}
 	return slices.Contains([]kmsg.Key{
 		kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.ListOffsets, kmsg.OffsetForLeaderEpoch,
-		kmsg.DescribeConfigs, kmsg.ListGroups, kmsg.OffsetFetch,
+		kmsg.DescribeConfigs, kmsg.ListGroups, kmsg.OffsetFetch, kmsg.DescribeShareGroupOffsets,
 	}, kmsg.Key(req.Key()))
 }
 

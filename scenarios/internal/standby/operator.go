@@ -3,6 +3,7 @@ package standby
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,7 +14,10 @@ import (
 	"seedlog/scenarios/internal/harness"
 )
 
-// operator manages the mirrors, and applies the documented remedies when they stop.
+// slowestCopyMs is longer than a first copy takes without faults, even under the lowest throttle.
+const slowestCopyMs = 20_000
+
+// operator manages the mirrors. It helps none that stops after a routine event, so such a stop fails the run.
 type operator struct {
 	s *Scenario
 	// mirrored names all topics to mirror, and creations has the request that creates each mirror.
@@ -21,6 +25,8 @@ type operator struct {
 	creations map[string]mirror.Request
 	// lastAttempt describes the last response to a request for promotion.
 	lastAttempt string
+	// omissions holds all that the promotions have named as left behind.
+	omissions []string
 }
 
 func newOperator(s *Scenario) *operator {
@@ -28,7 +34,7 @@ func newOperator(s *Scenario) *operator {
 	for _, name := range o.mirrored {
 		req := mirror.Request{Action: mirror.Create, Topics: []string{name}}
 		if s.rng.IntN(2) == 0 {
-			req = mirror.Request{Action: mirror.AddPattern, Pattern: name[:2] + ".*"}
+			req = mirror.Request{Action: mirror.AddPattern, Pattern: name[:2] + ".*", Exclude: excludedTopic}
 		}
 		req.Source, req.ReplicationFactor, req.Configs = sourceName, 3, map[string]string{"internal.segment.bytes": draw(s.rng, 512, 4096)}
 		if !s.checker.Source(name, 0).Compacted {
@@ -76,6 +82,8 @@ func (o *operator) interfere(c *session) {
 		}
 	case 4: // if the mirror of sideTopic has failed, resuming it must not let it copy on; it must fail again
 		c.manage(c.anyServer(), mirror.Request{Action: mirror.Resume, Topics: []string{sideTopic}})
+	case 5:
+		c.manage(c.anyServer(), mirror.Request{Action: mirror.Check, Topics: o.mirrored})
 	}
 }
 
@@ -85,7 +93,7 @@ func (o *operator) maintainUntil(c *session, done func() bool) {
 	}
 }
 
-// maintain creates the missing mirrors and restarts the stopped ones. It returns their status before these steps.
+// maintain creates the missing mirrors and resumes the paused ones. It checks and returns their status before these steps.
 func (o *operator) maintain(c *session) mirror.Response {
 	broker, image := c.anyServer(), c.site.BlackBox.Image
 	current := o.s.observer.knowsTopics(image)
@@ -107,27 +115,31 @@ func (o *operator) maintain(c *session) mirror.Response {
 		for _, p := range topic.Partitions {
 			c.site.World.Probe("mirror-condition-" + string(p.Condition))
 			// A broker with old metadata may have described an earlier mirror of the same name.
-			if local := image.Topic(topic.Name); current && local != nil && o.s.state(topic.Name) == mirror.Mirroring {
-				o.remedy(c, local, p)
+			if local := image.Topic(topic.Name); current && local != nil && c.topic(topic.Name).ID == local.ID && o.s.state(topic.Name) == mirror.Mirroring {
+				o.check(c, local, p)
 			}
 		}
+	}
+	// No copy can complete if it takes longer than the source keeps tombstones. The status asks for this remedy then.
+	for _, p := range status.Problems {
+		if ms, _ := strconv.Atoi(setting(o.s.source.BlackBox.Image, p.Topic, "delete.retention.ms")); p.Work == "records" && !p.Notice && 0 < ms && ms < slowestCopyMs {
+			c.at(o.s.source).set(kmsg.ConfigResourceTypeTopic, p.Topic, "delete.retention.ms", draw(c.Rand, slowestCopyMs, 60_000))
+		}
+	}
+	if c.topic(excludedTopic) != nil {
+		c.site.Failf(checker.MirrorsCatchUp, excludedTopic, "is mirrored, although the pattern excludes it")
 	}
 	return status
 }
 
-func (o *operator) remedy(c *session, topic *meta.Topic, p mirror.Partition) {
-	switch source := o.s.checker.Source(topic.Name, p.Index); {
-	case p.Condition == mirror.Overtaken && source.DeletedBelow > 0 && c.Rand.IntN(2) == 0:
-		c.set(kmsg.ConfigResourceTypeTopic, topic.Name, "mirror.overtaken.allow", "true")
-	case p.Condition == mirror.Overtaken && source.DeletedBelow > 0:
-		c.call(c.leader(topic, p.Index), &kmsg.DeleteRecordsRequest{TimeoutMillis: 1000, Topics: []kmsg.DeleteRecordsRequestTopic{{
-			Topic: topic.Name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: p.Index, Offset: p.LogEnd}},
-		}}})
-	case p.Condition == mirror.Outdated && source.Compacted:
-		c.at(o.s.source).set(kmsg.ConfigResourceTypeTopic, topic.Name, "delete.retention.ms", draw(c.Rand, 2000, 60_000))
-		c.deleteTopic(topic)
-	case p.Condition == mirror.Overtaken, p.Condition == mirror.Outdated, p.Condition == mirror.Unreadable, p.Condition == mirror.Denied:
+func (o *operator) check(c *session, topic *meta.Topic, p mirror.Partition) {
+	intact := topic.Name != sideTopic || o.s.fate == intact
+	switch {
+	case p.Condition == mirror.Overtaken, p.Condition == mirror.Unreadable, p.Condition == mirror.Denied,
+		p.Condition == mirror.Outdated && !o.s.checker.Source(topic.Name, p.Index).Compacted:
 		c.site.Failf(checker.MirrorsCatchUp, partitionOf(topic, p.Index).String(), "is %s without cause: %s", p.Condition, p.Detail)
+	case p.CaughtUpMs > 0 && intact:
+		o.s.checker.Copy(topic.Name, topic.ID, p.Index).CheckAge(o.s.observer.notBefore(p.CaughtUpMs))
 	}
 }
 
@@ -175,6 +187,9 @@ func (o *operator) promote(c *session, req mirror.Request, meanwhile func()) {
 	for broker := c.anyServer(); c.sleep(50*time.Millisecond, 300*time.Millisecond); meanwhile() {
 		resp, ok := c.manage(broker, req)
 		o.lastAttempt = describe(req, resp, nil)
+		for _, topic := range resp.Topics {
+			o.omissions = append(o.omissions, topic.Omissions...)
+		}
 		if !ok {
 			broker = c.anyServer()
 		} else if len(resp.Topics) == len(req.Topics) && !slices.ContainsFunc(resp.Topics, func(t mirror.Topic) bool { return !t.Done() }) {

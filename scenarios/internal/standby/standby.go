@@ -27,6 +27,8 @@ import (
 const (
 	sourceName = "primary"
 	sideTopic  = "side"
+	// excludedTopic exists in the source, and matches the pattern for sideTopic.
+	excludedTopic = "side-tmp"
 	// localTopic is an ordinary topic of the standby cluster.
 	localTopic = "local"
 	// The standby cluster logs in to the source with this user and password, if the run has SASL.
@@ -68,6 +70,9 @@ type Scenario struct {
 	// field holds the operator, which must stay because the applications wait for it.
 	clients, required workload.Clients
 	operator          *operator
+	// queue is set if the source has a share group. shareInDoubt is set if a request may change its offsets after the
+	// source's clients should have stopped.
+	queue, shareInDoubt bool
 	// leaving is set once the source's consumers must stop. movedAt is when the applications restarted, or 0.
 	leaving bool
 	movedAt clock.Instant
@@ -108,6 +113,10 @@ func Configure(source, standby *harness.Run, rng *rand.Rand) *Scenario {
 		tiered.Set("remote.log.manager.task.retry.backoff.max.ms", draw(rng, 500, 3000))
 		tiered.Set("log.retention.check.interval.ms", draw(rng, 200, 1500))
 	}
+	for _, site := range []*harness.Run{source, standby} {
+		site.Set("share.coordinator.state.topic.num.partitions", "1")
+		site.Set("share.coordinator.state.topic.replication.factor", "3")
+	}
 	s.observer = observe(s)
 	return s
 }
@@ -128,6 +137,12 @@ func (s *Scenario) Setup(a *apps.Apps) {
 	}
 	s.standby.CreateTopic(&client.Topic{Name: localTopic, Partitions: 1, Replication: 3}, nil)
 	s.operator = newOperator(s)
+	if s.operator.creations[sideTopic].Pattern != "" {
+		s.source.CreateTopic(&client.Topic{Name: excludedTopic, Partitions: 1, Replication: 1}, nil)
+	}
+	if s.queue = s.rng.IntN(3) == 0 && s.source.BlackBox.Image.ShareGroupsEnabled() && s.standby.BlackBox.Image.ShareGroupsEnabled(); s.queue {
+		add(&s.clients, s.source, "share-operator", s.moveShareGroup)
+	}
 	add(&s.required, s.standby, "operator", s.operator.run)
 	add(&s.clients, s.source, "source-operator", s.changeSource)
 	add(&s.clients, s.source, "side-writer", s.writeSideTopic)

@@ -115,7 +115,7 @@ func (f *promoteFlags) warn(c *cobra.Command, before mirror.Response) {
 	}
 	if f.force {
 		for _, line := range ageLines(before) {
-			c.PrintErrln("Warning:", line, "Later records of the source are lost.")
+			c.PrintErrln("Warning: records that are not copied will be lost.", line)
 		}
 	}
 	var unknown []string

@@ -199,11 +199,11 @@ func ageLines(r mirror.Response) (lines []string) {
 		byAge[age] = append(byAge[age], t.Name)
 	}
 	if byAge[-1] != nil {
-		lines = append(lines, fmt.Sprintf("The age of %s is unknown: no time is on record at which the copy was complete.", cli.SomeNames(byAge[-1])))
+		lines = append(lines, fmt.Sprintf("The copy of %s is not known to have ever been complete.", cli.SomeNames(byAge[-1])))
 		delete(byAge, -1)
 	}
 	for _, age := range slices.Backward(slices.Sorted(maps.Keys(byAge))) {
-		lines = append(lines, fmt.Sprintf("The copy of %s was last known to be complete %d seconds ago.", cli.SomeNames(byAge[age]), age))
+		lines = append(lines, fmt.Sprintf("The copy of %s was last known to be complete %d s ago.", cli.SomeNames(byAge[age]), age))
 	}
 	return lines
 }

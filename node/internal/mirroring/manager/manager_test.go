@@ -209,6 +209,7 @@ func TestAMirrorKeepsItsRecordsWhenTheSourceLosesThem(t *testing.T) {
 	dst.await(mirror.Copying, 1, 2)
 
 	dst.ask(request(mirror.Pause))
+	dst.set("mirror.local.configs", "retention.ms")
 	src.check(nil, src.produce(src.client, "c", "d"))
 	src.deleteBelow(3)
 	dst.ask(request(mirror.Resume))

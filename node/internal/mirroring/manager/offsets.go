@@ -158,8 +158,8 @@ func (o *offsetCopier) hold(t *task.T, s *snapshot, links []*link.Link, until cl
 	s.outputs = plan.Outputs{}
 	survey := o.source.Survey(t, s.view, link.Names(links), until)
 	for _, l := range links {
-		if !survey.Deleted(s.view, l.Name) {
-			s.outputs[l.ID] = nil
+		if s.outputs[l.ID] = nil; survey.Deleted(s.view, l.Name) {
+			s.outputs[l.ID] = []int64{}
 		}
 		if _, exists := s.ids[l.Name]; exists && survey.Confirms(s.view, l.Name) == nil {
 			s.outputs[l.ID] = make([]int64, len(s.view.Topics[l.Name].Partitions))
@@ -242,11 +242,13 @@ func (o *offsetCopier) copyFinal(t *task.T, links []*link.Link, dryRun bool, r *
 		return f
 	}
 	found.compare(o.Image(), s, links)
-	if len(s.Groups) > 0 {
-		if coordinators == nil {
-			o.CreateOffsetsTopic(t)
+	switch {
+	case len(s.Groups) == 0:
+	case coordinators == nil: // no group of this cluster is in the way
+		if o.CreateOffsetsTopic(t); !dryRun {
 			return errNoOffsetsTopic
 		}
+	default:
 		if !dryRun {
 			o.safe, o.held = nil, nil // these are older than what is stored now
 		}

@@ -175,7 +175,7 @@ func TestASurveyExposesALeaderThatIsCutOff(t *testing.T) {
 	view := func(leader, epoch int32) *View {
 		return NewView(&kmsg.MetadataResponse{
 			Version: 12, Brokers: []kmsg.MetadataResponseBroker{{NodeID: 1, Host: "a"}, {NodeID: 2, Host: "b"}},
-			Topics: []kmsg.MetadataResponseTopic{{Topic: new("t"), Partitions: []kmsg.MetadataResponseTopicPartition{{Leader: leader, LeaderEpoch: epoch, ISR: []int32{1, 2}}}}},
+			Topics: []kmsg.MetadataResponseTopic{{Topic: new("t"), Partitions: []kmsg.MetadataResponseTopicPartition{{Leader: leader, LeaderEpoch: epoch, Replicas: []int32{1, 2}, ISR: []int32{1}}}}},
 		})
 	}
 	old := view(1, 0)
