@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -135,6 +136,69 @@ func TestForcedPromotionWarnsOfAnUnknownLoss(t *testing.T) {
 	to.expect(0, "", "mirror promote orders --force", "[orders] may lack records")
 }
 
+func TestForcedPromotionGivesTheAgeEvenAfterARestart(t *testing.T) {
+	source, target, from, to := startMirroring(t, 1)
+	from.expect(0, "a\n", "produce orders", "")
+	to.expect(0, "", "mirror create orders --source old", "")
+	eventually(t, "the time is recorded", func() bool {
+		return regexp.MustCompile(`mirror.caught.up=[1-9]`).MatchString(to.expect(0, "", "topic describe orders", ""))
+	})
+	source.Stop()
+	target.Restart()
+	to.expect(0, "", "mirror promote orders --force --dry-run", "[orders] was last known to be complete")
+	to.awaitMirrors("", "orders old mirroring")
+	if out := to.expect(0, "", "mirror status --format json", ""); !regexp.MustCompile(`"ageSeconds": [1-9]`).MatchString(out) {
+		t.Errorf("the status has no age: %s", out)
+	}
+}
+
+func TestADryRunListsWhatBlocksAndWhatStaysBehind(t *testing.T) {
+	_, _, from, to := startMirroring(t, 1)
+	from.expect(0, "", "topic create jobs -c flush.messages=1 -c min.insync.replicas=2 -c segment.jitter.ms=5", "")
+	for _, topic := range []string{"jobs", "held", "gone", "other"} {
+		from.expect(0, numbers(0, 9), "produce "+topic, "")
+	}
+	from.expect(0, "", "group seek workers --share --topic jobs --to 4", "")
+	from.expect(0, "", "group seek billing --topic jobs --to 2", "")
+	from.expect(0, "", "group seek billing --topic other --to 2", "")
+	to.expect(0, "", "mirror create jobs held gone --source old -c segment.jitter.ms=7", "")
+	to.awaitMirrors("jobs --partitions", "copying 0 10 10")
+	to.expect(0, "", "topic delete-records jobs -p 0 -o 3", "")
+	to.expect(0, "", "mirror pause held", "")
+	from.expect(0, "", "topic delete gone", "")
+	to.awaitMirrors("gone", "Notice: the source no longer has gone")
+
+	out := to.expect(1, "", "mirror promote --source old --dry-run", "the promotion of [held] is blocked")
+	for _, want := range []string{
+		"Blocks [held]: the mirror is paused", "lacks the offsets 0 to 2", "min.insync.replicas=2 is not copied", "segment.jitter.ms is 5 in the source, and 7 here",
+		`group "billing" also has offsets in ["other"]`, "Groups of [jobs]: billing, workers", "1 of 2 topics",
+	} {
+		requireText(t, out, want)
+	}
+	to.awaitMirrors("jobs", "jobs old mirroring")
+	to.expect(0, "", "mirror promote --source old --exclude held", "gone is not promoted")
+	to.expect(1, "", "mirror promote gone", "the source has deleted the topic")
+	to.expect(0, "", "topic describe jobs", "flush.messages=1")
+	to.expect(0, "", "cluster health", "")
+	if out := to.expect(0, "", "group describe workers", ""); !strings.Contains(strings.Join(strings.Fields(out), " "), "jobs 0 4 10 6") {
+		t.Errorf("the share group does not start at offset 4: %s", out)
+	}
+}
+
+func TestAPatternTakesExclusionsAndReportsWhatItCannotCreate(t *testing.T) {
+	_, _, from, to := startMirroring(t, 1)
+	for _, name := range []string{"a", "a-tmp", "b.c", "__tool"} {
+		from.expect(0, "", "topic create "+name, "")
+	}
+	to.expect(0, "", "topic create b_c", "")
+	create := "mirror create --pattern .* --exclude .*-tmp --exclude x --source old"
+	requireText(t, to.expect(0, "", create, "b.c is not mirrored"), "It mirrors [a].")
+	to.expect(0, "", create, "__tool is not mirrored")
+	from.expect(0, "", "topic create x", "")
+	from.expect(0, "", "topic create xy", "")
+	to.awaitMirrors("", "PARTITIONS a old mirroring 0 1 copying xy old mirroring 0 1 copying")
+}
+
 func TestMirrorPatterns(t *testing.T) {
 	_, _, from, to := startMirroring(t, 1)
 	for _, name := range []string{"shop-a", "shop-local", "my-shop-a"} {
@@ -182,6 +246,8 @@ func TestMirrorArgumentsAreCheckedBeforeAnyRequest(t *testing.T) {
 		"create orders --source old -r 0":        "positive",
 		"create orders --source old -c x":        "name=value",
 		"create --source old --pattern *":        "regular expression",
+		"create x --source old --exclude y":      "either",
+		"status --exclude (":                     "regular expression",
 		"promote --force":                        "name a topic",
 		"promote --source old --pattern=":        "empty",
 		"promote --source= --pattern .*":         "empty",

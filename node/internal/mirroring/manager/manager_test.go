@@ -38,11 +38,15 @@ func startSites(t *testing.T, nodes int) (src, dst *site) {
 	t.Parallel()
 	src = startSite(t)
 	src.createTopic("t")
+	return src, startStandby(t, src, nodes)
+}
+
+func startStandby(t *testing.T, src *site, nodes int) *site {
 	opts := []seedlogtest.Option{seedlogtest.Nodes(nodes), seedlogtest.Setting("mirror.source.a.bootstrap.servers", src.Brokers()[0])}
 	for _, name := range []string{"metadata.max.age.ms", "group.offsets.interval.ms", "promotion.quiet.ms", "fetch.max.wait.ms"} {
 		opts = append(opts, seedlogtest.Setting("mirror.source.a."+name, "50"))
 	}
-	return src, startSite(t, opts...)
+	return startSite(t, opts...)
 }
 
 func (s *site) check(_ any, err error) {

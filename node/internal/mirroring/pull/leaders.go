@@ -43,7 +43,9 @@ func (u *Puller) review(t *task.T, running []*partition) {
 		}
 		switch route, _ := v.Route(p.topic, p.key.Partition); {
 		case route == s.route && survey.ConfirmsLeader(v, p.topic, p.key.Partition) == nil:
-			s.confirmedMs = beganMs
+			if len(v.Topics[p.topic].Partitions) == len(s.link.Partitions) { // otherwise the topic lacks whole partitions
+				s.confirmedMs = beganMs
+			}
 		case route.Addr != "" && route != s.route && route.LeaderEpoch >= s.route.LeaderEpoch:
 			s.recall()
 		}
