@@ -46,6 +46,9 @@ func (p *promoter) check(t *task.T, links []*link.Link, until clock.Instant) map
 
 // try moves the mirrors that would lose nothing to the state Promoting. It returns what each other one waits for.
 func (p *promoter) try(t *task.T, links []*link.Link, until clock.Instant) map[string]*mirror.Topic {
+	if len(links) == 0 {
+		return nil
+	}
 	p.awaitQuiet(t, links, until)
 	a, began := p.newAttempt(links, false, until), t.Now()
 	// Offsets are stored only for the mirrors that are about to be promoted. Those of running applications must wait for
