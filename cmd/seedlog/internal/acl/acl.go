@@ -67,8 +67,11 @@ func removeCommand() *cobra.Command {
 	return c
 }
 
-// row is one ACL of the output.
-type row struct {
+// Header names the columns of a table of ACLs.
+const Header = "TYPE\tNAME\tPATTERN\tPRINCIPAL\tHOST\tOPERATION\tPERMISSION"
+
+// Row is one ACL of the output.
+type Row struct {
 	Type       kmsg.ACLResourceType        `json:"resource_type"`
 	Name       string                      `json:"resource_name"`
 	Pattern    kmsg.ACLResourcePatternType `json:"pattern_type"`
@@ -78,14 +81,15 @@ type row struct {
 	Permission kmsg.ACLPermissionType      `json:"permission"`
 }
 
-func (r row) cells() string {
+// Cells returns the columns of Header, separated by tabs.
+func (r Row) Cells() string {
 	return strings.Join([]string{
 		r.Type.String(), cli.Cell(r.Name), r.Pattern.String(), cli.Cell(r.Principal), cli.Cell(r.Host), r.Operation.String(), r.Permission.String(),
 	}, "\t")
 }
 
 // run runs an action and prints the ACLs that it returns, even after a partial failure.
-func (s *selection) run(c *cobra.Command, action func(context.Context, *kgo.Client, []filter) ([]row, error)) error {
+func (s *selection) run(c *cobra.Command, action func(context.Context, *kgo.Client, []filter) ([]Row, error)) error {
 	filters, err := s.filters()
 	if err != nil {
 		return err
@@ -95,19 +99,19 @@ func (s *selection) run(c *cobra.Command, action func(context.Context, *kgo.Clie
 		if err != nil && found == nil {
 			return err
 		}
-		byText := map[string]row{}
+		byText := map[string]Row{}
 		for _, r := range found {
-			byText[r.cells()] = r
+			byText[r.Cells()] = r
 		}
-		rows, lines := []row{}, cli.SortedKeys(byText)
+		rows, lines := []Row{}, cli.SortedKeys(byText)
 		for _, line := range lines {
 			rows = append(rows, byText[line])
 		}
-		return errors.Join(s.PrintTable(c, rows, slices.Insert(lines, 0, "TYPE\tNAME\tPATTERN\tPRINCIPAL\tHOST\tOPERATION\tPERMISSION")), err)
+		return errors.Join(s.PrintTable(c, rows, slices.Insert(lines, 0, Header)), err)
 	})
 }
 
-func add(ctx context.Context, cl *kgo.Client, filters []filter) (rows []row, err error) {
+func add(ctx context.Context, cl *kgo.Client, filters []filter) (rows []Row, err error) {
 	req := kmsg.NewPtrCreateACLsRequest()
 	for _, f := range filters {
 		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
@@ -123,13 +127,22 @@ func add(ctx context.Context, cl *kgo.Client, filters []filter) (rows []row, err
 		if a, r := req.Creations[i], resp.Results[i]; r.ErrorCode != 0 {
 			err = cli.ResponseError(r.ErrorCode, r.ErrorMessage)
 		} else {
-			rows = append(rows, row{a.ResourceType, a.ResourceName, a.ResourcePatternType, a.Principal, a.Host, a.Operation, a.PermissionType})
+			rows = append(rows, Row{a.ResourceType, a.ResourceName, a.ResourcePatternType, a.Principal, a.Host, a.Operation, a.PermissionType})
 		}
 	}
 	return rows, err
 }
 
-func list(ctx context.Context, cl *kgo.Client, filters []filter) (rows []row, err error) {
+// All returns every ACL of a cluster.
+func All(ctx context.Context, cl *kgo.Client) ([]Row, error) {
+	filters, err := new(selection).filters()
+	if err != nil {
+		return nil, err
+	}
+	return list(ctx, cl, filters)
+}
+
+func list(ctx context.Context, cl *kgo.Client, filters []filter) (rows []Row, err error) {
 	for _, f := range filters {
 		req := kmsg.DescribeACLsRequest{
 			ResourceType: f.ResourceType, ResourceName: f.ResourceName, ResourcePatternType: f.ResourcePatternType,
@@ -144,14 +157,14 @@ func list(ctx context.Context, cl *kgo.Client, filters []filter) (rows []row, er
 		}
 		for _, r := range resp.Resources {
 			for _, a := range r.ACLs {
-				rows = append(rows, row{r.ResourceType, r.ResourceName, r.ResourcePatternType, a.Principal, a.Host, a.Operation, a.PermissionType})
+				rows = append(rows, Row{r.ResourceType, r.ResourceName, r.ResourcePatternType, a.Principal, a.Host, a.Operation, a.PermissionType})
 			}
 		}
 	}
 	return rows, nil
 }
 
-func remove(ctx context.Context, cl *kgo.Client, filters []filter) (rows []row, err error) {
+func remove(ctx context.Context, cl *kgo.Client, filters []filter) (rows []Row, err error) {
 	resp, err := (&kmsg.DeleteACLsRequest{Filters: filters}).RequestWith(ctx, cl)
 	if err != nil {
 		return nil, err
@@ -159,7 +172,7 @@ func remove(ctx context.Context, cl *kgo.Client, filters []filter) (rows []row, 
 	for _, r := range resp.Results {
 		err = cmp.Or(err, cli.ResponseError(r.ErrorCode, r.ErrorMessage))
 		for _, a := range r.MatchingACLs {
-			rows = append(rows, row{a.ResourceType, a.ResourceName, a.ResourcePatternType, a.Principal, a.Host, a.Operation, a.PermissionType})
+			rows = append(rows, Row{a.ResourceType, a.ResourceName, a.ResourcePatternType, a.Principal, a.Host, a.Operation, a.PermissionType})
 		}
 	}
 	if rows == nil && err == nil {

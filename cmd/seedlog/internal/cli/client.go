@@ -27,6 +27,7 @@ type ClientFlags struct {
 	format  string
 
 	command       *cobra.Command
+	brokersFlag   string // the name of the flag that sets Brokers
 	commandConfig string
 	configured    []kgo.Opt // the client options parsed from the commandConfig file, once it has been read
 }
@@ -41,7 +42,7 @@ func (f *ClientFlags) Register(c *cobra.Command) {
 func (f *ClientFlags) RegisterConnection(c *cobra.Command) {
 	c.Flags().StringSliceVarP(&f.Brokers, "bootstrap-server", "b", []string{"127.0.0.1:9092"}, "brokers to connect to, host:port,...")
 	c.Flags().StringVar(&f.commandConfig, "command-config", "", "file with Kafka client properties, for TLS and SASL")
-	f.command = c
+	f.command, f.brokersFlag = c, "bootstrap-server"
 }
 
 // Args returns the flags with which another command reaches the same cluster as the same user, from any

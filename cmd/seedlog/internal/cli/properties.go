@@ -111,7 +111,7 @@ func (f *ClientFlags) commandConfigOptions() ([]kgo.Opt, error) {
 		case name == "client.id":
 			opts = append(opts, kgo.ClientID(strings.TrimSpace(props[name])))
 		case name == "bootstrap.servers":
-			if !f.command.Flags().Changed("bootstrap-server") {
+			if !f.command.Flags().Changed(f.brokersFlag) {
 				f.Brokers = config.SplitList(props[name])
 			}
 		case name != "security.protocol" && family != "ssl" && family != "sasl" && family != "config":

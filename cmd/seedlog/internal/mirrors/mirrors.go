@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/seedlog/internal/access"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/node/mirror"
 )
@@ -20,6 +21,7 @@ import (
 func Command() *cobra.Command {
 	return cli.Family("mirror", "Copy topics from another cluster with the same offsets, and promote the copies",
 		createCommand(), removePatternCommand(), statusCommand(), promoteCommand(),
+		access.Command(),
 		stateCommand(mirror.Pause, "Stop copying records, settings and group offsets", "Paused"),
 		stateCommand(mirror.Resume, "Restart paused or failed mirrors", "Resumed"))
 }

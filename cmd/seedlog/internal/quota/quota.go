@@ -116,23 +116,24 @@ func (in *invocation) alter(ops []kadm.AlterClientQuotaOp) error {
 		if err != nil {
 			return err
 		}
-		return in.Print(in.c, map[string]entity{"entity": entityOf(in.entity)}, "Updated the quotas of %s.\n", entityOf(in.entity))
+		return in.Print(in.c, map[string]Entity{"entity": EntityOf(in.entity)}, "Updated the quotas of %s.\n", EntityOf(in.entity))
 	})
 }
 
-// entity maps quota entity types, such as "user", to names. A nil name stands for the default entity of that
+// Entity maps quota entity types, such as "user", to names. A nil name stands for the default entity of that
 // type.
-type entity map[string]*string
+type Entity map[string]*string
 
-func entityOf(parts kadm.ClientQuotaEntity) entity {
-	e := entity{}
+// EntityOf returns the entity that has the given parts.
+func EntityOf(parts kadm.ClientQuotaEntity) Entity {
+	e := Entity{}
 	for _, part := range parts {
 		e[part.Type] = part.Name
 	}
 	return e
 }
 
-func (e entity) String() string {
+func (e Entity) String() string {
 	var parts []string
 	for _, kind := range entityTypes {
 		if name, ok := e[kind]; ok {
@@ -144,7 +145,7 @@ func (e entity) String() string {
 
 // row is one quota of the output.
 type row struct {
-	Entity entity  `json:"entity"`
+	Entity Entity  `json:"entity"`
 	Quota  string  `json:"quota"`
 	Value  float64 `json:"value"`
 }
@@ -166,7 +167,7 @@ func list(in *invocation, _ []string) error {
 		rows, lines := []row{}, []string{"ENTITY\tQUOTA\tVALUE"}
 		for _, d := range described {
 			for _, v := range d.Values {
-				rows = append(rows, row{entityOf(d.Entity), v.Key, v.Value})
+				rows = append(rows, row{EntityOf(d.Entity), v.Key, v.Value})
 			}
 		}
 		slices.SortFunc(rows, func(a, b row) int {
