@@ -16,11 +16,11 @@ func (s *security) loadSources(t *task.T) error {
 		return nil
 	}
 	for _, cfg := range s.env.cfg.MirrorSources() {
-		credentials, reload, err := s.authn.SourceCredentials(t, cfg)
+		credentials, err := s.authn.SourceCredentials(t, cfg)
 		if err != nil {
 			return fmt.Errorf("mirror.source.%s: %w", cfg.Name, err)
 		}
-		s.sources = append(s.sources, source.New(s.env.RT, s.env.Net, s.env.Rand("mirror source "+cfg.Name), cfg, credentials, reload))
+		s.sources = append(s.sources, source.New(s.env.RT, s.env.Net, s.env.Rand("mirror source "+cfg.Name), cfg, credentials, credentials.Err))
 	}
 	return nil
 }

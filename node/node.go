@@ -49,6 +49,9 @@ type Host struct {
 	Format bool
 	// Security is needed for TLS and OAUTHBEARER; otherwise it may be nil.
 	Security SecurityProvider
+	// ReadSettings reads the node's properties that begin with a prefix again, and resolves their config providers.
+	// If it is nil, the credentials of mirror sources change only with their store files.
+	ReadSettings func(prefix string) (map[string]string, error)
 	// Meter returns the conn.Meter that records metrics for the named listener's requests. The field may be nil.
 	Meter func(listener string) conn.Meter
 	// Objects is the object store of tiered storage, or nil if there is none. The store itself must prepend the

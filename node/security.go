@@ -31,7 +31,7 @@ type security struct {
 // load reads the certificates and SASL settings.
 func (s *security) load(t *task.T) (err error) {
 	s.authn, err = authn.New(t, authn.Env{
-		Provider: s.env.Security, Entropy: s.env.Entropy, Events: s.env.Events, Credentials: s.scramCredentials,
+		Provider: s.env.Security, Entropy: s.env.Entropy, Events: s.env.Events, Credentials: s.scramCredentials, ReadSettings: s.env.ReadSettings,
 	}, s.env.cfg)
 	if err == nil {
 		err = s.loadSources(t)

@@ -128,7 +128,7 @@ type Pattern struct {
 type Problem struct {
 	Broker int32  `json:"broker"`
 	Source string `json:"source"`
-	// Work is "topics", "settings", "group offsets", "topics and group offsets" or "certificates".
+	// Work is "topics", "settings", "group offsets", "topics and group offsets" or "credentials".
 	Work string `json:"work"`
 	// Topic is empty if the problem concerns the whole source.
 	Topic  string `json:"topic,omitempty"`

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"maps"
 	"net"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -38,6 +39,8 @@ type NodeFlags struct {
 	base map[string]string
 	// source is the file that the settings were read from, or nil.
 	source *cli.PropertiesFile
+	// piped is set if that file, such as /dev/stdin, can be read only once.
+	piped bool
 }
 
 // Register adds the flags to a command.
@@ -65,6 +68,8 @@ func (f *NodeFlags) properties() (map[string]string, error) {
 			return nil, err
 		}
 		maps.Copy(props, f.source.Values)
+		info, err := os.Stat(f.file)
+		f.piped = err == nil && !info.Mode().IsRegular()
 	}
 	if f.dataDir != "" {
 		props["log.dirs"] = f.dataDir
@@ -80,6 +85,21 @@ func (f *NodeFlags) properties() (map[string]string, error) {
 		props[k] = v
 	}
 	return props, nil
+}
+
+// reread implements node.Host.ReadSettings. It has a value receiver, so that it leaves f.source as it was.
+func (f NodeFlags) reread(prefix string) (map[string]string, error) {
+	if f.piped {
+		f.base = f.source.Values
+	}
+	props, err := f.properties()
+	if err != nil {
+		return nil, err
+	}
+	maps.DeleteFunc(props, func(name, _ string) bool {
+		return !strings.HasPrefix(name, prefix) && !strings.HasPrefix(name, "config.providers")
+	})
+	return cli.ResolveProviders(props)
 }
 
 // Load reads and validates the settings, and warns of those that are ignored.

@@ -118,7 +118,7 @@ func (f *startFlags) serve(log *slog.Logger) error {
 		return systemd.SettingsFailure(err)
 	}
 	defer release()
-	host.Objects = objects
+	host.Objects, host.ReadSettings = objects, f.reread
 	signals := stopSignals()
 	var metrics *monitor.Metrics
 	if cfg.HTTPAddress != "" {

@@ -2,6 +2,7 @@ package manager
 
 import (
 	"cmp"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/node/config"
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/mirroring/plan"
 	"seedlog/node/internal/mirroring/source"
@@ -48,8 +50,10 @@ func (f *topicFollower) run(t *task.T) {
 	for !t.Stopping() {
 		seen := f.wake.Generation()
 		var problems []mirror.Problem
-		if err := f.source.Reload(t); err != nil {
-			problems = append(problems, f.problem("certificates", "", err.Error()))
+		if err := f.source.ReloadErr(); err != nil {
+			p := f.problem("credentials", "", err.Error())
+			p.Notice = errors.Is(err, config.ErrSourceUndefined) && len(mirroring(*f.links.Load(), f.source.Name)) == 0
+			problems = append(problems, p)
 		}
 		if f.isFirst() {
 			problems = slices.Concat(problems, f.followPatterns(t), f.followSome(t))

@@ -31,9 +31,9 @@ const (
 // Cluster holds the connections to one source. Any task may use it.
 type Cluster struct {
 	config.MirrorSource
-	// Reload reads the key store and the trust store again, if they have changed.
-	Reload func(*task.T) error
-	env    peer.Env
+	// ReloadErr returns why the credentials in use are not those in the files, or nil.
+	ReloadErr func() error
+	env       peer.Env
 
 	mu     task.Mutex
 	closed bool
@@ -45,9 +45,9 @@ type Cluster struct {
 }
 
 // New returns a client that connects on demand.
-func New(rt task.Runtime, network net.Network, random *rand.Rand, cfg config.MirrorSource, credentials peer.Credentials, reload func(*task.T) error) *Cluster {
+func New(rt task.Runtime, network net.Network, random *rand.Rand, cfg config.MirrorSource, credentials peer.Credentials, reloadErr func() error) *Cluster {
 	c := &Cluster{
-		MirrorSource: cfg, Reload: reload, random: random, known: cfg.Bootstrap, idle: map[string][]*peer.Client{}, avoid: map[string]clock.Instant{},
+		MirrorSource: cfg, ReloadErr: reloadErr, random: random, known: cfg.Bootstrap, idle: map[string][]*peer.Client{}, avoid: map[string]clock.Instant{},
 		env: peer.Env{RT: rt, Net: network, ClientID: cfg.ClientID, Credentials: credentials, External: true},
 	}
 	c.mu.Init(rt, "source.Cluster")

@@ -41,12 +41,15 @@ type Env struct {
 	Events   event.Sink
 	// Credentials returns the image that holds the current SCRAM credentials.
 	Credentials func() *meta.Image
+	// ReadSettings is node.Host.ReadSettings. It may be nil.
+	ReadSettings func(prefix string) (map[string]string, error)
 }
 
 // Manager holds the security state of every listener that is not PLAINTEXT.
 type Manager struct {
 	env       Env
 	listeners []*listener
+	sources   []*SourceCredentials
 
 	reloading task.Gate // guards cfg and listener.failure
 	cfg       *config.Config

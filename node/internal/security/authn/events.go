@@ -35,6 +35,37 @@ func (e reloadFailed) Fields(f *event.Fields) {
 	f.Err(e.Err)
 }
 
+// sourceReloaded reports that a broker has reloaded the credentials for a mirror source, which new connections
+// will use.
+type sourceReloaded struct {
+	Source string
+}
+
+// Name implements event.Event.
+func (sourceReloaded) Name() string { return "mirror-credentials-reloaded" }
+
+// Fields implements event.Event.
+func (e sourceReloaded) Fields(f *event.Fields) { f.Str("source", e.Source) }
+
+// sourceReloadFailed reports that reloading the credentials for a mirror source failed, so the broker keeps the
+// previous ones.
+type sourceReloadFailed struct {
+	Source string
+	Err    error
+}
+
+// Name implements event.Event.
+func (sourceReloadFailed) Name() string { return "mirror-credentials-kept" }
+
+// Level implements event.Leveled.
+func (sourceReloadFailed) Level() event.Level { return event.Warn }
+
+// Fields implements event.Event.
+func (e sourceReloadFailed) Fields(f *event.Fields) {
+	f.Str("source", e.Source)
+	f.Err(e.Err)
+}
+
 // warning reports that part of a listener's settings, key store or trust store is ignored or not applied as
 // configured.
 type warning struct {

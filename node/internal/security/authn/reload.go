@@ -78,8 +78,11 @@ func (m *Manager) Reconfigure(t *task.T, cfg *config.Config) {
 	m.reload(t)
 }
 
-// Watch starts a task in g that reloads stores when their files change.
+// Watch starts tasks in g that reload stores, and the credentials of mirror sources, when their files change.
 func (m *Manager) Watch(g *task.Group) {
+	for _, c := range m.sources {
+		g.Go("credentials watcher "+c.source.Name, c.watch)
+	}
 	if !slices.ContainsFunc(m.listeners, func(l *listener) bool { return l.stores() != nil }) {
 		return
 	}

@@ -2,54 +2,108 @@ package authn
 
 import (
 	"fmt"
+	"maps"
 	"strings"
 
 	"seedlog/clock/task"
 	"seedlog/net"
 	"seedlog/node/config"
-	"seedlog/node/peer"
 	"seedlog/node/sasl"
 )
 
-// sourceCredentials secure the connections to a mirror source.
-type sourceCredentials struct {
-	tls task.Published[net.TLS]
-	login
+// SourceCredentials secure the connections to a mirror source. They follow the properties file and the files that
+// it names. A change applies as a whole, or not at all.
+type SourceCredentials struct {
+	manager *Manager
+	source  config.MirrorSource
+	state   task.Published[sourceState]
+}
+
+type sourceState struct {
+	settings config.Security
+	tls      net.TLS
+	login    login
+	err      error // of the last reload
+}
+
+// SourceCredentials loads the credentials for a mirror source. It must be called before Watch.
+func (m *Manager) SourceCredentials(t *task.T, s config.MirrorSource) (*SourceCredentials, error) {
+	c := &SourceCredentials{manager: m, source: s}
+	state, err := c.load(t, s.Security, sourceState{})
+	if err != nil {
+		return nil, err
+	}
+	c.state.Init(t.Runtime(), &state)
+	if s.Protocol.UsesTLS() || s.Protocol.UsesSASL() && m.env.ReadSettings != nil {
+		m.sources = append(m.sources, c)
+	}
+	return c, nil
 }
 
 // TLS implements peer.Credentials.
-func (c *sourceCredentials) TLS() net.TLS { return *c.tls.Load() }
+func (c *SourceCredentials) TLS() net.TLS { return c.state.Load().tls }
 
-// SourceCredentials loads the credentials for a mirror source. The returned function reads the key store and the
-// trust store again if their files have changed. After an error, the previous stores stay in use.
-func (m *Manager) SourceCredentials(t *task.T, s config.MirrorSource) (_ peer.Credentials, reload func(*task.T) error, err error) {
-	c := new(sourceCredentials)
-	c.tls.Init(t.Runtime(), new(net.TLS))
-	mechanism := strings.ToUpper(s.Security["sasl.mechanism"])
-	if m.env.Provider == nil && (s.Protocol.UsesTLS() || mechanism == sasl.OAuthBearer) {
-		return nil, nil, errNoProvider
-	}
-	if s.Protocol.UsesSASL() {
-		if err := sasl.CheckMechanism(mechanism); err != nil {
-			return nil, nil, fmt.Errorf("sasl.mechanism: %w", err)
+// SASL implements peer.Credentials.
+func (c *SourceCredentials) SASL(t *task.T) (string, sasl.Client, error) {
+	return c.state.Load().login.SASL(t)
+}
+
+// Err returns the error of the last reload, after which the previous credentials stay in use.
+func (c *SourceCredentials) Err() error { return c.state.Load().err }
+
+func (c *SourceCredentials) watch(t *task.T) {
+	events := c.manager.env.Events
+	for t.Sleep(t.Now().Add(watchInterval)) {
+		old := *c.state.Load()
+		next, err := c.reload(t, old)
+		if err != nil {
+			next = old
+			if next.err = err; old.err == nil || old.err.Error() != err.Error() {
+				events.Emit(sourceReloadFailed{c.source.Name, err})
+			}
 		}
-		module, err := sasl.FindModule(mechanism, s.Security["sasl.jaas.config"], nil)
+		c.state.Store(&next)
+		if next.tls != old.tls || !maps.Equal(next.settings, old.settings) {
+			events.Emit(sourceReloaded{c.source.Name})
+		}
+	}
+}
+
+func (c *SourceCredentials) reload(t *task.T, old sourceState) (sourceState, error) {
+	settings := old.settings
+	if read := c.manager.env.ReadSettings; read != nil {
+		props, err := read(c.source.Prefix())
 		if err == nil {
-			c.login, err = m.newLogin(t, mechanism, s.Security, module)
+			settings, err = c.source.ReloadSecurity(props)
 		}
 		if err != nil {
-			return nil, nil, err
+			return old, err
 		}
 	}
-	reload = func(t *task.T) error {
-		if !s.Protocol.UsesTLS() {
-			return nil
+	return c.load(t, settings, old)
+}
+
+// load keeps the old login while the settings are unchanged, because it caches a token or a salted password.
+func (c *SourceCredentials) load(t *task.T, settings config.Security, old sourceState) (next sourceState, err error) {
+	next = sourceState{settings: settings, login: old.login}
+	provider, protocol, mechanism := c.manager.env.Provider, c.source.Protocol, strings.ToUpper(settings["sasl.mechanism"])
+	if provider == nil && (protocol.UsesTLS() || mechanism == sasl.OAuthBearer) {
+		return old, errNoProvider
+	}
+	if protocol.UsesSASL() && !maps.Equal(settings, old.settings) {
+		if err := sasl.CheckMechanism(mechanism); err != nil {
+			return old, fmt.Errorf("sasl.mechanism: %w", err)
 		}
-		tls, err := m.env.Provider.LoadTLS(t, s.Security, c.TLS())
+		module, err := sasl.FindModule(mechanism, settings["sasl.jaas.config"], nil)
 		if err == nil {
-			c.tls.Store(&tls)
+			next.login, err = c.manager.newLogin(t, mechanism, settings, module)
 		}
-		return err
+		if err != nil {
+			return old, err
+		}
 	}
-	return c, reload, reload(t)
+	if protocol.UsesTLS() {
+		next.tls, err = provider.LoadTLS(t, settings, old.tls)
+	}
+	return next, err
 }
