@@ -17,6 +17,7 @@ import matrix
 import migration
 import mirroring
 import monitoring
+import move_in
 import security
 import share_groups
 import streams_groups
@@ -58,5 +59,6 @@ CASES = [
     Case("migration-markers", markers.case, ["java"]),
     Case("migration-refusals", migration.refusal_case, ["java"]),
     Case("mirroring", mirroring.case, ["java", "kcat", "python/confluent-kafka"]),
+    Case("move-in", move_in.case, ["java"]),
     Case("rolling-upgrade", migration.release_case, ["java", *(f"release/{commit}" for commit in migration.RELEASES)]),
 ]

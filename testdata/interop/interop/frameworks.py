@@ -4,7 +4,7 @@ import json
 import random
 import time
 from collections import Counter, defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from functools import partial
 from http.client import HTTPConnection
 from pathlib import Path
@@ -107,14 +107,14 @@ def check_counts(output: list[str], expected: Counter[str]) -> None:
         expect(updates[word] == list(range(1, expected[word] + 1)), f"{word} occurs {expected[word]} times; updates: {updates[word]}")
 
 
-def worker_properties(cluster: Cluster, directory: Path, port: int) -> Path:
+def worker_command(address: str, directory: Path, port: int, settings: Iterable[str] = ()) -> list[str]:
     services = directory / "plugins" / "META-INF" / "services"
-    services.mkdir(parents=True)
+    services.mkdir(parents=True, exist_ok=True)
     for kind in ("Source", "Sink"):
         (services / f"org.apache.kafka.connect.{kind.lower()}.{kind}Connector").write_text(f"Numbers${kind}\n")
     path = directory / "worker.properties"
     path.write_text(f"""
-        bootstrap.servers={cluster.address}
+        bootstrap.servers={address}
         listeners=http://127.0.0.1:{port}
         group.id=connect
         config.storage.topic=connect-configs
@@ -127,8 +127,10 @@ def worker_properties(cluster: Cluster, directory: Path, port: int) -> Path:
         offset.flush.interval.ms=1000
         scheduled.rebalance.max.delay.ms=0
         plugin.discovery=service_load
-    """)
-    return path
+    """ + "\n".join(settings))
+    argv = java("org.apache.kafka.connect.cli.ConnectDistributed", path)
+    argv[argv.index("-cp") + 1] += f":{directory}/plugins"
+    return argv
 
 
 def rest(port: int, method: str, path: str, body: object = None) -> tuple[int, str]:
@@ -146,8 +148,7 @@ def rest(port: int, method: str, path: str, body: object = None) -> tuple[int, s
 def connect(cluster: Cluster, directory: Path) -> None:
     create_topic(cluster, "numbers")
     port = free_ports(1)
-    argv = java("org.apache.kafka.connect.cli.ConnectDistributed", worker_properties(cluster, directory, port))
-    argv[argv.index("-cp") + 1] += f":{directory}/plugins"
+    argv = worker_command(cluster.address, directory, port)
     connectors = {
         "sink": {"connector.class": "Numbers$Sink", "topics": "numbers", "tasks.max": "2"},
         "source": {"connector.class": "Numbers$Source", "topic": "numbers", "count": str(CONNECT_RECORDS)},

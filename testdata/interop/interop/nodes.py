@@ -28,6 +28,8 @@ class Node(Server):
         super().__init__(directory / f"node{node_id}")
         self.id, self.binary = node_id, binary
         self.properties = self.directory / "server.properties"
+        self.own_settings: list[str] = []
+        self.format_flags: list[str] = []
 
     def command(self) -> list[str]:
         return [str(self.binary), "start", "--config", str(self.properties)] if self.binary else java("kafka.Kafka", self.properties)
@@ -56,9 +58,9 @@ def running_cluster(nodes: list[Node], settings: Iterable[str], dynamic: bool = 
         flags = ["--initial-controllers", ",".join(f"{n.id}@{n.controller}:{run([SEEDLOG, 'storage', 'random-uuid']).strip()}" for n in nodes)]
     with ExitStack() as running:
         for n in nodes:
-            write_properties(n, [f"node.id={n.id}", *quorum, *settings])
+            write_properties(n, [f"node.id={n.id}", *quorum, *settings, *n.own_settings])
             tool = [str(n.binary), "storage"] if n.binary else java("kafka.tools.StorageTool")
-            run([*tool, "format", "-t", cluster_id, "--config", n.properties, *flags])
+            run([*tool, "format", "-t", cluster_id, "--config", n.properties, *flags, *n.format_flags])
             n.spawn()
             running.callback(n.kill)
         for n in nodes:

@@ -28,12 +28,13 @@ public final class Numbers {
         @Override public void stop() {}
     }
 
-    /** Emits at most 5,000 numbers a second, so that a node can be killed midway. */
+    /** Emits "batch" numbers (500 by default) every 100 ms, so that a node can be killed midway. */
     public static final class Generator extends SourceTask {
         private static final Map<String, String> PARTITION = Map.of("source", "numbers");
         private String topic;
         private long next;
         private long count;
+        private int batch;
 
         @Override public String version() { return VERSION; }
         @Override public void stop() {}
@@ -42,6 +43,7 @@ public final class Numbers {
         public void start(Map<String, String> config) {
             topic = config.get("topic");
             count = Long.parseLong(config.get("count"));
+            batch = Integer.parseInt(config.getOrDefault("batch", "500"));
             Map<String, Object> stored = context.offsetStorageReader().offset(PARTITION);
             next = stored == null ? 0 : (Long) stored.get("next");
         }
@@ -50,7 +52,7 @@ public final class Numbers {
         public List<SourceRecord> poll() throws InterruptedException {
             Thread.sleep(100);
             List<SourceRecord> records = new ArrayList<>();
-            while (next < count && records.size() < 500) {
+            while (next < count && records.size() < batch) {
                 String text = Long.toString(next++);
                 records.add(new SourceRecord(PARTITION, Map.of("next", next), topic, Schema.STRING_SCHEMA, text, Schema.STRING_SCHEMA, text));
             }

@@ -18,8 +18,9 @@ public final class ShareWorker {
     public static void main(String[] args) throws Exception {
         var input = new Thread(() -> new java.util.Scanner(System.in).hasNext());
         input.start();
-        Map<String, Object> settings = Map.of("bootstrap.servers", args[0], "group.id", args[1], "share.acknowledgement.mode", "explicit",
-            "share.acquire.mode", "record_limit", "max.poll.records", 50);
+        var settings = ClientSettings.load();
+        settings.putAll(Map.of("bootstrap.servers", args[0], "group.id", args[1], "share.acknowledgement.mode", "explicit",
+            "share.acquire.mode", "record_limit", "max.poll.records", 50));
         try (var consumer = new KafkaShareConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
             consumer.subscribe(List.of(args[2]));
             while (input.isAlive()) {

@@ -12,7 +12,7 @@ import org.apache.kafka.streams.state.BuiltInDslStoreSuppliers;
  */
 public final class WordCount {
     public static void main(String[] args) throws IOException {
-        Properties config = new Properties();
+        Properties config = ClientSettings.load();
         config.put("application.id", "word-count");
         config.put("bootstrap.servers", args[0]);
         config.put("state.dir", args[1]);
