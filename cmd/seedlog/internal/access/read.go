@@ -72,16 +72,21 @@ func (c *cluster) readQuotas(ctx context.Context, cl *kgo.Client) (err error) {
 }
 
 func (c *cluster) readUsers(ctx context.Context, cl *kgo.Client) error {
-	users, err := kadm.NewClient(cl).DescribeUserSCRAMs(ctx)
-	c.mechanisms = map[string][]string{}
-	for name, u := range users {
-		if u.Err != nil {
-			return cli.Detailed(u.Err, u.ErrMessage)
-		}
-		for _, info := range u.CredInfos {
-			c.mechanisms[name] = append(c.mechanisms[name], info.Mechanism.String())
-		}
-		slices.Sort(c.mechanisms[name])
+	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
+	req.Users = []kmsg.DescribeUserSCRAMCredentialsRequestUser{} // with null, Kafka does not respond if it denies access
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return err
 	}
-	return err
+	c.mechanisms = map[string][]string{}
+	for _, u := range resp.Results {
+		if u.ErrorCode != 0 {
+			return cli.ResponseError(u.ErrorCode, u.ErrorMessage)
+		}
+		for _, info := range u.CredentialInfos {
+			c.mechanisms[u.User] = append(c.mechanisms[u.User], kadm.ScramMechanism(info.Mechanism).String())
+		}
+		slices.Sort(c.mechanisms[u.User])
+	}
+	return cli.ResponseError(resp.ErrorCode, resp.ErrorMessage)
 }
