@@ -153,6 +153,9 @@ class Queue(Application):
     def command(self) -> list[str]:
         return java("ShareWorker", self.site.address, "workers", "jobs")
 
+    def accepted(self) -> list[int]:
+        return [int(line.split()[0]) for line in self.program.lines()]
+
     def add_jobs(self, count: int) -> None:
         self.produce("jobs", range(self.jobs, self.jobs + count))
         self.jobs += count
@@ -164,7 +167,7 @@ class Queue(Application):
 
     def work(self) -> None:
         self.add_jobs(100)
-        until("acceptance of all jobs", lambda: len(self.program.lines()) >= self.jobs, 120)
+        until("acceptance of all jobs", lambda: len(set(self.accepted())) >= self.jobs, 120)
 
     def stop(self) -> None:
         self.program.finish()
@@ -174,4 +177,4 @@ class Queue(Application):
         with suppress(Failure):  # the comparison names what is missing
             self.work()
         self.program.finish()
-        expect_same("accepted jobs", [int(line.split()[0]) for line in self.program.lines()], list(range(self.jobs)))
+        expect_same("accepted jobs", self.accepted(), list(range(self.jobs)))
