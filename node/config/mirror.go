@@ -135,7 +135,7 @@ func (c *Config) checkMirrorSources() error {
 		return rulef("mirror.patterns cannot be set in the properties file: run seedlog mirror create --pattern")
 	}
 	for _, s := range c.MirrorSources() {
-		prefix := sourcePrefix + s.Name + "."
+		prefix := s.Prefix()
 		if !isSourceName(s.Name) {
 			return rulef("the name of the mirror source %s must consist of 1 to 64 letters, digits, '_' and '-'", strconv.Quote(s.Name))
 		}
