@@ -33,8 +33,12 @@ func (c mirrorChange) restart(l *link.Link) ([]meta.Record, *apiError) {
 	if err := cmp.Or(violated(c.s.policy().CheckDeletion(l.Name)), checkValueSize(c.Text)); err != nil {
 		return nil, err
 	}
-	settings := l.Settings.Map()
-	maps.DeleteFunc(settings, func(name, _ string) bool { return link.Guarded(name) || name == config.TieringGeneration })
+	settings := map[string]string{}
+	for _, e := range l.Settings {
+		if !link.Guarded(e.Name) && e.Name != config.TieringGeneration {
+			settings[e.Name] = e.Value
+		}
+	}
 	maps.Copy(settings, c.Settings)
 	removal := c.s.withDeletionTimes([]meta.Record{{Body: &meta.RemoveTopicRecord{TopicID: l.ID}}}, c.in.UnixMs)
 	c.s, c.Origin.Source, c.Origin.ReplicationFactor = c.s.after(removal), l.Source, int16(l.Replicas())

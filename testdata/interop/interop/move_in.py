@@ -19,7 +19,7 @@ ROUND_TRIP = 0.08
 PATTERN = "lines|counts|word-count-.*|numbers|connect-.*|jobs"
 TOPICS = ["lines", "counts", REPARTITION, REPARTITION.replace("repartition", "changelog"),
           "numbers", "connect-configs", "connect-offsets", "connect-status", "jobs"]
-GROUPS = {"word-count", "connect-sink"}
+GROUPS = {"word-count", "connect-sink", "workers"}
 GRANTS = {
     "mirror": ["--topic=* --operation=read,describe,describe-configs", "--group=* --operation=describe"],
     "operator": ["--cluster --operation=describe,describe-configs"],
@@ -59,12 +59,12 @@ class Move:
     def __init__(self, kafka: Site, seedlog: Site, apps: list[Application], verbose: bool) -> None:
         self.kafka, self.seedlog, self.apps, self.verbose = kafka, seedlog, apps, verbose
 
-    def step(self, *args: object, codes: tuple[int, ...] = (0,)) -> str:
+    def step(self, *args: object) -> str:
         """Runs a command of the manual on Seedlog."""
         p = subprocess.run(self.seedlog.command(*args), capture_output=True, text=True, timeout=2 * TIMEOUT, check=False)
         if self.verbose:
             print(f"$ seedlog {shlex.join(map(str, args))}\n{p.stderr}{p.stdout}", end="", flush=True)
-        expect(p.returncode in codes, f"exit {p.returncode}: {p.stderr}")
+        expect(p.returncode == 0, f"exit {p.returncode}: {p.stderr}")
         return p.stdout
 
     def mirrors(self) -> list[dict[str, Any]]:
@@ -135,7 +135,7 @@ class Move:
         self.step("group", "list")
 
     def dry_run(self) -> None:
-        self.step("mirror", "promote", "--pattern", PATTERN, "--dry-run", codes=(0, 1))  # the clients still run, which blocks a promotion
+        self.step("mirror", "promote", "--pattern", PATTERN, "--dry-run")
         expect_same("states", [t["state"] for t in self.mirrors()], ["mirroring"] * len(TOPICS))
 
     def promote(self) -> None:

@@ -61,7 +61,7 @@ func (f *groupFindings) compare(image *meta.Image, s *snapshot, links []*link.Li
 		var topics, unmirrored []string
 		for _, c := range s.Groups[id].Commits {
 			if _, asked := f.Findings[c.Topic]; asked {
-				sum := sha256.Sum256(fmt.Appendf(nil, "%d %d %s", c.Partition, c.Offset, id))
+				sum := sha256.Sum256(fmt.Appendf(nil, "%d %d %d %s", c.Partition, c.Offset, c.Lag, id))
 				topics, f.Digests[c.Topic] = append(topics, c.Topic), f.Digests[c.Topic]+binary.BigEndian.Uint64(sum[:])
 			} else if image.Topic(c.Topic) == nil {
 				unmirrored = append(unmirrored, c.Topic)
@@ -94,7 +94,7 @@ func (f *groupFindings) note(id string, r written) {
 		f.omit(topic, "group %.100q is further on this cluster than in the source, and will not get the records in between", id)
 	}
 	for _, topic := range distinct(r.repeats) {
-		f.omit(topic, "share group %.100q has finished records beyond its start offset, and will get them again", id)
+		f.omit(topic, "share group %.100q has finished records beyond its start offset, and will get them again unless the source grants Read on __share_group_state", id)
 	}
 }
 

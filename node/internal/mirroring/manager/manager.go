@@ -21,7 +21,7 @@ import (
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/mirroring/pull"
 	"seedlog/node/internal/mirroring/source"
-	"seedlog/node/internal/share/sharestate"
+	"seedlog/node/internal/share/sharerpc"
 	"seedlog/node/meta"
 	"seedlog/node/mirror"
 	"seedlog/node/peer"
@@ -45,9 +45,8 @@ type Env struct {
 	Replicas           *replica.Manager
 	Groups             *coord.Coordinator
 	CreateOffsetsTopic func(*task.T)
-	// ShareStarts reads the start offsets of share groups.
-	ShareStarts func(t *task.T, keys []sharestate.Key, until clock.Instant) []sharestate.Result
-	Sources     []*source.Cluster
+	Shares             *sharerpc.Broker
+	Sources            []*source.Cluster
 }
 
 // Manager connects the parts that the package comment lists.

@@ -13,6 +13,7 @@ import (
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/mirroring/plan"
 	"seedlog/node/internal/mirroring/source"
+	"seedlog/node/internal/share/sharestate"
 	"seedlog/node/meta"
 	"seedlog/node/mirror"
 )
@@ -45,6 +46,8 @@ type snapshot struct {
 	ids     map[string]meta.UUID
 	outputs plan.Outputs
 	view    *plan.View
+	// shares has the states of share-partitions, by their keys in the source. Only the final pass reads them.
+	shares map[sharestate.Key]*sharestate.State
 }
 
 func newOffsetCopier(b *broker, c *source.Cluster) *offsetCopier {
@@ -133,7 +136,11 @@ func (o *offsetCopier) read(t *task.T, links []*link.Link, q source.GroupQuery, 
 		_, found := slices.BinarySearch(names, c.Topic)
 		return found
 	}
-	maps.DeleteFunc(s.Groups, func(_ string, g *source.Group) bool { return !slices.ContainsFunc(g.Commits, mirrored) })
+	for id, g := range s.Groups { //order: each is judged by itself
+		if !slices.ContainsFunc(g.Commits, mirrored) {
+			delete(s.Groups, id)
+		}
+	}
 	if len(s.Groups) == 0 {
 		return s, nil
 	}
@@ -237,6 +244,8 @@ func (o *offsetCopier) copyFinal(t *task.T, links []*link.Link, dryRun bool, r *
 	if o.source.Groups == "" {
 		return nil
 	}
+	// The mirrors' ends must be older than the share groups' lags.
+	w := offsetWriter{offsetCopier: o, mirrors: links, reports: o.gather(t, links, until), until: until, findings: found, dryRun: dryRun}
 	s, f := o.read(t, links, source.GroupQuery{Wanted: o.wanted(coordinators, true), Stable: links}, until)
 	if f != nil {
 		return f
@@ -252,7 +261,9 @@ func (o *offsetCopier) copyFinal(t *task.T, links []*link.Link, dryRun bool, r *
 		if !dryRun {
 			o.safe, o.held = nil, nil // these are older than what is stored now
 		}
-		w := offsetWriter{offsetCopier: o, mirrors: links, reports: o.gather(t, links, until), until: until, findings: found, dryRun: dryRun}
+		if f := w.readShareStates(t, s); f != nil {
+			return f
+		}
 		if err := w.store(t, s); err != nil {
 			return err
 		}

@@ -2,7 +2,6 @@ package manager
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,8 +13,6 @@ import (
 	"seedlog/node/group"
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/mirroring/source"
-	"seedlog/node/internal/share/sharegroup"
-	"seedlog/node/internal/share/sharestate"
 	"seedlog/node/meta"
 	"seedlog/node/mirror"
 )
@@ -56,10 +53,6 @@ type written struct {
 	starts  copiedStarts
 }
 
-// copiedStarts holds the start offsets that this broker has given to share groups. Share state cannot mark a copy, so
-// only these may be moved back.
-type copiedStarts map[sharestate.Key]int64
-
 func (w *offsetWriter) store(t *task.T, s *snapshot) (err error) {
 	targets := map[string][]mirror.Partition{}
 	for _, l := range w.mirrors {
@@ -88,7 +81,7 @@ func (w *offsetWriter) store(t *task.T, s *snapshot) (err error) {
 		}
 		results := source.InParallel(t, chunk, func(t *task.T, id string) written {
 			if s.Groups[id].Share {
-				return w.storeStarts(t, id, offsets[id])
+				return shareWriter{w, s, id}.store(t, offsets[id])
 			}
 			return w.storeCommits(t, id, offsets[id])
 		})
@@ -103,7 +96,11 @@ func (w *offsetWriter) store(t *task.T, s *snapshot) (err error) {
 			w.findings.note(chunk[i], r)
 		}
 	}
-	maps.DeleteFunc(w.starts, func(k sharestate.Key, _ int64) bool { return w.Image().TopicByID(k.Topic) == nil })
+	for k := range w.starts { //order: each is judged by itself
+		if w.Image().TopicByID(k.Topic) == nil {
+			delete(w.starts, k)
+		}
+	}
 	return err
 }
 
@@ -125,68 +122,4 @@ func (w *offsetWriter) storeCommits(t *task.T, id string, offsets []placed) (out
 		out.Code, out.Behind, out.Ahead = cmp.Or(code, reply.Code), append(out.Behind, reply.Behind...), append(out.Ahead, reply.Ahead...)
 	}
 	return out
-}
-
-var errNoShareGroups = errors.New("it is a share group, and this cluster has share.version=0")
-
-// storeStarts gives a share group the start offsets that it has in the source.
-func (w *offsetWriter) storeStarts(t *task.T, id string, offsets []placed) (out written) {
-	if len(offsets) == 0 {
-		return out
-	} else if !w.Image().ShareGroupsEnabled() {
-		return written{err: errNoShareGroups}
-	}
-	keys, local := make([]sharestate.Key, len(offsets)), make([]sharestate.Result, len(offsets))
-	for i, o := range offsets {
-		keys[i], local[i].StartOffset = sharestate.Key{Group: id, Topic: o.topicID, Partition: o.Partition}, -1
-	}
-	msg, code := w.Groups.Do(t, id, func(k group.Ticket) group.Command { return group.SharePartitions{Ticket: k, Group: id} })
-	known, _ := msg.([]sharestate.Key)
-	if len(known) > 0 {
-		local = w.ShareStarts(t, keys, w.until)
-	}
-	if out.Code = cmp.Or(code, sharegroup.Failure(local).Code); out.Code != 0 {
-		return out
-	}
-	alter, starts := group.ShareAlter{Group: id, Copied: true}, copiedStarts{}
-	var changed []string
-	for i, o := range offsets {
-		have, next := local[i].StartOffset, min(o.Offset, o.partition.HighWatermark)
-		if o.Offset >= 0 && o.Lag >= 0 && o.Offset+o.Lag < o.partition.HighWatermark && o.Offset >= o.partition.LogStart {
-			out.repeats = append(out.repeats, o.Topic)
-		}
-		switch last, copied := w.starts[keys[i]]; {
-		case w.initial && have >= 0:
-		case next > have, o.Offset < have && copied && last == have, !slices.Contains(known, keys[i]) && have < 0:
-			alter.Starts, changed = append(alter.Starts, sharegroup.Start{Topic: o.topicID, Partition: o.Partition, Offset: next}), append(changed, o.Topic)
-			starts[keys[i]] = next
-		case o.Offset < have:
-			out.Ahead = append(out.Ahead, o.Topic)
-		}
-	}
-	if len(changed) == 0 {
-		return out
-	} else if w.dryRun {
-		alter.Starts = nil // the coordinator still says whether it would refuse the change
-	}
-	for t.Now() < w.until && !t.Stopping() {
-		msg, code := w.Groups.Do(t, id, func(k group.Ticket) group.Command {
-			alter.Ticket = k
-			return alter
-		})
-		switch reply, _ := msg.(group.ShareReply); {
-		case reply.Again:
-			continue
-		case reply.Err == nil:
-			if out.Code = cmp.Or(code, sharegroup.Failure(reply.Results).Code); out.Code == 0 && !w.dryRun {
-				out.starts = starts
-			}
-		case reply.Err.Code == kerr.NonEmptyGroup.Code, reply.Err.Code == kerr.GroupIDNotFound.Code:
-			out.Behind = changed
-		default:
-			out.Code = reply.Err.Code
-		}
-		return out
-	}
-	return written{CopyReply: group.CopyReply{Code: kerr.RequestTimedOut.Code}}
 }

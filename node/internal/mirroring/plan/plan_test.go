@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/node/internal/mirroring/link"
+	"seedlog/node/internal/share/sharestate"
 	"seedlog/node/meta"
 	"seedlog/node/mirror"
 	"seedlog/storage/record"
@@ -211,5 +212,34 @@ func TestAPromotionFinishesOnlyWhenItsMarkersAreCommitted(t *testing.T) {
 	p.LastStable = 26
 	if step, _ := NextPromotionStep(l, []mirror.Partition{p}); step.Kind != link.Finish || !slices.Equal(step.LogEnds, []int64{26}) {
 		t.Errorf("took the step %+v, want to finish at offset 26", step)
+	}
+}
+
+// The first two cases are what Kafka 4.4 reports after a consumer has accepted the offsets 5 to 34.
+func TestAShareGroupContinuesWithItsUnfinishedRecords(t *testing.T) {
+	accepted := sharestate.Batch{First: 5, Last: 34, State: sharestate.Acknowledged, Count: 1}
+	released := sharestate.Batch{First: 5, Last: 9, State: sharestate.Available, Count: 2}
+	later := sharestate.Batch{First: 10, Last: 34, State: sharestate.Acknowledged, Count: 1}
+	at := func(start int64, batches ...sharestate.Batch) *sharestate.State {
+		return &sharestate.State{StartOffset: start, Batches: batches}
+	}
+	for name, c := range map[string]struct {
+		lag, end int64
+		stored   *sharestate.State
+		start    int64
+		batches  []sharestate.Batch
+		repeats  bool
+	}{
+		"drained":          {lag: 0, end: 35, start: 35},
+		"backlog":          {lag: 10, end: 45, stored: at(5, accepted), start: 35},
+		"released records": {lag: 15, end: 45, stored: at(5, released, later), start: 5, batches: []sharestate.Batch{released, later}},
+		"no state":         {lag: 10, end: 45, start: 5, repeats: true},
+		"another state":    {lag: 10, end: 45, stored: at(0, accepted), start: 5, repeats: true},
+		"nothing finished": {lag: 40, end: 45, start: 5},
+		"the mirror's end": {lag: 10, end: 20, stored: at(5, accepted), start: 20},
+	} {
+		if got, repeats := ShareProgress(5, c.lag, c.end, c.stored); got.StartOffset != c.start || !slices.Equal(got.Batches, c.batches) || repeats != c.repeats {
+			t.Errorf("%s: got %+v, %t", name, got, repeats)
+		}
 	}
 }

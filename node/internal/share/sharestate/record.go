@@ -141,3 +141,15 @@ func (r *Record) readTags(v *kbin.Reader) {
 		}
 	}
 }
+
+// Apply returns a share-partition's state after the record, for a reader that follows only some of a log's keys.
+func (r Record) Apply(before State) State {
+	switch {
+	case r.Tombstone:
+		return State{StartOffset: -1}
+	case r.Type == SnapshotType:
+		r.Batches = sorted(r.Batches, r.StartOffset, higherCount)
+		return r.State
+	}
+	return entry{State: before}.updated(r.State).State
+}

@@ -1,0 +1,139 @@
+package manager
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/clock/task"
+	"seedlog/node/group"
+	"seedlog/node/internal/mirroring/plan"
+	"seedlog/node/internal/share/sharegroup"
+	"seedlog/node/internal/share/sharestate"
+)
+
+// copiedStarts holds the start offsets that this broker has given to share groups. Share state cannot mark a copy, so
+// only these may be moved back.
+type copiedStarts map[sharestate.Key]struct{ reported, stored int64 }
+
+// sourceKey names the share-partition of an offset in the source.
+func (s *snapshot) sourceKey(id, topic string, partition int32) sharestate.Key {
+	return sharestate.Key{Group: id, Topic: s.view.Topics[topic].TopicID, Partition: partition}
+}
+
+// readShareStates adds to a snapshot the states of the share-partitions that have a backlog; see plan.ShareProgress.
+func (w *offsetWriter) readShareStates(t *task.T, s *snapshot) (f *plan.Failure) {
+	var keys []sharestate.Key
+	for _, id := range slices.Sorted(maps.Keys(s.Groups)) {
+		for _, c := range s.Groups[id].Commits {
+			if _, mirrored := s.ids[c.Topic]; mirrored && s.Groups[id].Share && c.Offset >= 0 && c.Lag != 0 {
+				keys = append(keys, s.sourceKey(id, c.Topic, c.Partition))
+			}
+		}
+	}
+	if len(keys) > 0 {
+		s.shares, f = w.source.ShareStates(t, keys, w.dryRun, w.until)
+	}
+	return f
+}
+
+// shareWriter gives one share group the progress that it has in the source. Periodic passes copy only the start
+// offsets.
+type shareWriter struct {
+	*offsetWriter
+	from *snapshot
+	id   string
+}
+
+var errNoShareGroups = errors.New("it is a share group, and this cluster has share.version=0")
+
+func (w shareWriter) store(t *task.T, offsets []placed) (out written) {
+	if len(offsets) == 0 {
+		return out
+	} else if !w.Image().ShareGroupsEnabled() {
+		return written{err: errNoShareGroups}
+	}
+	keys, local := make([]sharestate.Key, len(offsets)), make([]sharestate.Result, len(offsets))
+	for i, o := range offsets {
+		keys[i], local[i].StartOffset = sharestate.Key{Group: w.id, Topic: o.topicID, Partition: o.Partition}, -1
+	}
+	msg, code := w.Groups.Do(t, w.id, func(k group.Ticket) group.Command { return group.SharePartitions{Ticket: k, Group: w.id} })
+	known, _ := msg.([]sharestate.Key)
+	if len(known) > 0 {
+		local = w.Shares.Summarize(t, keys, w.until)
+	}
+	if out.Code = cmp.Or(code, sharegroup.Failure(local).Code); out.Code != 0 {
+		return out
+	}
+	var starts []sharegroup.Start
+	var changed []string
+	copied, wanted, final := copiedStarts{}, make([]sharestate.State, len(offsets)), w.findings != nil
+	for i, o := range offsets {
+		if wanted[i].StartOffset = min(o.Offset, o.partition.HighWatermark); final {
+			var repeats bool
+			stored := w.from.shares[w.from.sourceKey(w.id, o.Topic, o.Partition)]
+			if wanted[i], repeats = plan.ShareProgress(o.Offset, o.Lag, o.partition.HighWatermark, stored); repeats && (stored == nil || !w.dryRun) {
+				out.repeats = append(out.repeats, o.Topic)
+			}
+		}
+		have, next := local[i].StartOffset, wanted[i].StartOffset
+		last, ours := w.starts[keys[i]]
+		ours = ours && last.stored == have
+		_, exists := slices.BinarySearchFunc(known, keys[i], sharestate.Key.Compare)
+		switch {
+		case w.initial && have >= 0:
+		case next > have, next < have && ours && (final || o.Offset < last.reported), !exists && have < 0:
+			starts, changed = append(starts, sharegroup.Start{Topic: o.topicID, Partition: o.Partition, Offset: next}), append(changed, o.Topic)
+			last.reported, last.stored = o.Offset, next
+			copied[keys[i]] = last
+		case next < have:
+			out.Ahead = append(out.Ahead, o.Topic)
+		}
+	}
+	if len(starts) > 0 {
+		out.Code = w.alter(t, starts)
+	}
+	switch {
+	case out.Code == kerr.NonEmptyGroup.Code, out.Code == kerr.GroupIDNotFound.Code:
+		out.Code, out.Behind = 0, changed
+	case out.Code == 0 && !w.dryRun:
+		out.starts, out.Code = copied, w.writeBatches(t, keys, wanted)
+	}
+	return out
+}
+
+func (w shareWriter) alter(t *task.T, starts []sharegroup.Start) (code int16) {
+	if w.dryRun {
+		starts = nil // the coordinator still says whether it would refuse a change
+	}
+	for t.Now() < w.until && !t.Stopping() {
+		msg, code := w.Groups.Do(t, w.id, func(k group.Ticket) group.Command {
+			return group.ShareAlter{Ticket: k, Group: w.id, Starts: starts, Copied: true}
+		})
+		switch reply, _ := msg.(group.ShareReply); {
+		case reply.Err != nil:
+			return reply.Err.Code
+		case !reply.Again:
+			return cmp.Or(code, sharegroup.Failure(reply.Results).Code)
+		}
+	}
+	return kerr.RequestTimedOut.Code
+}
+
+// writeBatches stores the delivery states beyond the start offsets.
+func (w shareWriter) writeBatches(t *task.T, keys []sharestate.Key, wanted []sharestate.State) (code int16) {
+	for i, s := range wanted {
+		if len(s.Batches) == 0 {
+			continue
+		}
+		r := w.Shares.Summarize(t, keys[i:i+1], w.until)[0]
+		if s.StateEpoch, s.LeaderEpoch = r.StateEpoch, r.LeaderEpoch; r.Code == 0 && r.StartOffset == s.StartOffset {
+			r = w.Shares.Write(t, keys[i], s, w.until)
+		}
+		code = cmp.Or(code, r.Code)
+	}
+	return code
+}
