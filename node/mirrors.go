@@ -16,11 +16,11 @@ func (s *security) loadSources(t *task.T) error {
 		return nil
 	}
 	for _, cfg := range s.env.cfg.MirrorSources() {
-		credentials, reload, err := s.authn.SourceCredentials(t, cfg)
+		credentials, err := s.authn.SourceCredentials(t, cfg)
 		if err != nil {
 			return fmt.Errorf("mirror.source.%s: %w", cfg.Name, err)
 		}
-		s.sources = append(s.sources, source.New(s.env.RT, s.env.Net, s.env.Rand("mirror source "+cfg.Name), cfg, credentials, reload))
+		s.sources = append(s.sources, source.New(s.env.RT, s.env.Net, s.env.Rand("mirror source "+cfg.Name), cfg, credentials, credentials.Err))
 	}
 	return nil
 }
@@ -30,7 +30,7 @@ func (b *brokerRole) newMirrorManager() *manager.Manager {
 	return manager.New(manager.Env{
 		RT: e.RT, Self: e.cfg.NodeID, ClusterID: b.dirs.identity.ClusterID, Events: e.Events, Config: e.settings.Load, Image: e.image.Load,
 		BrokerEpoch: b.lifecycle.epoch.Load, AwaitMetadata: b.quorum.WaitPublished, Dial: b.security.brokerClient,
-		Controller: b.routers.forwarding, Replicas: b.replicas, Groups: b.groups, Sources: b.security.sources,
+		Controller: b.routers.forwarding, Replicas: b.replicas, Groups: b.groups, Sources: b.security.sources, Shares: b.shares.state,
 		CreateOffsetsTopic: func(t *task.T) { b.service.Load().CreateMissing(t, []string{meta.OffsetsTopic}) },
 	})
 }

@@ -23,7 +23,7 @@ import (
 
 const (
 	// idleMax is how many unused connections to one broker stay open.
-	idleMax = 2
+	idleMax = 6
 	// avoidFor is for how long a broker that has failed is the last to be asked for metadata.
 	avoidFor = 30 * time.Second
 )
@@ -31,9 +31,9 @@ const (
 // Cluster holds the connections to one source. Any task may use it.
 type Cluster struct {
 	config.MirrorSource
-	// Reload reads the key store and the trust store again, if they have changed.
-	Reload func(*task.T) error
-	env    peer.Env
+	// ReloadErr returns why the credentials in use are not those in the files, or nil.
+	ReloadErr func() error
+	env       peer.Env
 
 	mu     task.Mutex
 	closed bool
@@ -45,9 +45,9 @@ type Cluster struct {
 }
 
 // New returns a client that connects on demand.
-func New(rt task.Runtime, network net.Network, random *rand.Rand, cfg config.MirrorSource, credentials peer.Credentials, reload func(*task.T) error) *Cluster {
+func New(rt task.Runtime, network net.Network, random *rand.Rand, cfg config.MirrorSource, credentials peer.Credentials, reloadErr func() error) *Cluster {
 	c := &Cluster{
-		MirrorSource: cfg, Reload: reload, random: random, known: cfg.Bootstrap, idle: map[string][]*peer.Client{}, avoid: map[string]clock.Instant{},
+		MirrorSource: cfg, ReloadErr: reloadErr, random: random, known: cfg.Bootstrap, idle: map[string][]*peer.Client{}, avoid: map[string]clock.Instant{},
 		env: peer.Env{RT: rt, Net: network, ClientID: cfg.ClientID, Credentials: credentials, External: true},
 	}
 	c.mu.Init(rt, "source.Cluster")
@@ -176,6 +176,9 @@ func Classify(err error) *plan.Failure {
 
 // InParallel calls fn for each item in a task of its own, and returns the results in the order of the items.
 func InParallel[I, R any](t *task.T, items []I, fn func(*task.T, I) R) []R {
+	if len(items) == 1 {
+		return []R{fn(t, items[0])}
+	}
 	results, tasks := make([]R, len(items)), t.Group().Sub("mirror requests")
 	for i, item := range items {
 		tasks.Go(tasks.Name(), func(t *task.T) { results[i] = fn(t, item) })
