@@ -3,14 +3,14 @@
 package models
 
 import (
+	"seedlog/internal/models/partitionmodel"
+	"seedlog/internal/models/raftmodel"
+	"seedlog/internal/models/txnmodel"
 	"seedlog/node/models/internal/controllermodel"
 	"seedlog/node/models/internal/deliverymodel"
 	"seedlog/node/models/internal/groupmodel"
-	"seedlog/node/models/internal/partitionmodel"
-	"seedlog/node/models/internal/raftmodel"
 	"seedlog/node/models/internal/sharestatemodel"
 	"seedlog/node/models/internal/tieringmodel"
-	"seedlog/node/models/internal/txnmodel"
 	"seedlog/sim/model"
 )
 

@@ -3,9 +3,9 @@
 package models
 
 import (
+	"seedlog/internal/models/producermodel"
 	"seedlog/sim/model"
 	"seedlog/storage/models/internal/logmodel"
-	"seedlog/storage/models/internal/producermodel"
 )
 
 // All returns the models.

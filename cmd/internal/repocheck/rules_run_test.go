@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"go/ast"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -70,6 +71,9 @@ func TestEveryPackageKeepsTheRules(t *testing.T) {
 		}
 		problems = append(problems, invariantLiterals(pkg, path)...)
 		problems = append(problems, lengths(t, pkg, path)...)
+		if misplacedModel(path, slices.Collect(maps.Keys(pkg.Imports))) {
+			t.Errorf("%s needs no internal package of the broker; instead: move it to internal/models", path)
+		}
 	}
 	show(t, problems)
 	for _, path := range slices.Concat(pure, waiting, contracts, adapters) {
@@ -77,6 +81,12 @@ func TestEveryPackageKeepsTheRules(t *testing.T) {
 			t.Logf("%s is in the tables and not in the tree", path)
 		}
 	}
+}
+
+// misplacedModel reports whether a model lies in node or storage although Go would allow its imports elsewhere.
+func misplacedModel(path string, imports []string) bool {
+	folder, _, ok := strings.Cut(path, "/models/")
+	return ok && folder != "internal" && !slices.ContainsFunc(imports, func(to string) bool { return matches("seedlog/"+folder+"/internal/...", to) })
 }
 
 // lengths reports functions and files that exceed maxFuncLines or maxFileLines.
@@ -210,6 +220,13 @@ func TestImportRules(t *testing.T) {
 		{"sim/sched", "seedlog/node", false},
 		{"sim/fault", "seedlog/storage/record", false},
 		{"scenarios", "seedlog/net/tcp", false},
+		{"node/models/internal/groupmodel", "seedlog/sim/model", true},
+		{"node/models/internal/groupmodel", "seedlog/sim", false},
+		{"node/models/internal/groupmodel", "seedlog/scenarios/client", false},
+		{"storage/models/internal/logmodel", "seedlog/sim/simdisk", true},
+		{"storage/models/internal/logmodel", "seedlog/sim/simnet", false},
+		{"node/api/apitest", "seedlog/checker", false},
+		{"cmd/seedlog", "seedlog/internal/models/raftmodel", false},
 		{"cmd/seedlog", "seedlog/net/tcp", true},
 	} {
 		if why := importProblem(c.from, c.to); (why == "") != c.ok {

@@ -38,8 +38,14 @@ var (
 	contracts = []string{"clock", "disk", "disk/objstore", "net"}
 	adapters  = []string{"clock/live", "disk/osfs", "net/tcp", "cmd/internal/adapter/dirstore", "cmd/internal/adapter/httpstore",
 		"cmd/internal/adapter/s3store", "cmd/internal/adapter/azurestore", "cmd/internal/adapter/gcsstore"}
-	simulation = []string{"sim", "sim/...", "scenarios", "scenarios/...", "node/models/...", "storage/models/..."}
+	simulation = []string{"sim", "sim/...", "scenarios", "scenarios/...", "internal/models/...", "node/models/...", "storage/models/..."}
 )
+
+// brokerModels lists the only simulation code in the broker's folders, with the packages of sim that it may import.
+var brokerModels = map[string][]string{
+	"node/models/...":    words("sim/model"),
+	"storage/models/...": words("sim/model sim/sched sim/simdisk sim/trace"),
+}
 
 // forbidden lists banned imports, each with its alternative. A name that ends in /... includes its
 // subpackages.
@@ -58,7 +64,11 @@ var forbidden = []struct{ from, to, instead string }{
 	{"storage/...", "seedlog/node/...", "storage reports through storage.Observer"},
 	{"storage/...", "seedlog/net/...", "hand out a *disk.Range"},
 	{"storage/...", "seedlog/sim/...", "disk and runtime come in storage.Env"},
+	{"storage/...", "seedlog/scenarios/...", "scenarios import the broker"},
+	{"storage/...", "seedlog/checker/...", "checkers judge the broker from outside"},
 	{"node/...", "seedlog/sim/...", "everything comes in node.Host"},
+	{"node/...", "seedlog/scenarios/...", "scenarios import the broker"},
+	{"node/...", "seedlog/checker/...", "checkers judge the broker from outside"},
 	{"node/partition", "seedlog/storage", "take offsets and epochs as arguments"},
 	{"node/replica", "seedlog/node/api", "api calls replica"},
 	{"node/quorum/...", "seedlog/node/controller", "node/control hosts the controller"},
@@ -206,8 +216,10 @@ func importProblem(from, to string) string {
 	if _, ok := importExceptions[from+" "+to]; ok {
 		return ""
 	}
-	if class(from) == "S" && matches("seedlog/sim/...", to) {
-		return "" // simulation packages may import sim, even those in node/models and storage/models
+	for models, allowed := range brokerModels {
+		if ours, ok := strings.CutPrefix(to, "seedlog/"); ok && matches(models, from) && in(allowed, ours) {
+			return ""
+		}
 	}
 	for _, f := range forbidden {
 		if matches(f.from, from) && matches(f.to, to) {
@@ -229,7 +241,7 @@ func internalProblem(from, c, to string) string {
 	switch theirs := class(to); {
 	case strings.HasPrefix(from+"/", "checker/") && !strings.HasPrefix(to+"/", "checker/"):
 		return "a checker imports nothing else of ours: it parses bytes with its own reader"
-	case c != "S" && in(words("sim/model node/models/... storage/models/..."), to):
+	case c != "S" && in(words("sim/model internal/models/... node/models/... storage/models/..."), to):
 		return "only the simulation imports " + to + ": run a model through package scenarios"
 	case c == "P" && to != "clock" && theirs != "P":
 		return "a pure package must not import " + to + ": take it as an argument, or return what is to be done"
