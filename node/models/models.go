@@ -6,9 +6,11 @@ import (
 	"seedlog/internal/models/partitionmodel"
 	"seedlog/internal/models/raftmodel"
 	"seedlog/internal/models/txnmodel"
+	"seedlog/node/models/internal/backupmodel"
 	"seedlog/node/models/internal/controllermodel"
 	"seedlog/node/models/internal/deliverymodel"
 	"seedlog/node/models/internal/groupmodel"
+	"seedlog/node/models/internal/ratemodel"
 	"seedlog/node/models/internal/sharestatemodel"
 	"seedlog/node/models/internal/tieringmodel"
 	"seedlog/sim/model"
@@ -21,6 +23,7 @@ func All() []model.Model {
 		partitionmodel.Model,
 		partitionmodel.Move,
 		controllermodel.Model,
+		controllermodel.Admin,
 		txnmodel.Model,
 		groupmodel.Classic,
 		groupmodel.Consumer,
@@ -31,5 +34,7 @@ func All() []model.Model {
 		deliverymodel.Model,
 		sharestatemodel.Model,
 		tieringmodel.Model,
+		backupmodel.Model,
+		ratemodel.Model,
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"seedlog/internal/models/producermodel"
 	"seedlog/sim/model"
 	"seedlog/storage/models/internal/logmodel"
+	"seedlog/storage/models/internal/policymodel"
 )
 
 // All returns the models.
@@ -15,5 +16,6 @@ func All() []model.Model {
 		logmodel.Log,
 		logmodel.Compaction,
 		logmodel.LostFiles,
+		policymodel.Model,
 	}
 }

@@ -24,6 +24,7 @@ type leader struct {
 
 	reg        partition.Registration
 	epochStart int64
+	logStart   int64 // the offset below which DeleteRecords has deleted in this epoch
 	followers  [3]follower
 	pending    *partition.Proposal
 	respond    func() // delivers the controller's response; nil if none is on its way
@@ -129,7 +130,9 @@ func (l *leader) advance() {
 	}
 	hw, moved := l.core.AdvanceHighWatermark(l.n.end(), m.minISR, partition.Surroundings{Brokers: m, LagMax: lagMax, Now: m.now})
 	m.expect("I7: high watermark", hw, l.n.hw)
-	m.expect("the high watermark has moved", moved, hw > before)
+	if m.expect("the high watermark has moved", moved, hw > before); moved {
+		m.expect("the leader's own assertion", l.core.AssertCommitted(m.minISR), nil)
+	}
 	m.expect("acks=all is accepted", l.core.CheckMinInSync(m.minISR) == nil, enough)
 	done, err := l.core.CommittedAndEnough(l.n.end(), m.minISR)
 	m.expect("the last record is acknowledged", done && err == nil, enough && hw == l.n.end())
@@ -180,13 +183,14 @@ func (l *leader) propose() bool {
 		if slices.Contains(l.reg.ISR, id) {
 			return id != l.n.id && !l.keepsUp(id)
 		}
-		return !l.eligible(id) || l.followers[id].offset < max(l.n.hw, l.epochStart)
+		return !l.eligible(id) || l.followers[id].offset < max(l.n.hw, l.epochStart) || l.followers[id].logStart < l.logStart
 	})
 	p, ok := l.core.Propose(l.n.end(), lagMax, m, m.brokers[l.n.id].Epoch, m.now)
 	if m.expect("an ISR is proposed", ok, l.pending == nil && !slices.Equal(want, l.reg.ISR)); !ok {
 		return false
 	}
 	m.t.Logf("  %+v", p)
+	m.expect("the leader's own assertion", l.core.AssertProposal(p, partition.Surroundings{Brokers: m, LagMax: lagMax, Now: m.now}), nil)
 	m.expect("proposed ISR and epochs", fmt.Sprint(ids(p), p.LeaderEpoch, p.PartitionEpoch), fmt.Sprint(want, l.reg.LeaderEpoch, l.reg.PartitionEpoch))
 	for _, member := range p.ISR {
 		if member.ID != l.n.id {
@@ -199,4 +203,71 @@ func (l *leader) propose() bool {
 		m.t.Reach("expanded")
 	}
 	return true
+}
+
+// idleFetch is a fetch at the log end, which an incremental fetch session does not list.
+func (l *leader) idleFetch(id int32) {
+	if f := &l.followers[id]; f.offset == l.n.end() {
+		f.caughtUpAt = l.m.now
+		l.core.FollowerCaughtUp(id, l.m.now)
+	}
+}
+
+// stall keeps the leader from serving fetches for a while. That is no lag of the followers that were keeping up.
+func (l *leader) stall() {
+	from := l.m.now
+	l.m.now = from.Add(2 * lagMax)
+	for id := range l.followers {
+		if f := &l.followers[id]; from.Sub(f.caughtUpAt) <= lagMax {
+			f.caughtUpAt = l.m.now
+		}
+		l.core.Excuse(int32(id), from, l.m.now, lagMax)
+	}
+}
+
+// requireLogStart is a DeleteRecords. A follower that still has the records may not join the ISR.
+func (l *leader) requireLogStart() {
+	offset := model.Range(l.m.t, "below", 0, l.n.hw/2)
+	l.logStart = max(l.logStart, offset)
+	l.core.RequireLogStart(offset)
+}
+
+// handOver asks for another leader. That needs a second ISR member, and must leave the ISR as it is.
+func (l *leader) handOver() {
+	p, ok := l.core.ProposeHandOver(l.m.brokers[l.n.id].Epoch)
+	if l.m.expect("a hand-over is proposed", ok, l.pending == nil && len(l.reg.ISR) > 1); ok {
+		l.m.expect("the ISR is unchanged", p.HandOver && slices.Equal(ids(p), l.reg.ISR), true)
+		l.pending = &p
+	}
+}
+
+// inspect checks what the leader reports. A consumer in another rack may be sent only to an ISR member there that
+// has its offset, and then to the most advanced one (KIP-392).
+func (l *leader) inspect() {
+	m, offset := l.m, model.Range(l.m.t, "consumer's offset", 0, l.n.hw)
+	var lagging, maximal []int32
+	lag, nearest := int64(0), int64(-1)
+	for _, id := range l.reg.Replicas {
+		f, inISR := l.followers[id], slices.Contains(l.reg.ISR, id)
+		if l.inMaximalISR(id) {
+			maximal = append(maximal, id)
+		}
+		if id != l.n.id && inISR && !l.keepsUp(id) {
+			lagging = append(lagging, id)
+		}
+		if f.offset >= 0 {
+			lag = max(lag, l.n.end()-f.offset)
+		}
+		if l.n.id == 0 && inISR && f.logStart <= offset && offset <= f.offset {
+			nearest = max(nearest, f.offset)
+		}
+	}
+	records, _ := l.core.FollowerLag(l.n.end(), m.now)
+	_, pending := l.core.Pending()
+	m.expect("lagging members, maximal ISR, lag, pending proposal and full ISR",
+		fmt.Sprint(l.core.OutOfSync(l.n.end(), lagMax, m.now), slices.Sorted(slices.Values(l.core.MaximalISR())), records, pending, l.core.Complete()),
+		fmt.Sprint(lagging, maximal, lag, l.pending != nil, len(l.reg.ISR) == 3))
+	id := l.core.NearestInRack("b", offset, m)
+	m.expect("the log end of the preferred read replica", l.followers[id].offset, nearest)
+	m.expect("the preferred read replica is in sync", slices.Contains(l.reg.ISR, id) && (nearest >= 0 || id == l.n.id), true)
 }

@@ -33,6 +33,9 @@ type cluster struct {
 // Standing implements partition.Brokers.
 func (m *cluster) Standing(id int32) partition.Standing { return m.brokers[id] }
 
+// Rack implements partition.Racks. Brokers 1 and 2 share a rack.
+func (m *cluster) Rack(id int32) (string, bool) { return [...]string{"a", "b", "b"}[id], true }
+
 func run(t *model.T) {
 	m := &cluster{t: t, named: map[position]int{}, minISR: model.Pick(t, "min.insync.replicas", []int{1, 1, 2, 2, 4})}
 	m.reg = partition.Registration{Replicas: []int32{0, 1, 2}, ISR: []int32{0, 1, 2}}
@@ -56,6 +59,11 @@ func run(t *model.T) {
 		"receive":  {Weight: 8, Do: onAny(m.receive)},
 		"metadata": {Weight: 5, Do: onAny(m.applyMetadata)},
 		"alter":    {Weight: 10, Do: onLeader(func(n *replica) { n.leader.alterPartition() })},
+		"idle":     {Weight: 2, Do: onLeader(func(n *replica) { n.leader.idleFetch(m.pick("follower").id) })},
+		"stall":    {Weight: 1, Do: onLeader(func(n *replica) { n.leader.stall() })},
+		"delete":   {Weight: 1, Do: onLeader(func(n *replica) { n.leader.requireLogStart() })},
+		"resign":   {Weight: 1, Do: onLeader(func(n *replica) { n.leader.handOver() })},
+		"inspect":  {Weight: 2, Do: onLeader(func(n *replica) { n.leader.inspect() })},
 		"wait":     {Weight: 3, Do: func() { m.now = m.now.Add(lagMax / 2) }},
 		"elect":    {Weight: 1, Do: onAny(func(n *replica) { m.elect(n.id) })},
 		"lose":     {Weight: 1, Do: onAny(m.lose)},

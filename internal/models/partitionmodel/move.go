@@ -107,6 +107,13 @@ func runMove(t *model.T) {
 		}},
 		"assign":  {Weight: 1, Do: func() { assigned = m.Announced() }},
 		"abandon": {Weight: 1, Do: func() { m.Abandon(); assigned = false }},
+		"crash": {Weight: 1, Do: func() {
+			if m.Announced() {
+				m = partition.Resumed()
+			}
+			checkNewer(t, log, epoch)
+		}},
+		"follow": {Weight: 1, Do: func() { checkFollower(t, log, copied, epoch) }},
 		"step": {Weight: 1, Do: func() {
 			before := m.Announced()
 			d := step()
@@ -130,4 +137,47 @@ func runMove(t *model.T) {
 			}
 		}},
 	}, nil)
+}
+
+// checkNewer checks that a crash after the swap never brings back the old log, if the new one has changed since.
+func checkNewer(t *model.T, old *batchLog, epoch int32) {
+	used := &batchLog{old.start, slices.Clone(old.epochs)}
+	if t.OneIn(2, "next leader") {
+		used.truncate(model.Range(t, "to", used.start, used.end()))
+		epoch++
+	}
+	used.epochs = append(used.epochs, epoch)
+	assigned := t.OneIn(2, "metadata is current")
+	a := partition.Held{LatestEpoch: used.latest(), LogStart: used.start, LogEnd: used.end(), Assigned: assigned}
+	b := partition.Held{LatestEpoch: old.latest(), LogStart: old.start, LogEnd: old.end(), Assigned: !assigned}
+	if !partition.Newer(a, b) || partition.Newer(b, a) {
+		t.Fatalf("%+v must be newer than %+v", a, b)
+	}
+}
+
+// checkFollower checks the rules for a follower whose log does not fit its leader's.
+func checkFollower(t *model.T, leader, follower *batchLog, epoch int32) {
+	local := partition.Replica{LogStart: follower.start, LogEnd: follower.end()}
+	// After OFFSET_OUT_OF_RANGE, the follower moves to the nearest offset that the leader has.
+	want := partition.Decision{Step: partition.AskAgain}
+	if end := min(max(local.LogEnd, leader.start), leader.end()); end != local.LogEnd {
+		want = partition.Decision{Step: map[bool]partition.Step{true: partition.Truncate, false: partition.RestartAt}[end < local.LogEnd], Offset: end}
+	}
+	if d := partition.AfterOffsets(local, leader.start, leader.end()); d != want {
+		t.Fatalf("%+v is out of range: %v, want %v", local, d, want)
+	}
+	// A follower restarts at a batch that spans its log end, unless it would lose a record that is not deleted.
+	first, last := local.LogEnd-model.Range[int64](t, "below", -1, 2), local.LogEnd+model.Range[int64](t, "above", -1, 2)
+	restarts := first < local.LogEnd && local.LogEnd <= last && max(local.LogStart, leader.start) >= local.LogEnd
+	if d := partition.AfterMisfit(local, leader.start, first, last); (d == partition.Decision{Step: partition.RestartAt, Offset: first}) != restarts {
+		t.Fatalf("%+v gets the batch [%d, %d]: %v", local, first, last, d)
+	}
+	// A deletion applies to the records that were written up to its epoch, and to no later ones.
+	offset, in := model.Range(t, "deleted below", 0, leader.end()), model.Range(t, "in epoch", 0, epoch)
+	below := partition.DeletedBelow(offset, in, leader.latest(), leader)
+	for i, e := range leader.epochs {
+		if o := leader.start + int64(i); (o < below) != (o < offset && e <= in) {
+			t.Fatalf("the deletion ends at %d in %+v", below, *leader)
+		}
+	}
 }

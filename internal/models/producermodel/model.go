@@ -8,6 +8,7 @@ import (
 
 	"seedlog/sim/model"
 	"seedlog/storage/producer"
+	"seedlog/storage/record"
 )
 
 // Model is the model-based test of package producer.
@@ -26,15 +27,19 @@ type machine struct {
 	t        *model.T
 	s        *producer.State
 	now, end int64
+	// verified holds, by producer, the first write of a transaction while the coordinator checks it.
+	verified map[int64]*verification
 }
 
 func run(t *model.T) {
-	m := &machine{t: t, s: producer.NewState(0)}
+	m := &machine{t: t, s: producer.NewState(0), verified: map[int64]*verification{}}
 	t.Repeat(100, map[string]model.Action{
 		"append":         {Weight: 12, Do: m.append},
 		"marker":         {Weight: 2, Do: m.marker},
 		"high-watermark": {Weight: 2, Do: m.raiseHighWatermark},
 		"snapshot":       {Weight: 1, Do: m.snapshot},
+		"transfer":       {Weight: 1, Do: m.transfer},
+		"verify":         {Weight: 3, Do: m.verify},
 		"restart":        {Weight: 1, Do: m.restart},
 	}, m.compare)
 }
@@ -47,6 +52,7 @@ func (m *machine) restart() {
 		m.t.Fatalf("%v", err)
 	}
 	m.s, m.hw = s, m.end
+	clear(m.verified)
 }
 
 func (m *machine) append() {
@@ -94,6 +100,13 @@ func (m *machine) marker() {
 		m.t.Fatalf("marker %+v in epoch %d", mk, epoch)
 	} else if fenced {
 		return
+	}
+	header := record.Header{Attributes: transactional | control, ProducerID: mk.ProducerID, ProducerEpoch: mk.Epoch}
+	if err := m.s.AdmitTxn(&header, producer.TxnCheck{}); err != nil {
+		m.t.Fatalf("marker %+v: %v", mk, err)
+	}
+	if v := m.verified[mk.ProducerID]; v != nil {
+		v.ended = true
 	}
 	m.now++
 	m.s.SetClock(m.now)
@@ -156,4 +169,65 @@ func (m *machine) compare() {
 			m.t.Fatalf("%+v; the model: epoch %d, %d batches, transaction from %d", e, epoch, len(batches), m.open(e.ProducerID))
 		}
 	}
+}
+
+// These are attributes of a batch.
+const transactional, control = 0x10, 0x20
+
+type verification struct {
+	token *producer.Verification
+	epoch int16
+	ended bool // a marker has arrived since the verification began
+}
+
+// verify begins the verification of a transaction's first write, or admits that write. A marker in between must
+// stop it, because it would open a transaction that nobody ends (KIP-890).
+func (m *machine) verify() {
+	pid := model.Pick(m.t, "pid", pids)
+	epoch, _ := m.epoch(pid)
+	v := m.verified[pid]
+	if v == nil {
+		v = &verification{epoch: max(epoch, 0)}
+		var err error
+		if v.token, err = m.s.StartVerification(pid, v.epoch, 0, m.now); err != nil || (v.token == nil) != (m.open(pid) >= 0) {
+			m.t.Fatalf("only an open transaction needs no verification: %v", err)
+		}
+		m.verified[pid] = v
+		return
+	}
+	var want error
+	if v.epoch < epoch {
+		want = producer.ErrEpoch
+	} else if v.ended && m.open(pid) < 0 {
+		want = producer.ErrTxnState
+	}
+	header := record.Header{Attributes: transactional, ProducerID: pid, ProducerEpoch: v.epoch}
+	if err := m.s.AdmitTxn(&header, producer.TxnCheck{Verify: true, Verification: v.token}); !errors.Is(err, want) {
+		m.t.Fatalf("the verified write gets %v, want %v", err, want)
+	}
+	delete(m.verified, pid)
+}
+
+// transfer replaces the state with the one that another replica gets from it. A replica without history must learn
+// the same sequences by merging. A census must make it forget exactly the producers that have expired here.
+func (m *machine) transfer() {
+	s, err := producer.Decode(m.s.Encode(m.end))
+	if err != nil {
+		m.t.Fatalf("%v", err)
+	}
+	merged := producer.NewWithoutHistory(m.end, m.now)
+	merged.Merge(s)
+	if !slices.EqualFunc(merged.Entries(), m.s.Entries(), func(a, b producer.Entry) bool {
+		return a.ProducerID == b.ProducerID && a.Epoch == b.Epoch && slices.Equal(a.Batches(), b.Batches())
+	}) || merged.Incomplete() {
+		m.t.Fatalf("the merge gives %+v, want %+v", merged.Entries(), m.s.Entries())
+	}
+	idle := m.s.Expiring(m.now+1000, 1000)
+	m.s.Expire(m.now+1000, 1000)
+	census, err := producer.DecodeCensus(m.s.Census().Encode())
+	if got := merged.Forget(census, 1<<40); err != nil || !slices.Equal(got, idle) {
+		m.t.Fatalf("the census expires %v, want %v: %v", got, idle, err)
+	}
+	m.s = s
+	clear(m.verified)
 }

@@ -16,6 +16,7 @@ type node struct {
 	key   raft.ReplicaKey
 	disk  store
 	core  *raft.Core // nil while the node is down
+	rules raft.Assertions
 	boot  int
 	queue []raft.Event
 	// pending holds the requests that await a response, with their senders.
@@ -96,7 +97,7 @@ func (m *cluster) trace(format string, args ...any) {
 
 func (n *node) start() {
 	n.boot++
-	n.queue, n.install = nil, nil
+	n.queue, n.install, n.rules = nil, nil, raft.Assertions{}
 	n.pending, n.fetched = map[uint64]envelope{}, map[voteKey]bool{}
 	d := &n.disk
 	d.synced = len(d.entries) // the real node also syncs its log before it starts the raft.Core
@@ -180,10 +181,9 @@ func (n *node) step(e raft.Event, records *envelope) {
 	for len(n.queue) > 0 && n.core != nil {
 		e := n.queue[0]
 		n.queue = n.queue[1:]
-		before := n.core.Epoch()
 		out := n.core.Step(e, n.m.now, n.m.rnd)
-		if n.core.Epoch() < before {
-			n.m.t.Fatalf("node %d: epoch %d after %d (I10)", n.key.ID, n.core.Epoch(), before)
+		if invariant, err := n.rules.After(n.core, e, &out, n.m.now); err != nil {
+			n.m.t.Fatalf("node %d: %v (%s)", n.key.ID, err, invariant)
 		}
 		for _, note := range out.Notes {
 			n.m.t.Reach(note.Kind.String())
@@ -279,7 +279,9 @@ func (n *node) cutLog(out raft.Effects, records *envelope) {
 		d.synced = len(d.entries)
 		n.queue = append(n.queue, raft.Synced{End: d.end()})
 	}
-	if out.Append {
+	if out.Append && !n.m.calm && n.m.rnd.IntN(50) == 0 {
+		n.queue = append(n.queue, raft.AppendFailed{})
+	} else if out.Append {
 		for _, e := range records.records {
 			if e.voters != nil {
 				n.namesVoters(d.end(), e.voters)

@@ -148,15 +148,39 @@ func (m *cluster) chaos() {
 	case p < 964 && n.core != nil:
 		n.step(raft.Resign{}, nil)
 		n.crash()
-	case p < 980:
+	case p < 966 && n.core != nil:
+		n.step(raft.Failed{}, nil)
+		if n.core != nil && n.core.Role() == raft.Leader {
+			m.t.Fatalf("node %d leads with a failed log", n.key.ID)
+		}
+		n.crash()
+	case p < 982:
 		m.admin()
+	case p < 986 && n.core != nil && len(m.oracle.committed) > 0:
+		end := 1 + m.rnd.IntN(len(m.oracle.committed))
+		n.step(raft.CommitReported{End: raft.EpochEnd{Epoch: m.oracle.committed[end-1].epoch, EndOffset: int64(end)}}, nil)
+	case p < 990 && n.core != nil:
+		n.checkDescription()
 	}
 	m.tick()
 }
 
 func (m *cluster) lost(e envelope) {
 	if n := m.nodes[e.from-1]; n.core != nil && n.boot == e.boot && e.seq != snapshotSeq {
-		n.step(raft.NoResponse{Seq: e.seq}, nil)
+		if m.nodes[e.to-1].core == nil {
+			n.step(raft.ConnectionRefused{Seq: e.seq}, nil)
+		} else {
+			n.step(raft.NoResponse{Seq: e.seq}, nil)
+		}
+	}
+}
+
+// checkDescription checks that only a leader answers DescribeQuorum, with its voters and a committed high watermark.
+func (n *node) checkDescription() {
+	q, ok := n.core.Describe(n.m.now)
+	if ok != (n.core.Role() == raft.Leader) || ok && (n.m.oracle.leaders[q.Epoch] != q.LeaderID || q.HighWatermark > int64(len(n.m.oracle.committed)) ||
+		!slices.EqualFunc(q.Voters, n.storedVoters(), func(s raft.ReplicaState, v raft.Voter) bool { return s.Key.ID == v.Key.ID })) {
+		n.m.t.Fatalf("node %d is %s, and describes %+v", n.key.ID, n.core.Role(), q)
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/node/controller"
+	"seedlog/node/internal/failure/insync"
 	"seedlog/node/meta"
 	"seedlog/sim/model"
 )
@@ -22,7 +24,7 @@ func (m *machine) checkSessions(before *meta.Image) {
 		if !b.Fenced && m.now.Sub(max(n.heardAt, m.activatedAt)) > sessionTimeout {
 			m.t.Fatalf("broker %d is not fenced after its session has ended", b.ID)
 		}
-		if b.Fenced && !before.Broker(b.ID).Fenced && m.now.Sub(max(n.heardAt, m.activatedAt)) < sessionTimeout {
+		if b.Fenced && !before.Broker(b.ID).Fenced && n.refusedEpoch != b.Epoch && m.now.Sub(max(n.heardAt, m.activatedAt)) < sessionTimeout {
 			m.t.Fatalf("broker %d is fenced within its session", b.ID)
 		}
 	}
@@ -92,5 +94,59 @@ func (m *machine) checkOldDisk(id int32, before *meta.Image) {
 				m.t.Fatalf("broker %d returns with an old disk, but %s-%d does not wait for all replicas: %+v", id, t.Name, i, *p)
 			}
 		}
+	}
+}
+
+// refuseConnection reports that a broker's port is closed. A dead process must be fenced at once. A report that is
+// older than a heartbeat, or concerns an earlier process, must fence nobody.
+func (m *machine) refuseConnection() {
+	b := m.image.Broker(m.broker())
+	if b == nil {
+		return
+	}
+	n, r := m.nodes[b.ID], controller.Refusal{Broker: b.ID, Epoch: b.Epoch, Since: m.now}
+	switch m.now = m.now.Add(time.Millisecond); {
+	case m.t.OneIn(3, "earlier process"):
+		r.Epoch--
+	case n.running:
+		m.heartbeat(b.ID, nil)
+	default:
+		n.refusedEpoch = b.Epoch
+	}
+	m.state.BrokerRefused(r, m.now)
+	if m.expire(); n.refusedEpoch == b.Epoch && !m.image.Broker(b.ID).Fenced {
+		m.t.Fatalf("the dead broker %d is not fenced", b.ID)
+	}
+}
+
+// readiness checks when broker 1 counts as caught up after a change of its registration. It waits for each replica
+// that it had then, until the replica is in sync once. It does not wait for a partition that has no leader, or to
+// which it is being added.
+type readiness struct {
+	*world
+	tracker *insync.Replicas
+	awaited []partitionKey
+}
+
+func (r *readiness) check(d *meta.Delta) {
+	if slices.Contains(d.Brokers, 1) {
+		r.awaited = nil
+		for t := range r.image.Topics() {
+			for id := range t.Partitions {
+				r.awaited = append(r.awaited, partitionKey{t.ID, int32(id)})
+			}
+		}
+	}
+	want := 0
+	r.awaited = slices.DeleteFunc(r.awaited, func(k partitionKey) bool {
+		p := r.image.Partition(k.topic, k.id)
+		done := p == nil || !slices.Contains(p.Replicas, 1) || p.Leader >= 0 && slices.Contains(p.ISR, 1)
+		if !done && p.Leader >= 0 && slices.Contains(origin(p), 1) {
+			want++
+		}
+		return done
+	})
+	if got := r.tracker.Apply(d); got.Replicas != want || (got.Check() == nil) != (want == 0) {
+		r.t.Fatalf("broker 1 waits for %+v, want %d replicas", got, want)
 	}
 }

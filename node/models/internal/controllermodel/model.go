@@ -13,6 +13,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/node/controller"
+	"seedlog/node/internal/failure/insync"
 	"seedlog/node/internal/rpc/logreport"
 	"seedlog/node/meta"
 	"seedlog/sim/model"
@@ -54,6 +55,9 @@ func run(t *model.T) {
 		"features":        {Weight: 1, Do: m.features},
 		"topics":          {Weight: 1, Do: m.topics},
 		"unregister":      {Weight: 1, Do: m.unregister},
+		"grow":            {Weight: 1, Do: m.createPartitions},
+		"list":            {Weight: 1, Do: m.listReassignments},
+		"port-refused":    {Weight: 1, Do: m.refuseConnection},
 		"heal":            {Weight: 3, Do: m.heal},
 	}, nil)
 	m.finish()
@@ -70,6 +74,7 @@ const brokers = 5
 func newMachine(t *model.T) *machine {
 	m := &machine{oracle: oracle{world: newWorld(t), nodes: map[int32]*node{}, logs: map[partitionKey]*trueLog{}, joined: map[memberKey]int64{}}}
 	m.before, m.reports = m.image, m.t.OneIn(2, "reports")
+	m.onDelta = (&readiness{world: m.world, tracker: insync.NewReplicas(1)}).check
 	for id := int32(1); id <= brokers; id++ {
 		m.nodes[id] = &node{dirs: []meta.UUID{{9, byte(id), 1}, {9, byte(id), 2}}[:1+id%2]}
 		m.boot(id, -1)
@@ -339,6 +344,11 @@ func (m *machine) assignDirs() {
 
 func (m *machine) time() {
 	m.now += clock.Instant(model.Pick(m.t, "seconds", []int{1, 5, 10, 400})) * clock.Instant(time.Second)
+	m.expire()
+}
+
+// expire fires the controller's timer.
+func (m *machine) expire() {
 	before := m.image
 	for range brokers + 1 {
 		from := len(m.log)
@@ -355,8 +365,7 @@ func (m *machine) time() {
 // failover activates a new controller on the same metadata.
 func (m *machine) failover() {
 	m.activatedAt = m.now
-	m.state = controller.New(clusterID, m.static, m.image)
-	m.append(m.state.Activate(m.now, nil))
+	m.activate()
 }
 
 // heal starts all stopped brokers and fills the ISR of some partitions, so that later faults have committed
@@ -445,14 +454,14 @@ func (m *machine) settlePartition(t *meta.Topic, id int32) {
 
 // checkReplays checks that replaying the metadata log and replaying a snapshot both give the current image
 // (I31 in docs/invariants.md).
-func (m *machine) checkReplays() {
-	img := m.image
-	fromLog, _, err := meta.Empty().Apply(m.log, img.Offset, 1)
+func (w *world) checkReplays() {
+	img := w.image
+	fromLog, _, err := meta.Empty().Apply(w.log, img.Offset, 1)
 	if err != nil || !fromLog.Equal(img) {
-		m.t.Fatalf("the log gives another image: %v", err)
+		w.t.Fatalf("the log gives another image: %v", err)
 	}
 	fromSnapshot, _, err := meta.Empty().Apply(slices.Collect(img.Records()), img.Offset, 1)
 	if err != nil || !fromSnapshot.Equal(img) {
-		m.t.Fatalf("the snapshot gives another image: %v", err)
+		w.t.Fatalf("the snapshot gives another image: %v", err)
 	}
 }

@@ -1,12 +1,14 @@
 package controllermodel
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/node/internal/limits/topicpolicy"
 	"seedlog/node/meta"
 	"seedlog/sim/model"
 )
@@ -162,4 +164,47 @@ func (m *machine) unregister() {
 	req.BrokerID = id
 	m.ask(req)
 	m.nodes[id].lossy = true // the controller has forgotten the broker, so its next start counts as unclean
+}
+
+// createPartitions checks that a topic grows only by new partitions, with as many replicas as its first one has.
+func (m *machine) createPartitions() {
+	t, _, _ := m.drawPartition()
+	count, factor := model.Range[int32](m.t, "count", 1, maxPartitions+1), len(t.Partitions[0].Replicas)
+	usable := slices.DeleteFunc(slices.Collect(m.image.Brokers()), func(b *meta.Broker) bool { return !m.active(b.ID) })
+	req := &kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: t.Name, Count: count}}, ValidateOnly: m.t.OneIn(2, "validate")}
+	r := m.ask(req).(*kmsg.CreatePartitionsResponse).Topics[0]
+	lacksBrokers := len(usable) < factor && r.ErrorCode != 0 // fenced brokers may get replicas too
+	want := cmp.Or(refusal(int(count) <= len(t.Partitions), kerr.InvalidPartitions), refusal(count > maxPartitions, kerr.PolicyViolation),
+		refusal(lacksBrokers, kerr.InvalidReplicationFactor))
+	if !m.expectCode(r.ErrorCode, want) || req.ValidateOnly {
+		count = int32(len(t.Partitions))
+	}
+	now := m.image.Topic(t.Name).Partitions
+	if len(now) != int(count) || !slices.Equal(now[:len(t.Partitions)], t.Partitions) || topicpolicy.NamesRule(r.ErrorMessage) != (want == kerr.PolicyViolation) {
+		m.t.Fatalf("%s has %d partitions after the response %+v", t.Name, len(now), r)
+	}
+	for _, p := range now[len(t.Partitions):] {
+		if len(slices.Compact(slices.Sorted(slices.Values(p.Replicas)))) != factor || !m.active(p.Leader) {
+			m.t.Fatalf("a new partition is %+v, want %d replicas", *p, factor)
+		}
+	}
+}
+
+func (m *machine) listReassignments() {
+	var got, want []string
+	for _, t := range m.ask(&kmsg.ListPartitionReassignmentsRequest{}).(*kmsg.ListPartitionReassignmentsResponse).Topics {
+		for _, p := range t.Partitions {
+			got = append(got, fmt.Sprint(t.Topic, p.Partition, p.Replicas, p.AddingReplicas, p.RemovingReplicas))
+		}
+	}
+	for t := range m.image.Topics() {
+		for id, p := range t.Partitions {
+			if reassigning(p) {
+				want = append(want, fmt.Sprint(t.Name, id, p.Replicas, p.AddingReplicas, p.RemovingReplicas))
+			}
+		}
+	}
+	if !slices.Equal(got, want) || m.written > 0 {
+		m.t.Fatalf("the reassignments are %v, want %v", got, want)
+	}
 }

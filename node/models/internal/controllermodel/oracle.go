@@ -55,6 +55,8 @@ type node struct {
 	knows *meta.Image
 	// heardAt is the time of the broker's last heartbeat.
 	heardAt clock.Instant
+	// refusedEpoch is the last broker epoch in which the controller has found the broker's port closed.
+	refusedEpoch int64
 }
 
 // trueLog is the actual state of a partition's replicas.

@@ -10,12 +10,14 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/controller"
 	"seedlog/node/event"
+	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
 	"seedlog/sim/model"
 )
 
 const (
 	clusterID           = "cluster"
+	maxPartitions       = 3
 	minISRName          = "min.insync.replicas"
 	uncleanElectionName = "unclean.leader.election.enable"
 )
@@ -28,18 +30,36 @@ type world struct {
 	now    clock.Instant
 	log    []meta.Record
 	view   // the metadata as a fully caught-up broker sees it
+
+	caller  acl.Subject
+	written int // the number of records that the last request wrote
+	onDelta func(*meta.Delta)
 }
 
 func newWorld(t *model.T) *world {
 	w := &world{t: t, view: view{meta.Empty(), model.Range(t, minISRName, 1, 3)}}
 	var err error
-	if w.static, _, err = config.Parse(map[string]string{"log.dirs": "d", minISRName: strconv.Itoa(w.staticMinISR)}); err != nil {
+	if w.static, _, err = config.Parse(map[string]string{
+		"log.dirs": "d", minISRName: strconv.Itoa(w.staticMinISR), config.PolicyMaxPartitions: strconv.Itoa(maxPartitions),
+		"authorizer.class.name": config.StandardAuthorizer, "delegation.token.secret.key": "secret",
+		"delegation.token.expiry.time.ms":           strconv.Itoa(tokenExpiryMs),
+		"delegation.token.max.lifetime.ms":          strconv.Itoa(tokenLifetimeMs),
+		"delegation.token.expiry.check.interval.ms": strconv.Itoa(tokenSweepMs),
+	}); err != nil {
 		t.Fatalf("%v", err)
 	}
 	w.state = controller.New(clusterID, w.static, meta.Empty())
 	w.append(w.state.Activate(w.now, meta.BootstrapRecords()))
 	return w
 }
+
+// activate replaces the controller with a new one on the same metadata.
+func (w *world) activate() {
+	w.state = controller.New(clusterID, w.static, w.image)
+	w.append(w.state.Activate(w.now, nil))
+}
+
+func (w *world) unixMs() int64 { return 1_700_000_000_000 + w.now.Sub(0).Milliseconds() }
 
 func (w *world) append(records []meta.Record) {
 	if len(records) == 0 {
@@ -61,7 +81,9 @@ func (w *world) append(records []meta.Record) {
 		w.t.Fatalf("%v", err)
 	}
 	controller.Events(delta, w.countEvent)
-	w.checkInvariants()
+	if w.checkInvariants(); w.onDelta != nil {
+		w.onDelta(delta)
+	}
 }
 
 // countEvent counts events by name, and elections also by their kind.
@@ -73,7 +95,8 @@ func (w *world) countEvent(e event.Event) {
 }
 
 func (w *world) do(req kmsg.Request) kmsg.Response {
-	d := w.state.Decide(req, controller.Input{NextOffset: int64(len(w.log)), Now: w.now, Rand: w.t.Rand})
+	d := w.state.Decide(req, controller.Input{NextOffset: int64(len(w.log)), Now: w.now, UnixMs: w.unixMs(), Rand: w.t.Rand, Caller: w.caller})
+	w.written = len(d.Records)
 	w.append(d.Records)
 	return d.Response
 }

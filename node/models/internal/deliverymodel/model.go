@@ -277,6 +277,9 @@ func (x *machine) acknowledge() {
 	for range n {
 		a.Types = append(a.Types, model.Pick(x.t, "type", []int8{delivery.Release, delivery.Release, delivery.Accept, delivery.Reject, delivery.Renew, delivery.Gap}))
 	}
+	if renews := slices.Contains(a.Types, delivery.Renew); (delivery.Validate([]delivery.Ack{a}, false) != nil) != renews || delivery.Validate([]delivery.Ack{a, a}, true) == nil {
+		x.t.Fatalf("%+v is valid only once in a request, and with renewals only if the request announces them", a)
+	}
 	id, _, err := x.w.Acknowledge(h, []delivery.Ack{a}, x.now+10)
 	if ok := x.m.acknowledge(h, a, x.now+10); ok != (err == nil) {
 		x.t.Fatalf("%+v: %v, but the model says %t", a, err, ok)
@@ -304,6 +307,9 @@ func (x *machine) expire() {
 
 func (x *machine) closeSession() {
 	h := drawHolder(x.t)
+	if holds := slices.ContainsFunc(x.m.cells, func(c cell) bool { return c.state == delivery.Acquired && c.holder == h }); x.w.Holds(h) != holds {
+		x.t.Fatalf("session %d holds records: %t, want %t", h, !holds, holds)
+	}
 	x.w.ReleaseAll(h)
 	x.releaseIf(func(c cell) bool { return c.holder == h })
 }
@@ -426,5 +432,9 @@ func (x *machine) check() {
 	}
 	if got, ok := x.w.Next(); got != next || ok != (next < x.m.end || next < x.coordinator.start+x.m.rules.MaxLocks) {
 		x.t.Fatalf("next offset %d, %t; want %d", got, ok, next)
+	}
+	if next < x.m.end && (x.w.Reach(1) != next || x.m.cells[next].count == x.m.rules.DeliveryLimit-1 && !x.w.LastAttemptIsNext() ||
+		x.m.cells[next].count < x.m.rules.DeliveryLimit-1 && x.w.LastAttemptIsNext()) {
+		x.t.Fatalf("the next record is %+v at %d; the window reaches %d, last attempt %t", x.m.cells[next], next, x.w.Reach(1), x.w.LastAttemptIsNext())
 	}
 }

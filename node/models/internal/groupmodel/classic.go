@@ -310,22 +310,25 @@ func (m *classic) commit(c *client) {
 		req.MemberID, req.Generation, req.InstanceID = c.id, c.generation-m.stale(), c.instance
 	}
 	req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: tp.topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: tp.partition, Offset: offset, LeaderEpoch: -1}}}}
+	m.h.expect("I28: a transactional commit is accepted", m.h.acceptsTxnCommit(req.MemberID, req.InstanceID, req.Generation, 0), fmt.Sprint(m.mayCommit(req, true)))
 	k := m.h.ticket("commit")
-	m.pending[k] = commitTry{tp, offset, m.mayCommit(req)}
+	m.pending[k] = commitTry{tp, offset, m.mayCommit(req, false)}
 	m.h.do(group.Commit{Ticket: k, Req: req})
 }
 
 // mayCommit reports whether a commit must be accepted. The sender must be a current member of the stored
 // generation, whose assignment is stored. A commit without a generation is accepted while the group is empty.
-func (m *classic) mayCommit(req *kmsg.OffsetCommitRequest) bool {
+//
+// A transactional commit need not wait for the assignment, and one that names no member is always accepted (KIP-447).
+func (m *classic) mayCommit(req *kmsg.OffsetCommitRequest, transactional bool) bool {
 	d := m.h.describe(m.h.shard)
 	state, present := d.Group.State, slices.ContainsFunc(d.Group.Members, func(x kmsg.DescribeGroupsResponseGroupMember) bool {
 		return x.MemberID == req.MemberID && (req.InstanceID == nil || x.InstanceID != nil && *x.InstanceID == *req.InstanceID)
 	})
-	if req.Generation < 0 && (!d.Found || state == "Empty") {
+	if req.Generation < 0 && (!d.Found || state == "Empty" || transactional && req.MemberID == "" && req.InstanceID == nil) {
 		return true
 	}
-	return present && req.Generation >= 0 && req.Generation == m.generation && (state == "Stable" || state == "PreparingRebalance")
+	return present && req.Generation >= 0 && req.Generation == m.generation && (transactional || state == "Stable" || state == "PreparingRebalance")
 }
 
 func (m *classic) leave(c *client) {

@@ -24,6 +24,7 @@ func runConsumer(t *model.T) {
 		return
 	}
 	g := &consumers{host: consumerHost(t), members: []*consumer{{id: "a"}, {id: "b"}, {id: "c"}}}
+	g.assignor = model.Pick(t, "assignor", []*string{nil, new("range")})
 	by := func(do func(*consumer)) func() { return func() { do(model.Pick(t, "member", g.members)) } }
 	t.Repeat(80, map[string]model.Action{
 		"heartbeat": {Weight: 10, Do: by(g.heartbeat)},
@@ -31,6 +32,7 @@ func runConsumer(t *model.T) {
 		"commit":    {Weight: 3, Do: by(g.commit)},
 		"leave":     {Weight: 1, Do: by(g.leave)},
 		"failover":  {Weight: 1, Do: g.boot},
+		"inspect":   {Weight: 2, Do: g.inspect},
 	}, nil)
 }
 
@@ -38,7 +40,8 @@ func runConsumer(t *model.T) {
 // and sometimes lose heartbeat responses.
 type consumers struct {
 	*host
-	members []*consumer
+	members  []*consumer
+	assignor *string
 }
 
 type consumer struct {
@@ -52,7 +55,9 @@ func (g *consumers) heartbeat(m *consumer) {
 	if m.epoch > 0 && g.t.OneIn(8, "future epoch") {
 		g.expect("heartbeat", errName(g.beat(beatOf(m.id, m.newest+1, m.owned...)).ErrorCode), "FENCED_MEMBER_EPOCH")
 	}
-	r := g.beat(beatOf(m.id, m.epoch, m.owned...))
+	req := beatOf(m.id, m.epoch, m.owned...)
+	req.ServerAssignor = g.assignor
+	r := g.beat(req)
 	if r.ErrorCode == kerr.FencedMemberEpoch.Code && m.epoch != m.newest {
 		g.leave(m)
 		return
@@ -89,11 +94,26 @@ func (g *consumers) commit(m *consumer) {
 	}
 	memberEpoch, p := m.epoch+model.Range[int32](g.t, "epoch offset", -1, 1), model.Range[int32](g.t, "partition", 0, 3)
 	foreign := slices.ContainsFunc(g.members, func(other *consumer) bool { return other != m && slices.Contains(other.owned, p) })
-	switch got := g.commitAs(m.id, memberEpoch, p); {
+	got := g.commitAs(m.id, memberEpoch, p)
+	g.expect("I28: a transactional commit is accepted", g.acceptsTxnCommit(m.id, nil, memberEpoch, p), fmt.Sprint(got == "ok"))
+	switch {
 	case memberEpoch == m.newest:
 		g.expect("I28: commit in the current epoch", got, "ok")
 	case memberEpoch > m.newest, foreign:
 		g.expect("I28: commit in another epoch", got, "STALE_MEMBER_EPOCH")
+	}
+}
+
+// inspect checks the group's description, and that the offsets of a subscribed topic cannot be deleted (KIP-496).
+func (g *consumers) inspect() {
+	want := map[string]int32{}
+	for _, m := range g.members {
+		if m.newest > 0 {
+			want[m.id] = m.newest
+		}
+	}
+	if g.expect("the members' epochs", g.memberEpochs(), fmt.Sprint(want)); len(want) > 0 {
+		g.expect("subscribed topics", g.query(deleteOffset(0)).(group.DeleteReply).Subscribed, "map[t:true]")
 	}
 }
 
@@ -147,7 +167,7 @@ func runBothProtocols(t *model.T) {
 		instance := model.Pick(t, "instance", []*string{nil, nil, new("i")})
 		owned := model.Subset(t, "owned", 0, 2, 0, 1, 2, 3, 4)
 		h.refuse = model.Pick(t, "append", []int16{0, 0, 0, 0, refused})
-		switch step := model.Range(t, "step", 0, 9); step {
+		switch step := model.Range(t, "step", 0, 10); step {
 		case 0, 1, 2, 3:
 			req := []*kmsg.ConsumerGroupHeartbeatRequest{beatOf(id, 0), beatOf(id, epochs[id], owned...), beatOf(id, -1), beatOf(id, -2)}[step]
 			req.InstanceID, req.SubscribedTopicRegex = instance, model.Pick(t, "regex", []*string{nil, new(""), new(".")})
@@ -164,7 +184,10 @@ func runBothProtocols(t *model.T) {
 			h.advance(16 * time.Second)
 		case 9:
 			h.boot()
+		case 10:
+			h.do(group.Leave{Ticket: h.ticket("leave"), Req: &kmsg.LeaveGroupRequest{Version: 3, Group: "g", Members: []kmsg.LeaveGroupRequestMember{{MemberID: id, InstanceID: instance}}}})
 		}
+		h.memberEpochs()
 	}
 	h.advance(time.Hour)
 	h.checkEmpty()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
@@ -263,4 +264,57 @@ func (h *host) checkEmpty() {
 	if left, used := h.shard.Dump(), h.cfg.Memory.Add(0); left != "" || len(h.timers) > 1 || len(h.open) > 0 || used != 0 {
 		h.t.Fatalf("timers %v, requests %v, %d bytes and these records are left:\n%s", h.timers, h.open, used, left)
 	}
+}
+
+// query runs a command that writes nothing, and returns its reply.
+func (h *host) query(c group.Command) any { return h.shard.Handle(c, h.now).Replies[0].Msg }
+
+// acceptsTxnCommit reports whether the shard would write a member's transactional offset commit (KIP-447).
+func (h *host) acceptsTxnCommit(member string, instance *string, generation, partition int32) bool {
+	req := txnCommit(partition, 1)
+	req.MemberID, req.InstanceID, req.Generation = member, instance, generation
+	fx := h.shard.Handle(group.TxnCommit{Ticket: 1, Req: req}, h.now)
+	if len(fx.Records) > 0 {
+		h.shard.Refused(refused, h.now)
+	}
+	return len(fx.Records) > 0
+}
+
+// memberEpochs describes the group through the API of each type. At most one may find it, and ListGroups must agree
+// on the type and the state. memberEpochs returns the members of a group that is not classic.
+func (h *host) memberEpochs() map[string]int32 {
+	epochs, found := map[string]int32{}, []string{}
+	if d := h.describe(h.shard); d.Found {
+		found = append(found, "classic", d.Group.State)
+	}
+	if d := h.query(group.ConsumerDescribe{Group: "g"}).(kmsg.ConsumerGroupDescribeResponseGroup); d.ErrorCode == 0 {
+		found = append(found, "consumer", d.State)
+		for _, m := range d.Members {
+			epochs[m.MemberID] = m.MemberEpoch
+		}
+	}
+	if d := h.query(group.StreamsDescribe{Group: "g"}).(kmsg.StreamsGroupDescribeResponseGroup); d.ErrorCode == 0 {
+		found = append(found, "streams", d.State)
+		for _, m := range d.Members {
+			epochs[m.MemberID] = m.MemberEpoch
+		}
+	}
+	if d := h.query(group.ShareDescribe{Group: "g"}).(kmsg.ShareGroupDescribeResponseGroup); d.ErrorCode == 0 {
+		found = append(found, "share", d.GroupState)
+		for _, m := range d.Members {
+			epochs[m.MemberID] = m.MemberEpoch
+		}
+	}
+	list := func(req *kmsg.ListGroupsRequest) (listed []string) {
+		for _, g := range h.query(group.List{Req: req}).(*kmsg.ListGroupsResponse).Groups {
+			listed = append(listed, g.GroupType, g.GroupState)
+		}
+		return listed
+	}
+	h.expect("ListGroups", list(&kmsg.ListGroupsRequest{}), fmt.Sprint(found))
+	if len(found) > 0 {
+		filter := &kmsg.ListGroupsRequest{TypesFilter: []string{"Consumer", "share"}, StatesFilter: []string{"stable"}}
+		h.expect("the group passes the filter", list(filter) != nil, fmt.Sprint((found[0] == "consumer" || found[0] == "share") && found[1] == "Stable"))
+	}
+	return epochs
 }

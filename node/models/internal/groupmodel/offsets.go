@@ -2,11 +2,15 @@ package groupmodel
 
 import (
 	"cmp"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/node/group"
+	"seedlog/node/internal/mirroring/link"
+	"seedlog/node/meta"
+	"seedlog/node/mirror"
 	"seedlog/sim/model"
 )
 
@@ -15,44 +19,58 @@ var Offsets = model.Model{
 	Name: "offsets", Doc: "plain and transactional offset commits take effect in log order (I28)", Run: runOffsets, Cases: 25,
 }
 
-// offsets is the state of the test, which commits offsets for one group without members. Each commit has a
-// higher offset than the one before it.
+// offsets is the state of the test, which commits offsets for one group without members. The topic is a mirror.
 type offsets struct {
 	t     *model.T
+	cfg   group.Config
 	shard *group.Shard
 	log   []func() // the simulated log; each function replays one record or transaction marker into m.shard
-	last  int64
 	// committed holds the expected offset of each partition. pending holds the offsets of open transactions,
-	// indexed by producer and partition. Zero means no offset.
-	committed [2]int64
-	pending   [2][2]int64
+	// indexed by producer and partition.
+	committed [2]commit
+	pending   [2][2]commit
+}
+
+// commit is a positive offset and the length of the log after its record. The zero value means no offset.
+type commit struct {
+	offset int64
+	at     int
+	copied bool
 }
 
 func runOffsets(t *model.T) {
-	m := &offsets{t: t}
+	h := consumerHost(t)
+	h.publish(&meta.ConfigRecord{ResourceType: meta.TopicResource, ResourceName: "t", Name: link.StateSetting, Value: new(string(mirror.Mirroring))})
+	m := &offsets{t: t, cfg: h.cfg}
 	m.failOver()
 	t.Repeat(50, map[string]model.Action{
-		"commit":     {Weight: 3, Do: m.commit},
-		"txn-commit": {Weight: 4, Do: m.commitInTxn},
-		"marker":     {Weight: 4, Do: m.endTxn},
-		"failover":   {Weight: 1, Do: m.failOver},
+		"commit":     {Weight: 6, Do: m.commit},
+		"txn-commit": {Weight: 8, Do: m.commitInTxn},
+		"marker":     {Weight: 8, Do: m.endTxn},
+		"copy":       {Weight: 4, Do: m.copy},
+		"delete":     {Weight: 2, Do: m.delete},
+		"export":     {Weight: 2, Do: m.export},
+		"failover":   {Weight: 2, Do: m.failOver},
 	}, m.check)
 }
 
 func (m *offsets) failOver() {
-	m.shard = group.NewShard(group.DefaultConfig(), m.t.Rand)
+	m.shard = group.NewShard(m.cfg, m.t.Rand)
 	for _, replay := range m.log {
 		replay()
 	}
 	m.shard.Loaded(group.Now{})
 }
 
-// write passes the commit c to the shard and appends the resulting records to m.log. One time in eight it
+// write passes the command c to the shard and appends the resulting records to m.log. One time in eight it
 // fails the append instead, and returns false.
 func (m *offsets) write(c group.Command) bool {
 	fx, base, id := m.shard.Handle(c, group.Now{}), int64(len(m.log)), int64(-1)
-	if len(fx.Records) == 0 || len(fx.Replies) > 0 {
-		m.t.Fatalf("I28: a commit is answered without a write")
+	if len(fx.Records) == 0 {
+		return true
+	}
+	if len(fx.Replies) > 0 {
+		m.t.Fatalf("I28: a command is answered before its write")
 	}
 	if m.t.OneIn(8, "write fails") {
 		m.shard.Refused(refused, group.Now{})
@@ -72,42 +90,109 @@ func (m *offsets) write(c group.Command) bool {
 	return true
 }
 
+func (m *offsets) draw() (partition int32, offset int64) {
+	return model.Range[int32](m.t, "partition", 0, 1), model.Range[int64](m.t, "offset", 1, 15)
+}
+
 func (m *offsets) commit() {
-	p := model.Range[int32](m.t, "partition", 0, 1)
-	m.last++
-	topics := []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: p, Offset: m.last}}}}
+	p, offset := m.draw()
+	topics := []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: p, Offset: offset}}}}
 	if m.write(group.Commit{Ticket: 1, Req: &kmsg.OffsetCommitRequest{Version: 9, Group: "g", Generation: -1, Topics: topics}}) {
-		m.committed[p] = m.last
+		m.committed[p] = commit{offset: offset, at: len(m.log)}
 	}
+}
+
+func txnCommit(p int32, offset int64) *kmsg.TxnOffsetCommitRequest {
+	topics := []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: p, Offset: offset}}}}
+	return &kmsg.TxnOffsetCommitRequest{Version: 4, Group: "g", Generation: -1, Topics: topics}
 }
 
 func (m *offsets) commitInTxn() {
-	id, p := model.Range[int64](m.t, "producer", 0, 1), model.Range[int32](m.t, "partition", 0, 1)
-	m.last++
-	topics := []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: p, Offset: m.last}}}}
-	if m.write(group.TxnCommit{Ticket: 1, Req: &kmsg.TxnOffsetCommitRequest{Version: 4, Group: "g", Generation: -1, ProducerID: id, Topics: topics}}) {
-		m.pending[id][p] = m.last
+	p, offset := m.draw()
+	req := txnCommit(p, offset)
+	if req.ProducerID = model.Range[int64](m.t, "producer", 0, 1); m.write(group.TxnCommit{Ticket: 1, Req: req}) {
+		m.pending[req.ProducerID][p] = commit{offset: offset, at: len(m.log)}
 	}
 }
 
-// endTxn commits or aborts a random producer's transaction. An offset from the transaction takes effect only
-// if no commit for the same partition was written later in the log.
-func (m *offsets) endTxn() {
-	id, commit := model.Range[int64](m.t, "producer", 0, 1), m.t.OneIn(2, "commit")
-	m.log = append(m.log, func() { m.shard.ReplayMarker(id, commit) })
-	m.shard.ReplayMarker(id, commit)
-	for p, offset := range m.pending[id] {
-		if m.pending[id][p] = 0; commit {
-			m.committed[p] = max(m.committed[p], offset)
+// withCommitted returns the offsets after a producer's commit. An offset from the transaction takes effect only if no
+// commit for the same partition was written later in the log.
+func (m *offsets) withCommitted(list [2]commit, producer int64) [2]commit {
+	for p, c := range m.pending[producer] {
+		if c.at > list[p].at {
+			list[p] = c
 		}
+	}
+	return list
+}
+
+// endTxn commits or aborts a random producer's transaction.
+func (m *offsets) endTxn() {
+	id, commits := model.Range[int64](m.t, "producer", 0, 1), m.t.OneIn(2, "commit")
+	m.log = append(m.log, func() { m.shard.ReplayMarker(id, commits) })
+	if m.shard.ReplayMarker(id, commits); commits {
+		m.committed = m.withCommitted(m.committed, id)
+	}
+	clear(m.pending[id][:])
+}
+
+// copy copies an offset from the mirror's source, capped at the mirror's high watermark. It may lower only an earlier
+// copy, and only if the source's offset has fallen below that.
+func (m *offsets) copy() {
+	p, source := m.draw()
+	from := group.SourceOffset{TopicID: topicT, Partition: p, Offset: source, HighWatermark: model.Range[int64](m.t, "high watermark", 5, 15)}
+	old, offset := m.committed[p], min(source, from.HighWatermark)
+	if m.write(group.CopyOffsets{Ticket: 1, Group: "g", Offsets: []group.SourceOffset{from}}) && (offset > old.offset || old.copied && source < old.offset) {
+		m.committed[p] = commit{offset, len(m.log), true}
+	}
+}
+
+// delete deletes one offset, the topic or the group. As in Kafka, that includes the offsets of open transactions.
+func (m *offsets) delete() {
+	one, how := model.Range[int32](m.t, "partition", 0, 1), model.Range(m.t, "offset, topic or group", 0, 2)
+	if m.write([]group.Command{deleteOffset(one), group.TopicsDeleted{Topics: []string{"t"}}, group.Delete{Ticket: 1, Group: "g"}}[how]) {
+		for p := range int32(2) {
+			if how > 0 || p == one {
+				m.committed[p], m.pending[0][p], m.pending[1][p] = commit{}, commit{}, commit{}
+			}
+		}
+	}
+}
+
+func deleteOffset(p int32) group.DeleteOffsets {
+	topics := []kmsg.OffsetDeleteRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{Partition: p}}}}
+	return group.DeleteOffsets{Ticket: 1, Req: &kmsg.OffsetDeleteRequest{Group: "g", Topics: topics}}
+}
+
+// export checks the offsets that a backup gets, also for transactions whose markers are still on their way.
+func (m *offsets) export() {
+	c, expected := group.Command(group.Export{Ticket: 1}), m.committed
+	var committing []int64
+	for _, id := range model.Subset(m.t, "committing", 0, 2, 0, 1) {
+		committing, expected = append(committing, int64(id)), m.withCommitted(expected, int64(id))
+		c = group.ExportDecided{Ticket: 1, Committing: committing}
+	}
+	exported := m.shard.Handle(c, group.Now{}).Replies[0].Msg.([]group.CommittedOffset)
+	group.SortOffsets(exported)
+	var got, want string
+	for _, o := range exported {
+		got += fmt.Sprintf(" %d=%d", o.Key.Partition, o.Offset.Offset)
+	}
+	for p, c := range expected {
+		if c.offset > 0 {
+			want += fmt.Sprintf(" %d=%d", p, c.offset)
+		}
+	}
+	if got != want {
+		m.t.Fatalf("the export has%s, want%s", got, want)
 	}
 }
 
 func (m *offsets) check() {
 	c := group.Fetch{Ticket: 1, Group: "g", RequireStable: m.t.OneIn(2, "stable"), Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: "t", Partitions: []int32{0, 1}}}}
 	for p, got := range m.shard.Handle(c, group.Now{}).Replies[0].Msg.(group.FetchReply).Group.Topics[0].Partitions {
-		offset, code := cmp.Or(m.committed[p], -1), int16(0)
-		if c.RequireStable && m.pending[0][p]+m.pending[1][p] > 0 { // a stable fetch fails while a transaction has a pending offset (KIP-447)
+		offset, code := cmp.Or(m.committed[p].offset, -1), int16(0)
+		if c.RequireStable && m.pending[0][p].offset+m.pending[1][p].offset > 0 { // a stable fetch fails while a transaction has a pending offset (KIP-447)
 			offset, code = -1, kerr.UnstableOffsetCommit.Code
 		}
 		if got.Offset != offset || got.ErrorCode != code {

@@ -131,7 +131,9 @@ func (h *shareHost) heartbeat(member string, epoch int32) *kmsg.ShareGroupHeartb
 	k := h.ticket("heartbeat")
 	h.do(group.ShareHeartbeat{Ticket: k, Req: &kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: "g", MemberID: member, MemberEpoch: epoch, SubscribedTopicNames: []string{"t"}}})
 	r := h.replies[k].(*kmsg.ShareGroupHeartbeatResponse)
-	h.epochs[member] = max(r.MemberEpoch, 0)
+	if h.epochs[member] = max(r.MemberEpoch, 0); r.MemberEpoch > 0 {
+		h.expect("the described epoch", h.memberEpochs()[member], fmt.Sprint(r.MemberEpoch))
+	}
 	return r
 }
 

@@ -36,7 +36,9 @@ func runStreams(t *model.T) {
 			m.epoch, m.active, m.standby = 0, nil, nil
 		}
 		checkExclusive(t, threads)
-		h.refuse = 0
+		if h.refuse = 0; m.epoch > 0 {
+			h.expect("the described epoch", h.memberEpochs()[m.id], fmt.Sprint(m.epoch))
+		}
 		m.checkStaleCommit(model.Pick(t, "other", threads))
 	}
 	h.advance(time.Hour)

@@ -10,6 +10,9 @@ import (
 	"seedlog/node/internal/remote/tiering/plan"
 	"seedlog/sim/model"
 	"seedlog/storage/epoch"
+	"seedlog/storage/index"
+	"seedlog/storage/producer"
+	"seedlog/storage/record"
 )
 
 // Model checks package plan's retention, eviction and upload decisions on random partitions.
@@ -22,6 +25,9 @@ func run(t *model.T) {
 		"expire":  {Weight: 1, Do: func() { checkRetention(t) }},
 		"evict":   {Weight: 1, Do: func() { checkEviction(t) }},
 		"upload":  {Weight: 1, Do: func() { checkUpload(t) }},
+		"sweep":   {Weight: 1, Do: func() { checkSweep(t) }},
+		"compare": {Weight: 1, Do: func() { checkComparison(t) }},
+		"marker":  {Weight: 1, Do: func() { checkMarker(t) }},
 		"restart": {Weight: 1, Do: func() { checkRestart(t) }},
 	}, nil)
 }
@@ -68,6 +74,10 @@ func checkRetention(t *model.T) {
 	if start < l.Start || start > l.HighWatermark || start > l.Start && keeps(r, start-1, l) {
 		t.Fatalf("the log starts at %d", start)
 	}
+	if blind := plan.LogStartWithoutManifest(l, l.LocalStart-1, r, nowMs); blind < l.Start || blind > l.LocalStart || blind > l.Start && keeps(r, blind-1, l) ||
+		blind < l.LocalStart && !keeps(r, l.LocalStart-1, l) {
+		t.Fatalf("without the manifest, the log starts at %d", blind)
+	}
 	if next := m.From(start); start < l.LocalStart && next[0].End <= l.HighWatermark && !keeps(plan.Limits{Ms: r.Ms, Bytes: -1}, next[0].End-1, l) {
 		t.Fatalf("the expired segment at %d stays", start)
 	}
@@ -110,5 +120,71 @@ func checkUpload(t *model.T) {
 	waited := lag.Ms >= 0 && nowMs-s.NewestMs >= lag.Ms || lag.Bytes >= 0 && l.End-s.End >= lag.Bytes
 	if want := s.End < l.End && s.End <= l.LastStable && waited; plan.UploadDue(&m, l, lag, nowMs) != want {
 		t.Fatalf("the upload of %+v is due: %t, want %t", s, !want, want)
+	}
+}
+
+// checkSweep checks that an object stays for keepMs after it has left the manifest, and that sweeps then delete it.
+func checkSweep(t *model.T) {
+	keepMs, leftMs := model.Pick(t, "keep", []int64{0, 10, 25}), map[int64]int64{}
+	var objects, marks []remotelog.Object
+	for now := int64(0); now < 100; now += 5 {
+		for now < 60 && t.Rand.IntN(3) == 0 {
+			base := int64(len(leftMs))
+			objects, leftMs[base] = append(objects, remotelog.Object{Kind: remotelog.SegmentObject, Base: base}), now
+		}
+		due, unmarked := plan.Release(objects, marks, keepMs, now)
+		for _, o := range due {
+			if o.Kind == remotelog.SegmentObject && now-leftMs[o.Base] < keepMs {
+				t.Fatalf("an object that left the manifest at %d is deleted at %d", leftMs[o.Base], now)
+			}
+		}
+		if now < 60 && t.Rand.IntN(4) == 0 { // the sweep fails midway
+			due, unmarked = due[:t.Rand.IntN(len(due)+1)], 0
+		}
+		gone := func(o remotelog.Object) bool { return slices.Contains(due, o) }
+		if objects, marks = slices.DeleteFunc(objects, gone), slices.DeleteFunc(marks, gone); unmarked != 0 {
+			marks = append(marks, remotelog.Object{Kind: remotelog.DeletionMark, Base: unmarked, ID: remotelog.ID{Attempt: uint64(now)}})
+		}
+	}
+	if len(objects)+len(marks) > 0 {
+		t.Fatalf("%v and %v are left", objects, marks)
+	}
+}
+
+// checkComparison compares the tiers offset by offset. It also checks that an upload proves a manifest outdated only
+// if its writer had read a later one, and it holds records that the manifest lacks.
+func checkComparison(t *model.T) {
+	m, l := drawPartition(t)
+	m.LeaderEpoch, m.ID.Sequence = 1, 5
+	m.RaiseStart(model.Range(t, "remote start", 0, m.End-1))
+	l.End = model.Range(t, "end", l.LocalStart, l.End)
+	covered, expired := true, false
+	for o := range m.End {
+		local := l.LocalStart <= o && o < l.End
+		covered, expired = covered && (local || o < m.Start), expired || local && o < m.Start
+	}
+	if plan.Covers(l, &m) != covered || plan.HasExpired(l, &m) != expired {
+		t.Fatalf("the log has all remote records: %t, and expired ones: %t", covered, expired)
+	}
+	read, base := model.Range[int64](t, "manifest read", 4, 7), m.End+model.Range[int64](t, "above the end", -1, 1)
+	upload := remotelog.Object{Kind: remotelog.SegmentObject, Base: base, ID: remotelog.ID{Sequence: read + 1}}
+	if plan.Outdates(upload, &m, l.Start) != (read > m.ID.Sequence && base >= m.End) || plan.Outdates(upload, &m, base+1) {
+		t.Fatalf("Outdates is wrong for %+v", upload)
+	}
+}
+
+// checkMarker checks that a follower which restarts within a transaction ends it as the leader's log did.
+func checkMarker(t *model.T) {
+	var all, aborted []index.Txn
+	for i := range int64(6) { // the transactions of two producers overlap
+		x := index.Txn{ProducerID: i % 2, FirstOffset: 2 * i, LastOffset: 2*i + 3}
+		if all = append(all, x); t.OneIn(2, "aborted") {
+			aborted = append(aborted, x)
+		}
+	}
+	for _, x := range all {
+		if got := plan.Marker(&producer.Entry{ProducerID: x.ProducerID, TxnFirstOffset: x.FirstOffset}, aborted); (got.Type == record.Abort) != slices.Contains(aborted, x) {
+			t.Fatalf("%+v ends with %+v", x, got)
+		}
 	}
 }

@@ -1,0 +1,182 @@
+package repocheck
+
+import (
+	"go/ast"
+	"go/token"
+	"go/types"
+	"maps"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"golang.org/x/tools/cover"
+	"golang.org/x/tools/go/packages"
+)
+
+// Every command of a pure core needs a generator in a model. This file finds the commands in the source of the
+// packages in "pure", runs a few seeds of every model with coverage, and reports the commands that never ran.
+
+// withoutModel lists the pure packages that have no model, by reason.
+var withoutModel = map[string][]string{
+	"formats and settings, which keep no state of a protocol": words(`
+		storage/record storage/index node/meta node/config node/event node/sasl node/health node/mirror node/internal/mirroring/link
+		node/internal/remote/catalog/... node/internal/remote/remotelog node/internal/logs/batchtrim node/internal/rpc/...`),
+	"they judge runs, and are no part of the broker":           words(`checker/...`),
+	"each rule is one comparison, which a model would repeat":  words(`storage/destroy`),
+	"their own tests compare random cases with a reference":    words(`wheel node/placement`),
+	"Go's internal rule keeps node/models from importing them": words(`node/api/internal/refused node/quorum/internal/lineage node/quorum/internal/clones`),
+	"only the scenario mirror drives it":                       words(`node/internal/mirroring/plan`),
+}
+
+// withoutGenerator lists the commands that no model sends, by reason.
+var withoutGenerator = map[string][]string{}
+
+// describes matches the functions that convert or print a value.
+var describes = regexp.MustCompile(`^(String|Error|Name|Level|Fields|KeyFields|Attach|(Encode|Decode|Parse|Inspect)\w*)$`)
+
+// command is an input of a core. It has run if any code in [from, to) has.
+type command struct {
+	name     string
+	from, to token.Position
+}
+
+// commands returns these parts of a package:
+//
+//   - exported functions and methods, unless they are deprecated, describe a value, or only return a field or a call;
+//   - the methods by which exported types implement one of the package's interfaces, such as txn.Command;
+//   - the cases of a switch on a parameter's type or on its field Kind.
+func commands(pkg *packages.Package) (list []command) {
+	add := func(name string, from, to token.Pos) {
+		list = append(list, command{name, pkg.Fset.Position(from), pkg.Fset.Position(to)})
+	}
+	prefix := pkg.Name + "."
+	if pkg.Name == "plan" {
+		prefix = filepath.Base(filepath.Dir(pkg.PkgPath)) + "/" + prefix
+	}
+	for _, file := range pkg.Syntax {
+		for _, decl := range file.Decls {
+			fn, ok := decl.(*ast.FuncDecl)
+			if !ok || len(fn.Body.List) == 0 || describes.MatchString(fn.Name.Name) || strings.Contains(fn.Doc.Text(), "Deprecated:") {
+				continue
+			}
+			name, exported := fn.Name.Name, fn.Name.IsExported() && !onlyReturns(fn.Body)
+			if fn.Recv != nil {
+				receiver := strings.TrimPrefix(types.ExprString(fn.Recv.List[0].Type), "*")
+				name, exported = receiver+"."+name, ast.IsExported(receiver) && (exported || sealsInterface(pkg.Types, name))
+			}
+			if exported {
+				add(prefix+name, fn.Body.Pos(), fn.Body.End())
+			}
+			for _, c := range dispatchedCases(fn) {
+				add(prefix+name+":"+strings.TrimPrefix(types.ExprString(c.List[0]), "*"), c.Colon, c.End())
+			}
+		}
+	}
+	return list
+}
+
+func onlyReturns(body *ast.BlockStmt) bool {
+	_, only := body.List[0].(*ast.ReturnStmt)
+	ast.Inspect(body, func(n ast.Node) bool {
+		switch n.(type) {
+		case *ast.BinaryExpr, *ast.FuncLit:
+			only = false
+		}
+		return only
+	})
+	return only
+}
+
+// sealsInterface reports whether one of the package's interfaces has an unexported method of that name.
+func sealsInterface(pkg *types.Package, method string) bool {
+	return !ast.IsExported(method) && slices.ContainsFunc(pkg.Scope().Names(), func(name string) bool {
+		t := pkg.Scope().Lookup(name).Type()
+		found, _, _ := types.LookupFieldOrMethod(t, false, pkg, method)
+		return types.IsInterface(t) && found != nil
+	})
+}
+
+// dispatchedCases returns the cases of fn's switches on a parameter's type or Kind.
+func dispatchedCases(fn *ast.FuncDecl) (cases []*ast.CaseClause) {
+	onParameter := func(head ast.Node) (found bool) {
+		ast.Inspect(head, func(n ast.Node) bool {
+			var subject ast.Expr
+			if x, ok := n.(*ast.TypeAssertExpr); ok {
+				subject = x.X
+			} else if x, ok := n.(*ast.SelectorExpr); ok && x.Sel.Name == "Kind" {
+				subject = x.X
+			}
+			for _, field := range fn.Type.Params.List {
+				found = found || subject != nil && slices.ContainsFunc(field.Names, func(p *ast.Ident) bool { return p.Name == types.ExprString(subject) })
+			}
+			return true
+		})
+		return found
+	}
+	ast.Inspect(fn.Body, func(n ast.Node) bool {
+		var body []ast.Stmt
+		if s, ok := n.(*ast.TypeSwitchStmt); ok && onParameter(s.Assign) {
+			body = s.Body.List
+		} else if s, ok := n.(*ast.SwitchStmt); ok && s.Tag != nil && onParameter(s.Tag) {
+			body = s.Body.List
+		}
+		for _, s := range body {
+			if c := s.(*ast.CaseClause); c.List != nil && c.Body != nil {
+				cases = append(cases, c)
+			}
+		}
+		return true
+	})
+	return cases
+}
+
+// runModels returns, by file, the blocks of the given packages that the models run.
+func runModels(t *testing.T, paths []string) map[string][]cover.ProfileBlock {
+	out := filepath.Join(t.TempDir(), "cover")
+	cmd := exec.Command("go", "test", "-short", "-vet=off", "-coverpkg="+strings.Join(paths, ","), "-coverprofile="+out, "./node/models", "./storage/models")
+	if text, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, text)
+	}
+	profiles, err := cover.ParseProfiles(out)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ran := map[string][]cover.ProfileBlock{}
+	for _, p := range profiles {
+		ran[p.FileName] = slices.DeleteFunc(p.Blocks, func(b cover.ProfileBlock) bool { return b.Count == 0 })
+	}
+	return ran
+}
+
+func TestEveryCommandOfACoreHasAGenerator(t *testing.T) {
+	var cores, excused []string
+	for _, path := range pure {
+		if !slices.ContainsFunc(slices.Collect(maps.Values(withoutModel)), func(list []string) bool { return in(list, path) }) {
+			cores = append(cores, "seedlog/"+path)
+		}
+	}
+	for _, names := range withoutGenerator {
+		excused = append(excused, names...)
+	}
+	ran := runModels(t, cores)
+	for _, pkg := range load(t, cores...) {
+		for _, c := range commands(pkg) {
+			if slices.ContainsFunc(ran[pkg.PkgPath+"/"+filepath.Base(c.from.Filename)], func(b cover.ProfileBlock) bool {
+				return c.from.Line <= b.StartLine && b.StartLine <= c.to.Line
+			}) {
+				continue
+			}
+			if i := slices.Index(excused, c.name); i >= 0 {
+				excused = slices.Delete(excused, i, i+1)
+			} else {
+				show(t, []problem{{c.from, "no model runs " + c.name + "; instead: add a generator and its check (docs/simulation.md, Models)"}})
+			}
+		}
+	}
+	for _, name := range excused {
+		t.Errorf("%s has a generator or is gone: remove it from withoutGenerator", name)
+	}
+}

@@ -1,0 +1,352 @@
+// Package backupmodel runs the planner of the continuous backup against logs and an object store in memory. It
+// checks the promises of docs/backup.md on every catalog that is stored:
+//
+//   - A record that was below a cut stays restorable, until KeepMs after a user has deleted it. That holds even if
+//     the cluster loses the record.
+//   - A transaction is restored in all its partitions or in none.
+//   - Without faults, the backup reaches a complete cut, and frees all space after the topics are deleted.
+package backupmodel
+
+import (
+	"slices"
+
+	"seedlog/node/internal/remote/catalog"
+	"seedlog/node/internal/remote/records/plan"
+	"seedlog/sim/model"
+)
+
+// Model is the model of package plan.
+var Model = model.Model{
+	Name: "backup", Doc: "the backup keeps every record of a cut, and whole transactions (I47, I48)", Run: run, Cases: 8,
+	Probes: []string{"complete cut", "partial cut", "rewritten", "set aside", "pack missing", "pack deleted", "longer retention"},
+}
+
+// graceMs is how long a restore may still read the packs of a replaced catalog.
+const graceMs = 20
+
+var offsetsKey = plan.Key{Topic: [16]byte{0xff}}
+
+// copied is the contents of an extent.
+type copied struct {
+	pack    catalog.PackName
+	records []*record
+}
+
+type machine struct {
+	t     *model.T
+	nowMs int64
+
+	topics  []*topic
+	created byte
+	deleted map[[16]byte]bool
+	records []*record // all that were ever written
+	txns    []transaction
+
+	planner *plan.Planner
+	limits  plan.Limits
+
+	stored     []byte // the newest catalog
+	catalogs   []catalog.CopyName
+	packs      []catalog.Pack
+	copies     []copied
+	usedMs     map[catalog.PackName]int64 // when a catalog last needed the pack for an existing topic
+	offsetsCut int                        // how many of txns the catalog's group offsets include
+}
+
+func run(t *model.T) {
+	m := &machine{t: t, nowMs: 1000, deleted: map[[16]byte]bool{}, usedMs: map[catalog.PackName]int64{}}
+	m.limits = plan.Limits{
+		PackBytes: 64, Extents: model.Pick(t, "extents", []int{1, 1000}), MergeWidth: 4,
+		WasteBytes: model.Pick(t, "waste", []int64{1, 1000}), RewriteBytes: model.Pick(t, "rewrite", []int64{1, 1000}),
+	}
+	m.planner = plan.New(&catalog.Catalog{Series: 1, KeepMs: model.Pick(t, "keep", []int64{0, 50, 300}), Metadata: []catalog.Record{{Value: []byte{1}}}}, m.limits)
+	m.createTopic()
+	m.store()
+	t.Repeat(80, map[string]model.Action{
+		"create":         {Weight: 2, Do: m.createTopic},
+		"produce":        {Weight: 8, Do: m.on(m.produce)},
+		"transact":       {Weight: 6, Do: m.on(m.transact)},
+		"delete records": {Weight: 2, Do: m.on(m.deleteRecords)},
+		"clean up":       {Weight: 4, Do: m.on(m.cleanUp)},
+		"elect":          {Weight: 1, Do: m.on(func(l *log) { l.epoch++ })},
+		"lose records":   {Weight: 1, Do: m.on(m.loseRecords)},
+		"remove topic":   {Weight: 1, Do: m.on(m.removeTopic)},
+		"older metadata": {Weight: 1, Do: m.on(m.shortenRetention)},
+		"lose pack":      {Weight: 1, Do: m.losePack},
+		"wait":           {Weight: 2, Do: func() { m.nowMs += model.Range[int64](t, "ms", 1, 200) }},
+		"back up":        {Weight: 12, Do: func() { m.backUp(true) }},
+	}, nil)
+	m.finish()
+}
+
+func (m *machine) on(do func(*log)) func() {
+	return func() { do(model.Pick(m.t, "partition", m.logs())) }
+}
+
+func (m *machine) describe() (list []plan.Topic) {
+	for _, t := range m.topics {
+		list = append(list, t.Topic)
+	}
+	return list
+}
+
+// shortenRetention checks that the backed-up records of a topic keep their retention, if metadata that may be
+// outdated has a shorter one.
+func (m *machine) shortenRetention(l *log) {
+	c := m.planner.Catalog
+	i := slices.IndexFunc(c.Topics, func(t catalog.Topic) bool { return t.Current() && t.ID == l.Topic })
+	if i < 0 || int(l.Partition) >= len(c.Topics[i].Partitions) {
+		return
+	}
+	was, shorter := c.Topics[i], l.topic.Topic
+	shorter.Retention.Ms = 1
+	m.planner.KeepLongerRetention([]plan.Topic{shorter}, m.nowMs)
+	if extents := was.Partitions[l.Partition].Extents; len(extents) > 0 {
+		if m.t.Reach("longer retention"); !slices.ContainsFunc(c.Topics, func(t catalog.Topic) bool {
+			return t.ID == was.ID && !t.Current() && t.Retention == was.Retention && int(l.Partition) < len(t.Partitions) && slices.Equal(t.Partitions[l.Partition].Extents, extents)
+		}) {
+			m.t.Fatalf("no entry keeps %v with its retention", extents)
+		}
+	}
+}
+
+// losePack removes a pack from the store. Its records are promised again with the next cut.
+func (m *machine) losePack() {
+	if len(m.packs) == 0 {
+		return
+	}
+	i := model.Range(m.t, "pack", 0, len(m.packs)-1)
+	for _, c := range m.copies {
+		for _, r := range c.records {
+			r.promised = r.promised && c.pack != m.packs[i].Name
+		}
+	}
+	m.packs = slices.Delete(m.packs, i, i+1)
+}
+
+// cut is one attempt at a cut.
+type cut struct {
+	samples []plan.Sample
+	// live holds the records that a consumer needs from each partition: for a compacted one, the newest of each key.
+	live     map[plan.Key][]*record
+	txns     int
+	complete bool
+}
+
+// backUp calls the planner in the order that its package documents. It reports whether the cut was complete.
+func (m *machine) backUp(faults bool) bool {
+	p := m.planner
+	if m.nowMs++; plan.Reconcile(p.Catalog, m.packs, m.nowMs) > 0 {
+		m.t.Reach("pack missing")
+	}
+	p.Follow(m.describe(), func(id [16]byte) bool { return m.deleted[id] }, m.nowMs)
+	c := m.copyToCut(faults)
+	if !c.complete && m.t.OneIn(2, "second attempt") {
+		c = m.copyToCut(faults)
+	}
+	if faults && m.t.OneIn(10, "coordinator moves") {
+		m.planner = plan.New(m.load(), m.limits)
+		return false
+	}
+	for _, s := range m.settle(c) {
+		for _, r := range m.records {
+			if l := r.log; l.Key == s.Key {
+				l.current = l.epoch == s.LeaderEpoch
+				r.promised = r.promised && !l.topic.Retention.Compacts // older values need not outlast a newer cut
+			}
+		}
+		for _, r := range c.live[s.Key] {
+			r.promised = true
+		}
+	}
+	p.Finish(m.nowMs)
+	m.store()
+	return c.complete
+}
+
+func (m *machine) copyToCut(faults bool) cut {
+	p, c := m.planner, cut{live: map[plan.Key][]*record{}, txns: len(m.txns), complete: true}
+	for _, l := range m.logs() {
+		if faults && m.t.OneIn(8, "no sample") {
+			c.complete = false
+			continue
+		}
+		c.samples = append(c.samples, l.sample())
+		c.live[l.Key] = slices.DeleteFunc(slices.Clone(l.records[l.start:]), func(r *record) bool {
+			return r.compacted || l.topic.Retention.Compacts && replaced(r, l.records)
+		})
+	}
+	jobs := p.Jobs(c.samples, c.complete)[1]
+	for faults && m.t.OneIn(2, "meanwhile") {
+		m.on(model.Pick(m.t, "change", []func(*log){m.produce, m.transact, m.deleteRecords, m.cleanUp, func(l *log) { m.produce(l); m.cleanUp(l) }}))()
+	}
+	pack := catalog.Pack{ID: 1, Name: catalog.PackName{Series: 1, Sequence: p.Catalog.Sequence + 1, Random: m.t.Rand.Uint64()}}
+	var results []plan.Result
+	for _, j := range jobs {
+		m.t.Logf("  %x-%d: [%d, %d), rewrite %t", j.Topic[0], j.Partition, j.From, j.To, j.Rewrite)
+		r := m.copy(j, &pack, faults)
+		m.t.Logf("    outcome %d, %d extents", r.Outcome, len(r.Extents))
+		if results = append(results, r); r.Outcome == plan.Overtaken {
+			c.samples, c.complete = slices.DeleteFunc(c.samples, func(s plan.Sample) bool { return s.Key == j.Key }), false
+		} else if j.Rewrite && r.Outcome == plan.Copied {
+			m.t.Reach("rewritten")
+		}
+	}
+	var packs []catalog.Pack
+	if pack.Bytes > 0 {
+		packs, m.packs = append(packs, pack), append(m.packs, pack)
+	}
+	if len(p.Apply(jobs, results, packs, m.nowMs)) > 0 {
+		m.t.Reach("set aside")
+	}
+	_, uncovered := p.Uncovered(c.samples)
+	c.complete = c.complete && !uncovered
+	return c
+}
+
+// settle returns the samples that have become cuts.
+func (m *machine) settle(c cut) []plan.Sample {
+	p, ends := m.planner, []int64{int64(c.txns)}
+	if c.complete {
+		m.t.Reach("complete cut")
+		p.Settle(c.samples, offsetsKey.Topic, m.nowMs)
+		p.Excluded, m.offsetsCut = &plan.Excluded{From: ends}, c.txns
+		return c.samples
+	}
+	if m.t.OneIn(4, "rewrites given up") {
+		p.UndoRewrites()
+	}
+	if p.Excluded == nil {
+		return nil
+	}
+	part := plan.Partial{Samples: c.samples, TxnEnds: ends, OffsetsTopic: offsetsKey.Topic}
+	for _, x := range m.txns[p.Excluded.From[0]:c.txns] {
+		keys := []plan.Key{x.records[0].log.Key, x.records[1].log.Key}
+		if x.offsets {
+			keys = append(keys, offsetsKey)
+		}
+		part.Commits = append(part.Commits, keys)
+	}
+	settled := p.SettlePart(part)
+	if len(settled) > 0 {
+		m.t.Reach("partial cut")
+	}
+	return settled
+}
+
+// store writes the catalog, deletes what has expired, and checks what is left.
+func (m *machine) store() {
+	c := m.planner.Catalog
+	c.Sequence, c.WrittenMs = c.Sequence+1, m.nowMs
+	next, sinceMs := m.planner.Storable(), m.nowMs-max(c.KeepMs, graceMs)
+	var err error
+	if m.stored, err = next.Encode(); err != nil {
+		m.t.Fatalf("%v", err)
+	}
+	m.catalogs = append(m.catalogs, c.CopyName())
+	expired := plan.ExpiredCopies(m.catalogs, sinceMs)
+	if m.catalogs = slices.DeleteFunc(m.catalogs, func(n catalog.CopyName) bool { return slices.Contains(expired, n) }); slices.Contains(expired, c.CopyName()) {
+		m.t.Fatalf("the newest catalog has expired")
+	}
+	for _, pack := range plan.ExpiredPacks(next, sinceMs) {
+		if m.t.Reach("pack deleted"); m.usedMs[pack.Name] > sinceMs {
+			m.t.Fatalf("a pack that was needed at %d is deleted at %d", m.usedMs[pack.Name], m.nowMs)
+		}
+		same := func(p catalog.Pack) bool { return p.Name == pack.Name }
+		m.packs, c.Packs = slices.DeleteFunc(m.packs, same), slices.DeleteFunc(c.Packs, same)
+	}
+	stored := m.load()
+	m.checkRecords(stored)
+	m.checkTransactions(stored)
+}
+
+func (m *machine) load() *catalog.Catalog {
+	c, err := catalog.Decode(m.stored)
+	if err != nil {
+		m.t.Fatalf("the stored catalog cannot be read: %v", err)
+	}
+	return c
+}
+
+// read returns the records of an extent, or none if the catalog does not lead to its pack.
+func (m *machine) read(c *catalog.Catalog, e catalog.Extent) []*record {
+	i, listed := c.PackIndex(e.Pack)
+	if x := m.copies[e.CRC]; listed && c.Packs[i].Name == x.pack && slices.ContainsFunc(m.packs, func(p catalog.Pack) bool { return p.Name == x.pack }) {
+		return x.records
+	}
+	return nil
+}
+
+// checkRecords checks that a restore finds every promised record, and no record of another history in a current topic.
+func (m *machine) checkRecords(c *catalog.Catalog) {
+	found := map[*record]bool{}
+	for t, b := range c.Partitions {
+		for _, e := range b.Extents {
+			if t.DeletedMs == 0 && e.Pack != 0 {
+				m.usedMs[m.copies[e.CRC].pack] = m.nowMs
+			}
+			for _, r := range m.read(c, e) {
+				l, served := r.log, t.DeletedMs == 0 && b.Start <= r.offset && r.offset < b.Cut.Offset
+				inLog := r.offset < l.end() && l.records[r.offset] == r
+				if served && t.Current() && l.current && !inLog && r.offset >= l.start {
+					m.t.Fatalf("%s-%d has a lost record at offset %d: %+v", t.Name, l.Partition, r.offset, *b)
+				}
+				found[r] = found[r] || r.deletedMs != 0 || served && (t.Current() || !l.current || !inLog)
+			}
+		}
+		for _, e := range b.Deleted {
+			for _, r := range m.read(c, e.Extent) {
+				found[r] = found[r] || r.deletedMs != 0
+			}
+		}
+	}
+	for _, r := range m.records {
+		if r.promised && !found[r] && r.offset >= r.log.tieredEnd && (r.deletedMs == 0 || m.nowMs-r.deletedMs < c.KeepMs) {
+			m.t.Fatalf("at %d, the backup lacks offset %d of %x-%d (epoch %d, deleted at %d): %+v", m.nowMs, r.offset, r.log.Topic[0], r.log.Partition, r.epoch, r.deletedMs, c.Topics)
+		}
+	}
+}
+
+// checkTransactions judges the transactions whose partitions have never lost records.
+func (m *machine) checkTransactions(c *catalog.Catalog) {
+	cuts := map[plan.Key]int64{}
+	for _, t := range c.Topics {
+		for i := 0; i < len(t.Partitions) && t.Current(); i++ {
+			cuts[plan.Key{Topic: t.ID, Partition: int32(i)}] = t.Partitions[i].Cut.Offset
+		}
+	}
+	for i, x := range m.txns {
+		a, b := x.records[0], x.records[1]
+		kept := a.offset < cuts[a.log.Key]
+		if !a.log.damaged && !b.log.damaged && (kept != (b.offset < cuts[b.log.Key]) || x.offsets && kept != (i < m.offsetsCut)) {
+			m.t.Fatalf("the backup has a part of transaction %d, at the offsets %d and %d: cuts %v", i, a.offset, b.offset, cuts)
+		}
+	}
+}
+
+// finish checks progress without faults.
+func (m *machine) finish() {
+	m.t.Logf("no more faults")
+	for attempt := 0; !m.backUp(false); attempt++ {
+		if attempt == 10 {
+			m.t.Fatalf("the backup reaches no cut: %+v", m.planner.Catalog.Topics)
+		}
+	}
+	m.t.Logf("all topics are deleted")
+	for _, r := range m.records {
+		if r.log.damaged = true; r.deletedMs == 0 {
+			r.deletedMs = m.nowMs
+		}
+	}
+	for id := range m.created {
+		m.deleted[[16]byte{id + 1}] = true
+	}
+	m.topics = nil
+	for range 4 {
+		m.backUp(false)
+		m.nowMs += 400
+	}
+	if c := m.load(); len(m.packs)+len(c.Topics) > 0 || len(m.catalogs) > 2 {
+		m.t.Fatalf("the packs %v, the catalogs %v and the topics %+v are left", m.packs, m.catalogs, c.Topics)
+	}
+}

@@ -1,0 +1,121 @@
+// Package ratemodel checks the cores that measure time. A client that always wants more must get about the configured
+// rate from each limiter, and the clock of liveness timers must leave out stalls and nothing else.
+package ratemodel
+
+import (
+	"time"
+
+	"seedlog/clock"
+	"seedlog/node/config"
+	"seedlog/node/internal/failure/stall"
+	"seedlog/node/internal/limits/quota"
+	"seedlog/node/internal/remote/tiering/plan"
+	"seedlog/node/partition"
+	"seedlog/sim/model"
+)
+
+// Model is the model of quotas, throttles, back-offs and the stall clock.
+var Model = model.Model{Name: "rates", Doc: "quotas and throttles keep their rates, and stalls do not count as time", Run: run, Cases: 15}
+
+func run(t *model.T) {
+	t.Repeat(4, map[string]model.Action{
+		"client quota": {Weight: 1, Do: func() { checkClientQuota(t) }},
+		"tiering":      {Weight: 1, Do: func() { checkTieringQuota(t) }},
+		"replication":  {Weight: 1, Do: func() { checkReplicationThrottle(t) }},
+		"back-off":     {Weight: 1, Do: func() { checkBackoff(t) }},
+		"stalls":       {Weight: 1, Do: func() { checkStalls(t) }},
+	}, nil)
+}
+
+// drive calls transfer for a minute, after some idle time. transfer returns how many bytes it has moved, and how long
+// the client must then pause. The total may differ from the rate by the bytes of the given burst, and of one transfer.
+func drive(t *model.T, rate int64, burst time.Duration, transfer func(bytes int64, now clock.Instant) (int64, time.Duration)) {
+	began := clock.Instant(0).Add(time.Duration(model.Range(t, "idle seconds", 0, 1000)) * time.Second)
+	total, now := int64(0), began
+	for now.Sub(began) < time.Minute {
+		moved, pause := transfer(rate/4+t.Rand.Int64N(rate/4), now)
+		total, now = total+moved, now.Add(pause)
+		if most := rate*(now.Sub(began)+burst).Milliseconds()/1000 + rate; total > most {
+			t.Fatalf("%d bytes have passed after %v, and at most %d may", total, now.Sub(began), most)
+		}
+	}
+	if total < rate*50 {
+		t.Fatalf("only %d bytes have passed in a minute", total)
+	}
+}
+
+func drawRate(t *model.T) int64 { return 1000 << model.Range(t, "doublings of 1 kB/s", 0, 17) }
+
+func checkClientQuota(t *model.T) {
+	rate, window := drawRate(t), config.QuotaWindow{Count: model.Range[int64](t, "windows", 1, 11), Size: time.Second}
+	limit := quota.Limit{Rate: quota.RateOf(float64(rate))}
+	b := quota.NewBucket(limit, window, 0)
+	drive(t, rate, time.Duration(window.Count)*window.Size, func(bytes int64, now clock.Instant) (int64, time.Duration) {
+		b.Refill(limit.Rate, now)
+		if b.Take(bytes); b.Unused(time.Second, now.Add(b.Debt())) || !b.Unused(time.Second, now.Add(b.Debt()+time.Second)) {
+			t.Fatalf("a bucket with a debt of %v must be forgotten a second after it is paid", b.Debt())
+		}
+		return bytes, b.Debt()
+	})
+	if got := limit.Rate.During(time.Second); got != rate {
+		t.Fatalf("the rate allows %d bytes in a second", got)
+	}
+}
+
+// checkTieringQuota includes the pacing of each upload, which must not lower the rate.
+func checkTieringQuota(t *model.T) {
+	rate, q, p := drawRate(t), plan.Quota{}, plan.Pacer{}
+	drive(t, rate, time.Second, func(bytes int64, now clock.Instant) (int64, time.Duration) {
+		if pause := q.Delay(rate, now); pause > 0 {
+			return 0, pause
+		}
+		q.Add(bytes)
+		return bytes, p.After(2*bytes, rate, now).Sub(now)
+	})
+}
+
+// checkReplicationThrottle allows a burst of Kafka's eleven windows (KIP-73).
+func checkReplicationThrottle(t *model.T) {
+	rate, q := drawRate(t), partition.Throttle{}
+	drive(t, rate, 11*time.Second, func(bytes int64, now clock.Instant) (int64, time.Duration) {
+		if q.Exceeded(rate, now) {
+			return 0, 250 * time.Millisecond
+		}
+		q.Add(bytes, now)
+		return bytes, 0
+	})
+}
+
+func checkBackoff(t *model.T) {
+	first, most := model.Range[time.Duration](t, "first", 1, time.Second), model.Range[time.Duration](t, "most", 1, time.Hour)
+	jitterPPM, full := model.Range[int64](t, "jitter", 0, 500_000), min(first, most)
+	for failures := 1; failures < 70; failures, full = failures+1, min(2*full, most) {
+		if got := plan.Backoff(first, most, failures, jitterPPM, t.Rand.Uint64()); got > full || got < full-full*time.Duration(jitterPPM)/1e6 {
+			t.Fatalf("the pause after %d failures is %v, without jitter %v", failures, got, full)
+		}
+	}
+}
+
+// checkStalls runs a task that works, waits for deadlines, and stalls in both states.
+func checkStalls(t *model.T) {
+	timeout, real := time.Duration(model.Range(t, "timeout in ms", 100, 10_000))*time.Millisecond, clock.Instant(0)
+	c := stall.NewClock(real, timeout)
+	for range 30 {
+		t.Logf("step")
+		from, before := real, c.Progress(real)
+		deadline := before.Add(timeout)
+		if real = real.Add(10 * time.Millisecond); t.OneIn(2, "idle") {
+			real = c.Idle(from, deadline)
+		}
+		stalls := t.OneIn(3, "stalls")
+		if stalls {
+			if real = real.Add(timeout * model.Range[time.Duration](t, "timeouts", 1, 100)); c.Reaches(deadline) != clock.Never {
+				t.Fatalf("a stall can reach the deadline")
+			}
+		}
+		passed := c.At(real).Sub(before)
+		if passed <= 0 || passed >= timeout || !stalls && passed != real.Sub(from) {
+			t.Fatalf("the clock advances by %v in %v", passed, real.Sub(from))
+		}
+	}
+}
