@@ -25,6 +25,7 @@ func All() []model.Model {
 		controllermodel.Model,
 		controllermodel.Admin,
 		txnmodel.Model,
+		txnmodel.Hold,
 		groupmodel.Classic,
 		groupmodel.Consumer,
 		groupmodel.Streams,

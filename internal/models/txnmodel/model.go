@@ -126,8 +126,12 @@ func (h *host) retry(x *transactionalID) {
 	}
 	switch c := model.Pick(h.t, "request", x.sent[max(0, len(x.sent)-3):]).(type) {
 	case txn.Init:
-		c.UnusedID = h.unusedID()
-		h.send(x, c)
+		if c.UnusedID = h.unusedID(); h.t.OneIn(3, "has waited for its ID") {
+			h.send(x, txn.DelayedInit(c))
+		} else {
+			h.send(x, c)
+		}
+	case txn.DelayedInit:
 	case txn.End:
 		c.UnusedID = h.unusedID()
 		h.send(x, c)

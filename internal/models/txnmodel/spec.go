@@ -172,6 +172,13 @@ func (s *spec) load(n int, replayed []int) {
 }
 
 func (s *spec) handle(r request) {
+	if c, delayed := r.command.(txn.DelayedInit); delayed {
+		// A request that has waited for a new producer ID must not fence a producer, unless the ID is still needed.
+		if r.command = txn.Init(c); s.exists && bumped(s.producer).Epoch < fencingEpoch {
+			s.refuse(r, kerr.ConcurrentTransactions)
+			return
+		}
+	}
 	if s.prepared() {
 		r.untilMs = s.monoMs + s.cfg.PrepareWaitMs
 		s.waiting = append(s.waiting, r)

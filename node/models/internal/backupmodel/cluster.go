@@ -166,8 +166,13 @@ func (m *machine) copy(j plan.Job, pack *catalog.Pack, faults bool) (r plan.Resu
 	if l.epoch != j.LeaderEpoch || j.Rewrite && j.From < l.start {
 		return plan.Result{Outcome: plan.Failed}
 	}
+	if r.Outcome = plan.Copied; j.From < min(l.start, j.To) {
+		r.Outcome = plan.Overtaken
+	}
 	for _, last := range j.Compare {
-		if last.End > l.start && (last.End > l.end() || l.records[last.End-1].epoch != last.LastEpoch) {
+		if last.End <= l.start { // the records may have differed at the cut, and can no longer be compared
+			r.Outcome = plan.Overtaken
+		} else if last.End > l.end() || l.records[last.End-1].epoch != last.LastEpoch {
 			r = plan.Result{Outcome: plan.Diverged, LogEnd: l.end()}
 			for _, x := range l.records[l.start:] {
 				if n := len(r.Epochs); n == 0 || r.Epochs[n-1].Epoch < x.epoch {
@@ -176,9 +181,6 @@ func (m *machine) copy(j plan.Job, pack *catalog.Pack, faults bool) (r plan.Resu
 			}
 			return r
 		}
-	}
-	if r.Outcome = plan.Copied; j.From < min(l.start, j.To) {
-		r.Outcome = plan.Overtaken
 	}
 	for from := max(j.From, l.start); from < j.To; {
 		end := min(from+1+m.t.Rand.Int64N(5), j.To)

@@ -17,7 +17,7 @@ import (
 
 // Model is the model of package plan.
 var Model = model.Model{
-	Name: "backup", Doc: "the backup keeps every record of a cut, and whole transactions (I47, I48)", Run: run, Cases: 8,
+	Name: "backup", Doc: "the backup keeps every record of a cut, and whole transactions (I47, I48)", Run: run, Cases: 20,
 	Probes: []string{"complete cut", "partial cut", "rewritten", "set aside", "pack missing", "pack deleted", "longer retention"},
 }
 

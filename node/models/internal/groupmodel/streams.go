@@ -17,6 +17,8 @@ var Streams = model.Model{
 
 func runStreams(t *model.T) {
 	h := streamsHost(t, model.Range[int32](t, "standbys", 0, 2))
+	h.cfg.Streams.InitialRebalanceDelayMs = 100 * model.Range[int32](t, "initial delay", 0, 1)
+	h.shard.SetConfig(h.cfg)
 	h.commitAs("", -1, 0)
 	threads := []*streamThread{{h: h, id: "a1"}, {h: h, id: "a2"}, {h: h, id: "b", instance: new("i")}, {h: h, id: "c"}}
 	for range 50 {
@@ -31,6 +33,8 @@ func runStreams(t *model.T) {
 			req.MemberEpoch, req.Topology = int32(-step), nil
 		case 3:
 			req.TaskOffsets = []kmsg.TaskOffset{{SubtopologyID: "0", Partition: 3, Offset: 7}}
+		case 4, 5:
+			h.advance(100 * time.Millisecond)
 		}
 		if t.Logf("  %s", m.send(req)); m.epoch < 0 {
 			m.epoch, m.active, m.standby = 0, nil, nil
