@@ -15,7 +15,7 @@ import (
 )
 
 // Model is the model of quotas, throttles, back-offs and the stall clock.
-var Model = model.Model{Name: "rates", Doc: "quotas and throttles keep their rates, and stalls do not count as time", Run: run, Cases: 15}
+var Model = model.Model{Name: "rates", Doc: "quotas and throttles keep their rates, and stalls do not count as time", Run: run, Cases: 130}
 
 func run(t *model.T) {
 	t.Repeat(4, map[string]model.Action{
