@@ -3,25 +3,23 @@
 package models
 
 import (
+	"seedlog/node/models/internal/backupmodel"
 	"seedlog/node/models/internal/controllermodel"
 	"seedlog/node/models/internal/deliverymodel"
 	"seedlog/node/models/internal/groupmodel"
-	"seedlog/node/models/internal/partitionmodel"
-	"seedlog/node/models/internal/raftmodel"
+	"seedlog/node/models/internal/mirrormodel"
+	"seedlog/node/models/internal/ratemodel"
 	"seedlog/node/models/internal/sharestatemodel"
 	"seedlog/node/models/internal/tieringmodel"
-	"seedlog/node/models/internal/txnmodel"
 	"seedlog/sim/model"
+	"seedlog/sim/models"
 )
 
 // All returns the models.
 func All() []model.Model {
-	return []model.Model{
-		raftmodel.Model,
-		partitionmodel.Model,
-		partitionmodel.Move,
+	return append(models.OfNode(),
 		controllermodel.Model,
-		txnmodel.Model,
+		controllermodel.Admin,
 		groupmodel.Classic,
 		groupmodel.Consumer,
 		groupmodel.Streams,
@@ -31,5 +29,8 @@ func All() []model.Model {
 		deliverymodel.Model,
 		sharestatemodel.Model,
 		tieringmodel.Model,
-	}
+		backupmodel.Model,
+		mirrormodel.Model,
+		ratemodel.Model,
+	)
 }

@@ -4,16 +4,17 @@ package models
 
 import (
 	"seedlog/sim/model"
+	"seedlog/sim/models"
 	"seedlog/storage/models/internal/logmodel"
-	"seedlog/storage/models/internal/producermodel"
+	"seedlog/storage/models/internal/policymodel"
 )
 
 // All returns the models.
 func All() []model.Model {
-	return []model.Model{
-		producermodel.Model,
+	return append(models.OfStorage(),
 		logmodel.Log,
 		logmodel.Compaction,
 		logmodel.LostFiles,
-	}
+		policymodel.Model,
+	)
 }

@@ -1,0 +1,179 @@
+// Package mirrormodel checks the planner of mirroring. A copy of a compacted partition must end with the source's keys
+// and values, whichever replicas it has read and however long it has paused. A promotion must lose nothing unnamed.
+package mirrormodel
+
+import (
+	"maps"
+	"slices"
+
+	"seedlog/node/internal/mirroring/link"
+	"seedlog/node/internal/mirroring/plan"
+	"seedlog/node/meta"
+	"seedlog/node/mirror"
+	"seedlog/sim/model"
+	"seedlog/storage/record"
+)
+
+// Model is the model of mirroring.
+var Model = model.Model{Name: "mirror", Doc: "a mirror keeps no deleted key, and a promotion loses nothing unnamed", Run: run, Cases: 15}
+
+// copier is a mirror's partition. The first copy is in the metadata, and the rest is lost with a leader.
+type copier struct {
+	*model.T
+	source
+	nowMs, createdMs int64
+
+	copied    []entry
+	end       int64
+	lastBatch []byte
+	first     meta.FirstCopy
+	freshness plan.Freshness
+	detour    plan.Detour
+	restarts  int
+}
+
+func newLink(settings ...string) *link.Link {
+	config := meta.Config{{Name: link.ClusterIDSetting, Value: "source"}, {Name: link.TopicIDSetting, Value: meta.UUIDString(topicID)}}
+	for pair := range slices.Chunk(settings, 2) {
+		config = append(config, meta.ConfigEntry{Name: pair[0], Value: pair[1]})
+	}
+	slices.SortFunc(config, func(a, b meta.ConfigEntry) int { return slices.Compare([]byte(a.Name), []byte(b.Name)) })
+	return &link.Link{Topic: &meta.Topic{Name: topic, Partitions: []*meta.Partition{{Replicas: []int32{1, 2}}}}, Settings: config}
+}
+
+func run(t *model.T) {
+	c := &copier{T: t, nowMs: 1, createdMs: 1}
+	broker := func() int32 { return model.Range[int32](t, "broker", 0, brokers-1) }
+	write := func() { c.write(string(rune('a'+model.Range(t, "key", 0, 4))), t.OneIn(3, "tombstone")) }
+	for range 12 {
+		write()
+	}
+	c.clean(broker(), c.nowMs)
+	c.nowMs += retentionMs
+	t.Repeat(80, map[string]model.Action{
+		"write":      {Weight: 4, Do: write},
+		"clean":      {Weight: 6, Do: func() { c.clean(broker(), c.nowMs) }},
+		"wait":       {Weight: 4, Do: func() { c.nowMs += 100 << model.Range(t, "doublings of 100 ms", 0, 9) }},
+		"fetch":      {Weight: 8, Do: func() { c.step(model.Range(t, "batches", 1, 3)) }},
+		"elect":      {Weight: 3, Do: func() { c.elect(broker()) }},
+		"stop":       {Weight: 1, Do: func() { id := broker(); c.down[id] = id != c.leader }},
+		"new leader": {Weight: 1, Do: func() { c.freshness, c.detour = plan.Freshness{}, plan.Detour{} }},
+		"survey":     {Weight: 1, Do: c.checkSurvey},
+		"promotion":  {Weight: 1, Do: func() { checkPromotion(t); checkSettings(t); checkShares(t) }},
+	}, nil)
+	c.down = [brokers]bool{}
+	for before := c.restarts; c.end < c.source.end(); c.elect(broker()) { // rolling restarts alone must not cost the progress
+		if c.step(1); c.restarts > before+1 {
+			t.Fatalf("the copy begins again and again")
+		}
+	}
+	if got, want := table(c.copied), table(c.written); !maps.Equal(got, want) {
+		t.Fatalf("the mirror has %v, and the source %v", got, want)
+	}
+}
+
+func (c *copier) elect(broker int32) { c.leader, c.epoch, c.down[broker] = broker, c.epoch+1, false }
+
+// step chooses a replica, and copies a few of its batches.
+func (c *copier) step(batches int) {
+	v, now := c.view(false), link.CaughtUp{AtMs: c.nowMs, RetentionMs: retentionMs}
+	route, f := v.Route(topic, 0)
+	if f != nil || v.Identifies(newLink()) != nil || v.Restored(newLink()) {
+		c.Fatalf("the source is not recognized: %v", f)
+	}
+	if c.end == 0 && plan.Renews(c.first, route.Broker, c.end, c.nowMs) {
+		c.first, c.detour = meta.FirstCopy{Replica: route.Broker, End: c.source.end(), AtMs: c.nowMs, RetentionMs: retentionMs}, plan.Detour{}
+	}
+	from := route.Broker
+	if plan.Binds(c.first, c.end, c.nowMs) {
+		addr, wait := c.detour.Next(v, route, c.first, c.createdMs, c.nowMs)
+		if wait != nil {
+			return
+		} else if addr == "" {
+			c.restart()
+			return
+		} else if from, c.detour = c.first.Replica, (plan.Detour{}); addr != v.Brokers[from] {
+			c.Fatalf("the first copy from broker %d goes on at %s", from, addr)
+		}
+	}
+	if c.lastBatch != nil {
+		if verdict, err := plan.Compare(c.lastBatch, c.fetch(from, c.end-1, 1)); err != nil || verdict == plan.Different {
+			c.Fatalf("an intact source differs at offset %d: %v", c.end-1, err)
+		}
+	}
+	next, err := plan.Translate(c.fetch(from, c.end, batches), c.end, c.source.end(), 0)
+	if err != nil {
+		c.Fatalf("%v", err)
+	}
+	c.freshness.Observe(c.end, c.source.end(), now)
+	c.freshness.ReadFrom(int64(from))
+	c.freshness.AssumeEmpty(link.CaughtUp{AtMs: c.first.AtMs, RetentionMs: c.first.RetentionMs})
+	if next.Compacted && c.end > 0 && c.freshness.CheckGap(c.nowMs, retentionMs, false, false) != nil {
+		c.restart()
+		return
+	}
+	c.append(next.Batches)
+}
+
+func (c *copier) append(batches []byte) {
+	for len(batches) > 0 {
+		h, _ := record.ParseHeader(batches)
+		_, size, _, _ := record.Peek(batches)
+		if h.BaseOffset != c.end {
+			c.Fatalf("a batch begins at offset %d, and the mirror ends at %d", h.BaseOffset, c.end)
+		}
+		c.lastBatch = nil
+		records := record.NewRecords(batches[:size], nil, 1<<20)
+		for records.Next() {
+			e := entry{offset: records.Record().Offset, key: string(records.Record().Key), value: string(records.Record().Value)}
+			if c.copied, c.lastBatch = append(c.copied, e), batches[:size]; e != c.written[e.offset] {
+				c.Fatalf("the mirror has %+v, and the source %+v", e, c.written[e.offset])
+			}
+		}
+		records.Close()
+		c.end, batches = h.NextOffset(), batches[size:]
+	}
+}
+
+// restart empties the mirror. The planner must refuse that if the mirror has a record that the source lacks.
+func (c *copier) restart() {
+	status := []mirror.Partition{{Condition: mirror.Outdated, LogEnd: c.end}}
+	b, l := plan.Bounds{End: c.source.end()}, newLink()
+	if c.end > 0 {
+		truncated, _ := plan.Restart(l, status, []plan.Bounds{{End: c.end - 1}})
+		deleted, _ := plan.Restart(newLink(link.LocalSetting, "retention.ms"), status, []plan.Bounds{{Start: 1, End: b.End}})
+		if truncated+deleted != "" {
+			c.Fatalf("a restart destroys the only copy: %s%s", truncated, deleted)
+		}
+	}
+	if reason, refusal := plan.Restart(l, status, []plan.Bounds{b}); reason == "" {
+		c.Fatalf("an outdated mirror stays stopped: %s", refusal)
+	}
+	*c = copier{T: c.T, source: c.source, nowMs: c.nowMs, createdMs: c.nowMs, restarts: c.restarts + 1}
+}
+
+// checkSurvey cuts the leader off, and lets some brokers answer. They must never confirm it once it is replaced.
+func (c *copier) checkSurvey() {
+	old, now := c.view(false), c.source
+	successor, deleted := model.Range[int32](c.T, "successor", 0, brokers-1), c.OneIn(4, "deleted")
+	if !c.down[successor] && successor != c.leader {
+		now.leader, now.epoch = successor, c.epoch+1
+	}
+	survey, all := plan.Survey{}, true
+	for _, id := range slices.Sorted(maps.Keys(old.Questions([]string{topic}))) {
+		switch {
+		case c.OneIn(4, "silent"):
+			all = false
+		case id == now.leader || c.OneIn(2, "informed"):
+			survey[id] = now.view(deleted)
+		default:
+			survey[id] = old
+		}
+	}
+	if confirmed := survey.Confirms(old, topic) == nil; confirmed != (all && now.leader == c.leader && !deleted) {
+		c.Fatalf("leader %d is confirmed: %t, and broker %d leads", c.leader, confirmed, now.leader)
+	}
+	if !deleted && survey.Deleted(now.view(true), topic) {
+		c.Fatalf("one broker's outdated metadata counts as a deletion")
+	}
+}

@@ -1,0 +1,109 @@
+package mirrormodel
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/internal/mirroring/plan"
+	"seedlog/node/meta"
+	"seedlog/storage/record"
+)
+
+const (
+	topic       = "t"
+	brokers     = 3
+	retentionMs = 30_000 // delete.retention.ms
+)
+
+var topicID = meta.UUID{1}
+
+// entry is a record of the source. An empty value is a tombstone.
+type entry struct {
+	offset     int64
+	key, value string
+	// cleanedMs is when a replica's cleaner first kept the tombstone, or 0.
+	cleanedMs int64
+}
+
+// source is a compacted partition whose replicas have all records, but run Kafka's cleaner at their own times.
+type source struct {
+	written       []entry
+	replicas      [brokers][]entry
+	down          [brokers]bool
+	leader, epoch int32
+}
+
+func (s *source) end() int64 { return int64(len(s.written)) }
+
+func (s *source) write(key string, tombstone bool) {
+	e := entry{offset: s.end(), key: key}
+	if !tombstone {
+		e.value = strconv.FormatInt(e.offset, 10)
+	}
+	s.written = append(s.written, e)
+	for i := range s.replicas {
+		s.replicas[i] = append(s.replicas[i], e)
+	}
+}
+
+// clean removes replaced records, and the tombstones that an earlier pass kept more than retentionMs ago. It spares the
+// last record, which stands for the active segment.
+func (s *source) clean(broker int32, nowMs int64) {
+	var kept []entry
+	for i, e := range s.replicas[broker] {
+		later := s.replicas[broker][i+1:]
+		cleanable := later[:max(len(later)-1, 0)]
+		switch {
+		case len(later) == 0:
+		case slices.ContainsFunc(cleanable, func(o entry) bool { return o.key == e.key }), e.cleanedMs > 0 && nowMs-e.cleanedMs > retentionMs:
+			continue
+		case e.value == "" && e.cleanedMs == 0:
+			e.cleanedMs = nowMs
+		}
+		kept = append(kept, e)
+	}
+	s.replicas[broker] = kept
+}
+
+// fetch returns up to n batches of one record each.
+func (s *source) fetch(broker int32, from int64, n int) (batches []byte) {
+	for _, e := range s.replicas[broker] {
+		if r := (record.Record{Key: []byte(e.key)}); e.offset >= from && n > 0 {
+			if n--; e.value != "" {
+				r.Value = []byte(e.value)
+			}
+			batches, _ = record.AppendBatch(batches, record.NewOptions(e.offset), nil, r)
+		}
+	}
+	return batches
+}
+
+// view returns the metadata that a broker with current knowledge has.
+func (s *source) view(deleted bool) *plan.View {
+	p := kmsg.MetadataResponseTopicPartition{Leader: s.leader, LeaderEpoch: s.epoch}
+	resp := &kmsg.MetadataResponse{Version: 12, ClusterID: new("source")}
+	for id := range int32(brokers) {
+		if p.Replicas = append(p.Replicas, id); !s.down[id] {
+			p.ISR, resp.Brokers = append(p.ISR, id), append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: id, Host: "b", Port: id})
+		}
+	}
+	resp.Topics = []kmsg.MetadataResponseTopic{{Topic: new(topic), TopicID: topicID, Partitions: []kmsg.MetadataResponseTopicPartition{p}}}
+	if deleted {
+		resp.Topics = []kmsg.MetadataResponseTopic{{Topic: new(topic), ErrorCode: kerr.UnknownTopicOrPartition.Code}}
+	}
+	return plan.NewView(resp)
+}
+
+// table returns what a consumer knows after it has read the entries.
+func table(entries []entry) map[string]string {
+	values := map[string]string{}
+	for _, e := range entries {
+		if values[e.key] = e.value; e.value == "" {
+			delete(values, e.key)
+		}
+	}
+	return values
+}
