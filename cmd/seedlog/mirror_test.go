@@ -145,7 +145,7 @@ func TestForcedPromotionGivesTheAgeEvenAfterARestart(t *testing.T) {
 	})
 	source.Stop()
 	target.Restart()
-	to.expect(0, "", "mirror promote orders --force --dry-run", "[orders] was last known to be complete")
+	to.expect(0, "", "mirror promote orders --force --dry-run", "[orders] was complete at most")
 	to.awaitMirrors("", "orders old mirroring")
 	if out := to.expect(0, "", "mirror status --format json", ""); !regexp.MustCompile(`"ageSeconds": [1-9]`).MatchString(out) {
 		t.Errorf("the status has no age: %s", out)

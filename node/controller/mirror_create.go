@@ -114,9 +114,6 @@ func (c mirrorChange) checkSupported() *apiError {
 	if id, found := c.s.image.NodeWithout(meta.MirrorFeature); found {
 		return failf(kerr.UnsupportedVersion, "Node %d does not support mirrors. Upgrade it, or unregister it.", id)
 	}
-	if id, found := c.s.image.NodeBelow(meta.MirrorFeature, 2); found && c.Origin.Exclude != "" {
-		return failf(kerr.UnsupportedVersion, "Node %d does not support exclusions. Upgrade it, or unregister it.", id)
-	}
 	return nil
 }
 

@@ -1,5 +1,7 @@
 package mirror
 
+import "cmp"
+
 // State is the stage of a mirror's life. The controller stores it in the topic setting mirror.state.
 //
 //	Paused, Failed <--> Mirroring --> Promoting --> Promoted
@@ -118,6 +120,8 @@ type Partition struct {
 	// CaughtUpMs is the last time at which, as far as the leader knows, the mirror's partition had all
 	// of the source's records. It is 0 if no such time is known.
 	CaughtUpMs int64 `json:"caughtUpMs,omitempty"`
+	// FormerCaughtUpMs is such a time from before a crash or restore, in which the mirror may have lost records.
+	FormerCaughtUpMs int64 `json:"formerCaughtUpMs,omitempty"`
 	// Unconfirmed is set if the leader continued without comparing its last batch with the source's, because
 	// retention or compaction had removed that batch.
 	Unconfirmed bool `json:"unconfirmed,omitempty"`
@@ -135,12 +139,13 @@ func (p Partition) Lag() int64 {
 }
 
 // AgeSeconds returns how long ago the partition was last known to have all of the source's records, rounded up, or -1.
-// A failover loses at most what the source has received since.
+// A failover loses at most what the source has received since, provided that CaughtUpMs is set.
 func (p Partition) AgeSeconds(nowMs int64) int64 {
-	if p.CaughtUpMs == 0 || nowMs == 0 {
+	at := cmp.Or(p.CaughtUpMs, p.FormerCaughtUpMs)
+	if at == 0 || nowMs == 0 {
 		return -1
 	}
-	return (max(nowMs-p.CaughtUpMs, 0) + 999) / 1000
+	return (max(nowMs-at, 0) + 999) / 1000
 }
 
 // Transaction identifies a copied transaction in one partition.
@@ -166,7 +171,8 @@ type Pattern struct {
 type Problem struct {
 	Broker int32  `json:"broker"`
 	Source string `json:"source"`
-	// Work is "topics", "settings", "records", "group offsets", "topics and group offsets" or "credentials".
+	// Work is "topics", "settings", "records", "group offsets", "topics and group offsets" or "certificates", which
+	// stands for all credentials.
 	Work string `json:"work"`
 	// Topic is empty if the problem concerns the whole source.
 	Topic  string `json:"topic,omitempty"`

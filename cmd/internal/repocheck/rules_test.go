@@ -43,8 +43,8 @@ var (
 
 // brokerModels lists the only simulation code in the broker's folders, with the packages of sim that it may import.
 var brokerModels = map[string][]string{
-	"node/models/...":    words("sim/model"),
-	"storage/models/...": words("sim/model sim/sched sim/simdisk sim/trace"),
+	"node/models/...":    words("sim/model sim/models"),
+	"storage/models/...": words("sim/model sim/models sim/sched sim/simdisk sim/trace"),
 }
 
 // forbidden lists banned imports, each with its alternative. A name that ends in /... includes its

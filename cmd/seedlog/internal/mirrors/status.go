@@ -199,11 +199,15 @@ func ageLines(r mirror.Response) (lines []string) {
 		byAge[age] = append(byAge[age], t.Name)
 	}
 	if byAge[-1] != nil {
-		lines = append(lines, fmt.Sprintf("The copy of %s is not known to have ever been complete.", cli.SomeNames(byAge[-1])))
+		lines = append(lines, fmt.Sprintf("The age of the copy of %s is unknown.", cli.SomeNames(byAge[-1])))
 		delete(byAge, -1)
 	}
 	for _, age := range slices.Backward(slices.Sorted(maps.Keys(byAge))) {
-		lines = append(lines, fmt.Sprintf("The copy of %s was last known to be complete %d s ago.", cli.SomeNames(byAge[age]), age))
+		lines = append(lines, fmt.Sprintf("The copy of %s was complete at most %d s ago.", cli.SomeNames(byAge[age]), age))
+	}
+	former := func(p mirror.Partition) bool { return p.CaughtUpMs == 0 && p.FormerCaughtUpMs > 0 }
+	if topics = slices.DeleteFunc(topics, func(t mirror.Topic) bool { return !slices.ContainsFunc(t.Partitions, former) }); len(topics) > 0 {
+		lines = append(lines, fmt.Sprintf("Since then, %s may have lost records in a crash or restore of this cluster.", cli.SomeNames(namesOf(topics))))
 	}
 	return lines
 }
@@ -269,8 +273,11 @@ func describeProblem(p mirror.Problem, topics []string) string {
 	if !slices.Contains(topics, "") {
 		subject += " for " + cli.SomeNames(topics)
 	}
-	if p.Work == "records" {
+	switch p.Work {
+	case "records":
 		return fmt.Sprintf("%s: %s: %s", level, cli.SomeNames(topics), cli.Cell(p.Detail))
+	case "certificates":
+		p.Work = "credentials"
 	}
 	return fmt.Sprintf("%s: broker %d cannot follow the %s of %s: %s", level, p.Broker, p.Work, subject, cli.Cell(p.Detail))
 }

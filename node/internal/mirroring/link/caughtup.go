@@ -3,6 +3,7 @@ package link
 import (
 	"fmt"
 	"strconv"
+	"strings"
 
 	"seedlog/node/meta"
 )
@@ -32,6 +33,13 @@ func (c CaughtUp) Encode(l *Link) string {
 func (l *Link) CaughtUp() CaughtUp {
 	c, _ := l.decodeCaughtUp()
 	return c
+}
+
+// FormerCaughtUpMs returns the recorded time if it is void, and otherwise 0.
+func (l *Link) FormerCaughtUpMs() int64 {
+	text, _, _ := strings.Cut(l.Get(CaughtUpSetting), ":")
+	at, _ := strconv.ParseInt(text, 10, 64)
+	return at - l.CaughtUp().AtMs
 }
 
 // Created returns the time at which the mirror was created empty, and the source's leaders at that time.

@@ -14,6 +14,9 @@ import (
 	"seedlog/node/mirror"
 )
 
+// laggardSeconds is the age from which a mirror that is copying counts as behind.
+const laggardSeconds = 15
+
 // attempt is one check of whether some mirrors are ready for promotion. Each step of the check removes from
 // attempt.mirrors those that must wait. A dry run keeps them as long as it can, so that it finds everything.
 type attempt struct {
@@ -126,6 +129,26 @@ func (a *attempt) followSettings(t *task.T) {
 		}
 		return ""
 	})
+}
+
+// nameLaggards warns of the source's other mirrors that have stopped or are old. The promoted groups may have written
+// their output there, and a failover would then lose it.
+func (a *attempt) nameLaggards(t *task.T) {
+	read := filter(a.mirrors, func(l *link.Link) bool { return len(a.results[l.Name].Groups) > 0 })
+	others := filter(unpromoted(*a.links.Load(), a.source.Name), func(l *link.Link) bool { return a.results[l.Name] == nil })
+	if len(read) == 0 || len(others) == 0 {
+		return
+	}
+	all := a.gather(t, others, a.until)
+	lags := func(p mirror.Partition) bool {
+		age := p.AgeSeconds(t.UnixMilli())
+		return p.Condition != mirror.Missing && (p.Condition != mirror.Copying || p.Lag() > 0 && (age < 0 || age > laggardSeconds))
+	}
+	if others = filter(others, func(l *link.Link) bool { return slices.ContainsFunc(all.partitions(l), lags) }); len(others) > 0 {
+		for _, l := range read {
+			a.add(l, mirror.Findings{Omissions: []string{"the groups' output may be missing from the mirrors " + someNames(link.Names(others)) + ", which have not caught up"}})
+		}
+	}
 }
 
 func (a *attempt) readMirrors(t *task.T) { a.reports = a.gather(t, a.mirrors, a.until) }

@@ -142,8 +142,8 @@ func (all reports) failure() string {
 // differs from the partition's epoch in l. A partition without a valid report is shown as offline.
 func (all reports) partitions(l *link.Link) []mirror.Partition {
 	out := make([]mirror.Partition, len(l.Partitions))
-	for i, recorded := 0, l.CaughtUp(); i < len(out); i++ {
-		out[i] = offline(l, i, recorded, "no leader has responded")
+	for i, blank := 0, offline(l); i < len(out); i++ {
+		out[i] = blank(i, "no leader has responded")
 	}
 	for _, r := range all {
 		for _, p := range r.Partitions[meta.UUIDString(l.ID)] {
@@ -155,10 +155,14 @@ func (all reports) partitions(l *link.Link) []mirror.Partition {
 	return out
 }
 
-func offline(l *link.Link, index int, recorded link.CaughtUp, detail string) mirror.Partition {
-	return mirror.Partition{
-		Index: int32(index), Leader: l.Partitions[index].Leader, LeaderEpoch: l.Partitions[index].LeaderEpoch,
-		Condition: mirror.Offline, Detail: detail, LogStart: -1, LastStable: -1, HighWatermark: -1, LogEnd: -1, SourceEnd: -1, CaughtUpMs: recorded.AtMs,
+// offline returns a function that describes a partition of l from the metadata alone.
+func offline(l *link.Link) func(index int, detail string) mirror.Partition {
+	atMs, formerMs := l.CaughtUp().AtMs, l.FormerCaughtUpMs()
+	return func(index int, detail string) mirror.Partition {
+		return mirror.Partition{
+			Index: int32(index), Leader: l.Partitions[index].Leader, LeaderEpoch: l.Partitions[index].LeaderEpoch, Condition: mirror.Offline, Detail: detail,
+			LogStart: -1, LastStable: -1, HighWatermark: -1, LogEnd: -1, SourceEnd: -1, CaughtUpMs: atMs, FormerCaughtUpMs: formerMs,
+		}
 	}
 }
 

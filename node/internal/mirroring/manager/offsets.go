@@ -45,6 +45,8 @@ type snapshot struct {
 	// only by name.
 	ids     map[string]meta.UUID
 	outputs plan.Outputs
+	// awaited names the source's topics that a pattern selects, and that had no mirror yet. They may hold outputs too.
+	awaited []string
 	view    *plan.View
 	// shares has the states of share-partitions, by their keys in the source. Only the final pass reads them.
 	shares map[sharestate.Key]*sharestate.State
@@ -144,6 +146,9 @@ func (o *offsetCopier) read(t *task.T, links []*link.Link, q source.GroupQuery, 
 	if len(s.Groups) == 0 {
 		return s, nil
 	}
+	if q.Stable == nil && len(o.patterns(o.source.Name)) > 0 {
+		names = nil // all topics
+	}
 	if s.view, f = o.source.Metadata(t, names, until); f != nil {
 		return nil, f
 	}
@@ -160,6 +165,13 @@ func (o *offsetCopier) hold(t *task.T, s *snapshot, links []*link.Link, until cl
 	if len(s.Groups) == 0 || o.safe != nil && maps.Equal(s.ids, o.safe.ids) && maps.EqualFunc(s.Groups, o.safe.Groups, sameCommits) {
 		o.safe, o.held = s, nil
 		return
+	}
+	for _, p := range o.patterns(o.source.Name) {
+		s.awaited = append(s.awaited, filter(matches(s.view, p), func(name string) bool {
+			_, known := s.ids[name]
+			l := link.Of(o.Image(), name)
+			return !known && o.skips(o.source.Name, name) == nil && (l == nil || l.BeforePromotion())
+		})...)
 	}
 	var routes []plan.Route
 	s.outputs = plan.Outputs{}
@@ -186,7 +198,7 @@ func (o *offsetCopier) hold(t *task.T, s *snapshot, links []*link.Link, until cl
 	switch {
 	case len(o.held) == 0:
 		o.held = []*snapshot{s}
-	case o.held[0].outputs.Reachable(s.outputs):
+	case len(o.held[0].awaited) == 0 && o.held[0].outputs.Reachable(s.outputs):
 		o.held = []*snapshot{o.held[0], s}
 	default:
 		s.at, o.held = o.held[0].at, []*snapshot{s}
@@ -205,7 +217,8 @@ func (o *offsetCopier) release(t *task.T, until clock.Instant) (behind []string,
 	links := unpromoted(*o.links.Load(), o.source.Name)
 	all := o.gather(t, links, until)
 	for i, s := range slices.Backward(o.held) {
-		if behind = link.Names(filter(links, func(l *link.Link) bool { return !s.outputs.Copied(l.ID, all.partitions(l)) })); len(behind) == 0 {
+		lacking := filter(links, func(l *link.Link) bool { return !s.outputs.Copied(l.ID, all.partitions(l)) })
+		if behind = distinct(append(link.Names(lacking), s.awaited...)); len(behind) == 0 {
 			o.safe, o.held = s, o.held[i+1:]
 			break
 		}

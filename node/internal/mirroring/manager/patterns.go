@@ -24,11 +24,15 @@ func matches(v *plan.View, p mirror.Pattern) []string {
 	})
 }
 
+func (b *broker) patterns(source string) []mirror.Pattern {
+	return filter(link.Patterns(b.Image()), func(p mirror.Pattern) bool { return p.Source == source })
+}
+
 // skips returns why a pattern creates no mirror of a topic that it matches, or nil. The operator may have intended that.
-func (f *topicFollower) skips(name string) *mirror.Error {
-	image := f.Image()
+func (b *broker) skips(source, name string) *mirror.Error {
+	image := b.Image()
 	switch l := link.Of(image, name); {
-	case l != nil && l.Source == f.source.Name:
+	case l != nil && l.Source == source:
 		return nil
 	case image.Topic(name) != nil:
 		return link.Errorf(kerr.TopicAlreadyExists, "the topic is not mirrored, because this cluster has another topic of that name")
@@ -42,7 +46,7 @@ func (f *topicFollower) skips(name string) *mirror.Error {
 // has no mirror.
 func (f *topicFollower) applyPattern(t *task.T, v *plan.View, p mirror.Pattern, until clock.Instant) (topics []mirror.Topic) {
 	selected, errs := matches(v, p), map[string]*mirror.Error{}
-	missing := filter(selected, func(name string) bool { return f.Image().Topic(name) == nil && f.skips(name) == nil })
+	missing := filter(selected, func(name string) bool { return f.Image().Topic(name) == nil && f.skips(p.Source, name) == nil })
 	for chunk := range slices.Chunk(missing, topicsPerPass) {
 		maps.Copy(errs, f.create(t, v, p, chunk, min(until, t.Now().Add(f.source.RequestTimeout+proposeMax))))
 	}
@@ -50,14 +54,14 @@ func (f *topicFollower) applyPattern(t *task.T, v *plan.View, p mirror.Pattern, 
 		if errs[name] != nil && errs[name].Code == kerr.TopicAlreadyExists.Code { // another broker may have applied the pattern too
 			errs[name] = nil
 		}
-		topics = append(topics, mirror.Topic{Name: name, Source: p.Source, Error: cmp.Or(f.skips(name), errs[name])})
+		topics = append(topics, mirror.Topic{Name: name, Source: p.Source, Error: cmp.Or(f.skips(p.Source, name), errs[name])})
 	}
 	return topics
 }
 
 // followPatterns creates the mirrors that the source's patterns select.
 func (f *topicFollower) followPatterns(t *task.T) (problems []mirror.Problem) {
-	patterns := filter(link.Patterns(f.Image()), func(p mirror.Pattern) bool { return p.Source == f.source.Name })
+	patterns := f.patterns(f.source.Name)
 	if len(patterns) == 0 {
 		return nil
 	}
@@ -73,7 +77,7 @@ func (f *topicFollower) followPatterns(t *task.T) (problems []mirror.Problem) {
 		for _, topic := range f.applyPattern(t, v, pattern, clock.Never) {
 			if topic.Error != nil {
 				p := f.problem("topics", topic.Name, topic.Error.Message)
-				p.Notice = f.skips(topic.Name) != nil
+				p.Notice = f.skips(pattern.Source, topic.Name) != nil
 				problems = append(problems, p)
 			}
 		}

@@ -40,7 +40,7 @@ func (p *promoter) newAttempt(links []*link.Link, dryRun bool, until clock.Insta
 // check returns what a promotion would find.
 func (p *promoter) check(t *task.T, links []*link.Link, until clock.Instant) map[string]*mirror.Topic {
 	a := p.newAttempt(links, true, until)
-	a.run(t, a.identify, a.confirmLeaders, a.followSettings, a.readMirrors, a.compareEnds, func(t *task.T) { a.copyOffsets(t, a.mirrors, true) })
+	a.run(t, a.identify, a.confirmLeaders, a.followSettings, a.readMirrors, a.compareEnds, func(t *task.T) { a.copyOffsets(t, a.mirrors, true) }, a.nameLaggards)
 	return a.results
 }
 
@@ -60,7 +60,7 @@ func (p *promoter) try(t *task.T, links []*link.Link, until clock.Instant) map[s
 		a.copyOffsets(t, ripe, false)
 	}
 	// The source is read again at the end, because the last copy of group offsets can take a while.
-	a.run(t, a.identify, a.confirmLeaders, a.followSettings, a.readMirrors, a.compareEnds, copyOffsets, a.compareEnds, a.confirmLeaders)
+	a.run(t, a.identify, a.confirmLeaders, a.followSettings, a.readMirrors, a.compareEnds, copyOffsets, a.nameLaggards, a.compareEnds, a.confirmLeaders)
 	a.wait(func(l *link.Link) string {
 		if p.observe(a, l, began, t.Now()) < a.source.PromotionQuiet || !slices.Contains(ripe, l) {
 			return fmt.Sprintf("the source's end offsets and group offsets must stay unchanged for %v", a.source.PromotionQuiet)

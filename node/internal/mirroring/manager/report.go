@@ -106,17 +106,17 @@ func (m *Manager) unconfigured(source string) *mirror.Error {
 
 // describeLed describes the partitions of a mirror that this broker leads. It does not wait.
 func (m *Manager) describeLed(l *link.Link) (led []mirror.Partition) {
-	s, now, recorded := m.source(l.Source), m.RT.Now(), l.CaughtUp()
+	s, now, blank := m.source(l.Source), m.RT.Now(), offline(l)
 	for i, state := range l.Partitions {
 		if state.Leader != m.Self {
 			continue
 		}
 		p, err := m.leading(l, i)
 		if err != nil {
-			led = append(led, offline(l, i, recorded, err.Error()))
+			led = append(led, blank(i, err.Error()))
 			continue
 		}
-		out := offline(l, i, recorded, "")
+		out := blank(i, "")
 		out.Open = openTransactions(l, p)
 		o := p.Log().Offsets()
 		out.LogStart, out.LastStable, out.HighWatermark, out.LogEnd = o.LogStart, o.LastStable, o.HighWatermark, o.LogEnd

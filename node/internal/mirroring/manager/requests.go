@@ -15,6 +15,7 @@ import (
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/mirroring/plan"
 	"seedlog/node/internal/mirroring/source"
+	"seedlog/node/meta"
 	"seedlog/node/mirror"
 )
 
@@ -152,16 +153,18 @@ func (c *call) matchPattern(t *task.T) (resp mirror.Response) {
 	if err != nil {
 		return mirror.Response{Error: err}
 	}
-	topics := c.source(c.Source).topics
 	if c.Action == mirror.AddPattern {
+		if id, found := c.Image().NodeBelow(meta.MirrorFeature, 2); found && c.Exclude != "" {
+			return mirror.Response{Error: link.Errorf(kerr.UnsupportedVersion, "node %d would ignore the exclusions: upgrade it, or unregister it", id)}
+		}
 		if resp = c.editPatterns(t, link.AddPattern, c.origin(v)); resp.Error == nil {
-			resp.Topics = topics.applyPattern(t, v, c.origin(v), c.until)
+			resp.Topics = c.source(c.Source).topics.applyPattern(t, v, c.origin(v), c.until)
 		}
 		return resp
 	}
 	for _, name := range matches(v, c.origin(v)) {
 		if !strings.HasPrefix(name, "__") {
-			resp.Topics = append(resp.Topics, mirror.Topic{Name: name, Source: c.Source, Error: topics.skips(name)})
+			resp.Topics = append(resp.Topics, mirror.Topic{Name: name, Source: c.Source, Error: c.skips(c.Source, name)})
 		}
 	}
 	return resp

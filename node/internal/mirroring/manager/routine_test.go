@@ -107,6 +107,22 @@ func TestAFirstCopyStaysWithItsReplicaWhenTheLeaderMoves(t *testing.T) {
 	}
 }
 
+func TestAGroupWaitsForATopicThatAPatternHasYetToMirror(t *testing.T) {
+	src, dst := startSites(t, 1)
+	dst.createTopic("out_1") // collides with the source's topic, so that its mirror cannot be created
+	src.check(nil, src.produce(src.client, "a", "b", "c"))
+	dst.ask(mirror.Request{Action: mirror.AddPattern, Source: "a", Pattern: "t|out.*"})
+	dst.await(mirror.Copying, 0, 3)
+	src.createTopic("out.1")
+	src.commit("g", 3)
+	dst.eventually(func() bool { return dst.committed("g").Topic == "t" })
+	if g := dst.committed("g"); g.At != 0 {
+		t.Errorf("without its output, the group is at %d", g.At)
+	}
+	dst.check(dst.admin.DeleteTopic(t.Context(), "out_1"))
+	dst.awaitCommit("g", 3)
+}
+
 func TestAGroupWaitsForTheMirrorThatMayHaveItsOutput(t *testing.T) {
 	src, dst := startSites(t, 1)
 	src.createTopic("out")

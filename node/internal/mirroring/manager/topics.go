@@ -62,7 +62,7 @@ func (f *topicFollower) run(t *task.T) {
 		seen := f.wake.Generation()
 		var problems []mirror.Problem
 		if err := f.source.ReloadErr(); err != nil {
-			p := f.problem("credentials", "", err.Error())
+			p := f.problem("certificates", "", err.Error())
 			p.Notice = errors.Is(err, config.ErrSourceUndefined) && len(mirroring(*f.links.Load(), f.source.Name)) == 0
 			problems = append(problems, p)
 		}

@@ -28,6 +28,7 @@ func (u *Puller) review(t *task.T, running []*partition) {
 		return // the fetchers report their own failures
 	}
 	survey := u.env.Source.Survey(t, v, topics, t.Now().Add(lookupMax))
+	now := t.Now()
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for i, p := range running {
@@ -41,8 +42,12 @@ func (u *Puller) review(t *task.T, running []*partition) {
 			}
 			continue
 		}
+		if s.doubt == nil {
+			s.doubtedAt = now
+		}
+		s.doubt = survey.ConfirmsLeader(v, p.topic, p.key.Partition)
 		switch route, _ := v.Route(p.topic, p.key.Partition); {
-		case route == s.route && survey.ConfirmsLeader(v, p.topic, p.key.Partition) == nil:
+		case route == s.route && s.doubt == nil:
 			if len(v.Topics[p.topic].Partitions) == len(s.link.Partitions) { // otherwise the topic lacks whole partitions
 				s.confirmedMs = beganMs
 			}

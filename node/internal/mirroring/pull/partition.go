@@ -76,6 +76,9 @@ type sharedState struct {
 	// replicas are known to have accepted its leader, or 0.
 	route       plan.Route
 	confirmedMs int64
+	// doubt says why they have not confirmed it since doubtedAt.
+	doubt     *plan.Failure
+	doubtedAt clock.Instant
 
 	copying, unconfirmed   bool
 	failure                *plan.Failure
@@ -84,6 +87,10 @@ type sharedState struct {
 	copiedEnd              int64 // the log end when sourceEnd was received
 	caughtUpMs             int64
 	progressAt             clock.Instant
+}
+
+func (s *sharedState) doubted(now clock.Instant) bool {
+	return s.copying && s.doubt != nil && now.Sub(s.doubtedAt) > stalledAfter
 }
 
 func (s *sharedState) recall() {

@@ -111,7 +111,7 @@ func (u *Puller) MarkBehind(topics map[meta.UUID]bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for _, p := range u.all {
-		if s := &p.shared; !s.copying || s.copiedEnd < s.sourceEnd {
+		if s := &p.shared; !s.copying || s.copiedEnd < s.sourceEnd || s.doubt != nil {
 			topics[p.key.Topic] = true
 		}
 	}
@@ -143,6 +143,8 @@ func (u *Puller) Describe(topic meta.UUID, out *mirror.Partition, now clock.Inst
 		if out.HighWatermark < out.LogEnd {
 			out.Detail = "the copied records do not reach min.insync.replicas replicas"
 		}
+	case s.doubted(now):
+		out.Condition, out.Detail = mirror.Stalled, "the source's leader may be cut off from its cluster: "+s.doubt.Detail
 	case s.copying:
 		out.Condition = mirror.Copying
 	default:
