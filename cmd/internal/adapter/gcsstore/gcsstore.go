@@ -1,26 +1,22 @@
-// Package gcsstore is an object store on Google Cloud Storage, through its JSON API. An object's version is its
-// generation.
-//
-// Google's libraries provide the credentials and parse the errors. Its generated clients are not used, because even
-// the one for JSON links gRPC and OpenTelemetry, which take 5 MB.
+// Package gcsstore is an object store on Google Cloud Storage, through Google's client for the JSON API. An object's
+// version is its generation.
 package gcsstore
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"crypto/rand"
-	"encoding/json"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"strconv"
 	"strings"
 	"time"
 
 	"google.golang.org/api/googleapi"
+	"google.golang.org/api/option"
+	"google.golang.org/api/storage/v1"
 
 	"seedlog/cmd/internal/adapter/httpstore"
 	"seedlog/disk/objstore"
@@ -46,109 +42,91 @@ type Config struct {
 // Service implements httpstore.Service on one bucket.
 type Service struct {
 	bucket, endpoint string
-	client           *httpstore.Client
-	tokens           httpstore.Credentials[string]
+	transport        *transport
+	objects          *storage.ObjectsService
 }
 
 // New validates cfg and returns a Service. It sends no request and looks up no credentials.
 func New(cfg Config) (*Service, error) {
-	s := &Service{bucket: cfg.Bucket, endpoint: cmp.Or(cfg.Endpoint, DefaultEndpoint), client: httpstore.NewClient()}
+	s := &Service{bucket: cfg.Bucket, endpoint: cmp.Or(cfg.Endpoint, DefaultEndpoint), transport: &transport{client: httpstore.NewClient()}}
 	if strings.HasPrefix(s.endpoint, "https:") {
-		s.tokens.Lookup = identity{cfg.CredentialsFile, cfg.WorkloadIdentity, s.client}.lookup
+		s.transport.tokens.Lookup = identity{cfg.CredentialsFile, cfg.WorkloadIdentity, s.transport.client}.lookup
 	} else if cfg.CredentialsFile != "" || cfg.WorkloadIdentity {
 		return nil, errors.New("credentials need an https endpoint")
 	}
+	// With a client of its own, the library neither searches for credentials nor asks the metadata server.
+	client := &http.Client{Transport: s.transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	api, err := storage.NewService(context.Background(), option.WithHTTPClient(client), option.WithEndpoint(s.endpoint+"/storage/v1/"))
+	if err != nil {
+		return nil, err
+	}
+	s.objects = api.Objects
 	return s, nil
 }
 
 // Close implements httpstore.Service.
 func (s *Service) Close() {
-	s.tokens.Stop()
-	s.client.Transport.CloseIdleConnections()
+	s.transport.tokens.Stop()
+	s.transport.client.Transport.CloseIdleConnections()
 }
 
-// object is the part of the API's object resource that a Service uses.
-type object struct {
-	Name       string    `json:"name"`
-	Generation string    `json:"generation,omitzero"`
-	Size       *int64    `json:"size,omitzero,string"`
-	Updated    time.Time `json:"updated,omitzero"`
-	MD5        []byte    `json:"md5Hash,omitzero"`
-	CRC32C     []byte    `json:"crc32c,omitzero"`
+// transport adds the access token to the library's requests, and limits the responses that it reads into memory.
+type transport struct {
+	client *httpstore.Client
+	tokens httpstore.Credentials[string]
 }
 
-func (o object) info() objstore.Info {
-	return httpstore.InfoOf(&o.Name, o.Size, &o.Generation, &o.Updated)
-}
-
-// request is a request for the bucket's objects.
-type request struct {
-	method, key string // key is empty for a listing or an upload
-	query       url.Values
-	header      http.Header
-	upload      io.Reader
-	uploadBytes int64
-}
-
-// send returns a successful response, or an error.
-func (s *Service) send(ctx context.Context, r request) (*http.Response, error) {
-	path := strings.TrimSuffix("/storage/v1/b/"+s.bucket+"/o/"+url.PathEscape(r.key), "/")
-	if r.upload != nil {
-		path = "/upload" + path
-	}
-	req, err := http.NewRequestWithContext(ctx, r.method, s.endpoint+path+"?"+r.query.Encode(), r.upload)
-	if err != nil {
-		return nil, err
-	}
-	if req.ContentLength = r.uploadBytes; r.header != nil {
-		req.Header = r.header
-	}
-	if s.tokens.Lookup != nil {
-		token, err := s.tokens.Get(ctx)
+func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
+	if t.tokens.Lookup != nil {
+		token, err := t.tokens.Get(req.Context())
 		if err != nil {
+			if req.Body != nil {
+				req.Body.Close()
+			}
 			return nil, err
 		}
+		req = req.Clone(req.Context())
 		req.Header.Set("Authorization", "Bearer "+token)
 	}
-	resp, err := s.client.Do(req)
-	if err != nil || resp.StatusCode/100 == 2 {
-		return resp, err
+	resp, err := t.client.Do(req)
+	if err == nil && req.URL.Query().Get("alt") != "media" {
+		resp.Body = struct {
+			io.Reader
+			io.Closer
+		}{io.LimitReader(resp.Body, maxJSONBytes), resp.Body}
 	}
-	defer resp.Body.Close()
-	resp.Body = io.NopCloser(io.LimitReader(resp.Body, maxJSONBytes))
-	failure, _ := errors.AsType[*googleapi.Error](googleapi.CheckResponse(resp))
-	return nil, s.classify(ctx, r.key, resp.StatusCode, failure)
+	return resp, err
 }
 
-// exchange sends a request and decodes the response into v.
-func (s *Service) exchange(ctx context.Context, r request, v any) error {
-	resp, err := s.send(ctx, r)
-	if err != nil {
-		return err
+// infoOf describes an object. Its size is -1 if the response was not an object resource.
+func infoOf(o *storage.Object) objstore.Info {
+	if o == nil || o.Generation == 0 {
+		return objstore.Info{Size: -1}
 	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(resp.Body, maxJSONBytes))
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(text, v)
+	updated, _ := time.Parse(time.RFC3339, o.Updated)
+	return httpstore.InfoOf(&o.Name, new(int64(o.Size)), new(strconv.FormatInt(o.Generation, 10)), &updated)
 }
 
-// classify maps the failure of a request for key to an error of an httpstore.Service.
-func (s *Service) classify(ctx context.Context, key string, status int, e *googleapi.Error) error {
+// classify maps the result of a request for key to an error of an httpstore.Service. The key is empty for a listing
+// or an upload.
+func (s *Service) classify(ctx context.Context, key string, err error) error {
+	e, ok := errors.AsType[*googleapi.Error](err)
+	if !ok {
+		return err
+	}
 	message := cmp.Or(e.Message, e.Body) // the errors of downloads are plain text
-	detail := fmt.Sprintf("HTTP %d: %.200q", status, message)
+	detail := fmt.Sprintf("HTTP %d: %.200q", e.Code, message)
 	switch {
-	case status == http.StatusNotFound && key != "" && message == "No such object: "+s.bucket+"/"+key:
+	case e.Code == http.StatusNotFound && key != "" && message == "No such object: "+s.bucket+"/"+key:
 		return objstore.ErrNotExist
-	case status == http.StatusNotFound && key != "":
+	case e.Code == http.StatusNotFound && key != "":
 		return s.confirmMissing(ctx, key)
-	case status == http.StatusNotFound && e.Message != "":
+	case e.Code == http.StatusNotFound && e.Message != "":
 		return fmt.Errorf("%w: %s at %s", objstore.ErrNoBucket, s.bucket, s.endpoint)
-	case status == http.StatusBadRequest && strings.Contains(strings.ToUpper(message), "CRC32C"):
+	case e.Code == http.StatusBadRequest && strings.Contains(strings.ToUpper(message), "CRC32C"):
 		return fmt.Errorf("%w: %s", httpstore.ErrChecksum, detail)
 	}
-	return httpstore.StatusError(status, detail)
+	return httpstore.StatusError(e.Code, detail)
 }
 
 // confirmMissing settles a 404 with a listing, because the API has no code that tells a missing object from a
@@ -163,62 +141,50 @@ func (s *Service) confirmMissing(ctx context.Context, key string) error {
 	return objstore.ErrNotExist
 }
 
-// Put implements httpstore.Service. It sends one multipart request, whose first part has the checksum.
+// Put implements httpstore.Service. A chunk size of 0 makes the library stream the body in one request.
 func (s *Service) Put(ctx context.Context, key string, body httpstore.Body, cond objstore.Condition) (objstore.Version, error) {
-	query := url.Values{"uploadType": {"multipart"}}
+	encode := base64.StdEncoding.EncodeToString
+	object := &storage.Object{Name: key, ContentType: "application/octet-stream", Md5Hash: encode(body.MD5), Crc32c: encode(body.CRC32C)}
+	call := s.objects.Insert(s.bucket, object).Context(ctx).Media(body, googleapi.ChunkSize(0))
 	if cond.Absent {
-		query.Set("ifGenerationMatch", "0")
+		call.IfGenerationMatch(0)
 	} else if cond.Match != "" {
-		if generation, err := strconv.ParseInt(string(cond.Match), 10, 64); err != nil || generation <= 0 {
+		generation, err := strconv.ParseInt(string(cond.Match), 10, 64)
+		if err != nil || generation <= 0 {
 			return "", objstore.ErrPrecondition
 		}
-		query.Set("ifGenerationMatch", string(cond.Match))
+		call.IfGenerationMatch(generation)
 	}
-	resource, err := json.Marshal(object{Name: key, MD5: body.MD5, CRC32C: body.CRC32C})
-	if err != nil {
-		return "", err
-	}
-	boundary := rand.Text()
-	head := fmt.Appendf(nil, "--%s\r\nContent-Type: application/json\r\n\r\n%s\r\n--%[1]s\r\nContent-Type: application/octet-stream\r\n\r\n", boundary, resource)
-	tail := fmt.Appendf(nil, "\r\n--%s--\r\n", boundary)
-	var stored object
-	err = s.exchange(ctx, request{
-		method: http.MethodPost, query: query, header: http.Header{"Content-Type": {"multipart/related; boundary=" + boundary}},
-		upload: io.MultiReader(bytes.NewReader(head), body, bytes.NewReader(tail)), uploadBytes: int64(len(head)+len(tail)) + body.Size,
-	}, &stored)
-	return stored.info().Version, err
+	stored, err := call.Do()
+	return infoOf(stored).Version, s.classify(ctx, "", err)
 }
 
 // Get implements httpstore.Service.
 func (s *Service) Get(ctx context.Context, key string, off, n int64) (httpstore.Download, error) {
-	resp, err := s.send(ctx, request{
-		method: http.MethodGet, key: key, query: url.Values{"alt": {"media"}}, header: http.Header{"Range": {fmt.Sprintf("bytes=%d-%d", off, off+n-1)}},
-	})
+	call := s.objects.Get(s.bucket, key).Context(ctx)
+	call.Header().Set("Range", fmt.Sprintf("bytes=%d-%d", off, off+n-1))
+	resp, err := call.Download()
 	if err != nil {
-		return httpstore.Download{}, err
+		return httpstore.Download{}, s.classify(ctx, key, err)
 	}
-	o := object{Name: key, Generation: resp.Header.Get("X-Goog-Generation"), Size: &resp.ContentLength}
-	if size, err := strconv.ParseInt(resp.Header.Get("X-Goog-Stored-Content-Length"), 10, 64); err == nil {
-		o.Size = &size
+	size, err := strconv.ParseInt(resp.Header.Get("X-Goog-Stored-Content-Length"), 10, 64)
+	if err != nil {
+		size = resp.ContentLength
 	}
-	o.Updated, _ = http.ParseTime(resp.Header.Get("Last-Modified"))
-	return httpstore.Download{Info: o.info(), ContentRange: resp.Header.Get("Content-Range"), Body: resp.Body}, nil
+	modified, _ := http.ParseTime(resp.Header.Get("Last-Modified"))
+	info := httpstore.InfoOf(&key, &size, new(resp.Header.Get("X-Goog-Generation")), &modified)
+	return httpstore.Download{Info: info, ContentRange: resp.Header.Get("Content-Range"), Body: resp.Body}, nil
 }
 
 // Stat implements httpstore.Service.
 func (s *Service) Stat(ctx context.Context, key string) (objstore.Info, error) {
-	var o object
-	err := s.exchange(ctx, request{method: http.MethodGet, key: key}, &o)
-	return o.info(), err
+	o, err := s.objects.Get(s.bucket, key).Context(ctx).Do()
+	return infoOf(o), s.classify(ctx, key, err)
 }
 
 // Delete implements httpstore.Service.
 func (s *Service) Delete(ctx context.Context, key string) error {
-	resp, err := s.send(ctx, request{method: http.MethodDelete, key: key})
-	if err == nil {
-		resp.Body.Close()
-	}
-	return err
+	return s.classify(ctx, key, s.objects.Delete(s.bucket, key).Context(ctx).Do())
 }
 
 // List implements httpstore.Service.
@@ -226,23 +192,20 @@ func (s *Service) List(ctx context.Context, prefix, token string) ([]objstore.In
 	return s.list(ctx, prefix, token, objstore.MaxPage)
 }
 
-func (s *Service) list(ctx context.Context, prefix, token string, limit int) (page []objstore.Info, next string, err error) {
-	query := url.Values{"prefix": {prefix}, "maxResults": {strconv.Itoa(limit)}, "fields": {"kind,nextPageToken,items(name,generation,size,updated)"}}
+func (s *Service) list(ctx context.Context, prefix, token string, limit int64) (page []objstore.Info, next string, err error) {
+	call := s.objects.List(s.bucket).Context(ctx).Prefix(prefix).MaxResults(limit).Fields("kind,nextPageToken,items(name,generation,size,updated)")
 	if token != "" {
-		query.Set("pageToken", token)
+		call.PageToken(token)
 	}
-	var listing struct {
-		Kind, NextPageToken string
-		Items               []object
+	listing, err := call.Do()
+	if err != nil {
+		return nil, "", s.classify(ctx, "", err)
 	}
-	if err := s.exchange(ctx, request{method: http.MethodGet, query: query}, &listing); err != nil {
-		return nil, "", err
-	}
-	if listing.Kind != "storage#objects" {
+	if listing == nil || listing.Kind != "storage#objects" {
 		return nil, "", httpstore.ErrNotListing
 	}
 	for _, o := range listing.Items {
-		page = append(page, o.info())
+		page = append(page, infoOf(o))
 	}
 	return page, listing.NextPageToken, nil
 }

@@ -52,6 +52,7 @@ func TestOnlyADefiniteAnswerMeansMissing(t *testing.T) {
 		"a login page":         whole("200 OK", "<html>Log in</html>"),
 		"an empty 200":         whole("200 OK", ""),
 		"an empty JSON object": whole("200 OK", "{}"),
+		"a JSON null":          whole("200 OK", "null"),
 		"a short body":         short[:len(short)-3],
 		"a part of something":  whole("206 Partial Content"+version, "012"),
 		"a range error":        whole("416 Range Not Satisfiable", ""),
