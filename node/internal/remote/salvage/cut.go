@@ -48,7 +48,7 @@ func (l *lateTxns) add(r run, aborted []index.Txn) {
 
 // findLate returns the transactions that count as committed in the pieces, although they had not committed at the cut.
 func (b *builder) findLate() (_ []index.Txn, err error) {
-	if b.Cut == nil || b.DryRun {
+	if b.Cut == nil {
 		return nil, nil
 	}
 	l := lateTxns{cut: b.Cut, open: map[int64]int64{}}

@@ -23,6 +23,8 @@ const (
 	attempts = 8
 	// verdicts is how many reads must find an object damaged or forbidden before that result is believed.
 	verdicts = 4
+	// listings is how often Rebuild begins, while objects disappear under it.
+	listings = 4
 	// slowBytesPerSecond is the slowest transfer that does not time out.
 	slowBytesPerSecond = 256 << 10
 )
@@ -42,13 +44,17 @@ func isDamage(err error) bool {
 
 func isLost(err error) bool { return isDamage(err) || errors.Is(err, objstore.ErrNotExist) }
 
+func lists(objects []objstore.Info, key string) bool {
+	return slices.ContainsFunc(objects, func(o objstore.Info) bool { return o.Key == key })
+}
+
 // Read calls the function read, which reads and decodes one object, until the outcome is certain. The error is
 // objstore.ErrNotExist only if a listing lacks the key too, and ErrDamaged only after several reads. It is
 // ErrUnreadable if the store denies the reads while listings work. No other error says anything about the object.
 func Read(t *task.T, s objstore.Store, key string, read func() error) error {
 	isListed := func() (bool, error) {
 		all, err := objstore.ListAll(t, s, key, bucket.RequestTimeout)
-		return slices.ContainsFunc(all, func(o objstore.Info) bool { return o.Key == key }), err
+		return lists(all, key), err
 	}
 	for failed, damaged, denied := 0, 0, 0; ; {
 		err := read()

@@ -192,7 +192,9 @@ func (b *builder) store(r run, x *remotelog.Index, id remotelog.ID, uploadedMs i
 	}
 	var encoded []byte
 	p.Entry, encoded = x.Finish(id, r.From, r.To, uploadedMs)
-	x.Aborted, x.Producers = nil, nil // these are large, and no later step needs them
+	if !b.DryRun { // these are large, and only a dry run cannot read them from the store
+		x.Aborted, x.Producers = nil, nil
+	}
 	if err := b.put(b.segmentKey(p.Entry), slices.Concat(parts...)); err != nil {
 		return p, err
 	}

@@ -19,6 +19,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/catalog"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/internal/remote/tiering/plan"
@@ -74,6 +75,10 @@ type Result struct {
 	// Manifest is to replace the stored manifest, on condition that the stored one still has Version.
 	Manifest remotelog.Manifest
 	Version  objstore.Version
+	// DeletedBelow is the log start offset of the stored manifest.
+	DeletedBelow int64
+	// Producers is the producer snapshot at the manifest's end, as far as it is readable. Only a dry run sets it.
+	Producers []byte
 	// Lost lists the offsets that consumers will skip.
 	Lost []Range
 	// Undecided has the offsets of each transaction that was aborted because its marker may be lost.
@@ -109,6 +114,22 @@ type builder struct {
 // Rebuild reads a remote log and returns its next manifest. The error is ErrUnreadable if the store refuses an
 // object that Rebuild cannot do without.
 func Rebuild(t *task.T, spec Spec) (Result, error) {
+	// A running cluster deletes failed uploads and expired segments. If an unreadable object has left the listing,
+	// begin again: the newer manifest shows whether it was needed.
+	for round := 1; ; round++ {
+		r, err := rebuildListed(t, spec)
+		if err != nil || round == listings || len(r.Unreadable) == 0 {
+			return r, err
+		}
+		now, err := objstore.ListAll(t, spec.Store, spec.At.Prefix(), bucket.RequestTimeout)
+		if err != nil || !slices.ContainsFunc(r.Unreadable, func(key string) bool { return lists(spec.Objects, key) && !lists(now, key) }) {
+			return r, err
+		}
+		spec.Objects = now
+	}
+}
+
+func rebuildListed(t *task.T, spec Spec) (Result, error) {
 	b := &builder{Spec: spec, t: t, listed: map[string]objstore.Info{}}
 	version, complete, err := b.readOld()
 	if err != nil {
@@ -119,7 +140,7 @@ func Rebuild(t *task.T, spec Spec) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	r := Result{Manifest: b.old, Version: version}
+	r := Result{Manifest: b.old, Version: version, DeletedBelow: b.old.Start}
 	r.Manifest.ID = b.ID
 	same := slices.EqualFunc(b.pieces, b.old.Entries, func(p piece, e remotelog.Entry) bool { return p.Entry == e })
 	if !complete || !same || b.Leader != nil || b.Target != nil || start != b.old.Start || b.end != b.old.End {
@@ -129,6 +150,12 @@ func Rebuild(t *task.T, spec Spec) (Result, error) {
 	}
 	if b.Target != nil { // other nodes may copy newer segments to Target, whose sequence numbers must not make this manifest look outdated
 		r.Manifest.ID.Sequence += remotelog.RebuildStep
+	}
+	if b.DryRun && err == nil {
+		var last *remotelog.Index
+		if last, err = b.neighbour(len(b.pieces)-1, r.Manifest.End); last != nil {
+			r.Producers = last.Producers
+		}
 	}
 	r.Notes, r.Losses, r.Unreadable, r.Undecided = b.notes, b.losses, b.bad, b.undecided
 	return r, err
