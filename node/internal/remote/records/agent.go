@@ -29,8 +29,7 @@ var errOtherCut = errors.New("the broker has restarted, or has moved on to anoth
 type Agent struct {
 	env     *Env
 	process int64 // a random number that identifies this run of the broker
-	// failing is 1 from a failed upload until the store has answered a probe.
-	failing task.Int64
+	store   watchedStore
 	duty    duty
 	meter   meter
 	stored  task.Published[storedCut]
@@ -69,6 +68,7 @@ type storedEnd struct {
 func NewAgent(env *Env) *Agent {
 	a, rt := &Agent{env: env, process: int64(env.random())}, env.Tasks.Runtime()
 	a.duty.init(env)
+	a.store.duty = &a.duty
 	a.meter.mu.Init(rt, "records.meter")
 	a.gate.Init(rt, "records.Agent")
 	a.stored.Init(rt, &storedCut{at: rt.Now()})
@@ -98,7 +98,7 @@ func (a *Agent) handle(t *task.T, req *request) (response, error) {
 	case stepDemand, stepCheck:
 		return response{}, a.demand(t, req.step)
 	case stepStay:
-		if a.duty.leaving.Load() != 0 || !a.env.Enabled() {
+		if a.duty.left.Load() != 0 || !a.env.Enabled() {
 			return response{}, errors.New("it will make no further backup")
 		}
 		return response{}, nil

@@ -86,13 +86,13 @@ func (c *Coordinator) Run(t *task.T) {
 		case !enabled || !coordinates:
 			c.duty.changed.Wait(t, seen, c.standBy(t, enabled))
 		case c.keeper == nil:
-			c.keeper, c.behindSince, err = &keeper{env: c.env, store: c.env.Guard.Store()}, clock.Never, errBacklog
+			c.keeper, c.behindSince, err = &keeper{env: c.env, store: &c.agent.store}, clock.Never, errBacklog
 			c.completeUntil = t.Now().Add(absentFor)
 		case t.Now() < due && !c.duty.demanded():
 			c.duty.changed.Wait(t, seen, min(due, t.Now().Add(checkEvery)))
 		default:
 			began = t.Now()
-			if err = c.attempt(t); writer == c.env.Self && c.duty.storeFailures.Load()+c.agent.failing.Load() > 0 {
+			if err = c.attempt(t); writer == c.env.Self && c.duty.storeFailures.Load()+c.agent.store.failing.Load() > 0 {
 				c.handOver(t)
 			}
 		}

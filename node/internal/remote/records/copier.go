@@ -6,7 +6,6 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
-	"seedlog/disk/objstore"
 	"seedlog/node/internal/remote/catalog"
 	"seedlog/node/internal/remote/records/plan"
 	"seedlog/node/replica"
@@ -21,34 +20,13 @@ type copier struct {
 	buffers [packBuffers][]byte
 }
 
-// reachStore returns nil unless an upload has failed, and the store has not answered a probe since. It waits only
-// briefly, so that a store that hangs does not delay the backup of the other brokers. The probe runs on, in case
-// the store is merely slow.
-func (a *Agent) reachStore(t *task.T) error {
-	if a.failing.Load() == 0 {
-		return nil
-	}
-	var err error
-	done := task.NewEvent(t.Runtime(), "records.probed")
-	a.env.Tasks.Go("backup probe", func(t *task.T) {
-		if err = a.duty.probe(t, Deadline(t, 0)); err == nil {
-			a.failing.Store(0)
-		}
-		done.Set()
-	})
-	if done.Wait(t, t.Now().Add(stepTimeout)); !done.IsSet() {
-		return objstore.ErrTimeout
-	}
-	return err
-}
-
 func (a *Agent) startCopier(t *task.T, req *request) *copier {
 	env, buffers := a.env, a.buffers
 	c, until := &copier{tasks: env.Tasks.Sub("backup copy")}, t.Now().Add(millis(req.limitMs))
 	c.done.Init(t.Runtime(), "records.copier")
 	c.tasks.Go("backup copy", func(t *task.T) {
-		out := newPacker(t, env, req.packs, &a.meter, buffers)
-		if err := a.reachStore(t); err != nil {
+		out := newPacker(t, env, &a.store, req.packs, &a.meter, buffers)
+		if err := a.store.reach(t); err != nil {
 			out.failure.Store(&err)
 		}
 		c.reply.results = make([]plan.Result, len(req.jobs))
@@ -63,7 +41,7 @@ func (a *Agent) startCopier(t *task.T, req *request) *copier {
 		}
 		c.reply.packs = keepUploaded(c.reply.results, out.finish(t))
 		if len(c.reply.packs) < len(out.sealed) {
-			a.failing.Store(1)
+			a.store.failing.Store(1)
 		}
 		c.buffers = out.release()
 		c.done.Set()

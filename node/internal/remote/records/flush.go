@@ -121,7 +121,7 @@ func (a *Agent) Leave(t *task.T, handOver func()) {
 	}
 	missed := slices.ContainsFunc(ends, a.lacks)
 	handOver()
-	if missed {
+	if a.duty.left.Store(1); missed {
 		a.env.Events.Emit(lastBackupMissed{cmp.Or(err, errRunning)})
 		return
 	}
@@ -132,7 +132,7 @@ func (a *Agent) Leave(t *task.T, handOver func()) {
 	})
 }
 
-// staying returns the other brokers that confirm that they have not begun to shut down.
+// staying returns the other brokers that confirm that they keep running, or will ask this question after this one.
 func (a *Agent) staying(t *task.T) (list []int32) {
 	others := a.env.otherBrokers()
 	confirmed := make([]bool, len(others))

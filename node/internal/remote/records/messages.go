@@ -33,7 +33,7 @@ const (
 	stepAppoint
 	// stepCheck is like stepDemand, but that backup first compares the catalog with the store.
 	stepCheck
-	// stepStay is refused by a broker that shuts down.
+	// stepStay is refused by a broker that shuts down, once it has begun to ask the others.
 	stepStay
 )
 

@@ -48,6 +48,7 @@ func (m *meter) delay(t *task.T, env *Env) time.Duration {
 // packer collects batches into packs, and uploads each full pack in the background. One task uses it.
 type packer struct {
 	env   *Env
+	store objstore.Store
 	name  catalog.PackName
 	limit int
 	meter *meter
@@ -68,9 +69,9 @@ type upload struct {
 }
 
 // newPacker returns a packer that reuses the given buffers, which come from [packer.release].
-func newPacker(t *task.T, env *Env, name catalog.PackName, meter *meter, buffers [packBuffers][]byte) *packer {
+func newPacker(t *task.T, env *Env, store objstore.Store, name catalog.PackName, meter *meter, buffers [packBuffers][]byte) *packer {
 	p := &packer{
-		env: env, name: name, limit: int(packBytes(t.Runtime())), meter: meter,
+		env: env, store: store, name: name, limit: int(packBytes(t.Runtime())), meter: meter,
 		free: task.NewQueue[[]byte](t.Runtime(), "records.packer", packBuffers), uploads: t.Group().Sub("backup uploads"),
 	}
 	p.failure.Init(t.Runtime(), nil)
@@ -125,7 +126,7 @@ func (p *packer) seal() {
 	u, body := &upload{catalog.Pack{ID: p.openID(), Name: p.name, Bytes: int64(len(p.buf))}, errOtherCut}, p.buf
 	p.sealed, p.buf = append(p.sealed, u), nil
 	p.uploads.Go("backup upload", func(t *task.T) {
-		if u.err = putPack(t, p.env.Guard.Store(), u.pack.Name.Key(), body); u.err != nil {
+		if u.err = putPack(t, p.store, u.pack.Name.Key(), body); u.err != nil {
 			p.failure.Store(&u.err)
 		} else {
 			p.meter.uploaded.Add(u.pack.Bytes)
@@ -162,7 +163,7 @@ func putPack(t *task.T, s objstore.Store, key string, body []byte) error {
 		// Allow time for packBuffers times the pack's size, because that many uploads may share the broker's
 		// bandwidth.
 		_, err := s.Put(t, key, objstore.Bytes(body), objstore.Condition{}, Deadline(t, packBuffers*int64(len(body))))
-		if err == nil || attempt == putAttempts || errors.Is(err, objstore.ErrDenied) || !t.Sleep(t.Now().Add(pauses.After(attempt-1))) {
+		if err == nil || attempt == putAttempts || err == errHangs || errors.Is(err, objstore.ErrDenied) || !t.Sleep(t.Now().Add(pauses.After(attempt-1))) {
 			return err
 		}
 	}
