@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"seedlog/cmd/seedlog/internal/cluster"
 	"seedlog/node/restore"
@@ -117,6 +118,9 @@ func TestFormerTopicsAreRecoverable(t *testing.T) {
 			if r, _ := n.restoreNode(1, "--dry-run", "--topic", listed[i].Name); len(r.Partitions) != 1 || r.Partitions[0].Bytes != listed[i].Bytes {
 				t.Errorf("%+v is restored as %+v", listed[i], r.Partitions)
 			}
+			if listed[i].LeftOut != (i == 1) {
+				t.Errorf("%+v has the wrong reason", listed[i])
+			}
 			spare := startRehearsal(t, "--source-dir", n.store, "--topic", fmt.Sprint("orders@", i+1))
 			spare.wantRecords("orders", offsets[0], offsets[1])
 			spare.wantOutput("config describe --topic orders", "retention.ms=-1")
@@ -174,5 +178,71 @@ func TestLossesStayInHealthUntilTheyAreAccepted(t *testing.T) {
 		}
 		d.must("", "cluster", "set-aside", "remove", "--broker", "1", "--execute", h.RestoreLosses[0].Path)
 		d.await("healthy", backedUp)
+	})
+}
+
+func TestEarlierStatesAndDeletedRecordsAreRecoverable(t *testing.T) {
+	withBackup(t, nil, func(t *testing.T, n backedUpNode) {
+		offsets := func(flags ...string) string {
+			r, errs := n.restoreNode(1, append(flags, "--dry-run")...)
+			if len(r.Partitions) != 1 {
+				t.Fatalf("%v: %+v: %s", flags, r, errs)
+			}
+			return fmt.Sprint(r.Partitions[0].Start, r.Partitions[0].End)
+		}
+		n.must("", "topic", "delete-records", "orders", "--partition", "0", "--offset", "10")
+		n.must(numbered(10, 20), "produce", "orders")
+		n.must("", "cluster", "backup")
+		n.stop()
+		r, _ := n.restoreNode(1, "--dry-run")
+		first, _ := n.restoreNode(1, "--dry-run", "--at", time.UnixMilli(r.Times[0]).Format(time.RFC3339Nano))
+		if got := offsets() + ", " + offsets("--deleted", "--topic", "orders") + ", " + offsets("--at", "1ms"); got != "10 20, 0 20, 10 20" {
+			t.Errorf("the offsets without flags, with --deleted and with --at are %s", got)
+		}
+		if first.BackupMs != r.Times[0] || first.BackupMs >= r.BackupMs {
+			t.Errorf("the first of the times %v selects the backup of %d", r.Times, first.BackupMs)
+		}
+		if _, errs := n.restoreNode(1, "--dry-run", "--at", "90m"); !strings.Contains(errs, "does not reach back") {
+			t.Errorf("a time before the first backup: %s", errs)
+		}
+	})
+}
+
+func TestABackupThatWasDeletedWhileOffBeginsAgain(t *testing.T) {
+	withBackup(t, nil, func(t *testing.T, n backedUpNode) {
+		n.must("", "config", "alter", "--broker-defaults", "-c", "remote.storage.backup.records.enable=false")
+		n.awaitDryRun("without a cut", func(r restore.Report) bool { return r.BackupMs != 0 && r.CutMs == 0 })
+		if err := os.Rename(filepath.Join(n.store, "records"), filepath.Join(t.TempDir(), "deleted")); err != nil {
+			t.Fatal(err)
+		}
+		n.must("", "config", "alter", "--broker-defaults", "-c", backupEnabled)
+		n.await("backed up", backedUp)
+		n.must("", "cluster", "backup")
+		startRehearsal(t, "--source-dir", n.store, "--strict").wantRecords("orders", 0, 10)
+	})
+}
+
+func TestVerifyFailsWithoutTheCatalogOfAnEnabledBackup(t *testing.T) {
+	withBackup(t, nil, func(t *testing.T, n backedUpNode) {
+		n.stop()
+		if err := os.RemoveAll(filepath.Join(n.store, "records")); err != nil {
+			t.Fatal(err)
+		}
+		out, errs, code := runSeedlog(t, "", "storage", "restore", "--verify", "--config", filepath.Join(n.node(1), "server.properties"))
+		if code != 1 || !strings.Contains(out+errs, "there is no readable records/catalog") {
+			t.Errorf("exit code %d: %s%s", code, out, errs)
+		}
+	})
+}
+
+func TestARestoreReturnsGroupOffsetsAndAddsUsers(t *testing.T) {
+	withBackup(t, nil, func(t *testing.T, n backedUpNode) {
+		n.must("", "consume", "orders", "-g", "billing", "-o", "start", "-n", "4")
+		d, _ := n.replace("--add-scram", "SCRAM-SHA-256=[name=admin,password=secret]")
+		d.await("backed up", backedUp)
+		d.wantOutput("user list", "admin")
+		if got := d.must("", "consume", "orders", "-g", "billing", "-n", "6"); got != numbered(4, 10) {
+			t.Errorf("the group reads %q", got)
+		}
 	})
 }

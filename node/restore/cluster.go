@@ -73,8 +73,10 @@ type partition struct {
 	losses []string
 	// skipped has the offsets of Report.Skipped.
 	skipped []salvage.Range
-	// deletedBelow is the log start offset of the stored manifest, which the restore may lower.
+	// deletedBelow is the highest log start offset that the partition is known to have had. The restore may lower it.
 	deletedBelow int64
+	// producers is salvage.Result.Producers.
+	producers []byte
 	// unreadable is set if the store refuses the objects that would show where the partition ends.
 	unreadable bool
 	// cut decides which transactions are kept. If it is nil, all keep their outcome.

@@ -127,7 +127,7 @@ func (d *nodeDirs) write(t *task.T, w *replicaWriter) error {
 	if _, err := quorum.Format(t, spec.Disk, format); err != nil {
 		return err
 	}
-	for _, name := range []string{progressFile + ".tmp", progressFile} {
+	for _, name := range []string{unsyncedFile, progressFile + ".tmp", progressFile} {
 		if err := remove(t, spec.Disk, path.Join(format.LogDirs[0], name)); err != nil {
 			return err
 		}

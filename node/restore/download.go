@@ -15,24 +15,26 @@ import (
 	"seedlog/node/internal/remote/tiering"
 )
 
+// windowShare limits the downloads that are running or waiting for their turn to this fraction of all bytes, plus one
+// download. An interruption wastes them.
+const windowShare = 16
+
 // downloader reads and verifies extents with several requests at a time. It marks an extent as stale if its pack is
 // missing or damaged.
 type downloader struct {
 	store    objstore.Store
 	contents *catalog.Catalog
-	// logs holds the extents of each log, and writers the log's writer. writers is nil if nothing is to be written.
+	// logs holds the extents of each log, and writers the log's writer. The last logs may have none.
 	logs     [][]catalog.Extent
 	writers  []*rebuild.Writer
 	progress func(done, total int64)
-	// reached is set together with writers. The downloader leaves out the extents that it lists as written.
+	// reached is nil in a dry run. The downloader leaves out the extents that it lists as written.
 	reached *progress
-	// only, if not nil, holds the IDs of the packs to check. All others count as intact.
-	only map[int64]bool
 
 	// written counts, for each log, the extents that have been passed to its writer.
 	written []task.Int64
 	failed  task.Int64
-	changed task.Signal // raised after written or failed has changed
+	changed task.Signal // raised after each download
 
 	mu task.Mutex // guards splits
 	// splits holds the parts of each damaged extent; see rebuild.Split.
@@ -41,8 +43,9 @@ type downloader struct {
 
 func (d *downloader) run(t *task.T) error {
 	downloads, total := d.schedule(), int64(0)
-	for _, x := range downloads {
-		total += x.Bytes
+	starts := make([]int64, len(downloads))
+	for i, x := range downloads {
+		starts[i], total = total, total+x.Bytes
 	}
 	d.mu.Init(t.Runtime(), "restore.splits")
 	d.splits = map[rebuild.Item][]catalog.Extent{}
@@ -53,6 +56,11 @@ func (d *downloader) run(t *task.T) error {
 	// in order, so the oldest running one never waits for another.
 	return each(t, len(downloads), func(t *task.T, i int) error {
 		x := &downloads[i]
+		if d.reached != nil {
+			if ok, err := d.await(t, func() bool { return starts[i]-done.Load() <= total/windowShare }); !ok {
+				return err
+			}
+		}
 		buf, _ := buffers.TryPop()
 		buf = slices.Grow(buf[:0], int(x.Bytes))[:x.Bytes]
 		defer buffers.TryPush(buf)
@@ -65,25 +73,38 @@ func (d *downloader) run(t *task.T) error {
 				d.split(x.Items[i], data)
 			}
 		}
-		if err == nil && d.writers != nil {
+		if err == nil {
 			err = d.write(t, x, parts, missing)
 		}
 		if err != nil {
 			d.failed.Store(1)
 			return final{err}
 		}
-		if d.progress != nil {
-			d.progress(done.Add(x.Bytes), total)
+		if n := done.Add(x.Bytes); d.progress != nil && d.failed.Load() == 0 {
+			d.progress(n, total)
 		}
 		return nil
 	})
+}
+
+// await waits until ready returns true. It gives up without an error if another download has failed, because that one
+// returns its error.
+func (d *downloader) await(t *task.T, ready func() bool) (bool, error) {
+	for seen := d.changed.Generation(); !ready(); seen = d.changed.Generation() {
+		if d.failed.Load() != 0 {
+			return false, nil
+		} else if d.changed.Wait(t, seen, clock.Never) != task.Woken {
+			return false, objstore.ErrTimeout
+		}
+	}
+	return true, nil
 }
 
 // schedule returns the downloads that are still needed, and sets d.written.
 func (d *downloader) schedule() []rebuild.Download {
 	d.written = make([]task.Int64, len(d.logs))
 	left := slices.Clone(d.logs)
-	for i := range d.writers {
+	for i := 0; d.reached != nil && i < len(left); i++ {
 		n := d.reached.extents(i)
 		left[i] = left[i][n:]
 		d.written[i].Store(int64(n))
@@ -94,7 +115,7 @@ func (d *downloader) schedule() []rebuild.Download {
 			x.Items[i].Extent += len(d.logs[it.Log]) - len(left[it.Log])
 		}
 	}
-	return slices.DeleteFunc(downloads, func(x rebuild.Download) bool { return d.only != nil && !d.only[x.Pack] })
+	return downloads
 }
 
 // split finds the intact batches in the bytes of a damaged extent.
@@ -175,12 +196,11 @@ func (d *downloader) fetch(t *task.T, x *rebuild.Download, buf []byte) (parts, d
 // means that the plan already lacks the pack, so that another attempt would not read it either.
 func (d *downloader) write(t *task.T, x *rebuild.Download, parts [][]byte, missing bool) (err error) {
 	for i, it := range x.Items {
-		for seen := d.changed.Generation(); d.written[it.Log].Load() < int64(it.Extent); seen = d.changed.Generation() {
-			if d.failed.Load() != 0 {
-				return nil // the download that failed returns the error
-			} else if d.changed.Wait(t, seen, clock.Never) != task.Woken {
-				return objstore.ErrTimeout
-			}
+		if it.Log >= len(d.writers) {
+			continue
+		}
+		if ok, err := d.await(t, func() bool { return d.written[it.Log].Load() >= int64(it.Extent) }); !ok {
+			return err
 		}
 		for _, e := range d.partsOf(it) {
 			if e.Stale {
@@ -192,7 +212,9 @@ func (d *downloader) write(t *task.T, x *rebuild.Download, parts [][]byte, missi
 				return err
 			}
 		}
-		d.reached.advance(it.Log, it.Extent+1, d.writers[it.Log], missing || x.Bytes == 0 || !d.logs[it.Log][it.Extent].Stale)
+		if d.reached != nil {
+			d.reached.advance(it.Log, it.Extent+1, d.writers[it.Log], missing || x.Bytes == 0 || !d.logs[it.Log][it.Extent].Stale)
+		}
 		d.written[it.Log].Add(1)
 	}
 	return nil

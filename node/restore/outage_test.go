@@ -13,6 +13,7 @@ import (
 	"seedlog/disk/objstore"
 	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/catalog"
+	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/restore"
 	"seedlog/sim/sched"
 	"seedlog/sim/simstore"
@@ -160,6 +161,74 @@ func TestARestoreContinuesWithoutDownloadingAgain(t *testing.T) {
 		if report := w.mustRestore(3); reads != packs-90 || w.records() != 2*packs-2 || len(report.Lost) != 2 {
 			t.Errorf("%v: %d reads, %d records, lost %v", failure, reads, w.records(), report.Lost)
 		}
+	}
+}
+
+func TestAKilledRestoreRepeatsFewDownloads(t *testing.T) {
+	w, reads := newWorld(t, 1).backUp(), 0
+	var rt *sched.Runtime
+	w.store.OnCall(func(_ string, _ simstore.Op, key string) {
+		if _, ok := catalog.ParsePackKey(key); ok {
+			if reads++; reads == 60 {
+				w.sim.Sched.At(w.sim.Now(), func() { w.disk(3).Kill(); rt.Kill() })
+			}
+		}
+	})
+	w.store.Config.MaxLatency = 50 * time.Millisecond
+	rt = w.start(3, func(tk *task.T, spec restore.Spec) { _, _ = restore.Run(tk, spec) }) // it is killed
+	w.finish()
+	if w.mustRestore(3); reads <= packs || reads > packs+packs/10 || w.records() != 2*packs {
+		t.Errorf("%d reads of %d packs, and %d records", reads, packs, w.records())
+	}
+}
+
+func TestARepeatedRestoreTellsDeletedOffsetsFromLostOnes(t *testing.T) {
+	w := newWorld(t, 1).backUp()
+	c, _ := w.store.Object(catalog.LatestKey)
+	stored, err := catalog.Decode(c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	early := stored.Topics[0].Partitions[0].Extents[:5] // orders-0 began at 0 at the cut, and 5 to 19 were deleted before any copy
+	orders := &stored.Topics[1].Partitions[0]
+	orders.Start, orders.Extents = 0, slices.Concat(early, orders.Extents)
+	if c, err = stored.Encode(); err != nil {
+		t.Fatal(err)
+	}
+	w.store.Set(catalog.LatestKey, c)
+	first := w.mustRestore(3)
+	again, err := w.preview(verify)
+	if err != nil || fmt.Sprint(first.Skipped) != "[{orders 0 5 20}]" || !slices.Equal(again.Skipped, first.Skipped) || len(again.Losses()) > 0 {
+		t.Errorf("the restore reports %+v, and the next dry run %+v, %v", first, again, err)
+	}
+}
+
+// sweep deletes objects just before the first of them is read.
+type sweep struct {
+	objstore.Store
+	w    *world
+	keys []string
+}
+
+func (s sweep) Get(t *task.T, key string, off int64, p []byte, until clock.Instant) (int, objstore.Info, error) {
+	if slices.Contains(s.keys, key) {
+		for _, key := range s.keys {
+			s.w.store.Remove(key)
+		}
+	}
+	return s.Store.Get(t, key, off, p, until)
+}
+
+func TestAFailedUploadThatIsSweptDuringADryRunIsNoDamage(t *testing.T) {
+	w := newWorld(t, 1)
+	at, id := remotelog.Location{Topic: orders}, remotelog.ID{Sequence: 4, Cluster: remotelog.ClusterTag("old")}
+	keys := []string{at.Key(remotelog.SegmentObject, 120, id), at.Key(remotelog.IndexObject, 120, id)}
+	for _, key := range keys {
+		w.store.Set(key, make([]byte, 100))
+	}
+	r, err := w.preview(func(s *restore.Spec) { s.Objects = sweep{s.Objects, w, keys} })
+	if _, left := w.store.Object(keys[0]); err != nil || left || len(r.Unreadable)+len(r.Losses()) > 0 {
+		t.Errorf("%+v, %v; the upload is left: %t", r, err, left)
 	}
 }
 

@@ -74,6 +74,12 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 		return nil, err
 	}
 	p := &plan{Stamp: bucket.Stamp{MetadataOffset: -1, WrittenMs: t.UnixMilli()}, Retention: c.retention, Selection: spec.selection(), TieredSizes: true}
+	var recorded deletions
+	if why == restoring {
+		if err := recorded.record(t, store, c, func(p *partition) int64 { return p.deletedBelow }); err != nil {
+			return nil, err
+		}
+	}
 	if why != checking {
 		if p.Manifests, err = (tieredRestore{spec, logs, b, store, why == previewing}).run(t, c); err != nil {
 			return nil, err
@@ -81,10 +87,12 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 	}
 	contents := b.contents(c, spec)
 	if why == restoring {
-		p.Prefixes, err = readPrefixes(t, store, c)
+		if err = recorded.record(t, store, c, (*partition).end); err == nil { // the new cluster uses the later offsets again
+			p.Prefixes, err = readPrefixes(t, store, c)
+		}
 	} else if why == previewing {
 		var keys []string
-		keys, err = b.verify(t, spec, source, contents)
+		keys, err = b.verify(t, spec, source, c, contents)
 		c.report.Unreadable = append(c.report.Unreadable, keys...)
 	}
 	if err == nil && b.exists() {
@@ -93,7 +101,7 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 	if err != nil {
 		return nil, err
 	}
-	c.report.addBackup(b, spec, logs)
+	c.report.addBackup(b, spec, logs, c.image)
 	if !b.exists() && b.newerPacks == 0 && c.expectsCatalog(spec) {
 		c.report.lossf("The backup of records is enabled, but there is no readable %s. It was deleted, or the first backup has not finished.", catalog.LatestKey)
 	}
@@ -141,7 +149,10 @@ func readCluster(t *task.T, spec *Spec, b *recordBackup, logs *remoteLogs) (*clu
 	}
 	c.addManifests(slices.DeleteFunc(manifests, func(m remotelog.Manifest) bool { return !c.wanted(spec, &m) }), spec.From)
 	b.assignCuts(c, spec)
-	return c, c.dropUnselected(spec)
+	if err := c.dropUnselected(spec); err != nil {
+		return nil, err
+	}
+	return c, readDeletions(t, logs.store, c)
 }
 
 // contents decodes p.Contents.

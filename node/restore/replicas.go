@@ -118,8 +118,9 @@ func (w *replicaWriter) writeRecords(t *task.T, list []localReplica) error {
 		logs: make([][]catalog.Extent, len(list)), writers: make([]*rebuild.Writer, len(list)),
 		reached: newProgress(t, w.spec, w.plan.RestoreID, len(list)),
 	}
-	saved, err := d.reached.load(t)
-	if err != nil {
+	unsynced, err := d.reached.load(t, unsyncedFile)
+	synced, syncedErr := d.reached.load(t, progressFile)
+	if err := cmp.Or(err, syncedErr); err != nil {
 		return err
 	}
 	if err := each(t, len(list), func(t *task.T, i int) error {
@@ -128,16 +129,18 @@ func (w *replicaWriter) writeRecords(t *task.T, list []localReplica) error {
 		if err != nil {
 			return err
 		}
-		d.logs[i], d.reached.logs[i] = r.from.Extents, log
-		at := saved[log.Name()]
-		if d.writers[i], err = rebuild.Resume(t, log, r.from, at.Writer); d.writers[i] != nil {
-			d.reached.advance(i, at.Extents, d.writers[i], true)
-			return nil
+		d.logs[i], d.reached.logs[i], d.reached.names[i] = r.from.Extents, log, log.Name()
+		saved := []logProgress{unsynced[log.Name()], synced[log.Name()]}
+		slices.SortStableFunc(saved, func(a, b logProgress) int { return b.Extents - a.Extents })
+		for _, at := range saved {
+			if d.writers[i], err = rebuild.Resume(t, log, r.from, at.Writer); d.writers[i] != nil {
+				d.reached.advance(i, at.Extents, d.writers[i], true)
+				return nil
+			} else if err != nil {
+				return err
+			}
 		}
-		if err == nil {
-			err = rebuild.Reset(t, log, 0)
-		}
-		if err == nil {
+		if err = rebuild.Reset(t, log, 0); err == nil {
 			d.writers[i], err = rebuild.NewWriter(t, log, r.from, r.tiered)
 		}
 		return err

@@ -37,7 +37,7 @@ type Report struct {
 	// Skipped lists the offsets that the old cluster had deleted, and that the backup does not hold. They are no loss.
 	Skipped []Lost `json:"skippedOffsets,omitempty"`
 	// Undecided lists the offsets of the transactions that were aborted because their markers may be among the lost
-	// offsets. Only Run finds them, and only in the replicas of its node.
+	// offsets. Run finds those of the backup only in the replicas of its node.
 	Undecided []Lost `json:"undecidedTransactions,omitempty"`
 	// Unreadable lists the keys of objects that are missing or damaged.
 	Unreadable []string `json:"unreadableObjects,omitempty"`
@@ -57,11 +57,13 @@ type Report struct {
 type Recoverable struct {
 	// Name is the value to put in Spec.Topics to restore these records. It has the form TOPIC@NUMBER.
 	Name string `json:"name"`
-	// DeletedMs is when the topic was deleted, or 0. LostMs is when the cluster was found to have lost the records,
-	// as after an unclean election, or 0.
+	// DeletedMs is when the topic was deleted or left out of the backup, or 0. LostMs is when the records were set aside
+	// because the cluster lacked them, as after an unclean election or a restore that aborted them, or 0.
 	DeletedMs int64 `json:"deletedMs,omitempty"`
 	LostMs    int64 `json:"lostMs,omitempty"`
 	Bytes     int64 `json:"bytes"`
+	// LeftOut means that DeletedMs is set, and the topic still exists.
+	LeftOut bool `json:"leftOut,omitempty"`
 }
 
 // Lost is a range of offsets [Start, End) whose records could not be restored. Consumers skip it.
@@ -203,7 +205,7 @@ func (r *Report) addUndecided(l Lost) {
 }
 
 // addBackup adds to r the times of the backup b, its recoverable topics, and warnings about its state.
-func (r *Report) addBackup(b *recordBackup, spec *Spec, logs *remoteLogs) {
+func (r *Report) addBackup(b *recordBackup, spec *Spec, logs *remoteLogs, image *meta.Image) {
 	r.BackupMs, r.CutMs = b.WrittenMs, b.CutMs
 	for _, name := range b.found.Copies {
 		r.Times = append(r.Times, name.WrittenMs)
@@ -222,7 +224,7 @@ func (r *Report) addBackup(b *recordBackup, spec *Spec, logs *remoteLogs) {
 	}
 	behind := 0
 	for _, entry := range b.Topics {
-		x := Recoverable{Name: entry.Selector(), DeletedMs: entry.DeletedMs, LostMs: entry.LostMs}
+		x := Recoverable{Name: entry.Selector(), DeletedMs: entry.DeletedMs, LostMs: entry.LostMs, LeftOut: entry.DeletedMs != 0 && image.TopicByID(entry.ID) != nil}
 		for i := range entry.Partitions {
 			p := &entry.Partitions[i]
 			if !entry.Current() {

@@ -110,12 +110,13 @@ func (r tieredRestore) restore(t *task.T, p *partition, how salvage.Spec) (resul
 	} else if err != nil {
 		return result, err
 	}
+	p.deletedBelow, p.producers = max(p.deletedBelow, result.DeletedBelow), result.Producers
 	for _, gap := range result.Lost {
 		// Deleted records are not lost if they were neither tiered nor backed up, or have expired since.
 		held := slices.ContainsFunc(extents, func(e catalog.Extent) bool { return e.Base < gap.To && gap.From < e.End })
 		switch {
 		case gap.To <= from.Start && (!r.spec.Deleted || r.backup.KeepMs == 0): // the restored log starts later
-		case gap.To <= max(from.Start, p.deletedBelow) && !held && len(result.Unreadable) == 0:
+		case gap.To <= p.deletedBelow && !held && len(result.Unreadable) == 0:
 			p.skipped = append(p.skipped, gap)
 		default:
 			p.lost = append(p.lost, gap)

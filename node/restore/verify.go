@@ -7,19 +7,26 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
 	"seedlog/node/internal/remote/catalog"
+	"seedlog/node/internal/remote/rebuild"
 	"seedlog/node/internal/remote/records"
 )
 
-// verify reads all extents of contents, and marks the unreadable ones as stale. If the whole backup is being checked,
+// verify downloads contents as a restore does, but writes no log. It marks the unreadable extents as stale, and
+// reports the transactions that a restore would abort because of missing offsets. If the whole backup is being checked,
 // verify also reads the deleted records and the earlier catalogs, and returns the keys of those that are unreadable.
-// Without Spec.Verify, it reads only the packs whose size is wrong.
-func (b *recordBackup) verify(t *task.T, spec *Spec, s objstore.Store, contents *catalog.Catalog) (keys []string, err error) {
+// Without Spec.Verify, it reads only the partitions that lack offsets or have a pack of the wrong size.
+func (b *recordBackup) verify(t *task.T, spec *Spec, s objstore.Store, c *cluster, contents *catalog.Catalog) (keys []string, err error) {
 	d := downloader{store: s, contents: contents, progress: spec.Progress}
-	if !spec.Verify {
-		d.only, d.progress = b.resized, nil
-	}
-	for _, p := range contents.Partitions {
-		d.logs = append(d.logs, p.Extents)
+	var read []*partition
+	var logs []*catalog.Partition // the local logs of read
+	for _, entry := range contents.Topics {
+		for i := range entry.Partitions {
+			p, log := c.byID[entry.ID].partitions[i], &entry.Partitions[i]
+			if spec.Verify || len(lostRanges(log)) > 0 || slices.ContainsFunc(log.Extents, func(e catalog.Extent) bool { return b.resized[e.Pack] }) {
+				read, logs = append(read, p), append(logs, log)
+				d.logs, d.writers = append(d.logs, log.Extents), append(d.writers, rebuild.NewDryWriter(log, p.producers))
+			}
+		}
 	}
 	whole := spec.Verify && len(spec.Topics) == 0 && spec.AtMs == 0
 	for entry, p := range b.Partitions {
@@ -43,30 +50,41 @@ func (b *recordBackup) verify(t *task.T, spec *Spec, s objstore.Store, contents 
 	if err := d.run(t); err != nil {
 		return nil, err
 	}
-	restored := 0
 	var lost []string
-	for _, p := range contents.Partitions {
-		p.Extents = d.result(restored)
-		lost = appendStaleKeys(lost, contents, p.Extents)
-		restored++
+	for i, log := range logs {
+		log.Extents = d.result(i)
+		lost = appendStaleKeys(lost, contents, log.Extents)
+	}
+	var expired map[string]bool
+	if whole {
+		for _, extents := range d.logs[len(logs):] {
+			keys = appendStaleKeys(keys, contents, extents)
+		}
+		if expired, err = expiredPacks(t, s, append(lost, keys...)); err != nil {
+			return nil, err
+		}
+		keys = slices.DeleteFunc(keys, func(key string) bool { return expired[key] })
+	}
+	for i, p := range read {
+		overtaken := false
+		for j := range logs[i].Extents {
+			if e := &logs[i].Extents[j]; e.Stale && e.Pack != 0 && expired[packKey(contents, e.Pack)] {
+				e.Stale, overtaken = false, true
+			}
+		}
+		if !mirrors(p.topic.settings) {
+			if err := d.writers[i].EndTransactions(t, 0, 0); err != nil {
+				return nil, err
+			}
+		}
+		for _, x := range d.writers[i].Undecided() {
+			if !overtaken {
+				c.report.addUndecided(Lost{p.topic.name, p.index, x.Start, x.End})
+			}
+		}
 	}
 	if !whole {
 		return nil, nil
-	}
-	for _, extents := range d.logs[restored:] {
-		keys = appendStaleKeys(keys, contents, extents)
-	}
-	expired, err := expiredPacks(t, s, append(lost, keys...))
-	if err != nil {
-		return nil, err
-	}
-	keys = slices.DeleteFunc(keys, func(key string) bool { return expired[key] })
-	for _, p := range contents.Partitions {
-		for i := range p.Extents {
-			if e := &p.Extents[i]; e.Stale && e.Pack != 0 && expired[packKey(contents, e.Pack)] {
-				e.Stale = false
-			}
-		}
 	}
 	for _, name := range b.found.Copies {
 		err := withRetries(t, func() error { _, _, err := records.ReadCatalog(t, s, name.Key()); return err })

@@ -108,7 +108,8 @@ func (s *Scenario) checkReport(c *command) {
 	if _, recorded := c.machine.Disk.Size(dataDir + "/restore-losses"); recorded != (len(got.Losses()) > 0) {
 		s.r.Failf(checker.BackupComplete, c.machine.Name, "has the losses %q, and a record of losses: %t", got.Losses(), recorded)
 	}
-	if want != nil && !(slices.Equal(got.Partitions, want.Partitions) && slices.Equal(got.Lost, want.Lost) && slices.Equal(got.Rewound, want.Rewound) &&
+	if want != nil && !(slices.Equal(got.Partitions, want.Partitions) && slices.Equal(got.Lost, want.Lost) &&
+		slices.Equal(got.Undecided, want.Undecided) && slices.Equal(got.Skipped, want.Skipped) && slices.Equal(got.Rewound, want.Rewound) &&
 		slices.Equal(got.Recoverable, want.Recoverable) && got.Groups == want.Groups && got.Offsets == want.Offsets && got.CutMs == want.CutMs) {
 		s.r.Failf(checker.BackupComplete, c.machine.Name, "the dry run reports %+v, but the restore %+v", *want, *got)
 	}

@@ -101,7 +101,7 @@ func (s *Scenario) loseDisks() bool {
 // restoreCluster wipes all nodes, restores them, and checks the result. Its arguments are the old and the new
 // cluster ID.
 func (s *Scenario) restoreCluster(from, to string) bool {
-	x := &result{Restore: s.expectation(), base: s.base, name: "the cluster " + to, rewritten: true}
+	x := &result{Restore: s.expectation(), base: s.base, name: "the cluster " + to}
 	if s.wipe(); !s.awaitTrials() {
 		return false
 	}
@@ -186,8 +186,13 @@ func (s *Scenario) electUncleanly() bool {
 	}
 	s.strike()
 	leader.Kill()
-	return follower.Start() && s.write(topic) && s.settle() && s.await(s.lagging) && s.wait(s.keep%long+3*s.interval) &&
-		s.checkKept() && s.rebase() && s.awaitBackup()
+	setAside := s.watch("backup-set-aside")
+	if !follower.Start() || !s.write(topic) || !s.settle() || !s.await(s.lagging) || !s.wait(s.keep%long+3*s.interval) {
+		return false
+	} else if *setAside == "" {
+		r.Failf(checker.BackupComplete, topic.Name, "has lost records, and no broker has logged backup-set-aside")
+	}
+	return s.checkKept() && s.rebase() && s.awaitBackup()
 }
 
 // checkKept checks that the backup still has the records that the cluster has lost. It restores the current

@@ -59,17 +59,22 @@ func (s *Scenario) backUpOnDemand() bool {
 	return s.ok()
 }
 
-// stopAll stops all nodes cleanly, together or in turn. A restore must then have everything from before.
+// stopAll stops all nodes cleanly: together, staggered or in turn. None may warn, and a restore must then have
+// everything from before.
 func (s *Scenario) stopAll() bool {
 	if !s.work(s.interval / 2) {
 		return false
 	}
-	began, inTurn := s.now(), s.rng.IntN(2) == 0
+	began, inTurn, gap, warned := s.now(), s.rng.IntN(3) == 0, s.draw(time.Millisecond, 4*time.Second), s.watch("backup-incomplete-at-stop")
 	s.r.World.Probe("backup-at-stop")
 	for n, i := range s.rng.Perm(len(s.r.Servers)) {
 		if s.r.Servers[i].Stop(); (inTurn || n == len(s.r.Servers)-1) && !s.r.Require("the nodes stop", 2*time.Minute, s.stopped) {
 			return false
 		}
+		s.wait(gap)
+	}
+	if *warned != "" {
+		s.r.Failf(checker.BackupComplete, "stop", "without producers, %s", *warned)
 	}
 	s.complete = began
 	s.startTrial()
@@ -79,7 +84,7 @@ func (s *Scenario) stopAll() bool {
 // stopUnderLoad stops nodes cleanly while a producer writes. The stop of a single node must cause no warning.
 // If all stop and none warns, a restore must have every acknowledged record.
 func (s *Scenario) stopUnderLoad() bool {
-	r, order, warned := s.r, s.rng.Perm(len(s.r.Servers)), ""
+	r, order := s.r, s.rng.Perm(len(s.r.Servers))
 	topic := &client.Topic{Name: "late", Partitions: 1, Replication: 3, Assignment: [][]int32{nil}}
 	for _, i := range order[:3] {
 		topic.Assignment[0] = append(topic.Assignment[0], r.Servers[i].ID)
@@ -87,11 +92,7 @@ func (s *Scenario) stopUnderLoad() bool {
 	if !r.CreateTopic(topic, [][2]string{{config.BackupRecords, "true"}}) || !s.write(topic) || !s.awaitBackup() {
 		return false
 	}
-	r.Observe(func(x *harness.Server, e event.Event) {
-		if e.Name() == "backup-incomplete-at-stop" {
-			warned = fmt.Sprint(x.Name, " warns ", e)
-		}
-	})
+	warned := s.watch("backup-incomplete-at-stop")
 	usual, gap := r.World.Store.Config.MaxLatency, s.draw(10*time.Millisecond, time.Second)
 	if s.rng.IntN(3) == 0 {
 		order = order[:1]
@@ -113,14 +114,25 @@ func (s *Scenario) stopUnderLoad() bool {
 	}
 	producer.Stop()
 	switch r.World.Store.Config.MaxLatency = usual; {
-	case len(order) == 1 && warned != "":
-		r.Failf(checker.BackupComplete, topic.Name, "in a rolling restart, %s", warned)
-	case len(order) > 1 && warned == "":
+	case len(order) == 1 && *warned != "":
+		r.Failf(checker.BackupComplete, topic.Name, "in a rolling restart, %s", *warned)
+	case len(order) > 1 && *warned == "":
 		r.World.Probe("backup-at-stop-under-load")
 		s.complete = s.now()
 		s.startTrial()
 	}
 	return s.awaitTrials() && s.settle() && s.awaitBackup()
+}
+
+// watch returns a string that is set when a broker logs the given warning.
+func (s *Scenario) watch(name string) *string {
+	warned := new(string)
+	s.r.Observe(func(x *harness.Server, e event.Event) {
+		if e.Name() == name {
+			*warned = fmt.Sprint(x.Name, " warns ", e)
+		}
+	})
+	return warned
 }
 
 func (s *Scenario) stopped() bool {
@@ -141,18 +153,22 @@ func (s *Scenario) breakOneBroker() bool {
 		return false
 	}
 	r.World.Probe("backup-without-one-broker")
+	handedOver := s.watch("backup-handed-over")
 	r.NoteFault(broken.Name, "drops out of the backup")
 	fault, within := []simstore.Fault{simstore.Outage, simstore.ExpiredCredentials, simstore.Hang}[s.rng.IntN(3)], takeOverWithin
 	if s.rng.IntN(3) == 0 {
 		broken.Kill()
-	} else if r.World.Store.SetFault(broken.Name, fault, 1); fault == simstore.Hang {
-		// The first requests that hang delay all brokers. Later ones must not.
+	} else if r.World.Store.SetFault(broken.Name, fault, 1); fault == simstore.Hang && s.rng.IntN(2) == 0 {
+		// The first requests that hang delay all brokers for a few seconds. Later ones must cost less.
 		if within /= 2; !s.write(lonely) || !s.wait(time.Minute+s.draw(10*time.Second, time.Minute)) {
 			return false
 		}
 	}
 	if !commit() || !s.wait(within) {
 		return false
+	}
+	if order[0] == 0 && broken.Up() && *handedOver == "" {
+		r.Failf(checker.BackupComplete, broken.Name, "has not logged backup-handed-over after %v", within)
 	}
 	c := s.newSpare()
 	c.source, c.spec.Topics = copyBucket(simstore.New(r.World.Sched), r.World.Store), []string{ledger.Name}

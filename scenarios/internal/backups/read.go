@@ -100,9 +100,6 @@ type result struct {
 	damaged bool
 	// expiring means that the running cluster may have removed the objects of deleted records during the restore.
 	expiring bool
-	// rewritten means that an earlier restore or attempt may have rewritten the manifests. Their gaps do not say
-	// whether the records were lost or deleted before their upload, so the report counts them as lost.
-	rewritten bool
 }
 
 // timeOf converts a broker's timestamp to the latest simulated time that it can stand for.
@@ -148,7 +145,7 @@ func (s *Scenario) judge(x *result) {
 	if !x.damaged && !x.expiring && len(x.report.Unreadable) > 0 {
 		v.Failf(checker.BackupComplete, "restore", "cannot read %v, although nobody else has changed the bucket", x.report.Unreadable)
 	}
-	if !x.damaged && !x.expiring && !(x.rewritten && s.tiered) && len(x.report.Losses()) > 0 {
+	if !x.damaged && !x.expiring && len(x.report.Losses()) > 0 {
 		v.Failf(checker.BackupComplete, "restore", "reports the losses %q, although nobody else has changed the bucket", x.report.Losses())
 	}
 	if !v.OK() {

@@ -58,7 +58,6 @@ func (s *Scenario) startTrial() {
 	if c.source != w.Store && s.rng.IntN(2) == 0 {
 		c.machine.Store, c.source = c.source, nil
 	}
-	x.rewritten = c.source == nil || s.struck
 	c.spec.Verify, c.compare = s.rng.IntN(4) == 0, c.source != w.Store && s.rng.IntN(2) == 0
 	c.choose = func(preview *restore.Report) {
 		s.checkDryRun(x, preview)

@@ -77,7 +77,7 @@ func TestRestoreReport(t *testing.T) {
 	err := f.conclude(&out, &restore.Report{
 		From: "old", MetadataMs: 1000, BackupMs: 3500, CutMs: 3000, Times: []int64{1000, 3500}, Brokers: []int32{1}, BackedUp: []string{"orders"},
 		Partitions:  []restore.Partition{{Topic: "orders", End: 7, Bytes: 90, NewestMs: 2000}, {Topic: "cache", NewestMs: -1}},
-		Recoverable: []restore.Recoverable{{Name: "gone@1", DeletedMs: 1000, Bytes: 70}, {Name: "orders@1", LostMs: 2000, Bytes: 80}},
+		Recoverable: []restore.Recoverable{{Name: "gone@1", DeletedMs: 1000, Bytes: 70}, {Name: "orders@1", LostMs: 2000, Bytes: 80}, {Name: "cache@1", DeletedMs: 1000, LeftOut: true}},
 		Unreadable:  []string{"records/packs/1"},
 	}, 1, time.UnixMilli(93_000))
 	const want = `Old cluster: old
@@ -96,7 +96,8 @@ cache   0          0      0    0      none: not tiered or backed up
 
 RECOVERABLE  BYTES  REASON
 gone@1       70     deleted at 1970-01-01T00:00:01.000Z
-orders@1     80     lost by the cluster at 1970-01-01T00:00:02.000Z
+orders@1     80     set aside at 1970-01-01T00:00:02.000Z
+cache@1      0      left out of the backup at 1970-01-01T00:00:01.000Z
 
 Missing or damaged: records/packs/1
 Nothing was changed.

@@ -103,7 +103,9 @@ func printRecoverable(w io.Writer, list []restore.Recoverable) {
 	for _, x := range list {
 		reason := "deleted at " + formatTime(x.DeletedMs)
 		if x.LostMs != 0 {
-			reason = "lost by the cluster at " + formatTime(x.LostMs)
+			reason = "set aside at " + formatTime(x.LostMs)
+		} else if x.LeftOut {
+			reason = "left out of the backup at " + formatTime(x.DeletedMs)
 		}
 		fmt.Fprintf(w, "%s\t%d\t%s\n", cli.Cell(x.Name), x.Bytes, reason)
 	}

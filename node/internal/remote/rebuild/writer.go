@@ -22,9 +22,11 @@ import (
 // Writer appends the extents of one partition to an empty log. It aborts the transactions that had not committed
 // at the cut, and fills lost offsets with empty batches. One task at a time may use it.
 type Writer struct {
-	log   *storage.Log
-	start int64
-	cut   catalog.Cut
+	// log is nil in a dry run, and dryEnd is then the offset at which it would end.
+	log    *storage.Log
+	dryEnd int64
+	start  int64
+	cut    catalog.Cut
 
 	// covered is the end of the offsets that have been appended or given up.
 	covered int64
@@ -60,6 +62,62 @@ func NewWriter(t *task.T, log *storage.Log, p *catalog.Partition, tiered *storag
 		w.open[x.ProducerID] = x.FirstOffset
 	}
 	return w, err
+}
+
+// NewDryWriter returns a writer that stores nothing, and only finds the [Writer.Undecided] transactions. It supports
+// Append, Skip and EndTransactions. producers is the snapshot at p.TieredEnd.
+func NewDryWriter(p *catalog.Partition, producers []byte) *Writer {
+	w, _ := NewWriter(nil, nil, p, nil) // fails only with a remote log
+	if p.TieredEnd == 0 {
+		return w
+	}
+	w.covered, w.dryEnd, w.begun = p.TieredEnd, p.TieredEnd, true
+	if state, err := producer.Restore(p.TieredEnd, producers, 0); err == nil {
+		for _, x := range state.Ongoing() {
+			w.open[x.ProducerID] = x.FirstOffset
+		}
+	}
+	return w
+}
+
+func (w *Writer) end() int64 {
+	if w.log == nil {
+		return w.dryEnd
+	}
+	return w.log.LogEndOffset()
+}
+
+func (w *Writer) latestEpoch() int32 {
+	if w.log == nil {
+		return 0
+	}
+	return max(w.log.LatestEpoch(), 0)
+}
+
+func (w *Writer) write(t *task.T, batches []byte) error {
+	if w.log != nil {
+		_, err := w.log.AppendFollower(t, batches)
+		return err
+	}
+	for len(batches) > 0 {
+		h, batch, err := catalog.FirstBatch(batches)
+		if err != nil {
+			return err
+		}
+		w.dryEnd, batches = h.NextOffset(), batches[len(batch):]
+	}
+	return nil
+}
+
+// openProducers returns the producers that have an open transaction.
+func (w *Writer) openProducers() (open []producer.Entry) {
+	if w.log != nil {
+		return slices.DeleteFunc(w.log.Producers(), func(p producer.Entry) bool { return p.TxnFirstOffset == producer.None })
+	}
+	for _, id := range slices.Sorted(maps.Keys(w.open)) {
+		open = append(open, producer.Entry{ProducerID: id, TxnFirstOffset: w.open[id]})
+	}
+	return open
 }
 
 // State is what a Writer needs to continue a log that another Writer has begun.
@@ -126,8 +184,8 @@ func (w *Writer) Append(t *task.T, e catalog.Extent, data []byte) error {
 			data = data[len(batch):]
 			continue
 		}
-		if n == 0 && w.begun && h.BaseOffset < w.log.LogEndOffset() { // the remote log or the lost offsets end inside this batch
-			trimmed, err := batchtrim.From(&h, batch, w.log.LogEndOffset())
+		if n == 0 && w.begun && h.BaseOffset < w.end() { // the remote log or the lost offsets end inside this batch
+			trimmed, err := batchtrim.From(&h, batch, w.end())
 			if err != nil {
 				return err
 			}
@@ -142,13 +200,15 @@ func (w *Writer) Append(t *task.T, e catalog.Extent, data []byte) error {
 			n += len(batch)
 			continue
 		}
-		if _, err := w.log.AppendFollower(t, slices.Concat(data[:n], abort)); err != nil {
+		if err := w.write(t, slices.Concat(data[:n], abort)); err != nil {
 			return err
 		}
 		data, n = data[n+len(batch):], 0
 	}
-	_, err := w.log.AppendFollower(t, data)
-	w.covered = max(w.covered, e.End)
+	err := w.write(t, data)
+	if w.covered = max(w.covered, e.End); w.log == nil {
+		return err
+	}
 	w.log.SetHighWatermark(w.log.LogEndOffset())
 	// Replaying the batches has revived their producers. No other replica knows which had expired, so go by timestamps.
 	if w.expiry.Due(w.log.ProducerCount()) {
@@ -171,7 +231,9 @@ func (w *Writer) begin(t *task.T, firstBatch int64) error {
 	if w.begun {
 		return nil
 	}
-	w.begun = true
+	if w.begun, w.dryEnd = true, min(w.start, firstBatch); w.log == nil {
+		return nil
+	}
 	return Reset(t, w.log, min(w.start, firstBatch))
 }
 
@@ -185,7 +247,7 @@ func (w *Writer) fill(t *task.T, end int64, leaderEpoch int32) error {
 	if w.covered < w.cut.Offset { // only a marker lost below the cut matters; above it, the cut decides each outcome
 		w.lostEnd = end
 	}
-	if err := w.appendMarkers(t, end, max(w.log.LatestEpoch(), 0), record.NoTimestamp); err != nil {
+	if err := w.appendMarkers(t, end, w.latestEpoch(), record.NoTimestamp); err != nil {
 		return err
 	}
 	w.covered, w.lostEnd = end, end
@@ -195,9 +257,9 @@ func (w *Writer) fill(t *task.T, end int64, leaderEpoch int32) error {
 // pad appends empty batches until the log ends at w.covered.
 func (w *Writer) pad(t *task.T, leaderEpoch int32) error {
 	err := w.begin(t, w.start)
-	for next := w.log.LogEndOffset(); next < w.covered && err == nil; next = w.log.LogEndOffset() {
-		_, err = w.log.AppendFollower(t, record.AppendEmptyBatch(nil, record.Header{
-			BaseOffset: next, LastOffsetDelta: int32(min(w.covered-next, math.MaxInt32/2) - 1), LeaderEpoch: max(leaderEpoch, w.log.LatestEpoch(), 0),
+	for next := w.end(); next < w.covered && err == nil; next = w.end() {
+		err = w.write(t, record.AppendEmptyBatch(nil, record.Header{
+			BaseOffset: next, LastOffsetDelta: int32(min(w.covered-next, math.MaxInt32/2) - 1), LeaderEpoch: max(leaderEpoch, w.latestEpoch()),
 			MaxTimestamp: record.NoTimestamp, ProducerID: record.NoProducerID, ProducerEpoch: record.NoProducerEpoch, BaseSequence: record.NoSequence,
 		}))
 	}
@@ -274,17 +336,17 @@ func (w *Writer) appendMarkers(t *task.T, limit int64, leaderEpoch int32, nowMs 
 	if err := w.pad(t, record.NoLeaderEpoch); err != nil {
 		return err
 	}
-	open := slices.DeleteFunc(w.log.Producers(), func(p producer.Entry) bool { return p.TxnFirstOffset == producer.None })
+	open := w.openProducers()
 	slices.SortFunc(open, func(a, b producer.Entry) int { return cmp.Compare(a.ProducerID, b.ProducerID) })
-	for _, p := range open[:min(int64(len(open)), max(limit-w.log.LogEndOffset(), 0))] {
+	for _, p := range open[:min(int64(len(open)), max(limit-w.end(), 0))] {
 		delete(w.open, p.ProducerID)
 		m := record.EndTxnMarker{Type: record.Abort, CoordinatorEpoch: max(p.CoordinatorEpoch, 0)}
 		if w.mayCommit(p.TxnFirstOffset, w.covered) && w.cut.Commits(p.ProducerID, p.TxnFirstOffset) {
 			m.Type = record.Commit
 		}
 		marker := record.AppendEndTxnBatch(nil, p.ProducerID, p.Epoch, m, nowMs)
-		record.Stamp(marker, w.log.LogEndOffset(), leaderEpoch)
-		if _, err := w.log.AppendFollower(t, marker); err != nil {
+		record.Stamp(marker, w.end(), leaderEpoch)
+		if err := w.write(t, marker); err != nil {
 			return err
 		}
 	}

@@ -1,0 +1,55 @@
+package restore
+
+// This file remembers which tiered offsets the old cluster had deleted. A restore lowers the log start offsets of the
+// manifests to return deleted records, so the next attempt or restore could no longer tell their gaps from losses.
+
+import (
+	"maps"
+
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/bucket"
+	"seedlog/node/internal/remote/catalog"
+	"seedlog/node/internal/remote/records"
+)
+
+// deletions is the object at deletionsKey. It maps the key prefix of a remote log to partition.deletedBelow.
+type deletions map[string]int64
+
+const deletionsKey = catalog.Root + "deleted-below"
+
+// readDeletions raises the partitions' deletedBelow to what earlier restores have recorded. The manifests must have
+// been read before, because a restore writes them after the record.
+func readDeletions(t *task.T, s objstore.Store, c *cluster) error {
+	var stored deletions
+	if len(c.tieredPartitions()) == 0 {
+		return nil
+	} else if _, err := readObject(t, s, deletionsKey, &stored); err != nil && !bucket.IsLost(err) {
+		return err
+	}
+	for _, p := range c.tieredPartitions() {
+		p.deletedBelow = max(p.deletedBelow, stored[p.location().Prefix()])
+		if entry := p.topic.backup; entry != nil && int(p.index) < len(entry.Partitions) {
+			p.deletedBelow = max(p.deletedBelow, entry.Partitions[p.index].Start)
+		}
+	}
+	return nil
+}
+
+// record stores deletedBelow, lowered to limit, for the partitions whose log start the restore may lower. It writes
+// nothing if d has the same offsets.
+func (d *deletions) record(t *task.T, s objstore.Store, c *cluster, limit func(*partition) int64) error {
+	next := deletions{}
+	for _, p := range c.tieredPartitions() {
+		if p.topic.backup != nil && p.deletedBelow > 0 {
+			next[p.location().Prefix()] = min(p.deletedBelow, limit(p))
+		}
+	}
+	if maps.Equal(*d, next) {
+		return nil
+	}
+	*d = next
+	data := objstore.Bytes(bucket.Encode(next))
+	_, err := s.Put(t, deletionsKey, data, objstore.Condition{}, records.Deadline(t, data.Size()))
+	return err
+}
