@@ -25,7 +25,7 @@ var destructive = words(`
 	storage.Log.MoveLogStart storage.Log.PlanLogStart storage.writer.moveStart storage.writer.planStart storage.writer.applyStart storage.writer.removeFront
 	storage.Log.RestartCopy storage.restartTieredCopy storage.writer.restartAt storage.writer.replaceHistory
 	storage.Dir.Delete storage.Dir.retire storage.Inventory.removeOwnFiles space.retryDisk.Remove space.retryFile.Truncate
-	objstore.Store.Delete bucket.Fenced.Delete tiering.Manager.delete
+	objstore.Store.Delete bucket.Fenced.Delete records.watchedStore.Delete tiering.Manager.delete
 `)
 
 // asksPolicy lists destroy.Check, and the functions that call it on behalf of their callers.
@@ -42,7 +42,7 @@ var needsNoDecision = map[string][]string{
 	"their own unfinished or empty files": words(`
 		checkpoint.Replace checkpoint.writeTemp files.Put files.PutEmpty files.WriteNew segment.Segment.Activate folder.Folder.BeginSetAside
 		storage.replacement.Close storage.writer.replaceEmpty storage.writer.writeBatches
-		metadir.ListSnapshots quorum.downloader.fetchChunks quorum.downloader.discard offline.makeEmptyDir bucket.Probe`),
+		metadir.ListSnapshots quorum.downloader.fetchChunks quorum.downloader.discard offline.makeEmptyDir bucket.Probe restore.progress.saveUnsynced`),
 	"caches and ballast": words(`
 		tiering.ageCache.save tiering.newChunkCache tiering.chunkCache.writeFile tiering.chunkCache.removeLeftovers space.Guard.ShrinkBallast space.Guard.removeBallast`),
 	"records that it has set aside":            words(`recovery.truncatedTails.setAsideTail`),
