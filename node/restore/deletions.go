@@ -18,17 +18,17 @@ type deletions map[string]int64
 
 const deletionsKey = catalog.Root + "deleted-below"
 
-// readDeletions raises the partitions' deletedBelow to what earlier restores have recorded. The manifests must have
+// readDeletions raises the partitions' deletedBelow to what uploads and earlier restores show. The manifests must have
 // been read before, because a restore writes them after the record.
-func readDeletions(t *task.T, s objstore.Store, c *cluster) error {
+func readDeletions(t *task.T, logs *remoteLogs, c *cluster) error {
 	var stored deletions
 	if len(c.tieredPartitions()) == 0 {
 		return nil
-	} else if _, err := readObject(t, s, deletionsKey, &stored); err != nil && !bucket.IsLost(err) {
+	} else if _, err := readObject(t, logs.store, deletionsKey, &stored); err != nil && !bucket.IsLost(err) {
 		return err
 	}
 	for _, p := range c.tieredPartitions() {
-		p.deletedBelow = max(p.deletedBelow, stored[p.location().Prefix()])
+		p.deletedBelow = max(p.deletedBelow, logs.starts[p.location()], stored[p.location().Prefix()])
 		if entry := p.topic.backup; entry != nil && int(p.index) < len(entry.Partitions) {
 			p.deletedBelow = max(p.deletedBelow, entry.Partitions[p.index].Start)
 		}

@@ -20,6 +20,8 @@ type remoteLogs struct {
 	objects   map[remotelog.Location][]objstore.Info
 	// manifests holds the result of survey, to which addPages may add the pages.
 	manifests map[remotelog.Location]remotelog.Manifest
+	// starts holds the result of startOfUploads for each location, after survey.
+	starts map[remotelog.Location]int64
 }
 
 func listRemoteLogs(t *task.T, store objstore.Store) (*remoteLogs, error) {
@@ -46,12 +48,24 @@ func (r *remoteLogs) newestWrite(at remotelog.Location, id remotelog.ID) remotel
 	return id
 }
 
+// startOfUploads returns the log start offset that the uploads for m's successor prove, or 0. Such an upload begins
+// at m's end, unless the log starts later.
+func (r *remoteLogs) startOfUploads(m *remotelog.Manifest) (start int64) {
+	for _, info := range r.objects[m.Location] {
+		if o, _ := remotelog.ParseKey(info.Key); o.Kind == remotelog.SegmentObject && o.ID.Sequence == m.ID.Sequence+1 && o.Base > m.End {
+			start = max(start, o.Base)
+		}
+	}
+	return start
+}
+
 // survey returns a manifest without pages for each location. Its ID is that of the location's newest write. If the
 // stored manifest cannot be read, only the ID and the location are set.
 func (r *remoteLogs) survey(t *task.T) ([]remotelog.Manifest, error) {
-	manifests := make([]remotelog.Manifest, len(r.locations))
+	manifests, starts := make([]remotelog.Manifest, len(r.locations)), make([]int64, len(r.locations))
 	err := each(t, len(manifests), func(t *task.T, i int) error {
 		m, _, err := salvage.ReadManifest(t, r.store, r.locations[i])
+		starts[i] = r.startOfUploads(&m)
 		m.ID = r.newestWrite(m.Location, m.ID)
 		if manifests[i] = m; err == nil || errors.Is(err, salvage.ErrUnreadable) {
 			return nil
@@ -59,8 +73,9 @@ func (r *remoteLogs) survey(t *task.T) ([]remotelog.Manifest, error) {
 		return fmt.Errorf("%s: %w", m.Location.ManifestKey(), err)
 	})
 	r.manifests = make(map[remotelog.Location]remotelog.Manifest, len(manifests))
-	for _, m := range manifests {
-		r.manifests[m.Location] = m
+	r.starts = make(map[remotelog.Location]int64, len(manifests))
+	for i, m := range manifests {
+		r.manifests[m.Location], r.starts[m.Location] = m, starts[i]
 	}
 	return manifests, err
 }

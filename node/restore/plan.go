@@ -152,7 +152,7 @@ func readCluster(t *task.T, spec *Spec, b *recordBackup, logs *remoteLogs) (*clu
 	if err := c.dropUnselected(spec); err != nil {
 		return nil, err
 	}
-	return c, readDeletions(t, logs.store, c)
+	return c, readDeletions(t, logs, c)
 }
 
 // contents decodes p.Contents.
