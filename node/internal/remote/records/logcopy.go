@@ -25,7 +25,7 @@ type logCopy struct {
 	next int64 // the first offset that is not copied yet
 	// firstGap is the lowest copied offset whose record compaction may have removed, or job.To if there is none.
 	firstGap int64
-	// skipped means that some of the job's offsets left the disk before they were read.
+	// skipped means that some of the job's offsets left the disk before they were read or compared.
 	skipped bool
 }
 
@@ -157,6 +157,7 @@ func identity(h *record.Header) uint32 {
 func (c *logCopy) compare(t *task.T, last catalog.Extent) (plan.Outcome, error) {
 	s := c.log.Standing(last.LastEpoch)
 	if last.End <= s.LocalStart {
+		c.skipped = true // the log may have had other records there at the cut
 		return plan.Copied, nil
 	}
 	same := last.End <= s.LogEnd && (last.LastEpoch < 0 || last.End <= s.EpochEnd)
