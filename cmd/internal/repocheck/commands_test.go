@@ -36,10 +36,8 @@ var withoutGenerator = map[string][]string{
 		mirroring/plan.Remedy controller.Refused partition.EachDamage membership.Codec.Uint16 streams.Summarize delivery.Window.Bytes sharestate.Shard.SetConfig`),
 	"only the scenario mirror sends them": words(`controller.mirrorChange.`),
 	"only scenarios and unit tests reach them": words(`
-		controller.SetPredecessor insync.Controller.Check partition.Leader.Has sharegroup.Group.Subscribes sharegroup.Restore
-		decision.Plan.OldSummaries decision.Plan.BoundaryAfter decision.CheckpointIsOld
-		producer.CensusSchedule. producer.State.MayFollowCompacted producer.State.DeferGap producer.State.Reuses producer.State.SearchFrom
-		producer.State.EndSearch producer.State.SkippedOffsets producer.State.AssumeDeleted`),
+		insync.Controller.Check producer.CensusSchedule. sharegroup.Group.Subscribes sharegroup.Restore
+		decision.Plan.OldSummaries decision.Plan.BoundaryAfter decision.CheckpointIsOld`),
 }
 
 // describes matches the functions that convert or print a value.

@@ -127,20 +127,21 @@ func replaced(r *record, records []*record) bool {
 	return slices.ContainsFunc(records[r.offset+1:], func(later *record) bool { return later.key == r.key })
 }
 
-// loseRecords elects a replica that lacks the end of the log, or all of it. Nothing is promised for what compaction
-// has removed from the log, nor for deleted records at offsets that are used again.
+// loseRecords elects a replica that lacks the end of the log, and may have missed deletions. Nothing is promised for
+// what compaction has removed from the log, nor for deleted records at offsets that are in use again.
 func (m *machine) loseRecords(l *log) {
 	if l.topic.tiered {
 		return
 	}
-	end := model.Range(m.t, "end", l.start, l.end())
-	if m.t.OneIn(4, "empty") {
-		l.start, end = 0, 0
+	if m.t.OneIn(3, "start falls") {
+		l.start = model.Range(m.t, "start", 0, l.start)
 	}
+	end := model.Pick(m.t, "end", []int64{l.start, l.end(), l.start + m.t.Rand.Int64N(l.end()-l.start+1)})
 	for _, r := range m.records {
-		if r.log == l && (r.compacted || r.deletedMs != 0 && end == 0) {
-			r.promised = false
+		if r.log == l && r.deletedMs != 0 && r.offset >= l.start {
+			r.promised, r.deletedMs = false, 0
 		}
+		r.promised = r.promised && !(r.log == l && r.compacted)
 	}
 	l.records, l.epoch, l.damaged, l.current = slices.Clone(l.records[:end]), l.epoch+1, true, false
 }

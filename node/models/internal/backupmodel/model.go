@@ -280,6 +280,10 @@ func (m *machine) read(c *catalog.Catalog, e catalog.Extent) []*record {
 // checkRecords checks that a restore finds every promised record, and no record of another history in a current topic.
 func (m *machine) checkRecords(c *catalog.Catalog) {
 	found := map[*record]bool{}
+	// A deleted record that is above its partition's start is still part of the cut, whose group offsets may need it.
+	inCut := func(t *catalog.Topic, b *catalog.Partition, r *record) bool {
+		return t.Current() && !r.log.damaged && r.offset >= b.Start
+	}
 	for t, b := range c.Partitions {
 		for _, e := range b.Extents {
 			if t.DeletedMs == 0 && e.Pack != 0 {
@@ -296,7 +300,7 @@ func (m *machine) checkRecords(c *catalog.Catalog) {
 		}
 		for _, e := range b.Deleted {
 			for _, r := range m.read(c, e.Extent) {
-				found[r] = found[r] || r.deletedMs != 0
+				found[r] = found[r] || r.deletedMs != 0 && !inCut(t, b, r)
 			}
 		}
 	}

@@ -79,6 +79,17 @@ func (m *machine) registerClone() {
 	}
 }
 
+// registerLate delivers the registration of a dead process, which was sent before the current one. It must not replace
+// the current one, even after that one's session has ended.
+func (m *machine) registerLate() {
+	if b := m.image.Broker(m.broker()); b != nil {
+		req := registration(b.ID, m.nodes[b.ID].incarnation+100, -1, "")
+		req.LogDirs = m.nodes[b.ID].dirs
+		controller.SetPredecessor(req, b.Epoch-1)
+		m.expectCode(m.do(req).(*kmsg.BrokerRegistrationResponse).ErrorCode, kerr.DuplicateBrokerRegistration)
+	}
+}
+
 // checkOldDisk runs after the given broker has registered with an outdated disk, a copy from an earlier clean
 // shutdown. In a partition where that broker was the only ISR or ELR member, any other replica might now have
 // more records. Those replicas must therefore all be in LastKnownELR, so that the election compares their

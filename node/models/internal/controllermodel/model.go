@@ -40,6 +40,7 @@ func run(t *model.T) {
 		"stale-heartbeat": {Weight: 1, Do: m.staleHeartbeat},
 		"producer-ids":    {Weight: 1, Do: m.allocateProducerIDs},
 		"clone":           {Weight: 1, Do: m.registerClone},
+		"late-register":   {Weight: 1, Do: m.registerLate},
 		"want-fence":      {Weight: 1, Do: m.wantFence},
 		"want-shutdown":   {Weight: 1, Do: m.wantShutdown},
 		"crash":           {Weight: 2, Do: m.crash},
@@ -273,6 +274,9 @@ func (m *machine) boot(id int32, previous int64) {
 	n.incarnation++
 	req := registration(id, n.incarnation, previous, strconv.Itoa(int(id%2)))
 	req.LogDirs = append([][16]byte(nil), n.dirs...)
+	if old := m.image.Broker(id); old != nil && m.reports {
+		controller.SetPredecessor(req, old.Epoch)
+	}
 	from := len(m.log)
 	resp := m.do(req).(*kmsg.BrokerRegistrationResponse)
 	switch resp.ErrorCode {

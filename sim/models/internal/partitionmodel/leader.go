@@ -249,7 +249,7 @@ func (l *leader) inspect() {
 	lag, nearest := int64(0), int64(-1)
 	for _, id := range l.reg.Replicas {
 		f, inISR := l.followers[id], slices.Contains(l.reg.ISR, id)
-		if l.inMaximalISR(id) {
+		if m.expect("the replica is a follower", l.core.Has(id), id != l.n.id); l.inMaximalISR(id) {
 			maximal = append(maximal, id)
 		}
 		if id != l.n.id && inISR && !l.keepsUp(id) {

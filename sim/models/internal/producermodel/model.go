@@ -39,6 +39,8 @@ func run(t *model.T) {
 		"high-watermark": {Weight: 2, Do: m.raiseHighWatermark},
 		"snapshot":       {Weight: 1, Do: m.snapshot},
 		"transfer":       {Weight: 1, Do: m.transfer},
+		"old retry":      {Weight: 1, Do: m.retryAfterKafkaSnapshot},
+		"gap":            {Weight: 1, Do: m.checkGap},
 		"verify":         {Weight: 3, Do: m.verify},
 		"restart":        {Weight: 1, Do: m.restart},
 	}, m.compare)
@@ -230,4 +232,58 @@ func (m *machine) transfer() {
 	}
 	m.s = s
 	clear(m.verified)
+}
+
+// retryAfterKafkaSnapshot retries any batch of a producer's epoch on a state from Kafka's snapshot, which has only the
+// last one. The search of the log must make it a duplicate, also if the log has lost the batch to retention.
+func (m *machine) retryAfterKafkaSnapshot() {
+	_, batches := m.epoch(model.Pick(m.t, "pid", pids))
+	s, err := producer.Restore(m.end, m.s.Snapshot(), m.now)
+	if err != nil {
+		m.t.Fatalf("%v", err)
+	} else if len(batches) == 0 {
+		return
+	}
+	s.Upgrade(m.now)
+	retry := *model.Pick(m.t, "batch", batches)
+	if from, search := s.SearchFrom(&retry); search {
+		older, wrapped := producer.NewState(0), retry.FirstSeq > batches[len(batches)-1].LastSeq
+		for _, b := range batches {
+			if b.LastOffset <= from {
+				older.Apply(b)
+			}
+		}
+		if !wrapped && m.t.OneIn(3, "deleted") {
+			s.AssumeDeleted(retry.ProducerID)
+		} else {
+			s.Extend(older)
+		}
+		s.EndSearch(retry.ProducerID)
+	}
+	_, again := s.SearchFrom(&retry)
+	if _, isDup, err := s.Check(&retry); again || !isDup && !errors.Is(err, producer.ErrDuplicate) {
+		m.t.Fatalf("the retry %+v is no duplicate: %v", retry, err)
+	}
+}
+
+// checkGap sends a batch whose predecessor is missing. Only a new leader may ask for a retry, and only once, so that
+// the producer learns of a real loss. Only skipped offsets may excuse the gap, and only for an idle producer.
+func (m *machine) checkGap() {
+	_, batches := m.epoch(model.Pick(m.t, "pid", pids))
+	s, err := producer.Decode(m.s.Encode(m.end))
+	if err != nil {
+		m.t.Fatalf("%v", err)
+	} else if len(batches) == 0 {
+		return
+	}
+	last := batches[len(batches)-1]
+	a, epochStart := *last, model.Range(m.t, "epoch start", 0, m.end)
+	a.FirstSeq, a.LastSeq = addSequence(last.LastSeq, 2), addSequence(last.LastSeq, 2)
+	if s.DeferGap(last, 1, epochStart) || s.DeferGap(&a, 1, epochStart) != (last.LastOffset < epochStart) || s.DeferGap(&a, 1, epochStart) {
+		m.t.Fatalf("DeferGap is wrong after %+v, for an epoch that starts at %d", *last, epochStart)
+	}
+	s.SetEnd(m.end + 5)
+	if !s.SkippedOffsets() || s.MayFollowCompacted(&a, -1) || s.MayFollowCompacted(last, 1<<40) || s.MayFollowCompacted(&a, 1<<40) != (m.open(a.ProducerID) < 0) {
+		m.t.Fatalf("MayFollowCompacted is wrong after %+v", *last)
+	}
 }
