@@ -5,6 +5,7 @@ package group
 // appended to that partition.
 
 import (
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/node/internal/groups/consumer"
@@ -68,6 +69,12 @@ func (s *Shard) consumerHeartbeat(c ConsumerHeartbeat) {
 	}
 	if err := consumer.CheckHeartbeat(req, s.cfg.Consumer); err != nil {
 		fail(err)
+		return
+	}
+	if g := s.groups[req.Group]; g != nil && g.hosted() == nil && req.MemberEpoch > membership.EpochJoin {
+		// The group has become a classic one since it removed this member. GROUP_ID_NOT_FOUND would be fatal for the
+		// consumer, while this error makes it join again.
+		fail(membership.Errorf(kerr.UnknownMemberID, "Member %s is not a member of group %s.", id, req.Group))
 		return
 	}
 	if s.consumerGroup(req.Group) == nil && (req.MemberEpoch != membership.EpochJoin || s.groups[req.Group].hosted() != nil) {

@@ -249,6 +249,17 @@ func TestMigrationDuringRebalanceAndFailover(t *testing.T) {
 	h.expectBeat(beatOf("a", 0), "GROUP_ID_NOT_FOUND")
 }
 
+func TestARemovedMemberRejoinsAfterADowngrade(t *testing.T) {
+	h := consumerHost(t)
+	h.joinClassic("", nil, 0, 1, 2, 3)
+	h.expectBeat(beatOf("a", 0), "2")
+	h.expectBeat(beatOf("a", -1), "ok")
+	h.expectBeat(beatOf("a", 2), "UNKNOWN_MEMBER_ID")
+	if code := h.beat(beatOf("a", 0)).ErrorCode; code != 0 {
+		t.Errorf("the new join is answered %s", errName(code))
+	}
+}
+
 func TestConsumerOffsetsExpireFromTheLastLeave(t *testing.T) {
 	h := consumerHost(t)
 	h.cfg.OffsetsRetentionMs, h.cfg.OffsetsRetentionCheckMs = 20_000, 1000
