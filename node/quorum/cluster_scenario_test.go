@@ -127,6 +127,25 @@ func TestALaggingVoterInstallsASnapshot(t *testing.T) {
 	}
 }
 
+func TestAFollowerOfAnIdleQuorumStartsFromItsSnapshot(t *testing.T) {
+	c := newCluster(t, 5, 3, sched.Calm())
+	c.configure = func(cfg *quorum.Config) { cfg.SnapshotInterval = time.Second }
+	for _, m := range c.members {
+		m.silent = true
+	}
+	c.up(3)
+	c.until("a leader", 10*time.Second, func() bool { return c.leader() != nil })
+	c.pass(5 * time.Second) // every member writes a snapshot of its whole log
+	leader := c.leader()
+	follower, end := c.members[int(leader.id)%3], leader.inc.log.LogEndOffset()
+	if follower == leader {
+		t.Fatal("the test needs a follower")
+	}
+	follower.kill(false)
+	follower.boot()
+	c.until("the follower's first image", 10*time.Second, func() bool { return follower.inc.image.Offset == end-1 })
+}
+
 func TestAnOldChangeIsSnapshottedAndRetentionKeepsTheLog(t *testing.T) {
 	for _, retention := range []*quorum.Retention{nil, {Bytes: -1, Ms: time.Hour.Milliseconds()}} {
 		c := newCluster(t, 5, 1, sched.Calm())

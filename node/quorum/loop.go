@@ -126,6 +126,9 @@ func (l *raftLoop) turn(t *task.T) error {
 	if l.replay.behind() {
 		return l.replayChunk(t)
 	}
+	if err := l.publishSnapshot(); err != nil {
+		return err
+	}
 	if l.offerSnapshot(); len(in) == 0 && len(ops) == 0 {
 		l.inbox.work.Wait(t, seen, l.clock.Idle(t.Now(), min(l.core.NextDeadline(), l.snapshotter.dueAt(l.replay))))
 	}

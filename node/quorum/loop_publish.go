@@ -15,6 +15,15 @@ func (l *raftLoop) replayChunk(t *task.T) error {
 	return l.publish(delta)
 }
 
+// publishSnapshot publishes the first image if the loaded snapshot already has all that the leader has committed.
+// There is then nothing to replay, and an idle cluster may commit no further record.
+func (l *raftLoop) publishSnapshot() error {
+	if l.replay.published || !l.core.HasLeadersHighWatermark() {
+		return nil
+	}
+	return l.publish(new(meta.Delta))
+}
+
 // publish makes the replayed metadata image visible and queues its delta for the listeners. A newly elected
 // leader starts to act as the controller here, once the replay has reached a record of its own epoch.
 func (l *raftLoop) publish(delta *meta.Delta) error {

@@ -116,6 +116,12 @@ func (c *Core) LeaderEndpoints() []Endpoint {
 // HighWatermark returns the end offset of the records known to be committed.
 func (c *Core) HighWatermark() int64 { return c.highWatermark }
 
+// HasLeadersHighWatermark reports whether this node is a follower whose high watermark equals the one in the leader's
+// last response.
+func (c *Core) HasLeadersHighWatermark() bool {
+	return c.role == Follower && c.highWatermark > 0 && c.fetch.leaderHW == c.highWatermark
+}
+
 // Step handles an event and returns the effects that the host must perform. They are valid until the next
 // step. rnd randomizes election timeouts.
 func (c *Core) Step(e Event, now clock.Instant, rnd *rand.Rand) Effects {
