@@ -111,6 +111,7 @@ func TestDecide(t *testing.T) {
 		{"a removed first segment", noHead, 30, "start=0 point=25 damaged=[0,10)"},
 		{"a deleted first segment", all(noHead, func(e *Evidence) { e.LogStart, e.Epochs = 10, epochsFrom(9) }), 30, "start=10 point=25"},
 		{"an evicted first segment", all(noHead, tiered, func(e *Evidence) { e.Eviction.Below = 10 }), 30, "start=0 point=25"},
+		{"a removed segment after the evicted ones", all(noHead, noHead, tiered, func(e *Evidence) { e.Eviction.Below, e.Summaries, e.RecoveryPoint = 10, nil, 0 }), 30, "start=0 point=0 damaged=[10,20)"},
 		{"a removed first segment of the metadata log", all(noHead, func(e *Evidence) { e.Snapshotted = true }), 30, "start=0 point=25"},
 
 		{"a listed segment", manifest(Version{End: 10, Bytes: 100}), 30, "start=0 point=25"},

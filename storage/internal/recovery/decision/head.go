@@ -16,6 +16,9 @@ func (p *Plan) missingHead() []int64 {
 		return nil
 	}
 	first := p.Segments[0]
+	if from, lost := p.lostAboveEviction(); lost {
+		return append([]int64{from}, slices.DeleteFunc(p.formerSegments(from, first.Base), func(base int64) bool { return base <= from })...)
+	}
 	if len(p.Segments) == 1 && first.Bytes == 0 && (p.Point < first.Base || p.Inferred) {
 		return nil // nothing is missing: a crash interrupted a truncation that emptied the log to restart it at first.Base
 	}
@@ -47,6 +50,15 @@ func (p *Plan) missingHead() []int64 {
 		return bases
 	}
 	return nil
+}
+
+// lostAboveEviction reports whether the segment at which the last eviction ended is missing, although the log start
+// has not passed it. Such a segment may be neither uploaded nor summarized. A truncation that empties the log
+// withdraws the eviction first, so it cannot be the cause.
+func (p *Plan) lostAboveEviction() (base int64, lost bool) {
+	earliest, hasEpochs := p.Epochs.Earliest()
+	base = p.Eviction.Below
+	return base, p.HasPeers && p.Eviction.Holds && hasEpochs && max(p.Start, earliest.Start) < base && base < p.Segments[0].Base
 }
 
 // startsAboveCheckpoint reports whether a log without a leader epoch checkpoint must ask its peers about the
