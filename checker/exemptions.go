@@ -79,6 +79,11 @@ const (
 	SecondElection
 	ShortLagLimit
 	MissedSharePause
+	ReplacedCoordinator
+	UnreplicatedRecords
+	FutureDeletion
+	ExpiredDeletion
+	RewrittenManifest
 
 	numExemptions
 )
@@ -188,6 +193,16 @@ var exemptions = [numExemptions]struct {
 		"A permitted loss took the newer snapshot of this share-partition, after pruning had removed the older one."},
 	RestoredMarker: {"restored-marker", OneKey, Markers, "marker-has-previous-epoch",
 		"Before it leads, a replica restores a marker from the remote log. That has the outcome, but not whether the coordinator bumped the producer epoch."},
+	ReplacedCoordinator: {"replaced-coordinator", TimeWindow, Generations, "generation-not-persisted",
+		"Until it learns of its successor, a group coordinator repeats its last generation. It can commit nothing."},
+	UnreplicatedRecords: {"unreplicated-records", OneKey, Contract, "old-folder-stays-eligible",
+		"The damaged node cannot repair this partition, and no other replica may lead it. The operator moves the folder away, as the contract says."},
+	FutureDeletion: {"future-deletion", OneRange, SettledTiers, "failed-uploads-stay",
+		"A leader whose clock was ahead marked these remote segments as deleted. They stay until every clock has reached that time."},
+	ExpiredDeletion: {"expired-deletion", OneRange, RestoredRecords, "restore-drops-batch-after-gap",
+		"The cluster may have removed the objects of deleted records before this restore read them. The report may list them."},
+	RewrittenManifest: {"rewritten-manifest", OneRange, RestoredRecords, "restore-drops-batch-after-gap",
+		"A manifest that a restore has rewritten does not say whether a gap's records were lost or deleted. The next restore reports them as lost."},
 	ShortLagLimit: {"short-lag-limit", TimeWindow, Resumptions, "stalled-disk-ignored",
 		"replica.lag.time.max.ms ends before this broken link is detected, so the leader may leave no follower in the ISR to take over."},
 }

@@ -12,6 +12,8 @@ import (
 // violated.
 var invariantsOf = map[Check][]string{
 	ClusterTimes:        {"late", "R3", "R10", "R12"},
+	Contract:            {"C1", "C2", "C3", "C4", "C5", "C6"},
+	RestoredRecords:     {"I47", "I48"},
 	Resumptions:         {"R13"},
 	CommittedPolls:      {"I20", "G1a"},
 	ControllerResponses: {"I31"},

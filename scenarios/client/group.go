@@ -166,9 +166,8 @@ func (m *Member) join(t *task.T) ([]kmsg.JoinGroupResponseMember, error) {
 		return nil, nil
 	}
 	m.memberID, m.generation = r.MemberID, r.Generation
-	// Generations must not decrease. A response from a replaced coordinator is exempt. Such a coordinator repeats
-	// its last generation until it learns of its successor, which is harmless because it cannot commit offsets.
-	if m.Rec.Count(checker.Generations, 1); m.generation < m.highest.generation && m.Rec.coordinates(m.Group, m.conn.addr) {
+	if m.Rec.Count(checker.Generations, 1); m.generation < m.highest.generation &&
+		(m.Rec.coordinates(m.Group, m.conn.addr) || !m.Rec.Excuse(checker.Generations, checker.ReplacedCoordinator)) {
 		m.Rec.unlessGroupLost(m.Group, m.highest.asked, checker.GenerationsIncrease, "member %s joined generation %d after generation %d", m.Name, m.generation, m.highest.generation)
 	}
 	m.highest = joined{m.generation, asked}

@@ -145,10 +145,11 @@ func (s *Scenario) judge(x *result) {
 		x.Logs[name] = log
 	}
 	v.Merge(backup.Check(s.history(x.base), &x.Restore))
-	if !x.damaged && !x.expiring && len(x.report.Unreadable) > 0 {
+	if !x.damaged && len(x.report.Unreadable) > 0 && !(x.expiring && v.Excuse(checker.RestoredRecords, checker.ExpiredDeletion)) {
 		v.Failf(checker.BackupComplete, "restore", "cannot read %v, although nobody else has changed the bucket", x.report.Unreadable)
 	}
-	if !x.damaged && !x.expiring && !(x.rewritten && s.tiered) && len(x.report.Losses()) > 0 {
+	if !x.damaged && len(x.report.Losses()) > 0 && !(x.expiring && v.Excuse(checker.RestoredRecords, checker.ExpiredDeletion)) &&
+		!(x.rewritten && s.tiered && v.Excuse(checker.RestoredRecords, checker.RewrittenManifest)) {
 		v.Failf(checker.BackupComplete, "restore", "reports the losses %q, although nobody else has changed the bucket", x.report.Losses())
 	}
 	if !v.OK() {
