@@ -31,6 +31,8 @@ type Machine struct {
 	inc    *Incarnation
 	// Boots is the number of processes that have been started on the machine.
 	Boots int
+	// OnExit, if set, is called when a process returns, with its error. It must not wait.
+	OnExit func(err error)
 
 	stopAsked bool // Stop was called on the newest incarnation
 }
@@ -101,7 +103,9 @@ func (m *Machine) Boot(cfg *config.Config) *Incarnation {
 	inc.group.Go("node", func(t *task.T) {
 		err := inc.Node.Run(t)
 		if !rt.Dead() {
-			inc.ended, inc.err = true, err
+			if inc.ended, inc.err = true, err; m.OnExit != nil {
+				m.OnExit(err)
+			}
 		}
 	})
 	return inc

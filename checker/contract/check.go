@@ -3,6 +3,7 @@ package contract
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"seedlog/checker"
 )
@@ -13,7 +14,7 @@ func Check(history []Op) checker.Verdict {
 	partitions := map[string][]*Op{}
 	for i := range history {
 		op := &history[i]
-		j.ops[op.Kind] = append(j.ops[op.Kind], op)
+		j.ops[op.Kind], j.end = append(j.ops[op.Kind], op), max(j.end, op.Return)
 		if op.Partition != "" {
 			partitions[op.Partition] = append(partitions[op.Partition], op)
 		}
@@ -30,6 +31,7 @@ func Check(history []Op) checker.Verdict {
 	for _, l := range logs {
 		l.check()
 		j.checkOffsetsStay(partitions[l.name])
+		j.checkHandovers(partitions[l.name])
 	}
 	j.checkFatalErrors()
 	j.checkResumption()
@@ -40,6 +42,8 @@ type judge struct {
 	checker.Verdict
 	ops  map[Kind][]*Op
 	txns map[string]*transaction
+	// end is when the last operation returned.
+	end time.Duration
 }
 
 // transaction describes a transaction that the application tried to commit, and did not then abort.

@@ -131,6 +131,8 @@ func TestLegalHistoriesPass(t *testing.T) {
 		"failed send is stored late":      func(s *script) { s.after("p0", failedSend); s.returns("final p", "p0", "p1", "p5", "new") },
 		"acknowledged without an offset":  func(s *script) { s.op("p1").Record.Offset = -1 },
 		"restarted consumer repeats":      func(s *script) { s.after("poll p", *s.op("poll p")) },
+		"oldest record expires":           func(s *script) { s.op("p0").Expires = time.Second; s.returns("final p", "p1", "p5") },
+		"new owner continues":             func(s *script) { handOver(s, 10) },
 		"old values are compacted":        func(s *script) { s.returns("final k", "k2", "k3") },
 		"tombstone is compacted":          func(s *script) { s.returns("final k", "k3") },
 		"failed tombstone takes effect":   func(s *script) { s.op("k2").OK = false; s.returns("final k", "k3") },
@@ -162,19 +164,22 @@ func TestRecordsAreReadOnceAndInOrder(t *testing.T) {
 		s.op("final p").Records = append(s.op("final p").Records, Record{ID: id, Offset: 6})
 	}
 	expect(t, changes{
-		"first record lost":        func(s *script) { s.returns("final p", "p1", "p5") },
-		"middle record lost":       func(s *script) { s.returns("final p", "p0", "p5") },
-		"last record lost":         func(s *script) { s.returns("final p", "p0", "p1") },
-		"lost after it was read":   func(s *script) { s.op("p1").OK = false; s.returns("final p", "p0", "p5") },
-		"lost without an offset":   func(s *script) { s.op("p5").Record.Offset = -1; s.returns("final p", "p0", "p1") },
-		"lost on one replica":      func(s *script) { s.after("final p", Op{Kind: FinalRead, Partition: "p"}) },
-		"newest value compacted":   func(s *script) { s.returns("final k", "k2") },
-		"deletion goes too far":    func(s *script) { s.returns("final d", "d2") },
-		"stored twice":             func(s *script) { extra(s, "p1") },
-		"never sent":               func(s *script) { extra(s, "stranger") },
-		"from another partition":   func(s *script) { extra(s, "d1") },
-		"key changed":              func(s *script) { s.op("final k").Records[0].Key = "other" },
-		"value became a tombstone": func(s *script) { s.op("final k").Records[0].Tombstone = true },
+		"first record lost":              func(s *script) { s.returns("final p", "p1", "p5") },
+		"middle record lost":             func(s *script) { s.returns("final p", "p0", "p5") },
+		"expires early":                  func(s *script) { s.op("p0").Expires = time.Hour; s.returns("final p", "p1", "p5") },
+		"expires before its predecessor": func(s *script) { s.op("p1").Expires = time.Second; s.returns("final p", "p0", "p5") },
+		"content changed":                func(s *script) { s.op("p5").Record.Digest = 1 },
+		"last record lost":               func(s *script) { s.returns("final p", "p0", "p1") },
+		"lost after it was read":         func(s *script) { s.op("p1").OK = false; s.returns("final p", "p0", "p5") },
+		"lost without an offset":         func(s *script) { s.op("p5").Record.Offset = -1; s.returns("final p", "p0", "p1") },
+		"lost on one replica":            func(s *script) { s.after("final p", Op{Kind: FinalRead, Partition: "p"}) },
+		"newest value compacted":         func(s *script) { s.returns("final k", "k2") },
+		"deletion goes too far":          func(s *script) { s.returns("final d", "d2") },
+		"stored twice":                   func(s *script) { extra(s, "p1") },
+		"never sent":                     func(s *script) { extra(s, "stranger") },
+		"from another partition":         func(s *script) { extra(s, "d1") },
+		"key changed":                    func(s *script) { s.op("final k").Records[0].Key = "other" },
+		"value became a tombstone":       func(s *script) { s.op("final k").Records[0].Tombstone = true },
 		"offset acknowledged twice": func(s *script) {
 			s.after("p0", Op{Kind: Send, Partition: "p", OK: true, Record: Record{ID: "overwritten"}})
 		},
@@ -225,6 +230,20 @@ func TestDeletedDataStaysDeleted(t *testing.T) {
 		"in the final read":            func(s *script) { s.returns("final d", "d0", "d1", "d2") },
 		"value outlives its tombstone": func(s *script) { s.returns("final k", "k1", "k3") },
 	}, checker.DeletedStaysDeleted)
+}
+
+// handOver makes a new owner of partition p start at an offset, before the transaction "first" commits the offset 10.
+func handOver(s *script, offset int64) {
+	s.op("commit 10").Generation = 1
+	s.after("y0", Op{Kind: Committed, Client: "successor", Group: "g", Partition: "p", Offset: offset, Generation: 2})
+	s.op("new").Return = s.op("end first").Return
+}
+
+func TestZombiesAreFenced(t *testing.T) {
+	expect(t, changes{
+		"commit of a former owner is accepted": func(s *script) { handOver(s, 2) },
+		"new owner finds no offset":            func(s *script) { handOver(s, -1) },
+	}, checker.AtomicTransactions)
 }
 
 func TestNoClientDiesWithoutCause(t *testing.T) {

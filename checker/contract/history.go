@@ -17,7 +17,8 @@ type Kind string
 
 const (
 	// Send produces one Record to a Partition, and also uses Txn and OK. Record.Offset is the acknowledged offset,
-	// or -1 if the client reported none. A client's sends must be listed in the order of their calls.
+	// or -1 if the client reported none. Expires is the earliest time at which retention may remove the record, or
+	// 0 for never. A client's sends must be listed in the order of their calls.
 	Send Kind = "send"
 	// Poll returns the Records of a Partition. From and To are the consumer's position before and after the call,
 	// so they also show an automatic offset reset. Poll also uses ReadCommitted and Current.
@@ -27,9 +28,10 @@ const (
 	FinalRead Kind = "final-read"
 	// Delete deletes the records of a Partition below Offset. It also uses OK.
 	Delete Kind = "delete"
-	// Commit commits an Offset of a Group and a Partition. It also uses Txn and OK.
+	// Commit commits an Offset of a Group and a Partition. It also uses Txn, Generation and OK.
 	Commit Kind = "commit"
-	// Committed returns the committed Offset of a Group and a Partition, or -1. It also uses Current.
+	// Committed returns the committed Offset of a Group and a Partition, or -1. It also uses Current and
+	// Generation.
 	Committed Kind = "committed"
 	// InitTxn starts a producer with a TransactionalID. It also uses OK.
 	InitTxn Kind = "init-txn"
@@ -55,6 +57,8 @@ type Record struct {
 	// Key is set only in compacted topics.
 	Key       string `json:"key,omitempty"`
 	Tombstone bool   `json:"tombstone,omitempty"`
+	// Digest is a hash of the timestamp, key, value and headers, or 0 if the application computes none.
+	Digest uint64 `json:"digest,omitempty"`
 }
 
 // Op is one call of an application to its client library.
@@ -75,6 +79,11 @@ type Op struct {
 	To        int64    `json:"to,omitempty"`
 	Group     string   `json:"group,omitempty"`
 	Offset    int64    `json:"offset,omitempty"`
+
+	Expires time.Duration `json:"expires,omitempty"`
+	// Generation is the generation or member epoch in which the client owned the Partition, or 0. A Committed
+	// operation has it only if it asked for stable offsets, at the coordinator that had assigned the partition.
+	Generation int32 `json:"generation,omitempty"`
 
 	ReadCommitted bool `json:"read_committed,omitempty"`
 	// Current is set if the answer must reflect everything that was acknowledged before Call. That

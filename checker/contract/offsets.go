@@ -56,3 +56,23 @@ func (j *judge) checkOffsetsStay(ops []*Op) {
 		}
 	}
 }
+
+// checkHandovers checks, for the ops of one partition, that each new owner starts from the last offset that its
+// predecessors ever commit. A zombie's commit must be refused, and an open transaction must hold the new owner back
+// (KIP-447). Otherwise both process the same records.
+func (j *judge) checkHandovers(ops []*Op) {
+	for _, fetch := range ops {
+		if fetch.Kind != Committed || fetch.Generation == 0 {
+			continue
+		}
+		sources := j.sources(fetch, ops)
+		for _, op := range ops {
+			earlier := op.Kind == Commit && op.Group == fetch.Group && op.Client != fetch.Client && op.Generation > 0 && op.Generation < fetch.Generation
+			if earlier && op.OK && j.committed(op) && !slices.ContainsFunc(sources, func(o *Op) bool { return !o.precedes(op) }) {
+				j.Failf(checker.AtomicTransactions, fetch.Partition, "%s of group %s took over at offset %d in generation %d at %v, but %s committed %d in generation %d at %v",
+					fetch.Client, fetch.Group, fetch.Offset, fetch.Generation, fetch.Return, op.Client, op.Offset, op.Generation, op.Return)
+				return
+			}
+		}
+	}
+}

@@ -78,6 +78,9 @@ func (l *log) received(read *Op, r Record) {
 		l.fail(checker.ReadOnceInOrder, "%s read %+v, which was not sent to this partition", read.Client, r)
 		return
 	}
+	if send.Record.Digest != 0 && send.Record.Digest != r.Digest {
+		l.fail(checker.ReadOnceInOrder, "%s read record %s at offset %d with another timestamp, key, value or headers", read.Client, r.ID, r.Offset)
+	}
 	l.place(send, r.Offset)
 	if !readsCommitted(read) {
 		return
@@ -107,7 +110,7 @@ func (l *log) checkOrder() {
 		case !send.OK:
 		case !placed:
 			deleted := slices.ContainsFunc(l.deletes, func(d *Op) bool { return !d.precedes(send) })
-			if l.committed(send) && !deleted && !l.mayBeCompacted(send, math.MaxInt64) {
+			if l.committed(send) && !deleted && !send.mayHaveExpired(l.end) && !l.mayBeCompacted(send, math.MaxInt64) {
 				l.fail(checker.ReadOnceInOrder, "record %s was acknowledged without an offset, and never read", send.Record.ID)
 			}
 		case before != nil && l.offsetOf[before] > offset:
@@ -133,9 +136,26 @@ func (l *log) deletedBelow(read *Op) (acknowledged, requested int64) {
 	return acknowledged, requested
 }
 
+func (o *Op) mayHaveExpired(at time.Duration) bool { return o.Expires != 0 && o.Expires <= at }
+
+// expiredBelow returns the offset below which retention may have removed the records by the given time, in a log that
+// begins at start. Retention removes only a prefix, so it stops at the first record that has not expired.
+func (l *log) expiredBelow(start int64, at time.Duration) int64 {
+	if !slices.ContainsFunc(l.sends, func(send *Op) bool { return send.mayHaveExpired(at) }) {
+		return start
+	}
+	for _, offset := range l.offsets {
+		if offset >= start && !l.at[offset].mayHaveExpired(at) {
+			return offset
+		}
+	}
+	return math.MaxInt64
+}
+
 // checkRead checks that a read does not repeat a record, skip one, or return a deleted one.
 func (l *log) checkRead(read *Op) {
 	deleted, start := l.deletedBelow(read)
+	start = l.expiredBelow(start, read.Return)
 	next, end := read.From, read.To
 	if read.Kind == FinalRead {
 		next, end = 0, math.MaxInt64

@@ -71,6 +71,9 @@ func (a *Apps) MoveTo(site *harness.Run) {
 // History returns the applications' operations before and after their move.
 func (a *Apps) History() (before, after []contract.Op) {
 	ops := a.history.Ops()
+	for i := range a.move.firstOp {
+		ops[i].Generation = 0 // the second cluster counts generations anew
+	}
 	return slices.Clip(ops[:a.move.firstOp]), ops[a.move.firstOp:]
 }
 

@@ -29,7 +29,19 @@ type process struct {
 func (p *process) newClient() *libclient.Client {
 	env := p.env
 	env.Routes = &client.Routes{Bootstrap: env.Routes.Bootstrap}
-	return &libclient.Client{Env: env, Library: p.library, History: &p.history, Name: p.name(env.Name + "/")}
+	sessions := p.spec.Varied && p.library != libclient.Librdkafka
+	return &libclient.Client{Env: env, Library: p.library, History: &p.history, Name: p.name(env.Name + "/"), Sessions: sessions}
+}
+
+// newProducer returns a producer, which is transactional if id is not empty.
+func (p *process) newProducer(id string, timeout time.Duration) *libclient.Producer {
+	producer := &libclient.Producer{Client: p.newClient(), TransactionalID: id, TxnTimeout: timeout}
+	if p.spec.Varied {
+		if producer.Edit = p.vary; p.oneIn(4) {
+			producer.Codec = client.Gzip + client.Codec(p.rng.IntN(4))
+		}
+	}
+	return producer
 }
 
 // round sleeps until the application's next unit of work is due, and reports whether that will be the last.
@@ -79,7 +91,7 @@ func (p *process) send(t *task.T, producer *libclient.Producer, last bool) {
 func (p *process) produce(t *task.T) {
 	life := []int{2, 10, 1000}[p.rng.IntN(3)]
 	for last := false; !last; {
-		producer := &libclient.Producer{Client: p.newClient()}
+		producer := p.newProducer("", 0)
 		producer.Start(t)
 		for more := true; more; more = !last && producer.Alive() && !p.oneIn(life) {
 			last = p.round(t)
@@ -94,10 +106,10 @@ func (p *process) produce(t *task.T) {
 func (p *process) transact(t *task.T, id string) {
 	timeout := []time.Duration{time.Minute, time.Minute, 3 * time.Second}[p.rng.IntN(3)]
 	for done := false; !done && !t.Stopping(); p.sleep(t, p.pace, 2*time.Second) {
-		producer := &libclient.Producer{Client: p.newClient(), TransactionalID: id, TxnTimeout: timeout}
+		producer := p.newProducer(id, timeout)
 		for producer.Start(t); !done && producer.Alive(); {
 			last := p.round(t)
-			done = p.transaction(t, producer, last) && last
+			done = p.transaction(t, producer, last, func() { p.sendOwnOffset(t, producer, last) }) && last
 		}
 		if producer.Close(); done {
 			return
@@ -105,10 +117,8 @@ func (p *process) transact(t *task.T, id string) {
 	}
 }
 
-// transaction runs one transaction and reports whether it was committed.
-func (p *process) transaction(t *task.T, producer *libclient.Producer, last bool) bool {
-	producer.Begin(p.name("t"))
-	p.send(t, producer, last)
+// sendOwnOffset often adds an offset to the transaction, for a group without members.
+func (p *process) sendOwnOffset(t *task.T, producer *libclient.Producer, last bool) {
 	if to, other := p.anyPartition(), p.anyPartition(); last || p.oneIn(2) {
 		// Use one group per transactional ID. In a shared group, another application's open transaction would block
 		// OffsetFetch.
@@ -117,6 +127,13 @@ func (p *process) transaction(t *task.T, producer *libclient.Producer, last bool
 			producer.Committed(t, group, other)
 		}
 	}
+}
+
+// transaction runs one transaction and reports whether it was committed.
+func (p *process) transaction(t *task.T, producer *libclient.Producer, last bool, sendOffsets func()) bool {
+	producer.Begin(p.name("t"))
+	p.send(t, producer, last)
+	sendOffsets()
 	if !last && p.oneIn(2) {
 		p.sleep(t, p.pace/4, 2*p.pace)
 		p.send(t, producer, false)
@@ -137,33 +154,58 @@ func (p *process) transaction(t *task.T, producer *libclient.Producer, last bool
 	return false
 }
 
-func (p *process) consume(t *task.T) {
-	readCommitted := p.library.ReadCommitted || p.oneIn(2)
+// consume runs a group member. With a transactional ID, it writes records and commits its offsets in transactions.
+func (p *process) consume(t *task.T, group, transactionalID string) {
+	readCommitted := p.library.ReadCommitted || p.oneIn(2) || transactionalID != ""
 	for done := false; !done && !t.Stopping(); {
-		m := &libclient.Member{Client: p.newClient(), Group: consumerGroup, Partitions: p.partitions, Session: 3 * time.Second}
-		for !done && m.Alive() && !t.Stopping() {
+		m := &libclient.Member{Client: p.newClient(), Group: group, Session: 3 * time.Second, ConsumerProtocol: p.spec.ConsumerProtocol && !p.oneIn(4)}
+		producer, commit := new(libclient.Producer), func(at *libclient.Cursor, _ bool) bool { return m.Commit(t, at) }
+		if producer.Client = m.Client; transactionalID != "" {
+			producer, m.Session = p.newProducer(transactionalID, time.Minute), 1500*time.Millisecond
+			producer.Name = m.Name
+			producer.Start(t)
+			commit = func(at *libclient.Cursor, last bool) bool { return p.commitOutput(t, m, producer, at, last) }
+		}
+		for !done && m.Alive() && producer.Alive() && !t.Stopping() {
 			p.sleep(t, 10*time.Millisecond, 100*time.Millisecond)
+			m.Partitions = p.partitions
 			if assigned, ok := m.Join(t); ok {
-				done = p.generation(t, m, assigned, readCommitted)
+				done = p.generation(t, m, assigned, readCommitted, commit)
 			}
 		}
 		m.Close()
+		producer.Close()
 	}
+}
+
+// commitOutput commits some records together with the member's position. It sometimes stalls before or after it sends
+// the offset, so that the group goes on without the member, which is then a zombie.
+func (p *process) commitOutput(t *task.T, m *libclient.Member, producer *libclient.Producer, at *libclient.Cursor, last bool) bool {
+	stall := func() {
+		if !last && p.oneIn(10) {
+			p.sleep(t, m.Session, 3*m.Session)
+		}
+	}
+	return p.transaction(t, producer, last, func() {
+		stall()
+		producer.SendMemberOffset(t, m, at.Partition, at.Offset)
+		stall()
+	})
 }
 
 // generation consumes the partitions assigned in one group generation, from their committed offsets. It
 // reports whether the application has done its last round of work.
-func (p *process) generation(t *task.T, m *libclient.Member, assigned []libclient.Partition, readCommitted bool) bool {
+func (p *process) generation(t *task.T, m *libclient.Member, assigned []libclient.Partition, readCommitted bool, commit func(at *libclient.Cursor, last bool) bool) bool {
 	var cursors []*libclient.Cursor
 	for _, part := range assigned {
-		at, ok := m.Committed(t, m.Group, part)
+		at, ok := m.Resume(t, part)
 		if !ok || at.Offset < 0 && !m.Seek(t, at, libclient.Earliest) {
 			return false
 		}
 		at.ReadCommitted, cursors = readCommitted, append(cursors, at)
 	}
 	for last := false; !last; {
-		if last = p.round(t); !m.Heartbeat(t) {
+		if last = p.round(t); !m.Heartbeat(t) || len(m.Partitions) < len(p.partitions) {
 			return false
 		}
 		if len(cursors) == 0 {
@@ -175,10 +217,13 @@ func (p *process) generation(t *task.T, m *libclient.Member, assigned []libclien
 			m.Seek(t, at, libclient.Earliest)
 		}
 		last = m.Poll(t, at) && last // repeat the last round until a fetch succeeds
-		if !m.Commit(t, at) {
+		if !commit(at, last) {
 			return false
 		}
-		if m.Committed(t, m.Group, p.anyPartition()); !last && p.oneIn(40) {
+		if m.Group == consumerGroup { // another processor's open transaction would block this request
+			m.Committed(t, m.Group, p.anyPartition())
+		}
+		if !last && p.oneIn(40) {
 			m.Close()
 		}
 	}

@@ -151,7 +151,7 @@ func (d drill) failover() {
 		s.Pause()
 	}
 	fast := dies && d.Config.FastFailover
-	if s != controller || d.controllerReplaced(s, fast) {
+	if (s != controller || d.controllerReplaced(s, fast)) && !s.ControllerOnly {
 		d.fenced(s, fast && s == restarted, s == controller)
 	}
 	s.Resume()

@@ -54,8 +54,8 @@ type partialDrill struct {
 // elections (R13).
 func (d drill) partialFailure() {
 	var brokers [3]int32
-	for i, at := range d.rng.Perm(len(d.Servers))[:3] {
-		brokers[i] = d.Servers[at].ID
+	for i, at := range d.rng.Perm(len(d.BrokerNodes))[:3] {
+		brokers[i] = d.BrokerNodes[at].ID
 	}
 	victim := d.Servers[brokers[0]-1]
 	unfit := func(s *harness.Server) bool { return s.Gone || s.Config.PartialFailureTimeoutMs == 0 }

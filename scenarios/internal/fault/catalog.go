@@ -65,6 +65,7 @@ func catalog() []kind {
 		{name: "hung-disk", fault: partialFailure(partial.HangDisk)},
 		{name: "false-suspicion", fault: when{severalNodes, (*Plan).falseSuspicion}},
 		{name: "stale-dns", fault: when{severalNodes, (*Plan).staleDNS}},
+		{name: "swapped-addresses", fault: when{severalNodes, (*Plan).swapAddresses}},
 		{name: "broker-clog", fault: when{severalNodes, (*Plan).clogBrokers}},
 		{name: "controller-kill", fault: when{severalNodes, (*Plan).killController}},
 		{name: "controller-pause", fault: when{severalNodes, (*Plan).pauseController}},

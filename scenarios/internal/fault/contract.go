@@ -5,7 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"seedlog/node/meta"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/sim/simdisk"
 )
 
 // contractFaults names the entries of catalog() under which the guarantees of docs/durability.md must hold.
@@ -22,6 +24,8 @@ var contractFaults = []string{
 func NewContractPlan(r *harness.Run, rng *rand.Rand, favorites []string) *Plan {
 	p := &Plan{Run: r}
 	kinds, retries := kindsNamed(contractFaults...), retryFaults()
+	p.enable(rng, rng.IntN(3)/2, deploymentFaults())
+	p.enable(rng, rng.IntN(3), kindsNamed("store-errors", "store-outage", "store-errors-at-start", unreadableDirName))
 	if all := slices.Concat(kinds, retries, mistakes()); favorites != nil {
 		p.enable(rng, rng.IntN(2), all)
 		p.enable(rng, 1+rng.IntN(2), slices.DeleteFunc(all, func(k kind) bool { return !slices.Contains(favorites, k.name) }))
@@ -57,4 +61,51 @@ func retryFaults() []kind {
 		{name: "late-requests", fault: when{anyRun, (*Plan).delayRequests}},
 		{name: "elect-all", fault: when{anyRun, (*Plan).electAll}},
 	}
+}
+
+// deploymentFaults returns the faults of the machines' clocks, addresses and disks, and rolling restarts.
+func deploymentFaults() []kind {
+	return append(kindsNamed("swapped-addresses", "stale-dns", "rolling-restart"),
+		kind{name: "clock-jump", fault: boundedJumps{}}, kind{name: "slow-disk", fault: when{anyRun, (*Plan).slowDisk}})
+}
+
+// maxClockError is how far from the true time the contract lets a node's clock be.
+const maxClockError = 5 * time.Minute
+
+// boundedJumps makes clocks jump within maxClockError. It holds each clock's error in milliseconds.
+type boundedJumps map[*harness.Server]int64
+
+func (boundedJumps) Applies(*harness.Run) bool { return true }
+
+func (errs boundedJumps) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
+	s := p.PickServer(rng)
+	ms := harness.LogUniform(rng, 100*time.Millisecond, maxClockError).Milliseconds() * (1 - 2*rng.Int64N(2))
+	s.Jump(ms - errs[s])
+	errs[s] = ms
+	return true, s.Up()
+}
+
+// slowDisk makes many or all calls on one disk slow for a while.
+func (p *Plan) slowDisk(rng *rand.Rand) (fired, effective bool) {
+	s := p.PickServer(rng)
+	s.Disk.SetRate(simdisk.Slow, harness.LogUniform[int64](rng, 1, 8), nil)
+	p.After(harness.LogUniform(rng, time.Second, 10*time.Second), func() { s.Disk.SetRate(simdisk.Slow, 0, nil) })
+	return true, s.Up()
+}
+
+// StartAfterDeath kills a node for good once the cluster is healthy, and starts the plan when the others have taken
+// over. Earlier faults could leave the dead node as the only one that may lead.
+func (p *Plan) StartAfterDeath(rng *rand.Rand) {
+	r := p.Run
+	p.After(harness.LogUniform(rng, 300*time.Millisecond, 3*time.Second), func() {
+		if len(r.Cluster.UnderReplicated()) > 0 || slices.ContainsFunc(r.Servers, func(s *harness.Server) bool { return !s.Ready() }) {
+			p.StartAfterDeath(rng)
+		} else if r.Gate(harness.FaultPart, "dead-node").Pass() {
+			r.BlackBox.KillForGood(p.PickServer(rng), rng.IntN(2) == 0, func() {
+				if r.BlackBox.Image.Feature(meta.ELRVersionFeature) > 0 { // without ELR, a crash of the last ISR member makes the election wait for every replica
+					p.Start()
+				}
+			})
+		}
+	})
 }

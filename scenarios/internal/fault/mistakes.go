@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	dataDir     = "/data"
-	metadataLog = dataDir + "/" + oracle.MetadataDir
+	wholeDisk   = ""
+	metadataLog = "/data/" + oracle.MetadataDir
 )
 
 // mistakes returns the faults that imitate operator errors. They are used only in runs that judge the cluster
@@ -55,7 +55,7 @@ func (*mistake) Applies(*harness.Run) bool { return true }
 
 func (m *mistake) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
 	s, other := p.two(rng)
-	if !s.Ready() || !p.Run.BlackBox.Intact() {
+	if !s.Ready() || !p.Run.CanLoseData(s) {
 		return false, false
 	}
 	v, wait := &volume{r: p.Run, s: s, rng: rng}, harness.LogUniform(rng, 300*time.Millisecond, 2*time.Second)
@@ -64,7 +64,7 @@ func (m *mistake) Inject(p *Plan, rng *rand.Rand) (fired, effective bool) {
 		return false, false
 	}
 	if m.needsCopy {
-		v.old, wait = s.Disk.Backup(dataDir), 3*wait
+		v.old, wait = s.Disk.Backup(wholeDisk), 3*wait
 	} else if rng.IntN(2) == 0 {
 		p.loseAcknowledgements(rng)
 	}
@@ -98,7 +98,7 @@ func (m *mistake) applyAfterTruncation(p *Plan, v *volume) {
 			if !s.Ready() || !p.Run.BlackBox.Intact() {
 				return
 			}
-			v.old = s.Disk.Backup(dataDir)
+			v.old = s.Disk.Backup(wholeDisk)
 			p.Crash(s, false)
 			p.on(func(x signal) bool { return x.machine == s.Name && x.name == "log-truncated" }, func(signal) {
 				p.After(harness.LogUniform(rng, 100*time.Millisecond, 3*time.Second), func() {
@@ -140,7 +140,7 @@ func (m *mistake) applyWhenStopped(p *Plan, v *volume, boots int) {
 func (m *mistake) apply(p *Plan, v *volume) {
 	s, down := v.s, harness.LogUniform(v.rng, 10*time.Millisecond, 3*time.Second)
 	s.Crash(false)
-	v.files = s.Disk.Backup(dataDir)
+	v.files = s.Disk.Backup(wholeDisk)
 	p.Run.BlackBox.Unreplicated = map[string]bool{}
 	v.noteUnreplicated()
 	m.edit(v)
@@ -201,13 +201,17 @@ func (v *volume) noteUnreplicated() {
 		if dir == metadataLog || len(batches) == 0 {
 			continue
 		}
-		if !slices.ContainsFunc(v.r.Servers, func(o *harness.Server) bool { return o != v.s && hasBatch(o.Disk.Backup(dir), batches[len(batches)-1]) }) {
+		if !slices.ContainsFunc(v.r.Servers, func(o *harness.Server) bool { return o != v.s && hasBatch(o, path.Base(dir), batches[len(batches)-1]) }) {
 			v.r.BlackBox.Unreplicated[path.Base(dir)] = true
 		}
 	}
 }
 
-func hasBatch(files simdisk.Backup, b logfile.Batch) bool {
+func hasBatch(s *harness.Server, partition string, b logfile.Batch) bool {
+	files := simdisk.Backup{}
+	for _, dir := range s.Recovery.LogDirs {
+		maps.Copy(files, s.Disk.Backup(dir+"/"+partition))
+	}
 	return slices.ContainsFunc(slices.Concat(segments(files)...), func(name string) bool {
 		batches, _, _ := logfile.Scan(files[name].Content)
 		return slices.ContainsFunc(batches, func(o logfile.Batch) bool { return o.Epoch == b.Epoch && o.Last >= b.Last })
@@ -225,8 +229,10 @@ func (v *volume) replaceFolders(with simdisk.Backup) {
 	// Keep the checkpoints if the metadata folder was replaced. Replacing both would duplicate the fault
 	// "old-volume".
 	if from := []simdisk.Backup{nil, with}[v.rng.IntN(2)]; v.rng.IntN(2) == 0 && !slices.Contains(v.changed, metadataLog+"/") {
-		v.replace(dataDir+"/recovery-point-offset-checkpoint", from)
-		v.replace(dataDir+"/replication-offset-checkpoint", from)
+		for _, dir := range v.s.Recovery.LogDirs {
+			v.replace(dir+"/recovery-point-offset-checkpoint", from)
+			v.replace(dir+"/replication-offset-checkpoint", from)
+		}
 	}
 }
 
@@ -245,7 +251,7 @@ func (v *volume) replace(prefix string, with simdisk.Backup) {
 	}
 }
 
-func (v *volume) revert() { v.replace(dataDir+"/", v.old) }
+func (v *volume) revert() { v.replace(wholeDisk+"/", v.old) }
 
 // othersHaveMetadata reports whether the other voters have the same quorum state and metadata log end as this
 // node. Only then may a fault revert the node's metadata log to a backup, because Raft is unsafe if a voter
@@ -332,11 +338,11 @@ func (v *volume) flipLastOffsets() {
 // clone runs a copy of a running node on another machine for a while.
 func (p *Plan) clone(rng *rand.Rand) (fired, effective bool) {
 	s, box, w := p.PickServer(rng), p.Run.BlackBox, p.Run.World
-	if !s.Ready() || !box.Intact() {
+	if !s.Ready() || !p.Run.CanLoseData(s) {
 		return false, false
 	}
 	m := w.AddMachine(fmt.Sprint("clone", len(w.Machines())), simdisk.Config{}, sched.ClockParams{})
-	m.Disk.Restore(s.Disk.Backup(dataDir))
+	m.Disk.Restore(s.Disk.Backup(wholeDisk))
 	p.Run.NoteFault(s.Name, "is copied to %s", m.Name)
 	box.Clone(s, m, harness.LogUniform(rng, 500*time.Millisecond, 5*time.Second))
 	return true, true

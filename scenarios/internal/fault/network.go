@@ -42,6 +42,25 @@ func (p *Plan) staleDNS(rng *rand.Rand) (fired, effective bool) {
 	return true, a.Up() && wrong != b
 }
 
+// swapAddresses makes the names of two nodes lead to each other, as when restarted pods exchange their addresses.
+// Clients are spared: one that has reached the wrong broker cannot tell, and keeps that connection.
+func (p *Plan) swapAddresses(rng *rand.Rand) (fired, effective bool) {
+	a, b := p.two(rng)
+	net := p.Run.World.Net
+	for _, s := range p.Run.Servers {
+		from := s.Name
+		net.Misresolve(from, a.Name, b.Name)
+		net.Misresolve(from, b.Name, a.Name)
+		net.ResetAll(from, a.Name)
+		net.ResetAll(from, b.Name)
+		p.After(harness.LogUniform(rng, 50*time.Millisecond, 5*time.Second), func() { // each machine has its own DNS cache
+			net.Misresolve(from, a.Name, a.Name)
+			net.Misresolve(from, b.Name, b.Name)
+		})
+	}
+	return true, a.Up() || b.Up()
+}
+
 // isolate blocks the traffic between one broker and all other nodes, in one direction or both. Clients may
 // still reach the broker.
 func (p *Plan) isolate(rng *rand.Rand) (fired, effective bool) {

@@ -63,7 +63,7 @@ func (p *Plan) delayRequests(rng *rand.Rand) (fired, effective bool) {
 // electAll makes a random node the leader of all partitions that it can lead. It also reassigns some other
 // partitions to that node.
 func (p *Plan) electAll(rng *rand.Rand) (fired, effective bool) {
-	s := p.PickServer(rng)
+	s := p.Run.BrokerNodes[rng.IntN(len(p.Run.BrokerNodes))]
 	for _, m := range p.Run.Cluster.Partitions() {
 		if len(m.Replicas) == 3 && !slices.Contains(m.Replicas, s.ID) && rng.IntN(2) == 0 {
 			moved, i := *m, rng.IntN(3)

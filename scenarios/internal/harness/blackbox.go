@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"seedlog/checker"
 	"seedlog/checker/cluster"
 	"seedlog/clock"
 	"seedlog/node/config"
@@ -31,6 +32,8 @@ type BlackBox struct {
 	// of the loss.
 	damaged   *Server
 	damagedAt int64
+	// dead is a node that never returns, or nil.
+	dead *Server
 	// unhealthyAt is when the damaged node was last seen not to have recovered.
 	unhealthyAt clock.Instant
 	// OldMetadata is set if the damaged node's metadata folder, but not its whole disk, was replaced by an old
@@ -100,7 +103,7 @@ func (b *BlackBox) handleEvent(s *Server, e event.Event) {
 	default:
 		if e.Name() == "repair-failed" && s == b.damaged {
 			if p := b.r.Cluster.Partition(PartitionOf(e)); p != nil && (p.Leader < 0 || slices.Equal(p.ISR, []int32{s.ID}) && b.Unreplicated[p.Name()]) {
-				b.refused, s.Offline = p.Name(), true
+				b.refused, s.Offline = p.Name(), b.r.Excuse(checker.Contract, checker.UnreplicatedRecords)
 			}
 		}
 		if e.Name() == "dir-full" {
@@ -160,7 +163,7 @@ func (b *BlackBox) watch() {
 
 func (b *BlackBox) recovered(s *Server) bool {
 	broker := b.Image.Broker(s.ID)
-	return !b.cloned && s.Ready() && (!s.Voter || s.CaughtUp()) && broker != nil && broker.Epoch >= b.damagedAt &&
+	return !b.cloned && s.Ready() && (!s.Voter || s.CaughtUp()) && (s.ControllerOnly || broker != nil && broker.Epoch >= b.damagedAt) &&
 		!slices.ContainsFunc(b.partitions(), func(p *cluster.Partition) bool {
 			return slices.Contains(p.Replicas, s.ID) && (!slices.Contains(p.ISR, s.ID) || len(p.ISR) < min(2, len(p.Replicas)))
 		})
@@ -183,10 +186,12 @@ func (b *BlackBox) crash(s *Server, power bool) {
 		if _, err := inc.Ended(); b.OldMetadata && err != nil && strings.Contains(err.Error(), "move "+oracle.MetadataDir+" out of") {
 			b.refused = oracle.MetadataDir
 		}
-		if b.refused != "" {
-			defer s.Disk.RemoveFolder(s.Recovery.LogDirs[0] + "/" + b.refused)
-			b.refused = ""
+		for _, dir := range s.Recovery.LogDirs {
+			if b.refused != "" {
+				defer s.Disk.RemoveFolder(dir + "/" + b.refused)
+			}
 		}
+		b.refused = ""
 	}
 	if !power {
 		s.Kill()

@@ -11,6 +11,9 @@ func (r *Run) ProducersMayExpire() bool {
 	return r.Config.ProducerIDExpirationMs <= r.World.Now().Sub(0).Milliseconds()+maxJumpSkew(r)+maxClockSkew.Milliseconds()
 }
 
+// MaxJumpSkew returns the largest difference that jumps can have caused between two readings of the nodes' clocks.
+func (r *Run) MaxJumpSkew() time.Duration { return time.Duration(maxJumpSkew(r)) * time.Millisecond }
+
 // maxJumpSkew returns the largest difference, in milliseconds, that jumps can have caused between two clocks.
 // Two clocks matter because, with LogAppendTime, the leader's clock stamps a batch and a follower's clock
 // expires its producer.

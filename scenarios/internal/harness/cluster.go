@@ -30,9 +30,8 @@ type Cluster struct {
 	Features []client.Feature
 	// Mixed means that some nodes run older builds, and that builds change during the run.
 	Mixed bool
-	elr   int16
-	// initialVersion is the metadata.version that the cluster is formatted with.
-	initialVersion int16
+	// levels has the feature levels that the cluster is formatted with. A feature's first entry counts.
+	levels []meta.FeatureLevel
 	// strict means that faults are limited to what replication tolerates, so no committed record may be lost.
 	strict bool
 	Text   string
@@ -56,22 +55,26 @@ func (v Voting) String() string {
 // Shape describes a cluster's nodes, quorum and features.
 type Shape struct {
 	Nodes, Voters int
-	Racks         int
-	Dynamic       bool
-	Voting        Voting
-	Features      []client.Feature
+	// Controllers is how many of the nodes are controller-only. They are the last nodes, and are voters.
+	Controllers int
+	Racks       int
+	Dynamic     bool
+	Voting      Voting
+	Features    []client.Feature
 	// Builds has each node's build. It is empty if all run the newest.
 	Builds []Build
 	ELR    int16
+	// Levels has initial feature levels that replace the defaults.
+	Levels []meta.FeatureLevel
 	Strict bool
 	Skew   func() sched.ClockParams
 }
 
 // routes returns the routing table for a new client. It holds only the bootstrap addresses, one for each
-// server.
+// broker.
 func (c *Cluster) routes() *client.Routes {
 	var out client.Routes
-	for _, s := range c.r.Servers {
+	for _, s := range c.r.BrokerNodes {
 		out.Bootstrap = append(out.Bootstrap, s.Addr())
 	}
 	return &out
@@ -79,7 +82,11 @@ func (c *Cluster) routes() *client.Routes {
 
 // StartCluster adds the machines, formats them and starts the nodes.
 func (r *Run) StartCluster(sh Shape) bool {
-	c := &Cluster{r: r, probes: newProbeState(), Dynamic: sh.Dynamic, Voting: sh.Voting, Features: sh.Features, Mixed: len(sh.Builds) > 0, initialVersion: sh.initialVersion(), elr: sh.ELR, strict: sh.Strict}
+	c := &Cluster{r: r, probes: newProbeState(), Dynamic: sh.Dynamic, Voting: sh.Voting, Features: sh.Features, Mixed: len(sh.Builds) > 0, strict: sh.Strict}
+	c.levels = slices.Concat(sh.Levels, []meta.FeatureLevel{
+		{Name: meta.MetadataVersionFeature, Level: sh.initialVersion()}, {Name: meta.ELRVersionFeature, Level: sh.ELR},
+		{Name: meta.ShareVersionFeature, Level: 2}, {Name: meta.StreamsVersionFeature, Level: 1},
+	})
 	r.Cluster = c
 	var static []string
 	var voters []cluster.Voter
@@ -96,7 +103,8 @@ func (r *Run) StartCluster(sh Shape) bool {
 		if c.Mixed {
 			s.Install(sh.Builds[i])
 		}
-		if s.Voter = i < sh.Voters; s.Voter {
+		s.ControllerOnly = i >= sh.Nodes-sh.Controllers
+		if s.Voter = s.ControllerOnly || i < sh.Voters-sh.Controllers; s.Voter {
 			static = append(static, fmt.Sprintf("%d@%s:9093", s.ID, s.Name))
 			v := cluster.Voter{ID: s.ID}
 			if c.Dynamic {
@@ -105,12 +113,15 @@ func (r *Run) StartCluster(sh Shape) bool {
 			voters = append(voters, v)
 		}
 	}
-	r.Broker, r.Recovery = r.Servers[0].Machine, r.Servers[0].Recovery
+	r.Broker, r.Recovery, r.BrokerNodes = r.Servers[0].Machine, r.Servers[0].Recovery, r.Servers[:sh.Nodes-sh.Controllers]
 	for _, s := range r.Servers {
 		s.Settings["controller.listener.names"] = "CONTROLLER"
 		s.Settings["listeners"] = fmt.Sprintf("PLAINTEXT://%s:9092", s.Name)
 		s.Settings["process.roles"] = "broker"
-		if s.Voter || c.Dynamic {
+		if s.ControllerOnly {
+			s.Settings["process.roles"], s.Settings["listeners"] = "controller", fmt.Sprintf("CONTROLLER://%s:9093", s.Name)
+			s.Settings["log.dirs"] = "/data"
+		} else if s.Voter || c.Dynamic {
 			s.Settings["process.roles"] = "broker,controller"
 			s.Settings["listeners"] += fmt.Sprintf(",CONTROLLER://%s:9093", s.Name)
 		}
@@ -139,6 +150,9 @@ func (r *Run) StartCluster(sh Shape) bool {
 	}
 	c.Text = fmt.Sprintf("nodes=%d voters=%d racks=%d dynamic=%v %v elr=%d features=%v strict=%v",
 		sh.Nodes, sh.Voters, sh.Racks, sh.Dynamic, sh.Voting, sh.ELR, len(sh.Features) > 0, sh.Strict)
+	if sh.Controllers > 0 || sh.Levels != nil {
+		c.Text += fmt.Sprintf(" controller-only=%d levels=%v", sh.Controllers, sh.Levels)
+	}
 	if c.Mixed {
 		c.Text += fmt.Sprintf(" builds=%v", sh.Builds)
 	}
@@ -185,10 +199,7 @@ func (c *Cluster) FormatSpec(s *Server) (quorum.FormatSpec, error) {
 			}
 		}
 	}
-	spec.Records, err = meta.InitialRecords("", []meta.FeatureLevel{
-		{Name: meta.MetadataVersionFeature, Level: c.initialVersion}, {Name: meta.ELRVersionFeature, Level: c.elr},
-		{Name: meta.ShareVersionFeature, Level: 2}, {Name: meta.StreamsVersionFeature, Level: 1},
-	}, c.Dynamic)
+	spec.Records, err = meta.InitialRecords("", c.levels, c.Dynamic)
 	if c.r.SASL != nil {
 		spec.Records = append(spec.Records, c.r.SASL.bootstrap...)
 	}
@@ -205,7 +216,7 @@ func DirectoryID(id int32) (out meta.UUID) {
 // the number of failures that this run allows at a time.
 func (r *Run) CanLoseData(s *Server) bool {
 	if b := r.BlackBox; b != nil {
-		return b.Intact()
+		return b.Intact() && b.Image.Feature(meta.ELRVersionFeature) > 0 // without ELR, the last ISR member leads again even after losing data
 	}
 	if r.Cluster == nil || !r.Cluster.strict {
 		return true

@@ -45,7 +45,11 @@ func (c *Cluster) UnderReplicated() []string {
 		pending = append(pending, "no partition is known")
 	}
 	for _, p := range partitions {
-		if p.Leader < 0 || len(p.ISR) != len(p.Replicas) || len(p.Adding)+len(p.Removing) > 0 {
+		missing, moving := len(p.Replicas)-len(p.ISR), len(p.Adding)+len(p.Removing) > 0
+		if b := c.r.BlackBox; b != nil && b.dead != nil && slices.Contains(p.Replicas, b.dead.ID) {
+			missing, moving = missing-1, false // a reassignment may wait for the dead broker
+		}
+		if p.Leader < 0 || missing != 0 || moving {
 			pending = append(pending, fmt.Sprintf("%s: replicas %v, ISR %v, ELR %v, leader %d in epoch %d, adding %v, removing %v",
 				p.Name(), p.Replicas, p.ISR, p.ELR, p.Leader, p.LeaderEpoch, p.Adding, p.Removing))
 		}

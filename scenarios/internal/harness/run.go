@@ -58,6 +58,7 @@ type Run struct {
 	Description string
 	TopicText   []string
 	Servers     []*Server
+	BrokerNodes []*Server        // the servers that have the broker role; the others come after them in Servers
 	Cluster     *Cluster         // nil for a single broker
 	Recovery    *oracle.Recovery // checks log recovery on the first server
 	BlackBox    *BlackBox        // nil unless UseBlackBox was called

@@ -22,6 +22,8 @@ type Server struct {
 	Settings map[string]string
 	// Voter is set if the node is an initial voter of the metadata quorum.
 	Voter bool
+	// ControllerOnly is set if the node has no broker role.
+	ControllerOnly bool
 	// Build is the installed release, in a cluster of mixed releases.
 	Build Build
 	// Booting is set while a boot is scheduled.
@@ -30,6 +32,8 @@ type Server struct {
 	Formatting bool
 	// SpaceLimited is set while a fault limits the bytes or inodes of the server's disk.
 	SpaceLimited bool
+	// failedAtStart is the result of failedDiskCalls when the process started.
+	failedAtStart int64
 }
 
 // addServer adds a machine to the run.
@@ -44,7 +48,7 @@ func (r *Run) addServer(name string, dc simdisk.Config, cp sched.ClockParams) *S
 	})
 	r.Servers, r.allServers = append(r.Servers, s), append(r.allServers, s)
 	s.ID = int32(len(r.Servers)) // in a run with several clusters, each numbers its nodes from 1
-	r.Brokers = append(r.Brokers, s.Machine)
+	r.Brokers, r.BrokerNodes = append(r.Brokers, s.Machine), r.Servers
 	return s
 }
 
@@ -94,6 +98,7 @@ func (s *Server) Start() bool {
 	if s.Config, s.Offline = cfg, false; s.r.BlackBox == nil {
 		s.BeforeBoot(cfg)
 	}
+	s.failedAtStart = s.failedDiskCalls()
 	s.Boot(cfg)
 	return true
 }

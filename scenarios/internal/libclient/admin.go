@@ -48,3 +48,12 @@ func (c *Client) DeleteTopic(t *task.T, topic *client.Topic) {
 		TimeoutMillis: int32(c.Env.RequestTimeout.Milliseconds()), Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: topic.ID}},
 	})
 }
+
+// AddPartition adds a partition to a topic, and returns it.
+func (c *Client) AddPartition(t *task.T, topic *client.Topic) Partition {
+	c.call(t, c.anyBroker, &kmsg.CreatePartitionsRequest{
+		TimeoutMillis: int32(c.Env.RequestTimeout.Milliseconds()), Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: topic.Name, Count: topic.Partitions + 1}},
+	})
+	topic.Partitions++
+	return Partition{topic, topic.Partitions - 1}
+}

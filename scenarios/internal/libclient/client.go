@@ -24,7 +24,9 @@ type History struct {
 	Now func() time.Duration
 	// OnReturn is called for each finished operation.
 	OnReturn func(*contract.Op)
-	ops      []*contract.Op
+	// OnError, if set, is called for each request that fails. err is nil if there was no response.
+	OnError func(client string, key kmsg.Key, err *kerr.Error)
+	ops     []*contract.Op
 }
 
 // Begin records the start of an operation, and returns its entry in the history.
@@ -53,9 +55,12 @@ type Client struct {
 	// Settled is set if the faults are over. The client can then assume that no response comes from a former
 	// leader or coordinator with stale state.
 	Settled bool
+	// Sessions makes a consumer use fetch sessions.
+	Sessions bool
 
 	conns        map[string]*client.Conn
 	coordinators map[coordinator]string
+	sessions     map[string]*session
 	// answered is the connection on which the last response arrived, and code is that response's error code.
 	answered *client.Conn
 	code     int16
@@ -168,7 +173,7 @@ func (c *Client) try(t *task.T, to destination, req kmsg.Request) (kmsg.Response
 	if c.code = noResponse; resp != nil {
 		c.code = wiretap.FirstError(resp)
 	}
-	r := c.Library.react(key, c.code)
+	r := c.react(key, c.code)
 	switch r {
 	case fatal:
 		c.die(key, c.code)
@@ -180,6 +185,17 @@ func (c *Client) try(t *task.T, to destination, req kmsg.Request) (kmsg.Response
 		t.Sleep(t.Now().Add(backoff))
 	}
 	return resp, r
+}
+
+func (c *Client) react(key kmsg.Key, code int16) reaction {
+	switch {
+	case code == 0 || c.closed || c.History == nil || c.History.OnError == nil:
+	case code == noResponse:
+		c.History.OnError(c.Name, key, nil)
+	default:
+		c.History.OnError(c.Name, key, kerr.TypedErrorForCode(code))
+	}
+	return c.Library.react(key, code)
 }
 
 func (c *Client) exchange(t *task.T, addr string, req kmsg.Request) kmsg.Response {

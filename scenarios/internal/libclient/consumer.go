@@ -9,6 +9,7 @@ import (
 	"seedlog/checker/contract"
 	"seedlog/checker/logfile"
 	"seedlog/clock/task"
+	"seedlog/scenarios/client"
 )
 
 // The timestamps that ListOffsets takes for the ends of a log.
@@ -136,6 +137,7 @@ func (c *Client) ReadAll(t *task.T, p Partition, replica string) []contract.Reco
 		if c.Seek(t, at, Earliest) && at.Offset <= refused && len(op.Records) == 0 {
 			at.Offset = refused + 1
 		} else {
+			at.Offset = max(at.Offset, refused)
 			t.Sleep(t.Now().Add(backoff))
 		}
 	}
@@ -149,15 +151,17 @@ func (c *Client) fetch(t *task.T, at *Cursor, replica string) ([]contract.Record
 	asked[0].Partition, asked[0].FetchOffset, asked[0].PartitionMaxBytes = at.Index, at.Offset, 1<<20
 	req.MaxWaitMillis, req.MinBytes, req.IsolationLevel = 200, 1, at.isolation()
 	req.Topics = []kmsg.FetchRequestTopic{{TopicID: at.Topic.ID, Partitions: asked}}
-	to := c.leader(at, &asked[0].CurrentLeaderEpoch)
-	if replica != "" {
-		to = func(*task.T) string { return replica }
+	if replica == "" {
+		replica = c.leader(at, &asked[0].CurrentLeaderEpoch)(t)
 	}
-	resp, r := c.try(t, to, req)
-	if r != succeed {
+	s := c.session(replica)
+	s.prepare(req, position{at.Partition, at.Offset, asked[0].CurrentLeaderEpoch})
+	resp, r := c.try(t, func(*task.T) string { return replica }, req)
+	fetched, _ := resp.(*kmsg.FetchResponse)
+	if s.update(fetched); r != succeed || req.SessionEpoch > 0 && len(fetched.Topics) == 0 {
 		return nil, r
 	}
-	records, intact := at.advance(&resp.(*kmsg.FetchResponse).Topics[0].Partitions[0])
+	records, intact := at.advance(&fetched.Topics[0].Partitions[0])
 	if !intact {
 		c.die(kmsg.Fetch, kerr.CorruptMessage.Code)
 	}
@@ -191,11 +195,12 @@ func (at *Cursor) advance(p *kmsg.FetchResponseTopicPartition) (out []contract.R
 	return out, int(end) == len(p.RecordBatches) || logfile.Partial(p.RecordBatches[end:])
 }
 
-// received converts a fetched record for the history. The ID is the record's value or, for a tombstone, the
-// key of its first header.
+// received converts a fetched record for the history. The ID is the key of the record's first header, or its
+// value if it has no header.
 func received(r logfile.Record) contract.Record {
-	out := contract.Record{ID: string(r.Value), Offset: r.Offset, Key: string(r.Key), Tombstone: r.Value == nil}
-	if out.Tombstone && len(r.Headers) > 0 {
+	out := contract.Record{ID: string(r.Value), Offset: r.Offset, Key: string(r.Key), Tombstone: r.Value == nil && len(r.Key) > 0}
+	out.Digest = client.Digest(r.Key, r.Value, r.Headers) + uint64(r.Timestamp)
+	if len(r.Headers) > 0 {
 		out.ID = r.Headers[0].Key
 	}
 	return out

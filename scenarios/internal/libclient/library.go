@@ -6,6 +6,7 @@
 package libclient
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -91,23 +92,26 @@ func (l *Library) react(key kmsg.Key, code int16) reaction {
 type on = map[reaction]errs
 
 var (
-	fenced           = errs{kerr.InvalidProducerEpoch, kerr.ProducerFenced}
-	fencedOrInvalid  = slices.Concat(fenced, errs{kerr.InvalidTxnState})
-	unknownProducer  = errs{kerr.UnknownProducerID, kerr.InvalidProducerIDMapping}
-	coordinatorMoved = errs{kerr.NotCoordinator, kerr.CoordinatorNotAvailable}
-	movedOrTimedOut  = slices.Concat(coordinatorMoved, errs{kerr.RequestTimedOut})
-	loading          = errs{kerr.CoordinatorLoadInProgress}
-	notYet           = errs{kerr.CoordinatorLoadInProgress, kerr.ConcurrentTransactions, kerr.UnknownTopicOrPartition}
-	leftGroup        = errs{kerr.UnknownMemberID, kerr.IllegalGeneration, kerr.RebalanceInProgress, kerr.MemberIDRequired}
-	leaderMoved      = errs{kerr.NotLeaderForPartition, kerr.ReplicaNotAvailable, kerr.KafkaStorageError, kerr.UnknownTopicOrPartition}
-	staleMetadata    = slices.Concat(leaderMoved, errs{kerr.FencedLeaderEpoch, kerr.OffsetNotAvailable, kerr.UnknownTopicID, kerr.InconsistentTopicID})
-	outOfOrder       = errs{kerr.OutOfOrderSequenceNumber}
-	duplicate        = errs{kerr.DuplicateSequenceNumber}
-	outOfRange       = errs{kerr.OffsetOutOfRange}
-	abortable        = errs{kerr.TransactionAbortable}
+	fenced            = errs{kerr.InvalidProducerEpoch, kerr.ProducerFenced}
+	fencedOrInvalid   = slices.Concat(fenced, errs{kerr.InvalidTxnState})
+	unknownProducer   = errs{kerr.UnknownProducerID, kerr.InvalidProducerIDMapping}
+	coordinatorMoved  = errs{kerr.NotCoordinator, kerr.CoordinatorNotAvailable}
+	movedOrTimedOut   = slices.Concat(coordinatorMoved, errs{kerr.RequestTimedOut})
+	loading           = errs{kerr.CoordinatorLoadInProgress}
+	notYet            = errs{kerr.CoordinatorLoadInProgress, kerr.ConcurrentTransactions, kerr.UnknownTopicOrPartition}
+	leftGroup         = errs{kerr.UnknownMemberID, kerr.IllegalGeneration, kerr.RebalanceInProgress, kerr.MemberIDRequired}
+	leaderMoved       = errs{kerr.NotLeaderForPartition, kerr.ReplicaNotAvailable, kerr.KafkaStorageError, kerr.UnknownTopicOrPartition}
+	staleMetadata     = slices.Concat(leaderMoved, errs{kerr.FencedLeaderEpoch, kerr.OffsetNotAvailable, kerr.UnknownTopicID, kerr.InconsistentTopicID})
+	outOfOrder        = errs{kerr.OutOfOrderSequenceNumber}
+	duplicate         = errs{kerr.DuplicateSequenceNumber}
+	outOfRange        = errs{kerr.OffsetOutOfRange}
+	commitRefused     = slices.Concat(leftGroup, errs{kerr.StaleMemberEpoch})
+	sessionLost       = errs{kerr.FetchSessionIDNotFound, kerr.InvalidFetchSessionEpoch, kerr.FetchSessionTopicIDError}
+	consumerHeartbeat = rules{1, on{reroute: coordinatorMoved, retry: loading, rejoin: {kerr.UnknownMemberID, kerr.FencedMemberEpoch}}, fatal, fatal}
+	abortable         = errs{kerr.TransactionAbortable}
 )
 
-// Java is Kafka's own client, version 4, with the classic group protocol.
+// Java is Kafka's own client, version 4.
 var Java = &Library{
 	Name: "java", validates: true, nextOutOfOrder: bump, laterOutOfOrder: retry,
 	apis: map[kmsg.Key]rules{
@@ -119,19 +123,34 @@ var Java = &Library{
 		kmsg.TxnOffsetCommit: {5, on{reroute: movedOrTimedOut, fail: slices.Concat(abortable, leftGroup[:2])}, retry, fatal},
 		kmsg.EndTxn:          {5, on{reroute: coordinatorMoved, fail: {kerr.TransactionAbortable, kerr.UnknownProducerID}}, retry, fatal},
 		kmsg.FindCoordinator: {4, nil, retry, fatal},
-		kmsg.Fetch:           {17, on{reroute: staleMetadata, retry: {kerr.UnknownLeaderEpoch, kerr.UnknownServerError}, reset: outOfRange}, fatal, fatal},
+		kmsg.Fetch:           {17, on{reroute: staleMetadata, retry: append(errs{kerr.UnknownLeaderEpoch, kerr.UnknownServerError}, sessionLost...), reset: outOfRange}, fatal, fatal},
 		kmsg.ListOffsets:     {9, nil, reroute, reroute},
 		kmsg.JoinGroup:       {9, on{reroute: coordinatorMoved, retry: loading, rejoin: leftGroup}, fatal, fatal},
 		kmsg.SyncGroup:       {5, on{reroute: coordinatorMoved, rejoin: leftGroup}, fatal, fatal},
 		kmsg.Heartbeat:       {4, on{reroute: coordinatorMoved, rejoin: leftGroup}, fail, fail},
-		kmsg.OffsetCommit:    {9, on{reroute: movedOrTimedOut, retry: notYet, rejoin: leftGroup}, fatal, fatal},
+		kmsg.OffsetCommit:    {9, on{reroute: movedOrTimedOut, retry: notYet, rejoin: commitRefused}, fatal, fatal},
 		kmsg.OffsetFetch:     {9, on{reroute: coordinatorMoved, retry: {kerr.CoordinatorLoadInProgress, kerr.UnstableOffsetCommit}}, fatal, fatal},
 		kmsg.DeleteRecords:   {2, nil, reroute, fatal},
 		kmsg.DeleteTopics:    {6, on{succeed: {kerr.UnknownTopicID}}, reroute, reroute},
 
-		kmsg.OffsetForLeaderEpoch: {4, nil, reroute, reroute},
+		kmsg.CreatePartitions:       {3, on{succeed: {kerr.InvalidPartitions}}, reroute, reroute},
+		kmsg.OffsetForLeaderEpoch:   {4, nil, reroute, reroute},
+		kmsg.ConsumerGroupHeartbeat: consumerHeartbeat,
 	},
 }
+
+// JavaProtocol1 is the Java client in a cluster whose transaction.version is below 2.
+var JavaProtocol1 = func() *Library {
+	l := *Java
+	l.Name, l.protocol1, l.apis = "java-protocol-1", true, maps.Clone(l.apis)
+	extend := on{reroute: coordinatorMoved, fail: abortable, bump: unknownProducer[:1], fatal: slices.Concat(fencedOrInvalid, unknownProducer[1:])}
+	l.apis[kmsg.AddPartitionsToTxn], l.apis[kmsg.AddOffsetsToTxn] = rules{3, extend, retry, fail}, rules{4, extend, retry, fatal}
+	l.apis[kmsg.EndTxn] = rules{4, extend, retry, fatal}
+	for key, version := range map[kmsg.Key]int16{kmsg.Produce: 11, kmsg.TxnOffsetCommit: 4} { //order: into a map
+		l.apis[key] = rules{version, l.apis[key].named, l.apis[key].retriable, l.apis[key].other}
+	}
+	return &l
+}()
 
 // Librdkafka is librdkafka 2 with enable.idempotence=true.
 var Librdkafka = &Library{
@@ -153,7 +172,9 @@ var Librdkafka = &Library{
 		kmsg.JoinGroup:          {5, on{reroute: coordinatorMoved}, rejoin, rejoin},
 		kmsg.SyncGroup:          {3, on{reroute: coordinatorMoved}, rejoin, rejoin},
 		kmsg.Heartbeat:          {3, on{reroute: coordinatorMoved, rejoin: leftGroup}, fail, fail},
-		kmsg.OffsetCommit:       {9, on{reroute: movedOrTimedOut, retry: notYet, rejoin: leftGroup}, fail, fail},
+		kmsg.OffsetCommit:       {9, on{reroute: movedOrTimedOut, retry: notYet, rejoin: commitRefused}, fail, fail},
 		kmsg.OffsetFetch:        {9, on{reroute: coordinatorMoved, retry: {kerr.CoordinatorLoadInProgress, kerr.UnstableOffsetCommit, kerr.RequestTimedOut}}, fail, fail},
+
+		kmsg.ConsumerGroupHeartbeat: consumerHeartbeat,
 	},
 }

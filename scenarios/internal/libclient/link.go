@@ -28,7 +28,7 @@ type request struct {
 // ready returns the batches for the next request.
 func (l *link) ready(now clock.Instant) (batches []*batch) {
 	p := l.p
-	if !p.Alive() || p.bumping || len(l.inFlight) >= inFlightMax {
+	if !p.Alive() || p.bumping && p.Library.drains || len(l.inFlight) >= inFlightMax {
 		return nil
 	}
 	for _, q := range p.queues {
@@ -80,7 +80,7 @@ func (l *link) request(batches []*batch) *kmsg.ProduceRequest {
 		q := b.queue
 		q.take(b, p.Library, p.identity)
 		b.sentTo = l.addr
-		spec := client.BatchSpec{ProducerID: q.id, ProducerEpoch: q.epoch, BaseSequence: b.sequence}
+		spec := client.BatchSpec{ProducerID: q.id, ProducerEpoch: q.epoch, BaseSequence: b.sequence, Codec: p.Codec}
 		if p.TransactionalID != "" {
 			req.TransactionID, spec.Attributes = &p.TransactionalID, 0x10
 		}

@@ -1,6 +1,7 @@
 package libclient
 
 import (
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -8,27 +9,60 @@ import (
 
 	"seedlog/checker/contract"
 	"seedlog/clock/task"
+	"seedlog/scenarios/client"
 )
 
-// Member is a consumer in a classic group. All members subscribe to the same Partitions.
+// Member is a consumer in a group. All members subscribe to the topics of the same Partitions.
 type Member struct {
 	*Client
 	Group      string
 	Partitions []Partition
 	Session    time.Duration
+	// ConsumerProtocol selects the protocol of KIP-848 instead of the classic one.
+	ConsumerProtocol bool
 
-	id         string
+	id string
+	// generation is the member epoch in the consumer protocol.
 	generation int32
+	// target is the last assignment, which arrived on the connection joinedOn. The application works on owned.
+	target, owned []Partition
+	joinedOn      *client.Conn
+	// known is set if the coordinator has answered the last heartbeat, and so knows the subscription and owned.
+	known bool
 }
 
-// Join makes one attempt to join the group, and returns the assignment.
-func (m *Member) Join(t *task.T) (assigned []Partition, ok bool) {
-	subscription, ms := kmsg.ConsumerMemberMetadata{}, int32(m.Session.Milliseconds())
+func (m *Member) topics() (names []string) {
 	for _, p := range m.Partitions {
 		if p.Index == 0 {
-			subscription.Topics = append(subscription.Topics, p.Topic.Name)
+			names = append(names, p.Topic.Name)
 		}
 	}
+	return names
+}
+
+// assign adds partitions of the topic with the given name or ID to m.target.
+func (m *Member) assign(name string, id [16]byte, indexes []int32) {
+	i := slices.IndexFunc(m.Partitions, func(p Partition) bool { return p.Topic.Name == name || p.Topic.ID == id })
+	for _, index := range indexes {
+		m.target = append(m.target, Partition{m.Partitions[i].Topic, index})
+	}
+}
+
+// Join makes one attempt to join the group, and returns the assignment. The application must have stopped working on
+// its former partitions.
+func (m *Member) Join(t *task.T) (assigned []Partition, ok bool) {
+	if m.ConsumerProtocol {
+		m.known, m.owned = m.known && slices.Equal(m.owned, m.target), m.target
+		ok = m.Heartbeat(t) && m.known
+	} else {
+		ok = m.joinClassic(t)
+	}
+	m.joinedOn = m.answered
+	return m.target, ok
+}
+
+func (m *Member) joinClassic(t *task.T) bool {
+	subscription, ms := kmsg.ConsumerMemberMetadata{Topics: m.topics()}, int32(m.Session.Milliseconds())
 	resp, r := m.send(t, &kmsg.JoinGroupRequest{
 		Group: m.Group, MemberID: m.id, SessionTimeoutMillis: ms, RebalanceTimeoutMillis: ms, ProtocolType: "consumer",
 		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "roundrobin", Metadata: subscription.AppendTo(nil)}},
@@ -38,24 +72,34 @@ func (m *Member) Join(t *task.T) (assigned []Partition, ok bool) {
 		m.id = joined.MemberID
 	}
 	if r != succeed {
-		return nil, false
+		return false
 	}
-	m.generation = joined.Generation
+	m.id, m.generation = joined.MemberID, joined.Generation
 	sync := &kmsg.SyncGroupRequest{Group: m.Group, MemberID: m.id, Generation: m.generation, ProtocolType: joined.ProtocolType, Protocol: joined.Protocol}
 	for i, member := range joined.Members {
-		var indexes []byte
+		var share kmsg.ConsumerMemberAssignment
 		for k := i; k < len(m.Partitions); k += len(joined.Members) {
-			indexes = append(indexes, byte(k))
+			p := m.Partitions[k]
+			at := slices.IndexFunc(share.Topics, func(x kmsg.ConsumerMemberAssignmentTopic) bool { return x.Topic == p.Topic.Name })
+			if at < 0 {
+				at, share.Topics = len(share.Topics), append(share.Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: p.Topic.Name})
+			}
+			share.Topics[at].Partitions = append(share.Topics[at].Partitions, p.Index)
 		}
-		sync.GroupAssignment = append(sync.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: member.MemberID, MemberAssignment: indexes})
+		sync.GroupAssignment = append(sync.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: member.MemberID, MemberAssignment: share.AppendTo(nil)})
 	}
 	if resp, r = m.send(t, sync); r != succeed {
-		return nil, false
+		return false
 	}
-	for _, k := range resp.(*kmsg.SyncGroupResponse).MemberAssignment {
-		assigned = append(assigned, m.Partitions[k])
+	var own kmsg.ConsumerMemberAssignment
+	if own.ReadFrom(resp.(*kmsg.SyncGroupResponse).MemberAssignment) != nil {
+		m.die(kmsg.SyncGroup, kerr.CorruptMessage.Code)
 	}
-	return assigned, true
+	m.target = nil
+	for _, topic := range own.Topics {
+		m.assign(topic.Topic, [16]byte{}, topic.Partitions)
+	}
+	return m.Alive()
 }
 
 func (m *Member) send(t *task.T, req kmsg.Request) (kmsg.Response, reaction) {
@@ -66,15 +110,46 @@ func (m *Member) send(t *task.T, req kmsg.Request) (kmsg.Response, reaction) {
 	return resp, r
 }
 
-// Heartbeat sends a heartbeat, and returns false if the member must rejoin or has failed.
+// Heartbeat sends a heartbeat, and returns false if the member must call Join again or has failed.
 func (m *Member) Heartbeat(t *task.T) bool {
-	_, r := m.send(t, &kmsg.HeartbeatRequest{Group: m.Group, MemberID: m.id, Generation: m.generation})
-	return r != rejoin && r != fatal
+	if !m.ConsumerProtocol {
+		_, r := m.send(t, &kmsg.HeartbeatRequest{Group: m.Group, MemberID: m.id, Generation: m.generation})
+		return r != rejoin && r != fatal
+	}
+	m.id = m.Name
+	req := &kmsg.ConsumerGroupHeartbeatRequest{Group: m.Group, MemberID: m.id, MemberEpoch: m.generation, RebalanceTimeoutMillis: -1}
+	if !m.known {
+		req.RebalanceTimeoutMillis, req.SubscribedTopicNames = int32(m.Session.Milliseconds()), m.topics()
+		req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+		for _, p := range m.owned {
+			req.Topics = append(req.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: p.Topic.ID, Partitions: []int32{p.Index}})
+		}
+	}
+	resp, r := m.send(t, req)
+	if m.known = r == succeed; r == rejoin {
+		m.generation, m.target = 0, nil
+	} else if beat, _ := resp.(*kmsg.ConsumerGroupHeartbeatResponse); m.known {
+		if m.generation = beat.MemberEpoch; beat.Assignment != nil {
+			m.target = nil
+			for _, topic := range beat.Assignment.Topics {
+				m.assign("", topic.TopicID, topic.Partitions)
+			}
+		}
+	}
+	return r != rejoin && r != fatal && slices.Equal(m.owned, m.target)
+}
+
+// Resume returns the committed position in a partition that Join has just assigned.
+func (m *Member) Resume(t *task.T, p Partition) (at *Cursor, ok bool) {
+	if at, ok = m.Committed(t, m.Group, p); ok && m.answered == m.joinedOn {
+		m.History.ops[len(m.History.ops)-1].Generation = m.generation // Committed has just recorded this operation
+	}
+	return at, ok
 }
 
 // Commit commits the cursor's offset for the member's group, and reports whether the commit succeeded.
 func (m *Member) Commit(t *task.T, at *Cursor) bool {
-	op := m.begin(contract.Op{Kind: contract.Commit, Group: m.Group, Partition: at.String(), Offset: at.Offset})
+	op := m.begin(contract.Op{Kind: contract.Commit, Group: m.Group, Partition: at.String(), Offset: at.Offset, Generation: max(0, m.generation)})
 	_, r := m.call(t, m.groupCoordinator(m.Group), &kmsg.OffsetCommitRequest{
 		Group: m.Group, MemberID: m.id, Generation: m.generation,
 		Topics: []kmsg.OffsetCommitRequestTopic{{

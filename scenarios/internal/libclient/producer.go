@@ -20,6 +20,10 @@ type Producer struct {
 	// TransactionalID is empty for an idempotent producer.
 	TransactionalID string
 	TxnTimeout      time.Duration
+	Codec           client.Codec
+	// Edit, if set, may change a record before it is queued. It must keep the ID, which is the key of the first header
+	// or else the value. It returns the record's contract.Op.Expires.
+	Edit func(t *task.T, to Partition, r *client.Record) (expires time.Duration)
 
 	identity
 	queues []*queue
@@ -92,9 +96,13 @@ func (p *Producer) Send(t *task.T, to Partition, unixMilli int64, records ...con
 		if !r.Tombstone {
 			out.Value = []byte(r.ID)
 		}
-		r.Offset = -1
+		var expires time.Duration
+		if p.Edit != nil {
+			expires = p.Edit(t, to, &out)
+		}
+		r.Offset, r.Digest = -1, client.Digest(out.Key, out.Value, out.Headers)+uint64(out.Timestamp)
 		b.records = append(b.records, out)
-		b.sends = append(b.sends, p.begin(contract.Op{Kind: contract.Send, Partition: to.String(), Record: r, Txn: p.txn.name}))
+		b.sends = append(b.sends, p.begin(contract.Op{Kind: contract.Send, Partition: to.String(), Record: r, Txn: p.txn.name, Expires: expires}))
 	}
 	b.queue.batches = append(b.queue.batches, b)
 	p.dispatch(t)
@@ -113,7 +121,7 @@ func (p *Producer) Flush(t *task.T, most int) {
 
 // complete handles the response to a batch.
 func (p *Producer) complete(b *batch, code int16, offset int64, now clock.Instant) {
-	q, r := b.queue, p.Library.react(kmsg.Produce, code)
+	q, r := b.queue, p.react(kmsg.Produce, code)
 	b.inFlight, b.retryAt = false, now.Add(backoff)
 	if r == sequence {
 		if r = p.Library.laterOutOfOrder; b.sequence == q.acknowledged && !b.renumbered {
@@ -136,6 +144,7 @@ func (p *Producer) complete(b *batch, code int16, offset int64, now clock.Instan
 	case transactional:
 		if !p.Library.drains {
 			q.renumber(q.batches[slices.Index(q.batches, b)+1:], b.sequence)
+			r = bump // the Java client takes a new epoch after any failed batch
 		}
 		p.finish(b, false, -1)
 		p.note(r)

@@ -63,14 +63,21 @@ func (p *Producer) addPartition(t *task.T, to Partition) bool {
 	})
 }
 
-// SendOffset adds a group's offset to the transaction. It returns false if the transaction must be aborted.
+// SendOffset adds the offset of a consumer that assigns its partitions itself. See SendMemberOffset.
 func (p *Producer) SendOffset(t *task.T, group string, of Partition, offset int64) bool {
-	op := p.begin(contract.Op{Kind: contract.Commit, Group: group, Partition: of.String(), Offset: offset, Txn: p.txn.name})
+	return p.SendMemberOffset(t, &Member{Group: group, generation: -1}, of, offset)
+}
+
+// SendMemberOffset adds an offset to the transaction, with the member's ID and generation (KIP-447). It returns false
+// if the transaction must be aborted.
+func (p *Producer) SendMemberOffset(t *task.T, m *Member, of Partition, offset int64) bool {
+	group := m.Group
+	op := p.begin(contract.Op{Kind: contract.Commit, Group: group, Partition: of.String(), Offset: offset, Txn: p.txn.name, Generation: max(0, m.generation)})
 	if p.Library.protocol1 {
 		p.extend(t, p.txnCoordinator(), &kmsg.AddOffsetsToTxnRequest{TransactionalID: p.TransactionalID, ProducerID: p.id, ProducerEpoch: p.epoch, Group: group})
 	}
 	return p.endCommit(op, p.extend(t, p.groupCoordinator(group), &kmsg.TxnOffsetCommitRequest{
-		TransactionalID: p.TransactionalID, ProducerID: p.id, ProducerEpoch: p.epoch, Group: group, Generation: -1,
+		TransactionalID: p.TransactionalID, ProducerID: p.id, ProducerEpoch: p.epoch, Group: group, Generation: m.generation, MemberID: m.id,
 		Topics: []kmsg.TxnOffsetCommitRequestTopic{{
 			Topic: of.Topic.Name, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: of.Index, Offset: offset, LeaderEpoch: -1}},
 		}},

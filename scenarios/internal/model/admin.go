@@ -49,7 +49,7 @@ func (c *Client) Administer(topics []*client.Topic) {
 				conn.alter(kmsg.ConfigResourceTypeTopic, topic.Name, s)
 			}
 		case 2:
-			conn.alter(kmsg.ConfigResourceTypeBroker, pick(c.Rand, "", strconv.Itoa(1+c.Rand.IntN(len(c.Run.Servers)))), pick(c.Rand, brokerSettings...))
+			conn.alter(kmsg.ConfigResourceTypeBroker, pick(c.Rand, "", strconv.Itoa(1+c.Rand.IntN(len(c.Run.BrokerNodes)))), pick(c.Rand, brokerSettings...))
 		case 3:
 			conn.call(&kmsg.CreatePartitionsRequest{Version: c.version(0, 3), TimeoutMillis: 1000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: topic.Name, Count: topic.Partitions + 1}}})
 		default:
@@ -108,7 +108,7 @@ func (c *Client) CheckRecreation(name string, settings ...[2]string) {
 			configs = append(configs, kmsg.CreateTopicsRequestTopicConfig{Name: kv[0], Value: &kv[1]})
 		}
 		resp, ok := conn.call(&kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 1000, Topics: []kmsg.CreateTopicsRequestTopic{{
-			Topic: name, NumPartitions: 1, ReplicationFactor: int16(min(3, len(c.Run.Servers))), Configs: configs,
+			Topic: name, NumPartitions: 1, ReplicationFactor: int16(min(3, len(c.Run.BrokerNodes))), Configs: configs,
 		}}}).(*kmsg.CreateTopicsResponse)
 		if ok && resp.Topics[0].ErrorCode == 0 {
 			topic := &client.Topic{Name: name, ID: resp.Topics[0].TopicID}

@@ -39,14 +39,14 @@ func (c *Client) dial(addr string) *conn {
 	return &conn{c, addr, k}
 }
 
-func (c *Client) dialAny() *conn { return c.dial(pick(c.Rand, c.Run.Servers...).Addr()) }
+func (c *Client) dialAny() *conn { return c.dial(pick(c.Rand, c.Run.BrokerNodes...).Addr()) }
 
 // dialLeader connects to the broker that leads the partition according to the committed metadata. If no leader
 // is known, it connects to any broker.
 func (c *Client) dialLeader(topic *client.Topic, index int32) *conn {
 	if m := c.Run.Monitor; m != nil {
 		if p := m.Quorum.State.Find(topic.ID, index); p != nil && p.Leader > 0 {
-			return c.dial(c.Run.Servers[p.Leader-1].Addr())
+			return c.dial(c.Run.BrokerNodes[p.Leader-1].Addr())
 		}
 	}
 	return c.dialAny()

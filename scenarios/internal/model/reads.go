@@ -60,7 +60,7 @@ func (v *logView) servesLostRecords(offset int64, got []logfile.Batch) bool {
 		return false
 	}
 	leader := v.Run.Monitor.Replicas.Leader(v.name())
-	return leader > 0 && v.Run.Servers[leader-1].Addr() != v.addr
+	return leader > 0 && v.Run.BrokerNodes[leader-1].Addr() != v.addr
 }
 
 func (v *logView) read() bool {

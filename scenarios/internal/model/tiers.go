@@ -27,7 +27,7 @@ func (v *logView) downloading(offset int64, got *kmsg.FetchResponseTopicPartitio
 }
 
 func (v *logView) server() *harness.Server {
-	return v.Run.Servers[slices.IndexFunc(v.Run.Servers, func(s *harness.Server) bool { return s.Addr() == v.addr })]
+	return v.Run.BrokerNodes[slices.IndexFunc(v.Run.BrokerNodes, func(s *harness.Server) bool { return s.Addr() == v.addr })]
 }
 
 // tierBorders asks ListOffsets for earliestLocal, latestTiered and earliestPending (KIP-1005, KIP-1023). It

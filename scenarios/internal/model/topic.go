@@ -35,7 +35,7 @@ const listSetting = "follower.replication.throttled.replicas"
 // CheckTopicChanges adds partitions to a topic and changes its settings. It checks that the brokers show only
 // changes that were requested, and none from a ValidateOnly request.
 func (c *Client) CheckTopicChanges(name string) {
-	m := &topicModel{name: name, replicas: 1 + c.Rand.IntN(min(3, len(c.Run.Servers))), partitions: 1, values: map[string][]string{}}
+	m := &topicModel{name: name, replicas: 1 + c.Rand.IntN(min(3, len(c.Run.BrokerNodes))), partitions: 1, values: map[string][]string{}}
 	c.Run.Observe(func(_ *harness.Server, e event.Event) {
 		move, _ := e.(controller.Reassignment)
 		m.reassigned = m.reassigned || move.Topic == name

@@ -66,7 +66,7 @@ func (o *Operator) drain(s *harness.Server) bool {
 			continue
 		}
 		target := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return slices.Contains(p.Removing, id) })
-		spare := slices.DeleteFunc(slices.Clone(o.Run.Servers), func(x *harness.Server) bool { return slices.Contains(target, x.ID) })
+		spare := slices.DeleteFunc(slices.Clone(o.Run.BrokerNodes), func(x *harness.Server) bool { return slices.Contains(target, x.ID) })
 		if len(spare) == 0 {
 			continue
 		}

@@ -12,7 +12,7 @@ import (
 // replaceController removes one voter and adds it back, following "Remove a controller" and "Add a controller"
 // in cluster.md. It first converts a static quorum to a dynamic one.
 func (o *Operator) replaceController() bool {
-	s := o.anyServer()
+	s := o.Run.Servers[o.Rand.IntN(len(o.Run.Servers))]
 	if !s.Voter || !o.convertQuorum() {
 		return false
 	}

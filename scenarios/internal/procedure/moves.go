@@ -69,7 +69,7 @@ func Resize() Procedure {
 		}
 		factor := int(max(topic.Replication, 1))
 		defer o.throttleMoves()()
-		return factor < len(o.Run.Servers) && resize(factor+1) && resize(factor)
+		return factor < len(o.Run.BrokerNodes) && resize(factor+1) && resize(factor)
 	}}
 }
 
@@ -78,7 +78,7 @@ func Resize() Procedure {
 func PlacementOf(r *harness.Run) (brokers []placement.Broker, partitions []placement.Partition) {
 	r.Monitor.Refresh()
 	state := r.Monitor.Quorum.State
-	for _, s := range r.Servers {
+	for _, s := range r.BrokerNodes {
 		broker := placement.Broker{ID: s.ID, Rack: s.Rack}
 		if b := state.Broker(s.ID); b == nil || b.Fenced {
 			broker.State = placement.Closed

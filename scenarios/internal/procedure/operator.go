@@ -57,7 +57,9 @@ func (o *Operator) retry(step func() bool) bool {
 	return true
 }
 
-func (o *Operator) anyServer() *harness.Server { return o.Run.Servers[o.Rand.IntN(len(o.Run.Servers))] }
+func (o *Operator) anyServer() *harness.Server {
+	return o.Run.BrokerNodes[o.Rand.IntN(len(o.Run.BrokerNodes))]
+}
 
 // callAt sends req to s on a new connection, and returns the response, or nil after an error.
 func (o *Operator) callAt(s *harness.Server, req kmsg.Request) kmsg.Response {
@@ -147,7 +149,7 @@ func hasSeveralDirs(r *harness.Run) bool { return len(r.Servers[0].Recovery.LogD
 // [Decommission].
 func All() []Procedure {
 	return []Procedure{
-		{"broker-replacement", func(r *harness.Run) bool { return len(r.Servers) > 3 }, (*Operator).replaceBroker},
+		{"broker-replacement", func(r *harness.Run) bool { return len(r.BrokerNodes) > 3 }, (*Operator).replaceBroker},
 		{"controller-replacement", func(r *harness.Run) bool { return isCluster(r) && r.Cluster.Voting != harness.ReplacedVoters }, (*Operator).replaceController},
 		{"unclean-election", func(r *harness.Run) bool { return isCluster(r) && slices.ContainsFunc(r.Topics, isUnclean) }, (*Operator).electUncleanly},
 		{"data-disk-replacement", func(r *harness.Run) bool { return isCluster(r) && hasSeveralDirs(r) }, (*Operator).replaceDataDisk},

@@ -17,6 +17,7 @@ import (
 func Cluster(r *harness.Run) {
 	rng := r.Rand("cluster")
 	sh := drawShape(rng)
+	drawControllers(r, &sh, 5)
 	drawBuilds(r, &sh)
 	exploreCluster(r, rng, sh)
 }
@@ -65,6 +66,14 @@ func drawShape(rng *rand.Rand) harness.Shape {
 		return sched.ClockParams{SkewMs: rng.Int64N(2000) - 1000, DriftPPM: rng.Int64N(400) - 200}
 	}
 	return sh
+}
+
+// drawControllers moves some or all of the votes to additional controller-only nodes, in one of odds runs.
+func drawControllers(r *harness.Run, sh *harness.Shape, odds int) {
+	if rng := r.Rand("controllers"); rng.IntN(odds) == 0 && sh.Nodes <= 5 {
+		sh.Controllers = min(1+rng.IntN(6), 3)
+		sh.Nodes += sh.Controllers
+	}
 }
 
 // drawClusterKnobs draws the settings of replication and the quorum.

@@ -7,10 +7,13 @@ import (
 	"strings"
 	"time"
 
+	"seedlog/node/meta"
+	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/apps"
 	"seedlog/scenarios/internal/fault"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/libclient"
+	"seedlog/scenarios/internal/workload"
 	"seedlog/sim/sched"
 )
 
@@ -18,35 +21,90 @@ import (
 // guarantees the cluster to survive.
 func Contract(r *harness.Run) {
 	rng := r.Rand("contract")
-	sh := drawContractShape(rng, 3+rng.IntN(4)/3)
+	spec, favorites := drawApps(rng)
 	drawContractSettings(r, rng)
+	sh := drawDeployment(r, rng, &spec)
+	dies := rng.IntN(8) == 0
+	if spec.Calm = !dies && rng.IntN(12) == 0; spec.Calm {
+		spec.Recreator, spec.Grower = false, false // Kafka returns errors for a partition that is just being created
+		r.Heal()
+	}
 	r.UseBlackBox()
 	r.BeginSetup()
 	if !r.StartCluster(sh) {
 		return
 	}
-	spec, favorites := drawApps(rng)
+	r.JudgeExits()
 	a := apps.New(r, rng, spec)
-	if !r.Verdict.OK() || r.Aborted() {
+	if !r.Verdict.OK() || r.Aborted() || spec.Calm && !awaitCalm(r) {
 		r.CollectClientFailures()
 		return
 	}
-	p := fault.NewContractPlan(r, rng, favorites)
-	r.Description += fmt.Sprintf("; %s; %s; %s; %s; %s", r.Cluster.Text, knobText(r), strings.Join(r.TopicText, ", "), &a.Clients, p)
+	p := &fault.Plan{Run: r}
+	if !spec.Calm {
+		if p = fault.NewContractPlan(r, rng, favorites); rng.IntN(3) == 0 {
+			a.AddOperators(rng, r)
+		}
+	}
+	r.Description += fmt.Sprintf("; %s; %s; %s; %s; %s dead-node=%v", r.Cluster.Text, knobText(r), strings.Join(r.TopicText, ", "), &a.Clients, p, dies)
 	end := r.World.Now().Add(harness.LogUniform(rng, 8*time.Second, 16*time.Second) * time.Duration(r.Ops) / 500) // scale the duration by r.Ops, whose default is 500
 	if spec.Transactions > 0 && p.Has("late-requests") {
 		end = end.Add(fault.CoordinatorTimeout) // run long enough for a coordinator to resend a delayed marker, and for more transactions to follow
 	}
 	r.RunSafetyPhase(func() {
-		p.Start()
-		p.InjectAtBranches()
+		if dies {
+			p.StartAfterDeath(rng)
+		} else if !spec.Calm {
+			p.Start()
+			p.InjectAtBranches()
+		}
 		a.StartWith(r.StartClient)
 	}, func() bool { return r.World.Now() > end })
 	a.Healed()
-	if r.BlackBox.Settle(a.Done) && r.Do("final reader", time.Minute, a.ReadAll) {
-		r.CollectClientFailures()
+	judged := r.BlackBox.Settle(a.Done) && r.Do("final reader", time.Minute, a.ReadAll)
+	if r.CollectClientFailures(); judged {
 		r.Verdict.Merge(a.Judge())
 	}
+}
+
+// awaitCalm waits until the new cluster has finished starting, and forbids elections from then on.
+func awaitCalm(r *harness.Run) bool {
+	r.World.Probe("run-without-faults")
+	steady := r.BlackBox.AwaitSteady()
+	r.World.Run(r.Aborted, time.Second)
+	r.BlackBox.ForbidElections()
+	return steady
+}
+
+// drawDeployment draws the nodes, their feature levels, log directories and object store, and adapts the applications
+// to them.
+func drawDeployment(r *harness.Run, rng *rand.Rand, spec *apps.Spec) harness.Shape {
+	sh := drawContractShape(rng, 3+rng.IntN(3)/2)
+	drawControllers(r, &sh, 4)
+	version, txn, group := meta.MetadataVersion40IV1+int16(rng.IntN(meta.MetadataVersion44IV2-meta.MetadataVersion40IV1+1)), int16(2), int16(1)
+	if rng.IntN(4) == 0 { // a cluster that began on an older release
+		version, txn, group = meta.MetadataVersion39IV0+int16(rng.IntN(6)), int16(rng.IntN(3)), int16(rng.IntN(2))
+		if version < meta.MetadataVersion40IV1 || rng.IntN(3) == 0 {
+			sh.ELR = 0
+		}
+	}
+	sh.Levels = []meta.FeatureLevel{
+		{Name: meta.MetadataVersionFeature, Level: version}, {Name: meta.TransactionVersionFeature, Level: txn}, {Name: meta.GroupVersionFeature, Level: group},
+	}
+	sh.Features = append(changeable(true), client.Feature{Name: meta.TransactionVersionFeature, Min: 2, Max: 2}, client.Feature{Name: meta.GroupVersionFeature, Min: 1, Max: 1})
+	spec.Varied, spec.Grower, spec.TxnProtocol1, spec.ConsumerProtocol = true, rng.IntN(5) == 0, txn < 2, group > 0 && rng.IntN(2) == 0
+	for _, limit := range []string{"", "min."} {
+		r.Set("group.consumer."+limit+"session.timeout.ms", "2000")
+		r.Set("group.consumer."+limit+"heartbeat.interval.ms", "500")
+	}
+	if rng.IntN(4) == 0 {
+		r.Set("log.dirs", []string{"/data,/more", "/data,/more,/third"}[rng.IntN(2)])
+	}
+	if spec.Events && rng.IntN(5) == 0 {
+		r.Tiers = &harness.Tiers{Rand: r.Rand("tiering")}
+	}
+	workload.ConfigureStore(r)
+	return sh
 }
 
 func drawContractShape(rng *rand.Rand, nodes int) harness.Shape {
@@ -59,7 +117,7 @@ func drawContractShape(rng *rand.Rand, nodes int) harness.Shape {
 // favorites then names the faults most likely to break that guarantee.
 func drawApps(rng *rand.Rand) (s apps.Spec, favorites []string) {
 	coin := func() bool { return rng.IntN(2) == 0 }
-	switch rng.IntN(7) {
+	switch rng.IntN(8) {
 	case 0:
 		return apps.Spec{Events: true, Deleter: coin(), Producers: 2 + rng.IntN(2)},
 			[]string{"removed-snapshots", "removed-folder", "empty-volume", "leader-flips"}
@@ -74,8 +132,11 @@ func drawApps(rng *rand.Rand) (s apps.Spec, favorites []string) {
 			[]string{"late-requests", "txn-coordinator-failover"}
 	case 4:
 		return apps.Spec{Events: true, Deleter: rng.IntN(4) == 0, Producers: 3}, []string{"copied-over", "old-segment", "old-folder", "old-derived-files"}
+	case 5:
+		return apps.Spec{Events: true, Table: rng.IntN(4) == 0, Processors: 2 + rng.IntN(2)},
+			[]string{"late-requests", "txn-coordinator-failover", "partition", "leader-flips"}
 	}
-	s = apps.Spec{Table: coin(), Deleter: coin(), Recreator: rng.IntN(4) == 0, Transactions: rng.IntN(3), Consumers: rng.IntN(3)}
+	s = apps.Spec{Table: coin(), Deleter: coin(), Recreator: rng.IntN(4) == 0, Transactions: rng.IntN(3), Consumers: rng.IntN(3), Processors: rng.IntN(4) / 3 * 2}
 	s.Events, s.Producers = !s.Table || coin(), max(1-s.Transactions, rng.IntN(4))
 	return s, nil
 }

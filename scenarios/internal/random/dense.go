@@ -34,6 +34,7 @@ func (p profile) run(r *harness.Run) {
 		if p.Adds(rng, harness.VoterChanges) {
 			sh.Dynamic, sh.Voting = true, harness.ChangingVoters
 		}
+		drawControllers(r, &sh, 5)
 		drawBuilds(r, &sh)
 		exploreCluster(r, rng, sh)
 	} else {

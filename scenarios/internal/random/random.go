@@ -32,6 +32,7 @@ func explore(r *harness.Run, rng *rand.Rand, boot func() bool) {
 		r.CollectClientFailures()
 		return
 	}
+	r.JudgeExits()
 	for _, w := range workloads {
 		w.Setup(r, clients)
 	}

@@ -55,8 +55,8 @@ func (r *Repeater) Run(t *task.T) {
 // createTopic creates the sandbox topic, to which repeated requests that change state are redirected to keep
 // them harmless. Run calls createTopic periodically, because a redirected DeleteTopics can delete the topic.
 func (r *Repeater) createTopic(t *task.T) {
-	resp, _ := r.send(t, oneOf(r.Rand, r.run.Servers...).Addr(), r.Name, &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: longestWaitMs,
-		Topics: []kmsg.CreateTopicsRequestTopic{{Topic: Topic, NumPartitions: 1, ReplicationFactor: int16(min(2, len(r.run.Servers)))}},
+	resp, _ := r.send(t, oneOf(r.Rand, r.run.BrokerNodes...).Addr(), r.Name, &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: longestWaitMs,
+		Topics: []kmsg.CreateTopicsRequestTopic{{Topic: Topic, NumPartitions: 1, ReplicationFactor: int16(min(2, len(r.run.BrokerNodes)))}},
 	}).(*kmsg.CreateTopicsResponse)
 	if resp != nil && resp.Topics[0].ErrorCode == 0 {
 		r.sandbox.topicID = resp.Topics[0].TopicID
@@ -145,7 +145,7 @@ func (r *Repeater) judge(o *original, f *fence, req kmsg.Request, resp kmsg.Resp
 func (r *Repeater) sendHarmless(t *task.T, o *original) {
 	req, listener := r.inVersion(o, r.drawVersion(o)), o.listener
 	if r.Rand.IntN(4) == 0 {
-		listener = fmt.Sprintf("%s:%d", oneOf(r.Rand, r.run.Servers...).Name, oneOf(r.Rand, 9092, 9092, 9093))
+		listener = fmt.Sprintf("%s:%d", oneOf(r.Rand, r.run.BrokerNodes...).Name, oneOf(r.Rand, 9092, 9092, 9093))
 	}
 	if !readOnly(req) && r.Rand.IntN(4) > 0 {
 		r.sandbox.adopt(req)

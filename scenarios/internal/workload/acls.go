@@ -127,8 +127,8 @@ func describeACLs(t *task.T, e *client.Env, addr string) (aclList, bool) {
 // read polls a fetch session at addr as the tenant, and calls DescribeAcls there before and after each poll.
 // If both calls return the same ACLs, the poll must have been authorized according to them.
 func (w *acls) read(t *task.T, e *client.Env, addr string) {
-	i := slices.IndexFunc(w.r.Servers, func(s *harness.Server) bool { return s.Addr() == addr })
-	s := &watchedSession{server: w.r.Servers[i], version: oneOf[int16](e.Rand, 11, 12, 16)}
+	i := slices.IndexFunc(w.r.BrokerNodes, func(s *harness.Server) bool { return s.Addr() == addr })
+	s := &watchedSession{server: w.r.BrokerNodes[i], version: oneOf[int16](e.Rand, 11, 12, 16)}
 	defer s.disconnect()
 	for _, topic := range w.r.Topics {
 		s.parts = append(s.parts, watchedPartition{topic: topic})
@@ -178,7 +178,7 @@ func (w *acls) Check(r *harness.Run) {
 
 func (w *acls) converged(t *task.T, e *client.Env) error {
 	var agreed *aclList
-	for _, s := range w.r.Servers {
+	for _, s := range w.r.BrokerNodes {
 		if s.Gone {
 			continue
 		}

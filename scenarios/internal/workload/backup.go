@@ -57,7 +57,7 @@ func (recordBackup) Check(r *harness.Run) {
 	caughtUp := map[*harness.Server]bool{}
 	r.RequireNonePending("the backup catches up", harness.InSyncWithin, func() []string {
 		pending := []string{}
-		for _, s := range r.Servers {
+		for _, s := range r.BrokerNodes {
 			if !s.Ready() || caughtUp[s] {
 				continue
 			}

@@ -56,6 +56,12 @@ func All() []Workload {
 	}
 }
 
+// ConfigureStore draws the settings of tiered storage and the backup, for a run without these workloads.
+func ConfigureStore(r *harness.Run) {
+	new(tiers).Configure(r)
+	recordBackup{}.Configure(r)
+}
+
 // checkOnly adapts a function to a Workload that has only a Check step.
 type checkOnly func(r *harness.Run)
 

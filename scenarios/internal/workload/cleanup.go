@@ -137,9 +137,9 @@ func (w *cleanup) createTopic(r *harness.Run) *client.Topic {
 // producers and consumers to use.
 func createShared(r *harness.Run, rng *rand.Rand, topic *client.Topic, configs [][2]string) bool {
 	if r.Cluster != nil {
-		topic.Replication, topic.MinInsync = int16(min(3, len(r.Servers))), 2
+		topic.Replication, topic.MinInsync = int16(min(3, len(r.BrokerNodes))), 2
 		if r.Settings["min.insync.replicas"] != "2" { // this run is allowed to lose data
-			topic.MinInsync, topic.Unclean = min(1+rng.IntN(2), len(r.Servers)), rng.IntN(2) == 0
+			topic.MinInsync, topic.Unclean = min(1+rng.IntN(2), len(r.BrokerNodes)), rng.IntN(2) == 0
 			if r.Focus == successorFault { // so that a new leader accepts writes while it is alone in the ISR
 				topic.MinInsync, topic.Unclean = 1, rng.IntN(4) > 0
 			}
@@ -191,7 +191,7 @@ func (w *cleanup) changePolicies(t *task.T, r *harness.Run, e *client.Env, topic
 func (w *cleanup) Check(r *harness.Run) {
 	w.watch.NoteIdle()
 	w.idleSince = map[int32]int64{}
-	for _, s := range r.Servers {
+	for _, s := range r.BrokerNodes {
 		w.idleSince[s.ID] = s.UnixMilli()
 	}
 	if p := w.watch.Policies[keyedTopic]; len(p) == 1 && !p[0].Compact {

@@ -177,7 +177,7 @@ func (w *credentials) Check(r *harness.Run) {
 // credential.
 func (w *credentials) converged(t *task.T, e *client.Env) error {
 	agreed := -1
-	for _, s := range w.r.Servers {
+	for _, s := range w.r.BrokerNodes {
 		if s.Gone {
 			continue
 		}

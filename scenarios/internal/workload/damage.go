@@ -88,12 +88,12 @@ func (d *damage) schedule(mean time.Duration) {
 			return
 		}
 		d.schedule(mean + mean/8)
-		for _, s := range d.r.Servers {
+		for _, s := range d.r.BrokerNodes {
 			if s.Incarnation() == nil && d.rng.IntN(2) == 0 {
 				d.removeSegment(s)
 			}
 		}
-		s := d.r.Servers[d.rng.IntN(len(d.r.Servers))]
+		s := d.r.BrokerNodes[d.rng.IntN(len(d.r.BrokerNodes))]
 		path := d.pickSegment(s)
 		accesses := s.Disk.Accesses(path)
 		if path == "" || accesses < 0 || d.readsMayLinger(s) {
@@ -234,7 +234,7 @@ func (site *damageSite) locate(batches []logfile.Batch, data []byte, at int64, c
 
 // logStart is the highest stored log start offset of the partition's replicas.
 func (d *damage) logStart(partition string) (start int64) {
-	for _, s := range d.r.Servers {
+	for _, s := range d.r.BrokerNodes {
 		for _, dir := range s.Recovery.LogDirs {
 			start = max(start, s.Recovery.ReadCheckpoint(dir + "/log-start-offset-checkpoint")[partition])
 		}
@@ -302,7 +302,7 @@ func (d *damage) operate() {
 			d.r.Failf(checker.NoDamageServed, site.server.Where(site.partition), "damaged bytes of offsets [%d, %d) were served", site.from, site.to)
 		}
 		due := site.reported != 0 && d.r.World.Now().Sub(site.reported) > operatorDelay && site.folder() != ""
-		if due && !slices.ContainsFunc(d.r.Servers, func(s *harness.Server) bool { return d.hasCopy(s, site) }) {
+		if due && !slices.ContainsFunc(d.r.BrokerNodes, func(s *harness.Server) bool { return d.hasCopy(s, site) }) {
 			d.r.World.Probe("damage-without-copy")
 			site.Remove()
 		}

@@ -20,7 +20,7 @@ func drawExtremes(r *harness.Run, c *Clients) {
 		return
 	}
 	topic := &client.Topic{
-		Name: oneOf(rng, "extreme", "e.-_1-0", strings.Repeat("e", 249)), Partitions: 1, Replication: int16(min(3, len(r.Servers))),
+		Name: oneOf(rng, "extreme", "e.-_1-0", strings.Repeat("e", 249)), Partitions: 1, Replication: int16(min(3, len(r.BrokerNodes))),
 		MaxBatchBytes: int(harness.LogUniform[int64](rng, 1<<10, 256<<10)),
 	}
 	if rng.IntN(16) == 0 {
@@ -62,7 +62,7 @@ func gappedSegments(r *harness.Run, rng *rand.Rand, partition string) map[int64]
 				r.Archive(partition).AddGap(next, offset, 0)
 			}
 			batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1},
-				[]client.Record{{Timestamp: r.Servers[0].LatestUnixMilli(), Key: []byte{byte(rng.IntN(8))}, Value: []byte("old")}})
+				[]client.Record{{Timestamp: r.BrokerNodes[0].LatestUnixMilli(), Key: []byte{byte(rng.IntN(8))}, Value: []byte("old")}})
 			binary.BigEndian.PutUint64(batch, uint64(offset))
 			binary.BigEndian.PutUint32(batch[12:], 0) // the leader epoch
 			segments[base], next = append(segments[base], batch...), offset+1

@@ -32,7 +32,7 @@ func (w *fetchSessions) Setup(r *harness.Run, c *Clients) {
 	if !r.Profile.Draws(rng, harness.FetchSessions, 3) {
 		return
 	}
-	for _, server := range r.Servers {
+	for _, server := range r.BrokerNodes {
 		s := &watchedSession{server: server, version: int16(7 + rng.IntN(12)), isolation: int8(rng.IntN(2))}
 		for _, topic := range r.Topics {
 			for index := range topic.Partitions {

@@ -81,7 +81,7 @@ func addMembers(r *harness.Run, c *Clients, g *groupclient.Group, name string, m
 
 func (w *mixedGroups) create(t *task.T, e *client.Env, r *harness.Run) {
 	create := func(name string, partitions int32, replicas int, configs ...[2]string) *client.Topic {
-		topic := &client.Topic{Name: name, Partitions: partitions, Replication: int16(min(replicas, len(r.Servers)))}
+		topic := &client.Topic{Name: name, Partitions: partitions, Replication: int16(min(replicas, len(r.BrokerNodes)))}
 		if err := client.Create(t, e, topic, configs); err != nil {
 			r.Failf(checker.StepsSucceed, name, "%v", err)
 		}

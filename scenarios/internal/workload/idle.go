@@ -44,7 +44,7 @@ func (w *longIdle) Check(r *harness.Run) {
 	if w.rng == nil || !r.Gate(harness.TimingPart, "long-idle").Pass() {
 		return
 	}
-	topic := &client.Topic{Name: "idle", Partitions: 1, Replication: int16(min(3, len(r.Servers)))}
+	topic := &client.Topic{Name: "idle", Partitions: 1, Replication: int16(min(3, len(r.BrokerNodes)))}
 	if !createPrivate(r, topic, [][2]string{{"retention.ms", "604800000"}, {"message.timestamp.type", "LogAppendTime"}}) ||
 		!w.ask(r, "a record and an offset are stored", func(m *model.Client) bool { return m.LeaveRemains(topic) }) {
 		return

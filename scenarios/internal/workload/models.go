@@ -42,7 +42,7 @@ func drawModels(r *harness.Run, c *Clients) {
 	addModel(r, c, harness.AdminModels, "administrator", func(m *model.Client) { m.Administer(topics) })
 	addModel(r, c, harness.AdminModels, "recreator", func(m *model.Client) { m.CheckRecreation("recreated") })
 	addModel(r, c, harness.AdminModels, "topic-model", func(m *model.Client) { m.CheckTopicChanges("changed") })
-	topic := &client.Topic{Name: "aged", Partitions: 1, Replication: int16(min(3, len(r.Servers))), MaxBatchBytes: 600}
+	topic := &client.Topic{Name: "aged", Partitions: 1, Replication: int16(min(3, len(r.BrokerNodes))), MaxBatchBytes: 600}
 	if addModel(r, c, harness.WriteModel, "write-model", func(m *model.Client) { m.CheckWrites(topic) }) {
 		createAged(r, topic)
 	}
@@ -91,7 +91,7 @@ func replaceLog(r *harness.Run, topic *client.Topic, probe string, build func() 
 	}
 	var replicas []replica
 	r.World.Run(nil, 100*time.Millisecond)
-	for _, s := range r.Servers {
+	for _, s := range r.BrokerNodes {
 		for _, dir := range s.Recovery.Dirs() {
 			if oracle.Base(dir) == topic.Name+"-0" && len(s.Recovery.ParseLogs(dir).Segments) == 1 {
 				replicas = append(replicas, replica{s, dir})

@@ -29,7 +29,7 @@ type moves struct {
 
 func (w *moves) setup(r *harness.Run, c *Clients) {
 	rng := r.Rand("planned moves")
-	if len(r.Servers) < 2 || len(r.Topics) == 0 || !r.Profile.Draws(rng, harness.PlannedMoves, 3) {
+	if len(r.BrokerNodes) < 2 || len(r.Topics) == 0 || !r.Profile.Draws(rng, harness.PlannedMoves, 3) {
 		return
 	}
 	for _, topic := range r.Topics { // treat every partition as replicated, because even a sole replica has a follower while it moves
@@ -72,7 +72,7 @@ func setAutoRebalance(r *harness.Run, settings [][2]string) {
 func alterBroker(r *harness.Run, broker, name string, value *string) {
 	eventually(r, checker.MetadataMatchesLog, func(t *task.T, e *client.Env) error {
 		req := procedure.BrokerConfigRequest(broker, name, value)
-		resp, ok := callOnce(t, e, oneOf(e.Rand, r.Servers...).Addr(), req).(*kmsg.IncrementalAlterConfigsResponse)
+		resp, ok := callOnce(t, e, oneOf(e.Rand, r.BrokerNodes...).Addr(), req).(*kmsg.IncrementalAlterConfigsResponse)
 		if !ok || resp.Resources[0].ErrorCode != 0 {
 			return fmt.Errorf("%s cannot be changed: %+v", name, resp)
 		}
@@ -81,10 +81,10 @@ func alterBroker(r *harness.Run, broker, name string, value *string) {
 }
 
 func (w *moves) addOperator(r *harness.Run, rng *rand.Rand, c *Clients) {
-	s := oneOf(rng, r.Servers...)
+	s := oneOf(rng, r.BrokerNodes...)
 	possible := []procedure.Procedure{procedure.Rebalance(), procedure.Resize()}
 	cordoning := len(possible) // procedures at this index or later cordon the broker s or one of its log directories
-	if len(r.Servers) > 3 {
+	if len(r.BrokerNodes) > 3 {
 		possible = append(possible, procedure.Decommission(s), procedure.Decommission(s))
 	}
 	if dirs := s.Recovery.LogDirs; len(dirs) > 1 {

@@ -34,7 +34,9 @@ func drawOperator(rng *rand.Rand, r *harness.Run, w *Clients) {
 		e, group := r.Env(5 * time.Second)
 		o := &client.Operator{Env: e, Topics: r.Topics, Ops: 5 + rng.IntN(30), Pace: r.Pace(rng, 100*time.Millisecond, 4*time.Second)}
 		for _, s := range r.Servers {
-			o.Brokers = append(o.Brokers, s.ID)
+			if !s.ControllerOnly {
+				o.Brokers = append(o.Brokers, s.ID)
+			}
 			if r.Cluster.Dynamic && r.Cluster.Voting != harness.FixedVoters && (s.Voter || r.Cluster.Voting == harness.ChangingVoters) {
 				o.Voters = append(o.Voters, client.Candidate{ID: s.ID, Host: s.Name, Port: 9093, Directory: func() ([16]byte, bool) { return s.DirectoryID(s.Recovery.LogDirs[0]) }})
 			}
@@ -47,10 +49,10 @@ func drawOperator(rng *rand.Rand, r *harness.Run, w *Clients) {
 }
 
 // drawRaise may add a client that raises kraft.version to 1. It does so in half of the runs that have a static
-// quorum.
+// quorum, unless voters may lose their disks.
 func drawRaise(r *harness.Run, w *Clients) {
 	rng := r.Rand("raise")
-	if r.Cluster.Dynamic || r.Cluster.Voting == harness.ReplacedVoters || rng.IntN(2) == 0 {
+	if r.Cluster.Dynamic || r.Cluster.Voting == harness.ReplacedVoters || r.BlackBox != nil || rng.IntN(2) == 0 {
 		return
 	}
 	e, group := r.Env(5 * time.Second)
@@ -81,7 +83,7 @@ func drawDirMoves(r *harness.Run, w *Clients) {
 	}
 	e, group := r.Env(5 * time.Second)
 	m := &client.DirMover{Env: e, Topics: r.Topics, Dirs: dirs, Ops: 10 + rng.IntN(60), Pace: r.Pace(rng, 50*time.Millisecond, 2*time.Second), Did: r.CountFault}
-	for _, s := range r.Servers {
+	for _, s := range r.BrokerNodes {
 		m.Brokers = append(m.Brokers, s.Addr())
 	}
 	m.Cordoned = func(addr string) bool { return addr == w.cordoned }

@@ -68,8 +68,8 @@ func (w *policies) changeTopic(t *task.T, e *client.Env, addr string) {
 
 func (w *policies) drawRequest(rng *rand.Rand, name string) kmsg.Request {
 	var replicas []int32
-	for _, i := range rng.Perm(len(w.r.Servers))[rng.IntN(len(w.r.Servers)):] {
-		replicas = append(replicas, w.r.Servers[i].ID)
+	for _, i := range rng.Perm(len(w.r.BrokerNodes))[rng.IntN(len(w.r.BrokerNodes)):] {
+		replicas = append(replicas, w.r.BrokerNodes[i].ID)
 	}
 	// With the shortest timeout, a change is often committed after its request has timed out.
 	timeoutMs, minISR := oneOf[int32](rng, 1, 1000, 1000), fmt.Sprint(1+rng.IntN(3))

@@ -50,7 +50,7 @@ func (w *procedures) Setup(r *harness.Run, c *Clients) {
 		possible = append(possible, repair)
 	}
 	if w.hanging {
-		own.Replication, possible = int16(min(3, len(r.Servers))), []procedure.Procedure{procedure.AbortHanging(own)}
+		own.Replication, possible = int16(min(3, len(r.BrokerNodes))), []procedure.Procedure{procedure.AbortHanging(own)}
 	}
 	if len(possible) == 0 {
 		return

@@ -47,7 +47,7 @@ func (w *producerFlood) Setup(r *harness.Run, c *Clients) {
 	if !w.active || r.SASL != nil { // with SASL, all clients have the same principal, and are throttled together
 		return
 	}
-	topic := &client.Topic{Name: "flood", Partitions: floodPartitions, Replication: int16(min(3, len(r.Servers)))}
+	topic := &client.Topic{Name: "flood", Partitions: floodPartitions, Replication: int16(min(3, len(r.BrokerNodes)))}
 	if !createPrivate(r, topic, [][2]string{{"cleanup.policy", "delete"}}) {
 		return
 	}
@@ -55,7 +55,7 @@ func (w *producerFlood) Setup(r *harness.Run, c *Clients) {
 	w.topic, w.env, w.group, w.nextID = topic, &e, group, 1<<40
 	c.Add(group, "producer-flood", func(t *task.T) {
 		for bursts := 8; bursts > 0 && !e.Enough(); bursts-- {
-			w.burst(t, r, r.Servers[e.Rand.IntN(len(r.Servers))].Addr(), 1+e.Rand.IntN(150))
+			w.burst(t, r, r.BrokerNodes[e.Rand.IntN(len(r.BrokerNodes))].Addr(), 1+e.Rand.IntN(150))
 			t.Sleep(t.Now().Add(r.Pace(e.Rand, 50*time.Millisecond, 4*time.Second)))
 		}
 	})
@@ -103,7 +103,7 @@ func (w *producerFlood) Check(r *harness.Run) {
 	if w.topic == nil || r.Aborted() {
 		return
 	}
-	for _, s := range r.Servers {
+	for _, s := range r.BrokerNodes {
 		if !s.Up() || !s.Config.IsBroker || r.ProducersMayExpire() {
 			continue
 		}
@@ -120,7 +120,7 @@ func (w *producerFlood) Check(r *harness.Run) {
 	}
 	eventually(r, checker.StepsSucceed, func(t *task.T, e *client.Env) error { // free the state, so that no node stays stuck
 		req := &kmsg.DeleteTopicsRequest{Version: 5, TimeoutMillis: 3000, TopicNames: []string{w.topic.Name}}
-		resp, _ := callOnce(t, e, r.Servers[e.Rand.IntN(len(r.Servers))].Addr(), req).(*kmsg.DeleteTopicsResponse)
+		resp, _ := callOnce(t, e, r.BrokerNodes[e.Rand.IntN(len(r.BrokerNodes))].Addr(), req).(*kmsg.DeleteTopicsResponse)
 		if resp == nil || resp.Topics[0].ErrorCode != 0 && resp.Topics[0].ErrorCode != kerr.UnknownTopicOrPartition.Code {
 			return fmt.Errorf("deleting %s: %+v", w.topic.Name, resp)
 		}

@@ -112,7 +112,7 @@ func (w *quotas) Check(r *harness.Run) {
 // each broker, and returns an error unless the broker throttles it exactly when there is a quota.
 func (w *quotas) enforced(t *task.T, e client.Env, rate float64) error {
 	e.Name = "late-" + meteredClient
-	for _, s := range w.r.Servers {
+	for _, s := range w.r.BrokerNodes {
 		if s.Gone {
 			continue
 		}

@@ -16,7 +16,7 @@ func repeat(r *harness.Run, c *Clients, text string, times int, op func(t *task.
 	e, group := r.Env(5 * time.Second)
 	c.Add(group, text, func(t *task.T) {
 		for ; times > 0 && !e.Enough(); times-- {
-			op(t, &e, r.Servers[e.Rand.IntN(len(r.Servers))].Addr())
+			op(t, &e, r.BrokerNodes[e.Rand.IntN(len(r.BrokerNodes))].Addr())
 			t.Sleep(t.Now().Add(r.Pace(e.Rand, 50*time.Millisecond, 4*time.Second)))
 		}
 	})

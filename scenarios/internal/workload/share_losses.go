@@ -27,7 +27,7 @@ type shareLosses struct {
 func (w *shareLosses) watch(r *harness.Run) {
 	w.pruned = map[int32][]int64{}
 	r.Require("a node knows "+shareStateTopic, time.Minute, func() bool {
-		for _, s := range r.Servers {
+		for _, s := range r.BrokerNodes {
 			if image := s.Image(); image != nil && image.Topic(shareStateTopic) != nil {
 				w.partitions = int32(len(image.Topic(shareStateTopic).Partitions))
 			}

@@ -45,7 +45,7 @@ func (w *shareState) Configure(r *harness.Run) {
 
 // createShareStateTopic creates __share_group_state with few partitions and small segments, unless it exists.
 func createShareStateTopic(r *harness.Run, rng *rand.Rand) (ok bool) {
-	topic := &client.Topic{Name: meta.ShareStateTopic, Partitions: 1 + rng.Int32N(2), Replication: int16(min(3, len(r.Servers)))}
+	topic := &client.Topic{Name: meta.ShareStateTopic, Partitions: 1 + rng.Int32N(2), Replication: int16(min(3, len(r.BrokerNodes)))}
 	return createShareTopic(r, topic, [][2]string{
 		{"cleanup.policy", "delete"}, {"retention.ms", "-1"}, {"retention.bytes", "-1"},
 		{"min.insync.replicas", strconv.Itoa(min(int(topic.Replication), 2))},

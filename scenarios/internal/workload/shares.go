@@ -132,7 +132,7 @@ func (w *shares) chooseTopics(r *harness.Run) {
 // createTopics creates __share_group_state and the dead-letter topic. In most runs they are configured so that
 // acknowledged records survive a power loss.
 func (w *shares) createTopics(r *harness.Run) bool {
-	replicas := int16(min(3, len(r.Servers)))
+	replicas := int16(min(3, len(r.BrokerNodes)))
 	configs := [][2]string{
 		{"cleanup.policy", "delete"}, {"retention.ms", "-1"}, {"retention.bytes", "-1"}, {"min.insync.replicas", fmt.Sprint(min(replicas, 2))},
 		{"unclean.leader.election.enable", "false"},
@@ -161,7 +161,7 @@ func (w *shares) configureGroup(r *harness.Run) bool {
 		return configure(t, e, kmsg.ConfigResourceTypeGroupConfig, w.group.ID, settings)
 	})
 	return r.Require("every node knows the share group's settings", time.Minute, func() bool {
-		return !slices.ContainsFunc(r.Servers, func(s *harness.Server) bool {
+		return !slices.ContainsFunc(r.BrokerNodes, func(s *harness.Server) bool {
 			return s.Image() == nil || len(s.Image().Config(meta.GroupResource, w.group.ID)) == 0
 		})
 	})
@@ -199,7 +199,7 @@ func (w *shares) Start(r *harness.Run) {
 // watchPauses fills in the history's MissedPauses. A restarted broker has forgotten its pauses.
 func (w *shares) watchPauses(r *harness.Run) {
 	h, boots := &w.group.History, map[*harness.Server]int{}
-	for _, s := range r.Servers {
+	for _, s := range r.BrokerNodes {
 		boots[s] = s.Boots
 	}
 	r.OnFact(func(s *harness.Server, fact any) {

@@ -85,7 +85,7 @@ func (w *shares) readQueue(r *harness.Run, p *shareclient.Partition) {
 		}
 	}
 	if r.Monitor != nil {
-		highest, _ := r.Monitor.HighestStart(r.Servers[0].Node, p.Name)
+		highest, _ := r.Monitor.HighestStart(r.BrokerNodes[0].Node, p.Name)
 		p.Deleted = max(p.Deleted, highest)
 	}
 }

@@ -137,7 +137,7 @@ func (w *slowClients) Check(r *harness.Run) {
 		return
 	}
 	var brokers []string
-	for _, s := range r.Servers {
+	for _, s := range r.BrokerNodes {
 		if !s.Gone {
 			brokers = append(brokers, s.Addr())
 		}

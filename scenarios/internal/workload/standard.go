@@ -24,7 +24,7 @@ func drawStandard(r *harness.Run, c *Clients) {
 			e.Pace = harness.LogUniform(rng, 20*time.Millisecond, 400*time.Millisecond)
 		}
 		if e.Routes != nil {
-			e.Routes.Rack = r.Servers[rng.IntN(len(r.Servers))].Rack
+			e.Routes.Rack = r.BrokerNodes[rng.IntN(len(r.BrokerNodes))].Rack
 		}
 		return e, group
 	}

@@ -97,7 +97,7 @@ func (w *tiers) deletedInTheFuture(key string, keys []string) bool {
 		}
 		below, _, _ := strings.Cut(name, "-")
 		ms, _ := strconv.ParseInt(name[strings.LastIndexByte(name, '-')+1:], 16, 64)
-		return (key == mark || key < below) && slices.ContainsFunc(w.r.Servers, func(s *harness.Server) bool { return s.UnixMilli() < ms })
+		return (key == mark || key < below) && slices.ContainsFunc(w.r.BrokerNodes, func(s *harness.Server) bool { return s.UnixMilli() < ms })
 	})
 }
 
@@ -106,11 +106,11 @@ func (w *tiers) unsettled() string {
 	r := w.r
 	keys := r.World.Store.Keys(remote.Root)
 	for _, key := range keys {
-		if _, _, ours := remote.ParseKey(key); ours && !r.Bucket.Needs(key) && !w.deletedInTheFuture(key, keys) {
+		if _, _, ours := remote.ParseKey(key); ours && !r.Bucket.Needs(key) && !(w.deletedInTheFuture(key, keys) && r.Excuse(checker.SettledTiers, checker.FutureDeletion)) {
 			return "no manifest lists the object " + key
 		}
 	}
-	for _, s := range r.Servers {
+	for _, s := range r.BrokerNodes {
 		for _, folder := range s.Recovery.Dirs() {
 			if why := w.unsettledIn(s, folder); !s.Gone && why != "" {
 				return s.Where(folder) + " " + why
@@ -275,7 +275,7 @@ const maxIdleReads = 7
 // and rejects no offset as out of range (invariant I39).
 func (w *tiers) checkOutage() {
 	r := w.r
-	topic := &client.Topic{Name: "outage", Partitions: 1, Replication: int16(min(3, len(r.Servers)))}
+	topic := &client.Topic{Name: "outage", Partitions: 1, Replication: int16(min(3, len(r.BrokerNodes)))}
 	if !createPrivate(r, topic, [][2]string{{"remote.storage.enable", "true"}, {"local.retention.bytes", "0"}, {"internal.segment.bytes", "1024"}}) {
 		return
 	}

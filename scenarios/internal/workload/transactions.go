@@ -108,7 +108,7 @@ func (w *transactions) Setup(r *harness.Run, c *Clients) {
 
 // createTopic creates a topic with small segments that only this workload uses.
 func (w *transactions) createTopic(r *harness.Run, name, policy string) (partitions []txnclient.Partition) {
-	topic := &client.Topic{Name: name, Partitions: 1 + w.rng.Int32N(3), Replication: int16(min(3, len(r.Servers)))}
+	topic := &client.Topic{Name: name, Partitions: 1 + w.rng.Int32N(3), Replication: int16(min(3, len(r.BrokerNodes)))}
 	configs := [][2]string{
 		{"cleanup.policy", policy}, {"retention.ms", "-1"}, {"retention.bytes", "-1"},
 		{"min.insync.replicas", strconv.Itoa(min(int(topic.Replication), 2+w.rng.IntN(8)/7))},

@@ -136,7 +136,7 @@ func logOf(p txnclient.Partition, stored *store.Partition) transaction.Log {
 // longestReplica reads every replica of p directly from the nodes' disks, and returns the longest log.
 func longestReplica(r *harness.Run, p txnclient.Partition) *store.Partition {
 	longest := new(store.Partition)
-	for _, s := range r.Servers {
+	for _, s := range r.BrokerNodes {
 		for _, path := range s.Recovery.Dirs() {
 			if oracle.Base(path) != p.String() {
 				continue

@@ -25,11 +25,11 @@ func drawReplicaTrimmer(r *harness.Run, c *Clients) {
 	trimmer := &client.Trimmer{Env: e, Topics: r.Topics, Ops: 1000, MaxPause: 50 * time.Millisecond}
 	trimmer.Choose = func(partition string) int64 {
 		m := r.Monitor.Quorum.State.Named(partition)
-		if m == nil || m.Leader <= 0 || !r.Servers[m.Leader-1].Up() {
+		if m == nil || m.Leader <= 0 || !r.BrokerNodes[m.Leader-1].Up() {
 			return -1
 		}
 		ends := r.Monitor.Replicas.Ends(partition)
-		for _, s := range r.Servers {
+		for _, s := range r.BrokerNodes {
 			if at := (target{partition, ends[s.ID]}); at.end > 0 && !s.Up() && tries[at] < maxTries {
 				tries[at]++
 				return at.end + offBy
