@@ -12,6 +12,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/dial"
 	"seedlog/scenarios/internal/wiretap"
 )
 
@@ -27,31 +28,18 @@ type link struct {
 	*client.Env
 	kind int8
 	key  string
-	conn *client.Conn
+	conn dial.Link
 }
 
-func (l *link) close() {
-	if l.conn != nil {
-		l.conn.Close()
-		l.conn = nil
-	}
-}
+func (l *link) close() { l.conn.Close() }
 
 // connect makes one attempt to connect to the coordinator, unless l already has a connection.
 func (l *link) connect(t *task.T) bool {
-	if l.conn != nil {
-		return true
-	}
-	p := client.Open(t, l.Env)
-	defer p.Close()
-	resp, _ := p.Call(t, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorType: l.kind, CoordinatorKey: l.key})
-	if r, ok := resp.(*kmsg.FindCoordinatorResponse); ok && r.ErrorCode == 0 {
-		l.conn, _ = client.Dial(t, l.Net, fmt.Sprintf("%s:%d", r.Host, r.Port), l.Name, t.Now().Add(l.RequestTimeout))
-	}
-	if l.conn == nil {
+	open := l.conn.OpenCoordinator(t, l.Env, l.kind, l.key)
+	if !open {
 		l.sleep(t, time.Second)
 	}
-	return l.conn != nil
+	return open
 }
 
 // call sends a request once, and returns the response and its first error code. If the outcome is in doubt, it
@@ -60,7 +48,7 @@ func (l *link) call(t *task.T, req kmsg.Request) (kmsg.Response, int16) {
 	if !l.connect(t) {
 		return nil, unknown
 	}
-	if resp, err := l.conn.Call(t, req, t.Now().Add(l.RequestTimeout)); err == nil {
+	if resp := l.conn.Call(t, l.Env, req); resp != nil {
 		code := wiretap.FirstError(resp)
 		l.Rec.Note(l.ID, "%s: %s", kmsg.NameForKey(req.Key()), client.CodeName(code))
 		if code != kerr.NotCoordinator.Code && code != kerr.CoordinatorNotAvailable.Code && code != kerr.CoordinatorLoadInProgress.Code {

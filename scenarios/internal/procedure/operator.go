@@ -12,6 +12,7 @@ import (
 	"seedlog/checker/cluster"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/dial"
 	"seedlog/scenarios/internal/harness"
 )
 
@@ -63,17 +64,7 @@ func (o *Operator) anyServer() *harness.Server {
 
 // callAt sends req to s on a new connection, and returns the response, or nil after an error.
 func (o *Operator) callAt(s *harness.Server, req kmsg.Request) kmsg.Response {
-	until := o.T.Now().Add(o.RequestTimeout)
-	conn, err := client.Dial(o.T, o.Net, s.Addr(), o.Name, until)
-	if err != nil {
-		return nil
-	}
-	defer conn.Close()
-	resp, err := conn.Call(o.T, req, until)
-	if err != nil {
-		return nil
-	}
-	return resp
+	return dial.Once(o.T, &o.Env, s.Addr(), req)
 }
 
 func (o *Operator) call(req kmsg.Request) kmsg.Response { return o.callAt(o.anyServer(), req) }

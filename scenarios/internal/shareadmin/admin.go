@@ -11,17 +11,14 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/dial"
 )
-
-// Call sends a request to a broker. It returns nil if there is no response.
-type Call func(t *task.T, e *client.Env, addr string, req kmsg.Request) kmsg.Response
 
 // Admin joins and leaves share groups that no other client uses. It also alters and deletes their offsets, and
 // deletes the groups. Nobody fetches in these groups, so Admin knows which start offsets they may have.
 type Admin struct {
 	client.Env
 	Topic *client.Topic
-	Call  Call
 	// Think is the longest pause between two requests.
 	Think time.Duration
 
@@ -31,11 +28,10 @@ type Admin struct {
 
 // adminGroup is what an Admin knows of one group.
 type adminGroup struct {
-	id   string
-	env  *client.Env
-	call Call
-	// coordinator is the group coordinator's address, or "" if it must be looked up.
-	coordinator string
+	id  string
+	env *client.Env
+	// coordinator has no address if it must be looked up.
+	coordinator dial.Link
 	epochs      [3]int32
 	// starts has the last confirmed start offset of each partition, or noState.
 	starts []int64
@@ -58,7 +54,7 @@ func (a *Admin) Run(t *task.T) {
 	for len(a.groups) < adminGroups && !a.Enough() && !t.Stopping() {
 		g := &adminGroup{starts: slices.Repeat([]int64{noState}, int(a.Topic.Partitions)), doubtful: make([][]int64, a.Topic.Partitions)}
 		g.setAt = slices.Repeat([]int64{int64(a.Rec.Now())}, len(g.starts))
-		g.id, g.env, g.call = fmt.Sprintf("%s-%d", a.Name, len(a.groups)), &a.Env, a.Call
+		g.id, g.env = fmt.Sprintf("%s-%d", a.Name, len(a.groups)), &a.Env
 		a.groups = append(a.groups, g)
 		a.use(t, g)
 	}
@@ -92,19 +88,14 @@ func (a *Admin) step(t *task.T, g *adminGroup) {
 
 // ask sends a request to the group's coordinator. It returns nil if there is no response.
 func (g *adminGroup) ask(t *task.T, req kmsg.Request) kmsg.Response {
-	if g.coordinator == "" {
-		p := client.Open(t, g.env)
-		resp, _ := p.Call(t, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: g.id})
-		p.Close()
-		found, ok := resp.(*kmsg.FindCoordinatorResponse)
-		if !ok || found.ErrorCode != 0 {
-			return nil
-		}
-		g.coordinator = fmt.Sprintf("%s:%d", found.Host, found.Port)
+	if g.coordinator.Addr == "" && !g.coordinator.OpenCoordinator(t, g.env, 0, g.id) {
+		g.coordinator.Addr = ""
+		return nil
 	}
-	resp := g.call(t, g.env, g.coordinator, req)
+	defer g.coordinator.Close()
+	resp := g.coordinator.Call(t, g.env, req)
 	if resp == nil {
-		g.coordinator = ""
+		g.coordinator.Addr = ""
 	}
 	return resp
 }
@@ -117,7 +108,7 @@ func (g *adminGroup) refused(code int16) bool {
 	case kerr.NonEmptyGroup, kerr.GroupIDNotFound, kerr.UnknownMemberID, kerr.FencedMemberEpoch:
 		return true
 	default:
-		g.coordinator = ""
+		g.coordinator.Addr = ""
 	}
 	return false
 }

@@ -10,6 +10,7 @@ import (
 	"seedlog/checker/queue"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/dial"
 )
 
 // Group is a share group with the partitions that its members consume.
@@ -62,49 +63,12 @@ func (g *Group) noteAssigned(a *kmsg.ShareGroupHeartbeatResponseAssignment) {
 	}
 }
 
-// link is a connection to a broker, opened on demand.
-type link struct {
-	addr string
-	conn *client.Conn
-}
-
-// call sends req and returns the response. If there is none, it disconnects and returns nil.
-func (l *link) call(t *task.T, e *client.Env, req kmsg.Request) kmsg.Response {
-	until := t.Now().Add(e.RequestTimeout)
-	if l.conn == nil && l.addr != "" {
-		l.conn, _ = client.Dial(t, e.Net, l.addr, e.Name, until)
-	}
-	if l.conn == nil {
-		return nil
-	}
-	resp, err := l.conn.Call(t, req, until)
-	if err != nil {
-		l.close()
-		return nil
-	}
-	return resp
-}
-
-func (l *link) close() {
-	if l.conn != nil {
-		l.conn.Close()
-		l.conn = nil
-	}
-}
-
 // askCoordinator sends a request to the group's coordinator.
 func (m *Member) askCoordinator(t *task.T, req kmsg.Request) kmsg.Response {
-	if m.coordinator.conn == nil {
-		p := client.Open(t, &m.Env)
-		resp, _ := p.Call(t, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: m.Group.ID})
-		p.Close()
-		found, ok := resp.(*kmsg.FindCoordinatorResponse)
-		if !ok || found.ErrorCode != 0 {
-			return nil
-		}
-		m.coordinator.addr = fmt.Sprintf("%s:%d", found.Host, found.Port)
+	if !m.coordinator.OpenCoordinator(t, &m.Env, 0, m.Group.ID) {
+		return nil
 	}
-	return m.coordinator.call(t, &m.Env, req)
+	return m.coordinator.Call(t, &m.Env, req)
 }
 
 // heartbeat sends a ShareGroupHeartbeat, at most once a second. That keeps the member in the group, and makes
@@ -127,7 +91,7 @@ func (m *Member) heartbeat(t *task.T) {
 		}
 		return
 	}
-	m.coordinator.close()
+	m.coordinator.Close()
 	m.epoch, m.heartbeatAt = 0, t.Now().Add(300*time.Millisecond)
 }
 
@@ -164,7 +128,7 @@ func (m *Member) readStartOffsets(t *task.T) (ok bool) {
 	req := &kmsg.DescribeShareGroupOffsetsRequest{Version: 1, Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: m.Group.ID}}}
 	resp, ok := m.askCoordinator(t, req).(*kmsg.DescribeShareGroupOffsetsResponse)
 	if !ok || resp.Groups[0].ErrorCode != 0 {
-		m.coordinator.close()
+		m.coordinator.Close()
 		return false
 	}
 	for _, topic := range resp.Groups[0].Topics {
@@ -186,10 +150,8 @@ func (m *Member) listOffset(t *task.T, p *Partition, timestamp int64) int64 {
 		req.IsolationLevel = 1
 	}
 	for range 10 {
-		var l link
-		l.addr, _ = m.Find(t, p.Topic, p.Index)
-		resp, ok := l.call(t, &m.Env, req).(*kmsg.ListOffsetsResponse)
-		if l.close(); ok && resp.Topics[0].Partitions[0].ErrorCode == 0 {
+		addr, _ := m.Find(t, p.Topic, p.Index)
+		if resp, ok := dial.Once(t, &m.Env, addr, req).(*kmsg.ListOffsetsResponse); ok && resp.Topics[0].Partitions[0].ErrorCode == 0 {
 			return resp.Topics[0].Partitions[0].Offset
 		}
 		m.Outdated()

@@ -8,6 +8,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/dial"
 )
 
 // Reaction is what a member does when it has a poison record.
@@ -31,7 +32,7 @@ type Member struct {
 	// Think is the longest pause between two rounds. In a round, the member sends one request to each leader.
 	Think time.Duration
 
-	coordinator link
+	coordinator dial.Link
 	epoch       int32
 	heartbeatAt clock.Instant
 	sessions    []*session
@@ -57,7 +58,7 @@ func (m *Member) close(t *task.T) {
 		}
 		s.close()
 	}
-	m.coordinator.close()
+	m.coordinator.Close()
 	m.CloseRoutes()
 }
 
@@ -111,9 +112,9 @@ func (m *Member) reactToPoison() {
 }
 
 func (m *Member) sessionAt(addr string) *session {
-	i := slices.IndexFunc(m.sessions, func(s *session) bool { return s.addr == addr })
+	i := slices.IndexFunc(m.sessions, func(s *session) bool { return s.link.Addr == addr })
 	if i < 0 {
-		i, m.sessions = len(m.sessions), append(m.sessions, &session{Member: m, link: link{addr: addr}})
+		i, m.sessions = len(m.sessions), append(m.sessions, &session{Member: m, link: dial.Link{Addr: addr}})
 	}
 	return m.sessions[i]
 }

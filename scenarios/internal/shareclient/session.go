@@ -13,12 +13,13 @@ import (
 	"seedlog/checker/queue"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/dial"
 )
 
 // session is a member's share session with one broker.
 type session struct {
 	*Member
-	link
+	link               dial.Link
 	id                 int // the session's number in the history
 	epoch              int32
 	wanted, partitions []*Partition // wanted is what the next request should fetch; partitions is what the broker's session has
@@ -36,7 +37,7 @@ type held struct {
 	notBefore   time.Duration // the earliest time to acknowledge it, which simulates slow processing
 }
 
-func (s *session) close() { s.link.close() }
+func (s *session) close() { s.link.Close() }
 
 func (s *session) reset() { s.epoch, s.partitions, s.held = 0, nil, nil }
 
@@ -140,7 +141,7 @@ func (s *session) acknowledge(t *task.T, closing bool) {
 		}
 		req.Topics = append(req.Topics, kmsg.ShareAcknowledgeRequestTopic{TopicID: x.p.Topic.ID, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{p}})
 	}
-	resp, ok := s.call(t, &s.Env, req).(*kmsg.ShareAcknowledgeResponse)
+	resp, ok := s.link.Call(t, &s.Env, req).(*kmsg.ShareAcknowledgeResponse)
 	if !ok {
 		resp = &kmsg.ShareAcknowledgeResponse{ErrorCode: kerr.NetworkException.Code}
 	}
@@ -186,7 +187,7 @@ func (s *session) fetchRequest(all []*sent) *kmsg.ShareFetchRequest {
 func (s *session) fetch(t *task.T) (delivered bool) {
 	now := s.Group.Now()
 	all := s.takeAcks(now, false)
-	resp, ok := s.call(t, &s.Env, s.fetchRequest(all)).(*kmsg.ShareFetchResponse)
+	resp, ok := s.link.Call(t, &s.Env, s.fetchRequest(all)).(*kmsg.ShareFetchResponse)
 	if !ok {
 		resp = &kmsg.ShareFetchResponse{ErrorCode: kerr.NetworkException.Code}
 	}
@@ -227,7 +228,7 @@ func (s *session) receive(p *Partition, got *kmsg.ShareFetchResponseTopicPartiti
 
 func (s *session) grantOf(p *Partition, a kmsg.ShareFetchResponseTopicPartitionAcquiredRecord, asked queue.Moment) *queue.Grant {
 	for _, g := range slices.Backward(p.Grants) {
-		if g.Event > asked.Event && g.Member == s.Name && g.Broker == s.addr && g.First == a.FirstOffset && g.Last == a.LastOffset && g.Count == a.DeliveryCount {
+		if g.Event > asked.Event && g.Member == s.Name && g.Broker == s.link.Addr && g.First == a.FirstOffset && g.Last == a.LastOffset && g.Count == a.DeliveryCount {
 			return g
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"seedlog/checker/transaction"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/dial"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/wiretap"
 )
@@ -26,7 +27,7 @@ type Client struct {
 	client.Env
 	History *transaction.History
 
-	conns        map[string]*client.Conn
+	conns        map[string]*dial.Link
 	coordinators map[coordinator]string
 	lastAddr     string // the address that the last request went to
 	// unanswered is set when a request got no response, and so may still reach the broker later.
@@ -35,7 +36,7 @@ type Client struct {
 
 // New returns a client without connections.
 func New(e client.Env, h *transaction.History) *Client {
-	return &Client{Env: e, History: h, conns: map[string]*client.Conn{}, coordinators: map[coordinator]string{}}
+	return &Client{Env: e, History: h, conns: map[string]*dial.Link{}, coordinators: map[coordinator]string{}}
 }
 
 // Close closes the connections.
@@ -103,18 +104,14 @@ func (c *Client) once(t *task.T, to destination, req kmsg.Request) (kmsg.Respons
 	if addr == "" {
 		return nil, kerr.NetworkException.Code
 	}
-	until := t.Now().Add(c.RequestTimeout)
 	if c.lastAddr = addr; c.conns[addr] == nil {
-		conn, err := client.Dial(t, c.Net, addr, c.Name, until)
-		if err != nil {
-			return nil, kerr.NetworkException.Code
-		}
-		c.conns[addr] = conn
+		c.conns[addr] = &dial.Link{Addr: addr}
 	}
-	resp, err := c.conns[addr].Call(t, req, until)
-	if err != nil {
-		c.conns[addr].Close()
-		delete(c.conns, addr)
+	if !c.conns[addr].Open(t, &c.Env) {
+		return nil, kerr.NetworkException.Code
+	}
+	resp := c.conns[addr].Call(t, &c.Env, req)
+	if resp == nil {
 		c.unanswered = true
 		return nil, kerr.NetworkException.Code
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
-	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/dial"
 )
 
 // sendLate sends a request after a delay, on a separate connection. To the broker, the request looks like an
@@ -18,13 +18,7 @@ func (p *Producer) sendLate(addr string, req kmsg.Request, within time.Duration)
 	p.unanswered = true
 	p.delayed.Go("delayed request", func(t *task.T) {
 		p.sleep(t, within/256, within)
-		until := t.Now().Add(p.RequestTimeout)
-		conn, err := client.Dial(t, p.Net, addr, p.Name, until)
-		if err != nil {
-			return
-		}
-		defer conn.Close()
-		if _, err := conn.Call(t, req, until); err == nil {
+		if dial.Once(t, &p.Env, addr, req) != nil {
 			p.Probe("txn-late-request")
 		}
 	})

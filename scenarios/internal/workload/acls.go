@@ -15,6 +15,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/config"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/dial"
 	"seedlog/scenarios/internal/harness"
 )
 
@@ -96,7 +97,7 @@ func (w *acls) drawACL(rng *rand.Rand) kmsg.CreateACLsRequestCreation {
 func (w *acls) change(t *task.T, e *client.Env, addr string) {
 	a := w.drawACL(e.Rand)
 	if e.Rand.IntN(3) == 0 {
-		resp, ok := callOnce(t, e, addr, &kmsg.DeleteACLsRequest{Version: 3, Filters: []kmsg.DeleteACLsRequestFilter{{
+		resp, ok := dial.Once(t, e, addr, &kmsg.DeleteACLsRequest{Version: 3, Filters: []kmsg.DeleteACLsRequestFilter{{
 			ResourceType: a.ResourceType, ResourcePatternType: kmsg.ACLResourcePatternTypeAny, Operation: a.Operation, PermissionType: kmsg.ACLPermissionTypeAny,
 		}}}).(*kmsg.DeleteACLsResponse)
 		w.r.CountFault("acl-change", ok && len(resp.Results[0].MatchingACLs) > 0)
@@ -106,7 +107,7 @@ func (w *acls) change(t *task.T, e *client.Env, addr string) {
 	marker := a
 	marker.ResourceType, marker.ResourceName = kmsg.ACLResourceTypeUser, fmt.Sprint("marker-", w.markers)
 	req := &kmsg.CreateACLsRequest{Version: oneOf[int16](e.Rand, 1, 3), Creations: []kmsg.CreateACLsRequestCreation{a, marker}}
-	resp, ok := callOnce(t, e, addr, req).(*kmsg.CreateACLsResponse)
+	resp, ok := dial.Once(t, e, addr, req).(*kmsg.CreateACLsResponse)
 	if ok = ok && resp.Results[1].ErrorCode == 0; ok {
 		w.acknowledged = append(w.acknowledged, marker.ResourceName)
 	}
@@ -114,7 +115,7 @@ func (w *acls) change(t *task.T, e *client.Env, addr string) {
 }
 
 func describeACLs(t *task.T, e *client.Env, addr string) (aclList, bool) {
-	resp, ok := callOnce(t, e, addr, &kmsg.DescribeACLsRequest{
+	resp, ok := dial.Once(t, e, addr, &kmsg.DescribeACLsRequest{
 		Version: 3, ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
 		Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
 	}).(*kmsg.DescribeACLsResponse)

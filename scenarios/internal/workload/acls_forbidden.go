@@ -12,6 +12,7 @@ import (
 	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/dial"
 )
 
 // forbiddenName is the name of the resources that the tenant, a user with restricted ACLs, tries to create. No
@@ -49,7 +50,7 @@ func forbiddenRequests(topic *client.Topic, nowMs int64) []kmsg.Request {
 
 func (w *acls) sendForbidden(t *task.T, e *client.Env, addr string) {
 	req := oneOf(e.Rand, forbiddenRequests(oneOf(e.Rand, w.r.Topics...), t.UnixMilli())...)
-	resp := callOnce(t, w.asTenant(e), addr, req)
+	resp := dial.Once(t, w.asTenant(e), addr, req)
 	if resp == nil {
 		return
 	}
@@ -83,10 +84,10 @@ func firstErrorCode(v reflect.Value) (code int16) {
 // checkNoEffect checks that the broker at addr has no topic, configuration, group or quota that the tenant
 // created.
 func (w *acls) checkNoEffect(t *task.T, e *client.Env, addr string) error {
-	resources, _ := callOnce(t, e, addr, &kmsg.ListConfigResourcesRequest{Version: 1}).(*kmsg.ListConfigResourcesResponse)
-	groups, _ := callOnce(t, e, addr, &kmsg.ListGroupsRequest{}).(*kmsg.ListGroupsResponse)
+	resources, _ := dial.Once(t, e, addr, &kmsg.ListConfigResourcesRequest{Version: 1}).(*kmsg.ListConfigResourcesResponse)
+	groups, _ := dial.Once(t, e, addr, &kmsg.ListGroupsRequest{}).(*kmsg.ListGroupsResponse)
 	filter := []kmsg.DescribeClientQuotasRequestComponent{{EntityType: "client-id", Match: kmsg.StringPtr(forbiddenName)}}
-	limits, _ := callOnce(t, e, addr, &kmsg.DescribeClientQuotasRequest{Components: filter}).(*kmsg.DescribeClientQuotasResponse)
+	limits, _ := dial.Once(t, e, addr, &kmsg.DescribeClientQuotasRequest{Components: filter}).(*kmsg.DescribeClientQuotasResponse)
 	switch {
 	case resources == nil, groups == nil, limits == nil:
 		return errors.New("no response")

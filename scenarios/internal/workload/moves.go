@@ -13,6 +13,7 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/placement"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/dial"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/procedure"
 )
@@ -72,7 +73,7 @@ func setAutoRebalance(r *harness.Run, settings [][2]string) {
 func alterBroker(r *harness.Run, broker, name string, value *string) {
 	eventually(r, checker.MetadataMatchesLog, func(t *task.T, e *client.Env) error {
 		req := procedure.BrokerConfigRequest(broker, name, value)
-		resp, ok := callOnce(t, e, oneOf(e.Rand, r.BrokerNodes...).Addr(), req).(*kmsg.IncrementalAlterConfigsResponse)
+		resp, ok := dial.Once(t, e, oneOf(e.Rand, r.BrokerNodes...).Addr(), req).(*kmsg.IncrementalAlterConfigsResponse)
 		if !ok || resp.Resources[0].ErrorCode != 0 {
 			return fmt.Errorf("%s cannot be changed: %+v", name, resp)
 		}

@@ -9,6 +9,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/config"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/dial"
 	"seedlog/scenarios/internal/harness"
 )
 
@@ -56,12 +57,12 @@ func (w *policies) changePolicy(t *task.T, e *client.Env, addr string) {
 	if e.Rand.IntN(4) == 0 {
 		name, value = oneOf(e.Rand, config.PolicyNamePattern, config.PolicyProtectedPattern), oneOf(e.Rand, "ruled-1", "ruled-1|ruled-12", "ruled-.")
 	}
-	callOnce(t, e, addr, setOrDelete(e.Rand, kmsg.ConfigResourceTypeBroker, "", name, value))
+	dial.Once(t, e, addr, setOrDelete(e.Rand, kmsg.ConfigResourceTypeBroker, "", name, value))
 }
 
 func (w *policies) changeTopic(t *task.T, e *client.Env, addr string) {
 	name := oneOf(e.Rand, "ruled-1", "ruled-2", "ruled-12")
-	if resp, ok := callOnce(t, e, addr, w.drawRequest(e.Rand, name)).(*kmsg.CreateTopicsResponse); ok && resp.Topics[0].ErrorCode == 0 {
+	if resp, ok := dial.Once(t, e, addr, w.drawRequest(e.Rand, name)).(*kmsg.CreateTopicsResponse); ok && resp.Topics[0].ErrorCode == 0 {
 		w.ids[name] = resp.Topics[0].TopicID
 	}
 }

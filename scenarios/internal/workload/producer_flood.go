@@ -11,6 +11,7 @@ import (
 	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/dial"
 	"seedlog/scenarios/internal/harness"
 )
 
@@ -113,14 +114,14 @@ func (w *producerFlood) Check(r *harness.Run) {
 			r.Failf(checker.Liveness, s.Name, "one client has added %d entries of producer state, with a limit of %d", added, floodLimit)
 		}
 		r.Do("beside a flood", time.Minute, func(t *task.T, e *client.Env) {
-			if resp, ok := callOnce(t, e, s.Addr(), w.request(t)).(*kmsg.ProduceResponse); ok && resp.ThrottleMillis >= 1000 && resp.Topics[0].Partitions[0].ErrorCode != 0 {
+			if resp, ok := dial.Once(t, e, s.Addr(), w.request(t)).(*kmsg.ProduceResponse); ok && resp.ThrottleMillis >= 1000 && resp.Topics[0].Partitions[0].ErrorCode != 0 {
 				r.Failf(checker.Liveness, s.Name, "another client's producer is throttled beside a flood: %+v", resp)
 			}
 		})
 	}
 	eventually(r, checker.StepsSucceed, func(t *task.T, e *client.Env) error { // free the state, so that no node stays stuck
 		req := &kmsg.DeleteTopicsRequest{Version: 5, TimeoutMillis: 3000, TopicNames: []string{w.topic.Name}}
-		resp, _ := callOnce(t, e, r.BrokerNodes[e.Rand.IntN(len(r.BrokerNodes))].Addr(), req).(*kmsg.DeleteTopicsResponse)
+		resp, _ := dial.Once(t, e, r.BrokerNodes[e.Rand.IntN(len(r.BrokerNodes))].Addr(), req).(*kmsg.DeleteTopicsResponse)
 		if resp == nil || resp.Topics[0].ErrorCode != 0 && resp.Topics[0].ErrorCode != kerr.UnknownTopicOrPartition.Code {
 			return fmt.Errorf("deleting %s: %+v", w.topic.Name, resp)
 		}

@@ -10,6 +10,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/dial"
 	"seedlog/scenarios/internal/harness"
 )
 
@@ -53,7 +54,7 @@ func quotaChange(clientID string, rate float64) kmsg.Request {
 }
 
 func setQuota(t *task.T, e *client.Env, addr, clientID string, rate float64) bool {
-	resp, ok := callOnce(t, e, addr, quotaChange(clientID, rate)).(*kmsg.AlterClientQuotasResponse)
+	resp, ok := dial.Once(t, e, addr, quotaChange(clientID, rate)).(*kmsg.AlterClientQuotasResponse)
 	return ok && resp.Entries[0].ErrorCode == 0
 }
 
@@ -117,7 +118,7 @@ func (w *quotas) enforced(t *task.T, e client.Env, rate float64) error {
 			continue
 		}
 		setQuota(t, &e, s.Addr(), e.Name, rate)
-		if resp, ok := callOnce(t, &e, s.Addr(), filler(12*meteredRate)).(*kmsg.ProduceResponse); !ok || (resp.ThrottleMillis > 0) != (rate > 0) {
+		if resp, ok := dial.Once(t, &e, s.Addr(), filler(12*meteredRate)).(*kmsg.ProduceResponse); !ok || (resp.ThrottleMillis > 0) != (rate > 0) {
 			return fmt.Errorf("%s returned %+v under a quota of %v", s.Name, resp, rate)
 		}
 	}

@@ -3,8 +3,6 @@ package workload
 import (
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
@@ -20,21 +18,6 @@ func repeat(r *harness.Run, c *Clients, text string, times int, op func(t *task.
 			t.Sleep(t.Now().Add(r.Pace(e.Rand, 50*time.Millisecond, 4*time.Second)))
 		}
 	})
-}
-
-// callOnce sends a request on a new connection. It returns nil if there is no response.
-func callOnce(t *task.T, e *client.Env, addr string, req kmsg.Request) kmsg.Response {
-	until := t.Now().Add(e.RequestTimeout)
-	conn, err := client.Dial(t, e.Net, addr, e.Name, until)
-	if err != nil {
-		return nil
-	}
-	defer conn.Close()
-	resp, err := conn.Call(t, req, until)
-	if err != nil {
-		return nil
-	}
-	return resp
 }
 
 // eventually calls check every second until it succeeds, and fails the run if that takes more than a minute.

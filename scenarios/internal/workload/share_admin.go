@@ -30,7 +30,7 @@ func (w *shareAdmins) setup(r *harness.Run, c *Clients, rng *rand.Rand, topic *c
 	w.losses.watch(r)
 	for range 2 {
 		e, tasks := r.Env(harness.LogUniform(rng, time.Second, 20*time.Second))
-		a := &shareadmin.Admin{Env: e, Topic: topic, Call: callOnce, Think: harness.LogUniform(rng, 100*time.Millisecond, 2*time.Second)}
+		a := &shareadmin.Admin{Env: e, Topic: topic, Think: harness.LogUniform(rng, 100*time.Millisecond, 2*time.Second)}
 		w.admins = append(w.admins, a)
 		c.Add(tasks, "share-admin", a.Run)
 	}

@@ -14,6 +14,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/meta"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/dial"
 	"seedlog/scenarios/internal/harness"
 )
 
@@ -81,7 +82,7 @@ func (w *shareState) Check(r *harness.Run) { w.admins.settle(r) }
 func (w *shareState) burst(t *task.T, e *client.Env, addr string) {
 	group, partition := e.Rand.IntN(len(w.progress)), e.Rand.Int32N(w.topic.Partitions)
 	find := &kmsg.FindCoordinatorRequest{Version: 6, CoordinatorType: 2, CoordinatorKeys: []string{coordinator.ShareKey(stateGroup(group), w.topic.ID, partition)}}
-	found, _ := callOnce(t, e, addr, find).(*kmsg.FindCoordinatorResponse)
+	found, _ := dial.Once(t, e, addr, find).(*kmsg.FindCoordinatorResponse)
 	if found == nil || found.Coordinators[0].ErrorCode != 0 {
 		return
 	}

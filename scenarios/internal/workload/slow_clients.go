@@ -11,6 +11,7 @@ import (
 	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/dial"
 	"seedlog/scenarios/internal/harness"
 )
 
@@ -174,7 +175,7 @@ func writeBeside(t *task.T, e *client.Env, topic *client.Topic) error {
 	var resp kmsg.Response
 	for until := t.Now().Add(progressWithin); t.Now() < until; t.Sleep(t.Now().Add(200 * time.Millisecond)) {
 		if addr, _ := e.Find(t, topic, 0); addr != "" {
-			resp = callOnce(t, e, addr, client.ProduceRequest(topic, 0, 9, -1, batch))
+			resp = dial.Once(t, e, addr, client.ProduceRequest(topic, 0, 9, -1, batch))
 		}
 		if produced, ok := resp.(*kmsg.ProduceResponse); ok && produced.Topics[0].Partitions[0].ErrorCode == 0 {
 			return nil
@@ -189,7 +190,7 @@ func writeBeside(t *task.T, e *client.Env, topic *client.Topic) error {
 func followBeside(t *task.T, e client.Env, addr string) error {
 	e.Name = "node-99"
 	for until := t.Now().Add(progressWithin); t.Now() < until; t.Sleep(t.Now().Add(200 * time.Millisecond)) {
-		if callOnce(t, &e, addr, wideFetch(700, 0)) != nil {
+		if dial.Once(t, &e, addr, wideFetch(700, 0)) != nil {
 			return nil
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/sasl"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/dial"
 	"seedlog/scenarios/internal/harness"
 )
 
@@ -46,16 +47,16 @@ func (w *tokens) manage(t *task.T, e *client.Env, addr string) {
 	n := e.Rand.IntN(4)
 	if n == 0 || len(w.issued) == 0 {
 		req := &kmsg.CreateDelegationTokenRequest{Version: 1 + int16(e.Rand.IntN(3)), MaxLifetimeMillis: -1}
-		if resp, ok := callOnce(t, e, addr, req).(*kmsg.CreateDelegationTokenResponse); ok && resp.ErrorCode == 0 {
+		if resp, ok := dial.Once(t, e, addr, req).(*kmsg.CreateDelegationTokenResponse); ok && resp.ErrorCode == 0 {
 			w.issued = append(w.issued, resp)
 		}
 		return
 	}
 	hmac := w.issued[e.Rand.IntN(len(w.issued))].HMAC
 	if n == 1 {
-		callOnce(t, e, addr, &kmsg.RenewDelegationTokenRequest{Version: 2, HMAC: hmac, RenewTimeMillis: e.Rand.Int64N(60_000)})
+		dial.Once(t, e, addr, &kmsg.RenewDelegationTokenRequest{Version: 2, HMAC: hmac, RenewTimeMillis: e.Rand.Int64N(60_000)})
 	} else {
-		callOnce(t, e, addr, &kmsg.ExpireDelegationTokenRequest{Version: 2, HMAC: hmac, ExpiryPeriodMillis: e.Rand.Int64N(10_000) - 5000})
+		dial.Once(t, e, addr, &kmsg.ExpireDelegationTokenRequest{Version: 2, HMAC: hmac, ExpiryPeriodMillis: e.Rand.Int64N(10_000) - 5000})
 	}
 }
 
