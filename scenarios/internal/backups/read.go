@@ -142,10 +142,10 @@ func (s *Scenario) judge(x *result) {
 		x.Logs[name] = log
 	}
 	v.Merge(backup.Check(s.history(x.base), &x.Restore))
-	if !x.damaged && !x.expiring && len(x.report.Unreadable) > 0 {
+	if !x.damaged && len(x.report.Unreadable) > 0 && !(x.expiring && v.Excuse(checker.RestoredRecords, checker.ExpiredDeletion)) {
 		v.Failf(checker.BackupComplete, "restore", "cannot read %v, although nobody else has changed the bucket", x.report.Unreadable)
 	}
-	if !x.damaged && !x.expiring && len(x.report.Losses()) > 0 {
+	if !x.damaged && len(x.report.Losses()) > 0 && !(x.expiring && v.Excuse(checker.RestoredRecords, checker.ExpiredDeletion)) {
 		v.Failf(checker.BackupComplete, "restore", "reports the losses %q, although nobody else has changed the bucket", x.report.Losses())
 	}
 	if !v.OK() {

@@ -12,6 +12,7 @@ import (
 	"seedlog/checker/cluster"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/dial"
 	"seedlog/scenarios/internal/harness"
 )
 
@@ -57,21 +58,13 @@ func (o *Operator) retry(step func() bool) bool {
 	return true
 }
 
-func (o *Operator) anyServer() *harness.Server { return o.Run.Servers[o.Rand.IntN(len(o.Run.Servers))] }
+func (o *Operator) anyServer() *harness.Server {
+	return o.Run.BrokerNodes[o.Rand.IntN(len(o.Run.BrokerNodes))]
+}
 
 // callAt sends req to s on a new connection, and returns the response, or nil after an error.
 func (o *Operator) callAt(s *harness.Server, req kmsg.Request) kmsg.Response {
-	until := o.T.Now().Add(o.RequestTimeout)
-	conn, err := client.Dial(o.T, o.Net, s.Addr(), o.Name, until)
-	if err != nil {
-		return nil
-	}
-	defer conn.Close()
-	resp, err := conn.Call(o.T, req, until)
-	if err != nil {
-		return nil
-	}
-	return resp
+	return dial.Once(o.T, &o.Env, s.Addr(), req)
 }
 
 func (o *Operator) call(req kmsg.Request) kmsg.Response { return o.callAt(o.anyServer(), req) }
@@ -147,7 +140,7 @@ func hasSeveralDirs(r *harness.Run) bool { return len(r.Servers[0].Recovery.LogD
 // [Decommission].
 func All() []Procedure {
 	return []Procedure{
-		{"broker-replacement", func(r *harness.Run) bool { return len(r.Servers) > 3 }, (*Operator).replaceBroker},
+		{"broker-replacement", func(r *harness.Run) bool { return len(r.BrokerNodes) > 3 }, (*Operator).replaceBroker},
 		{"controller-replacement", func(r *harness.Run) bool { return isCluster(r) && r.Cluster.Voting != harness.ReplacedVoters }, (*Operator).replaceController},
 		{"unclean-election", func(r *harness.Run) bool { return isCluster(r) && slices.ContainsFunc(r.Topics, isUnclean) }, (*Operator).electUncleanly},
 		{"data-disk-replacement", func(r *harness.Run) bool { return isCluster(r) && hasSeveralDirs(r) }, (*Operator).replaceDataDisk},

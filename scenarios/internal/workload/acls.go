@@ -15,6 +15,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/config"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/dial"
 	"seedlog/scenarios/internal/harness"
 )
 
@@ -96,7 +97,7 @@ func (w *acls) drawACL(rng *rand.Rand) kmsg.CreateACLsRequestCreation {
 func (w *acls) change(t *task.T, e *client.Env, addr string) {
 	a := w.drawACL(e.Rand)
 	if e.Rand.IntN(3) == 0 {
-		resp, ok := callOnce(t, e, addr, &kmsg.DeleteACLsRequest{Version: 3, Filters: []kmsg.DeleteACLsRequestFilter{{
+		resp, ok := dial.Once(t, e, addr, &kmsg.DeleteACLsRequest{Version: 3, Filters: []kmsg.DeleteACLsRequestFilter{{
 			ResourceType: a.ResourceType, ResourcePatternType: kmsg.ACLResourcePatternTypeAny, Operation: a.Operation, PermissionType: kmsg.ACLPermissionTypeAny,
 		}}}).(*kmsg.DeleteACLsResponse)
 		w.r.CountFault("acl-change", ok && len(resp.Results[0].MatchingACLs) > 0)
@@ -106,7 +107,7 @@ func (w *acls) change(t *task.T, e *client.Env, addr string) {
 	marker := a
 	marker.ResourceType, marker.ResourceName = kmsg.ACLResourceTypeUser, fmt.Sprint("marker-", w.markers)
 	req := &kmsg.CreateACLsRequest{Version: oneOf[int16](e.Rand, 1, 3), Creations: []kmsg.CreateACLsRequestCreation{a, marker}}
-	resp, ok := callOnce(t, e, addr, req).(*kmsg.CreateACLsResponse)
+	resp, ok := dial.Once(t, e, addr, req).(*kmsg.CreateACLsResponse)
 	if ok = ok && resp.Results[1].ErrorCode == 0; ok {
 		w.acknowledged = append(w.acknowledged, marker.ResourceName)
 	}
@@ -114,7 +115,7 @@ func (w *acls) change(t *task.T, e *client.Env, addr string) {
 }
 
 func describeACLs(t *task.T, e *client.Env, addr string) (aclList, bool) {
-	resp, ok := callOnce(t, e, addr, &kmsg.DescribeACLsRequest{
+	resp, ok := dial.Once(t, e, addr, &kmsg.DescribeACLsRequest{
 		Version: 3, ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
 		Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
 	}).(*kmsg.DescribeACLsResponse)
@@ -127,8 +128,8 @@ func describeACLs(t *task.T, e *client.Env, addr string) (aclList, bool) {
 // read polls a fetch session at addr as the tenant, and calls DescribeAcls there before and after each poll.
 // If both calls return the same ACLs, the poll must have been authorized according to them.
 func (w *acls) read(t *task.T, e *client.Env, addr string) {
-	i := slices.IndexFunc(w.r.Servers, func(s *harness.Server) bool { return s.Addr() == addr })
-	s := &watchedSession{server: w.r.Servers[i], version: oneOf[int16](e.Rand, 11, 12, 16)}
+	i := slices.IndexFunc(w.r.BrokerNodes, func(s *harness.Server) bool { return s.Addr() == addr })
+	s := &watchedSession{server: w.r.BrokerNodes[i], version: oneOf[int16](e.Rand, 11, 12, 16)}
 	defer s.disconnect()
 	for _, topic := range w.r.Topics {
 		s.parts = append(s.parts, watchedPartition{topic: topic})
@@ -178,7 +179,7 @@ func (w *acls) Check(r *harness.Run) {
 
 func (w *acls) converged(t *task.T, e *client.Env) error {
 	var agreed *aclList
-	for _, s := range w.r.Servers {
+	for _, s := range w.r.BrokerNodes {
 		if s.Gone {
 			continue
 		}

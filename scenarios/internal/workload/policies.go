@@ -9,6 +9,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/config"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/dial"
 	"seedlog/scenarios/internal/harness"
 )
 
@@ -56,20 +57,20 @@ func (w *policies) changePolicy(t *task.T, e *client.Env, addr string) {
 	if e.Rand.IntN(4) == 0 {
 		name, value = oneOf(e.Rand, config.PolicyNamePattern, config.PolicyProtectedPattern), oneOf(e.Rand, "ruled-1", "ruled-1|ruled-12", "ruled-.")
 	}
-	callOnce(t, e, addr, setOrDelete(e.Rand, kmsg.ConfigResourceTypeBroker, "", name, value))
+	dial.Once(t, e, addr, setOrDelete(e.Rand, kmsg.ConfigResourceTypeBroker, "", name, value))
 }
 
 func (w *policies) changeTopic(t *task.T, e *client.Env, addr string) {
 	name := oneOf(e.Rand, "ruled-1", "ruled-2", "ruled-12")
-	if resp, ok := callOnce(t, e, addr, w.drawRequest(e.Rand, name)).(*kmsg.CreateTopicsResponse); ok && resp.Topics[0].ErrorCode == 0 {
+	if resp, ok := dial.Once(t, e, addr, w.drawRequest(e.Rand, name)).(*kmsg.CreateTopicsResponse); ok && resp.Topics[0].ErrorCode == 0 {
 		w.ids[name] = resp.Topics[0].TopicID
 	}
 }
 
 func (w *policies) drawRequest(rng *rand.Rand, name string) kmsg.Request {
 	var replicas []int32
-	for _, i := range rng.Perm(len(w.r.Servers))[rng.IntN(len(w.r.Servers)):] {
-		replicas = append(replicas, w.r.Servers[i].ID)
+	for _, i := range rng.Perm(len(w.r.BrokerNodes))[rng.IntN(len(w.r.BrokerNodes)):] {
+		replicas = append(replicas, w.r.BrokerNodes[i].ID)
 	}
 	// With the shortest timeout, a change is often committed after its request has timed out.
 	timeoutMs, minISR := oneOf[int32](rng, 1, 1000, 1000), fmt.Sprint(1+rng.IntN(3))

@@ -11,6 +11,7 @@ import (
 	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/dial"
 	"seedlog/scenarios/internal/harness"
 )
 
@@ -47,7 +48,7 @@ func (w *producerFlood) Setup(r *harness.Run, c *Clients) {
 	if !w.active || r.SASL != nil { // with SASL, all clients have the same principal, and are throttled together
 		return
 	}
-	topic := &client.Topic{Name: "flood", Partitions: floodPartitions, Replication: int16(min(3, len(r.Servers)))}
+	topic := &client.Topic{Name: "flood", Partitions: floodPartitions, Replication: int16(min(3, len(r.BrokerNodes)))}
 	if !createPrivate(r, topic, [][2]string{{"cleanup.policy", "delete"}}) {
 		return
 	}
@@ -55,7 +56,7 @@ func (w *producerFlood) Setup(r *harness.Run, c *Clients) {
 	w.topic, w.env, w.group, w.nextID = topic, &e, group, 1<<40
 	c.Add(group, "producer-flood", func(t *task.T) {
 		for bursts := 8; bursts > 0 && !e.Enough(); bursts-- {
-			w.burst(t, r, r.Servers[e.Rand.IntN(len(r.Servers))].Addr(), 1+e.Rand.IntN(150))
+			w.burst(t, r, r.BrokerNodes[e.Rand.IntN(len(r.BrokerNodes))].Addr(), 1+e.Rand.IntN(150))
 			t.Sleep(t.Now().Add(r.Pace(e.Rand, 50*time.Millisecond, 4*time.Second)))
 		}
 	})
@@ -103,7 +104,7 @@ func (w *producerFlood) Check(r *harness.Run) {
 	if w.topic == nil || r.Aborted() {
 		return
 	}
-	for _, s := range r.Servers {
+	for _, s := range r.BrokerNodes {
 		if !s.Up() || !s.Config.IsBroker || r.ProducersMayExpire() {
 			continue
 		}
@@ -113,14 +114,14 @@ func (w *producerFlood) Check(r *harness.Run) {
 			r.Failf(checker.Liveness, s.Name, "one client has added %d entries of producer state, with a limit of %d", added, floodLimit)
 		}
 		r.Do("beside a flood", time.Minute, func(t *task.T, e *client.Env) {
-			if resp, ok := callOnce(t, e, s.Addr(), w.request(t)).(*kmsg.ProduceResponse); ok && resp.ThrottleMillis >= 1000 && resp.Topics[0].Partitions[0].ErrorCode != 0 {
+			if resp, ok := dial.Once(t, e, s.Addr(), w.request(t)).(*kmsg.ProduceResponse); ok && resp.ThrottleMillis >= 1000 && resp.Topics[0].Partitions[0].ErrorCode != 0 {
 				r.Failf(checker.Liveness, s.Name, "another client's producer is throttled beside a flood: %+v", resp)
 			}
 		})
 	}
 	eventually(r, checker.StepsSucceed, func(t *task.T, e *client.Env) error { // free the state, so that no node stays stuck
 		req := &kmsg.DeleteTopicsRequest{Version: 5, TimeoutMillis: 3000, TopicNames: []string{w.topic.Name}}
-		resp, _ := callOnce(t, e, r.Servers[e.Rand.IntN(len(r.Servers))].Addr(), req).(*kmsg.DeleteTopicsResponse)
+		resp, _ := dial.Once(t, e, r.BrokerNodes[e.Rand.IntN(len(r.BrokerNodes))].Addr(), req).(*kmsg.DeleteTopicsResponse)
 		if resp == nil || resp.Topics[0].ErrorCode != 0 && resp.Topics[0].ErrorCode != kerr.UnknownTopicOrPartition.Code {
 			return fmt.Errorf("deleting %s: %+v", w.topic.Name, resp)
 		}

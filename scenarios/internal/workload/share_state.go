@@ -14,6 +14,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/meta"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/dial"
 	"seedlog/scenarios/internal/harness"
 )
 
@@ -45,7 +46,7 @@ func (w *shareState) Configure(r *harness.Run) {
 
 // createShareStateTopic creates __share_group_state with few partitions and small segments, unless it exists.
 func createShareStateTopic(r *harness.Run, rng *rand.Rand) (ok bool) {
-	topic := &client.Topic{Name: meta.ShareStateTopic, Partitions: 1 + rng.Int32N(2), Replication: int16(min(3, len(r.Servers)))}
+	topic := &client.Topic{Name: meta.ShareStateTopic, Partitions: 1 + rng.Int32N(2), Replication: int16(min(3, len(r.BrokerNodes)))}
 	return createShareTopic(r, topic, [][2]string{
 		{"cleanup.policy", "delete"}, {"retention.ms", "-1"}, {"retention.bytes", "-1"},
 		{"min.insync.replicas", strconv.Itoa(min(int(topic.Replication), 2))},
@@ -81,7 +82,7 @@ func (w *shareState) Check(r *harness.Run) { w.admins.settle(r) }
 func (w *shareState) burst(t *task.T, e *client.Env, addr string) {
 	group, partition := e.Rand.IntN(len(w.progress)), e.Rand.Int32N(w.topic.Partitions)
 	find := &kmsg.FindCoordinatorRequest{Version: 6, CoordinatorType: 2, CoordinatorKeys: []string{coordinator.ShareKey(stateGroup(group), w.topic.ID, partition)}}
-	found, _ := callOnce(t, e, addr, find).(*kmsg.FindCoordinatorResponse)
+	found, _ := dial.Once(t, e, addr, find).(*kmsg.FindCoordinatorResponse)
 	if found == nil || found.Coordinators[0].ErrorCode != 0 {
 		return
 	}

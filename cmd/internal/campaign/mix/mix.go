@@ -19,7 +19,7 @@ type Part struct {
 
 var parts = []Part{
 	// The check of the durability contract.
-	{scenarios.Contract, 15, 150},
+	{scenarios.Contract, 15, 163},
 
 	// Model-based tests of the broker's state machines, which do no I/O.
 	{"model-raft", 2.5, 17},
