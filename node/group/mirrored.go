@@ -18,8 +18,8 @@ type CopyOffsets struct {
 	Ticket  Ticket
 	Group   string
 	Offsets []SourceOffset
-	// Initial stores only the offsets that the group lacks. DryRun stores none.
-	Initial, DryRun bool
+	// Held moves no offset forward, and gives the group the LogStart where it has none. DryRun stores nothing.
+	Held, DryRun bool
 }
 
 func (CopyOffsets) isCommand() {}
@@ -44,6 +44,7 @@ type SourceOffset struct {
 	// HighWatermark is the high watermark of the mirror's partition. The copied offset is capped at it, because a
 	// consumer could not resume above it.
 	HighWatermark int64
+	LogStart      int64
 }
 
 func (s *Shard) copyOffsets(c CopyOffsets) {
@@ -62,9 +63,11 @@ func (s *Shard) copyOffsets(c CopyOffsets) {
 			Offset: min(from.Offset, from.HighWatermark), LeaderEpoch: -1, Metadata: from.Metadata,
 			CommitTimestampMs: s.now.UnixMs, ExpireTimestampMs: -1, TopicID: topic.ID, Mirrored: true,
 		}
+		stored := false
 		if tp := (topicPartition{topic.Name, from.Partition}); g != nil {
 			old, ok := g.offsets[tp]
 			ok = ok && old.belongsTo(topic.ID)
+			stored = ok
 			if ok && !old.Mirrored && old.Offset.Offset > from.Offset {
 				reply.Ahead = append(reply.Ahead, topic.Name)
 			}
@@ -74,10 +77,13 @@ func (s *Shard) copyOffsets(c CopyOffsets) {
 				}
 				continue
 			}
-			if ok && (c.Initial || !s.copyReplaces(old.Offset, next, from.Offset)) {
+			if ok && (c.Held && from.Offset >= old.Offset.Offset || !s.copyReplaces(old.Offset, next, from.Offset)) {
 				continue
 			}
 			growth -= g.offsetSize(tp)
+		}
+		if c.Held && !stored {
+			next.Offset, next.Metadata = min(next.Offset, from.LogStart), ""
 		}
 		growth += offsetSize(topic.Name, next.Metadata)
 		records = append(records, offsetRecord(OffsetKey{c.Group, topic.Name, from.Partition}, next))

@@ -118,7 +118,7 @@ func (f *promoteFlags) warn(c *cobra.Command, before mirror.Response) {
 			c.PrintErrln("Warning: records that are not copied will be lost.", line)
 		}
 	}
-	var unknown, incomplete []string
+	var unknown, incomplete, open []string
 	for _, t := range before.Topics {
 		if !f.force || promotionBegun(t) {
 			continue
@@ -126,12 +126,18 @@ func (f *promoteFlags) warn(c *cobra.Command, before mirror.Response) {
 		if lag := lastKnownLag(t); lag > 0 {
 			c.PrintErrf("Warning: %s lacks %d offsets that the source had in its last response.\n", t.Name, lag)
 		}
+		if slices.ContainsFunc(t.Partitions, func(p mirror.Partition) bool { return len(p.Open) > 0 }) {
+			open = append(open, t.Name)
+		}
 		if slices.ContainsFunc(t.Partitions, func(p mirror.Partition) bool { return p.CaughtUpMs == 0 }) {
 			incomplete = append(incomplete, t.Name)
 		}
 		if slices.ContainsFunc(t.Partitions, func(p mirror.Partition) bool { return p.Lag() < 0 }) {
 			unknown = append(unknown, t.Name)
 		}
+	}
+	if len(open) > 0 {
+		c.PrintErrf("Warning: the offsets of all groups are older than the transactions that are open in %s. The groups repeat what they have read since.\n", cli.SomeNames(open))
 	}
 	if len(incomplete) > 0 {
 		c.PrintErrf("Warning: groups that write to %s may skip input whose output is missing, because their offsets may have been copied before that copy began. Move them back with seedlog group seek.\n", cli.SomeNames(incomplete))

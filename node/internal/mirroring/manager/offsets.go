@@ -18,6 +18,10 @@ import (
 	"seedlog/node/mirror"
 )
 
+// heldMax is how long group offsets may wait before that makes the cluster unhealthy. It exceeds Kafka's default limit
+// for a transaction.
+const heldMax = 20 * time.Minute
+
 // offsetCopier copies the source's offsets of the groups that this broker coordinates. The coordinator does this
 // itself, in one pass at a time, so that no delayed request can replace a newer offset.
 type offsetCopier struct {
@@ -107,7 +111,7 @@ func (o *offsetCopier) copyPeriodic(t *task.T, until clock.Instant) (problems []
 	behind, err := o.release(t, until)
 	if len(o.held) > 0 && t.Now().Sub(o.held[0].at) > 2*o.source.OffsetsInterval {
 		age := t.Now().Sub(o.held[0].at).Round(time.Second)
-		report(true, fmt.Sprintf("they have waited %v for the mirrors %s, which may lack the groups' output or have open transactions", age, someNames(behind)))
+		report(age < heldMax || o.copyingFirst(behind), fmt.Sprintf("they have waited %v for the mirrors %s, which may lack the groups' output or have open transactions", age, someNames(behind)))
 	}
 	if err != nil {
 		report(false, err.Error())
@@ -115,6 +119,11 @@ func (o *offsetCopier) copyPeriodic(t *task.T, until clock.Instant) (problems []
 		report(false, f.Detail)
 	}
 	return problems
+}
+
+// copyingFirst reports whether one of the mirrors has never caught up, which can take days.
+func (o *offsetCopier) copyingFirst(names []string) bool {
+	return len(names) > 0 && slices.ContainsFunc(o.named(names), func(l *link.Link) bool { return l.CaughtUp().AtMs == 0 })
 }
 
 // wanted returns whether this broker copies a group's offsets. The final pass also takes the groups without a
@@ -195,6 +204,9 @@ func (o *offsetCopier) hold(t *task.T, s *snapshot, links []*link.Link, until cl
 			s.outputs[id][routes[i].Partition] = mark.Value
 		}
 	}
+	for _, older := range append(slices.Clone(o.held), o.safe) {
+		older.rewindTo(s)
+	}
 	switch {
 	case len(o.held) == 0:
 		o.held = []*snapshot{s}
@@ -202,6 +214,31 @@ func (o *offsetCopier) hold(t *task.T, s *snapshot, links []*link.Link, until cl
 		o.held = []*snapshot{o.held[0], s}
 	default:
 		s.at, o.held = o.held[0].at, []*snapshot{s}
+	}
+}
+
+// rewindTo takes the offsets that are lower in a newer snapshot. A group that was moved back needs no outputs.
+func (s *snapshot) rewindTo(newer *snapshot) {
+	if s == nil {
+		return
+	}
+	type place struct {
+		topic     string
+		partition int32
+	}
+	for id, g := range s.Groups { //order: each is judged by itself
+		if newer.Groups[id] == nil {
+			continue
+		}
+		now := map[place]source.Commit{}
+		for _, c := range newer.Groups[id].Commits {
+			now[place{c.Topic, c.Partition}] = c
+		}
+		for i, c := range g.Commits {
+			if next, ok := now[place{c.Topic, c.Partition}]; ok && next.Offset < c.Offset && s.ids[c.Topic] == newer.ids[c.Topic] {
+				g.Commits[i] = next
+			}
+		}
 	}
 }
 
@@ -236,7 +273,7 @@ func (o *offsetCopier) release(t *task.T, until clock.Instant) (behind []string,
 		err = w.store(t, o.safe)
 	}
 	if len(o.held) > 0 && t.Now().Sub(o.held[0].at) > o.source.OffsetsInterval {
-		w.initial = true
+		w.held = true
 		err = cmp.Or(err, w.store(t, o.held[len(o.held)-1]))
 	}
 	return behind, err

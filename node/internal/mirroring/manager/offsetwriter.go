@@ -31,10 +31,10 @@ type offsetWriter struct {
 	mirrors []*link.Link
 	reports reports
 	until   clock.Instant
-	// initial gives the groups the log start in the partitions for which they have no offset yet. After a failover,
-	// auto.offset.reset could otherwise skip the records.
-	initial, dryRun bool
-	findings        *groupFindings // nil except for a promotion
+	// held only moves offsets back, and gives the groups the log start in the partitions for which they have no offset
+	// yet. After a failover, auto.offset.reset could otherwise skip the records.
+	held, dryRun bool
+	findings     *groupFindings // nil except for a promotion
 }
 
 // placed is an offset of the source, with the mirror's partition that takes it.
@@ -65,9 +65,6 @@ func (w *offsetWriter) store(t *task.T, s *snapshot) (err error) {
 			if to := targets[c.Topic]; c.Partition < 0 || int(c.Partition) >= len(to) || !takesOffsets(to[c.Partition].Condition) {
 				w.findings.wait(c.Topic, "a partition is not being copied")
 			} else {
-				if w.initial {
-					c.Offset, c.Metadata = min(c.Offset, to[c.Partition].LogStart), ""
-				}
 				list = append(list, placed{c, s.ids[c.Topic], &to[c.Partition]})
 			}
 		}
@@ -108,11 +105,13 @@ func takesOffsets(c mirror.Condition) bool { return c == mirror.Copying || c == 
 
 func (w *offsetWriter) storeCommits(t *task.T, id string, offsets []placed) (out written) {
 	for len(offsets) > 0 && out.Code == 0 {
-		c := group.CopyOffsets{Group: id, Initial: w.initial, DryRun: w.dryRun}
+		c := group.CopyOffsets{Group: id, Held: w.held, DryRun: w.dryRun}
 		for size := 0; size < commitBytesMax && len(offsets) > 0; offsets = offsets[1:] {
 			o := offsets[0]
 			size += 64 + len(id) + len(o.Topic) + len(o.Metadata)
-			c.Offsets = append(c.Offsets, group.SourceOffset{TopicID: o.topicID, Partition: o.Partition, Offset: o.Offset, Metadata: o.Metadata, HighWatermark: o.partition.HighWatermark})
+			c.Offsets = append(c.Offsets, group.SourceOffset{
+				TopicID: o.topicID, Partition: o.Partition, Offset: o.Offset, Metadata: o.Metadata, HighWatermark: o.partition.HighWatermark, LogStart: o.partition.LogStart,
+			})
 		}
 		msg, code := w.Groups.Do(t, id, func(k group.Ticket) group.Command {
 			c.Ticket = k

@@ -192,7 +192,9 @@ func (c *call) promote(t *task.T) {
 		return
 	}
 	for _, l := range links {
-		if l.State != mirror.Mirroring {
+		if l.State == mirror.Failed {
+			c.errs[l.Name] = link.Errorf(kerr.InvalidRequest, "the mirror has failed (%s): force the promotion, or delete it and create it again", l.Get(link.FailureSetting))
+		} else if l.State != mirror.Mirroring {
 			c.errs[l.Name] = link.Errorf(kerr.InvalidRequest, "the mirror is %s: resume it, or force the promotion", l.State)
 		} else if c.source(l.Source) == nil {
 			c.errs[l.Name] = c.unconfigured(l.Source)

@@ -139,6 +139,9 @@ func TestAGroupWaitsForTheMirrorThatMayHaveItsOutput(t *testing.T) {
 	if g, added := dst.committed("g"), dst.committed("new"); g.At != 1 || added.At != 0 {
 		t.Errorf("without their output, the groups are at %d and %d, want 1 and 0", g.At, added.At)
 	}
+	src.commit("g", 0)
+	dst.awaitCommit("g", 0)
+	src.commit("g", 3)
 	src.check(src.admin.DeleteTopic(t.Context(), "out"))
 	dst.awaitCommit("g", 3)
 }

@@ -79,12 +79,15 @@ func (w shareWriter) store(t *task.T, offsets []placed) (out written) {
 				out.repeats = append(out.repeats, o.Topic)
 			}
 		}
+		if w.held && local[i].StartOffset < 0 {
+			wanted[i].StartOffset = min(wanted[i].StartOffset, o.partition.LogStart)
+		}
 		have, next := local[i].StartOffset, wanted[i].StartOffset
 		last, ours := w.starts[keys[i]]
 		ours = ours && last.stored == have
 		_, exists := slices.BinarySearchFunc(known, keys[i], sharestate.Key.Compare)
 		switch {
-		case w.initial && have >= 0:
+		case w.held && have >= 0 && next >= have:
 		case next > have, next < have && ours && (final || o.Offset < last.reported), !exists && have < 0:
 			starts, changed = append(starts, sharegroup.Start{Topic: o.topicID, Partition: o.Partition, Offset: next}), append(changed, o.Topic)
 			last.reported, last.stored = o.Offset, next
