@@ -52,7 +52,7 @@ func (f *promoteFlags) check(ctx context.Context, c *cobra.Command, session *cli
 
 func listGroups(groups []string) string {
 	if len(groups) == 0 {
-		return "none that the source shows to the mirror's user"
+		return "none found"
 	}
 	return strings.Join(groups, ", ")
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"seedlog/node/config"
 	"seedlog/node/internal/mirroring/link"
 )
 
@@ -15,8 +16,8 @@ type Settings struct {
 	Followed map[string]string
 	// Other holds the remaining overrides of the topic, and the followed values that Seedlog does not accept.
 	Other map[string]string
-	// MinISR is the effective min.insync.replicas, or 0.
-	MinISR int
+	// Durability holds the effective min.insync.replicas, flush.messages and flush.ms.
+	Durability map[string]int64
 	// Hidden is set if the source does not grant DescribeConfigs on the topic.
 	Hidden  bool
 	Failure *Failure
@@ -54,8 +55,8 @@ func (s Settings) Initial() map[string]string {
 }
 
 // Omissions describes the settings that the mirror lacks, and a durability below the source's. The arguments are the
-// mirror's effective min.insync.replicas, and the source's replication factor.
-func (s Settings) Omissions(l *link.Link, minISR, sourceReplicas int) (list []string) {
+// mirror's effective settings, and the source's replication factor.
+func (s Settings) Omissions(l *link.Link, here config.Topic, sourceReplicas int) (list []string) {
 	if s.Hidden {
 		list = append(list, "the source does not grant DescribeConfigs, so the topic's settings are not copied")
 	}
@@ -68,8 +69,15 @@ func (s Settings) Omissions(l *link.Link, minISR, sourceReplicas int) (list []st
 			list = append(list, fmt.Sprintf("the setting %s=%s is not copied", name, s.Other[name]))
 		}
 	}
-	if _, own := s.Other["min.insync.replicas"]; !own && minISR < s.MinISR {
-		list = append(list, fmt.Sprintf("the brokers' default of min.insync.replicas is %d in the source, and %d applies here", s.MinISR, minISR))
+	local := map[string]int64{"min.insync.replicas": int64(here.MinInsyncReplicas), "flush.messages": here.FlushMessages, "flush.ms": here.FlushMs}
+	for _, name := range slices.Sorted(maps.Keys(s.Durability)) {
+		weaker := local[name] > s.Durability[name]
+		if name == "min.insync.replicas" {
+			weaker = local[name] < s.Durability[name]
+		}
+		if _, own := s.Other[name]; weaker && !own {
+			list = append(list, fmt.Sprintf("the brokers' default for %s is %d in the source, and %d applies here", name, s.Durability[name], local[name]))
+		}
 	}
 	if l.Replicas() < sourceReplicas {
 		list = append(list, fmt.Sprintf("the replication factor is %d in the source, and %d here", sourceReplicas, l.Replicas()))

@@ -73,13 +73,16 @@ func readSettings(r *kmsg.DescribeConfigsResponseResource) plan.Settings {
 	if r.ErrorCode == kerr.TopicAuthorizationFailed.Code {
 		return plan.Settings{Hidden: true}
 	}
-	s, followed := plan.Settings{Followed: map[string]string{}, Other: map[string]string{}, Failure: plan.Refusal(r.ErrorCode)}, link.Followed()
+	s := plan.Settings{Followed: map[string]string{}, Other: map[string]string{}, Durability: map[string]int64{}, Failure: plan.Refusal(r.ErrorCode)}
+	followed := link.Followed()
 	for _, e := range r.Configs {
 		if e.Value == nil {
 			continue
 		}
-		if e.Name == "min.insync.replicas" {
-			s.MinISR, _ = strconv.Atoi(*e.Value)
+		if e.Name == "min.insync.replicas" || e.Name == "flush.messages" || e.Name == "flush.ms" {
+			if n, err := strconv.ParseInt(*e.Value, 10, 64); err == nil {
+				s.Durability[e.Name] = n
+			}
 		}
 		switch follows := slices.Contains(followed, e.Name); {
 		case follows && len(*e.Value) <= settingMaxBytes && config.CheckTopic(e.Name, *e.Value) == nil:

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"seedlog/clock"
+	"seedlog/node/config"
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/mirroring/plan"
 	"seedlog/node/internal/share/sharestate"
@@ -83,7 +84,7 @@ func checkSettings(t *model.T) {
 	if value != "" {
 		l = newLink(name, value)
 	}
-	named := strings.Contains(strings.Join(s.Omissions(l, 1, 1), " "), name)
+	named := strings.Contains(strings.Join(s.Omissions(l, config.Topic{}, 1), " "), name)
 	switch {
 	case own && value != "", !own && named == (value == "source"):
 		t.Fatalf("%s becomes %q, and is named: %t", name, value, named)
