@@ -173,6 +173,9 @@ func (c *copier) checkSurvey() {
 	if confirmed := survey.Confirms(old, topic) == nil; confirmed != (all && now.leader == c.leader && !deleted) {
 		c.Fatalf("leader %d is confirmed: %t, and broker %d leads", c.leader, confirmed, now.leader)
 	}
+	if now.view(true).Identifies(newLink()) == nil {
+		c.Fatalf("a deleted topic is recognized")
+	}
 	if !deleted && survey.Deleted(now.view(true), topic) {
 		c.Fatalf("one broker's outdated metadata counts as a deletion")
 	}

@@ -67,8 +67,15 @@ func (w *world) check() {
 	if used := w.cfg.Memory.Add(0); used != memory.Load() {
 		w.t.Fatalf("%d bytes are charged, and %d after a replay", used, memory.Load())
 	}
+	followed := map[sharestate.Key]sharestate.State{} // as a mirror reads the log
+	for _, e := range w.log {
+		if r, err := sharestate.Decode(e.Key, e.Value); err == nil {
+			followed[r.Key] = r.Apply(followed[r.Key])
+		}
+	}
 	for _, k := range keys {
 		if m := w.specs[k]; m != nil {
+			w.compare("the followed state", sharestate.Result{State: followed[k]}, m)
 			w.compare("the replayed state", other.do(sharestate.Read, k, sharestate.State{LeaderEpoch: m.leaderEpoch}), m)
 		} else if other.do(sharestate.Read, k, sharestate.State{}).Code != kerr.InvalidRequest.Code {
 			w.t.Fatalf("a replay has %v, which is deleted or was never initialized", k)

@@ -307,7 +307,7 @@ func (m *cluster) settled() bool {
 		return false
 	}
 	for _, n := range m.nodes {
-		if n != leader && (n.core.LeaderID() != leader.key.ID || n.core.HighWatermark() != leader.disk.end() || n.disk.end() != leader.disk.end()) {
+		if n != leader && (n.core.LeaderID() != leader.key.ID || n.core.HighWatermark() != leader.disk.end() || !n.core.HasLeadersHighWatermark() || n.disk.end() != leader.disk.end()) {
 			return false
 		}
 	}
