@@ -1,6 +1,8 @@
 package controller
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -67,9 +69,13 @@ func (c mirrorChange) decide() ([]meta.Record, *apiError) {
 		return c.appendNewEpoch(appendLogStart(nil, l, c.Partition, c.Offset), l, c.Partition), nil
 	case c.Kind == link.Restart && copying:
 		return c.restart(l)
-	case c.Kind == link.BeginCopy && copying:
+	case (c.Kind == link.BeginCopy || c.Kind == link.NoteShort) && copying:
 		change := meta.RemovalsChange{PartitionID: c.Partition, TopicID: l.ID, Removals: l.Partitions[c.Partition].Removals}
-		change.Removals.FirstCopy = c.FirstCopy
+		if c.Kind == link.BeginCopy {
+			change.Removals.FirstCopy = c.FirstCopy
+		} else {
+			change.Removals.SourceShortAt = c.Offset
+		}
 		return []meta.Record{{Body: &meta.NoOpRecord{Change: change}}}, nil
 	case c.Kind == link.RecordCaughtUp && beforePromotion:
 		return append(setMirrorSetting(l, link.CaughtUpSetting, c.Text), forgetRestart(l)...), checkValueSize(c.Text)
@@ -84,7 +90,7 @@ func (c mirrorChange) decide() ([]meta.Record, *apiError) {
 	case c.Kind == link.RecordAborts && l.State == mirror.Promoting && l.Get(link.AbortedSetting) == "":
 		return append(c.copyEnds(l), setMirrorSetting(l, link.AbortedSetting, c.Text)...), checkValueSize(c.Text)
 	case c.Kind == link.Finish && l.State == mirror.Promoting:
-		return append(c.copyEnds(l), c.fence(l, mirror.Promoted)...), nil
+		return slices.Concat(c.copyEnds(l), setMirrorSetting(l, link.CaughtUpSetting, l.PromotedAt(c.in.UnixMs)), c.fence(l, mirror.Promoted)), nil
 	case c.Kind == link.Pause && beforePromotion, c.Kind == link.ForcePromote:
 		return nil, nil
 	}
@@ -96,7 +102,7 @@ func (c mirrorChange) decide() ([]meta.Record, *apiError) {
 func (c mirrorChange) checkCurrent(l *link.Link) *apiError {
 	current := true
 	switch c.Kind {
-	case link.SkipTo, link.Fail:
+	case link.SkipTo, link.Fail, link.NoteShort:
 		p := l.Partition(c.Partition)
 		current = p != nil && p.LeaderEpoch == c.LeaderEpoch
 	case link.BeginCopy: // a delayed request must not replace a later one

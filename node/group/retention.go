@@ -1,6 +1,9 @@
 package group
 
-import "seedlog/clock"
+import (
+	"seedlog/clock"
+	"seedlog/node/internal/mirroring/link"
+)
 
 // The limits of one batch of tombstones. Bytes are limited too, because each key contains a group id, which
 // may be long. A batch too large for the log would be retried forever and block all later expiry.
@@ -154,5 +157,11 @@ func (s *Shard) expiredOffset(g *group, topic string, o stored) bool {
 	if o.ExpireTimestampMs >= 0 {
 		return s.now.UnixMs >= o.ExpireTimestampMs
 	}
-	return s.now.UnixMs-since >= s.cfg.OffsetsRetentionMs
+	age := s.now.UnixMs - since
+	if o.Mirrored && age >= s.cfg.OffsetsRetentionMs {
+		if l := link.Of(s.image(), topic); l != nil {
+			age = l.OffsetAge(since, s.now.UnixMs)
+		}
+	}
+	return age >= s.cfg.OffsetsRetentionMs
 }

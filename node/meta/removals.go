@@ -22,6 +22,8 @@ type Removals struct {
 	CopyEnd CopyEnd `json:",omitzero"`
 	// FirstCopy is set when an empty partition of a compacted mirror begins to copy.
 	FirstCopy FirstCopy `json:",omitzero"`
+	// SourceShortAt is a log end offset at which a mirror has found its source's log shorter than its own.
+	SourceShortAt int64 `json:",omitzero"`
 }
 
 // FirstCopy binds an empty mirror to one replica of its source, up to an offset. Replicas compact independently, so
@@ -60,7 +62,8 @@ func (r *Removals) walk(c *codec) {
 	c.int64(&r.DeletedBelow)
 	c.int32(&r.DeletedEpoch)
 	c.int64(&r.ExpiredBelow)
-	c.tags(tag{0, r.CopyEnd != CopyEnd{}, func() { r.CopyEnd.walk(c) }}, tag{1, r.FirstCopy != FirstCopy{}, func() { r.FirstCopy.walk(c) }})
+	c.tags(tag{0, r.CopyEnd != CopyEnd{}, func() { r.CopyEnd.walk(c) }}, tag{1, r.FirstCopy != FirstCopy{}, func() { r.FirstCopy.walk(c) }},
+		tag{2, r.SourceShortAt != 0, func() { c.int64(&r.SourceShortAt) }})
 }
 
 // RemovalsChange replaces the Removals of a partition. A NoOpRecord carries it, because a PartitionChangeRecord

@@ -42,6 +42,20 @@ func (l *Link) FormerCaughtUpMs() int64 {
 	return at - l.CaughtUp().AtMs
 }
 
+// PromotedAt returns the value of CaughtUpSetting with the time of the promotion added.
+func (l *Link) PromotedAt(nowMs int64) string { return fmt.Sprint(l.Get(CaughtUpSetting), " ", nowMs) }
+
+// OffsetAge returns for how long a group offset that was copied at the given time has aged. It does not age while the
+// mirror is out of contact, because the source's group may still be active, and it is new again at the promotion.
+func (l *Link) OffsetAge(copiedMs, nowMs int64) int64 {
+	if l.State.ReadOnly() {
+		return min(l.CaughtUp().AtMs, nowMs) - copiedMs
+	}
+	_, text, _ := strings.Cut(l.Get(CaughtUpSetting), " ")
+	promotedMs, _ := strconv.ParseInt(text, 10, 64)
+	return nowMs - max(copiedMs, promotedMs)
+}
+
 // Created returns the time at which the mirror was created empty, and the source's leaders at that time.
 func (l *Link) Created() (c CaughtUp, sourceLeaders int64) {
 	c, sourceLeaders = l.decodeCaughtUp()

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"seedlog/node/meta"
+	"seedlog/node/mirror"
 )
 
 func TestTheCaughtUpTimeIsVoidOnceALogMayBeOlder(t *testing.T) {
@@ -24,5 +25,17 @@ func TestTheCaughtUpTimeIsVoidOnceALogMayBeOlder(t *testing.T) {
 		if created, leaders := l.Created(); created != (CaughtUp{100, 50}) || leaders != -7 {
 			t.Errorf("%s: created at %+v with the leaders %d", name, created, leaders)
 		}
+	}
+}
+
+func TestCopiedOffsetsDoNotAgeDuringAnOutage(t *testing.T) {
+	l := &Link{Topic: &meta.Topic{Partitions: []*meta.Partition{{}}}, State: mirror.Mirroring}
+	l.Settings = meta.Config{{Name: CaughtUpSetting, Value: CaughtUp{AtMs: 900}.Encode(l)}}
+	if age := l.OffsetAge(800, 5000); age != 100 {
+		t.Errorf("the offset has aged by %d ms, but only 100 of them in contact", age)
+	}
+	l.Settings[0].Value, l.State = l.PromotedAt(5000), mirror.Promoted
+	if age := l.OffsetAge(800, 5020); age != 20 || l.CaughtUp().AtMs != 900 {
+		t.Errorf("20 ms after the promotion, the age is %d, and the mirror caught up at %d", age, l.CaughtUp().AtMs)
 	}
 }

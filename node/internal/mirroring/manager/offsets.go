@@ -296,7 +296,7 @@ func (o *offsetCopier) copyFinal(t *task.T, links []*link.Link, dryRun bool, r *
 	}
 	// The mirrors' ends must be older than the share groups' lags.
 	w := offsetWriter{offsetCopier: o, mirrors: links, reports: o.gather(t, links, until), until: until, findings: found, dryRun: dryRun}
-	s, f := o.read(t, links, source.GroupQuery{Wanted: o.wanted(coordinators, true), Stable: links}, until)
+	s, f := o.read(t, links, source.GroupQuery{Wanted: o.wanted(coordinators, true), Stable: links, Search: !dryRun}, until)
 	if f != nil {
 		return f
 	}

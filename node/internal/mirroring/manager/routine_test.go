@@ -1,7 +1,9 @@
 package manager_test
 
 import (
+	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -144,4 +146,27 @@ func TestAGroupWaitsForTheMirrorThatMayHaveItsOutput(t *testing.T) {
 	src.commit("g", 3)
 	src.check(src.admin.DeleteTopic(t.Context(), "out"))
 	dst.awaitCommit("g", 3)
+}
+
+func TestATruncationIsRememberedAfterItsTracesAreDeleted(t *testing.T) {
+	src, dst := startSites(t, 1)
+	dir, old := src.Node(1).Dir(), t.TempDir()
+	src.Stop()
+	src.check(nil, os.CopyFS(old, os.DirFS(dir)))
+	src.Start()
+	src.check(nil, src.produce(src.connect(), "only"))
+	dst.ask(request(mirror.Create))
+	dst.await(mirror.Copying, 0, 1)
+	src.Stop()
+	src.check(nil, errors.Join(os.RemoveAll(dir), os.CopyFS(dir, os.DirFS(old))))
+	src.Start()
+	dst.await(mirror.Truncated, 0, 1)
+	dst.repeat(request(mirror.Promote), waitsFor("truncated")) // by now the controller has the record
+	dst.Stop()
+	src.admin = kadm.NewClient(src.connect())
+	src.check(nil, src.produce(src.connect(), "x", "y", "z"))
+	src.deleteBelow(2)
+	dst.Start()
+	dst.client = dst.connect()
+	dst.await(mirror.Overtaken, 0, 1)
 }

@@ -84,8 +84,8 @@ func (r *round) route(t *task.T, parts []*partition) {
 		if f == nil {
 			p.route, f = r.view.Route(p.topic, p.key.Partition)
 			p.topicLeaders = r.view.Leaders[p.topic]
-			if r.view.Restored(l) { // a restore can reuse leader epochs
-				p.suspect, p.sourceEpoch = true, record.NoLeaderEpoch
+			if p.suspect = p.suspect || r.view.Restored(l) || p.end > 0 && p.end == shortAt(l, p); p.suspect {
+				p.sourceEpoch = record.NoLeaderEpoch // a restored source can reuse leader epochs
 			}
 		}
 		switch p.lastDeleted = false; {
@@ -97,6 +97,10 @@ func (r *round) route(t *task.T, parts []*partition) {
 			r.ready = append(r.ready, p)
 		}
 	}
+}
+
+func shortAt(l *link.Link, p *partition) int64 {
+	return l.Partitions[p.key.Partition].Removals.SourceShortAt
 }
 
 // checkBounds compares the source's bounds with the ends of the partitions that begin a first copy, or whose fetch
@@ -130,6 +134,9 @@ func (r *round) checkBounds(t *task.T) {
 		case b.End < p.end: // not yet a divergence: the source may recover its records
 			p.suspect = true
 			r.backOff(p, plan.Failf(mirror.Truncated, "the source's log ends at offset %d, and the mirror's at %d", b.End, p.end), t.Now())
+			if shortAt(l, p) != p.end {
+				r.addChange(p, link.Change{Kind: link.NoteShort, Offset: p.end})
+			}
 		case begins:
 			p.outOfRange = false
 			r.beginFirstCopy(t, p, b.HighWatermark)
@@ -159,6 +166,8 @@ func (r *round) propose(t *task.T) {
 	for i, err := range r.env.Propose(t, r.changes, t.Now().Add(lookupMax)) {
 		p, f := r.proposing[i], r.proposing[i].divergence
 		switch {
+		case r.changes[i].Kind == link.NoteShort: // the next round repeats it after a failure
+			continue
 		case r.changes[i].Kind == link.BeginCopy && (err == nil || err.Code == kerr.InvalidRequest.Code):
 			p.first.refused = err != nil
 			r.mu.Lock()

@@ -21,7 +21,7 @@ const (
 	// listsGroupTypes is the first version of ListGroups whose brokers may have group settings.
 	listsGroupTypes = 5
 	// groupsPerRequest and partitionsPerRequest limit one OffsetFetch.
-	groupsPerRequest     = 100
+	groupsPerRequest     = 400
 	partitionsPerRequest = 10_000
 	// searchMax limits the search for offsets in open transactions (see GroupQuery.uncommitted). It is the most
 	// (group, partition) pairs that one coordinator is asked about, counting only topics in which the group has no
@@ -51,8 +51,10 @@ type Group struct {
 type GroupQuery struct {
 	// Wanted selects the groups. Several tasks call it at once.
 	Wanted func(group string) bool
-	// Stable has the mirrors for which the query also looks for offsets in open transactions.
+	// Stable has the mirrors for which the query also reports offsets in open transactions. With Search, it even finds
+	// those in partitions for which a group has no committed offset, which takes many more requests.
 	Stable []*link.Link
+	Search bool
 }
 
 // GroupOffsets is the result of a GroupQuery.
@@ -117,7 +119,7 @@ func (c *Cluster) coordinatorOffsets(t *task.T, addr string, q GroupQuery, until
 			left = left[out.read(req, resp.(*kmsg.OffsetFetchResponse)):]
 		}
 	}
-	if fetch(groups); q.Stable != nil && out.Failure == nil {
+	if fetch(groups); q.Search && out.Failure == nil {
 		fetch(q.uncommitted(slices.DeleteFunc(groups, out.denies()), out.Groups))
 	}
 	for chunk := range slices.Chunk(shares, groupsPerRequest) {
