@@ -94,6 +94,7 @@ def read_json(path: Path) -> dict[str, list[Row]]:
 
 
 def write_docs(rows: list[Row]) -> None:
+    rows = [r for r in rows if r.workload != "Consume from the start"]  # that ratio mostly shows Kafka's warm-up
     page = DOCS / "performance.md"
     old = re.escape(HEADER[0]) + rf"\n(\|.*\n)*(\n{MARK} .*\n)?"
     text, found = re.subn(old, lambda _: table(rows), page.read_text(), count=1)
