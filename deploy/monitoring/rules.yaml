@@ -1,4 +1,5 @@
 # Prometheus rules. They expect one job per cluster, with a name that starts with "seedlog".
+# Each runbook_url is a path in the release archive. docs/monitoring.md shows how to make it a link.
 groups:
   - name: seedlog
     rules:
@@ -24,6 +25,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} does not answer."
+          runbook_url: docs/runbooks.md#seedlognodedown
 
       - alert: SeedlogNodeNotReady
         expr: seedlog_ready == 0
@@ -31,6 +33,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is not ready. Its /readyz says why."
+          runbook_url: docs/runbooks.md#seedlognodenotready
 
       - alert: SeedlogNoActiveController
         expr: max by (job) (seedlog_active_controller) == 0
@@ -38,6 +41,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} has no active controller. Start a majority of the voters."
+          runbook_url: docs/runbooks.md#seedlognoactivecontroller
 
       - alert: SeedlogBrokerFenced
         expr: max by (job) (seedlog_fenced_brokers) > 0
@@ -45,6 +49,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }} has {{ $value }} fenced brokers. Start or unregister them."
+          runbook_url: docs/runbooks.md#seedlogbrokerfenced
 
       - alert: SeedlogOfflinePartitions
         expr: max by (job) (seedlog_offline_partitions) > 0
@@ -52,6 +57,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} partitions of {{ $labels.job }} have no leader."
+          runbook_url: docs/runbooks.md#seedlogofflinepartitions
 
       - alert: SeedlogUnderMinISR
         expr: sum by (job) (seedlog_under_min_isr_partitions) > 0
@@ -59,6 +65,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} partitions of {{ $labels.job }} refuse acks=all."
+          runbook_url: docs/runbooks.md#seedlogunderminisr
 
       - alert: SeedlogUnderReplicatedPartitions
         expr: sum by (job) (seedlog_under_replicated_partitions) > 0
@@ -66,6 +73,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} partitions of {{ $labels.job }} have a replica out of sync."
+          runbook_url: docs/runbooks.md#seedlogunderreplicatedpartitions
 
       - alert: SeedlogISRFlapping
         expr: rate(seedlog_isr_shrinks_total[5m]) > 0
@@ -73,24 +81,28 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Followers of {{ $labels.instance }} keep falling behind."
+          runbook_url: docs/runbooks.md#seedlogisrflapping
 
       - alert: SeedlogUncleanElection
         expr: increase(seedlog_unclean_leader_elections_total[10m]) > 0
         labels: {severity: critical}
         annotations:
           summary: "An election in {{ $labels.job }} may have lost records."
+          runbook_url: docs/runbooks.md#seedloguncleanelection
 
       - alert: SeedlogLogDirOffline
         expr: seedlog_log_dir_offline == 1
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.dir }} on {{ $labels.instance }} has failed."
+          runbook_url: docs/runbooks.md#seedloglogdiroffline
 
       - alert: SeedlogLogDirFull
         expr: seedlog_log_dir_full == 1
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.dir }} on {{ $labels.instance }} is full and refuses producers."
+          runbook_url: docs/runbooks.md#seedloglogdirfull
 
       - alert: SeedlogPartialFailure
         expr: seedlog_isolated + seedlog_disk_stalled + seedlog_unreachable_brokers > 0
@@ -98,12 +110,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} is isolated, its disk hangs, or it cannot reach another broker."
+          runbook_url: docs/runbooks.md#seedlogpartialfailure
 
       - alert: SeedlogNodeStuck
         expr: seedlog_stuck_seconds > 60
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} is stuck in {{ $labels.kind }}. `seedlog cluster health` and node-stuck in its log give the cause and a remedy."
+          runbook_url: docs/runbooks.md#seedlognodestuck
 
       - alert: SeedlogConnectionsNearLimit
         expr: seedlog_connections / seedlog_connections_limit > 0.8
@@ -111,6 +125,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Listener {{ $labels.listener }} on {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its connections. From 90%, `seedlog cluster health` names the client with the most."
+          runbook_url: docs/runbooks.md#seedlogconnectionsnearlimit
 
       - alert: SeedlogProducerStateNearLimit
         expr: seedlog_producer_state_entries / seedlog_producer_state_entries_limit > 0.7
@@ -118,6 +133,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its producer state, and throttles new producers from 80%. `seedlog cluster health` names the client that creates the most."
+          runbook_url: docs/runbooks.md#seedlogproducerstatenearlimit
 
       - alert: SeedlogDataSetAside
         expr: seedlog_set_aside_bytes > 0
@@ -125,6 +141,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.dir }} on {{ $labels.instance }} keeps {{ $value | humanize1024 }}B in stray folders or backups. Run `seedlog cluster set-aside list`."
+          runbook_url: docs/runbooks.md#seedlogdatasetaside
 
       - alert: SeedlogDamagedReplicas
         expr: seedlog_damaged_replicas > 0
@@ -132,12 +149,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} damaged replicas on {{ $labels.instance }} are not repaired."
+          runbook_url: docs/runbooks.md#seedlogdamagedreplicas
 
       - alert: SeedlogDamageRepaired
         expr: increase(seedlog_events_total{event="log-repaired"}[1h]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} repaired damaged data. Check its disks."
+          runbook_url: docs/runbooks.md#seedlogdamagerepaired
 
       - alert: SeedlogSlowSyncs
         expr: histogram_quantile(0.99, rate(seedlog_sync_duration_seconds_bucket[5m])) > 1
@@ -145,6 +164,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Syncs on {{ $labels.instance }} take over a second."
+          runbook_url: docs/runbooks.md#seedlogslowsyncs
 
       - alert: SeedlogCompactionFailing
         expr: seedlog_cleaner_uncleanable_partitions > 0
@@ -152,6 +172,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} logs on {{ $labels.instance }} cannot be compacted."
+          runbook_url: docs/runbooks.md#seedlogcompactionfailing
 
       - alert: SeedlogObjectStoreUnusable
         expr: seedlog_remote_store_usable == 0
@@ -159,12 +180,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} may not use the object store. `seedlog cluster health` says why."
+          runbook_url: docs/runbooks.md#seedlogobjectstoreunusable
 
       - alert: SeedlogUploadsStuck
         expr: seedlog_remote_upload_failing_seconds > 300
         labels: {severity: critical}
         annotations:
           summary: "Uploads of {{ $labels.instance }} have failed for {{ $value | humanizeDuration }}, so its disks fill."
+          runbook_url: docs/runbooks.md#seedloguploadsstuck
 
       # Raise the threshold if remote.copy.lag.ms or remote.copy.lag.bytes delay uploads on purpose.
       - alert: SeedlogUploadLag
@@ -173,6 +196,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value | humanize1024 }}B on {{ $labels.instance }} wait for their upload."
+          runbook_url: docs/runbooks.md#seedloguploadlag
 
       - alert: SeedlogObjectStoreErrors
         expr: rate(seedlog_remote_errors_total[5m]) > 0
@@ -180,12 +204,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Requests of {{ $labels.instance }} to the object store keep failing ({{ $labels.kind }})."
+          runbook_url: docs/runbooks.md#seedlogobjectstoreerrors
 
       - alert: SeedlogBackupFailing
         expr: seedlog_remote_backup_failing_seconds > 600
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot store metadata or group offsets, so a restore would get old ones."
+          runbook_url: docs/runbooks.md#seedlogbackupfailing
 
       - alert: SeedlogBackupOverdue
         expr: seedlog_remote_backup_age_seconds > 3 * seedlog_remote_backup_interval_seconds + 10
@@ -193,6 +219,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Records on {{ $labels.instance }} have lacked a backup for {{ $value | humanizeDuration }}. `seedlog cluster health` says why."
+          runbook_url: docs/runbooks.md#seedlogbackupoverdue
 
       - alert: SeedlogRemoteCacheMisses
         expr: |
@@ -206,12 +233,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} downloads over twice what consumers read. Raise remote.log.index.file.cache.total.size.bytes."
+          runbook_url: docs/runbooks.md#seedlogremotecachemisses
 
       - alert: SeedlogRemoteLogGap
         expr: increase(seedlog_events_total{event="remote-log-gap"}[1h]) > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} lost local records before their upload."
+          runbook_url: docs/runbooks.md#seedlogremoteloggap
 
       - alert: SeedlogMirrorFailing
         expr: sum by (job, source) (seedlog_mirror_failing_partitions) > 0
@@ -219,6 +248,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} partitions that mirror {{ $labels.source }} are not copying. Run `seedlog mirror status`."
+          runbook_url: docs/runbooks.md#seedlogmirrorfailing
 
       # Set the threshold to the number of records that a failover may lose.
       - alert: SeedlogMirrorLagging
@@ -227,6 +257,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Mirror {{ $labels.topic }} is {{ $value | humanize }} offsets behind {{ $labels.source }}."
+          runbook_url: docs/runbooks.md#seedlogmirrorlagging
 
       # Set the threshold to the time span of records that a failover may lose. A deleted source topic does not count.
       - alert: SeedlogMirrorStale
@@ -237,6 +268,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Mirror {{ $labels.topic }} was last complete {{ $value | humanizeDuration }} ago."
+          runbook_url: docs/runbooks.md#seedlogmirrorstale
 
       - alert: SeedlogMirrorPaused
         expr: sum by (job, source) (seedlog_mirror_partitions{state="paused"}) > 0
@@ -244,6 +276,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Mirrors of {{ $labels.source }} are paused, and the source may delete records before they are copied."
+          runbook_url: docs/runbooks.md#seedlogmirrorpaused
 
       - alert: SeedlogMirrorSyncFailing
         expr: sum by (job, source) (seedlog_mirror_sync_problems) > 0
@@ -251,12 +284,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The topics, settings or group offsets of {{ $labels.source }} are not copied. Run `seedlog mirror status`."
+          runbook_url: docs/runbooks.md#seedlogmirrorsyncfailing
 
       - alert: SeedlogSecurityReloadFailed
         expr: increase(seedlog_events_total{event="security-reload-failed"}[10m]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} could not reload its certificates or keys."
+          runbook_url: docs/runbooks.md#seedlogsecurityreloadfailed
 
       # Lower the threshold if certificates are issued for less than a month.
       - alert: SeedlogCertificateExpiring
@@ -265,6 +300,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.subject }} in the {{ $labels.store }} of {{ $labels.listener }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
+          runbook_url: docs/runbooks.md#seedlogcertificateexpiring
 
       # Bundles of roots often keep expired ones, so trust stores are left out.
       - alert: SeedlogCertificateExpired
@@ -272,6 +308,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.subject }} of {{ $labels.listener }} on {{ $labels.instance }} has expired. Replace the key store."
+          runbook_url: docs/runbooks.md#seedlogcertificateexpired
 
       - alert: SeedlogGroupLagging
         expr: max by (job, group) (seedlog:group_lag_seconds) > 600
@@ -279,6 +316,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Group {{ $labels.group }} is over ten minutes behind."
+          runbook_url: docs/runbooks.md#seedloggrouplagging
 
       - alert: SeedlogDeadLettersFailing
         expr: seedlog_share_dead_letters_pending > 0 and rate(seedlog_share_dead_letter_failures_total[2m]) > 0
@@ -286,6 +324,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot write dead letters, which will stop a share group. See dead-letter-failed in its log."
+          runbook_url: docs/runbooks.md#seedlogdeadlettersfailing
 
       - alert: SeedlogShareConsumersRefused
         expr: rate(seedlog_share_limit_refusals_total[5m]) > 0
@@ -293,6 +332,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} refuses share consumers. See share-limit-reached in its log."
+          runbook_url: docs/runbooks.md#seedlogshareconsumersrefused
 
       - alert: SeedlogSeriesTruncated
         expr: seedlog_series_truncated == 1
@@ -300,3 +340,4 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} omits series. Raise http.metrics.max.series."
+          runbook_url: docs/runbooks.md#seedlogseriestruncated
