@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "rewrite the table of docs/events.md")
+var update = flag.Bool("update", false, "rewrite the tables of docs/events.md and docs/protocol-tags.md")
 
 const (
 	eventsPage   = "docs/events.md"
