@@ -114,8 +114,8 @@ func (f *promoteFlags) warn(c *cobra.Command, before mirror.Response) {
 		c.PrintErrln(line)
 	}
 	if f.force {
-		for _, line := range ageLines(before) {
-			c.PrintErrln("Warning: records that are not copied will be lost.", line)
+		if lines := ageLines(before); len(lines) > 0 {
+			c.PrintErrf("Warning: records that are not copied yet will be lost.\n%s\n", strings.Join(lines, "\n"))
 		}
 	}
 	var unknown, incomplete, open []string
