@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -35,6 +36,14 @@ var (
 type apiClient struct {
 	http                      *http.Client
 	url, namespace, tokenFile string
+	// generated is given to the objects that the client creates.
+	generated metadata
+}
+
+type metadata struct {
+	Name        string            `json:"name"`
+	Labels      map[string]string `json:"labels,omitempty"`
+	Annotations map[string]string `json:"annotations,omitempty"`
 }
 
 // ref names an object. Except for a Node, the object is in the pod's namespace.
@@ -44,7 +53,7 @@ func (r ref) String() string { return r.kind + " " + r.name }
 
 // object has the fields that this package reads, from objects of any kind.
 type object struct {
-	Metadata struct{ Labels, Annotations map[string]string }
+	Metadata metadata
 	Data     map[string]string
 	// Reason and Message are set if the response is an error.
 	Reason, Message string
@@ -65,10 +74,23 @@ func podClient() (*apiClient, error) {
 	if !roots.AppendCertsFromPEM(ca) {
 		return nil, fmt.Errorf("%s/ca.crt has no certificate", serviceAccountDir)
 	}
+	var generated metadata
+	if err := chartVariable("CHART_METADATA", &generated); err != nil {
+		return nil, err
+	}
 	return &apiClient{
 		http: &http.Client{Timeout: 30 * time.Second, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}},
 		url:  "https://" + net.JoinHostPort(host, port), namespace: string(namespace), tokenFile: serviceAccountDir + "/token",
+		generated: generated,
 	}, nil
+}
+
+// chartVariable decodes the JSON in an environment variable. An older chart does not set the variable.
+func chartVariable(name string, v any) error {
+	if err := json.Unmarshal([]byte(cmp.Or(os.Getenv(name), "null")), v); err != nil {
+		return fmt.Errorf("the variable %s: %w", name, err)
+	}
+	return nil
 }
 
 func (a *apiClient) path(r ref) string {
@@ -125,9 +147,10 @@ func (a *apiClient) data(ctx context.Context, r ref) (map[string]string, error) 
 
 // apply writes one entry of a ConfigMap or Secret with server-side apply, which creates a missing object. Unlike
 // a POST, such a request can be permitted for a single object name.
-func (a *apiClient) apply(ctx context.Context, r ref, query, key, value string) (object, error) {
+func (a *apiClient) apply(ctx context.Context, r ref, meta metadata, query, key, value string) (object, error) {
+	meta.Name = r.name
 	body, err := json.Marshal(map[string]any{
-		"apiVersion": "v1", "kind": r.kind, "metadata": map[string]string{"name": r.name}, "data": map[string]string{key: value},
+		"apiVersion": "v1", "kind": r.kind, "metadata": meta, "data": map[string]string{key: value},
 	})
 	if err != nil {
 		return object{}, err
@@ -137,17 +160,21 @@ func (a *apiClient) apply(ctx context.Context, r ref, query, key, value string) 
 
 // set writes an entry, and replaces any earlier value.
 func (a *apiClient) set(ctx context.Context, r ref, key, value string) error {
-	_, err := a.apply(ctx, r, "?force=true&fieldManager=seedlog-"+key, key, value)
+	_, err := a.apply(ctx, r, a.generated, "?force=true&fieldManager=seedlog-"+key, key, value)
 	return err
 }
 
 // setOnce writes an entry unless the entry exists, and returns the stored value. Concurrent callers all get the
 // same value: each uses a new field manager, and the API server refuses to change another manager's field.
 func (a *apiClient) setOnce(ctx context.Context, r ref, key, value string) (string, error) {
-	if data, err := a.data(ctx, r); err != nil || data[key] != "" {
-		return data[key], err
+	var meta metadata // empty for an existing object, where a label that has changed would be a conflict
+	o, err := a.get(ctx, r)
+	if errors.Is(err, errNotFound) {
+		meta = a.generated
+	} else if err != nil || o.Data[key] != "" {
+		return o.Data[key], err
 	}
-	o, err := a.apply(ctx, r, "?fieldManager=seedlog-"+rand.Text(), key, value)
+	o, err = a.apply(ctx, r, meta, "?fieldManager=seedlog-"+rand.Text(), key, value)
 	if errors.Is(err, errConflict) {
 		o, err = a.get(ctx, r)
 	}

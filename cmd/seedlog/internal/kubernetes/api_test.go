@@ -37,7 +37,12 @@ func (f *fakeAPI) respond(r *http.Request) (int, object) {
 	case r.Method == http.MethodPatch && json.NewDecoder(r.Body).Decode(&patch) != nil:
 		return http.StatusBadRequest, object{}
 	case !exists:
-		stored.Data = map[string]string{}
+		stored = object{Metadata: patch.Metadata, Data: map[string]string{}}
+	}
+	for key, value := range patch.Metadata.Labels {
+		if old, set := stored.Metadata.Labels[key]; set && old != value && !r.URL.Query().Has("force") {
+			return http.StatusConflict, object{}
+		}
 	}
 	for key, value := range patch.Data {
 		if old, set := stored.Data[key]; set && old != value && !r.URL.Query().Has("force") {
@@ -60,6 +65,24 @@ func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestCreatedObjectsGetLabelsThatMayChangeLater(t *testing.T) {
+	fake, api := startAPI(t)
+	identity := ref{"ConfigMap", "identity"}
+	api.generated.Labels = map[string]string{"team": "a"}
+	must(t, api.set(t.Context(), identity, emptyPrefix+"s-1", "true"))
+	_, err := api.generatePassword(t.Context(), "login")
+	must(t, err)
+	for _, name := range []string{"identity", "login"} {
+		if got := fake.objects[name].Metadata; got.Name != name || got.Labels["team"] != "a" {
+			t.Errorf("%s has %+v", name, got)
+		}
+	}
+	api.generated.Labels = map[string]string{"team": "b"}
+	if id, err := api.setOnce(t.Context(), identity, clusterIDKey, "id"); id != "id" || err != nil {
+		t.Errorf("after a label has changed: %q, %v", id, err)
 	}
 }
 

@@ -66,6 +66,28 @@ func TestAnUpgradeThatWouldKeepPodsDownIsRefused(t *testing.T) {
 	}
 }
 
+func TestNewStorageNeedsANewStatefulSet(t *testing.T) {
+	fake, api := startAPI(t)
+	fake.objects["older"] = object{}
+	for name, storage := range map[string]string{"s": "20Gi", "s-controller": "5Gi"} {
+		fake.objects[name] = object{Metadata: metadata{Annotations: map[string]string{storageAnnotation: storage}}}
+	}
+	for wanted, want := range map[string]string{
+		``:                                    "<nil>",
+		`{"s":"20Gi","s-controller":"5Gi"}`:   "<nil>",
+		`{"older":"100Gi","deleted":"100Gi"}`: "<nil>",
+		`{"s":"100Gi"}`:                       "delete statefulset s --cascade=orphan",
+		`{"s":"20Gi of class fast"}`:          "from 20Gi to 20Gi of class fast",
+		`{"s":"20Gi","s-controller":"9Gi"}`:   "delete statefulset s-controller --cascade=orphan",
+		`{`:                                   "CHART_STORAGE",
+	} {
+		t.Setenv("CHART_STORAGE", wanted)
+		if err := checkStorage(t.Context(), api); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: %v, want %s", wanted, err, want)
+		}
+	}
+}
+
 func TestOnlyAnEmptyCordonedBrokerMayBeRemoved(t *testing.T) {
 	cl := startBroker(t)
 	admin, one := kadm.NewClient(cl), cluster.Nodes{Brokers: []int32{1}}

@@ -63,11 +63,12 @@ func (m *member) record(ctx context.Context, id string) error {
 }
 
 // join formats the volume without voters, so the node can never elect a leader with other empty nodes. While no
-// controller runs, the volume stays empty, which leaves the operator free to restore a backup into it.
+// controller runs, the volume stays empty, which leaves the operator free to restore a backup into it. Every new
+// cluster passes through this wait, so its reason must not advise a step that gives up the cluster.
 func (m *member) join(id string) (reason string, err error) {
 	if !m.volume.ControllerListens() {
-		return fmt.Sprintf("the volume is empty, and no controller of cluster %q answers. If all volumes are lost, restore a backup, "+
-			"or delete %s to create a new, empty cluster.", id, m.identity), nil
+		return fmt.Sprintf("the volume is empty, and no controller of cluster %q answers yet. This is normal while the controllers start. "+
+			"If no pod has started after some minutes, see docs/kubernetes.md#lost-volumes.", id), nil
 	}
 	return "", m.volume.FormatToJoin(id)
 }
@@ -87,5 +88,5 @@ func (m *member) create(ctx context.Context, identity map[string]string) (reason
 }
 
 func (m *member) noClusterID(detail string) string {
-	return fmt.Sprintf("%s has no cluster ID, and %s. If the cluster exists already, add its ID to the ConfigMap as %s.", m.identity, detail, clusterIDKey)
+	return fmt.Sprintf("%s has no cluster ID, and %s. This is normal for a new cluster. If the cluster exists already, add its ID to the ConfigMap as %s.", m.identity, detail, clusterIDKey)
 }

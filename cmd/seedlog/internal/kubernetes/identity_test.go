@@ -76,9 +76,25 @@ func TestLostVolumesNeverGetVoters(t *testing.T) {
 	for pod, m := range in.pods {
 		running := m.volume.Config.BootstrapServers
 		m.volume.Config.BootstrapServers = nil
-		in.expect(pod, "If all volumes are lost")
+		in.expect(pod, "#lost-volumes")
 		m.volume.Config.BootstrapServers = running
 		in.expect(pod, "starts without voters")
+	}
+}
+
+func TestANewClusterGetsNoAdviceToDeleteItsIdentity(t *testing.T) {
+	in := install(t)
+	clear(in.api.objects)
+	for pod, m := range in.pods {
+		must(t, os.RemoveAll(in.dir(pod)))
+		m.volume.Config.BootstrapServers = nil // no controller has started yet
+	}
+	for step, pod := range []int{0, 1, 2, 0, 1, 2} {
+		reason, err := in.pods[pod].prepare(t.Context())
+		must(t, err)
+		if creates := step == 3; strings.Contains(reason, "delete") || strings.Contains(reason, "This is normal") == creates {
+			t.Errorf("step %d, pod %d: %q", step, pod, reason)
+		}
 	}
 }
 

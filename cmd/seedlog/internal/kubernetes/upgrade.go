@@ -20,6 +20,7 @@ import (
 const (
 	nodesAnnotation    = "seedlog/nodes" // a cluster.Nodes in JSON
 	protocolAnnotation = "seedlog/protocol"
+	storageAnnotation  = "seedlog/storage" // the controllers' StatefulSet has its own
 )
 
 // upgrade describes the release after an upgrade or a rollback.
@@ -34,8 +35,8 @@ func checkUpgradeCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "check-upgrade",
 		Short: "Fail if an upgrade would lose replicas or voters, or keep pods from starting",
-		Long: `Fail if an upgrade has an invalid setting, changes the security protocol, or would remove a voter or a
-broker that is not decommissioned.
+		Long: `Fail if an upgrade has an invalid setting, changes the security protocol or a volume claim template, or
+would remove a voter or a broker that is not decommissioned.
 
 If the upgrade removes no node, the brokers are not contacted, so an upgrade can repair a cluster that is down.`,
 		Example: "  seedlog kubernetes check-upgrade --statefulset seedlog --protocol PLAINTEXT --brokers 0,1,2 --controllers 0,1,2",
@@ -44,6 +45,9 @@ If the upgrade removes no node, the brokers are not contacted, so an upgrade can
 			removed, err := u.check(ctx, api)
 			if err == nil && len(removed.Brokers)+len(removed.Controllers) > 0 {
 				err = f.Connect(c, func(ctx context.Context, cl *kgo.Client) error { return cluster.CheckRemoval(ctx, cl, removed) })
+			}
+			if err == nil { // last, because the operator then deletes the StatefulSet that the other checks read
+				err = checkStorage(ctx, api)
 			}
 			if err != nil {
 				return fmt.Errorf("refusing to change the release: %w. If Helm now shows pending-rollback, roll back to the deployed revision", err)
@@ -80,6 +84,26 @@ func (u upgrade) check(ctx context.Context, api *apiClient) (nodes cluster.Nodes
 		return nodes, fmt.Errorf("the annotation %s of StatefulSet %s: %w", nodesAnnotation, u.statefulSet, err)
 	}
 	return cluster.Nodes{Brokers: without(nodes.Brokers, u.kept.Brokers), Controllers: without(nodes.Controllers, u.kept.Controllers)}, nil
+}
+
+// checkStorage refuses a new claim template, which Kubernetes would refuse only after Helm has changed other objects.
+func checkStorage(ctx context.Context, api *apiClient) error {
+	var wanted map[string]string // by StatefulSet
+	if err := chartVariable("CHART_STORAGE", &wanted); err != nil {
+		return err
+	}
+	for _, name := range cli.SortedKeys(wanted) {
+		installed, err := api.get(ctx, ref{"StatefulSet", name})
+		if err != nil && !errors.Is(err, errNotFound) {
+			return err
+		}
+		if now := installed.Metadata.Annotations[storageAnnotation]; now != "" && now != wanted[name] {
+			return fmt.Errorf("the storage of new volumes would change from %s to %s, which Kubernetes allows only in a new StatefulSet; "+
+				"run `kubectl -n %s delete statefulset %s --cascade=orphan`, which keeps the pods running, and repeat the same change",
+				now, wanted[name], api.namespace, name)
+		}
+	}
+	return nil
 }
 
 // checkSettings checks each value by itself. All pods read one ConfigMap, so an invalid value would also stop the
