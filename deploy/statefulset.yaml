@@ -4,6 +4,7 @@ apiVersion: v1
 kind: Service
 metadata:
   name: seedlog
+  labels: {app.kubernetes.io/name: seedlog}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true  # the nodes must find each other to become ready
@@ -19,6 +20,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: seedlog
+  labels: {app.kubernetes.io/name: seedlog}
 spec:
   podSelector:
     matchLabels: {app.kubernetes.io/name: seedlog}
@@ -37,6 +39,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: seedlog
+  labels: {app.kubernetes.io/name: seedlog}
 spec:
   maxUnavailable: 1
   selector:
@@ -46,6 +49,7 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: seedlog
+  labels: {app.kubernetes.io/name: seedlog}
 spec:
   serviceName: seedlog
   replicas: 3
@@ -62,7 +66,7 @@ spec:
       terminationGracePeriodSeconds: 180
       securityContext:
         runAsNonRoot: true
-        fsGroup: 1000
+        fsGroup: 1000  # remove this line on OpenShift, which assigns the group
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       topologySpreadConstraints:
@@ -104,6 +108,7 @@ spec:
             httpGet: {path: /healthz, port: http}
           readinessProbe:
             httpGet: {path: /readyz/in-sync, port: http}
+            initialDelaySeconds: 35  # outlasts DNS caches, because a drain ignores minReadySeconds
           resources:
             requests: {cpu: 500m, memory: 1Gi}
           securityContext:

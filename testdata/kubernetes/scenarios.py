@@ -142,7 +142,7 @@ def lost_volumes(r: Release) -> None:
     r.kill(0, 1, 2, lose_volumes=True)
     r.apply()
     for pod in range(3):
-        r.await_log(pod, "If all volumes are lost")
+        r.await_log(pod, "#lost-volumes")
     assert_no_cluster(r, 0, 1, 2)
     step("create a new cluster on purpose")
     r.api(f"configmaps/{r.name}-identity", "DELETE")

@@ -15,7 +15,7 @@ resources:
   requests: {cpu: 500m, memory: 2Gi}
   limits: {memory: 2Gi}
 
-# Kubernetes does not let an upgrade change these values. To grow a volume, edit its PersistentVolumeClaim.
+# These values apply to new volumes. To change them, follow "Grow the volumes" in docs/kubernetes.md.
 storage:
   size: 20Gi
   className: ""  # empty for the default class
@@ -72,6 +72,13 @@ external:
   loadBalancerSourceRanges: []
   externalTrafficPolicy: Cluster  # only with Local do ACLs and the audit trail see the client's address
   allowAnonymous: false  # must be true if auth.enabled is false
+  # A certificate for outside clients only, such as one from a public CA. It needs tls.enabled. By default, they get
+  # the nodes' certificate.
+  tls:
+    existingSecret: ""  # has tls.key and tls.crt
+    certManager:
+      issuerRef: {}
+      extraDnsNames: []
 
 # Sets broker.rack to a label of the pod's Kubernetes node, and spreads the pods over the racks. This creates a
 # ClusterRole that may read nodes.
@@ -121,10 +128,16 @@ maintenance: false
 
 clusterDomain: cluster.local
 logFormat: text  # or json
-minReadySeconds: 30  # time for DNS caches to learn the address of a restarted pod
+# Time for DNS caches to learn the address of a restarted pod. Unless it is 0, a pod is also not ready until 5 seconds
+# after that time, which holds back a drain.
+minReadySeconds: 30
 terminationGracePeriodSeconds: 180
 serviceAccount:
   annotations: {}
+# Labels for all objects and pods, except the PersistentVolumeClaims.
+commonLabels: {}
+# Leaves runAsUser, runAsGroup and fsGroup out of podSecurityContext, so that OpenShift assigns them.
+openshift: false
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 1000
@@ -145,3 +158,11 @@ podAnnotations: {}
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
+
+# The pods of the hooks' Jobs. In a service mesh, switch off sidecar injection here, or the Jobs may never end.
+hooks:
+  resources: {}  # merged into requests of 50m and 64Mi, and a memory limit of 512Mi
+  affinity: {}
+  priorityClassName: ""
+  podLabels: {}
+  podAnnotations: {}

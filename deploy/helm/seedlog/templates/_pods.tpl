@@ -2,7 +2,9 @@
 {{- define "seedlog.podFields" -}}
 automountServiceAccountToken: false
 enableServiceLinks: false
-securityContext: {{ toJson .Values.podSecurityContext }}
+{{- $security := .Values.podSecurityContext }}
+{{- if and .Values.openshift $security }}{{ $security = omit $security "runAsUser" "runAsGroup" "fsGroup" }}{{ end }}
+securityContext: {{ toJson $security }}
 {{- with .Values.nodeSelector }}
 nodeSelector: {{ toJson . }}
 {{- end }}
@@ -17,7 +19,10 @@ imagePullSecrets:
 {{- end }}
 {{- end }}
 
-{{/* The fields that all containers share. */}}
+{{/*
+The fields that all containers share. The last field is the list of variables. The commands get newer inputs as
+variables, because an older image would refuse an unknown flag.
+*/}}
 {{- define "seedlog.containerFields" -}}
 image: "{{ .Values.image.repository }}:{{ .Values.image.tag }}"
 imagePullPolicy: {{ .Values.image.pullPolicy }}
@@ -26,12 +31,13 @@ securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true
   capabilities: {drop: [ALL]}
+env:
+  - {name: CHART_METADATA, value: {{ include "seedlog.generatedMetadata" . | quote }}}
 {{- end }}
 
 {{/* The fields that both containers of a node share. The last field is the list of mounts. */}}
 {{- define "seedlog.nodeContainerFields" -}}
 {{ include "seedlog.containerFields" . }}
-env:
   - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
   - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
   - {name: HOST_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
@@ -63,6 +69,11 @@ volumeMounts:
 - secret:
     name: {{ .Values.tls.caSecret | default (include "seedlog.tlsSecret" .) | quote }}
     items: [{key: ca.crt, path: tls/ca.crt}]
+{{- end }}
+{{- with include "seedlog.externalTLSSecret" . }}
+- secret:
+    name: {{ quote . }}
+    items: [{key: tls.key, path: external/tls.key}, {key: tls.crt, path: external/tls.crt}]
 {{- end }}
 {{- range $name, $source := .Values.mirrorSources }}
 {{- with $source.caSecret }}
@@ -100,26 +111,37 @@ volumeMounts:
 
 {{/*
 The pod of a Job that runs `seedlog kubernetes COMMAND` as the service account NAME-COMMAND. The argument is a map
-with root, command, args, optional and input. If optional is true, the pod starts even without the release's files.
+with root, command, args, env, optional and input. If optional is true, the pod starts even without the release's files.
 The ConfigMap that input names is mounted at /input.
 */}}
 {{- define "seedlog.jobPod" -}}
 {{- $ := .root }}
-{{- $name := include "seedlog.name" $ -}}
+{{- $name := include "seedlog.name" $ }}
+{{- $hooks := $.Values.hooks | default dict }}
+{{- $resources := dict "requests" (dict "cpu" "50m" "memory" "64Mi") "limits" (dict "memory" "512Mi") -}}
 metadata:
-  labels:
-    {{- include "seedlog.labels" $ | nindent 4 }}
+  labels: {{ include "seedlog.labels" (list $ $hooks.podLabels) }}
+  {{- with $hooks.podAnnotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
 spec:
   restartPolicy: Never
   serviceAccountName: {{ $name }}-{{ .command }}
   {{- include "seedlog.podFields" $ | nindent 2 }}
+  {{- with $hooks.priorityClassName }}
+  priorityClassName: {{ quote . }}
+  {{- end }}
+  {{- with $hooks.affinity }}
+  affinity: {{ toJson . }}
+  {{- end }}
   containers:
     - name: {{ .command }}
       args: {{ concat (list "kubernetes" .command "--command-config=/etc/seedlog/client.properties") .args | toJson }}
       {{- include "seedlog.containerFields" $ | nindent 6 }}
-      resources:
-        requests: {cpu: 50m, memory: 64Mi}
-        limits: {memory: 512Mi}
+        {{- range $variable, $value := .env }}
+        - {name: {{ $variable }}, value: {{ quote $value }}}
+        {{- end }}
+      resources: {{ mergeOverwrite $resources ($hooks.resources | default dict) | toJson }}
       volumeMounts:
         {{- include "seedlog.tokenMount" $ | nindent 8 }}
         - {name: config, mountPath: /etc/seedlog, readOnly: true}

@@ -118,6 +118,10 @@ broker.rack: ${dir:/run/seedlog:rack}
 ssl.keystore.type: PEM
 ssl.keystore.location: /etc/seedlog-secrets/tls
 {{- end }}
+{{- if and (last .).broker (include "seedlog.externalTLSSecret" $) }}
+listener.name.external.ssl.keystore.type: PEM
+listener.name.external.ssl.keystore.location: /etc/seedlog-secrets/external
+{{- end }}
 {{- if $.Values.auth.enabled }}
 authorizer.class.name: org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users: User:seedlog-node{{ range $.Values.auth.users }}{{ if .superUser }};User:{{ .name }}{{ end }}{{ end }}

@@ -5,7 +5,11 @@ account is a hook too, because Argo CD also runs pre-upgrade hooks before the fi
 {{- $name := include "seedlog.name" . }}
 {{- $ids := include "seedlog.nodeIDs" . | fromJson }}
 {{- $hook := dict "helm.sh/hook" "pre-upgrade,pre-rollback" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
-{{- $rules := printf "- {apiGroups: [apps], resources: [statefulsets], resourceNames: [%s], verbs: [get]}" $name }}
+{{- $storage := dict $name (include "seedlog.storage" .Values.storage) }}
+{{- if .Values.controllers.separate }}
+  {{- $_ := set $storage (print $name "-controller") (include "seedlog.storage" .Values.controllers.storage) }}
+{{- end }}
+{{- $rules := printf "- {apiGroups: [apps], resources: [statefulsets], resourceNames: %s, verbs: [get]}" (keys $storage | sortAlpha | toJson) }}
 {{- include "seedlog.account" (dict "root" . "suffix" "-check-upgrade" "rules" $rules "annotations" $hook) }}
 ---
 apiVersion: batch/v1
@@ -23,4 +27,4 @@ spec:
     {{- $args := list (print "--statefulset=" $name) (print "--brokers=" (join "," $ids.brokers)) (print "--controllers=" (join "," $ids.controllers)) }}
     {{- $settings := include "seedlog.givenSettings" (list . "settings") | fromYaml | include "seedlog.properties" | trim }}
     {{- $args = concat $args (list (print "--protocol=" (include "seedlog.protocol" .)) (print "--settings=" $settings)) }}
-    {{- include "seedlog.jobPod" (dict "root" . "command" "check-upgrade" "args" $args "optional" true) | nindent 4 }}
+    {{- include "seedlog.jobPod" (dict "root" . "command" "check-upgrade" "args" $args "env" (dict "CHART_STORAGE" (toJson $storage)) "optional" true) | nindent 4 }}

@@ -4,8 +4,7 @@
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
-{{ include "seedlog.metadata" (list . "") }}
-    {{- with $monitoring.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+{{ include "seedlog.metadata" (list . "" $monitoring.labels) }}
 spec:
   selector:
     matchLabels:
@@ -22,8 +21,7 @@ spec:
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
-{{ include "seedlog.metadata" (list . "") }}
-    {{- with $monitoring.labels }}{{ toYaml . | nindent 4 }}{{ end }}
+{{ include "seedlog.metadata" (list . "" $monitoring.labels) }}
 spec:
   {{- .Files.Get "files/rules.yaml" | nindent 2 }}
 {{- end }}
@@ -31,8 +29,7 @@ spec:
 ---
 apiVersion: v1
 kind: ConfigMap
-{{ include "seedlog.metadata" (list . "-dashboard") }}
-    grafana_dashboard: "1"
+{{ include "seedlog.metadata" (list . "-dashboard" (dict "grafana_dashboard" "1")) }}
 data:
   seedlog.json: |
     {{- .Files.Get "files/dashboard.json" | nindent 4 }}

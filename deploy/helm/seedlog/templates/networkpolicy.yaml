@@ -12,7 +12,7 @@ spec:
       from:
         - podSelector:
             matchLabels:
-              {{- include "seedlog.labels" . | nindent 14 }}
+              {{- include "seedlog.releaseLabels" . | nindent 14 }}
     - ports: [{port: 9092}]
       {{- with .Values.networkPolicy.clientsFrom }}
       from: {{ toJson . }}

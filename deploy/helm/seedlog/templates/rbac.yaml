@@ -13,6 +13,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: {{ $role }}
+  labels: {{ include "seedlog.labels" (list .) }}
 rules:
   - {apiGroups: [""], resources: [nodes], verbs: [get]}
 ---
@@ -20,6 +21,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: {{ $role }}
+  labels: {{ include "seedlog.labels" (list .) }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $role }}}
 subjects:
   - {kind: ServiceAccount, name: {{ include "seedlog.name" . }}, namespace: {{ quote .Release.Namespace }}}

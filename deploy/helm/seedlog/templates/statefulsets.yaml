@@ -12,6 +12,7 @@ kind: StatefulSet
   annotations:
     seedlog/nodes: {{ include "seedlog.nodeIDs" $ | squote }}
     seedlog/protocol: {{ include "seedlog.protocol" $ }}
+    seedlog/storage: {{ include "seedlog.storage" .values.storage | quote }}
 spec:
   serviceName: {{ $name }}-nodes
   replicas: {{ .values.replicas }}
@@ -21,7 +22,7 @@ spec:
     matchLabels: {{ toJson $labels }}
   template:
     metadata:
-      labels: {{ merge (dict) $labels ($.Values.podLabels | default dict) | toJson }}
+      labels: {{ include "seedlog.labels" (list $ $.Values.podLabels $labels) }}
       annotations:
         {{- /* The checksum covers only the first pod's file, so that adding brokers restarts no pod. */}}
         {{- range include "seedlog.nodes" $ | fromYamlArray }}
@@ -96,6 +97,10 @@ spec:
             failureThreshold: 6
           readinessProbe:
             httpGet: {path: /readyz/in-sync, port: http}
+            {{- /* Drains ignore minReadySeconds, as do rolling updates before Kubernetes 1.34. The margin is for reconnecting. */}}
+            {{- with $.Values.minReadySeconds }}
+            initialDelaySeconds: {{ add . 5 }}
+            {{- end }}
             periodSeconds: 2
             timeoutSeconds: 5
           resources: {{ toJson .values.resources }}

@@ -35,6 +35,18 @@
   {{- end }}
 {{- end }}
 
+{{- if include "seedlog.externalTLSSecret" . }}
+  {{- if not (and $external.enabled .Values.tls.enabled) }}
+    {{- fail "external.tls needs external.enabled and tls.enabled" }}
+  {{- else if and $external.tls.existingSecret (dig "certManager" "issuerRef" "name" "" $external.tls) }}
+    {{- fail "set either external.tls.existingSecret or external.tls.certManager.issuerRef.name, not both" }}
+  {{- end }}
+{{- end }}
+{{- $certManager := dig "tls" "certManager" dict $external }}
+{{- if and (or $certManager.issuerRef $certManager.extraDnsNames) (not (dig "issuerRef" "name" "" $certManager)) }}
+  {{- fail "external.tls.certManager needs issuerRef.name" }}
+{{- end }}
+
 {{- range $name, $value := .Values.bucket }}
   {{- if and $value (not $.Values.bucket.name) }}
     {{- fail (printf "bucket.%s needs bucket.name" $name) }}
