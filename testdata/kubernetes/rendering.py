@@ -9,7 +9,7 @@ import unittest
 from pathlib import Path
 from typing import Any
 
-import yaml  # type: ignore[import-untyped]
+import yaml
 
 HERE = Path(__file__).resolve().parent
 ROOT, CHART = HERE.parents[1], "deploy/helm/seedlog"
