@@ -1,6 +1,8 @@
 package quorum
 
 import (
+	"fmt"
+
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/meta"
@@ -101,7 +103,7 @@ func (r *replayer) beforePublish(delta *meta.Delta) (*meta.Delta, error) {
 	if r.published {
 		if delta.Features {
 			if err := r.image.CheckFeatures(r.self.features); err != nil {
-				return nil, err
+				return nil, fmt.Errorf("%w: %w", ErrUnsupported, err)
 			}
 		}
 		return delta, nil
