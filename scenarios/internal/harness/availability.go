@@ -36,7 +36,9 @@ func (s *Server) exitHasCause(err error) bool {
 // failedDiskCalls counts the calls that faults have failed on the server's disk.
 func (s *Server) failedDiskCalls() (n int64) {
 	for _, f := range simdisk.AllFaults() {
-		if f != simdisk.Slow && f != simdisk.Stalled && f != simdisk.PowerLost && f != simdisk.Wiped {
+		if f == simdisk.SyncForgets { // the sync fails even if it has nothing to forget
+			n += s.Disk.Count(f).Fired
+		} else if f != simdisk.Slow && f != simdisk.Stalled && f != simdisk.PowerLost && f != simdisk.Wiped {
 			n += s.Disk.Count(f).Effective
 		}
 	}

@@ -98,11 +98,13 @@ func emptiedVoter(w *world) {
 	w.crash(lagging)
 	w.create("orders", intact, emptied)
 	w.crash(intact, emptied)
+	restored := false
 	switch w.rng.IntN(4) {
 	case 0:
 		emptied.restore(metadataLog, nil)
 	case 1:
 		emptied.restore(metadataLog, old)
+		restored = true
 	default:
 		w.empty(emptied)
 	}
@@ -110,7 +112,11 @@ func emptiedVoter(w *world) {
 		w.boot(emptied, lagging)
 		w.Run(nil, 15*time.Second)
 		w.must(!lagging.Ready(), "a leader without the committed metadata was elected")
-		w.crash(emptied)
+		_, exit := emptied.Incarnation().Ended()
+		// An old folder is refused if the directory's checkpoint shows that the log start has passed its snapshots.
+		if w.crash(emptied); restored && errors.Is(exit, quorum.ErrLost) {
+			emptied.restore(metadataLog, nil) // the remedy that the error gives
+		}
 	}
 	w.serves("orders", n...)
 	w.crash(intact)
