@@ -101,7 +101,7 @@ func (s *Scenario) chooseOptions(x *trial, preview *restore.Report) {
 		if x.Calm, x.Complete = (backup.Period{}), 0; !s.tiered {
 			x.Read.To = s.timeOf(spec.AtMs)
 		}
-		x.expiring = spec.Deleted && s.keep < long // an earlier catalog lists deleted records that have expired since
+		x.expiring = (spec.Deleted || s.tiered) && s.keep < long // an earlier catalog lists deleted records that have expired since
 		s.r.World.Probe("restore-earlier")
 	}
 	x.Topics, x.Deleted = spec.Topics, spec.Deleted

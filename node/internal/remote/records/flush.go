@@ -48,7 +48,10 @@ func (s *storedCut) lacks(e logEnd) bool {
 	return e.offset > log.LogStartOffset() && (e.offset > end.offset || log.EpochAt(e.offset-1) > end.epoch)
 }
 
-func (a *Agent) lacks(e logEnd) bool { return a.stored.Load().lacks(e) }
+// lacks is false once the topic is deleted, because no later cut includes it.
+func (a *Agent) lacks(e logEnd) bool {
+	return a.env.Image().TopicByID(e.replica.Key().Topic) != nil && a.stored.Load().lacks(e)
+}
 
 // demandBackup sends stepDemand or stepCheck to the coordinator, and waits a short time for the result.
 func (a *Agent) demandBackup(t *task.T, kind step, until clock.Instant) error {
