@@ -113,7 +113,7 @@ func (r *replayer) beforePublish(delta *meta.Delta) (*meta.Delta, error) {
 		return nil, nil
 	}
 	if err := r.image.CheckServed(r.self.features); err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w: %w", ErrUnsupported, err)
 	}
 	if err := r.image.CheckNoACLs(); err != nil && !r.enforcesACLs {
 		return nil, err
