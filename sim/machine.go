@@ -31,11 +31,13 @@ type Machine struct {
 	inc    *Incarnation
 	// Boots is the number of processes that have been started on the machine.
 	Boots int
-	// OnExit, if set, is called when a process returns, with its error. It must not wait.
-	OnExit func(err error)
 
-	stopAsked bool // Stop was called on the newest incarnation
+	stopAsked bool             // Stop was called on the newest incarnation
+	onExit    *func(err error) // a pointer keeps Machine comparable
 }
+
+// OnExit registers a function that is called when a process returns, with its error. It must not wait.
+func (m *Machine) OnExit(fn func(err error)) { m.onExit = &fn }
 
 // Incarnation is one process of a machine.
 type Incarnation struct {
@@ -103,8 +105,8 @@ func (m *Machine) Boot(cfg *config.Config) *Incarnation {
 	inc.group.Go("node", func(t *task.T) {
 		err := inc.Node.Run(t)
 		if !rt.Dead() {
-			if inc.ended, inc.err = true, err; m.OnExit != nil {
-				m.OnExit(err)
+			if inc.ended, inc.err = true, err; m.onExit != nil {
+				(*m.onExit)(err)
 			}
 		}
 	})

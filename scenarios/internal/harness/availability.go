@@ -16,11 +16,11 @@ import (
 // JudgeExits fails the run if from now on a node exits, unless it was told to stop or a fault explains the exit.
 func (r *Run) JudgeExits() {
 	for _, s := range r.Servers {
-		s.OnExit = func(err error) {
+		s.OnExit(func(err error) {
 			if !s.exitHasCause(err) {
 				r.Rec.Failf(checker.Liveness, s.Name, "exits without an injected cause: %v", err)
 			}
-		}
+		})
 	}
 }
 
