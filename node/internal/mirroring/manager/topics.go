@@ -128,6 +128,11 @@ func (f *topicFollower) followAll(t *task.T, links []*link.Link, all reports, un
 		f.offered, f.reofferAt = map[string]string{}, t.Now().Add(reofferAfter)
 	}
 	problems := f.follow(t, v, filter(links, func(l *link.Link) bool { return v.Identifies(l) == nil }), settings, until)
+	for _, l := range links {
+		if _, failed := problems[l.Name]; failed || v.Identifies(l) != nil {
+			delete(f.offered, l.Name)
+		}
+	}
 	maps.Copy(problems, restarter{f, v, settings, until}.run(t, links, all))
 	return problems, nil
 }
