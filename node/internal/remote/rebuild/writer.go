@@ -327,6 +327,9 @@ func AsAbort(h *record.Header, batch []byte) []byte {
 // EndTransactions appends a marker for each open transaction, because the restored cluster's coordinators know
 // none of them. It must follow the last extent.
 func (w *Writer) EndTransactions(t *task.T, leaderEpoch int32, nowMs int64) error {
+	if w.covered < w.cut.Offset { // the offsets up to the cut may have held abort markers
+		w.lostEnd = w.cut.Offset
+	}
 	return w.appendMarkers(t, math.MaxInt64, leaderEpoch, nowMs)
 }
 

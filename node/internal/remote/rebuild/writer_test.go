@@ -50,3 +50,13 @@ func TestARestoreRevivesNoExpiredProducer(t *testing.T) {
 		t.Fatal(err, failure)
 	}
 }
+
+func TestATransactionWhoseMarkerLiesBetweenTheExtentsAndTheCutIsUndecided(t *testing.T) {
+	options := record.NewOptions(0)
+	options.ProducerID, options.ProducerEpoch, options.BaseSequence, options.Transactional = 7, 0, 0, true
+	batch, err := record.AppendBatch(nil, options, nil, record.Record{})
+	w := NewDryWriter(&catalog.Partition{Cut: catalog.Cut{Offset: 10, Stable: 10}}, nil)
+	if err = errors.Join(err, w.Append(nil, catalog.Extent{End: 1}, batch), w.EndTransactions(nil, 0, 0)); err != nil || len(w.Undecided()) != 1 {
+		t.Errorf("undecided transactions: %v, error: %v", w.Undecided(), err)
+	}
+}

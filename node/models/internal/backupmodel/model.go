@@ -304,6 +304,14 @@ func (m *machine) checkRecords(c *catalog.Catalog) {
 			}
 		}
 	}
+	for t, b := range c.Partitions {
+		undamaged := func(x *topic) bool {
+			return x.ID == t.ID && !slices.ContainsFunc(x.logs, func(l *log) bool { return l.damaged })
+		}
+		if t.Current() && b.Cut.Offset > b.End() && slices.ContainsFunc(m.topics, undamaged) {
+			m.t.Fatalf("a restored log of %s would end below its cut: %+v", t.Name, *b)
+		}
+	}
 	for _, r := range m.records {
 		if r.promised && !found[r] && r.offset >= r.log.tieredEnd && (r.deletedMs == 0 || m.nowMs-r.deletedMs < c.KeepMs) {
 			m.t.Fatalf("at %d, the backup lacks offset %d of %x-%d (epoch %d, deleted at %d): %+v", m.nowMs, r.offset, r.log.Topic[0], r.log.Partition, r.epoch, r.deletedMs, c.Topics)

@@ -63,7 +63,9 @@ func (p *Planner) SettlePart(cut Partial) (settled []Sample) {
 	ready := map[Key]bool{}
 	for i := range cut.Samples {
 		s := &cut.Samples[i]
-		if b := p.partition(s.Key); b != nil && p.covers(b, s) {
+		// If the log's last records were deleted before they were copied, a restore to the old log start would end
+		// below the cut, without their transaction markers.
+		if b := p.partition(s.Key); b != nil && p.covers(b, s) && b.End() >= s.Cut.Offset {
 			_, rewritten := p.undo[s.Key]
 			ready[s.Key] = !rewritten || s.Start <= b.Start // a rewrite begins at the sampled log start
 		}

@@ -102,6 +102,8 @@ func (p *Planner) observe(b *catalog.Partition, s *Sample) {
 		b.Start = min(b.Start, s.Start)
 		b.Deleted = slices.DeleteFunc(b.Deleted, func(d catalog.DeletedExtent) bool { return d.Base >= b.Start })
 	}
+	// After a log has lost records, the cut can lie above the extents. A log that was restored from them ends below it.
+	b.Cut.Offset = min(b.Cut.Offset, max(s.Cut.Offset, b.End()))
 	if len(b.Extents) == 0 {
 		b.Cut.Offset = min(b.Cut.Offset, s.Cut.Offset)
 		p.compared[s.Key] = s.LeaderEpoch

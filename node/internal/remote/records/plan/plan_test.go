@@ -183,7 +183,7 @@ func TestATransactionAdvancesInAllItsPartitionsOrInNone(t *testing.T) {
 		c.samples = nil
 		for i := range int32(5) {
 			if i != step.missing {
-				c.samples = append(c.samples, Sample{Key: key(i), Start: int64(round + 1), Cut: catalog.Cut{Offset: int64(round + 1)}})
+				c.samples = append(c.samples, Sample{Key: key(i), TieredEnd: int64(round + 1), Cut: catalog.Cut{Offset: int64(round + 1)}})
 			}
 		}
 		c.jobs()
@@ -206,5 +206,15 @@ func TestOptingInKeepsTheBackupOfOtherTopics(t *testing.T) {
 	c.topics = append(c.topics, Topic{ID: [16]byte{2}, Name: "b", Partitions: 1, Skipped: true})
 	if stored := c.backUp(0, 0); stored != 10*recordBytes || len(c.Catalog.Topics) != 1 {
 		t.Errorf("%d bytes of %d topics are stored", stored, len(c.Catalog.Topics))
+	}
+}
+
+func TestALogRestoredFromExtentsThatEndBelowTheCutIsBackedUpAgain(t *testing.T) {
+	c := newCluster(0, 1000)
+	c.backUp(1, 0)
+	c.Catalog.Topics[0].Partitions[0].Cut.Offset = 10
+	c.jobs()
+	if k, uncovered := c.Uncovered(c.samples); uncovered {
+		t.Errorf("partition %d lacks records", k.Partition)
 	}
 }
