@@ -9,6 +9,7 @@ import (
 	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/segment"
 	"seedlog/storage/producer"
+	"seedlog/storage/record"
 )
 
 // searchBatch searches the log for a batch that a producer is retrying. The producer state may lack that batch
@@ -32,6 +33,9 @@ func (w *writer) searchBatch(t *task.T, a *producer.Append) error {
 		if _, missing = w.producers.SearchFrom(a); missing && (i == 0 || before == noBatches) {
 			if deleted := before == someBatches && start >= segs[0].Base; deleted || compacted {
 				w.producers.AssumeDeleted(a.ProducerID)
+			} else if before != noBatches && segs[0].Base > 0 {
+				w.mu.Unlock()
+				return nil // another replica may know the batch; see ProducerHistory.MayLack
 			}
 			w.producers.EndSearch(a.ProducerID)
 			missing = false
@@ -39,6 +43,30 @@ func (w *writer) searchBatch(t *task.T, a *producer.Append) error {
 		w.mu.Unlock()
 	}
 	return nil
+}
+
+// MayLack reports whether a batch that was rejected as out of order may be the retry of one below the first
+// segment, for example in tiered storage. If so, it also returns that segment's base offset.
+func (h ProducerHistory) MayLack(batch []byte) (below int64, may bool) {
+	header, err := record.ParseHeader(batch)
+	if err != nil {
+		return 0, false
+	}
+	l, a := h.Log, producer.FromHeader(&header, 0, producer.Client)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if segs := *l.segs.Load(); len(segs) > 0 {
+		_, may = l.producers.SearchFrom(&a)
+		below = segs[0].Base
+	}
+	return below, may
+}
+
+// Extend adds the earlier batches of the log's producers from the result of another replica's Export.
+func (h ProducerHistory) Extend(other *producer.State) {
+	h.Log.mu.Lock()
+	defer h.Log.mu.Unlock()
+	h.Log.producers.Extend(other)
 }
 
 // earlierBatches is what the snapshot at a segment's base offset says about a producer's batches before it.

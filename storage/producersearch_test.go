@@ -68,3 +68,26 @@ func TestAnOldSequenceWithOtherRecordsIsOutOfOrder(t *testing.T) {
 		})
 	}
 }
+
+func TestARetryBelowTheFirstSegmentIsRecognizedWithAnotherReplicasState(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(t *task.T, env Env) {
+		l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, Config{Tiered: true}))
+		batch := func(sequence int32) []byte { return keyedBatch(1000, idempotent(7, 0, sequence), "a=1") }
+		for sequence := range int32(3) {
+			must(l.Append(t, 0, batch(sequence), Client))
+		}
+		peer := must(ProducerHistory{l}.Export(t, 3))
+		check(l.RestartAfter(t, RemotePrefix{End: 3, Producers: producer.Abridge(peer.FullSnapshot())}))
+
+		_, err := l.Append(t, 0, batch(1), Client)
+		below, lacks := ProducerHistory{l}.MayLack(batch(1))
+		ensure(errors.Is(err, producer.ErrOutOfOrder) && lacks && below == 3, "error %v, may lack %t below %d", err, lacks, below)
+		_, lacks = ProducerHistory{l}.MayLack(batch(5))
+		ensure(!lacks, "a gap is taken for a retry")
+
+		ProducerHistory{l}.Extend(peer)
+		info := must(l.Append(t, 0, batch(1), Client))
+		ensure(info.Duplicate && info.LastOffset == 1 && l.LogEndOffset() == 3, "the retry gets %+v", info)
+	})
+}

@@ -219,6 +219,13 @@ func (p *Partition) appendChecked(t *task.T, ownEpoch int32, batches []byte, ori
 		return storage.AppendInfo{}, -1, err
 	}
 	info, err := p.appendIn(t, epoch, batches, origin, check)
+	if errors.Is(err, producer.ErrOutOfOrder) {
+		if found, searchErr := p.searchRetried(t, epoch, batches); found {
+			info, err = p.appendIn(t, epoch, batches, origin, check)
+		} else if searchErr != nil {
+			return info, epoch, searchErr
+		}
+	}
 	if errors.Is(err, storage.ErrFull) {
 		p.handOver(t, err)
 	} else if check == nil && errors.Is(err, producer.ErrOutOfOrder) {

@@ -13,6 +13,7 @@ import (
 	"seedlog/node/partition"
 	"seedlog/node/peer"
 	"seedlog/storage"
+	"seedlog/storage/producer"
 	"seedlog/storage/record"
 )
 
@@ -126,6 +127,44 @@ func (p *Partition) searchHistory(t *task.T, reg partition.Registration, batch [
 	}
 	p.history = historySearch{next: reg.PartitionEpoch + 1}
 	return nil
+}
+
+// searchRetried asks the ISR about a batch that seems out of order, if this replica has lost its full producer
+// snapshots and the earlier segments. It reports whether the batch is now known. If not, and a member has not
+// responded, the error is retriable.
+func (p *Partition) searchRetried(t *task.T, epoch int32, batch []byte) (found bool, failure error) {
+	history := storage.ProducerHistory{Log: p.log}
+	below, lacks := history.MayLack(batch)
+	if !lacks || p.env.dial == nil {
+		return false, nil
+	}
+	p.mu.Lock()
+	isr := p.reg.ISR
+	p.mu.Unlock()
+	q := producersync.Query{Topic: p.topic, TopicID: p.key.Topic, Partition: p.key.Partition, LeaderEpoch: epoch, Offset: below}
+	for _, id := range isr {
+		if id == p.env.self {
+			continue
+		}
+		var state *producer.State
+		resp, err := p.queryReplica(t, id, q)
+		if err == nil {
+			state, err = q.Result(resp)
+		}
+		if err != nil {
+			failure = fmt.Errorf("%w: waiting for the producer state of broker %d: %v", producer.ErrUnconfirmed, id, err)
+		} else if state != nil {
+			p.role.Enter(t)
+			if p.Leads(epoch) {
+				history.Extend(state)
+			}
+			p.role.Leave(t)
+		}
+		if _, lacks = history.MayLack(batch); !lacks {
+			return true, nil
+		}
+	}
+	return false, failure
 }
 
 func (p *Partition) queryReplica(t *task.T, broker int32, q producersync.Query) (kmsg.Response, error) {
