@@ -42,6 +42,10 @@ func compact(e *Evidence) { e.Compact, e.Cleaned = true, 20 }
 func tiered(e *Evidence)  { e.Tiered, e.Eviction.Holds = true, true }
 func noHead(e *Evidence)  { e.Segments = e.Segments[1:] }
 func noLogs(e *Evidence)  { e.Segments = nil }
+func emptied(e *Evidence) {
+	e.Segments, e.Summaries, e.Snapshots, e.RecoveryPoint, e.HighWatermark = e.Segments[2:], nil, nil, 0, 0
+	e.Segments[0].Bytes = 0
+}
 func noPoint(e *Evidence) {
 	e.Listed, e.RecoveryPoint, e.HighWatermark, e.Tail.Offset = false, 0, 0, 27
 }
@@ -109,6 +113,8 @@ func TestDecide(t *testing.T) {
 		{"a segment point beyond a sole replica's end", all(sole, point, func(e *Evidence) { e.SegmentPoint.Matches = false }), 26, "start=0 point=25 damaged=[26,29)"},
 
 		{"a removed first segment", noHead, 30, "start=0 point=25 damaged=[0,10)"},
+		{"a removed segment before an empty one", all(emptied, func(e *Evidence) { e.Snapshots = []int64{20} }), 20, "start=0 point=0 damaged=[0,20)"},
+		{"an interrupted truncation of the whole log", emptied, 20, "start=0 point=0"},
 		{"a deleted first segment", all(noHead, func(e *Evidence) { e.LogStart, e.Epochs = 10, epochsFrom(9) }), 30, "start=10 point=25"},
 		{"an evicted first segment", all(noHead, tiered, func(e *Evidence) { e.Eviction.Below = 10 }), 30, "start=0 point=25"},
 		{"a removed segment after the evicted ones", all(noHead, noHead, tiered, func(e *Evidence) { e.Eviction.Below, e.Summaries, e.RecoveryPoint = 10, nil, 0 }), 30, "start=0 point=0 damaged=[10,20)"},

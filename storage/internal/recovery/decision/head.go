@@ -19,7 +19,8 @@ func (p *Plan) missingHead() []int64 {
 	if from, lost := p.lostAboveEviction(); lost {
 		return append([]int64{from}, slices.DeleteFunc(p.formerSegments(from, first.Base), func(base int64) bool { return base <= from })...)
 	}
-	if len(p.Segments) == 1 && first.Bytes == 0 && (p.Point < first.Base || p.Inferred) {
+	rolled := slices.Contains(p.Snapshots, first.Base) // a roll writes a producer snapshot there, and a truncation does not
+	if len(p.Segments) == 1 && first.Bytes == 0 && (p.Point < first.Base || p.Inferred) && !rolled {
 		return nil // nothing is missing: a crash interrupted a truncation that emptied the log to restart it at first.Base
 	}
 	earliest, hasEpochs := p.Epochs.Earliest()
