@@ -9,6 +9,8 @@ type Stats struct {
 	// caught up. See [partition.Leader.FollowerLag].
 	LagRecords int64
 	Lag        time.Duration
+	// Proposing means that the controller may still apply an ISR change that the leader has proposed.
+	Proposing bool
 }
 
 // Stats returns the replication state.
@@ -25,6 +27,7 @@ func (p *Partition) Stats() Stats {
 		wanted -= len(state.AddingReplicas) // as in Kafka, replicas that are being added do not make a partition under-replicated
 	}
 	s := Stats{Leads: true, UnderReplicated: len(reg.ISR) < wanted, UnderMinISR: p.leader.CheckMinInSync(p.minInSync()) != nil}
+	_, s.Proposing = p.leader.Pending()
 	s.LagRecords, s.Lag = p.leader.FollowerLag(end, now)
 	return s
 }

@@ -98,7 +98,7 @@ func (p *Plan) slowDisk(rng *rand.Rand) (fired, effective bool) {
 func (p *Plan) StartAfterDeath(rng *rand.Rand) {
 	r := p.Run
 	p.After(harness.LogUniform(rng, 300*time.Millisecond, 3*time.Second), func() {
-		if len(r.Cluster.UnderReplicated()) > 0 || slices.ContainsFunc(r.Servers, func(s *harness.Server) bool { return !s.Ready() }) {
+		if len(r.Cluster.UnderReplicated()) > 0 || slices.ContainsFunc(r.Servers, (*harness.Server).Unsteady) {
 			p.StartAfterDeath(rng)
 		} else if r.Gate(harness.FaultPart, "dead-node").Pass() {
 			r.BlackBox.KillForGood(p.PickServer(rng), rng.IntN(2) == 0, func() {

@@ -5,11 +5,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"seedlog/checker"
 	"seedlog/checker/cluster"
 	"seedlog/node/event"
 	"seedlog/node/quorum"
 	"seedlog/node/raft"
+	"seedlog/node/replica"
 	"seedlog/sim/simdisk"
 )
 
@@ -30,7 +33,7 @@ func (s *Server) exitHasCause(err error) bool {
 	}
 	return s.failedDiskCalls() > s.failedAtStart ||
 		s.r.BlackBox != nil && s.r.BlackBox.damaged == s ||
-		s.r.Cluster != nil && s.r.Cluster.Mixed && errors.Is(err, quorum.ErrUnsupported)
+		s.r.Cluster != nil && s.r.Cluster.Mixed && (errors.Is(err, quorum.ErrUnsupported) || errors.Is(err, kerr.UnsupportedVersion))
 }
 
 // failedDiskCalls counts the calls that faults have failed on the server's disk.
@@ -43,6 +46,11 @@ func (s *Server) failedDiskCalls() (n int64) {
 		}
 	}
 	return n
+}
+
+// Unsteady reports whether the node is not ready, or has proposed an ISR change that may still be applied.
+func (s *Server) Unsteady() bool {
+	return !s.Ready() || slices.ContainsFunc(s.Incarnation().Node.Replicas(), func(p *replica.Partition) bool { return p.Stats().Proposing })
 }
 
 // AwaitSteady waits until every node serves and every replica is in sync.
