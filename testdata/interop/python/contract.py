@@ -104,10 +104,16 @@ class Client:
 
     def commit(self, _: JSON) -> None:
         offsets = list(self.offsets.values())
-        if self.transactional:
-            self.producer.send_offsets_to_transaction(offsets, self.consumer.consumer_group_metadata())
-        else:
+        if not self.transactional:
             checked(self.consumer.commit(offsets=offsets, asynchronous=False))
+            return
+        # The call can hang after the group's coordinator has left the metadata (librdkafka#5511).
+        try:
+            self.producer.send_offsets_to_transaction(offsets, self.consumer.consumer_group_metadata(), DEFAULT_TRANSACTION_TIMEOUT_MS / 1000 + 1)
+        except KafkaException as e:
+            if e.args[0].code() != KafkaError._TIMED_OUT:
+                raise
+            raise KafkaException(KafkaError(KafkaError._FENCED, "the transaction has timed out while its offsets were sent", fatal=True)) from e
 
     def init_txn(self, _: JSON) -> JSON:
         self.producer.init_transactions()

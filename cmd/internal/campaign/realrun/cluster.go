@@ -50,7 +50,8 @@ type clusterRun struct {
 	segment  map[string]int64
 	topics   []*client.Topic
 	faults   *faultPlan
-	security *security // nil unless the -secure flag is set
+	security *security    // nil unless the -secure flag is set
+	power    *powerSupply // nil unless the -power-cuts flag is set
 	began    time.Time
 	steps    []string // the log of steps, for the report
 }

@@ -25,27 +25,28 @@ const (
 
 // onProcesses runs the applications with the Java client or librdkafka against three broker processes, and
 // returns their history.
-func (c contractRun) onProcesses(clientLog, faultLog io.Writer) ([]contract.Op, error) {
-	program, err := c.installClient()
-	if err == nil && c.binary == "" {
-		c.binary, err = cmp.Or(os.Getenv("SEEDLOG"), interopWork+"bin/seedlog"), install("seedlog")
-	}
-	if err != nil {
-		return nil, err
-	}
+func (c contractRun) onProcesses(clientLog, faultLog io.Writer) (history []contract.Op, err error) {
 	r := newClusterRun(c.seed, c.duration, false)
 	logOrigin(faultLog, r.began)
 	defer func() { fmt.Fprintln(faultLog, strings.Join(r.steps, "\n")) }()
-	// Connect the nodes through TCP relays, which lose no packets. With packet loss, a retransmission could
-	// outlast a client's request timeout.
 	r.rules = links.NewRules(3, stream(c.seed, "loss"))
-	network, err := links.NewRelays(r.rules, 3)
+	var settings, brokers []string
+	connect := links.NewRelays
+	if c.powerCuts {
+		if r.power, err = newPowerSupply(c.dir, 3, c.seed%2 == 0); err != nil {
+			return nil, err
+		}
+		if err := links.Loopback(); err != nil {
+			return nil, err
+		}
+		connect, settings = links.NewNamespaces, r.power.settings()
+	}
+	network, err := connect(r.rules, 3)
 	if err != nil {
 		return nil, err
 	}
 	defer network.Close()
 	defer r.killAll()
-	var settings, brokers []string
 	for name, value := range apps.BrokerSettings() {
 		settings = append(settings, name+"="+value)
 	}
@@ -58,14 +59,18 @@ func (c contractRun) onProcesses(clientLog, faultLog io.Writer) ([]contract.Op, 
 	if err := apps.CreateTopics(context.Background(), kgo.SeedBrokers(brokers...)); err != nil {
 		return nil, err
 	}
+	program := c.clientProgram()
 	program.Args, program.Stderr = append(program.Args, strings.Join(brokers, ",")), clientLog
 	library, err := apps.StartProgram(program)
 	if err != nil {
 		return nil, err
 	}
 	defer library.Close()
-	history, err := apps.Run(library, c.seed, r.began, c.duration, r.contractFaults)
-	return history, errors.Join(err, r.stopAll())
+	history, err = apps.Run(library, c.seed, r.began, c.duration, r.contractFaults)
+	if err = errors.Join(err, r.stopAll()); err == nil && r.power != nil {
+		err = r.power.unmount()
+	}
+	return history, err
 }
 
 // contractFaults injects random faults, chosen by seed, for the duration d, and then lets the cluster recover.
@@ -86,14 +91,22 @@ func (r *clusterRun) contractFaults(seed uint64, d time.Duration) error {
 	return nil
 }
 
-// installClient installs the client library, and returns the command that runs its driver program. The caller
-// must add the brokers' addresses.
-func (c contractRun) installClient() (*exec.Cmd, error) {
+// install installs the client library, and builds the broker unless c.binary is set.
+func (c *contractRun) install() error {
+	err := install(map[string]string{"librdkafka": "python/confluent-kafka", "java": "java"}[c.client])
+	if err == nil && c.binary == "" {
+		c.binary, err = cmp.Or(os.Getenv("SEEDLOG"), interopWork+"bin/seedlog"), install("seedlog")
+	}
+	return err
+}
+
+// clientProgram returns the command that runs the client library's driver. The caller must add the brokers' addresses.
+func (c contractRun) clientProgram() *exec.Cmd {
 	if c.client == "librdkafka" {
-		return exec.Command(interopWork+"venv/bin/python", interopDir+"python/contract.py"), install("python/confluent-kafka")
+		return exec.Command(interopWork+"venv/bin/python", interopDir+"python/contract.py")
 	}
 	classPath := interopWork + "java/classes:" + cmp.Or(os.Getenv("KAFKA_LIBS"), interopWork+"java/lib") + "/*"
-	return exec.Command("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx1g", "-cp", classPath, "Contract"), install("java")
+	return exec.Command("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx1g", "-cp", classPath, "Contract")
 }
 
 func install(name string) error {

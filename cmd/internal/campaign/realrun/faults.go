@@ -69,6 +69,9 @@ func (p *faultPlan) classes() []fault {
 			fault{"delay", 2, p.slow},
 		)
 	}
+	if p.r.power != nil {
+		all = append(all, fault{"power-cut", 20, func() error { return p.r.power.cut(p) }})
+	}
 	return all
 }
 
@@ -307,6 +310,9 @@ func (p *faultPlan) slow() error {
 	n := p.randomNode()
 	var pairs [][2]int
 	for o := 0; o <= len(p.r.nodes); o++ {
+		if o == links.Clients && p.r.power != nil && rule.Loss > 0 {
+			continue // a retransmission could outlast the client's request timeout
+		}
 		if o != n.id && p.rng.IntN(3) > 0 {
 			pairs = append(pairs, [2]int{n.id, o})
 			if p.rng.IntN(2) == 0 {

@@ -48,6 +48,8 @@ type nodeExit struct {
 	err error
 }
 
+func nodeRoot(dir string, id int) string { return filepath.Join(dir, fmt.Sprintf("node-%d", id)) }
+
 func (n *node) data() string { return filepath.Join(n.root, "data") }
 func (n *node) file() string { return filepath.Join(n.root, "server.properties") }
 func (n *node) log() string  { return filepath.Join(n.root, "log") }
@@ -59,7 +61,7 @@ func newNodes(binary, root string, network links.Network, count int, static bool
 	var controllers, voters, initial []string
 	for i := 1; i <= count; i++ {
 		broker, controller := network.Advertised(i)
-		nodes = append(nodes, &node{id: i, binary: binary, root: filepath.Join(root, fmt.Sprintf("node-%d", i)), broker: broker, net: network, exits: exits})
+		nodes = append(nodes, &node{id: i, binary: binary, root: nodeRoot(root, i), broker: broker, net: network, exits: exits})
 		controllers = append(controllers, controller)
 		voters = append(voters, fmt.Sprintf("%d@%s", i, controller))
 		initial = append(initial, fmt.Sprintf("%d@%s:%s", i, controller, livenode.RandomID()))
