@@ -45,6 +45,21 @@ need_conda() {
   PATH=$prefix/bin:$PATH
 }
 
+# need_unpacked NAME PACKAGE... unpacks Debian packages into a cache, and adds their programs to PATH. Installing them would
+# start daemons or register binary formats.
+need_unpacked() {
+  local prefix=${XDG_CACHE_HOME:-$HOME/.cache}/seedlog/$1 file sudo=()
+  if ! grep -qsxF "${*:2}" "$prefix/installed"; then
+    if [ "$(id -u)" != 0 ]; then sudo=(sudo); fi
+    mkdir -p "$prefix"
+    retry "${sudo[@]}" apt-get update -qq
+    (cd "$prefix" && retry apt-get download -qq "${@:2}")
+    for file in "$prefix"/*.deb; do dpkg -x "$file" "$prefix" && rm "$file"; done
+    echo "${*:2}" >"$prefix/installed"
+  fi
+  PATH=$prefix/usr/bin:$prefix/usr/sbin:$prefix/bin:$PATH
+}
+
 # await COMMAND... repeats a command until it succeeds. After a minute, await shows the command's output and fails.
 await() {
   local end=$((SECONDS + 60)) output
