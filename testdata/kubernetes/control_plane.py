@@ -1,4 +1,4 @@
-"""Runs etcd, kube-apiserver and kube-controller-manager in the test's network namespace."""
+"""Runs etcd, kube-apiserver, kube-controller-manager and kube-scheduler in the test's network namespace."""
 
 import http.client
 import json
@@ -11,10 +11,10 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-HOST = "127.1.0.1"  # the address of the bridge that connects the pods
+HOST = os.environ.get("NODE_ADDRESS", "")  # set by .ci/sandbox
+SERVICES, API_SERVICE = "10.96.0.0/16", "10.96.0.1"
 PORT = 6443
 NAMESPACE = "test"
-CONTROLLERS = "statefulset,disruption,job,serviceaccount,garbagecollector,pvc-protection,root-ca-cert-publisher"
 
 
 class Failed(Exception):
@@ -28,7 +28,7 @@ def run(*args: object, stdin: str = "") -> str:
     return done.stdout
 
 
-def wait(what: str, condition: Callable[[], object], seconds: int = 180) -> None:
+def wait(what: str, condition: Callable[[], object], seconds: int = 300) -> None:
     deadline = time.monotonic() + seconds
     last: object = None
     while time.monotonic() < deadline:
@@ -84,19 +84,21 @@ class ControlPlane:
 
     def __init__(self, work: Path) -> None:
         self.work, self.ca, self.token = work, Authority(work), secrets.token_hex()
-        key, certificate = self.ca.issue("apiserver", [f"IP:{HOST}"])
+        self.kubeconfig = work / "kubeconfig"
+        key, certificate = self.ca.issue("apiserver", [f"IP:{HOST}", f"IP:{API_SERVICE}"])
         (work / "tokens").write_text(f"{self.token},admin,admin,system:masters\n")
         self.write_kubeconfig()
         clients, peers = "http://127.0.0.1:2379", "http://127.0.0.1:2380"
         self.start("etcd", data_dir=work / "etcd", unsafe_no_fsync="true", listen_client_urls=clients, advertise_client_urls=clients,
                    listen_peer_urls=peers, initial_advertise_peer_urls=peers, initial_cluster=f"default={peers}")
         self.start("kube-apiserver", etcd_servers=clients, bind_address=HOST, advertise_address=HOST, secure_port=PORT,
-                   endpoint_reconciler_type="none", tls_cert_file=certificate, tls_private_key_file=key, authorization_mode="RBAC",
+                   kubelet_preferred_address_types="InternalIP", tls_cert_file=certificate, tls_private_key_file=key, authorization_mode="RBAC",
                    token_auth_file=work / "tokens", service_account_key_file=certificate, service_account_signing_key_file=key,
-                   service_account_issuer=f"https://{HOST}", service_cluster_ip_range="127.2.0.0/24")
+                   service_account_issuer=f"https://{HOST}", service_cluster_ip_range=SERVICES)
         wait("the API server", lambda: run("kubectl", "get", "--raw", "/readyz"))
-        self.start("kube-controller-manager", kubeconfig=work / "kubeconfig", secure_port=0, leader_elect="false",
-                   controllers=CONTROLLERS, root_ca_file=self.ca.certificate)
+        self.start("kube-controller-manager", kubeconfig=self.kubeconfig, secure_port=0, leader_elect="false",
+                   root_ca_file=self.ca.certificate, pvclaimbinder_sync_period="2s")
+        self.start("kube-scheduler", kubeconfig=self.kubeconfig, secure_port=0, leader_elect="false")
         labels = {"pod-security.kubernetes.io/enforce": "restricted"}
         self.client()("/api/v1/namespaces", "POST", {"metadata": {"name": NAMESPACE, "labels": labels}})
 
@@ -105,13 +107,13 @@ class ControlPlane:
 
     def write_kubeconfig(self) -> None:
         cluster = {"server": f"https://{HOST}:{PORT}", "certificate-authority": str(self.ca.certificate)}
-        (self.work / "kubeconfig").write_text(json.dumps({
+        self.kubeconfig.write_text(json.dumps({
             "apiVersion": "v1", "kind": "Config", "current-context": "test",
             "clusters": [{"name": "test", "cluster": cluster}],
             "users": [{"name": "test", "user": {"token": self.token}}],
             "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test", "namespace": NAMESPACE}}],
         }))
-        os.environ["KUBECONFIG"] = str(self.work / "kubeconfig")
+        os.environ["KUBECONFIG"] = str(self.kubeconfig)
 
     def start(self, program: str, **flags: object) -> None:
         with (self.work / "logs" / program).open("w") as log:

@@ -17,7 +17,7 @@ external:
   host: kafka-{id}.outside.test
   annotations: {external-dns.alpha.kubernetes.io/hostname: "kafka-{id}.outside.test"}
 racks: {enabled: true}
-bucket: {name: logs, region: test-1, endpoint: "http://127.1.0.1:8333", credentialsSecret: s3, backup: true}
+bucket: {name: logs, region: test-1, endpoint: "http://10.77.0.1:8333", credentialsSecret: s3, backup: true}
 extraEnv:
   - {name: AWS_EC2_METADATA_DISABLED, value: "true"}
 mirrorSources:

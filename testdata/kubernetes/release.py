@@ -8,23 +8,30 @@ from pathlib import Path
 from typing import Any
 
 from control_plane import NAMESPACE, ControlPlane, run, wait
-from kubelet import Kubelet
+from pods import Pod, Pods
 
 HERE = Path(__file__).resolve().parent
 CHART = HERE.parents[1] / "deploy/helm/seedlog"
 DOMAIN = f"{NAMESPACE}.svc.cluster.local"
+# All pods must fit on two cores.
+VALUES = "image.pullPolicy=Never,resources.requests.cpu=100m,controllers.resources.requests.cpu=100m"
 
 
 class Release:
-    def __init__(self, plane: ControlPlane, kubelet: Kubelet, name: str) -> None:
-        self.plane, self.kubelet, self.name = plane, kubelet, name
-        self.binary = kubelet.machine.image / "usr/bin/seedlog"
+    def __init__(self, plane: ControlPlane, pods: Pods, binary: Path, name: str) -> None:
+        self.plane, self.pods, self.binary, self.name = plane, pods, binary, name
+
+    def pod(self, suffix: object) -> Pod:
+        return self.pods.by_name[f"{self.name}-{suffix}"]
+
+    def volume(self, suffix: object) -> Path:
+        return self.plane.work / "volumes" / str(self.api(f"persistentvolumeclaims/data-{self.name}-{suffix}")["spec"]["volumeName"])
 
     def api(self, path: str, method: str = "GET", body: object = None) -> Any:
         return self.plane.client()(path, method, body)
 
     def helm(self, verb: str, *args: object) -> str:
-        return run("helm", verb, self.name, CHART, "--set", "minReadySeconds=0", *args)
+        return run("helm", verb, self.name, CHART, "--set", VALUES, *args)
 
     def upgrade(self, values: str) -> None:
         self.helm("upgrade", "--reuse-values", "--set", values)
@@ -34,11 +41,11 @@ class Release:
         run("kubectl", "delete", "jobs", "--selector", f"app.kubernetes.io/instance={self.name}")
         run("kubectl", "apply", "-f", "-", stdin=self.helm("template", *args))
 
-    def exec(self, pod: int, command: str, stdin: str = "") -> str:
-        return run(*self.kubelet.pods[f"{self.name}-{pod}"].prefix, "seedlog", *command.split(), stdin=stdin)
+    def exec(self, pod: int, container: str, command: str, stdin: str = "") -> str:
+        return run("kubectl", "exec", "--stdin", f"{self.name}-{pod}", "-c", container, "--", "seedlog", *command.split(), stdin=stdin)
 
     def admin(self, command: str, stdin: str = "") -> str:
-        return self.exec(0, command + " --command-config /etc/seedlog/client.properties", stdin)
+        return self.exec(0, "seedlog", command + " --command-config /etc/seedlog/client.properties", stdin)
 
     def info(self) -> Any:
         return json.loads(self.admin("cluster info --format json"))
@@ -64,15 +71,19 @@ class Release:
 
     def await_log(self, suffix: object, text: str) -> None:
         prefix = f"{self.name}-{suffix}"
-        wait(f"{text!r} from {prefix}", lambda: any(p.name.startswith(prefix) and text in p.log.read_text() for p in list(self.kubelet.pods.values())))
+        wait(f"{text!r} from {prefix}", lambda: any(p.name.startswith(prefix) and text in p.log() for p in self.pods.by_name.values()))
 
     def kill(self, *suffixes: object, lose_volumes: bool = False) -> None:
-        pods = [self.kubelet.pods[f"{self.name}-{suffix}"] for suffix in suffixes]
+        """Removes pods as a power loss would: their peers see no closed connections."""
+        pods = [self.pod(suffix) for suffix in suffixes]
+        for pod in pods:
+            pod.disconnect()
         for pod in pods:
             if lose_volumes:
                 self.api(f"persistentvolumeclaims/data-{pod.name}", "DELETE")
             self.api(f"pods/{pod.name}", "DELETE", {"gracePeriodSeconds": 0})
-        wait("new pods", lambda: all(self.kubelet.pods.get(pod.name, pod) is not pod for pod in pods))
+            pod.kill()
+        wait("new pods", lambda: all(self.pods.by_name.get(pod.name, pod).uid != pod.uid for pod in pods))
 
     def delete_pods(self) -> None:
         """Restarts all nodes at once. If kubectl waited, it could take a new pod for the old one of the same name, and hang."""

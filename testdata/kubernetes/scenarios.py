@@ -12,8 +12,8 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from control_plane import HOST, NAMESPACE, ControlPlane, Failed, run, wait
-from kubelet import Kubelet
-from machine import Machine
+from node import ZONE, start_node
+from pods import Pods
 from release import CHART, DOMAIN, HERE, Load, Release
 
 RECORDS = "".join(f"{n}\n" for n in range(100))
@@ -67,10 +67,10 @@ def lifecycle(r: Release) -> None:
 
 def roll(r: Release) -> None:
     before = r.pod_uids()
-    r.kubelet.ready_counts.clear()
+    r.pods.ready_counts.clear()
     r.upgrade(r"settings.num\.partitions=4")
     r.await_ready()
-    assert not before & r.pod_uids() and min(r.kubelet.ready_counts) == 2
+    assert not before & r.pod_uids() and min(r.pods.ready_counts) == 2
     assert "num.partitions=4" in r.admin("config describe --broker 0 --all")
 
 
@@ -153,8 +153,8 @@ def lost_volumes(r: Release) -> None:
 def assert_no_cluster(r: Release, *pods: int) -> None:
     """Checks that the pods have no metadata after the time of several elections."""
     time.sleep(10)
-    for pod in (r.kubelet.pods[f"{r.name}-{n}"] for n in pods):
-        assert not pod.ready and not any(f.stat().st_size for f in pod.volumes["data"].glob("__cluster_metadata-0/*.log"))
+    for n in pods:
+        assert not r.pod(n).ready and not any(f.stat().st_size for f in r.volume(n).glob("__cluster_metadata-0/*.log"))
 
 
 def lose_identity(r: Release) -> None:
@@ -167,7 +167,7 @@ def lose_identity(r: Release) -> None:
 
 def lose_majority(r: Release) -> None:
     """Loses two volumes while the third pod is cut off, and recovers the quorum as the manual describes."""
-    survivor = r.kubelet.pods[f"{r.name}-2"].sandbox
+    survivor = r.pod(2)
     survivor.partition(True)
     r.kill(0, 1, lose_volumes=True)
     for pod in (0, 1):
@@ -182,9 +182,9 @@ def lose_majority(r: Release) -> None:
     for pod in range(3):
         r.await_log(pod, "held for maintenance")
     config = f"--config /etc/seedlog/{r.name}-2.properties"
-    r.exec(2, f"quorum recover export {config} --output /run/seedlog/export")
-    r.exec(2, "quorum recover plan --lost 0,1 --output /run/seedlog/plan /run/seedlog/export")
-    r.exec(2, f"quorum recover apply {config} --plan /run/seedlog/plan")
+    r.exec(2, "prepare", f"quorum recover export {config} --output /run/seedlog/export")
+    r.exec(2, "prepare", "quorum recover plan --lost 0,1 --output /run/seedlog/plan /run/seedlog/export")
+    r.exec(2, "prepare", f"quorum recover apply {config} --plan /run/seedlog/plan")
     r.apply()
     r.delete_pods()
 
@@ -195,7 +195,7 @@ def later_changes(r: Release) -> None:
     r.await_log(0, "num.partitions")
     r.upgrade(r"settings.num\.partitions=1")
     r.await_healthy()
-    r.kubelet.crashes.clear()
+    r.pods.crashes.clear()
     r.admin("produce orders", RECORDS)
 
     step("grow from one voter to three")
@@ -250,7 +250,7 @@ def options(r: Release) -> None:
     rules = define_resource(r, "monitoring.coreos.com", "PrometheusRule")
     monitor = define_resource(r, "monitoring.coreos.com", "PodMonitor")
     step("install one node with a NodePort, as the mirror source")
-    source = Release(r.plane, r.kubelet, "seedlog-source")
+    source = Release(r.plane, r.pods, r.binary, "seedlog-source")
     issue_certificate(source)
     source.helm("install", "-f", HERE / "secure.yaml", "--wait", "--set", "replicas=1,external.enabled=true,external.type=NodePort,external.host=a.test")
     assert "EXTERNAL://a.test:30092" in source.admin("config describe --broker 0 --all")
@@ -271,10 +271,13 @@ def options(r: Release) -> None:
     r.kill("controller-0", lose_volumes=True)
     r.await_ready()
     assert sorted(r.voters()) == [1000, 1001, 1002]
+    with open("/etc/hosts", "a") as hosts:  # in place of load balancers
+        for n in range(2):
+            print(r.api(f"services/{r.name}-external-{n}")["spec"]["clusterIP"], f"kafka-{n}.outside.test", file=hosts)
     outside = "-b kafka-0.outside.test:9095"
     wait("the mirror", lambda: run(*r.client("admin", f"consume orders -o start -e {outside}")) == RECORDS)
     brokers = json.loads(run(*r.client("admin", f"cluster info --format json {outside}")))["brokers"]
-    assert sorted((b["address"], b["rack"]) for b in brokers) == [(f"kafka-{n}.outside.test:9095", f"zone-{n}") for n in range(2)]
+    assert sorted((b["address"], b["rack"]) for b in brokers) == [(f"kafka-{n}.outside.test:9095", ZONE) for n in range(2)]
     assert "log.retention.bytes=10000000000" in r.admin("config describe --broker 0 --all")
     assert any(q.startswith(f"/logs/{NAMESPACE}/{r.name}/") and "=testkey/" in q and "/test-1/" in q for q in requests), requests
     assert json.dumps(r.api(rules)["spec"]).count('"alert":') == (CHART / "../../monitoring/rules.yaml").read_text().count("- alert:")
@@ -306,24 +309,21 @@ def bad_values(r: Release) -> None:
 
 
 def main() -> None:
-    if os.getpid() != 1:
+    if os.getppid() != 1 or not HOST:
         sys.exit("This program changes mounts and network devices. Start it with ./run.")
     work, binary = map(Path, sys.argv[1:3])
     scenarios = {f.__name__: f for f in (bad_values, lifecycle, lost_volumes, later_changes, options)}
-    environment = {"PATH": os.environ["PATH"], "HOME": str(work)}
-    os.environ.clear()
-    os.environ.update(environment)
     (work / "logs").mkdir()
-    machine = Machine(work, binary)
     plane = ControlPlane(work)
-    kubelet = Kubelet(plane.client(), machine)
+    start_node(plane, binary)
+    pods = Pods(plane)
     for name in sys.argv[3:] or scenarios:
-        scenarios[name](Release(plane, kubelet, "seedlog-" + name.replace("_", "-")))
-        assert not kubelet.crashes, kubelet.crashes
+        scenarios[name](Release(plane, pods, binary, "seedlog-" + name.replace("_", "-")))
+        assert not pods.crashes, pods.crashes
         for log in work.glob("logs/pod-*"):
             assert not any(warning in log.read_text() for warning in ("unknown setting", "has no effect", "listener-warning")), log
         run("kubectl", "delete", "statefulsets,jobs", "--all")
-        wait("stopped pods", lambda: not kubelet.pods)
+        wait("stopped pods", lambda: not pods.by_name)
     step("passed")
 
 
