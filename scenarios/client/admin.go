@@ -13,6 +13,7 @@ import (
 	"seedlog/checker/history"
 	"seedlog/checker/linear"
 	"seedlog/clock/task"
+	"seedlog/scenarios/internal/wire"
 )
 
 // Create creates a topic and waits until it exists. It is for setting up a run.
@@ -59,36 +60,23 @@ func create(t *task.T, e *Env, conn *Conn, topic *Topic, configs [][2]string) (d
 }
 
 func createRequest(e *Env, topic *Topic, configs [][2]string) *kmsg.CreateTopicsRequest {
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Version = int16(2 + e.Rand.IntN(6))
-	req.TimeoutMillis = int32(e.RequestTimeout.Milliseconds())
-	rt := kmsg.NewCreateTopicsRequestTopic()
-	rt.Topic, rt.NumPartitions, rt.ReplicationFactor = topic.Name, topic.Partitions, max(topic.Replication, 1)
+	req := wire.CreateTopic(int16(2+e.Rand.IntN(6)), e.RequestTimeout, topic.Name, topic.Partitions, max(topic.Replication, 1))
+	rt := &req.Topics[0]
 	if topic.Assignment != nil {
 		rt.NumPartitions, rt.ReplicationFactor = -1, -1
 		for i, replicas := range topic.Assignment {
-			a := kmsg.NewCreateTopicsRequestTopicReplicaAssignment()
-			a.Partition, a.Replicas = int32(i), replicas
-			rt.ReplicaAssignment = append(rt.ReplicaAssignment, a)
+			rt.ReplicaAssignment = append(rt.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(i), Replicas: replicas})
 		}
 	}
 	for _, kv := range configs {
-		c := kmsg.NewCreateTopicsRequestTopicConfig()
-		c.Name, c.Value = kv[0], &kv[1]
-		rt.Configs = append(rt.Configs, c)
+		rt.Configs = append(rt.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: kv[0], Value: &kv[1]})
 	}
-	req.Topics = append(req.Topics, rt)
 	return req
 }
 
 // describe returns a topic's id and partition count.
 func (e *Env) describe(t *task.T, conn *Conn, topic string) (id [16]byte, partitions int32, ok bool) {
-	req := kmsg.NewPtrMetadataRequest()
-	req.Version = 13
-	rt := kmsg.NewMetadataRequestTopic()
-	rt.Topic = &topic
-	req.Topics = append(req.Topics, rt)
-	resp, err := conn.Call(t, req, e.deadline(t))
+	resp, err := conn.Call(t, wire.Metadata(13, topic), e.deadline(t))
 	if err != nil {
 		return id, 0, false
 	}
@@ -164,15 +152,9 @@ func (c *Churner) create(t *task.T, conn *Conn, op *linear.TopicOp) bool {
 
 func (c *Churner) delete(t *task.T, conn *Conn, op *linear.TopicOp) bool {
 	op.Kind = linear.DeleteTopic
-	req := kmsg.NewPtrDeleteTopicsRequest()
-	req.Version = int16(1 + c.Rand.IntN(6))
-	req.TimeoutMillis = int32(c.RequestTimeout.Milliseconds())
-	if req.Version >= 6 {
-		rt := kmsg.NewDeleteTopicsRequestTopic()
-		rt.Topic = &op.Topic
-		req.Topics = append(req.Topics, rt)
-	} else {
-		req.TopicNames = []string{op.Topic}
+	req := &kmsg.DeleteTopicsRequest{
+		Version: int16(1 + c.Rand.IntN(6)), TimeoutMillis: int32(c.RequestTimeout.Milliseconds()),
+		TopicNames: []string{op.Topic}, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: &op.Topic}},
 	}
 	resp, err := conn.Call(t, req, c.deadline(t))
 	if err != nil {
@@ -189,13 +171,7 @@ func (c *Churner) delete(t *task.T, conn *Conn, op *linear.TopicOp) bool {
 
 func (c *Churner) grow(t *task.T, conn *Conn, op *linear.TopicOp) bool {
 	op.Kind, op.Partitions = linear.CreatePartitions, int32(1+c.Rand.IntN(8))
-	req := kmsg.NewPtrCreatePartitionsRequest()
-	req.Version = int16(c.Rand.IntN(4))
-	req.TimeoutMillis = int32(c.RequestTimeout.Milliseconds())
-	rt := kmsg.NewCreatePartitionsRequestTopic()
-	rt.Topic, rt.Count = op.Topic, op.Partitions
-	req.Topics = append(req.Topics, rt)
-	resp, err := conn.Call(t, req, c.deadline(t))
+	resp, err := conn.Call(t, wire.CreatePartitions(int16(c.Rand.IntN(4)), c.RequestTimeout, op.Topic, op.Partitions), c.deadline(t))
 	if err != nil {
 		return false
 	}
@@ -228,7 +204,7 @@ func (c *Trimmer) Run(t *task.T) {
 		index := c.Rand.Int32N(topic.Partitions)
 		chosen := int64(-1)
 		if c.Choose != nil {
-			if chosen = c.Choose(PartitionName(history.Partition{Topic: topic.Name, Index: index})); chosen < 0 {
+			if chosen = c.Choose(routeKey(topic, index)); chosen < 0 {
 				continue
 			}
 		}
@@ -253,7 +229,7 @@ func (c *Trimmer) Run(t *task.T) {
 			conn = nil
 		}
 	}
-	c.closeRoutes()
+	c.CloseRoutes()
 	if conn != nil {
 		conn.Close()
 	}
@@ -273,16 +249,7 @@ func (c *Trimmer) trim(t *task.T, conn *Conn, topic *Topic, index int32, before 
 	}
 	log := c.partition(topic, index)
 	removal := c.Rec.Removal(history.Removal{Invoke: c.Rec.Stamp(), Partition: log, Before: before})
-	req := kmsg.NewPtrDeleteRecordsRequest()
-	req.Version = int16(c.Rand.IntN(3))
-	req.TimeoutMillis = int32(c.RequestTimeout.Milliseconds())
-	part := kmsg.NewDeleteRecordsRequestTopicPartition()
-	part.Partition, part.Offset = index, before
-	rt := kmsg.NewDeleteRecordsRequestTopic()
-	rt.Topic = topic.Name
-	rt.Partitions = append(rt.Partitions, part)
-	req.Topics = append(req.Topics, rt)
-	resp, err := conn.Call(t, req, c.deadline(t))
+	resp, err := conn.Call(t, wire.DeleteRecords(int16(c.Rand.IntN(3)), c.RequestTimeout, topic.Name, index, before), c.deadline(t))
 	if err != nil {
 		return err
 	}

@@ -87,7 +87,7 @@ func (c *Conn) Receive(t *task.T, until clock.Instant) (kmsg.Request, kmsg.Respo
 	if len(c.sent) == 0 {
 		return nil, nil, errors.New("client: no request is pending")
 	}
-	frame, err := c.frame(t, until)
+	frame, err := c.Frame(t, until)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -122,9 +122,7 @@ func Decode(req kmsg.Request, body []byte) (kmsg.Response, error) {
 }
 
 // Frame reads one length-prefixed frame, such as the response to a request sent with Raw.
-func (c *Conn) Frame(t *task.T, until clock.Instant) ([]byte, error) { return c.frame(t, until) }
-
-func (c *Conn) frame(t *task.T, until clock.Instant) ([]byte, error) {
+func (c *Conn) Frame(t *task.T, until clock.Instant) ([]byte, error) {
 	if err := c.fill(t, 4, until); err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"seedlog/checker/logfile"
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/scenarios/internal/wire"
 )
 
 // Consumer reads partitions without a group. It uses long polls, random limits, occasional seeks and, from
@@ -97,7 +98,7 @@ func (c *Consumer) Run(t *task.T) {
 			src.conn.Close()
 		}
 	}
-	c.closeRoutes()
+	c.CloseRoutes()
 }
 
 func (c *Consumer) done() bool {
@@ -177,7 +178,6 @@ func (c *Consumer) request(src *source) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version = c.Version
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(c.MaxWait.Milliseconds()), c.MinBytes, 4*c.MaxBytes
-	req.SessionEpoch = -1
 	req.IsolationLevel = int8(c.ID % 2) // half of the consumers use read_committed, which is librdkafka's default
 	if c.Version >= 7 {
 		req.SessionID, req.SessionEpoch = src.sessionID, src.epoch
@@ -201,22 +201,11 @@ func (c *Consumer) request(src *source) *kmsg.FetchRequest {
 		if p.sent, p.epoch = p.next, epoch; leader == src.addr {
 			p.ledIn = epoch
 		}
-		part := kmsg.NewFetchRequestTopicPartition()
-		part.Partition, part.FetchOffset, part.PartitionMaxBytes = p.index, p.next, c.MaxBytes
-		part.CurrentLeaderEpoch, part.LogStartOffset = epoch, -1
+		part := wire.AddFetch(req, p.topic.Name, p.topic.ID, p.index, p.next)
+		part.PartitionMaxBytes, part.CurrentLeaderEpoch = c.MaxBytes, epoch
 		if c.Routes != nil {
 			part.LastFetchedEpoch = p.lastEpoch
 		}
-		i := 0
-		for i < len(req.Topics) && req.Topics[i].TopicID != p.topic.ID {
-			i++
-		}
-		if i == len(req.Topics) {
-			topic := kmsg.NewFetchRequestTopic()
-			topic.Topic, topic.TopicID = p.topic.Name, p.topic.ID
-			req.Topics = append(req.Topics, topic)
-		}
-		req.Topics[i].Partitions = append(req.Topics[i].Partitions, part)
 	}
 	return req
 }
@@ -298,7 +287,7 @@ func (c *Consumer) checkEmptyResponse(p *position) {
 		c.Rec.Unless(p.log, p.sessionHigh, checker.FetchesComplete, format, c.ID, p.fetchOffset, p.sessionHigh)
 		return
 	}
-	c.Rec.Failf(checker.FetchesComplete, PartitionName(history.Partition{Topic: p.topic.Name, Index: p.index}), format, c.ID, p.fetchOffset, p.sessionHigh)
+	c.Rec.Failf(checker.FetchesComplete, routeKey(p.topic, p.index), format, c.ID, p.fetchOffset, p.sessionHigh)
 }
 
 func (c *Consumer) find(name string, id [16]byte, index int32) *position {
@@ -315,7 +304,7 @@ func (c *Consumer) atEnd(p *position) bool { return p.read && p.next >= max(p.hi
 
 // handlePartition processes one partition of a Fetch response.
 func (c *Consumer) handlePartition(t *task.T, src *source, p *position, r *kmsg.FetchResponseTopicPartition) error {
-	where := PartitionName(history.Partition{Topic: p.topic.Name, Index: p.index})
+	where := routeKey(p.topic, p.index)
 	switch {
 	case r.ErrorCode == kerr.OffsetOutOfRange.Code && p.preferred != "":
 		p.preferred, p.sent = "", -1 // the follower may lag, so return to the leader
@@ -371,27 +360,17 @@ func Seen(b []byte, from int64) (out []history.Seen, why string) {
 
 // seenFrom is like Seen, and also returns the last batch's end offset and leader epoch.
 func seenFrom(b []byte, from int64) (out []history.Seen, next int64, epoch int32, why string) {
-	epoch = -1
-	batches, end, why := logfile.Scan(b)
-	if why != "" && logfile.Partial(b[end:]) {
-		why = ""
+	f := wire.Read(b, from, nil)
+	for _, r := range f.Records {
+		out = append(out, history.Seen{Offset: r.Offset, Digest: Digest(r.Key, r.Value, r.Headers)})
 	}
-	for i := range batches {
-		next, epoch = batches[i].Last+1, batches[i].Epoch
-		if batches[i].IsControl() {
-			continue
-		}
-		records, err := batches[i].Records()
-		if err != nil {
-			return out, next, epoch, err.Error()
-		}
-		for _, r := range records {
-			if r.Offset >= from {
-				out = append(out, history.Seen{Offset: r.Offset, Digest: Digest(r.Key, r.Value, r.Headers)})
-			}
-		}
+	if f.Last == nil {
+		return nil, 0, -1, f.Invalid
 	}
-	return out, next, epoch, why
+	if f.Err != nil {
+		f.Invalid = f.Err.Error()
+	}
+	return out, f.Last.Last + 1, f.Last.Epoch, f.Invalid
 }
 
 // outOfRange checks that an OFFSET_OUT_OF_RANGE error was justified. The fetch offset must be outside the
@@ -438,21 +417,13 @@ func OffsetAndEpoch(t *task.T, e *Env, conn *Conn, topic *Topic, index int32, wh
 }
 
 func listOffset(t *task.T, e *Env, conn *Conn, topic *Topic, index int32, when int64, least int16) (offset int64, epoch int32, err error) {
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.Version = max(int16(1+e.Rand.IntN(9)), least)
+	req := wire.ListOffsets(max(int16(1+e.Rand.IntN(9)), least), topic.Name, index, when)
 	if when == -3 {
 		req.Version = max(req.Version, 7)
 	}
 	if when == -4 {
 		req.Version = max(req.Version, 8)
 	}
-	req.ReplicaID = -1
-	part := kmsg.NewListOffsetsRequestTopicPartition()
-	part.Partition, part.Timestamp, part.CurrentLeaderEpoch = index, when, -1
-	rt := kmsg.NewListOffsetsRequestTopic()
-	rt.Topic = topic.Name
-	rt.Partitions = append(rt.Partitions, part)
-	req.Topics = append(req.Topics, rt)
 	resp, err := conn.Call(t, req, e.deadline(t))
 	if err != nil {
 		return -1, -1, err

@@ -9,6 +9,7 @@ import (
 
 	"seedlog/checker"
 	"seedlog/clock/task"
+	"seedlog/scenarios/internal/wire"
 )
 
 // DirMover moves replicas between a broker's log directories under load, and cancels moves by starting new
@@ -33,13 +34,10 @@ func (m *DirMover) Run(t *task.T) {
 	for ; m.Ops > 0 && !m.Enough() && !t.Stopping(); m.Ops-- {
 		t.Sleep(t.Now().Add(time.Duration(m.Rand.Int64N(2 * int64(m.Pace)))))
 		addr := m.Brokers[m.Rand.IntN(len(m.Brokers))]
-		conn, err := Dial(t, m.Net, addr, m.Name, m.deadline(t))
-		if err != nil {
-			continue
+		if conn := m.open(t, addr); conn != nil {
+			m.step(t, conn, m.Cordoned != nil && m.Cordoned(addr))
+			conn.Close()
 		}
-		conn.onViolation = func(err error) { m.Rec.Failf(checker.TimelyResponses, m.Name, "%v", err) }
-		m.step(t, conn, m.Cordoned != nil && m.Cordoned(addr))
-		conn.Close()
 	}
 }
 
@@ -48,14 +46,8 @@ func (m *DirMover) Run(t *task.T) {
 var expectedMoveCodes = []int16{0, kerr.ReplicaNotAvailable.Code, kerr.UnknownTopicOrPartition.Code, kerr.KafkaStorageError.Code}
 
 func (m *DirMover) step(t *task.T, conn *Conn, cordoned bool) {
-	req := kmsg.NewPtrAlterReplicaLogDirsRequest()
-	req.Version = int16(1 + m.Rand.IntN(2))
-	topic := m.Topics[m.Rand.IntN(len(m.Topics))]
-	rt := kmsg.NewAlterReplicaLogDirsRequestDirTopic()
-	rt.Topic, rt.Partitions = topic.Name, []int32{m.Rand.Int32N(topic.Partitions)}
-	d := kmsg.NewAlterReplicaLogDirsRequestDir()
-	d.Dir, d.Topics = m.Dirs[m.Rand.IntN(len(m.Dirs))], append(d.Topics, rt)
-	req.Dirs = append(req.Dirs, d)
+	version, topic := int16(1+m.Rand.IntN(2)), m.Topics[m.Rand.IntN(len(m.Topics))]
+	req := wire.MoveReplica(version, topic.Name, m.Rand.Int32N(topic.Partitions), m.Dirs[m.Rand.IntN(len(m.Dirs))])
 	resp, err := conn.Call(t, req, m.deadline(t))
 	if err != nil {
 		return

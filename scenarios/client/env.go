@@ -89,12 +89,20 @@ func (e *Env) partition(topic *Topic, p int32) int {
 	return e.Rec.Partition(history.Partition{Topic: topic.Name, ID: topic.ID, Index: p})
 }
 
+// open makes one attempt to connect, and returns nil if it fails. A response that violates the protocol fails the run.
+func (e *Env) open(t *task.T, addr string) *Conn {
+	c, err := Dial(t, e.Net, addr, e.Name, e.deadline(t))
+	if err != nil {
+		return nil
+	}
+	c.onViolation = func(err error) { e.Rec.Failf(invariantOf(err), e.Name, "%v", err) }
+	return c
+}
+
 // dial connects, trying again until it works or the task stops.
 func (e *Env) dial(t *task.T) *Conn {
 	for !t.Stopping() {
-		c, err := Dial(t, e.Net, e.anyBroker(), e.Name, e.deadline(t))
-		if err == nil {
-			c.onViolation = func(err error) { e.Rec.Failf(invariantOf(err), e.Name, "%v", err) }
+		if c := e.open(t, e.anyBroker()); c != nil {
 			return c
 		}
 		if !e.pause(t) {

@@ -10,31 +10,21 @@ import (
 	"seedlog/checker/history"
 	"seedlog/checker/store"
 	"seedlog/clock/task"
+	"seedlog/scenarios/internal/wire"
 )
 
 // EpochEnd sends OffsetForLeaderEpoch for one epoch of a partition. It returns the leader epoch, end offset
 // and error code of the response.
 func EpochEnd(t *task.T, e *Env, conn *Conn, topic *Topic, index, epoch int32) (answered int32, end int64, code int16, err error) {
-	r, err := epochEnds(t, e, conn, topic, index, epoch)
+	r, err := epochEnds(t, e, conn, topic, index, -1, epoch)
 	if err != nil || len(r) != 1 {
 		return -1, -1, kerr.UnknownServerError.Code, err
 	}
 	return r[0].LeaderEpoch, r[0].EndOffset, r[0].ErrorCode, nil
 }
 
-func epochEnds(t *task.T, e *Env, conn *Conn, topic *Topic, index int32, epochs ...int32) ([]kmsg.OffsetForLeaderEpochResponseTopicPartition, error) {
-	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
-	req.Version = int16(2 + e.Rand.IntN(3))
-	req.ReplicaID = -1
-	rt := kmsg.NewOffsetForLeaderEpochRequestTopic()
-	rt.Topic = topic.Name
-	for _, epoch := range epochs {
-		part := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
-		part.Partition, part.CurrentLeaderEpoch, part.LeaderEpoch = index, -1, epoch
-		rt.Partitions = append(rt.Partitions, part)
-	}
-	req.Topics = append(req.Topics, rt)
-	resp, err := conn.Call(t, req, e.deadline(t))
+func epochEnds(t *task.T, e *Env, conn *Conn, topic *Topic, index, current int32, epochs ...int32) ([]kmsg.OffsetForLeaderEpochResponseTopicPartition, error) {
+	resp, err := conn.Call(t, wire.EpochEnds(int16(2+e.Rand.IntN(3)), topic.Name, index, current, epochs...), e.deadline(t))
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +45,7 @@ func (c *Consumer) queryEpochs(t *task.T, src *source, p *position, losses int, 
 		return nil
 	}
 	epoch := c.Rand.Int32N(int32(c.Rec.Boots()) + 1)
-	r, err := epochEnds(t, &c.Env, src.conn, p.topic, p.index, epoch, epoch+1)
+	r, err := epochEnds(t, &c.Env, src.conn, p.topic, p.index, -1, epoch, epoch+1)
 	if err != nil || len(r) != 2 || r[0].ErrorCode != 0 || r[1].ErrorCode != 0 || r[0].LeaderEpoch < 0 {
 		return err
 	}

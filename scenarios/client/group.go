@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -14,6 +13,7 @@ import (
 	"seedlog/checker/history"
 	"seedlog/checker/linear"
 	"seedlog/clock/task"
+	"seedlog/scenarios/internal/wire"
 )
 
 // Member is a member of a classic consumer group. It joins, heartbeats, fetches its committed offsets and
@@ -75,29 +75,25 @@ func (m *Member) coordinator(t *task.T) *Conn {
 	if conn == nil {
 		return nil
 	}
-	req := kmsg.NewPtrFindCoordinatorRequest()
-	req.Version = int16(m.Rand.IntN(7))
-	if req.CoordinatorKey = m.Group; req.Version >= 4 {
-		req.CoordinatorKey, req.CoordinatorKeys = "", []string{m.Group}
-	}
-	resp, err := conn.Call(t, req, m.deadline(t))
-	if err == nil {
-		r := resp.(*kmsg.FindCoordinatorResponse)
-		code, host, port := r.ErrorCode, r.Host, r.Port
-		if req.Version >= 4 && len(r.Coordinators) == 1 {
-			code, host, port = r.Coordinators[0].ErrorCode, r.Coordinators[0].Host, r.Coordinators[0].Port
-		}
-		if code == 0 && m.Routes == nil {
-			return conn
-		}
-		if code == 0 {
-			conn.Close()
-			return m.connect(t, fmt.Sprintf("%s:%d", host, port))
-		}
+	resp, _ := conn.Call(t, wire.FindCoordinator(int16(m.Rand.IntN(7)), 0, m.Group), m.deadline(t))
+	addr := wire.Coordinator(resp)
+	if addr != "" && m.Routes == nil {
+		return conn
 	}
 	conn.Close()
+	if addr != "" {
+		return m.connect(t, addr)
+	}
 	m.pause(t)
 	return nil
+}
+
+// instance returns the member's group.instance.id, or nil.
+func (m *Member) instance() *string {
+	if m.InstanceID == "" {
+		return nil
+	}
+	return &m.InstanceID
 }
 
 // runGeneration joins the group and works until the member must rejoin. After an error the connection is
@@ -136,19 +132,11 @@ func (m *Member) join(t *task.T) ([]kmsg.JoinGroupResponseMember, error) {
 	if m.memberID == "" {
 		m.highest = joined{} // an empty group may have been removed, which resets its generation
 	}
-	req := kmsg.NewPtrJoinGroupRequest()
-	req.Version = int16(5 + m.Rand.IntN(5))
-	req.Group, req.MemberID, req.ProtocolType = m.Group, m.memberID, "consumer"
-	req.SessionTimeoutMillis = int32(m.SessionTimeout.Milliseconds())
+	req := wire.Join(int16(5+m.Rand.IntN(5)), m.Group, m.memberID, m.SessionTimeout, 0, "turns", []byte(m.Name))
 	// Sometimes choose a rebalance timeout below the session timeout. A rebalance can then complete while a silent
 	// static member is still in the group but has not rejoined.
 	req.RebalanceTimeoutMillis = req.SessionTimeoutMillis/2 + m.Rand.Int32N(3*req.SessionTimeoutMillis/2)
-	if m.InstanceID != "" {
-		req.InstanceID = &m.InstanceID
-	}
-	p := kmsg.NewJoinGroupRequestProtocol()
-	p.Name, p.Metadata = "turns", []byte(m.Name)
-	req.Protocols = append(req.Protocols, p)
+	req.InstanceID = m.instance()
 	m.era = m.Rec.currentEra(m.Group)
 	asked := m.Rec.Now()
 	resp, err := m.conn.Call(t, req, t.Now().Add(4*m.SessionTimeout+m.RequestTimeout))
@@ -194,14 +182,10 @@ func (m *Member) handleError(t *task.T, code int16) {
 
 // sync sends SyncGroup and stores the member's assignment. The leader includes the assignments of all members.
 func (m *Member) sync(t *task.T, members []kmsg.JoinGroupResponseMember) (bool, error) {
-	req := kmsg.NewPtrSyncGroupRequest()
-	req.Version = int16(3 + m.Rand.IntN(3))
-	req.Group, req.MemberID, req.Generation = m.Group, m.memberID, m.generation
-	if m.InstanceID != "" {
-		req.InstanceID = &m.InstanceID
+	req := &kmsg.SyncGroupRequest{
+		Version: int16(3 + m.Rand.IntN(3)), Group: m.Group, MemberID: m.memberID, InstanceID: m.instance(), Generation: m.generation,
+		ProtocolType: new("consumer"), Protocol: new("turns"),
 	}
-	typ, proto := "consumer", "turns"
-	req.ProtocolType, req.Protocol = &typ, &proto
 	shares := make([][]byte, len(members))
 	n := 0
 	for ti, topic := range m.Topics {
@@ -213,10 +197,8 @@ func (m *Member) sync(t *task.T, members []kmsg.JoinGroupResponseMember) (bool, 
 		}
 	}
 	for i, o := range members {
-		a := kmsg.NewSyncGroupRequestGroupAssignment()
-		a.MemberID, a.MemberAssignment = o.MemberID, shares[i]
 		m.Rec.recordAssignment(m, o.MemberID, shares[i])
-		req.GroupAssignment = append(req.GroupAssignment, a)
+		req.GroupAssignment = append(req.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: o.MemberID, MemberAssignment: shares[i]})
 	}
 	resp, err := m.conn.Call(t, req, t.Now().Add(4*m.SessionTimeout+m.RequestTimeout))
 	if err != nil {
@@ -341,20 +323,10 @@ func (m *Member) load(t *task.T) (bool, error) {
 		return true, nil
 	}
 	invoke := int64(m.Rec.Stamp())
-	req := kmsg.NewPtrOffsetFetchRequest()
-	req.Version = int16(1 + m.Rand.IntN(7))
-	req.Group = m.Group
+	req := &kmsg.OffsetFetchRequest{Version: int16(1 + m.Rand.IntN(7)), Group: m.Group}
 	for _, o := range m.owned {
-		i := 0
-		for i < len(req.Topics) && req.Topics[i].Topic != o.topic.Name {
-			i++
-		}
-		if i == len(req.Topics) {
-			rt := kmsg.NewOffsetFetchRequestTopic()
-			rt.Topic = o.topic.Name
-			req.Topics = append(req.Topics, rt)
-		}
-		req.Topics[i].Partitions = append(req.Topics[i].Partitions, o.index)
+		rt := wire.Entry(&req.Topics, kmsg.OffsetFetchRequestTopic{Topic: o.topic.Name}, func(rt kmsg.OffsetFetchRequestTopic) bool { return rt.Topic == o.topic.Name })
+		rt.Partitions = append(rt.Partitions, o.index)
 	}
 	resp, err := m.conn.Call(t, req, m.deadline(t))
 	if err != nil {
@@ -383,12 +355,7 @@ func (m *Member) load(t *task.T) (bool, error) {
 }
 
 func (m *Member) heartbeat(t *task.T) (bool, error) {
-	req := kmsg.NewPtrHeartbeatRequest()
-	req.Version = int16(3 + m.Rand.IntN(2))
-	req.Group, req.MemberID, req.Generation = m.Group, m.memberID, m.generation
-	if m.InstanceID != "" {
-		req.InstanceID = &m.InstanceID
-	}
+	req := &kmsg.HeartbeatRequest{Version: int16(3 + m.Rand.IntN(2)), Group: m.Group, MemberID: m.memberID, InstanceID: m.instance(), Generation: m.generation}
 	resp, err := m.conn.Call(t, req, m.deadline(t))
 	if err != nil {
 		return false, err
@@ -411,19 +378,14 @@ func (m *Member) commit(t *task.T) (bool, error) {
 		moving = m.owned[i : i+1]
 	}
 	newest := m.Rec.newestGeneration(m.Group)
-	req := kmsg.NewPtrOffsetCommitRequest()
-	req.Version = int16(7 + m.Rand.IntN(3))
-	req.Group, req.MemberID, req.Generation = m.Group, m.memberID, m.generation
-	if m.InstanceID != "" {
-		req.InstanceID = &m.InstanceID
-	}
+	req := &kmsg.OffsetCommitRequest{Version: int16(7 + m.Rand.IntN(3)), Group: m.Group, MemberID: m.memberID, InstanceID: m.instance(), Generation: m.generation}
 	invoke := int64(m.Rec.Stamp())
 	ops := make([]linear.OffsetOp, len(moving))
 	for i := range moving {
 		o := &moving[i]
 		o.next += int64(1 + m.Rand.IntN(9))
 		ops[i] = linear.OffsetOp{Client: m.ID, Group: m.Group, Topic: o.topic.Name, Partition: o.index, Invoke: invoke, Commit: true, Offset: o.next, Unknown: true}
-		commitIn(req, o)
+		wire.AddCommit(req, o.topic.Name, o.index, o.next)
 	}
 	resp, err := m.conn.Call(t, req, m.deadline(t))
 	if err != nil {
@@ -448,19 +410,6 @@ func (m *Member) commit(t *task.T) (bool, error) {
 			m.Name, m.generation, newest.generation)
 	}
 	return true, nil
-}
-
-// commitIn adds a partition with its next offset to a commit.
-func commitIn(req *kmsg.OffsetCommitRequest, o *owned) {
-	i := slices.IndexFunc(req.Topics, func(rt kmsg.OffsetCommitRequestTopic) bool { return rt.Topic == o.topic.Name })
-	if i < 0 {
-		rt := kmsg.NewOffsetCommitRequestTopic()
-		rt.Topic = o.topic.Name
-		i, req.Topics = len(req.Topics), append(req.Topics, rt)
-	}
-	p := kmsg.NewOffsetCommitRequestTopicPartition()
-	p.Partition, p.Offset, p.LeaderEpoch = o.index, o.next, -1
-	req.Topics[i].Partitions = append(req.Topics[i].Partitions, p)
 }
 
 // committed records the outcome of one partition's commit, and returns its error code.
@@ -491,15 +440,7 @@ func (m *Member) leave(t *task.T) error {
 		t.Sleep(t.Now().Add(m.SessionTimeout + m.SessionTimeout/2))
 		return nil
 	}
-	req := kmsg.NewPtrLeaveGroupRequest()
-	req.Version = 3
-	req.Group = m.Group
-	lm := kmsg.NewLeaveGroupRequestMember()
-	lm.MemberID = m.memberID
-	if m.InstanceID != "" {
-		lm.InstanceID = &m.InstanceID
-	}
-	req.Members = append(req.Members, lm)
+	req := &kmsg.LeaveGroupRequest{Version: 3, Group: m.Group, Members: []kmsg.LeaveGroupRequestMember{{MemberID: m.memberID, InstanceID: m.instance()}}}
 	_, err := m.conn.Call(t, req, m.deadline(t))
 	m.memberID = ""
 	return err

@@ -2,11 +2,11 @@ package client
 
 import (
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
+	"seedlog/scenarios/internal/wire"
 )
 
 // Candidate is a node that may be a voter of the metadata quorum.
@@ -65,12 +65,7 @@ func (o *Operator) changeVoters(t *task.T, conn *Conn) error {
 
 // describeQuorum returns the replicas of the metadata log, or none if there is no leader.
 func (o *Operator) describeQuorum(t *task.T, conn *Conn) (voters, observers []quorumMember, err error) {
-	req := kmsg.NewPtrDescribeQuorumRequest()
-	req.Version = 2
-	rt := kmsg.NewDescribeQuorumRequestTopic()
-	rt.Topic, rt.Partitions = "__cluster_metadata", []kmsg.DescribeQuorumRequestTopicPartition{kmsg.NewDescribeQuorumRequestTopicPartition()}
-	req.Topics = append(req.Topics, rt)
-	resp, err := conn.Call(t, req, o.deadline(t))
+	resp, err := conn.Call(t, wire.DescribeQuorum(2), o.deadline(t))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -88,9 +83,7 @@ func (o *Operator) describeQuorum(t *task.T, conn *Conn) (voters, observers []qu
 }
 
 func (o *Operator) removeVoter(t *task.T, conn *Conn, m quorumMember) error {
-	req := kmsg.NewPtrRemoveRaftVoterRequest()
-	req.VoterID, req.VoterDirectoryID = m.id, m.dir
-	resp, err := conn.Call(t, req, o.deadline(t))
+	resp, err := conn.Call(t, &kmsg.RemoveRaftVoterRequest{VoterID: m.id, VoterDirectoryID: m.dir}, o.deadline(t))
 	if err == nil {
 		o.reportVoterChange("voter-removal", resp.(*kmsg.RemoveRaftVoterResponse).ErrorCode, m, false)
 	}
@@ -108,14 +101,8 @@ func (o *Operator) reportVoterChange(what string, code int16, m quorumMember, vo
 }
 
 func (o *Operator) addVoter(t *task.T, conn *Conn, c Candidate, dir [16]byte) error {
-	req := kmsg.NewPtrAddRaftVoterRequest()
-	req.Version = int16(o.Rand.IntN(2))
-	req.AckWhenCommitted = o.Rand.IntN(2) == 0
-	req.TimeoutMillis = int32(o.RequestTimeout / time.Millisecond)
-	req.VoterID, req.VoterDirectoryID = c.ID, dir
-	l := kmsg.NewAddRaftVoterRequestListener()
-	l.Name, l.Host, l.Port = "CONTROLLER", c.Host, c.Port
-	req.Listeners = append(req.Listeners, l)
+	req := wire.AddVoter(o.RequestTimeout, c.ID, dir, c.Host, c.Port)
+	req.Version, req.AckWhenCommitted = int16(o.Rand.IntN(2)), o.Rand.IntN(2) == 0
 	resp, err := conn.Call(t, req, o.deadline(t))
 	switch {
 	case err != nil:
@@ -152,10 +139,11 @@ func (o *Operator) changeFeature(t *task.T, conn *Conn) error {
 	version := int16(1 + o.Rand.IntN(2))
 	kinds := [2]int8{featureUp, int8(featureDown + o.Rand.IntN(2))}
 	for _, kind := range kinds {
-		code, err := o.updateFeature(t, conn, version, f.Name, level, kind)
+		resp, err := conn.Call(t, wire.UpdateFeature(version, o.RequestTimeout, f.Name, level, kind), o.deadline(t))
 		if err != nil {
 			return err
 		}
+		code := resp.(*kmsg.UpdateFeaturesResponse).ErrorCode
 		if o.did("feature-change", code); code == 0 {
 			if level >= unregistrationLevel {
 				return o.unregisterController(t, conn)
@@ -177,17 +165,4 @@ func (o *Operator) unregisterController(t *task.T, conn *Conn) error {
 		o.did("controller-unregistration", resp.(*kmsg.UnregisterControllerResponse).ErrorCode)
 	}
 	return err
-}
-
-func (o *Operator) updateFeature(t *task.T, conn *Conn, version int16, name string, level int16, kind int8) (int16, error) {
-	req := kmsg.NewPtrUpdateFeaturesRequest()
-	req.Version, req.TimeoutMillis = version, int32(o.RequestTimeout/time.Millisecond)
-	u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
-	u.Feature, u.MaxVersionLevel, u.UpgradeType = name, level, kind
-	req.FeatureUpdates = append(req.FeatureUpdates, u)
-	resp, err := conn.Call(t, req, o.deadline(t))
-	if err != nil {
-		return 0, err
-	}
-	return resp.(*kmsg.UpdateFeaturesResponse).ErrorCode, nil
 }

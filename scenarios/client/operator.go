@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
+	"seedlog/scenarios/internal/wire"
 )
 
 // Operator administers a cluster under load. It starts and cancels reassignments, elects preferred leaders,
@@ -119,15 +120,7 @@ func (o *Operator) cancel(t *task.T, conn *Conn, topic *Topic, index int32) erro
 }
 
 func (o *Operator) assign(t *task.T, conn *Conn, topic *Topic, index int32, target []int32) (int16, error) {
-	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-	req.TimeoutMillis = int32(o.RequestTimeout.Milliseconds())
-	part := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
-	part.Partition, part.Replicas = index, target
-	rt := kmsg.NewAlterPartitionAssignmentsRequestTopic()
-	rt.Topic = topic.Name
-	rt.Partitions = append(rt.Partitions, part)
-	req.Topics = append(req.Topics, rt)
-	resp, err := conn.Call(t, req, o.deadline(t))
+	resp, err := conn.Call(t, wire.Reassign(o.RequestTimeout, topic.Name, target, index), o.deadline(t))
 	if err != nil {
 		return 0, err
 	}
@@ -139,12 +132,7 @@ func (o *Operator) assign(t *task.T, conn *Conn, topic *Topic, index int32, targ
 }
 
 func (o *Operator) elect(t *task.T, conn *Conn, topic *Topic, index int32) error {
-	req := kmsg.NewPtrElectLeadersRequest()
-	req.Version = int16(o.Rand.IntN(3))
-	req.TimeoutMillis = int32(o.RequestTimeout.Milliseconds())
-	rt := kmsg.NewElectLeadersRequestTopic()
-	rt.Topic, rt.Partitions = topic.Name, []int32{index}
-	req.Topics = append(req.Topics, rt)
+	req := wire.Elect(int16(o.Rand.IntN(3)), o.RequestTimeout, 0, topic.Name, index)
 	if o.Rand.IntN(4) == 0 {
 		req.Topics = nil // all topics
 	}
@@ -158,14 +146,7 @@ func (o *Operator) elect(t *task.T, conn *Conn, topic *Topic, index int32) error
 // alter changes a topic setting that no check depends on.
 func (o *Operator) alter(t *task.T, conn *Conn, topic *Topic) error {
 	value := strconv.Itoa(10 + o.Rand.IntN(100_000))
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-	c.Name, c.Value = "segment.ms", &value
-	res := kmsg.NewIncrementalAlterConfigsRequestResource()
-	res.ResourceType, res.ResourceName = kmsg.ConfigResourceTypeTopic, topic.Name
-	res.Configs = append(res.Configs, c)
-	req.Resources = append(req.Resources, res)
-	resp, err := conn.Call(t, req, o.deadline(t))
+	resp, err := conn.Call(t, wire.SetConfigs(0, kmsg.ConfigResourceTypeTopic, topic.Name, [2]string{"segment.ms", value}), o.deadline(t))
 	if err == nil {
 		for _, r := range resp.(*kmsg.IncrementalAlterConfigsResponse).Resources {
 			o.did("config-change", r.ErrorCode)

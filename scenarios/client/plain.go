@@ -8,6 +8,7 @@ import (
 
 	"seedlog/checker/logfile"
 	"seedlog/clock/task"
+	"seedlog/scenarios/internal/wire"
 )
 
 // Plain is a simple client for scripted scenarios. It sends one request at a time, and does not retry after a
@@ -25,8 +26,7 @@ func Open(t *task.T, e *Env) *Plain { return &Plain{Env: e, Conn: e.dial(t)} }
 // OpenAt is like Open, but connects to the broker at addr.
 func OpenAt(t *task.T, e *Env, addr string) *Plain {
 	for !t.Stopping() {
-		if c, err := Dial(t, e.Net, addr, e.Name, e.deadline(t)); err == nil {
-			c.onViolation = func(err error) { e.Rec.Failf(invariantOf(err), e.Name, "%v", err) }
+		if c := e.open(t, addr); c != nil {
 			return &Plain{Env: e, Conn: c}
 		}
 		e.pause(t)
@@ -84,14 +84,8 @@ func (p *Plain) Produce(t *task.T, topic *Topic, index int32, version, acks int1
 
 // ProduceRequest returns a request with one batch and a timeout of 30 s.
 func ProduceRequest(topic *Topic, index int32, version, acks int16, batch []byte) *kmsg.ProduceRequest {
-	req := kmsg.NewPtrProduceRequest()
-	req.Version, req.Acks, req.TimeoutMillis = version, acks, 30_000
-	part := kmsg.NewProduceRequestTopicPartition()
-	part.Partition, part.Records = index, batch
-	rt := kmsg.NewProduceRequestTopic()
-	rt.Topic, rt.TopicID = topic.Name, topic.ID
-	rt.Partitions = append(rt.Partitions, part)
-	req.Topics = append(req.Topics, rt)
+	req := &kmsg.ProduceRequest{Version: version, Acks: acks, TimeoutMillis: 30_000}
+	wire.AddProduce(req, topic.Name, topic.ID, index, batch)
 	return req
 }
 
@@ -127,12 +121,12 @@ func (p *Plain) FetchAs(t *task.T, topic *Topic, index int32, offset int64, curr
 
 // Fetch fetches one partition, starting at offset. epoch is the current leader epoch to send, or -1 for none.
 func (p *Plain) Fetch(t *task.T, topic *Topic, index int32, version int16, offset int64, epoch int32) (Fetched, error) {
-	return p.fetch(t, topic, index, version, offset, epoch, 0)
+	return p.fetched(t, p.fetchRequest(topic, index, version, offset, epoch, 0))
 }
 
 // Await is like Fetch, but waits up to atMost for records.
 func (p *Plain) Await(t *task.T, topic *Topic, index int32, offset int64, atMost time.Duration) (Fetched, error) {
-	return p.fetch(t, topic, index, 11, offset, -1, atMost)
+	return p.fetched(t, p.fetchRequest(topic, index, 11, offset, -1, atMost))
 }
 
 // Wide returns a Fetch request that lists partition 0 the given number of times, and waits up to atMost for
@@ -146,25 +140,15 @@ func (p *Plain) Wide(topic *Topic, times int, atMost time.Duration) *kmsg.FetchR
 	return req
 }
 
-func (p *Plain) fetch(t *task.T, topic *Topic, index int32, version int16, offset int64, epoch int32, wait time.Duration) (Fetched, error) {
-	return p.fetched(t, p.fetchRequest(topic, index, version, offset, epoch, wait))
-}
-
 func (p *Plain) fetchRequest(topic *Topic, index int32, version int16, offset int64, epoch int32, wait time.Duration) *kmsg.FetchRequest {
-	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.MinBytes, req.MaxBytes, req.MaxWaitMillis, req.SessionEpoch = version, 0, 1<<20, int32(wait.Milliseconds()), -1
+	req, part := wire.Fetch(version, topic.Name, topic.ID, index, offset)
+	req.MaxBytes, req.MaxWaitMillis, part.CurrentLeaderEpoch = 1<<20, int32(wait.Milliseconds()), epoch
 	if wait > 0 {
 		req.MinBytes = 1
 	}
-	part := kmsg.NewFetchRequestTopicPartition()
 	if p.Routes != nil {
 		req.Rack = p.Routes.Rack
 	}
-	part.Partition, part.FetchOffset, part.PartitionMaxBytes, part.CurrentLeaderEpoch, part.LogStartOffset = index, offset, 1<<20, epoch, -1
-	rt := kmsg.NewFetchRequestTopic()
-	rt.Topic, rt.TopicID = topic.Name, topic.ID
-	rt.Partitions = append(rt.Partitions, part)
-	req.Topics = append(req.Topics, rt)
 	return req
 }
 
@@ -186,10 +170,7 @@ func (p *Plain) fetched(t *task.T, req *kmsg.FetchRequest) (Fetched, error) {
 
 // Delete deletes a topic and returns the response's error code.
 func (p *Plain) Delete(t *task.T, topic string) (int16, error) {
-	req := kmsg.NewPtrDeleteTopicsRequest()
-	req.Version, req.TimeoutMillis = 5, int32(p.RequestTimeout.Milliseconds())
-	req.TopicNames = []string{topic}
-	resp, err := p.Call(t, req)
+	resp, err := p.Call(t, &kmsg.DeleteTopicsRequest{Version: 5, TimeoutMillis: int32(p.RequestTimeout.Milliseconds()), TopicNames: []string{topic}})
 	if err != nil {
 		return 0, err
 	}
@@ -198,10 +179,7 @@ func (p *Plain) Delete(t *task.T, topic string) (int16, error) {
 
 // ProducerID asks for a producer id and epoch.
 func (p *Plain) ProducerID(t *task.T) (id int64, epoch int16, err error) {
-	req := kmsg.NewPtrInitProducerIDRequest()
-	req.Version = 4
-	req.ProducerID, req.ProducerEpoch = -1, -1
-	resp, err := p.Call(t, req)
+	resp, err := p.Call(t, &kmsg.InitProducerIDRequest{Version: 4, ProducerID: -1, ProducerEpoch: -1})
 	if err != nil {
 		return -1, -1, err
 	}
@@ -214,17 +192,7 @@ func (p *Plain) ProducerID(t *task.T) (id int64, epoch int16, err error) {
 
 // AlterConfigs sets settings of a resource and returns the error code.
 func (p *Plain) AlterConfigs(t *task.T, kind kmsg.ConfigResourceType, name string, settings [][2]string) (int16, error) {
-	req := kmsg.NewIncrementalAlterConfigsRequest()
-	req.Version = 1
-	res := kmsg.NewIncrementalAlterConfigsRequestResource()
-	res.ResourceType, res.ResourceName = kind, name
-	for _, kv := range settings {
-		c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-		c.Name, c.Value = kv[0], &kv[1]
-		res.Configs = append(res.Configs, c)
-	}
-	req.Resources = append(req.Resources, res)
-	resp, err := p.Call(t, &req)
+	resp, err := p.Call(t, wire.SetConfigs(1, kind, name, settings...))
 	if err != nil {
 		return 0, err
 	}

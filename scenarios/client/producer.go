@@ -2,6 +2,7 @@ package client
 
 import (
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -11,6 +12,7 @@ import (
 	"seedlog/checker/history"
 	"seedlog/checker/logfile"
 	"seedlog/clock/task"
+	"seedlog/scenarios/internal/wire"
 )
 
 // Producer writes unique records to random partitions.
@@ -93,7 +95,7 @@ func (p *Producer) Run(t *task.T) {
 			l.conn.Close()
 		}
 	}
-	p.closeRoutes()
+	p.CloseRoutes()
 }
 
 // hasPending reports whether any batch still awaits its outcome.
@@ -106,7 +108,7 @@ func (p *Producer) hasPending() bool {
 			return true
 		}
 	}
-	return p.hasInFlight()
+	return slices.ContainsFunc(p.conns, func(l *brokerConn) bool { return len(l.inFlight) > 0 })
 }
 
 // drop abandons the queued batches. Their outcomes stay unknown.
@@ -118,9 +120,7 @@ func (p *Producer) connect(t *task.T, l *brokerConn) bool {
 }
 
 func (p *Producer) initProducer(t *task.T, l *brokerConn) bool {
-	req := kmsg.NewPtrInitProducerIDRequest()
-	req.Version = int16(p.Rand.IntN(6))
-	req.ProducerID, req.ProducerEpoch = -1, -1
+	req := &kmsg.InitProducerIDRequest{Version: int16(p.Rand.IntN(6)), ProducerID: -1, ProducerEpoch: -1}
 	for _, to := range p.targets {
 		to.losses = p.Rec.Losses(to.log)
 	}
@@ -216,20 +216,13 @@ func (p *Producer) nextRequest(t *task.T, l *brokerConn) []*outgoing {
 }
 
 func holds(request []*outgoing, to *target) bool {
-	for _, o := range request {
-		if o.to == to {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(request, func(o *outgoing) bool { return o.to == to })
 }
 
 // resend returns the first batch to retry, or nil if there is none or the partition must wait.
 func (to *target) resend() *outgoing {
-	for _, o := range to.queue {
-		if to.draining && o.inFlight {
-			return nil
-		}
+	if to.draining && to.hasInFlight() {
+		return nil
 	}
 	to.draining = false
 	for _, o := range to.queue {
@@ -311,18 +304,7 @@ func (p *Producer) send(t *task.T, l *brokerConn, request []*outgoing) error {
 	req.Version, req.Acks, req.TimeoutMillis = p.Version, p.Acks, int32(p.RequestTimeout.Milliseconds()/2)
 	for _, o := range request {
 		o.inFlight, o.to.lane, o.last = true, l, p.Rec.Loads()
-		part := kmsg.NewProduceRequestTopicPartition()
-		part.Partition, part.Records = o.to.index, o.bytes
-		i := 0
-		for i < len(req.Topics) && req.Topics[i].Topic != o.to.topic.Name {
-			i++
-		}
-		if i == len(req.Topics) {
-			topic := kmsg.NewProduceRequestTopic()
-			topic.Topic, topic.TopicID = o.to.topic.Name, o.to.topic.ID
-			req.Topics = append(req.Topics, topic)
-		}
-		req.Topics[i].Partitions = append(req.Topics[i].Partitions, part)
+		wire.AddProduce(req, o.to.topic.Name, o.to.topic.ID, o.to.index, o.bytes)
 	}
 	err := l.conn.Send(t, req, p.deadline(t))
 	if p.Acks == 0 {
@@ -354,7 +336,7 @@ func (p *Producer) handleResponse(t *task.T, l *brokerConn, request []*outgoing,
 	}
 	for _, o := range request {
 		if o != nil {
-			p.Rec.Failf(checker.TimelyResponses, PartitionName(history.Partition{Topic: o.to.topic.Name, Index: o.to.index}), "the Produce response to client %d lacks its partition", p.ID)
+			p.Rec.Failf(checker.TimelyResponses, routeKey(o.to.topic, o.to.index), "the Produce response to client %d lacks its partition", p.ID)
 			o.inFlight = false
 			o.to.draining = true
 		}
@@ -379,7 +361,7 @@ func (p *Producer) checkUnknownTopic(code int16) {
 }
 
 func (p *Producer) outcome(t *task.T, l *brokerConn, o *outgoing, code int16, base int64) {
-	if !o.to.has(o) {
+	if !slices.Contains(o.to.queue, o) {
 		return
 	}
 	first := o.to.queue[0] == o
@@ -393,7 +375,7 @@ func (p *Producer) outcome(t *task.T, l *brokerConn, o *outgoing, code int16, ba
 	case code == kerr.DuplicateSequenceNumber.Code:
 		// The broker must answer a retry with the original offset instead of this code. It must remember a producer's
 		// last five batches, and this producer never has more than five in flight.
-		p.Rec.Failf(checker.ProducerStateMatchesLog, PartitionName(history.Partition{Topic: o.to.topic.Name, Index: o.to.index}),
+		p.Rec.Failf(checker.ProducerStateMatchesLog, routeKey(o.to.topic, o.to.index),
 			"client %d: the retry of sequence %d of producer %d, one of its last five batches, did not get its original offset", p.ID, o.sequence(), p.pid)
 		o.to.remove(o)
 	case code == kerr.OutOfOrderSequenceNumber.Code && first && !o.to.draining:
@@ -401,21 +383,21 @@ func (p *Producer) outcome(t *task.T, l *brokerConn, o *outgoing, code int16, ba
 		p.renew(t, l)
 	case code == kerr.InvalidProducerEpoch.Code, code == kerr.UnknownProducerID.Code:
 		if p.Rec.Losses(o.to.log) == o.to.losses {
-			p.Rec.Failf(checker.ProducerStateMatchesLog, PartitionName(history.Partition{Topic: o.to.topic.Name, Index: o.to.index}),
+			p.Rec.Failf(checker.ProducerStateMatchesLog, routeKey(o.to.topic, o.to.index),
 				"client %d: %s for sequence %d of producer %d", p.ID, name(code), o.sequence(), p.pid)
 		} else {
 			p.Rec.Excuse(checker.Rejections, checker.LostRecords)
 		}
 		p.renew(t, l)
 	case code == kerr.MessageTooLarge.Code || code == kerr.InvalidTimestamp.Code || code == kerr.InvalidRecord.Code || code == kerr.CorruptMessage.Code:
-		p.Rec.Failf(checker.KafkaErrorCodes, PartitionName(history.Partition{Topic: o.to.topic.Name, Index: o.to.index}), "client %d: a valid batch was refused with %s", p.ID, name(code))
+		p.Rec.Failf(checker.KafkaErrorCodes, routeKey(o.to.topic, o.to.index), "client %d: a valid batch was refused with %s", p.ID, name(code))
 		o.to.remove(o)
 	default:
 		if first {
 			p.Rec.Note(p.ID, "%s for sequence %d of %s-%d", name(code), o.sequence(), o.to.topic.Name, o.to.index)
 		}
 		if code == kerr.RequestTimedOut.Code && p.Prompt != nil && p.Prompt() && p.RequestTimeout >= 2*time.Second {
-			p.Rec.Failf(checker.TimelyResponses, PartitionName(history.Partition{Topic: o.to.topic.Name, Index: o.to.index}),
+			p.Rec.Failf(checker.TimelyResponses, routeKey(o.to.topic, o.to.index),
 				"client %d: sequence %d was not committed within %v, although no fault delays it", p.ID, o.sequence(), p.RequestTimeout/2)
 		}
 		o.to.draining = true
@@ -476,20 +458,6 @@ func (p *Producer) settle(o *outgoing, outcome history.Outcome, base int64, by s
 	o.to.remove(o)
 }
 
-func (to *target) has(o *outgoing) bool {
-	for _, q := range to.queue {
-		if q == o {
-			return true
-		}
-	}
-	return false
-}
-
 func (to *target) remove(o *outgoing) {
-	for i, q := range to.queue {
-		if q == o {
-			to.queue = append(to.queue[:i], to.queue[i+1:]...)
-			return
-		}
-	}
+	to.queue = slices.DeleteFunc(to.queue, func(q *outgoing) bool { return q == o })
 }

@@ -1,9 +1,12 @@
 package client
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"seedlog/clock/task"
+	"seedlog/scenarios/internal/wire"
 )
 
 // brokerConn is a producer's connection to one broker, with its requests in flight.
@@ -14,23 +17,7 @@ type brokerConn struct {
 }
 
 func (p *Producer) connTo(addr string) *brokerConn {
-	for _, l := range p.conns {
-		if l.addr == addr {
-			return l
-		}
-	}
-	l := &brokerConn{addr: addr}
-	p.conns = append(p.conns, l)
-	return l
-}
-
-func (p *Producer) hasInFlight() bool {
-	for _, l := range p.conns {
-		if len(l.inFlight) > 0 {
-			return true
-		}
-	}
-	return false
+	return *wire.Entry(&p.conns, &brokerConn{addr: addr}, func(l *brokerConn) bool { return l.addr == addr })
 }
 
 // choose returns the connection to use next: one with a request in flight, or one to the leader of a partition
@@ -102,12 +89,7 @@ func (p *Producer) targetsFor(l *brokerConn) []*target {
 
 // hasInFlight reports whether any of the partition's batches awaits a response.
 func (to *target) hasInFlight() bool {
-	for _, o := range to.queue {
-		if o.inFlight {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(to.queue, func(o *outgoing) bool { return o.inFlight })
 }
 
 // updateLeader updates the routes from a partition's error code and leader hint.

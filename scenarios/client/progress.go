@@ -15,11 +15,7 @@ type Request struct {
 }
 
 // LastStamp returns the newest event number without advancing it.
-func (r *Recorder) LastStamp() history.Stamp {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.stamp
-}
+func (r *Recorder) LastStamp() history.Stamp { return r.Now() }
 
 // OpsByClient counts the recorded operations of each client.
 func (r *Recorder) OpsByClient() map[int]int {

@@ -2,6 +2,7 @@ package client
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"seedlog/checker"
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/scenarios/internal/wire"
 )
 
 // Routes is a client's metadata cache: the brokers, and each partition's leader and epoch. It is refreshed
@@ -87,11 +89,7 @@ func (e *Env) Find(t *task.T, topic *Topic, index int32) (addr string, epoch int
 	if r == nil {
 		return e.Addr, -1
 	}
-	known := false
-	for _, x := range r.topics {
-		known = known || x == topic
-	}
-	if !known {
+	if !slices.Contains(r.topics, topic) {
 		r.topics, r.stale = append(r.topics, topic), true
 	}
 	if addr, epoch = e.Leader(topic, index); addr != "" && !r.stale {
@@ -128,37 +126,29 @@ func (e *Env) refresh(t *task.T) {
 	}
 	r.asked = t.Now()
 	if r.conn == nil {
-		c, err := Dial(t, e.Net, e.anyBroker(), e.Name, e.deadline(t))
-		if err != nil {
+		if r.conn = e.open(t, e.anyBroker()); r.conn == nil {
 			e.pause(t)
 			return
 		}
-		c.onViolation = func(err error) { e.Rec.Failf(invariantOf(err), e.Name, "%v", err) }
-		r.conn, r.seenEpochs = c, make(map[string]int32)
+		r.seenEpochs = make(map[string]int32)
 	}
-	req := kmsg.NewPtrMetadataRequest()
-	req.Version = int16(7 + e.Rand.IntN(7))
+	var names []string
 	for _, topic := range r.topics {
-		rt := kmsg.NewMetadataRequestTopic()
-		rt.Topic = &topic.Name
-		req.Topics = append(req.Topics, rt)
+		names = append(names, topic.Name)
 	}
-	req.AllowAutoTopicCreation = false
-	resp, err := r.conn.Call(t, req, e.deadline(t))
+	resp, err := r.conn.Call(t, wire.Metadata(int16(7+e.Rand.IntN(7)), names...), e.deadline(t))
 	if err != nil {
-		e.closeRoutes()
+		e.CloseRoutes()
 		return
 	}
 	e.applyMetadata(resp.(*kmsg.MetadataResponse))
 	if e.Rand.IntN(4) == 0 { // sometimes disconnect, so that the next refresh picks a random broker again
-		e.closeRoutes()
+		e.CloseRoutes()
 	}
 }
 
 // CloseRoutes closes the connection that Find uses for Metadata requests.
-func (e *Env) CloseRoutes() { e.closeRoutes() }
-
-func (e *Env) closeRoutes() {
+func (e *Env) CloseRoutes() {
 	if r := e.Routes; r != nil && r.conn != nil {
 		r.conn.Close()
 		r.conn = nil
@@ -205,12 +195,10 @@ func (e *Env) connect(t *task.T, addr string) *Conn {
 	if e.Routes == nil {
 		return e.dial(t)
 	}
-	c, err := Dial(t, e.Net, addr, e.Name, e.deadline(t))
-	if err != nil {
+	c := e.open(t, addr)
+	if c == nil {
 		e.Outdated()
 		e.pause(t)
-		return nil
 	}
-	c.onViolation = func(err error) { e.Rec.Failf(invariantOf(err), e.Name, "%v", err) }
 	return c
 }

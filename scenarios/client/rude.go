@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
+	"seedlog/scenarios/internal/wire"
 )
 
 // Rude is a misbehaving client. It sends random bytes, truncated frames, wrong lengths, and unknown or
@@ -111,39 +112,15 @@ func (r *Rude) request() []byte {
 	var req kmsg.Request
 	switch r.Rand.IntN(4) {
 	case 0:
-		m := kmsg.NewPtrMetadataRequest()
-		m.Version = int16(r.Rand.IntN(14))
-		m.AllowAutoTopicCreation = false
-		rt := kmsg.NewMetadataRequestTopic()
-		rt.Topic = &topic.Name
-		m.Topics = append(m.Topics, rt)
-		req = m
+		req = wire.Metadata(int16(r.Rand.IntN(14)), topic.Name)
 	case 1:
-		f := kmsg.NewPtrFetchRequest()
-		f.Version = int16(4 + r.Rand.IntN(8))
+		f, _ := wire.Fetch(int16(4+r.Rand.IntN(8)), topic.Name, topic.ID, 0, 0)
 		f.MaxWaitMillis, f.MinBytes, f.MaxBytes = 100, 1, 1<<20
-		part := kmsg.NewFetchRequestTopicPartition()
-		part.PartitionMaxBytes = 1 << 20
-		rt := kmsg.NewFetchRequestTopic()
-		rt.Topic = topic.Name
-		rt.Partitions = append(rt.Partitions, part)
-		f.Topics = append(f.Topics, rt)
 		req = f
 	case 2:
-		l := kmsg.NewPtrListOffsetsRequest()
-		l.Version = int16(1 + r.Rand.IntN(9))
-		part := kmsg.NewListOffsetsRequestTopicPartition()
-		part.Timestamp = -1
-		rt := kmsg.NewListOffsetsRequestTopic()
-		rt.Topic = topic.Name
-		rt.Partitions = append(rt.Partitions, part)
-		l.Topics = append(l.Topics, rt)
-		req = l
+		req = wire.ListOffsets(int16(1+r.Rand.IntN(9)), topic.Name, 0, -1)
 	default:
-		v := kmsg.NewPtrApiVersionsRequest()
-		v.Version = int16(r.Rand.IntN(5))
-		v.ClientSoftwareName, v.ClientSoftwareVersion = "rude", "0"
-		req = v
+		req = &kmsg.ApiVersionsRequest{Version: int16(r.Rand.IntN(5)), ClientSoftwareName: "rude", ClientSoftwareVersion: "0"}
 	}
 	return kmsg.NewRequestFormatter(kmsg.FormatterClientID(r.Name)).AppendRequest(nil, req, int32(r.Rand.Uint32()))
 }

@@ -8,6 +8,7 @@ import (
 
 	"seedlog/checker"
 	"seedlog/clock/task"
+	"seedlog/scenarios/internal/wire"
 )
 
 // source is a consumer's connection to one broker, together with the consumer's fetch session on that broker.
@@ -21,14 +22,7 @@ type source struct {
 }
 
 func (c *Consumer) source(addr string) *source {
-	for _, s := range c.sources {
-		if s.addr == addr {
-			return s
-		}
-	}
-	s := &source{addr: addr}
-	c.sources = append(c.sources, s)
-	return s
+	return *wire.Entry(&c.sources, &source{addr: addr}, func(s *source) bool { return s.addr == addr })
 }
 
 // positions returns the positions that are fetched from s. With a single broker that is all of them.
@@ -102,16 +96,10 @@ func (s *source) addForgotten(req *kmsg.FetchRequest) {
 		if p.from == s {
 			continue // the partition has returned to this source
 		}
-		i := 0
-		for i < len(req.ForgottenTopics) && req.ForgottenTopics[i].TopicID != p.topic.ID {
-			i++
-		}
-		if i == len(req.ForgottenTopics) {
-			f := kmsg.NewFetchRequestForgottenTopic()
-			f.Topic, f.TopicID = p.topic.Name, p.topic.ID
-			req.ForgottenTopics = append(req.ForgottenTopics, f)
-		}
-		req.ForgottenTopics[i].Partitions = append(req.ForgottenTopics[i].Partitions, p.index)
+		f := wire.Entry(&req.ForgottenTopics, kmsg.FetchRequestForgottenTopic{Topic: p.topic.Name, TopicID: p.topic.ID}, func(f kmsg.FetchRequestForgottenTopic) bool {
+			return f.TopicID == p.topic.ID
+		})
+		f.Partitions = append(f.Partitions, p.index)
 	}
 	s.left = nil
 }
@@ -166,24 +154,11 @@ func (c *Consumer) validate(t *task.T, src *source, p *position) error {
 	if epoch <= p.checked {
 		return nil
 	}
-	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
-	req.Version, req.ReplicaID = int16(2+c.Rand.IntN(3)), -1
-	part := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
-	part.Partition, part.CurrentLeaderEpoch, part.LeaderEpoch = p.index, epoch, p.lastEpoch
-	rt := kmsg.NewOffsetForLeaderEpochRequestTopic()
-	rt.Topic = p.topic.Name
-	rt.Partitions = append(rt.Partitions, part)
-	req.Topics = append(req.Topics, rt)
-	resp, err := src.conn.Call(t, req, c.deadline(t))
-	if err != nil {
+	r, err := epochEnds(t, &c.Env, src.conn, p.topic, p.index, epoch, p.lastEpoch)
+	if r == nil {
 		return err
 	}
-	r := resp.(*kmsg.OffsetForLeaderEpochResponse)
-	if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
-		c.Rec.Failf(checker.TimelyResponses, c.Name, "the OffsetForLeaderEpoch response has %d topics, want one topic with one partition", len(r.Topics))
-		return nil
-	}
-	switch a := r.Topics[0].Partitions[0]; {
+	switch a := r[0]; {
 	case a.ErrorCode == kerr.FencedLeaderEpoch.Code, a.ErrorCode == kerr.NotLeaderForPartition.Code, a.ErrorCode == kerr.UnknownLeaderEpoch.Code:
 		c.Outdated()
 	case a.ErrorCode != 0:

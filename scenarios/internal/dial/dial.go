@@ -8,7 +8,16 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/wire"
 )
+
+// Partition is a partition of a topic.
+type Partition struct {
+	Topic *client.Topic
+	Index int32
+}
+
+func (p Partition) String() string { return fmt.Sprintf("%s-%d", p.Topic.Name, p.Index) }
 
 // Link is a connection to the broker at Addr, which is opened on demand.
 type Link struct {
@@ -28,12 +37,9 @@ func (l *Link) Open(t *task.T, e *client.Env) bool {
 func (l *Link) OpenCoordinator(t *task.T, e *client.Env, kind int8, key string) bool {
 	if l.conn == nil {
 		p := client.Open(t, e)
-		resp, _ := p.Call(t, &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorType: kind, CoordinatorKey: key})
+		resp, _ := p.Call(t, wire.FindCoordinator(3, kind, key))
 		p.Close()
-		l.Addr = ""
-		if found, ok := resp.(*kmsg.FindCoordinatorResponse); ok && found.ErrorCode == 0 {
-			l.Addr = fmt.Sprintf("%s:%d", found.Host, found.Port)
-		}
+		l.Addr = wire.Coordinator(resp)
 	}
 	return l.Open(t, e)
 }

@@ -8,6 +8,7 @@ import (
 
 	"seedlog/checker"
 	"seedlog/clock/task"
+	"seedlog/scenarios/internal/wire"
 )
 
 // runClassic runs one member with the classic protocol, eager or cooperative.
@@ -42,21 +43,14 @@ func (m *member) runClassic(t *task.T) {
 	}
 }
 
-func joinRequest(group, member string, timeoutMs int32, sub kmsg.ConsumerMemberMetadata) *kmsg.JoinGroupRequest {
-	return &kmsg.JoinGroupRequest{
-		Version: 9, Group: group, MemberID: member, SessionTimeoutMillis: timeoutMs, RebalanceTimeoutMillis: timeoutMs,
-		ProtocolType: "consumer", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "roundrobin", Metadata: sub.AppendTo(nil)}},
-	}
-}
-
 // rebalance sends one JoinGroup and one SyncGroup, and reports whether the member must rejoin.
 func (m *member) rebalance(t *task.T) (again bool, code int16) {
 	clear(m.leases) // stop assuming that the member owns its partitions: its JoinGroup can succeed even after the group removed it
 	sub := kmsg.ConsumerMemberMetadata{Version: 3, Topics: m.topics, Generation: m.epoch}
 	for _, p := range m.owned {
-		sub.OwnedPartitions = append(sub.OwnedPartitions, kmsg.ConsumerMemberMetadataOwnedPartition{Topic: p.topic.Name, Partitions: []int32{p.index}})
+		sub.OwnedPartitions = append(sub.OwnedPartitions, kmsg.ConsumerMemberMetadataOwnedPartition{Topic: p.Topic.Name, Partitions: []int32{p.Index}})
 	}
-	join := joinRequest(m.key, m.id, int32(m.g.Session.Milliseconds()), sub)
+	join := wire.Join(9, m.key, m.id, m.g.Session, m.g.Session, "roundrobin", sub.AppendTo(nil))
 	join.InstanceID = m.instance
 	resp, code := m.send(t, join)
 	joined, _ := resp.(*kmsg.JoinGroupResponse)
@@ -117,7 +111,7 @@ func (m *member) assign(members []kmsg.JoinGroupResponseMember) (out []kmsg.Sync
 	}
 	shares := slices.Repeat([]kmsg.ConsumerMemberAssignment{{Version: 3}}, len(members))
 	for n, p := range m.g.partitions() {
-		candidates := subscribers[p.topic.Name]
+		candidates := subscribers[p.Topic.Name]
 		if len(candidates) == 0 {
 			continue
 		}
@@ -126,7 +120,7 @@ func (m *member) assign(members []kmsg.JoinGroupResponseMember) (out []kmsg.Sync
 			withheld = true
 			continue
 		}
-		shares[to].Topics = append(shares[to].Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: p.topic.Name, Partitions: []int32{p.index}})
+		shares[to].Topics = append(shares[to].Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: p.Topic.Name, Partitions: []int32{p.Index}})
 	}
 	for i, other := range members {
 		out = append(out, kmsg.SyncGroupRequestGroupAssignment{MemberID: other.MemberID, MemberAssignment: shares[i].AppendTo(nil)})

@@ -76,7 +76,7 @@ func (m *member) heartbeat(full, byRegex bool) *kmsg.ConsumerGroupHeartbeatReque
 	}
 	req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	for _, p := range m.owned {
-		req.Topics = append(req.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: p.topic.ID, Partitions: []int32{p.index}})
+		req.Topics = append(req.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: p.Topic.ID, Partitions: []int32{p.Index}})
 	}
 	return req
 }

@@ -12,6 +12,7 @@ import (
 	"seedlog/checker/groups"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/wire"
 )
 
 // convergeWithin is how long after the end of the faults the group must have handed out every partition.
@@ -48,10 +49,8 @@ func (g *Group) Create(t *task.T, e *client.Env) {
 	g.History.Group = "mixed" + idSuffix
 	l := link{Env: e, key: g.History.Group}
 	defer l.close()
-	upgrade := &kmsg.UpdateFeaturesRequest{
-		TimeoutMillis: 5000, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "group.version", MaxVersionLevel: 1}},
-	}
-	for _, req := range []kmsg.Request{upgrade, commitRequest(l.key, 0, partition{g.Topics[0], 0})} {
+	upgrade := wire.UpdateFeature(0, 5*time.Second, "group.version", 1, 0)
+	for _, req := range []kmsg.Request{upgrade, commitRequest(l.key, 0, partition{Topic: g.Topics[0]})} {
 		for !t.Stopping() && !l.succeeds(t, req) {
 			l.sleep(t, time.Second)
 		}
@@ -112,9 +111,7 @@ func (g *Group) addPartition(t *task.T, l *link) {
 		topic = g.Topics[1]
 	}
 	count := topic.Partitions + 1
-	if _, code := l.call(t, &kmsg.CreatePartitionsRequest{
-		Version: 3, TimeoutMillis: 5000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: topic.Name, Count: count}},
-	}); code == 0 || code == kerr.InvalidPartitions.Code {
+	if _, code := l.call(t, wire.CreatePartitions(3, 5*time.Second, topic.Name, count)); code == 0 || code == kerr.InvalidPartitions.Code {
 		topic.Partitions = count
 	}
 }
@@ -122,7 +119,7 @@ func (g *Group) addPartition(t *task.T, l *link) {
 func (g *Group) partitions() (all []partition) {
 	for _, topic := range g.Topics {
 		for i := range topic.Partitions {
-			all = append(all, partition{topic, i})
+			all = append(all, partition{Topic: topic, Index: i})
 		}
 	}
 	return all
@@ -138,7 +135,7 @@ func (g *Group) pending() string {
 	for _, p := range g.partitions() {
 		owners, want := 0, 0
 		for _, m := range g.members {
-			if slices.Contains(m.topics, p.topic.Name) {
+			if slices.Contains(m.topics, p.Topic.Name) {
 				want = 1
 			}
 			if slices.Contains(m.owned, p) {
@@ -156,7 +153,7 @@ func (g *Group) pending() string {
 func (g *Group) resolve(name string, id [16]byte, indexes []int32) (ps []partition) {
 	topic := g.Topics[slices.IndexFunc(g.Topics, func(t *client.Topic) bool { return t.Name == name || t.ID == id })]
 	for _, i := range indexes {
-		ps = append(ps, partition{topic, i})
+		ps = append(ps, partition{Topic: topic, Index: i})
 	}
 	return ps
 }

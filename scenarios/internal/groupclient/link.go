@@ -3,7 +3,6 @@
 package groupclient
 
 import (
-	"fmt"
 	"strings"
 	"time"
 
@@ -69,7 +68,7 @@ func (l *link) succeeds(t *task.T, req kmsg.Request) bool {
 // prove that the coordinator is current, read first commits an offset to another group with the same
 // coordinator (see twinSuffix).
 func (l *link) read(t *task.T, topic *client.Topic, req kmsg.Request) (kmsg.Response, int16) {
-	if !l.succeeds(t, commitRequest(strings.TrimSuffix(l.key, idSuffix)+twinSuffix, 0, partition{topic, 0})) {
+	if !l.succeeds(t, commitRequest(strings.TrimSuffix(l.key, idSuffix)+twinSuffix, 0, partition{Topic: topic})) {
 		return nil, unknown
 	}
 	return l.call(t, req)
@@ -83,19 +82,14 @@ func (l *link) oneIn(n int) bool { return l.Rand.IntN(n) == 0 }
 
 func (l *link) version(lo, hi int) int16 { return int16(lo + l.Rand.IntN(hi-lo+1)) }
 
-type partition struct {
-	topic *client.Topic
-	index int32
-}
-
-func (p partition) String() string { return fmt.Sprintf("%s-%d", p.topic.Name, p.index) }
+type partition = dial.Partition
 
 // commitRequest returns a request that commits one offset to the partitions, without a member id.
 func commitRequest(group string, offset int64, partitions ...partition) *kmsg.OffsetCommitRequest {
 	req := &kmsg.OffsetCommitRequest{Version: 9, Group: group, Generation: -1}
 	for _, p := range partitions {
 		req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{
-			Topic: p.topic.Name, TopicID: p.topic.ID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: p.index, Offset: offset}},
+			Topic: p.Topic.Name, TopicID: p.Topic.ID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: p.Index, Offset: offset}},
 		})
 	}
 	return req

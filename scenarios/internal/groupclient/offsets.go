@@ -12,6 +12,7 @@ import (
 	"seedlog/checker/groups"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/wire"
 )
 
 // Committer tests the committed offset of partition 0 with random operations: commits, transactions,
@@ -140,9 +141,7 @@ func (s *session) record(kind groups.Kind, offset int64) bool {
 }
 
 func (s *session) fetch(t *task.T, index int32, stable bool) (offset int64, ok bool) {
-	resp, code := s.read(t, s.c.Topic, &kmsg.OffsetFetchRequest{
-		Version: 7, Group: s.key, RequireStable: stable, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: s.c.Topic.Name, Partitions: []int32{index}}},
-	})
+	resp, code := s.read(t, s.c.Topic, wire.OffsetFetch(7, s.key, s.c.Topic.Name, index, stable))
 	if code != 0 {
 		return 0, false
 	}
@@ -169,7 +168,7 @@ func (s *session) observe(t *task.T) {
 
 func (s *session) commit(t *task.T) bool {
 	s.next++
-	req, kind := commitRequest(s.key, s.next, partition{s.c.Topic, 0}), groups.Commit
+	req, kind := commitRequest(s.key, s.next, partition{Topic: s.c.Topic}), groups.Commit
 	if s.member != "" {
 		req.MemberID, req.Generation = s.member, s.epoch
 	}
@@ -216,8 +215,8 @@ func (s *session) join(t *task.T) bool {
 	}
 	var req kmsg.Request
 	if s.classic {
-		req = joinRequest(s.key, s.member, 10_000, kmsg.ConsumerMemberMetadata{Topics: []string{s.c.Topic.Name}})
-		req.SetVersion(s.version(0, 3))
+		subscription := kmsg.ConsumerMemberMetadata{Topics: []string{s.c.Topic.Name}}
+		req = wire.Join(s.version(0, 3), s.key, s.member, 10*time.Second, 10*time.Second, "roundrobin", subscription.AppendTo(nil))
 	} else {
 		s.member = s.Name
 		req = s.heartbeat(0)

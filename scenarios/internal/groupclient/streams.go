@@ -19,7 +19,7 @@ func (g *Group) CreateStreams(t *task.T, e *client.Env) bool {
 	g.streams, g.History.Group = true, "streams"+idSuffix
 	m := &thread{member: &member{link: &link{Env: e, key: g.History.Group}, g: g, id: "first"}}
 	defer m.close()
-	for !t.Stopping() && !m.succeeds(t, commitRequest(m.key, 0, partition{g.Topics[0], 0})) {
+	for !t.Stopping() && !m.succeeds(t, commitRequest(m.key, 0, partition{Topic: g.Topics[0]})) {
 		m.sleep(t, time.Second)
 	}
 	g.created = int64(e.Rec.Stamp())
@@ -132,7 +132,7 @@ func (th *thread) heartbeat(withTasks bool) *kmsg.StreamsGroupHeartbeatRequest {
 func (th *thread) tasksOf(partitions []partition) []kmsg.TaskIDs {
 	tasks := []kmsg.TaskIDs{}
 	for _, p := range partitions {
-		tasks = append(tasks, kmsg.TaskIDs{SubtopologyID: strconv.Itoa(slices.Index(th.g.Topics, p.topic)), Partitions: []int32{p.index}})
+		tasks = append(tasks, kmsg.TaskIDs{SubtopologyID: strconv.Itoa(slices.Index(th.g.Topics, p.Topic)), Partitions: []int32{p.Index}})
 	}
 	return tasks
 }
@@ -140,7 +140,7 @@ func (th *thread) tasksOf(partitions []partition) []kmsg.TaskIDs {
 func (th *thread) partitionsOf(tasks []kmsg.TaskIDs) (partitions []partition) {
 	for _, ids := range tasks {
 		for _, index := range ids.Partitions {
-			partitions = append(partitions, partition{th.g.Topics[ids.SubtopologyID[0]-'0'], index})
+			partitions = append(partitions, partition{Topic: th.g.Topics[ids.SubtopologyID[0]-'0'], Index: index})
 		}
 	}
 	return partitions

@@ -6,6 +6,7 @@ import (
 	"seedlog/checker/contract"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/wire"
 )
 
 // Deleter deletes the records of one partition, and polls to see whether they reappear.
@@ -21,10 +22,7 @@ type Deleter struct {
 // Delete deletes the records below an offset.
 func (d *Deleter) Delete(t *task.T, below int64) {
 	op := d.begin(contract.Op{Kind: contract.Delete, Partition: d.Partition.String(), Offset: below})
-	_, r := d.call(t, d.leader(&Cursor{Partition: d.Partition}, new(int32)), &kmsg.DeleteRecordsRequest{
-		TimeoutMillis: int32(d.Env.RequestTimeout.Milliseconds()),
-		Topics:        []kmsg.DeleteRecordsRequestTopic{{Topic: d.Topic.Name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: d.Index, Offset: below}}}},
-	})
+	_, r := d.call(t, d.leader(&Cursor{Partition: d.Partition}, new(int32)), wire.DeleteRecords(0, d.Env.RequestTimeout, d.Topic.Name, d.Index, below))
 	if d.end(op, r == succeed) {
 		d.unconfirmed = d.answered
 	}
@@ -51,9 +49,7 @@ func (c *Client) DeleteTopic(t *task.T, topic *client.Topic) {
 
 // AddPartition adds a partition to a topic, and returns it.
 func (c *Client) AddPartition(t *task.T, topic *client.Topic) Partition {
-	c.call(t, c.anyBroker, &kmsg.CreatePartitionsRequest{
-		TimeoutMillis: int32(c.Env.RequestTimeout.Milliseconds()), Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: topic.Name, Count: topic.Partitions + 1}},
-	})
+	c.call(t, c.anyBroker, wire.CreatePartitions(0, c.Env.RequestTimeout, topic.Name, topic.Partitions+1))
 	topic.Partitions++
-	return Partition{topic, topic.Partitions - 1}
+	return Partition{Topic: topic, Index: topic.Partitions - 1}
 }

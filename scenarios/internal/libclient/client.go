@@ -1,7 +1,6 @@
 package libclient
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -12,6 +11,8 @@ import (
 	"seedlog/checker/contract"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/dial"
+	"seedlog/scenarios/internal/wire"
 	"seedlog/scenarios/internal/wiretap"
 )
 
@@ -133,16 +134,10 @@ func (c *Client) groupCoordinator(id string) destination { return c.coordinator(
 
 func (c *Client) coordinator(k coordinator) destination {
 	return func(t *task.T) string {
-		if c.coordinators[k] != "" {
-			return c.coordinators[k]
-		}
-		resp, r := c.call(t, c.anyBroker, &kmsg.FindCoordinatorRequest{CoordinatorType: k.kind, CoordinatorKey: k.key, CoordinatorKeys: []string{k.key}})
-		if r == succeed {
-			found := resp.(*kmsg.FindCoordinatorResponse)
-			for _, x := range found.Coordinators {
-				found.Host, found.Port = x.Host, x.Port
+		if c.coordinators[k] == "" {
+			if resp, r := c.call(t, c.anyBroker, wire.FindCoordinator(0, k.kind, k.key)); r == succeed {
+				c.coordinators[k] = wire.Coordinator(resp)
 			}
-			c.coordinators[k] = fmt.Sprintf("%s:%d", found.Host, found.Port)
 		}
 		return c.coordinators[k]
 	}
@@ -237,9 +232,4 @@ func (c *Client) abandon(conn *client.Conn, key kmsg.Key) {
 }
 
 // Partition is a partition of a topic.
-type Partition struct {
-	Topic *client.Topic
-	Index int32
-}
-
-func (p Partition) String() string { return fmt.Sprintf("%s-%d", p.Topic.Name, p.Index) }
+type Partition = dial.Partition

@@ -1,8 +1,6 @@
 package libclient
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -10,6 +8,7 @@ import (
 	"seedlog/checker/logfile"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/wire"
 )
 
 // The timestamps that ListOffsets takes for the ends of a log.
@@ -52,10 +51,9 @@ func (at *Cursor) isolation() int8 {
 
 // Seek moves a cursor to Earliest or Latest.
 func (c *Client) Seek(t *task.T, at *Cursor, end int64) bool {
-	asked := []kmsg.ListOffsetsRequestTopicPartition{{Partition: at.Index, Timestamp: end}}
-	resp, r := c.call(t, c.leader(at, &asked[0].CurrentLeaderEpoch), &kmsg.ListOffsetsRequest{
-		ReplicaID: -1, IsolationLevel: at.isolation(), Topics: []kmsg.ListOffsetsRequestTopic{{Topic: at.Topic.Name, Partitions: asked}},
-	})
+	req := wire.ListOffsets(0, at.Topic.Name, at.Index, end)
+	req.IsolationLevel = at.isolation()
+	resp, r := c.call(t, c.leader(at, &req.Topics[0].Partitions[0].CurrentLeaderEpoch), req)
 	if r == succeed {
 		found := resp.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]
 		at.Offset, at.epoch, at.consumed = found.Offset, found.LeaderEpoch, false
@@ -105,10 +103,9 @@ func (c *Client) validate(t *task.T, at *Cursor) reaction {
 		at.validatedIn = epoch
 		return succeed
 	}
-	asked := []kmsg.OffsetForLeaderEpochRequestTopicPartition{{Partition: at.Index, LeaderEpoch: at.epoch}}
-	resp, r := c.try(t, c.leader(at, &asked[0].CurrentLeaderEpoch), &kmsg.OffsetForLeaderEpochRequest{
-		ReplicaID: -1, Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: at.Topic.Name, Partitions: asked}},
-	})
+	req := wire.EpochEnds(0, at.Topic.Name, at.Index, -1, at.epoch)
+	current := &req.Topics[0].Partitions[0].CurrentLeaderEpoch
+	resp, r := c.try(t, c.leader(at, current), req)
 	if r != succeed {
 		return r
 	}
@@ -118,7 +115,7 @@ func (c *Client) validate(t *task.T, at *Cursor) reaction {
 	case found.EndOffset < at.Offset:
 		at.Offset, at.epoch = found.EndOffset, found.LeaderEpoch
 	}
-	at.validatedIn = asked[0].CurrentLeaderEpoch
+	at.validatedIn = *current
 	return succeed
 }
 
@@ -147,15 +144,13 @@ func (c *Client) ReadAll(t *task.T, p Partition, replica string) []contract.Reco
 
 // fetch sends one Fetch to the broker whose address is replica, or to the leader if replica is "".
 func (c *Client) fetch(t *task.T, at *Cursor, replica string) ([]contract.Record, reaction) {
-	req, asked := kmsg.NewPtrFetchRequest(), []kmsg.FetchRequestTopicPartition{kmsg.NewFetchRequestTopicPartition()}
-	asked[0].Partition, asked[0].FetchOffset, asked[0].PartitionMaxBytes = at.Index, at.Offset, 1<<20
+	req, asked := wire.Fetch(0, at.Topic.Name, at.Topic.ID, at.Index, at.Offset)
 	req.MaxWaitMillis, req.MinBytes, req.IsolationLevel = 200, 1, at.isolation()
-	req.Topics = []kmsg.FetchRequestTopic{{TopicID: at.Topic.ID, Partitions: asked}}
 	if replica == "" {
-		replica = c.leader(at, &asked[0].CurrentLeaderEpoch)(t)
+		replica = c.leader(at, &asked.CurrentLeaderEpoch)(t)
 	}
 	s := c.session(replica)
-	s.prepare(req, position{at.Partition, at.Offset, asked[0].CurrentLeaderEpoch})
+	s.prepare(req, position{at.Partition, at.Offset, asked.CurrentLeaderEpoch})
 	resp, r := c.try(t, func(*task.T) string { return replica }, req)
 	fetched, _ := resp.(*kmsg.FetchResponse)
 	if s.update(fetched); r != succeed || req.SessionEpoch > 0 && len(fetched.Topics) == 0 {
@@ -171,28 +166,17 @@ func (c *Client) fetch(t *task.T, at *Cursor, replica string) ([]contract.Record
 // advance moves the cursor past the batches in a Fetch response, and returns the records that the application
 // may see. The second result is false if the response has a corrupt batch.
 func (at *Cursor) advance(p *kmsg.FetchResponseTopicPartition) (out []contract.Record, intact bool) {
-	batches, end, _ := logfile.Scan(p.RecordBatches)
-	aborted := p.AbortedTransactions
-	for _, b := range batches {
-		covers := func(a kmsg.FetchResponseTopicPartitionAbortedTransaction) bool {
-			return a.ProducerID == b.ProducerID && a.FirstOffset <= b.Last
-		}
-		if m, ok := b.Marker(); ok && !m.Commit {
-			aborted = slices.DeleteFunc(aborted, covers)
-		}
-		records, err := b.Records()
-		if err != nil {
-			return out, false
-		}
-		hidden := b.IsControl() || at.ReadCommitted && b.IsTransactional() && slices.ContainsFunc(aborted, covers)
-		for _, r := range records {
-			if !hidden && r.Offset >= at.Offset {
-				out = append(out, received(r))
-			}
-		}
-		at.Offset, at.epoch, at.consumed = b.Last+1, b.Epoch, true
+	if !at.ReadCommitted {
+		p.AbortedTransactions = nil
 	}
-	return out, int(end) == len(p.RecordBatches) || logfile.Partial(p.RecordBatches[end:])
+	f := wire.Read(p.RecordBatches, at.Offset, p.AbortedTransactions)
+	for _, r := range f.Records {
+		out = append(out, received(r))
+	}
+	if f.Last != nil {
+		at.Offset, at.epoch, at.consumed = f.Last.Last+1, f.Last.Epoch, true
+	}
+	return out, f.Err == nil && f.Invalid == ""
 }
 
 // received converts a fetched record for the history. The ID is the key of the record's first header, or its

@@ -1,13 +1,12 @@
 package libclient
 
 import (
-	"slices"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/wire"
 )
 
 // link pipelines a producer's requests to one broker. One task sends while batches are ready, and
@@ -84,11 +83,7 @@ func (l *link) request(batches []*batch) *kmsg.ProduceRequest {
 		if p.TransactionalID != "" {
 			req.TransactionID, spec.Attributes = &p.TransactionalID, 0x10
 		}
-		i := slices.IndexFunc(req.Topics, func(rt kmsg.ProduceRequestTopic) bool { return rt.TopicID == q.Topic.ID })
-		if i < 0 {
-			i, req.Topics = len(req.Topics), append(req.Topics, kmsg.ProduceRequestTopic{Topic: q.Topic.Name, TopicID: q.Topic.ID})
-		}
-		req.Topics[i].Partitions = append(req.Topics[i].Partitions, kmsg.ProduceRequestTopicPartition{Partition: q.Index, Records: client.Encode(spec, b.records)})
+		wire.AddProduce(req, q.Topic.Name, q.Topic.ID, q.Index, client.Encode(spec, b.records))
 	}
 	return req
 }

@@ -10,6 +10,7 @@ import (
 	"seedlog/checker/contract"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/wire"
 )
 
 // Member is a consumer in a group. All members subscribe to the topics of the same Partitions.
@@ -44,7 +45,7 @@ func (m *Member) topics() (names []string) {
 func (m *Member) assign(name string, id [16]byte, indexes []int32) {
 	i := slices.IndexFunc(m.Partitions, func(p Partition) bool { return p.Topic.Name == name || p.Topic.ID == id })
 	for _, index := range indexes {
-		m.target = append(m.target, Partition{m.Partitions[i].Topic, index})
+		m.target = append(m.target, Partition{Topic: m.Partitions[i].Topic, Index: index})
 	}
 }
 
@@ -62,11 +63,8 @@ func (m *Member) Join(t *task.T) (assigned []Partition, ok bool) {
 }
 
 func (m *Member) joinClassic(t *task.T) bool {
-	subscription, ms := kmsg.ConsumerMemberMetadata{Topics: m.topics()}, int32(m.Session.Milliseconds())
-	resp, r := m.send(t, &kmsg.JoinGroupRequest{
-		Group: m.Group, MemberID: m.id, SessionTimeoutMillis: ms, RebalanceTimeoutMillis: ms, ProtocolType: "consumer",
-		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "roundrobin", Metadata: subscription.AppendTo(nil)}},
-	})
+	subscription := kmsg.ConsumerMemberMetadata{Topics: m.topics()}
+	resp, r := m.send(t, wire.Join(0, m.Group, m.id, m.Session, m.Session, "roundrobin", subscription.AppendTo(nil)))
 	joined, _ := resp.(*kmsg.JoinGroupResponse)
 	if r == rejoin && m.code == kerr.MemberIDRequired.Code {
 		m.id = joined.MemberID
@@ -80,11 +78,8 @@ func (m *Member) joinClassic(t *task.T) bool {
 		var share kmsg.ConsumerMemberAssignment
 		for k := i; k < len(m.Partitions); k += len(joined.Members) {
 			p := m.Partitions[k]
-			at := slices.IndexFunc(share.Topics, func(x kmsg.ConsumerMemberAssignmentTopic) bool { return x.Topic == p.Topic.Name })
-			if at < 0 {
-				at, share.Topics = len(share.Topics), append(share.Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: p.Topic.Name})
-			}
-			share.Topics[at].Partitions = append(share.Topics[at].Partitions, p.Index)
+			topic := wire.Entry(&share.Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: p.Topic.Name}, func(x kmsg.ConsumerMemberAssignmentTopic) bool { return x.Topic == p.Topic.Name })
+			topic.Partitions = append(topic.Partitions, p.Index)
 		}
 		sync.GroupAssignment = append(sync.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: member.MemberID, MemberAssignment: share.AppendTo(nil)})
 	}

@@ -12,6 +12,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/dial"
+	"seedlog/scenarios/internal/wiretap"
 )
 
 // Admin joins and leaves share groups that no other client uses. It also alters and deletes their offsets, and
@@ -186,13 +187,8 @@ func (a *Admin) delete(t *task.T, g *adminGroup, whole bool) int16 {
 		req = &kmsg.DeleteShareGroupOffsetsRequest{GroupID: g.id, Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: a.Topic.Name}}}
 	}
 	code := kerr.NetworkException.Code
-	switch resp := g.ask(t, req).(type) {
-	case *kmsg.DeleteGroupsResponse:
-		code = resp.Groups[0].ErrorCode
-	case *kmsg.DeleteShareGroupOffsetsResponse:
-		if code = resp.ErrorCode; code == 0 {
-			code = resp.Topics[0].ErrorCode
-		}
+	if resp := g.ask(t, req); resp != nil {
+		code = wiretap.FirstError(resp)
 	}
 	a.Rec.Note(a.ID, "%s: %s: %s", g.id, kmsg.NameForKey(req.Key()), client.CodeName(code))
 	for index := range a.Topic.Partitions {

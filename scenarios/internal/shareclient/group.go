@@ -11,6 +11,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/dial"
+	"seedlog/scenarios/internal/wire"
 )
 
 // Group is a share group with the partitions that its members consume.
@@ -143,9 +144,7 @@ func (m *Member) readStartOffsets(t *task.T) (ok bool) {
 
 // listOffset returns the earliest or the latest offset under the group's isolation level, or -1.
 func (m *Member) listOffset(t *task.T, p *Partition, timestamp int64) int64 {
-	req := &kmsg.ListOffsetsRequest{Version: 5, ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{
-		Topic: p.Topic.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: p.Index, CurrentLeaderEpoch: -1, Timestamp: timestamp}},
-	}}}
+	req := wire.ListOffsets(5, p.Topic.Name, p.Index, timestamp)
 	if m.Group.History.ReadCommitted {
 		req.IsolationLevel = 1
 	}

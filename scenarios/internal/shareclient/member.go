@@ -9,6 +9,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/dial"
+	"seedlog/scenarios/internal/wire"
 )
 
 // Reaction is what a member does when it has a poison record.
@@ -112,11 +113,7 @@ func (m *Member) reactToPoison() {
 }
 
 func (m *Member) sessionAt(addr string) *session {
-	i := slices.IndexFunc(m.sessions, func(s *session) bool { return s.link.Addr == addr })
-	if i < 0 {
-		i, m.sessions = len(m.sessions), append(m.sessions, &session{Member: m, link: dial.Link{Addr: addr}})
-	}
-	return m.sessions[i]
+	return *wire.Entry(&m.sessions, &session{Member: m, link: dial.Link{Addr: addr}}, func(s *session) bool { return s.link.Addr == addr })
 }
 
 // decide chooses how to acknowledge the record h. ok is false if the record is not to be acknowledged

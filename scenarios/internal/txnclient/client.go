@@ -3,7 +3,6 @@
 package txnclient
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/dial"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/wire"
 	"seedlog/scenarios/internal/wiretap"
 )
 
@@ -47,30 +47,14 @@ func (c *Client) Close() {
 	c.CloseRoutes()
 }
 
-// destination says where a request goes. Its find method returns the broker's address, or "" if that is
-// unknown.
-type destination interface {
-	find(t *task.T, c *Client) (addr string)
-}
+// Partition is a partition of a topic.
+type Partition = dial.Partition
 
-// Partition is a partition of a topic. A request with a Partition as its destination goes to the partition's
-// leader.
-type Partition struct {
-	Topic *client.Topic
-	Index int32
-}
+// destination says where a request goes: to a Partition's leader, to a coordinator, or to a broker.
+type destination any
 
-func (p Partition) String() string { return fmt.Sprintf("%s-%d", p.Topic.Name, p.Index) }
-
-func (p Partition) find(t *task.T, c *Client) string {
-	addr, _ := c.Find(t, p.Topic, p.Index)
-	return addr
-}
-
-// broker is a destination given by a broker's address.
+// broker is a broker's address.
 type broker string
-
-func (b broker) find(*task.T, *Client) string { return string(b) }
 
 func (c *Client) anyBroker() broker {
 	if c.Routes == nil {
@@ -87,20 +71,25 @@ type coordinator struct {
 func groupCoordinator(id string) coordinator { return coordinator{0, id} }
 func txnCoordinator(id string) coordinator   { return coordinator{1, id} }
 
-func (k coordinator) find(t *task.T, c *Client) string {
-	if c.coordinators[k] == "" {
-		resp, code := c.once(t, c.anyBroker(), &kmsg.FindCoordinatorRequest{Version: c.between(1, 3), CoordinatorType: k.kind, CoordinatorKey: k.key})
-		if code == 0 {
-			r := resp.(*kmsg.FindCoordinatorResponse)
-			c.coordinators[k] = fmt.Sprintf("%s:%d", r.Host, r.Port)
+// find returns the address of a destination, or "" if that is unknown.
+func (c *Client) find(t *task.T, to destination) string {
+	switch to := to.(type) {
+	case Partition:
+		addr, _ := c.Find(t, to.Topic, to.Index)
+		return addr
+	case coordinator:
+		if c.coordinators[to] == "" {
+			resp, _ := c.once(t, c.anyBroker(), wire.FindCoordinator(c.between(1, 3), to.kind, to.key))
+			c.coordinators[to] = wire.Coordinator(resp)
 		}
+		return c.coordinators[to]
 	}
-	return c.coordinators[k]
+	return string(to.(broker))
 }
 
 // once sends a request one time. Without a response the code is NETWORK_EXCEPTION.
 func (c *Client) once(t *task.T, to destination, req kmsg.Request) (kmsg.Response, int16) {
-	addr := to.find(t, c)
+	addr := c.find(t, to)
 	if addr == "" {
 		return nil, kerr.NetworkException.Code
 	}

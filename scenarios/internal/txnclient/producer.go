@@ -179,7 +179,7 @@ func (p *Producer) write(t *task.T, x *transaction.Txn, to Partition) bool {
 	req := client.ProduceRequest(to.Topic, to.Index, p.version(3, 12, 13), -1, batch)
 	req.TransactionID, req.TimeoutMillis = &p.TxnID, int32(p.RequestTimeout.Milliseconds())
 	if p.oneIn(p.CancelOdds) {
-		p.abandon(t, to.find(t, p.Client), req)
+		p.abandon(t, p.find(t, to), req)
 		return false
 	}
 	resp, ok := p.send(t, to, req)

@@ -1,17 +1,16 @@
 package txnclient
 
 import (
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
-	"seedlog/checker/logfile"
 	"seedlog/checker/transaction"
 	"seedlog/clock/task"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/wire"
 )
 
 // Consume polls the partitions until the run ends. Now and then it seeks back.
@@ -31,11 +30,9 @@ func (c *Client) Consume(t *task.T, partitions []Partition) {
 
 // Poll fetches with read_committed, sometimes from a follower.
 func (c *Client) Poll(t *task.T, p Partition, from int64, wait time.Duration) (poll transaction.Poll, ok bool) {
-	part := kmsg.NewFetchRequestTopicPartition()
-	part.Partition, part.FetchOffset, part.PartitionMaxBytes = p.Index, from, int32(harness.LogUniform[int64](c.Rand, 100, 1<<16))
-	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.IsolationLevel, req.MinBytes, req.MaxWaitMillis = c.between(4, 18), 1, 1, int32(wait.Milliseconds())
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: p.Topic.Name, TopicID: p.Topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{part}}}
+	maxBytes := int32(harness.LogUniform[int64](c.Rand, 100, 1<<16))
+	req, part := wire.Fetch(c.between(4, 18), p.Topic.Name, p.Topic.ID, p.Index, from)
+	req.IsolationLevel, req.MinBytes, req.MaxWaitMillis, part.PartitionMaxBytes = 1, 1, int32(wait.Milliseconds()), maxBytes
 	poll = transaction.Poll{Log: p.String(), From: from, Next: from, Invoke: c.History.Now()}
 	var resp kmsg.Response
 	code := kerr.NetworkException.Code
@@ -48,39 +45,20 @@ func (c *Client) Poll(t *task.T, p Partition, from int64, wait time.Duration) (p
 	if code != 0 {
 		return poll, false
 	}
-	c.readCommitted(&poll, &resp.(*kmsg.FetchResponse).Topics[0].Partitions[0])
+	r := &resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
+	poll.LastStable, poll.HighWatermark = r.LastStableOffset, r.HighWatermark
+	f := wire.Read(r.RecordBatches, from, r.AbortedTransactions)
+	if f.Err != nil {
+		c.Rec.Failf(checker.FetchesComplete, poll.Log, "offset %d: %v", f.Last.Base, f.Err)
+	}
+	if f.Last != nil {
+		poll.Next, poll.LeaderEpoch = f.Last.Last+1, f.Last.Epoch
+	}
+	for _, r := range f.Records {
+		poll.Records = append(poll.Records, transaction.Record{Offset: r.Offset, Key: string(r.Key), Value: string(r.Value)})
+	}
 	c.History.Polled(poll)
 	return poll, true
-}
-
-// readCommitted fills in poll from the fetch response r. It drops aborted records as Kafka's consumers do.
-func (c *Client) readCommitted(poll *transaction.Poll, r *kmsg.FetchResponseTopicPartition) {
-	poll.LastStable, poll.HighWatermark = r.LastStableOffset, r.HighWatermark
-	batches, _, _ := logfile.Scan(r.RecordBatches)
-	listed, aborting := r.AbortedTransactions, map[int64]bool{}
-	for _, b := range batches {
-		listed = slices.DeleteFunc(listed, func(a kmsg.FetchResponseTopicPartitionAbortedTransaction) bool {
-			begun := a.FirstOffset <= b.Last
-			aborting[a.ProducerID] = aborting[a.ProducerID] || begun
-			return begun
-		})
-		poll.Next, poll.LeaderEpoch = b.Last+1, b.Epoch
-		if m, ok := b.Marker(); ok && !m.Commit {
-			delete(aborting, b.ProducerID)
-		}
-		if b.IsControl() || aborting[b.ProducerID] {
-			continue
-		}
-		records, err := b.Records()
-		if err != nil {
-			c.Rec.Failf(checker.FetchesComplete, poll.Log, "offset %d: %v", b.Base, err)
-		}
-		for _, r := range records {
-			if r.Offset >= poll.From {
-				poll.Records = append(poll.Records, transaction.Record{Offset: r.Offset, Key: string(r.Key), Value: string(r.Value)})
-			}
-		}
-	}
 }
 
 // StableOffset returns the group's committed offset for p, or -1 if there is none. It retries while a
@@ -90,15 +68,10 @@ func (c *Client) readCommitted(poll *transaction.Poll, r *kmsg.FetchResponseTopi
 // a different partition (the last argument), which succeeds only at an up-to-date coordinator. It then fetches
 // p's offset from that same broker.
 func (c *Client) StableOffset(t *task.T, group string, p, other Partition) (offset int64, ok bool) {
-	barrier := kmsg.NewPtrOffsetCommitRequest()
-	barrier.Version, barrier.Group = 7, group
-	barrier.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: other.Topic.Name, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: other.Index}}}}
-	if _, code := c.call(t, groupCoordinator(group), barrier); code != 0 {
+	if _, code := c.call(t, groupCoordinator(group), wire.Commit(7, group, other.Topic.Name, 0, other.Index)); code != 0 {
 		return -1, false
 	}
-	resp, code := c.call(t, broker(c.lastAddr), &kmsg.OffsetFetchRequest{
-		Version: 7, Group: group, RequireStable: true, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: p.Topic.Name, Partitions: []int32{p.Index}}},
-	})
+	resp, code := c.call(t, broker(c.lastAddr), wire.OffsetFetch(7, group, p.Topic.Name, p.Index, true))
 	if code != 0 {
 		return -1, false
 	}
