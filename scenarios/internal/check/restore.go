@@ -20,6 +20,7 @@ import (
 	"seedlog/node/quorum"
 	"seedlog/node/restore"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/wire"
 	"seedlog/sim"
 	"seedlog/sim/sched"
 	"seedlog/sim/simdisk"
@@ -199,10 +200,8 @@ func (x *restoredNode) read(t *task.T, log *remote.Log) error {
 // fetch returns the batches at offset in log's partition on the restored node. It repeats the Fetch request
 // for up to a minute, until a response has a batch.
 func (x *restoredNode) fetch(t *task.T, log *remote.Log, offset int64) ([]logfile.Batch, error) {
-	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes = log.Location.Partition, offset, 1<<20
-	req.Version, req.ReplicaID, req.MinBytes, req.MaxWaitMillis = 13, -1, 1, 500
-	req.Topics = []kmsg.FetchRequestTopic{{TopicID: log.Location.Topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	req, _ := wire.Fetch(13, "", log.Location.Topic, log.Location.Partition, offset)
+	req.MinBytes, req.MaxWaitMillis = 1, 500
 	err := errors.New("the fetch returns no records")
 	for until := t.Now().Add(time.Minute); t.Now() < until; t.Sleep(t.Now().Add(100 * time.Millisecond)) {
 		resp, callErr := x.conn.Do(t, x.machine.Addr(), req, clock.Never)

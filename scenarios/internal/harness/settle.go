@@ -13,6 +13,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/oracle"
+	"seedlog/scenarios/internal/wire"
 	"seedlog/sim"
 	"seedlog/sim/sched"
 	"seedlog/sim/simnet"
@@ -332,9 +333,7 @@ func (r *Run) ReadCatalog() (c oracle.Catalog, ok bool) {
 	ok = r.Do("catalog", readWithin, func(t *task.T, e *client.Env) {
 		p := client.Open(t, e)
 		defer p.Close()
-		req := kmsg.NewPtrMetadataRequest()
-		req.Version, req.Topics = 12, nil
-		resp, err := p.Call(t, req)
+		resp, err := p.Call(t, wire.Metadata(12))
 		if err != nil {
 			failure = err
 			return

@@ -9,6 +9,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/wire"
 )
 
 const (
@@ -59,9 +60,7 @@ func (w *writer) produce(t *task.T) bool {
 func (w *writer) gap() time.Duration { return max(w.longestGap, w.r.World.Now().Sub(w.acknowledged)) }
 
 func (w *writer) findLeader(t *task.T) {
-	req := kmsg.NewPtrMetadataRequest()
-	req.Version, req.Topics = 9, []kmsg.MetadataRequestTopic{{Topic: &w.topic.Name}}
-	resp, ok := w.call(t, req).(*kmsg.MetadataResponse)
+	resp, ok := w.call(t, wire.Metadata(9, w.topic.Name)).(*kmsg.MetadataResponse)
 	if !ok {
 		return
 	}

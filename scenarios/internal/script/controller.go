@@ -67,22 +67,15 @@ func (s *Script) ProposeAlteredISR(topic *client.Topic, isr []int32, epochs []in
 		s.Must(s.Failed, checker.StepsSucceed, "there is no active controller, or the partition does not exist")
 		return 0
 	}
-	req := kmsg.NewPtrAlterPartitionRequest()
-	req.Version, req.BrokerID, req.BrokerEpoch = 3, p.Leader, s.Monitor.Quorum.State.Broker(p.Leader).Epoch
-	part := kmsg.NewAlterPartitionRequestTopicPartition()
-	part.LeaderEpoch, part.PartitionEpoch = p.LeaderEpoch, p.Epoch
+	req := &kmsg.AlterPartitionRequest{Version: 3, BrokerID: p.Leader, BrokerEpoch: s.Monitor.Quorum.State.Broker(p.Leader).Epoch}
+	part := kmsg.AlterPartitionRequestTopicPartition{LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.Epoch}
 	for i, id := range isr {
-		b := kmsg.NewAlterPartitionRequestTopicPartitionNewEpochISR()
-		b.BrokerID, b.BrokerEpoch = id, epochs[i]
-		part.NewEpochISR = append(part.NewEpochISR, b)
+		part.NewEpochISR = append(part.NewEpochISR, kmsg.AlterPartitionRequestTopicPartitionNewEpochISR{BrokerID: id, BrokerEpoch: epochs[i]})
 	}
 	if spoil != nil {
 		spoil(req, &part)
 	}
-	rt := kmsg.NewAlterPartitionRequestTopic()
-	rt.TopicID = topic.ID
-	rt.Partitions = append(rt.Partitions, part)
-	req.Topics = append(req.Topics, rt)
+	req.Topics = []kmsg.AlterPartitionRequestTopic{{TopicID: topic.ID, Partitions: []kmsg.AlterPartitionRequestTopicPartition{part}}}
 	ok := s.Do("propose", time.Minute, func(t *task.T, e *client.Env) {
 		conn := client.OpenAt(t, e, c.Name+":9093")
 		defer conn.Close()

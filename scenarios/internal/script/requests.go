@@ -9,6 +9,7 @@ import (
 	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/wire"
 )
 
 // PendingProduce holds the result of a request that runs in the background.
@@ -30,12 +31,7 @@ func (s *Script) TryCreateTopic(id int32, name string, timeoutMillis int32) (cod
 
 // CreateOne requests a topic with one partition and one replica, without retrying, and returns the error code.
 func CreateOne(t *task.T, p *client.Plain, name string, timeoutMillis int32) (code int16, err error) {
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Version, req.TimeoutMillis = 7, timeoutMillis
-	topic := kmsg.NewCreateTopicsRequestTopic()
-	topic.Topic, topic.NumPartitions, topic.ReplicationFactor = name, 1, 1
-	req.Topics = append(req.Topics, topic)
-	resp, err := p.Call(t, req)
+	resp, err := p.Call(t, wire.CreateTopic(7, time.Duration(timeoutMillis)*time.Millisecond, name, 1, 1))
 	if err != nil {
 		return 0, err
 	}
@@ -49,15 +45,7 @@ func (s *Script) Reassign(topic *client.Topic, target []int32) { s.ReassignAt(4,
 // nil for success.
 func (s *Script) ReassignAt(id int32, topic *client.Topic, target []int32, want *kerr.Error) {
 	s.ClientAt(id, "reassign", func(t *task.T, p *client.Plain) {
-		req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-		req.TimeoutMillis = 10_000
-		part := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
-		part.Replicas = target
-		rt := kmsg.NewAlterPartitionAssignmentsRequestTopic()
-		rt.Topic = topic.Name
-		rt.Partitions = append(rt.Partitions, part)
-		req.Topics = append(req.Topics, rt)
-		resp, err := p.Call(t, req)
+		resp, err := p.Call(t, wire.Reassign(10*time.Second, topic.Name, target, 0))
 		if s.NoError(err, "reassign") {
 			r := resp.(*kmsg.AlterPartitionAssignmentsResponse)
 			s.ExpectCode(r.ErrorCode, nil, "reassign")
@@ -127,15 +115,7 @@ func (s *Script) FillAll(topic *client.Topic) {
 
 // DeleteRecords deletes the records of partition 0 below an offset and returns the error code.
 func (s *Script) DeleteRecords(t *task.T, p *client.Plain, topic *client.Topic, before int64) int16 {
-	req := kmsg.NewPtrDeleteRecordsRequest()
-	req.Version, req.TimeoutMillis = 2, 5000
-	part := kmsg.NewDeleteRecordsRequestTopicPartition()
-	part.Offset = before
-	rt := kmsg.NewDeleteRecordsRequestTopic()
-	rt.Topic = topic.Name
-	rt.Partitions = append(rt.Partitions, part)
-	req.Topics = append(req.Topics, rt)
-	resp, err := p.Call(t, req)
+	resp, err := p.Call(t, wire.DeleteRecords(2, 5*time.Second, topic.Name, 0, before))
 	if !s.NoError(err, "DeleteRecords") {
 		return 0
 	}

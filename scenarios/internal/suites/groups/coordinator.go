@@ -14,6 +14,7 @@ import (
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/oracle"
 	"seedlog/scenarios/internal/script"
+	"seedlog/scenarios/internal/wire"
 	"seedlog/sim/simdisk"
 )
 
@@ -219,7 +220,7 @@ func longTexts(r *harness.Run) {
 			defer q.Close()
 			req := joinRequest(10*time.Second, 10*time.Second)
 			req.Version = 5
-			resp := s.CallCoordinator(t, q, req, func(r kmsg.Response) int16 { return r.(*kmsg.JoinGroupResponse).ErrorCode })
+			resp := s.CallCoordinator(t, q, req)
 			if resp == nil || !s.ExpectCode(resp.(*kmsg.JoinGroupResponse).ErrorCode, kerr.MemberIDRequired, "join") {
 				return
 			}
@@ -239,9 +240,9 @@ func longTexts(r *harness.Run) {
 		})
 		stored := func(want int64, invariant, when string) {
 			s.Client("read", func(t *task.T, p *client.Plain) {
-				req := offsetFetch(s)
+				req := offsetFetch()
 				req.Group, req.Topics[0].Partitions = id, []int32{0, 39}
-				resp := s.CallCoordinator(t, p, req, func(r kmsg.Response) int16 { return r.(*kmsg.OffsetFetchResponse).ErrorCode })
+				resp := s.CallCoordinator(t, p, req)
 				if resp == nil {
 					return
 				}
@@ -272,17 +273,7 @@ func commitOf(s *script.Script, t *task.T, p *client.Plain, offset int64, topic 
 }
 
 func commitIn(s *script.Script, t *task.T, p *client.Plain, group string, offset int64, topic string, partitions ...int32) int16 {
-	req := kmsg.NewPtrOffsetCommitRequest()
-	req.Version, req.Group, req.Generation = 7, group, -1
-	rt := kmsg.NewOffsetCommitRequestTopic()
-	rt.Topic = topic
-	for _, index := range partitions {
-		part := kmsg.NewOffsetCommitRequestTopicPartition()
-		part.Partition, part.Offset, part.LeaderEpoch = index, offset, -1
-		rt.Partitions = append(rt.Partitions, part)
-	}
-	req.Topics = append(req.Topics, rt)
-	resp, err := p.Call(t, req)
+	resp, err := p.Call(t, wire.Commit(7, group, topic, offset, partitions...))
 	if !s.NoError(err, "commit") {
 		return -1
 	}

@@ -11,21 +11,14 @@ import (
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/script"
+	"seedlog/scenarios/internal/wire"
 )
 
 // joinGroup joins and syncs as the group's only member.
 func joinGroup(s *script.Script, t *task.T, p *client.Plain, member string, session time.Duration) (id string, generation int32, ok bool) {
-	req := kmsg.NewPtrJoinGroupRequest()
-	req.Version, req.Group, req.MemberID, req.ProtocolType = 3, "g", member, "consumer"
-	req.SessionTimeoutMillis = int32(session.Milliseconds())
-	req.RebalanceTimeoutMillis = req.SessionTimeoutMillis
-	proto := kmsg.NewJoinGroupRequestProtocol()
-	proto.Name = "all"
-	reads := kmsg.NewConsumerMemberMetadata()
-	reads.Topics = []string{"t"}
-	proto.Metadata = reads.AppendTo(nil)
-	req.Protocols = append(req.Protocols, proto)
-	resp := s.CallCoordinator(t, p, req, func(r kmsg.Response) int16 { return r.(*kmsg.JoinGroupResponse).ErrorCode })
+	reads := kmsg.ConsumerMemberMetadata{Topics: []string{"t"}}
+	req := wire.Join(3, "g", member, session, session, "all", reads.AppendTo(nil))
+	resp := s.CallCoordinator(t, p, req)
 	if resp == nil {
 		return "", 0, false
 	}
@@ -33,12 +26,9 @@ func joinGroup(s *script.Script, t *task.T, p *client.Plain, member string, sess
 	if !s.ExpectCode(joined.ErrorCode, nil, "join") {
 		return "", 0, false
 	}
-	sync := kmsg.NewPtrSyncGroupRequest()
-	sync.Version, sync.Group, sync.MemberID, sync.Generation = 2, "g", joined.MemberID, joined.Generation
-	share := kmsg.NewSyncGroupRequestGroupAssignment()
-	share.MemberID, share.MemberAssignment = joined.MemberID, []byte("everything")
-	sync.GroupAssignment = append(sync.GroupAssignment, share)
-	answer := s.CallCoordinator(t, p, sync, func(r kmsg.Response) int16 { return r.(*kmsg.SyncGroupResponse).ErrorCode })
+	sync := &kmsg.SyncGroupRequest{Version: 2, Group: "g", MemberID: joined.MemberID, Generation: joined.Generation}
+	sync.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: joined.MemberID, MemberAssignment: []byte("everything")}}
+	answer := s.CallCoordinator(t, p, sync)
 	if answer == nil || !s.ExpectCode(answer.(*kmsg.SyncGroupResponse).ErrorCode, nil, "sync") {
 		return "", 0, false
 	}
@@ -46,12 +36,7 @@ func joinGroup(s *script.Script, t *task.T, p *client.Plain, member string, sess
 }
 
 func committedOffset(s *script.Script, t *task.T, p *client.Plain) int64 {
-	req := kmsg.NewPtrOffsetFetchRequest()
-	req.Version, req.Group = 5, "g"
-	rt := kmsg.NewOffsetFetchRequestTopic()
-	rt.Topic, rt.Partitions = "t", []int32{0}
-	req.Topics = append(req.Topics, rt)
-	resp := s.CallCoordinator(t, p, req, func(r kmsg.Response) int16 { return r.(*kmsg.OffsetFetchResponse).ErrorCode })
+	resp := s.CallCoordinator(t, p, offsetFetch())
 	if resp == nil {
 		return -2
 	}
@@ -79,9 +64,7 @@ func silentMember(r *harness.Run) {
 }
 
 func groupState(s *script.Script, t *task.T, p *client.Plain, want, when string) {
-	req := kmsg.NewPtrDescribeGroupsRequest()
-	req.Version, req.Groups = 3, []string{"g"}
-	resp, err := p.Call(t, req)
+	resp, err := p.Call(t, &kmsg.DescribeGroupsRequest{Version: 3, Groups: []string{"g"}})
 	if s.NoError(err, "describe") {
 		got := resp.(*kmsg.DescribeGroupsResponse).Groups[0].State
 		s.Must(got == want, checker.Liveness, "the group is %s %s, want %s", got, when, want)
@@ -110,8 +93,7 @@ func staleMember(r *harness.Run) {
 			s.Must(s.CommitOffset(t, p, "nobody", second, 7) == kerr.UnknownMemberID.Code, checker.OffsetsLinearizable, "a commit of an unknown member did not get UNKNOWN_MEMBER_ID")
 			s.Must(s.CommitOffset(t, p, "", -1, 8) != 0, checker.OffsetsLinearizable, "a group with members accepted a commit without a member id")
 			s.ExpectCode(sendHeartbeat(s, t, p, member, nil, first), kerr.IllegalGeneration, "heartbeat of an older generation")
-			sync := kmsg.NewPtrSyncGroupRequest()
-			sync.Version, sync.Group, sync.MemberID, sync.Generation = 2, "g", member, first
+			sync := &kmsg.SyncGroupRequest{Version: 2, Group: "g", MemberID: member, Generation: first}
 			if answer, err := p.Call(t, sync); s.NoError(err, "sync") {
 				s.ExpectCode(answer.(*kmsg.SyncGroupResponse).ErrorCode, kerr.IllegalGeneration, "sync of an older generation")
 			}
@@ -125,9 +107,7 @@ func staleMember(r *harness.Run) {
 }
 
 func sendHeartbeat(s *script.Script, t *task.T, p *client.Plain, member string, instance *string, generation int32) int16 {
-	req := kmsg.NewPtrHeartbeatRequest()
-	req.Version, req.Group, req.MemberID, req.InstanceID, req.Generation = 3, "g", member, instance, generation
-	resp, err := p.Call(t, req)
+	resp, err := p.Call(t, &kmsg.HeartbeatRequest{Version: 3, Group: "g", MemberID: member, InstanceID: instance, Generation: generation})
 	if !s.NoError(err, "heartbeat") {
 		return -1
 	}
@@ -170,13 +150,9 @@ func livingMember(r *harness.Run) {
 
 // joinStatic joins as a static member, and returns its assignment.
 func joinStatic(s *script.Script, t *task.T, p *client.Plain, instance string) (id string, generation int32, share string, ok bool) {
-	req := kmsg.NewPtrJoinGroupRequest()
-	req.Version, req.Group, req.InstanceID, req.ProtocolType = 5, "g", &instance, "consumer"
-	req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = 30_000, 5_000
-	proto := kmsg.NewJoinGroupRequestProtocol()
-	proto.Name = "all"
-	req.Protocols = append(req.Protocols, proto)
-	resp := s.CallCoordinator(t, p, req, func(r kmsg.Response) int16 { return r.(*kmsg.JoinGroupResponse).ErrorCode })
+	req := wire.Join(5, "g", "", 30*time.Second, 5*time.Second, "all", nil)
+	req.InstanceID = &instance
+	resp := s.CallCoordinator(t, p, req)
 	if resp == nil {
 		return "", 0, "", false
 	}
@@ -184,14 +160,11 @@ func joinStatic(s *script.Script, t *task.T, p *client.Plain, instance string) (
 	if !s.ExpectCode(j.ErrorCode, nil, "join of a static member") {
 		return "", 0, "", false
 	}
-	sync := kmsg.NewPtrSyncGroupRequest()
-	sync.Version, sync.Group, sync.MemberID, sync.InstanceID, sync.Generation = 3, "g", j.MemberID, &instance, j.Generation
+	sync := &kmsg.SyncGroupRequest{Version: 3, Group: "g", MemberID: j.MemberID, InstanceID: &instance, Generation: j.Generation}
 	if j.LeaderID == j.MemberID {
-		a := kmsg.NewSyncGroupRequestGroupAssignment()
-		a.MemberID, a.MemberAssignment = j.MemberID, []byte("everything")
-		sync.GroupAssignment = append(sync.GroupAssignment, a)
+		sync.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: j.MemberID, MemberAssignment: []byte("everything")}}
 	}
-	answer := s.CallCoordinator(t, p, sync, func(r kmsg.Response) int16 { return r.(*kmsg.SyncGroupResponse).ErrorCode })
+	answer := s.CallCoordinator(t, p, sync)
 	if answer == nil {
 		return "", 0, "", false
 	}

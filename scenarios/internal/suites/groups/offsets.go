@@ -13,6 +13,7 @@ import (
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/oracle"
 	"seedlog/scenarios/internal/script"
+	"seedlog/scenarios/internal/wire"
 	"seedlog/sim/simdisk"
 )
 
@@ -45,7 +46,7 @@ func deletedWhileLoading(r *harness.Run) {
 				return
 			}
 			t.Sleep(t.Now().Add(100 * time.Millisecond))
-			resp, err := p.Call(t, offsetFetch(s))
+			resp, err := p.Call(t, offsetFetch())
 			if s.NoError(err, "OffsetFetch") {
 				got := resp.(*kmsg.OffsetFetchResponse).ErrorCode
 				s.Must(got == kerr.CoordinatorLoadInProgress.Code, checker.StepsSucceed, "the coordinator returns %s, want COORDINATOR_LOAD_IN_PROGRESS", client.CodeName(got))
@@ -73,15 +74,10 @@ func lateTombstone(r *harness.Run) {
 			if !s.FindCoordinator(t, p) {
 				return
 			}
-			req := kmsg.NewPtrOffsetCommitRequest()
-			req.Version, req.Group, req.Generation = 10, "g", -1
-			part := kmsg.NewOffsetCommitRequestTopicPartition()
-			part.Offset = 5
-			rt := kmsg.NewOffsetCommitRequestTopic()
-			rt.TopicID, rt.Partitions = old.ID, append(rt.Partitions, part)
-			req.Topics = append(req.Topics, rt)
+			req := wire.Commit(10, "g", "", 5, 0)
+			req.Topics[0].TopicID = old.ID
 			code := func(r kmsg.Response) int16 { return r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode }
-			if resp := s.CallCoordinator(t, p, req, code); resp != nil {
+			if resp := s.CallCoordinator(t, p, req); resp != nil {
 				s.ExpectCode(code(resp), nil, "commit")
 			}
 		})
@@ -99,14 +95,9 @@ func lateTombstone(r *harness.Run) {
 			s.Must(code == 0 && got == 5, checker.StepsSucceed, "the offset is %d (%s), want 5: its tombstone should not be written yet", got, client.CodeName(code))
 		})
 		s.ClientAt(4, "read by id", func(t *task.T, p *client.Plain) {
-			req := kmsg.NewPtrOffsetFetchRequest()
-			req.Version = 10
-			rt := kmsg.NewOffsetFetchRequestGroupTopic()
-			rt.TopicID, rt.Partitions = again.ID, []int32{0}
-			g := kmsg.NewOffsetFetchRequestGroup()
-			g.Group, g.Topics = "g", append(g.Topics, rt)
-			req.Groups = append(req.Groups, g)
-			resp, err := p.Call(t, req)
+			resp, err := p.Call(t, &kmsg.OffsetFetchRequest{Version: 10, Groups: []kmsg.OffsetFetchRequestGroup{{
+				Group: "g", MemberEpoch: -1, Topics: []kmsg.OffsetFetchRequestGroupTopic{{TopicID: again.ID, Partitions: []int32{0}}},
+			}}})
 			if !s.NoError(err, "OffsetFetch") {
 				return
 			}
@@ -264,20 +255,13 @@ func recreatedOffsets(r *harness.Run) {
 }
 
 // offsetFetch returns a request for the committed offset of topic "t".
-func offsetFetch(s *script.Script) *kmsg.OffsetFetchRequest {
-	req := kmsg.NewPtrOffsetFetchRequest()
-	req.Version, req.Group = 5, "g"
-	rt := kmsg.NewOffsetFetchRequestTopic()
-	rt.Topic, rt.Partitions = "t", []int32{0}
-	req.Topics = append(req.Topics, rt)
-	return req
-}
+func offsetFetch() *kmsg.OffsetFetchRequest { return wire.OffsetFetch(5, "g", "t", 0, false) }
 
 // readOffset returns the committed offset and error code from a coordinator. It retries while the coordinator
 // is loading.
 func readOffset(s *script.Script, t *task.T, p *client.Plain) (offset int64, code int16) {
 	for range 100 {
-		resp, err := p.Call(t, offsetFetch(s))
+		resp, err := p.Call(t, offsetFetch())
 		if !s.NoError(err, "OffsetFetch") {
 			return -1, -1
 		}

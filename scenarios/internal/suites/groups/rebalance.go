@@ -13,6 +13,7 @@ import (
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/script"
+	"seedlog/scenarios/internal/wire"
 )
 
 // rejoiningLeader checks JoinGroup in a stable group. The leader's join starts a new generation, since it may
@@ -86,9 +87,7 @@ func refusedGeneration(r *harness.Run) {
 }
 
 func leaveGroup(s *script.Script, t *task.T, p *client.Plain, member string) {
-	req := kmsg.NewPtrLeaveGroupRequest()
-	req.Version, req.Group, req.MemberID = 1, "g", member
-	resp, err := p.Call(t, req)
+	resp, err := p.Call(t, &kmsg.LeaveGroupRequest{Version: 1, Group: "g", MemberID: member})
 	if s.NoError(err, "leave") {
 		s.ExpectCode(resp.(*kmsg.LeaveGroupResponse).ErrorCode, nil, "leave")
 	}
@@ -172,7 +171,7 @@ func rebalances(r *harness.Run) {
 
 // joinAlone joins as the group's only member, without sending SyncGroup.
 func joinAlone(s *script.Script, t *task.T, p *client.Plain, session, rebalance time.Duration) *kmsg.JoinGroupResponse {
-	resp := s.CallCoordinator(t, p, joinRequest(session, rebalance), func(r kmsg.Response) int16 { return r.(*kmsg.JoinGroupResponse).ErrorCode })
+	resp := s.CallCoordinator(t, p, joinRequest(session, rebalance))
 	if resp == nil || !s.ExpectCode(resp.(*kmsg.JoinGroupResponse).ErrorCode, nil, "join") {
 		return nil
 	}
@@ -181,13 +180,7 @@ func joinAlone(s *script.Script, t *task.T, p *client.Plain, session, rebalance 
 
 // joinRequest returns a JoinGroup request without a member id.
 func joinRequest(session, rebalance time.Duration) *kmsg.JoinGroupRequest {
-	req := kmsg.NewPtrJoinGroupRequest()
-	req.Version, req.Group, req.ProtocolType = 3, "g", "consumer"
-	req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = int32(session.Milliseconds()), int32(rebalance.Milliseconds())
-	proto := kmsg.NewJoinGroupRequestProtocol()
-	proto.Name = "all"
-	req.Protocols = append(req.Protocols, proto)
-	return req
+	return wire.Join(3, "g", "", session, rebalance, "all", nil)
 }
 
 // unassignedMember checks a generation whose leader never sends SyncGroup. Commits must be rejected, and the
@@ -252,9 +245,7 @@ func abandonedSync(r *harness.Run) {
 						leaveGroup(s, t, q, j.MemberID)
 						return
 					}
-					sync := kmsg.NewPtrSyncGroupRequest()
-					sync.Version, sync.Group, sync.MemberID, sync.Generation = 2, "g", j.MemberID, j.Generation
-					resp, err := q.Call(t, sync)
+					resp, err := q.Call(t, &kmsg.SyncGroupRequest{Version: 2, Group: "g", MemberID: j.MemberID, Generation: j.Generation})
 					if s.NoError(err, "sync") {
 						s.ExpectCode(resp.(*kmsg.SyncGroupResponse).ErrorCode, kerr.RebalanceInProgress, "sync without a leader")
 						answered = true
@@ -289,9 +280,7 @@ func subscribe(s *script.Script, t *task.T, p *client.Plain, m *subscriber) {
 		req.RebalanceTimeoutMillis = 1000 // this shorter timeout must have no effect, since a group uses the longest timeout of its members
 	}
 	for _, name := range m.offers {
-		proto := kmsg.NewJoinGroupRequestProtocol()
-		proto.Name, proto.Metadata = name, []byte(m.metadata(name))
-		req.Protocols = append(req.Protocols, proto)
+		req.Protocols = append(req.Protocols, kmsg.JoinGroupRequestProtocol{Name: name, Metadata: []byte(m.metadata(name))})
 	}
 	t.Go("the member that reads "+m.reads, func(t *task.T) {
 		q := client.Open(t, p.Env)
@@ -328,8 +317,7 @@ func completeRebalance(s *script.Script, t *task.T, p *client.Plain, protocol st
 	}
 	s.Must(maps.Equal(heard, says), checker.OneOwnerPerPartition, "the group leader gets the subscriptions %q, but the members sent %q", heard, says)
 	for _, m := range members {
-		sync := kmsg.NewPtrSyncGroupRequest()
-		sync.Version, sync.Group, sync.MemberID, sync.Generation = 2, "g", m.id, lead.Generation
+		sync := &kmsg.SyncGroupRequest{Version: 2, Group: "g", MemberID: m.id, Generation: lead.Generation}
 		if resp, err := p.Call(t, sync); s.NoError(err, "sync") {
 			s.ExpectCode(resp.(*kmsg.SyncGroupResponse).ErrorCode, nil, "sync")
 		}

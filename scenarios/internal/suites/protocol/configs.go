@@ -16,6 +16,7 @@ import (
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/oracle"
 	"seedlog/scenarios/internal/script"
+	"seedlog/scenarios/internal/wire"
 	"seedlog/sim/simdisk"
 )
 
@@ -64,12 +65,8 @@ func manySettings(r *harness.Run) {
 			s.ExpectCode(changeConfigs(s, t, p, topic, "t", kmsg.IncrementalAlterConfigOpSet, long, name), nil, "set")
 			more := "2:" + strings.Repeat("2", 20000)
 			s.ExpectCode(changeConfigs(s, t, p, topic, "t", kmsg.IncrementalAlterConfigOpAppend, more, name), kerr.InvalidConfig, "append")
-			req := kmsg.NewPtrDescribeConfigsRequest()
-			req.Version = 3 // the last version with 16-bit string lengths
-			res := kmsg.NewDescribeConfigsRequestResource()
-			res.ResourceType, res.ResourceName, res.ConfigNames = topic, "t", []string{name}
-			req.Resources = append(req.Resources, res)
-			resp, err := p.Call(t, req)
+			// Version 3 is the last with 16-bit string lengths.
+			resp, err := p.Call(t, &kmsg.DescribeConfigsRequest{Version: 3, Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: topic, ResourceName: "t", ConfigNames: []string{name}}}})
 			if s.NoError(err, "describe") {
 				got := resp.(*kmsg.DescribeConfigsResponse).Resources[0].Configs
 				s.Must(len(got) == 1 && got[0].Value != nil && *got[0].Value == long, checker.KafkaErrorCodes, "DescribeConfigs does not return the list that was set")
@@ -88,19 +85,14 @@ func manySettings(r *harness.Run) {
 
 // changeConfigs applies one operation to each of the named settings of a resource.
 func changeConfigs(s *script.Script, t *task.T, p *client.Plain, kind kmsg.ConfigResourceType, resource string, op kmsg.IncrementalAlterConfigOp, value string, names ...string) int16 {
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	req.Version = 1
-	res := kmsg.NewIncrementalAlterConfigsRequestResource()
-	res.ResourceType, res.ResourceName = kind, resource
+	req := wire.SetConfigs(1, kind, resource)
 	for _, name := range names {
-		c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
-		c.Name, c.Op = name, op
+		c := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: op}
 		if op != kmsg.IncrementalAlterConfigOpDelete {
 			c.Value = &value
 		}
-		res.Configs = append(res.Configs, c)
+		req.Resources[0].Configs = append(req.Resources[0].Configs, c)
 	}
-	req.Resources = append(req.Resources, res)
 	resp, err := p.Call(t, req)
 	if !s.NoError(err, "alter") {
 		return -1
@@ -146,12 +138,7 @@ func changedSettings(r *harness.Run) {
 // setting returns a topic's override of a setting, or "".
 func setting(s *script.Script, topic, name string) (value string) {
 	s.Client("settings of "+topic, func(t *task.T, p *client.Plain) {
-		req := kmsg.NewPtrDescribeConfigsRequest()
-		req.Version = 1
-		res := kmsg.NewDescribeConfigsRequestResource()
-		res.ResourceType, res.ResourceName, res.ConfigNames = kmsg.ConfigResourceTypeTopic, topic, []string{name}
-		req.Resources = append(req.Resources, res)
-		resp, err := p.Call(t, req)
+		resp, err := p.Call(t, &kmsg.DescribeConfigsRequest{Version: 1, Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{name}}}})
 		if !s.NoError(err, "describe") {
 			return
 		}

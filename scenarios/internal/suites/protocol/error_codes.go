@@ -13,6 +13,7 @@ import (
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/script"
+	"seedlog/scenarios/internal/wire"
 )
 
 func errorCodes(r *harness.Run) {
@@ -29,9 +30,8 @@ func errorCodes(r *harness.Run) {
 			s.ExpectCode(s.DeleteRecords(t, p, topic, -2), kerr.OffsetOutOfRange, "delete records below -2")
 			s.ExpectCode(s.DeleteRecords(t, p, compacted, -1), kerr.PolicyViolation, "delete records of a compacted topic")
 			groupCodes(s, t, p)
-			m, rt, name := kmsg.NewPtrMetadataRequest(), kmsg.NewMetadataRequestTopic(), "typo"
-			m.Version, m.AllowAutoTopicCreation, rt.Topic = 12, true, &name
-			m.Topics = append(m.Topics, rt)
+			m := wire.Metadata(12, "typo")
+			m.AllowAutoTopicCreation = true
 			if resp, err := p.Call(t, m); s.NoError(err, "Metadata") {
 				s.ExpectCode(resp.(*kmsg.MetadataResponse).Topics[0].ErrorCode, kerr.UnknownTopicOrPartition, "Metadata for a topic that may not be created automatically")
 			}
@@ -109,8 +109,7 @@ func fetchCodes(s *script.Script, t *task.T, p *client.Plain, topic *client.Topi
 }
 
 func groupCodes(s *script.Script, t *task.T, p *client.Plain) {
-	find := kmsg.NewPtrFindCoordinatorRequest()
-	find.Version, find.CoordinatorKey = 3, "g"
+	find := wire.FindCoordinator(3, 0, "g")
 	for range 50 {
 		resp, err := p.Call(t, find)
 		if !s.NoError(err, "FindCoordinator") {
@@ -125,11 +124,7 @@ func groupCodes(s *script.Script, t *task.T, p *client.Plain) {
 		}
 		t.Sleep(t.Now().Add(100 * time.Millisecond))
 	}
-	join := kmsg.NewPtrJoinGroupRequest()
-	join.Version, join.Group, join.ProtocolType, join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = 5, "g", "consumer", 10, 10
-	proto := kmsg.NewJoinGroupRequestProtocol()
-	proto.Name = "range"
-	join.Protocols = append(join.Protocols, proto)
+	join := wire.Join(5, "g", "", 0, 10*time.Millisecond, "range", nil)
 	for _, c := range []struct {
 		session int32
 		member  string

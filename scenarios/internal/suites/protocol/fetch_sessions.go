@@ -12,6 +12,7 @@ import (
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/script"
+	"seedlog/scenarios/internal/wire"
 )
 
 // fetchSession is a client's side of one session over a topic's partitions.
@@ -28,22 +29,13 @@ type fetchSession struct {
 func (f *fetchSession) fetch(t *task.T, epoch int32, ask map[int32]int64, forget ...int32) *kmsg.FetchResponse {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.MaxBytes, req.SessionID, req.SessionEpoch = 11, f.maxBytes, f.id, epoch
-	rt := kmsg.NewFetchRequestTopic()
-	rt.Topic = f.topic.Name
 	for i := range f.topic.Partitions {
 		if offset, asked := ask[i]; asked {
-			part := kmsg.NewFetchRequestTopicPartition()
-			part.Partition, part.FetchOffset, part.PartitionMaxBytes, part.CurrentLeaderEpoch, part.LogStartOffset = i, offset, 1<<20, -1, -1
-			rt.Partitions = append(rt.Partitions, part)
+			wire.AddFetch(req, f.topic.Name, f.topic.ID, i, offset)
 		}
 	}
-	if len(rt.Partitions) > 0 {
-		req.Topics = append(req.Topics, rt)
-	}
 	if len(forget) > 0 {
-		gone := kmsg.NewFetchRequestForgottenTopic()
-		gone.Topic, gone.Partitions = f.topic.Name, forget
-		req.ForgottenTopics = append(req.ForgottenTopics, gone)
+		req.ForgottenTopics = []kmsg.FetchRequestForgottenTopic{{Topic: f.topic.Name, Partitions: forget}}
 	}
 	resp, err := f.p.Call(t, req)
 	if !f.s.NoError(err, "fetch") {

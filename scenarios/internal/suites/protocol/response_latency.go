@@ -2,6 +2,7 @@ package protocol
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -10,6 +11,7 @@ import (
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/script"
+	"seedlog/scenarios/internal/wire"
 )
 
 // promptAnswers checks that delayed requests complete when their condition is met, not at their deadline,
@@ -113,26 +115,17 @@ func promptGroups(r *harness.Run) {
 
 // joinAndLeave joins a group as its only member, and leaves it.
 func joinAndLeave(t *task.T, p *client.Plain, group string) error {
-	join := kmsg.NewPtrJoinGroupRequest()
-	join.Version, join.Group, join.ProtocolType, join.SessionTimeoutMillis, join.RebalanceTimeoutMillis = 3, group, "consumer", 30_000, 30_000
-	proto := kmsg.NewJoinGroupRequestProtocol()
-	proto.Name = "all"
-	join.Protocols = append(join.Protocols, proto)
-	resp, err := p.Call(t, join)
+	resp, err := p.Call(t, wire.Join(3, group, "", 30*time.Second, 30*time.Second, "all", nil))
 	if err != nil {
 		return err
 	}
 	j := resp.(*kmsg.JoinGroupResponse)
-	sync := kmsg.NewPtrSyncGroupRequest()
-	sync.Version, sync.Group, sync.MemberID, sync.Generation = 2, group, j.MemberID, j.Generation
-	share := kmsg.NewSyncGroupRequestGroupAssignment()
-	share.MemberID, share.MemberAssignment = j.MemberID, []byte("everything")
-	sync.GroupAssignment = append(sync.GroupAssignment, share)
+	sync := &kmsg.SyncGroupRequest{Version: 2, Group: group, MemberID: j.MemberID, Generation: j.Generation}
+	sync.GroupAssignment = []kmsg.SyncGroupRequestGroupAssignment{{MemberID: j.MemberID, MemberAssignment: []byte("everything")}}
 	if resp, err = p.Call(t, sync); err != nil {
 		return err
 	}
-	leave := kmsg.NewPtrLeaveGroupRequest()
-	leave.Version, leave.Group, leave.MemberID = 1, group, j.MemberID
+	leave := &kmsg.LeaveGroupRequest{Version: 1, Group: group, MemberID: j.MemberID}
 	if code := resp.(*kmsg.SyncGroupResponse).ErrorCode; code != 0 {
 		return fmt.Errorf("sync: %s", client.CodeName(code))
 	}

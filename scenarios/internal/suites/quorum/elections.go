@@ -16,6 +16,7 @@ import (
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/oracle"
 	"seedlog/scenarios/internal/script"
+	"seedlog/scenarios/internal/wire"
 	"seedlog/sim/simdisk"
 )
 
@@ -114,13 +115,7 @@ func slowVoter(r *harness.Run) {
 // describeVoters returns the voters from a DescribeQuorum response.
 func describeVoters(s *script.Script, c *harness.Server) (voters []kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {
 	s.CallController("describe", func(ask func(kmsg.Request) kmsg.Response) {
-		req := kmsg.NewPtrDescribeQuorumRequest()
-		req.Version = 1
-		rt := kmsg.NewDescribeQuorumRequestTopic()
-		rt.Topic = "__cluster_metadata"
-		rt.Partitions = append(rt.Partitions, kmsg.NewDescribeQuorumRequestTopicPartition())
-		req.Topics = append(req.Topics, rt)
-		if resp, ok := ask(req).(*kmsg.DescribeQuorumResponse); ok && s.ExpectCode(resp.ErrorCode, nil, "describe") {
+		if resp, ok := ask(wire.DescribeQuorum(1)).(*kmsg.DescribeQuorumResponse); ok && s.ExpectCode(resp.ErrorCode, nil, "describe") {
 			p := resp.Topics[0].Partitions[0]
 			if s.ExpectCode(p.ErrorCode, nil, "describe") {
 				voters = p.CurrentVoters
@@ -264,9 +259,6 @@ func snapshotRequest(s *script.Script, path string, at int) *kmsg.FetchSnapshotR
 	part := kmsg.NewFetchSnapshotRequestTopicPartition()
 	part.CurrentLeaderEpoch, part.Position = quorumEpoch(s), int64(at)
 	part.SnapshotID.EndOffset, part.SnapshotID.Epoch = end, int32(epoch)
-	rt := kmsg.NewFetchSnapshotRequestTopic()
-	rt.Topic = "__cluster_metadata"
-	rt.Partitions = append(rt.Partitions, part)
-	req.Topics = append(req.Topics, rt)
+	req.Topics = []kmsg.FetchSnapshotRequestTopic{{Topic: "__cluster_metadata", Partitions: []kmsg.FetchSnapshotRequestTopicPartition{part}}}
 	return req
 }

@@ -16,22 +16,19 @@ import (
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/script"
+	"seedlog/scenarios/internal/wire"
 )
 
 // finalize asks node 1 to set metadata.version to `level`, as a downgrade if the current level is higher. The
 // response's error must equal `want`, and its message must contain `words`.
 func finalize(s *script.Script, level int16, want *kerr.Error, words string) bool {
 	return s.ClientAt(1, "finalize", func(t *task.T, p *client.Plain) {
-		req := kmsg.NewPtrUpdateFeaturesRequest()
-		req.Version, req.TimeoutMillis = 1, 10_000
-		u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
-		u.Feature, u.MaxVersionLevel, u.UpgradeType = meta.MetadataVersionFeature, level, 1
+		kind := int8(1)
 		s.Monitor.Refresh()
-		if level < s.Monitor.Quorum.State.Level(u.Feature) {
-			u.UpgradeType = 2
+		if level < s.Monitor.Quorum.State.Level(meta.MetadataVersionFeature) {
+			kind = 2
 		}
-		req.FeatureUpdates = append(req.FeatureUpdates, u)
-		resp, err := p.Call(t, req)
+		resp, err := p.Call(t, wire.UpdateFeature(1, 10*time.Second, meta.MetadataVersionFeature, level, kind))
 		if !s.NoError(err, "finalize") {
 			return
 		}
@@ -169,11 +166,8 @@ func raise(s *script.Script, dry bool, want *kerr.Error, words string) bool {
 }
 
 func raiseOne(t *task.T, p *client.Plain, level int16, kind int8, dry bool) (code int16, text string, err error) {
-	req := kmsg.NewPtrUpdateFeaturesRequest()
-	req.Version, req.TimeoutMillis, req.ValidateOnly = 1, 10_000, dry
-	u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
-	u.Feature, u.MaxVersionLevel, u.UpgradeType = meta.KRaftVersionFeature, level, kind
-	req.FeatureUpdates = append(req.FeatureUpdates, u)
+	req := wire.UpdateFeature(1, 10*time.Second, meta.KRaftVersionFeature, level, kind)
+	req.ValidateOnly = dry
 	resp, err := p.Call(t, req)
 	if err != nil {
 		return 0, "", err
@@ -204,9 +198,7 @@ func awaitKRaftVersion(s *script.Script, want int16, ids ...int32) {
 		level := int16(-1)
 		for range 40 {
 			s.ClientAt(id, "show", func(t *task.T, p *client.Plain) {
-				req := kmsg.NewPtrApiVersionsRequest()
-				req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 4, "sim", "1"
-				resp, err := p.Call(t, req)
+				resp, err := p.Call(t, &kmsg.ApiVersionsRequest{Version: 4, ClientSoftwareName: "sim", ClientSoftwareVersion: "1"})
 				if !s.NoError(err, "show") {
 					return
 				}
@@ -251,13 +243,8 @@ func refusedLevel(r *harness.Run) {
 		s.AwaitController(func(c *harness.Server) bool { return c.ID != 3 })
 		s.Wait(5 * time.Second)
 		s.ClientAt(4, "raise", func(t *task.T, p *client.Plain) {
-			req := kmsg.NewPtrUpdateFeaturesRequest()
-			req.Version, req.TimeoutMillis = 1, 10_000
-			for i, name := range []string{meta.KRaftVersionFeature, meta.MetadataVersionFeature} {
-				u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
-				u.Feature, u.MaxVersionLevel, u.UpgradeType = name, []int16{1, 24}[i], []int8{1, 2}[i]
-				req.FeatureUpdates = append(req.FeatureUpdates, u)
-			}
+			req := wire.UpdateFeature(1, 10*time.Second, meta.KRaftVersionFeature, 1, 1)
+			req.FeatureUpdates = append(req.FeatureUpdates, kmsg.UpdateFeaturesRequestFeatureUpdate{Feature: meta.MetadataVersionFeature, MaxVersionLevel: 24, UpgradeType: 2})
 			resp, err := p.Call(t, req)
 			if !s.NoError(err, "raise") {
 				return
@@ -384,9 +371,7 @@ func changeVoters(s *script.Script) {
 func removeVoters(s *script.Script, voters ...cluster.Voter) {
 	for _, v := range voters {
 		retryVoterChange(s, "remove", func() kmsg.Request {
-			req := kmsg.NewPtrRemoveRaftVoterRequest()
-			req.VoterID, req.VoterDirectoryID = v.ID, [16]byte(v.Directory)
-			return req
+			return &kmsg.RemoveRaftVoterRequest{VoterID: v.ID, VoterDirectoryID: v.Directory}
 		})
 	}
 }
@@ -400,12 +385,7 @@ func addVoters(s *script.Script, voters ...cluster.Voter) {
 
 // addVoterRequest returns the request that makes a node a voter.
 func addVoterRequest(s *script.Script, v cluster.Voter) *kmsg.AddRaftVoterRequest {
-	req := kmsg.NewPtrAddRaftVoterRequest()
-	req.VoterID, req.VoterDirectoryID, req.TimeoutMillis = v.ID, [16]byte(v.Directory), 5000
-	l := kmsg.NewAddRaftVoterRequestListener()
-	l.Name, l.Host, l.Port = "CONTROLLER", s.Node(v.ID).Name, 9093
-	req.Listeners = append(req.Listeners, l)
-	return req
+	return wire.AddVoter(5*time.Second, v.ID, v.Directory, s.Node(v.ID).Name, 9093)
 }
 
 // retryVoterChange repeats a voter change until it succeeds.

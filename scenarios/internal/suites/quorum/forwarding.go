@@ -13,6 +13,7 @@ import (
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/script"
+	"seedlog/scenarios/internal/wire"
 )
 
 // forwardedOnce checks that a forwarded CreateTopics is applied at most once. In the first three cases another
@@ -158,12 +159,7 @@ func startCreate(s *script.Script, id int32, name string) *script.PendingProduce
 // awaitDeleted checks, with a Metadata request, that node id does not know the named topic.
 func awaitDeleted(s *script.Script, id int32, name string) {
 	s.ClientAt(id, "metadata", func(t *task.T, p *client.Plain) {
-		req := kmsg.NewPtrMetadataRequest()
-		req.Version = 12
-		topic := kmsg.NewMetadataRequestTopic()
-		topic.Topic = kmsg.StringPtr(name)
-		req.Topics = append(req.Topics, topic)
-		resp, err := p.Call(t, req)
+		resp, err := p.Call(t, wire.Metadata(12, name))
 		if !s.NoError(err, "metadata") {
 			return
 		}

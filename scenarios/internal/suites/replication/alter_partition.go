@@ -131,16 +131,10 @@ func unknownDirectory(r *harness.Run) {
 		s.Produce(4, topic, -1, 10, nil)
 		before := s.Partition(topic).Epoch
 		s.CallController("assign", func(ask func(kmsg.Request) kmsg.Response) {
-			req := kmsg.NewPtrAssignReplicasToDirsRequest()
-			req.BrokerID, req.BrokerEpoch = 6, s.BrokerEpochs(6)[0]
-			part := kmsg.NewAssignReplicasToDirsRequestDirectoryTopicPartition()
-			rt := kmsg.NewAssignReplicasToDirsRequestDirectoryTopic()
-			rt.TopicID = topic.ID
-			rt.Partitions = append(rt.Partitions, part)
-			dir := kmsg.NewAssignReplicasToDirsRequestDirectory()
-			dir.ID = [16]byte{0: 0x77, 6: 0x40, 8: 0x80, 15: 0x77}
-			dir.Topics = append(dir.Topics, rt)
-			req.Directories = append(req.Directories, dir)
+			req := &kmsg.AssignReplicasToDirsRequest{BrokerID: 6, BrokerEpoch: s.BrokerEpochs(6)[0], Directories: []kmsg.AssignReplicasToDirsRequestDirectory{{
+				ID:     [16]byte{0: 0x77, 6: 0x40, 8: 0x80, 15: 0x77},
+				Topics: []kmsg.AssignReplicasToDirsRequestDirectoryTopic{{TopicID: topic.ID, Partitions: []kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{{}}}},
+			}}}
 			if resp, ok := ask(req).(*kmsg.AssignReplicasToDirsResponse); ok {
 				s.ExpectCode(resp.ErrorCode, nil, "assign")
 			}

@@ -35,15 +35,10 @@ func registration(id int32) *kmsg.BrokerRegistrationRequest {
 	req := kmsg.NewPtrBrokerRegistrationRequest()
 	req.Version, req.BrokerID, req.ClusterID, req.PreviousBrokerEpoch = 4, id, harness.ClusterID, -1
 	req.IncarnationID[0], req.IncarnationID[15] = 1, byte(id)
-	dir := [16]byte{0: 2, 15: byte(id)}
-	req.LogDirs = append(req.LogDirs, dir)
-	l := kmsg.NewBrokerRegistrationRequestListener()
-	l.Name, l.Host, l.Port = "PLAINTEXT", "nowhere", 9092
-	req.Listeners = append(req.Listeners, l)
+	req.LogDirs = [][16]byte{{0: 2, 15: byte(id)}}
+	req.Listeners = []kmsg.BrokerRegistrationRequestListener{{Name: "PLAINTEXT", Host: "nowhere", Port: 9092}}
 	for _, f := range meta.SupportedFeatures() {
-		rf := kmsg.NewBrokerRegistrationRequestFeature()
-		rf.Name, rf.MinSupportedVersion, rf.MaxSupportedVersion = f.Name, f.Min, f.Max
-		req.Features = append(req.Features, rf)
+		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
 	}
 	return req
 }

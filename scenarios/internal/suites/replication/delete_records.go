@@ -11,6 +11,7 @@ import (
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/script"
+	"seedlog/scenarios/internal/wire"
 )
 
 // followedStart checks that DeleteRecords completes only when every live replica has deleted the records.
@@ -19,14 +20,7 @@ func followedStart(r *harness.Run) {
 		topic := s.ReplicatedTopic("start", []int32{4, 5, 6})
 		s.Produce(4, topic, -1, 10, nil)
 		s.ClientAt(4, "DeleteRecords", func(t *task.T, p *client.Plain) {
-			req := kmsg.NewPtrDeleteRecordsRequest()
-			req.TimeoutMillis = 10_000
-			part := kmsg.NewDeleteRecordsRequestTopicPartition()
-			part.Partition, part.Offset = 0, 7
-			rt := kmsg.NewDeleteRecordsRequestTopic()
-			rt.Topic = topic.Name
-			rt.Partitions = append(rt.Partitions, part)
-			req.Topics = append(req.Topics, rt)
+			req := wire.DeleteRecords(0, 10*time.Second, topic.Name, 0, 7)
 			asked := t.Now()
 			resp, err := p.Call(t, req)
 			if s.NoError(err, "DeleteRecords") {
@@ -58,15 +52,7 @@ func startDeleteRecords(s *script.Script, id int32, topic *client.Topic, before 
 	e, group := s.Env(2 * time.Minute)
 	group.Go("delete records", func(t *task.T) {
 		p := client.OpenAt(t, &e, s.Node(id).Addr())
-		req := kmsg.NewPtrDeleteRecordsRequest()
-		req.TimeoutMillis = int32(within.Milliseconds())
-		part := kmsg.NewDeleteRecordsRequestTopicPartition()
-		part.Offset = before
-		rt := kmsg.NewDeleteRecordsRequestTopic()
-		rt.Topic = topic.Name
-		rt.Partitions = append(rt.Partitions, part)
-		req.Topics = append(req.Topics, rt)
-		resp, err := p.Call(t, req)
+		resp, err := p.Call(t, wire.DeleteRecords(0, within, topic.Name, 0, before))
 		if a.Err = err; err == nil {
 			a.Code = resp.(*kmsg.DeleteRecordsResponse).Topics[0].Partitions[0].ErrorCode
 		}

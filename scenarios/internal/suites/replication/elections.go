@@ -12,6 +12,7 @@ import (
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/script"
+	"seedlog/scenarios/internal/wire"
 )
 
 // uncleanOff checks that, without unclean elections, a partition waits for the only complete replica.
@@ -155,12 +156,7 @@ func electedByHand(r *harness.Run) {
 // The kind argument is 0 for a preferred leader election and 1 for an unclean one.
 func elect(s *script.Script, topic *client.Topic, kind int8, want *kerr.Error) {
 	s.ClientAt(1, "elect", func(t *task.T, p *client.Plain) {
-		req := kmsg.NewPtrElectLeadersRequest()
-		req.Version, req.ElectionType, req.TimeoutMillis = 2, kind, 10_000
-		rt := kmsg.NewElectLeadersRequestTopic()
-		rt.Topic, rt.Partitions = topic.Name, []int32{0}
-		req.Topics = append(req.Topics, rt)
-		resp, err := p.Call(t, req)
+		resp, err := p.Call(t, wire.Elect(2, 10*time.Second, kind, topic.Name, 0))
 		if !s.NoError(err, "elect") {
 			return
 		}

@@ -13,6 +13,7 @@ import (
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/script"
+	"seedlog/scenarios/internal/wire"
 )
 
 // uncleanlyStopped checks that a broker leaves the ELR when it returns from an unclean shutdown, since it may
@@ -268,12 +269,7 @@ func keptOrNot(r *harness.Run) {
 // levelOfELR sets the feature eligible.leader.replicas.version to the given level, 0 or 1.
 func levelOfELR(s *script.Script, level int16) {
 	s.ClientAt(1, "finalize", func(t *task.T, p *client.Plain) {
-		req := kmsg.NewPtrUpdateFeaturesRequest()
-		req.Version, req.TimeoutMillis = 1, 10_000
-		u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
-		u.Feature, u.MaxVersionLevel, u.UpgradeType = meta.ELRVersionFeature, level, 2-int8(level)
-		req.FeatureUpdates = append(req.FeatureUpdates, u)
-		resp, err := p.Call(t, req)
+		resp, err := p.Call(t, wire.UpdateFeature(1, 10*time.Second, meta.ELRVersionFeature, level, 2-int8(level)))
 		if s.NoError(err, "finalize") {
 			s.ExpectCode(resp.(*kmsg.UpdateFeaturesResponse).ErrorCode, nil, "finalize")
 		}

@@ -13,6 +13,7 @@ import (
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/script"
+	"seedlog/scenarios/internal/wire"
 )
 
 // steadyStream checks that a follower joins the ISR under continuous writes, although each of its fetches is
@@ -189,15 +190,7 @@ func expectLatestOffset(s *script.Script, topic *client.Topic) {
 	s.ClientAt(5, "ListOffsets", func(t *task.T, p *client.Plain) {
 		var got kmsg.ListOffsetsResponseTopicPartition
 		script.RetryWhileStale(t, func() int16 {
-			req := kmsg.NewPtrListOffsetsRequest()
-			req.Version, req.ReplicaID = 7, -1
-			part := kmsg.NewListOffsetsRequestTopicPartition()
-			part.CurrentLeaderEpoch, part.Timestamp = -1, -1
-			rt := kmsg.NewListOffsetsRequestTopic()
-			rt.Topic = topic.Name
-			rt.Partitions = append(rt.Partitions, part)
-			req.Topics = append(req.Topics, rt)
-			resp, err := p.Call(t, req)
+			resp, err := p.Call(t, wire.ListOffsets(7, topic.Name, 0, -1))
 			if s.NoError(err, "ListOffsets") {
 				got = resp.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]
 			}

@@ -12,6 +12,7 @@ import (
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/script"
+	"seedlog/scenarios/internal/wire"
 )
 
 // grownTopic checks that added partitions get the topic's replication factor.
@@ -19,12 +20,7 @@ func grownTopic(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("grown", []int32{4, 5, 6})
 		s.ClientAt(4, "grow", func(t *task.T, p *client.Plain) {
-			req := kmsg.NewPtrCreatePartitionsRequest()
-			req.Version, req.TimeoutMillis = 3, 10_000
-			rt := kmsg.NewCreatePartitionsRequestTopic()
-			rt.Topic, rt.Count = topic.Name, 6
-			req.Topics = append(req.Topics, rt)
-			resp, err := p.Call(t, req)
+			resp, err := p.Call(t, wire.CreatePartitions(3, 10*time.Second, topic.Name, 6))
 			if s.NoError(err, "grow") {
 				s.ExpectCode(resp.(*kmsg.CreatePartitionsResponse).Topics[0].ErrorCode, nil, "grow")
 			}
@@ -41,17 +37,7 @@ func grownTopic(r *harness.Run) {
 // moveBoth reassigns the first two partitions of topic to the replicas in target, with a single request.
 func moveBoth(s *script.Script, topic *client.Topic, target []int32) {
 	s.ClientAt(4, "move two", func(t *task.T, p *client.Plain) {
-		req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-		req.TimeoutMillis = 10_000
-		rt := kmsg.NewAlterPartitionAssignmentsRequestTopic()
-		rt.Topic = topic.Name
-		for i := range int32(2) {
-			part := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
-			part.Partition, part.Replicas = i, target
-			rt.Partitions = append(rt.Partitions, part)
-		}
-		req.Topics = append(req.Topics, rt)
-		resp, err := p.Call(t, req)
+		resp, err := p.Call(t, wire.Reassign(10*time.Second, topic.Name, target, 0, 1))
 		if s.NoError(err, "move two") {
 			for _, part := range resp.(*kmsg.AlterPartitionAssignmentsResponse).Topics[0].Partitions {
 				s.ExpectCode(part.ErrorCode, nil, "move two")

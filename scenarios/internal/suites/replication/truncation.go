@@ -11,6 +11,7 @@ import (
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/script"
+	"seedlog/scenarios/internal/wire"
 	"seedlog/sim/simdisk"
 )
 
@@ -180,15 +181,7 @@ func expectEpochStart(s *script.Script, id int32, topic *client.Topic, at int64)
 	s.ClientAt(id, "OffsetForLeaderEpoch", func(t *task.T, p *client.Plain) {
 		var got kmsg.OffsetForLeaderEpochResponseTopicPartition
 		script.RetryWhileStale(t, func() int16 {
-			req := kmsg.NewPtrOffsetForLeaderEpochRequest()
-			req.Version, req.ReplicaID = 4, -1
-			part := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
-			part.CurrentLeaderEpoch, part.LeaderEpoch = -1, epoch
-			rt := kmsg.NewOffsetForLeaderEpochRequestTopic()
-			rt.Topic = topic.Name
-			rt.Partitions = append(rt.Partitions, part)
-			req.Topics = append(req.Topics, rt)
-			resp, err := p.Call(t, req)
+			resp, err := p.Call(t, wire.EpochEnds(4, topic.Name, 0, -1, epoch))
 			if s.NoError(err, "OffsetForLeaderEpoch") {
 				got = resp.(*kmsg.OffsetForLeaderEpochResponse).Topics[0].Partitions[0]
 			}

@@ -13,6 +13,7 @@ import (
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/script"
+	"seedlog/scenarios/internal/wire"
 	"seedlog/sim/simdisk"
 )
 
@@ -25,14 +26,7 @@ func otherDir(dir string) string {
 
 // moveReplica asks a broker to move its replica of partition 0 to the given log directory.
 func moveReplica(s *script.Script, t *task.T, p *client.Plain, topic *client.Topic, to string) {
-	req := kmsg.NewPtrAlterReplicaLogDirsRequest()
-	req.Version = 2
-	rt := kmsg.NewAlterReplicaLogDirsRequestDirTopic()
-	rt.Topic, rt.Partitions = topic.Name, []int32{0}
-	d := kmsg.NewAlterReplicaLogDirsRequestDir()
-	d.Dir, d.Topics = to, append(d.Topics, rt)
-	req.Dirs = append(req.Dirs, d)
-	resp, err := p.Call(t, req)
+	resp, err := p.Call(t, wire.MoveReplica(2, topic.Name, 0, to))
 	if !s.NoError(err, "AlterReplicaLogDirs") {
 		return
 	}

@@ -19,6 +19,7 @@ import (
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/oracle"
 	"seedlog/scenarios/internal/script"
+	"seedlog/scenarios/internal/wire"
 	"seedlog/sim/simdisk"
 )
 
@@ -96,12 +97,7 @@ func (x *recreating) retry(t *task.T, e *client.Env, topic *client.Topic, ask fu
 }
 
 func (x *recreating) create(t *task.T, p *client.Plain, topic *client.Topic) bool {
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Version, req.TimeoutMillis = 7, 5000
-	rt := kmsg.NewCreateTopicsRequestTopic()
-	rt.Topic, rt.NumPartitions, rt.ReplicationFactor = topic.Name, topic.Partitions, topic.Replication
-	req.Topics = append(req.Topics, rt)
-	resp, err := p.Call(t, req)
+	resp, err := p.Call(t, wire.CreateTopic(7, 5*time.Second, topic.Name, topic.Partitions, topic.Replication))
 	if err != nil {
 		return false
 	}
