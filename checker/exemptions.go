@@ -43,6 +43,7 @@ const (
 	LostMetadata
 	// Deprecated: No longer needed. No replica may miss a tombstone or marker.
 	MissedExpiry
+	// Deprecated: No longer needed. No run lets the offsets of a transactional pipeline expire.
 	ExpiredOffset
 	HangingTransaction
 	RestartedGroup
@@ -72,6 +73,7 @@ const (
 	RetainedLocalSegment
 	// Deprecated: No longer needed. A missing checkpoint is judged as an empty leader epoch cache.
 	LostEpochs
+	// Deprecated: No longer needed. Recovery syncs a restarted log's new segment before it removes the old ones.
 	InterruptedRestart
 	GatheringSync
 	RestoredMarker
@@ -126,8 +128,6 @@ var exemptions = [numExemptions]struct {
 		"A failed fsync dropped writes to this file or folder, or a fault changed its bytes."},
 	MissingIndexes: {"missing-indexes", TimeWindow, DurableFiles, "sealed-indexes-unsynced",
 		"A fault or an offline repair removed or replaced an index of this segment, and the log has not been loaded since."},
-	InterruptedRestart: {"interrupted-restart", OneKey, Recoveries, "recovery-restarts-at-old-end",
-		"All records of this log were deleted. Its directory failed after a start had removed their segments, and before it had made a new one."},
 	GatheringSync: {"gathering-sync", TimeWindow, DelayedOperations, "sync-wakes-nobody",
 		"While a partition's sync task waits up to 5 ms for more appends, a sync by another task completes none of its requests."},
 	CompactedBatch: {"compacted-batch", OneKey, Snapshots, "snapshot-lacks-epoch",
@@ -148,8 +148,6 @@ var exemptions = [numExemptions]struct {
 		"As many replicas as min.insync.replicas lost the end of the committed log in crashes."},
 	LostFolder: {"lost-folder", OneKey, Leaderships, "replaced-disk-elected",
 		"A broker cannot tell that an out-of-sync replica without an assigned directory lost its folder or its disk, so an unclean election may choose it."},
-	ExpiredOffset: {"expired-offset", OneKey, TxnOffsets, "B68-expiry-ignores-open-transaction",
-		"A committed offset may be gone after offsets.retention.minutes."},
 	HangingTransaction: {"hanging-transaction", OneKey, CommittedPolls, "B56-delayed-fetch-without-aborted-list",
 		"A permitted loss took the marker or the state of an open transaction, which then blocks this partition or offset."},
 	RestartedGroup: {"restarted-group", TimeWindow, Generations, "generation-not-bumped",

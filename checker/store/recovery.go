@@ -92,9 +92,6 @@ func (r Recovered) CheckRecovered(after *Partition, failed bool) checker.Verdict
 	if r.Corrupt != "" || failed && same(flatten(r.before), flatten(after)) {
 		return v
 	}
-	if failed && r.Restarted && len(after.Segments) == 0 && v.Excuse(checker.Recoveries, checker.InterruptedRestart) {
-		return v
-	}
 	stored := flatten(after)
 	for _, want := range r.kept {
 		if len(after.Segments) > 0 && want.last < after.Segments[0].Base {

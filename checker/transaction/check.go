@@ -223,11 +223,10 @@ func (j *judge) checkOffsets(final map[string]int64) (judged []*Txn) {
 	return judged
 }
 
-// excuseMissingOffset reports whether a group's committed offset is allowed to be missing, because offsets
-// expire in this run or the group's log lost records. If so, it counts the check as skipped.
+// excuseMissingOffset reports whether a group's committed offset is allowed to be missing, because the group's
+// log lost records. If so, it counts the check as skipped.
 func (j *judge) excuseMissingOffset(group string) bool {
-	return j.OffsetsExpire && j.Excuse(checker.TxnOffsets, checker.ExpiredOffset) ||
-		j.OffsetsCut != nil && j.OffsetsCut(group) && j.Excuse(checker.TxnOffsets, checker.CutCompactedLog)
+	return j.OffsetsCut != nil && j.OffsetsCut(group) && j.Excuse(checker.TxnOffsets, checker.CutCompactedLog)
 }
 
 func (j *judge) checkTables() {

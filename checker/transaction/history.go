@@ -99,7 +99,7 @@ type History struct {
 	// TableLogs, if set, has for each compacted log every batch that was appended to it, including those that
 	// compaction later removed.
 	TableLogs []Log
-	// OffsetsExpire means that committed offsets may have expired.
+	// Deprecated: It has no effect. A missing offset is a violation.
 	OffsetsExpire bool
 	// OffsetsCut, if set, reports whether a group may have lost even its old committed offsets: compaction removed
 	// the older records, and a fault then lost the newer ones that had replaced them.
