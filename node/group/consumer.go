@@ -112,13 +112,13 @@ func (s *Shard) changeConsumerGroup(id string, decide func(*consumer.Change) *me
 	if err == nil {
 		err = decide(ch)
 	}
-	classic := s.downgraded(ch)
+	classic, offered := s.downgraded(ch)
 	switch st, ok := s.stageChange(id, ch.End(), err, step); {
 	case !ok:
 	case created && old != nil:
 		s.proposeUpgrade(old, st)
 	case classic != nil:
-		s.proposeDowngrade(old, classic, st)
+		s.proposeDowngrade(old, classic, s.keepingProtocols(id, offered, st))
 	default:
 		s.propose(st)
 	}

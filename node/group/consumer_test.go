@@ -260,6 +260,35 @@ func TestARemovedMemberRejoinsAfterADowngrade(t *testing.T) {
 	}
 }
 
+// joinOffering sends the JoinGroup of a new static member with the given protocols.
+func (h *host) joinOffering(instance, protocols string) *kmsg.JoinGroupResponse {
+	req := h.joinRequest("g", args{"instance": instance, "protocols": protocols})
+	r, _ := h.call(Join{Ticket: h.ticket("join"), Req: req}).(*kmsg.JoinGroupResponse)
+	return r
+}
+
+func TestMembersKeepTheirProtocolsInADowngrade(t *testing.T) {
+	h := consumerHost(t)
+	h.beat(beatOf("a", 0))
+	h.joinOffering("old", "sticky:t,range:t")
+	h.expectBeat(beatOf("a", -1), "ok")
+	h.beat(beatOf("b", 0))
+	if code := h.joinOffering("new", "range:t").ErrorCode; code != 0 {
+		t.Errorf("a member that shares the second protocol gets %s", errName(code))
+	}
+}
+
+func TestAJoinThatDowngradesGetsTheProtocolOfTheGroup(t *testing.T) {
+	h := consumerHost(t)
+	first := beatOf("z", 0)
+	first.InstanceID = new("z")
+	h.beat(first)
+	h.joinOffering("a", "range:t")
+	if r := h.joinOffering("z", "sticky:t,range:t"); r.ErrorCode != 0 || *r.Protocol != "range" {
+		t.Errorf("got %s and the protocol %s, want range", errName(r.ErrorCode), str(r.Protocol))
+	}
+}
+
 func TestConsumerOffsetsExpireFromTheLastLeave(t *testing.T) {
 	h := consumerHost(t)
 	h.cfg.OffsetsRetentionMs, h.cfg.OffsetsRetentionCheckMs = 20_000, 1000

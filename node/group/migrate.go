@@ -64,12 +64,37 @@ func (s *Shard) proposeUpgrade(g *group, st stage) {
 
 // downgraded returns the metadata record of the classic group that is to replace a consumer group. A group is
 // downgraded if the settings allow it and ch removes the group's last member that uses the KIP-848 protocol.
-// Otherwise downgraded returns nil.
-func (s *Shard) downgraded(ch *consumer.Change) *kmsg.GroupMetadataValue {
+// Otherwise downgraded returns nil. offered has each member's protocols.
+func (s *Shard) downgraded(ch *consumer.Change) (v *kmsg.GroupMetadataValue, offered map[string][]protocol) {
 	if len(ch.Outcome.Removed) == 0 || !s.cfg.Consumer.Downgrade || ch.Size() > int(s.cfg.MaxSize) {
-		return nil
+		return nil, nil
 	}
-	return ch.AsClassic()
+	if v = ch.AsClassic(); v == nil {
+		return nil, nil
+	}
+	offered = map[string][]protocol{}
+	for _, m := range v.Members {
+		for _, p := range ch.Members[m.MemberID].ClassicMemberMetadata.SupportedProtocols {
+			offered[m.MemberID] = append(offered[m.MemberID], protocol{p.Name, p.Metadata})
+		}
+	}
+	return v, offered
+}
+
+// keepingProtocols extends the stage of a downgrade, so that each member keeps all the protocols that it has
+// offered. The group's record has only the chosen one, and a consumer that lacks it could not join.
+func (s *Shard) keepingProtocols(id string, offered map[string][]protocol, st stage) stage {
+	applied := st.applied
+	st.applied = func() {
+		g := s.groups[id]
+		for _, m := range g.members {
+			g.count(m, -1)
+			m.protocols = offered[m.id]
+			g.count(m, 1)
+		}
+		applied()
+	}
+	return st
 }
 
 // proposeDowngrade proposes records that replace the consumer group g with the classic group v. It discards

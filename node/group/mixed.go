@@ -4,6 +4,8 @@ package group
 // types, only a consumer group can have classic members.
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -36,7 +38,7 @@ func (s *Shard) joinConsumerGroup(g *group, c Join) {
 			s.cancelDeadline(TimerKey{TimerJoin, g.id, id})
 			s.cancelDeadline(TimerKey{TimerSync, g.id, id})
 			s.await(TimerKey{TimerSync, g.id, id})
-			r.Protocol = &m.protocols[0].name
+			r.Protocol = cmp.Or(s.groups[g.id].protocol, &m.protocols[0].name) // the group has a protocol if this join has downgraded it
 			s.reply(c.Ticket, r)
 		},
 		failed: func(err *membership.Error) {
