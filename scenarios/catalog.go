@@ -45,6 +45,9 @@ var randomScenarios = slices.Concat([]Scenario{
 	{Name: "mishaps", Doc: "nodes get empty directories, old copies, or copies of a running node's", Run: mishap.Random},
 }, random.Profiles(), modelScenarios())
 
+// retired maps the names of released scripts to the random scenarios that now reach their cases.
+var retired = map[string]string{"torn-tail": "dense-log", "fast-failovers": "dense-replication"}
+
 // All lists the scenarios, the random ones first.
 func All() []Scenario {
 	return slices.Concat(
@@ -60,14 +63,14 @@ func All() []Scenario {
 
 // IsRandom reports whether name is a random scenario. The empty name means [Swarm].
 func IsRandom(name string) bool {
-	return name == "" || slices.ContainsFunc(randomScenarios, func(s Scenario) bool { return s.Name == name })
+	return name == "" || slices.ContainsFunc(randomScenarios, func(s Scenario) bool { return s.Name == cmp.Or(retired[name], name) })
 }
 
 // Find returns the scenario with the given name. The empty name means [Swarm].
 func Find(name string) (Scenario, error) {
 	var names []string
 	for _, s := range All() {
-		if s.Name == cmp.Or(name, Swarm) {
+		if s.Name == cmp.Or(retired[name], name, Swarm) {
 			return s, nil
 		}
 		names = append(names, s.Name)

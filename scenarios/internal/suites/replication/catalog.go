@@ -36,7 +36,6 @@ var Scenarios = []harness.Scenario{
 	{Name: "reassignment", Doc: "a reassignment keeps offsets, and can be cancelled", Run: reassignment},
 	{Name: "closest-replica", Doc: "KIP-392: a consumer reads from the replica in its rack", Run: closestReplica},
 	{Name: "shortened-replica", Doc: "invariants I29, I30: a follower that truncates is sent the high watermark again", Run: shortenedReplica},
-	{Name: "fast-failovers", Doc: "KIP-279: two leaders fail with unreplicated records, and truncate where they diverge from the third", Run: fastFailovers},
 	{Name: "fenced-readers", Doc: "KIP-320: stale and future leader epochs are refused, and a consumer learns where the log was truncated", Run: fencedReaders},
 	{Name: "fenced-replica", Doc: "KIP-841: a fenced or stopping broker cannot join the ISR", Run: fencedReplica},
 	{Name: "lagging-brokers", Doc: "invariant I31: a broker that lags in the metadata is not unfenced, and a controlled shutdown waits for it", Run: laggingBrokers},

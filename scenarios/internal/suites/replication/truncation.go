@@ -226,34 +226,6 @@ func idleThenElected(r *harness.Run) {
 	})
 }
 
-// fastFailovers checks KIP-279. Two successive leaders fail with unreplicated records. Both return to a leader
-// that lacks their last epoch, and must truncate where the logs diverge.
-func fastFailovers(r *harness.Run) {
-	r.Set("replica.lag.time.max.ms", "60000")
-	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		topic := s.ReplicatedTopic("fast", []int32{4, 5, 6})
-		s.Produce(4, topic, -1, 10, nil)
-		s.Disconnect(4, 5, 6)
-		s.Produce(4, topic, 1, 5, nil)
-		s.Disconnect(5, 6)
-		s.Kill(4)
-		s.AwaitLeader(topic, 5)
-		s.Produce(5, topic, 1, 3, nil)
-		ends := s.LogEnds(topic)
-		s.Must(ends[4] == 15 && ends[5] == 13 && ends[6] == 10, checker.ReplicasMatch, "unexpected log end offsets %v", ends)
-		s.Kill(5)
-		s.AwaitLeader(topic, 6)
-		s.Produce(6, topic, -1, 2, nil)
-		s.Reconnect()
-		// Start node 5 first. The leader has no records of node 5's last epoch, so it must respond with an earlier
-		// epoch that both logs have.
-		s.Start(5)
-		s.Start(4)
-		s.AwaitEqualLogs(topic, 12)
-		s.Must(s.World.Probes()["log-diverged"] >= 2, checker.ReplicasMatch, "diverging logs were truncated %d times, want at least 2", s.World.Probes()["log-diverged"])
-	})
-}
-
 // fencedReaders checks the leader epoch in a consumer's Fetch (KIP-320). An epoch older than the broker's gets
 // FENCED_LEADER_EPOCH, and a newer one gets UNKNOWN_LEADER_EPOCH. A consumer that has read records that were
 // later truncated learns where the logs diverge.

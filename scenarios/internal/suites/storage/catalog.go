@@ -9,7 +9,6 @@ var Scenarios = []harness.Scenario{
 	{Name: "retention-by-time", Doc: "time retention keeps what Kafka keeps; exact retention keeps no expired record", Run: retentionByTime},
 	{Name: "retention-defaults", Doc: "retention follows the default check interval, retention time and delete delay", Run: retentionDefaults},
 	{Name: "cleaner-scheduling", Doc: "the cleaner is throttled, and one failing log does not stop it", Run: cleanerScheduling},
-	{Name: "torn-tail", Doc: "a power loss tears the unsynced tail, and synced records survive", Run: tornTail},
 	{Name: "corruption-below-recovery-point", Doc: "damage below the recovery point truncates nothing and takes the only replica offline", Run: corruption},
 	{Name: "self-repair", Doc: "replicas with damage at different offsets repair each other within a minute", Run: selfRepair},
 	{Name: "diverged-damage", Doc: "a follower whose damage spans its divergence point keeps the committed records", Run: divergedDamage},

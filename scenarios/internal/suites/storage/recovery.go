@@ -65,30 +65,6 @@ func sealedSegments(r *harness.Run) {
 	})
 }
 
-// tornTail cuts the power while one topic is fully synced and another has unsynced data, of which the
-// simulated disk keeps random parts. After the restart, the scenario checks the offsets, and oracle.Recovery
-// compares the bytes (I16 in docs/invariants.md).
-func tornTail(r *harness.Run) {
-	rng := r.Rand("torn")
-	script.Single(r, func(s *script.Script) {
-		synced := s.Topic("synced", 1, [2]string{"flush.messages", "1"})
-		loose := s.Topic("loose", 1, [2]string{"internal.segment.bytes", "4000"})
-		for round := range 6 {
-			s.Broker.Disk.SetPower(simdisk.Power{Prefix: 2, Holes: 2, None: 1, SizeAhead: 700, Garbage: 500})
-			s.Fill(synced, 3)
-			s.Fill(loose, 1+rng.IntN(20))
-			before := s.EndOffset(synced)
-			if !s.CrashAndRestart(true) {
-				return
-			}
-			s.Must(s.EndOffset(synced) == before && before == int64(6*(round+1)), checker.RecoveryKeepsPrefix, "a synced log of %d records ends at %d after the power loss", before, s.EndOffset(synced))
-			s.EndOffset(loose)
-		}
-		s.RestartBroker()
-		s.Fill(loose, 2)
-	})
-}
-
 // corruption damages bytes below a log's recovery point while the node is down. The broker must take that log
 // offline without truncating it, and keep serving the other log.
 func corruption(r *harness.Run) {
