@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -105,7 +106,7 @@ func (c *Churner) Run(t *task.T) {
 				break
 			}
 		}
-		if !c.step(t, conn, c.Names[c.Rand.IntN(len(c.Names))]) {
+		if !c.step(t, conn) {
 			conn.Close()
 			conn = nil
 		}
@@ -116,72 +117,63 @@ func (c *Churner) Run(t *task.T) {
 	}
 }
 
-func (c *Churner) step(t *task.T, conn *Conn, topic string) bool {
-	op := linear.TopicOp{Client: c.ID, Topic: topic, Invoke: int64(c.Rec.Stamp()), Unknown: true}
-	var ok bool
-	switch c.Rand.IntN(4) {
-	case 0, 1:
-		ok = c.create(t, conn, &op)
-	case 2:
-		ok = c.delete(t, conn, &op)
-	default:
-		ok = c.grow(t, conn, &op)
-	}
-	op.Return = int64(c.Rec.Stamp())
-	c.Rec.Topic(op)
-	return ok
-}
-
-func (c *Churner) create(t *task.T, conn *Conn, op *linear.TopicOp) bool {
-	op.Kind, op.Partitions = linear.CreateTopic, int32(1+c.Rand.IntN(4))
-	req := createRequest(&c.Env, &Topic{Name: op.Topic, Partitions: op.Partitions}, nil)
-	req.Version = 7
-	resp, err := conn.Call(t, req, c.deadline(t))
-	if err != nil {
-		return false
-	}
-	r := resp.(*kmsg.CreateTopicsResponse).Topics[0]
-	switch r.ErrorCode {
-	case 0:
-		op.Unknown, op.OK, op.ID = false, true, r.TopicID
-	case kerr.TopicAlreadyExists.Code:
-		op.Unknown, op.Exists = false, true // the broker would not return this error if our own request had created the topic
-	}
-	return true
-}
-
-func (c *Churner) delete(t *task.T, conn *Conn, op *linear.TopicOp) bool {
-	op.Kind = linear.DeleteTopic
-	req := &kmsg.DeleteTopicsRequest{
-		Version: int16(1 + c.Rand.IntN(6)), TimeoutMillis: int32(c.RequestTimeout.Milliseconds()),
-		TopicNames: []string{op.Topic}, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: &op.Topic}},
+// step sends one request for one or two topics, and reports whether there was a response.
+func (c *Churner) step(t *task.T, conn *Conn) bool {
+	op := linear.TopicOp{Client: c.ID, Invoke: int64(c.Rec.Stamp()), Unknown: true}
+	timeout := int32(c.RequestTimeout.Milliseconds())
+	create := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: timeout}
+	remove := &kmsg.DeleteTopicsRequest{Version: int16(1 + c.Rand.IntN(6)), TimeoutMillis: timeout}
+	grow := &kmsg.CreatePartitionsRequest{Version: int16(c.Rand.IntN(4)), TimeoutMillis: timeout}
+	req := []kmsg.Request{create, create, remove, grow}[c.Rand.IntN(4)]
+	var ops []linear.TopicOp
+	for _, i := range c.Rand.Perm(len(c.Names))[:min(1+c.Rand.IntN(2), len(c.Names))] {
+		switch op.Topic = c.Names[i]; req {
+		case create:
+			op.Kind, op.Partitions = linear.CreateTopic, int32(1+c.Rand.IntN(4))
+			create.Topics = append(create.Topics, kmsg.CreateTopicsRequestTopic{Topic: op.Topic, NumPartitions: op.Partitions, ReplicationFactor: 1})
+		case remove:
+			op.Kind = linear.DeleteTopic
+			remove.TopicNames, remove.Topics = append(remove.TopicNames, op.Topic), append(remove.Topics, kmsg.DeleteTopicsRequestTopic{Topic: &c.Names[i]})
+		case grow:
+			op.Kind, op.Partitions = linear.CreatePartitions, int32(1+c.Rand.IntN(8))
+			grow.Topics = append(grow.Topics, kmsg.CreatePartitionsRequestTopic{Topic: op.Topic, Count: op.Partitions})
+		}
+		ops = append(ops, op)
 	}
 	resp, err := conn.Call(t, req, c.deadline(t))
-	if err != nil {
-		return false
+	for _, op := range ops {
+		op.Return = int64(c.Rec.Stamp())
+		settleTopic(&op, resp)
+		c.Rec.Topic(op)
 	}
-	switch resp.(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode {
-	case 0:
-		op.Unknown, op.OK = false, true
-	case kerr.UnknownTopicOrPartition.Code:
-		op.Unknown = false
-	}
-	return true
+	return err == nil
 }
 
-func (c *Churner) grow(t *task.T, conn *Conn, op *linear.TopicOp) bool {
-	op.Kind, op.Partitions = linear.CreatePartitions, int32(1+c.Rand.IntN(8))
-	resp, err := conn.Call(t, wire.CreatePartitions(int16(c.Rand.IntN(4)), c.RequestTimeout, op.Topic, op.Partitions), c.deadline(t))
-	if err != nil {
-		return false
+// settleTopic fills in the outcome of op, if the response shows it.
+func settleTopic(op *linear.TopicOp, resp kmsg.Response) {
+	settle := func(topic *string, code int16, refusals ...int16) bool {
+		known := topic != nil && *topic == op.Topic && (code == 0 || slices.Contains(refusals, code))
+		if known {
+			op.Unknown, op.OK = false, code == 0
+		}
+		return known
 	}
-	switch resp.(*kmsg.CreatePartitionsResponse).Topics[0].ErrorCode {
-	case 0:
-		op.Unknown, op.OK = false, true
-	case kerr.InvalidPartitions.Code, kerr.UnknownTopicOrPartition.Code:
-		op.Unknown = false
+	switch resp := resp.(type) {
+	case *kmsg.CreateTopicsResponse:
+		for _, r := range resp.Topics {
+			if settle(&r.Topic, r.ErrorCode, kerr.TopicAlreadyExists.Code) { // the broker would not return this error if our own request had created the topic
+				op.Exists, op.ID = !op.OK, r.TopicID
+			}
+		}
+	case *kmsg.DeleteTopicsResponse:
+		for _, r := range resp.Topics {
+			settle(r.Topic, r.ErrorCode, kerr.UnknownTopicOrPartition.Code)
+		}
+	case *kmsg.CreatePartitionsResponse:
+		for _, r := range resp.Topics {
+			settle(&r.Topic, r.ErrorCode, kerr.InvalidPartitions.Code, kerr.UnknownTopicOrPartition.Code)
+		}
 	}
-	return true
 }
 
 // Trimmer sends DeleteRecords for random partitions.
@@ -236,29 +228,47 @@ func (c *Trimmer) Run(t *task.T) {
 }
 
 // trim deletes a partition's records whose offset is less than the argument "before". If that is -1, trim
-// picks a random offset in the first half of the log.
+// picks a random offset in the first half of the log, and may trim the next partition in the same request.
 func (c *Trimmer) trim(t *task.T, conn *Conn, topic *Topic, index int32, before int64) error {
-	start, end, err := Bounds(t, &c.Env, conn, topic, index)
-	if err != nil || start < 0 || end == start {
-		return err
+	indexes := []int32{index}
+	if before < 0 && index+1 < topic.Partitions && c.Rand.IntN(2) == 0 {
+		indexes = append(indexes, index+1)
 	}
-	if before < 0 {
-		before = start + c.Rand.Int64N((end-start)/2+1)
-	} else if before <= start || before > end {
+	var asked []kmsg.DeleteRecordsRequestTopicPartition
+	for _, index := range indexes {
+		start, end, err := Bounds(t, &c.Env, conn, topic, index)
+		if err != nil {
+			return err
+		}
+		offset := before
+		if before < 0 && start < end {
+			offset = start + c.Rand.Int64N((end-start)/2+1)
+		} else if before <= start || before > end {
+			continue
+		}
+		asked = append(asked, kmsg.DeleteRecordsRequestTopicPartition{Partition: index, Offset: offset})
+	}
+	if asked == nil {
 		return nil
 	}
-	log := c.partition(topic, index)
-	removal := c.Rec.Removal(history.Removal{Invoke: c.Rec.Stamp(), Partition: log, Before: before})
-	resp, err := conn.Call(t, wire.DeleteRecords(int16(c.Rand.IntN(3)), c.RequestTimeout, topic.Name, index, before), c.deadline(t))
+	removals := map[int32]int{}
+	for _, p := range asked {
+		removals[p.Partition] = c.Rec.Removal(history.Removal{Invoke: c.Rec.Stamp(), Partition: c.partition(topic, p.Partition), Before: p.Offset})
+	}
+	resp, err := conn.Call(t, &kmsg.DeleteRecordsRequest{
+		Version: int16(c.Rand.IntN(3)), TimeoutMillis: int32(c.RequestTimeout.Milliseconds()), Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: topic.Name, Partitions: asked}},
+	}, c.deadline(t))
 	if err != nil {
 		return err
 	}
-	r := resp.(*kmsg.DeleteRecordsResponse).Topics[0].Partitions[0]
-	if r.ErrorCode == 0 {
-		c.Rec.Removed(removal)
-	}
-	if r.ErrorCode == 0 && r.LowWatermark < before {
-		c.Rec.Unless(log, before, checker.ValidLogStart, "DeleteRecords below offset %d succeeded with the low watermark %d", before, r.LowWatermark)
+	for _, r := range resp.(*kmsg.DeleteRecordsResponse).Topics[0].Partitions {
+		if r.ErrorCode != 0 {
+			continue
+		}
+		c.Rec.Removed(removals[r.Partition])
+		if before := asked[r.Partition-asked[0].Partition].Offset; r.LowWatermark < before {
+			c.Rec.Unless(c.partition(topic, r.Partition), before, checker.ValidLogStart, "DeleteRecords below offset %d succeeded with the low watermark %d", before, r.LowWatermark)
+		}
 	}
 	return nil
 }

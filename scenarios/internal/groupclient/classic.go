@@ -14,6 +14,8 @@ import (
 // runClassic runs one member with the classic protocol, eager or cooperative.
 func (m *member) runClassic(t *task.T) {
 	cooperative, rejoin, partitions := m.oneIn(2), true, 0
+	// Every member offers each protocol that the group can choose. As in Kafka, a coordinator loads only the chosen one.
+	m.protocols = [][]string{{"roundrobin", "range"}, {"range", "roundrobin"}, {"range", "roundrobin", "sticky"}}[m.Rand.IntN(3)]
 	for alive := true; alive; alive = m.step(t) {
 		m.commit(t)
 		var code int16
@@ -50,8 +52,11 @@ func (m *member) rebalance(t *task.T) (again bool, code int16) {
 	for _, p := range m.owned {
 		sub.OwnedPartitions = append(sub.OwnedPartitions, kmsg.ConsumerMemberMetadataOwnedPartition{Topic: p.Topic.Name, Partitions: []int32{p.Index}})
 	}
-	join := wire.Join(9, m.key, m.id, m.g.Session, m.g.Session, "roundrobin", sub.AppendTo(nil))
+	join := wire.Join(9, m.key, m.id, m.g.Session, m.g.Session, m.protocols[0], sub.AppendTo(nil))
 	join.InstanceID = m.instance
+	for _, name := range m.protocols[1:] {
+		join.Protocols = append(join.Protocols, kmsg.JoinGroupRequestProtocol{Name: name, Metadata: join.Protocols[0].Metadata})
+	}
 	resp, code := m.send(t, join)
 	joined, _ := resp.(*kmsg.JoinGroupResponse)
 	if code == kerr.MemberIDRequired.Code {
@@ -60,6 +65,9 @@ func (m *member) rebalance(t *task.T) (again bool, code int16) {
 	}
 	if code != 0 {
 		return true, code
+	}
+	if !slices.Contains(m.protocols, *joined.Protocol) {
+		m.Rec.Failf(checker.OneOwnerPerPartition, m.key, "member %s must use the protocol %s, which it has not offered", joined.MemberID, *joined.Protocol)
 	}
 	if !m.inDoubt {
 		m.sawEpoch(joined.Generation)

@@ -8,6 +8,7 @@ import (
 
 	"seedlog/checker"
 	"seedlog/clock/task"
+	"seedlog/scenarios/internal/wire"
 )
 
 // runConsumer runs one member with the KIP-848 protocol.
@@ -50,6 +51,7 @@ func (m *member) runConsumer(t *task.T) {
 				assigned = append(assigned, m.g.resolve("", topic.TopicID, topic.Partitions)...)
 			}
 			m.take(assigned)
+			m.fetchOffsets(t)
 		}
 	}
 	if m.oneIn(5) {
@@ -60,6 +62,11 @@ func (m *member) runConsumer(t *task.T) {
 		req.MemberEpoch = -2
 	}
 	m.send(t, req)
+}
+
+// fetchOffsets reads the group's offsets as a member, sometimes with an earlier epoch. Package promise checks the response.
+func (m *member) fetchOffsets(t *task.T) {
+	m.call(t, &kmsg.OffsetFetchRequest{Version: m.version(9, 10), Groups: []kmsg.OffsetFetchRequestGroup{{Group: m.key, MemberID: &m.id, MemberEpoch: m.epoch - m.Rand.Int32N(4)/3}}})
 }
 
 func (m *member) heartbeat(full, byRegex bool) *kmsg.ConsumerGroupHeartbeatRequest {
@@ -76,7 +83,8 @@ func (m *member) heartbeat(full, byRegex bool) *kmsg.ConsumerGroupHeartbeatReque
 	}
 	req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	for _, p := range m.owned {
-		req.Topics = append(req.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: p.Topic.ID, Partitions: []int32{p.Index}})
+		topic := wire.Entry(&req.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: p.Topic.ID}, func(t kmsg.ConsumerGroupHeartbeatRequestTopic) bool { return t.TopicID == p.Topic.ID })
+		topic.Partitions = append(topic.Partitions, p.Index)
 	}
 	return req
 }

@@ -35,6 +35,8 @@ type Group struct {
 	members  []*member // each client's current member
 	finished bool
 	streams  bool // the members are the threads of a streams group
+	// repartitions is set if a streams topology has a repartition topic.
+	repartitions bool
 	// created is the event number at which Create committed the group's first offset.
 	created int64
 	// observations holds what the members saw. Check adds them to History at the end of the run, because only then

@@ -25,6 +25,8 @@ type member struct {
 	// was sent. If it arrives late, the coordinator concludes that the member has released any partitions that it
 	// received since. The history therefore does not record the member as the owner of those partitions.
 	inDoubt bool
+	// protocols lists the assignors that a classic member offers. All of them assign alike.
+	protocols []string
 	// steps is how many more heartbeats the member lives for.
 	steps int
 	born  int64 // the event number at which the member started

@@ -3,6 +3,7 @@ package groupclient
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -69,6 +70,8 @@ type session struct {
 	member  string // the member id, or "" while the group has no member
 	epoch   int32
 	classic bool
+	// protocolType is that of a classic member. A coordinator knows the subscriptions only of the type "consumer".
+	protocolType string
 
 	txn      link
 	producer *kmsg.InitProducerIDResponse // nil outside a transaction
@@ -179,13 +182,19 @@ func (s *session) commit(t *task.T) bool {
 }
 
 func (s *session) delete(t *task.T) bool {
-	var req kmsg.Request = &kmsg.OffsetDeleteRequest{
-		Group: s.key, Topics: []kmsg.OffsetDeleteRequestTopic{{Topic: s.c.Topic.Name, Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{}}}},
+	asked := []kmsg.OffsetDeleteRequestTopicPartition{{}}
+	if s.producer == nil {
+		asked = append(asked, kmsg.OffsetDeleteRequestTopicPartition{Partition: 1})
 	}
-	if s.producer == nil && s.oneIn(2) {
-		req = &kmsg.DeleteGroupsRequest{Version: s.version(0, 3), Groups: []string{s.key}}
+	var req kmsg.Request = &kmsg.OffsetDeleteRequest{Group: s.key, Topics: []kmsg.OffsetDeleteRequestTopic{{Topic: s.c.Topic.Name, Partitions: asked}}}
+	if s.producer == nil && s.oneIn(2) { // the second group has the same coordinator, and does not exist
+		req = &kmsg.DeleteGroupsRequest{Version: s.version(0, 3), Groups: []string{s.key, strings.TrimSuffix(s.key, idSuffix) + "-C#"}}
 	}
-	switch _, code := s.read(t, s.c.Topic, req); code { // s.read first proves the coordinator current; a deposed one could reject the deletion from stale state
+	resp, code := s.read(t, s.c.Topic, req) // s.read first proves the coordinator current; a deposed one could reject the deletion from stale state
+	if r, ok := resp.(*kmsg.DeleteGroupsResponse); ok {
+		code = r.Groups[slices.IndexFunc(r.Groups, func(g kmsg.DeleteGroupsResponseGroup) bool { return g.Group == s.key })].ErrorCode
+	}
+	switch code {
 	case 0:
 		return s.record(groups.Delete, 0)
 	case kerr.GroupIDNotFound.Code, kerr.NonEmptyGroup.Code, kerr.GroupSubscribedToTopic.Code:
@@ -209,14 +218,15 @@ func (s *session) sync() *kmsg.SyncGroupRequest {
 // member rejoins, and the next call of observe completes the rebalance.
 func (s *session) join(t *task.T) bool {
 	if s.member == "" {
-		s.classic = s.oneIn(2)
+		s.classic, s.protocolType = s.oneIn(2), []string{"consumer", "consumer", "connect"}[s.Rand.IntN(3)]
 	} else if !s.classic {
 		return true
 	}
 	var req kmsg.Request
 	if s.classic {
 		subscription := kmsg.ConsumerMemberMetadata{Topics: []string{s.c.Topic.Name}}
-		req = wire.Join(s.version(0, 3), s.key, s.member, 10*time.Second, 10*time.Second, "roundrobin", subscription.AppendTo(nil))
+		join := wire.Join(s.version(0, 3), s.key, s.member, 10*time.Second, 10*time.Second, "roundrobin", subscription.AppendTo(nil))
+		req, join.ProtocolType = join, s.protocolType
 	} else {
 		s.member = s.Name
 		req = s.heartbeat(0)

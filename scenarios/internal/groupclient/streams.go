@@ -15,8 +15,9 @@ import (
 
 // CreateStreams creates g as a streams group. It returns false if the cluster does not support streams groups.
 // Subtopology i reads Topics[i]. Subtopology 0 also has a changelog topic, which the coordinator creates.
+// In half of the groups it joins its source with a repartition topic that subtopology 1 writes.
 func (g *Group) CreateStreams(t *task.T, e *client.Env) bool {
-	g.streams, g.History.Group = true, "streams"+idSuffix
+	g.streams, g.repartitions, g.History.Group = true, e.Rand.IntN(2) == 0, "streams"+idSuffix
 	m := &thread{member: &member{link: &link{Env: e, key: g.History.Group}, g: g, id: "first"}}
 	defer m.close()
 	for !t.Stopping() && !m.succeeds(t, commitRequest(m.key, 0, partition{Topic: g.Topics[0]})) {
@@ -118,6 +119,7 @@ func (th *thread) heartbeat(withTasks bool) *kmsg.StreamsGroupHeartbeatRequest {
 	req.RebalanceTimeoutMillis, req.ProcessID = int32(2*th.g.Session.Milliseconds()), &th.process
 	req.UserEndpoint = &kmsg.StreamsGroupHeartbeatRequestUserEndpoint{Host: th.process, Port: 80}
 	req.TaskOffsets = []kmsg.TaskOffset{{SubtopologyID: "0", Partition: th.Rand.Int32N(4), Offset: th.Rand.Int64N(9)}}
+	req.ClientTags = []kmsg.StreamsGroupHeartbeatRequestClientTag{{Key: "zone", Value: th.process}}
 	req.Topology = new(kmsg.StreamsGroupHeartbeatRequestTopology)
 	for i, topic := range th.g.Topics {
 		sub := kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{SubtopologyID: strconv.Itoa(i), SourceTopics: []string{topic.Name}}
@@ -125,6 +127,11 @@ func (th *thread) heartbeat(withTasks bool) *kmsg.StreamsGroupHeartbeatRequest {
 			sub.StateChangelogTopics = []kmsg.TopicInfo{{Topic: topic.Name + "-changelog", ReplicationFactor: topic.Replication}}
 		}
 		req.Topology.Subtopologies = append(req.Topology.Subtopologies, sub)
+	}
+	if subs := req.Topology.Subtopologies; th.g.repartitions {
+		const name = "streams-repartition"
+		subs[1].RepartitionSinkTopics, subs[0].RepartitionSourceTopics = []string{name}, []kmsg.TopicInfo{{Topic: name, ReplicationFactor: th.g.Topics[0].Replication}}
+		subs[0].CopartitionGroups = []kmsg.StreamsGroupHeartbeatRequestTopologySubtopologyCopartitionGroup{{SourceTopics: []int16{0}, RepartitionSourceTopics: []int16{0}}}
 	}
 	return req
 }

@@ -158,7 +158,13 @@ func offsetsFetched(m *message, req *kmsg.OffsetFetchRequest, resp *kmsg.OffsetF
 		})
 		if told.ErrorCode == 0 && answered {
 			m.requireStored(checker.OffsetResponses, checker.OffsetsLinearizable, told.Group, m.l.GroupLog(told.Group), func(tip ledger.Tip) error {
-				return m.hasOffsets(tip.Stored().Groups[told.Group], told.Topics, req.RequireStable)
+				g := tip.Stored().Groups[told.Group]
+				if len(req.Groups) == 1 && req.Groups[0].MemberID != nil && len(g.Members) > 0 { // a member must send its current epoch (KIP-848)
+					if err := inGeneration(g, *req.Groups[0].MemberID, req.Groups[0].MemberEpoch); err != nil {
+						return err
+					}
+				}
+				return m.hasOffsets(g, told.Topics, req.RequireStable)
 			})
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/dial"
+	"seedlog/scenarios/internal/wire"
 )
 
 // session is a member's share session with one broker.
@@ -139,7 +140,8 @@ func (s *session) acknowledge(t *task.T, closing bool) {
 		for _, b := range x.batches {
 			p.AcknowledgementBatches = append(p.AcknowledgementBatches, kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch(b))
 		}
-		req.Topics = append(req.Topics, kmsg.ShareAcknowledgeRequestTopic{TopicID: x.p.Topic.ID, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{p}})
+		topic := wire.Entry(&req.Topics, kmsg.ShareAcknowledgeRequestTopic{TopicID: x.p.Topic.ID}, func(t kmsg.ShareAcknowledgeRequestTopic) bool { return t.TopicID == x.p.Topic.ID })
+		topic.Partitions = append(topic.Partitions, p)
 	}
 	resp, ok := s.link.Call(t, &s.Env, req).(*kmsg.ShareAcknowledgeResponse)
 	if !ok {
@@ -154,7 +156,7 @@ func (s *session) acknowledge(t *task.T, closing bool) {
 	}
 }
 
-func (s *session) fetchRequest(all []*sent) *kmsg.ShareFetchRequest {
+func (s *session) fetchRequest(all []*sent, renewal bool) *kmsg.ShareFetchRequest {
 	req := &kmsg.ShareFetchRequest{
 		Version: int16(1 + s.Rand.IntN(2)), GroupID: &s.Group.ID, MemberID: &s.Name, ShareSessionEpoch: s.epoch,
 		MaxWaitMillis: 100, MinBytes: 1, MaxBytes: 1 << 20, MaxRecords: 500, BatchSize: 1 + s.Rand.Int32N(50), ShareAcquireMode: int8(s.Rand.IntN(2)),
@@ -163,8 +165,12 @@ func (s *session) fetchRequest(all []*sent) *kmsg.ShareFetchRequest {
 		req.MaxWaitMillis, req.MaxRecords = s.Rand.Int32N(4)*200, 1<<s.Rand.IntN(8)
 		req.MinBytes, req.MaxBytes = 1<<(s.Rand.IntN(8)/7*11), 1<<(6+s.Rand.IntN(15))
 	}
+	if renewal { // such a request must not fetch (KIP-1222)
+		req.Version, req.IsRenewAck, req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.MaxRecords = 2, true, 0, 0, 0, 0
+	}
 	name := func(p *Partition, batches []kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch) {
-		req.Topics = append(req.Topics, kmsg.ShareFetchRequestTopic{TopicID: p.Topic.ID, Partitions: []kmsg.ShareFetchRequestTopicPartition{{Partition: p.Index, AcknowledgementBatches: batches}}})
+		topic := wire.Entry(&req.Topics, kmsg.ShareFetchRequestTopic{TopicID: p.Topic.ID}, func(t kmsg.ShareFetchRequestTopic) bool { return t.TopicID == p.Topic.ID })
+		topic.Partitions = append(topic.Partitions, kmsg.ShareFetchRequestTopicPartition{Partition: p.Index, AcknowledgementBatches: batches})
 		s.partitions = append(s.partitions, p)
 	}
 	for _, x := range all {
@@ -185,9 +191,9 @@ func (s *session) fetchRequest(all []*sent) *kmsg.ShareFetchRequest {
 // fetch sends a ShareFetch, which also carries the pending acknowledgements. It reports whether the response
 // had records.
 func (s *session) fetch(t *task.T) (delivered bool) {
-	now := s.Group.Now()
-	all := s.takeAcks(now, false)
-	resp, ok := s.link.Call(t, &s.Env, s.fetchRequest(all)).(*kmsg.ShareFetchResponse)
+	now, renewal := s.Group.Now(), len(s.held) > 0 && s.oneIn(8)
+	all := s.takeAcks(now, renewal)
+	resp, ok := s.link.Call(t, &s.Env, s.fetchRequest(all, renewal)).(*kmsg.ShareFetchResponse)
 	if !ok {
 		resp = &kmsg.ShareFetchResponse{ErrorCode: kerr.NetworkException.Code}
 	}

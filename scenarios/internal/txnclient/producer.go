@@ -163,9 +163,13 @@ func (p *Producer) version(oldest, firstV2, newest int16) int16 {
 }
 
 func (p *Producer) write(t *task.T, x *transaction.Txn, to Partition) bool {
+	indexes := []int32{to.Index}
+	if !p.V2 && to.Index > 0 && p.oneIn(4) { // a partition that is added gets a marker, even without records
+		indexes = append(indexes, to.Index-1)
+	}
 	if !p.enlist(t, &kmsg.AddPartitionsToTxnRequest{
 		Version: p.between(0, 3), TransactionalID: p.TxnID, ProducerID: p.id, ProducerEpoch: p.epoch,
-		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: to.Topic.Name, Partitions: []int32{to.Index}}},
+		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: to.Topic.Name, Partitions: indexes}},
 	}) {
 		return false
 	}
