@@ -85,9 +85,10 @@ var fences = []fence{
 		errors: []*kerr.Error{kerr.InvalidVoterKey, kerr.FencedLeaderEpoch}},
 	{name: "a directory that does not vote", fields: []string{"VoterDirectoryID"}, only: []kmsg.Key{kmsg.RemoveRaftVoter}, spoil: otherID, errors: []*kerr.Error{kerr.VoterNotFound}},
 	{name: "a used session epoch", fields: []string{"SessionEpoch"}, spoil: lower(0, 1), errors: []*kerr.Error{kerr.InvalidFetchSessionEpoch, kerr.FetchSessionIDNotFound}},
-	{name: "an old generation", fields: []string{"Generation", "MemberEpoch"}, spoil: lower(1, 1), needs: coordinatorMemory, prepare: notOwned, errors: epochErrors},
-	{name: "a future generation", fields: []string{"Generation", "MemberEpoch"}, spoil: raise, prepare: ofMember, errors: epochErrors},
-	{name: "an unknown member id", fields: []string{"MemberID"}, except: []kmsg.Key{kmsg.JoinGroup}, spoil: otherText, prepare: ofMember,
+	// Only a consumer group checks the member of an OffsetFetch, and the group may have been downgraded. Package promise checks that case.
+	{name: "an old generation", fields: []string{"Generation", "MemberEpoch"}, except: []kmsg.Key{kmsg.OffsetFetch}, spoil: lower(1, 1), needs: coordinatorMemory, prepare: notOwned, errors: epochErrors},
+	{name: "a future generation", fields: []string{"Generation", "MemberEpoch"}, except: []kmsg.Key{kmsg.OffsetFetch}, spoil: raise, prepare: ofMember, errors: epochErrors},
+	{name: "an unknown member id", fields: []string{"MemberID"}, except: []kmsg.Key{kmsg.JoinGroup, kmsg.OffsetFetch}, spoil: otherText, prepare: ofMember,
 		errors: append([]*kerr.Error{kerr.IllegalGeneration}, memberErrors...)},
 	// Lower the epoch by at least 2, because the coordinator may accept the previous epoch as a retry.
 	{name: "an old producer epoch", fields: []string{"ProducerEpoch"}, except: []kmsg.Key{kmsg.WriteTxnMarkers}, spoil: lower(2, 0), needs: coordinatorMemory,
