@@ -29,17 +29,12 @@ func TestALogWithRecordsNeedsItsEpochCheckpoint(t *testing.T) {
 	}
 }
 
-func TestAFailedStartMayRemoveOnlyDeletedRecords(t *testing.T) {
+func TestAFailedStartMayNotRemoveAllSegments(t *testing.T) {
 	before, _ := Parse("t-0", sound())
 	after, _ := Parse("t-0", nil)
-	for _, c := range []struct {
-		failed bool
-		start  int64
-		ok     bool
-	}{{true, 7, true}, {true, 5, false}, {false, 7, false}} {
-		v := before.Recover(0, c.start, false).CheckRecovered(after, c.failed)
-		if used := v.Counts().Exemptions["interrupted-restart"]; v.OK() != c.ok || (used == 1) != c.ok {
-			t.Errorf("%+v: %d excused, violations %v", c, used, v.Violations)
+	for _, start := range []int64{5, 7} {
+		if v := before.Recover(0, start, false).CheckRecovered(after, true); v.OK() {
+			t.Errorf("log start %d: no violation", start)
 		}
 	}
 }
