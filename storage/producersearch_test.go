@@ -91,3 +91,19 @@ func TestARetryBelowTheFirstSegmentIsRecognizedWithAnotherReplicasState(t *testi
 		ensure(info.Duplicate && info.LastOffset == 1 && l.LogEndOffset() == 3, "the retry gets %+v", info)
 	})
 }
+
+func TestNoBatchOvertakesItsTruncatedPredecessors(t *testing.T) {
+	for _, kept := range []int64{0, 1} {
+		newMachine(t, 1).boot(func(t *task.T, env Env) {
+			l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, Config{}))
+			send := func(epoch int32, id int64, sequence int32) error {
+				_, err := l.Stage(t, epoch, keyedBatch(1000, idempotent(id, 0, sequence), "a=1"))
+				return err
+			}
+			check(errors.Join(send(0, 8, 0), send(0, 7, 0), send(0, 7, 1), l.Flush(t), l.TruncateTo(t, kept)))
+			err := send(2, 7, 2)
+			ensure(errors.Is(err, producer.ErrUnconfirmed), "%d records kept: the next batch gets %v", kept, err)
+			check(errors.Join(send(2, 7, 0), send(2, 7, 1), send(2, 7, 2)))
+		})
+	}
+}

@@ -229,6 +229,7 @@ func (w *writer) afterTruncation(t *task.T, end int64) error {
 	w.mu.Lock()
 	state.OnHighWatermark(w.hw.offset)
 	before := w.producers.Census()
+	state.NoteTruncated(w.producers)
 	w.producers = state
 	ProducerHistory{w.Log}.forget(before, t.UnixMilli()) // the replay has revived the producers that had expired
 	w.mu.Unlock()
@@ -288,6 +289,7 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	w.leo = position{offset, offset, 0}
 	w.hw, w.lso, w.start = w.leo, w.leo, offset
 	w.synced = min(w.synced, offset)
+	producers.NoteTruncated(w.producers)
 	w.producers = producers
 	w.mu.Unlock()
 	if err := w.folder.RemoveSnapshots(t, func(int64) bool { return true }); err != nil {

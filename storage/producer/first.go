@@ -21,12 +21,38 @@ type refusal struct {
 	gaps            gaps
 }
 
+// anyLeader is the leader epoch of a refusal that holds until this replica next leads; see NoteTruncated.
+const anyLeader = -2
+
+func (r refusal) holdsFor(a *Append, leaderEpoch int32) bool {
+	return (r.leaderEpoch == leaderEpoch || r.leaderEpoch == anyLeader) && r.epoch == a.Epoch
+}
+
+// NoteTruncated counts as refused the batches of the producers that s has lost in a truncation of old. If the replica
+// leads again before their producer has got the errors, its next batch would overtake them.
+func (s *State) NoteTruncated(old *State) {
+	lost := map[int64]refusal{}
+	for id, r := range old.refusals { //order: each is copied by itself
+		if r.leaderEpoch == anyLeader && s.entries[id] == nil {
+			lost[id] = r
+		}
+	}
+	for id, e := range old.entries { //order: each is copied by itself
+		if first := e.batches[0]; s.entries[id] == nil && e.n > 0 && first.LastSeq >= 0 && first.LastOffset >= s.end {
+			lost[id] = refusal{leaderEpoch: anyLeader, epoch: e.Epoch, lowest: first.FirstSeq(), highest: first.FirstSeq()}
+		}
+	}
+	if len(lost) > 0 && len(lost) <= refusalsMax {
+		s.refusals = lost
+	}
+}
+
 // NoteRefused records that the batch was refused, and that the client will retry it. It reports whether
 // a.FirstSeq lies within the range of sequences already refused for this producer.
 func (s *State) NoteRefused(a *Append, leaderEpoch int32) (again bool) {
 	r, ok := s.refusals[a.ProducerID]
 	switch {
-	case !ok || r.leaderEpoch != leaderEpoch || r.epoch != a.Epoch:
+	case !ok || !r.holdsFor(a, leaderEpoch):
 		r = refusal{leaderEpoch: leaderEpoch, epoch: a.Epoch, lowest: a.FirstSeq, highest: a.FirstSeq}
 	case precedes(a.FirstSeq, r.lowest):
 		r.lowest = a.FirstSeq
@@ -35,7 +61,7 @@ func (s *State) NoteRefused(a *Append, leaderEpoch int32) (again bool) {
 	default:
 		again = true
 	}
-	if precedes(a.FirstSeq, r.gaps.lowest) {
+	if r.leaderEpoch = leaderEpoch; precedes(a.FirstSeq, r.gaps.lowest) {
 		r.gaps = gaps{}
 	}
 	if s.refusals == nil || !ok && len(s.refusals) >= refusalsMax {
@@ -52,7 +78,7 @@ func (s *State) NoteRefused(a *Append, leaderEpoch int32) (again bool) {
 func (s *State) CheckFirst(a *Append, leaderEpoch int32, askRetry bool) error {
 	r, refused := s.refusals[a.ProducerID]
 	switch {
-	case !refused || r.leaderEpoch != leaderEpoch || r.epoch != a.Epoch || a.FirstSeq <= 0 || !precedes(r.lowest, a.FirstSeq):
+	case !refused || !r.holdsFor(a, leaderEpoch) || a.FirstSeq <= 0 || !precedes(r.lowest, a.FirstSeq):
 	case !askRetry:
 		return fmt.Errorf("%w: producer %d: sequence %d before the refused %d", ErrOutOfOrder, a.ProducerID, a.FirstSeq, r.lowest)
 	case s.deferOnce(a, leaderEpoch):
