@@ -81,13 +81,16 @@ type Dir struct {
 	stale       map[string]int64      // log names whose checkpoint entries may outlive the log, each with staleMarks at the time it was added
 	staleMarks  int64
 	removedLogs int // the logs removed since create last emptied d.stale because of their number
-	rand        *rand.Rand
-	pending     []*deferredWork
-	pinning     []*Log // logs that may be keeping their active segment's files open
-	sweepAt     clock.Instant
-	trash       folder.Trash
-	runner      *task.T
-	wakeAt      clock.Instant
+	// deleted has the names, as layout.Trimmed shortens them, of deleted logs whose checkpoint entries may still be stored.
+	// Their folders stay until those entries are gone; see checkpointedID.
+	deleted map[string]bool
+	rand    *rand.Rand
+	pending []*deferredWork
+	pinning []*Log // logs that may be keeping their active segment's files open
+	sweepAt clock.Instant
+	trash   folder.Trash
+	runner  *task.T
+	wakeAt  clock.Instant
 
 	stages      int // number of write buffers (see stage) allocated
 	spareStages []*stage

@@ -29,7 +29,7 @@ func (d *Dir) Delete(t *task.T, l *Log) error {
 	if err != nil {
 		return err
 	}
-	l.Dir().trash.AddFolder(to, l.folder.DeleteDue(t))
+	l.Dir().trashDeleted(l.Name(), to, l.folder.DeleteDue(t))
 	l.observe(Event{Kind: LogDeleted})
 	return nil
 }

@@ -103,7 +103,7 @@ func (d *Dir) discover(t *task.T) (found []logFolder, err error) {
 			continue
 		}
 		if layout.IsRetiredLogDir(in.Name, layout.DeleteDirSuffix) {
-			d.trash.AddFolder(d.path+"/"+in.Name, t.Now())
+			d.trashDeleted(in.Name[:strings.LastIndexByte(in.Name, '.')], d.path+"/"+in.Name, t.Now())
 			continue
 		}
 		topic, partition, future, ok := layout.ParseAnyDir(in.Name)
@@ -167,7 +167,7 @@ func (d *Dir) newLoad(found []logFolder, cfgOf func(topic string, id [16]byte) C
 		if c, ok := d.catalog.(soleCatalog); ok && !f.future {
 			id := f.id
 			if id == [16]byte{} { // partition.metadata may be lost together with the segments
-				id = d.checkpointedID(c, f.topic)
+				id = d.checkpointedID(c, f.topic, layout.LogName(f.topic, f.partition))
 			}
 			last.sole.DeletedBelow, last.sole.Is = c.Sole(id, f.partition)
 		}

@@ -50,6 +50,7 @@ func (d *Dir) Housekeep(t *task.T) clock.Instant {
 	d.pending = append(pending, d.pending...)
 	d.mu.Unlock()
 	d.sweep(t, now)
+	d.forgetDeleted(t, now)
 	d.trash.UnlinkDue(t, now)
 	d.reclaim(t)
 	return d.nextDue()

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/layout"
@@ -19,13 +20,38 @@ type missingLog struct {
 	start, end, deletedBelow int64
 }
 
-// checkpointedID returns the ID of the topic that the checkpoints' entries with this name describe, or zero if
-// they may describe a deleted one. A clean shutdown leaves no entries of deleted logs.
-func (d *Dir) checkpointedID(c soleCatalog, topic string) (none [16]byte) {
-	if id, reused := c.KnownID(topic); !reused || d.clean {
+// checkpointedID returns the ID of the topic that the checkpoints' entries for a log describe, or zero if they may
+// describe a deleted one. The metadata forgets a deletion at its next snapshot, so the deleted log's folder counts too.
+// A clean shutdown leaves no entries of deleted logs.
+func (d *Dir) checkpointedID(c soleCatalog, topic, name string) (none [16]byte) {
+	if id, reused := c.KnownID(topic); !reused && !d.deleted[layout.Trimmed(name)] || d.clean {
 		return id
 	}
 	return none
+}
+
+// trashDeleted schedules the removal of a deleted log's folder.
+func (d *Dir) trashDeleted(name, path string, at clock.Instant) {
+	d.mu.Lock()
+	if d.deleted == nil {
+		d.deleted = map[string]bool{}
+	}
+	d.deleted[layout.Trimmed(name)] = true
+	d.mu.Unlock()
+	d.trash.AddFolder(path, at)
+}
+
+// forgetDeleted rewrites the checkpoints before the trash can remove the folder of a deleted log that they may list.
+func (d *Dir) forgetDeleted(t *task.T, now clock.Instant) {
+	d.mu.Lock()
+	due := d.deleted != nil && d.trash.NextDue() <= now
+	if due {
+		d.deleted = nil
+	}
+	d.mu.Unlock()
+	if due {
+		_ = d.forget(t, "") // a failure takes the directory offline
+	}
 }
 
 // noteMissing fills d.missing. It must run before prune drops the checkpoint entries of such logs.
@@ -39,7 +65,7 @@ func (d *Dir) noteMissing() {
 	d.missing = map[string]missingLog{}
 	for name := range d.stale { //order: each is judged by itself
 		topic, partition, _ := layout.ParseLogDir(name)
-		id, end := d.checkpointedID(c, topic), max(d.points[name], d.marks[name])
+		id, end := d.checkpointedID(c, topic, name), max(d.points[name], d.marks[name])
 		if deletedBelow, sole := c.Sole(id, partition); sole && end > 0 && d.logs[name] == nil {
 			d.missing[name] = missingLog{id, d.starts[name], end, deletedBelow}
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"seedlog/clock/task"
 	"seedlog/storage/internal/layout"
@@ -135,4 +136,22 @@ func TestAfterACleanStopTheCheckpointsDescribeTheRecreatedTopic(t *testing.T) {
 		l := loadSole(t, env, allSole{recreated: true})
 		ensure(l != nil && l.Unloaded(), "the partition starts empty")
 	})
+}
+
+// The metadata may have forgotten that the name was another topic's.
+func TestADeletedLogIsNotTakenForItsMissingSuccessor(t *testing.T) {
+	for _, folderRemoved := range []bool{false, true} {
+		m := stopSole(t, "checkpointed")
+		m.boot(func(t *task.T, env Env) {
+			l := loadSole(t, env, allSole{})
+			check(l.Dir().Delete(t, l))
+			if folderRemoved {
+				t.Sleep(t.Now().Add(time.Hour))
+				l.Dir().Housekeep(t)
+			}
+		})
+		m.boot(func(t *task.T, env Env) {
+			ensure(loadSole(t, env, allSole{}) == nil, "folder removed: %t: the new log is reported missing", folderRemoved)
+		})
+	}
 }
