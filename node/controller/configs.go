@@ -401,23 +401,23 @@ func checkClientMetrics(next map[string]string) *apiError {
 			continue
 		}
 		unknown--
-		bad := func(why string) *apiError {
-			return failf(kerr.InvalidConfig, "%s", &config.ValueError{Name: d.name, Value: value, Why: why})
+		bad := func(code *kerr.Error, why string) *apiError {
+			return failf(code, "%s", &config.ValueError{Name: d.name, Value: value, Why: why})
 		}
 		if d.typ == config.Int {
 			n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 32)
 			switch {
 			case errors.Is(err, strconv.ErrSyntax) || errors.Is(err, strconv.ErrRange):
-				return bad("Not a number of type INT")
+				return bad(kerr.InvalidConfig, "Not a number of type INT")
 			case n < d.min:
-				return bad("Value must be at least " + decimal(d.min))
+				return bad(kerr.InvalidRequest, "Value must be at least "+decimal(d.min))
 			case n > d.max:
-				return bad("Value must be no more than " + decimal(d.max))
+				return bad(kerr.InvalidRequest, "Value must be no more than "+decimal(d.max))
 			}
 		}
 	}
 	if unknown > 0 {
-		return failf(kerr.InvalidConfig, "Unknown config name.")
+		return failf(kerr.InvalidRequest, "Unknown client metrics setting. The settings are interval.ms, match and metrics.")
 	}
 	return nil
 }

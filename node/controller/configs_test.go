@@ -64,7 +64,9 @@ func TestIncrementalAlterConfigs(t *testing.T) {
 		{meta.GroupResource, "g", "set consumer.session.timeout.ms=x", kerr.InvalidConfig, "[{consumer.session.timeout.ms 50000}]"},
 		{meta.GroupResource, "g", "set other=1", kerr.InvalidConfig, "[{consumer.session.timeout.ms 50000}]"},
 		{meta.ClientMetricsResource, "m", "set interval.ms=1000", nil, "[{interval.ms 1000}]"},
-		{meta.ClientMetricsResource, "m", "set interval.ms=99", kerr.InvalidConfig, "[{interval.ms 1000}]"},
+		{meta.ClientMetricsResource, "m", "set interval.ms=99", kerr.InvalidRequest, "[{interval.ms 1000}]"},
+		{meta.ClientMetricsResource, "m", "set interval.ms=soon", kerr.InvalidConfig, "[{interval.ms 1000}]"},
+		{meta.ClientMetricsResource, "m", "set colour=red", kerr.InvalidRequest, "[{interval.ms 1000}]"},
 		{meta.ClientMetricsResource, "", "set interval.ms=1000", kerr.InvalidRequest, "[]"},
 		{meta.ResourceType(3), "x", "set a=1", kerr.InvalidRequest, "[]"},
 	} {
