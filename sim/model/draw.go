@@ -50,6 +50,16 @@ func Subset(t *T, label string, lo, hi int, from ...int32) []int32 {
 	return list
 }
 
+// Spoil calls one of the flaws with probability 1/n, and reports whether it did. Each flaw makes a valid request
+// invalid.
+func (t *T) Spoil(n int, flaws ...func()) bool {
+	if t.Rand.IntN(n) > 0 {
+		return false
+	}
+	Pick(t, "flaw", flaws)()
+	return true
+}
+
 // Action is a kind of step that [T.Repeat] can choose in a model-based test.
 type Action struct {
 	// Weight is the action's usual frequency, relative to the other actions.

@@ -1,6 +1,7 @@
 package controllermodel
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -9,6 +10,7 @@ import (
 
 	"seedlog/node/config"
 	"seedlog/node/internal/security/acl"
+	"seedlog/node/meta"
 	"seedlog/sim/model"
 )
 
@@ -34,16 +36,20 @@ func (m *admin) createACL() {
 		ResourceType: model.Pick(m.t, "type", resourceTypes), ResourceName: model.Pick(m.t, "name", append([]string{"*", ""}, resourceNames...)),
 		ResourcePatternType: model.Pick(m.t, "pattern", []kmsg.ACLResourcePatternType{literal, prefixed}),
 		Principal:           model.Pick(m.t, "principal", []string{"User:a", "User:a", "User:b", "User:*"}),
-		Host:                model.Pick(m.t, "host", []string{"*", "*", "10.0.0.1", "10.0.0.2"}),
+		Host:                model.Pick(m.t, "host", []string{"*", "*", "10.0.0.1", "10.0.0.2", "10.0.0.0/31", "10.0.0.2/31"}),
 		Operation:           model.Pick(m.t, "operation", append([]kmsg.ACLOperation{kmsg.ACLOperationAll}, operations...)),
 		PermissionType:      model.Pick(m.t, "permission", []kmsg.ACLPermissionType{allow, allow, allow, deny}),
 	}
 	if len(m.acls) > 0 && m.t.OneIn(5, "exists") {
 		e = model.Pick(m.t, "ACL", m.acls)
 	}
+	invalid := m.t.Spoil(8, func() { e.ResourceType = kmsg.ACLResourceTypeAny }, func() { e.ResourceType = kmsg.ACLResourceTypeCluster },
+		func() { e.ResourcePatternType = kmsg.ACLResourcePatternTypeMatch }, func() { e.Operation = kmsg.ACLOperationAny },
+		func() { e.PermissionType = kmsg.ACLPermissionTypeAny }, func() { e.Principal = "a" }, func() { e.Host = "10.0.0.0/33" })
 	r := m.do(&kmsg.CreateACLsRequest{Creations: []entry{e, e}}).(*kmsg.CreateACLsResponse)
 	same := func(o entry) bool { return acl.EntryOf(o) == acl.EntryOf(e) }
-	if m.expectCode(r.Results[1].ErrorCode, refusal(e.ResourceName == "", kerr.InvalidRequest)) && !slices.ContainsFunc(m.acls, same) {
+	tooOld := refusal(strings.Contains(e.Host, "/") && m.image.MetadataVersion() < meta.MetadataVersion44IV1, kerr.UnsupportedVersion)
+	if m.expectCode(r.Results[1].ErrorCode, cmp.Or(refusal(invalid || e.ResourceName == "", kerr.InvalidRequest), tooOld)) && !slices.ContainsFunc(m.acls, same) {
 		m.acls = append(m.acls, e)
 	}
 }
@@ -84,7 +90,7 @@ func (m *admin) permits(s acl.Subject, op kmsg.ACLOperation, r acl.Resource, ope
 		if e.ResourceType != r.Type || !covers(e, r.Name) {
 			continue
 		}
-		if open = false; (e.Principal == s.Principal || e.Principal == "User:*") && (e.Host == s.Host || e.Host == "*") {
+		if open = false; (e.Principal == s.Principal || e.Principal == "User:*") && slices.Contains([]string{s.Host, "10.0.0.0/31", "*"}, e.Host) {
 			named := e.Operation == op || e.Operation == kmsg.ACLOperationAll
 			if e.PermissionType == deny && named {
 				return false

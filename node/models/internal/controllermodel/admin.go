@@ -2,13 +2,13 @@ package controllermodel
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/node/config"
 	"seedlog/node/internal/limits/quota"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
@@ -35,7 +35,8 @@ type admin struct {
 	credentials map[credential]int32 // the iterations
 	tokens      []*token
 	controllers map[int32]bool
-	settings    map[string]string
+	// settings holds the overrides of each resource, and kept those that AlterConfigs must not remove.
+	settings, kept map[meta.ConfigResource]map[string]string
 }
 
 // quotaEntity has a user and a client ID. Each is a name, "<default>", or "" if the entity lacks it.
@@ -56,6 +57,10 @@ var users = []string{"a", "b", "c"}
 
 func runAdmin(t *model.T) {
 	m := &admin{world: newWorld(t), quotas: map[quotaEntity]float64{}, credentials: map[credential]int32{}, controllers: map[int32]bool{}}
+	if t.OneIn(2, "newest metadata.version") {
+		m.append([]meta.Record{{Body: &meta.FeatureLevelRecord{Name: meta.MetadataVersionFeature, FeatureLevel: meta.MetadataVersion44IV2}}})
+	}
+	m.createResources()
 	t.Repeat(100, map[string]model.Action{
 		"create ACL":   {Weight: 4, Do: m.createACL},
 		"delete ACLs":  {Weight: 1, Do: m.deleteACLs},
@@ -66,7 +71,7 @@ func runAdmin(t *model.T) {
 		"change token": {Weight: 2, Do: m.changeToken},
 		"time":         {Weight: 1, Do: m.sweepTokens},
 		"controller":   {Weight: 1, Do: m.changeController},
-		"settings":     {Weight: 1, Do: m.replaceSettings},
+		"settings":     {Weight: 4, Do: m.alterSettings},
 		"failover":     {Weight: 1, Do: m.activate},
 	}, nil)
 	m.checkReplays()
@@ -101,16 +106,18 @@ func (m *admin) alterQuota() {
 			entry.Entity = append(entry.Entity, kmsg.AlterClientQuotasRequestEntryEntity{Type: kind, Name: map[string]*string{"a": &name}[name]})
 		}
 	}
+	invalid := entry.Entity == nil || !op.Remove && (op.Value <= 0 || m.t.Spoil(4,
+		func() { entry.Ops[0].Value = 1.5 }, func() { entry.Ops[0].Value = 1e19 }, func() { entry.Entity = slices.Repeat(entry.Entity, 2) },
+		func() { entry.Entity = append(entry.Entity, kmsg.AlterClientQuotasRequestEntryEntity{Type: "ip"}) },
+		func() { entry.Entity = []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "ip", Name: new("no host")}} }))
 	req := &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{entry}, ValidateOnly: m.t.OneIn(5, "validate")}
 	code := m.do(req).(*kmsg.AlterClientQuotasResponse).Entries[0].ErrorCode
-	if m.expectCode(code, refusal(entry.Entity == nil || !op.Remove && op.Value <= 0, kerr.InvalidRequest)) && !req.ValidateOnly {
+	if m.expectCode(code, refusal(invalid, kerr.InvalidRequest)) && !req.ValidateOnly {
 		if m.quotas[entity] = op.Value; op.Remove {
 			delete(m.quotas, entity)
 		}
 	}
-	if got := quota.Describe(m.image.Quotas(), &kmsg.DescribeClientQuotasRequest{}).Entries; len(got) != len(m.quotas) {
-		m.t.Fatalf("%d entities have quotas, want %v", len(got), m.quotas)
-	}
+	m.describeQuotas()
 	// The order of precedence is that of the section "Quotas" in Kafka's documentation.
 	u, c, d, want := model.Pick(m.t, "user", users[:2]), model.Pick(m.t, "client ID", users[:2]), "<default>", quota.Rate(0)
 	for _, e := range slices.Backward([]quotaEntity{{u, c}, {u, d}, {u, ""}, {d, c}, {d, d}, {d, ""}, {"", c}, {"", d}}) {
@@ -118,6 +125,28 @@ func (m *admin) alterQuota() {
 	}
 	if got := quota.Resolve(m.image.Quotas(), "User:"+u, c)[quota.Produce].Rate; got != want {
 		m.t.Fatalf("the quota is %d, want %d from %v", got, want, m.quotas)
+	}
+}
+
+// describeQuotas filters by user, as KIP-546 describes.
+func (m *admin) describeQuotas() {
+	c := kmsg.DescribeClientQuotasRequestComponent{EntityType: "user", MatchType: kmsg.QuotasMatchType(model.Range(m.t, "exact, default or any", 0, 2))}
+	if c.MatchType == kmsg.QuotasMatchTypeExact {
+		c.Match = new("a")
+	}
+	want, strict := 0, m.t.OneIn(2, "strict")
+	for e := range m.quotas { //order: counts
+		if []bool{e[0] == "a", e[0] == "<default>", e[0] != ""}[c.MatchType] && (!strict || e[1] == "") {
+			want++
+		}
+	}
+	code := cmp.Or(refusal(m.t.Spoil(8, func() { c.MatchType = 3 }), kerr.InvalidRequest), refusal(c.MatchType < 3 && m.t.Spoil(8, func() { c.EntityType = "group" }), kerr.UnsupportedVersion))
+	r := quota.Describe(m.image.Quotas(), &kmsg.DescribeClientQuotasRequest{Components: []kmsg.DescribeClientQuotasRequestComponent{c}, Strict: strict})
+	if kerr.TypedErrorForCode(r.ErrorCode) != code || code == nil && len(r.Entries) != want {
+		m.t.Fatalf("the filter gives %+v, want %v and %d of %v", r, code, want, m.quotas)
+	}
+	if got := quota.Describe(m.image.Quotas(), &kmsg.DescribeClientQuotasRequest{}).Entries; len(got) != len(m.quotas) {
+		m.t.Fatalf("%d entities have quotas, want %v", len(got), m.quotas)
 	}
 }
 
@@ -151,14 +180,23 @@ func (m *admin) createToken() {
 	m.caller = acl.Subject{Principal: "User:" + model.Pick(m.t, "owner", users)}
 	renewer, askedMs := model.Pick(m.t, "renewer", users), model.Pick(m.t, "lifetime", []int64{-1, 50, 200, 1000})
 	req := &kmsg.CreateDelegationTokenRequest{MaxLifetimeMillis: askedMs, Renewers: []kmsg.CreateDelegationTokenRequestRenewer{{PrincipalType: "User", PrincipalName: renewer}}}
+	parties, want := []string{m.caller.Principal, "User:" + renewer}, (*kerr.Error)(nil)
+	if owner := model.Pick(m.t, "for", users); m.t.OneIn(3, "names the owner") { // KIP-373; only c is a super user
+		m.caller = acl.NewSubject(config.Authorizer{Enabled: true, SuperUsers: []string{"User:c"}}, m.caller.Principal, "10.0.0.1")
+		m.caller.ACLs, req.OwnerPrincipalType, req.OwnerPrincipalName = m.image.ACLs(), new("User"), &owner
+		parties[0], want = "User:"+owner, refusal(parties[0] != "User:c" && parties[0] != "User:"+owner, kerr.DelegationTokenAuthorizationFailed)
+	}
+	want = cmp.Or(want, refusal(m.t.Spoil(8, func() { req.Renewers[0].PrincipalType = "Group" }), kerr.InvalidPrincipalType))
 	r := m.do(req).(*kmsg.CreateDelegationTokenResponse)
-	if m.expectCode(r.ErrorCode, nil); askedMs < 0 {
+	if m.caller = (acl.Subject{}); !m.expectCode(r.ErrorCode, want) {
+		return
+	} else if askedMs < 0 {
 		askedMs = tokenLifetimeMs
 	}
 	if end := m.unixMs() + min(askedMs, tokenLifetimeMs); r.MaxTimestamp != end || r.ExpiryTimestamp != min(end, m.unixMs()+tokenExpiryMs) {
 		m.t.Fatalf("a token of time %d expires at %d, and ends at %d", m.unixMs(), r.ExpiryTimestamp, r.MaxTimestamp)
 	}
-	m.tokens = append(m.tokens, &token{CreateDelegationTokenResponse: *r, parties: []string{m.caller.Principal, "User:" + renewer}})
+	m.tokens = append(m.tokens, &token{CreateDelegationTokenResponse: *r, parties: parties})
 }
 
 func (m *admin) changeToken() {
@@ -213,7 +251,7 @@ func (m *admin) changeController() {
 	id := m.static.NodeID + model.Range[int32](m.t, "controller", 0, 2)
 	if m.t.OneIn(2, "register") {
 		req := &kmsg.ControllerRegistrationRequest{ControllerID: id}
-		for _, f := range meta.SupportedFeatures() {
+		for _, f := range meta.SupportedFeatures().WithMirrors() {
 			req.Features = append(req.Features, kmsg.ControllerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
 		}
 		m.controllers[id] = m.expectCode(m.do(req).(*kmsg.ControllerRegistrationResponse).ErrorCode, nil)
@@ -226,24 +264,5 @@ func (m *admin) changeController() {
 	}
 	if (m.image.Controller(id) != nil) != m.controllers[id] {
 		m.t.Fatalf("controller %d is registered: want %t", id, m.controllers[id])
-	}
-}
-
-// replaceSettings sends AlterConfigs, which replaces all of a resource's settings or none.
-func (m *admin) replaceSettings() {
-	resource := kmsg.AlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceType(meta.GroupResource), ResourceName: "g"}
-	next, valid := map[string]string{}, true
-	for _, name := range []string{"consumer.session.timeout.ms", "share.session.timeout.ms"} {
-		if value := model.Pick(m.t, name, []string{"", "", "45000", "50000", "soon"}); value != "" {
-			resource.Configs = append(resource.Configs, kmsg.AlterConfigsRequestResourceConfig{Name: name, Value: &value})
-			next[name], valid = value, valid && value != "soon"
-		}
-	}
-	req := &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{resource}, ValidateOnly: m.t.OneIn(5, "validate")}
-	if m.expectCode(m.do(req).(*kmsg.AlterConfigsResponse).Resources[0].ErrorCode, refusal(!valid, kerr.InvalidConfig)) && !req.ValidateOnly {
-		m.settings = next
-	}
-	if got := m.image.Config(meta.GroupResource, "g").Map(); !maps.Equal(got, m.settings) {
-		m.t.Fatalf("the settings are %v, want %v", got, m.settings)
 	}
 }

@@ -79,6 +79,16 @@ func (m *machine) registerClone() {
 	}
 }
 
+// registerInvalid registers a new broker whose log directories are missing, reserved, listed twice or another
+// broker's (KIP-858).
+func (m *machine) registerInvalid() {
+	req, own := registration(brokers+1, 1, -1, ""), meta.UUID{8}
+	if b := m.image.Broker(m.broker()); b != nil {
+		req.LogDirs = model.Pick(m.t, "directories", [][]meta.UUID{nil, {own, meta.DirLost}, {own, own}, {own, b.LogDirs[0]}})
+		m.expectCode(m.do(req).(*kmsg.BrokerRegistrationResponse).ErrorCode, kerr.InvalidRegistration)
+	}
+}
+
 // registerLate delivers the registration of a dead process, which was sent before the current one. It must not replace
 // the current one, even after that one's session has ended.
 func (m *machine) registerLate() {

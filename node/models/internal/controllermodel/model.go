@@ -56,6 +56,9 @@ func run(t *model.T) {
 		"features":        {Weight: 1, Do: m.features},
 		"topics":          {Weight: 1, Do: m.topics},
 		"unregister":      {Weight: 1, Do: m.unregister},
+		"validate":        {Weight: 1, Do: m.validateAssignment},
+		"bad-register":    {Weight: 1, Do: m.registerInvalid},
+		"kafka-records":   {Weight: 1, Do: m.replayKafkaRecords},
 		"grow":            {Weight: 1, Do: m.createPartitions},
 		"list":            {Weight: 1, Do: m.listReassignments},
 		"port-refused":    {Weight: 1, Do: m.refuseConnection},
@@ -159,7 +162,7 @@ func (m *machine) proposeISR() {
 			a.NewEpochISR = append(a.NewEpochISR, isrOf(int64(b), x.Epoch)...)
 		}
 	}
-	stale := model.Range(m.t, "stale", 0, 9)
+	stale := model.Range(m.t, "stale", 0, 11)
 	switch stale {
 	case 1:
 		a.LeaderEpoch--
@@ -173,6 +176,8 @@ func (m *machine) proposeISR() {
 		if b := m.image.Broker(p.ISR[len(p.ISR)-1]); b != nil {
 			req.BrokerID, req.BrokerEpoch = b.ID, b.Epoch
 		}
+	case 7: // the leader knows of a newer controller
+		a.PartitionEpoch++
 	}
 	x.Partitions = append(x.Partitions, a)
 	if stale == 5 {
@@ -183,7 +188,7 @@ func (m *machine) proposeISR() {
 	if after := m.image.Partition(k.topic, k.id); stale == 5 && after.PartitionEpoch > p.PartitionEpoch+1 {
 		m.t.Fatalf("named twice, it was changed twice: %+v from %+v", *after, *p)
 	}
-	for i := 0; i < len(resp.Topics) && (stale > 0 && stale < 5 || req.BrokerID != p.Leader); i++ {
+	for i := 0; i < len(resp.Topics) && (stale > 0 && stale < 5 || stale == 7 || req.BrokerID != p.Leader); i++ {
 		if resp.Topics[i].Partitions[0].ErrorCode == 0 {
 			m.t.Fatalf("a proposal of stale kind %d is accepted", stale)
 		}
@@ -366,10 +371,36 @@ func (m *machine) expire() {
 	m.checkSessions(before)
 }
 
-// failover activates a new controller on the same metadata.
+// failover activates a new controller on the same metadata. The previous one may have left a metadata transaction
+// open, which must then have no effect (KIP-868).
 func (m *machine) failover() {
-	m.activatedAt = m.now
-	m.activate()
+	t, _, _ := m.drawPartition()
+	if m.activatedAt = m.now; m.t.OneIn(4, "open transaction") {
+		m.append([]meta.Record{{Body: &meta.BeginTransactionRecord{}}, {Body: &meta.RemoveTopicRecord{TopicID: t.ID}}})
+	}
+	if m.activate(); m.image.InTransaction() || m.image.Topic(t.Name) == nil {
+		m.t.Fatalf("the open transaction is not aborted")
+	}
+}
+
+// replayKafkaRecords applies records that only Kafka writes to a copy of the metadata.
+func (m *machine) replayKafkaRecords() {
+	t, k, p := m.drawPartition()
+	b, name := m.image.Broker(m.broker()), model.Pick(m.t, "cleared topic", []string{"", t.Name})
+	if b == nil {
+		return
+	}
+	fences := m.t.OneIn(2, "fence")
+	change := map[bool]meta.Body{true: &meta.FenceBrokerRecord{ID: b.ID, Epoch: b.Epoch}, false: &meta.UnfenceBrokerRecord{ID: b.ID, Epoch: b.Epoch}}[fences]
+	next, _, err := m.image.Apply(m.encoded([]meta.Record{{Body: change}, {Body: &meta.ClearElrRecord{TopicName: name}}}), m.image.Offset+2, 1)
+	if err != nil {
+		m.t.Fatalf("%v", err)
+	}
+	// As in Kafka, the partition epoch rises only if there was something to clear.
+	now, epoch := next.Partition(k.topic, k.id), p.PartitionEpoch+int32(min(len(p.ELR)+len(p.LastKnownELR), 1))
+	if next.Broker(b.ID).Fenced != fences || len(now.ELR)+len(now.LastKnownELR) > 0 || now.PartitionEpoch != epoch || !slices.Equal(now.ISR, p.ISR) {
+		m.t.Fatalf("broker %d is %+v, and %+v became %+v", b.ID, *next.Broker(b.ID), *p, *now)
+	}
 }
 
 // heal starts all stopped brokers and fills the ISR of some partitions, so that later faults have committed

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -138,17 +139,48 @@ func (m *machine) topics() {
 	if len(topics) == 1 {
 		return
 	}
-	req := kmsg.NewPtrDeleteTopicsRequest()
-	req.Version = 6
-	x := kmsg.NewDeleteTopicsRequestTopic()
-	x.TopicID = model.Pick(m.t, "topic", topics).ID
-	req.Topics = append(req.Topics, x)
-	m.ask(req)
+	t := model.Pick(m.t, "topic", topics)
+	byID, byName := kmsg.DeleteTopicsRequestTopic{TopicID: t.ID}, kmsg.DeleteTopicsRequestTopic{Topic: &t.Name}
+	entries := []kmsg.DeleteTopicsRequestTopic{byID, byName}
+	req := &kmsg.DeleteTopicsRequest{Version: 6, Topics: []kmsg.DeleteTopicsRequestTopic{model.Pick(m.t, "reference", entries)}}
+	if m.t.OneIn(4, "listed twice") {
+		req.Topics = append(req.Topics, model.Pick(m.t, "reference", entries))
+	}
+	code := m.ask(req).(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode
+	want := cmp.Or(refusal(!m.static.DeleteTopics, kerr.TopicDeletionDisabled), refusal(len(req.Topics) > 1, kerr.InvalidRequest))
+	if m.expectCode(code, want) != (m.image.Topic(t.Name) == nil) {
+		m.t.Fatalf("the deletion of %s has the wrong effect", t.Name)
+	}
 }
 
+// create creates a topic with automatic placement. Its name may collide with another, as "t.1" does with "t_1".
 func (m *machine) create() {
-	name := fmt.Sprintf("t%d", model.Range(m.t, "name", 0, 3))
-	m.ask(createRequest(name, model.Range[int32](m.t, "partitions", 1, 2), model.Range[int16](m.t, "factor", 1, 3)))
+	name := fmt.Sprint("t", model.Pick(m.t, "separator", []string{".", "_"}), model.Range(m.t, "name", 0, 3))
+	twin := m.image.Topic(strings.NewReplacer(".", "_", "_", ".").Replace(name))
+	want := cmp.Or(refusal(m.image.Topic(name) != nil, kerr.TopicAlreadyExists), refusal(twin != nil, kerr.InvalidTopicException))
+	req := createRequest(name, model.Range[int32](m.t, "partitions", 1, 2), model.Range[int16](m.t, "factor", 1, 3))
+	if code := m.ask(req).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode; want != nil || code != kerr.InvalidReplicationFactor.Code {
+		m.expectCode(code, want)
+	}
+}
+
+// validateAssignment has a manual assignment validated, as the second topic of a request.
+func (m *machine) validateAssignment() {
+	replicas := model.Subset(m.t, "replicas", 2, 3, 1, 2, 3, 4, 5)
+	x := kmsg.CreateTopicsRequestTopic{Topic: "manual", NumPartitions: -1, ReplicationFactor: -1}
+	x.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Partition: 1, Replicas: replicas}, {Replicas: slices.Clone(replicas)}}
+	a := &x.ReplicaAssignment[1]
+	misplaced := m.t.Spoil(2, func() { a.Partition = 1 }, func() { a.Partition = 2 }, func() { a.Replicas = nil }, func() { a.Replicas = replicas[1:] },
+		func() { a.Replicas[0] = replicas[1] }, func() { a.Replicas[0] = brokers + 1 })
+	misplaced = misplaced || !slices.ContainsFunc(replicas, m.active) || slices.ContainsFunc(replicas, func(id int32) bool { return !m.registered(id) })
+	invalid := m.t.Spoil(4, func() { x.NumPartitions = 2 }, func() { x.ReplicationFactor = 2 }, func() { x.Topic = "__cluster_metadata" })
+	req := createRequest("first", -1, -1)
+	req.Topics, req.ValidateOnly = append(req.Topics, x), true
+	r := m.ask(req).(*kmsg.CreateTopicsResponse).Topics[1]
+	want := cmp.Or(refusal(invalid, kerr.InvalidRequest), refusal(misplaced, kerr.InvalidReplicaAssignment))
+	if m.expectCode(r.ErrorCode, want) && (r.NumPartitions != 2 || int(r.ReplicationFactor) != len(replicas) || m.written > 0) {
+		m.t.Fatalf("the validation writes %d records, and returns %+v", m.written, r)
+	}
 }
 
 // unregister unregisters a stopped, fenced broker.

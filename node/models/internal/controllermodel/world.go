@@ -42,6 +42,7 @@ func newWorld(t *model.T) *world {
 	if w.static, _, err = config.Parse(map[string]string{
 		"log.dirs": "d", minISRName: strconv.Itoa(w.staticMinISR), config.PolicyMaxPartitions: strconv.Itoa(maxPartitions),
 		"authorizer.class.name": config.StandardAuthorizer, "delegation.token.secret.key": "secret",
+		"delete.topic.enable":                       strconv.FormatBool(!t.OneIn(8, "no deletions")),
 		"delegation.token.expiry.time.ms":           strconv.Itoa(tokenExpiryMs),
 		"delegation.token.max.lifetime.ms":          strconv.Itoa(tokenLifetimeMs),
 		"delegation.token.expiry.check.interval.ms": strconv.Itoa(tokenSweepMs),
@@ -61,18 +62,23 @@ func (w *world) activate() {
 
 func (w *world) unixMs() int64 { return 1_700_000_000_000 + w.now.Sub(0).Milliseconds() }
 
-func (w *world) append(records []meta.Record) {
-	if len(records) == 0 {
-		return
-	}
-	for i, r := range records { // encode and decode each record, as the real metadata log does
+// encoded returns the records after encoding and decoding each, as the real metadata log does.
+func (w *world) encoded(records []meta.Record) []meta.Record {
+	for i, r := range records {
 		parsed, err := meta.ParseRecord(meta.AppendRecord(nil, r))
 		if err != nil {
 			w.t.Fatalf("%v", err)
 		}
 		records[i] = parsed
 	}
-	w.log = append(w.log, records...)
+	return records
+}
+
+func (w *world) append(records []meta.Record) {
+	if len(records) == 0 {
+		return
+	}
+	w.log = append(w.log, w.encoded(records)...)
 	delta, err := w.state.Replay(records, int64(len(w.log)-1), 1)
 	if err != nil {
 		w.t.Fatalf("%v", err)
@@ -143,7 +149,7 @@ func registration(id int32, incarnation byte, previous int64, rack string) *kmsg
 	l := kmsg.NewBrokerRegistrationRequestListener()
 	l.Name, l.Host, l.Port = "PLAINTEXT", "127.0.0.1", 9092
 	req.Listeners = append(req.Listeners, l)
-	for _, f := range meta.SupportedFeatures() {
+	for _, f := range meta.SupportedFeatures().WithMirrors() {
 		x := kmsg.NewBrokerRegistrationRequestFeature()
 		x.Name, x.MinSupportedVersion, x.MaxSupportedVersion = f.Name, f.Min, f.Max
 		req.Features = append(req.Features, x)
