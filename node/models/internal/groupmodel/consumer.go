@@ -57,6 +57,11 @@ func (g *consumers) heartbeat(m *consumer) {
 	}
 	req := beatOf(m.id, m.epoch, m.owned...)
 	req.ServerAssignor = g.assignor
+	if g.t.Spoil(12, func() { req.Group = "" }, func() { req.InstanceID = new(" ") }, func() { req.RackID = new("") }, func() { req.MemberEpoch = -3 },
+		func() { req.MemberEpoch, req.RebalanceTimeoutMillis = 0, -1 }) {
+		g.expect("an invalid heartbeat", errName(g.beat(req).ErrorCode), "INVALID_REQUEST")
+		return
+	}
 	r := g.beat(req)
 	if r.ErrorCode == kerr.FencedMemberEpoch.Code && m.epoch != m.newest {
 		g.leave(m)
@@ -96,6 +101,8 @@ func (g *consumers) commit(m *consumer) {
 	foreign := slices.ContainsFunc(g.members, func(other *consumer) bool { return other != m && slices.Contains(other.owned, p) })
 	got := g.commitAs(m.id, memberEpoch, p)
 	g.expect("I28: a transactional commit is accepted", g.acceptsTxnCommit(m.id, nil, memberEpoch, p), fmt.Sprint(got == "ok"))
+	fetched := g.query(group.Fetch{Group: "g", MemberID: &m.id, MemberEpoch: memberEpoch}).(group.FetchReply).Group.ErrorCode
+	g.expect("OffsetFetch", errName(fetched), map[bool]string{true: "ok", false: "STALE_MEMBER_EPOCH"}[memberEpoch == m.newest])
 	switch {
 	case memberEpoch == m.newest:
 		g.expect("I28: commit in the current epoch", got, "ok")
@@ -156,10 +163,13 @@ func (h *host) joinClassic(member string, instance *string, owned ...int32) *kms
 	return r
 }
 
-// runBothProtocols sends arbitrary classic and consumer requests. At the end, the group must leave no state
-// behind.
+// runBothProtocols sends arbitrary classic and consumer requests. The group must keep its limits on size and
+// memory, and leave no state behind.
 func runBothProtocols(t *model.T) {
 	h := consumerHost(t)
+	h.cfg.Consumer.MaxSize, h.cfg.Consumer.Upgrade = model.Pick(t, "max size", []int32{1, 2, 100, 100}), !t.OneIn(6, "no upgrade")
+	h.cfg.MemoryMaxBytes = model.Pick(t, "memory", []int64{0, 0, 1000, 3000})
+	h.shard.SetConfig(h.cfg)
 	ids, epochs := []string{"a", "b"}, map[string]int32{}
 	for range 40 {
 		t.Logf("request")
@@ -187,7 +197,14 @@ func runBothProtocols(t *model.T) {
 		case 10:
 			h.do(group.Leave{Ticket: h.ticket("leave"), Req: &kmsg.LeaveGroupRequest{Version: 3, Group: "g", Members: []kmsg.LeaveGroupRequestMember{{MemberID: id, InstanceID: instance}}}})
 		}
-		h.memberEpochs()
+		if members := h.memberEpochs(); len(members) > int(h.cfg.Consumer.MaxSize) {
+			t.Fatalf("the members %v exceed group.consumer.max.size", members)
+		}
+		if limit := h.cfg.MemoryMaxBytes; limit > 0 && h.cfg.Memory.Add(0) > limit {
+			req := txnCommit(0, 1)
+			req.Group = "new"
+			h.expect("records of a new group beyond the memory limit", len(h.shard.Handle(group.TxnCommit{Req: req}, h.now).Records), "0")
+		}
 	}
 	h.advance(time.Hour)
 	h.checkEmpty()

@@ -3,6 +3,8 @@ package groupmodel
 import (
 	"cmp"
 	"fmt"
+	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -52,6 +54,37 @@ func runOffsets(t *model.T) {
 		"export":     {Weight: 2, Do: m.export},
 		"failover":   {Weight: 2, Do: m.failOver},
 	}, m.check)
+	if t.OneIn(100, "large group") {
+		h.removeLargeGroup()
+	}
+}
+
+// removeLargeGroup commits offsets under a group ID so long that their tombstones need several batches. They are then
+// deleted in one of four ways, while an append may fail. None may be left.
+func (h *host) removeLargeGroup() {
+	id, all := strings.Repeat("g", 30_000), deleteOffset(0)
+	all.Req.Group = id
+	req := &kmsg.OffsetCommitRequest{Version: 9, Group: id, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "t"}}}
+	for p := range model.Range[int32](h.t, "partitions", 9, 19) {
+		req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: p})
+		all.Req.Topics[0].Partitions = append(all.Req.Topics[0].Partitions, kmsg.OffsetDeleteRequestTopicPartition{Partition: p})
+	}
+	h.ask(group.Commit{Ticket: h.ticket("commit"), Req: req})
+	h.expect("committed offsets", len(h.log), fmt.Sprint(len(req.Topics[0].Partitions)))
+	h.refuse = model.Pick(h.t, "append", []int16{0, refused})
+	switch how := model.Range(h.t, "offsets, group, topic or expiry", 0, 3); how {
+	case 0, 1:
+		for r := (group.DeleteReply{More: true}); r.More || r.Code == refused; {
+			all.Ticket = h.ticket("delete")
+			r = h.ask([]group.Command{all, group.Delete{Ticket: all.Ticket, Group: id}}[how]).(group.DeleteReply)
+		}
+	case 2:
+		h.do(group.TopicsDeleted{Topics: []string{"t"}})
+		h.advance(time.Duration(h.cfg.OffsetsRetentionCheckMs) * time.Millisecond)
+	case 3:
+		h.advance(time.Duration(h.cfg.OffsetsRetentionMs+2*h.cfg.OffsetsRetentionCheckMs) * time.Millisecond)
+	}
+	h.expect("topics with offsets", len(h.query(group.Fetch{Group: id}).(group.FetchReply).Group.Topics), "0")
 }
 
 func (m *offsets) failOver() {

@@ -1,6 +1,7 @@
 package groupmodel
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -16,6 +17,9 @@ var Streams = model.Model{
 }
 
 func runStreams(t *model.T) {
+	for range 5 {
+		runTopology(t)
+	}
 	h := streamsHost(t, model.Range[int32](t, "standbys", 0, 2))
 	h.cfg.Streams.InitialRebalanceDelayMs = 100 * model.Range[int32](t, "initial delay", 0, 1)
 	h.shard.SetConfig(h.cfg)
@@ -50,6 +54,102 @@ func runStreams(t *model.T) {
 	h.checkEmpty()
 }
 
+// runTopology joins a group with a topology that repartitions topic "a" and may join it with topic "b". The statuses,
+// the internal topics and the tasks must be those of KIP-1071.
+func runTopology(t *model.T) {
+	t.Logf("topology")
+	m, sizes := &streamThread{h: streamsHost(t, 0), id: "a"}, []int32{0, 2, 2, 3, 3}
+	h, a, b, fixed := m.h, model.Pick(t, "a", sizes[1:]), model.Pick(t, "b", sizes), model.Pick(t, "repartition", []int32{0, 0, 2, 3})
+	if h.createTopic("a", 3, a); b > 0 {
+		h.createTopic("b", 4, b)
+	}
+	req, size, joins := m.request(), cmp.Or(fixed, a), t.OneIn(2, "copartitioned")
+	req.Topology.Epoch, req.ClientTags = 1, []kmsg.StreamsGroupHeartbeatRequestClientTag{{Key: "zone", Value: "1"}, {Key: "rack", Value: "2"}}
+	req.Topology.Subtopologies = []subtopology{{SubtopologyID: "0", SourceTopics: []string{"a"}, RepartitionSinkTopics: []string{"r"}}, {
+		SubtopologyID: "1", SourceTopics: []string{"b"}, RepartitionSourceTopics: []kmsg.TopicInfo{{Topic: "r", NumPartitions: fixed}},
+		StateChangelogTopics: []kmsg.TopicInfo{{Topic: "s", Configs: []kmsg.TopicInfoConfig{{Key: "cleanup.policy", Value: "compact"}}}},
+	}}
+	s := &req.Topology.Subtopologies[1]
+	req.Topology.Subtopologies[0].SubtopologyID = model.Pick(t, "writer", []string{"0", "2"}) // the writer may follow its reader
+	h.cfg.Streams.RackAwareTags = model.Pick(t, "tags", []string{"", "zone"})
+	h.shard.SetConfig(h.cfg)
+	if joins {
+		s.CopartitionGroups, size = []copartitionGroup{{SourceTopics: []int16{0}, RepartitionSourceTopics: []int16{0}}}, cmp.Or(fixed, b)
+	}
+	if want := spoilStreamsJoin(t, req, s); want != "" {
+		h.expect("an invalid heartbeat", m.send(req), want)
+		return
+	}
+	switch m.send(req); {
+	case b == 0:
+		m.expectStatus(missingSourceTopics)
+	case joins && size != b:
+		m.expectStatus(incorrectlyPartitioned)
+	default:
+		m.expectStatus(missingInternalTopics)
+		r, log := m.last.Missing[0], m.last.Missing[1]
+		h.expect("internal topics", fmt.Sprint(r.NumPartitions, r.ReplicationFactor, log.NumPartitions, len(log.Configs)), fmt.Sprint(size, -1, max(size, b), 1))
+		extra := model.Pick(t, "extra partitions", []int32{0, 0, 0, 1})
+		h.createTopic("r", 5, size)
+		h.createTopic("s", 6, max(size, b)+extra)
+		if m.send(m.request()); extra > 0 {
+			m.expectStatus(incorrectlyPartitioned)
+		} else {
+			h.expect("tasks", len(m.active), fmt.Sprint(a+max(size, b)))
+			m.checkSecondMember(req)
+		}
+	}
+	h.memberEpochs()
+}
+
+// The status codes of KIP-1071.
+const (
+	staleTopology int8 = iota
+	missingSourceTopics
+	incorrectlyPartitioned
+	missingInternalTopics
+	shutdownApplication
+)
+
+func (m *streamThread) expectStatus(codes ...int8) {
+	var got []int8
+	for _, s := range m.last.Response.Status {
+		got = append(got, s.StatusCode)
+	}
+	m.h.expect("error and statuses", fmt.Sprint(m.last.Response.ErrorCode, got), fmt.Sprint(0, codes))
+}
+
+// spoilStreamsJoin sometimes makes a joining heartbeat or its subtopology s invalid, and then returns the error.
+func spoilStreamsJoin(t *model.T, req *kmsg.StreamsGroupHeartbeatRequest, s *subtopology) string {
+	switch {
+	case t.Spoil(6, func() { req.RackID = new("") }, func() { req.MemberEpoch = -3 }, func() { req.RebalanceTimeoutMillis = -1 }, func() { req.ActiveTasks = nil },
+		func() { req.WarmupTasks = nil }, func() { s.SourceTopicRegex = []string{"b.*"} }, func() { req.ClientTags[1].Key = "zone" }):
+		return "INVALID_REQUEST"
+	case t.Spoil(6, func() { s.StateChangelogTopics[0].NumPartitions = 2 }, func() { s.SubtopologyID = req.Topology.Subtopologies[0].SubtopologyID }, func() { s.SourceTopics[0] = "a" },
+		func() { s.SourceTopics, s.RepartitionSourceTopics = nil, nil }, func() { s.RepartitionSourceTopics[0].NumPartitions = -1 },
+		func() { s.CopartitionGroups = []copartitionGroup{{SourceTopics: []int16{1}}} }, func() { req.Topology.Epoch = -1 }):
+		return "STREAMS_INVALID_TOPOLOGY"
+	}
+	return ""
+}
+
+// checkSecondMember lets another member join with m's request. It may have an older topology, or ask for a shutdown.
+func (m *streamThread) checkSecondMember(req *kmsg.StreamsGroupHeartbeatRequest) {
+	other := &streamThread{h: m.h, id: "b"}
+	req.MemberID, req.ProcessID, req.Topology.Epoch = other.id, &other.id, model.Range[int32](m.h.t, "topology epoch", 0, 2)
+	req.ShutdownApplication = req.Topology.Epoch == 1
+	switch got := other.send(req); req.Topology.Epoch {
+	case 0:
+		other.expectStatus(staleTopology)
+	case 1:
+		req.MemberID, req.ShutdownApplication = m.id, false
+		m.send(req)
+		m.expectStatus(shutdownApplication)
+	case 2: // Kafka cannot update a topology yet
+		m.h.expect("a new topology", got, "INVALID_REQUEST")
+	}
+}
+
 func checkExclusive(t *model.T, threads []*streamThread) {
 	seen := map[string]bool{}
 	claim := func(what ...any) {
@@ -70,7 +170,10 @@ func checkExclusive(t *model.T, threads []*streamThread) {
 	}
 }
 
-type subtopology = kmsg.StreamsGroupHeartbeatRequestTopologySubtopology
+type (
+	subtopology      = kmsg.StreamsGroupHeartbeatRequestTopologySubtopology
+	copartitionGroup = kmsg.StreamsGroupHeartbeatRequestTopologySubtopologyCopartitionGroup
+)
 
 // streamsHost returns a host that assigns tasks without delay. Its metadata has the topics "t" and "log", with
 // four partitions each.

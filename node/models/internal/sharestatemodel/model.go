@@ -22,6 +22,9 @@ var Model = model.Model{
 
 var keys = []sharestate.Key{{Group: "g", Topic: meta.UUID{1}}, {Group: "g", Topic: meta.UUID{1}, Partition: 1}, {Group: "h", Topic: meta.UUID{2}}}
 
+// plenty is a memory limit that no case reaches.
+const plenty = 1 << 30
+
 func run(t *model.T) {
 	w := newWorld(t, model.Range(t, "updates per snapshot", 0, 4))
 	t.Repeat(60, map[string]model.Action{
@@ -34,11 +37,19 @@ func run(t *model.T) {
 func (w *world) operate() {
 	kinds := []sharestate.Kind{sharestate.Write, sharestate.Write, sharestate.Write, sharestate.Initialize, sharestate.Initialize, sharestate.Read, sharestate.Delete}
 	kind, k, s := model.Pick(w.t, "kind", kinds), model.Pick(w.t, "key", keys), drawState(w.t)
-	want := kerr.CoordinatorNotAvailable
-	if w.refuse = w.t.OneIn(10, "write fails"); !w.refuse {
+	invalid := kind == sharestate.Write && w.t.Spoil(10, func() { k.Group = "" }, func() { s.Batches = []sharestate.Batch{{First: 2, Last: 1}} })
+	w.refuse = w.t.OneIn(10, "write fails")
+	r, want, limit := w.do(kind, k, s), kerr.CoordinatorNotAvailable, w.cfg.MemoryMaxBytes
+	switch {
+	case w.cfg.Memory.Add(0) > limit+limit/4:
+		w.t.Fatalf("%d bytes are charged under a limit of %d", w.cfg.Memory.Add(0), limit)
+	case invalid:
+		want = kerr.InvalidRequest
+	case r.Code == kerr.PolicyViolation.Code && limit < plenty && (kind == sharestate.Write || w.specs[k] == nil):
+		want = kerr.PolicyViolation // the next check shows that nothing has changed
+	case !w.refuse:
 		w.specs[k], want = w.specs[k].apply(kind, s)
 	}
-	r := w.do(kind, k, s)
 	if got := kerr.TypedErrorForCode(r.Code); got != want && (!w.refuse || got == nil) {
 		w.t.Fatalf("operation %d with %+v: %v (%s), want %v", kind, s, got, r.Message, want)
 	}
@@ -122,7 +133,10 @@ type world struct {
 
 func newWorld(t *model.T, updatesPerSnapshot int) *world {
 	w := &world{t: t, specs: map[sharestate.Key]*spec{}, due: map[sharestate.Job]bool{}}
-	settings := config.ShareCoordinator{UpdatesPerSnapshot: updatesPerSnapshot, ColdSnapshotMs: 1, PruneMs: 1, MemoryMaxBytes: 1 << 30}
+	settings := config.ShareCoordinator{UpdatesPerSnapshot: updatesPerSnapshot, ColdSnapshotMs: 1, PruneMs: 1, MemoryMaxBytes: plenty}
+	if t.OneIn(4, "little memory") {
+		settings.MemoryMaxBytes = model.Range[int64](t, "bytes", 300, 1200)
+	}
 	w.cfg = sharestate.Config{ShareCoordinator: settings, Metadata: w, Memory: new(task.Int64), DeletedMemory: new(task.Int64)}
 	w.shard = sharestate.NewShard(w.cfg)
 	return w
