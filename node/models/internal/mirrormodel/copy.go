@@ -44,7 +44,16 @@ func newLink(settings ...string) *link.Link {
 func run(t *model.T) {
 	c := &copier{T: t, nowMs: 1, createdMs: 1}
 	broker := func() int32 { return model.Range[int32](t, "broker", 0, brokers-1) }
-	write := func() { c.write(string(rune('a'+model.Range(t, "key", 0, 4))), t.OneIn(3, "tombstone")) }
+	c.magic = model.Pick(t, "format", []int8{0, 1, 2, 2})
+	write := func() {
+		n, wrapper := 1, int64(-1)
+		if c.magic < record.MagicV2 && t.OneIn(2, "compressed") {
+			n, wrapper = model.Range(t, "records", 1, 3), c.source.end()
+		}
+		for range n {
+			c.write(string(rune('a'+model.Range(t, "key", 0, 4))), t.OneIn(3, "tombstone"), wrapper)
+		}
+	}
 	for range 12 {
 		write()
 	}
@@ -101,8 +110,18 @@ func (c *copier) step(batches int) {
 			c.Fatalf("an intact source differs at offset %d: %v", c.end-1, err)
 		}
 	}
-	next, err := plan.Translate(c.fetch(from, c.end, batches), c.end, c.source.end(), 0)
-	if err != nil {
+	// A response may end inside a batch. A damaged batch must not be copied, and may stop the copy.
+	fetched := c.fetch(from, c.end, batches)
+	damaged := len(fetched) > 0 && c.OneIn(10, "damaged")
+	if damaged {
+		fetched[len(fetched)-1-c.Rand.IntN(8)] ^= 1 << c.Rand.IntN(8)
+	} else if len(fetched) > 0 && c.OneIn(10, "cut") {
+		fetched = fetched[:c.Rand.IntN(len(fetched))]
+	}
+	next, err := plan.Translate(fetched, c.end, c.source.end(), 0)
+	if err != nil && damaged {
+		return
+	} else if err != nil {
 		c.Fatalf("%v", err)
 	}
 	c.freshness.Observe(c.end, c.source.end(), now)
@@ -126,6 +145,7 @@ func (c *copier) append(batches []byte) {
 		records := record.NewRecords(batches[:size], nil, 1<<20)
 		for records.Next() {
 			e := entry{offset: records.Record().Offset, key: string(records.Record().Key), value: string(records.Record().Value)}
+			e.wrapper = c.written[e.offset].wrapper
 			if c.copied, c.lastBatch = append(c.copied, e), batches[:size]; e != c.written[e.offset] {
 				c.Fatalf("the mirror has %+v, and the source %+v", e, c.written[e.offset])
 			}

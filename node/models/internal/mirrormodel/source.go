@@ -1,9 +1,12 @@
 package mirrormodel
 
 import (
+	"encoding/binary"
+	"hash/crc32"
 	"slices"
 	"strconv"
 
+	"github.com/klauspost/compress/snappy"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -26,6 +29,8 @@ type entry struct {
 	key, value string
 	// cleanedMs is when a replica's cleaner first kept the tombstone, or 0.
 	cleanedMs int64
+	// wrapper is the offset at which the record's compressed message began, or -1.
+	wrapper int64
 }
 
 // source is a compacted partition whose replicas have all records, but run Kafka's cleaner at their own times.
@@ -34,12 +39,13 @@ type source struct {
 	replicas      [brokers][]entry
 	down          [brokers]bool
 	leader, epoch int32
+	magic         int8 // the record format
 }
 
 func (s *source) end() int64 { return int64(len(s.written)) }
 
-func (s *source) write(key string, tombstone bool) {
-	e := entry{offset: s.end(), key: key}
+func (s *source) write(key string, tombstone bool, wrapper int64) {
+	e := entry{offset: s.end(), key: key, wrapper: wrapper}
 	if !tombstone {
 		e.value = strconv.FormatInt(e.offset, 10)
 	}
@@ -68,17 +74,49 @@ func (s *source) clean(broker int32, nowMs int64) {
 	s.replicas[broker] = kept
 }
 
-// fetch returns up to n batches of one record each.
+// fetch returns up to n batches. In the current format, each has one record.
 func (s *source) fetch(broker int32, from int64, n int) (batches []byte) {
-	for _, e := range s.replicas[broker] {
-		if r := (record.Record{Key: []byte(e.key)}); e.offset >= from && n > 0 {
-			if n--; e.value != "" {
-				r.Value = []byte(e.value)
-			}
-			batches, _ = record.AppendBatch(batches, record.NewOptions(e.offset), nil, r)
+	for rest, size := s.replicas[broker], 0; len(rest) > 0 && n > 0; rest = rest[size:] {
+		e := rest[0]
+		for size = 1; size < len(rest) && e.wrapper >= 0 && rest[size].wrapper == e.wrapper; {
+			size++
 		}
+		switch {
+		case rest[size-1].offset < from:
+			continue
+		case s.magic == record.MagicV2:
+			batches, _ = record.AppendBatch(batches, record.NewOptions(e.offset), nil, record.Record{Key: []byte(e.key), Value: e.bytes()})
+		case e.wrapper < 0:
+			batches = s.appendMessage(batches, e.offset, record.None, []byte(e.key), e.bytes())
+		default:
+			batches = s.appendWrapper(batches, rest[:size])
+		}
+		n--
 	}
 	return batches
+}
+
+func (e entry) bytes() []byte { return append([]byte(nil), e.value...) }
+
+// appendWrapper appends a compressed message with the offset of its last record. The inner offsets are relative in
+// format 1 (KIP-31).
+func (s *source) appendWrapper(to []byte, entries []entry) []byte {
+	var inner []byte
+	for _, e := range entries {
+		inner = s.appendMessage(inner, e.offset-int64(s.magic)*e.wrapper, record.None, []byte(e.key), e.bytes())
+	}
+	return s.appendMessage(to, entries[len(entries)-1].offset, record.Snappy, nil, snappy.Encode(nil, inner))
+}
+
+// appendMessage appends a message of format 0 or 1.
+func (s *source) appendMessage(to []byte, offset int64, codec record.Codec, key, value []byte) []byte {
+	b := (&kmsg.MessageV0{Offset: offset, Attributes: int8(codec), Key: key, Value: value}).AppendTo(nil)
+	if s.magic == 1 {
+		b = (&kmsg.MessageV1{Offset: offset, Magic: 1, Attributes: int8(codec), Key: key, Value: value}).AppendTo(nil)
+	}
+	binary.BigEndian.PutUint32(b[8:], uint32(len(b)-12))
+	binary.BigEndian.PutUint32(b[12:], crc32.ChecksumIEEE(b[16:]))
+	return append(to, b...)
 }
 
 // view returns the metadata that a broker with current knowledge has.
