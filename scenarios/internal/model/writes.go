@@ -28,6 +28,8 @@ type writer struct {
 	// began is the position in the simulation's trace at which the producer was created. If a fault was allowed to
 	// destroy records after that point, the producer's batches may be gone.
 	began uint64
+	// deletedBelow is the highest offset below which a DeleteRecords request may have taken effect.
+	deletedBelow int64
 }
 
 // timestampSpreadMs is the maximum age of a new record's timestamp. Each record gets a random age below it.
@@ -50,7 +52,7 @@ func (c *Client) CheckWrites(topic *client.Topic) {
 			w.begin()
 			continue
 		}
-		pick(c.Rand, w.next, w.next, w.next, w.next, w.retry, w.retry, w.gap, w.nextEpoch, w.invalid, w.deleteRecords, w.readBack)()
+		pick(c.Rand, w.next, w.next, w.next, w.next, w.retry, w.retry, w.reuse, w.gap, w.nextEpoch, w.invalid, w.deleteRecords, w.readBack)()
 	}
 }
 
@@ -155,6 +157,18 @@ func (w *writer) retry() {
 	}
 }
 
+// reuse sends other records under the first sequence of an acknowledged batch, as Sarama can. Kafka refuses them as out
+// of order. Clients take DUPLICATE_SEQUENCE_NUMBER for success, so the broker may return it only if it cannot compare
+// the records with the original, which it has deleted or may have evicted.
+func (w *writer) reuse() {
+	old, spec := w.acked[max(0, len(w.acked)-1-w.Rand.IntN(8))], w.spec
+	spec.BaseSequence = int32(binary.BigEndian.Uint32(old.bytes[53:]))
+	code, _ := w.produce(w.batch(spec, int32(old.bytes[60])%3+1))
+	if code == 0 || is(code, kerr.DuplicateSequenceNumber) && old.offset >= w.deletedBelow && w.Run.Tiers == nil {
+		w.failf(checker.SequencesContiguous, "other records under the sequence of offset %d get %s", old.offset, client.CodeName(code))
+	}
+}
+
 func (w *writer) gap() {
 	spec := w.spec
 	spec.BaseSequence = logfile.Add(spec.BaseSequence, 1<<20)
@@ -180,7 +194,8 @@ func (w *writer) nextEpoch() {
 }
 
 func (w *writer) invalid() {
-	batch, flaw := w.batch(anonymous, 2), pick(w.Rand, "checksum", "record count", "last offset", "size", "timestamp", "codec")
+	batch, flaw := w.batch(anonymous, 2), pick(w.Rand, "checksum", "record count", "last offset", "size", "timestamp", "codec",
+		"attribute", "base offset", "sequence", "second batch")
 	switch flaw {
 	case "checksum":
 		batch[17]++
@@ -194,6 +209,16 @@ func (w *writer) invalid() {
 		const gzip, lz4, zstd = 1, 3, 4
 		batch[22] = pick[byte](w.Rand, gzip, lz4, zstd)
 		client.Seal(batch)
+	case "attribute":
+		const unknownCodec, transactional, control = 0x07, 0x10, 0x20
+		batch[22] |= pick[byte](w.Rand, unknownCodec, transactional, control)
+		client.Seal(batch)
+	case "base offset":
+		batch[7]++
+	case "sequence":
+		batch = w.batch(client.BatchSpec{ProducerID: w.spec.ProducerID, ProducerEpoch: w.spec.ProducerEpoch, BaseSequence: -1}, 1)
+	case "second batch":
+		batch = slices.Repeat(batch, 2)
 	case "size":
 		const overhead = 70 // the bytes that a batch adds to a single value of 64 to 8,000 bytes
 		batch = client.Encode(anonymous, []client.Record{{Timestamp: w.T.UnixMilli(), Value: make([]byte, w.topic.MaxBatchBytes+1-overhead)}})
@@ -216,6 +241,11 @@ func (w *writer) deleteRecords() {
 	offset := pick(w.Rand, beyond, pick(w.Rand, w.acked...).offset)
 	if w.Rand.IntN(3) == 0 {
 		offset = toHighWatermark
+	}
+	if offset == toHighWatermark { // the request may take effect at any later time
+		w.deletedBelow = math.MaxInt64
+	} else if offset != beyond {
+		w.deletedBelow = max(w.deletedBelow, offset)
 	}
 	req := kmsg.NewPtrDeleteRecordsRequest()
 	req.Version, req.TimeoutMillis = w.version(0, 2), 1000
