@@ -56,7 +56,7 @@ func (w *acls) Setup(r *harness.Run, c *Clients) {
 		return
 	}
 	repeat(r, c, "acl-changer", 30, w.change)
-	repeat(r, c, "forbidden-requests", 30, w.sendForbidden)
+	repeat(r, c, "forbidden-requests", 60, w.sendForbidden)
 	repeat(r, c, "tenant-reader", 4, w.read)
 }
 

@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"reflect"
@@ -48,15 +49,85 @@ func forbiddenRequests(topic *client.Topic, nowMs int64) []kmsg.Request {
 	}
 }
 
+// deniedAPIs lists the APIs that need a permission on a group, a transactional id or the cluster. The tenant has none,
+// and must get the error that Kafka gives for the type of the resource.
+var deniedAPIs = []struct {
+	err  error
+	keys []kmsg.Key
+}{
+	{kerr.GroupAuthorizationFailed, []kmsg.Key{
+		kmsg.OffsetFetch, kmsg.FindCoordinator, kmsg.JoinGroup, kmsg.Heartbeat, kmsg.LeaveGroup, kmsg.SyncGroup, kmsg.DescribeGroups, kmsg.DeleteGroups,
+		kmsg.OffsetDelete, kmsg.ConsumerGroupHeartbeat, kmsg.ConsumerGroupDescribe, kmsg.StreamsGroupHeartbeat, kmsg.StreamsGroupDescribe,
+		kmsg.ShareGroupHeartbeat, kmsg.ShareGroupDescribe, kmsg.ShareFetch, kmsg.ShareAcknowledge, kmsg.DescribeShareGroupOffsets,
+		kmsg.AlterShareGroupOffsets, kmsg.DeleteShareGroupOffsets,
+	}},
+	{kerr.TransactionalIDAuthorizationFailed, []kmsg.Key{
+		kmsg.InitProducerID, kmsg.AddPartitionsToTxn, kmsg.AddOffsetsToTxn, kmsg.EndTxn, kmsg.TxnOffsetCommit, kmsg.DescribeTransactions,
+	}},
+	{kerr.ClusterAuthorizationFailed, []kmsg.Key{
+		kmsg.WriteTxnMarkers, kmsg.AlterReplicaLogDirs, kmsg.DescribeLogDirs, kmsg.ElectLeaders, kmsg.AlterPartitionAssignments,
+		kmsg.ListPartitionReassignments, kmsg.DescribeClientQuotas, kmsg.DescribeUserSCRAMCredentials, kmsg.AlterUserSCRAMCredentials,
+		kmsg.DescribeQuorum, kmsg.UpdateFeatures, kmsg.UnregisterBroker, kmsg.ListConfigResources, kmsg.AddRaftVoter, kmsg.RemoveRaftVoter,
+		kmsg.InitializeShareGroupState, kmsg.ReadShareGroupState, kmsg.WriteShareGroupState, kmsg.DeleteShareGroupState, kmsg.ReadShareGroupStateSummary,
+	}},
+}
+
+// drawDenied returns a request of deniedAPIs in a version that addr offers, and its error. It returns nil if there is none.
+func drawDenied(t *task.T, e *client.Env, addr string) (kmsg.Request, error) {
+	apis := oneOf(e.Rand, deniedAPIs[0], deniedAPIs[0], deniedAPIs[1], deniedAPIs[2], deniedAPIs[2])
+	key := oneOf(e.Rand, apis.keys...)
+	offered, _ := dial.Once(t, e, addr, &kmsg.ApiVersionsRequest{}).(*kmsg.ApiVersionsResponse)
+	for _, k := range cmp.Or(offered, &kmsg.ApiVersionsResponse{}).ApiKeys {
+		if req := key.Request(); k.ApiKey == req.Key() {
+			fill(reflect.ValueOf(req).Elem())
+			req.SetVersion(k.MinVersion + int16(e.Rand.IntN(int(min(k.MaxVersion, req.MaxVersion())-k.MinVersion)+1)))
+			switch {
+			case key == kmsg.AddPartitionsToTxn && req.GetVersion() >= 4: // only brokers send these versions
+				return req, kerr.ClusterAuthorizationFailed
+			case key == kmsg.DescribeLogDirs: // older versions have no error code
+				req.SetVersion(max(req.GetVersion(), 3))
+			}
+			return req, apis.err
+		}
+	}
+	return nil, nil
+}
+
+// fill sets every string in a request to forbiddenName, and gives every list one element.
+func fill(v reflect.Value) {
+	switch v.Kind() {
+	case reflect.String:
+		v.SetString(forbiddenName)
+	case reflect.Pointer:
+		v.Set(reflect.New(v.Type().Elem()))
+		fill(v.Elem())
+	case reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+		fill(v.Index(0))
+	case reflect.Struct:
+		for i := range v.NumField() {
+			if v.Field(i).CanSet() {
+				fill(v.Field(i))
+			}
+		}
+	}
+}
+
 func (w *acls) sendForbidden(t *task.T, e *client.Env, addr string) {
-	req := oneOf(e.Rand, forbiddenRequests(oneOf(e.Rand, w.r.Topics...), t.UnixMilli())...)
+	req, denial := drawDenied(t, e, addr)
+	expected := []error{denial}
+	if req == nil || e.Rand.IntN(3) == 0 {
+		req = oneOf(e.Rand, forbiddenRequests(oneOf(e.Rand, w.r.Topics...), t.UnixMilli())...)
+		expected = []error{kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.UnknownTopicID}
+	}
 	resp := dial.Once(t, w.asTenant(e), addr, req)
 	if resp == nil {
 		return
 	}
-	expected := []error{kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.UnknownTopicID}
 	switch kmsg.Key(req.Key()) {
-	case kmsg.CreateTopics, kmsg.DeleteTopics, kmsg.IncrementalAlterConfigs, kmsg.CreateACLs, kmsg.AlterClientQuotas:
+	case kmsg.CreateTopics, kmsg.DeleteTopics, kmsg.IncrementalAlterConfigs, kmsg.CreateACLs, kmsg.AlterClientQuotas, kmsg.ElectLeaders,
+		kmsg.AlterPartitionAssignments, kmsg.ListPartitionReassignments, kmsg.AlterUserSCRAMCredentials, kmsg.DescribeQuorum, kmsg.UpdateFeatures,
+		kmsg.UnregisterBroker, kmsg.AddRaftVoter, kmsg.RemoveRaftVoter:
 		// These requests are authorized by the controller. They may fail before that, if the controller is unreachable
 		// or has lost its metadata disk.
 		expected = append(expected, kerr.RequestTimedOut, kerr.NotController, kerr.KafkaStorageError)
