@@ -246,7 +246,7 @@ func (w *writer) checkFetched(batches []byte, next int64, latest, upTo int32) (i
 // takeRun returns the leading batches that fit into one segment and its indexes, and always at least one.
 // Segments therefore roll where they would if the batches were appended one by one.
 func (w *writer) takeRun(rest []byte, cfg *Config) (run []byte, first, last int64, count int, maxTs int64) {
-	s := w.active()
+	s, end := w.active(), w.LogEndOffset()
 	room, fill := int64(cfg.SegmentBytes)-s.Size(), s.Fill()
 	if h, _ := segment.ParseBatch(rest); int64(h.Size()) > room || s.Full() {
 		room, fill = int64(cfg.SegmentBytes), segment.NewFill() // the first batch does not fit, so the run will start a new segment
@@ -254,7 +254,7 @@ func (w *writer) takeRun(rest []byte, cfg *Config) (run []byte, first, last int6
 	n := 0
 	for n < len(rest) {
 		h, _ := segment.ParseBatch(rest[n:])
-		if count > 0 && (int64(n+h.Size()) > room || s.FullAt(&fill)) {
+		if count > 0 && (int64(n+h.Size()) > room || s.FullAt(&fill) || h.LastOffset()-end > 1<<31-1) {
 			break
 		}
 		fill.Note(int64(h.Size()), h.MaxTimestamp, cfg.IndexIntervalBytes)

@@ -12,16 +12,31 @@ func (w *writer) rollIfDue(t *task.T, first, last, timestamp, size int64, cfg *C
 	have, fill := s.Size(), s.Fill()
 	switch {
 	case !s.Fits(last):
-		if have == 0 {
-			return w.replaceEmpty(t, first)
-		}
-		return w.roll(t, w.rollBase(first, last))
+		return w.rollFar(t, first, last)
 	case have == 0:
 		return nil
 	case w.outgrown(s, have+size, &fill, timestamp, t.UnixMilli(), cfg):
 		return w.roll(t, w.rollBase(first, last))
 	}
 	return nil
+}
+
+// rollFar starts a segment for the offsets [first, last], which are too far from the active segment's base. That may
+// leave a gap between two segments. Recovery accepts a wide gap even if a crash has lost records before it, so those
+// are synced first. It takes a narrower gap for a lost tail, unless the summary of the segment before it is stored.
+func (w *writer) rollFar(t *task.T, first, last int64) error {
+	err := w.syncAll(t)
+	switch {
+	case err != nil:
+	case w.active().Size() == 0:
+		err = w.replaceEmpty(t, first)
+	default:
+		err = w.roll(t, w.rollBase(first, last))
+	}
+	if segs := *w.segs.Load(); err == nil && len(segs) > 1 {
+		err = w.syncer.awaitSealed(t, segs[len(segs)-2])
+	}
+	return err
 }
 
 // outgrown reports whether the log must roll before appending a batch to segment s. The reasons are that s
@@ -97,7 +112,7 @@ func (w *writer) roll(t *task.T, base int64) (err error) {
 		// The disk had no room for the summaries file, which describes the sealed segments. Without that file,
 		// recovery cannot tell whether a gap after the old segment is an unsynced tail that a crash lost, or a missing
 		// segment. Rule out the former by syncing the old segment now. A sync needs no free space.
-		if err := w.syncer.until(t, func() bool { return w.synced >= w.leo.offset && !w.namesDirty && !w.syncer.syncing }); err != nil {
+		if err := w.syncAll(t); err != nil {
 			return err
 		}
 	}
@@ -132,6 +147,11 @@ func (w *writer) roll(t *task.T, base int64) (err error) {
 	return nil
 }
 
+// syncAll makes the log's records and the names of its segments durable.
+func (w *writer) syncAll(t *task.T) error {
+	return w.syncer.until(t, func() bool { return w.synced >= w.leo.offset && !w.namesDirty && !w.syncer.syncing })
+}
+
 // addSegment publishes a copy of the log's segment list with s appended. The caller holds mu.
 func (w *writer) addSegment(s *segment.Segment) {
 	old := *w.segs.Load()
@@ -161,12 +181,15 @@ func (w *writer) replaceEmpty(t *task.T, base int64) error {
 	old := *w.segs.Load()
 	gone := old[len(old)-1]
 	list := append(append(make([]*segment.Segment, 0, len(old)), old[:len(old)-1]...), s)
+	if len(list) > 1 { // the previous segment needs a summary with its new end
+		w.sealedDirty = append(w.sealedDirty, list[len(list)-2])
+	}
 	w.namesDirty = true
 	w.segs.Store(&list)
 	w.truncations++
 	w.leo = position{max(w.leo.offset, base), base, 0}
 	if len(list) == 1 && w.start >= gone.Base {
-		w.start = max(w.start, base)
+		w.start, w.hw, w.lso = base, w.leo, w.leo
 	}
 	w.mu.Unlock()
 	if err := w.folder.Discard(t, gone, true); err != nil {

@@ -1,0 +1,48 @@
+package storage
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+	"slices"
+	"testing"
+
+	"seedlog/clock/task"
+	"seedlog/storage/record"
+)
+
+// A follower copies batches whose offsets do not fit one segment. A power loss may cut the log, but must leave no hole
+// and keep what was synced.
+func TestAFollowerCopiesWideOffsetGaps(t *testing.T) {
+	batchAt := func(offset int64) []byte {
+		return keyedBatch(1, func(o *record.Options) { o.BaseOffset, o.LeaderEpoch = offset, 0 }, "a=1", "b=1", "c=1", "d=1", "e=1")
+	}
+	for _, far := range []int64{math.MaxInt32, math.MaxInt32 + 1, 1 << 33} {
+		for variant := range 160 {
+			t.Run(fmt.Sprint(far, "/", variant), func(t *testing.T) {
+				m, cfg := newMachine(t, uint64(variant)), Config{Compact: true, SegmentBytes: 1 << 20}
+				near, rolled, synced := variant&1 != 0, variant&2 != 0, variant&4 != 0
+				var want []byte
+				m.boot(func(t *task.T, env Env) {
+					l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, cfg))
+					if near {
+						must(l.AppendFollower(t, keyedBatch(1, func(o *record.Options) { o.LeaderEpoch = 0 }, "a=0")))
+					}
+					if rolled {
+						check(l.Roll(t))
+					}
+					must(l.AppendFollower(t, slices.Concat(batchAt(far), batchAt(3*far))))
+					ensure(l.Offsets().HighWatermark >= l.LogStartOffset(), "the offsets are out of order: %+v", l.Offsets())
+					if want = readAll(t, l, ToLogEnd); synced {
+						check(l.Flush(t))
+					}
+				})
+				m.d.PowerLoss()
+				m.load(cfg, func(t *task.T, l *Log) {
+					got := readAll(t, l, ToLogEnd)
+					ensure(bytes.HasPrefix(want, got) && (!synced || len(got) == len(want)), "recovered %d of %d bytes", len(got), len(want))
+				})
+			})
+		}
+	}
+}
