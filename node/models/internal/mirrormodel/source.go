@@ -1,17 +1,15 @@
 package mirrormodel
 
 import (
-	"encoding/binary"
-	"hash/crc32"
 	"slices"
 	"strconv"
 
-	"github.com/klauspost/compress/snappy"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/node/internal/mirroring/plan"
 	"seedlog/node/meta"
+	"seedlog/sim/model"
 	"seedlog/storage/record"
 )
 
@@ -77,46 +75,20 @@ func (s *source) clean(broker int32, nowMs int64) {
 // fetch returns up to n batches. In the current format, each has one record.
 func (s *source) fetch(broker int32, from int64, n int) (batches []byte) {
 	for rest, size := s.replicas[broker], 0; len(rest) > 0 && n > 0; rest = rest[size:] {
-		e := rest[0]
-		for size = 1; size < len(rest) && e.wrapper >= 0 && rest[size].wrapper == e.wrapper; {
-			size++
+		e, records := rest[0], []record.Record(nil)
+		for size = 0; size < len(rest) && (size == 0 || e.wrapper >= 0 && rest[size].wrapper == e.wrapper); size++ {
+			records = append(records, record.Record{Offset: rest[size].offset, Key: []byte(rest[size].key), Value: append([]byte(nil), rest[size].value...)})
 		}
-		switch {
-		case rest[size-1].offset < from:
+		if rest[size-1].offset < from {
 			continue
-		case s.magic == record.MagicV2:
-			batches, _ = record.AppendBatch(batches, record.NewOptions(e.offset), nil, record.Record{Key: []byte(e.key), Value: e.bytes()})
-		case e.wrapper < 0:
-			batches = s.appendMessage(batches, e.offset, record.None, []byte(e.key), e.bytes())
-		default:
-			batches = s.appendWrapper(batches, rest[:size])
 		}
-		n--
+		if n--; s.magic == record.MagicV2 {
+			batches, _ = record.AppendBatch(batches, record.NewOptions(e.offset), nil, records...)
+		} else {
+			batches = model.AppendMessages(batches, s.magic, e.wrapper >= 0, records...)
+		}
 	}
 	return batches
-}
-
-func (e entry) bytes() []byte { return append([]byte(nil), e.value...) }
-
-// appendWrapper appends a compressed message with the offset of its last record. The inner offsets are relative in
-// format 1 (KIP-31).
-func (s *source) appendWrapper(to []byte, entries []entry) []byte {
-	var inner []byte
-	for _, e := range entries {
-		inner = s.appendMessage(inner, e.offset-int64(s.magic)*e.wrapper, record.None, []byte(e.key), e.bytes())
-	}
-	return s.appendMessage(to, entries[len(entries)-1].offset, record.Snappy, nil, snappy.Encode(nil, inner))
-}
-
-// appendMessage appends a message of format 0 or 1.
-func (s *source) appendMessage(to []byte, offset int64, codec record.Codec, key, value []byte) []byte {
-	b := (&kmsg.MessageV0{Offset: offset, Attributes: int8(codec), Key: key, Value: value}).AppendTo(nil)
-	if s.magic == 1 {
-		b = (&kmsg.MessageV1{Offset: offset, Magic: 1, Attributes: int8(codec), Key: key, Value: value}).AppendTo(nil)
-	}
-	binary.BigEndian.PutUint32(b[8:], uint32(len(b)-12))
-	binary.BigEndian.PutUint32(b[12:], crc32.ChecksumIEEE(b[16:]))
-	return append(to, b...)
 }
 
 // view returns the metadata that a broker with current knowledge has.

@@ -30,6 +30,9 @@ func runCompaction(t *model.T) {
 	for i := range rounds {
 		rounds[i] = keyedRound{Writes: drawWrites(t.Rand, -3, 6), CrashAt: t.Rand.IntN(100), RecoveryCrash: t.Rand.IntN(30), PowerLoss: t.Rand.IntN(2) == 0}
 	}
+	if t.OneIn(3, "old formats") {
+		k.boot(0, false, func(tk *task.T, l *storage.Log, _ *int) { k.inherit(tk, l, drawWrites(t.Rand, -3, 6)) })
+	}
 	k.run(rounds)
 }
 
@@ -74,6 +77,12 @@ func readCommitted(t *task.T, l *storage.Log) (out []keyed) {
 		expect("the read returns a batch", f.Size > 0, true)
 		b := fetchedBytes(t, &f)
 		aborted := map[int64]bool{}
+		for m, err := record.ParseMessage(b); err == nil; m, err = record.ParseMessage(b) { // the loop below stops at these formats
+			for _, r := range must(m.Records(nil, 0)) {
+				out = append(out, keyed{r.Offset, string(r.Key), string(r.Value)})
+			}
+			at, b = m.Offset+1, b[m.Size:]
+		}
 		for it := record.NewBatches(b); it.Next(); at = it.Header().NextOffset() {
 			h := it.Header()
 			check(record.CheckCRC(it.Bytes()))
@@ -140,6 +149,35 @@ type keyedModel struct {
 	producersExpired bool // see compactAsKafka
 }
 
+// inherit fills an empty log with messages of formats 0 and 1, as a follower of Kafka gets them. They have no leader
+// epoch, and only format 1 has timestamps.
+func (k *keyedModel) inherit(t *task.T, l *storage.Log, writes []keyedWrite) {
+	firstTimed := int64(-1)
+	for i, w := range writes {
+		magic, records := int8(2*i/len(writes)), []record.Record(nil)
+		if magic == 1 && firstTimed < 0 {
+			firstTimed = k.end
+		}
+		for _, key := range w.Keys {
+			r := k.next(key)
+			records, k.committed = append(records, record.Record{Offset: r.offset, Timestamp: t.UnixMilli(), Key: []byte(r.key), Value: append([]byte(nil), r.value...)}), append(k.committed, r)
+		}
+		must(l.AppendFollower(t, model.AppendMessages(nil, magic, w.Snappy, records...)))
+	}
+	check(l.Flush(t))
+	k.compare(t, l)
+	expect("first offset with a timestamp", must(l.OffsetForTime(t, 0)).Offset, firstTimed)
+}
+
+// next returns the next record, which is a tombstone if key is negative.
+func (k *keyedModel) next(key int) keyed {
+	r := keyed{offset: k.end, key: strings.Repeat("key-", max(key, -key)+1)}
+	if k.end++; key >= 0 {
+		r.value = fmt.Sprint(r.offset)
+	}
+	return r
+}
+
 func (k *keyedModel) write(t *task.T, l *storage.Log, w keyedWrite) {
 	k.m.t.Logf("write at %d: %+v", k.end, w)
 	if w.NewEpoch {
@@ -147,10 +185,7 @@ func (k *keyedModel) write(t *task.T, l *storage.Log, w keyedWrite) {
 	}
 	var pairs []string
 	for _, key := range w.Keys {
-		r := keyed{offset: k.end, key: strings.Repeat("key-", max(key, -key)+1)}
-		if k.end++; key >= 0 {
-			r.value = fmt.Sprint(r.offset)
-		}
+		r := k.next(key)
 		pairs, k.open[w.Producer] = append(pairs, r.key+"="+r.value), append(k.open[w.Producer], r)
 	}
 	must(l.Append(t, k.epoch, keyedBatch(t.UnixMilli(), func(o *record.Options) {

@@ -14,7 +14,7 @@ import (
 	"seedlog/sim/simdisk"
 	"seedlog/sim/trace"
 	"seedlog/storage"
-	"seedlog/storage/record"
+	"seedlog/storage/internal/segment"
 )
 
 const logDir, logFolder = "/data/logs", "/data/logs/a-0"
@@ -114,11 +114,9 @@ func readAll(t *task.T, l *storage.Log, bound storage.Bound) []byte {
 	at := l.LogStartOffset()
 	for {
 		b := must(l.ReadInto(t, at, 1<<20, bound, true, nil))
-		it := record.NewBatches(b)
 		before := at
-		for it.Next() {
-			at = it.Header().NextOffset()
-			out = append(out, it.Bytes()...)
+		for h, one, err := segment.CutStored(b); err == nil; h, one, err = segment.CutStored(b) {
+			at, out, b = h.NextOffset(), append(out, one...), b[len(one):]
 		}
 		if at == before {
 			return out

@@ -3,6 +3,7 @@ package logmodel
 import (
 	"bytes"
 	"errors"
+	"math"
 	"slices"
 
 	"seedlog/clock/task"
@@ -138,7 +139,7 @@ func (p process) appendInvalid() {
 	b := p.newBatch(nil)
 	record.Stamp(b, p.end, p.epoch)
 	var err error
-	switch model.Pick(p.mc.t, "flaw", []string{"fenced", "later epoch", "overlap", "checksum"}) {
+	switch model.Pick(p.mc.t, "flaw", []string{"fenced", "later epoch", "overlap", "checksum", "earlier epoch", "too large", "mirrored"}) {
 	case "fenced":
 		p.epoch++
 		p.l.Fence(p.t, p.epoch)
@@ -149,6 +150,17 @@ func (p process) appendInvalid() {
 	case "overlap":
 		record.Stamp(b, p.end-1, p.epoch)
 		_, err = p.l.AppendFollower(p.t, b)
+	case "earlier epoch":
+		if p.l.LatestEpoch() < 1 {
+			return
+		}
+		record.Stamp(b, p.end, p.l.LatestEpoch()-1)
+		_, err = p.l.AppendFollower(p.t, b)
+	case "too large":
+		_, err = p.l.Append(p.t, p.epoch, batchOf(1, int(p.cfg.SegmentBytes), p.ts, nil), storage.Client)
+	case "mirrored": // a mirror's batches must continue its log
+		record.Stamp(b, p.end+1, p.epoch)
+		_, err = p.l.AppendMirrored(p.t, p.epoch, b)
 	case "checksum":
 		b[len(b)-1]++
 		_, err = p.l.AppendFollower(p.t, b)
@@ -190,6 +202,11 @@ func (p process) truncate() {
 	if live := p.live(); len(live) > 0 {
 		end = live[len(live)-1].NextOffset()
 	}
+	for _, f := range p.mc.d.List(logFolder) { // as in Kafka, an emptied segment stays, even if it begins after a gap
+		if base, ok := layout.OffsetName(f.Name, layout.LogSuffix); ok && base <= at {
+			end = max(end, base)
+		}
+	}
 	p.cut(end)
 	p.forgetIfEmpty()
 }
@@ -220,7 +237,7 @@ func (m *spec) follow(t *task.T, l *storage.Log) {
 	at := m.end
 	for range 1 + m.r.IntN(4) {
 		if m.cfg.Compact && m.r.IntN(3) == 0 {
-			at += int64(m.r.IntN(3))
+			at += []int64{1, 1, 2, 2, math.MaxInt32 - 2, 1 << 32}[m.r.IntN(6)] // a segment's offsets must fit in 31 bits
 		}
 		if m.r.IntN(5) == 0 {
 			m.epoch++
@@ -231,12 +248,16 @@ func (m *spec) follow(t *task.T, l *storage.Log) {
 		at = h.NextOffset()
 		all = append(all, b...)
 	}
+	empty := len(m.live()) == 0
 	m.add(all)
 	torn := m.newBatch(nil)
 	record.Stamp(torn, at, m.epoch)
 	info := must(l.AppendFollower(t, append(bytes.Clone(all), torn[:m.r.IntN(len(torn))]...)))
 	if info.LastOffset != m.end-1 {
 		failf("followed to %d, %v", info.LastOffset, m)
+	}
+	if empty && l.LogStartOffset() == info.BaseOffset { // an empty log may start again after the gap
+		m.drop(info.BaseOffset)
 	}
 }
 
