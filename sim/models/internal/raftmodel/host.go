@@ -35,6 +35,7 @@ type envelope struct {
 	reply    *raft.Reply  // set in a response
 	records  []entry
 	snap     *snapshot
+	invalid  bool // the request must be refused
 }
 
 type cluster struct {
@@ -438,6 +439,9 @@ func (n *node) answer(a raft.Answer) {
 			back.reply.Code = 98 // SNAPSHOT_NOT_FOUND
 		}
 		back.snap = n.disk.snap
+	}
+	if q.invalid && a.Reply.Code == 0 {
+		n.m.t.Fatalf("node %d accepts %T%+v", n.key.ID, q.body, q.body)
 	}
 	if q.from == 0 { // the request came from an administrator, not from a node
 		n.m.t.Reach(fmt.Sprintf("%T=%d", q.body, a.Reply.Code))

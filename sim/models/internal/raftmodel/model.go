@@ -251,8 +251,15 @@ func (m *cluster) admin() {
 	if m.level == 0 && m.rnd.IntN(3) == 0 {
 		body = raft.RaiseVersion{Epoch: leader.core.Epoch(), Version: 1, ValidateOnly: m.rnd.IntN(5) == 0}
 	}
+	epoch, v := leader.core.Epoch(), who.voter()
+	invalid := m.t.Spoil(6, // KIP-853 and KIP-630 refuse these in every state
+		func() { body = raft.AddVoter{Voter: raft.Voter{Key: who.key}} },
+		func() { body = raft.UpdateVoter{Epoch: epoch, Voter: raft.Voter{Key: who.key, MaxKRaftVersion: 1}} },
+		func() { v.Key.ID = 99; body = raft.UpdateVoter{Epoch: epoch, Voter: v} },
+		func() { body = raft.RaiseVersion{Epoch: epoch, Version: []int16{-1, 2}[m.rnd.IntN(2)]} },
+		func() { body = raft.FetchSnapshot{Epoch: epoch, Replica: who.key, Position: -1} })
 	leader.nextID++
-	leader.pending[leader.nextID] = envelope{body: body}
+	leader.pending[leader.nextID] = envelope{body: body, invalid: invalid}
 	leader.step(raft.Request{ID: leader.nextID, Body: body}, nil)
 }
 
