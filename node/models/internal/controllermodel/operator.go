@@ -186,9 +186,6 @@ func (m *machine) validateAssignment() {
 // unregister unregisters a stopped, fenced broker.
 func (m *machine) unregister() {
 	id := m.broker()
-	if model.Range(m.t, "really", 0, 3) > 0 {
-		return
-	}
 	if b := m.image.Broker(id); b == nil || !b.Fenced || m.nodes[id].running {
 		return
 	}

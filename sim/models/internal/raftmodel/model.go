@@ -92,7 +92,7 @@ func (n *node) arrived(e envelope) {
 		return
 	}
 	id := n.install.ID
-	if e.reply.Code != 0 {
+	if e.reply.Code != 0 || !n.m.calm && n.m.rnd.IntN(5) == 0 { // the download may also fail on the disk
 		n.install = nil
 		n.step(raft.SnapshotFailed{ID: id}, nil)
 		return
