@@ -15,11 +15,12 @@ import (
 
 // CreateStreams creates g as a streams group. It returns false if the cluster does not support streams groups.
 // Subtopology i reads Topics[i]. Subtopology 0 also has a changelog topic, which the coordinator creates.
+// In half of the groups it joins its source with a repartition topic that subtopology 1 writes.
 func (g *Group) CreateStreams(t *task.T, e *client.Env) bool {
-	g.streams, g.History.Group = true, "streams"+idSuffix
+	g.streams, g.repartitions, g.History.Group = true, e.Rand.IntN(2) == 0, "streams"+idSuffix
 	m := &thread{member: &member{link: &link{Env: e, key: g.History.Group}, g: g, id: "first"}}
 	defer m.close()
-	for !t.Stopping() && !m.succeeds(t, commitRequest(m.key, 0, partition{g.Topics[0], 0})) {
+	for !t.Stopping() && !m.succeeds(t, commitRequest(m.key, 0, partition{Topic: g.Topics[0]})) {
 		m.sleep(t, time.Second)
 	}
 	g.created = int64(e.Rec.Stamp())
@@ -118,6 +119,7 @@ func (th *thread) heartbeat(withTasks bool) *kmsg.StreamsGroupHeartbeatRequest {
 	req.RebalanceTimeoutMillis, req.ProcessID = int32(2*th.g.Session.Milliseconds()), &th.process
 	req.UserEndpoint = &kmsg.StreamsGroupHeartbeatRequestUserEndpoint{Host: th.process, Port: 80}
 	req.TaskOffsets = []kmsg.TaskOffset{{SubtopologyID: "0", Partition: th.Rand.Int32N(4), Offset: th.Rand.Int64N(9)}}
+	req.ClientTags = []kmsg.StreamsGroupHeartbeatRequestClientTag{{Key: "zone", Value: th.process}}
 	req.Topology = new(kmsg.StreamsGroupHeartbeatRequestTopology)
 	for i, topic := range th.g.Topics {
 		sub := kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{SubtopologyID: strconv.Itoa(i), SourceTopics: []string{topic.Name}}
@@ -126,13 +128,18 @@ func (th *thread) heartbeat(withTasks bool) *kmsg.StreamsGroupHeartbeatRequest {
 		}
 		req.Topology.Subtopologies = append(req.Topology.Subtopologies, sub)
 	}
+	if subs := req.Topology.Subtopologies; th.g.repartitions {
+		const name = "streams-repartition"
+		subs[1].RepartitionSinkTopics, subs[0].RepartitionSourceTopics = []string{name}, []kmsg.TopicInfo{{Topic: name, ReplicationFactor: th.g.Topics[0].Replication}}
+		subs[0].CopartitionGroups = []kmsg.StreamsGroupHeartbeatRequestTopologySubtopologyCopartitionGroup{{SourceTopics: []int16{0}, RepartitionSourceTopics: []int16{0}}}
+	}
 	return req
 }
 
 func (th *thread) tasksOf(partitions []partition) []kmsg.TaskIDs {
 	tasks := []kmsg.TaskIDs{}
 	for _, p := range partitions {
-		tasks = append(tasks, kmsg.TaskIDs{SubtopologyID: strconv.Itoa(slices.Index(th.g.Topics, p.topic)), Partitions: []int32{p.index}})
+		tasks = append(tasks, kmsg.TaskIDs{SubtopologyID: strconv.Itoa(slices.Index(th.g.Topics, p.Topic)), Partitions: []int32{p.Index}})
 	}
 	return tasks
 }
@@ -140,7 +147,7 @@ func (th *thread) tasksOf(partitions []partition) []kmsg.TaskIDs {
 func (th *thread) partitionsOf(tasks []kmsg.TaskIDs) (partitions []partition) {
 	for _, ids := range tasks {
 		for _, index := range ids.Partitions {
-			partitions = append(partitions, partition{th.g.Topics[ids.SubtopologyID[0]-'0'], index})
+			partitions = append(partitions, partition{Topic: th.g.Topics[ids.SubtopologyID[0]-'0'], Index: index})
 		}
 	}
 	return partitions

@@ -9,6 +9,7 @@ import (
 
 	"seedlog/node/internal/mirroring/plan"
 	"seedlog/node/meta"
+	"seedlog/sim/model"
 	"seedlog/storage/record"
 )
 
@@ -26,6 +27,8 @@ type entry struct {
 	key, value string
 	// cleanedMs is when a replica's cleaner first kept the tombstone, or 0.
 	cleanedMs int64
+	// wrapper is the offset at which the record's compressed message began, or -1.
+	wrapper int64
 }
 
 // source is a compacted partition whose replicas have all records, but run Kafka's cleaner at their own times.
@@ -34,12 +37,13 @@ type source struct {
 	replicas      [brokers][]entry
 	down          [brokers]bool
 	leader, epoch int32
+	magic         int8 // the record format
 }
 
 func (s *source) end() int64 { return int64(len(s.written)) }
 
-func (s *source) write(key string, tombstone bool) {
-	e := entry{offset: s.end(), key: key}
+func (s *source) write(key string, tombstone bool, wrapper int64) {
+	e := entry{offset: s.end(), key: key, wrapper: wrapper}
 	if !tombstone {
 		e.value = strconv.FormatInt(e.offset, 10)
 	}
@@ -68,14 +72,20 @@ func (s *source) clean(broker int32, nowMs int64) {
 	s.replicas[broker] = kept
 }
 
-// fetch returns up to n batches of one record each.
+// fetch returns up to n batches. In the current format, each has one record.
 func (s *source) fetch(broker int32, from int64, n int) (batches []byte) {
-	for _, e := range s.replicas[broker] {
-		if r := (record.Record{Key: []byte(e.key)}); e.offset >= from && n > 0 {
-			if n--; e.value != "" {
-				r.Value = []byte(e.value)
-			}
-			batches, _ = record.AppendBatch(batches, record.NewOptions(e.offset), nil, r)
+	for rest, size := s.replicas[broker], 0; len(rest) > 0 && n > 0; rest = rest[size:] {
+		e, records := rest[0], []record.Record(nil)
+		for size = 0; size < len(rest) && (size == 0 || e.wrapper >= 0 && rest[size].wrapper == e.wrapper); size++ {
+			records = append(records, record.Record{Offset: rest[size].offset, Key: []byte(rest[size].key), Value: append([]byte(nil), rest[size].value...)})
+		}
+		if rest[size-1].offset < from {
+			continue
+		}
+		if n--; s.magic == record.MagicV2 {
+			batches, _ = record.AppendBatch(batches, record.NewOptions(e.offset), nil, records...)
+		} else {
+			batches = model.AppendMessages(batches, s.magic, e.wrapper >= 0, records...)
 		}
 	}
 	return batches

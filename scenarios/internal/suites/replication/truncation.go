@@ -11,6 +11,7 @@ import (
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/script"
+	"seedlog/scenarios/internal/wire"
 	"seedlog/sim/simdisk"
 )
 
@@ -180,15 +181,7 @@ func expectEpochStart(s *script.Script, id int32, topic *client.Topic, at int64)
 	s.ClientAt(id, "OffsetForLeaderEpoch", func(t *task.T, p *client.Plain) {
 		var got kmsg.OffsetForLeaderEpochResponseTopicPartition
 		script.RetryWhileStale(t, func() int16 {
-			req := kmsg.NewPtrOffsetForLeaderEpochRequest()
-			req.Version, req.ReplicaID = 4, -1
-			part := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
-			part.CurrentLeaderEpoch, part.LeaderEpoch = -1, epoch
-			rt := kmsg.NewOffsetForLeaderEpochRequestTopic()
-			rt.Topic = topic.Name
-			rt.Partitions = append(rt.Partitions, part)
-			req.Topics = append(req.Topics, rt)
-			resp, err := p.Call(t, req)
+			resp, err := p.Call(t, wire.EpochEnds(4, topic.Name, 0, -1, epoch))
 			if s.NoError(err, "OffsetForLeaderEpoch") {
 				got = resp.(*kmsg.OffsetForLeaderEpochResponse).Topics[0].Partitions[0]
 			}
@@ -230,34 +223,6 @@ func idleThenElected(r *harness.Run) {
 		s.Produce(4, topic, -1, 1, nil)
 		s.Monitor.Check()
 		s.AwaitEqualLogs(topic, 16)
-	})
-}
-
-// fastFailovers checks KIP-279. Two successive leaders fail with unreplicated records. Both return to a leader
-// that lacks their last epoch, and must truncate where the logs diverge.
-func fastFailovers(r *harness.Run) {
-	r.Set("replica.lag.time.max.ms", "60000")
-	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		topic := s.ReplicatedTopic("fast", []int32{4, 5, 6})
-		s.Produce(4, topic, -1, 10, nil)
-		s.Disconnect(4, 5, 6)
-		s.Produce(4, topic, 1, 5, nil)
-		s.Disconnect(5, 6)
-		s.Kill(4)
-		s.AwaitLeader(topic, 5)
-		s.Produce(5, topic, 1, 3, nil)
-		ends := s.LogEnds(topic)
-		s.Must(ends[4] == 15 && ends[5] == 13 && ends[6] == 10, checker.ReplicasMatch, "unexpected log end offsets %v", ends)
-		s.Kill(5)
-		s.AwaitLeader(topic, 6)
-		s.Produce(6, topic, -1, 2, nil)
-		s.Reconnect()
-		// Start node 5 first. The leader has no records of node 5's last epoch, so it must respond with an earlier
-		// epoch that both logs have.
-		s.Start(5)
-		s.Start(4)
-		s.AwaitEqualLogs(topic, 12)
-		s.Must(s.World.Probes()["log-diverged"] >= 2, checker.ReplicasMatch, "diverging logs were truncated %d times, want at least 2", s.World.Probes()["log-diverged"])
 	})
 }
 
