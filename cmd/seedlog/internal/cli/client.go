@@ -29,7 +29,9 @@ type ClientFlags struct {
 	command       *cobra.Command
 	brokersFlag   string // the name of the flag that sets Brokers
 	commandConfig string
-	configured    []kgo.Opt // the client options parsed from the commandConfig file, once it has been read
+	configured    []kgo.Opt              // the client options parsed from the commandConfig file, once it has been read
+	properties    map[string]string      // the properties of that file
+	claimed       func(name string) bool // reports whether the command itself uses a property; may be nil
 }
 
 // Register adds the flags to a command.

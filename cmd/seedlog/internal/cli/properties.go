@@ -87,6 +87,14 @@ func realPath(name string) (string, error) {
 	return filepath.EvalSymlinks(name)
 }
 
+// ClaimProperties returns the properties of --command-config, for a command that uses some of them itself. There
+// is no warning that these are ignored, provided that the command has not opened a client yet.
+func (f *ClientFlags) ClaimProperties(claimed func(name string) bool) (map[string]string, error) {
+	f.claimed = claimed
+	_, err := f.commandConfigOptions()
+	return f.properties, err
+}
+
 // commandConfigOptions returns the client options from the file that --command-config names. It caches the
 // result.
 func (f *ClientFlags) commandConfigOptions() ([]kgo.Opt, error) {
@@ -114,11 +122,12 @@ func (f *ClientFlags) commandConfigOptions() ([]kgo.Opt, error) {
 			if !f.command.Flags().Changed(f.brokersFlag) {
 				f.Brokers = config.SplitList(props[name])
 			}
+		case f.claimed != nil && f.claimed(name):
 		case name != "security.protocol" && family != "ssl" && family != "sasl" && family != "config":
 			f.command.PrintErrf("warning: %s: the property %q is ignored\n", f.commandConfig, file.Printable(name))
 		}
 	}
-	f.configured = append([]kgo.Opt{}, opts...)
+	f.configured, f.properties = append([]kgo.Opt{}, opts...), props
 	return f.configured, nil
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/schemas"
 )
 
 type consumeFlags struct {
@@ -29,6 +30,7 @@ type consumeFlags struct {
 	fromBeginning, exitAtEnd     bool
 	isolation, shareGroup        string
 	timeoutMs                    uint32
+	registry                     schemas.Flag
 }
 
 // ConsumeCommand returns `seedlog consume`.
@@ -39,7 +41,8 @@ func ConsumeCommand() *cobra.Command {
 		Short: "Print records",
 		Example: `  seedlog consume orders -o start -e
   seedlog consume orders -g billing -f '%t %p %o %k %v\n'
-  seedlog consume jobs --share-group workers`,
+  seedlog consume jobs --share-group workers
+  seedlog consume orders --schema-registry http://127.0.0.1:8081`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			topic, err := cli.TopicArg(args, f.topic)
@@ -50,6 +53,7 @@ func ConsumeCommand() *cobra.Command {
 		},
 	}
 	f.Register(c)
+	f.registry.Register(c)
 	cli.TopicFlag(c, &f.topic)
 	c.Flags().StringVarP(&f.group, "group", "g", "", "read as a member of this group and commit")
 	c.Flags().StringVar(&f.shareGroup, "share-group", "", "read as a member of this share group and accept what is printed")
@@ -86,20 +90,28 @@ func (f *consumeFlags) start() (kgo.Offset, error) {
 	return kgo.NewOffset().At(n), nil
 }
 
-// printer returns the function that formats a record.
-func (f *consumeFlags) printer(c *cobra.Command) (func([]byte, *kgo.Record) []byte, error) {
+// printer appends a formatted record to a buffer.
+type printer func([]byte, *kgo.Record) []byte
+
+// printer returns the printer that the flags select. Without a schema registry, decoder is nil.
+func (f *consumeFlags) printer(c *cobra.Command, decoder *recordDecoder) (printer, error) {
 	asJSON, err := f.JSON()
 	switch {
 	case err != nil:
 		return nil, err
 	case asJSON && c.Flags().Changed("output"):
 		return nil, cli.Usagef("--output and --format json exclude each other")
+	case asJSON && decoder != nil:
+		return decoder.appendJSON, nil
 	case asJSON:
 		return appendJSON, nil
 	}
 	layout, err := kgo.NewRecordFormatter(f.layout)
 	if err != nil {
 		return nil, cli.Usagef("-f: %v", err)
+	}
+	if decoder != nil {
+		return decoder.withLayout(layout.AppendRecord), nil
 	}
 	return layout.AppendRecord, nil
 }
@@ -109,7 +121,14 @@ func (f *consumeFlags) run(c *cobra.Command, topic string) error {
 	if err != nil {
 		return err
 	}
-	out, err := f.printer(c)
+	var decoder *recordDecoder
+	if registry, err := f.registry.Decoder(&f.ClientFlags); err != nil {
+		return err
+	} else if registry != nil {
+		decoder = newRecordDecoder(registry, c.ErrOrStderr())
+		defer decoder.summarize()
+	}
+	out, err := f.printer(c, decoder)
 	if err != nil {
 		return err
 	}
@@ -191,7 +210,7 @@ const stallCheckEvery = 500 * time.Millisecond
 
 // read prints records until the record limit, --timeout-ms or --exit-at-end stops it. `left` holds the offsets
 // that remain to be read, and is nil without --exit-at-end.
-func (f *consumeFlags) read(ctx context.Context, cl *kgo.Client, left *remaining, layout func([]byte, *kgo.Record) []byte, c *cobra.Command) error {
+func (f *consumeFlags) read(ctx context.Context, cl *kgo.Client, left *remaining, layout printer, c *cobra.Command) error {
 	w := bufio.NewWriterSize(c.OutOrStdout(), 64<<10)
 	var waited, idle time.Duration // time spent waiting for records: since the last stall check, and since the last record
 	printed := int64(0)

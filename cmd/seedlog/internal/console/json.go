@@ -5,6 +5,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/cmd/seedlog/internal/schemas"
 )
 
 // consumedRecord is one line of the output with --format json.
@@ -13,9 +15,15 @@ type consumedRecord struct {
 	Partition int32      `json:"partition"`
 	Offset    int64      `json:"offset"`
 	Timestamp int64      `json:"timestamp"` // in Unix milliseconds
-	Key       *jsonBytes `json:"key"`
-	Value     *jsonBytes `json:"value"`
+	Key       any        `json:"key"`
+	Value     any        `json:"value"`
 	Headers   []jsonPair `json:"headers,omitempty"`
+
+	// With --schema-registry, a key or value may have its schema, or the reason why it was not decoded.
+	KeySchema   *schemas.Schema `json:"keySchema,omitempty"`
+	ValueSchema *schemas.Schema `json:"valueSchema,omitempty"`
+	KeyError    string          `json:"keyError,omitempty"`
+	ValueError  string          `json:"valueError,omitempty"`
 }
 
 type jsonPair struct {
@@ -33,16 +41,29 @@ func (b jsonBytes) MarshalJSON() ([]byte, error) {
 	return json.Marshal(map[string][]byte{"base64": b})
 }
 
-func appendJSON(to []byte, r *kgo.Record) []byte {
-	bytes := func(b []byte) *jsonBytes {
-		if b == nil {
-			return nil
-		}
-		return (*jsonBytes)(&b)
+func nullable(b []byte) *jsonBytes {
+	if b == nil {
+		return nil
 	}
-	out := consumedRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UnixMilli(), Key: bytes(r.Key), Value: bytes(r.Value)}
+	return (*jsonBytes)(&b)
+}
+
+func (p decodedPart) jsonValue() any {
+	if p.schema != nil {
+		return json.RawMessage(p.bytes)
+	}
+	return nullable(p.bytes)
+}
+
+func appendJSON(to []byte, r *kgo.Record) []byte {
+	return appendParts(to, r, decodedPart{bytes: r.Key}, decodedPart{bytes: r.Value})
+}
+
+func appendParts(to []byte, r *kgo.Record, key, value decodedPart) []byte {
+	out := consumedRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UnixMilli(),
+		Key: key.jsonValue(), KeySchema: key.schema, KeyError: key.reason, Value: value.jsonValue(), ValueSchema: value.schema, ValueError: value.reason}
 	for _, h := range r.Headers {
-		out.Headers = append(out.Headers, jsonPair{h.Key, bytes(h.Value)})
+		out.Headers = append(out.Headers, jsonPair{h.Key, nullable(h.Value)})
 	}
 	line, err := json.Marshal(out)
 	if err != nil {

@@ -47,7 +47,7 @@ func isOtherGroupType(ctx context.Context, cl *kgo.Client, group string) bool {
 
 // readShared prints records as a member of a share group. It acknowledges the printed records as accepted, and
 // releases the other records that it acquired.
-func (f *consumeFlags) readShared(ctx context.Context, topic string, layout func([]byte, *kgo.Record) []byte, c *cobra.Command) error {
+func (f *consumeFlags) readShared(ctx context.Context, topic string, layout printer, c *cobra.Command) error {
 	var failed ackFailure
 	opts := []kgo.Opt{kgo.ShareGroup(f.shareGroup), kgo.ConsumeTopics(topic), kgo.BrokerMaxReadBytes(clientMaxBytes), kgo.ShareAckCallback(failed.note)}
 	if f.max > 0 { // acquire no more than f.max records, because an unprinted one would waste a delivery attempt

@@ -23,6 +23,7 @@ import (
 	"seedlog/cmd/internal/adapter/livenode"
 	"seedlog/cmd/internal/harness/child"
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/schemas"
 	"seedlog/cmd/seedlog/internal/ui"
 	"seedlog/node/config"
 )
@@ -37,6 +38,9 @@ type DevFlags struct {
 	http    string
 	ui      string
 	chaos   chaosFlags
+
+	registry schemas.Flag
+	decoder  *schemas.Decoder // for the console
 }
 
 // DevCommand returns `seedlog dev`.
@@ -74,11 +78,12 @@ whose address is in $SEEDLOG_BOOTSTRAP_SERVERS. The exit code is 1 if the comman
 	c.Flags().DurationVar(&f.restart, "restart", time.Second, "delay before a dead node is restarted; negative: never")
 	c.Flags().StringVar(&f.http, "http", devHTTPAddress, "host:port of node 1's metrics and health checks; empty: none")
 	c.Flags().StringVar(&f.ui, "ui", ui.DefaultAddress, "loopback host:port of the web console, or a free port if that one is taken; empty: none")
+	f.registry.Register(c)
 	f.chaos.register(c)
 	return c
 }
 
-func (f *DevFlags) run(c *cobra.Command) error {
+func (f *DevFlags) run(c *cobra.Command) (err error) {
 	if f.Nodes < 1 || f.Port < 1 || f.Port+2*f.Nodes > 65536 {
 		return cli.Usagef("--nodes %d and --port %d are invalid: at least one node is needed, and each uses two ports from 1 to 65535", f.Nodes, f.Port)
 	}
@@ -92,6 +97,9 @@ func (f *DevFlags) run(c *cobra.Command) error {
 		}
 	}
 	if err := f.chaos.check(c, f.Nodes); err != nil {
+		return err
+	}
+	if f.decoder, err = f.registry.Decoder(&cli.ClientFlags{}); err != nil {
 		return err
 	}
 	if c.Flags().NArg() > 0 {

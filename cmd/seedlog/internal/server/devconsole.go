@@ -17,7 +17,7 @@ func (f *DevFlags) startConsole(c *cobra.Command, stderr *syncPrinter, nodes []*
 	if f.ui == "" {
 		return func() {}
 	}
-	cfg.Address, cfg.Cluster = f.ui, &cli.ClientFlags{}
+	cfg.Address, cfg.Cluster, cfg.Decoder = f.ui, &cli.ClientFlags{}, f.decoder
 	for _, n := range nodes {
 		cfg.Cluster.Brokers = append(cfg.Cluster.Brokers, n.Broker)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/schemas"
 )
 
 // DefaultAddress is where the console listens unless a flag says otherwise.
@@ -25,6 +26,7 @@ const (
 // Command returns `seedlog ui`.
 func Command() *cobra.Command {
 	var f cli.ClientFlags
+	var registry schemas.Flag
 	var tokenFile string
 	cfg := Config{Cluster: &f}
 	c := &cobra.Command{
@@ -42,6 +44,9 @@ address other than loopback it needs --token-file. The browser then asks for the
 					return err
 				}
 			}
+			if cfg.Decoder, err = registry.Decoder(&f); err != nil {
+				return err
+			}
 			ctx, stop := cli.SignalContext(c.Context())
 			defer stop()
 			console, err := Listen(cfg)
@@ -53,6 +58,7 @@ address other than loopback it needs --token-file. The browser then asks for the
 		},
 	}
 	f.RegisterConnection(c)
+	registry.Register(c)
 	c.Flags().StringVar(&cfg.Address, "listen", DefaultAddress, "host:port of the console; port 0 picks a free one")
 	c.Flags().StringVar(&tokenFile, "token-file", "", "file with the token that visitors must give")
 	c.Flags().StringSliceVar(&cfg.Hosts, "allow-host", nil, "further host names by which browsers reach the console")

@@ -13,6 +13,7 @@ import (
 
 	"seedlog/cmd/internal/testkit/timeline"
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/schemas"
 )
 
 const (
@@ -37,6 +38,8 @@ type Config struct {
 	Timeline *timeline.Timeline
 	// Dial, if set, opens the connections to the brokers.
 	Dial dialFunc
+	// Decoder is nil without a schema registry.
+	Decoder *schemas.Decoder
 }
 
 // Console is a web console. It sends nothing to the cluster until the first page is requested.
@@ -93,7 +96,7 @@ func (c *Console) Serve(ctx context.Context) error {
 type loader func(context.Context, *page) (any, error)
 
 func (c *Console) routes() http.Handler {
-	mux, records := http.NewServeMux(), newBrowser()
+	mux, records := http.NewServeMux(), newBrowser(c.config.Decoder)
 	mux.Handle("GET /static/{file}", http.FileServerFS(static))
 	for _, route := range []struct {
 		path, section, template string

@@ -9,8 +9,6 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // recordLimits says how much of a record a page shows.
@@ -36,9 +34,9 @@ type recordRow struct {
 
 type header struct{ Key, Value payload }
 
-func newRecordRow(r *kgo.Record, outcome string, limits recordLimits) recordRow {
+func newRecordRow(r shownRecord, outcome string, limits recordLimits) recordRow {
 	row := recordRow{Partition: r.Partition, Offset: r.Offset, Time: r.Timestamp, Outcome: outcome,
-		Key: newPayload(r.Key, limits.keyBytes), Value: newPayload(r.Value, limits.valueBytes), MoreHeaders: max(len(r.Headers)-limits.headers, 0)}
+		Key: r.key.payload(r.Key, limits.keyBytes), Value: r.value.payload(r.Value, limits.valueBytes), MoreHeaders: max(len(r.Headers)-limits.headers, 0)}
 	for _, h := range r.Headers[:len(r.Headers)-row.MoreHeaders] {
 		row.Headers = append(row.Headers, header{newPayload([]byte(h.Key), limits.headerBytes), newPayload(h.Value, limits.headerBytes)})
 	}
@@ -53,23 +51,31 @@ func undecodedRow(partition int32, b batch) recordRow {
 type payload struct {
 	head []byte // nil for a null payload
 	Size int
+
+	// With a schema registry, a payload has its decoded form and the name of its schema, or the reason why it is raw.
+	decoded        *payload
+	Schema, Reason string
+	Failed         bool // whether it is raw although it has a schema ID
 }
 
 func newPayload(b []byte, maxBytes int) payload {
-	return payload{bytes.Clone(prefix(b, maxBytes)), len(b)}
+	return payload{head: bytes.Clone(prefix(b, maxBytes)), Size: len(b)}
 }
 
 // token is a piece of text with its CSS class.
 type token struct{ Class, Text string }
 
-// Line formats the payload for a table. The format may be "text" or "hex". By default, valid JSON is colored,
-// binary data is shown in hex, and the rest as text.
+// Line formats the payload for a table. The format may be "text" or "hex". By default, a payload is decoded,
+// valid JSON is colored, binary data is shown in hex, and the rest as text.
 func (p payload) Line(format string) []token { return p.tokens(format, false) }
 
 // Block is like Line, but uses several lines.
 func (p payload) Block(format string) []token { return p.tokens(format, true) }
 
 func (p payload) tokens(format string, block bool) (out []token) {
+	if p.decoded != nil && format != "text" && format != "hex" {
+		return p.decoded.tokens(format, block)
+	}
 	binary := !utf8.Valid(p.head) || bytes.ContainsFunc(p.head, func(r rune) bool { return r < '\t' })
 	asHex, whole := format == "hex" || binary && format != "text", len(p.head) == p.Size
 	switch {

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/schemas"
 )
 
 // The limits of one page of records. Its partitions share the bytes equally.
@@ -29,9 +30,14 @@ const (
 const readersMax = 4
 
 // browser loads the pages that show records.
-type browser struct{ readers semaphore }
+type browser struct {
+	readers semaphore
+	decoder *schemas.Decoder // nil without a schema registry
+}
 
-func newBrowser() browser { return browser{make(semaphore, readersMax)} }
+func newBrowser(decoder *schemas.Decoder) browser {
+	return browser{make(semaphore, readersMax), decoder}
+}
 
 type recordList struct {
 	Rows               []recordRow
@@ -57,10 +63,12 @@ func (b browser) loadRecords(ctx context.Context, cl *kgo.Client, p *page) (any,
 	if err != nil {
 		return nil, err
 	}
+	decode, cancel := newDecodeFunc(ctx, b.decoder)
+	defer cancel()
 	scans, deadline := make([]*scan, len(readers)), time.Now().Add(scanMaxTime)
 	var running sync.WaitGroup
 	for i, r := range readers {
-		s := &scan{partition: r.request.Partition, log: r.log, batchAt: r.batchAt, search: []byte(p.Query.Get("q")), backward: backward,
+		s := &scan{partition: r.request.Partition, log: r.log, batchAt: r.batchAt, decode: decode, search: []byte(p.Query.Get("q")), backward: backward,
 			bytesLeft: scanMaxBytes / len(readers), deadline: deadline, position: positions[i]}
 		if scans[i] = s; !r.log.known() || s.position < 0 {
 			continue
@@ -85,15 +93,20 @@ func newRecordList(p *page, scans []*scan, partitions int) (*recordList, error) 
 	list := &recordList{Rows: merge(scans), First: scans[0].partition, Last: scans[len(scans)-1].partition, Partitions: partitions,
 		Backward: scans[0].backward, Filtered: len(scans) < partitions}
 	var cursor []string
+	var searchedRaw error
 	more := false
 	for _, s := range scans {
 		if errors.Is(s.err, kerr.TopicAuthorizationFailed) {
 			return nil, s.err
 		}
 		p.unknown(fmt.Sprint("partition ", s.partition), s.err)
+		searchedRaw = cmp.Or(searchedRaw, s.searchedRaw)
 		list.Examined += s.examined
 		cursor = append(cursor, strconv.FormatInt(s.position, 10))
 		more = more || s.log.known() && s.position >= 0 && !s.atEnd()
+	}
+	if searchedRaw != nil {
+		p.notice(fmt.Sprint("Some records were searched without being decoded: ", searchedRaw))
 	}
 	if more {
 		list.Next = p.With("cursor", strings.Join(cursor, "."), "live", "")
@@ -187,9 +200,11 @@ func (b browser) loadRecord(ctx context.Context, cl *kgo.Client, p *page) (any, 
 	}
 	defer b.readers.release()
 	found, err := r.batchAt(ctx, offset)
+	decode, cancel := newDecodeFunc(ctx, b.decoder)
+	defer cancel()
 	for _, record := range found.records {
 		if record.Offset == offset {
-			return newRecordRow(record, found.outcome, detailLimits), nil
+			return newRecordRow(decode.record(record), found.outcome, detailLimits), nil
 		}
 	}
 	return nil, cmp.Or(err, found.err, notFound("Offset %d holds a transaction marker, or compaction has removed its record.", offset))

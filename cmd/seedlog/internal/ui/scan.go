@@ -15,6 +15,7 @@ type scan struct {
 	partition int32
 	log       span
 	batchAt   func(context.Context, int64) (batch, error)
+	decode    decodeFunc
 	search    []byte
 	backward  bool
 	bytesLeft int
@@ -25,6 +26,8 @@ type scan struct {
 	rows     []recordRow // in the order of the scan
 	examined int
 	err      error
+	// searchedRaw is the reason why the search could not look into the decoded form of some record.
+	searchedRaw error
 }
 
 func (s *scan) atEnd() bool {
@@ -131,8 +134,14 @@ func (s *scan) match(b batch, within span) (rows []recordRow, examined int) {
 		if r.Offset < within.Start || r.Offset >= within.End || len(rows) == rowsKept {
 			continue
 		}
-		if examined++; contains(r, s.search) {
-			rows = append(rows, newRecordRow(r, b.outcome, previewLimits))
+		examined++
+		switch shown := s.decode.record(r); {
+		case contains(r, s.search) || shown.decodedContains(s.search):
+			rows = append(rows, newRecordRow(shown, b.outcome, previewLimits))
+		case shown.value.failed():
+			s.searchedRaw = shown.value.err
+		case shown.key.failed():
+			s.searchedRaw = shown.key.err
 		}
 	}
 	return rows, examined

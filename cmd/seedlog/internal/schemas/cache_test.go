@@ -1,0 +1,96 @@
+package schemas
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// slowRegistry has a JSON schema for each ID below 100. Each request takes a while, in virtual time.
+type slowRegistry struct {
+	delay    time.Duration
+	outage   error
+	requests int
+}
+
+func (r *slowRegistry) fetch(id uint32) (string, []source, error) {
+	r.requests++
+	time.Sleep(r.delay)
+	if r.outage == nil && id >= 100 {
+		return "", nil, errors.New("unknown")
+	}
+	return typeJSON, nil, r.outage
+}
+
+func TestAnOutageCostsOneTimeoutAndEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &slowRegistry{delay: requestTimeout}
+		c := newCache(r.fetch)
+		_, _ = c.get(t.Context(), Value, 0)
+		r.outage = unavailableError{errors.New("down")}
+		for id := range uint32(1000) {
+			if _, err := c.get(t.Context(), Part(id%2), id); (err == nil) != (id == 0) {
+				t.Fatalf("schema %d: %v", id, err)
+			}
+		}
+		r.outage = nil
+		time.Sleep(retryAfter)
+		if _, err := c.get(t.Context(), Value, 1); err != nil || r.requests != 3 {
+			t.Errorf("%v after %d requests", err, r.requests)
+		}
+	})
+}
+
+func TestKeysThatNameUnknownSchemasCostOneTimeoutAndSpareValues(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, began := newCache((&slowRegistry{delay: time.Second}).fetch), time.Now()
+		for id := range uint32(1000) {
+			_, _ = c.get(t.Context(), Key, 100+id)
+		}
+		if took := time.Since(began); took > requestTimeout {
+			t.Errorf("took %v", took)
+		}
+		if _, err := c.get(t.Context(), Value, 1); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestCallersShareALoadThatOutlivesThem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &slowRegistry{delay: 2 * time.Second}
+		c := newCache(r.fetch)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		var callers sync.WaitGroup
+		for range 10 {
+			callers.Go(func() {
+				if _, err := c.get(ctx, Value, 1); err == nil {
+					t.Error("the caller waited past its deadline")
+				}
+			})
+		}
+		callers.Wait()
+		if _, err := c.get(t.Context(), Value, 1); err != nil || r.requests != 1 {
+			t.Errorf("%v after %d requests", err, r.requests)
+		}
+	})
+}
+
+func TestCacheIsBounded(t *testing.T) {
+	for _, text := range []string{"", strings.Repeat(" ", 1<<20)} {
+		c := newCache(func(id uint32) (string, []source, error) {
+			return []string{typeJSON, "XML"}[id%2], []source{{text: text}}, nil
+		})
+		for id := range uint32(5 * cacheMaxEntries) {
+			_, _ = c.get(t.Context(), Value, id)
+		}
+		if n := len(c.schemas); n == 0 || n > cacheMaxEntries || n*len(text) > cacheMaxBytes || len(c.failures) > cacheMaxEntries {
+			t.Errorf("%d schemas of %d bytes, and %d failures", n, len(text), len(c.failures))
+		}
+	}
+}

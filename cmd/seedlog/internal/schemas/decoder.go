@@ -1,0 +1,142 @@
+// Package schemas turns keys and values in Confluent's wire format into JSON, with the Avro, Protobuf or JSON
+// Schema definitions of a schema registry.
+//
+// Neither the records nor the registry are trusted to be well-formed. The time and memory for one record are
+// bounded, and so are the cache and the time spent on a registry that does not help.
+package schemas
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Part is the key or the value of a record.
+type Part int
+
+// The parts of a record.
+const (
+	Key Part = iota
+	Value
+)
+
+func (p Part) String() string { return [...]string{"key", "value"}[p] }
+
+// Schema identifies a schema in the registry.
+type Schema struct {
+	ID   uint32 `json:"id"`
+	Type string `json:"type"` // AVRO, PROTOBUF or JSON
+}
+
+// Decoded is a key or a value as JSON on one line.
+type Decoded struct {
+	JSON   []byte
+	Schema Schema
+}
+
+// ErrNoSchemaID means that the data is not in the wire format. That is normal for keys, and for topics that do
+// not use the registry.
+var ErrNoSchemaID = errors.New("it does not begin with a zero byte and a schema ID")
+
+const (
+	headerBytes  = 5
+	dataMaxBytes = 8 << 20
+)
+
+// Decoder decodes keys and values. It is safe for concurrent use.
+type Decoder struct{ schemas *cache }
+
+// Decode returns data as JSON. An error gives the reason in one short line of printable text. When ctx ends,
+// Decode stops waiting for the registry, but the schema is still loaded for later calls.
+func (d *Decoder) Decode(ctx context.Context, part Part, data []byte) (Decoded, error) {
+	switch {
+	case len(data) < headerBytes || data[0] != 0:
+		return Decoded{}, ErrNoSchemaID
+	case len(data) > dataMaxBytes:
+		return Decoded{}, fmt.Errorf("it is larger than %d MiB", dataMaxBytes>>20)
+	}
+	id := binary.BigEndian.Uint32(data[1:])
+	s, err := d.schemas.get(ctx, part, id)
+	if err != nil {
+		return Decoded{}, err
+	}
+	text, err := guarded(func() ([]byte, error) { return s.codec.toJSON(data[headerBytes:]) })
+	if err != nil {
+		return Decoded{}, fmt.Errorf("%s schema %d: %w", s.Type, id, err)
+	}
+	return Decoded{text, s.Schema}, nil
+}
+
+// codec decodes the data that follows the ID of one schema.
+type codec interface {
+	toJSON(data []byte) ([]byte, error)
+}
+
+// The types of schemas, as the registry names them.
+const (
+	typeAvro     = "AVRO"
+	typeProtobuf = "PROTOBUF"
+	typeJSON     = "JSON"
+)
+
+// newCodec compiles the last of the sources. Each source comes after those that it refers to.
+func newCodec(schemaType string, sources []source) (codec, error) {
+	return guarded(func() (codec, error) {
+		switch schemaType {
+		case typeAvro:
+			return newAvroCodec(sources)
+		case typeProtobuf:
+			return newProtobufCodec(sources)
+		case typeJSON:
+			return jsonCodec{}, nil
+		}
+		return nil, fmt.Errorf("its type %q is not AVRO, PROTOBUF or JSON", schemaType)
+	})
+}
+
+// jsonCodec does not validate a document against its schema, because it is readable either way.
+type jsonCodec struct{}
+
+func (jsonCodec) toJSON(data []byte) ([]byte, error) {
+	if !utf8.Valid(data) {
+		return nil, errors.New("the data is not UTF-8")
+	}
+	return compact(data)
+}
+
+func compact(text []byte) ([]byte, error) {
+	var out bytes.Buffer
+	err := json.Compact(&out, text)
+	return out.Bytes(), err
+}
+
+// guarded runs a library on foreign input. A panic becomes an error, and an error, which may quote the input,
+// is made printable.
+func guarded[T any](run func() (T, error)) (result T, err error) {
+	defer func() {
+		if cause := recover(); cause != nil {
+			err = fmt.Errorf("the decoder failed: %v", cause)
+		}
+		if err != nil {
+			err = printable(err)
+		}
+	}()
+	return run()
+}
+
+const reasonMaxRunes = 400
+
+func printable(err error) error {
+	return errors.New(strings.Map(func(r rune) rune {
+		if !unicode.IsPrint(r) {
+			return ' '
+		}
+		return r
+	}, fmt.Sprintf("%.*s", reasonMaxRunes, err)))
+}

@@ -1,0 +1,132 @@
+package schemas
+
+import (
+	"cmp"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"seedlog/cmd/internal/adapter/jvm"
+	"seedlog/cmd/internal/adapter/security/tlsconfig"
+	"seedlog/cmd/seedlog/internal/cli"
+)
+
+// Flag is --schema-registry.
+type Flag struct{ URLs string }
+
+// Register adds the flag to a command.
+func (f *Flag) Register(c *cobra.Command) {
+	c.Flags().StringVar(&f.URLs, "schema-registry", "", "URL of a schema registry, to show Avro, Protobuf and JSON Schema records as JSON")
+}
+
+// The properties of Confluent's clients. Those for authentication may have the prefix too.
+const (
+	propertyPrefix   = "schema.registry."
+	userInfoProperty = "basic.auth.user.info"
+	tokenProperty    = "bearer.auth.token"
+	basicSource      = "basic.auth.credentials.source"
+	bearerSource     = "bearer.auth.credentials.source"
+)
+
+func isRegistryProperty(name string) bool {
+	return strings.HasPrefix(name, propertyPrefix+"ssl.") ||
+		slices.Contains([]string{userInfoProperty, tokenProperty, basicSource, bearerSource}, strings.TrimPrefix(name, propertyPrefix))
+}
+
+// Decoder returns nil if the flag is not set. It reads the credentials and TLS settings from the command's
+// --command-config, so call it before opening a client. It does not contact the registry.
+func (f *Flag) Decoder(client *cli.ClientFlags) (*Decoder, error) {
+	if f.URLs == "" {
+		return nil, nil
+	}
+	props, err := client.ClaimProperties(isRegistryProperty)
+	if err != nil {
+		return nil, err
+	}
+	return newDecoder(f.URLs, props)
+}
+
+func newDecoder(urls string, props map[string]string) (*Decoder, error) {
+	var r registry
+	for address := range strings.SplitSeq(urls, ",") {
+		s, err := newServer(strings.TrimSpace(address), props)
+		if err != nil {
+			return nil, err
+		}
+		r.servers = append(r.servers, s)
+	}
+	return &Decoder{newCache(r.fetch)}, nil
+}
+
+func newServer(address string, props map[string]string) (s server, err error) {
+	// A password with a reserved character ends up in other parts of the URL, so the error does not quote it.
+	u, err := url.Parse(address)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || strings.ContainsAny(address, "?#") || strings.Contains(u.Path, "@") {
+		return s, cli.Usagef("--schema-registry needs URLs like https://HOST:PORT or https://USER:PASSWORD@HOST:PORT, with special characters percent-encoded")
+	}
+	if s.authorization, err = authorization(u.User, props); err != nil {
+		return s, err
+	}
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, IdleConnTimeout: retryAfter}
+	if u.Scheme == "https" {
+		stores, err := loadTLS(props)
+		if err != nil {
+			return s, fmt.Errorf("%sssl.*: %w", propertyPrefix, err)
+		}
+		transport.TLSClientConfig = stores.ForServer(net.JoinHostPort(u.Hostname(), u.Port()))
+	}
+	u.User = nil
+	s.url = strings.TrimRight(u.String(), "/")
+	// A redirect could carry the credentials to another server.
+	s.client = &http.Client{Transport: transport, Timeout: requestTimeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	return s, nil
+}
+
+// authorization returns the value of the Authorization header. Credentials in the URL come first.
+func authorization(user *url.Userinfo, props map[string]string) (string, error) {
+	property := func(name string) string { return strings.TrimSpace(cmp.Or(props[propertyPrefix+name], props[name])) }
+	userInfo := property(userInfoProperty)
+	if user != nil {
+		password, _ := user.Password()
+		userInfo = user.Username() + ":" + password
+	}
+	switch {
+	case !slices.Contains([]string{"", "URL", "USER_INFO"}, property(basicSource)):
+		return "", errors.New(basicSource + " must be URL or USER_INFO")
+	case !slices.Contains([]string{"", "STATIC_TOKEN"}, property(bearerSource)):
+		return "", errors.New(bearerSource + " must be STATIC_TOKEN")
+	case strings.Contains(userInfo, ":"):
+		return "Basic " + base64.StdEncoding.EncodeToString([]byte(userInfo)), nil
+	case userInfo != "":
+		return "", errors.New(userInfoProperty + " must be USER:PASSWORD")
+	case property(tokenProperty) != "":
+		return "Bearer " + property(tokenProperty), nil
+	}
+	return "", nil
+}
+
+// loadTLS reads the registry's own stores. As in Confluent's clients, those for the brokers do not apply.
+func loadTLS(props map[string]string) (*tlsconfig.Config, error) {
+	own := map[string]string{"security.protocol": "SSL"}
+	for name, value := range props {
+		if strings.HasPrefix(name, propertyPrefix+"ssl.") {
+			own[strings.TrimPrefix(name, propertyPrefix)] = value
+		}
+	}
+	own, err := jvm.ClientProperties(own)
+	if err != nil {
+		return nil, err
+	}
+	settings, err := tlsconfig.ClientSettings(own)
+	if err != nil {
+		return nil, err
+	}
+	return tlsconfig.Load(settings, nil)
+}

@@ -1,0 +1,130 @@
+package schemas
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"seedlog/cmd/internal/harness/testca"
+)
+
+const stringSchema = `{"schema": "\"string\""}`
+
+// outcome decodes an Avro string, and returns its JSON or the error.
+func outcome(t *testing.T, d *Decoder) string {
+	got, err := d.Decode(t.Context(), Value, framed(1, "\x04ok"))
+	if err != nil {
+		return err.Error()
+	}
+	return string(got.JSON)
+}
+
+func TestCredentials(t *testing.T) {
+	var got string
+	url := serve(t, func(_ http.ResponseWriter, r *http.Request) { got = r.Header.Get("Authorization") })
+	const basic = "Basic QWxhZGRpbjpvcGVuIHNlc2FtZQ==" // the example of RFC 7617
+	for _, c := range []struct{ userInfo, name, value, want string }{
+		{"", "", "", ""},
+		{"Aladdin:open%20sesame@", "basic.auth.user.info", "other:other", basic},
+		{"", "basic.auth.user.info", "Aladdin:open sesame", basic},
+		{"", "schema.registry.basic.auth.user.info", "Aladdin:open sesame", basic},
+		{"", "bearer.auth.token", "abc", "Bearer abc"},
+	} {
+		if outcome(t, decoderOf(t, strings.Replace(url, "//", "//"+c.userInfo, 1), map[string]string{c.name: c.value})); got != c.want {
+			t.Errorf("%v: sent %q", c, got)
+		}
+	}
+}
+
+func TestBadSettingsAreRefusedWithoutThePassword(t *testing.T) {
+	for _, c := range [][3]string{
+		{"user:s3cret@127.0.0.1"}, {"ftp://user:s3cret@127.0.0.1"}, {"http://user:s3cret%@127.0.0.1"}, {"http://user:1/s3cret@127.0.0.1"},
+		{"http://user:1#s3cret@127.0.0.1"}, {"http://user:1?s3cret@127.0.0.1"}, {"http://user:1,s3cret@127.0.0.1"}, {"http://user:s3cret"},
+		{"http://127.0.0.1", "basic.auth.user.info", "s3cret"}, {"http://127.0.0.1", "basic.auth.credentials.source", "SASL_INHERIT"},
+		{"https://127.0.0.1", "schema.registry.ssl.truststore.location", t.TempDir() + "/missing"},
+	} {
+		if _, err := newDecoder(c[0], map[string]string{c[1]: c[2]}); err == nil || strings.Contains(err.Error(), "s3cret") {
+			t.Errorf("%v: %v", c, err)
+		}
+	}
+}
+
+func TestFailuresNameTheCauseButNotThePassword(t *testing.T) {
+	t.Parallel()
+	status := func(code int) http.HandlerFunc {
+		return func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Location", "/elsewhere")
+			http.Error(w, `{"message": "s3cret"}`, code)
+		}
+	}
+	references := 0
+	for want, handler := range map[string]http.HandlerFunc{
+		"is not a schema": status(200), "status 302": status(302), "refuses the credentials": status(401), "does not allow": status(403),
+		"does not have it": status(404), "status 503": status(503),
+		"cannot be reached":       func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
+		"did not respond in time": func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() },
+		"larger than 4 MiB":       func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(make([]byte, 5<<20)) },
+		"more than 200 references": func(w http.ResponseWriter, _ *http.Request) {
+			references++
+			fmt.Fprintf(w, `{"schema": "x", "references": [{"name": "a", "subject": "a", "version": %d}]}`, references)
+		},
+	} {
+		got := outcome(t, decoderOf(t, strings.Replace(serve(t, handler), "//", "//user:s3cret@", 1), nil))
+		if !strings.Contains(got, want) || strings.Contains(got, "s3cret") {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestNextServerIsTriedAndSubjectsAreEscaped(t *testing.T) {
+	down := serve(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) })
+	up := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprint(w, map[string]string{
+			"/base/schemas/ids/1":             `{"schema": "\"string\"", "references": [{"name": "a", "subject": "a/b", "version": 2}]}`,
+			"/base/subjects/a%2Fb/versions/2": stringSchema,
+		}[r.URL.EscapedPath()])
+	})
+	if got := outcome(t, decoderOf(t, down+", "+up+"/base/", nil)); got != `"ok"` {
+		t.Error(got)
+	}
+}
+
+func TestMutualTLS(t *testing.T) {
+	ca := testca.New()
+	start := func(host string) string {
+		store := []byte(ca.KeyStore("registry", host))
+		certificate, err := tls.X509KeyPair(store, store)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, stringSchema) }))
+		s.TLS = &tls.Config{Certificates: []tls.Certificate{certificate}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: x509.NewCertPool()}
+		s.TLS.ClientCAs.AppendCertsFromPEM([]byte(ca.TrustStore()))
+		s.StartTLS()
+		t.Cleanup(s.Close)
+		return s.URL
+	}
+	stores := func(prefix string) map[string]string {
+		own := filepath.Join(t.TempDir(), "reader.pem")
+		if err := os.WriteFile(own, []byte(ca.KeyStore("reader")), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return map[string]string{prefix + "ssl.truststore.type": "PEM", prefix + "ssl.truststore.certificates": ca.TrustStore(),
+			prefix + "ssl.keystore.type": "PEM", prefix + "ssl.keystore.location": own}
+	}
+	for _, c := range []struct{ host, prefix, want string }{
+		{"127.0.0.1", "schema.registry.", `"ok"`},
+		{"127.0.0.1", "", "certificate"},
+		{"other.example", "schema.registry.", "certificate"},
+	} {
+		if got := outcome(t, decoderOf(t, start(c.host), stores(c.prefix))); !strings.Contains(got, c.want) {
+			t.Errorf("%v: %s", c, got)
+		}
+	}
+}

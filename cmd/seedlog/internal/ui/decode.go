@@ -1,0 +1,74 @@
+package ui
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/cmd/seedlog/internal/schemas"
+)
+
+// decodeMaxTime is how long a page may wait for the schema registry and decode records.
+const decodeMaxTime = pageTimeout / 2
+
+var errDecodeTime = errors.New("the page ran out of time; reload it")
+
+// decodeFunc decodes the keys and values of one page. It is nil without a schema registry.
+type decodeFunc func(schemas.Part, []byte) (schemas.Decoded, error)
+
+func newDecodeFunc(ctx context.Context, decoder *schemas.Decoder) (decodeFunc, context.CancelFunc) {
+	if decoder == nil {
+		return nil, func() {}
+	}
+	ctx, cancel := context.WithTimeout(ctx, decodeMaxTime)
+	return func(part schemas.Part, data []byte) (schemas.Decoded, error) {
+		if ctx.Err() != nil {
+			return schemas.Decoded{}, errDecodeTime
+		}
+		return decoder.Decode(ctx, part, data)
+	}, cancel
+}
+
+// shownRecord is a record with the outcome of decoding its key and value.
+type shownRecord struct {
+	*kgo.Record
+	key, value decoding
+}
+
+// decoding is zero if none was attempted.
+type decoding struct {
+	schemas.Decoded
+	err error
+}
+
+func (decode decodeFunc) record(r *kgo.Record) shownRecord {
+	shown := shownRecord{Record: r}
+	if decode != nil && r.Key != nil {
+		shown.key.Decoded, shown.key.err = decode(schemas.Key, r.Key)
+	}
+	if decode != nil && r.Value != nil {
+		shown.value.Decoded, shown.value.err = decode(schemas.Value, r.Value)
+	}
+	return shown
+}
+
+func (r shownRecord) decodedContains(text []byte) bool {
+	return bytes.Contains(r.key.JSON, text) || bytes.Contains(r.value.JSON, text)
+}
+
+// failed reports whether the data seems to have a schema, but was not decoded.
+func (d decoding) failed() bool { return d.err != nil && !errors.Is(d.err, schemas.ErrNoSchemaID) }
+
+// payload returns the raw data together with its decoded form.
+func (d decoding) payload(raw []byte, maxBytes int) payload {
+	p := newPayload(raw, maxBytes)
+	if d.err != nil {
+		p.Reason, p.Failed = d.err.Error(), d.failed()
+	} else if d.JSON != nil {
+		p.decoded, p.Schema = new(newPayload(d.JSON, maxBytes)), fmt.Sprintf("%s schema %d", d.Schema.Type, d.Schema.ID)
+	}
+	return p
+}
