@@ -8,6 +8,9 @@ on:
       duration:
         description: Time for each shard. Hosted runners stop a job after six hours.
         default: 5h
+      percent:
+        description: Length of the parts of .ci/nightly, from 1 to 100 percent.
+        default: "100"
 
 permissions:
   contents: read
@@ -15,6 +18,7 @@ permissions:
 jobs:
   campaign:
     runs-on: ubuntu-24.04
+    timeout-minutes: 360
     strategy:
       fail-fast: false
       matrix:
@@ -42,6 +46,7 @@ jobs:
     needs: campaign
     if: ${{ !cancelled() }}
     runs-on: ubuntu-24.04
+    timeout-minutes: 30
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-go@v6
@@ -55,6 +60,7 @@ jobs:
         shell: bash
         run: go run ./cmd/campaign report results | sed 's/^/    /' | tee -a "$GITHUB_STEP_SUMMARY"
       - uses: actions/upload-artifact@v5
+        if: ${{ !cancelled() }}
         with:
           name: report
           path: report.html
@@ -62,10 +68,16 @@ jobs:
 
   checks:
     runs-on: ubuntu-24.04
+    timeout-minutes: 350  # .ci/nightly ends a part after 330
     strategy:
       fail-fast: false
       matrix:
-        part: [seeds, reach, race, race_tests, contract, mutants, interop, stores, examples, console, packaging, kubernetes, memory, soak, fuzz]
+        part: [seeds, reach, race, race_tests, contract, interop, stores, registry, examples, console, packaging, kubernetes, memory, soak, fuzz]
+        include:
+          - {part: mutants, shard: 0/4}
+          - {part: mutants, shard: 1/4}
+          - {part: mutants, shard: 2/4}
+          - {part: mutants, shard: 3/4}
     steps:
       - uses: actions/checkout@v5
         with:
@@ -75,6 +87,8 @@ jobs:
         if: ${{ matrix.part == 'kubernetes' || matrix.part == 'stores' }}
       - run: .ci/nightly ${{ matrix.part }}
         env:
+          SEEDLOG_NIGHTLY_PERCENT: ${{ inputs.percent }}
+          SEEDLOG_MUTANT_SHARD: ${{ matrix.shard }}
           SEEDLOG_CONTRACT_OUT: ${{ runner.temp }}/contract
           SEEDLOG_REACH_OUT: ${{ runner.temp }}/reach.txt
       - uses: actions/upload-artifact@v5
