@@ -1,3 +1,4 @@
+# .ci/release runs GoReleaser, and adds the images, the chart and the checksums.
 version: 2
 project_name: seedlog
 
@@ -35,4 +36,10 @@ nfpms:
       postremove: deploy/debian/postrm
 
 changelog:
+  disable: true
+
+checksum:
+  disable: true
+
+release:
   disable: true
