@@ -177,13 +177,13 @@ func (f *chaosFlags) testProgram(ctx context.Context, c *cobra.Command, cluster 
 var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
 
 // replayLine returns a shell command that repeats this process's arguments for one seed, on a temporary
-// cluster. The last commandWords arguments are the program's.
+// cluster. The last commandWords arguments are the program's. It leaves out the registry's URL, which may have a password.
 func replayLine(args []string, commandWords, seed int) string {
 	dash := len(args) - commandWords - 1
 	var words []string
 	for i := 0; i < dash; i++ {
 		name, _, hasValue := strings.Cut(args[i], "=")
-		if name != "--seed" && name != "--seeds" && name != "--data-dir" {
+		if name != "--seed" && name != "--seeds" && name != "--data-dir" && name != "--schema-registry" {
 			words = append(words, args[i])
 		} else if !hasValue {
 			i++
