@@ -4,8 +4,8 @@
 //
 // If the traffic fits a correct application as well as a mistake, the report lists the case as not checked.
 //
-// Between reports it uses less than 128 MiB: at most stateMaxBytes for offsets and names, plus three bounded
-// tables of record hashes: those recently sent, those recently acknowledged, and the unconfirmed ones.
+// Between reports it uses less than 128 MiB: at most stateMaxBytes for offsets and names, plus bounded tables
+// of hashes: of records that were recently sent, acknowledged or repeated, of unconfirmed ones, and of sequence numbers.
 package audit
 
 import (
@@ -48,6 +48,8 @@ type Audit struct {
 	acknowledged map[ackKey]*spans
 	sent         recentRecords
 	resent       map[recordHash]*resentRecord
+	copies       copyTracker
+	sequences    sequenceTracker
 	decompressor record.Decompressor
 	readers      map[replica.Key]map[string]*reader // by partition, and then by client ID
 	groups       map[string]*group
@@ -74,6 +76,7 @@ func New(c Cluster) *Audit {
 	return &Audit{
 		cluster: c, seed: maphash.MakeSeed(), freeBytes: stateMaxBytes,
 		acknowledged: map[ackKey]*spans{}, resent: map[recordHash]*resentRecord{}, readers: map[replica.Key]map[string]*reader{},
+		copies: copyTracker{senders: map[producedTopic]*sender{}}, sequences: sequenceTracker{acknowledged: map[topicPayload]*reusingAttempt{}},
 		groups: map[string]*group{}, skipped: map[skipKey]*spans{}, transactions: map[string]*transaction{},
 		unconfirmed: unconfirmedRecords{map[payload]*attempt{}, map[recordHash]uint8{}},
 		confirmed:   map[recordHash]bool{}, outcomes: map[producedTopic]*outcomes{},

@@ -55,6 +55,8 @@ func TestMemoryStaysBelowTheLimitAndTheReportSaysSo(t *testing.T) {
 	before, a := heap(), New(emptyCluster{})
 	for i := range 1 << 20 {
 		a.sent.get(recordHash(i), 0)
+		a.copies.last.set(recordHash(i), lastSend{})
+		a.sequences.uses.set(recordHash(i), sequenceUse{})
 	}
 	for i := range 100_000 {
 		id := strings.Repeat("x", 1000) + strconv.Itoa(i)

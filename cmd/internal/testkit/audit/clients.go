@@ -11,7 +11,14 @@ type client struct {
 	connections int // the number of open connections
 	// keepsTimestamps is set if the library's own retry of a record has the timestamp of the first attempt.
 	keepsTimestamps bool
+	// apiVersions2 is set if the library's newest version of ApiVersions is 2. Among current ones, only KafkaJS's is.
+	apiVersions2 bool
 }
+
+// isKafkaJS reports whether the client, which may be nil, seems to use KafkaJS. When one broker fails, that library
+// divides all records of a send among the brokers again, and skips the brokers that have responded. It does so
+// even if the failure was a refused connection, which no broker sees.
+func (c *client) isKafkaJS() bool { return c != nil && c.apiVersions2 && !c.keepsTimestamps }
 
 // Traffic counts what clients have done. Only differences between two values are meaningful.
 type Traffic struct {
@@ -57,6 +64,9 @@ func (a *Audit) noteClient(r *intercept.Request) (closed func()) {
 	// Sarama and kafka-go set timestamps when they encode a request. Of the two, only Sarama sends its name.
 	if hello, ok := r.Body.(*kmsg.ApiVersionsRequest); ok && hello.ClientSoftwareName != "" && hello.ClientSoftwareName != "sarama" {
 		c.keepsTimestamps = true
+	}
+	if hello, ok := r.Body.(*kmsg.ApiVersionsRequest); ok && hello.Version == 2 {
+		c.apiVersions2 = true
 	}
 	if a.openConns[conn] {
 		return nil

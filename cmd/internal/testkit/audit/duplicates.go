@@ -200,6 +200,7 @@ func (r *report) findDuplicates(t *task.T, partition replica.Key, retries map[re
 			}
 		}
 		if repeated != nil {
+			r.duplicates[place{partition, rec.Offset}] = true
 			r.count(repeated.subject(partition.Topic), partition.Partition, rec.Offset, 1)
 		}
 	})

@@ -31,12 +31,14 @@ type attempt struct {
 // inFlight is an attempt with the state that is needed only until its response.
 type inFlight struct {
 	*attempt
-	count         int64
-	transactional bool
-	payloads      []payload
-	sent          []*sentRecord
-	untracked     bool // some of the records did not fit into Audit.unconfirmed
-	accepted      *ack
+	count          int64
+	transactional  bool
+	payloads       []payload
+	sent           []*sentRecord
+	contents       []recordHash
+	reusesSequence bool
+	untracked      bool // some of the records did not fit into Audit.unconfirmed
+	accepted       *ack
 }
 
 // payload identifies a record by the hashes of its key and its value. An empty key or value has the hash 0.
@@ -59,6 +61,9 @@ func (a *Audit) produce(r *intercept.Request, req *kmsg.ProduceRequest) intercep
 	batches := map[replica.Key]*inFlight{}
 	for _, topic := range req.Topics {
 		id := a.topicID(topic.Topic, topic.TopicID)
+		if t := a.cluster.Image().TopicByID(id); a.clients[client].isKafkaJS() && t != nil && len(t.Partitions) > 1 {
+			a.noteUnchecked("whether all records of client %q for topic %q reached a broker; it seems to use KafkaJS, whose retry of a send to several partitions can leave some out", client, t.Name)
+		}
 		for _, p := range topic.Partitions {
 			key := replica.Key{Topic: id, Partition: p.Partition}
 			if h, err := record.ParseHeader(p.Records); err == nil && batches[key] == nil {
@@ -66,6 +71,7 @@ func (a *Audit) produce(r *intercept.Request, req *kmsg.ProduceRequest) intercep
 					partition: key, client: client, conn: r.Conn, at: time.Now(), crashes: a.crashes, acks: req.Acks,
 				}}
 				a.beginAttempt(r.Node, batches[key], p.Records)
+				batches[key].reusesSequence = h.HasProducerID() && a.reusesSequence(batches[key], &h)
 			}
 		}
 	}
@@ -105,6 +111,7 @@ func (a *Audit) beginAttempt(node int, b *inFlight, batch []byte) {
 	for len(b.payloads) < unconfirmedMax && records.Next() {
 		p := a.payloadOf(records.Record())
 		b.payloads = append(b.payloads, p)
+		a.beginCopy(b, a.contentHash(p, records.Record()))
 		if own != nil && !records.Header().HasProducerID() {
 			a.sending(node, b, a.hashes(b.partition, p, records.Record()))
 		}
@@ -118,10 +125,14 @@ func (a *Audit) beginAttempt(node int, b *inFlight, batch []byte) {
 func (a *Audit) finishAttempt(b *inFlight, acknowledged bool) {
 	b.finished, b.at = true, time.Now()
 	settle(b.sent, acknowledged || b.acks == 0)
+	a.finishCopies(b, acknowledged || b.acks == 0)
 	a.noteOutcome(b, acknowledged)
 	switch {
 	case acknowledged:
 		a.unconfirmed.confirm(b.payloads)
+		if b.reusesSequence {
+			a.acknowledgeReuse(b)
+		}
 		if key := b.accepted.key; key.epoch >= 0 {
 			a.addSpan(entry(a, a.acknowledged, key, len(key.client)), b.accepted.offsets)
 		}

@@ -71,8 +71,9 @@ func (a *Audit) Settled(begunBy time.Time) bool {
 func (a *Audit) Report(begunBy time.Time) (findings []Finding, unchecked []string) {
 	a.mu.Lock()
 	acknowledged, skipped, retries, suspects := cloneSpans(a.acknowledged), a.skips(), a.retries(), a.suspects(begunBy.IsZero())
+	copies, reused := a.possibleCopies(), a.sequences.byTopic()
 	r := &report{
-		audit: a, image: a.cluster.Image(), tallies: map[subject]*tally{}, commits: map[replica.Key]map[int64]spans{},
+		audit: a, image: a.cluster.Image(), tallies: map[subject]*tally{}, commits: map[replica.Key]map[int64]spans{}, duplicates: map[place]bool{},
 		findings: a.openTransactions(begunBy), unchecked: slices.Collect(maps.Keys(a.unchecked)),
 	}
 	if !a.reserveMemory(0) {
@@ -91,6 +92,12 @@ func (a *Audit) Report(begunBy time.Time) (findings []Finding, unchecked []strin
 	live.Main(live.New(live.Options{}), func(t *task.T) {
 		for partition, records := range retries {
 			r.findDuplicates(t, partition, records)
+		}
+		for topic, subjects := range copies {
+			r.findCopies(t, topic, subjects)
+		}
+		for topic, records := range reused {
+			r.findUnwritten(t, topic, records)
 		}
 		for topic, records := range suspects {
 			r.findUnstored(t, topic, records)
@@ -125,6 +132,7 @@ type report struct {
 	tallies      map[subject]*tally
 	buf          []byte
 	commits      map[replica.Key]map[int64]spans // the results of findCommits
+	duplicates   map[place]bool                  // the copies that findDuplicates has counted
 	findings     []Finding
 	unchecked    []string
 	partial      bool // a limit was reached, so counts may be too low

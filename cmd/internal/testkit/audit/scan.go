@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"seedlog/clock/task"
+	"seedlog/node/meta"
 	"seedlog/node/replica"
 	"seedlog/storage"
 	"seedlog/storage/record"
@@ -126,4 +127,21 @@ func (r *report) findCommits(t *task.T, key replica.Key) map[int64]spans {
 		return nil
 	}
 	return commits
+}
+
+// scanTopic calls visit() for each committed record of a topic. It reports whether it could read all that were
+// ever stored.
+func (r *report) scanTopic(t *task.T, id meta.UUID, visit func(replica.Key, *record.Record)) (whole bool) {
+	topic := r.image.TopicByID(id)
+	if topic == nil {
+		r.notChecked("the records of deleted topics")
+		return false
+	}
+	whole = true
+	for i := range topic.Partitions {
+		key := replica.Key{Topic: id, Partition: int32(i)}
+		wholeFrom := r.scanCommitted(t, key, span{0, math.MaxInt64}, func(_ *record.Header, rec *record.Record) { visit(key, rec) })
+		whole = whole && wholeFrom == 0
+	}
+	return whole
 }
