@@ -24,11 +24,13 @@ import streams_groups
 import tiering
 import tools
 import transactions
+import verdicts
 from harness import Case
 
 CASES = [
     Case("clients", clients.case, ["go/franz"], quick=True),
     Case("matrix", matrix.case, ["kafka", "go/matrix"], quick=True),
+    Case("verdicts", verdicts.case, ["go/matrix"]),
     Case("differential", differential.case, ["kafka", "go/differential"], quick=True),
     Case("kafka-tools", tools.case, ["kafka"], quick=True),
     Case("kafka-dump-log", dumps.seedlog_written_case, ["kafka", "go/franz"], quick=True),

@@ -1,7 +1,7 @@
 """Drives one producer of the client matrix, and records what it is told.
 
 A driver takes the arguments BROKERS TOPIC [TRANSACTIONAL_ID], and prints "ok VERSION" when its producer exists.
-It answers each of these lines with "ok" or "error MESSAGE":
+The producer is idempotent unless $LEDGER_IDEMPOTENT is "false". The driver answers each of these lines with "ok" or "error MESSAGE":
 
     begin, commit, abort
     send KEY=VALUE,KEY=VALUE KEY=VALUE,...

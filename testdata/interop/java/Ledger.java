@@ -18,7 +18,7 @@ public final class Ledger {
     public static void main(String[] args) throws IOException, InterruptedException {
         Properties config = new Properties();
         config.put("bootstrap.servers", args[0]);
-        config.put("enable.idempotence", "true");
+        config.put("enable.idempotence", System.getenv().getOrDefault("LEDGER_IDEMPOTENT", "true"));
         config.put("acks", "all");
         config.put("linger.ms", "0");
         config.put("batch.size", "512");

@@ -55,7 +55,8 @@ async function send(sender, records) {
 
 async function main() {
   const kafka = new Kafka({ brokers: brokers.split(","), logLevel: logLevel.NOTHING, retry });
-  const producer = kafka.producer({ idempotent: true, transactionalId, createPartitioner, retry });
+  const idempotent = process.env.LEDGER_IDEMPOTENT !== "false";
+  const producer = kafka.producer({ idempotent, transactionalId, createPartitioner, retry });
   await producer.connect();
   console.log(`ok ${version}`);
   /** @type {import("kafkajs").Transaction | undefined} */

@@ -4,10 +4,13 @@ usage: ledger_driver.py confluent-kafka|kafka-python|aiokafka BROKERS TOPIC [TRA
 """
 
 import asyncio
+import os
 import sys
 import threading
 from collections.abc import Awaitable, Callable
 from typing import Any, Protocol
+
+IDEMPOTENT = os.environ.get("LEDGER_IDEMPOTENT") != "false"
 
 # Waits for the outcome of a record. Returns its partition and offset, or raises its error.
 Outcome = Callable[[], tuple[int, int]]
@@ -26,7 +29,7 @@ class Confluent:
         import confluent_kafka
 
         self.version: str = confluent_kafka.libversion()[0]
-        config = {"bootstrap.servers": brokers, "enable.idempotence": True, "linger.ms": 0, "batch.size": 512}
+        config = {"bootstrap.servers": brokers, "enable.idempotence": IDEMPOTENT, "linger.ms": 0, "batch.size": 512}
         self.producer = confluent_kafka.Producer(config | ({"transactional.id": transactional_id} if transactional_id else {}))
         if transactional_id:
             self.producer.init_transactions()
@@ -54,7 +57,7 @@ class KafkaPython:
         import kafka
 
         self.version: str = kafka.__version__
-        self.producer = kafka.KafkaProducer(bootstrap_servers=brokers, enable_idempotence=True, transactional_id=transactional_id, batch_size=512)
+        self.producer = kafka.KafkaProducer(bootstrap_servers=brokers, enable_idempotence=IDEMPOTENT, transactional_id=transactional_id, batch_size=512)
         if transactional_id:
             self.producer.init_transactions()
 
@@ -73,7 +76,7 @@ class Aiokafka:
         import aiokafka
 
         async def start() -> Any:
-            producer = aiokafka.AIOKafkaProducer(bootstrap_servers=brokers, enable_idempotence=True, transactional_id=transactional_id)
+            producer = aiokafka.AIOKafkaProducer(bootstrap_servers=brokers, enable_idempotence=IDEMPOTENT, transactional_id=transactional_id)
             await producer.start()
             return producer
 

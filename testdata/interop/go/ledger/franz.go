@@ -20,6 +20,9 @@ func openFranz(o options) (producer, error) {
 	if o.transactionalID != "" {
 		opts = append(opts, kgo.TransactionalID(o.transactionalID))
 	}
+	if !o.idempotent {
+		opts = append(opts, kgo.DisableIdempotentWrite())
+	}
 	cl, err := kgo.NewClient(opts...)
 	return &franz{Client: cl, topic: o.topic}, err
 }

@@ -27,6 +27,7 @@ type options struct {
 	brokers         []string
 	topic           string
 	transactionalID string
+	idempotent      bool
 }
 
 var libraries = map[string]struct {
@@ -46,7 +47,7 @@ var pending sync.WaitGroup
 
 func main() {
 	library := libraries[os.Args[1]]
-	o := options{brokers: strings.Split(os.Args[2], ","), topic: os.Args[3]}
+	o := options{brokers: strings.Split(os.Args[2], ","), topic: os.Args[3], idempotent: os.Getenv("LEDGER_IDEMPOTENT") != "false"}
 	if len(os.Args) > 4 {
 		o.transactionalID = os.Args[4]
 	}

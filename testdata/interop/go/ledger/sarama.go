@@ -17,7 +17,7 @@ func openSarama(o options) (producer, error) {
 	c.Version = sarama.MaxVersion
 	c.Net.MaxOpenRequests = 1 // idempotence requires it
 	c.Metadata.Retry.Max = retries
-	c.Producer.Idempotent = true
+	c.Producer.Idempotent = o.idempotent
 	c.Producer.RequiredAcks = sarama.WaitForAll
 	c.Producer.Retry.Max = retries
 	c.Producer.Return.Successes = true
