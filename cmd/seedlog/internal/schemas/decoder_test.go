@@ -134,6 +134,14 @@ func TestEncodings(t *testing.T) {
 	}
 }
 
+func TestBuiltInTypesCompile(t *testing.T) {
+	for path := range builtInTypes {
+		if !newProtoFiles().provide(path) {
+			t.Error(path)
+		}
+	}
+}
+
 func TestBadInputHasAReasonAndAllocatesLittle(t *testing.T) {
 	const (
 		avroTree  = `{"type":"record","name":"T","fields":[{"name":"c","type":{"type":"array","items":"T"}}]}`

@@ -12,22 +12,6 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	// A schema may import these files without a reference, because registries know them.
-	_ "google.golang.org/genproto/googleapis/type/calendarperiod"
-	_ "google.golang.org/genproto/googleapis/type/color"
-	_ "google.golang.org/genproto/googleapis/type/date"
-	_ "google.golang.org/genproto/googleapis/type/datetime"
-	_ "google.golang.org/genproto/googleapis/type/dayofweek"
-	_ "google.golang.org/genproto/googleapis/type/decimal"
-	_ "google.golang.org/genproto/googleapis/type/expr"
-	_ "google.golang.org/genproto/googleapis/type/fraction"
-	_ "google.golang.org/genproto/googleapis/type/interval"
-	_ "google.golang.org/genproto/googleapis/type/latlng"
-	_ "google.golang.org/genproto/googleapis/type/money"
-	_ "google.golang.org/genproto/googleapis/type/month"
-	_ "google.golang.org/genproto/googleapis/type/phone_number"
-	_ "google.golang.org/genproto/googleapis/type/postaladdress"
-	_ "google.golang.org/genproto/googleapis/type/quaternion"
-	_ "google.golang.org/genproto/googleapis/type/timeofday"
 	_ "google.golang.org/protobuf/types/known/apipb"
 	_ "google.golang.org/protobuf/types/known/durationpb"
 	_ "google.golang.org/protobuf/types/known/emptypb"
@@ -36,12 +20,6 @@ import (
 	_ "google.golang.org/protobuf/types/known/timestamppb"
 	_ "google.golang.org/protobuf/types/known/wrapperspb"
 )
-
-// confluentTypes has the messages in the built-in files of Confluent's registry.
-var confluentTypes = map[string]string{
-	"confluent/type/decimal.proto": "message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }",
-	"confluent/type/variant.proto": "message Variant { bytes metadata = 1; bytes value = 2; }",
-}
 
 // protoFiles holds the files of one schema. It ignores custom options, which do not affect the encoding.
 type protoFiles struct{ *protoregistry.Files }
@@ -92,8 +70,9 @@ func (f protoFiles) provide(path string) bool {
 	if _, err := f.FindFileByPath(path); err == nil {
 		return true
 	}
-	if message, ok := confluentTypes[path]; ok {
-		_, err := f.compile(source{path, `syntax = "proto3"; package confluent.type; ` + message})
+	if types, ok := builtInTypes[path]; ok {
+		vendor, _, _ := strings.Cut(path, "/")
+		_, err := f.compile(source{path, `syntax = "proto3"; package ` + vendor + ".type; " + types})
 		return err == nil
 	}
 	builtIn, err := protoregistry.GlobalFiles.FindFileByPath(path)
