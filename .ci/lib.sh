@@ -25,13 +25,14 @@ retry() {
   return 1
 }
 
+# as_root COMMAND... runs a command as root, with this user's PATH.
+as_root() { if [ "$(id -u)" = 0 ]; then "$@"; else sudo env PATH="$PATH" "$@"; fi; }
+
 # need COMMAND [PACKAGE] installs a Debian package, by default of the command's name, unless the command exists.
 need() {
-  local sudo=()
   if command -v "$1" >/dev/null; then return 0; fi
-  if [ "$(id -u)" != 0 ]; then sudo=(sudo); fi
-  retry "${sudo[@]}" apt-get update -qq
-  retry "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq "${2:-$1}"
+  retry as_root apt-get update -qq
+  retry as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq "${2:-$1}"
 }
 
 # need_conda NAME PACKAGE... installs conda-forge packages with micromamba, in a cached environment, and adds them to PATH.
@@ -48,11 +49,10 @@ need_conda() {
 # need_unpacked NAME PACKAGE... unpacks Debian packages into a cache, and adds their programs to PATH. Installing them would
 # start daemons or register binary formats.
 need_unpacked() {
-  local prefix=${XDG_CACHE_HOME:-$HOME/.cache}/seedlog/$1 file sudo=()
+  local prefix=${XDG_CACHE_HOME:-$HOME/.cache}/seedlog/$1 file
   if ! grep -qsxF "${*:2}" "$prefix/installed"; then
-    if [ "$(id -u)" != 0 ]; then sudo=(sudo); fi
     mkdir -p "$prefix"
-    retry "${sudo[@]}" apt-get update -qq
+    retry as_root apt-get update -qq
     (cd "$prefix" && retry apt-get download -qq "${@:2}")
     for file in "$prefix"/*.deb; do dpkg -x "$file" "$prefix" && rm "$file"; done
     echo "${*:2}" >"$prefix/installed"

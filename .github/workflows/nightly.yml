@@ -72,7 +72,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [seeds, reach, race, race_tests, contract, interop, stores, registry, examples, console, packaging, kubernetes, memory, soak, fuzz]
+        part: [seeds, reach, race, race_tests, contract, power, interop, stores, registry, examples, console, packaging, arm64, compose, kubernetes, memory, soak, fuzz]
         include:
           - {part: mutants, shard: 0/4}
           - {part: mutants, shard: 1/4}
@@ -84,7 +84,7 @@ jobs:
           fetch-depth: 0
       - uses: ./.github/actions/toolchains
       - uses: mamba-org/setup-micromamba@v2
-        if: ${{ matrix.part == 'kubernetes' || matrix.part == 'stores' }}
+        if: ${{ matrix.part == 'kubernetes' || matrix.part == 'compose' || matrix.part == 'stores' }}
       - run: .ci/nightly ${{ matrix.part }}
         env:
           SEEDLOG_NIGHTLY_PERCENT: ${{ inputs.percent }}
@@ -98,8 +98,8 @@ jobs:
           path: ${{ runner.temp }}/reach.txt
           overwrite: true
       - uses: actions/upload-artifact@v5
-        if: ${{ failure() && matrix.part == 'contract' }}
+        if: ${{ failure() && (matrix.part == 'contract' || matrix.part == 'power') }}
         with:
-          name: contract
+          name: ${{ matrix.part }}
           path: ${{ runner.temp }}/contract
           overwrite: true
