@@ -157,7 +157,7 @@ func identity(h *record.Header) uint32 {
 func (c *logCopy) compare(t *task.T, last catalog.Extent) (plan.Outcome, error) {
 	s := c.log.Standing(last.LastEpoch)
 	if last.End <= s.LocalStart {
-		c.skipped = true // the log may have had other records there at the cut
+		c.skipped, c.result.LogEnd = true, plan.NotCompared // the log may have had other records there at the cut
 		return plan.Copied, nil
 	}
 	same := last.End <= s.LogEnd && (last.LastEpoch < 0 || last.End <= s.EpochEnd)

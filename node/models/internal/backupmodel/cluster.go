@@ -172,7 +172,7 @@ func (m *machine) copy(j plan.Job, pack *catalog.Pack, faults bool) (r plan.Resu
 	}
 	for _, last := range j.Compare {
 		if last.End <= l.start { // the records may have differed at the cut, and can no longer be compared
-			r.Outcome = plan.Overtaken
+			r.Outcome, r.LogEnd = plan.Overtaken, plan.NotCompared
 		} else if last.End > l.end() || l.records[last.End-1].epoch != last.LastEpoch {
 			r = plan.Result{Outcome: plan.Diverged, LogEnd: l.end()}
 			for _, x := range l.records[l.start:] {

@@ -99,10 +99,13 @@ type Result struct {
 	Extents []catalog.Extent
 	// Error describes the failure if the outcome is Failed.
 	Error string
-	// Epochs and LogEnd describe the log if the outcome is Diverged.
+	// Epochs and LogEnd describe the log if the outcome is Diverged. Otherwise LogEnd is 0 or NotCompared.
 	Epochs []epoch.Entry
 	LogEnd int64
 }
+
+// NotCompared means that the offsets of Job.Compare had left the disk.
+const NotCompared = -1
 
 // Fields encodes or decodes r.
 func (r *Result) Fields(x *codec.Coder) {

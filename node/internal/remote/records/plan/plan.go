@@ -127,6 +127,9 @@ func (p *Planner) Apply(jobs []Job, results []Result, packs []catalog.Pack, nowM
 		if whole || r.Outcome == Outdated {
 			p.compared[j.Key] = j.LeaderEpoch
 		}
+		if r.LogEnd == NotCompared { // they may belong to a lost history, which matters if the log start falls again
+			markStale(b.Extents)
+		}
 		switch {
 		case r.Outcome == Diverged:
 			lost = append(lost, p.setAside(j.Key, r, nowMs))
@@ -161,6 +164,12 @@ func (p *Planner) replace(b *catalog.Partition, j Job, copied []catalog.Extent, 
 	}
 	if b.Extents = slices.Concat(before, copied, after); j.To == j.CutOffset {
 		delete(p.outdated, j.Key)
+	}
+}
+
+func markStale(extents []catalog.Extent) {
+	for i := range extents {
+		extents[i].Stale = true
 	}
 }
 

@@ -218,3 +218,15 @@ func TestALogRestoredFromExtentsThatEndBelowTheCutIsBackedUpAgain(t *testing.T) 
 		t.Errorf("partition %d lacks records", k.Partition)
 	}
 }
+
+func TestExtentsThatWereNeverComparedAreCopiedAgainIfTheLogStartFalls(t *testing.T) {
+	c := newCluster(0, 1000)
+	c.backUp(10, 0)
+	s := &c.samples[0]
+	s.LeaderEpoch, s.Start, s.Cut.Offset = 1, 10, 11
+	c.Apply(c.jobs(), []Result{{Outcome: Overtaken, LogEnd: NotCompared, Extents: []catalog.Extent{{Base: 10, End: 11}}}}, nil, c.nowMs)
+	s.Start = 0
+	if jobs := c.jobs(); len(jobs) != 1 || jobs[0].From != 0 || jobs[0].To != 10 || !jobs[0].Rewrite {
+		t.Errorf("the jobs are %+v", jobs)
+	}
+}

@@ -129,9 +129,7 @@ func (p *Planner) setAside(k Key, r *Result, nowMs int64) Lost {
 		b.Cut = catalog.Cut{Offset: from, Stable: min(b.Cut.Stable, from)}
 	}
 	if p.Catalog.Topics[p.current[k.Topic]].Retention.Compacts { // compaction may have dropped older values of the lost records' keys, so copy the remaining extents again
-		for i := range b.Extents {
-			b.Extents[i].Stale = true
-		}
+		markStale(b.Extents)
 	}
 	b.Start = min(b.Start, from)
 	delete(p.undo, k)
