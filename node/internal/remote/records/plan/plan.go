@@ -100,7 +100,7 @@ func (p *Planner) observe(b *catalog.Partition, s *Sample) {
 	// back. The records above it must then be copied again.
 	if len(b.Extents) == 0 || s.Start < b.Start {
 		b.Start = min(b.Start, s.Start)
-		b.Deleted = slices.DeleteFunc(b.Deleted, func(d catalog.DeletedExtent) bool { return d.Base >= b.Start })
+		b.Deleted = slices.DeleteFunc(b.Deleted, func(d catalog.DeletedExtent) bool { return d.Base >= s.Start })
 	}
 	// After a log has lost records, the cut can lie above the extents. A log that was restored from them ends below it.
 	b.Cut.Offset = min(b.Cut.Offset, max(s.Cut.Offset, b.End()))
