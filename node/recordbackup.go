@@ -31,6 +31,11 @@ func newRecordBackup(b *brokerRole) *recordBackup {
 	return r
 }
 
+// laterBackup gives tiered storage access to the backup, which is created after it.
+type laterBackup struct{ b *brokerRole }
+
+func (l laterBackup) CutAge() time.Duration { return l.b.backup.agent.CutAge() }
+
 func (r *recordBackup) start() {
 	if r != nil {
 		r.started = true

@@ -22,7 +22,9 @@ var ErrRemotePending = tiering.ErrPending
 
 // TieringEnv holds the dependencies of tiered storage. If Objects is nil, no partition is tiered.
 type TieringEnv struct {
-	Objects   objstore.Store
+	Objects objstore.Store
+	// Backup tells how long ago the backup's newest complete cut began. It may be nil.
+	Backup    interface{ CutAge() time.Duration }
 	Disk      disk.Disk
 	ClusterID string
 	Rand      *rand.Rand
@@ -77,7 +79,7 @@ func (m *maintenance) newTiers(env TieringEnv) *tiering.Manager {
 		dirs[i] = d.Dir
 	}
 	return tiering.New(m.env.group, tiering.Env{
-		Self: m.env.self, ClusterID: env.ClusterID, Objects: env.Objects, Disk: env.Disk, Dirs: dirs, Rand: env.Rand,
+		Self: m.env.self, ClusterID: env.ClusterID, Objects: env.Objects, Disk: env.Disk, Dirs: dirs, Rand: env.Rand, Backup: env.Backup,
 		Config: m.env.config, Image: m.env.image.Load, Emit: m.env.emit, Failures: m.env.events, Partitions: m.tieredPartitions,
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -182,6 +183,14 @@ func (a *Agent) noteStored(req *request) {
 // CoversOffsets reports whether the catalog holds the group offsets, so that package backup need not store them.
 func (a *Agent) CoversOffsets() bool {
 	return a.env.Enabled() && a.stored.Load().complete
+}
+
+// CutAge returns how long ago the newest complete cut began, or the longest duration if this broker knows none.
+func (a *Agent) CutAge() time.Duration {
+	if stored := a.stored.Load(); stored.complete {
+		return a.env.Tasks.Runtime().Now().Sub(stored.at)
+	}
+	return math.MaxInt64
 }
 
 // UploadedBytes returns the size of the packs that this broker has stored since it started.

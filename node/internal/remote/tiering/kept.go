@@ -65,7 +65,13 @@ func (m *Manager) release(t *task.T, at remotelog.Location, objects []remotelog.
 			keys = append(keys, o.Key())
 		}
 	}
-	due, unmarked := plan.Release(deleted, marks, m.keptMs(len(marks) > 0), t.UnixMilli())
+	keepMs := m.keptMs(len(marks) > 0)
+	if m.keepMs() > 0 && m.env.Backup != nil {
+		// A restore returns to the group offsets of that cut, so it needs what was deleted since. The brokers do not
+		// begin a cut at the same moment, which one more interval allows for.
+		keepMs = max(keepMs, m.env.Backup.CutAge().Milliseconds()+m.env.Config().ObjectStore().BackupIntervalMs)
+	}
+	due, unmarked := plan.Release(deleted, marks, keepMs, t.UnixMilli())
 	for _, o := range due {
 		keys = append(keys, o.Key())
 	}

@@ -46,6 +46,8 @@ type Env struct {
 	Config func() *config.Config
 	Image  func() *meta.Image
 	Emit   func(event.Event)
+	// Backup tells how long ago the backup's newest complete cut began. It may be nil.
+	Backup interface{ CutAge() time.Duration }
 	// Failures receives events about background work that keeps failing; see package stuck. It may be nil.
 	Failures event.Sink
 	// Partitions yields the partitions of tiered topics, once their settings are current.
