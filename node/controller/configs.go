@@ -393,6 +393,17 @@ func definition(t meta.ResourceType, name string) (typ config.Type, dflt string,
 	return d.Type, d.Default, true
 }
 
+// clientMatchNames are the properties by which a subscription can select clients (KIP-714).
+var clientMatchNames = []string{
+	"client_instance_id", "client_id", "client_software_name", "client_software_version", "client_source_address", "client_source_port",
+}
+
+// badClientMatch does not check the regular expression, because Java's syntax is wider than Go's.
+func badClientMatch(pattern string) bool {
+	name, _, ok := strings.Cut(pattern, "=")
+	return !ok || !slices.Contains(clientMatchNames, strings.TrimSpace(name))
+}
+
 func checkClientMetrics(next map[string]string) *apiError {
 	unknown := len(next)
 	for _, d := range clientMetricsDefs {
@@ -403,6 +414,9 @@ func checkClientMetrics(next map[string]string) *apiError {
 		unknown--
 		bad := func(code *kerr.Error, why string) *apiError {
 			return failf(code, "%s", &config.ValueError{Name: d.name, Value: value, Why: why})
+		}
+		if d.name == "match" && strings.TrimSpace(value) != "" && slices.ContainsFunc(strings.Split(value, ","), badClientMatch) {
+			return bad(kerr.InvalidConfig, "Each pattern must be NAME=REGEX, with one of the names "+strings.Join(clientMatchNames, ", "))
 		}
 		if d.typ == config.Int {
 			n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 32)

@@ -67,6 +67,8 @@ func TestIncrementalAlterConfigs(t *testing.T) {
 		{meta.ClientMetricsResource, "m", "set interval.ms=99", kerr.InvalidRequest, "[{interval.ms 1000}]"},
 		{meta.ClientMetricsResource, "m", "set interval.ms=soon", kerr.InvalidConfig, "[{interval.ms 1000}]"},
 		{meta.ClientMetricsResource, "m", "set colour=red", kerr.InvalidRequest, "[{interval.ms 1000}]"},
+		{meta.ClientMetricsResource, "m", "set match=bogus", kerr.InvalidConfig, "[{interval.ms 1000}]"},
+		{meta.ClientMetricsResource, "m", "set match=client_id=a.*", nil, "[{interval.ms 1000} {match client_id=a.*}]"},
 		{meta.ClientMetricsResource, "", "set interval.ms=1000", kerr.InvalidRequest, "[]"},
 		{meta.ResourceType(3), "x", "set a=1", kerr.InvalidRequest, "[]"},
 	} {

@@ -32,7 +32,7 @@ var settingChanges = []struct {
 		"streams.rack.aware.assignment.tags=zone,rack", "consumer.session.timeout.ms=44999|share.session.timeout.ms=soon|share.auto.offset.reset=by_duration:1h|" +
 		"share.auto.offset.reset=by_duration:PT-1H|errors.deadletterqueue.topic.name=__dead|streams.rack.aware.assignment.tags=zone,zone", kerr.InvalidConfig},
 	{meta.ClientMetricsResource, "s", "interval.ms=100|interval.ms=3600000", "interval.ms=99|interval.ms=3600001|colour=red", kerr.InvalidRequest},
-	{meta.ClientMetricsResource, "s", "metrics=org.apache,org.other", "interval.ms=soon", kerr.InvalidConfig},
+	{meta.ClientMetricsResource, "s", "metrics=org.apache,org.other|match=client_id=a.*", "interval.ms=soon|match=bogus|match=colour=red", kerr.InvalidConfig},
 	{meta.BrokerResource, "1", "log.cleanup.policy=compact|max.connections.per.ip.overrides=10.0.0.1:5|listener.name.plaintext.max.connections=9",
 		"log.dirs=e|ssl.keystore.type=PEM|max.connections.per.ip.overrides=10.0.0.1|log.cleanup.policy=shred", kerr.InvalidRequest},
 	{meta.BrokerResource, "1", "message.max.bytes=1000", "min.insync.replicas=1", kerr.InvalidConfig}, // KIP-966
