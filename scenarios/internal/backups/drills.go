@@ -17,6 +17,7 @@ import (
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/sim/simstore"
+	"seedlog/storage"
 )
 
 // takeOverWithin is how long the others may need to notice a broken broker, and to take over its duties.
@@ -59,7 +60,7 @@ func (s *Scenario) backUpOnDemand() bool {
 	return s.ok()
 }
 
-// stopAll stops all nodes cleanly: together, staggered or in turn. None may warn, and a restore must then have
+// stopAll stops all nodes cleanly: together, staggered or in turn. None may warn unless logs still grow, and a restore must then have
 // everything from before.
 func (s *Scenario) stopAll() bool {
 	if !s.work(s.interval / 2) {
@@ -67,13 +68,18 @@ func (s *Scenario) stopAll() bool {
 	}
 	began, inTurn, gap, warned := s.now(), s.rng.IntN(3) == 0, s.draw(time.Millisecond, 4*time.Second), s.watch("backup-incomplete-at-stop")
 	s.r.World.Probe("backup-at-stop")
+	written := false // the markers of a transaction follow the response to its EndTxn
+	s.r.OnFact(func(_ *harness.Server, fact any) {
+		_, is := fact.(storage.ProducerWrote)
+		written = written || is
+	})
 	for n, i := range s.rng.Perm(len(s.r.Servers)) {
 		if s.r.Servers[i].Stop(); (inTurn || n == len(s.r.Servers)-1) && !s.r.Require("the nodes stop", 2*time.Minute, s.stopped) {
 			return false
 		}
 		s.wait(gap)
 	}
-	if *warned != "" {
+	if *warned != "" && !written {
 		s.r.Failf(checker.BackupComplete, "stop", "without producers, %s", *warned)
 	}
 	s.complete = began
