@@ -58,7 +58,7 @@ func (c *change) mayComplete(stay, isr []int32) bool {
 	shrinks := len(c.removing) > len(c.adding)
 	needed := within(c.removing, slices.Concat(c.partition.ISR, c.partition.ELR, c.isr))
 	enough := len(isr) >= min(c.minISR, len(stay)) || len(needed) == 0
-	led := slices.ContainsFunc(isr, c.acceptable)
+	led := slices.ContainsFunc(isr, c.acceptable) && !lastMemberInDoubt(c.partition)
 	return led && enough && containsAll(isr, c.adding) && (!shrinks || containsAll(isr, stay))
 }
 
@@ -67,6 +67,8 @@ func (c *change) losesData() bool {
 	p := c.partition
 	kept := func(list []int32) bool { return len(within(list, c.replicas)) > 0 }
 	switch {
+	case lastMemberInDoubt(p): // any replica may have the records that the ISR's member has lost
+		return !containsAll(c.replicas, p.Replicas)
 	case len(p.ISR) > 0:
 		// An ELR member has all committed records too, but counts only if it can lead now.
 		return !kept(p.ISR) && !slices.ContainsFunc(within(p.ELR, c.replicas), c.acceptable)

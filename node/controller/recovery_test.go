@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/node/internal/rpc/logreport"
@@ -241,6 +242,30 @@ func TestWithoutELRTheLogsAreComparedAfterAnUncleanStop(t *testing.T) {
 		o.wantLeader(-1)
 		o.restart(2, 4, 9)
 		o.wantLeader(2)
+	})
+	t.Run("a reassignment does not complete before the election", func(t *testing.T) {
+		o := begin(t, "2")
+		o.restart(1, 4, 5)
+		if err := o.move(false, 3); err != nil {
+			t.Fatal(err)
+		}
+		o.wait()
+		o.wantLeader(-1)
+		o.restart(2, 4, 9)
+		o.wantLeader(2)
+	})
+	t.Run("an added replica is not dropped before the election", func(t *testing.T) {
+		o := begin(t, "2")
+		o.register(4, 1, -1, "")
+		o.report(4)
+		if err := o.move(false, 3, 1, 2, 4); err != nil {
+			t.Fatal(err)
+		}
+		for _, target := range [][]int32{nil, {3, 1}} {
+			if err := o.move(false, target...); err != kerr.InvalidReplicaAssignment {
+				t.Errorf("target %v: %v", target, err)
+			}
+		}
 	})
 	t.Run("an operator elects the longest available log", func(t *testing.T) {
 		o := begin(t, "2")
