@@ -135,6 +135,8 @@ func (r *Run) StartCluster(sh Shape) bool {
 			s.Settings["controller.quorum.voters"] = strings.Join(static, ",")
 		}
 		s.Settings["offsets.topic.replication.factor"] = strconv.Itoa(min(3, sh.Nodes))
+		s.Settings["share.coordinator.state.topic.replication.factor"] = strconv.Itoa(min(3, len(r.BrokerNodes)))
+		s.Settings["share.coordinator.state.topic.min.isr"] = strconv.Itoa(min(2, len(r.BrokerNodes)))
 	}
 	if r.BlackBox == nil {
 		r.Monitor = oracle.NewMonitor(r.Oracle, voters)

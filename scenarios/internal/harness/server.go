@@ -75,6 +75,7 @@ func (s *Server) allSettings() map[string]string {
 	props := map[string]string{
 		"node.id": fmt.Sprint(s.ID), "log.dirs": "/data", "listeners": "PLAINTEXT://" + s.Addr(),
 		"offsets.topic.replication.factor": "1", "offsets.topic.num.partitions": "2", "group.initial.rebalance.delay.ms": "0",
+		"share.coordinator.state.topic.replication.factor": "1", "share.coordinator.state.topic.min.isr": "1",
 	}
 	for name, value := range s.r.Settings { //order: into a map
 		props[name] = value
