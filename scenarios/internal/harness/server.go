@@ -146,7 +146,7 @@ func (s *Server) serving() bool {
 		s.WatchReady()
 	case s.Stopping(): // a clean shutdown is in progress; a later call restarts the node
 	case s.Up() && !s.Offline:
-		return s.Ready()
+		return s.Ready() && !s.Outdated
 	default:
 		_, err := inc.Ended()
 		if s.Crash(false); err != nil {

@@ -138,13 +138,18 @@ func (r *Run) anyOffline() bool {
 	return slices.ContainsFunc(r.allServers, func(s *Server) bool { return s.Offline && !s.Gone })
 }
 
-// withRestarts wraps a condition so that polling it restarts brokers with an offline directory. A directory
-// can go offline even after the faults have ended, because a disk call that was in progress may still fail. A
-// broker that exits for any other reason is not restarted.
+// anyOutdated reports whether, after the faults, a server needs a newer build.
+func (r *Run) anyOutdated() bool {
+	return r.Stopping && slices.ContainsFunc(r.allServers, func(s *Server) bool { return s.Outdated && !s.Gone })
+}
+
+// withRestarts wraps a condition so that polling it restarts brokers with an offline directory or an outdated
+// build. Both can happen after the faults have ended: a disk call that was in progress may still fail, and a
+// node may read a new feature level late. A broker that exits for any other reason is not restarted.
 func (r *Run) withRestarts(cond func() bool) func() bool {
 	mending := false
 	return func() bool {
-		if mending = mending || r.anyOffline(); mending {
+		if mending = mending || r.anyOffline() || r.anyOutdated(); mending {
 			mending = !r.BringUp()
 			return false
 		}

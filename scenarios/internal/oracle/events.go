@@ -57,6 +57,8 @@ func (s *Node) HandleEvent(e event.Event) {
 	case "quorum-failed":
 		if e, ok := e.(quorum.Failed); ok && diskFailed(e.Err) {
 			s.Offline = true
+		} else if ok && errors.Is(e.Err, quorum.ErrUnsupported) {
+			s.Outdated = true
 		}
 	case "log-corrupt":
 		if e, ok := e.(event.Storage); ok {

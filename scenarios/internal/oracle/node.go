@@ -40,6 +40,8 @@ type Node struct {
 	deletedAt map[string]history.Stamp
 	// Offline is set if the process lost a directory and must be restarted.
 	Offline bool
+	// Outdated is set if the process has found metadata that its build does not support, and so must exit.
+	Outdated bool
 	// TimesFull counts how often a directory became full.
 	TimesFull int
 	// Replaced is set if the disk was replaced by an empty one.
@@ -83,6 +85,7 @@ func (r *Oracle) AddNode(m *sim.Machine) *Node {
 func (s *Node) BeforeBoot(cfg *config.Config) {
 	s.Config, s.Recovery.LogDirs = cfg, cfg.LogDirs
 	s.serves, s.images = false, nil
+	s.Outdated = false
 	s.Offline, s.born, s.forgets = false, s.r.Rec.Stamp(), s.Disk.Count(simdisk.SyncForgets).Fired
 	if c := s.r.Monitor; c != nil {
 		c.Refresh()
