@@ -89,6 +89,8 @@ type Run struct {
 	hidden    []string // see HideFromObserver
 	tap       func(simnet.Write) simnet.Fate
 
+	afterFaults []func() // see AfterFaults
+
 	*shared
 	// prefix begins the names of this cluster's machines, and clusterID is its ID. Both are set only for an
 	// additional cluster, which AddSite creates.

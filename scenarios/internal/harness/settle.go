@@ -85,13 +85,22 @@ func (r *Run) Settle(done func() bool, online func()) {
 	}
 }
 
+// AfterFaults makes Settle call undo once the nodes serve again, before it requires any other progress. It is
+// for a setting that prevents such progress.
+func (r *Run) AfterFaults(undo func()) { r.afterFaults = append(r.afterFaults, undo) }
+
 // quiesce waits until the nodes serve, the clients have gone and every ISR is full.
 func (r *Run) quiesce(done func() bool) bool {
 	inSync := func(what string) bool {
 		return r.Cluster == nil || r.RequireNonePending(what, InSyncWithin, r.Cluster.UnderReplicated)
 	}
-	return r.Require("every node is ready", ReadyWithin, r.BringUp) &&
-		inSync("every partition has a leader and a full ISR") &&
+	if !r.Require("every node is ready", ReadyWithin, r.BringUp) {
+		return false
+	}
+	for _, undo := range r.afterFaults {
+		undo()
+	}
+	return inSync("every partition has a leader and a full ISR") &&
 		r.Require("every client gets its responses", finishWithin, r.withRestarts(done)) &&
 		r.drain() &&
 		inSync("every partition has a leader and a full ISR after writes stop")

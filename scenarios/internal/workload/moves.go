@@ -24,8 +24,6 @@ type moves struct {
 	automatic bool
 	// balances is set if automatic rebalancing must have finished by the end of the run.
 	balances bool
-	// throttled is set if moves are slower than the producers until the faults end.
-	throttled bool
 	// operated is the broker that the operator may leave cordoned, or nil.
 	operated *harness.Server
 }
@@ -48,8 +46,9 @@ func (w *moves) setup(r *harness.Run, c *Clients) {
 	}
 	if kind < 2 {
 		w.addOperator(r, rng, c)
-	} else if w.throttled = rng.IntN(2) == 0; w.throttled {
+	} else if rng.IntN(2) == 0 { // moves are slower than the producers until the faults end
 		alterBroker(r, "", moveRate, new(fmt.Sprint(harness.LogUniform[int64](rng, 10, 2000))))
+		r.AfterFaults(func() { alterBroker(r, "", moveRate, nil) })
 	}
 }
 
@@ -107,14 +106,11 @@ func (w *moves) addOperator(r *harness.Run, rng *rand.Rand, c *Clients) {
 	c.Add(group, p.Name, func(t *task.T) { (&procedure.Operator{Env: e, Run: r, T: t}).Work(p) })
 }
 
-// settle removes the cordon and the throttle, waits for automatic rebalancing to finish and then disables it, so that later
+// settle removes the cordon, waits for automatic rebalancing to finish and then disables it, so that later
 // checks find no cordoned broker and no reassignment in progress.
 func (w *moves) settle(r *harness.Run) {
 	if w.operated != nil {
 		alterBroker(r, strconv.Itoa(int(w.operated.ID)), config.CordonedLogDirs, nil)
-	}
-	if w.throttled {
-		alterBroker(r, "", moveRate, nil)
 	}
 	if !w.automatic {
 		return
