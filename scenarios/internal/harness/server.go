@@ -75,6 +75,7 @@ func (s *Server) allSettings() map[string]string {
 	props := map[string]string{
 		"node.id": fmt.Sprint(s.ID), "log.dirs": "/data", "listeners": "PLAINTEXT://" + s.Addr(),
 		"offsets.topic.replication.factor": "1", "offsets.topic.num.partitions": "2", "group.initial.rebalance.delay.ms": "0",
+		"share.coordinator.state.topic.replication.factor": "1", "share.coordinator.state.topic.min.isr": "1",
 	}
 	for name, value := range s.r.Settings { //order: into a map
 		props[name] = value
@@ -145,7 +146,7 @@ func (s *Server) serving() bool {
 		s.WatchReady()
 	case s.Stopping(): // a clean shutdown is in progress; a later call restarts the node
 	case s.Up() && !s.Offline:
-		return s.Ready()
+		return s.Ready() && !s.Outdated
 	default:
 		_, err := inc.Ended()
 		if s.Crash(false); err != nil {

@@ -85,13 +85,22 @@ func (r *Run) Settle(done func() bool, online func()) {
 	}
 }
 
+// AfterFaults makes Settle call undo once the nodes serve again, before it requires any other progress. It is
+// for a setting that prevents such progress.
+func (r *Run) AfterFaults(undo func()) { r.afterFaults = append(r.afterFaults, undo) }
+
 // quiesce waits until the nodes serve, the clients have gone and every ISR is full.
 func (r *Run) quiesce(done func() bool) bool {
 	inSync := func(what string) bool {
 		return r.Cluster == nil || r.RequireNonePending(what, InSyncWithin, r.Cluster.UnderReplicated)
 	}
-	return r.Require("every node is ready", ReadyWithin, r.BringUp) &&
-		inSync("every partition has a leader and a full ISR") &&
+	if !r.Require("every node is ready", ReadyWithin, r.BringUp) {
+		return false
+	}
+	for _, undo := range r.afterFaults {
+		undo()
+	}
+	return inSync("every partition has a leader and a full ISR") &&
 		r.Require("every client gets its responses", finishWithin, r.withRestarts(done)) &&
 		r.drain() &&
 		inSync("every partition has a leader and a full ISR after writes stop")
@@ -138,13 +147,18 @@ func (r *Run) anyOffline() bool {
 	return slices.ContainsFunc(r.allServers, func(s *Server) bool { return s.Offline && !s.Gone })
 }
 
-// withRestarts wraps a condition so that polling it restarts brokers with an offline directory. A directory
-// can go offline even after the faults have ended, because a disk call that was in progress may still fail. A
-// broker that exits for any other reason is not restarted.
+// anyOutdated reports whether, after the faults, a server needs a newer build.
+func (r *Run) anyOutdated() bool {
+	return r.Stopping && slices.ContainsFunc(r.allServers, func(s *Server) bool { return s.Outdated && !s.Gone })
+}
+
+// withRestarts wraps a condition so that polling it restarts brokers with an offline directory or an outdated
+// build. Both can happen after the faults have ended: a disk call that was in progress may still fail, and a
+// node may read a new feature level late. A broker that exits for any other reason is not restarted.
 func (r *Run) withRestarts(cond func() bool) func() bool {
 	mending := false
 	return func() bool {
-		if mending = mending || r.anyOffline(); mending {
+		if mending = mending || r.anyOffline() || r.anyOutdated(); mending {
 			mending = !r.BringUp()
 			return false
 		}
