@@ -82,7 +82,7 @@ func (b *BlackBox) Settle(done func() bool) bool {
 		})
 	}
 	cloned := func(site *Run) bool { return site.BlackBox.cloned }
-	if !r.Require("every node is ready", time.Minute, func() bool { return !slices.ContainsFunc(r.sites, cloned) && r.BringUp() }) ||
+	if !r.requireReady(time.Minute, func() bool { return !slices.ContainsFunc(r.sites, cloned) && r.BringUp() }) ||
 		!r.Require("every application finishes", ReadyWithin, r.withRestarts(done)) || !inSync() {
 		return false
 	}

@@ -90,11 +90,23 @@ func (r *Run) quiesce(done func() bool) bool {
 	inSync := func(what string) bool {
 		return r.Cluster == nil || r.RequireNonePending(what, InSyncWithin, r.Cluster.UnderReplicated)
 	}
-	return r.Require("every node is ready", ReadyWithin, r.BringUp) &&
+	return r.requireReady(ReadyWithin, r.BringUp) &&
 		inSync("every partition has a leader and a full ISR") &&
 		r.Require("every client gets its responses", finishWithin, r.withRestarts(done)) &&
 		r.drain() &&
 		inSync("every partition has a leader and a full ISR after writes stop")
+}
+
+// requireReady polls bringUp until every node is ready. Healing does not shorten a disk call that a fault has
+// slowed down, so the limit counts from the end of the last such call.
+func (r *Run) requireReady(limit time.Duration, bringUp func() bool) bool {
+	delayed := func() bool {
+		return slices.ContainsFunc(r.allServers, func(s *Server) bool { return s.Disk.Delayed() })
+	}
+	if delayed() {
+		r.World.Run(func() bool { bringUp(); return !delayed() || r.Aborted() }, time.Hour)
+	}
+	return r.Require("every node is ready", limit, bringUp)
 }
 
 func (r *Run) checkReplicas() {
