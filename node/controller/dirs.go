@@ -31,13 +31,15 @@ func (s *State) defaultDir(broker int32) meta.UUID {
 // of c.replicas.
 func (c *change) directories() []meta.UUID {
 	p := c.partition
-	if c.movedBroker < 0 && len(p.Directories) == len(p.Replicas) && slices.Equal(p.Replicas, c.replicas) {
+	if c.movedBroker < 0 && len(p.Directories) == len(p.Replicas) && slices.Equal(p.Replicas, c.replicas) && !slices.ContainsFunc(p.ISR, c.leavesUnassigned) {
 		return p.Directories
 	}
 	out := make([]meta.UUID, len(c.replicas))
 	for i, b := range c.replicas {
 		if b == c.movedBroker {
 			out[i] = c.movedTo
+		} else if c.leavesUnassigned(b) {
+			out[i] = meta.DirMigrating
 		} else if dir, known := p.Dir(b); known {
 			out[i] = dir
 		} else {
@@ -45,6 +47,21 @@ func (c *change) directories() []meta.UUID {
 		}
 	}
 	return out
+}
+
+// leavesUnassigned reports whether a replica leaves the ISR before its broker has reported a directory. It may
+// have committed records, so it gets the other placeholder for an unknown directory; see neverHadLog.
+func (c *change) leavesUnassigned(broker int32) bool {
+	dir, _ := c.partition.Dir(broker)
+	return dir == meta.DirUnassigned && slices.Contains(c.partition.ISR, broker) && !slices.Contains(c.isr, broker)
+}
+
+// neverHadLog reports whether a replica has never been in the ISR, and its broker has never reported a log for
+// it. That is the state of a replica that was assigned to a broker that has been down ever since.
+func neverHadLog(p *meta.Partition, broker int32) bool {
+	dir, _ := p.Dir(broker)
+	complete := slices.Concat(p.ISR, p.ELR, p.LastKnownELR) // empty if the history is unknown, as after a quorum recovery
+	return dir == meta.DirUnassigned && len(complete) > 0 && !slices.Contains(complete, broker)
 }
 
 // offlineDirs unregisters a broker's failed directories, and removes their replicas from ISRs and leadership.

@@ -20,6 +20,10 @@ import (
 // A replica counts as replaced if its log was lost and another has taken its place. Except in a forced
 // election, the controller waits up to one session timeout for the remaining reports, and elects a replaced
 // replica only if every replica has reported, and none has a log that an operator could still make usable.
+//
+// "Every replica" leaves out one whose broker is down and never had the log. A broker that crashes before it
+// has created a new partition's log counts as replaced, and the partition would otherwise wait for a dead
+// broker that has nothing to offer.
 
 type logKey struct {
 	topic meta.UUID
@@ -99,6 +103,9 @@ func (s *State) recoveryOf(c *change, now clock.Instant) *recovery {
 	for i := range r.unreported {
 		r.unreported[i].waitUntil = min(r.unreported[i].waitUntil, newest.Add(s.sessionTimeout()))
 	}
+	r.unreported = slices.DeleteFunc(r.unreported, func(x candidate) bool {
+		return c.elr && !x.active && now >= x.waitUntil && neverHadLog(p, x.broker)
+	})
 	return r
 }
 

@@ -201,6 +201,50 @@ func TestAReplacedDiskIsElectedWhenNothingElseIsLeft(t *testing.T) {
 	}
 }
 
+// Brokers 2 and 3 crash, and some have not created the log of a new topic yet. Broker 1 does not return.
+func TestRecoveryDoesNotWaitForABrokerThatNeverHadTheLog(t *testing.T) {
+	fence := func(w *world, id int32) {
+		w.heartbeat(id, func(q *kmsg.BrokerHeartbeatRequest) { q.WantFence = true; logreport.Attach(q, nil) })
+	}
+	down := func(w *world) { fence(w, 1) }
+	twoDirs := func(w *world) {
+		req := registration(1, 1, -1, "")
+		req.LogDirs = append(req.LogDirs, [16]byte{8, 1})
+		w.do(req)
+		outage{world: w}.report(1)
+	}
+	for name, c := range map[string]struct {
+		prepare    func(*world)
+		reportsDir bool // broker 1 reports a directory for its replica
+		bothLack   bool
+		want       int32
+	}{
+		"down since before the topic":       {prepare: down, want: 2},
+		"no replica has the log":            {prepare: down, bothLack: true, want: 3},
+		"with two directories":              {prepare: func(w *world) { twoDirs(w); down(w) }, want: 2},
+		"created the log while fenced":      {prepare: down, reportsDir: true, want: -1},
+		"in sync without a known directory": {prepare: twoDirs, want: -1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			o := newOutage(t, minISR("2"), c.prepare)
+			if b := o.state.image.Broker(1); c.reportsDir {
+				records, _ := o.state.assignDir(1, b.LogDirs[0], o.state.image.Topic("t").ID, 0)
+				o.append(records)
+			}
+			o.restartWithNewDisk(3)
+			o.wait()
+			o.wantLeader(-1)
+			if c.bothLack {
+				o.restartWithNewDisk(2)
+			} else {
+				o.restart(2, -1, 0)
+			}
+			o.wait()
+			o.wantLeader(c.want)
+		})
+	}
+}
+
 func TestAnOperatorCanElectAReplacedDisk(t *testing.T) {
 	o := newOutage(t, minISR("2"), nil)
 	o.restartWithNewDisk(3)

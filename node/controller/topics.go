@@ -299,10 +299,10 @@ func (s *State) newPartition(topic meta.UUID, id int32, replicas []int32) meta.R
 	var isr []int32
 	dirs := make([]meta.UUID, len(replicas))
 	for i, b := range replicas {
+		dirs[i] = meta.DirUnassigned // shows that an inactive broker has not created the log; see neverHadLog
 		if s.active(b) {
-			isr = append(isr, b)
+			isr, dirs[i] = append(isr, b), s.defaultDir(b)
 		}
-		dirs[i] = s.defaultDir(b)
 	}
 	return meta.Record{Version: meta.PartitionVersion(s.image.MetadataVersion()), Body: &meta.PartitionRecord{
 		PartitionID: id, TopicID: topic, Replicas: replicas, ISR: isr, Leader: isr[0], Directories: dirs,

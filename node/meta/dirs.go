@@ -4,7 +4,8 @@ import "slices"
 
 // Reserved directory IDs, which stand for a state instead of a real log directory (KIP-858).
 var (
-	// DirMigrating marks a replica that predates directory assignments.
+	// DirMigrating marks a replica that predates directory assignments, or that left the ISR before its broker
+	// reported a directory.
 	DirMigrating = UUID{}
 	// DirUnassigned marks a replica whose broker has not reported a directory yet.
 	DirUnassigned = UUID{15: 1}
