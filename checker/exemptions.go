@@ -161,7 +161,7 @@ var exemptions = [numExemptions]struct {
 	RepairedGap: {"repaired-gap", OneRange, DurableFiles, "epoch-starts-one-early",
 		"A repair restores no records that were deleted or compacted away. It ends their gap with an empty batch that no leader appended."},
 	FencedMarker: {"fenced-marker", OneKey, Markers, "marker-not-retried",
-		"A permitted loss took a producer epoch from the coordinator. A partition that has this epoch refuses the marker, and the transaction completes without it."},
+		"The coordinator lacks a producer epoch, after a permitted loss or because an operator's marker brought it in. A partition that has this epoch refuses the marker, and the transaction completes without it."},
 	DeletedTopic: {"deleted-topic", OneKey, Markers, "marker-not-retried",
 		"A topic of this name was deleted, which removes its offsets and its objects, and leaves no partition for a marker."},
 	DisturbedTimer: {"disturbed-timer", TimeWindow, TransactionTimes, "B60-prepared-not-finished-on-load",

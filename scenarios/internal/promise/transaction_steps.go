@@ -132,12 +132,14 @@ func (w *watcher) completed(s *harness.Server, b *ledger.Batch, id string, t *co
 		err := w.marked(writeKey{t.ProducerID, t.ProducerEpoch, p}, t.Commits(), prepare.Event)
 		// A marker may be missing after a permitted data loss in __transaction_state. If the coordinator lost the
 		// record of the producer's newest epoch, it sends the marker with too low an epoch, and the partition rejects
-		// it.
+		// it. The same happens if an operator has written a marker with an epoch that the coordinator has not reached.
 		newest := w.transactions.newest[writeKey{producer: t.ProducerID, Partition: p}]
+		fence := writeKey{t.ProducerID, newest, p}
+		forced := w.transactions.forced[decision{fence, true}] || w.transactions.forced[decision{fence, false}]
 		switch {
 		case err == nil:
 		case newest == t.ProducerEpoch && len(w.r.TxnLosses(id)) > 0 && w.r.Excuse(checker.Markers, checker.LostRecords),
-			newest > t.ProducerEpoch && len(w.r.TxnLosses(id)) > 0 && w.r.Excuse(checker.Markers, checker.FencedMarker),
+			newest > t.ProducerEpoch && (forced || len(w.r.TxnLosses(id)) > 0) && w.r.Excuse(checker.Markers, checker.FencedMarker),
 			w.everDeleted(p.Topic) && w.r.Excuse(checker.Markers, checker.DeletedTopic):
 			err = nil
 		default:
