@@ -82,8 +82,8 @@ type Dir struct {
 	staleMarks  int64
 	removedLogs int // the logs removed since create last emptied d.stale because of their number
 	// deleted has the names, as layout.Trimmed shortens them, of deleted logs whose checkpoint entries may still be stored.
-	// Their folders stay until those entries are gone; see checkpointedID.
-	deleted map[string]bool
+	// Their folders stay until those entries are gone; see checkpointedID. The values count each name's deletions.
+	deleted map[string]int
 	rand    *rand.Rand
 	pending []*deferredWork
 	pinning []*Log // logs that may be keeping their active segment's files open
@@ -148,7 +148,7 @@ func newDir(env Env, path string, cfg DirConfig) *Dir {
 	d.callsServed = map[string]int64{}
 	d.scarceRoll.Init(env.RT, "storage.Dir.scarceRoll")
 	d.files.Init(env.RT, d.env.Disk, d.cfg.MaxOpenFiles, cfg.DescriptorLimit)
-	d.trash.Init(d.env.Disk, &d.files, &d.mu, d.wakeFor, d.warnForeign)
+	d.trash.Init(d.env.Disk, &d.files, &d.mu, d.wakeFor, d.warnForeign, d.provesDeletion)
 	d.group = task.NewGroup(env.RT, "dir "+path)
 	d.syncs.init(env.RT, d.group, path, cfg)
 	d.wakeAt = clock.Never

@@ -5,6 +5,8 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"strings"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
@@ -24,7 +26,7 @@ type missingLog struct {
 // describe a deleted one. The metadata forgets a deletion at its next snapshot, so the deleted log's folder counts too.
 // A clean shutdown leaves no entries of deleted logs.
 func (d *Dir) checkpointedID(c soleCatalog, topic, name string) (none [16]byte) {
-	if id, reused := c.KnownID(topic); !reused && !d.deleted[layout.Trimmed(name)] || d.clean {
+	if id, reused := c.KnownID(topic); !reused && d.deleted[layout.Trimmed(name)] == 0 || d.clean {
 		return id
 	}
 	return none
@@ -34,24 +36,36 @@ func (d *Dir) checkpointedID(c soleCatalog, topic, name string) (none [16]byte) 
 func (d *Dir) trashDeleted(name, path string, at clock.Instant) {
 	d.mu.Lock()
 	if d.deleted == nil {
-		d.deleted = map[string]bool{}
+		d.deleted = map[string]int{}
 	}
-	d.deleted[layout.Trimmed(name)] = true
+	d.deleted[layout.Trimmed(name)]++
 	d.mu.Unlock()
 	d.trash.AddFolder(path, at)
 }
 
-// forgetDeleted rewrites the checkpoints before the trash can remove the folder of a deleted log that they may list.
-func (d *Dir) forgetDeleted(t *task.T, now clock.Instant) {
+// provesDeletion reports whether the folder at path is that of a deleted log which the checkpoints may still list.
+// A full disk empties the trash early, and cannot wait for them to be rewritten.
+func (d *Dir) provesDeletion(path string) bool {
+	name := path[strings.LastIndexByte(path, '/')+1:]
 	d.mu.Lock()
-	due := d.deleted != nil && d.trash.NextDue() <= now
-	if due {
-		d.deleted = nil
+	defer d.mu.Unlock()
+	return layout.IsRetiredLogDir(name, layout.DeleteDirSuffix) && d.deleted[layout.Trimmed(name[:strings.LastIndexByte(name, '.')])] > 0
+}
+
+// forgetDeleted rewrites the checkpoints, so that the trash can remove the folders of deleted logs that they may list.
+func (d *Dir) forgetDeleted(t *task.T, now clock.Instant) {
+	var due map[string]int
+	d.mu.Lock()
+	if d.trash.NextDue() <= now {
+		due = maps.Clone(d.deleted)
 	}
 	d.mu.Unlock()
-	if due {
-		_ = d.forget(t, "") // a failure takes the directory offline
+	if len(due) == 0 || d.forget(t, "") != nil { // a failure takes the directory offline
+		return
 	}
+	d.mu.Lock()
+	maps.DeleteFunc(d.deleted, func(name string, n int) bool { return due[name] == n })
+	d.mu.Unlock()
 }
 
 // noteMissing fills d.missing. It must run before prune drops the checkpoint entries of such logs.

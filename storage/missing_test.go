@@ -155,3 +155,16 @@ func TestADeletedLogIsNotTakenForItsMissingSuccessor(t *testing.T) {
 		})
 	}
 }
+
+func TestAFullDiskKeepsTheEvidenceOfADeletion(t *testing.T) {
+	m := stopSole(t, "checkpointed")
+	m.boot(func(t *task.T, env Env) {
+		l := loadSole(t, env, allSole{})
+		check(l.Dir().Delete(t, l))
+		ensure(guardedDir{l.Dir()}.UnlinkDeleted(t), "no space is freed")
+		ensure(!guardedDir{l.Dir()}.UnlinkDeleted(t), "an empty folder counts as freed space")
+	})
+	m.boot(func(t *task.T, env Env) {
+		ensure(loadSole(t, env, allSole{}) == nil, "the new log is reported missing")
+	})
+}

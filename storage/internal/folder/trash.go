@@ -20,6 +20,7 @@ type Trash struct {
 	files   *files.Cache
 	due     func(at clock.Instant) *task.T
 	foreign func(path, why string)
+	needed  func(path string) bool
 
 	mu      *task.Mutex     // the directory's mutex; guards the fields below
 	entries []entry         // sorted by the time at which they are due
@@ -28,9 +29,10 @@ type Trash struct {
 
 // Init prepares an empty Trash. Whenever an entry is added, the callback "due" is called under mu with the
 // time at which the entry is to be unlinked. It returns a task to wake, or nil. The callback "foreign" is
-// called for each file that is found in a deleted log's folder but is not one of the log's files.
-func (r *Trash) Init(dk disk.Disk, c *files.Cache, mu *task.Mutex, due func(at clock.Instant) *task.T, foreign func(path, why string)) {
-	*r = Trash{disk: dk, files: c, due: due, foreign: foreign, mu: mu, trashed: map[string]bool{}}
+// called for each file that is found in a deleted log's folder but is not one of the log's files. While the
+// callback "needed" returns true for such a folder, the folder is only emptied.
+func (r *Trash) Init(dk disk.Disk, c *files.Cache, mu *task.Mutex, due func(at clock.Instant) *task.T, foreign func(path, why string), needed func(path string) bool) {
+	*r = Trash{disk: dk, files: c, due: due, foreign: foreign, needed: needed, mu: mu, trashed: map[string]bool{}}
 }
 
 // NextDue returns when the next entry is to be unlinked, or clock.Never. The caller holds mu.
@@ -117,10 +119,12 @@ func (r *Trash) UnlinkDue(t *task.T, until clock.Instant) (unlinked bool) {
 		if x.dir {
 			remove = r.removeLogDir
 		}
-		if err := remove(t, x.path); err == nil || errors.Is(err, disk.ErrNotExist) {
+		err := remove(t, x.path)
+		if err == nil || errors.Is(err, disk.ErrNotExist) {
 			unlinked = true
 			continue
 		}
+		unlinked = unlinked || errors.Is(err, errNeeded) && x.pause == 0
 		pause := min(max(2*x.pause, minUnlinkPause), maxUnlinkPause)
 		r.add(entry{path: x.path, dir: x.dir, at: t.Now().Add(pause), pause: pause})
 	}
@@ -149,8 +153,10 @@ func (r *Trash) takeDue(until, now clock.Instant) (due []entry) {
 	return due
 }
 
+var errNeeded = errors.New("the emptied folder is still needed")
+
 // removeLogDir removes the files of a deleted log. It also removes the log's folder, unless the folder holds
-// files that do not belong to the log.
+// files that do not belong to the log, or is still needed.
 func (r *Trash) removeLogDir(t *task.T, path string) error {
 	list, err := r.disk.ReadDir(t, path)
 	if err != nil {
@@ -167,6 +173,9 @@ func (r *Trash) removeLogDir(t *task.T, path string) error {
 	}
 	if err != nil || !empty {
 		return err
+	}
+	if r.needed(path) {
+		return errNeeded
 	}
 	return r.disk.Remove(t, path)
 }
