@@ -179,9 +179,10 @@ func (c *Cleanup) repaired(s *Node, swap string) {
 	}
 	before, _ := s.Segments.Segment(strings.TrimSuffix(swap, ".swap"))
 	after, _ := s.Disk.ReadFile(swap)
+	kept, _, _ := logfile.Scan(after)
 	for _, b := range before.Batches {
 		if b.Last < start && !bytes.Contains(after, b.Raw) {
-			c.r.Archive(name).Drop(b)
+			c.r.Archive(name).DropDeleted(b, kept)
 		}
 	}
 }
