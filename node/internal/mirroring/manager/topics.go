@@ -38,6 +38,8 @@ type topicFollower struct {
 	// offered has the own settings that were last sent to the controller, by topic.
 	offered   map[string]string
 	reofferAt clock.Instant
+
+	retentions map[string]seenRetention // by topic name
 }
 
 func newTopicFollower(b *broker, c *source.Cluster) *topicFollower {
@@ -137,19 +139,29 @@ func (f *topicFollower) followAll(t *task.T, links []*link.Link, all reports, un
 	return problems, nil
 }
 
+// seenRetention is a mirror's delete.retention.ms, and the time at which recordCaughtUp first saw that value.
+type seenRetention struct{ ms, sinceMs int64 }
+
 // recordCaughtUp stores when mirrors were last caught up: as soon as they stop copying, and otherwise eight times in each
 // delete.retention.ms, but at least hourly. A new leader needs that time for the copy's age, and for plan.Freshness.
 func (f *topicFollower) recordCaughtUp(t *task.T, links []*link.Link, all reports) {
 	var changes []link.Change
+	seen := f.retentions
+	f.retentions = make(map[string]seenRetention, len(links))
 	for _, l := range links {
 		old, partitions := l.CaughtUp(), all.partitions(l)
 		next := link.CaughtUp{RetentionMs: f.Config().Topic(l.Settings.Map()).DeleteRetentionMs}
+		current, ok := seen[l.Name]
+		if !ok || current.ms != next.RetentionMs {
+			current = seenRetention{next.RetentionMs, t.UnixMilli()}
+		}
+		f.retentions[l.Name] = current
 		next.AtMs = slices.MinFunc(partitions, func(a, b mirror.Partition) int { return cmp.Compare(a.CaughtUpMs, b.CaughtUpMs) }).CaughtUpMs
 		stopped := slices.ContainsFunc(partitions, func(p mirror.Partition) bool { return p.Condition != mirror.Copying })
 		if next.AtMs <= old.AtMs || !stopped && next.AtMs-old.AtMs <= min(old.RetentionMs/8, time.Hour.Milliseconds()) {
 			continue
 		}
-		if t.UnixMilli()-next.AtMs > 3*f.source.MetadataMaxAge.Milliseconds() { // the setting may have been raised since
+		if next.AtMs < current.sinceMs || t.UnixMilli()-next.AtMs > 3*f.source.MetadataMaxAge.Milliseconds() { // the setting may have been raised since
 			next.RetentionMs = min(next.RetentionMs, old.RetentionMs)
 		}
 		c := l.Change(link.RecordCaughtUp)
