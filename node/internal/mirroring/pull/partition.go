@@ -42,9 +42,13 @@ type partition struct {
 	freshness   plan.Freshness
 	leaderEnd   leaderEnd
 	confirmedMs int64 // a copy of sharedState.confirmedMs
-	detour      plan.Detour
-	caughtUp    bool  // the last response in the present fetch session left nothing to copy
-	servedIn    int64 // the number of the fetcher's last request that returned records
+
+	// observedRetentionMs is the delete.retention.ms at the last call of observe, if observed is set.
+	observedRetentionMs int64
+	observed            bool
+	detour              plan.Detour
+	caughtUp            bool  // the last response in the present fetch session left nothing to copy
+	servedIn            int64 // the number of the fetcher's last request that returned records
 
 	compareBytes int32         // the size of the fetch that compares the last batch; 0 once that is done
 	unconfirmed  bool          // the last comparison found nothing to compare
@@ -256,9 +260,16 @@ func (p *partition) isCurrent(highWatermark int64) bool {
 }
 
 // observe records the source's high watermark at a time. The leader may have been cut off since it was last confirmed,
-// so no later time counts.
+// so no later time counts. The time may be long ago, so a delete.retention.ms that was raised since the last call does
+// not count either.
 func (p *partition) observe(sourceEnd, atMs int64) {
+	current := p.local.Settings().DeleteRetentionMs
+	retentionMs := current
+	if p.observed {
+		retentionMs = min(current, p.observedRetentionMs)
+	}
+	p.observed, p.observedRetentionMs = true, current
 	if p.isCurrent(sourceEnd) {
-		p.freshness.Observe(p.local.Log().HighWatermark(), sourceEnd, link.CaughtUp{AtMs: min(atMs, p.confirmedMs), RetentionMs: p.local.Settings().DeleteRetentionMs})
+		p.freshness.Observe(p.local.Log().HighWatermark(), sourceEnd, link.CaughtUp{AtMs: min(atMs, p.confirmedMs), RetentionMs: retentionMs})
 	}
 }
