@@ -64,7 +64,11 @@ func (d *Dir) forgetDeleted(t *task.T, now clock.Instant) {
 		return
 	}
 	d.mu.Lock()
-	maps.DeleteFunc(d.deleted, func(name string, n int) bool { return due[name] == n })
+	for name, n := range due { //order: each by itself
+		if d.deleted[name] == n {
+			delete(d.deleted, name)
+		}
+	}
 	d.mu.Unlock()
 }
 
