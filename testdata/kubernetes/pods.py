@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from control_plane import NAMESPACE, ControlPlane, run
-from node import GATEWAY, PODS
+from worker import GATEWAY, PODS
 
 
 class Pod:

@@ -12,9 +12,9 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from control_plane import HOST, NAMESPACE, ControlPlane, Failed, run, wait
-from node import ZONE, start_node
 from pods import Pods
 from release import CHART, DOMAIN, HERE, Load, Release
+from worker import ZONE, start_node
 
 RECORDS = "".join(f"{n}\n" for n in range(100))
 
