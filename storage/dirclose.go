@@ -29,7 +29,10 @@ func (d *Dir) Delete(t *task.T, l *Log) error {
 	if err != nil {
 		return err
 	}
-	l.Dir().trashDeleted(l.Name(), to, l.folder.DeleteDue(t))
+	if l.LogEndOffset() > 0 { // the entries of an empty log claim no records
+		l.Dir().noteDeleted(l.Name())
+	}
+	l.Dir().trash.AddFolder(to, l.folder.DeleteDue(t))
 	l.observe(Event{Kind: LogDeleted})
 	return nil
 }

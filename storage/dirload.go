@@ -103,7 +103,8 @@ func (d *Dir) discover(t *task.T) (found []logFolder, err error) {
 			continue
 		}
 		if layout.IsRetiredLogDir(in.Name, layout.DeleteDirSuffix) {
-			d.trashDeleted(in.Name[:strings.LastIndexByte(in.Name, '.')], d.path+"/"+in.Name, t.Now())
+			d.trash.AddFolder(d.path+"/"+in.Name, t.Now())
+			d.noteDeleted(in.Name[:strings.LastIndexByte(in.Name, '.')])
 			continue
 		}
 		topic, partition, future, ok := layout.ParseAnyDir(in.Name)

@@ -32,15 +32,14 @@ func (d *Dir) checkpointedID(c soleCatalog, topic, name string) (none [16]byte) 
 	return none
 }
 
-// trashDeleted schedules the removal of a deleted log's folder.
-func (d *Dir) trashDeleted(name, path string, at clock.Instant) {
+// noteDeleted keeps a deleted log's folder until the checkpoints no longer list the log.
+func (d *Dir) noteDeleted(name string) {
 	d.mu.Lock()
+	defer d.mu.Unlock()
 	if d.deleted == nil {
 		d.deleted = map[string]int{}
 	}
 	d.deleted[layout.Trimmed(name)]++
-	d.mu.Unlock()
-	d.trash.AddFolder(path, at)
 }
 
 // provesDeletion reports whether the folder at path is that of a deleted log which the checkpoints may still list.

@@ -24,7 +24,7 @@ var destructive = words(`
 	storage.Log.TruncateTo storage.Log.TruncateFullyAt storage.writer.truncateTo storage.writer.truncateFiles storage.writer.truncateFully
 	storage.Log.MoveLogStart storage.Log.PlanLogStart storage.writer.moveStart storage.writer.planStart storage.writer.applyStart storage.writer.removeFront
 	storage.Log.RestartCopy storage.restartTieredCopy storage.writer.restartAt storage.writer.replaceHistory
-	storage.Dir.Delete storage.Dir.trashDeleted storage.Dir.retire storage.Inventory.removeOwnFiles space.retryDisk.Remove space.retryFile.Truncate
+	storage.Dir.Delete storage.Dir.retire storage.Inventory.removeOwnFiles space.retryDisk.Remove space.retryFile.Truncate
 	objstore.Store.Delete bucket.Fenced.Delete records.watchedStore.Delete tiering.Manager.delete
 `)
 
