@@ -2,6 +2,7 @@ package storage
 
 import (
 	"bytes"
+	"errors"
 
 	"seedlog/clock/task"
 	"seedlog/storage/internal/segment"
@@ -19,8 +20,9 @@ const (
 )
 
 // storesOtherRecords reports whether the log has other records under the first sequence of the retried batch.
-// last is the producer's last batch. The result is false if the original is not found.
-func (l *Log) storesOtherRecords(t *task.T, h *record.Header, batch []byte, last producer.Batch) bool {
+// last is the producer's last batch. The result is false if the original is not found. An error means that
+// the log could not be read.
+func (l *Log) storesOtherRecords(t *task.T, h *record.Header, batch []byte, last producer.Batch) (bool, error) {
 	// Other producers' batches can only move the original further back, so search backwards in growing steps.
 	upTo := last.LastOffset - int64(record.SubSequence(last.LastSeq, h.BaseSequence))
 	start, budget := l.LogStartOffset(), originalSearchBytes
@@ -29,8 +31,11 @@ func (l *Log) storesOtherRecords(t *task.T, h *record.Header, batch []byte, last
 		from := max(upTo-step, start)
 		for at := from; at <= upTo; {
 			var err error
-			if buf, err = l.ReadInto(t, at, originalReadBytes, ToLogEnd, true, buf[:0]); err != nil || budget <= 0 {
-				return false
+			buf, err = l.ReadInto(t, at, originalReadBytes, ToLogEnd, true, buf[:0])
+			if errors.Is(err, ErrNotLocal) || errors.Is(err, ErrOffsetOutOfRange) || err == nil && budget <= 0 {
+				return false, nil
+			} else if err != nil {
+				return false, err
 			}
 			budget -= len(buf)
 			read := at
@@ -41,17 +46,17 @@ func (l *Log) storesOtherRecords(t *task.T, h *record.Header, batch []byte, last
 				}
 				if b.ProducerID == h.ProducerID && b.ProducerEpoch == h.ProducerEpoch && b.BaseSequence >= 0 &&
 					record.SubSequence(h.BaseSequence, b.BaseSequence) <= b.LastOffsetDelta {
-					return differs(&b.Header, stored, h, batch)
+					return differs(&b.Header, stored, h, batch), nil
 				}
 				at, rest = b.NextOffset(), rest[len(stored):]
 			}
 			if at <= read {
-				return false
+				return false, nil
 			}
 		}
 		upTo = from - 1
 	}
-	return false
+	return false, nil
 }
 
 // differs reports whether a retried batch cannot be a copy of the stored one.

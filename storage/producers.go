@@ -41,8 +41,12 @@ func (w *writer) checkProducer(t *task.T, h *record.Header, one []byte, origin O
 		}
 		dup, isDup, err = w.checkSequence(t, &a, h.LeaderEpoch, askRetry)
 	}
-	if errors.Is(err, producer.ErrDuplicate) && w.storesOtherRecords(t, h, one, dup) {
-		err = fmt.Errorf("%w: producer %d: sequence %d was used for other records", producer.ErrOutOfOrder, a.ProducerID, a.FirstSeq)
+	if errors.Is(err, producer.ErrDuplicate) {
+		if other, readErr := w.storesOtherRecords(t, h, one, dup); readErr != nil {
+			err = readErr
+		} else if other {
+			err = fmt.Errorf("%w: producer %d: sequence %d was used for other records", producer.ErrOutOfOrder, a.ProducerID, a.FirstSeq)
+		}
 	}
 	return dup, isDup, err
 }
