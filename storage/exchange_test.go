@@ -293,6 +293,7 @@ func moveCrashRun(t *testing.T, seed uint64, seen map[string]int) {
 			panic("a clean stop left a copy, or was not clean")
 		}
 		for _, d := range dirs {
+			d.Housekeep(t) // a deleted log's folder waits for the checkpoints
 			d.trash.UnlinkDue(t, clock.Never)
 			for _, in := range must(env.Disk.ReadDir(t, d.path)) {
 				if strings.Contains(in.Name, "-future") || strings.Contains(in.Name, "-delete") {
