@@ -4,6 +4,8 @@ import base64
 import json
 import subprocess
 import threading
+import time
+from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
@@ -124,11 +126,13 @@ class Load:
 
     def __init__(self, release: Release) -> None:
         self.release, self.sent, self.stopping = release, 0, threading.Event()
-        self.ledger = release.plane.work / "logs/ledger"
-        with self.ledger.open("w") as ledger:
-            command = release.client("shop", r"produce orders --format json -f %k:%v\n")
-            self.producer = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=ledger, text=True)
+        self.ledger: list[tuple[int, int]] = []
+        self.times: dict[int, list[float]] = {}  # of each partition's acknowledgements
+        command = release.client("shop", r"produce orders --format json -f %k:%v\n")
+        self.producer = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         threading.Thread(target=self.feed, daemon=True).start()
+        self.reader = threading.Thread(target=self.read, daemon=True)
+        self.reader.start()
 
     def feed(self) -> None:
         assert self.producer.stdin
@@ -137,16 +141,26 @@ class Load:
                 print(f"{self.sent}:{self.sent}", file=records, flush=True)
                 self.sent += 1
 
+    def read(self) -> None:
+        assert self.producer.stdout
+        for ack in map(json.loads, self.producer.stdout):
+            self.ledger.append((ack["partition"], ack["offset"]))
+            self.times.setdefault(ack["partition"], []).append(time.monotonic())
+
+    def longest_stall(self) -> float:
+        """Returns the longest time that a partition has gone without an acknowledgement, in seconds."""
+        return max(b - a for times in list(self.times.values()) for a, b in pairwise([*times, time.monotonic()]))
+
     def stop(self) -> None:
         self.stopping.set()
         assert self.producer.wait(180) == 0, "the producer has failed"
+        self.reader.join()
 
     def verify(self) -> None:
         """Checks that the topic has every record once, in order, and at exactly the acknowledged offsets."""
         output = run(*self.release.client("shop", r"consume orders -o start -e -f %p:%o:%v\n"))
         records = sorted(tuple(map(int, line.split(":"))) for line in output.split())
-        acknowledged = sorted((a["partition"], a["offset"]) for a in map(json.loads, self.ledger.read_text().splitlines()))
-        assert acknowledged and [r[:2] for r in records] == acknowledged, "the offsets differ from the ledger"
+        assert self.ledger and [r[:2] for r in records] == sorted(self.ledger), "the offsets differ from the ledger"
         assert sorted(r[2] for r in records) == list(range(self.sent)), "records are missing or repeated"
         assert records == sorted(records, key=lambda r: (r[0], r[2])), "records are out of order"
         print(f"   all {self.sent} acknowledged records are present")

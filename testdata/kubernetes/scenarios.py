@@ -47,7 +47,13 @@ def lifecycle(r: Release) -> None:
     with refused("AUTHORIZATION_FAILED"):
         run(*r.client("shop", "topic delete orders"))
     load = Load(r)
-    for change in (roll, renew_certificate, grow, lose_first_volume, shrink):
+    step("roll")
+    roll(r)
+    r.await_healthy()
+    stall = load.longest_stall()
+    print(f"   the longest stall of a partition was {stall:.1f} s")
+    assert stall < 20, "writes waited for DNS caches, which last 30 s"
+    for change in (renew_certificate, grow, lose_first_volume, shrink):
         step(change.__name__)
         change(r)
         r.await_healthy()
