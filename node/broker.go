@@ -154,6 +154,10 @@ func (b *brokerRole) start(t *task.T) error {
 	if err := state.await(t, state.loaded.IsSet); err != nil {
 		return err
 	}
+	// Clients learn of the broker as soon as it is unfenced, so its ports must be open by then.
+	if err := b.listeners.bindDeferred(t); err != nil {
+		return err
+	}
 	b.lifecycle.becomeReady()
 	if err := state.await(t, b.lifecycle.unfenced.IsSet); err != nil {
 		return err

@@ -22,7 +22,7 @@ const (
 	controllerListener
 )
 
-// listeners owns a node's listening sockets and the limits that they share. Its fields do not change after bind.
+// listeners owns a node's listening sockets and the limits that they share. Only bound changes after bind.
 type listeners struct {
 	env         *env
 	handles     *handles
@@ -30,11 +30,12 @@ type listeners struct {
 	descriptors descriptorBudget
 	usage       *throttle.Usage
 	connections *throttle.Connections
-	bound       []net.Listener // in the order of cfg.Listeners
+	bound       []net.Listener // in the order of cfg.Listeners; for the node's main task only
 	gauges      []conn.Gauge   // likewise
 }
 
-// bind sets up the quotas and binds the sockets, without accepting connections yet.
+// bind sets up the quotas and binds the sockets, without accepting connections yet. It closes the deferred ones
+// again, once it knows that their ports are free.
 func (l *listeners) bind(t *task.T, auth *authn.Manager, descriptors descriptorBudget) error {
 	l.authn, l.descriptors = auth, descriptors
 	l.gauges = make([]conn.Gauge, len(l.env.cfg.Listeners))
@@ -42,15 +43,50 @@ func (l *listeners) bind(t *task.T, auth *authn.Manager, descriptors descriptorB
 	l.connections = throttle.NewConnections(t, l.usage, l.env.Net, l.env.cfg)
 	var addrs []string
 	for _, c := range l.env.cfg.Listeners {
-		ln, err := l.env.Net.Listen(t, c.Addr())
+		ln, err := l.listen(t, c)
 		if err != nil {
-			return fmt.Errorf("listener %s: %w", c, err)
+			return err
 		}
 		l.bound = append(l.bound, ln)
 		addrs = append(addrs, ln.Addr())
 	}
+	for i, ln := range l.bound {
+		if l.deferred(i) {
+			ln.Close()
+		}
+	}
 	l.handles.setAddrs(addrs)
 	return nil
+}
+
+// deferred reports whether listener i refuses connections until the broker is about to serve, as in Kafka. A client
+// that is refused tries another broker, whereas one in the socket's backlog waits. If the machine then loses power,
+// Java's admin client waits for an hour. A port that the system has chosen must be kept.
+func (l *listeners) deferred(i int) bool {
+	return l.kind(i) == brokerListener && l.env.cfg.Listeners[i].Port != 0
+}
+
+// bindDeferred binds the sockets that bind has closed.
+func (l *listeners) bindDeferred(t *task.T) error {
+	for i, c := range l.env.cfg.Listeners {
+		if !l.deferred(i) {
+			continue
+		}
+		ln, err := l.listen(t, c)
+		if err != nil {
+			return err
+		}
+		l.bound[i] = ln
+	}
+	return nil
+}
+
+func (l *listeners) listen(t *task.T, c config.Listener) (net.Listener, error) {
+	ln, err := l.env.Net.Listen(t, c.Addr())
+	if err != nil {
+		return nil, fmt.Errorf("listener %s: %w", c, err)
+	}
+	return ln, nil
 }
 
 func (l *listeners) kind(i int) listenerKind {

@@ -1,9 +1,14 @@
 package node_test
 
-import "testing"
+import (
+	"errors"
+	"net"
+	"syscall"
+	"testing"
+)
 
 // Only one of three voters starts, so no leader is elected. Both that voter and a broker report what they wait
-// for.
+// for. Like Kafka (KAFKA-14658), they refuse clients meanwhile.
 func TestNodesWithoutAQuorumSayWhatTheyWaitFor(t *testing.T) {
 	c := newCluster(t, 3, false, nil)
 	broker := c.addBroker(4, freePorts(t, 1)[0])
@@ -16,6 +21,14 @@ func TestNodesWithoutAQuorumSayWhatTheyWaitFor(t *testing.T) {
 	c.await("the broker names its bootstrap servers", func() bool {
 		return c.events.count("node-waiting", "node 4 ", key+"="+broker.settings[key]) > 0
 	})
+	for _, m := range []*member{c.members[0], broker} {
+		if conn, err := net.Dial("tcp", m.broker); err == nil {
+			conn.Close()
+			t.Errorf("node %d lets a client connect before it can serve", m.id)
+		} else if !errors.Is(err, syscall.ECONNREFUSED) {
+			t.Errorf("node %d: %v", m.id, err)
+		}
+	}
 	c.members[1].run()
 	c.members[2].run()
 	for _, m := range c.members {

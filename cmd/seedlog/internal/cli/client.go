@@ -139,7 +139,7 @@ func Explain(err error, brokers []string) error {
 	case !refused:
 		return err
 	}
-	return fmt.Errorf("no broker answers at %s: start one with `seedlog start`, or name yours with -b", strings.Join(brokers, ","))
+	return fmt.Errorf("no broker answers at %s: start one with `seedlog start`, or name yours with -b; if it is starting, look for node-waiting in its log", strings.Join(brokers, ","))
 }
 
 // nameFailedBrokers prefixes err with the IDs of the brokers that failed, if err is from a request that kadm
