@@ -107,12 +107,13 @@ class Client:
         if not self.transactional:
             checked(self.consumer.commit(offsets=offsets, asynchronous=False))
             return
-        # The call can hang after the group's coordinator has left the metadata (librdkafka#5511).
+        # The call can hang when the group's coordinator is lost, whatever its timeout (librdkafka#5511). Its thread is then abandoned.
+        thread = ThreadPoolExecutor(1)
+        call = thread.submit(self.producer.send_offsets_to_transaction, offsets, self.consumer.consumer_group_metadata())
+        thread.shutdown(wait=False)
         try:
-            self.producer.send_offsets_to_transaction(offsets, self.consumer.consumer_group_metadata(), DEFAULT_TRANSACTION_TIMEOUT_MS / 1000 + 1)
-        except KafkaException as e:
-            if e.args[0].code() != KafkaError._TIMED_OUT:
-                raise
+            call.result(DEFAULT_TRANSACTION_TIMEOUT_MS / 1000 + 1)
+        except TimeoutError as e:
             raise KafkaException(KafkaError(KafkaError._FENCED, "the transaction has timed out while its offsets were sent", fatal=True)) from e
 
     def init_txn(self, _: JSON) -> JSON:
