@@ -75,6 +75,22 @@ func TestCopiesInOtherPartitions(t *testing.T) {
 	}, func(client) {}, seedlogtest.Setting("num.partitions", "2"))
 }
 
+func TestASendOfKafkaJSMaySpanTopicsOfOnePartition(t *testing.T) {
+	virtual(t, func(t *testing.T, c client) {
+		_, err := send[*kmsg.ApiVersionsResponse](c, 1, 2, kmsg.NewPtrApiVersionsRequest())
+		c.must(err)
+		c.sendTo(0, record.NewOptions(0), "tea")
+		if c.expectNoFindings(); len(c.NotChecked()) > 0 {
+			t.Errorf("not checked with one partition: %q", c.NotChecked())
+		}
+		c.createTopic("invoices", -1)
+		_, err = send[*kmsg.ProduceResponse](c, 1, 12, c.produceRequest("invoices", record.NewOptions(0), "=tea"))
+		c.must(err)
+		c.expectUndecided(`"orders" reached a broker`)
+		c.expectUndecided(`"invoices" reached a broker`)
+	})
+}
+
 func TestOnlyOtherRecordsWithAStoredSequenceAreLost(t *testing.T) {
 	virtual(t, func(_ *testing.T, c client) {
 		opts := c.firstSequence()

@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/internal/testkit/intercept"
+	"seedlog/node/meta"
 )
 
 // client is the state of one client ID, which several instances of a client library may share.
@@ -19,6 +20,23 @@ type client struct {
 // divides all records of a send among the brokers again, and skips the brokers that have responded. It does so
 // even if the failure was a refused connection, which no broker sees.
 func (c *client) isKafkaJS() bool { return c != nil && c.apiVersions2 && !c.keepsTimestamps }
+
+// noteKafkaJS lists the topics of each KafkaJS client whose sends may span several partitions, in one topic or in several.
+func (a *Audit) noteKafkaJS() {
+	topics := map[string][]*meta.Topic{}
+	for key := range a.outcomes {
+		if t := a.cluster.Image().TopicByID(key.topic); t != nil && a.clients[key.client].isKafkaJS() {
+			topics[key.client] = append(topics[key.client], t)
+		}
+	}
+	for client, written := range topics {
+		for _, t := range written {
+			if len(written) > 1 || len(t.Partitions) > 1 {
+				a.noteUnchecked("whether all records of client %q for topic %q reached a broker; it seems to use KafkaJS, whose retry of a send to several partitions can leave some out", client, t.Name)
+			}
+		}
+	}
+}
 
 // Traffic counts what clients have done. Only differences between two values are meaningful.
 type Traffic struct {

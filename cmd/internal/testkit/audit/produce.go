@@ -61,9 +61,6 @@ func (a *Audit) produce(r *intercept.Request, req *kmsg.ProduceRequest) intercep
 	batches := map[replica.Key]*inFlight{}
 	for _, topic := range req.Topics {
 		id := a.topicID(topic.Topic, topic.TopicID)
-		if t := a.cluster.Image().TopicByID(id); a.clients[client].isKafkaJS() && t != nil && len(t.Partitions) > 1 {
-			a.noteUnchecked("whether all records of client %q for topic %q reached a broker; it seems to use KafkaJS, whose retry of a send to several partitions can leave some out", client, t.Name)
-		}
 		for _, p := range topic.Partitions {
 			key := replica.Key{Topic: id, Partition: p.Partition}
 			if h, err := record.ParseHeader(p.Records); err == nil && batches[key] == nil {

@@ -70,6 +70,7 @@ func (a *Audit) Settled(begunBy time.Time) bool {
 // not pause or kill a node during the call.
 func (a *Audit) Report(begunBy time.Time) (findings []Finding, unchecked []string) {
 	a.mu.Lock()
+	a.noteKafkaJS()
 	acknowledged, skipped, retries, suspects := cloneSpans(a.acknowledged), a.skips(), a.retries(), a.suspects(begunBy.IsZero())
 	copies, reused := a.possibleCopies(), a.sequences.byTopic()
 	r := &report{

@@ -103,7 +103,7 @@ func (a *Audit) noteOutcome(b *inFlight, acknowledged bool) {
 		o.repeated, a.confirmed[h] = a.confirmed[h], true
 	}
 	if topic := a.cluster.Image().TopicByID(key.topic); o.failed && o.repeated && topic != nil {
-		a.noteUnchecked("whether client %q sent each failed record of topic %q again; it also sends equal records", b.client, topic.Name)
+		a.noteUnchecked("whether client %q sent each failed record of topic %q again; it has also sent equal records, on purpose or in a retry", b.client, topic.Name)
 	}
 }
 
@@ -135,14 +135,15 @@ func isPermanentRefusal(code int16) bool {
 // suspect is an unconfirmed record that the report looks for in its topic.
 type suspect struct {
 	attempt
-	doubt string // why the record's absence would prove no mistake, or empty
+	doubt   string // why the record's absence would prove no mistake, or empty
+	kafkaJS bool
 }
 
 // suspects returns the unconfirmed records by topic. An interim report leaves out those that are under way.
 func (a *Audit) suspects(interim bool) map[meta.UUID]map[payload]suspect {
 	all := map[meta.UUID]map[payload]suspect{}
 	for p, at := range a.unconfirmed.latest {
-		s := suspect{attempt: *at}
+		s := suspect{attempt: *at, kafkaJS: a.clients[at.client].isKafkaJS()}
 		switch {
 		case interim && a.underWay(at):
 			continue
@@ -190,6 +191,9 @@ func (r *report) findUnstored(t *task.T, id meta.UUID, suspects map[payload]susp
 			found.problem = problem{"sent ", " that the topic lacks", ": with acks=0, a producer never learns that a write failed"}
 		} else {
 			found.remedy = "check the result of every send and send failed records again, or let the client library retry"
+			if s.kafkaJS {
+				found.remedy += "; if every send succeeded, KafkaJS has left them out of its retry, so give each send one partition or use another library"
+			}
 			found.problem = problem{"did not send ", " again after " + describeFailure(s.errorCode), ", and the topic has no copy"}
 		}
 		r.count(found, s.partition.Partition, noOffset, 1)

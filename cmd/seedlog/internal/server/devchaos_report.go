@@ -36,6 +36,7 @@ func (f *chaosFlags) printReport(out io.Writer, cluster *testcluster.Cluster, en
 	ctx, cancel := context.WithTimeout(context.Background(), reportTimeout)
 	defer cancel()
 	findings, unchecked := cluster.Report(ctx, ended)
+	unchecked = append(unchecked, "records that a client gave up before they reached a broker; only the result of each send shows them")
 	for _, what := range append(unchecked, alsoUnchecked...) {
 		fmt.Fprintf(out, "report: not checked: %s\n", what)
 	}
