@@ -70,8 +70,8 @@ func (j *joiner) report(err error) {
 	}
 }
 
-// try requests one voter change. If a voter has this node's ID and an old directory ID, it requests that
-// voter's removal. Otherwise it requests this node's addition.
+// try requests this node's addition. If a voter has this node's ID and an old directory ID, it first requests that
+// voter's removal. It does not pause between the two, because the smaller quorum looks healthy but tolerates less.
 func (j *joiner) try(t *task.T) error {
 	_, _, addr := j.leaderAddr()
 	if addr == "" {
@@ -103,7 +103,10 @@ func (j *joiner) try(t *task.T) error {
 	if j.silent++; j.silent < silentChecks {
 		return nil
 	}
-	return j.remove(t, addr, sameID.ReplicaDirectoryID)
+	if err := j.remove(t, addr, sameID.ReplicaDirectoryID); err != nil {
+		return err
+	}
+	return j.add(t, addr)
 }
 
 func (j *joiner) call(t *task.T, addr string, req kmsg.Request) (kmsg.Response, error) {

@@ -9,6 +9,7 @@ import threading
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 
 from control_plane import HOST, NAMESPACE, ControlPlane, Failed, run, wait
@@ -138,7 +139,7 @@ def lost_volumes(r: Release) -> None:
     cluster_id = r.info()["clusterId"]
     assert sorted(r.voters()) == [0, 1, 2] and "min.insync.replicas=2" in r.admin("config describe --broker-defaults")
     r.admin("produce orders", RECORDS)
-    for loss in (lose_identity, lose_majority):
+    for loss in (replace_volumes, lose_identity, lose_majority):
         step(loss.__name__)
         loss(r)
         r.await_healthy()
@@ -161,6 +162,17 @@ def assert_no_cluster(r: Release, *pods: int) -> None:
     time.sleep(10)
     for n in pods:
         assert not r.pod(n).ready and not any(f.stat().st_size for f in r.volume(n).glob("__cluster_metadata-0/*.log"))
+
+
+def replace_volumes(r: Release) -> None:
+    """Replaces each volume in turn, as the manual describes."""
+    before = r.voters()
+    for n in range(3):
+        wait("a safe stop", partial(r.admin, f"cluster safe-to-stop --id {n}"))
+        run("kubectl", "delete", f"pvc/data-{r.name}-{n}", f"pod/{r.name}-{n}")
+        wait("a ready pod", partial(run, "kubectl", "wait", "--for=condition=Ready", f"pod/{r.name}-{n}"))
+    after = r.voters()
+    assert sorted(after) == [0, 1, 2] and not set(before.values()) & set(after.values())
 
 
 def lose_identity(r: Release) -> None:

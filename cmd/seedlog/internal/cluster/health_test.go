@@ -74,3 +74,16 @@ func TestSilentVotersByTheLeadersClock(t *testing.T) {
 		t.Errorf("lag %d", q.Replicas[2].Lag)
 	}
 }
+
+func TestAVoterIsSilentOnceItsNodeFetchesFromAnotherDirectory(t *testing.T) {
+	q := &quorumState{Leader: 1, at: 1000, Replicas: []quorumReplica{
+		{ID: 1, Status: "leader", LastFetchMs: 1000},
+		{ID: 2, Status: "follower", DirectoryID: "lost", LastFetchMs: 800},
+		{ID: 3, Status: "follower", DirectoryID: "new", LastFetchMs: 900},
+		{ID: 2, Status: "observer", DirectoryID: "new", LastFetchMs: 900},
+		{ID: 3, Status: "observer", DirectoryID: "lost", LastFetchMs: 100},
+	}}
+	if got := q.silentVoters(voterSilentMaxMs); !slices.Equal(got, []int32{2}) {
+		t.Errorf("silent: %v", got)
+	}
+}

@@ -140,10 +140,12 @@ func (q *quorumState) measure() {
 	}
 }
 
-// silentVoters lists the voters whose last fetch is more than maxMs old.
+// silentVoters lists the voters whose last fetch is more than maxMs old, or whose node has since fetched from
+// another directory, as after the loss of its disk.
 func (q *quorumState) silentVoters(maxMs int64) (out []int32) {
 	for _, r := range q.Replicas {
-		if r.Status == "follower" && q.at-r.LastFetchMs > maxMs {
+		replaced := slices.ContainsFunc(q.Replicas, func(o quorumReplica) bool { return o.ID == r.ID && o.LastFetchMs > r.LastFetchMs })
+		if r.Status == "follower" && (replaced || q.at-r.LastFetchMs > maxMs) {
 			out = append(out, r.ID)
 		}
 	}
