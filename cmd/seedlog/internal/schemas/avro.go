@@ -2,6 +2,7 @@ package schemas
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -27,7 +28,7 @@ func newAvroCodec(sources []source) (codec, error) {
 	anyName := avro.WithLaxNames(func(string) error { return nil }) // the registry has accepted the names
 	for _, s := range sources {
 		var err error
-		if c.schema, err = cache.Parse(s.text, anyName, avro.CustomType{Decode: c.named.readable}); err != nil {
+		if c.schema, err = cache.Parse(forDecoding(s.text), anyName, avro.CustomType{Decode: c.named.readable}); err != nil {
 			return nil, err
 		}
 	}
@@ -35,7 +36,39 @@ func newAvroCodec(sources []source) (codec, error) {
 	return c, nil
 }
 
+// forDecoding removes from a schema what registries accept although it is invalid, and what decoding does not need:
+// defaults, and the logical type of a decimal without a precision.
+func forDecoding(schema string) string {
+	var clean func(node any)
+	clean = func(node any) {
+		switch node := node.(type) {
+		case []any:
+			for _, child := range node {
+				clean(child)
+			}
+		case map[string]any:
+			delete(node, "default")
+			if node["logicalType"] == "decimal" && node["precision"] == nil {
+				delete(node, "logicalType")
+			}
+			for _, child := range node {
+				clean(child)
+			}
+		}
+	}
+	var root any
+	if json.Unmarshal([]byte(schema), &root) != nil {
+		return schema // the parser reports the error
+	}
+	clean(root)
+	cleaned, _ := json.Marshal(root)
+	return string(cleaned)
+}
+
 func (c avroCodec) toJSON(data []byte) ([]byte, error) {
+	if c.shape.kind == "bytes" { // Confluent's wire format leaves out their length
+		data = append(binary.AppendVarint(nil, int64(len(data))), data...)
+	}
 	if err := c.shape.check(data); err != nil {
 		return nil, err
 	}

@@ -110,6 +110,9 @@ func TestEncodings(t *testing.T) {
 	for _, c := range []struct{ schemaType, schema, data, want string }{
 		{typeAvro, avroPair, "\x36\x06foo", `{"b":27,"a":"foo"}`},
 		{typeAvro, `"null"`, "", `null`},
+		{typeAvro, `"bytes"`, "foo", `"Zm9v"`},
+		{typeAvro, `{"type":"record","name":"R","fields":[{"name":"default","type":"string","default":null},{"name":"d","type":{"type":"bytes","logicalType":"decimal"},"default":0}]}`,
+			"\x02x\x06foo", `{"default":"x","d":"Zm9v"}`},
 		{typeAvro, `{"type":"array","items":"long"}`, "\x03\x04\x06\x36\x00", `[3,27]`},
 		{typeAvro, `{"type":"record","name":"a.b-c.R","fields":[{"name":"x-y","type":{"type":"record","name":"E","fields":[]}},{"name":"z","type":"E"}]}`, "", `{"x-y":{},"z":{}}`},
 		{typeAvro, `{"type":"fixed","name":"U","size":16,"logicalType":"uuid"}`, "0123456789abcdef", `"30313233-3435-3637-3839-616263646566"`},
@@ -169,7 +172,7 @@ func TestBadInputHasAReasonAndAllocatesLittle(t *testing.T) {
 		{typeAvro, avroTree, strings.Repeat(long(1<<20), 400) + megabyte, "100 levels"},
 		{typeAvro, strings.Replace(avroTree, `"c"`, `"`+strings.Repeat("c", 1000)+`"`, 1), long(1<<20) + megabyte, "field names"},
 		{typeAvro, doubling, "", "more than 250000 values"},
-		{typeAvro, `{"type":"bytes","logicalType":"decimal","precision":9}`, long(1<<20) + megabyte, "decimal is longer"},
+		{typeAvro, `[{"type":"bytes","logicalType":"decimal","precision":9}]`, "\x00" + long(1<<20) + megabyte, "decimal is longer"},
 		{typeAvro, `{"type":"Missing"}`, "", "schema 1: "},
 		{typeProtobuf, protoTree, "", "message indexes"},
 		{typeProtobuf, protoTree, long(1<<40) + megabyte, "message indexes"},
