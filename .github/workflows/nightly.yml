@@ -84,7 +84,6 @@ jobs:
           fetch-depth: 0
       - uses: ./.github/actions/toolchains
       - uses: mamba-org/setup-micromamba@v2
-        if: ${{ matrix.part == 'kubernetes' || matrix.part == 'compose' || matrix.part == 'stores' }}
       - run: .ci/nightly ${{ matrix.part }}
         env:
           SEEDLOG_NIGHTLY_PERCENT: ${{ inputs.percent }}

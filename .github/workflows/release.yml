@@ -17,7 +17,8 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: "1.26" # go.mod would give its first release, without the security fixes
+          check-latest: true
           cache: false
       - run: .ci/release "$GITHUB_REF_NAME"
       - uses: actions/upload-artifact@v5

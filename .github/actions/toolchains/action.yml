@@ -5,7 +5,8 @@ runs:
   steps:
     - uses: actions/setup-go@v6
       with:
-        go-version-file: go.mod
+        go-version: "1.26" # the tools that the scripts build need a later release than go.mod names
+        check-latest: true
     - uses: actions/setup-java@v5
       with:
         distribution: temurin
