@@ -5,25 +5,26 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/seedlog/internal/schemas"
 )
 
-// reasonsMax is how many different reasons for raw output the command prints.
+// reasonsMax is how many different reasons for raw output the command prints for keys, and again for values.
 const reasonsMax = 20
 
 // recordDecoder decodes records with a schema registry, and warns of those that it cannot decode.
 type recordDecoder struct {
 	decoder  *schemas.Decoder
 	warnings io.Writer
-	reasons  map[string]bool // those that were printed
-	raw      int             // keys and values that were not decoded
+	reasons  map[schemas.Part][]string // those that were printed
+	raw      int                       // keys and values that were not decoded
 }
 
 func newRecordDecoder(decoder *schemas.Decoder, warnings io.Writer) *recordDecoder {
-	return &recordDecoder{decoder: decoder, warnings: warnings, reasons: map[string]bool{}}
+	return &recordDecoder{decoder: decoder, warnings: warnings, reasons: map[schemas.Part][]string{}}
 }
 
 // decodedPart is a key or a value. Without a schema, its bytes are raw.
@@ -43,8 +44,8 @@ func (d *recordDecoder) decode(r *kgo.Record, part schemas.Part, data []byte) de
 		return decodedPart{bytes: data}
 	}
 	reason := err.Error()
-	if d.raw++; !d.reasons[reason] && len(d.reasons) < reasonsMax {
-		d.reasons[reason] = true
+	if d.raw++; len(d.reasons[part]) < reasonsMax && !slices.Contains(d.reasons[part], reason) {
+		d.reasons[part] = append(d.reasons[part], reason)
 		fmt.Fprintf(d.warnings, "Warning: the %s at offset %d of %s-%d is shown raw: %s\n", part, r.Offset, r.Topic, r.Partition, reason)
 	}
 	return decodedPart{bytes: data, reason: reason}
@@ -65,7 +66,7 @@ func (d *recordDecoder) appendJSON(to []byte, r *kgo.Record) []byte {
 
 // summarize counts the raw keys and values, unless each has had its own warning.
 func (d *recordDecoder) summarize() {
-	if d.raw > len(d.reasons) {
+	if d.raw > len(d.reasons[schemas.Key])+len(d.reasons[schemas.Value]) {
 		fmt.Fprintf(d.warnings, "Warning: %d keys and values were shown raw. --format json has the reason for each.\n", d.raw)
 	}
 }
