@@ -298,7 +298,7 @@ def options(r: Release) -> None:
     assert sorted((b["address"], b["rack"]) for b in brokers) == [(f"kafka-{n}.outside.test:9095", ZONE) for n in range(2)]
     assert "log.retention.bytes=10000000000" in r.admin("config describe --broker 0 --all")
     assert any(q.startswith(f"/logs/{NAMESPACE}/{r.name}/") and "=testkey/" in q and "/test-1/" in q for q in requests), requests
-    assert json.dumps(r.api(rules)["spec"]).count('"alert":') == (CHART / "../../monitoring/rules.yaml").read_text().count("- alert:")
+    assert json.dumps(r.api(rules)["spec"]).count('"https://wiki.test/seedlog/runbooks.md#') == (CHART / "../../monitoring/rules.yaml").read_text().count("- alert:")
     selector = ",".join(f"{name}={value}" for name, value in r.api(monitor)["spec"]["selector"]["matchLabels"].items())
     assert len(r.api(f"pods?labelSelector={selector}")["items"]) == 5
 

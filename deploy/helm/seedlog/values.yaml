@@ -113,6 +113,7 @@ mirrorSources: {}
 monitoring:
   podMonitor: false
   rules: false
+  manualURL: ""  # where you serve the folder docs, for the alerts' links to their runbooks
   dashboard: false
   interval: 15s
   labels: {}  # the labels that your Prometheus selects

@@ -23,7 +23,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 {{ include "seedlog.metadata" (list . "" $monitoring.labels) }}
 spec:
-  {{- .Files.Get "files/rules.yaml" | nindent 2 }}
+  {{- .Files.Get "files/rules.yaml" | replace "runbook_url: docs/" (printf "runbook_url: %s/" ($monitoring.manualURL | default "docs" | trimSuffix "/")) | nindent 2 }}
 {{- end }}
 {{- if $monitoring.dashboard }}
 ---
