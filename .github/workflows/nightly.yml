@@ -96,6 +96,9 @@ jobs:
           name: reach
           path: ${{ runner.temp }}/reach.txt
           overwrite: true
+      - name: Take over the files of the power cuts from root
+        if: ${{ failure() && matrix.part == 'power' }}
+        run: sudo chown -R "$USER" "$RUNNER_TEMP/contract"
       - uses: actions/upload-artifact@v5
         if: ${{ failure() && (matrix.part == 'contract' || matrix.part == 'power') }}
         with:
