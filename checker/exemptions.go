@@ -195,7 +195,7 @@ var exemptions = [numExemptions]struct {
 	UnreplicatedRecords: {"unreplicated-records", OneKey, Contract, "old-folder-stays-eligible",
 		"The damaged node cannot repair this partition, and no other replica may lead it. The operator moves the folder away, as the contract says."},
 	FutureDeletion: {"future-deletion", OneRange, SettledTiers, "failed-uploads-stay",
-		"A leader whose clock was ahead marked these remote segments as deleted. They stay until every clock has reached that time."},
+		"A node whose clock was ahead recorded the deletion of these remote segments or of their topic. They stay until every clock has reached that time."},
 	ExpiredDeletion: {"expired-deletion", OneRange, RestoredRecords, "restore-drops-batch-after-gap",
 		"The cluster may have removed the objects of deleted records before this restore read them. The report may list them."},
 	ShortLagLimit: {"short-lag-limit", TimeWindow, Resumptions, "stalled-disk-ignored",

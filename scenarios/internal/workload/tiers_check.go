@@ -87,9 +87,17 @@ func (w *tiers) awaitSettled() bool {
 	return false
 }
 
-// deletedInTheFuture reports whether a key is a deletion mark from a clock that was ahead of some node's, or an object
-// below such a mark. The time for which the backup keeps deleted segments has then not begun on that node.
-func (w *tiers) deletedInTheFuture(key string, keys []string) bool {
+// deletedInTheFuture reports whether a key is a deletion mark from a clock that was ahead of some node's, an object
+// below such a mark, or one of a topic whose deletion such a clock has recorded. The time for which the backup keeps
+// deleted segments has then not begun on that node.
+func (w *tiers) deletedInTheFuture(at remote.Location, key string, keys []string) bool {
+	for _, s := range w.r.BrokerNodes {
+		if image := s.Image(); image != nil && s.Config.Backup().Enabled {
+			if ms, deleted := image.TopicDeletedAt(at.Topic); deleted && s.UnixMilli() < ms {
+				return true
+			}
+		}
+	}
 	return slices.ContainsFunc(keys, func(mark string) bool {
 		name, ok := strings.CutSuffix(mark, ".deleted")
 		if !ok || path.Dir(mark) != path.Dir(key) {
@@ -106,7 +114,7 @@ func (w *tiers) unsettled() string {
 	r := w.r
 	keys := r.World.Store.Keys(remote.Root)
 	for _, key := range keys {
-		if _, _, ours := remote.ParseKey(key); ours && !r.Bucket.Needs(key) && !(w.deletedInTheFuture(key, keys) && r.Excuse(checker.SettledTiers, checker.FutureDeletion)) {
+		if at, _, ours := remote.ParseKey(key); ours && !r.Bucket.Needs(key) && !(w.deletedInTheFuture(at, key, keys) && r.Excuse(checker.SettledTiers, checker.FutureDeletion)) {
 			return "no manifest lists the object " + key
 		}
 	}
