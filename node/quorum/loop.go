@@ -323,6 +323,9 @@ func (l *raftLoop) readForFetch(t *task.T, offset int64, c *call) error {
 		bound = storage.ToHighWatermark
 	}
 	records, err := l.log.ReadInto(t, offset, min(max(c.maxBytes, 1), task.Knob[int32](t.Runtime(), "metadata-fetch-bytes", 256, fetchMaxBytes)), bound, true, nil)
+	if err != nil && offset < l.log.LogStartOffset() {
+		return nil // the snapshotter has deleted the records meanwhile, and the next Fetch gets the snapshot
+	}
 	c.records = records
 	return err
 }
