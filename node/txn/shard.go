@@ -67,7 +67,8 @@ func (s *Shard) Replay(key, value []byte) error {
 			e = &entry{id: id}
 			s.ids[id] = e
 		}
-		if !e.prepared() || !m.completed() {
+		// Compaction may have removed the records in between, so m may complete a later transaction than e's.
+		if !e.prepared() || !m.completed() || m.producer != e.producer || m.startMs != e.startMs {
 			e.resumer = Producer{ID: NoProducerID}
 		}
 		e.metadata = *m
