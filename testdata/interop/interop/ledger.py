@@ -25,7 +25,7 @@ SENDS = {"keyless": 1, "concurrent": 8, "transactional": 2}  # in flight togethe
 RECORDS = 3  # of a send; with one more partition, a send that is partitioned again meets old and new partitions
 VALUE_SIZE = 100  # a batch of 512 bytes has four records, so that a round takes several requests
 PAUSE = 0.1
-BACKOFF = 1.0  # after errors; the last round must come after kafka-go has refreshed its metadata, which takes up to 6 s
+BACKOFF = 1.6  # after errors; the last round must come after two of kafka-go's refreshes of up to 6 s, because the first may use a dead connection
 
 
 class Ended(Exception):
