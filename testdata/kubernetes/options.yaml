@@ -28,7 +28,7 @@ mirrorSources:
     settings: {security.protocol: SASL_SSL, sasl.mechanism: SCRAM-SHA-512}
     secretSettings:
       sasl.jaas.config: {name: source-login, key: jaas}
-monitoring: {podMonitor: true, rules: true, manualURL: "https://wiki.test/seedlog/", dashboard: true, labels: {release: prometheus}}
+monitoring: {podMonitor: true, rules: true, dashboard: true, labels: {release: prometheus}}
 networkPolicy:
   clientsFrom: [{podSelector: {}}]
 logFormat: json

@@ -280,7 +280,7 @@ def options(r: Release) -> None:
     r.put_secret("s3", {"AWS_ACCESS_KEY_ID": "testkey", "AWS_SECRET_ACCESS_KEY": "testsecret"})
     r.put_secret("tokens", {"key": "test"})
     r.put_secret(f"{r.name}-user-admin", {"password": "chosen $(POD)"})
-    r.apply("-f", HERE / "options.yaml")
+    r.apply("-f", HERE / "options.yaml", "--set", "monitoring.manualURL=https://wiki.test/seedlog/")
     spec = r.api(certificate)["spec"]
     r.issue_certificate(spec["secretName"], spec["dnsNames"])
     r.await_ready()
