@@ -48,7 +48,7 @@ func TestDevChaosPrintsFaultsAndReportsDuplicates(t *testing.T) {
 	}
 	_ = dev.Process.Signal(syscall.SIGTERM)
 	report, _ := io.ReadAll(out)
-	if _ = dev.Wait(); dev.ProcessState.ExitCode() != 1 || !strings.HasPrefix(string(report), `report: duplicate-records: client "checkout"`) {
+	if _ = dev.Wait(); dev.ProcessState.ExitCode() != 1 || !strings.Contains(string(report), "shows them\nreport: duplicate-records: client \"checkout\"") {
 		t.Errorf("dev ended with %v, and printed:\n%s%s", dev.ProcessState, &faults, report)
 	}
 }
