@@ -62,6 +62,12 @@ type Resolver interface {
 	LookupHost(t *task.T, host string, until clock.Instant) ([]string, error)
 }
 
+// ListenChecker is an optional interface of a Network.
+type ListenChecker interface {
+	// CheckListen returns the error that Listen would return now. It lets no client connect, not even briefly.
+	CheckListen(t *task.T, addr string) error
+}
+
 // Listener accepts connections.
 type Listener interface {
 	// Accept waits for a connection. It returns ErrClosed after Close.

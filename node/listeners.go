@@ -30,33 +30,61 @@ type listeners struct {
 	descriptors descriptorBudget
 	usage       *throttle.Usage
 	connections *throttle.Connections
-	bound       []net.Listener // in the order of cfg.Listeners; for the node's main task only
-	gauges      []conn.Gauge   // likewise
+	bound       []net.Listener // in the order of cfg.Listeners, and nil until bound; for the node's main task only
+	gauges      []conn.Gauge   // in the same order
 }
 
-// bind sets up the quotas and binds the sockets, without accepting connections yet. It closes the deferred ones
-// again, once it knows that their ports are free.
+// bind sets up the quotas and binds the sockets, without accepting connections yet. Of the deferred ones it only
+// checks the addresses.
 func (l *listeners) bind(t *task.T, auth *authn.Manager, descriptors descriptorBudget) error {
 	l.authn, l.descriptors = auth, descriptors
 	l.gauges = make([]conn.Gauge, len(l.env.cfg.Listeners))
 	l.usage = throttle.NewUsage(l.env.RT, l.env.cfg.Quotas, l.env.Events)
 	l.connections = throttle.NewConnections(t, l.usage, l.env.Net, l.env.cfg)
-	var addrs []string
-	for _, c := range l.env.cfg.Listeners {
-		ln, err := l.listen(t, c)
-		if err != nil {
-			return err
-		}
-		l.bound = append(l.bound, ln)
-		addrs = append(addrs, ln.Addr())
-	}
-	for i, ln := range l.bound {
+	l.bound = make([]net.Listener, len(l.env.cfg.Listeners))
+	for i, c := range l.env.cfg.Listeners {
+		var ln net.Listener
+		var err error
 		if l.deferred(i) {
-			ln.Close()
+			err = l.check(t, c.Addr())
+		} else {
+			ln, err = l.env.Net.Listen(t, c.Addr())
 		}
+		if err != nil {
+			return fmt.Errorf("listener %s: %w", c, err)
+		}
+		l.bound[i] = ln
+	}
+	l.publishAddrs()
+	return nil
+}
+
+// check returns an error unless the node could listen on the address.
+func (l *listeners) check(t *task.T, addr string) error {
+	if checker, ok := l.env.Net.(net.ListenChecker); ok {
+		return checker.CheckListen(t, addr)
+	}
+	ln, err := l.env.Net.Listen(t, addr)
+	if err == nil {
+		ln.Close()
+	}
+	return err
+}
+
+func (l *listeners) publishAddrs() {
+	addrs := make([]string, len(l.bound))
+	for i := range addrs {
+		addrs[i] = l.addr(i)
 	}
 	l.handles.setAddrs(addrs)
-	return nil
+}
+
+// addr returns the address that listener i is bound to, or else its configured one.
+func (l *listeners) addr(i int) string {
+	if l.bound[i] == nil {
+		return l.env.cfg.Listeners[i].Addr()
+	}
+	return l.bound[i].Addr()
 }
 
 // deferred reports whether listener i refuses connections until the broker is about to serve, as in Kafka. A client
@@ -66,27 +94,20 @@ func (l *listeners) deferred(i int) bool {
 	return l.kind(i) == brokerListener && l.env.cfg.Listeners[i].Port != 0
 }
 
-// bindDeferred binds the sockets that bind has closed.
+// bindDeferred binds the sockets that bind has only checked.
 func (l *listeners) bindDeferred(t *task.T) error {
 	for i, c := range l.env.cfg.Listeners {
 		if !l.deferred(i) {
 			continue
 		}
-		ln, err := l.listen(t, c)
+		ln, err := l.env.Net.Listen(t, c.Addr())
 		if err != nil {
-			return err
+			return fmt.Errorf("listener %s: %w", c, err)
 		}
 		l.bound[i] = ln
 	}
+	l.publishAddrs()
 	return nil
-}
-
-func (l *listeners) listen(t *task.T, c config.Listener) (net.Listener, error) {
-	ln, err := l.env.Net.Listen(t, c.Addr())
-	if err != nil {
-		return nil, fmt.Errorf("listener %s: %w", c, err)
-	}
-	return ln, nil
 }
 
 func (l *listeners) kind(i int) listenerKind {
@@ -129,7 +150,7 @@ func (l *listeners) accept(g *task.Group, kind listenerKind, svc *api.Service, d
 // close closes the listening sockets of one kind.
 func (l *listeners) close(kind listenerKind) {
 	for i, ln := range l.bound {
-		if l.kind(i) == kind {
+		if l.kind(i) == kind && ln != nil {
 			ln.Close()
 		}
 	}
@@ -146,7 +167,7 @@ func (l *listeners) advertised(list []config.Listener) []config.Listener {
 		if adv.Port == 0 {
 			for i, c := range l.env.cfg.Listeners {
 				if c.Name == adv.Name {
-					adv.Port = portOf(l.bound[i])
+					adv.Port = portOf(l.addr(i))
 				}
 			}
 		}
@@ -155,9 +176,8 @@ func (l *listeners) advertised(list []config.Listener) []config.Listener {
 	return out
 }
 
-// portOf is the port that a listener is bound to.
-func portOf(ln net.Listener) int32 {
-	addr := ln.Addr()
+// portOf returns the port of a "host:port".
+func portOf(addr string) int32 {
 	port, err := strconv.ParseUint(addr[strings.LastIndexByte(addr, ':')+1:], 10, 16)
 	if err != nil {
 		return 0
