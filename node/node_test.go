@@ -59,6 +59,7 @@ type running struct {
 	done chan error
 	addr string
 	net  *tcp.Network
+	disk *copyableDisk
 }
 
 // events is an event sink that fails the test on every event of level Error. A test marks such an event as
@@ -125,9 +126,9 @@ func start(t testing.TB, dir string, settings map[string]string, sink *events) *
 	if sink == nil {
 		sink = &events{t: t}
 	}
-	r := &running{t: t, done: make(chan error, 1), net: tcp.New(tcp.Config{})}
+	r := &running{t: t, done: make(chan error, 1), net: tcp.New(tcp.Config{}), disk: &copyableDisk{Disk: osfs.New(osfs.Options{})}}
 	r.n = node.New(node.Host{
-		RT: rt, Disk: osfs.New(osfs.Options{}), Net: r.net,
+		RT: rt, Disk: r.disk, Net: r.net,
 		Rand:    func(string) *mathrand.Rand { return mathrand.New(mathrand.NewPCG(1, 2)) },
 		Entropy: func(b []byte) { _, _ = rand.Read(b) },
 		Events:  sink, Format: true,
@@ -141,8 +142,14 @@ func start(t testing.TB, dir string, settings map[string]string, sink *events) *
 			}
 		})
 		r.done <- r.n.Run(tk)
+		close(r.done)
 		g.Stop()
 		g.Wait(tk)
+	})
+	// A node that outlives a failed test would report to it, and that panic hides the results of the other tests.
+	t.Cleanup(func() {
+		r.t = t
+		r.stop()
 	})
 	select {
 	case <-ready:
@@ -155,7 +162,7 @@ func start(t testing.TB, dir string, settings map[string]string, sink *events) *
 	return r
 }
 
-// stop stops the node cleanly.
+// stop stops the node cleanly, unless it has stopped already.
 func (r *running) stop() {
 	r.t.Helper()
 	r.n.Stop()
@@ -321,7 +328,7 @@ func TestAKilledNodeComesUpByItself(t *testing.T) {
 	r := start(t, dir, nil, nil)
 	r.createTopic("orders", 1, nil)
 	r.produce("orders", "v", 500)
-	if err := os.CopyFS(copied, os.DirFS(dir)); err != nil {
+	if err := r.disk.copyTree(copied, dir); err != nil {
 		t.Fatal(err)
 	}
 	r.stop()

@@ -102,6 +102,11 @@ func TestAStaleIncarnationReportsOneError(t *testing.T) {
 	if err := first.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
+	// The signal is asynchronous. Until all threads have stopped, one may rename a file that is being copied.
+	var status syscall.WaitStatus
+	if _, err := syscall.Wait4(first.PID(), &status, syscall.WUNTRACED, nil); err != nil || status.Exited() {
+		t.Fatalf("the broker is not paused: status %#x, %v", status, err)
+	}
 	d.unregister(7)
 	copied := t.TempDir()
 	if err := os.CopyFS(copied, os.DirFS(data)); err != nil {
