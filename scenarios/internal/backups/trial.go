@@ -90,8 +90,11 @@ func (s *Scenario) chooseOptions(x *trial, preview *restore.Report) {
 		s.r.World.Probe("restore-deleted")
 	}
 	if s.rng.IntN(4) == 0 {
+		live := x.cmd.source == s.r.World.Store
 		for _, p := range preview.Partitions {
-			if p.Partition == 0 && !strings.HasPrefix(p.Topic, "restored-") && (x.cmd.source != s.r.World.Store || s.keep == long) && s.rng.IntN(2) == 0 {
+			drawn := p.Partition == 0 && !strings.HasPrefix(p.Topic, "restored-") && (!live || s.keep == long) && s.rng.IntN(2) == 0
+			// The cluster may delete the topic before the restore reads the bucket. Only the catalog keeps a deleted topic.
+			if drawn && (!live || slices.Contains(preview.BackedUp, p.Topic)) {
 				spec.Topics = append(spec.Topics, p.Topic)
 			}
 		}
