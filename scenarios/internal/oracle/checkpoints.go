@@ -129,7 +129,7 @@ func (g *Recovery) live(name string) bool {
 // logBytes returns the total size of a directory's logs, including the metadata log.
 func (g *Recovery) logBytes(dir string) (sum int64) {
 	for _, info := range g.Files.List(dir) {
-		if !info.Dir {
+		if !info.Dir || strings.HasPrefix(info.Name, ForeignPrefix) {
 			continue
 		}
 		for _, f := range g.Files.List(dir + "/" + info.Name) {
