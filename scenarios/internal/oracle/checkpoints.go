@@ -126,6 +126,14 @@ func (g *Recovery) live(name string) bool {
 	return slices.ContainsFunc(g.r.topics(), func(t *client.Topic) bool { return t.Name == topicOf(name) })
 }
 
+// checkMarkerRemoved checks that a directory with an open log has durably lost its clean-shutdown marker (I15). A crash
+// seldom shows the mistake, because the next checkpoint syncs the directory within milliseconds.
+func (g *Recovery) checkMarkerRemoved(dir string) {
+	if _, marker := g.s.Disk.ReadDurable(dir + "/.kafka_cleanshutdown"); marker {
+		g.r.Failf(checker.CleanMeansDurable, g.s.Where(dir), "a log is open, but a power loss could bring the clean-shutdown marker back")
+	}
+}
+
 // logBytes returns the total size of a directory's logs, including the metadata log.
 func (g *Recovery) logBytes(dir string) (sum int64) {
 	for _, info := range g.Files.List(dir) {

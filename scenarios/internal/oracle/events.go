@@ -73,6 +73,7 @@ func (s *Node) HandleEvent(e event.Event) {
 	case "log-recovered", "log-created":
 		if e, ok := e.(event.Storage); ok {
 			s.opened(e)
+			s.Recovery.checkMarkerRemoved(e.Dir)
 		}
 	case "log-deleted":
 		if e, ok := e.(event.Storage); ok {
