@@ -218,6 +218,7 @@ func TestRecoveryDoesNotWaitForABrokerThatNeverHadTheLog(t *testing.T) {
 		prepare    func(*world)
 		reportsDir bool // broker 1 reports a directory for its replica
 		bothLack   bool
+		lostFolder bool // broker 2 reports its replica as lost, and then the directory of the replacement
 		want       int32
 	}{
 		"down since before the topic":       {prepare: down, want: 2},
@@ -225,12 +226,21 @@ func TestRecoveryDoesNotWaitForABrokerThatNeverHadTheLog(t *testing.T) {
 		"with two directories":              {prepare: func(w *world) { twoDirs(w); down(w) }, want: 2},
 		"created the log while fenced":      {prepare: down, reportsDir: true, want: -1},
 		"in sync without a known directory": {prepare: twoDirs, want: -1},
+		"a replica is assigned again":       {prepare: down, lostFolder: true, want: 2},
+		"assigned again, with a third log":  {prepare: down, lostFolder: true, reportsDir: true, want: -1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := newOutage(t, minISR("2"), c.prepare)
-			if b := o.state.image.Broker(1); c.reportsDir {
-				records, _ := o.state.assignDir(1, b.LogDirs[0], o.state.image.Topic("t").ID, 0)
+			assign := func(broker int32, dir meta.UUID) {
+				records, _ := o.state.assignDir(broker, dir, o.state.image.Topic("t").ID, 0)
 				o.append(records)
+			}
+			if c.reportsDir {
+				assign(1, o.state.image.Broker(1).LogDirs[0])
+			}
+			if c.lostFolder {
+				assign(2, meta.DirLost)
+				assign(2, o.state.image.Broker(2).LogDirs[0])
 			}
 			o.restartWithNewDisk(3)
 			o.wait()
