@@ -76,9 +76,20 @@ type scenarioShare struct {
 	spent    time.Duration
 }
 
-// hunt runs the scripted scenarios that the mutant's patch names, and then random scenarios, until the mutant
-// is caught or g.budget is spent.
+// hunt searches where the mutant's patch says. If the mutant survives, it gets the same budget again without those
+// hints, because scenarios and checks that are newer than the patch may catch it.
 func (g *hunter) hunt(h *hunt) error {
+	if err := g.spendBudget(h); err != nil || h.Caught != nil || g.randomOnly || g.scenarios != nil {
+		return err
+	}
+	unhinted := *g
+	unhinted.randomOnly, unhinted.budget = true, h.Spent+g.budget
+	return unhinted.spendBudget(h)
+}
+
+// spendBudget runs the scripted scenarios that the mutant's patch names, and then random scenarios, until the mutant
+// is caught or g.budget is spent.
+func (g *hunter) spendBudget(h *hunt) error {
 	search := g.newSearch(h.m)
 	workers := map[string]*worker{"": g.build.worker(""), h.m.Name: g.build.worker(h.m.Name)}
 	defer workers[""].close()

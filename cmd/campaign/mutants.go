@@ -30,7 +30,7 @@ func mutantsCommand(args []string) error {
 	only := f.String("only", "", "mutants to run, separated by commas")
 	pick := f.Int("pick", 0, "run only this many, chosen by -salt; all are still compiled")
 	salt := f.String("salt", "", "text that seeds the choice of -pick")
-	budget := f.Float64("budget", 60, "CPU budget for each mutant, in core-seconds")
+	budget := f.Float64("budget", 60, "CPU budget for each search for a mutant, in core-seconds")
 	compileOnly := f.Bool("compile", false, "only check that the patches apply and compile")
 	f.IntVar(&g.workers, "workers", runtime.NumCPU(), "worker processes")
 	f.BoolVar(&g.randomOnly, "random-only", false, "run the mix, whatever the patch names, and count any failure that the mutant causes")
