@@ -445,7 +445,7 @@ func (s *State) change(r partitionChange, at int64) {
 	if r.dirs != nil {
 		p.dirs = r.dirs
 		for _, id := range was.ELR {
-			if s.dirLost(&was, id) && !s.dirLost(p, id) {
+			if s.dirLost(&was, id) && !p.lost(s.Broker(id)) {
 				p.replaced = append(p.replaced, id)
 			}
 		}
