@@ -79,11 +79,11 @@ func (c *TxnCoordinator) DoIn(t *task.T, partition, leaderEpoch int32, cmd txn.C
 }
 
 // Decide is like Do, for commands whose reply is a txn.Result. A coordinator that has lost its partition
-// without knowing could reject valid requests based on stale state. So before it returns an error that is
-// fatal to the producer (Result.Final), Decide commits a write to confirm its leadership, and runs the command
-// again.
+// without knowing could reject valid requests based on stale state, or acknowledge them as retries. So before it
+// returns a result that is Final or Repeated, Decide commits a write to confirm its leadership, and runs the
+// command again.
 func (c *TxnCoordinator) Decide(t *task.T, id string, cmd txn.Command) txn.Result {
-	if r := c.decide(t, id, cmd); !r.Final() || c.replicated == nil || !c.replicated(id) {
+	if r := c.decide(t, id, cmd); !r.Final() && !r.Repeated || c.replicated == nil || !c.replicated(id) {
 		return r
 	}
 	if r := c.decide(t, id, txn.Barrier{}); r.Code != 0 {

@@ -21,7 +21,7 @@ func (c Add) apply(s *Shard, k Ticket) {
 		}
 		s.reply(k, r)
 	case e.state == ongoing && len(missing) == 0:
-		s.reply(k, Result{})
+		s.reply(k, Result{Repeated: !c.V2})
 	default:
 		m := s.transition(e)
 		if m.state != ongoing {

@@ -119,6 +119,10 @@ type Result struct {
 	NeedsID bool
 	// Missing is set by an Add with VerifyOnly. It holds the requested partitions that are not in the transaction.
 	Missing map[Partition]bool
+	// Repeated is set if a request of transaction protocol 1 succeeds without a write, because it looks like a retry.
+	// All transactions of that protocol can have one producer epoch, so a coordinator with stale state would take a
+	// request of a later transaction for a retry.
+	Repeated bool
 }
 
 // CodeOf returns the error code for partition p in the result of an [Add] command.

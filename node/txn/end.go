@@ -43,7 +43,7 @@ func (c End) repeat(s *Shard, k Ticket, e *entry) {
 	case c.Commit != (e.state == completeCommit):
 		s.reply(k, Failed(kerr.InvalidTxnState.Code))
 	case e.producer.Epoch <= lastClientEpoch:
-		s.reply(k, Result{Producer: e.producer})
+		s.reply(k, Result{Producer: e.producer, Repeated: !c.V2})
 	case c.UnusedID == NoProducerID:
 		s.reply(k, Result{NeedsID: true})
 	default: // the abort after a timeout raised the epoch above lastClientEpoch, so the producer needs a new id

@@ -26,6 +26,9 @@ const attemptsMax = 12
 type Client struct {
 	client.Env
 	History *transaction.History
+	// RediscoverOdds is the "one in n" rate of requests before which the client looks for its coordinator again, as
+	// a real client does after a disconnect. The broker that it asks may name a replaced one.
+	RediscoverOdds int
 
 	conns        map[string]*dial.Link
 	coordinators map[coordinator]string
@@ -78,7 +81,7 @@ func (c *Client) find(t *task.T, to destination) string {
 		addr, _ := c.Find(t, to.Topic, to.Index)
 		return addr
 	case coordinator:
-		if c.coordinators[to] == "" {
+		if c.coordinators[to] == "" || c.oneIn(c.RediscoverOdds) {
 			resp, _ := c.once(t, c.anyBroker(), wire.FindCoordinator(c.between(1, 3), to.kind, to.key))
 			c.coordinators[to] = wire.Coordinator(resp)
 		}

@@ -150,6 +150,7 @@ func (w *transactions) producer(r *harness.Run, id string, input txnclient.Parti
 		Probe: r.World.Probe,
 	}
 	p.Client, group = w.client(r)
+	p.RediscoverOdds = w.rng.IntN(4)
 	return p, group, fmt.Sprintf("transactional %s v2=%v timeout=%v", id, p.V2, p.Timeout.Round(time.Millisecond))
 }
 

@@ -18,7 +18,7 @@ var Scenarios = []harness.Scenario{
 	{Name: "retries-at-rebuilt-replica", Doc: "invariant I17: a replica that starts at its leader's log start gets the producers", Run: retriesAtRebuiltReplica},
 	{Name: "expired-producers-stay-expired", Doc: "a replica that copies or replays old batches keeps only its leader's producers", Run: expiredProducersStayExpired},
 	{Name: "retries-after-lost-snapshots", Doc: "invariant I17: followers and leaders get lost producers from another replica", Run: retriesAfterLostSnapshots},
-	{Name: "isolated-txn-coordinator", Doc: "C5: a coordinator that may have been replaced returns no fatal error", Run: isolatedTxnCoordinator},
+	{Name: "isolated-txn-coordinator", Doc: "C5: a coordinator that may have been replaced returns no fatal error, and acknowledges no retry", Run: isolatedTxnCoordinator},
 	{Name: "late-marker", Doc: "KAFKA-17754: a late marker of protocol version 1 does not end the next transaction", Run: lateMarker},
 	{Name: "cut-after-failover", Doc: "KIP-101: the old leader truncates 200 unreplicated records", Run: cutAfterFailover},
 	{Name: "unclean-off", Doc: "without unclean elections, a partition waits for the replica that has all records", Run: uncleanOff},

@@ -15,25 +15,51 @@ import (
 	"seedlog/scenarios/internal/wiretap"
 )
 
-// isolatedTxnCoordinator checks that an isolated coordinator returns a retriable error for the EndTxn of an
-// unknown producer, because a newer coordinator might know that producer.
+// isolatedTxnCoordinator checks that an isolated coordinator returns a retriable error for the requests that a
+// healthy one answers without a write. A newer coordinator might know the producer, or a later transaction of it.
 func isolatedTxnCoordinator(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		s.ReplicatedTopic(coord.TxnTopic, []int32{4, 5, 6})
+		s.ReplicatedTopic("orders", []int32{4, 5, 6})
 		s.Wait(time.Second) // give the coordinator time to load its partition
-		commit := func() (code int16) {
-			s.ClientAt(4, "commit", func(t *task.T, p *client.Plain) {
-				req := &kmsg.EndTxnRequest{Version: 5, TransactionalID: "payments", ProducerID: 7, Commit: true}
-				if resp, err := p.Conn.Call(t, req, t.Now().Add(time.Minute)); s.NoError(err, "EndTxn") {
+		call := func(req kmsg.Request) (resp kmsg.Response, code int16) {
+			s.ClientAt(4, "producer", func(t *task.T, p *client.Plain) {
+				var err error
+				if resp, err = p.Conn.Call(t, req, t.Now().Add(time.Minute)); s.NoError(err, kmsg.NameForKey(req.Key())) {
 					code = wiretap.FirstError(resp)
 				}
 			})
-			return code
+			return resp, code
 		}
-		s.ExpectCode(commit(), kerr.InvalidProducerIDMapping, "an unknown producer")
+		expect := func(req kmsg.Request, want *kerr.Error) (kmsg.Response, bool) {
+			resp, code := call(req)
+			return resp, resp != nil && s.ExpectCode(code, want, kmsg.NameForKey(req.Key()))
+		}
+		id := "payments"
+		resp, ok := expect(&kmsg.InitProducerIDRequest{Version: 4, TransactionalID: &id, TransactionTimeoutMillis: 600_000, ProducerID: -1, ProducerEpoch: -1}, nil)
+		if !ok {
+			return
+		}
+		p := resp.(*kmsg.InitProducerIDResponse)
+		add := &kmsg.AddPartitionsToTxnRequest{
+			Version: 3, TransactionalID: id, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch,
+			Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "orders", Partitions: []int32{0}}},
+		}
+		expect(add, nil)
+		var req kmsg.Request = add
+		var want *kerr.Error
+		switch r.Rand("request").IntN(3) {
+		case 0:
+			req, want = &kmsg.EndTxnRequest{Version: 5, TransactionalID: "unknown", ProducerID: 7, Commit: true}, kerr.InvalidProducerIDMapping
+		case 1:
+			req = &kmsg.EndTxnRequest{Version: 3, TransactionalID: id, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Commit: true}
+			expect(req, nil)
+			s.Wait(time.Second) // for the markers
+		}
+		expect(req, want)
 		s.Disconnect(4, 1, 2, 3, 5, 6)
-		code := commit()
-		s.Must(kerr.IsRetriable(kerr.ErrorForCode(code)), checker.ClientsSurvive, "an isolated coordinator answers %s", client.CodeName(code))
+		_, code := call(req)
+		s.Must(kerr.IsRetriable(kerr.ErrorForCode(code)), checker.ClientsSurvive, "an isolated coordinator answers %s with %s", kmsg.NameForKey(req.Key()), client.CodeName(code))
 		s.Reconnect()
 	})
 }

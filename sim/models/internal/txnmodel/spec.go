@@ -278,7 +278,7 @@ func (s *spec) addPartitions(r request, c txn.Add) {
 		}
 	}
 	if c.VerifyOnly || s.state == ongoing && len(missing) == 0 {
-		s.reply(r, txn.Result{Missing: missing})
+		s.reply(r, txn.Result{Missing: missing, Repeated: !c.VerifyOnly && !c.V2})
 		return
 	}
 	next := s.stored
@@ -319,8 +319,9 @@ func (s *spec) endAgain(r request, c txn.End) {
 	s.t.Reach("end-retried")
 	next := s.stored
 	p, ok := s.usable(r, s.producer, c.UnusedID)
-	if next.producer = p; ok && (p == s.producer || s.writeFor(r, next)) {
-		s.reply(r, txn.Result{Producer: p})
+	same := p == s.producer
+	if next.producer = p; ok && (same || s.writeFor(r, next)) {
+		s.reply(r, txn.Result{Producer: p, Repeated: same && !c.V2})
 	}
 }
 
