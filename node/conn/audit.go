@@ -12,3 +12,11 @@ func (s *server) audit() {
 		}
 	}
 }
+
+// audit asserts that no frame waits for memory while the overflow buffer is free. The frame's own retry after
+// sweepDelay would hide such a missed wake-up.
+func (b *Budget) audit(rt task.Runtime) {
+	if len(b.queue) > 0 && b.overflow == 0 {
+		task.Violated(rt, "I30", "%d requests wait for memory although the overflow buffer is free", len(b.queue))
+	}
+}

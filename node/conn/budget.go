@@ -89,6 +89,7 @@ func NewBudget(rt task.Runtime, limit int64) *Budget {
 	b.mu.Init(rt, "conn.Budget")
 	b.unread.init(rt, "an unread response", unreadMax)
 	b.handshakes.init(rt, "an incomplete SASL message", handshakesMax)
+	task.Audit(rt, func() { b.audit(rt) })
 	return b
 }
 
