@@ -36,6 +36,8 @@ type spec struct {
 	cfg     storage.Config
 	synced  int64 // the offset below which records must be durable
 	mc      *machine
+
+	oldSnapshots []oldSnapshot
 }
 
 func (m *spec) String() string {
@@ -135,6 +137,8 @@ func runLog(t *model.T) {
 		})
 		if powerLost {
 			m.mc.d.PowerLoss()
+		} else {
+			m.putBackSnapshot()
 		}
 	}
 }
