@@ -81,6 +81,11 @@ var profiles = []profile{
 		Maybe:  features{h.Trimming, h.ReplicaTrimming, h.FollowerReads, h.WriteModel, h.ReadModel, h.Repeater, h.ProducerFlood},
 		Faults: faults(crashes, leaders, leaders, races, []string{"stalled-log", "lost-derived-files", "stale-dns"}), Length: 8 * time.Second,
 	}},
+	{"dense-repairs", "repairs of damaged segments from other replicas", []int{3}, h.Profile{
+		Always: features{h.Traffic, h.Damage},
+		Maybe:  features{h.Transactions, h.Cleanup, h.Trimming},
+		Faults: faults(crashes, leaders), Length: 8 * time.Second,
+	}},
 	{"dense-elections", "elections after several replicas fail or lose data", []int{3, 4, 5}, h.Profile{
 		Always: features{h.Traffic},
 		Maybe:  features{h.Operators, h.Procedures, h.AdminModels, h.RecordBackup},

@@ -59,6 +59,7 @@ var parts = []Part{
 	{"dense-groups", 2.5, 140},
 	{"dense-shares", 1.5, 170},
 	{"dense-replication", 5, 190},
+	{"dense-repairs", 1, 250},
 	{"dense-elections", 4, 270},
 	{"dense-quorum", 5, 240},
 	{"dense-moves", 2.5, 230},
