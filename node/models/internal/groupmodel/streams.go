@@ -193,6 +193,7 @@ type streamThread struct {
 	epoch           int32
 	active, standby []int32
 	last            group.StreamsReply
+	heldIn          map[int32]int32 // by task, the last member epoch in which it was active here since the thread joined
 }
 
 func (m *streamThread) request() *kmsg.StreamsGroupHeartbeatRequest {
@@ -227,6 +228,12 @@ func (m *streamThread) send(req *kmsg.StreamsGroupHeartbeatRequest) string {
 	if m.epoch = r.MemberEpoch; r.ActiveTasks != nil {
 		m.active, m.standby = partitions(r.ActiveTasks), partitions(r.StandbyTasks)
 	}
+	if req.MemberEpoch <= 0 || m.heldIn == nil {
+		m.heldIn = map[int32]int32{}
+	}
+	for _, p := range m.active {
+		m.heldIn[p] = m.epoch
+	}
 	text := fmt.Sprint(m.epoch, m.active, m.standby)
 	for _, s := range r.Status {
 		text += fmt.Sprint(" status ", s.StatusCode)
@@ -234,10 +241,17 @@ func (m *streamThread) send(req *kmsg.StreamsGroupHeartbeatRequest) string {
 	return text
 }
 
-// checkStaleCommit has m commit an offset for the other thread's task, using m's previous member epoch. It
-// checks that the commit is refused.
+// checkStaleCommit has m commit offsets for the other thread's tasks, in m's previous member epoch and in the
+// one in which m held the task. It checks that the commits are refused.
 func (m *streamThread) checkStaleCommit(other *streamThread) {
-	if other != m && m.epoch > 1 && len(other.active) > 0 {
-		m.h.expect("I28: commit in an earlier epoch", m.h.commitAs(m.id, m.epoch-1, other.active[0]), "STALE_MEMBER_EPOCH")
+	if other == m || m.epoch <= 0 {
+		return
+	}
+	for _, p := range other.active {
+		for _, epoch := range []int32{m.epoch - 1, m.heldIn[p]} {
+			if epoch > 0 {
+				m.h.expect("I28: commit in an earlier epoch", m.h.commitAs(m.id, epoch, p), "STALE_MEMBER_EPOCH")
+			}
+		}
 	}
 }
