@@ -23,6 +23,7 @@ import (
 // records can be fetched. So the leader must sync them without waiting for another write, or a returning
 // follower could not catch up.
 func syncedTail(r *harness.Run) {
+	r.Set("log.background.sync.ms", "0") // which would sync the records too, but up to 30 s later
 	r.Set("replica.lag.time.max.ms", "2000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		topic := s.ReplicatedTopic("tail", []int32{4, 5, 6})
