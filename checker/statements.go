@@ -43,7 +43,7 @@ var invariants = map[string]struct{ name, statement string }{
 	EpochsMonotonic:           {"epoch-regressed", "Producer, leader, partition and broker epochs never decrease."},
 	OffsetsContiguous:         {"offsets-out-of-order", "Offsets increase without gaps across batches and segments, and record counts are correct."},
 	ValidEpochCache:           {"wrong-leader-epoch-cache", "The leader epoch cache increases in both epoch and offset, and agrees with the batches."},
-	ValidIndexes:              {"wrong-index-entry", "Each index entry points to the start of a batch. A sealed index equals a rebuilt one. Time entries hold the largest timestamp so far."},
+	ValidIndexes:              {"wrong-index-entry", "Each index entry points to the start of a batch. A sealed index equals a rebuilt one. Time entries hold the largest timestamp so far, and a sealed segment's last entry its largest."},
 	LogBoundsOrdered:          {"log-bounds-out-of-order", "Log start offset ≤ high watermark in every response. After a clean shutdown, high watermark ≤ log end offset."},
 	CleanMeansDurable:         {"unflushed-data-marked-clean", "Recovery points and clean-shutdown markers cover only durable data."},
 	RecoveryKeepsPrefix:       {"wrong-crash-recovery", "A recovered log is exactly the valid prefix of what the crash left."},

@@ -396,10 +396,20 @@ func differ[E comparable](a, b []E) int {
 }
 
 // checkTimeIndex checks a segment's time index (I13). Timestamps and offsets both increase. An entry's
-// timestamp is the largest in all batches up to the one that contains the entry's offset.
+// timestamp is the largest in all batches up to the one that contains the entry's offset. A sealed segment's last
+// entry has its largest timestamp, which Kafka reads from there for retention and lookups.
 func (p *Partition) checkTimeIndex(v *checker.Verdict, i int) {
 	s := &p.Segments[i]
 	where := fmt.Sprintf("%s/%020d.timeindex", p.Name, s.Base)
+	if i+1 < len(p.Segments) {
+		final := int64(-1)
+		if n := len(s.TimeIndex); n >= 12 {
+			final = int64(binary.BigEndian.Uint64(s.TimeIndex[n-12:]))
+		}
+		if j := slices.IndexFunc(s.Batches, func(b logfile.Batch) bool { return b.MaxTs > final }); j >= 0 {
+			v.Failf(checker.ValidIndexes, where, "ends at timestamp %d, but the batch at offset %d has %d", final, s.Batches[j].Base, s.Batches[j].MaxTs)
+		}
+	}
 	lastTs, lastOff := int64(-1), int64(-1)
 	for b := s.TimeIndex; len(b) >= 12; b = b[12:] {
 		ts, rel := int64(binary.BigEndian.Uint64(b)), int64(binary.BigEndian.Uint32(b[8:]))

@@ -61,7 +61,7 @@ func sound() []File {
 	return []File{
 		{logName(0, "log"), join(b0, b1)},
 		{logName(0, "index"), entry8(4, uint32(len(b0)))},
-		{logName(0, "timeindex"), nil},
+		{logName(0, "timeindex"), append(binary.BigEndian.AppendUint64(nil, 1000), 0, 0, 0, 1)},
 		{logName(5, "log"), b2},
 		{logName(5, "index"), make([]byte, 64)},
 		{"leader-epoch-checkpoint", []byte("0\n2\n0 0\n3 5\n")},
@@ -84,12 +84,13 @@ func TestEachStoredFaultIsNamed(t *testing.T) {
 		{"I12", func(f []File) []File { f[5].Data = []byte("0\n9\n0 0\n"); return f }},
 		{"I13", func(f []File) []File { f[1].Data = entry8(4, 1); return f }},
 		{"I13", func(f []File) []File { f[1].Data = nil; return f }},
+		{"I13", func(f []File) []File { f[2].Data = nil; return f }},
 		{"I13", func(f []File) []File { return slices.Delete(f, 1, 2) }},
 		{"I18", func(f []File) []File { f[3].Data = batch(5, 1, 3, 7, 6); return f }},
 		{"I18", func(f []File) []File { f[3].Data = batch(5, 1, 3, 7, 2); return f }},
 		{"I17", func(f []File) []File { return append(f, File{logName(5, "snapshot"), []byte("short")}) }},
 		{"I13", func(f []File) []File {
-			f[2].Data = append(binary.BigEndian.AppendUint64(nil, 999), 0, 0, 0, 1)
+			f[2].Data = append(binary.BigEndian.AppendUint64(nil, 1001), 0, 0, 0, 1)
 			return f
 		}},
 	} {
