@@ -143,13 +143,15 @@ func (o *logOpener) mayBeOffline(state *meta.Partition, at int) error {
 //
 // If the metadata assigns the replica to f's directory, the move may have been about to finish, and either f
 // or a new empty log would be mistaken for the complete log. So checkLoneFuture returns an error then, and
-// also if the assignment is unknown. Otherwise it keeps f's files as a stray folder.
+// also if the assignment is unknown. The broker reports such a replica as lost, so a sole replica in a lost
+// directory gets the error too: it has no leader to fetch from. Otherwise f's files are kept as a stray folder.
 func (o *logOpener) checkLoneFuture(t *task.T, f *storage.Log, state *meta.Partition) error {
 	if f == nil {
 		return nil
 	}
+	lost := len(state.Replicas) == 1 && o.env.assignedDirLost(state)
 	for _, d := range o.env.dirs {
-		if is, known := dirmove.AssignedTo(state, o.env.self, d.ID); d.Dir == f.Dir() && (is || !known) {
+		if is, known := dirmove.AssignedTo(state, o.env.self, d.ID); d.Dir == f.Dir() && (is || !known || lost) {
 			return fmt.Errorf("%w: %s: %w", storage.ErrOffline, f.Path(), errCopyOnly)
 		}
 	}

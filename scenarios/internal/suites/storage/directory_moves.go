@@ -166,8 +166,8 @@ func movedFollower(r *harness.Run) {
 }
 
 // unfinishedMove stops a broker after the controller has recorded a move's target but before the move
-// completes. The broker restarts without the source directory. Neither the partial copy nor an empty log may
-// become the replica (KIP-858).
+// completes. The broker restarts with the source directory removed from log.dirs, and then with it offline.
+// Neither the partial copy nor an empty log may become the replica (KIP-858).
 func unfinishedMove(r *harness.Run) {
 	r.Set("log.dirs", strings.Join(script.TwoDirs, ","))
 	script.Single(r, func(s *script.Script) {
@@ -191,12 +191,6 @@ func unfinishedMove(r *harness.Run) {
 		}
 		s.CrashBroker(false)
 		s.Broker.Disk.HoldFor(simdisk.OpSync, 0, nil)
-		in := s.Broker.Disk.Arm(&simdisk.Injection{Fault: simdisk.ReadError, Match: func(path string) bool {
-			return path == script.TwoDirs[1]+"/meta.properties"
-		}})
-		if !s.StartBroker() {
-			return
-		}
 		produce := func(what string, want *kerr.Error) {
 			s.Client(what, func(t *task.T, p *client.Plain) {
 				a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 100, 0))
@@ -210,7 +204,23 @@ func unfinishedMove(r *harness.Run) {
 				}
 			})
 		}
-		produce("without the directory", kerr.KafkaStorageError)
+		b.Settings["log.dirs"] = script.TwoDirs[0]
+		for range 2 { // by the second start, the controller has recorded the replica as lost
+			if s.Failed || !s.StartBroker() {
+				return
+			}
+			produce("without the directory", kerr.KafkaStorageError)
+			s.Wait(time.Second)
+			s.CrashBroker(false)
+		}
+		delete(b.Settings, "log.dirs")
+		in := s.Broker.Disk.Arm(&simdisk.Injection{Fault: simdisk.ReadError, Match: func(path string) bool {
+			return path == script.TwoDirs[1]+"/meta.properties"
+		}})
+		if s.Failed || !s.StartBroker() {
+			return
+		}
+		produce("with the directory offline", kerr.KafkaStorageError)
 		s.Must(in.Fired, checker.StepsSucceed, "the read fault in %s did not fire", script.TwoDirs[1])
 		if !s.Failed && s.CrashAndRestart(false) {
 			produce("with the directory", nil)
