@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"seedlog/checker/remote"
 	"seedlog/node/config"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/sim/simstore"
@@ -76,6 +77,17 @@ func (p *Plan) storeErrorsAtStart(rng *rand.Rand) (fired, effective bool) {
 				p.setStoreFaultOf(s.Name, kinds[rng.IntN(len(kinds))], 1, harness.LogUniform(rng, 200*time.Millisecond, 4*time.Second))
 			})
 		})
+	})
+	return false, false
+}
+
+// badDownload spoils a node's reads from the object store, beginning with its next download of records. Those are
+// few among its requests, so the other faults seldom hit one.
+func (p *Plan) badDownload(rng *rand.Rand) (fired, effective bool) {
+	kinds := []simstore.Fault{simstore.CorruptRead, simstore.CorruptRead, simstore.ShortRead, simstore.MissingObject}
+	p.on(func(s signal) bool { return s.name == "get a remote "+remote.SegmentKind }, func(call signal) {
+		p.Run.CountFault("bad-download", true)
+		p.setStoreFaultOf(call.machine, kinds[rng.IntN(len(kinds))], 1, harness.LogUniform(rng, 50*time.Millisecond, 500*time.Millisecond))
 	})
 	return false, false
 }

@@ -20,7 +20,7 @@ var (
 	controllers  = []string{"controller-kill", "controller-pause", "isolated-broker", "broker-partition", "message-delay", "lagging-node"}
 	losses       = []string{"kill-several", "power-loss-of-several", "wiped-disk", "outage-with-new-disk", "lost-replica", "flipped-last-offset"}
 	coordinators = faults(crashes, races, leaders, []string{"disk-full"})
-	stores       = []string{"store-outage", "store-errors-at-start", "stale-successor"}
+	stores       = []string{"store-outage", "store-errors-at-start", "bad-download", "stale-successor"}
 )
 
 func faults(families ...[]string) []string { return slices.Concat(families...) }

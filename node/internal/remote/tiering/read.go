@@ -165,6 +165,9 @@ func (p *Partition) readChunk(t *task.T, s *stored, r *fetch) (done bool, err er
 		}
 	}
 	r.out.Ranges, r.out.Size = append(r.out.Ranges, f.Range(pos, n)), n
+	if task.Buggify(t.Runtime(), "chunk-evicted-before-send") {
+		chunks.Forget(t, key)
+	}
 	if upper := x.offsetAbove(pos+n, min(c.End, r.end)); r.committed {
 		for _, a := range index.Aborted {
 			if a.LastOffset >= r.offset && a.FirstOffset < upper {
