@@ -36,6 +36,9 @@ type spec struct {
 	cfg     storage.Config
 	synced  int64 // the offset below which records must be durable
 	mc      *machine
+	// plain is set if no batch has a producer ID. A deletion then syncs nothing, so a power loss can leave a log
+	// that ends below its start.
+	plain bool
 }
 
 func (m *spec) String() string {
@@ -120,6 +123,7 @@ func runLog(t *model.T) {
 		FlushMessages: model.Pick(t, "flush.messages", []int64{0, 0, 1, 5}), ProducerExpirationMs: 1 << 50, Compact: t.OneIn(2, "gaps"),
 	}}
 	defer m.mc.s.Close()
+	m.plain = t.OneIn(4, "no producers")
 	powerLost := false
 	for range 5 {
 		m.mc.boot(func(tk *task.T, env storage.Env) {

@@ -22,7 +22,7 @@ type process struct {
 
 func (p process) actions() map[string]model.Action {
 	d := p.l.Dir()
-	return map[string]model.Action{
+	actions := map[string]model.Action{
 		"append":         {Weight: 30, Do: func() { p.append(p.r.Int64N(3) - 1) }},
 		"txn":            {Weight: 10, Do: func() { p.append(firstTxnProducer + p.r.Int64N(2)) }},
 		"marker":         {Weight: 8, Do: p.marker},
@@ -41,6 +41,12 @@ func (p process) actions() map[string]model.Action {
 			check(errors.Join(d.CheckpointRecoveryPoints(p.t), d.CheckpointLogStarts(p.t), d.CheckpointHighWatermarks(p.t)))
 		}},
 	}
+	if p.plain {
+		actions["append"] = model.Action{Weight: 30, Do: func() { p.append(-1) }}
+		delete(actions, "txn")
+		delete(actions, "marker")
+	}
+	return actions
 }
 
 func (p process) checkStep() {
@@ -57,6 +63,11 @@ func (p process) checkStep() {
 func (p process) stop() (powerLoss bool) {
 	p.mc.t.Logf("stop")
 	powerLoss = p.mc.t.OneIn(2, "power loss")
+	if powerLoss && p.mc.t.OneIn(3, "delete unsynced records") {
+		p.hw = p.end
+		p.l.SetHighWatermark(p.hw)
+		p.deleteRecords()
+	}
 	if p.synced = max(p.synced, p.l.SyncedEnd()); !powerLoss {
 		check(p.l.Dir().CheckpointHighWatermarks(p.t))
 	}
