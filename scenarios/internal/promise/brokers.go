@@ -35,7 +35,8 @@ func (w *watcher) checkBrokers(v *ledger.Version) {
 }
 
 // replaced checks the registration of a broker's new process. The broker must not remain a leader. With ELR
-// enabled, it may stay in an ISR or ELR only if its previous process shut down cleanly (KIP-966).
+// enabled, it may stay in an ISR or ELR only if its previous process shut down cleanly (KIP-966). Without ELR,
+// the last ISR member of a replicated partition stays in it, so the partition must be marked as recovering.
 func replaced(v *ledger.Version, b *meta.Broker, clean bool) error {
 	distrusted := !clean && v.Feature(meta.ELRVersionFeature) > 0
 	for t := range v.Topics() {
@@ -43,9 +44,17 @@ func replaced(v *ledger.Version, b *meta.Broker, clean bool) error {
 			if p.Leader == b.ID || distrusted && (slices.Contains(p.ISR, b.ID) || slices.Contains(p.ELR, b.ID)) {
 				return fmt.Errorf("a new process registers (clean shutdown: %v), but %s-%d keeps leader %d, ISR %v and ELR %v", clean, t.Name, index, p.Leader, p.ISR, p.ELR)
 			}
+			if !clean && p.LeaderRecoveryState == 0 && isLastMember(p, b.ID) && isLastMember(v.Delta.From.Partition(t.ID, int32(index)), b.ID) {
+				return fmt.Errorf("the last ISR member of %s-%d returns from an unclean shutdown, but may lead without a comparison of the logs", t.Name, index)
+			}
 		}
 	}
 	return unless(b.Fenced, "a new process registers unfenced")
+}
+
+// isLastMember reports whether p has several replicas, of which only the broker is in the ISR.
+func isLastMember(p *meta.Partition, broker int32) bool {
+	return p != nil && len(p.Replicas) > 1 && slices.Equal(p.ISR, []int32{broker})
 }
 
 // hasRecord reports whether a node has received the committed metadata record at an offset.
