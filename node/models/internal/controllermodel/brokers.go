@@ -100,6 +100,18 @@ func (m *machine) registerLate() {
 	}
 }
 
+// checkCleanRestart runs after the given broker has registered after a clean shutdown. It has lost no records, so it
+// must stay in the ELR of each partition whose directory it still has (KIP-966).
+func (m *machine) checkCleanRestart(id int32, before *meta.Image) {
+	for t := range before.Topics() {
+		for i, was := range t.Partitions {
+			if p := m.image.Partition(t.ID, int32(i)); slices.Contains(was.ELR, id) && m.dirOnline(was, id) && !slices.Contains(p.ELR, id) {
+				m.t.Fatalf("broker %d returns from a clean shutdown, but leaves the ELR of %s-%d: %+v", id, t.Name, i, *p)
+			}
+		}
+	}
+}
+
 // checkOldDisk runs after the given broker has registered with an outdated disk, a copy from an earlier clean
 // shutdown. In a partition where that broker was the only ISR or ELR member, any other replica might now have
 // more records. Those replicas must therefore all be in LastKnownELR, so that the election compares their

@@ -267,8 +267,12 @@ func (m *machine) startBroker(id int32) {
 	}
 	n.broken = nil
 	before := m.image
-	if m.boot(id, previous); n.running && previous >= 0 && previous < before.Broker(id).Epoch {
+	switch m.boot(id, previous); {
+	case !n.running || previous < 0:
+	case previous < before.Broker(id).Epoch:
 		m.checkOldDisk(id, before)
+	default:
+		m.checkCleanRestart(id, before)
 	}
 }
 
