@@ -111,7 +111,9 @@ func emptiedVoter(w *world) {
 	for range 2 { // the emptied node's vote must not elect the lagging node, not even after the emptied node restarts
 		w.boot(emptied, lagging)
 		w.Run(nil, 15*time.Second)
-		w.must(!lagging.Ready(), "a leader without the committed metadata was elected")
+		if w.must(!lagging.Ready(), "a leader without the committed metadata was elected"); w.err != nil {
+			return // no node boots after a failure, and the next steps need a process
+		}
 		_, exit := emptied.Incarnation().Ended()
 		// An old folder is refused if the directory's checkpoint shows that the log start has passed its snapshots.
 		if w.crash(emptied); restored && errors.Is(exit, quorum.ErrLost) {
