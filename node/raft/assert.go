@@ -41,6 +41,12 @@ func (a *Assertions) After(c *Core, e Event, out *Effects, now clock.Instant) (i
 	case c.role == Leader && out.HighWatermark >= 0 && out.HighWatermark <= c.lead.epochStart:
 		return "I35", fmt.Errorf("the leader commits %d, and its epoch starts at %d", out.HighWatermark, c.lead.epochStart)
 	}
+	for _, x := range out.Answers {
+		// An earlier leader may have reported any high watermark up to the start of this epoch.
+		if hw := x.Reply.HighWatermark; c.role == Leader && x.Reply.Epoch == c.state.Epoch && hw >= 0 && hw < c.lead.epochStart {
+			return "I6", fmt.Errorf("the leader reports the high watermark %d, and its epoch starts at %d", hw, c.lead.epochStart)
+		}
+	}
 	r, _ := e.(Request)
 	if v, ok := r.Body.(Vote); ok && slices.ContainsFunc(out.Answers, func(x Answer) bool { return x.ID == r.ID && (x.Reply.Granted || x.Reply.Provisional) }) {
 		return "I9", assertVote(c, v, was)
