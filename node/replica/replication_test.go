@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
 	"seedlog/node/meta"
@@ -197,6 +198,29 @@ func TestAFollowerTooFarBehindBeginsAgain(t *testing.T) {
 		must(c.part(1, k).Log().DeleteRecords(c.tk, 10))
 		c.until("the follower's start follows", func() bool { return c.part(2, k).Log().LogStartOffset() == 10 })
 		c.until("the low watermark follows", func() bool { return must(c.part(1, k).LowWatermark()) == 10 })
+	})
+}
+
+// A follower adopts the leader's log start offset for all partitions of a response together, and again when it appends
+// each one. Either step is enough.
+func TestEachStepOfAFetchAdoptsTheLogStart(t *testing.T) {
+	inCluster(t, 2, nil, func(c *cluster) {
+		k := c.create(7, 1, 2)
+		c.publish()
+		c.produce(1, k, 5)
+		c.caughtUp(k, 1, 2)
+		c.isolated[2] = true
+		p := c.part(2, k)
+		_, epoch := p.Leader()
+		asked := must(p.position(c.tk, epoch))
+
+		response := kmsg.NewFetchResponseTopicPartition()
+		response.HighWatermark, response.LogStartOffset = 5, 2
+		moveLogStarts(c.tk, []fetchedPartition{{x: &followed{p: p, epoch: epoch, requested: asked}, response: &response}})
+		expect("log start after the shared step", p.Log().LogStartOffset(), int64(2))
+
+		must(p.applyResponse(c.tk, epoch, asked, partition.Answer{HighWatermark: 5, LogStart: 4}, nil))
+		expect("log start after the append", p.Log().LogStartOffset(), int64(4))
 	})
 }
 
