@@ -89,6 +89,17 @@ func (m *machine) registerInvalid() {
 	}
 }
 
+// registerUnsupported registers a new broker whose build is too old or too new for the finalized metadata.version
+// (KIP-778).
+func (m *machine) registerUnsupported() {
+	req := registration(brokers+1, 1, -1, "")
+	req.LogDirs = []meta.UUID{{8}}
+	f := &req.Features[slices.IndexFunc(req.Features, func(f kmsg.BrokerRegistrationRequestFeature) bool { return f.Name == meta.MetadataVersionFeature })]
+	level := m.image.MetadataVersion() + model.Pick(m.t, "levels ahead", []int16{-1, 1})
+	f.MinSupportedVersion, f.MaxSupportedVersion = level, level
+	m.expectCode(m.do(req).(*kmsg.BrokerRegistrationResponse).ErrorCode, kerr.UnsupportedVersion)
+}
+
 // registerLate delivers the registration of a dead process, which was sent before the current one. It must not replace
 // the current one, even after that one's session has ended.
 func (m *machine) registerLate() {

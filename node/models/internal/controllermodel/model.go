@@ -58,6 +58,7 @@ func run(t *model.T) {
 		"unregister":      {Weight: 1, Do: m.unregister},
 		"validate":        {Weight: 1, Do: m.validateAssignment},
 		"bad-register":    {Weight: 1, Do: m.registerInvalid},
+		"bad-level":       {Weight: 1, Do: m.registerUnsupported},
 		"kafka-records":   {Weight: 1, Do: m.replayKafkaRecords},
 		"grow":            {Weight: 1, Do: m.createPartitions},
 		"list":            {Weight: 1, Do: m.listReassignments},
