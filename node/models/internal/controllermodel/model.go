@@ -44,6 +44,7 @@ func run(t *model.T) {
 		"want-fence":      {Weight: 1, Do: m.wantFence},
 		"want-shutdown":   {Weight: 1, Do: m.wantShutdown},
 		"crash":           {Weight: 2, Do: m.crash},
+		"stop":            {Weight: 1, Do: m.stop},
 		"start":           {Weight: 2, Do: m.start},
 		"break-dir":       {Weight: 1, Do: m.breakDir},
 		"assign-dirs":     {Weight: 1, Do: m.assignDirs},
@@ -248,6 +249,10 @@ func (m *machine) crash() {
 	m.lose(id, func(leo int) int { return leo * keep / 100 }, func(meta.UUID) bool { return true })
 }
 
+// stop ends a broker's process cleanly but without a controlled shutdown, as when it cannot reach the controller.
+// The broker stays in its ISRs until it is fenced or registers again.
+func (m *machine) stop() { m.nodes[m.broker()].running = false }
+
 // start restarts a random broker if it is not running.
 func (m *machine) start() {
 	if id := m.broker(); !m.nodes[id].running {
@@ -263,6 +268,7 @@ func (m *machine) startBroker(id int32) {
 	}
 	if len(n.broken) > 0 && len(n.broken) < len(n.dirs) && m.t.OneIn(2, "dirs replaced") {
 		gone := n.broken
+		n.lossy = true // the controller learns of the loss only if it accepts the registration
 		m.lose(id, func(int) int { return 0 }, func(d meta.UUID) bool { return slices.Contains(gone, d) })
 		n.dirs = slices.DeleteFunc(slices.Clone(n.dirs), func(d meta.UUID) bool { return slices.Contains(gone, d) })
 	}
