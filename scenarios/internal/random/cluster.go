@@ -216,6 +216,9 @@ func drawBuilds(r *harness.Run, sh *harness.Shape) {
 		if rng.IntN(2) == 0 {
 			b.MetadataVersion = oldest.MetadataVersion + int16(rng.IntN(int(harness.NewestBuild.MetadataVersion-oldest.MetadataVersion)))
 			b.ELR = max(oldest.ELR, int16(rng.IntN(2)))
+			if rng.IntN(3) == 0 { // only the two lowest levels have the older partition records
+				b.MetadataVersion = oldest.MetadataVersion
+			}
 		}
 		sh.Builds = append(sh.Builds, b)
 	}
