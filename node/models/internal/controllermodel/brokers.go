@@ -89,6 +89,17 @@ func (m *machine) registerInvalid() {
 	}
 }
 
+// registerUnsupported registers a new broker whose build is too old or too new for the finalized metadata.version
+// (KIP-778).
+func (m *machine) registerUnsupported() {
+	req := registration(brokers+1, 1, -1, "")
+	req.LogDirs = []meta.UUID{{8}}
+	f := &req.Features[slices.IndexFunc(req.Features, func(f kmsg.BrokerRegistrationRequestFeature) bool { return f.Name == meta.MetadataVersionFeature })]
+	level := m.image.MetadataVersion() + model.Pick(m.t, "levels ahead", []int16{-1, 1})
+	f.MinSupportedVersion, f.MaxSupportedVersion = level, level
+	m.expectCode(m.do(req).(*kmsg.BrokerRegistrationResponse).ErrorCode, kerr.UnsupportedVersion)
+}
+
 // registerLate delivers the registration of a dead process, which was sent before the current one. It must not replace
 // the current one, even after that one's session has ended.
 func (m *machine) registerLate() {
@@ -97,6 +108,18 @@ func (m *machine) registerLate() {
 		req.LogDirs = m.nodes[b.ID].dirs
 		controller.SetPredecessor(req, b.Epoch-1)
 		m.expectCode(m.do(req).(*kmsg.BrokerRegistrationResponse).ErrorCode, kerr.DuplicateBrokerRegistration)
+	}
+}
+
+// checkCleanRestart runs after the given broker has registered after a clean shutdown. It has lost no records, so it
+// must stay in the ELR of each partition whose directory it still has (KIP-966).
+func (m *machine) checkCleanRestart(id int32, before *meta.Image) {
+	for t := range before.Topics() {
+		for i, was := range t.Partitions {
+			if p := m.image.Partition(t.ID, int32(i)); slices.Contains(was.ELR, id) && m.dirOnline(was, id) && !slices.Contains(p.ELR, id) {
+				m.t.Fatalf("broker %d returns from a clean shutdown, but leaves the ELR of %s-%d: %+v", id, t.Name, i, *p)
+			}
+		}
 	}
 }
 
