@@ -323,11 +323,13 @@ func (n *node) begin(out raft.Effects) {
 				n.m.t.Fatalf("leader %d of epoch %d lacks the committed offset %d", n.key.ID, b.Epoch, o)
 			}
 		}
-		n.append(b.Epoch, nil)
+		// A node writes the LeaderChange record and the voter set in one batch, so nothing can end between them.
+		var voters []raft.Voter
 		if b.Change != nil {
-			n.namesVoters(d.end(), b.Change.Voters)
-			n.append(b.Epoch, b.Change.Voters)
+			voters = b.Change.Voters
+			n.namesVoters(d.end(), voters)
 		}
+		n.append(b.Epoch, voters)
 	}
 	if ch := out.Change; ch != nil {
 		n.namesVoters(d.end(), ch.Voters)
