@@ -110,7 +110,7 @@ func (d *drill) checkKept() error {
 
 // checkBucket requires that the recovered brokers can use the object store, and that the quorum from before
 // the recovery no longer owns the store. If a topic is missing from the recovered metadata, its objects must
-// still exist.
+// still exist, unless that metadata records its deletion.
 func (d *drill) checkBucket() error {
 	if d.r.Tiers == nil {
 		return nil
@@ -125,7 +125,8 @@ func (d *drill) checkBucket() error {
 	}
 	image := d.image()
 	for _, key := range slices.Sorted(maps.Keys(d.bucket.objects)) {
-		if at, _, ok := remote.ParseKey(key); ok && image.TopicByID(at.Topic) == nil {
+		at, _, ok := remote.ParseKey(key)
+		if _, deleted := image.TopicDeletedAt(at.Topic); ok && !deleted && image.TopicByID(at.Topic) == nil {
 			d.r.World.Probe("recovery-kept-object")
 			if _, kept := d.world.Store.Object(key); !kept {
 				return fmt.Errorf("%s was deleted, but must be kept: the recovered metadata lacks its topic", key)
