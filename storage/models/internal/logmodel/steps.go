@@ -67,6 +67,10 @@ func (p process) stop() (powerLoss bool) {
 		p.hw = p.end
 		p.l.SetHighWatermark(p.hw)
 		p.deleteRecords()
+	} else if powerLoss && p.mc.t.OneIn(2, "roll before a sync") { // a sealed segment may then lose its tail
+		p.append(-1)
+		p.roll()
+		p.append(-1)
 	}
 	if p.synced = max(p.synced, p.l.SyncedEnd()); !powerLoss {
 		check(p.l.Dir().CheckpointHighWatermarks(p.t))
