@@ -15,9 +15,18 @@ import (
 	"seedlog/scenarios/internal/wiretap"
 )
 
-// isolatedTxnCoordinator checks that an isolated coordinator returns a retriable error for the requests that a
-// healthy one answers without a write. A newer coordinator might know the producer, or a later transaction of it.
-func isolatedTxnCoordinator(r *harness.Run) {
+// unwritten is a request that a healthy coordinator answers without a write.
+type unwritten int
+
+const (
+	unknownProducer unwritten = iota
+	repeatedAdd
+	repeatedEnd
+)
+
+// isolatedTxnCoordinator checks that an isolated coordinator returns a retriable error for the request. A newer
+// coordinator might know the producer, or a later transaction of it.
+func (request unwritten) isolatedTxnCoordinator(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		s.ReplicatedTopic(coord.TxnTopic, []int32{4, 5, 6})
 		s.ReplicatedTopic("orders", []int32{4, 5, 6})
@@ -48,10 +57,10 @@ func isolatedTxnCoordinator(r *harness.Run) {
 		expect(add, nil)
 		var req kmsg.Request = add
 		var want *kerr.Error
-		switch r.Rand("request").IntN(3) {
-		case 0:
+		switch request {
+		case unknownProducer:
 			req, want = &kmsg.EndTxnRequest{Version: 5, TransactionalID: "unknown", ProducerID: 7, Commit: true}, kerr.InvalidProducerIDMapping
-		case 1:
+		case repeatedEnd:
 			req = &kmsg.EndTxnRequest{Version: 3, TransactionalID: id, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Commit: true}
 			expect(req, nil)
 			s.Wait(time.Second) // for the markers
