@@ -31,7 +31,7 @@ func (a *ACLs) From(start AccessControlEntryRecord) iter.Seq[*AccessControlEntry
 		if a == nil {
 			return
 		}
-		chunk, at := a.index.search(func(r *AccessControlEntryRecord) bool { return compareACLs(r, &start) >= 0 })
+		chunk, at := searchKeys(&a.index, func(r *AccessControlEntryRecord) bool { return compareACLs(r, &start) >= 0 })
 		for _, entries := range a.index.chunks[chunk:] {
 			for _, e := range entries[at:] {
 				if !yield(e.key) {
@@ -69,22 +69,22 @@ func compareACLs(a, b *AccessControlEntryRecord) int {
 func (b *builder) ownACLs() {
 	switch b.aclIndex {
 	case nil:
-		b.acls, b.aclIndex = b.acls.owned(), &ACLs{newSorted[*AccessControlEntryRecord, struct{}](compareACLs)}
+		b.acls, b.aclIndex = owned(b.acls), &ACLs{newSorted[*AccessControlEntryRecord, struct{}](compareACLs)}
 	case b.delta.From.aclIndex:
-		b.acls, b.aclIndex = b.acls.owned(), &ACLs{b.aclIndex.index.owned()}
+		b.acls, b.aclIndex = owned(b.acls), &ACLs{owned(b.aclIndex.index)}
 	}
 }
 
 func (b *builder) addACL(r *AccessControlEntryRecord) {
 	b.removeACL(r.ID)
 	b.ownACLs()
-	b.acls, b.aclIndex.index = b.acls.setOwned(r.ID, r), b.aclIndex.index.setOwned(r, struct{}{})
+	b.acls, b.aclIndex.index = setOwned(b.acls, r.ID, r), setOwned(b.aclIndex.index, r, struct{}{})
 }
 
 func (b *builder) removeACL(id UUID) {
-	if r, ok := b.acls.get(id); ok {
+	if r, ok := lookup(&b.acls, id); ok {
 		b.ownACLs()
-		b.acls, b.aclIndex.index = b.acls.deleteOwned(id), b.aclIndex.index.deleteOwned(r)
+		b.acls, b.aclIndex.index = deleteOwned(b.acls, id), deleteOwned(b.aclIndex.index, r)
 	}
 	if b.acls.size == 0 {
 		b.aclIndex = nil

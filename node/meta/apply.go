@@ -122,9 +122,9 @@ func (b *builder) applyOther(body Body) error {
 	case *NoOpRecord:
 		return b.removals(r.Change)
 	case *RegisterControllerRecord:
-		b.controllers = b.controllers.set(r.ControllerID, r)
+		b.controllers = withKey(b.controllers, r.ControllerID, r)
 	case *UnregisterControllerRecord:
-		b.controllers = b.controllers.delete(r.ControllerID)
+		b.controllers = withoutKey(b.controllers, r.ControllerID)
 	case *ClientQuotaRecord:
 		b.quota(r)
 	case *AccessControlEntryRecord:
@@ -132,13 +132,13 @@ func (b *builder) applyOther(body Body) error {
 	case *RemoveAccessControlEntryRecord:
 		b.removeACL(r.ID)
 	case *UserScramCredentialRecord:
-		b.scram = b.scram.set(scramKey(r.Mechanism, r.Name), r)
+		b.scram = withKey(b.scram, scramKey(r.Mechanism, r.Name), r)
 	case *RemoveUserScramCredentialRecord:
-		b.scram = b.scram.delete(scramKey(r.Mechanism, r.Name))
+		b.scram = withoutKey(b.scram, scramKey(r.Mechanism, r.Name))
 	case *DelegationTokenRecord:
-		b.tokens = b.tokens.set(r.TokenID, r)
+		b.tokens = withKey(b.tokens, r.TokenID, r)
 	case *RemoveDelegationTokenRecord:
-		b.tokens = b.tokens.delete(r.TokenID)
+		b.tokens = withoutKey(b.tokens, r.TokenID)
 	case *ZkMigrationStateRecord:
 		b.zkMigration = r
 	default:
@@ -173,8 +173,8 @@ func (b *builder) mutableTopic(id UUID) *Topic {
 
 func (b *builder) put(t *Topic) {
 	b.topics[t.ID] = t
-	b.byID = b.byID.set(t.ID, t)
-	b.byName = b.byName.set(t.Name, t)
+	b.byID = withKey(b.byID, t.ID, t)
+	b.byName = withKey(b.byName, t.Name, t)
 	b.touch(t.ID)
 }
 
@@ -289,11 +289,11 @@ func (b *builder) removeTopic(r *RemoveTopicRecord) error {
 	b.touch(t.ID)
 	b.delta.Deleted = append(b.delta.Deleted, t.ID)
 	delete(b.topics, t.ID)
-	b.byID = b.byID.delete(t.ID)
-	b.byName = b.byName.delete(t.Name)
+	b.byID = withoutKey(b.byID, t.ID)
+	b.byName = withoutKey(b.byName, t.Name)
 	resource := ConfigResource{TopicResource, t.Name}
-	if _, ok := b.configs.get(resource); ok {
-		b.configs = b.configs.delete(resource)
+	if _, ok := lookup(&b.configs, resource); ok {
+		b.configs = withoutKey(b.configs, resource)
 		b.delta.config(resource)
 	}
 	return nil
@@ -301,27 +301,27 @@ func (b *builder) removeTopic(r *RemoveTopicRecord) error {
 
 func (b *builder) config(r *ConfigRecord) {
 	resource := ConfigResource{r.ResourceType, r.ResourceName}
-	old, _ := b.configs.get(resource)
+	old, _ := lookup(&b.configs, resource)
 	next := old.with(r.Name, r.Value)
 	if len(next) == 0 {
-		b.configs = b.configs.delete(resource)
+		b.configs = withoutKey(b.configs, resource)
 	} else {
-		b.configs = b.configs.set(resource, next)
+		b.configs = withKey(b.configs, resource, next)
 	}
 	b.delta.config(resource)
 }
 
 func (b *builder) feature(r *FeatureLevelRecord) {
 	if r.FeatureLevel == 0 {
-		b.features = b.features.delete(r.Name)
+		b.features = withoutKey(b.features, r.Name)
 	} else {
-		b.features = b.features.set(r.Name, r.FeatureLevel)
+		b.features = withKey(b.features, r.Name, r.FeatureLevel)
 	}
 	b.delta.Features = true
 }
 
 func (b *builder) registerBroker(r *RegisterBrokerRecord) {
-	b.brokers = b.brokers.set(r.BrokerID, &Broker{
+	b.brokers = withKey(b.brokers, r.BrokerID, &Broker{
 		ID: r.BrokerID, Epoch: r.BrokerEpoch, IncarnationID: r.IncarnationID,
 		Endpoints: r.Endpoints, Features: r.Features, Rack: r.Rack, Fenced: r.Fenced,
 		InControlledShutdown: r.InControlledShutdown, LogDirs: r.LogDirs, IsMigratingZkBroker: r.IsMigratingZkBroker,
@@ -335,7 +335,7 @@ func (b *builder) unregisterBroker(r *UnregisterBrokerRecord) error {
 	if old == nil || old.Epoch != r.BrokerEpoch {
 		return fmt.Errorf("%w: no broker %d of epoch %d", ErrInconsistent, r.BrokerID, r.BrokerEpoch)
 	}
-	b.brokers = b.brokers.delete(r.BrokerID)
+	b.brokers = withoutKey(b.brokers, r.BrokerID)
 	b.delta.broker(r.BrokerID)
 	return nil
 }
@@ -347,7 +347,7 @@ func (b *builder) changeBroker(id int32, epoch int64, change func(*Broker)) erro
 	}
 	next := *old
 	change(&next)
-	b.brokers = b.brokers.set(id, &next)
+	b.brokers = withKey(b.brokers, id, &next)
 	b.delta.broker(id)
 	return nil
 }

@@ -207,10 +207,10 @@ func TestSortedMapIsAMap(t *testing.T) {
 			k := rapid.IntRange(0, 400).Draw(t, "key")
 			old = append(old, m)
 			if rapid.IntRange(0, 3).Draw(t, "op") == 0 {
-				m = m.delete(k)
+				m = withoutKey(m, k)
 				delete(model, k)
 			} else {
-				m = m.set(k, i)
+				m = withKey(m, k, i)
 				model[k] = i
 			}
 		}
@@ -218,8 +218,8 @@ func TestSortedMapIsAMap(t *testing.T) {
 			t.Fatalf("size %d, want %d", m.size, len(model))
 		}
 		prev, n := -1, 0
-		for k, v := range m.all() {
-			if got, ok := m.get(k); !ok || got != v || model[k] != v || k <= prev {
+		for k, v := range entries(&m) {
+			if got, ok := lookup(&m, k); !ok || got != v || model[k] != v || k <= prev {
 				t.Fatalf("key %d after %d: get %d %v, all %d, model %d", k, prev, got, ok, v, model[k])
 			}
 			prev = k
@@ -230,7 +230,7 @@ func TestSortedMapIsAMap(t *testing.T) {
 		}
 		for _, o := range old { // earlier versions must be unchanged
 			count := 0
-			for range o.all() {
+			for range entries(&o) {
 				count++
 			}
 			if count != o.size {

@@ -104,7 +104,7 @@ func (i *Image) Full() *Delta {
 	for b := range i.Brokers() {
 		d.Brokers = append(d.Brokers, b.ID)
 	}
-	for r := range i.configs.all() {
+	for r := range entries(&i.configs) {
 		d.Configs = append(d.Configs, r)
 	}
 	d.Other = i.controllers.size+i.quotas.size+i.acls.size+i.scram.size+i.tokens.size > 0

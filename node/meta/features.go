@@ -113,7 +113,7 @@ func (l Levels) String() string {
 // CheckFeatures returns an error for the first of the image's finalized feature levels that is outside the
 // given supported levels.
 func (i *Image) CheckFeatures(served Levels) error {
-	for name, level := range i.features.all() {
+	for name, level := range entries(&i.features) {
 		if err := served.Check(name, level); err != nil {
 			return err
 		}

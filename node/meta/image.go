@@ -185,25 +185,25 @@ func (c Config) with(name string, value *string) Config {
 
 // Feature is the finalized level of a feature, 0 if there is none.
 func (i *Image) Feature(name string) int16 {
-	v, _ := i.features.get(name)
+	v, _ := lookup(&i.features, name)
 	return v
 }
 
 // Features visits the finalized features in the order of names.
-func (i *Image) Features() iter.Seq2[string, int16] { return i.features.all() }
+func (i *Image) Features() iter.Seq2[string, int16] { return entries(&i.features) }
 
 // MetadataVersion is the finalized level of metadata.version.
 func (i *Image) MetadataVersion() int16 { return i.Feature(MetadataVersionFeature) }
 
 // Topic returns the topic of that name, or nil.
 func (i *Image) Topic(name string) *Topic {
-	t, _ := i.byName.get(name)
+	t, _ := lookup(&i.byName, name)
 	return t
 }
 
 // TopicByID returns the topic of that id, or nil.
 func (i *Image) TopicByID(id UUID) *Topic {
-	t, _ := i.byID.get(id)
+	t, _ := lookup(&i.byID, id)
 	return t
 }
 
@@ -231,7 +231,7 @@ func (t *Topic) Partition(partition int32) *Partition {
 
 // Broker returns the registration of a broker, or nil.
 func (i *Image) Broker(id int32) *Broker {
-	b, _ := i.brokers.get(id)
+	b, _ := lookup(&i.brokers, id)
 	return b
 }
 
@@ -240,7 +240,7 @@ func (i *Image) Brokers() iter.Seq[*Broker] { return values(&i.brokers) }
 
 // Controller returns the registration of a controller, or nil.
 func (i *Image) Controller(id int32) *RegisterControllerRecord {
-	c, _ := i.controllers.get(id)
+	c, _ := lookup(&i.controllers, id)
 	return c
 }
 
@@ -249,12 +249,12 @@ func (i *Image) Controllers() iter.Seq[*RegisterControllerRecord] { return value
 
 // Config returns the configuration entries that are set on a resource, if any.
 func (i *Image) Config(t ResourceType, name string) Config {
-	c, _ := i.configs.get(ConfigResource{t, name})
+	c, _ := lookup(&i.configs, ConfigResource{t, name})
 	return c
 }
 
 // Configs visits the resources that have at least one config entry, ordered by type and name.
-func (i *Image) Configs() iter.Seq2[ConfigResource, Config] { return i.configs.all() }
+func (i *Image) Configs() iter.Seq2[ConfigResource, Config] { return entries(&i.configs) }
 
 // NextProducerID returns the producer ID at which the next block of IDs that the controller allocates will
 // start.
@@ -265,7 +265,7 @@ func (i *Image) InTransaction() bool { return i.inTxn }
 
 func values[K, V any](m *sorted[K, V]) iter.Seq[V] {
 	return func(yield func(V) bool) {
-		for _, v := range m.all() {
+		for _, v := range entries(m) {
 			if !yield(v) {
 				return
 			}

@@ -3,7 +3,7 @@ package meta
 // Obstacles returns an error for each part of the image that a node cannot serve if it supports only the given
 // feature levels. Errors about unsupported feature levels come first.
 func (i *Image) Obstacles(served Levels) (list []error) {
-	for name, level := range i.features.all() {
+	for name, level := range entries(&i.features) {
 		if err := served.Check(name, level); err != nil {
 			list = append(list, err)
 		}

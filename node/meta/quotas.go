@@ -20,7 +20,7 @@ func (q *Quotas) Get(name string, entity ...QuotaEntity) (value float64, ok bool
 	if q == nil {
 		return 0, false
 	}
-	r, ok := q.records.get(QuotaKey(name, entity))
+	r, ok := lookup(&q.records, QuotaKey(name, entity))
 	if !ok {
 		return 0, false
 	}
@@ -51,12 +51,12 @@ func QuotaKey(name string, entity []QuotaEntity) string {
 
 func (b *builder) quota(r *ClientQuotaRecord) {
 	if b.quotaView == b.delta.From.quotaView {
-		b.quotas = b.quotas.owned()
+		b.quotas = owned(b.quotas)
 	}
 	if key := QuotaKey(r.QuotaName, r.Entity); r.Remove {
-		b.quotas = b.quotas.deleteOwned(key)
+		b.quotas = deleteOwned(b.quotas, key)
 	} else {
-		b.quotas = b.quotas.setOwned(key, r)
+		b.quotas = setOwned(b.quotas, key, r)
 	}
 	b.quotaView = nil
 	if b.quotas.size > 0 {

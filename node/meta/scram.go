@@ -4,7 +4,7 @@ import "iter"
 
 // ScramCredential returns a user's credential for a SCRAM mechanism, or nil.
 func (i *Image) ScramCredential(mechanism int8, user string) *UserScramCredentialRecord {
-	c, _ := i.scram.get(scramKey(mechanism, user))
+	c, _ := lookup(&i.scram, scramKey(mechanism, user))
 	return c
 }
 

@@ -34,8 +34,8 @@ func (next *Image) shareTopics(i, old *Image) (touched []UUID) {
 		if shared != old.TopicByID(t.ID) {
 			touched = append(touched, t.ID)
 		}
-		next.byID = next.byID.set(t.ID, shared)
-		next.byName = next.byName.set(t.Name, shared)
+		next.byID = withKey(next.byID, t.ID, shared)
+		next.byName = withKey(next.byName, t.Name, shared)
 	}
 	return touched
 }
@@ -83,17 +83,17 @@ func sameBroker(a, b *Broker) bool {
 // changed(k) for each key k that was added, changed or removed.
 func share[K, V any](now, old *sorted[K, V], same func(a, b V) bool, changed func(K)) sorted[K, V] {
 	next := sorted[K, V]{compare: now.compare}
-	for k, v := range now.all() {
-		before, ok := old.get(k)
+	for k, v := range entries(now) {
+		before, ok := lookup(old, k)
 		if ok && same(v, before) {
 			v = before
 		} else {
 			changed(k)
 		}
-		next = next.set(k, v)
+		next = withKey(next, k, v)
 	}
-	for k := range old.all() {
-		if _, ok := now.get(k); !ok {
+	for k := range entries(old) {
+		if _, ok := lookup(now, k); !ok {
 			changed(k)
 		}
 	}

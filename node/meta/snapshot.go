@@ -24,7 +24,7 @@ func (i *Image) writeFeatures(yield func(Record) bool) bool {
 			return false
 		}
 	}
-	for name, level := range i.features.all() {
+	for name, level := range entries(&i.features) {
 		if name != MetadataVersionFeature && !yield(Record{0, &FeatureLevelRecord{name, level}}) {
 			return false
 		}
@@ -78,7 +78,7 @@ func (p *Partition) Record(topic UUID, partition int32) *PartitionRecord {
 }
 
 func (i *Image) writeConfigs(yield func(Record) bool) bool {
-	for r, c := range i.configs.all() {
+	for r, c := range entries(&i.configs) {
 		for _, e := range c {
 			if !yield(Record{0, &ConfigRecord{r.Type, r.Name, e.Name, &e.Value}}) {
 				return false

@@ -13,6 +13,9 @@ const chunkMax = 128
 
 // sorted is an immutable map in the order of its keys. Setting and deleting return the
 // next map, which shares all chunks but one. The zero value is empty.
+//
+// Its operations are functions, because every package that uses an [Image] would compile the methods of each of
+// the image's maps again.
 type sorted[K, V any] struct {
 	compare func(a, b K) int
 	chunks  [][]entry[K, V] // none is empty
@@ -30,8 +33,8 @@ func newSorted[K, V any](compare func(a, b K) int) sorted[K, V] {
 
 func orderedMap[K cmp.Ordered, V any]() sorted[K, V] { return newSorted[K, V](cmp.Compare[K]) }
 
-// find returns the chunk and index at which k belongs, and whether k is present.
-func (m *sorted[K, V]) find(k K) (chunk, at int, found bool) {
+// locate returns the chunk and index at which k belongs, and whether k is present.
+func locate[K, V any](m *sorted[K, V], k K) (chunk, at int, found bool) {
 	chunk, found = slices.BinarySearchFunc(m.chunks, k, func(c []entry[K, V], k K) int { return m.compare(c[0].key, k) })
 	if found {
 		return chunk, 0, true
@@ -46,9 +49,9 @@ func (m *sorted[K, V]) find(k K) (chunk, at int, found bool) {
 	return chunk, at, found
 }
 
-// search returns the position of the first key that satisfies the predicate. As with sort.Search, the
+// searchKeys returns the position of the first key that satisfies the predicate. As with sort.Search, the
 // predicate must also hold for all later keys.
-func (m *sorted[K, V]) search(reached func(K) bool) (chunk, at int) {
+func searchKeys[K, V any](m *sorted[K, V], reached func(K) bool) (chunk, at int) {
 	chunk = sort.Search(len(m.chunks), func(i int) bool { return reached(m.chunks[i][len(m.chunks[i])-1].key) })
 	if chunk < len(m.chunks) {
 		at = sort.Search(len(m.chunks[chunk]), func(i int) bool { return reached(m.chunks[chunk][i].key) })
@@ -56,8 +59,8 @@ func (m *sorted[K, V]) search(reached func(K) bool) (chunk, at int) {
 	return chunk, at
 }
 
-func (m *sorted[K, V]) get(k K) (v V, ok bool) {
-	c, i, ok := m.find(k)
+func lookup[K, V any](m *sorted[K, V], k K) (v V, ok bool) {
+	c, i, ok := locate(m, k)
 	if ok {
 		v = m.chunks[c][i].value
 	}
@@ -66,17 +69,17 @@ func (m *sorted[K, V]) get(k K) (v V, ok bool) {
 
 // owned returns a copy of the map whose list of chunks is not shared, so that setOwned and deleteOwned may
 // modify it.
-func (m sorted[K, V]) owned() sorted[K, V] {
+func owned[K, V any](m sorted[K, V]) sorted[K, V] {
 	m.chunks = slices.Clone(m.chunks)
 	return m
 }
 
-func (m sorted[K, V]) set(k K, v V) sorted[K, V] { return m.owned().setOwned(k, v) }
+func withKey[K, V any](m sorted[K, V], k K, v V) sorted[K, V] { return setOwned(owned(m), k, v) }
 
-// setOwned sets a key in a map that [sorted.owned] returned. It changes the list of chunks in place, so only
+// setOwned sets a key in a map that [owned] returned. It changes the list of chunks in place, so only
 // the returned map may be used afterwards.
-func (m sorted[K, V]) setOwned(k K, v V) sorted[K, V] {
-	c, i, found := m.find(k)
+func setOwned[K, V any](m sorted[K, V], k K, v V) sorted[K, V] {
+	c, i, found := locate(&m, k)
 	switch {
 	case len(m.chunks) == 0:
 		m.chunks = [][]entry[K, V]{{{k, v}}}
@@ -100,15 +103,15 @@ func (m sorted[K, V]) setOwned(k K, v V) sorted[K, V] {
 	return m
 }
 
-func (m sorted[K, V]) delete(k K) sorted[K, V] {
-	if _, found := m.get(k); !found {
+func withoutKey[K, V any](m sorted[K, V], k K) sorted[K, V] {
+	if _, found := lookup(&m, k); !found {
 		return m
 	}
-	return m.owned().deleteOwned(k)
+	return deleteOwned(owned(m), k)
 }
 
-func (m sorted[K, V]) deleteOwned(k K) sorted[K, V] {
-	c, i, found := m.find(k)
+func deleteOwned[K, V any](m sorted[K, V], k K) sorted[K, V] {
+	c, i, found := locate(&m, k)
 	if !found {
 		return m
 	}
@@ -121,8 +124,8 @@ func (m sorted[K, V]) deleteOwned(k K) sorted[K, V] {
 	return m
 }
 
-// all visits the entries in the order of keys.
-func (m *sorted[K, V]) all() iter.Seq2[K, V] {
+// entries visits the entries in the order of keys.
+func entries[K, V any](m *sorted[K, V]) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		for _, c := range m.chunks {
 			for _, e := range c {

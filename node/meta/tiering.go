@@ -25,7 +25,7 @@ func (l Levels) ServesTiering() bool { return l.Newest(TieringFeature) > 0 }
 
 // TieredTopics lists the topics that have remote.storage.enable=true.
 func (i *Image) TieredTopics() (names []string) {
-	for r, c := range i.configs.all() {
+	for r, c := range entries(&i.configs) {
 		if r.Type == TopicResource && enablesTiering(c) {
 			names = append(names, r.Name)
 		}

@@ -7,7 +7,7 @@ import (
 
 // DelegationToken returns the token with an id, or nil.
 func (i *Image) DelegationToken(id string) *DelegationTokenRecord {
-	t, _ := i.tokens.get(id)
+	t, _ := lookup(&i.tokens, id)
 	return t
 }
 

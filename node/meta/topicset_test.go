@@ -13,18 +13,18 @@ func TestSinceYieldsTheCreatedAndDeletedNames(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		names := orderedMap[string, *Topic]()
 		for i := range rapid.IntRange(0, 4*chunkMax).Draw(t, "topics") {
-			names = names.set(fmt.Sprintf("t%04d", 2*i), nil)
+			names = withKey(names, fmt.Sprintf("t%04d", 2*i), nil)
 		}
 		old, want := names, map[string]bool{}
 		for _, i := range rapid.SliceOf(rapid.IntRange(0, 8*chunkMax)).Draw(t, "changes") {
 			name, exists := fmt.Sprintf("t%04d", i), rapid.Bool().Draw(t, "exists")
 			if exists {
-				names = names.set(name, nil)
+				names = withKey(names, name, nil)
 			} else {
-				names = names.delete(name)
+				names = withoutKey(names, name)
 			}
 			want[name] = exists
-			if _, existed := old.get(name); existed == exists {
+			if _, existed := lookup(&old, name); existed == exists {
 				delete(want, name)
 			}
 		}
