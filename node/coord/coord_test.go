@@ -469,16 +469,16 @@ func TestLoadingUnderstandsTransactionsAndForeignRecords(t *testing.T) {
 	})
 }
 
-func (s *shard[C, K]) inFlight() int {
+func (s *mailbox) inFlight() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.inflight
 }
 
-func (s *shard[C, K]) queued() int {
+func (s *mailbox) queued() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.mailbox)
+	return len(s.requests)
 }
 
 func joinCommand(member string, sessionMs, rebalanceMs int32) func(group.Ticket) group.Command {

@@ -49,7 +49,7 @@ type Env struct {
 // Coordinator is the group coordinator of one broker. It runs one shard for each partition of
 // __consumer_offsets that the broker leads. A shard holds that partition's groups and handles their requests.
 type Coordinator struct {
-	host[group.Command, group.TimerKey]
+	host
 	legacy bool // see SetLegacyHash; guarded by mu
 }
 
@@ -59,12 +59,12 @@ func New(env Env, partitions int32) *Coordinator {
 	c := &Coordinator{}
 	c.init(env.RT, "group", env.Tasks, env.Events, partitions)
 	c.commitTimeout, c.batches.codec = cmp.Or(env.CommitTimeout, c.commitTimeout), env.Codec
-	c.newCore = func(name string, epoch int32) core[group.Command, group.TimerKey] {
+	c.runShard = shardsOf(&c.host, func(name string, epoch int32) core[group.TimerKey] {
 		// Each leader epoch has its own random stream. Otherwise the new shard would generate the same member ids as
 		// the shard of the previous epoch.
 		cfg, random := env.Config(), env.Rand(fmt.Sprintf("%s epoch %d", name, epoch))
 		return &groupCore{Shard: group.NewShard(cfg, random), cfg: cfg, config: env.Config, epoch: epoch, act: env.Act}
-	}
+	})
 	return c
 }
 
@@ -95,7 +95,7 @@ func (c *Coordinator) Do(t *task.T, groupID string, build func(group.Ticket) gro
 // longer needs the request's memory, so that the caller can free it early. If the reply is already available
 // by then, read() is not called.
 func (c *Coordinator) DoRead(t *task.T, groupID string, build func(group.Ticket) group.Command, read func()) (msg any, code int16) {
-	o := &op[group.Command]{t: t, build: groupBuilder(build), read: read}
+	o := &op{t: t, build: groupBuilder(build), read: read}
 	if !task.Checked(c.rt) {
 		return c.do(c.PartitionFor(groupID), o)
 	}
@@ -119,8 +119,8 @@ func (c *Coordinator) All(t *task.T, build func(group.Ticket) group.Command) (ms
 	return c.doAll(t, groupBuilder(build))
 }
 
-func groupBuilder(build func(group.Ticket) group.Command) func(ticket) group.Command {
-	return func(k ticket) group.Command { return build(group.Ticket(k)) }
+func groupBuilder(build func(group.Ticket) group.Command) func(ticket) command {
+	return func(k ticket) command { return build(group.Ticket(k)) }
 }
 
 // TopicsDeleted notifies every shard that topics were deleted. It does not wait.

@@ -8,9 +8,9 @@ import (
 )
 
 // core is the state machine of one shard, which is a coordinator's state for one partition of its internal
-// topic. C is the type of the core's commands, and K the type of its timer keys. No method waits: the shard's
+// topic. K is the type of the core's timer keys. No method waits: the shard's
 // task (the host) does all I/O, as the returned effects direct.
-type core[C any, K comparable] interface {
+type core[K comparable] interface {
 	// Replay and ReplayMarker apply one record and one transaction marker from the log. The producer ID is -1 for
 	// a record outside a transaction.
 	Replay(offset, producer int64, key, value []byte) error
@@ -22,13 +22,13 @@ type core[C any, K comparable] interface {
 	// refresh applies the newest settings.
 	refresh()
 
-	loaded(now moment) effects[C, K]
-	handle(now moment, k ticket, c C) effects[C, K]
-	expired(now moment, key K) effects[C, K]
+	loaded(now moment) effects[K]
+	handle(now moment, k ticket, c command) effects[K]
+	expired(now moment, key K) effects[K]
 	// If a call returns effects with records, the host tries to append them. It then calls appended() on success,
 	// or refused() if the log rejected them.
-	appended(now moment, base int64) effects[C, K]
-	refused(now moment, code int16) effects[C, K]
+	appended(now moment, base int64) effects[K]
+	refused(now moment, code int16) effects[K]
 }
 
 // moment is the current time as it is passed to a core. Mono is monotonic time, less the periods in which the
@@ -38,18 +38,21 @@ type moment struct {
 	UnixMs int64
 }
 
+// command is an input of a core: a group.Command, a txn.Command or a []sharestate.Op, by the coordinator.
+type command any
+
 // ticket matches a reply to its request.
 type ticket uint64
 
 // effects lists what the host must do after a call to the core.
-type effects[C any, K comparable] struct {
+type effects[K comparable] struct {
 	records []record.Record // appended as one batch
 	inTxn   bool            // the batch belongs to the transaction of the request being handled
 	timers  []timer[K]
 	events  []event.Event
 	// The host sends the replies and starts the actions only when everything appended so far is committed.
 	replies []reply
-	actions []action[C]
+	actions []action
 	// pruneBelow, if positive, becomes the log start offset once everything appended so far is committed.
 	pruneBelow int64
 }
@@ -66,4 +69,4 @@ type reply struct {
 
 // action is work that may block, such as a request to another broker. It runs in a task of its own, which is
 // stopped with the shard. If the action returns true, the host passes the returned command to the core.
-type action[C any] func(t *task.T) (done C, ok bool)
+type action func(t *task.T) (done command, ok bool)

@@ -6,7 +6,7 @@ import (
 	"seedlog/storage/record"
 )
 
-type groupEffects = effects[group.Command, group.TimerKey]
+type groupEffects = effects[group.TimerKey]
 
 // groupCore adapts a group.Shard, the group coordinator of one __consumer_offsets partition, to the interface
 // through which this package drives all coordinators.
@@ -31,8 +31,8 @@ func (g *groupCore) refresh() {
 
 func (g *groupCore) loaded(now moment) groupEffects { return g.convert(g.Loaded(group.Now(now))) }
 
-func (g *groupCore) handle(now moment, _ ticket, c group.Command) groupEffects {
-	return g.convert(g.Handle(c, group.Now(now)))
+func (g *groupCore) handle(now moment, _ ticket, cmd command) groupEffects {
+	return g.convert(g.Handle(cmd.(group.Command), group.Now(now)))
 }
 
 func (g *groupCore) expired(now moment, key group.TimerKey) groupEffects {
@@ -59,7 +59,7 @@ func (g *groupCore) convert(fx group.Effects) groupEffects {
 		out.replies = append(out.replies, reply{ticket(r.Ticket), r.Msg})
 	}
 	for _, a := range fx.Actions {
-		out.actions = append(out.actions, func(t *task.T) (group.Command, bool) { return g.act(t, g.epoch, a) })
+		out.actions = append(out.actions, func(t *task.T) (command, bool) { return g.act(t, g.epoch, a) })
 	}
 	return out
 }

@@ -1,6 +1,7 @@
 package coord
 
 import (
+	"fmt"
 	"time"
 
 	"seedlog/clock/task"
@@ -8,59 +9,62 @@ import (
 )
 
 // host runs the shards of one coordinator. A shard serves one partition of the coordinator's internal topic
-// while this broker leads that partition. C is the type of the shards' commands, and K identifies their
-// timers.
-type host[C any, K comparable] struct {
-	rt      task.Runtime
-	kind    string // names the coordinator in task names
-	tasks   *task.Group
-	events  event.Sink
-	label   func(event.Event) event.Event // wraps the host's events to show which coordinator they come from; may be nil
-	newCore func(name string, epoch int32) core[C, K]
+// while this broker leads that partition.
+//
+// A host has no type parameters and holds only the shards' mailboxes. Otherwise every package that uses a
+// coordinator would compile the shards' methods again.
+type host struct {
+	rt       task.Runtime
+	kind     string // names the coordinator in task names
+	tasks    *task.Group
+	events   event.Sink
+	label    func(event.Event) event.Event        // wraps the host's events to show which coordinator they come from; may be nil
+	runShard func(t *task.T, m *mailbox, log Log) // the task of a shard; see shardsOf
 
 	commitTimeout time.Duration
 	batches       batchBuilder
 
 	mu     task.Mutex
-	shards map[int32]*shard[C, K]
+	shards map[int32]*mailbox
 	count  int32
 }
 
-func (c *host[C, K]) init(rt task.Runtime, kind string, tasks *task.Group, events event.Sink, partitions int32) {
+func (c *host) init(rt task.Runtime, kind string, tasks *task.Group, events event.Sink, partitions int32) {
 	c.rt, c.kind, c.tasks, c.events = rt, kind, tasks, events
-	c.shards, c.count = map[int32]*shard[C, K]{}, partitions
+	c.shards, c.count = map[int32]*mailbox{}, partitions
 	c.commitTimeout = commitTimeoutMs * time.Millisecond
 	c.mu.Init(rt, "coord.host")
 	c.batches.mu.Init(rt, "coord.batchBuilder")
 }
 
 // SetPartitions sets the number of partitions of the coordinator's topic.
-func (c *host[C, K]) SetPartitions(n int32) {
+func (c *host) SetPartitions(n int32) {
 	c.mu.Lock()
 	c.count = n
 	c.mu.Unlock()
 }
 
 // Lead starts the shard of a partition that this broker leads in the given epoch, and stops any older shard.
-func (c *host[C, K]) Lead(partition, epoch int32, log Log) {
+func (c *host) Lead(partition, epoch int32, log Log) {
 	c.mu.Lock()
 	old := c.shards[partition]
 	if old != nil && old.epoch >= epoch {
 		c.mu.Unlock()
 		return
 	}
-	s := newShard(c, partition, epoch, log)
+	s := &mailbox{name: fmt.Sprintf("%s coordinator %d", c.kind, partition), partition: partition, epoch: epoch}
+	s.mu.Init(c.rt, "coord.shard")
 	c.shards[partition] = s
 	c.mu.Unlock()
 	if old != nil {
 		old.stop()
 	}
-	c.tasks.Go(s.name(), s.run)
+	c.tasks.Go(s.name, func(t *task.T) { c.runShard(t, s, log) })
 }
 
 // Resign stops the shard of a partition that this broker does not lead in the given leader epoch. It leaves a
 // shard of a later epoch running.
-func (c *host[C, K]) Resign(partition, epoch int32) {
+func (c *host) Resign(partition, epoch int32) {
 	c.mu.Lock()
 	s := c.shards[partition]
 	if s == nil || s.epoch > epoch {
@@ -73,22 +77,22 @@ func (c *host[C, K]) Resign(partition, epoch int32) {
 }
 
 // Failed reports that this broker leads the partition in the given epoch but cannot serve it.
-func (c *host[C, K]) Failed(partition, epoch int32, err error) {
+func (c *host) Failed(partition, epoch int32, err error) {
 	c.Resign(partition, epoch)
 	c.report(ShardEnded{Partition: partition, Epoch: epoch, Err: err})
 }
 
-func (c *host[C, K]) shard(partition int32) *shard[C, K] {
+func (c *host) shard(partition int32) *mailbox {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.shards[partition]
 }
 
 // all returns the shards in partition order.
-func (c *host[C, K]) all() []*shard[C, K] {
+func (c *host) all() []*mailbox {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	list := make([]*shard[C, K], 0, len(c.shards))
+	list := make([]*mailbox, 0, len(c.shards))
 	for p := range c.count {
 		if s := c.shards[p]; s != nil {
 			list = append(list, s)
@@ -98,12 +102,12 @@ func (c *host[C, K]) all() []*shard[C, K] {
 }
 
 // Loaded reports whether the partition's shard is serving. It is for tests and liveness checks.
-func (c *host[C, K]) Loaded(partition int32) bool {
+func (c *host) Loaded(partition int32) bool {
 	s := c.shard(partition)
 	return s != nil && s.serving()
 }
 
-func (c *host[C, K]) emit(e event.Event) {
+func (c *host) emit(e event.Event) {
 	if c.events != nil {
 		c.events.Emit(e)
 	}
@@ -111,9 +115,9 @@ func (c *host[C, K]) emit(e event.Event) {
 
 // report emits an event that comes from the host rather than from a shard's state machine. It labels the event
 // with c.label first.
-func (c *host[C, K]) report(e event.Event) { c.emit(c.labeled(e)) }
+func (c *host) report(e event.Event) { c.emit(c.labeled(e)) }
 
-func (c *host[C, K]) labeled(e event.Event) event.Event {
+func (c *host) labeled(e event.Event) event.Event {
 	if c.label != nil {
 		return c.label(e)
 	}
@@ -122,7 +126,7 @@ func (c *host[C, K]) labeled(e event.Event) event.Event {
 
 // Failures yields an event for each shard that has ended with an error although this broker still leads its
 // partition.
-func (c *host[C, K]) Failures(yield func(event.Event) bool) {
+func (c *host) Failures(yield func(event.Event) bool) {
 	for _, s := range c.all() {
 		s.mu.Lock()
 		err := s.failure
@@ -133,7 +137,7 @@ func (c *host[C, K]) Failures(yield func(event.Event) bool) {
 	}
 }
 
-func (c *host[C, K]) do(partition int32, o *op[C]) (msg any, code int16) {
+func (c *host) do(partition int32, o *op) (msg any, code int16) {
 	s := c.shard(partition)
 	if s == nil || o.txn != nil && o.txn.LeaderEpoch != s.epoch {
 		return nil, CodeNotCoordinator
@@ -141,9 +145,9 @@ func (c *host[C, K]) do(partition int32, o *op[C]) (msg any, code int16) {
 	return s.do(o)
 }
 
-func (c *host[C, K]) doAll(t *task.T, build func(ticket) C) (msgs []any, code int16) {
+func (c *host) doAll(t *task.T, build func(ticket) command) (msgs []any, code int16) {
 	for _, s := range c.all() {
-		msg, code := s.do(&op[C]{t: t, build: build})
+		msg, code := s.do(&op{t: t, build: build})
 		switch code {
 		case 0:
 			msgs = append(msgs, msg)
@@ -156,9 +160,9 @@ func (c *host[C, K]) doAll(t *task.T, build func(ticket) C) (msgs []any, code in
 }
 
 // doIn passes a command to the shard of a partition, if that shard belongs to the given leader epoch.
-func (c *host[C, K]) doIn(t *task.T, partition, leaderEpoch int32, build func(ticket) C) (msg any, code int16) {
+func (c *host) doIn(t *task.T, partition, leaderEpoch int32, build func(ticket) command) (msg any, code int16) {
 	if s := c.shard(partition); s != nil && s.epoch == leaderEpoch {
-		return s.do(&op[C]{t: t, build: build})
+		return s.do(&op{t: t, build: build})
 	}
 	return nil, CodeNotCoordinator
 }

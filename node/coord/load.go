@@ -21,7 +21,7 @@ const (
 // load rebuilds the coordinator's state for one partition (a shard) by replaying the log up to its end offset.
 // Replies then wait until the high watermark reaches that offset. A record that does not decode is reported
 // and skipped, so that it does not make the whole partition unavailable.
-func (s *shard[C, K]) load(t *task.T) error {
+func (s *shard[K]) load(t *task.T) error {
 	for s.awaitRepair(t, nil) {
 		if s.ending(t) {
 			return nil
@@ -29,7 +29,7 @@ func (s *shard[C, K]) load(t *task.T) error {
 	}
 	start, end := s.log.Bounds()
 	began := t.Now()
-	l := loader[C, K]{s: s, inflate: new(record.Decompressor)}
+	l := loader[K]{s: s, inflate: new(record.Decompressor)}
 	for next := start; next < end; {
 		if s.ending(t) {
 			return nil
@@ -55,7 +55,7 @@ func (s *shard[C, K]) load(t *task.T) error {
 
 // awaitRepair reports whether loading must wait for the replica's damaged log to be repaired. err is the error
 // of the last read, if any. Before returning true it sleeps briefly, so that the caller can retry.
-func (s *shard[C, K]) awaitRepair(t *task.T, err error) bool {
+func (s *shard[K]) awaitRepair(t *task.T, err error) bool {
 	log, ok := s.log.(interface{ AwaitsRepair(readErr error) bool })
 	if !ok || !log.AwaitsRepair(err) {
 		return false
@@ -67,7 +67,7 @@ func (s *shard[C, K]) awaitRepair(t *task.T, err error) bool {
 // read reads from the log, and retries errors while this broker leads the partition. Giving up would leave the
 // partition without a coordinator: a read error does not take the log offline, so this broker stays the
 // leader.
-func (s *shard[C, K]) read(t *task.T, offset int64) ([]byte, error) {
+func (s *shard[K]) read(t *task.T, offset int64) ([]byte, error) {
 	backoff := retry.Backoff{Min: loadBackoffMin, Max: loadBackoffMax}
 	for pause := backoff.Next(0); ; pause = backoff.Next(pause) {
 		start, _ := s.log.Bounds()
@@ -86,15 +86,15 @@ func (s *shard[C, K]) read(t *task.T, offset int64) ([]byte, error) {
 	}
 }
 
-type loader[C any, K comparable] struct {
-	s         *shard[C, K]
+type loader[K comparable] struct {
+	s         *shard[K]
 	inflate   *record.Decompressor
 	records   int64
 	malformed int64
 }
 
 // replay applies the records in b whose offsets are in [from, end), and returns the next offset to read.
-func (l *loader[C, K]) replay(b []byte, from, end int64) (next int64, err error) {
+func (l *loader[K]) replay(b []byte, from, end int64) (next int64, err error) {
 	next = from
 	if _, _, magic, err := record.Peek(b); err == nil && magic < record.MagicV2 {
 		return l.replayLegacy(b, from, end)
@@ -115,7 +115,7 @@ func (l *loader[C, K]) replay(b []byte, from, end int64) (next int64, err error)
 
 // replayLegacy is like replay, but for messages of magic 0 and 1, which an old __consumer_offsets may still
 // hold.
-func (l *loader[C, K]) replayLegacy(b []byte, from, end int64) (next int64, err error) {
+func (l *loader[K]) replayLegacy(b []byte, from, end int64) (next int64, err error) {
 	next = from
 	messages := record.NewMessages(b)
 	for next < end && messages.Next() {
@@ -144,7 +144,7 @@ func unlessFormatChanged(err error, advanced bool) error {
 	return err
 }
 
-func (l *loader[C, K]) batch(b []byte, h *record.Header, from, end int64) error {
+func (l *loader[K]) batch(b []byte, h *record.Header, from, end int64) error {
 	if err := record.CheckCRC(b); err != nil {
 		return err
 	}
@@ -163,7 +163,7 @@ func (l *loader[C, K]) batch(b []byte, h *record.Header, from, end int64) error 
 	return it.Err()
 }
 
-func (l *loader[C, K]) record(r *record.Record, producer, from, end int64) {
+func (l *loader[K]) record(r *record.Record, producer, from, end int64) {
 	if r.Offset < from || r.Offset >= end {
 		return
 	}
@@ -175,7 +175,7 @@ func (l *loader[C, K]) record(r *record.Record, producer, from, end int64) {
 }
 
 // control replays a transaction marker, and ignores other control records.
-func (l *loader[C, K]) control(b []byte, h *record.Header) error {
+func (l *loader[K]) control(b []byte, h *record.Header) error {
 	it := record.NewRecords(b, l.inflate, inflatedBytes)
 	defer it.Close()
 	for it.Next() {

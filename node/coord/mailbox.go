@@ -6,15 +6,41 @@ import (
 	"seedlog/storage/record"
 )
 
+// phase is a stage in a shard's lifecycle.
+type phase uint8
+
+const (
+	phaseLoading phase = iota
+	phaseServing
+	phaseEnded
+)
+
+// mailbox is the part of a [shard] that other tasks use: they submit requests to it, and they stop it.
+type mailbox struct {
+	name      string // names the shard's task
+	partition int32
+	epoch     int32
+
+	mu            task.Mutex
+	task          *task.T // nil until the task starts
+	phase         phase
+	failure       error // the error that ended the shard
+	stopped       bool
+	requests      []*op
+	notifications []command // commands that have no reply
+	watching      bool      // a call of Log.Watch is pending, and will wake the task
+	inflight      int       // requests that were taken and are not yet completed
+}
+
 // op is a request that a handler has submitted to a shard.
-type op[C any] struct {
+type op struct {
 	t      *task.T
-	build  func(ticket) C
+	build  func(ticket) command
 	read   func()               // if not nil, the submitting task calls read() once the shard no longer needs the request's memory
 	txn    *TxnWrite            // nil outside a transaction
 	marker *record.EndTxnMarker // if not nil, the shard writes this marker instead of handling a command
 	queued clock.Instant        // when the op entered the mailbox; set only in simulation
-	// The shard's mu guards the fields below.
+	// The mailbox's mu guards the fields below.
 	state opState
 	msg   any
 	code  int16
@@ -31,29 +57,29 @@ const (
 
 // do submits an operation and waits for its reply. If the caller's task is stopping, do gives up on the reply,
 // but still waits while the shard is reading the request's memory.
-func (s *shard[C, K]) do(o *op[C]) (any, int16) {
+func (m *mailbox) do(o *op) (any, int16) {
 	t, read := o.t, o.read
-	s.mu.Lock()
-	if code := s.refusal(); code != 0 {
-		s.mu.Unlock()
+	m.mu.Lock()
+	if code := m.refusal(); code != 0 {
+		m.mu.Unlock()
 		return nil, code
 	}
-	s.mailbox = append(s.mailbox, o)
-	runner := s.task
-	s.mu.Unlock()
-	if task.Checked(s.c.rt) {
+	m.requests = append(m.requests, o)
+	runner := m.task
+	m.mu.Unlock()
+	if task.Checked(t.Runtime()) {
 		o.queued = t.Now()
 	}
 	wake(runner)
 	for {
-		s.mu.Lock()
+		m.mu.Lock()
 		state, msg, code := o.state, o.msg, o.code
 		if state != opDone && t.Stopping() && state != opHandling {
-			s.abandon(o)
-			s.mu.Unlock()
+			m.abandon(o)
+			m.mu.Unlock()
 			return nil, CodeNotCoordinator
 		}
-		s.mu.Unlock()
+		m.mu.Unlock()
 		if state == opDone {
 			return msg, code
 		}
@@ -70,11 +96,11 @@ func (s *shard[C, K]) do(o *op[C]) (any, int16) {
 }
 
 // refusal returns the error code for a new request, or 0 if the shard is serving. mu must be held.
-func (s *shard[C, K]) refusal() int16 {
+func (m *mailbox) refusal() int16 {
 	switch {
-	case s.stopped || s.phase == phaseEnded:
+	case m.stopped || m.phase == phaseEnded:
 		return CodeNotCoordinator
-	case s.phase == phaseLoading:
+	case m.phase == phaseLoading:
 		return CodeLoadInProgress
 	}
 	return 0
@@ -82,10 +108,10 @@ func (s *shard[C, K]) refusal() int16 {
 
 // abandon removes an operation from the mailbox. If the shard has already read it (opParked), its reply is
 // discarded later. mu must be held.
-func (s *shard[C, K]) abandon(o *op[C]) {
-	for i, q := range s.mailbox {
+func (m *mailbox) abandon(o *op) {
+	for i, q := range m.requests {
 		if q == o {
-			s.mailbox = append(s.mailbox[:i], s.mailbox[i+1:]...)
+			m.requests = append(m.requests[:i], m.requests[i+1:]...)
 			break
 		}
 	}
@@ -93,27 +119,27 @@ func (s *shard[C, K]) abandon(o *op[C]) {
 }
 
 // notify submits a command that has no reply.
-func (s *shard[C, K]) notify(c C) {
-	s.mu.Lock()
-	s.notifications = append(s.notifications, c)
-	runner := s.task
-	s.mu.Unlock()
+func (m *mailbox) notify(c command) {
+	m.mu.Lock()
+	m.notifications = append(m.notifications, c)
+	runner := m.task
+	m.mu.Unlock()
 	wake(runner)
 }
 
 // stop signals the shard to end, without waiting for it.
-func (s *shard[C, K]) stop() {
-	s.mu.Lock()
-	s.stopped = true
-	runner := s.task
-	s.mu.Unlock()
+func (m *mailbox) stop() {
+	m.mu.Lock()
+	m.stopped = true
+	runner := m.task
+	m.mu.Unlock()
 	wake(runner)
 }
 
-func (s *shard[C, K]) serving() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.phase == phaseServing && !s.stopped
+func (m *mailbox) serving() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.phase == phaseServing && !m.stopped
 }
 
 func wake(t *task.T) {
@@ -123,41 +149,41 @@ func wake(t *task.T) {
 }
 
 // backlog is the number of requests in the mailbox.
-func (s *shard[C, K]) backlog() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.mailbox)
+func (m *mailbox) backlog() int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return len(m.requests)
 }
 
 // take returns the pending notifications or, if there are none, the next request. It never returns both: if
 // the shard ends while it handles a notification, all requests must still be in the mailbox for shard.end to
 // fail them.
-func (s *shard[C, K]) take() (notifications []C, o *op[C]) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if notifications, s.notifications = s.notifications, nil; notifications != nil {
+func (m *mailbox) take() (notifications []command, o *op) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if notifications, m.notifications = m.notifications, nil; notifications != nil {
 		return notifications, nil
 	}
-	if len(s.mailbox) > 0 {
-		o = s.mailbox[0]
-		s.mailbox[0] = nil
-		s.mailbox = s.mailbox[1:]
+	if len(m.requests) > 0 {
+		o = m.requests[0]
+		m.requests[0] = nil
+		m.requests = m.requests[1:]
 		o.state = opHandling
-		s.inflight++
+		m.inflight++
 	}
-	if len(s.mailbox) == 0 {
-		s.mailbox = nil
+	if len(m.requests) == 0 {
+		m.requests = nil
 	}
 	return notifications, o
 }
 
 // complete stores an operation's result, and wakes its task if that is still waiting.
-func (s *shard[C, K]) complete(o *op[C], msg any, code int16) {
-	s.mu.Lock()
+func (m *mailbox) complete(o *op, msg any, code int16) {
+	m.mu.Lock()
 	waits := o.state != opDone
 	o.state, o.msg, o.code = opDone, msg, code
-	s.inflight--
-	s.mu.Unlock()
+	m.inflight--
+	m.mu.Unlock()
 	if waits {
 		o.t.Wake()
 	}

@@ -21,20 +21,20 @@ type TxnWrite struct {
 // DoInTxn is like [Coordinator.Do], but for a group.TxnCommit, whose records belong to the transaction that w
 // describes.
 func (c *Coordinator) DoInTxn(t *task.T, w TxnWrite, build func(group.Ticket) group.Command) (msg any, code int16) {
-	return c.do(w.Partition, &op[group.Command]{t: t, build: groupBuilder(build), txn: &w})
+	return c.do(w.Partition, &op{t: t, build: groupBuilder(build), txn: &w})
 }
 
 // WriteMarker appends a transaction marker, applies it to the producer's pending offsets, and waits until the
 // high watermark has passed it. It can return the error codes of [Coordinator.Do], and those for a stale
 // producer epoch or coordinator epoch.
 func (c *Coordinator) WriteMarker(t *task.T, w TxnWrite, marker record.EndTxnMarker) (code int16) {
-	_, code = c.do(w.Partition, &op[group.Command]{t: t, txn: &w, marker: &marker})
+	_, code = c.do(w.Partition, &op{t: t, txn: &w, marker: &marker})
 	return code
 }
 
 // writeMarker appends a transaction marker. It runs in the one task that appends to this partition, so the
 // coordinator's state machine sees markers and records in the log's order.
-func (s *shard[C, K]) writeMarker(t *task.T, k ticket, o *op[C]) error {
+func (s *shard[K]) writeMarker(t *task.T, k ticket, o *op) error {
 	p := o.txn.Producer
 	base, err := s.appendTxn(t, record.AppendEndTxnBatch(nil, p.ID, p.Epoch, *o.marker, t.UnixMilli()), o.txn)
 	if err != nil {
@@ -48,11 +48,11 @@ func (s *shard[C, K]) writeMarker(t *task.T, k ticket, o *op[C]) error {
 	}
 	s.written = base + 1
 	s.core.ReplayMarker(p.ID, o.marker.Type == record.Commit)
-	s.apply(t, effects[C, K]{replies: []reply{{ticket: k}}})
+	s.apply(t, effects[K]{replies: []reply{{ticket: k}}})
 	return nil
 }
 
-func (s *shard[C, K]) appendTxn(t *task.T, batch []byte, w *TxnWrite) (int64, error) {
+func (s *shard[K]) appendTxn(t *task.T, batch []byte, w *TxnWrite) (int64, error) {
 	if log, ok := s.log.(TxnLog); ok {
 		return log.AppendTxn(t, batch, w.Check)
 	}

@@ -15,7 +15,7 @@ type PrunableLog interface {
 // prune schedules the deletion of the records before the given offset. The deletion runs once everything
 // written so far is committed, which includes the records that replace the deleted ones. If it fails, it is
 // retried the next time that the coordinator's state machine requests pruning.
-func (s *shard[C, K]) prune(below int64) {
+func (s *shard[K]) prune(below int64) {
 	log, ok := s.log.(PrunableLog)
 	if !ok || below == 0 {
 		return
@@ -23,7 +23,7 @@ func (s *shard[C, K]) prune(below int64) {
 	if start, _ := s.log.Bounds(); below <= start {
 		return
 	}
-	s.actions = append(s.actions, pendingAction[C]{next: s.written, run: func(t *task.T) (none C, ok bool) {
+	s.actions = append(s.actions, pendingAction{next: s.written, run: func(t *task.T) (none command, ok bool) {
 		err := log.Prune(t, below)
 		s.c.report(LogPruned{Partition: s.partition, Offset: below, Err: err})
 		return none, false

@@ -7,7 +7,7 @@ import (
 
 // serve handles requests, timers and advances of the high watermark until s is stopped or this broker can no
 // longer lead the partition.
-func (s *shard[C, K]) serve(t *task.T) error {
+func (s *shard[K]) serve(t *task.T) error {
 	s.clock.Progress(t.Now())
 	if err := s.effects(t, s.core.loaded(s.now(t))); err != nil {
 		return err
@@ -27,10 +27,10 @@ func (s *shard[C, K]) serve(t *task.T) error {
 	return nil
 }
 
-func (s *shard[C, K]) now(t *task.T) moment { return moment{s.clock.At(t.Now()), t.UnixMilli()} }
+func (s *shard[K]) now(t *task.T) moment { return moment{s.clock.At(t.Now()), t.UnixMilli()} }
 
 // wakeAt returns when the next timer fires or the oldest deferred reply times out, whichever is earlier.
-func (s *shard[C, K]) wakeAt(t *task.T) clock.Instant {
+func (s *shard[K]) wakeAt(t *task.T) clock.Instant {
 	next := s.timers.next()
 	if len(s.deferred) == 0 {
 		return s.clock.Idle(t.Now(), next)
@@ -41,7 +41,7 @@ func (s *shard[C, K]) wakeAt(t *task.T) clock.Instant {
 // runOnce handles the queued requests, and then fires the timers that were due when the call began. So a
 // heartbeat that arrived before its session's deadline is handled before the session can expire. runOnce
 // reports whether there was any work.
-func (s *shard[C, K]) runOnce(t *task.T) (busy bool, err error) {
+func (s *shard[K]) runOnce(t *task.T) (busy bool, err error) {
 	if err := s.deliver(t); err != nil {
 		return true, err
 	}
@@ -66,7 +66,7 @@ func (s *shard[C, K]) runOnce(t *task.T) (busy bool, err error) {
 }
 
 // handleNext handles all pending notifications, and then the next request if there is one.
-func (s *shard[C, K]) handleNext(t *task.T) (handled bool, err error) {
+func (s *shard[K]) handleNext(t *task.T) (handled bool, err error) {
 	for {
 		s.core.refresh()
 		notifications, o := s.take()
@@ -92,7 +92,7 @@ func (s *shard[C, K]) handleNext(t *task.T) (handled bool, err error) {
 
 // deliver sends the replies and starts the actions whose records are committed. If others remain, it arranges
 // to be woken when their records are committed.
-func (s *shard[C, K]) deliver(t *task.T) error {
+func (s *shard[K]) deliver(t *task.T) error {
 	if err := s.sendCommitted(t); err != nil {
 		return err
 	}

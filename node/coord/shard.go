@@ -16,82 +16,62 @@ import (
 	"seedlog/storage/record"
 )
 
-// phase is a stage in a shard's lifecycle.
-type phase uint8
-
-const (
-	phaseLoading phase = iota
-	phaseServing
-	phaseEnded
-)
-
 // shard is the coordinator for one partition of an internal topic. Its task runs the [core], which is the
-// coordinator's state machine. Request handlers pass their requests to that task through the mailbox field.
-type shard[C any, K comparable] struct {
-	c         *host[C, K]
-	partition int32
-	epoch     int32
-	log       Log
-
-	mu            task.Mutex
-	task          *task.T // nil until the task starts
-	phase         phase
-	failure       error // the error that ended the shard
-	stopped       bool
-	mailbox       []*op[C]
-	notifications []C  // commands that have no reply
-	watching      bool // a call of Log.Watch is pending, and will wake the task
-	inflight      int  // requests taken from the mailbox and not yet completed
+// coordinator's state machine. Request handlers pass their requests to that task through the mailbox.
+type shard[K comparable] struct {
+	*mailbox
+	c   *host
+	log Log
 
 	// Only the shard's task uses the following fields.
-	core     core[C, K]
+	core     core[K]
 	clock    stall.Clock // the time source of the core and its timers
 	timers   timers[K]
 	tickets  ticket
-	waiting  map[ticket]*op[C]
-	deferred []deferred[C]      // replies that wait for the high watermark, sorted by the offset that each needs
-	actions  []pendingAction[C] // actions that wait for the high watermark, sorted by the offset that each needs
-	running  *task.Group        // the tasks of the actions that have started
-	txn      *TxnWrite          // the transaction of the request being handled
-	written  int64              // new replies wait until the high watermark reaches this offset
+	waiting  map[ticket]*op
+	deferred []deferred      // replies that wait for the high watermark, sorted by the offset that each needs
+	actions  []pendingAction // actions that wait for the high watermark, sorted by the offset that each needs
+	running  *task.Group     // the tasks of the actions that have started
+	txn      *TxnWrite       // the transaction of the request being handled
+	written  int64           // new replies wait until the high watermark reaches this offset
 	builder  []byte
 }
 
 // deferred is a reply that waits until the high watermark reaches deferred.next.
-type deferred[C any] struct {
-	op    *op[C]
+type deferred struct {
+	op    *op
 	msg   any
 	next  int64
 	until clock.Instant
 }
 
 // pendingAction is an action that waits until the high watermark reaches pendingAction.next.
-type pendingAction[C any] struct {
-	run  action[C]
+type pendingAction struct {
+	run  action
 	next int64
 }
 
-func newShard[C any, K comparable](c *host[C, K], partition, epoch int32, log Log) *shard[C, K] {
-	s := &shard[C, K]{c: c, partition: partition, epoch: epoch, log: log, waiting: map[ticket]*op[C]{}}
-	s.mu.Init(c.rt, "coord.shard")
-	return s
+// shardsOf returns a value for [host.runShard] whose shards run the cores that newCore creates.
+func shardsOf[K comparable](c *host, newCore func(name string, epoch int32) core[K]) func(*task.T, *mailbox, Log) {
+	return func(t *task.T, m *mailbox, log Log) {
+		s := &shard[K]{mailbox: m, c: c, log: log, waiting: map[ticket]*op{}}
+		s.run(t, newCore)
+	}
 }
 
-func (s *shard[C, K]) name() string { return fmt.Sprintf("%s coordinator %d", s.c.kind, s.partition) }
-
-func (s *shard[C, K]) ending(t *task.T) bool {
+func (s *shard[K]) ending(t *task.T) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.stopped || t.Stopping()
 }
 
 // run is the shard's task.
-func (s *shard[C, K]) run(t *task.T) {
+func (s *shard[K]) run(t *task.T, newCore func(name string, epoch int32) core[K]) {
 	s.mu.Lock()
 	s.task = t
 	s.mu.Unlock()
-	s.core = s.c.newCore(s.name(), s.epoch)
-	s.running = s.c.tasks.Sub(s.name() + " action")
+	s.core = newCore(s.name, s.epoch)
+	s.running = s.c.tasks.Sub(s.name + " action")
 	s.clock = stall.NewClock(t.Now(), commitTimeoutMs*time.Millisecond)
 	s.timers.init(s.now(t).Mono)
 	err := s.load(t)
@@ -103,7 +83,7 @@ func (s *shard[C, K]) run(t *task.T) {
 	s.running.Wait(t)
 }
 
-func (s *shard[C, K]) handle(t *task.T, o *op[C]) error {
+func (s *shard[K]) handle(t *task.T, o *op) error {
 	s.tickets++
 	s.waiting[s.tickets] = o
 	err := s.step(t, s.tickets, o)
@@ -121,7 +101,7 @@ func (s *shard[C, K]) handle(t *task.T, o *op[C]) error {
 }
 
 // step handles one request and carries out its effects.
-func (s *shard[C, K]) step(t *task.T, k ticket, o *op[C]) error {
+func (s *shard[K]) step(t *task.T, k ticket, o *op) error {
 	if o.marker != nil {
 		return s.writeMarker(t, k, o)
 	}
@@ -132,7 +112,7 @@ func (s *shard[C, K]) step(t *task.T, k ticket, o *op[C]) error {
 // effects carries out fx, the output of the state machine s.core. If fx has records, they are appended and the
 // outcome is reported to s.core, whose new output is carried out in the same way. An error means that this
 // broker can no longer lead the partition.
-func (s *shard[C, K]) effects(t *task.T, fx effects[C, K]) error {
+func (s *shard[K]) effects(t *task.T, fx effects[K]) error {
 	for s.apply(t, fx); len(fx.records) > 0; s.apply(t, fx) {
 		base, err := s.append(t, fx.records, fx.inTxn)
 		if err == nil {
@@ -168,7 +148,7 @@ func refusedCode(err error) (code int16, lost bool) {
 	return CodeNotCoordinator, true
 }
 
-func (s *shard[C, K]) append(t *task.T, records []record.Record, inTxn bool) (int64, error) {
+func (s *shard[K]) append(t *task.T, records []record.Record, inTxn bool) (int64, error) {
 	opts := record.NewOptions(0)
 	if inTxn {
 		opts.Transactional, opts.ProducerID, opts.ProducerEpoch, opts.BaseSequence = true, s.txn.Producer.ID, s.txn.Producer.Epoch, 0
@@ -189,7 +169,7 @@ func (s *shard[C, K]) append(t *task.T, records []record.Record, inTxn bool) (in
 
 // apply sets timers, emits events, and queues actions and replies. Actions and replies wait until everything
 // written so far is committed, because they may depend on the records of any earlier step.
-func (s *shard[C, K]) apply(t *task.T, fx effects[C, K]) {
+func (s *shard[K]) apply(t *task.T, fx effects[K]) {
 	for _, tm := range fx.timers {
 		s.timers.set(tm.key, tm.at)
 	}
@@ -197,21 +177,21 @@ func (s *shard[C, K]) apply(t *task.T, fx effects[C, K]) {
 		s.c.emit(e)
 	}
 	for _, run := range fx.actions {
-		s.actions = append(s.actions, pendingAction[C]{run, s.written})
+		s.actions = append(s.actions, pendingAction{run, s.written})
 	}
 	s.prune(fx.pruneBelow)
 	until := t.Now().Add(s.c.commitTimeout)
 	for _, r := range fx.replies {
 		o := s.waiting[r.ticket]
 		delete(s.waiting, r.ticket)
-		s.deferred = append(s.deferred, deferred[C]{o, r.msg, s.written, until})
+		s.deferred = append(s.deferred, deferred{o, r.msg, s.written, until})
 	}
 }
 
 // sendCommitted sends the deferred replies whose records are committed, and fails those that have timed out.
 // It also reports progress to s.clock. That clock stops if replies wait and nothing is committed, so that
 // sessions and transactions do not expire during a stall.
-func (s *shard[C, K]) sendCommitted(t *task.T) error {
+func (s *shard[K]) sendCommitted(t *task.T) error {
 	n := 0
 	now := t.Now()
 	if len(s.deferred) == 0 {
@@ -241,14 +221,14 @@ func (s *shard[C, K]) sendCommitted(t *task.T) error {
 	return nil
 }
 
-func (s *shard[C, K]) dropSent(n int) {
+func (s *shard[K]) dropSent(n int) {
 	rest := copy(s.deferred, s.deferred[n:])
 	clear(s.deferred[rest:])
 	s.deferred = s.deferred[:rest]
 }
 
 // startActions starts the actions whose records are committed.
-func (s *shard[C, K]) startActions() error {
+func (s *shard[K]) startActions() error {
 	for ; len(s.actions) > 0; s.actions = s.actions[1:] {
 		a := s.actions[0]
 		if done, err := s.log.Committed(a.next); !done || err != nil {
@@ -266,7 +246,7 @@ func (s *shard[C, K]) startActions() error {
 
 // watch asks the log to wake the shard's task when the high watermark reaches the offset that the earliest
 // waiting reply or action needs. It does nothing if a wake-up is already registered.
-func (s *shard[C, K]) watch() {
+func (s *shard[K]) watch() {
 	if len(s.deferred)+len(s.actions) == 0 {
 		return
 	}
@@ -294,12 +274,12 @@ func (s *shard[C, K]) watch() {
 }
 
 // end fails all outstanding requests with NOT_COORDINATOR and reports the end of the shard.
-func (s *shard[C, K]) end(err error) {
+func (s *shard[K]) end(err error) {
 	s.mu.Lock()
 	s.phase, s.failure = phaseEnded, err
-	left := s.mailbox
+	left := s.requests
 	s.inflight += len(left)
-	s.mailbox, s.notifications = nil, nil
+	s.requests, s.notifications = nil, nil
 	s.mu.Unlock()
 	s.core.unloaded()
 	for _, d := range s.deferred {

@@ -35,7 +35,7 @@ type ShareEnv struct {
 
 // ShareCoordinator is the share coordinator of one broker.
 type ShareCoordinator struct {
-	host[[]sharestate.Op, sharestate.Job]
+	host
 }
 
 // NewShare returns a coordinator that does not yet serve any partition of __share_group_state.
@@ -44,16 +44,16 @@ func NewShare(env ShareEnv) *ShareCoordinator {
 	c.init(env.RT, "share", env.Tasks, env.Events, 0)
 	c.commitTimeout, c.batches.codec = cmp.Or(env.WriteTimeout, c.commitTimeout), env.Codec
 	c.label = func(e event.Event) event.Event { return ShareShardEvent{e} }
-	c.newCore = func(string, int32) core[[]sharestate.Op, sharestate.Job] {
+	c.runShard = shardsOf(&c.host, func(string, int32) core[sharestate.Job] {
 		return &shareCore{shard: sharestate.NewShard(env.Config()), config: env.Config}
-	}
+	})
 	return c
 }
 
 // Do runs operations on the shard of a partition of __share_group_state, and returns a result for each. On
 // failure it returns one of the codes of [Coordinator.Do].
 func (c *ShareCoordinator) Do(t *task.T, partition int32, ops []sharestate.Op) (results []sharestate.Result, code int16) {
-	msg, code := c.do(partition, &op[[]sharestate.Op]{t: t, build: func(ticket) []sharestate.Op { return ops }})
+	msg, code := c.do(partition, &op{t: t, build: func(ticket) command { return ops }})
 	if code != 0 {
 		return nil, code
 	}
@@ -72,7 +72,7 @@ func (e ShareShardEvent) Name() string {
 // Level implements event.Leveled.
 func (e ShareShardEvent) Level() event.Level { return TxnShardEvent(e).Level() }
 
-type shareEffects = effects[[]sharestate.Op, sharestate.Job]
+type shareEffects = effects[sharestate.Job]
 
 // shareCore adapts a sharestate.Shard to the interface "core", through which this package drives each
 // coordinator's state machine.
@@ -99,10 +99,10 @@ func (c *shareCore) loaded(now moment) shareEffects {
 	return c.convert(c.shard.Loaded(sharestate.Now(now)))
 }
 
-func (c *shareCore) handle(now moment, k ticket, ops []sharestate.Op) shareEffects {
+func (c *shareCore) handle(now moment, k ticket, ops command) shareEffects {
 	c.ticket = k
 	c.refresh() // load the newest metadata, because the request may name a topic that was just created
-	return c.convert(c.shard.Handle(ops, sharestate.Now(now)))
+	return c.convert(c.shard.Handle(ops.([]sharestate.Op), sharestate.Now(now)))
 }
 
 func (c *shareCore) expired(now moment, job sharestate.Job) shareEffects {

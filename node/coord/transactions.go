@@ -47,7 +47,7 @@ type TxnEnv struct {
 
 // TxnCoordinator is the transaction coordinator of one broker.
 type TxnCoordinator struct {
-	host[txn.Command, string]
+	host
 	replicated func(id string) bool
 }
 
@@ -57,9 +57,9 @@ func NewTxn(env TxnEnv, partitions int32) *TxnCoordinator {
 	c := &TxnCoordinator{replicated: env.Replicated}
 	c.init(env.RT, "transaction", env.Tasks, env.Events, partitions)
 	c.label = func(e event.Event) event.Event { return TxnShardEvent{e} }
-	c.newCore = func(_ string, epoch int32) core[txn.Command, string] {
+	c.runShard = shardsOf(&c.host, func(_ string, epoch int32) core[string] {
 		return &txnCore{shard: txn.NewShard(env.Config()), env: &env, epoch: epoch}
-	}
+	})
 	return c
 }
 
@@ -69,13 +69,13 @@ func (c *TxnCoordinator) Do(t *task.T, id string, cmd txn.Command) (msg any, cod
 	c.mu.Lock()
 	n := c.count
 	c.mu.Unlock()
-	return c.do(Partition(id, n), &op[txn.Command]{t: t, build: func(ticket) txn.Command { return cmd }})
+	return c.do(Partition(id, n), &op{t: t, build: func(ticket) command { return cmd }})
 }
 
 // DoIn is like Do, but addresses a partition of __transaction_state. It fails unless this broker coordinates the
 // partition in the given leader epoch.
 func (c *TxnCoordinator) DoIn(t *task.T, partition, leaderEpoch int32, cmd txn.Command) (msg any, code int16) {
-	return c.doIn(t, partition, leaderEpoch, func(ticket) txn.Command { return cmd })
+	return c.doIn(t, partition, leaderEpoch, func(ticket) command { return cmd })
 }
 
 // Decide is like Do, for commands whose reply is a txn.Result. A coordinator that has lost its partition
@@ -102,7 +102,7 @@ func (c *TxnCoordinator) decide(t *task.T, id string, cmd txn.Command) txn.Resul
 
 // All passes cmd to every shard of this broker, like [Coordinator.All].
 func (c *TxnCoordinator) All(t *task.T, cmd txn.Command) (msgs []any, code int16) {
-	return c.doAll(t, func(ticket) txn.Command { return cmd })
+	return c.doAll(t, func(ticket) command { return cmd })
 }
 
 // TxnShardEvent wraps an event that all coordinators share, such as ShardLoaded, and changes the prefix of its

@@ -6,7 +6,7 @@ import (
 	"seedlog/storage/record"
 )
 
-type txnEffects = effects[txn.Command, string]
+type txnEffects = effects[string]
 
 // txnCore adapts txn.Shard, the transaction coordinator's state machine, to the interface that [host] runs.
 type txnCore struct {
@@ -28,8 +28,8 @@ func (c *txnCore) refresh() { c.shard.SetConfig(c.env.Config()) }
 
 func (c *txnCore) loaded(now moment) txnEffects { return c.convert(c.shard.Loaded(txn.Now(now))) }
 
-func (c *txnCore) handle(now moment, k ticket, cmd txn.Command) txnEffects {
-	return c.convert(c.shard.Handle(txn.Ticket(k), cmd, txn.Now(now)))
+func (c *txnCore) handle(now moment, k ticket, cmd command) txnEffects {
+	return c.convert(c.shard.Handle(txn.Ticket(k), cmd.(txn.Command), txn.Now(now)))
 }
 
 func (c *txnCore) expired(now moment, id string) txnEffects {
@@ -56,17 +56,17 @@ func (c *txnCore) convert(fx txn.Effects) txnEffects {
 		out.replies = append(out.replies, reply{ticket(r.Ticket), r.Msg})
 	}
 	for _, m := range fx.Markers {
-		out.actions = append(out.actions, func(t *task.T) (txn.Command, bool) {
+		out.actions = append(out.actions, func(t *task.T) (command, bool) {
 			return txn.MarkersWritten{ID: m.ID}, c.env.SendMarkers(t, m, c.epoch)
 		})
 	}
 	for _, m := range fx.Missing {
-		out.actions = append(out.actions, func(t *task.T) (txn.Command, bool) {
+		out.actions = append(out.actions, func(t *task.T) (command, bool) {
 			return txn.MissingWritten{ID: m.ID, Partitions: m.Partitions}, c.env.SendMarkers(t, m, c.epoch)
 		})
 	}
 	for _, in := range fx.Inspect {
-		out.actions = append(out.actions, func(t *task.T) (txn.Command, bool) { return c.env.Inspect(t, in) })
+		out.actions = append(out.actions, func(t *task.T) (command, bool) { return c.env.Inspect(t, in) })
 	}
 	return out
 }
