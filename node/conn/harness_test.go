@@ -35,6 +35,10 @@ type env struct {
 	addr   string
 	budget *Budget
 	group  *task.Group
+	// dialed keeps the clients' connections open until the test ends. The garbage collector closes a socket that a
+	// test no longer refers to, which would free its connection slot.
+	dialed   []net.Conn
+	dialedMu sync.Mutex
 }
 
 // onBoth runs the test fn both on real goroutines with TCP, and in the simulator under several seeds. The
@@ -108,6 +112,9 @@ func (e *env) begin(set func(e *env), fn func(e *env, t *task.T) error) {
 		err = fn(e, t)
 		e.group.Stop()
 		e.group.Wait(t)
+		for _, nc := range e.dialed {
+			nc.Close()
+		}
 		e.svc.finish()
 		e.svc.group.Wait(t)
 		if used, _ := e.budget.Used(); used != 0 {
@@ -241,6 +248,11 @@ type client struct {
 
 func (e *env) dial(t *task.T) (*client, error) {
 	nc, err := e.client.Dial(t, e.addr, t.Now().Add(time.Minute))
+	if err == nil {
+		e.dialedMu.Lock()
+		e.dialed = append(e.dialed, nc)
+		e.dialedMu.Unlock()
+	}
 	return &client{nc: nc}, err
 }
 

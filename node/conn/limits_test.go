@@ -260,6 +260,7 @@ func TestMaxConnections(t *testing.T) {
 		if err := cs[2].expect(t, 1, []byte("hello")); err != nil {
 			return err
 		}
+		runtime.GC() // the connections that hold the slots must survive a collection
 		// Check that raising the limit admits a client that is already waiting because the listener is at its limit.
 		c, err := e.dial(t)
 		if err == nil {
