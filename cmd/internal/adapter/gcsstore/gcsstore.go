@@ -1,22 +1,19 @@
-// Package gcsstore is an object store on Google Cloud Storage, through Google's client for the JSON API. An object's
-// version is its generation.
+// Package gcsstore is an object store on Google Cloud Storage, through its JSON API. An object's version is its
+// generation.
 package gcsstore
 
 import (
 	"cmp"
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
 	"time"
 
 	"google.golang.org/api/googleapi"
-	"google.golang.org/api/option"
-	"google.golang.org/api/storage/v1"
 
 	"seedlog/cmd/internal/adapter/httpstore"
 	"seedlog/disk/objstore"
@@ -24,9 +21,6 @@ import (
 
 // DefaultEndpoint is the endpoint of Google Cloud Storage.
 const DefaultEndpoint = "https://storage.googleapis.com"
-
-// maxJSONBytes limits a response other than a download. A full listing with the longest names has about 1 MiB.
-const maxJSONBytes = 16 << 20
 
 // Config says which bucket a Service uses, and how to reach it.
 type Config struct {
@@ -42,65 +36,30 @@ type Config struct {
 // Service implements httpstore.Service on one bucket.
 type Service struct {
 	bucket, endpoint string
-	transport        *transport
-	objects          *storage.ObjectsService
+	client           *httpstore.Client
+	tokens           httpstore.Credentials[string]
 }
 
 // New validates cfg and returns a Service. It sends no request and looks up no credentials.
 func New(cfg Config) (*Service, error) {
-	s := &Service{bucket: cfg.Bucket, endpoint: cmp.Or(cfg.Endpoint, DefaultEndpoint), transport: &transport{client: httpstore.NewClient()}}
+	s := &Service{bucket: cfg.Bucket, endpoint: cmp.Or(cfg.Endpoint, DefaultEndpoint), client: httpstore.NewClient()}
 	if strings.HasPrefix(s.endpoint, "https:") {
-		s.transport.tokens.Lookup = identity{cfg.CredentialsFile, cfg.WorkloadIdentity, s.transport.client}.lookup
+		s.tokens.Lookup = identity{cfg.CredentialsFile, cfg.WorkloadIdentity, s.client}.lookup
 	} else if cfg.CredentialsFile != "" || cfg.WorkloadIdentity {
 		return nil, errors.New("credentials need an https endpoint")
 	}
-	// With a client of its own, the library neither searches for credentials nor asks the metadata server.
-	client := &http.Client{Transport: s.transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-	api, err := storage.NewService(context.Background(), option.WithHTTPClient(client), option.WithEndpoint(s.endpoint+"/storage/v1/"))
-	if err != nil {
-		return nil, err
-	}
-	s.objects = api.Objects
 	return s, nil
 }
 
 // Close implements httpstore.Service.
 func (s *Service) Close() {
-	s.transport.tokens.Stop()
-	s.transport.client.Transport.CloseIdleConnections()
-}
-
-// transport adds the access token to the library's requests, and limits the responses that it reads into memory.
-type transport struct {
-	client *httpstore.Client
-	tokens httpstore.Credentials[string]
-}
-
-func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
-	if t.tokens.Lookup != nil {
-		token, err := t.tokens.Get(req.Context())
-		if err != nil {
-			if req.Body != nil {
-				req.Body.Close()
-			}
-			return nil, err
-		}
-		req = req.Clone(req.Context())
-		req.Header.Set("Authorization", "Bearer "+token)
-	}
-	resp, err := t.client.Do(req)
-	if err == nil && req.URL.Query().Get("alt") != "media" {
-		resp.Body = struct {
-			io.Reader
-			io.Closer
-		}{io.LimitReader(resp.Body, maxJSONBytes), resp.Body}
-	}
-	return resp, err
+	s.tokens.Stop()
+	s.client.Transport.CloseIdleConnections()
 }
 
 // infoOf describes an object. Its size is -1 if the response was not an object resource.
-func infoOf(o *storage.Object) objstore.Info {
-	if o == nil || o.Generation == 0 {
+func infoOf(o object) objstore.Info {
+	if o.Generation == 0 {
 		return objstore.Info{Size: -1}
 	}
 	updated, _ := time.Parse(time.RFC3339, o.Updated)
@@ -141,29 +100,40 @@ func (s *Service) confirmMissing(ctx context.Context, key string) error {
 	return objstore.ErrNotExist
 }
 
-// Put implements httpstore.Service. A chunk size of 0 makes the library stream the body in one request.
+// Put implements httpstore.Service.
 func (s *Service) Put(ctx context.Context, key string, body httpstore.Body, cond objstore.Condition) (objstore.Version, error) {
-	encode := base64.StdEncoding.EncodeToString
-	object := &storage.Object{Name: key, ContentType: "application/octet-stream", Md5Hash: encode(body.MD5), Crc32c: encode(body.CRC32C)}
-	call := s.objects.Insert(s.bucket, object).Context(ctx).Media(body, googleapi.ChunkSize(0))
+	query := url.Values{"uploadType": {"multipart"}}
 	if cond.Absent {
-		call.IfGenerationMatch(0)
+		query.Set("ifGenerationMatch", "0")
 	} else if cond.Match != "" {
 		generation, err := strconv.ParseInt(string(cond.Match), 10, 64)
 		if err != nil || generation <= 0 {
 			return "", objstore.ErrPrecondition
 		}
-		call.IfGenerationMatch(generation)
+		query.Set("ifGenerationMatch", strconv.FormatInt(generation, 10))
 	}
-	stored, err := call.Do()
-	return infoOf(stored).Version, s.classify(ctx, "", err)
+	req, err := s.newRequest(ctx, http.MethodPost, uploadPath, "", query)
+	if err != nil {
+		return "", err
+	}
+	if err := attachUpload(req, key, body); err != nil {
+		return "", err
+	}
+	var stored object
+	if err := s.call(req, &stored); err != nil {
+		return "", s.classify(ctx, "", err)
+	}
+	return infoOf(stored).Version, nil
 }
 
 // Get implements httpstore.Service.
 func (s *Service) Get(ctx context.Context, key string, off, n int64) (httpstore.Download, error) {
-	call := s.objects.Get(s.bucket, key).Context(ctx)
-	call.Header().Set("Range", fmt.Sprintf("bytes=%d-%d", off, off+n-1))
-	resp, err := call.Download()
+	req, err := s.newRequest(ctx, http.MethodGet, objectPath, key, url.Values{"alt": {"media"}})
+	if err != nil {
+		return httpstore.Download{}, err
+	}
+	req.Header.Set("Range", fmt.Sprintf("bytes=%d-%d", off, off+n-1))
+	resp, err := s.send(req)
 	if err != nil {
 		return httpstore.Download{}, s.classify(ctx, key, err)
 	}
@@ -178,13 +148,24 @@ func (s *Service) Get(ctx context.Context, key string, off, n int64) (httpstore.
 
 // Stat implements httpstore.Service.
 func (s *Service) Stat(ctx context.Context, key string) (objstore.Info, error) {
-	o, err := s.objects.Get(s.bucket, key).Context(ctx).Do()
-	return infoOf(o), s.classify(ctx, key, err)
+	req, err := s.newRequest(ctx, http.MethodGet, objectPath, key, nil)
+	if err != nil {
+		return objstore.Info{}, err
+	}
+	var stored object
+	if err := s.call(req, &stored); err != nil {
+		return objstore.Info{}, s.classify(ctx, key, err)
+	}
+	return infoOf(stored), nil
 }
 
 // Delete implements httpstore.Service.
 func (s *Service) Delete(ctx context.Context, key string) error {
-	return s.classify(ctx, key, s.objects.Delete(s.bucket, key).Context(ctx).Do())
+	req, err := s.newRequest(ctx, http.MethodDelete, objectPath, key, nil)
+	if err != nil {
+		return err
+	}
+	return s.classify(ctx, key, s.call(req, nil))
 }
 
 // List implements httpstore.Service.
@@ -193,19 +174,26 @@ func (s *Service) List(ctx context.Context, prefix, token string) ([]objstore.In
 }
 
 func (s *Service) list(ctx context.Context, prefix, token string, limit int64) (page []objstore.Info, next string, err error) {
-	call := s.objects.List(s.bucket).Context(ctx).Prefix(prefix).MaxResults(limit).Fields("kind,nextPageToken,items(name,generation,size,updated)")
-	if token != "" {
-		call.PageToken(token)
+	query := url.Values{
+		"prefix": {prefix}, "maxResults": {strconv.FormatInt(limit, 10)}, "prettyPrint": {"false"},
+		"fields": {"kind,nextPageToken,items(name,generation,size,updated)"},
 	}
-	listing, err := call.Do()
+	if token != "" {
+		query.Set("pageToken", token)
+	}
+	req, err := s.newRequest(ctx, http.MethodGet, bucketPath, "", query)
 	if err != nil {
+		return nil, "", err
+	}
+	var found listing
+	if err := s.call(req, &found); err != nil {
 		return nil, "", s.classify(ctx, "", err)
 	}
-	if listing == nil || listing.Kind != "storage#objects" {
+	if found.Kind != "storage#objects" {
 		return nil, "", httpstore.ErrNotListing
 	}
-	for _, o := range listing.Items {
+	for _, o := range found.Items {
 		page = append(page, infoOf(o))
 	}
-	return page, listing.NextPageToken, nil
+	return page, found.NextPageToken, nil
 }
