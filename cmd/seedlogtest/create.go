@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"seedlog/cmd/internal/adapter/livenode"
+	"seedlog/cmd/internal/adapter/stores"
 	"seedlog/cmd/internal/testkit/chaos"
 	"seedlog/cmd/internal/testkit/inmemory"
 	"seedlog/cmd/internal/testkit/testcluster"
@@ -67,7 +68,7 @@ func (c *Cluster) create(o options) error {
 	if err != nil {
 		return err
 	}
-	spec := testcluster.Spec{NoFaults: o.noFaults}
+	spec := testcluster.Spec{NoFaults: o.noFaults, OpenStore: stores.OpenForNode}
 	if o.chaos != nil {
 		spec.PlacementSeed = &o.chaos.Seed
 	}

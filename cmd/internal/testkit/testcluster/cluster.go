@@ -21,6 +21,7 @@ import (
 	"seedlog/cmd/internal/testkit/faulthost"
 	"seedlog/cmd/internal/testkit/intercept"
 	"seedlog/disk"
+	"seedlog/disk/objstore"
 	"seedlog/net"
 	"seedlog/node/config"
 	"seedlog/node/meta"
@@ -38,6 +39,15 @@ type Spec struct {
 	NoFaults bool
 	// PlacementSeed fixes the replica placement of each topic name. If it is nil, placement is random.
 	PlacementSeed *int
+	// OpenStore opens a node's object store, as stores.OpenForNode does. If it is nil, the nodes have no store.
+	OpenStore StoreOpener
+}
+
+// StoreOpener returns the object store of a node that is about to start, and a function that closes it.
+type StoreOpener func(*config.Config, *slog.Logger) (store objstore.Store, release func(), err error)
+
+func noStore(*config.Config, *slog.Logger) (objstore.Store, func(), error) {
+	return nil, func() {}, nil
 }
 
 // NodeSpec describes one node.
@@ -65,6 +75,7 @@ type Cluster struct {
 	nodes         []*Node
 	network       Network
 	placementSeed *int
+	openStore     StoreOpener
 	noFaults      error // why faults cannot be injected, or nil
 	links         *faulthost.Links
 	interceptor   *intercept.Interceptor
@@ -78,6 +89,10 @@ type Cluster struct {
 func New(spec Spec) *Cluster {
 	c := &Cluster{network: spec.Network, placementSeed: spec.PlacementSeed, failed: make(chan struct{}, 1)}
 	c.image.Store(meta.Empty())
+	c.openStore = spec.OpenStore
+	if c.openStore == nil {
+		c.openStore = noStore
+	}
 	if spec.NoFaults {
 		c.noFaults = errors.New("faults are turned off")
 	}

@@ -94,7 +94,7 @@ func (n *Node) launch(headStart bool) error {
 	if n.cluster.links.Isolated(n.id) {
 		return fmt.Errorf("node %d cannot start while it is isolated: call Heal first", n.id)
 	}
-	objects, release, err := livenode.NodeObjectStore(n.spec.Config, n.spec.Log)
+	objects, release, err := n.cluster.openStore(n.spec.Config, n.spec.Log)
 	if err != nil {
 		return fmt.Errorf("node %d: %w", n.id, err)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"seedlog/cmd/internal/adapter/livenode"
+	"seedlog/cmd/internal/adapter/stores"
 	"seedlog/cmd/internal/harness/child"
 	"seedlog/cmd/internal/testkit/chaos"
 	"seedlog/cmd/internal/testkit/testcluster"
@@ -37,7 +38,7 @@ func (f *DevFlags) runChaos(ctx context.Context, c *cobra.Command, nodes []*devN
 // withChaosCluster starts the nodes in this process, calls use(), and stops the nodes. The context that use()
 // gets also ends when a node fails.
 func (f *DevFlags) withChaosCluster(ctx context.Context, nodes []*devNode, use func(context.Context, *testcluster.Cluster) error) error {
-	spec := testcluster.Spec{PlacementSeed: new(f.chaos.config.Seed)}
+	spec := testcluster.Spec{PlacementSeed: new(f.chaos.config.Seed), OpenStore: stores.OpenForNode}
 	for _, n := range nodes {
 		file, err := child.OpenLog(n.log())
 		if err != nil {

@@ -15,6 +15,7 @@ import (
 	"seedlog/clock/live"
 	"seedlog/clock/task"
 	"seedlog/cmd/internal/adapter/livenode"
+	"seedlog/cmd/internal/adapter/stores"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/node"
 	"seedlog/node/restore"
@@ -131,7 +132,7 @@ func (f *restoreFlags) run(c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	objects, release, err := livenode.ObjectStore(cfg)
+	objects, release, err := stores.Open(cfg)
 	if err != nil {
 		return err
 	}
@@ -146,7 +147,7 @@ func (f *restoreFlags) run(c *cobra.Command) error {
 		defer release()
 	}
 	if objects == nil && (!f.dryRun || spec.Source == nil) {
-		return errors.New("the node's settings name no object store: set " + livenode.StoreSettings + ", on a controller with --set")
+		return errors.New("the node's settings name no object store: set " + stores.Settings + ", on a controller with --set")
 	}
 	do, progress := restore.Preview, restoreProgress{what: "verifying", quiet: f.quiet}
 	if !f.dryRun {

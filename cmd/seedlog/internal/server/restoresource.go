@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"seedlog/cmd/internal/adapter/livenode"
+	"seedlog/cmd/internal/adapter/stores"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/disk/objstore"
 	"seedlog/node/config"
@@ -35,12 +35,12 @@ func (f *sourceFlags) named() bool { return f.file+f.prefix+f.dir != "" }
 func (f *sourceFlags) open(destination config.ObjectStore) (objstore.Store, func(), error) {
 	source, err := f.settings(destination)
 	if err == nil {
-		err = livenode.CheckSeparate(source, destination)
+		err = stores.CheckSeparate(source, destination)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	store, release, err := livenode.SourceStore(source)
+	store, release, err := stores.OpenSource(source)
 	if err != nil {
 		return nil, nil, fmt.Errorf("the source: %w", err)
 	}
@@ -93,7 +93,7 @@ func readStoreSettings(path string) (none config.ObjectStore, err error) {
 	case len(unknown) > 0: // ignoring a misspelt endpoint or profile would select another server or identity
 		return none, fmt.Errorf("%s has the unknown setting %s", path, file.Printable(unknown[0]))
 	case !cfg.ObjectStore().Named():
-		return none, fmt.Errorf("%s sets neither a bucket nor a directory: it needs %s", path, livenode.StoreSettings)
+		return none, fmt.Errorf("%s sets neither a bucket nor a directory: it needs %s", path, stores.Settings)
 	}
 	return cfg.ObjectStore(), nil
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"seedlog/cmd/internal/adapter/jvm"
-	"seedlog/cmd/internal/adapter/livenode"
+	"seedlog/cmd/internal/adapter/stores"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/node/config"
 )
@@ -130,7 +130,7 @@ func (f *NodeFlags) Load(log *slog.Logger) (*config.Config, error) {
 			log.Warn("setting has no effect", "name", name, "reason", "only controllers enforce topic policies; set it with `seedlog config alter --broker-defaults`")
 		}
 	}
-	if err := cmp.Or(checkPrefixCase(props), checkJVMOptions(cfg, props), checkHTTPAddress(cfg.HTTPAddress), checkDistinctAddresses(cfg), livenode.CheckObjectStore(cfg)); err != nil {
+	if err := cmp.Or(checkPrefixCase(props), checkJVMOptions(cfg, props), checkHTTPAddress(cfg.HTTPAddress), checkDistinctAddresses(cfg), stores.Check(cfg)); err != nil {
 		return nil, err
 	}
 	return cfg, nil

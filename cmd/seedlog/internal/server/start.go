@@ -12,6 +12,7 @@ import (
 
 	"seedlog/clock/live"
 	"seedlog/cmd/internal/adapter/livenode"
+	"seedlog/cmd/internal/adapter/stores"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/monitor"
 	"seedlog/cmd/seedlog/internal/systemd"
@@ -113,7 +114,7 @@ func (f *startFlags) serve(log *slog.Logger) error {
 	// Only a node without a properties file formats its directory automatically. A configured node whose disk is
 	// not mounted could otherwise format the mount point, and vote in the quorum with an empty log.
 	host.Format = f.file == "" && f.base == nil
-	objects, release, err := livenode.NodeObjectStore(cfg, log)
+	objects, release, err := stores.OpenForNode(cfg, log)
 	if err != nil {
 		return systemd.SettingsFailure(err)
 	}

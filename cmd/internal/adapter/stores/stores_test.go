@@ -1,4 +1,4 @@
-package livenode
+package stores
 
 import (
 	"fmt"
@@ -55,7 +55,7 @@ func TestSettingsOfTheObjectStore(t *testing.T) {
 		if err != nil || len(unknown) > 0 {
 			t.Fatal(err, unknown)
 		}
-		if got := fmt.Sprint(CheckObjectStore(cfg)); !strings.Contains(got, want) || strings.Contains(got, "hunter2") {
+		if got := fmt.Sprint(Check(cfg)); !strings.Contains(got, want) || strings.Contains(got, "hunter2") {
 			t.Errorf("%s: %s, want %s", settings, got, want)
 		}
 	}

@@ -1,4 +1,4 @@
-package livenode
+package stores
 
 import (
 	"cmp"
@@ -17,9 +17,9 @@ import (
 	"seedlog/node/config"
 )
 
-// SourceStore returns the object store that a restore reads, with its key prefix applied. The settings must
+// OpenSource returns the object store that a restore reads, with its key prefix applied. The settings must
 // name a store. A directory is opened read-only. The returned function closes the store's connections.
-func SourceStore(o config.ObjectStore) (store objstore.Store, release func(), err error) {
+func OpenSource(o config.ObjectStore) (store objstore.Store, release func(), err error) {
 	if err := o.Check(); err != nil {
 		return nil, nil, err
 	}

@@ -1,4 +1,6 @@
-package livenode
+// Package stores opens the object store that a node's settings name. It imports the SDKs of all three clouds, which
+// take long to compile and to link, so only packages that open a store import it.
+package stores
 
 import (
 	"errors"
@@ -18,11 +20,11 @@ import (
 	"seedlog/node/config"
 )
 
-// StoreSettings lists the settings that name an object store, for messages.
-const StoreSettings = "remote.storage.s3.bucket, remote.storage.azure.container, remote.storage.gcs.bucket or remote.storage.dir"
+// Settings lists the settings that name an object store, for messages.
+const Settings = "remote.storage.s3.bucket, remote.storage.azure.container, remote.storage.gcs.bucket or remote.storage.dir"
 
-// CheckObjectStore reports what is wrong with the settings of the object store. It does not use the store.
-func CheckObjectStore(cfg *config.Config) error {
+// Check reports what is wrong with the settings of the object store. It does not use the store.
+func Check(cfg *config.Config) error {
 	o := cfg.ObjectStore()
 	if err := o.Check(); err != nil {
 		return err
@@ -38,7 +40,7 @@ func CheckObjectStore(cfg *config.Config) error {
 			}
 		}
 	case o.Enabled && cfg.IsBroker:
-		return errors.New("remote.log.storage.system.enable needs " + StoreSettings)
+		return errors.New("remote.log.storage.system.enable needs " + Settings)
 	}
 	return nil
 }
@@ -51,10 +53,10 @@ func contains(dir, path string) bool {
 	return errors.Join(dirErr, pathErr, err) == nil && filepath.IsLocal(relative)
 }
 
-// ObjectStore returns the object store that cfg configures, with the configured key prefix applied, or nil if
+// Open returns the object store that cfg configures, with the configured key prefix applied, or nil if
 // there is none. It sends no request. The returned function closes the store's connections.
-func ObjectStore(cfg *config.Config) (store objstore.Store, release func(), err error) {
-	if err := CheckObjectStore(cfg); err != nil {
+func Open(cfg *config.Config) (store objstore.Store, release func(), err error) {
+	if err := Check(cfg); err != nil {
 		return nil, nil, err
 	}
 	o := cfg.ObjectStore()
@@ -67,10 +69,10 @@ func ObjectStore(cfg *config.Config) (store objstore.Store, release func(), err 
 	return store, func() {}, nil
 }
 
-// NodeObjectStore is like ObjectStore, for a node that is about to start. It creates remote.storage.dir, and
+// OpenForNode is like Open, for a node that is about to start. It creates remote.storage.dir, and
 // returns no store unless the node is a broker with tiered storage.
-func NodeObjectStore(cfg *config.Config, log *slog.Logger) (store objstore.Store, release func(), err error) {
-	store, release, err = ObjectStore(cfg)
+func OpenForNode(cfg *config.Config, log *slog.Logger) (store objstore.Store, release func(), err error) {
+	store, release, err = Open(cfg)
 	switch o := cfg.ObjectStore(); {
 	case err != nil:
 		return nil, nil, err

@@ -1,4 +1,4 @@
-package livenode
+package stores
 
 import (
 	"errors"
