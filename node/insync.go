@@ -13,7 +13,7 @@ func (n *Node) CheckInSync() error {
 	if err := n.CheckReady(); err != nil {
 		return err
 	}
-	if c := n.process.controller; c != nil {
+	if c := processOf(n).controller; c != nil {
 		state := insync.Controller{
 			Registered: c.registrar.registeredIn(n.env.image.Load()), CatchingUp: c.quorum.CatchingUp(),
 			Voter: c.quorum.Votes(), Replaced: c.quorum.NamesakeVotes(), AutoJoin: n.env.cfg.AutoJoin && c.quorum.KRaftVersion() >= 1,
@@ -22,7 +22,7 @@ func (n *Node) CheckInSync() error {
 			return err
 		}
 	}
-	if b := n.process.broker; b != nil {
+	if b := processOf(n).broker; b != nil {
 		return b.catchUp.backlog.Load().Check()
 	}
 	return nil

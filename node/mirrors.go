@@ -38,8 +38,8 @@ func (b *brokerRole) newMirrorManager() *manager.Manager {
 // Mirrors returns the node's mirroring statistics without blocking. The result is zero unless the node is a
 // running broker.
 func (n *Node) Mirrors() mirror.Stats {
-	if !n.env.state.running() || n.process.broker == nil {
+	if !n.env.state.running() || processOf(n).broker == nil {
 		return mirror.Stats{}
 	}
-	return n.process.broker.mirrors.Stats()
+	return processOf(n).broker.mirrors.Stats()
 }

@@ -64,8 +64,14 @@ type Node struct {
 	env     env
 	health  *healthMonitor
 	handles handles
-	process *process // may be read once the node is ready
+	process any // see processOf
 }
+
+// processOf returns the running parts of a node. It may be called once the node is ready.
+//
+// No field or method of Node names the type process. Otherwise each package that uses a Node would load all
+// of the broker's types, and compile the methods of the generic ones again.
+func processOf(n *Node) *process { return n.process.(*process) }
 
 // New returns a node that does nothing until [Node.Run] is called.
 func New(h Host, cfg config.Config) *Node {

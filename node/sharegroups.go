@@ -178,10 +178,10 @@ type SharePartitionLag struct {
 // ShareLags returns the positions of the share groups that this node coordinates, at most limit of them.
 // It queries other brokers, and omits the positions that it cannot read.
 func (n *Node) ShareLags(t *task.T, limit int) (lags []SharePartitionLag) {
-	if !n.env.state.running() || n.process.broker == nil {
+	if !n.env.state.running() || processOf(n).broker == nil {
 		return nil
 	}
-	return n.process.broker.shares.lags(t, limit)
+	return processOf(n).broker.shares.lags(t, limit)
 }
 
 func (s *shareGroups) lags(t *task.T, limit int) (lags []SharePartitionLag) {

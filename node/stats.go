@@ -27,13 +27,13 @@ func (n *Node) CheckReady() error {
 		if own := n.env.image.Load().Broker(n.env.cfg.NodeID); own == nil || own.Fenced {
 			return errors.New("fenced")
 		}
-		if s := n.process.broker.impairments.watchdog.Status(); s.Isolated {
+		if s := processOf(n).broker.impairments.watchdog.Status(); s.Isolated {
 			return errors.New("isolated")
 		} else if s.Withdrawn {
 			return errors.New("disk stalled")
 		}
 	default:
-		if leader, _ := n.process.quorum.Leader(); leader < 0 {
+		if leader, _ := processOf(n).quorum.Leader(); leader < 0 {
 			return errors.New("no active controller")
 		}
 	}
@@ -68,7 +68,7 @@ func (n *Node) Stats() (s Stats, ok bool) {
 	if !n.env.state.running() {
 		return s, false
 	}
-	p := n.process
+	p := processOf(n)
 	s = Stats{Metadata: n.env.image.Load(), ActiveController: p.quorum.Leads(), Certificates: p.security.authn.Certificates(), Dirs: p.dirs.storageDirs()}
 	if b := p.broker; b != nil {
 		s.ObjectStore, s.Impairment = b.objects.stats(b.replicas), b.impairments.watchdog.Status().Impairment
@@ -85,10 +85,10 @@ func (n *Node) Stats() (s Stats, ok bool) {
 // coordinator loads. Like OffsetFetch, it waits for pending commits.
 func (n *Node) CommittedOffsets(t *task.T) iter.Seq[kmsg.OffsetFetchResponseGroup] {
 	return func(yield func(kmsg.OffsetFetchResponseGroup) bool) {
-		if !n.env.state.running() || n.process.broker == nil {
+		if !n.env.state.running() || processOf(n).broker == nil {
 			return
 		}
-		groups := n.process.broker.groups
+		groups := processOf(n).broker.groups
 		lists, _ := groups.All(t, func(k group.Ticket) group.Command {
 			return group.List{Ticket: k, Req: kmsg.NewPtrListGroupsRequest()}
 		})
