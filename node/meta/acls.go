@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"iter"
+	"sort"
 	"strings"
 )
 
@@ -31,9 +32,9 @@ func (a *ACLs) From(start AccessControlEntryRecord) iter.Seq[*AccessControlEntry
 		if a == nil {
 			return
 		}
-		chunk, at := searchKeys(&a.index, func(r *AccessControlEntryRecord) bool { return compareACLs(r, &start) >= 0 })
-		for _, entries := range a.index.chunks[chunk:] {
-			for _, e := range entries[at:] {
+		chunk, at := a.search(&start)
+		for _, c := range a.index.chunks[chunk:] {
+			for _, e := range c[at:] {
 				if !yield(e.key) {
 					return
 				}
@@ -41,6 +42,17 @@ func (a *ACLs) From(start AccessControlEntryRecord) iter.Seq[*AccessControlEntry
 			at = 0
 		}
 	}
+}
+
+// search returns the position of the first ACL that is not less than start. Unlike locate, it does not move start
+// to the heap.
+func (a *ACLs) search(start *AccessControlEntryRecord) (chunk, at int) {
+	chunks := a.index.chunks
+	chunk = sort.Search(len(chunks), func(i int) bool { return compareACLs(chunks[i][len(chunks[i])-1].key, start) >= 0 })
+	if chunk < len(chunks) {
+		at = sort.Search(len(chunks[chunk]), func(i int) bool { return compareACLs(chunks[chunk][i].key, start) >= 0 })
+	}
+	return chunk, at
 }
 
 // Contains reports whether an ACL equals r in everything but its id.

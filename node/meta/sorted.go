@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"iter"
 	"slices"
-	"sort"
 )
 
 // chunkMax is the size at which a chunk is split. A change copies one chunk and the list of chunks, about
@@ -47,16 +46,6 @@ func locate[K, V any](m *sorted[K, V], k K) (chunk, at int, found bool) {
 	}
 	at, found = slices.BinarySearchFunc(m.chunks[chunk], k, func(e entry[K, V], k K) int { return m.compare(e.key, k) })
 	return chunk, at, found
-}
-
-// searchKeys returns the position of the first key that satisfies the predicate. As with sort.Search, the
-// predicate must also hold for all later keys.
-func searchKeys[K, V any](m *sorted[K, V], reached func(K) bool) (chunk, at int) {
-	chunk = sort.Search(len(m.chunks), func(i int) bool { return reached(m.chunks[i][len(m.chunks[i])-1].key) })
-	if chunk < len(m.chunks) {
-		at = sort.Search(len(m.chunks[chunk]), func(i int) bool { return reached(m.chunks[chunk][i].key) })
-	}
-	return chunk, at
 }
 
 func lookup[K, V any](m *sorted[K, V], k K) (v V, ok bool) {
