@@ -3,6 +3,10 @@
 // Such a port must still be free when its broker binds it, and again after each restart. Ports are therefore
 // taken from 10000 to 32767, below the kernel's range for outgoing connections. A process hands them out in
 // sequence from a random start, so it repeats none until it has used the whole range.
+//
+// Another process that uses this package, such as the test binary of another Go package, could find the same port
+// free while its broker is down. So a process first claims a block of ports, by holding a UDP socket on the block's
+// first port. It keeps its newest claims until it exits.
 package port
 
 import (
@@ -10,45 +14,83 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"sync"
+	"syscall"
 )
 
 const (
 	first = 10_000
 	after = 32_768
+
+	blockPorts = 64
+	// claimsMax limits the blocks that one process withholds from the others.
+	claimsMax = 8
 )
 
 // ErrNone means that there are not enough consecutive free ports.
 var ErrNone = errors.New("no free ports in a row")
 
-// next is the port at which the next search starts.
-var next = struct {
-	sync.Mutex
-	port int
-}{port: first + rand.IntN(after-first)}
+// finder is the state of one process.
+type finder struct {
+	mu     sync.Mutex
+	next   int     // the port at which the next search starts
+	claims []claim // oldest first
+}
+
+// claim withholds the block that begins at a port from other processes.
+type claim struct {
+	port   int
+	socket net.PacketConn
+}
+
+var process = finder{next: first + rand.IntN(after-first)}
 
 // Free returns the first of n consecutive free ports on 127.0.0.1.
-func Free(n int) (int, error) {
-	next.Lock()
-	defer next.Unlock()
+func Free(n int) (int, error) { return process.free(n) }
+
+func (f *finder) free(n int) (int, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	for tries := after - first; tries >= n; tries-- {
-		at := next.port
+		at := f.next
 		if at+n > after {
 			at = first
 		}
-		used := firstUsed(at, n)
+		used := f.firstUsed(at, n)
 		if used < 0 {
-			next.port = at + n
+			f.next = at + n
 			return at, nil
 		}
-		next.port = used + 1
+		f.next = used + 1
 	}
 	return 0, fmt.Errorf("%w: %d below %d", ErrNone, n, after)
 }
 
-// firstUsed returns the first port in [from, from+n) that cannot be bound, or -1.
-func firstUsed(from, n int) int {
+// claim claims the block of a port. It returns false if another process holds that block.
+func (f *finder) claim(port int) bool {
+	port -= (port - first) % blockPorts
+	if slices.ContainsFunc(f.claims, func(c claim) bool { return c.port == port }) {
+		return true
+	}
+	socket, err := net.ListenPacket("udp", fmt.Sprintf("127.0.0.1:%d", port))
+	if err != nil {
+		return !errors.Is(err, syscall.EADDRINUSE) // a sandbox without UDP has no claims
+	}
+	if len(f.claims) == claimsMax {
+		f.claims[0].socket.Close()
+		f.claims = f.claims[1:]
+	}
+	f.claims = append(f.claims, claim{port, socket})
+	return true
+}
+
+// firstUsed returns the first port in [from, from+n) that cannot be claimed or bound, or -1.
+func (f *finder) firstUsed(from, n int) int {
 	for p := from; p < from+n; p++ {
+		if !f.claim(p) {
+			return p
+		}
 		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", p))
 		if err != nil {
 			return p

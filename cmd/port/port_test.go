@@ -10,9 +10,9 @@ import (
 // startSearchAt makes Free start its search for unused ports at port p, for the duration of the test.
 func startSearchAt(t *testing.T, p int) {
 	t.Helper()
-	before := next.port
-	next.port = p
-	t.Cleanup(func() { next.port = before })
+	before := process.next
+	process.next = p
+	t.Cleanup(func() { process.next = before })
 }
 
 func TestRangesDoNotOverlap(t *testing.T) {
@@ -49,5 +49,29 @@ func TestAUsedPortIsSkipped(t *testing.T) {
 	}
 	if _, err := Free(after - first + 1); !errors.Is(err, ErrNone) {
 		t.Errorf("a row of all ports: %v", err)
+	}
+}
+
+// Each finder stands for a process. The first has not bound its ports yet, as before a broker's start.
+func TestProcessesDoNotGetEachOthersPorts(t *testing.T) {
+	p, err := Free(3)
+	if err != nil {
+		t.Fatal(err)
+	}
+	other := &finder{next: p}
+	if got, err := other.free(1); err != nil || got >= p && got < p+3 {
+		t.Errorf("ports %d to %d belong to another process, and the search returns %d (%v)", p, p+2, got, err)
+	}
+}
+
+func TestAProcessKeepsOnlyItsNewestClaims(t *testing.T) {
+	f := &finder{next: process.next}
+	for range 2 * claimsMax {
+		if _, err := f.free(blockPorts); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if len(f.claims) != claimsMax {
+		t.Errorf("the process holds %d blocks, want %d", len(f.claims), claimsMax)
 	}
 }
