@@ -1,0 +1,39 @@
+package repocheck
+
+import (
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// cloudAdapters matches the packages whose job is to open an object store of a cloud.
+var cloudAdapters = words(`seedlog/cmd/internal/adapter/stores seedlog/cmd/internal/adapter/s3store
+	seedlog/cmd/internal/adapter/azurestore seedlog/cmd/internal/adapter/gcsstore`)
+
+// cloudUsers matches the packages that run a node with the user's settings, which may name such a store.
+var cloudUsers = words(`seedlog/cmd/seedlog/... seedlog/cmd/seedlogtest`)
+
+var (
+	cloudSDKs = words(`github.com/aws/... github.com/Azure/... google.golang.org/api/...`)
+	// unusedFrameworks come with some packages of the cloud SDKs.
+	unusedFrameworks = words(`google.golang.org/grpc/... go.opentelemetry.io/...`)
+)
+
+// These libraries are a large part of the time that a build takes.
+func TestOnlyPackagesThatNeedACloudLinkIt(t *testing.T) {
+	out, err := exec.Command("go", "list", "-f", `{{.ImportPath}} {{join .Deps " "}}`, "./...").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(out)) {
+		fields := strings.Fields(line)
+		path, banned := fields[0], unusedFrameworks
+		if !in(cloudAdapters, path) && !in(cloudUsers, path) {
+			banned = slices.Concat(banned, cloudSDKs)
+		}
+		if i := slices.IndexFunc(fields[1:], func(dependency string) bool { return in(banned, dependency) }); i >= 0 {
+			t.Errorf("%s links %s; instead: pass it an objstore.Store, or import a smaller package of the SDK", path, fields[1+i])
+		}
+	}
+}
