@@ -28,18 +28,53 @@ retry() {
 # as_root COMMAND... runs a command as root, with this user's PATH.
 as_root() { if [ "$(id -u)" = 0 ]; then "$@"; else sudo env PATH="$PATH" "$@"; fi; }
 
-# need COMMAND [PACKAGE] installs a Debian package, by default of the command's name, unless the command exists.
-need() {
-  if command -v "$1" >/dev/null; then return 0; fi
+# apt_get ARGUMENT... updates Debian's package lists, and then runs apt-get.
+apt_get() {
   retry as_root apt-get update -qq
-  retry as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq "${2:-$1}"
+  retry as_root env DEBIAN_FRONTEND=noninteractive apt-get -y -qq "$@"
+}
+
+# have PROGRAM succeeds if the program is on PATH. Unlike `command -v`, it ignores shell functions of that name.
+have() { type -P "$1" >/dev/null; }
+
+# need PROGRAM [PACKAGE] installs a Debian package, by default of the program's name, unless the program exists.
+need() { have "$1" || apt_get install "${2:-$1}"; }
+
+# need_file PATH PACKAGE installs a Debian package unless the file exists.
+need_file() { [ -e "$1" ] || apt_get install "$2"; }
+
+# need_python installs Python with the modules that create a virtual environment, which Debian packages separately.
+need_python() { python3 -c 'import ensurepip' 2>/dev/null || apt_get install python3-venv; }
+
+# need_venv DIRECTORY PIP_ARGUMENT... installs Python packages in a virtual environment.
+need_venv() {
+  need_python
+  [ -x "$1/bin/pip" ] || python3 -m venv "$1"
+  retry "$1/bin/pip" install -q --disable-pip-version-check "${@:2}"
+}
+
+# need_cgo installs the C compiler and library that Go's race detector is linked with.
+need_cgo() {
+  need gcc
+  need_file /usr/include/stdlib.h libc6-dev
+}
+
+# need_clients installs the toolchains with which testdata/interop installs Kafka's clients and tools.
+need_clients() {
+  need_python
+  need javac default-jdk-headless
+  need mvn maven
+  need npm
+  need kcat
+  need curl
+  need openssl
 }
 
 # need_conda NAME PACKAGE... installs conda-forge packages with micromamba, in a cached environment, and adds them to PATH.
 need_conda() {
   local prefix=${XDG_CACHE_HOME:-$HOME/.cache}/seedlog/$1
   if ! grep -qsxF "${*:2}" "$prefix/installed"; then
-    if ! command -v micromamba >/dev/null; then echo "install micromamba, which is needed for ${*:2}" >&2 && return 1; fi
+    if ! have micromamba; then echo "install micromamba, which is needed for ${*:2}" >&2 && return 1; fi
     retry micromamba create -q -y -p "$prefix" -c conda-forge "${@:2}"
     echo "${*:2}" >"$prefix/installed"
   fi
@@ -47,14 +82,19 @@ need_conda() {
 }
 
 # need_unpacked NAME PACKAGE... unpacks Debian packages into a cache, and adds their programs to PATH. Installing them would
-# start daemons or register binary formats.
+# start daemons or register binary formats. The shared libraries that they depend on are installed.
 need_unpacked() {
-  local prefix=${XDG_CACHE_HOME:-$HOME/.cache}/seedlog/$1 file
+  local prefix=${XDG_CACHE_HOME:-$HOME/.cache}/seedlog/$1 file libraries
   if ! grep -qsxF "${*:2}" "$prefix/installed"; then
     mkdir -p "$prefix"
     retry as_root apt-get update -qq
     (cd "$prefix" && retry apt-get download -qq "${@:2}")
-    for file in "$prefix"/*.deb; do dpkg -x "$file" "$prefix" && rm "$file"; done
+    for file in "$prefix"/*.deb; do
+      mapfile -t libraries < <(dpkg-deb -f "$file" Depends | tr , '\n' | sed -n 's/^ *\(lib.*\)/\1/p')
+      if [ "${#libraries[@]}" != 0 ]; then apt_get satisfy "${libraries[@]}"; fi
+      dpkg -x "$file" "$prefix"
+      rm "$file"
+    done
     echo "${*:2}" >"$prefix/installed"
   fi
   PATH=$prefix/usr/bin:$prefix/usr/sbin:$prefix/bin:$PATH
