@@ -113,6 +113,7 @@ func TestBombsTakeABoundedAmountOfMemory(t *testing.T) {
 		{record.Zstd, "gzip", 200 << 20, false, large, 12},
 		{record.Zstd, "gzip", 50 << 20, false, 0, 12},
 	} {
+		c.clients = testSize(1, c.clients)
 		b := bomb(t, c.codec, c.n, c.lying)
 		began := time.Now()
 		grew := peak(func() {

@@ -69,7 +69,7 @@ func TestEveryPrefixAtAControllerIsRefused(t *testing.T) {
 	c, r, listed := startController(t)
 	sent := 0
 	for _, k := range listed {
-		for version := k[1]; version <= k[2]; version++ {
+		for _, version := range versionsToCut(k[1], k[2]) {
 			whole := kmsg.NewRequestFormatter(kmsg.FormatterClientID("p")).AppendRequest(nil, filled(k[0], version), 7)
 			for cut := 4; cut < len(whole); cut++ {
 				b := bytes.Clone(whole[:cut])
@@ -99,7 +99,7 @@ func TestEveryPrefixAtAControllerIsRefused(t *testing.T) {
 func TestRandomBytesAtAControllerAreRefused(t *testing.T) {
 	c, r, listed := startController(t)
 	rnd := rand.New(rand.NewPCG(5, 11))
-	for i := range 1500 {
+	for i := range testSize(300, 1500) {
 		k := listed[rnd.IntN(len(listed))]
 		version := k[1] + int16(rnd.IntN(int(k[2]-k[1])+1))
 		b := kmsg.NewRequestFormatter().AppendRequest(nil, filled(k[0], version), 7)

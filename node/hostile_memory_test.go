@@ -45,6 +45,22 @@ func peak(fn func()) int64 {
 	return int64(top) - int64(base)
 }
 
+// testSize returns full if SEEDLOG_FULL is set, as it is in .ci/run, and quick otherwise.
+func testSize(quick, full int) int {
+	if os.Getenv("SEEDLOG_FULL") != "" {
+		return full
+	}
+	return quick
+}
+
+// exceedsTheBudget skips a test that has no smaller size, unless SEEDLOG_FULL is set.
+func exceedsTheBudget(t *testing.T) {
+	t.Helper()
+	if os.Getenv("SEEDLOG_FULL") == "" {
+		t.Skip("NOT TESTED: needs more than the node's memory budget; set SEEDLOG_FULL=1, as .ci/run does")
+	}
+}
+
 // long skips the test unless SEEDLOG_LONG is set.
 func long(t *testing.T) {
 	t.Helper()

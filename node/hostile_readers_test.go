@@ -13,7 +13,7 @@ import (
 // Clients that fetch a lot and never read do not pin the node's memory. The idle timeout closes their
 // connections.
 func TestClientsThatNeverRead(t *testing.T) {
-	const clients, each = 60, 50
+	clients, each := testSize(12, 60), testSize(20, 50)
 	sink := newComplaints(t)
 	r := start(t, t.TempDir(), map[string]string{"connections.max.idle.ms": "3000"}, &sink.events)
 	defer r.stop()
@@ -103,6 +103,7 @@ func TestALargeFrameThatTricklesInHoldsNoMoreThanItself(t *testing.T) {
 // A request of a hundred bytes can have a response of many megabytes. The node holds at most 256 MiB of unread
 // responses, and a client that reads still gets its whole response.
 func TestLargeAnswersThatNobodyReadsAreBoundedInSum(t *testing.T) {
+	exceedsTheBudget(t)
 	const clients, groups, each = 50, 16, 900 << 10
 	r := start(t, t.TempDir(), map[string]string{"offsets.topic.num.partitions": "1"}, nil)
 	defer r.stop()

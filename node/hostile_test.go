@@ -70,7 +70,7 @@ func TestEveryPrefixOfEveryRequestIsRefused(t *testing.T) {
 	r.createTopic("x", 1, nil)
 	sent, answered := 0, map[string]int{}
 	for _, k := range listed {
-		for version := k[1]; version <= k[2]; version++ {
+		for _, version := range versionsToCut(k[1], k[2]) {
 			whole := kmsg.NewRequestFormatter(kmsg.FormatterClientID("p")).AppendRequest(nil, filled(k[0], version), 7)
 			for cut := 4; cut < len(whole); cut++ {
 				b := bytes.Clone(whole[:cut])
@@ -150,4 +150,12 @@ func TestRandomBytesAreRefused(t *testing.T) {
 	r.createTopic("afterwards", 1, nil)
 	r.produce("afterwards", "v", 10)
 	values(t, r.consume("afterwards", 10), "v", 10)
+}
+
+// versionsToCut returns the versions of a request whose prefixes are sent: the newest, or all with SEEDLOG_FULL.
+func versionsToCut(oldest, newest int16) (versions []int16) {
+	for version := int16(testSize(int(newest), int(oldest))); version <= newest; version++ {
+		versions = append(versions, version)
+	}
+	return versions
 }

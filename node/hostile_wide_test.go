@@ -23,6 +23,7 @@ func wideFetch(wait time.Duration) *kmsg.FetchRequest {
 // Waiting fetches of thousands of partitions share one memory budget. Each gets its response, and other
 // clients are served meanwhile.
 func TestWideFetchesThatWaitShareTheirMemory(t *testing.T) {
+	exceedsTheBudget(t)
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()
 	r.createTopic("x", 1, nil)
@@ -60,7 +61,7 @@ func TestWideRequestsGiveBackWhatTheyHeld(t *testing.T) {
 	produce.Topics = append(produce.Topics, topic)
 	fetch := wideFetch(0)
 	w := r.raw()
-	for range 6 {
+	for range testSize(1, 6) {
 		answers := w.ask(produce).(*kmsg.ProduceResponse).Topics[0].Partitions
 		if last := answers[len(answers)-1]; len(answers) != 50_000 || last.ErrorCode != kerr.InvalidRecord.Code {
 			t.Fatalf("%d answers, the last with %d", len(answers), last.ErrorCode)

@@ -35,7 +35,8 @@ func isDerived(name string) bool {
 func (m *machine) segmentBytes() map[string]string {
 	out := map[string]string{}
 	for _, in := range m.d.List(lossFolder) {
-		if b, _ := m.d.ReadFile(lossFolder + "/" + in.Name); isLog(in.Name) {
+		if isLog(in.Name) {
+			b, _ := m.d.ReadFile(lossFolder + "/" + in.Name)
 			out[in.Name] = string(b)
 		}
 	}

@@ -178,7 +178,7 @@ func (d *devCluster) await(what string, holds func(cluster.Health) bool) {
 		if time.Now().After(until) {
 			d.t.Fatalf("after %v: not %s: %+v", waitTimeout, what, h)
 		}
-		<-time.After(100 * time.Millisecond)
+		time.Sleep(pollMax)
 	}
 }
 

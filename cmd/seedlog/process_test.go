@@ -96,6 +96,10 @@ func (s *syncedText) String() string {
 // passing test.
 const waitTimeout = 2 * time.Minute
 
+// pollMax is the longest pause between two checks of a condition. Most checks start a process, which takes about
+// 20 ms of CPU time.
+const pollMax = 250 * time.Millisecond
+
 // freePorts returns the first of n consecutive free ports.
 func freePorts(t *testing.T, n int) int {
 	t.Helper()

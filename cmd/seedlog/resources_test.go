@@ -43,11 +43,13 @@ func resources(t *testing.T, b *rig.Broker) (rss int64, descriptors int) {
 // eventually polls until ok() returns true. It fails the test if that takes longer than waitTimeout.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
+	pause := 20 * time.Millisecond
 	for end := time.Now().Add(waitTimeout); !ok(); {
 		if time.Now().After(end) {
 			t.Fatalf("not within %v: %s", waitTimeout, what)
 		}
-		<-time.After(20 * time.Millisecond)
+		time.Sleep(pause)
+		pause = min(2*pause, pollMax)
 	}
 }
 

@@ -1,6 +1,7 @@
 package models
 
 import (
+	"os"
 	"testing"
 )
 
@@ -8,7 +9,8 @@ func TestModels(t *testing.T) {
 	for _, m := range All() {
 		t.Run(m.Name, func(t *testing.T) {
 			seeds := uint64(40)
-			if testing.Short() { // enough for every generator to run; see cmd/internal/repocheck
+			// Four seeds are enough for every generator to run (see cmd/internal/repocheck), but not to reach every probe.
+			if testing.Short() || os.Getenv("SEEDLOG_FULL") == "" {
 				seeds, m.Probes = 4, nil
 			}
 			if err := m.Verify(seeds); err != nil {

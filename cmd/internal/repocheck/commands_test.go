@@ -5,6 +5,7 @@ import (
 	"go/token"
 	"go/types"
 	"maps"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -162,6 +163,9 @@ func runModels(t *testing.T, paths []string) map[string][]cover.ProfileBlock {
 }
 
 func TestEveryCommandOfACoreHasAGenerator(t *testing.T) {
+	if os.Getenv("SEEDLOG_FULL") == "" {
+		t.Skip("NOT TESTED: compiles the cores again with coverage; set SEEDLOG_FULL=1, as .ci/run does")
+	}
 	var cores, excused []string
 	for _, path := range pure {
 		if !slices.ContainsFunc(slices.Collect(maps.Values(withoutModel)), func(list []string) bool { return in(list, path) }) {

@@ -52,7 +52,7 @@ type declarations map[string]syntax
 // findEvents returns the events of all types in ./node/... that implement event.Event.
 func findEvents(t *testing.T) (events []loggedEvent) {
 	t.Helper()
-	pkgs := load(t, "./node/...", "./storage")
+	pkgs := load(t, "seedlog/node/...", "seedlog/storage")
 	decls := declarations{}
 	for _, pkg := range pkgs {
 		for _, file := range pkg.Syntax {

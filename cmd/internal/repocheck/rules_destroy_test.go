@@ -55,7 +55,7 @@ var needsNoDecision = map[string][]string{
 func TestOnlyThePolicyDestroysRecords(t *testing.T) {
 	var problems []problem
 	declared := map[string]bool{}
-	for _, pkg := range load(t, "./storage/...", "./node/...") {
+	for _, pkg := range load(t, "seedlog/storage/...", "seedlog/node/...") {
 		if class(strings.TrimPrefix(pkg.PkgPath, "seedlog/")) == "S" {
 			continue // simulation code is exempt
 		}
@@ -78,7 +78,7 @@ func TestOnlyThePolicyDestroysRecords(t *testing.T) {
 
 func TestTheRuleFindsRemovalsWithoutThePolicy(t *testing.T) {
 	var got []string
-	for _, p := range unaskedRemovals(load(t, "./testdata/rules/removals")[0], map[string]bool{}) {
+	for _, p := range unaskedRemovals(loadSamples(t, "./testdata/rules/removals")[0], map[string]bool{}) {
 		got = append(got, strings.Fields(p.text)[0])
 	}
 	if want := words("removals.Unasked removals.AskedLate removals.AnswerIgnored removals.MethodValue removals.RawFile"); !slices.Equal(got, want) {

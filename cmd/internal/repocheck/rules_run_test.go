@@ -10,20 +10,45 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"golang.org/x/tools/go/packages"
 )
 
-// load type-checks packages from source; what they import comes from the build cache.
-func load(t *testing.T, patterns ...string) []*packages.Package {
-	t.Helper()
-	pkgs, err := packages.Load(&packages.Config{
+// typeCheck type-checks packages from source; what they import comes from the build cache.
+func typeCheck(patterns ...string) ([]*packages.Package, error) {
+	return packages.Load(&packages.Config{
 		Mode: packages.NeedName | packages.NeedFiles | packages.NeedImports | packages.NeedSyntax |
 			packages.NeedTypes | packages.NeedTypesInfo | packages.NeedExportFile,
 	}, patterns...)
+}
+
+// module returns all packages of the module. The tests share them, because type-checking takes seconds.
+var module = sync.OnceValues(func() ([]*packages.Package, error) { return typeCheck("./...") })
+
+// load returns the module's packages that match the paths. A path that ends in /... includes its subpackages.
+func load(t *testing.T, paths ...string) []*packages.Package {
+	t.Helper()
+	all, err := module()
+	return compiled(t, slices.DeleteFunc(slices.Clone(all), func(p *packages.Package) bool { return !in(paths, p.PkgPath) }), err)
+}
+
+// loadSamples returns packages below testdata.
+func loadSamples(t *testing.T, dirs ...string) []*packages.Package {
+	t.Helper()
+	pkgs, err := typeCheck(dirs...)
+	return compiled(t, pkgs, err)
+}
+
+// compiled reports the errors of the packages, and returns the packages.
+func compiled(t *testing.T, pkgs []*packages.Package, err error) []*packages.Package {
+	t.Helper()
 	if err != nil {
 		t.Fatal(err)
+	}
+	if len(pkgs) == 0 {
+		t.Fatal("no package matches")
 	}
 	for _, p := range pkgs {
 		for _, e := range p.Errors {
@@ -59,7 +84,7 @@ func show(t *testing.T, problems []problem) {
 func TestEveryPackageKeepsTheRules(t *testing.T) {
 	var problems []problem
 	seen := map[string]bool{}
-	for _, pkg := range load(t, "./...") {
+	for _, pkg := range load(t, "seedlog/...") {
 		path, ok := strings.CutPrefix(pkg.PkgPath, "seedlog/")
 		if !ok {
 			continue
@@ -130,7 +155,7 @@ func TestEveryBanFires(t *testing.T) {
 	for i := range dirs {
 		dirs[i] = "./" + dirs[i]
 	}
-	for _, pkg := range load(t, dirs...) {
+	for _, pkg := range loadSamples(t, dirs...) {
 		path := "storage" // check the snippet as if it were package storage, which stands for any package that runs in tasks
 		if strings.HasSuffix(pkg.PkgPath, "/pure") {
 			path = "storage/index"

@@ -25,7 +25,7 @@ var tagName = regexp.MustCompile(`^tag$|Tag$`)
 // A private tag in the code is a constant that is named like a tag, or is a health.Field.
 func TestTheTableHasEveryPrivateTag(t *testing.T) {
 	found, listed := map[string]uint32{}, map[string]uint32{}
-	for _, pkg := range load(t, "./node/...") {
+	for _, pkg := range load(t, "seedlog/node/...") {
 		for _, object := range pkg.TypesInfo.Defs {
 			c, ok := object.(*types.Const)
 			if !ok || !tagName.MatchString(c.Name()) && !strings.HasPrefix(c.Type().String(), "seedlog/node/health.Field[") {

@@ -1,6 +1,7 @@
 package scaling
 
 import (
+	"fmt"
 	"maps"
 	"os"
 	"slices"
@@ -70,50 +71,77 @@ func costs(t *testing.T, s size, rows []row) map[string]cost {
 	return all
 }
 
-// growthFactor returns the factor by which the test enlarges dimension d. Partitions are the most
-// expensive to add, so they grow tenfold only if SEEDLOG_FULL is set.
-func growthFactor(d dimension) int {
-	if d == partitions && os.Getenv("SEEDLOG_FULL") == "" {
-		return 3
+// full reports whether the tests run at their large sizes, as they do in .ci/run.
+func full() bool { return os.Getenv("SEEDLOG_FULL") != "" }
+
+// growth is one enlargement of a cluster.
+type growth struct {
+	dimensions []dimension
+	factor     int
+}
+
+// growths returns the enlargements of a base size. The full run enlarges each dimension tenfold by itself. The
+// default run needs only one more cluster, in which all dimensions are tripled.
+func growths(base size) (list []growth) {
+	all := slices.Sorted(maps.Keys(base))
+	if !full() {
+		return []growth{{all, 3}}
 	}
-	return 10
+	for _, d := range all {
+		list = append(list, growth{[]dimension{d}, 10})
+	}
+	return list
+}
+
+func (g growth) String() string { return fmt.Sprintf("%d times the %v", g.factor, g.dimensions) }
+
+// limitPercent returns how far a cost may grow if the work is proportional to the given dimensions. It allows 1.4
+// times their growth, for names that get longer and slices that double in size. Quadratic work still exceeds that.
+func (g growth) limitPercent(proportional []dimension) int64 {
+	product := int64(1)
+	for _, d := range g.dimensions {
+		if slices.Contains(proportional, d) {
+			product *= int64(g.factor)
+		}
+	}
+	if product == 1 {
+		return 125
+	}
+	return 140 * product
 }
 
 func TestCostsGrowOnlyWithTheWork(t *testing.T) {
-	checkGrowth(t, rows(), baseSize(), growthFactor)
+	checkGrowth(t, rows(), baseSize())
 }
 
+// The build that counts steps compiles the whole broker again, so the default run compares only the other costs.
 func TestClientRequestsCostOnlyWhatTheyTouch(t *testing.T) {
-	if stepCounter == nil {
+	if stepCounter == nil && full() {
 		rerunWithSteps(t)
 		return
 	}
-	checkGrowth(t, clientRows(), size{partitions: 20, topics: 20, segments: 30, groups: 30, producers: 50}, func(dimension) int { return 10 })
+	checkGrowth(t, clientRows(), size{partitions: 20, topics: 20, segments: 30, groups: 30, producers: 50})
 }
 
-// checkGrowth measures the rows at the base size, and again after enlarging each of its dimensions.
-func checkGrowth(t *testing.T, rows []row, baseSize size, factor func(dimension) int) {
+// checkGrowth measures the rows at the base size, and again after each of its enlargements.
+func checkGrowth(t *testing.T, rows []row, baseSize size) {
 	base := costs(t, baseSize, rows)
-	for _, d := range slices.Sorted(maps.Keys(baseSize)) {
-		t.Run(string(d), func(t *testing.T) {
+	for _, g := range growths(baseSize) {
+		t.Run(g.String(), func(t *testing.T) {
 			s := maps.Clone(baseSize)
-			s[d] *= factor(d)
+			for _, d := range g.dimensions {
+				s[d] *= g.factor
+			}
 			grown := costs(t, s, rows)
 			for _, r := range rows {
-				compare(t, r, d, factor(d), base[r.name], grown[r.name])
+				compare(t, r, g, base[r.name], grown[r.name])
 			}
 		})
 	}
 }
 
-func compare(t *testing.T, r row, d dimension, factor int, small, large cost) {
+func compare(t *testing.T, r row, g growth, small, large cost) {
 	t.Logf("%s: %v, then %v", r.name, small, large)
-	// If the work is proportional to d, let its cost grow by 1.4 times d's growth factor. The margin is for names
-	// that get longer and slices that double in size. Quadratic work still exceeds that limit.
-	percent := int64(125)
-	if slices.Contains(r.grows, d) {
-		percent = 140 * int64(factor)
-	}
 	for _, m := range []struct {
 		unit                string
 		small, large, noise int64
@@ -125,12 +153,12 @@ func compare(t *testing.T, r row, d dimension, factor int, small, large cost) {
 		// Allow for more noise here, because the simulated disk allocates memory in large pieces.
 		{"allocated bytes", small.allocatedBytes, large.allocatedBytes, 48<<10 + small.allocatedBytes/4},
 	} {
-		percent := percent
-		if m.unit == "steps" && slices.Contains(r.scans, d) {
-			percent = 140 * int64(factor)
+		percent := g.limitPercent(r.grows)
+		if m.unit == "steps" {
+			percent = g.limitPercent(slices.Concat(r.grows, r.scans))
 		}
 		if limit := m.small*percent/100 + m.noise; m.large > limit {
-			t.Errorf("%s: %d %s become %d with %d times the %s; the limit is %d", r.name, m.small, m.unit, m.large, factor, d, limit)
+			t.Errorf("%s: %d %s become %d with %v; the limit is %d", r.name, m.small, m.unit, m.large, g, limit)
 		}
 	}
 }

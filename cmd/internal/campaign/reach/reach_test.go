@@ -47,12 +47,14 @@ func main() { _ = partly(1, nil) }
 
 func TestTheBranchesThatAProgramMissesAreListed(t *testing.T) {
 	t.Chdir(t.TempDir())
-	for name, content := range map[string]string{"main.go": program, "go.mod": "module seedlog\ngo 1.26\n"} {
+	const test = "package main\nimport \"testing\"\nfunc TestProgram(*testing.T) { main() }\n"
+	for name, content := range map[string]string{"main.go": program, "main_test.go": test, "go.mod": "module seedlog\ngo 1.26\n"} {
 		if err := os.WriteFile(name, []byte(content), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if out, err := exec.Command("sh", "-c", "GOCOVERDIR=. go run -cover . && go tool covdata textfmt -i . -o profile").CombinedOutput(); err != nil {
+	// A test writes its own profile. The profile of `go run -cover` needs `go tool covdata`, which Go would first compile.
+	if out, err := exec.Command("go", "test", "-vet=off", "-coverprofile=profile").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	profiles, err := cover.ParseProfiles("profile")
