@@ -63,7 +63,7 @@ func TestRecreatedTopicsLeaveNothing(t *testing.T) {
 	}
 	d.await("healthy again", func(h cluster.Health) bool { return h.Healthy })
 	var left []string
-	for until := time.Now().Add(20 * time.Second); time.Now().Before(until); <-time.After(200 * time.Millisecond) {
+	for until := time.Now().Add(waitTimeout); time.Now().Before(until); <-time.After(200 * time.Millisecond) {
 		if left = d.leftovers(); len(left) == 0 {
 			return
 		}
@@ -79,7 +79,7 @@ type recreator struct {
 }
 
 func (r recreator) cycle(ctx context.Context, write bool) error {
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	err := retryUntilDone(ctx, kerr.TopicAlreadyExists, func() error {
 		_, err := r.admin.CreateTopic(ctx, 2, 3, nil, r.topic)

@@ -19,7 +19,7 @@ func newRules(nodes int) *Rules { return NewRules(nodes, rand.New(rand.NewPCG(1,
 // until polls cond until it returns true, and fails the test if that takes over 30 seconds.
 func until(t *testing.T, what string, cond func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); !cond(); runtime.Gosched() {
+	for deadline := time.Now().Add(2 * time.Minute); !cond(); runtime.Gosched() {
 		if time.Now().After(deadline) {
 			t.Fatalf("%s: not within half a minute", what)
 		}

@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"errors"
 	"os"
 	"strings"
 	"testing"
@@ -17,17 +18,27 @@ func TestTheHotWindowFollowsAnEviction(t *testing.T) {
 		t.Skip("the temporary directory has no evictable pages of its own")
 	}
 	n.start()
-	time.Sleep(time.Second) // the bytes written in the current second always count as cached
-	series := `seedlog_page_cache_hot_window_seconds{dir="` + dir + `"} `
-	if body := n.expect("/metrics", 200); !strings.Contains(body, series) || strings.Contains(body, series+"0\n") {
-		t.Error("cached records have no window")
-	}
 	f, err := os.Open(dir + "/t-0/00000000000000000000.log")
 	n.must(err)
 	defer f.Close()
-	n.must(f.Sync())
-	n.must(unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED))
-	for range 2 { // the second scrape shows that the first one loaded nothing
-		n.expect("/metrics", 200, series+"0")
+	series := `seedlog_page_cache_hot_window_seconds{dir="` + dir + `"} `
+	// The kernel may evict pages at any time, and may keep those that it is asked to drop. So each step is repeated
+	// until a scrape shows its effect.
+	await := func(cached bool, step func() error) {
+		t.Helper()
+		for until := time.Now().Add(2 * time.Minute); time.Now().Before(until); time.Sleep(50 * time.Millisecond) {
+			n.must(step())
+			body := n.expect("/metrics", 200)
+			if strings.Contains(body, series) && strings.Contains(body, series+"0\n") != cached {
+				return
+			}
+		}
+		t.Fatalf("the window does not follow the page cache; cached: %t", cached)
 	}
+	await(true, func() error {
+		_, err := f.ReadAt(make([]byte, 1), 0)
+		return err
+	})
+	await(false, func() error { return errors.Join(f.Sync(), unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)) })
+	n.expect("/metrics", 200, series+"0") // the earlier scrapes have loaded nothing
 }

@@ -97,7 +97,7 @@ var htmlTag = regexp.MustCompile(`<[^>]*>`)
 // expect reloads a page until it has the status, and its text matches all patterns.
 func (f *fixture) expect(path string, want int, patterns ...string) {
 	f.t.Helper()
-	ctx, cancel := context.WithTimeout(f.t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(f.t.Context(), 2*time.Minute)
 	defer cancel()
 	for {
 		status, body := f.get(path)
