@@ -121,6 +121,14 @@ func (l *Log) Producers() []producer.Entry {
 	return l.producers.Entries()
 }
 
+// OpenProducers is like Producers, but describes only those with an open transaction. Its cost does not depend
+// on the others.
+func (l *Log) OpenProducers() []producer.Entry {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.producers.OpenEntries()
+}
+
 // OngoingTxns are the open transactions, ascending by first offset.
 func (l *Log) OngoingTxns() []producer.Txn {
 	l.mu.Lock()

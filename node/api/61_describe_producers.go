@@ -15,6 +15,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/controller"
+	"seedlog/node/internal/rpc/txnrpc"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
 	"seedlog/node/txn"
@@ -22,7 +23,7 @@ import (
 
 func (s *Service) describeProducers(_ *task.T, r *conn.Request, req *kmsg.DescribeProducersRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeProducersResponse()
-	image := s.Image()
+	image, openOnly := s.Image(), txnrpc.AsksOpenOnly(req)
 	seen := map[txn.Partition]bool{}
 	for _, topic := range req.Topics {
 		out := kmsg.DescribeProducersResponseTopic{Topic: topic.Topic}
@@ -37,7 +38,7 @@ func (s *Service) describeProducers(_ *task.T, r *conn.Request, req *kmsg.Descri
 				}
 				seen[p] = true
 				if result.ErrorCode = denied; denied == 0 {
-					result.ActiveProducers, result.ErrorCode = s.activeProducers(image, p)
+					result.ActiveProducers, result.ErrorCode = s.activeProducers(image, p, openOnly)
 				}
 			}
 			out.Partitions = append(out.Partitions, result)
@@ -47,7 +48,7 @@ func (s *Service) describeProducers(_ *task.T, r *conn.Request, req *kmsg.Descri
 	return resp
 }
 
-func (s *Service) activeProducers(image *meta.Image, p txn.Partition) (list []kmsg.DescribeProducersResponseTopicPartitionActiveProducer, code int16) {
+func (s *Service) activeProducers(image *meta.Image, p txn.Partition, openOnly bool) (list []kmsg.DescribeProducersResponseTopicPartitionActiveProducer, code int16) {
 	part, code := s.localReplicaByName(image, p.Topic, p.Index)
 	if code != 0 {
 		return nil, code
@@ -55,7 +56,11 @@ func (s *Service) activeProducers(image *meta.Image, p txn.Partition) (list []km
 	if err := part.Log().Err(); err != nil {
 		return nil, errorCode(err)
 	}
-	for _, e := range part.Log().Producers() {
+	describe := part.Log().Producers
+	if openOnly {
+		describe = part.Log().OpenProducers
+	}
+	for _, e := range describe() {
 		list = append(list, kmsg.DescribeProducersResponseTopicPartitionActiveProducer{
 			ProducerID: e.ProducerID, ProducerEpoch: int32(e.Epoch), LastSequence: e.LastSeq(), LastTimestamp: e.LastTimestamp,
 			CoordinatorEpoch: e.CoordinatorEpoch, CurrentTxnStartOffset: e.TxnFirstOffset,

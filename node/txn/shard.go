@@ -57,6 +57,8 @@ func (s *Shard) Replay(key, value []byte) error {
 		s.Unserved++
 	case err != nil:
 		return err
+	case m == nil && string(key) == checkedKey:
+		s.takeover.decisions = nil
 	case m == nil:
 		s.takeover.replayed(id, nil, nil)
 		delete(s.ids, id)

@@ -12,10 +12,16 @@ import (
 // next transaction decides them. So a shard that loads completions of other software repairs that:
 //
 //	Loaded ── Effects.Inspect ──> the leaders list their open transactions ── Inspected ──> barrier record
-//	       ── Effects.Missing ──> the leaders write the markers ── MissingWritten
+//	       ── Effects.Missing ──> the leaders write the markers ── MissingWritten ──> checked record
 //
 // Until then, the transactional id cannot add such a partition to a new transaction. The barrier proves that no
-// later coordinator had admitted one when the leaders answered.
+// later coordinator had admitted one when the leaders answered. The checked record spares later coordinators the
+// inspection.
+
+// checkedKey is the key of the checked record, a tombstone which says that every earlier completion has its markers.
+// It is the key of the empty transactional id with one more byte. Kafka and earlier releases ignore that byte, so to
+// them the record is a barrier. Compaction removes it only after the earlier decisions.
+const checkedKey = "\x00\x00\x00\x00\x01"
 
 // Inspection asks for the open transactions of some partitions. The caller reports them with [Inspected].
 type Inspection struct {
@@ -102,6 +108,14 @@ func (x *takeover) settle(s *Shard, id string, partitions []Partition) {
 	}
 }
 
+// finish stages the checked record once the last decision is settled. If the log refuses the record, the next
+// coordinator inspects again.
+func (x *takeover) finish(s *Shard) {
+	if x.decisions != nil && len(x.decisions) == 0 {
+		s.staged = &stage{record: Record{Key: []byte(checkedKey)}, refused: func(int16) {}}
+	}
+}
+
 func (c Inspected) apply(s *Shard, _ Ticket) {
 	s.fx.Inspect = append(s.fx.Inspect, c.Left...)
 	var missing []Markers
@@ -126,6 +140,7 @@ func (c Inspected) apply(s *Shard, _ Ticket) {
 		s.takeover.settle(s, id, settled)
 	}
 	if len(missing) == 0 {
+		s.takeover.finish(s)
 		return
 	}
 	s.propose("", nil, func(*entry) {
@@ -149,7 +164,10 @@ func (d *Markers) decidesAs(other *Markers) bool {
 	return d.Producer == other.Producer && d.Commit == other.Commit && d.Version == other.Version
 }
 
-func (c MissingWritten) apply(s *Shard, _ Ticket) { s.takeover.settle(s, c.ID, c.Partitions) }
+func (c MissingWritten) apply(s *Shard, _ Ticket) {
+	s.takeover.settle(s, c.ID, c.Partitions)
+	s.takeover.finish(s)
+}
 
 // MarkerMissing reports that a completed transaction is still open in some partitions, and now gets its markers.
 type MarkerMissing Markers

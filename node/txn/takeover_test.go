@@ -85,7 +85,7 @@ func TestATakeoverWritesExactlyTheMissingMarkers(t *testing.T) {
 		k := drawHistory(t, all)
 		s, fx := loadHistory(t, k.log)
 		var commands []func() Command
-		admitted := map[Partition]bool{}
+		admitted, refused := map[Partition]bool{}, false
 		run := func(fx Effects) {
 			for barrier := false; ; {
 				for _, in := range fx.Inspect {
@@ -129,8 +129,13 @@ func TestATakeoverWritesExactlyTheMissingMarkers(t *testing.T) {
 					return
 				}
 				if barrier = fx.Record.Value == nil; barrier && rapid.IntRange(0, 3).Draw(t, "refused") == 3 {
+					refused = refused || string(fx.Record.Key) == checkedKey
 					barrier, fx = false, s.Refused(kerr.CoordinatorNotAvailable.Code, Now{})
 				} else {
+					if string(fx.Record.Key) == checkedKey && len(k.owed) > 0 {
+						t.Fatalf("the check is recorded while markers are owed: %v", k.owed)
+					}
+					k.log = append(k.log, *fx.Record)
 					fx = s.Appended(Now{})
 				}
 			}
@@ -150,6 +155,9 @@ func TestATakeoverWritesExactlyTheMissingMarkers(t *testing.T) {
 		}
 		if len(k.owed) > 0 || len(admitted) < len(all) {
 			t.Fatalf("markers are still missing in %v, and %v were added", k.owed, slices.Collect(maps.Keys(admitted)))
+		}
+		if _, fx := loadHistory(t, k.log); !refused && len(fx.Inspect) > 0 {
+			t.Fatalf("the next coordinator inspects %+v again", fx.Inspect)
 		}
 	})
 }
@@ -177,5 +185,21 @@ func TestALaterTransactionDoesNotHideAMissingMarker(t *testing.T) {
 	}
 	if _, fx := loadHistory(t, k.log); len(fx.Inspect) != 1 || !slices.Contains(fx.Inspect[0].Partitions, down) {
 		t.Errorf("the next coordinator inspects %+v", fx.Inspect)
+	}
+}
+
+func TestACompletionAfterTheCheckedRecordIsInspected(t *testing.T) {
+	k := kafkaHistory{producer: Producer{7, 0}}
+	k.write(prepareCommit, 1, orders)
+	k.log = append(k.log, Record{Key: []byte(checkedKey)})
+	k.write(completeCommit, 1, nil)
+	if _, fx := loadHistory(t, k.log); len(fx.Inspect) != 1 {
+		t.Errorf("the coordinator inspects %+v", fx.Inspect)
+	}
+}
+
+func TestTheCheckedRecordNamesTheEmptyTransactionalID(t *testing.T) {
+	if id, m, err := decode([]byte(checkedKey), nil); id != "" || m != nil || err != nil {
+		t.Errorf("got %q, %v, %v", id, m, err)
 	}
 }

@@ -8,6 +8,17 @@ import (
 // Ongoing returns the open transactions, ascending by first offset.
 func (s *State) Ongoing() []Txn { return slices.Clone(s.ongoing) }
 
+// OpenEntries is like [State.Entries], but returns only the producers that have an open transaction.
+func (s *State) OpenEntries() []Entry {
+	list := make([]Entry, len(s.ongoing))
+	for i, x := range s.ongoing {
+		list[i] = *s.entries[x.ProducerID]
+		list[i].activeMs, list[i].span = 0, 0
+	}
+	slices.SortFunc(list, func(a, b Entry) int { return cmp.Compare(a.ProducerID, b.ProducerID) })
+	return list
+}
+
 // Unreplicated returns the completed transactions whose marker is not known to be below the high
 // watermark, ascending by first offset.
 //

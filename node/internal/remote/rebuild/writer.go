@@ -112,7 +112,7 @@ func (w *Writer) write(t *task.T, batches []byte) error {
 // openProducers returns the producers that have an open transaction.
 func (w *Writer) openProducers() (open []producer.Entry) {
 	if w.log != nil {
-		return slices.DeleteFunc(w.log.Producers(), func(p producer.Entry) bool { return p.TxnFirstOffset == producer.None })
+		return w.log.OpenProducers()
 	}
 	for _, id := range slices.Sorted(maps.Keys(w.open)) {
 		open = append(open, producer.Entry{ProducerID: id, TxnFirstOffset: w.open[id]})

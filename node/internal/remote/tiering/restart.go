@@ -13,7 +13,6 @@ import (
 	"seedlog/node/mirror"
 	"seedlog/storage"
 	"seedlog/storage/destroy"
-	"seedlog/storage/producer"
 	"seedlog/storage/record"
 )
 
@@ -251,8 +250,8 @@ func (p *Partition) adopt(t *task.T, v view, s *stored, last *remotelog.Index, o
 	if state := link.StateOf(p.m.env.Image(), log.Topic()); state.ReadOnly() && state != mirror.Promoting {
 		return log.Flush(t) // append no markers: a mirror must keep its source's offsets, and will copy the markers from the source
 	}
-	for _, e := range log.Producers() {
-		if e.TxnFirstOffset == producer.None || e.TxnFirstOffset >= s.End {
+	for _, e := range log.OpenProducers() {
+		if e.TxnFirstOffset >= s.End {
 			continue
 		}
 		marker := record.AppendEndTxnBatch(nil, e.ProducerID, e.Epoch, plan.Marker(&e, last.Aborted), t.UnixMilli())

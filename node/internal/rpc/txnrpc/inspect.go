@@ -10,11 +10,21 @@ import (
 	"seedlog/node/event"
 	"seedlog/node/replica"
 	"seedlog/node/txn"
-	"seedlog/storage/producer"
 )
 
-// inspectedMax limits the partitions of one DescribeProducers request, whose response lists all their producers.
-const inspectedMax = 100
+const (
+	// openOnlyTag is an empty tagged field of a DescribeProducers request. It asks for only the producers with an
+	// open transaction. Kafka and Seedlog up to 0.5.0 ignore it, and list all producers.
+	openOnlyTag = 10024
+	// inspectedMax limits the partitions of one DescribeProducers request.
+	inspectedMax = 100
+)
+
+// AsksOpenOnly reports whether the request needs only the producers with an open transaction.
+func AsksOpenOnly(req *kmsg.DescribeProducersRequest) (asks bool) {
+	req.UnknownTags.Each(func(tag uint32, _ []byte) { asks = asks || tag == openOnlyTag })
+	return asks
+}
 
 // inspector finds the open transactions of partitions; see txn.Inspection.
 type inspector struct {
@@ -63,12 +73,17 @@ func (x inspector) ask(t *task.T, d delivery) {
 		}
 		return
 	}
+	if d.leader < 0 {
+		return
+	}
 	for some := range slices.Chunk(d.partitions, inspectedMax) {
 		req := kmsg.NewPtrDescribeProducersRequest()
+		req.UnknownTags.Set(openOnlyTag, nil)
 		for topic, indexes := range txn.ByTopic(some) {
 			req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: topic, Partitions: indexes})
 		}
-		if d.leader < 0 || x.markers.Do(t, d.leader, req, t.Now().Add(requestTimeout), func(resp kmsg.Response) { x.read(some, resp) }) != nil {
+		err := x.inspections.Do(t, d.leader, req, t.Now().Add(requestTimeout), func(resp kmsg.Response) { x.read(some, resp) })
+		if err != nil {
 			return
 		}
 	}
@@ -84,13 +99,8 @@ func (x inspector) readLocal(p txn.Partition) {
 		return
 	}
 	x.open[p] = nil
-	if len(part.Log().OngoingTxns()) == 0 {
-		return
-	}
-	for _, e := range part.Log().Producers() {
-		if e.TxnFirstOffset != producer.None {
-			x.open[p] = append(x.open[p], txn.Producer{ID: e.ProducerID, Epoch: e.Epoch})
-		}
+	for _, e := range part.Log().OpenProducers() {
+		x.open[p] = append(x.open[p], txn.Producer{ID: e.ProducerID, Epoch: e.Epoch})
 	}
 }
 
