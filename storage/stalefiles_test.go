@@ -57,8 +57,7 @@ func TestDerivedFilesFromBeforeATruncationChangeNothing(t *testing.T) {
 		"a transaction that never ends": {"t | p", "p | t x p"},
 	} {
 		for _, suffixes := range [][]string{
-			{layout.SnapshotSuffix, layout.ProducersSuffix}, {layout.SnapshotSuffix}, {layout.ProducersSuffix},
-			{layout.OffsetsSuffix, layout.TimesSuffix, layout.TxnsSuffix}, {layout.SnapshotSuffix, layout.ProducersSuffix, layout.TxnsSuffix, layout.SummariesFile},
+			{layout.ProducersSuffix}, {layout.OffsetsSuffix, layout.TimesSuffix, layout.TxnsSuffix}, {layout.TxnsSuffix, layout.SummariesFile},
 		} {
 			for _, clean := range []bool{false, true} {
 				t.Run(fmt.Sprint(name, suffixes, clean), func(t *testing.T) { putBackDerived(t, c.truncated, c.committed, suffixes, clean) })

@@ -91,6 +91,8 @@ type State struct {
 	// span identifies the current gapless run of applied offsets. It starts at 1, and increases each time the
 	// state skips offsets that compaction has removed.
 	span int64
+	// shrunk is set once a producer has been removed.
+	shrunk bool
 }
 
 // NewState returns the state of an empty log that starts at offset.
@@ -351,7 +353,11 @@ func (s *State) Expire(nowMs, expirationMs int64) int {
 	return before - len(s.entries)
 }
 
+// Shrunk reports whether s has forgotten a producer since it was created or restored.
+func (s *State) Shrunk() bool { return s.shrunk }
+
 func (s *State) remove(id int64) {
+	s.shrunk = true
 	delete(s.entries, id)
 	delete(s.refusals, id)
 	delete(s.markers, id)

@@ -36,8 +36,8 @@ func (v *volume) revertSegments() {
 
 // revertDerived picks random kinds of derived file, and restores those of all partitions from v.old.
 func (v *volume) revertDerived() {
-	kinds := [][]string{{".snapshot", ".producers"}, {".snapshot"}, {".producers"}, {".txnindex"}, {".index", ".timeindex"}, {"segment-summaries", "segment-recovery-point"}}
-	suffixes := slices.Concat(kinds[v.rng.IntN(2)*v.rng.IntN(len(kinds))], kinds[v.rng.IntN(len(kinds))])
+	kinds := [][]string{{".txnindex"}, {".index", ".timeindex"}, {"segment-summaries", "segment-recovery-point"}}
+	suffixes := slices.Concat(kinds[v.rng.IntN(len(kinds))], kinds[v.rng.IntN(len(kinds))])
 	for _, folder := range v.oldPartitions() {
 		for _, name := range v.old.Paths() {
 			if path.Dir(name) == path.Dir(folder[0]) && slices.ContainsFunc(suffixes, func(s string) bool { return strings.HasSuffix(name, s) }) {
@@ -48,11 +48,13 @@ func (v *volume) revertDerived() {
 	v.changed = append(v.changed, suffixes...)
 }
 
-// putBack restores the files whose paths start with prefix from v.old. It removes no files.
+// putBack restores the files whose paths start with prefix from v.old. It removes no files. It leaves out
+// producer snapshots, because a node trusts an intact one.
 func (v *volume) putBack(prefix string) {
 	v.changed = append(v.changed, prefix)
 	for _, name := range v.old.Paths() {
-		if strings.HasPrefix(name, prefix) {
+		snapshot := strings.HasSuffix(name, ".snapshot") || strings.HasSuffix(name, ".producers")
+		if strings.HasPrefix(name, prefix) && !snapshot {
 			v.files[name] = v.old[name]
 		}
 	}

@@ -151,9 +151,6 @@ func (e *Epochs) TruncationPoints() (offsets []int64) {
 	return offsets
 }
 
-// neverChanged reports whether the log has only had its first leader, and so was never truncated.
-func (e *Epochs) neverChanged() bool { return e.stored.Latest() == 0 && len(e.files.numbers) == 0 }
-
 // HasCopy reports whether the copy of the epochs is intact. If so, the last program to use the folder was
 // neither Kafka nor an earlier Seedlog release, since those write no copy.
 func (e *Epochs) HasCopy() bool { return e.copied }

@@ -3,6 +3,7 @@ package folder
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -17,7 +18,7 @@ import (
 //
 // It skips a snapshot if a transaction marker lies between the high watermark hw and the snapshot's offset.
 // The snapshot omits that transaction as completed, but the transaction limits the last stable offset until
-// the high watermark passes its marker.
+// the high watermark passes its marker. The newest skipped snapshot still says which producers have expired.
 //
 // Batches below the log start offset are replayed too, because a producer's state outlives its batches
 // (KIP-360).
@@ -37,13 +38,17 @@ func (f *Folder) LoadProducers(t *task.T, segs []*segment.Segment, end, hw int64
 			hw = end
 		}
 	}
-	state := f.NoProducers(t, bases[0])
+	state, skipped := f.NoProducers(t, bases[0]), producer.None
 	for _, o := range slices.Backward(offsets) {
 		if o > end {
 			remove = append(remove, o)
 			continue
 		}
-		if o > hw || slices.Contains(remove, o) {
+		if slices.Contains(remove, o) {
+			continue
+		}
+		if o > hw {
+			skipped = max(skipped, o)
 			continue
 		}
 		err := f.loadSnapshot(t, segs, o, state)
@@ -58,7 +63,29 @@ func (f *Folder) LoadProducers(t *task.T, segs []*segment.Segment, end, hw int64
 	if err := f.RemoveSnapshots(t, func(o int64) bool { return slices.Contains(remove, o) }); err != nil {
 		return nil, err
 	}
+	if skipped > state.End() {
+		if err := f.replayToSnapshot(t, segs, state, skipped); err != nil {
+			return nil, err
+		}
+	}
 	return state, f.catchUp(t, segs, state, end)
+}
+
+// replayToSnapshot applies the batches below the snapshot at offset to state, and then drops the producers that
+// the snapshot lacks, because they had expired.
+func (f *Folder) replayToSnapshot(t *task.T, segs []*segment.Segment, state *producer.State, offset int64) error {
+	stored, err := f.ReadProducers(t, offset)
+	if errors.Is(err, producer.ErrSnapshot) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	census := stored.Census()
+	if err := ReplayProducers(t, segs, state, state.End(), offset, nil); err != nil {
+		return err
+	}
+	state.Forget(census, math.MaxInt64)
+	return nil
 }
 
 // NoProducers returns the empty producer state for a log that begins at offset and has no producer snapshot.
@@ -164,7 +191,7 @@ func (f *Folder) ProducersBefore(t *task.T, offset, start int64) (*producer.Stat
 		if o > offset {
 			continue
 		}
-		if stored, err := f.comparedProducers(t, f.owner.Segments(), o); !errors.Is(err, producer.ErrSnapshot) {
+		if stored, err := f.ReadProducers(t, o); !errors.Is(err, producer.ErrSnapshot) {
 			return stored, err
 		}
 	}
@@ -205,7 +232,7 @@ func (f *Folder) NewestProducers(t *task.T, segs []*segment.Segment, snapshots [
 // transaction that is open in the snapshot, including its marker. A replay would never end that transaction,
 // so it is dropped here.
 func (f *Folder) loadSnapshot(t *task.T, segs []*segment.Segment, offset int64, state *producer.State) error {
-	stored, err := f.CheckedProducers(t, segs, offset)
+	stored, err := f.ReadProducers(t, offset)
 	if err != nil {
 		return err
 	}

@@ -37,7 +37,6 @@ type spec struct {
 	synced  int64 // the offset below which records must be durable
 	mc      *machine
 
-	oldSnapshots []oldSnapshot
 	// plain is set if no batch has a producer ID. A deletion then syncs nothing, so a power loss can leave a log
 	// that ends below its start.
 	plain bool
@@ -141,8 +140,6 @@ func runLog(t *model.T) {
 		})
 		if powerLost {
 			m.mc.d.PowerLoss()
-		} else {
-			m.putBackSnapshot()
 		}
 	}
 }

@@ -209,7 +209,6 @@ func (p process) sync(offset int64) {
 func (p process) truncate() {
 	at := p.bound() + p.r.Int64N(2)
 	p.mc.t.Logf("  to %d", at)
-	p.copySnapshotsAbove(at)
 	if check(p.l.TruncateTo(p.t, at)); at >= p.end {
 		return
 	}
