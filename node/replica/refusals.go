@@ -42,7 +42,7 @@ func (p *Partition) deferGap(t *task.T, epoch int32, batch []byte, gap error) er
 // epoch. A leader that was replaced unknowingly sees a gap where its successor has stored batches. Reporting that gap
 // would make the producer send them again in a new producer epoch.
 func (p *Partition) confirmEpoch(t *task.T, epoch int32, isr []int32) error {
-	q := producersync.Query{Topic: p.topic, TopicID: p.key.Topic, Partition: p.key.Partition, LeaderEpoch: epoch}
+	q := producersync.Query{Topic: p.topic, TopicID: p.key.Topic, Partition: p.key.Partition, LeaderEpoch: epoch, Offset: producersync.NoStateOffset}
 	for _, id := range isr {
 		if id == p.env.self || p.env.dial == nil {
 			continue

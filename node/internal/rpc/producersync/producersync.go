@@ -11,6 +11,7 @@ package producersync
 import (
 	"encoding/binary"
 	"errors"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -32,6 +33,10 @@ const (
 
 	earliestTimestamp = -2
 )
+
+// NoStateOffset is the Offset of a [Query] that only checks the leader epoch; see [Fenced]. It lies above every
+// log's end, so no release responds with a state.
+const NoStateOffset = math.MaxInt64
 
 // ErrNotReady says that the other replica cannot export its state yet.
 var ErrNotReady = errors.New("the other replica cannot send its producer state yet")
