@@ -13,12 +13,10 @@ import (
 
 // Append writes validated batches as the leader of leaderEpoch. It sets their offsets and epoch in place,
 // checks the producers' sequences, and writes them with one positional write. For a duplicate of one of a
-// producer's last five batches, it returns the original offsets.
+// producer's last five batches, or of an older batch that it finds in the log, it returns the original offsets.
 //
 // The error is ErrOffline after a failed write. With ErrFull, ErrEpoch, ErrBatchTooLarge or an error of
-// package producer, nothing was written. producer.ErrDuplicate means a duplicate whose original offsets are no
-// longer known. The AppendInfo then describes a later batch, and the Produce response must wait for that batch
-// instead.
+// package producer, nothing was written.
 func (l *Log) Append(t *task.T, leaderEpoch int32, batches []byte, origin Origin) (AppendInfo, error) {
 	return l.append(t, leaderEpoch, batches, origin, false)
 }
@@ -66,8 +64,8 @@ func (w *writer) appendLeader(t *task.T, leaderEpoch int32, batches []byte, orig
 		rest = rest[len(one):]
 		b.BaseOffset, b.LeaderEpoch = next, leaderEpoch
 		dup, isDup, err := w.checkProducer(t, &b.Header, one, origin, stage)
-		if isDup || errors.Is(err, producer.ErrDuplicate) {
-			return w.duplicate(&dup, info), err
+		if isDup {
+			return w.duplicate(&dup, info), nil
 		}
 		if err != nil {
 			return info, err

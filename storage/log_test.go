@@ -53,9 +53,9 @@ func TestRetriesOfTheLastFiveBatches(t *testing.T) {
 				panic(fmt.Sprintf("retry of sequence %d: %+v", seq, info))
 			}
 		}
-		_, err := l.Append(tk, 0, batchOf(2, 10, 1000, idempotent(7, 0, 0)), Client)
-		expectErr("retry of the oldest", err, producer.ErrDuplicate)
-		_, err = l.Append(tk, 0, batchOf(2, 10, 1000, idempotent(7, 0, 16)), Client)
+		oldest := must(l.Append(tk, 0, batchOf(2, 10, 1000, idempotent(7, 0, 0)), Client))
+		ensure(oldest.Duplicate && oldest.BaseOffset == 0 && oldest.MustSync, "retry of the oldest: %+v", oldest)
+		_, err := l.Append(tk, 0, batchOf(2, 10, 1000, idempotent(7, 0, 16)), Client)
 		expectErr("gap", err, producer.ErrOutOfOrder)
 		expect("log end", l.LogEndOffset(), int64(14))
 		check(l.SyncTo(tk, 14))

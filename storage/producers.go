@@ -32,20 +32,13 @@ func (w *writer) checkProducer(t *task.T, h *record.Header, one []byte, origin O
 	}
 	a := producer.FromHeader(h, h.BaseOffset, from)
 	dup, isDup, err := w.checkSequence(t, &a, h.LeaderEpoch, askRetry)
+	if w.mayBeOldRetry(&a, err) {
+		dup, err = w.findOriginal(t, h, one, dup)
+		isDup = err == nil
+	}
 	if errors.Is(err, producer.ErrOutOfOrder) {
 		if err := w.admit(t, 1, false); err != nil { // a full disk probably caused the sequence gap, so report that instead; the client then does not bump its epoch
 			return dup, false, err
-		}
-		if err := w.searchBatch(t, &a); err != nil {
-			return dup, false, err
-		}
-		dup, isDup, err = w.checkSequence(t, &a, h.LeaderEpoch, askRetry)
-	}
-	if errors.Is(err, producer.ErrDuplicate) {
-		if other, readErr := w.storesOtherRecords(t, h, one, dup); readErr != nil {
-			err = readErr
-		} else if other {
-			err = fmt.Errorf("%w: producer %d: sequence %d was used for other records", producer.ErrOutOfOrder, a.ProducerID, a.FirstSeq)
 		}
 	}
 	return dup, isDup, err

@@ -249,12 +249,12 @@ func (op *produceOp) append(t *task.T, c *caller, topic *wire.ProduceTopic, foun
 		return
 	}
 	done, epoch, err := part.Append(t, batch, storage.Client, op.Acks == acksAll)
-	if err != nil && !done.Duplicate {
+	if err != nil {
 		p.Fail(errorCode(err), err.Error())
 		op.hint(found, p)
 		return
 	}
-	op.appended(p, part, &done, epoch, err)
+	op.appended(p, part, &done, epoch)
 }
 
 // target returns the local replica to which p's batch is to be appended, or the error code with which to
@@ -288,13 +288,9 @@ func (op *produceOp) hint(found *meta.Topic, p *producePart) {
 }
 
 // appended stores the offsets of an appended batch in p, and notes whether the response must wait until the
-// batch is committed or synced. The parameter `duplicate` is nil or producer.ErrDuplicate. Clients treat that
-// error as an acknowledgement, so its response must wait just as a successful one does.
-func (op *produceOp) appended(p *producePart, part *replica.Partition, done *storage.AppendInfo, epoch int32, duplicate error) {
+// batch is committed or synced.
+func (op *produceOp) appended(p *producePart, part *replica.Partition, done *storage.AppendInfo, epoch int32) {
 	p.BaseOffset, p.AppendTimeMs, p.LogStart = done.BaseOffset, done.LogAppendTimeMs, done.LogStartOffset
-	if duplicate != nil {
-		p.Fail(errorCode(duplicate), "")
-	}
 	p.State.required, p.State.epoch = done.LastOffset+1, epoch
 	switch {
 	case op.Acks == acksAll:

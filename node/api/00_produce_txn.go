@@ -73,10 +73,10 @@ func (op *produceOp) appendTxn(t *task.T, p *producePart, batch []byte) {
 		p.Fail(w.Code, "")
 	default:
 		done, err := w.Partition.AppendTxn(t, w.LeaderEpoch, batch, storage.Client, op.Acks == acksAll, w.Check)
-		if err != nil && !done.Duplicate {
+		if err != nil {
 			p.Fail(errorCode(err), err.Error())
 			return
 		}
-		op.appended(p, w.Partition, &done, w.LeaderEpoch, err)
+		op.appended(p, w.Partition, &done, w.LeaderEpoch)
 	}
 }

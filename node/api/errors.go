@@ -29,7 +29,6 @@ var codes = []struct {
 	{record.ErrShort, kerr.InvalidRecord.Code},
 
 	{producer.ErrOutOfOrder, kerr.OutOfOrderSequenceNumber.Code},
-	{producer.ErrDuplicate, kerr.DuplicateSequenceNumber.Code},
 	{producer.ErrUnconfirmed, kerr.NotEnoughReplicas.Code},
 	{producer.ErrEpoch, kerr.InvalidProducerEpoch.Code},
 	{producer.ErrTxnState, kerr.InvalidTxnState.Code},

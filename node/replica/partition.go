@@ -243,7 +243,7 @@ func (p *Partition) appendIn(t *task.T, epoch int32, batches []byte, origin stor
 	} else {
 		info, err = p.log.Append(t, epoch, batches, origin)
 	}
-	if err != nil && !info.Duplicate {
+	if err != nil {
 		return info, err
 	}
 	if !info.Duplicate {
@@ -251,14 +251,14 @@ func (p *Partition) appendIn(t *task.T, epoch int32, batches []byte, origin stor
 	}
 	if info.MustSync {
 		p.syncSoon(t, info.LastOffset+1)
-		return info, err // the sync task advances the high watermark and notifies the waiters
+		return info, nil // the sync task advances the high watermark and notifies the waiters
 	}
 	if !p.advanceHighWatermark() {
 		// A concurrent append may have moved the high watermark past these batches before they were added to p.bytes.
 		// Fetches that wait for a minimum size then saw too few bytes, so they must count again.
 		p.env.purgatory.Check(&p.Appended)
 	}
-	return info, err
+	return info, nil
 }
 
 func (p *Partition) minInSync() int { return int(p.Settings().MinInsyncReplicas) }

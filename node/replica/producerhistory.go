@@ -129,9 +129,9 @@ func (p *Partition) searchHistory(t *task.T, reg partition.Registration, batch [
 	return nil
 }
 
-// searchRetried asks the ISR about a batch that seems out of order, if this replica has lost its full producer
-// snapshots and the earlier segments. It reports whether the batch is now known. If not, and a member has not
-// responded, the error is retriable.
+// searchRetried asks the ISR for a producer's last batches, if this replica may have forgotten the given one with a
+// lost snapshot and has not found it in its log. It reports whether the append should be tried again. If not, and a
+// member has not responded, the error is retriable.
 func (p *Partition) searchRetried(t *task.T, epoch int32, batch []byte) (found bool, failure error) {
 	history := storage.ProducerHistory{Log: p.log}
 	below, lacks := history.MayLack(batch)
@@ -141,7 +141,10 @@ func (p *Partition) searchRetried(t *task.T, epoch int32, batch []byte) (found b
 	p.mu.Lock()
 	isr := p.reg.ISR
 	p.mu.Unlock()
-	q := producersync.Query{Topic: p.topic, TopicID: p.key.Topic, Partition: p.key.Partition, LeaderEpoch: epoch, Offset: below}
+	h, _ := record.ParseHeader(batch) // MayLack has parsed it
+	q := producersync.Query{
+		Topic: p.topic, TopicID: p.key.Topic, Partition: p.key.Partition, LeaderEpoch: epoch, Offset: below, Excerpt: true, ProducerID: h.ProducerID,
+	}
 	for _, id := range isr {
 		if id == p.env.self {
 			continue

@@ -7,8 +7,8 @@ var (
 	// ErrOutOfOrder means a sequence gap, or a retry of a batch that is no longer known
 	// (OUT_OF_ORDER_SEQUENCE_NUMBER).
 	ErrOutOfOrder = errors.New("producer: out of order sequence number")
-	// ErrDuplicate means a duplicate of a batch so old that its offsets are forgotten (DUPLICATE_SEQUENCE_NUMBER).
-	// Clients treat it as an acknowledgement.
+	// ErrDuplicate means that a batch has the sequences of one that is too old to be remembered. Clients never get
+	// this error, because they take DUPLICATE_SEQUENCE_NUMBER for an acknowledgement; see [State.Check].
 	ErrDuplicate = errors.New("producer: duplicate sequence number")
 	// ErrUnconfirmed means that the log lacks the batch that precedes this one in sequence, and that the client is
 	// about to retry that batch. The code is NOT_ENOUGH_REPLICAS, which all clients retry.

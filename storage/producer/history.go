@@ -51,6 +51,23 @@ func (s *State) Extend(other *State) {
 	}
 }
 
+// Excerpt returns a state for another replica's Extend. It has only the remembered batches of one producer that lie
+// below the given offset.
+func (s *State) Excerpt(id, below int64) *State {
+	excerpt := NewState(below)
+	if e := s.entries[id]; e != nil {
+		part := newEntry(id)
+		part.Epoch = e.Epoch
+		for _, b := range e.Batches() {
+			if b.LastOffset < below {
+				part.add(b)
+			}
+		}
+		excerpt.insert(&part)
+	}
+	return excerpt
+}
+
 func (e *Entry) extend(earlier *Entry) {
 	e.abridged = e.abridged || earlier.abridged
 	for _, b := range slices.Backward(earlier.Batches()) {
@@ -72,7 +89,7 @@ func (e *Entry) prepend(b Batch) {
 
 // SearchFrom reports whether the given append may be a retry of a batch that s does not remember. That is
 // possible because snapshots from Kafka or an earlier release keep only a producer's last batch. If ok is
-// true, the caller should read the log backwards from the returned offset, and pass what it finds to Extend.
+// true, the batch can only lie below the returned offset.
 func (s *State) SearchFrom(a *Append) (offset int64, ok bool) {
 	e := s.entries[a.ProducerID]
 	if e == nil || !e.abridged || e.n == 0 || e.Epoch != a.Epoch || !precedes(a.LastSeq, e.LastSeq()) {
@@ -87,6 +104,8 @@ func (s *State) SearchFrom(a *Append) (offset int64, ok bool) {
 
 // EndSearch ends the search that SearchFrom asked for: it records that the log has no older batches of the
 // producer.
+//
+// Deprecated: The log compares each retry with its original, and records no search in the state.
 func (s *State) EndSearch(id int64) {
 	if e := s.entries[id]; e != nil {
 		e.abridged = false
@@ -94,11 +113,15 @@ func (s *State) EndSearch(id int64) {
 }
 
 // SkippedOffsets reports whether the batches applied to s had a gap in their offsets, as compaction leaves.
+//
+// Deprecated: It served only to decide on [State.AssumeDeleted].
 func (s *State) SkippedOffsets() bool { return s.span > 1 }
 
 // AssumeDeleted makes all sequences below the given producer's last sequence count as already appended. Call
 // it when the backward search (see SearchFrom) has passed deleted batches of the producer, or compacted offsets.
 // The assumption is wrong only for a first batch that was overtaken; see CheckFirst.
+//
+// Deprecated: Sequences do not show that a batch is stored.
 func (s *State) AssumeDeleted(id int64) {
 	if e := s.entries[id]; e != nil {
 		e.run = max(e.run, min(int64(e.LastSeq())+1, runMax))

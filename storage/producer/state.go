@@ -150,9 +150,8 @@ func (s *State) sorted() []*Entry {
 // Check validates a data batch before it is appended. A batch without a producer ID always passes.
 //
 // For a duplicate of one of the producer's last five batches, Check returns the original as dup, and the
-// caller must write nothing. An older duplicate gets ErrDuplicate, which clients treat as an acknowledgement.
-// The original's offsets are then unknown, so dup is the producer's last batch, which must be committed before
-// the response is sent.
+// caller must write nothing. An older batch whose sequences were appended gets ErrDuplicate, and dup is then the
+// producer's last batch. The caller must compare it with the log, because it may have other records.
 func (s *State) Check(a *Append) (dup Batch, isDup bool, err error) {
 	if a.ProducerID <= record.NoProducerID || a.Origin == Replication {
 		return Batch{}, false, nil

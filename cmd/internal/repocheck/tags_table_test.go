@@ -44,6 +44,7 @@ var privateTags = []privateTag{
 	{10020, "internal/rpc/txnrpc.attemptTag", at("WriteTxnMarkers request topic"), "Lets a leader refuse a delayed marker"},
 	{10021, "internal/rpc/producersync.stateTag", at("ListOffsets request partition", "ListOffsets response partition"), "Copies producer state"},
 	{10022, "internal/rpc/producersync.censusTag", at("ListOffsets request partition", "ListOffsets response partition"), "The producers that have not expired"},
+	{10023, "internal/rpc/producersync.excerptTag", at("ListOffsets request partition", "ListOffsets response partition"), "The last batches of one producer"},
 	{10024, "internal/rpc/txnrpc.openOnlyTag", requests("DescribeProducers"), "Lists only the producers with an open transaction"},
 	{10030, "quorum.processTag", both(quorumAPIs...), "The sender's process and its committed metadata history"},
 	{10031, "quorum.catchingUpTag", at("Fetch request", "Vote response"), "The voter is still catching up"},

@@ -147,24 +147,25 @@ func (w *writer) next() {
 }
 
 // retry resends an acknowledged batch. The broker must answer any of the last five with its original offset,
-// and recognize an older one as a duplicate.
+// and an older one too if it still has the original. Otherwise it answers as Kafka does.
 func (w *writer) retry() {
 	back := w.Rand.IntN(min(8, len(w.acked)))
 	old := w.acked[len(w.acked)-1-back]
 	code, offset := w.produce(old.bytes)
-	if code == 0 && offset != old.offset || code > 0 && (back < 5 || !is(code, kerr.DuplicateSequenceNumber)) && w.knowsProducer() {
+	mayBeGone := old.offset < w.deletedBelow || w.Run.Tiers != nil
+	unproven := back >= 5 && mayBeGone && is(code, kerr.OutOfOrderSequenceNumber)
+	if code == 0 && offset != old.offset || code > 0 && !unproven && w.knowsProducer() {
 		w.failf(checker.ProducerStateMatchesLog, "the retry of the batch at offset %d returns %s and offset %d", old.offset, client.CodeName(code), offset)
 	}
 }
 
 // reuse sends other records under the first sequence of an acknowledged batch, as Sarama can. Kafka refuses them as out
-// of order. Clients take DUPLICATE_SEQUENCE_NUMBER for success, so the broker may return it only if it cannot compare
-// the records with the original, which it has deleted or may have evicted.
+// of order. Clients take DUPLICATE_SEQUENCE_NUMBER for success.
 func (w *writer) reuse() {
 	old, spec := w.acked[max(0, len(w.acked)-1-w.Rand.IntN(8))], w.spec
 	spec.BaseSequence = int32(binary.BigEndian.Uint32(old.bytes[53:]))
 	code, _ := w.produce(w.batch(spec, int32(old.bytes[60])%3+1))
-	if code == 0 || is(code, kerr.DuplicateSequenceNumber) && old.offset >= w.deletedBelow && w.Run.Tiers == nil {
+	if code == 0 || is(code, kerr.DuplicateSequenceNumber) {
 		w.failf(checker.SequencesContiguous, "other records under the sequence of offset %d get %s", old.offset, client.CodeName(code))
 	}
 }

@@ -11,13 +11,6 @@ import (
 // its response have their own tag.
 const CensusOffset = -1
 
-func (q Query) tag() uint32 {
-	if q.Offset == CensusOffset {
-		return censusTag
-	}
-	return stateTag
-}
-
 // respondCensus is Respond for a census.
 func respondCensus(log *storage.Log, out *kmsg.ListOffsetsResponseTopicPartition) int {
 	var value []byte

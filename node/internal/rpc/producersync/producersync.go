@@ -5,7 +5,8 @@
 // There the field holds the output of [producer.State.Encode], or is empty if the requester should retry.
 // Kafka and earlier releases ignore the field, and the requester then continues without the state.
 //
-// In the same way, a follower asks its leader which producers have not expired; see [CensusOffset].
+// In the same way, a follower asks its leader which producers have not expired; see [CensusOffset]. And a leader asks
+// for the last batches of one producer, with its int64 ID after the offset; see [Query.Excerpt].
 package producersync
 
 import (
@@ -22,8 +23,9 @@ import (
 )
 
 const (
-	stateTag  = 10021
-	censusTag = 10022
+	stateTag   = 10021
+	censusTag  = 10022
+	excerptTag = 10023
 	// ResponseBytes is the budget for encoded producer state in one response. Once it is used up, no further
 	// partition's state is added.
 	ResponseBytes = 8 << 20
@@ -48,6 +50,20 @@ type Query struct {
 	TopicID                [16]byte
 	Partition, LeaderEpoch int32
 	Offset                 int64
+	// Excerpt asks only for the [storage.ProducerHistory.Excerpt] of ProducerID. Offset is then the leader's high
+	// watermark. Such a query and its response have their own tag, which Seedlog up to 0.5.0 ignores.
+	Excerpt    bool
+	ProducerID int64
+}
+
+func (q Query) tag() uint32 {
+	switch {
+	case q.Excerpt:
+		return excerptTag
+	case q.Offset == CensusOffset:
+		return censusTag
+	}
+	return stateTag
 }
 
 // Request returns the ListOffsets request that carries the queries. self is the sending broker's ID.
@@ -57,7 +73,11 @@ func Request(self int32, queries ...Query) *kmsg.ListOffsetsRequest {
 	for _, q := range queries {
 		p := kmsg.NewListOffsetsRequestTopicPartition()
 		p.Partition, p.CurrentLeaderEpoch, p.Timestamp = q.Partition, q.LeaderEpoch, earliestTimestamp
-		p.UnknownTags.Set(q.tag(), binary.BigEndian.AppendUint64(q.TopicID[:], uint64(q.Offset)))
+		value := binary.BigEndian.AppendUint64(q.TopicID[:], uint64(q.Offset))
+		if q.Excerpt {
+			value = binary.BigEndian.AppendUint64(value, uint64(q.ProducerID))
+		}
+		p.UnknownTags.Set(q.tag(), value)
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != q.Topic {
 			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: q.Topic})
 		}
@@ -83,10 +103,15 @@ func Asked(p *kmsg.ListOffsetsRequestTopicPartition) (q Query, ok bool) {
 	if !ok {
 		b, _ = field(&p.UnknownTags, censusTag)
 	}
+	if excerpt, _ := field(&p.UnknownTags, excerptTag); len(excerpt) == 32 {
+		b, q.Excerpt, q.ProducerID = excerpt[:24], true, int64(binary.BigEndian.Uint64(excerpt[24:]))
+	}
 	if len(b) != 24 {
 		return q, false
 	}
-	return Query{TopicID: [16]byte(b), Partition: p.Partition, LeaderEpoch: p.CurrentLeaderEpoch, Offset: int64(binary.BigEndian.Uint64(b[16:]))}, true
+	q.TopicID, q.Offset = [16]byte(b), int64(binary.BigEndian.Uint64(b[16:]))
+	q.Partition, q.LeaderEpoch = p.Partition, p.CurrentLeaderEpoch
+	return q, true
 }
 
 // Only reports whether topic contains only producer state queries: it has at least one partition, and each
@@ -103,11 +128,14 @@ func Only(topic *kmsg.ListOffsetsRequestTopic) bool {
 // Respond adds the log's producer state to a response, and returns the size of the encoded state. If log is
 // nil, the response tells the requester to retry.
 func (q Query) Respond(t *task.T, log *storage.Log, out *kmsg.ListOffsetsResponseTopicPartition) int {
-	if q.Offset == CensusOffset {
+	if q.tag() == censusTag {
 		return respondCensus(log, out)
 	}
 	var value []byte
-	if log != nil {
+	if log != nil && q.Excerpt {
+		state := storage.ProducerHistory{Log: log}.Excerpt(q.ProducerID, q.Offset)
+		value = state.Encode(state.End())
+	} else if log != nil {
 		state, err := storage.ProducerHistory{Log: log}.Export(t, q.Offset)
 		if err == nil && state != nil {
 			value = state.Encode(state.End())
@@ -116,7 +144,7 @@ func (q Query) Respond(t *task.T, log *storage.Log, out *kmsg.ListOffsetsRespons
 			return 0
 		}
 	}
-	out.UnknownTags.Set(stateTag, value)
+	out.UnknownTags.Set(q.tag(), value)
 	return len(value)
 }
 

@@ -10,7 +10,7 @@ import (
 var Scenarios = []harness.Scenario{
 	{Name: "high-watermark", Doc: "with the leader at offset 5 and followers at 5 and 4, the high watermark is 4", Run: highWatermarkExample},
 	{Name: "acks-table", Doc: "five combinations of acks and min.insync.replicas give the specified results", Run: acksTable},
-	{Name: "uncommitted-duplicate", Doc: "DUPLICATE_SEQUENCE_NUMBER waits until the batch is committed", Run: uncommittedDuplicate},
+	{Name: "uncommitted-duplicate", Doc: "the response to an old retry waits until the batch is committed", Run: uncommittedDuplicate},
 	{Name: "overtaken-first-batch", Doc: "KAFKA-15591: later batches of a new producer do not lock out its first", Run: overtakenFirstBatch},
 	{Name: "gap-at-replaced-leader", Doc: "a leader that was replaced unknowingly reports no sequence gap", Run: gapAtReplacedLeader},
 	{Name: "gap-with-old-timestamps", Doc: "old record timestamps do not let a producer skip a sequence in a compacted topic", Run: gapWithOldTimestamps},

@@ -55,13 +55,14 @@ func (s sequencer) sendEight(node int32, acks int16) {
 	}
 }
 
-// retryEight resends the sequences 0 to 7, and expects the leader to recognize them as duplicates. A leader
-// remembers the offsets of only the last five batches, so the first three get DUPLICATE_SEQUENCE_NUMBER.
+// retryEight resends the sequences 0 to 7, and expects their original offsets. A leader remembers only the last five
+// batches. If it no longer has the segment of the first three, it cannot compare them and must refuse them.
 func (s sequencer) retryEight(node int32) {
 	s.AwaitLeader(s.topic, node)
+	first := s.Node(node).Incarnation().Node.Replicas()[0].Log().Segments()[0].BaseOffset
 	for sequence := range int32(8) {
-		if sequence < 3 {
-			s.send(node, -1, sequence, kerr.DuplicateSequenceNumber)
+		if sequence < 3 && int64(sequence) < first {
+			s.send(node, -1, sequence, kerr.OutOfOrderSequenceNumber)
 		} else {
 			s.send(node, -1, sequence, nil)
 		}
@@ -212,7 +213,11 @@ func retriesAfterLostSnapshots(r *harness.Run) {
 		s.Stop(4)
 		s.restartWithout(5, ".producers") // the remaining .snapshot file has only the producer's last batch
 		s.AwaitLeader(s.topic, 5)
-		s.send(5, -1, 4, kerr.DuplicateSequenceNumber)
+		s.send(5, -1, 4, kerr.OutOfOrderSequenceNumber) // its segment is deleted
+		s.Start(4)
+		s.AwaitISR(s.topic, 2)
+		s.Wait(time.Second)
+		s.retryEight(5) // node 4 remembers the last five
 	})
 }
 

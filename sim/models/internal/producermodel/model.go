@@ -235,7 +235,7 @@ func (m *machine) transfer() {
 }
 
 // retryAfterKafkaSnapshot retries any batch of a producer's epoch on a state from Kafka's snapshot, which has only the
-// last one. The search of the log must make it a duplicate, also if the log has lost the batch to retention.
+// last one. The state must ask for a search, and another replica's batches must make it a duplicate.
 func (m *machine) retryAfterKafkaSnapshot() {
 	_, batches := m.epoch(model.Pick(m.t, "pid", pids))
 	s, err := producer.Restore(m.end, m.s.Snapshot(), m.now)
@@ -247,18 +247,13 @@ func (m *machine) retryAfterKafkaSnapshot() {
 	s.Upgrade(m.now)
 	retry := *model.Pick(m.t, "batch", batches)
 	if from, search := s.SearchFrom(&retry); search {
-		older, wrapped := producer.NewState(0), retry.FirstSeq > batches[len(batches)-1].LastSeq
+		older := producer.NewState(0)
 		for _, b := range batches {
 			if b.LastOffset <= from {
 				older.Apply(b)
 			}
 		}
-		if !wrapped && m.t.OneIn(3, "deleted") {
-			s.AssumeDeleted(retry.ProducerID)
-		} else {
-			s.Extend(older)
-		}
-		s.EndSearch(retry.ProducerID)
+		s.Extend(older)
 	}
 	_, again := s.SearchFrom(&retry)
 	if _, isDup, err := s.Check(&retry); again || !isDup && !errors.Is(err, producer.ErrDuplicate) {
@@ -283,7 +278,7 @@ func (m *machine) checkGap() {
 		m.t.Fatalf("DeferGap is wrong after %+v, for an epoch that starts at %d", *last, epochStart)
 	}
 	s.SetEnd(m.end + 5)
-	if !s.SkippedOffsets() || s.MayFollowCompacted(&a, -1) || s.MayFollowCompacted(last, 1<<40) || s.MayFollowCompacted(&a, 1<<40) != (m.open(a.ProducerID) < 0) {
+	if s.MayFollowCompacted(&a, -1) || s.MayFollowCompacted(last, 1<<40) || s.MayFollowCompacted(&a, 1<<40) != (m.open(a.ProducerID) < 0) {
 		m.t.Fatalf("MayFollowCompacted is wrong after %+v", *last)
 	}
 }

@@ -15,8 +15,8 @@ var recordsAllowed = []allowance{
 		"Both reject the malformed batch. Kafka's code comes from an unhandled exception."},
 	{"Produce v9: recent repeat*", "*LogAppendTime: seedlog=set:false kafka=set:true",
 		"The protocol specifies -1 for CreateTime topics. Kafka returns the batch's max timestamp for a retry."},
-	{"Produce v9: old repeat", "*ErrorCode: seedlog=DUPLICATE_SEQUENCE_NUMBER kafka=OUT_OF_ORDER_SEQUENCE_NUMBER",
-		"Seedlog knows that the batch is stored, so the producer can continue. See decision 3 in docs/decisions."},
+	{"Produce v9: old repeat", "*ErrorCode: seedlog=NONE kafka=OUT_OF_ORDER_SEQUENCE_NUMBER",
+		"Seedlog finds an equal batch in the log, so the producer can continue. See decision 3 in docs/decisions."},
 }
 
 func produceAndFetch(p *pair) {

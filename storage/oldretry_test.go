@@ -7,11 +7,12 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/storage/producer"
+	"seedlog/storage/record"
 )
 
-// A producer retries a batch that compaction has removed. The retry must not get OUT_OF_ORDER_SEQUENCE_NUMBER:
-// the Java client would then resend the batch in a new epoch, and the batch would be stored a second time.
-func TestARetryOfACompactedBatchIsADuplicate(t *testing.T) {
+// A producer retries a batch that compaction has removed. Without a snapshot that remembers the batch, nothing shows
+// that it had the same records.
+func TestARetryOfACompactedBatchIsADuplicateIfItIsRemembered(t *testing.T) {
 	for _, replayed := range []bool{false, true} {
 		m := newMachine(t, 1)
 		m.boot(func(t *task.T, env Env) {
@@ -34,7 +35,7 @@ func TestARetryOfACompactedBatchIsADuplicate(t *testing.T) {
 			want := error(nil) // compaction keeps the headers of the batches that the producer state has
 			if !replayed {
 				restartWithout(".producers")
-				want = producer.ErrDuplicate
+				want = producer.ErrOutOfOrder
 			}
 			if compactNow(t, l); replayed { // rebuild the producer state from the compacted log alone, as a replica that copies the log must
 				restartWithout(".snapshot")
@@ -46,7 +47,7 @@ func TestARetryOfACompactedBatchIsADuplicate(t *testing.T) {
 	}
 }
 
-// Sarama takes DUPLICATE_SEQUENCE_NUMBER for success, and can give used sequences to new records.
+// Sarama can give used sequences to new records.
 func TestAnOldSequenceWithOtherRecordsIsOutOfOrder(t *testing.T) {
 	for _, between := range []int32{0, 3, 200} {
 		newMachine(t, 1).boot(func(t *task.T, env Env) {
@@ -62,9 +63,64 @@ func TestAnOldSequenceWithOtherRecordsIsOutOfOrder(t *testing.T) {
 				}
 			}
 			for sequence := range int32(3) {
-				ensure(errors.Is(send(7, sequence, "a=1"), producer.ErrDuplicate), "the retry of sequence %d is not recognized", sequence)
+				ensure(send(7, sequence, "a=1") == nil, "the retry of sequence %d is not recognized", sequence)
 				ensure(errors.Is(send(7, sequence, "a=2"), producer.ErrOutOfOrder), "other records are acknowledged as sequence %d", sequence)
 			}
+		})
+	}
+}
+
+func TestAnOldSequenceIsAcknowledgedOnlyWithItsOriginal(t *testing.T) {
+	nothing := func(*task.T, *Log) {}
+	deleteAll := func(t *task.T, l *Log) {
+		l.SetHighWatermark(l.LogEndOffset())
+		must(l.DeleteRecords(t, -1))
+	}
+	for name, c := range map[string]struct {
+		cfg            Config
+		between, after func(*task.T, *Log) // run after the first batch, and after the last
+		found          bool
+	}{
+		"staged":               {Config{FlushMessages: 1}, nothing, nothing, true},
+		"in an older segment":  {Config{}, func(t *task.T, l *Log) { writeProduced(t, l, 0, "p | p p | p") }, nothing, true},
+		"with an append time":  {Config{TimestampType: LogAppendTime}, nothing, nothing, true},
+		"below the log start":  {Config{}, nothing, deleteAll, true},
+		"in a deleted segment": {Config{}, func(t *task.T, l *Log) { check(l.Roll(t)) }, deleteAll, false},
+		"compacted":            {Config{Compact: true}, nothing, func(t *task.T, l *Log) { sealKeyed(t, l); compactNow(t, l) }, false},
+		"behind a large batch": {Config{}, func(t *task.T, l *Log) {
+			must(l.Append(t, 0, batchOf(5000, 200, 1000, func(*record.Options) {}), Client))
+		}, nothing, true},
+		"far behind": {Config{}, func(t *task.T, l *Log) {
+			for range 20 {
+				must(l.Append(t, 0, keyedBatch(1000, func(*record.Options) {}, "b="+strings.Repeat("x", 500_000)), Client))
+			}
+		}, nothing, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			newMachine(t, 1).boot(func(t *task.T, env Env) {
+				l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, c.cfg))
+				send := func(sequence int32, timestamp int64, record string) (AppendInfo, error) {
+					return l.Stage(t, 0, keyedBatch(timestamp, idempotent(7, 0, sequence), record))
+				}
+				must(l.Append(t, 0, keyedBatch(1000, idempotent(8, 0, 0), "b=1"), Client))
+				for sequence := range int32(7) {
+					must(send(sequence, 1000, "a=1"))
+					if sequence == 0 {
+						c.between(t, l)
+					}
+				}
+				c.after(t, l)
+				info, err := send(0, 1000, "a=1")
+				if c.found {
+					ensure(err == nil && info.Duplicate && info.BaseOffset == 1, "the retry gets %+v, %v", info, err)
+				} else {
+					expectErr("the retry", err, producer.ErrOutOfOrder)
+				}
+				_, err = send(0, 1000, "a=2")
+				expectErr("another value", err, producer.ErrOutOfOrder)
+				_, err = send(0, 2000, "a=1")
+				expectErr("another timestamp", err, producer.ErrOutOfOrder)
+			})
 		})
 	}
 }
@@ -78,6 +134,7 @@ func TestARetryBelowTheFirstSegmentIsRecognizedWithAnotherReplicasState(t *testi
 			must(l.Append(t, 0, batch(sequence), Client))
 		}
 		peer := must(ProducerHistory{l}.Export(t, 3))
+		excerpt := ProducerHistory{l}.Excerpt(7, 2)
 		check(l.RestartAfter(t, RemotePrefix{End: 3, Producers: producer.Abridge(peer.FullSnapshot())}))
 
 		_, err := l.Append(t, 0, batch(1), Client)
@@ -86,7 +143,7 @@ func TestARetryBelowTheFirstSegmentIsRecognizedWithAnotherReplicasState(t *testi
 		_, lacks = ProducerHistory{l}.MayLack(batch(5))
 		ensure(!lacks, "a gap is taken for a retry")
 
-		ProducerHistory{l}.Extend(peer)
+		ProducerHistory{l}.Extend(excerpt)
 		info := must(l.Append(t, 0, batch(1), Client))
 		ensure(info.Duplicate && info.LastOffset == 1 && l.LogEndOffset() == 3, "the retry gets %+v", info)
 	})
