@@ -197,7 +197,7 @@ func (l *Log) closeClean(t *task.T) error {
 func (w *writer) untouched() bool {
 	w.mu.Lock()
 	end, settled := w.leo.offset, w.truncations == 0 && !w.namesDirty && len(w.sealedDirty) == 0
-	outdated := w.producers.Shrunk() // the snapshot would bring expired producers back
+	settled = settled && !w.producers.Shrunk() // the old snapshot would bring expired producers back
 	w.mu.Unlock()
-	return settled && !outdated && w.active().Untouched() && (end == 0 || w.folder.HasSnapshot(end))
+	return settled && w.active().Untouched() && (end == 0 || w.folder.HasSnapshot(end))
 }
