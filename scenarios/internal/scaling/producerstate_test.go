@@ -1,0 +1,103 @@
+package scaling
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock/task"
+	"seedlog/node/coord"
+	"seedlog/scenarios/client"
+)
+
+// idleProducers is the number of producers that have written one batch to the topic "crowded".
+const idleProducers dimension = "idle producers"
+
+func TestRequestsBetweenBrokersIgnoreIdleProducers(t *testing.T) {
+	gap := func(c *cluster) kmsg.Request {
+		return c.produceRequest("crowded", 1, client.BatchSpec{ProducerID: int64(c.round), BaseSequence: 5})
+	}
+	rows := []row{
+		{name: "sequence gap", code: kerr.OutOfOrderSequenceNumber.Code, request: gap, prepare: func(c *cluster) {
+			c.crowd()
+			c.produce("crowded", 1, client.BatchSpec{ProducerID: int64(c.round)})
+		}},
+		coordinatorLoad("coordinator load on the partition's follower", 1, 2),
+		coordinatorLoad("coordinator load on the partition's leader", 2, 1),
+	}
+	checkGrowth(t, rows, size{idleProducers: 200}, func(dimension) int { return 10 })
+}
+
+// crowd creates the topic "crowded", unless it exists. Its idle producers are only in a snapshot, and one more
+// producer has an open transaction.
+func (c *cluster) crowd() {
+	if c.call(createTopic("crowded", 1)).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode != 0 {
+		return
+	}
+	c.wait(period)
+	for i := range c.size[idleProducers] {
+		c.produce("crowded", 1, client.BatchSpec{ProducerID: int64(1<<32 + i)})
+	}
+	c.must(setConfig(kmsg.ConfigResourceTypeTopic, "crowded", "internal.segment.bytes", 200))
+	c.wait(period)
+	c.fill("crowded", 1, 1)
+	c.must(deleteRecords("crowded", 1))
+	c.must(setConfig(kmsg.ConfigResourceTypeTopic, "crowded", "internal.segment.bytes", 1<<20))
+	c.wait(period)
+
+	const transactional = 1 << 4
+	id := "open"
+	p := c.must(&kmsg.InitProducerIDRequest{TransactionalID: &id, TransactionTimeoutMillis: 900_000}).(*kmsg.InitProducerIDResponse)
+	c.must(&kmsg.AddPartitionsToTxnRequest{
+		TransactionalID: id, ProducerID: p.ProducerID, Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "crowded", Partitions: indexes(1)}},
+	})
+	req := c.produceRequest("crowded", 1, client.BatchSpec{ProducerID: p.ProducerID, Attributes: transactional})
+	req.TransactionID = &id
+	c.must(req)
+}
+
+// coordinatorLoad returns a row in which the transaction coordinator moves between the given brokers. It loads a
+// transaction on "crowded" that Kafka has completed, and so looks for missing markers.
+func coordinatorLoad(name string, from, to int32) row {
+	return row{name: name, request: always(electPreferred(coord.TxnTopic, 1)), prepare: func(c *cluster) {
+		c.moveCoordinator(from, to)
+		c.completeAsKafka(from)
+		c.must(reassign(coord.TxnTopic, 1, to, from))
+		c.wait(period)
+	}}
+}
+
+func (c *cluster) moveCoordinator(replicas ...int32) {
+	c.must(reassign(coord.TxnTopic, 1, replicas...))
+	c.call(electPreferred(coord.TxnTopic, 1))
+	c.wait(period)
+}
+
+// completeAsKafka writes the records of a committed transaction directly to the leader of __transaction_state.
+func (c *cluster) completeAsKafka(leader int32) {
+	now, key := c.world.Machines()[0].UnixMilli(), kmsg.TxnMetadataKey{TransactionalID: "of Kafka"}
+	value := kmsg.TxnMetadataValue{
+		ProducerID: 1 << 40, State: kmsg.TransactionStatePrepareCommit, StartTimestamp: now, LastUpdateTimestamp: now,
+		Topics: []kmsg.TxnMetadataValueTopic{{Topic: "crowded", Partitions: indexes(1)}},
+	}
+	records := []client.Record{{Timestamp: now, Key: key.AppendTo(nil), Value: value.AppendTo(nil)}}
+	value.State, value.Topics = kmsg.TransactionStateCompleteCommit, value.Topics[:0]
+	records = append(records, client.Record{Timestamp: now, Key: key.AppendTo(nil), Value: value.AppendTo(nil)})
+	batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}, records)
+	c.do(func(t *task.T) error {
+		until := t.Now().Add(time.Minute)
+		admin, err := client.Dial(t, c.net, fmt.Sprintf("b%d:9092", leader), "__admin_client", until)
+		if err != nil {
+			return err
+		}
+		defer admin.Close()
+		resp, err := admin.Call(t, client.ProduceRequest(&client.Topic{Name: coord.TxnTopic}, 0, 9, -1, batch), until)
+		if err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode)
+	})
+}
