@@ -136,6 +136,10 @@ func (m *machine) raiseHighWatermark() {
 }
 
 func (m *machine) snapshot() {
+	open := slices.DeleteFunc(m.s.Entries(), func(e producer.Entry) bool { return m.open(e.ProducerID) < 0 })
+	if got := m.s.OpenEntries(); !slices.Equal(got, open) {
+		m.t.Fatalf("the producers with an open transaction are %+v, want %+v", got, open)
+	}
 	entries, err := producer.DecodeSnapshot(m.s.Snapshot())
 	if err != nil {
 		m.t.Fatalf("%v", err)
@@ -254,10 +258,22 @@ func (m *machine) retryAfterKafkaSnapshot() {
 			}
 		}
 		s.Extend(older)
+		m.checkExcerpt(&retry)
 	}
 	_, again := s.SearchFrom(&retry)
 	if _, isDup, err := s.Check(&retry); again || !isDup && !errors.Is(err, producer.ErrDuplicate) {
 		m.t.Fatalf("the retry %+v is no duplicate: %v", retry, err)
+	}
+}
+
+// checkExcerpt checks that an excerpt has one producer, and recognizes exactly its remembered batches below the limit.
+func (m *machine) checkExcerpt(retry *producer.Append) {
+	below := model.Range(m.t, "committed", 0, m.end)
+	excerpt := m.s.Excerpt(retry.ProducerID, below)
+	original, remembered, _ := m.s.Check(retry)
+	_, isDup, _ := excerpt.Check(retry)
+	if excerpt.Len() != 1 || isDup != (remembered && original.LastOffset < below) {
+		m.t.Fatalf("the excerpt below %d has %+v, and takes %+v for a duplicate: %t", below, excerpt.Entries(), retry, isDup)
 	}
 }
 
