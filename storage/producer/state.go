@@ -91,6 +91,8 @@ type State struct {
 	// span identifies the current gapless run of applied offsets. It starts at 1, and increases each time the
 	// state skips offsets that compaction has removed.
 	span int64
+	// shrunk is set once a producer has been removed.
+	shrunk bool
 }
 
 // NewState returns the state of an empty log that starts at offset.
@@ -148,9 +150,8 @@ func (s *State) sorted() []*Entry {
 // Check validates a data batch before it is appended. A batch without a producer ID always passes.
 //
 // For a duplicate of one of the producer's last five batches, Check returns the original as dup, and the
-// caller must write nothing. An older duplicate gets ErrDuplicate, which clients treat as an acknowledgement.
-// The original's offsets are then unknown, so dup is the producer's last batch, which must be committed before
-// the response is sent.
+// caller must write nothing. An older batch whose sequences were appended gets ErrDuplicate, and dup is then the
+// producer's last batch. The caller must compare it with the log, because it may have other records.
 func (s *State) Check(a *Append) (dup Batch, isDup bool, err error) {
 	if a.ProducerID <= record.NoProducerID || a.Origin == Replication {
 		return Batch{}, false, nil
@@ -351,7 +352,11 @@ func (s *State) Expire(nowMs, expirationMs int64) int {
 	return before - len(s.entries)
 }
 
+// Shrunk reports whether s has forgotten a producer since it was created or restored.
+func (s *State) Shrunk() bool { return s.shrunk }
+
 func (s *State) remove(id int64) {
+	s.shrunk = true
 	delete(s.entries, id)
 	delete(s.refusals, id)
 	delete(s.markers, id)
