@@ -28,7 +28,7 @@ func TestRequestsBetweenBrokersIgnoreIdleProducers(t *testing.T) {
 		coordinatorLoad("coordinator load on the partition's follower", 1, 2),
 		coordinatorLoad("coordinator load on the partition's leader", 2, 1),
 	}
-	checkGrowth(t, rows, size{idleProducers: 200}, func(dimension) int { return 10 })
+	checkGrowth(t, rows, size{idleProducers: 200})
 }
 
 // crowd creates the topic "crowded", unless it exists. Its idle producers are only in a snapshot, and one more
