@@ -3,7 +3,7 @@
 # With -trimpath, clones in different directories share the build cache.
 export GOFLAGS="${GOFLAGS:-} -buildvcs=false -trimpath"
 
-export LAST_RELEASE=10b03ac603ba70a4d65afed078f62d38ce165951 # 0.4.0
+export LAST_RELEASE=133931f298b159b05d16d45422ab05a747c9b772 # 0.5.0
 
 # step NAME COMMAND... runs a command and reports how long it took.
 step() {
