@@ -1,12 +1,12 @@
 package tcp
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	stdnet "net"
 	"net/netip"
+	"strings"
 	"sync"
 	"time"
 
@@ -23,6 +23,8 @@ const (
 	lookupGrace = 250 * time.Millisecond
 	// hostsMax bounds the remembered hosts.
 	hostsMax = 4096
+	// attemptDelay is how long a dial waits for one address before it also tries the next. It is Go's default.
+	attemptDelay = 300 * time.Millisecond
 )
 
 // resolver looks a host up for every dial. It uses the previous result only while the name servers are slow or
@@ -47,7 +49,7 @@ func (n *Network) LookupHost(t *task.T, host string, until clock.Instant) ([]str
 	return n.resolver.resolve(host, deadline(t, until))
 }
 
-// resolve returns the addresses of a host. A zero deadline means none.
+// resolve returns at least one address of a host, or an error. A zero deadline means none.
 func (r *resolver) resolve(host string, deadline time.Time) ([]string, error) {
 	if _, err := netip.ParseAddr(host); err == nil || host == "" {
 		return []string{host}, nil
@@ -68,7 +70,7 @@ func (r *resolver) resolve(host string, deadline time.Time) ([]string, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
-	case h.addrs != nil:
+	case len(h.addrs) > 0:
 		return h.addrs, nil
 	case h.done == done:
 		return nil, fmt.Errorf("%w: no answer for %s yet: %w", net.ErrDNS, host, net.ErrTimeout)
@@ -114,23 +116,80 @@ func (r *resolver) run(host string, h *hostState) {
 	h.err, h.done = err, nil
 }
 
-// dial connects to the first address of addr's host that accepts. The addresses share the time.
+// dial connects to the first address of addr's host that accepts. A zero deadline means none.
 func (r *resolver) dial(addr string, deadline time.Time) (stdnet.Conn, error) {
 	host, port, err := stdnet.SplitHostPort(addr)
 	if err != nil {
 		return nil, err
 	}
 	ips, err := r.resolve(host, deadline)
-	for i, ip := range ips {
-		d := stdnet.Dialer{Deadline: deadline}
-		if !deadline.IsZero() {
-			d.Deadline = time.Now().Add(time.Until(deadline) / time.Duration(len(ips)-i))
-		}
-		c, failure := d.Dial("tcp", stdnet.JoinHostPort(ip, port))
-		if failure == nil {
-			return c, nil
-		}
-		err = cmp.Or(err, failure)
+	if err != nil {
+		return nil, err
 	}
-	return nil, err
+	delay := attemptDelay
+	if !deadline.IsZero() {
+		delay = min(delay, time.Until(deadline)/time.Duration(len(ips))) // every address gets its turn
+	}
+	d := stdnet.Dialer{Deadline: deadline}
+	return connectFirst(alternateFamilies(ips), delay, func(ctx context.Context, ip string) (stdnet.Conn, error) {
+		return d.DialContext(ctx, "tcp", stdnet.JoinHostPort(ip, port))
+	})
+}
+
+// alternateFamilies orders the addresses so that IPv6 and IPv4 take turns. The first address stays first.
+func alternateFamilies(ips []string) (ordered []string) {
+	var preferred, other []string
+	for _, ip := range ips {
+		if strings.Contains(ip, ":") == strings.Contains(ips[0], ":") {
+			preferred = append(preferred, ip)
+		} else {
+			other = append(other, ip)
+		}
+	}
+	for i := range max(len(preferred), len(other)) {
+		if i < len(preferred) {
+			ordered = append(ordered, preferred[i])
+		}
+		if i < len(other) {
+			ordered = append(ordered, other[i])
+		}
+	}
+	return ordered
+}
+
+// connectFirst returns the first connection that succeeds, as in Happy Eyeballs (RFC 8305). It tries the next
+// address when an attempt fails or after the delay, and lets the earlier attempts go on. If all attempts fail, it
+// returns the error of the first address. ips must not be empty.
+func connectFirst(ips []string, delay time.Duration, connect func(ctx context.Context, ip string) (stdnet.Conn, error)) (stdnet.Conn, error) {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	results, errs := make(chan stdnet.Conn), make([]error, len(ips))
+	attempt := func(i int) {
+		var c stdnet.Conn
+		c, errs[i] = connect(ctx, ips[i])
+		select {
+		case results <- c: // nil after a failure
+		case <-ctx.Done():
+			if c != nil {
+				c.Close()
+			}
+		}
+	}
+	for started, failed := 0, 0; failed < len(ips); {
+		var next <-chan time.Time
+		if started < len(ips) {
+			go attempt(started)
+			started++
+			next = time.After(delay)
+		}
+		select {
+		case <-next:
+		case c := <-results:
+			if c != nil {
+				return c, nil
+			}
+			failed++
+		}
+	}
+	return nil, errs[0]
 }
