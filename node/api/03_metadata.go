@@ -26,17 +26,17 @@ import (
 	"seedlog/node/meta"
 )
 
-// autoCreateMaxMs is how long a Metadata request waits for the topics that it creates. After that they are
-// reported as unknown, and the client retries.
+// autoCreateMaxMs is how long a request waits for the controller to create a missing topic.
 const autoCreateMaxMs = 2000
 
 func (s *Service) metadata(t *task.T, r *conn.Request, req *kmsg.MetadataRequest) kmsg.Response {
 	c := callerOf(r)
-	var refused map[string]bool
-	if s.shouldCreate(req) {
-		refused = s.autoCreate(t, r, req)
-	}
 	image := s.Image()
+	var creating map[string]int16
+	if s.shouldCreate(req) {
+		creating = s.autoCreate(t, r, image, req)
+		image = s.Image()
+	}
 	listener := r.Conn.Listener()
 	resp := kmsg.NewPtrMetadataResponse()
 	defer s.hideLeaderships(r, image, resp)
@@ -75,13 +75,16 @@ func (s *Service) metadata(t *task.T, r *conn.Request, req *kmsg.MetadataRequest
 		if !k.null {
 			k.name = *requested.Topic
 		}
-		if !seen[k] {
-			seen[k] = true
-			out := s.describeRequestedTopic(c, image, requested, listener, req)
-			if refused[k.name] && out.ErrorCode == kerr.UnknownTopicOrPartition.Code {
-				out.ErrorCode = kerr.PolicyViolation.Code
-			}
-			resp.Topics = append(resp.Topics, out)
+		if seen[k] {
+			continue
+		}
+		seen[k] = true
+		if code := creating[k.name]; code != 0 && k.id == (meta.UUID{}) {
+			resp.Topics = append(resp.Topics, kmsg.MetadataResponseTopic{
+				Topic: requested.Topic, ErrorCode: code, IsInternal: isInternal(k.name), AuthorizedOperations: operationsOmitted,
+			})
+		} else {
+			resp.Topics = append(resp.Topics, s.describeRequestedTopic(c, image, requested, listener, req))
 		}
 	}
 	return resp
@@ -95,10 +98,11 @@ func (s *Service) shouldCreate(req *kmsg.MetadataRequest) bool {
 // rest.
 const autoCreateMax = 1000
 
-// autoCreate creates the requested topics that do not exist. It waits up to autoCreateMaxMs for them to
-// appear, which saves the client a retry. It returns the names that a topic policy has refused.
-func (s *Service) autoCreate(t *task.T, r *conn.Request, req *kmsg.MetadataRequest) (refused map[string]bool) {
-	image := s.Image()
+// autoCreate creates the requested topics that image lacks, and returns the error code to report for each.
+//
+// As in Kafka, a topic that was just created is still reported as unknown. Its leaders may not know it yet, and
+// would drop records with acks=0. They learn of it while the client backs off.
+func (s *Service) autoCreate(t *task.T, r *conn.Request, image *meta.Image, req *kmsg.MetadataRequest) (codes map[string]int16) {
 	var missing []string
 	seen := make(map[string]bool)
 	for _, topic := range req.Topics {

@@ -21,8 +21,8 @@ import (
 func (s *Service) CreateMissing(t *task.T, names []string) { s.createMissing(t, nil, names) }
 
 // createMissing is like CreateMissing, but creates the topics on behalf of the client that sent r. If r is
-// nil, it creates them on behalf of the broker. It returns the names that a topic policy has refused.
-func (s *Service) createMissing(t *task.T, r *conn.Request, names []string) (refused map[string]bool) {
+// nil, it creates them on behalf of the broker. It returns each topic's error code for a Metadata response.
+func (s *Service) createMissing(t *task.T, r *conn.Request, names []string) (codes map[string]int16) {
 	if len(names) == 0 {
 		return nil
 	}
@@ -48,14 +48,17 @@ func (s *Service) createMissing(t *task.T, r *conn.Request, names []string) (ref
 		}
 		create.Topics = append(create.Topics, topic)
 	}
-	refused = map[string]bool{}
+	codes = map[string]int16{}
 	for _, topic := range s.createImplicitly(t, r, create) {
-		refused[topic.Topic] = topic.ErrorCode == kerr.PolicyViolation.Code && topicpolicy.NamesRule(topic.ErrorMessage)
+		codes[topic.Topic] = kerr.UnknownTopicOrPartition.Code
+		if topic.ErrorCode == kerr.PolicyViolation.Code && topicpolicy.NamesRule(topic.ErrorMessage) {
+			codes[topic.Topic] = topic.ErrorCode
+		}
 		if topic.ErrorCode == kerr.InvalidReplicationFactor.Code {
 			s.warnTooFewBrokers(t.Now(), topic.Topic)
 		}
 	}
-	return refused
+	return codes
 }
 
 // createImplicitly creates topics that a request of another API needs. r is that request, or nil if the broker

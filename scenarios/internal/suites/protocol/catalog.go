@@ -9,6 +9,7 @@ var Scenarios = []harness.Scenario{
 	{Name: "idempotence", Doc: "retries of the last five batches get their original offsets, also after a crash; sequence gaps are refused", Run: idempotence},
 	{Name: "topic-settings", Doc: "invariants I31, I32: settings live as long as their topic, in the log and in snapshots", Run: topicSettings},
 	{Name: "error-codes", Doc: "requests get each error code that clients act on", Run: errorCodes},
+	{Name: "automatic-creation", Doc: "the Metadata request that creates a topic names no leaders, and the next one does", Run: automaticCreation},
 	{Name: "producer-outlives-data", Doc: "KAFKA-7190, KIP-360: a producer whose records are deleted is still known", Run: producerOutlivesData},
 	{Name: "changed-settings", Doc: "an open log applies altered topic settings", Run: changedSettings},
 	{Name: "prompt-answers", Doc: "invariant I30: a delayed request completes when its condition is met, not at its timeout", Run: promptAnswers},

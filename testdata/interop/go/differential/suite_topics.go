@@ -7,8 +7,6 @@ import (
 )
 
 var topicsAllowed = []allowance{
-	{"Metadata v12: *AllowAutoTopicCreation:true", "*ErrorCode: seedlog=NONE kafka=UNKNOWN_TOPIC_OR_PARTITION",
-		"Seedlog waits for an auto-created topic, which saves the client a retry."},
 	{"DescribeTopicPartitions v0: ResponsePartitionLimit:0", "*",
 		"Seedlog takes an unset limit as the broker's limit. Kafka returns one partition per page."},
 }
