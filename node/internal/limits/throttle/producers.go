@@ -17,11 +17,12 @@ import (
 // each request also opens a new connection for it. These are the uses of the limit, in percent, from which:
 const (
 	reportPercent     = 70 // the health report names the largest client
-	connectionPercent = 80 // connections with more than connectionIDsMax producer IDs are refused
-	ownerPercent      = 90 // the largest clients are refused
+	connectionPercent = 80 // a connection of the largest client is refused if it holds as many entries as are free
+	ownerPercent      = 90 // a client is refused if it holds as many entries as are free
 )
 
 const (
+	// connectionIDsMax is how many producer IDs a connection may use before it counts as a source of new producers.
 	connectionIDsMax = 100
 	// ownerIDsMax is how many producers a client may have without counting as a flood, however wide they write.
 	ownerIDsMax = 10
@@ -51,6 +52,7 @@ type Producers struct {
 type producerOwner struct {
 	name       string
 	added, ids int64
+	expired    int64 // the total by which added has shrunk
 	// host and clientID are those that added the majority of the entries, if any did. They lead by votes.
 	host, clientID string
 	votes          int64
@@ -66,6 +68,17 @@ type ProducerClient struct {
 	lastID      int64
 	ids         int // how often the ID of a new entry has changed
 	muteAt      clock.Instant
+	charged     *producerOwner // the owner to which the connection has last added entries
+	drainedAt   int64          // the value of charged.expired at which none of those may be left
+}
+
+// held returns a lower bound of the entries of o that c has added. It assumes that c's entries expire first, so a
+// long-lived connection is not blamed for its past.
+func (c *ProducerClient) held(o *producerOwner) int64 {
+	if c.charged != o {
+		return 0
+	}
+	return max(c.drainedAt-o.expired, 0)
 }
 
 // NewProducers returns the limiter. count returns the entries of all replicas, and must not wait.
@@ -91,14 +104,26 @@ func (p *Producers) Admit(c *ProducerClient, n int64) bool {
 	defer p.mu.Unlock()
 	limit := p.limit()
 	free := limit - p.entries.Load()
-	refuse := n > free && 100*(p.modest+n)/reservePercent > limit || c.ids > connectionIDsMax && p.reached(connectionPercent)
-	if o := p.owners[c.Owner]; o != nil && o.floods(limit) && p.reached(ownerPercent) {
-		refuse = refuse || n > free || !c.Established && o.added >= min(p.largest.added/2, free)
+	refuse := n > free && 100*(p.modest+n)/reservePercent > limit
+	if o := p.owners[c.Owner]; o != nil && o.floods(limit) {
+		refuse = refuse || n > free || p.crowdsOut(c, o, free)
 	}
 	if refuse {
 		p.throttled.Add(1)
 	}
 	return !refuse
+}
+
+// crowdsOut reports whether c or its owner holds so much that the free entries are kept for others. The caller
+// holds mu.
+func (p *Producers) crowdsOut(c *ProducerClient, o *producerOwner, free int64) bool {
+	changesIDs := c.ids > connectionIDsMax
+	if p.reached(ownerPercent) {
+		return o.added >= free && (changesIDs || !c.Established)
+	}
+	// Stopping one connection early leaves room for the other clients of its principal or host.
+	floodsAlone := changesIDs && c.held(o) >= free
+	return floodsAlone && o == p.largest && p.reached(connectionPercent)
 }
 
 // Mute returns how long to stop reading from the connection after a refusal. It is muted for at most half of the
@@ -118,7 +143,9 @@ func (p *Producers) Added(c *ProducerClient, clientID string, producerID, n int6
 	if c.lastID != producerID {
 		c.lastID, c.ids, o.ids = producerID, c.ids+1, o.ids+1
 	}
-	if o.added += n; o.added > p.largest.added {
+	c.charged, c.drainedAt = o, o.expired+c.held(o)+n
+	o.added += n
+	if o.added > p.largest.added {
 		p.largest = o
 	}
 	o.vote(c.Host, clientID[:min(len(clientID), 200)], n)
@@ -177,7 +204,9 @@ func (p *Producers) Recount() {
 	for _, name := range slices.Sorted(maps.Keys(p.owners)) {
 		o := p.owners[name]
 		if sum > entries {
-			o.added, o.ids, o.votes = o.added*entries/sum, o.ids*entries/sum, o.votes*entries/sum
+			left := o.added * entries / sum
+			o.expired += o.added - left
+			o.added, o.ids, o.votes = left, o.ids*entries/sum, o.votes*entries/sum
 		}
 		if !o.floods(p.limit()) {
 			p.modest += o.added

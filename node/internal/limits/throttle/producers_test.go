@@ -50,10 +50,10 @@ func (b *producerBroker) expect(t *testing.T, leastPercent, mostPercent int64) {
 func TestAFloodLeavesRoomForOtherClients(t *testing.T) {
 	for _, followed := range []int64{0, 2} {
 		b := newProducerBroker(0, followed)
-		for restarts := range int64(3) {
+		for _, mostPercent := range []int64{91 + followed, 96 + 2*followed, 98 + 2*followed} { // each restart forgets the flood
 			b = newProducerBroker(b.held, followed)
 			b.flood(func(int) string { return "User:a" })
-			b.expect(t, 90, 91+followed+restarts*(1+followed))
+			b.expect(t, 90, mostPercent)
 			if !b.write(&ProducerClient{Owner: "User:b"}, "ordinary") {
 				t.Errorf("another client is refused at %d entries", b.held)
 			}
@@ -121,4 +121,65 @@ func TestAnEstablishedProducerReachesNewPartitionsBesideAFlood(t *testing.T) {
 	if b.Recount(); !b.write(&ProducerClient{Owner: "User:b"}, "ordinary") || b.write(&ProducerClient{Owner: "User:a", Established: true}, "old") {
 		t.Error("above the limit, only the other client must be admitted")
 	}
+}
+
+// checkpoints has one connection use up to n new producer IDs, as a Flink job does. It returns how many are admitted.
+func (b *producerBroker) checkpoints(job *ProducerClient, n int) (done int) {
+	for done < n && b.write(job, "job") {
+		done++
+		job.Established = true
+	}
+	return done
+}
+
+func (b *producerBroker) fillTo(percent int64, owner string) {
+	for 100*b.held < percent*testLimit && b.write(&ProducerClient{Owner: owner}, "fleet") {
+	}
+}
+
+func TestAJobWithManyProducerIDsRunsBesideAFlood(t *testing.T) {
+	for _, c := range []struct {
+		name, fleet string
+		percent     int64
+		restart     bool
+		checkpoints int // each adds 0.01% of the limit
+	}{
+		{"another principal's flood", "User:fleet", 82, false, 700},
+		{"a throttled flood", "User:fleet", 90, false, 400},
+		{"a flood of the same principal", "User:job", 82, false, 700},
+		{"a flood before a restart", "User:fleet", 90, true, 400},
+		{"a large job beside a larger flood", "User:fleet", 60, false, 2900},
+	} {
+		b := newProducerBroker(0, 0)
+		b.fillTo(c.percent, c.fleet)
+		if c.restart {
+			b = newProducerBroker(b.held, 0)
+		}
+		if done := b.checkpoints(&ProducerClient{Owner: "User:job"}, c.checkpoints); done != c.checkpoints {
+			t.Errorf("%s: the job is refused after %d checkpoints, at %d entries", c.name, done, b.held)
+		}
+	}
+}
+
+func TestAConnectionIsNotBlamedForExpiredEntries(t *testing.T) {
+	b, job := newProducerBroker(0, 0), &ProducerClient{Owner: "User:a"}
+	for range 20 {
+		b.checkpoints(job, 200)
+		b.held /= 2
+		b.Recount()
+	}
+	b.fillTo(82, job.Owner)
+	if done := b.checkpoints(job, 200); done != 200 {
+		t.Errorf("the job is refused after %d checkpoints, at %d entries", done, b.held)
+	}
+}
+
+func TestAFloodOnManyLastingConnectionsLeavesRoom(t *testing.T) {
+	b, jobs := newProducerBroker(0, 0), make([]ProducerClient, 40)
+	for i := range testLimit / 5 {
+		job := &jobs[i%len(jobs)]
+		job.Owner = "User:a"
+		b.checkpoints(job, 1)
+	}
+	b.expect(t, 90, 90)
 }
