@@ -199,7 +199,10 @@ func (b *brokerRole) stop(t *task.T) {
 // probes returns the broker's health probes. Each reports the operations of one component that fail
 // repeatedly.
 func (b *brokerRole) probes() []stuck.Probe {
-	return []stuck.Probe{replica.Failures(b.replicas), b.groups.Failures, b.mirrors.Failures, b.txns.Coordinator.Failures, b.shares.state.Coordinator.Failures, b.producers.Failures}
+	return []stuck.Probe{
+		replica.Failures(b.replicas), b.groups.Failures, b.mirrors.Failures, b.txns.Coordinator.Failures, b.shares.state.Coordinator.Failures,
+		b.producers.Failures, b.producers.TransactionalIDs(b.txns.Coordinator.Size),
+	}
 }
 
 // groupAction carries out an action that the group coordinator has requested. It returns the command that

@@ -10,6 +10,8 @@ type ProducerStats struct {
 	Entries, Limit int64
 	// Throttled is the number of requests that were refused to keep Entries within Limit.
 	Throttled int64
+	// TransactionalIDs is the number of transactional IDs that the broker coordinates.
+	TransactionalIDs int64
 }
 
 func newProducerLimit(e *env, replicas *replica.Manager) *throttle.Producers {

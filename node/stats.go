@@ -77,6 +77,7 @@ func (n *Node) Stats() (s Stats, ok bool) {
 	if b := p.broker; b != nil {
 		s.Purgatory, s.Shares = b.replicas.Purgatory().Len(), b.shares.fetches.Stats()
 		s.Producers.Entries, s.Producers.Limit, s.Producers.Throttled = b.producers.Usage()
+		s.Producers.TransactionalIDs, _ = b.txns.Coordinator.Size()
 	}
 	return s, true
 }

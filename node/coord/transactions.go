@@ -49,6 +49,7 @@ type TxnEnv struct {
 type TxnCoordinator struct {
 	host[txn.Command, string]
 	replicated func(id string) bool
+	size       txnSize
 }
 
 // NewTxn returns a coordinator without shards. The second argument is the number of partitions that
@@ -58,10 +59,14 @@ func NewTxn(env TxnEnv, partitions int32) *TxnCoordinator {
 	c.init(env.RT, "transaction", env.Tasks, env.Events, partitions)
 	c.label = func(e event.Event) event.Event { return TxnShardEvent{e} }
 	c.newCore = func(_ string, epoch int32) core[txn.Command, string] {
-		return &txnCore{shard: txn.NewShard(env.Config()), env: &env, epoch: epoch}
+		return &txnCore{shard: txn.NewShard(env.Config()), env: &env, epoch: epoch, total: &c.size}
 	}
 	return c
 }
+
+// Size returns the number of transactional ids in the loaded shards, and an estimate of their memory in bytes. It
+// does not wait.
+func (c *TxnCoordinator) Size() (ids, bytes int64) { return c.size.ids.Load(), c.size.bytes.Load() }
 
 // Do passes cmd to the shard of a transactional id, and waits for the reply. The error codes are those of
 // [Coordinator.Do].

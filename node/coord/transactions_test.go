@@ -41,6 +41,9 @@ func TestMarkersWaitForTheDecisionToCommit(t *testing.T) {
 		epoch, _ := sent.Pop(w.t, clock.Never)
 		w.want("coordinator epoch", epoch, int32(2))
 		records(4)
+		w.until("only the new shard counts the id", func() bool { ids, _ := c.Size(); return ids == 1 })
+		c.Resign(0, 3)
+		w.until("no shard counts the id", func() bool { ids, bytes := c.Size(); return ids == 0 && bytes == 0 })
 	})
 }
 

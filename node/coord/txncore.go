@@ -13,6 +13,22 @@ type txnCore struct {
 	shard *txn.Shard
 	env   *TxnEnv
 	epoch int32
+
+	total      *txnSize
+	ids, bytes int64 // this shard's part of total
+}
+
+// txnSize is the sum of txn.Shard.Size over a coordinator's shards.
+type txnSize struct{ ids, bytes task.Int64 }
+
+// setSize updates this shard's part of c.total.
+func (c *txnCore) setSize(ids, bytes int64) {
+	if ids == c.ids && bytes == c.bytes {
+		return
+	}
+	c.total.ids.Add(ids - c.ids)
+	c.total.bytes.Add(bytes - c.bytes)
+	c.ids, c.bytes = ids, bytes
 }
 
 func (c *txnCore) Replay(_, _ int64, key, value []byte) error { return c.shard.Replay(key, value) }
@@ -20,13 +36,16 @@ func (c *txnCore) Replay(_, _ int64, key, value []byte) error { return c.shard.R
 // ReplayMarker does nothing: __transaction_state has no transactional records.
 func (c *txnCore) ReplayMarker(int64, bool) {}
 
-func (c *txnCore) unloaded() {}
+func (c *txnCore) unloaded() { c.setSize(0, 0) }
 
 func (c *txnCore) unserved() int64 { return c.shard.Unserved }
 
 func (c *txnCore) refresh() { c.shard.SetConfig(c.env.Config()) }
 
-func (c *txnCore) loaded(now moment) txnEffects { return c.convert(c.shard.Loaded(txn.Now(now))) }
+func (c *txnCore) loaded(now moment) txnEffects {
+	c.setSize(c.shard.Size())
+	return c.convert(c.shard.Loaded(txn.Now(now)))
+}
 
 func (c *txnCore) handle(now moment, k ticket, cmd txn.Command) txnEffects {
 	return c.convert(c.shard.Handle(txn.Ticket(k), cmd, txn.Now(now)))
@@ -37,7 +56,9 @@ func (c *txnCore) expired(now moment, id string) txnEffects {
 }
 
 func (c *txnCore) appended(now moment, _ int64) txnEffects {
-	return c.convert(c.shard.Appended(txn.Now(now)))
+	fx := c.shard.Appended(txn.Now(now))
+	c.setSize(c.shard.Size())
+	return c.convert(fx)
 }
 
 func (c *txnCore) refused(now moment, code int16) txnEffects {

@@ -14,6 +14,7 @@ type Shard struct {
 	cfg      Config
 	now      Now
 	ids      map[string]*entry
+	idBytes  int64 // the total length of the keys of ids
 	staged   *stage
 	ready    []waiter // commands whose wait for markers is over
 	pause    pause
@@ -49,6 +50,15 @@ func NewShard(cfg Config) *Shard { return &Shard{cfg: cfg, ids: map[string]*entr
 // SetConfig changes the settings. Running timers keep their deadlines.
 func (s *Shard) SetConfig(cfg Config) { s.cfg = cfg }
 
+// entryBytes is the approximate memory of an idle transactional id with its timer, apart from its name.
+const entryBytes = 400
+
+// Size returns the number of transactional ids, and an estimate of their memory in bytes.
+func (s *Shard) Size() (ids, bytes int64) {
+	ids = int64(len(s.ids))
+	return ids, ids*entryBytes + s.idBytes
+}
+
 // Replay applies one record. It is the only way in which stored state changes.
 func (s *Shard) Replay(key, value []byte) error {
 	id, m, err := decode(key, value)
@@ -59,6 +69,9 @@ func (s *Shard) Replay(key, value []byte) error {
 		return err
 	case m == nil:
 		s.takeover.replayed(id, nil, nil)
+		if s.ids[id] != nil {
+			s.idBytes -= int64(len(id))
+		}
 		delete(s.ids, id)
 	default:
 		e := s.ids[id]
@@ -66,6 +79,7 @@ func (s *Shard) Replay(key, value []byte) error {
 		if e == nil {
 			e = &entry{id: id}
 			s.ids[id] = e
+			s.idBytes += int64(len(id))
 		}
 		// Compaction may have removed the records in between, so m may complete a later transaction than e's.
 		if !e.prepared() || !m.completed() || m.producer != e.producer || m.startMs != e.startMs {

@@ -21,6 +21,7 @@ var Scenarios = []harness.Scenario{
 	{Name: "shared-memory", Doc: "requests that wait for memory get it when others complete", Run: sharedMemory},
 	{Name: "broken-frames", Doc: "incomplete requests release their memory", Run: brokenFrames},
 	{Name: "producer-ids", Doc: "KIP-98, invariant I31: producer ids are allocated in blocks, and none is issued twice", Run: producerIDs},
+	{Name: "many-transactional-ids", Doc: "transactional IDs are counted, also after a restart, and reported until they expire", Run: manyTransactionalIDs},
 	{Name: "idle-connection", Doc: "an idle connection is closed, and an active one is not", Run: idleConnection},
 	{Name: "full-listener", Doc: "a full listener is reported with its largest client, and still serves the seedlog command", Run: fullListener},
 	{Name: "missed-settings", Doc: "invariant I31: a broker that was down gets changed settings from a metadata snapshot", Run: missedSettings},

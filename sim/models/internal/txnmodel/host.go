@@ -200,6 +200,21 @@ func (h *host) checkDescriptions() {
 		}
 		h.expect("DescribeTransactions", got, x.summary())
 	}
+	h.checkSize()
+}
+
+func (h *host) checkSize() {
+	const bytesPerID = 400
+	var wantIDs, wantBytes int
+	for _, x := range h.ids {
+		if x.exists {
+			wantIDs++
+			wantBytes += bytesPerID + len(x.id)
+		}
+	}
+	ids, bytes := h.shard.Size()
+	h.expect("number of transactional ids", ids, wantIDs)
+	h.expect("their bytes", bytes, wantBytes)
 }
 
 func (h *host) checkList() {
