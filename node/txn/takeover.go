@@ -36,6 +36,8 @@ type Inspected struct {
 	Open map[Partition][]Producer
 	// Left holds the other partitions. The shard asks for each of these inspections, which run independently.
 	Left []Inspection
+	// Denied is set if a leader has refused to list a partition of Open, which then has no producers.
+	Denied bool
 }
 
 // MissingWritten reports that every partition has committed one of Effects.Missing. It has no reply.
@@ -48,6 +50,7 @@ type MissingWritten struct {
 type takeover struct {
 	decisions map[string]map[Partition]*Markers
 	loaded    bool
+	denied    bool // a partition was settled without an inspection
 }
 
 // replayed notes that the log's next record changes a transactional id from old to m. Either may be nil.
@@ -108,16 +111,17 @@ func (x *takeover) settle(s *Shard, id string, partitions []Partition) {
 	}
 }
 
-// finish stages the checked record once the last decision is settled. If the log refuses the record, the next
-// coordinator inspects again.
+// finish stages the checked record once the last decision is settled. If the log refuses the record, or a leader has
+// denied an inspection, the next coordinator inspects again.
 func (x *takeover) finish(s *Shard) {
-	if x.decisions != nil && len(x.decisions) == 0 {
+	if x.decisions != nil && len(x.decisions) == 0 && !x.denied {
 		s.staged = &stage{record: Record{Key: []byte(checkedKey)}, refused: func(int16) {}}
 	}
 }
 
 func (c Inspected) apply(s *Shard, _ Ticket) {
 	s.fx.Inspect = append(s.fx.Inspect, c.Left...)
+	s.takeover.denied = s.takeover.denied || c.Denied
 	var missing []Markers
 	var lacking []Partition
 	for _, id := range slices.Sorted(maps.Keys(s.takeover.decisions)) {

@@ -198,6 +198,20 @@ func TestACompletionAfterTheCheckedRecordIsInspected(t *testing.T) {
 	}
 }
 
+func TestADeniedInspectionIsNotRecordedAsChecked(t *testing.T) {
+	for _, denied := range []bool{false, true} {
+		k, other := kafkaHistory{producer: Producer{7, 0}}, Partition{"other", 0}
+		k.write(prepareCommit, 1, []Partition{orders[0], other})
+		k.write(completeCommit, 1, nil)
+		s, _ := loadHistory(t, k.log)
+		s.Handle(0, Inspected{Open: map[Partition][]Producer{orders[0]: nil}, Denied: denied}, Now{})
+		fx := s.Handle(0, Inspected{Open: map[Partition][]Producer{other: nil}}, Now{})
+		if recorded := fx.Record != nil; recorded == denied {
+			t.Errorf("denied: %t, recorded as checked: %t", denied, recorded)
+		}
+	}
+}
+
 func TestTheCheckedRecordNamesTheEmptyTransactionalID(t *testing.T) {
 	if id, m, err := decode([]byte(checkedKey), nil); id != "" || m != nil || err != nil {
 		t.Errorf("got %q, %v, %v", id, m, err)

@@ -29,13 +29,14 @@ func AsksOpenOnly(req *kmsg.DescribeProducersRequest) (asks bool) {
 // inspector finds the open transactions of partitions; see txn.Inspection.
 type inspector struct {
 	*Broker
-	open map[txn.Partition][]txn.Producer
+	open   map[txn.Partition][]txn.Producer
+	denied bool
 }
 
 // inspect implements coord.TxnEnv.Inspect. It asks only one leader, so that a hung broker delays no other
 // partitions. If there are several leaders, it leaves an inspection for each.
 func (b *Broker) inspect(t *task.T, in txn.Inspection) (out txn.Inspected, ok bool) {
-	x := inspector{b, map[txn.Partition][]txn.Producer{}}
+	x := &inspector{Broker: b, open: map[txn.Partition][]txn.Producer{}}
 	for pause := in.Again; len(x.open) == 0 && len(out.Left) < 2; pause = true {
 		if pause && !t.Sleep(t.Now().Add(backoffMax)) {
 			return out, false
@@ -57,16 +58,16 @@ func (b *Broker) inspect(t *task.T, in txn.Inspection) (out txn.Inspected, ok bo
 			}
 		}
 	}
-	out.Open = x.open
+	out.Open, out.Denied = x.open, x.denied
 	return out, true
 }
 
-func (x inspector) inspected(p txn.Partition) bool {
+func (x *inspector) inspected(p txn.Partition) bool {
 	_, ok := x.open[p]
 	return ok
 }
 
-func (x inspector) ask(t *task.T, d delivery) {
+func (x *inspector) ask(t *task.T, d delivery) {
 	if d.leader == x.self {
 		for _, p := range d.partitions {
 			x.readLocal(p)
@@ -89,7 +90,7 @@ func (x inspector) ask(t *task.T, d delivery) {
 	}
 }
 
-func (x inspector) readLocal(p txn.Partition) {
+func (x *inspector) readLocal(p txn.Partition) {
 	topic := x.env.Image().Topic(p.Topic)
 	if topic == nil {
 		return
@@ -104,7 +105,7 @@ func (x inspector) readLocal(p txn.Partition) {
 	}
 }
 
-func (x inspector) read(asked []txn.Partition, resp kmsg.Response) {
+func (x *inspector) read(asked []txn.Partition, resp kmsg.Response) {
 	for _, topic := range resp.(*kmsg.DescribeProducersResponse).Topics {
 		for _, result := range topic.Partitions {
 			i := slices.Index(asked, txn.Partition{Topic: topic.Topic, Index: result.Partition})
@@ -113,7 +114,9 @@ func (x inspector) read(asked []txn.Partition, resp kmsg.Response) {
 				continue
 			}
 			p := asked[i] // its name does not point into the response
-			if x.open[p] = nil; denied {
+			x.open[p] = nil
+			if denied {
+				x.denied = true
 				x.env.Events.Emit(inspectionDenied{p})
 			}
 			for _, e := range result.ActiveProducers {
