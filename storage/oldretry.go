@@ -15,8 +15,13 @@ import (
 // one after a start from Kafka's snapshot. Its sequences do not prove that it is stored, because Sarama can put
 // other records under used sequences. So the log acknowledges such a batch only if it finds an equal original.
 
-// originalSearchBytes bounds what one such batch makes the log read. Appends wait meanwhile.
-const originalSearchBytes = 8 << 20
+const (
+	// originalSearchBytes bounds what one such batch makes the log read. Appends wait meanwhile.
+	originalSearchBytes = 8 << 20
+	// originalStepBytes bounds one step of that search. A step reads forwards, so the batches before the original
+	// count against originalSearchBytes too.
+	originalStepBytes = 1 << 20
+)
 
 // mayBeOldRetry reports whether an append that the producer state has refused with the given error may repeat a
 // batch that the state does not remember.
@@ -42,11 +47,16 @@ func (w *writer) findOriginal(t *task.T, h *record.Header, batch []byte, last pr
 	s.upTo = last.LastOffset - int64(record.SubSequence(last.LastSeq, h.BaseSequence))
 	for step := int64(0); s.upTo >= segs[0].Base && !s.ended(); step = 2*step + 16 {
 		seg := segs[segment.Floor(segs, s.upTo)]
-		s.from = max(s.upTo-step, seg.Base)
 		if err := w.folder.Load(t, seg); err != nil {
 			return producer.Batch{}, err
 		}
-		err := w.folder.WalkVerified(t, seg, s.from, &s.buf, func(sc *segment.Scanner, b *segment.Batch) (bool, error) { return s.visit(t, sc, b) })
+		var err error
+		step, err = s.shorten(t, seg, min(step, s.upTo-seg.Base))
+		if err != nil {
+			return producer.Batch{}, err
+		}
+		s.from = s.upTo - step
+		err = w.folder.WalkVerified(t, seg, s.from, &s.buf, func(sc *segment.Scanner, b *segment.Batch) (bool, error) { return s.visit(t, sc, b) })
 		if err != nil {
 			return producer.Batch{}, err
 		}
@@ -71,6 +81,22 @@ type originalSearch struct {
 }
 
 func (s *originalSearch) ended() bool { return s.found || s.budget <= 0 }
+
+// shorten halves the number of offsets that the next step goes back in seg, until the offset index shows at most
+// originalStepBytes for them.
+func (s *originalSearch) shorten(t *task.T, seg *segment.Segment, step int64) (int64, error) {
+	end, err := seg.Floor(t, s.upTo, &s.buf)
+	if err != nil {
+		return 0, err
+	}
+	for ; step > 0; step /= 2 {
+		start, err := seg.Floor(t, s.upTo-step, &s.buf)
+		if err != nil || end-start <= originalStepBytes {
+			return step, err
+		}
+	}
+	return 0, nil
+}
 
 func (s *originalSearch) visit(t *task.T, sc *segment.Scanner, b *segment.Batch) (more bool, err error) {
 	h := s.header

@@ -125,6 +125,30 @@ func TestAnOldSequenceIsAcknowledgedOnlyWithItsOriginal(t *testing.T) {
 	}
 }
 
+func TestLargeBatchesBeforeTheOriginalDoNotEndTheSearch(t *testing.T) {
+	for _, c := range []struct{ bytes, before, between int }{{900_000, 20, 1}, {100_000, 100, 45}} {
+		newMachine(t, 1).boot(func(t *task.T, env Env) {
+			l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, Config{}))
+			fill := func(batches int) {
+				for range batches {
+					must(l.Append(t, 0, keyedBatch(1000, func(*record.Options) {}, "b="+strings.Repeat("x", c.bytes)), Client))
+				}
+			}
+			send := func(sequence int32) (AppendInfo, error) {
+				return l.Append(t, 0, keyedBatch(1000, idempotent(7, 0, sequence), "a=1"), Client)
+			}
+			fill(c.before)
+			must(send(0))
+			fill(c.between)
+			for sequence := range int32(5) {
+				must(send(1 + sequence))
+			}
+			info, err := send(0)
+			ensure(err == nil && info.Duplicate && info.BaseOffset == int64(c.before), "%+v: the retry gets %+v, %v", c, info, err)
+		})
+	}
+}
+
 func TestARetryBelowTheFirstSegmentIsRecognizedWithAnotherReplicasState(t *testing.T) {
 	m := newMachine(t, 1)
 	m.boot(func(t *task.T, env Env) {
