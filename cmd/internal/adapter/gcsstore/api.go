@@ -59,6 +59,7 @@ func (s *Service) newRequest(ctx context.Context, method, path, key string, quer
 	}
 	googleapi.Expand(req.URL, map[string]string{"bucket": s.bucket, "object": key})
 	req.URL.RawQuery = query.Encode()
+	req.Header.Set("User-Agent", "seedlog")
 	return req, nil
 }
 
