@@ -3,6 +3,9 @@
 # With -trimpath, clones in different directories share the build cache.
 export GOFLAGS="${GOFLAGS:-} -buildvcs=false -trimpath"
 
+# On Debian, only root has the system's programs on its PATH.
+export PATH=$PATH:/usr/sbin:/sbin
+
 export LAST_RELEASE=133931f298b159b05d16d45422ab05a747c9b772 # 0.5.0
 
 # step NAME COMMAND... runs a command and reports how long it took.

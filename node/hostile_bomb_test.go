@@ -113,7 +113,7 @@ func TestBombsTakeABoundedAmountOfMemory(t *testing.T) {
 		{record.Zstd, "gzip", 200 << 20, false, large, 12},
 		{record.Zstd, "gzip", 50 << 20, false, 0, 12},
 	} {
-		c.clients = testSize(1, c.clients)
+		c.clients = min(c.clients, testSize(6, 12)) // six bombs of 64 MiB exceed the limit below if they are held at once
 		b := bomb(t, c.codec, c.n, c.lying)
 		began := time.Now()
 		grew := peak(func() {

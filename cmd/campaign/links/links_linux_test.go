@@ -16,12 +16,12 @@ import (
 
 func newRules(nodes int) *Rules { return NewRules(nodes, rand.New(rand.NewPCG(1, 2))) }
 
-// until polls cond until it returns true, and fails the test if that takes over 30 seconds.
+// until polls cond until it returns true, and fails the test if that takes over two minutes.
 func until(t *testing.T, what string, cond func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(2 * time.Minute); !cond(); runtime.Gosched() {
 		if time.Now().After(deadline) {
-			t.Fatalf("%s: not within half a minute", what)
+			t.Fatalf("%s: not within two minutes", what)
 		}
 	}
 }

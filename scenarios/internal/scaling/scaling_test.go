@@ -96,7 +96,8 @@ func growths(base size) (list []growth) {
 func (g growth) String() string { return fmt.Sprintf("%d times the %v", g.factor, g.dimensions) }
 
 // limitPercent returns how far a cost may grow if the work is proportional to the given dimensions. It allows 1.4
-// times their growth, for names that get longer and slices that double in size. Quadratic work still exceeds that.
+// times their growth, for names that get longer and slices that double in size. Quadratic work exceeds that if
+// one dimension grows at a time. If all grow together, the limit is tight only for work that may grow with few of them.
 func (g growth) limitPercent(proportional []dimension) int64 {
 	product := int64(1)
 	for _, d := range g.dimensions {
