@@ -285,3 +285,28 @@ func TestRecordsDeletedBeforeTheirBackupAreNoLoss(t *testing.T) {
 		t.Errorf("%+v, %v", r, err)
 	}
 }
+
+// lostAnswer stores the first manifest and reports a failed precondition, as a store does when it gets a write twice.
+type lostAnswer struct {
+	objstore.Store
+	done bool
+}
+
+func (s *lostAnswer) Put(t *task.T, key string, body objstore.Source, cond objstore.Condition, until clock.Instant) (objstore.Version, error) {
+	version, err := s.Store.Put(t, key, body, cond, until)
+	if err != nil || s.done || key != (remotelog.Location{Topic: orders}).ManifestKey() {
+		return version, err
+	}
+	s.done = true
+	return "", objstore.ErrPrecondition
+}
+
+func TestARepeatedWriteOfAManifestReportsALossOnce(t *testing.T) {
+	w, store := newWorld(t, 1), new(lostAnswer)
+	segments := slices.DeleteFunc(w.store.Keys("topics/"), func(key string) bool { return !strings.HasSuffix(key, ".log") })
+	w.store.Remove(segments[0])
+	report := w.mustRestore(3, func(s *restore.Spec) { store.Store, s.Objects = s.Objects, store })
+	if !store.done || len(report.Lost) != 1 {
+		t.Errorf("the write was repeated: %t; lost: %v", store.done, report.Lost)
+	}
+}

@@ -111,6 +111,7 @@ func (r tieredRestore) restore(t *task.T, p *partition, how salvage.Spec) (resul
 		return result, err
 	}
 	p.deletedBelow, p.producers = max(p.deletedBelow, result.DeletedBelow), result.Producers
+	p.skipped, p.lost = nil, nil // this call is repeated if the write of the manifest fails
 	for _, gap := range result.Lost {
 		// Deleted records are not lost if they were neither tiered nor backed up, or have expired since.
 		held := slices.ContainsFunc(extents, func(e catalog.Extent) bool { return e.Base < gap.To && gap.From < e.End })
