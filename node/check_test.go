@@ -125,6 +125,7 @@ func TestUnsupportedMetadataIsRefusedWithoutAWrite(t *testing.T) {
 }
 
 func TestForeignFilesSurvive(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	settings := map[string]string{"log.segment.delete.delay.ms": "0"}
 	r := start(t, dir, settings, nil)

@@ -10,48 +10,65 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Clients that fetch a lot and never read do not pin the node's memory. The idle timeout closes their
-// connections.
-func TestClientsThatNeverRead(t *testing.T) {
-	clients, each := testSize(12, 60), testSize(20, 50)
-	sink := newComplaints(t)
-	r := start(t, t.TempDir(), map[string]string{"connections.max.idle.ms": "3000"}, &sink.events)
-	defer r.stop()
+// startWithLargeRecords starts a node with a short idle timeout, and with 35 MB in the topic "x".
+func startWithLargeRecords(t *testing.T, sink *events) *running {
+	r := start(t, t.TempDir(), map[string]string{"connections.max.idle.ms": "3000"}, sink)
 	r.createTopic("x", 1, nil)
 	c := r.client(kgo.DefaultProduceTopic("x"), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	defer c.Close()
 	for range 40 {
 		if err := c.ProduceSync(timeout(t), &kgo.Record{Value: make([]byte, 900<<10)}).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	c.Close()
+	return r
+}
+
+// sendWithoutReading connects clients that each send 50 requests and read no response. Two thirds of them fetch.
+func (r *running) sendWithoutReading(clients int) {
 	metadata := kmsg.NewPtrMetadataRequest()
 	metadata.Version = 9
-	grew := peak(func() {
-		for i := range clients {
-			w := r.raw()
-			var req kmsg.Request = fetchRequest(12, "x", [16]byte{}, 0)
-			if i%3 == 0 {
-				req = metadata
-			}
-			for range each {
-				b := w.frame(req)
-				_ = w.c.SetWriteDeadline(time.Now().Add(patience))
-				if _, err := w.c.Write(b); err != nil {
-					t.Logf("client %d was sent away already: %v", i, err) // the loop below counts this connection as closed
-					break
-				}
+	for i := range clients {
+		w := r.raw()
+		var req kmsg.Request = fetchRequest(12, "x", [16]byte{}, 0)
+		if i%3 == 0 {
+			req = metadata
+		}
+		for range 50 {
+			_ = w.c.SetWriteDeadline(time.Now().Add(patience))
+			if _, err := w.c.Write(w.frame(req)); err != nil {
+				r.t.Logf("client %d was sent away already: %v", i, err)
+				break
 			}
 		}
+	}
+}
+
+// Clients that fetch a lot and never read do not pin the node's memory.
+func TestClientsThatNeverRead(t *testing.T) {
+	clients := testSize(12, 60)
+	r := startWithLargeRecords(t, &newComplaints(t).events)
+	defer r.stop()
+	grew := peak(func() {
+		r.sendWithoutReading(clients)
 		// Other clients are served meanwhile.
 		r.produce("orders", "v", 10)
 		values(t, r.consume("orders", 10), "v", 10)
 	})
-	t.Logf("%d clients with %d requests each: %d MB", clients, each, grew>>20)
+	t.Logf("%d clients: %d MB", clients, grew>>20)
 	if grew > 64<<20 {
 		t.Errorf("%d clients that do not read take %d MB", clients, grew>>20)
 	}
-	// All connections are closed, whether or not their responses fit into the kernel's buffers.
+}
+
+// The node closes such connections, whether or not their responses fit into the kernel's buffers. A stalled write
+// has 30 seconds, so this test runs beside others and measures no memory.
+func TestClientsThatNeverReadAreDisconnected(t *testing.T) {
+	t.Parallel()
+	clients, sink := testSize(12, 60), newComplaints(t)
+	r := startWithLargeRecords(t, &sink.events)
+	defer r.stop()
+	r.sendWithoutReading(clients)
 	deadline := time.Now().Add(patience)
 	for gone := 0; gone < clients; {
 		if time.Now().After(deadline) {

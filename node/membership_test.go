@@ -29,6 +29,7 @@ func (c *cluster) await(what string, holds func() bool) {
 }
 
 func TestThreeNodesComeUp(t *testing.T) {
+	t.Parallel()
 	for _, static := range []bool{false, true} {
 		t.Run(fmt.Sprint("static=", static), func(t *testing.T) {
 			c := newCluster(t, 3, static, nil)
@@ -172,6 +173,7 @@ func TestACleanStopMovesLeadershipFirst(t *testing.T) {
 }
 
 func TestSeparateBrokersAndControllers(t *testing.T) {
+	t.Parallel()
 	for _, static := range []bool{false, true} {
 		t.Run(fmt.Sprint("static=", static), func(t *testing.T) {
 			c := newCluster(t, 3, static, map[string]string{"process.roles": "controller"})

@@ -37,8 +37,8 @@ const patience = 2 * time.Minute
 
 // TestMain checks for leaked goroutines. It retries, because an exiting goroutine may have to wait for a CPU.
 func TestMain(m *testing.M) {
-	// Run four tests at once even with fewer cores, because the parallel tests mostly wait for their clusters.
-	_ = flag.Set("test.parallel", "4")
+	// Run six tests at once even with fewer cores, because the parallel tests mostly wait for their clusters.
+	_ = flag.Set("test.parallel", "6")
 	code := m.Run()
 	if code == 0 {
 		err := goleak.Find()

@@ -94,6 +94,7 @@ func TestAppliesDeletionsThatTheFourthReleaseRecorded(t *testing.T) {
 // testExtendedRelease opens each archive in folder and checks its contents. It then adds records,
 // commits the open transaction, restarts the nodes and checks again.
 func testExtendedRelease(t *testing.T, folder string, port int) {
+	t.Parallel()
 	open := func(t *testing.T, name string) (dir string, settings map[string]string) {
 		dir, settings = unpackRelease(t, folder, name), secondSettings()
 		written, err := os.ReadFile(filepath.Join(dir, "written-at"))

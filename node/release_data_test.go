@@ -59,6 +59,7 @@ func releaseOffsets(group int, end int64) (offsets kadm.Offsets) {
 // Each subtest starts nodes on data that the first Seedlog release wrote, checks the data, adds to it,
 // restarts and checks again.
 func TestOpensDataOfTheFirstRelease(t *testing.T) {
+	t.Parallel()
 	settings := map[string]string{"offsets.retention.minutes": "52560000"} // 100 years, so that the archived offset commits do not expire
 	for _, name := range []string{"single", "single-killed"} {
 		t.Run(name, func(t *testing.T) {

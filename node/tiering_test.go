@@ -303,6 +303,7 @@ func TestTieringIsDisabledAndEnabledAgain(t *testing.T) {
 }
 
 func TestANewFollowerStartsFromTheStore(t *testing.T) {
+	t.Parallel()
 	for _, fromLast := range []bool{false, true} {
 		t.Run(fmt.Sprint(fromLast), func(t *testing.T) {
 			c := newTiered(t, 2, map[string]string{"follower.fetch.last.tiered.offset.enable": fmt.Sprint(fromLast)}, 1)
