@@ -108,6 +108,6 @@ func (s *Shard) complete(e *entry) {
 		m.state = completeCommit
 	}
 	m.producer, m.nextID, m.partitions = e.successor(), NoProducerID, nil
-	m.marked = s.cfg.WritesMissingMarkers && len(s.takeover.decisions[e.id]) == 0
+	m.marked = s.cfg.WritesMissingMarkers && !s.takeover.denied && len(s.takeover.decisions[e.id]) == 0
 	s.propose(e.id, &m, nil, s.retryLater(e))
 }

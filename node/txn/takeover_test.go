@@ -212,6 +212,21 @@ func TestADeniedInspectionIsNotRecordedAsChecked(t *testing.T) {
 	}
 }
 
+func TestALaterTransactionDoesNotHideADeniedInspection(t *testing.T) {
+	k, denied := kafkaHistory{producer: Producer{7, 0}}, Partition{"denied", 0}
+	k.write(prepareCommit, 1, []Partition{denied})
+	k.write(completeCommit, 1, nil)
+	s, _ := loadHistory(t, k.log)
+	s.Handle(0, Inspected{Open: map[Partition][]Producer{denied: nil}, Denied: true}, Now{})
+	for _, c := range []Command{Add{ID: id, Producer: k.producer, Partitions: orders}, End{ID: id, Producer: k.producer}, MarkersWritten{id}} {
+		k.log = append(k.log, *s.Handle(0, c, Now{}).Record)
+		s.Appended(Now{})
+	}
+	if _, fx := loadHistory(t, k.log); len(fx.Inspect) != 1 || !slices.Contains(fx.Inspect[0].Partitions, denied) {
+		t.Errorf("the next coordinator inspects %+v", fx.Inspect)
+	}
+}
+
 func TestTheCheckedRecordNamesTheEmptyTransactionalID(t *testing.T) {
 	if id, m, err := decode([]byte(checkedKey), nil); id != "" || m != nil || err != nil {
 		t.Errorf("got %q, %v, %v", id, m, err)
