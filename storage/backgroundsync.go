@@ -181,6 +181,7 @@ func (b *backgroundSync) storePoint(t *task.T, p *pendingPoint) bool {
 	if p.TailCRC, err = p.seg.TailCRC(t, p.Bytes); err != nil {
 		return false // the segment was removed or is damaged; the periodic check of all logs reports damage
 	}
+	p.Producers = p.state.Encode(p.End)
 	stored, err := b.folder.StoreSegmentPoint(t, &p.SegmentPoint, p.withdrawals)
 	if err != nil {
 		_ = b.owner.failed(t, err)

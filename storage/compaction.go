@@ -6,7 +6,6 @@ import (
 	"seedlog/clock/task"
 	"seedlog/storage/internal/cleanup"
 	"seedlog/storage/internal/cleanup/policy"
-	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/logview"
 )
 
@@ -57,7 +56,7 @@ type Compacted struct {
 // include ErrFull, ErrCorrupt and ErrInterrupted; the last is also returned when t is stopping. Call
 // [Dir.CheckpointCleanerOffsets] to keep the progress across a restart.
 func (c *Compactor) Compact(t *task.T, l *Log, keepExpired bool) (Compacted, error) {
-	v, err := withManifest(t, l)
+	v, err := claimedSnapshot(t, l)
 	if err != nil {
 		return Compacted{}, err
 	}
@@ -80,24 +79,19 @@ func (c *Compactor) Compact(t *task.T, l *Log, keepExpired bool) (Compacted, err
 			}
 		},
 	})
-	if err == nil {
-		_, err = withManifest(t, l)
-	}
 	return Compacted(done), err
 }
 
-// withManifest returns a snapshot of the log, taken while no truncation is in progress. If a compacted log has
-// no [folder.Manifest] (the list of its segments), withManifest stores one, even if the coming compaction
-// changes nothing. Recovery assumes that a log without a manifest was compacted by Kafka. It then accepts
-// every offset gap below the cleaner offset, and would overlook a lost segment.
-func withManifest(t *task.T, l *Log) (logview.Snapshot, error) {
+// claimedSnapshot returns a snapshot of the log, taken while no truncation is in progress. It first claims the folder
+// of a compacted log. Recovery would otherwise take a lost segment for a gap that Kafka's cleaner has left.
+func claimedSnapshot(t *task.T, l *Log) (logview.Snapshot, error) {
 	l.enter(t)
 	defer l.gate.Leave(t)
 	v := logView{l}.Snapshot()
-	if l.Err() != nil || !v.Settings.Compact || v.Folder.Manifest.Exists() {
+	if l.Err() != nil || !v.Settings.Compact {
 		return v, nil
 	}
-	if err := v.Folder.Manifest.Store(t, folder.Versions(v.Segments, min(v.HighWatermark, v.SyncedEnd))); err != nil {
+	if err := v.Folder.Claim(t); err != nil {
 		return v, l.failed(t, err)
 	}
 	return v, nil

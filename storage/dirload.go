@@ -9,7 +9,6 @@ import (
 	"seedlog/disk"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/recovery"
-	"seedlog/storage/internal/segment"
 )
 
 // recoverySyncs is how many more logs may wait for their syncs while others are read after a crash. A file system
@@ -249,14 +248,6 @@ func (l *Log) load(t *task.T, s recovery.Stored, opts recovery.Log) (recovery.Lo
 	log := recovery.Log{
 		Name: l.Name(), Folder: &l.folder, Settings: l.cfg.settings(), EpochsFrom: l.epochsFrom, Snapshotted: l.topic == MetadataTopic,
 		Sole: l.sole, Files: opts.Files, OnSegment: opts.OnSegment, Syncing: opts.Syncing,
-		SetAside: func(t *task.T, s *segment.Segment, r segment.Range, pos int64) error {
-			if _, err := l.folder.BeginSetAside(t, l.Dir().retiredPath(l, layout.StrayDirSuffix), l.id, s, r.From, pos); err != nil {
-				return err
-			}
-			l.folder.EndSetAside()
-			l.observe(Event{Kind: RecordsSetAside, From: r.From, Offset: r.To, Bytes: s.Size() - pos})
-			return nil
-		},
 		OnCut: func(offset, bytes int64, why error) {
 			l.observe(Event{Kind: LogCut, Offset: offset, Bytes: bytes, Err: why})
 		},

@@ -20,7 +20,6 @@ func TestATruncationToTheLogStartKeepsOnlyWhatALeaderCanConfirm(t *testing.T) {
 			if stale { // restart with an outdated epoch checkpoint, which a clean start does not compare with the batches
 				check(l.Dir().CloseClean(tk, 1))
 				m.d.WriteFile(epochs, before)
-				removeDeleted(m, l.Path())
 			} else {
 				check(l.Dir().Close(tk))
 			}

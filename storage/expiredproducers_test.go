@@ -22,7 +22,7 @@ func TestExpiredProducersStayExpiredAfterACleanRestart(t *testing.T) {
 				l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, Config{}))
 				restart := func() {
 					check(l.Dir().CloseClean(t, 1))
-					l = loadMixed(t, env, true)
+					l = loadLoss(t, env, true)
 				}
 				writeProduced(t, l, 0, "p")
 				writeProduced(t, l, 1, "1 2 3")

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"strings"
 	"testing"
 
 	"seedlog/clock/task"
@@ -151,43 +150,4 @@ func restoreFromPeer(t *testing.T, cfg Config, segment int64, alsoLost ...string
 		check(errors.Join(l.Survey(t), l.Repair(t, peersOf(peer)), l.Reload(t)))
 		expect("records", fmt.Sprint(visibleRecords(t, l)), fmt.Sprint(visibleRecords(t, peer)))
 	})
-}
-
-func TestOldFilesOverALogChangeNothing(t *testing.T) {
-	for _, old := range []string{checkpoint.LeaderEpochFile, ""} { // old copies overwrite the log's files whose names have this suffix; "" matches all files
-		for _, compact := range []bool{false, true} {
-			m, cfg := newMachine(t, 1), Config{SegmentBytes: 1000, Compact: compact}
-			write := func(epoch int32, batches int) {
-				m.boot(func(t *task.T, env Env) {
-					for _, dir := range []string{"/data/1", lossDir} {
-						l := must(openDir(t, env, dir).Open(t, "a", [16]byte{1}, 0, cfg))
-						for range batches {
-							must(l.Append(t, epoch, plainBatch(), Client))
-						}
-						check(l.Dir().CloseClean(t, 1))
-					}
-				})
-			}
-			write(0, 7)
-			backup := map[string][]byte{}
-			for _, in := range m.d.List(lossFolder) {
-				if strings.HasSuffix(in.Name, old) {
-					backup[in.Name], _ = m.d.ReadFile(lossFolder + "/" + in.Name)
-				}
-			}
-			write(2, 10)
-			write(5, 6)
-			for name, content := range backup {
-				m.d.WriteFile(lossFolder+"/"+name, content)
-			}
-			m.boot(func(t *task.T, env Env) {
-				d := openDir(t, env, lossDir)
-				d.SetCatalog(allReplicated{})
-				l, peer := must(d.Load(t, func(string, [16]byte) Config { return cfg }, nil))[0], loadReplica(t, env, 1)
-				check(errors.Join(l.Survey(t), l.Repair(t, peersOf(peer)), l.Reload(t)))
-				expect("epochs", fmt.Sprint(l.Epochs()), "[{0 0} {2 7} {5 17}]")
-				ensure(bytes.Equal(readAll(t, l, ToLogEnd), readAll(t, peer, ToLogEnd)), "the replicas differ")
-			})
-		}
-	}
 }

@@ -333,7 +333,7 @@ func (w *writer) assignEpoch(t *task.T, e int32, offset int64) error {
 
 // storeEpochs writes the given epoch cache to the leader epoch checkpoint, and then makes it the log's cache.
 func (w *writer) storeEpochs(t *task.T, next epoch.Cache) error {
-	if err := w.folder.Epochs.Write(t, &next); err != nil {
+	if err := w.folder.WriteEpochs(t, &next); err != nil {
 		return w.failed(t, err)
 	}
 	w.epochDeferred = false

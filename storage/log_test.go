@@ -210,7 +210,7 @@ func TestLateUnlinkingSparesTheSuccessor(t *testing.T) {
 		}
 		infos := must(l.env.Disk.ReadDir(tk, l.Path()))
 		for _, in := range infos {
-			if stem, _ := layout.ParseGeneration(in.Name); stem == "" && strings.HasSuffix(in.Name, layout.DeletedSuffix) {
+			if !layout.IsClaim(in.Name) && strings.HasSuffix(in.Name, layout.DeletedSuffix) {
 				panic("not unlinked: " + in.Name)
 			}
 		}

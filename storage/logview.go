@@ -29,17 +29,6 @@ func (w *writer) invalidateCleanup(t *task.T, from int64) error {
 	return nil
 }
 
-// prepareCut must be called before the segments at or above the given base offset are truncated or removed.
-func (w *writer) prepareCut(t *task.T, base int64) error {
-	if err := w.invalidateCleanup(t, base); err != nil {
-		return err
-	}
-	if err := w.folder.Manifest.Truncate(t, base); err != nil {
-		return w.failed(t, err)
-	}
-	return nil
-}
-
 // checkCleanerOffsets resets each cleaner offset that points into a log's active segment. Otherwise new
 // records there would be treated as already compacted.
 func (d *Dir) checkCleanerOffsets(t *task.T, logs []*Log) error {

@@ -295,31 +295,27 @@ func TestEachLostFileOfKafkasLogIsRebuilt(t *testing.T) {
 	}
 }
 
-// A shutdown on a full disk cannot rewrite the summaries file, so that file still lists deleted segments. The
-// log must then load without treating such a segment as missing, even if the log start checkpoint and the
-// leader epoch checkpoint are both lost.
+// A shutdown on a full disk cannot replace the summaries, and must still drop those of deleted segments.
 func TestADeletedSegmentIsNotMissedAfterBothCheckpointsAreLost(t *testing.T) {
-	const summaries = "/data/logs/t-0/segment-summaries"
-	m, cfg := newMachine(t, 1), Config{SegmentBytes: 1000, Delete: true, RetentionMs: -1, RetentionBytes: -1}
+	m, cfg := newMachine(t, 1), Config{SegmentBytes: 100 << 10, Delete: true, RetentionMs: -1, RetentionBytes: -1}
+	m.d.SetCapacity(2 << 20)
+	var start int64
 	m.boot(func(t *task.T, env Env) {
-		l := must(openDir(t, env, "/data/logs").Create(t, "t", [16]byte{1}, 0, cfg))
-		for range 3 {
-			must(l.Append(t, 1, batchOf(2, 300, t.UnixMilli(), nil), Client))
-		}
-		l.SetHighWatermark(6)
+		l := must(openWithReserve(t, env).Create(t, "a", [16]byte{1}, 0, cfg))
+		fillLog(t, l, Client)
+		l.SetHighWatermark(l.LogEndOffset())
+		check(l.Flush(t))
+		start = l.Segments()[1].BaseOffset
+		must(l.DeleteRecords(t, start))
+		fillLog(t, l, Client)
+		ensure(l.Dir().Full(), "the directory is not full")
 		check(l.Dir().CloseClean(t, 1))
 	})
-	unpruned, _ := m.d.ReadFile(summaries)
-	m.boot(func(t *task.T, env Env) {
-		l := loadTiered(t, env, cfg)
-		must(l.DeleteRecords(t, 2))
-		check(l.Dir().CloseClean(t, 1))
-	})
-	m.d.WriteFile(summaries, unpruned)
 	m.d.RemoveFile("/data/logs/log-start-offset-checkpoint")
-	m.d.RemoveFile("/data/logs/t-0/leader-epoch-checkpoint")
+	m.d.RemoveFile("/data/logs/a-0/leader-epoch-checkpoint")
 	m.boot(func(t *task.T, env Env) {
-		l := loadTiered(t, env, cfg)
-		expectThat(l.LogStartOffset() == 2 && l.LogEndOffset() == 6, l)
+		l := must(openWithReserve(t, env).Load(t, func(string, [16]byte) Config { return cfg }, nil))[0]
+		check(l.Err())
+		expect("log start", l.LogStartOffset(), start)
 	})
 }

@@ -28,7 +28,7 @@ func TestARetryOfACompactedBatchIsADuplicateIfItIsRemembered(t *testing.T) {
 						m.d.RemoveFile(lossFolder + "/" + in.Name)
 					}
 				}
-				l = loadMixed(t, env, true)
+				l = loadLoss(t, env, true)
 			}
 			check(errors.Join(send(0), send(1), send(2)))
 			sealKeyed(t, l)

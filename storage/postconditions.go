@@ -61,7 +61,7 @@ func (p postconditions) rebuilt() string {
 			return "the segments are out of order"
 		}
 	}
-	for _, e := range l.producers.Entries() {
+	for e := range l.producers.All() {
 		last, ok := e.LastBatch()
 		// A future log (the target of a move between log directories) is exempt if its log start lies inside the
 		// producer's last batch. It may not have copied that batch yet, and will restart at the batch's base offset to

@@ -104,11 +104,7 @@ func (h ProducerHistory) mergeSnapshots(t *task.T, first int64, other *producer.
 }
 
 // Census lists the log's producers. It returns nil if the log may lack unexpired ones.
-func (h ProducerHistory) Census() *producer.Census {
-	h.Log.mu.Lock()
-	defer h.Log.mu.Unlock()
-	return h.Log.producers.Census()
-}
+func (h ProducerHistory) Census() *producer.Census { return h.Log.cloneProducers().Census() }
 
 // Forget removes the producers that have expired according to the census of a log that continues this one; see
 // [producer.State.Forget]. It returns how many remain.

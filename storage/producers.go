@@ -108,10 +108,13 @@ func (l *Log) HasProducer(id int64) bool {
 }
 
 // Producers describes the producers, ascending by id (DescribeProducers).
-func (l *Log) Producers() []producer.Entry {
+func (l *Log) Producers() []producer.Entry { return l.cloneProducers().Entries() }
+
+// cloneProducers returns the producer state for work that reads all of it, and so must not hold the log's lock.
+func (l *Log) cloneProducers() *producer.State {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.producers.Entries()
+	return l.producers.Clone()
 }
 
 // OpenProducers is like Producers, but describes only those with an open transaction. Its cost does not depend

@@ -7,7 +7,6 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/storage/index"
-	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/logview"
 	"seedlog/storage/internal/segment"
 )
@@ -139,9 +138,6 @@ func (r *replacement) swap(t *task.T, allowed func() bool) (err error) {
 	if err := w.withdrawPoint(t, r.old[len(r.old)-1].Base); err != nil {
 		return err
 	}
-	if err := r.announce(t); err != nil {
-		return l.failed(t, err)
-	}
 	if allowed != nil && !allowed() {
 		return ErrInterrupted
 	}
@@ -158,29 +154,6 @@ func (r *replacement) swap(t *task.T, allowed func() bool) (err error) {
 		return l.failed(t, err)
 	}
 	return nil
-}
-
-// announcedMax limits the cost of updating the folder.Manifest, the file that lists a compacted log's
-// segments. A log with up to this many segments rewrites the manifest for each swap. A log with more has no
-// manifest until its compaction ends.
-const announcedMax = 16
-
-// announce updates the folder.Manifest, the file that lists a compacted log's segments, before the swap. A
-// crash may leave either the old segments or their replacement, so the manifest must allow both. The caller
-// holds the log's Gate.
-func (r *replacement) announce(t *task.T) error {
-	v := logView{r.l}.Snapshot()
-	end := v.Segments[segment.Floor(v.Segments, r.old[0].Base)+len(r.old)].Base
-	replaced := folder.Version{Base: r.old[0].Base, End: end, Bytes: r.draft.Written()}
-	v.Folder.Manifest.NoteEnd(replaced, r.draft.Next())
-	switch long := len(v.Segments) > announcedMax; {
-	case !v.Folder.Manifest.Exists() && (long || !v.Settings.Compact):
-		return nil
-	case long:
-		return v.Folder.Manifest.Remove(t)
-	}
-	list := folder.Versions(v.Segments, max(end, min(v.HighWatermark, v.SyncedEnd)))
-	return v.Folder.Manifest.Store(t, append(list, replaced))
 }
 
 // retire publishes the new segment to readers and deletes the old ones. A fetch response that is being sent

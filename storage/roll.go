@@ -223,8 +223,4 @@ func (w *writer) syncSnapshot(t *task.T, offset int64) error {
 }
 
 // encodeProducers returns the current producer state, encoded as a snapshot file.
-func (w *writer) encodeProducers() []byte {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.producers.FullSnapshot()
-}
+func (w *writer) encodeProducers() []byte { return w.cloneProducers().FullSnapshot() }

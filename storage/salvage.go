@@ -124,10 +124,7 @@ func Salvage(t *task.T, env Env, folder string, dryRun bool) (done []Salvaged, e
 			done = append(done, Salvaged{Damage(m.Range), m.Segment, m.Backup, m.Bytes, m.Restored, m.Cause})
 		}
 	}
-	if !dryRun && l.folder.Manifest.Exists() {
-		err = l.folder.Manifest.Remove(t) // the manifest lists the valid versions of segments; once it is gone, the log accepts outdated ones
-	}
-	return done, err
+	return done, nil
 }
 
 // skipLostSegments gives up the offsets of a log that has lost all its segments, so that it continues at its recovery

@@ -6,14 +6,16 @@ import (
 	"seedlog/clock/task"
 	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/segment"
+	"seedlog/storage/producer"
 )
 
 // pendingPoint is a [folder.SegmentPoint], a recovery point inside a segment, that is not durable yet.
 type pendingPoint struct {
 	folder.SegmentPoint
 	seg         *segment.Segment
-	covers      int64 // bytes appended since the previous point
-	indexSync   int64 // ticket for syncer.awaitIndexSync
+	state       *producer.State // becomes Producers once the log's locks are released
+	covers      int64           // bytes appended since the previous point
+	indexSync   int64           // ticket for syncer.awaitIndexSync
 	withdrawals int64
 }
 
@@ -35,7 +37,7 @@ func (w *writer) takePoint(t *task.T) *pendingPoint {
 	w.mu.Lock()
 	end := w.leo.offset
 	epoch := w.epochs.EpochFor(end - 1)
-	p.HighWatermark, p.Producers = w.hw.offset, w.producers.Encode(end)
+	p.HighWatermark, p.state = w.hw.offset, w.producers.Clone()
 	w.mu.Unlock()
 	p.Prefix = s.Prefix(end, epoch)
 	w.mu.Lock()

@@ -93,7 +93,7 @@ func putBackDerived(t *testing.T, truncated, committed string, suffixes []string
 		m.d.WriteFile(path, content)
 	}
 	m.boot(func(t *task.T, env Env) {
-		l := loadMixed(t, env, true)
+		l := loadLoss(t, env, true)
 		check(l.Err())
 		expect("producers and records", describe(t, l), want)
 	})

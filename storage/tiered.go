@@ -212,7 +212,7 @@ func (w *writer) restartAt(t *task.T, generation, uploaded int64, epochs epoch.C
 	offset := state.End()
 	epochs.TruncateFromEnd(offset)
 	epochs.TruncateFromStart(w.epochsFrom(w.LogStartOffset()))
-	if err := w.prepareCut(t, 0); err != nil {
+	if err := w.invalidateCleanup(t, 0); err != nil {
 		return err
 	}
 	end, committed := w.LogEndOffset(), w.HighWatermark()
@@ -265,7 +265,7 @@ func (w *writer) replaceHistory(t *task.T, epochs *epoch.Cache, state *producer.
 	if err := w.folder.Disk().SyncDir(t, w.folder.HeldPath()); err != nil {
 		return err
 	}
-	if err := w.folder.Epochs.Write(t, epochs); err != nil {
+	if err := w.folder.WriteEpochs(t, epochs); err != nil {
 		return err
 	}
 	return w.folder.ReplaceSnapshot(t, state.End(), state.FullSnapshot())

@@ -53,7 +53,7 @@ func (w *writer) truncateTo(t *task.T, offset int64) (err error) {
 		// drops that state too.
 		return w.truncateFully(t, cut.offset)
 	}
-	if err := w.prepareCut(t, cut.base); err != nil {
+	if err := w.invalidateCleanup(t, cut.base); err != nil {
 		return err
 	}
 	if err := w.lowerRecoveryPoint(t, cut.offset, cut.offset-1); err != nil {
@@ -226,9 +226,9 @@ func (w *writer) afterTruncation(t *task.T, end int64) error {
 	if err != nil {
 		return w.failed(t, err)
 	}
+	before := ProducerHistory{w.Log}.Census()
 	w.mu.Lock()
 	state.OnHighWatermark(w.hw.offset)
-	before := w.producers.Census()
 	state.NoteTruncated(w.producers)
 	w.producers = state
 	ProducerHistory{w.Log}.forget(before, t.UnixMilli()) // the replay has revived the producers that had expired
@@ -256,7 +256,7 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 		return err
 	}
 	reporter{w.Log}.droppingProducers(offset)
-	if err := w.prepareCut(t, 0); err != nil {
+	if err := w.invalidateCleanup(t, 0); err != nil {
 		return err
 	}
 	end, committed := w.LogEndOffset(), w.HighWatermark()

@@ -3,7 +3,6 @@ package producer
 import (
 	"encoding/binary"
 	"fmt"
-	"maps"
 	"slices"
 )
 
@@ -20,7 +19,11 @@ func (s *State) Census() *Census {
 	if s.Incomplete() {
 		return nil
 	}
-	return &Census{s.end, slices.Sorted(maps.Keys(s.entries))}
+	c := &Census{End: s.end, IDs: slices.Grow([]int64(nil), s.Len())}
+	for e := range s.entries.all() {
+		c.IDs = append(c.IDs, e.ProducerID)
+	}
+	return c
 }
 
 // Forget removes the producers that have expired in c, and returns their IDs in ascending order. c must describe
@@ -32,14 +35,10 @@ func (s *State) Forget(c *Census, idleMs int64) (ids []int64) {
 	if c == nil || c.End < s.end {
 		return nil
 	}
-	for id, e := range s.entries { //order: sorted below
-		if _, listed := slices.BinarySearch(c.IDs, id); !listed && e.TxnFirstOffset == None && e.LastTimestamp <= idleMs {
-			s.remove(id)
-			ids = append(ids, id)
-		}
-	}
-	slices.Sort(ids)
-	return ids
+	return s.removeIf(func(e *Entry) bool {
+		_, listed := slices.BinarySearch(c.IDs, e.ProducerID)
+		return !listed && e.TxnFirstOffset == None && e.LastTimestamp <= idleMs
+	})
 }
 
 // Encode returns varints: End, the number of IDs, and each ID's distance from the one before.

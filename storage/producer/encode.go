@@ -3,7 +3,6 @@ package producer
 import (
 	"encoding/binary"
 	"fmt"
-	"slices"
 )
 
 // Encode encodes all that a replay of the log would restore. Unlike a snapshot, it has the
@@ -24,8 +23,9 @@ func (s *State) Encode(end int64) (b []byte) {
 		}
 	}
 	put(end, int64(s.Len()))
-	entries := s.sorted()
-	for _, e := range entries {
+	timed := s.Incomplete()
+	for e := range s.entries.all() {
+		timed = timed || e.activeMs != 0
 		put(e.ProducerID, int64(e.Epoch), int64(e.CoordinatorEpoch), e.LastTimestamp, e.TxnFirstOffset, e.run, int64(e.n))
 		for _, x := range e.Batches() {
 			put(int64(x.LastSeq), x.LastOffset, int64(x.OffsetDelta), x.Timestamp)
@@ -35,11 +35,11 @@ func (s *State) Encode(end int64) (b []byte) {
 	for _, x := range s.unreplicated {
 		put(x.ProducerID, x.FirstOffset, x.LastOffset)
 	}
-	if !s.Incomplete() && !slices.ContainsFunc(entries, func(e *Entry) bool { return e.activeMs != 0 }) {
+	if !timed {
 		return b
 	}
 	put(s.incompleteMs)
-	for _, e := range entries {
+	for e := range s.entries.all() {
 		put(e.activeMs, int64(s.flags(e)))
 	}
 	return b

@@ -13,7 +13,7 @@ func TestEncodingKeepsRecentBatchesAndUnstableTransactions(t *testing.T) {
 	}
 	s.ApplyMarker(&Marker{ProducerID: 0, CoordinatorEpoch: 3, Offset: 14, Timestamp: 2000, Abort: true})
 	b := s.Encode(15)
-	for _, e := range s.entries {
+	for e := range s.entries.all() {
 		e.span = 0 // for this state Encode uses the older snapshot format, which omits span, so Decode returns 0
 	}
 	if got, err := Decode(b); err != nil || !reflect.DeepEqual(got, s) {

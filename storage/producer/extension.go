@@ -53,7 +53,7 @@ func (s *State) setFlags(e *Entry, flags int32) {
 func (s *State) FullSnapshot() []byte {
 	b, unusedID := make([]byte, snapshotHeaderSize, snapshotHeaderSize+2*s.Len()*snapshotEntrySize), int64(math.MaxInt64)
 	extend := func(kind int16, fields Batch) {
-		for s.entries[unusedID] != nil {
+		for s.entries.get(unusedID) != nil {
 			unusedID--
 		}
 		x := newEntry(unusedID)
@@ -61,7 +61,7 @@ func (s *State) FullSnapshot() []byte {
 		x.TxnFirstOffset = extTimeBase - min(max(fields.Timestamp, record.NoTimestamp), math.MaxInt64+extTimeBase)
 		b, unusedID = appendEntry(b, &x), unusedID-1
 	}
-	for _, e := range s.sorted() {
+	for e := range s.entries.all() {
 		b = appendEntry(b, e)
 		for i := e.n - 2; i >= 0; i-- {
 			extend(extBatch, e.batches[i])
@@ -107,8 +107,8 @@ func RestorePair(offset int64, abridged, full []byte, nowMs int64) (*State, erro
 	}
 	s.incompleteMs = max(nowMs, 1)
 	if other, err := Restore(offset, full, nowMs); err == nil {
-		for _, e := range other.sorted() {
-			if own := s.entries[e.ProducerID]; own != nil && bytes.Equal(appendEntry(nil, own), appendEntry(nil, e)) {
+		for e := range other.entries.all() {
+			if own := s.entries.edit(e.ProducerID); own != nil && bytes.Equal(appendEntry(nil, own), appendEntry(nil, e)) {
 				*own = *e
 			}
 		}
@@ -132,7 +132,7 @@ func Restore(offset int64, b []byte, nowMs int64) (*State, error) {
 			continue
 		}
 		e := decodeEntry(b)
-		if e.ProducerID < 0 || s.entries[e.ProducerID] != nil {
+		if e.ProducerID < 0 || s.entries.get(e.ProducerID) != nil {
 			return nil, fmt.Errorf("%w: producer id %d, negative or twice", ErrSnapshot, e.ProducerID)
 		}
 		last = &e
@@ -163,9 +163,13 @@ func (s *State) applyExtension(e *Entry, kind int16, fields Batch) {
 // Their idle time is unknown, so it counts from now. It also sets Entry.abridged, because the log may have
 // batches that their entries lack.
 func (s *State) Upgrade(nowMs int64) {
-	for _, e := range s.entries { //order: each is changed by itself
-		if e.activeMs == 0 {
-			e.activeMs, e.abridged = nowMs, true
+	for i := range s.entries.pages {
+		p := &s.entries.pages[i]
+		p.own()
+		for _, e := range p.entries {
+			if e.activeMs == 0 {
+				e.activeMs, e.abridged = nowMs, true
+			}
 		}
 	}
 }

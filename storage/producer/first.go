@@ -33,12 +33,13 @@ func (r refusal) holdsFor(a *Append, leaderEpoch int32) bool {
 func (s *State) NoteTruncated(old *State) {
 	lost := map[int64]refusal{}
 	for id, r := range old.refusals { //order: each is copied by itself
-		if r.leaderEpoch == anyLeader && s.entries[id] == nil {
+		if r.leaderEpoch == anyLeader && s.entries.get(id) == nil {
 			lost[id] = r
 		}
 	}
-	for id, e := range old.entries { //order: each is copied by itself
-		if first := e.batches[0]; s.entries[id] == nil && e.n > 0 && first.LastSeq >= 0 && first.LastOffset >= s.end {
+	for e := range old.entries.all() {
+		id := e.ProducerID
+		if first := e.batches[0]; s.entries.get(id) == nil && e.n > 0 && first.LastSeq >= 0 && first.LastOffset >= s.end {
 			lost[id] = refusal{leaderEpoch: anyLeader, epoch: e.Epoch, lowest: first.FirstSeq(), highest: first.FirstSeq()}
 		}
 	}
@@ -96,7 +97,7 @@ func (s *State) CheckFirst(a *Append, leaderEpoch int32, askRetry bool) error {
 //
 // The timestamp alone is not enough, because clients choose it.
 func (s *State) MayFollowCompacted(a *Append, idleMs int64) bool {
-	e := s.entries[a.ProducerID]
+	e := s.entries.get(a.ProducerID)
 	return e != nil && e.span != s.span && e.TxnFirstOffset == None && e.LastTimestamp <= idleMs &&
 		(a.Epoch > e.Epoch || e.n == 0 || precedes(e.LastSeq(), a.FirstSeq))
 }

@@ -17,7 +17,7 @@ type gaps struct {
 // OUT_OF_ORDER_SEQUENCE_NUMBER. epochStart is the offset at which leaderEpoch began. It never does so for a
 // batch that reuses stored sequences, because no retry can make that batch fit.
 func (s *State) DeferGap(a *Append, leaderEpoch int32, epochStart int64) bool {
-	if e := s.entries[a.ProducerID]; e != nil {
+	if e := s.entries.get(a.ProducerID); e != nil {
 		_, refused := s.refusals[a.ProducerID]
 		if last, ok := e.LastBatch(); s.Reuses(a) || ok && !refused && last.LastOffset >= epochStart {
 			return false
@@ -28,7 +28,7 @@ func (s *State) DeferGap(a *Append, leaderEpoch int32, epochStart int64) bool {
 
 // Reuses reports whether a batch begins at a sequence that its producer has already stored.
 func (s *State) Reuses(a *Append) bool {
-	e := s.entries[a.ProducerID]
+	e := s.entries.get(a.ProducerID)
 	if e == nil {
 		return false
 	}

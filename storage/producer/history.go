@@ -26,9 +26,9 @@ func (s *State) Incomplete() bool { return s.incompleteMs != 0 }
 // forever.
 func (s *State) Merge(other *State) {
 	s.Extend(other)
-	for _, shared := range other.sorted() {
+	for shared := range other.entries.all() {
 		e := *shared
-		if last, _ := e.LastBatch(); s.entries[e.ProducerID] == nil && last.LastOffset < s.end {
+		if last, _ := e.LastBatch(); s.entries.get(e.ProducerID) == nil && last.LastOffset < s.end {
 			latest := e.span == other.span && other.end >= s.end
 			e.TxnFirstOffset, e.span = None, 0
 			if latest {
@@ -43,8 +43,8 @@ func (s *State) Merge(other *State) {
 // Extend adds older batches to the producers that s already knows. It takes them from another state of the
 // same log.
 func (s *State) Extend(other *State) {
-	for id, earlier := range other.entries { //order: each is changed by itself
-		e := s.entries[id]
+	for earlier := range other.entries.all() {
+		e := s.entries.edit(earlier.ProducerID)
 		if last, ok := earlier.LastBatch(); ok && e != nil && e.Epoch == earlier.Epoch && last.LastOffset < s.end {
 			e.extend(earlier)
 		}
@@ -55,7 +55,7 @@ func (s *State) Extend(other *State) {
 // below the given offset.
 func (s *State) Excerpt(id, below int64) *State {
 	excerpt := NewState(below)
-	if e := s.entries[id]; e != nil {
+	if e := s.entries.get(id); e != nil {
 		part := newEntry(id)
 		part.Epoch = e.Epoch
 		for _, b := range e.Batches() {
@@ -91,7 +91,7 @@ func (e *Entry) prepend(b Batch) {
 // possible because snapshots from Kafka or an earlier release keep only a producer's last batch. If ok is
 // true, the batch can only lie below the returned offset.
 func (s *State) SearchFrom(a *Append) (offset int64, ok bool) {
-	e := s.entries[a.ProducerID]
+	e := s.entries.get(a.ProducerID)
 	if e == nil || !e.abridged || e.n == 0 || e.Epoch != a.Epoch || !precedes(a.LastSeq, e.LastSeq()) {
 		return None, false
 	}
@@ -107,7 +107,7 @@ func (s *State) SearchFrom(a *Append) (offset int64, ok bool) {
 //
 // Deprecated: The log compares each retry with its original, and records no search in the state.
 func (s *State) EndSearch(id int64) {
-	if e := s.entries[id]; e != nil {
+	if e := s.entries.edit(id); e != nil {
 		e.abridged = false
 	}
 }
@@ -123,7 +123,7 @@ func (s *State) SkippedOffsets() bool { return s.span > 1 }
 //
 // Deprecated: Sequences do not show that a batch is stored.
 func (s *State) AssumeDeleted(id int64) {
-	if e := s.entries[id]; e != nil {
+	if e := s.entries.edit(id); e != nil {
 		e.run = max(e.run, min(int64(e.LastSeq())+1, runMax))
 	}
 }

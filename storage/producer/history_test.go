@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"reflect"
+	"slices"
 	"testing"
 
 	"seedlog/storage/record"
@@ -30,7 +31,7 @@ func TestFullSnapshotKeepsAllAndReadsAsKafkas(t *testing.T) {
 	s := wrote(wrote(NewWithoutHistory(1, dayMs), math.MaxInt64, 0, 2), 7, 0, 8)
 	s.ApplyMarker(&Marker{ProducerID: 7, Offset: 8, Timestamp: 10 * dayMs})
 	full := s.FullSnapshot()
-	if got, err := Restore(9, full, 20*dayMs); err != nil || !reflect.DeepEqual(got.sorted(), s.sorted()) || !got.Incomplete() {
+	if got, err := Restore(9, full, 20*dayMs); err != nil || !reflect.DeepEqual(slices.Collect(got.entries.all()), slices.Collect(s.entries.all())) || !got.Incomplete() {
 		t.Errorf("restored %+v, %v", got, err)
 	}
 	if got, err := Decode(s.Encode(9)); err != nil || !bytes.Equal(got.FullSnapshot(), full) {
@@ -50,7 +51,7 @@ func TestFullSnapshotOfAnotherHistoryIsNotBelieved(t *testing.T) {
 	s := wrote(NewState(0), 7, 0, 3)
 	for _, full := range [][]byte{nil, s.FullSnapshot()[:60], wrote(NewState(0), 7, 0, 8).FullSnapshot()} {
 		got, err := RestorePair(3, s.Snapshot(), full, dayMs)
-		if err != nil || !got.Incomplete() || got.entries[7].n != 1 || got.entries[7].LastSeq() != 2 {
+		if err != nil || !got.Incomplete() || got.entries.get(7).n != 1 || got.entries.get(7).LastSeq() != 2 {
 			t.Errorf("with %d bytes: %+v, %v", len(full), got, err)
 		}
 	}

@@ -135,7 +135,7 @@ func (s *State) Load(offset int64, entries []Entry, nowMs, expirationMs int64) {
 
 // insert adds a producer from a snapshot to the state, along with its open transaction if it has one.
 func (s *State) insert(e *Entry) {
-	s.entries[e.ProducerID] = e
+	s.entries.put(e)
 	if e.TxnFirstOffset != None {
 		s.ongoing = insertTxn(s.ongoing, Txn{ProducerID: e.ProducerID, FirstOffset: e.TxnFirstOffset, LastOffset: None})
 	}

@@ -1,8 +1,8 @@
 package producer
 
 import (
-	"cmp"
 	"fmt"
+	"iter"
 	"math"
 	"slices"
 
@@ -76,7 +76,7 @@ type Completed struct {
 
 // State is the producer state of one partition. It is not safe for concurrent use.
 type State struct {
-	entries map[int64]*Entry
+	entries table
 	// The field "ongoing" lists the open transactions. The field "unreplicated" lists the completed ones whose
 	// marker is at or above the high watermark. Both are sorted by first offset.
 	ongoing      []Txn
@@ -97,7 +97,16 @@ type State struct {
 
 // NewState returns the state of an empty log that starts at offset.
 func NewState(offset int64) *State {
-	return &State{entries: map[int64]*Entry{}, end: offset, span: 1}
+	return &State{end: offset, span: 1}
+}
+
+// Clone returns a copy that another task may read while s changes. It copies no entries, so its cost is a small
+// fraction of reading them. The copy has what [State.Encode] keeps, and no pending verifications or refusals.
+func (s *State) Clone() *State {
+	return &State{
+		entries: s.entries.clone(), ongoing: slices.Clone(s.ongoing), unreplicated: slices.Clone(s.unreplicated),
+		end: s.end, nowMs: s.nowMs, incompleteMs: s.incompleteMs, span: s.span, shrunk: s.shrunk,
+	}
 }
 
 // End returns the offset below which the state covers the log. A producer snapshot's file is named after this
@@ -119,31 +128,25 @@ func (s *State) SetEnd(end int64) {
 func (s *State) SetClock(nowMs int64) { s.nowMs = nowMs }
 
 // Len is the number of producers.
-func (s *State) Len() int { return len(s.entries) }
+func (s *State) Len() int { return s.entries.len }
 
-// Entry returns the state of a producer. The pointer is valid until the next change.
+// Entry returns the state of a producer. The pointer is valid until the next change, and only for reading.
 func (s *State) Entry(id int64) (*Entry, bool) {
-	e, ok := s.entries[id]
-	return e, ok
+	e := s.entries.get(id)
+	return e, e != nil
 }
+
+// All yields the producers, sorted by ID. The caller must change neither them nor s.
+func (s *State) All() iter.Seq[*Entry] { return s.entries.all() }
 
 // Entries returns a copy of all producers, sorted by ID. The copies omit replica-local state, such as when a
 // batch was applied.
 func (s *State) Entries() []Entry {
-	list := make([]Entry, len(s.entries))
-	for i, e := range s.sorted() {
-		list[i] = *e
-		list[i].activeMs, list[i].span = 0, 0
+	list := make([]Entry, 0, s.Len())
+	for e := range s.entries.all() {
+		list = append(list, *e)
+		list[len(list)-1].activeMs, list[len(list)-1].span = 0, 0
 	}
-	return list
-}
-
-func (s *State) sorted() []*Entry {
-	list := make([]*Entry, 0, len(s.entries))
-	for _, e := range s.entries { //order: sorted below
-		list = append(list, e)
-	}
-	slices.SortFunc(list, func(a, b *Entry) int { return cmp.Compare(a.ProducerID, b.ProducerID) })
 	return list
 }
 
@@ -156,7 +159,7 @@ func (s *State) Check(a *Append) (dup Batch, isDup bool, err error) {
 	if a.ProducerID <= record.NoProducerID || a.Origin == Replication {
 		return Batch{}, false, nil
 	}
-	e, known := s.entries[a.ProducerID]
+	e, known := s.Entry(a.ProducerID)
 	if !known {
 		return Batch{}, false, nil // a new or expired producer may begin at any sequence; see CheckFirst and invariant I18
 	}
@@ -224,7 +227,7 @@ func (s *State) Apply(a *Append) {
 
 // CheckMarker validates a transaction marker before it is appended.
 func (s *State) CheckMarker(m *Marker) error {
-	e, known := s.entries[m.ProducerID]
+	e, known := s.Entry(m.ProducerID)
 	if !known || m.Origin == Replication {
 		return nil
 	}
@@ -315,11 +318,11 @@ func (s *State) Replay(h *record.Header, batch []byte) (done Completed, ok bool,
 
 // entry returns the entry of a producer that has just written, and creates the entry if there is none.
 func (s *State) entry(id int64) *Entry {
-	e, ok := s.entries[id]
-	if !ok {
+	e := s.entries.edit(id)
+	if e == nil {
 		fresh := newEntry(id)
 		e = &fresh
-		s.entries[id] = e
+		s.entries.put(e)
 	}
 	e.activeMs = s.nowMs
 	return e
@@ -327,12 +330,11 @@ func (s *State) entry(id int64) *Entry {
 
 // Expiring returns the sorted IDs of the producers that Expire would forget.
 func (s *State) Expiring(nowMs, expirationMs int64) (ids []int64) {
-	for id, e := range s.entries { //order: sorted below
+	for e := range s.entries.all() {
 		if e.expired(nowMs, expirationMs) {
-			ids = append(ids, id)
+			ids = append(ids, e.ProducerID)
 		}
 	}
-	slices.Sort(ids)
 	return ids
 }
 
@@ -343,21 +345,19 @@ func (s *State) Expire(nowMs, expirationMs int64) int {
 	if nowMs-s.incompleteMs >= expirationMs {
 		s.incompleteMs = 0 // the state is complete again: any producer that it lacked would have expired by now
 	}
-	before := len(s.entries)
-	for id, e := range s.entries { //order: each is judged by itself
-		if e.expired(nowMs, expirationMs) {
-			s.remove(id)
-		}
-	}
-	return before - len(s.entries)
+	return len(s.removeIf(func(e *Entry) bool { return e.expired(nowMs, expirationMs) }))
 }
 
 // Shrunk reports whether s has forgotten a producer since it was created or restored.
 func (s *State) Shrunk() bool { return s.shrunk }
 
-func (s *State) remove(id int64) {
-	s.shrunk = true
-	delete(s.entries, id)
-	delete(s.refusals, id)
-	delete(s.markers, id)
+// removeIf removes the producers for which gone is true, and returns their IDs in ascending order.
+func (s *State) removeIf(gone func(*Entry) bool) []int64 {
+	ids := s.entries.removeIf(gone)
+	for _, id := range ids {
+		s.shrunk = true
+		delete(s.refusals, id)
+		delete(s.markers, id)
+	}
+	return ids
 }

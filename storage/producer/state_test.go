@@ -3,6 +3,7 @@ package producer_test
 import (
 	"errors"
 	"math"
+	"reflect"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -310,7 +311,7 @@ func TestReplayReachesTheLeadersState(t *testing.T) {
 	if replicaDone != leaderDone || replica.End() != leader.s.End() {
 		t.Errorf("replica %+v up to %d, leader %+v up to %d", replicaDone, replica.End(), leaderDone, leader.s.End())
 	}
-	if d := cmp.Diff(leader.s, replica, cmp.AllowUnexported(producer.State{}, producer.Entry{})); d != "" {
+	if d := cmp.Diff(leader.s, replica, cmp.Exporter(func(reflect.Type) bool { return true })); d != "" {
 		t.Errorf("leader and replica (-leader +replica):\n%s", d)
 	}
 	empty := record.AppendEmptyBatch(nil, h)

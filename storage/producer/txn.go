@@ -12,7 +12,7 @@ func (s *State) Ongoing() []Txn { return slices.Clone(s.ongoing) }
 func (s *State) OpenEntries() []Entry {
 	list := make([]Entry, len(s.ongoing))
 	for i, x := range s.ongoing {
-		list[i] = *s.entries[x.ProducerID]
+		list[i] = *s.entries.get(x.ProducerID)
 		list[i].activeMs, list[i].span = 0, 0
 	}
 	slices.SortFunc(list, func(a, b Entry) int { return cmp.Compare(a.ProducerID, b.ProducerID) })
@@ -52,7 +52,7 @@ func (s *State) OldestTxnTimestamp() (ms int64, ok bool) {
 	if len(s.ongoing) == 0 {
 		return 0, false
 	}
-	return s.entries[s.ongoing[0].ProducerID].LastTimestamp, true
+	return s.entries.get(s.ongoing[0].ProducerID).LastTimestamp, true
 }
 
 // OnHighWatermark marks transactions as stable once their markers are below hw.
@@ -70,7 +70,7 @@ func (s *State) OnLogStart(logStart int64) {
 
 // DropTxn forgets an open transaction after compaction has removed all of its batches.
 func (s *State) DropTxn(x Txn) {
-	s.entries[x.ProducerID].TxnFirstOffset = None
+	s.entries.edit(x.ProducerID).TxnFirstOffset = None
 	s.ongoing = removeTxn(s.ongoing, x.FirstOffset)
 }
 

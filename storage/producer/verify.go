@@ -76,7 +76,7 @@ func (s *State) StartVerification(id int64, epoch int16, firstSeq int32, nowMs i
 }
 
 func (s *State) inTxn(id int64, epoch int16) (bool, error) {
-	e, known := s.entries[id]
+	e, known := s.Entry(id)
 	if known && epoch < e.Epoch {
 		return false, fmt.Errorf("%w: producer %d: epoch %d, last seen %d", ErrEpoch, id, epoch, e.Epoch)
 	}
@@ -108,7 +108,7 @@ func (s *State) AdmitTxn(h *record.Header, c TxnCheck) error {
 	// A producer that is unknown to this partition may normally start at any sequence. But a sequence above
 	// v.lowestSeq would skip an earlier batch whose verification failed. Under protocol version 2, the first
 	// sequence must be 0.
-	if _, known := s.entries[h.ProducerID]; !known && (h.BaseSequence > v.lowestSeq || c.V2 && h.BaseSequence > 0) {
+	if _, known := s.Entry(h.ProducerID); !known && (h.BaseSequence > v.lowestSeq || c.V2 && h.BaseSequence > 0) {
 		return fmt.Errorf("%w: producer %d: sequence %d is not the first of its transaction", ErrOutOfOrder, h.ProducerID, h.BaseSequence)
 	}
 	return nil

@@ -37,7 +37,7 @@ var needsNoDecision = map[string][]string{
 	"indexes, producer snapshots and markers": words(`
 		segment.Segment.EmptyIndexes segment.Segment.StoreTxns segment.txnFile.reset segment.indexFile.seal segment.indexFile.save
 		segment.indexFile.activate recovery.finisher.removeOrphans folder.Folder.discardFile folder.Folder.writeSnapshotFiles folder.Folder.WithdrawSegmentPoint
-		folder.generations.keepNewest storage.takeCleanMarker storage.takeLastEpochs storage.Dir.unmark storage.gapMarker.expire restore.remove
+		folder.Folder.SettleClaims storage.takeCleanMarker storage.takeLastEpochs storage.Dir.unmark storage.gapMarker.expire restore.remove
 		metadir.EndCatchUp offline.ApplyRecovery offline.StoppedNode.giveUpHistory`),
 	"their own unfinished or empty files": words(`
 		checkpoint.Replace checkpoint.writeTemp files.Put files.PutEmpty files.WriteNew segment.Segment.Activate folder.Folder.BeginSetAside
@@ -45,7 +45,6 @@ var needsNoDecision = map[string][]string{
 		metadir.ListSnapshots quorum.downloader.fetchChunks quorum.downloader.discard offline.makeEmptyDir bucket.Probe restore.progress.saveUnsynced`),
 	"caches and ballast": words(`
 		tiering.ageCache.save tiering.newChunkCache tiering.chunkCache.writeFile tiering.chunkCache.removeLeftovers space.Guard.ShrinkBallast space.Guard.removeBallast`),
-	"records that it has set aside":            words(`recovery.truncatedTails.setAsideTail`),
 	"a damaged segment, for its repaired copy": words(`repair.Repairer.replaceSegment repair.Repairer.replaceUnloaded`),
 	"what an earlier step has decided to remove": words(`
 		folder.Trash.UnlinkDue folder.Trash.removeLogDir folder.FinishSwaps storage.Dir.discover storage.replacement.swap

@@ -125,12 +125,12 @@ func drawApps(rng *rand.Rand) (s apps.Spec, favorites []string) {
 			[]string{"removed-derived-files", "removed-snapshots", "old-volume", "removed-segments"}
 	case 2:
 		return apps.Spec{Table: true, Producers: 1 + rng.IntN(2), Transactions: rng.IntN(3) / 2},
-			[]string{"old-volume", "old-folder", "removed-segments", "copied-over", "old-segment"}
+			[]string{"old-volume", "old-folder", "removed-segments"}
 	case 3:
 		return apps.Spec{Events: true, Table: coin(), Transactions: 2, Consumers: rng.IntN(2)},
 			[]string{"late-requests", "txn-coordinator-failover"}
 	case 4:
-		return apps.Spec{Events: true, Deleter: rng.IntN(4) == 0, Producers: 3}, []string{"copied-over", "old-segment", "old-folder", "old-derived-files"}
+		return apps.Spec{Events: true, Deleter: rng.IntN(4) == 0, Producers: 3}, []string{"old-folder", "old-volume"}
 	case 5:
 		return apps.Spec{Events: true, Table: rng.IntN(4) == 0, Processors: 2 + rng.IntN(2)},
 			[]string{"late-requests", "txn-coordinator-failover", "partition", "leader-flips"}

@@ -41,25 +41,30 @@ func WriteFirstMetadata(t *task.T, dk disk.Disk, dir string, id [16]byte) error 
 	return dk.Rename(t, path+".tmp", path)
 }
 
-// readEpochs reads the leader-epoch checkpoint in a log's directory.
-func readEpochs(t *task.T, dk disk.Disk, dir string) (epoch.Cache, error) {
-	list, err := checkpoint.ReadEpochs(t, dk, dir+"/"+checkpoint.LeaderEpochFile)
-	if err != nil {
-		return epoch.Cache{}, err
+// ReadEpochs reads the leader epoch checkpoint. The result "found" is false if the file is missing or damaged.
+func (f *Folder) ReadEpochs(t *task.T) (c epoch.Cache, found bool, err error) {
+	list, err := checkpoint.ReadEpochs(t, f.Disk(), f.path+"/"+checkpoint.LeaderEpochFile)
+	if errors.Is(err, disk.ErrNotExist) || errors.Is(err, checkpoint.ErrDamaged) {
+		return c, false, nil
+	} else if err != nil {
+		return c, false, err
 	}
 	entries := make([]epoch.Entry, len(list))
 	for i, e := range list {
 		entries[i] = epoch.Entry{Epoch: e.Epoch, Start: e.StartOffset}
 	}
-	return epoch.FromEntries(entries)
+	if c, err = epoch.FromEntries(entries); errors.Is(err, epoch.ErrDamaged) {
+		return epoch.Cache{}, false, nil
+	}
+	return c, err == nil, err
 }
 
-// writeEpochs replaces the leader-epoch checkpoint in a log's directory.
-func writeEpochs(t *task.T, dk disk.Disk, dir string, c *epoch.Cache) error {
+// WriteEpochs durably replaces the leader epoch checkpoint.
+func (f *Folder) WriteEpochs(t *task.T, c *epoch.Cache) error {
 	entries := c.Entries()
 	list := make([]checkpoint.Epoch, len(entries))
 	for i, e := range entries {
 		list[i] = checkpoint.Epoch{Epoch: e.Epoch, StartOffset: e.Start}
 	}
-	return checkpoint.WriteEpochs(t, dk, dir+"/"+checkpoint.LeaderEpochFile, list)
+	return checkpoint.WriteEpochs(t, f.Disk(), f.path+"/"+checkpoint.LeaderEpochFile, list)
 }

@@ -10,7 +10,6 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/storage/internal/files"
-	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/segment"
 	"seedlog/storage/internal/space"
 )
@@ -63,12 +62,11 @@ type Owner interface {
 type Folder struct {
 	// HasPeers is set before loading if the partition has other replicas.
 	HasPeers bool
-	Manifest Manifest
-	Epochs   Epochs
 
-	rt    task.Runtime
-	owner Owner
-	aside *setAside // set while a truncation saves the removed records; guarded by the log's Gate
+	rt      task.Runtime
+	owner   Owner
+	claimed bool      // the folder has layout.ClaimFile; guarded by the log's Gate
+	aside   *setAside // set while a truncation saves the removed records; guarded by the log's Gate
 
 	mu           *task.Mutex   // the log's mutex; guards the fields below
 	path         string        // changing it also requires the log's Gate
@@ -87,8 +85,6 @@ type Folder struct {
 // the log's segments.
 func (f *Folder) Init(rt task.Runtime, path string, mu *task.Mutex, owner Owner) {
 	f.rt, f.path, f.mu, f.owner = rt, path, mu, owner
-	f.Manifest.files = generations{f: f, stem: layout.ManifestStem}
-	f.Epochs.files = generations{f: f, stem: layout.EpochCopyStem}
 	f.summarizing.Init(rt, "storage.Log.summarizing")
 }
 
@@ -117,8 +113,7 @@ func (f *Folder) Renamed(path string) { f.path = path }
 // Replaced makes f take over the files of the folder `by`, which have been moved to the given path. The caller
 // holds the log's Gate and mutex.
 func (f *Folder) Replaced(by *Folder, path string) {
-	f.path, f.snapshotList, f.Manifest, f.Epochs = path, nil, by.Manifest, by.Epochs
-	f.Manifest.files.f, f.Epochs.files.f = f, f
+	f.path, f.snapshotList, f.claimed = path, nil, by.claimed
 }
 
 // AdmitTemporary is [space.Guard.AdmitTemporary] for the folder's log directory.

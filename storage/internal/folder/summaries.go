@@ -138,13 +138,22 @@ func (f *Folder) liveSummaries() (b []byte) {
 	return b
 }
 
-// PruneSummaries drops the obsolete records from the summaries file, leaving one for each segment.
+// PruneSummaries drops the obsolete records from the summaries file, leaving one for each segment. Recovery could
+// otherwise take a deleted segment for a missing one. In a full directory it overwrites the file, which needs no space.
 func (f *Folder) PruneSummaries(t *task.T) error {
 	f.summarizing.Enter(t)
 	defer f.summarizing.Leave(t)
 	stored, err := files.Read(t, f.Disk(), f.Path()+"/"+layout.SummariesFile)
 	if err != nil && !errors.Is(err, disk.ErrNotExist) || err == nil && !f.summariesOwed && bytes.Equal(stored, f.liveSummaries()) {
 		return err
+	}
+	if live := f.liveSummaries(); f.Space().Full() && len(live) < len(stored) {
+		return f.writeSummaries(t, func(d disk.Disk, path string) error {
+			if err := files.Put(t, d, path, live); err != nil {
+				return err
+			}
+			return files.Sync(t, d, path)
+		})
 	}
 	return f.replaceSummaries(t)
 }

@@ -28,9 +28,8 @@ func FinishSwaps(t *task.T, d disk.Disk, dir string, infos []disk.Info) (changed
 	}
 	var incomplete, obsolete, logs, indexes []string
 	for _, in := range infos {
-		stem, _ := layout.ParseGeneration(in.Name)
 		switch base := layout.SegmentFileBase(in.Name, layout.SwapSuffix); {
-		case stem != "":
+		case layout.IsClaim(in.Name):
 		case strings.HasSuffix(in.Name, layout.DeletedSuffix) && !strings.HasSuffix(in.Name, ".checkpoint"+layout.DeletedSuffix),
 			strings.HasSuffix(in.Name, layout.CleanedSuffix):
 			obsolete = append(obsolete, in.Name)

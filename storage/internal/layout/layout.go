@@ -56,6 +56,10 @@ const NewLogMarker = "recovery-point-pending"
 // recovery point.
 const GapMarker = "offset-gaps-pending"
 
+// ClaimFile is an empty file in the folder of a compacted log. It shows that Kafka's cleaner, which leaves gaps between
+// segments, has not run since Seedlog summarized the log, because Kafka removes all ".deleted" files when it starts.
+const ClaimFile = checkpoint.PartitionMetadataFile + ".00000000000000000000" + DeletedSuffix
+
 // RemoteLogFile is a checkpoint file in a log's folder. It exists once the log has segments that are stored
 // only in the object store.
 const RemoteLogFile = "remote-log-checkpoint"
@@ -89,31 +93,16 @@ func OffsetName(name, suffix string) (int64, bool) {
 	return o, err == nil && o >= 0
 }
 
-// These are the two file name prefixes that [GenerationName] takes as its stem.
-const (
-	ManifestStem  = checkpoint.PartitionMetadataFile
-	EpochCopyStem = checkpoint.LeaderEpochFile
-)
-
-// GenerationName returns "<stem>.<number in 20 digits>.deleted". Such names are for live files that Kafka and
-// earlier Seedlog releases would not keep up to date. Those brokers delete all ".deleted" files at startup, so
-// they leave no stale file behind. Each write uses a new number, so restoring an old backup over the folder
-// does not overwrite the current file.
-func GenerationName(stem string, number int64) string {
-	return stem + "." + FileName(number, DeletedSuffix)
-}
-
-// ParseGeneration splits a name made by [GenerationName] into its stem and number. For any other name it
-// returns an empty stem.
-func ParseGeneration(name string) (stem string, number int64) {
-	for _, stem := range [...]string{ManifestStem, EpochCopyStem} {
+// IsClaim reports whether a file shows that only Seedlog has used its folder since the file was written. That holds for
+// [ClaimFile], and for the numbered files that releases 0.4.0 and 0.5.0 keep under the same suffix.
+func IsClaim(name string) bool {
+	for _, stem := range [...]string{checkpoint.PartitionMetadataFile, checkpoint.LeaderEpochFile} {
 		if rest, ok := strings.CutPrefix(name, stem+"."); ok {
-			if number, ok := OffsetName(rest, DeletedSuffix); ok {
-				return stem, number
-			}
+			_, numbered := OffsetName(rest, DeletedSuffix)
+			return numbered
 		}
 	}
-	return "", 0
+	return false
 }
 
 // SegmentFileBase returns the base offset in a name of the form "<segment file><extra>", such as

@@ -13,82 +13,14 @@ import (
 
 // epochKeeper brings a log's leader epochs in line with its batches.
 type epochKeeper struct {
-	file  *folder.Epochs
-	plan  *decision.Plan
-	cache *epoch.Cache
+	folder *folder.Folder
+	plan   *decision.Plan
+	cache  *epoch.Cache
 
-	lost    bool // the folder has no intact checkpoint; an epoch in which no record was written cannot be rebuilt
-	rewrite bool // the leader epoch checkpoint and its backup copy differ
-	stale   bool // the stored leader epochs disagreed with a batch, and were corrected
+	lost  bool // the folder has no intact checkpoint; an epoch in which no record was written cannot be rebuilt
+	stale bool // the stored leader epochs disagreed with a batch, and were corrected
 	// startConfirmed is set once recovery has verified the leader epoch of the record just below the log start.
 	startConfirmed bool
-}
-
-// correct adds the leader epochs that are missing from the epoch checkpoint, as when that file was
-// restored from an old backup. A leader without those epochs would make its followers truncate.
-//
-// It reads each durable segment whose stored summary ([segment.Summary]) is missing or disagrees with the
-// checkpoint. A batch's CRC does not cover its epoch, so a new epoch is trusted only if the next batch or a
-// summary confirms that epoch.
-func (k *epochKeeper) correct(t *task.T, segs []*segment.Segment) error {
-	p := k.plan
-	if k.lost || !p.Origin.Summarized() {
-		return nil
-	}
-	pending := epoch.Entry{Epoch: epoch.None}
-	confirm := func(witness int32) {
-		if pending.Epoch != epoch.None && witness >= pending.Epoch {
-			insertEpoch(k.cache, pending)
-			k.stale = true
-		}
-		pending.Epoch = epoch.None
-	}
-	for i, s := range segs {
-		durable := p.Trusted(i) || p.Damage != nil && s.Base < p.Damage.To // a repair needs the epochs of all damaged offsets
-		if !durable || p.MatchesSummary(i) || s.Size() == 0 {
-			if k.cache.EpochFor(s.Base) == pending.Epoch {
-				confirm(pending.Epoch)
-			}
-			continue
-		}
-		x := segment.ExtentOf(segs, i)
-		v := x.Verifier(s.Base)
-		err := s.Walk(t, 0, s.Size(), segment.ReplayChunk, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
-			if err := v.Verify(t, sc, b); err != nil {
-				return false, err
-			}
-			confirm(b.LeaderEpoch)
-			if listed := k.cache.EpochFor(b.BaseOffset); listed >= 0 && b.LeaderEpoch > listed && !wasTruncated(p, k.file, b) {
-				pending = epoch.Entry{Epoch: b.LeaderEpoch, Start: b.BaseOffset}
-			}
-			return true, nil
-		})
-		if err != nil && !errors.Is(err, segment.ErrBadBatch) { // the scan reports damaged batches later
-			return err
-		}
-		if m, ok := p.SummaryOfSize(i); ok && m.Epoch == pending.Epoch {
-			confirm(m.Epoch)
-		}
-	}
-	if pending.Epoch != epoch.None && p.OldSummaries(len(segs)) {
-		confirm(pending.Epoch) // the summaries come from an old backup, so assume that the checkpoint does too, and trust the batch
-	}
-	if !k.stale {
-		return nil
-	}
-	return k.file.Write(t, k.cache)
-}
-
-// insertEpoch adds e to the cache, and keeps the entries that have both a higher epoch and a higher start
-// offset.
-func insertEpoch(c *epoch.Cache, e epoch.Entry) {
-	before := c.Entries()
-	c.Assign(e.Epoch, e.Start)
-	for _, later := range before {
-		if later.Epoch > e.Epoch && later.Start > e.Start {
-			c.Assign(later.Epoch, later.Start)
-		}
-	}
 }
 
 // rebuild rebuilds lost leader epochs below the recovery point from the batch headers. confirm adds the later epochs.
@@ -118,7 +50,7 @@ func (k *epochKeeper) rebuild(t *task.T, segs []*segment.Segment) error {
 		return nil
 	}
 	k.lost = false // a batch has a damaged epoch; Survey and Repair need an epoch checkpoint to find and replace that batch
-	return k.file.Write(t, k.cache)
+	return k.folder.WriteEpochs(t, k.cache)
 }
 
 // confirm takes the epoch of a verified batch.
@@ -142,10 +74,10 @@ func (k *epochKeeper) finish(t *task.T, from, start, end int64, logUnchanged boo
 		return nil // a log without epochs needs no file
 	}
 	// A checkpoint gets its name only after it was synced, so an unchanged one needs only the sync of the folder.
-	if !k.lost && !k.rewrite && logUnchanged && slices.Equal(before, k.cache.Entries()) {
+	if !k.lost && logUnchanged && slices.Equal(before, k.cache.Entries()) {
 		return nil
 	}
-	return k.file.Write(t, k.cache)
+	return k.folder.WriteEpochs(t, k.cache)
 }
 
 // epochRebuilder fills a leader epoch cache from consecutive batches. The CRC does not cover a batch's epoch,

@@ -43,7 +43,7 @@ func (f *finisher) run(t *task.T) error {
 		f.Uncovered -= point.Bytes
 	}
 	f.LostTail = f.End < f.plan.Reached
-	return f.settleManifest(t)
+	return nil
 }
 
 // undamaged reports whether only the last segment had to be verified, and verification left the log unchanged.
@@ -186,23 +186,6 @@ func (f *finisher) restoreProducers(t *task.T) (err error) {
 		return err
 	}
 	return restoreSnapshots(t, f.log, f.Segments)
-}
-
-// settleManifest updates the manifest to match the loaded log. The two differ if the log has lost segments, or
-// has kept outdated segments because there is no other replica to repair them from.
-func (f *finisher) settleManifest(t *task.T) error {
-	m, listed := &f.log.Folder.Manifest, map[folder.Version]bool{}
-	for _, v := range m.Versions() {
-		listed[v] = true
-	}
-	list, end := folder.Versions(f.Segments, f.plan.Manifest.To), f.Segments[0].Base
-	if n := len(list); n > 0 {
-		end = list[n-1].End
-	}
-	if end >= f.plan.Manifest.To && !slices.ContainsFunc(list, func(v folder.Version) bool { return !listed[v] }) {
-		return nil
-	}
-	return m.Store(t, list)
 }
 
 // storeSummaries stores the summaries of the sealed segments that loading has read and synced.

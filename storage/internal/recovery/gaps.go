@@ -47,7 +47,6 @@ func (r *gapReader) missingAfter(t *task.T, i int, end int64) (bases []int64, de
 		}
 		rel, ok := lastIndexed(b, suffix)
 		g.Indexed = g.Indexed || ok && end <= base+int64(rel) && base+int64(rel) < r.segments[i+1].Base
-		g.Preallocated = g.Preallocated || !ok && suffix == layout.OffsetsSuffix && len(b) > index.OffsetEntrySize
 	}
 	bases, dense = r.plan.MissingIn(g)
 	return bases, dense, nil

@@ -3,9 +3,7 @@ package recovery
 import (
 	"cmp"
 	"errors"
-	"math"
 	"slices"
-	"strings"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
@@ -26,8 +24,7 @@ type contents struct {
 	summaries map[int64]segment.Summary // as stored, by base offset
 	eviction  folder.Eviction
 	point     folder.SegmentPoint
-	// epochsDiffer means that the leader epoch checkpoint and its copy differ.
-	epochsDiffer bool
+	claims    []string // the files for which layout.IsClaim is true
 }
 
 // gather reads the folder's small files, and returns the evidence in them and in the listing. The caller must close
@@ -48,16 +45,13 @@ func gather(t *task.T, log *Log, stored Stored, infos []disk.Info) (*contents, d
 		}
 	}
 	e.Eviction = decision.Eviction{Happened: c.eviction.Happened, Holds: c.eviction.Holds(log.Settings), Below: c.eviction.Below}
-	f.Epochs.NoCopy = log.Snapshotted
-	if *e.Epochs, found, c.epochsDiffer, err = f.Epochs.Read(t, infos); err != nil {
-		return c, e, err
+	if c.sizes[checkpoint.LeaderEpochFile] > 0 {
+		if *e.Epochs, found, err = f.ReadEpochs(t); err != nil {
+			return c, e, err
+		}
 	}
 	e.EpochsFile, e.EpochsLost = c.has(checkpoint.LeaderEpochFile), !found
-	e.FormerStart, e.Traces.EpochCopy = f.Epochs.FormerStart(), f.Epochs.HasCopy()
-	if err := c.readSummaries(t, &e); err != nil {
-		return c, e, err
-	}
-	err = c.readManifest(t, &e, infos)
+	err = c.readSummaries(t, &e)
 	return c, e, err
 }
 
@@ -86,8 +80,9 @@ func (c *contents) list(e *decision.Evidence, infos []disk.Info, indexBytes int3
 		c.sizes[in.Name] = in.Size
 	}
 	for _, in := range infos {
-		e.Traces.Others = e.Traces.Others || in.Name == layout.SegmentPointFile || strings.HasSuffix(in.Name, layout.ProducersSuffix)
-		if o, ok := layout.OffsetName(in.Name, layout.SnapshotSuffix); ok {
+		if layout.IsClaim(in.Name) {
+			c.claims = append(c.claims, in.Name)
+		} else if o, ok := layout.OffsetName(in.Name, layout.SnapshotSuffix); ok {
 			e.Snapshots = append(e.Snapshots, o)
 		} else if base, ok := layout.OffsetName(in.Name, layout.LogSuffix); ok {
 			s := c.folder.Describe(base, indexBytes)
@@ -106,9 +101,7 @@ func (c *contents) list(e *decision.Evidence, infos []disk.Info, indexBytes int3
 		e.Segments = append(e.Segments, decision.Segment{Base: s.Base, Bytes: s.Size(), Blank: ok && s.Size()+offsets+times+txns == 0})
 	}
 	e.Traces.Summaries, e.Traces.NewLog, e.Traces.GapMarker = c.has(layout.SummariesFile), c.has(layout.NewLogMarker), c.has(layout.GapMarker)
-	if n := len(e.Snapshots); n > 0 {
-		e.Traces.NewestProducers = c.has(layout.FileName(e.Snapshots[n-1], layout.ProducersSuffix))
-	}
+	e.Traces.Claimed = len(c.claims) > 0
 }
 
 func (c *contents) readSummaries(t *task.T, e *decision.Evidence) error {
@@ -121,32 +114,6 @@ func (c *contents) readSummaries(t *task.T, e *decision.Evidence) error {
 		e.Summaries[base] = decision.Summary(m.ID)
 	}
 	return err
-}
-
-// readManifest reads the manifest, and the last batch of each segment that the manifest requires to reach its end.
-func (c *contents) readManifest(t *task.T, e *decision.Evidence, infos []disk.Info) error {
-	m := &c.folder.Manifest
-	if err := m.Read(t, infos); err != nil || !m.Exists() {
-		return err
-	}
-	e.Manifest = decision.Manifest{Exists: true, From: math.MaxInt64}
-	for _, v := range m.Versions() {
-		e.Manifest.From, e.Manifest.To = min(e.Manifest.From, v.Base), max(e.Manifest.To, v.End)
-		i := segment.Floor(c.segments, v.Base)
-		if i < 0 || c.segments[i].Base != v.Base {
-			continue
-		}
-		version := decision.Version{End: v.End, Bytes: v.Bytes}
-		if e.HasPeers && m.ReachesEnd(v) && v.Bytes == c.segments[i].Size() {
-			last, ok, err := c.lastBatch(t, c.segments[i])
-			if err != nil {
-				return err
-			}
-			version.EndsEarly = ok && last.NextOffset() < v.End
-		}
-		e.Segments[i].Versions = append(e.Segments[i].Versions, version)
-	}
-	return nil
 }
 
 // readDurableEnd adds the evidence of how far the log was durable: the segment point and, for a log without a recovery

@@ -35,10 +35,6 @@ func (l Listing) Extent(i int) segment.Extent {
 	return *extentOf(l.gaps.plan, l.gaps.segments, i, l.gaps.plan.EpochsLost)
 }
 
-// Outdated reports whether segment i is an obsolete version, such as one restored from a backup; see
-// segment.ErrOutdated.
-func (l Listing) Outdated(i int) bool { return l.gaps.plan.Outdated(i) }
-
 // Epochs is the stored leader epoch cache.
 func (l Listing) Epochs() epoch.Cache { return *l.gaps.plan.Epochs }
 

@@ -44,8 +44,6 @@ type Log struct {
 	OnCut     func(offset, bytes int64, why error)
 	// Syncing, if not nil, must call sync. That step only waits for the disk, so other logs can be read meanwhile.
 	Syncing func(t *task.T, sync func(*task.T) error) error
-	// SetAside durably copies a segment's batches, starting at pos, into a -stray folder.
-	SetAside func(t *task.T, s *segment.Segment, offsets segment.Range, pos int64) error
 }
 
 // Loaded is the state of a log after loading. After ErrCorrupt, the offsets [End, Point) are damaged.
@@ -75,22 +73,16 @@ func Load(t *task.T, log Log, s Stored, publish func(Loaded)) (Loaded, error) {
 	if err == nil {
 		err = f.run(t)
 	}
-	damage, damaged := errors.AsType[*decision.Damage](err)
-	if damaged {
+	if damage, damaged := errors.AsType[*decision.Damage](err); damaged {
 		err = v.corrupt(damage)
-		found, failed := truncatedTails{&log, v.found, v.plan, v.Segments}.setAside(t)
-		if found && failed == nil {
-			_ = closeAll(t, v.Segments) // an error is harmless, because every change is already synced
-			log.Files = nil
-			return Load(t, log, s, publish)
-		} else if failed != nil {
-			err = fmt.Errorf("%w; truncated records cannot be set aside: %v", err, failed)
-		}
 	}
 	log.Folder.EndLoading()
 	if err == nil {
 		publish(v.Loaded)
 		err = f.storeSummaries(t)
+	}
+	if err == nil {
+		err = log.Folder.SettleClaims(t, v.found.claims, log.Settings.Compact || s.Cleaned > 0)
 	}
 	if errors.Is(err, segment.ErrBadBatch) && !errors.Is(err, segment.ErrCorrupt) {
 		err = v.corrupt(&decision.Damage{From: v.Start, Cause: err})
@@ -127,7 +119,7 @@ func newScan(t *task.T, log *Log, stored Stored) (v *scan, err error) {
 
 	v.plan, v.Start, v.Point, v.StorePoint = &p, p.Start, p.Point, p.Inferred
 	v.Marked, v.MayHaveGaps, v.Eviction = p.Traces.NewLog, p.Traces.GapMarker, found.eviction
-	v.epochs = epochKeeper{file: &log.Folder.Epochs, plan: &p, cache: &v.Epochs, lost: p.EpochsLost, rewrite: found.epochsDiffer}
+	v.epochs = epochKeeper{folder: log.Folder, plan: &p, cache: &v.Epochs, lost: p.EpochsLost}
 	v.gaps = gapReader{folder: log.Folder, plan: &p, segments: v.Segments[p.Dropped:], compacted: swapped}
 	v.txns = txnIndexer{found: found, snapshots: p.Snapshots}
 	return v, v.removeObsolete(t)

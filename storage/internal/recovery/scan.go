@@ -28,16 +28,10 @@ type scan struct {
 // batches after the [folder.SegmentPoint] or, without one, from the start of the segment that holds the
 // recovery point. It truncates the log at the first bad batch at or above the recovery point.
 func (v *scan) run(t *task.T) error {
-	if err := v.epochs.correct(t, v.Segments); err != nil {
-		return err
-	}
 	if v.plan.Damage != nil {
 		return v.plan.Damage
 	}
 	if err := v.epochs.rebuild(t, v.Segments); err != nil {
-		return err
-	}
-	if err := (truncatedTails{v.log, v.found, v.plan, v.Segments}).checkSuspects(t); err != nil {
 		return err
 	}
 	for i := 0; i < len(v.Segments); i++ {

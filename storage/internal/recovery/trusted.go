@@ -41,9 +41,8 @@ func (d trustedSegment) findEnd(t *task.T) error {
 		return err
 	}
 	d.End = s.Base
-	var final segment.Batch
 	err = s.Walk(t, pos, s.Size(), segment.ReplayChunk, func(_ *segment.Scanner, b *segment.Batch) (bool, error) {
-		d.End, final = b.NextOffset(), *b
+		d.End = b.NextOffset()
 		return true, nil
 	})
 	if err != nil || d.End != d.Point { // a cleanly closed log should end at its recovery point, so verify the tail
@@ -55,9 +54,6 @@ func (d trustedSegment) findEnd(t *task.T) error {
 	}
 	if err != nil {
 		return badTrusted(s, d.End, err)
-	}
-	if err := checkTruncated(d.plan, d.log.Folder, s, &final); err != nil {
-		return err
 	}
 	return s.Resume(t)
 }
@@ -122,7 +118,7 @@ func (d trustedSegment) rescan(t *task.T) error {
 		shadow.Note(b, d.log.Settings.IndexIntervalBytes)
 		stored.note(b)
 		d.Checked += b.Bytes
-		return checkTruncated(d.plan, f, s, b)
+		return nil
 	})
 	if d.End = v.Next; err != nil {
 		return badTrusted(s, d.End, err)

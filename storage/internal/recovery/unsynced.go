@@ -59,9 +59,6 @@ func (u *unsyncedSegment) check(t *task.T) error {
 		} else if err == nil {
 			err = u.checkTailHeader(t, sc, b)
 		}
-		if err == nil {
-			err = checkTruncated(u.plan, u.log.Folder, s, b)
-		}
 		if err == nil && b.NextOffset() > u.Point {
 			err = w.add(t, sc, b)
 		}

@@ -31,8 +31,7 @@ type adoption struct {
 // damaged. Call it before Repair if tombstones or markers in the range may have expired on some replica.
 //
 // It leaves the damage to Repair, and returns nil, in two cases: the peers have exactly the lost bytes, or no
-// single peer has the whole range. In the second case it returns ErrNoCopy instead if a local segment may be
-// an old copy (see segment.ErrOutdated).
+// single peer has the whole range.
 func (r Repairer) RepairExpired(t *task.T, below int64, peers []Peer) error {
 	a := adoption{Repairer: r, below: below}
 	for _, s := range r.folder.Segments() {
@@ -45,11 +44,9 @@ func (r Repairer) RepairExpired(t *task.T, below int64, peers []Peer) error {
 	if !slices.ContainsFunc(a.damaged, func(s *segment.Segment) bool { return a.mayDiffer(t, s, peers) }) {
 		return nil
 	}
-	var failed error
 	for _, peer := range slices.Concat(peers, peers) { // try twice, because a read fails while the peer swaps a segment
-		patches, err := a.plan(t, a.despiteOldEpochs(t, peer))
+		patches, err := a.plan(t, a.despiteLostEpochs(t, peer))
 		if errors.Is(err, ErrNoCopy) {
-			failed = err
 			continue
 		}
 		if err == nil {
@@ -57,25 +54,16 @@ func (r Repairer) RepairExpired(t *task.T, below int64, peers []Peer) error {
 		}
 		return err
 	}
-	if slices.ContainsFunc(a.damaged, outdated) {
-		return failed
-	}
 	return nil
 }
 
-func outdated(s *segment.Segment) bool {
-	holes := s.Holes()
-	return len(holes) > 0 && holes[0].Outdated()
-}
-
-// despiteOldEpochs wraps peer so that its batches are not compared with the local leader epochs, up to the end
-// of the last missing or outdated segment. Such a segment suggests that an old backup was restored, and the
-// local epoch checkpoint may be just as old. peer is returned unchanged if it disagrees with the epoch of the
-// first local batch after that segment.
-func (a adoption) despiteOldEpochs(t *task.T, peer Peer) Peer {
+// despiteLostEpochs wraps peer so that its batches are not compared with the local leader epochs, up to the end
+// of the last missing segment, because the epoch checkpoint may have been removed with it. peer is returned
+// unchanged if it disagrees with the epoch of the first local batch after that segment.
+func (a adoption) despiteLostEpochs(t *task.T, peer Peer) Peer {
 	for _, s := range slices.Backward(a.damaged) {
 		holes := s.Holes()
-		if len(holes) == 0 || !holes[0].Missing && !holes[0].Outdated() {
+		if len(holes) == 0 || !holes[0].Missing {
 			continue
 		}
 		if len(a.peersByNextBatch(t, holes[0], []Peer{peer})) == 0 {
@@ -94,7 +82,7 @@ func (a adoption) despiteOldEpochs(t *task.T, peer Peer) Peer {
 // peers'.
 func (a adoption) mayDiffer(t *task.T, s *segment.Segment, peers []Peer) bool {
 	x, _, err := a.stableExtent(t, s)
-	return err != nil || outdated(s) || slices.ContainsFunc(x.Holes, func(h segment.Hole) bool {
+	return err != nil || slices.ContainsFunc(x.Holes, func(h segment.Hole) bool {
 		if h.From >= a.below {
 			return false
 		}

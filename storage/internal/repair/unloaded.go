@@ -3,14 +3,12 @@ package repair
 import (
 	"cmp"
 	"errors"
-	"math"
 	"slices"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/storage/epoch"
 	"seedlog/storage/internal/files"
-	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/logview"
 	"seedlog/storage/internal/recovery"
@@ -39,10 +37,9 @@ func (r Repairer) putBack(t *task.T) bool {
 
 // SurveyFiles lists the segments and epochs of a log that damage has kept from loading, and searches for holes
 // from the newest segment backwards. If salvage is set, it searches all segments. Otherwise it stops once it
-// has found damage and has also covered every outdated segment (see segment.ErrOutdated).
+// has found damage.
 //
-// A missing segment is listed as a single hole. So is an outdated one, unless salvage is set. SurveyFiles
-// writes nothing. Call it within Log.Exclusive.
+// A missing segment is listed as a single hole. SurveyFiles writes nothing. Call it within Log.Exclusive.
 func (r Repairer) SurveyFiles(t *task.T, salvage bool) (segs []*segment.Segment, epochs epoch.Cache, err error) {
 	infos, err := r.folder.Disk().ReadDir(t, r.folder.HeldPath())
 	if err != nil {
@@ -58,16 +55,12 @@ func (r Repairer) SurveyFiles(t *task.T, salvage bool) (segs []*segment.Segment,
 		segs = append(segs, r.describeMissing(&v, h))
 	}
 	r.reportHoles(head)
-	oldest := 0
-	for oldest < len(list.Segments()) && !list.Outdated(oldest) {
-		oldest++
-	}
 	for i := range slices.Backward(list.Segments()) {
-		missing, damaged, err := r.surveyFile(t, &v, list, i, !salvage && list.Outdated(i))
+		missing, damaged, err := r.surveyFile(t, &v, list, i)
 		if err != nil {
 			return nil, epochs, errors.Join(err, list.Close(t))
 		}
-		if segs = append(segs, missing...); (damaged || len(head) > 0) && !salvage && i <= oldest {
+		if segs = append(segs, missing...); (damaged || len(head) > 0) && !salvage {
 			break
 		}
 	}
@@ -78,7 +71,7 @@ func (r Repairer) SurveyFiles(t *task.T, salvage bool) (segs []*segment.Segment,
 
 // surveyFile indexes segment i and finds its holes (damaged ranges). It returns placeholders for any segments
 // that are missing after segment i, and whether it found a hole or a missing segment.
-func (r Repairer) surveyFile(t *task.T, v *logview.Snapshot, list recovery.Listing, i int, outdated bool) (missing []*segment.Segment, damaged bool, err error) {
+func (r Repairer) surveyFile(t *task.T, v *logview.Snapshot, list recovery.Listing, i int) (missing []*segment.Segment, damaged bool, err error) {
 	s := list.Segments()[i]
 	x, end := list.Extent(i), s.Base
 	s.BeginIndexing()
@@ -86,9 +79,6 @@ func (r Repairer) surveyFile(t *task.T, v *logview.Snapshot, list recovery.Listi
 		s.Note(b, v.Settings.IndexIntervalBytes)
 		end = b.NextOffset()
 	})
-	if outdated && len(holes) == 0 && err == nil && x.End <= x.Point {
-		holes = []segment.Hole{{Range: segment.Range{From: s.Base, To: end}, End: x.Size, Cause: segment.ErrOutdated}}
-	}
 	s.SetHoles(holes)
 	if r.reportHoles(holes); err != nil || x.End > x.Point || i+1 == len(list.Segments()) {
 		return nil, len(holes) > 0, err
@@ -146,13 +136,12 @@ func (r Repairer) writePatched(t *task.T, s *segment.Segment, patches []*patch) 
 	}
 	aborted, _ := s.LoadTxns(t) // ignore the error: a damaged transaction index is copied unchanged, and recovery then rebuilds it
 	seg, log := r.folder.Describe(s.Base, cfg.SegmentIndexBytes), layout.SegmentName(r.folder.HeldPath(), s.Base, layout.LogSuffix)
-	var next int64
 	err = files.WriteNew(t, dk, log+layout.CleanedSuffix, func(emit func([]byte) error) error {
-		return patched(t, &x, patches, aborted, func(one []byte) (err error) {
+		return patched(t, &x, patches, aborted, func(one []byte) error {
 			if err := r.folder.AdmitTemporary(t, seg.Size(), int64(len(one))); err != nil {
 				return err
 			}
-			if next, err = seg.Extend(one, cfg.IndexIntervalBytes); err != nil {
+			if err := seg.Extend(one, cfg.IndexIntervalBytes); err != nil {
 				return err
 			}
 			return emit(one)
@@ -171,13 +160,6 @@ func (r Repairer) writePatched(t *task.T, s *segment.Segment, patches []*patch) 
 	err = errors.Join(write(layout.OffsetsSuffix, offsets), write(layout.TimesSuffix, times))
 	if err == nil && len(txns) > 0 {
 		err = write(layout.TxnsSuffix, txns)
-	}
-	if err == nil && x.End != math.MaxInt64 {
-		v := folder.Version{Base: s.Base, End: x.End, Bytes: seg.Size()}
-		if x.End > x.Point {
-			v.End = max(next, s.Base) // no survey has checked the gap after this segment, so the manifest must not explain it
-		}
-		err = r.folder.Manifest.Allow(t, v, next)
 	}
 	return written, err
 }

@@ -10,10 +10,6 @@ import (
 // ErrCorrupt means that bytes that were durable are damaged.
 var ErrCorrupt = errors.New("log is corrupt")
 
-// ErrOutdated is the Hole.Cause for a segment that is an obsolete version, such as one restored from a backup.
-// Its batches are intact, but may hold records that compaction has since removed.
-var ErrOutdated = errors.New("the segment has changed since the last compaction, so it may be an old copy")
-
 // Range is the offsets [From, To).
 type Range struct{ From, To int64 }
 
@@ -54,10 +50,7 @@ func (s *Segment) Doubtful() bool {
 }
 
 // Writable reports whether the hole's bytes can be overwritten in place.
-func (h *Hole) Writable() bool { return !h.Missing && !h.Outdated() && !errors.Is(h.Cause, disk.ErrIO) }
-
-// Outdated reports whether the hole's cause is ErrOutdated.
-func (h *Hole) Outdated() bool { return errors.Is(h.Cause, ErrOutdated) }
+func (h *Hole) Writable() bool { return !h.Missing && !errors.Is(h.Cause, disk.ErrIO) }
 
 // Suspect records that a read at offset found damage. It reports whether the segment was not suspected before.
 func (s *Segment) Suspect(offset int64) (first bool) {

@@ -17,7 +17,6 @@ import (
 type Draft struct {
 	seg      *Segment
 	interval int32
-	next     int64
 	admit    func(t *task.T, held, n int64) error
 	created  []*files.Handle // kept open, because a rename of the folder would invalidate their paths
 	buf      []byte          // the end of the segment, not yet written
@@ -51,8 +50,8 @@ func (d *Draft) createFiles(t *task.T, handles ...*files.Handle) error {
 }
 
 // Add appends one whole batch.
-func (d *Draft) Add(t *task.T, one []byte) (err error) {
-	if d.next, err = d.seg.Extend(one, d.interval); err != nil {
+func (d *Draft) Add(t *task.T, one []byte) error {
+	if err := d.seg.Extend(one, d.interval); err != nil {
 		return err
 	}
 	if d.buf = append(d.buf, one...); len(d.buf) < files.ChunkBytes {
@@ -63,9 +62,6 @@ func (d *Draft) Add(t *task.T, one []byte) (err error) {
 
 // Written returns the number of bytes written to the .log file so far. Buffered batches do not count.
 func (d *Draft) Written() int64 { return d.seg.Size() - int64(len(d.buf)) }
-
-// Next is the offset after the last batch.
-func (d *Draft) Next() int64 { return d.next }
 
 func (d *Draft) flush(t *task.T) error {
 	if err := d.admit(t, d.Written(), int64(len(d.buf))); err != nil {
@@ -151,19 +147,18 @@ func (d *Draft) Release(t *task.T, published bool) (paths []string) {
 }
 
 // Extend indexes the next batch of a segment that is not yet part of a log.
-// It returns the offset after the batch.
-func (s *Segment) Extend(one []byte, intervalBytes int32) (next int64, err error) {
+func (s *Segment) Extend(one []byte, intervalBytes int32) error {
 	b, err := ParseBatch(one)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	b.Pos = s.Size()
 	if b.End() > math.MaxInt32 || !s.Fits(b.LastOffset()) {
-		return 0, fmt.Errorf("offset %d at position %d does not fit into segment %d", b.LastOffset(), b.Pos, s.Base)
+		return fmt.Errorf("offset %d at position %d does not fit into segment %d", b.LastOffset(), b.Pos, s.Base)
 	}
 	s.Note(&b, intervalBytes)
 	s.SetSize(b.End())
-	return b.NextOffset(), nil
+	return nil
 }
 
 // IndexContents returns the offset and the time index of a segment that Extend has built.

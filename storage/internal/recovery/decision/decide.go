@@ -3,14 +3,12 @@ package decision
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"sort"
 )
 
 // The causes of [Damage] that the plan finds.
 var (
 	ErrSegmentMissing = errors.New("a segment is missing or has lost its end")
-	ErrOutdated       = errors.New("the segment has changed since the last compaction, so it may be an old copy")
 	ErrNoSegments     = errors.New("all segments are missing, and the log may have been longer")
 )
 
@@ -32,7 +30,6 @@ func Missing(from, to int64) *Damage {
 type Plan struct {
 	// Evidence lacks the dropped segments. Its Clean is also set if a crash cannot have damaged the log.
 	Evidence
-	Origin Origin
 
 	Start int64 // the log start offset
 	// Dropped is the number of first segments to remove unread, because they are evicted or below Start. A power loss
@@ -52,13 +49,13 @@ type Plan struct {
 
 // Decide returns the plan for a log.
 func Decide(e Evidence) Plan {
-	p := Plan{Evidence: e, Origin: e.Traces.origin(), Start: e.LogStart, Point: e.RecoveryPoint}
+	p := Plan{Evidence: e, Start: e.LogStart, Point: e.RecoveryPoint}
 	p.Clean = p.Clean || p.neverWritten()
 
 	p.dropBelow(p.Eviction.Below)
 	if p.startIsForeign() {
 		earliest, _ := p.Epochs.Earliest()
-		if p.Start = earliest.Start; p.Start > 0 && p.Origin.Summarized() {
+		if p.Start = earliest.Start; p.Start > 0 && p.Traces.Summarized() {
 			p.Start++ // Seedlog, unlike Kafka, keeps the epoch of the record just below the log start
 		}
 	}
@@ -77,11 +74,6 @@ func Decide(e Evidence) Plan {
 
 	if p.MissingHead = p.missingHead(); len(p.MissingHead) > 0 {
 		p.Damage = Missing(p.MissingHead[0], p.Segments[0].Base)
-	}
-	for i := 0; i < len(p.Segments) && p.Damage == nil; i++ {
-		if p.Outdated(i) { // the manifest lists only segments that were durable, so the damage may reach to its end
-			p.Damage = &Damage{p.Segments[i].Base, p.Segments[max(i+1, p.floor(p.Manifest.To))].Base, ErrOutdated}
-		}
 	}
 	return p
 }
@@ -110,9 +102,7 @@ func (p *Plan) startIsForeign() bool {
 	case !p.Eviction.Holds && p.Segments[0].Base > earliest.Start+1:
 		return false // the epochs begin below the first segment, so it is the epochs that are outdated
 	}
-	// A start within the first segment is plausible. So is one above segments that came back from an old backup.
-	n := p.floor(p.Start)
-	return p.Start > p.Point || n > 0 && !p.OldSummaries(n)
+	return p.Start > p.Point || p.floor(p.Start) > 0 // a start within the first segment is plausible
 }
 
 // inferPoint chooses a recovery point for a log that has no checkpointed one.
@@ -189,22 +179,11 @@ func (p *Plan) Empty(i int) bool {
 // Blank reports whether the log is one empty segment.
 func (p *Plan) Blank() bool { return len(p.Segments) == 1 && p.Empty(0) }
 
-// Outdated reports whether segment i is an obsolete version, such as one restored from a backup: the manifest
-// lists no version with its size and end offset. Such a segment can only be repaired from another replica, so
-// the result is always false if the partition has no other replica.
-func (p *Plan) Outdated(i int) bool {
-	s := p.Segments[i]
-	if !p.HasPeers || i+1 == len(p.Segments) || s.Bytes == 0 || s.Base < p.Manifest.From || s.Base >= p.Manifest.To {
-		return false
-	}
-	return !slices.ContainsFunc(s.Versions, func(v Version) bool { return v.Bytes == s.Bytes && !v.EndsEarly })
-}
-
 // SummaryOfSize returns the stored summary of segment i, and whether the .log still has the size recorded there.
 func (p *Plan) SummaryOfSize(i int) (Summary, bool) {
 	s := p.Segments[i]
 	m, ok := p.Summaries[s.Base]
-	return m, ok && m.Bytes == s.Bytes && !slices.Contains(s.Versions, Version{m.End, m.Bytes, true})
+	return m, ok && m.Bytes == s.Bytes
 }
 
 // MatchesSummary reports whether the stored summary of segment i describes the batches that the segment has now.
@@ -215,22 +194,6 @@ func (p *Plan) MatchesSummary(i int) bool {
 	}
 	m, ok := p.SummaryOfSize(i)
 	return ok && m.End == end && m.Epoch == p.Epochs.EpochFor(end-1)
-}
-
-// OldSummaries reports whether one of the first n segments has no stored summary that matches it, although Seedlog
-// shut down cleanly. That is a sign that an old backup was copied over the log's folder, and has replaced the leader
-// epochs too. The result is false if the partition has no other replica, or if the copy of the epochs is intact.
-func (p *Plan) OldSummaries(n int) bool {
-	if !p.Clean || !p.HasPeers || p.Origin != ProbablyOwn {
-		return false
-	}
-	for i, s := range p.Segments[:n] {
-		m, ok := p.SummaryOfSize(i)
-		if sealed := i+1 < len(p.Segments); sealed && (!ok || m.End != p.Segments[i+1].Base) || !ok && s.Bytes > 0 {
-			return true
-		}
-	}
-	return false
 }
 
 // floor returns the index of the last segment that begins at or below the offset, or -1.

@@ -76,11 +76,6 @@ func describe(p Plan, end int64) string {
 
 func TestDecide(t *testing.T) {
 	point := func(e *Evidence) { e.SegmentPoint = SegmentPoint{Base: 20, End: 29, Matches: true} }
-	manifest := func(first Version) change {
-		return func(e *Evidence) {
-			e.Manifest, e.Segments[0].Versions, e.Segments[1].Versions = Manifest{true, 0, 20}, []Version{first}, []Version{{End: 20, Bytes: 100}}
-		}
-	}
 	for _, c := range []struct {
 		name   string
 		change change
@@ -100,7 +95,6 @@ func TestDecide(t *testing.T) {
 		{"an interrupted eviction", all(tiered, func(e *Evidence) { e.Eviction.Below = 20 }), 30, "start=0 point=25 dropped=2"},
 		{"another topic's log start", all(clean, func(e *Evidence) { e.LogStart = 15 }), 30, "start=0 point=30 clean"},
 		{"a log start in the first segment", all(clean, func(e *Evidence) { e.LogStart = 5 }), 30, "start=5 point=30 clean"},
-		{"deleted segments from a backup", all(clean, func(e *Evidence) { e.LogStart, e.Summaries, e.Traces.NewestProducers = 15, nil, true }), 30, "start=15 point=30 dropped=1 clean"},
 
 		{"no recovery point", noPoint, 27, "start=0 point=27 inferred"},
 		{"no recovery point, and a torn write", all(noPoint, func(e *Evidence) { e.Tail.Invalid = true }), 27, "start=0 point=27 inferred"},
@@ -119,11 +113,6 @@ func TestDecide(t *testing.T) {
 		{"an evicted first segment", all(noHead, tiered, func(e *Evidence) { e.Eviction.Below = 10 }), 30, "start=0 point=25"},
 		{"a removed segment after the evicted ones", all(noHead, noHead, tiered, func(e *Evidence) { e.Eviction.Below, e.Summaries, e.RecoveryPoint = 10, nil, 0 }), 30, "start=0 point=0 damaged=[10,20)"},
 		{"a removed first segment of the metadata log", all(noHead, func(e *Evidence) { e.Snapshotted = true }), 30, "start=0 point=25"},
-
-		{"a listed segment", manifest(Version{End: 10, Bytes: 100}), 30, "start=0 point=25"},
-		{"an old segment", manifest(Version{End: 10, Bytes: 60}), 30, "start=0 point=25 damaged=[0,20)"},
-		{"an old segment of the same size", manifest(Version{20, 100, true}), 30, "start=0 point=25 damaged=[0,20)"},
-		{"a sole replica's old segment", all(sole, manifest(Version{End: 10, Bytes: 60})), 30, "start=0 point=25"},
 
 		{"a lost tail with peers", clean, 20, "start=0 point=30 clean lost-tail"},
 		{"a sole replica's lost tail", all(clean, sole), 20, "start=0 point=30 clean damaged=[20,30)"},
@@ -156,11 +145,10 @@ func TestWhichGapsAreDamage(t *testing.T) {
 		{"it was compacted under an earlier policy", all(sole, traces(Traces{})), Gap{After: 1, End: 15, Compacted: true}, "[]"},
 		{"Kafka's folder", all(compact, traces(Traces{})), Gap{After: 1, End: 15}, "[]"},
 		{"an index points into the gap", all(compact, traces(Traces{})), Gap{After: 1, End: 15, Indexed: true}, "[15]"},
-		{"the summaries are lost", all(compact, traces(Traces{Others: true})), Gap{After: 1, End: 15}, "[15]"},
-		{"the same on a sole replica", all(compact, sole, traces(Traces{Others: true})), Gap{After: 1, End: 15}, "[]"},
+		{"the summaries are lost", all(compact, traces(Traces{Claimed: true})), Gap{After: 1, End: 15}, "[15]"},
+		{"the same on a sole replica", all(compact, sole, traces(Traces{Claimed: true})), Gap{After: 1, End: 15}, "[]"},
 		{"Kafka may have run since", all(compact, traces(Traces{Summaries: true})), Gap{After: 1, End: 15}, "[]"},
-		{"the same with a copy of an active segment", all(compact, traces(Traces{Summaries: true})), Gap{After: 1, End: 15, Preallocated: true}, "[15]"},
-		{"no other software has run", all(compact, traces(Traces{Summaries: true, EpochCopy: true})), Gap{After: 1, End: 15}, "[15]"},
+		{"no other software has run", all(compact, traces(Traces{Summaries: true, Claimed: true})), Gap{After: 1, End: 15}, "[15]"},
 		{"the summaries list a segment", all(compact, sole, removed), Gap{End: 10}, "[10]"},
 		{"indexes are left", all(compact, sole, removed, traces(Traces{}), func(e *Evidence) { e.Orphans = []int64{10} }), Gap{End: 10}, "[10]"},
 	} {

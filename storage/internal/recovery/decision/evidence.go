@@ -25,14 +25,12 @@ type Evidence struct {
 	Summaries map[int64]Summary // by base offset
 
 	// Epochs is the log's leader epoch cache, which recovery corrects as it reads batches.
-	Epochs      *epoch.Cache
-	EpochsFile  bool  // the leader epoch checkpoint exists
-	EpochsLost  bool  // it is missing or damaged, so the epochs are to be rebuilt from all segments
-	FormerStart int64 // where the copy of the epochs begins, if only the copy is left
+	Epochs     *epoch.Cache
+	EpochsFile bool // the leader epoch checkpoint exists
+	EpochsLost bool // it is missing or damaged, so the epochs are to be rebuilt from all segments
 
 	Traces       Traces
 	Eviction     Eviction
-	Manifest     Manifest
 	SegmentPoint SegmentPoint
 	Tail         Tail // set only if the log is not Listed and not Traces.NewLog
 }
@@ -60,21 +58,7 @@ type Sole struct {
 // Segment describes a .log file.
 type Segment struct {
 	Base, Bytes int64
-	Blank       bool      // it has both index files, and no bytes in any of its files
-	Versions    []Version // what the manifest lists for Base
-}
-
-// Version is a valid version of a sealed segment, according to the manifest.
-type Version struct {
-	End, Bytes int64
-	// EndsEarly means that this version's batches reach End, and those of the segment do not.
-	EndsEarly bool
-}
-
-// Manifest holds the offsets [From, To) for which the manifest lists the valid versions of segments.
-type Manifest struct {
-	Exists   bool
-	From, To int64
+	Blank       bool // it has both index files, and no bytes in any of its files
 }
 
 // Summary is the stored description of a durable segment.
@@ -108,37 +92,10 @@ type Tail struct {
 // Traces says which of the files that only Seedlog writes are in the folder.
 type Traces struct {
 	Summaries, NewLog, GapMarker bool
-	Others                       bool // a segment point or any .producers file
-	NewestProducers              bool // the .producers file of the newest snapshot
-	EpochCopy                    bool // an intact copy of the leader epochs, which other software deletes
+	// Claimed means that no other software has started since Seedlog summarized the log. Kafka and Seedlog before 0.3.0
+	// leave the summaries outdated, and Kafka's cleaner leaves gaps between segments.
+	Claimed bool
 }
 
-// Origin says which software has last used a folder. Kafka and earlier releases of Seedlog count as other software.
-// They leave the summaries outdated, and Kafka's cleaner leaves gaps between segments.
-type Origin int
-
-// The origins, from the least to the most evidence of Seedlog.
-const (
-	Foreign     Origin = iota // no file shows Seedlog
-	Stripped                  // Seedlog has used the folder, but its summaries are lost
-	Shared                    // Seedlog has used the folder, and other software may have since
-	ProbablyOwn               // Seedlog wrote the newest producer snapshot
-	Own                       // no other software has started since Seedlog
-)
-
-func (t Traces) origin() Origin {
-	switch summarized := t.Summaries || t.NewLog; {
-	case !summarized && !t.Others:
-		return Foreign
-	case !summarized:
-		return Stripped
-	case t.EpochCopy:
-		return Own
-	case t.NewestProducers:
-		return ProbablyOwn
-	}
-	return Shared
-}
-
-// Summarized reports whether Seedlog has kept summaries for the folder.
-func (o Origin) Summarized() bool { return o >= Shared }
+// Summarized reports whether Seedlog has kept summaries for the folder. Other software may have used it since.
+func (t Traces) Summarized() bool { return t.Summaries || t.NewLog }

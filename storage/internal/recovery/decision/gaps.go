@@ -18,9 +18,6 @@ type Gap struct {
 	// Indexed means that an index of the segment points into the gap. Its .log has then lost its tail: had a cleaner
 	// removed those batches, it would have rewritten the indexes too.
 	Indexed bool
-	// Preallocated means that the offset index ends with unused space, which a roll or a cleaner would have trimmed. The
-	// files are then a backup taken while the segment was active.
-	Preallocated bool
 	// Compacted means that the log has traces of compaction: a .swap file, or skipped offsets within a segment. The
 	// topic's cleanup.policy may have changed since.
 	Compacted bool
@@ -49,7 +46,7 @@ func (p *Plan) BoundaryAfter(i int, end int64) Boundary {
 		return Continuous
 	}
 	// Without Seedlog's files or a cleaner checkpoint, it is unknown which segments Kafka has compacted.
-	unknown := !p.Origin.Summarized() && p.NoCleaner
+	unknown := !p.Traces.Summarized() && p.NoCleaner
 	if _, summarized := p.summarizedAfter(i, end); end < next && (base < p.Cleaned || unknown || summarized) {
 		return Synced
 	}
@@ -86,16 +83,14 @@ func (p *Plan) doubts(g Gap) bool {
 	s, next := p.Segments[g.After], p.Segments[g.After+1].Base
 	m, summarized := p.SummaryOfSize(g.After)
 	switch {
-	case p.Manifest.Exists:
-		return !slices.Contains(s.Versions, Version{End: next, Bytes: s.Bytes})
-	case p.Origin == Foreign:
-		return false
-	case p.Origin == Stripped, p.Origin == Own: // the summaries would cover a gap that Kafka left
+	case p.Traces.Claimed: // the summaries would cover a gap that Kafka left
 		return true
-	case summarized && m.End == g.End && (next > p.Cleaned || p.Origin == ProbablyOwn):
-		return true // the segment and its summary agree, but both may have been restored from an old backup
+	case !p.Traces.Summarized():
+		return false
+	case summarized && m.End == g.End && next > p.Cleaned:
+		return true // a segment began where the gap does, and no cleaner has reached its end
 	}
-	return g.Preallocated || s.Base >= p.Cleaned && !g.Compacted
+	return s.Base >= p.Cleaned && !g.Compacted
 }
 
 // summarizedAfter returns the base offsets of the segments that the summaries list between segments i and i+1.

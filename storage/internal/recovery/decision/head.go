@@ -43,10 +43,6 @@ func (p *Plan) missingHead() []int64 {
 		return bases // in a tiered log the epochs also cover remote segments, so they alone prove no local segment missing
 	case hasEpochs && earliest.Start > 0 && p.StartsLost:
 		return nil
-	case p.StartsLost && p.FormerStart >= max(first.Base-1, 1):
-		// The copy of the epochs proves that the log start was raised. The summaries may still list the deleted
-		// segments, because a shutdown cannot rewrite that file on a full disk.
-		return nil
 	case len(bases) > 0 && (summariesCurrent || slices.Contains(p.Orphans, bases[0])):
 		return bases
 	}

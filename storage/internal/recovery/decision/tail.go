@@ -27,7 +27,7 @@ func (p *Plan) Accepts(j Jump) bool {
 	// releases do not. So a gap is also plausible without the marker, in two cases. Either one of those programs
 	// wrote this log, and the log is compacted. Or the log already has an earlier gap, and the present gap cannot
 	// be the result of one flipped bit in the base offset.
-	unmarked := !p.Origin.Summarized() && !p.Traces.EpochCopy && (p.Compact || p.Cleaned > 0) || j.Again && !oneBitApart(j.Base, j.Expected)
+	unmarked := !p.Traces.Summarized() && !p.Traces.Claimed && (p.Compact || p.Cleaned > 0) || j.Again && !oneBitApart(j.Base, j.Expected)
 	return p.Traces.GapMarker || unmarked || j.Next <= j.Expected && j.End <= p.HighWatermark
 }
 

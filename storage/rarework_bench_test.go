@@ -1,0 +1,68 @@
+package storage
+
+import (
+	"fmt"
+	"testing"
+
+	"seedlog/clock/live"
+	"seedlog/clock/task"
+	"seedlog/disk/osfs"
+	"seedlog/storage/producer"
+)
+
+// The search for an old retry reads as far back as it may, through small batches of other producers.
+func BenchmarkLongestSearchForAnOldRetry(b *testing.B) {
+	benchLog(b, Config{SegmentBytes: 256 << 20}, func(t *task.T, l *Log) {
+		send := func(sequence int32) error {
+			_, err := l.Stage(t, 0, keyedBatch(1000, idempotent(7, 0, sequence), "a=1"))
+			return err
+		}
+		check(send(0))
+		for l.Size() < 2*originalSearchBytes {
+			must(l.Append(t, 0, batchOf(1, 100, 1000, nil), Client))
+		}
+		for sequence := range int32(producer.BatchesKept + 1) {
+			check(send(1 + sequence))
+		}
+		for b.Loop() {
+			expectErr("the retry", send(0), producer.ErrOutOfOrder)
+		}
+	})
+}
+
+func BenchmarkScrub(b *testing.B) {
+	benchLog(b, Config{SegmentBytes: 256 << 20}, func(t *task.T, l *Log) {
+		for range 64 {
+			must(l.Append(t, 0, batchOf(16, 1000, 1000, nil), Client))
+		}
+		var buf []byte
+		for b.Loop() {
+			_, bytes := l.Scrub(t, 0, 1<<20, &buf)
+			b.SetBytes(bytes)
+		}
+	})
+}
+
+// A start compares each folder with its summaries. The logs have ten segments each.
+func BenchmarkCleanStartOf300Logs(b *testing.B) {
+	rt, path := live.New(live.Options{}), b.TempDir()+"/logs"
+	live.Main(rt, func(t *task.T) {
+		env := Env{RT: rt, Disk: osfs.New(osfs.Options{})}
+		d := must(OpenDir(t, env, path, DirConfig{}))
+		for i := range 300 {
+			l := must(d.Create(t, fmt.Sprint("t", i), [16]byte{1, byte(i), byte(i >> 8)}, 0, Config{SegmentBytes: 200}))
+			for epoch := range int32(10) {
+				must(l.Append(t, epoch, batchOf(1, 100, 1000, nil), Client))
+			}
+		}
+		check(d.CloseClean(t, 1))
+		for b.Loop() {
+			d = must(OpenDir(t, env, path, DirConfig{}))
+			d.SetCatalog(allReplicated{})
+			must(d.Load(t, defaultConfig, nil))
+			b.StopTimer()
+			check(d.CloseClean(t, 1))
+			b.StartTimer()
+		}
+	})
+}
