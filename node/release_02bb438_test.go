@@ -19,7 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
-// The archives in secondData, thirdData and fourthData hold the same data as those in releaseData, plus the data that
+// The archives in secondData, thirdData, fourthData and fifthData hold the same data as those in releaseData, plus the data that
 // these constants describe. writeExtendedRelease writes the additional data.
 const (
 	secondData = "../testdata/release-02bb438" // written by release 0.2.0
@@ -27,7 +27,9 @@ const (
 	secondPort = 25510                         // the lowest port of the archived cluster, in which each node uses two ports
 
 	fourthData = "../testdata/release-10b03ac6" // written by release 0.4.0
+	fifthData  = "../testdata/release-133931f2" // written by release 0.5.0
 	fourthPort = 16510
+	fifthPort  = 16520
 
 	// The topic "prices" is compacted. Round r writes priceOf(key, r) for each key.
 	priceKeys, priceRounds = 5, 12
@@ -74,6 +76,8 @@ func TestOpensDataOfTheSecondRelease(t *testing.T) { testExtendedRelease(t, seco
 func TestOpensDataOfTheThirdRelease(t *testing.T) { testExtendedRelease(t, thirdData, secondPort) }
 
 func TestOpensDataOfTheFourthRelease(t *testing.T) { testExtendedRelease(t, fourthData, fourthPort) }
+
+func TestOpensDataOfTheFifthRelease(t *testing.T) { testExtendedRelease(t, fifthData, fifthPort) }
 
 // Release 0.4.0 records a DeleteRecords in the metadata log. Without their checkpoints of the log start offset,
 // the replicas know of the deletion only from that record.

@@ -18,6 +18,7 @@ var (
 	secondBinary = flag.String("second-release-binary", "", "regenerate "+secondData+" with this seedlog binary")
 	thirdBinary  = flag.String("third-release-binary", "", "regenerate "+thirdData+" with this seedlog binary")
 	fourthBinary = flag.String("fourth-release-binary", "", "regenerate "+fourthData+" with this seedlog binary")
+	fifthBinary  = flag.String("fifth-release-binary", "", "regenerate "+fifthData+" with this seedlog binary")
 )
 
 func TestWriteSecondReleaseData(t *testing.T) {
@@ -39,6 +40,13 @@ func TestWriteFourthReleaseData(t *testing.T) {
 		t.Skip("regenerates test data; needs -fourth-release-binary")
 	}
 	writeExtendedRelease(t, *fourthBinary, fourthData, fourthPort)
+}
+
+func TestWriteFifthReleaseData(t *testing.T) {
+	if *fifthBinary == "" {
+		t.Skip("regenerates test data; needs -fifth-release-binary")
+	}
+	writeExtendedRelease(t, *fifthBinary, fifthData, fifthPort)
 }
 
 // writeExtendedRelease is like writeRelease, and also stores users, ACLs, a compacted topic,

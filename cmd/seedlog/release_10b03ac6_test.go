@@ -68,6 +68,17 @@ func (d *devCluster) checkArchivedTopics(last int) {
 	s.prints(`consume ledger -o start -e -f %o, --isolation-level read_committed`, "0,4,")
 }
 
+// writeDeletedTopic leaves the offsets 0 to 9 of the topic "gone" only in the backup.
+func (d *devCluster) writeDeletedTopic(bucket string) {
+	d.must(numbers(0, 9), "produce", "gone")
+	d.await("backed up", backedUp)
+	d.must("", "topic", "delete", "gone")
+	d.await("aware of the deletion", func(h cluster.Health) bool {
+		out, _, _ := runSeedlog(d.t, "", "storage", "restore", "--dry-run", "--source-dir", bucket)
+		return backedUp(h) && strings.Contains(out, "RECOVERABLE")
+	})
+}
+
 func TestWriteFourthReleaseBackupAndMirror(t *testing.T) {
 	if *fourthBinary == "" {
 		t.Skip("regenerates test data; needs -fourth-release-binary")
@@ -75,16 +86,13 @@ func TestWriteFourthReleaseBackupAndMirror(t *testing.T) {
 	bucket := t.TempDir()
 	d := startDev(t, 1, "-1s", lastingBackup(bucket)...)
 	d.writeArchivedTopics()
-	d.must(numbers(0, 9), "produce", "gone")
-	d.await("backed up", backedUp)
-	d.must("", "topic", "delete", "gone")
-	d.await("aware of the deletion", func(h cluster.Health) bool {
-		out, _, _ := runSeedlog(t, "", "storage", "restore", "--dry-run", "--source-dir", bucket)
-		return backedUp(h) && strings.Contains(out, "RECOVERABLE")
-	})
+	d.writeDeletedTopic(bucket)
 	d.stop()
 	pack(t, fourthData+"backup.zip", map[string]string{"bucket": bucket, "data": d.data()})
+	writeArchivedMirror(t, fourthData)
+}
 
+func writeArchivedMirror(t *testing.T, folder string) {
 	source := startDev(t, 1, "-1s", lastingSettings...)
 	source.writeArchivedTopics()
 	target := startDev(t, 1, "-1s", lastingMirror(source)...)
@@ -95,7 +103,7 @@ func TestWriteFourthReleaseBackupAndMirror(t *testing.T) {
 	to.await("", "group describe billing", "orders")
 	target.stop()
 	source.stop()
-	pack(t, fourthData+"mirror.zip", map[string]string{"source": source.data(), "target": target.data()})
+	pack(t, folder+"mirror.zip", map[string]string{"source": source.data(), "target": target.data()})
 }
 
 // pack archives directories under the given names. It leaves out the ballast files, which only reserve disk space.
@@ -135,25 +143,33 @@ func (d *devCluster) resume() {
 	d.await("healthy", func(h cluster.Health) bool { return h.Healthy })
 }
 
+// resumeArchivedBackup starts a node that is "upgraded" on the archived data, or restored from the archived bucket.
+// It first passes the unchanged bucket to inspect.
+func resumeArchivedBackup(t *testing.T, folder, how string, inspect func(bucket string)) (*devCluster, string) {
+	bucket := t.TempDir()
+	d := prepareDev(t, lastingBackup(bucket))
+	unpack(t, folder+"backup.zip", "bucket", bucket)
+	inspect(bucket)
+	mustRunSeedlog(t, "storage", "restore", "--verify", "--source-dir", bucket)
+	if how == "upgraded" {
+		unpack(t, folder+"backup.zip", "data", d.data())
+	} else {
+		old, _ := d.restoreNode(1, "--dry-run")
+		if report, errs := d.restoreNode(1, "--from", old.From, "--cluster-id", "restored", "--standalone"); errs != "" || len(report.Lost)+len(report.Unreadable) > 0 {
+			t.Fatalf("%s%q", errs, report.Warnings)
+		}
+	}
+	d.resume()
+	return d, bucket
+}
+
 // A node is upgraded, or restored from the archived bucket. It continues the backup, from which a rehearsal
 // then gets the old records, the new ones and the deleted topic.
 func TestContinuesTheBackupOfTheFourthRelease(t *testing.T) {
 	t.Parallel()
 	for _, how := range []string{"upgraded", "restored"} {
 		t.Run(how, func(t *testing.T) {
-			bucket := t.TempDir()
-			d := prepareDev(t, lastingBackup(bucket))
-			unpack(t, fourthData+"backup.zip", "bucket", bucket)
-			mustRunSeedlog(t, "storage", "restore", "--verify", "--source-dir", bucket)
-			if how == "upgraded" {
-				unpack(t, fourthData+"backup.zip", "data", d.data())
-			} else {
-				old, _ := d.restoreNode(1, "--dry-run")
-				if report, errs := d.restoreNode(1, "--from", old.From, "--cluster-id", "restored", "--standalone"); errs != "" || len(report.Lost)+len(report.Unreadable) > 0 {
-					t.Fatalf("%s%q", errs, report.Warnings)
-				}
-			}
-			d.resume()
+			d, bucket := resumeArchivedBackup(t, fourthData, how, func(string) {})
 			d.checkArchivedTopics(29)
 			d.shell().prints("consume orders -g billing -n 5", numbers(15, 19))
 			d.must("", "topic", "create", "wide", "--partitions", "200") // makes the catalog large enough for layers
@@ -173,11 +189,15 @@ func TestContinuesTheBackupOfTheFourthRelease(t *testing.T) {
 }
 
 func TestContinuesAndPromotesTheMirrorsOfTheFourthRelease(t *testing.T) {
+	testArchivedMirror(t, fourthData)
+}
+
+func testArchivedMirror(t *testing.T, folder string) {
 	t.Parallel()
 	source := prepareDev(t, lastingSettings)
 	target := prepareDev(t, lastingMirror(source))
-	unpack(t, fourthData+"mirror.zip", "source", source.data())
-	unpack(t, fourthData+"mirror.zip", "target", target.data())
+	unpack(t, folder+"mirror.zip", "source", source.data())
+	unpack(t, folder+"mirror.zip", "target", target.data())
 	target.resume()
 	from, to := source.shell(), target.shell()
 	target.checkArchivedTopics(29)
