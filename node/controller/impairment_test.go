@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/clock"
 	"seedlog/node/partition"
 )
 
@@ -141,5 +143,22 @@ func TestAStalledBrokerNeitherRejoinsNorIsUnfenced(t *testing.T) {
 	}
 	if w.runImpaired(failures{}, 1); w.propose(1, 2, 3).ErrorCode != 0 {
 		t.Error("it cannot rejoin after the stall")
+	}
+}
+
+// While a partial failure is reported, the controller looks at every partition twice a second.
+func BenchmarkBypassAmong100000Partitions(b *testing.B) {
+	w := newWorld(b, nil)
+	w.start(5)
+	for i := range 20 {
+		w.do(createRequest(fmt.Sprint("t", i), 5000, 3))
+	}
+	for range 30 { // until the controller has made all its changes
+		w.runImpaired(failures{stalled: []int32{1}}, 1)
+	}
+	for b.Loop() {
+		if records, next := w.state.bypassImpaired(w.now); len(records) > 0 || next == clock.Never {
+			b.Fatalf("%d changes, and the next check is at %v", len(records), next)
+		}
 	}
 }

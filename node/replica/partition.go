@@ -42,7 +42,7 @@ func (k Key) hash() uint32 { return binary.BigEndian.Uint32(k.Topic[12:]) + uint
 
 // Partition is this broker's replica of one partition.
 //
-// Locks are taken in this order: the gate inside p.moves, p.role, a Watchers lock, p.mu, and the log's locks.
+// Locks are taken in this order: the gate inside p.moves or p.historyRounds, p.role, a Watchers lock, p.mu, and the log's locks.
 type Partition struct {
 	key       Key
 	isrQueued bool // the partition is in isrKeeper.queue; guarded by isrKeeper.mu
@@ -70,6 +70,8 @@ type Partition struct {
 
 	reloading task.Int64 // 1 while a repaired log returns to service
 	replaced  task.Int64 // 1 while the log is an empty replacement for one in a lost log directory; see replacesLost
+
+	historyRounds historyRounds
 
 	moves dirmove.Replica // the state of the replica's move to another log directory; it uses p.mu as its mutex
 
@@ -100,6 +102,7 @@ func newPartition(env *brokerEnv, isr *isrKeeper, key Key, log *storage.Log, set
 	p := &Partition{key: key, topic: log.Topic(), env: env, isr: isr, log: log}
 	p.reg = partition.Registration{Leader: -1, LeaderEpoch: -1, PartitionEpoch: -1}
 	p.role.Init(env.rt, "replica.Partition.role")
+	p.historyRounds.gate.Init(env.rt, "replica.historyRounds")
 	p.mu.Init(env.rt, "replica.Partition")
 	p.Appended.Init(env.rt)
 	p.Committed.Init(env.rt)

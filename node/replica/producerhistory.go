@@ -9,6 +9,8 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/node/event"
+	"seedlog/node/internal/failure/stuck"
 	"seedlog/node/internal/rpc/producersync"
 	"seedlog/node/partition"
 	"seedlog/node/peer"
@@ -102,21 +104,36 @@ type historySearch struct {
 	giveUp clock.Instant // when Produce requests stop failing because an ISR member has not responded; 0 if not set yet
 }
 
+// historyRounds lets the Produce requests that wait for a partition's producer state share one transfer.
+type historyRounds struct {
+	gate  task.Gate
+	ended task.Int64
+	// These describe the last round. The gate guards them.
+	partitionEpoch int32
+	failure        error
+}
+
+// join returns the result of the round in progress, if that is for the same ISR. Otherwise it runs one.
+func (r *historyRounds) join(t *task.T, partitionEpoch int32, round func() error) error {
+	before := r.ended.Load()
+	r.gate.Enter(t)
+	defer r.gate.Leave(t)
+	if r.ended.Load() == before || r.partitionEpoch != partitionEpoch {
+		r.partitionEpoch, r.failure = partitionEpoch, round()
+		r.ended.Add(1)
+	}
+	return r.failure
+}
+
 // searchHistory fetches a leader's missing producer state from the ISR before a client's batch is appended. It
 // returns partition.ErrNotEnoughReplicas until all members have responded, or for at most
 // replica.lag.time.max.ms.
 func (p *Partition) searchHistory(t *task.T, reg partition.Registration, batch []byte) (failure error) {
-	for _, id := range reg.ISR {
-		q, missing := p.historyQuery(reg.LeaderEpoch)
-		if !missing || id == p.env.self || p.env.dial == nil {
-			continue
-		}
+	if _, missing := p.historyQuery(reg.LeaderEpoch); missing && p.env.dial != nil {
 		if h, err := record.ParseHeader(batch); err != nil || !h.HasProducerID() {
 			return nil
 		}
-		if err := p.requestHistory(t, id, q); err != nil {
-			failure = fmt.Errorf("%s: %w: waiting for the producer state of broker %d: %v", p, partition.ErrNotEnoughReplicas, id, err)
-		}
+		failure = p.historyRounds.join(t, reg.PartitionEpoch, func() error { return p.askISR(t, reg) })
 	}
 	_, missing := p.historyQuery(reg.LeaderEpoch)
 	now, patience := t.Now(), p.isr.lagMax()
@@ -127,6 +144,20 @@ func (p *Partition) searchHistory(t *task.T, reg partition.Registration, batch [
 	}
 	p.history = historySearch{next: reg.PartitionEpoch + 1}
 	return nil
+}
+
+// askISR requests the producer state from the other ISR members, until it is complete.
+func (p *Partition) askISR(t *task.T, reg partition.Registration) (failure error) {
+	for _, id := range reg.ISR {
+		q, missing := p.historyQuery(reg.LeaderEpoch)
+		if !missing || id == p.env.self {
+			continue
+		}
+		if err := p.requestHistory(t, id, q); err != nil {
+			failure = fmt.Errorf("%s: %w: waiting for the producer state of broker %d: %v", p, partition.ErrNotEnoughReplicas, id, err)
+		}
+	}
+	return failure
 }
 
 // searchRetried asks the ISR for a producer's last batches, if this replica may have forgotten the given one with a
@@ -170,7 +201,15 @@ func (p *Partition) searchRetried(t *task.T, epoch int32, batch []byte) (found b
 	return false, failure
 }
 
-func (p *Partition) queryReplica(t *task.T, broker int32, q producersync.Query) (kmsg.Response, error) {
+// queryReplica sends a query for which a Produce request waits. Failures that go on show in the node's health report.
+func (p *Partition) queryReplica(t *task.T, broker int32, q producersync.Query) (resp kmsg.Response, err error) {
+	defer func() {
+		if err != nil {
+			stuck.Repeat(p.env.events, producerCheckFailed{broker, fmt.Errorf("%s: %w", p, err)})
+		} else {
+			stuck.Resolve(p.env.events, producerCheckFailed{broker: broker})
+		}
+	}()
 	addr, ok := brokerAddr(p.env.image.Load(), broker, p.env.listener)
 	if !ok {
 		return nil, errNoAddress
@@ -192,4 +231,17 @@ func (p *Partition) requestHistory(t *task.T, broker int32, q producersync.Query
 		return ErrNotLeader
 	}
 	return p.importHistory(t, q, resp)
+}
+
+// producerCheckFailed describes a query that an in-sync replica has not answered, so that a producer must retry.
+type producerCheckFailed struct {
+	broker int32
+	err    error
+}
+
+func (producerCheckFailed) Name() string       { return "producer-check-failed" }
+func (producerCheckFailed) Level() event.Level { return event.Warn }
+func (e producerCheckFailed) Fields(f *event.Fields) {
+	f.Int("peer", int64(e.broker))
+	f.Err(e.err)
 }

@@ -47,10 +47,8 @@ func (c Pause) apply(s *Shard, k Ticket) {
 	}
 	s.pause.token = c.Token
 	var list []Markers
-	for _, e := range s.ids { //order: sorted below
-		if e.state == prepareCommit {
-			list = append(list, Markers{ID: e.id, Producer: e.producer, Commit: true, Version: e.version, Partitions: e.partitions})
-		}
+	for _, e := range s.committing { //order: sorted below
+		list = append(list, e.markers())
 	}
 	slices.SortFunc(list, func(a, b Markers) int { return cmp.Compare(a.ID, b.ID) })
 	s.reply(k, list)

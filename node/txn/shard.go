@@ -11,15 +11,17 @@ import (
 
 // Shard holds the transactional ids of one partition of __transaction_state. One task uses it.
 type Shard struct {
-	cfg      Config
-	now      Now
-	ids      map[string]*entry
-	idBytes  int64 // the total length of the keys of ids
-	staged   *stage
-	ready    []waiter // commands whose wait for markers is over
-	pause    pause
-	takeover takeover
-	fx       Effects
+	cfg     Config
+	now     Now
+	ids     map[string]*entry
+	idBytes int64 // the total length of the keys of ids
+	staged  *stage
+	ready   []waiter // commands whose wait for markers is over
+	// committing holds the entries in the state PrepareCommit, which a [Pause] lists.
+	committing map[string]*entry
+	pause      pause
+	takeover   takeover
+	fx         Effects
 	// Unserved counts the records that Replay skipped because their version is unknown.
 	Unserved int64
 }
@@ -45,7 +47,9 @@ type stage struct {
 }
 
 // NewShard returns an empty shard.
-func NewShard(cfg Config) *Shard { return &Shard{cfg: cfg, ids: map[string]*entry{}} }
+func NewShard(cfg Config) *Shard {
+	return &Shard{cfg: cfg, ids: map[string]*entry{}, committing: map[string]*entry{}}
+}
 
 // SetConfig changes the settings. Running timers keep their deadlines.
 func (s *Shard) SetConfig(cfg Config) { s.cfg = cfg }
@@ -75,6 +79,7 @@ func (s *Shard) Replay(key, value []byte) error {
 			s.idBytes -= int64(len(id))
 		}
 		delete(s.ids, id)
+		delete(s.committing, id)
 	default:
 		e := s.ids[id]
 		s.takeover.replayed(id, e, m)
@@ -88,6 +93,11 @@ func (s *Shard) Replay(key, value []byte) error {
 			e.resumer = Producer{ID: NoProducerID}
 		}
 		e.metadata = *m
+		if e.state == prepareCommit {
+			s.committing[id] = e
+		} else {
+			delete(s.committing, id)
+		}
 		if m.bumpedBy != nil {
 			e.resumer = *m.bumpedBy
 		}

@@ -9,5 +9,7 @@
 // if SEEDLOG_FULL is set, in a build that counts the brokers' function calls and loop iterations until the
 // response.
 //
+// Leader changes, coordinator loads and the requests that brokers send each other about producers have their own rows.
+//
 // For work that must sync many partitions, it also counts how many of the syncs run one after another.
 package scaling

@@ -2,6 +2,7 @@ package scaling
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/coord"
+	"seedlog/node/health"
 	"seedlog/scenarios/client"
 )
 
@@ -20,6 +22,9 @@ func TestRequestsBetweenBrokersIgnoreIdleProducers(t *testing.T) {
 	gap := func(c *cluster) kmsg.Request {
 		return c.produceRequest("crowded", 1, client.BatchSpec{ProducerID: int64(c.round), BaseSequence: 5})
 	}
+	first := func(c *cluster) kmsg.Request {
+		return c.produceRequest("crowded", 1, client.BatchSpec{ProducerID: int64(c.round)})
+	}
 	rows := []row{
 		{name: "sequence gap", code: kerr.OutOfOrderSequenceNumber.Code, request: gap, prepare: func(c *cluster) {
 			c.crowd()
@@ -27,8 +32,40 @@ func TestRequestsBetweenBrokersIgnoreIdleProducers(t *testing.T) {
 		}},
 		coordinatorLoad("coordinator load on the partition's follower", 1, 2),
 		coordinatorLoad("coordinator load on the partition's leader", 2, 1),
+		{name: "replication of a new producer", request: first},
+		{name: "search for an old retry", code: kerr.OutOfOrderSequenceNumber.Code, request: first, prepare: func(c *cluster) {
+			for i := range int32(7) { // the request repeats the first sequence with another timestamp
+				c.produce("crowded", 1, client.BatchSpec{ProducerID: int64(c.round), BaseSequence: i})
+			}
+			c.wait(period)
+		}},
+		{name: "marker", request: always(&kmsg.WriteTxnMarkersRequest{Version: 1, Markers: []kmsg.WriteTxnMarkersRequestMarker{{
+			ProducerID: 1 << 20, Topics: []kmsg.WriteTxnMarkersRequestMarkerTopic{{Topic: "crowded", Partitions: indexes(1)}},
+		}}})},
+		leaderChange("crowded", "leader-began"),
+		// A new replica needs the whole state, once.
+		{name: "new replica", grows: with(idleProducers), event: "isr-expanded", request: always(reassign("crowded", 1, 1, 2)), prepare: func(c *cluster) {
+			c.elect("crowded", 1)
+		}},
 	}
 	checkGrowth(t, rows, size{idleProducers: 200})
+}
+
+func TestACheckForMissingMarkersThatKeepsFailingIsReported(t *testing.T) {
+	c := newCluster(t, size{partitions: 1, idleProducers: 1})
+	defer c.world.Close()
+	c.crowd()
+	load := coordinatorLoad("", 1, 2)
+	load.prepare(c)
+	c.world.Net.RefuseFor("b2", "b1", time.Minute)
+	c.must(load.request(c))
+	for _, want := range []bool{true, false} {
+		c.wait(45 * time.Second)
+		conditions := c.world.Machines()[1].Incarnation().Node.Stuck()
+		if slices.ContainsFunc(conditions, func(x health.Condition) bool { return x.Kind == "txn-check-failed" }) != want {
+			t.Errorf("after %v, the coordinator reports %v", c.world.Now(), conditions)
+		}
+	}
 }
 
 // crowd creates the topic "crowded", unless it exists. Its idle producers are only in a snapshot, and one more
@@ -63,17 +100,11 @@ func (c *cluster) crowd() {
 // transaction on "crowded" that Kafka has completed, and so looks for missing markers.
 func coordinatorLoad(name string, from, to int32) row {
 	return row{name: name, request: always(electPreferred(coord.TxnTopic, 1)), prepare: func(c *cluster) {
-		c.moveCoordinator(from, to)
+		c.elect(coord.TxnTopic, from, to)
 		c.completeAsKafka(from)
 		c.must(reassign(coord.TxnTopic, 1, to, from))
 		c.wait(period)
 	}}
-}
-
-func (c *cluster) moveCoordinator(replicas ...int32) {
-	c.must(reassign(coord.TxnTopic, 1, replicas...))
-	c.call(electPreferred(coord.TxnTopic, 1))
-	c.wait(period)
 }
 
 // completeAsKafka writes the records of a committed transaction directly to the leader of __transaction_state.

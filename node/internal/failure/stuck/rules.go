@@ -75,6 +75,8 @@ func ruleFor(kind string) rule {
 		return rule{counting: always, remedy: checkReplica}
 	case "fetcher-failed":
 		return rule{remedy: "Check that the leader runs, and that this broker can connect and authenticate to its inter-broker listener."}
+	case "producer-check-failed", "txn-check-failed":
+		return rule{remedy: "Check that the peer runs, and that this broker can connect and authenticate to its inter-broker listener."}
 	case "partition-failed":
 		return rule{counting: never, remedy: "Remove the cause on this broker. To replace the replica instead, run: seedlog topic reassign."}
 	case "repair-failed":

@@ -1,6 +1,9 @@
 package txnrpc
 
 import (
+	"cmp"
+	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -8,6 +11,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/event"
+	"seedlog/node/internal/failure/stuck"
 	"seedlog/node/replica"
 	"seedlog/node/txn"
 )
@@ -51,7 +55,7 @@ func (b *Broker) inspect(t *task.T, in txn.Inspection) (out txn.Inspected, ok bo
 				delete(x.open, p)
 			}
 			if len(deliveries) == 1 {
-				x.ask(t, d)
+				x.check(t, d)
 			}
 			if left := slices.DeleteFunc(d.partitions, x.inspected); len(left) > 0 {
 				out.Left = append(out.Left, txn.Inspection{Partitions: left, Again: len(deliveries) == 1})
@@ -67,15 +71,26 @@ func (x *inspector) inspected(p txn.Partition) bool {
 	return ok
 }
 
-func (x *inspector) ask(t *task.T, d delivery) {
+// check inspects the partitions of one leader. Producers wait for that, so failures that go on show in the node's
+// health report. A partition without a leader shows there anyway.
+func (x *inspector) check(t *task.T, d delivery) {
+	err := x.ask(t, d)
+	if i := slices.IndexFunc(d.partitions, func(p txn.Partition) bool { return !x.inspected(p) }); i >= 0 && d.leader >= 0 {
+		stuck.Repeat(x.env.Events, checkFailed{d.leader, fmt.Errorf("%s-%d: %w", d.partitions[i].Topic, d.partitions[i].Index, cmp.Or(err, errNotListed))})
+	}
+}
+
+var errNotListed = errors.New("the leader cannot list the open transactions")
+
+func (x *inspector) ask(t *task.T, d delivery) error {
 	if d.leader == x.self {
 		for _, p := range d.partitions {
 			x.readLocal(p)
 		}
-		return
+		return nil
 	}
 	if d.leader < 0 {
-		return
+		return nil
 	}
 	for some := range slices.Chunk(d.partitions, inspectedMax) {
 		req := kmsg.NewPtrDescribeProducersRequest()
@@ -85,9 +100,10 @@ func (x *inspector) ask(t *task.T, d delivery) {
 		}
 		err := x.inspections.Do(t, d.leader, req, t.Now().Add(requestTimeout), func(resp kmsg.Response) { x.read(some, resp) })
 		if err != nil {
-			return
+			return err
 		}
 	}
+	return nil
 }
 
 func (x *inspector) readLocal(p txn.Partition) {
@@ -138,4 +154,19 @@ func (inspectionDenied) Level() event.Level { return event.Info }
 func (e inspectionDenied) Fields(f *event.Fields) {
 	f.Str("topic", e.Topic)
 	f.Int("partition", int64(e.Index))
+}
+
+// checkFailed describes an inspection that a leader has not answered.
+type checkFailed struct {
+	leader int32
+	err    error
+}
+
+func (checkFailed) Name() string { return "txn-check-failed" }
+
+func (checkFailed) Level() event.Level { return event.Warn }
+
+func (e checkFailed) Fields(f *event.Fields) {
+	f.Int("peer", int64(e.leader))
+	f.Err(e.err)
 }

@@ -12,7 +12,7 @@ var Scenarios = []harness.Scenario{
 	{Name: "acks-table", Doc: "five combinations of acks and min.insync.replicas give the specified results", Run: acksTable},
 	{Name: "uncommitted-duplicate", Doc: "the response to an old retry waits until the batch is committed", Run: uncommittedDuplicate},
 	{Name: "overtaken-first-batch", Doc: "KAFKA-15591: later batches of a new producer do not lock out its first", Run: overtakenFirstBatch},
-	{Name: "gap-at-replaced-leader", Doc: "a leader that was replaced unknowingly reports no sequence gap", Run: gapAtReplacedLeader},
+	{Name: "gap-at-replaced-leader", Doc: "a leader that was replaced unknowingly reports no sequence gap, and one that cannot find out says so", Run: gapAtReplacedLeader},
 	{Name: "gap-with-old-timestamps", Doc: "old record timestamps do not let a producer skip a sequence in a compacted topic", Run: gapWithOldTimestamps},
 	{Name: "retries-after-restart", Doc: "invariant I17: retries are recognized after a start from Kafka's snapshots", Run: retriesAfterRestart},
 	{Name: "retries-at-rebuilt-replica", Doc: "invariant I17: a replica that starts at its leader's log start gets the producers", Run: retriesAtRebuiltReplica},

@@ -154,6 +154,18 @@ func gapAtReplacedLeader(r *harness.Run) {
 		s.send(4, -1, 9, kerr.NotEnoughReplicas) // node 5 knows a later epoch
 		s.Reconnect()
 		s.send(5, -1, 9, nil)
+
+		s.AwaitISR(s.topic, 2)
+		s.Wait(time.Second)
+		r.World.Net.RefuseFor(s.Node(5).Name, s.Node(4).Name, time.Minute) // the follower still fetches
+		for range 20 {
+			s.send(5, -1, 12, kerr.NotEnoughReplicas)
+			s.Wait(time.Second)
+		}
+		stuck := s.Node(5).Incarnation().Node.Stuck()
+		s.Must(len(stuck) == 1 && stuck[0].Kind == "producer-check-failed", checker.Liveness, "a producer keeps failing, and the health report has %v", stuck)
+		s.Wait(time.Minute)
+		s.send(5, -1, 12, kerr.OutOfOrderSequenceNumber)
 	})
 }
 
