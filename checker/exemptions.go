@@ -193,7 +193,7 @@ var exemptions = [numExemptions]struct {
 	ReplacedCoordinator: {"replaced-coordinator", TimeWindow, Generations, "generation-not-persisted",
 		"Until it learns of its successor, a group coordinator repeats its last generation. It can commit nothing."},
 	UnreplicatedRecords: {"unreplicated-records", OneKey, Contract, "old-folder-stays-eligible",
-		"The damaged node cannot repair this partition, and no other replica may lead it. The operator moves the folder away, as the contract says."},
+		"The damaged node cannot repair this partition, and no other replica may lead it. The operator moves the folder away or restores its topic ID, as the contract says."},
 	FutureDeletion: {"future-deletion", OneRange, SettledTiers, "failed-uploads-stay",
 		"A node whose clock was ahead recorded the deletion of these remote segments or of their topic. They stay until every clock has reached that time."},
 	ExpiredDeletion: {"expired-deletion", OneRange, RestoredRecords, "restore-drops-batch-after-gap",

@@ -17,6 +17,7 @@ import (
 	"seedlog/scenarios/internal/oracle"
 	"seedlog/sim"
 	"seedlog/storage"
+	"seedlog/storage/checkpoint"
 )
 
 // BlackBox supports runs that are checked only through what their applications observe. Such runs use it in
@@ -43,6 +44,10 @@ type BlackBox struct {
 	Unreplicated map[string]bool
 	// refused is the folder that the damaged node has refused to use and that an operator must move away, or "".
 	refused string
+	// withoutLog has the partitions for which a node other than the damaged one has started without a log, as after a
+	// crash before its creation. unidentified is one of those whose topic ID an operator must restore, or "".
+	withoutLog   map[string]bool
+	unidentified string
 	// cloned is set while a copy of the damaged node runs.
 	cloned bool
 	// operations counts the calls of NoteOperation.
@@ -51,7 +56,7 @@ type BlackBox struct {
 
 // UseBlackBox gives the run a [BlackBox]. It must be called before StartCluster.
 func (r *Run) UseBlackBox() {
-	b := &BlackBox{r: r, Image: meta.Empty()}
+	b := &BlackBox{r: r, Image: meta.Empty(), withoutLog: map[string]bool{}}
 	r.BlackBox = b
 	r.OnFact(func(_ *Server, fact any) {
 		if f, ok := fact.(quorum.Publishing); ok && f.Image.Offset > b.Image.Offset {
@@ -66,7 +71,9 @@ func (r *Run) UseBlackBox() {
 }
 
 // Reset forgets the cluster's state. The caller has stopped all nodes and replaced their disks.
-func (b *BlackBox) Reset() { *b = BlackBox{r: b.r, Image: meta.Empty(), operations: b.operations} }
+func (b *BlackBox) Reset() {
+	*b = BlackBox{r: b.r, Image: meta.Empty(), withoutLog: map[string]bool{}, operations: b.operations}
+}
 
 // Settle heals all faults, and waits until the applications are done and the replicas of all sites are in sync.
 func (b *BlackBox) Settle(done func() bool) bool {
@@ -106,10 +113,27 @@ func (b *BlackBox) handleEvent(s *Server, e event.Event) {
 				b.refused, s.Offline = p.Name(), b.r.Excuse(checker.Contract, checker.UnreplicatedRecords)
 			}
 		}
+		if e.Name() == "replica-missing" && s != b.damaged {
+			b.withoutLog[PartitionOf(e)] = true
+		}
+		if e.Name() == "node-stuck" && s == b.damaged {
+			b.findUnidentified(s)
+		}
 		if e.Name() == "dir-full" {
 			s.TimesFull++
 		}
 		s.Offline = s.Offline || e.Name() == "dir-offline" || e.Name() == "quorum-failed"
+	}
+}
+
+// findUnidentified restarts the damaged node with its topic ID, if a partition waits for that because the other
+// replica that was in sync has no log.
+func (b *BlackBox) findUnidentified(s *Server) {
+	for _, c := range s.Incarnation().Node.Stuck() {
+		name := strings.TrimPrefix(c.Subject, "partition ")
+		if p := b.r.Cluster.Partition(name); p != nil && p.Leader < 0 && b.withoutLog[name] && strings.Contains(c.Cause, "log repair --topic-id") {
+			b.unidentified, s.Offline = name, b.r.Excuse(checker.Contract, checker.UnreplicatedRecords)
+		}
 	}
 }
 
@@ -187,11 +211,15 @@ func (b *BlackBox) crash(s *Server, power bool) {
 			b.refused = oracle.MetadataDir
 		}
 		for _, dir := range s.Recovery.LogDirs {
+			if name := b.unidentified; name != "" && len(s.Disk.List(dir+"/"+name)) > 0 {
+				id := b.Image.Topic(b.r.Cluster.Partition(name).Topic).ID
+				defer s.Disk.WriteFile(dir+"/"+name+"/"+checkpoint.PartitionMetadataFile, checkpoint.EncodePartitionMetadata(id))
+			}
 			if b.refused != "" {
 				defer s.Disk.RemoveFolder(dir + "/" + b.refused)
 			}
 		}
-		b.refused = ""
+		b.refused, b.unidentified = "", ""
 	}
 	if !power {
 		s.Kill()
