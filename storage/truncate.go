@@ -216,11 +216,15 @@ func (w *writer) afterTruncation(t *task.T, end int64) error {
 	w.mu.Lock()
 	next := w.epochs.Clone()
 	hw := w.hw.offset
+	undone := w.producers.Undo(end)
 	w.mu.Unlock()
 	if next.TruncateFromEnd(end) {
 		if err := w.storeEpochs(t, next); err != nil {
 			return err
 		}
+	}
+	if undone {
+		return nil
 	}
 	state, err := w.folder.LoadProducers(t, *w.segs.Load(), end, hw)
 	if err != nil {

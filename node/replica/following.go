@@ -75,11 +75,11 @@ func (p *Partition) applyResponse(t *task.T, epoch int32, asked position, a part
 		return 0, err
 	}
 	defer p.env.purgatory.Check(&p.Appended) // wakes consumers that fetch from this follower
-	defer p.env.diskCalls.Begin(t).End()
 	a.LeaderEpoch = epoch
 	d := partition.AfterAnswer(local, a, replicaEpochs{p.log})
 	switch d.Step {
 	case partition.Append:
+		defer p.env.diskCalls.Begin(t).End() // a truncation is not timed, because it may load the whole producer state
 		return p.appendFetched(t, epoch, local, a, batches)
 	case partition.Truncate, partition.RestartAt:
 		if err := p.cutDiverged(t, d); err != nil {

@@ -95,7 +95,6 @@ func (m Mirrored) cutLateCopies(t *task.T) error {
 	if state == nil || state.Removals.CopyEnd == (meta.CopyEnd{}) {
 		return nil
 	}
-	defer m.env.diskCalls.Begin(t).End()
 	m.log.Fence(t, m.Epoch) // a leader that missed the promotion may still be copying
 	end, from := state.Removals.CopyEnd, m.log.LogEndOffset()
 	to := max(end.Offset, m.log.LocalStartOffset())

@@ -94,7 +94,6 @@ func (p *Partition) importHistory(t *task.T, q producersync.Query, resp kmsg.Res
 	if state == nil {
 		return err
 	}
-	defer p.env.diskCalls.Begin(t).End()
 	return storage.ProducerHistory{Log: p.log}.Import(t, state)
 }
 

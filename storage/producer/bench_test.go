@@ -27,6 +27,8 @@ func BenchmarkAMillionProducers(b *testing.B) {
 		{"full snapshot", func() int { return len(s.FullSnapshot()) }},
 		{"write of any producer", func() int { write(s.End() * 7919 % producers); return 0 }},
 		{"write of one producer", func() int { write(producers / 2); return 0 }},
+		{"write and commit", func() int { write(producers / 2); s.OnHighWatermark(s.End() - s.End()%8); return 0 }},
+		{"write and truncation", func() int { write(producers / 2); s.Undo(s.End() - 1); return 0 }},
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			bytes := 0

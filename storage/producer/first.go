@@ -1,6 +1,9 @@
 package producer
 
-import "fmt"
+import (
+	"fmt"
+	"iter"
+)
 
 // A producer that the log does not know may have expired, or its topic may have been created again. So its
 // first batch may have any sequence, as in Kafka. The exception is a batch that was pipelined behind one that
@@ -30,14 +33,17 @@ func (r refusal) holdsFor(a *Append, leaderEpoch int32) bool {
 
 // NoteTruncated counts as refused the batches of the producers that s has lost in a truncation of old. If the replica
 // leads again before their producer has got the errors, its next batch would overtake them.
-func (s *State) NoteTruncated(old *State) {
+func (s *State) NoteTruncated(old *State) { s.noteLost(old.refusals, old.entries.all()) }
+
+// noteLost is NoteTruncated, given the refusals and the entries from before the truncation.
+func (s *State) noteLost(refusals map[int64]refusal, entries iter.Seq[*Entry]) {
 	lost := map[int64]refusal{}
-	for id, r := range old.refusals { //order: each is copied by itself
+	for id, r := range refusals { //order: each is copied by itself
 		if r.leaderEpoch == anyLeader && s.entries.get(id) == nil {
 			lost[id] = r
 		}
 	}
-	for e := range old.entries.all() {
+	for e := range entries {
 		id := e.ProducerID
 		if first := e.batches[0]; s.entries.get(id) == nil && e.n > 0 && first.LastSeq >= 0 && first.LastOffset >= s.end {
 			lost[id] = refusal{leaderEpoch: anyLeader, epoch: e.Epoch, lowest: first.FirstSeq(), highest: first.FirstSeq()}

@@ -43,6 +43,7 @@ func (s *State) Merge(other *State) {
 // Extend adds older batches to the producers that s already knows. It takes them from another state of the
 // same log.
 func (s *State) Extend(other *State) {
+	s.sealUndo()
 	for earlier := range other.entries.all() {
 		e := s.entries.edit(earlier.ProducerID)
 		if last, ok := earlier.LastBatch(); ok && e != nil && e.Epoch == earlier.Epoch && last.LastOffset < s.end {

@@ -93,6 +93,7 @@ type State struct {
 	span int64
 	// shrunk is set once a producer has been removed.
 	shrunk bool
+	undo   undoLog
 }
 
 // NewState returns the state of an empty log that starts at offset.
@@ -120,6 +121,7 @@ func (s *State) SetEnd(end int64) {
 		s.span++
 	}
 	s.end = end
+	s.sealUndo()
 }
 
 // SetClock sets the broker's time for the batches and markers that are applied next. Expire counts a producer
@@ -211,7 +213,7 @@ func (s *State) Apply(a *Append) {
 		return
 	}
 	s.forgetRefusals(a)
-	e := s.entry(a.ProducerID)
+	e := s.entry(a.ProducerID, a.FirstOffset)
 	e.span = s.span
 	e.setEpoch(a.Epoch)
 	e.add(Batch{
@@ -247,7 +249,7 @@ func (s *State) CheckMarker(m *Marker) error {
 // marker.
 func (s *State) ApplyMarker(m *Marker) (done Completed, ok bool) {
 	s.end = m.Offset + 1
-	e := s.entry(m.ProducerID)
+	e := s.entry(m.ProducerID, m.Offset)
 	first := e.TxnFirstOffset
 	e.setEpoch(m.Epoch)
 	e.CoordinatorEpoch, e.LastTimestamp, e.TxnFirstOffset = m.CoordinatorEpoch, m.Timestamp, None
@@ -298,6 +300,7 @@ const markerMaxBytes = 1 << 16
 func (s *State) Replay(h *record.Header, batch []byte) (done Completed, ok bool, err error) {
 	if h.BaseOffset > s.end || h.Count == 0 && !h.HasProducerID() {
 		s.span++ // a gap or an empty batch means that compaction removed records, so a new gapless run begins
+		defer s.sealUndo()
 	}
 	defer func() { s.end = h.NextOffset() }()
 	if !h.HasProducerID() {
@@ -316,9 +319,10 @@ func (s *State) Replay(h *record.Header, batch []byte) (done Completed, ok bool,
 	return done, ok, nil
 }
 
-// entry returns the entry of a producer that has just written, and creates the entry if there is none.
-func (s *State) entry(id int64) *Entry {
+// entry returns the entry of a producer that has just written at offset, and creates the entry if there is none.
+func (s *State) entry(id, offset int64) *Entry {
 	e := s.entries.edit(id)
+	s.undo.note(offset, id, e)
 	if e == nil {
 		fresh := newEntry(id)
 		e = &fresh
@@ -356,6 +360,7 @@ func (s *State) removeIf(gone func(*Entry) bool) []int64 {
 	ids := s.entries.removeIf(gone)
 	for _, id := range ids {
 		s.shrunk = true
+		s.sealUndo()
 		delete(s.refusals, id)
 		delete(s.markers, id)
 	}

@@ -91,6 +91,17 @@ func (t *table) put(e *Entry) {
 	}
 }
 
+// remove removes the entry of a producer that the table has.
+func (t *table) remove(id int64) {
+	n, i, _ := t.locate(id)
+	p := &t.pages[n]
+	p.own()
+	t.len--
+	if p.ids, p.entries = slices.Delete(p.ids, i, i+1), slices.Delete(p.entries, i, i+1); len(p.ids) == 0 {
+		t.pages = slices.Delete(t.pages, n, n+1)
+	}
+}
+
 // all yields the entries in ascending order. The caller must change neither them nor the table.
 func (t *table) all() iter.Seq[*Entry] {
 	return func(yield func(*Entry) bool) {

@@ -55,8 +55,13 @@ func (s *State) OldestTxnTimestamp() (ms int64, ok bool) {
 	return s.entries.get(s.ongoing[0].ProducerID).LastTimestamp, true
 }
 
-// OnHighWatermark marks transactions as stable once their markers are below hw.
+// OnHighWatermark marks transactions as stable once their markers are below hw. [State.Undo] can take back
+// only the batches that are applied after the first call.
 func (s *State) OnHighWatermark(hw int64) {
+	if !s.undo.on {
+		s.undo = undoLog{on: true, from: s.end}
+	}
+	s.undo.dropBelow(min(hw, s.end))
 	s.unreplicated = slices.DeleteFunc(s.unreplicated, func(t Txn) bool { return t.LastOffset < hw })
 }
 
@@ -72,6 +77,7 @@ func (s *State) OnLogStart(logStart int64) {
 func (s *State) DropTxn(x Txn) {
 	s.entries.edit(x.ProducerID).TxnFirstOffset = None
 	s.ongoing = removeTxn(s.ongoing, x.FirstOffset)
+	s.sealUndo()
 }
 
 func insertTxn(list []Txn, t Txn) []Txn {
