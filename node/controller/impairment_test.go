@@ -153,7 +153,7 @@ func BenchmarkBypassAmong100000Partitions(b *testing.B) {
 	for i := range 20 {
 		w.do(createRequest(fmt.Sprint("t", i), 5000, 3))
 	}
-	for range 30 { // until the controller has made all its changes
+	for range 100 { // until the controller has made all its changes, 1,000 at a time
 		w.runImpaired(failures{stalled: []int32{1}}, 1)
 	}
 	for b.Loop() {
