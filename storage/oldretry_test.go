@@ -188,3 +188,26 @@ func TestNoBatchOvertakesItsTruncatedPredecessors(t *testing.T) {
 		})
 	}
 }
+
+// A start of Kafka removes the snapshot at the first segment, so only later snapshots have the producers before it.
+func TestAnExportHasTheProducersThatOnlyALaterSnapshotKnows(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(t *task.T, env Env) {
+		l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, Config{}))
+		for id := range int64(2) {
+			must(l.Append(t, 0, keyedBatch(t.UnixMilli(), idempotent(id, 0, 0), "a=1"), Client))
+			check(l.Roll(t))
+		}
+		l.SetHighWatermark(2)
+		must(l.DeleteRecords(t, 1))
+		check(l.Dir().CloseClean(t, 1))
+		for _, in := range m.d.List(lossFolder) {
+			if strings.HasSuffix(in.Name, "01.snapshot") || strings.HasSuffix(in.Name, "01.producers") {
+				m.d.RemoveFile(lossFolder + "/" + in.Name)
+			}
+		}
+		state := must(ProducerHistory{loadLoss(t, env, true)}.Export(t, 1))
+		_, known := state.Entry(0)
+		ensure(known && state.Len() == 1 && !state.Incomplete(), "the export has %+v, and is incomplete: %t", state.Entries(), state.Incomplete())
+	})
+}

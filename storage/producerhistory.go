@@ -36,6 +36,9 @@ func (h ProducerHistory) Export(t *task.T, offset int64) (*producer.State, error
 		return nil, err
 	}
 	state, err := l.folder.ProducersAt(t, max(offset, segs[0].Base))
+	if err == nil && state.Incomplete() {
+		state.Merge(l.cloneProducers()) // only a later snapshot has the earlier producers, as after a start of Kafka
+	}
 	switch {
 	case !l.Stands(before):
 		return nil, ErrInterrupted
