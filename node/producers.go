@@ -1,6 +1,8 @@
 package node
 
 import (
+	"time"
+
 	"seedlog/node/internal/limits/throttle"
 	"seedlog/node/replica"
 )
@@ -20,5 +22,8 @@ func newProducerLimit(e *env, replicas *replica.Manager) *throttle.Producers {
 			entries += int64(p.Log().ProducerCount())
 		}
 		return entries
+	}, func() time.Duration {
+		c := e.settings.Load()
+		return millis(c.ProducerIDExpirationMs + min(c.ProducerIDExpirationCheckMs, c.ProducerIDExpirationMs))
 	})
 }

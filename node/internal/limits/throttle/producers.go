@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"seedlog/clock"
@@ -37,7 +36,9 @@ const (
 
 // Producers keeps a broker's producer state within producer.state.max.entries. It is safe for concurrent use.
 type Producers struct {
+	clock        clock.Clock
 	limit, count func() int64
+	lifetime     func() time.Duration
 	entries      task.Int64 // the last count, plus the entries added since; written under mu
 	throttled    task.Int64
 
@@ -47,18 +48,6 @@ type Producers struct {
 	modest    int64 // the entries of the owners that do not flood
 	uncounted int64 // the entries added since the last count
 }
-
-// producerOwner is a principal, or the host of anonymous clients.
-type producerOwner struct {
-	name       string
-	added, ids int64
-	expired    int64 // the total by which added has shrunk
-	// host and clientID are those that added the majority of the entries, if any did. They lead by votes.
-	host, clientID string
-	votes          int64
-}
-
-func (o *producerOwner) floods(limit int64) bool { return o.added > limit/100 && o.ids > ownerIDsMax }
 
 // ProducerClient is the state of one connection. Only one task may use it.
 type ProducerClient struct {
@@ -81,9 +70,10 @@ func (c *ProducerClient) held(o *producerOwner) int64 {
 	return max(c.drainedAt-o.expired, 0)
 }
 
-// NewProducers returns the limiter. count returns the entries of all replicas, and must not wait.
-func NewProducers(rt task.Runtime, limit, count func() int64) *Producers {
-	p := &Producers{limit: limit, count: count, owners: map[string]*producerOwner{}, largest: new(producerOwner)}
+// NewProducers returns the limiter. count returns the entries of all replicas, and must not wait. lifetime returns
+// how long the entry of an idle producer lasts.
+func NewProducers(rt task.Runtime, limit, count func() int64, lifetime func() time.Duration) *Producers {
+	p := &Producers{clock: rt, lifetime: lifetime, limit: limit, count: count, owners: map[string]*producerOwner{}, largest: new(producerOwner)}
 	p.mu.Init(rt, "throttle.Producers")
 	return p
 }
@@ -160,14 +150,6 @@ func (p *Producers) Added(c *ProducerClient, clientID string, producerID, n int6
 	}
 }
 
-func (o *producerOwner) vote(host, clientID string, n int64) {
-	if host == o.host && clientID == o.clientID {
-		o.votes += n
-	} else if o.votes -= n; o.votes < 0 {
-		o.host, o.clientID, o.votes = host, strings.Clone(clientID), -o.votes
-	}
-}
-
 // owner finds or adds an owner. The caller holds mu.
 func (p *Producers) owner(name string) *producerOwner {
 	if p.owners[name] != nil {
@@ -192,21 +174,25 @@ func (p *Producers) attributed() (sum int64) {
 	return sum
 }
 
-// Recount counts the entries again. If fewer are left than clients have added, all clients' numbers shrink in
-// proportion, because the owner of an expired entry is unknown.
+// Recount counts the entries again. The owner of an expired entry is unknown, so a client is no longer charged for
+// entries that are old enough to have expired. If still fewer are left than clients have added, all clients' numbers
+// shrink in proportion.
 func (p *Producers) Recount() {
-	entries := p.count()
+	entries, now, lifetime := p.count(), p.clock.Now(), p.lifetime()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.entries.Store(entries)
 	p.uncounted, p.modest, p.largest = 0, 0, new(producerOwner)
+	if entries < p.limit() { // otherwise producers that stay active could take the reserve again in each lifetime
+		for _, o := range p.owners { //order: each ages by itself
+			o.age(now, lifetime)
+		}
+	}
 	sum := max(p.attributed(), entries, 1)
 	for _, name := range slices.Sorted(maps.Keys(p.owners)) {
 		o := p.owners[name]
 		if sum > entries {
-			left := o.added * entries / sum
-			o.expired += o.added - left
-			o.added, o.ids, o.votes = left, o.ids*entries/sum, o.votes*entries/sum
+			o.shrinkTo(o.added * entries / sum)
 		}
 		if !o.floods(p.limit()) {
 			p.modest += o.added

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"seedlog/clock/live"
 	"seedlog/node/event"
@@ -15,11 +16,13 @@ const testLimit = 100_000
 type producerBroker struct {
 	*Producers
 	held, followed, counts int64
+	lifetime               time.Duration
 }
 
 func newProducerBroker(held, followed int64) *producerBroker {
-	b := &producerBroker{held: held, followed: followed}
-	b.Producers = NewProducers(live.New(live.Options{}), func() int64 { return testLimit }, func() int64 { b.counts++; return b.held })
+	b := &producerBroker{held: held, followed: followed, lifetime: time.Hour}
+	b.Producers = NewProducers(live.New(live.Options{}), func() int64 { return testLimit }, func() int64 { b.counts++; return b.held },
+		func() time.Duration { return b.lifetime })
 	b.Recount()
 	return b
 }
@@ -170,6 +173,21 @@ func TestAConnectionIsNotBlamedForExpiredEntries(t *testing.T) {
 	}
 	b.fillTo(82, job.Owner)
 	if done := b.checkpoints(job, 200); done != 200 {
+		t.Errorf("the job is refused after %d checkpoints, at %d entries", done, b.held)
+	}
+}
+
+// Replicated entries take the place of the expired ones, so the count does not show the expiry.
+func TestAClientIsNotBlamedForOldEntriesOnAFollower(t *testing.T) {
+	b, job := newProducerBroker(0, 0), &ProducerClient{Owner: "User:job"}
+	b.checkpoints(job, 1000)
+	b.Recount()
+	b.lifetime = 0
+	b.Recount()
+	b.Recount()
+	b.lifetime, b.held = time.Hour, testLimit*95/100
+	b.Recount()
+	if done := b.checkpoints(job, 10); done != 10 {
 		t.Errorf("the job is refused after %d checkpoints, at %d entries", done, b.held)
 	}
 }
