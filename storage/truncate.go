@@ -208,7 +208,7 @@ func (w *writer) truncateFiles(t *task.T, keep *segment.Segment, gone []*segment
 	if err := w.folder.Disk().SyncDir(t, w.folder.HeldPath()); err != nil {
 		return err
 	}
-	return keep.Truncate(t, cut.pos, w.Config().IndexIntervalBytes)
+	return keep.Truncate(t, cut.pos, cut.offset, w.Config().IndexIntervalBytes)
 }
 
 // afterTruncation restores the epochs and the producer state as of the new log end.
@@ -468,10 +468,22 @@ func (w *writer) checkBeforeCut(t *task.T, segs []*segment.Segment, offset int64
 		if s.Base >= offset || !s.Doubtful() && s.Cached(t, 0, s.Size()) {
 			continue
 		}
-		err := w.folder.WalkVerified(t, s, s.Base, new([]byte), func(_ *segment.Scanner, b *segment.Batch) (bool, error) { return b.NextOffset() < offset, nil })
+		from := s.Base
+		if !s.Doubtful() && w.canUndo(t, segs, offset) { // then only the indexes are rebuilt
+			from = s.TruncationReadsFrom(t, offset)
+		}
+		err := w.folder.WalkVerified(t, s, from, new([]byte), func(_ *segment.Scanner, b *segment.Batch) (bool, error) { return b.NextOffset() < offset, nil })
 		if errors.Is(err, ErrCorrupt) {
 			return err
 		}
 	}
 	return nil
+}
+
+// canUndo reports whether a truncation to offset needs no replay of the producer state.
+func (w *writer) canUndo(t *task.T, segs []*segment.Segment, offset int64) bool {
+	cut, err := w.cutAt(t, segs, offset)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return err == nil && w.producers.CanUndo(cut.offset)
 }

@@ -46,6 +46,11 @@ func (x *Table) Append(entry []byte, key int64) {
 // CRC is the CRC-32C of all entries.
 func (x *Table) CRC() uint32 { return x.crc }
 
+// Has reports whether b holds exactly the entries that were added to the table.
+func (x *Table) Has(b []byte) bool {
+	return len(b) == x.n*x.size && crc32.Checksum(b, castagnoli) == x.crc
+}
+
 // WrittenBytes returns the size of the entries already written to the file.
 func (x *Table) WrittenBytes() int64 { return int64(x.written) * int64(x.size) }
 

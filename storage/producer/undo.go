@@ -51,6 +51,9 @@ func (u *undoLog) dropBelow(offset int64) {
 // sealUndo must be called after any change of the entries that no batch has caused.
 func (s *State) sealUndo() { s.undo.from, s.undo.steps = s.end, nil }
 
+// CanUndo reports whether [State.Undo] would succeed.
+func (s *State) CanUndo(end int64) bool { return s.undo.on && s.undo.from <= end && end <= s.end }
+
 // Undo takes back the batches at and above end, which must be the end of a batch. It also does the work of
 // [State.NoteTruncated]. Its cost follows the number of these batches.
 //
@@ -58,7 +61,7 @@ func (s *State) sealUndo() { s.undo.from, s.undo.steps = s.end, nil }
 // below the high watermark. The caller must then load the state from a snapshot and the log.
 func (s *State) Undo(end int64) bool {
 	u := &s.undo
-	if !u.on || end < u.from || end > s.end {
+	if !s.CanUndo(end) {
 		return false
 	}
 	keep := len(u.steps)

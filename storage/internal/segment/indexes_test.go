@@ -3,6 +3,7 @@ package segment_test
 import (
 	"fmt"
 	"math"
+	"slices"
 	"testing"
 
 	"seedlog/clock/task"
@@ -164,12 +165,47 @@ func TestTruncationRemovesTheEntriesOfRemovedBatches(t *testing.T) {
 	withSegment(t, 5, func(f fixture) {
 		f.copyKafkaFiles("txn-0", ".log", ".index", ".timeindex", ".txnindex")
 		f.seg.SetSize(lastMarkerAt)
-		check(f.seg.Truncate(f.task, lastMarkerAt, intervalBytes))
+		check(f.seg.Truncate(f.task, lastMarkerAt, kafkaAborts[1].LastOffset, intervalBytes))
 		check(f.seg.Seal(f.task))
 		for suffix, size := range map[string]int{".log": lastMarkerAt, ".index": 2 * 8, ".timeindex": 2 * 12, ".txnindex": 34} {
 			f.equal(suffix, f.read(suffix), f.kafkaFile("txn-0", suffix)[:size])
 		}
 	})
+}
+
+// A truncation reads only the batches after the last index entry that it keeps. The result is that of a shorter log.
+func TestTruncationKeepsTheEarlierIndexEntries(t *testing.T) {
+	const batches, size = 40, 100
+	batchesIn := func(from, to int64) (b []byte) {
+		for offset := from; offset < to; offset++ {
+			b = append(b, rawBatch(offset, 1000+offset*37%23+offset/2, size)...)
+		}
+		return b
+	}
+	for end := range int64(batches) {
+		var want [][]byte
+		for _, written := range []int64{end, batches} {
+			withSegment(t, 0, func(f fixture) {
+				if f.fill(batchesIn(0, written)); written > end {
+					if from := f.seg.TruncationReadsFrom(f.task, end); from < end-4 {
+						t.Errorf("a truncation to %d reads from offset %d", end, from)
+					}
+					f.seg.SetSize(end * size)
+					check(f.seg.Truncate(f.task, end*size, end, intervalBytes))
+				}
+				f.write(".log", slices.Concat(f.read(".log"), batchesIn(end, end+5)))
+				for _, b := range must(f.scan())[end:] {
+					f.seg.Note(&b, intervalBytes)
+				}
+				check(f.seg.Seal(f.task))
+				got := [][]byte{f.read(".index"), f.read(".timeindex"), bigEndian(f.seg.AgeMs(2000, 0))}
+				if written == end {
+					want = got
+				}
+				f.equal(fmt.Sprint("indexes and age after a truncation to ", end), got, want)
+			})
+		}
+	}
 }
 
 func TestADraftGoesThroughKafkasCleanedAndSwapFiles(t *testing.T) {

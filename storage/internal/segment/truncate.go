@@ -1,14 +1,16 @@
 package segment
 
 import (
+	"slices"
+
 	"seedlog/clock/task"
 	"seedlog/storage/index"
 	"seedlog/storage/record"
 )
 
-// Truncate shortens the segment to size bytes, which must be a batch boundary, and makes it the active
-// segment. The caller holds the log's Gate.
-func (s *Segment) Truncate(t *task.T, size int64, intervalBytes int32) error {
+// Truncate shortens the segment to size bytes, and makes it the active segment. The batch before size must end
+// below the offset "end". The caller holds the log's Gate.
+func (s *Segment) Truncate(t *task.T, size, end int64, intervalBytes int32) error {
 	if s.file == nil {
 		f, err := s.files.Activate(t, &s.log)
 		if err != nil {
@@ -19,26 +21,76 @@ func (s *Segment) Truncate(t *task.T, size int64, intervalBytes int32) error {
 	if err := s.file.Truncate(t, size); err != nil {
 		return err
 	}
-	if err := s.truncateTxns(t, size); err != nil {
+	if err := s.truncateTxns(t, end); err != nil {
 		return err
 	}
-	return s.reindex(t, intervalBytes)
+	return s.reindex(t, s.indexesBelow(t, end), intervalBytes)
 }
 
-// reindex rebuilds the indexes of a segment from its batches, for appending.
-func (s *Segment) reindex(t *task.T, intervalBytes int32) error {
+// TruncationReadsFrom returns the offset from which a truncation to end reads the segment's batches. The caller holds
+// the log's Gate.
+func (s *Segment) TruncationReadsFrom(t *task.T, end int64) int64 {
+	return s.Base + int64(s.indexesBelow(t, end).last.Rel)
+}
+
+// keptIndexes has the index entries that a truncation keeps. They cover the batches up to the one of "last".
+type keptIndexes struct {
+	offsets, times []byte
+	last           index.Offset
+}
+
+// indexesBelow returns the index entries of the batches below end. It returns none if they cannot be trusted.
+func (s *Segment) indexesBelow(t *task.T, end int64) (k keptIndexes) {
+	s.mu.Lock()
+	usable := s.offsets.loaded && s.times.loaded && s.times.Len() < s.times.maxEntries()-1 // a full time index omits timestamps
+	s.mu.Unlock()
+	if !usable || s.Doubtful() {
+		return k
+	}
+	offsets, times, err := s.IndexEntries(t)
+	n := index.FloorOffset(offsets, int32(min(end-1-s.Base, 1<<31-1))) + 1
+	if err != nil || n == 0 || !s.offsets.Has(offsets) || !s.times.Has(times) {
+		return k
+	}
+	last := index.OffsetAt(offsets, n-1)
+	for len(times) > 0 && index.TimeAt(times, len(times)/index.TimeEntrySize-1).Rel > last.Rel {
+		times = times[:len(times)-index.TimeEntrySize]
+	}
+	_ = s.Walk(t, int64(last.Position), s.Size(), LookupChunk, func(_ *Scanner, b *Batch) (bool, error) { // an error keeps nothing
+		if b.LastOffset() == s.Base+int64(last.Rel) {
+			k = keptIndexes{offsets[:n*index.OffsetEntrySize], times, last}
+		}
+		return false, nil
+	})
+	return k
+}
+
+// reindex rebuilds the indexes for appending, from the kept entries and the batches after them.
+func (s *Segment) reindex(t *task.T, kept keptIndexes, intervalBytes int32) error {
+	var offsets, times index.Table
+	offsets.Init(index.OffsetEntrySize)
+	for e := range slices.Chunk(kept.offsets, index.OffsetEntrySize) {
+		offsets.Append(e, offsetKey(index.OffsetAt(e, 0)))
+	}
+	times.Init(index.TimeEntrySize)
+	for e := range slices.Chunk(kept.times, index.TimeEntrySize) {
+		times.Append(e, index.TimeAt(e, 0).Timestamp)
+	}
 	s.mu.Lock()
 	s.integrity = integrity{} // forget any damage: the caller has verified the batches that remain
-	s.offsets.Table.Init(index.OffsetEntrySize)
-	s.times.Table.Init(index.TimeEntrySize)
-	s.offsets.loaded, s.times.loaded, s.maxKnown = true, true, true
-	s.maxTs, s.maxTsOffset, s.firstTs = record.NoTimestamp, 0, 0
+	s.maxTs, s.maxTsOffset, s.firstTs, s.maxKnown = record.NoTimestamp, 0, 0, false
+	s.setTables(offsets, times)
 	s.mu.Unlock()
-	s.rollTs, s.lastIndexTs, s.sinceIndex = record.NoTimestamp, record.NoTimestamp, 0
+	s.rollTs, s.lastIndexTs = record.NoTimestamp, record.NoTimestamp
 	if s.Size() == 0 {
 		s.createdMs = t.UnixMilli()
+	} else if kept.last.Position > 0 {
+		if err := s.Resume(t); err != nil {
+			return err
+		}
 	}
-	err := s.Walk(t, 0, s.Size(), ReplayChunk, func(_ *Scanner, b *Batch) (bool, error) {
+	s.sinceIndex = 0
+	err := s.Walk(t, int64(kept.last.Position), s.Size(), ReplayChunk, func(_ *Scanner, b *Batch) (bool, error) {
 		s.Note(b, intervalBytes)
 		return true, nil
 	})
@@ -51,17 +103,9 @@ func (s *Segment) reindex(t *task.T, intervalBytes int32) error {
 	return s.WriteIndexes(t, true)
 }
 
-// truncateTxns removes the transaction index entries whose abort marker lies beyond the segment's new size.
-func (s *Segment) truncateTxns(t *task.T, size int64) error {
+// truncateTxns removes the transaction index entries whose abort marker is at or above end.
+func (s *Segment) truncateTxns(t *task.T, end int64) error {
 	list, err := s.LoadTxns(t)
-	if err != nil || len(list) == 0 {
-		return err
-	}
-	end := s.Base
-	err = s.Walk(t, 0, size, ReplayChunk, func(_ *Scanner, b *Batch) (bool, error) {
-		end = b.NextOffset()
-		return true, nil
-	})
 	if err != nil {
 		return err
 	}
