@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"strings"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
@@ -80,6 +81,7 @@ func (c *contents) list(e *decision.Evidence, infos []disk.Info, indexBytes int3
 		c.sizes[in.Name] = in.Size
 	}
 	for _, in := range infos {
+		e.Traces.Others = e.Traces.Others || in.Name == layout.SegmentPointFile || strings.HasSuffix(in.Name, layout.ProducersSuffix)
 		if layout.IsClaim(in.Name) {
 			c.claims = append(c.claims, in.Name)
 		} else if o, ok := layout.OffsetName(in.Name, layout.SnapshotSuffix); ok {

@@ -146,6 +146,7 @@ func TestWhichGapsAreDamage(t *testing.T) {
 		{"Kafka's folder", all(compact, traces(Traces{})), Gap{After: 1, End: 15}, "[]"},
 		{"an index points into the gap", all(compact, traces(Traces{})), Gap{After: 1, End: 15, Indexed: true}, "[15]"},
 		{"the summaries are lost", all(compact, traces(Traces{Claimed: true})), Gap{After: 1, End: 15}, "[15]"},
+		{"the claim is lost too", all(compact, traces(Traces{Others: true})), Gap{After: 1, End: 15}, "[15]"},
 		{"the same on a sole replica", all(compact, sole, traces(Traces{Claimed: true})), Gap{After: 1, End: 15}, "[]"},
 		{"Kafka may have run since", all(compact, traces(Traces{Summaries: true})), Gap{After: 1, End: 15}, "[]"},
 		{"no other software has run", all(compact, traces(Traces{Summaries: true, Claimed: true})), Gap{After: 1, End: 15}, "[15]"},

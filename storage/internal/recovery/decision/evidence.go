@@ -92,6 +92,7 @@ type Tail struct {
 // Traces says which of the files that only Seedlog writes are in the folder.
 type Traces struct {
 	Summaries, NewLog, GapMarker bool
+	Others                       bool // a segment point or any .producers file
 	// Claimed means that no other software has started since Seedlog summarized the log. Kafka and Seedlog before 0.3.0
 	// leave the summaries outdated, and Kafka's cleaner leaves gaps between segments.
 	Claimed bool

@@ -86,7 +86,7 @@ func (p *Plan) doubts(g Gap) bool {
 	case p.Traces.Claimed: // the summaries would cover a gap that Kafka left
 		return true
 	case !p.Traces.Summarized():
-		return false
+		return p.Traces.Others // the summaries are lost
 	case summarized && m.End == g.End && next > p.Cleaned:
 		return true // a segment began where the gap does, and no cleaner has reached its end
 	}
