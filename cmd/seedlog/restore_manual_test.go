@@ -91,9 +91,12 @@ func TestARestoreKeepsTheBackupAndTheRetention(t *testing.T) {
 		n.must(numbered(0, 5), "produce", "cache")
 		n.must(numbered(10, 20), "produce", "orders")
 		n.awaitDryRun("complete", func(r restore.Report) bool { return len(r.Partitions) == 2 && r.Partitions[1].End == 20 })
-		if backsUp := startRehearsal(t, "--source-dir", n.store).health().Backup != nil; backsUp != n.dynamic {
-			t.Errorf("the rehearsal has a backup: %t", backsUp)
+		spare := startRehearsal(t, "--source-dir", n.store)
+		if spare.health().Backup != nil {
+			t.Error("the rehearsal has a backup")
 		}
+		spare.must("", "config", "alter", "--broker-defaults", "-c", backupEnabled)
+		spare.await("backed up when asked", backedUp)
 		d, _ := n.replace("--strict")
 		d.await("backed up", backedUp)
 		d.wantRecords("orders", 0, 20)
@@ -108,9 +111,13 @@ func TestARestoreKeepsTheBackupAndTheRetention(t *testing.T) {
 
 func TestFormerTopicsAreRecoverable(t *testing.T) {
 	withBackup(t, nil, func(t *testing.T, n backedUpNode) {
+		n.must("", "consume", "orders", "-g", "billing", "-o", "start", "-n", "4")
+		n.must("", "cluster", "backup")
 		n.must("", "topic", "delete", "orders")
 		n.must("", "topic", "create", "orders")
 		n.must(numbered(10, 15), "produce", "orders")
+		n.must("", "consume", "orders", "-g", "billing", "-o", "start", "-n", "2")
+		n.must("", "cluster", "backup")
 		n.awaitDryRun("replaced", func(r restore.Report) bool { return len(r.Partitions) == 1 && r.Partitions[0].End == 5 })
 		n.must("", "config", "alter", "--topic", "orders", "-c", "remote.storage.backup.records.enable=false")
 		listed := n.awaitDryRun("left out", func(r restore.Report) bool { return len(r.Recoverable) == 2 }).Recoverable
@@ -124,6 +131,9 @@ func TestFormerTopicsAreRecoverable(t *testing.T) {
 			spare := startRehearsal(t, "--source-dir", n.store, "--topic", fmt.Sprint("orders@", i+1))
 			spare.wantRecords("orders", offsets[0], offsets[1])
 			spare.wantOutput("config describe --topic orders", "retention.ms=-1")
+			if got, next := spare.must("", "consume", "orders", "-g", "billing", "-o", "start", "-n", "1"), []int{4, 12}[i]; got != numbered(next, next+1) {
+				t.Errorf("in %s, the group continues with %q", listed[i].Name, got)
+			}
 		}
 	})
 }

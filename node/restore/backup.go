@@ -11,7 +11,6 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
 	"seedlog/node/config"
-	"seedlog/node/group"
 	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/catalog"
 	"seedlog/node/internal/remote/records"
@@ -155,16 +154,21 @@ func bucketRecords(list []catalog.Record) []bucket.Record {
 }
 
 // offsets returns the group offsets of the cut. Without a cut, it returns the result of readOffsets.
-func (b *recordBackup) offsets(t *task.T, spec *Spec, s objstore.Store, report *Report) (offsets, shares []group.CommittedOffset, err error) {
+func (b *recordBackup) offsets(t *task.T, spec *Spec, s objstore.Store, report *Report) (groupOffsets, error) {
 	if b.CutMs == 0 && spec.AtMs != 0 { // readOffsets would return offsets that are newer than the records
 		report.warnf("The backup of that time has no consistent cut, so no group offsets are restored.")
-		return nil, nil, nil
+		return groupOffsets{}, nil
 	}
 	if b.CutMs == 0 {
 		return readOffsets(t, s, report)
 	}
-	backups := make([]bucket.Backup, len(b.Groups))
-	for i, g := range b.Groups {
+	return cutOffsets(b.Catalog)
+}
+
+// cutOffsets returns the group offsets in a catalog.
+func cutOffsets(c *catalog.Catalog) (groupOffsets, error) {
+	backups := make([]bucket.Backup, len(c.Groups))
+	for i, g := range c.Groups {
 		backups[i] = bucket.Backup{Records: bucketRecords(g.Committed), Shares: bucketRecords(g.Shares)}
 	}
 	return splitOffsets(backups)

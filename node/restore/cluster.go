@@ -43,6 +43,8 @@ type cluster struct {
 	report Report
 	// retention is the old cluster's default retention, or nil if it is unknown.
 	retention *bucket.Retention
+	// defaults holds the restore's changes of cluster-wide broker settings.
+	defaults []meta.Record
 }
 
 type topic struct {
@@ -356,6 +358,7 @@ func (c *cluster) records() (out []meta.Record) {
 		}
 		out = append(out, r)
 	}
+	out = append(out, c.defaults...)
 	for _, t := range c.sorted() {
 		out = append(out, meta.Record{Body: &meta.TopicRecord{Name: t.name, TopicID: t.id}})
 		for _, p := range t.partitions {

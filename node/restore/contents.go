@@ -72,9 +72,7 @@ func (b *recordBackup) contents(c *cluster, spec *Spec) *catalog.Catalog {
 				p.findSkipped(&t.backup.Partitions[i])
 			}
 		}
-		if out.Topics = append(out.Topics, entry); spec.Deleted || t.undeleted || spec.AtMs != 0 {
-			t.keepEverything()
-		}
+		out.Topics = append(out.Topics, entry)
 	}
 	return out
 }
@@ -123,11 +121,6 @@ func (b *recordBackup) localLog(p *partition, from catalog.Partition, deleted bo
 		out.TieredEnd = p.manifest.End
 	}
 	return out
-}
-
-// keepEverything turns off the cleanup that would remove a topic's recovered records again.
-func (t *topic) keepEverything() {
-	t.settings["retention.ms"], t.settings["retention.bytes"] = "-1", "-1"
 }
 
 // findSkipped adds to p.skipped the gaps between the extents of p.local. The cluster deleted those records before it

@@ -69,7 +69,10 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 	if err != nil {
 		return nil, err
 	}
-	offsets, shares, err := b.offsets(t, spec, source, &c.report)
+	offsets, err := b.offsets(t, spec, source, &c.report)
+	if err == nil {
+		err = b.addFormerOffsets(t, source, c, &offsets)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -105,19 +108,26 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 	if !b.exists() && b.newerPacks == 0 && c.expectsCatalog(spec) {
 		c.report.lossf("The backup of records is enabled, but there is no readable %s. It was deleted, or the first backup has not finished.", catalog.LatestKey)
 	}
+	c.keepRecovered(spec)
 	c.keepRetention(c.retention, spec.Config)
 	c.suspendExpiry(spec.Config, t.UnixMilli())
-	if len(offsets)+len(shares) > 0 {
+	if spec.Source == nil {
+		c.keepBackupSettings(b, spec.Config)
+	} else {
+		c.stopMirroring()
+		c.stopBackup(b, spec.Config)
+	}
+	if len(offsets.committed)+len(offsets.shares) > 0 {
 		c.needOffsetsTopic(spec.Config)
 	}
-	if len(shares) > 0 {
+	if len(offsets.shares) > 0 {
 		c.needShareStateTopic(spec.Config.ShareCoordinator())
 	}
 	if err := c.place(spec); err != nil {
 		return nil, err
 	}
-	p.Offsets, p.Shares = backup.OffsetRecords(c.keepOffsets(offsets)), backup.OffsetRecords(c.keepOffsets(shares))
-	for _, r := range append(c.records(), c.keepBackupSettings(b, spec)...) {
+	p.Offsets, p.Shares = backup.OffsetRecords(c.keepOffsets(offsets.committed)), backup.OffsetRecords(c.keepOffsets(offsets.shares))
+	for _, r := range c.records() {
 		p.Metadata = append(p.Metadata, bucket.Record{Value: meta.AppendRecord(nil, r)})
 	}
 	p.Report = c.finishReport()
@@ -177,12 +187,12 @@ func (s *Spec) selection() string {
 		source, strings.Join(slices.Sorted(slices.Values(s.Topics)), ","), s.Deleted, s.AtMs != 0, s.PartialTransactions)
 }
 
-// readOffsets returns all backed-up committed offsets, and separately the start offsets of share groups.
-// It skips an object that is missing or damaged, and reports that loss.
-func readOffsets(t *task.T, s objstore.Store, report *Report) (offsets, shares []group.CommittedOffset, err error) {
+// readOffsets returns the offsets below bucket.OffsetsPrefix. It skips an object that is missing or damaged, and
+// reports that loss.
+func readOffsets(t *task.T, s objstore.Store, report *Report) (groupOffsets, error) {
 	keys, err := offsetsKeys(t, s)
 	if err != nil {
-		return nil, nil, err
+		return groupOffsets{}, err
 	}
 	backups, errs := make([]bucket.Backup, len(keys)), make([]error, len(keys))
 	if err := each(t, len(keys), func(t *task.T, i int) error {
@@ -191,7 +201,7 @@ func readOffsets(t *task.T, s objstore.Store, report *Report) (offsets, shares [
 		}
 		return errs[i]
 	}); err != nil {
-		return nil, nil, err
+		return groupOffsets{}, err
 	}
 	for i, err := range errs {
 		if err != nil {
@@ -202,13 +212,13 @@ func readOffsets(t *task.T, s objstore.Store, report *Report) (offsets, shares [
 	return splitOffsets(backups)
 }
 
-// splitOffsets returns the committed offsets in the backups, and separately the start offsets of share groups.
-func splitOffsets(backups []bucket.Backup) (offsets, shares []group.CommittedOffset, err error) {
-	offsets, err = mergeOffsets(backups, func(b bucket.Backup) []bucket.Record { return b.Records })
+// splitOffsets returns the offsets in the backups.
+func splitOffsets(backups []bucket.Backup) (all groupOffsets, err error) {
+	all.committed, err = mergeOffsets(backups, func(b bucket.Backup) []bucket.Record { return b.Records })
 	if err == nil {
-		shares, err = mergeOffsets(backups, func(b bucket.Backup) []bucket.Record { return b.Shares })
+		all.shares, err = mergeOffsets(backups, func(b bucket.Backup) []bucket.Record { return b.Shares })
 	}
-	return offsets, shares, err
+	return all, err
 }
 
 // mergeOffsets returns the offsets of all backups, sorted. If several offsets have the same group, topic and
@@ -294,9 +304,6 @@ func (p *plan) check(spec *Spec) (*meta.Image, error) {
 	}
 	return image, errors.Join(problems...)
 }
-
-// groupOffsets holds the restored offsets of the groups in one partition of __consumer_offsets.
-type groupOffsets struct{ committed, shares []group.CommittedOffset }
 
 // offsetsByPartition divides the plan's offsets among the partitions of __consumer_offsets.
 func (p *plan) offsetsByPartition(image *meta.Image) ([]groupOffsets, error) {

@@ -12,8 +12,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// namedGroups is the most groups that a warning names.
-const namedGroups = 20
+// namesMax is the most groups or topics that a warning names.
+const namesMax = 20
 
 // Report says what a restore brings back.
 type Report struct {
@@ -325,17 +325,25 @@ func (p *plan) optsOut() bool {
 	})
 }
 
-// groupNames returns, for a warning, the quoted names of the groups that have an offset above 0 in some
-// partition. It names at most namedGroups of them.
+// groupNames names, for a warning, the groups that have an offset above 0 in some partition.
 func groupNames(offsets []group.CommittedOffset) string {
 	var names []string
 	for _, o := range offsets {
 		if o.Offset.Offset > 0 {
-			names = append(names, strconv.Quote(o.Key.Group))
+			names = append(names, o.Key.Group)
 		}
 	}
-	if names = slices.Compact(names); len(names) > namedGroups {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:namedGroups], ", "), len(names)-namedGroups)
+	return someNames(slices.Compact(names))
+}
+
+// someNames quotes the first namesMax names, and counts the others.
+func someNames(names []string) string {
+	var quoted []string
+	for _, name := range names[:min(len(names), namesMax)] {
+		quoted = append(quoted, strconv.Quote(name))
 	}
-	return strings.Join(names, ", ")
+	if len(names) > namesMax {
+		return fmt.Sprintf("%s and %d more", strings.Join(quoted, ", "), len(names)-namesMax)
+	}
+	return strings.Join(quoted, ", ")
 }

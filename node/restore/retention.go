@@ -1,10 +1,13 @@
 package restore
 
 import (
+	"math"
+	"slices"
 	"strconv"
 	"strings"
 
 	"seedlog/node/config"
+	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/meta"
 )
@@ -12,6 +15,29 @@ import (
 // settingsOn returns node's settings, overridden by the cluster-wide dynamic broker settings in the backup.
 func (c *cluster) settingsOn(node *config.Config) *config.Config {
 	return node.WithDynamic(nil, c.image.Config(meta.BrokerResource, "").Map())
+}
+
+// keepRecovered turns off the retention and compaction that would remove recovered records again.
+func (c *cluster) keepRecovered(spec *Spec) {
+	settings, never := c.settingsOn(spec.Config), strconv.FormatInt(math.MaxInt64, 10)
+	for _, t := range c.sorted() {
+		if recovered := spec.Deleted || spec.AtMs != 0 || t.undeleted; !recovered || t.backup == nil && !t.tiered() {
+			continue
+		}
+		keep := func(name, value string) {
+			t.settings[name] = value
+			// A mirror that is resumed must not take the setting, or the log start, from its source again.
+			if local := config.SplitList(t.settings[link.LocalSetting]); mirrors(t.settings) && !slices.Contains(local, name) {
+				t.settings[link.LocalSetting] = strings.Join(append(local, name), ",")
+			}
+		}
+		keep("retention.ms", "-1")
+		keep("retention.bytes", "-1")
+		if settings.Topic(t.settings).CleanupCompact || t.backup != nil && t.backup.Retention.Compacts {
+			keep("min.compaction.lag.ms", never)
+			keep("max.compaction.lag.ms", never)
+		}
+	}
 }
 
 // keepRetention preserves the old cluster's default retention for topics with records, by adding topic overrides
@@ -75,24 +101,23 @@ func (c *cluster) suspendExpiry(node *config.Config, nowMs int64) {
 	}
 }
 
-// keepBackupSettings returns cluster-wide settings that continue the old cluster's backup of records, if the new
+// keepBackupSettings adds cluster-wide settings that continue the old cluster's backup of records, if the new
 // node's own settings would end that backup or keep its deleted records for less time.
-func (c *cluster) keepBackupSettings(b *recordBackup, spec *Spec) (out []meta.Record) {
-	if spec.Source != nil || b.CutMs == 0 {
-		return nil
+func (c *cluster) keepBackupSettings(b *recordBackup, node *config.Config) {
+	if b.CutMs == 0 {
+		return
 	}
 	set := func(name, value string) {
 		if _, dynamic := c.image.Config(meta.BrokerResource, "").Get(name); !dynamic {
-			out = append(out, meta.Record{Body: &meta.ConfigRecord{ResourceType: meta.BrokerResource, Name: name, Value: &value}})
+			c.setDefault(name, &value)
 			c.warnf("The old cluster had %s=%s and this node does not, so the new cluster gets it as a broker default.", name, value)
 		}
 	}
-	now := c.settingsOn(spec.Config).Backup()
+	now := c.settingsOn(node).Backup()
 	if !now.Enabled && !b.OnlyOptedIn(config.BackupRecords) {
 		set(config.BackupRecords, "true")
 	}
 	if now.KeepMs < b.KeepMs {
 		set(config.BackupKeep, strconv.FormatInt(b.KeepMs, 10))
 	}
-	return out
 }

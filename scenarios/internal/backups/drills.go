@@ -10,12 +10,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
+	"seedlog/checker/backup"
 	"seedlog/clock/task"
 	"seedlog/node/config"
 	"seedlog/node/event"
 	"seedlog/node/health"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/libclient"
 	"seedlog/sim/simstore"
 	"seedlog/storage"
 )
@@ -34,6 +36,8 @@ func (s *Scenario) runDrill() bool {
 		return s.breakOneBroker()
 	case 4:
 		return s.stopUnderLoad()
+	case 5:
+		return s.keep < long || s.undoDeletion()
 	}
 	return true
 }
@@ -57,6 +61,43 @@ func (s *Scenario) backUpOnDemand() bool {
 	}
 	s.complete = began
 	s.startTrial()
+	return s.ok()
+}
+
+// undoDeletion deletes a topic in which a group has an offset. A recovery must return the records and that offset.
+func (s *Scenario) undoDeletion() bool {
+	const group = "undo"
+	topic, facts := &client.Topic{Name: "mistake", Partitions: 1, Replication: 3}, new(backup.Topic)
+	s.apps.History().Topics[topic.Name] = facts
+	at := &libclient.Cursor{Partition: libclient.Partition{Topic: topic}, Offset: 1}
+	do := func(what string, step func(*task.T, *libclient.Client)) bool {
+		return s.r.Do(what, time.Minute, func(t *task.T, e *client.Env) {
+			c := &libclient.Client{Env: *e, Library: libclient.Java, History: &libclient.History{Now: s.now}, Name: e.Name}
+			defer c.Close()
+			step(t, c)
+		})
+	}
+	if !do("create and commit", func(t *task.T, c *libclient.Client) {
+		if client.Create(t, &c.Env, topic, [][2]string{{config.BackupRecords, "true"}}) == nil {
+			s.apps.Write(t, &c.Env, topic)
+			for !c.CommitOffset(t, group, at) && t.Sleep(t.Now().Add(s.interval)) {
+			}
+		}
+	}) || !s.backUpOnDemand() || !s.awaitTrials() {
+		return false
+	}
+	facts.DeleteCall = s.now()
+	deleted := do("delete", func(t *task.T, c *libclient.Client) { c.DeleteTopic(t, topic) })
+	if facts.DeleteReturn = s.now(); !deleted || !s.wait(s.draw(s.interval/4, 3*s.interval)) {
+		return false
+	}
+	s.r.World.Probe("restore-undoes-deletion")
+	c := s.newSpare()
+	c.source, c.spec.Topics = copyBucket(simstore.New(s.r.World.Sched), s.r.World.Store), []string{topic.Name}
+	s.start(c)
+	if n := len(s.inspect(c).Logs[at.String()].Records); s.ok() && (n == 0 || c.report.Offsets != 1) {
+		s.r.Failf(checker.BackupComplete, at.String(), "is recovered with %d records and %d group offsets: %+v", n, c.report.Offsets, *c.report)
+	}
 	return s.ok()
 }
 

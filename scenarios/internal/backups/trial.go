@@ -33,7 +33,7 @@ func (s *Scenario) newSpare() *command {
 		"node.id": "1", "log.dirs": dataDir, "process.roles": "broker,controller", "controller.listener.names": "CONTROLLER",
 		"listeners": fmt.Sprintf("PLAINTEXT://%s,CONTROLLER://%s:9093", m.Addr(), m.Name), "controller.quorum.voters": "1@" + m.Name + ":9093",
 		"offsets.topic.replication.factor": "1", "offsets.topic.num.partitions": "1", "log.index.size.max.bytes": "1024",
-		"remote.log.storage.system.enable": "true",
+		"remote.log.storage.system.enable": "true", config.BackupRecords: fmt.Sprint(s.rng.IntN(2) == 0),
 	})
 	if err != nil {
 		panic(err) // the settings are constants
@@ -146,5 +146,9 @@ func (s *Scenario) inspect(c *command) (contents backup.Contents) {
 		s.r.Failf(checker.BackupComplete, m.Name, "the restored node does not start: %v", err)
 		return contents
 	}
-	return s.read(m)
+	contents = s.read(m)
+	if _, enabled := process.Node.Backup(); c.source != nil && (enabled || len(m.Store.Keys(packPrefix)) > 0) {
+		s.r.Failf(checker.BackupComplete, m.Name, "the rehearsal makes a backup of its own")
+	}
+	return contents
 }

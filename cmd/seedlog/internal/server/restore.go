@@ -44,6 +44,7 @@ Topics, settings, ACLs, quotas, group offsets, and all backed-up or tiered recor
 By default the new cluster takes over the store that its remote.storage.* settings name. The old cluster then
 loses that store for good, even if it still runs. With --source-config, --source-prefix or --source-dir, the
 old store is only read, and the settings must name an empty one. Use that to rehearse or to undo a deletion.
+Such a cluster neither mirrors nor backs up until you ask it to.
 
 --dry-run changes nothing, and prints the ID for --from. If the store fails, the command waits for three minutes.
 If a restore fails or is interrupted, run it again, and it continues.
