@@ -257,3 +257,22 @@ func TestMirrorArgumentsAreCheckedBeforeAnyRequest(t *testing.T) {
 		s.expect(2, "", "mirror "+command, want)
 	}
 }
+
+func TestMirrorPromotionDoesNotWarnOfAGroupThatMovedFirst(t *testing.T) {
+	_, _, from, to := startMirroring(t, 1)
+	from.expect(0, numbers(0, 9), "produce orders", "")
+	from.prints("consume orders -g billing -o start -n 4", numbers(0, 3))
+	to.expect(0, "", "mirror create orders --source old", "")
+	eventually(t, "the group's offset is copied", func() bool {
+		out, _, _ := runSeedlog(t, "", to.args("group describe billing")...)
+		return regexp.MustCompile(`orders +0 +4 `).MatchString(out)
+	})
+	to.prints("consume orders -g billing -n 3", numbers(4, 6))
+	for _, command := range []string{"mirror promote orders --dry-run", "mirror promote orders"} {
+		out, errs, code := runSeedlog(t, "", to.args(command)...)
+		if text := out + errs; code != 0 || !strings.Contains(text, `Notice for [orders]: group "billing"`) || strings.Contains(strings.ToLower(text), "left behind") {
+			t.Errorf("%s: exit code %d: %s", command, code, text)
+		}
+	}
+	to.prints("consume orders -g billing -n 3", numbers(7, 9))
+}

@@ -256,3 +256,27 @@ func TestARestoreReturnsGroupOffsetsAndAddsUsers(t *testing.T) {
 		}
 	})
 }
+
+func TestADryRunWithAClusterIDFailsWhereTheRestoreWould(t *testing.T) {
+	t.Parallel()
+	store, own := t.TempDir(), filepath.Join(t.TempDir(), "store")
+	d := startDev(t, 1, "-1s", tieredSettings(store)...)
+	d.must("", "topic", "create", "orders", "-c", backupEnabled)
+	d.must(numbered(0, 10), "produce", "orders")
+	d.must("", "cluster", "backup")
+	d.must("", "topic", "delete", "orders") // this turns the backup off
+	backedUpNode{devCluster: d}.awaitDryRun("recoverable", func(r restore.Report) bool { return len(r.Recoverable) == 1 })
+	if _, errs := d.restoreNode(1, "--dry-run", "--cluster-id", "new", "--standalone"); !strings.Contains(errs, "restore into empty directories") {
+		t.Errorf("a dry run in the old directories: %q", errs)
+	}
+	spare := newSpare(t, own)
+	r, errs := spare.restoreNode(1, "--dry-run", "--cluster-id", "new", "--source-dir", store, "--topic", "orders@1")
+	if errs != "" || len(r.Partitions) != 1 || r.Partitions[0].End != 10 {
+		t.Errorf("%+v: %s", r, errs)
+	}
+	for _, dir := range []string{own, filepath.Join(spare.node(1), "data")} {
+		if _, err := os.Stat(dir); err == nil {
+			t.Errorf("the dry run has created %s", dir)
+		}
+	}
+}

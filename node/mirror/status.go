@@ -80,6 +80,8 @@ type Findings struct {
 	Blockers []string `json:"blockers,omitempty"`
 	// Omissions say what the source has, and the promoted topic lacks.
 	Omissions []string `json:"omissions,omitempty"`
+	// Notes say what the operator may have intended, and should know otherwise. Seedlog 0.5 lists them as Omissions.
+	Notes []string `json:"notes,omitempty"`
 	// Groups are the source's groups that have offsets in the topic.
 	Groups []string `json:"groups,omitempty"`
 }

@@ -174,6 +174,25 @@ func cutOffsets(c *catalog.Catalog) (groupOffsets, error) {
 	return splitOffsets(backups)
 }
 
+// retireDeleted marks the current entries whose topics the metadata lacks as deleted, as the next backup would have.
+// There is none if the last topic that enabled the backup was deleted.
+func (b *recordBackup) retireDeleted(c *cluster) {
+	for i := range b.Topics {
+		if entry := &b.Topics[i]; entry.Current() && c.image.TopicByID(entry.ID) == nil {
+			entry.Version, entry.DeletedMs = b.NextVersion(entry.Name), max(c.stamp.WrittenMs, b.WrittenMs)
+		}
+	}
+}
+
+// recoverable returns the IDs of the topics that have an entry for deleted or lost records.
+func (b *recordBackup) recoverable() map[meta.UUID]bool {
+	ids := map[meta.UUID]bool{}
+	for _, entry := range b.Topics {
+		ids[entry.ID] = ids[entry.ID] || !entry.Current()
+	}
+	return ids
+}
+
 // chooseTopics gives each topic of c its entry of the catalog, and adds the deleted topics that the spec asks for.
 func (b *recordBackup) chooseTopics(c *cluster, spec *Spec) error {
 	newest, versions := map[string]*catalog.Topic{}, map[string]*catalog.Topic{}

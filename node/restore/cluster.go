@@ -85,6 +85,8 @@ type partition struct {
 	cut *catalog.Cut
 	// local describes the backed-up records that follow those of the manifest.
 	local catalog.Partition
+	// overlap is the size of the batches in local that the manifest has too.
+	overlap int64
 }
 
 func (p *partition) end() int64 { return max(p.manifest.End, p.local.End()) }
@@ -161,8 +163,8 @@ func (c *cluster) warnf(format string, args ...any) {
 // addManifests attaches each manifest, the list of a partition's uploaded segments, to its partition. A
 // manifest may be newer than the metadata backup, so addManifests also adds the topics, partitions and tiering
 // settings that the backup lacks.
-// The argument owner is the ID of the old cluster.
-func (c *cluster) addManifests(manifests []remotelog.Manifest, owner string) {
+// The argument owner is the ID of the old cluster, and recoverable has the deleted topics that a restore can select.
+func (c *cluster) addManifests(manifests []remotelog.Manifest, owner string, recoverable map[meta.UUID]bool) {
 	names := make(map[meta.UUID]string)
 	for _, m := range manifests {
 		names[m.Location.Topic] = cmp.Or(names[m.Location.Topic], m.TopicName)
@@ -176,7 +178,7 @@ func (c *cluster) addManifests(manifests []remotelog.Manifest, owner string) {
 	for _, m := range manifests {
 		at := m.Location
 		switch t := c.byID[at.Topic]; {
-		case t == nil && !unused[at.Topic]:
+		case t == nil && !unused[at.Topic] && !recoverable[at.Topic]:
 			unused[at.Topic] = true
 			c.warnf("%s holds objects of the deleted topic %q, or of one that a quorum recovery lost. They are not restored.",
 				remotelog.TopicPrefix(at.Topic), names[at.Topic])

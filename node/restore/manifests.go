@@ -6,7 +6,6 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
-	"seedlog/node/internal/remote/catalog"
 	"seedlog/node/internal/remote/records"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/internal/remote/salvage"
@@ -80,15 +79,11 @@ func (r *remoteLogs) survey(t *task.T) ([]remotelog.Manifest, error) {
 	return manifests, err
 }
 
-// addPages completes the manifests of the deleted and lost topics in a catalog, as far as their pages exist.
-func (r *remoteLogs) addPages(t *task.T, c *catalog.Catalog) error {
-	former := map[meta.UUID]bool{}
-	for _, entry := range c.Topics {
-		former[entry.ID] = former[entry.ID] || !entry.Current()
-	}
+// addPages completes the manifests of the given topics, as far as their pages exist.
+func (r *remoteLogs) addPages(t *task.T, topics map[meta.UUID]bool) error {
 	for _, at := range r.locations {
 		m := r.manifests[at]
-		if !former[at.Topic] {
+		if !topics[at.Topic] {
 			continue
 		}
 		if err := m.AddPages(new(remotelog.Manifest), func(key string) ([]byte, error) {

@@ -184,18 +184,11 @@ func TestAKilledRestoreRepeatsFewDownloads(t *testing.T) {
 
 func TestARepeatedRestoreTellsDeletedOffsetsFromLostOnes(t *testing.T) {
 	w := newWorld(t, 1).backUp()
-	c, _ := w.store.Object(catalog.LatestKey)
-	stored, err := catalog.Decode(c)
-	if err != nil {
-		t.Fatal(err)
-	}
-	early := stored.Topics[0].Partitions[0].Extents[:5] // orders-0 began at 0 at the cut, and 5 to 19 were deleted before any copy
-	orders := &stored.Topics[1].Partitions[0]
-	orders.Start, orders.Extents = 0, slices.Concat(early, orders.Extents)
-	if c, err = stored.Encode(); err != nil {
-		t.Fatal(err)
-	}
-	w.store.Set(catalog.LatestKey, c)
+	w.editCatalog(func(c *catalog.Catalog) {
+		early := c.Topics[0].Partitions[0].Extents[:5] // orders-0 began at 0 at the cut, and 5 to 19 were deleted before any copy
+		orders := &c.Topics[1].Partitions[0]
+		orders.Start, orders.Extents = 0, slices.Concat(early, orders.Extents)
+	})
 	first := w.mustRestore(3)
 	again, err := w.preview(verify)
 	if err != nil || fmt.Sprint(first.Skipped) != "[{orders 0 5 20}]" || !slices.Equal(again.Skipped, first.Skipped) || len(again.Losses()) > 0 {

@@ -101,10 +101,13 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 	if err == nil && b.exists() {
 		p.Contents, err = contents.Encode()
 	}
+	if err == nil && why != checking {
+		err = b.measure(t, c, logs)
+	}
 	if err != nil {
 		return nil, err
 	}
-	c.report.addBackup(b, spec, logs, c.image)
+	c.report.addBackup(b, spec)
 	if !b.exists() && b.newerPacks == 0 && c.expectsCatalog(spec) {
 		c.report.lossf("The backup of records is enabled, but there is no readable %s. It was deleted, or the first backup has not finished.", catalog.LatestKey)
 	}
@@ -131,6 +134,7 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 		p.Metadata = append(p.Metadata, bucket.Record{Value: meta.AppendRecord(nil, r)})
 	}
 	p.Report = c.finishReport()
+	p.Report.From = spec.From
 	return p, nil
 }
 
@@ -147,17 +151,18 @@ func readCluster(t *task.T, spec *Spec, b *recordBackup, logs *remoteLogs) (*clu
 	if warning != "" {
 		c.report.lossf("%s", warning)
 	}
+	b.retireDeleted(c)
 	if err := b.chooseTopics(c, spec); err != nil {
 		return nil, err
 	}
 	manifests, err := logs.survey(t)
 	if err == nil {
-		err = logs.addPages(t, b.Catalog)
+		err = logs.addPages(t, b.recoverable())
 	}
 	if err != nil {
 		return nil, err
 	}
-	c.addManifests(slices.DeleteFunc(manifests, func(m remotelog.Manifest) bool { return !c.wanted(spec, &m) }), spec.From)
+	c.addManifests(slices.DeleteFunc(manifests, func(m remotelog.Manifest) bool { return !c.wanted(spec, &m) }), spec.From, b.recoverable())
 	b.assignCuts(c, spec)
 	if err := c.dropUnselected(spec); err != nil {
 		return nil, err
@@ -286,8 +291,9 @@ func (p *plan) check(spec *Spec) (*meta.Image, error) {
 	if spec.AtMs != 0 && spec.AtMs < p.Report.BackupMs {
 		problems = append(problems, errors.New("this restore began with a later --at: use the same flags on every node"))
 	}
-	if !spec.Config.Authorizer.Enabled {
-		problems = append(problems, image.CheckNoACLs())
+	if err := image.CheckNoACLs(); err != nil && !spec.Config.Authorizer.Enabled {
+		problems = append(problems, fmt.Errorf("%w=org.apache.kafka.metadata.authorizer.StandardAuthorizer, and list the nodes and yourself in super.users "+
+			"(User:ANONYMOUS on a listener without authentication)", err))
 	}
 	if spec.Format.Voters != quorum.NoVoters && image.MetadataVersion() < meta.MetadataVersion39IV0 {
 		problems = append(problems, errors.New("the old cluster's metadata.version is too low for a dynamic quorum: set controller.quorum.voters"))

@@ -135,7 +135,7 @@ func (p *partition) describe() Partition {
 	m := &p.manifest
 	d := Partition{
 		Topic: p.topic.name, Partition: p.index, Tiered: p.topic.tiered(),
-		Start: max(m.Start, p.local.Start), End: p.end(), NewestMs: -1,
+		Start: max(m.Start, p.local.Start), End: p.end(), Bytes: -p.overlap, NewestMs: -1,
 	}
 	d.addSegments(m.From(d.Start))
 	return d
@@ -204,8 +204,8 @@ func (r *Report) addUndecided(l Lost) {
 	r.Undecided, r.Warnings = append(r.Undecided, l), append(r.Warnings, undecidedText(l))
 }
 
-// addBackup adds to r the times of the backup b, its recoverable topics, and warnings about its state.
-func (r *Report) addBackup(b *recordBackup, spec *Spec, logs *remoteLogs, image *meta.Image) {
+// addBackup adds to r the times of the backup b, and warnings about its state.
+func (r *Report) addBackup(b *recordBackup, spec *Spec) {
 	r.BackupMs, r.CutMs = b.WrittenMs, b.CutMs
 	for _, name := range b.found.Copies {
 		r.Times = append(r.Times, name.WrittenMs)
@@ -223,36 +223,15 @@ func (r *Report) addBackup(b *recordBackup, spec *Spec, logs *remoteLogs, image 
 			b.newerPacks, catalog.PackPrefix)
 	}
 	behind := 0
-	for _, entry := range b.Topics {
-		x := Recoverable{Name: entry.Selector(), DeletedMs: entry.DeletedMs, LostMs: entry.LostMs, LeftOut: entry.DeletedMs != 0 && image.TopicByID(entry.ID) != nil}
-		for i := range entry.Partitions {
-			p := &entry.Partitions[i]
-			if !entry.Current() {
-				x.Bytes += b.recoverableBytes(&entry, i, logs)
-			} else if p.End() > p.Cut.Offset {
-				behind++
-			}
-		}
-		if !entry.Current() {
-			r.Recoverable = append(r.Recoverable, x)
+	for entry, p := range b.Partitions {
+		if entry.Current() && p.End() > p.Cut.Offset {
+			behind++
 		}
 	}
 	if behind > 0 && b.CutMs != 0 && !spec.PartialTransactions {
 		r.warnf("%d partitions have records from the %d seconds after the last consistent cut. Transactions among them are aborted, unless you pass --partial-transactions.",
 			behind, max(b.WrittenMs-b.CutMs, 0)/1000)
 	}
-}
-
-// recoverableBytes returns the size of one partition of a deleted or lost topic, in both tiers.
-func (b *recordBackup) recoverableBytes(entry *catalog.Topic, index int, logs *remoteLogs) int64 {
-	p, d := &entry.Partitions[index], Partition{}
-	var m remotelog.Manifest
-	if p.TieredEnd > p.Start || entry.LostMs == 0 {
-		m = logs.manifests[remotelog.Location{Topic: entry.ID, Generation: p.TieredGeneration, Partition: int32(index)}]
-	}
-	d.addSegments(m.From(p.Start))
-	d.add(slices.DeleteFunc(b.extents(p, false), func(e catalog.Extent) bool { return e.End <= max(p.Start, m.End) }))
-	return d.Bytes
 }
 
 // plannedReport returns the report of a restore that finds no further damage.
@@ -274,6 +253,7 @@ func (r *Report) addLocalLogs(contents *catalog.Catalog) {
 	for i, d := range r.Partitions {
 		if logs := byName[d.Topic]; int(d.Partition) < len(logs) {
 			r.Partitions[i].add(logs[d.Partition].Extents)
+			r.Partitions[i].Bytes = max(r.Partitions[i].Bytes, 0) // the extent with the overlap may have been lost since the plan
 		}
 	}
 }

@@ -7,8 +7,8 @@
 //
 //	check ──> take the prefix ──> rewrite the manifests ──> store the plan ──> write the directories
 //
-// The check is a dry run: it builds and validates a plan without writing anything. Every later step can be repeated
-// after an interruption.
+// The check builds and validates a plan without writing anything, and a dry run ends there. Every later step can be
+// repeated after an interruption.
 //
 // If the old cluster had the backup of records enabled, each node also downloads the records of its replicas. A
 // rehearsal takes an empty prefix instead of the old cluster's, and only reads the old cluster's objects.
@@ -19,6 +19,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"time"
 
 	"seedlog/clock"
@@ -27,7 +28,6 @@ import (
 	"seedlog/disk/objstore"
 	"seedlog/node/config"
 	"seedlog/node/internal/remote/bucket"
-	"seedlog/node/meta"
 	"seedlog/node/quorum"
 )
 
@@ -61,7 +61,10 @@ type Spec struct {
 	AtMs int64
 	// PartialTransactions keeps the transactions that committed after Report.CutMs, although they may be incomplete.
 	PartialTransactions bool
-	// Verify makes Preview read and check every object.
+	// DryRun makes Run stop before its first write. It fails where Run would, apart from the writes and from Strict.
+	// From may then be omitted, and Objects may be nil if it is to be created for a restore from Source.
+	DryRun bool
+	// Verify makes Preview and a dry run read and check every object.
 	Verify bool
 	// Progress, if not nil, is told how many bytes have been read. Several tasks may call it at once.
 	Progress func(done, total int64)
@@ -75,11 +78,12 @@ type Spec struct {
 // ErrIncomplete means that a restore with Spec.Strict has found losses.
 var ErrIncomplete = errors.New("the restore would be incomplete")
 
-// Preview returns what Run would restore, and writes nothing. It does not use Disk, Format, From and Join.
+// Preview returns what Run would restore, and writes nothing. It needs no Disk and Format, so it also works beside a
+// running node. If the spec's settings would make Run fail, the report has a warning.
 func Preview(t *task.T, spec Spec) (*Report, error) {
 	retryRequests(t, &spec)
-	source := cmp.Or(spec.Source, spec.Objects)
-	owner, err := sourceOwner(t, source, spec.From)
+	source, from := cmp.Or(spec.Source, spec.Objects), spec.From
+	owner, err := sourceOwner(t, source, from)
 	if err != nil {
 		return nil, err
 	}
@@ -88,17 +92,25 @@ func Preview(t *task.T, spec Spec) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.Report.From = owner.ClusterID
+	_, obstacles := p.check(&spec)
+	if from != "" && from != spec.From {
+		obstacles = errors.Join(obstacles, errOtherCluster(spec.From, from))
+	}
+	if obstacles != nil {
+		for line := range strings.SplitSeq(obstacles.Error(), "\n") {
+			p.Report.warnf("A restore with these settings and flags would fail, because %s.", line)
+		}
+	}
 	return p.plannedReport(&spec)
 }
 
-// Run restores one node into empty directories. Unless spec.Source is set, the old cluster cannot use the object
-// store from then on.
+// Run restores one node into empty directories. Unless spec.Source or spec.DryRun is set, the old cluster cannot use
+// the object store from then on.
 func Run(t *task.T, spec Spec) (*Report, error) {
-	objects, claim := spec.Objects, takeOver
+	objects, findClaim := spec.Objects, claimOwn
 	retries := retryRequests(t, &spec)
 	if spec.Source != nil {
-		spec.Source, claim = readOnly(spec.Source), claimEmpty
+		spec.Source, findClaim = readOnly(spec.Source), claimEmpty
 	} else if len(spec.Topics) > 0 || spec.Deleted || spec.AtMs != 0 {
 		return nil, errors.New("--topic, --deleted and --at need a restore into another prefix, because the new cluster would replace the rest of the backup")
 	}
@@ -109,12 +121,17 @@ func Run(t *task.T, spec Spec) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	var owner bucket.Owner
+	var owner claim
 	if err := withRetries(t, func() (err error) {
-		owner, err = claim(t, &spec)
-		return err
+		if owner, err = findClaim(t, &spec); err != nil || spec.DryRun {
+			return err
+		}
+		return owner.record(t, &spec)
 	}); err != nil {
 		return nil, err
+	}
+	if spec.DryRun {
+		return dryRun(t, &spec, owner.Owner)
 	}
 	fenced := bucket.Fenced{Store: objects, Allow: func(t *task.T, changes bool, until clock.Instant) error {
 		if !changes {
@@ -127,7 +144,7 @@ func Run(t *task.T, spec Spec) (*Report, error) {
 		return err
 	}}
 	store := retrying{fenced, retries} // each attempt of a write checks the owner
-	p, err := agreeOnPlan(t, &spec, store, owner)
+	p, err := agreeOnPlan(t, &spec, store, owner.Owner)
 	if err != nil {
 		return nil, err
 	}
@@ -154,83 +171,63 @@ func Run(t *task.T, spec Spec) (*Report, error) {
 	return w.report(), err
 }
 
-// takeOver records the new cluster as the owner of the object store, unless it is the owner already.
-func takeOver(t *task.T, spec *Spec) (bucket.Owner, error) {
-	owner, version, recorded, err := currentOwner(t, spec.Objects, spec.From)
-	id := spec.Format.ClusterID
-	switch {
-	case err != nil:
-		return owner, final{err}
-	case owner.ClusterID == id && owner.RestoreID == "":
-		return owner, fmt.Errorf("%q is the ID of the old cluster: the restored cluster needs a new one", id)
-	case owner.ClusterID == id && owner.InstanceID != "" && !spec.Join:
-		return owner, fmt.Errorf("the restored cluster %q has already started: add this node to it with --join, or restore it again with --from and a new cluster ID", id)
-	case owner.ClusterID == id && recorded:
-		return owner, nil
-	case owner.ClusterID == id:
-		return owner, bucket.Write(t, spec.Objects, bucket.OwnerKey, owner, version)
-	case spec.Join:
-		return owner, fmt.Errorf("there is no restored cluster %q to join: the prefix belongs to cluster %q", id, owner.ClusterID)
-	case owner.ClusterID != spec.From:
-		return owner, fmt.Errorf("the prefix belongs to cluster %q, not %q: check the prefix, and use the same --cluster-id on every node", owner.ClusterID, spec.From)
+// dryRun returns the report of the plan that Run would use, or the error that it would find in that plan.
+func dryRun(t *task.T, spec *Spec, owner bucket.Owner) (*Report, error) {
+	if owner.RestoreID != "" { // another node or an earlier attempt has begun this restore
+		p, _, err := readPlan(t, spec.Objects, owner)
+		if err == nil && p != nil {
+			_, err = p.check(spec)
+		}
+		if err != nil {
+			return nil, err
+		} else if p != nil && !spec.Verify {
+			return p.plannedReport(spec)
+		}
 	}
-	return becomeOwner(t, spec, version)
+	return checkPlan(t, spec, previewing)
 }
 
-// becomeOwner checks that the restore can succeed, and then replaces the given version of the owner object.
-func becomeOwner(t *task.T, spec *Spec, version objstore.Version) (owner bucket.Owner, err error) {
-	if err := checkPlan(t, spec); err != nil {
-		return owner, final{err}
-	}
-	var random meta.UUID
-	spec.Format.Entropy(random[:])
-	owner = bucket.Owner{ClusterID: spec.Format.ClusterID, RestoreID: meta.UUIDString(random)}
-	if err := bucket.Probe(t, spec.Objects, fmt.Sprintf("restore-%d", spec.Config.NodeID), spec.Format.Entropy); err != nil {
-		return owner, err
-	}
-	return owner, bucket.Write(t, spec.Objects, bucket.OwnerKey, owner, version)
-}
-
-// checkPlan returns an error if the node could not start, or if Spec.Strict forbids the losses that a dry run finds.
-func checkPlan(t *task.T, spec *Spec) error {
-	why := checking
-	if spec.Strict {
-		why = previewing
-	}
-	p, err := newPlan(t, spec, spec.Objects, why)
+// checkPlan builds a plan without writing anything. It returns its report, or an error if the node could not start.
+func checkPlan(t *task.T, spec *Spec, why purpose) (*Report, error) {
+	p, err := newPlan(t, spec, readOnly(spec.Objects), why)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if _, err = p.check(spec); err != nil {
-		return err
+		return nil, err
 	}
-	report, err := p.plannedReport(spec)
-	if err != nil {
-		return err
+	return p.plannedReport(spec)
+}
+
+// readPlan returns the stored plan of the owner's restore, or nil if one is still to be made.
+func readPlan(t *task.T, store objstore.Store, owner bucket.Owner) (*plan, objstore.Version, error) {
+	p := new(plan)
+	version, err := readObject(t, store, bucket.RestoreKey, p)
+	switch {
+	case err == nil && p.RestoreID == owner.RestoreID:
+		return p, version, nil
+	case err != nil && !bucket.IsLost(err):
+		return nil, "", err
+	case owner.InstanceID != "":
+		return nil, "", fmt.Errorf("%s is missing, so this node cannot be restored: format it with seedlog storage format", bucket.RestoreKey)
 	}
-	return spec.accept(report)
+	return nil, version, nil
 }
 
 // agreeOnPlan returns the plan that all nodes of this restore share. It reads the plan from the object store,
 // or creates and stores it if no node has yet.
 func agreeOnPlan(t *task.T, spec *Spec, store objstore.Store, owner bucket.Owner) (p *plan, err error) {
 	var own *plan
-	err = withRetries(t, func() error {
-		p = new(plan)
-		version, err := readObject(t, store, bucket.RestoreKey, p)
-		switch {
-		case err == nil && p.RestoreID == owner.RestoreID:
-			return nil
-		case err != nil && !bucket.IsLost(err):
+	err = withRetries(t, func() (err error) {
+		var version objstore.Version
+		if p, version, err = readPlan(t, store, owner); p != nil || err != nil {
 			return err
-		case owner.InstanceID != "":
-			return fmt.Errorf("%s is missing, so this node cannot be restored: format it with seedlog storage format", bucket.RestoreKey)
 		}
 		if own == nil {
 			if own, err = newPlan(t, spec, store, restoring); err != nil {
 				return final{err}
 			}
-			own.Owner, own.Report.From = owner, spec.From
+			own.Owner = owner
 		}
 		p = own
 		return bucket.Write(t, store, bucket.RestoreKey, own, version)

@@ -131,10 +131,13 @@ func TestAMistakeChangesNothing(t *testing.T) {
 		"needs a new cluster ID":                func(_ *world, _ *task.T, s *restore.Spec) { s.Format.ClusterID = "old" },
 		"is the ID of the old cluster":          func(_ *world, _ *task.T, s *restore.Spec) { s.From, s.Format.ClusterID = "x", "old" },
 		"no restored cluster":                   func(_ *world, _ *task.T, s *restore.Spec) { s.Join = true },
-		"authorizer":                            func(_ *world, _ *task.T, s *restore.Spec) { s.Config.Authorizer.Enabled = false },
-		"this is broker 7":                      func(_ *world, _ *task.T, s *restore.Spec) { s.Config.NodeID, s.Format.NodeID = 7, 7 },
-		"nothing to restore":                    func(_ *world, _ *task.T, s *restore.Spec) { s.Objects = objstore.WithPrefix(s.Objects, "typo") },
-		`/b contains "photo"`:                   file("/b/photo"),
+		"needs an empty prefix": func(_ *world, _ *task.T, s *restore.Spec) {
+			s.Source, s.Objects = s.Objects, objstore.WithPrefix(s.Objects, "cluster")
+		},
+		"super.users":         func(_ *world, _ *task.T, s *restore.Spec) { s.Config.Authorizer.Enabled = false },
+		"this is broker 7":    func(_ *world, _ *task.T, s *restore.Spec) { s.Config.NodeID, s.Format.NodeID = 7, 7 },
+		"nothing to restore":  func(_ *world, _ *task.T, s *restore.Spec) { s.Objects = objstore.WithPrefix(s.Objects, "typo") },
+		`/b contains "photo"`: file("/b/photo"),
 		"already formatted": func(w *world, t *task.T, s *restore.Spec) {
 			if _, err := quorum.Format(t, s.Disk, s.Format); err != nil {
 				w.Error(err)
@@ -145,8 +148,10 @@ func TestAMistakeChangesNothing(t *testing.T) {
 		w.start(1, func(tk *task.T, spec restore.Spec) {
 			mistake(w, tk, &spec)
 			w.disk(1).Watch(func(c simdisk.Change) { t.Errorf("%s: %s was changed", want, c.Path) })
-			if _, err := restore.Run(tk, spec); !strings.Contains(fmt.Sprint(err), want) || w.store.Counts(simstore.All).Puts > 0 {
-				t.Errorf("got %v after %d writes, want %q", err, w.store.Counts(simstore.All).Puts, want)
+			for _, spec.DryRun = range []bool{true, false} {
+				if _, err := restore.Run(tk, spec); !strings.Contains(fmt.Sprint(err), want) || w.store.Counts(simstore.All).Puts > 0 {
+					t.Errorf("dry run %t: got %v after %d writes, want %q", spec.DryRun, err, w.store.Counts(simstore.All).Puts, want)
+				}
 			}
 		})
 		w.finish()

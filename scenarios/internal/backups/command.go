@@ -92,9 +92,10 @@ func (s *Scenario) execute(t *task.T, d disk.Disk, c *command) (*restore.Report,
 	}
 	if c.compare && c.dryRun == nil {
 		verify := *spec
-		verify.Verify = true
+		verify.Verify, verify.DryRun = true, true
+		verify.Objects = readOnly{spec.Objects, s.r}
 		var err error
-		if c.dryRun, err = restore.Preview(t, verify); err != nil {
+		if c.dryRun, err = restore.Run(t, verify); err != nil {
 			return nil, err
 		}
 	}

@@ -25,8 +25,8 @@ type operator struct {
 	creations map[string]mirror.Request
 	// lastAttempt describes the last response to a request for promotion.
 	lastAttempt string
-	// omissions holds all that the promotions have named as left behind.
-	omissions []string
+	// notes holds the notices of all promotions.
+	notes []string
 }
 
 func newOperator(s *Scenario) *operator {
@@ -188,7 +188,7 @@ func (o *operator) promote(c *session, req mirror.Request, meanwhile func()) {
 		resp, ok := c.manage(broker, req)
 		o.lastAttempt = describe(req, resp, nil)
 		for _, topic := range resp.Topics {
-			o.omissions = append(o.omissions, topic.Omissions...)
+			o.notes = append(o.notes, topic.Notes...)
 		}
 		if !ok {
 			broker = c.anyServer()

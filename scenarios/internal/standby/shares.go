@@ -61,7 +61,7 @@ func (s *Scenario) shareDifference(c *session, topic *meta.Topic, promoted bool)
 	}
 	want, inSource := c.at(s.source).shareStart(topic.Name)
 	got, inStandby := c.shareStart(topic.Name)
-	named := slices.ContainsFunc(s.operator.omissions, func(text string) bool { return strings.Contains(text, shareGroup+`" is further`) })
+	named := slices.ContainsFunc(s.operator.notes, func(text string) bool { return strings.Contains(text, shareGroup+`" is further`) })
 	if inSource && inStandby && (got == want || got > want && (!promoted || named)) {
 		return ""
 	}

@@ -34,6 +34,7 @@ func (f *promoteFlags) check(ctx context.Context, c *cobra.Command, session *cli
 	lines := slices.Concat(
 		findingLines(topics, "Blocks", func(t mirror.Topic) []string { return t.Blockers }),
 		findingLines(topics, "Left behind by", func(t mirror.Topic) []string { return t.Omissions }),
+		findingLines(topics, "Notice for", func(t mirror.Topic) []string { return t.Notes }),
 		findingLines(topics, "Until the clients stop, delays", func(t mirror.Topic) []string {
 			if t.Waiting == "" || slices.Contains(t.Blockers, t.Waiting) || t.Error != nil {
 				return nil

@@ -189,7 +189,7 @@ type promotion struct {
 	session        *cli.Session
 	force          bool
 	waiting, ended []mirror.Topic
-	warned         map[[2]string]bool // the topics and omissions that have been printed
+	warned         map[[2]string]bool // the topics and findings that have been printed
 }
 
 func (p *promotion) await(ctx context.Context, progress *progress) error {
@@ -198,7 +198,11 @@ func (p *promotion) await(ctx context.Context, progress *progress) error {
 		if err := p.session.Retry(ctx, func() error { return p.poll(ctx) }); err != nil {
 			return p.unfinished(ctx, err)
 		}
-		for _, line := range findingLines(slices.Concat(p.ended, p.waiting), "Warning: left behind by", p.newOmissions) {
+		topics := slices.Concat(p.ended, p.waiting)
+		for _, line := range slices.Concat(
+			findingLines(topics, "Warning: left behind by", func(t mirror.Topic) []string { return p.unprinted(t.Name, t.Omissions) }),
+			findingLines(topics, "Notice for", func(t mirror.Topic) []string { return p.unprinted(t.Name, t.Notes) }),
+		) {
 			progress.clear()
 			fmt.Fprintln(progress.out, line)
 		}
@@ -211,9 +215,9 @@ func (p *promotion) await(ctx context.Context, progress *progress) error {
 	}
 }
 
-func (p *promotion) newOmissions(t mirror.Topic) (texts []string) {
-	for _, text := range t.Omissions {
-		if key := [2]string{t.Name, text}; !p.warned[key] {
+func (p *promotion) unprinted(topic string, findings []string) (texts []string) {
+	for _, text := range findings {
+		if key := [2]string{topic, text}; !p.warned[key] {
 			p.warned[key], texts = true, append(texts, text)
 		}
 	}

@@ -46,8 +46,9 @@ loses that store for good, even if it still runs. With --source-config, --source
 old store is only read, and the settings must name an empty one. Use that to rehearse or to undo a deletion.
 Such a cluster neither mirrors nor backs up until you ask it to.
 
---dry-run changes nothing, and prints the ID for --from. If the store fails, the command waits for three minutes.
-If a restore fails or is interrupted, run it again, and it continues.
+--dry-run changes nothing, and prints the ID for --from. With --cluster-id, it makes all checks of the restore,
+and fails where that would. If the store fails, the command waits for three minutes. If a restore fails or is
+interrupted, run it again, and it continues.
 
 Records in missing or damaged objects are left out, unless you pass --strict. "seedlog cluster health" then
 fails until you accept the loss.`,
@@ -113,10 +114,10 @@ func (f *restoreFlags) parse(c *cobra.Command) error {
 		return cli.Usagef("--source-profile needs --source-config or --source-prefix")
 	case c.Flag("max-age").Changed && (f.maxAge <= 0 || !f.dryRun):
 		return cli.Usagef("--max-age needs a positive duration, and --verify or --dry-run")
-	case f.dryRun:
+	case f.dryRun && f.clusterID == "":
 	case takesOver && (len(s.Topics) > 0 || s.Deleted || s.AtMs != 0):
 		return cli.Usagef("--topic, --deleted and --at restore into another store: name the old one with --source-config, --source-prefix or --source-dir")
-	case takesOver && s.From == "":
+	case takesOver && s.From == "" && !f.dryRun:
 		return cli.Usagef("--from is missing: name the old cluster, whose ID --dry-run prints")
 	case f.clusterID == "":
 		return cli.Usagef("--cluster-id is missing: the restored cluster needs a new one (seedlog storage random-uuid makes one)")
@@ -147,15 +148,18 @@ func (f *restoreFlags) run(c *cobra.Command) error {
 		}
 		defer release()
 	}
-	if objects == nil && (!f.dryRun || spec.Source == nil) {
+	if objects == nil && (f.clusterID != "" || spec.Source == nil) {
 		return errors.New("the node's settings name no object store: set " + stores.Settings + ", on a controller with --set")
 	}
 	do, progress := restore.Preview, restoreProgress{what: "verifying", quiet: f.quiet}
-	if !f.dryRun {
+	if spec.DryRun = f.dryRun; f.clusterID != "" {
 		if err := f.prepareNode(host, &spec); err != nil {
 			return err
 		}
-		spec.Format.UnixMilli, do, progress.what = rt.UnixMilli(), restore.Run, "restoring"
+		spec.Format.UnixMilli, do = rt.UnixMilli(), restore.Run
+	}
+	if !f.dryRun {
+		progress.what = "restoring"
 	}
 	spec.Progress = progress.update
 	spec.Waiting = func(cause error, left time.Duration) {
@@ -173,7 +177,7 @@ func (f *restoreFlags) run(c *cobra.Command) error {
 }
 
 // prepareNode sets spec.Format. If the new cluster gets a store of its own, prepareNode also creates
-// remote.storage.dir.
+// remote.storage.dir, except in a dry run.
 func (f *restoreFlags) prepareNode(host node.Host, spec *restore.Spec) (err error) {
 	store := spec.Config.ObjectStore()
 	if !store.Enabled {
@@ -185,10 +189,15 @@ func (f *restoreFlags) prepareNode(host node.Host, spec *restore.Spec) (err erro
 	if spec.Format.Records, err = appendScramRecords(nil, f.scram); err != nil {
 		return err
 	}
-	if spec.Source != nil && store.Dir != "" {
+	if spec.Source == nil || store.Dir == "" {
+		return nil
+	} else if !f.dryRun {
 		return os.MkdirAll(store.Dir, 0o755)
 	}
-	return nil
+	if _, err = os.Stat(store.Dir); errors.Is(err, os.ErrNotExist) {
+		spec.Objects, err = nil, nil
+	}
+	return err
 }
 
 // conclude prints the report. It returns an error if a dry run has found what its flags forbid.

@@ -91,7 +91,9 @@ func (f *groupFindings) note(id string, r written) {
 		f.add(topic, mirror.Findings{Blockers: []string{reason}})
 	}
 	for _, topic := range distinct(r.Ahead) {
-		f.omit(topic, "group %.100q is further on this cluster than in the source, and will not get the records in between", id)
+		// A group that has moved here early looks the same as one whose ID was used for a trial.
+		note := fmt.Sprintf("group %.100q is further on this cluster than in the source, and continues from its offsets here; if a trial has committed them, move the group back", id)
+		f.add(topic, mirror.Findings{Notes: []string{note}})
 	}
 	for _, topic := range distinct(r.repeats) {
 		f.omit(topic, "share group %.100q has finished records beyond its start offset, and will get them again unless the source grants Read on __share_group_state", id)
@@ -112,7 +114,9 @@ func merge(f, more mirror.Findings) mirror.Findings {
 		}
 		return list
 	}
-	return mirror.Findings{Blockers: add(f.Blockers, more.Blockers), Omissions: add(f.Omissions, more.Omissions), Groups: add(f.Groups, more.Groups)}
+	return mirror.Findings{
+		Blockers: add(f.Blockers, more.Blockers), Omissions: add(f.Omissions, more.Omissions), Notes: add(f.Notes, more.Notes), Groups: add(f.Groups, more.Groups),
+	}
 }
 
 func distinct(names []string) []string { return slices.Compact(slices.Sorted(slices.Values(names))) }
