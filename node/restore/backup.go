@@ -35,7 +35,7 @@ type recordBackup struct {
 // readBackup reads the catalog that the spec asks for. If fence is set, it also replaces that catalog, so that an
 // in-flight write of the old cluster fails.
 func readBackup(t *task.T, spec *Spec, s objstore.Store, fence bool) (b *recordBackup, err error) {
-	err = withRetries(t, func() (err error) {
+	err = repeatRaces(t, func() (err error) {
 		b = &recordBackup{Catalog: new(catalog.Catalog), missing: map[int64]bool{}}
 		if b.found, err = records.ReadCatalogs(t, s); err != nil {
 			return err
@@ -102,7 +102,7 @@ func (b *recordBackup) findMissing(t *task.T, s objstore.Store) error {
 		b.missing[pack.ID], b.resized[pack.ID] = !stored, stored && size != pack.Bytes
 	}
 	if err != nil {
-		return final{err}
+		return err
 	}
 	return b.confirm(t, s)
 }
@@ -111,7 +111,7 @@ func (b *recordBackup) findMissing(t *task.T, s objstore.Store) error {
 // may have stored later catalogs since.
 func (b *recordBackup) confirm(t *task.T, s objstore.Store) error {
 	for _, key := range b.found.Damaged {
-		if _, _, err := s.Get(t, key, 0, make([]byte, 1), records.Deadline(t, 0)); isRefusal(err) {
+		if _, _, err := s.Get(t, key, 0, make([]byte, 1), bucket.Deadline(t, 0)); bucket.IsRefusal(err) {
 			return err
 		}
 	}

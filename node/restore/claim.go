@@ -47,7 +47,7 @@ func (c *claim) record(t *task.T, spec *Spec) error {
 			err = spec.accept(report)
 		}
 		if err != nil {
-			return final{err}
+			return err
 		}
 		var random meta.UUID
 		spec.Format.Entropy(random[:])
@@ -64,7 +64,7 @@ func claimOwn(t *task.T, spec *Spec) (claim, error) {
 	owner, version, recorded, err := currentOwner(t, spec.Objects, spec.From)
 	switch id := spec.Format.ClusterID; {
 	case err != nil:
-		return claim{}, final{err}
+		return claim{}, err
 	case owner.ClusterID == id && owner.RestoreID == "":
 		return claim{}, errOldID(id)
 	case owner.ClusterID == id && owner.InstanceID != "" && !spec.Join:
@@ -99,7 +99,7 @@ func claimEmpty(t *task.T, spec *Spec) (claim, error) {
 	source, err := sourceOwner(t, spec.Source, spec.From)
 	switch id := spec.Format.ClusterID; {
 	case err != nil:
-		return claim{}, final{fmt.Errorf("the source: %w", err)}
+		return claim{}, fmt.Errorf("the source: %w", err)
 	case spec.From != "" && spec.From != source.ClusterID:
 		return claim{}, fmt.Errorf("the source belongs to cluster %q, not %q", source.ClusterID, spec.From)
 	case id == source.ClusterID:
@@ -115,11 +115,11 @@ func claimEmpty(t *task.T, spec *Spec) (claim, error) {
 	// restore.
 	keys, err := list(t, spec.Objects, "")
 	if err != nil {
-		return claim{}, final{err}
+		return claim{}, err
 	}
 	const advice = "a restore from a source needs an empty prefix of its own, and the same --cluster-id on every node"
 	var owner bucket.Owner
-	switch _, err = readObject(t, spec.Objects, bucket.OwnerKey, &owner); {
+	switch _, err = bucket.Read(t, spec.Objects, bucket.OwnerKey, &owner); {
 	case err == nil && owner.ClusterID == spec.Format.ClusterID:
 		return claimOwn(t, spec)
 	case err == nil:

@@ -3,11 +3,11 @@ package restore
 // This file decides which backed-up records each partition's local log gets.
 
 import (
-	"errors"
 	"slices"
 
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/catalog"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/internal/remote/salvage"
@@ -174,21 +174,16 @@ func readPrefixes(t *task.T, s objstore.Store, c *cluster) ([]tieredPrefix, erro
 		p := continued[i]
 		m, index := &p.manifest, remotelog.Index{}
 		last := m.Entries[len(m.Entries)-1]
-		err := salvage.Read(t, s, m.Location.Key(remotelog.IndexObject, last.Base, last.ID), func() (err error) {
+		err := bucket.Settle(t, s, m.Location.Key(remotelog.IndexObject, last.Base, last.ID), func() (err error) {
 			index, err = tiering.ReadIndex(t, s, m.Location, last)
 			return err
 		})
 		list[i] = tieredPrefix{p.topic.name, p.index, storage.RemotePrefix{
 			Generation: m.Location.Generation, LogStart: m.Start, End: m.End, Epochs: m.EpochsBelow(m.End), Producers: index.Producers,
 		}}
-		if isLost(err) {
+		if bucket.IsLost(err) {
 			p.notes, err = append(p.notes, "The transactions that were open at the end of its tiered records are unknown."), nil
 		}
 		return err
 	})
-}
-
-// isLost reports whether an error of salvage.Read means that the object is missing or damaged.
-func isLost(err error) bool {
-	return errors.Is(err, objstore.ErrNotExist) || errors.Is(err, remotelog.ErrDamaged)
 }

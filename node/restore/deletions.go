@@ -10,7 +10,6 @@ import (
 	"seedlog/disk/objstore"
 	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/catalog"
-	"seedlog/node/internal/remote/records"
 )
 
 // deletions is the object at deletionsKey. It maps the key prefix of a remote log to partition.deletedBelow.
@@ -24,7 +23,7 @@ func readDeletions(t *task.T, logs *remoteLogs, c *cluster) error {
 	var stored deletions
 	if len(c.tieredPartitions()) == 0 {
 		return nil
-	} else if _, err := readObject(t, logs.store, deletionsKey, &stored); err != nil && !bucket.IsLost(err) {
+	} else if _, err := bucket.Read(t, logs.store, deletionsKey, &stored); err != nil && !bucket.IsLost(err) {
 		return err
 	}
 	for _, p := range c.tieredPartitions() {
@@ -50,6 +49,6 @@ func (d *deletions) record(t *task.T, s objstore.Store, c *cluster, limit func(*
 	}
 	*d = next
 	data := objstore.Bytes(bucket.Encode(next))
-	_, err := s.Put(t, deletionsKey, data, objstore.Condition{}, records.Deadline(t, data.Size()))
+	_, err := s.Put(t, deletionsKey, data, objstore.Condition{}, bucket.Deadline(t, data.Size()))
 	return err
 }

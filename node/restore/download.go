@@ -8,10 +8,10 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/catalog"
 	"seedlog/node/internal/remote/rebuild"
 	"seedlog/node/internal/remote/remotelog"
-	"seedlog/node/internal/remote/salvage"
 	"seedlog/node/internal/remote/tiering"
 )
 
@@ -78,7 +78,7 @@ func (d *downloader) run(t *task.T) error {
 		}
 		if err != nil {
 			d.failed.Store(1)
-			return final{err}
+			return err
 		}
 		if n := done.Add(x.Bytes); d.progress != nil && d.failed.Load() == 0 {
 			d.progress(n, total)
@@ -155,7 +155,7 @@ func (d *downloader) fetch(t *task.T, x *rebuild.Download, buf []byte) (parts, d
 	parts, damaged = make([][]byte, len(x.Items)), make([][]byte, len(x.Items))
 	extent := func(i int) *catalog.Extent { return &d.logs[x.Items[i].Log][x.Items[i].Extent] }
 	if key := packKey(d.contents, x.Pack); key != "" && !extent(0).Stale {
-		err = salvage.Read(t, d.store, key, func() error {
+		err = bucket.Settle(t, d.store, key, func() error {
 			n, err := tiering.ReadRange(t, d.store, key, x.Pos, buf)
 			if err != nil {
 				return err
@@ -179,9 +179,9 @@ func (d *downloader) fetch(t *task.T, x *rebuild.Download, buf []byte) (parts, d
 			return err
 		})
 	}
-	if errors.Is(err, salvage.ErrUnreadable) {
+	if errors.Is(err, bucket.ErrUnreadable) {
 		return nil, nil, fmt.Errorf("%w; make the object readable, or delete it to give up its records, and run the same command again", err)
-	} else if err != nil && !isLost(err) {
+	} else if err != nil && !bucket.IsLost(err) {
 		return nil, nil, err
 	}
 	for i := range parts {

@@ -5,13 +5,12 @@ package restore
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
 	"seedlog/node/group"
-	"seedlog/node/internal/remote/catalog"
+	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/records"
 )
 
@@ -27,7 +26,7 @@ func (b *recordBackup) addFormerOffsets(t *task.T, s objstore.Store, c *cluster,
 			continue
 		}
 		earlier, _, err := records.ReadCatalog(t, s, name.Key())
-		if errors.Is(err, catalog.ErrDamaged) || errors.Is(err, objstore.ErrNotExist) || err == nil && earlier.CutMs == 0 {
+		if bucket.IsLost(err) || err == nil && earlier.CutMs == 0 {
 			continue
 		} else if err != nil {
 			return err

@@ -71,7 +71,7 @@ func (w *replicaWriter) recallLosses(t *task.T) error {
 		return nil
 	}
 	var all losses
-	if _, err := readObject(t, w.store, bucket.LossesKey, &all); err != nil && !bucket.IsLost(err) {
+	if _, err := bucket.Read(t, w.store, bucket.LossesKey, &all); err != nil && !bucket.IsLost(err) {
 		return err
 	}
 	if i := slices.IndexFunc(all.Nodes, func(n nodeLosses) bool { return n.Node == w.spec.Config.NodeID }); i >= 0 && all.RestoreID == w.plan.RestoreID {
@@ -86,7 +86,7 @@ func (w *replicaWriter) recallLosses(t *task.T) error {
 // they share. Otherwise the replicas would differ, and replication would not notice.
 func (w *replicaWriter) agreeOnLosses(t *task.T) error {
 	var all losses
-	version, err := readObject(t, w.store, bucket.LossesKey, &all)
+	version, err := bucket.Read(t, w.store, bucket.LossesKey, &all)
 	if err != nil && !bucket.IsLost(err) {
 		return err
 	} else if all.RestoreID != w.plan.RestoreID {

@@ -6,7 +6,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
-	"seedlog/node/internal/remote/records"
+	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/internal/remote/salvage"
 	"seedlog/node/meta"
@@ -66,7 +66,7 @@ func (r *remoteLogs) survey(t *task.T) ([]remotelog.Manifest, error) {
 		m, _, err := salvage.ReadManifest(t, r.store, r.locations[i])
 		starts[i] = r.startOfUploads(&m)
 		m.ID = r.newestWrite(m.Location, m.ID)
-		if manifests[i] = m; err == nil || errors.Is(err, salvage.ErrUnreadable) {
+		if manifests[i] = m; err == nil || errors.Is(err, bucket.ErrUnreadable) {
 			return nil
 		}
 		return fmt.Errorf("%s: %w", m.Location.ManifestKey(), err)
@@ -86,12 +86,12 @@ func (r *remoteLogs) addPages(t *task.T, topics map[meta.UUID]bool) error {
 		if !topics[at.Topic] {
 			continue
 		}
-		if err := m.AddPages(new(remotelog.Manifest), func(key string) ([]byte, error) {
-			data, _, err := objstore.ReadAll(t, r.store, key, remotelog.MaxManifestBytes, records.Deadline(t, 0))
+		if err := m.AddPages(new(remotelog.Manifest), func(key string) (data []byte, err error) {
+			_, err = bucket.ReadWhole(t, r.store, key, remotelog.MaxManifestBytes, func(b []byte) error { data = b; return nil })
 			return data, err
 		}); err == nil {
 			r.manifests[at] = m
-		} else if !isLost(err) && !isRefusal(err) {
+		} else if !bucket.IsLost(err) && !errors.Is(err, bucket.ErrUnreadable) {
 			return err
 		}
 	}

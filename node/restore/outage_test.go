@@ -1,6 +1,7 @@
 package restore_test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -280,22 +281,54 @@ func TestRecordsDeletedBeforeTheirBackupAreNoLoss(t *testing.T) {
 }
 
 // lostAnswer stores the first manifest and reports a failed precondition, as a store does when it gets a write twice.
+// If rival is set, the stored manifest looks like that of another node.
 type lostAnswer struct {
 	objstore.Store
-	done bool
+	rival, done bool
 }
 
 func (s *lostAnswer) Put(t *task.T, key string, body objstore.Source, cond objstore.Condition, until clock.Instant) (objstore.Version, error) {
-	version, err := s.Store.Put(t, key, body, cond, until)
-	if err != nil || s.done || key != (remotelog.Location{Topic: orders}).ManifestKey() {
-		return version, err
+	at := remotelog.Location{Topic: orders}
+	if s.done || key != at.ManifestKey() {
+		return s.Store.Put(t, key, body, cond, until)
 	}
-	s.done = true
-	return "", objstore.ErrPrecondition
+	m, err := remotelog.DecodeManifest(body.(objstore.Bytes), at)
+	if s.done = true; s.rival {
+		m.ID.Attempt++
+	}
+	_, putErr := s.Store.Put(t, key, objstore.Bytes(m.Encode()), cond, until)
+	return "", cmp.Or(err, putErr, objstore.ErrPrecondition)
+}
+
+func TestARepeatedWriteOfAManifestKeepsALossAmongDeletedRecords(t *testing.T) {
+	for _, rival := range []bool{false, true} {
+		w, store := newWorld(t, 1).backUp(), &lostAnswer{rival: rival}
+		w.editCatalog(func(c *catalog.Catalog) { c.Topics[1].Partitions[0].Start = 0 }) // 0 to 19 were deleted after the cut
+		var segment []byte
+		var index remotelog.Index
+		for _, base := range []int64{0, 10} {
+			batch, err := record.AppendBatch(nil, record.NewOptions(base), nil, make([]record.Record, 10)...)
+			if err != nil {
+				t.Fatal(err)
+			}
+			record.Stamp(batch, base, 7)
+			index.AddBatch(batch, base+10, 0, remotelog.ChunkBytes)
+			segment = append(segment, batch...)
+		}
+		segment[len(segment)-1] ^= 1
+		at, id := remotelog.Location{Topic: orders}, remotelog.ID{Sequence: 1, Cluster: remotelog.ClusterTag("old")}
+		_, indexObject := index.Finish(id, 0, 20, 0)
+		w.store.Set(at.Key(remotelog.IndexObject, 0, id), indexObject)
+		w.store.Set(at.Key(remotelog.SegmentObject, 0, id), segment)
+		r := w.mustRestore(3, func(s *restore.Spec) { store.Store, s.Objects = s.Objects, store })
+		if !store.done || fmt.Sprint(r.Lost) != "[{orders 0 10 20}]" || len(r.Skipped) > 0 {
+			t.Errorf("rival %t: the write was repeated: %t; lost %v, skipped %v", rival, store.done, r.Lost, r.Skipped)
+		}
+	}
 }
 
 func TestARepeatedWriteOfAManifestReportsALossOnce(t *testing.T) {
-	w, store := newWorld(t, 1), new(lostAnswer)
+	w, store := newWorld(t, 1), &lostAnswer{rival: true}
 	segments := slices.DeleteFunc(w.store.Keys("topics/"), func(key string) bool { return !strings.HasSuffix(key, ".log") })
 	w.store.Remove(segments[0])
 	report := w.mustRestore(3, func(s *restore.Spec) { store.Store, s.Objects = s.Objects, store })

@@ -15,7 +15,6 @@ import (
 	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/catalog"
 	"seedlog/node/internal/remote/remotelog"
-	"seedlog/node/internal/remote/salvage"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
 )
@@ -201,7 +200,7 @@ func readOffsets(t *task.T, s objstore.Store, report *Report) (groupOffsets, err
 	}
 	backups, errs := make([]bucket.Backup, len(keys)), make([]error, len(keys))
 	if err := each(t, len(keys), func(t *task.T, i int) error {
-		if _, errs[i] = readObject(t, s, keys[i], &backups[i]); bucket.IsLost(errs[i]) {
+		if _, errs[i] = bucket.Read(t, s, keys[i], &backups[i]); bucket.IsLost(errs[i]) {
 			return nil
 		}
 		return errs[i]
@@ -352,10 +351,10 @@ func (p *plan) replaceBackups(t *task.T, store objstore.Store, image *meta.Image
 	}
 	slices.Sort(keys)
 	keys = slices.Compact(keys)
-	return each(t, len(keys), func(t *task.T, i int) error {
+	replace := func(t *task.T, i int) error {
 		var old bucket.Backup
-		version, err := readObject(t, store, keys[i], &old)
-		if errors.Is(err, salvage.ErrUnreadable) && keys[i] != bucket.MetadataKey {
+		version, err := bucket.Read(t, store, keys[i], &old)
+		if errors.Is(err, bucket.ErrUnreadable) && keys[i] != bucket.MetadataKey {
 			return nil // the plan has its offsets from the catalog, or readOffsets would have failed
 		}
 		if err != nil && !bucket.IsLost(err) || old.RestoreID == p.RestoreID {
@@ -364,5 +363,6 @@ func (p *plan) replaceBackups(t *task.T, store objstore.Store, image *meta.Image
 		next := contents[keys[i]]
 		next.Stamp = p.Stamp
 		return bucket.Write(t, store, keys[i], next, version)
-	})
+	}
+	return each(t, len(keys), func(t *task.T, i int) error { return repeatRaces(t, func() error { return replace(t, i) }) })
 }

@@ -68,10 +68,10 @@ func (w *replicaWriter) write(t *task.T) (err error) {
 			err = w.spec.accept(w.report())
 		}
 		if err == nil {
-			err = withRetries(t, func() error { return w.agreeOnLosses(t) })
+			err = repeatRaces(t, func() error { return w.agreeOnLosses(t) })
 		}
 		if err == nil {
-			err = withRetries(t, func() error { return w.keepUnrestored(t, list) })
+			err = repeatRaces(t, func() error { return w.keepUnrestored(t, list) })
 		}
 	}
 	for _, dir := range dirs {

@@ -3,48 +3,45 @@ package restore
 import (
 	"cmp"
 	"errors"
-	"slices"
+	"fmt"
 	"time"
 
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
 	"seedlog/node/internal/remote/bucket"
-	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/internal/retry"
 )
 
 const (
-	attempts     = 8
-	firstBackoff = 50 * time.Millisecond
-	lastBackoff  = 3200 * time.Millisecond
-	// freeRaces is how many conditional writes may fail without counting as attempts. Nodes that are restored at the
-	// same time replace the same objects, and only one of them wins each race.
-	freeRaces = 32
+	// outageLimit is how long a request is repeated while the store fails or does not respond.
+	outageLimit = 3 * time.Minute
+	// refusalLimit is how long requests are repeated while the store refuses them. That is enough to renew
+	// credentials, and other refusals last until an operator acts.
+	refusalLimit = 30 * time.Second
+	// maxRaces is how many conditional writes of one step may fail. Nodes that are restored at the same time replace
+	// the same objects, and only one of them wins each race.
+	maxRaces = 40
 	// parallelism is how many objects are read or written at once.
 	parallelism = 16
 )
 
-// final wraps an error that must not be retried again.
-type final struct{ error }
+// retryRequests makes the stores of spec repeat failed requests.
+func retryRequests(t *task.T, spec *Spec) *bucket.Retrier {
+	r := bucket.NewRetrier(t.Runtime(), bucket.Patience{
+		Outage: outageLimit, Refusal: refusalLimit, Remedy: "run the same command again when it works", Waiting: spec.Waiting,
+	})
+	spec.Objects, spec.Source = r.Wrap(spec.Objects), r.Wrap(spec.Source)
+	return r
+}
 
-func (f final) Unwrap() error { return f.error }
-
-// withRetries repeats a step of several requests if it has lost a race with another writer, or has read damaged
-// bytes. Single requests are repeated by a retrier.
-func withRetries(t *task.T, fn func() error) error {
-	passing := []error{
-		objstore.ErrPrecondition, bucket.ErrDamaged, remotelog.ErrDamaged,
-		objstore.ErrUnavailable, objstore.ErrTimeout, objstore.ErrThrottled, // the deletion in bucket.Probe has no retrier
-	}
-	backoff := retry.Backoff{Min: firstBackoff, Max: lastBackoff}
-	for attempt, races := 1, 0; ; attempt++ {
-		err := fn()
-		if errors.Is(err, objstore.ErrPrecondition) && races < freeRaces {
-			races++
-		}
-		again := !errors.As(err, new(final)) && slices.ContainsFunc(passing, func(e error) bool { return errors.Is(err, e) })
-		if !again || attempt-races == attempts || !t.Sleep(t.Now().Add(backoff.After(attempt-1))) {
+// repeatRaces repeats a step of reads and conditional writes while it loses races with other writers.
+func repeatRaces(t *task.T, step func() error) error {
+	backoff := retry.Backoff{Min: 50 * time.Millisecond, Max: 3200 * time.Millisecond}
+	for races := 1; ; races++ {
+		if err := step(); !errors.Is(err, objstore.ErrPrecondition) {
 			return err
+		} else if races == maxRaces || !t.Sleep(t.Now().Add(backoff.After(races-1))) {
+			return fmt.Errorf("after %d attempts: %v", races, err) // only the text, so that no enclosing step is repeated
 		}
 	}
 }
@@ -63,8 +60,7 @@ func listObjects(t *task.T, s objstore.Store, prefix string) ([]objstore.Info, e
 	return objstore.ListAll(t, s, prefix, bucket.RequestTimeout)
 }
 
-// each calls fn for every i in [0, n), concurrently and with retries. It stops once a call has failed for
-// good.
+// each calls fn for every i in [0, n), concurrently. It stops once a call has failed.
 func each(t *task.T, n int, fn func(t *task.T, i int) error) error {
 	var next, failed task.Int64
 	errs := make([]error, min(n, parallelism))
@@ -72,7 +68,7 @@ func each(t *task.T, n int, fn func(t *task.T, i int) error) error {
 	for w := range errs {
 		workers.Go("restore", func(t *task.T) {
 			for i := int(next.Add(1) - 1); i < n && failed.Load() == 0; i = int(next.Add(1) - 1) {
-				if errs[w] = withRetries(t, func() error { return fn(t, i) }); errs[w] != nil {
+				if errs[w] = fn(t, i); errs[w] != nil {
 					failed.Store(1)
 				}
 			}

@@ -87,7 +87,7 @@ func Preview(t *task.T, spec Spec) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	spec.From = owner.ClusterID
+	spec.From, spec.Format.Voters = owner.ClusterID, quorum.NoVoters
 	p, err := newPlan(t, &spec, readOnly(source), previewing)
 	if err != nil {
 		return nil, err
@@ -122,7 +122,7 @@ func Run(t *task.T, spec Spec) (*Report, error) {
 		return nil, err
 	}
 	var owner claim
-	if err := withRetries(t, func() (err error) {
+	if err := repeatRaces(t, func() (err error) {
 		if owner, err = findClaim(t, &spec); err != nil || spec.DryRun {
 			return err
 		}
@@ -139,11 +139,11 @@ func Run(t *task.T, spec Spec) (*Report, error) {
 		}
 		now, _, err := bucket.ReadOwner(t, objects, until)
 		if err == nil && now.RestoreID != owner.RestoreID {
-			return retries.giveUp(fmt.Errorf("cluster %q has taken the prefix meanwhile", now.ClusterID))
+			return retries.GiveUp(fmt.Errorf("cluster %q has taken the prefix meanwhile", now.ClusterID))
 		}
 		return err
 	}}
-	store := retrying{fenced, retries} // each attempt of a write checks the owner
+	store := retries.Wrap(fenced) // each attempt of a write checks the owner
 	p, err := agreeOnPlan(t, &spec, store, owner.Owner)
 	if err != nil {
 		return nil, err
@@ -202,7 +202,7 @@ func checkPlan(t *task.T, spec *Spec, why purpose) (*Report, error) {
 // readPlan returns the stored plan of the owner's restore, or nil if one is still to be made.
 func readPlan(t *task.T, store objstore.Store, owner bucket.Owner) (*plan, objstore.Version, error) {
 	p := new(plan)
-	version, err := readObject(t, store, bucket.RestoreKey, p)
+	version, err := bucket.Read(t, store, bucket.RestoreKey, p)
 	switch {
 	case err == nil && p.RestoreID == owner.RestoreID:
 		return p, version, nil
@@ -218,14 +218,14 @@ func readPlan(t *task.T, store objstore.Store, owner bucket.Owner) (*plan, objst
 // or creates and stores it if no node has yet.
 func agreeOnPlan(t *task.T, spec *Spec, store objstore.Store, owner bucket.Owner) (p *plan, err error) {
 	var own *plan
-	err = withRetries(t, func() (err error) {
+	err = repeatRaces(t, func() (err error) {
 		var version objstore.Version
 		if p, version, err = readPlan(t, store, owner); p != nil || err != nil {
 			return err
 		}
 		if own == nil {
 			if own, err = newPlan(t, spec, store, restoring); err != nil {
-				return final{err}
+				return err
 			}
 			own.Owner = owner
 		}

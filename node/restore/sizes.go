@@ -8,6 +8,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/catalog"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/internal/remote/salvage"
@@ -74,7 +75,7 @@ func (b *recordBackup) bytesBelow(t *task.T, s objstore.Store, extents []catalog
 		}
 		return true
 	})
-	if errors.Is(err, salvage.ErrUnreadable) { // a restore that needs the extent fails when it downloads it
+	if errors.Is(err, bucket.ErrUnreadable) { // a restore that needs the extent fails when it downloads it
 		return 0, nil
 	}
 	return n, err

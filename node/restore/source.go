@@ -11,29 +11,17 @@ import (
 	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/records"
 	"seedlog/node/internal/remote/remotelog"
-	"seedlog/node/internal/remote/salvage"
 	"seedlog/node/meta"
 )
 
 var errNothing = errors.New("there is nothing to restore, because the object store has neither " + bucket.MetadataKey +
 	" nor tiered records: check the bucket and the prefix")
 
-// readObject is bucket.Read with the retries and the errors of salvage.Read.
-func readObject(t *task.T, s objstore.Store, key string, v any) (version objstore.Version, err error) {
-	if err = salvage.Read(t, s, key, func() (err error) {
-		version, err = bucket.Read(t, s, key, v)
-		return err
-	}); err != nil {
-		return version, final{err}
-	}
-	return version, nil
-}
-
 // currentOwner returns the cluster that owns the store, and the version of the object at bucket.OwnerKey. If
 // that object is missing or damaged, it infers the owner from the other objects, and returns recorded ==
 // false.
 func currentOwner(t *task.T, s objstore.Store, from string) (owner bucket.Owner, version objstore.Version, recorded bool, err error) {
-	if version, err = readObject(t, s, bucket.OwnerKey, &owner); !bucket.IsLost(err) {
+	if version, err = bucket.Read(t, s, bucket.OwnerKey, &owner); !bucket.IsLost(err) {
 		return owner, version, true, err
 	}
 	keys, err := list(t, s, bucket.ClusterPrefix)
@@ -41,12 +29,11 @@ func currentOwner(t *task.T, s objstore.Store, from string) (owner bucket.Owner,
 		return owner, version, false, err
 	}
 	for _, key := range keys {
-		if _, err := readObject(t, s, key, &owner); !bucket.IsLost(err) {
+		if _, err := bucket.Read(t, s, key, &owner); !bucket.IsLost(err) {
 			return owner, version, false, err
 		}
 	}
-	var found records.Catalogs
-	if err := withRetries(t, func() (err error) { found, err = records.ReadCatalogs(t, s); return err }); err != nil {
+	if found, err := records.ReadCatalogs(t, s); err != nil {
 		return owner, version, false, err
 	} else if found.Newest != nil {
 		return bucket.Owner(found.Newest.Owner), version, false, nil
@@ -59,8 +46,8 @@ func currentOwner(t *task.T, s objstore.Store, from string) (owner bucket.Owner,
 // the owner object, sourceOwner takes the owner from the metadata backup.
 func sourceOwner(t *task.T, s objstore.Store, from string) (bucket.Owner, error) {
 	owner, _, _, err := currentOwner(t, s, from)
-	if errors.Is(err, salvage.ErrUnreadable) {
-		if _, metadataErr := readObject(t, s, bucket.MetadataKey, &owner); metadataErr == nil {
+	if errors.Is(err, bucket.ErrUnreadable) {
+		if _, metadataErr := bucket.Read(t, s, bucket.MetadataKey, &owner); metadataErr == nil {
 			return owner, nil
 		}
 	}
@@ -91,12 +78,12 @@ func lastUploader(t *task.T, s objstore.Store, from string) (string, error) {
 // readMetadata returns the backup of the metadata. If that is lost, it returns a warning and a substitute: the state
 // in which an earlier restore began, or else the metadata of a new cluster.
 func readMetadata(t *task.T, s objstore.Store, logs *remoteLogs) (b bucket.Backup, warning string, err error) {
-	if _, err = readObject(t, s, bucket.MetadataKey, &b); !bucket.IsLost(err) {
+	if _, err = bucket.Read(t, s, bucket.MetadataKey, &b); !bucket.IsLost(err) {
 		return b, "", err
 	}
 	const lost = bucket.MetadataKey + " is missing or damaged. "
 	var earlier plan
-	switch _, err = readObject(t, s, bucket.RestoreKey, &earlier); {
+	switch _, err = bucket.Read(t, s, bucket.RestoreKey, &earlier); {
 	case err == nil:
 		b = bucket.Backup{Stamp: earlier.Stamp, Records: earlier.Metadata, Retention: earlier.Retention}
 		return b, lost + "Topics, settings, ACLs and quotas are as they were after the last restore.", nil

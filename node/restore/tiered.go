@@ -9,9 +9,9 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/catalog"
 	"seedlog/node/internal/remote/rebuild"
-	"seedlog/node/internal/remote/records"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/internal/remote/salvage"
 )
@@ -55,9 +55,11 @@ func (r tieredRestore) run(t *task.T, c *cluster) (manifests []storedManifest, e
 		how.Progress = func(bytes int64) { r.spec.Progress(min(done.Add(bytes), total), total) }
 	}
 	results := make([]salvage.Result, len(tiered))
-	err = each(t, len(tiered), func(t *task.T, i int) (err error) {
-		results[i], err = r.restore(t, tiered[i], how)
-		return err
+	err = each(t, len(tiered), func(t *task.T, i int) error {
+		return repeatRaces(t, func() (err error) {
+			results[i], err = r.restore(t, tiered[i], how, results[i])
+			return err
+		})
 	})
 	if how.Progress != nil && err == nil {
 		how.Progress(total)
@@ -75,8 +77,8 @@ func (r tieredRestore) run(t *task.T, c *cluster) (manifests []storedManifest, e
 }
 
 // restore rebuilds the remote log of one partition with package salvage. It sets p.manifest, and returns the
-// findings for the report.
-func (r tieredRestore) restore(t *task.T, p *partition, how salvage.Spec) (result salvage.Result, err error) {
+// findings for the report. earlier has those of an attempt that has lost the race for the manifest.
+func (r tieredRestore) restore(t *task.T, p *partition, how salvage.Spec, earlier salvage.Result) (result salvage.Result, err error) {
 	at, from := p.location(), new(catalog.Partition)
 	how.At, how.Objects = at, r.logs.objects[at]
 	how.ID.Cluster, how.ID.MetadataOffset = p.manifest.ID.Cluster, p.manifest.ID.MetadataOffset
@@ -103,15 +105,16 @@ func (r tieredRestore) restore(t *task.T, p *partition, how salvage.Spec) (resul
 		result.Notes = append(result.Notes, "The backup of that time omits this topic, so its tiered records are restored as they are now.")
 	}
 	// A partition that the restore need not copy or extend can stay as it is, because nothing is lost that way.
-	if errors.Is(err, salvage.ErrUnreadable) && r.spec.Source == nil && p.topic.backup == nil {
+	if errors.Is(err, bucket.ErrUnreadable) && r.spec.Source == nil && p.topic.backup == nil {
 		p.unreadable, p.notes = true, []string{fmt.Sprintf("The partition is left as it is, and may have no leader until the store serves its objects: %v.", err)}
 		p.losses = p.notes
 		return salvage.Result{}, nil
 	} else if err != nil {
 		return result, err
 	}
+	keepFindings(&result, earlier)
 	p.deletedBelow, p.producers = max(p.deletedBelow, result.DeletedBelow), result.Producers
-	p.skipped, p.lost = nil, nil // this call is repeated if the write of the manifest fails
+	p.skipped, p.lost = nil, nil
 	for _, gap := range result.Lost {
 		// Deleted records are not lost if they were neither tiered nor backed up, or have expired since.
 		held := slices.ContainsFunc(extents, func(e catalog.Extent) bool { return e.Base < gap.To && gap.From < e.End })
@@ -128,10 +131,33 @@ func (r tieredRestore) restore(t *task.T, p *partition, how salvage.Spec) (resul
 		m.Start, m.End, m.Epochs = extents[0].Base, extents[0].Base, nil
 	}
 	if p.manifest, p.notes, p.losses = *m, result.Notes, result.Losses; !r.dryRun && how.Target == nil {
-		data := objstore.Bytes(m.Encode())
-		_, err = r.store.Put(t, at.ManifestKey(), data, objstore.IfVersion(result.Version), records.Deadline(t, data.Size()))
+		err = replaceManifest(t, r.store, m, result.Version)
 	}
 	return result, err
+}
+
+// keepFindings adds the damage that an earlier attempt has found. Another node's manifest has covered it with gaps
+// since, which would pass for deleted records.
+func keepFindings(result *salvage.Result, earlier salvage.Result) {
+	result.Unreadable = append(result.Unreadable, earlier.Unreadable...)
+	for _, text := range earlier.Losses {
+		if !slices.Contains(result.Losses, text) {
+			result.Notes, result.Losses = append(result.Notes, text), append(result.Losses, text)
+		}
+	}
+}
+
+// replaceManifest stores m in place of the given version. It also succeeds if the write fails only because the store
+// has applied an earlier attempt of it.
+func replaceManifest(t *task.T, s objstore.Store, m *remotelog.Manifest, version objstore.Version) error {
+	data := objstore.Bytes(m.Encode())
+	_, err := s.Put(t, m.Location.ManifestKey(), data, objstore.IfVersion(version), bucket.Deadline(t, data.Size()))
+	if errors.Is(err, objstore.ErrPrecondition) {
+		if stored, _, readErr := salvage.ReadManifest(t, s, m.Location); readErr != nil || stored.ID == m.ID {
+			return readErr
+		}
+	}
+	return err
 }
 
 // lastRun returns the offsets that the last extents cover without a gap or a missing pack.
@@ -183,7 +209,7 @@ func (r extentReader) read(t *task.T, offsets salvage.Range, visit func(salvage.
 func (p *plan) storeManifests(t *task.T, s objstore.Store) error {
 	return each(t, len(p.Manifests), func(t *task.T, i int) error {
 		data := objstore.Bytes(p.Manifests[i].Data)
-		_, err := s.Put(t, p.Manifests[i].Key, data, objstore.IfAbsent(), records.Deadline(t, data.Size()))
+		_, err := s.Put(t, p.Manifests[i].Key, data, objstore.IfAbsent(), bucket.Deadline(t, data.Size()))
 		if errors.Is(err, objstore.ErrPrecondition) {
 			return nil
 		}

@@ -87,7 +87,7 @@ func (b *recordBackup) verify(t *task.T, spec *Spec, s objstore.Store, c *cluste
 		return nil, nil
 	}
 	for _, name := range b.found.Copies {
-		err := withRetries(t, func() error { _, _, err := records.ReadCatalog(t, s, name.Key()); return err })
+		_, _, err := records.ReadCatalog(t, s, name.Key())
 		if errors.Is(err, catalog.ErrDamaged) {
 			keys = append(keys, name.Key())
 		} else if err != nil && !errors.Is(err, objstore.ErrNotExist) { // a running cluster deletes old catalogs
@@ -103,8 +103,8 @@ func expiredPacks(t *task.T, s objstore.Store, keys []string) (map[string]bool, 
 	if len(keys) == 0 {
 		return nil, nil
 	}
-	var found records.Catalogs
-	if err := withRetries(t, func() (err error) { found, err = records.ReadCatalogs(t, s); return err }); err != nil || found.Newest == nil {
+	found, err := records.ReadCatalogs(t, s)
+	if err != nil || found.Newest == nil {
 		return nil, err
 	}
 	expired := map[string]bool{}

@@ -141,9 +141,9 @@ func (s *Service) classify(err error) error {
 	case code == bloberror.BlobNotFound && r.StatusCode == http.StatusNotFound:
 		return objstore.ErrNotExist
 	case code == bloberror.ContainerNotFound, code == bloberror.ContainerBeingDeleted:
-		return fmt.Errorf("%w: %s", objstore.ErrNoBucket, s.url)
+		return fmt.Errorf("%w: %s: %s", objstore.ErrNoBucket, s.url, detail)
 	case code == bloberror.BlobAlreadyExists, code == bloberror.ConditionNotMet:
-		return objstore.ErrPrecondition
+		return fmt.Errorf("%w: %s", objstore.ErrPrecondition, detail)
 	case code == bloberror.ServerBusy:
 		return fmt.Errorf("%w: %s", objstore.ErrThrottled, detail)
 	case r.StatusCode == http.StatusConflict, r.StatusCode == http.StatusPreconditionFailed: // a lease, an archived blob or an immutability policy

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -74,14 +75,16 @@ func (s *Service) classify(ctx context.Context, key string, err error) error {
 		return err
 	}
 	message := cmp.Or(e.Message, e.Body) // the errors of downloads are plain text
-	detail := fmt.Sprintf("HTTP %d: %.200q", e.Code, message)
+	detail := fmt.Sprintf("HTTP %d: %.500q", e.Code, message)
 	switch {
 	case e.Code == http.StatusNotFound && key != "" && message == "No such object: "+s.bucket+"/"+key:
 		return objstore.ErrNotExist
 	case e.Code == http.StatusNotFound && key != "":
 		return s.confirmMissing(ctx, key)
 	case e.Code == http.StatusNotFound && e.Message != "":
-		return fmt.Errorf("%w: %s at %s", objstore.ErrNoBucket, s.bucket, s.endpoint)
+		return fmt.Errorf("%w: %s at %s: %s", objstore.ErrNoBucket, s.bucket, s.endpoint, detail)
+	case slices.ContainsFunc(e.Errors, func(item googleapi.ErrorItem) bool { return item.Reason == "orgPolicyConstraintFailed" }): // it has the status of a lost race
+		return fmt.Errorf("%w: %s", objstore.ErrDenied, detail)
 	case e.Code == http.StatusBadRequest && strings.Contains(strings.ToUpper(message), "CRC32C"):
 		return fmt.Errorf("%w: %s", httpstore.ErrChecksum, detail)
 	}

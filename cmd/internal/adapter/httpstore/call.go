@@ -106,7 +106,7 @@ func StatusError(status int, detail string) error {
 	var kind error
 	switch status {
 	case http.StatusPreconditionFailed:
-		return objstore.ErrPrecondition
+		kind = objstore.ErrPrecondition
 	case http.StatusRequestedRangeNotSatisfiable:
 		return ErrBeyondEnd
 	case http.StatusNotFound:

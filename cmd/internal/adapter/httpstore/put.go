@@ -3,6 +3,7 @@ package httpstore
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"sync"
 
@@ -65,6 +66,8 @@ func (s *Store) send(t *task.T, key string, body objstore.Source, sum Checksum, 
 		switch version, err = s.service.Put(ctx, key, Body{open(ctx), size, sum}, cond); {
 		case errors.Is(err, objstore.ErrNotExist) && cond.Match != "":
 			return objstore.ErrPrecondition
+		case errors.Is(err, objstore.ErrPrecondition) && cond == (objstore.Condition{}): // the condition is the store's own, so no race was lost
+			return fmt.Errorf("%w: %v", objstore.ErrDenied, err)
 		case err == nil && version == "":
 			return errNoVersion
 		}

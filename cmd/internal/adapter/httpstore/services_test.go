@@ -32,10 +32,28 @@ func (r response) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	}
 }
 
-func TestOnlyADefiniteAnswerMeansMissing(t *testing.T) {
+// withServices calls use with a client of each cloud, whose every request gets the given response.
+func withServices(t *testing.T, r response, use func(*task.T, httpstore.Service)) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "testkey")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "testsecret")
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	server := httptest.NewServer(r)
+	defer server.Close()
+	s3, s3Err := s3store.New(s3store.Config{Bucket: "bucket", Endpoint: server.URL})
+	azure, azureErr := azurestore.New(azurestore.Config{Container: "bucket", Endpoint: server.URL, SASToken: "sv=1&sig=hunter2"})
+	gcs, gcsErr := gcsstore.New(gcsstore.Config{Bucket: "bucket", Endpoint: server.URL})
+	if err := errors.Join(s3Err, azureErr, gcsErr); err != nil {
+		t.Fatal(err)
+	}
+	live.Main(live.New(live.Options{}), func(tk *task.T) {
+		for _, service := range []httpstore.Service{s3, azure, gcs} {
+			use(tk, service)
+			service.Close()
+		}
+	})
+}
+
+func TestOnlyADefiniteAnswerMeansMissing(t *testing.T) {
 	const xml, version = "\r\nContent-Type: application/xml", "\r\nETag: \"1\"\r\nX-Goog-Generation: 1"
 	short := whole("200 OK"+version, "0123456789")
 	for name, r := range map[string]response{
@@ -61,26 +79,39 @@ func TestOnlyADefiniteAnswerMeansMissing(t *testing.T) {
 		"a cut Google listing": whole("200 OK", `{"kind": "storage#objects", "items": [`),
 		"no next page":         whole("200 OK"+xml, "<ListBucketResult><Name>bucket</Name><IsTruncated>true</IsTruncated></ListBucketResult>"),
 	} {
-		server := httptest.NewServer(r)
-		s3, s3Err := s3store.New(s3store.Config{Bucket: "bucket", Endpoint: server.URL})
-		azure, azureErr := azurestore.New(azurestore.Config{Container: "bucket", Endpoint: server.URL, SASToken: "sv=1&sig=hunter2"})
-		gcs, gcsErr := gcsstore.New(gcsstore.Config{Bucket: "bucket", Endpoint: server.URL})
-		if err := errors.Join(s3Err, azureErr, gcsErr); err != nil {
-			t.Fatal(err)
-		}
-		live.Main(live.New(live.Options{}), func(tk *task.T) {
-			for _, service := range []httpstore.Service{s3, azure, gcs} {
-				s := httpstore.New(service, "")
-				_, _, getErr := s.Get(tk, "k", 0, make([]byte, 10), clock.Never)
-				_, _, listErr := s.List(tk, "", "", clock.Never)
-				for i, err := range []error{getErr, listErr} {
-					if err == nil || errors.Is(err, objstore.ErrNotExist) || strings.Contains(err.Error(), "hunter2") {
-						t.Errorf("%s, %T, call %d: %v", name, service, i, err)
-					}
+		withServices(t, r, func(tk *task.T, service httpstore.Service) {
+			s := httpstore.New(service, "")
+			_, _, getErr := s.Get(tk, "k", 0, make([]byte, 10), clock.Never)
+			_, _, listErr := s.List(tk, "", "", clock.Never)
+			for i, err := range []error{getErr, listErr} {
+				if err == nil || errors.Is(err, objstore.ErrNotExist) || strings.Contains(err.Error(), "hunter2") {
+					t.Errorf("%s, %T, call %d: %v", name, service, i, err)
 				}
-				service.Close()
 			}
 		})
-		server.Close()
+	}
+}
+
+func TestARefusedWriteKeepsItsReason(t *testing.T) {
+	const reason = "ForbiddenByRule"
+	for _, status := range []string{"400 Bad Request", "403 Forbidden", "409 Conflict", "412 Precondition Failed", "500 Internal Server Error"} {
+		r := whole(status+"\r\nX-Ms-Error-Code: "+reason, "<Error><Code>"+reason+"</Code></Error>")
+		withServices(t, r, func(tk *task.T, service httpstore.Service) {
+			for _, cond := range []objstore.Condition{{}, objstore.IfAbsent()} {
+				_, err := httpstore.New(service, "").Put(tk, "k", objstore.Bytes("x"), cond, clock.Never)
+				if !strings.Contains(fmt.Sprint(err), reason) || !cond.Absent && errors.Is(err, objstore.ErrPrecondition) {
+					t.Errorf("%s, %T, %+v: %v", status, service, cond, err)
+				}
+			}
+		})
+	}
+	for reason, want := range map[string]error{"orgPolicyConstraintFailed": objstore.ErrDenied, "conditionNotMet": objstore.ErrPrecondition} {
+		r := whole("412 Precondition Failed", `{"error": {"code": 412, "message": "the details", "errors": [{"reason": "`+reason+`"}]}}`)
+		withServices(t, r, func(tk *task.T, service httpstore.Service) {
+			_, err := httpstore.New(service, "").Put(tk, "k", objstore.Bytes("x"), objstore.IfAbsent(), clock.Never)
+			if _, google := service.(*gcsstore.Service); google && !(errors.Is(err, want) && strings.Contains(err.Error(), "the details")) {
+				t.Errorf("%s: %v", reason, err)
+			}
+		})
 	}
 }

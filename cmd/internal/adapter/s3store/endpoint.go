@@ -38,6 +38,9 @@ func resolveEndpoint(cfg Config) (e endpoint, err error) {
 	if n := len(cfg.Bucket); n < 3 || n > 63 {
 		return e, fmt.Errorf("bucket %q: a name cannot be shorter than 3 or longer than 63 characters", cfg.Bucket)
 	}
+	if strings.HasSuffix(cfg.Bucket, "--x-s3") || strings.HasSuffix(cfg.Bucket, "--xa-s3") { // the second is an access point
+		return e, fmt.Errorf("%q is a directory bucket (S3 Express One Zone), which cannot list keys by any prefix: use a general purpose bucket", cfg.Bucket)
+	}
 	const global = "https://s3.amazonaws.com"
 	if e.url = cmp.Or(cfg.Endpoint, DefaultEndpoint(), global); !endpointURL.MatchString(e.url) { // the error omits the URL, which may hold a password
 		return e, errors.New("AWS_ENDPOINT_URL_S3 and AWS_ENDPOINT_URL must be http://host[:port] or https://host[:port], without a user, a bucket or a path")

@@ -24,12 +24,12 @@ func (s *Service) classify(err error) error {
 		code, message = e.ErrorCode(), e.ErrorMessage()
 	}
 	var kind error
-	detail := fmt.Sprintf("HTTP %d %.100s: %.200q", status, code, message)
+	detail := fmt.Sprintf("HTTP %d %.100s: %.500q", status, code, message)
 	switch {
 	case status == http.StatusNotFound && code == "NoSuchKey":
 		return objstore.ErrNotExist
 	case code == "NoSuchBucket", code == "InvalidBucketName":
-		kind, detail = objstore.ErrNoBucket, fmt.Sprintf("%s at %s", s.cfg.Bucket, s.cfg.Endpoint)
+		kind, detail = objstore.ErrNoBucket, fmt.Sprintf("%s at %s: %s", s.cfg.Bucket, s.cfg.Endpoint, detail)
 	case status/100 == 3, code == "AuthorizationHeaderMalformed", code == "InvalidRegion":
 		kind, detail = objstore.ErrNoBucket, fmt.Sprintf("%s is not in region %s at %s: %s", s.cfg.Bucket, s.cfg.Region, s.cfg.Endpoint, detail)
 		if region := r.Response.Header.Get("X-Amz-Bucket-Region"); region != "" {

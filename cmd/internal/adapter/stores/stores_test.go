@@ -15,6 +15,7 @@ func TestSettingsOfTheObjectStore(t *testing.T) {
 		"dir=/data-tiered":                       "<nil>",
 		"dir=/data/tiered":                       "outside the log directory",
 		"dir=/t s3.bucket=logs":                  "both set",
+		"s3.bucket=logs--usw2-az1--x-s3":         "is a directory bucket",
 		"dir=/t s3.prefix=a":                     "need remote.storage.s3.bucket",
 		"s3.bucket=s3://logs/a":                  "only the bucket's name",
 		"dir=/t s3.sse.kms.key.id=k":             "need remote.storage.s3.bucket",

@@ -209,7 +209,7 @@ func (w *Writer) update(t *task.T, key string, at position, stamp bucket.Stamp, 
 	}
 	delete(w.stored, key)
 	var old bucket.Backup
-	version, err := bucket.ReadSettled(t, w.store, key, &old)
+	version, err := bucket.Read(t, w.store, key, &old)
 	damaged := errors.Is(err, bucket.ErrDamaged)
 	if err != nil && !damaged && !errors.Is(err, objstore.ErrNotExist) {
 		return err

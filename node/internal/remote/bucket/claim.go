@@ -62,7 +62,7 @@ func (g *Guard) check(t *task.T) (self Owner, err error) {
 		return self, err
 	}
 	var owner Owner
-	version, err := ReadSettled(t, g.env.Objects, OwnerKey, &owner)
+	version, err := Read(t, g.env.Objects, OwnerKey, &owner)
 	unowned := IsLost(err)
 	if err != nil && !unowned {
 		return self, err

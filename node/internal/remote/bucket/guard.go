@@ -214,7 +214,7 @@ func remedyFor(err error) string {
 	case errors.Is(err, objstore.ErrNoBucket):
 		return "create the bucket, or correct the bucket, endpoint and region in remote.storage.*, or remote.storage.dir"
 	case errors.Is(err, objstore.ErrDenied):
-		return "provide credentials that may read, write, delete and list objects (on S3: s3:GetObject, s3:PutObject, s3:DeleteObject and s3:ListBucket)"
+		return "provide credentials that may read, write, delete and list objects (on S3: s3:GetObject, s3:PutObject, s3:DeleteObject and s3:ListBucket), or change the policy that the error names"
 	case errors.Is(err, ErrNoConditions):
 		return "upgrade the object store, or use another"
 	case errors.Is(err, ErrForeign):

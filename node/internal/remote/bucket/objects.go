@@ -1,5 +1,5 @@
-// Package bucket decides whether a cluster may use its object store, and defines the objects that belong
-// to the whole cluster. docs/formats/cluster-objects.md gives the bytes.
+// Package bucket decides whether a cluster may use its object store and whether an object is lost, and defines the
+// objects that belong to the whole cluster. docs/formats/cluster-objects.md gives the bytes.
 //
 //	owner                  which cluster may write below the prefix
 //	probe/INSTANCE-NODE    written once per start, to test the store
@@ -16,7 +16,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"strconv"
-	"time"
 
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
@@ -100,12 +99,7 @@ const (
 	headerFormat  = "seedlog %d %08x"
 	// maxObjectBytes limits the size of an object. It leaves room for about five million partitions or offsets.
 	maxObjectBytes = 512 << 20
-	// minBytesPerSecond is the slowest transfer that does not time out.
-	minBytesPerSecond = 1 << 20
 )
-
-// RequestTimeout bounds a request for a small object.
-const RequestTimeout = 10 * time.Second
 
 func checksum(body []byte) uint32 { return crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli)) }
 
@@ -138,43 +132,10 @@ func Decode(data []byte, v any) error {
 	return nil
 }
 
-// Read reads and decodes an object. It returns the object's version even if decoding fails.
+// Read is [ReadWhole] for an object that [Encode] has made.
 func Read(t *task.T, s objstore.Store, key string, v any) (objstore.Version, error) {
-	for size := int64(64 << 10); ; {
-		data := make([]byte, size)
-		n, info, err := s.Get(t, key, 0, data, t.Now().Add(timeoutFor(size)))
-		switch {
-		case err != nil:
-			return "", err
-		case info.Size > maxObjectBytes:
-			return info.Version, fmt.Errorf("%s: %w: it has %d bytes", key, ErrDamaged, info.Size)
-		case info.Size > size:
-			size = info.Size
-			continue
-		}
-		if err := Decode(data[:n], v); err != nil {
-			return info.Version, fmt.Errorf("%s: %w", key, err)
-		}
-		return info.Version, nil
-	}
-}
-
-// damagedReads is how many consecutive reads must find an object damaged to rule out damage in transit.
-const damagedReads = 4
-
-// ReadSettled is like Read, but repeats a read that returns ErrDamaged.
-func ReadSettled(t *task.T, s objstore.Store, key string, v any) (version objstore.Version, err error) {
-	for range damagedReads {
-		if version, err = Read(t, s, key, v); !errors.Is(err, ErrDamaged) {
-			break
-		}
-	}
-	return version, err
-}
-
-// IsLost reports whether an error of Read means that the object is missing or damaged.
-func IsLost(err error) bool {
-	return errors.Is(err, objstore.ErrNotExist) || errors.Is(err, ErrDamaged)
+	info, err := ReadWhole(t, s, key, maxObjectBytes, func(data []byte) error { return Decode(data, v) })
+	return info.Version, err
 }
 
 // Write stores v at key if the object there still has the given version. If version is empty, the object must
@@ -184,10 +145,6 @@ func Write(t *task.T, s objstore.Store, key string, v any, version objstore.Vers
 	if data.Size() > maxObjectBytes {
 		return fmt.Errorf("%s: %w: it would have %d bytes, and the limit is %d", key, objstore.ErrInvalid, data.Size(), maxObjectBytes)
 	}
-	_, err := s.Put(t, key, data, objstore.IfVersion(version), t.Now().Add(timeoutFor(data.Size())))
+	_, err := s.Put(t, key, data, objstore.IfVersion(version), Deadline(t, data.Size()))
 	return err
-}
-
-func timeoutFor(size int64) time.Duration {
-	return RequestTimeout + time.Duration(size/minBytesPerSecond)*time.Second
 }

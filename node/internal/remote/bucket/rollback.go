@@ -62,7 +62,7 @@ func (g *Guard) checkRollback(t *task.T, self Owner) error {
 		return err
 	}
 	var backup Backup
-	_, err := ReadSettled(t, g.env.Objects, MetadataKey, &backup)
+	_, err := Read(t, g.env.Objects, MetadataKey, &backup)
 	switch image := g.env.Image(); {
 	case IsLost(err):
 		return nil

@@ -21,7 +21,7 @@ const manifestsSampled = 20
 // mayClaim returns nil if the prefix holds this cluster's objects, or if the cluster has never used a store.
 func (g *Guard) mayClaim(t *task.T, image *meta.Image, self Owner) error {
 	var backup Stamp
-	switch _, err := ReadSettled(t, g.env.Objects, MetadataKey, &backup); {
+	switch _, err := Read(t, g.env.Objects, MetadataKey, &backup); {
 	case err == nil && (backup.Owner == self || precedes(backup.Owner, self, image)):
 		return nil
 	case err == nil:
@@ -58,7 +58,7 @@ func (g *Guard) mayClaim(t *task.T, image *meta.Image, self Owner) error {
 func (g *Guard) recognizeBackups(t *task.T, image *meta.Image, self Owner, objects []objstore.Info) (own bool, err error) {
 	for _, o := range objects {
 		var stamp Stamp
-		switch _, err := ReadSettled(t, g.env.Objects, o.Key, &stamp); {
+		switch _, err := Read(t, g.env.Objects, o.Key, &stamp); {
 		case errors.Is(err, ErrDamaged):
 		case err != nil:
 			return false, err
@@ -78,13 +78,17 @@ func (g *Guard) recognizeCatalog(t *task.T, image *meta.Image, self Owner, objec
 		if _, isCopy := catalog.ParseCopyKey(o.Key); !isCopy && o.Key != catalog.LatestKey {
 			continue
 		}
-		b, _, err := objstore.ReadAll(t, g.env.Objects, o.Key, catalog.MaxBytes, t.Now().Add(timeoutFor(o.Size)))
-		if err != nil {
+		var head *catalog.Head
+		switch _, err := ReadWhole(t, g.env.Objects, o.Key, catalog.MaxBytes, func(b []byte) (err error) {
+			head, err = catalog.DecodeHead(b)
+			return err
+		}); {
+		case isDamage(err):
+		case err != nil:
 			return false, err
-		}
-		if c, err := catalog.DecodeHead(b); err == nil && Owner(c.Owner) != self && !precedes(Owner(c.Owner), self, image) {
-			return false, foreignError(Owner(c.Owner), self)
-		} else if err == nil {
+		case Owner(head.Owner) != self && !precedes(Owner(head.Owner), self, image):
+			return false, foreignError(Owner(head.Owner), self)
+		default:
 			return true, nil
 		}
 	}
@@ -106,11 +110,13 @@ func (g *Guard) recognizeLogs(t *task.T, image *meta.Image, objects []objstore.I
 			continue
 		}
 		sampled++
-		b, _, err := objstore.ReadAll(t, g.env.Objects, info.Key, remotelog.MaxManifestBytes, t.Now().Add(RequestTimeout))
-		if err != nil {
+		var m remotelog.Manifest
+		if _, err := ReadWhole(t, g.env.Objects, info.Key, remotelog.MaxManifestBytes, func(b []byte) (err error) {
+			m, err = remotelog.DecodeManifest(b, o.Location)
+			return err
+		}); err != nil && !isDamage(err) {
 			return false, err
-		}
-		if m, err := remotelog.DecodeManifest(b, o.Location); err == nil && m.LeaderEpoch > p.LeaderEpoch {
+		} else if err == nil && m.LeaderEpoch > p.LeaderEpoch {
 			return false, fmt.Errorf("%w: it has no owner, and %s has a later leader epoch than this cluster", ErrForeign, info.Key)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/bucket"
 )
 
 var errHangs = fmt.Errorf("%w: the store does not answer a probe", objstore.ErrTimeout)
@@ -28,7 +29,7 @@ func (s *watchedStore) guarded() objstore.Store { return s.duty.env.Guard.Store(
 // probe waits for a probe for at most the given time. The probe runs on, in case the store is merely slow.
 func (s *watchedStore) probe(t *task.T, patience time.Duration) error {
 	var err error
-	began, until, done := t.Now(), Deadline(t, 0), task.NewEvent(t.Runtime(), "records.probed")
+	began, until, done := t.Now(), bucket.Deadline(t, 0), task.NewEvent(t.Runtime(), "records.probed")
 	s.duty.env.Tasks.Go("backup probe", func(t *task.T) {
 		if err = s.duty.probe(t, until); err == nil {
 			s.failing.Store(0)

@@ -224,7 +224,7 @@ func (k *keeper) deleteAll(t *task.T, keys []string, stop func() bool) (map[stri
 	done, errs := make([]bool, len(keys)), make([]error, min(deleters, len(keys)))
 	inParallel(t, len(errs), clock.Never, func(t *task.T, first int) {
 		for i := first; i < len(keys) && errs[first] == nil && !stop(); i += len(errs) {
-			errs[first] = k.store.Delete(t, keys[i], Deadline(t, 0))
+			errs[first] = k.store.Delete(t, keys[i], bucket.Deadline(t, 0))
 			done[i] = errs[first] == nil
 		}
 	})

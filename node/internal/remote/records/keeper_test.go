@@ -10,6 +10,7 @@ import (
 	"seedlog/disk/objstore"
 	"seedlog/node/config"
 	"seedlog/node/event"
+	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/catalog"
 	"seedlog/node/internal/remote/records/plan"
 	"seedlog/sim/sched"
@@ -154,7 +155,7 @@ func TestAStoreThatAllowsOneWritePerKeyAndSecondGetsEveryCatalog(t *testing.T) {
 				w.Error(err)
 			}
 		}
-		if _, err := w.store.Put(w.task, catalog.LatestKey, objstore.Bytes{}, objstore.Condition{}, Deadline(w.task, 0)); err == nil {
+		if _, err := w.store.Put(w.task, catalog.LatestKey, objstore.Bytes{}, objstore.Condition{}, bucket.Deadline(w.task, 0)); err == nil {
 			w.Error("the store does not limit writes")
 		}
 	})

@@ -29,7 +29,7 @@ func readLayers(t *task.T, s objstore.Store, chain catalog.Chain) (layers []cata
 	inParallel(t, min(layerReaders, chain.Layers), clock.Never, func(t *task.T, first int) {
 		for i := first; i < chain.Layers; i += layerReaders {
 			for n, name := range chain.Copies(i) {
-				_, errs[i][n] = readObject(t, s, name.Key(), func(b []byte) error {
+				_, errs[i][n] = bucket.ReadWhole(t, s, name.Key(), catalog.MaxBytes, func(b []byte) error {
 					patch, err := catalog.DecodeLayer(b)
 					if err == nil {
 						layers[i] = patch
@@ -44,7 +44,7 @@ func readLayers(t *task.T, s objstore.Store, chain catalog.Chain) (layers []cata
 	})
 	for i, pair := range errs {
 		for n, err := range pair {
-			if isLost(err) {
+			if bucket.IsLost(err) {
 				damaged = append(damaged, chain.Copies(i)[n].Key())
 			} else if err != nil && pair[1-n] != nil {
 				return nil, nil, err
@@ -55,10 +55,6 @@ func readLayers(t *task.T, s objstore.Store, chain catalog.Chain) (layers []cata
 		}
 	}
 	return layers, damaged, nil
-}
-
-func isLost(err error) bool {
-	return errors.Is(err, catalog.ErrDamaged) || errors.Is(err, objstore.ErrNotExist)
 }
 
 // layerFiles tracks the layers in the store.
@@ -105,7 +101,7 @@ func (f *layerFiles) expired(t *task.T, s objstore.Store, oldest catalog.CopyNam
 		switch head, _, err := readHead(t, s, oldest.Key()); {
 		case err == nil:
 			f.neededFrom = head.Chain.Sequence
-		case !isLost(err) && !errors.Is(err, objstore.ErrDenied): // the layers wait until an unreadable copy has expired
+		case !bucket.IsLost(err) && !errors.Is(err, bucket.ErrUnreadable): // the layers wait until an unreadable copy has expired
 			return nil, err
 		}
 		f.oldest = oldest

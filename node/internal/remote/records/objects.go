@@ -5,27 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
-	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
 	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/catalog"
 )
-
-const (
-	// slowBytesPerSecond is the slowest transfer that does not time out.
-	slowBytesPerSecond = 256 << 10
-	// readAttempts is how many reads must find a catalog missing, damaged or denied before ReadCatalog returns
-	// that error.
-	readAttempts = 4
-)
-
-// Deadline returns the deadline of a request that transfers the given number of bytes.
-func Deadline(t *task.T, bytes int64) clock.Instant {
-	return t.Now().Add(bucket.RequestTimeout + time.Duration(bytes/slowBytesPerSecond)*time.Second)
-}
 
 // CatalogRecords converts records to the type that a catalog uses.
 func CatalogRecords(list []bucket.Record) []catalog.Record {
@@ -53,7 +38,16 @@ type Catalogs struct {
 }
 
 // ReadCatalogs finds the newest readable catalog in a store.
-func ReadCatalogs(t *task.T, s objstore.Store) (found Catalogs, err error) {
+func ReadCatalogs(t *task.T, s objstore.Store) (Catalogs, error) {
+	for {
+		// A running cluster may delete a catalog after the listing. The next listing then lacks it.
+		if found, err := readListed(t, s); !errors.Is(err, objstore.ErrNotExist) {
+			return found, err
+		}
+	}
+}
+
+func readListed(t *task.T, s objstore.Store) (found Catalogs, err error) {
 	listing, err := objstore.ListAll(t, s, catalog.LatestKey, bucket.RequestTimeout) // one listing also finds the copies, because their keys begin with LatestKey
 	if err != nil {
 		return found, err
@@ -63,12 +57,10 @@ func ReadCatalogs(t *task.T, s objstore.Store) (found Catalogs, err error) {
 		if err == nil {
 			found.Layered, found.Damaged = got.layered, append(found.Damaged, got.damaged...)
 		}
-		// Reading an object that was moved to an archive storage class fails with ErrDenied. If that happens at
+		// Reading an object that was moved to an archive storage class fails with ErrUnreadable. If that happens at
 		// catalog.LatestKey and a copy exists, treat the object as damaged, so that the copy is read.
-		if errors.Is(err, catalog.ErrDamaged) || errors.Is(err, objstore.ErrDenied) && key == catalog.LatestKey && len(listing) > 1 {
+		if errors.Is(err, catalog.ErrDamaged) || errors.Is(err, bucket.ErrUnreadable) && key == catalog.LatestKey && len(listing) > 1 {
 			found.Damaged, err = append(found.Damaged, key), nil
-		} else if errors.Is(err, objstore.ErrNotExist) {
-			err = fmt.Errorf("%w: %s is listed, but cannot be found", objstore.ErrUnavailable, key)
 		}
 		return got.catalog, got.version, err
 	}
@@ -130,32 +122,11 @@ func load(t *task.T, s objstore.Store, key string) (got loaded, err error) {
 }
 
 func readHead(t *task.T, s objstore.Store, key string) (head *catalog.Head, version objstore.Version, err error) {
-	version, err = readObject(t, s, key, func(b []byte) (err error) {
+	info, err := bucket.ReadWhole(t, s, key, catalog.MaxBytes, func(b []byte) (err error) {
 		head, err = catalog.DecodeHead(b)
 		return err
 	})
-	return head, version, err
-}
-
-// readObject reads a catalog or a layer, and passes it to decode.
-func readObject(t *task.T, s objstore.Store, key string, decode func([]byte) error) (version objstore.Version, err error) {
-	for size, failures := int64(64<<10), 0; failures < readAttempts; {
-		data := make([]byte, size)
-		n, info, getErr := s.Get(t, key, 0, data, Deadline(t, size))
-		if getErr == nil && info.Size > size && info.Size <= catalog.MaxBytes {
-			size = info.Size
-			continue
-		}
-		if version, err = info.Version, getErr; err == nil {
-			if err = decode(data[:n]); err != nil {
-				err = fmt.Errorf("%s: %w", key, err)
-			}
-		}
-		if failures++; !isLost(err) && !errors.Is(err, objstore.ErrDenied) {
-			break
-		}
-	}
-	return version, err
+	return head, info.Version, err
 }
 
 // ListPacks returns the names and sizes of the packs in a store.
@@ -186,7 +157,7 @@ func (found *Catalogs) Replace(t *task.T, s objstore.Store) error {
 
 func putCatalog(t *task.T, s objstore.Store, key string, data []byte, cond objstore.Condition) (objstore.Version, error) {
 	return bucket.RepeatPut(t, func() (objstore.Version, error) {
-		return s.Put(t, key, objstore.Bytes(data), cond, Deadline(t, int64(len(data))))
+		return s.Put(t, key, objstore.Bytes(data), cond, bucket.Deadline(t, int64(len(data))))
 	})
 }
 

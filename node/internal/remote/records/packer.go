@@ -8,6 +8,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/catalog"
 	tierplan "seedlog/node/internal/remote/tiering/plan"
 	"seedlog/node/internal/retry"
@@ -162,7 +163,7 @@ func putPack(t *task.T, s objstore.Store, key string, body []byte) error {
 	for attempt := 1; ; attempt++ {
 		// Allow time for packBuffers times the pack's size, because that many uploads may share the broker's
 		// bandwidth.
-		_, err := s.Put(t, key, objstore.Bytes(body), objstore.Condition{}, Deadline(t, packBuffers*int64(len(body))))
+		_, err := s.Put(t, key, objstore.Bytes(body), objstore.Condition{}, bucket.Deadline(t, packBuffers*int64(len(body))))
 		if err == nil || attempt == putAttempts || err == errHangs || errors.Is(err, objstore.ErrDenied) || !t.Sleep(t.Now().Add(pauses.After(attempt-1))) {
 			return err
 		}

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/rebuild"
 )
 
@@ -55,7 +56,7 @@ func (b *builder) findMarkers(from int64, producers []int64) (*markerSearch, err
 // readPiece sets p.index. It then visits the readable batches of the chunks that end above the given offset, until
 // visit returns false.
 func (b *builder) readPiece(p *piece, from int64, visit func(run) bool) (err error) {
-	if p.index, err = b.indexOf(*p); isLost(err) {
+	if p.index, err = b.indexOf(*p); bucket.IsLost(err) {
 		return nil
 	} else if err != nil {
 		return err

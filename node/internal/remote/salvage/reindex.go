@@ -3,6 +3,7 @@ package salvage
 import (
 	"slices"
 
+	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/storage/index"
 	"seedlog/storage/producer"
@@ -84,7 +85,7 @@ func (b *builder) scan(key string, size int64, visit func(batch) bool) error {
 			}
 			return nil
 		})
-		if isLost(err) {
+		if bucket.IsLost(err) {
 			b.bad = append(b.bad, key)
 			b.notef("%s has no index, and is damaged from byte %d on.", key, pos)
 			return nil
@@ -111,7 +112,7 @@ func (b *builder) neighbour(i int, offset int64) (*remotelog.Index, error) {
 		return nil, nil
 	}
 	x, err := b.indexOf(b.pieces[i])
-	if isLost(err) {
+	if bucket.IsLost(err) {
 		return nil, nil
 	}
 	return x, err

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"seedlog/clock/task"
+	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/rebuild"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/storage/index"
@@ -73,7 +74,7 @@ func (b *builder) rewrite(p piece, late []index.Txn) (out []piece, damaged bool,
 	if !p.damaged && (b.DryRun || !b.mustCopy(p)) && len(late) == 0 {
 		return []piece{p}, false, nil
 	}
-	if p.index, err = b.indexOf(p); isLost(err) {
+	if p.index, err = b.indexOf(p); bucket.IsLost(err) {
 		return nil, true, nil
 	} else if err != nil {
 		return nil, false, err
@@ -136,7 +137,7 @@ func (b *builder) readRuns(p piece, chunks []remotelog.Chunk) (runs []run, intac
 	for _, c := range chunks {
 		data, err := b.readRange(b.segmentKey(p.Entry), c.Pos, c.Bytes, c.Check)
 		found := []run{{Range{c.Base, c.End}, slices.Collect(batches(data))}}
-		if isLost(err) {
+		if bucket.IsLost(err) {
 			found, intact = intactRuns(found[0], c.Bytes, &b.old), false
 		} else if err != nil {
 			return nil, false, err

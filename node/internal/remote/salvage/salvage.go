@@ -27,6 +27,7 @@ import (
 
 // Spec says which remote log to rebuild, and how.
 type Spec struct {
+	// Store and Target should repeat failed requests, because one failure ends the rebuild; see bucket.Retrier.
 	Store objstore.Store
 	At    remotelog.Location
 	// Objects is a listing of the location.
@@ -111,7 +112,7 @@ type builder struct {
 	lowered   bool // the new log start offset is below that of the stored manifest
 }
 
-// Rebuild reads a remote log and returns its next manifest. The error is ErrUnreadable if the store refuses an
+// Rebuild reads a remote log and returns its next manifest. The error is bucket.ErrUnreadable if the store refuses an
 // object that Rebuild cannot do without.
 func Rebuild(t *task.T, spec Spec) (Result, error) {
 	// A running cluster deletes failed uploads and expired segments. If an unreadable object has left the listing,
@@ -220,12 +221,12 @@ func (b *builder) readOld() (version objstore.Version, complete bool, err error)
 	for _, p := range b.old.Pages {
 		var page []remotelog.Entry
 		key := b.At.Key(remotelog.PageObject, p.Base, p.ID)
-		_, err := readAll(b.t, b.Store, key, remotelog.MaxManifestBytes, func(data []byte) (err error) {
+		_, err := bucket.ReadWhole(b.t, b.Store, key, remotelog.MaxManifestBytes, func(data []byte) (err error) {
 			page, err = remotelog.DecodePage(data, p)
 			return err
 		})
 		switch {
-		case isLost(err):
+		case bucket.IsLost(err):
 			complete, b.bad = false, append(b.bad, key)
 			b.notef("A page of the manifest is missing or damaged, and is rebuilt from the segments.")
 		case err != nil:
@@ -285,7 +286,7 @@ func (b *builder) collect(start int64) error {
 		if err := b.adoptBelow(e.Base); err != nil {
 			return err
 		}
-		if err := b.checkListed(e); errors.Is(err, ErrUnreadable) && b.Target == nil { // it stays listed, so nothing is given up
+		if err := b.checkListed(e); errors.Is(err, bucket.ErrUnreadable) && b.Target == nil { // it stays listed, so nothing is given up
 			b.lossf("Offsets %d to %d cannot be read: %v.", e.Base, e.End-1, err)
 			b.pieces = append(b.pieces, piece{Entry: e})
 		} else if err != nil {

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/storage/epoch"
 	"seedlog/storage/producer"
@@ -61,7 +62,7 @@ func (b *builder) checkListed(e remotelog.Entry) error {
 func (b *builder) describe(o remotelog.Object, limit int64) (piece, error) {
 	e := remotelog.Entry{Base: o.Base, ID: o.ID}
 	p, err := b.readIndex(b.Store, e)
-	if isLost(err) {
+	if bucket.IsLost(err) {
 		// A missing index is not reported as damage if the upload or copy may be unfinished. The index is written
 		// after the segment, and is never written if the segment's records were deleted during the upload.
 		unfinished := o.ID.Sequence == b.old.ID.Sequence+1 || o.Base < b.old.Start && (len(b.old.Entries) == 0 || b.old.Entries[0].ID != o.ID)
@@ -77,7 +78,7 @@ func (b *builder) describe(o remotelog.Object, limit int64) (piece, error) {
 // readIndex returns the piece that a stored index describes. It uses only the ID and the base offset of e.
 func (b *builder) readIndex(s objstore.Store, e remotelog.Entry) (p piece, err error) {
 	p.index = new(remotelog.Index)
-	info, err := readAll(b.t, s, b.indexKey(e), remotelog.MaxIndexBytes, func(data []byte) (err error) {
+	info, err := bucket.ReadWhole(b.t, s, b.indexKey(e), remotelog.MaxIndexBytes, func(data []byte) (err error) {
 		*p.index, p.Entry, err = remotelog.DecodeUnlistedIndex(data, e.ID, e.Base)
 		return err
 	})
@@ -105,7 +106,7 @@ func (b *builder) add(p piece, verify bool) error {
 		return err
 	}
 	if verify || segment.Size != p.Bytes {
-		if p.epochs, err = b.readEpochs(p.Entry, p.index.Chunks); isLost(err) {
+		if p.epochs, err = b.readEpochs(p.Entry, p.index.Chunks); bucket.IsLost(err) {
 			p.damaged, b.bad = true, append(b.bad, b.segmentKey(p.Entry))
 		} else if err != nil {
 			return err
@@ -143,7 +144,7 @@ func (b *builder) addEpochs(m *remotelog.Manifest, p piece) error {
 		if n := len(p.epochs); len(index.Chunks) > 1 && (n == 0 || p.epochs[n-1].Epoch != m.EpochAt(p.Base)) {
 			p.epochs, err = b.readEpochs(p.Entry, index.Chunks)
 		}
-		if isLost(err) {
+		if bucket.IsLost(err) {
 			b.lossf("%s is damaged, and consumers stop there.", b.segmentKey(p.Entry))
 		} else if err != nil {
 			return err

@@ -10,6 +10,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/internal/remote/tiering/plan"
 	"seedlog/node/internal/retry"
@@ -305,7 +306,7 @@ func (p *Partition) commit(t *task.T, v view, x *change) error {
 		return storage.ErrInterrupted
 	}
 	body := x.next.Encode()
-	version, err := p.m.env.Objects.Put(t, v.at.ManifestKey(), objstore.Bytes(body), objstore.IfVersion(x.base.version), deadline(t, int64(len(body))))
+	version, err := p.m.env.Objects.Put(t, v.at.ManifestKey(), objstore.Bytes(body), objstore.IfVersion(x.base.version), bucket.Deadline(t, int64(len(body))))
 	if err == nil {
 		p.publish(stored{x.next, version, x.base.readInEpoch, x.base.readAtLocalStart})
 	}

@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"seedlog/clock/task"
-	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/internal/remote/tiering/plan"
 	"seedlog/node/meta"
@@ -112,20 +112,16 @@ func (p *Partition) confirmStored(t *task.T, v view, s *stored, from, to int64) 
 	return nil
 }
 
-// confirmObject returns errOnlyLocal if an object is missing or too short. It believes that an object is missing only
-// if a listing lacks the object too.
+// confirmObject returns errOnlyLocal if an object is missing or too short.
 func (m *Manager) confirmObject(t *task.T, key string, size int64) error {
-	_, info, err := m.env.Objects.Get(t, key, 0, nil, deadline(t, 0))
-	if errors.Is(err, objstore.ErrNotExist) {
-		var all []objstore.Info
-		if all, err = objstore.ListAll(t, m.env.Objects, key, requestTimeout); len(all) > 0 {
-			info = all[0]
+	err := bucket.Settle(t, m.env.Objects, key, func() error {
+		_, info, err := m.env.Objects.Get(t, key, 0, nil, bucket.Deadline(t, 0))
+		if err == nil && info.Size < size {
+			return remotelog.ErrDamaged
 		}
-		if info.Key != key || len(all) == 0 {
-			info.Size = -1
-		}
-	}
-	if err == nil && info.Size < size {
+		return err
+	})
+	if bucket.IsLost(err) {
 		return fmt.Errorf("%s: %w", key, errOnlyLocal)
 	}
 	return err

@@ -8,6 +8,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/catalog"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/internal/remote/tiering/plan"
@@ -36,7 +37,7 @@ func (m *Manager) keptMs(wasEnabled bool) int64 {
 
 // hasCatalog reports whether the store holds a backup of records, which may list deleted topics as recoverable.
 func (m *Manager) hasCatalog(t *task.T) (bool, error) {
-	found, err := objstore.ListAll(t, m.env.Objects, catalog.LatestKey, requestTimeout)
+	found, err := objstore.ListAll(t, m.env.Objects, catalog.LatestKey, bucket.RequestTimeout)
 	return len(found) > 0, err
 }
 

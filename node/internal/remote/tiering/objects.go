@@ -4,26 +4,15 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"time"
 
-	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/remotelog"
 )
 
-const (
-	// requestTimeout is the timeout of a request, not counting the time to transfer its bytes.
-	requestTimeout = 10 * time.Second
-	// slowBytesPerSecond is the slowest transfer that does not time out.
-	slowBytesPerSecond = 256 << 10
-	// deleters is the number of parallel requests in one call of Manager.delete.
-	deleters = 8
-)
-
-func deadline(t *task.T, bytes int64) clock.Instant {
-	return t.Now().Add(requestTimeout + time.Duration(bytes/slowBytesPerSecond)*time.Second)
-}
+// deleters is the number of parallel requests in one call of Manager.delete.
+const deleters = 8
 
 // ReadManifest reads a partition's manifest with its pages. If there is none, the result's Exists method
 // reports false.
@@ -36,7 +25,7 @@ func ReadManifest(t *task.T, s objstore.Store, at remotelog.Location) (remotelog
 // partition, whose entries are reused so that fewer pages have to be downloaded.
 func readManifest(t *task.T, s objstore.Store, known *remotelog.Manifest) (remotelog.Manifest, objstore.Version, error) {
 	key := known.Location.ManifestKey()
-	b, info, err := objstore.ReadAll(t, s, key, remotelog.MaxManifestBytes, deadline(t, 0))
+	b, info, err := objstore.ReadAll(t, s, key, remotelog.MaxManifestBytes, bucket.Deadline(t, 0))
 	if errors.Is(err, objstore.ErrNotExist) {
 		return remotelog.Manifest{Location: known.Location}, "", nil
 	} else if err != nil {
@@ -47,7 +36,7 @@ func readManifest(t *task.T, s objstore.Store, known *remotelog.Manifest) (remot
 		return m, "", fmt.Errorf("%s: %w", key, err)
 	}
 	err = m.AddPages(known, func(key string) ([]byte, error) {
-		b, _, err := objstore.ReadAll(t, s, key, remotelog.MaxManifestBytes, deadline(t, 0))
+		b, _, err := objstore.ReadAll(t, s, key, remotelog.MaxManifestBytes, bucket.Deadline(t, 0))
 		return b, err
 	})
 	return m, info.Version, err
@@ -59,7 +48,7 @@ func readManifest(t *task.T, s objstore.Store, known *remotelog.Manifest) (remot
 func ReadRange(t *task.T, s objstore.Store, key string, pos int64, b []byte) (n int, err error) {
 	const maxRequests = 64
 	for {
-		got, _, err := s.Get(t, key, pos+int64(n), b[n:], deadline(t, int64(len(b)-n)))
+		got, _, err := s.Get(t, key, pos+int64(n), b[n:], bucket.Deadline(t, int64(len(b)-n)))
 		if n += got; err == nil || got <= len(b)/maxRequests {
 			return n, err
 		}
@@ -82,7 +71,7 @@ func ReadIndex(t *task.T, s objstore.Store, at remotelog.Location, e remotelog.E
 
 // create writes an object under a key that is used only once.
 func (m *Manager) create(t *task.T, key string, b []byte) error {
-	_, err := m.env.Objects.Put(t, key, objstore.Bytes(b), objstore.Condition{}, deadline(t, int64(len(b))))
+	_, err := m.env.Objects.Put(t, key, objstore.Bytes(b), objstore.Condition{}, bucket.Deadline(t, int64(len(b))))
 	return err
 }
 
@@ -96,7 +85,7 @@ func (m *Manager) delete(t *task.T, keys []string) error {
 	for first := range errs {
 		g.Go("remote delete", func(t *task.T) {
 			for i := first; i < len(keys) && errs[first] == nil; i += len(errs) {
-				if errs[first] = m.env.Objects.Delete(t, keys[i], deadline(t, 0)); errs[first] == nil {
+				if errs[first] = m.env.Objects.Delete(t, keys[i], bucket.Deadline(t, 0)); errs[first] == nil {
 					m.count(&m.totals.DeletedObjects, 1)
 				}
 			}
@@ -109,7 +98,7 @@ func (m *Manager) delete(t *task.T, keys []string) error {
 // list calls visit for each object under the prefix. It skips keys that remotelog.ParseKey rejects.
 func (m *Manager) list(t *task.T, prefix string, visit func(remotelog.Object) error) error {
 	for token := ""; ; {
-		page, next, err := m.env.Objects.List(t, prefix, token, deadline(t, 0))
+		page, next, err := m.env.Objects.List(t, prefix, token, bucket.Deadline(t, 0))
 		for i := 0; i < len(page) && err == nil; i++ {
 			if o, ours := remotelog.ParseKey(page[i].Key); ours {
 				err = visit(o)

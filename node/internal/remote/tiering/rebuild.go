@@ -4,15 +4,20 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"time"
 
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/internal/remote/salvage"
 	"seedlog/node/internal/remote/tiering/plan"
 	"seedlog/storage/epoch"
 	"seedlog/storage/record"
 )
+
+// rebuildPatience is how long a rebuild repeats a failed request, before it gives up all that it has read.
+const rebuildPatience = 15 * time.Second
 
 // rebuildIfAllowed replaces the manifest with one that lists only readable objects, if
 // remote.storage.repair.enable is set and the remote log is known to be incomplete. The evidence is either a
@@ -27,11 +32,12 @@ func (p *Partition) rebuildIfAllowed(t *task.T, v view, failure error) (rebuilt 
 		return false, nil
 	}
 	x := p.newChange(v, cmp.Or(p.known(v.at), new(stored)))
-	spec := salvage.Spec{Store: p.m.env.Objects, At: v.at, ID: x.next.ID, Suspect: suspect, Leader: &salvage.Log{Start: l.Start, LocalStart: l.LocalStart, End: l.End}}
+	store := bucket.NewRetrier(t.Runtime(), bucket.Patience{Outage: rebuildPatience, Remedy: "the repair will begin again"}).Wrap(p.m.env.Objects)
+	spec := salvage.Spec{Store: store, At: v.at, ID: x.next.ID, Suspect: suspect, Leader: &salvage.Log{Start: l.Start, LocalStart: l.LocalStart, End: l.End}}
 	if v.Recovers { // before recovery, the local records may differ from the remote ones, so do not offer them as replacements
 		spec.Leader.End = l.LocalStart
 	}
-	if spec.Objects, err = objstore.ListAll(t, spec.Store, v.at.Prefix(), requestTimeout); err != nil {
+	if spec.Objects, err = objstore.ListAll(t, spec.Store, v.at.Prefix(), bucket.RequestTimeout); err != nil {
 		return false, err
 	}
 	result, err := salvage.Rebuild(t, spec)
@@ -81,7 +87,7 @@ func (p *Partition) finishUpload(t *task.T, x *change, o remotelog.Object) error
 	if o.Kind != remotelog.IndexObject || o.ID.Sequence != x.next.ID.Sequence || o.Base != x.base.End || x.next.End != x.base.End {
 		return nil
 	}
-	b, _, err := objstore.ReadAll(t, p.m.env.Objects, o.Key(), remotelog.MaxIndexBytes, deadline(t, remotelog.ChunkBytes))
+	b, _, err := objstore.ReadAll(t, p.m.env.Objects, o.Key(), remotelog.MaxIndexBytes, bucket.Deadline(t, remotelog.ChunkBytes))
 	if err != nil {
 		return err
 	}

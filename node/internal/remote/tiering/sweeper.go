@@ -188,7 +188,7 @@ func (s *sweeper) writerOf(t *task.T, o remotelog.Object) (remotelog.ID, error) 
 	if o.Kind != remotelog.ManifestObject {
 		return o.ID, nil
 	}
-	b, _, err := objstore.ReadAll(t, s.m.env.Objects, o.Key(), remotelog.MaxManifestBytes, deadline(t, 0))
+	b, _, err := objstore.ReadAll(t, s.m.env.Objects, o.Key(), remotelog.MaxManifestBytes, bucket.Deadline(t, 0))
 	if errors.Is(err, objstore.ErrNotExist) || errors.Is(err, objstore.ErrInvalid) {
 		err = nil
 	}

@@ -11,6 +11,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/disk/objstore"
+	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/remotelog"
 	"seedlog/node/internal/remote/tiering/plan"
 	"seedlog/storage"
@@ -19,7 +20,7 @@ import (
 )
 
 // maxDeadlineDoublings bounds how often timeouts double the time that an upload gets for its bytes. The doubling
-// lets uploads finish on a link that is slower than slowBytesPerSecond.
+// lets uploads finish on a link that is slower than bucket.Deadline allows.
 const maxDeadlineDoublings = 4
 
 // segmentUpload is what remains to be written once a segment's object is in the store.
@@ -33,7 +34,7 @@ type segmentUpload struct {
 // arrived, and the manifest s must be unchanged, because a newer manifest allows a sweep to delete that object.
 func (p *Partition) checkUnfinished(t *task.T, s *stored, l plan.Log) error {
 	if u := p.copier.unfinished; u != nil && u.entry.ID.Sequence == s.ID.Sequence+1 && u.entry.Base == max(s.End, l.Start) {
-		_, info, err := p.m.env.Objects.Get(t, s.Location.Key(remotelog.SegmentObject, u.entry.Base, u.entry.ID), 0, nil, deadline(t, 0))
+		_, info, err := p.m.env.Objects.Get(t, s.Location.Key(remotelog.SegmentObject, u.entry.Base, u.entry.ID), 0, nil, bucket.Deadline(t, 0))
 		unusable := err == nil && info.Size != u.entry.Bytes || errors.Is(err, objstore.ErrNotExist) || errors.Is(err, objstore.ErrDenied)
 		if !unusable {
 			return err
@@ -101,7 +102,7 @@ func (p *Partition) putSegment(t *task.T, next *remotelog.Manifest) error {
 	}
 	c := &p.copier
 	c.unfinished, c.mayHaveGarbage = &segmentUpload{entry, export.Epochs, indexObject}, true
-	until := deadline(t, entry.Bytes<<c.timeouts)
+	until := bucket.Deadline(t, entry.Bytes<<c.timeouts)
 	body := &checkedBatches{file: export.Batches, chunks: index.Chunks, pace: pace}
 	if sum != nil {
 		body.md5 = sum.Sum(nil)

@@ -1,6 +1,6 @@
-package restore
+package bucket
 
-// This file makes a restore wait for an object store that fails.
+// This file lets work of many requests, such as a restore, wait for an object store that fails.
 
 import (
 	"errors"
@@ -10,24 +10,26 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
-	"seedlog/node/internal/remote/records"
 	"seedlog/node/internal/retry"
 )
 
-const (
-	// outageLimit is how long a request is repeated while the store fails or does not respond.
-	outageLimit = 3 * time.Minute
-	// refusalLimit is how long requests are repeated while the store refuses them. That is enough to renew
-	// credentials, and other refusals last until an operator acts.
-	refusalLimit = 30 * time.Second
-	// noticeEvery is the time between two calls of Spec.Waiting.
-	noticeEvery = 15 * time.Second
-)
+// noticeEvery is the time between two calls of Patience.Waiting.
+const noticeEvery = 15 * time.Second
 
-// retrier repeats the failed requests of one restore. Once it has given up, it fails all later requests, so that the
-// retries of its callers do not multiply the wait.
-type retrier struct {
-	waiting func(cause error, left time.Duration)
+// Patience says for how long a Retrier repeats a request.
+type Patience struct {
+	// Outage applies while the store fails or does not respond, and Refusal while it denies access.
+	Outage, Refusal time.Duration
+	// Remedy ends the error after an outage.
+	Remedy string
+	// Waiting, if not nil, is called at intervals while requests fail. left is the time until the Retrier gives up.
+	Waiting func(cause error, left time.Duration)
+}
+
+// Retrier repeats the failed requests of one piece of work. Once it has given up, it fails all later requests, so
+// that the wait does not multiply.
+type Retrier struct {
+	patience Patience
 
 	mu       task.Mutex
 	answered bool // a request has had a definite answer
@@ -38,30 +40,38 @@ type retrier struct {
 	failure      error
 }
 
-// retryRequests makes the stores of spec repeat failed requests.
-func retryRequests(t *task.T, spec *Spec) *retrier {
-	r := &retrier{waiting: spec.Waiting}
-	r.mu.Init(t.Runtime(), "restore.retrier")
-	if spec.Objects != nil {
-		spec.Objects = retrying{spec.Objects, r}
-	}
-	if spec.Source != nil {
-		spec.Source = retrying{spec.Source, r}
-	}
+// NewRetrier returns a Retrier that has seen no request.
+func NewRetrier(rt task.Runtime, p Patience) *Retrier {
+	r := &Retrier{patience: p}
+	r.mu.Init(rt, "bucket.Retrier")
 	return r
 }
 
-// giveUp fails all later requests. Their error has only the text of err, so that no caller takes it for an answer.
-func (r *retrier) giveUp(err error) error {
+// Wrap returns a store whose requests r repeats, with deadlines of its own. It returns nil for nil.
+func (r *Retrier) Wrap(s objstore.Store) objstore.Store {
+	if s == nil {
+		return nil
+	}
+	return retrying{s, r}
+}
+
+// pause waits before the next attempt. It reports false if the task is stopping.
+func pause(t *task.T, failed int) bool {
+	return t.Sleep(t.Now().Add(retry.Backoff{Min: 50 * time.Millisecond, Max: 3200 * time.Millisecond}.After(failed)))
+}
+
+// GiveUp fails all later requests with err, which must not wrap an error of a store. It returns the first such error.
+func (r *Retrier) GiveUp(err error) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.failure == nil {
-		r.failure = final{errors.New(err.Error())}
+		r.failure = err
 	}
 	return r.failure
 }
 
-func isRefusal(err error) bool {
+// IsRefusal reports whether the store has refused a request because of the credentials or the bucket.
+func IsRefusal(err error) bool {
 	return errors.Is(err, objstore.ErrDenied) || errors.Is(err, objstore.ErrNoBucket)
 }
 
@@ -72,27 +82,26 @@ func isAnswer(err error) bool {
 }
 
 // do repeats a request that transfers the given number of bytes, until it has an answer or the time is up.
-func (r *retrier) do(t *task.T, bytes int64, request func(until clock.Instant) error) error {
-	backoff, refused := retry.Backoff{Min: firstBackoff, Max: lastBackoff}, false
-	for failed, limit := 0, clock.Never; ; failed++ {
+func (r *Retrier) do(t *task.T, bytes int64, request func(until clock.Instant) error) error {
+	for failed, refused, limit := 0, false, clock.Never; ; failed++ {
 		r.mu.Lock()
 		err := r.failure
 		r.mu.Unlock()
 		if err != nil {
 			return err
 		}
-		err = request(records.Deadline(t, bytes))
-		refused, limit = refused || isRefusal(err), min(limit, t.Now().Add(outageLimit))
+		err = request(Deadline(t, bytes))
+		refused, limit = refused || IsRefusal(err), min(limit, t.Now().Add(r.patience.Outage))
 		until := r.retryUntil(t.Now(), err, refused, limit)
 		switch {
 		case t.Now() >= limit && !isAnswer(err):
-			return r.giveUp(fmt.Errorf("the object store has failed for %v: %w; run the same command again when it works", outageLimit, err))
+			return r.GiveUp(fmt.Errorf("the object store has failed for %v: %v; %s", r.patience.Outage, err, r.patience.Remedy))
 		case t.Now() >= until:
 			return err
 		case failed > 1:
 			r.notify(t.Now(), err, until)
 		}
-		if !t.Sleep(t.Now().Add(backoff.After(failed))) {
+		if !pause(t, failed) {
 			return err
 		}
 	}
@@ -100,7 +109,7 @@ func (r *retrier) do(t *task.T, bytes int64, request func(until clock.Instant) e
 
 // retryUntil notes the result of an attempt, and returns until when to repeat it. refused says whether the store has
 // refused any attempt of this request.
-func (r *retrier) retryUntil(now clock.Instant, err error, refused bool, limit clock.Instant) clock.Instant {
+func (r *Retrier) retryUntil(now clock.Instant, err error, refused bool, limit clock.Instant) clock.Instant {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
@@ -109,32 +118,31 @@ func (r *retrier) retryUntil(now clock.Instant, err error, refused bool, limit c
 			r.refusedUntil = 0
 		}
 		return now
-	case !isRefusal(err):
+	case !IsRefusal(err):
 		return limit
 	case !r.answered: // the settings are probably wrong
 		return now
 	case r.refusedUntil == 0:
-		r.refusedUntil = now.Add(refusalLimit)
+		r.refusedUntil = now.Add(r.patience.Refusal)
 	}
 	return min(r.refusedUntil, limit)
 }
 
-func (r *retrier) notify(now clock.Instant, cause error, until clock.Instant) {
+func (r *Retrier) notify(now clock.Instant, cause error, until clock.Instant) {
 	r.mu.Lock()
 	due := now >= r.nextNotice
 	if due {
 		r.nextNotice = now.Add(noticeEvery)
 	}
 	r.mu.Unlock()
-	if due && r.waiting != nil {
-		r.waiting(cause, until.Sub(now))
+	if due && r.patience.Waiting != nil {
+		r.patience.Waiting(cause, until.Sub(now))
 	}
 }
 
-// retrying is a store whose reads and writes are repeated by a retrier, which also sets their deadlines.
 type retrying struct {
 	objstore.Store
-	r *retrier
+	r *Retrier
 }
 
 func (s retrying) Get(t *task.T, key string, off int64, b []byte, _ clock.Instant) (n int, info objstore.Info, err error) {
@@ -150,4 +158,8 @@ func (s retrying) List(t *task.T, prefix, token string, _ clock.Instant) (page [
 func (s retrying) Put(t *task.T, key string, body objstore.Source, cond objstore.Condition, _ clock.Instant) (v objstore.Version, err error) {
 	err = s.r.do(t, body.Size(), func(until clock.Instant) error { v, err = s.Store.Put(t, key, body, cond, until); return err })
 	return v, err
+}
+
+func (s retrying) Delete(t *task.T, key string, _ clock.Instant) error {
+	return s.r.do(t, 0, func(until clock.Instant) error { return s.Store.Delete(t, key, until) })
 }
