@@ -77,6 +77,7 @@ func TestNewStorageNeedsANewStatefulSet(t *testing.T) {
 		`{"s":"20Gi","s-controller":"5Gi"}`:   "<nil>",
 		`{"older":"100Gi","deleted":"100Gi"}`: "<nil>",
 		`{"s":"100Gi"}`:                       "delete statefulset s --cascade=orphan",
+		`{"s":"30Gi"}`:                        "Prune=false,Delete=false`, without which Argo CD may delete the volumes, then",
 		`{"s":"20Gi of class fast"}`:          "from 20Gi to 20Gi of class fast",
 		`{"s":"20Gi","s-controller":"9Gi"}`:   "delete statefulset s-controller --cascade=orphan",
 		`{`:                                   "CHART_STORAGE",

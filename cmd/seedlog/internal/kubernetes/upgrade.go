@@ -99,7 +99,9 @@ func checkStorage(ctx context.Context, api *apiClient) error {
 		}
 		if now := installed.Metadata.Annotations[storageAnnotation]; now != "" && now != wanted[name] {
 			return fmt.Errorf("the storage of new volumes would change from %s to %s, which Kubernetes allows only in a new StatefulSet; "+
-				"run `kubectl -n %s delete statefulset %s --cascade=orphan`, which keeps the pods running, and repeat the same change",
+				"run `kubectl -n %s annotate pvc,pods -l seedlog/node --overwrite argocd.argoproj.io/sync-options=Prune=false,Delete=false`, "+
+				"without which Argo CD may delete the volumes, "+
+				"then `kubectl -n %[3]s delete statefulset %s --cascade=orphan`, which keeps the pods running, and repeat the same change",
 				now, wanted[name], api.namespace, name)
 		}
 	}
