@@ -30,6 +30,8 @@ type recordBackup struct {
 	resized map[int64]bool
 	// newerPacks counts the stored packs that were uploaded for a later catalog.
 	newerPacks int
+	// onlyOptedIn means that the topics enabled the backup, and the brokers may not have. retireDeleted sets it.
+	onlyOptedIn bool
 }
 
 // readBackup reads the catalog that the spec asks for. If fence is set, it also replaces that catalog, so that an
@@ -177,6 +179,7 @@ func cutOffsets(c *catalog.Catalog) (groupOffsets, error) {
 // retireDeleted marks the current entries whose topics the metadata lacks as deleted, as the next backup would have.
 // There is none if the last topic that enabled the backup was deleted.
 func (b *recordBackup) retireDeleted(c *cluster) {
+	b.onlyOptedIn = b.OnlyOptedIn(config.BackupRecords)
 	for i := range b.Topics {
 		if entry := &b.Topics[i]; entry.Current() && c.image.TopicByID(entry.ID) == nil {
 			entry.Version, entry.DeletedMs = b.NextVersion(entry.Name), max(c.stamp.WrittenMs, b.WrittenMs)

@@ -96,3 +96,13 @@ func TestRecordsInBothTiersCountOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestDeletingTheOnlyBackedUpTopicEnablesNoBackupOfAll(t *testing.T) {
+	w := newWorld(t, 1).backUp()
+	w.editCatalog(func(c *catalog.Catalog) {
+		c.Topics = []catalog.Topic{{ID: meta.UUID{6, 6}, Name: "gone", Settings: []catalog.Setting{{Name: "remote.storage.backup.records.enable", Value: "true"}}}}
+	})
+	if r := w.mustRestore(1); len(r.Recoverable) != 1 || warns(r, "broker default") {
+		t.Errorf("%+v", r)
+	}
+}

@@ -114,7 +114,7 @@ func (c *cluster) keepBackupSettings(b *recordBackup, node *config.Config) {
 		}
 	}
 	now := c.settingsOn(node).Backup()
-	if !now.Enabled && !b.OnlyOptedIn(config.BackupRecords) {
+	if !now.Enabled && !b.onlyOptedIn {
 		set(config.BackupRecords, "true")
 	}
 	if now.KeepMs < b.KeepMs {
