@@ -11,6 +11,7 @@ import (
 
 	"seedlog/checker"
 	"seedlog/checker/backup"
+	"seedlog/checker/contract"
 	"seedlog/clock/task"
 	"seedlog/node/config"
 	"seedlog/node/event"
@@ -70,9 +71,10 @@ func (s *Scenario) undoDeletion() bool {
 	topic, facts := &client.Topic{Name: "mistake", Partitions: 1, Replication: 3}, new(backup.Topic)
 	s.apps.History().Topics[topic.Name] = facts
 	at := &libclient.Cursor{Partition: libclient.Partition{Topic: topic}, Offset: 1}
+	history := &libclient.History{Now: s.now, OnReturn: func(*contract.Op) {}} // the checker expects no offset to be older than the cut
 	do := func(what string, step func(*task.T, *libclient.Client)) bool {
 		return s.r.Do(what, time.Minute, func(t *task.T, e *client.Env) {
-			c := &libclient.Client{Env: *e, Library: libclient.Java, History: &libclient.History{Now: s.now}, Name: e.Name}
+			c := &libclient.Client{Env: *e, Library: libclient.Java, History: history, Name: e.Name}
 			defer c.Close()
 			step(t, c)
 		})
