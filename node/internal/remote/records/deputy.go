@@ -21,6 +21,9 @@ func (c *Coordinator) handOver(t *task.T) {
 		return
 	}
 	cause := c.duty.probe(t, t.Now().Add(stepTimeout))
+	if cause == nil { // this broker may have no further upload that would find that out
+		c.agent.store.failing.Store(0)
+	}
 	for i := 0; cause != nil && i < min(candidates, len(others)); i++ {
 		deputy := others[c.asked%len(others)]
 		if c.asked++; c.appoint(t, deputy, lease) {
