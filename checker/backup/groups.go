@@ -23,10 +23,13 @@ func (j *judge) checkOffset(at Position) {
 	j.Count(checker.RestoredOffsets, 1)
 	offset, exists := j.r.Offsets[at]
 	// Find the commits that could have produced the restored offset. A restore lowers any offset that is beyond
-	// the restored log's end to that end.
+	// the restored log's end to that end, and raises one that is below its start.
 	origins := slices.DeleteFunc(slices.Clone(j.commits[at]), func(w *write) bool {
-		return !exists || !w.mayCount() || min(w.Offset, j.r.Logs[at.Partition].End) != offset
+		return !exists || !w.mayCount() || !j.restoresAs(at, w.Offset, offset)
 	})
+	if start := j.r.Starts[at.Partition]; exists && offset < start {
+		j.Failf(checker.RestoreConsistent, at.Partition, "group %s has the offset %d, so with auto.offset.reset=latest it skips the records from %d on", at.Group, offset, start)
+	}
 	if exists && len(origins) == 0 {
 		j.Failf(checker.RestoreConsistent, at.Partition, "group %s has the offset %d, which no restored transaction or commit has set", at.Group, offset)
 		return
@@ -41,6 +44,12 @@ func (j *judge) checkOffset(at Position) {
 			j.Failf(checker.BackupComplete, at.Partition, "%v succeeded at %v, but the restored offset is %d", w, w.committed(), offset)
 		}
 	}
+}
+
+// restoresAs reports whether a restore may turn a committed offset into the restored one. A restore that skips input
+// must say so.
+func (j *judge) restoresAs(at Position, committed, restored int64) bool {
+	return min(committed, j.r.Logs[at.Partition].End) == restored || restored == j.r.Starts[at.Partition] && slices.Contains(j.r.Gone[at], Range{committed, restored})
 }
 
 // checkPipelines checks the pipelines, applications that consume records and produce output from them. If
@@ -80,5 +89,6 @@ func (j *judge) skips(in Input, source *write) bool {
 	// That does not apply if the record's send was too recent to be due in the backup: the upstream pipeline will
 	// then write it again.
 	purged := j.topic(in.Partition).Purged && in.Record.Offset < j.r.Logs[in.Partition].Start && j.due(source.committed()) != never
-	return purged && !j.unreadable(source) || in.Record.Offset < j.r.Offsets[in.Position]
+	named := slices.ContainsFunc(j.r.Gone[in.Position], func(r Range) bool { return r.contains(in.Record.Offset) })
+	return purged && !j.unreadable(source) || in.Record.Offset < j.r.Offsets[in.Position] && !named
 }

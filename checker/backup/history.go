@@ -91,6 +91,9 @@ type Restore struct {
 	// Unreadable holds, by partition, the offsets that the report lists as lost. The caller leaves it empty
 	// unless objects were missing or damaged.
 	Unreadable map[string][]Range
+	// Starts holds the log start offsets in the report. Gone holds the offsets that it says a group will skip.
+	Starts map[string]int64
+	Gone   map[Position][]Range
 	// Undecided holds the offsets of the transactions whose markers the report lists as lost.
 	Undecided map[string][]Range
 }

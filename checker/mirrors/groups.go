@@ -3,6 +3,7 @@ package mirrors
 import (
 	"encoding/binary"
 	"errors"
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -32,7 +33,9 @@ type groups struct {
 	// field holds the last offsets that consumers committed there, as opposed to copied offsets.
 	members map[string][]kmsg.GroupMetadataValueMember
 	local   map[offsetKey]kmsg.OffsetCommitValue
-	copies  []contract.Op
+	// The copied field holds the last copy of each offset. The raised field holds the copies that a promotion has raised.
+	copied         map[offsetKey]int64
+	copies, raised []contract.Op
 }
 
 type offsetKey struct {
@@ -46,7 +49,7 @@ type sourceCommit struct {
 }
 
 func newGroups() groups {
-	return groups{source: map[offsetKey][]sourceCommit{}, open: map[int32]transactions{}, members: map[string][]kmsg.GroupMetadataValueMember{}, local: map[offsetKey]kmsg.OffsetCommitValue{}}
+	return groups{copied: map[offsetKey]int64{}, source: map[offsetKey][]sourceCommit{}, open: map[int32]transactions{}, members: map[string][]kmsg.GroupMetadataValueMember{}, local: map[offsetKey]kmsg.OffsetCommitValue{}}
 }
 
 func (r *record) hasType(t uint16) bool {
@@ -94,7 +97,9 @@ func (c *Checker) CommitLocalOffsets(b logfile.Batch) error {
 			key, value, invalid := decodeOffset(r)
 			copied := false
 			value.UnknownTags.Each(func(tag uint32, _ []byte) { copied = copied || tag == copiedTag })
-			if err = errors.Join(err, invalid); copied {
+			if err = errors.Join(err, invalid); key.topic == c.Ignored {
+				continue
+			} else if copied {
 				c.checkCopiedOffset(key, &value)
 				delete(c.groups.local, key)
 			} else if r.visible() {
@@ -116,9 +121,14 @@ func (c *Checker) checkCopiedOffset(key offsetKey, v *kmsg.OffsetCommitValue) {
 		mirror.fail(checker.CopiedOffsetsSafe, "the copied offset %d of group %s "+format, append([]any{v.Offset, key.group}, args...)...)
 	}
 	c.verdict.Count(checker.MirroredOffsets, 1)
+	// A promotion raises a copy to the log start, which the group may never have reached.
+	raised := mirror.promoting != math.MaxInt32 && v.Offset <= mirror.source.DeletedBelow && g.copied[key] < v.Offset
+	g.copied[key] = v.Offset
 	switch local := g.local[key]; {
 	case v.LeaderEpoch != -1:
 		fail("has the leader epoch %d", v.LeaderEpoch)
+	case raised:
+		g.raised = append(g.raised, contract.Op{Kind: contract.Commit, Client: "promotion", Group: key.group, Partition: mirror.source.name, Offset: v.Offset})
 	case v.Offset > highest:
 		fail("exceeds %d, the group's highest commit in the source", highest)
 	case v.Offset > max(mirror.end, mirror.source.DeletedBelow): // an empty mirror starts at the source's log start
@@ -142,3 +152,6 @@ func (g *groups) subscribes(group, topic string) bool {
 
 // InheritedOffsets is like [Copy.Inherited], for the copied offsets of all groups.
 func (c *Checker) InheritedOffsets() []contract.Op { return c.groups.copies }
+
+// RaisedOffsets is like InheritedOffsets, for only the offsets that a promotion has raised to the log start.
+func (c *Checker) RaisedOffsets() []contract.Op { return c.groups.raised }

@@ -18,6 +18,8 @@ type Checker struct {
 	Now time.Duration
 	// Standby lists the partitions whose records a failover would need, or is nil; see [Checker.checkOutputs].
 	Standby func() []*Copy
+	// Ignored names a mirror whose copied offsets the caller checks itself.
+	Ignored string
 
 	verdict *checker.Verdict
 	sources map[string]*Source

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/node/config"
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
@@ -86,7 +87,7 @@ func (c mirrorChange) decide() ([]meta.Record, *apiError) {
 	case c.Kind == link.Resume && beforePromotion:
 		return append(setMirrorState(l, mirror.Mirroring), setMirrorSetting(l, link.FailureSetting, "")...), nil
 	case c.Kind == link.Promote && copying, c.Kind == link.ForcePromote && beforePromotion:
-		return append(forgetRestart(l), c.fence(l, mirror.Promoting)...), nil
+		return slices.Concat(forgetRestart(l), c.liftLimits(l), c.fence(l, mirror.Promoting)), nil
 	case c.Kind == link.RecordAborts && l.State == mirror.Promoting && l.Get(link.AbortedSetting) == "":
 		return append(c.copyEnds(l), setMirrorSetting(l, link.AbortedSetting, c.Text)...), checkValueSize(c.Text)
 	case c.Kind == link.Finish && l.State == mirror.Promoting:
@@ -126,6 +127,16 @@ func (c mirrorChange) fence(l *link.Link, state mirror.State) []meta.Record {
 			records = appendLogStart(records, l, int32(id), c.LogStarts[id])
 		}
 		records = c.appendNewEpoch(records, l, int32(id))
+	}
+	return records
+}
+
+// liftLimits returns the records that store those of c.Settings which decide what cleanup removes.
+func (c mirrorChange) liftLimits(l *link.Link) (records []meta.Record) {
+	for _, name := range link.Followed() {
+		if value, ok := c.Settings[name]; ok && config.TopicDef(name).Check(value) == nil {
+			records = append(records, setMirrorSetting(l, name, value)...)
+		}
 	}
 	return records
 }

@@ -20,6 +20,8 @@ type CopyOffsets struct {
 	Offsets []SourceOffset
 	// Held moves no offset forward, and gives the group the LogStart where it has none. DryRun stores nothing.
 	Held, DryRun bool
+	// Raise only moves the stored copies up to the LogStart, for mirrors that are being promoted.
+	Raise bool
 }
 
 func (CopyOffsets) isCommand() {}
@@ -48,6 +50,10 @@ type SourceOffset struct {
 }
 
 func (s *Shard) copyOffsets(c CopyOffsets) {
+	if c.Raise {
+		s.raiseCopies(c)
+		return
+	}
 	g := s.groups[c.Group]
 	var reply CopyReply
 	var records []Record
@@ -97,6 +103,33 @@ func (s *Shard) copyOffsets(c CopyOffsets) {
 		s.propose(stage{records: records})
 		s.staged.reply(s, c.Ticket, reply, func(code int16) any { return CopyReply{Code: code} })
 	}
+}
+
+// raiseCopies serves CopyOffsets.Raise. It also applies to a group with members, because none can read below the log
+// start. It fails until the shard knows of the promotion, since a delayed copy could undo it before.
+func (s *Shard) raiseCopies(c CopyOffsets) {
+	g := s.groups[c.Group]
+	var records []Record
+	for _, to := range c.Offsets {
+		if s.mirroring(to.TopicID) != nil {
+			s.reply(c.Ticket, CopyReply{Code: kerr.CoordinatorLoadInProgress.Code})
+			return
+		}
+		topic := s.image().TopicByID(to.TopicID)
+		if topic == nil || g == nil {
+			continue
+		}
+		if old := g.offsets[topicPartition{topic.Name, to.Partition}].Offset; old.Mirrored && old.belongsTo(topic.ID) && old.Offset < to.LogStart {
+			old.Offset = to.LogStart
+			records = append(records, offsetRecord(OffsetKey{c.Group, topic.Name, to.Partition}, old))
+		}
+	}
+	if len(records) == 0 {
+		s.reply(c.Ticket, CopyReply{})
+		return
+	}
+	s.propose(stage{records: records})
+	s.staged.reply(s, c.Ticket, CopyReply{}, func(code int16) any { return CopyReply{Code: code} })
 }
 
 // mirroring returns the topic if it is a mirror that takes copied offsets, and otherwise nil.

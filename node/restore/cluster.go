@@ -91,11 +91,7 @@ type partition struct {
 
 func (p *partition) end() int64 { return max(p.manifest.End, p.local.End()) }
 
-// deletedAfterCut reports whether an offset was in the log at the cut, but tiered storage has removed it since.
-func (p *partition) deletedAfterCut(offset int64) bool {
-	entry := p.topic.backup
-	return p.cut != nil && entry != nil && int(p.index) < len(entry.Partitions) && entry.Partitions[p.index].Start <= offset && offset < p.manifest.Start
-}
+func (p *partition) start() int64 { return max(p.manifest.Start, p.local.Start) }
 
 func (t *topic) tiered() bool {
 	return strings.EqualFold(strings.TrimSpace(t.settings[enableSetting]), "true")
@@ -315,7 +311,8 @@ func (c *cluster) place(spec *Spec) error {
 }
 
 // keepOffsets returns the committed offsets of restored partitions. It lowers an offset beyond the partition's
-// end to that end, because the group would otherwise skip the next records written there.
+// end to that end, because the group would otherwise skip the next records written there. It raises one below
+// the log start, from where auto.offset.reset=latest would skip all records.
 func (c *cluster) keepOffsets(offsets []group.CommittedOffset) (kept []group.CommittedOffset) {
 	for _, o := range offsets {
 		t := c.topics[o.Key.Topic]
@@ -326,9 +323,9 @@ func (c *cluster) keepOffsets(offsets []group.CommittedOffset) (kept []group.Com
 			continue // the offset may belong to an earlier topic with this name
 		}
 		p := t.partitions[o.Key.Partition]
-		if offset := o.Offset.Offset; p.deletedAfterCut(offset) {
-			c.warnf("Group %q skips offsets %d to %d of %s-%d, which were deleted after the last consistent cut. Its output for them may be lost.",
-				o.Key.Group, offset, p.manifest.Start-1, t.name, p.index)
+		if start := p.start(); 0 <= o.Offset.Offset && o.Offset.Offset < start {
+			c.report.Gone = append(c.report.Gone, Gone{o.Key.Group, Lost{t.name, p.index, o.Offset.Offset, start}})
+			o.Offset.Offset, o.Offset.LeaderEpoch = start, -1 // a consumer would take the old epoch's end for a truncation
 		}
 		if end := p.end(); o.Offset.Offset > end && !p.unreadable {
 			c.report.Rewound = append(c.report.Rewound, Rewound{o.Key.Group, t.name, o.Key.Partition, o.Offset.Offset, end})

@@ -128,7 +128,13 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 	if err := c.place(spec); err != nil {
 		return nil, err
 	}
-	p.Offsets, p.Shares = backup.OffsetRecords(c.keepOffsets(offsets.committed)), backup.OffsetRecords(c.keepOffsets(offsets.shares))
+	committed, shares := c.keepOffsets(offsets.committed), c.keepOffsets(offsets.shares)
+	if why != checking {
+		if err := b.keepUnread(t, source, c, spec.Config, slices.Concat(committed, shares)); err != nil {
+			return nil, err
+		}
+	}
+	p.Offsets, p.Shares = backup.OffsetRecords(committed), backup.OffsetRecords(shares)
 	for _, r := range c.records() {
 		p.Metadata = append(p.Metadata, bucket.Record{Value: meta.AppendRecord(nil, r)})
 	}

@@ -30,6 +30,8 @@ type Report struct {
 	Offsets    int         `json:"offsets"`
 	Rewound    []Rewound   `json:"rewoundOffsets"`
 	Warnings   []string    `json:"warnings"`
+	// Gone lists the offsets that a group has yet to read, and that the restore does not return. Warnings names the first.
+	Gone []Gone `json:"goneInput,omitempty"`
 	// Lost lists the offsets whose objects are missing or damaged. Warnings describes them too.
 	Lost []Lost `json:"lostOffsets,omitempty"`
 	// OtherLosses repeats the warnings about losses that Lost does not list, such as that of group offsets.
@@ -72,6 +74,12 @@ type Lost struct {
 	Partition int32  `json:"partition"`
 	Start     int64  `json:"startOffset"`
 	End       int64  `json:"endOffset"`
+}
+
+// Gone is a range of offsets that a group skips, because their records were deleted or lost.
+type Gone struct {
+	Group string `json:"group"`
+	Lost
 }
 
 // Partition is a restored partition with the offsets [Start, End). It is empty unless it is tiered or backed up.
@@ -135,7 +143,7 @@ func (p *partition) describe() Partition {
 	m := &p.manifest
 	d := Partition{
 		Topic: p.topic.name, Partition: p.index, Tiered: p.topic.tiered(),
-		Start: max(m.Start, p.local.Start), End: p.end(), Bytes: -p.overlap, NewestMs: -1,
+		Start: p.start(), End: p.end(), Bytes: -p.overlap, NewestMs: -1,
 	}
 	d.addSegments(m.From(d.Start))
 	return d
@@ -289,6 +297,7 @@ func (p *plan) finalReport(spec *Spec, contents *catalog.Catalog, found nodeLoss
 		cause = "Not all topics are restored with their records."
 	}
 	offsets, _ := parseOffsets(slices.Concat(p.Offsets, p.Shares)) // this cannot fail, because newPlan has already parsed these offsets
+	r.addGone(offsets)
 	if names := groupNames(offsets); cause != "" && names != "" {
 		r.warnf("%s Transactions may be incomplete, and these groups may skip input whose output is lost: %s.", cause, names)
 	} else if r.CutMs != 0 && len(r.Lost) > 0 {

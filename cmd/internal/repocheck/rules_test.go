@@ -12,7 +12,7 @@ var pure = []string{
 	"wheel", "storage/destroy", "storage/record", "storage/index", "storage/epoch", "storage/producer", "storage/internal/cleanup/policy", "storage/internal/recovery/decision",
 	"node/internal/share/sharestate", "node/internal/share/sharegroup", "node/internal/share/delivery",
 	"node/partition", "node/raft", "node/meta", "node/controller", "node/group", "node/txn",
-	"node/event", "node/config", "node/sasl", "node/internal/groups/assignor", "node/internal/groups/consumer", "node/internal/groups/membership", "node/internal/groups/streams", "checker", "checker/...",
+	"node/event", "node/config", "node/sasl", "node/internal/groups/assignor", "node/internal/groups/consumer", "node/internal/groups/membership", "node/internal/groups/streams", "node/internal/groups/unread", "checker", "checker/...",
 }
 
 // waiting lists the packages of class T, whose code runs in tasks and may wait.

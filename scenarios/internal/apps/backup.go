@@ -51,13 +51,15 @@ func NewBackedUp(r *harness.Run, rng *rand.Rand, tiered bool) *BackedUp {
 		b.topics["table"] = new(backup.Topic)
 	}
 	b.partitions = append(events, table...)
-	if rng.IntN(4) == 0 {
-		b.partitions = append(b.partitions, b.createTopic("expiring", backup.Topic{Retention: harness.LogUniform(rng, time.Second, 5*time.Second)})...)
+	b.roles = []role{{"producer", nil, (*process).produce}}
+	if rng.IntN(3) == 0 {
+		expiring := b.createTopic("expiring", backup.Topic{Retention: harness.LogUniform(rng, time.Second, 5*time.Second)})
+		b.partitions = append(b.partitions, expiring...)
+		b.roles = append(b.roles, role{"laggard", libclient.Java, func(p *process, t *task.T) { lag(p, t, expiring[0]) }})
 	}
 	if rng.IntN(4) == 0 {
 		b.partitions = append(b.partitions, b.createTopic("excluded", backup.Topic{OptedOut: true})...)
 	}
-	b.roles = []role{{"producer", nil, (*process).produce}}
 	for i := range rng.IntN(3) {
 		b.roles = append(b.roles, role{"transactions", nil, func(p *process, t *task.T) { p.transact(t, fmt.Sprint("txn", i)) }})
 	}
@@ -125,6 +127,18 @@ func (b *BackedUp) ownTopic(p *process, t *task.T) {
 		c.DeleteTopic(t, topic)
 		facts.DeleteReturn = b.history.Now()
 		c.Close()
+	}
+}
+
+// lag is a consumer that catches up only now and then, so that retention often approaches or passes its offset.
+func lag(p *process, t *task.T, from libclient.Partition) {
+	c, at := p.newClient(), &libclient.Cursor{Partition: from}
+	defer c.Close()
+	for last, due := false, t.Now(); !last && !t.Stopping(); {
+		if last = p.round(t); t.Now() >= due && c.Seek(t, at, libclient.Latest) {
+			c.CommitOffset(t, "laggard", at)
+			due = t.Now().Add(harness.LogUniform(p.env.Rand, 500*time.Millisecond, 8*time.Second))
+		}
 	}
 }
 

@@ -131,7 +131,11 @@ func (s *Scenario) judge(x *result) {
 	}
 	x.Complete = max(x.Complete, s.timeOf(x.report.CutMs-1)-libclient.ClockSkew)
 	var v checker.Verdict
-	x.Logs = maps.Clone(x.Logs)
+	x.Logs, x.Starts, x.Gone = maps.Clone(x.Logs), map[string]int64{}, map[backup.Position][]backup.Range{}
+	for _, g := range x.report.Gone {
+		at := backup.Position{Group: g.Group, Partition: s.nameOf(g.Topic, g.Partition)}
+		x.Gone[at] = append(x.Gone[at], backup.Range{Start: g.Start, End: g.End})
+	}
 	for _, p := range x.report.Partitions {
 		name := s.nameOf(p.Topic, p.Partition)
 		log, exists := x.Logs[name]
@@ -139,7 +143,7 @@ func (s *Scenario) judge(x *result) {
 			v.Failf(checker.BackupComplete, name, "is reported with the offsets [%d, %d), but has %v", p.Start, p.End, log.Range)
 		}
 		log.End = p.End // leave out the markers that the restore has appended
-		x.Logs[name] = log
+		x.Logs[name], x.Starts[name] = log, p.Start
 	}
 	v.Merge(backup.Check(s.history(x.base), &x.Restore))
 	if !x.damaged && len(x.report.Unreadable) > 0 && !(x.expiring && v.Excuse(checker.RestoredRecords, checker.ExpiredDeletion)) {

@@ -11,6 +11,7 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/quorum"
 	"seedlog/node/restore"
+	"seedlog/sim"
 	"seedlog/sim/sched"
 	"seedlog/sim/simdisk"
 	"seedlog/sim/simstore"
@@ -29,18 +30,24 @@ func (s *Scenario) newSpare() *command {
 	w := s.r.World
 	m := w.AddMachine(fmt.Sprint("spare", len(w.Machines())), simdisk.Config{}, sched.ClockParams{})
 	m.Store = simstore.New(w.Sched)
+	return &command{machine: m, source: w.Store, spec: restore.Spec{Config: spareConfig(m, config.BackupRecords, fmt.Sprint(s.rng.IntN(2) == 0)), Brokers: []int32{1}, Format: quorum.FormatSpec{
+		LogDirs: []string{dataDir}, MetadataLogDir: dataDir, NodeID: 1, ClusterID: m.Name, Voters: quorum.NoVoters,
+	}}}
+}
+
+// spareConfig returns the settings of a spare machine, with one more.
+func spareConfig(m *sim.Machine, name, value string) *config.Config {
 	cfg, _, err := config.Parse(map[string]string{
 		"node.id": "1", "log.dirs": dataDir, "process.roles": "broker,controller", "controller.listener.names": "CONTROLLER",
 		"listeners": fmt.Sprintf("PLAINTEXT://%s,CONTROLLER://%s:9093", m.Addr(), m.Name), "controller.quorum.voters": "1@" + m.Name + ":9093",
 		"offsets.topic.replication.factor": "1", "offsets.topic.num.partitions": "1", "log.index.size.max.bytes": "1024",
-		"remote.log.storage.system.enable": "true", config.BackupRecords: fmt.Sprint(s.rng.IntN(2) == 0),
+		"remote.log.storage.system.enable": "true", name: value,
+		"log.retention.check.interval.ms": "300",
 	})
 	if err != nil {
 		panic(err) // the settings are constants
 	}
-	return &command{machine: m, source: w.Store, spec: restore.Spec{Config: cfg, Brokers: []int32{1}, Format: quorum.FormatSpec{
-		LogDirs: cfg.LogDirs, MetadataLogDir: cfg.MetadataLogDir, NodeID: 1, ClusterID: m.Name, Voters: quorum.NoVoters,
-	}}}
+	return cfg
 }
 
 // startTrial starts a random kind of restore. It either rehearses from the live bucket, or uses a copy of the
@@ -128,6 +135,7 @@ func (s *Scenario) checkTrials() {
 			x.damaged = x.damaged || x.Read.To-x.Read.From > max(s.keep, s.interval)
 		}
 		s.judge(&x.result)
+		s.checkCleanup(x)
 	}
 }
 

@@ -254,6 +254,9 @@ func (s *Scenario) judge() {
 			slices.DeleteFunc(before, func(op contract.Op) bool { return op.Kind != contract.Healed }),
 			slices.DeleteFunc(s.checker.InheritedOffsets(), func(op contract.Op) bool { return op.Group == readerGroup }))
 	}
+	if s.promotion == planned {
+		before = append(before, slices.DeleteFunc(s.checker.RaisedOffsets(), func(op contract.Op) bool { return op.Group == readerGroup })...)
+	}
 	for _, topic := range s.apps.Topics() {
 		for i := range topic.Partitions {
 			switch s.promotion {

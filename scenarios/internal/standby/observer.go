@@ -150,7 +150,7 @@ func (o *observer) noteState(topic *meta.Topic, image *meta.Image) {
 // readCommitted reads the batches that a high watermark passes for the first time. No cleanup can have changed
 // those batches yet.
 func (o *observer) readCommitted(from *harness.Server, f storage.HighWatermarkRaised, key logKey, commit func(logfile.Batch) error) {
-	if f.Offset <= o.ends[key] || f.Topic == localTopic || strings.HasPrefix(f.Topic, "__") && f.Topic != coord.Topic {
+	if f.Offset <= o.ends[key] || f.Topic == localTopic || f.Topic == clicksTopic || strings.HasPrefix(f.Topic, "__") && f.Topic != coord.Topic {
 		return
 	}
 	name := fmt.Sprintf("%s-%d", f.Topic, f.Partition)

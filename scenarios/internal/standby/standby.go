@@ -153,6 +153,9 @@ func (s *Scenario) Setup(a *apps.Apps) {
 		add(&s.clients, s.source, "source-reader", s.read)
 		add(&s.clients, s.standby, "mirror-reader", s.read)
 	}
+	if s.rng.IntN(3) == 0 {
+		newClicks(s).add()
+	}
 	// The last argument enables the faults that imitate operator mistakes. Those faults do not support tiered
 	// logs. They also need other replicas to recover from, and sideTopic has only one replica if it is to be
 	// truncated.

@@ -51,6 +51,24 @@ func (f *promoteFlags) check(ctx context.Context, c *cobra.Command, session *cli
 	return errors.Join(err, f.Print(c, result{orEmpty(topics)}, "%s\n", strings.Join(lines, "\n")))
 }
 
+// checkForced prints what a forced promotion of the topics would do to their groups.
+func (f *promoteFlags) checkForced(ctx context.Context, c *cobra.Command, session *cli.Session, topics []mirror.Topic) error {
+	r, err := send(ctx, session, mirror.Request{Action: mirror.Check, Topics: namesOf(topics), Force: true})
+	if err != nil {
+		return err
+	}
+	for _, line := range slices.Concat(
+		findingLines(r.Topics, "Warning: left behind by", func(t mirror.Topic) []string { return t.Omissions }),
+		findingLines(r.Topics, "Notice for", func(t mirror.Topic) []string { return t.Notes }),
+		findingLines(r.Topics, "Warning: delays", func(t mirror.Topic) []string {
+			return slices.DeleteFunc([]string{t.Waiting}, func(why string) bool { return why == "" })
+		}),
+	) {
+		c.PrintErrln(line)
+	}
+	return f.Print(c, result{r.Topics}, "Nothing was promoted.\n")
+}
+
 func listGroups(groups []string) string {
 	if len(groups) == 0 {
 		return "none found"

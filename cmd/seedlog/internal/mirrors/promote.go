@@ -40,7 +40,8 @@ warns of the records, settings and groups that stay behind.
 with 1 if something blocks it.
 
 --force needs no source. It gives the age of each copy, gives up the records that were not copied, and aborts
-and lists open transactions.`,
+and lists open transactions. It names the groups whose unread records are gone. If cleanup would soon remove a
+group's unread records, it lifts that limit of the topic and says so.`,
 		Example: `  seedlog mirror promote --source old --dry-run
   seedlog mirror promote orders payments
   seedlog mirror promote --source primary --force`,
@@ -84,13 +85,13 @@ func (f *promoteFlags) run(ctx context.Context, c *cobra.Command, cl *kgo.Client
 	case len(before.Topics) == 0:
 		return errNoMatch
 	}
+	session.Timeout = workMax + cli.RequestTimeout
 	if f.warn(c, before); !f.force {
-		session.Timeout = workMax + cli.RequestTimeout
 		f.warnUnmirrored(ctx, c, session, before)
 	}
 	switch {
 	case f.dryRun && f.force:
-		return f.Print(c, result{before.Topics}, "Nothing was promoted.\n")
+		return f.checkForced(ctx, c, session, before.Topics)
 	case f.dryRun:
 		return f.check(ctx, c, session, namesOf(before.Topics))
 	}

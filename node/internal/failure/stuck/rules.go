@@ -50,7 +50,7 @@ func ruleFor(kind string) rule {
 	// stuck.
 	case "leader-elected", "leader-recovered", "log-cut", "log-truncated", "log-stray", "index-rebuilt", "foreign-file", "log-repaired",
 		"dead-letter-incomplete",
-		"records-set-aside", "listener-warning", "setting-not-applied", "dead-letters-dropped", "share-state-lost", "mirror-transaction-aborted",
+		"records-set-aside", "listener-warning", "setting-not-applied", "dead-letters-dropped", "share-state-lost", "mirror-transaction-aborted", "mirror-input-gone",
 		"group-record-skipped", "txn-record-skipped", "share-state-record-skipped":
 		return rule{counting: never}
 	// These events begin a state that the health report already shows while it lasts.
@@ -108,7 +108,7 @@ func ruleFor(kind string) rule {
 	case "mirror-failed", "mirror-sync-failed":
 		return rule{counting: never, remedy: "Check the source and its ACLs: seedlog mirror status."}
 	case "mirror-promotion-delayed":
-		return rule{counting: never, remedy: "Give each partition of the topic a leader and min.insync.replicas replicas in sync."}
+		return rule{counting: never, remedy: "Give each partition of the topic and of __consumer_offsets a leader and min.insync.replicas replicas in sync."}
 	case "node-waiting":
 		return rule{counting: never, remedy: "Start a majority of the voters, and check that this node reaches them and that no other process has its node.id."}
 	case "controller-request-failed":

@@ -38,9 +38,9 @@ const (
 	RecordCaughtUp Kind = "record-caught-up" // Leadership, Text: stores Text in CaughtUpSetting
 	Pause          Kind = "pause"
 	Resume         Kind = "resume"
-	Fail           Kind = "fail"    // Partition, LeaderEpoch, Text
-	Promote        Kind = "promote" // Leadership, LogStarts
-	ForcePromote   Kind = "force-promote"
+	Fail           Kind = "fail"          // Partition, LeaderEpoch, Text
+	Promote        Kind = "promote"       // Leadership, LogStarts
+	ForcePromote   Kind = "force-promote" // Settings: the limits to lift; see package unread
 	RecordAborts   Kind = "record-aborts" // Leadership, LogEnds, Text: stores Text in AbortedSetting
 	Finish         Kind = "finish"        // Leadership, LogEnds: completes a promotion
 )

@@ -2,6 +2,7 @@ package manager
 
 import (
 	"seedlog/node/event"
+	"seedlog/node/internal/groups/unread"
 	"seedlog/node/mirror"
 )
 
@@ -60,4 +61,21 @@ func (e transactionAborted) Fields(f *event.Fields) {
 	f.Int("partition", int64(e.Partition))
 	f.Int("producer", e.ProducerID)
 	f.Int("offset", e.FirstOffset)
+}
+
+// inputGone reports that a promotion moves a group's copied offset up to the log start.
+type inputGone struct {
+	topic    string
+	at       unread.Position
+	logStart int64
+}
+
+func (inputGone) Name() string       { return "mirror-input-gone" }
+func (inputGone) Level() event.Level { return event.Warn }
+func (e inputGone) Fields(f *event.Fields) {
+	f.Str("group", e.at.Group)
+	f.Str("topic", e.topic)
+	f.Int("partition", int64(e.at.Partition))
+	f.Int("from", e.at.Offset)
+	f.Int("to", e.logStart)
 }

@@ -8,7 +8,9 @@ import (
 	"maps"
 	"slices"
 
+	"seedlog/node/internal/groups/unread"
 	"seedlog/node/internal/mirroring/link"
+	"seedlog/node/internal/mirroring/source"
 	"seedlog/node/meta"
 	"seedlog/node/mirror"
 )
@@ -77,6 +79,13 @@ func (f *groupFindings) compare(image *meta.Image, s *snapshot, links []*link.Li
 				}
 			}
 		}
+	}
+}
+
+// noteGone names a group whose offset in the source is below the mirror's log start.
+func (f *groupFindings) noteGone(id string, c source.Commit, logStart int64) {
+	if f != nil && 0 <= c.Offset && c.Offset < logStart {
+		f.omit(c.Topic, "%s", unread.GoneText(unread.Position{Group: id, Partition: c.Partition, Offset: c.Offset}, logStart))
 	}
 }
 

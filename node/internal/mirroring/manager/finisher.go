@@ -95,13 +95,20 @@ func (f *finisher) advance(t *task.T, links []*link.Link) (delays []event.Event)
 	until := t.Now().Add(proposeMax)
 	all := f.gather(t, links, until)
 	var steps []link.Change
+	var last []*link.Link
 	for _, l := range links {
 		step, waiting := plan.NextPromotionStep(l, all.partitions(l))
 		if waiting = cmp.Or(all.failure(), waiting); waiting != "" {
 			delays = append(delays, promotionDelayed{l.Name, waiting})
-		} else {
-			steps = append(steps, step)
+		} else if steps = append(steps, step); step.Kind == link.Finish {
+			last = append(last, l)
 		}
+	}
+	if waiting := (resumer{f.broker}).raise(t, last, all, until); waiting != "" {
+		for _, l := range last {
+			delays = append(delays, promotionDelayed{l.Name, waiting})
+		}
+		steps = filter(steps, func(step link.Change) bool { return step.Kind != link.Finish })
 	}
 	for i, err := range f.propose(t, steps, until) {
 		if err != nil {

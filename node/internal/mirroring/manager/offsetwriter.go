@@ -66,6 +66,7 @@ func (w *offsetWriter) store(t *task.T, s *snapshot) (err error) {
 				w.findings.wait(c.Topic, "a partition is not being copied")
 			} else {
 				list = append(list, placed{c, s.ids[c.Topic], &to[c.Partition]})
+				w.findings.noteGone(id, c, to[c.Partition].LogStart)
 			}
 		}
 		return list

@@ -34,6 +34,7 @@ type Query struct {
 	// Final prepares a planned promotion. The broker first syncs its logs and copies the offsets of its groups.
 	// With DryRun, it only reports what that would do.
 	Final, DryRun bool
+	Resume        *Resumption `json:",omitempty"`
 	TimeoutMs     int32
 }
 
@@ -43,7 +44,7 @@ type Report struct {
 	Error      string
 	Partitions map[string][]mirror.Partition // by topic ID
 	Problems   []mirror.Problem
-	// Digests and Coordinators are set only for Query.Final. Digests holds, by topic name, a hash of the source's
+	// Digests is set for Query.Final, and Coordinators also for Query.Resume. Digests holds, by topic name, a hash of the source's
 	// group offsets, so that the sender can detect a change. Coordinators is the link.Leadership of
 	// __consumer_offsets in the metadata from which the broker determined the groups that it coordinates.
 	Digests      map[string]uint64
@@ -51,6 +52,7 @@ type Report struct {
 	// With Query.Final, Waiting says by topic name why some group offsets were not copied.
 	Waiting  map[string]string
 	Findings map[string]mirror.Findings
+	Resumed  *Resumed `json:",omitempty"`
 }
 
 // Report serves a Query.
@@ -65,6 +67,12 @@ func (m *Manager) Report(t *task.T, q Query) Report {
 		if err := m.prepareFinal(t, links, q, &r, until); err != nil {
 			r.Error = err.Error()
 		}
+	}
+	if q.Resume != nil {
+		if err := (resumer{m.broker}).serve(t, links, q.Resume, &r, until); err != nil {
+			r.Error = err.Error()
+		}
+		return r
 	}
 	for _, l := range links {
 		if led := m.describeLed(l); led != nil {

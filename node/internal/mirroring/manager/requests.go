@@ -187,8 +187,9 @@ func (c *call) changeAll(t *task.T, kind link.Kind, links []*link.Link) {
 
 func (c *call) promote(t *task.T) {
 	links := filter(c.named(c.Topics), (*link.Link).BeforePromotion)
-	if c.Force && c.Action == mirror.Promote {
-		c.changeAll(t, link.ForcePromote, links)
+	until := c.until.Add(-min(c.until.Sub(t.Now())/4, reportMax)) // stop early, to leave time to gather the mirrors' status for the response
+	if c.Force {
+		c.force(t, links, until)
 		return
 	}
 	for _, l := range links {
@@ -200,7 +201,6 @@ func (c *call) promote(t *task.T) {
 			c.errs[l.Name] = c.unconfigured(l.Source)
 		}
 	}
-	until := c.until.Add(-min(c.until.Sub(t.Now())/4, reportMax)) // stop early, to leave time to gather the mirrors' status for the response
 	try := func(t *task.T, s *sourceTasks) map[string]*mirror.Topic {
 		if c.Action == mirror.Check {
 			return s.promoter.check(t, mirroring(links, s.Name), until)
@@ -209,6 +209,20 @@ func (c *call) promote(t *task.T) {
 	}
 	for _, results := range source.InParallel(t, c.sources, try) {
 		maps.Copy(c.checked, results)
+	}
+}
+
+// force begins the promotion of the mirrors without their source. A Check only finds what that would do to the groups.
+func (c *call) force(t *task.T, links []*link.Link, until clock.Instant) {
+	if len(links) == 0 {
+		return
+	}
+	var changes []link.Change
+	if changes, c.checked = (resumer{c.broker}).prepare(t, links, until); c.Action == mirror.Check {
+		return
+	}
+	for i, err := range c.propose(t, changes, c.until) {
+		c.errs[changes[i].Topic] = err
 	}
 }
 

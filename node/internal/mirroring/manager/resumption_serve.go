@@ -1,0 +1,131 @@
+package manager
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/group"
+	"seedlog/node/internal/groups/unread"
+	"seedlog/node/internal/mirroring/link"
+	"seedlog/node/internal/mirroring/source"
+	"seedlog/node/meta"
+	"seedlog/node/mirror"
+)
+
+// serve answers a Resumption.
+func (r resumer) serve(t *task.T, links []*link.Link, q *Resumption, report *Report, until clock.Instant) error {
+	coordinators, out := r.Image().Topic(meta.OffsetsTopic), newResumed()
+	report.Resumed, report.Coordinators = out, link.Leadership(coordinators)
+	if q.Step == liftLimits {
+		return r.liftAll(t, links, q.Offsets, out, until)
+	}
+	mirrors := map[string]*link.Link{}
+	for _, l := range links {
+		mirrors[l.Name] = l
+	}
+	for i := int32(0); coordinators.Partition(i) != nil; i++ {
+		if leader := coordinators.Partitions[i].Leader; leader == meta.NoLeader {
+			return fmt.Errorf("%s-%d has no leader, so its groups cannot be checked", meta.OffsetsTopic, i)
+		} else if leader != r.Self {
+			continue
+		}
+		offsets, code := r.Groups.Export(t, i)
+		if code == 0 {
+			code = r.compare(t, offsets, mirrors, q, out)
+		}
+		if code != 0 {
+			return fmt.Errorf("the groups of %s-%d: %w", meta.OffsetsTopic, i, kerr.ErrorForCode(code))
+		}
+	}
+	return nil
+}
+
+// compare adds the copies among a coordinator's offsets to the answer, and raises them if the query says so.
+func (r resumer) compare(t *task.T, offsets []group.CommittedOffset, mirrors map[string]*link.Link, q *Resumption, out *Resumed) (code int16) {
+	raised := map[string][]group.SourceOffset{}
+	for _, o := range offsets {
+		l := mirrors[o.Key.Topic]
+		start, asked := q.Offsets[o.Key.Topic][o.Key.Partition]
+		if l == nil || !asked || !o.Offset.Mirrored || o.Offset.TopicID != l.ID || o.Offset.Offset < 0 {
+			continue
+		}
+		at := unread.Position{Group: o.Key.Group, Partition: o.Key.Partition, Offset: o.Offset.Offset}
+		if at.Offset < start {
+			if n := len(out.Gone[l.Name]); n < findingsMax {
+				out.Gone[l.Name] = append(out.Gone[l.Name], unread.GoneText(at, start))
+			} else if n == findingsMax {
+				out.Gone[l.Name] = append(out.Gone[l.Name], "more groups cannot read offsets that are gone: the brokers log each as mirror-input-gone")
+			}
+			if q.Step == raiseCopies {
+				r.Events.Emit(inputGone{l.Name, at, start})
+				raised[at.Group] = append(raised[at.Group], group.SourceOffset{TopicID: l.ID, Partition: at.Partition, LogStart: start})
+			}
+			at.Offset = start
+		}
+		out.noteOffset(l.Name, at)
+	}
+	for ids := range slices.Chunk(slices.Sorted(maps.Keys(raised)), commitsAtOnce) {
+		code = cmp.Or(code, cmp.Or(source.InParallel(t, ids, func(t *task.T, id string) int16 { return r.store(t, id, raised[id]) })...))
+	}
+	return code
+}
+
+func (r resumer) store(t *task.T, id string, offsets []group.SourceOffset) (code int16) {
+	const offsetsAtOnce = 16 // each keeps its metadata of up to 4 KiB by default
+	for some := range slices.Chunk(offsets, offsetsAtOnce) {
+		msg, failed := r.Groups.Do(t, id, func(k group.Ticket) group.Command {
+			return group.CopyOffsets{Ticket: k, Group: id, Offsets: some, Raise: true}
+		})
+		reply, _ := msg.(group.CopyReply)
+		code = cmp.Or(code, failed, reply.Code)
+	}
+	return code
+}
+
+// liftAll answers the step liftLimits for the partitions that this broker leads.
+func (r resumer) liftAll(t *task.T, links []*link.Link, slowest byPartition[int64], out *Resumed, until clock.Instant) error {
+	storeUntil := min(until, t.Now().Add(reportMax))
+	for _, l := range links {
+		for _, partition := range slices.Sorted(maps.Keys(slowest[l.Name])) {
+			if state := l.Partition(partition); state == nil || state.Leader != r.Self {
+				continue
+			}
+			settings, err := r.lifted(t, l, partition, slowest[l.Name][partition], storeUntil)
+			if err != nil {
+				return err
+			}
+			out.Lifted.set(l.Name, partition, settings)
+		}
+	}
+	return nil
+}
+
+// lifted returns the settings that keep a partition's records from an offset on.
+func (r resumer) lifted(t *task.T, l *link.Link, partition int32, offset int64, storeUntil clock.Instant) (map[string]string, error) {
+	p, err := r.leading(l, int(partition))
+	if err != nil || offset >= p.Log().LogEndOffset() {
+		return nil, err
+	}
+	overrides := l.Settings.Map()
+	overrides[link.StateSetting] = string(mirror.Promoted)
+	settings := r.Config().Topic(overrides)
+	backlog := unread.Backlog{Older: func(unixMs int64) bool {
+		found, err := p.OffsetForTime(t, unixMs, storeUntil)
+		return err != nil || found.Offset < 0 || found.Offset > offset // an object store that fails must not prevent a failover
+	}}
+	for _, s := range slices.Backward(p.Log().Segments()) {
+		if backlog.Bytes += s.Size; s.BaseOffset <= offset {
+			break
+		}
+	}
+	if offset < p.Log().LocalStartOffset() {
+		backlog.Bytes = max(backlog.Bytes, settings.RetentionBytes) // the size of the remote records is not at hand
+	}
+	return unread.Lifted(&settings, backlog, t.UnixMilli()), nil
+}
