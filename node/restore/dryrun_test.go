@@ -90,6 +90,13 @@ func TestRecordsInBothTiersCountOnce(t *testing.T) {
 	if r, err := w.preview(func(s *restore.Spec) { s.Topics = []string{"gone@1"} }); err != nil || r.Partitions[0].Bytes != want {
 		t.Errorf("the deleted topic has %d bytes: %+v, %v", want, r, err)
 	}
+	damaged := slices.Clone(pack)
+	damaged[len(pack)-1] ^= 1
+	w.store.Set(packKey(packs), damaged)
+	if r := w.mustRestore(3, dry, verify); r.Partitions[0].Bytes != int64(len(tiered)) {
+		t.Errorf("without the last batch, %d bytes are left: %+v", len(tiered), r)
+	}
+	w.store.Set(packKey(packs), pack)
 	for _, r := range []*restore.Report{w.mustRestore(3, dry), w.mustRestore(3)} {
 		if len(r.Recoverable) != 1 || r.Recoverable[0].Name != "gone@1" || r.Recoverable[0].Bytes != want || r.Partitions[0].Bytes != want || warns(r, `"gone"`) {
 			t.Errorf("both topics have %d bytes: %+v", want, r)

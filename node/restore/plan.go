@@ -88,6 +88,11 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 		}
 	}
 	contents := b.contents(c, spec)
+	if why != checking { // before verify, which marks a partly damaged extent as stale
+		if err := b.measure(t, c, logs); err != nil {
+			return nil, err
+		}
+	}
 	if why == restoring {
 		if err = recorded.record(t, store, c, (*partition).end); err == nil { // the new cluster uses the later offsets again
 			p.Prefixes, err = readPrefixes(t, store, c)
@@ -99,9 +104,6 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 	}
 	if err == nil && b.exists() {
 		p.Contents, err = contents.Encode()
-	}
-	if err == nil && why != checking {
-		err = b.measure(t, c, logs)
 	}
 	if err != nil {
 		return nil, err
