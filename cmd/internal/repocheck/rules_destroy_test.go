@@ -25,7 +25,7 @@ var destructive = words(`
 	storage.Log.MoveLogStart storage.Log.PlanLogStart storage.writer.moveStart storage.writer.planStart storage.writer.applyStart storage.writer.removeFront
 	storage.Log.RestartCopy storage.restartTieredCopy storage.writer.restartAt storage.writer.replaceHistory
 	storage.Dir.Delete storage.Dir.retire storage.Inventory.removeOwnFiles space.retryDisk.Remove space.retryFile.Truncate
-	objstore.Store.Delete bucket.Fenced.Delete records.watchedStore.Delete tiering.Manager.delete
+	objstore.Store.Delete bucket.Fenced.Delete bucket.retrying.Delete records.watchedStore.Delete tiering.Manager.delete
 `)
 
 // asksPolicy lists destroy.Check, and the functions that call it on behalf of their callers.
