@@ -20,7 +20,7 @@ func (s *security) loadSources(t *task.T) error {
 		if err != nil {
 			return fmt.Errorf("mirror.source.%s: %w", cfg.Name, err)
 		}
-		s.sources = append(s.sources, source.New(s.env.RT, s.env.Net, s.env.Rand("mirror source "+cfg.Name), cfg, credentials, credentials.Err))
+		s.sources = append(s.sources, source.New(s.env.RT, s.env.Net, s.env.Rand("mirror source "+cfg.Name), cfg, credentials))
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"seedlog/cmd/internal/harness/testca"
+	"seedlog/node/config"
 )
 
 // mountSecret replaces the files below dir/..data at once, as Kubernetes updates a mounted Secret.
@@ -86,4 +87,35 @@ func TestMirrorCredentialsRotateWithoutARestart(t *testing.T) {
 	if log := node.stderr.String(); strings.Contains(log, "s3cret") || strings.Count(log, "mirror-credentials-reloaded") != 2 {
 		t.Errorf("the log must have two reloads and no password:\n%s", log)
 	}
+}
+
+// Open connections keep their principal, so the mirror must replace them when the source withdraws its permissions.
+func TestAMirrorFollowsARotationToAnotherUser(t *testing.T) {
+	t.Parallel()
+	source, dir := startSecured(t, "authorizer.class.name="+config.StandardAuthorizer, "super.users=User:admin"), t.TempDir()
+	admin := source.login("admin", "s3cret,1")
+	for _, user := range []string{"first", "second"} {
+		source.expect(admin, "user set "+user, "s3cret", 0, "Set")
+		source.expect(admin, "acl add --operation all -t orders --allow-principal User:"+user, "", 0, "")
+	}
+	source.expect(admin, "produce orders", "0\n", 0, "")
+
+	to, file := shell{t, fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1))}, filepath.Join(dir, "server.properties")
+	loginAs := func(user string) string {
+		return write(t, file, strings.Join([]string{"log.dirs=" + filepath.Join(dir, "data") + "\nlisteners=PLAINTEXT://" + to.addr,
+			"bootstrap.servers=" + source.Addr, "metadata.max.age.ms=200", "security.protocol=SASL_SSL",
+			"ssl.truststore.location=" + filepath.Join(source.dir, "ca.pem"), "sasl.mechanism=SCRAM-SHA-512",
+			`sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="` + user + `" password="s3cret";`,
+		}, "\nmirror.source.old."))
+	}
+	mustRunSeedlog(t, "storage", "format", "--config", loginAs("first"))
+	node := startNode(t, file, "-v")
+	eventually(t, "the broker serves", func() bool { return strings.Contains(node.stderr.String(), "serving") })
+	to.expect(0, "", "mirror create orders --source old", "")
+	to.awaitMirrors("--partitions", "copying 0 1 1")
+
+	loginAs("second")
+	source.expect(admin, "acl remove --operation all -t orders --allow-principal User:first", "", 0, "")
+	source.expect(admin, "produce orders", "1\n", 0, "")
+	to.awaitMirrors("--partitions", "copying 0 2 2")
 }

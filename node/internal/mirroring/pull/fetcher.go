@@ -56,11 +56,12 @@ func newFetcher(u *Puller, key fetcherKey) *fetcher {
 
 func (f *fetcher) run(t *task.T) {
 	client := f.puller.env.Source.Dial(f.key.addr)
-	defer f.puller.env.Source.HangUp(client)
+	defer func() { f.puller.env.Source.HangUp(client) }()
 	for !t.Stopping() {
 		seen := f.wake.Generation()
 		f.readLeaderEnds(t, f.readInbox())
 		if f.release(t); len(f.session.members) > 0 {
+			client = f.puller.env.Source.Renew(client, f.key.addr)
 			f.fetch(t, client)
 		} else if f.wake.Wait(t, seen, t.Now().Add(lingerFor)) == task.TimedOut && f.retire() {
 			return

@@ -232,6 +232,9 @@ func (u *Puller) followLogStarts(t *task.T, running []*partition) {
 // backOff returns p to the Puller's ownership, and schedules the next attempt to copy it. It records f as p's
 // failure; if f is nil, p keeps its previous failure.
 func (u *Puller) backOff(p *partition, f *plan.Failure, now clock.Instant) {
+	if f != nil && f.Condition == mirror.Denied {
+		u.env.Source.Denied()
+	}
 	u.mu.Lock()
 	s := &p.shared
 	fresh := f != nil && s.active && (s.failure == nil || s.failure.Condition != f.Condition)

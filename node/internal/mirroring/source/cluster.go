@@ -28,12 +28,20 @@ const (
 	avoidFor = 30 * time.Second
 )
 
+// Credentials secure the connections to a source, and follow their files.
+type Credentials interface {
+	peer.Credentials
+	// Err returns why the credentials in use are not those in the files, or nil.
+	Err() error
+	// Changes returns how often the credentials have changed.
+	Changes() int
+}
+
 // Cluster holds the connections to one source. Any task may use it.
 type Cluster struct {
 	config.MirrorSource
-	// ReloadErr returns why the credentials in use are not those in the files, or nil.
-	ReloadErr func() error
-	env       peer.Env
+	Credentials Credentials
+	env         peer.Env
 
 	mu     task.Mutex
 	closed bool
@@ -42,12 +50,15 @@ type Cluster struct {
 	known  []string // the bootstrap servers and the brokers in the last metadata, sorted
 	avoid  map[string]clock.Instant
 	random *rand.Rand
+	// The connections in "outdated" may have earlier credentials than those of the change number "adopted".
+	outdated []*peer.Client
+	adopted  int
 }
 
 // New returns a client that connects on demand.
-func New(rt task.Runtime, network net.Network, random *rand.Rand, cfg config.MirrorSource, credentials peer.Credentials, reloadErr func() error) *Cluster {
+func New(rt task.Runtime, network net.Network, random *rand.Rand, cfg config.MirrorSource, credentials Credentials) *Cluster {
 	c := &Cluster{
-		MirrorSource: cfg, ReloadErr: reloadErr, random: random, known: cfg.Bootstrap, idle: map[string][]*peer.Client{}, avoid: map[string]clock.Instant{},
+		MirrorSource: cfg, Credentials: credentials, random: random, known: cfg.Bootstrap, idle: map[string][]*peer.Client{}, avoid: map[string]clock.Instant{},
 		env: peer.Env{RT: rt, Net: network, ClientID: cfg.ClientID, Credentials: credentials, External: true},
 	}
 	c.mu.Init(rt, "source.Cluster")
@@ -75,6 +86,32 @@ func (c *Cluster) HangUp(client *peer.Client) {
 	c.open = slices.DeleteFunc(c.open, func(o *peer.Client) bool { return o == client })
 }
 
+// Denied must be called when the source has refused access. If the credentials have changed, it makes all connections
+// outdated, because they keep their principal. A change alone does not, as the source may not accept it yet.
+func (c *Cluster) Denied() {
+	changes := c.Credentials.Changes()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if changes > c.adopted {
+		c.adopted, c.outdated = changes, slices.Clone(c.open)
+	}
+}
+
+// Renew returns the connection to use instead of client: a new one if client is outdated, and otherwise client itself.
+func (c *Cluster) Renew(client *peer.Client, addr string) *peer.Client {
+	c.mu.Lock()
+	i := slices.Index(c.outdated, client)
+	if i >= 0 {
+		c.outdated = slices.Delete(c.outdated, i, i+1)
+	}
+	c.mu.Unlock()
+	if i < 0 {
+		return client
+	}
+	c.HangUp(client)
+	return c.Dial(addr)
+}
+
 // Close fails all present and future requests.
 func (c *Cluster) Close() {
 	c.mu.Lock()
@@ -94,6 +131,7 @@ func (c *Cluster) do(t *task.T, addr string, req kmsg.Request, minVersion int16,
 	if client == nil {
 		client = c.Dial(addr)
 	}
+	client = c.Renew(client, addr)
 	ranged := peer.Ranged{Request: req, Min: minVersion}
 	resp, err := client.Do(t, addr, ranged, until)
 	if err != nil && !errors.Is(err, peer.ErrUnsent) && t.Now() < until {

@@ -50,7 +50,8 @@ type Partition struct {
 	// The task in Manager.followers owns these fields.
 	catchUpFailures int
 	lostIndex       remotelog.ID
-	lostIndexReads  int // consecutive failed reads of lostIndex
+	lostIndexReads  int   // consecutive failed reads of lostIndex
+	restartedIn     int32 // one more than the leader epoch in which the follower last restarted its log
 
 	mu           task.Mutex // guards what follows
 	stored       *stored    // the newest manifest that was read or written, or nil

@@ -85,7 +85,8 @@ func (p *Partition) restartFollower(t *task.T, v view, r *restartRequest) error 
 	if err != nil {
 		return err
 	}
-	last := p.m.config().FollowFromLastTiered && log.LocalStartOffset() == r.logEnd
+	// A leader that evicts often can overtake a follower that begins at its oldest local segment, again and again.
+	last := p.restartedIn == v.LeaderEpoch+1 || p.m.config().FollowFromLastTiered && log.LocalStartOffset() == r.logEnd
 	e, ok := plan.RestartPoint(&s.Manifest, r.leaderLocalStart, last)
 	if !ok {
 		return fmt.Errorf("the remote log [%d, %d) does not reach the leader's local start, %d", s.Start, s.End, r.leaderLocalStart)
@@ -106,6 +107,7 @@ func (p *Partition) restartFollower(t *task.T, v view, r *restartRequest) error 
 		if log.LogEndOffset() != r.logEnd {
 			return nil
 		}
+		p.restartedIn = v.LeaderEpoch + 1
 		return p.restartAfter(t, s, e.End, index.Producers, onlyCopy)
 	})
 }

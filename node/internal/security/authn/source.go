@@ -24,6 +24,7 @@ type sourceState struct {
 	tls      net.TLS
 	login    login
 	err      error // of the last reload
+	changes  int
 }
 
 // SourceCredentials loads the credentials for a mirror source. It must be called before Watch.
@@ -51,6 +52,9 @@ func (c *SourceCredentials) SASL(t *task.T) (string, sasl.Client, error) {
 // Err returns the error of the last reload, after which the previous credentials stay in use.
 func (c *SourceCredentials) Err() error { return c.state.Load().err }
 
+// Changes returns how often the credentials have changed.
+func (c *SourceCredentials) Changes() int { return c.state.Load().changes }
+
 func (c *SourceCredentials) watch(t *task.T) {
 	events := c.manager.env.Events
 	for t.Sleep(t.Now().Add(watchInterval)) {
@@ -62,8 +66,11 @@ func (c *SourceCredentials) watch(t *task.T) {
 				events.Emit(sourceReloadFailed{c.source.Name, err})
 			}
 		}
+		if next.changes = old.changes; next.tls != old.tls || !maps.Equal(next.settings, old.settings) {
+			next.changes++
+		}
 		c.state.Store(&next)
-		if next.tls != old.tls || !maps.Equal(next.settings, old.settings) {
+		if next.changes != old.changes {
 			events.Emit(sourceReloaded{c.source.Name})
 		}
 	}
