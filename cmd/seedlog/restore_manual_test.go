@@ -91,9 +91,12 @@ func TestARestoreKeepsTheBackupAndTheRetention(t *testing.T) {
 		n.must(numbered(0, 5), "produce", "cache")
 		n.must(numbered(10, 20), "produce", "orders")
 		n.awaitDryRun("complete", func(r restore.Report) bool { return len(r.Partitions) == 2 && r.Partitions[1].End == 20 })
-		if backsUp := startRehearsal(t, "--source-dir", n.store).health().Backup != nil; backsUp != n.dynamic {
-			t.Errorf("the rehearsal has a backup: %t", backsUp)
+		spare := startRehearsal(t, "--source-dir", n.store)
+		if spare.health().Backup != nil {
+			t.Error("the rehearsal has a backup")
 		}
+		spare.must("", "config", "alter", "--broker-defaults", "-c", backupEnabled)
+		spare.await("backed up when asked", backedUp)
 		d, _ := n.replace("--strict")
 		d.await("backed up", backedUp)
 		d.wantRecords("orders", 0, 20)
@@ -108,9 +111,13 @@ func TestARestoreKeepsTheBackupAndTheRetention(t *testing.T) {
 
 func TestFormerTopicsAreRecoverable(t *testing.T) {
 	withBackup(t, nil, func(t *testing.T, n backedUpNode) {
+		n.must("", "consume", "orders", "-g", "billing", "-o", "start", "-n", "4")
+		n.must("", "cluster", "backup")
 		n.must("", "topic", "delete", "orders")
 		n.must("", "topic", "create", "orders")
 		n.must(numbered(10, 15), "produce", "orders")
+		n.must("", "consume", "orders", "-g", "billing", "-o", "start", "-n", "2")
+		n.must("", "cluster", "backup")
 		n.awaitDryRun("replaced", func(r restore.Report) bool { return len(r.Partitions) == 1 && r.Partitions[0].End == 5 })
 		n.must("", "config", "alter", "--topic", "orders", "-c", "remote.storage.backup.records.enable=false")
 		listed := n.awaitDryRun("left out", func(r restore.Report) bool { return len(r.Recoverable) == 2 }).Recoverable
@@ -124,6 +131,9 @@ func TestFormerTopicsAreRecoverable(t *testing.T) {
 			spare := startRehearsal(t, "--source-dir", n.store, "--topic", fmt.Sprint("orders@", i+1))
 			spare.wantRecords("orders", offsets[0], offsets[1])
 			spare.wantOutput("config describe --topic orders", "retention.ms=-1")
+			if got, next := spare.must("", "consume", "orders", "-g", "billing", "-o", "start", "-n", "1"), []int{4, 12}[i]; got != numbered(next, next+1) {
+				t.Errorf("in %s, the group continues with %q", listed[i].Name, got)
+			}
 		}
 	})
 }
@@ -245,4 +255,28 @@ func TestARestoreReturnsGroupOffsetsAndAddsUsers(t *testing.T) {
 			t.Errorf("the group reads %q", got)
 		}
 	})
+}
+
+func TestADryRunWithAClusterIDFailsWhereTheRestoreWould(t *testing.T) {
+	t.Parallel()
+	store, own := t.TempDir(), filepath.Join(t.TempDir(), "store")
+	d := startDev(t, 1, "-1s", tieredSettings(store)...)
+	d.must("", "topic", "create", "orders", "-c", backupEnabled)
+	d.must(numbered(0, 10), "produce", "orders")
+	d.must("", "cluster", "backup")
+	d.must("", "topic", "delete", "orders") // this turns the backup off
+	backedUpNode{devCluster: d}.awaitDryRun("recoverable", func(r restore.Report) bool { return len(r.Recoverable) == 1 })
+	if _, errs := d.restoreNode(1, "--dry-run", "--cluster-id", "new", "--standalone"); !strings.Contains(errs, "restore into empty directories") {
+		t.Errorf("a dry run in the old directories: %q", errs)
+	}
+	spare := newSpare(t, own)
+	r, errs := spare.restoreNode(1, "--dry-run", "--cluster-id", "new", "--source-dir", store, "--topic", "orders@1")
+	if errs != "" || len(r.Partitions) != 1 || r.Partitions[0].End != 10 {
+		t.Errorf("%+v: %s", r, errs)
+	}
+	for _, dir := range []string{own, filepath.Join(spare.node(1), "data")} {
+		if _, err := os.Stat(dir); err == nil {
+			t.Errorf("the dry run has created %s", dir)
+		}
+	}
 }

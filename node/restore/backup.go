@@ -11,7 +11,6 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
 	"seedlog/node/config"
-	"seedlog/node/group"
 	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/catalog"
 	"seedlog/node/internal/remote/records"
@@ -31,12 +30,14 @@ type recordBackup struct {
 	resized map[int64]bool
 	// newerPacks counts the stored packs that were uploaded for a later catalog.
 	newerPacks int
+	// onlyOptedIn means that the topics enabled the backup, and the brokers may not have. retireDeleted sets it.
+	onlyOptedIn bool
 }
 
 // readBackup reads the catalog that the spec asks for. If fence is set, it also replaces that catalog, so that an
 // in-flight write of the old cluster fails.
 func readBackup(t *task.T, spec *Spec, s objstore.Store, fence bool) (b *recordBackup, err error) {
-	err = withRetries(t, func() (err error) {
+	err = repeatRaces(t, func() (err error) {
 		b = &recordBackup{Catalog: new(catalog.Catalog), missing: map[int64]bool{}}
 		if b.found, err = records.ReadCatalogs(t, s); err != nil {
 			return err
@@ -103,7 +104,7 @@ func (b *recordBackup) findMissing(t *task.T, s objstore.Store) error {
 		b.missing[pack.ID], b.resized[pack.ID] = !stored, stored && size != pack.Bytes
 	}
 	if err != nil {
-		return final{err}
+		return err
 	}
 	return b.confirm(t, s)
 }
@@ -112,7 +113,7 @@ func (b *recordBackup) findMissing(t *task.T, s objstore.Store) error {
 // may have stored later catalogs since.
 func (b *recordBackup) confirm(t *task.T, s objstore.Store) error {
 	for _, key := range b.found.Damaged {
-		if _, _, err := s.Get(t, key, 0, make([]byte, 1), records.Deadline(t, 0)); isRefusal(err) {
+		if _, _, err := s.Get(t, key, 0, make([]byte, 1), bucket.Deadline(t, 0)); bucket.IsRefusal(err) {
 			return err
 		}
 	}
@@ -155,19 +156,44 @@ func bucketRecords(list []catalog.Record) []bucket.Record {
 }
 
 // offsets returns the group offsets of the cut. Without a cut, it returns the result of readOffsets.
-func (b *recordBackup) offsets(t *task.T, spec *Spec, s objstore.Store, report *Report) (offsets, shares []group.CommittedOffset, err error) {
+func (b *recordBackup) offsets(t *task.T, spec *Spec, s objstore.Store, report *Report) (groupOffsets, error) {
 	if b.CutMs == 0 && spec.AtMs != 0 { // readOffsets would return offsets that are newer than the records
 		report.warnf("The backup of that time has no consistent cut, so no group offsets are restored.")
-		return nil, nil, nil
+		return groupOffsets{}, nil
 	}
 	if b.CutMs == 0 {
 		return readOffsets(t, s, report)
 	}
-	backups := make([]bucket.Backup, len(b.Groups))
-	for i, g := range b.Groups {
+	return cutOffsets(b.Catalog)
+}
+
+// cutOffsets returns the group offsets in a catalog.
+func cutOffsets(c *catalog.Catalog) (groupOffsets, error) {
+	backups := make([]bucket.Backup, len(c.Groups))
+	for i, g := range c.Groups {
 		backups[i] = bucket.Backup{Records: bucketRecords(g.Committed), Shares: bucketRecords(g.Shares)}
 	}
 	return splitOffsets(backups)
+}
+
+// retireDeleted marks the current entries whose topics the metadata lacks as deleted, as the next backup would have.
+// There is none if the last topic that enabled the backup was deleted.
+func (b *recordBackup) retireDeleted(c *cluster) {
+	b.onlyOptedIn = b.OnlyOptedIn(config.BackupRecords)
+	for i := range b.Topics {
+		if entry := &b.Topics[i]; entry.Current() && c.image.TopicByID(entry.ID) == nil {
+			entry.Version, entry.DeletedMs = b.NextVersion(entry.Name), max(c.stamp.WrittenMs, b.WrittenMs)
+		}
+	}
+}
+
+// recoverable returns the IDs of the topics that have an entry for deleted or lost records.
+func (b *recordBackup) recoverable() map[meta.UUID]bool {
+	ids := map[meta.UUID]bool{}
+	for _, entry := range b.Topics {
+		ids[entry.ID] = ids[entry.ID] || !entry.Current()
+	}
+	return ids
 }
 
 // chooseTopics gives each topic of c its entry of the catalog, and adds the deleted topics that the spec asks for.

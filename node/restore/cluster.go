@@ -43,6 +43,8 @@ type cluster struct {
 	report Report
 	// retention is the old cluster's default retention, or nil if it is unknown.
 	retention *bucket.Retention
+	// defaults holds the restore's changes of cluster-wide broker settings.
+	defaults []meta.Record
 }
 
 type topic struct {
@@ -83,15 +85,13 @@ type partition struct {
 	cut *catalog.Cut
 	// local describes the backed-up records that follow those of the manifest.
 	local catalog.Partition
+	// overlap is the size of the batches in local that the manifest has too.
+	overlap int64
 }
 
 func (p *partition) end() int64 { return max(p.manifest.End, p.local.End()) }
 
-// deletedAfterCut reports whether an offset was in the log at the cut, but tiered storage has removed it since.
-func (p *partition) deletedAfterCut(offset int64) bool {
-	entry := p.topic.backup
-	return p.cut != nil && entry != nil && int(p.index) < len(entry.Partitions) && entry.Partitions[p.index].Start <= offset && offset < p.manifest.Start
-}
+func (p *partition) start() int64 { return max(p.manifest.Start, p.local.Start) }
 
 func (t *topic) tiered() bool {
 	return strings.EqualFold(strings.TrimSpace(t.settings[enableSetting]), "true")
@@ -159,8 +159,8 @@ func (c *cluster) warnf(format string, args ...any) {
 // addManifests attaches each manifest, the list of a partition's uploaded segments, to its partition. A
 // manifest may be newer than the metadata backup, so addManifests also adds the topics, partitions and tiering
 // settings that the backup lacks.
-// The argument owner is the ID of the old cluster.
-func (c *cluster) addManifests(manifests []remotelog.Manifest, owner string) {
+// The argument owner is the ID of the old cluster, and recoverable has the deleted topics that a restore can select.
+func (c *cluster) addManifests(manifests []remotelog.Manifest, owner string, recoverable map[meta.UUID]bool) {
 	names := make(map[meta.UUID]string)
 	for _, m := range manifests {
 		names[m.Location.Topic] = cmp.Or(names[m.Location.Topic], m.TopicName)
@@ -174,7 +174,7 @@ func (c *cluster) addManifests(manifests []remotelog.Manifest, owner string) {
 	for _, m := range manifests {
 		at := m.Location
 		switch t := c.byID[at.Topic]; {
-		case t == nil && !unused[at.Topic]:
+		case t == nil && !unused[at.Topic] && !recoverable[at.Topic]:
 			unused[at.Topic] = true
 			c.warnf("%s holds objects of the deleted topic %q, or of one that a quorum recovery lost. They are not restored.",
 				remotelog.TopicPrefix(at.Topic), names[at.Topic])
@@ -311,7 +311,8 @@ func (c *cluster) place(spec *Spec) error {
 }
 
 // keepOffsets returns the committed offsets of restored partitions. It lowers an offset beyond the partition's
-// end to that end, because the group would otherwise skip the next records written there.
+// end to that end, because the group would otherwise skip the next records written there. It raises one below
+// the log start, from where auto.offset.reset=latest would skip all records.
 func (c *cluster) keepOffsets(offsets []group.CommittedOffset) (kept []group.CommittedOffset) {
 	for _, o := range offsets {
 		t := c.topics[o.Key.Topic]
@@ -322,9 +323,9 @@ func (c *cluster) keepOffsets(offsets []group.CommittedOffset) (kept []group.Com
 			continue // the offset may belong to an earlier topic with this name
 		}
 		p := t.partitions[o.Key.Partition]
-		if offset := o.Offset.Offset; p.deletedAfterCut(offset) {
-			c.warnf("Group %q skips offsets %d to %d of %s-%d, which were deleted after the last consistent cut. Its output for them may be lost.",
-				o.Key.Group, offset, p.manifest.Start-1, t.name, p.index)
+		if start := p.start(); 0 <= o.Offset.Offset && o.Offset.Offset < start {
+			c.report.Gone = append(c.report.Gone, Gone{o.Key.Group, Lost{t.name, p.index, o.Offset.Offset, start}})
+			o.Offset.Offset, o.Offset.LeaderEpoch = start, -1 // a consumer would take the old epoch's end for a truncation
 		}
 		if end := p.end(); o.Offset.Offset > end && !p.unreadable {
 			c.report.Rewound = append(c.report.Rewound, Rewound{o.Key.Group, t.name, o.Key.Partition, o.Offset.Offset, end})
@@ -356,6 +357,7 @@ func (c *cluster) records() (out []meta.Record) {
 		}
 		out = append(out, r)
 	}
+	out = append(out, c.defaults...)
 	for _, t := range c.sorted() {
 		out = append(out, meta.Record{Body: &meta.TopicRecord{Name: t.name, TopicID: t.id}})
 		for _, p := range t.partitions {

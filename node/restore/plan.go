@@ -15,7 +15,6 @@ import (
 	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/catalog"
 	"seedlog/node/internal/remote/remotelog"
-	"seedlog/node/internal/remote/salvage"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
 )
@@ -69,7 +68,10 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 	if err != nil {
 		return nil, err
 	}
-	offsets, shares, err := b.offsets(t, spec, source, &c.report)
+	offsets, err := b.offsets(t, spec, source, &c.report)
+	if err == nil {
+		err = b.addFormerOffsets(t, source, c, &offsets)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -86,6 +88,11 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 		}
 	}
 	contents := b.contents(c, spec)
+	if why != checking { // before verify, which marks a partly damaged extent as stale
+		if err := b.measure(t, c, logs); err != nil {
+			return nil, err
+		}
+	}
 	if why == restoring {
 		if err = recorded.record(t, store, c, (*partition).end); err == nil { // the new cluster uses the later offsets again
 			p.Prefixes, err = readPrefixes(t, store, c)
@@ -101,26 +108,40 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 	if err != nil {
 		return nil, err
 	}
-	c.report.addBackup(b, spec, logs, c.image)
+	c.report.addBackup(b, spec)
 	if !b.exists() && b.newerPacks == 0 && c.expectsCatalog(spec) {
 		c.report.lossf("The backup of records is enabled, but there is no readable %s. It was deleted, or the first backup has not finished.", catalog.LatestKey)
 	}
+	c.keepRecovered(spec)
 	c.keepRetention(c.retention, spec.Config)
 	c.suspendExpiry(spec.Config, t.UnixMilli())
-	if len(offsets)+len(shares) > 0 {
+	if spec.Source == nil {
+		c.keepBackupSettings(b, spec.Config)
+	} else {
+		c.stopMirroring()
+		c.stopBackup(b, spec.Config)
+	}
+	if len(offsets.committed)+len(offsets.shares) > 0 {
 		c.needOffsetsTopic(spec.Config)
 	}
-	if len(shares) > 0 {
+	if len(offsets.shares) > 0 {
 		c.needShareStateTopic(spec.Config.ShareCoordinator())
 	}
 	if err := c.place(spec); err != nil {
 		return nil, err
 	}
-	p.Offsets, p.Shares = backup.OffsetRecords(c.keepOffsets(offsets)), backup.OffsetRecords(c.keepOffsets(shares))
-	for _, r := range append(c.records(), c.keepBackupSettings(b, spec)...) {
+	committed, shares := c.keepOffsets(offsets.committed), c.keepOffsets(offsets.shares)
+	if why != checking {
+		if err := b.keepUnread(t, source, c, spec.Config, slices.Concat(committed, shares)); err != nil {
+			return nil, err
+		}
+	}
+	p.Offsets, p.Shares = backup.OffsetRecords(committed), backup.OffsetRecords(shares)
+	for _, r := range c.records() {
 		p.Metadata = append(p.Metadata, bucket.Record{Value: meta.AppendRecord(nil, r)})
 	}
 	p.Report = c.finishReport()
+	p.Report.From = spec.From
 	return p, nil
 }
 
@@ -137,17 +158,18 @@ func readCluster(t *task.T, spec *Spec, b *recordBackup, logs *remoteLogs) (*clu
 	if warning != "" {
 		c.report.lossf("%s", warning)
 	}
+	b.retireDeleted(c)
 	if err := b.chooseTopics(c, spec); err != nil {
 		return nil, err
 	}
 	manifests, err := logs.survey(t)
 	if err == nil {
-		err = logs.addPages(t, b.Catalog)
+		err = logs.addPages(t, b.recoverable())
 	}
 	if err != nil {
 		return nil, err
 	}
-	c.addManifests(slices.DeleteFunc(manifests, func(m remotelog.Manifest) bool { return !c.wanted(spec, &m) }), spec.From)
+	c.addManifests(slices.DeleteFunc(manifests, func(m remotelog.Manifest) bool { return !c.wanted(spec, &m) }), spec.From, b.recoverable())
 	b.assignCuts(c, spec)
 	if err := c.dropUnselected(spec); err != nil {
 		return nil, err
@@ -177,21 +199,21 @@ func (s *Spec) selection() string {
 		source, strings.Join(slices.Sorted(slices.Values(s.Topics)), ","), s.Deleted, s.AtMs != 0, s.PartialTransactions)
 }
 
-// readOffsets returns all backed-up committed offsets, and separately the start offsets of share groups.
-// It skips an object that is missing or damaged, and reports that loss.
-func readOffsets(t *task.T, s objstore.Store, report *Report) (offsets, shares []group.CommittedOffset, err error) {
+// readOffsets returns the offsets below bucket.OffsetsPrefix. It skips an object that is missing or damaged, and
+// reports that loss.
+func readOffsets(t *task.T, s objstore.Store, report *Report) (groupOffsets, error) {
 	keys, err := offsetsKeys(t, s)
 	if err != nil {
-		return nil, nil, err
+		return groupOffsets{}, err
 	}
 	backups, errs := make([]bucket.Backup, len(keys)), make([]error, len(keys))
 	if err := each(t, len(keys), func(t *task.T, i int) error {
-		if _, errs[i] = readObject(t, s, keys[i], &backups[i]); bucket.IsLost(errs[i]) {
+		if _, errs[i] = bucket.Read(t, s, keys[i], &backups[i]); bucket.IsLost(errs[i]) {
 			return nil
 		}
 		return errs[i]
 	}); err != nil {
-		return nil, nil, err
+		return groupOffsets{}, err
 	}
 	for i, err := range errs {
 		if err != nil {
@@ -202,13 +224,13 @@ func readOffsets(t *task.T, s objstore.Store, report *Report) (offsets, shares [
 	return splitOffsets(backups)
 }
 
-// splitOffsets returns the committed offsets in the backups, and separately the start offsets of share groups.
-func splitOffsets(backups []bucket.Backup) (offsets, shares []group.CommittedOffset, err error) {
-	offsets, err = mergeOffsets(backups, func(b bucket.Backup) []bucket.Record { return b.Records })
+// splitOffsets returns the offsets in the backups.
+func splitOffsets(backups []bucket.Backup) (all groupOffsets, err error) {
+	all.committed, err = mergeOffsets(backups, func(b bucket.Backup) []bucket.Record { return b.Records })
 	if err == nil {
-		shares, err = mergeOffsets(backups, func(b bucket.Backup) []bucket.Record { return b.Shares })
+		all.shares, err = mergeOffsets(backups, func(b bucket.Backup) []bucket.Record { return b.Shares })
 	}
-	return offsets, shares, err
+	return all, err
 }
 
 // mergeOffsets returns the offsets of all backups, sorted. If several offsets have the same group, topic and
@@ -276,8 +298,9 @@ func (p *plan) check(spec *Spec) (*meta.Image, error) {
 	if spec.AtMs != 0 && spec.AtMs < p.Report.BackupMs {
 		problems = append(problems, errors.New("this restore began with a later --at: use the same flags on every node"))
 	}
-	if !spec.Config.Authorizer.Enabled {
-		problems = append(problems, image.CheckNoACLs())
+	if err := image.CheckNoACLs(); err != nil && !spec.Config.Authorizer.Enabled {
+		problems = append(problems, fmt.Errorf("%w=org.apache.kafka.metadata.authorizer.StandardAuthorizer, and list the nodes and yourself in super.users "+
+			"(User:ANONYMOUS on a listener without authentication)", err))
 	}
 	if spec.Format.Voters != quorum.NoVoters && image.MetadataVersion() < meta.MetadataVersion39IV0 {
 		problems = append(problems, errors.New("the old cluster's metadata.version is too low for a dynamic quorum: set controller.quorum.voters"))
@@ -294,9 +317,6 @@ func (p *plan) check(spec *Spec) (*meta.Image, error) {
 	}
 	return image, errors.Join(problems...)
 }
-
-// groupOffsets holds the restored offsets of the groups in one partition of __consumer_offsets.
-type groupOffsets struct{ committed, shares []group.CommittedOffset }
 
 // offsetsByPartition divides the plan's offsets among the partitions of __consumer_offsets.
 func (p *plan) offsetsByPartition(image *meta.Image) ([]groupOffsets, error) {
@@ -339,10 +359,10 @@ func (p *plan) replaceBackups(t *task.T, store objstore.Store, image *meta.Image
 	}
 	slices.Sort(keys)
 	keys = slices.Compact(keys)
-	return each(t, len(keys), func(t *task.T, i int) error {
+	replace := func(t *task.T, i int) error {
 		var old bucket.Backup
-		version, err := readObject(t, store, keys[i], &old)
-		if errors.Is(err, salvage.ErrUnreadable) && keys[i] != bucket.MetadataKey {
+		version, err := bucket.Read(t, store, keys[i], &old)
+		if errors.Is(err, bucket.ErrUnreadable) && keys[i] != bucket.MetadataKey {
 			return nil // the plan has its offsets from the catalog, or readOffsets would have failed
 		}
 		if err != nil && !bucket.IsLost(err) || old.RestoreID == p.RestoreID {
@@ -351,5 +371,6 @@ func (p *plan) replaceBackups(t *task.T, store objstore.Store, image *meta.Image
 		next := contents[keys[i]]
 		next.Stamp = p.Stamp
 		return bucket.Write(t, store, keys[i], next, version)
-	})
+	}
+	return each(t, len(keys), func(t *task.T, i int) error { return repeatRaces(t, func() error { return replace(t, i) }) })
 }

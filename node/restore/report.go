@@ -12,8 +12,8 @@ import (
 	"seedlog/node/meta"
 )
 
-// namedGroups is the most groups that a warning names.
-const namedGroups = 20
+// namesMax is the most groups or topics that a warning names.
+const namesMax = 20
 
 // Report says what a restore brings back.
 type Report struct {
@@ -30,6 +30,8 @@ type Report struct {
 	Offsets    int         `json:"offsets"`
 	Rewound    []Rewound   `json:"rewoundOffsets"`
 	Warnings   []string    `json:"warnings"`
+	// Gone lists the offsets that a group has yet to read, and that the restore does not return. Warnings names the first.
+	Gone []Gone `json:"goneInput,omitempty"`
 	// Lost lists the offsets whose objects are missing or damaged. Warnings describes them too.
 	Lost []Lost `json:"lostOffsets,omitempty"`
 	// OtherLosses repeats the warnings about losses that Lost does not list, such as that of group offsets.
@@ -72,6 +74,12 @@ type Lost struct {
 	Partition int32  `json:"partition"`
 	Start     int64  `json:"startOffset"`
 	End       int64  `json:"endOffset"`
+}
+
+// Gone is a range of offsets that a group skips, because their records were deleted or lost.
+type Gone struct {
+	Group string `json:"group"`
+	Lost
 }
 
 // Partition is a restored partition with the offsets [Start, End). It is empty unless it is tiered or backed up.
@@ -135,7 +143,7 @@ func (p *partition) describe() Partition {
 	m := &p.manifest
 	d := Partition{
 		Topic: p.topic.name, Partition: p.index, Tiered: p.topic.tiered(),
-		Start: max(m.Start, p.local.Start), End: p.end(), NewestMs: -1,
+		Start: p.start(), End: p.end(), Bytes: -p.overlap, NewestMs: -1,
 	}
 	d.addSegments(m.From(d.Start))
 	return d
@@ -204,8 +212,8 @@ func (r *Report) addUndecided(l Lost) {
 	r.Undecided, r.Warnings = append(r.Undecided, l), append(r.Warnings, undecidedText(l))
 }
 
-// addBackup adds to r the times of the backup b, its recoverable topics, and warnings about its state.
-func (r *Report) addBackup(b *recordBackup, spec *Spec, logs *remoteLogs, image *meta.Image) {
+// addBackup adds to r the times of the backup b, and warnings about its state.
+func (r *Report) addBackup(b *recordBackup, spec *Spec) {
 	r.BackupMs, r.CutMs = b.WrittenMs, b.CutMs
 	for _, name := range b.found.Copies {
 		r.Times = append(r.Times, name.WrittenMs)
@@ -223,36 +231,15 @@ func (r *Report) addBackup(b *recordBackup, spec *Spec, logs *remoteLogs, image 
 			b.newerPacks, catalog.PackPrefix)
 	}
 	behind := 0
-	for _, entry := range b.Topics {
-		x := Recoverable{Name: entry.Selector(), DeletedMs: entry.DeletedMs, LostMs: entry.LostMs, LeftOut: entry.DeletedMs != 0 && image.TopicByID(entry.ID) != nil}
-		for i := range entry.Partitions {
-			p := &entry.Partitions[i]
-			if !entry.Current() {
-				x.Bytes += b.recoverableBytes(&entry, i, logs)
-			} else if p.End() > p.Cut.Offset {
-				behind++
-			}
-		}
-		if !entry.Current() {
-			r.Recoverable = append(r.Recoverable, x)
+	for entry, p := range b.Partitions {
+		if entry.Current() && p.End() > p.Cut.Offset {
+			behind++
 		}
 	}
 	if behind > 0 && b.CutMs != 0 && !spec.PartialTransactions {
 		r.warnf("%d partitions have records from the %d seconds after the last consistent cut. Transactions among them are aborted, unless you pass --partial-transactions.",
 			behind, max(b.WrittenMs-b.CutMs, 0)/1000)
 	}
-}
-
-// recoverableBytes returns the size of one partition of a deleted or lost topic, in both tiers.
-func (b *recordBackup) recoverableBytes(entry *catalog.Topic, index int, logs *remoteLogs) int64 {
-	p, d := &entry.Partitions[index], Partition{}
-	var m remotelog.Manifest
-	if p.TieredEnd > p.Start || entry.LostMs == 0 {
-		m = logs.manifests[remotelog.Location{Topic: entry.ID, Generation: p.TieredGeneration, Partition: int32(index)}]
-	}
-	d.addSegments(m.From(p.Start))
-	d.add(slices.DeleteFunc(b.extents(p, false), func(e catalog.Extent) bool { return e.End <= max(p.Start, m.End) }))
-	return d.Bytes
 }
 
 // plannedReport returns the report of a restore that finds no further damage.
@@ -274,6 +261,7 @@ func (r *Report) addLocalLogs(contents *catalog.Catalog) {
 	for i, d := range r.Partitions {
 		if logs := byName[d.Topic]; int(d.Partition) < len(logs) {
 			r.Partitions[i].add(logs[d.Partition].Extents)
+			r.Partitions[i].Bytes = max(r.Partitions[i].Bytes, 0) // the extent with the overlap may have been lost since the plan
 		}
 	}
 }
@@ -309,6 +297,7 @@ func (p *plan) finalReport(spec *Spec, contents *catalog.Catalog, found nodeLoss
 		cause = "Not all topics are restored with their records."
 	}
 	offsets, _ := parseOffsets(slices.Concat(p.Offsets, p.Shares)) // this cannot fail, because newPlan has already parsed these offsets
+	r.addGone(offsets)
 	if names := groupNames(offsets); cause != "" && names != "" {
 		r.warnf("%s Transactions may be incomplete, and these groups may skip input whose output is lost: %s.", cause, names)
 	} else if r.CutMs != 0 && len(r.Lost) > 0 {
@@ -325,17 +314,25 @@ func (p *plan) optsOut() bool {
 	})
 }
 
-// groupNames returns, for a warning, the quoted names of the groups that have an offset above 0 in some
-// partition. It names at most namedGroups of them.
+// groupNames names, for a warning, the groups that have an offset above 0 in some partition.
 func groupNames(offsets []group.CommittedOffset) string {
 	var names []string
 	for _, o := range offsets {
 		if o.Offset.Offset > 0 {
-			names = append(names, strconv.Quote(o.Key.Group))
+			names = append(names, o.Key.Group)
 		}
 	}
-	if names = slices.Compact(names); len(names) > namedGroups {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:namedGroups], ", "), len(names)-namedGroups)
+	return someNames(slices.Compact(names))
+}
+
+// someNames quotes the first namesMax names, and counts the others.
+func someNames(names []string) string {
+	var quoted []string
+	for _, name := range names[:min(len(names), namesMax)] {
+		quoted = append(quoted, strconv.Quote(name))
 	}
-	return strings.Join(names, ", ")
+	if len(names) > namesMax {
+		return fmt.Sprintf("%s and %d more", strings.Join(quoted, ", "), len(names)-namesMax)
+	}
+	return strings.Join(quoted, ", ")
 }

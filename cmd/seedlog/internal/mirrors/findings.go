@@ -34,6 +34,7 @@ func (f *promoteFlags) check(ctx context.Context, c *cobra.Command, session *cli
 	lines := slices.Concat(
 		findingLines(topics, "Blocks", func(t mirror.Topic) []string { return t.Blockers }),
 		findingLines(topics, "Left behind by", func(t mirror.Topic) []string { return t.Omissions }),
+		findingLines(topics, "Notice for", func(t mirror.Topic) []string { return t.Notes }),
 		findingLines(topics, "Until the clients stop, delays", func(t mirror.Topic) []string {
 			if t.Waiting == "" || slices.Contains(t.Blockers, t.Waiting) || t.Error != nil {
 				return nil
@@ -48,6 +49,24 @@ func (f *promoteFlags) check(ctx context.Context, c *cobra.Command, session *cli
 		err = fmt.Errorf("the promotion of %s is blocked", cli.SomeNames(blocked))
 	}
 	return errors.Join(err, f.Print(c, result{orEmpty(topics)}, "%s\n", strings.Join(lines, "\n")))
+}
+
+// checkForced prints what a forced promotion of the topics would do to their groups.
+func (f *promoteFlags) checkForced(ctx context.Context, c *cobra.Command, session *cli.Session, topics []mirror.Topic) error {
+	r, err := send(ctx, session, mirror.Request{Action: mirror.Check, Topics: namesOf(topics), Force: true})
+	if err != nil {
+		return err
+	}
+	for _, line := range slices.Concat(
+		findingLines(r.Topics, "Warning: left behind by", func(t mirror.Topic) []string { return t.Omissions }),
+		findingLines(r.Topics, "Notice for", func(t mirror.Topic) []string { return t.Notes }),
+		findingLines(r.Topics, "Warning: delays", func(t mirror.Topic) []string {
+			return slices.DeleteFunc([]string{t.Waiting}, func(why string) bool { return why == "" })
+		}),
+	) {
+		c.PrintErrln(line)
+	}
+	return f.Print(c, result{r.Topics}, "Nothing was promoted.\n")
 }
 
 func listGroups(groups []string) string {

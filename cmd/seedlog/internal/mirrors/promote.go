@@ -40,7 +40,8 @@ warns of the records, settings and groups that stay behind.
 with 1 if something blocks it.
 
 --force needs no source. It gives the age of each copy, gives up the records that were not copied, and aborts
-and lists open transactions.`,
+and lists open transactions. It names the groups whose unread records are gone. If cleanup would soon remove a
+group's unread records, it lifts that limit of the topic and says so.`,
 		Example: `  seedlog mirror promote --source old --dry-run
   seedlog mirror promote orders payments
   seedlog mirror promote --source primary --force`,
@@ -84,13 +85,13 @@ func (f *promoteFlags) run(ctx context.Context, c *cobra.Command, cl *kgo.Client
 	case len(before.Topics) == 0:
 		return errNoMatch
 	}
+	session.Timeout = workMax + cli.RequestTimeout
 	if f.warn(c, before); !f.force {
-		session.Timeout = workMax + cli.RequestTimeout
 		f.warnUnmirrored(ctx, c, session, before)
 	}
 	switch {
 	case f.dryRun && f.force:
-		return f.Print(c, result{before.Topics}, "Nothing was promoted.\n")
+		return f.checkForced(ctx, c, session, before.Topics)
 	case f.dryRun:
 		return f.check(ctx, c, session, namesOf(before.Topics))
 	}
@@ -189,7 +190,7 @@ type promotion struct {
 	session        *cli.Session
 	force          bool
 	waiting, ended []mirror.Topic
-	warned         map[[2]string]bool // the topics and omissions that have been printed
+	warned         map[[2]string]bool // the topics and findings that have been printed
 }
 
 func (p *promotion) await(ctx context.Context, progress *progress) error {
@@ -198,7 +199,11 @@ func (p *promotion) await(ctx context.Context, progress *progress) error {
 		if err := p.session.Retry(ctx, func() error { return p.poll(ctx) }); err != nil {
 			return p.unfinished(ctx, err)
 		}
-		for _, line := range findingLines(slices.Concat(p.ended, p.waiting), "Warning: left behind by", p.newOmissions) {
+		topics := slices.Concat(p.ended, p.waiting)
+		for _, line := range slices.Concat(
+			findingLines(topics, "Warning: left behind by", func(t mirror.Topic) []string { return p.unprinted(t.Name, t.Omissions) }),
+			findingLines(topics, "Notice for", func(t mirror.Topic) []string { return p.unprinted(t.Name, t.Notes) }),
+		) {
 			progress.clear()
 			fmt.Fprintln(progress.out, line)
 		}
@@ -211,9 +216,9 @@ func (p *promotion) await(ctx context.Context, progress *progress) error {
 	}
 }
 
-func (p *promotion) newOmissions(t mirror.Topic) (texts []string) {
-	for _, text := range t.Omissions {
-		if key := [2]string{t.Name, text}; !p.warned[key] {
+func (p *promotion) unprinted(topic string, findings []string) (texts []string) {
+	for _, text := range findings {
+		if key := [2]string{topic, text}; !p.warned[key] {
 			p.warned[key], texts = true, append(texts, text)
 		}
 	}
