@@ -14,7 +14,7 @@ import (
 
 // load runs the workloads, each as an endless series of turns.
 type load struct {
-	cluster *cluster
+	site    *site
 	admin   *kadm.Client
 	began   time.Time
 	cancel  context.CancelFunc
@@ -40,12 +40,12 @@ type workload struct {
 // errWrong marks a result that no correct broker gives. Other errors may be timeouts on a busy machine.
 var errWrong = errors.New("wrong result")
 
-func startLoad(ctx context.Context, c *cluster) (*load, error) {
+func startLoad(ctx context.Context, c *site) (*load, error) {
 	if err := c.checkHealth(ctx); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	l := &load{cluster: c, began: time.Now(), cancel: cancel}
+	l := &load{site: c, began: time.Now(), cancel: cancel}
 	l.admin = kadm.NewClient(l.client(ctx))
 	if err := l.createTopics(ctx); err != nil {
 		l.stop()
@@ -74,11 +74,7 @@ func (l *load) client(ctx context.Context, opts ...kgo.Opt) *kgo.Client {
 }
 
 func (l *load) options(ctx context.Context, opts ...kgo.Opt) []kgo.Opt {
-	var seeds []string
-	for _, n := range l.cluster.nodes {
-		seeds = append(seeds, n.address)
-	}
-	return append(opts, kgo.WithContext(ctx), kgo.SeedBrokers(seeds...), kgo.DialTLSConfig(l.cluster.tls), kgo.MetadataMinAge(250*time.Millisecond),
+	return append(opts, kgo.WithContext(ctx), kgo.SeedBrokers(l.site.nodes.Addresses()...), kgo.DialTLSConfig(l.site.tls), kgo.MetadataMinAge(250*time.Millisecond),
 		kgo.ClientID(fmt.Sprint("client-", time.Since(l.began).Microseconds())), kgo.ProducerBatchCompression(kgo.NoCompression()))
 }
 

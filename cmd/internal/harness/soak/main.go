@@ -13,6 +13,8 @@ import (
 	"os/signal"
 	"syscall"
 	"time"
+
+	"seedlog/cmd/internal/harness/cluster"
 )
 
 // shortestRun leaves the nodes time to reach their steady state in its first third.
@@ -44,8 +46,8 @@ func main() {
 }
 
 func run(ctx context.Context, binary, dir string, settings []string, duration time.Duration) (err error) {
-	c, err := startCluster(binary, dir, settings)
-	defer func() { err = errors.Join(err, c.stop()) }()
+	c, err := startSite(binary, dir, settings)
+	defer func() { err = errors.Join(err, c.nodes.Each((*cluster.Node).Stop)) }()
 	if err != nil {
 		return err
 	}

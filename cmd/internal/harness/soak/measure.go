@@ -4,18 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"log"
-	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
+
+	"seedlog/cmd/internal/harness/cluster"
 )
 
 const (
@@ -25,7 +23,7 @@ const (
 )
 
 // observe takes samples until the duration has passed. It keeps a heap profile of each node from each third of the run.
-func observe(ctx context.Context, c *cluster, l *load, duration time.Duration) (samples [][]reading, err error) {
+func observe(ctx context.Context, c *site, l *load, duration time.Duration) (samples [][]reading, err error) {
 	for began := time.Now(); time.Since(began)+sampleInterval <= duration; {
 		third := 1 + int(3*time.Since(began)/duration)
 		if sleep(ctx, sampleInterval); ctx.Err() != nil {
@@ -33,9 +31,9 @@ func observe(ctx context.Context, c *cluster, l *load, duration time.Duration) (
 		}
 		sample := []reading{{"produce p99 ms", l.takeP99().Seconds() * 1000, latency}, {"store MiB", diskBytes(c.store()) / mib, disk}}
 		for _, n := range c.nodes {
-			readings, err := n.measure(ctx, filepath.Join(c.dir, fmt.Sprintf("%s.heap%d", n.name, third)))
+			readings, err := measure(ctx, n, filepath.Join(c.dir, fmt.Sprintf("%s.heap%d", n.Name, third)))
 			if err != nil {
-				return nil, fmt.Errorf("%s: %w", n.name, err)
+				return nil, fmt.Errorf("%s: %w", n.Name, err)
 			}
 			sample = append(sample, readings...)
 		}
@@ -62,45 +60,18 @@ func (l *load) takeP99() time.Duration {
 	return latencies[len(latencies)*99/100]
 }
 
-func (n *node) measure(ctx context.Context, profilePath string) ([]reading, error) {
+func measure(ctx context.Context, n *cluster.Node, profilePath string) ([]reading, error) {
 	// Both profiles make the node collect its garbage. The second collection also empties its pools of buffers.
-	metrics, err1 := n.get(ctx, "/metrics")
-	profile, err2 := n.get(ctx, "/debug/pprof/heap?gc=1")
-	summary, err3 := n.get(ctx, "/debug/pprof/heap?gc=1&debug=1")
-	inUse, err4 := find(summary, `# HeapAlloc =`)
-	goroutines, err5 := find(metrics, "go_goroutines")
-	descriptors, err6 := find(metrics, "process_open_fds")
+	metrics, err1 := n.Get(ctx, "/metrics")
+	profile, err2 := n.Get(ctx, "/debug/pprof/heap?gc=1")
+	summary, err3 := n.Get(ctx, "/debug/pprof/heap?gc=1&debug=1")
+	inUse, err4 := cluster.Find(summary, `# HeapAlloc =`)
+	goroutines, err5 := cluster.Find(metrics, "go_goroutines")
+	descriptors, err6 := cluster.Find(metrics, "process_open_fds")
 	return []reading{
-		{n.name + " heap MiB", inUse / mib, heap}, {n.name + " goroutines", goroutines, count}, {n.name + " descriptors", descriptors, count},
-		{n.name + " disk MiB", diskBytes(n.data) / mib, disk},
+		{n.Name + " heap MiB", inUse / mib, heap}, {n.Name + " goroutines", goroutines, count}, {n.Name + " descriptors", descriptors, count},
+		{n.Name + " disk MiB", diskBytes(n.Data) / mib, disk},
 	}, errors.Join(err1, err2, err3, err4, err5, err6, os.WriteFile(profilePath, profile, 0o600))
-}
-
-func (n *node) get(ctx context.Context, path string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.http+path, nil)
-	if err != nil {
-		return nil, err
-	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return nil, err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s: %s", path, resp.Status)
-	}
-	return io.ReadAll(resp.Body)
-}
-
-// find returns the number on the line that begins with name.
-func find(page []byte, name string) (float64, error) {
-	match := regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(name) + ` (\S+)$`).FindSubmatch(page)
-	if match == nil {
-		return 0, fmt.Errorf("the node does not report %s", name)
-	}
-	return strconv.ParseFloat(string(match[1]), 64)
 }
 
 // diskBytes returns the space that a tree takes. It leaves out files that disappear meanwhile, and the node's ballast,
@@ -116,12 +87,12 @@ func diskBytes(root string) (bytes float64) {
 }
 
 // checkBackgroundWork fails unless the load has made the cluster do each kind of background work.
-func checkBackgroundWork(ctx context.Context, c *cluster) (err error) {
+func checkBackgroundWork(ctx context.Context, c *site) (err error) {
 	for _, name := range []string{"remote_upload_bytes", "remote_fetch_bytes", "remote_deleted_objects", "cleaner_written_bytes", "retention_deleted_bytes"} {
 		var total float64
 		for _, n := range c.nodes {
-			metrics, getErr := n.get(ctx, "/metrics")
-			value, findErr := find(metrics, "seedlog_"+name+"_total")
+			metrics, getErr := n.Get(ctx, "/metrics")
+			value, findErr := cluster.Find(metrics, "seedlog_"+name+"_total")
 			total, err = total+value, errors.Join(err, getErr, findErr)
 		}
 		if total == 0 {

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/cmd/internal/harness/cluster"
 )
 
 const (
@@ -55,7 +57,7 @@ func (l *load) create(ctx context.Context, topic, settings string) error {
 		name, value, _ := strings.Cut(s, "=")
 		config[name] = &value
 	}
-	_, err := l.admin.CreateTopic(ctx, partitions, nodeCount, config, topic)
+	_, err := l.admin.CreateTopic(ctx, partitions, cluster.Size, config, topic)
 	return err
 }
 

@@ -1,0 +1,213 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// groups has the options of each consumer group: one for each protocol.
+var groups = map[string][]kgo.Opt{"classic-group": nil, "consumer-group": {kgo.ServerSideBalancer()}}
+
+// load is the clients that run during all steps. They use the hot and the quiet topic.
+type load struct {
+	*site
+	book             *book
+	start            kadm.Offsets // of the first records
+	fail             context.CancelCauseFunc
+	writing          context.Context // once it ends, the writers finish their turn
+	stopWriting      context.CancelFunc
+	writers, readers sync.WaitGroup
+}
+
+// startLoad passes a client's fatal error to fail, which must end ctx.
+func startLoad(ctx context.Context, s *site, fail context.CancelCauseFunc) (*load, error) {
+	l := &load{site: s, book: newBook("classic-group", "consumer-group"), fail: fail}
+	err := await(ctx, "the groups' first offsets", time.Second, func() error {
+		ends, err := s.admin.ListEndOffsets(ctx, hotTopic, quietTopic)
+		l.start, err = ends.Offsets(), cmp.Or(err, ends.Error())
+		for group := range groups {
+			err = cmp.Or(err, s.admin.CommitAllOffsets(ctx, group, l.start))
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	l.writing, l.stopWriting = context.WithCancel(ctx)
+	for group := range groups {
+		l.readers.Go(func() { l.consume(ctx, group) })
+	}
+	l.writers.Go(func() { l.produce(ctx, "steady") })
+	l.writers.Go(func() {
+		for i := 0; sleep(l.writing, time.Second); i++ {
+			l.report("a short-lived producer", l.produceOnce(ctx, fmt.Sprint("brief-", i), layout(0)[i%width], false))
+		}
+	})
+	for _, id := range []string{"job-a", "job-b"} {
+		l.writers.Go(func() { l.transact(ctx, id) })
+	}
+	return l, nil
+}
+
+func (l *load) report(client string, fatal error) {
+	if fatal != nil {
+		l.fail(fmt.Errorf("fatal error of %s: %w", client, fatal))
+	}
+}
+
+// produce writes to every partition ten times a second, without waiting for the results.
+func (l *load) produce(ctx context.Context, writer string) {
+	cl := l.client(ctx, kgo.StopProducerOnDataLossDetected())
+	defer cl.Close()
+	for sleep(l.writing, 100*time.Millisecond) {
+		for _, p := range layout(0) {
+			s, began := l.book.next(writer, p), time.Now()
+			cl.Produce(ctx, s.record(), func(_ *kgo.Record, err error) {
+				if l.report("the idempotent producer", err); err == nil {
+					l.book.settle(acknowledged, s)
+					l.book.waited("produce", began)
+				}
+			})
+		}
+	}
+	l.report("the idempotent producer", cl.Flush(ctx))
+}
+
+// produceOnce writes one record with a new producer, optionally after one that is too large.
+func (l *load) produceOnce(ctx context.Context, writer string, p partition, afterRejection bool) error {
+	defer l.book.waited("new producer", time.Now())
+	cl := l.client(ctx, kgo.StopProducerOnDataLossDetected())
+	defer cl.Close()
+	if afterRejection {
+		large := l.book.next(writer, p).record()
+		large.Value = append(large.Value, make([]byte, recordBytesMax)...)
+		l.book.settle(withdrawn, sight(large).stamp)
+		if err := cl.ProduceSync(ctx, large).FirstErr(); !errors.Is(err, kerr.MessageTooLarge) {
+			return fmt.Errorf("a record that is too large got: %v", err)
+		}
+	}
+	s := l.book.next(writer, p)
+	err := cl.ProduceSync(ctx, s.record()).FirstErr()
+	if err == nil {
+		l.book.settle(acknowledged, s)
+	}
+	return err
+}
+
+// transact writes to every partition in each transaction, and aborts every fourth.
+func (l *load) transact(ctx context.Context, id string) {
+	cl := l.client(ctx, kgo.TransactionalID(id), kgo.TransactionTimeout(patience))
+	defer cl.Close()
+	for i := 0; sleep(l.writing, 250*time.Millisecond); i++ {
+		l.report("the transactional producer "+id, l.transaction(ctx, cl, id, i%4 != 3))
+	}
+}
+
+func (l *load) transaction(ctx context.Context, cl *kgo.Client, id string, commit bool) error {
+	defer l.book.waited("transaction", time.Now())
+	if err := cl.BeginTransaction(); err != nil {
+		return err
+	}
+	var stamps []stamp
+	var records []*kgo.Record
+	for _, p := range layout(0) {
+		s := l.book.next(id, p)
+		stamps, records = append(stamps, s), append(records, s.record())
+	}
+	err := cl.ProduceSync(ctx, records...).FirstErr()
+	if err == nil && commit {
+		if err = cl.EndTransaction(ctx, kgo.TryCommit); err == nil {
+			l.book.settle(acknowledged, stamps...)
+			return nil
+		}
+	}
+	if err != nil && !errors.Is(err, kerr.TransactionAbortable) {
+		return err
+	}
+	l.book.settle(withdrawn, stamps...)
+	return cl.EndTransaction(ctx, kgo.TryAbort)
+}
+
+// consume is the only member of a group. It commits its offsets beside its polls.
+func (l *load) consume(ctx context.Context, group string) {
+	cl := l.client(ctx, slices.Concat(groups[group], []kgo.Opt{kgo.ConsumerGroup(group), kgo.ConsumeTopics(hotTopic, quietTopic), kgo.DisableAutoCommit(),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(500 * time.Millisecond), kgo.ConsumeResetOffset(kgo.NoResetOffset())})...)
+	defer cl.Close()
+	l.readers.Go(func() {
+		for sleep(ctx, 250*time.Millisecond) {
+			began := time.Now()
+			l.report(group, fatalForConsumer(cl.CommitUncommittedOffsets(ctx)))
+			l.book.waited("offset commit", began)
+		}
+	})
+	for ctx.Err() == nil {
+		fetches := cl.PollFetches(ctx)
+		fetches.EachError(func(_ string, _ int32, err error) { l.report(group, fatalForConsumer(err)) })
+		for r := range fetches.RecordsAll() {
+			l.book.saw(group, sight(r))
+		}
+	}
+}
+
+// fatalForConsumer returns nil for a broken connection, a retriable error and one that makes a member join again.
+func fatalForConsumer(err error) error {
+	_, lost := errors.AsType[*kgo.ErrDataLoss](err)
+	code, fromBroker := errors.AsType[*kerr.Error](err)
+	rejoins := []*kerr.Error{kerr.RebalanceInProgress, kerr.UnknownMemberID, kerr.IllegalGeneration, kerr.StaleMemberEpoch, kerr.FencedMemberEpoch}
+	if lost || fromBroker && (code == kerr.CorruptMessage || !code.Retriable && !slices.Contains(rejoins, code)) {
+		return err
+	}
+	return nil
+}
+
+// finish stops the writers, reads all records again, and judges the ledger.
+func (l *load) finish(ctx context.Context) error {
+	l.stopWriting()
+	l.writers.Wait()
+	drained := l.book.drain(ctx)
+	again, err := l.readAgain(ctx)
+	if err != nil {
+		return errors.Join(drained, fmt.Errorf("reading all records again: %w", err))
+	}
+	log.Printf("%d records were sent, and %d are visible", l.book.count, len(again))
+	return errors.Join(drained, l.book.check(again))
+}
+
+func (l *load) readAgain(ctx context.Context) (read []sighting, err error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	ends, err := l.admin.ListEndOffsets(ctx, hotTopic, quietTopic)
+	if err = cmp.Or(err, ends.Error()); err != nil {
+		return nil, err
+	}
+	behind := map[partition]int64{}
+	ends.Each(func(end kadm.ListedOffset) { behind[partition{end.Topic, end.Partition}] = end.Offset })
+	cl := l.client(ctx, kgo.ConsumePartitions(l.start.KOffsets()), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
+	defer cl.Close()
+	for len(behind) > 0 {
+		fetches := cl.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			return nil, err
+		}
+		for r := range fetches.RecordsAll() {
+			s := sight(r)
+			if !r.Attrs.IsControl() {
+				read = append(read, s)
+			}
+			if r.Offset+1 >= behind[s.partition] {
+				delete(behind, s.partition)
+			}
+		}
+	}
+	return read, nil
+}

@@ -1,0 +1,68 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// sendRejected makes several producers at once send a record that is too large to each hot partition.
+func (l *load) sendRejected(ctx context.Context) (err error) {
+	const producers = 6 * width
+	results := make(chan error)
+	for i := range producers {
+		go func() {
+			writer, p := fmt.Sprint("rejected-", i), layout(0)[i%width]
+			results <- errors.Join(l.produceBehindRejection(ctx, writer, p), l.produceOnce(ctx, writer, p, true))
+		}()
+	}
+	var errs []error
+	for range producers {
+		if err := <-results; err != nil {
+			errs = append(errs, err)
+		}
+	}
+	return firstOf(errs)
+}
+
+// produceBehindRejection sends what librdkafka does if a batch is in flight behind a rejected one. That batch leaves a gap
+// in the sequence, so it is refused too, and sent again in a new epoch. With a real client, that would depend on timing.
+func (l *load) produceBehindRejection(ctx context.Context, writer string, p partition) error {
+	defer l.book.waited("behind a rejection", time.Now())
+	id, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(ctx, l.raw)
+	if err != nil {
+		return err
+	} else if id.ErrorCode != 0 {
+		return kerr.ErrorForCode(id.ErrorCode)
+	}
+	for _, b := range []struct {
+		epoch    int16
+		sequence int32
+		padding  int
+		want     error
+	}{{0, 0, 0, nil}, {0, 1, recordBytesMax, kerr.MessageTooLarge}, {0, 2, 0, kerr.OutOfOrderSequenceNumber}, {1, 0, 0, nil}} {
+		s := l.book.next(writer, p)
+		encoded := batch(id.ProducerID, b.epoch, b.sequence, time.Now(), append(s.record().Value, make([]byte, b.padding)...))
+		var got error
+		err := await(ctx, "a final answer", retryPause, func() error {
+			if got = l.send(ctx, []partition{p}, encoded); kerr.IsRetriable(got) {
+				return got
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		} else if !errors.Is(got, b.want) {
+			return fmt.Errorf("sequence %d of epoch %d got %v instead of %v", b.sequence, b.epoch, got, b.want)
+		} else if got == nil {
+			l.book.settle(acknowledged, s)
+		} else {
+			l.book.settle(withdrawn, s)
+		}
+	}
+	return nil
+}

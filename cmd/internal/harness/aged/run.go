@@ -1,0 +1,183 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"seedlog/cmd/internal/harness/cluster"
+)
+
+// run is one column: all steps on a copy of a state.
+type run struct {
+	name, dir string
+	writer    cluster.Program // wrote the state, and runs until the upgrade
+	binary    string          // runs from the upgrade on
+	sizes     sizes
+	limit     *memoryLimit
+
+	*site
+	load         *load
+	meter        meter
+	step         string
+	measurements []measurement
+	faults       []error // those after which the steps continue
+}
+
+func (r *run) run(ctx context.Context, state string) (err error) {
+	s, ctx, kill, err := newSite(ctx, r.dir)
+	if err != nil {
+		return err
+	}
+	r.site = s
+	defer func() {
+		if err = errors.Join(firstOf(r.faults), err, kill()); err == nil {
+			err = r.nodes.Each(func(n *cluster.Node) error { return errors.Join(os.RemoveAll(n.Data), os.RemoveAll(n.Data+lost)) })
+		}
+	}()
+	if err := r.startCopy(ctx, state); err != nil {
+		return err
+	}
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	if r.load, err = startLoad(ctx, s, fail); err != nil {
+		return err
+	}
+	defer func() {
+		fail(nil)
+		r.load.writers.Wait()
+		r.load.readers.Wait()
+	}()
+	go func() {
+		for sleep(ctx, 200*time.Millisecond) {
+			r.meter.sample()
+		}
+	}()
+	for range 2 { // the clients connect and join their groups
+		sleep(ctx, time.Second)
+		if err := r.load.book.drain(ctx); err != nil {
+			return err
+		}
+	}
+	for _, step := range steps {
+		if err := r.measure(ctx, step.name, step.do); err != nil {
+			return fmt.Errorf("%s: %w", step.name, err)
+		}
+	}
+	return errors.Join(r.load.finish(ctx), r.checkState(ctx, r.sizes), context.Cause(ctx))
+}
+
+// startCopy starts the writer on a copy of the state.
+func (r *run) startCopy(ctx context.Context, state string) error {
+	log.Printf("%s: copying the state", r.name)
+	err := r.nodes.Each(func(n *cluster.Node) error {
+		// The copy keeps the modification times, by which a replay expires producers.
+		if output, err := exec.CommandContext(ctx, "cp", "-a", filepath.Join(state, filepath.Base(n.Data)), n.Data).CombinedOutput(); err != nil {
+			return fmt.Errorf("copying the state: %w\n%s", err, output)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	syscall.Sync()
+	log.Printf("%s: starting", r.name)
+	if err := r.nodes.Each(func(n *cluster.Node) error { return n.Start(r.writer) }); err != nil {
+		return err
+	}
+	err = await(ctx, "a healthy cluster", time.Second, func() error {
+		if findings := r.health(ctx); len(findings) > 0 {
+			return errors.New(findings[0].String())
+		}
+		return nil
+	})
+	return cmp.Or(err, r.balance(ctx))
+}
+
+func (r *run) measure(ctx context.Context, name string, do func(*run, context.Context) error) error {
+	r.step = name
+	r.load.book.takeWaits()
+	began := time.Now()
+	err := do(r, ctx)
+	m, waits := measurement{memory: r.meter.take()}, r.load.book.takeWaits()
+	var kinds []string
+	for _, kind := range slices.Sorted(maps.Keys(waits)) {
+		w := waits[kind]
+		m.wait, kinds = max(m.wait, w.length), append(kinds, fmt.Sprintf("%s %.2f s from %s", kind, w.length.Seconds(), w.since.Format(time.TimeOnly)))
+	}
+	log.Printf("%s: %s took %.0f s and %d MiB; longest waits: %s", r.name, name, time.Since(began).Seconds(), m.memory>>20, strings.Join(kinds, ", "))
+	if r.measurements = append(r.measurements, m); m.memory > r.sizes.memory {
+		r.fault(fmt.Errorf("a node used %d MiB, which is above its limit", m.memory>>20))
+	}
+	return cmp.Or(context.Cause(ctx), err)
+}
+
+func (r *run) fault(err error) {
+	log.Printf("%s: %s: %v", r.name, r.step, err)
+	r.faults = append(r.faults, fmt.Errorf("%s: %w", r.step, err))
+}
+
+// disturb judges the cluster's health while act runs, and until it has no findings. Act returns when the cluster has healed.
+// The clients then catch up, so that their waits count for this step.
+func (r *run) disturb(ctx context.Context, c cause, act func() error) error {
+	var err error
+	var healedAt time.Time
+	healed := make(chan struct{})
+	go func() {
+		defer close(healed)
+		err, healedAt = act(), time.Now()
+	}()
+	defer func() { <-healed }()
+	reported := map[string]bool{}
+	for {
+		var healedFor time.Duration
+		select {
+		case <-healed:
+			if healedFor = max(time.Since(healedAt), 1); err != nil {
+				return err
+			}
+		case <-time.After(2 * time.Second):
+		}
+		findings := r.health(ctx)
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		for _, f := range findings {
+			if err := checkFinding(f, c, healedFor); err != nil && !reported[f.kind] {
+				reported[f.kind] = true
+				r.fault(err)
+			}
+		}
+		if healedFor > 0 && len(findings) == 0 {
+			return r.load.book.drain(ctx)
+		} else if healedFor > patience {
+			return errors.New("the cluster stays unhealthy")
+		} else if healedFor > 0 {
+			sleep(ctx, time.Second)
+		}
+	}
+}
+
+func (r *run) health(ctx context.Context) []finding {
+	var message bytes.Buffer
+	cmd := exec.CommandContext(ctx, r.binary, "cluster", "health", "--format", "json", "-b", strings.Join(r.nodes.Addresses(), ","))
+	cmd.Stderr = &message
+	report, _ := cmd.Output() // the exit code is also 1 for a report with findings
+	findings, err := parseFindings(report)
+	if err != nil {
+		return []finding{{noReport, []byte(strconv.Quote(message.String()))}}
+	}
+	return findings
+}

@@ -1,0 +1,204 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"seedlog/cmd/internal/harness/cluster"
+)
+
+const (
+	// recordBytesMax is the max.message.bytes of all topics.
+	recordBytesMax = 10_000
+	// firstProducerID is above those that the cluster assigns.
+	firstProducerID = 1 << 32
+	oldID, oldGroup = "old-job-", "old-group-"
+)
+
+// whileWriting keeps an overloaded cluster from failing over, lets it delete segments soon, and lets all nodes stop at once.
+var whileWriting = []string{
+	"broker.session.timeout.ms=120000", "controller.quorum.fetch.timeout.ms=60000", "replica.lag.time.max.ms=120000", "partial.failure.timeout.ms=0",
+	"log.retention.check.interval.ms=5000", "log.initial.task.delay.ms=0", "log.segment.delete.delay.ms=0", "controlled.shutdown.enable=false",
+}
+
+// writeState leaves the directories of a stopped cluster in dir, unless an earlier call has. All state is written through the protocol.
+func writeState(ctx context.Context, dir string, writer cluster.Program, z sizes) (err error) {
+	complete := filepath.Join(dir, "complete")
+	if _, err := os.Stat(complete); err == nil {
+		return nil
+	}
+	s, ctx, kill, err := newSite(ctx, dir)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, kill()) }()
+	writer.Settings = slices.Concat(writer.Settings, whileWriting)
+	all := layout(z.partitions)
+	hot, others := all[:width], all[width:]
+	inOthers := z.producers * (100 - hotPercent) / 100 / len(others)
+	inHot := (z.producers - inOthers*len(others) - z.transactionalIDs + width - 1) / width // each marker leaves an entry too
+	for _, part := range []struct {
+		name  string
+		write func() error
+	}{
+		{"format", func() error { return s.nodes.Each(func(n *cluster.Node) error { return n.Format(writer) }) }},
+		{"start", func() error { return s.nodes.Each(func(n *cluster.Node) error { return n.Start(writer) }) }},
+		{"topics", func() error { return s.createTopics(ctx, all) }},
+		{"groups", func() error { return s.concurrently(ctx, z.groups, commitOffsets) }},
+		{"transactional IDs", func() error { return s.concurrently(ctx, z.transactionalIDs, transactOnce) }},
+		{"segments", func() error { return s.writeSegments(ctx, others, (z.segments+len(others)-1)/len(others)) }},
+		{"hot producers", func() error { return s.writeProducers(ctx, hot, inHot) }},
+		{"retention", func() error { return s.trimHotTopic(ctx, inHot/2) }},
+		{"cold producers", func() error { return s.writeProducers(ctx, others, inOthers) }},
+		{"stop", func() error { return cmp.Or(s.balance(ctx), s.nodes.Each((*cluster.Node).Stop)) }},
+	} {
+		began := time.Now()
+		if err := part.write(); err != nil {
+			return fmt.Errorf("%s: %w", part.name, err)
+		}
+		log.Printf("%s: %s took %.0f s", filepath.Base(dir), part.name, time.Since(began).Seconds())
+	}
+	return os.WriteFile(complete, nil, 0o600)
+}
+
+func (s *site) createTopics(ctx context.Context, all []partition) error {
+	widths := map[string]int32{}
+	for _, p := range all {
+		widths[p.topic]++
+	}
+	for topic, n := range widths {
+		config := map[string]*string{"retention.ms": new("-1"), "max.message.bytes": new(fmt.Sprint(recordBytesMax))}
+		if topic == hotTopic {
+			config["segment.bytes"] = new("1048576")
+		}
+		err := await(ctx, "topic "+topic, time.Second, func() error {
+			if _, err := s.admin.CreateTopic(ctx, n, cluster.Size, config, topic); !errors.Is(err, kerr.TopicAlreadyExists) {
+				return err
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	// The first lookups create the coordinators' topics.
+	return await(ctx, "the coordinators", time.Second, func() error {
+		return cmp.Or(s.admin.FindGroupCoordinators(ctx, oldGroup).Error(), s.admin.FindTxnCoordinators(ctx, oldID).Error())
+	})
+}
+
+// store repeats a send until it succeeds.
+func (s *site) store(ctx context.Context, to []partition, batches ...[]byte) error {
+	return await(ctx, "a write", time.Second, func() error { return s.send(ctx, to, batches...) })
+}
+
+// writeSegments gives each partition n segments, with records that are further apart than segment.ms. The last one is from today.
+func (s *site) writeSegments(ctx context.Context, to []partition, n int) error {
+	for months := n - 1; months >= 0; months-- {
+		b := batch(-1, 0, 0, time.Now().AddDate(0, 0, -36*months), []byte("old"))
+		for some := range slices.Chunk(to, 3*coldWidth) {
+			if err := s.store(ctx, some, b); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// writeProducers makes n producers write one record to each partition.
+func (s *site) writeProducers(ctx context.Context, to []partition, n int) error {
+	for some := range slices.Chunk(to, 3*coldWidth) {
+		for id := 0; id < n; {
+			var batches [][]byte
+			for ; id < n && len(batches)*len(some) < 10_000; id++ {
+				batches = append(batches, batch(firstProducerID+int64(id), 0, 0, time.Now(), []byte("old")))
+			}
+			if err := s.store(ctx, some, batches...); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// trimHotTopic deletes records as retention does. The producers that wrote them are then known only from snapshots.
+func (s *site) trimHotTopic(ctx context.Context, before int) error {
+	offsets := kadm.Offsets{}
+	for _, p := range layout(0)[:width] {
+		offsets.AddOffset(p.topic, p.index, int64(before), -1)
+	}
+	return await(ctx, "DeleteRecords", time.Second, func() error {
+		deleted, err := s.admin.DeleteRecords(ctx, offsets)
+		return cmp.Or(err, deleted.Error())
+	})
+}
+
+// concurrently calls write for each number below n, and repeats the calls that fail.
+func (s *site) concurrently(ctx context.Context, n int, write func(context.Context, *kgo.Client, int) error) (err error) {
+	const clients = 64
+	versions := kversion.Stable() // limited to protocol 1 of transactions, in which the client adds the partitions
+	versions.SetMaxKeyVersion(kmsg.AddPartitionsToTxn.Int16(), 3)
+	versions.SetMaxKeyVersion(kmsg.EndTxn.Int16(), 4)
+	var taken atomic.Int64
+	results := make(chan error)
+	for range clients {
+		go func() {
+			cl := s.client(ctx, kgo.MaxVersions(versions))
+			defer cl.Close()
+			var err error
+			for i := int(taken.Add(1)); i <= n && err == nil; i = int(taken.Add(1)) {
+				err = await(ctx, "a coordinator", retryPause, func() error { return write(ctx, cl, i-1) })
+			}
+			results <- err
+		}()
+	}
+	for range clients {
+		err = cmp.Or(err, <-results)
+	}
+	return err
+}
+
+func commitOffsets(ctx context.Context, cl *kgo.Client, i int) error {
+	offsets := kadm.Offsets{}
+	for _, p := range layout(0)[width:] {
+		offsets.AddOffset(p.topic, p.index, 0, -1)
+	}
+	return kadm.NewClient(cl).CommitAllOffsets(ctx, fmt.Sprint(oldGroup, i), offsets)
+}
+
+// transactOnce ends one transaction of a new transactional ID in a hot partition.
+func transactOnce(ctx context.Context, cl *kgo.Client, i int) error {
+	id, init := fmt.Sprint(oldID, i), kmsg.NewPtrInitProducerIDRequest()
+	init.TransactionalID, init.TransactionTimeoutMillis = &id, 60_000
+	p, err := init.RequestWith(ctx, cl)
+	if err != nil {
+		return err
+	} else if p.ErrorCode != 0 {
+		return kerr.ErrorForCode(p.ErrorCode)
+	}
+	add := kmsg.AddPartitionsToTxnRequest{TransactionalID: id, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch,
+		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: hotTopic, Partitions: []int32{int32(i % width)}}}}
+	if _, err := add.RequestWith(ctx, cl); err != nil { // after an error code, EndTxn fails too
+		return err
+	}
+	end := kmsg.EndTxnRequest{TransactionalID: id, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Commit: true}
+	ended, err := end.RequestWith(ctx, cl)
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(ended.ErrorCode)
+}

@@ -1,0 +1,147 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/internal/harness/cluster"
+)
+
+const (
+	// stuckAfter is how long work must fail until the health command reports it, plus a margin.
+	stuckAfter = 18 * time.Second
+	// lost is appended to the name of an emptied disk. Deleting its files would keep the node down for longer in an aged cluster.
+	lost = "-lost"
+)
+
+var steps = []struct {
+	name string
+	do   func(*run, context.Context) error
+}{
+	{"upgrade", (*run).roll},
+	{"first roll", (*run).roll},
+	{"second roll", (*run).roll},
+	{"kill", (*run).killController},
+	{"move replicas", (*run).moveReplicas},
+	{"empty a disk", (*run).emptyDisk},
+	{"rejected records", (*run).rejectRecords},
+}
+
+// roll restarts each node with the column's binary.
+func (r *run) roll(ctx context.Context) error {
+	for _, n := range r.nodes {
+		if err := r.replace(ctx, n, n.Stop); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// killController kills the active controller, and starts it again once the clients have got on without it.
+func (r *run) killController(ctx context.Context) error {
+	req := kmsg.NewPtrDescribeQuorumRequest()
+	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}
+	resp, err := req.RequestWith(ctx, r.raw)
+	if err != nil {
+		return err
+	} else if len(resp.Topics) == 0 || resp.Topics[0].Partitions[0].LeaderID < 1 {
+		return fmt.Errorf("the quorum has no leader: %+v", resp)
+	}
+	n := r.nodes[resp.Topics[0].Partitions[0].LeaderID-1]
+	return r.replace(ctx, n, func() error { return cmp.Or(n.Kill(), r.load.book.drain(ctx)) })
+}
+
+func (r *run) emptyDisk(ctx context.Context) error {
+	n := r.nodes[0]
+	return r.replace(ctx, n, func() error {
+		if err := cmp.Or(n.Kill(), os.Rename(n.Data, n.Data+lost)); err != nil {
+			return err
+		}
+		return n.Format(cluster.Seedlog(r.binary))
+	})
+}
+
+// replace ends a node's process with stop, and starts the column's binary. The node has healed when it is in all its ISRs.
+func (r *run) replace(ctx context.Context, n *cluster.Node, stop func() error) error {
+	return r.disturb(ctx, cause{down: n.ID}, func() error {
+		if err := stop(); err != nil {
+			return err
+		}
+		if err := n.Start(r.limit.program(r.binary, n)); err != nil {
+			return err
+		}
+		r.meter.watch(n.PID())
+		err := await(ctx, n.Name+" to be in sync", 250*time.Millisecond, func() error {
+			_, err := n.Get(ctx, "/readyz/in-sync")
+			return err
+		})
+		return cmp.Or(err, r.balance(ctx))
+	})
+}
+
+// moveReplicas takes each partition of the load's topics and of one cold topic away from its leader, and then gives that
+// node a new replica. Three nodes with three replicas allow no other move.
+func (r *run) moveReplicas(ctx context.Context) error {
+	topics := []string{hotTopic, quietTopic}
+	if r.sizes.partitions > livePartitions {
+		topics = append(topics, layout(r.sizes.partitions)[livePartitions].topic)
+	}
+	before, err := r.placement(ctx, topics...)
+	if err != nil {
+		return err
+	}
+	var away, back kadm.AlterPartitionAssignmentsReq
+	for name, p := range before {
+		away.Assign(name.topic, name.index, p.Replicas[1:])
+		back.Assign(name.topic, name.index, slices.Concat(p.Replicas[1:], p.Replicas[:1]))
+	}
+	return r.disturb(ctx, cause{moving: topics}, func() error {
+		if err := r.reassign(ctx, away); err != nil {
+			return err
+		}
+		return r.reassign(ctx, back)
+	})
+}
+
+// reassign waits until the partitions have the new replicas in their ISRs, and no others are left on disk.
+func (r *run) reassign(ctx context.Context, plan kadm.AlterPartitionAssignmentsReq) error {
+	started, err := r.admin.AlterPartitionAssignments(ctx, plan)
+	if err = cmp.Or(err, started.Error()); err != nil {
+		return err
+	}
+	return await(ctx, "the reassignment", 500*time.Millisecond, func() error {
+		for topic, partitions := range plan {
+			now, err := r.placement(ctx, topic)
+			if err != nil {
+				return err
+			}
+			for index, replicas := range partitions {
+				if p := now[partition{topic, index}]; !slices.Equal(p.Replicas, replicas) || len(p.ISR) != len(replicas) {
+					return fmt.Errorf("%s-%d has the replicas %v and the ISR %v", topic, index, p.Replicas, p.ISR)
+				}
+				for _, n := range r.nodes {
+					if _, err := os.Stat(fmt.Sprint(n.Data, "/", topic, "-", index)); !slices.Contains(replicas, n.ID) && !errors.Is(err, os.ErrNotExist) {
+						return fmt.Errorf("%s still has %s-%d", n.Name, topic, index)
+					}
+				}
+			}
+		}
+		return nil
+	})
+}
+
+// rejectRecords is the last step, so it also waits for any work that has begun to fail.
+func (r *run) rejectRecords(ctx context.Context) error {
+	return r.disturb(ctx, cause{}, func() error {
+		defer sleep(ctx, stuckAfter)
+		return r.load.sendRejected(ctx)
+	})
+}
