@@ -11,22 +11,11 @@ import (
 )
 
 // sendRejected makes several producers at once send a record that is too large to each hot partition.
-func (l *load) sendRejected(ctx context.Context) (err error) {
-	const producers = 6 * width
-	results := make(chan error)
-	for i := range producers {
-		go func() {
-			writer, p := fmt.Sprint("rejected-", i), layout(0)[i%width]
-			results <- errors.Join(l.produceBehindRejection(ctx, writer, p), l.produceOnce(ctx, writer, p, true))
-		}()
-	}
-	var errs []error
-	for range producers {
-		if err := <-results; err != nil {
-			errs = append(errs, err)
-		}
-	}
-	return firstOf(errs)
+func (l *load) sendRejected(ctx context.Context) error {
+	return together(6*width, func(i int) error {
+		writer, p := fmt.Sprint("rejected-", i), layout(0)[i%width]
+		return errors.Join(l.produceBehindRejection(ctx, writer, p), l.produceOnce(ctx, writer, p, true))
+	})
 }
 
 // produceBehindRejection sends what librdkafka does if a batch is in flight behind a rejected one. That batch leaves a gap

@@ -18,12 +18,8 @@ import (
 	"seedlog/cmd/internal/harness/cluster"
 )
 
-const (
-	// patience is how long anything may take. Waits below it are only measured.
-	patience = 10 * time.Minute
-	// retryPause replaces the clients' growing pauses, which would hide the cluster's share of a wait.
-	retryPause = 100 * time.Millisecond
-)
+// retryPause replaces the clients' growing pauses, which would hide the cluster's share of a wait.
+const retryPause = 100 * time.Millisecond
 
 // site is a cluster with an administrator's client.
 type site struct {
@@ -110,22 +106,32 @@ func (s *site) balance(ctx context.Context) error {
 	})
 }
 
-// await repeats try until it succeeds.
-func await(ctx context.Context, what string, pause time.Duration, try func() error) error {
-	for began := time.Now(); ; {
-		if err := try(); err == nil {
-			return nil
-		} else if time.Since(began) > patience || !sleep(ctx, pause) {
-			return fmt.Errorf("waiting for %s: %w", what, cmp.Or(context.Cause(ctx), err))
+// reassign waits until the partitions have the new replicas in their ISRs, and no others are left on disk.
+func (s *site) reassign(ctx context.Context, plan kadm.AlterPartitionAssignmentsReq) error {
+	err := await(ctx, "the controller", time.Second, func() error {
+		started, err := s.admin.AlterPartitionAssignments(ctx, plan)
+		return cmp.Or(err, started.Error())
+	})
+	if err != nil {
+		return err
+	}
+	return await(ctx, "the reassignment", 500*time.Millisecond, func() error {
+		for topic, partitions := range plan {
+			now, err := s.placement(ctx, topic)
+			if err != nil {
+				return err
+			}
+			for index, replicas := range partitions {
+				if p := now[partition{topic, index}]; !slices.Equal(p.Replicas, replicas) || len(p.ISR) != len(replicas) {
+					return fmt.Errorf("%s-%d has the replicas %v and the ISR %v", topic, index, p.Replicas, p.ISR)
+				}
+				for _, n := range s.nodes {
+					if _, err := os.Stat(fmt.Sprint(n.Data, "/", topic, "-", index)); !slices.Contains(replicas, n.ID) && !errors.Is(err, os.ErrNotExist) {
+						return fmt.Errorf("%s still has %s-%d", n.Name, topic, index)
+					}
+				}
+			}
 		}
-	}
-}
-
-// sleep reports whether ctx still lasts.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err() == nil
+		return nil
+	})
 }

@@ -48,7 +48,7 @@ func writeState(ctx context.Context, dir string, writer cluster.Program, z sizes
 	defer func() { err = errors.Join(err, kill()) }()
 	writer.Settings = slices.Concat(writer.Settings, whileWriting)
 	all := layout(z.partitions)
-	hot, others := all[:width], all[width:]
+	others := all[width:]
 	inOthers := z.producers * (100 - hotPercent) / 100 / len(others)
 	inHot := (z.producers - inOthers*len(others) - z.transactionalIDs + width - 1) / width // each marker leaves an entry too
 	for _, part := range []struct {
@@ -57,13 +57,14 @@ func writeState(ctx context.Context, dir string, writer cluster.Program, z sizes
 	}{
 		{"format", func() error { return s.nodes.Each(func(n *cluster.Node) error { return n.Format(writer) }) }},
 		{"start", func() error { return s.nodes.Each(func(n *cluster.Node) error { return n.Start(writer) }) }},
-		{"topics", func() error { return s.createTopics(ctx, all) }},
+		{"live topics", func() error { return s.createTopics(ctx, all[:livePartitions]) }},
+		{"hot producers", func() error { return s.fillHotTopic(ctx, inHot) }},
+		{"coordinators", func() error { return s.createCoordinators(ctx) }},
 		{"groups", func() error { return s.concurrently(ctx, z.groups, commitOffsets) }},
 		{"transactional IDs", func() error { return s.concurrently(ctx, z.transactionalIDs, transactOnce) }},
+		{"cold topics", func() error { return s.createTopics(ctx, all[livePartitions:]) }}, // late, because they make each replica's fetch slower
 		{"segments", func() error { return s.writeSegments(ctx, others, (z.segments+len(others)-1)/len(others)) }},
-		{"hot producers", func() error { return s.writeProducers(ctx, hot, inHot) }},
-		{"retention", func() error { return s.trimHotTopic(ctx, inHot/2) }},
-		{"cold producers", func() error { return s.writeProducers(ctx, others, inOthers) }},
+		{"cold producers", func() error { return s.writeProducers(ctx, others, 0, inOthers) }},
 		{"stop", func() error { return cmp.Or(s.balance(ctx), s.nodes.Each((*cluster.Node).Stop)) }},
 	} {
 		began := time.Now()
@@ -95,7 +96,11 @@ func (s *site) createTopics(ctx context.Context, all []partition) error {
 			return err
 		}
 	}
-	// The first lookups create the coordinators' topics.
+	return nil
+}
+
+// createCoordinators makes the first lookups, which create the coordinators' topics.
+func (s *site) createCoordinators(ctx context.Context) error {
 	return await(ctx, "the coordinators", time.Second, func() error {
 		return cmp.Or(s.admin.FindGroupCoordinators(ctx, oldGroup).Error(), s.admin.FindTxnCoordinators(ctx, oldID).Error())
 	})
@@ -119,12 +124,12 @@ func (s *site) writeSegments(ctx context.Context, to []partition, n int) error {
 	return nil
 }
 
-// writeProducers makes n producers write one record to each partition.
-func (s *site) writeProducers(ctx context.Context, to []partition, n int) error {
+// writeProducers makes the producers with the numbers [from, end) write one record to each partition.
+func (s *site) writeProducers(ctx context.Context, to []partition, from, end int) error {
 	for some := range slices.Chunk(to, 3*coldWidth) {
-		for id := 0; id < n; {
+		for id := from; id < end; {
 			var batches [][]byte
-			for ; id < n && len(batches)*len(some) < 10_000; id++ {
+			for ; id < end && len(batches)*len(some) < 10_000; id++ {
 				batches = append(batches, batch(firstProducerID+int64(id), 0, 0, time.Now(), []byte("old")))
 			}
 			if err := s.store(ctx, some, batches...); err != nil {
@@ -135,11 +140,27 @@ func (s *site) writeProducers(ctx context.Context, to []partition, n int) error 
 	return nil
 }
 
-// trimHotTopic deletes records as retention does. The producers that wrote them are then known only from snapshots.
-func (s *site) trimHotTopic(ctx context.Context, before int) error {
+// fillHotTopic gives each hot partition n producers. A request has only one batch for each partition, so one node takes
+// all writes, and the others then copy them in bulk. Finally it deletes half of the records, as retention does. Their
+// producers are then known only from snapshots.
+func (s *site) fillHotTopic(ctx context.Context, n int) error {
+	const connections = 8
+	hot := layout(0)[:width]
+	var gather, spread kadm.AlterPartitionAssignmentsReq
 	offsets := kadm.Offsets{}
-	for _, p := range layout(0)[:width] {
-		offsets.AddOffset(p.topic, p.index, int64(before), -1)
+	for _, p := range hot {
+		gather.Assign(p.topic, p.index, []int32{1})
+		spread.Assign(p.topic, p.index, []int32{1 + p.index%3, 1 + (p.index+1)%3, 1 + (p.index+2)%3})
+		offsets.AddOffset(p.topic, p.index, int64(n/2), -1)
+	}
+	if err := s.reassign(ctx, gather); err != nil {
+		return err
+	}
+	if err := together(connections, func(i int) error { return s.writeProducers(ctx, hot, i*n/connections, (i+1)*n/connections) }); err != nil {
+		return err
+	}
+	if err := s.reassign(ctx, spread); err != nil {
+		return err
 	}
 	return await(ctx, "DeleteRecords", time.Second, func() error {
 		deleted, err := s.admin.DeleteRecords(ctx, offsets)
@@ -148,28 +169,20 @@ func (s *site) trimHotTopic(ctx context.Context, before int) error {
 }
 
 // concurrently calls write for each number below n, and repeats the calls that fail.
-func (s *site) concurrently(ctx context.Context, n int, write func(context.Context, *kgo.Client, int) error) (err error) {
-	const clients = 64
+func (s *site) concurrently(ctx context.Context, n int, write func(context.Context, *kgo.Client, int) error) error {
+	const clients = 128
 	versions := kversion.Stable() // limited to protocol 1 of transactions, in which the client adds the partitions
 	versions.SetMaxKeyVersion(kmsg.AddPartitionsToTxn.Int16(), 3)
 	versions.SetMaxKeyVersion(kmsg.EndTxn.Int16(), 4)
 	var taken atomic.Int64
-	results := make(chan error)
-	for range clients {
-		go func() {
-			cl := s.client(ctx, kgo.MaxVersions(versions))
-			defer cl.Close()
-			var err error
-			for i := int(taken.Add(1)); i <= n && err == nil; i = int(taken.Add(1)) {
-				err = await(ctx, "a coordinator", retryPause, func() error { return write(ctx, cl, i-1) })
-			}
-			results <- err
-		}()
-	}
-	for range clients {
-		err = cmp.Or(err, <-results)
-	}
-	return err
+	return together(clients, func(int) (err error) {
+		cl := s.client(ctx, kgo.MaxVersions(versions))
+		defer cl.Close()
+		for i := int(taken.Add(1)); i <= n && err == nil; i = int(taken.Add(1)) {
+			err = await(ctx, "a coordinator", retryPause, func() error { return write(ctx, cl, i-1) })
+		}
+		return err
+	})
 }
 
 func commitOffsets(ctx context.Context, cl *kgo.Client, i int) error {

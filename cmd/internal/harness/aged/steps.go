@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -108,33 +107,6 @@ func (r *run) moveReplicas(ctx context.Context) error {
 			return err
 		}
 		return r.reassign(ctx, back)
-	})
-}
-
-// reassign waits until the partitions have the new replicas in their ISRs, and no others are left on disk.
-func (r *run) reassign(ctx context.Context, plan kadm.AlterPartitionAssignmentsReq) error {
-	started, err := r.admin.AlterPartitionAssignments(ctx, plan)
-	if err = cmp.Or(err, started.Error()); err != nil {
-		return err
-	}
-	return await(ctx, "the reassignment", 500*time.Millisecond, func() error {
-		for topic, partitions := range plan {
-			now, err := r.placement(ctx, topic)
-			if err != nil {
-				return err
-			}
-			for index, replicas := range partitions {
-				if p := now[partition{topic, index}]; !slices.Equal(p.Replicas, replicas) || len(p.ISR) != len(replicas) {
-					return fmt.Errorf("%s-%d has the replicas %v and the ISR %v", topic, index, p.Replicas, p.ISR)
-				}
-				for _, n := range r.nodes {
-					if _, err := os.Stat(fmt.Sprint(n.Data, "/", topic, "-", index)); !slices.Contains(replicas, n.ID) && !errors.Is(err, os.ErrNotExist) {
-						return fmt.Errorf("%s still has %s-%d", n.Name, topic, index)
-					}
-				}
-			}
-		}
-		return nil
 	})
 }
 
