@@ -111,9 +111,13 @@ func (c *check) runVariant(ctx context.Context, variant string) (err error) {
 			return errors.Join(err, fmt.Errorf("%s: writing the state: %w", name, stateErr))
 		}
 		runErr := r.run(ctx, state)
-		if results[column] = r.measurements; runErr != nil && column == releaseColumn && ctx.Err() == nil {
-			fmt.Printf("\nThe last release is only a comparison. It failed with:\n%v\n", runErr)
-		} else if runErr != nil {
+		if results[column] = r.measurements; runErr == nil {
+			continue
+		}
+		if column == releaseColumn && ctx.Err() == nil {
+			log.Printf("%s is only a comparison, so this does not count: %v", name, runErr)
+		} else {
+			log.Printf("%s failed: %v", name, runErr)
 			err = errors.Join(err, fmt.Errorf("%s: %w", name, runErr))
 		}
 	}

@@ -129,9 +129,16 @@ func (r *run) fault(err error) {
 	r.faults = append(r.faults, fmt.Errorf("%s: %w", r.step, err))
 }
 
-// disturb judges the cluster's health while act runs, and until it has no findings. Act returns when the cluster has healed.
-// The clients then catch up, so that their waits count for this step.
+// disturb runs act, which returns when the cluster has healed. The clients then catch up, so that their waits count for this step.
 func (r *run) disturb(ctx context.Context, c cause, act func() error) error {
+	if err := r.watch(ctx, c, act); err != nil {
+		return err
+	}
+	return r.watch(ctx, cause{}, func() error { return r.load.book.drain(ctx) })
+}
+
+// watch judges the cluster's health while act runs, and afterwards until there are no findings.
+func (r *run) watch(ctx context.Context, c cause, act func() error) error {
 	var err error
 	var healedAt time.Time
 	healed := make(chan struct{})
@@ -161,7 +168,7 @@ func (r *run) disturb(ctx context.Context, c cause, act func() error) error {
 			}
 		}
 		if healedFor > 0 && len(findings) == 0 {
-			return r.load.book.drain(ctx)
+			return nil
 		} else if healedFor > patience {
 			return errors.New("the cluster stays unhealthy")
 		} else if healedFor > 0 {

@@ -59,6 +59,7 @@ func (s *site) client(ctx context.Context, opts ...kgo.Opt) *kgo.Client {
 		kgo.WithContext(ctx), kgo.SeedBrokers(s.nodes.Addresses()...), kgo.MetadataMinAge(retryPause), kgo.RequestRetries(math.MaxInt32),
 		kgo.RetryTimeout(patience), kgo.RetryBackoffFn(func(int) time.Duration { return retryPause }), kgo.UnknownTopicRetries(-1),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.AlwaysRetryEOF(), // otherwise a node that is killed during a connection's first request counts as demanding SASL
 	}, opts)...)
 	if err != nil {
 		panic(err) // the options are constant
