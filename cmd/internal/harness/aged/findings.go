@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -48,6 +49,22 @@ func parseFindings(report []byte) (findings []finding, err error) {
 	return findings, nil
 }
 
+// details is what findings that are objects have in common.
+type details struct {
+	Broker, Node          int32
+	Isolated, DiskStalled bool
+	CannotReach           []int32
+}
+
+// subject returns the node or the topic that the finding is about, if any, and its details.
+func (f finding) subject() (node int32, topic string, d details) {
+	var name string
+	for _, shape := range []any{&node, &name, &d} {
+		_ = json.Unmarshal(f.value, shape) // the value has only one of the shapes
+	}
+	return cmp.Or(node, d.Broker, d.Node), name[:max(strings.LastIndex(name, "-"), 0)], d
+}
+
 // cause is what a step does to the cluster. The zero value explains no finding.
 type cause struct {
 	down   int32    // the node that is stopped, or returns
@@ -55,36 +72,32 @@ type cause struct {
 }
 
 func (c cause) explains(f finding) bool {
-	var id int32
-	var name string
-	var about struct {
-		Broker                int32
-		Isolated, DiskStalled bool
-		CannotReach           []int32
-	}
-	for _, shape := range []any{&id, &name, &about} {
-		_ = json.Unmarshal(f.value, shape) // the value has only one of the shapes
-	}
+	node, topic, d := f.subject()
 	switch f.kind {
 	case "underReplicatedPartitions", "atMinIsrPartitions":
-		return c.down != 0 || slices.Contains(c.moving, name[:max(strings.LastIndex(name, "-"), 0)])
+		return c.down != 0 || slices.Contains(c.moving, topic)
 	case "noController", "quorumError", noReport:
 		return c.down != 0
-	case "fencedBrokers", "silentVoters", "uncheckedBrokers":
-		return c.down != 0 && id == c.down
-	case "unreachableBrokers":
-		return c.down != 0 && about.Broker == c.down
+	case "fencedBrokers", "silentVoters", "uncheckedBrokers", "unreachableBrokers":
+		return c.down != 0 && node == c.down
 	case "impairedBrokers":
-		return !about.Isolated && !about.DiskStalled && slices.Equal(about.CannotReach, []int32{c.down})
+		return !d.Isolated && !d.DiskStalled && slices.Equal(d.CannotReach, []int32{c.down})
 	}
 	return false
 }
 
 // checkFinding fails if the cause does not explain a finding, or had ended too long before the report was requested.
-func checkFinding(f finding, c cause, healedFor time.Duration) error {
-	if !c.explains(f) {
+// While old nodes still run the earlier software, which may stall, it judges only the findings about the other nodes.
+func checkFinding(f finding, c cause, healedFor time.Duration, old []int32) error {
+	node, _, d := f.subject()
+	missesOnlyOld := len(d.CannotReach) > 0 && !d.Isolated && !d.DiskStalled &&
+		!slices.ContainsFunc(d.CannotReach, func(id int32) bool { return id != c.down && !slices.Contains(old, id) })
+	switch {
+	case len(old) > 0 && (node == 0 || slices.Contains(old, node) || missesOnlyOld):
+		return nil
+	case !c.explains(f):
 		return fmt.Errorf("the step does not explain the health finding %v", f)
-	} else if healedFor > grace {
+	case healedFor > grace:
 		return fmt.Errorf("a health finding outlasts its cause: %v", f)
 	}
 	return nil

@@ -36,8 +36,23 @@ func TestFalseFindings(t *testing.T) {
 	} {
 		findings, err := parseFindings([]byte(c.report))
 		for _, f := range findings {
-			err = errors.Join(err, checkFinding(f, c.cause, c.healedFor))
+			err = errors.Join(err, checkFinding(f, c.cause, c.healedFor, nil))
 		}
 		expect(t, c.report, err, c.want)
+	}
+}
+
+func TestOnlyUpgradedNodesAreJudgedDuringTheUpgrade(t *testing.T) {
+	for report, want := range map[string]string{
+		`{"impairedBrokers": [{"broker": 3, "diskStalled": true}], "underMinIsrPartitions": ["hot-0"]}`: "",
+		`{"impairedBrokers": [{"broker": 1, "cannotReach": [2, 3]}]}`:                                   "",
+		`{"impairedBrokers": [{"broker": 1, "diskStalled": true, "cannotReach": [3]}]}`:                 "does not explain",
+		`{"stuckConditions": [{"node": 1}]}`:                                                            "does not explain",
+	} {
+		findings, err := parseFindings([]byte(report))
+		for _, f := range findings {
+			err = errors.Join(err, checkFinding(f, cause{down: 2}, 0, []int32{3}))
+		}
+		expect(t, report, err, want)
 	}
 }

@@ -32,6 +32,7 @@ type run struct {
 	load         *load
 	meter        meter
 	step         string
+	old          []int32 // the nodes that still run the writer
 	measurements []measurement
 	faults       []error // those after which the steps continue
 }
@@ -42,6 +43,9 @@ func (r *run) run(ctx context.Context, state string) (err error) {
 		return err
 	}
 	r.site = s
+	for _, n := range s.nodes {
+		r.old = append(r.old, n.ID)
+	}
 	defer func() {
 		if err = errors.Join(firstOf(r.faults), err, kill()); err == nil {
 			err = r.nodes.Each(func(n *cluster.Node) error { return errors.Join(os.RemoveAll(n.Data), os.RemoveAll(n.Data+lost)) })
@@ -162,7 +166,7 @@ func (r *run) watch(ctx context.Context, c cause, act func() error) error {
 			return context.Cause(ctx)
 		}
 		for _, f := range findings {
-			if err := checkFinding(f, c, healedFor); err != nil && !reported[f.kind] {
+			if err := checkFinding(f, c, healedFor, r.old); err != nil && !reported[f.kind] {
 				reported[f.kind] = true
 				r.fault(err)
 			}

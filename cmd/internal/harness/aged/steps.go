@@ -70,6 +70,7 @@ func (r *run) emptyDisk(ctx context.Context) error {
 
 // replace ends a node's process with stop, and starts the column's binary. The node has healed when it is in all its ISRs.
 func (r *run) replace(ctx context.Context, n *cluster.Node, stop func() error) error {
+	r.old = slices.DeleteFunc(r.old, func(id int32) bool { return id == n.ID })
 	return r.disturb(ctx, cause{down: n.ID}, func() error {
 		if err := stop(); err != nil {
 			return err
