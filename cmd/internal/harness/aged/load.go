@@ -67,7 +67,7 @@ func (l *load) report(client string, fatal error) {
 
 // produce writes to every partition ten times a second, without waiting for the results.
 func (l *load) produce(ctx context.Context, writer string) {
-	cl := l.client(ctx, kgo.StopProducerOnDataLossDetected())
+	cl := l.client(ctx, kgo.StopProducerOnDataLossDetected(), kgo.ProducerBatchMaxBytes(recordBytesMax/2))
 	defer cl.Close()
 	for sleep(l.writing, 100*time.Millisecond) {
 		for _, p := range layout(0) {
