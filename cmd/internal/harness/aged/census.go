@@ -13,14 +13,17 @@ import (
 
 // checkState fails unless the nodes hold the state that was written. A cluster that had dropped it would pass the steps easily.
 func (s *site) checkState(ctx context.Context, want sizes) error {
-	return await(ctx, "the aged state", 2*time.Second, func() error {
+	for end := time.Now().Add(time.Minute); ; { // the metrics lag
 		ids, err1 := s.admin.ListTransactions(ctx, nil, nil)
 		groups, err2 := s.admin.ListGroups(ctx)
-		return errors.Join(err1, err2,
+		err := errors.Join(err1, err2,
 			atLeast("old transactional IDs", countPrefixed(ids.TransactionalIDs(), oldID), want.transactionalIDs),
 			atLeast("old groups", countPrefixed(groups.Groups(), oldGroup), want.groups),
 			s.nodes.Each(func(n *cluster.Node) error { return checkNode(ctx, n, want) }))
-	})
+		if err == nil || time.Now().After(end) || !sleep(ctx, 2*time.Second) {
+			return err
+		}
+	}
 }
 
 func checkNode(ctx context.Context, n *cluster.Node, want sizes) error {
