@@ -28,7 +28,7 @@ type wait struct {
 
 type reader struct {
 	read   []sighting
-	unread map[stamp]time.Time // since when, for the records that are not withdrawn
+	unread map[stamp]time.Time // since when, for the records that are acknowledged or await their answer
 }
 
 func newBook(readers ...string) *book {
@@ -66,7 +66,7 @@ func (b *book) settle(result outcome, stamps ...stamp) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, s := range stamps {
-		if b.sent[s] = result; result == withdrawn {
+		if b.sent[s] = result; result != acknowledged {
 			for _, r := range b.readers {
 				delete(r.unread, s)
 			}

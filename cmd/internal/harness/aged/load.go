@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"net"
 	"slices"
 	"sync"
 	"time"
@@ -124,18 +125,30 @@ func (l *load) transaction(ctx context.Context, cl *kgo.Client, id string, commi
 		s := l.book.next(id, p)
 		stamps, records = append(stamps, s), append(records, s.record())
 	}
-	err := cl.ProduceSync(ctx, records...).FirstErr()
+	result, err := withdrawn, cl.ProduceSync(ctx, records...).FirstErr()
 	if err == nil && commit {
 		if err = cl.EndTransaction(ctx, kgo.TryCommit); err == nil {
 			l.book.settle(acknowledged, stamps...)
 			return nil
+		} else if ofNetwork(err) {
+			result = unknown
 		}
 	}
-	if err != nil && !errors.Is(err, kerr.TransactionAbortable) {
+	if err != nil && !errors.Is(err, kerr.TransactionAbortable) && !ofNetwork(err) {
 		return err
 	}
-	l.book.settle(withdrawn, stamps...)
-	return cl.EndTransaction(ctx, kgo.TryAbort)
+	l.book.settle(result, stamps...)
+	for {
+		if err = cl.EndTransaction(ctx, kgo.TryAbort); !ofNetwork(err) || !sleep(ctx, retryPause) {
+			return err
+		}
+	}
+}
+
+// ofNetwork reports whether a connection has failed. After such an error, franz-go tells an application to abort and go on.
+func ofNetwork(err error) bool {
+	_, is := errors.AsType[*net.OpError](err)
+	return is
 }
 
 // consume is the only member of a group. It commits its offsets beside its polls.
