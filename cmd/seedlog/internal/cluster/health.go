@@ -130,7 +130,7 @@ func (s *State) checkHealth(ctx context.Context, cl *kgo.Client) (*Health, error
 	if s.noQuorum != nil {
 		h.QuorumError = strings.TrimPrefix(strings.TrimPrefix(s.noQuorum.Error(), errNoLeader.Error()), ": ")
 	} else {
-		h.SilentVoters = append(h.SilentVoters, s.quorum.silentVoters(voterSilentMaxMs)...)
+		h.SilentVoters = append(h.SilentVoters, s.quorum.settled(ctx, cl).silentVoters(voterSilentMaxMs)...)
 		h.reports = s.quorum.reports
 	}
 	h.Warnings = internalTopicWarnings(s.topics, len(s.Brokers))
