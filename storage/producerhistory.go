@@ -106,6 +106,9 @@ func (h ProducerHistory) mergeSnapshots(t *task.T, first int64, other *producer.
 	return f.Disk().SyncDir(t, f.HeldPath())
 }
 
+// Current returns a copy of the log's producer state. It shares the entries, so it costs little; see [producer.State.Clone].
+func (h ProducerHistory) Current() *producer.State { return h.Log.cloneProducers() }
+
 // Census lists the log's producers. It returns nil if the log may lack unexpired ones.
 func (h ProducerHistory) Census() *producer.Census { return h.Log.cloneProducers().Census() }
 

@@ -9,6 +9,8 @@ package api
 // Followers serve this request too. A partition that the request names repeatedly gets one result.
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -19,6 +21,8 @@ import (
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
 	"seedlog/node/txn"
+	"seedlog/storage"
+	"seedlog/storage/producer"
 )
 
 func (s *Service) describeProducers(_ *task.T, r *conn.Request, req *kmsg.DescribeProducersRequest) kmsg.Response {
@@ -56,15 +60,22 @@ func (s *Service) activeProducers(image *meta.Image, p txn.Partition, openOnly b
 	if err := part.Log().Err(); err != nil {
 		return nil, errorCode(err)
 	}
-	describe := part.Log().Producers
-	if openOnly {
-		describe = part.Log().OpenProducers
-	}
-	for _, e := range describe() {
+	add := func(e *producer.Entry) {
 		list = append(list, kmsg.DescribeProducersResponseTopicPartitionActiveProducer{
 			ProducerID: e.ProducerID, ProducerEpoch: int32(e.Epoch), LastSequence: e.LastSeq(), LastTimestamp: e.LastTimestamp,
 			CoordinatorEpoch: e.CoordinatorEpoch, CurrentTxnStartOffset: e.TxnFirstOffset,
 		})
+	}
+	if openOnly {
+		for _, e := range part.Log().OpenProducers() {
+			add(&e)
+		}
+		return list, 0
+	}
+	state := storage.ProducerHistory{Log: part.Log()}.Current()
+	list = slices.Grow(list, state.Len())
+	for e := range state.All() {
+		add(e)
 	}
 	return list, 0
 }
