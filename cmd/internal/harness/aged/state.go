@@ -63,7 +63,7 @@ func writeState(ctx context.Context, dir string, writer cluster.Program, z sizes
 		{"groups", func() error { return s.concurrently(ctx, z.groups, commitOffsets) }},
 		{"transactional IDs", func() error { return s.concurrently(ctx, z.transactionalIDs, transactOnce) }},
 		{"cold topics", func() error { return s.createTopics(ctx, all[livePartitions:]) }}, // late, because they make each replica's fetch slower
-		{"segments", func() error { return s.writeSegments(ctx, others, (z.segments+len(others)-1)/len(others)) }},
+		{"segments", func() error { return s.writeSegments(ctx, others, z.segments) }},
 		{"cold producers", func() error { return s.writeProducers(ctx, others, 0, inOthers) }},
 		{"stop", func() error { return cmp.Or(s.balance(ctx), s.nodes.Each((*cluster.Node).Stop)) }},
 	} {
@@ -111,11 +111,11 @@ func (s *site) store(ctx context.Context, to []partition, batches ...[]byte) err
 	return await(ctx, "a write", time.Second, func() error { return s.send(ctx, to, batches...) })
 }
 
-// writeSegments gives each partition n segments, with records that are further apart than segment.ms. The last one is from today.
+// writeSegments spreads n segments over the partitions, with records that are further apart than segment.ms. The last one is from today.
 func (s *site) writeSegments(ctx context.Context, to []partition, n int) error {
-	for months := n - 1; months >= 0; months-- {
+	for months := (n - 1) / len(to); months >= 0; months-- {
 		b := batch(-1, 0, 0, time.Now().AddDate(0, 0, -36*months), []byte("old"))
-		for some := range slices.Chunk(to, 3*coldWidth) {
+		for some := range slices.Chunk(to[:min(len(to), n-months*len(to))], 3*coldWidth) {
 			if err := s.store(ctx, some, b); err != nil {
 				return err
 			}
