@@ -27,7 +27,7 @@ func TestWriteFifthReleaseBackupAndMirror(t *testing.T) {
 		d.must(numbers(n, n), "produce", "orders")
 		d.must("", "cluster", "backup")
 	}
-	d.kill(1) // a clean stop would store a catalog without layers
+	d.kill(1)                         // a clean stop would store a catalog without layers
 	_ = d.proc.Terminate(waitTimeout) // dev fails, because its node was killed
 	d.proc = nil
 	pack(t, fifthData+"backup.zip", map[string]string{"bucket": bucket, "data": d.data()})

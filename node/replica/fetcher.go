@@ -43,6 +43,7 @@ type fetcher struct {
 
 	// Only the fetcher's task uses the remaining fields.
 	session   fetchSession
+	turns     catchUpTurns
 	req       kmsg.FetchRequest
 	revisit   []Key              // partitions to examine for the next request, because they were in the last response or are paused
 	lacking   []*followed        // the partitions left out of the last request because their logs lack producer state
@@ -227,6 +228,7 @@ func (f *fetcher) buildRequest(t *task.T) (more clock.Instant) {
 	cfg, req := f.env.config(), &f.req
 	more = clock.Never
 	f.session.begin(req)
+	f.turns.begin(2*int(cfg.ReplicaFetchResponseMaxBytes/max(cfg.ReplicaFetchMaxBytes, 1)) + 1) // enough to fill a response
 	due := f.due()
 	f.revisit = due[:0]
 	synced := false
@@ -277,8 +279,8 @@ func (f *fetcher) fetchable(t *task.T, x *followed) (at position, retryAt clock.
 		return at, clock.Never, false
 	case x.retryAt > now:
 		return at, x.retryAt, false
-	case f.throttled(x, now):
-		return at, now.Add(throttlePause), false
+	case f.throttled(x, now), x.p.behind() && !f.turns.take():
+		return at, now.Add(throttlePause), false // an earlier request examines it again
 	}
 	x.subscription.Subscribe(&x.p.Appended, x)
 	at, err := x.p.position(t, x.epoch)
