@@ -52,7 +52,12 @@ func (b *recordBackup) keepUnread(t *task.T, store objstore.Store, c *cluster, n
 	}
 	for _, p := range behind {
 		at, settings := lowest[p], p.topic.settings
-		if maps.DeleteFunc(at.lifted, func(name, value string) bool { return settings[name] == value }); len(at.lifted) > 0 && !mirrors(settings) {
+		for name, value := range at.lifted { //order: filters a map
+			if settings[name] == value {
+				delete(at.lifted, name)
+			}
+		}
+		if len(at.lifted) > 0 && !mirrors(settings) {
 			c.warnf("%s: %s.", p.topic.name, unread.LiftedText(at.Position, at.lifted, settings))
 			maps.Copy(settings, at.lifted)
 		}

@@ -91,7 +91,10 @@ func (r resumer) prepare(t *task.T, links []*link.Link, until clock.Instant) (ch
 				result.Waiting = fmt.Sprintf("partition %d is %s: %s", p.Index, p.Condition, p.Detail)
 			}
 			lifted := leaders.Lifted[l.Name][p.Index]
-			if maps.DeleteFunc(lifted, func(name, _ string) bool { return change.Settings[name] != "" }); len(lifted) > 0 {
+			for name := range change.Settings { //order: filters a map
+				delete(lifted, name)
+			}
+			if len(lifted) > 0 {
 				result.Notes = append(result.Notes, unread.LiftedText(groups.Slowest[l.Name][p.Index], lifted, l.Settings.Map()))
 				maps.Copy(change.Settings, lifted)
 			}
