@@ -1,6 +1,7 @@
 package scaling
 
 import (
+	"encoding/binary"
 	"fmt"
 	"slices"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"seedlog/node/coord"
 	"seedlog/node/health"
 	"seedlog/scenarios/client"
+	"seedlog/sim/simnet"
 )
 
 // idleProducers is the number of producers that have written one batch to the topic "crowded".
@@ -68,6 +70,38 @@ func TestACheckForMissingMarkersThatKeepsFailingIsReported(t *testing.T) {
 	}
 }
 
+// Kafka needs seconds to list the producers of a busy partition, and a broker takes over many coordinators at once.
+func TestCoordinatorsThatLoadTogetherShareALeadersList(t *testing.T) {
+	const coordinators = 12
+	c := newCluster(t, size{partitions: 1, idleProducers: 1})
+	defer c.world.Close()
+	c.crowd()
+	c.must(&kmsg.CreatePartitionsRequest{TimeoutMillis: 30_000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: coord.TxnTopic, Count: coordinators}}})
+	c.must(reassign(coord.TxnTopic, coordinators, 1, 2))
+	c.wait(period)
+	c.call(electPreferred(coord.TxnTopic, coordinators))
+	c.wait(period)
+	for i := range int32(coordinators) {
+		c.completeAsKafka(1, i)
+	}
+	c.must(reassign(coord.TxnTopic, coordinators, 2, 1))
+	c.wait(period)
+
+	lists := 0
+	c.world.Net.Tap(func(w simnet.Write) (fate simnet.Fate) {
+		if !w.Response && len(w.Head) >= 6 && int16(binary.BigEndian.Uint16(w.Head[4:])) == kmsg.DescribeProducers.Int16() {
+			lists++
+			fate.Delay = 4 * time.Second
+		}
+		return fate
+	})
+	c.must(electPreferred(coord.TxnTopic, coordinators))
+	c.wait(time.Minute)
+	if lists < 1 || lists > 2 {
+		t.Errorf("the leader was asked for %d lists, want one for the first coordinator and at most one for the others", lists)
+	}
+}
+
 // crowd creates the topic "crowded", unless it exists. Its idle producers are only in a snapshot, and one more
 // producer has an open transaction.
 func (c *cluster) crowd() {
@@ -101,14 +135,14 @@ func (c *cluster) crowd() {
 func coordinatorLoad(name string, from, to int32) row {
 	return row{name: name, request: always(electPreferred(coord.TxnTopic, 1)), prepare: func(c *cluster) {
 		c.elect(coord.TxnTopic, from, to)
-		c.completeAsKafka(from)
+		c.completeAsKafka(from, 0)
 		c.must(reassign(coord.TxnTopic, 1, to, from))
 		c.wait(period)
 	}}
 }
 
-// completeAsKafka writes the records of a committed transaction directly to the leader of __transaction_state.
-func (c *cluster) completeAsKafka(leader int32) {
+// completeAsKafka writes the records of a committed transaction directly to a leader of __transaction_state.
+func (c *cluster) completeAsKafka(leader, partition int32) {
 	now, key := c.world.Machines()[0].UnixMilli(), kmsg.TxnMetadataKey{TransactionalID: "of Kafka"}
 	value := kmsg.TxnMetadataValue{
 		ProducerID: 1 << 40, State: kmsg.TransactionStatePrepareCommit, StartTimestamp: now, LastUpdateTimestamp: now,
@@ -125,7 +159,7 @@ func (c *cluster) completeAsKafka(leader int32) {
 			return err
 		}
 		defer admin.Close()
-		resp, err := admin.Call(t, client.ProduceRequest(&client.Topic{Name: coord.TxnTopic}, 0, 9, -1, batch), until)
+		resp, err := admin.Call(t, client.ProduceRequest(&client.Topic{Name: coord.TxnTopic}, partition, 9, -1, batch), until)
 		if err != nil {
 			return err
 		}

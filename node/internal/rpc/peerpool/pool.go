@@ -53,13 +53,6 @@ func New(env Env, name string) *Pool {
 	return p
 }
 
-// NewSerial is like New, but the pool sends each broker one request at a time.
-func NewSerial(env Env, name string) *Pool {
-	p := New(env, name)
-	p.limit = 1
-	return p
-}
-
 // Do sends an idempotent request and passes the response to the callback, which must not retain it. If the
 // error wraps peer.ErrUnsent, the other broker did not process the request.
 func (p *Pool) Do(t *task.T, broker int32, req kmsg.Request, until clock.Instant, read func(kmsg.Response)) error {

@@ -50,9 +50,7 @@ type Broker struct {
 	self int32
 	// An AddPartitionsToTxn request may wait for a WriteTxnMarkers request, so the two must not share connections.
 	enlistments, markers *peerpool.Pool
-	// inspections has one connection to each broker, so a leader that ignores openOnlyTag builds one full list of
-	// producers at a time, however many coordinator shards load.
-	inspections *peerpool.Pool
+	lister               *lister
 	// serial is the counter that gives each WriteTxnMarkers request its serial number; see attemptTag. It need not
 	// be persisted: a restart raises the coordinator epoch, which leaders compare before the serial number.
 	serial task.Int64
@@ -63,7 +61,7 @@ func New(env Env) *Broker {
 	b := &Broker{env: env, self: env.Config().NodeID}
 	peers := peerpool.Env{RT: env.RT, Config: env.Config, Image: env.Image, Dial: env.Dial}
 	b.enlistments, b.markers = peerpool.New(peers, "transaction verification"), peerpool.New(peers, "transaction markers")
-	b.inspections = peerpool.NewSerial(peers, "transaction inspection")
+	b.lister = newLister(peers)
 	b.Coordinator = coord.NewTxn(coord.TxnEnv{
 		RT: env.RT, Tasks: env.Tasks, Events: env.Events, Config: b.coreConfig, SendMarkers: b.SendMarkers, Inspect: b.inspect, Replicated: b.replicated,
 	}, env.Config().TxnTopicPartitions)
@@ -88,7 +86,7 @@ func (b *Broker) coreConfig() txn.Config {
 func (b *Broker) Close() {
 	b.enlistments.Close()
 	b.markers.Close()
-	b.inspections.Close()
+	b.lister.peers.Close()
 }
 
 // delayInSimulation sometimes sleeps in the simulator, so that even a request that is a local function call

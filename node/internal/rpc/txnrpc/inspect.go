@@ -6,29 +6,12 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"seedlog/clock/task"
 	"seedlog/node/event"
 	"seedlog/node/internal/failure/stuck"
 	"seedlog/node/replica"
 	"seedlog/node/txn"
 )
-
-const (
-	// openOnlyTag is an empty tagged field of a DescribeProducers request. It asks for only the producers with an
-	// open transaction. Kafka and Seedlog up to 0.5.0 ignore it, and list all producers.
-	openOnlyTag = 10024
-	// inspectedMax limits the partitions of one DescribeProducers request.
-	inspectedMax = 100
-)
-
-// AsksOpenOnly reports whether the request needs only the producers with an open transaction.
-func AsksOpenOnly(req *kmsg.DescribeProducersRequest) (asks bool) {
-	req.UnknownTags.Each(func(tag uint32, _ []byte) { asks = asks || tag == openOnlyTag })
-	return asks
-}
 
 // inspector finds the open transactions of partitions; see txn.Inspection.
 type inspector struct {
@@ -92,18 +75,17 @@ func (x *inspector) ask(t *task.T, d delivery) error {
 	if d.leader < 0 {
 		return nil
 	}
-	for some := range slices.Chunk(d.partitions, inspectedMax) {
-		req := kmsg.NewPtrDescribeProducersRequest()
-		req.UnknownTags.Set(openOnlyTag, nil)
-		for topic, indexes := range txn.ByTopic(some) {
-			req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: topic, Partitions: indexes})
+	l := x.lister.list(t, d.leader, d.partitions)
+	for _, p := range d.partitions {
+		if open, ok := l.open[p]; ok {
+			x.open[p] = open
 		}
-		err := x.inspections.Do(t, d.leader, req, t.Now().Add(requestTimeout), func(resp kmsg.Response) { x.read(some, resp) })
-		if err != nil {
-			return err
+		if l.denied[p] {
+			x.denied = true
+			x.env.Events.Emit(inspectionDenied{p})
 		}
 	}
-	return nil
+	return l.err
 }
 
 func (x *inspector) readLocal(p txn.Partition) {
@@ -118,29 +100,6 @@ func (x *inspector) readLocal(p txn.Partition) {
 	x.open[p] = nil
 	for _, e := range part.Log().OpenProducers() {
 		x.open[p] = append(x.open[p], txn.Producer{ID: e.ProducerID, Epoch: e.Epoch})
-	}
-}
-
-func (x *inspector) read(asked []txn.Partition, resp kmsg.Response) {
-	for _, topic := range resp.(*kmsg.DescribeProducersResponse).Topics {
-		for _, result := range topic.Partitions {
-			i := slices.Index(asked, txn.Partition{Topic: topic.Topic, Index: result.Partition})
-			denied := result.ErrorCode == kerr.TopicAuthorizationFailed.Code
-			if i < 0 || result.ErrorCode != 0 && !denied {
-				continue
-			}
-			p := asked[i] // its name does not point into the response
-			x.open[p] = nil
-			if denied {
-				x.denied = true
-				x.env.Events.Emit(inspectionDenied{p})
-			}
-			for _, e := range result.ActiveProducers {
-				if e.CurrentTxnStartOffset >= 0 {
-					x.open[p] = append(x.open[p], txn.Producer{ID: e.ProducerID, Epoch: int16(e.ProducerEpoch)})
-				}
-			}
-		}
 	}
 }
 
