@@ -31,6 +31,7 @@ func (b *brokerRole) newMirrorManager() *manager.Manager {
 		RT: e.RT, Self: e.cfg.NodeID, ClusterID: b.dirs.identity.ClusterID, Events: e.Events, Config: e.settings.Load, Image: e.image.Load,
 		BrokerEpoch: b.lifecycle.epoch.Load, AwaitMetadata: b.quorum.WaitPublished, Dial: b.security.brokerClient,
 		Controller: b.routers.forwarding, Replicas: b.replicas, Groups: b.groups, Sources: b.security.sources, Shares: b.shares.state,
+		ShareStarts:        b.shares.startOffsets,
 		CreateOffsetsTopic: func(t *task.T) { b.service.Load().CreateMissing(t, []string{meta.OffsetsTopic}) },
 	})
 }

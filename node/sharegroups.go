@@ -151,7 +151,7 @@ func (e shareStateLost) Fields(f *event.Fields) {
 	f.Int("partition", int64(e.key.Partition))
 }
 
-// startOffsets returns the start offsets of the share groups in a partition of __consumer_offsets, for the backup.
+// startOffsets returns the start offsets of the share groups in a partition of __consumer_offsets.
 func (s *shareGroups) startOffsets(t *task.T, partition int32) (offsets []group.CommittedOffset, code int16) {
 	keys, code := s.groups.SharePartitions(t, partition)
 	for i, r := range s.state.Summarize(t, keys, t.Now().Add(shareStateTimeout)) {

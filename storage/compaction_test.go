@@ -46,6 +46,12 @@ func TestTombstoneLivesFromItsFirstCompaction(t *testing.T) {
 		expect("expired", must(l.CheckCompaction(tk)).Expired, false)
 		tk.Sleep(tk.Now().Add(10 * time.Second))
 		expect("expired", must(l.CheckCompaction(tk)).Expired, true)
+		usual := l.Config()
+		paused := usual
+		paused.MinCompactionLagMs = math.MaxInt64
+		l.SetConfig(paused)
+		expect("need with an unlimited lag", must(l.CheckCompaction(tk)), CompactionNeed{})
+		l.SetConfig(usual)
 		must(new(Compactor).Compact(tk, l, true))
 		expect("while a replica lags", contents(tk, l), "1:b=1 3:a=")
 		compactNow(tk, l)

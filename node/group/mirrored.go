@@ -20,7 +20,7 @@ type CopyOffsets struct {
 	Offsets []SourceOffset
 	// Held moves no offset forward, and gives the group the LogStart where it has none. DryRun stores nothing.
 	Held, DryRun bool
-	// Raise only moves the stored copies up to the LogStart, for mirrors that are being promoted.
+	// Raise only moves the stored offsets up to the LogStart, for mirrors that are being promoted.
 	Raise bool
 }
 
@@ -34,6 +34,8 @@ type CopyReply struct {
 	Behind []string
 	// Ahead lists in the same way the topics in which the group keeps a higher offset that was committed in this cluster.
 	Ahead []string
+	// Own holds those higher offsets.
+	Own []SourceOffset
 }
 
 // SourceOffset is a committed offset in the source of a mirror.
@@ -76,6 +78,7 @@ func (s *Shard) copyOffsets(c CopyOffsets) {
 			stored = ok
 			if ok && !old.Mirrored && old.Offset.Offset > from.Offset {
 				reply.Ahead = append(reply.Ahead, topic.Name)
+				reply.Own = append(reply.Own, SourceOffset{TopicID: topic.ID, Partition: from.Partition, Offset: old.Offset.Offset})
 			}
 			if !g.takesCopies(topic.Name) {
 				if !ok || old.Offset.Offset < next.Offset {
@@ -119,8 +122,9 @@ func (s *Shard) raiseCopies(c CopyOffsets) {
 		if topic == nil || g == nil {
 			continue
 		}
-		if old := g.offsets[topicPartition{topic.Name, to.Partition}].Offset; old.Mirrored && old.belongsTo(topic.ID) && old.Offset < to.LogStart {
-			old.Offset = to.LogStart
+		if stored, ok := g.offsets[topicPartition{topic.Name, to.Partition}]; ok && stored.belongsTo(topic.ID) && stored.Offset.Offset < to.LogStart {
+			old := stored.Offset
+			old.Offset, old.LeaderEpoch = to.LogStart, -1 // a consumer would take the old epoch's end for a truncation
 			records = append(records, offsetRecord(OffsetKey{c.Group, topic.Name, to.Partition}, old))
 		}
 	}

@@ -168,7 +168,9 @@ func Run(t *task.T, spec Spec) (*Report, error) {
 	if err = spec.accept(w.report()); err == nil {
 		err = dirs.write(t, w)
 	}
-	return w.report(), err
+	report := w.report()
+	p.warnOfLateStart(report, t.UnixMilli())
+	return report, err
 }
 
 // dryRun returns the report of the plan that Run would use, or the error that it would find in that plan.
@@ -181,7 +183,9 @@ func dryRun(t *task.T, spec *Spec, owner bucket.Owner) (*Report, error) {
 		if err != nil {
 			return nil, err
 		} else if p != nil && !spec.Verify {
-			return p.plannedReport(spec)
+			report, err := p.plannedReport(spec)
+			p.warnOfLateStart(report, t.UnixMilli())
+			return report, err
 		}
 	}
 	return checkPlan(t, spec, previewing)

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
@@ -16,6 +17,10 @@ import (
 	"seedlog/node/internal/remote/catalog"
 	"seedlog/node/internal/remote/salvage"
 )
+
+// startWithin is the time that a plan allows for the downloads and the start of the cluster. All nodes and attempts
+// share the plan, so its settings cannot follow the clock.
+const startWithin = 6 * time.Hour
 
 // slowest is the lowest restored offset of a partition, with the settings that keep the records from there on.
 type slowest struct {
@@ -45,24 +50,35 @@ func (b *recordBackup) keepUnread(t *task.T, store objstore.Store, c *cluster, n
 			err = cmp.Or(err, readErr)
 			return older
 		}}
-		at.lifted = unread.Lifted(new(defaults.Topic(p.topic.settings)), backlog, t.UnixMilli())
+		at.lifted = unread.Lifted(new(defaults.Topic(p.topic.settings)), backlog, t.UnixMilli()+startWithin.Milliseconds())
 		return err
 	}); err != nil {
 		return err
 	}
+	lifts := map[*topic]*unread.Lift{}
+	var topics []*topic
 	for _, p := range behind {
-		at, settings := lowest[p], p.topic.settings
-		for name, value := range at.lifted { //order: filters a map
-			if settings[name] == value {
-				delete(at.lifted, name)
-			}
+		if lifts[p.topic] == nil {
+			lifts[p.topic], topics = new(unread.Lift), append(topics, p.topic)
 		}
-		if len(at.lifted) > 0 && !mirrors(settings) {
-			c.warnf("%s: %s.", p.topic.name, unread.LiftedText(at.Position, at.lifted, settings))
-			maps.Copy(settings, at.lifted)
+		lifts[p.topic].Add(lowest[p].Position, lowest[p].lifted)
+	}
+	for _, x := range topics {
+		lift := lifts[x]
+		if len(lift.Settings) > 0 && !mirrors(x.settings) {
+			c.warnf("%s: %s.", x.name, lift.Text(x.settings))
+			maps.Copy(x.settings, lift.Settings)
 		}
 	}
 	return nil
+}
+
+// warnOfLateStart adds a warning to r if the plan is too old for its settings to keep the groups' input.
+func (p *plan) warnOfLateStart(r *Report, nowMs int64) {
+	if r != nil && nowMs-p.WrittenMs > startWithin.Milliseconds() && len(p.Offsets)+len(p.Shares) > 0 {
+		r.warnf("This restore began more than %.0f hours ago, so retention or compaction may remove records before their groups read them. "+
+			"Unless the cluster is running already, restore all nodes again with a new --cluster-id, or start them with cleanup paused; see docs/groups.md.", startWithin.Hours())
+	}
 }
 
 // bytesFrom returns the size of the remote segments and extents that have records from an offset on.
@@ -113,7 +129,7 @@ func (b *recordBackup) olderThan(t *task.T, store objstore.Store, p *partition, 
 }
 
 // goneMax is the most warnings about input that is gone. Report.Gone has all.
-const goneMax = 100
+const goneMax = 1000
 
 // addGone adds to r the lost and skipped offsets that a group has yet to read, and warns of all of r.Gone.
 func (r *Report) addGone(offsets []group.CommittedOffset) {
@@ -130,10 +146,17 @@ func (r *Report) addGone(offsets []group.CommittedOffset) {
 			}
 		}
 	}
-	for _, g := range r.Gone[:min(len(r.Gone), goneMax)] {
-		r.warnf("%s: %s.", g.Topic, unread.GoneText(unread.Position{Group: g.Group, Partition: g.Partition, Offset: g.Start}, g.End))
+	var gone unread.Gone
+	for _, g := range r.Gone {
+		gone.Add(g.Topic, unread.Position{Group: g.Group, Partition: g.Partition, Offset: g.Start}, g.End)
 	}
-	if n := len(r.Gone) - goneMax; n > 0 {
-		r.warnf("Groups skip %d more ranges of offsets, which --format json lists as goneInput.", n)
+	texts := 0
+	for topic, text := range gone.Texts() {
+		if texts++; texts <= goneMax {
+			r.warnf("%s: %s.", topic, text)
+		}
+	}
+	if n := texts - goneMax; n > 0 {
+		r.warnf("Groups skip offsets in %d more cases, which --format json lists as goneInput.", n)
 	}
 }

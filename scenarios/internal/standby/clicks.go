@@ -28,6 +28,8 @@ type clicks struct {
 	retention time.Duration
 	// failedOver is set once the source's clients may stop.
 	failedOver bool
+	// moved is set once the group has left the source.
+	moved bool
 }
 
 func newClicks(s *Scenario) *clicks {
@@ -50,7 +52,7 @@ func (k *clicks) work(c *session) {
 	for due := c.t.Now(); c.sleep(100*time.Millisecond, 300*time.Millisecond) && !c.Enough() && !k.failedOver; {
 		topic := c.topic(clicksTopic)
 		c.produce(topic, 0, client.Uncompressed, client.Record{Timestamp: c.t.UnixMilli(), Value: make([]byte, 50)})
-		if at := (&libclient.Cursor{Partition: partitionOf(topic, 0)}); c.t.Now() >= due && consumer.Seek(c.t, at, libclient.Latest) {
+		if at := (&libclient.Cursor{Partition: partitionOf(topic, 0)}); c.t.Now() >= due && !k.moved && consumer.Seek(c.t, at, libclient.Latest) {
 			consumer.CommitOffset(c.t, clicksGroup, at)
 			due = c.t.Now().Add(harness.LogUniform(c.Rand, 200*time.Millisecond, 2*k.retention))
 		}
@@ -67,6 +69,9 @@ func (k *clicks) failOver(c *session) {
 	if !c.sleep(3*time.Second, 8*time.Second) {
 		return
 	}
+	if c.Rand.IntN(3) == 0 {
+		k.moveEarly(c)
+	}
 	began, lifted := c.t.Now(), false
 	for done := false; !done; {
 		if !c.sleep(50*time.Millisecond, 300*time.Millisecond) {
@@ -81,6 +86,17 @@ func (k *clicks) failOver(c *session) {
 	}
 	k.failedOver = true
 	k.watch(c, began, lifted)
+}
+
+// moveEarly lets the group commit on the standby and stop, some time before the promotion.
+func (k *clicks) moveEarly(c *session) {
+	consumer := c.newConsumer(func(*contract.Op) {})
+	defer consumer.Close()
+	at := &libclient.Cursor{Partition: partitionOf(c.topic(clicksTopic), 0)}
+	if k.moved = true; consumer.Seek(c.t, at, libclient.Latest) {
+		consumer.CommitOffset(c.t, clicksGroup, at)
+	}
+	c.sleep(100*time.Millisecond, 2*k.retention)
 }
 
 // watch checks that the group's offset stays in the log for half of the retention from the start of the promotion,

@@ -37,7 +37,8 @@ func CheckCompaction(t *task.T, l logview.Log) (need Need, err error) {
 	}
 	need.DirtyBytes, need.DirtyPPM = b.DirtyBytes, b.DirtyPPM()
 	need.Due = need.DirtyPPM > v.Settings.MinDirtyPPM || need.DelayMs > 0
-	need.Expired = b.End > 0 && v.HorizonMs != 0 && v.HorizonMs <= nowMs
+	paused := v.Settings.MinCompactionLagMs >= nowMs // no record is that old, so the tombstones in clean segments stay too
+	need.Expired = b.End > 0 && v.HorizonMs != 0 && v.HorizonMs <= nowMs && !paused
 	return need, cleanupError(l, &v, err)
 }
 

@@ -38,7 +38,7 @@ func Lifted(s *config.Topic, b Backlog, nowMs int64) map[string]string {
 		lifted["retention.ms"] = "-1"
 	}
 	if s.CleanupDelete && s.RetentionBytes >= 0 && b.Bytes > s.RetentionBytes/2 {
-		lifted["retention.bytes"] = strconv.FormatInt(2*min(s.RetentionBytes, math.MaxInt64/2), 10) // a limit must remain to protect the disk
+		lifted["retention.bytes"] = strconv.FormatInt(b.Bytes+min(s.RetentionBytes, math.MaxInt64-b.Bytes), 10) // a limit must remain to protect the disk
 	}
 	if kept := min(s.MinCompactionLagMs, nowMs) + min(s.DeleteRetentionMs/2, nowMs); s.CleanupCompact && kept < nowMs && b.Older(nowMs-kept) {
 		lifted["min.compaction.lag.ms"], lifted["max.compaction.lag.ms"] = never, never
@@ -46,23 +46,34 @@ func Lifted(s *config.Topic, b Backlog, nowMs int64) map[string]string {
 	return lifted
 }
 
-// LiftedText tells the operator of the settings that [Lifted] has returned for a position. old has the topic's
-// overrides before that.
-func LiftedText(at Position, lifted, old map[string]string) string {
-	var now, before []string
-	for _, name := range slices.Sorted(maps.Keys(lifted)) {
-		value, overridden := old[name]
-		if !overridden {
-			value = "the default"
-		}
-		now, before = append(now, name+"="+lifted[name]), append(before, value)
-	}
-	return fmt.Sprintf("group %.100q resumes at offset %d of partition %d, which cleanup would soon remove. The topic gets %s. Once its groups have caught up, go back to %s",
-		at.Group, at.Offset, at.Partition, strings.Join(now, " and "), strings.Join(before, " and "))
+// Lift combines the settings that the partitions of one topic need. The zero value lifts nothing.
+type Lift struct {
+	Settings map[string]string
+	at       Position // of the first partition that needs a setting
 }
 
-// GoneText tells the operator that the records from a position up to the offset "end" are gone.
-func GoneText(at Position, end int64) string {
-	return fmt.Sprintf("group %.100q cannot read offsets %d to %d of partition %d, which are gone. It skips them, and its output for them may be missing",
-		at.Group, at.Offset, end-1, at.Partition)
+// Add takes the settings that [Lifted] has returned for a position. Each setting keeps its highest value.
+func (l *Lift) Add(at Position, lifted map[string]string) {
+	if len(l.Settings) == 0 {
+		l.Settings, l.at = map[string]string{}, at
+	}
+	for name, value := range lifted { //order: each is changed by itself
+		if old := l.Settings[name]; len(value) > len(old) || len(value) == len(old) && value > old { // only retention.bytes varies
+			l.Settings[name] = value
+		}
+	}
+}
+
+// Text tells the operator of the settings. old has the topic's overrides before them.
+func (l *Lift) Text(old map[string]string) string {
+	var now, before []string
+	for _, name := range slices.Sorted(maps.Keys(l.Settings)) {
+		former := "the default " + name
+		if value, overridden := old[name]; overridden {
+			former = name + "=" + value
+		}
+		now, before = append(now, name+"="+l.Settings[name]), append(before, former)
+	}
+	return fmt.Sprintf("group %.100q resumes at offset %d of partition %d, which cleanup would soon remove. The topic gets %s. Once its groups have caught up, go back to %s",
+		l.at.Group, l.at.Offset, l.at.Partition, strings.Join(now, " and "), strings.Join(before, " and "))
 }

@@ -8,11 +8,12 @@ import (
 	"maps"
 	"slices"
 
+	"seedlog/node/group"
 	"seedlog/node/internal/groups/unread"
 	"seedlog/node/internal/mirroring/link"
-	"seedlog/node/internal/mirroring/source"
 	"seedlog/node/meta"
 	"seedlog/node/mirror"
+	"seedlog/node/replica"
 )
 
 // findingsMax limits each list of a topic's mirror.Findings that one broker reports.
@@ -82,10 +83,23 @@ func (f *groupFindings) compare(image *meta.Image, s *snapshot, links []*link.Li
 	}
 }
 
-// noteGone names a group whose offset in the source is below the mirror's log start.
-func (f *groupFindings) noteGone(id string, c source.Commit, logStart int64) {
-	if f != nil && 0 <= c.Offset && c.Offset < logStart {
-		f.omit(c.Topic, "%s", unread.GoneText(unread.Position{Group: id, Partition: c.Partition, Offset: c.Offset}, logStart))
+// noteGone names a group that is below the mirrors' log starts. Its own offsets replace those of the source.
+func (f *groupFindings) noteGone(id string, offsets []placed, own []group.SourceOffset) {
+	if f == nil {
+		return
+	}
+	reached := map[replica.Key]int64{}
+	for _, o := range own {
+		reached[replica.Key{Topic: o.TopicID, Partition: o.Partition}] = o.Offset
+	}
+	var gone unread.Gone
+	for _, o := range offsets {
+		if at := max(o.Offset, reached[replica.Key{Topic: o.topicID, Partition: o.Partition}]); o.Offset >= 0 && at < o.partition.LogStart {
+			gone.Add(o.Topic, unread.Position{Group: id, Partition: o.Partition, Offset: at}, o.partition.LogStart)
+		}
+	}
+	for topic, text := range gone.Texts() {
+		f.omit(topic, "%s", text)
 	}
 }
 

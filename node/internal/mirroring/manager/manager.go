@@ -18,6 +18,7 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/coord"
 	"seedlog/node/event"
+	"seedlog/node/group"
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/mirroring/pull"
 	"seedlog/node/internal/mirroring/source"
@@ -47,6 +48,8 @@ type Env struct {
 	CreateOffsetsTopic func(*task.T)
 	Shares             *sharerpc.Broker
 	Sources            []*source.Cluster
+	// ShareStarts returns the start offsets of the share groups in a partition of __consumer_offsets.
+	ShareStarts func(t *task.T, partition int32) (offsets []group.CommittedOffset, code int16)
 }
 
 // Manager connects the parts that the package comment lists.

@@ -66,7 +66,6 @@ func (w *offsetWriter) store(t *task.T, s *snapshot) (err error) {
 				w.findings.wait(c.Topic, "a partition is not being copied")
 			} else {
 				list = append(list, placed{c, s.ids[c.Topic], &to[c.Partition]})
-				w.findings.noteGone(id, c, to[c.Partition].LogStart)
 			}
 		}
 		return list
@@ -92,6 +91,7 @@ func (w *offsetWriter) store(t *task.T, s *snapshot) (err error) {
 			}
 			maps.Copy(w.starts, r.starts)
 			w.findings.note(chunk[i], r)
+			w.findings.noteGone(chunk[i], offsets[chunk[i]], r.Own)
 		}
 	}
 	for k := range w.starts { //order: each is judged by itself
@@ -120,6 +120,7 @@ func (w *offsetWriter) storeCommits(t *task.T, id string, offsets []placed) (out
 		})
 		reply, _ := msg.(group.CopyReply)
 		out.Code, out.Behind, out.Ahead = cmp.Or(code, reply.Code), append(out.Behind, reply.Behind...), append(out.Ahead, reply.Ahead...)
+		out.Own = append(out.Own, reply.Own...)
 	}
 	return out
 }

@@ -5,7 +5,7 @@ package manager
 //
 //	before a forced promotion  the coordinators name the groups below the log start, and each partition's slowest group
 //	                           the leaders say which limits would soon remove that group's records
-//	before any promotion ends  the coordinators raise the copied offsets to the log start
+//	before any promotion ends  the coordinators raise the offsets to the log start
 
 import (
 	"cmp"
@@ -85,19 +85,17 @@ func (r resumer) prepare(t *task.T, links []*link.Link, until clock.Instant) (ch
 	results = map[string]*mirror.Topic{}
 	for _, l := range links {
 		change, result := l.Change(link.ForcePromote), &mirror.Topic{Waiting: cmp.Or(waiting, failure)}
-		results[l.Name], change.Settings, result.Omissions = result, map[string]string{}, groups.Gone[l.Name]
+		results[l.Name], result.Omissions = result, groups.Gone[l.Name]
+		var lift unread.Lift
 		for _, p := range all.partitions(l) {
 			if p.LogStart < 0 {
 				result.Waiting = fmt.Sprintf("partition %d is %s: %s", p.Index, p.Condition, p.Detail)
 			}
-			lifted := leaders.Lifted[l.Name][p.Index]
-			for name := range change.Settings { //order: filters a map
-				delete(lifted, name)
-			}
-			if len(lifted) > 0 {
-				result.Notes = append(result.Notes, unread.LiftedText(groups.Slowest[l.Name][p.Index], lifted, l.Settings.Map()))
-				maps.Copy(change.Settings, lifted)
-			}
+			lift.Add(groups.Slowest[l.Name][p.Index], leaders.Lifted[l.Name][p.Index])
+		}
+		if len(lift.Settings) > 0 {
+			result.Notes = append(result.Notes, lift.Text(l.Settings.Map()))
+			change.Settings = lift.Settings
 		}
 		if result.Waiting == "" {
 			changes = append(changes, change)
@@ -108,7 +106,7 @@ func (r resumer) prepare(t *task.T, links []*link.Link, until clock.Instant) (ch
 	return changes, results
 }
 
-// raise has the coordinators raise the copied offsets to the log starts. It returns why they could not, or "".
+// raise has the coordinators raise the offsets to the log starts. It returns why they could not, or "".
 func (r resumer) raise(t *task.T, links []*link.Link, all reports, until clock.Instant) (waiting string) {
 	_, waiting = r.ask(t, links, raiseCopies, logStarts(links, all), until)
 	return waiting

@@ -36,6 +36,11 @@ func (r resumer) serve(t *task.T, links []*link.Link, q *Resumption, report *Rep
 			continue
 		}
 		offsets, code := r.Groups.Export(t, i)
+		if code == 0 && q.Step == compareCopies { // a share group needs no raise, because it continues at the log start by itself
+			var starts []group.CommittedOffset
+			starts, code = r.ShareStarts(t, i)
+			offsets = append(offsets, starts...)
+		}
 		if code == 0 {
 			code = r.compare(t, offsets, mirrors, q, out)
 		}
@@ -46,22 +51,20 @@ func (r resumer) serve(t *task.T, links []*link.Link, q *Resumption, report *Rep
 	return nil
 }
 
-// compare adds the copies among a coordinator's offsets to the answer, and raises them if the query says so.
+// compare adds a coordinator's offsets of mirrors to the answer, and raises them if the query says so. They are copies,
+// or were committed by groups that have moved to this cluster early.
 func (r resumer) compare(t *task.T, offsets []group.CommittedOffset, mirrors map[string]*link.Link, q *Resumption, out *Resumed) (code int16) {
 	raised := map[string][]group.SourceOffset{}
+	var gone unread.Gone
 	for _, o := range offsets {
 		l := mirrors[o.Key.Topic]
 		start, asked := q.Offsets[o.Key.Topic][o.Key.Partition]
-		if l == nil || !asked || !o.Offset.Mirrored || o.Offset.TopicID != l.ID || o.Offset.Offset < 0 {
+		if l == nil || !asked || o.Offset.TopicID != l.ID && o.Offset.TopicID != (meta.UUID{}) || o.Offset.Offset < 0 {
 			continue
 		}
 		at := unread.Position{Group: o.Key.Group, Partition: o.Key.Partition, Offset: o.Offset.Offset}
 		if at.Offset < start {
-			if n := len(out.Gone[l.Name]); n < findingsMax {
-				out.Gone[l.Name] = append(out.Gone[l.Name], unread.GoneText(at, start))
-			} else if n == findingsMax {
-				out.Gone[l.Name] = append(out.Gone[l.Name], "more groups cannot read offsets that are gone: the brokers log each as mirror-input-gone")
-			}
+			gone.Add(l.Name, at, start)
 			if q.Step == raiseCopies {
 				r.Events.Emit(inputGone{l.Name, at, start})
 				raised[at.Group] = append(raised[at.Group], group.SourceOffset{TopicID: l.ID, Partition: at.Partition, LogStart: start})
@@ -69,6 +72,13 @@ func (r resumer) compare(t *task.T, offsets []group.CommittedOffset, mirrors map
 			at.Offset = start
 		}
 		out.noteOffset(l.Name, at)
+	}
+	for topic, text := range gone.Texts() {
+		if n := len(out.Gone[topic]); n < findingsMax {
+			out.Gone[topic] = append(out.Gone[topic], text)
+		} else if n == findingsMax {
+			out.Gone[topic] = append(out.Gone[topic], "more groups cannot read offsets that are gone: the brokers log each as mirror-input-gone")
+		}
 	}
 	for ids := range slices.Chunk(slices.Sorted(maps.Keys(raised)), commitsAtOnce) {
 		code = cmp.Or(code, cmp.Or(source.InParallel(t, ids, func(t *task.T, id string) int16 { return r.store(t, id, raised[id]) })...))
@@ -125,7 +135,10 @@ func (r resumer) lifted(t *task.T, l *link.Link, partition int32, offset int64, 
 		}
 	}
 	if offset < p.Log().LocalStartOffset() {
-		backlog.Bytes = max(backlog.Bytes, settings.RetentionBytes) // the size of the remote records is not at hand
+		remote := p.Tiering()
+		if backlog.Bytes += remote.RemoteBytes; !remote.Known {
+			backlog.Bytes += max(settings.RetentionBytes, 0)
+		}
 	}
 	return unread.Lifted(&settings, backlog, t.UnixMilli()), nil
 }

@@ -94,6 +94,7 @@ func (w shareWriter) store(t *task.T, offsets []placed) (out written) {
 			copied[keys[i]] = last
 		case next < have:
 			out.Ahead = append(out.Ahead, o.Topic)
+			out.Own = append(out.Own, group.SourceOffset{TopicID: o.topicID, Partition: o.Partition, Offset: have})
 		}
 	}
 	if len(starts) > 0 {
