@@ -10,6 +10,8 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
+
+	"seedlog/storage/record/internal/gunzip"
 )
 
 // Memory limits of a Decompressor, which are independent of a batch's uncompressed size.
@@ -68,7 +70,8 @@ type Decompressor struct {
 	// Observer, if not nil, is told of each window.
 	Observer Observer
 
-	gzip      *gzip.Reader
+	gunzip    *gunzip.Decoder
+	gzip      *gzip.Reader // takes over when gunzip meets something unusual
 	zstd      *zstd.Decoder
 	zstdBlock []byte // the output of decodeSmallZstd
 	lz4       *lz4.Reader
@@ -139,7 +142,7 @@ func (d *Decompressor) open(codec Codec, magic int8, src []byte, max int64) erro
 	var err error
 	switch codec {
 	case Gzip:
-		err = d.openGzip()
+		d.openGzip(src)
 	case Snappy:
 		d.snappy.reset(src, d.blockMax())
 	case Lz4:
@@ -169,12 +172,32 @@ func (d *Decompressor) blockMax() int {
 	return DefaultBlockMaxBytes
 }
 
-func (d *Decompressor) openGzip() error {
+func (d *Decompressor) openGzip(src []byte) {
+	if d.gunzip == nil {
+		d.gunzip = new(gunzip.Decoder)
+	}
+	d.gunzip.Reset(src)
+}
+
+// nextGzip returns the next bytes of the quick decoder. If that gives up, the streaming reader starts from the
+// beginning, and passes over the bytes that were already returned.
+func (d *Decompressor) nextGzip() ([]byte, error) {
+	window, err := d.gunzip.Next()
+	if err != gunzip.ErrUnusual {
+		return window, err
+	}
 	if d.gzip == nil {
 		d.gzip = new(gzip.Reader)
 	}
+	if err = d.gzip.Reset(&d.src); err == nil {
+		_, err = io.CopyN(io.Discard, d.gzip, d.total)
+	}
+	if err != nil {
+		d.src.Reset(nil) // a further call fails too
+		return nil, unexpected(err)
+	}
 	d.reader = d.gzip
-	return d.gzip.Reset(&d.src)
+	return d.read()
 }
 
 func (d *Decompressor) openLz4(src []byte, magic int8) error {
@@ -248,6 +271,9 @@ func (d *Decompressor) close() {
 	d.window, d.reader = nil, nil
 	d.src.Reset(nil)
 	d.snappy.src, d.blocks.src = nil, nil
+	if d.codec == Gzip {
+		d.gunzip.Reset(nil)
+	}
 	if d.zstd != nil && d.codec == Zstd {
 		_ = d.zstd.Reset(nil) // never fails for nil
 		if d.large {
@@ -278,6 +304,8 @@ func (d *Decompressor) more() error {
 	switch {
 	case d.codec == Snappy:
 		window, err = d.snappy.next(d.max - d.total)
+	case d.codec == Gzip && d.reader == nil:
+		window, err = d.nextGzip()
 	case d.blocks.src != nil:
 		window, err = d.blocks.next()
 	default:
