@@ -14,16 +14,18 @@ const electionBackoffBase = 50 * time.Millisecond
 // cannot win does not disrupt the quorum.
 func (c *Core) becomeProspective(s *step) {
 	leader := c.LeaderID()
-	endpoints := c.leaderEndpoints
+	endpoints, opening := c.leaderEndpoints, c.opening && s.now < c.openingEnds
 	c.leaveRole(s)
-	c.role, c.leaderEndpoints = Prospective, endpoints
+	c.role, c.leaderEndpoints, c.opening = Prospective, endpoints, opening
 	c.granted = c.ownVote()
 	c.note(BecameProspective, ReplicaKey{ID: leader}, -1, s)
 	if c.elected(s) {
 		c.becomeCandidate(s)
 		return
 	}
-	c.roleDeadline = c.electionTimeout(s)
+	if c.roleDeadline = c.openingEnds; !opening {
+		c.roleDeadline = c.electionTimeout(s)
+	}
 	c.broadcast(s)
 }
 
@@ -85,6 +87,8 @@ func (c *Core) onVoteResponse(a *voterRequest, r Reply, s *step) {
 	}
 	won, lost := c.elected(s), len(c.rejected) >= (len(c.Voters())+1)/2
 	switch {
+	case c.opening:
+		c.onOpeningVote(r, s)
 	case won && c.role == Prospective:
 		c.becomeCandidate(s)
 	case won:

@@ -34,6 +34,10 @@ type Core struct {
 	// A refused connection to the leader suggests that it is down, and shortens the fetch timeout. suspectAfter is
 	// the earliest time at which the timeout may be shortened again.
 	suspectAfter clock.Instant
+	// opening is true from the start until the opening pre-vote has ended, or the role has changed otherwise.
+	// openingEnds is the first election timeout, after which the usual rules apply.
+	opening     bool
+	openingEnds clock.Instant
 	// backingOff is true while a candidate that lost waits until roleDeadline to try again.
 	backingOff bool
 	// elections counts the consecutive elections that this node has lost.
@@ -179,10 +183,12 @@ func (c *Core) start(s *step) {
 		c.becomeProspective(s) // a sole voter need not wait for an election timeout
 	case c.role == Resigned:
 		c.roleDeadline = c.electionTimeout(s)
+		c.scheduleOpening(s)
 	case c.state.LeaderID != None && len(c.endpointsOf(c.state.LeaderID)) > 0:
 		c.follow(c.state.Epoch, c.state.LeaderID, nil, s)
 	default:
 		c.becomeUnattached(c.state.Epoch, s)
+		c.scheduleOpening(s)
 	}
 }
 
@@ -266,7 +272,7 @@ func (c *Core) roleExpired(s *step) {
 	switch {
 	case c.role == Leader:
 		c.roleDeadline = clock.Never
-	case c.role == Prospective:
+	case c.role == Prospective && !c.opening:
 		c.lostPreVote(s)
 	case c.role == Candidate && !c.backingOff:
 		c.lostElection(s)

@@ -62,7 +62,7 @@ func (c *Core) follow(epoch, leader int32, endpoints []Endpoint, s *step) {
 // deadline.
 func (c *Core) becomeUnattached(epoch int32, s *step) {
 	at := c.roleDeadline
-	waits := c.role == Unattached && at != clock.Never
+	waits := c.role == Unattached && at != clock.Never && !c.opening
 	c.leaveRole(s)
 	c.role = Unattached
 	if epoch > c.state.Epoch {
@@ -88,6 +88,6 @@ func (c *Core) leaveRole(s *step) {
 	c.requests, c.granted, c.rejected = nil, nil, nil
 	c.fetch = fetchState{due: s.now}
 	c.update = updateState{due: clock.Never}
-	c.backingOff, c.provisional = false, 0
+	c.backingOff, c.opening, c.provisional = false, false, 0
 	c.leaderEndpoints = nil
 }

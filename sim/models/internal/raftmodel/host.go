@@ -25,6 +25,7 @@ type node struct {
 	install *raft.Install
 	// fetched has the replicas that have fetched from this node, with each epoch in which they did.
 	fetched map[voteKey]bool
+	opening opening
 }
 
 type envelope struct {
@@ -127,6 +128,7 @@ func (n *node) start() {
 	}
 	n.core = core
 	n.m.trace("node %d boots as %s in epoch %d, log %d..%d", n.key.ID, core.Role(), core.Epoch(), d.start, d.end())
+	n.opening = newOpening(n.m)
 	n.step(raft.Start{}, nil)
 }
 
@@ -189,6 +191,7 @@ func (n *node) step(e raft.Event, records *envelope) {
 		for _, note := range out.Notes {
 			n.m.t.Reach(note.Kind.String())
 			n.m.trace("node %d: %s %v epoch %d offset %d", n.key.ID, note.Kind, note.Replica, note.Epoch, note.Offset)
+			n.opening.check(n, note)
 			if note.Kind == raft.TruncationRefused {
 				n.m.t.Fatalf("node %d would truncate to %d below its high watermark %d (I35)", n.key.ID, note.Offset, n.core.HighWatermark())
 			}
