@@ -77,7 +77,10 @@ func (f *ClientFlags) Client(opts ...kgo.Opt) (*kgo.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	defaults := []kgo.Opt{kgo.SeedBrokers(addresses(f.Brokers)...), kgo.ClientID("seedlog"), kgo.AlwaysRetryEOF()}
+	// A failed request is retried after the next metadata refresh, which the library allows only every five seconds.
+	defaults := []kgo.Opt{
+		kgo.SeedBrokers(addresses(f.Brokers)...), kgo.ClientID("seedlog"), kgo.AlwaysRetryEOF(), kgo.MetadataMinAge(250 * time.Millisecond),
+	}
 	return kgo.NewClient(slices.Concat(defaults, configured, opts)...)
 }
 
