@@ -118,3 +118,10 @@ func (n *Node) Ready() *task.Event { return &n.env.state.ready }
 
 // Stop requests a clean shutdown. It does not wait; [Node.Run] returns when the shutdown is complete.
 func (n *Node) Stop() { n.env.state.requestStop() }
+
+// StopWithCluster is like Stop, for when all nodes stop together. The node does not wait for others to take over its
+// partitions or the quorum.
+func (n *Node) StopWithCluster() {
+	n.env.state.last.Set()
+	n.Stop()
+}

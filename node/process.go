@@ -209,7 +209,7 @@ func (p *process) stop(t *task.T, clean bool) error {
 	cleanBroker := clean && p.broker != nil
 	if cleanBroker {
 		p.broker.backup.leave(t, func() {
-			if p.env.cfg.ControlledShutdown {
+			if p.env.cfg.ControlledShutdown && !p.env.state.last.IsSet() {
 				p.broker.lifecycle.controlledShutdown(t)
 			}
 		})
@@ -218,7 +218,7 @@ func (p *process) stop(t *task.T, clean bool) error {
 	if p.broker != nil {
 		p.broker.stop(t)
 	}
-	if p.controller != nil {
+	if p.controller != nil && !p.env.state.last.IsSet() {
 		p.controller.resign(t)
 	}
 	p.listeners.close(controllerListener)

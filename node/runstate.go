@@ -15,6 +15,7 @@ type runState struct {
 	loaded  task.Event  // the first metadata image is applied and, on a broker, the partitions are hosted
 	ready   task.Event  // the node serves requests
 	stop    task.Event  // Stop was called, or the node has failed
+	last    task.Event  // the whole cluster stops, so no node can take over from this one
 	changed task.Signal // raised after every change that startup or shutdown may wait for
 
 	mu     task.Mutex
@@ -25,6 +26,7 @@ func (s *runState) init(rt task.Runtime) {
 	s.loaded.Init(rt, "node.loaded")
 	s.ready.Init(rt, "node.ready")
 	s.stop.Init(rt, "node.stop")
+	s.last.Init(rt, "node.last")
 	s.changed.Init(rt, "node.changed")
 	s.mu.Init(rt, "node.runState")
 }

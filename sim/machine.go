@@ -185,6 +185,14 @@ func (m *Machine) Stop() {
 	}
 }
 
+// StopWithCluster is like Stop, but the node hands nothing over; see [node.Node.StopWithCluster].
+func (m *Machine) StopWithCluster() {
+	if m.Up() {
+		m.inc.Node.StopWithCluster()
+		m.Stop()
+	}
+}
+
 // Stopping reports whether the process was asked to stop and has not ended.
 func (m *Machine) Stopping() bool { return m.Up() && m.inc.stopping }
 

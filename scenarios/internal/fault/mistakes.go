@@ -112,7 +112,7 @@ func (m *mistake) applyAfterTruncation(p *Plan, v *volume) {
 func (p *Plan) stopOthers(s *harness.Server) {
 	for _, o := range p.Run.Servers {
 		if o != s {
-			o.Stop()
+			o.StopWithCluster()
 		}
 	}
 }

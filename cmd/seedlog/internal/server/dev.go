@@ -285,7 +285,7 @@ func (n *devNode) log() string { return filepath.Join(n.Dir, "log") }
 
 // runOnce runs the node's process until it exits. When ctx ends, it stops the process cleanly.
 func (n *devNode) runOnce(ctx context.Context, stderr *syncPrinter) error {
-	cmd := exec.Command(n.self, "start", "--config", n.File)
+	cmd := exec.Command(n.self, "start", "--dev", "--config", n.File)
 	// The node has its own process group, so Ctrl-C reaches only this process, which then stops the node. The
 	// kernel also sends the node SIGTERM when the OS thread that started it ends. Lock this goroutine to that
 	// thread to keep the thread alive until the node exits.
@@ -302,8 +302,15 @@ func (n *devNode) runOnce(ctx context.Context, stderr *syncPrinter) error {
 		return p.Wait()
 	case <-ctx.Done():
 	}
-	_ = p.Signal(syscall.SIGTERM) // the process may have exited
-	if err = p.Wait(); exitSignal(err) == syscall.SIGTERM {
+	for exited := false; !exited; {
+		_ = p.Signal(clusterStops) // the process may have exited
+		select {
+		case <-p.Exited():
+			exited = true
+		case <-time.After(50 * time.Millisecond): // a node ignores the signal until it has read its settings
+		}
+	}
+	if err = p.Wait(); exitSignal(err) == syscall.SIGTERM || exitSignal(err) == clusterStops {
 		return nil // the node died before it installed its signal handler, so it had not opened any data yet
 	}
 	return err
@@ -333,7 +340,7 @@ func (f *DevFlags) announce(ctx context.Context, c *cobra.Command, stderr *syncP
 		case <-ctx.Done():
 		case <-reports.C:
 			reportNotReady(stderr, nodes, time.Since(began))
-		case <-time.After(50 * time.Millisecond):
+		case <-time.After(20 * time.Millisecond):
 		}
 	}
 	return ctx.Err()

@@ -5,6 +5,8 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+
+	"seedlog/node"
 )
 
 // ignoreHangupWithoutTerminal makes a service ignore SIGHUP. Tools send that signal to a service to request a
@@ -18,21 +20,31 @@ func ignoreHangupWithoutTerminal() {
 	_ = terminal.Close()
 }
 
+// clusterStops tells a node of `seedlog dev` to stop together with all others. Other nodes ignore the signal.
+const clusterStops = syscall.SIGUSR2
+
 // stopSignals returns a channel with the signals that stop a node.
-func stopSignals() <-chan os.Signal {
+func stopSignals(dev bool) <-chan os.Signal {
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	if dev {
+		signal.Notify(signals, clusterStops)
+	}
 	if !signal.Ignored(syscall.SIGHUP) { // Notify would undo nohup and ignoreHangupWithoutTerminal
 		signal.Notify(signals, syscall.SIGHUP)
 	}
 	return signals
 }
 
-// stopOn calls stop for each signal, and ends the process at the second SIGINT or SIGTERM. SIGHUP is not
+// stopOn stops the node at each signal, and ends the process at the second SIGINT or SIGTERM. SIGHUP is not
 // counted, because closing a terminal can send several.
-func stopOn(signals <-chan os.Signal, stop func(), log *slog.Logger) {
+func stopOn(signals <-chan os.Signal, n *node.Node, log *slog.Logger) {
 	terminating := false
 	for s := range signals {
+		if s == clusterStops {
+			n.StopWithCluster()
+			continue
+		}
 		if s != syscall.SIGHUP {
 			if terminating {
 				log.Error("exiting at a second signal; the next start will recover the logs")
@@ -41,6 +53,6 @@ func stopOn(signals <-chan os.Signal, stop func(), log *slog.Logger) {
 			terminating = true
 		}
 		log.Info("stopping", "signal", s.String())
-		stop()
+		n.Stop()
 	}
 }

@@ -23,6 +23,7 @@ type startFlags struct {
 	NodeFlags
 	verbose, pprof  bool
 	http, logFormat string
+	dev             bool
 }
 
 // StartCommand returns `seedlog start`.
@@ -49,6 +50,8 @@ formatted on the first start. With a file the directories must have been formatt
 		},
 	}
 	f.register(c)
+	c.Flags().BoolVar(&f.dev, "dev", false, "the node belongs to seedlog dev")
+	c.Flags().Lookup("dev").Hidden = true
 	return c
 }
 
@@ -120,7 +123,7 @@ func (f *startFlags) serve(log *slog.Logger) error {
 	}
 	defer release()
 	host.Objects, host.ReadSettings = objects, f.reread
-	signals := stopSignals()
+	signals := stopSignals(f.dev)
 	var metrics *monitor.Metrics
 	if cfg.HTTPAddress != "" {
 		metrics = monitor.Instrument(&host)
@@ -134,7 +137,7 @@ func (f *startFlags) serve(log *slog.Logger) error {
 		}
 		defer server.Close()
 	}
-	go stopOn(signals, n.Stop, log)
+	go stopOn(signals, n, log)
 	return service.Run(rt, n, log)
 }
 
