@@ -118,6 +118,14 @@ type Closer interface {
 	Close(t *task.T) error
 }
 
+// SyncSharer is implemented by the result of [Disk.Lock] if the file system can sync many files at once.
+type SyncSharer interface {
+	// ShareSyncs lets concurrent syncs in the lock's directory tree share one sync of the whole file system, until end is
+	// called. A sync then promises what it always does. But it takes longer, and may fail because of any other file.
+	// The result is nil if the file system cannot do that safely. Call end before closing the lock.
+	ShareSyncs(t *task.T) (end func())
+}
+
 // Advice is a hint about the future use of a file range.
 type Advice uint8
 

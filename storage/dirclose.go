@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"seedlog/clock/task"
+	"seedlog/disk"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/segment"
 	"seedlog/storage/producer"
@@ -90,12 +91,34 @@ func (l *Log) closeSegments(t *task.T) error {
 	return first
 }
 
-// closeTasks returns how many logs a clean shutdown syncs at once. Each needs descriptors.
-func (d *Dir) closeTasks() int {
-	if limit := d.cfg.DescriptorLimit; limit > 0 {
-		return min(task.DiskTasks, max(limit/2, 1))
+// A log makes up to seven syncs when it closes. If at least sharedSyncsMin logs need that, up to sharedCloseTasks of
+// them close at once and share their syncs. Fewer logs sync their own files, because a shared sync also waits for the
+// data of other programs.
+const sharedSyncsMin, sharedCloseTasks = 200, 1000
+
+// closeLogs makes the logs durable and closes them.
+func (d *Dir) closeLogs(t *task.T, logs []*Log) error {
+	tasks := task.DiskTasks
+	if sharer, ok := d.lock.(disk.SyncSharer); ok && countTouched(t, logs) >= task.Knob(d.env.RT, "shared-syncs-min", 1, sharedSyncsMin) {
+		if end := sharer.ShareSyncs(t); end != nil {
+			defer end()
+			tasks = sharedCloseTasks
+		}
 	}
-	return task.DiskTasks
+	if limit := d.cfg.DescriptorLimit; limit > 0 { // each task needs descriptors
+		tasks = min(tasks, max(limit/2, 1), max(limit/4, task.DiskTasks))
+	}
+	return d.each(t, "close", tasks, len(logs), func(t *task.T, i int) error { return logs[i].closeClean(t) })
+}
+
+func countTouched(t *task.T, logs []*Log) (n int) {
+	for _, l := range logs {
+		if !l.enter(t).untouched() {
+			n++
+		}
+		l.gate.Leave(t)
+	}
+	return n
 }
 
 // CloseClean flushes and closes every log and writes the checkpoints. If all that succeeds, it writes the
@@ -107,7 +130,7 @@ func (d *Dir) CloseClean(t *task.T, brokerEpoch int64) error {
 	logs := slices.DeleteFunc(all, func(l *Log) bool { return l.ownErr() != nil })
 	corrupt := len(logs) < len(all)
 	if err == nil {
-		err = d.each(t, "close", d.closeTasks(), len(logs), func(t *task.T, i int) error { return logs[i].closeClean(t) })
+		err = d.closeLogs(t, logs)
 	}
 	if err == nil {
 		err = errors.Join(d.CheckpointRecoveryPoints(t), d.CheckpointLogStarts(t), d.CheckpointHighWatermarks(t))

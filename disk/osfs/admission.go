@@ -13,6 +13,8 @@ import (
 // it neither locks nor allocates.
 type admission struct {
 	free atomic.Int64 // free slots minus waiting callers
+	// shared is set while the tree's syncs are shared.
+	shared atomic.Pointer[sharedSyncs]
 
 	mu     sync.Mutex
 	queue  []*waiter

@@ -95,11 +95,12 @@ func (d *Disk) Lock(t *task.T, name string) (disk.Closer, error) {
 		}
 		return nil, fail("lock", name, err)
 	}
-	return &lock{fd: fd, path: name}, nil
+	return &lock{fd: fd, path: name, adm: adm}, nil
 }
 
 type lock struct {
 	path string
+	adm  *admission
 	mu   sync.Mutex
 	fd   int // -1 when closed
 }

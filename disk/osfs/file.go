@@ -184,7 +184,7 @@ func (f *file) Sync(t *task.T) error {
 		return fail("sync", f.path, unix.EBADF)
 	}
 	began := time.Now()
-	err := retry(func() error { return syncData(f.fd) })
+	err := f.adm.sync(t, f.fd, syncData)
 	if f.syncs != nil {
 		f.syncs.SyncDone(time.Since(began))
 	}

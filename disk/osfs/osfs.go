@@ -8,6 +8,7 @@
 //	WriteVec          pwritev                      SyncDir    fsync of the directory
 //	Truncate          ftruncate                    Lock       fcntl write lock of the file
 //	PunchHole         fallocate                    Advise     posix_fadvise
+//	ShareSyncs        syncfs
 //
 // A call may block for seconds on a failing disk, and each blocked call occupies a thread. Every directory
 // tree therefore has a limit on concurrent calls, and further callers wait as parked tasks. A tree is a
@@ -225,7 +226,7 @@ func (d *Disk) SyncDir(t *task.T, name string) error {
 	if err != nil {
 		return fail("sync directory", name, err)
 	}
-	err = retry(func() error { return syncDir(fd) })
+	err = adm.sync(t, fd, syncDir)
 	if e := closeFD(fd); err == nil {
 		err = e
 	}

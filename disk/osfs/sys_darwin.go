@@ -21,6 +21,11 @@ func syncData(fd int) error {
 
 func syncDir(fd int) error { return syncData(fd) }
 
+// macOS has no syncfs.
+func canSyncFileSystem(int) bool { return false }
+
+func syncFileSystem(int) error { return unix.ENOTSUP }
+
 // lockFile uses flock, which on macOS also conflicts with POSIX locks.
 func lockFile(fd int) error { return unix.Flock(fd, unix.LOCK_EX|unix.LOCK_NB) }
 

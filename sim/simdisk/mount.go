@@ -444,6 +444,10 @@ func (l *lock) Close(t *task.T) error {
 	})
 }
 
+// ShareSyncs implements disk.SyncSharer. A real shared sync makes other files durable too, but nothing may rely on
+// that, so the simulated syncs stay as weak as their contract.
+func (l *lock) ShareSyncs(*task.T) (end func()) { return func() {} }
+
 // splitPath returns the components of a path.
 func splitPath(path string) []string {
 	return strings.FieldsFunc(path, func(r rune) bool { return r == '/' })
