@@ -24,7 +24,7 @@ class SlowNode(BenchNode):
     """A node whose only client listener uses TLS, and whose syncs are delayed."""
 
     def command(self) -> list[str]:
-        delay = ["-e", "trace=fsync,fdatasync", "-e", f"inject=fsync,fdatasync:delay_exit={SYNC_DELAY_US}"]
+        delay = ["-e", "trace=fsync,fdatasync,syncfs", "-e", f"inject=fsync,fdatasync,syncfs:delay_exit={SYNC_DELAY_US}"]
         return ["strace", "-D", "-f", "--seccomp-bpf", "-o", "/dev/null", *delay, *super().command()]
 
     def cli(self, *args: object) -> str:
