@@ -64,8 +64,9 @@ type followed struct {
 	epoch     int32
 	requested position      // the position in the last request
 	retryAt   clock.Instant // the earliest time of the next fetch
-	failures  int           // consecutive failures
-	abandoned bool          // if set, the partition is not fetched again until the metadata changes
+	turn      catchUpTurn
+	failures  int  // consecutive failures
+	abandoned bool // if set, the partition is not fetched again until the metadata changes
 	// fromStart is set if the log was empty at some time in this epoch, so that all of its records came from the
 	// current leader. restartIfOutdated then accepts gaps in the fetched offsets.
 	fromStart bool
@@ -279,7 +280,7 @@ func (f *fetcher) fetchable(t *task.T, x *followed) (at position, retryAt clock.
 		return at, clock.Never, false
 	case x.retryAt > now:
 		return at, x.retryAt, false
-	case f.throttled(x, now), x.p.behind() && !f.turns.take():
+	case f.throttled(x, now), x.p.behind() && !f.turns.take(&x.turn):
 		return at, now.Add(throttlePause), false // an earlier request examines it again
 	}
 	x.subscription.Subscribe(&x.p.Appended, x)

@@ -63,5 +63,8 @@ func (f *fetcher) applyAll(t *task.T, bytes int) {
 // applyOne applies f.fetched[i].
 func (f *fetcher) applyOne(t *task.T, i int) {
 	p := &f.fetched[i]
+	if len(p.response.RecordBatches) > 0 {
+		p.x.turn = 0
+	}
 	p.step = f.handlePartition(t, p.x, p.response)
 }
