@@ -114,12 +114,12 @@ func (f *DevFlags) run(c *cobra.Command) (err error) {
 	if err != nil {
 		return err
 	}
+	ctx, stop := cli.SignalContext(c.Context()) // before Prepare, because a partly formatted cluster cannot start
+	defer stop()
 	nodes, err := f.Prepare(self)
-	if err != nil {
+	if err != nil || ctx.Err() != nil {
 		return err
 	}
-	ctx, stop := cli.SignalContext(c.Context())
-	defer stop()
 	if f.chaos.on {
 		context.AfterFunc(ctx, stop) // stop catching signals after the first, so that a second one ends the process
 		return f.runChaos(ctx, c, nodes)
@@ -231,6 +231,7 @@ func format(nodes []*devNode) error {
 	}
 	for _, n := range nodes {
 		cmd := exec.Command(n.self, "storage", "format", "--config", n.File, "--cluster-id", cluster, "--initial-controllers", strings.Join(voters, ","))
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C must not reach it
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("formatting %s: %s", n.Dir, strings.TrimSpace(string(out)))
 		}
