@@ -1,0 +1,49 @@
+package main
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"seedlog/cmd/internal/harness/cluster"
+)
+
+// checkOldRecords fails unless every replica still begins with the batches that the state has for its partition.
+func (s *site) checkOldRecords(state string, partitions int) error {
+	return s.nodes.Each(func(n *cluster.Node) error {
+		var faults []error
+		for _, p := range layout(partitions) {
+			want, err1 := readLog(filepath.Join(state, filepath.Base(n.Data)), p)
+			got, err2 := readLog(n.Data, p)
+			if err := errors.Join(err1, err2); err != nil {
+				faults = append(faults, err)
+			} else if !bytes.HasPrefix(got, want) {
+				faults = append(faults, fmt.Errorf("the old records of %v have changed on %s", p, n.Name))
+			}
+		}
+		return firstOf(faults)
+	})
+}
+
+// readLog returns the contents of a partition's segments, in order.
+func readLog(dir string, p partition) (all []byte, err error) {
+	files := segmentFiles(dir, p)
+	if len(files) == 0 {
+		return nil, fmt.Errorf("%s has no segment of %v", dir, p)
+	}
+	for _, name := range files {
+		b, err := os.ReadFile(name)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, b...)
+	}
+	return all, nil
+}
+
+func segmentFiles(dir string, p partition) []string {
+	files, _ := filepath.Glob(filepath.Join(dir, fmt.Sprint(p.topic, "-", p.index), "*.log")) // the pattern is valid
+	return files
+}
