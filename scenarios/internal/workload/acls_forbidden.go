@@ -120,6 +120,9 @@ func (w *acls) sendForbidden(t *task.T, e *client.Env, addr string) {
 		req = oneOf(e.Rand, forbiddenRequests(oneOf(e.Rand, w.r.Topics...), t.UnixMilli())...)
 		expected = []error{kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.UnknownTopicID}
 	}
+	if key := kmsg.Key(req.Key()); (key == kmsg.ConsumerGroupHeartbeat || key == kmsg.ConsumerGroupDescribe) && !hasConsumerProtocol(t, e, addr) {
+		expected = append(expected, kerr.UnsupportedVersion) // Kafka checks group.version before the ACLs
+	}
 	resp := dial.Once(t, w.asTenant(e), addr, req)
 	if resp == nil {
 		return
@@ -136,6 +139,14 @@ func (w *acls) sendForbidden(t *task.T, e *client.Env, addr string) {
 	if err := kerr.ErrorForCode(firstErrorCode(reflect.ValueOf(resp).Elem())); !slices.Contains(expected, err) {
 		w.r.Failf(checker.ACLsEnforced, addr, "the tenant's %s v%d returned the error %v", kmsg.NameForKey(req.Key()), req.GetVersion(), err)
 	}
+}
+
+// hasConsumerProtocol reports whether a broker says that group.version is at least 1.
+func hasConsumerProtocol(t *task.T, e *client.Env, addr string) bool {
+	resp, _ := dial.Once(t, e, addr, &kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "sim", ClientSoftwareVersion: "1"}).(*kmsg.ApiVersionsResponse)
+	return resp != nil && slices.ContainsFunc(resp.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
+		return f.Name == "group.version" && f.MaxVersionLevel >= 1
+	})
 }
 
 // firstErrorCode returns the first non-zero ErrorCode in a response, or 0. It searches the top level and,
