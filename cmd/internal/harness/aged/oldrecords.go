@@ -2,6 +2,8 @@ package main
 
 import (
 	"bytes"
+	"context"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -11,20 +13,34 @@ import (
 )
 
 // checkOldRecords fails unless every replica still begins with the batches that the state has for its partition.
-func (s *site) checkOldRecords(state string, partitions int) error {
+func (s *site) checkOldRecords(ctx context.Context, state string, partitions int) error {
+	starts, err := s.admin.ListStartOffsets(ctx, hotTopic) // only this topic has deleted records
+	if err = errors.Join(err, starts.Error()); err != nil {
+		return err
+	}
 	return s.nodes.Each(func(n *cluster.Node) error {
 		var faults []error
 		for _, p := range layout(partitions) {
 			want, err1 := readLog(filepath.Join(state, filepath.Base(n.Data)), p)
 			got, err2 := readLog(n.Data, p)
+			start, _ := starts.Lookup(p.topic, p.index)
 			if err := errors.Join(err1, err2); err != nil {
 				faults = append(faults, err)
-			} else if !bytes.HasPrefix(got, want) {
+			} else if kept := batchesFrom(want, start.Offset); !bytes.HasPrefix(batchesFrom(got, start.Offset), kept) || len(kept) == 0 && len(want) > 0 {
 				faults = append(faults, fmt.Errorf("the old records of %v have changed on %s", p, n.Name))
 			}
 		}
 		return firstOf(faults)
 	})
+}
+
+// batchesFrom drops the batches that begin below an offset.
+func batchesFrom(batches []byte, offset int64) []byte {
+	const overhead = 12 // the base offset and the length
+	for len(batches) >= overhead && int64(binary.BigEndian.Uint64(batches)) < offset {
+		batches = batches[min(overhead+int(binary.BigEndian.Uint32(batches[8:])), len(batches)):]
+	}
+	return batches
 }
 
 // readLog returns the contents of a partition's segments, in order.

@@ -80,7 +80,7 @@ func (r *run) run(ctx context.Context, state string) (err error) {
 			return fmt.Errorf("%s: %w", step.name, err)
 		}
 	}
-	return errors.Join(r.load.finish(ctx), r.checkState(ctx, r.sizes), r.checkOldRecords(state, r.sizes.partitions), context.Cause(ctx))
+	return errors.Join(r.load.finish(ctx), r.checkState(ctx, r.sizes), r.checkOldRecords(ctx, state, r.sizes.partitions), context.Cause(ctx))
 }
 
 // startCopy starts the writer on a copy of the state.
