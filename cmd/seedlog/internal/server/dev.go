@@ -247,7 +247,7 @@ func (n *devNode) supervise(ctx context.Context, stderr *syncPrinter, pause time
 		switch {
 		case ctx.Err() != nil:
 			return err
-		case time.Since(began) < time.Second && exitSignal(err) == 0:
+		case err != nil && exitSignal(err) == 0 && time.Since(began) < time.Second: // it would only fail again
 			return fmt.Errorf("node %d exited during startup (%v): see %s", n.id, err, n.log())
 		case pause < 0:
 			stderr.printf("node %d ended: %s; it stays down\n", n.id, describeExit(err))
