@@ -192,6 +192,9 @@ func (l *Log) closeClean(t *task.T) error {
 	if err := l.Err(); err != nil {
 		return err // write no producer snapshot for a failed log, whose producer state may include batches that were never written
 	}
+	if err := w.rewriteEpochs(t); err != nil {
+		return err
+	}
 	if w.untouched() {
 		l.markClosed()
 		return nil

@@ -6,7 +6,6 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk"
-	"seedlog/storage/epoch"
 	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/internal/recovery/decision"
@@ -225,122 +224,6 @@ func (l *Log) OnSynced(fn func(syncedEnd int64)) {
 	l.mu.Lock()
 	l.syncer.onSynced = fn
 	l.mu.Unlock()
-}
-
-// LatestEpoch returns the newest epoch in the log's leader epoch cache, or -1 if the cache is empty.
-func (l *Log) LatestEpoch() int32 {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.epochs.Latest()
-}
-
-// EpochAt is the leader epoch of the record at offset, -1 if unknown.
-func (l *Log) EpochAt(offset int64) int32 {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.epochs.EpochFor(offset)
-}
-
-// Epochs are the entries of the leader-epoch cache, from the log start on.
-func (l *Log) Epochs() []epoch.Entry {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	visible := l.epochs.Clone()
-	if first, _ := visible.Earliest(); first.Start <= l.epochsFrom(l.start) {
-		visible.TruncateFromStart(l.start)
-	}
-	return visible.Entries()
-}
-
-// AssignEpochStart durably records that leader epoch e starts at the log end offset, and returns that offset.
-// A new leader calls it before its first append. Appends that are already in progress finish first. After the
-// call, appends with an epoch below e are rejected.
-func (l *Log) AssignEpochStart(t *task.T, e int32) (start int64, err error) {
-	return l.beginEpoch(t, e, false)
-}
-
-// BeginEpoch is like AssignEpochStart, but if the log has had no appends since it was loaded, writing the
-// epoch to disk is put off until the epoch's first batch. That is safe because recovery drops an epoch without
-// batches anyway.
-func (l *Log) BeginEpoch(t *task.T, e int32) (start int64, err error) {
-	return l.beginEpoch(t, e, true)
-}
-
-func (l *Log) beginEpoch(t *task.T, e int32, mayDefer bool) (start int64, err error) {
-	w := l.enter(t)
-	defer l.gate.Leave(t)
-	if err := l.Err(); err != nil {
-		return -1, err
-	}
-	if latest := l.LatestEpoch(); e < latest {
-		return -1, fmt.Errorf("%w: %s: epoch %d begins, log is at %d", ErrEpoch, l.Name(), e, latest)
-	}
-	start = l.LogEndOffset()
-	if mayDefer && w.deferEpoch(e, start) {
-		return start, nil
-	}
-	return start, w.assignEpoch(t, e, start)
-}
-
-// deferEpoch adds epoch e to the in-memory epoch cache without writing the checkpoint file, and returns true.
-// If the log has recent appends, deferEpoch does nothing and returns false. The caller then writes the file at
-// once, so that the next append need not wait for that write.
-func (w *writer) deferEpoch(e int32, offset int64) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.recent.n > 0 {
-		return false
-	}
-	next := w.epochs.Clone()
-	if next.Assign(e, offset) {
-		w.epochs, w.epochDeferred = next, true
-	}
-	return true
-}
-
-// StoreEpoch writes the leader epoch that BeginEpoch has put off, if any, so that the next append need not. It does
-// nothing in a full directory, which would refuse that append.
-func (l *Log) StoreEpoch(t *task.T) error {
-	w := l.enterStaged(t)
-	defer l.gate.Leave(t)
-	if err := l.Err(); err != nil || l.Dir().Full() {
-		return err
-	}
-	return w.storeDeferredEpoch(t)
-}
-
-// storeDeferredEpoch stores an epoch that deferEpoch only cached. It is called before every write of batches.
-func (w *writer) storeDeferredEpoch(t *task.T) error {
-	if !w.epochDeferred {
-		return nil
-	}
-	w.mu.Lock()
-	next := w.epochs.Clone()
-	w.mu.Unlock()
-	return w.storeEpochs(t, next)
-}
-
-// assignEpoch adds an epoch to the leader epoch cache and its checkpoint.
-func (w *writer) assignEpoch(t *task.T, e int32, offset int64) error {
-	w.mu.Lock()
-	next := w.epochs.Clone()
-	w.mu.Unlock()
-	if !next.Assign(e, offset) {
-		return nil
-	}
-	return w.storeEpochs(t, next)
-}
-
-// storeEpochs writes the given epoch cache to the leader epoch checkpoint, and then makes it the log's cache.
-func (w *writer) storeEpochs(t *task.T, next epoch.Cache) error {
-	if err := w.folder.WriteEpochs(t, &next); err != nil {
-		return w.failed(t, err)
-	}
-	w.epochDeferred = false
-	w.mu.Lock()
-	w.epochs = next
-	w.mu.Unlock()
-	return nil
 }
 
 // Size returns the total size of the log's segments, in bytes.

@@ -56,6 +56,8 @@ type Partition struct {
 	BadSnapshots []int64
 	Epochs       []Epoch
 	HasEpochs    bool
+	// EpochsAppended means that the leader epoch checkpoint has text after its counted entries, which Kafka refuses.
+	EpochsAppended bool
 
 	stored  *Partition // set only by Partition.Restored: the compacted log that is on disk
 	archive *Archive
@@ -152,19 +154,29 @@ func segmentName(name string) (base int64, ext string, ok bool) {
 	return base, ext, err == nil
 }
 
+// parseEpochs parses the counted entries, and those that a running broker has appended. A crash may tear the last
+// appended entry, which has at most 31 bytes.
 func (p *Partition) parseEpochs(text string) error {
-	lines := strings.Split(strings.TrimSpace(text), "\n")
-	if len(lines) < 2 || lines[0] != "0" {
+	lines := strings.SplitAfter(text, "\n")
+	if len(lines) < 3 || lines[0] != "0\n" {
 		return fmt.Errorf("the checkpoint %q does not begin with version 0 and an entry count", text)
 	}
-	n, err := strconv.Atoi(lines[1])
-	if err != nil || n != len(lines)-2 {
-		return fmt.Errorf("the checkpoint's entry count is %q, but it has %d entries", lines[1], len(lines)-2)
+	n, err := strconv.Atoi(strings.TrimSpace(lines[1]))
+	if err != nil || n < 0 || n > len(lines)-3 {
+		return fmt.Errorf("the checkpoint's entry count is %q, but it has %d entries", lines[1], len(lines)-3)
 	}
-	for _, l := range lines[2:] {
+	p.EpochsAppended = strings.Join(lines[2+n:], "") != ""
+	for i, l := range lines[2:] {
 		var e Epoch
-		if _, err := fmt.Sscanf(l, "%d %d", &e.Epoch, &e.Start); err != nil {
+		_, _ = fmt.Sscanf(l, "%d %d", &e.Epoch, &e.Start) // the comparison below finds an error
+		if l != fmt.Sprintf("%d %d\n", e.Epoch, e.Start) {
+			if i >= n && len(strings.Join(lines[2+i:], "")) <= 31 {
+				break
+			}
 			return fmt.Errorf("line %q", l)
+		}
+		if last := len(p.Epochs) - 1; i >= n && last >= 0 && p.Epochs[last].Start == e.Start {
+			p.Epochs = p.Epochs[:last]
 		}
 		p.Epochs = append(p.Epochs, e)
 	}
@@ -287,6 +299,9 @@ func (p *Partition) checkRecords(v *checker.Verdict, where string, b *logfile.Ba
 func (p *Partition) checkEpochs(v *checker.Verdict, o Options) {
 	if !p.HasEpochs && !o.Closed {
 		return
+	}
+	if p.EpochsAppended && o.Closed {
+		v.Failf(checker.ValidEpochCache, p.Name, "a clean shutdown left a leader epoch checkpoint that Kafka cannot read")
 	}
 	for i := 1; i < len(p.Epochs); i++ {
 		a, b := p.Epochs[i-1], p.Epochs[i]

@@ -56,8 +56,8 @@ func (d *dumper) offsets(b []byte) error {
 }
 
 func (d *dumper) epochs(b []byte) error {
-	list, err := checkpoint.ParseEpochs(b)
-	for _, e := range list {
+	file, err := checkpoint.ParseAppendedEpochs(b)
+	for _, e := range file.List {
 		fmt.Fprintf(d.Out, "epoch: %d startOffset: %d\n", e.Epoch, e.StartOffset)
 	}
 	return err

@@ -30,7 +30,7 @@ func (g *Recovery) checkCrashState() {
 	}
 	g.CheckHighWatermarks()
 	for _, path := range g.Dirs() {
-		g.checkIntact(path+"/leader-epoch-checkpoint", validCheckpoint)
+		g.checkIntact(path+"/leader-epoch-checkpoint", validEpochs)
 		g.checkIntact(path+"/partition.metadata", func(b string) bool { return strings.HasPrefix(b, "version: 0\ntopic_id: ") })
 		if !g.s.Intact(checker.DurableFiles, path) {
 			continue
@@ -90,6 +90,12 @@ func validCheckpoint(b string) bool {
 	}
 	n, err := strconv.Atoi(lines[1])
 	return err == nil && len(lines) == n+3 && !slices.Contains(lines[:n+2], "")
+}
+
+// validEpochs is like validCheckpoint, but allows appended leader epochs.
+func validEpochs(b string) bool {
+	_, verdict := store.Parse("", []store.File{{Name: "leader-epoch-checkpoint", Data: []byte(b)}})
+	return verdict.OK()
 }
 
 // checkAfterRecovery checks the disk after a node has started (I16, I32). Torn tails must have been removed,

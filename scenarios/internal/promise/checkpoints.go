@@ -112,6 +112,10 @@ func allDurable(s *harness.Server, dir string) error {
 		if oracle.Parent(folder) != dir {
 			continue
 		}
+		file, _ := s.Disk.ReadDurable(folder + "/leader-epoch-checkpoint")
+		if p, _ := store.Parse(folder, []store.File{{Name: "leader-epoch-checkpoint", Data: file}}); p.EpochsAppended {
+			return fmt.Errorf("the leader-epoch-checkpoint of %s is not in Kafka's format", folder)
+		}
 		for _, f := range s.Disk.List(folder) {
 			if path := folder + "/" + f.Name; isSegmentFile(f.Name) && s.Disk.DurableEnd(path) < f.Size {
 				return fmt.Errorf("only %d of the %d bytes of %s are durable", s.Disk.DurableEnd(path), f.Size, path)

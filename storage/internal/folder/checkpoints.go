@@ -6,7 +6,6 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/storage/checkpoint"
-	"seedlog/storage/epoch"
 	"seedlog/storage/internal/files"
 )
 
@@ -39,32 +38,4 @@ func WriteFirstMetadata(t *task.T, dk disk.Disk, dir string, id [16]byte) error 
 		return err
 	}
 	return dk.Rename(t, path+".tmp", path)
-}
-
-// ReadEpochs reads the leader epoch checkpoint. The result "found" is false if the file is missing or damaged.
-func (f *Folder) ReadEpochs(t *task.T) (c epoch.Cache, found bool, err error) {
-	list, err := checkpoint.ReadEpochs(t, f.Disk(), f.path+"/"+checkpoint.LeaderEpochFile)
-	if errors.Is(err, disk.ErrNotExist) || errors.Is(err, checkpoint.ErrDamaged) {
-		return c, false, nil
-	} else if err != nil {
-		return c, false, err
-	}
-	entries := make([]epoch.Entry, len(list))
-	for i, e := range list {
-		entries[i] = epoch.Entry{Epoch: e.Epoch, Start: e.StartOffset}
-	}
-	if c, err = epoch.FromEntries(entries); errors.Is(err, epoch.ErrDamaged) {
-		return epoch.Cache{}, false, nil
-	}
-	return c, err == nil, err
-}
-
-// WriteEpochs durably replaces the leader epoch checkpoint.
-func (f *Folder) WriteEpochs(t *task.T, c *epoch.Cache) error {
-	entries := c.Entries()
-	list := make([]checkpoint.Epoch, len(entries))
-	for i, e := range entries {
-		list[i] = checkpoint.Epoch{Epoch: e.Epoch, StartOffset: e.Start}
-	}
-	return checkpoint.WriteEpochs(t, f.Disk(), f.path+"/"+checkpoint.LeaderEpochFile, list)
 }
