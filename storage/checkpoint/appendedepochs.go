@@ -38,6 +38,7 @@ func AppendEpoch(t *task.T, d disk.Disk, name string, e Epoch) error {
 type AppendedEpochs struct {
 	List     []Epoch
 	Appended bool // something follows the counted lines
+	Torn     bool // the last line is incomplete, and is not in List
 }
 
 // maxEpochLine is the length of the longest line that AppendEpoch writes.
@@ -73,7 +74,7 @@ func ParseAppendedEpochs(b []byte) (AppendedEpochs, error) {
 		}
 		list, rest = append(list, one[0]), rest[len(text):]
 	}
-	return AppendedEpochs{list, counted < len(b)}, nil
+	return AppendedEpochs{list, counted < len(b), len(rest) > 0}, nil
 }
 
 // ReadAppendedEpochs reads a leader epoch checkpoint with [ParseAppendedEpochs], or returns disk.ErrNotExist.

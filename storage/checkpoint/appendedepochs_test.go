@@ -12,12 +12,12 @@ func TestParseAppendedEpochs(t *testing.T) {
 	const counted = "0\n2\n0 0\n3 5\n"
 	two := []Epoch{{0, 0}, {3, 5}}
 	for tail, want := range map[string]AppendedEpochs{
-		"":                   {two, false},
-		"4 9\n7 12\n":        {[]Epoch{{0, 0}, {3, 5}, {4, 9}, {7, 12}}, true},
-		"4 5\n":              {[]Epoch{{0, 0}, {4, 5}}, true},
-		"4 9":                {two, true},
-		"\x00\x00\x00\x00":   {two, true},
-		"4 9\n\x00\x00 12\n": {[]Epoch{{0, 0}, {3, 5}, {4, 9}}, true},
+		"":                   {two, false, false},
+		"4 9\n7 12\n":        {[]Epoch{{0, 0}, {3, 5}, {4, 9}, {7, 12}}, true, false},
+		"4 5\n":              {[]Epoch{{0, 0}, {4, 5}}, true, false},
+		"4 9":                {two, true, true},
+		"\x00\x00\x00\x00":   {two, true, true},
+		"4 9\n\x00\x00 12\n": {[]Epoch{{0, 0}, {3, 5}, {4, 9}}, true, true},
 	} {
 		got, err := ParseAppendedEpochs([]byte(counted + tail))
 		if diff := cmp.Diff(want, got); err != nil || diff != "" {

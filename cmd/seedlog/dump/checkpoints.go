@@ -60,6 +60,9 @@ func (d *dumper) epochs(b []byte) error {
 	for _, e := range file.List {
 		fmt.Fprintf(d.Out, "epoch: %d startOffset: %d\n", e.Epoch, e.StartOffset)
 	}
+	if file.Torn {
+		return errors.New("the last line is not an epoch and an offset")
+	}
 	return err
 }
 
