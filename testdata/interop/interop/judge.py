@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 # The severity of each kind of fault: the application sees errors, must replace its producer, or is misled.
 SEVERITY = {
+    "node down": 0,  # a client reports that the stopped node refuses connections; that depends only on which request was next
     "errors": 1,
     "stopped": 2,
     "lost": 3,
@@ -57,7 +58,8 @@ def judge(rounds: Sequence[Round], stored: Sequence[Stored], promises: Promises)
 def _availability(rounds: Sequence[Round]) -> Iterator[tuple[str, str]]:
     failed = [r for r in rounds if r.errors or set(r.acked) != set(r.values)]
     for r in failed:
-        yield "stopped" if failed[-1] is rounds[-1] else "errors", r.errors[0] if r.errors else "a record without an outcome"
+        kind = "node down" if r.errors and all("connection refused" in e for e in r.errors) else "errors"
+        yield "stopped" if failed[-1] is rounds[-1] else kind, r.errors[0] if r.errors else "a record without an outcome"
 
 
 def _contents(rounds: Sequence[Round], stored: Sequence[Stored], promises: Promises) -> Iterator[tuple[str, str]]:

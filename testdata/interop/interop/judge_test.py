@@ -34,6 +34,8 @@ class JudgeTest(unittest.TestCase):
             ([failed(1), acked([2])], [2], PLAIN, ["errors"]),
             ([failed(1), acked([2])], [2, 1], PLAIN, ["errors"]),
             ([failed(1), acked([2])], [1, 1, 2], PLAIN, ["errors", "duplicated"]),
+            ([Round([[1]], errors=["dial tcp: connection refused"]), acked([2])], [2], PLAIN, ["node down"]),
+            ([acked([1]), Round([[2]], errors=["dial tcp: connection refused"])], [1], PLAIN, ["stopped"]),
             ([acked([1]), failed(2)], [1], PLAIN, ["stopped"]),
             ([failed(1), acked([2]), failed(3)], [2], PLAIN, ["stopped"]),
             ([Round([[1]])], [1], PLAIN, ["stopped"]),

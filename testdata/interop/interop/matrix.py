@@ -155,6 +155,7 @@ def case(r: Run) -> None:
     A `read_committed` consumer reads the topics, and its records are compared with what each producer was told. There are three levels of faults:
     *errors*, after which the producer continues; a producer that has *stopped*, because it fails or hangs for a minute; and records that are
     *lost*, *duplicated*, *reordered*, at a *wrong offset*, *aborted but visible* or *partly committed*.
+    A refused connection to the stopped node is no fault, if the producer continues. franz-go, for example, reports one if its next request ends a transaction.
     A check fails if a mode reaches a higher level on Seedlog than on Kafka. The result names every fault of both.
     """
     parts = r.select([c.name for c in CLIENTS] + [e.name for e in EVENTS]) if r.parts else QUICK if r.quick else []
