@@ -10,8 +10,7 @@ import (
 
 // A directory syncs its written logs after DirConfig.SyncMs or DirConfig.SyncBytes, which limits the data lost
 // in a power failure. It then stores a segment point for each log. That is a recovery point inside the active
-// segment, so recovery need only read the data after it. Appends wait for none of this, except once after
-// a leader change, while the leader epoch checkpoint is rewritten.
+// segment, so recovery need only read the data after it. Appends wait for none of this.
 //
 //	 segment point     synced       written back       log end
 //	───────┼─────────────┼───────────────┼────────────────┤
@@ -50,7 +49,6 @@ type backgroundOwner interface {
 	enter(t *task.T)
 	leave(t *task.T)
 	takePoint(t *task.T) *pendingPoint
-	rewriteEpochs(t *task.T)
 	producerCount() int
 	flush(t *task.T) error
 	err() error
@@ -150,7 +148,6 @@ func (b *backgroundSync) run(t *task.T, s *syncScheduler, unlist func(*growth)) 
 	b.owner.enter(t)
 	if b.owner.scheduler() == s { // otherwise the log has moved, and growth refers to its new directory
 		unlist(&b.growth)
-		b.owner.rewriteEpochs(t)
 		p = b.takePointIfDue(t)
 	}
 	b.owner.leave(t)

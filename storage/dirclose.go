@@ -91,7 +91,7 @@ func (l *Log) closeSegments(t *task.T) error {
 	return first
 }
 
-// A log makes up to seven syncs when it closes. If at least sharedSyncsMin logs need that, up to sharedCloseTasks of
+// A log makes up to eight syncs when it closes. If at least sharedSyncsMin logs need that, up to sharedCloseTasks of
 // them close at once and share their syncs. Fewer logs sync their own files, because a shared sync also waits for the
 // data of other programs.
 const sharedSyncsMin, sharedCloseTasks = 200, 1000
@@ -192,8 +192,8 @@ func (l *Log) closeClean(t *task.T) error {
 	if err := l.Err(); err != nil {
 		return err // write no producer snapshot for a failed log, whose producer state may include batches that were never written
 	}
-	if err := w.rewriteEpochs(t); err != nil {
-		return err
+	if err := l.folder.SyncEpochCount(t, l.unclean && l.LogEndOffset() > 0); err != nil {
+		return l.failed(t, err)
 	}
 	if w.untouched() {
 		l.markClosed()

@@ -10,8 +10,7 @@ import (
 // A leader epoch is durable in the leader epoch checkpoint before its first batch is written. No CRC covers the epoch
 // of a batch, so recovery needs the checkpoint to notice a damaged one.
 //
-// Producers wait for that write, so a new epoch is only appended to the file. The next background sync, a clean
-// shutdown or a recovery rewrites the file in Kafka's format.
+// Producers wait for that write, so a new epoch is appended to the file instead of replacing it.
 
 // LatestEpoch returns the newest epoch in the log's leader epoch cache, or -1 if the cache is empty.
 func (l *Log) LatestEpoch() int32 {
@@ -114,29 +113,15 @@ func (w *writer) assignEpoch(t *task.T, e int32, offset int64) error {
 	if !next.Assign(e, offset) {
 		return nil
 	}
-	if w.epochDeferred { // the checkpoint may lack two epochs
-		return w.storeEpochs(t, next)
-	}
 	return w.appendEpoch(t, next)
 }
 
 // appendEpoch is like storeEpochs, for a checkpoint that lacks only the latest epoch.
 func (w *writer) appendEpoch(t *task.T, next epoch.Cache) error {
-	if w.background.disabled { // nothing would rewrite the file
+	if w.topic == MetadataTopic { // a single log gains nothing
 		return w.storeEpochs(t, next)
 	}
 	return w.adoptEpochs(t, next, w.folder.AppendEpoch(t, &next))
-}
-
-// rewriteEpochs returns the leader epoch checkpoint to Kafka's format, if epochs were appended to it.
-func (w *writer) rewriteEpochs(t *task.T) error {
-	if !w.folder.EpochsAppended() {
-		return nil
-	}
-	w.mu.Lock()
-	all := w.epochs.Clone()
-	w.mu.Unlock()
-	return w.storeEpochs(t, all)
 }
 
 // storeEpochs writes the given epoch cache to the leader epoch checkpoint, and then makes it the log's cache.

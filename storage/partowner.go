@@ -21,13 +21,6 @@ func (o partOwner) scheduler() *syncScheduler         { return &o.l.Dir().syncs 
 func (o partOwner) housekeeper() housekeeper          { return o.l.Dir() }
 func (o partOwner) checkpointStart(t *task.T) error   { return o.l.Dir().CheckpointLogStarts(t) }
 
-// rewriteEpochs requires the log's Gate. A full directory keeps its reserved space for the writes that cannot wait.
-func (o partOwner) rewriteEpochs(t *task.T) {
-	if l := o.l; l.folder.EpochsAppended() && l.Err() == nil && !l.Dir().Full() {
-		_ = l.writer.rewriteEpochs(t) // a failure takes the log offline
-	}
-}
-
 func (o partOwner) allEpochs() []epoch.Entry {
 	o.l.mu.Lock()
 	defer o.l.mu.Unlock()

@@ -154,8 +154,8 @@ func segmentName(name string) (base int64, ext string, ok bool) {
 	return base, ext, err == nil
 }
 
-// parseEpochs parses the counted entries, and those that a running broker has appended. A crash may tear the last
-// appended entry, which has at most 31 bytes.
+// parseEpochs parses the counted entries, and those that a crash has left uncounted. It may also tear the last
+// such entry, which has at most 31 bytes.
 func (p *Partition) parseEpochs(text string) error {
 	lines := strings.SplitAfter(text, "\n")
 	if len(lines) < 3 || lines[0] != "0\n" {
@@ -174,9 +174,6 @@ func (p *Partition) parseEpochs(text string) error {
 				break
 			}
 			return fmt.Errorf("line %q", l)
-		}
-		if last := len(p.Epochs) - 1; i >= n && last >= 0 && p.Epochs[last].Start == e.Start {
-			p.Epochs = p.Epochs[:last]
 		}
 		p.Epochs = append(p.Epochs, e)
 	}

@@ -3,38 +3,47 @@ package checkpoint
 import (
 	"bytes"
 	"cmp"
-	"fmt"
+	"errors"
 	"strconv"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
 )
 
-// AppendEpoch durably adds a line to a leader epoch checkpoint, and leaves the count in the second line as it is. That
-// takes one sync, while [WriteEpochs] creates a file and takes two. Only [ParseAppendedEpochs] accepts the result, so
-// the caller must call WriteEpochs before Kafka may read the file.
+// AppendEpoch is a faster [WriteEpochs] for a file that lacks only the last of the epochs. It creates no file, and
+// takes one sync instead of two:
 //
-// The file must hold a list. The error is disk.ErrNotExist if the file is missing or empty. After any error, call
-// WriteEpochs before the next AppendEpoch.
-func AppendEpoch(t *task.T, d disk.Disk, name string, e Epoch) error {
+//	append the line, sync the file, raise the last digit of the count
+//
+// The count is not synced. After a power loss it may be too low, which only [ParseAppendedEpochs] accepts.
+//
+// AppendEpoch returns false and changes nothing if the file has any other content, or if more than one digit would change.
+func AppendEpoch(t *task.T, d disk.Disk, name string, epochs []Epoch) (appended bool, err error) {
+	if len(epochs) == 1 || len(epochs)%10 == 0 { // before its first epoch, a log usually has no file
+		return false, nil
+	}
+	before, after := EncodeEpochs(epochs[:len(epochs)-1]), EncodeEpochs(epochs)
+	stored, err := read(t, d, name, int64(len(before)))
+	if errors.Is(err, disk.ErrNotExist) || errors.Is(err, ErrDamaged) {
+		return false, nil
+	} else if err != nil || !bytes.Equal(stored, before) {
+		return false, err
+	}
 	f, err := d.Open(t, name, disk.Write)
 	if err != nil {
-		return err
+		return false, err
 	}
-	size, err := f.Size(t)
-	if err == nil && size == 0 {
-		err = disk.ErrNotExist
-	}
-	if err == nil {
-		_, err = f.WriteAt(t, fmt.Appendf(nil, "%d %d\n", e.Epoch, e.StartOffset), size)
-	}
-	if err == nil {
+	if _, err = f.WriteAt(t, after[len(before):], int64(len(before))); err == nil {
 		err = f.Sync(t)
 	}
-	return cmp.Or(err, f.Close(t))
+	if digit := len(listHead(len(epochs), 0)) - len("0\n"); err == nil {
+		_, err = f.WriteAt(t, after[digit:digit+1], int64(digit))
+	}
+	err = cmp.Or(err, f.Close(t))
+	return err == nil, err
 }
 
-// AppendedEpochs is a leader epoch checkpoint to which [AppendEpoch] may have added lines.
+// AppendedEpochs is a leader epoch checkpoint in which a crash may have left an [AppendEpoch] unfinished.
 type AppendedEpochs struct {
 	List     []Epoch
 	Appended bool // something follows the counted lines
@@ -44,9 +53,7 @@ type AppendedEpochs struct {
 // maxEpochLine is the length of the longest line that AppendEpoch writes.
 const maxEpochLine = len("2147483647 9223372036854775807\n")
 
-// ParseAppendedEpochs is like [ParseEpochs], but also accepts the lines that [AppendEpoch] adds. Such a line replaces
-// the one before it if both start at the same offset, because the earlier epoch then has no record. A crash may have
-// torn the last line, which is then ignored.
+// ParseAppendedEpochs is like [ParseEpochs], but also accepts lines after the counted ones. It ignores a torn last line.
 func ParseAppendedEpochs(b []byte) (AppendedEpochs, error) {
 	lines := bytes.SplitAfter(b, []byte{'\n'})
 	counted := len(b)
@@ -68,9 +75,6 @@ func ParseAppendedEpochs(b []byte) (AppendedEpochs, error) {
 			break
 		} else if err != nil {
 			return AppendedEpochs{}, damaged(line, "%q is not an epoch and an offset", clip(string(text)))
-		}
-		if n := len(list); n > 0 && list[n-1].StartOffset == one[0].StartOffset {
-			list = list[:n-1]
 		}
 		list, rest = append(list, one[0]), rest[len(text):]
 	}

@@ -14,7 +14,6 @@ func TestParseAppendedEpochs(t *testing.T) {
 	for tail, want := range map[string]AppendedEpochs{
 		"":                   {two, false, false},
 		"4 9\n7 12\n":        {[]Epoch{{0, 0}, {3, 5}, {4, 9}, {7, 12}}, true, false},
-		"4 5\n":              {[]Epoch{{0, 0}, {4, 5}}, true, false},
 		"4 9":                {two, true, true},
 		"\x00\x00\x00\x00":   {two, true, true},
 		"4 9\n\x00\x00 12\n": {[]Epoch{{0, 0}, {3, 5}, {4, 9}}, true, true},

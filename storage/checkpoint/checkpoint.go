@@ -17,7 +17,7 @@
 //	.kafka_cleanshutdown               {"version":0,"brokerEpoch":7}
 //	quorum-state                       {"leaderId":1,...,"data_version":1}
 //
-// [AppendEpoch] is the one exception to both the formats and the steps.
+// [AppendEpoch] is the one exception to these steps.
 //
 // Each format has a Parse and an Encode function on bytes, and a Read and a Write function on files. Two tasks
 // must not write the same file at once.

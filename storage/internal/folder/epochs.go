@@ -7,6 +7,7 @@ import (
 	"seedlog/disk"
 	"seedlog/storage/checkpoint"
 	"seedlog/storage/epoch"
+	"seedlog/storage/internal/files"
 )
 
 // ReadEpochs reads the leader epoch checkpoint. The result "found" is false if the file is missing or damaged.
@@ -17,7 +18,7 @@ func (f *Folder) ReadEpochs(t *task.T) (c epoch.Cache, found bool, err error) {
 	} else if err != nil {
 		return c, false, err
 	}
-	f.epochsAppended = file.Appended
+	f.epochsUncounted = file.Appended
 	entries := make([]epoch.Entry, len(file.List))
 	for i, e := range file.List {
 		entries[i] = epoch.Entry{Epoch: e.Epoch, Start: e.StartOffset}
@@ -28,36 +29,51 @@ func (f *Folder) ReadEpochs(t *task.T) (c epoch.Cache, found bool, err error) {
 	return c, err == nil, err
 }
 
+// EpochsUncounted reports whether ReadEpochs has found lines that the checkpoint does not count, and the file has not
+// been replaced since. Kafka cannot read such a file.
+func (f *Folder) EpochsUncounted() bool { return f.epochsUncounted }
+
 // WriteEpochs durably replaces the leader epoch checkpoint.
 func (f *Folder) WriteEpochs(t *task.T, c *epoch.Cache) error {
+	if err := checkpoint.WriteEpochs(t, f.Disk(), f.epochsPath(), epochLines(c)); err != nil {
+		return err
+	}
+	f.epochsUncounted, f.epochCountUnsynced = false, false
+	return nil
+}
+
+// AppendEpoch is like WriteEpochs, but is faster if the checkpoint lacks only the latest epoch of c.
+func (f *Folder) AppendEpoch(t *task.T, c *epoch.Cache) error {
+	appended, err := checkpoint.AppendEpoch(t, f.Disk(), f.epochsPath(), epochLines(c))
+	if appended {
+		f.epochCountUnsynced = true
+		return nil
+	}
+	if err != nil && !errors.Is(err, disk.ErrNoSpace) { // the write of a new file is repeated in the reserved space
+		return err
+	}
+	return f.WriteEpochs(t, c)
+}
+
+// SyncEpochCount makes the count that AppendEpoch has written durable. If the log was not shut down cleanly, the
+// previous process may have left such a count too.
+func (f *Folder) SyncEpochCount(t *task.T, wasUnclean bool) error {
+	if !f.epochCountUnsynced && !wasUnclean {
+		return nil
+	}
+	if err := files.Sync(t, f.Disk(), f.epochsPath()); !errors.Is(err, disk.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+func (f *Folder) epochsPath() string { return f.path + "/" + checkpoint.LeaderEpochFile }
+
+func epochLines(c *epoch.Cache) []checkpoint.Epoch {
 	entries := c.Entries()
 	list := make([]checkpoint.Epoch, len(entries))
 	for i, e := range entries {
 		list[i] = checkpoint.Epoch{Epoch: e.Epoch, StartOffset: e.Start}
 	}
-	if err := checkpoint.WriteEpochs(t, f.Disk(), f.epochsPath(), list); err != nil {
-		return err
-	}
-	f.epochsAppended = false
-	return nil
+	return list
 }
-
-// AppendEpoch is a faster WriteEpochs for a checkpoint that lacks only the latest epoch of c. It leaves a file that
-// Kafka cannot read; see EpochsAppended.
-func (f *Folder) AppendEpoch(t *task.T, c *epoch.Cache) error {
-	if c.Len() < 2 { // a log without epochs may have no file, or a damaged one
-		return f.WriteEpochs(t, c)
-	}
-	last, _ := c.LatestEntry()
-	f.epochsAppended = true
-	err := checkpoint.AppendEpoch(t, f.Disk(), f.epochsPath(), checkpoint.Epoch{Epoch: last.Epoch, StartOffset: last.Start})
-	if errors.Is(err, disk.ErrNotExist) || errors.Is(err, disk.ErrNoSpace) { // a new file can use the reserved space
-		return f.WriteEpochs(t, c)
-	}
-	return err
-}
-
-// EpochsAppended reports whether the leader epoch checkpoint needs WriteEpochs to return to Kafka's format.
-func (f *Folder) EpochsAppended() bool { return f.epochsAppended }
-
-func (f *Folder) epochsPath() string { return f.path + "/" + checkpoint.LeaderEpochFile }

@@ -63,11 +63,12 @@ type Folder struct {
 	// HasPeers is set before loading if the partition has other replicas.
 	HasPeers bool
 
-	rt             task.Runtime
-	owner          Owner
-	claimed        bool      // the folder has layout.ClaimFile; guarded by the log's Gate
-	epochsAppended bool      // see EpochsAppended; guarded by the log's Gate
-	aside          *setAside // set while a truncation saves the removed records; guarded by the log's Gate
+	rt      task.Runtime
+	owner   Owner
+	claimed bool      // the folder has layout.ClaimFile; guarded by the log's Gate
+	aside   *setAside // set while a truncation saves the removed records; guarded by the log's Gate
+
+	epochsUncounted, epochCountUnsynced bool // see epochs.go; guarded by the log's Gate
 
 	mu           *task.Mutex   // the log's mutex; guards the fields below
 	path         string        // changing it also requires the log's Gate

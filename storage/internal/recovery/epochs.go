@@ -73,8 +73,8 @@ func (k *epochKeeper) finish(t *task.T, from, start, end int64, logUnchanged boo
 	if k.lost && k.cache.Len() == 0 {
 		return nil // a log without epochs needs no file
 	}
-	// A checkpoint gets its name only after it was synced, so an unchanged one needs only the sync of the folder.
-	if !k.lost && logUnchanged && !k.folder.EpochsAppended() && slices.Equal(before, k.cache.Entries()) {
+	// A checkpoint counts a line only after that was synced, so an unchanged one needs only the sync of the folder.
+	if !k.lost && logUnchanged && !k.folder.EpochsUncounted() && slices.Equal(before, k.cache.Entries()) {
 		return nil
 	}
 	return k.folder.WriteEpochs(t, k.cache)
