@@ -41,6 +41,21 @@ func TestNoBitOfAnUnsyncedOffsetOrEpochIsBelieved(t *testing.T) {
 	}
 }
 
+func TestDeletedRecordsDoNotHideADamagedEpoch(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(t *task.T, env Env) {
+		l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, Config{}))
+		for i := range 7 {
+			if must(l.Append(t, 2, plainBatch(), Client)); i == 3 {
+				l.SetHighWatermark(4)
+				must(l.DeleteRecords(t, 3))
+			}
+		}
+	})
+	m.d.FlipBits(layout.SegmentName(lossFolder, 0, layout.LogSuffix), 5*int64(len(plainBatch()))+14, 1)
+	m.load(Config{}, func(_ *task.T, l *Log) { expectOffline(l.Err(), ErrCorrupt) })
+}
+
 func TestACopiedGapSurvivesACrash(t *testing.T) {
 	m := newMachine(t, 1)
 	copyAt := func(t *task.T, l *Log, offset int64) {

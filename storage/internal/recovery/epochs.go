@@ -53,9 +53,16 @@ func (k *epochKeeper) rebuild(t *task.T, segs []*segment.Segment) error {
 	return k.folder.WriteEpochs(t, k.cache)
 }
 
-// confirm takes the epoch of a verified batch.
+// confirm takes the epoch of a verified batch. The stored epochs leave out deleted records, which a segment may still
+// hold. Such records do not contradict them.
 func (k *epochKeeper) confirm(b *segment.Batch) {
-	k.stale = k.cache.Confirm(b.LeaderEpoch, b.BaseOffset) || k.stale
+	offset := b.BaseOffset
+	if first, ok := k.cache.Earliest(); ok && first.Start < k.plan.Start {
+		offset = max(offset, first.Start)
+	}
+	if offset < b.NextOffset() {
+		k.stale = k.cache.Confirm(b.LeaderEpoch, offset) || k.stale
+	}
 	k.startConfirmed = k.startConfirmed || b.BaseOffset < k.plan.Start && k.plan.Start <= b.NextOffset()
 }
 
