@@ -22,7 +22,7 @@ import (
 // A replica that lacks the producer state of earlier records (storage.ProducerHistory) cannot recognize a
 // retried batch, and would store it twice. A follower that lacks the state requests it from its leader before
 // it fetches, and so before it joins the ISR. A leader that lacks the state requests it from the other ISR
-// members before it appends a producer's batch.
+// members before it appends a producer's batch, and from each follower that returns.
 
 const (
 	// historyQueries is the maximum number of partitions whose producer state a fetcher requests between two
@@ -159,6 +159,19 @@ func (p *Partition) askISR(t *task.T, reg partition.Registration) (failure error
 	return failure
 }
 
+// AskReturningFollower fetches a leader's missing producer state from a follower that has requested a census at the
+// given time. Without that, an idle partition would look in sync while only the follower has the state. It does nothing
+// if that request has already waited for historyTimeout, because the follower waits for the response. After a failure,
+// searchHistory still asks before the next append.
+func (p *Partition) AskReturningFollower(t *task.T, epoch, follower int32, since clock.Instant) {
+	if q, missing := p.historyQuery(epoch); missing && p.env.dial != nil && t.Now() < since.Add(historyTimeout) {
+		resp, err := p.sendQuery(t, follower, q)
+		if err == nil {
+			_ = p.importAsLeader(t, q, resp)
+		}
+	}
+}
+
 // searchRetried asks the ISR for a producer's last batches, if this replica may have forgotten the given one with a
 // lost snapshot and has not found it in its log. It reports whether the append should be tried again. If not, and a
 // member has not responded, the error is retriable.
@@ -209,6 +222,10 @@ func (p *Partition) queryReplica(t *task.T, broker int32, q producersync.Query) 
 			stuck.Resolve(p.env.events, producerCheckFailed{broker: broker})
 		}
 	}()
+	return p.sendQuery(t, broker, q)
+}
+
+func (p *Partition) sendQuery(t *task.T, broker int32, q producersync.Query) (kmsg.Response, error) {
 	addr, ok := brokerAddr(p.env.image.Load(), broker, p.env.listener)
 	if !ok {
 		return nil, errNoAddress
@@ -224,6 +241,10 @@ func (p *Partition) requestHistory(t *task.T, broker int32, q producersync.Query
 	if err != nil {
 		return err
 	}
+	return p.importAsLeader(t, q, resp)
+}
+
+func (p *Partition) importAsLeader(t *task.T, q producersync.Query, resp kmsg.Response) error {
 	p.role.Enter(t)
 	defer p.role.Leave(t)
 	if !p.Leads(q.LeaderEpoch) {
