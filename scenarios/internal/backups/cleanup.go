@@ -31,7 +31,7 @@ func (s *Scenario) checkCleanup(x *trial) {
 		return
 	}
 	m := x.cmd.machine
-	m.Boot(spareConfig(m, "log.initial.task.delay.ms", "0"))
+	m.Boot(spareConfig(m, "log.retention.check.interval.ms", "300"))
 	defer m.Kill()
 	if s.r.World.Probe("restore-endangered-input"); !s.r.World.Run(m.Ready, time.Minute) {
 		s.r.Failf(checker.BackupComplete, m.Name, "the restored node does not start again")

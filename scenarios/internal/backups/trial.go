@@ -42,7 +42,6 @@ func spareConfig(m *sim.Machine, name, value string) *config.Config {
 		"listeners": fmt.Sprintf("PLAINTEXT://%s,CONTROLLER://%s:9093", m.Addr(), m.Name), "controller.quorum.voters": "1@" + m.Name + ":9093",
 		"offsets.topic.replication.factor": "1", "offsets.topic.num.partitions": "1", "log.index.size.max.bytes": "1024",
 		"remote.log.storage.system.enable": "true", name: value,
-		"log.retention.check.interval.ms": "300",
 	})
 	if err != nil {
 		panic(err) // the settings are constants
