@@ -87,7 +87,7 @@ func (s *Service) listOffsets(t *task.T, r *conn.Request, req *kmsg.ListOffsetsR
 				out.Partitions = append(out.Partitions, q.failed(kerr.InvalidRequest.Code))
 				delete(count, key)
 			} else if sync, ok := producersync.Asked(p); n == 1 && ok {
-				out.Partitions = append(out.Partitions, q.producers(t, r, sync, &room))
+				out.Partitions = append(out.Partitions, q.producers(t, callerOf(r), sync, &room))
 			} else if n == 1 && q.mayWait() {
 				q.topicAt, q.partitionAt = len(resp.Topics), len(out.Partitions)
 				remote, out.Partitions = append(remote, q), append(out.Partitions, q.failed(0))
@@ -205,8 +205,8 @@ func (q *offsetQuery) run(t *task.T) kmsg.ListOffsetsResponseTopicPartition {
 
 // producers serves another replica's query for producer state; see package producersync. *room is the number
 // of bytes left in the response.
-func (q *offsetQuery) producers(t *task.T, r *conn.Request, sync producersync.Query, room *int) kmsg.ListOffsetsResponseTopicPartition {
-	if code := callerOf(r).authorizeNode(); code != 0 {
+func (q *offsetQuery) producers(t *task.T, c *caller, sync producersync.Query, room *int) kmsg.ListOffsetsResponseTopicPartition {
+	if code := c.authorizeNode(); code != 0 {
 		return q.failed(code)
 	}
 	var log *storage.Log
@@ -216,9 +216,6 @@ func (q *offsetQuery) producers(t *task.T, r *conn.Request, sync producersync.Qu
 		if code = errorCode(err); code == 0 && *room > 0 {
 			log = part.Log()
 		}
-	}
-	if log != nil && sync.Offset == producersync.CensusOffset {
-		part.AskReturningFollower(t, sync.LeaderEpoch, q.req.ReplicaID, r.Received)
 	}
 	out := q.failed(code)
 	*room -= sync.Respond(t, log, &out)

@@ -42,7 +42,7 @@ func (k Key) hash() uint32 { return binary.BigEndian.Uint32(k.Topic[12:]) + uint
 
 // Partition is this broker's replica of one partition.
 //
-// Locks are taken in this order: the gate inside p.moves or p.historyRounds, p.role, a Watchers lock, p.mu, and the log's locks.
+// Locks are taken in this order: env.historyTurns, the gate inside p.moves or p.historyRounds, p.role, a Watchers lock, p.mu, and the log's locks.
 type Partition struct {
 	key       Key
 	isrQueued bool // the partition is in isrKeeper.queue; guarded by isrKeeper.mu

@@ -22,7 +22,7 @@ import (
 // A replica that lacks the producer state of earlier records (storage.ProducerHistory) cannot recognize a
 // retried batch, and would store it twice. A follower that lacks the state requests it from its leader before
 // it fetches, and so before it joins the ISR. A leader that lacks the state requests it from the other ISR
-// members before it appends a producer's batch, and from each follower that returns.
+// members whenever the ISR changes, and at the latest before it appends a producer's batch.
 
 const (
 	// historyQueries is the maximum number of partitions whose producer state a fetcher requests between two
@@ -99,8 +99,9 @@ func (p *Partition) importHistory(t *task.T, q producersync.Query, resp kmsg.Res
 
 // historySearch is a leader's progress in collecting producer state from the ISR. Partition.mu guards it.
 type historySearch struct {
-	next   int32         // one more than the partition epoch whose ISR members were last asked for their producer state
-	giveUp clock.Instant // when Produce requests stop failing because an ISR member has not responded; 0 if not set yet
+	next    int32         // one more than the partition epoch whose ISR members were last asked for their producer state
+	giveUp  clock.Instant // when Produce requests stop failing because an ISR member has not responded; 0 if not set yet
+	pending bool          // completeHistory is running
 }
 
 // historyRounds lets the Produce requests that wait for a partition's producer state share one transfer.
@@ -141,8 +142,48 @@ func (p *Partition) searchHistory(t *task.T, reg partition.Registration, batch [
 	if p.history.giveUp = cmp.Or(p.history.giveUp, now.Add(patience)); missing && failure != nil && now < p.history.giveUp {
 		return failure
 	}
-	p.history = historySearch{next: reg.PartitionEpoch + 1}
+	p.history.next, p.history.giveUp = reg.PartitionEpoch+1, 0
 	return nil
+}
+
+// completeHistorySoon starts completeHistory if this leader lacks producer state. Otherwise an idle partition would
+// look in sync while only its followers have that state.
+func (p *Partition) completeHistorySoon(reg partition.Registration) {
+	if _, missing := p.historyQuery(reg.LeaderEpoch); !missing || len(reg.ISR) < 2 || p.env.dial == nil {
+		return
+	}
+	p.mu.Lock()
+	start := !p.history.pending
+	p.history.pending = true
+	p.mu.Unlock()
+	if start {
+		p.env.group.Go("producer state "+p.String(), p.completeHistory)
+	}
+}
+
+// completeHistory asks the ISR until all its present members have responded. A broker asks for one partition at a time.
+func (p *Partition) completeHistory(t *task.T) {
+	for answered := int32(-1); !t.Stopping(); {
+		p.env.historyTurns.Enter(t)
+		p.mu.Lock()
+		reg := p.reg
+		more := p.leader != nil && !p.closed && reg.PartitionEpoch != answered
+		p.history.pending = more
+		p.mu.Unlock()
+		var err error
+		if more && !t.Stopping() {
+			err = p.historyRounds.join(t, reg.PartitionEpoch, func() error { return p.askISR(t, reg) })
+		}
+		p.env.historyTurns.Leave(t)
+		switch {
+		case !more:
+			return
+		case err == nil:
+			answered = reg.PartitionEpoch
+		default:
+			t.Sleep(t.Now().Add(historyTimeout))
+		}
+	}
 }
 
 // askISR requests the producer state from the other ISR members, until it is complete.
@@ -157,19 +198,6 @@ func (p *Partition) askISR(t *task.T, reg partition.Registration) (failure error
 		}
 	}
 	return failure
-}
-
-// AskReturningFollower fetches a leader's missing producer state from a follower that has requested a census at the
-// given time. Without that, an idle partition would look in sync while only the follower has the state. It does nothing
-// if that request has already waited for historyTimeout, because the follower waits for the response. After a failure,
-// searchHistory still asks before the next append.
-func (p *Partition) AskReturningFollower(t *task.T, epoch, follower int32, since clock.Instant) {
-	if q, missing := p.historyQuery(epoch); missing && p.env.dial != nil && t.Now() < since.Add(historyTimeout) {
-		resp, err := p.sendQuery(t, follower, q)
-		if err == nil {
-			_ = p.importAsLeader(t, q, resp)
-		}
-	}
 }
 
 // searchRetried asks the ISR for a producer's last batches, if this replica may have forgotten the given one with a
@@ -222,10 +250,6 @@ func (p *Partition) queryReplica(t *task.T, broker int32, q producersync.Query) 
 			stuck.Resolve(p.env.events, producerCheckFailed{broker: broker})
 		}
 	}()
-	return p.sendQuery(t, broker, q)
-}
-
-func (p *Partition) sendQuery(t *task.T, broker int32, q producersync.Query) (kmsg.Response, error) {
 	addr, ok := brokerAddr(p.env.image.Load(), broker, p.env.listener)
 	if !ok {
 		return nil, errNoAddress
@@ -241,10 +265,6 @@ func (p *Partition) requestHistory(t *task.T, broker int32, q producersync.Query
 	if err != nil {
 		return err
 	}
-	return p.importAsLeader(t, q, resp)
-}
-
-func (p *Partition) importAsLeader(t *task.T, q producersync.Query, resp kmsg.Response) error {
 	p.role.Enter(t)
 	defer p.role.Leave(t)
 	if !p.Leads(q.LeaderEpoch) {

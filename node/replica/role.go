@@ -56,6 +56,7 @@ func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 			p.advanceHighWatermark()
 			p.notifyWaiters()
 		}
+		p.completeHistorySoon(reg) // also if an AlterPartition response has brought this ISR already
 		return nil
 	}
 	old := p.reg
@@ -89,6 +90,7 @@ func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 	p.syncTail(t)
 	p.advanceHighWatermark()
 	p.notifyWaiters()
+	p.completeHistorySoon(reg)
 	if reg.Recovering {
 		p.isr.enqueue(p)
 	}

@@ -57,7 +57,7 @@ func (k *epochKeeper) rebuild(t *task.T, segs []*segment.Segment) error {
 // hold. Such records do not contradict them.
 func (k *epochKeeper) confirm(b *segment.Batch) {
 	offset := b.BaseOffset
-	if first, ok := k.cache.Earliest(); ok && first.Start < k.plan.Start {
+	if first, ok := k.cache.Earliest(); ok && first.Start <= k.plan.Start {
 		offset = max(offset, first.Start)
 	}
 	if offset < b.NextOffset() {
