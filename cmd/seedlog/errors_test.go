@@ -250,7 +250,7 @@ func TestInvalidArgumentsAreUsageErrors(t *testing.T) {
 		"unknown flag":              {"cluster", "health", "--nope"},
 		"invalid argument":          {"topic", "create", "orders", "-p", "x"},
 		"needs an argument":         {"topic", "create", "orders", "-p"},
-		"accepts at most 1":         {"topic", "delete", "orders", "payments"},
+		"accepts at most 1":         {"topic", "create", "orders", "payments"},
 		"none of the others can be": {"storage", "format", "--standalone", "--no-initial-controllers", "--data-dir", t.TempDir()},
 	} {
 		expectError(t, 2, args, want)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"slices"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -101,6 +102,15 @@ func TopicArg(args []string, flag string) (string, error) {
 		return "", Usagef("name a topic")
 	}
 	return "", Usagef("name the topic once, as the argument or with --topic")
+}
+
+// TopicArgs is like TopicArg, for a command that takes several topics. It drops repeated names.
+func TopicArgs(args []string, flag string) ([]string, error) {
+	if len(args) < 2 || flag != "" {
+		topic, err := TopicArg(args, flag)
+		return []string{topic}, err
+	}
+	return slices.Compact(slices.Sorted(slices.Values(args))), nil
 }
 
 // SignalContext is cancelled by SIGINT or SIGTERM.

@@ -2,10 +2,12 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -85,8 +87,14 @@ func SplitSetting(pair string) (name, value string, err error) {
 	return name, value, nil
 }
 
-// ParseTime parses an age such as 90m, or a date with an optional time. The default time zone is UTC.
+var ageInDays = regexp.MustCompile(`^-?(\d{1,5})d(\d[\d.hms]*[hms])?$`)
+
+// ParseTime parses an age such as 90m or 1d12h, or a date with an optional time. The default time zone is UTC.
 func ParseTime(text string, now time.Time) (time.Time, bool) {
+	if m := ageInDays.FindStringSubmatch(text); m != nil {
+		days, _ := strconv.Atoi(m[1]) // the pattern allows only a few digits
+		now, text = now.Add(-time.Duration(days)*24*time.Hour), cmp.Or(m[2], "0s")
+	}
 	if d, err := time.ParseDuration(text); err == nil && text[0] != '+' {
 		return now.Add(-d.Abs()), true
 	}

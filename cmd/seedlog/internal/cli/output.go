@@ -109,10 +109,16 @@ func IDList(list []int32) string {
 	return strings.Join(s, ",")
 }
 
+// IsTerminal reports whether a command's input or output is a terminal.
+func IsTerminal(stream any) bool {
+	f, ok := stream.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
+}
+
 // NewBar returns a progress bar on standard error. The bar prints nothing if quiet is set or standard error is
 // not a terminal.
 func NewBar(total int64, what string, bytes, quiet bool) *progressbar.ProgressBar {
-	if quiet || !term.IsTerminal(int(os.Stderr.Fd())) {
+	if quiet || !IsTerminal(os.Stderr) {
 		return progressbar.DefaultSilent(total)
 	}
 	if bytes {

@@ -2,14 +2,13 @@ package console
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"slices"
-	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
@@ -24,32 +23,36 @@ import (
 
 type consumeFlags struct {
 	cli.ClientFlags
-	topic, group, layout, offset string
-	partitions                   []int32
-	max                          int64
-	fromBeginning, exitAtEnd     bool
-	isolation, shareGroup        string
-	timeoutMs                    uint32
-	registry                     schemas.Flag
+	topic, group, layout     string
+	offset, until            string
+	partitions               []int32
+	max                      int64
+	fromBeginning, exitAtEnd bool
+	isolation, shareGroup    string
+	timeoutMs                uint32
+	registry                 schemas.Flag
+	filter                   filter
+
+	from, to position // parsed from offset and until
 }
 
 // ConsumeCommand returns `seedlog consume`.
 func ConsumeCommand() *cobra.Command {
 	var f consumeFlags
 	c := &cobra.Command{
-		Use:   "consume TOPIC",
+		Use:   "consume TOPIC...",
 		Short: "Print records",
 		Example: `  seedlog consume orders -o start -e
   seedlog consume orders -g billing -f '%t %p %o %k %v\n'
+  seedlog consume orders invoices -o 1h --until 15m --key customer-7
   seedlog consume jobs --share-group workers
   seedlog consume orders --schema-registry http://127.0.0.1:8081`,
-		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			topic, err := cli.TopicArg(args, f.topic)
+			topics, err := cli.TopicArgs(args, f.topic)
 			if err != nil {
 				return err
 			}
-			return cli.Explain(f.run(c, topic), f.Brokers)
+			return cli.Explain(f.run(c, topics), f.Brokers)
 		},
 	}
 	f.Register(c)
@@ -58,7 +61,10 @@ func ConsumeCommand() *cobra.Command {
 	c.Flags().StringVarP(&f.group, "group", "g", "", "read as a member of this group and commit")
 	c.Flags().StringVar(&f.shareGroup, "share-group", "", "read as a member of this share group and accept what is printed")
 	c.Flags().StringVarP(&f.layout, "output", "f", "%v\n", "layout of a record: %t topic, %p partition, %o offset, %k key, %v value, %h{...} headers, %d timestamp")
-	c.Flags().StringVarP(&f.offset, "offset", "o", "end", "where to start: start, end, an offset, or -N for N before the end")
+	c.Flags().StringVarP(&f.offset, "offset", "o", "end", "where to start: start, end, an offset, -N for N before the end, an age (15m, 1d) or a time (2026-01-31T12:00:00Z)")
+	c.Flags().StringVar(&f.until, "until", "", "where to stop, written like --offset; the record there is not printed")
+	c.Flags().StringArrayVarP(&f.filter.keys, "key", "k", nil, "only records with this key; may be repeated for several keys")
+	c.Flags().StringArrayVarP(&f.filter.headers, "header", "H", nil, "only records with this header, name or name=value; may be repeated, and all must match")
 	c.Flags().Int32SliceVarP(&f.partitions, "partition", "p", nil, "only these partitions")
 	c.Flags().Int64VarP(&f.max, "num", "n", 0, "stop after this many records")
 	c.Flags().Int64Var(&f.max, "max-messages", 0, "the same as -n")
@@ -69,25 +75,28 @@ func ConsumeCommand() *cobra.Command {
 	return c
 }
 
-func (f *consumeFlags) startsAtEnd() bool {
-	return !f.fromBeginning && (f.offset == "end" || f.offset == "latest")
-}
-
-func (f *consumeFlags) start() (kgo.Offset, error) {
-	if f.fromBeginning || f.offset == "start" || f.offset == "beginning" || f.offset == "earliest" {
-		return kgo.NewOffset().AtStart(), nil
+// parse checks the flags that select records, and sets f.from and f.to.
+func (f *consumeFlags) parse(c *cobra.Command) (err error) {
+	now := time.Now()
+	if f.fromBeginning {
+		f.offset = "start"
 	}
-	if f.startsAtEnd() {
-		return kgo.NewOffset().AtEnd(), nil
+	if f.from, err = parsePosition("offset", f.offset, now); err != nil {
+		return err
 	}
-	n, err := strconv.ParseInt(f.offset, 10, 64)
-	if err != nil {
-		return kgo.Offset{}, cli.Usagef("--offset is %q: use start, end, a number, or -N", f.offset)
+	if f.to, err = parsePosition("until", cmp.Or(f.until, "end"), now); err != nil {
+		return err
 	}
-	if strings.HasPrefix(f.offset, "-") {
-		return kgo.NewOffset().AtEnd().Relative(n), nil
+	f.exitAtEnd = f.exitAtEnd || f.until != ""
+	switch {
+	case f.group != "" && len(f.partitions) > 0:
+		return cli.Usagef("--group and --partition exclude each other: a group assigns the partitions")
+	case (f.group != "" || f.shareGroup != "") && !f.filter.empty():
+		return cli.Usagef("--key and --header do not work in a group, which would skip the other records for good")
+	case f.isolation != "read_uncommitted" && !f.committedOnly():
+		return cli.Usagef("--isolation-level is %q: use read_committed or read_uncommitted", f.isolation)
 	}
-	return kgo.NewOffset().At(n), nil
+	return f.checkShareFlags(c)
 }
 
 // printer appends a formatted record to a buffer.
@@ -116,9 +125,8 @@ func (f *consumeFlags) printer(c *cobra.Command, decoder *recordDecoder) (printe
 	return layout.AppendRecord, nil
 }
 
-func (f *consumeFlags) run(c *cobra.Command, topic string) error {
-	start, err := f.start()
-	if err != nil {
+func (f *consumeFlags) run(c *cobra.Command, topics []string) error {
+	if err := f.parse(c); err != nil {
 		return err
 	}
 	var decoder *recordDecoder
@@ -132,14 +140,8 @@ func (f *consumeFlags) run(c *cobra.Command, topic string) error {
 	if err != nil {
 		return err
 	}
-	if err := f.checkShareFlags(c); err != nil {
-		return err
-	}
-	switch {
-	case f.group != "" && len(f.partitions) > 0:
-		return cli.Usagef("--group and --partition exclude each other: a group assigns the partitions")
-	case f.isolation != "read_uncommitted" && !f.committedOnly():
-		return cli.Usagef("--isolation-level is %q: use read_committed or read_uncommitted", f.isolation)
+	if cli.IsTerminal(c.OutOrStdout()) {
+		out = forTerminal(out)
 	}
 	admin, err := f.Client(kgo.BrokerMaxReadBytes(clientMaxBytes))
 	if err != nil {
@@ -148,26 +150,28 @@ func (f *consumeFlags) run(c *cobra.Command, topic string) error {
 	defer admin.Close()
 	ctx, stop := streamContext(c)
 	defer stop()
-	if err := f.check(ctx, admin, topic, c.ErrOrStderr()); err != nil {
+	if err := f.check(ctx, admin, topics, c.ErrOrStderr()); err != nil {
 		return err
 	}
 	if f.shareGroup != "" {
 		if isOtherGroupType(ctx, admin, f.shareGroup) {
 			return fmt.Errorf("group %s is not a share group: use another group ID", f.shareGroup)
 		}
-		return f.readShared(ctx, topic, out, c)
+		return f.readShared(ctx, topics, out, c)
 	}
 	var left *remaining
 	var skipped error
 	if f.exitAtEnd {
-		if left, err = f.findEnds(ctx, admin, topic, c.ErrOrStderr()); err != nil {
+		if left, err = f.findEnds(ctx, admin, topics, c.ErrOrStderr()); err != nil {
 			return err
 		}
 		if skipped = left.skipped; len(left.spans) == 0 {
 			return skipped
 		}
+	} else if f.from.isEnd() && f.group == "" && cli.IsTerminal(c.ErrOrStderr()) {
+		c.PrintErrln("Waiting for new records. Use -o start to read from the beginning.")
 	}
-	cl, err := f.Client(f.options(topic, start, left)...)
+	cl, err := f.Client(f.options(topics, left)...)
 	if err != nil {
 		return err
 	}
@@ -180,29 +184,37 @@ func (f *consumeFlags) run(c *cobra.Command, topic string) error {
 
 func (f *consumeFlags) committedOnly() bool { return f.isolation == "read_committed" }
 
-func (f *consumeFlags) options(topic string, start kgo.Offset, left *remaining) []kgo.Opt {
+func (f *consumeFlags) options(topics []string, left *remaining) []kgo.Opt {
 	// Receive transaction markers although they are not printed. A log often ends with one, and the command must
 	// see it to know that it has reached the end.
 	opts := []kgo.Opt{kgo.KeepControlRecords(), kgo.FetchIsolationLevel(isolation(f.committedOnly())), kgo.BrokerMaxReadBytes(clientMaxBytes)}
-	from := make(map[int32]kgo.Offset)
+	start, from := f.from.forClient(), map[string]map[int32]kgo.Offset{}
+	add := func(topic string, partition int32, at kgo.Offset) {
+		if from[topic] == nil {
+			from[topic] = map[int32]kgo.Offset{}
+		}
+		from[topic][partition] = at
+	}
 	switch {
 	case f.group != "":
 		opts = append(opts, kgo.ConsumerGroup(f.group), kgo.AutoCommitMarks())
 	case left != nil:
 		for p, s := range left.spans {
-			from[p] = kgo.NewOffset().At(s.next)
+			add(p.topic, p.partition, kgo.NewOffset().At(s.next))
 		}
 		start = kgo.NewOffset().AtStart() // the client resets to this offset if retention deletes records that the command has yet to read
 	default:
-		for _, p := range f.partitions {
-			from[p] = start
+		for _, topic := range topics {
+			for _, p := range f.partitions {
+				add(topic, p, start)
+			}
 		}
 	}
 	opts = append(opts, kgo.ConsumeResetOffset(start))
 	if len(from) == 0 {
-		return append(opts, kgo.ConsumeTopics(topic))
+		return append(opts, kgo.ConsumeTopics(topics...))
 	}
-	return append(opts, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}))
+	return append(opts, kgo.ConsumePartitions(from))
 }
 
 // stallCheckEvery is how often the command checks for --timeout-ms and for stalled partitions.
@@ -213,7 +225,7 @@ const stallCheckEvery = 500 * time.Millisecond
 func (f *consumeFlags) read(ctx context.Context, cl *kgo.Client, left *remaining, layout printer, c *cobra.Command) error {
 	w := bufio.NewWriterSize(c.OutOrStdout(), 64<<10)
 	var waited, idle time.Duration // time spent waiting for records: since the last stall check, and since the last record
-	printed := int64(0)
+	var printed, filtered int64
 	more := func() bool { return (f.max <= 0 || printed < f.max) && (left == nil || len(left.spans) > 0) }
 	for more() && (f.timeoutMs == 0 || idle.Milliseconds() < int64(f.timeoutMs)) {
 		began := time.Now()
@@ -227,7 +239,11 @@ func (f *consumeFlags) read(ctx context.Context, cl *kgo.Client, left *remaining
 			if left != nil && !left.admit(r) {
 				continue
 			}
-			if !r.Attrs.IsControl() {
+			switch {
+			case r.Attrs.IsControl():
+			case !f.filter.matches(r):
+				filtered++
+			default:
 				_, _ = w.Write(layout(w.AvailableBuffer(), r)) // a write error is reported by the later Flush
 				printed++
 			}
@@ -237,6 +253,9 @@ func (f *consumeFlags) read(ctx context.Context, cl *kgo.Client, left *remaining
 			return err
 		}
 		f.markDone(cl, done)
+		if left != nil {
+			left.pauseFinished(cl)
+		}
 		waited, idle = waited+time.Since(began), idle+time.Since(began)
 		if len(done) > 0 {
 			waited, idle = 0, 0
@@ -248,7 +267,25 @@ func (f *consumeFlags) read(ctx context.Context, cl *kgo.Client, left *remaining
 			return err
 		}
 	}
+	if printed == 0 {
+		c.PrintErrln(f.whyNothing(filtered, more()))
+	}
 	return nil
+}
+
+// whyNothing explains why read printed no record.
+func (f *consumeFlags) whyNothing(filtered int64, timedOut bool) string {
+	switch {
+	case filtered > 0:
+		return fmt.Sprintf("No record matches --key and --header. Records read: %d.", filtered)
+	case timedOut && f.from.isEnd() && f.shareGroup == "":
+		return fmt.Sprintf("No new record arrived within %d ms. Use -o start to read from the beginning.", f.timeoutMs)
+	case timedOut:
+		return fmt.Sprintf("No record arrived within %d ms.", f.timeoutMs)
+	case f.to.kind == atTime:
+		return fmt.Sprintf("There is no record to read before %s.", f.to.time.UTC().Format(time.RFC3339))
+	}
+	return "The offsets in this range hold no record to print: they may be transaction markers, aborted, compacted away, or read by another member."
 }
 
 // poll waits briefly for records. If the client can recover from an error, poll prints a warning instead of
@@ -290,73 +327,38 @@ func (f *consumeFlags) commit(cl *kgo.Client) error {
 	return nil
 }
 
-// check verifies that the topic and partitions exist. The client would otherwise wait for them silently.
-func (f *consumeFlags) check(ctx context.Context, cl *kgo.Client, topic string, notes io.Writer) error {
-	topics, err := kadm.NewClient(cl).ListTopicsWithInternal(ctx, topic)
+// check verifies that the topics and partitions exist. The client would otherwise wait for them silently.
+func (f *consumeFlags) check(ctx context.Context, cl *kgo.Client, names []string, notes io.Writer) error {
+	topics, err := listTopics(ctx, cl, names)
 	if err != nil {
 		return err
 	}
-	if err := topics.Error(); err != nil {
-		return fmt.Errorf("%s: %w", topic, err)
-	}
-	for _, p := range f.partitions {
-		if _, ok := topics[topic].Partitions[p]; !ok {
-			return fmt.Errorf("there is no partition %s-%d", topic, p)
+	for _, topic := range names {
+		for _, p := range f.partitions {
+			if _, ok := topics[topic].Partitions[p]; !ok {
+				return fmt.Errorf("there is no partition %s-%d", topic, p)
+			}
 		}
-	}
-	for _, p := range topics[topic].Partitions.Sorted() {
-		if p.Leader < 0 && f.wants(p.Partition) {
-			fmt.Fprintf(notes, "Waiting for a leader of %s-%d.\n", topic, p.Partition)
+		for _, p := range topics[topic].Partitions.Sorted() {
+			if p.Leader < 0 && f.wants(p.Partition) {
+				fmt.Fprintf(notes, "Waiting for a leader of %s-%d.\n", topic, p.Partition)
+			}
 		}
 	}
 	return nil
 }
 
+// listTopics returns the metadata of the named topics, or the error of the first one that has an error.
+func listTopics(ctx context.Context, cl *kgo.Client, names []string) (kadm.TopicDetails, error) {
+	topics, err := kadm.NewClient(cl).ListTopicsWithInternal(ctx, names...)
+	for _, t := range topics.Sorted() {
+		if t.Err != nil {
+			return nil, fmt.Errorf("%s: %w", t.Topic, t.Err)
+		}
+	}
+	return topics, err
+}
+
 func (f *consumeFlags) wants(partition int32) bool {
 	return len(f.partitions) == 0 || slices.Contains(f.partitions, partition)
-}
-
-// findEnds returns, for each partition, the range of offsets to read before --exit-at-end ends the command.
-func (f *consumeFlags) findEnds(ctx context.Context, cl *kgo.Client, topic string, notes io.Writer) (*remaining, error) {
-	left := &remaining{cl: cl, topic: topic, group: f.group, committedOnly: f.committedOnly(), spans: map[int32]*span{}}
-	b, err := left.awaitBounds(ctx, f.wants)
-	if err != nil {
-		return nil, err
-	}
-	resumed := false
-	for _, p := range cli.SortedKeys(b.ends) {
-		end := b.ends[p]
-		if end.Err != nil || b.starts[p].Err != nil {
-			continue
-		}
-		if mark := b.highWatermarks[p].Offset; end.Offset < mark {
-			fmt.Fprintf(notes, "Warning: reading %s-%d stops at offset %d, where a transaction is open. The log ends at %d.\n", topic, p, end.Offset, mark)
-		}
-		start := b.starts[p].Offset
-		from := f.startOffset(start, end.Offset)
-		if at, ok := b.committed.Lookup(topic, p); ok && at.At >= start { // if the committed offset is below the log start, --offset applies instead
-			from, resumed = at.At, true
-		}
-		if from < end.Offset {
-			left.spans[p] = &span{next: from, end: end.Offset}
-		}
-	}
-	if f.startsAtEnd() && !resumed {
-		fmt.Fprintf(notes, "Started at the end of %s, so there is nothing to read. Use -o start to read from the beginning.\n", topic)
-	}
-	return left, nil
-}
-
-// startOffset resolves --offset for a log with the given start and end offsets.
-func (f *consumeFlags) startOffset(start, end int64) int64 {
-	n, err := strconv.ParseInt(f.offset, 10, 64)
-	switch {
-	case f.fromBeginning || err != nil && !f.startsAtEnd():
-		return start
-	case err != nil:
-		return end
-	case strings.HasPrefix(f.offset, "-"):
-		return max(start, end+n)
-	}
-	return max(start, n)
 }

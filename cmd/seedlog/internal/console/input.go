@@ -15,10 +15,11 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
-// inputFlags control how standard input is parsed into records.
+// inputFlags control how the input is parsed into records.
 type inputFlags struct {
 	layout, nullMarker  string
 	keepCR, ignoreError bool
+	keepBOM, fromJSON   bool
 }
 
 var (
@@ -55,6 +56,7 @@ func splitLayout(layout string) (verbs string, literals []string) {
 // first split into lines at that terminator, so that parsing a malformed line cannot consume the next one.
 type input struct {
 	inputFlags
+	name         string // of the file, or empty for standard input
 	verbs        string
 	valueOnly    bool // the whole line is the value
 	keyOnOneLine bool // a key cannot span lines, so a newline in a parsed key means that its separator is missing
@@ -67,7 +69,7 @@ type input struct {
 	current      bytes.Reader // the line that the parser reads
 }
 
-func newInput(r io.Reader, f inputFlags) (*input, error) {
+func newInput(r io.Reader, f inputFlags, warnings io.Writer) (*input, error) {
 	verbs, literals := splitLayout(f.layout)
 	text, terminator := strings.Join(literals, ""), literals[len(literals)-1]
 	if strings.HasSuffix(terminator, "\n") && strings.Count(text, "\n") == 1 && !strings.HasSuffix(terminator, "\r\n") {
@@ -76,6 +78,10 @@ func newInput(r io.Reader, f inputFlags) (*input, error) {
 	in := &input{inputFlags: f, verbs: verbs, terminator: []byte(terminator), maxLineBytes: requestMaxBytes}
 	in.valueOnly = verbs == "v" && text == terminator && !strings.Contains(f.layout, "{")
 	in.keyOnOneLine = terminator == "\n" && !strings.Contains(verbs, "K") && !strings.Contains(f.layout, "%k{")
+	if !f.keepBOM {
+		isText := strings.HasSuffix(terminator, "\n") && !strings.ContainsAny(verbs, "TKVH")
+		r = &markedInput{raw: bufio.NewReader(r), isText: isText, warnings: warnings}
+	}
 	r = &terminated{r: r, terminator: in.terminator}
 	if terminator != "" && strings.Count(text, terminator) == 1 && !selfDelimiting.MatchString(f.layout) {
 		in.lines, r = bufio.NewReaderSize(r, 64<<10), &in.current
@@ -87,12 +93,16 @@ func newInput(r io.Reader, f inputFlags) (*input, error) {
 	return in, nil
 }
 
-// at prefixes an error with the number of its line or record.
+// at prefixes an error with its file, and the number of its line or record.
 func (in *input) at(number int, err error) error {
+	unit := "record"
 	if string(in.terminator) == "\n" && in.lines != nil {
-		return fmt.Errorf("line %d: %w", number, err)
+		unit = "line"
 	}
-	return fmt.Errorf("record %d: %w", number, err)
+	if in.name != "" {
+		unit = in.name + ": " + unit
+	}
+	return fmt.Errorf("%s %d: %w", unit, number, err)
 }
 
 // next returns the next record, or io.EOF.
@@ -107,7 +117,12 @@ func (in *input) next() (*kgo.Record, error) {
 		if err != nil {
 			return nil, err
 		}
-		if in.valueOnly {
+		switch {
+		case in.fromJSON && len(bytes.TrimSpace(line)) == 0:
+			continue
+		case in.fromJSON:
+			return parseJSONRecord(line)
+		case in.valueOnly:
 			return &kgo.Record{Value: in.field("v", line)}, nil
 		}
 		in.current.Reset(append(line, in.terminator...))

@@ -10,6 +10,7 @@ import (
 
 func TestInput(t *testing.T) {
 	const value, keyed = `%v\n`, `%k\t%v\n`
+	fromJSON := inputFlags{layout: value, fromJSON: true}
 	long := strings.Repeat("x", 200_000)
 	for _, c := range []struct {
 		flags      inputFlags
@@ -34,10 +35,23 @@ func TestInput(t *testing.T) {
 		{inputFlags{layout: `%V %v\n`}, "3 a\nb\n1 c", "null=a\nb null=c"},
 		{inputFlags{layout: `%v{json}\n`}, "{\n}\n[]", "null={} null=[]"},
 		{inputFlags{layout: `%k\t%v{json}\n`}, "a\t{}\nlonely\nb\t{}\n", "a={} error@2"},
+		{inputFlags{layout: keyed}, "\ufeffa\t1\r\n", "a=1"},
+		{inputFlags{layout: value}, "\xff\xfea\x00\r\x00\n\x00\xe9\x00", "null=a null=é"},
+		{inputFlags{layout: value}, "\xfe\xff\x00a\x00\n", "null=a"},
+		{inputFlags{layout: value}, "\xef\xbb", "null=\xef\xbb"},
+		{inputFlags{layout: value, keepBOM: true}, "\xff\xfea\n", "null=\xff\xfea"},
+		{inputFlags{layout: `%v`}, "\xff\xfea", "null=\xff\xfea"},
+		{fromJSON, `{"key":"","value":null}` + "\n\n" + `{"value":{"base64":"/w=="}}` + "\r\n" + `{"key":7,"value":{"a": 1}}`, "=null null=\xff 7={\"a\": 1}"},
+		{fromJSON, `{"value":"a"}` + "\n" + `{"key":"b"}`, "null=a error@2"},
+		{fromJSON, `{"id":1,"value":"a"}`, "error@1"},
+		{fromJSON, `{"value":"a"} {"value":"b"}`, "error@1"},
+		{fromJSON, `{"value":{"base64":"!"}}`, "error@1"},
+		{fromJSON, `{"value":"` + "\xff" + `"}`, "error@1"},
+		{fromJSON, `{"value":{"id":1},"valueSchema":{"id":3}}`, "error@1"},
 		{inputFlags{layout: `%v`}, "a\nb\n", "null=a\nb\n"},
 	} {
 		for _, r := range []io.Reader{iotest.DataErrReader(strings.NewReader(c.text)), iotest.OneByteReader(strings.NewReader(c.text))} {
-			in, err := newInput(r, c.flags)
+			in, err := newInput(r, c.flags, io.Discard)
 			if err != nil {
 				t.Fatal(err)
 			}

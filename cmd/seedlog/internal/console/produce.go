@@ -4,9 +4,10 @@ package console
 import (
 	"cmp"
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"os"
 	"os/signal"
 	"strings"
 	"sync/atomic"
@@ -22,11 +23,13 @@ import (
 type produceFlags struct {
 	cli.ProducerFlags
 	inputFlags
-	topic, key string
-	headers    []string
-	partition  int32
-	quiet      bool
-	timeout    time.Duration
+	topic, key     string
+	headers, files []string
+	inputFormat    string
+	keepPartition  bool
+	partition      int32
+	quiet          bool
+	timeout        time.Duration
 }
 
 // ProduceCommand returns `seedlog produce`.
@@ -34,9 +37,10 @@ func ProduceCommand() *cobra.Command {
 	var f produceFlags
 	c := &cobra.Command{
 		Use:   "produce TOPIC",
-		Short: "Write one record for each line of standard input",
+		Short: "Write one record for each line of standard input or of files",
 		Example: `  echo hello | seedlog produce orders
-  printf 'k1\tv1\n' | seedlog produce orders -f '%k\t%v\n'`,
+  printf 'k1\tv1\n' | seedlog produce orders -f '%k\t%v\n'
+  seedlog produce orders --file saved.json --input-format json`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			topic, err := cli.TopicArg(args, f.topic)
@@ -50,6 +54,10 @@ func ProduceCommand() *cobra.Command {
 	cli.TopicFlag(c, &f.topic)
 	c.Flags().StringVarP(&f.key, "key", "k", "", "the key of every record")
 	c.Flags().StringVarP(&f.layout, "input", "f", "%v\n", "layout of the input: %k key, %v value, and literal text")
+	c.Flags().StringArrayVar(&f.files, "file", nil, "read this file instead of standard input; may be repeated")
+	c.Flags().StringVar(&f.inputFormat, "input-format", "text", "text, as -f describes it, or json, as consume --format json writes it")
+	c.Flags().BoolVar(&f.keepPartition, "keep-partition", false, "with JSON input, write each record to the partition that it names")
+	c.Flags().BoolVar(&f.keepBOM, "keep-bom", false, "treat a byte order mark as data, and do not convert UTF-16")
 	c.Flags().StringArrayVarP(&f.headers, "header", "H", nil, "a header of every record, key=value; may be repeated")
 	c.Flags().Int32VarP(&f.partition, "partition", "p", -1, "the partition; -1 chooses by key")
 	c.Flags().BoolVarP(&f.quiet, "quiet", "q", false, "do not print each record's partition and offset")
@@ -60,11 +68,33 @@ func ProduceCommand() *cobra.Command {
 	return c
 }
 
-// producedRecord is one line of the output with --format json.
-type producedRecord struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	Offset    int64  `json:"offset"`
+// checkInputFormat sets f.fromJSON, and rejects the flags that do not apply to the format.
+func (f *produceFlags) checkInputFormat(c *cobra.Command) error {
+	f.fromJSON = f.inputFormat == "json"
+	switch {
+	case !f.fromJSON && f.inputFormat != "text":
+		return cli.Usagef("--input-format is %q: use text or json", f.inputFormat)
+	case f.keepPartition && (!f.fromJSON || f.partition >= 0):
+		return cli.Usagef("--keep-partition needs --input-format json, and excludes --partition")
+	}
+	for _, name := range []string{"input", "null-marker", "ignore-error"} {
+		if f.fromJSON && c.Flags().Changed(name) {
+			return cli.Usagef("--input-format json and --%s exclude each other", name)
+		}
+	}
+	return nil
+}
+
+// checkFiles fails if a file is missing, so that a mistyped name writes no record of the files before it.
+func (f *produceFlags) checkFiles() error {
+	for _, name := range f.files {
+		if info, err := os.Stat(name); err != nil {
+			return err
+		} else if info.IsDir() {
+			return fmt.Errorf("%s is a directory", name)
+		}
+	}
+	return nil
 }
 
 func (f *produceFlags) run(c *cobra.Command, topic string) error {
@@ -72,15 +102,21 @@ func (f *produceFlags) run(c *cobra.Command, topic string) error {
 	if err != nil {
 		return err
 	}
+	if err := cmp.Or(f.checkInputFormat(c), f.checkFiles()); err != nil {
+		return err
+	}
 	opts, err := f.Options(topic)
 	if err != nil {
 		return err
 	}
-	if f.partition >= 0 {
+	if f.partition >= 0 || f.keepPartition {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
-	p := &producer{produceFlags: f, out: c.OutOrStdout(), asJSON: asJSON, failed: make(chan error, 1)}
-	if p.in, err = newInput(c.InOrStdin(), f.inputFlags); err != nil {
+	typed := len(f.files) == 0 && cli.IsTerminal(c.InOrStdin())
+	p := &producer{produceFlags: f, failed: make(chan error, 1)}
+	p.report = &report{out: c.OutOrStdout(), asJSON: asJSON, sumsUp: !typed && cli.IsTerminal(c.OutOrStdout()), partitions: map[int32]bool{}}
+	stdin, err := newInput(c.InOrStdin(), f.inputFlags, c.ErrOrStderr())
+	if err != nil {
 		return err
 	}
 	if p.extraHeaders, err = parseHeaders(f.headers); err != nil {
@@ -92,9 +128,15 @@ func (f *produceFlags) run(c *cobra.Command, topic string) error {
 		return err
 	}
 	defer p.sender.close()
-	p.in.maxLineBytes = max(p.in.maxLineBytes, 2*p.sender.limit(ctx, topic)) // a record written in hexadecimal needs twice its size
+	defer p.report.finish()
 	read := make(chan error, 1)
-	go func() { read <- p.sendAll(ctx, topic) }() // in a goroutine, because a read of standard input cannot be cancelled
+	go func() { // in a goroutine, because a read of standard input cannot be cancelled
+		if len(f.files) == 0 {
+			read <- p.sendAll(ctx, stdin, topic)
+		} else {
+			read <- p.sendFiles(ctx, topic, c.ErrOrStderr())
+		}
+	}()
 	return p.wait(ctx, read)
 }
 
@@ -114,32 +156,53 @@ const drainMax = 5 * time.Second
 // producer holds the state of a running `seedlog produce`.
 type producer struct {
 	*produceFlags
-	in           *input
 	sender       *sender
 	extraHeaders []kgo.RecordHeader
-	out          io.Writer
-	asJSON       bool
+	report       *report
 
 	pending, acknowledged atomic.Int64
 	stopped               atomic.Bool
 	failed                chan error // receives the error of the first record that failed
 }
 
+func (p *producer) sendFiles(ctx context.Context, topic string, warnings io.Writer) error {
+	for _, name := range p.files {
+		file, err := os.Open(name)
+		if err != nil {
+			return err
+		}
+		in, err := newInput(file, p.inputFlags, warnings)
+		if err == nil {
+			in.name = name
+			err = p.sendAll(ctx, in, topic)
+		}
+		if file.Close(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // sendAll sends records until the input ends, a record fails or ctx is cancelled.
-func (p *producer) sendAll(ctx context.Context, topic string) error {
+func (p *producer) sendAll(ctx context.Context, in *input, topic string) error {
 	sendCtx := context.WithoutCancel(ctx)
+	in.maxLineBytes = max(in.maxLineBytes, 2*p.sender.limit(ctx, topic)) // a record written in hexadecimal needs twice its size
 	for {
-		r, err := p.in.next()
-		number := p.in.number
+		r, err := in.next()
+		number := in.number
 		switch {
 		case ctx.Err() != nil:
 			return cli.ErrInterrupted
 		case err == io.EOF || p.stopped.Load():
 			return nil
 		case err != nil:
-			return p.in.at(number, err)
+			return in.at(number, err)
+		case !p.keepPartition:
+			r.Partition = p.partition
+		case r.Partition < 0:
+			return in.at(number, errors.New(`"partition" is missing, which --keep-partition needs`))
 		}
-		r.Topic, r.Partition = cmp.Or(r.Topic, topic), p.partition
+		r.Topic = cmp.Or(r.Topic, topic)
 		r.Headers = append(r.Headers, p.extraHeaders...)
 		if p.key != "" {
 			r.Key = []byte(p.key)
@@ -148,22 +211,18 @@ func (p *producer) sendAll(ctx context.Context, topic string) error {
 		p.sender.send(sendCtx, r, func(r *kgo.Record, err error) {
 			defer p.pending.Add(-1)
 			if err == nil {
-				p.report(r)
+				p.noteAcknowledged(r)
 			} else if !p.stopped.Swap(true) {
-				p.failed <- p.in.at(number, err)
+				p.failed <- in.at(number, err)
 			}
 		})
 	}
 }
 
-func (p *producer) report(r *kgo.Record) {
+func (p *producer) noteAcknowledged(r *kgo.Record) {
 	p.acknowledged.Add(1)
-	switch {
-	case p.quiet:
-	case p.asJSON:
-		_ = json.NewEncoder(p.out).Encode(producedRecord{r.Topic, r.Partition, r.Offset})
-	default:
-		fmt.Fprintf(p.out, "Produced to partition %d at offset %d.\n", r.Partition, r.Offset)
+	if !p.quiet {
+		p.report.add(r)
 	}
 }
 

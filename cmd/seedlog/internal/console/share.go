@@ -26,6 +26,7 @@ func (f *consumeFlags) checkShareFlags(c *cobra.Command) error {
 		{"offset", position},
 		{"from-beginning", position},
 		{"exit-at-end", "other members take records too; use --timeout-ms"},
+		{"until", "other members take records too; use --timeout-ms"},
 		{"isolation-level", "set the group's share.isolation.level"},
 	} {
 		if f.shareGroup != "" && c.Flags().Changed(other[0]) {
@@ -47,9 +48,9 @@ func isOtherGroupType(ctx context.Context, cl *kgo.Client, group string) bool {
 
 // readShared prints records as a member of a share group. It acknowledges the printed records as accepted, and
 // releases the other records that it acquired.
-func (f *consumeFlags) readShared(ctx context.Context, topic string, layout printer, c *cobra.Command) error {
+func (f *consumeFlags) readShared(ctx context.Context, topics []string, layout printer, c *cobra.Command) error {
 	var failed ackFailure
-	opts := []kgo.Opt{kgo.ShareGroup(f.shareGroup), kgo.ConsumeTopics(topic), kgo.BrokerMaxReadBytes(clientMaxBytes), kgo.ShareAckCallback(failed.note)}
+	opts := []kgo.Opt{kgo.ShareGroup(f.shareGroup), kgo.ConsumeTopics(topics...), kgo.BrokerMaxReadBytes(clientMaxBytes), kgo.ShareAckCallback(failed.note)}
 	if f.max > 0 { // acquire no more than f.max records, because an unprinted one would waste a delivery attempt
 		opts = append(opts, kgo.ShareMaxRecords(int32(min(f.max, math.MaxInt32))), kgo.ShareMaxRecordsStrict())
 	}

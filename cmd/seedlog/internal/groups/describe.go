@@ -23,6 +23,8 @@ type Description struct {
 	Lag        int64       `json:"lag"`
 	Members    []member    `json:"members"`
 	Partitions []*Progress `json:"partitions"`
+	// Unlisted counts the other partitions of the same topics that have records. They have no member and no committed offset.
+	Unlisted int `json:"-"`
 }
 
 type member struct {

@@ -54,6 +54,7 @@ func List(ctx context.Context, cl *kgo.Client, types, states []string, warnings 
 func listCommand() *cobra.Command {
 	var f cli.ClientFlags
 	var states, types []string
+	var lag bool
 	c := &cobra.Command{
 		Use:     "list",
 		Short:   "List groups",
@@ -65,6 +66,10 @@ func listCommand() *cobra.Command {
 				if err != nil && len(out) == 0 {
 					return err
 				}
+				if lag {
+					listed, t := listLags(ctx, cl, out, c.ErrOrStderr())
+					return errors.Join(f.Print(c, listed, "%s", t), err, ctx.Err())
+				}
 				t := table{{"GROUP", "TYPE", "STATE", "COORDINATOR"}}
 				for _, g := range out {
 					t.add(g.Group, g.Type, g.State, g.Coordinator)
@@ -74,6 +79,7 @@ func listCommand() *cobra.Command {
 		},
 	}
 	f.Register(c)
+	c.Flags().BoolVarP(&lag, "lag", "l", false, "also show each group's lag; >= marks one that leaves out partitions")
 	c.Flags().StringSliceVar(&states, "state", nil, "only groups in these states, such as stable or empty")
 	c.Flags().StringSliceVar(&types, "type", nil, "only groups of these types: classic, consumer, share, streams")
 	return c

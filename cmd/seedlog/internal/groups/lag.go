@@ -69,6 +69,11 @@ func (d *Description) addOffsets(ctx context.Context, cl *kgo.Client) error {
 			d.Partitions = append(d.Partitions, p)
 		}
 	}
+	ends.Each(func(end kadm.ListedOffset) {
+		if !all.Lookup(end.Topic, end.Partition) && end.Offset > starts[end.Topic][end.Partition].Offset {
+			d.Unlisted++
+		}
+	})
 	return ctx.Err()
 }
 

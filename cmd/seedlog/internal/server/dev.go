@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -110,6 +111,9 @@ func (f *DevFlags) run(c *cobra.Command) (err error) {
 	} else if !c.Flags().Changed("http") && (c.Flags().Changed("port") || !f.httpPortsFree()) {
 		f.http = anyLoopbackPort // use any free port, so that several clusters can run side by side
 	}
+	if err := f.checkPorts(); err != nil {
+		return err
+	}
 	self, err := os.Executable()
 	if err != nil {
 		return err
@@ -142,6 +146,19 @@ func (f *DevFlags) run(c *cobra.Command) (err error) {
 	}
 	running.Wait()
 	return errors.Join(failures...)
+}
+
+// checkPorts fails if another program listens on a node's port. If that is a cluster, announce would take it for this one.
+func (f *DevFlags) checkPorts() error {
+	for port := f.Port; port < f.Port+2*f.Nodes; port++ {
+		ln, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
+		if errors.Is(err, syscall.EADDRINUSE) {
+			return fmt.Errorf("port %d is in use, and the nodes need %d to %d: stop the other program, or choose another --port", port, f.Port, f.Port+2*f.Nodes-1)
+		} else if err == nil {
+			ln.Close()
+		}
+	}
+	return nil
 }
 
 // devNode is one node of the cluster that `seedlog dev` runs.

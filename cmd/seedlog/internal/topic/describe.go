@@ -53,7 +53,7 @@ func topicDescribe() *cobra.Command {
 		Long: `Describe a topic, or all.
 
 A partition that lacks a leader or an in-sync replica also shows its eligible leader replicas (Elr), the
-last known ones, and its offline replicas. Unknown offsets are -1.`,
+last known ones, and its offline replicas. Unknown offsets are -1, or a dash on a terminal.`,
 		Example: "  seedlog topic describe orders --format json",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -68,6 +68,9 @@ last known ones, and its offline replicas. Unknown offsets are -1.`,
 				addSizes(ctx, cl, all)
 				if asJSON, err := f.JSON(); err != nil || asJSON {
 					return errors.Join(err, cli.PrintJSON(c.OutOrStdout(), all))
+				}
+				if cli.IsTerminal(c.OutOrStdout()) {
+					return printTopicTables(c.OutOrStdout(), all)
 				}
 				return printTopics(c.OutOrStdout(), all)
 			})

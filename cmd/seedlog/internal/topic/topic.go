@@ -65,65 +65,35 @@ func topicCreate() *cobra.Command {
 	return c
 }
 
-func topicList() *cobra.Command {
-	var f cli.ClientFlags
-	var internal bool
-	c := &cobra.Command{
-		Use:     "list",
-		Short:   "List topics",
-		Example: "  seedlog topic list",
-		Args:    cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			return f.Admin(c, func(ctx context.Context, a *kadm.Client) error {
-				list := a.ListTopics
-				if internal {
-					list = a.ListTopicsWithInternal
-				}
-				topics, err := list(ctx)
-				if err != nil {
-					return err
-				}
-				if asJSON, err := f.JSON(); err != nil || asJSON {
-					return errors.Join(err, cli.PrintJSON(c.OutOrStdout(), topics.Names()))
-				}
-				for _, n := range topics.Names() {
-					fmt.Fprintln(c.OutOrStdout(), n)
-				}
-				return nil
-			})
-		},
-	}
-	f.Register(c)
-	c.Flags().BoolVarP(&internal, "internal", "i", false, "list internal topics too")
-	return c
-}
-
 func topicDelete() *cobra.Command {
 	var f cli.ClientFlags
 	var topic string
 	var ifExists bool
 	c := &cobra.Command{
-		Use:     "delete TOPIC",
-		Short:   "Delete a topic and its records",
-		Example: "  seedlog topic delete orders",
-		Args:    cobra.MaximumNArgs(1),
+		Use:     "delete TOPIC...",
+		Short:   "Delete topics and their records",
+		Example: "  seedlog topic delete orders invoices",
 		RunE: func(c *cobra.Command, args []string) error {
-			name, err := cli.TopicArg(args, topic)
+			names, err := cli.TopicArgs(args, topic)
 			if err != nil {
 				return err
 			}
-			return f.Admin(c, func(ctx context.Context, a *kadm.Client) error {
-				r, err := a.DeleteTopic(ctx, name)
-				if ifExists && errors.Is(err, kerr.UnknownTopicOrPartition) {
-					return nil
+			return f.Admin(c, func(ctx context.Context, a *kadm.Client) (failed error) {
+				for _, name := range names {
+					r, err := a.DeleteTopic(ctx, name)
+					switch missing := errors.Is(err, kerr.UnknownTopicOrPartition); {
+					case missing && ifExists:
+					case missing:
+						failed = errors.Join(failed, cli.UnknownTopic(name))
+					case err != nil && len(names) > 1:
+						return errors.Join(failed, fmt.Errorf("topic %s: %w", name, cli.Detailed(err, r.ErrMessage)))
+					case err != nil:
+						return cli.Detailed(err, r.ErrMessage)
+					default:
+						failed = errors.Join(failed, f.Print(c, map[string]any{"topic": name}, "Deleted topic %s.\n", name))
+					}
 				}
-				if errors.Is(err, kerr.UnknownTopicOrPartition) {
-					return cli.UnknownTopic(name)
-				}
-				if err != nil {
-					return cli.Detailed(err, r.ErrMessage)
-				}
-				return f.Print(c, map[string]any{"topic": name}, "Deleted topic %s.\n", name)
+				return failed
 			})
 		},
 	}

@@ -40,7 +40,8 @@ func newSample(d *groups.Description, err error) sample {
 		s.Lag.Missing++
 	}
 	if d != nil {
-		s.Members = len(d.Members)
+		s.Members, s.Uncommitted = len(d.Members), d.Unlisted
+		s.Lag.Missing += d.Unlisted
 		for _, p := range d.Partitions {
 			switch {
 			case p.Committed != nil, p.End == nil, d.Type == "share": // the share coordinator may not have responded

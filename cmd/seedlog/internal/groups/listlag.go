@@ -1,0 +1,59 @@
+package groups
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// listedLag is one line of `group list --lag`.
+type listedLag struct {
+	Summary
+	Lag     *int64 `json:"lag"`        // nil if the group's offsets are unknown
+	Partial bool   `json:"lagPartial"` // some partition's lag is unknown, so Lag is a lower bound
+	err     error
+}
+
+// describersMax is how many groups listLags describes at once.
+const describersMax = 16
+
+func listLags(ctx context.Context, cl *kgo.Client, all []Summary, warnings io.Writer) ([]listedLag, table) {
+	listed, slots := make([]listedLag, len(all)), make(chan struct{}, describersMax)
+	var describers sync.WaitGroup
+	for i, g := range all {
+		slots <- struct{}{}
+		describers.Go(func() {
+			defer func() { <-slots }()
+			d, err := DescribeWithLag(ctx, cl, g.Group)
+			if listed[i] = (listedLag{Summary: g, err: err}); err == nil {
+				listed[i].Lag, listed[i].Partial = &d.Lag, d.lagIsPartial()
+			}
+		})
+	}
+	describers.Wait()
+	t := table{{"GROUP", "TYPE", "STATE", "COORDINATOR", "LAG"}}
+	for _, g := range listed {
+		if g.err != nil && ctx.Err() == nil {
+			fmt.Fprintf(warnings, "Warning: the lag of group %s is unknown: %v\n", cell(g.Group), g.err)
+		}
+		lag := cell(g.Lag)
+		if g.Partial {
+			lag = ">=" + lag
+		}
+		t.add(g.Group, g.Type, g.State, g.Coordinator, lag)
+	}
+	return listed, t
+}
+
+// lagIsPartial reports whether d.Lag leaves out a partition that may have records.
+func (d *Description) lagIsPartial() bool {
+	for _, p := range d.Partitions {
+		if p.Lag == nil && (p.End == nil || *p.End > 0) {
+			return true
+		}
+	}
+	return d.Unlisted > 0
+}

@@ -1,0 +1,59 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// onTerminal runs command with a pseudo-terminal as its standard output, and returns what that shows.
+func (s shell) onTerminal(stdin, command string) string {
+	s.t.Helper()
+	check := func(err error) {
+		s.t.Helper()
+		if err != nil {
+			s.t.Fatalf("%s: %v", command, err)
+		}
+	}
+	ours, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	check(err)
+	defer ours.Close()
+	check(unix.IoctlSetPointerInt(int(ours.Fd()), unix.TIOCSPTLCK, 0))
+	number, err := unix.IoctlGetInt(int(ours.Fd()), unix.TIOCGPTN)
+	check(err)
+	theirs, err := os.OpenFile(fmt.Sprint("/dev/pts/", number), os.O_RDWR|unix.O_NOCTTY, 0)
+	check(err)
+	cmd := seedlogCommand(s.t.Context(), s.t, s.args(command)...)
+	cmd.Stdin, cmd.Stdout = strings.NewReader(stdin), theirs
+	check(cmd.Start())
+	check(theirs.Close())
+	shown, _ := io.ReadAll(ours) // the end of the output is an error
+	check(cmd.Wait())
+	return strings.ReplaceAll(string(shown), "\r\n", "\n")
+}
+
+func TestOutputOnATerminal(t *testing.T) {
+	t.Parallel()
+	b, _ := runningBroker(t)
+	s := shell{t, b.Addr}
+	const hostile = "a\x1b[2J\tb\u009bc\x9b\n"
+	s.expect(0, hostile, "produce t", "")
+	s.expect(0, "\u009b\n", "produce t", "")
+	s.prints("consume t -o start -n 1", hostile)
+	for command, want := range map[string]string{
+		"consume t -o start -n 1":           `a\x1b[2J` + "\t" + `b\u009bc\x9b` + "\n",
+		"consume t -o 1 -n 1 --format json": `"value":"\u009b"}`,
+		"topic describe t":                  "PARTITION  LEADER  EPOCH  REPLICAS  ISR  START  END\n0          1       0      1         1    0      2\n",
+	} {
+		if got := s.onTerminal("", command); !strings.Contains(got, want) {
+			t.Errorf("%s shows %q, want %q", command, got, want)
+		}
+	}
+	if got := s.onTerminal(numbers(1, 500), "produce t"); strings.Count(got, "\n") != 11 || !strings.Contains(got, "500 records") {
+		t.Errorf("produce shows %.900q", got)
+	}
+}
