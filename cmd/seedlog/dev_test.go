@@ -34,15 +34,22 @@ type devCluster struct {
 // --restart: it is the delay before a dead node is restarted, and a negative one means never.
 func startDev(t *testing.T, n int, pause string, settings ...string) *devCluster {
 	t.Helper()
+	flags := []string{"--restart", pause}
+	for _, s := range settings {
+		flags = append(flags, "--set", s)
+	}
+	return startDevWith(t, n, flags...)
+}
+
+// startDevWith is like startDev, with any flags.
+func startDevWith(t *testing.T, n int, flags ...string) *devCluster {
+	t.Helper()
 	d := &devCluster{t: t, dir: t.TempDir(), port: freePorts(t, 2*n)}
 	for i := range n {
 		d.brokers = append(d.brokers, fmt.Sprintf("127.0.0.1:%d", d.port+2*i))
 	}
-	args := []string{"dev", "--nodes", strconv.Itoa(n), "--port", strconv.Itoa(d.port), "--data-dir", d.dir, "--restart", pause}
-	for _, s := range settings {
-		args = append(args, "--set", s)
-	}
-	cmd := seedlogCommand(context.Background(), t, args...)
+	args := []string{"dev", "--nodes", strconv.Itoa(n), "--port", strconv.Itoa(d.port), "--data-dir", d.dir}
+	cmd := seedlogCommand(context.Background(), t, append(args, flags...)...)
 	cmd.Stderr = &d.stderr
 	out, err := cmd.StdoutPipe()
 	if err != nil {

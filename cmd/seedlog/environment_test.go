@@ -57,6 +57,24 @@ func TestBitnamiVariablesCreateUsersAndEnableACLs(t *testing.T) {
 	n.expect(n.login("admin", "s3cret-ü"), "config alter --broker 1 -c listener.name.sasl_ssl.ssl.key.password=${env:s3cret}", "", 1, "Placeholders")
 }
 
+func TestAContainerAppliesItsFileAndCreatesItsTopics(t *testing.T) {
+	t.Parallel()
+	n := startContainer(t, func(n *securedNode) []string {
+		const module = "org.apache.kafka.common.security.plain.PlainLoginModule required "
+		file := n.file("cluster.yaml", "users: [{name: shop, password: {env: SHOP}}]", "acls: [{principal: 'User:shop', resource: topic, name: a, operations: [describe]}]")
+		client := n.file("apply.properties", "security.protocol=SASL_SSL", "sasl.mechanism=PLAIN", "ssl.truststore.location="+filepath.Join(n.dir, "ca.pem"),
+			"sasl.jaas.config="+module+`username="admin" password="s3cret";`)
+		return []string{
+			"KAFKA_SASL_ENABLED_MECHANISMS=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512", "KAFKA_LISTENER_NAME_SASL__SSL_PLAIN_SASL_JAAS_CONFIG=" + module + `user_admin="s3cret";`,
+			"KAFKA_AUTHORIZER_CLASS_NAME=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "KAFKA_SUPER_USERS=User:admin",
+			"SEEDLOG_APPLY=" + file, "SEEDLOG_APPLY_CONFIG=" + client, "SHOP=s3cret-2", "KAFKA_CREATE_TOPICS=a:2:1:compact,b:1:1",
+		}
+	})
+	eventually(t, "the file is applied", func() bool { return n.logged("apply-finished") })
+	n.expect(n.login("shop", "s3cret-2"), "topic list --format json", "", 0, "[\n  \"a\"\n]")
+	n.expect(n.plainLogin("admin", "s3cret"), "topic describe a", "", 0, "cleanup.policy=compact")
+}
+
 func TestJVMOptionsGiveTheJAASFileAndTheTrustStore(t *testing.T) {
 	t.Parallel()
 	n := startContainer(t, func(n *securedNode) []string {

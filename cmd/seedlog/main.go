@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"seedlog/cmd/seedlog/internal/acl"
+	"seedlog/cmd/seedlog/internal/apply"
 	"seedlog/cmd/seedlog/internal/bench"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/cluster"
@@ -54,6 +55,8 @@ func main() {
 		cluster.FeatureCommand(),
 		settings.Command(),
 		topic.Command(),
+		apply.Command(),
+		apply.ExportCommand(),
 		mirrors.Command(),
 		user.Command(),
 		acl.Command(),

@@ -60,6 +60,7 @@ func Start(tb testing.TB, opts ...Option) *Cluster {
 	c.expectationsDue.Store(len(o.expectations) > 0)
 	tb.Cleanup(c.close)
 	c.Start()
+	c.must(c.apply(o.applyPath))
 	if o.chaos != nil {
 		c.chaos = chaos.Start(c.inner, *o.chaos, tb.Output())
 	}

@@ -7,8 +7,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"seedlog/cmd/internal/adapter/livenode"
 	"seedlog/cmd/internal/adapter/stores"
+	"seedlog/cmd/internal/declared"
 	"seedlog/cmd/internal/testkit/chaos"
 	"seedlog/cmd/internal/testkit/inmemory"
 	"seedlog/cmd/internal/testkit/testcluster"
@@ -123,6 +126,24 @@ func (c *Cluster) configure(o options, id int, addr string, controllers []string
 		err = checkInMemory(cfg)
 	}
 	return n, err
+}
+
+// apply applies the file of the option Apply, if there is one.
+func (c *Cluster) apply(path string) error {
+	if path == "" {
+		return nil
+	}
+	file, err := declared.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Brokers()...), kgo.Dialer(c.inner.DialUnobserved))
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	_, err = file.ApplyAtStart(c.tb.Context(), cl)
+	return err
 }
 
 func checkInMemory(cfg *config.Config) error {

@@ -18,6 +18,7 @@ type options struct {
 	inMemory      bool
 	chaos         *chaos.Config
 	chaosInterval *time.Duration
+	applyPath     string
 	expectations  []audit.Expectation
 	noFaults      bool // leave out the fault injection layer; set only by this package's benchmarks of the broker
 }
@@ -27,6 +28,10 @@ func Nodes(n int) Option { return func(o *options) { o.nodes = n } }
 
 // Setting sets a broker setting, by its name in Kafka, on every node.
 func Setting(name, value string) Option { return func(o *options) { o.settings[name] = value } }
+
+// Apply creates the topics, settings, users, ACLs and quotas of a YAML file before [Start] returns. The file is that
+// of `seedlog apply`. With an authorizer, User:ANONYMOUS must be one of the super.users.
+func Apply(path string) Option { return func(o *options) { o.applyPath = path } }
 
 // Logger receives the nodes' logs. By default, errors go to the test's output.
 func Logger(log *slog.Logger) Option { return func(o *options) { o.log = log } }

@@ -1,4 +1,5 @@
 tls: {enabled: true, existingSecret: certificate}
+apply: "topics: [{name: declared, partitions: 2}]"
 auth:
   enabled: true
   users:

@@ -61,6 +61,9 @@ auth:
   #     - {resource: topic, name: orders, operations: [read, write]}
   #     - {resource: group, name: shop-, prefixed: true, operations: [read]}
 
+# The text of a file for `seedlog apply`, with topics, settings, ACLs and quotas: --set-file apply=cluster.yaml
+apply: ""
+
 # A Service for each broker, for clients outside Kubernetes. In host and annotations, {id} stands for the broker's ID.
 external:
   enabled: false

@@ -1,6 +1,7 @@
 """ACLs and quotas through Kafka's tools, and forwarding between Seedlog and Kafka nodes."""
 
 import json
+import os
 import time
 from functools import partial
 from pathlib import Path
@@ -19,6 +20,7 @@ from world import (
     write_properties,
 )
 
+DECLARED = Path(__file__).resolve().parents[3] / "cmd/internal/declared/testdata/cluster.yaml"
 LOGIN = 'org.apache.kafka.common.security.plain.PlainLoginModule required password="pw"'
 SETTINGS = [
     "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
@@ -88,6 +90,23 @@ def kafka_configs(server: Server) -> None:
     expect([quota["value"] for quota in listed] == [7, 12.5], listed)
 
 
+def declarations(directory: Path) -> None:
+    """Applies a file with every kind of declaration to both brokers, and compares the changes and the exports."""
+    apply = f"apply -f {DECLARED}"
+    os.environ["RENE_PASSWORD"] = "secret"
+    outputs = []
+    for kind in "Seedlog", "Kafka":
+        with node(kind, directory / kind) as server:
+            changes, again = seedlog(server, "admin", apply), seedlog(server, "admin", apply + " --dry-run --prune")
+            expect(again == "The cluster matches the file.\n", f"a second run on {kind}: {again}")
+            exported = directory / f"{kind}.yaml"
+            exported.write_text(seedlog(server, "admin", "export"))
+            seedlog(server, "admin", f"apply -f {exported} --dry-run --prune")
+            exported.write_text("topics: [{name: orders, partitions: 4, settings: {retention.ms: null}}]\nacls: []\nquotas: [{user: shop, producer_byte_rate: null}]")
+            outputs.append(changes + seedlog(server, "admin", f"apply -f {exported} --prune") + seedlog(server, "admin", "export --skip settings,topics"))
+    expect(outputs[0] == outputs[1], "\n".join(outputs))
+
+
 def forwarding(directory: Path, broker_kind: str, controller_kind: str) -> None:
     only_controller = ["process.roles=controller", "listeners=CONTROLLER://$address", "controller.quorum.voters=1@$address"]
     with node(controller_kind, directory / "controller", *only_controller) as controller:
@@ -105,9 +124,9 @@ def forwarding(directory: Path, broker_kind: str, controller_kind: str) -> None:
 
 def case(r: Run) -> None:
     """`kafka-acls` and `kafka-configs` manage ACLs and quotas. A Kafka controller authorizes the clients of a Seedlog broker by
-    principal and address, and a Seedlog controller those of a Kafka broker.
+    principal and address, and a Seedlog controller those of a Kafka broker. `seedlog apply` and `export` work alike with both.
     """
-    parts = r.select(["tools", "forwarding"])
+    parts = r.select(["tools", "forwarding", "apply"])
     if "tools" in parts:
         with node("Seedlog", r.directory / "tools") as server:
             r.check("kafka-acls", partial(kafka_acls, server))
@@ -115,3 +134,5 @@ def case(r: Run) -> None:
     if "forwarding" in parts:
         for broker, controller in ("Seedlog", "Kafka"), ("Kafka", "Seedlog"):
             r.check(f"{broker} broker, {controller} controller", partial(forwarding, r.directory / broker, broker, controller))
+    if "apply" in parts:
+        r.check("apply and export", partial(declarations, r.directory / "apply"))

@@ -44,7 +44,13 @@ func (f *ClientFlags) Register(c *cobra.Command) {
 func (f *ClientFlags) RegisterConnection(c *cobra.Command) {
 	c.Flags().StringSliceVarP(&f.Brokers, "bootstrap-server", "b", []string{"127.0.0.1:9092"}, "brokers to connect to, host:port,...")
 	c.Flags().StringVar(&f.commandConfig, "command-config", "", "file with Kafka client properties, for TLS and SASL")
-	f.command, f.brokersFlag = c, "bootstrap-server"
+	f.command, f.brokersFlag, f.format = c, "bootstrap-server", "text"
+}
+
+// RegisterConfig adds only a flag for the client's properties, for a command that finds the brokers itself.
+func (f *ClientFlags) RegisterConfig(c *cobra.Command, name, value, usage string) {
+	c.Flags().StringVar(&f.commandConfig, name, value, usage)
+	f.command = c
 }
 
 // Args returns the flags with which another command reaches the same cluster as the same user, from any

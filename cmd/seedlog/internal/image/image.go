@@ -127,7 +127,7 @@ func (r *reader) readFile() (err error) {
 func (r *reader) readVariables() error {
 	for _, variable := range cli.SortedKeys(r.env) {
 		name, ok := strings.CutPrefix(variable, "KAFKA_")
-		if !ok || name == "INITIAL_CONTROLLERS" || jvm.IsVariable(variable) || isBitnamiVariable(variable) {
+		if !ok || name == "INITIAL_CONTROLLERS" || strings.HasPrefix(name, "CREATE_TOPICS") || jvm.IsVariable(variable) || isBitnamiVariable(variable) {
 			continue
 		}
 		if err := r.set(settingSeparators.Replace(strings.ToLower(name)), r.env[variable]); err != nil {

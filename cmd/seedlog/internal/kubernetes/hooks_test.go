@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"seedlog/cmd/seedlog/internal/acl"
 	"seedlog/cmd/seedlog/internal/cluster"
 	"seedlog/cmd/seedlogtest"
 )
@@ -116,12 +118,12 @@ func TestSyncDeletesOnlyItsOwnUsersAndACLs(t *testing.T) {
 	describe := func() any {
 		users, err := kadm.NewClient(cl).DescribeUserSCRAMs(t.Context())
 		must(t, err)
-		acls, err := describeACLs(t.Context(), cl, []string{"ann", "bob", "eve"})
+		acls, err := acl.All(t.Context(), cl)
 		must(t, err)
 		var all []string
 		users.Each(func(u kadm.DescribedUserSCRAM) { all = append(all, fmt.Sprint(u.User, "/", len(u.CredInfos))) })
 		for _, b := range acls {
-			all = append(all, fmt.Sprintf("%s/%s/%s/%s/%s", b.principal, b.permission, b.operation, b.pattern, b.name))
+			all = append(all, fmt.Sprintf("%s/%s/%s/%s/%s", b.Principal, b.Permission, b.Operation, b.Pattern, b.Name))
 		}
 		slices.Sort(all)
 		return all
@@ -137,9 +139,20 @@ func TestSyncDeletesOnlyItsOwnUsersAndACLs(t *testing.T) {
 		{"own", `[]`, eve + " eve/2"},
 	} {
 		must(t, os.WriteFile(file, []byte(step.users), 0o600))
-		users, err := readUsers(t.Context(), api, file)
+		s, err := newUserSync(t.Context(), api, file, "")
 		must(t, err)
-		must(t, syncUsers(t.Context(), api, ref{"ConfigMap", step.state}, cl, users))
+		s.state, s.warnings = ref{"ConfigMap", step.state}, t.Output()
+		must(t, s.run(t.Context(), cl))
 		await(t, "["+step.want+"]", describe)
 	}
+
+	// The ACLs of a chart's user can also come from the file of `seedlog apply`.
+	more := filepath.Join(t.TempDir(), "apply.yaml")
+	must(t, os.WriteFile(file, []byte(`[{"name":"ann","secret":"ann"}]`), 0o600))
+	must(t, os.WriteFile(more, []byte("users: [{name: ann}]\nacls: [{principal: 'User:ann', resource: group, name: g, operations: [read]}]"), 0o600))
+	s, err := newUserSync(t.Context(), api, file, more)
+	must(t, err)
+	s.state, s.warnings = ref{"ConfigMap", "own"}, t.Output()
+	must(t, errors.Join(s.run(t.Context(), cl), s.run(t.Context(), cl)))
+	await(t, "[User:ann/ALLOW/READ/LITERAL/g "+eve+" ann/2 eve/2]", describe)
 }

@@ -49,8 +49,8 @@ func (m *Metrics) routes(n *node.Node, profiles bool, log promhttp.Logger) http.
 		ErrorLog: log, ErrorHandling: promhttp.ContinueOnError,
 	})))
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
-	mux.Handle("GET /readyz", probe(n.CheckReady))
-	mux.Handle("GET /readyz/in-sync", probe(n.CheckInSync))
+	mux.Handle("GET /readyz", probe(n.CheckReady, m.AlsoReady))
+	mux.Handle("GET /readyz/in-sync", probe(n.CheckInSync, m.AlsoReady))
 	if profiles { // pprof.Cmdline is left out, because the command line may hold passwords
 		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
 		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
@@ -59,10 +59,14 @@ func (m *Metrics) routes(n *node.Node, profiles bool, log promhttp.Logger) http.
 	return mux
 }
 
-// probe responds with 200 if check passes, and otherwise with 503 and the reason.
-func probe(check func() error) http.HandlerFunc {
+// probe responds with 200 if the checks pass, and otherwise with 503 and the reason. The second check may be nil.
+func probe(check, also func() error) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
-		if err := check(); err != nil {
+		err := check()
+		if err == nil && also != nil {
+			err = also()
+		}
+		if err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 			return
 		}

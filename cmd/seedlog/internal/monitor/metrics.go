@@ -19,6 +19,9 @@ var latencyBuckets = [...]float64{.0001, .00025, .0005, .001, .0025, .005, .01, 
 
 // Metrics holds the measurements of one node.
 type Metrics struct {
+	// AlsoReady, unless nil, is one more condition of /readyz. Set it before Serve.
+	AlsoReady func() error
+
 	registry *prometheus.Registry
 	syncs    prometheus.Observer
 }

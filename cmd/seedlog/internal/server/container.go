@@ -34,7 +34,8 @@ func ContainerCommand() *cobra.Command {
 KAFKA_NUM_PARTITIONS sets num.partitions: "_" stands for ".", "__" for "_" and "___" for "-".
 The variables override the properties file, by default ` + image.ConfigFile + `.
 Bitnami's KAFKA_CFG_ variables and its variables for users and certificates work too.
-Directories that are not formatted yet are formatted with CLUSTER_ID.`,
+Directories that are not formatted yet are formatted with CLUSTER_ID.
+KAFKA_CREATE_TOPICS=name:partitions:replicas[:cleanup.policy],... creates topics.`,
 		Example: "  KAFKA_LOG_DIRS=/tmp/seedlog KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:9092 seedlog container",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -58,6 +59,9 @@ Directories that are not formatted yet are formatted with CLUSTER_ID.`,
 				_, _ = f.Load(log) // load again to log the warnings, because a misspelt setting may have caused err
 				return err
 			}
+			if err := f.declarations.load(cfg); err != nil {
+				return err
+			}
 			if err := formatVolume(c.OutOrStdout(), cfg, in, quorumWait); err != nil {
 				return err
 			}
@@ -65,6 +69,7 @@ Directories that are not formatted yet are formatted with CLUSTER_ID.`,
 		},
 	}
 	f.register(c)
+	f.declarations.register(c)
 	return c
 }
 

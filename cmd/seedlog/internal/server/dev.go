@@ -22,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/internal/adapter/livenode"
+	"seedlog/cmd/internal/declared"
 	"seedlog/cmd/internal/harness/child"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/schemas"
@@ -39,6 +40,9 @@ type DevFlags struct {
 	http    string
 	ui      string
 	chaos   chaosFlags
+
+	applyPath string
+	declared  *declared.File // nil without --apply
 
 	registry schemas.Flag
 	decoder  *schemas.Decoder // for the console
@@ -79,6 +83,7 @@ whose address is in $SEEDLOG_BOOTSTRAP_SERVERS. The exit code is 1 if the comman
 	c.Flags().DurationVar(&f.restart, "restart", time.Second, "delay before a dead node is restarted; negative: never")
 	c.Flags().StringVar(&f.http, "http", devHTTPAddress, "host:port of node 1's metrics and health checks; empty: none")
 	c.Flags().StringVar(&f.ui, "ui", ui.DefaultAddress, "loopback host:port of the web console, or a free port if that one is taken; empty: none")
+	c.Flags().StringVar(&f.applyPath, "apply", "", "a YAML file for seedlog apply; the cluster is ready once it is applied")
 	f.registry.Register(c)
 	f.chaos.register(c)
 	return c
@@ -102,6 +107,11 @@ func (f *DevFlags) run(c *cobra.Command) (err error) {
 	}
 	if f.decoder, err = f.registry.Decoder(&cli.ClientFlags{}); err != nil {
 		return err
+	}
+	if f.applyPath != "" {
+		if f.declared, err = declared.ReadFile(f.applyPath); err != nil {
+			return err
+		}
 	}
 	if c.Flags().NArg() > 0 {
 		return f.runProgram(c)
@@ -334,9 +344,9 @@ func (n *devNode) runOnce(ctx context.Context, stderr *syncPrinter) error {
 	return err
 }
 
-// announce waits until every broker's metadata lists all brokers, and then prints the bootstrap.servers value
-// for clients.
-func (f *DevFlags) announce(ctx context.Context, c *cobra.Command, stderr *syncPrinter, nodes []*devNode) error {
+// announce waits until every broker's metadata lists all brokers, and applies the file of --apply with a client that
+// has the given options. It then prints the bootstrap.servers value for clients.
+func (f *DevFlags) announce(ctx context.Context, c *cobra.Command, stderr *syncPrinter, nodes []*devNode, opts ...kgo.Opt) error {
 	var brokers []string
 	for _, n := range nodes {
 		brokers = append(brokers, n.Broker)
@@ -351,6 +361,9 @@ func (f *DevFlags) announce(ctx context.Context, c *cobra.Command, stderr *syncP
 	defer reports.Stop()
 	for ctx.Err() == nil {
 		if allBrokersRegistered(ctx, cl, len(nodes)) {
+			if err := f.applyDeclared(ctx, stderr, brokers, opts...); err != nil {
+				return err
+			}
 			_, err = fmt.Fprintf(c.OutOrStdout(), "bootstrap.servers=%s\n", strings.Join(brokers, ","))
 			return err
 		}

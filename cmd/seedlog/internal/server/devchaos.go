@@ -8,6 +8,7 @@ import (
 	"log/slog"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/internal/adapter/livenode"
 	"seedlog/cmd/internal/adapter/stores"
@@ -27,7 +28,7 @@ func (f *DevFlags) runChaos(ctx context.Context, c *cobra.Command, nodes []*devN
 		stderr.printf("node %d: %s, log in %s\n", n.id, n.Broker, n.log())
 	}
 	return f.withChaosCluster(ctx, nodes, func(ctx context.Context, cluster *testcluster.Cluster) error {
-		if err := f.announce(ctx, c, stderr, nodes); err != nil {
+		if err := f.announce(ctx, c, stderr, nodes, kgo.Dialer(cluster.DialUnobserved)); err != nil {
 			return err
 		}
 		defer f.startConsole(c, stderr, nodes, ui.Config{Timeline: f.chaos.config.Timeline, Dial: cluster.DialUnobserved})()

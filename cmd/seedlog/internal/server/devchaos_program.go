@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/internal/testkit/program"
 	"seedlog/cmd/internal/testkit/testcluster"
@@ -142,7 +143,7 @@ func (f *DevFlags) runSeed(ctx context.Context, c *cobra.Command, seed int) (res
 	result.Failure = errors.New("the cluster did not start")
 	err = run.withChaosCluster(ctx, nodes, func(ctx context.Context, cluster *testcluster.Cluster) (err error) {
 		stderr := &syncPrinter{w: c.ErrOrStderr()}
-		if err = run.announce(ctx, c, stderr, nodes); err == nil {
+		if err = run.announce(ctx, c, stderr, nodes, kgo.Dialer(cluster.DialUnobserved)); err == nil {
 			defer run.startConsole(c, stderr, nodes, ui.Config{Timeline: run.chaos.config.Timeline, Dial: cluster.DialUnobserved})()
 			result, err = run.chaos.testProgram(ctx, c, cluster, nodes)
 		}

@@ -2,6 +2,7 @@
 package server
 
 import (
+	"cmp"
 	"log/slog"
 	"os"
 	"runtime"
@@ -24,6 +25,7 @@ type startFlags struct {
 	verbose, pprof  bool
 	http, logFormat string
 	dev             bool
+	declarations    declarations // only `seedlog container` has any
 }
 
 // StartCommand returns `seedlog start`.
@@ -127,6 +129,7 @@ func (f *startFlags) serve(log *slog.Logger) error {
 	var metrics *monitor.Metrics
 	if cfg.HTTPAddress != "" {
 		metrics = monitor.Instrument(&host)
+		metrics.AlsoReady = f.declarations.check
 	}
 	service := systemd.Watch(&host)
 	n := node.New(host, *cfg)
@@ -138,7 +141,9 @@ func (f *startFlags) serve(log *slog.Logger) error {
 		defer server.Close()
 	}
 	go stopOn(signals, n, log)
-	return service.Run(rt, n, log)
+	finish := f.declarations.start(n, log)
+	err = service.Run(rt, n, log)
+	return cmp.Or(finish(), err)
 }
 
 // raiseDescriptors raises the soft limit of open files to the hard limit, because partitions and connections

@@ -5,11 +5,11 @@
 {{- end }}
 {{- end }}
 
-{{- if and .Values.auth.enabled (not .Values.maintenance) }}
+{{- if and (or .Values.auth.enabled .Values.apply) (not .Values.maintenance) }}
 {{- $name := include "seedlog.name" . }}
 {{- $users := include "seedlog.users" . }}
 {{- /* The ConfigMap's name follows its content, so that the Job cannot get an old list from the kubelet's cache. */}}
-{{- $suffix := print "-users-" (sha256sum $users | trunc 10) }}
+{{- $suffix := print "-users-" (print $users .Values.apply | sha256sum | trunc 10) }}
 {{- include "seedlog.account" (dict "root" . "suffix" "-sync-users" "rules" (include "seedlog.syncUsersRules" .)) }}
 ---
 apiVersion: v1
@@ -17,6 +17,10 @@ kind: ConfigMap
 {{ include "seedlog.metadata" (list . $suffix) }}
 data:
   users.json: {{ quote $users }}
+{{- with .Values.apply }}
+binaryData:
+  apply.yaml: {{ b64enc . | quote }}
+{{- end }}
 ---
 apiVersion: batch/v1
 kind: Job
@@ -30,6 +34,12 @@ spec:
   activeDeadlineSeconds: 1800
   ttlSecondsAfterFinished: 3600
   template:
-    {{- $args := list "--file=/input/users.json" (printf "--state=%s-managed-users" $name) }}
-    {{- include "seedlog.jobPod" (dict "root" . "command" "sync-users" "args" $args "optional" false "input" (print $name $suffix)) | nindent 4 }}
+    {{- $args := list }}
+    {{- if .Values.auth.enabled }}
+    {{- $args = list "--file=/input/users.json" (printf "--state=%s-managed-users" $name) }}
+    {{- end }}
+    {{- if .Values.apply }}
+    {{- $args = append $args "--apply=/input/apply.yaml" }}
+    {{- end }}
+    {{- include "seedlog.jobPod" (dict "root" . "command" "sync-users" "args" $args "optional" (not .Values.auth.enabled) "input" (print $name $suffix)) | nindent 4 }}
 {{- end }}

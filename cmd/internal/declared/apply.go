@@ -1,0 +1,166 @@
+package declared
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	// retryMax is how long Apply retries without progress. It is longer than a failover of the controller takes.
+	retryMax = time.Minute
+	// awaitMax is how long a broker may take to learn of the changes.
+	awaitMax = 30 * time.Second
+
+	pauseMin, pauseMax = 10 * time.Millisecond, 500 * time.Millisecond
+)
+
+// Compare returns the difference between f and the cluster, and has the cluster validate it. It changes nothing.
+// All requests go to the given broker, which forwards what it must to the controller.
+func (f *File) Compare(ctx context.Context, broker kmsg.Requestor, o Options) (*Plan, error) {
+	s, err := readState(ctx, broker, f, o.Prune != nil)
+	if err != nil {
+		return nil, err
+	}
+	p := compare(f, s, o)
+	errs := p.invalid
+	for rest := p.Changes; len(rest) > 0 && len(errs) <= errorsMax; {
+		batch := nextBatch(rest)
+		_, refused, err := send(ctx, request{broker, batch, true})
+		if err != nil {
+			return nil, err
+		}
+		rest, errs = rest[len(batch):], append(errs, refused...)
+	}
+	return p, joinSome(errs)
+}
+
+// send returns the changes that the cluster has accepted, and an error for each of the others.
+func send(ctx context.Context, r request) (accepted []*Change, refused []error, err error) {
+	results, err := r.send(ctx)
+	for i, result := range results {
+		if c := r.changes[i]; result == nil {
+			accepted = append(accepted, c)
+		} else {
+			refused = append(refused, c.explain(result))
+		}
+	}
+	return accepted, refused, err
+}
+
+// explain adds the subject and the place to the broker's refusal of c. If that quotes a secret, it is left out.
+func (c *Change) explain(err error) error {
+	place, text := c.Place, err.Error()
+	code, _ := errors.AsType[*kerr.Error](err)
+	for _, s := range c.topic.Settings {
+		if strings.Contains(text, s.Name) {
+			place = s.Place
+		}
+		if code != nil && s.Value != nil && s.show(s.Value) == hidden && strings.Contains(text, *s.Value) {
+			err = brokerError{code, "The secret value of " + s.Name + " is refused."}
+		}
+	}
+	return place.errorf("%s: %w", c.subject(), err)
+}
+
+// Apply makes the cluster match f. It changes nothing unless the cluster has validated all changes. The result holds
+// the changes that were made, also after an error. Call Await before relying on them.
+//
+// Several processes may apply the same file at once.
+func (f *File) Apply(ctx context.Context, broker kmsg.Requestor, o Options) (*Plan, error) {
+	done := new(Plan)
+	for pause, progressAt := pauseMin, time.Now(); ; pause = min(2*pause, pauseMax) {
+		before := len(done.Changes)
+		err := f.applyOnce(ctx, broker, o, done)
+		if len(done.Changes) > before {
+			progressAt = time.Now()
+		}
+		// A broker that was never reached is not waited for, because its address may be wrong.
+		if err == nil || !IsTemporary(err) || isConnectionError(err) && len(done.Changes) == 0 || time.Since(progressAt) > retryMax || !sleep(ctx, pause) {
+			return done, err
+		}
+	}
+}
+
+// applyOnce compares and sends. It adds its changes to done, and skips those that done has already.
+func (f *File) applyOnce(ctx context.Context, broker kmsg.Requestor, o Options, done *Plan) error {
+	p, err := f.Compare(ctx, broker, o)
+	if p != nil && !o.SkipConflicts {
+		err = errors.Join(joinSome(p.Conflicts), err)
+	}
+	if err != nil {
+		return err
+	}
+	if len(done.Changes) == 0 {
+		done.Conflicts, done.KeptSecrets = p.Conflicts, p.KeptSecrets
+	}
+	made := map[string]bool{}
+	for _, c := range done.Changes {
+		made[c.subject()+c.Detail] = true
+	}
+	for rest := slices.DeleteFunc(p.Changes, func(c *Change) bool { return made[c.subject()+c.Detail] }); len(rest) > 0; {
+		batch := nextBatch(rest)
+		accepted, refused, err := send(ctx, request{broker, batch, false})
+		done.Changes = append(done.Changes, accepted...)
+		if err = errors.Join(err, joinSome(refused)); err != nil {
+			return err
+		}
+		rest = rest[len(batch):]
+	}
+	return nil
+}
+
+// IsTemporary reports whether applying the file again may succeed. That includes the errors that another process
+// causes by making the same change first.
+func IsTemporary(err error) bool {
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		return !slices.ContainsFunc(joined.Unwrap(), func(err error) bool { return err != errMore && !IsTemporary(err) })
+	}
+	if code, ok := errors.AsType[*kerr.Error](err); ok {
+		alreadyGrown := code == kerr.InvalidPartitions && (strings.Contains(err.Error(), "already has") || strings.Contains(err.Error(), "currently has"))
+		return code.Retriable || code == kerr.TopicAlreadyExists || alreadyGrown
+	}
+	return isConnectionError(err)
+}
+
+func isConnectionError(err error) bool {
+	_, isNetwork := errors.AsType[*net.OpError](err)
+	return isNetwork || errors.Is(err, io.EOF)
+}
+
+// Await waits until a broker knows all that f declares, because brokers learn of changes a moment after the controller.
+func (f *File) Await(ctx context.Context, broker kmsg.Requestor, o Options) error {
+	o.ResetSecrets = false
+	for pause, began := pauseMin, time.Now(); ; pause = min(2*pause, pauseMax) {
+		s, err := readState(ctx, broker, f, o.Prune != nil)
+		if err != nil && !IsTemporary(err) {
+			return err
+		} else if err == nil {
+			left := compare(f, s, o).Changes
+			if len(left) == 0 {
+				return nil
+			}
+			err = fmt.Errorf("the broker does not show this change yet: %s", left[0])
+		}
+		if time.Since(began) > awaitMax || !sleep(ctx, pause) {
+			return err
+		}
+	}
+}
+
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}

@@ -1,0 +1,278 @@
+package declared
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.yaml.in/yaml/v3"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+)
+
+const (
+	fileMaxBytes   = 16 << 20
+	secretMaxBytes = 1 << 20 // enough for a key store in PEM
+	nameMaxBytes   = math.MaxInt16
+)
+
+// ReadFile reads and checks a file, and the secrets that it refers to.
+func ReadFile(path string) (*File, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return Parse(f, path, filepath.Dir(path))
+}
+
+// Parse is like ReadFile for a stream. Errors call it by the given name, and paths of secrets are relative to dir.
+func Parse(r io.Reader, name, dir string) (*File, error) {
+	text, err := readText(r, fileMaxBytes)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	p := parser{walker: walker{name: name}, dir: dir, declared: map[string]int{}}
+	root, err := p.document(text)
+	if err != nil {
+		return nil, err
+	}
+	sections := p.fields(root, "topics", "settings", "users", "acls", "quotas")
+	f := &File{Settings: p.settings(sections["settings"]), HasACLs: !isNull(sections["acls"])}
+	for _, n := range p.list(sections["topics"], "topics") {
+		f.Topics = append(f.Topics, p.topic(n))
+	}
+	for _, n := range p.list(sections["users"], "users") {
+		f.Users = append(f.Users, p.user(n))
+	}
+	for _, n := range p.list(sections["acls"], "ACLs") {
+		f.ACLs = append(f.ACLs, p.acls(n)...)
+	}
+	for _, n := range p.list(sections["quotas"], "quotas") {
+		f.Quotas = append(f.Quotas, p.quotas(n)...)
+	}
+	if err := p.err(); err != nil {
+		return nil, err
+	}
+	return f, nil
+}
+
+// readText reads at most maxBytes. It removes a byte order mark, and converts UTF-16 that has one.
+func readText(r io.Reader, maxBytes int) ([]byte, error) {
+	b, err := io.ReadAll(io.LimitReader(r, int64(maxBytes)+1))
+	if err != nil {
+		return nil, err
+	} else if len(b) > maxBytes {
+		return nil, fmt.Errorf("larger than the limit of %d bytes", maxBytes)
+	}
+	b, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), b)
+	return b, err
+}
+
+// parser builds the parts of a File.
+type parser struct {
+	walker
+	dir      string
+	declared map[string]int // the line of each topic, user and quota
+}
+
+// once reports a second declaration of the same thing.
+func (p *parser) once(n *yaml.Node, what string) {
+	if line, ok := p.declared[what]; ok {
+		p.failf(n, "%s is already declared in line %d", what, line)
+	}
+	p.declared[what] = n.Line
+}
+
+var topicName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
+
+func checkTopicName(name string) error {
+	if !topicName.MatchString(name) || name == "." || name == ".." {
+		return fmt.Errorf("%.300q is not a topic's name: use up to 249 ASCII letters, digits, dots, underscores and hyphens", name)
+	}
+	return nil
+}
+
+func (p *parser) topic(n *yaml.Node) Topic {
+	fields := p.fields(n, "name", "partitions", "replicas", "settings")
+	t := Topic{
+		Place: p.place(n), Name: p.required(n, fields, "name"), Settings: p.settings(fields["settings"]),
+		Partitions: int32(p.count(fields["partitions"], math.MaxInt32)), Replicas: int16(p.count(fields["replicas"], math.MaxInt16)),
+	}
+	if err := checkTopicName(t.Name); err == nil {
+		p.once(n, "topic "+t.Name)
+	} else if t.Name != "" {
+		p.failf(fields["name"], "%v", err)
+	}
+	return t
+}
+
+func (p *parser) settings(n *yaml.Node) (all []Setting) {
+	for _, entry := range p.pairs(n, 0) {
+		s := Setting{Place: p.place(entry.key), Name: p.text(entry.key)}
+		switch value := resolve(entry.value); {
+		case isNull(value) && value.Value == "":
+			p.failf(entry.key, `%s has no value: write null for its default, or "" for empty text`, printable(s.Name))
+		case isNull(value):
+		case value.Kind == yaml.MappingNode:
+			s.Value, s.Secret = new(p.secret(value)), true
+		case value.Kind == yaml.SequenceNode:
+			var items []string
+			for _, item := range p.list(value, "values") {
+				items = append(items, p.text(item))
+			}
+			s.Value = new(strings.Join(items, ","))
+		default:
+			s.Value = &value.Value
+		}
+		all = append(all, s)
+	}
+	return all
+}
+
+// secret returns the text of {env: NAME} or {file: PATH}, without a final line break. Errors never quote that text.
+func (p *parser) secret(n *yaml.Node) string {
+	fields := p.fields(n, "env", "file")
+	variable, path := p.text(fields["env"]), p.text(fields["file"])
+	var text string
+	switch {
+	case (variable == "") == (path == ""):
+		p.failf(n, "write either {env: NAME} or {file: PATH}")
+		return ""
+	case variable != "":
+		text = os.Getenv(variable)
+	default:
+		if !filepath.IsAbs(path) {
+			path = filepath.Join(p.dir, path)
+		}
+		b, err := readSecretFile(path)
+		if err != nil {
+			p.failf(n, "%v", err)
+			return ""
+		}
+		text = string(b)
+	}
+	if text = strings.TrimRight(text, "\r\n"); text == "" || !utf8.ValidString(text) {
+		p.failf(n, "the secret in %s is missing, empty or not UTF-8", printable(cmp.Or(variable, path)))
+	}
+	return text
+}
+
+func readSecretFile(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return readText(f, secretMaxBytes)
+}
+
+// name returns the text of a required field that Kafka's protocol carries as a string.
+func (p *parser) name(n *yaml.Node, fields map[string]*yaml.Node, field string) string {
+	text := p.required(n, fields, field)
+	if len(text) > nameMaxBytes {
+		p.failf(n, "%s is longer than %d bytes", field, nameMaxBytes)
+	}
+	return text
+}
+
+func (p *parser) user(n *yaml.Node) User {
+	fields := p.fields(n, "name", "password", "mechanisms")
+	u := User{Place: p.place(n), Name: p.name(n, fields, "name")}
+	p.once(n, "user "+printable(u.Name))
+	if password := resolve(fields["password"]); password != nil && password.Kind == yaml.MappingNode {
+		u.Password = p.secret(password)
+	} else if password != nil {
+		u.Password = p.required(n, fields, "password")
+	}
+	if strings.ContainsAny(u.Password, "\n\x00") {
+		p.failf(fields["password"], "the password must be one line")
+	}
+	for _, item := range p.list(fields["mechanisms"], "mechanisms") {
+		i := slices.IndexFunc(AllMechanisms(), func(m Mechanism) bool { return strings.EqualFold(m.String(), p.text(item)) })
+		if i < 0 {
+			p.failf(item, "unknown mechanism %q: use SCRAM-SHA-256 or SCRAM-SHA-512", p.text(item))
+		} else if m := AllMechanisms()[i]; !slices.Contains(u.Mechanisms, m) {
+			u.Mechanisms = append(u.Mechanisms, m)
+		}
+	}
+	if u.Mechanisms == nil {
+		u.Mechanisms = AllMechanisms()
+	}
+	return u
+}
+
+func (p *parser) acls(n *yaml.Node) (all []DeclaredACL) {
+	fields := p.fields(n, "principal", "resource", "name", "operations", "prefixed", "deny", "host")
+	a := ACL{Principal: p.name(n, fields, "principal"), Host: "*", Name: ClusterName, Prefixed: p.flag(fields["prefixed"]), Deny: p.flag(fields["deny"])}
+	if kind, name, _ := strings.Cut(a.Principal, ":"); a.Principal != "" && (name == "" || kind != "User" && strings.EqualFold(kind, "User")) {
+		p.failf(fields["principal"], "%q is not a principal: write User:NAME", a.Principal)
+	}
+	if fields["host"] != nil {
+		a.Host = p.name(n, fields, "host")
+	}
+	resource := p.required(n, fields, "resource")
+	a.Resource, _ = kmsg.ParseACLResourceType(resource)
+	switch {
+	case a.Resource <= kmsg.ACLResourceTypeAny && resource != "":
+		p.failf(fields["resource"], "unknown resource %q: use topic, group, transactional-id, cluster, user or delegation-token", resource)
+	case a.Resource != kmsg.ACLResourceTypeCluster:
+		a.Name = p.name(n, fields, "name")
+	case cmp.Or(p.text(fields["name"]), ClusterName) != ClusterName:
+		p.failf(fields["name"], "the cluster has no name: leave it out")
+	}
+	operations := p.list(fields["operations"], "operations")
+	if len(operations) == 0 {
+		p.failf(n, "list the operations, such as [read, describe]")
+	}
+	for _, item := range operations {
+		if a.Operation, _ = kmsg.ParseACLOperation(p.text(item)); a.Operation <= kmsg.ACLOperationAny {
+			p.failf(item, "unknown operation %q: see seedlog acl add --help", p.text(item))
+		}
+		all = append(all, DeclaredACL{p.place(n), a})
+	}
+	return all
+}
+
+var quotaNames = []string{"producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate", "connection_creation_rate"}
+
+func (p *parser) quotas(n *yaml.Node) (all []Quota) {
+	fields := p.fields(n, append([]string{"user", "client-id", "ip", "default-user", "default-client-id", "default-ip"}, quotaNames...)...)
+	var e Entity
+	for i, kind := range entityTypes {
+		part := &e[i]
+		if part.Named, part.Default = fields[kind] != nil, p.flag(fields["default-"+kind]); part.Named {
+			part.Name = p.name(n, fields, kind)
+		}
+		if part.Named && part.Default {
+			p.failf(n, "%s and default-%s exclude each other", kind, kind)
+		}
+	}
+	for _, name := range quotaNames {
+		if fields[name] == nil {
+			continue
+		}
+		q := Quota{Place: p.place(fields[name]), Entity: e, Name: name}
+		if value := resolve(fields[name]); !isNull(value) || value.Value == "" {
+			v, err := strconv.ParseFloat(p.text(value), 64)
+			if q.Value = &v; err != nil || !(v > 0) || math.IsInf(v, 0) {
+				p.failf(fields[name], "%s must be a number above 0, or null", name)
+			}
+		}
+		p.once(fields[name], fmt.Sprintf("%s of %s", name, e))
+		all = append(all, q)
+	}
+	if e == (Entity{}) || len(all) == 0 {
+		p.failf(n, "name a user, client-id or ip and a quota, such as {user: shop, producer_byte_rate: 1048576}")
+	}
+	return all
+}

@@ -1,0 +1,274 @@
+package declared
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Options say what may change besides that which a file declares and the cluster lacks.
+type Options struct {
+	// Prune, unless nil, reports whether to remove the principal's ACLs that the file does not declare.
+	Prune func(principal string) bool
+	// ResetSecrets sets passwords and sensitive settings even if they exist. They cannot be read, so they cannot be compared.
+	ResetSecrets bool
+	// SkipConflicts applies the rest of a file that has conflicts.
+	SkipConflicts bool
+}
+
+// Plan is the difference between a file and a cluster.
+type Plan struct {
+	Changes []*Change
+	// Conflicts are the differences that only deleting or moving data could remove.
+	Conflicts []error
+	// KeptSecrets counts the users and sensitive settings whose secrets exist, and were not compared.
+	KeptSecrets int
+
+	invalid []error
+}
+
+// Change is one step of a plan.
+type Change struct {
+	Action string `json:"action"` // add, change or remove
+	Kind   string `json:"kind"`   // topic, settings, user, acl or quota
+	Name   string `json:"name"`
+	Detail string `json:"detail"`
+	Place  Place  `json:"place,omitempty"`
+
+	step step
+	// The step decides which of the following fields are set.
+	topic     Topic // its Settings are those that change; without a name, they are those of all brokers
+	user      *User
+	mechanism Mechanism
+	acl       ACL
+	quota     *Quota
+}
+
+// step is a kind of request. Changes are sent in the order of their steps.
+type step int
+
+// ACLs go last, and those on the cluster after the others, because they may end the user's own permissions. Denials
+// are added first and removed last, so that a failure in between grants no more than the old or the new ACLs.
+const (
+	alterBrokers step = iota
+	createTopic
+	addPartitions
+	alterTopic
+	setSHA256 // a request may name each user only once
+	setSHA512
+	alterQuota
+	addDenial
+	addPermission
+	addClusterPermission
+	removePermission
+	removeDenial
+)
+
+func (c *Change) String() string {
+	sign := map[string]string{"add": "+", "change": "~", "remove": "-"}[c.Action]
+	return strings.TrimSuffix(fmt.Sprintf("%s %s: %s", sign, c.subject(), c.Detail), ": ")
+}
+
+func (c *Change) subject() string { return c.Kind + " " + printable(c.Name) }
+
+// Settings returns the settings that the change sets or removes.
+func (c *Change) Settings() []Setting { return c.topic.Settings }
+
+// compare returns what the cluster needs to match f.
+func compare(f *File, s *state, o Options) *Plan {
+	p := new(Plan)
+	if changed, detail := p.compareSettings(f.Settings, s.settings, o); changed != nil {
+		p.add(Change{Action: "change", Kind: "settings", Name: "of all brokers", Detail: detail, Place: changed[0].Place, step: alterBrokers, topic: Topic{Settings: changed}})
+	}
+	for _, t := range f.Topics {
+		if stored := s.topics[t.Name]; stored == nil {
+			p.create(t)
+		} else if !t.OnlyCreate {
+			p.compareTopic(t, stored, o)
+		}
+	}
+	for i, u := range f.Users {
+		p.compareUser(&f.Users[i], s.mechanisms[u.Name], o)
+	}
+	for i := range f.Quotas {
+		p.compareQuota(&f.Quotas[i], s.quotas)
+	}
+	p.compareACLs(f.ACLs, s.acls, o)
+	slices.SortStableFunc(p.Changes, func(a, b *Change) int { return cmp.Compare(a.step, b.step) })
+	return p
+}
+
+func (p *Plan) add(c Change) { p.Changes = append(p.Changes, &c) }
+
+func (p *Plan) create(t Topic) {
+	var details []string
+	if t.Partitions != BrokerDefault {
+		details = append(details, fmt.Sprint("partitions=", t.Partitions))
+	}
+	if t.Replicas != BrokerDefault {
+		details = append(details, fmt.Sprint("replicas=", t.Replicas))
+	}
+	t.Settings = slices.DeleteFunc(slices.Clone(t.Settings), func(s Setting) bool { return s.Value == nil })
+	for _, s := range t.Settings {
+		details = append(details, printable(s.Name)+"="+s.show(s.Value))
+	}
+	p.add(Change{Action: "add", Kind: "topic", Name: t.Name, Detail: strings.Join(details, ", "), Place: t.Place, step: createTopic, topic: t})
+}
+
+func (p *Plan) compareTopic(t Topic, stored *storedTopic, o Options) {
+	change := Change{Action: "change", Kind: "topic", Name: t.Name, Place: t.Place}
+	switch {
+	case t.Partitions > stored.partitions:
+		change.step, change.topic = addPartitions, Topic{Name: t.Name, Partitions: t.Partitions}
+		change.Detail = fmt.Sprintf("partitions %d -> %d", stored.partitions, t.Partitions)
+		p.add(change)
+	case t.Partitions != BrokerDefault && t.Partitions < stored.partitions:
+		p.Conflicts = append(p.Conflicts, t.errorf("topic %s has %d partitions, not %d, and partitions cannot be removed", t.Name, stored.partitions, t.Partitions))
+	}
+	if t.Replicas != BrokerDefault && len(stored.replicas) > 0 && !slices.Contains(stored.replicas, int(t.Replicas)) {
+		p.Conflicts = append(p.Conflicts, t.errorf("topic %s has a replication factor of %d, not %d; this moves its data: seedlog topic alter %s --replication-factor %d",
+			t.Name, stored.replicas[0], t.Replicas, t.Name, t.Replicas))
+	}
+	if changed, detail := p.compareSettings(t.Settings, stored.settings, o); changed != nil {
+		change.step, change.topic, change.Detail = alterTopic, Topic{Name: t.Name, Settings: changed}, detail
+		p.add(change)
+	}
+}
+
+// compareSettings returns the settings that differ, and a description.
+func (p *Plan) compareSettings(wanted []Setting, stored storedSettings, o Options) (changed []Setting, detail string) {
+	var details []string
+	for _, s := range wanted {
+		old, isSet := stored[s.Name]
+		before := s.show(old)
+		switch sensitive := isSet && old == nil; {
+		case s.Value == nil && !isSet, s.Value != nil && old != nil && sameValue(*s.Value, *old):
+			continue
+		case sensitive && s.Value != nil && !o.ResetSecrets:
+			p.KeptSecrets++
+			continue
+		case sensitive:
+			before = hidden
+		}
+		changed, details = append(changed, s), append(details, fmt.Sprintf("%s %s -> %s", printable(s.Name), before, s.show(s.Value)))
+	}
+	return changed, strings.Join(details, ", ")
+}
+
+const hidden = "[hidden]"
+
+// secretName matches the settings whose values stay hidden even if the file has them inline.
+var secretName = regexp.MustCompile(`password|secret|jaas|keystore\.key$`)
+
+// show returns a value of the setting for the output.
+func (s Setting) show(value *string) string {
+	switch {
+	case value == nil:
+		return "(default)"
+	case s.Secret || secretName.MatchString(s.Name):
+		return hidden
+	}
+	return printable(*value)
+}
+
+// sameValue reports whether two texts are the same value of a setting. Kafka returns a value as it has parsed it, such
+// as 0.5 for 0.50, or compact,delete for "compact, delete".
+func sameValue(a, b string) bool {
+	return slices.EqualFunc(strings.Split(a, ","), strings.Split(b, ","), func(a, b string) bool {
+		a, b = strings.TrimSpace(a), strings.TrimSpace(b)
+		x, errA := strconv.ParseInt(a, 10, 64)
+		if y, errB := strconv.ParseInt(b, 10, 64); errA == nil && errB == nil {
+			return x == y
+		}
+		v, errA := strconv.ParseFloat(a, 64)
+		if w, errB := strconv.ParseFloat(b, 64); errA == nil && errB == nil && v == w {
+			return true
+		}
+		return a == b || strings.EqualFold(a, b) && (strings.EqualFold(a, "true") || strings.EqualFold(a, "false"))
+	})
+}
+
+// ErrNoPassword means that a file declares a new user without a password.
+var ErrNoPassword = errors.New("it needs a password")
+
+// compareUser sets all of a user's mechanisms if one is missing, so that they have the same password.
+func (p *Plan) compareUser(u *User, stored []Mechanism, o Options) {
+	missing := slices.IndexFunc(u.Mechanisms, func(m Mechanism) bool { return !slices.Contains(stored, m) })
+	switch {
+	case u.Password == "" && missing >= 0:
+		p.invalid = append(p.invalid, u.errorf("user %s has no %s credential yet, so %w", printable(u.Name), u.Mechanisms[missing], ErrNoPassword))
+		return
+	case u.Password == "":
+		return
+	case missing < 0 && !o.ResetSecrets:
+		p.KeptSecrets++
+		return
+	}
+	for _, m := range u.Mechanisms {
+		c := Change{Action: "add", Kind: "user", Name: u.Name, Detail: m.String(), Place: u.Place, step: setSHA256, user: u, mechanism: m}
+		if m == ScramSHA512 {
+			c.step = setSHA512
+		}
+		if slices.Contains(stored, m) {
+			c.Action = "change"
+		}
+		p.add(c)
+	}
+}
+
+func (p *Plan) compareQuota(q *Quota, stored map[quotaKey]float64) {
+	c := Change{Kind: "quota", Name: q.Entity.String(), Place: q.Place, step: alterQuota, quota: q}
+	switch old, isSet := stored[quotaKey{q.Entity, q.Name}]; {
+	case q.Value == nil && isSet:
+		c.Action, c.Detail = "remove", q.Name+"="+formatQuota(old)
+	case q.Value == nil, isSet && old == *q.Value:
+		return
+	case isSet:
+		c.Action, c.Detail = "change", fmt.Sprintf("%s %s -> %s", q.Name, formatQuota(old), formatQuota(*q.Value))
+	default:
+		c.Action, c.Detail = "add", q.Name+"="+formatQuota(*q.Value)
+	}
+	p.add(c)
+}
+
+func formatQuota(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
+
+func (p *Plan) compareACLs(wanted []DeclaredACL, stored map[ACL]bool, o Options) {
+	declared := map[ACL]bool{}
+	for _, a := range wanted {
+		c := Change{Action: "add", Kind: "acl", Name: a.Principal, Detail: a.rule(), Place: a.Place, step: addPermission, acl: a.ACL}
+		if a.Deny {
+			c.step = addDenial
+		} else if a.Resource == kmsg.ACLResourceTypeCluster {
+			c.step = addClusterPermission
+		}
+		if !stored[a.ACL] && !declared[a.ACL] {
+			p.add(c)
+		}
+		declared[a.ACL] = true
+	}
+	for _, a := range sortedACLs(stored) {
+		c := Change{Action: "remove", Kind: "acl", Name: a.Principal, Detail: a.rule(), step: removePermission, acl: a}
+		if a.Deny {
+			c.step = removeDenial
+		}
+		if !declared[a] && o.Prune != nil && o.Prune(a.Principal) {
+			p.add(c)
+		}
+	}
+}
+
+// sortedACLs sorts ACLs so that those which differ only in their operation are adjacent.
+func sortedACLs(acls map[ACL]bool) []ACL {
+	return slices.SortedFunc(maps.Keys(acls), func(a, b ACL) int {
+		return cmp.Or(cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Name, b.Name), cmp.Compare(a.pattern(), b.pattern()),
+			cmp.Compare(a.Host, b.Host), cmp.Compare(a.permission(), b.permission()), cmp.Compare(a.Operation, b.Operation))
+	})
+}

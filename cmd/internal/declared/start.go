@@ -1,0 +1,21 @@
+package declared
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// ApplyAtStart applies f through the client's first seed broker, and waits until all its seed brokers know the result.
+// It is for a command that starts nodes with the file. So it also sets the passwords that exist, and only reports
+// conflicts, which must not keep a cluster with data from starting.
+func (f *File) ApplyAtStart(ctx context.Context, cl *kgo.Client) (*Plan, error) {
+	o := Options{ResetSecrets: true, SkipConflicts: true}
+	done, err := f.Apply(ctx, cl.SeedBrokers()[0], o)
+	for _, broker := range cl.SeedBrokers() {
+		if err == nil {
+			err = f.Await(ctx, broker, o)
+		}
+	}
+	return done, err
+}

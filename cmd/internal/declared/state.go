@@ -1,0 +1,242 @@
+package declared
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// state is what one broker knows of the things that a file can declare.
+type state struct {
+	settings   storedSettings
+	topics     map[string]*storedTopic
+	mechanisms map[string][]Mechanism // by user
+	acls       map[ACL]bool
+	quotas     map[quotaKey]float64
+}
+
+// storedSettings holds the dynamic settings of a resource. A sensitive one has the value nil.
+type storedSettings map[string]*string
+
+type storedTopic struct {
+	partitions int32
+	replicas   []int // the distinct numbers of replicas that its partitions have
+	internal   bool
+	settings   storedSettings
+}
+
+type quotaKey struct {
+	entity Entity
+	name   string
+}
+
+// batchSize is the most entries of one request. It keeps requests and responses well below a broker's limits.
+const batchSize = 500
+
+// readState reads only what f declares, so that the user needs no permission for the rest.
+func readState(ctx context.Context, broker kmsg.Requestor, f *File, prunes bool) (*state, error) {
+	s := &state{topics: map[string]*storedTopic{}}
+	var configured []string
+	for some := range slices.Chunk(f.Topics, batchSize) {
+		var names []kmsg.MetadataRequestTopic
+		for _, t := range some {
+			names = append(names, kmsg.MetadataRequestTopic{Topic: &t.Name})
+		}
+		if err := s.readTopics(ctx, broker, names); err != nil {
+			return nil, err
+		}
+	}
+	for _, t := range f.Topics {
+		if s.topics[t.Name] != nil && len(t.Settings) > 0 && !t.OnlyCreate {
+			configured = append(configured, t.Name)
+		}
+	}
+	err := s.readTopicSettings(ctx, broker, configured)
+	for _, part := range []struct {
+		wanted bool
+		read   func(context.Context, kmsg.Requestor) error
+	}{
+		{len(f.Settings) > 0, s.readSettings}, {len(f.Users) > 0, s.readUsers}, {len(f.ACLs) > 0 || prunes, s.readACLs}, {len(f.Quotas) > 0, s.readQuotas},
+	} {
+		if err == nil && part.wanted {
+			err = part.read(ctx, broker)
+		}
+	}
+	return s, err
+}
+
+// readTopics adds the named topics that exist, or all topics if names is nil.
+func (s *state) readTopics(ctx context.Context, broker kmsg.Requestor, names []kmsg.MetadataRequestTopic) error {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics, req.AllowAutoTopicCreation = names, false
+	resp, err := req.RequestWith(ctx, broker)
+	if err != nil {
+		return err
+	}
+	for _, t := range resp.Topics {
+		if t.ErrorCode == kerr.UnknownTopicOrPartition.Code || t.Topic == nil {
+			continue
+		} else if err := refusal(t.ErrorCode, nil); err != nil {
+			return fmt.Errorf("reading topic %s: %w", *t.Topic, err)
+		}
+		stored := &storedTopic{partitions: int32(len(t.Partitions)), internal: t.IsInternal}
+		for _, p := range t.Partitions {
+			if !slices.Contains(stored.replicas, len(p.Replicas)) {
+				stored.replicas = append(stored.replicas, len(p.Replicas))
+			}
+		}
+		slices.Sort(stored.replicas)
+		s.topics[*t.Topic] = stored
+	}
+	return nil
+}
+
+func (s *state) readTopicSettings(ctx context.Context, broker kmsg.Requestor, names []string) error {
+	for some := range slices.Chunk(names, batchSize) {
+		found, err := describeSettings(ctx, broker, kmsg.ConfigResourceTypeTopic, some, kmsg.ConfigSourceDynamicTopicConfig)
+		if err != nil {
+			return err
+		}
+		for _, name := range some {
+			s.topics[name].settings = found[name]
+		}
+	}
+	return nil
+}
+
+func (s *state) readSettings(ctx context.Context, broker kmsg.Requestor) error {
+	found, err := describeSettings(ctx, broker, kmsg.ConfigResourceTypeBroker, []string{""}, kmsg.ConfigSourceDynamicDefaultBrokerConfig)
+	s.settings = found[""]
+	return err
+}
+
+// describeSettings returns each resource's settings from the given source.
+func describeSettings(ctx context.Context, broker kmsg.Requestor, kind kmsg.ConfigResourceType, names []string, source kmsg.ConfigSource) (map[string]storedSettings, error) {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	for _, name := range names {
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kind, ResourceName: name})
+	}
+	resp, err := req.RequestWith(ctx, broker)
+	if err != nil {
+		return nil, err
+	}
+	found := map[string]storedSettings{}
+	for _, r := range resp.Resources {
+		if err := refusal(r.ErrorCode, r.ErrorMessage); err != nil {
+			return nil, fmt.Errorf("reading the settings of %s: %w", resourceName(r.ResourceName), err)
+		}
+		found[r.ResourceName] = storedSettings{}
+		for _, c := range r.Configs {
+			if c.Source == source {
+				found[r.ResourceName][c.Name] = c.Value
+			}
+		}
+	}
+	return found, nil
+}
+
+// resourceName names a topic, or the brokers if topic is empty.
+func resourceName(topic string) string {
+	if topic == "" {
+		return "all brokers"
+	}
+	return "topic " + topic
+}
+
+func (s *state) readUsers(ctx context.Context, broker kmsg.Requestor) error {
+	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
+	req.Users = []kmsg.DescribeUserSCRAMCredentialsRequestUser{} // with null, Kafka does not respond if it denies access
+	resp, err := req.RequestWith(ctx, broker)
+	if err != nil {
+		return err
+	}
+	s.mechanisms, err = map[string][]Mechanism{}, refusal(resp.ErrorCode, resp.ErrorMessage)
+	for _, u := range resp.Results {
+		err = errors.Join(err, refusal(u.ErrorCode, u.ErrorMessage))
+		for _, info := range u.CredentialInfos {
+			s.mechanisms[u.User] = append(s.mechanisms[u.User], Mechanism(info.Mechanism))
+		}
+	}
+	return reading("users", err)
+}
+
+func (s *state) readACLs(ctx context.Context, broker kmsg.Requestor) error {
+	req := kmsg.NewPtrDescribeACLsRequest()
+	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeAny, kmsg.ACLResourcePatternTypeAny
+	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
+	resp, err := req.RequestWith(ctx, broker)
+	if err != nil {
+		return err
+	}
+	s.acls = map[ACL]bool{}
+	for _, r := range resp.Resources {
+		for _, a := range r.ACLs {
+			s.acls[ACL{
+				Principal: a.Principal, Host: a.Host, Resource: r.ResourceType, Name: r.ResourceName, Operation: a.Operation,
+				Prefixed: r.ResourcePatternType == kmsg.ACLResourcePatternTypePrefixed, Deny: a.PermissionType == kmsg.ACLPermissionTypeDeny,
+			}] = true
+		}
+	}
+	if resp.ErrorCode == kerr.SecurityDisabled.Code {
+		resp.ErrorMessage = new("The cluster has no authorizer, so ACLs would have no effect. Set authorizer.class.name on every node.")
+	}
+	return reading("ACLs", refusal(resp.ErrorCode, resp.ErrorMessage))
+}
+
+func (s *state) readQuotas(ctx context.Context, broker kmsg.Requestor) error {
+	resp, err := kmsg.NewPtrDescribeClientQuotasRequest().RequestWith(ctx, broker)
+	if err != nil {
+		return err
+	}
+	s.quotas = map[quotaKey]float64{}
+	for _, entry := range resp.Entries {
+		var e Entity
+		for _, part := range entry.Entity {
+			e.set(part.Type, part.Name)
+		}
+		for _, v := range entry.Values {
+			s.quotas[quotaKey{e, v.Key}] = v.Value
+		}
+	}
+	return reading("quotas", refusal(resp.ErrorCode, resp.ErrorMessage))
+}
+
+// set sets a part of e as Kafka's protocol has it, where a null name means the default.
+func (e *Entity) set(kind string, name *string) {
+	if i := slices.Index(entityTypes[:], kind); i >= 0 && name == nil {
+		e[i].Default = true
+	} else if i >= 0 {
+		e[i].Named, e[i].Name = true, *name
+	}
+}
+
+func reading(what string, err error) error {
+	if err != nil {
+		return fmt.Errorf("reading the %s: %w", what, err)
+	}
+	return nil
+}
+
+// brokerError is an error code with the broker's message, which replaces the code's generic description.
+type brokerError struct {
+	code    *kerr.Error
+	message string
+}
+
+func (e brokerError) Error() string { return e.code.Message + ": " + printable(e.message) }
+func (e brokerError) Unwrap() error { return e.code }
+
+// refusal converts a response's error code and message to an error. It returns nil for code 0.
+func refusal(code int16, message *string) error {
+	if code == 0 || message == nil || *message == "" {
+		return kerr.ErrorForCode(code)
+	}
+	return brokerError{kerr.TypedErrorForCode(code), *message}
+}
+
+func sortedNames[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

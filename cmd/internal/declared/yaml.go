@@ -1,0 +1,188 @@
+package declared
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+const (
+	// valuesMax limits the values that a walker visits, because aliases can multiply those of a file.
+	valuesMax     = 5_000_000
+	mergeDepthMax = 8
+	// errorsMax is how many errors of a file are reported.
+	errorsMax = 20
+)
+
+// walker reads typed values from YAML nodes. It collects errors, so that one run reports all mistakes of a file.
+// A value keeps the text that the file has: 1.10 and 010 do not become 1.1 and 8. All methods accept a nil node,
+// which stands for a missing field.
+type walker struct {
+	name    string
+	errs    []error
+	visited int
+}
+
+// document returns the root of the only YAML document in text.
+func (w *walker) document(text []byte) (*yaml.Node, error) {
+	var root *yaml.Node
+	for d := yaml.NewDecoder(bytes.NewReader(text)); ; {
+		var doc yaml.Node
+		switch err := d.Decode(&doc); {
+		case err == io.EOF && root == nil:
+			return nil, fmt.Errorf("%s declares nothing", w.name)
+		case err == io.EOF:
+			return root, nil
+		case err != nil:
+			return nil, fmt.Errorf("%s: %w", w.name, err)
+		case isNull(doc.Content[0]):
+		case root != nil:
+			return nil, w.place(doc.Content[0]).errorf("a second YAML document begins here: write only one")
+		default:
+			root = doc.Content[0]
+		}
+	}
+}
+
+func (w *walker) place(n *yaml.Node) Place { return Place(fmt.Sprintf("%s:%d", w.name, n.Line)) }
+
+func (w *walker) failf(n *yaml.Node, format string, args ...any) {
+	if len(w.errs) <= errorsMax {
+		w.errs = append(w.errs, w.place(n).errorf(format, args...))
+	}
+}
+
+func (w *walker) err() error {
+	if w.visited > valuesMax {
+		return fmt.Errorf("%s has more than %d values after its aliases are expanded", w.name, valuesMax)
+	}
+	return joinSome(w.errs)
+}
+
+var errMore = errors.New("there are more errors")
+
+// joinSome joins up to errorsMax errors.
+func joinSome(errs []error) error {
+	if len(errs) > errorsMax {
+		errs = append(errs[:errorsMax:errorsMax], errMore)
+	}
+	return errors.Join(errs...)
+}
+
+func isNull(n *yaml.Node) bool { return n == nil || n.ShortTag() == "!!null" }
+
+// resolve follows an alias.
+func resolve(n *yaml.Node) *yaml.Node {
+	if n != nil && n.Kind == yaml.AliasNode {
+		return n.Alias
+	}
+	return n
+}
+
+// children returns the content of a list or a mapping.
+func (w *walker) children(n *yaml.Node, kind yaml.Kind, wanted string) []*yaml.Node {
+	if isNull(n) {
+		return nil
+	}
+	if resolve(n).Kind != kind {
+		w.failf(n, "expected %s", wanted)
+		return nil
+	}
+	if w.visited += len(resolve(n).Content); w.visited > valuesMax {
+		return nil
+	}
+	return resolve(n).Content
+}
+
+func (w *walker) list(n *yaml.Node, of string) []*yaml.Node {
+	return w.children(n, yaml.SequenceNode, "a list of "+of)
+}
+
+// pair is an entry of a mapping.
+type pair struct{ key, value *yaml.Node }
+
+// pairs returns the entries of a mapping, followed by those that it merges in with "<<".
+func (w *walker) pairs(n *yaml.Node, depth int) (all []pair) {
+	var merged []*yaml.Node
+	seen := map[string]bool{}
+	for entry := range slices.Chunk(w.children(n, yaml.MappingNode, "entries of the form name: value"), 2) {
+		key, value := resolve(entry[0]), entry[1]
+		switch isMerge := key.ShortTag() == "!!merge"; {
+		case isMerge && depth == mergeDepthMax:
+			w.failf(key, "<< is nested more than %d times", mergeDepthMax)
+		case isMerge && resolve(value).Kind == yaml.SequenceNode:
+			merged = append(merged, w.list(value, "mappings")...)
+		case isMerge:
+			merged = append(merged, value)
+		case seen[key.Value]:
+			w.failf(key, "%s is given twice", printable(key.Value))
+		default:
+			all, seen[key.Value] = append(all, pair{key, value}), true
+		}
+	}
+	for _, other := range merged {
+		for _, p := range w.pairs(other, depth+1) {
+			if !seen[p.key.Value] {
+				all, seen[p.key.Value] = append(all, p), true
+			}
+		}
+	}
+	return all
+}
+
+// fields returns the values of a mapping that may have the given names. A name that begins with "x-" is ignored, so
+// that a file can hold anchors there.
+func (w *walker) fields(n *yaml.Node, names ...string) map[string]*yaml.Node {
+	values := map[string]*yaml.Node{}
+	for _, p := range w.pairs(n, 0) {
+		if values[p.key.Value] = p.value; !slices.Contains(names, p.key.Value) && !strings.HasPrefix(p.key.Value, "x-") {
+			w.failf(p.key, "unknown field %s: use %s", printable(p.key.Value), strings.Join(names, ", "))
+		}
+	}
+	return values
+}
+
+func (w *walker) text(n *yaml.Node) string {
+	if isNull(n) {
+		return ""
+	}
+	if resolve(n).Kind != yaml.ScalarNode {
+		w.failf(n, "expected a single value")
+	}
+	return resolve(n).Value
+}
+
+// required returns the text of a field of the mapping n.
+func (w *walker) required(n *yaml.Node, fields map[string]*yaml.Node, name string) string {
+	text := w.text(fields[name])
+	if text == "" && resolve(n).Kind == yaml.MappingNode || isNull(n) {
+		w.failf(n, "%s is missing", name)
+	}
+	return text
+}
+
+// count returns a number from 1 to most, or BrokerDefault for a missing field.
+func (w *walker) count(n *yaml.Node, most int) int {
+	if n == nil {
+		return BrokerDefault
+	}
+	v, err := strconv.Atoi(w.text(n))
+	if err != nil || v < 1 || v > most {
+		w.failf(n, "%q is not a whole number from 1 to %d", w.text(n), most)
+	}
+	return v
+}
+
+func (w *walker) flag(n *yaml.Node) bool {
+	text := strings.ToLower(w.text(n))
+	if n != nil && text != "true" && text != "false" {
+		w.failf(n, "%q is neither true nor false", text)
+	}
+	return text == "true"
+}

@@ -1,0 +1,101 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+)
+
+var withAuthorizer = []string{"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS"}
+
+func TestApplyAndExport(t *testing.T) {
+	t.Setenv("RENE_PASSWORD", "rené-secret")
+	b, _ := runningBroker(t, withAuthorizer...)
+	s := shell{t, b.Addr}
+	const apply, matches = "apply -f ../internal/declared/testdata/cluster.yaml", "The cluster matches the file.\n"
+	planned := s.expect(3, "", apply+" --dry-run", "+ acl User:*: deny describe-configs on cluster from 10.0.0.1")
+	s.prints("topic list", "")
+	s.prints(apply, planned)
+	s.prints(apply, matches)
+	s.expect(0, "", apply+" --dry-run --prune", "stay as they are (2)")
+	s.expect(0, "", apply+" --reset-secrets", "~ user shop: SCRAM-SHA-256")
+	s.expect(0, "", "config describe --topic orders", "cleanup.policy=compact,delete")
+	s.expect(0, "", "quota list --user shop", "2000000")
+
+	exported := s.expect(0, "", "export", `client-id: "null"`)
+	if strings.Contains(exported, "secret") {
+		t.Errorf("the export has a secret:\n%s", exported)
+	}
+	s.expect(0, exported, "apply -f - --prune", matches)
+	other, _ := runningBroker(t, withAuthorizer...)
+	fresh := shell{t, other.Addr}
+	fresh.expect(1, exported, "apply -f -", "user shop has no SCRAM-SHA-256 credential yet")
+	withoutUsers := s.expect(0, "", "export --skip users", "")
+	fresh.expect(0, withoutUsers, "apply -f -", "")
+	fresh.prints("export", withoutUsers)
+
+	const changes = `topics: [{name: orders, partitions: 4, settings: {retention.ms: null, segment.ms: 60000}}]
+quotas: [{user: shop, consumer_byte_rate: null}]
+acls: [{principal: "User:shop", resource: topic, name: orders, operations: [read]}]`
+	const made = `~ topic orders: partitions 3 -> 4
+~ topic orders: retention.ms 604800000 -> (default), segment.ms (default) -> 60000
+- quota user=shop: consumer_byte_rate=2000000
+`
+	if got := s.expect(0, changes, "apply -f -", ""); got != made {
+		t.Errorf("got\n%swant\n%s", got, made)
+	}
+	s.expect(1, "topics: []", "apply -f - --prune", "would remove all")
+	s.expect(0, changes, "apply -f - --prune", "- acl User:shop: allow write on topic orders\n")
+	if acls := s.expect(0, "", "acl list", "READ"); strings.Count(acls, "User:") != 1 {
+		t.Errorf("after --prune:\n%s", acls)
+	}
+	s.prints("topic list", "1.10\norders\n")
+}
+
+func TestApplyChangesNothingIfAnythingIsRefused(t *testing.T) {
+	t.Parallel()
+	b, _ := runningBroker(t)
+	s := shell{t, b.Addr}
+	s.expect(0, "", "topic create old -p 2", "")
+	for rest, want := range map[string]string{
+		"- name: b\n  settings:\n    retention.ms: soon":                      "standard input:5: topic b: INVALID_CONFIG",
+		"- {name: old, settings: {retension.ms: 1}}":                          "standard input:3: topic old: INVALID_CONFIG",
+		"- {name: b, replicas: 3}":                                            "standard input:3: topic b: INVALID_REPLICATION_FACTOR",
+		"- {name: old, partitions: 1}":                                        "partitions cannot be removed",
+		"- {name: old, replicas: 2}":                                          "this moves its data",
+		"quotas: [{user: a, connection_creation_rate: 1}]":                    "standard input:3: quota user=a",
+		"acls: [{principal: 'User:a', resource: cluster, operations: [all]}]": "no authorizer",
+	} {
+		s.expect(1, "topics:\n- name: a\n"+rest, "apply -f -", want)
+		s.expect(1, "topics:\n- name: a\n"+rest, "apply -f - --dry-run", want)
+	}
+	s.prints("topic list", "old\n")
+}
+
+func TestDevIsReadyAfterItsFileIsApplied(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "cluster.yaml")
+	if err := os.WriteFile(file, []byte("topics: [{name: orders, replicas: 3}]"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	d := startDevWith(t, 3, "--apply", file)
+	var appliers sync.WaitGroup
+	text := "topics:\n- {name: orders, partitions: 4}\n"
+	for i := range 30 {
+		text += fmt.Sprintf("- name: t%d\n", i)
+	}
+	for _, broker := range d.brokers {
+		shell{t, broker}.prints("topic list", "orders\n")
+	}
+	for _, broker := range d.brokers {
+		appliers.Go(func() { shell{t, broker}.expect(0, text, "apply -f -", "") })
+	}
+	appliers.Wait()
+	out, errs, code := runSeedlog(t, "", "dev", "--nodes", "1", "--port", fmt.Sprint(freePorts(t, 2)), "--data-dir", t.TempDir(), "--apply", file)
+	if code != 1 || out != "" || !strings.Contains(errs, "cluster.yaml:1: topic orders: INVALID_REPLICATION_FACTOR") {
+		t.Errorf("with one node: exit code %d: %s%s", code, out, errs)
+	}
+}

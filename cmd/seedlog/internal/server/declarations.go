@@ -1,0 +1,155 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/cmd/internal/declared"
+	"seedlog/cmd/seedlog/internal/apply"
+	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/node"
+	"seedlog/node/config"
+)
+
+// declarations applies the file of `seedlog apply` when a container's node starts.
+type declarations struct {
+	path   string
+	client cli.ClientFlags
+
+	file    *declared.File // nil if there is nothing to apply
+	applied atomic.Bool
+}
+
+func (d *declarations) register(c *cobra.Command) {
+	c.Flags().StringVar(&d.path, "apply", os.Getenv("SEEDLOG_APPLY"), "a YAML file for seedlog apply; the node is ready once it is applied (SEEDLOG_APPLY)")
+	d.client.RegisterConfig(c, "apply-config", os.Getenv("SEEDLOG_APPLY_CONFIG"), "file with the client properties for applying, for TLS and SASL (SEEDLOG_APPLY_CONFIG)")
+}
+
+// load reads the file and KAFKA_CREATE_TOPICS, and chooses the listener through which they are applied.
+func (d *declarations) load(cfg *config.Config) (err error) {
+	file, topics := new(declared.File), os.Getenv(declared.CreateTopicsVariable)
+	if d.path == "" && strings.TrimSpace(topics) == "" || !cfg.IsBroker {
+		return nil
+	}
+	if d.path != "" {
+		if file, err = declared.ReadFile(d.path); err != nil {
+			return err
+		}
+	}
+	if err := file.AddCreateTopics(topics, os.Getenv(declared.CreateTopicsVariable+"_SEPARATOR")); err != nil {
+		return err
+	}
+	properties, err := d.client.ClaimProperties(nil)
+	if err != nil {
+		return err
+	}
+	protocol := strings.ToUpper(cmp.Or(strings.TrimSpace(properties["security.protocol"]), "PLAINTEXT"))
+	for _, l := range cfg.Listeners {
+		if len(d.client.Brokers) == 0 && !cfg.IsControllerListener(l.Name) && cfg.Protocol(l.Name).String() == protocol {
+			if l.Everywhere() {
+				l.Host = "localhost"
+			}
+			d.client.Brokers = []string{l.Addr()}
+		}
+	}
+	if len(d.client.Brokers) == 0 {
+		return fmt.Errorf("%s cannot be applied, because no listener for clients uses %s: name a file with client properties in SEEDLOG_APPLY_CONFIG",
+			cmp.Or(d.path, declared.CreateTopicsVariable), protocol)
+	}
+	d.file = file
+	return nil
+}
+
+// check fails until the file is applied.
+func (d *declarations) check() error {
+	if d.file != nil && !d.applied.Load() {
+		return errors.New("the declared topics, users and ACLs are not applied yet")
+	}
+	return nil
+}
+
+// start applies the file in the background once the node serves. If the cluster refuses the file, it stops the node.
+// The result ends the attempt, and returns that refusal.
+func (d *declarations) start(n *node.Node, log *slog.Logger) (finish func() error) {
+	ctx, cancel := context.WithCancel(context.Background())
+	result := make(chan error, 1)
+	go func() {
+		err := d.apply(ctx, n, log)
+		if err != nil {
+			n.Stop()
+		}
+		result <- err
+	}()
+	return func() error { cancel(); return <-result }
+}
+
+func (d *declarations) apply(ctx context.Context, n *node.Node, log *slog.Logger) error {
+	if d.file == nil {
+		return nil
+	}
+	for !n.Ready().IsSet() {
+		if !cli.Sleep(ctx, 5*time.Millisecond) {
+			return nil
+		}
+	}
+	cl, err := d.client.Client()
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	for reported := ""; ; {
+		done, err := d.file.ApplyAtStart(ctx, cl)
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case err == nil:
+			d.finish(done, log)
+			return nil
+		case !declared.IsTemporary(err) && !errors.Is(err, kerr.InvalidReplicationFactor): // other brokers may be starting
+			return err
+		case err.Error() != reported:
+			reported = err.Error()
+			log.Warn("apply-waiting", "error", reported)
+		}
+		cli.Sleep(ctx, 250*time.Millisecond)
+	}
+}
+
+func (d *declarations) finish(done *declared.Plan, log *slog.Logger) {
+	var warnings strings.Builder
+	apply.WarnAtStart(&warnings, done)
+	for line := range strings.Lines(warnings.String()) {
+		log.Warn("apply-warning", "detail", strings.TrimSpace(strings.TrimPrefix(line, "Warning: ")))
+	}
+	d.applied.Store(true)
+	log.Info("apply-finished", "changes", len(done.Changes))
+}
+
+// applyDeclared applies the file of --apply to a cluster of `seedlog dev`. opts are added to the client's options.
+func (f *DevFlags) applyDeclared(ctx context.Context, stderr *syncPrinter, brokers []string, opts ...kgo.Opt) error {
+	if f.declared == nil {
+		return nil
+	}
+	connection := cli.ClientFlags{Brokers: brokers}
+	cl, err := connection.Client(opts...)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	done, err := f.declared.ApplyAtStart(ctx, cl)
+	var warnings strings.Builder
+	apply.WarnAtStart(&warnings, done)
+	stderr.printf("%s", &warnings)
+	return err
+}
