@@ -22,6 +22,7 @@ func TestApplyAndExport(t *testing.T) {
 	s.prints(apply, matches)
 	s.expect(0, "", apply+" --dry-run --prune", "stay as they are (2)")
 	s.expect(0, "", apply+" --reset-secrets", "~ user shop: SCRAM-SHA-256")
+	s.expect(0, "users: [{name: shop, password: other, mechanisms: [SCRAM-SHA-512]}]", "apply -f - --reset-secrets", "~ user shop: SCRAM-SHA-256")
 	s.expect(0, "", "config describe --topic orders", "cleanup.policy=compact,delete")
 	s.expect(0, "", "quota list --user shop", "2000000")
 

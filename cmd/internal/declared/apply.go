@@ -1,6 +1,7 @@
 package declared
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,7 +28,9 @@ const (
 // All requests go to the given broker, which forwards what it must to the controller.
 func (f *File) Compare(ctx context.Context, broker kmsg.Requestor, o Options) (*Plan, error) {
 	s, err := readState(ctx, broker, f, o.Prune != nil)
-	if err != nil {
+	if errors.Is(err, kerr.SecurityDisabled) && len(f.ACLs) > 0 {
+		return nil, f.ACLs[0].errorf("%w", err)
+	} else if err != nil {
 		return nil, err
 	}
 	p := compare(f, s, o)
@@ -56,7 +59,7 @@ func send(ctx context.Context, r request) (accepted []*Change, refused []error, 
 	return accepted, refused, err
 }
 
-// explain adds the subject and the place to the broker's refusal of c. If that quotes a secret, it is left out.
+// explain adds the subject and the place to the broker's refusal of c. If that may quote a secret, it is left out.
 func (c *Change) explain(err error) error {
 	place, text := c.Place, err.Error()
 	code, _ := errors.AsType[*kerr.Error](err)
@@ -64,52 +67,65 @@ func (c *Change) explain(err error) error {
 		if strings.Contains(text, s.Name) {
 			place = s.Place
 		}
-		if code != nil && s.Value != nil && s.show(s.Value) == hidden && strings.Contains(text, *s.Value) {
+		if code != nil && s.Value != nil && s.show(s.Value) == hidden && (strings.Contains(text, s.Name) || strings.Contains(text, *s.Value)) {
 			err = brokerError{code, "The secret value of " + s.Name + " is refused."}
 		}
 	}
 	return place.errorf("%s: %w", c.subject(), err)
 }
 
-// Apply makes the cluster match f. It changes nothing unless the cluster has validated all changes. The result holds
-// the changes that were made, also after an error. Call Await before relying on them.
+// Apply makes the cluster match f. It changes nothing unless the cluster has validated all changes. Call Await before
+// relying on them.
 //
-// Several processes may apply the same file at once.
+// Several processes may apply the same file at once. The result lists all that differed, whichever process has changed
+// it. After an error, it lists the changes that the cluster has confirmed.
 func (f *File) Apply(ctx context.Context, broker kmsg.Requestor, o Options) (*Plan, error) {
-	done := new(Plan)
+	a := application{file: f, broker: broker, options: o}
 	for pause, progressAt := pauseMin, time.Now(); ; pause = min(2*pause, pauseMax) {
-		before := len(done.Changes)
-		err := f.applyOnce(ctx, broker, o, done)
-		if len(done.Changes) > before {
+		before := len(a.confirmed)
+		err := a.try(ctx)
+		if err == nil {
+			return a.first, nil
+		}
+		if len(a.confirmed) > before {
 			progressAt = time.Now()
 		}
-		// A broker that was never reached is not waited for, because its address may be wrong.
-		if err == nil || !IsTemporary(err) || isConnectionError(err) && len(done.Changes) == 0 || time.Since(progressAt) > retryMax || !sleep(ctx, pause) {
-			return done, err
+		neverReached := a.first == nil && isConnectionError(err) // the address may be wrong
+		if !IsTemporary(err) || neverReached || time.Since(progressAt) > retryMax || !sleep(ctx, pause) {
+			return &Plan{Changes: a.confirmed}, err
 		}
 	}
 }
 
-// applyOnce compares and sends. It adds its changes to done, and skips those that done has already.
-func (f *File) applyOnce(ctx context.Context, broker kmsg.Requestor, o Options, done *Plan) error {
-	p, err := f.Compare(ctx, broker, o)
-	if p != nil && !o.SkipConflicts {
+// application is the progress of Apply.
+type application struct {
+	file    *File
+	broker  kmsg.Requestor
+	options Options
+
+	first     *Plan // the first valid plan
+	confirmed []*Change
+}
+
+// try compares, and sends the changes that are not confirmed yet. The broker may not show the confirmed ones.
+func (a *application) try(ctx context.Context) error {
+	p, err := a.file.Compare(ctx, a.broker, a.options)
+	if p != nil && !a.options.SkipConflicts {
 		err = errors.Join(joinSome(p.Conflicts), err)
 	}
 	if err != nil {
 		return err
 	}
-	if len(done.Changes) == 0 {
-		done.Conflicts, done.KeptSecrets = p.Conflicts, p.KeptSecrets
-	}
+	a.first = cmp.Or(a.first, p)
 	made := map[string]bool{}
-	for _, c := range done.Changes {
+	for _, c := range a.confirmed {
 		made[c.subject()+c.Detail] = true
 	}
-	for rest := slices.DeleteFunc(p.Changes, func(c *Change) bool { return made[c.subject()+c.Detail] }); len(rest) > 0; {
+	rest := slices.DeleteFunc(slices.Clone(p.Changes), func(c *Change) bool { return made[c.subject()+c.Detail] })
+	for len(rest) > 0 {
 		batch := nextBatch(rest)
-		accepted, refused, err := send(ctx, request{broker, batch, false})
-		done.Changes = append(done.Changes, accepted...)
+		accepted, refused, err := send(ctx, request{a.broker, batch, false})
+		a.confirmed = append(a.confirmed, accepted...)
 		if err = errors.Join(err, joinSome(refused)); err != nil {
 			return err
 		}

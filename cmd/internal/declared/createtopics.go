@@ -21,7 +21,7 @@ func (f *File) AddCreateTopics(list, separator string) error {
 		parts := append(strings.Split(entry, ":"), "", "")
 		partitions, partitionsErr := strconv.ParseInt(parts[1], 10, 32)
 		replicas, replicasErr := strconv.ParseInt(parts[2], 10, 16)
-		if partitionsErr != nil || replicasErr != nil || len(parts) > 6 {
+		if partitionsErr != nil || replicasErr != nil || replicas < BrokerDefault || replicas == 0 || len(parts) > 6 {
 			return t.errorf("%.300q is not name:partitions:replicas or name:partitions:replicas:cleanup.policy", entry)
 		}
 		t.Name, t.Partitions, t.Replicas = parts[0], int32(partitions), int16(replicas)

@@ -85,12 +85,12 @@ type parser struct {
 	declared map[string]int // the line of each topic, user and quota
 }
 
-// once reports a second declaration of the same thing.
-func (p *parser) once(n *yaml.Node, what string) {
-	if line, ok := p.declared[what]; ok {
+// once reports a second declaration with the same key.
+func (p *parser) once(n *yaml.Node, key, what string) {
+	if line, ok := p.declared[key]; ok {
 		p.failf(n, "%s is already declared in line %d", what, line)
 	}
-	p.declared[what] = n.Line
+	p.declared[key] = n.Line
 }
 
 var topicName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,249}$`)
@@ -109,7 +109,7 @@ func (p *parser) topic(n *yaml.Node) Topic {
 		Partitions: int32(p.count(fields["partitions"], math.MaxInt32)), Replicas: int16(p.count(fields["replicas"], math.MaxInt16)),
 	}
 	if err := checkTopicName(t.Name); err == nil {
-		p.once(n, "topic "+t.Name)
+		p.once(n, "topic "+strings.ReplaceAll(t.Name, ".", "_"), "topic "+t.Name+", or one that differs only in dots and underscores,")
 	} else if t.Name != "" {
 		p.failf(fields["name"], "%v", err)
 	}
@@ -188,7 +188,7 @@ func (p *parser) name(n *yaml.Node, fields map[string]*yaml.Node, field string) 
 func (p *parser) user(n *yaml.Node) User {
 	fields := p.fields(n, "name", "password", "mechanisms")
 	u := User{Place: p.place(n), Name: p.name(n, fields, "name")}
-	p.once(n, "user "+printable(u.Name))
+	p.once(n, "user "+u.Name, "user "+printable(u.Name))
 	if password := resolve(fields["password"]); password != nil && password.Kind == yaml.MappingNode {
 		u.Password = p.secret(password)
 	} else if password != nil {
@@ -268,7 +268,8 @@ func (p *parser) quotas(n *yaml.Node) (all []Quota) {
 				p.failf(fields[name], "%s must be a number above 0, or null", name)
 			}
 		}
-		p.once(fields[name], fmt.Sprintf("%s of %s", name, e))
+		what := fmt.Sprintf("%s of %s", name, e)
+		p.once(fields[name], what, what)
 		all = append(all, q)
 	}
 	if e == (Entity{}) || len(all) == 0 {

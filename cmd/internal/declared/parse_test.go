@@ -37,29 +37,31 @@ func TestEncodingsGiveTheSameFile(t *testing.T) {
 
 func TestErrorsNameTheirLine(t *testing.T) {
 	for text, want := range map[string]string{
-		"# nothing\n":                                              "f declares nothing",
-		"topics: []\n---\nusers: []":                               "f:3: a second YAML document",
-		"topics:\n\t- name: a":                                     "line 2",
-		"topics: []\ntopic: []":                                    "f:2: unknown field topic",
-		"topics: []\ntopics: []":                                   "f:2: topics is given twice",
-		"topics:\n  a: {}":                                         "f:2: expected a list of topics",
-		"topics:\n- a":                                             "f:2: expected entries",
-		"topics:\n-\n":                                             "f:2: name is missing",
-		"topics:\n- name: a b":                                     `f:2: "a b" is not a topic's name`,
-		"topics:\n- name: a\n- name: a":                            "f:3: topic a is already declared in line 2",
-		"topics:\n- name: a\n  partitions: 0":                      "f:3: \"0\" is not a whole number",
-		"topics:\n- name: a\n  replicas: 70000":                    "f:3:",
-		"settings:\n  log.retention.ms:\n":                         "f:2: log.retention.ms has no value",
-		"users:\n- name: a\n  password:\n":                         "password is missing",
-		"users:\n- name: a\n  password: {env: NO_SUCH_VARIABLE}":   "f:3: the secret in NO_SUCH_VARIABLE is missing",
-		"users:\n- name: a\n  password: {file: missing}":           "f:3: open missing",
-		"acls:\n- {principal: a, resource: cluster}":               "write User:NAME",
-		"acls:\n- {principal: 'User:a', resource: topic}":          "f:2: name is missing",
-		"acls:\n- {resource: any, operations: [any]}":              `unknown operation "any"`,
-		"acls:\n- {principal: 'User:a', resource: group, deny: y}": "neither true nor false",
-		"quotas:\n- {producer_byte_rate: 1}":                       "f:2: name a user",
-		"quotas:\n- {user: a, producer_byte_rate: .nan}":           "f:2: producer_byte_rate must be a number above 0",
-		"settings: &a {<<: *a}":                                    "nested more than",
+		"# nothing\n":                "f declares nothing",
+		"topics: []\n---\nusers: []": "f:3: a second YAML document",
+		"topics:\n\t- name: a":       "f:2: found character",
+		"topics:\n  - name: a\n    partitions: 3\n   replicas: 1\n  - name: b": "f:4: did not find",
+		"topics:\n- name: a\n- *nope\n- name: b":                               "f:3: unknown anchor",
+		"topics: []\ntopic: []":                                                "f:2: unknown field topic",
+		"topics: []\ntopics: []":                                               "f:2: topics is given twice",
+		"topics:\n  a: {}":                                                     "f:2: expected a list of topics",
+		"topics:\n- a":                                                         "f:2: expected entries",
+		"topics:\n-\n":                                                         "f:2: name is missing",
+		"topics:\n- name: a b":                                                 `f:2: "a b" is not a topic's name`,
+		"topics:\n- name: a.b\n- name: a_b":                                    "f:3: topic a_b, or one that differs only in dots and underscores, is already declared in line 2",
+		"topics:\n- name: a\n  partitions: 0":                                  "f:3: \"0\" is not a whole number",
+		"topics:\n- name: a\n  replicas: 70000":                                "f:3:",
+		"settings:\n  log.retention.ms:\n":                                     "f:2: log.retention.ms has no value",
+		"users:\n- name: a\n  password:\n":                                     "password is missing",
+		"users:\n- name: a\n  password: {env: NO_SUCH_VARIABLE}":               "f:3: the secret in NO_SUCH_VARIABLE is missing",
+		"users:\n- name: a\n  password: {file: missing}":                       "f:3: open missing",
+		"acls:\n- {principal: a, resource: cluster}":                           "write User:NAME",
+		"acls:\n- {principal: 'User:a', resource: topic}":                      "f:2: name is missing",
+		"acls:\n- {resource: any, operations: [any]}":                          `unknown operation "any"`,
+		"acls:\n- {principal: 'User:a', resource: group, deny: y}":             "neither true nor false",
+		"quotas:\n- {producer_byte_rate: 1}":                                   "f:2: name a user",
+		"quotas:\n- {user: a, producer_byte_rate: .nan}":                       "f:2: producer_byte_rate must be a number above 0",
+		"settings: &a {<<: *a}":                                                "nested more than",
 	} {
 		if _, err := Parse(strings.NewReader(text), "f", "."); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", text, err, want)
@@ -80,7 +82,7 @@ func TestCreateTopicsVariable(t *testing.T) {
 	if diff := cmp.Diff(want, f.Topics); diff != "" {
 		t.Error(diff)
 	}
-	for _, list := range []string{"a", "a:1", "a:x:1", "a b:1:1", "a:1:1:compact:more"} {
+	for _, list := range []string{"a", "a:1", "a:x:1", "a:1:0", "a b:1:1", "a:1:1:compact:more"} {
 		if err := new(File).AddCreateTopics(list, ""); err == nil {
 			t.Errorf("%q is accepted", list)
 		}

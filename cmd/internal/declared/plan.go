@@ -198,7 +198,8 @@ func sameValue(a, b string) bool {
 // ErrNoPassword means that a file declares a new user without a password.
 var ErrNoPassword = errors.New("it needs a password")
 
-// compareUser sets all of a user's mechanisms if one is missing, so that they have the same password.
+// compareUser sets all of a user's mechanisms if one is missing, so that they have the same password. That includes
+// those which exist and are not declared, or the old password would still work.
 func (p *Plan) compareUser(u *User, stored []Mechanism, o Options) {
 	missing := slices.IndexFunc(u.Mechanisms, func(m Mechanism) bool { return !slices.Contains(stored, m) })
 	switch {
@@ -211,7 +212,10 @@ func (p *Plan) compareUser(u *User, stored []Mechanism, o Options) {
 		p.KeptSecrets++
 		return
 	}
-	for _, m := range u.Mechanisms {
+	for _, m := range AllMechanisms() {
+		if !slices.Contains(u.Mechanisms, m) && !slices.Contains(stored, m) {
+			continue
+		}
 		c := Change{Action: "add", Kind: "user", Name: u.Name, Detail: m.String(), Place: u.Place, step: setSHA256, user: u, mechanism: m}
 		if m == ScramSHA512 {
 			c.step = setSHA512

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 
@@ -40,7 +42,7 @@ func (w *walker) document(text []byte) (*yaml.Node, error) {
 		case err == io.EOF:
 			return root, nil
 		case err != nil:
-			return nil, fmt.Errorf("%s: %w", w.name, err)
+			return nil, fmt.Errorf("%s:%d: %s", w.name, lineOfProblem(text, problemOf(err)), problemOf(err))
 		case isNull(doc.Content[0]):
 		case root != nil:
 			return nil, w.place(doc.Content[0]).errorf("a second YAML document begins here: write only one")
@@ -48,6 +50,28 @@ func (w *walker) document(text []byte) (*yaml.Node, error) {
 			root = doc.Content[0]
 		}
 	}
+}
+
+var errorPrefix = regexp.MustCompile(`^yaml: (line \d+: )?`)
+
+func problemOf(err error) string { return errorPrefix.ReplaceAllString(err.Error(), "") }
+
+// lineOfProblem returns the first line at which the text so far has the given syntax error. The library's errors name
+// the line where the surrounding list or mapping begins, or none.
+func lineOfProblem(text []byte, problem string) int {
+	var ends []int
+	end := 0
+	for line := range bytes.Lines(text) {
+		end += len(line)
+		ends = append(ends, end)
+	}
+	return 1 + sort.Search(len(ends)-1, func(i int) bool {
+		for d := yaml.NewDecoder(bytes.NewReader(text[:ends[i]])); ; {
+			if err := d.Decode(new(yaml.Node)); err != nil {
+				return problemOf(err) == problem
+			}
+		}
+	})
 }
 
 func (w *walker) place(n *yaml.Node) Place { return Place(fmt.Sprintf("%s:%d", w.name, n.Line)) }

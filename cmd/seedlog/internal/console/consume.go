@@ -89,6 +89,8 @@ func (f *consumeFlags) parse(c *cobra.Command) (err error) {
 	}
 	f.exitAtEnd = f.exitAtEnd || f.until != ""
 	switch {
+	case f.from.kind == atTime && f.to.kind == atTime && f.to.time.Before(f.from.time):
+		return cli.Usagef("--until %s is before --offset %s", f.until, f.offset)
 	case f.group != "" && len(f.partitions) > 0:
 		return cli.Usagef("--group and --partition exclude each other: a group assigns the partitions")
 	case (f.group != "" || f.shareGroup != "") && !f.filter.empty():

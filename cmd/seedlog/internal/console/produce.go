@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/seedlog/internal/cli"
@@ -213,10 +214,18 @@ func (p *producer) sendAll(ctx context.Context, in *input, topic string) error {
 			if err == nil {
 				p.noteAcknowledged(r)
 			} else if !p.stopped.Swap(true) {
-				p.failed <- in.at(number, err)
+				p.failed <- in.at(number, blameBatch(err))
 			}
 		})
 	}
+}
+
+// blameBatch adds a hint to the errors with which a broker refuses a whole batch because of one record.
+func blameBatch(err error) error {
+	if errors.Is(err, kerr.InvalidTimestamp) || errors.Is(err, kerr.InvalidRecord) {
+		return fmt.Errorf("this record or a later one in its batch is refused: %w", err)
+	}
+	return err
 }
 
 func (p *producer) noteAcknowledged(r *kgo.Record) {
