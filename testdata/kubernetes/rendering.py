@@ -1,5 +1,6 @@
 """Tests of the rendered chart. .ci/lint runs them. They need helm, PyYAML and the commit LAST_RELEASE, but no cluster."""
 
+import base64
 import json
 import os
 import shutil
@@ -53,6 +54,16 @@ class Rendering(unittest.TestCase):
             self.assertEqual(pod["metadata"]["annotations"], {"linkerd.io/inject": "disabled"})
             self.assertEqual({"sidecar.istio.io/inject", "tier", "seedlog/node"} & pod["metadata"]["labels"].keys(), {"sidecar.istio.io/inject"})
             self.assertLessEqual({"priorityClassName", "affinity"}, pod["spec"].keys())
+
+    def test_the_hook_applies_a_file_with_and_without_logins(self) -> None:
+        for file, logins in ("", False), ("secure.yaml", True):
+            objects = render(file, "apply=topics: []")
+            (hook,) = (p["spec"] for p in pods(objects, "Job") if p["spec"]["containers"][0]["name"] == "sync-users")
+            args, volumes = hook["containers"][0]["args"], {v["name"]: v for v in hook["volumes"]}
+            self.assertEqual(("--apply=/input/apply.yaml" in args, "--file=/input/users.json" in args), (True, logins))
+            self.assertEqual(volumes["login"]["secret"]["optional"], not logins)
+            (mounted,) = (o for o in objects if o["kind"] == "ConfigMap" and o["metadata"]["name"] == volumes["input"]["configMap"]["name"])
+            self.assertEqual(base64.b64decode(mounted["binaryData"]["apply.yaml"]), b"topics: []")
 
     def test_openshift_assigns_the_ids(self) -> None:
         for pod in pods(render("policies.yaml"), "StatefulSet", "Job"):

@@ -1,5 +1,4 @@
 tls: {enabled: true, existingSecret: certificate}
-apply: "topics: [{name: declared, partitions: 2}]"
 auth:
   enabled: true
   users:
