@@ -9,7 +9,7 @@
 {{- $name := include "seedlog.name" . }}
 {{- $users := include "seedlog.users" . }}
 {{- /* The ConfigMap's name follows its content, so that the Job cannot get an old list from the kubelet's cache. */}}
-{{- $suffix := print "-users-" (print $users .Values.apply | sha256sum | trunc 10) }}
+{{- $suffix := print "-users-" (print $users (.Values.apply | default "") | sha256sum | trunc 10) }}
 {{- include "seedlog.account" (dict "root" . "suffix" "-sync-users" "rules" (include "seedlog.syncUsersRules" .)) }}
 ---
 apiVersion: v1
