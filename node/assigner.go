@@ -40,7 +40,7 @@ type assignment struct {
 }
 
 const (
-	assignTimeout     = 10 * time.Second
+	assignTimeout     = task.Timeout(10 * time.Second)
 	assignReplicasMax = 2000 // the most replicas in one AssignReplicasToDirs request
 	assignRetryIn     = 200 * time.Millisecond
 )
@@ -102,7 +102,7 @@ func (a *assigner) run(t *task.T) {
 	for !t.Stopping() {
 		seen := a.added.Generation()
 		a.mu.Lock()
-		n := min(len(a.pending), assignReplicasMax)
+		n := min(len(a.pending), task.Knob(a.env.RT, "assigned-replicas", 1, assignReplicasMax))
 		keys := slices.Clone(a.pending[:n])
 		a.pending = slices.Delete(a.pending, 0, n)
 		a.mu.Unlock()
@@ -125,7 +125,7 @@ func (a *assigner) assign(t *task.T, keys []assignment) bool {
 	if len(req.Directories) == 0 {
 		return true
 	}
-	resp, _, err := a.router.Propose(t, req, t.Now().Add(assignTimeout))
+	resp, _, err := a.router.Propose(t, req, t.Deadline(assignTimeout))
 	r, _ := resp.(*kmsg.AssignReplicasToDirsResponse)
 	if err == nil {
 		err = kerr.ErrorForCode(r.ErrorCode)

@@ -28,7 +28,7 @@ const (
 	// shutdownInterval is the heartbeat interval during a controlled shutdown.
 	shutdownInterval = 50 * time.Millisecond
 	// controlledShutdownMax bounds a controlled shutdown. After that, the broker stops anyway.
-	controlledShutdownMax = time.Minute
+	controlledShutdownMax = task.Timeout(time.Minute)
 )
 
 // lifecycleDeps are the immutable dependencies of a brokerLifecycle.
@@ -212,7 +212,7 @@ func (b *brokerLifecycle) controlledShutdown(t *task.T) {
 	silence := time.Duration(cfg.ControllerFetchTimeoutMs+2*cfg.ControllerElectionTimeoutMs) * time.Millisecond
 	for {
 		b.mu.Lock()
-		until := min(began.Add(controlledShutdownMax), b.lastResponse.Add(silence))
+		until := min(began.Add(controlledShutdownMax.In(t.Runtime())), b.lastResponse.Add(silence))
 		b.mu.Unlock()
 		took := int64(time.Duration(t.Now()-began) / time.Millisecond)
 		switch {

@@ -44,7 +44,7 @@ func (r *registrar) registeredIn(image *meta.Image) bool {
 var errDisplaced = errors.New("another process has registered with this node.id: give each node a node.id of its own")
 
 // registerMax is the timeout of one registration attempt.
-const registerMax = 5 * time.Second
+const registerMax = task.Timeout(5 * time.Second)
 
 // run registers the controller whenever the metadata lacks a registration with r.incarnation, the random ID of
 // this process. It also starts quorum.Host.AutoJoin, if that is enabled.
@@ -87,7 +87,7 @@ func (r *registrar) run(t *task.T) {
 // other's registration in a tight loop. It returns false if the voter set has this node.id with another
 // directory ID.
 func (r *registrar) reclaims(t *task.T) bool {
-	r.displaced = retry.Backoff{Min: retryMax, Max: registerMax}.Next(r.displaced)
+	r.displaced = retry.Backoff{Min: retryMax, Max: registerMax.In(t.Runtime())}.Next(r.displaced)
 	if !t.Sleep(t.Now().Add(r.displaced)) {
 		return false
 	}
@@ -114,7 +114,7 @@ func (r *registrar) register(t *task.T) bool {
 		rf.Name, rf.MinSupportedVersion, rf.MaxSupportedVersion = f.Name, f.Min, f.Max
 		req.Features = append(req.Features, rf)
 	}
-	until := t.Now().Add(registerMax)
+	until := t.Deadline(registerMax)
 	seen := r.env.image.Load().Offset
 	resp, _, err := r.router.Propose(t, req, until)
 	if err == nil {

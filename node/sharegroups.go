@@ -34,7 +34,7 @@ type RecordsAcquired = sharefetch.RecordsAcquired
 type SharePauseMissed = pause.Missed
 
 // shareStateTimeout bounds one attempt to reach the share coordinators.
-const shareStateTimeout = 10 * time.Second
+const shareStateTimeout = task.Timeout(10 * time.Second)
 
 // shareGroups holds a broker's parts for share groups (KIP-932). It also sends the group coordinator's
 // requests to initialize or delete share state ([group.ShareJob]) to the share coordinators. It is safe for
@@ -93,7 +93,7 @@ func (s *shareGroups) close() {
 // runJob initializes or deletes share state on behalf of the group coordinator. The epoch is the leader epoch
 // of the coordinator's __consumer_offsets partition.
 func (s *shareGroups) runJob(t *task.T, epoch int32, job group.ShareJob) []sharestate.Result {
-	until, replaced := t.Now().Add(shareStateTimeout), sharestate.Result{Code: coord.CodeNotCoordinator}
+	until, replaced := t.Deadline(shareStateTimeout), sharestate.Result{Code: coord.CodeNotCoordinator}
 	stamp, ok := s.stampJob(job.Group, epoch)
 	switch {
 	case !ok:
@@ -154,7 +154,7 @@ func (e shareStateLost) Fields(f *event.Fields) {
 // startOffsets returns the start offsets of the share groups in a partition of __consumer_offsets.
 func (s *shareGroups) startOffsets(t *task.T, partition int32) (offsets []group.CommittedOffset, code int16) {
 	keys, code := s.groups.SharePartitions(t, partition)
-	for i, r := range s.state.Summarize(t, keys, t.Now().Add(shareStateTimeout)) {
+	for i, r := range s.state.Summarize(t, keys, t.Deadline(shareStateTimeout)) {
 		switch topic := s.env.image.Load().TopicByID(keys[i].Topic); {
 		case topic == nil:
 		case r.Code != 0:
@@ -191,7 +191,7 @@ func (s *shareGroups) lags(t *task.T, limit int) (lags []SharePartitionLag) {
 		keys = append(keys, list.([]sharestate.Key)...)
 	}
 	keys = keys[:min(len(keys), limit)]
-	for i, p := range s.lag.Read(t, keys, t.Now().Add(shareStateTimeout)) {
+	for i, p := range s.lag.Read(t, keys, t.Deadline(shareStateTimeout)) {
 		if topic := s.env.image.Load().TopicByID(keys[i].Topic); topic != nil && p.Code == 0 {
 			lags = append(lags, SharePartitionLag{keys[i].Group, topic.Name, keys[i].Partition, p.StartOffset, p.Lag})
 		}

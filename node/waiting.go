@@ -12,8 +12,8 @@ import (
 // between reports then double up to waitReportMax.
 const (
 	waitCheckEvery = 2 * time.Second
-	waitReportMin  = 6 * time.Second
-	waitReportMax  = time.Minute
+	waitReportMin  = task.Timeout(6 * time.Second)
+	waitReportMax  = task.Timeout(time.Minute)
 )
 
 // nodeWaiting is the event that is logged when the node has long been waiting to become ready or to shut down.
@@ -49,15 +49,15 @@ type waitReporter struct {
 
 // run logs what the node is waiting for, until t is stopped.
 func (w *waitReporter) run(t *task.T) {
-	what, since, due := "", t.Now(), waitReportMin
+	what, since, due := "", t.Now(), waitReportMin.In(t.Runtime())
 	for t.Sleep(t.Now().Add(waitCheckEvery)) {
 		e := w.current()
 		if e.what != what {
-			what, since, due = e.what, t.Now(), waitReportMin
+			what, since, due = e.what, t.Now(), waitReportMin.In(t.Runtime())
 		}
 		if e.waited = t.Now().Sub(since); what != "" && e.waited >= due {
 			w.env.Events.Emit(e)
-			due = e.waited + min(e.waited, waitReportMax)
+			due = e.waited + min(e.waited, waitReportMax.In(t.Runtime()))
 		}
 	}
 }

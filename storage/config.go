@@ -68,9 +68,9 @@ const (
 	DefaultSegmentBytes         = 1 << 30
 	DefaultIndexIntervalBytes   = 4096
 	DefaultSegmentIndexBytes    = 10 << 20
-	DefaultSegmentMs            = 7 * 24 * 3600 * 1000
-	DefaultFileDeleteDelayMs    = 60 * 1000
-	DefaultProducerExpirationMs = 24 * 3600 * 1000
+	DefaultSegmentMs            = 7 * 24 * 3600 * 1000 //fixed: the default of a setting
+	DefaultFileDeleteDelayMs    = 60 * 1000            //fixed: the default of a setting
+	DefaultProducerExpirationMs = 24 * 3600 * 1000     //fixed: the default of a setting
 	DefaultMaxMessageBytes      = 1048588
 )
 

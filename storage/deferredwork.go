@@ -93,7 +93,7 @@ func (w *deferredWork) scheduleFlush(t *task.T, ms int64) {
 }
 
 // maxDelayMs is the longest delay that a Duration holds.
-const maxDelayMs = int64(1<<63-1) / int64(time.Millisecond)
+const maxDelayMs = int64(1<<63-1) / int64(time.Millisecond) //fixed: only prevents an overflow
 
 // runDue does the work that is due at now. It reports whether h can drop the log from its list, because no work
 // remains or the log has moved to another directory. A failure takes the log offline.

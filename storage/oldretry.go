@@ -91,7 +91,7 @@ func (s *originalSearch) shorten(t *task.T, seg *segment.Segment, step int64) (i
 	}
 	for ; step > 0; step /= 2 {
 		start, err := seg.Floor(t, s.upTo-step, &s.buf)
-		if err != nil || end-start <= originalStepBytes {
+		if err != nil || end-start <= task.Knob[int64](t.Runtime(), "original-step-bytes", 256, originalStepBytes) {
 			return step, err
 		}
 	}

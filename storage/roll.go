@@ -15,7 +15,7 @@ func (w *writer) rollIfDue(t *task.T, first, last, timestamp, size int64, cfg *C
 		return w.rollFar(t, first, last)
 	case have == 0:
 		return nil
-	case w.outgrown(s, have+size, &fill, timestamp, t.UnixMilli(), cfg):
+	case w.outgrown(s, have+size, &fill, timestamp, t.UnixMilli(), cfg), task.Buggify(w.env.RT, "early-roll"):
 		return w.roll(t, w.rollBase(first, last))
 	}
 	return nil

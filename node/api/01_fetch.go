@@ -242,6 +242,9 @@ func (op *fetchOp) readOne(t *task.T, target *fetchsession.Target, result *wire.
 	result.ListsAborted = bound == storage.ToLastStable
 	target.BytesAppended = target.Replica.BytesAppended()
 	limit := int32(min(int64(max(target.Request.MaxBytes, 0)), left))
+	if task.Buggify(t.Runtime(), "short-read") { // as at the end of a segment
+		limit /= 8
+	}
 	known := op.diverged(target, result)
 	if target.Throttled = op.throttled(t, target); target.Throttled {
 		limit, minOne = 0, false

@@ -117,7 +117,7 @@ func runConcurrently(t *task.T, queries []offsetQuery, until clock.Instant, resp
 	g := t.Group().Sub("list offsets")
 	defer g.Stop()
 	var taken task.Int64
-	for range min(len(queries), remoteLookupsMax) {
+	for range min(len(queries), task.Knob(t.Runtime(), "remote-lookups", 1, remoteLookupsMax)) {
 		g.Go("list offsets", func(t *task.T) {
 			for i := taken.Add(1) - 1; i < int64(len(queries)); i = taken.Add(1) - 1 {
 				q := &queries[i]

@@ -11,6 +11,8 @@ package api
 // one it always returns a new id, as in Kafka.
 
 import (
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -21,8 +23,8 @@ import (
 	"seedlog/node/txn"
 )
 
-// allocateMaxMs is how long a request for a producer id waits for the controller.
-const allocateMaxMs = 10_000
+// allocateMax is how long a request for a producer id waits for the controller.
+const allocateMax = task.Timeout(10 * time.Second)
 
 func (s *Service) initProducerID(t *task.T, r *conn.Request, req *kmsg.InitProducerIDRequest) kmsg.Response {
 	if code := authorizeProducer(callerOf(r), req.TransactionalID); code != 0 {
@@ -99,7 +101,7 @@ func (p *producerIDs) next(t *task.T, s *Service) (int64, int16) {
 	if id, ok := p.take(); ok {
 		return id, 0
 	}
-	return p.allocate(t, s, t.Now().Add(millis(allocateMaxMs)))
+	return p.allocate(t, s, t.Deadline(allocateMax))
 }
 
 func (p *producerIDs) allocate(t *task.T, s *Service, until clock.Instant) (int64, int16) {

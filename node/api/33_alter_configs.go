@@ -15,7 +15,7 @@ import (
 
 // alterConfigsMaxMs is how long a config change waits for the controller. These requests have no timeout
 // field.
-const alterConfigsMaxMs = 30_000
+const alterConfigsMaxMs = 30_000 //fixed: requests that carry their own timeout take the same path
 
 func (s *Service) alterConfigs(t *task.T, r *conn.Request, req *kmsg.AlterConfigsRequest) kmsg.Response {
 	refused := s.screenConfigs(t, callerOf(r), req)

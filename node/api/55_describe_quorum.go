@@ -18,7 +18,7 @@ import (
 
 // describeMaxMs is how long DescribeQuorum waits for a leader. It is short, so that the client learns that
 // there is no leader before it times out.
-const describeMaxMs = 5000
+const describeMaxMs = 5000 //fixed: requests that carry their own timeout take the same path
 
 func (s *Service) describeQuorum(t *task.T, r *conn.Request, req *kmsg.DescribeQuorumRequest) kmsg.Response {
 	return s.byLeader(t, r, req, describeMaxMs, func() (kmsg.Response, bool) {

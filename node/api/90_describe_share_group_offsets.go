@@ -23,7 +23,7 @@ import (
 )
 
 // shareLagTimeout bounds the wait for other brokers, for all groups of a request together.
-const shareLagTimeout = 8 * time.Second
+const shareLagTimeout = task.Timeout(8 * time.Second)
 
 type (
 	shareOffsetsQuery     = kmsg.DescribeShareGroupOffsetsRequestGroup
@@ -46,7 +46,7 @@ func (s *Service) describeShareGroupOffsets(t *task.T, r *conn.Request, req *kms
 		}
 		resp.Groups = append(resp.Groups, g)
 	}
-	s.addShareOffsets(t, resp.Groups, t.Now().Add(shareLagTimeout))
+	s.addShareOffsets(t, resp.Groups, t.Deadline(shareLagTimeout))
 	return resp
 }
 

@@ -21,7 +21,7 @@ import (
 )
 
 // shareChangeTimeout is how long a change of share offsets is retried while the group is busy with other work.
-const shareChangeTimeout = 15 * time.Second
+const shareChangeTimeout = task.Timeout(15 * time.Second)
 
 func (s *Service) alterShareGroupOffsets(t *task.T, r *conn.Request, req *kmsg.AlterShareGroupOffsetsRequest) kmsg.Response {
 	if code, message := s.admitShareGroup(callerOf(r), acl.Read, req.GroupID); code != 0 {
@@ -86,7 +86,7 @@ func (s *Service) changeShareOffsets(t *task.T, id string, build func(group.Tick
 	if id == "" || membership.TooLong(id) {
 		return group.ShareReply{Err: &membership.Error{Code: kerr.InvalidGroupID.Code}}
 	}
-	for until := t.Now().Add(shareChangeTimeout); t.Now() < until; {
+	for until := t.Deadline(shareChangeTimeout); t.Now() < until; {
 		msg, code := s.Groups.Do(t, id, build)
 		if code != 0 {
 			return group.ShareReply{Err: &membership.Error{Code: code}}

@@ -55,7 +55,7 @@ func (s *Service) createMissing(t *task.T, r *conn.Request, names []string) (cod
 			codes[topic.Topic] = topic.ErrorCode
 		}
 		if topic.ErrorCode == kerr.InvalidReplicationFactor.Code {
-			s.warnTooFewBrokers(t.Now(), topic.Topic)
+			s.warnTooFewBrokers(t, topic.Topic)
 		}
 	}
 	return codes
@@ -91,15 +91,16 @@ func txnTopicConfig(cfg *config.Config) []kmsg.CreateTopicsRequestTopicConfig {
 }
 
 // tooFewBrokersInterval limits the rate of TooFewBrokers events, because clients retry many times a second.
-const tooFewBrokersInterval = time.Minute
+const tooFewBrokersInterval = task.Timeout(time.Minute)
 
 // warnTooFewBrokers warns the operator that a topic's replication factor cannot be met. Clients do not learn the
 // cause: they only see that the topic or coordinator is not available yet, and retry forever.
-func (s *Service) warnTooFewBrokers(now clock.Instant, topic string) {
+func (s *Service) warnTooFewBrokers(t *task.T, topic string) {
+	now := t.Now()
 	if now < clock.Instant(s.nextTooFewBrokers.Load()) {
 		return
 	}
-	s.nextTooFewBrokers.Store(int64(now.Add(tooFewBrokersInterval)))
+	s.nextTooFewBrokers.Store(int64(t.Deadline(tooFewBrokersInterval)))
 	setting := "default.replication.factor"
 	if topic == coord.Topic {
 		setting = "offsets.topic.replication.factor"

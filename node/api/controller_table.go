@@ -29,7 +29,7 @@ func controllerEntries() []entry {
 
 // decideMaxMs is how long to wait for the controller's response if the request has no timeout field of its
 // own.
-const decideMaxMs = 30_000
+const decideMaxMs = 30_000 //fixed: requests that carry their own timeout take the same path
 
 // decide passes a broker's request to this node's controller, and returns the response. If that fails, for
 // example because this controller is not active, it returns refuse(code). The error code makes the broker

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock"
@@ -11,13 +13,13 @@ import (
 	"seedlog/node/meta"
 )
 
-// visibleMaxMs is how long a response waits for a committed change to reach this broker's metadata and
+// visibleMax is how long a response waits for a committed change to reach this broker's metadata and
 // replicas.
-const visibleMaxMs = 5000
+const visibleMax = task.Timeout(5 * time.Second)
 
 // proposeMaxMs caps a client's timeout for waiting on the controller or on replicas, because the request holds
 // its memory meanwhile.
-const proposeMaxMs = 600_000
+const proposeMaxMs = 600_000 //fixed: only caps the timeout of a request
 
 // propose sends req to the controller and waits until the change is committed. It then waits until this
 // broker's metadata has the change, so that the client's next request sees it.
@@ -30,22 +32,22 @@ func (s *Service) propose(t *task.T, r *conn.Request, req kmsg.Request, timeoutM
 	if err != nil {
 		return nil, err
 	}
-	until := visibleDeadline(req, began, t.Now())
+	until := visibleDeadline(t, req, began)
 	if offset >= 0 {
 		s.Quorum.WaitPublished(t, offset, until)
 	} else {
 		s.awaitEffect(t, func(image *meta.Image) bool { return visible(image, req, resp) }, until)
 	}
-	s.awaitLogs(t, resp, min(until, t.Now().Add(millis(visibleMaxMs))))
+	s.awaitLogs(t, resp, min(until, t.Deadline(visibleMax)))
 	return resp, nil
 }
 
 // visibleDeadline returns when to stop waiting for a committed change to appear in this broker's metadata:
-// max(committed + visibleMaxMs, began + timeout/2), where timeout is that of req. For a request without a
-// timeout field the result is committed + visibleMaxMs. Such a request cannot wait much longer, because
+// max(now + visibleMax, began + timeout/2), where timeout is that of req. For a request without a
+// timeout field the result is now + visibleMax. Such a request cannot wait much longer, because
 // franz-go sends it again after 10 s.
-func visibleDeadline(req kmsg.Request, began, committed clock.Instant) clock.Instant {
-	until := committed.Add(millis(visibleMaxMs))
+func visibleDeadline(t *task.T, req kmsg.Request, began clock.Instant) clock.Instant {
+	until := t.Deadline(visibleMax)
 	if r, ok := req.(kmsg.TimeoutRequest); ok {
 		until = max(until, began.Add(millis(min(int64(r.Timeout()), proposeMaxMs)/2)))
 	}

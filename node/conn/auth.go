@@ -19,7 +19,7 @@ const Anonymous = "User:ANONYMOUS"
 // connections share (see Budget), so it cannot make other clients wait.
 const (
 	// authTimeout bounds the TLS handshake and the SASL exchange together.
-	authTimeout = 15 * time.Second
+	authTimeout = task.Timeout(15 * time.Second)
 	// authRequestsMax limits the number of requests up to and including SaslHandshake, and authFrameMax the size
 	// of each.
 	authRequestsMax = 8
@@ -75,7 +75,7 @@ func (c *Conn) authenticate(t *task.T) error {
 		return nil
 	}
 	security := c.s.cfg.Security()
-	c.session.deadline = t.Now().Add(min(authTimeout, c.idle))
+	c.session.deadline = t.Now().Add(min(authTimeout.In(t.Runtime()), c.idle))
 	defer func() { c.session.deadline = clock.Never }()
 	if security.TLS != nil {
 		if err := c.handshakeTLS(t, security); err != nil {
@@ -147,7 +147,7 @@ func (c *Conn) renewSession(t *task.T, key int16) error {
 		c.s.emit(SessionExpired{Listener: c.Listener(), Remote: c.RemoteAddr(), Principal: c.principal})
 		return errors.New("the SASL session has expired")
 	}
-	c.session.deadline = t.Now().Add(min(authTimeout, c.idle))
+	c.session.deadline = t.Now().Add(min(authTimeout.In(t.Runtime()), c.idle))
 	defer func() { c.session.deadline = clock.Never }()
 	return c.exchangeSASL(t)
 }

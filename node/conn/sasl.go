@@ -23,7 +23,7 @@ const (
 
 	// sessionMaxMs caps a session's lifetime, so that a token that expires in the far future does not overflow the
 	// session's expiry time.
-	sessionMaxMs = 10 * 365 * 24 * 3600 * 1000
+	sessionMaxMs = 10 * 365 * 24 * 3600 * 1000 //fixed: only prevents an overflow
 )
 
 // exchange holds the state of one SASL authentication. No other response is pending on the connection during

@@ -20,7 +20,7 @@ const (
 	silentTime = 2 * time.Second
 	// majorityIdleTime is how long an idle connection keeps its slot while another client waits. It applies only
 	// if the connection's principal or host (see OwnerOf) holds more than half of the slots.
-	majorityIdleTime = 10 * time.Second
+	majorityIdleTime = task.Timeout(10 * time.Second)
 )
 
 // slotState is a connection's slot state. server.mu guards it.
@@ -159,7 +159,7 @@ func (s *server) reclaim(now clock.Instant) {
 		w := -1
 		if owner == "" && !h.slot.queued && now.Sub(h.slot.opened) >= silentTime {
 			w = len(waiters) - 1
-		} else if owner != "" && 2*slots[owner] > len(holders) && h.conn.idleFor(now, majorityIdleTime) {
+		} else if owner != "" && 2*slots[owner] > len(holders) && h.conn.idleFor(now, majorityIdleTime.In(s.rt)) {
 			w = slices.IndexFunc(waiters, func(w slotHolder) bool { return slots[w.slot.owner]+1 < slots[owner] })
 		}
 		if w >= 0 {

@@ -321,7 +321,7 @@ func TestOnlyAnIdleConnectionGivesUpItsSlot(t *testing.T) {
 		if err := errors.Join(delayed.send(t, keyFetch, 3, nil), idle.send(t, 3, 1, nil), idle.expect(t, 1, []byte("ok"))); err != nil {
 			return err
 		}
-		t.Sleep(t.Now().Add(majorityIdleTime + time.Second))
+		t.Sleep(t.Now().Add(time.Duration(majorityIdleTime) + time.Second))
 		e.client = e.server // dial from the server's own machine, so that the next connection has a different IP address
 		if err := e.servedWithin(t, time.Second, 3, 10); err != nil {
 			return err

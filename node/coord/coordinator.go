@@ -24,8 +24,8 @@ const (
 	CodeNotCoordinator     int16 = 16
 )
 
-// commitTimeoutMs is the default time for which a reply waits for its records to be committed.
-const commitTimeoutMs = 5000
+// defaultCommitTimeout is the default time for which a reply waits for its records to be committed.
+const defaultCommitTimeout = 5 * time.Second //fixed: the default of a setting
 
 // Env holds the dependencies of a Coordinator.
 type Env struct {
@@ -37,7 +37,7 @@ type Env struct {
 	Rand func(name string) *rand.Rand
 	// Config returns the newest settings.
 	Config func() group.Config
-	// CommitTimeout is offsets.commit.timeout.ms. Zero selects the default, commitTimeoutMs.
+	// CommitTimeout is offsets.commit.timeout.ms. Zero selects the default, defaultCommitTimeout.
 	CommitTimeout time.Duration
 	// Codec compresses the batches that the coordinator writes.
 	Codec record.Codec

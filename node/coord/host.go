@@ -32,7 +32,7 @@ type host struct {
 func (c *host) init(rt task.Runtime, kind string, tasks *task.Group, events event.Sink, partitions int32) {
 	c.rt, c.kind, c.tasks, c.events = rt, kind, tasks, events
 	c.shards, c.count = map[int32]*mailbox{}, partitions
-	c.commitTimeout = commitTimeoutMs * time.Millisecond
+	c.commitTimeout = defaultCommitTimeout
 	c.mu.Init(rt, "coord.host")
 	c.batches.mu.Init(rt, "coord.batchBuilder")
 }

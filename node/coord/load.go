@@ -15,7 +15,7 @@ const (
 	inflatedBytes = 64 << 20
 
 	loadBackoffMin = 100 * time.Millisecond
-	loadBackoffMax = 10 * time.Second
+	loadBackoffMax = task.Timeout(10 * time.Second)
 )
 
 // load rebuilds the coordinator's state for one partition (a shard) by replaying the log up to its end offset.
@@ -68,7 +68,7 @@ func (s *shard[K]) awaitRepair(t *task.T, err error) bool {
 // partition without a coordinator: a read error does not take the log offline, so this broker stays the
 // leader.
 func (s *shard[K]) read(t *task.T, offset int64) ([]byte, error) {
-	backoff := retry.Backoff{Min: loadBackoffMin, Max: loadBackoffMax}
+	backoff := retry.Backoff{Min: loadBackoffMin, Max: loadBackoffMax.In(t.Runtime())}
 	for pause := backoff.Next(0); ; pause = backoff.Next(pause) {
 		start, _ := s.log.Bounds()
 		b, err := s.log.Read(t, max(offset, start), task.Knob[int32](t.Runtime(), "coordinator-load-bytes", 64, loadBytes))

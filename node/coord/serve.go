@@ -22,6 +22,9 @@ func (s *shard[K]) serve(t *task.T) error {
 		}
 		if !busy {
 			t.Park(s.wakeAt(t))
+		} else if task.Buggify(t.Runtime(), "coordinator-reloaded") {
+			s.reload = true
+			return nil
 		}
 	}
 	return nil

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -35,6 +34,7 @@ type shard[K comparable] struct {
 	txn      *TxnWrite       // the transaction of the request being handled
 	written  int64           // new replies wait until the high watermark reaches this offset
 	builder  []byte
+	reload   bool // set only in simulation: a new shard takes over the mailbox, as after a change of the leader
 }
 
 // deferred is a reply that waits until the high watermark reaches deferred.next.
@@ -54,8 +54,11 @@ type pendingAction struct {
 // shardsOf returns a value for [host.runShard] whose shards run the cores that newCore creates.
 func shardsOf[K comparable](c *host, newCore func(name string, epoch int32) core[K]) func(*task.T, *mailbox, Log) {
 	return func(t *task.T, m *mailbox, log Log) {
-		s := &shard[K]{mailbox: m, c: c, log: log, waiting: map[ticket]*op{}}
-		s.run(t, newCore)
+		for reload := true; reload; {
+			s := &shard[K]{mailbox: m, c: c, log: log, waiting: map[ticket]*op{}}
+			s.run(t, newCore)
+			reload = s.reload
+		}
 	}
 }
 
@@ -68,11 +71,11 @@ func (s *shard[K]) ending(t *task.T) bool {
 // run is the shard's task.
 func (s *shard[K]) run(t *task.T, newCore func(name string, epoch int32) core[K]) {
 	s.mu.Lock()
-	s.task = t
+	s.task, s.phase = t, phaseLoading
 	s.mu.Unlock()
 	s.core = newCore(s.name, s.epoch)
 	s.running = s.c.tasks.Sub(s.name + " action")
-	s.clock = stall.NewClock(t.Now(), commitTimeoutMs*time.Millisecond)
+	s.clock = stall.NewClock(t.Now(), defaultCommitTimeout)
 	s.timers.init(s.now(t).Mono)
 	err := s.load(t)
 	if err == nil {

@@ -27,7 +27,7 @@ type ShareEnv struct {
 	Events event.Sink
 	// Config returns the newest settings and metadata.
 	Config func() sharestate.Config
-	// WriteTimeout is share.coordinator.write.timeout.ms. Zero selects the default, commitTimeoutMs.
+	// WriteTimeout is share.coordinator.write.timeout.ms. Zero selects the default, defaultCommitTimeout.
 	WriteTimeout time.Duration
 	// Codec compresses the batches that the coordinator writes.
 	Codec record.Codec

@@ -19,10 +19,10 @@ var ErrAuthentication = errors.New("SASL authentication failed")
 
 const (
 	// authTimeout bounds the TLS handshake and the SASL exchange together.
-	authTimeout = 10 * time.Second
+	authTimeout = task.Timeout(10 * time.Second)
 	// sessionMaxMs caps the SASL session lifetime that the other node announces. It does not apply to sessions
 	// without a lifetime.
-	sessionMaxMs = 24 * 3600 * 1000
+	sessionMaxMs = 24 * 3600 * 1000 //fixed: only caps the other node's setting
 )
 
 // Credentials secure new connections to one listener of the other nodes.
@@ -57,7 +57,7 @@ func (c *Client) authenticate(t *task.T, conn net.Conn, until clock.Instant) err
 		return nil
 	}
 	start := t.Now()
-	until = min(until, start.Add(authTimeout))
+	until = min(until, start.Add(authTimeout.In(t.Runtime())))
 	if secure, ok := conn.(net.TLSConn); ok {
 		if _, err := secure.Handshake(t, until); err != nil {
 			return err

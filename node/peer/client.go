@@ -223,7 +223,7 @@ func (c *Client) exchange(t *task.T, conn net.Conn, clientID string, req kmsg.Re
 // connect returns the connection to addr, a new one if need be.
 func (c *Client) connect(t *task.T, addr string, until clock.Instant) (net.Conn, error) {
 	if conn := c.current(); conn != nil {
-		if c.addr == addr && t.Now() < c.replaceAt {
+		if c.addr == addr && t.Now() < c.replaceAt && !task.Buggify(t.Runtime(), "peer-reconnects") {
 			return conn, nil
 		}
 		c.drop()

@@ -19,7 +19,7 @@ const AnyNode = -1
 
 // unidentifiedAge is how long a connection is used if its node cannot be checked. A connection to the wrong
 // node thus ends at most this long after DNS is right again.
-const unidentifiedAge = time.Minute
+const unidentifiedAge = task.Timeout(time.Minute)
 
 // Expect sets the node that the following requests are meant for.
 func (c *Client) Expect(node int32) {
@@ -52,7 +52,7 @@ func (c *Client) checkNode(t *task.T, conn net.Conn, until clock.Instant) error 
 	}
 	switch {
 	case !c.identified || expected < 0:
-		c.replaceAt = min(c.replaceAt, t.Now().Add(unidentifiedAge))
+		c.replaceAt = min(c.replaceAt, t.Deadline(unidentifiedAge))
 	case c.node.OtherCluster:
 		return fmt.Errorf("%w: %s leads to another cluster; check its DNS record and the address of node %d", ErrWrongNode, c.addr, expected)
 	case c.node.ID != expected:

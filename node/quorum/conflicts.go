@@ -12,7 +12,7 @@ import (
 
 // conflictLogInterval is the shortest pause between two log lines for the same kind of conflict. The node's
 // health monitor still counts every rejected message.
-const conflictLogInterval = time.Minute
+const conflictLogInterval = task.Timeout(time.Minute)
 
 const divergedRemedy = `Voters that started empty or from old copies formed another quorum. Nothing was deleted. Stop all nodes, and choose the side to keep. ` +
 	`Give the other side empty log directories. Start the kept voters first, and then all other nodes. ` +
@@ -39,7 +39,7 @@ func (c *conflicts) report(t *task.T, next *task.Int64, e event.Event) {
 		stuck.Repeat(c.events, e)
 		return
 	}
-	next.Store(int64(t.Now().Add(conflictLogInterval)))
+	next.Store(int64(t.Deadline(conflictLogInterval)))
 	c.events.Emit(e)
 }
 

@@ -14,7 +14,7 @@ import (
 )
 
 // historyRetry is the pause after a failed write.
-const historyRetry = 10 * time.Second
+const historyRetry = task.Timeout(10 * time.Second)
 
 // historyFiles stores which metadata is known to be committed, in metadir.HistoryFile of every log directory.
 // Each directory has its own writer task, so that a slow disk delays no other.
@@ -87,7 +87,7 @@ func (f *historyFiles) runWriter(t *task.T, dir metadir.HistoryDir) {
 			err := checkpoint.Replace(t, dir.Disk, dir.Path+"/"+metadir.HistoryFile, known.Encode())
 			if err == nil {
 				stored = known.Last().To
-			} else if retry = t.Now().Add(historyRetry); !failing {
+			} else if retry = t.Deadline(historyRetry); !failing {
 				f.reportFailure(dir.Path, err)
 			}
 			if failing = err != nil; dir.Data == nil {

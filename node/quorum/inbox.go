@@ -70,12 +70,14 @@ func (b *inbox) inspect(t *task.T, read func(c *raft.Core, now clock.Instant)) b
 	return b.enqueue(t, inbound{query: q}) && q.done.Wait(t, clock.Never) == task.Woken && q.ok
 }
 
+func (b *inbox) limit() int { return task.Knob(b.rt, "quorum-inbox", 1, inboxMax) }
+
 // enqueue queues a message, and blocks while the inbox is full. It returns false if the node is stopping.
 func (b *inbox) enqueue(t *task.T, in inbound) bool {
 	for {
 		seen := b.room.Generation()
 		b.mu.Lock()
-		closed, room := b.closed, len(b.queue) < inboxMax
+		closed, room := b.closed, len(b.queue) < b.limit()
 		if !closed && room {
 			b.queue = append(b.queue, in)
 		}
@@ -110,7 +112,7 @@ func (b *inbox) take() []inbound {
 	in := b.queue
 	b.queue = nil
 	b.mu.Unlock()
-	if len(in) >= inboxMax {
+	if len(in) >= b.limit() {
 		b.room.Raise()
 	}
 	return in

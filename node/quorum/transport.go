@@ -13,7 +13,7 @@ import (
 )
 
 // senderIdle is how long an idle sender is kept.
-const senderIdle = time.Minute
+const senderIdle = task.Timeout(time.Minute)
 
 // transport sends the requests of raft.Core without blocking the Raft loop, and posts their outcomes to the
 // inbox. It runs one sender per member, and one more for Fetch requests. Only the loop calls send, fetch and
@@ -126,7 +126,7 @@ func (tr *transport) runSender(t *task.T, s *sender) {
 			return
 		}
 		if req == nil {
-			if s.ready.Wait(t, seen, t.Now().Add(senderIdle)) == task.TimedOut {
+			if s.ready.Wait(t, seen, t.Deadline(senderIdle)) == task.TimedOut {
 				tr.closeIfIdle(s)
 			}
 			continue

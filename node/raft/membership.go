@@ -69,7 +69,7 @@ func (c *Core) startChange(id uint64, epoch int32, kind NoteKind, v Voter, timeo
 		c.respondText(id, code, text, s)
 		return nil
 	}
-	if timeout <= 0 || timeout > time.Hour {
+	if timeout <= 0 || timeout > time.Hour { //fixed: only caps the timeout of a request
 		timeout = c.cfg.RequestTimeout
 	}
 	return &change{id: id, kind: kind, voter: v, until: s.now.Add(timeout), offset: -1}

@@ -19,7 +19,7 @@ import (
 )
 
 // recordExpiryMax bounds how long a compaction waits for the controller.
-const recordExpiryMax = 5 * time.Second
+const recordExpiryMax = task.Timeout(5 * time.Second)
 
 // expiryState coordinates the expiry of tombstones and transaction markers with backups that are copying the
 // local log; see [Expiry].
@@ -62,7 +62,7 @@ func (p cleanable) RecordExpiry(t *task.T) bool {
 		return true
 	}
 	req := removal.Request(p.env.self, p.env.brokerEpoch(), []removal.Entry{e})
-	resp, _, err := p.env.controller.Propose(t, req, t.Now().Add(recordExpiryMax))
+	resp, _, err := p.env.controller.Propose(t, req, t.Deadline(recordExpiryMax))
 	return err == nil && removal.Code(resp.(*kmsg.AlterPartitionResponse), 0) == 0
 }
 

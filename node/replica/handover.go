@@ -9,7 +9,7 @@ import (
 
 // handOverInterval is the minimum time between two requests by this broker to give up a partition's
 // leadership. It keeps the leadership from passing rapidly among replicas that all have the same problem.
-const handOverInterval = time.Minute
+const handOverInterval = task.Timeout(time.Minute)
 
 // handOver asks the controller to let another in-sync replica lead, if this broker leads.
 func (p *Partition) handOver(t *task.T, cause error) {
@@ -17,7 +17,7 @@ func (p *Partition) handOver(t *task.T, cause error) {
 	p.mu.Lock()
 	ask := p.leader != nil && len(p.reg.ISR) > 1 && now >= p.handOverAfter
 	if ask {
-		p.handingOver, p.handOverAfter = p.leader, now.Add(handOverInterval)
+		p.handingOver, p.handOverAfter = p.leader, t.Deadline(handOverInterval)
 	}
 	p.mu.Unlock()
 	if ask {

@@ -87,9 +87,9 @@ func (m *maintenance) checkpointEvery(name string, ms int64, write func(*storage
 // expireProducers periodically removes, on leaders and followers, the state of producers that have been idle
 // for producer.id.expiration.ms. It also does so soon after that setting is lowered.
 func (m *maintenance) expireProducers(t *task.T) {
-	const settingCheck = 10 * time.Second
+	const settingCheck = task.Timeout(10 * time.Second)
 	interval, expirationMs := millis(m.env.config().ProducerIDExpirationCheckMs), m.env.config().ProducerIDExpirationMs
-	for due := t.Now().Add(interval); t.Sleep(min(due, t.Now().Add(settingCheck))); {
+	for due := t.Now().Add(interval); t.Sleep(min(due, t.Deadline(settingCheck))); {
 		before := expirationMs
 		if expirationMs = m.env.config().ProducerIDExpirationMs; t.Now() < due && expirationMs >= before {
 			continue

@@ -14,10 +14,10 @@ import (
 
 const (
 	// outageLimit is how long a request is repeated while the store fails or does not respond.
-	outageLimit = 3 * time.Minute
+	outageLimit = 3 * time.Minute //fixed: the backup scenario has outages that exceed it
 	// refusalLimit is how long requests are repeated while the store refuses them. That is enough to renew
 	// credentials, and other refusals last until an operator acts.
-	refusalLimit = 30 * time.Second
+	refusalLimit = 30 * time.Second //fixed: the backup scenario has outages that exceed it
 	// maxRaces is how many conditional writes of one step may fail. Nodes that are restored at the same time replace
 	// the same objects, and only one of them wins each race.
 	maxRaces = 40
@@ -57,7 +57,7 @@ func list(t *task.T, s objstore.Store, prefix string) (keys []string, err error)
 
 // listObjects returns the objects whose keys begin with prefix, sorted by key.
 func listObjects(t *task.T, s objstore.Store, prefix string) ([]objstore.Info, error) {
-	return objstore.ListAll(t, s, prefix, bucket.RequestTimeout)
+	return objstore.ListAll(t, s, prefix, bucket.RequestTimeout.In(t.Runtime()))
 }
 
 // each calls fn for every i in [0, n), concurrently. It stops once a call has failed.

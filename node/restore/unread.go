@@ -20,7 +20,7 @@ import (
 
 // startWithin is the time that a plan allows for the downloads and the start of the cluster. All nodes and attempts
 // share the plan, so its settings cannot follow the clock.
-const startWithin = 6 * time.Hour
+const startWithin = 6 * time.Hour //fixed: is added to stored settings, and never awaited
 
 // slowest is the lowest restored offset of a partition, with the settings that keep the records from there on.
 type slowest struct {

@@ -46,6 +46,7 @@ func walk(pkg *packages.Package, path string) []problem {
 		})
 		w.globals(f)
 		w.locks(f)
+		w.timeouts(f)
 	}
 	return w.problems
 }

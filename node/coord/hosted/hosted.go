@@ -158,7 +158,7 @@ func (l *partitionLog) Append(t *task.T, batch []byte) (int64, error) {
 	if err := l.checkSize(batch); err != nil {
 		return 0, err
 	}
-	if l.p.Topic() == coord.TxnTopic && task.Buggify(t.Runtime(), "txn-log-unavailable") {
+	if task.Buggify(t.Runtime(), "coordinator-log-unavailable") {
 		return 0, coord.ErrUnavailable
 	}
 	info, _, err := l.p.AppendIn(t, l.epoch, batch, storage.Coordinator, true)

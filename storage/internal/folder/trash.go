@@ -72,7 +72,7 @@ type entry struct {
 // A failed unlink is repeated after a pause that doubles between these limits.
 const (
 	minUnlinkPause = 100 * time.Millisecond
-	maxUnlinkPause = time.Minute
+	maxUnlinkPause = task.Timeout(time.Minute)
 )
 
 // name returns the path, ending in .deleted, to which a file should be renamed. No entry of the trash has that
@@ -125,7 +125,7 @@ func (r *Trash) UnlinkDue(t *task.T, until clock.Instant) (unlinked bool) {
 			continue
 		}
 		unlinked = unlinked || errors.Is(err, errNeeded) && x.pause == 0
-		pause := min(max(2*x.pause, minUnlinkPause), maxUnlinkPause)
+		pause := min(max(2*x.pause, minUnlinkPause), maxUnlinkPause.In(t.Runtime()))
 		r.add(entry{path: x.path, dir: x.dir, at: t.Now().Add(pause), pause: pause})
 	}
 	return unlinked

@@ -118,7 +118,7 @@ func (r Repairer) overwrite(t *task.T, s *segment.Segment, cuts int64, p *patch)
 		if !p.identical {
 			return logview.ErrInterrupted // the peer has compacted meanwhile
 		}
-		if w.Buf = append(w.Buf, one...); len(w.Buf) < files.ChunkBytes {
+		if w.Buf = append(w.Buf, one...); len(w.Buf) < task.Knob(t.Runtime(), "repair-write-bytes", 128, files.ChunkBytes) {
 			return nil
 		}
 		return r.whileUnchanged(t, s, cuts, flush)

@@ -54,7 +54,7 @@ func (d *Draft) Add(t *task.T, one []byte) error {
 	if err := d.seg.Extend(one, d.interval); err != nil {
 		return err
 	}
-	if d.buf = append(d.buf, one...); len(d.buf) < files.ChunkBytes {
+	if d.buf = append(d.buf, one...); len(d.buf) < task.Knob(t.Runtime(), "draft-write-bytes", 128, files.ChunkBytes) {
 		return nil
 	}
 	return d.flush(t)

@@ -13,7 +13,7 @@ const (
 	// cold read).
 	ReadAheadBytes = 8 << 20
 	// coldFor is how long a part of a segment counts as cold after a cache miss.
-	coldFor = 10 * time.Second
+	coldFor = task.Timeout(10 * time.Second)
 	// folioBytes is the size of the largest folio, a group of pages that the Linux page cache manages as one unit.
 	// Only whole folios can be evicted.
 	folioBytes = 2 << 20
@@ -43,7 +43,7 @@ func (s *Segment) Cached(t *task.T, pos, n int64) bool {
 	if n = min(n, s.Size()-pos); n > 0 {
 		_ = s.files.With(t, &s.log, func(f disk.File) error { // the caller's read will report any error
 			p, ok := f.(disk.CacheProber)
-			cached = !ok || p.Cached(pos, n)
+			cached = (!ok || p.Cached(pos, n)) && !task.Buggify(t.Runtime(), "page-cache-miss")
 			return nil
 		})
 	}
@@ -70,7 +70,7 @@ func (s *Segment) IsCold(t *task.T, pos, n int64, tail bool) bool {
 	if now >= s.coldUntil {
 		s.coldBelow = 0
 	}
-	s.coldBelow, s.coldUntil = max(s.coldBelow, pos+n+ReadAheadBytes), now.Add(coldFor)
+	s.coldBelow, s.coldUntil = max(s.coldBelow, pos+n+ReadAheadBytes), t.Deadline(coldFor)
 	return true
 }
 

@@ -18,9 +18,9 @@ type retryDisk struct {
 const (
 	descriptorPauseMax = 100 * time.Millisecond
 	// descriptorStopWait limits how long a stopping task waits for a free file descriptor.
-	descriptorStopWait = 30 * time.Second
+	descriptorStopWait = task.Timeout(30 * time.Second)
 	// descriptorWarnInterval is the least time between two DescriptorsExhausted events.
-	descriptorWarnInterval = 10 * time.Second
+	descriptorWarnInterval = task.Timeout(10 * time.Second)
 	// inodeWait is how long creating a file is retried while the disk has no free inode, because another task's
 	// temporary file may soon release one. inodePause is the pause between the attempts.
 	inodeWait, inodePause = time.Second, 2 * time.Millisecond
@@ -34,7 +34,7 @@ func (g *Guard) retry(t *task.T, n int64, call func() error) error {
 		switch {
 		case err == nil:
 			return nil
-		case errors.Is(err, disk.ErrTooManyFiles) && (!t.Stopping() || waited < descriptorStopWait):
+		case errors.Is(err, disk.ErrTooManyFiles) && (!t.Stopping() || waited < descriptorStopWait.In(t.Runtime())):
 			g.awaitDescriptor(t, pause, err)
 			waited += pause
 			pause = min(2*pause+time.Millisecond, descriptorPauseMax)
@@ -89,7 +89,7 @@ func (g *Guard) retryCreate(t *task.T, call func() error) (err error) {
 func (g *Guard) awaitDescriptor(t *task.T, pause time.Duration, cause error) {
 	now := t.Now()
 	if int64(now) >= g.nextFilesWarning.Load() {
-		g.nextFilesWarning.Store(int64(now.Add(descriptorWarnInterval)))
+		g.nextFilesWarning.Store(int64(t.Deadline(descriptorWarnInterval)))
 		g.owner.DescriptorsExhausted(cause)
 	}
 	g.owner.CloseIdleFiles(t)

@@ -18,7 +18,7 @@ const (
 	epochFinal   = -1
 	// evictionAge is the idle time after which a session can be evicted. It is also the age after which a session
 	// that is in use can be evicted for a larger one.
-	evictionAge = 2 * time.Minute
+	evictionAge = task.Timeout(2 * time.Minute)
 	// abandonedAge is the idle time after which a session is removed even if the cache has room. A client that
 	// returns later sends a full request. The cache looks for such sessions when it adds one, at most once in
 	// abandonedAge/10.
@@ -67,6 +67,9 @@ func IsFull(q *wire.FetchRequest) bool {
 // error code. If Open returns a session, the caller must pass it to Release.
 func (c *Cache) Open(q *wire.FetchRequest, replica bool, owner string, now clock.Instant) (s *Session, code int16) {
 	if !IsFull(q) {
+		if task.Buggify(c.rt, "fetch-session-evicted") {
+			c.end(q.SessionID)
+		}
 		return c.openIncremental(q, now)
 	}
 	if q.SessionID != 0 {

@@ -40,7 +40,7 @@ func (c *Cache) victim(n int, replica bool, owner string, now clock.Instant) *Se
 // (follower or consumer) as the new one. It returns nil if there is none.
 func (c *Cache) outdated(n int, replica bool, now clock.Instant) *Session {
 	var stalest, smallest *Session
-	oldest := now.Add(-evictionAge)
+	oldest := now.Add(-evictionAge.In(c.rt))
 	for _, s := range c.list {
 		used, busy := s.lastUse()
 		if busy {
@@ -50,7 +50,7 @@ func (c *Cache) outdated(n int, replica bool, now clock.Instant) *Session {
 			stalest, oldest = s, used
 		}
 		lesser := s.size < n && s.replica == replica
-		if now.Sub(s.created) > evictionAge && lesser && (smallest == nil || s.size < smallest.size) {
+		if now.Sub(s.created) > evictionAge.In(c.rt) && lesser && (smallest == nil || s.size < smallest.size) {
 			smallest = s
 		}
 	}

@@ -19,7 +19,7 @@ const (
 	batchesMax = 4096
 	// Lifetime is how long a refusal matters: the Java producer's default delivery timeout, after which the
 	// batch is not retried.
-	Lifetime = 2 * time.Minute
+	Lifetime = 2 * time.Minute //fixed: follows the clients' timeout, which is not shortened
 )
 
 // Partition identifies where a batch was sent. Topic is the topic's ID, or its name if the ID is unknown.

@@ -25,7 +25,7 @@ import (
 const (
 	// While connections fail or end early, the pause before the next dial doubles from redialMin up to redialMax.
 	redialMin = 5 * time.Millisecond
-	redialMax = 5 * time.Second
+	redialMax = task.Timeout(5 * time.Second)
 	// reportEvery is how often a refused connection is retried and reported again. A standby controller ignores
 	// reports, so they are repeated in case this controller has become active.
 	reportEvery = 50 * time.Millisecond
@@ -114,7 +114,7 @@ func (w *watch) run(t *task.T) {
 		endpoint = w.broker.Endpoints[0]
 	}
 	lost := clock.Never // when the last connection ended
-	backoff := retry.Backoff{Min: redialMin, Max: redialMax}
+	backoff := retry.Backoff{Min: redialMin, Max: redialMax.In(t.Runtime())}
 	for pause := redialMin; w.setConn(nil); pause = backoff.Next(pause) {
 		began := t.Now()
 		conn, err := w.env.Net.Dial(t, endpoint.Addr(), began.Add(dialTimeout))

@@ -14,7 +14,7 @@ import (
 const (
 	sendInterval = time.Second
 	// reportTTL is how long the report of a node that has stopped fetching is kept.
-	reportTTL  = 10 * time.Second
+	reportTTL  = 10 * time.Second //fixed: must exceed the quorum's fetch timeout
 	maxReports = 256
 )
 

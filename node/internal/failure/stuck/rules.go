@@ -88,7 +88,7 @@ func ruleFor(kind string) rule {
 	case "retention-failed":
 		return rule{counting: never, remedy: checkDisk}
 	case "metadata-snapshot":
-		return rule{silence: 2 * time.Hour, remedy: checkDisk}
+		return rule{silence: 2 * time.Hour, remedy: checkDisk} //fixed: must exceed the pause between two attempts
 	case "descriptors-exhausted":
 		return rule{remedy: "Raise the node's limit of open files."}
 	case "group-shard-ended", "txn-shard-ended", "share-state-shard-ended":

@@ -19,8 +19,8 @@ const (
 	burst       = time.Second
 	// A failure is over after a quiet period in which no attempt fails. That period is three times the longest gap
 	// between its failed attempts so far, clamped to [minSilence, maxSilence].
-	minSilence = 10 * time.Second
-	maxSilence = 75 * time.Second
+	minSilence = 10 * time.Second //fixed: must exceed the pauses that settings control
+	maxSilence = 75 * time.Second //fixed: must exceed the pauses that settings control
 	// maxSubjects bounds the table's entries per kind of failure. The number of kinds needs no bound, because each
 	// kind is the name of an event type.
 	maxSubjects = 100

@@ -17,7 +17,7 @@ const (
 	rateScale = 1_000_000
 	rateMax   = 1e18
 	// delayMax is the longest throttle time that a response can carry.
-	delayMax = math.MaxInt32 * time.Millisecond
+	delayMax = math.MaxInt32 * time.Millisecond //fixed: only prevents an overflow
 )
 
 // RateOf converts a quota's configured value to a Rate, clamped to [1, rateMax].

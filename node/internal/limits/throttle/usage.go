@@ -18,9 +18,9 @@ const (
 	memoryMax   = 32 << 20
 	bucketBytes = 280
 	// keepUnused is how long an unused bucket keeps its balance while memory is available.
-	keepUnused = time.Hour
+	keepUnused = task.Timeout(time.Hour)
 	// logEvery is how often a client that stays throttled is logged.
-	logEvery = time.Minute
+	logEvery = task.Timeout(time.Minute)
 )
 
 // Usage holds the token buckets that track each client's quota usage on one node. It is safe for concurrent
@@ -89,7 +89,7 @@ func (u *Usage) charge(memo *Memo, l quota.Limit, amount int64, now clock.Instan
 	}
 	log := delay > 0 && now >= a.logAt
 	if log {
-		a.logAt = now.Add(logEvery)
+		a.logAt = now.Add(logEvery.In(u.rt))
 	}
 	a.mu.Unlock()
 	if log {
@@ -136,7 +136,7 @@ func (u *Usage) account(l quota.Limit, now clock.Instant) Memo {
 
 // sweep drops unused accounts from time to time; mu is held.
 func (u *Usage) sweep(now clock.Instant) {
-	keep := keepUnused
+	keep := keepUnused.In(u.rt)
 	if u.bytes >= memoryMax {
 		keep = u.cfg.Window.Size
 	}

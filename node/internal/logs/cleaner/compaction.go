@@ -18,9 +18,9 @@ import (
 const (
 	// A log whose compaction failed is tried again after a pause that doubles between these bounds.
 	minRetryPause = time.Second
-	maxRetryPause = 10 * time.Minute
+	maxRetryPause = task.Timeout(10 * time.Minute)
 	// checkpointInterval is how often a worker stores its progress while it has more to do.
-	checkpointInterval = 30 * time.Second
+	checkpointInterval = task.Timeout(30 * time.Second)
 )
 
 // job is a log that is due for compaction.
@@ -137,7 +137,7 @@ func (c *Cleaner) work(t *task.T) {
 		if d := j.Log().Dir(); !slices.Contains(dirs, d) {
 			dirs = append(dirs, d)
 		}
-		if t.Now().Sub(stored) >= checkpointInterval {
+		if t.Now().Sub(stored) >= checkpointInterval.In(t.Runtime()) {
 			c.checkpoint(t, dirs)
 			dirs, stored = nil, t.Now()
 		}
@@ -208,7 +208,7 @@ func (c *Cleaner) failed(t *task.T, j job, passBytes int64, err error) {
 	}
 	now := t.Now()
 	c.mu.Lock()
-	pause := retry.Backoff{Min: minRetryPause, Max: maxRetryPause}.Next(c.failures[j.Replica].pause)
+	pause := retry.Backoff{Min: minRetryPause, Max: maxRetryPause.In(t.Runtime())}.Next(c.failures[j.Replica].pause)
 	c.failures[j.Replica] = failure{pause, now.Add(pause), j.need.DirtyBytes, passBytes}
 	c.mu.Unlock()
 	failed := CompactionFailed{idOf(j), pause.Milliseconds(), err}

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	requestTimeout = 5 * time.Second
+	requestTimeout = task.Timeout(5 * time.Second)
 	fetchBytes     = 1 << 20
 	// fetchVersion is a version of the Fetch request that has topic IDs and the ReplicaState field.
 	fetchVersion = 17
@@ -31,7 +31,7 @@ func (r *Repairer) ask(t *task.T, broker int32, req kmsg.Request) kmsg.Response 
 		r.remote = r.env.Dial()
 	}
 	peer.Expect(r.remote, broker)
-	resp, err := r.remote.Do(t, addr, req, t.Now().Add(requestTimeout))
+	resp, err := r.remote.Do(t, addr, req, t.Deadline(requestTimeout))
 	if err != nil {
 		return nil
 	}
@@ -49,7 +49,7 @@ func (r *Repairer) peer(p Replica, broker int32) storage.Peer {
 		}
 		part := kmsg.NewFetchRequestTopicPartition()
 		part.Partition, part.CurrentLeaderEpoch = p.Log().Partition(), partition.RepairEpoch
-		part.FetchOffset, part.PartitionMaxBytes = offset, fetchBytes
+		part.FetchOffset, part.PartitionMaxBytes = offset, task.Knob[int32](t.Runtime(), "repair-fetch-bytes", 64, fetchBytes)
 		req := kmsg.NewPtrFetchRequest()
 		req.Version, req.ReplicaState.ID, req.ReplicaState.Epoch = fetchVersion, r.env.Self, r.env.BrokerEpoch()
 		req.Topics = []kmsg.FetchRequestTopic{{TopicID: p.Log().TopicID(), Partitions: []kmsg.FetchRequestTopicPartition{part}}}

@@ -21,9 +21,9 @@ import (
 const (
 	// The pause after a failed repair doubles from pauseMin to pauseMax.
 	pauseMin = 100 * time.Millisecond
-	pauseMax = 10 * time.Second
+	pauseMax = task.Timeout(10 * time.Second)
 	// warnInterval is the least time between two reports of a replica's failed repair.
-	warnInterval = 10 * time.Minute
+	warnInterval = task.Timeout(10 * time.Minute)
 )
 
 // Replica is the interface through which the Repairer uses one of this broker's replicas.
@@ -130,15 +130,15 @@ func (r *Repairer) attempt(t *task.T, p Replica, s *schedule) {
 		p.Repaired()
 		return
 	}
-	s.pause = retry.Backoff{Min: pauseMin, Max: pauseMax}.Next(s.pause)
+	s.pause = retry.Backoff{Min: pauseMin, Max: pauseMax.In(t.Runtime())}.Next(s.pause)
 	s.at = now.Add(s.pause + now.Sub(began))
 	if errors.Is(err, storage.ErrInterrupted) {
 		return
 	}
 	alone := len(p.Registration().Replicas) < 2
-	warn := (alone || s.pause == pauseMax) && now >= s.warnFrom
+	warn := (alone || s.pause == pauseMax.In(t.Runtime())) && now >= s.warnFrom
 	if warn {
-		s.warnFrom = now.Add(warnInterval)
+		s.warnFrom = now.Add(warnInterval.In(t.Runtime()))
 	}
 	if errors.Is(err, storage.ErrNoCopy) && !alone {
 		err = fmt.Errorf("%w. Start all replicas. If another one is intact, stop this node and move %s out of the log directory. "+

@@ -21,7 +21,7 @@ const (
 	minCharge = 32 << 10
 	// pollMax is the longest interval between polls for new partitions and settings, unless pollPerLog times the
 	// number of logs is longer.
-	pollMax = 5 * time.Second
+	pollMax = task.Timeout(5 * time.Second)
 	// pollPerLog lengthens the poll interval on a broker with many logs, because each poll visits all of them.
 	pollPerLog = time.Millisecond
 )
@@ -57,7 +57,7 @@ type position struct {
 // Run scrubs until t's group stops.
 func Run(t *task.T, env Env) {
 	s := &scrubber{Env: env, logs: map[*storage.Log]*entry{}}
-	for t.Sleep(t.Now().Add(min(interval(s.Config()), max(pollMax, time.Duration(len(s.logs))*pollPerLog)))) {
+	for t.Sleep(t.Now().Add(min(interval(s.Config()), max(pollMax.In(t.Runtime()), time.Duration(len(s.logs))*pollPerLog)))) {
 		for busy := true; busy && !t.Stopping(); {
 			busy = s.round(t)
 		}
@@ -116,7 +116,7 @@ func (s *scrubber) turn(t *task.T, log *storage.Log, at *position) (worked bool)
 	for began := t.Now(); ; { // sleep in steps, because the configured rate may change during the wait
 		rate := s.Config().ScrubBytesPerSecond
 		until := began.Add(time.Duration(max(bytes, minCharge) * int64(time.Second) / max(rate, 1)))
-		if t.Now() >= until || !t.Sleep(min(until, t.Now().Add(pollMax))) {
+		if t.Now() >= until || !t.Sleep(min(until, t.Deadline(pollMax))) {
 			return true
 		}
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // proposeMax is how long background work waits for the controller.
-const proposeMax = 10 * time.Second
+const proposeMax = task.Timeout(10 * time.Second)
 
 // finisher takes mirrors from Promoting to Promoted. It needs neither the source nor the operator's client, and
 // any broker can continue where another has stopped.
@@ -92,7 +92,7 @@ func (f *finisher) advance(t *task.T, links []*link.Link) (delays []event.Event)
 	if len(links) == 0 || !f.isFirst() {
 		return nil
 	}
-	until := t.Now().Add(proposeMax)
+	until := t.Deadline(proposeMax)
 	all := f.gather(t, links, until)
 	var steps []link.Change
 	var last []*link.Link

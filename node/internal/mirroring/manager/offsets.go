@@ -20,7 +20,7 @@ import (
 
 // heldMax is how long group offsets may wait before that makes the cluster unhealthy. It exceeds Kafka's default limit
 // for a transaction.
-const heldMax = 20 * time.Minute
+const heldMax = task.Timeout(20 * time.Minute)
 
 // offsetCopier copies the source's offsets of the groups that this broker coordinates. The coordinator does this
 // itself, in one pass at a time, so that no delayed request can replace a newer offset.
@@ -111,7 +111,7 @@ func (o *offsetCopier) copyPeriodic(t *task.T, until clock.Instant) (problems []
 	behind, err := o.release(t, until)
 	if len(o.held) > 0 && t.Now().Sub(o.held[0].at) > 2*o.source.OffsetsInterval {
 		age := t.Now().Sub(o.held[0].at).Round(time.Second)
-		report(age < heldMax || o.copyingFirst(behind), fmt.Sprintf("they have waited %v for the mirrors %s, which may lack the groups' output or have open transactions", age, someNames(behind)))
+		report(age < heldMax.In(t.Runtime()) || o.copyingFirst(behind), fmt.Sprintf("they have waited %v for the mirrors %s, which may lack the groups' output or have open transactions", age, someNames(behind)))
 	}
 	if err != nil {
 		report(false, err.Error())

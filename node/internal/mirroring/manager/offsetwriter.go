@@ -105,9 +105,10 @@ func (w *offsetWriter) store(t *task.T, s *snapshot) (err error) {
 func takesOffsets(c mirror.Condition) bool { return c == mirror.Copying || c == mirror.Queued }
 
 func (w *offsetWriter) storeCommits(t *task.T, id string, offsets []placed) (out written) {
+	limit := task.Knob(t.Runtime(), "mirror-commit-bytes", 1, commitBytesMax)
 	for len(offsets) > 0 && out.Code == 0 {
 		c := group.CopyOffsets{Group: id, Held: w.held, DryRun: w.dryRun}
-		for size := 0; size < commitBytesMax && len(offsets) > 0; offsets = offsets[1:] {
+		for size := 0; size < limit && len(offsets) > 0; offsets = offsets[1:] {
 			o := offsets[0]
 			size += 64 + len(id) + len(o.Topic) + len(o.Metadata)
 			c.Offsets = append(c.Offsets, group.SourceOffset{

@@ -48,7 +48,7 @@ func (f *topicFollower) applyPattern(t *task.T, v *plan.View, p mirror.Pattern, 
 	selected, errs := matches(v, p), map[string]*mirror.Error{}
 	missing := filter(selected, func(name string) bool { return f.Image().Topic(name) == nil && f.skips(p.Source, name) == nil })
 	for chunk := range slices.Chunk(missing, topicsPerPass) {
-		maps.Copy(errs, f.create(t, v, p, chunk, min(until, t.Now().Add(f.source.RequestTimeout+proposeMax))))
+		maps.Copy(errs, f.create(t, v, p, chunk, min(until, t.Now().Add(f.source.RequestTimeout+proposeMax.In(t.Runtime())))))
 	}
 	for _, name := range selected {
 		if errs[name] != nil && errs[name].Code == kerr.TopicAlreadyExists.Code { // another broker may have applied the pattern too

@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	timeoutDefault = 8 * time.Second
-	timeoutMax     = 5 * time.Minute
+	timeoutDefault = 8 * time.Second //fixed: requests that carry their own timeout take the same path
+	timeoutMax     = 5 * time.Minute //fixed: requests that carry their own timeout take the same path
 	// patternMaxBytes limits the memory that a compiled pattern takes.
 	patternMaxBytes = 1024
 )

@@ -59,7 +59,7 @@ func (r restarter) run(t *task.T, links []*link.Link, all reports) map[string]mi
 			changes = append(changes, c)
 		}
 	}
-	for i, err := range r.propose(t, changes, min(r.until, t.Now().Add(proposeMax))) {
+	for i, err := range r.propose(t, changes, min(r.until, t.Deadline(proposeMax))) {
 		if c := changes[i]; err != nil {
 			problems[c.Topic] = r.problem("records", c.Topic, "the mirror cannot begin again: "+err.Message)
 		} else {

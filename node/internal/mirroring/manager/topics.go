@@ -23,7 +23,7 @@ import (
 const topicsPerPass = 500
 
 // reofferAfter is how often the controller gets the own settings of source topics that it has not adopted.
-const reofferAfter = 10 * time.Minute
+const reofferAfter = task.Timeout(10 * time.Minute)
 
 // topicFollower creates the mirrors of one source, and keeps their partition counts and settings current.
 type topicFollower struct {
@@ -127,7 +127,7 @@ func (f *topicFollower) followAll(t *task.T, links []*link.Link, all reports, un
 		settings[l.Name], f.offered[l.Name] = s, own
 	}
 	if t.Now() >= f.reofferAt {
-		f.offered, f.reofferAt = map[string]string{}, t.Now().Add(reofferAfter)
+		f.offered, f.reofferAt = map[string]string{}, t.Deadline(reofferAfter)
 	}
 	problems := f.follow(t, v, filter(links, func(l *link.Link) bool { return v.Identifies(l) == nil }), settings, until)
 	for _, l := range links {
@@ -158,7 +158,7 @@ func (f *topicFollower) recordCaughtUp(t *task.T, links []*link.Link, all report
 		f.retentions[l.Name] = current
 		next.AtMs = slices.MinFunc(partitions, func(a, b mirror.Partition) int { return cmp.Compare(a.CaughtUpMs, b.CaughtUpMs) }).CaughtUpMs
 		stopped := slices.ContainsFunc(partitions, func(p mirror.Partition) bool { return p.Condition != mirror.Copying })
-		if next.AtMs <= old.AtMs || !stopped && next.AtMs-old.AtMs <= min(old.RetentionMs/8, time.Hour.Milliseconds()) {
+		if next.AtMs <= old.AtMs || !stopped && next.AtMs-old.AtMs <= min(old.RetentionMs/8, time.Hour.Milliseconds()) { //fixed: only caps a share of a setting
 			continue
 		}
 		if next.AtMs < current.sinceMs || t.UnixMilli()-next.AtMs > 3*f.source.MetadataMaxAge.Milliseconds() { // the setting may have been raised since
@@ -168,7 +168,7 @@ func (f *topicFollower) recordCaughtUp(t *task.T, links []*link.Link, all report
 		c.Text = next.Encode(l)
 		changes = append(changes, c)
 	}
-	f.propose(t, changes, t.Now().Add(proposeMax)) // the next pass repeats a change that fails
+	f.propose(t, changes, t.Deadline(proposeMax)) // the next pass repeats a change that fails
 }
 
 // follow gives the mirrors the partition counts and settings of their source topics, and returns the problems
@@ -200,7 +200,7 @@ func (f *topicFollower) follow(t *task.T, v *plan.View, links []*link.Link, sett
 			changes = append(changes, c)
 		}
 	}
-	for i, err := range f.propose(t, changes, min(until, t.Now().Add(proposeMax))) {
+	for i, err := range f.propose(t, changes, min(until, t.Deadline(proposeMax))) {
 		if err != nil {
 			problems[changes[i].Topic] = f.problem("settings", changes[i].Topic, err.Message)
 		}

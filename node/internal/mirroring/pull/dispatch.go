@@ -64,7 +64,7 @@ func (r *round) checkLocal(t *task.T, p *partition) bool {
 		r.backOff(p, nil, t.Now())
 	case err != nil:
 		r.backOff(p, localFailure(err), t.Now())
-	case p.outrunsFollowers():
+	case p.outrunsFollowers(t.Runtime()):
 		r.backOff(p, nil, t.Now())
 	default:
 		return true
@@ -75,7 +75,7 @@ func (r *round) checkLocal(t *task.T, p *partition) bool {
 // route checks the source's identity, and finds each partition's leader.
 func (r *round) route(t *task.T, parts []*partition) {
 	var unreachable *plan.Failure
-	r.view, unreachable = r.env.Source.Metadata(t, topicsOf(parts), t.Now().Add(lookupMax))
+	r.view, unreachable = r.env.Source.Metadata(t, topicsOf(parts), t.Deadline(lookupMax))
 	for _, p := range parts {
 		f, l := unreachable, r.state(p).link
 		if f == nil {
@@ -109,7 +109,7 @@ func (r *round) checkBounds(t *task.T) {
 	if len(r.unbounded) == 0 {
 		return
 	}
-	routes, until := make([]plan.Route, len(r.unbounded)), t.Now().Add(lookupMax)
+	routes, until := make([]plan.Route, len(r.unbounded)), t.Deadline(lookupMax)
 	for i, p := range r.unbounded {
 		routes[i] = p.route
 	}
@@ -163,7 +163,7 @@ func (r *round) addChange(p *partition, c link.Change) {
 }
 
 func (r *round) propose(t *task.T) {
-	for i, err := range r.env.Propose(t, r.changes, t.Now().Add(lookupMax)) {
+	for i, err := range r.env.Propose(t, r.changes, t.Deadline(lookupMax)) {
 		p, f := r.proposing[i], r.proposing[i].divergence
 		switch {
 		case r.changes[i].Kind == link.NoteShort: // the next round repeats it after a failure

@@ -18,7 +18,7 @@ import (
 
 // lingerFor is how long a fetcher without partitions keeps its connection and its session. Partitions that keep
 // failing would otherwise fill the source's session cache.
-const lingerFor = time.Minute
+const lingerFor = task.Timeout(time.Minute)
 
 // fetcherKey identifies a fetcher. Topics with and without IDs need separate fetchers, because a Fetch request
 // names either all its topics by ID, or none.
@@ -60,10 +60,14 @@ func (f *fetcher) run(t *task.T) {
 	for !t.Stopping() {
 		seen := f.wake.Generation()
 		f.readLeaderEnds(t, f.readInbox())
-		if f.release(t); len(f.session.members) > 0 {
+		f.release(t)
+		if task.Buggify(t.Runtime(), "mirror-session-restarted") {
+			f.session.restart()
+		}
+		if len(f.session.members) > 0 {
 			client = f.puller.env.Source.Renew(client, f.key.addr)
 			f.fetch(t, client)
-		} else if f.wake.Wait(t, seen, t.Now().Add(lingerFor)) == task.TimedOut && f.retire() {
+		} else if f.wake.Wait(t, seen, t.Deadline(lingerFor)) == task.TimedOut && f.retire() {
 			return
 		}
 	}
@@ -111,7 +115,7 @@ func (f *fetcher) readLeaderEnds(t *task.T, parts []*partition) {
 	if len(asked) == 0 {
 		return
 	}
-	for i, end := range f.puller.env.Source.Offsets(t, routes, source.LogEnd, t.Now().Add(lookupMax)) {
+	for i, end := range f.puller.env.Source.Offsets(t, routes, source.LogEnd, t.Deadline(lookupMax)) {
 		if p := asked[i]; end.Failure == nil {
 			p.leaderEnd = leaderEnd{p.route, end.Value}
 		}
@@ -214,7 +218,7 @@ func (f *fetcher) applyAll(t *task.T, x *exchange) (bytes int64) {
 				continue
 			}
 			n, failure := f.apply(t, x, p, r)
-			if failure != nil || p.outOfRange || p.outrunsFollowers() || p.endsFirstCopy() {
+			if failure != nil || p.outOfRange || p.outrunsFollowers(t.Runtime()) || p.endsFirstCopy() {
 				f.leaving[p] = failure
 			}
 			if bytes += int64(n); n > 0 {

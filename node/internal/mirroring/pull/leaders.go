@@ -23,11 +23,11 @@ func (u *Puller) WatchLeaders(t *task.T) {
 // It notes the time for each leader that the other replicas confirm.
 func (u *Puller) review(t *task.T, running []*partition) {
 	topics, beganMs := topicsOf(running), t.UnixMilli()
-	v, f := u.env.Source.Metadata(t, topics, t.Now().Add(lookupMax))
+	v, f := u.env.Source.Metadata(t, topics, t.Deadline(lookupMax))
 	if f != nil {
 		return // the fetchers report their own failures
 	}
-	survey := u.env.Source.Survey(t, v, topics, t.Now().Add(lookupMax))
+	survey := u.env.Source.Survey(t, v, topics, t.Deadline(lookupMax))
 	now := t.Now()
 	u.mu.Lock()
 	defer u.mu.Unlock()

@@ -93,8 +93,8 @@ type sharedState struct {
 	progressAt             clock.Instant
 }
 
-func (s *sharedState) doubted(now clock.Instant) bool {
-	return s.copying && s.doubt != nil && now.Sub(s.doubtedAt) > stalledAfter
+func (s *sharedState) doubted(rt task.Runtime, now clock.Instant) bool {
+	return s.copying && s.doubt != nil && now.Sub(s.doubtedAt) > stalledAfter.In(rt)
 }
 
 func (s *sharedState) recall() {
@@ -133,11 +133,12 @@ func (p *partition) empty() bool {
 }
 
 // outrunsFollowers reports whether copying must wait for the high watermark.
-func (p *partition) outrunsFollowers() bool {
-	if p.windowUsed >= windowBytes && p.local.Log().HighWatermark() >= p.windowStart {
+func (p *partition) outrunsFollowers(rt task.Runtime) bool {
+	window := task.Knob[int64](rt, "mirror-window-bytes", 256, windowBytes)
+	if p.windowUsed >= window && p.local.Log().HighWatermark() >= p.windowStart {
 		p.windowStart, p.windowUsed = p.end, 0
 	}
-	return p.windowUsed >= windowBytes
+	return p.windowUsed >= window
 }
 
 // lastBatch returns the mirror's last batch, or nil if that is empty or deleted. It checks the CRC,

@@ -31,9 +31,9 @@ const (
 	retryMin = 20 * time.Millisecond
 	// lookupMax is the timeout of a metadata or offset request to the source. It is short because all partitions
 	// without a fetcher wait for that request.
-	lookupMax = 10 * time.Second
+	lookupMax = task.Timeout(10 * time.Second)
 	// stalledAfter is how long a partition may make no progress before that is reported.
-	stalledAfter = time.Minute
+	stalledAfter = task.Timeout(time.Minute)
 )
 
 // Env holds the dependencies of a Puller.
@@ -138,12 +138,12 @@ func (u *Puller) Describe(topic meta.UUID, out *mirror.Partition, now clock.Inst
 		out.Condition, out.Detail = s.failure.Condition, s.failure.Detail
 	case s.turn == queued:
 		out.Condition = mirror.Queued
-	case (!s.copying || out.LogEnd < s.sourceEnd) && now.Sub(s.progressAt) > stalledAfter && !u.env.Throttle.limits():
+	case (!s.copying || out.LogEnd < s.sourceEnd) && now.Sub(s.progressAt) > stalledAfter.In(u.env.RT) && !u.env.Throttle.limits():
 		out.Condition, out.Detail = mirror.Stalled, fmt.Sprintf("the source sends no records at offset %d", out.LogEnd)
 		if out.HighWatermark < out.LogEnd {
 			out.Detail = "the copied records do not reach min.insync.replicas replicas"
 		}
-	case s.doubted(now):
+	case s.doubted(u.env.RT, now):
 		out.Condition, out.Detail = mirror.Stalled, "the source's leader may be cut off from its cluster: "+s.doubt.Detail
 	case s.copying:
 		out.Condition = mirror.Copying

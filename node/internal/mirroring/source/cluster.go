@@ -25,7 +25,7 @@ const (
 	// idleMax is how many unused connections to one broker stay open.
 	idleMax = 6
 	// avoidFor is for how long a broker that has failed is the last to be asked for metadata.
-	avoidFor = 30 * time.Second
+	avoidFor = task.Timeout(30 * time.Second)
 )
 
 // Credentials secure the connections to a source, and follow their files.
@@ -156,9 +156,9 @@ func (c *Cluster) putIdle(addr string, client *peer.Client, err error, now clock
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if delete(c.avoid, addr); err != nil {
-		c.avoid[addr] = now.Add(avoidFor)
+		c.avoid[addr] = now.Add(avoidFor.In(c.env.RT))
 	}
-	if kept = err == nil && len(c.idle[addr]) < idleMax; kept {
+	if kept = err == nil && len(c.idle[addr]) < task.Knob(c.env.RT, "mirror-idle-connections", 1, idleMax); kept {
 		c.idle[addr] = append(c.idle[addr], client)
 	}
 	return kept

@@ -52,11 +52,11 @@ type Env struct {
 
 // retryAfter is the longest pause after a failed pass. It also bounds how long a change to the configured
 // backup interval goes unnoticed.
-const retryAfter = 5 * time.Second
+const retryAfter = task.Timeout(5 * time.Second)
 
 // recheckAfter is how long a Writer assumes that an object is still in the store. A lifecycle rule or an operator
 // may remove the object.
-const recheckAfter = 6 * time.Hour
+const recheckAfter = task.Timeout(6 * time.Hour)
 
 // Writer writes the backup objects that one broker is responsible for.
 type Writer struct {
@@ -107,7 +107,7 @@ func (w *Writer) Run(t *task.T) {
 		}
 		began := t.Now()
 		if n := w.env.Guard.Checks(); n != checks || began >= recheckAt {
-			checks, recheckAt = n, began.Add(recheckAfter)
+			checks, recheckAt = n, began.Add(recheckAfter.In(t.Runtime()))
 			clear(w.stored)
 		}
 		err := w.pass(t, self)
@@ -117,7 +117,7 @@ func (w *Writer) Run(t *task.T) {
 		w.note(began, err)
 		for {
 			next := began.Add(w.env.Interval())
-			if !t.Sleep(min(next, t.Now().Add(retryAfter))) {
+			if !t.Sleep(min(next, t.Deadline(retryAfter))) {
 				return
 			}
 			if err != nil || t.Now() >= next {

@@ -62,7 +62,7 @@ const ownerMaxBytes = 4096
 // ReadOwner reads the [Owner] object with a single request.
 func ReadOwner(t *task.T, s objstore.Store, until clock.Instant) (Owner, objstore.Version, error) {
 	var owner Owner
-	data, info, err := objstore.ReadAll(t, s, OwnerKey, ownerMaxBytes, min(until, t.Now().Add(RequestTimeout)))
+	data, info, err := objstore.ReadAll(t, s, OwnerKey, ownerMaxBytes, min(until, t.Deadline(RequestTimeout)))
 	if err != nil {
 		return Owner{}, "", err
 	}

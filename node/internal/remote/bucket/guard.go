@@ -34,11 +34,11 @@ type Env struct {
 const (
 	// readsTrusted is how long a successful check of the [Owner] object stays valid for reads. Within that time,
 	// reads need no further check.
-	readsTrusted = 10 * time.Second
+	readsTrusted = task.Timeout(10 * time.Second)
 	firstBackoff = 100 * time.Millisecond
-	lastBackoff  = 10 * time.Second
+	lastBackoff  = task.Timeout(10 * time.Second)
 	// reportEvery is how often a lasting failure is logged.
-	reportEvery = time.Minute
+	reportEvery = task.Timeout(time.Minute)
 )
 
 var errUnchecked = errors.New("it has not been checked yet")
@@ -136,7 +136,7 @@ func (g *Guard) Run(t *task.T) {
 // acquire repeats the check until it succeeds or the task's group stops.
 func (g *Guard) acquire(t *task.T) bool {
 	reported, reportAt := "", clock.Instant(0)
-	pauses := retry.Backoff{Min: firstBackoff, Max: lastBackoff}
+	pauses := retry.Backoff{Min: firstBackoff, Max: lastBackoff.In(t.Runtime())}
 	for backoff := pauses.Min; !t.Stopping(); backoff = pauses.Next(backoff) {
 		began := t.Now()
 		owner, err := g.check(t)
@@ -153,11 +153,11 @@ func (g *Guard) acquire(t *task.T) bool {
 		}
 		// Do not report errWaiting or errBehind during the first few attempts. In a new cluster it is normal to wait a
 		// moment for the controller or another broker.
-		if expected := (errors.Is(err, errWaiting) || errors.Is(err, errBehind)) && backoff < lastBackoff/2; !expected {
+		if expected := (errors.Is(err, errWaiting) || errors.Is(err, errBehind)) && backoff < lastBackoff.In(t.Runtime())/2; !expected {
 			g.set(err)
 			stuck.Hold(g.env.Events, storeUnusable{err, remedyFor(err)})
 			if remedy := remedyFor(err); remedy != reported || t.Now() >= reportAt {
-				reported, reportAt = remedy, t.Now().Add(reportEvery)
+				reported, reportAt = remedy, t.Deadline(reportEvery)
 				g.env.Events.Emit(storeUnusable{err, remedy})
 			}
 		}
@@ -174,7 +174,7 @@ func (g *Guard) allow(t *task.T, changes bool, until clock.Instant) error {
 	err, self, verified := g.err, g.owner, g.verified
 	g.mu.Unlock()
 	began := t.Now()
-	if err != nil || !changes && began < verified.Add(readsTrusted) {
+	if err != nil || !changes && began < verified.Add(readsTrusted.In(t.Runtime())) {
 		return err
 	}
 	owner, _, err := ReadOwner(t, g.env.Objects, until)

@@ -35,7 +35,7 @@ func Probe(t *task.T, s objstore.Store, name string, entropy func([]byte)) error
 		v, err := RepeatPut(t, func() (objstore.Version, error) {
 			body := make([]byte, 16)
 			entropy(body)
-			return s.Put(t, key, objstore.Bytes(body), cond, t.Now().Add(RequestTimeout))
+			return s.Put(t, key, objstore.Bytes(body), cond, t.Deadline(RequestTimeout))
 		})
 		if errors.Is(err, objstore.ErrUnsupported) && cond != (objstore.Condition{}) {
 			err = fmt.Errorf("%w: %v", ErrNoConditions, err)
@@ -64,8 +64,8 @@ func Probe(t *task.T, s objstore.Store, name string, entropy func([]byte)) error
 	if err := refuses("If-Match", objstore.IfVersion(first)); err != nil {
 		return err
 	}
-	if _, _, err := s.List(t, key, "", t.Now().Add(RequestTimeout)); err != nil {
+	if _, _, err := s.List(t, key, "", t.Deadline(RequestTimeout)); err != nil {
 		return err
 	}
-	return s.Delete(t, key+".absent", t.Now().Add(RequestTimeout))
+	return s.Delete(t, key+".absent", t.Deadline(RequestTimeout))
 }

@@ -17,7 +17,7 @@ import (
 
 const (
 	// RequestTimeout bounds a request, not counting the time to transfer its bytes.
-	RequestTimeout = 10 * time.Second
+	RequestTimeout = task.Timeout(10 * time.Second)
 	// slowBytesPerSecond is the slowest transfer that does not time out.
 	slowBytesPerSecond = 256 << 10
 	// verdicts is how many reads must find an object damaged or forbidden before that result is believed.
@@ -32,7 +32,7 @@ var ErrUnreadable = errors.New("the store refuses to return an object")
 
 // Deadline returns the deadline of a request that transfers the given number of bytes.
 func Deadline(t *task.T, bytes int64) clock.Instant {
-	return t.Now().Add(RequestTimeout + time.Duration(bytes/slowBytesPerSecond)*time.Second)
+	return t.Now().Add(RequestTimeout.In(t.Runtime()) + time.Duration(bytes/slowBytesPerSecond)*time.Second)
 }
 
 func isDamage(err error) bool {
@@ -77,7 +77,7 @@ func Settle(t *task.T, s objstore.Store, key string, read func() error) error {
 }
 
 func isListed(t *task.T, s objstore.Store, key string) (bool, error) {
-	all, err := objstore.ListAll(t, s, key, RequestTimeout)
+	all, err := objstore.ListAll(t, s, key, RequestTimeout.In(t.Runtime()))
 	return slices.ContainsFunc(all, func(o objstore.Info) bool { return o.Key == key }), err
 }
 

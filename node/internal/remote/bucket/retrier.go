@@ -14,7 +14,7 @@ import (
 )
 
 // noticeEvery is the time between two calls of Patience.Waiting.
-const noticeEvery = 15 * time.Second
+const noticeEvery = task.Timeout(15 * time.Second)
 
 // Patience says for how long a Retrier repeats a request.
 type Patience struct {
@@ -99,7 +99,7 @@ func (r *Retrier) do(t *task.T, bytes int64, request func(until clock.Instant) e
 		case t.Now() >= until:
 			return err
 		case failed > 1:
-			r.notify(t.Now(), err, until)
+			r.notify(t, err, until)
 		}
 		if !pause(t, failed) {
 			return err
@@ -128,11 +128,12 @@ func (r *Retrier) retryUntil(now clock.Instant, err error, refused bool, limit c
 	return min(r.refusedUntil, limit)
 }
 
-func (r *Retrier) notify(now clock.Instant, cause error, until clock.Instant) {
+func (r *Retrier) notify(t *task.T, cause error, until clock.Instant) {
+	now := t.Now()
 	r.mu.Lock()
 	due := now >= r.nextNotice
 	if due {
-		r.nextNotice = now.Add(noticeEvery)
+		r.nextNotice = t.Deadline(noticeEvery)
 	}
 	r.mu.Unlock()
 	if due && r.patience.Waiting != nil {

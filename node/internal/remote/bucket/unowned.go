@@ -29,15 +29,15 @@ func (g *Guard) mayClaim(t *task.T, image *meta.Image, self Owner) error {
 	case !IsLost(err):
 		return err
 	}
-	backups, err := objstore.ListAll(t, g.env.Objects, ClusterPrefix, RequestTimeout)
+	backups, err := objstore.ListAll(t, g.env.Objects, ClusterPrefix, RequestTimeout.In(t.Runtime()))
 	if err != nil {
 		return err
 	}
-	logs, err := objstore.ListAll(t, g.env.Objects, remotelog.Root, RequestTimeout)
+	logs, err := objstore.ListAll(t, g.env.Objects, remotelog.Root, RequestTimeout.In(t.Runtime()))
 	if err != nil {
 		return err
 	}
-	records, err := objstore.ListAll(t, g.env.Objects, catalog.Root, RequestTimeout)
+	records, err := objstore.ListAll(t, g.env.Objects, catalog.Root, RequestTimeout.In(t.Runtime()))
 	if err != nil {
 		return err
 	}

@@ -100,7 +100,7 @@ func readCommits(t *task.T, env *Env, jobs []plan.Job) (resp response) {
 func scanCommits(t *task.T, log *storage.Log, job plan.Job, until clock.Instant, visit func([]kmsg.TxnMetadataValueTopic)) bool {
 	next := job.From
 	for next < job.To && t.Now() < until {
-		data, err := log.ReadInto(t, next, readBytes, storage.ToHighWatermark, true, nil)
+		data, err := log.ReadInto(t, next, task.Knob[int32](t.Runtime(), "backup-marker-read-bytes", 64, readBytes), storage.ToHighWatermark, true, nil)
 		from := next
 		for err == nil && next < job.To {
 			if h, batch, err := catalog.FirstBatch(data); err == nil && h.BaseOffset == next && batchCommits(&h, batch, visit) == nil {

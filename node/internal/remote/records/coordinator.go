@@ -31,9 +31,9 @@ const (
 	checkEvery = time.Second
 	// behindFor is how long the metadata must be older than the catalog's before the coordinator concludes that the
 	// cluster's disks were put back from a copy. Until then it assumes that this broker merely lags.
-	behindFor = 30 * time.Second
+	behindFor = task.Timeout(30 * time.Second)
 	// absentFor is how long an absent broker is expected to return with a release that cannot read layers.
-	absentFor = time.Hour
+	absentFor = task.Timeout(time.Hour)
 	// maxSetbacks is the number of backups without a cut after which rewrites are given up, unless a backlog is the cause.
 	maxSetbacks = 3
 )
@@ -87,7 +87,7 @@ func (c *Coordinator) Run(t *task.T) {
 			c.duty.changed.Wait(t, seen, c.standBy(t, enabled))
 		case c.keeper == nil:
 			c.keeper, c.behindSince, err = &keeper{env: c.env, store: &c.agent.store}, clock.Never, errBacklog
-			c.completeUntil = t.Now().Add(absentFor)
+			c.completeUntil = t.Deadline(absentFor)
 		case t.Now() < due && !c.duty.demanded():
 			c.duty.changed.Wait(t, seen, min(due, t.Now().Add(checkEvery)))
 		default:
@@ -251,7 +251,7 @@ func (c *Coordinator) needsComplete(t *task.T, last *cut) bool {
 		absent = absent || !b.Active() || !slices.Contains(last.brokers, b.ID)
 	}
 	if last.outdated {
-		c.completeUntil = t.Now().Add(absentFor)
+		c.completeUntil = t.Deadline(absentFor)
 	} else if !absent || c.keeper.layered {
 		c.completeUntil = 0
 	}
@@ -266,7 +266,7 @@ func (c *Coordinator) followMetadata(t *task.T, from *cut, owner catalog.Owner) 
 		if c.behindSince = min(c.behindSince, t.Now()); from.dropped {
 			c.behindSince = t.Now()
 		}
-		if t.Now().Sub(c.behindSince) < behindFor {
+		if t.Now().Sub(c.behindSince) < behindFor.In(t.Runtime()) {
 			return errBehind
 		}
 		sameHistory = false

@@ -23,7 +23,7 @@ func TestCatalogsHaveNoLayersWhileABrokerMayRunAnEarlierRelease(t *testing.T) {
 			{name: "one has crashed", first: meta.RegisterBrokerRecord{Fenced: true}, layered: true},
 		} {
 			image, _, err := meta.Empty().Apply([]meta.Record{{Body: &c.first}, {Body: &meta.RegisterBrokerRecord{BrokerID: 1}}}, 2, 1)
-			coordinator := &Coordinator{keeper: &keeper{layered: c.layered}, duty: new(duty), completeUntil: w.task.Now().Add(absentFor)}
+			coordinator := &Coordinator{keeper: &keeper{layered: c.layered}, duty: new(duty), completeUntil: w.task.Deadline(absentFor)}
 			if got := coordinator.needsComplete(w.task, &cut{image: image, brokers: []int32{0, 1}, outdated: c.outdated}); got != c.want || err != nil {
 				w.Errorf("%s: got %v, %v", c.name, got, err)
 			}

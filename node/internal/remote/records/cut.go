@@ -15,7 +15,7 @@ import (
 )
 
 // requestTimeout bounds a request to an agent.
-const requestTimeout = stepTimeout + 3*time.Second
+const requestTimeout = stepTimeout + 3*time.Second //fixed: must exceed stepTimeout
 
 var errNoAgent = errors.New("it has no object store, or runs a release without the backup of records")
 

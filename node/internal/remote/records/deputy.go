@@ -26,7 +26,7 @@ func (c *Coordinator) handOver(t *task.T) {
 	}
 	for i := 0; cause != nil && i < min(candidates, len(others)); i++ {
 		deputy := others[c.asked%len(others)]
-		if c.asked++; c.appoint(t, deputy, lease) {
+		if c.asked++; c.appoint(t, deputy, lease.In(t.Runtime())) {
 			c.superviseDeputy(t, backupHandedOver{deputy, cause})
 			return
 		}
@@ -45,7 +45,7 @@ func (c *Coordinator) superviseDeputy(t *task.T, e backupHandedOver) {
 				break
 			}
 		}
-		if !c.env.Enabled() || bucket.Writer(c.env.Image()) != c.env.Self || !c.appoint(t, e.deputy, lease) {
+		if !c.env.Enabled() || bucket.Writer(c.env.Image()) != c.env.Self || !c.appoint(t, e.deputy, lease.In(t.Runtime())) {
 			break
 		}
 	}

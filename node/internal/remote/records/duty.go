@@ -15,7 +15,7 @@ import (
 
 const (
 	// lease is how long a deputy coordinates after its last appointment.
-	lease = 10 * time.Second
+	lease = task.Timeout(10 * time.Second)
 	// demandWait is the longest that a request of stepDemand waits for the backup.
 	demandWait = 1500 * time.Millisecond
 )

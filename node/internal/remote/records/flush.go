@@ -21,7 +21,7 @@ const (
 	// A stopping broker waits handOverWait for its last backup if other brokers can take over all its partitions, and
 	// otherwise lastCopyWait.
 	handOverWait = 2 * time.Second
-	lastCopyWait = 8 * time.Second
+	lastCopyWait = task.Timeout(8 * time.Second)
 	// demandPause is the time between two demands for a backup.
 	demandPause = 250 * time.Millisecond
 )
@@ -113,7 +113,7 @@ func (a *Agent) Leave(t *task.T, handOver func()) {
 		p := image.TopicByID(e.replica.Key().Topic).Partition(e.replica.Key().Partition)
 		return p != nil && len(p.ISR) < 2 && a.lacks(e)
 	}) {
-		until = t.Now().Add(lastCopyWait)
+		until = t.Deadline(lastCopyWait)
 	}
 	// Ask once even if nothing lacks a backup. If all brokers stop together, the others need this one for their cut.
 	err := a.demandBackup(t, stepDemand, min(until, t.Now().Add(handOverWait)))

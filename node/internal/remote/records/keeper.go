@@ -212,7 +212,7 @@ func (k *keeper) deleteExpired(t *task.T, hurry func() bool) error {
 // knowsOldestCopy reports whether the store has no copy of a catalog before k.copies[0]. The previous coordinator's
 // last one may have arrived after the listing, and still needs its layers.
 func (k *keeper) knowsOldestCopy(t *task.T) (bool, error) {
-	listing, err := objstore.ListAll(t, k.store, catalog.LatestKey, bucket.RequestTimeout)
+	listing, err := objstore.ListAll(t, k.store, catalog.LatestKey, bucket.RequestTimeout.In(t.Runtime()))
 	return err == nil && !slices.ContainsFunc(listing, func(o objstore.Info) bool {
 		name, ok := catalog.ParseCopyKey(o.Key)
 		return ok && name.Sequence < k.copies[0].Sequence

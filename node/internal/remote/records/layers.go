@@ -67,7 +67,7 @@ type layerFiles struct {
 }
 
 func (f *layerFiles) list(t *task.T, s objstore.Store) error {
-	listing, err := objstore.ListAll(t, s, catalog.LayerPrefix, bucket.RequestTimeout)
+	listing, err := objstore.ListAll(t, s, catalog.LayerPrefix, bucket.RequestTimeout.In(t.Runtime()))
 	if err != nil {
 		return err
 	}

@@ -48,7 +48,7 @@ func ReadCatalogs(t *task.T, s objstore.Store) (Catalogs, error) {
 }
 
 func readListed(t *task.T, s objstore.Store) (found Catalogs, err error) {
-	listing, err := objstore.ListAll(t, s, catalog.LatestKey, bucket.RequestTimeout) // one listing also finds the copies, because their keys begin with LatestKey
+	listing, err := objstore.ListAll(t, s, catalog.LatestKey, bucket.RequestTimeout.In(t.Runtime())) // one listing also finds the copies, because their keys begin with LatestKey
 	if err != nil {
 		return found, err
 	}
@@ -131,7 +131,7 @@ func readHead(t *task.T, s objstore.Store, key string) (head *catalog.Head, vers
 
 // ListPacks returns the names and sizes of the packs in a store.
 func ListPacks(t *task.T, s objstore.Store) (packs []catalog.Pack, err error) {
-	listing, err := objstore.ListAll(t, s, catalog.PackPrefix, bucket.RequestTimeout)
+	listing, err := objstore.ListAll(t, s, catalog.PackPrefix, bucket.RequestTimeout.In(t.Runtime()))
 	for _, o := range listing {
 		if name, ok := catalog.ParsePackKey(o.Key); ok {
 			packs = append(packs, catalog.Pack{Name: name, Bytes: o.Size})

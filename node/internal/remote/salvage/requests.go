@@ -83,7 +83,7 @@ func (b *builder) listTarget() error {
 	if b.Target == nil {
 		return nil
 	}
-	all, err := objstore.ListAll(b.t, b.Target, b.At.Prefix(), bucket.RequestTimeout)
+	all, err := objstore.ListAll(b.t, b.Target, b.At.Prefix(), bucket.RequestTimeout.In(b.t.Runtime()))
 	b.copied = make(map[string]bool, len(all))
 	for _, info := range all {
 		b.copied[info.Key] = true

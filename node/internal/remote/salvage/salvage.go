@@ -122,7 +122,7 @@ func Rebuild(t *task.T, spec Spec) (Result, error) {
 		if err != nil || round == listings || len(r.Unreadable) == 0 {
 			return r, err
 		}
-		now, err := objstore.ListAll(t, spec.Store, spec.At.Prefix(), bucket.RequestTimeout)
+		now, err := objstore.ListAll(t, spec.Store, spec.At.Prefix(), bucket.RequestTimeout.In(t.Runtime()))
 		if err != nil || !slices.ContainsFunc(r.Unreadable, func(key string) bool { return lists(spec.Objects, key) && !lists(now, key) }) {
 			return r, err
 		}

@@ -27,7 +27,7 @@ const (
 	// verifyBytes is the buffer size for checking a chunk file. It is small because every Fetch may check one.
 	verifyBytes = 64 << 10
 	// diskPause is how long new chunks are cached in memory after a chunk could not be written to any disk.
-	diskPause = time.Minute
+	diskPause = task.Timeout(time.Minute)
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -139,7 +139,7 @@ func (c *chunkCache) trim(t *task.T) {
 	for _, d := range c.m.env.Dirs {
 		if d.Full() {
 			keep = 0
-			c.noDiskUntil.Store(int64(t.Now().Add(diskPause)))
+			c.noDiskUntil.Store(int64(t.Deadline(diskPause)))
 		}
 	}
 	if c.files.Shrink(t, keep); c.current(t.Now()) == c.files {
@@ -198,7 +198,7 @@ func (c *chunkCache) source(p *Partition, into *cache.Cache[chunkKey, *chunk], a
 			x.crc = crc32.Checksum(b, castagnoli)
 		}
 		if x.path = c.write(t, b); x.path == "" {
-			c.noDiskUntil.Store(int64(t.Now().Add(diskPause)))
+			c.noDiskUntil.Store(int64(t.Deadline(diskPause)))
 			return nil, errNoDisk
 		}
 		return x, nil
@@ -272,7 +272,7 @@ func (c *chunkCache) open(t *task.T, p *Partition, at remotelog.Location, e remo
 		return nil, nil, ErrPending
 	}
 	if !errors.Is(err, disk.ErrNotExist) { // a missing file only means that the chunk was just evicted
-		c.noDiskUntil.Store(int64(t.Now().Add(diskPause)))
+		c.noDiskUntil.Store(int64(t.Deadline(diskPause)))
 	}
 	from.Forget(t, key)
 	p.Loaded() // wake the waiting readers, whose next read downloads the chunk again

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"seedlog/clock"
+	"seedlog/clock/task"
 	"seedlog/disk/objstore"
 	"seedlog/node/internal/remote/remotelog"
 )
@@ -16,7 +17,7 @@ const (
 	lostAfter = 10
 	// suspectTTL is how long a suspect is kept after its last failure, unless it counts as lost. A partition
 	// tracks only one suspect, so this makes room for another.
-	suspectTTL = 10 * time.Second
+	suspectTTL = task.Timeout(10 * time.Second)
 )
 
 // isLoss reports whether err means that an object is missing or damaged.
@@ -41,7 +42,7 @@ func (p *Partition) noteDownload(now clock.Instant, key chunkKey, from, to int64
 	start := p.replica.Log().LogStartOffset()
 	p.mu.Lock()
 	x := p.suspect
-	if x != nil && (x.to <= start || x.key.at != key.at || x.key == key && err == nil || x.key != key && x.lost == nil && now.Sub(x.last) > suspectTTL) {
+	if x != nil && (x.to <= start || x.key.at != key.at || x.key == key && err == nil || x.key != key && x.lost == nil && now.Sub(x.last) > suspectTTL.In(p.m.tasks.Runtime())) {
 		x = nil
 	}
 	if x == nil && isLoss(err) && to > start {

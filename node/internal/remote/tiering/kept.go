@@ -37,7 +37,7 @@ func (m *Manager) keptMs(wasEnabled bool) int64 {
 
 // hasCatalog reports whether the store holds a backup of records, which may list deleted topics as recoverable.
 func (m *Manager) hasCatalog(t *task.T) (bool, error) {
-	found, err := objstore.ListAll(t, m.env.Objects, catalog.LatestKey, bucket.RequestTimeout)
+	found, err := objstore.ListAll(t, m.env.Objects, catalog.LatestKey, bucket.RequestTimeout.In(t.Runtime()))
 	return len(found) > 0, err
 }
 

@@ -24,7 +24,7 @@ const (
 	// indexOverheadBytes is the memory of a cached index without its lists.
 	indexOverheadBytes = 512
 	// readWarningInterval is the least time between two reports of failed downloads.
-	readWarningInterval = 10 * time.Second
+	readWarningInterval = task.Timeout(10 * time.Second)
 )
 
 // Read continues a consumer's read that the log has refused with storage.ErrNotLocal. It never waits for
@@ -294,7 +294,7 @@ func (p *Partition) downloaded(t *task.T, e remotelog.Entry, bytes int64, outcom
 	m.mu.Lock()
 	warn := now >= m.warnAt
 	if m.totals.ReadErrors++; warn {
-		m.warnAt = now.Add(readWarningInterval)
+		m.warnAt = t.Deadline(readWarningInterval)
 	}
 	m.mu.Unlock()
 	stuck.Repeat(m.env.Failures, outcome)

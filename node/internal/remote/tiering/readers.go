@@ -11,7 +11,7 @@ const (
 	// maxReaders is how many consumer positions are tracked for one partition.
 	maxReaders = 16
 	// A consumer's chunks are held in the cache for several times its pause between fetches, within these bounds.
-	minHold, maxHold = 30 * time.Second, 10 * time.Minute
+	minHold, maxHold = 30 * time.Second, 10 * time.Minute //fixed: follows the consumers' pauses, which are not shortened
 )
 
 // reader is the position of one consumer in a remote log.

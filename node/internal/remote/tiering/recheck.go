@@ -11,7 +11,7 @@ import (
 const (
 	// recheckInterval is the time between retries of a failed download. Package stuck considers a failure to be
 	// over if it is not reported again for a while, and this interval must be shorter than that.
-	recheckInterval = 5 * time.Second
+	recheckInterval = task.Timeout(5 * time.Second)
 	// maxRechecks bounds the failed downloads that a broker keeps repeating.
 	maxRechecks = 8
 )
@@ -51,7 +51,7 @@ func (r *rechecker) note(x recheck, err error) {
 }
 
 func (r *rechecker) run(t *task.T) {
-	for t.Sleep(t.Now().Add(recheckInterval)) {
+	for t.Sleep(t.Deadline(recheckInterval)) {
 		r.mu.Lock()
 		failed := slices.Clone(r.failed)
 		r.running = len(failed) > 0

@@ -23,10 +23,10 @@ import (
 
 const (
 	// commitTimeout is how long a leader waits for markers to be committed.
-	commitTimeout = 5 * time.Second
+	commitTimeout = task.Timeout(5 * time.Second)
 	// requestTimeout limits a request to another broker. It exceeds commitTimeout, so that the other broker has
 	// time to report that its markers were not committed in time.
-	requestTimeout = commitTimeout + 2*time.Second
+	requestTimeout = commitTimeout + task.Timeout(2*time.Second)
 )
 
 // Env holds the parts of the node that a Broker uses.

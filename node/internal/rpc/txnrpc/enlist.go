@@ -99,7 +99,7 @@ func (b *Broker) addPartitions(t *task.T, add txn.Add, minEpoch int32) func(txn.
 	}
 	codes := partitionCodes{missing: kerr.CoordinatorNotAvailable.Code}
 	// The error can be ignored: if the request fails, every partition gets codes.missing.
-	_ = b.enlistments.Do(t, state.Leader, addRequest(add), t.Now().Add(requestTimeout), func(resp kmsg.Response) {
+	_ = b.enlistments.Do(t, state.Leader, addRequest(add), t.Deadline(requestTimeout), func(resp kmsg.Response) {
 		for _, tx := range resp.(*kmsg.AddPartitionsToTxnResponse).Transactions {
 			for _, topic := range tx.Topics {
 				for _, p := range topic.Partitions {

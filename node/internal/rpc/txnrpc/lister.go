@@ -86,13 +86,13 @@ func (l *lister) list(t *task.T, leader int32, partitions []txn.Partition) *list
 }
 
 func (l *lister) fill(t *task.T, leader int32, into *list) error {
-	for some := range slices.Chunk(txn.Sorted(into.asked), listedMax) {
+	for some := range slices.Chunk(txn.Sorted(into.asked), task.Knob(t.Runtime(), "listed-partitions", 1, listedMax)) {
 		req := kmsg.NewPtrDescribeProducersRequest()
 		req.UnknownTags.Set(openOnlyTag, nil)
 		for topic, indexes := range txn.ByTopic(some) {
 			req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: topic, Partitions: indexes})
 		}
-		if err := l.peers.Do(t, leader, req, t.Now().Add(requestTimeout), func(resp kmsg.Response) { into.read(some, resp) }); err != nil {
+		if err := l.peers.Do(t, leader, req, t.Deadline(requestTimeout), func(resp kmsg.Response) { into.read(some, resp) }); err != nil {
 			return err
 		}
 	}

@@ -20,7 +20,7 @@ const (
 	backoffMin = 10 * time.Millisecond
 	backoffMax = 500 * time.Millisecond
 	// warnEvery is the interval between warnings about a transaction marker that still cannot be written.
-	warnEvery = 30 * time.Second
+	warnEvery = task.Timeout(30 * time.Second)
 )
 
 // delivery lists the partitions on one leader that need a transaction's marker. It also holds the error code
@@ -35,7 +35,7 @@ type delivery struct {
 // retries until it succeeds, and returns false only if t is stopped first. It implements
 // coord.TxnEnv.SendMarkers.
 func (b *Broker) SendMarkers(t *task.T, m txn.Markers, coordinatorEpoch int32) bool {
-	warnAt := t.Now().Add(warnEvery)
+	warnAt := t.Deadline(warnEvery)
 	var failing MarkerDelayed // describes the last failed attempt
 	pauses := retry.Backoff{Min: backoffMin, Max: backoffMax}
 	for backoff := pauses.Min; !t.Stopping(); backoff = pauses.Next(backoff) {
@@ -61,7 +61,7 @@ func (b *Broker) SendMarkers(t *task.T, m txn.Markers, coordinatorEpoch int32) b
 		stuck.Repeat(b.env.Events, failing)
 		if t.Now() >= warnAt {
 			b.env.Events.Emit(delayed)
-			warnAt = t.Now().Add(warnEvery)
+			warnAt = t.Deadline(warnEvery)
 		}
 		m.Partitions = txn.Sorted(left)
 		t.Sleep(t.Now().Add(backoff))
@@ -119,7 +119,7 @@ func (b *Broker) deliver(t *task.T, m txn.Markers, coordinatorEpoch int32, d *de
 	delayInSimulation(t, "txn-slow-marker")
 	if d.leader == b.self {
 		d.read(b.WriteMarkers(t, req))
-	} else if d.leader >= 0 && b.markers.Do(t, d.leader, req, t.Now().Add(requestTimeout), d.read) != nil {
+	} else if d.leader >= 0 && b.markers.Do(t, d.leader, req, t.Deadline(requestTimeout), d.read) != nil {
 		d.codes.missing = kerr.NetworkException.Code
 	}
 }

@@ -27,7 +27,7 @@ type markerWrite struct {
 
 // WriteMarkers appends the markers of a request and waits until they are committed.
 func (b *Broker) WriteMarkers(t *task.T, req *kmsg.WriteTxnMarkersRequest) *kmsg.WriteTxnMarkersResponse {
-	until := t.Now().Add(commitTimeout)
+	until := t.Deadline(commitTimeout)
 	resp, writes := b.resolve(req)
 	var direct, offsets []*markerWrite
 	for _, w := range writes {

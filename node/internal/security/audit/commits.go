@@ -15,7 +15,7 @@ const (
 	// startsPerSeries limits the STARTED events of a series whose commits keep failing.
 	startsPerSeries = 10
 	// seriesGap is the pause after which a commit begins a new series.
-	seriesGap = 5 * time.Minute
+	seriesGap = 5 * time.Minute //fixed: no run that reads the audit trail commits offsets
 	// seriesMax limits the series that are remembered for one connection.
 	seriesMax = 1024
 )

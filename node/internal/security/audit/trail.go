@@ -28,7 +28,7 @@ import (
 )
 
 // summaryInterval is how long repeats are counted before their summaries are logged.
-const summaryInterval = time.Minute
+const summaryInterval = task.Timeout(time.Minute)
 
 // Trail is the audit trail of one node. Any task may use it. A nil Trail logs nothing.
 type Trail struct {
@@ -140,7 +140,7 @@ func (a *Trail) Run(t *task.T) {
 		if idle {
 			a.counting.Wait(t, seen, clock.Never)
 		}
-		running = t.Sleep(t.Now().Add(summaryInterval))
+		running = t.Sleep(t.Deadline(summaryInterval))
 		a.summarize()
 	}
 }

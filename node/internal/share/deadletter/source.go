@@ -114,7 +114,7 @@ func (s *source) keep(r *record.Record, from int64) {
 func (s *source) readBatch(t *task.T, offset int64) ([]byte, error) {
 	var f storage.Fetched
 	defer f.Release()
-	for until := t.Now().Add(requestTimeout); f.Size == 0; {
+	for until := t.Deadline(requestTimeout); f.Size == 0; {
 		err := s.led.Log().Read(t, offset, 1, storage.ToHighWatermark, true, &f)
 		if errors.Is(err, storage.ErrNotLocal) {
 			err = s.led.ReadRemote(t, offset, 1, storage.ToHighWatermark, true, &f)

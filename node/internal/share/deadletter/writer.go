@@ -27,8 +27,8 @@ import (
 
 const (
 	// commitTimeout is how long a write waits for replication. requestTimeout limits a request to another node.
-	commitTimeout  = 5 * time.Second
-	requestTimeout = commitTimeout + 2*time.Second
+	commitTimeout  = task.Timeout(5 * time.Second)
+	requestTimeout = commitTimeout + task.Timeout(2*time.Second)
 	// batchBytesMax bounds a batch of several records. A single record is bounded only by max.message.bytes.
 	batchBytesMax  = 1 << 20
 	produceVersion = 12
@@ -169,8 +169,8 @@ func (w *Writer) destination(t *task.T, name string) (*meta.Topic, config.Topic,
 // create asks the controller to create a dead-letter topic, and waits up to requestTimeout for the topic to
 // appear in this broker's metadata.
 func (w *Writer) create(t *task.T, name string) error {
-	enabled, until := "true", t.Now().Add(requestTimeout)
-	req := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: int32(commitTimeout.Milliseconds()), Topics: []kmsg.CreateTopicsRequestTopic{{
+	enabled, until := "true", t.Deadline(requestTimeout)
+	req := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: int32(commitTimeout.In(t.Runtime()).Milliseconds()), Topics: []kmsg.CreateTopicsRequestTopic{{
 		Topic: name, NumPartitions: -1, ReplicationFactor: -1, Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: enableSetting, Value: &enabled}},
 	}}}
 	resp, _, err := w.env.Propose(t, req, until)
@@ -190,11 +190,11 @@ func (w *Writer) create(t *task.T, name string) error {
 }
 
 func (w *Writer) produce(t *task.T, leader int32, topic string, index int32, batch []byte) error {
-	req := &kmsg.ProduceRequest{Version: produceVersion, Acks: -1, TimeoutMillis: int32(commitTimeout.Milliseconds()), Topics: []kmsg.ProduceRequestTopic{{
+	req := &kmsg.ProduceRequest{Version: produceVersion, Acks: -1, TimeoutMillis: int32(commitTimeout.In(t.Runtime()).Milliseconds()), Topics: []kmsg.ProduceRequestTopic{{
 		Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: index, Records: batch}},
 	}}}
 	refusal := errors.New("the response lacks the partition")
-	err := w.env.Peers.Do(t, leader, req, t.Now().Add(requestTimeout), func(resp kmsg.Response) {
+	err := w.env.Peers.Do(t, leader, req, t.Deadline(requestTimeout), func(resp kmsg.Response) {
 		for _, topic := range resp.(*kmsg.ProduceResponse).Topics {
 			for _, p := range topic.Partitions {
 				refusal = kerr.ErrorForCode(p.ErrorCode)
@@ -224,7 +224,7 @@ func (w *Writer) append(t *task.T, key replica.Key, batch []byte, settings *conf
 	watch.Init(w.env.RT, "deadletter.commitWatch")
 	watch.subscription.Subscribe(&led.Committed, &watch)
 	defer watch.subscription.Cancel()
-	for until := t.Now().Add(commitTimeout); ; {
+	for until := t.Deadline(commitTimeout); ; {
 		seen := watch.Generation()
 		if done, err := led.CommittedTo(info.LastOffset+1, epoch); done {
 			return err

@@ -9,7 +9,7 @@ import (
 
 const (
 	// lease is how long a broker keeps a ticket after the last request for that ticket.
-	lease = 6 * time.Second
+	lease = 6 * time.Second //fixed: must exceed the interval of renewals
 	// yieldTime is how long the next pause waits for a fetch that the previous pause has held back.
 	yieldTime = 50 * time.Millisecond
 	// freshFetch is the greatest age at which a ShareFetch may get a last attempt. The sender of an older request

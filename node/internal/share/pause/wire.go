@@ -16,7 +16,7 @@ const (
 
 	requestTimeout = 2 * time.Second
 	// silence is how long claims skip a broker after a timeout, so that they do not each wait for that broker.
-	silence = 5 * time.Second
+	silence = task.Timeout(5 * time.Second)
 )
 
 // message asks a broker to pause a member or to resume deliveries.
@@ -86,7 +86,7 @@ func (b *Broker) send(t *task.T, to int32, m message) (s status, ok bool) {
 	})
 	if now := t.Now(); err != nil && now >= until {
 		b.mu.Lock()
-		b.silentUntil[to] = now.Add(silence)
+		b.silentUntil[to] = t.Deadline(silence)
 		b.mu.Unlock()
 	}
 	return s, ok

@@ -16,7 +16,7 @@ const deadLettersMax = 500
 
 // repairWait is how long a dead letter waits for the repair of a damaged source record. The letter is then
 // written without a copy of the record.
-const repairWait = time.Minute
+const repairWait = task.Timeout(time.Minute)
 
 // startDeadLetters starts the task that writes dead letters, if there are any. mu is held.
 func (p *partition) startDeadLetters() {
@@ -51,10 +51,10 @@ func (p *partition) writeDeadLetters(t *task.T) {
 			continue
 		}
 		if errors.Is(err, deadletter.ErrDamaged) {
-			repairBy = min(repairBy, t.Now().Add(repairWait))
+			repairBy = min(repairBy, t.Deadline(repairWait))
 		}
 		p.m.totals.failedDeadLetterOps.Add(1)
-		retryAt, warn := failures.fail(t.Now())
+		retryAt, warn := failures.fail(t)
 		failed := DeadLetterFailed{p.subject(), job.Due[0].First, job.Topic, err}
 		stuck.Repeat(p.m.env.Events, failed)
 		if warn && !t.Stopping() {
@@ -82,7 +82,7 @@ func (p *partition) nextDeadLetters() (deadletter.Job, *delivery.Window) {
 	s := p.configure()
 	job := deadletter.Job{Group: p.key.Group, Topic: s.deadLetterTopic, CopyRecords: s.copyRecords, Source: p.led}
 	if p.serves() {
-		job.Due = p.window.DueDeadLetters(deadLettersMax)
+		job.Due = p.window.DueDeadLetters(task.Knob[int64](p.m.env.RT, "dead-letters", 1, deadLettersMax))
 	}
 	if p.archiving = len(job.Due) > 0; !p.archiving {
 		return job, nil

@@ -17,14 +17,14 @@ import (
 const (
 	// storeTimeout bounds a call to the share coordinator. An acknowledgement waits for at most two calls, which
 	// together take less than the 30 s after which clients give up.
-	storeTimeout = 10 * time.Second
+	storeTimeout = task.Timeout(10 * time.Second)
 	backoffMin   = 20 * time.Millisecond
 	backoffMax   = 2 * time.Second
 	// trustTime is how long after a call to the share coordinator the keeper may write the state without rereading
 	// it first. trustTime must be far below the session timeout. Once the last member has timed out, the group can
 	// be deleted and recreated with the same state epoch. The coordinator would then accept a write that is based
 	// on the old group's state.
-	trustTime = 10 * time.Second
+	trustTime = task.Timeout(10 * time.Second)
 )
 
 // keeper is a partition's background task. It reads and writes the delivery state at the share coordinator,
@@ -47,10 +47,11 @@ type backoff struct {
 	warnAfter clock.Instant
 }
 
-func (b *backoff) fail(now clock.Instant) (retryAt clock.Instant, warn bool) {
+func (b *backoff) fail(t *task.T) (retryAt clock.Instant, warn bool) {
+	now := t.Now()
 	b.delay = retry.Backoff{Min: backoffMin, Max: backoffMax}.Next(b.delay)
 	if warn = now >= b.warnAfter; warn {
-		b.warnAfter = now.Add(warnInterval)
+		b.warnAfter = t.Deadline(warnInterval)
 	}
 	return now.Add(b.delay), warn
 }
@@ -94,7 +95,7 @@ func (k *keeper) step(t *task.T) (more bool) {
 		k.write(t)
 	}
 	if next == readState || next == writeState {
-		k.trust(t.Now().Add(trustTime))
+		k.trust(t.Deadline(trustTime))
 	}
 	return next != end
 }
@@ -160,7 +161,7 @@ func (k *keeper) write(t *task.T) {
 	if cap(u.Ranges) <= keptRanges {
 		k.ranges = u.Ranges
 	}
-	if result := k.m.env.Store.Write(t, k.key, state, t.Now().Add(storeTimeout)); result.Code != 0 {
+	if result := k.m.env.Store.Write(t, k.key, state, t.Deadline(storeTimeout)); result.Code != 0 {
 		k.m.totals.failedWrites.Add(1)
 		k.mu.Lock()
 		k.discard(ackFailure(result))
@@ -200,7 +201,7 @@ func ackFailure(r sharestate.Result) Failure {
 func (k *keeper) failed(t *task.T, operation string, r sharestate.Result) {
 	var lasting Failure
 	var warn bool
-	k.readAfter, warn = k.failures.fail(t.Now())
+	k.readAfter, warn = k.failures.fail(t)
 	switch r.Code {
 	case kerr.FencedLeaderEpoch.Code:
 		lasting = notLeader()
@@ -223,7 +224,7 @@ func (k *keeper) failed(t *task.T, operation string, r sharestate.Result) {
 }
 
 func (k *keeper) read(t *task.T) {
-	r := k.m.env.Store.Read(t, k.key, k.epoch, t.Now().Add(storeTimeout))
+	r := k.m.env.Store.Read(t, k.key, k.epoch, t.Deadline(storeTimeout))
 	if r.Code == 0 && r.StartOffset < 0 {
 		r = k.storeInitialOffset(t, r.State)
 	}
@@ -289,7 +290,7 @@ func (k *keeper) storeInitialOffset(t *task.T, read sharestate.State) sharestate
 		return sharestate.Result{Code: kerr.OffsetNotAvailable.Code, Message: err.Error()}
 	}
 	state := sharestate.State{StateEpoch: read.StateEpoch, LeaderEpoch: k.epoch, StartOffset: start, Stamp: read.Stamp}
-	r := k.m.env.Store.Write(t, k.key, state, t.Now().Add(storeTimeout))
+	r := k.m.env.Store.Write(t, k.key, state, t.Deadline(storeTimeout))
 	r.State = state
 	return r
 }

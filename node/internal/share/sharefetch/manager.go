@@ -38,7 +38,7 @@ const (
 )
 
 // warnInterval is the least time between two warnings about the same problem.
-const warnInterval = 30 * time.Second
+const warnInterval = task.Timeout(30 * time.Second)
 
 // Store reads and writes the delivery state that the share coordinator keeps.
 type Store interface {
@@ -126,7 +126,7 @@ func (m *Manager) refuse(group string, code int16, message string) Failure {
 	m.mu.Lock()
 	warn := now >= m.warnAfter
 	if warn {
-		m.warnAfter = now.Add(warnInterval)
+		m.warnAfter = now.Add(warnInterval.In(m.env.RT))
 	}
 	m.mu.Unlock()
 	if warn {

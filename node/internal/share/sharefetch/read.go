@@ -129,7 +129,7 @@ func (p *partition) acquire(t *task.T, r *reader, f *fetch) ([]delivery.Range, e
 	if pl.window == nil {
 		return nil, nil
 	}
-	bytes := int64(firstReadBytes)
+	bytes := task.Knob[int64](p.m.env.RT, "share-first-read-bytes", 64, firstReadBytes)
 	if p.bytesPerOffset > 0 {
 		bytes = max(readBytesMin, (min(pl.last-pl.first+1, math.MaxInt32/2)*p.bytesPerOffset)/2*3)
 	}

@@ -21,7 +21,7 @@ const (
 	backoffMax = 250 * time.Millisecond
 	// requestTimeout is longer than a coordinator's default write timeout of 5 seconds, so that the other broker
 	// has time to report a write that timed out.
-	requestTimeout = 7 * time.Second
+	requestTimeout = task.Timeout(7 * time.Second)
 	// requestOpsMax is the maximum number of operations in one request. It keeps requests far below the maximum
 	// request size.
 	requestOpsMax = 4096
@@ -116,8 +116,8 @@ func (b *Broker) attempt(t *task.T, calls []call, until clock.Instant) {
 		case to.broker == b.self:
 			b.runHere(t, calls)
 		default:
-			for some := range slices.Chunk(calls, requestOpsMax) {
-				b.send(t, to.broker, some, min(until, t.Now().Add(requestTimeout)))
+			for some := range slices.Chunk(calls, task.Knob(t.Runtime(), "share-request-ops", 1, requestOpsMax)) {
+				b.send(t, to.broker, some, min(until, t.Deadline(requestTimeout)))
 			}
 		}
 	})

@@ -26,11 +26,11 @@ const (
 	// readerGrace is how long a value stays pinned after its load or a Get, so that its readers can ask again.
 	readerGrace = time.Second
 	// maxTurn is the time after a value's load at which all pins end, so that a slow reader cannot starve others.
-	maxTurn = 5 * time.Second
+	maxTurn = task.Timeout(5 * time.Second)
 	// pinPause is how long Get stops pinning values after a pin has delayed a load and then expired without
 	// another read. The reader that set the pin may itself have been waiting for that load, for example a client
 	// that fetches its partitions one after another.
-	pinPause = 10 * time.Second
+	pinPause = task.Timeout(10 * time.Second)
 	// failureBytes is the cache size charged for a failed load.
 	failureBytes = 1 << 10
 )
@@ -123,7 +123,7 @@ func (c *Cache[K, V]) Get(now clock.Instant, key K, s Source[V], w Waiter) (v V,
 		if v = x.value; !x.awaited { // a reader that returns after a miss does not count as a hit
 			c.hits++
 		}
-		x.awaited, x.pinnedUntil = false, min(now.Add(readerGrace), x.loadedAt.Add(maxTurn))
+		x.awaited, x.pinnedUntil = false, min(now.Add(readerGrace), x.loadedAt.Add(maxTurn.In(c.tasks.Runtime())))
 		if freed = now < c.noPinsUntil; freed {
 			x.pinnedUntil = 0
 		}

@@ -86,8 +86,8 @@ func (c *Cache[K, V]) evict(bytes int64, highest class, now clock.Instant) (gone
 	c.each(idle, highest, func(x *item[K, V]) bool {
 		if c.bytes > bytes && x.done && x.pinnedUntil <= now {
 			delayedLoad := now.Sub(c.blockedAt) < readerGrace && x.pinnedUntil > c.blockedAt
-			if delayedLoad && x.err == nil && !x.awaited && x.pinnedUntil < x.loadedAt.Add(maxTurn) {
-				c.noPinsUntil = now.Add(pinPause)
+			if delayedLoad && x.err == nil && !x.awaited && x.pinnedUntil < x.loadedAt.Add(maxTurn.In(c.tasks.Runtime())) {
+				c.noPinsUntil = now.Add(pinPause.In(c.tasks.Runtime()))
 			}
 			gone = c.remove(x, gone)
 		}

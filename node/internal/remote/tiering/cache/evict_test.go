@@ -68,7 +68,7 @@ func TestNoReaderKeepsItsRoomForEver(t *testing.T) {
 			c.Get(tk.Now(), 1, whole, newWaiter(tk))
 			_, err = c.Get(tk.Now(), 2, whole, newWaiter(tk))
 		}
-		if waited := tk.Now().Sub(began); waited < maxTurn || waited > 2*maxTurn {
+		if waited := tk.Now().Sub(began); waited < time.Duration(maxTurn) || waited > 2*time.Duration(maxTurn) {
 			t.Errorf("the second reader waited for %v", waited)
 		}
 		await(tk, c, 1, whole)
