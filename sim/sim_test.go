@@ -24,6 +24,7 @@ var (
 	schedule   = flag.Uint64("schedule", 0, "run the faults of -seed under another schedule")
 	events     = flag.String("events", "", "file to write every event of the run to")
 	transcript = flag.String("transcript", "", "file to write the faults, requests, responses and node events of the run to")
+	details    = flag.Bool("details", false, "also print the choices of the run with -seed or -replay, and all violations and stacks")
 	seeds      = flag.Int("seeds", testSize(10, 150), "how many swarm seeds to run if no seed is given")
 	clusters   = flag.Int("clusters", testSize(4, 60), "how many cluster seeds to run if no seed is given")
 )
@@ -114,7 +115,7 @@ func replayFile(t *testing.T) {
 	}
 	// The run needs a mutant, a deliberate bug that is patched into the source. This test binary lacks it, so let
 	// the "campaign" command compile it in.
-	cmd := exec.Command("go", "run", "./cmd/campaign", "replay", "-replay", *replayPath)
+	cmd := exec.Command("go", "run", "./cmd/campaign", "replay", "-replay", *replayPath, fmt.Sprint("-details=", *details))
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	if err := cmd.Run(); err != nil {
 		t.Fatal(err)
@@ -152,6 +153,9 @@ func replay(t *testing.T, run scenarios.Replay) {
 		t.Fatal(err)
 	}
 	fmt.Println(run.Drift(r.Trace) + r.Report())
+	if *details {
+		fmt.Println(r.Details())
+	}
 	if !r.OK() {
 		t.Fail()
 	}

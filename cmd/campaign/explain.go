@@ -16,8 +16,10 @@ import (
 )
 
 func replayCommand(args []string) error {
-	return withSelection(flag.NewFlagSet("replay", flag.ExitOnError), args, func(_ context.Context, s *selection) error {
-		o, err := s.worker.send(request{Run: s.run, Report: true})
+	f := flag.NewFlagSet("replay", flag.ExitOnError)
+	details := f.Bool("details", false, "also print the seed's choices, and all violations and stacks")
+	return withSelection(f, args, func(_ context.Context, s *selection) error {
+		o, err := s.worker.send(request{Run: s.run, Report: true, Details: *details})
 		if err != nil {
 			return err
 		}

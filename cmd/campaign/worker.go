@@ -58,8 +58,8 @@ type outcome struct {
 // request asks a worker for a run. To produce a failure's Report or a Timeline, the worker executes the run a
 // second time.
 type request struct {
-	Run              scenarios.Replay
-	Report, Timeline bool
+	Run                       scenarios.Replay
+	Report, Details, Timeline bool
 	// Inputs asks for the values of the request fields and settings in the run.
 	Inputs    bool
 	traceFile string
@@ -151,6 +151,9 @@ func (req request) execute() (_ *outcome, err error) {
 	}
 	if req.Report {
 		w.Report = strings.Replace(r.Report(), r.Replay(), replayCommandLine(req.Run), 1)
+	}
+	if req.Details {
+		w.Report += "\n" + r.Details()
 	}
 	if req.Timeline {
 		w.Timeline = r.Timeline()

@@ -53,6 +53,8 @@ type Env struct {
 	Routes *Routes
 	Rand   *rand.Rand
 	Rec    *Recorder
+	// Repertoire switches some of the client's operations off.
+	Repertoire Repertoire
 	// ID is the client's number in the history.
 	ID   int
 	Name string

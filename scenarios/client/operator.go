@@ -1,6 +1,7 @@
 package client
 
 import (
+	"slices"
 	"strconv"
 	"time"
 
@@ -61,23 +62,23 @@ func (o *Operator) step(t *task.T, conn *Conn) error {
 	}
 	topic := o.Topics[o.Rand.IntN(len(o.Topics))]
 	index := o.Rand.Int32N(topic.Partitions)
-	n := 6
-	if len(o.Voters) > 0 {
-		n += 4
+	operations := []string{"reassign", "reassign", "cancel-reassignment", "elect", "alter-topic"}
+	if len(o.Features) > 0 {
+		operations = append(operations, "change-feature")
 	}
-	switch k := o.Rand.IntN(n); k {
-	case 0, 1:
+	if len(o.Voters) > 0 {
+		operations = append(operations, slices.Repeat([]string{"change-voters"}, 4)...)
+	}
+	switch o.Operation(operations...) {
+	case "reassign":
 		return o.reassign(t, conn, topic, index)
-	case 2:
+	case "cancel-reassignment":
 		return o.cancel(t, conn, topic, index)
-	case 3:
+	case "elect":
 		return o.elect(t, conn, topic, index)
-	case 4:
-		if len(o.Features) > 0 {
-			return o.changeFeature(t, conn)
-		}
-		return o.elect(t, conn, topic, index)
-	case 5:
+	case "change-feature":
+		return o.changeFeature(t, conn)
+	case "alter-topic":
 		return o.alter(t, conn, topic)
 	}
 	return o.changeVoters(t, conn)

@@ -35,34 +35,34 @@ func (r *Rude) Run(t *task.T) {
 }
 
 func (r *Rude) act(t *task.T, conn *Conn) {
-	switch r.Rand.IntN(9) {
-	case 0: // random bytes, with or without a length prefix
+	switch r.Operation("noise", "bad-length", "half-frame", "large-half-frame", "half-request", "unknown-api", "flipped-bits", "slow-bytes", "unread-responses") {
+	case "noise": // random bytes, with or without a length prefix
 		r.write(t, conn, r.noise(1+r.Rand.IntN(300)))
-	case 1: // an invalid frame length
+	case "bad-length": // an invalid frame length
 		lengths := []int32{-1, -1 << 31, 1<<31 - 1, 0, 3, 512 << 20}
 		r.write(t, conn, binary.BigEndian.AppendUint32(nil, uint32(lengths[r.Rand.IntN(len(lengths))])))
-	case 2: // a truncated frame
+	case "half-frame": // a truncated frame
 		frame := r.request()
 		r.write(t, conn, frame[:r.Rand.IntN(len(frame))])
 		return
-	case 8: // a large truncated frame, for which the broker has already reserved memory
+	case "large-half-frame": // a large truncated frame, for which the broker has already reserved memory
 		r.write(t, conn, HalfFrame(r.Rand, 200<<10))
 		return
-	case 3: // a complete frame with a truncated request
+	case "half-request": // a complete frame with a truncated request
 		frame := r.request()
 		r.write(t, conn, reframed(frame[4:4+r.Rand.IntN(len(frame)-4)]))
-	case 4: // an unknown API key or version
+	case "unknown-api": // an unknown API key or version
 		frame := r.request()
 		binary.BigEndian.PutUint16(frame[4+2*r.Rand.IntN(2):], uint16(90+r.Rand.IntN(1<<15)))
 		r.write(t, conn, frame)
-	case 5: // a request with some bytes changed, after its header
+	case "flipped-bits": // a request with some bytes changed, after its header
 		frame := r.request()
 		for range 1 + r.Rand.IntN(4) {
 			at := min(len(frame)-1, 14+len(r.Name)+r.Rand.IntN(len(frame)))
 			frame[at] ^= byte(1 << r.Rand.IntN(8))
 		}
 		r.write(t, conn, frame)
-	case 6: // a byte at a time
+	case "slow-bytes": // a byte at a time
 		for _, b := range r.request() {
 			if r.write(t, conn, []byte{b}) != nil {
 				return

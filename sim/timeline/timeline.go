@@ -37,6 +37,8 @@ type Entry struct {
 	// Cited is set if the message of the run's invariant violation mentions this operation, or a record that the
 	// operation wrote.
 	Cited bool
+	// Warning is set for an event that the node logs as a warning or an error. Text begins with the event's name.
+	Warning bool
 }
 
 func (e Entry) String() string {
@@ -101,22 +103,37 @@ type Timeline struct {
 }
 
 // Subject returns the name of the partition that the violation's message mentions. Failing that, it returns a
-// mentioned group or topic, or "" if there is none.
+// mentioned group or topic. If the message mentions none, as after a missed deadline, the subject is that of the last
+// node-stuck warning that has one. Otherwise it is "".
 func (t *Timeline) Subject() string {
-	words := strings.FieldsFunc(t.Violation, func(r rune) bool {
-		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '-' && r != '_'
-	})
 	partitions, groups, topics := map[string]bool{}, map[string]bool{}, map[string]bool{}
-	for _, e := range t.Entries {
+	texts := []string{t.Violation}
+	for _, e := range slices.Backward(t.Entries) {
 		partitions[e.Partition], groups[e.Group], topics[e.Topic] = true, true, true
+		if e.stuck() {
+			texts = append(texts, e.Text)
+		}
 	}
-	for _, known := range []map[string]bool{partitions, groups, topics} {
-		if i := slices.IndexFunc(words, func(w string) bool { return known[w] }); i >= 0 {
-			return words[i]
+	for _, text := range texts {
+		mentioned := words(text)
+		for _, known := range []map[string]bool{partitions, groups, topics} {
+			if i := slices.IndexFunc(mentioned, func(w string) bool { return known[w] }); i >= 0 {
+				return mentioned[i]
+			}
 		}
 	}
 	return ""
 }
+
+// words splits a text at the characters that the names of a run's nodes, topics and groups do not have.
+func words(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '-' && r != '_'
+	})
+}
+
+// stuck reports whether a node says with this entry that one of its failures has lasted long.
+func (e Entry) stuck() bool { return e.Warning && strings.HasPrefix(e.Text, "node-stuck ") }
 
 // About returns the entries that concern either the given partition, group or topic, or the whole cluster. If
 // subject is "", it returns all entries.
@@ -132,15 +149,7 @@ func (e Entry) general() bool { return e.Topic == "" && e.Group == "" }
 // prefers those near the operation that the violation names, or else near the last fault.
 func (t *Timeline) Excerpt() (entries []Entry, omitted int) {
 	all := t.About(t.Subject())
-	anchor := cmp.Or(t.Healed, t.End)
-	if i := slices.IndexFunc(all, func(e Entry) bool { return e.Cited }); i >= 0 {
-		anchor = all[i].At
-	}
-	order := make([]int, len(all))
-	for i := range order {
-		order[i] = i
-	}
-	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare((all[a].At - anchor).Abs(), (all[b].At - anchor).Abs()) })
+	order := nearest(all, t.anchor())
 	type class struct {
 		kind    Kind
 		general bool
@@ -158,6 +167,24 @@ func (t *Timeline) Excerpt() (entries []Entry, omitted int) {
 		}
 	}
 	return entries, len(all) - len(entries)
+}
+
+// anchor returns the time of the operation that the violation names, or else the end of the faults.
+func (t *Timeline) anchor() time.Duration {
+	if i := slices.IndexFunc(t.Entries, func(e Entry) bool { return e.Cited }); i >= 0 {
+		return t.Entries[i].At
+	}
+	return cmp.Or(t.Healed, t.End)
+}
+
+// nearest returns the indexes of the entries, sorted by their distance from the given time.
+func nearest(entries []Entry, at time.Duration) []int {
+	order := make([]int, len(entries))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare((entries[a].At - at).Abs(), (entries[b].At - at).Abs()) })
+	return order
 }
 
 // String is the excerpt as text.

@@ -73,7 +73,11 @@ func (c *recording) event(m *sim.Machine, e event.Event) {
 	if slices.ContainsFunc(routineEvents, func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
 		return
 	}
-	entry := timeline.Entry{Kind: timeline.Change, Actor: m.Name}
+	level := event.Info
+	if l, ok := e.(event.Leveled); ok {
+		level = l.Level()
+	}
+	entry := timeline.Entry{Kind: timeline.Change, Actor: m.Name, Warning: level >= event.Warn}
 	var fields event.Fields
 	e.Fields(&fields)
 	details := ""
@@ -94,7 +98,7 @@ func (c *recording) event(m *sim.Machine, e event.Event) {
 		}
 	}
 	subject := cmp.Or(entry.Group, entry.Partition, entry.Topic)
-	if l, ok := e.(event.Leveled); ok && l.Level() == event.Debug && subject == "" {
+	if level == event.Debug && subject == "" {
 		return
 	}
 	entry.Text = strings.TrimSpace(name+" "+subject) + details

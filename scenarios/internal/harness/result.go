@@ -96,6 +96,7 @@ type Result struct {
 	Activity map[string][]int
 
 	options  Options
+	stacks   string
 	timeline func() *timeline.Timeline
 }
 
@@ -171,38 +172,4 @@ func (r *Result) Line() string {
 // Replay returns the command that repeats the run.
 func (r *Result) Replay() string {
 	return Options{Seed: r.Seed, Scenario: r.Scenario, Ops: r.options.Ops, Branches: r.options.Branches, Schedule: r.options.Schedule}.Command()
-}
-
-// Report returns the summary from Line. For a failure it adds the invariant in words, the violations, a short
-// timeline, the seed's choices and the command that replays the run.
-func (r *Result) Report() string {
-	var s strings.Builder
-	s.WriteString(r.Line())
-	if r.OK() {
-		return s.String()
-	}
-	if statement := checker.Statement(r.Found()); statement != "" {
-		fmt.Fprintf(&s, "\n  violated: %s", statement)
-	}
-	if r.Failure != nil {
-		fmt.Fprintf(&s, "\n  %v", r.Failure)
-	}
-	for i, v := range r.Verdict.Violations {
-		if i == 10 {
-			fmt.Fprintf(&s, "\n  and %d more", len(r.Verdict.Violations)-i)
-			break
-		}
-		fmt.Fprintf(&s, "\n  %v", v)
-	}
-	if t := r.Timeline(); t != nil {
-		fmt.Fprintf(&s, "\n  %v", t)
-	} else if r.timeline != nil {
-		s.WriteString("\n  no timeline: the run is not deterministic; see campaign verify")
-	}
-	if r.options.Reduction == nil {
-		fmt.Fprintf(&s, "\n  drawn: %s\n  replay: %s", r.Draw, r.Replay())
-	} else {
-		fmt.Fprintf(&s, "\n  drawn before shrinking: %s", r.Draw)
-	}
-	return s.String()
 }

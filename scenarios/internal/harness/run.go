@@ -155,6 +155,9 @@ func execute(s Scenario, o Options, random, record bool) (*Result, *timeline.Tim
 		o.Log = new(trace.Log)
 		o.Log.Keep(40)
 	}
+	if random && draw.IntN(4) > 0 {
+		r.repertoire = client.Repertoire(draw.Uint64())
+	}
 	sc, nc = r.reduceNoise(sc, nc)
 	r.World = sim.New(o.Seed, sc, nc, o.Log)
 	defer r.World.Close()
@@ -190,7 +193,7 @@ func (r *Run) result(name string, began time.Time) *Result {
 		Seed: r.Options.Seed, Scenario: name, Draw: r.Description, Events: r.World.Trace.Count(), Sim: time.Duration(r.World.Now()),
 		Ops: r.Rec.Ops(), Trace: r.World.Trace.Hash(), Faults: r.faultCounts(), Probes: r.World.Probes(),
 		Verdict: r.Verdict, Failure: r.World.Failure(), Wall: time.Since(began),
-		Parts: r.usage(), Activity: r.activity(), SafetyLength: r.safetyLength, SafetyAborted: r.safetyAborted, options: r.Options,
+		Parts: r.usage(), Activity: r.activity(), SafetyLength: r.safetyLength, SafetyAborted: r.safetyAborted, options: r.Options, stacks: r.stacks,
 	}
 	res.Verdict.Add(r.Rec.Tally())
 	if r.BlackBox != nil {
@@ -263,10 +266,11 @@ func (r *Run) Env(timeout time.Duration) (client.Env, *task.Group) {
 	rng, enough := r.clientStream(name, r.ClientCount)
 	e := client.Env{
 		Net: iface, Addr: r.Servers[0].Addr(), Rand: rng, Rec: r.Rec, ID: r.ClientCount, Name: name, RequestTimeout: timeout,
-		GiveUp:    func(p int) bool { return r.Dead[p] },
-		Enough:    enough,
-		OnRequest: func(req client.Request) { r.noteRequest(name, req) },
-		Prompt:    func() bool { return r.Prompt },
+		Repertoire: r.repertoire,
+		GiveUp:     func(p int) bool { return r.Dead[p] },
+		Enough:     enough,
+		OnRequest:  func(req client.Request) { r.noteRequest(name, req) },
+		Prompt:     func() bool { return r.Prompt },
 	}
 	if r.Cluster != nil {
 		e.Routes = r.Cluster.routes()
@@ -294,7 +298,7 @@ func (r *Run) Do(name string, limit time.Duration, fn func(t *task.T, e *client.
 	if r.World.Failure() == nil {
 		r.Failf(checker.Liveness, name, "did not end within %v", limit)
 		r.ReportNodeStates()
-		r.Failf(checker.Liveness, "tasks", "\n%s", r.World.Sched.Dump())
+		r.noteStacks()
 	}
 	return false
 }

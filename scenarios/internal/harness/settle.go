@@ -193,11 +193,18 @@ func (r *Run) Require(what string, limit time.Duration, cond func() bool) bool {
 				}
 			}
 			r.ReportNodeStates()
-			r.Verdict.Failf(checker.Liveness, "tasks", "\n%s", r.World.Sched.Dump())
+			r.noteStacks()
 		}
 	}
 	r.CollectClientFailures()
 	return false
+}
+
+// noteStacks keeps the stacks of all tasks for [Result.Details], unless an earlier failure has done so.
+func (r *Run) noteStacks() {
+	if r.stacks == "" {
+		r.stacks = r.World.Sched.Dump()
+	}
 }
 
 // ReportNodeStates records a liveness violation, with the node's state, for each node that is not ready.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"seedlog/clock"
+	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/wiretap"
 	"seedlog/sim/simnet"
 )
@@ -17,6 +18,8 @@ type shared struct {
 	allServers []*Server
 	faults     []FaultCount
 	wire       *wiretap.Tap
+	repertoire client.Repertoire
+	stacks     string // what the tasks were doing when a deadline passed
 
 	gates         []*Gate
 	gateByName    map[string]*Gate
