@@ -78,7 +78,7 @@ func (m *member) rebalance(t *task.T) (again bool, code int16) {
 		ProtocolType: joined.ProtocolType, Protocol: joined.Protocol,
 	}
 	sync.GroupAssignment, again = m.assign(joined.Members)
-	if m.rarely(5) {
+	if m.rarely("slow-member", 5) {
 		m.sleep(t, m.g.Session/2)
 	}
 	if resp, code = m.send(t, sync); code != 0 {

@@ -24,7 +24,7 @@ func (m *member) runConsumer(t *task.T) {
 		if m.Enough() || m.oneIn(slowness) {
 			m.keepOnly(assigned)
 		}
-		if m.instance == nil && m.rarely(restlessness) {
+		if m.instance == nil && m.rarely("resubscribe", restlessness) {
 			m.resubscribe()
 			full = true
 		}

@@ -70,7 +70,7 @@ func (m *member) running(t *task.T) bool { return !m.g.finished && !t.Stopping()
 // step waits for the next heartbeat, and reports whether the member should continue.
 func (m *member) step(t *task.T) bool {
 	m.sleep(t, m.g.Interval)
-	if m.rarely(100) { // a pause that may outlast the session
+	if m.rarely("pause", 100) { // a pause that may outlast the session
 		m.sleep(t, 2*m.g.Session)
 	}
 	m.steps--
@@ -79,8 +79,10 @@ func (m *member) step(t *task.T) bool {
 	return m.running(t) && (m.steps >= 0 || m.Enough() && !m.Rec.LossesOfGroup(m.key).Between(m.born, int64(m.Rec.Now())))
 }
 
-// rarely is like oneIn, but always returns false once the faults have ended.
-func (m *member) rarely(n int) bool { return !m.Enough() && m.oneIn(n) }
+// rarely is like Sometimes, but always returns false once the faults have ended.
+func (m *member) rarely(operation string, n int) bool {
+	return !m.Enough() && m.Sometimes(operation, n)
+}
 
 func (m *member) resubscribe() {
 	m.topics = nil

@@ -59,7 +59,10 @@ const (
 	Rollback
 )
 
-// Profile restricts a random run to one subsystem. A nil Profile stands for an unrestricted run.
+// FollowsFaults reports whether the feature takes place after the faults. A run can have only one such feature.
+func (f Feature) FollowsFaults() bool { return f >= Drills }
+
+// Profile restricts a random run to one or two subsystems. A nil Profile stands for an unrestricted run.
 type Profile struct {
 	// A run has every feature listed in p.Always, each feature in p.Maybe with probability 1/2, and no others.
 	Always, Maybe []Feature

@@ -41,16 +41,16 @@ var (
 func (c *Client) Administer(topics []*client.Topic) {
 	for c.pause(time.Second) {
 		conn, topic := c.dialAny(), pick(c.Rand, topics...)
-		switch c.Rand.IntN(6) {
-		case 0, 1:
+		switch c.Operation("alter-topic", "alter-topic", "alter-broker", "add-partitions", "describe", "describe") {
+		case "alter-topic":
 			// Do not change flush.ms=0: the checks may rely on it to expect that acknowledged records survive a power
 			// loss.
 			if s := pick(c.Rand, topicSettings...); s.name != "flush.ms" || c.Rec.TopicConfigs(topic.Name)[s.name] != "0" {
 				conn.alter(kmsg.ConfigResourceTypeTopic, topic.Name, s)
 			}
-		case 2:
+		case "alter-broker":
 			conn.alter(kmsg.ConfigResourceTypeBroker, pick(c.Rand, "", strconv.Itoa(1+c.Rand.IntN(len(c.Run.BrokerNodes)))), pick(c.Rand, brokerSettings...))
-		case 3:
+		case "add-partitions":
 			conn.call(&kmsg.CreatePartitionsRequest{Version: c.version(0, 3), TimeoutMillis: 1000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: topic.Name, Count: topic.Partitions + 1}}})
 		default:
 			conn.describe(topic.Name)

@@ -9,6 +9,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -107,6 +108,15 @@ func (c *Client) pause(d time.Duration) bool {
 // rest sleeps for up to d and reports whether the client should go on.
 func (c *Client) rest(d time.Duration) bool {
 	return c.T.Sleep(c.T.Now().Add(time.Duration(c.Rand.Int64N(int64(d))))) && !c.Enough()
+}
+
+// step performs one of the operations that are in the client's Repertoire, which knows them by kind and position.
+func (c *Client) step(kind string, operations ...func()) {
+	names := make([]string, len(operations))
+	for i := range names {
+		names[i] = kind + strconv.Itoa(i)
+	}
+	operations[slices.Index(names, c.Operation(names...))]()
 }
 
 func pick[T any](rng *rand.Rand, from ...T) T { return from[rng.IntN(len(from))] }

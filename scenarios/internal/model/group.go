@@ -52,7 +52,7 @@ func (c *Client) CheckGroups(topic string) {
 		g.session = harness.LogUniform(c.Rand, 500*time.Millisecond, 3*time.Second).Truncate(time.Millisecond)
 		if g.findCoordinator() {
 			for g.add(); !g.lost && !c.Enough(); {
-				pick(c.Rand, g.idle, g.idle, g.stale, g.fetchOffset, g.add, g.leave, g.fallSilent, g.rejoin, g.restartStatic)()
+				c.step("group", g.idle, g.idle, g.stale, g.fetchOffset, g.add, g.leave, g.fallSilent, g.rejoin, g.restartStatic)
 			}
 		}
 		for _, m := range g.members {

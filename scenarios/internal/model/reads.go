@@ -44,7 +44,7 @@ func (c *Client) checkPartition(topic *client.Topic, index int32) *logView {
 		return nil
 	}
 	for range 10 {
-		pick(c.Rand, v.byTime, v.byTime, v.afterAllTimes, v.largestTime, v.epochEnd, v.byOffset, v.divergence, v.fencing, v.longPoll)()
+		c.step("read", v.byTime, v.byTime, v.afterAllTimes, v.largestTime, v.epochEnd, v.byOffset, v.divergence, v.fencing, v.longPoll)
 	}
 	pick(c.Rand, v.manyWaiters, v.pipelined, v.allPartitions)()
 	c.Run.World.Probe("model-reads")

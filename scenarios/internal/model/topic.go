@@ -50,10 +50,10 @@ func (c *Client) CheckTopicChanges(name string) {
 			created = ok && (resp.Topics[0].ErrorCode == 0 || is(resp.Topics[0].ErrorCode, kerr.TopicAlreadyExists))
 			continue
 		}
-		switch n := c.Rand.IntN(20); {
-		case n < 4:
+		switch {
+		case c.Sometimes("add-partitions", 5):
 			m.grow()
-		case n == 4:
+		case c.Sometimes("append-to-setting", 16):
 			m.appendToList()
 		default:
 			m.change(pick(c.Rand, settings...))

@@ -52,7 +52,7 @@ func (c *Client) CheckWrites(topic *client.Topic) {
 			w.begin()
 			continue
 		}
-		pick(c.Rand, w.next, w.next, w.next, w.next, w.retry, w.retry, w.reuse, w.gap, w.nextEpoch, w.invalid, w.deleteRecords, w.readBack)()
+		c.step("write", w.next, w.next, w.next, w.next, w.retry, w.retry, w.reuse, w.gap, w.nextEpoch, w.invalid, w.deleteRecords, w.readBack)
 	}
 }
 

@@ -14,13 +14,19 @@ import (
 // auditEvery is the mean simulated time between two audits, in which a node checks its own in-memory state.
 const auditEvery = 150 * time.Millisecond
 
-// instrument enables the test hooks in the nodes' code: knobs, which vary internal limits; buggify points,
-// which inject faults; and periodic audits. Each knob and point has its own random stream, so adding one does
-// not change the others.
+// instrument enables the test hooks in the nodes' code: knobs, which vary internal limits and timeouts; buggify
+// points, which inject faults; and periodic audits. Each knob and point has its own random stream, so adding one
+// does not change the others.
 func instrument(r *harness.Run) {
-	hooks := r.World.Sched.Hooks()
+	drawInternalKnobs(r)
+	drawBuggifyPoints(r)
+	scheduleAudits(r)
+}
+
+// drawInternalKnobs makes each knob small in a third of the runs.
+func drawInternalKnobs(r *harness.Run) {
 	knobs := make(map[string]int64)
-	hooks.Knob = func(name string, least, usual int64) int64 {
+	r.World.Sched.Hooks().Knob = func(name string, least, usual int64) int64 {
 		if knobs[name] == 0 {
 			knobs[name] = usual
 			if rng := r.Rand("knob/" + name); rng.IntN(3) == 0 && r.Gate(harness.TimingPart, "knob:"+name).Pass() {
@@ -30,24 +36,46 @@ func instrument(r *harness.Run) {
 		}
 		return knobs[name]
 	}
-	points := make(map[string]*rand.Rand) // the random stream of each buggify point; nil if the point is disabled in this run
-	hooks.Buggify = func(name string) bool {
-		rng, drawn := points[name]
-		odds := r.BuggifyOdds[name]
+}
+
+// buggifyPoint is a buggify point that is enabled in a run.
+type buggifyPoint struct {
+	rng  *rand.Rand
+	odds int // the point fires on one call in this many
+	// fades makes the point rarer each time it fires, so that a point on a busy path cannot stop all progress.
+	fades bool
+}
+
+// drawBuggifyPoints enables each point in a quarter of the runs, and those of r.BuggifyOdds in all.
+func drawBuggifyPoints(r *harness.Run) {
+	points := make(map[string]*buggifyPoint) // nil for a point that is disabled
+	r.World.Sched.Hooks().Buggify = func(name string) bool {
+		p, drawn := points[name]
 		if !drawn {
-			if r.Rand("buggify/"+name).IntN(4) == 0 || odds > 0 {
-				rng = r.World.Sched.Timed("buggify calls/" + name)
-			}
-			points[name] = rng
+			p = drawBuggifyPoint(r, name)
+			points[name] = p
 		}
-		if rng == nil || r.Stopping || rng.IntN(cmp.Or(odds, 8)) > 0 || !r.Gate(harness.FaultPart, "buggify:"+name).Pass() {
+		if p == nil || r.Stopping || p.rng.IntN(p.odds) > 0 {
+			return false
+		}
+		if p.fades {
+			p.odds += (p.odds + 3) / 4
+		}
+		if !r.Gate(harness.FaultPart, "buggify:"+name).Pass() {
 			return false
 		}
 		r.NoteFault("", "buggify %s", name)
 		r.CountFault("buggify:"+name, true)
 		return true
 	}
-	scheduleAudits(r)
+}
+
+func drawBuggifyPoint(r *harness.Run, name string) *buggifyPoint {
+	rng, odds := r.Rand("buggify/"+name), r.BuggifyOdds[name]
+	if odds == 0 && rng.IntN(4) > 0 {
+		return nil
+	}
+	return &buggifyPoint{rng: r.World.Sched.Timed("buggify calls/" + name), odds: cmp.Or(odds, 2<<rng.IntN(4)), fades: odds == 0}
 }
 
 func scheduleAudits(r *harness.Run) {

@@ -28,6 +28,8 @@ func Contract(r *harness.Run) {
 	if spec.Calm = !dies && rng.IntN(12) == 0; spec.Calm {
 		spec.Recreator, spec.Grower = false, false // Kafka returns errors for a partition that is just being created
 		r.Heal()
+	} else {
+		instrument(r)
 	}
 	r.UseBlackBox()
 	r.BeginSetup()

@@ -1,6 +1,7 @@
 package random
 
 import (
+	"slices"
 	"time"
 
 	"seedlog/scenarios/internal/harness"
@@ -23,8 +24,8 @@ func Profiles() (all []harness.Scenario) {
 }
 
 func (p profile) run(r *harness.Run) {
-	r.Profile = &p.Profile
 	boundNoise(r)
+	r.Profile = p.widen(r)
 	rng := r.Rand(p.name)
 	if nodes := p.nodes[rng.IntN(len(p.nodes))]; nodes > 1 {
 		sh := drawShape(rng)
@@ -40,6 +41,29 @@ func (p profile) run(r *harness.Run) {
 	} else {
 		exploreSingle(r, rng)
 	}
+}
+
+// widen returns the profile of one run. Many bugs need two features at once, so half of the runs add the features
+// and faults of a second profile. Any run may also get those that every real cluster has.
+func (p profile) widen(r *harness.Run) *harness.Profile {
+	rng, wide := r.Rand("second profile"), p.Profile
+	add := func(always, maybe features, faults []string) {
+		wide.Always, wide.Maybe, wide.Faults = slices.Concat(wide.Always, always), slices.Concat(wide.Maybe, maybe), slices.Concat(wide.Faults, faults)
+	}
+	other := profiles[rng.IntN(len(profiles))]
+	if rng.IntN(2) == 0 && other.name != p.name && !slices.ContainsFunc(other.Always, harness.Feature.FollowsFaults) {
+		add(other.Always, slices.DeleteFunc(slices.Clone(other.Maybe), harness.Feature.FollowsFaults), other.Faults)
+		r.Description += "; with " + other.name
+	}
+	for _, f := range everywhere {
+		if rng.IntN(8) == 0 {
+			add(features{f}, nil, nil)
+		}
+	}
+	if rng.IntN(8) == 0 {
+		add(nil, nil, crashes)
+	}
+	return &wide
 }
 
 // boundNoise shortens the random delays of the scheduler and the network, which could take up all of a short

@@ -22,7 +22,7 @@ func Mirror(r *harness.Run) {
 		site.UseBlackBox()
 	}
 	s := standby.Configure(r, second, rng)
-	scheduleAudits(r)
+	instrument(r)
 	r.BeginSetup()
 	for _, site := range sites {
 		if !site.StartCluster(drawContractShape(rng, 3)) {

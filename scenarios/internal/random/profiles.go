@@ -23,6 +23,10 @@ var (
 	stores       = []string{"store-outage", "store-errors-at-start", "bad-download", "stale-successor"}
 )
 
+// everywhere lists the features that a run of any profile may have: retention and compaction, changed settings, and
+// disk errors.
+var everywhere = features{h.Cleanup, h.AdminModels, h.SiteFaults, h.DiskErrors}
+
 func faults(families ...[]string) []string { return slices.Concat(families...) }
 
 var profiles = []profile{

@@ -69,20 +69,20 @@ func (a *Admin) use(t *task.T, g *adminGroup) {
 }
 
 func (a *Admin) step(t *task.T, g *adminGroup) {
-	switch n := a.Rand.IntN(10); {
-	case n < 3:
+	switch step := a.Operation("join", "join", "join", "describe", "alter-offsets", "alter-offsets", "alter-offsets", "alter-offsets", "delete-group", "delete-offsets"); step {
+	case "join":
 		a.heartbeat(t, g, a.Rand.IntN(len(g.epochs)))
-	case n < 4:
+	case "describe":
 		g.ask(t, &kmsg.ShareGroupDescribeRequest{Version: 1, GroupIDs: []string{g.id}})
 		a.describe(t, g)
 	default:
 		if a.Rand.IntN(4) > 0 {
 			g.leave(t, false)
 		}
-		if n < 8 {
+		if step == "alter-offsets" {
 			a.alter(t, g)
 		} else {
-			a.delete(t, g, n == 8)
+			a.delete(t, g, step == "delete-group")
 		}
 	}
 }

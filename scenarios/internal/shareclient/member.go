@@ -52,6 +52,10 @@ func (m *Member) Run(t *task.T) {
 
 func (m *Member) oneIn(n int) bool { return !m.draining && m.Rand.IntN(n) == 0 }
 
+func (m *Member) sometimes(operation string, n int) bool {
+	return m.Repertoire.Has(operation) && m.oneIn(n)
+}
+
 func (m *Member) close(t *task.T) {
 	for _, s := range m.sessions {
 		if s.epoch > 0 && !m.oneIn(2) {
@@ -77,12 +81,12 @@ func (m *Member) round(t *task.T) (delivered bool) {
 	for _, s := range m.sessions {
 		switch {
 		case len(s.wanted)+len(s.partitions)+len(s.held) == 0:
-		case s.epoch > 0 && m.oneIn(6):
+		case s.epoch > 0 && m.sometimes("acknowledge-alone", 6):
 			s.acknowledge(t, m.oneIn(6))
-		case m.oneIn(50):
+		case m.sometimes("close-session", 50):
 			s.close()
 			s.reset()
-		case m.oneIn(50):
+		case m.sometimes("drop-session", 50):
 			s.reset()
 		default:
 			delivered = s.fetch(t) || delivered

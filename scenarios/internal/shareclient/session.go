@@ -191,7 +191,7 @@ func (s *session) fetchRequest(all []*sent, renewal bool) *kmsg.ShareFetchReques
 // fetch sends a ShareFetch, which also carries the pending acknowledgements. It reports whether the response
 // had records.
 func (s *session) fetch(t *task.T) (delivered bool) {
-	now, renewal := s.Group.Now(), len(s.held) > 0 && s.oneIn(8)
+	now, renewal := s.Group.Now(), len(s.held) > 0 && s.sometimes("renew", 8)
 	all := s.takeAcks(now, renewal)
 	resp, ok := s.link.Call(t, &s.Env, s.fetchRequest(all, renewal)).(*kmsg.ShareFetchResponse)
 	if !ok {

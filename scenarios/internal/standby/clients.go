@@ -21,22 +21,22 @@ const readerGroup = "readers"
 func (s *Scenario) changeSource(c *session) {
 	for c.sleep(300*time.Millisecond, 2*time.Second) && !c.Enough() {
 		side, topic := c.topic(sideTopic), c.topic(pick(c.Rand, s.operator.mirrored...))
-		switch step := c.Rand.IntN(6); {
+		switch step := c.Operation("add-partitions", "alter-retention", "alter-topic", "delete-topic", "crash", "crash"); {
 		case side == nil:
 			s.createSideTopic(c)
-		case step == 0 && len(topic.Partitions) < 3:
+		case step == "add-partitions" && len(topic.Partitions) < 3:
 			c.call(c.anyServer(), &kmsg.CreatePartitionsRequest{
 				TimeoutMillis: 1000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: topic.Name, Count: int32(len(topic.Partitions) + 1)}},
 			})
-		case step == 1:
+		case step == "alter-retention":
 			c.set(kmsg.ConfigResourceTypeTopic, topic.Name, "delete.retention.ms", draw(c.Rand, 200, 20_000))
-		case step == 2:
+		case step == "alter-topic":
 			c.set(kmsg.ConfigResourceTypeTopic, sideTopic, "message.timestamp.type", pick(c.Rand, "CreateTime", "LogAppendTime"))
 			c.set(kmsg.ConfigResourceTypeTopic, topic.Name, "index.interval.bytes", "100")
-		case step == 3 && s.fate == recreated:
+		case step == "delete-topic" && s.fate == recreated:
 			c.site.NoteFault("", "the source deletes the topic %s", sideTopic)
 			c.deleteTopic(side)
-		case step > 3 && s.fate == truncated:
+		case step == "crash" && s.fate == truncated:
 			if leader := c.leader(side, 0); leader.Up() && c.site.CanLoseData(leader) {
 				s.sourceFaults.Crash(leader, true)
 			}

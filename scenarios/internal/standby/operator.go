@@ -70,19 +70,19 @@ func (o *operator) run(c *session) {
 // interfere sometimes pauses or throttles the mirrors, or removes a pattern. The method maintain later resumes
 // the mirrors and restores the pattern.
 func (o *operator) interfere(c *session) {
-	switch name := pick(c.Rand, o.mirrored...); c.Rand.IntN(10) {
-	case 0, 1:
+	switch name := pick(c.Rand, o.mirrored...); c.Operation("pause", "pause", "throttle", "remove-pattern", "resume", "check", "rest", "rest", "rest", "rest") {
+	case "pause":
 		c.manage(c.anyServer(), mirror.Request{Action: mirror.Pause, Topics: []string{name}})
 		c.sleep(20*time.Millisecond, 3*time.Second)
-	case 2:
+	case "throttle":
 		c.set(kmsg.ConfigResourceTypeBroker, "", "mirror.throttled.rate", draw(c.Rand, 2000, 50_000))
-	case 3:
+	case "remove-pattern":
 		if pattern := o.creations[name].Pattern; pattern != "" {
 			c.manage(c.anyServer(), mirror.Request{Action: mirror.RemovePattern, Source: sourceName, Pattern: pattern})
 		}
-	case 4: // if the mirror of sideTopic has failed, resuming it must not let it copy on; it must fail again
+	case "resume": // if the mirror of sideTopic has failed, resuming it must not let it copy on; it must fail again
 		c.manage(c.anyServer(), mirror.Request{Action: mirror.Resume, Topics: []string{sideTopic}})
-	case 5:
+	case "check":
 		c.manage(c.anyServer(), mirror.Request{Action: mirror.Check, Topics: o.mirrored})
 	}
 }

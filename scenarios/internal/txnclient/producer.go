@@ -121,10 +121,10 @@ func (p *Producer) transact(t *task.T) bool {
 			ok = p.write(t, x, pick(p.Client, pick(p.Client, [][]Partition{p.Logs, p.Tables})))
 		}
 	}
-	if ok && p.oneIn(20) {
+	if ok && p.Sometimes("abandon-transaction", 20) {
 		return false // imitates a crash; the next init or the timeout aborts the transaction
 	}
-	ended := p.end(t, x, ok && !p.oneIn(4), first)
+	ended := p.end(t, x, ok && !p.Sometimes("abort", 4), first)
 	if p.retry != nil {
 		p.retry()
 		p.retry = nil
@@ -164,7 +164,7 @@ func (p *Producer) version(oldest, firstV2, newest int16) int16 {
 
 func (p *Producer) write(t *task.T, x *transaction.Txn, to Partition) bool {
 	indexes := []int32{to.Index}
-	if !p.V2 && to.Index > 0 && p.oneIn(4) { // a partition that is added gets a marker, even without records
+	if !p.V2 && to.Index > 0 && p.Sometimes("add-unused-partition", 4) { // a partition that is added gets a marker, even without records
 		indexes = append(indexes, to.Index-1)
 	}
 	if !p.enlist(t, &kmsg.AddPartitionsToTxnRequest{

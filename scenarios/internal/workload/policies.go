@@ -62,33 +62,34 @@ func (w *policies) changePolicy(t *task.T, e *client.Env, addr string) {
 
 func (w *policies) changeTopic(t *task.T, e *client.Env, addr string) {
 	name := oneOf(e.Rand, "ruled-1", "ruled-2", "ruled-12")
-	if resp, ok := dial.Once(t, e, addr, w.drawRequest(e.Rand, name)).(*kmsg.CreateTopicsResponse); ok && resp.Topics[0].ErrorCode == 0 {
+	if resp, ok := dial.Once(t, e, addr, w.drawRequest(e, name)).(*kmsg.CreateTopicsResponse); ok && resp.Topics[0].ErrorCode == 0 {
 		w.ids[name] = resp.Topics[0].TopicID
 	}
 }
 
-func (w *policies) drawRequest(rng *rand.Rand, name string) kmsg.Request {
+func (w *policies) drawRequest(e *client.Env, name string) kmsg.Request {
+	rng := e.Rand
 	var replicas []int32
 	for _, i := range rng.Perm(len(w.r.BrokerNodes))[rng.IntN(len(w.r.BrokerNodes)):] {
 		replicas = append(replicas, w.r.BrokerNodes[i].ID)
 	}
 	// With the shortest timeout, a change is often committed after its request has timed out.
 	timeoutMs, minISR := oneOf[int32](rng, 1, 1000, 1000), fmt.Sprint(1+rng.IntN(3))
-	switch rng.IntN(9) {
-	case 0:
+	switch e.Operation("auto-create", "delete-topic", "add-partitions", "reassign", "reset-topic", "alter-topic", "alter-topic", "create", "create") {
+	case "auto-create":
 		return &kmsg.MetadataRequest{Version: 12, AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}
-	case 1:
+	case "delete-topic":
 		topic := oneOf(rng, kmsg.DeleteTopicsRequestTopic{Topic: &name}, kmsg.DeleteTopicsRequestTopic{TopicID: w.ids[name]})
 		return &kmsg.DeleteTopicsRequest{Version: 6, TimeoutMillis: timeoutMs, Topics: []kmsg.DeleteTopicsRequestTopic{topic}}
-	case 2:
+	case "add-partitions":
 		return &kmsg.CreatePartitionsRequest{TimeoutMillis: timeoutMs, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: name, Count: 2 + rng.Int32N(3)}}}
-	case 3:
+	case "reassign":
 		return &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: timeoutMs, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{
 			{Topic: name, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: oneOf(rng, replicas, replicas, nil)}}},
 		}}
-	case 4:
+	case "reset-topic":
 		return &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name}}}
-	case 5, 6:
+	case "alter-topic":
 		return setOrDelete(rng, kmsg.ConfigResourceTypeTopic, name, "min.insync.replicas", minISR)
 	}
 	topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}

@@ -92,7 +92,7 @@ func (w *shareState) burst(t *task.T, e *client.Env, addr string) {
 	}
 	defer conn.Close()
 	for n := 1 + e.Rand.IntN(12); n > 0 && err == nil; n-- {
-		_, err = conn.Call(t, w.request(e.Rand, group, partition), t.Now().Add(e.RequestTimeout))
+		_, err = conn.Call(t, w.request(e, group, partition), t.Now().Add(e.RequestTimeout))
 	}
 }
 
@@ -120,23 +120,23 @@ func nextStamp(rng *rand.Rand, current *int32) (tags kmsg.Tags) {
 	return tags
 }
 
-func (w *shareState) request(rng *rand.Rand, group int, partition int32) kmsg.Request {
-	id, p := stateGroup(group), &w.progress[group]
-	switch n := rng.IntN(24); {
-	case n < 4:
+func (w *shareState) request(e *client.Env, group int, partition int32) kmsg.Request {
+	rng, id, p := e.Rand, stateGroup(group), &w.progress[group]
+	switch {
+	case rng.IntN(6) == 0:
 		return &kmsg.InitializeShareGroupStateRequest{GroupID: id, Topics: []kmsg.InitializeShareGroupStateRequestTopic{{
 			TopicID: w.topic.ID, Partitions: []kmsg.InitializeShareGroupStateRequestTopicPartition{
 				{Partition: partition, StateEpoch: nextEpoch(rng, &p.stateEpoch, true), StartOffset: rng.Int64N(p.start+2) - 1, UnknownTags: nextStamp(rng, &p.stamp)}},
 		}}}
-	case n < 9:
+	case e.Sometimes("read-state", 4):
 		return &kmsg.ReadShareGroupStateRequest{GroupID: id, Topics: []kmsg.ReadShareGroupStateRequestTopic{{
 			TopicID: w.topic.ID, Partitions: []kmsg.ReadShareGroupStateRequestTopicPartition{{Partition: partition, LeaderEpoch: nextEpoch(rng, &p.leaderEpoch, true)}},
 		}}}
-	case n < 10:
+	case e.Sometimes("delete-state", 15):
 		return &kmsg.DeleteShareGroupStateRequest{GroupID: id, Topics: []kmsg.DeleteShareGroupStateRequestTopic{{
 			TopicID: w.topic.ID, Partitions: []kmsg.DeleteShareGroupStateRequestTopicPartition{{Partition: partition, UnknownTags: nextStamp(rng, &p.stamp)}},
 		}}}
-	case n < 12:
+	case e.Sometimes("summarize-state", 7):
 		return &kmsg.ReadShareGroupStateSummaryRequest{Version: int16(rng.IntN(2)), GroupID: id, Topics: []kmsg.ReadShareGroupStateSummaryRequestTopic{{
 			TopicID: w.topic.ID, Partitions: []kmsg.ReadShareGroupStateSummaryRequestTopicPartition{{Partition: 0}, {Partition: 1}},
 		}}}
