@@ -147,7 +147,9 @@ func (x *restoredNode) restore(t *task.T, rt *sched.Runtime, logs []*remote.Log)
 		bounds[fmt.Sprintf("%s-%d", p.Topic, p.Partition)] = [2]int64{p.Start, p.End}
 	}
 	for _, log := range logs {
-		if got := bounds[partitionOf(log)]; got[0] != log.Start || got[1] != log.End && !x.uploadEndsAt(log, got[1]) {
+		got := bounds[partitionOf(log)]
+		continuedByBackup := x.r.Settings[config.BackupRecords] != "" && got[1] > log.End
+		if got[0] != log.Start || got[1] != log.End && !continuedByBackup && !x.uploadEndsAt(log, got[1]) {
 			return fmt.Errorf("%s is reported as %v, but its manifest has [%d %d]", partitionOf(log), got, log.Start, log.End)
 		}
 	}
