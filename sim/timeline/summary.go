@@ -3,6 +3,7 @@ package timeline
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -40,13 +41,20 @@ func (t *Timeline) Summary() string {
 			fmt.Fprintf(&b, "\n  %s", Clip(e.String(), bytes))
 		}
 	}
-	faults := t.selectEntries(func(e Entry) bool { return e.Kind == Fault && s.touchedBy(e, t.Nodes) })
-	faults = mergeRepeats(faults, func(e Entry) string { return e.Actor + " " + e.Text })
-	section("faults that touched it", entryBytes, closest(faults, t.anchor(), faultsShown))
-	section("warnings and errors of the nodes", warningBytes, t.warnings(s))
+	warnings, focus, latest := t.warnings(s), t.anchor(), t.End
+	if !slices.ContainsFunc(t.Entries, func(e Entry) bool { return e.Cited }) {
+		// The violation names no operation, so look for its cause before the first warning about the subject.
+		for _, e := range warnings {
+			if s.mentionedBy(e) && e.At < focus {
+				focus, latest = e.At, e.At
+			}
+		}
+	}
+	section("faults that touched it", entryBytes, t.faults(s, focus, latest))
+	section("warnings and errors of the nodes", warningBytes, warnings)
 	changes := t.selectEntries(func(e Entry) bool { return e.Kind == Change && !e.Warning && (s.name == "" || s.owns(e)) })
 	operations := t.selectEntries(func(e Entry) bool { return e.Kind == Operation && s.owns(e) })
-	section("nearest changes and operations", entryBytes, append(closest(changes, t.anchor(), changesShown), closest(operations, t.anchor(), operationsShown)...))
+	section("nearest changes and operations", entryBytes, append(closest(changes, focus, changesShown), closest(operations, focus, operationsShown)...))
 	return b.String()
 }
 
@@ -92,6 +100,19 @@ func (s subject) touchedBy(fault Entry, nodes []*Node) bool {
 	namesAny := slices.ContainsFunc(nodes, func(n *Node) bool { return slices.Contains(named, n.Name) })
 	return namesOwn || !namesAny || len(s.nodes) == 0
 }
+
+// faults returns the faults up to the time latest that touched the subject. Those that name the subject come first,
+// and then those nearest to focus.
+func (t *Timeline) faults(s subject, focus, latest time.Duration) []Entry {
+	all := t.selectEntries(func(e Entry) bool { return e.Kind == Fault && e.At <= latest && s.touchedBy(e, t.Nodes) })
+	all = mergeRepeats(all, func(e Entry) string { return e.Actor + " " + durations.ReplaceAllString(e.Text, "") })
+	all = closest(all, focus, len(all))
+	named := slices.DeleteFunc(slices.Clone(all), func(e Entry) bool { return !s.mentionedBy(e) })
+	chosen := append(named[:min(len(named), faultsShown/2)], slices.DeleteFunc(all, s.mentionedBy)...)
+	return chosen[:min(len(chosen), faultsShown)]
+}
+
+var durations = regexp.MustCompile(`[\d.]+[mµn]?s\b`)
 
 // warnings returns the warnings that say most about the subject. A node that is stuck on the subject comes first, then
 // other warnings about the subject, then a node that is stuck on anything else, and then warnings about whole nodes.
