@@ -140,6 +140,7 @@ const (
 	OfflineOnlyAfterFault = "needlessly-offline"
 	MatchesModel          = "model"
 	StoragePostconditions = "postcondition"
+	CoresConsistent       = "assertion"
 	StepsSucceed          = "scenario"
 	NoPanic               = "panic"
 	NoDeadlock            = "deadlock"

@@ -135,6 +135,7 @@ var invariants = map[string]struct{ name, statement string }{
 	StepsSucceed:              {"", "Every step of the scenario succeeds."},
 	MatchesModel:              {"", "A core behaves as its model specifies, and does not panic."},
 	StoragePostconditions:     {"", "A storage call that succeeds has had its documented effect."},
+	CoresConsistent:           {"", "The state of a core does not contradict itself after a step."},
 	NoPanic:                   {"", "No task panics."},
 	NoDeadlock:                {"", "Tasks never wait for each other forever."},
 	NoLivelock:                {"", "Tasks never run forever without progress."},

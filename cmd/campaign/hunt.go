@@ -125,11 +125,11 @@ func (g *hunter) spendBudget(h *hunt) error {
 // score records a failing run in h.Caught if the mutant caused the failure, and otherwise in h.Findings.
 func (g *hunter) score(h *hunt, judge *score.Judge, run scenarios.Replay, o *outcome) (err error) {
 	f := finding{run, o.Found, o.Signature, o.Line, notNamed}
-	// Look for a violation that the patch expects, unless the run ended in a panic or a deadlock (o.Kind). Two
+	// Look for a violation that the patch expects, unless the run ended in a panic or a deadlock (o.Kind). Three
 	// more invariants are accepted for every mutant:
 	//  - MatchesModel, because model-based scenarios report all failures under that name;
-	//  - StoragePostconditions, because its violation ends the run before the expected check is reached.
-	expect := append([]string{checker.MatchesModel, checker.StoragePostconditions}, h.m.Expect...)
+	//  - StoragePostconditions and CoresConsistent, because their violation ends the run before the expected check is reached.
+	expect := append([]string{checker.MatchesModel, checker.StoragePostconditions, checker.CoresConsistent}, h.m.Expect...)
 	i := slices.IndexFunc(o.All, func(name string) bool { return o.Kind == "" && slices.Contains(expect, name) })
 	if i >= 0 {
 		f.By = o.All[i]
