@@ -92,6 +92,7 @@ func (s *Shard) keepingProtocols(id string, offered map[string][]protocol, st st
 			m.protocols = offered[m.id]
 			g.count(m, 1)
 		}
+		s.measure(g)
 		applied()
 	}
 	return st
