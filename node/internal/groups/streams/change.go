@@ -33,6 +33,7 @@ type Change struct {
 
 // Begin starts a [Change] of the group. The caller must call End.
 func (g *Group) Begin(env Env) *Change {
+	g.provisional = true
 	c := &Change{Group: g, env: env}
 	c.Change = membership.NewChange(g.Group, env.NowMs, func() { c.raiseEpoch(g.metadata) })
 	return c
@@ -44,6 +45,7 @@ func (c *Change) End() membership.Outcome {
 	growth := c.reported.bytes() - c.hints.offsets[c.reporter].bytes()
 	out := c.Change.End()
 	out.Growth += growth
+	c.provisional = false
 	return out
 }
 

@@ -38,6 +38,9 @@ type Group struct {
 	routes *routes
 
 	hints hints
+	// provisional is set between Begin and End. A member that is removed then keeps its hints, because the log may
+	// refuse the records.
+	provisional bool
 	// targetComplete is set once every task was found in the target assignment. It is not persisted.
 	targetComplete bool
 }
@@ -58,7 +61,7 @@ func (g *Group) Stored(k membership.Key, v membership.Value, exists bool) {
 	case *metadataValue:
 		g.metadata = *v
 	case *member:
-		if !exists {
+		if !exists && !g.provisional {
 			g.hints.forget(k.Name)
 		}
 	case *topology:
