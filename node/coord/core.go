@@ -29,6 +29,10 @@ type core[K comparable] interface {
 	// or refused() if the log rejected them.
 	appended(now moment, base int64) effects[K]
 	refused(now moment, code int16) effects[K]
+
+	// check returns an error if the core's invariants do not hold. The host calls it only in simulation, first after
+	// loaded(). armed reports whether a timer runs, and unanswered counts the requests that have no reply yet.
+	check(armed func(K) bool, unanswered int) error
 }
 
 // moment is the current time as it is passed to a core. Mono is monotonic time, less the periods in which the

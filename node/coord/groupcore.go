@@ -16,6 +16,8 @@ type groupCore struct {
 	config func() group.Config
 	epoch  int32
 	act    func(*task.T, int32, group.Action) (group.Command, bool)
+
+	checked, loadedDamage bool // used only in simulation; see groupCore.check
 }
 
 func (g *groupCore) unserved() int64 { return g.Unserved }

@@ -12,6 +12,7 @@ func (s *shard[K]) serve(t *task.T) error {
 	if err := s.effects(t, s.core.loaded(s.now(t))); err != nil {
 		return err
 	}
+	s.assertStep(t)
 	s.mu.Lock()
 	s.phase = phaseServing
 	s.mu.Unlock()
@@ -51,9 +52,13 @@ func (s *shard[K]) runOnce(t *task.T) (busy bool, err error) {
 		if err != nil || s.ending(t) {
 			return true, err
 		}
+		if handled {
+			s.assertStep(t)
+		}
 		busy = busy || handled
 	}
-	for _, key := range s.timers.due(began) {
+	due := s.timers.due(began)
+	for _, key := range due {
 		if err := s.effects(t, s.core.expired(s.now(t), key)); err != nil {
 			return true, err
 		}
@@ -61,6 +66,9 @@ func (s *shard[K]) runOnce(t *task.T) (busy bool, err error) {
 			return true, err
 		}
 		busy = true
+	}
+	if len(due) > 0 {
+		s.assertStep(t)
 	}
 	return busy, nil
 }

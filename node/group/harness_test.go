@@ -86,6 +86,7 @@ func (h *host) ticket(what string) Ticket {
 }
 
 func (h *host) do(c Command) {
+	defer h.checkInvariants()
 	fx := h.shard.Handle(c, h.now)
 	h.finish(fx)
 	if fx.Records == nil {

@@ -55,6 +55,8 @@ type groupCore interface {
 	CheckCommit(image *meta.Image, req *kmsg.OffsetCommitRequest) int16
 	Subscribes(topic string) bool
 	Dump(b *strings.Builder)
+	CheckIndexes() error
+	CheckRecords() error
 }
 
 // groupType holds the record schema and the constructor of one group type: consumer, share or streams.

@@ -53,16 +53,22 @@ func (s *Shard) hasRoom(group string, growth int64, newcomer bool) bool {
 func (s *Shard) measure(g *group) {
 	var bytes int64
 	if s.groups[g.id] == g {
-		bytes = int64(groupBytes + len(g.id) + len(g.protocolType) + len(g.durable) + len(g.subscribed)*topicBytes + len(g.pendingJoin)*(memberBytes+g.longestPending))
-		for _, m := range g.members {
-			bytes += m.bytes()
-		}
-		for _, h := range g.cores {
-			bytes += h.Bytes()
-		}
+		bytes = g.size()
 	}
 	s.charge(bytes - g.bytes)
 	g.bytes = bytes
+}
+
+// size estimates the memory of g without its offsets.
+func (g *group) size() int64 {
+	bytes := int64(groupBytes + len(g.id) + len(g.protocolType) + len(g.durable) + len(g.subscribed)*topicBytes + len(g.pendingJoin)*(memberBytes+g.longestPending))
+	for _, m := range g.members {
+		bytes += m.bytes()
+	}
+	for _, h := range g.cores {
+		bytes += h.Bytes()
+	}
+	return bytes
 }
 
 func (m *member) bytes() int64 {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/node/meta"
@@ -328,5 +329,19 @@ func TestOnlyEmptyGroupsChangeBetweenClassicAndStreams(t *testing.T) {
 	a.send(&kmsg.StreamsGroupHeartbeatRequest{Group: "g", MemberID: "a", MemberEpoch: -1})
 	if r := h.joinClassic("", nil); r.ErrorCode != 0 || r.Generation != 5 || !strings.Contains(h.shard.Dump(), `offset "g"`) {
 		t.Errorf("after the conversion: %+v\n%s", r, h.shard.Dump())
+	}
+}
+
+func TestARefusedLeaveKeepsTheMemoryEstimate(t *testing.T) {
+	h := streamsHost(t, 0)
+	a := &streamThread{h: h, id: "a"}
+	a.expect("2 [0 1 2 3] []", func(req *kmsg.StreamsGroupHeartbeatRequest) {
+		req.TaskOffsets = []kmsg.TaskOffset{{SubtopologyID: "0", Offset: 5}}
+	})
+	before := h.shard.groups["g"].size()
+	h.refuse = kerr.CoordinatorNotAvailable.Code
+	a.expect("COORDINATOR_NOT_AVAILABLE", leaves)
+	if g := h.shard.groups["g"]; g.size() != before || g.bytes != before {
+		t.Errorf("the group used %d bytes; now it uses %d, and %d are charged", before, g.size(), g.bytes)
 	}
 }

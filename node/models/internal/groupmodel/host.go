@@ -81,6 +81,7 @@ func (h *host) ticket(what string) group.Ticket {
 }
 
 func (h *host) do(c group.Command) {
+	defer h.checkInvariants()
 	fx := h.shard.Handle(c, h.now)
 	h.finish(fx)
 	if fx.Records == nil {

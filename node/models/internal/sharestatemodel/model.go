@@ -73,6 +73,9 @@ func (w *world) upkeep() {
 // state. It does not read from the live shard, because a Read operation can append a record and so change the
 // state under test.
 func (w *world) check() {
+	if err := w.shard.CheckInvariants(func(job sharestate.Job) bool { return w.due[job] }); err != nil {
+		w.t.Fatalf("%v", err)
+	}
 	memory := new(task.Int64)
 	other := &world{t: w.t, shard: w.replayed(memory), log: slices.Clip(w.log), due: map[sharestate.Job]bool{}}
 	if used := w.cfg.Memory.Add(0); used != memory.Load() {

@@ -70,6 +70,7 @@ func (h *host) step(x *transactionalID, c txn.Command, specify func()) {
 		}
 	}
 	x.checkOutput()
+	h.checkInvariants()
 	x.expect("number of records", len(x.log), len(x.history))
 	for i := checked; i < len(x.log); i++ {
 		x.checkRecord(x.log[i], x.history[i])
