@@ -179,6 +179,11 @@ func (p *partition) hasRecords() bool {
 // background task if needed. Call it after every change of the window, with mu held.
 func (p *partition) changed() {
 	w := p.window
+	if task.Checked(p.m.env.RT) {
+		if err := w.CheckInvariants(); err != nil {
+			task.Violated(p.m.env.RT, "assertion", "share-partition %s: %v", p.key, err)
+		}
+	}
 	if bytes := w.Bytes(); bytes != p.windowBytes {
 		p.m.memory.Add(bytes - p.windowBytes)
 		p.windowBytes = bytes

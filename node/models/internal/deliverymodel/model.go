@@ -409,6 +409,9 @@ func (x *machine) writeDeadLetters() {
 }
 
 func (x *machine) check() {
+	if err := x.w.CheckInvariants(); err != nil {
+		x.t.Fatalf("%v", err)
+	}
 	for o, id := range x.accepted {
 		x.confirmed[o] = x.confirmed[o] || x.w.Stored(id)
 	}
