@@ -446,6 +446,11 @@ func (h *Host) tryAppend(t *task.T, records []meta.Record) (moved bool, err erro
 		return false, err
 	}
 	h.next = last + 1
+	if task.Checked(t.Runtime()) {
+		if err := controller.CheckInvariants(delta); err != nil {
+			task.Violated(t.Runtime(), "assertion", "controller at offset %d: %v", last, err)
+		}
+	}
 	if h.Events != nil {
 		controller.Events(delta, h.Events.Emit)
 	}

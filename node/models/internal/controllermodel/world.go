@@ -86,6 +86,9 @@ func (w *world) append(records []meta.Record) {
 	if w.image, _, err = w.image.Apply(records, int64(len(w.log)-1), 1); err != nil {
 		w.t.Fatalf("%v", err)
 	}
+	if err := controller.CheckInvariants(delta); err != nil {
+		w.t.Fatalf("%v", err)
+	}
 	controller.Events(delta, w.countEvent)
 	if w.checkInvariants(); w.onDelta != nil {
 		w.onDelta(delta)
