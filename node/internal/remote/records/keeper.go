@@ -135,6 +135,11 @@ func limits(rt task.Runtime) plan.Limits {
 
 // commit stores the catalog if it has changed, or its stored cut is old. If complete is set, the stored catalog has no layers afterwards.
 func (k *keeper) commit(t *task.T, complete bool) error {
+	if task.Checked(t.Runtime()) {
+		if err := k.planner.CheckInvariants(); err != nil {
+			task.Violated(t.Runtime(), "assertion", "backup catalog %d: %v", k.planner.Catalog.Sequence+1, err)
+		}
+	}
 	next := k.planner.Storable()
 	next.Sequence, next.WrittenMs = next.Sequence+1, t.UnixMilli()
 	body, sum, err := encode(next)

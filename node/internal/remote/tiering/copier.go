@@ -305,6 +305,11 @@ func (p *Partition) commit(t *task.T, v view, x *change) error {
 	if !p.isCurrent(v) {
 		return storage.ErrInterrupted
 	}
+	if task.Checked(t.Runtime()) && x.base.CheckInvariants() == nil { // the store may have returned any manifest
+		if err := x.next.CheckInvariants(); err != nil {
+			task.Violated(t.Runtime(), "assertion", "manifest %s: %v", v.at.ManifestKey(), err)
+		}
+	}
 	body := x.next.Encode()
 	version, err := p.m.env.Objects.Put(t, v.at.ManifestKey(), objstore.Bytes(body), objstore.IfVersion(x.base.version), bucket.Deadline(t, int64(len(body))))
 	if err == nil {

@@ -236,6 +236,9 @@ func (m *machine) settle(c cut) []plan.Sample {
 
 // store writes the catalog, deletes what has expired, and checks what is left.
 func (m *machine) store() {
+	if err := m.planner.CheckInvariants(); err != nil {
+		m.t.Fatalf("%v", err)
+	}
 	c := m.planner.Catalog
 	c.Sequence, c.WrittenMs = c.Sequence+1, m.nowMs
 	next, sinceMs := m.planner.Storable(), m.nowMs-max(c.KeepMs, graceMs)
