@@ -82,6 +82,7 @@ func (f *fetcher) retire() bool {
 func (f *fetcher) readInbox() (added []*partition) {
 	f.puller.mu.Lock()
 	defer f.puller.mu.Unlock()
+	defer f.puller.assert(f.checkInvariants)
 	if added = f.inbox.added; len(added) > 0 {
 		f.session.members, f.inbox.added = append(f.session.members, f.inbox.added...), nil
 		f.session.restart()
@@ -274,6 +275,7 @@ func (f *fetcher) copy(t *task.T, p *partition, l *link.Link, r *kmsg.FetchRespo
 	if err != nil {
 		return 0, plan.Failf(mirror.Unreadable, "%v", err)
 	}
+	f.puller.assert(func() error { return c.CheckInvariants(p.end, r.HighWatermark) })
 	if failure := p.checkReplica(l); failure != nil {
 		return 0, failure
 	}

@@ -179,6 +179,7 @@ func (u *Puller) Run(t *task.T) {
 func (u *Puller) sort(now clock.Instant) (due, running []*partition, next clock.Instant) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
+	u.assert(u.checkInvariants)
 	next = clock.Never
 	for _, p := range u.all {
 		if s := &p.shared; s.active && s.fetcher != nil {

@@ -124,6 +124,9 @@ func (c *copier) step(batches int) {
 	} else if err != nil {
 		c.Fatalf("%v", err)
 	}
+	if err := next.CheckInvariants(c.end, c.source.end()); err != nil {
+		c.Fatalf("%v", err)
+	}
 	c.freshness.Observe(c.end, c.source.end(), now)
 	c.freshness.ReadFrom(int64(from))
 	c.freshness.AssumeEmpty(link.CaughtUp{AtMs: c.first.AtMs, RetentionMs: c.first.RetentionMs})
