@@ -232,3 +232,19 @@ func TestTheCheckedRecordNamesTheEmptyTransactionalID(t *testing.T) {
 		t.Errorf("got %q, %v, %v", id, m, err)
 	}
 }
+
+func TestAnIDThatExpiresAnswersTheRequestsThatWait(t *testing.T) {
+	k := &kafkaHistory{producer: Producer{7, 1}, version: Version2}
+	k.write(prepareCommit, 0, orders)
+	k.write(completeCommit, 0, nil)
+	s, _ := loadHistory(t, k.log)
+	expiry := s.ids[id].deadline
+	if fx := s.Handle(1, add(k.producer), Now{Mono: expiry - 1}); len(fx.Replies) > 0 {
+		t.Fatalf("the request does not wait for the inspection: %+v", fx.Replies)
+	}
+	s.Handle(0, Expired{id}, Now{Mono: expiry})
+	fx := s.Appended(Now{Mono: expiry})
+	if len(fx.Replies) != 1 || fx.Replies[0].Msg.(Result).Code != kerr.InvalidProducerIDMapping.Code {
+		t.Errorf("got the replies %+v", fx.Replies)
+	}
+}

@@ -71,6 +71,9 @@ func (c Expired) apply(s *Shard, _ Ticket) {
 		m, timedOut := s.fence(e), TimedOut{ID: e.id, Producer: e.producer, TimeoutMs: e.timeoutMs}
 		s.propose(e.id, &m, func(*entry) { s.fx.Events = append(s.fx.Events, timedOut) }, s.retryLater(e))
 	default:
-		s.propose(e.id, nil, func(*entry) { s.fx.Events = append(s.fx.Events, IDExpired(c)) }, s.retryLater(e))
+		s.propose(e.id, nil, func(*entry) {
+			s.fx.Events = append(s.fx.Events, IDExpired(c))
+			s.ready = append(s.ready, e.waiters...) // they waited for missing markers, and now learn that the id is gone
+		}, s.retryLater(e))
 	}
 }
