@@ -223,7 +223,7 @@ const isolatedVariable = "SEEDLOG_CAMPAIGN_ALONE"
 func Alone() bool { return os.Getenv(isolatedVariable) != "" }
 
 // Again runs this program again with args, in a new network namespace, and waits for it to exit. The boolean
-// result is false if the process could not be started there.
+// result is false if the process could not be started there, or if its call of [Settle] has failed.
 func Again(args []string) (started bool, err error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -243,5 +243,20 @@ func Again(args []string) (started bool, err error) {
 			err = cmd.Wait()
 		}
 	})
+	if started && cmd.ProcessState.ExitCode() == unusableStatus {
+		return false, errors.New("this user may create one, but may not configure it")
+	}
 	return started, err
+}
+
+// unusableStatus is the exit status by which Settle reports its failure to Again.
+const unusableStatus = 77
+
+// Settle prepares the network namespace of a process that [Again] started, and ends the process if that fails. For
+// example, AppArmor on Ubuntu 24.04 lets ordinary users create namespaces, but denies them all capabilities there.
+func Settle() {
+	if err := Loopback(); err != nil {
+		fmt.Fprintln(os.Stderr, "bringing up the loopback interface:", err)
+		os.Exit(unusableStatus)
+	}
 }

@@ -150,9 +150,7 @@ func realCluster(o realFlags) (kept bool, err error) {
 func (r *clusterRun) newNetwork(o realFlags) (network links.Network, err error) {
 	r.rules = links.NewRules(o.nodes, stream(o.seed, "loss"))
 	if links.Alone() {
-		if err := links.Loopback(); err != nil {
-			return nil, err
-		}
+		links.Settle()
 		if network, err = links.NewNamespaces(r.rules, o.nodes); err == nil || o.net == "namespaces" {
 			if err == nil {
 				fmt.Printf("real: network: %v\n", network)
