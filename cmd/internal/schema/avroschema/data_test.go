@@ -3,6 +3,8 @@ package avroschema
 import (
 	"strings"
 	"testing"
+
+	"seedlog/cmd/internal/schema"
 )
 
 // The data follows the sections "Binary Encoding" and "Logical Types" of Avro's specification.
@@ -54,6 +56,20 @@ func TestEncodings(t *testing.T) {
 		if got, err := s.FromJSON([]byte(q(c.document))); err != nil || string(got) != c.data {
 			t.Errorf("%s: got %q, %v; want %q", c.schema, got, err, c.data)
 		}
+	}
+}
+
+func TestAStoredSchemaMayDefineATypeInItsField(t *testing.T) {
+	text := q(record("R", `{'name':'e','type':'enum','symbols':['A','B']}`, `{'name':'a','type':'array','items':'int'}`))
+	s, err := Parse([]schema.Source{{Text: text}}, schema.Lenient)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := s.ToJSON([]byte("\x02\x02\x06\x00")); err != nil || string(got) != q(`{'e':'B','a':[3]}`) {
+		t.Errorf("got %s, %v", got, err)
+	}
+	if _, err := Parse([]schema.Source{{Text: text}}, schema.Strict); err == nil {
+		t.Error("such a schema can be registered")
 	}
 }
 

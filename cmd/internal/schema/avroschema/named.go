@@ -2,6 +2,7 @@ package avroschema
 
 import (
 	"encoding/json"
+	"maps"
 	"slices"
 
 	"seedlog/cmd/internal/schema"
@@ -186,7 +187,7 @@ func (b *builder) record(s *shape, node object, at place) error {
 func (b *builder) field(name string, node object, at place) (f field, err error) {
 	f.name = name
 	f.defaultValue, f.hasDefault = node["default"]
-	if f.shape, err = b.shape(node["type"], at); err != nil {
+	if f.shape, err = b.shape(b.fieldType(node), at); err != nil {
 		return f, err
 	}
 	f.shape = f.shape.annotatedByField(node)
@@ -199,4 +200,21 @@ func (b *builder) field(name string, node object, at place) (f field, err error)
 	}
 	f.aliases, err = b.aliases(node, at)
 	return f, err
+}
+
+// definingKeys has, for each complex type, the attribute that a definition of that type must have.
+var definingKeys = map[string]string{"enum": "symbols", "array": "items", "map": "values", "record": "fields", "fixed": "size"}
+
+// fieldType returns the type of a field. Schemas that were written for linkedin/goavro may define the type in the field
+// itself, as in {"name": "e", "type": "enum", "symbols": ["A"]}. The specification does not allow that.
+func (b *builder) fieldType(field object) any {
+	kind, _ := field["type"].(string)
+	key, isComplex := definingKeys[kind]
+	if b.strict || !isComplex || field[key] == nil {
+		return field["type"]
+	}
+	definition := maps.Clone(field)
+	delete(definition, "default")
+	delete(definition, "aliases")
+	return definition
 }
