@@ -8,6 +8,8 @@ import (
 	"io"
 	"time"
 
+	"seedlog/cmd/internal/backoff"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -76,7 +78,7 @@ func (s *Session) Retry(ctx context.Context, step func() error) error {
 	for began, first := time.Now(), true; ; first = false {
 		err := step()
 		refusal, answered := errors.AsType[*kerr.Error](err)
-		if err == nil || answered && !refusal.Retriable || time.Since(began) > outageMax || !Sleep(ctx, 500*time.Millisecond) {
+		if err == nil || answered && !refusal.Retriable || time.Since(began) > outageMax || !backoff.Sleep(ctx, 500*time.Millisecond) {
 			return err
 		}
 		if first {
@@ -85,15 +87,5 @@ func (s *Session) Retry(ctx context.Context, step func() error) error {
 		if answered && len(s.live) > 0 { // try the next broker, because this one may be cut off from the controller
 			s.live = s.live[1:]
 		}
-	}
-}
-
-// Sleep waits for d and returns true. It returns false if ctx ends first.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"seedlog/cmd/internal/backoff"
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
@@ -42,7 +43,7 @@ func poll(ctx context.Context, w io.Writer, step func() (reason string, err erro
 			fmt.Fprintln(w, "Waiting:", reason)
 			printed = reason
 		}
-		if !cli.Sleep(ctx, time.Second) {
+		if !backoff.Sleep(ctx, time.Second) {
 			return ctx.Err()
 		}
 	}

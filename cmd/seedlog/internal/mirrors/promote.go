@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"seedlog/cmd/internal/backoff"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/node/mirror"
 )
@@ -210,7 +211,7 @@ func (p *promotion) await(ctx context.Context, progress *progress) error {
 		if progress.show(p.waiting); len(p.waiting) == 0 {
 			return nil
 		}
-		if !cli.Sleep(ctx, pollInterval) {
+		if !backoff.Sleep(ctx, pollInterval) {
 			return p.unfinished(ctx, ctx.Err())
 		}
 	}

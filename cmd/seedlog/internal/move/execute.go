@@ -128,7 +128,7 @@ func (r *runner) await(ctx context.Context, moves []placement.Move, progress *pr
 		} else if len(diverted) == 0 || time.Since(lastMoving) > metadataLagMax {
 			return diverted, nil
 		}
-		if !cli.Sleep(ctx, pauses.Next()) {
+		if !backoff.Sleep(ctx, pauses.Next()) {
 			return nil, ctx.Err()
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"seedlog/cmd/internal/backoff"
 	"seedlog/cmd/internal/declared"
 	"seedlog/cmd/seedlog/internal/apply"
 	"seedlog/cmd/seedlog/internal/cli"
@@ -92,7 +93,7 @@ func (d *declarations) applyOnceServing(ctx context.Context, n *node.Node, log *
 		return nil
 	}
 	for !n.Ready().IsSet() {
-		if !cli.Sleep(ctx, 5*time.Millisecond) {
+		if !backoff.Sleep(ctx, 5*time.Millisecond) {
 			return nil
 		}
 	}
@@ -131,7 +132,7 @@ func (d *declarations) apply(ctx context.Context, log *slog.Logger, dial dialFun
 			reported = err.Error()
 			log.Warn("apply-waiting", "error", reported)
 		}
-		cli.Sleep(ctx, 250*time.Millisecond)
+		backoff.Sleep(ctx, 250*time.Millisecond)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"seedlog/cmd/internal/testkit/junit"
+	"seedlog/cmd/internal/junit"
 	"seedlog/cmd/internal/testkit/program"
 	"seedlog/cmd/seedlog/internal/cli"
 )

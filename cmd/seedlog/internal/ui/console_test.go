@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/internal/backoff"
 	"seedlog/cmd/internal/testkit/timeline"
 	"seedlog/cmd/seedlog/internal/checklist"
 	"seedlog/cmd/seedlog/internal/cli"
@@ -105,7 +106,7 @@ func (f *fixture) expect(path string, want int, patterns ...string) {
 		missing := slices.DeleteFunc(slices.Clone(patterns), func(p string) bool { return regexp.MustCompile(p).MatchString(text) })
 		if status == want && len(missing) == 0 {
 			return
-		} else if !cli.Sleep(ctx, 200*time.Millisecond) {
+		} else if !backoff.Sleep(ctx, 200*time.Millisecond) {
 			f.t.Fatalf("%s has status %d, want %d, and lacks %q: %s", path, status, want, missing, clip(text, 3000))
 		}
 	}

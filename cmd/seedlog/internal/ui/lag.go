@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/internal/backoff"
 	"seedlog/cmd/seedlog/internal/groups"
 )
 
@@ -117,7 +117,7 @@ func (h *lagHistory) awaitSamples(ctx context.Context, waiting []groups.Summary)
 	defer cancel()
 	sampled := func(g groups.Summary) bool { return len(h.view(g.Group)) > 0 }
 	waiting = slices.DeleteFunc(slices.Clone(waiting), sampled)
-	for len(waiting) > 0 && cli.Sleep(ctx, firstSampleWait/10) {
+	for len(waiting) > 0 && backoff.Sleep(ctx, firstSampleWait/10) {
 		waiting = slices.DeleteFunc(waiting, sampled)
 	}
 }

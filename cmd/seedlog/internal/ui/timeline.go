@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"seedlog/cmd/internal/backoff"
 	"seedlog/cmd/internal/testkit/timeline"
-	"seedlog/cmd/seedlog/internal/cli"
 )
 
 // lanesSpan is how far back the timeline's chart reaches. The table below it lists older events too.
@@ -41,7 +41,7 @@ func timelineLoader(source *timeline.Timeline) loader {
 		s := source.Snapshot()
 		ctx, cancel := context.WithTimeout(ctx, checkWait)
 		defer cancel()
-		for !p.Live && s.CheckedAt.Before(p.Now) && cli.Sleep(ctx, checkWait/20) {
+		for !p.Live && s.CheckedAt.Before(p.Now) && backoff.Sleep(ctx, checkWait/20) {
 			s = source.Snapshot()
 		}
 		out := timelinePage{CheckedAt: s.CheckedAt, NotChecked: s.NotChecked, Findings: paginate(p, "findings", s.Findings)}

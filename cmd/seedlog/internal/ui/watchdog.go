@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/internal/backoff"
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
@@ -128,7 +129,7 @@ func (w *watchdog) probeWhileUsed(address string, b *watchedBroker) {
 		if !wasUp && prompt {
 			pause = silentAfter
 		}
-		if unused || !cli.Sleep(w.ctx, pause) {
+		if unused || !backoff.Sleep(w.ctx, pause) {
 			return
 		}
 	}

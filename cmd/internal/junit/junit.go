@@ -44,6 +44,15 @@ type caseXML struct {
 
 // WriteFile replaces the file with one suite of the cases.
 func WriteFile(path, suite string, cases []Case) error {
+	text, err := Marshal(suite, cases)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(path, text, 0o644)
+}
+
+// Marshal returns a document with one suite of the cases.
+func Marshal(suite string, cases []Case) ([]byte, error) {
 	s, total := suiteXML{Name: suite, Tests: len(cases)}, time.Duration(0)
 	for _, c := range cases {
 		s.Cases = append(s.Cases, caseXML{suite, c.Name, seconds(c.Duration), c.Failure, c.Error, c.Output})
@@ -57,10 +66,7 @@ func WriteFile(path, suite string, cases []Case) error {
 	}
 	s.Time = seconds(total)
 	text, err := xml.MarshalIndent(s, "", "  ")
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(path, []byte(xml.Header+string(text)+"\n"), 0o644)
+	return []byte(xml.Header + string(text) + "\n"), err
 }
 
 func seconds(d time.Duration) string { return strconv.FormatFloat(d.Seconds(), 'f', 3, 64) }
