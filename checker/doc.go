@@ -1,4 +1,4 @@
-// Package checker names the invariants of docs/invariants.md (I1, I2, ...) and collects their violations.
+// Package checker names the invariants of docs/internals/invariants.md (I1, I2, ...) and collects their violations.
 // [Check] lists the checks, and [Exemption] the reasons for which a check may accept an apparent violation.
 //
 // A permitted loss is a loss of records that is not a bug, such as that of unsynced records in a power loss,
@@ -22,14 +22,14 @@
 //
 // They do no I/O and import nothing of the broker, not even its parser, so that a bug there cannot hide a
 // violation. The checks that need the simulator's messages or clocks are under scenarios/internal;
-// docs/simulation.md lists them.
+// docs/internals/simulation.md lists them.
 package checker
 
 import "fmt"
 
 // Violation is one violation of an invariant.
 type Violation struct {
-	// Invariant is the invariant's number in docs/invariants.md, such as "I11", or the name of an anomaly, such as
+	// Invariant is the invariant's number in docs/internals/invariants.md, such as "I11", or the name of an anomaly, such as
 	// "lost-write".
 	Invariant string
 	// Where names the partition, file or client in which the violation was seen.

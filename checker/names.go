@@ -10,7 +10,7 @@ const (
 	EverythingResumes   = "C6"
 )
 
-// The safety invariants of docs/invariants.md. [Statement] says what each requires.
+// The safety invariants of docs/internals/invariants.md. [Statement] says what each requires.
 const (
 	ReplicasMatch             = "I1"
 	OffsetAndEpochUnique      = "I2"

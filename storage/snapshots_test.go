@@ -70,7 +70,7 @@ func (m *machine) expectDurable(path string) {
 
 // Recovery must rewrite the producer snapshots that a power loss has damaged, because they cannot be rebuilt
 // once the segments before them are deleted. It must also sync every snapshot, because none is checked again
-// once the recovery point has passed it (I17 in docs/invariants.md).
+// once the recovery point has passed it (I17 in docs/internals/invariants.md).
 func TestRecoveryRewritesAndSyncsSnapshots(t *testing.T) {
 	m := newMachine(t, 3)
 	name := func(o int64) string { return layout.SegmentName("/data/logs/a-0", o, layout.SnapshotSuffix) }

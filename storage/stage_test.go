@@ -134,7 +134,7 @@ func TestARepeatOfAStagedBatchWaitsThoughTheSettingChanged(t *testing.T) {
 }
 
 // Staged batches are written after Stage returns, so SyncTo must report a failed write (I34 in
-// docs/invariants.md).
+// docs/internals/invariants.md).
 func TestAFailedWriteOfStagedBatchesFailsTheirSync(t *testing.T) {
 	m := newMachine(t, 1)
 	m.boot(func(t *task.T, env Env) {

@@ -55,7 +55,7 @@ func (q *Quorum) Changed(leader int32, offset int64) {
 }
 
 // Raised checks the batch that makes a static quorum dynamic by raising kraft.version to 1 (I35 in
-// docs/invariants.md). The given leader has just appended that batch at the given offset. The batch must begin
+// docs/internals/invariants.md). The given leader has just appended that batch at the given offset. The batch must begin
 // with the kraft.version record, followed by a record of the configured voters with their actual directory
 // ids. The two records must be in one batch so that no truncation separates them.
 func (q *Quorum) Raised(leader int32, offset int64) {
@@ -85,7 +85,7 @@ func (q *Quorum) Raised(leader int32, offset int64) {
 	}
 }
 
-// Answered checks a voter change that has been acknowledged to the client (I35 in docs/invariants.md). The
+// Answered checks a voter change that has been acknowledged to the client (I35 in docs/internals/invariants.md). The
 // last argument is true if the change added v, and false if it removed v. A majority of the new voters must
 // have synced the change, so that no later election can undo it.
 func (q *Quorum) Answered(v Voter, votes bool) {

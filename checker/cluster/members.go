@@ -8,7 +8,7 @@ import (
 )
 
 // checkPartition checks a partition after a metadata batch has changed it. Its ISR and leader must be valid
-// (I8 and I9 in docs/invariants.md), and its replicas must be on distinct brokers.
+// (I8 and I9 in docs/internals/invariants.md), and its replicas must be on distinct brokers.
 func (s *State) checkPartition(p *Partition, at int64) {
 	fail := func(invariant, format string, args ...any) {
 		s.v.Failf(invariant, p.Name(), "%s (metadata offset %d: replicas %v, ISR %v, ELR %v, leader %d in epoch %d, partition epoch %d)",

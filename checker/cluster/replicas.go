@@ -466,7 +466,7 @@ func (l *replica) firstOffset() int64 {
 // above returns the batches that end at or above an offset.
 func (l *replica) above(offset int64) []Entry { return l.entries[position(l.entries, offset):] }
 
-// Synced checks I4 of docs/invariants.md for a partition whose topic syncs records before it acknowledges
+// Synced checks I4 of docs/internals/invariants.md for a partition whose topic syncs records before it acknowledges
 // them. The callback durable(node) reports whether node has synced all offsets < below. It is a violation if
 // the answer is false for an ISR member, unless that member lost records in a crash and has not rejoined.
 //

@@ -44,7 +44,7 @@ func (q *Quorum) Votes(id int32) bool {
 }
 
 // Vote records that node id has durably voted for the node `voted` in epoch. It checks that a node never
-// changes its vote within an epoch (I9 in docs/invariants.md).
+// changes its vote within an epoch (I9 in docs/internals/invariants.md).
 func (q *Quorum) Vote(id, epoch, voted int32) {
 	if voted < 0 {
 		return

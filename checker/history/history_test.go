@@ -32,7 +32,7 @@ func writtenAgain(h *History) {
 }
 
 // Each case changes a valid history, and names the rule that the history then violates, if any. Rules such as
-// I4 are in docs/invariants.md. In the comments, "the record" is the one at offset 1. An entry in h.Cuts is a
+// I4 are in docs/internals/invariants.md. In the comments, "the record" is the one at offset 1. An entry in h.Cuts is a
 // permitted truncation of the log, caused by a power loss or an unclean election.
 func TestEachAnomalyIsNamed(t *testing.T) {
 	for _, c := range []struct {

@@ -1,4 +1,4 @@
-// Package mirrors checks a cluster's mirrors against their source (invariants M1 to M7 of docs/invariants.md).
+// Package mirrors checks a cluster's mirrors against their source (invariants M1 to M7 of docs/internals/invariants.md).
 //
 // The caller passes every batch of both clusters at the moment when it is committed, so the checker also knows
 // the records that cleanup removes later. The checker shares no code with the broker's mirroring, and does not

@@ -57,7 +57,7 @@ func (r Recovered) CheckTail(after *Partition) checker.Verdict {
 }
 
 // CheckUntouched checks that recovery has not truncated or deleted any part of a log that is damaged below its
-// recovery point (I16 in docs/invariants.md). The argument is the partition after recovery.
+// recovery point (I16 in docs/internals/invariants.md). The argument is the partition after recovery.
 func (r Recovered) CheckUntouched(after *Partition) checker.Verdict {
 	var v checker.Verdict
 	for i := range r.before.Segments {

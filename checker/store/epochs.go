@@ -16,7 +16,7 @@ type EpochEnd struct {
 	Committed int64
 }
 
-// CheckEpochEnds checks OffsetForLeaderEpoch responses against the log (I12 in docs/invariants.md). For each
+// CheckEpochEnds checks OffsetForLeaderEpoch responses against the log (I12 in docs/internals/invariants.md). For each
 // response, no batch below End may have an epoch later than Epoch. If Closed is set, every batch above End
 // must have a later epoch. An End at or below logStart only shows where the log began, and is not checked.
 func (p *Partition) CheckEpochEnds(told []EpochEnd, logStart int64) checker.Verdict {

@@ -1,4 +1,4 @@
-// Package store checks the files of one partition directory. The numbers refer to docs/invariants.md:
+// Package store checks the files of one partition directory. The numbers refer to docs/internals/invariants.md:
 //
 //   - The offsets in each segment are in order (I11).
 //   - The leader-epoch checkpoint matches the epochs of the batches (I12).

@@ -42,7 +42,7 @@ func Checked(rt Runtime) bool {
 	return ok
 }
 
-// Violated fails a simulated run, reporting a violation of the given invariant from docs/invariants.md. It
+// Violated fails a simulated run, reporting a violation of the given invariant from docs/internals/invariants.md. It
 // does nothing in production, and may be called with locks held.
 func Violated(rt Runtime, invariant, format string, args ...any) {
 	if x, ok := rt.Policy().(Tester); ok {

@@ -13,7 +13,7 @@ import (
 )
 
 // Three brokers restart, stop and are fenced at random. After every append the ISR and ELR must be valid and
-// no epoch may have decreased (I8 and I10 in docs/invariants.md). The partition must get a leader once all
+// no epoch may have decreased (I8 and I10 in docs/internals/invariants.md). The partition must get a leader once all
 // replicas are back.
 func TestNoHistoryBreaksTheISR(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {

@@ -87,7 +87,7 @@ func (w *world) do(req kmsg.Request) kmsg.Response {
 	return d.Response
 }
 
-// checkInvariants checks that each partition's ISR and ELR are valid (I8 in docs/invariants.md), and that its
+// checkInvariants checks that each partition's ISR and ELR are valid (I8 in docs/internals/invariants.md), and that its
 // leader is in its ISR.
 func (w *world) checkInvariants() {
 	w.t.Helper()

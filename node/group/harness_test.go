@@ -16,7 +16,7 @@ import (
 )
 
 // host drives a [Shard] as node/coord does, with a log in memory. After every append it checks that replaying
-// the log, whole and compacted, gives the live state (I27 in docs/invariants.md).
+// the log, whole and compacted, gives the live state (I27 in docs/internals/invariants.md).
 type host struct {
 	t       failer
 	cfg     Config

@@ -77,7 +77,7 @@ func TestConfirmFollowsTheBatches(t *testing.T) {
 	}
 }
 
-// After any operations, epochs and offsets increase strictly (I12 in docs/invariants.md), and the stored cache
+// After any operations, epochs and offsets increase strictly (I12 in docs/internals/invariants.md), and the stored cache
 // can be read back.
 func TestEpochsAndOffsetsIncrease(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

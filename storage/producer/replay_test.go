@@ -10,7 +10,7 @@ import (
 )
 
 // A snapshot plus a replay equals a full replay, except that the snapshot keeps only each producer's last
-// batch (I17 in docs/invariants.md).
+// batch (I17 in docs/internals/invariants.md).
 func TestSnapshotAndReplayIsTheState(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		full, loaded := producer.NewState(0), producer.NewState(0)

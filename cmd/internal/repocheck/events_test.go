@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "rewrite the tables of docs/events.md and docs/protocol-tags.md")
+var update = flag.Bool("update", false, "rewrite the tables of docs/events.md and docs/internals/protocol-tags.md")
 
 const (
 	eventsPage   = "docs/events.md"

@@ -72,9 +72,9 @@ func TestTheIndexLinksToEveryDecision(t *testing.T) {
 
 // The manual cannot link to source files, so the link check does not cover them.
 func TestTheArchitecturePageNamesFilesThatExist(t *testing.T) {
-	for _, name := range regexp.MustCompile("`((?:clock|net|node|storage)/[\\w/]+\\.go)`").FindAllStringSubmatch(readFile(t, "docs/architecture.md"), -1) {
+	for _, name := range regexp.MustCompile("`((?:clock|net|node|storage)/[\\w/]+\\.go)`").FindAllStringSubmatch(readFile(t, "docs/internals/architecture.md"), -1) {
 		if _, err := os.Stat(name[1]); err != nil {
-			t.Errorf("docs/architecture.md: %v", err)
+			t.Errorf("docs/internals/architecture.md: %v", err)
 		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 
 const (
 	firstPrivateTag = 10000 // Kafka counts its tags from 0
-	tagsPage        = "docs/protocol-tags.md"
+	tagsPage        = "docs/internals/protocol-tags.md"
 	tagsHeader      = "| Tag | In | Meaning | Constant, below `node` |\n|---|---|---|---|\n"
 )
 

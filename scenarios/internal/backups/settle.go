@@ -39,7 +39,7 @@ func scaleDown(r *harness.Run, layered bool) {
 }
 
 // await polls the given function, which describes what is still pending, until it returns "". If that takes
-// longer than settleWithin, the run fails with invariant I49 of docs/invariants.md.
+// longer than settleWithin, the run fails with invariant I49 of docs/internals/invariants.md.
 func (s *Scenario) await(pending func() string) bool {
 	for until := s.now() + settleWithin; s.ok(); s.wait(100 * time.Millisecond) {
 		why := pending()

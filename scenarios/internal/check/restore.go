@@ -27,7 +27,7 @@ import (
 	"seedlog/sim/simnet"
 )
 
-// restores checks that a cluster can be restored from the object store (I41 in docs/invariants.md), after a
+// restores checks that a cluster can be restored from the object store (I41 in docs/internals/invariants.md), after a
 // run whose harness.Profile asks for that. In a separate simulation, it restores a single node from a copy of
 // the store, and reads every remote record through that node.
 type restores struct{}

@@ -16,7 +16,7 @@ import (
 )
 
 // groupSessions checks that a member's session does not expire while its heartbeats reach the coordinator less
-// than a session timeout apart (invariant I30 in docs/invariants.md).
+// than a session timeout apart (invariant I30 in docs/internals/invariants.md).
 type groupSessions struct {
 	r *harness.Run
 	// timeouts holds the shortest session timeout that a classic member of each group asked for.

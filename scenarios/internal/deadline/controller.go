@@ -9,7 +9,7 @@ import (
 )
 
 // pollController checks that the controller moves leadership back to preferred replicas in time (R7 in
-// docs/invariants.md).
+// docs/internals/invariants.md).
 func (w *watcher) pollController() {
 	v := w.l.Metadata.Latest()
 	if w.r.Cluster == nil || v.Batch == nil {

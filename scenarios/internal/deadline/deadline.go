@@ -1,4 +1,4 @@
-// Package deadline checks that nodes act neither later nor earlier than documented. docs/promises.md lists
+// Package deadline checks that nodes act neither later nor earlier than documented. docs/internals/promises.md lists
 // these time bounds.
 //
 // Faults may delay anything, so upper bounds apply only in calm periods, in which no fault affects the nodes.

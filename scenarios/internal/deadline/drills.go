@@ -205,7 +205,7 @@ func (d drill) fenced(s *harness.Server, fast, afterElection bool) {
 }
 
 // laggingFollower cuts a follower off from its leader, while both still reach the controller. The follower
-// must leave the ISR in time (R3 in docs/invariants.md).
+// must leave the ISR in time (R3 in docs/internals/invariants.md).
 func (d drill) laggingFollower() {
 	topic := &client.Topic{Name: "lag-drill", Partitions: 3, Replication: 3}
 	var err error

@@ -14,7 +14,7 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// checkCrashState checks I16 of docs/invariants.md after a crash, before recovery changes the files. Each
+// checkCrashState checks I16 of docs/internals/invariants.md after a crash, before recovery changes the files. Each
 // checkpoint must be intact, in its old or its new version. Everything below a recovery point must be durable,
 // including indexes and snapshots.
 func (g *Recovery) checkCrashState() {

@@ -22,7 +22,7 @@ import (
 	"seedlog/storage"
 )
 
-// Cleanup checks each step of retention and compaction against the disk (I24 and I23 in docs/invariants.md).
+// Cleanup checks each step of retention and compaction against the disk (I24 and I23 in docs/internals/invariants.md).
 // It does so at the moment of the file rename that makes the step take effect.
 type Cleanup struct {
 	r *Oracle

@@ -20,7 +20,7 @@ type leaderRecord struct {
 const metadataTopic = "__cluster_metadata"
 
 // checkLeaderEpochs checks that the epochs of LeaderChange records strictly increase across a single broker's
-// restarts (I9 in docs/invariants.md). It runs before and after each start, because a snapshot removes old
+// restarts (I9 in docs/internals/invariants.md). It runs before and after each start, because a snapshot removes old
 // records. It does nothing in a cluster, where such a record may be truncated and replaced by an older one;
 // checker/cluster checks I9 there.
 func (g *Recovery) checkLeaderEpochs() {
@@ -50,7 +50,7 @@ func leaderChange(b *logfile.Batch) bool {
 	return err == nil && len(records) > 0 && len(records[0].Key) == 4 && binary.BigEndian.Uint16(records[0].Key[2:]) == 2
 }
 
-// checkSnapshot checks I35 of docs/invariants.md. If the metadata log at path begins at start > 0, it must
+// checkSnapshot checks I35 of docs/internals/invariants.md. If the metadata log at path begins at start > 0, it must
 // have an intact snapshot that ends between start and the log end. If the log is empty, the snapshot may also
 // end above the log end. That happens while a snapshot replaces the log, whose segments are emptied and
 // removed one by one. The callback returns either the current or the durable content of a file.

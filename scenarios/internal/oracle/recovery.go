@@ -12,7 +12,7 @@ import (
 	"seedlog/sim/simdisk"
 )
 
-// Recovery compares a broker's disk before a boot with the recovered logs (I16 in docs/invariants.md). It
+// Recovery compares a broker's disk before a boot with the recovered logs (I16 in docs/internals/invariants.md). It
 // checks recovery points and clean-shutdown markers after a crash (I15). It also records where a power loss
 // cut each log, so that the checks of the clients' history allow for the lost records.
 type Recovery struct {

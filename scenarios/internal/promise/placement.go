@@ -20,7 +20,7 @@ import (
 )
 
 // placements checks that cordoned brokers get no new replicas. It also checks each reassignment that a
-// controller starts by itself. See R14 and R15 in docs/invariants.md.
+// controller starts by itself. See R14 and R15 in docs/internals/invariants.md.
 type placements struct {
 	*watcher
 	// heard holds, by controller and broker, when the last accepted heartbeat was sent.

@@ -1,5 +1,5 @@
 // Package promise checks each acknowledgement when a node sends it, and each state transition when a node
-// writes it. docs/promises.md lists the rules.
+// writes it. docs/internals/promises.md lists the rules.
 //
 // It observes the nodes from outside: package wiretap supplies the messages, and package ledger the history of
 // the disks. A premature acknowledgement is thus caught at once, even if no crash follows or the data becomes

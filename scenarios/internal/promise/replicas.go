@@ -173,7 +173,7 @@ func eachChange(v *ledger.Version, fn func(id meta.UUID, index int32, was, now *
 func (w *watcher) dropped(b *ledger.Batch) bool { return w.r.Archive(b.Log.String()).Dropped(&b.Batch) }
 
 // truncated checks that a follower removes only batches that its leader does not have (R5 in
-// docs/invariants.md).
+// docs/internals/invariants.md).
 func (w *watcher) truncated(s *harness.Server, e replica.LogDiverged) {
 	log, _ := w.l.On(s, e.Topic, e.Partition)
 	if log == nil || e.To >= e.From || e.To <= log.Start {

@@ -60,7 +60,7 @@ func TestEveryServedAPIIsCheckedOrPromisesNothing(t *testing.T) {
 }
 
 func TestTheDocsListTheSameAPIs(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/promises.md")
+	page, err := os.ReadFile("../../../docs/internals/promises.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,7 +69,7 @@ func TestTheDocsListTheSameAPIs(t *testing.T) {
 	require := func(section string, key kmsg.Key) {
 		name := strings.Replace(key.Name(), "AlterPartitionAssignments", "AlterPartitionReassignments", 1) // the docs use Kafka's name for this API, which differs from kmsg's
 		if !regexp.MustCompile(`(?i)\b` + name + `\b`).MatchString(section) {
-			t.Errorf("docs/promises.md lacks %s, or has it in the wrong list", name)
+			t.Errorf("docs/internals/promises.md lacks %s, or has it in the wrong list", name)
 		}
 	}
 	for _, a := range apis() {

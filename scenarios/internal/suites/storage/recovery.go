@@ -42,7 +42,7 @@ func durableCheckpoints(r *harness.Run) {
 
 // sealedSegments cuts the power around segment rolls. Everything below the recovery point must be durable,
 // including the indexes of sealed (no longer active) segments. oracle.Recovery checks this before each start
-// of the broker (I16 in docs/invariants.md).
+// of the broker (I16 in docs/internals/invariants.md).
 func sealedSegments(r *harness.Run) {
 	r.Set("log.flush.offset.checkpoint.interval.ms", "20")
 	rng := r.Rand("sealed")
