@@ -22,7 +22,7 @@
 //
 // They do no I/O and import nothing of the broker, not even its parser, so that a bug there cannot hide a
 // violation. The checks that need the simulator's messages or clocks are under scenarios/internal;
-// docs/internals/simulation.md lists them.
+// docs/internals/simulation-reference.md lists them.
 package checker
 
 import "fmt"

@@ -13,5 +13,5 @@
 //	random, script          the random scenarios, and the API for scripted ones
 //	suites/...              the scripted scenarios, by subject
 //
-// docs/internals/simulation.md shows how to add a workload, a fault, a check or a scenario.
+// docs/internals/simulation-extending.md shows how to add a workload, a fault, a check or a scenario.
 package scenarios

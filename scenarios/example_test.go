@@ -17,7 +17,7 @@ import (
 	"seedlog/scenarios/internal/workload"
 )
 
-// The examples of docs/internals/simulation.md.
+// The examples of docs/internals/simulation-extending.md.
 
 // deletions deletes a topic that does not exist, which must never succeed.
 type deletions struct{ accepted int }
@@ -78,7 +78,7 @@ func TestDocumentedScriptPasses(t *testing.T) {
 }
 
 func TestDocumentedExamplesAreCompiled(t *testing.T) {
-	page, pageErr := os.ReadFile("../docs/internals/simulation.md")
+	page, pageErr := os.ReadFile("../docs/internals/simulation-extending.md")
 	source, sourceErr := os.ReadFile("example_test.go")
 	blocks := strings.Split(string(page), "```go\n")[1:]
 	if err := errors.Join(pageErr, sourceErr); err != nil || len(blocks) == 0 {

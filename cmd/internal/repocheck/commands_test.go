@@ -189,7 +189,7 @@ func TestEveryCommandOfACoreHasAGenerator(t *testing.T) {
 			}); i >= 0 {
 				used[excused[i]] = true
 			} else {
-				show(t, []problem{{c.from, "no model runs " + c.name + "; instead: add a generator and its check (docs/internals/simulation.md, Models)"}})
+				show(t, []problem{{c.from, "no model runs " + c.name + "; instead: add a generator and its check (docs/internals/simulation-extending.md, Models)"}})
 			}
 		}
 	}
