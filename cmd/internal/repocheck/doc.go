@@ -1,5 +1,5 @@
 // Package repocheck has the tests of the repository as a whole: the architecture rules of
-// docs/internals/architecture.md, the manual's links and generated pages, and the deployment files.
+// docs/internals/architecture-reference.md, the manual's links and generated pages, and the deployment files.
 //
 // rules_test.go lists which packages are pure (P) or run tasks (T), and what they may import and use.
 // rules_check_test.go checks the syntax trees, and rules_lock_test.go follows each task.Mutex through

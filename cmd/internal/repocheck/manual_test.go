@@ -71,10 +71,13 @@ func TestTheIndexLinksToEveryDecision(t *testing.T) {
 }
 
 // The manual cannot link to source files, so the link check does not cover them.
-func TestTheArchitecturePageNamesFilesThatExist(t *testing.T) {
-	for _, name := range regexp.MustCompile("`((?:clock|net|node|storage)/[\\w/]+\\.go)`").FindAllStringSubmatch(readFile(t, "docs/internals/architecture.md"), -1) {
-		if _, err := os.Stat(name[1]); err != nil {
-			t.Errorf("docs/internals/architecture.md: %v", err)
+func TestTheArchitecturePagesNameFilesThatExist(t *testing.T) {
+	sourceFile := regexp.MustCompile("`((?:clock|net|node|storage)/[\\w/]+\\.go)`")
+	for _, page := range []string{"docs/internals/architecture.md", "docs/internals/architecture-reference.md"} {
+		for _, name := range sourceFile.FindAllStringSubmatch(readFile(t, page), -1) {
+			if _, err := os.Stat(name[1]); err != nil {
+				t.Errorf("%s: %v", page, err)
+			}
 		}
 	}
 }

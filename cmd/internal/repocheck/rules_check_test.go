@@ -23,7 +23,7 @@ type problem struct {
 
 func (p problem) String() string { return fmt.Sprintf("%s:%d: %s", p.pos.Filename, p.pos.Line, p.text) }
 
-// walker checks the rules for one package of class P (pure) or T (runs in tasks); see docs/internals/architecture.md.
+// walker checks the rules for one package of class P (pure) or T (runs in tasks); see docs/internals/architecture-reference.md.
 type walker struct {
 	pkg      *packages.Package
 	path     string // the import path without the module prefix

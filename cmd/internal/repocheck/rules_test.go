@@ -192,7 +192,7 @@ func matches(pattern, path string) bool {
 	return pattern == path
 }
 
-// class returns a package's class in docs/internals/architecture.md: I (interfaces), P (pure), T (tasks), A (adapters),
+// class returns a package's class in docs/internals/architecture-reference.md: I (interfaces), P (pure), T (tasks), A (adapters),
 // S (simulation) or "".
 func class(path string) string {
 	switch {
