@@ -43,7 +43,7 @@ func (p profile) run(r *harness.Run) {
 	}
 }
 
-// widen returns the profile of one run. Many bugs need two features at once, so half of the runs add the features
+// widen returns the profile of one run. Many bugs need two features at once, so three runs in eight add the features
 // and faults of a second profile. Any run may also get those that every real cluster has.
 func (p profile) widen(r *harness.Run) *harness.Profile {
 	rng, wide := r.Rand("second profile"), p.Profile
