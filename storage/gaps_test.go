@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"seedlog/clock/task"
+	"seedlog/sim/simdisk"
 	"seedlog/storage/checkpoint"
 	"seedlog/storage/internal/layout"
 	"seedlog/storage/record"
@@ -134,6 +135,40 @@ func TestAnInterruptedTruncationLeavesNoMissingSegment(t *testing.T) {
 		})
 		m.load(cfg, func(_ *task.T, l *Log) { check(l.Err()) })
 	}
+}
+
+// A follower's old log may have a producer snapshot at the offset where the log begins again.
+func TestAFailedRestartAtASegmentBoundaryLeavesNoMissingSegment(t *testing.T) {
+	for skip, failed := 0, true; failed; skip++ {
+		m := newMachine(t, uint64(skip))
+		cfg := writePlain(m, false)
+		m.load(cfg, func(t *task.T, l *Log) {
+			fault := m.d.Arm(&simdisk.Injection{Fault: simdisk.NameError, Skip: skip})
+			_ = l.TruncateFullyAt(t, l.Segments()[1].BaseOffset)
+			failed = fault.Fired
+		})
+		m.d.CalmDown()
+		m.load(cfg, func(_ *task.T, l *Log) { check(l.Err()) })
+	}
+}
+
+// An empty log starts again after a gap that is too wide for its segment. Its leader epochs begin before the gap.
+func TestAWideGapAtTheLogStartIsNoMissingSegment(t *testing.T) {
+	const far = 1 << 32
+	m := newMachine(t, 1)
+	m.boot(func(t *task.T, env Env) {
+		l := sparseReplica(t, env, "/data/1", []int64{0, 1})
+		must(l.DeleteRecords(t, 2))
+		b := numberedBatch(0)
+		record.Stamp(b, far, 2)
+		must(l.AppendFollower(t, b))
+		check(l.Flush(t))
+	})
+	m.boot(func(t *task.T, env Env) {
+		l := loadReplica(t, env, 1)
+		check(l.Err())
+		expectThat(l.LogStartOffset() == far && l.LogEndOffset() == far+1, l)
+	})
 }
 
 // keepBatches rewrites a segment that writePlain created, keeping only the batches with the given indexes, as

@@ -188,10 +188,20 @@ func (w *writer) replaceEmpty(t *task.T, base int64) error {
 	w.segs.Store(&list)
 	w.truncations++
 	w.leo = position{max(w.leo.offset, base), base, 0}
-	if len(list) == 1 && w.start >= gone.Base {
+	raisesStart := len(list) == 1 && w.start >= gone.Base
+	if raisesStart {
 		w.start, w.hw, w.lso = base, w.leo, w.leo
 	}
 	w.mu.Unlock()
+	if raisesStart {
+		// The leader epochs may begin below base. Without the new log start, recovery would take the old segment for lost.
+		if err := w.syncSnapshot(t, base); err != nil {
+			return err
+		}
+		if err := w.Dir().CheckpointLogStarts(t); err != nil {
+			return w.failed(t, err)
+		}
+	}
 	if err := w.folder.Discard(t, gone, true); err != nil {
 		return w.failed(t, err)
 	}

@@ -279,6 +279,9 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	if err := w.folder.DiscardAll(t, segs, true); err != nil {
 		return w.failed(t, err)
 	}
+	if err := w.removeAllSnapshots(t, offset); err != nil {
+		return w.failed(t, err)
+	}
 	s, err := w.folder.NewActive(t, offset)
 	if err != nil {
 		return w.failed(t, err)
@@ -296,9 +299,6 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	producers.NoteTruncated(w.producers)
 	w.producers = producers
 	w.mu.Unlock()
-	if err := w.folder.RemoveSnapshots(t, func(int64) bool { return true }); err != nil {
-		return w.failed(t, err)
-	}
 	if err := w.storeEpochs(t, epoch.Cache{}); err != nil {
 		return err
 	}
@@ -321,6 +321,21 @@ func (w *writer) truncateFully(t *task.T, offset int64) (err error) {
 	}
 	w.observe(Event{Kind: LogTruncated, From: end, Offset: offset})
 	return nil
+}
+
+// removeAllSnapshots removes the producer snapshots of a log that will begin again at start. The removal is durable
+// if a snapshot has that offset. After a crash, such a snapshot would tell recovery that the new segment comes from a
+// roll, and that the segments before it are lost.
+func (w *writer) removeAllSnapshots(t *task.T, start int64) error {
+	atStart := false
+	err := w.folder.RemoveSnapshots(t, func(offset int64) bool {
+		atStart = atStart || offset == start
+		return true
+	})
+	if err != nil || !atStart {
+		return err
+	}
+	return w.folder.Disk().SyncDir(t, w.folder.HeldPath())
 }
 
 // DeleteRecords durably raises the log start offset to the given offset, and returns the resulting log start.
