@@ -35,6 +35,21 @@ func sealedReplica(t *task.T, env Env, dir string, batches [][]byte) *Log {
 	return l
 }
 
+// A damaged last batch makes a hole that ends where the next segment begins. That offset can be too high for the
+// damaged segment.
+func TestSegmentBeforeAWideGapIsRepaired(t *testing.T) {
+	offsets := []int64{0, 1, 2, 1 << 32, 1<<32 + 1}
+	m := newMachine(t, 1)
+	m.boot(func(tk *task.T, env Env) {
+		l, good := sparseReplica(tk, env, "/data/1", offsets), sparseReplica(tk, env, "/data/2", offsets)
+		m.rot(l, 2, record.HeaderSize+1, 1)
+		ensure(len(findDamage(tk, l)) == 1, "damage %v", l.Damage())
+		check(l.Repair(tk, peersOf(good)))
+		check(l.Survey(tk))
+		ensure(!l.NeedsRepair() && slices.Equal(storedOffsets(tk, l), offsets), "offsets %v", storedOffsets(tk, l))
+	})
+}
+
 // The test corrupts one batch's base offset in a compacted segment, so that the offsets are out of order.
 // Since gaps are legal there, the log cannot always tell whether that batch or its neighbor is wrong. The
 // repair must work in either case.

@@ -40,6 +40,8 @@ type patch struct {
 	segment.Hole
 	epochs epoch.Cache
 	peers  []Peer
+	// fits reports whether the segment can hold an offset. A hole reaches further if a wide gap follows the segment.
+	fits func(offset int64) bool
 	// deletedBelow is the offset below which records are deleted, and need not be restored.
 	deletedBelow int64
 	// compacted is set if the peers' batches take more bytes than the hole. That suggests that this replica had
@@ -66,7 +68,7 @@ type patch struct {
 }
 
 func newPatch(x *segment.Extent, h segment.Hole, deletedBelow int64, peers []Peer) *patch {
-	return &patch{Hole: h, epochs: x.Epochs, peers: peers, deletedBelow: deletedBelow, anchor: x.Point}
+	return &patch{Hole: h, epochs: x.Epochs, peers: peers, fits: x.Segment.Fits, deletedBelow: deletedBelow, anchor: x.Point}
 }
 
 // planPatch tries each peer as the first choice, and returns the patch closest in size to the hole.
@@ -166,7 +168,7 @@ func (p *patch) accepts(b *segment.Batch, sameHistory bool) bool {
 }
 
 // skipTo advances p.next to the given offset without emitting data batches. It emits only the required
-// transaction markers, and empty batches at p.anchor and at the end of the hole.
+// transaction markers, and empty batches at p.anchor and at the end of the hole, if the segment can hold them.
 func (p *patch) skipTo(end int64, emit func([]byte) error) error {
 	if p.next >= end {
 		return nil
@@ -181,7 +183,7 @@ func (p *patch) skipTo(end int64, emit func([]byte) error) error {
 		if err := p.keepMarkers(min(offset, end-1)+1, emit); err != nil {
 			return err
 		}
-		if offset < p.next || offset >= end {
+		if offset < p.next || offset >= end || !p.fits(offset) {
 			continue
 		}
 		one := record.AppendEmptyBatch(nil, record.Header{
