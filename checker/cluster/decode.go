@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // The metadata records that the checks need. This package decodes them according to Kafka's public schemas,
@@ -27,6 +28,8 @@ type (
 		dirs                            []ID
 		recovering                      int8
 		deletedBelow, expiredBelow      int64
+		removals                        string // all fields of removalsTag, still encoded; see encodedRemovals
+		uncleanEpoch                    int32
 	}
 	partitionChange struct {
 		index                                int32
@@ -44,6 +47,7 @@ type (
 		migrating        bool
 		fenced, shutting bool
 		dirs             []ID
+		cordoned         string // the cordoned directories, still encoded; empty until the broker reports them
 		features         []featureRange
 		lists            string // the listeners and features, still encoded
 		rack             string
@@ -59,8 +63,9 @@ type (
 	brokerChange         struct {
 		id               int32
 		epoch            int64
-		fenced, shutting int8 // 1 yes, -1 no, 0 unchanged
-		dirs             []ID // empty if the broker's log directories are unchanged
+		fenced, shutting int8   // 1 yes, -1 no, 0 unchanged
+		dirs             []ID   // empty if the broker's log directories are unchanged
+		cordoned         string // empty if the cordoned directories are unchanged
 	}
 	featureLevel struct {
 		name  string
@@ -158,6 +163,9 @@ func (r *reader) ids() (out []ID) {
 	return out
 }
 
+// encodedArray returns a tagged field that holds a nullable array, or "" if the array is null.
+func (r *reader) encodedArray() string { return strings.TrimPrefix(string(r.b), "\x00") }
+
 func (r *reader) skipArray(one func()) {
 	for n := r.uvarint(); n > 1 && !r.bad; n-- {
 		one()
@@ -238,6 +246,8 @@ func (r *reader) body(key, version uint64) any {
 				rec.shutting = in.int8()
 			case 2:
 				rec.dirs = in.ids()
+			case 3:
+				rec.cordoned = in.encodedArray()
 			}
 		})
 		return rec
@@ -273,8 +283,11 @@ func (r *reader) registerBroker(version uint64) any {
 		rec.shutting = r.bool()
 	}
 	r.tags(func(tag uint64, in *reader) {
-		if tag == 0 {
+		switch tag {
+		case 0:
 			rec.dirs = in.ids()
+		case 1:
+			rec.cordoned = in.encodedArray()
 		}
 	})
 	return rec
@@ -326,7 +339,10 @@ func (r *reader) partition(version uint64) any {
 		case 2:
 			rec.known = in.int32s()
 		case removalsTag:
+			rec.removals = in.encodedRemovals()
 			rec.deletedBelow, rec.expiredBelow = in.deletedBelow(), in.int64()
+		case uncleanEpochTag:
+			rec.uncleanEpoch = in.int32()
 		}
 	})
 	return rec
@@ -336,9 +352,12 @@ func (r *reader) quota() any {
 	var entity []string
 	r.skipArray(func() {
 		kind, _ := r.string()
-		name, _ := r.string()
+		name, isDefault := r.string()
 		r.tags(func(uint64, *reader) {})
-		entity = append(entity, kind+"="+name)
+		if !isDefault {
+			kind += "=" + name
+		}
+		entity = append(entity, kind)
 	})
 	slices.Sort(entity)
 	name, _ := r.string()

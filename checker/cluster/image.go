@@ -87,6 +87,10 @@ func (m *image) record(rec any) {
 		m.setPart(r)
 	case partitionChange:
 		m.partitionChange(r)
+	case removalsChange:
+		p := m.parts[partKey{r.topic, r.index}]
+		p.topic, p.index, p.removals = r.topic, r.index, r.encoded
+		m.setPart(p)
 	case configRecord:
 		m.setOrDrop(fmt.Sprintf("config %d/%s/%s", r.kind, r.res, r.name), r.value, r.without)
 	case featureLevel:
@@ -128,13 +132,16 @@ func (m *image) brokerChange(r brokerChange) {
 	if len(r.dirs) > 0 {
 		b.dirs = r.dirs
 	}
+	if r.cordoned != "" {
+		b.cordoned = r.cordoned
+	}
 	m.setBroker(b)
 }
 
 func (m *image) setBroker(b registerBroker) {
 	m.brokers[b.id] = b
-	m.set(fmt.Sprintf("broker %d", b.id), fmt.Sprintf("incarnation %x, epoch %d, migrating %v, listeners and features %x, rack %q %v, fenced %v, shutting down %v, directories %x",
-		b.incarnation, b.epoch, b.migrating, b.lists, b.rack, b.rackless, b.fenced, b.shutting, b.dirs))
+	m.set(fmt.Sprintf("broker %d", b.id), fmt.Sprintf("incarnation %x, epoch %d, migrating %v, listeners and features %x, rack %q %v, fenced %v, shutting down %v, directories %x, cordoned %x",
+		b.incarnation, b.epoch, b.migrating, b.lists, b.rack, b.rackless, b.fenced, b.shutting, b.dirs, b.cordoned))
 }
 
 // partitionChange applies r to a partition. For an unknown partition it creates an entry without replicas, so
@@ -157,6 +164,9 @@ func (m *image) partitionChange(r partitionChange) {
 	if r.recovering >= 0 {
 		p.recovering = r.recovering
 	}
+	if p.recovering == 1 {
+		p.uncleanEpoch = p.leaderEpoch
+	}
 	if r.dirs != nil {
 		p.dirs = r.dirs
 	}
@@ -167,8 +177,8 @@ func (m *image) partitionChange(r partitionChange) {
 func (m *image) setPart(p partitionRecord) {
 	key := partKey{p.topic, p.index}
 	m.parts[key] = p
-	m.set(partName(key), fmt.Sprintf("replicas %d, ISR %d, ELR %d, last known %d, adding %d, removing %d, leader %d in epoch %d, recovery %d, partition epoch %d, directories %x",
-		p.replicas, p.isr, p.elr, p.known, p.adding, p.removing, p.leader, p.leaderEpoch, p.recovering, p.epoch, p.dirs))
+	m.set(partName(key), fmt.Sprintf("replicas %d, ISR %d, ELR %d, last known %d, adding %d, removing %d, leader %d in epoch %d, recovery %d, partition epoch %d, directories %x, unclean epoch %d, removals %x",
+		p.replicas, p.isr, p.elr, p.known, p.adding, p.removing, p.leader, p.leaderEpoch, p.recovering, p.epoch, p.dirs, p.uncleanEpoch, p.removals))
 }
 
 func partName(key partKey) string { return fmt.Sprintf("partition %x-%d", key.topic, key.index) }

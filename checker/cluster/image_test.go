@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"testing"
 
 	"seedlog/checker"
@@ -43,5 +44,45 @@ func TestSnapshotsMustMatchTheReplayedLog(t *testing.T) {
 			q.Advance()
 			wantViolation(t, &v, c.want)
 		})
+	}
+}
+
+func TestImagesDifferInEveryStoredField(t *testing.T) {
+	part := partitionRec(Partition{ID: topicID(9), Replicas: []int32{1}, ISR: []int32{1}, Leader: 1})
+	broker := rec(0, 4).i32(1).i8(0).id(topicID(1)).i64(5).uvarint(1).uvarint(1).uvarint(0).i8(0).i8(0).uvarint(0).b
+	withTag := func(record []byte, tag uint64, field *writer) []byte {
+		return (&writer{b: slices.Clone(record[:len(record)-1])}).uvarint(1).tag(tag, field).b
+	}
+	sum := func(records ...[]byte) uint64 {
+		m := newImage()
+		for _, r := range records {
+			if err := m.apply(r); err != nil {
+				t.Fatal(err)
+			}
+		}
+		return m.sum
+	}
+	removals := func(w *writer) *writer { return w.i64(0).i32(0).i64(0).uvarint(1).tag(2, new(writer).i64(7)) }
+	cordoned := new(writer).uvarint(2).id(topicID(3))
+	recovering := rec(3, 2).i32(0).id(topicID(9)).i32s([]int32{1}).i32s([]int32{1}).i32s(nil).i32s(nil).i32(1).i32(1).i32(1).uvarint(1)
+	for name, c := range map[string]struct{ first, change, complete, lacking []byte }{
+		"removals": {
+			part, rec(20, 0).uvarint(1).tag(removalsTag, removals(new(writer).i32(0).id(topicID(9)))).b,
+			withTag(part, removalsTag, removals(new(writer))), part,
+		},
+		"cordoned directories": {broker, rec(17, 3).i32(1).i64(5).uvarint(1).tag(3, cordoned).b, withTag(broker, 1, cordoned), broker},
+		"unclean epoch": {
+			part, rec(5, 2).i32(0).id(topicID(9)).uvarint(2).tag(1, new(writer).i32(1)).tag(5, new(writer).i8(1)).b,
+			(&writer{b: slices.Clone(recovering.b)}).uvarint(2).tag(0, new(writer).i8(1)).tag(uncleanEpochTag, new(writer).i32(1)).b,
+			recovering.uvarint(1).tag(0, new(writer).i8(1)).b,
+		},
+	} {
+		log := sum(c.first, c.change)
+		if sum(c.complete) != log {
+			t.Errorf("a snapshot with the %s differs from the log", name)
+		}
+		if sum(c.lacking) == log {
+			t.Errorf("a snapshot without the %s equals the log", name)
+		}
 	}
 }

@@ -1,16 +1,25 @@
 package cluster
 
-import "seedlog/checker"
+import (
+	"strings"
+
+	"seedlog/checker"
+)
 
 // removalsTag is the tagged field that Seedlog adds to NoOpRecord and PartitionRecord. It says up to which
 // offsets a partition's records have been deleted or its tombstones may have expired.
 const removalsTag = 10050
+
+// uncleanEpochTag is the tagged field of PartitionRecord in which Seedlog keeps the leader epoch of the last change
+// that left the leader recovering.
+const uncleanEpochTag = 10051
 
 // removalsChange is the metadata record that is written when a partition's records are deleted, or its
 // tombstones and markers are allowed to expire.
 type removalsChange struct {
 	index        int32
 	topic        ID
+	encoded      string // see encodedRemovals
 	deletedBelow int64
 	expiredBelow int64
 }
@@ -19,11 +28,15 @@ func (r *reader) noOp() (rec any) {
 	rec = noOp{}
 	r.tags(func(tag uint64, in *reader) {
 		if tag == removalsTag {
-			rec = removalsChange{in.int32(), in.uuid(), in.deletedBelow(), in.int64()}
+			rec = removalsChange{in.int32(), in.uuid(), in.encodedRemovals(), in.deletedBelow(), in.int64()}
 		}
 	})
 	return rec
 }
+
+// encodedRemovals returns the rest of a removalsTag field without consuming it, so that a comparison also covers the
+// fields that this package does not decode. It drops trailing zeros, because a field of only zeros may be omitted.
+func (r *reader) encodedRemovals() string { return strings.TrimRight(string(r.b), "\x00") }
 
 func (r *reader) deletedBelow() int64 {
 	offset := r.int64()
