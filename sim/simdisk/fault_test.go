@@ -104,6 +104,27 @@ func TestFailedSyncForgets(t *testing.T) {
 	want(t, seen, "still cached", "evicted")
 }
 
+func TestSyncedSizeFreesTheSectorsOfAForgottenTruncation(t *testing.T) {
+	for seed := range uint64(50) {
+		m := newMachine(t, seed, Config{})
+		m.boot(t, func(tk *task.T, d *Mount) {
+			f := must(d.Open(tk, "/data/f", disk.Create))
+			must(f.WriteAt(tk, filled('s', 2048), 0))
+			check(f.Sync(tk))
+			check(d.SyncDir(tk, "/data"))
+			check(f.Truncate(tk, 0))
+			m.d.Arm(&Injection{Fault: SyncForgets})
+			isErr(t, "sync", f.Sync(tk), disk.ErrIO)
+			check(f.Sync(tk))
+			must(f.WriteAt(tk, filled('u', 2048), 0))
+		})
+		m.d.PowerLoss()
+		if b, _ := m.d.ReadFile("/data/f"); bytes.Contains(b, filled('s', 512)) {
+			t.Fatalf("seed %d: the truncated data is back", seed)
+		}
+	}
+}
+
 // After a failed sync, unsynced data may be gone from the page cache. File ranges that were handed out for
 // sending that data must then become invalid.
 func TestAFailedSyncCutsTheRanges(t *testing.T) {

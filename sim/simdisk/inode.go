@@ -312,6 +312,10 @@ func (n *inode) sync(d *Disk) {
 			keep++
 		}
 	}
+	// A durable size frees the sectors beyond it, even if a failed sync has forgotten their truncation.
+	for ; keep > 0 && n.sectors[keep-1].cur == nil && n.sectors[keep-1].no*sectorSize >= n.size; keep-- {
+		d.drop(n.sectors[keep-1].old)
+	}
 	n.sectors = n.sectors[:keep]
 	n.markClean()
 }

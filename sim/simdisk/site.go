@@ -26,7 +26,7 @@ type stack [3 * siteDepth]uintptr
 
 // chooser holds the callback of [Disk.SetChooser], which decides from a call's site whether to inject a fault.
 type chooser struct {
-	faults []Fault
+	asks   func(Fault) bool // nil if there is no callback
 	choose func(Call) bool
 	names  map[stack]string
 }
@@ -34,11 +34,17 @@ type chooser struct {
 // SetChooser registers a callback that is asked about every call that one of the given faults could affect. If
 // it returns true, the fault is injected. The callback must not wait. [Disk.CalmDown] removes it.
 func (d *Disk) SetChooser(faults []Fault, choose func(Call) bool) {
-	d.chooser = chooser{faults, choose, make(map[stack]string)}
+	d.SetSampledChooser(func(f Fault) bool { return slices.Contains(faults, f) }, choose)
+}
+
+// SetSampledChooser is like [Disk.SetChooser], but asks the callback only about the faults for which asks returns true
+// at that call. Finding a call's site takes longer than simulating the call.
+func (d *Disk) SetSampledChooser(asks func(Fault) bool, choose func(Call) bool) {
+	d.chooser = chooser{asks, choose, make(map[stack]string)}
 }
 
 func (c *chooser) strikes(f Fault, path string) bool {
-	if !slices.Contains(c.faults, f) {
+	if c.asks == nil || !c.asks(f) {
 		return false
 	}
 	var pcs stack
