@@ -112,7 +112,8 @@ func each[B Body](yield func(Record) bool, bodies iter.Seq[B]) bool {
 	return true
 }
 
-// Equal reports whether two images have the same content. It ignores their Offset and Epoch.
+// Equal reports whether two images give the same snapshot. It ignores their Offset and Epoch. It compares
+// encodings, so it cannot show that a snapshot is complete.
 func (i *Image) Equal(o *Image) bool {
 	return slices.Equal(i.encoded(), o.encoded())
 }

@@ -2,7 +2,6 @@ package model
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 )
 
@@ -58,30 +57,4 @@ func (t *T) Spoil(n int, flaws ...func()) bool {
 	}
 	Pick(t, "flaw", flaws)()
 	return true
-}
-
-// Action is a kind of step that [T.Repeat] can choose in a model-based test.
-type Action struct {
-	// Weight is the action's usual frequency, relative to the other actions.
-	Weight int
-	Do     func()
-}
-
-// Repeat runs n randomly chosen actions, and calls check, if not nil, after each. Each call of Repeat first
-// scales the weights by random factors, because some states are reached only when an action is unusually rare
-// or frequent.
-func (t *T) Repeat(n int, actions map[string]Action, check func()) {
-	var names []string
-	for _, name := range slices.Sorted(maps.Keys(actions)) {
-		for range actions[name].Weight * [...]int{1, 4, 4, 12}[t.Rand.IntN(4)] {
-			names = append(names, name)
-		}
-	}
-	for range n {
-		name := names[t.Rand.IntN(len(names))]
-		t.Logf("%s", name)
-		if actions[name].Do(); check != nil {
-			check()
-		}
-	}
 }

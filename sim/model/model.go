@@ -97,6 +97,9 @@ type T struct {
 
 	steps  []byte // the step descriptions so far, each preceded by a newline
 	probes map[string]int64
+
+	enabled    map[string]bool // the answers of Enabled so far
+	offPercent int             // the chance of each operation to be off
 }
 
 // failure is what Fatalf panics with.

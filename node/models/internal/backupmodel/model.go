@@ -243,6 +243,8 @@ func (m *machine) store() {
 	if m.stored, err = next.Encode(); err != nil {
 		m.t.Fatalf("%v", err)
 	}
+	stored := m.load()
+	m.t.Same("the stored catalog", stored, next)
 	m.catalogs = append(m.catalogs, c.CopyName())
 	expired := plan.ExpiredCopies(m.catalogs, sinceMs)
 	if m.catalogs = slices.DeleteFunc(m.catalogs, func(n catalog.CopyName) bool { return slices.Contains(expired, n) }); slices.Contains(expired, c.CopyName()) {
@@ -255,7 +257,6 @@ func (m *machine) store() {
 		same := func(p catalog.Pack) bool { return p.Name == pack.Name }
 		m.packs, c.Packs = slices.DeleteFunc(m.packs, same), slices.DeleteFunc(c.Packs, same)
 	}
-	stored := m.load()
 	m.checkRecords(stored)
 	m.checkTransactions(stored)
 }

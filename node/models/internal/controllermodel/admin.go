@@ -74,7 +74,7 @@ func runAdmin(t *model.T) {
 		"settings":     {Weight: 4, Do: m.alterSettings},
 		"failover":     {Weight: 1, Do: m.activate},
 	}, nil)
-	m.checkReplays()
+	m.reload()
 }
 
 // expectCode checks the error code of the last request, which must have written nothing if it was refused. It reports

@@ -389,7 +389,8 @@ func (m *machine) failover() {
 	if m.activatedAt = m.now; m.t.OneIn(4, "open transaction") {
 		m.append([]meta.Record{{Body: &meta.BeginTransactionRecord{}}, {Body: &meta.RemoveTopicRecord{TopicID: t.ID}}})
 	}
-	if m.activate(); m.image.InTransaction() || m.image.Topic(t.Name) == nil {
+	m.activate()
+	if m.image.InTransaction() || m.image.Topic(t.Name) == nil {
 		m.t.Fatalf("the open transaction is not aborted")
 	}
 }
@@ -461,7 +462,7 @@ func (m *machine) finish() {
 			}
 		}
 	}
-	m.checkReplays()
+	m.reload()
 }
 
 // settlePartition assigns directories to a partition's replicas, and has its leader add them all to the ISR.
@@ -496,18 +497,4 @@ func (m *machine) settlePartition(t *meta.Topic, id int32) {
 	}
 	req.Topics = []kmsg.AlterPartitionRequestTopic{{TopicID: t.ID, Partitions: []kmsg.AlterPartitionRequestTopicPartition{a}}}
 	m.ask(req)
-}
-
-// checkReplays checks that replaying the metadata log and replaying a snapshot both give the current image
-// (I31 in docs/invariants.md).
-func (w *world) checkReplays() {
-	img := w.image
-	fromLog, _, err := meta.Empty().Apply(w.log, img.Offset, 1)
-	if err != nil || !fromLog.Equal(img) {
-		w.t.Fatalf("the log gives another image: %v", err)
-	}
-	fromSnapshot, _, err := meta.Empty().Apply(slices.Collect(img.Records()), img.Offset, 1)
-	if err != nil || !fromSnapshot.Equal(img) {
-		w.t.Fatalf("the snapshot gives another image: %v", err)
-	}
 }

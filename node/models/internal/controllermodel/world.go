@@ -54,31 +54,14 @@ func newWorld(t *model.T) *world {
 	return w
 }
 
-// activate replaces the controller with a new one on the same metadata.
-func (w *world) activate() {
-	w.state = controller.New(clusterID, w.static, w.image)
-	w.append(w.state.Activate(w.now, nil))
-}
-
 func (w *world) unixMs() int64 { return 1_700_000_000_000 + w.now.Sub(0).Milliseconds() }
-
-// encoded returns the records after encoding and decoding each, as the real metadata log does.
-func (w *world) encoded(records []meta.Record) []meta.Record {
-	for i, r := range records {
-		parsed, err := meta.ParseRecord(meta.AppendRecord(nil, r))
-		if err != nil {
-			w.t.Fatalf("%v", err)
-		}
-		records[i] = parsed
-	}
-	return records
-}
 
 func (w *world) append(records []meta.Record) {
 	if len(records) == 0 {
 		return
 	}
-	w.log = append(w.log, w.encoded(records)...)
+	records = w.encoded(records)
+	w.log = append(w.log, records...)
 	delta, err := w.state.Replay(records, int64(len(w.log)-1), 1)
 	if err != nil {
 		w.t.Fatalf("%v", err)

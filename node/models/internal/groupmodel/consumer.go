@@ -33,7 +33,7 @@ func runConsumer(t *model.T) {
 		"leave":     {Weight: 1, Do: by(g.leave)},
 		"failover":  {Weight: 1, Do: g.boot},
 		"inspect":   {Weight: 2, Do: g.inspect},
-	}, nil)
+	}, g.checkMembers)
 }
 
 // consumers simulates a consumer group whose members follow the protocol, but are slow to revoke partitions
@@ -56,7 +56,7 @@ func (g *consumers) heartbeat(m *consumer) {
 		g.expect("heartbeat", errName(g.beat(beatOf(m.id, m.newest+1, m.owned...)).ErrorCode), "FENCED_MEMBER_EPOCH")
 	}
 	req := beatOf(m.id, m.epoch, m.owned...)
-	req.ServerAssignor = g.assignor
+	req.ServerAssignor, req.RackID = g.assignor, new("rack of "+m.id)
 	if g.t.Spoil(12, func() { req.Group = "" }, func() { req.InstanceID = new(" ") }, func() { req.RackID = new("") }, func() { req.MemberEpoch = -3 },
 		func() { req.MemberEpoch, req.RebalanceTimeoutMillis = 0, -1 }) {
 		g.expect("an invalid heartbeat", errName(g.beat(req).ErrorCode), "INVALID_REQUEST")
@@ -83,6 +83,16 @@ func (g *consumers) heartbeat(m *consumer) {
 		if other != m && slices.ContainsFunc(other.owned, func(p int32) bool { return slices.Contains(m.owned, p) }) {
 			g.t.Fatalf("I25: %q owns %v while %q owns %v", m.id, m.owned, other.id, other.owned)
 		}
+	}
+}
+
+// checkMembers compares the described members with what they have sent. The live shard and a reloaded one both get
+// their state from records, so only this comparison shows a field that the records omit.
+func (g *consumers) checkMembers() {
+	for _, got := range g.query(group.ConsumerDescribe{Group: "g"}).(kmsg.ConsumerGroupDescribeResponseGroup).Members {
+		m := g.members[slices.IndexFunc(g.members, func(m *consumer) bool { return m.id == got.MemberID })]
+		g.t.Same("the epoch, rack and subscription of "+m.id,
+			[]any{got.MemberEpoch, got.RackID, got.SubscribedTopics}, []any{m.newest, new("rack of " + m.id), []string{"t"}})
 	}
 }
 
@@ -171,41 +181,61 @@ func runBothProtocols(t *model.T) {
 	h.cfg.MemoryMaxBytes = model.Pick(t, "memory", []int64{0, 0, 1000, 3000})
 	h.shard.SetConfig(h.cfg)
 	ids, epochs := []string{"a", "b"}, map[string]int32{}
-	for range 40 {
-		t.Logf("request")
-		id := model.Pick(t, "member", ids)
-		instance := model.Pick(t, "instance", []*string{nil, nil, new("i")})
-		owned := model.Subset(t, "owned", 0, 2, 0, 1, 2, 3, 4)
-		h.refuse = model.Pick(t, "append", []int16{0, 0, 0, 0, refused})
-		switch step := model.Range(t, "step", 0, 10); step {
-		case 0, 1, 2, 3:
-			req := []*kmsg.ConsumerGroupHeartbeatRequest{beatOf(id, 0), beatOf(id, epochs[id], owned...), beatOf(id, -1), beatOf(id, -2)}[step]
-			req.InstanceID, req.SubscribedTopicRegex = instance, model.Pick(t, "regex", []*string{nil, new(""), new(".")})
-			epochs[id] = h.beat(req).MemberEpoch
-		case 4, 5:
-			if r := h.joinClassic([]string{"", id}[step-4], instance, owned...); r != nil && r.ErrorCode == 0 {
-				ids, epochs[r.MemberID] = append(ids, r.MemberID), r.Generation
+	// by returns a step that acts for a random member.
+	by := func(do func(id string, instance *string, owned []int32)) func() {
+		return func() {
+			if t.Sometimes(5, "append fails") {
+				h.refuse = refused
 			}
-		case 6:
-			h.do(group.Sync{Ticket: h.ticket("sync"), Req: &kmsg.SyncGroupRequest{Group: "g", MemberID: id, Generation: epochs[id]}})
-		case 7:
-			h.do(group.Heartbeat{Ticket: h.ticket("heartbeat"), Req: &kmsg.HeartbeatRequest{Group: "g", MemberID: id, Generation: epochs[id]}})
-		case 8:
-			h.advance(16 * time.Second)
-		case 9:
-			h.boot()
-		case 10:
-			h.do(group.Leave{Ticket: h.ticket("leave"), Req: &kmsg.LeaveGroupRequest{Version: 3, Group: "g", Members: []kmsg.LeaveGroupRequestMember{{MemberID: id, InstanceID: instance}}}})
-		}
-		if members := h.memberEpochs(); len(members) > int(h.cfg.Consumer.MaxSize) {
-			t.Fatalf("the members %v exceed group.consumer.max.size", members)
-		}
-		if limit := h.cfg.MemoryMaxBytes; limit > 0 && h.cfg.Memory.Add(0) > limit {
-			req := txnCommit(0, 1)
-			req.Group = "new"
-			h.expect("records of a new group beyond the memory limit", len(h.shard.Handle(group.TxnCommit{Req: req}, h.now).Records), "0")
+			do(model.Pick(t, "member", ids), model.Pick(t, "instance", []*string{nil, nil, new("i")}), model.Subset(t, "owned", 0, 2, 0, 1, 2, 3, 4))
+			h.refuse = 0
 		}
 	}
+	beat := func(req *kmsg.ConsumerGroupHeartbeatRequest, instance *string) {
+		req.InstanceID, req.SubscribedTopicRegex = instance, model.Pick(t, "regex", []*string{nil, new(""), new(".")})
+		epochs[req.MemberID] = h.beat(req).MemberEpoch
+	}
+	beatWith := func(epoch int32) func() {
+		return by(func(id string, instance *string, _ []int32) { beat(beatOf(id, epoch), instance) })
+	}
+	joinClassic := func(id string, instance *string, owned []int32) {
+		r := h.joinClassic(id, instance, owned...)
+		if r != nil && r.ErrorCode == 0 {
+			ids, epochs[r.MemberID] = append(ids, r.MemberID), r.Generation
+		}
+	}
+	t.Repeat(40, map[string]model.Action{
+		"join":           {Weight: 1, Do: beatWith(0)},
+		"heartbeat":      {Weight: 1, Do: by(func(id string, instance *string, owned []int32) { beat(beatOf(id, epochs[id], owned...), instance) })},
+		"leave":          {Weight: 1, Do: beatWith(-1)},
+		"static leave":   {Weight: 1, Do: beatWith(-2)},
+		"classic join":   {Weight: 1, Do: by(func(_ string, instance *string, owned []int32) { joinClassic("", instance, owned) })},
+		"classic rejoin": {Weight: 1, Do: by(joinClassic)},
+		"classic sync": {Weight: 1, Do: by(func(id string, _ *string, _ []int32) {
+			h.do(group.Sync{Ticket: h.ticket("sync"), Req: &kmsg.SyncGroupRequest{Group: "g", MemberID: id, Generation: epochs[id]}})
+		})},
+		"classic heartbeat": {Weight: 1, Do: by(func(id string, _ *string, _ []int32) {
+			h.do(group.Heartbeat{Ticket: h.ticket("heartbeat"), Req: &kmsg.HeartbeatRequest{Group: "g", MemberID: id, Generation: epochs[id]}})
+		})},
+		"classic leave": {Weight: 1, Do: by(func(id string, instance *string, _ []int32) {
+			members := []kmsg.LeaveGroupRequestMember{{MemberID: id, InstanceID: instance}}
+			h.do(group.Leave{Ticket: h.ticket("leave"), Req: &kmsg.LeaveGroupRequest{Version: 3, Group: "g", Members: members}})
+		})},
+		"wait":     {Weight: 1, Do: by(func(string, *string, []int32) { h.advance(16 * time.Second) })},
+		"failover": {Weight: 1, Do: by(func(string, *string, []int32) { h.boot() })},
+	}, h.checkLimits)
 	h.advance(time.Hour)
 	h.checkEmpty()
+}
+
+// checkLimits checks the group's size, and that no new group is stored beyond the memory limit.
+func (h *host) checkLimits() {
+	if members := h.memberEpochs(); len(members) > int(h.cfg.Consumer.MaxSize) {
+		h.t.Fatalf("the members %v exceed group.consumer.max.size", members)
+	}
+	if limit := h.cfg.MemoryMaxBytes; limit > 0 && h.cfg.Memory.Add(0) > limit {
+		req := txnCommit(0, 1)
+		req.Group = "new"
+		h.expect("records of a new group beyond the memory limit", len(h.shard.Handle(group.TxnCommit{Req: req}, h.now).Records), "0")
+	}
 }

@@ -240,10 +240,31 @@ func (h *host) checkReplay() {
 	if h.replayInto(s, log); s.Dump() != h.shard.Dump() {
 		h.t.Fatalf("I27: a replay differs from the live state\nlive:\n%s\nreplayed:\n%s", h.shard.Dump(), s.Dump())
 	}
+	h.t.Same("I27: the replies after a replay", storedReplies(s, h.now), storedReplies(h.shard, h.now), notStored...)
 	live, replayed := h.describe(h.shard), h.describe(s)
 	if replayed.Found && live.Group.State != "PreparingRebalance" && groupText(live) != groupText(replayed) {
 		h.t.Fatalf("I27: a replay describes another group\nlive:     %s\nreplayed: %s", groupText(live), groupText(replayed))
 	}
+}
+
+// notStored lists the fields of [storedReplies] that a replay need not restore. A classic group has no record until
+// its first rebalance ends, which changes the text of the error. Task offsets are kept only in memory (KIP-1071).
+var notStored = []string{
+	"ConsumerGroupDescribeResponseGroup.ErrorMessage", "ShareGroupDescribeResponseGroup.ErrorMessage", "StreamsGroupDescribeResponseGroup.ErrorMessage",
+	"StreamsGroupDescribeResponseGroupMember.TaskOffsets",
+}
+
+// storedReplies returns the shard's replies that depend only on its records. Unlike [group.Shard.Dump], which prints
+// the records, they show the state that was decoded from them.
+func storedReplies(s *group.Shard, now group.Now) (replies []any) {
+	for _, c := range []group.Command{group.ConsumerDescribe{Group: "g"}, group.ShareDescribe{Group: "g"}, group.StreamsDescribe{Group: "g"}, group.Export{}} {
+		reply := s.Handle(c, now).Replies[0].Msg
+		if offsets, ok := reply.([]group.CommittedOffset); ok {
+			group.SortOffsets(offsets)
+		}
+		replies = append(replies, reply)
+	}
+	return replies
 }
 
 func (h *host) describe(s *group.Shard) group.DescribeReply {

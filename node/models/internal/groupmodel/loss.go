@@ -26,7 +26,7 @@ func runLoss(t *model.T) {
 		g.log, g.at = g.log[:compacted], g.at[:compacted]
 	})
 	g.restart()
-	g.members = slices.DeleteFunc(g.members, func(*heartbeater) bool { return t.OneIn(2, "dies") })
+	g.members = slices.DeleteFunc(g.members, func(*heartbeater) bool { return t.Sometimes(2, "dies") })
 	if len(g.members) == 0 {
 		g.add(nil)
 	}
@@ -116,9 +116,9 @@ func (g *lossyGroup) randomSteps(t *model.T, static bool) {
 			g.add(new(fmt.Sprint("i", g.joins)))
 		case i >= len(g.members):
 			g.add(nil)
-		case action == "leave":
+		case action == "leave" && t.Enabled(action):
 			g.remove(i, -1)
-		case action == "restart" && static:
+		case action == "restart" && static && t.Enabled(action):
 			g.replace(i)
 		default:
 			g.send(g.shareHost, g.members[i])

@@ -88,9 +88,13 @@ func (h *host) removeLargeGroup() {
 }
 
 func (m *offsets) failOver() {
+	live := m.shard
 	m.shard = group.NewShard(m.cfg, m.t.Rand)
 	for _, replay := range m.log {
 		replay()
+	}
+	if live != nil {
+		m.t.Same("I27: the replies after a replay", storedReplies(m.shard, group.Now{}), storedReplies(live, group.Now{}))
 	}
 	m.shard.Loaded(group.Now{})
 }
@@ -127,16 +131,20 @@ func (m *offsets) draw() (partition int32, offset int64) {
 	return model.Range[int32](m.t, "partition", 0, 1), model.Range[int64](m.t, "offset", 1, 15)
 }
 
+// epochOf and metadataOf return the leader epoch and the metadata that are committed together with an offset.
+func epochOf(offset int64) int32      { return int32(offset) + 100 }
+func metadataOf(offset int64) *string { return new(fmt.Sprint("at ", offset)) }
+
 func (m *offsets) commit() {
 	p, offset := m.draw()
-	topics := []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: p, Offset: offset}}}}
+	topics := []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: p, Offset: offset, LeaderEpoch: epochOf(offset), Metadata: metadataOf(offset)}}}}
 	if m.write(group.Commit{Ticket: 1, Req: &kmsg.OffsetCommitRequest{Version: 9, Group: "g", Generation: -1, Topics: topics}}) {
 		m.committed[p] = commit{offset: offset, at: len(m.log)}
 	}
 }
 
 func txnCommit(p int32, offset int64) *kmsg.TxnOffsetCommitRequest {
-	topics := []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: p, Offset: offset}}}}
+	topics := []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: p, Offset: offset, LeaderEpoch: epochOf(offset), Metadata: metadataOf(offset)}}}}
 	return &kmsg.TxnOffsetCommitRequest{Version: 4, Group: "g", Generation: -1, Topics: topics}
 }
 
@@ -230,6 +238,9 @@ func (m *offsets) check() {
 		}
 		if got.Offset != offset || got.ErrorCode != code {
 			m.t.Fatalf("I28: partition %d has offset %d (%s), want %d (%s)", p, got.Offset, errName(got.ErrorCode), offset, errName(code))
+		}
+		if offset > 0 && !m.committed[p].copied {
+			m.t.Same("I28: the leader epoch and metadata", []any{got.LeaderEpoch, got.Metadata}, []any{epochOf(offset), metadataOf(offset)})
 		}
 	}
 }

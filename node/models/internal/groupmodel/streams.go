@@ -25,30 +25,36 @@ func runStreams(t *model.T) {
 	h.shard.SetConfig(h.cfg)
 	h.commitAs("", -1, 0)
 	threads := []*streamThread{{h: h, id: "a1"}, {h: h, id: "a2"}, {h: h, id: "b", instance: new("i")}, {h: h, id: "c"}}
-	for range 50 {
-		t.Logf("heartbeat")
-		m := model.Pick(t, "thread", threads)
-		req := m.request()
-		h.refuse = model.Pick(t, "append", []int16{0, 0, 0, 0, refused})
-		switch step := model.Range(t, "step", 0, 19); step {
-		case 0:
-			h.boot()
-		case 1, 2:
-			req.MemberEpoch, req.Topology = int32(-step), nil
-		case 3:
-			req.TaskOffsets = []kmsg.TaskOffset{{SubtopologyID: "0", Partition: 3, Offset: 7}}
-		case 4, 5:
-			h.advance(100 * time.Millisecond)
+	// beat returns a step in which a random thread sends a heartbeat, after prepare has run.
+	beat := func(prepare func(*kmsg.StreamsGroupHeartbeatRequest)) func() {
+		return func() {
+			m := model.Pick(t, "thread", threads)
+			req := m.request()
+			if t.Sometimes(5, "append fails") {
+				h.refuse = refused
+			}
+			prepare(req)
+			t.Logf("  %s", m.send(req))
+			if m.epoch < 0 {
+				m.epoch, m.active, m.standby = 0, nil, nil
+			}
+			checkExclusive(t, threads)
+			h.refuse = 0
+			if m.epoch > 0 {
+				h.expect("the described epoch", h.memberEpochs()[m.id], fmt.Sprint(m.epoch))
+			}
+			m.checkStaleCommit(model.Pick(t, "other", threads))
 		}
-		if t.Logf("  %s", m.send(req)); m.epoch < 0 {
-			m.epoch, m.active, m.standby = 0, nil, nil
-		}
-		checkExclusive(t, threads)
-		if h.refuse = 0; m.epoch > 0 {
-			h.expect("the described epoch", h.memberEpochs()[m.id], fmt.Sprint(m.epoch))
-		}
-		m.checkStaleCommit(model.Pick(t, "other", threads))
 	}
+	type request = kmsg.StreamsGroupHeartbeatRequest
+	t.Repeat(50, map[string]model.Action{
+		"heartbeat":    {Weight: 14, Do: beat(func(*request) {})},
+		"failover":     {Weight: 1, Do: beat(func(*request) { h.boot() })},
+		"leave":        {Weight: 1, Do: beat(func(r *request) { r.MemberEpoch, r.Topology = -1, nil })},
+		"static leave": {Weight: 1, Do: beat(func(r *request) { r.MemberEpoch, r.Topology = -2, nil })},
+		"task offsets": {Weight: 1, Do: beat(func(r *request) { r.TaskOffsets = []kmsg.TaskOffset{{SubtopologyID: "0", Partition: 3, Offset: 7}} })},
+		"wait":         {Weight: 2, Do: beat(func(*request) { h.advance(100 * time.Millisecond) })},
+	}, nil)
 	h.advance(time.Hour)
 	h.ask(group.Delete{Ticket: h.ticket("delete"), Group: "g"})
 	h.checkEmpty()

@@ -103,8 +103,8 @@ func (w *world) compare(what string, r sharestate.Result, m *spec) {
 			want = append(want, b)
 		}
 	}
-	if r.Code != 0 || r.StateEpoch != m.stateEpoch || r.StartOffset != m.start || !slices.Equal(r.Batches, want) {
-		w.t.Fatalf("%s is %+v, want state epoch %d, start offset %d and %v", what, r, m.stateEpoch, m.start, want)
+	if r.Code != 0 || r.StateEpoch != m.stateEpoch || r.StartOffset != m.start || r.Completed != m.completed || !slices.Equal(r.Batches, want) {
+		w.t.Fatalf("%s is %+v, want state epoch %d, start offset %d, %d completed and %v", what, r, m.stateEpoch, m.start, m.completed, want)
 	}
 }
 
@@ -192,11 +192,23 @@ func (w *world) reload() {
 type spec struct {
 	stateEpoch, leaderEpoch int32
 	start                   int64
+	completed               int32 // DeliveryCompleteCount (KIP-1226)
 	offsets                 map[int64]sharestate.Batch
 	advanced                bool
 }
 
+// initialized returns the state that an Initialize creates. Its completed count is unknown until there is a start offset.
+func initialized(s sharestate.State, leaderEpoch int32) *spec {
+	completed := int32(min(s.StartOffset, 0))
+	return &spec{stateEpoch: s.StateEpoch, leaderEpoch: leaderEpoch, start: s.StartOffset, completed: completed, offsets: map[int64]sharestate.Batch{}}
+}
+
 func (m *spec) write(s sharestate.State) {
+	if s.StartOffset > m.start { // the count is relative to the start offset
+		m.completed = s.Completed
+	} else if s.StartOffset == m.start || s.StartOffset == -1 {
+		m.completed = max(m.completed, s.Completed)
+	}
 	m.advanced = m.advanced || s.StartOffset > m.start
 	m.start = max(m.start, s.StartOffset)
 	maps.DeleteFunc(m.offsets, func(offset int64, _ sharestate.Batch) bool { return offset < m.start })
@@ -214,7 +226,7 @@ func (m *spec) apply(kind sharestate.Kind, s sharestate.State) (*spec, *kerr.Err
 	case kind == sharestate.Delete:
 		return nil, nil
 	case m == nil && kind == sharestate.Initialize:
-		return &spec{stateEpoch: s.StateEpoch, start: s.StartOffset, offsets: map[int64]sharestate.Batch{}}, nil
+		return initialized(s, 0), nil
 	case m == nil:
 		return nil, kerr.InvalidRequest
 	case kind != sharestate.Initialize && s.LeaderEpoch < m.leaderEpoch:
@@ -226,7 +238,7 @@ func (m *spec) apply(kind sharestate.Kind, s sharestate.State) (*spec, *kerr.Err
 	case kind == sharestate.Write:
 		m.write(s)
 	case !m.advanced || s.StateEpoch > m.stateEpoch || s.StartOffset > m.start:
-		return &spec{s.StateEpoch, m.leaderEpoch, s.StartOffset, map[int64]sharestate.Batch{}, false}, nil
+		return initialized(s, m.leaderEpoch), nil
 	}
 	return m, nil
 }

@@ -28,6 +28,7 @@ func run(t *model.T) {
 		"sweep":   {Weight: 1, Do: func() { checkSweep(t) }},
 		"compare": {Weight: 1, Do: func() { checkComparison(t) }},
 		"marker":  {Weight: 1, Do: func() { checkMarker(t) }},
+		"reload":  {Weight: 1, Do: func() { checkReload(t) }},
 		"restart": {Weight: 1, Do: func() { checkRestart(t) }},
 	}, nil)
 }

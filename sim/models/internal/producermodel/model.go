@@ -53,8 +53,20 @@ func (m *machine) restart() {
 	if err != nil {
 		m.t.Fatalf("%v", err)
 	}
+	m.checkReloaded(s)
 	m.s, m.hw = s, m.end
 	clear(m.verified)
+}
+
+// checkReloaded compares the producers of a reloaded state with the live ones, field by field. It compares their
+// batches apart, because the unused part of Entry.batches may hold anything.
+func (m *machine) checkReloaded(s *producer.State) {
+	got, want := s.Entries(), m.s.Entries()
+	m.t.Same("the reloaded producers", got, want, "Entry.batches")
+	for i := range want {
+		m.t.Same("the reloaded batches", got[i].Batches(), want[i].Batches())
+	}
+	m.t.Same("the reloaded open transactions", s.Ongoing(), m.s.Ongoing())
 }
 
 func (m *machine) append() {
@@ -146,12 +158,20 @@ func (m *machine) snapshot() {
 	}
 	loaded := producer.NewState(0)
 	loaded.Load(m.end, entries, m.now, 1<<40)
-	if string(loaded.Snapshot()) != string(m.s.Snapshot()) || loaded.End() != m.end {
-		m.t.Fatalf("a snapshot of the snapshot differs")
-	}
+	m.t.Same("the end of the loaded state", loaded.End(), m.end)
+	m.t.Same("the loaded producers", inKafkaSnapshot(loaded), inKafkaSnapshot(m.s))
 	if !slices.Equal(m.s.Ongoing(), loaded.Ongoing()) {
 		m.t.Fatalf("open transactions %+v, loaded %+v", m.s.Ongoing(), loaded.Ongoing())
 	}
+}
+
+// inKafkaSnapshot lists, for each producer, the fields that Kafka's snapshot format keeps.
+func inKafkaSnapshot(s *producer.State) (fields [][]any) {
+	for _, e := range s.Entries() {
+		last, _ := e.LastBatch()
+		fields = append(fields, []any{e.ProducerID, e.Epoch, last.LastSeq, last.LastOffset, last.OffsetDelta, e.LastTimestamp, e.CoordinatorEpoch, e.TxnFirstOffset})
+	}
+	return fields
 }
 
 func (m *machine) compare() {
@@ -221,6 +241,8 @@ func (m *machine) transfer() {
 	if err != nil {
 		m.t.Fatalf("%v", err)
 	}
+	m.checkReloaded(s)
+	m.t.Same("the transactions that ended above the high watermark", s.Unreplicated(), m.s.Unreplicated())
 	merged := producer.NewWithoutHistory(m.end, m.now)
 	merged.Merge(s)
 	if !slices.EqualFunc(merged.Entries(), m.s.Entries(), func(a, b producer.Entry) bool {

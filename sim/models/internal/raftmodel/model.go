@@ -116,7 +116,7 @@ func (m *cluster) chaos() {
 	switch p := m.rnd.IntN(1000); {
 	case p < 600 && len(m.net) > 0:
 		i := m.rnd.IntN(min(len(m.net), 8))
-		if m.rnd.IntN(15) == 0 {
+		if m.rnd.IntN(15) == 0 && m.t.Enabled("lose message") {
 			if e := m.net[i]; e.reply == nil && e.from != 0 && m.rnd.IntN(2) == 0 {
 				m.lost(e)
 			}
@@ -126,43 +126,62 @@ func (m *cluster) chaos() {
 		m.deliver(i)
 	case p < 780:
 		long := 40
-		if m.rnd.IntN(30) == 0 {
+		if m.rnd.IntN(30) == 0 && m.t.Enabled("long pause") {
 			long = 1500
 		}
 		m.now = m.now.Add(time.Duration(m.rnd.IntN(long)) * time.Millisecond)
 	case p < 900:
 		m.work(n)
 	case p < 910 && m.busy:
-		m.admin()
+		m.ifEnabled("change voters", m.admin)
 	case p < 910:
-		m.snapshot(n)
+		m.ifEnabled("snapshot", func() { m.snapshot(n) })
 	case p < 915:
-		n.crash()
+		m.ifEnabled("crash", n.crash)
 	case p < 940 && n.core == nil:
 		n.start()
 	case p < 944:
 		other := m.nodes[m.rnd.IntN(len(m.nodes))]
-		m.cut[[2]int32{n.key.ID, other.key.ID}] = true
+		m.ifEnabled("cut link", func() { m.cut[[2]int32{n.key.ID, other.key.ID}] = true })
 	case p < 960:
 		clear(m.cut)
 	case p < 964 && n.core != nil:
-		n.step(raft.Resign{}, nil)
-		n.crash()
+		m.ifEnabled("resign", n.resign)
 	case p < 966 && n.core != nil:
-		n.step(raft.Failed{}, nil)
-		if n.core != nil && n.core.Role() == raft.Leader {
-			m.t.Fatalf("node %d leads with a failed log", n.key.ID)
-		}
-		n.crash()
+		m.ifEnabled("fail log", n.failLog)
 	case p < 982:
-		m.admin()
+		m.ifEnabled("change voters", m.admin)
 	case p < 986 && n.core != nil && len(m.oracle.committed) > 0:
-		end := 1 + m.rnd.IntN(len(m.oracle.committed))
-		n.step(raft.CommitReported{End: raft.EpochEnd{Epoch: m.oracle.committed[end-1].epoch, EndOffset: int64(end)}}, nil)
+		m.ifEnabled("report commit", n.reportCommit)
 	case p < 990 && n.core != nil:
 		n.checkDescription()
 	}
 	m.tick()
+}
+
+func (m *cluster) ifEnabled(operation string, do func()) {
+	if m.t.Enabled(operation) {
+		do()
+	}
+}
+
+func (n *node) resign() {
+	n.step(raft.Resign{}, nil)
+	n.crash()
+}
+
+func (n *node) failLog() {
+	n.step(raft.Failed{}, nil)
+	if n.core != nil && n.core.Role() == raft.Leader {
+		n.m.t.Fatalf("node %d leads with a failed log", n.key.ID)
+	}
+	n.crash()
+}
+
+func (n *node) reportCommit() {
+	committed := n.m.oracle.committed
+	end := 1 + n.m.rnd.IntN(len(committed))
+	n.step(raft.CommitReported{End: raft.EpochEnd{Epoch: committed[end-1].epoch, EndOffset: int64(end)}}, nil)
 }
 
 func (m *cluster) lost(e envelope) {
