@@ -3,7 +3,6 @@ package logmodel
 import (
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -16,7 +15,8 @@ import (
 
 // Compaction is a seeded test that compares a compacted log with its expected contents, across crashes.
 var Compaction = model.Model{
-	Name: "compaction", Doc: "compaction keeps the newest committed value of each key across crashes", Run: runCompaction, Cases: 2,
+	Name: "compaction", Doc: "compaction keeps the newest committed value of each key across crashes", Run: runCompaction, Cases: 1,
+	Probes: []string{"operation failed", "call failed, operation done"},
 }
 
 func runCompaction(t *model.T) {
@@ -28,19 +28,34 @@ func runCompaction(t *model.T) {
 	defer k.m.s.Close()
 	rounds := make([]keyedRound, model.Range(t, "rounds", 1, 5))
 	for i := range rounds {
-		rounds[i] = keyedRound{Writes: drawWrites(t.Rand, -3, 6), CrashAt: t.Rand.IntN(100), RecoveryCrash: t.Rand.IntN(30), PowerLoss: t.Rand.IntN(2) == 0}
+		rounds[i] = keyedRound{Writes: drawWrites(t, -3, 6), PowerLoss: t.Sometimes(2, "power loss")}
+		if t.Enabled("crash") {
+			rounds[i].CrashAt = t.Rand.IntN(100)
+		}
+		if t.Enabled("crash in recovery") {
+			rounds[i].RecoveryCrash = t.Rand.IntN(30)
+		}
 	}
 	if t.OneIn(3, "old formats") {
-		k.boot(0, false, func(tk *task.T, l *storage.Log, _ *int) { k.inherit(tk, l, drawWrites(t.Rand, -3, 6)) })
+		k.boot(0, false, func(s *session, _ *int) { k.inherit(s.t, s.l, drawWrites(t, -3, 6)) })
 	}
 	k.run(rounds)
 }
 
 // drawWrites generates random batches with the keys lo to hi.
-func drawWrites(r *rand.Rand, lo, hi int) []keyedWrite {
+func drawWrites(t *model.T, lo, hi int) []keyedWrite {
+	r := t.Rand
+	if !t.Enabled("tombstones") {
+		lo = 0
+	}
+	producers := slices.DeleteFunc([]int64{0, 1, 2, 2, 3, 3}, func(id int64) bool { return id > 0 && !t.Enabled(fmt.Sprint("producer ", id)) })
+	ends := slices.DeleteFunc([]int{0, 0, 1, 2}, func(end int) bool { return end > 0 && !t.Enabled([]string{1: "commit", 2: "abort"}[end]) })
 	writes := make([]keyedWrite, 6+r.IntN(20))
 	for i := range writes {
-		writes[i] = keyedWrite{Producer: []int64{0, 1, 2, 2, 3, 3}[r.IntN(6)], Snappy: r.IntN(4) == 0, End: r.IntN(4) % 3, NewEpoch: r.IntN(10) == 0}
+		writes[i] = keyedWrite{
+			Producer: producers[r.IntN(len(producers))], End: ends[r.IntN(len(ends))],
+			Snappy: r.IntN(4) == 0 && t.Enabled("compression"), NewEpoch: r.IntN(10) == 0 && t.Enabled("new epoch"),
+		}
 		for range 1 + r.IntN(3) {
 			writes[i].Keys = append(writes[i].Keys, lo+r.IntN(hi-lo+1))
 		}
@@ -135,16 +150,24 @@ type keyedRound struct {
 	PowerLoss              bool
 }
 
-// keyedModel is the expected contents of the log, without compaction.
-type keyedModel struct {
-	m         *machine
-	cfg       storage.Config
-	mapBytes  int64
+// contents is what the log is expected to hold, without compaction.
+type contents struct {
 	committed []keyed
 	open      [4][]keyed
 	sequences [4]int32
-	epoch     int32
 	end       int64
+}
+
+// keyedModel is the expected state of a compacted log.
+type keyedModel struct {
+	contents
+	m        *machine
+	cfg      storage.Config
+	mapBytes int64
+	epoch    int32
+
+	unsynced  []contents // the contents before each append since the last sync
+	appending bool       // the last append has not returned, or has failed
 
 	producersExpired bool // see compactAsKafka
 }
@@ -183,36 +206,54 @@ func (k *keyedModel) write(t *task.T, l *storage.Log, w keyedWrite) {
 	if w.NewEpoch {
 		k.epoch++
 	}
+	k.beginAppend()
 	var pairs []string
 	for _, key := range w.Keys {
 		r := k.next(key)
 		pairs, k.open[w.Producer] = append(pairs, r.key+"="+r.value), append(k.open[w.Producer], r)
 	}
-	must(l.Append(t, k.epoch, keyedBatch(t.UnixMilli(), func(o *record.Options) {
+	batch := keyedBatch(t.UnixMilli(), func(o *record.Options) {
 		if w.Producer > 0 {
 			o.ProducerID, o.ProducerEpoch, o.BaseSequence = w.Producer, 0, k.sequences[w.Producer]
 		}
 		if o.Transactional = w.Producer > 1; w.Snappy {
 			o.Codec = record.Snappy
 		}
-	}, pairs...), storage.Client))
+	}, pairs...)
 	k.sequences[w.Producer] += int32(len(pairs))
-	if w.Producer <= 1 || w.End > 0 {
-		k.finish(t, l, w.Producer, w.Producer <= 1 || w.End == 1)
+	if w.Producer <= 1 {
+		k.endOpen(w.Producer, true)
+	}
+	k.append(t, l, batch, storage.Client)
+	if w.Producer > 1 && w.End > 0 {
+		k.finish(t, l, w.Producer, w.End == 1)
 	}
 }
 
+// finish appends the marker of a producer's transaction.
 func (k *keyedModel) finish(t *task.T, l *storage.Log, id int64, commit bool) {
 	marker := record.EndTxnMarker{Type: record.Abort}
 	if commit {
 		marker.Type = record.Commit
+	}
+	k.beginAppend()
+	k.endOpen(id, commit)
+	k.end++
+	k.append(t, l, record.AppendEndTxnBatch(nil, id, 0, marker, t.UnixMilli()), storage.Coordinator)
+}
+
+// endOpen commits or aborts a producer's open records in the model.
+func (k *keyedModel) endOpen(id int64, commit bool) {
+	if commit {
 		k.committed = append(k.committed, k.open[id]...)
 		slices.SortFunc(k.committed, func(a, b keyed) int { return int(a.offset - b.offset) })
 	}
-	if k.open[id] = nil; id > 1 {
-		must(l.Append(t, k.epoch, record.AppendEndTxnBatch(nil, id, 0, marker, t.UnixMilli()), storage.Coordinator))
-		k.end++
-	}
+	k.open[id] = nil
+}
+
+func (k *keyedModel) append(t *task.T, l *storage.Log, batch []byte, origin storage.Origin) {
+	must(l.Append(t, k.epoch, batch, origin))
+	k.appending = false
 }
 
 // compare checks that the log's state, as consumers and producers see it, matches the model.
@@ -241,18 +282,17 @@ func (k *keyedModel) compare(t *task.T, l *storage.Log) {
 // boot starts a simulated process that loads the log, compares it with the model and calls main. The process
 // is killed before its crashAt-th file operation; main can reset that countdown through its pointer argument.
 // If power is set, a power loss follows.
-func (k *keyedModel) boot(crashAt int, power bool, main func(t *task.T, l *storage.Log, crashAt *int)) {
+func (k *keyedModel) boot(crashAt int, power bool, main func(s *session, crashAt *int)) {
 	k.m.boot(func(t *task.T, env storage.Env) {
 		env.Disk = k.m.crashing(env.Disk, &crashAt)
-		// Open the log with compaction off, to check that recovery does not depend on the current cleanup.policy.
-		l := must(openDir(t, env, logDir).Open(t, "a", [16]byte{1}, 0, storage.Config{SegmentBytes: k.cfg.SegmentBytes}))
-		l.SetConfig(k.cfg)
-		k.compare(t, l)
-		main(t, l, &crashAt)
+		// Load the log with compaction off, to check that recovery does not depend on the current cleanup.policy.
+		s := &session{keyedModel: k, t: t, env: env, loadCfg: storage.Config{SegmentBytes: k.cfg.SegmentBytes}}
+		s.load()
+		k.compare(t, s.l)
+		main(s, &crashAt)
 	})
 	if power {
-		k.m.t.Logf("power loss")
-		k.m.d.PowerLoss()
+		k.m.powerLoss()
 	}
 }
 
@@ -260,39 +300,55 @@ func (k *keyedModel) boot(crashAt int, power bool, main func(t *task.T, l *stora
 func (k *keyedModel) run(rounds []keyedRound) (crashed bool) {
 	for _, r := range rounds {
 		finished := false
-		k.boot(0, r.PowerLoss, func(t *task.T, l *storage.Log, crashAt *int) {
+		k.boot(0, r.PowerLoss, func(s *session, crashAt *int) {
 			for i, w := range r.Writes {
-				k.write(t, l, w)
-				if check(l.Flush(t)); i == 1 || w.NewEpoch {
-					check(l.Dir().CheckpointRecoveryPoints(t))
+				s.try("write", func() { k.write(s.t, s.l, w) })
+				s.do("sync", s.flush)
+				if i == 1 || w.NewEpoch {
+					s.do("checkpoint", func() { check(s.dir.CheckpointRecoveryPoints(s.t)) })
 				}
 			}
-			k.compare(t, l)
-			k.m.t.Logf("compact")
+			k.compare(s.t, s.l)
 			*crashAt = r.CrashAt
-			must((&storage.Compactor{MapBytes: k.mapBytes, MapLoadPPM: 900_000}).Compact(t, l, false))
-			check(l.Dir().CheckpointCleanerOffsets(t))
-			k.compare(t, l)
-			finished = true
+			for !finished {
+				finished = s.try("compact", s.compact)
+				k.compare(s.t, s.l)
+			}
 		})
 		crashed = crashed || !finished
-		k.boot(r.RecoveryCrash, true, func(*task.T, *storage.Log, *int) {})
+		k.boot(r.RecoveryCrash, true, func(*session, *int) {})
 	}
-	k.boot(0, false, func(t *task.T, l *storage.Log, _ *int) { k.converge(t, l) })
+	k.boot(0, false, func(s *session, _ *int) { s.converge() })
 	return crashed
+}
+
+// compact compacts the log once, as the broker's cleaner does.
+func (s *session) compact() {
+	s.m.t.Logf("compact")
+	must(s.l.CheckCompaction(s.t))
+	must((&storage.Compactor{MapBytes: s.mapBytes, MapLoadPPM: 900_000}).Compact(s.t, s.l, false))
+	check(s.dir.CheckpointCleanerOffsets(s.t))
 }
 
 // converge checks that repeated compaction leaves only the newest value of each undeleted key, and that a new
 // follower that copies the compacted log gets the same state.
-func (k *keyedModel) converge(t *task.T, l *storage.Log) {
-	k.finish(t, l, 2, true)
-	k.finish(t, l, 3, false)
-	check(l.Roll(t))
-	l.SetHighWatermark(k.end)
-	for range 2 {
-		compactNow(t, l)
+func (s *session) converge() {
+	k, t := s.keyedModel, s.t
+	k.finish(t, s.l, 2, true)
+	k.finish(t, s.l, 3, false)
+	check(s.l.Roll(t))
+	s.flush()
+	for passes := 0; passes < 2; {
+		l := s.l
+		s.do("compact", s.compactFully)
+		passes++
+		if s.l != l { // the reload has lost the cleaner offset
+			passes = 0
+		}
 		t.Sleep(t.Now().Add(time.Second))
 	}
+	s.do("read", func() { k.compare(t, s.l) })
+	l := s.l
 	k.compare(t, l)
 	expect("records left", len(readCommitted(t, l)), len(table(k.committed)))
 	follower := must(l.Dir().Create(t, "b", [16]byte{2}, 0, k.cfg))
@@ -303,6 +359,8 @@ func (k *keyedModel) converge(t *task.T, l *storage.Log) {
 	}
 }
 
-func compactNow(t *task.T, l *storage.Log) storage.Compacted {
-	return must((&storage.Compactor{MapBytes: 1 << 20, MapLoadPPM: 900_000}).Compact(t, l, false))
+// compactFully commits all records, and compacts with an offset map that holds all keys.
+func (s *session) compactFully() {
+	s.l.SetHighWatermark(s.end)
+	must((&storage.Compactor{MapBytes: 1 << 20, MapLoadPPM: 900_000}).Compact(s.t, s.l, false))
 }

@@ -19,6 +19,7 @@ func TestCompactionSurvivesACrashAtEveryFileOperation(t *testing.T) {
 			r := model.Model{Cases: 1, Run: func(t *model.T) {
 				k := keyedModel{m: newMachine(t), cfg: storage.Config{Compact: true, SegmentBytes: 1000}, mapBytes: 1 << 20}
 				defer k.m.s.Close()
+				k.m.failing = false // failed calls would change the numbers of the file operations
 				crashed = k.run([]keyedRound{{Writes: writes}, {Writes: writes[:8], CrashAt: at, RecoveryCrash: 5 + at%13, PowerLoss: seed > 0}})
 			}}.Execute(uint64(2*at+seed), new(trace.Log), nil)
 			if r.Failure != "" {

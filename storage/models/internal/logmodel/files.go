@@ -13,7 +13,7 @@ import (
 // synced data is durable, and that no file describes offsets above the log end.
 func (m *spec) verifyFiles() {
 	rest := m.live()
-	for _, in := range m.mc.d.List(logFolder) {
+	for _, in := range m.mc.d.List(m.folder()) {
 		if offset, ok := layout.OffsetName(in.Name, layout.SnapshotSuffix); ok {
 			ensure(offset <= m.end, "I17: %s is above the log end %d", in.Name, m.end)
 		}
@@ -24,9 +24,9 @@ func (m *spec) verifyFiles() {
 	}
 	ensure(len(rest) == 0, "%d batches are in no segment", len(rest))
 	for _, name := range []string{checkpoint.RecoveryPointFile, checkpoint.HighWatermarkFile, checkpoint.LogStartOffsetFile} {
-		if b, ok := m.mc.d.ReadDurable(logDir + "/" + name); ok {
+		if b, ok := m.mc.d.ReadDurable(m.dirs[m.home] + "/" + name); ok {
 			for _, o := range must(checkpoint.ParseOffsets(b)) {
-				ensure(o.Offset <= m.end, "I15: %s has %d, above the log end %d", name, o.Offset, m.end)
+				ensure(o.Topic != "a" || o.Offset <= m.end, "I15: %s has %d, above the log end %d", name, o.Offset, m.end)
 			}
 		}
 	}
@@ -35,7 +35,7 @@ func (m *spec) verifyFiles() {
 // verifySegment checks that a segment holds a prefix of the expected batches, and returns the batches after
 // that prefix.
 func (m *spec) verifySegment(base int64, rest []batch) []batch {
-	path := layout.SegmentName(logFolder, base, layout.LogSuffix)
+	path := layout.SegmentName(m.folder(), base, layout.LogSuffix)
 	content, _ := m.mc.d.ReadFile(path)
 	durable, _ := m.mc.d.ReadDurable(path)
 	ensure(len(content) <= int(m.cfg.SegmentBytes), "S2: segment %d has %d bytes", base, len(content))
@@ -57,13 +57,24 @@ func (m *spec) verifySegment(base int64, rest []batch) []batch {
 	expect("bytes after the last batch", len(content)-pos, 0)
 
 	// Stop at the first all-zero entry, where an index's preallocated space begins.
-	offsetIndex, _ := m.mc.d.ReadFile(layout.SegmentName(logFolder, base, layout.OffsetsSuffix))
+	offsetIndex, _ := m.mc.d.ReadFile(layout.SegmentName(m.folder(), base, layout.OffsetsSuffix))
 	for b := offsetIndex; len(b) >= 8 && binary.BigEndian.Uint64(b) != 0; b = b[8:] {
 		expect("I13: indexed position", int(binary.BigEndian.Uint32(b[4:])), positions[base+int64(binary.BigEndian.Uint32(b))])
 	}
-	timeIndex, _ := m.mc.d.ReadFile(layout.SegmentName(logFolder, base, layout.TimesSuffix))
+	timeIndex, _ := m.mc.d.ReadFile(layout.SegmentName(m.folder(), base, layout.TimesSuffix))
 	for b := timeIndex; len(b) >= 12 && binary.BigEndian.Uint64(b) != 0; b = b[12:] {
 		expect("I13: indexed timestamp", int64(binary.BigEndian.Uint64(b)), times[base+int64(binary.BigEndian.Uint32(b[8:]))])
 	}
 	return rest
+}
+
+// storedRecoveryPoint returns the log's entry in the recovery point checkpoint.
+func (m *spec) storedRecoveryPoint() int64 {
+	b, _ := m.mc.d.ReadDurable(m.dirs[m.home] + "/" + checkpoint.RecoveryPointFile)
+	for _, o := range must(checkpoint.ParseOffsets(b)) {
+		if o.Topic == "a" {
+			return o.Offset
+		}
+	}
+	return 0
 }

@@ -2,8 +2,10 @@ package logmodel
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"time"
 
 	"seedlog/clock/task"
 	"seedlog/sim/model"
@@ -11,10 +13,11 @@ import (
 	"seedlog/storage/record"
 )
 
-// Log is a seeded test that appends to, truncates and restarts a log, and compares it with a list of the
-// expected batches.
+// Log is a seeded test that appends to, truncates, moves, damages and restarts a log, and compares it with a list
+// of the expected batches.
 var Log = model.Model{
-	Name: "log", Doc: "after each call a log serves and stores a list of batches (I11 to I17)", Run: runLog, Cases: 3,
+	Name: "log", Doc: "after each call a log serves and stores a list of batches (I11 to I17)", Run: runLog, Cases: 1,
+	Probes: []string{"operation failed", "call failed, operation done", "offline", "online after an error", "moved", "evicted", "repaired", "unloaded"},
 }
 
 // batch is a batch as the model keeps it.
@@ -36,6 +39,13 @@ type spec struct {
 	cfg     storage.Config
 	synced  int64 // the offset below which records must be durable
 	mc      *machine
+
+	storedHW int64 // the high watermark that a reload must at least find
+	doubt    doubt
+	dirs     []string // the log directories; there are two after the first move
+	home     int      // the index of the directory that has the log, or -1 until the log is created
+	// neighbour is set while another topic's log may exist.
+	neighbour bool
 
 	// plain is set if no batch has a producer ID. A deletion then syncs nothing, so a power loss can leave a log
 	// that ends below its start.
@@ -68,6 +78,7 @@ func (m *spec) cut(end int64) {
 	}
 	m.end = end
 	m.hw, m.synced = min(m.hw, end), min(m.synced, end)
+	m.storedHW = min(m.storedHW, end)
 	m.forgetProducers()
 }
 
@@ -95,6 +106,19 @@ func (m *spec) live() []batch {
 	return m.batches[i:]
 }
 
+// bytesFrom returns the batches that have an offset at or above from, and begin below to.
+func (m *spec) bytesFrom(from, to int64) (all []byte) {
+	for _, b := range m.batches {
+		if b.NextOffset() > from && b.BaseOffset < to {
+			all = append(all, b.bytes...)
+		}
+	}
+	return all
+}
+
+// folder returns the path of the log's files.
+func (m *spec) folder() string { return m.dirs[m.home] + "/a-0" }
+
 // verifyOffsets compares the log's offsets with the model's.
 func (m *spec) verifyOffsets(l *storage.Log, after string) {
 	o := l.Offsets()
@@ -106,40 +130,27 @@ func (m *spec) verifyOffsets(l *storage.Log, after string) {
 	}
 }
 
-// load creates the log at the first boot. At later boots it uses Dir.Load, as a starting broker does.
-func (m *spec) load(t *task.T, env storage.Env) *storage.Log {
-	d := openDir(t, env, logDir)
-	if m.mc.boots == 1 {
-		return must(d.Create(t, "a", [16]byte{1}, 0, m.cfg))
-	}
-	l := must(d.Load(t, func(string, [16]byte) storage.Config { return m.cfg }, nil))[0]
-	check(l.Err())
-	return l
-}
-
 func runLog(t *model.T) {
 	r := t.Rand
-	m := &spec{mc: newMachine(t), r: r, ts: 1_700_000_000_000, seq: map[int64]int32{}, cfg: storage.Config{
+	m := &spec{mc: newMachine(t), r: r, seq: map[int64]int32{}, dirs: []string{logDir}, home: -1, cfg: storage.Config{
 		SegmentBytes: 1200 + r.Int32N(4000), IndexIntervalBytes: 1 + r.Int32N(600), SegmentIndexBytes: 64 + r.Int32N(400),
 		FlushMessages: model.Pick(t, "flush.messages", []int64{0, 0, 1, 5}), ProducerExpirationMs: 1 << 50, Compact: t.OneIn(2, "gaps"),
+		FlushMs: model.Pick(t, "flush.ms", []int64{0, 0, 500}), FileDeleteDelayMs: model.Pick(t, "file.delete.delay.ms", []int64{-1, 1000, 60_000}),
 	}}
 	defer m.mc.s.Close()
 	m.plain = t.OneIn(4, "no producers")
-	powerLost := false
-	for range 5 {
+	for range 4 {
+		powerLost := false
 		m.mc.boot(func(tk *task.T, env storage.Env) {
-			p := process{m, tk, m.load(tk, env)}
-			if powerLost {
-				p.adoptRecovery()
-			}
-			m.synced = m.end // recovery syncs what it keeps
-			m.verify(tk, p.l)
-			t.Repeat(r.IntN(40), p.actions(), p.checkStep)
+			m.ts = cmp.Or(m.ts, tk.UnixMilli()-time.Hour.Milliseconds())
+			p := &process{spec: m, t: tk, env: env}
+			p.load()
+			t.Repeat(r.IntN(50), p.actions(), p.checkStep)
 			m.verify(tk, p.l)
 			powerLost = p.stop()
 		})
 		if powerLost {
-			m.mc.d.PowerLoss()
+			m.mc.powerLoss()
 		}
 	}
 }

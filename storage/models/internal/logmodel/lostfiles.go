@@ -20,7 +20,8 @@ import (
 
 // LostFiles is the model of a log that loses files which can be rebuilt from its batches, such as indexes.
 var LostFiles = model.Model{
-	Name: "lost-files", Doc: "losing indexes, snapshots and checkpoints changes nothing that a log serves", Run: runLostFiles, Cases: 2,
+	Name: "lost-files", Doc: "losing indexes, snapshots and checkpoints changes nothing that a log serves", Run: runLostFiles, Cases: 1,
+	Probes: []string{"operation failed", "call failed, operation done", "salvaged"},
 }
 
 func runLostFiles(t *model.T) {
@@ -31,9 +32,12 @@ func runLostFiles(t *model.T) {
 	for range model.Range(t, "rounds", 1, 4) {
 		t.Logf("round")
 		k.playLoss(lossRound{
-			Writes: drawWrites(t.Rand, 0, 12), Compact: t.OneIn(2, "compact"), Delete: t.OneIn(2, "delete"), Clean: t.OneIn(2, "clean stop"),
-			Copied: t.OneIn(5, "copied"), Kafka: t.OneIn(2, "compacted by Kafka"), RecoveryCrash: t.Rand.IntN(100),
+			Writes: drawWrites(t, 0, 12), Compact: t.Sometimes(2, "compact"), Delete: t.Sometimes(2, "delete"), Clean: t.Sometimes(2, "clean stop"),
+			Copied: t.Sometimes(5, "copied"), Kafka: t.Sometimes(2, "compacted by Kafka"), RecoveryCrash: t.Rand.IntN(100),
 		})
+	}
+	if t.Sometimes(2, "salvage") {
+		k.salvage()
 	}
 }
 
@@ -70,6 +74,9 @@ func (m *machine) lose(r *rand.Rand) {
 				continue
 			}
 			kind, path := strings.TrimLeft(in.Name, "0123456789"), dir+"/"+in.Name
+			if !m.t.Enabled("lose " + kind) {
+				continue
+			}
 			if odds[kind] == 0 {
 				odds[kind] = []int{1, 2, 4, 1000}[r.IntN(4)]
 			}
@@ -171,34 +178,57 @@ func observeLog(t *task.T, l *storage.Log) served {
 	return s
 }
 
-func (k *keyedModel) openLog(t *task.T, env storage.Env) *storage.Log {
-	return must(openDir(t, env, logDir).Open(t, "a", [16]byte{1}, 0, k.cfg))
+// inSession runs main in a new simulated process that has loaded the log.
+func (k *keyedModel) inSession(main func(s *session)) {
+	k.m.boot(func(t *task.T, env storage.Env) {
+		s := &session{keyedModel: k, t: t, env: env, loadCfg: k.cfg}
+		s.load()
+		main(s)
+	})
+}
+
+// observe returns what the log serves.
+func (s *session) observe() (now served) {
+	s.do("read", func() { now = observeLog(s.t, s.l) })
+	return now
+}
+
+// playBeforeLoss makes the round's changes to the log, and returns what the log then serves.
+func (s *session) playBeforeLoss(r lossRound) served {
+	t := s.t
+	for i, w := range r.Writes {
+		if s.producersExpired {
+			s.adoptSequences(s.l)
+		}
+		s.try("write", func() { s.write(t, s.l, w) })
+		if i == len(r.Writes)/2 {
+			s.do("sync", s.flush)
+			s.do("checkpoint", func() { check(s.dir.CheckpointRecoveryPoints(t)) })
+		}
+	}
+	if r.Compact {
+		s.do("compact", s.compactFully)
+	}
+	if segs := s.l.Segments(); r.Delete && len(segs) > 2 {
+		s.do("delete", func() {
+			s.l.SetHighWatermark(s.end)
+			must(s.l.DeleteRecords(t, max(segs[1].BaseOffset, s.l.LogStartOffset())))
+		})
+	}
+	var before served
+	s.do("read and checkpoint", func() {
+		before = observeLog(t, s.l)
+		check(errors.Join(s.dir.CheckpointCleanerOffsets(t), s.dir.CheckpointHighWatermarks(t), s.l.Err()))
+	})
+	if r.Clean {
+		check(s.dir.CloseClean(t, 1))
+	}
+	return before
 }
 
 func (k *keyedModel) playLoss(r lossRound) {
 	var before served
-	k.m.boot(func(t *task.T, env storage.Env) {
-		l := k.openLog(t, env)
-		if k.producersExpired {
-			k.adoptSequences(l)
-		}
-		for i, w := range r.Writes {
-			if k.write(t, l, w); i == len(r.Writes)/2 {
-				check(errors.Join(l.Flush(t), l.Dir().CheckpointRecoveryPoints(t)))
-			}
-		}
-		if l.SetHighWatermark(k.end); r.Compact {
-			compactNow(t, l)
-		}
-		if segs := l.Segments(); r.Delete && len(segs) > 2 {
-			must(l.DeleteRecords(t, max(segs[1].BaseOffset, l.LogStartOffset())))
-		}
-		before = observeLog(t, l)
-		check(errors.Join(l.Dir().CheckpointCleanerOffsets(t), l.Dir().CheckpointHighWatermarks(t)))
-		if r.Clean {
-			check(l.Dir().CloseClean(t, 1))
-		}
-	})
+	k.inSession(func(s *session) { before = s.playBeforeLoss(r) })
 	if r.Kafka && r.Clean {
 		k.m.compactAsKafka(before.stable)
 		k.producersExpired = true
@@ -209,13 +239,12 @@ func (k *keyedModel) playLoss(r lossRound) {
 	segments := k.m.segmentBytes()
 	k.m.boot(func(t *task.T, env storage.Env) {
 		env.Disk = k.m.crashing(env.Disk, &r.RecoveryCrash)
-		k.openLog(t, env)
+		s := &session{keyedModel: k, t: t, env: env, loadCfg: k.cfg}
+		s.load()
 	})
-	k.m.boot(func(t *task.T, env storage.Env) {
-		l := k.openLog(t, env)
+	k.inSession(func(s *session) {
+		after := s.observe()
 		expect("the segments are unchanged", maps.Equal(k.m.segmentBytes(), segments), true)
-		expect("log end", l.LogEndOffset(), k.end)
-		after := observeLog(t, l)
 		expect("log start", after.start, before.start)
 		expect("newest timestamp", after.newestMs, before.newestMs)
 		// Once all batches of an open transaction are deleted, only the producer snapshots record the transaction. If
@@ -224,11 +253,11 @@ func (k *keyedModel) playLoss(r lossRound) {
 			failf("the last stable offset went from %d to %d", before.stable, after.stable)
 		}
 		k.expectCommitted(after, before.committed)
-		compactNow(t, l)
-		compacted := observeLog(t, l)
+		s.do("compact", s.compactFully)
+		compacted := s.observe()
 		k.expectCommitted(compacted, nil)
 		expect("the table after compaction", fmt.Sprint(table(compacted.committed)), fmt.Sprint(table(after.committed)))
-		k.adoptSequences(l)
+		k.adoptSequences(s.l)
 	})
 }
 

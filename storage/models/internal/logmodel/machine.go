@@ -1,6 +1,9 @@
 // Package logmodel holds model-based tests of storage.Log. Each runs random operations on a simulated disk,
 // with the internal assertions of package storage enabled. It compares what the log serves and stores with a
 // plain list of the expected batches.
+//
+// In most cases some disk calls fail (see [machine.try]). The operation must then report a disk error or succeed, and
+// a reload must give a log between the states before and after the operation.
 package logmodel
 
 import (
@@ -27,6 +30,8 @@ type machine struct {
 	trace trace.Log
 	boots int
 	rt    *sched.Runtime // the runtime of the process that boot started last
+	dirs  storage.DirConfig
+	faults
 }
 
 // newMachine returns a machine whose scheduler the caller must close.
@@ -35,6 +40,15 @@ func newMachine(t *model.T) *machine {
 	m.s = sched.New(t.Rand.Uint64(), sched.DrawConfig(t.Rand), &m.trace)
 	m.d = simdisk.New(simdisk.Config{Rand: m.s.Stream, ID: 1})
 	m.d.MakeDir("/data")
+	m.dirs = storage.DirConfig{RecoveryThreads: 2, MaxOpenFiles: model.Pick(t, "open files", []int{0, 2})}
+	if t.Sometimes(3, "reserved space") {
+		m.dirs.BallastBytes, m.dirs.ReserveBytes = 8<<10, 4<<10
+	}
+	if t.Sometimes(3, "background sync") {
+		m.dirs.SyncBytes, m.dirs.SyncMs = 2000, 500
+	}
+	m.faults = faults{failing: t.Enabled("fail calls"), lengths: map[string]int{}, candidates: map[site]int{}}
+	m.d.SetSampledChooser(m.isCandidate, m.fails)
 	return m
 }
 
@@ -53,7 +67,8 @@ func (m *machine) boot(main func(t *task.T, env storage.Env)) {
 	if f := m.s.Failure(); f != nil {
 		m.t.Fatalf("%s\n%s", f.Text, f.Stack)
 	}
-	mount.Kill()
+	m.d.Kill()
+	m.kinds, m.struck = nil, false // the process may have crashed during a try
 	rt.Kill()
 }
 
@@ -77,22 +92,22 @@ func fetchedBytes(t *task.T, f *storage.Fetched) (all []byte) {
 	for _, r := range f.Ranges {
 		b := make([]byte, r.Len)
 		n, err := r.ReadAt(t, b, 0)
-		ensure(n == len(b), "a range of %d bytes gives %d: %v", len(b), n, err)
+		if n < len(b) {
+			check(fmt.Errorf("a range of %d bytes gives %d: %w", len(b), n, err))
+		}
 		all = append(all, b...)
 	}
 	return all
 }
 
 func must[V any](v V, err error) V {
-	if err != nil {
-		panic(err)
-	}
+	check(err)
 	return v
 }
 
 func check(err error) {
 	if err != nil {
-		panic(err)
+		panic(callError{err})
 	}
 }
 
@@ -108,10 +123,10 @@ func ensure(ok bool, format string, args ...any) {
 	}
 }
 
-// readAll reads the whole log, from its start, batch by batch.
+// readAll reads the whole log, from its first local offset, batch by batch.
 func readAll(t *task.T, l *storage.Log, bound storage.Bound) []byte {
 	var out []byte
-	at := l.LogStartOffset()
+	at := l.LocalStartOffset()
 	for {
 		b := must(l.ReadInto(t, at, 1<<20, bound, true, nil))
 		before := at
@@ -124,8 +139,8 @@ func readAll(t *task.T, l *storage.Log, bound storage.Bound) []byte {
 	}
 }
 
-func openDir(t *task.T, env storage.Env, path string) *storage.Dir {
-	return must(storage.OpenDir(t, env, path, storage.DirConfig{RecoveryThreads: 2}))
+func (m *machine) openDir(t *task.T, env storage.Env, path string) *storage.Dir {
+	return must(storage.OpenDir(t, env, path, m.dirs))
 }
 
 // hookedDisk is a disk that calls a hook ahead of each operation that changes the disk.

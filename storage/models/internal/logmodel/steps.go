@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"time"
 
 	"seedlog/clock/task"
 	"seedlog/sim/model"
@@ -16,40 +17,53 @@ import (
 // process holds the open log and its expected state for the lifetime of one simulated process.
 type process struct {
 	*spec
-	t *task.T
-	l *storage.Log
+	t    *task.T
+	env  storage.Env
+	open []*storage.Dir // in the order of spec.dirs
+	l    *storage.Log
 }
 
-func (p process) actions() map[string]model.Action {
-	d := p.l.Dir()
+func (p *process) actions() map[string]model.Action {
 	actions := map[string]model.Action{
 		"append":         {Weight: 30, Do: func() { p.append(p.r.Int64N(3) - 1) }},
 		"txn":            {Weight: 10, Do: func() { p.append(firstTxnProducer + p.r.Int64N(2)) }},
 		"marker":         {Weight: 8, Do: p.marker},
-		"follow":         {Weight: 8, Do: func() { p.follow(p.t, p.l) }},
-		"retry":          {Weight: 4, Do: p.retry},
+		"follow":         {Weight: 8, Do: p.follow},
+		"retry":          {Weight: 5, Do: p.retry},
 		"invalid":        {Weight: 3, Do: p.appendInvalid},
 		"empty-epoch":    {Weight: 2, Do: p.emptyEpoch},
 		"roll":           {Weight: 3, Do: p.roll},
-		"high-watermark": {Weight: 12, Do: func() { p.hw = max(p.hw, p.bound()); p.l.SetHighWatermark(p.hw) }},
-		"sync":           {Weight: 5, Do: func() { p.sync(p.bound()) }},
-		"truncate":       {Weight: 4, Do: p.truncate},
-		"restart-at":     {Weight: 1, Do: p.restartAt},
+		"high-watermark": {Weight: 8, Do: func() { p.commit(p.bound()) }},
+		"sync":           {Weight: 4, Do: func() { p.sync(p.bound()) }},
+		"truncate":       {Weight: 5, Do: p.truncate},
+		"restart-at":     {Weight: 2, Do: p.restartAt},
 		"delete":         {Weight: 4, Do: p.deleteRecords},
-		"housekeep":      {Weight: 4, Do: func() { d.Housekeep(p.t) }},
-		"checkpoint": {Weight: 3, Do: func() {
-			check(errors.Join(d.CheckpointRecoveryPoints(p.t), d.CheckpointLogStarts(p.t), d.CheckpointHighWatermarks(p.t)))
-		}},
+		"retention":      {Weight: 3, Do: p.applyRetention},
+		"housekeep":      {Weight: 4, Do: p.housekeep},
+		"checkpoint":     {Weight: 3, Do: p.checkpoint},
+		"read":           {Weight: 5, Do: func() { p.verifyRead(p.t, p.l) }},
+		"look up time":   {Weight: 5, Do: func() { p.verifyTime(p.t, p.l) }},
+		"mirror":         {Weight: 2, Do: p.mirror},
+		"scan":           {Weight: 2, Do: p.scan},
+		"move":           {Weight: 4, Do: p.move},
+		"neighbour":      {Weight: 2, Do: p.replaceNeighbour},
+		"evict":          {Weight: 3, Do: p.evict},
+		"restart-remote": {Weight: 3, Do: p.restartAfterExport},
+		"damage":         {Weight: 9, Do: p.damage},
 	}
 	if p.plain {
 		actions["append"] = model.Action{Weight: 30, Do: func() { p.append(-1) }}
 		delete(actions, "txn")
 		delete(actions, "marker")
 	}
+	for name, a := range actions {
+		actions[name] = model.Action{Weight: a.Weight, Do: func() { p.step(name, a.Do) }}
+	}
+	actions["reload"] = model.Action{Weight: 5, Do: p.restart}
 	return actions
 }
 
-func (p process) checkStep() {
+func (p *process) checkStep() {
 	p.mc.t.Logf("  %v", p.spec)
 	p.verifyOffsets(p.l, "the step")
 	p.verifyFiles()
@@ -60,41 +74,56 @@ func (p process) checkStep() {
 
 // stop runs just before the simulated process ends. It randomly decides whether to close the log directory
 // cleanly and whether a power loss follows, and returns the latter decision.
-func (p process) stop() (powerLoss bool) {
+func (p *process) stop() (powerLoss bool) {
 	p.mc.t.Logf("stop")
-	powerLoss = p.mc.t.OneIn(2, "power loss")
+	powerLoss = p.mc.t.Sometimes(2, "power loss")
 	if powerLoss && p.mc.t.OneIn(3, "delete unsynced records") {
-		p.hw = p.end
-		p.l.SetHighWatermark(p.hw)
-		p.deleteRecords()
+		p.commit(p.end)
+		p.step("delete", p.deleteRecords)
 	} else if powerLoss && p.mc.t.OneIn(2, "roll before a sync") { // a sealed segment may then lose its tail
-		p.append(-1)
-		p.roll()
-		p.append(-1)
+		p.step("append and roll", func() {
+			p.append(-1)
+			p.roll()
+			p.append(-1)
+		})
 	}
-	if p.synced = max(p.synced, p.l.SyncedEnd()); !powerLoss {
-		check(p.l.Dir().CheckpointHighWatermarks(p.t))
+	if !powerLoss {
+		p.step("checkpoint", p.checkpointHighWatermark)
 	}
-	if p.mc.t.OneIn(3, "clean") {
-		check(p.l.Dir().CloseClean(p.t, 5))
-		p.synced = p.end
+	p.synced = max(p.synced, p.l.SyncedEnd())
+	if p.mc.t.Sometimes(3, "clean stop") {
+		p.closeClean()
 	}
 	return powerLoss
 }
 
-// adoptRecovery checks the offsets that the log has recovered after a power loss, and shortens the model to
-// match them.
-func (p process) adoptRecovery() {
-	o := p.l.Offsets()
-	ensure(p.synced <= o.LogEnd && o.LogEnd <= p.end && o.HighWatermark <= p.hw, "recovered %+v; %d was synced of %v", o, p.synced, p.spec)
-	p.cut(o.LogEnd)
-	p.hw = o.HighWatermark
-	p.forgetIfEmpty()
+// commit raises the high watermark.
+func (p *process) commit(offset int64) {
+	p.hw = max(p.hw, offset)
+	p.l.SetHighWatermark(p.hw)
+}
+
+func (p *process) checkpoint() {
+	check(errors.Join(p.l.Dir().CheckpointRecoveryPoints(p.t), p.l.Dir().CheckpointLogStarts(p.t)))
+	p.checkpointHighWatermark()
+}
+
+func (p *process) checkpointHighWatermark() {
+	check(p.l.Dir().RefreshHighWatermarks(p.t))
+	p.storedHW = p.hw
+}
+
+// housekeep lets time pass, and does the background work that is then due.
+func (p *process) housekeep() {
+	p.t.Sleep(p.t.Now().Add(time.Duration(model.Pick(p.mc.t, "seconds", []int{0, 2, 61})) * time.Second))
+	for _, d := range p.open {
+		d.Housekeep(p.t)
+	}
 }
 
 // forgetIfEmpty clears the model's batches and producers if all batches are deleted and the log holds neither
 // data nor producer state.
-func (p process) forgetIfEmpty() {
+func (p *process) forgetIfEmpty() {
 	if len(p.live()) == 0 && p.l.Size() == 0 && p.l.ProducerCount() == 0 {
 		p.batches = nil
 		p.forgetProducers()
@@ -104,7 +133,7 @@ func (p process) forgetIfEmpty() {
 const firstTxnProducer = 10
 
 // append writes a few batches that share one sync. id is their producer ID, or -1 for none.
-func (p process) append(id int64) {
+func (p *process) append(id int64) {
 	if p.r.IntN(8) == 0 {
 		p.epoch++
 	}
@@ -115,12 +144,16 @@ func (p process) append(id int64) {
 			}
 		})
 		count := must(record.ParseHeader(b)).Count
-		info := must(p.l.Stage(p.t, p.epoch, bytes.Clone(b)))
-		ensure(info.BaseOffset == p.end && info.LastOffset == p.end+int64(count)-1 && !info.Duplicate, "append: %+v, %v", info, p.spec)
-		expect("the response must wait for a sync", info.MustSync, p.cfg.FlushMessages == 1)
-		record.Stamp(b, p.end, p.epoch)
+		sent, base := bytes.Clone(b), p.end
+		record.Stamp(b, base, p.epoch)
 		p.add(b)
 		p.seq[id] += count
+		info := must(p.l.Stage(p.t, p.epoch, sent))
+		ensure(info.BaseOffset == base && info.LastOffset == p.end-1 && !info.Duplicate, "append: %+v, %v", info, p.spec)
+		expect("the response must wait for a sync", info.MustSync, p.cfg.FlushMessages == 1)
+		if !info.MustSync {
+			p.doubt.minEnd = p.end
+		}
 	}
 	if n := p.cfg.FlushMessages; n == 1 {
 		p.sync(p.end)
@@ -129,28 +162,41 @@ func (p process) append(id int64) {
 	}
 }
 
-func (p process) marker() {
+func (p *process) marker() {
 	kind := []record.ControlType{record.Commit, record.Abort}[p.r.IntN(2)]
 	b := record.AppendEndTxnBatch(nil, firstTxnProducer+p.r.Int64N(2), 0, record.EndTxnMarker{Type: kind, CoordinatorEpoch: 1}, p.ts)
-	must(p.l.Append(p.t, p.epoch, bytes.Clone(b), storage.Coordinator))
+	sent := bytes.Clone(b)
 	record.Stamp(b, p.end, p.epoch)
 	p.add(b)
+	must(p.l.Append(p.t, p.epoch, sent, storage.Coordinator))
 }
 
-// retry resends one of the last five batches that have a producer ID.
-func (p process) retry() {
+// mirror appends a batch that has its offsets already, as the leader of a mirror does.
+func (p *process) mirror() {
+	b := p.newBatch(nil)
+	record.Stamp(b, p.end, p.epoch)
+	p.add(b)
+	must(p.l.AppendMirrored(p.t, p.epoch, b))
+}
+
+// retry resends a batch that has a producer ID. The log must remember the last five, and find any other that it
+// still has.
+func (p *process) retry() {
 	list := slices.DeleteFunc(slices.Clone(p.batches), func(b batch) bool { return !b.HasProducerID() || b.IsControl() })
+	for len(list) > 5 && list[0].BaseOffset < p.start {
+		list = list[1:]
+	}
 	if len(list) == 0 {
 		return
 	}
-	b := model.Pick(p.mc.t, "batch", list[max(0, len(list)-5):])
-	info, err := p.l.Append(p.t, p.epoch, bytes.Clone(b.bytes), storage.Client)
-	ok := err == nil && info.Duplicate && info.BaseOffset == b.BaseOffset && info.LastOffset == b.LastOffset()
-	ensure(ok, "I17: retry of [%d, %d]: %+v, %v", b.BaseOffset, b.LastOffset(), info, err)
+	b := list[model.Range(p.mc.t, "batch", 0, len(list)-1)]
+	info := must(p.l.Append(p.t, p.epoch, bytes.Clone(b.bytes), storage.Client))
+	ok := info.Duplicate && info.BaseOffset == b.BaseOffset && info.LastOffset == b.LastOffset()
+	ensure(ok, "I17: retry of [%d, %d]: %+v", b.BaseOffset, b.LastOffset(), info)
 }
 
 // appendInvalid tries to append an invalid batch, which the log must not store.
-func (p process) appendInvalid() {
+func (p *process) appendInvalid() {
 	b := p.newBatch(nil)
 	record.Stamp(b, p.end, p.epoch)
 	var err error
@@ -184,7 +230,7 @@ func (p process) appendInvalid() {
 }
 
 // emptyEpoch begins a leader epoch, and then either appends to it or removes it by a truncation.
-func (p process) emptyEpoch() {
+func (p *process) emptyEpoch() {
 	expect("start of the epoch", must(p.l.BeginEpoch(p.t, p.epoch+1)), p.end)
 	if p.mc.t.OneIn(2, "replaced") {
 		check(p.l.TruncateTo(p.t, p.end))
@@ -194,85 +240,45 @@ func (p process) emptyEpoch() {
 	}
 }
 
-func (p process) roll() {
+func (p *process) roll() {
 	check(p.l.Roll(p.t))
-	_, ok := p.mc.d.Size(layout.SegmentName(logFolder, p.end, layout.LogSuffix))
+	_, ok := p.mc.d.Size(layout.SegmentName(p.folder(), p.end, layout.LogSuffix))
 	ensure(ok, "no segment begins at %d after a roll", p.end)
 }
 
-func (p process) sync(offset int64) {
+func (p *process) sync(offset int64) {
 	check(p.l.SyncTo(p.t, offset))
 	p.synced = max(p.synced, offset)
 }
 
-// truncate truncates to a random offset. A batch that contains the offset is removed whole.
-func (p process) truncate() {
-	at := p.bound() + p.r.Int64N(2)
-	p.mc.t.Logf("  to %d", at)
-	if check(p.l.TruncateTo(p.t, at)); at >= p.end {
-		return
-	}
-	p.cut(at)
-	end := p.start
-	if live := p.live(); len(live) > 0 {
-		end = live[len(live)-1].NextOffset()
-	}
-	for _, f := range p.mc.d.List(logFolder) { // as in Kafka, an emptied segment stays, even if it begins after a gap
-		if base, ok := layout.OffsetName(f.Name, layout.LogSuffix); ok && base <= at {
-			end = max(end, base)
-		}
-	}
-	p.cut(end)
-	p.forgetIfEmpty()
-}
-
-func (p process) restartAt() {
-	at := model.Range(p.mc.t, "offset", max(p.start-3, 0), p.end+5)
-	check(p.l.TruncateFullyAt(p.t, at))
-	p.batches = nil
-	p.cut(at)
-	p.start, p.hw = at, at
-}
-
-func (p process) deleteRecords() {
-	at := model.Range(p.mc.t, "before", max(p.start-1, 0), p.hw+1)
-	got, err := p.l.DeleteRecords(p.t, at)
-	if at > p.hw {
-		ensure(errors.Is(err, storage.ErrOffsetOutOfRange), "a deletion above the high watermark returns %v", err)
-		return
-	}
-	p.drop(at)
-	expect("log start after the deletion", must(got, err), p.start)
-}
-
 // follow appends as a follower does. The fetched data has several batches, possibly with offset gaps and with
 // a partial batch at the end.
-func (m *spec) follow(t *task.T, l *storage.Log) {
+func (p *process) follow() {
 	var all []byte
-	at := m.end
-	for range 1 + m.r.IntN(4) {
-		if m.cfg.Compact && m.r.IntN(3) == 0 {
-			at += []int64{1, 1, 2, 2, math.MaxInt32 - 2, 1 << 32}[m.r.IntN(6)] // a segment's offsets must fit in 31 bits
+	at := p.end
+	for range 1 + p.r.IntN(4) {
+		if p.cfg.Compact && p.r.IntN(3) == 0 {
+			at += []int64{1, 1, 2, 2, math.MaxInt32 - 2, 1 << 32}[p.r.IntN(6)] // a segment's offsets must fit in 31 bits
 		}
-		if m.r.IntN(5) == 0 {
-			m.epoch++
+		if p.r.IntN(5) == 0 {
+			p.epoch++
 		}
-		b := m.newBatch(nil)
-		record.Stamp(b, at, m.epoch)
+		b := p.newBatch(nil)
+		record.Stamp(b, at, p.epoch)
 		h, _ := record.ParseHeader(b)
 		at = h.NextOffset()
 		all = append(all, b...)
 	}
-	empty := len(m.live()) == 0
-	m.add(all)
-	torn := m.newBatch(nil)
-	record.Stamp(torn, at, m.epoch)
-	info := must(l.AppendFollower(t, append(bytes.Clone(all), torn[:m.r.IntN(len(torn))]...)))
-	if info.LastOffset != m.end-1 {
-		failf("followed to %d, %v", info.LastOffset, m)
+	if len(p.live()) == 0 { // an empty log may start again after the gap
+		p.doubt.maxStart = must(record.ParseHeader(all)).BaseOffset
 	}
-	if empty && l.LogStartOffset() == info.BaseOffset { // an empty log may start again after the gap
-		m.drop(info.BaseOffset)
+	p.add(all)
+	torn := p.newBatch(nil)
+	record.Stamp(torn, at, p.epoch)
+	info := must(p.l.AppendFollower(p.t, append(bytes.Clone(all), torn[:p.r.IntN(len(torn))]...)))
+	ensure(info.LastOffset == p.end-1, "followed to %d, %v", info.LastOffset, p.spec)
+	if p.l.LogStartOffset() == p.doubt.maxStart {
+		p.drop(p.doubt.maxStart)
 	}
 }
 

@@ -13,10 +13,7 @@ import (
 // verify compares everything that can be read from the log with the model.
 func (m *spec) verify(t *task.T, l *storage.Log) {
 	m.verifyOffsets(l, "verify")
-	var want []byte
-	for _, b := range m.live() {
-		want = append(want, b.bytes...)
-	}
+	want := m.bytesFrom(m.start, m.end)
 	if got := readAll(t, l, storage.ToLogEnd); !bytes.Equal(got, want) {
 		failf("log has %d bytes, %v has %d", len(got), m, len(want))
 	}
@@ -193,4 +190,27 @@ func (m *spec) verifyProducers(l *storage.Log) {
 			expect("I17: next sequence", got[b.ProducerID], m.seq[b.ProducerID])
 		}
 	}
+}
+
+// scan reads the log in the ways that replication and the offline tools use.
+func (p *process) scan() {
+	from := p.bound()
+	var got []byte
+	check(storage.ScanIntactLog(p.t, p.env.Disk, p.folder(), from, func(_ *record.Header, batch []byte) bool {
+		got = append(got, batch...)
+		return true
+	}))
+	want := p.bytesFrom(from, p.end)
+	ensure(bytes.Equal(got, want), "a scan from %d gives %d bytes, want %d", from, len(got), len(want))
+	if len(want) == 0 {
+		return
+	}
+	var f storage.Fetched
+	defer f.Release()
+	check(p.l.ReadForRepair(p.t, from, 1000, &f))
+	ensure(f.Size > 0 && bytes.HasPrefix(want, fetchedBytes(p.t, &f)), "a read for a repair at %d gives %d other bytes", from, f.Size)
+	epoch, _, err := storage.StoredEpoch(p.t, p.l, from)
+	expect("the stored epoch", must(epoch, err), must(record.ParseHeader(want)).LeaderEpoch)
+	state := must(storage.ProducerHistory{Log: p.l}.Export(p.t, p.end))
+	ensure(state != nil || p.mc.struck, "the log exports no producer state")
 }

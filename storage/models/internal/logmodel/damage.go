@@ -1,0 +1,153 @@
+package logmodel
+
+// This file damages a stored batch, and repairs it from another replica.
+
+import (
+	"bytes"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/sim/model"
+	"seedlog/storage"
+	"seedlog/storage/index"
+	"seedlog/storage/record"
+)
+
+// crcStart is the position in a batch of the first byte that its CRC covers.
+const crcStart = 21
+
+// flipBit damages the stored copy of a batch.
+func (m *machine) flipBit(folder string, batch []byte) {
+	for _, in := range m.d.List(folder) {
+		content, _ := m.d.ReadFile(folder + "/" + in.Name)
+		if at := bytes.Index(content, batch); at >= 0 && isLog(in.Name) {
+			at += model.Range(m.t, "damaged byte", crcStart, len(batch)-1)
+			m.d.AddFlaw(folder+"/"+in.Name, int64(at), []byte{content[at] ^ 1})
+			return
+		}
+	}
+	failf("no segment has the batch")
+}
+
+// damage flips a bit of a durable batch. The log is then repaired, or truncated at the damage. It may first be
+// reloaded, so that its recovery meets the damage.
+func (p *process) damage() {
+	live := p.live()
+	if len(live) < 3 {
+		return
+	}
+	p.mc.spare(func() {
+		p.sync(p.end)
+		p.checkpoint()
+	})
+	b := &live[model.Range(p.mc.t, "batch", 1, len(live)-2)]
+	if p.storedRecoveryPoint() < b.NextOffset() { // recovery would take the damage for a torn write
+		return
+	}
+	p.doubt.damaged = true
+	p.mc.flipBit(p.folder(), b.bytes)
+	if !b.HasProducerID() && !p.mc.t.OneIn(3, "the peer's copy is equal") {
+		b.bytes = batchOf(int(b.Count), 0, b.BaseTimestamp, nil)
+		record.Stamp(b.bytes, b.BaseOffset, b.LeaderEpoch)
+	}
+	if p.mc.t.OneIn(2, "found by recovery") {
+		p.mc.spare(p.reopen)
+	}
+	if p.mc.t.OneIn(4, "diverged") {
+		p.dropDamaged()
+	}
+	p.repair(model.Pick(p.mc.t, "expired below", []int64{0, p.end}))
+	p.adopt(true)
+}
+
+// reopen loads the log again, and leaves the model as it is.
+func (p *process) reopen() {
+	for len(p.open) > 0 {
+		d := p.open[0]
+		p.open = p.open[1:]
+		check(d.Close(p.t))
+	}
+	p.findLog()
+}
+
+// survey looks for damage in the whole log.
+func (p *process) survey() {
+	if p.l.Unloaded() {
+		p.mc.t.Reach("unloaded")
+	} else if p.doubt.damaged {
+		for at, buf := p.l.LocalStartOffset(), new([]byte); at < p.l.LogEndOffset(); {
+			at, _ = p.l.Scrub(p.t, at, 1<<20, buf)
+		}
+	}
+	check(p.l.Survey(p.t))
+}
+
+// dropDamaged truncates the log where its damage begins.
+func (p *process) dropDamaged() {
+	p.survey()
+	if damage := p.l.Damage(); len(damage) > 0 {
+		p.mayCutTo(p.endBelow(damage[0].From))
+		check(p.l.DropDamaged(p.t, damage[0].From))
+		check(p.l.Reload(p.t))
+	}
+}
+
+// repair repairs the log from a replica that has the model's batches, as the broker's repairer does.
+func (p *process) repair(expiredBelow int64) {
+	for round := 0; p.l.NeedsRepair() || round == 0 && p.doubt.damaged; round++ {
+		ensure(round < 10, "the log still needs a repair: %v", p.l.Damage())
+		p.survey()
+		check(p.l.RepairCompacted(p.t, []storage.Peer{p.peer}, expiredBelow))
+		check(p.l.Reload(p.t))
+		p.mc.t.Reach("repaired")
+	}
+}
+
+// peer is a [storage.Peer] that has the model's batches and one more.
+func (p *process) peer(_ *task.T, offset int64) storage.PeerData {
+	later := batchOf(1, 0, p.ts, nil) // shows that a gap at the log's end has no records
+	record.Stamp(later, p.end, p.epoch)
+	data := storage.PeerData{Batches: append(p.bytesFrom(offset, p.end), later...)}
+	_, aborted := p.stable(p.batches)
+	for _, a := range aborted {
+		if a.LastOffset >= offset {
+			data.Aborted = append(data.Aborted, storage.AbortedTxn{ProducerID: a.ProducerID, FirstOffset: a.FirstOffset})
+		}
+	}
+	return data
+}
+
+// emptyIfPadded reports whether a repair has put empty batches into offset gaps, or in place of aborted records. The
+// model has no empty batches, so it then compares the other batches and empties the log.
+func (p *process) emptyIfPadded() bool {
+	all := readAll(p.t, p.l, storage.ToLogEnd)
+	if len(without(all, isEmpty)) == len(all) {
+		return false
+	}
+	got, want := p.withoutAborted(all), p.withoutAborted(p.bytesFrom(p.start, p.l.LogEndOffset()))
+	ensure(bytes.Equal(got, want), "the repaired log has %d bytes, want %d, %v", len(got), len(want), p.spec)
+	p.empty(p.start)
+	return true
+}
+
+// withoutAborted returns the batches that have records, except the data of aborted transactions.
+func (m *spec) withoutAborted(batches []byte) []byte {
+	_, aborted := m.stable(m.batches)
+	return without(batches, func(h *record.Header) bool {
+		return isEmpty(h) || slices.ContainsFunc(aborted, func(a index.Txn) bool {
+			return a.ProducerID == h.ProducerID && a.FirstOffset <= h.BaseOffset && h.BaseOffset < a.LastOffset
+		})
+	})
+}
+
+func isEmpty(h *record.Header) bool { return h.Count == 0 }
+
+// without returns the batches for which drop returns false.
+func without(batches []byte, drop func(*record.Header) bool) (rest []byte) {
+	for it := record.NewBatches(batches); it.Next(); {
+		if !drop(it.Header()) {
+			rest = append(rest, it.Bytes()...)
+		}
+	}
+	return rest
+}

@@ -1,0 +1,181 @@
+package logmodel
+
+// This file loads the log, and decides which outcomes of a failed operation are legal.
+
+import (
+	"bytes"
+	"slices"
+
+	"seedlog/storage"
+)
+
+// doubt says how far the log may differ from the model if the current operation fails. An operation adds its batches
+// to the model before it appends them, and removes batches only afterwards. It widens the doubt before each call.
+type doubt struct {
+	minEnd   int64 // the records below this offset were acknowledged, and no truncation was asked to remove them
+	maxStart int64
+	emptied  bool // the log was being emptied, so any part of it may be left
+	moving   bool // the log may be in either directory
+	damaged  bool
+}
+
+// settle ends all doubt, once an operation is complete or the model has adopted its outcome.
+func (m *spec) settle() { m.doubt = doubt{minEnd: m.end, maxStart: m.start} }
+
+// mayCutTo allows a truncation that leaves the log with the given end.
+func (m *spec) mayCutTo(end int64) {
+	m.doubt.minEnd = min(m.doubt.minEnd, end)
+	m.doubt.emptied = m.doubt.emptied || end == m.start
+}
+
+// step runs an operation during which a disk call may fail, and checks the outcome. It then reloads the log if a
+// directory is offline, and sometimes after any other error.
+func (p *process) step(name string, operation func()) {
+	p.settle()
+	done := p.mc.try(p.t, name, operation)
+	if done {
+		p.settle()
+	}
+	offline := p.l.Err() != nil || slices.ContainsFunc(p.open, func(d *storage.Dir) bool { return d.Err() != nil })
+	switch {
+	case offline:
+		ensure(p.mc.struck, "the log is offline although no call has failed: %v", p.l.Err())
+		p.mc.t.Reach("offline")
+		p.checkOffline()
+		p.reload()
+	case !done && p.mc.t.OneIn(2, "carry on"):
+		p.mc.t.Reach("online after an error")
+		p.adopt(false)
+	case !done:
+		p.reload()
+	case p.l.NeedsRepair():
+		p.repair(0)
+	}
+}
+
+// restart reloads the log, usually after a clean shutdown.
+func (p *process) restart() {
+	if !p.mc.t.OneIn(3, "unclean") {
+		p.closeClean()
+	}
+	p.reload()
+}
+
+// closeClean shuts the log's directory down. Unless that fails, all records and the high watermark are durable.
+func (p *process) closeClean() {
+	if p.mc.try(p.t, "clean stop", func() { check(p.l.Dir().CloseClean(p.t, 5)) }) {
+		p.synced, p.storedHW = p.end, p.hw
+	}
+	p.open[p.home] = nil
+}
+
+// reload closes the open directories without a clean shutdown, and loads the log again. A power loss may come in
+// between.
+func (p *process) reload() {
+	p.close()
+	p.load()
+}
+
+func (p *process) close() {
+	for _, d := range p.open {
+		p.mc.closeDir(p.t, d)
+	}
+	p.open = nil
+	if p.mc.t.Sometimes(4, "power loss") {
+		p.mc.powerLoss()
+		p.env.Disk = p.mc.d.Mount(p.env.RT)
+	}
+}
+
+// load loads the log as a starting broker does, or creates it. It starts again after each failure.
+func (p *process) load() {
+	p.mc.t.Logf("load")
+	p.mc.persist(p.t, "load", func() {
+		p.findLog()
+		p.adopt(true)
+		for _, d := range p.open {
+			check(d.Err())
+		}
+	}, p.close)
+	p.mc.mayLoseUnsynced = false
+	p.repair(0)           // a failed read may have made a segment suspect
+	if p.r.IntN(2) == 0 { // otherwise the next steps find the indexes unread
+		p.verify(p.t, p.l)
+	}
+}
+
+// findLog opens the directories and sets p.l.
+func (p *process) findLog() {
+	copies := make([]*storage.Log, len(p.dirs))
+	for i := range p.dirs {
+		for _, l := range p.openNextDir() {
+			if l.Topic() == "a" && !l.Future() {
+				copies[i] = l
+			}
+		}
+	}
+	switch {
+	case p.home < 0 && copies[0] == nil:
+		copies[0] = must(p.open[0].Create(p.t, "a", [16]byte{1}, 0, p.cfg))
+	case p.doubt.moving && copies[1-p.home] != nil && (copies[p.home] == nil || p.r.IntN(2) == 0):
+		p.home, p.storedHW = 1-p.home, 0
+	}
+	p.home, p.doubt.moving = max(p.home, 0), false
+	p.l = copies[p.home]
+	ensure(p.l != nil, "the log is gone from %s", p.dirs[p.home])
+	if !p.doubt.damaged {
+		check(p.l.Err())
+	}
+}
+
+// openNextDir opens the first directory that is not open yet, and returns its logs.
+func (p *process) openNextDir() []*storage.Log {
+	d := p.mc.openDir(p.t, p.env, p.dirs[len(p.open)])
+	p.open = append(p.open, d)
+	return must(d.Load(p.t, func(string, [16]byte) storage.Config { return p.cfg }, nil))
+}
+
+// adopt checks that the log's offsets are legal after a failed operation or a load, and changes the model to match
+// them. The caller then compares the records.
+func (p *process) adopt(loaded bool) {
+	p.deleteOtherLogs()
+	if p.doubt.damaged {
+		p.repair(0)
+	}
+	if p.cfg.Tiered {
+		p.disableTiering()
+	}
+	p.epoch++ // the failed operation may have begun an epoch
+	if p.doubt.emptied {
+		p.finishEmptying()
+		return
+	}
+	check(p.l.Flush(p.t))                          // staged batches count too
+	check(p.l.TruncateTo(p.t, p.l.LogEndOffset())) // forget a leader epoch whose first append has failed
+	o, minEnd := p.l.Offsets(), p.doubt.minEnd
+	if p.mc.mayLoseUnsynced {
+		minEnd = min(minEnd, p.synced)
+	}
+	ensure(minEnd <= o.LogEnd && o.LogEnd <= p.end, "the log has %+v, and must end at %d or above; %v", o, minEnd, p.spec)
+	ensure(p.start <= o.LogStart && o.LogStart <= p.doubt.maxStart, "the log has %+v, and may start at %d or below; %v", o, p.doubt.maxStart, p.spec)
+	if p.doubt.damaged && p.emptyIfPadded() {
+		return
+	}
+	p.cut(o.LogEnd)
+	p.drop(o.LogStart)
+	if loaded {
+		ensure(p.storedHW <= o.HighWatermark && o.HighWatermark <= p.hw, "the log has %+v, and %d was checkpointed; %v", o, p.storedHW, p.spec)
+		p.hw = o.HighWatermark
+	}
+	p.synced = p.end
+	p.forgetIfEmpty()
+	p.settle()
+}
+
+// finishEmptying checks that an interrupted emptying has left only consecutive batches of the old log. It then
+// empties the log again, as a follower would.
+func (p *process) finishEmptying() {
+	left := p.withoutAborted(readAll(p.t, p.l, storage.ToLogEnd))
+	ensure(bytes.Contains(p.withoutAborted(p.bytesFrom(p.start, p.end)), left), "%d bytes are left at %+v, and are no part of %v", len(left), p.l.Offsets(), p.spec)
+	p.empty(p.start)
+}

@@ -1,0 +1,128 @@
+package logmodel
+
+// This file has the steps that remove records from the start or the end of the log.
+
+import (
+	"errors"
+
+	"seedlog/clock/task"
+	"seedlog/sim/model"
+	"seedlog/storage"
+	"seedlog/storage/destroy"
+	"seedlog/storage/internal/layout"
+	"seedlog/storage/producer"
+)
+
+// truncate truncates to a random offset. A batch that contains the offset is removed whole.
+func (p *process) truncate() {
+	at := p.bound() + p.r.Int64N(2)
+	p.mc.t.Logf("  to %d", at)
+	end := p.endBelow(at)
+	if at < p.end {
+		p.mayCutTo(end)
+	}
+	if p.mc.t.OneIn(2, "diverged") {
+		check(p.l.CutDiverged(p.t, storage.Divergence{Offset: at}))
+	} else {
+		check(p.l.TruncateTo(p.t, at))
+	}
+	if at >= p.end {
+		return
+	}
+	for _, f := range p.mc.d.List(p.folder()) { // as in Kafka, an emptied segment stays, even if it begins after a gap
+		if base, ok := layout.OffsetName(f.Name, layout.LogSuffix); ok && base <= at {
+			end = max(end, base)
+		}
+	}
+	p.cut(end)
+	p.forgetIfEmpty()
+}
+
+// endBelow returns the end of the last live batch that ends at or below the offset, or else the log start.
+func (m *spec) endBelow(offset int64) int64 {
+	end := m.start
+	for _, b := range m.live() {
+		if b.NextOffset() <= offset {
+			end = b.NextOffset()
+		}
+	}
+	return end
+}
+
+// restartAt empties the log, as a follower does that is behind its leader's log start. It may then import a producer
+// from the leader.
+func (p *process) restartAt() {
+	p.empty(model.Range(p.mc.t, "offset", max(p.start-3, 0), p.end+5))
+	history := storage.ProducerHistory{Log: p.l}
+	if _, missing := history.Missing(); !missing || p.plain || !p.mc.t.OneIn(2, "import") {
+		return
+	}
+	const id = 99
+	leader := producer.NewState(0)
+	leader.SetClock(p.t.UnixMilli())
+	leader.Apply(&producer.Append{ProducerID: id, MaxTimestamp: p.ts})
+	leader.SetEnd(p.start)
+	check(history.Import(p.t, leader))
+	ensure(p.l.HasProducer(id), "the imported producer is unknown")
+}
+
+func (p *process) empty(at int64) {
+	p.doubt.emptied = true
+	check(p.l.TruncateFullyAt(p.t, at))
+	p.batches = nil
+	p.cut(at)
+	p.start, p.hw = at, at
+	p.settle()
+}
+
+func (p *process) deleteRecords() {
+	at := model.Range(p.mc.t, "before", max(p.start-1, 0), p.hw+1)
+	if at > p.hw {
+		_, err := p.l.DeleteRecords(p.t, at)
+		ensure(errors.Is(err, storage.ErrOffsetOutOfRange), "a deletion above the high watermark returns %v", err)
+		return
+	}
+	p.doubt.maxStart = max(at, p.start)
+	switch model.Pick(p.mc.t, "way", []string{"direct", "planned", "follower"}) {
+	case "direct":
+		expect("log start after the deletion", must(p.l.DeleteRecords(p.t, at)), p.doubt.maxStart)
+	case "planned":
+		_, move, err := p.l.PlanDeleteRecords(p.t, at)
+		check(err)
+		p.applyMove(move)
+	case "follower":
+		check(p.l.AdoptLogStart(p.t, destroy.RecordedStart{Offset: at}))
+	}
+	p.drop(at)
+}
+
+// applyMove stores and applies a planned log start. move may be nil.
+func (p *process) applyMove(move *storage.StartMove) {
+	var err error
+	storage.RaiseLogStarts(p.t, 1,
+		func(*task.T, int) *storage.StartMove { return move },
+		func(t *task.T, _ int, stored storage.StoredStart) { err = stored.Apply(t) })
+	check(err)
+}
+
+// applyRetention applies a random retention.ms once. It may delete only committed batches that have an expired record.
+func (p *process) applyRetention() {
+	cfg := p.cfg
+	cfg.Delete, cfg.ExactRetention, cfg.RetentionBytes = true, p.mc.t.OneIn(2, "exact"), -1
+	cfg.RetentionMs = p.t.UnixMilli() - p.ts + model.Range[int64](p.mc.t, "kept ms", 0, 20_000)
+	p.l.SetConfig(cfg)
+	defer p.l.SetConfig(p.cfg)
+	p.doubt.maxStart = p.hw
+	move, err := p.l.PlanRetention(p.t) // an error may come together with a move
+	if move != nil {
+		ensure(move.To <= p.hw, "retention deletes up to %d, %v", move.To, p.spec)
+		for _, b := range p.live() {
+			expired := b.BaseTimestamp < p.t.UnixMilli()-cfg.RetentionMs
+			ensure(expired || max(b.BaseOffset, p.start) >= move.To, "retention deletes up to %d, and the batch at %d is recent", move.To, b.BaseOffset)
+		}
+		p.doubt.maxStart = move.To
+		p.applyMove(move)
+		p.drop(move.To)
+	}
+	check(errors.Join(err, p.l.Err()))
+}

@@ -1,0 +1,84 @@
+package logmodel
+
+// This file keeps the log of a keyedModel open while disk calls fail.
+
+import (
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/storage"
+)
+
+// session is the open log of a [keyedModel] in one simulated process.
+type session struct {
+	*keyedModel
+	t   *task.T
+	env storage.Env
+	dir *storage.Dir
+	l   *storage.Log
+	// loadCfg holds the settings with which the log is loaded.
+	loadCfg storage.Config
+}
+
+// load opens or creates the log. It starts again after each failure.
+func (s *session) load() {
+	s.m.persist(s.t, "load", func() {
+		s.dir = s.m.openDir(s.t, s.env, logDir)
+		s.l = must(s.dir.Open(s.t, "a", [16]byte{1}, 0, s.loadCfg))
+		check(s.l.Err())
+	}, s.close)
+	s.l.SetConfig(s.cfg)
+	s.adoptEnd(s.l.LogEndOffset())
+	check(s.l.Survey(s.t)) // a failed read may have made a segment suspect
+}
+
+func (s *session) close() {
+	s.m.closeDir(s.t, s.dir)
+	s.dir = nil
+}
+
+// try runs an operation during which a disk call may fail, and reports whether the operation has succeeded. It reloads
+// the log if that is offline, or if the outcome of an append is unknown.
+func (s *session) try(name string, operation func()) (done bool) {
+	done = s.m.try(s.t, name, operation)
+	if s.l.Err() != nil || !done && s.appending {
+		ensure(s.m.struck, "the log is offline although no call has failed: %v", s.l.Err())
+		s.close()
+		s.load()
+	} else {
+		check(s.l.Survey(s.t))
+	}
+	return done
+}
+
+// do repeats an operation until it succeeds.
+func (s *session) do(name string, operation func()) {
+	for !s.try(name, operation) {
+		s.m.t.Logf("%s again", name)
+	}
+}
+
+// flush makes the appends durable.
+func (s *session) flush() {
+	check(s.l.Flush(s.t))
+	s.unsynced = nil
+}
+
+// beginAppend remembers the contents before an append. The caller then adds the records to the model, and appends them.
+func (k *keyedModel) beginAppend() {
+	before := k.contents
+	before.committed = slices.Clone(k.committed)
+	k.unsynced, k.appending = append(k.unsynced, before), true
+}
+
+// adoptEnd takes back the appends that a loaded log lacks. That is legal for an append that has failed, and for
+// unsynced ones if the disk may have lost them.
+func (k *keyedModel) adoptEnd(end int64) {
+	if end != k.end {
+		i := slices.IndexFunc(k.unsynced, func(c contents) bool { return c.end == end })
+		failed := k.appending && i == len(k.unsynced)-1
+		ensure(i >= 0 && (failed || k.m.mayLoseUnsynced), "the log ends at %d, and must end at %d", end, k.end)
+		k.contents = k.unsynced[i]
+	}
+	k.unsynced, k.appending, k.m.mayLoseUnsynced = nil, false, false
+}

@@ -1,0 +1,78 @@
+package logmodel
+
+// This file has the steps that use tiered storage. Each enables it and disables it again, so that the other steps
+// find all records in the local segments.
+
+import (
+	"bytes"
+
+	"seedlog/storage"
+	"seedlog/storage/record"
+)
+
+// export enables tiering, commits all records and exports the first segment. It returns false if that segment is
+// active or has unstable records.
+func (p *process) export() (x storage.Export, ok bool) {
+	p.commit(p.end)
+	segments := p.l.Segments()
+	if len(segments) < 2 || segments[1].BaseOffset <= p.start || segments[1].BaseOffset > p.l.LastStableOffset() {
+		return x, false
+	}
+	// As in Kafka, a crash takes a tiered log back to its checkpointed start.
+	check(p.l.Dir().CheckpointLogStarts(p.t))
+	p.cfg.Tiered = true
+	p.l.SetConfig(p.cfg)
+	var got []byte
+	x = must(p.l.Export(p.t, p.start, func(_ *record.Header, batch []byte) { got = append(got, batch...) }))
+	x.Batches.Release()
+	ensure(bytes.Equal(got, p.bytesFrom(p.start, x.End)), "the export up to %d has %d other bytes, %v", x.End, len(got), p.spec)
+	return x, true
+}
+
+// evict removes the first segment from the disk. The log may then move to the other directory.
+func (p *process) evict() {
+	x, ok := p.export()
+	if !ok {
+		return
+	}
+	p.doubt.maxStart = x.End
+	must(p.l.Evict(p.t, p.cfg.TierGeneration, x.End, p.l.EpochAt(x.End-1)))
+	expect("local start", p.l.LocalStartOffset(), x.End)
+	p.mc.t.Reach("evicted")
+	check(p.l.RestoreEpochs(p.t, x.Epochs))
+	if p.mc.t.OneIn(2, "move") {
+		p.move()
+	}
+	p.disableTiering()
+}
+
+// restartAfterExport replaces the log with an empty one that continues the exported segment, as a follower does whose
+// leader has evicted that segment (KIP-405).
+func (p *process) restartAfterExport() {
+	x, ok := p.export()
+	if !ok {
+		return
+	}
+	p.doubt.emptied = true
+	prefix := storage.RemotePrefix{Generation: p.cfg.TierGeneration, LogStart: p.start, End: x.End, Epochs: x.Epochs, Producers: x.Producers}
+	check(p.l.RestartAfter(p.t, prefix))
+	p.cut(x.End)
+	p.settle()
+	p.doubt.maxStart = x.End
+	p.disableTiering()
+}
+
+// disableTiering gives up the remote records, which raises the log start to the first local offset. Until then the
+// log start must not have risen, because that would delete remote segments.
+func (p *process) disableTiering() {
+	local := p.l.LocalStartOffset()
+	if !p.doubt.emptied {
+		expect("the start of the tiered log", p.l.LogStartOffset(), p.start)
+		ensure(local <= p.doubt.maxStart, "the local log starts at %d, and only the records below %d are remote", local, p.doubt.maxStart)
+		p.drop(local)
+	}
+	p.cfg.Tiered = false
+	p.cfg.TierGeneration++
+	p.l.SetConfig(p.cfg)
+	check(p.l.FinishDisabling(p.t))
+}
