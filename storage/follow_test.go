@@ -1,9 +1,13 @@
 package storage
 
 import (
+	"errors"
+	"strings"
 	"testing"
 
 	"seedlog/clock/task"
+	"seedlog/disk"
+	"seedlog/sim/simdisk"
 	"seedlog/storage/epoch"
 	"seedlog/storage/record"
 )
@@ -171,4 +175,26 @@ func TestALostHighWatermarkDoesNotComeBack(t *testing.T) {
 			t.Errorf("%d of 20 power losses took something", effective)
 		}
 	})
+}
+
+// A process ends during a truncation, and the next one fails during its recovery. A power loss then undoes the truncation.
+func TestRecoveryKeepsTheEpochsOfAnUnsyncedTruncation(t *testing.T) {
+	for seed := range uint64(20) {
+		m := newMachine(t, seed)
+		m.boot(func(t *task.T, env Env) {
+			l := must(openDir(t, env, "/data/1").Create(t, "a", [16]byte{1}, 0, replicaConfig))
+			for i, leaderEpoch := range []int32{2, 2, 5} {
+				must(l.Append(t, leaderEpoch, numberedBatch(i), Client))
+			}
+			check(l.Flush(t))
+			check(l.active().WithLog(t, func(f disk.File) error { return f.Truncate(t, int64(len(numberedBatch(0)))) }))
+		})
+		m.d.Arm(&simdisk.Injection{Fault: simdisk.SyncError, Match: func(path string) bool { return strings.HasSuffix(path, ".log") }})
+		m.boot(func(t *task.T, env Env) {
+			_, err := openDir(t, env, "/data/1").Load(t, func(string, [16]byte) Config { return replicaConfig }, nil)
+			ensure(errors.Is(err, disk.ErrIO), "the recovery returns %v", err)
+		})
+		m.d.PowerLoss()
+		m.boot(func(t *task.T, env Env) { check(loadReplica(t, env, 1).Err()) })
+	}
 }

@@ -29,10 +29,12 @@ func (f *finisher) run(t *task.T) error {
 	if !f.Eviction.Holds(f.log.Settings) {
 		f.Start = max(f.Start, f.Segments[0].Base)
 	}
-	if err := f.epochs.finish(t, f.log.EpochsFrom(f.Start), f.Start, f.End, f.plan.Clean && !f.cut || f.undamaged()); err != nil {
+	if err := f.activate(t); err != nil {
 		return err
 	}
-	if err := f.activate(t); err != nil {
+	// Trim the epochs only now that the log's end is durable. Until then, a power loss can bring back the batches of an
+	// unsynced truncation, which need their epochs.
+	if err := f.epochs.finish(t, f.log.EpochsFrom(f.Start), f.Start, f.End, f.plan.Clean && !f.cut || f.undamaged()); err != nil {
 		return err
 	}
 	if err := f.restoreProducers(t); err != nil {
