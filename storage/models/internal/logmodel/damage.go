@@ -46,14 +46,15 @@ func (p *process) damage() {
 	}
 	p.doubt.damaged = true
 	p.mc.flipBit(p.folder(), b.bytes)
-	if !b.HasProducerID() && !p.mc.t.OneIn(3, "the peer's copy is equal") {
+	diverged := p.mc.t.OneIn(4, "diverged")
+	if !diverged && !b.HasProducerID() && !p.mc.t.OneIn(3, "the peer's copy is equal") {
 		b.bytes = batchOf(int(b.Count), 0, b.BaseTimestamp, nil)
 		record.Stamp(b.bytes, b.BaseOffset, b.LeaderEpoch)
 	}
 	if p.mc.t.OneIn(2, "found by recovery") {
 		p.mc.spare(p.reopen)
 	}
-	if p.mc.t.OneIn(4, "diverged") {
+	if diverged {
 		p.dropDamaged()
 	}
 	p.repair(model.Pick(p.mc.t, "expired below", []int64{0, p.end}))
@@ -80,6 +81,13 @@ func (p *process) survey() {
 		}
 	}
 	check(p.l.Survey(p.t))
+	// Bytes that stay unreadable count as damage, and damage above the recovery point as a torn write. The replica
+	// fetches those records from its leader again.
+	point := p.l.SyncedEnd()
+	reachesPoint := slices.ContainsFunc(p.l.Damage(), func(d storage.Damage) bool { return d.To == point })
+	if p.mc.struck && p.l.Unloaded() && reachesPoint {
+		p.doubt.minEnd = min(p.doubt.minEnd, point)
+	}
 }
 
 // dropDamaged truncates the log where its damage begins.

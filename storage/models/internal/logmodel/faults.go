@@ -156,13 +156,6 @@ func (m *machine) spare(preparation func()) {
 	m.kinds = kinds
 }
 
-// persist repeats an operation until it succeeds, and calls reset after each failure.
-func (m *machine) persist(t *task.T, name string, operation, reset func()) {
-	for !m.try(t, name, operation) {
-		reset()
-	}
-}
-
 // closeDir closes a directory without a clean shutdown. A disk call may fail meanwhile.
 func (m *machine) closeDir(t *task.T, d *storage.Dir) {
 	switch {

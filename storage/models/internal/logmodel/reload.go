@@ -4,7 +4,7 @@ package logmodel
 
 import (
 	"bytes"
-	"slices"
+	"errors"
 
 	"seedlog/storage"
 )
@@ -36,10 +36,8 @@ func (p *process) step(name string, operation func()) {
 	if done {
 		p.settle()
 	}
-	offline := p.l.Err() != nil || slices.ContainsFunc(p.open, func(d *storage.Dir) bool { return d.Err() != nil })
 	switch {
-	case offline:
-		ensure(p.mc.struck, "the log is offline although no call has failed: %v", p.l.Err())
+	case p.offline():
 		p.mc.t.Reach("offline")
 		p.checkOffline()
 		p.reload()
@@ -51,6 +49,16 @@ func (p *process) step(name string, operation func()) {
 	case p.l.NeedsRepair():
 		p.repair(0)
 	}
+}
+
+// offline reports whether the log or a directory is offline, which only a failed call may cause.
+func (p *process) offline() bool {
+	err := p.l.Err()
+	for _, d := range p.open {
+		err = errors.Join(err, d.Err())
+	}
+	ensure(err == nil || p.mc.struck, "no call has failed: %v", err)
+	return err != nil
 }
 
 // restart reloads the log, usually after a clean shutdown.
@@ -90,13 +98,13 @@ func (p *process) close() {
 // load loads the log as a starting broker does, or creates it. It starts again after each failure.
 func (p *process) load() {
 	p.mc.t.Logf("load")
-	p.mc.persist(p.t, "load", func() {
+	load := func() {
 		p.findLog()
 		p.adopt(true)
-		for _, d := range p.open {
-			check(d.Err())
-		}
-	}, p.close)
+	}
+	for !p.mc.try(p.t, "load", load) || p.offline() {
+		p.close()
+	}
 	p.mc.mayLoseUnsynced = false
 	p.repair(0)           // a failed read may have made a segment suspect
 	if p.r.IntN(2) == 0 { // otherwise the next steps find the indexes unread

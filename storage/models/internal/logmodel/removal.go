@@ -79,6 +79,7 @@ func (p *process) deleteRecords() {
 	at := model.Range(p.mc.t, "before", max(p.start-1, 0), p.hw+1)
 	if at > p.hw {
 		_, err := p.l.DeleteRecords(p.t, at)
+		check(p.l.Err())
 		ensure(errors.Is(err, storage.ErrOffsetOutOfRange), "a deletion above the high watermark returns %v", err)
 		return
 	}

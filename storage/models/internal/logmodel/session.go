@@ -22,11 +22,14 @@ type session struct {
 
 // load opens or creates the log. It starts again after each failure.
 func (s *session) load() {
-	s.m.persist(s.t, "load", func() {
+	load := func() {
 		s.dir = s.m.openDir(s.t, s.env, logDir)
 		s.l = must(s.dir.Open(s.t, "a", [16]byte{1}, 0, s.loadCfg))
 		check(s.l.Err())
-	}, s.close)
+	}
+	for !s.m.try(s.t, "load", load) || s.l.Err() != nil {
+		s.close()
+	}
 	s.l.SetConfig(s.cfg)
 	s.adoptEnd(s.l.LogEndOffset())
 	check(s.l.Survey(s.t)) // a failed read may have made a segment suspect
