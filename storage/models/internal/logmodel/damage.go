@@ -125,17 +125,19 @@ func (p *process) peer(_ *task.T, offset int64) storage.PeerData {
 	return data
 }
 
-// emptyIfPadded reports whether a repair has put empty batches into offset gaps, or in place of aborted records. The
-// model has no empty batches, so it then compares the other batches and empties the log.
-func (p *process) emptyIfPadded() bool {
+// padded reports whether a repair has put empty batches into offset gaps, or in place of aborted records.
+func (p *process) padded() bool {
 	all := readAll(p.t, p.l, storage.ToLogEnd)
-	if len(without(all, isEmpty)) == len(all) {
-		return false
-	}
+	return len(without(all, isEmpty)) < len(all)
+}
+
+// checkPaddedAndEmpty compares the other batches of a padded log. It then empties the log, because the model has no
+// empty batches.
+func (p *process) checkPaddedAndEmpty() {
+	all := readAll(p.t, p.l, storage.ToLogEnd)
 	got, want := p.withoutAborted(all), p.withoutAborted(p.bytesFrom(p.start, p.l.LogEndOffset()))
 	ensure(bytes.Equal(got, want), "the repaired log has %d bytes, want %d, %v", len(got), len(want), p.spec)
 	p.empty(p.start)
-	return true
 }
 
 // withoutAborted returns the batches that have records, except the data of aborted transactions.

@@ -71,7 +71,8 @@ func (p *process) restart() {
 
 // closeClean shuts the log's directory down. Unless that fails, all records and the high watermark are durable.
 func (p *process) closeClean() {
-	if p.mc.try(p.t, "clean stop", func() { check(p.l.Dir().CloseClean(p.t, 5)) }) {
+	done := p.mc.try(p.t, "clean stop", func() { check(p.l.Dir().CloseClean(p.t, 5)) })
+	if done {
 		p.synced, p.storedHW = p.end, p.hw
 	}
 	p.open[p.home] = nil
@@ -166,7 +167,8 @@ func (p *process) adopt(loaded bool) {
 	}
 	ensure(minEnd <= o.LogEnd && o.LogEnd <= p.end, "the log has %+v, and must end at %d or above; %v", o, minEnd, p.spec)
 	ensure(p.start <= o.LogStart && o.LogStart <= p.doubt.maxStart, "the log has %+v, and may start at %d or below; %v", o, p.doubt.maxStart, p.spec)
-	if p.doubt.damaged && p.emptyIfPadded() {
+	if p.doubt.damaged && p.padded() {
+		p.checkPaddedAndEmpty()
 		return
 	}
 	p.cut(o.LogEnd)
