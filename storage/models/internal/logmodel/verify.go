@@ -2,6 +2,7 @@ package logmodel
 
 import (
 	"bytes"
+	"errors"
 	"slices"
 
 	"seedlog/clock/task"
@@ -196,10 +197,14 @@ func (m *spec) verifyProducers(l *storage.Log) {
 func (p *process) scan() {
 	from := p.bound()
 	var got []byte
-	check(storage.ScanIntactLog(p.t, p.env.Disk, p.folder(), from, func(_ *record.Header, batch []byte) bool {
+	err := storage.ScanIntactLog(p.t, p.env.Disk, p.folder(), from, func(_ *record.Header, batch []byte) bool {
 		got = append(got, batch...)
 		return true
-	}))
+	})
+	if errors.Is(err, storage.ErrBadBatch) && p.mc.mayLoseUnsynced { // a background sync has just dropped these bytes
+		return
+	}
+	check(err)
 	want := p.bytesFrom(from, p.end)
 	ensure(bytes.Equal(got, want), "a scan from %d gives %d bytes, want %d", from, len(got), len(want))
 	if len(want) == 0 {
