@@ -176,7 +176,7 @@ func (g *oracle) judge(records []meta.Record) {
 }
 
 // judgeEpochs checks that the partition epoch rises by one per change, and that the leader epoch rises exactly
-// when the leader changes or a replica is removed. Neither may decrease (I10 in docs/invariants.md).
+// when the leader changes or a replica is removed. Neither may decrease (I10 in docs/internals/invariants.md).
 func (g *oracle) judgeEpochs(k partitionKey, old, now *meta.Partition, changes []*meta.PartitionChangeRecord) {
 	if int(now.PartitionEpoch) != int(old.PartitionEpoch)+len(changes) {
 		g.t.Fatalf("%v: partition epoch %d after %d and %d changes", k, now.PartitionEpoch, old.PartitionEpoch, len(changes))
@@ -190,7 +190,7 @@ func (g *oracle) judgeEpochs(k partitionKey, old, now *meta.Partition, changes [
 }
 
 // judgeReassignment checks that a reassignment completes only once enough of its target replicas, including
-// all added ones, are in sync (I33 in docs/invariants.md).
+// all added ones, are in sync (I33 in docs/internals/invariants.md).
 func (g *oracle) judgeReassignment(k partitionKey, topic string, old, now *meta.Partition) {
 	if k == g.voluntary || !reassigning(old) {
 		return
@@ -292,7 +292,7 @@ func (g *oracle) logReports(b int32) (reports []logreport.Report) {
 	return reports
 }
 
-// judgeMembers checks that every ISR and ELR member has all committed records (I3 in docs/invariants.md), and
+// judgeMembers checks that every ISR and ELR member has all committed records (I3 in docs/internals/invariants.md), and
 // that no broker stays in an ISR across a restart.
 func (g *oracle) judgeMembers(k partitionKey, p *meta.Partition) {
 	l := g.truth(k)

@@ -31,7 +31,7 @@ func (w *world) activate() {
 }
 
 // reload checks that a replay of the metadata log and a replay of a snapshot both give the current image (I31 in
-// docs/invariants.md). It returns one of them.
+// docs/internals/invariants.md). It returns one of them.
 func (w *world) reload() *meta.Image {
 	loaded := []*meta.Image{w.replay("the log", w.log)}
 	if !w.image.InTransaction() {

@@ -94,7 +94,7 @@ func (w *world) do(req kmsg.Request) kmsg.Response {
 }
 
 // checkInvariants checks that each partition's ISR and ELR are valid, disjoint subsets of its replicas, and
-// that its leader is in the ISR (I8 in docs/invariants.md).
+// that its leader is in the ISR (I8 in docs/internals/invariants.md).
 func (w *world) checkInvariants() {
 	for t := range w.image.Topics() {
 		for id, p := range t.Partitions {

@@ -20,7 +20,7 @@ import (
 
 // host drives a group.Shard, the coordinator of one __consumer_offsets partition, as package node/coord does,
 // but keeps the log in memory. After every append, the host checks that replaying the log, compacted or not,
-// gives the live state (I27 in docs/invariants.md).
+// gives the live state (I27 in docs/internals/invariants.md).
 type host struct {
 	t       *model.T
 	cfg     group.Config

@@ -247,7 +247,7 @@ func (n *node) persist(s *raft.ElectionState) {
 }
 
 // vote records a vote, and checks that a node votes for only one candidate in an epoch (I9 in
-// docs/invariants.md).
+// docs/internals/invariants.md).
 func (m *cluster) vote(node raft.ReplicaKey, epoch int32, candidate raft.ReplicaKey) {
 	k := voteKey{node, epoch}
 	if old, ok := m.oracle.votes[k]; ok && old != candidate {
@@ -372,7 +372,7 @@ func (m *cluster) checkGranting(n *node, b *raft.Begin) {
 }
 
 // committed checks a high watermark. The records below it must be the same on all nodes, and durable on a
-// majority of the voters (I35 in docs/invariants.md).
+// majority of the voters (I35 in docs/internals/invariants.md).
 func (n *node) committed(hw int64, voters []raft.Voter) {
 	if hw < 0 {
 		return
