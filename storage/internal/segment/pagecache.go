@@ -37,16 +37,20 @@ type readHistory struct {
 	}
 }
 
-// Cached reports whether a part of the .log is in the page cache. It returns true if that is unknown.
+// Cached reports whether a part of the .log is in the page cache. It returns true if the disk cannot tell.
+//
+// Callers verify the data that is not cached. So Cached returns false if the file cannot be opened, because the caller's
+// read may then succeed.
 func (s *Segment) Cached(t *task.T, pos, n int64) bool {
-	cached := true
-	if n = min(n, s.Size()-pos); n > 0 {
-		_ = s.files.With(t, &s.log, func(f disk.File) error { // the caller's read will report any error
-			p, ok := f.(disk.CacheProber)
-			cached = (!ok || p.Cached(pos, n)) && !task.Buggify(t.Runtime(), "page-cache-miss")
-			return nil
-		})
+	if n = min(n, s.Size()-pos); n <= 0 {
+		return true
 	}
+	cached := false
+	_ = s.files.With(t, &s.log, func(f disk.File) error { // the caller's read will report a lasting error
+		p, ok := f.(disk.CacheProber)
+		cached = (!ok || p.Cached(pos, n)) && !task.Buggify(t.Runtime(), "page-cache-miss")
+		return nil
+	})
 	return cached
 }
 
