@@ -193,6 +193,7 @@ func (w *writer) replaceEmpty(t *task.T, base int64) error {
 		w.start, w.hw, w.lso = base, w.leo, w.leo
 	}
 	w.mu.Unlock()
+	gone.Unpin(t) // the segment has left the log, so nothing else would unpin it after a failure
 	if raisesStart {
 		// The leader epochs may begin below base. Without the new log start, recovery would take the old segment for lost.
 		if err := w.syncSnapshot(t, base); err != nil {
