@@ -50,13 +50,14 @@ func create(t *task.T, e *Env, conn *Conn, topic *Topic, configs [][2]string) (d
 		id, n, ok := e.describe(t, conn, topic.Name)
 		topic.ID, topic.Partitions = id, n
 		return ok, nil
-	case kerr.InvalidConfig, kerr.InvalidPartitions, kerr.InvalidRequest, kerr.InvalidTopicException:
+	case kerr.InvalidConfig, kerr.InvalidPartitions, kerr.InvalidRequest, kerr.InvalidTopicException, kerr.PolicyViolation:
 		msg := ""
 		if r[0].ErrorMessage != nil {
 			msg = *r[0].ErrorMessage
 		}
 		return false, fmt.Errorf("create %s: %s: %s", topic.Name, name(r[0].ErrorCode), msg)
 	}
+	e.Rec.Note(e.ID, "%s for creating %s", name(r[0].ErrorCode), topic.Name)
 	return false, nil
 }
 

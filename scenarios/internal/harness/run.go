@@ -297,6 +297,9 @@ func (r *Run) Do(name string, limit time.Duration, fn func(t *task.T, e *client.
 	}
 	if r.World.Failure() == nil {
 		r.Failf(checker.Liveness, name, "did not end within %v", limit)
+		if note, ok := r.Rec.Notes()[e.ID]; ok {
+			r.Failf(checker.Liveness, e.Name, "last saw: %s", note)
+		}
 		r.ReportNodeStates()
 		r.noteStacks()
 	}

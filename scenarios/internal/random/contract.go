@@ -17,6 +17,9 @@ import (
 	"seedlog/sim/sched"
 )
 
+// finalReadWithin allows for a remote log whose knobs make each batch a download of its own.
+const finalReadWithin = 10 * time.Minute
+
 // Contract runs client applications under random faults. It uses only faults that docs/durability.md
 // guarantees the cluster to survive.
 func Contract(r *harness.Run) {
@@ -62,7 +65,7 @@ func Contract(r *harness.Run) {
 		a.StartWith(r.StartClient)
 	}, func() bool { return r.World.Now() > end })
 	a.Healed()
-	judged := r.BlackBox.Settle(a.Done) && r.Do("final reader", time.Minute, a.ReadAll)
+	judged := r.BlackBox.Settle(a.Done) && r.Do("final reader", finalReadWithin, a.ReadAll)
 	if r.CollectClientFailures(); judged {
 		r.Verdict.Merge(a.Judge())
 	}

@@ -43,7 +43,7 @@ func (p profile) run(r *harness.Run) {
 	}
 }
 
-// widen returns the profile of one run. Many bugs need two features at once, so three runs in eight add the features
+// widen returns the profile of one run. Many bugs need two features at once, so about a third of the runs add the features
 // and faults of a second profile. Any run may also get those that every real cluster has.
 func (p profile) widen(r *harness.Run) *harness.Profile {
 	rng, wide := r.Rand("second profile"), p.Profile
@@ -51,7 +51,9 @@ func (p profile) widen(r *harness.Run) *harness.Profile {
 		wide.Always, wide.Maybe, wide.Faults = slices.Concat(wide.Always, always), slices.Concat(wide.Maybe, maybe), slices.Concat(wide.Faults, faults)
 	}
 	other := profiles[rng.IntN(len(profiles))]
-	if rng.IntN(2) == 0 && other.name != p.name && !slices.ContainsFunc(other.Always, harness.Feature.FollowsFaults) {
+	refusesTopics := p.Has(harness.TopicPolicies) || other.Has(harness.TopicPolicies) // also those that other workloads need
+	fits := other.name != p.name && !refusesTopics && !slices.ContainsFunc(other.Always, harness.Feature.FollowsFaults)
+	if rng.IntN(2) == 0 && fits {
 		add(other.Always, slices.DeleteFunc(slices.Clone(other.Maybe), harness.Feature.FollowsFaults), other.Faults)
 		r.Description += "; with " + other.name
 	}

@@ -50,7 +50,7 @@ func (s *Scenario) createSideTopic(c *session) {
 		topic.Replication = 1
 	}
 	var configs [][2]string
-	if s.fate == intact && s.standby.Tiers == nil { // the source's only segment never expires, so neither may the mirror's small ones
+	if s.fate == intact && s.standby.Tiers == nil { // the source's active segment never expires, so neither may the mirror's copy of it
 		configs = [][2]string{{"internal.segment.bytes", "1000000"}, {"segment.index.bytes", "10000"}, {"retention.bytes", "1"}}
 	}
 	if err := client.Create(c.t, c.Env, topic, configs); err != nil {

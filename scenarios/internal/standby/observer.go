@@ -3,7 +3,9 @@ package standby
 import (
 	"bytes"
 	"fmt"
+	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -94,6 +96,12 @@ func (o *observer) sourceFact(from *harness.Server, fact any) {
 			for i := range int32(len(topic.Partitions)) {
 				o.checker.Source(topic.Name, i).Compacted = setting(f.Image, topic.Name, "cleanup.policy") == "compact"
 			}
+		}
+	case storage.RetentionDecided:
+		if index, ok := strings.CutPrefix(path.Base(f.Path), sideTopic+"-"); ok { // no other topic of the source has a limit
+			partition, _ := strconv.Atoi(index)
+			source := o.checker.Source(sideTopic, int32(partition))
+			source.DeletedBelow = max(source.DeletedBelow, f.Offset)
 		}
 	case storage.HighWatermarkRaised:
 		key := logKey{topic: f.TopicID, partition: f.Partition}
