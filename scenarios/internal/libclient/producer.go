@@ -123,6 +123,10 @@ func (p *Producer) Flush(t *task.T, most int) {
 func (p *Producer) complete(b *batch, code int16, offset int64, now clock.Instant) {
 	q, r := b.queue, p.react(kmsg.Produce, code)
 	b.inFlight, b.retryAt = false, now.Add(backoff)
+	if r == sequence && p.retriesTooLate(b) {
+		p.Close()
+		return
+	}
 	if r == sequence {
 		if r = p.Library.laterOutOfOrder; b.sequence == q.acknowledged && !b.renumbered {
 			r = p.Library.nextOutOfOrder
@@ -133,6 +137,9 @@ func (p *Producer) complete(b *batch, code int16, offset int64, now clock.Instan
 	case r == succeed:
 		for p.Library.drains && q.batches[0] != b && !q.batches[0].inFlight {
 			p.finish(q.batches[0], true, -1)
+		}
+		for _, earlier := range q.batches[:slices.Index(q.batches, b)] {
+			earlier.overtaken++
 		}
 		q.acknowledged, q.stored = max(q.acknowledged, b.sequence+b.size()), true
 		p.finish(b, true, offset)
@@ -154,6 +161,13 @@ func (p *Producer) complete(b *batch, code int16, offset int64, now clock.Instan
 		p.epoch++
 		q.restart(p.identity)
 	}
+}
+
+// retriesTooLate reports whether a leader may refuse the retry of a stored batch: it remembers only five batches, and
+// does not search the object store. A Java producer would then store the batch twice. The contract excludes that case,
+// so the model ends such a producer, which leaves the outcomes of its batches unknown.
+func (p *Producer) retriesTooLate(b *batch) bool {
+	return b.overtaken >= inFlightMax && p.TransactionalID == "" && p.Env.Rec.TopicConfigs(b.queue.Topic.Name)["remote.storage.enable"] == "true"
 }
 
 func (p *Producer) finish(b *batch, ok bool, offset int64) {

@@ -28,7 +28,9 @@ type batch struct {
 	sentTo   string
 	// renumbered is set if the sequence has changed since the batch was last sent.
 	renumbered bool
-	retryAt    clock.Instant
+	// overtaken counts the later batches that were acknowledged while this one was not.
+	overtaken int
+	retryAt   clock.Instant
 }
 
 func (b *batch) size() int32 { return int32(len(b.records)) }
