@@ -21,11 +21,15 @@ func (s *shard[K]) assertStep(t *task.T) {
 	}
 }
 
-// check accepts everything if the loaded records already contradicted each other; see group.Shard.CheckRecords.
+// check reports it once if the loaded records contradict each other, and then accepts everything. The simulator
+// excuses that after a permitted loss; see group.Shard.CheckRecords.
 func (g *groupCore) check(armed func(group.TimerKey) bool, unanswered int) error {
 	err := g.CheckRecords()
 	if !g.checked {
 		g.checked, g.loadedDamage = true, err != nil
+		if g.loadedDamage {
+			return fmt.Errorf("the loaded records contradict each other: %w", err)
+		}
 	}
 	if g.loadedDamage {
 		return nil
