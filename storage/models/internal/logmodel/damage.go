@@ -137,7 +137,24 @@ func (p *process) checkPaddedAndEmpty() {
 	all := readAll(p.t, p.l, storage.ToLogEnd)
 	got, want := p.withoutAborted(all), p.withoutAborted(p.bytesFrom(p.start, p.l.LogEndOffset()))
 	ensure(bytes.Equal(got, want), "the repaired log has %d bytes, want %d, %v", len(got), len(want), p.spec)
+	p.checkAbortedAreListed(all)
 	p.empty(p.start)
+}
+
+// checkAbortedAreListed checks that a read_committed consumer is told to skip each of the batches that is aborted.
+func (p *process) checkAbortedAreListed(batches []byte) {
+	for it := record.NewBatches(batches); it.Next(); {
+		h := it.Header()
+		visible := p.l.LogStartOffset() <= h.BaseOffset && h.BaseOffset < p.l.LastStableOffset()
+		if !visible || isEmpty(h) || len(p.withoutAborted(it.Bytes())) > 0 {
+			continue
+		}
+		var f storage.Fetched
+		check(p.l.Read(p.t, h.BaseOffset, 1, storage.ToLastStable, true, &f))
+		listed := slices.ContainsFunc(f.Aborted, func(a storage.AbortedTxn) bool { return a.ProducerID == h.ProducerID && a.FirstOffset <= h.BaseOffset })
+		f.Release()
+		ensure(listed, "the aborted batch at %d is not listed as aborted; %v", h.BaseOffset, p.spec)
+	}
 }
 
 // withoutAborted returns the batches that have records, except the data of aborted transactions.

@@ -185,7 +185,9 @@ func (p *process) adopt(loaded bool) {
 // finishEmptying checks that an interrupted emptying has left only consecutive batches of the old log. It then
 // empties the log again, as a follower would.
 func (p *process) finishEmptying() {
-	left := p.withoutAborted(readAll(p.t, p.l, storage.ToLogEnd))
+	all := readAll(p.t, p.l, storage.ToLogEnd)
+	left := p.withoutAborted(all)
 	ensure(bytes.Contains(p.withoutAborted(p.bytesFrom(p.start, p.end)), left), "%d bytes are left at %+v, and are no part of %v", len(left), p.l.Offsets(), p.spec)
+	p.checkAbortedAreListed(all)
 	p.empty(p.start)
 }
