@@ -9,7 +9,7 @@ import (
 // earlyFencingPause is how long BrokerRefused ignores further Refusals for a broker process after ending that
 // process's session early. If the same process seems to die twice, the first time was a false alarm, probably
 // due to a bad network link. The pause limits how often such a link moves leadership.
-const earlyFencingPause = 5 * time.Minute //fixed: a pure core; its model sets the time
+const earlyFencingPause = 5 * time.Minute //fixed: a pure core has no runtime
 
 // Refusal is evidence that a broker process has died: the controller's connection to it was closed at Since,
 // and its port has refused new connections.

@@ -6,7 +6,7 @@ import (
 )
 
 // newMemberJoinTimeoutMs is Kafka's fixed limit on how long a new member waits for its first rebalance.
-const newMemberJoinTimeoutMs = 5 * 60 * 1000 //fixed: a pure core's setting, which its model varies
+const newMemberJoinTimeoutMs = 5 * 60 * 1000 //fixed: Kafka's limit, which a pure core applies
 
 // GroupConfig extracts the group coordinator's settings from a broker's configuration.
 func GroupConfig(c *config.Config) group.Config {

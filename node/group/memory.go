@@ -18,7 +18,7 @@ const (
 )
 
 // memoryWarnEveryMs limits the rate of MemoryExhausted events.
-const memoryWarnEveryMs = 60_000 //fixed: a pure core; its model sets the time
+const memoryWarnEveryMs = 60_000 //fixed: a pure core has no runtime
 
 // charge adds bytes to the shard's memory estimate, and returns the total of all shards.
 func (s *Shard) charge(bytes int64) int64 {

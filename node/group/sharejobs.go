@@ -46,7 +46,7 @@ const (
 	shareRetryMin = 100 * time.Millisecond
 	// shareWaitMs bounds a request's wait for a job. The wait can be long, because a job starts only when its
 	// records are committed.
-	shareWaitMs = 15_000 //fixed: a pure core; its model sets the time
+	shareWaitMs = 15_000 //fixed: a pure core has no runtime
 )
 
 // shareJobs tracks the jobs of one share group. It is not persisted.

@@ -17,7 +17,7 @@ const (
 )
 
 // StuckAfter is how long uploads or backups must have failed to count as stuck.
-const StuckAfter = time.Minute //fixed: only labels a status
+const StuckAfter = time.Minute //fixed: a pure core has no runtime
 
 // Remote is a leader's view of its partition's remote tier.
 type Remote struct {

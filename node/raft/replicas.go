@@ -9,7 +9,7 @@ import (
 
 const (
 	// observerSession is how long Describe still lists an observer after its last Fetch.
-	observerSession = 5 * time.Minute //fixed: a pure core; its model sets the time
+	observerSession = 5 * time.Minute //fixed: a pure core has no runtime
 	// observersMax limits the replicas that the leader tracks, since any node may fetch.
 	observersMax = 1000
 )

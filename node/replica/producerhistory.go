@@ -196,9 +196,9 @@ type historyFailure struct {
 // skips lets the other partitions try first, because the fault may be that of one partition with a huge state.
 func (f historyFailure) skips(partition Key, now clock.Instant) bool {
 	if partition == f.partition {
-		return now < f.at.Add(6*historyTimeout)
+		return now < f.at.Add(6*historyTimeout) //fixed: must exceed historyTimeout
 	}
-	return now < f.at.Add(4*historyTimeout)
+	return now < f.at.Add(4*historyTimeout) //fixed: must exceed historyTimeout
 }
 
 var errSkipped = errors.New("the broker has not responded to an earlier request")

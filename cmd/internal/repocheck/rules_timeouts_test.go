@@ -3,6 +3,7 @@ package repocheck
 import (
 	"go/ast"
 	"go/constant"
+	"go/token"
 	"go/types"
 	"slices"
 	"strings"
@@ -27,16 +28,20 @@ func (w *walker) timeouts(f *ast.File) {
 	ast.Inspect(f, func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.ValueSpec:
-			c, isConstant := w.pkg.TypesInfo.Defs[n.Names[0]].(*types.Const)
-			if isConstant && strings.HasSuffix(c.Name(), "Ms") && !knobs[c] && atLeast(c.Val(), longTimeout.Milliseconds()) {
-				report(n)
+			for _, name := range n.Names {
+				c, isConstant := w.pkg.TypesInfo.Defs[name].(*types.Const)
+				if isConstant && knobs[c] {
+					return false
+				}
+				if isConstant && strings.HasSuffix(c.Name(), "Ms") && atLeast(c.Val(), longTimeout.Milliseconds()) {
+					report(n)
+				}
 			}
-			return !isConstant || !knobs[c]
 		case *ast.CallExpr:
 			return !w.callsTask(n, "Timeout", "Knob")
 		case *ast.BinaryExpr, *ast.SelectorExpr:
 			if tv := w.pkg.TypesInfo.Types[n.(ast.Expr)]; tv.Value != nil {
-				if namesUnit(n) && tv.Type.String() == "time.Duration" && atLeast(tv.Value, int64(longTimeout)) {
+				if isNewDuration(n) && tv.Type.String() == "time.Duration" && atLeast(tv.Value, int64(longTimeout)) {
 					report(n)
 				}
 				return false
@@ -74,8 +79,12 @@ func (w *walker) callsTask(call *ast.CallExpr, names ...string) bool {
 	return object != nil && object.Pkg() != nil && object.Pkg().Path() == taskPath && slices.Contains(names, object.Name())
 }
 
-// namesUnit reports whether an expression has a unit such as time.Second, and so does not only refer to other constants.
-func namesUnit(n ast.Node) bool {
+// isNewDuration reports whether an expression is a product or has a unit such as time.Hour. Any other only refers to
+// constants that are checked where they are declared.
+func isNewDuration(n ast.Node) bool {
+	if product, ok := n.(*ast.BinaryExpr); ok && product.Op == token.MUL {
+		return true
+	}
 	return slices.ContainsFunc(slices.Collect(ast.Preorder(n)), func(n ast.Node) bool {
 		id, ok := n.(*ast.Ident)
 		return ok && id.Name == "time"

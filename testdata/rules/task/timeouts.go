@@ -10,6 +10,7 @@ const (
 	briefPause = 4 * time.Second
 	longPause  = 5 * time.Second // want `a fixed timeout`
 	hourly     = time.Hour       // want `a fixed timeout`
+	twice      = 2 * briefPause  // want `a fixed timeout`
 	waitMs     = 30_000          // want `a fixed timeout`
 	scaled     = task.Timeout(time.Minute)
 	varied     = time.Minute

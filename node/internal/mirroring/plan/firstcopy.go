@@ -9,7 +9,7 @@ import (
 )
 
 // patienceMinMs is the shortest time for which a first copy waits for its replica.
-const patienceMinMs = 10_000 //fixed: a pure core; its caller passes the time
+const patienceMinMs = 10_000 //fixed: a pure core has no runtime
 
 // Binds reports whether a mirror that ends at the given offset must read from the first copy's replica. As long as the
 // mirror obeys that, the first copy's time counts for [Freshness] like a time at which it was caught up.

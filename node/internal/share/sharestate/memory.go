@@ -12,7 +12,7 @@ import (
 
 const (
 	memorySetting = "share.coordinator.memory.max.bytes"
-	warnEvery     = time.Minute //fixed: a pure core; its model sets the time
+	warnEvery     = time.Minute //fixed: a pure core has no runtime
 
 	// Estimated sizes in memory of an entry and of a Batch. batchBytes allows for unused slice capacity.
 	entryBytes = 256

@@ -9,10 +9,10 @@ import (
 const (
 	// deletedFor is how long the [Stamp] of a deletion is kept in order to refuse delayed older requests. An hour
 	// is ample, because those requests time out within seconds.
-	deletedFor = time.Hour //fixed: a pure core; its model sets the time
+	deletedFor = time.Hour //fixed: a pure core has no runtime
 	// metadataLagMax is the longest that this broker's metadata is expected to take to reach a stamp's
 	// MetadataOffset; see [Shard.overtaken].
-	metadataLagMax = 30 * time.Second //fixed: a pure core; its model sets the time
+	metadataLagMax = 30 * time.Second //fixed: a pure core has no runtime
 )
 
 // Stamp orders the requests that initialize and delete a share-partition. State epochs cannot order them,
