@@ -42,7 +42,7 @@ func at(ms int64) func(*header) {
 
 func attributes(a int16) func(*header) { return func(h *header) { h.Attributes = a } }
 
-func sequence(id int64, epoch int16, first int32) func(*header) {
+func producedBy(id int64, epoch int16, first int32) func(*header) {
 	return func(h *header) { h.ProducerID, h.ProducerEpoch, h.FirstSequence = id, epoch, first }
 }
 

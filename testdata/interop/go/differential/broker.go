@@ -19,18 +19,32 @@ type broker struct {
 	conns        map[login]*wire.Conn
 	vars         map[string]any // the values that requests can refer to, keyed by variable name including the "$"
 	changes      int            // number of metadata changes that broker.settle has made
+	requests     int            // number of requests sent
+	settleTopic  string         // the topic whose settings broker.settle changes
 }
 
 func newBroker(addr string, admin login) *broker {
-	return &broker{addr: addr, admin: admin, conns: map[login]*wire.Conn{}, vars: map[string]any{}}
+	return &broker{addr: addr, admin: admin, conns: map[login]*wire.Conn{}, vars: map[string]any{}, settleTopic: prefix + "settle"}
 }
 
 // do sends a request and returns the response. broker.fill describes the syntax of body. The result is nil if
 // the broker closes the connection, and the SASL response if authentication fails.
 func (b *broker) do(key kmsg.Key, version int16, body string) kmsg.Response {
+	resp := b.send(b.request(key, version, body))
+	b.remember(resp)
+	return resp
+}
+
+func (b *broker) request(key kmsg.Key, version int16, body string) kmsg.Request {
 	req := key.Request()
 	b.fill(req, body)
 	req.SetVersion(version)
+	return req
+}
+
+// send is like broker.do, but takes a complete request and defines no variables.
+func (b *broker) send(req kmsg.Request) kmsg.Response {
+	b.requests++
 	if b.conns[b.login] == nil {
 		conn, refusal := dial(b.addr, b.login)
 		if conn == nil {
@@ -42,7 +56,6 @@ func (b *broker) do(key kmsg.Key, version int16, body string) kmsg.Response {
 	if resp == nil {
 		b.disconnect()
 	}
-	b.remember(resp)
 	return resp
 }
 
@@ -78,7 +91,9 @@ func (b *broker) remember(resp kmsg.Response) {
 
 // await polls until done returns true.
 func (b *broker) await(what string, done func() bool) {
-	for deadline := time.Now().Add(waitMax); !done(); time.Sleep(10 * time.Millisecond) {
+	pause := time.Millisecond
+	for deadline := time.Now().Add(waitMax); !done(); time.Sleep(pause) {
+		pause = min(2*pause, 10*time.Millisecond)
 		if time.Now().After(deadline) {
 			log.Fatalf("%s: timed out waiting for %s", b.addr, what)
 		}
@@ -110,9 +125,9 @@ func (b *broker) settle() {
 	for range 2 { // make two changes: the first may be visible while still being applied, but is complete once the second shows
 		b.changes++
 		value := strconv.Itoa(1e9 + b.changes)
-		b.alter(topicResource, "~settle", opSet, "retention.ms", value)
+		b.alter(topicResource, b.settleTopic, opSet, "retention.ms", value)
 		b.await("metadata", func() bool {
-			v := b.configs(topicResource, "~settle")["retention.ms"].Value
+			v := b.configs(topicResource, b.settleTopic)["retention.ms"].Value
 			return v != nil && *v == value
 		})
 	}

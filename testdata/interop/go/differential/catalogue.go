@@ -1,5 +1,7 @@
 package main
 
+import "slices"
+
 // A suite is a sequence of cases that depends on no other suite.
 type suite struct {
 	Name string
@@ -39,4 +41,5 @@ var catalogue = []suite{
 	{Name: "duplicates", run: duplicates, allowed: duplicatesAllowed},
 	{Name: "empty", run: emptyRequests, allowed: emptyAllowed},
 	{Name: "large", run: largeRequests, allowed: largeAllowed},
+	{Name: "random", Settings: randomSettings, run: random, allowed: slices.Concat(randomAllowed, randomDiverging)},
 }

@@ -229,7 +229,7 @@ func prepareResources(p *pair) {
 	p.create("a", 2, "")
 	prepareShareGroups(p)
 	p.set("$batch", batch())
-	p.set("$txnBatch", batch(attributes(16), sequence(999999, 0, 0)))
+	p.set("$txnBatch", batch(attributes(16), producedBy(999999, 0, 0)))
 	inner := &kmsg.DeleteTopicsRequest{Version: 4, TopicNames: []string{"none"}, TimeoutMillis: 30000}
 	p.set("$forwarded", kmsg.NewRequestFormatter().AppendRequest(nil, inner, 7)[4:])
 	p.set("$principal", []byte("\x00\x00\x05User\x08unknown\x00\x00"))

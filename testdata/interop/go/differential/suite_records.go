@@ -66,9 +66,9 @@ func produces(p *pair) {
 	alone("before 1970", 9, batch(at(-5000)))
 	alone("too large", 9, batch(records(nil, 1100_000, 0)))
 	alone("large, but not in gzip", 9, batch(records(nil, 3000_000, 0), gzipped))
-	alone("producer id without sequence", 9, batch(sequence(9e9, 0, -1)))
-	alone("new producer begins at sequence 7 in an empty log", 9, batch(sequence(9e9, 0, 7)))
-	p.produce("then its sequence 0 arrives", 9, "p", next, batch(sequence(9e9, 0, 0)))
+	alone("producer id without sequence", 9, batch(producedBy(9e9, 0, -1)))
+	alone("new producer begins at sequence 7 in an empty log", 9, batch(producedBy(9e9, 0, 7)))
+	p.produce("then its sequence 0 arrives", 9, "p", next, batch(producedBy(9e9, 0, 0)))
 	p.produce("unknown topic", 9, "none", 0, batch())
 	p.produce("unknown partition", 9, "p", 99, batch())
 	p.send("unknown id", kmsg.Produce, 13, `Acks:1 Topics:[{TopicID:none Partitions:[{Records:$batch}]}]`)
@@ -79,16 +79,16 @@ func produces(p *pair) {
 	p.send("plain", kmsg.InitProducerID, 4, ``)
 	p.send("id without epoch", kmsg.InitProducerID, 4, `ProducerID:5 ProducerEpoch:-1`)
 	for i := range int32(7) {
-		p.produce(fmt.Sprint("sequence ", 3*i), 9, "p", 39, batch(sequence(9e9, 1, 3*i)))
+		p.produce(fmt.Sprint("sequence ", 3*i), 9, "p", 39, batch(producedBy(9e9, 1, 3*i)))
 	}
-	p.produce("recent repeat", 9, "p", 39, batch(sequence(9e9, 1, 15)))
-	p.produce("old repeat", 9, "p", 39, batch(sequence(9e9, 1, 0)))
-	p.produce("sequence gap", 9, "p", 39, batch(sequence(9e9, 1, 99)))
-	p.produce("old epoch", 9, "p", 39, batch(sequence(9e9, 0, 21)))
-	p.produce("new epoch, sequence not 0", 9, "p", 39, batch(sequence(9e9, 2, 21)))
-	p.produce("new epoch", 9, "p", 39, batch(sequence(9e9, 2, 0)))
-	p.produce("new producer begins at sequence 7 in a used log", 9, "p", 39, batch(sequence(8e9, 0, 7)))
-	p.produce("recent repeat of that", 9, "p", 39, batch(sequence(8e9, 0, 7)))
+	p.produce("recent repeat", 9, "p", 39, batch(producedBy(9e9, 1, 15)))
+	p.produce("old repeat", 9, "p", 39, batch(producedBy(9e9, 1, 0)))
+	p.produce("sequence gap", 9, "p", 39, batch(producedBy(9e9, 1, 99)))
+	p.produce("old epoch", 9, "p", 39, batch(producedBy(9e9, 0, 21)))
+	p.produce("new epoch, sequence not 0", 9, "p", 39, batch(producedBy(9e9, 2, 21)))
+	p.produce("new epoch", 9, "p", 39, batch(producedBy(9e9, 2, 0)))
+	p.produce("new producer begins at sequence 7 in a used log", 9, "p", 39, batch(producedBy(8e9, 0, 7)))
+	p.produce("recent repeat of that", 9, "p", 39, batch(producedBy(8e9, 0, 7)))
 
 	for _, c := range [][3]string{
 		{"compact", "cleanup.policy", "compact"}, {"stamp", "message.timestamp.type", "LogAppendTime"},

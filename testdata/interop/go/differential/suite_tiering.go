@@ -54,7 +54,7 @@ func tiering(p *pair) {
 	p.newTxn(addStep(3))
 	p.each(func(b *broker) {
 		for i := range int32(5) {
-			b.vars["$batch"] = batch(large, attributes(16), sequence(b.vars["$producer"].(int64), b.vars["$epoch"].(int16), 3*i))
+			b.vars["$batch"] = batch(large, attributes(16), producedBy(b.vars["$producer"].(int64), b.vars["$epoch"].(int16), 3*i))
 			s := produceStep(9, "x")
 			b.retry(s.key, s.version, s.body)
 		}

@@ -62,7 +62,7 @@ func offsetsStep(version int16) txnStep {
 // finished writing any transaction markers.
 func (b *broker) step(s txnStep, delta int16) (resp kmsg.Response) {
 	epoch := b.vars["$epoch"].(int16) + delta
-	b.vars["$e"], b.vars["$batch"] = epoch, batch(attributes(16), sequence(b.vars["$producer"].(int64), epoch, 0))
+	b.vars["$e"], b.vars["$batch"] = epoch, batch(attributes(16), producedBy(b.vars["$producer"].(int64), epoch, 0))
 	b.await("markers", func() bool {
 		resp = b.do(s.key, s.version, s.body)
 		return flatten(resp)["ErrorCode"] != kerr.ConcurrentTransactions.Message
@@ -237,6 +237,8 @@ func txnMistakes(p *pair) {
 	try(produceStep(12, "x"), `TransactionID:''`, `TransactionID:~none`, `Acks:1`)
 	p.send("no transactional id", kmsg.Produce, 12, `Acks:-1 Topics:[{Topic:~x Partitions:[{Records:$batch}]}]`)
 	p.newTxn()
-	p.each(func(b *broker) { b.vars["$batch"] = batch(attributes(16), sequence(b.vars["$producer"].(int64), 2, 5)) })
+	p.each(func(b *broker) {
+		b.vars["$batch"] = batch(attributes(16), producedBy(b.vars["$producer"].(int64), 2, 5))
+	})
 	p.send("version 2 does not start at sequence 0", kmsg.Produce, 12, produceStep(12, "x").body)
 }

@@ -1,0 +1,145 @@
+package main
+
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// A group has at most two classic members, the dynamic member m and the static member s. With a third, Kafka would
+// choose the next leader by the hash of a random member ID.
+var classicOperations = []operation{joinGroup, joinAndSync, syncGroup, classicHeartbeat, leaveGroup, commitAsClassicMember, fetchOffsets}
+
+// The members of the consumer protocol are #c and #d, and #e and #f, which share an instance ID. The range assignor
+// sorts members, and # comes before every generated ID.
+var consumerOperations = []operation{joinConsumer, consumerHeartbeat, consumerHeartbeat, consumerHeartbeat, leaveConsumer, commitAsConsumer, fetchOffsets}
+
+func (g *generator) classicGroup() string {
+	if g.sharedGroups {
+		return pick(g, g.groups...)
+	}
+	return "g"
+}
+
+func (g *generator) consumerGroup() string {
+	if g.sharedGroups {
+		return pick(g, g.groups...)
+	}
+	return "h"
+}
+
+func (g *generator) classicMember(group string) string {
+	return g.asClassicMember(group, pick(g, "m", "s"))
+}
+
+func (g *generator) asClassicMember(group, member string) string {
+	generation := fmt.Sprintf(`Generation:$generation.%s.%s`, group, member)
+	instance := ""
+	if member == "s" {
+		instance = `InstanceID:s`
+	}
+	return fmt.Sprintf(`MemberID:$member.%s.%s %s %s %s`, group, member, generation, instance,
+		g.mistake(generation+"-1", generation+"+1", `Generation:-1`, `MemberID:nobody`, `MemberID:''`, `InstanceID:s`, `InstanceID:nobody`))
+}
+
+func joinGroup(g *generator) { g.join(g.classicGroup(), pick(g, "m", "s")) }
+
+func (g *generator) join(group, member string) {
+	low, static := 0, ""
+	if member == "s" {
+		low, static = 5, `InstanceID:s `+g.sometimes(`MemberID:''`)
+	}
+	protocols := pick(g, `{Name:range Metadata:$subscription.a}`, `{Name:range Metadata:$subscription.a}`, `{Name:range Metadata:$subscription.ab}`,
+		`{Name:range Metadata:$subscription.b} {Name:sticky Metadata:$subscription.b}`, `{Name:sticky Metadata:$subscription.a}`)
+	g.add(kmsg.JoinGroup, low, 9, `Group:~%s MemberID:$member.%[1]s.%s %s SessionTimeoutMillis:60000 RebalanceTimeoutMillis:60000 ProtocolType:consumer Protocols:[%s] %s`,
+		group, member, static, protocols, g.mistake(`MemberID:nobody`, `SessionTimeoutMillis:10`, `SessionTimeoutMillis:1800001`, `ProtocolType:other`,
+			`ProtocolType:''`, `Protocols:[]`, `Protocols:[{Name:range Metadata:garbage}]`, `Group:''`))
+}
+
+func joinAndSync(g *generator) {
+	group, member := g.classicGroup(), pick(g, "m", "s")
+	g.join(group, member)
+	g.sync(group, member)
+}
+
+func syncGroup(g *generator) { g.sync(g.classicGroup(), pick(g, "m", "s")) }
+
+func (g *generator) sync(group, member string) {
+	assign := func(to string, partition int) string {
+		return fmt.Sprintf(`{MemberID:$member.%s.%s MemberAssignment:$assignment.%d}`, group, to, partition)
+	}
+	g.add(kmsg.SyncGroup, 0, 5, `%s %s ProtocolType:consumer Protocol:$protocol.%s GroupAssignment:[<%s> <%s>] %s`, g.group(group), g.asClassicMember(group, member),
+		group, assign("m", 0), assign("s", 1), g.mistake(`Protocol:other`, `ProtocolType:other`, `GroupAssignment:[{MemberID:nobody MemberAssignment:x}]`))
+}
+
+func classicHeartbeat(g *generator) {
+	group := g.classicGroup()
+	g.add(kmsg.Heartbeat, 0, 4, `%s %s`, g.group(group), g.classicMember(group))
+}
+
+func leaveGroup(g *generator) {
+	group := g.classicGroup()
+	dynamic, static := `MemberID:$member.`+group+`.m`, `MemberID:$member.`+group+`.s`
+	if g.oneIn(4) {
+		g.add(kmsg.LeaveGroup, 0, 2, `%s %s`, g.group(group), pick(g, dynamic, static))
+		return
+	}
+	g.add(kmsg.LeaveGroup, 3, 5, `%s Members:[%s]`, g.group(group), some(g, []string{dynamic, pick(g, static+` InstanceID:s`, `InstanceID:s`, static)}, func(member string) string {
+		return fmt.Sprintf(`{%s %s}`, member, g.mistake(`MemberID:nobody`, `InstanceID:nobody`, `InstanceID:s`, `MemberID:#c`, `InstanceID:e`))
+	}))
+}
+
+func commitAsClassicMember(g *generator) {
+	group := g.classicGroup()
+	g.add(kmsg.OffsetCommit, 2, 10, `%s %s %s`, g.group(group), g.classicMember(group), g.committed())
+}
+
+func (g *generator) consumerName() string { return pick(g, "c", "d", "c", "e", "f") }
+
+func consumerIdentity(member string) string {
+	if member == "e" || member == "f" {
+		return `MemberID:#` + member + ` InstanceID:e`
+	}
+	return `MemberID:#` + member
+}
+
+// consumerMember identifies a member of the consumer protocol. The APIs have different names for its epoch.
+func (g *generator) consumerMember(group, epochField string) string {
+	return g.asConsumer(group, g.consumerName(), epochField)
+}
+
+func (g *generator) asConsumer(group, member, epochField string) string {
+	epoch := fmt.Sprintf(`%s:$generation.%s.%s`, epochField, group, member)
+	return fmt.Sprintf(`%s %s %s`, consumerIdentity(member), epoch, g.mistake(epoch+"-1", epoch+"+1", `MemberID:#nobody`, `InstanceID:nobody`))
+}
+
+func (g *generator) subscription() string {
+	return `SubscribedTopicNames:[` + pick(g, `~a`, `~a ~b`, `~b`, `~a ~none`, ``) + `]`
+}
+
+func joinConsumer(g *generator) {
+	g.add(kmsg.ConsumerGroupHeartbeat, 0, 1, `Group:~%s %s RebalanceTimeoutMillis:60000 %s Topics:[] %s %s`, g.consumerGroup(), consumerIdentity(g.consumerName()),
+		g.subscription(), g.sometimes(`RackID:r`, `ServerAssignor:range`),
+		g.mistake(`ServerAssignor:nope`, `RebalanceTimeoutMillis:-1`, `Topics:[{TopicID:$id-a Partitions:[0]}]`, `RackID:''`, `InstanceID:''`, `Group:''`))
+}
+
+func consumerHeartbeat(g *generator) {
+	group, member := g.consumerGroup(), g.consumerName()
+	change := ""
+	if g.oneIn(2) {
+		change = g.sometimes(g.subscription(), `RackID:q`, `RebalanceTimeoutMillis:70000`, `ServerAssignor:range`)
+	}
+	owned := fmt.Sprintf(`<Topics:$assigned.%s.%s>`, group, member)
+	g.add(kmsg.ConsumerGroupHeartbeat, 0, 1, `Group:~%s %s %s %s %s`, group, g.asConsumer(group, member, "MemberEpoch"), pick(g, owned, owned, ""), change,
+		g.mistake(`Topics:[]`, `Topics:[{TopicID:$id-a Partitions:[0 1]}]`, `Group:~none`))
+}
+
+func leaveConsumer(g *generator) {
+	g.add(kmsg.ConsumerGroupHeartbeat, 0, 1, `%s %s MemberEpoch:%d %s`, g.group(g.consumerGroup()), consumerIdentity(g.consumerName()), pick(g, -1, -2),
+		g.mistake(`MemberEpoch:-3`, `InstanceID:nobody`, `InstanceID:e`))
+}
+
+func commitAsConsumer(g *generator) {
+	group := g.consumerGroup()
+	g.add(kmsg.OffsetCommit, 8, 10, `%s %s %s`, g.group(group), g.consumerMember(group, "Generation"), g.committed())
+}
