@@ -102,6 +102,9 @@ func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 	if c.Restricted() {
 		op.authorize(c)
 	}
+	if !op.Transactional && slices.ContainsFunc(op.Parts, inTxn) {
+		op.refuse(kerr.TransactionalIDAuthorizationFailed.Code)
+	}
 	op.admitProducers(c)
 	if op.Transactional && s.Txns != nil && !op.producers.refused {
 		r.Conn.Prompt() // do not hold this response back for batching: the next request may block on the coordinator
@@ -120,10 +123,6 @@ func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 // transactional, the client also needs WRITE on the transactional id.
 func (op *produceOp) authorize(c *caller) {
 	var denied int16
-	inTxn := func(p producePart) bool {
-		h, err := record.ParseHeader(p.Records)
-		return err == nil && h.IsTransactional()
-	}
 	if op.Transactional && !c.Can(acl.Write, acl.TransactionalID(unsafeText(op.TxnID))) && slices.ContainsFunc(op.Parts, inTxn) {
 		denied = c.Authorize(acl.Write, acl.TransactionalID(string(op.TxnID)))
 	}
@@ -232,7 +231,8 @@ func (op *produceOp) append(t *task.T, c *caller, topic *wire.ProduceTopic, foun
 	if err == nil && info.Header.HasProducerID() && !part.Log().HasProducer(info.Header.ProducerID) {
 		defer op.producers.note(p, info.Header.ProducerID)
 	}
-	if err == nil && info.Header.IsTransactional() {
+	refusedByCoordinator := p.State.txn != nil && p.State.txn.Code != 0 // as in Kafka, this comes before an error in the records
+	if refusedByCoordinator || err == nil && info.Header.IsTransactional() {
 		op.appendTxn(t, p, batch)
 		op.hint(found, p)
 		return
@@ -263,12 +263,12 @@ func (op *produceOp) target(found *meta.Topic, p *producePart) (*replica.Partiti
 	switch {
 	case op.Topics[p.Topic].Denied != 0:
 		return nil, op.Topics[p.Topic].Denied
-	case op.Acks < acksAll || op.Acks > acksLeader:
-		return nil, kerr.InvalidRequiredAcks.Code
 	case found == nil && op.Version >= 13:
 		return nil, kerr.UnknownTopicID.Code
 	case found.Partition(p.Index) == nil:
 		return nil, kerr.UnknownTopicOrPartition.Code
+	case op.Acks < acksAll || op.Acks > acksLeader:
+		return nil, kerr.InvalidRequiredAcks.Code
 	case isInternal(found.Name) && !op.admin:
 		return nil, kerr.InvalidTopicException.Code
 	case len(p.Records) == 0:

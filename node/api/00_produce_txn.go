@@ -12,11 +12,24 @@ import (
 	"seedlog/storage/record"
 )
 
-// The first versions of Produce that support TRANSACTION_ABORTABLE and transactions v2 (KIP-890).
+// The first versions of Produce that support zstd, TRANSACTION_ABORTABLE and transactions v2 (KIP-890).
 const (
+	produceZstd      = 7
 	produceAbortable = 11
 	produceTxnV2     = 12
 )
+
+func inTxn(p producePart) bool {
+	h, err := record.ParseHeader(p.Records)
+	return err == nil && h.IsTransactional()
+}
+
+// refuse fails every partition of the request, as Kafka does if the request's transaction is unclear.
+func (op *produceOp) refuse(code int16) {
+	for i := range op.Topics {
+		op.Topics[i].Denied = code
+	}
+}
 
 // enlist asks the transaction coordinator, in one request, to verify that the partitions of all transactional
 // batches are in the transaction. Under transactions v2 the coordinator adds them instead. The client's
@@ -31,6 +44,9 @@ func (op *produceOp) enlist(t *task.T) {
 		if err != nil || !h.IsTransactional() {
 			continue
 		}
+		if h.Codec() == record.Zstd && op.Version < produceZstd {
+			continue // the batch will be refused, and in Kafka it does not count as the transaction's first
+		}
 		if code == 0 {
 			code = errorCode(part.CheckWritable()) // a read-only mirror partition must not be added to the transaction
 		}
@@ -39,10 +55,11 @@ func (op *produceOp) enlist(t *task.T) {
 		case code != 0:
 		case !validTxnID(tx.ID):
 			p.State.txn.Code = kerr.InvalidRequest.Code
-		case !h.HasProducerID() || h.BaseSequence < 0:
+		case !h.HasProducerID():
 			p.State.txn.Code = kerr.InvalidRecord.Code
 		case writes != nil && producer != tx.Producer:
-			p.State.txn.Code = kerr.InvalidProducerIDMapping.Code
+			op.refuse(kerr.InvalidProducerIDMapping.Code)
+			return
 		default:
 			tx.Producer, writes = producer, append(writes, p.State.txn)
 		}

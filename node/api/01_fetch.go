@@ -164,7 +164,10 @@ func (op *fetchOp) resolve(target *fetchsession.Target, result *wire.FetchResult
 	if op.Version >= 13 {
 		result.ID = target.Request.ID
 		if topic = op.image.TopicByID(target.Request.ID); topic == nil && !op.deniedReplica {
-			return kerr.UnknownTopicID.Code
+			return op.unknownID(target)
+		}
+		if topic != nil && target.Cached != nil {
+			target.Cached.TopicName = topic.Name
 		}
 	} else {
 		if target.Topic == "" {
@@ -265,6 +268,11 @@ func (op *fetchOp) readOne(t *task.T, target *fetchsession.Target, result *wire.
 	}
 	if err != nil {
 		return errorCode(err)
+	}
+	if result.Data.FirstBatchIncomplete {
+		// As in Kafka, send nothing instead of a fragment. The Java consumer fails if a partition has bytes but no batch.
+		result.Data.Release()
+		result.Data.FirstBatchIncomplete, result.Data.Aborted = false, result.Data.Aborted[:0]
 	}
 	result.HighWatermark, result.LastStable, result.LogStart = result.Data.HighWatermark, result.Data.LastStableOffset, result.Data.LogStartOffset
 	target.Bound, target.End = bound, boundOffset(bound, &result.Data)

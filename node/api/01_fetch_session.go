@@ -1,6 +1,8 @@
 package api
 
 import (
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"seedlog/clock"
 	"seedlog/node/api/internal/fetchsession"
 	"seedlog/node/api/internal/wire"
@@ -21,6 +23,22 @@ func (op *fetchOp) closeSession() {
 		op.s.sessions.Release(op.session, op.targets)
 		op.session = nil
 	}
+}
+
+// unknownID returns the error code for a topic ID that does not exist. As in Kafka, a consumer whose session has
+// known the ID learns whether the topic was deleted, or deleted and created again.
+func (op *fetchOp) unknownID(target *fetchsession.Target) int16 {
+	cached := target.Cached
+	if cached == nil || cached.TopicName == "" || op.fromReplica() {
+		return kerr.UnknownTopicID.Code
+	}
+	if code := op.authorize(nil, cached.TopicName); code != 0 {
+		return code
+	}
+	if op.image.Topic(cached.TopicName).Partition(target.Request.Index) == nil {
+		return kerr.UnknownTopicOrPartition.Code
+	}
+	return kerr.InconsistentTopicID.Code
 }
 
 func (op *fetchOp) view() fetchsession.View {

@@ -14,6 +14,7 @@ package api
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -30,6 +31,9 @@ import (
 const autoCreateMaxMs = 2000
 
 func (s *Service) metadata(t *task.T, r *conn.Request, req *kmsg.MetadataRequest) kmsg.Response {
+	if req.Version < 12 && slices.ContainsFunc(req.Topics, needsTopicIDs) {
+		return invalidMetadata(req)
+	}
 	c := callerOf(r)
 	image := s.Image()
 	var creating map[string]int16
@@ -90,6 +94,21 @@ func (s *Service) metadata(t *task.T, r *conn.Request, req *kmsg.MetadataRequest
 	return resp
 }
 
+func needsTopicIDs(topic kmsg.MetadataRequestTopic) bool {
+	return topic.Topic == nil || topic.TopicID != meta.UUID{}
+}
+
+// invalidMetadata fails every topic of a request. As in Kafka, the response has no brokers.
+func invalidMetadata(req *kmsg.MetadataRequest) kmsg.Response {
+	resp := kmsg.NewPtrMetadataResponse()
+	for _, requested := range req.Topics {
+		topic := kmsg.NewMetadataResponseTopic()
+		topic.Topic, topic.TopicID, topic.ErrorCode = cmp.Or(requested.Topic, ptr("")), requested.TopicID, kerr.InvalidRequest.Code
+		resp.Topics = append(resp.Topics, topic)
+	}
+	return resp
+}
+
 func (s *Service) shouldCreate(req *kmsg.MetadataRequest) bool {
 	return s.Config().AutoCreateTopics && (req.Version < 4 || req.AllowAutoTopicCreation) && len(req.Topics) > 0
 }
@@ -134,11 +153,8 @@ func (s *Service) describeRequestedTopic(c *caller, image *meta.Image, requested
 	missing.AuthorizedOperations = operationsOmitted
 	byID := requested.TopicID != meta.UUID{}
 	switch {
-	case req.Version < 12 && (byID || requested.Topic == nil), requested.Topic == nil && !byID:
+	case requested.Topic == nil && !byID:
 		missing.ErrorCode = kerr.InvalidRequest.Code
-		if req.Version < 12 && requested.Topic == nil {
-			missing.Topic = ptr("")
-		}
 		return missing
 	case byID:
 		missing.Topic, missing.ErrorCode = nil, kerr.UnknownTopicID.Code

@@ -181,7 +181,8 @@ func (s *Service) checkDeletion(c *caller, image *meta.Image, topic string, inde
 	if err != nil {
 		return failed(errorCode(err))
 	}
-	if !part.Settings().CleanupDelete {
+	settings := part.Settings()
+	if settings.CleanupCompact && !settings.CleanupDelete {
 		return failed(kerr.PolicyViolation.Code)
 	}
 	behind := part.BehindEpochStart()

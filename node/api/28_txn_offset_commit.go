@@ -98,7 +98,7 @@ func (s *Service) enlistOffsets(t *task.T, req *kmsg.TxnOffsetCommitRequest) (w 
 		return w, kerr.InvalidGroupID.Code
 	case !validTxnID(req.TransactionalID):
 		return w, kerr.InvalidRequest.Code
-	case req.ProducerID < 0 || req.ProducerEpoch < 0:
+	case req.ProducerID < 0:
 		return w, kerr.InvalidProducerIDMapping.Code
 	}
 	image := s.Image()
@@ -110,6 +110,9 @@ func (s *Service) enlistOffsets(t *task.T, req *kmsg.TxnOffsetCommitRequest) (w 
 	write := txnrpc.Write{Partition: part}
 	s.Txns.Enlist(t, txnrpc.Transaction{ID: req.TransactionalID, Producer: w.Producer, V2: req.Version >= 5, Abortable: req.Version >= 4}, &write)
 	w.LeaderEpoch, w.Check = write.LeaderEpoch, write.Check
+	if write.Code == 0 && req.ProducerEpoch < 0 { // the coordinator is not asked if verification is off
+		return w, kerr.InvalidProducerEpoch.Code
+	}
 	switch write.Code {
 	case kerr.NotLeaderForPartition.Code, kerr.UnknownTopicOrPartition.Code, kerr.KafkaStorageError.Code:
 		return w, coord.CodeNotCoordinator

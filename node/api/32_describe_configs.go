@@ -38,6 +38,7 @@ func (s *Service) describeConfigs(t *task.T, r *conn.Request, req *kmsg.Describe
 		name, settings string
 	}
 	seen := make(map[resource]bool)
+	unsupported := slices.IndexFunc(req.Resources, func(res kmsg.DescribeConfigsRequestResource) bool { return !hasConfigs(res.ResourceType) })
 	for i := range req.Resources {
 		requested := &req.Resources[i]
 		key := resource{requested.ResourceType, requested.ResourceName, strings.Join(requested.ConfigNames, "\n")}
@@ -49,6 +50,9 @@ func (s *Service) describeConfigs(t *task.T, r *conn.Request, req *kmsg.Describe
 		out.ResourceType, out.ResourceName = requested.ResourceType, requested.ResourceName
 		var entries []config.Entry
 		code, message := resp.overflow()
+		if unsupported >= 0 { // as in Kafka, this fails the whole request
+			code, message = kerr.InvalidRequest.Code, "Unsupported resource type: "+decimal(int64(req.Resources[unsupported].ResourceType))
+		}
 		if code == 0 {
 			code = callerOf(r).Authorize(acl.DescribeConfigs, acl.ConfigOwner(meta.ResourceType(requested.ResourceType), requested.ResourceName))
 		}
@@ -66,6 +70,11 @@ func (s *Service) describeConfigs(t *task.T, r *conn.Request, req *kmsg.Describe
 		resp.add(out)
 	}
 	return resp
+}
+
+func hasConfigs(kind kmsg.ConfigResourceType) bool {
+	kinds := []meta.ResourceType{meta.TopicResource, meta.BrokerResource, meta.BrokerLoggerResource, meta.ClientMetricsResource, meta.GroupResource}
+	return slices.Contains(kinds, meta.ResourceType(kind))
 }
 
 // configsOf returns the settings of a resource, or an error code and message.
@@ -91,17 +100,15 @@ func (s *Service) configsOf(image *meta.Image, requested *kmsg.DescribeConfigsRe
 		return cfg.DescribeBroker(), 0, ""
 	case meta.BrokerLoggerResource:
 		return s.describeLoggers(name)
-	case meta.ClientMetricsResource, meta.GroupResource:
-		if name == "" {
-			return nil, kerr.InvalidRequest.Code, "The resource name must not be empty"
-		}
-		kind := meta.ResourceType(requested.ResourceType)
-		if kind == meta.GroupResource {
-			return cfg.DescribeGroup(image.Config(kind, name).Map()), 0, ""
-		}
-		return cfg.DescribeDynamic(image.Config(kind, name).Map(), sourceClientMetrics), 0, ""
 	}
-	return nil, kerr.InvalidRequest.Code, "Unsupported resource type: " + decimal(int64(requested.ResourceType))
+	if name == "" {
+		return nil, kerr.InvalidRequest.Code, "The resource name must not be empty"
+	}
+	kind := meta.ResourceType(requested.ResourceType)
+	if kind == meta.GroupResource {
+		return cfg.DescribeGroup(image.Config(kind, name).Map()), 0, ""
+	}
+	return cfg.DescribeDynamic(image.Config(kind, name).Map(), sourceClientMetrics), 0, ""
 }
 
 // checkBrokerID refuses a broker id that is not this broker's.
@@ -117,6 +124,10 @@ func (s *Service) checkBrokerID(name string) (int16, string) {
 }
 
 func configEntry(e *config.Entry, req *kmsg.DescribeConfigsRequest) kmsg.DescribeConfigsResponseResourceConfig {
+	if e.Name == "cleanup.policy" && e.Source == config.SourceTopic && e.Value != "" { // Kafka describes each policy once
+		e.Value = config.EditList("", e.Value, false)
+		e.Synonyms[0].Value = e.Value
+	}
 	out := kmsg.NewDescribeConfigsResponseResourceConfig()
 	out.Name, out.Value = e.Name, configValue(e.Value, e.Null, e.Sensitive)
 	out.ReadOnly, out.IsSensitive = e.ReadOnly, e.Sensitive

@@ -201,7 +201,7 @@ func (l *Leader) CheckEpoch(current int32) error { return CheckEpoch(current, l.
 // CheckEpoch checks a request's leader epoch against the known one. An epoch of -1 always passes.
 func CheckEpoch(current, known int32) error {
 	switch {
-	case current < 0 || current == known:
+	case current == -1 || current == known:
 		return nil
 	case current < known:
 		return fmt.Errorf("%w: request has %d, partition is at %d", ErrFencedLeaderEpoch, current, known)

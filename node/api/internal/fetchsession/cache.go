@@ -72,7 +72,7 @@ func (c *Cache) Open(q *wire.FetchRequest, replica bool, owner string, now clock
 	if q.SessionID != 0 {
 		c.end(q.SessionID)
 	}
-	if q.SessionEpoch == epochInitial && len(q.Parts) > 0 && !hasLongName(q) {
+	if q.SessionEpoch == epochInitial && !hasLongName(q) {
 		s = c.begin(len(q.Parts), replica, owner, now)
 	}
 	if s != nil {
@@ -86,17 +86,12 @@ func (c *Cache) openIncremental(q *wire.FetchRequest, now clock.Instant) (*Sessi
 	if hasLongName(q) { // this error makes the client retry with a full request, which is served without a session
 		return nil, kerr.FetchSessionIDNotFound.Code
 	}
-	s, stale := c.resume(q.SessionID, q.SessionEpoch, now)
-	switch {
-	case stale:
-		return nil, kerr.InvalidFetchSessionEpoch.Code
-	case s == nil:
-		return nil, kerr.FetchSessionIDNotFound.Code
-	case s.byID != (q.Version >= 13):
-		c.release(s)
-		return nil, kerr.FetchSessionTopicIDError.Code
+	s, code := c.resume(q, now)
+	if code != 0 {
+		return nil, code
 	}
 	s.update(q)
+	s.forget(q)
 	return s, 0
 }
 
@@ -188,29 +183,32 @@ func (c *Cache) end(id int32) {
 	}
 }
 
-// resume claims a session for an incremental request. stale reports that the epoch is not the expected one, or
-// that another request is using the session.
-func (c *Cache) resume(id, epoch int32, now clock.Instant) (s *Session, stale bool) {
-	if s = c.byID.Get(id); s == nil {
-		return nil, false
+// resume claims a session for an incremental request, or returns an error code. A session that another request is
+// using has no valid epoch.
+func (c *Cache) resume(q *wire.FetchRequest, now clock.Instant) (s *Session, code int16) {
+	if s = c.byID.Get(q.SessionID); s == nil {
+		return nil, kerr.FetchSessionIDNotFound.Code
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.evicted {
-		return nil, false
-	}
-	if s.epoch != epoch || s.busy {
-		return nil, true
+	switch {
+	case s.evicted:
+		return nil, kerr.FetchSessionIDNotFound.Code
+	case s.epoch != q.SessionEpoch || s.busy:
+		return nil, kerr.InvalidFetchSessionEpoch.Code
+	case s.byID != (q.Version >= 13):
+		return nil, kerr.FetchSessionTopicIDError.Code
 	}
 	s.busy = true
 	s.epoch = nextEpoch(s.epoch)
 	s.lastUsed = now
-	return s, false
+	return s, 0
 }
 
 // release makes the session available to its next request, or closes it if it has been evicted.
 func (c *Cache) release(s *Session) {
-	if len(s.parts) != s.size {
+	staysEmpty := len(s.parts) == 0 && s.epoch > 1 // as in Kafka, only its first request may leave a session empty
+	if len(s.parts) != s.size || staysEmpty {
 		c.resize(s)
 	}
 	s.mu.Lock()

@@ -77,6 +77,9 @@ type partitionKey struct {
 // Partition is one partition of a session. It holds the client's fetch parameters, and the high watermark and
 // log start offset that were last sent to the client.
 type Partition struct {
+	// TopicName is the name that the topic ID had when it was last found. It is empty in a session without IDs.
+	TopicName string
+
 	session      *Session
 	key          partitionKey
 	request      wire.FetchPart // without the topic name, which would point into a request frame
@@ -160,7 +163,7 @@ func (s *Session) countGain(p *Partition) bool {
 	return s.need <= 0
 }
 
-// update applies the partitions that a request adds, changes and removes.
+// update applies the partitions that a request adds and changes.
 func (s *Session) update(q *wire.FetchRequest) {
 	topic := "" // the topic name last copied out of the request, so that a topic's partitions can share one copy
 	s.mu.Lock()
@@ -173,7 +176,7 @@ func (s *Session) update(q *wire.FetchRequest) {
 			}
 			part = s.add(partitionKey{topic, p.ID, p.Index})
 		}
-		if part.request.CurrentEpoch != p.CurrentEpoch {
+		if s.replica && part.request.CurrentEpoch != p.CurrentEpoch {
 			part.hw = -1 // resend the high watermark: a follower discards responses from an earlier leader epoch
 		}
 		part.request = *p
@@ -181,6 +184,10 @@ func (s *Session) update(q *wire.FetchRequest) {
 		s.mark(part)
 	}
 	s.mu.Unlock()
+}
+
+// forget removes the partitions that an incremental request lists as forgotten.
+func (s *Session) forget(q *wire.FetchRequest) {
 	for i := range q.Forgotten {
 		if part := s.find(&q.Forgotten[i]); part != nil {
 			s.remove(part)

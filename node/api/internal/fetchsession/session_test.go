@@ -29,6 +29,10 @@ func requestFor(topic string, n int) *wire.FetchRequest {
 	return q
 }
 
+func incremental(id, epoch int32) *wire.FetchRequest {
+	return &wire.FetchRequest{SessionID: id, SessionEpoch: epoch}
+}
+
 // newIdleSession creates a session of n partitions and releases it.
 func newIdleSession(t *testing.T, c *Cache, n int, now clock.Instant) *Session {
 	t.Helper()
@@ -45,19 +49,19 @@ func TestEachRequestAdvancesTheSessionEpoch(t *testing.T) {
 	c := newCache(10)
 	s := newIdleSession(t, c, 3, 0)
 	for epoch := int32(1); epoch < 5; epoch++ {
-		got, stale := c.resume(s.id, epoch, 0)
-		if got != s || stale {
-			t.Fatalf("epoch %d: session %v, stale %t", epoch, got, stale)
+		got, code := c.resume(incremental(s.id, epoch), 0)
+		if got != s || code != 0 {
+			t.Fatalf("epoch %d: session %v, code %d", epoch, got, code)
 		}
-		if _, stale := c.resume(s.id, epoch+1, 0); !stale {
+		if _, code := c.resume(incremental(s.id, epoch+1), 0); code != kerr.InvalidFetchSessionEpoch.Code {
 			t.Fatal("two requests of one session are served at once")
 		}
 		c.release(s)
 	}
-	if _, stale := c.resume(s.id, 2, 0); !stale {
+	if _, code := c.resume(incremental(s.id, 2), 0); code != kerr.InvalidFetchSessionEpoch.Code {
 		t.Error("an old epoch is accepted")
 	}
-	if got, stale := c.resume(s.id+1, 1, 0); got != nil || stale {
+	if got, code := c.resume(incremental(s.id+1, 1), 0); got != nil || code != kerr.FetchSessionIDNotFound.Code {
 		t.Error("an unknown session is found")
 	}
 }
@@ -78,6 +82,7 @@ func TestASessionAddsUpdatesAndRemovesPartitions(t *testing.T) {
 		Forgotten: []wire.FetchKey{{Name: []byte("orders"), Index: 0}, {Name: []byte("nothing"), Index: 5}},
 	}
 	s.update(q)
+	s.forget(q)
 	q.Parts[0].Name[0] = 'X' // overwrite the request's buffer; the session must have made its own copy of the name
 	if len(s.parts) != 3 || len(s.index) != 3 {
 		t.Fatalf("%d partitions, %d indexed", len(s.parts), len(s.index))
@@ -96,16 +101,52 @@ func TestASessionAddsUpdatesAndRemovesPartitions(t *testing.T) {
 func TestAnEmptySessionIsEvicted(t *testing.T) {
 	c := newCache(10)
 	s := newIdleSession(t, c, 1, 0)
-	if got, _ := c.resume(s.id, 1, 0); got != s {
+	if got, _ := c.resume(incremental(s.id, 1), 0); got != s {
 		t.Fatal("no session")
 	}
-	s.update(&wire.FetchRequest{Forgotten: []wire.FetchKey{{Name: []byte("orders"), Index: 0}}})
+	s.forget(&wire.FetchRequest{Forgotten: []wire.FetchKey{{Name: []byte("orders"), Index: 0}}})
 	c.release(s)
-	if got, _ := c.resume(s.id, 2, 0); got != nil {
+	if got, _ := c.resume(incremental(s.id, 2), 0); got != nil {
 		t.Error("an empty session lives on")
 	}
 	if c.parts != 0 || len(c.list) != 0 {
 		t.Errorf("%d partitions in %d sessions left", c.parts, len(c.list))
+	}
+}
+
+func TestAnEmptyFullRequestGetsASessionUntilItsNextEmptyRequest(t *testing.T) {
+	c := newCache(10)
+	s, _ := c.Open(new(wire.FetchRequest), false, "a", 0)
+	if s == nil {
+		t.Fatal("no session")
+	}
+	c.release(s)
+	for epoch, want := range []int16{0, kerr.FetchSessionIDNotFound.Code} {
+		if _, code := c.Open(incremental(s.id, int32(epoch+1)), false, "a", 0); code != want {
+			t.Fatalf("epoch %d: code %d, want %d", epoch+1, code, want)
+		}
+		c.release(s)
+	}
+}
+
+func TestAFullRequestForgetsNothing(t *testing.T) {
+	q := requestFor("orders", 2)
+	q.Forgotten = []wire.FetchKey{q.Parts[0].FetchKey}
+	if s, _ := newCache(10).Open(q, false, "a", 0); s.Len() != 2 {
+		t.Errorf("the session has %d partitions, want 2", s.Len())
+	}
+}
+
+func TestARequestOfTheWrongVersionKeepsTheEpoch(t *testing.T) {
+	c := newCache(10)
+	q := incremental(newIdleSession(t, c, 1, 0).id, 1)
+	q.Version = 13
+	if _, code := c.Open(q, false, "a", 0); code != kerr.FetchSessionTopicIDError.Code {
+		t.Errorf("version 13: code %d", code)
+	}
+	q.Version = 12
+	if _, code := c.Open(q, false, "a", 0); code != 0 {
+		t.Errorf("version 12: code %d", code)
 	}
 }
 
@@ -145,6 +186,7 @@ func TestAPartitionIsReportedWhenSomethingChanged(t *testing.T) {
 func TestANewLeaderEpochResendsTheHighWatermark(t *testing.T) {
 	c := newCache(10)
 	s := newIdleSession(t, c, 1, 0)
+	s.replica = true
 	fetchIn := func(epoch int32) {
 		q := requestFor("orders", 1)
 		q.Parts[0].CurrentEpoch = epoch
@@ -209,7 +251,7 @@ func TestAFullCacheEvictsTheStaleThenTheSmaller(t *testing.T) {
 	if c.begin(9, false, "a", at(60)) != nil {
 		t.Error("a young session was evicted")
 	}
-	if got, _ := c.resume(small.id, 1, at(120)); got == nil {
+	if got, _ := c.resume(incremental(small.id, 1), at(120)); got == nil {
 		t.Fatal("no session")
 	}
 	c.release(small)

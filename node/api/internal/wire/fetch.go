@@ -102,7 +102,7 @@ func (q *FetchRequest) decodeTopic(r *reader) error {
 		p := FetchPart{FetchKey: key, CurrentEpoch: -1, LastFetchedEpoch: -1, LogStart: -1}
 		p.Index = r.Int32()
 		if q.Version >= 9 {
-			p.CurrentEpoch = r.Int32()
+			p.CurrentEpoch = max(r.Int32(), -1) // as in Kafka, every negative epoch is an absent one
 		}
 		p.Offset = r.Int64()
 		if q.Version >= 12 {

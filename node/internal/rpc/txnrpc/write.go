@@ -105,6 +105,9 @@ func (b *Broker) newWrite(m *kmsg.WriteTxnMarkersRequestMarker, name string, ind
 
 func (w *markerWrite) append(t *task.T) int16 {
 	batch := record.AppendEndTxnBatch(nil, w.Producer.ID, w.Producer.Epoch, w.marker, t.UnixMilli())
+	if w.part.Settings().LogAppendTime {
+		record.SetLogAppendTime(batch, t.UnixMilli())
+	}
 	info, err := w.part.AppendTxn(t, w.LeaderEpoch, batch, storage.Coordinator, true, w.Check)
 	w.next = info.LastOffset + 1
 	return partitionCode(err)

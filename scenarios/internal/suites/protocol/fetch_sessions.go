@@ -161,7 +161,7 @@ func checkFairness(s *script.Script, topic *client.Topic) {
 		for i, most := range []int{size, size + size/2, 2 * size} {
 			f.maxBytes = int32(most)
 			got := bytesOf(f.fetch(t, int32(i+1), nil))
-			s.Must(got == most, checker.FetchesComplete, "a response has %d bytes of records, want max_bytes (%d)", got, most)
+			s.Must(got == most/size*size, checker.FetchesComplete, "a response has %d bytes of records, want the whole batches within max_bytes (%d)", got, most)
 		}
 		f.maxBytes = 1
 		seen := make(map[int32]bool)
