@@ -324,3 +324,36 @@ func TestMemoryLimitRefusesOnlyGrowth(t *testing.T) {
 	}
 	h.expectBeat(beatOf("b", 0), "3")
 }
+
+// joinAndSync makes a stable classic group of one member, which gets the given partitions of the topic t.
+func (h *host) joinAndSync(instance *string, partitions ...int32) (member string) {
+	joined := h.joinClassic("", instance)
+	assignment := kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: "t", Partitions: partitions}}}
+	h.call(Sync{h.ticket("sync"), &kmsg.SyncGroupRequest{
+		Group: "g", MemberID: joined.MemberID, Generation: joined.Generation,
+		GroupAssignment: []kmsg.SyncGroupRequestGroupAssignment{{MemberID: joined.MemberID, MemberAssignment: assignment.AppendTo(nil)}},
+	}})
+	return joined.MemberID
+}
+
+func TestAnUpgradeAloneKeepsTheEpoch(t *testing.T) {
+	for want, assigned := range map[string][]int32{
+		"1 [0 1 2 3]": {0, 1, 2, 3}, // as in Kafka
+		"2 [0 1 2 3]": {0, 1},       // Kafka would leave two partitions without a reader
+	} {
+		h, successor := consumerHost(t), beatOf("a", 0)
+		successor.InstanceID = new("i")
+		h.joinAndSync(successor.InstanceID, assigned...)
+		h.expectBeat(successor, want)
+	}
+}
+
+func TestThePreviousAssignmentIsDescribedUntilTheLeaderSyncs(t *testing.T) {
+	h := consumerHost(t)
+	id := h.joinAndSync(nil, 0, 1, 2, 3)
+	before := h.described("g").Group.Members[0].MemberAssignment
+	h.joinClassic(id, nil)
+	if g := h.described("g").Group; g.State != "CompletingRebalance" || !bytes.Equal(g.Members[0].MemberAssignment, before) {
+		t.Errorf("the group is %s with the assignment %x, want %x", g.State, g.Members[0].MemberAssignment, before)
+	}
+}

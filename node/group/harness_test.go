@@ -209,7 +209,10 @@ func (h *host) checkGroups(replayed *Shard) {
 func working(g *group) string {
 	text := fmt.Sprintf("%s type %q protocol %q leader %q static %v subscribed %v", g.state, g.protocolType, str(g.protocol), g.leader, g.static, g.subscribed)
 	for _, m := range g.members {
-		text += fmt.Sprintf(" %s %q=%q", m.id, m.metadata(str(g.protocol)), m.assignment)
+		text += fmt.Sprintf(" %s %q", m.id, m.metadata(str(g.protocol)))
+		if g.state == Stable { // during a rebalance, only the memory has the previous assignment
+			text += fmt.Sprintf("=%q", m.assignment)
+		}
 	}
 	return text
 }

@@ -91,6 +91,7 @@ func (s *Shard) join(c Join) {
 		s.evict(g, req.MemberID)
 		fail("", kerr.GroupMaxSizeReached.Code)
 	case !g.supports(req.ProtocolType, ps):
+		g.kept = g.kept || g.unused() && s.hasRoom(g.id, groupBytes, true) // Kafka creates the group before it checks the protocols
 		fail(req.MemberID, codeInconsistent)
 	case !s.joinHasRoom(g, c, ps):
 		fail(req.MemberID, kerr.GroupMaxSizeReached.Code)

@@ -30,6 +30,7 @@ func (s *Shard) storeOffsets(t Ticket, req *kmsg.OffsetCommitRequest, code int16
 		s.reply(t, failed(kerr.InvalidCommitOffsetSize.Code))
 		return
 	}
+	s.keep(req.Group)
 	resp := convert(commitResponse(req, func(p kmsg.OffsetCommitRequestTopicPartition) int16 {
 		if !s.commitFits(p) {
 			return kerr.OffsetMetadataTooLarge.Code
@@ -146,7 +147,7 @@ func (s *Shard) offsetOf(req *kmsg.OffsetCommitRequest, t kmsg.OffsetCommitReque
 		Offset: p.Offset, LeaderEpoch: -1, Metadata: str(p.Metadata),
 		CommitTimestampMs: s.now.UnixMs, ExpireTimestampMs: -1, TopicID: t.TopicID,
 	}
-	if req.Version >= 6 && p.LeaderEpoch >= 0 {
+	if req.Version >= 6 {
 		o.LeaderEpoch = p.LeaderEpoch
 	}
 	if req.Version >= 2 && req.Version <= 4 && req.RetentionTimeMillis >= 0 {

@@ -86,10 +86,20 @@ func (s *Shard) completeJoin(g *group) {
 	}
 	proto := g.vote()
 	none := func(*member) []byte { return []byte{} }
+	previous := make([][]byte, len(g.members))
+	for i, m := range g.members {
+		previous[i] = m.assignment
+	}
 	s.propose(stage{
 		records: []Record{g.metadataRecord(g.generation+1, &proto, -1, none)},
 		group:   g.id,
-		applied: func() { s.joined(g) },
+		applied: func() {
+			// The record has no assignments. As in Kafka, DescribeGroups shows the previous ones until the leader syncs.
+			for i, m := range g.members {
+				m.assignment = previous[i]
+			}
+			s.joined(g)
+		},
 	})
 }
 

@@ -114,7 +114,8 @@ func (s *Shard) sweepGroup(g *group, w *sweep) (finished bool) {
 			left--
 		}
 	}
-	if left+len(g.open) == 0 && (g.durable != nil || g.hosted() != nil) && g.empty() && len(g.pendingJoin) == 0 && g.commitsOffsets() {
+	abandoned := left+len(g.open) == 0 && g.empty() && len(g.pendingJoin) == 0
+	if abandoned && g.needsTombstone() && g.commitsOffsets() {
 		w.group(g)
 	}
 	return true

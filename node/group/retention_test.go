@@ -15,7 +15,7 @@ func TestLongGroupIDsAreSweptInSmallBatches(t *testing.T) {
 		name  string
 		sweep func(h *host)
 	}{
-		{"the topic is deleted", func(h *host) { h.do(TopicsDeleted{Topics: []string{"t"}}); h.advance(time.Minute) }},
+		{"the topic is deleted", func(h *host) { h.do(TopicsDeleted{Topics: []string{"t"}}); h.advance(15 * time.Minute) }},
 		{"the time is up", func(h *host) { h.advance(2 * time.Hour) }},
 	} {
 		cfg := DefaultConfig()

@@ -158,6 +158,7 @@ func (s *Shard) Refused(code int16, now Now) Effects {
 func (s *Shard) Loaded(now Now) Effects {
 	s.begin(now)
 	for _, id := range s.sortedGroups() {
+		s.keep(id)
 		s.resume(s.groups[id])
 	}
 	s.scheduleRetention()
@@ -337,6 +338,12 @@ func (s *Shard) group(id string) *group {
 		s.measure(g)
 	}
 	return g
+}
+
+// keep creates the group if necessary, and makes it outlive its offsets (see group.kept).
+func (s *Shard) keep(id string) {
+	g := s.group(id)
+	g.kept = g.hosted() == nil
 }
 
 // dropUnused removes g if it has no state left, and updates the memory estimate. It must be called after each

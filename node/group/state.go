@@ -127,6 +127,10 @@ type group struct {
 	// memory of that map.
 	longestPending int
 
+	// kept means that a classic group stays until it is deleted or expires, even if it has neither a record nor
+	// offsets. As in Kafka, such a group is listed as Empty.
+	kept bool
+
 	// Soft state.
 	state       State
 	members     []*member // in order of joining
@@ -154,7 +158,7 @@ func newGroup(id string) *group {
 // clear resets all classic-group state, and keeps the offsets.
 func (g *group) clear() {
 	g.durable, g.generation, g.protocolType, g.protocol, g.leader, g.stateAtMs = nil, 0, "", nil, "", -1
-	g.subscribed, g.subscribedOK = nil, false
+	g.subscribed, g.subscribedOK, g.kept = nil, false, false
 	g.state, g.members, g.initial, g.newMember = Empty, nil, false, false
 	g.byID, g.static, g.support = map[string]*member{}, map[string]string{}, map[string]int{}
 	g.pendingJoin, g.pendingSync = map[string]clock.Instant{}, map[string]struct{}{}
@@ -163,8 +167,11 @@ func (g *group) clear() {
 
 // unused reports whether the group has no state left, either in the log or in memory.
 func (g *group) unused() bool {
-	return g.durable == nil && g.hosted() == nil && len(g.offsets) == 0 && len(g.open) == 0 && len(g.members) == 0 && len(g.pendingJoin) == 0
+	return !g.needsTombstone() && len(g.offsets) == 0 && len(g.open) == 0 && len(g.members) == 0 && len(g.pendingJoin) == 0
 }
+
+// needsTombstone reports whether the group outlives its members and offsets, until a tombstone removes it.
+func (g *group) needsTombstone() bool { return g.durable != nil || g.hosted() != nil || g.kept }
 
 func (g *group) isLeader(id string) bool { return g.leader != "" && g.leader == id }
 

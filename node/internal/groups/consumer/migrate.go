@@ -62,7 +62,21 @@ func (c *Change) Create(generation int32, members []ClassicMember) *membership.E
 		c.putTarget(claim.member, m.Assigned)
 		c.PutCurrent(claim.member, m)
 	}
+	if len(members) > 0 && c.targetsAreSubscribed() {
+		// As in Kafka, the conversion alone does not start a new epoch. See lostTarget for partitions without an owner.
+		c.Put(typeEpoch, "", &epochValue{epoch, membership.MetadataHash(c.subscribedTopics())})
+	}
 	return nil
+}
+
+// targetsAreSubscribed reports whether every member subscribes to all partitions of its target assignment.
+func (c *Change) targetsAreSubscribed() bool {
+	for _, id := range c.MemberIDs() {
+		if _, others := c.Targets[id].Split(c.subscribedBy(c.Members[id])); len(others) > 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // AsClassic returns the metadata record of an equivalent classic group, for a downgrade. It returns nil if the

@@ -253,6 +253,9 @@ func (h *host) describe(s *group.Shard) group.DescribeReply {
 func groupText(d group.DescribeReply) string {
 	text := fmt.Sprintf("%s %q %q", d.Group.State, d.Group.ProtocolType, d.Group.Protocol)
 	for _, m := range d.Group.Members {
+		if d.Group.State == "CompletingRebalance" {
+			m.MemberAssignment = nil // the previous assignment, which only the memory has
+		}
 		text += fmt.Sprintf(" %s %q=%q", m.MemberID, m.ProtocolMetadata, m.MemberAssignment)
 	}
 	return text
