@@ -111,12 +111,22 @@ func SplitList(v string) []string {
 }
 
 // EditList edits the comma-separated list in value. It appends each entry of the list `elements` that is not
-// present yet. If subtract is true, it removes those entries instead.
+// present yet. If subtract is true, it removes one occurrence of each instead. As in Kafka, the empty entries of
+// value are dropped.
 func EditList(value, elements string, subtract bool) string {
-	list, given := SplitList(value), SplitList(elements)
+	list, given := slices.DeleteFunc(SplitList(value), func(e string) bool { return e == "" }), SplitList(elements)
 	if subtract {
-		remove := setOf(given)
-		return strings.Join(slices.DeleteFunc(list, func(e string) bool { return remove[e] }), ",")
+		remove := make(map[string]int, len(given))
+		for _, e := range given {
+			remove[e]++
+		}
+		return strings.Join(slices.DeleteFunc(list, func(e string) bool {
+			remove[e]--
+			return remove[e] >= 0
+		}), ",")
+	}
+	if elements == "" {
+		given = []string{""} // as in Kafka, which leaves it to the setting to refuse an empty element
 	}
 	have := setOf(list)
 	for _, e := range given {

@@ -26,6 +26,8 @@ const (
 // that Kafka's metadata log accepts. A node that cannot fetch a batch would stop replicating the metadata log.
 const maxBytesPerRequest = 8 << 20
 
+var alterableResources = [...]meta.ResourceType{meta.TopicResource, meta.BrokerResource, meta.ClientMetricsResource, meta.GroupResource}
+
 // alteration holds the changes that a request makes to one resource.
 type alteration struct {
 	resource meta.ConfigResource
@@ -98,6 +100,10 @@ func (s *State) alterAll(c *acl.Subject, voters []int32, all []alteration, work 
 		if a.err = denied(c.Authorize(acl.AlterConfigs, acl.ConfigOwner(a.resource.Type, a.resource.Name))); a.err != nil {
 			continue
 		}
+		if !slices.Contains(alterableResources[:], a.resource.Type) {
+			a.err = failf(kerr.InvalidRequest, "Unknown resource type %d", a.resource.Type)
+			continue
+		}
 		if !full {
 			work(i)
 			a.err = cmp.Or(a.err, s.checkEnforceable(a, voters))
@@ -132,6 +138,8 @@ func (s *State) incremental(a *alteration, x *kmsg.IncrementalAlterConfigsReques
 			a.err = failf(kerr.InvalidRequest, "Null value not supported for : %s", c.Name)
 			return
 		}
+	}
+	for _, c := range x.Configs {
 		switch c.Op {
 		case kmsg.IncrementalAlterConfigOpSet:
 			a.changes = append(a.changes, meta.ConfigEntry{Name: c.Name, Value: *c.Value})
@@ -248,30 +256,31 @@ func (s *State) checkConfig(a alteration, next map[string]string) *apiError {
 		if why := CheckTopicName(name); why != "" {
 			return failf(kerr.InvalidTopicException, "%s", why)
 		}
-		if s.image.Topic(name) == nil {
-			return failf(kerr.UnknownTopicOrPartition, "")
-		}
 		if old, _ := s.image.Config(meta.TopicResource, name).Get(config.BackupRecords); old != next[config.BackupRecords] {
 			if err := s.static.CheckBackup(next); err != nil {
 				return failf(kerr.InvalidConfig, "%s", err)
 			}
 		}
-		return cmp.Or(s.checkTopicConfig(next), s.checkTiering(name, next))
+		if err := cmp.Or(s.checkTopicConfig(next), s.checkTiering(name, next)); err != nil {
+			return err
+		}
+		if s.image.Topic(name) == nil { // as in Kafka, an invalid setting is reported first
+			return failf(kerr.UnknownTopicOrPartition, "")
+		}
+		return nil
 	case meta.BrokerResource:
 		return s.checkBrokerConfig(a)
-	case meta.ClientMetricsResource, meta.GroupResource:
-		if name == "" {
-			return failf(kerr.InvalidRequest, "The name of the resource must not be empty.")
-		}
-		if a.resource.Type == meta.GroupResource {
-			if err := s.brokerConfig().CheckGroup(next); err != nil {
-				return failf(kerr.InvalidConfig, "%s", err)
-			}
-			return nil
-		}
-		return checkClientMetrics(next)
 	}
-	return failf(kerr.InvalidRequest, "Unknown resource type %d", a.resource.Type)
+	if name == "" {
+		return failf(kerr.InvalidRequest, "The name of the resource must not be empty.")
+	}
+	if a.resource.Type == meta.GroupResource {
+		if err := s.brokerConfig().CheckGroup(next); err != nil {
+			return failf(kerr.InvalidConfig, "%s", err)
+		}
+		return nil
+	}
+	return checkClientMetrics(next)
 }
 
 func (s *State) checkTopicConfig(overrides map[string]string) *apiError {

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -32,6 +33,27 @@ func (w *world) alterOps(t meta.ResourceType, name string, ops ...string) kmsg.I
 	return w.do(req).(*kmsg.IncrementalAlterConfigsResponse).Resources[0]
 }
 
+func TestAMissingValueIsReportedBeforeAnInvalidOperation(t *testing.T) {
+	w := newWorld(t, nil)
+	w.start(1)
+	w.create("t", 1)
+	if code := w.alterOps(meta.TopicResource, "t", "subtract retention.ms=5", "set segment.ms").ErrorCode; code != kerr.InvalidRequest.Code {
+		t.Errorf("got %v, want INVALID_REQUEST", kerr.ErrorForCode(code))
+	}
+}
+
+func TestCreateTopicsEchoesTheSpellingOfASetting(t *testing.T) {
+	w := newWorld(t, nil)
+	w.start(1)
+	resp := w.do(&kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{{
+		Topic: "t", NumPartitions: 1, ReplicationFactor: 1, Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "preallocate", Value: new("False")}},
+	}}}).(*kmsg.CreateTopicsResponse)
+	echoed := func(c kmsg.CreateTopicsResponseTopicConfig) bool { return c.Name == "preallocate" && *c.Value == "False" }
+	if !slices.ContainsFunc(resp.Topics[0].Configs, echoed) {
+		t.Error("the response lacks preallocate=False")
+	}
+}
+
 func TestIncrementalAlterConfigs(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(1)
@@ -52,8 +74,16 @@ func TestIncrementalAlterConfigs(t *testing.T) {
 		{meta.TopicResource, "t", "append cleanup.policy=compact", nil, "[{cleanup.policy delete,compact} {retention.ms 5}]"},
 		{meta.TopicResource, "t", "append cleanup.policy=compact", nil, "[{cleanup.policy delete,compact} {retention.ms 5}]"},
 		{meta.TopicResource, "t", "subtract cleanup.policy=delete", nil, "[{cleanup.policy compact} {retention.ms 5}]"},
+		{meta.TopicResource, "t", "set cleanup.policy=delete,delete", nil, "[{cleanup.policy delete,delete} {retention.ms 5}]"},
+		{meta.TopicResource, "t", "subtract cleanup.policy=delete", nil, "[{cleanup.policy delete} {retention.ms 5}]"},
+		{meta.TopicResource, "t", "set leader.replication.throttled.replicas=0:1,", nil, "[{cleanup.policy delete} {leader.replication.throttled.replicas 0:1,} {retention.ms 5}]"},
+		{meta.TopicResource, "t", "append leader.replication.throttled.replicas=1:1", nil, "[{cleanup.policy delete} {leader.replication.throttled.replicas 0:1,1:1} {retention.ms 5}]"},
+		{meta.TopicResource, "t", "delete leader.replication.throttled.replicas", nil, "[{cleanup.policy delete} {retention.ms 5}]"},
 		{meta.TopicResource, "t", "delete cleanup.policy", nil, "[{retention.ms 5}]"},
 		{meta.TopicResource, "u", "set retention.ms=5", kerr.UnknownTopicOrPartition, "[]"},
+		{0, "t", "append cleanup.policy=compact", kerr.InvalidRequest, "[]"},
+		{meta.TopicResource, "u", "set retention.ms=x", kerr.InvalidConfig, "[]"},
+		{meta.TopicResource, "t", "append cleanup.policy=", kerr.InvalidConfig, "[{retention.ms 5}]"},
 		{meta.BrokerResource, "1", "set log.cleaner.delete.retention.ms=7", nil, "[{log.cleaner.delete.retention.ms 7}]"},
 		{meta.BrokerResource, "1", "set node.id=7", kerr.InvalidRequest, "[{log.cleaner.delete.retention.ms 7}]"},
 		{meta.BrokerResource, "2", "set log.cleaner.delete.retention.ms=7", kerr.BrokerIDNotRegistered, "[]"},

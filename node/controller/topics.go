@@ -317,6 +317,9 @@ func (s *State) describeCreated(out *kmsg.CreateTopicsResponseTopic, t *newTopic
 	for _, e := range entries {
 		c := kmsg.NewCreateTopicsResponseTopicConfig()
 		c.Name, c.ReadOnly, c.Source, c.IsSensitive = e.Name, e.ReadOnly, int8(e.Source), e.Sensitive
+		if given, ok := t.overrides[e.Name]; ok { // Kafka echoes the value as it was spelled
+			e.Value = given
+		}
 		if !e.Sensitive && !e.Null {
 			c.Value = &e.Value
 		}
