@@ -72,7 +72,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [seeds, reach, race, race_tests, flakes, contract, power, interop, stores, registry, examples, console, packaging, arm64, compose, testcontainers, kubernetes, memory, soak, aged, fuzz]
+        part: [seeds, reach, race, race_tests, flakes, contract, power, interop, differential, stores, registry, examples, console, packaging, arm64, compose, testcontainers, kubernetes, memory, soak, aged, fuzz]
         include:
           - {part: mutants, shard: 0/4}
           - {part: mutants, shard: 1/4}

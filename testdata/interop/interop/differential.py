@@ -40,15 +40,20 @@ def case(r: Run) -> None:
         with seedlog, Kafka(r.directory / names[0] / "kafka", settings.splitlines()) as kafka:
             print(f"-- Seedlog at {seedlog.address}, Kafka at {kafka.address}", flush=True)
             for name in names:
-                r.check(name, partial(compare, name, seedlog, kafka, r.verbose))
+                r.check(name, partial(compare, name, seedlog, kafka, r))
 
 
 def lacks_fixtures() -> None:
     raise Refused(f"{KAFKA_LIBS} lacks the test-fixtures jar of kafka-storage")
 
 
-def compare(suite: str, seedlog: Broker, kafka: Kafka, verbose: bool) -> None:
-    argv = [str(PROGRAM), "-seedlog", seedlog.address, "-kafka", kafka.address, f"-v={verbose}", suite]
+def compare(suite: str, seedlog: Broker, kafka: Kafka, r: Run) -> None:
+    argv = [str(PROGRAM), "-seedlog", seedlog.address, "-kafka", kafka.address, f"-v={r.verbose}", *r.random_flags, suite]
+    # The random suite may run for hours, so its output is not held back. Each of its waits has a limit.
+    if suite == "random":
+        if subprocess.run(argv, stderr=subprocess.STDOUT, check=False).returncode != 0:
+            raise Failure("the output above has each difference and the command that repeats it")
+        return
     result = subprocess.run(argv, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=900, check=False)
     print(result.stdout, end="", flush=True)
     if result.returncode != 0:

@@ -25,6 +25,7 @@ class Run:
     quick: bool
     verbose: bool
     records: int
+    random_flags: list[str]  # select the seeds of the differential suite "random"
     checks: list[Check] = field(default_factory=list)
 
     def check(self, name: str, work: Callable[[], object]) -> bool:

@@ -20,6 +20,9 @@ def arguments():
     p.add_argument("--quick", action="store_true", help="run the subset for every commit")
     p.add_argument("--records", type=int, help="records per client (default 100000, or 10000 with --quick)")
     p.add_argument("--verbose", action="store_true", help="print every case of the differential test")
+    p.add_argument("--seed", type=int, default=1, help="the first seed of differential/random (default 1)")
+    p.add_argument("--seeds", type=int, help="how many seeds differential/random runs (default 300, or 30 with --quick)")
+    p.add_argument("--seconds", type=int, default=0, help="how long differential/random runs, instead of --seeds")
     p.add_argument("--write-docs", action="store_true", help="rewrite the sections of RESULTS.md for the cases that ran")
     p.add_argument("--write-golden", action="store_true", help="regenerate testdata/kafka-written with Apache Kafka")
     args = p.parse_args()
@@ -43,10 +46,16 @@ def selection(only):
     return selected
 
 
+def random_flags(args):
+    default_seeds = 30 if args.quick else 300
+    return [f"-seed={args.seed}", f"-seeds={default_seeds if args.seeds is None else args.seeds}", f"-duration={args.seconds}s"]
+
+
 def run_case(case, args):
     print(f"== {case.name}", flush=True)
     with tempfile.TemporaryDirectory(prefix="seedlog-interop-") as tmp:
-        r = Run(Path(tmp), args.selected[case.name], args.quick, args.verbose, args.records or (10000 if args.quick else 100000))
+        records = args.records or (10000 if args.quick else 100000)
+        r = Run(Path(tmp), args.selected[case.name], args.quick, args.verbose, records, random_flags(args))
 
         def work():
             need("seedlog", *case.needs)

@@ -18,6 +18,7 @@ type actor struct {
 	aliases map[any]string    // the same names on both brokers for generated topic, member and producer IDs
 
 	produced map[producerPartition]producedBatch
+	refused  map[producerPartition]int32                  // the lowest first sequence of the refused batches
 	joins    map[string]map[string]*kmsg.JoinGroupRequest // the last accepted join of each group and classic member
 }
 
@@ -27,6 +28,7 @@ func newActor(b *broker) *actor {
 		values:   map[string]string{"time": fmt.Sprint(baseTimeMs), "long": strings.Repeat("m", 5000), "session": "0", "sessionEpoch": "0"},
 		aliases:  map[any]string{},
 		produced: map[producerPartition]producedBatch{},
+		refused:  map[producerPartition]int32{},
 		joins:    map[string]map[string]*kmsg.JoinGroupRequest{},
 	}
 	clear(b.vars)
@@ -55,8 +57,18 @@ func (a *actor) play(s step) outcome {
 		return a.produce(r)
 	case *kmsg.FetchRequest:
 		return a.fetch(r)
-	case *kmsg.InitProducerIDRequest, *kmsg.AddPartitionsToTxnRequest, *kmsg.AddOffsetsToTxnRequest, *kmsg.TxnOffsetCommitRequest, *kmsg.EndTxnRequest:
+	case *kmsg.ListOffsetsRequest:
+		return a.listOffsets(r)
+	case *kmsg.InitProducerIDRequest, *kmsg.AddPartitionsToTxnRequest, *kmsg.AddOffsetsToTxnRequest, *kmsg.EndTxnRequest:
 		return a.transact(req)
+	case *kmsg.TxnOffsetCommitRequest:
+		result := a.transact(req)
+		a.showNewGroups(result.fields)
+		return result
+	case *kmsg.OffsetCommitRequest:
+		f := a.flatten(a.send(req))
+		a.showNewGroups(f)
+		return outcome{fields: f}
 	case *kmsg.JoinGroupRequest:
 		return a.inGroup(r.Group, func() fields { return a.join(r) })
 	case *kmsg.SyncGroupRequest:

@@ -44,7 +44,31 @@ func (a *actor) inGroup(group string, run func() fields) outcome {
 	classic, consumer := a.describeClassic(group), a.describeConsumer(group)
 	f.include("Then.Classic", a.flatten(classic))
 	f.include("Then.Consumer", a.flatten(consumer))
-	return outcome{situation + " to " + a.groupSituation(group), f}
+	after := a.groupSituation(group)
+	if g := a.describeConsumer(group).Groups[0]; g.Epoch == g.AssignmentEpoch && !a.fitsSubscriptions(g) {
+		after += " with a wrong assignment"
+	}
+	return outcome{situation + " to " + after, f}
+}
+
+// fitsSubscriptions reports whether the target assignment gives each subscribed partition to a subscriber.
+func (a *actor) fitsSubscriptions(g kmsg.ConsumerGroupDescribeResponseGroup) bool {
+	subscribed, assigned := map[string]bool{}, 0
+	for _, m := range g.Members {
+		for _, topic := range m.SubscribedTopics {
+			subscribed[topic] = true
+		}
+		for _, t := range m.TargetAssignment.TopicPartitions {
+			if !slices.Contains(m.SubscribedTopics, t.Topic) {
+				return false
+			}
+			assigned += len(t.Partitions)
+		}
+	}
+	for topic := range subscribed {
+		assigned -= len(a.do(kmsg.Metadata, 12, `Topics:[{Topic:`+topic+`}]`).(*kmsg.MetadataResponse).Topics[0].Partitions)
+	}
+	return assigned == 0
 }
 
 func (a *actor) describeClassic(group string) *kmsg.DescribeGroupsResponse {
@@ -205,6 +229,17 @@ func (a *actor) consumerHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) field
 		}
 	}
 	return a.flatten(resp)
+}
+
+// showNewGroups follows a commit. If the commit has created its group but written no record, Kafka shows the group
+// only after the next write to its partition of __consumer_offsets.
+func (a *actor) showNewGroups(commit fields) {
+	if !commit.hasCode(kerr.OffsetMetadataTooLarge.Message) {
+		return
+	}
+	for _, group := range []string{"0", "1"} { // one for each partition
+		a.retry(kmsg.OffsetCommit, 8, `Group:`+group+` Topics:[{Topic:`+a.settleTopic+` Partitions:[{}]}]`)
+	}
 }
 
 func (a *actor) deleteGroups() {

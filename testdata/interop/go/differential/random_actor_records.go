@@ -22,14 +22,14 @@ var baseTimeMs = nowMs - hourMs
 type producerPartition struct {
 	producer  int64
 	epoch     int16
-	topic     any // the topic's ID
+	topic     [16]byte
 	partition int32
 }
 
 // A producedBatch is the last batch that a partition has accepted from a producer.
 type producedBatch struct {
-	bytes []byte
-	next  int32 // the sequence after the batch
+	bytes       []byte
+	first, next int32 // the batch's first sequence, and the one after its last
 }
 
 // batch builds the batch that the words describe. Without words, it has three records and no producer.
@@ -41,7 +41,7 @@ type producedBatch struct {
 //	time=N                 N ms after $time
 //
 // The other words are those of batchEdits, and "corrupt" for a wrong CRC.
-func (a *actor) batch(text, topic string, partition int32) (producerPartition, producedBatch) {
+func (a *actor) batch(text string, topic [16]byte, partition int32) (producerPartition, producedBatch) {
 	words := map[string]string{}
 	var edits []func(*header)
 	for word := range strings.FieldsSeq(text) {
@@ -56,15 +56,15 @@ func (a *actor) batch(text, topic string, partition int32) (producerPartition, p
 		}
 	}
 	var key producerPartition
-	var next int32
+	var first, next int32
 	if by := words["by"]; by != "" {
 		epoch := int16(number(a.get("epoch", by)) + number(words["epoch"]))
-		key = producerPartition{number(a.get("producer", by)), epoch, a.vars["$id-"+variableName(topic)], partition}
+		key = producerPartition{number(a.get("producer", by)), epoch, topic, partition}
 		last := a.produced[key]
 		if has("retry") && last.bytes != nil {
 			return key, last
 		}
-		first := last.next + int32(number(words["sequence"]))
+		first = last.next + int32(number(words["sequence"]))
 		edits = append(edits, producedBy(key.producer, epoch, first), func(h *header) {
 			next = first + h.NumRecords
 			if (by != idempotent) != has("flip") {
@@ -76,7 +76,7 @@ func (a *actor) batch(text, topic string, partition int32) (producerPartition, p
 	if has("corrupt") {
 		b[17]++
 	}
-	return key, producedBatch{b, next}
+	return key, producedBatch{b, first, next}
 }
 
 // batchEdits are in the order in which they must be applied.
@@ -104,24 +104,34 @@ func (a *actor) produce(req *kmsg.ProduceRequest) outcome {
 		id        [16]byte
 		partition int32
 	}
-	accept := map[position]func(){}
+	learn, situation := map[position]func(code int16){}, ""
 	for _, t := range req.Topics {
+		id := t.TopicID
+		if req.Version < 13 {
+			id, _ = a.vars["$id-"+variableName(t.Topic)].([16]byte)
+		}
 		for i, p := range t.Partitions {
-			key, b := a.batch(string(p.Records), t.Topic, p.Partition)
+			key, b := a.batch(string(p.Records), id, p.Partition)
 			t.Partitions[i].Records = b.bytes
 			where := position{topic: t.Topic, partition: p.Partition}
 			if req.Version >= 13 {
 				where = position{id: t.TopicID, partition: p.Partition}
 			}
-			accept[where] = func() { a.produced[key] = b }
+			learn[where] = func(code int16) { a.learnProduce(key, b, code) }
+			if lowest, ok := a.refused[key]; ok && lowest < b.first {
+				situation = "after the refusal of a lower sequence"
+			}
+			if key.epoch == -1 {
+				situation = "producer epoch -1"
+			}
 		}
 	}
 	resp := a.send(req)
 	if r, ok := resp.(*kmsg.ProduceResponse); ok {
 		for _, t := range r.Topics {
 			for _, p := range t.Partitions {
-				if record := accept[position{t.Topic, t.TopicID, p.Partition}]; p.ErrorCode == 0 && record != nil {
-					record()
+				if learnResult := learn[position{t.Topic, t.TopicID, p.Partition}]; learnResult != nil {
+					learnResult(p.ErrorCode)
 				}
 			}
 		}
@@ -131,7 +141,33 @@ func (a *actor) produce(req *kmsg.ProduceRequest) outcome {
 		f.include("Then", a.flatten(a.awaitMarkers(*req.TransactionID)))
 	}
 	nextMillisecond()
-	return outcome{fields: f}
+	return outcome{situation, f}
+}
+
+func (a *actor) learnProduce(key producerPartition, b producedBatch, code int16) {
+	lowest, ok := a.refused[key]
+	switch {
+	case code == 0:
+		a.produced[key] = b
+	case !ok || b.first < lowest:
+		a.refused[key] = b.first
+	}
+}
+
+const belowLogStart = "an offset is below the log start"
+
+func (a *actor) listOffsets(req *kmsg.ListOffsetsRequest) outcome {
+	resp, situation := a.send(req), ""
+	if r, ok := resp.(*kmsg.ListOffsetsResponse); ok {
+		for _, t := range r.Topics {
+			for _, p := range t.Partitions {
+				if p.ErrorCode == 0 && p.Offset >= 0 && p.Offset < number(a.logOffset("start", variableName(t.Topic), fmt.Sprint(p.Partition))) {
+					situation = belowLogStart
+				}
+			}
+		}
+	}
+	return outcome{situation, a.flatten(resp)}
 }
 
 // nextMillisecond makes sure that the append times of two steps differ on both brokers. A tie on one of them would
@@ -142,7 +178,10 @@ func nextMillisecond() { time.Sleep(time.Millisecond) }
 func (a *actor) fetch(req *kmsg.FetchRequest) outcome {
 	resp := a.send(req)
 	r, ok := resp.(*kmsg.FetchResponse)
-	if ok && req.Version >= 7 && (req.SessionID != 0 || req.SessionEpoch != -1) {
+	if !ok {
+		return outcome{fields: flatten(nil)}
+	}
+	if req.Version >= 7 && (req.SessionID != 0 || req.SessionEpoch != -1) {
 		epoch := req.SessionEpoch + 1
 		if r.ErrorCode != 0 || r.SessionID == 0 {
 			epoch = 0
@@ -152,7 +191,19 @@ func (a *actor) fetch(req *kmsg.FetchRequest) outcome {
 			a.set(r.SessionID, "session")
 		}
 	}
-	return outcome{fields: a.flatten(resp)}
+	situation := ""
+	for _, t := range r.Topics {
+		for _, p := range t.Partitions {
+			start := p.LogStartOffset
+			if req.Version < 5 {
+				start = number(a.logOffset("start", variableName(t.Topic), fmt.Sprint(p.Partition)))
+			}
+			if p.ErrorCode == 0 && p.LastStableOffset < start {
+				situation = belowLogStart
+			}
+		}
+	}
+	return outcome{situation, a.flatten(resp)}
 }
 
 // logOffset returns the "start" or "end" of a partition, or 0 if there is no such partition.

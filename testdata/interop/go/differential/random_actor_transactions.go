@@ -36,8 +36,11 @@ func (a *actor) transact(req kmsg.Request) outcome {
 		return outcome{fields: a.flatten(resp)}
 	}
 	before := a.awaitMarkers(txn).TransactionStates[0]
+	if strings.HasPrefix(before.State, "Complete") && a.get("endedIn", txn) == fmt.Sprint(before.ProducerEpoch) {
+		before.State += " in version 1"
+	}
 	situation := fmt.Sprintf("%s, epoch %+d", before.State, epoch-before.ProducerEpoch)
-	if epoch == -1 {
+	if epoch == -1 && req.Key() == kmsg.InitProducerID.Int16() {
 		situation = before.State + ", no epoch"
 	}
 
@@ -52,8 +55,12 @@ func (a *actor) transact(req kmsg.Request) outcome {
 			a.learnProducer(txn, r.ProducerID, r.ProducerEpoch)
 		}
 	case *kmsg.EndTxnResponse:
-		if r.ErrorCode == 0 && r.Version >= 5 {
+		switch {
+		case r.ErrorCode != 0:
+		case r.Version >= 5:
 			a.learnProducer(txn, r.ProducerID, r.ProducerEpoch)
+		default:
+			a.set(epoch, "endedIn", txn) // version 1 of the protocol keeps the epoch
 		}
 	}
 	f := a.flatten(resp)

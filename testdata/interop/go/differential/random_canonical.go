@@ -21,6 +21,9 @@ func (a *actor) flatten(resp kmsg.Response) fields {
 	if r, ok := resp.(*kmsg.ListGroupsResponse); ok {
 		r.Groups = slices.DeleteFunc(r.Groups, func(g kmsg.ListGroupsResponseGroup) bool { return !strings.HasPrefix(g.Group, prefix) })
 	}
+	if r, ok := resp.(*kmsg.FetchResponse); ok {
+		r.Topics = mergeFetchedTopics(r.Topics)
+	}
 	a.canonicalize("", reflect.ValueOf(resp))
 	f := flatten(resp)
 	if r, ok := resp.(*kmsg.FetchResponse); ok {
@@ -31,6 +34,25 @@ func (a *actor) flatten(resp kmsg.Response) fields {
 		}
 	}
 	return f
+}
+
+// mergeFetchedTopics gives each topic one entry. Kafka lists unknown partitions last, and repeats their topic.
+// The function also drops the aborted transactions of a partition without records, where they have nothing to filter.
+func mergeFetchedTopics(topics []kmsg.FetchResponseTopic) (merged []kmsg.FetchResponseTopic) {
+	for _, t := range topics {
+		for i, p := range t.Partitions {
+			if len(p.RecordBatches) == 0 {
+				t.Partitions[i].AbortedTransactions = nil
+			}
+		}
+		i := slices.IndexFunc(merged, func(m kmsg.FetchResponseTopic) bool { return m.Topic == t.Topic && m.TopicID == t.TopicID })
+		if i < 0 {
+			merged = append(merged, t)
+			continue
+		}
+		merged[i].Partitions = append(merged[i].Partitions, t.Partitions...)
+	}
+	return merged
 }
 
 // canonicalize replaces generated IDs and the broker's clock in v, which is the field with the given name, and
@@ -59,7 +81,7 @@ func (a *actor) canonicalize(name string, v reflect.Value) {
 		for i := range v.Len() {
 			a.canonicalize(name, v.Index(i))
 		}
-		sortList(v)
+		a.sortList(v)
 	}
 }
 
@@ -95,12 +117,14 @@ func (a *actor) topicAlias(id reflect.Value) string {
 }
 
 // sortList sorts the lists whose order means nothing, and whose elements flatten matches by position.
-func sortList(v reflect.Value) {
+func (a *actor) sortList(v reflect.Value) {
 	switch list := v.Interface().(type) {
 	case []int32:
 		slices.Sort(list)
 	case []string:
 		slices.Sort(list)
+	case []kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic:
+		sortBy(list, func(t kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic) string { return a.aliases[t.TopicID] })
 	case []kmsg.JoinGroupResponseMember:
 		sortBy(list, func(m kmsg.JoinGroupResponseMember) string { return m.MemberID })
 	case []kmsg.DescribeGroupsResponseGroupMember:
@@ -121,6 +145,9 @@ func sortBy[T any, K cmp.Ordered](list []T, key func(T) K) {
 // describeContents adds to f what describeBatches leaves out: each batch's producer and timestamps, and a checksum
 // of its records unless they are compressed.
 func (a *actor) describeContents(f fields, path string, b []byte) {
+	if len(b) > 0 && describeBatches(b) == describeBatches(nil) {
+		f[path+".Fragment"] = "set"
+	}
 	for len(b) >= 12 {
 		var h kmsg.RecordBatch
 		n := 12 + int(binary.BigEndian.Uint32(b[8:]))

@@ -22,22 +22,27 @@ type operation func(*generator)
 // A generator draws one sequence. It does not know the brokers' state: a step names IDs, epochs and offsets by
 // variables, and so still makes sense after shrink has removed other steps.
 type generator struct {
-	t     *rapid.T
-	steps sequence
+	t      *rapid.T
+	steps  sequence
+	joined map[string]bool // the members that earlier steps have tried to join, by group and name
 
 	// The other fields are drawn once for the sequence.
-	topics, groups, txns []string
-	mistakeOdds          int  // one in so many places has a mistake; 0 means none
-	txnProtocol          int  // 1 or 2; 0 means that each request chooses
-	sharedGroups         bool // whether classic members and those of the consumer protocol join the same groups
+	topics, groups, txns, classicNames []string
+	mistakeOdds                        int  // one in so many places has a mistake; 0 means none
+	txnProtocol                        int  // 1 or 2; 0 means that each request chooses
+	sharedGroups                       bool // whether classic members and those of the consumer protocol join the same groups
 }
 
 // sequences draws the cases of the random suite. Each case uses a random subset of the operations, so that an
 // operation that destroys state does not keep all cases shallow.
 var sequences = rapid.Custom(func(t *rapid.T) sequence {
-	g := &generator{t: t}
+	g := &generator{t: t, joined: map[string]bool{}}
 	g.topics, g.groups, g.txns = topicNames[:g.between(1, 2)], groupNames[:g.between(1, 2)], txnNames[:g.between(1, 2)]
-	g.mistakeOdds, g.txnProtocol, g.sharedGroups = pick(g, 16, 0, 4, 32), g.between(0, 2), g.oneIn(4)
+	g.mistakeOdds, g.txnProtocol, g.sharedGroups = pick(g, 16, 8, 0, 4, 32), g.between(0, 2), g.oneIn(2)
+	g.classicNames = []string{"m", "s"}
+	if g.sharedGroups {
+		g.classicNames = []string{pick(g, g.classicNames...)}
+	}
 
 	var enabled []operation
 	for len(enabled) == 0 {
@@ -53,7 +58,9 @@ var sequences = rapid.Custom(func(t *rapid.T) sequence {
 		g.add(kmsg.CreateTopics, 7, 7, `Topics:[{Topic:~%s NumPartitions:2 ReplicationFactor:1 Configs:[%s]}]`, topic, g.sometimes(g.validSetting()))
 	}
 	for _, producer := range g.txns {
-		g.add(kmsg.InitProducerID, 4, 4, `TransactionalID:~%s TransactionTimeoutMillis:600000`, producer)
+		for range g.between(1, 2) { // after two, there is an earlier epoch
+			g.add(kmsg.InitProducerID, 4, 4, `TransactionalID:~%s TransactionTimeoutMillis:600000`, producer)
+		}
 	}
 	g.add(kmsg.InitProducerID, 4, 4, ``)
 	for range pick(g, 40, 80, 20) {

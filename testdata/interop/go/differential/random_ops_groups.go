@@ -2,17 +2,19 @@ package main
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // A group has at most two classic members, the dynamic member m and the static member s. With a third, Kafka would
-// choose the next leader by the hash of a random member ID.
+// choose the next leader by the hash of a random member ID. A group that may be downgraded has only one, for the
+// same reason.
 var classicOperations = []operation{joinGroup, joinAndSync, syncGroup, classicHeartbeat, leaveGroup, commitAsClassicMember, fetchOffsets}
 
 // The members of the consumer protocol are #c and #d, and #e and #f, which share an instance ID. The range assignor
 // sorts members, and # comes before every generated ID.
-var consumerOperations = []operation{joinConsumer, consumerHeartbeat, consumerHeartbeat, consumerHeartbeat, leaveConsumer, commitAsConsumer, fetchOffsets}
+var consumerOperations = []operation{joinConsumer, joinConsumer, consumerHeartbeat, consumerHeartbeat, consumerHeartbeat, leaveConsumer, commitAsConsumer, fetchOffsets}
 
 func (g *generator) classicGroup() string {
 	if g.sharedGroups {
@@ -29,7 +31,16 @@ func (g *generator) consumerGroup() string {
 }
 
 func (g *generator) classicMember(group string) string {
-	return g.asClassicMember(group, pick(g, "m", "s"))
+	return g.asClassicMember(group, g.likelyMember(group, g.classicNames...))
+}
+
+// likelyMember picks one of the names. It prefers those that an earlier step has joined to the group.
+func (g *generator) likelyMember(group string, names ...string) string {
+	joined := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !g.joined[group+name] })
+	if len(joined) == 0 || g.oneIn(16) {
+		return pick(g, names...)
+	}
+	return pick(g, joined...)
 }
 
 func (g *generator) asClassicMember(group, member string) string {
@@ -42,27 +53,35 @@ func (g *generator) asClassicMember(group, member string) string {
 		g.mistake(generation+"-1", generation+"+1", `Generation:-1`, `MemberID:nobody`, `MemberID:''`, `InstanceID:s`, `InstanceID:nobody`))
 }
 
-func joinGroup(g *generator) { g.join(g.classicGroup(), pick(g, "m", "s")) }
+func joinGroup(g *generator) { g.join(g.classicGroup(), pick(g, g.classicNames...)) }
 
 func (g *generator) join(group, member string) {
+	g.joined[group+member] = true
 	low, static := 0, ""
 	if member == "s" {
 		low, static = 5, `InstanceID:s `+g.sometimes(`MemberID:''`)
 	}
 	protocols := pick(g, `{Name:range Metadata:$subscription.a}`, `{Name:range Metadata:$subscription.a}`, `{Name:range Metadata:$subscription.ab}`,
 		`{Name:range Metadata:$subscription.b} {Name:sticky Metadata:$subscription.b}`, `{Name:sticky Metadata:$subscription.a}`)
+	mistakes := []string{`SessionTimeoutMillis:10`, `SessionTimeoutMillis:1800001`, `ProtocolType:other`, `ProtocolType:''`, `Protocols:[]`,
+		`Protocols:[{Name:range Metadata:garbage}]`, `Group:''`}
+	if !g.sharedGroups { // a consumer group would take this for another member
+		mistakes = append(mistakes, `MemberID:nobody`)
+	}
 	g.add(kmsg.JoinGroup, low, 9, `Group:~%s MemberID:$member.%[1]s.%s %s SessionTimeoutMillis:60000 RebalanceTimeoutMillis:60000 ProtocolType:consumer Protocols:[%s] %s`,
-		group, member, static, protocols, g.mistake(`MemberID:nobody`, `SessionTimeoutMillis:10`, `SessionTimeoutMillis:1800001`, `ProtocolType:other`,
-			`ProtocolType:''`, `Protocols:[]`, `Protocols:[{Name:range Metadata:garbage}]`, `Group:''`))
+		group, member, static, protocols, g.mistake(mistakes...))
 }
 
 func joinAndSync(g *generator) {
-	group, member := g.classicGroup(), pick(g, "m", "s")
+	group, member := g.classicGroup(), pick(g, g.classicNames...)
 	g.join(group, member)
 	g.sync(group, member)
 }
 
-func syncGroup(g *generator) { g.sync(g.classicGroup(), pick(g, "m", "s")) }
+func syncGroup(g *generator) {
+	group := g.classicGroup()
+	g.sync(group, g.likelyMember(group, g.classicNames...))
+}
 
 func (g *generator) sync(group, member string) {
 	assign := func(to string, partition int) string {
@@ -94,7 +113,9 @@ func commitAsClassicMember(g *generator) {
 	g.add(kmsg.OffsetCommit, 2, 10, `%s %s %s`, g.group(group), g.classicMember(group), g.committed())
 }
 
-func (g *generator) consumerName() string { return pick(g, "c", "d", "c", "e", "f") }
+func (g *generator) consumerName(group string) string {
+	return g.likelyMember(group, "c", "d", "e", "f")
+}
 
 func consumerIdentity(member string) string {
 	if member == "e" || member == "f" {
@@ -105,7 +126,7 @@ func consumerIdentity(member string) string {
 
 // consumerMember identifies a member of the consumer protocol. The APIs have different names for its epoch.
 func (g *generator) consumerMember(group, epochField string) string {
-	return g.asConsumer(group, g.consumerName(), epochField)
+	return g.asConsumer(group, g.consumerName(group), epochField)
 }
 
 func (g *generator) asConsumer(group, member, epochField string) string {
@@ -118,14 +139,16 @@ func (g *generator) subscription() string {
 }
 
 func joinConsumer(g *generator) {
-	g.add(kmsg.ConsumerGroupHeartbeat, 0, 1, `Group:~%s %s RebalanceTimeoutMillis:60000 %s Topics:[] %s %s`, g.consumerGroup(), consumerIdentity(g.consumerName()),
+	group, member := g.consumerGroup(), pick(g, "c", "d", "c", "d", "e", "f")
+	g.joined[group+member] = true
+	g.add(kmsg.ConsumerGroupHeartbeat, 0, 1, `Group:~%s %s RebalanceTimeoutMillis:60000 %s Topics:[] %s %s`, group, consumerIdentity(member),
 		g.subscription(), g.sometimes(`RackID:r`, `ServerAssignor:range`),
 		g.mistake(`ServerAssignor:nope`, `RebalanceTimeoutMillis:-1`, `Topics:[{TopicID:$id-a Partitions:[0]}]`, `RackID:''`, `InstanceID:''`, `Group:''`))
 }
 
 func consumerHeartbeat(g *generator) {
-	group, member := g.consumerGroup(), g.consumerName()
-	change := ""
+	group := g.consumerGroup()
+	member, change := g.consumerName(group), ""
 	if g.oneIn(2) {
 		change = g.sometimes(g.subscription(), `RackID:q`, `RebalanceTimeoutMillis:70000`, `ServerAssignor:range`)
 	}
@@ -135,8 +158,14 @@ func consumerHeartbeat(g *generator) {
 }
 
 func leaveConsumer(g *generator) {
-	g.add(kmsg.ConsumerGroupHeartbeat, 0, 1, `%s %s MemberEpoch:%d %s`, g.group(g.consumerGroup()), consumerIdentity(g.consumerName()), pick(g, -1, -2),
-		g.mistake(`MemberEpoch:-3`, `InstanceID:nobody`, `InstanceID:e`))
+	group := g.consumerGroup()
+	member, epoch := g.consumerName(group), -1
+	if member >= "e" && g.oneIn(2) {
+		epoch = -2 // the static member intends to return
+	}
+	delete(g.joined, group+member)
+	g.add(kmsg.ConsumerGroupHeartbeat, 0, 1, `%s %s MemberEpoch:%d %s`, g.group(group), consumerIdentity(member), epoch,
+		g.mistake(`MemberEpoch:-2`, `MemberEpoch:-3`, `InstanceID:nobody`, `InstanceID:e`))
 }
 
 func commitAsConsumer(g *generator) {

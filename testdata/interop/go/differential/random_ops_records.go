@@ -68,13 +68,13 @@ func fetchInSession(g *generator) {
 		low, high = 7, 12
 	}
 	topic := pick(g, g.topics...)
-	g.add(kmsg.Fetch, low, high, `IsolationLevel:%d SessionID:$session SessionEpoch:$sessionEpoch %s %s %s`, g.between(0, 1), g.sometimes(g.fetched()),
-		g.mistake(fmt.Sprintf(`ForgottenTopics:[{Topic:~%s TopicID:$id-%[1]s Partitions:[%d]}]`, topic, g.between(0, 1))),
+	forgotten := fmt.Sprintf(`ForgottenTopics:[{Topic:~%s TopicID:$id-%[1]s Partitions:[%d]}]`, topic, g.between(0, 1))
+	g.add(kmsg.Fetch, low, high, `IsolationLevel:%d SessionID:$session SessionEpoch:$sessionEpoch %s %s`, g.between(0, 1), g.sometimes(g.fetched(), g.fetched(), forgotten),
 		g.mistake(`SessionEpoch:0`, `SessionEpoch:-1`, `SessionEpoch:$sessionEpoch+1`))
 }
 
 func listOffsets(g *generator) {
-	g.add(kmsg.ListOffsets, 1, 11, `IsolationLevel:%d %s`, g.between(0, 1), g.partitions(false, func(_ string, partition int) string {
+	g.add(kmsg.ListOffsets, pick(g, 1, 7, 11), 11, `IsolationLevel:%d %s`, g.between(0, 1), g.partitions(false, func(_ string, partition int) string {
 		timestamp := pick(g, "-1", "-2", "-3", fmt.Sprint("$time+", 5*g.between(0, 110)), "$time+205", "0", "-4", "-5", "-6")
 		return fmt.Sprintf(`{Partition:%d Timestamp:%s %s %s}`, partition, timestamp, g.leaderEpoch(), g.mistake(`Timestamp:-7`))
 	}))

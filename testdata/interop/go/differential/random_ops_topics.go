@@ -19,7 +19,8 @@ var (
 		message.timestamp.type=LogAppendTime message.timestamp.type=CreateTime compression.type=gzip compression.type=zstd
 		compression.type=uncompressed compression.type=producer max.message.bytes=1000 min.insync.replicas=2 retention.ms=-1
 		retention.ms=864000000 retention.bytes=1000000000 message.timestamp.before.max.ms=7200000 min.compaction.lag.ms=900000000
-		max.compaction.lag.ms=800000000 local.retention.ms=900000000 local.retention.bytes=2000000000 segment.bytes=2000000`)
+		max.compaction.lag.ms=800000000 local.retention.ms=900000000 local.retention.bytes=2000000000 segment.bytes=02000000 preallocate=False
+		leader.replication.throttled.replicas=0:1,0:1 leader.replication.throttled.replicas=1:1 leader.replication.throttled.replicas=`)
 	invalidSettings = strings.Fields(`nope=1 retention.ms=x retention.ms=-2 retention.ms= cleanup.policy=x cleanup.policy=delete,delete
 		compression.type=GZIP min.insync.replicas=0 max.message.bytes=-1 max.message.bytes=4294967296 segment.bytes=1
 		message.timestamp.type=createtime min.cleanable.dirty.ratio=2 remote.storage.enable=true preallocate=yes`)

@@ -65,6 +65,7 @@ func (b *broker) parse(v reflect.Value, tokens []string) []string {
 	case v.Kind() == reflect.Slice:
 		v.SetBytes([]byte(text))
 	case v.Kind() == reflect.Array:
+		v.SetZero()
 		reflect.Copy(v, reflect.ValueOf(text))
 	default:
 		if _, err := fmt.Sscan(text, v.Addr().Interface()); err != nil {

@@ -13,10 +13,16 @@ const groupResource = 32
 
 var consumerGroupsAllowed = []allowance{
 	{"OffsetFetch v9: epoch without member", "*seedlog=UNKNOWN_MEMBER_ID kafka=UNKNOWN_SERVER_ERROR", "Kafka fails on the null member id."},
-	{"*static member repeats its join", "*seedlog=NONE kafka=UNRELEASED_INSTANCE_ID", "The member holds the instance id itself; a lost response must not be fatal."},
-	{"*: empty classic group", "MemberEpoch: *", "Epochs continue from the generation, so that no number is used twice."},
-	{"*: empty consumer group", "Generation: *", "Generations continue from the epoch, so that no number is used twice."},
+	{"*static member repeats its join", "*seedlog=NONE kafka=UNRELEASED_INSTANCE_ID", staticJoinRepeated},
+	{"*: empty classic group", "MemberEpoch: *", epochsContinue},
+	{"*: empty consumer group", "Generation: *", generationsContinue},
 }
+
+const (
+	staticJoinRepeated  = "The member holds the instance id itself; a lost response must not be fatal."
+	epochsContinue      = "Epochs continue from the generation, so that no number is used twice."
+	generationsContinue = "Generations continue from the epoch, so that no number is used twice."
+)
 
 // joinFields are the fields of a heartbeat that joins a group. They select the range assignor, so that Seedlog
 // and Kafka must assign the same partitions.

@@ -53,7 +53,7 @@ type randomRun struct {
 // A result tells how a sequence has ended.
 type result struct {
 	steps       sequence // the steps that were sent
-	name        string   // the last step and its situation
+	situation   string   // that of the last step on Kafka
 	differences []string // those of the last step that are not allowed
 	tolerated   bool     // whether a step had an allowed difference
 	diverged    bool     // whether an allowed difference has ended the sequence
@@ -122,7 +122,7 @@ func (r *randomRun) check(name string, q sequence, flags string) result {
 		smallest = next
 		return next.steps
 	})
-	fmt.Printf("DIFF %s, shrunk from %d steps to %d:\n%v  differs in %s\n", name, len(first.steps), len(smallest.steps), smallest.steps, smallest.name)
+	fmt.Printf("DIFF %s, shrunk from %d steps to %d:\n%v  the last step (%s) differs in\n", name, len(first.steps), len(smallest.steps), smallest.steps, smallest.situation)
 	for _, line := range smallest.differences[:min(printedMax, len(smallest.differences))] {
 		fmt.Println("   ", line)
 	}
@@ -151,15 +151,16 @@ func (r *randomRun) run(q sequence, verbose bool) (end result) {
 	for i, s := range q {
 		var ours, theirs outcome
 		together(func() { ours = seedlog.play(s) }, func() { theirs = kafka.play(s) })
-		end.steps, end.name = q[:i+1], fmt.Sprintf("%v (%s)", s, cmp.Or(theirs.situation, "any state"))
+		end.steps, end.situation = q[:i+1], cmp.Or(theirs.situation, "any state")
+		name := fmt.Sprintf("%v (%s)", s, end.situation)
 		if verbose {
-			fmt.Println("step", end.name, theirs.fields.errorCodes())
+			fmt.Println("step", name, theirs.fields.errorCodes())
 		}
 		for _, line := range differences(ours.fields, theirs.fields) {
 			switch {
-			case r.continuing.allows(end.name, line):
+			case r.continuing.allows(name, line):
 				end.tolerated = true
-			case r.ending.allows(end.name, line):
+			case r.ending.allows(name, line):
 				end.tolerated, end.diverged = true, true
 			default:
 				end.differences = append(end.differences, line)

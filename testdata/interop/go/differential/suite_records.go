@@ -13,11 +13,12 @@ import (
 var recordsAllowed = []allowance{
 	{"Produce v9: *gzip*", "*ErrorCode: seedlog=INVALID_RECORD kafka=UNKNOWN_SERVER_ERROR",
 		"Both reject the malformed batch. Kafka's code comes from an unhandled exception."},
-	{"Produce v9: recent repeat*", "*LogAppendTime: seedlog=set:false kafka=set:true",
-		"The protocol specifies -1 for CreateTime topics. Kafka returns the batch's max timestamp for a retry."},
+	{"Produce v9: recent repeat*", "*LogAppendTime: seedlog=set:false kafka=set:true", appendTimeOfRetry},
 	{"Produce v9: old repeat", "*ErrorCode: seedlog=NONE kafka=OUT_OF_ORDER_SEQUENCE_NUMBER",
 		"Seedlog finds an equal batch in the log, so the producer can continue. See decision 3 in docs/decisions."},
 }
+
+const appendTimeOfRetry = "The protocol specifies -1 for CreateTime topics. Kafka returns the batch's max timestamp for a retry."
 
 func produceAndFetch(p *pair) {
 	produces(p)

@@ -13,15 +13,18 @@ transaction.abort.timed.out.transaction.cleanup.interval.ms=50`
 
 var transactionsAllowed = []allowance{
 	{"AddPartitionsToTxn v3: *Partitions:[0 0]*", "*[0#2].ErrorCode: seedlog= kafka=NONE", "A partition that is named twice is answered once."},
-	{"InitProducerID v*: init, ongoing, epoch -1", "State: seedlog=Ongoing,* kafka=CompleteAbort,*",
-		"Both fence the stale producer. Kafka first aborts the transaction of its successor."},
-	{"InitProducerID v*: init, ongoing, epoch +1", "ErrorCode: seedlog=*PRODUCER* kafka=NONE",
-		"Kafka aborts before it checks the epoch, so an epoch that nobody was given passes on the retry."},
-	{"EndTxn v5: commit=true, *, epoch -1", "ErrorCode: seedlog=PRODUCER_FENCED kafka=INVALID_TXN_STATE",
-		"Kafka Streams recovers only from PRODUCER_FENCED after a timeout (KAFKA-20785)."},
-	{"EndTxn v5: * in version 1, epoch -1", "ErrorCode: seedlog=PRODUCER_FENCED kafka=*",
-		"Version 1 bumped no epoch, so this is no retry. Kafka can give the fenced producer its successor's epoch."},
+	{"InitProducerID v*: init, ongoing, epoch -1", "State: seedlog=Ongoing,* kafka=CompleteAbort,*", abortsSuccessor},
+	{"InitProducerID v*: init, ongoing, epoch +1", "ErrorCode: seedlog=*PRODUCER* kafka=NONE", abortsBeforeCheck},
+	{"EndTxn v5: commit=true, *, epoch -1", "ErrorCode: seedlog=PRODUCER_FENCED kafka=INVALID_TXN_STATE", fencedAfterAbort},
+	{"EndTxn v5: * in version 1, epoch -1", "ErrorCode: seedlog=PRODUCER_FENCED kafka=*", noRetryInVersion1},
 }
+
+const (
+	abortsSuccessor   = "Both fence the stale producer. Kafka first aborts the transaction of its successor."
+	abortsBeforeCheck = "Kafka aborts before it checks the epoch, so an epoch that nobody was given passes on the retry."
+	fencedAfterAbort  = "Kafka Streams recovers only from PRODUCER_FENCED after a timeout (KAFKA-20785)."
+	noRetryInVersion1 = "Version 1 bumped no epoch, so this is no retry. Kafka can give the fenced producer its successor's epoch."
+)
 
 // A txnStep is one request in a transaction. Its body can use the variables $txn (the transactional ID),
 // $producer (the producer ID) and $e (the producer epoch).
