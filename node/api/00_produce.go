@@ -41,6 +41,9 @@ const (
 	acksAll    = -1
 )
 
+// produceZstd is the first version of Produce that supports zstd.
+const produceZstd = 7
+
 // inflatedMaxBytes limits the decompressed size of a batch, and thus the work that the batch can cause.
 const inflatedMaxBytes = 1 << 30
 
@@ -267,6 +270,8 @@ func (op *produceOp) target(found *meta.Topic, p *producePart) (*replica.Partiti
 		return nil, kerr.UnknownTopicID.Code
 	case found.Partition(p.Index) == nil:
 		return nil, kerr.UnknownTopicOrPartition.Code
+	case op.Version < produceZstd && usesZstd(p.Records):
+		return nil, kerr.UnsupportedCompressionType.Code
 	case op.Acks < acksAll || op.Acks > acksLeader:
 		return nil, kerr.InvalidRequiredAcks.Code
 	case isInternal(found.Name) && !op.admin:
@@ -277,6 +282,11 @@ func (op *produceOp) target(found *meta.Topic, p *producePart) (*replica.Partiti
 		return nil, kerr.NotLeaderForPartition.Code
 	}
 	return op.s.localReplica(op.image, replica.Key{Topic: found.ID, Partition: p.Index})
+}
+
+func usesZstd(batch []byte) bool {
+	h, err := record.ParseHeader(batch)
+	return err == nil && h.Codec() == record.Zstd
 }
 
 func (op *produceOp) hint(found *meta.Topic, p *producePart) {

@@ -12,9 +12,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// The first versions of Produce that support zstd, TRANSACTION_ABORTABLE and transactions v2 (KIP-890).
+// The first versions of Produce that support TRANSACTION_ABORTABLE and transactions v2 (KIP-890).
 const (
-	produceZstd      = 7
 	produceAbortable = 11
 	produceTxnV2     = 12
 )
@@ -43,9 +42,6 @@ func (op *produceOp) enlist(t *task.T) {
 		h, err := record.ParseHeader(p.Records)
 		if err != nil || !h.IsTransactional() {
 			continue
-		}
-		if h.Codec() == record.Zstd && op.Version < produceZstd {
-			continue // the batch will be refused, and in Kafka it does not count as the transaction's first
 		}
 		if code == 0 {
 			code = errorCode(part.CheckWritable()) // a read-only mirror partition must not be added to the transaction

@@ -48,7 +48,9 @@ func TestCreateTopicsEchoesTheSpellingOfASetting(t *testing.T) {
 	resp := w.do(&kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{{
 		Topic: "t", NumPartitions: 1, ReplicationFactor: 1, Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "preallocate", Value: new("False")}},
 	}}}).(*kmsg.CreateTopicsResponse)
-	echoed := func(c kmsg.CreateTopicsResponseTopicConfig) bool { return c.Name == "preallocate" && *c.Value == "False" }
+	echoed := func(c kmsg.CreateTopicsResponseTopicConfig) bool {
+		return c.Name == "preallocate" && *c.Value == "False"
+	}
 	if !slices.ContainsFunc(resp.Topics[0].Configs, echoed) {
 		t.Error("the response lacks preallocate=False")
 	}

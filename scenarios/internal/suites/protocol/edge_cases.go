@@ -180,7 +180,10 @@ func refusedTransactions(c edgeClient, topic *client.Topic, txn string, valid cl
 	unsequenced.ProducerID, unsequenced.BaseSequence = valid.ProducerID+1, -1
 	c.expectCodes("an invalid batch of an unknown producer", edgeProduce(c, topic, 12, &txn, unsequenced), kerr.InvalidProducerIDMapping)
 	zstd.Codec = client.Zstd
-	c.expectCodes("zstd in version 6 outside a transaction", edgeProduce(c, topic, 6, &txn, zstd), kerr.UnsupportedCompressionType)
+	tooOld := edgeProduce(c, topic, 6, &txn, zstd)
+	c.expectCodes("zstd in version 6 outside a transaction", tooOld, kerr.UnsupportedCompressionType)
+	tooOld.Acks = 2
+	c.expectCodes("zstd in version 6 and acks=2", tooOld, kerr.UnsupportedCompressionType)
 
 	commit := &kmsg.TxnOffsetCommitRequest{Version: 5, TransactionalID: txn, Group: "g", ProducerID: valid.ProducerID, ProducerEpoch: -1, Generation: -1,
 		Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: topic.Name, Partitions: make([]kmsg.TxnOffsetCommitRequestTopicPartition, 1)}}}

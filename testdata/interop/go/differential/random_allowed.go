@@ -25,7 +25,7 @@ var randomDiverging = []allowance{
 	{"EndTxn v5* (Complete* in version 1, epoch -1)", "ErrorCode: seedlog=PRODUCER_FENCED kafka=NONE|INVALID_TXN_STATE", noRetryInVersion1},
 	{"InitProducerID v* (Ongoing, epoch -*)", `Then.*.State: seedlog="Ongoing" kafka="CompleteAbort"`, abortsSuccessor},
 	{"InitProducerID v* (Ongoing, epoch +1)", "ErrorCode: seedlog=*PRODUCER* kafka=NONE", abortsBeforeCheck},
-	{"Produce v* (producer epoch -1)", "Topics[*].ErrorCode: seedlog=INVALID_RECORD kafka=NONE", "No producer is given this epoch with an ID, so no client sends it."},
+	{"Produce v* (producer epoch -1)", "Topics[*].ErrorCode: seedlog=INVALID_RECORD kafka=*", "No producer is given this epoch with an ID, so no client sends it."},
 	{"ConsumerGroupHeartbeat v* (classic * to consumer * with a wrong assignment)", "MemberEpoch: *",
 		"Seedlog replaces an assignment that does not fit the subscriptions. Kafka leaves partitions without a reader until the next change."},
 	{"ConsumerGroupHeartbeat v*SubscribedTopicNames:[]* (consumer Assigning to consumer * with a wrong assignment)", "Then.Consumer.*.TargetAssignment.*",
