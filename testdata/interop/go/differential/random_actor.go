@@ -17,19 +17,21 @@ type actor struct {
 	values  map[string]string // the variables that are numbers or text, without the "$"
 	aliases map[any]string    // the same names on both brokers for generated topic, member and producer IDs
 
-	produced map[producerPartition]producedBatch
-	refused  map[producerPartition]int32                  // the lowest first sequence of the refused batches
-	joins    map[string]map[string]*kmsg.JoinGroupRequest // the last accepted join of each group and classic member
+	produced          map[producerPartition]producedBatch
+	refused           map[producerPartition]int32                  // the lowest first sequence of the refused batches
+	refusedInVersion1 map[producerPartition]bool                   // in any epoch
+	joins             map[string]map[string]*kmsg.JoinGroupRequest // the last accepted join of each group and classic member
 }
 
 func newActor(b *broker) *actor {
 	a := &actor{
-		broker:   b,
-		values:   map[string]string{"time": fmt.Sprint(baseTimeMs), "long": strings.Repeat("m", 5000), "session": "0", "sessionEpoch": "0"},
-		aliases:  map[any]string{},
-		produced: map[producerPartition]producedBatch{},
-		refused:  map[producerPartition]int32{},
-		joins:    map[string]map[string]*kmsg.JoinGroupRequest{},
+		broker:            b,
+		values:            map[string]string{"time": fmt.Sprint(baseTimeMs), "long": strings.Repeat("m", 5000), "session": "0", "sessionEpoch": "0"},
+		aliases:           map[any]string{},
+		produced:          map[producerPartition]producedBatch{},
+		refused:           map[producerPartition]int32{},
+		refusedInVersion1: map[producerPartition]bool{},
+		joins:             map[string]map[string]*kmsg.JoinGroupRequest{},
 	}
 	clear(b.vars)
 	a.defineTopics()

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"log"
 	"slices"
@@ -11,6 +12,7 @@ import (
 )
 
 const (
+	produceTxnV2      = 12 // the first version of Produce in version 2 of the transaction protocol
 	hourMs            = 3600_000
 	transactionalFlag = 16
 	codecMask         = 7
@@ -24,6 +26,11 @@ type producerPartition struct {
 	epoch     int16
 	topic     [16]byte
 	partition int32
+}
+
+func (p producerPartition) anyEpoch() producerPartition {
+	p.epoch = 0
+	return p
 }
 
 // A producedBatch is the last batch that a partition has accepted from a producer.
@@ -117,13 +124,8 @@ func (a *actor) produce(req *kmsg.ProduceRequest) outcome {
 			if req.Version >= 13 {
 				where = position{id: t.TopicID, partition: p.Partition}
 			}
-			learn[where] = func(code int16) { a.learnProduce(key, b, code) }
-			if lowest, ok := a.refused[key]; ok && lowest < b.first {
-				situation = "after the refusal of a lower sequence"
-			}
-			if key.epoch == -1 {
-				situation = "producer epoch -1"
-			}
+			learn[where] = func(code int16) { a.learnProduce(req.Version, key, b, code) }
+			situation = cmp.Or(a.produceSituation(req.Version, key, b), situation)
 		}
 	}
 	resp := a.send(req)
@@ -144,7 +146,23 @@ func (a *actor) produce(req *kmsg.ProduceRequest) outcome {
 	return outcome{situation, f}
 }
 
-func (a *actor) learnProduce(key producerPartition, b producedBatch, code int16) {
+func (a *actor) produceSituation(version int16, key producerPartition, b producedBatch) string {
+	lowest, refused := a.refused[key]
+	switch {
+	case key.epoch == -1:
+		return "producer epoch -1"
+	case refused && lowest < b.first:
+		return "after the refusal of a lower sequence"
+	case version >= produceTxnV2 && b.first > 0 && a.refusedInVersion1[key.anyEpoch()]:
+		return "after a refusal in version 1"
+	}
+	return ""
+}
+
+func (a *actor) learnProduce(version int16, key producerPartition, b producedBatch, code int16) {
+	if code != 0 && version < produceTxnV2 {
+		a.refusedInVersion1[key.anyEpoch()] = true
+	}
 	lowest, ok := a.refused[key]
 	switch {
 	case code == 0:

@@ -23,6 +23,8 @@ var randomDiverging = []allowance{
 	{"Produce v*TransactionID:* (after the refusal of a lower sequence)", "Topics[*].ErrorCode: seedlog=NONE kafka=OUT_OF_ORDER_SEQUENCE_NUMBER",
 		"The batch has the producer's next sequence. After a late retry has failed its verification, Kafka refuses every later sequence."},
 	{"EndTxn v5* (Complete* in version 1, epoch -1)", "ErrorCode: seedlog=PRODUCER_FENCED kafka=NONE|INVALID_TXN_STATE", noRetryInVersion1},
+	{"Produce v*TransactionID:* (after a refusal in version 1)", "Topics[*].ErrorCode: seedlog=OUT_OF_ORDER_SEQUENCE_NUMBER kafka=NONE",
+		"Both refuse a first sequence above 0 in version 2, and no client starts with one. Kafka skips the check while it remembers a refusal in version 1."},
 	{"InitProducerID v* (Ongoing, epoch -*)", `Then.*.State: seedlog="Ongoing" kafka="CompleteAbort"`, abortsSuccessor},
 	{"InitProducerID v* (Ongoing, epoch +1)", "ErrorCode: seedlog=*PRODUCER* kafka=NONE", abortsBeforeCheck},
 	{"Produce v* (producer epoch -1)", "Topics[*].ErrorCode: seedlog=INVALID_RECORD kafka=*", "No producer is given this epoch with an ID, so no client sends it."},
