@@ -357,3 +357,23 @@ func TestThePreviousAssignmentIsDescribedUntilTheLeaderSyncs(t *testing.T) {
 		t.Errorf("the group is %s with the assignment %x, want %x", g.State, g.Members[0].MemberAssignment, before)
 	}
 }
+
+// As in Kafka, a change of the topics takes effect with the next heartbeat of a KIP-848 member.
+func TestAClassicHeartbeatLeavesTheAssignmentToOtherMembers(t *testing.T) {
+	h := consumerHost(t)
+	h.expectBeat(beatOf("a", 0), "2 [0 1 2 3]")
+	joined := h.joinClassic("", nil)
+	h.beat(beatOf("a", 2))
+	joined = h.joinClassic(joined.MemberID, nil)
+	heartbeat := func() string {
+		return replyText(h.call(Heartbeat{h.ticket("heartbeat"), &kmsg.HeartbeatRequest{Group: "g", MemberID: joined.MemberID, Generation: joined.Generation}}))
+	}
+	h.publish(&meta.PartitionRecord{TopicID: meta.UUID{1}, PartitionID: 4, Replicas: []int32{1}, ISR: []int32{1}, Leader: 1})
+	if got := heartbeat(); got != "ok" {
+		t.Errorf("before the other member's heartbeat: %s", got)
+	}
+	h.beat(beatOf("a", joined.Generation))
+	if got := heartbeat(); got != "REBALANCE_IN_PROGRESS" {
+		t.Errorf("after the other member's heartbeat: %s", got)
+	}
+}

@@ -125,13 +125,14 @@ func (g *Group) SyncClassic(image *meta.Image, req *kmsg.SyncGroupRequest) (assi
 	return sub.encodeAssignment(image, m.Assigned), 0
 }
 
-// HeartbeatClassic reports whether a classic member must join again. It also recomputes the target assignment
-// if necessary. The heartbeats of KIP-848 members normally do that, but the group may have only classic
-// members.
+// HeartbeatClassic reports whether a classic member must join again. As in Kafka, the heartbeats of KIP-848
+// members recompute the target assignment. Only if the group has no such member does HeartbeatClassic do that.
 func (c *Change) HeartbeatClassic(id string) (rejoin bool) {
-	c.refresh(false)
-	if c.AssignmentDue(c.env.Settings.AssignmentIntervalMs) {
-		c.assign()
+	if c.classic == c.Size() {
+		c.refresh(false)
+		if c.AssignmentDue(c.env.Settings.AssignmentIntervalMs) {
+			c.assign()
+		}
 	}
 	m := c.Currents[id]
 	blocked := func(p partition) bool { return c.isHeld(p) && !m.Holds(p) }
