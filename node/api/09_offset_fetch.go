@@ -121,9 +121,10 @@ func (s *Service) fetchGroup(t *task.T, c *caller, rg *kmsg.OffsetFetchRequestGr
 	}
 	g := msg.(group.FetchReply).Group
 	g.Topics = slices.DeleteFunc(g.Topics, func(gt kmsg.OffsetFetchResponseGroupTopic) bool { return !c.canDescribeTopic(gt.Topic) })
-	if g.ErrorCode == 0 {
-		g.Topics = append(g.Topics, failedTopics(denied, kerr.TopicAuthorizationFailed.Code)...)
+	if g.ErrorCode != 0 {
+		return g
 	}
+	g.Topics = append(g.Topics, failedTopics(denied, kerr.TopicAuthorizationFailed.Code)...)
 	if version >= offsetFetchByID {
 		g.Topics = append(withIDs(image, g.Topics), failedTopics(unknown, kerr.UnknownTopicID.Code)...)
 	}

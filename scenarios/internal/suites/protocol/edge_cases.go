@@ -129,6 +129,8 @@ func adminEdgeCases(r *harness.Run) {
 			byID.Topics = append(byID.Topics, kmsg.MetadataRequestTopic{TopicID: twice.ID})
 			c.expectCodes("a topic ID before version 12", byID, kerr.InvalidRequest, kerr.InvalidRequest)
 
+			refusedOffsetFetch(c)
+
 			describe := &kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{
 				{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: twice.Name, ConfigNames: []string{"cleanup.policy"}},
 			}}
@@ -139,6 +141,20 @@ func adminEdgeCases(r *harness.Run) {
 			c.expectCodes("an unknown resource type", describe, kerr.InvalidRequest, kerr.InvalidRequest)
 		})
 	})
+}
+
+func refusedOffsetFetch(c edgeClient) {
+	c.FindCoordinator(c.t, c.p)
+	c.CallCoordinator(c.t, c.p, &kmsg.ConsumerGroupHeartbeatRequest{
+		Version: 1, Group: "g", MemberID: "a", SubscribedTopicNames: []string{"kept"}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+	})
+	fetch := &kmsg.OffsetFetchRequest{Version: 10, Groups: []kmsg.OffsetFetchRequestGroup{{
+		Group: "g", MemberID: new("nobody"), Topics: []kmsg.OffsetFetchRequestGroupTopic{{TopicID: [16]byte{9}, Partitions: []int32{0}}},
+	}}}
+	for _, g := range c.call(fetch).(*kmsg.OffsetFetchResponse).Groups {
+		c.ExpectCode(g.ErrorCode, kerr.UnknownMemberID, "OffsetFetch of an unknown member")
+		c.Must(len(g.Topics) == 0, checker.KafkaErrorCodes, "a group with an error has %d topics, want none", len(g.Topics))
+	}
 }
 
 func produceEdgeCases(r *harness.Run) {

@@ -148,6 +148,11 @@ func (a *actor) produce(req *kmsg.ProduceRequest) outcome {
 
 func (a *actor) produceSituation(version int16, key producerPartition, b producedBatch) string {
 	lowest, refused := a.refused[key]
+	later := key
+	later.epoch++
+	if first, ok := a.refused[later]; ok { // Kafka keeps the lowest sequence of the highest epoch
+		lowest, refused = first, true
+	}
 	switch {
 	case key.epoch == -1:
 		return "producer epoch -1"

@@ -21,7 +21,7 @@ var randomDiverging = []allowance{
 		"No client has this operation. Kafka fails the whole request with an unhandled exception, unless it meets another error first."},
 	{"ConsumerGroupHeartbeat v*InstanceID:e*RebalanceTimeoutMillis:60000*", "ErrorCode: seedlog=NONE kafka=UNRELEASED_INSTANCE_ID", staticJoinRepeated},
 	{"Produce v*TransactionID:* (after the refusal of a lower sequence)", "Topics[*].ErrorCode: seedlog=NONE kafka=OUT_OF_ORDER_SEQUENCE_NUMBER",
-		"The batch has the producer's next sequence. After a late retry has failed its verification, Kafka refuses every later sequence."},
+		"The batch has the producer's next sequence. After a late retry or another batch has failed its verification, Kafka refuses every later sequence."},
 	{"EndTxn v5* (Complete* in version 1, epoch -1)", "ErrorCode: seedlog=PRODUCER_FENCED kafka=NONE|INVALID_TXN_STATE", noRetryInVersion1},
 	{"Produce v*TransactionID:* (after a refusal in version 1)", "Topics[*].ErrorCode: seedlog=OUT_OF_ORDER_SEQUENCE_NUMBER kafka=NONE",
 		"Both refuse a first sequence above 0 in version 2, and no client starts with one. Kafka skips the check while it remembers a refusal in version 1."},
