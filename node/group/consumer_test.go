@@ -377,3 +377,17 @@ func TestAClassicHeartbeatLeavesTheAssignmentToOtherMembers(t *testing.T) {
 		t.Errorf("after the other member's heartbeat: %s", got)
 	}
 }
+
+func TestARestartedStaticMemberProtectsTheOffsetsOfItsOldSubscription(t *testing.T) {
+	h := consumerHost(t)
+	h.joinAndSync(new("i"), 0, 1, 2, 3)
+	other := kmsg.ConsumerMemberMetadata{Topics: []string{"other"}}
+	h.call(Join{Ticket: h.ticket("join"), Req: &kmsg.JoinGroupRequest{
+		Version: 5, Group: "g", InstanceID: new("i"), SessionTimeoutMillis: 30_000, RebalanceTimeoutMillis: 10_000,
+		ProtocolType: "consumer", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: other.AppendTo(nil)}},
+	}})
+	req := &kmsg.OffsetDeleteRequest{Group: "g", Topics: []kmsg.OffsetDeleteRequestTopic{{Topic: "t"}}}
+	if !h.call(DeleteOffsets{h.ticket("delete"), req}).(DeleteReply).Subscribed["t"] {
+		t.Error("the offsets of partitions that the member still reads can be deleted")
+	}
+}

@@ -207,7 +207,10 @@ func (h *host) checkGroups(replayed *Shard) {
 }
 
 func working(g *group) string {
-	text := fmt.Sprintf("%s type %q protocol %q leader %q static %v subscribed %v", g.state, g.protocolType, str(g.protocol), g.leader, g.static, g.subscribed)
+	text := fmt.Sprintf("%s type %q protocol %q leader %q static %v", g.state, g.protocolType, str(g.protocol), g.leader, g.static)
+	if len(g.static) == 0 { // after a static member's restart, only the memory has the previous subscriptions
+		text += fmt.Sprint(" subscribed ", g.subscribed)
+	}
 	for _, m := range g.members {
 		text += fmt.Sprintf(" %s %q", m.id, m.metadata(str(g.protocol)))
 		if g.state == Stable { // during a rebalance, only the memory has the previous assignment

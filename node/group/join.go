@@ -233,10 +233,16 @@ func (s *Shard) replaceStatic(g *group, c Join, ps []protocol, oldID, newID stri
 		if at < 0 {
 			at = s.stateTimestamp()
 		}
+		// The member keeps its assignment. As in Kafka, its new subscription protects offsets only after a rebalance.
+		subscribed, subscribedOK := g.subscribed, g.subscribedOK
 		s.propose(stage{
 			records: []Record{g.metadataRecord(g.generation, g.protocol, at, func(m *member) []byte { return m.assignment })},
 			group:   g.id,
-			applied: func() { s.replaced(g, m, oldLeader) },
+			applied: func() {
+				g.subscribed, g.subscribedOK = subscribed, subscribedOK
+				s.measure(g)
+				s.replaced(g, m, oldLeader)
+			},
 		})
 	case g.state == Stable || g.state == CompletingRebalance:
 		s.prepareRebalance(g)
