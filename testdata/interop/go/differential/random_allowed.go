@@ -25,6 +25,8 @@ var randomDiverging = []allowance{
 	{"EndTxn v5* (Complete* in version 1, epoch -1)", "ErrorCode: seedlog=PRODUCER_FENCED kafka=NONE|INVALID_TXN_STATE", noRetryInVersion1},
 	{"Produce v*TransactionID:* (after a refusal in version 1)", "Topics[*].ErrorCode: seedlog=OUT_OF_ORDER_SEQUENCE_NUMBER kafka=NONE",
 		"Both refuse a first sequence above 0 in version 2, and no client starts with one. Kafka skips the check while it remembers a refusal in version 1."},
+	{"TxnOffsetCommit v*TransactionalID:''*", "Topics[*].ErrorCode: seedlog=INVALID_REQUEST kafka=*",
+		"No client has an empty transactional ID, because InitProducerId refuses it. Kafka ignores the ID once the transaction has offsets."},
 	{"InitProducerID v* (Ongoing, epoch -*)", `Then.*.State: seedlog="Ongoing" kafka="CompleteAbort"`, abortsSuccessor},
 	{"InitProducerID v* (Ongoing, epoch +1)", "ErrorCode: seedlog=*PRODUCER* kafka=NONE", abortsBeforeCheck},
 	{"Produce v* (producer epoch -1)", "Topics[*].ErrorCode: seedlog=INVALID_RECORD kafka=*", "No producer is given this epoch with an ID, so no client sends it."},

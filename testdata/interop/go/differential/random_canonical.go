@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"encoding/binary"
 	"fmt"
 	"hash/crc32"
 	"reflect"
@@ -37,13 +36,18 @@ func (a *actor) flatten(resp kmsg.Response) fields {
 }
 
 // mergeFetchedTopics gives each topic one entry. Kafka lists unknown partitions last, and repeats their topic.
-// The function also drops the aborted transactions of a partition without records, where they have nothing to filter.
+// The function also drops the aborted transactions that begin after the returned records, because they filter nothing.
 func mergeFetchedTopics(topics []kmsg.FetchResponseTopic) (merged []kmsg.FetchResponseTopic) {
 	for _, t := range topics {
 		for i, p := range t.Partitions {
-			if len(p.RecordBatches) == 0 {
-				t.Partitions[i].AbortedTransactions = nil
+			end := int64(-1)
+			for _, h := range completeBatches(p.RecordBatches) {
+				end = h.FirstOffset + int64(h.LastOffsetDelta)
 			}
+			t.Partitions[i].AbortedTransactions = slices.DeleteFunc(p.AbortedTransactions,
+				func(aborted kmsg.FetchResponseTopicPartitionAbortedTransaction) bool {
+					return aborted.FirstOffset > end
+				})
 		}
 		i := slices.IndexFunc(merged, func(m kmsg.FetchResponseTopic) bool { return m.Topic == t.Topic && m.TopicID == t.TopicID })
 		if i < 0 {
@@ -145,21 +149,15 @@ func sortBy[T any, K cmp.Ordered](list []T, key func(T) K) {
 // describeContents adds to f what describeBatches leaves out: each batch's producer and timestamps, and a checksum
 // of its records unless they are compressed.
 func (a *actor) describeContents(f fields, path string, b []byte) {
-	if len(b) > 0 && describeBatches(b) == describeBatches(nil) {
+	if len(b) > 0 && completeBatches(b) == nil {
 		f[path+".Fragment"] = "set"
 	}
-	for len(b) >= 12 {
-		var h kmsg.RecordBatch
-		n := 12 + int(binary.BigEndian.Uint32(b[8:]))
-		if n > len(b) || h.ReadFrom(b[:n]) != nil {
-			return
-		}
+	for _, h := range completeBatches(b) {
 		batch := fmt.Sprintf("%s.Batches[%d]", path, h.FirstOffset)
 		f[batch+".Producer"] = fmt.Sprintf("%s,epoch=%d,sequence=%d", a.aliases[h.ProducerID], h.ProducerEpoch, h.FirstSequence)
 		f[batch+".FirstTimestamp"], f[batch+".MaxTimestamp"] = fmt.Sprint(canonicalTime(h.FirstTimestamp)), fmt.Sprint(canonicalTime(h.MaxTimestamp))
 		if h.Attributes&codecMask == 0 {
 			f[batch+".Records"] = fmt.Sprintf("%08x", crc32.ChecksumIEEE(h.Records))
 		}
-		b = b[n:]
 	}
 }

@@ -106,14 +106,20 @@ func label(v reflect.Value, i int) string {
 // describeBatches lists the offsets, leader epoch and attributes of each complete batch.
 func describeBatches(b []byte) string {
 	out := "batches"
+	for _, h := range completeBatches(b) {
+		out += fmt.Sprintf(" %d+%d/e%d/a%d", h.FirstOffset, h.NumRecords, h.PartitionLeaderEpoch, h.Attributes)
+	}
+	return out
+}
+
+func completeBatches(b []byte) (batches []kmsg.RecordBatch) {
 	for len(b) >= 12 {
 		var h kmsg.RecordBatch
 		n := 12 + int(binary.BigEndian.Uint32(b[8:]))
 		if n > len(b) || h.ReadFrom(b[:n]) != nil {
 			break
 		}
-		out += fmt.Sprintf(" %d+%d/e%d/a%d", h.FirstOffset, h.NumRecords, h.PartitionLeaderEpoch, h.Attributes)
-		b = b[n:]
+		batches, b = append(batches, h), b[n:]
 	}
-	return out
+	return batches
 }
