@@ -18,7 +18,7 @@ type actor struct {
 	aliases map[any]string    // the same names on both brokers for generated topic, member and producer IDs
 
 	produced          map[producerPartition]producedBatch
-	refused           map[producerPartition]int32                  // the lowest first sequence of the refused batches
+	refused           map[producerPartition]int32                  // the lowest first sequence of the refused batches and the retries
 	refusedInVersion1 map[producerPartition]bool                   // in any epoch
 	joins             map[string]map[string]*kmsg.JoinGroupRequest // the last accepted join of each group and classic member
 }

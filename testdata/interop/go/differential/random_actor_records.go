@@ -157,7 +157,7 @@ func (a *actor) produceSituation(version int16, key producerPartition, b produce
 	case key.epoch == -1:
 		return "producer epoch -1"
 	case refused && lowest < b.first:
-		return "after the refusal of a lower sequence"
+		return "after a lower sequence that was not appended"
 	case version >= produceTxnV2 && b.first > 0 && a.refusedInVersion1[key.anyEpoch()]:
 		return "after a refusal in version 1"
 	}
@@ -169,8 +169,9 @@ func (a *actor) learnProduce(version int16, key producerPartition, b producedBat
 		a.refusedInVersion1[key.anyEpoch()] = true
 	}
 	lowest, ok := a.refused[key]
+	isRetry := b.next <= a.produced[key].next
 	switch {
-	case code == 0:
+	case code == 0 && !isRetry:
 		a.produced[key] = b
 	case !ok || b.first < lowest:
 		a.refused[key] = b.first
