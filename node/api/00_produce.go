@@ -41,6 +41,9 @@ const (
 	acksAll    = -1
 )
 
+// produceZstd is the first version of Produce that supports zstd.
+const produceZstd = 7
+
 // inflatedMaxBytes limits the decompressed size of a batch, and thus the work that the batch can cause.
 const inflatedMaxBytes = 1 << 30
 
@@ -102,6 +105,9 @@ func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 	if c.Restricted() {
 		op.authorize(c)
 	}
+	if !op.Transactional && slices.ContainsFunc(op.Parts, inTxn) {
+		op.refuse(kerr.TransactionalIDAuthorizationFailed.Code)
+	}
 	op.admitProducers(c)
 	if op.Transactional && s.Txns != nil && !op.producers.refused {
 		r.Conn.Prompt() // do not hold this response back for batching: the next request may block on the coordinator
@@ -120,10 +126,6 @@ func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 // transactional, the client also needs WRITE on the transactional id.
 func (op *produceOp) authorize(c *caller) {
 	var denied int16
-	inTxn := func(p producePart) bool {
-		h, err := record.ParseHeader(p.Records)
-		return err == nil && h.IsTransactional()
-	}
 	if op.Transactional && !c.Can(acl.Write, acl.TransactionalID(unsafeText(op.TxnID))) && slices.ContainsFunc(op.Parts, inTxn) {
 		denied = c.Authorize(acl.Write, acl.TransactionalID(string(op.TxnID)))
 	}
@@ -232,7 +234,8 @@ func (op *produceOp) append(t *task.T, c *caller, topic *wire.ProduceTopic, foun
 	if err == nil && info.Header.HasProducerID() && !part.Log().HasProducer(info.Header.ProducerID) {
 		defer op.producers.note(p, info.Header.ProducerID)
 	}
-	if err == nil && info.Header.IsTransactional() {
+	refusedByCoordinator := p.State.txn != nil && p.State.txn.Code != 0 // as in Kafka, this comes before an error in the records
+	if refusedByCoordinator || err == nil && info.Header.IsTransactional() {
 		op.appendTxn(t, p, batch)
 		op.hint(found, p)
 		return
@@ -263,12 +266,14 @@ func (op *produceOp) target(found *meta.Topic, p *producePart) (*replica.Partiti
 	switch {
 	case op.Topics[p.Topic].Denied != 0:
 		return nil, op.Topics[p.Topic].Denied
-	case op.Acks < acksAll || op.Acks > acksLeader:
-		return nil, kerr.InvalidRequiredAcks.Code
 	case found == nil && op.Version >= 13:
 		return nil, kerr.UnknownTopicID.Code
 	case found.Partition(p.Index) == nil:
 		return nil, kerr.UnknownTopicOrPartition.Code
+	case op.Version < produceZstd && usesZstd(p.Records):
+		return nil, kerr.UnsupportedCompressionType.Code
+	case op.Acks < acksAll || op.Acks > acksLeader:
+		return nil, kerr.InvalidRequiredAcks.Code
 	case isInternal(found.Name) && !op.admin:
 		return nil, kerr.InvalidTopicException.Code
 	case len(p.Records) == 0:
@@ -277,6 +282,11 @@ func (op *produceOp) target(found *meta.Topic, p *producePart) (*replica.Partiti
 		return nil, kerr.NotLeaderForPartition.Code
 	}
 	return op.s.localReplica(op.image, replica.Key{Topic: found.ID, Partition: p.Index})
+}
+
+func usesZstd(batch []byte) bool {
+	h, err := record.ParseHeader(batch)
+	return err == nil && h.Codec() == record.Zstd
 }
 
 func (op *produceOp) hint(found *meta.Topic, p *producePart) {

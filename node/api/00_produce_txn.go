@@ -18,6 +18,18 @@ const (
 	produceTxnV2     = 12
 )
 
+func inTxn(p producePart) bool {
+	h, err := record.ParseHeader(p.Records)
+	return err == nil && h.IsTransactional()
+}
+
+// refuse fails every partition of the request, as Kafka does if the request's transaction is unclear.
+func (op *produceOp) refuse(code int16) {
+	for i := range op.Topics {
+		op.Topics[i].Denied = code
+	}
+}
+
 // enlist asks the transaction coordinator, in one request, to verify that the partitions of all transactional
 // batches are in the transaction. Under transactions v2 the coordinator adds them instead. The client's
 // connection is not read meanwhile, which keeps the producer's batches in order.
@@ -39,10 +51,11 @@ func (op *produceOp) enlist(t *task.T) {
 		case code != 0:
 		case !validTxnID(tx.ID):
 			p.State.txn.Code = kerr.InvalidRequest.Code
-		case !h.HasProducerID() || h.BaseSequence < 0:
+		case !h.HasProducerID():
 			p.State.txn.Code = kerr.InvalidRecord.Code
 		case writes != nil && producer != tx.Producer:
-			p.State.txn.Code = kerr.InvalidProducerIDMapping.Code
+			op.refuse(kerr.InvalidProducerIDMapping.Code)
+			return
 		default:
 			tx.Producer, writes = producer, append(writes, p.State.txn)
 		}

@@ -324,3 +324,70 @@ func TestMemoryLimitRefusesOnlyGrowth(t *testing.T) {
 	}
 	h.expectBeat(beatOf("b", 0), "3")
 }
+
+// joinAndSync makes a stable classic group of one member, which gets the given partitions of the topic t.
+func (h *host) joinAndSync(instance *string, partitions ...int32) (member string) {
+	joined := h.joinClassic("", instance)
+	assignment := kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: "t", Partitions: partitions}}}
+	h.call(Sync{h.ticket("sync"), &kmsg.SyncGroupRequest{
+		Group: "g", MemberID: joined.MemberID, Generation: joined.Generation,
+		GroupAssignment: []kmsg.SyncGroupRequestGroupAssignment{{MemberID: joined.MemberID, MemberAssignment: assignment.AppendTo(nil)}},
+	}})
+	return joined.MemberID
+}
+
+func TestAnUpgradeAloneKeepsTheEpoch(t *testing.T) {
+	for want, assigned := range map[string][]int32{
+		"1 [0 1 2 3]": {0, 1, 2, 3}, // as in Kafka
+		"2 [0 1 2 3]": {0, 1},       // Kafka would leave two partitions without a reader
+	} {
+		h, successor := consumerHost(t), beatOf("a", 0)
+		successor.InstanceID = new("i")
+		h.joinAndSync(successor.InstanceID, assigned...)
+		h.expectBeat(successor, want)
+	}
+}
+
+func TestThePreviousAssignmentIsDescribedUntilTheLeaderSyncs(t *testing.T) {
+	h := consumerHost(t)
+	id := h.joinAndSync(nil, 0, 1, 2, 3)
+	before := h.described("g").Group.Members[0].MemberAssignment
+	h.joinClassic(id, nil)
+	if g := h.described("g").Group; g.State != "CompletingRebalance" || !bytes.Equal(g.Members[0].MemberAssignment, before) {
+		t.Errorf("the group is %s with the assignment %x, want %x", g.State, g.Members[0].MemberAssignment, before)
+	}
+}
+
+// As in Kafka, a change of the topics takes effect with the next heartbeat of a KIP-848 member.
+func TestAClassicHeartbeatLeavesTheAssignmentToOtherMembers(t *testing.T) {
+	h := consumerHost(t)
+	h.expectBeat(beatOf("a", 0), "2 [0 1 2 3]")
+	joined := h.joinClassic("", nil)
+	h.beat(beatOf("a", 2))
+	joined = h.joinClassic(joined.MemberID, nil)
+	heartbeat := func() string {
+		return replyText(h.call(Heartbeat{h.ticket("heartbeat"), &kmsg.HeartbeatRequest{Group: "g", MemberID: joined.MemberID, Generation: joined.Generation}}))
+	}
+	h.publish(&meta.PartitionRecord{TopicID: meta.UUID{1}, PartitionID: 4, Replicas: []int32{1}, ISR: []int32{1}, Leader: 1})
+	if got := heartbeat(); got != "ok" {
+		t.Errorf("before the other member's heartbeat: %s", got)
+	}
+	h.beat(beatOf("a", joined.Generation))
+	if got := heartbeat(); got != "REBALANCE_IN_PROGRESS" {
+		t.Errorf("after the other member's heartbeat: %s", got)
+	}
+}
+
+func TestARestartedStaticMemberProtectsTheOffsetsOfItsOldSubscription(t *testing.T) {
+	h := consumerHost(t)
+	h.joinAndSync(new("i"), 0, 1, 2, 3)
+	other := kmsg.ConsumerMemberMetadata{Topics: []string{"other"}}
+	h.call(Join{Ticket: h.ticket("join"), Req: &kmsg.JoinGroupRequest{
+		Version: 5, Group: "g", InstanceID: new("i"), SessionTimeoutMillis: 30_000, RebalanceTimeoutMillis: 10_000,
+		ProtocolType: "consumer", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: other.AppendTo(nil)}},
+	}})
+	req := &kmsg.OffsetDeleteRequest{Group: "g", Topics: []kmsg.OffsetDeleteRequestTopic{{Topic: "t"}}}
+	if !h.call(DeleteOffsets{h.ticket("delete"), req}).(DeleteReply).Subscribed["t"] {
+		t.Error("the offsets of partitions that the member still reads can be deleted")
+	}
+}
