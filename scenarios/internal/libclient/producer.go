@@ -138,9 +138,6 @@ func (p *Producer) complete(b *batch, code int16, offset int64, now clock.Instan
 		for p.Library.drains && q.batches[0] != b && !q.batches[0].inFlight {
 			p.finish(q.batches[0], true, -1)
 		}
-		for _, earlier := range q.batches[:slices.Index(q.batches, b)] {
-			earlier.overtaken++
-		}
 		q.acknowledged, q.stored = max(q.acknowledged, b.sequence+b.size()), true
 		p.finish(b, true, offset)
 	case r == retry:

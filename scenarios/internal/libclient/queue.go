@@ -28,7 +28,7 @@ type batch struct {
 	sentTo   string
 	// renumbered is set if the sequence has changed since the batch was last sent.
 	renumbered bool
-	// overtaken counts the later batches that were acknowledged while this one was not.
+	// overtaken counts the later batches that were sent before this one was acknowledged.
 	overtaken int
 	retryAt   clock.Instant
 }
@@ -94,6 +94,9 @@ func (q *queue) take(b *batch, l *Library, current identity) {
 	if b.sequence < 0 {
 		b.sequence = q.next
 		q.next += b.size()
+		for _, earlier := range q.batches[:slices.Index(q.batches, b)] {
+			earlier.overtaken++
+		}
 	}
 	b.inFlight, b.renumbered, q.draining = true, false, false
 }
