@@ -42,3 +42,21 @@ func TestColdConsumersYieldOnlyWhileTheTailIsRead(t *testing.T) {
 		ensure(waited > 60 && waited <= 75, "a replay waits %d%% of the time, want about 75", waited)
 	})
 }
+
+func TestASegmentThatCannotBeOpenedDoesNotCountAsCached(t *testing.T) {
+	m := newMachine(t, 1)
+	m.boot(func(tk *task.T, env Env) {
+		d := must(OpenDir(tk, env, "/data/logs", DirConfig{MaxOpenFiles: 2}))
+		l := must(d.Create(tk, "a", [16]byte{1}, 0, Config{}))
+		for range 5 { // these rolls close the file of the first segment
+			must(l.Append(tk, 0, plainBatch(), Client))
+			check(l.Roll(tk))
+			check(l.Flush(tk))
+		}
+		first := (*l.segs.Load())[0]
+		m.d.Arm(&simdisk.Injection{Fault: simdisk.NameError, Match: isLog})
+		ensure(!first.Cached(tk, 0, 1), "the next read would not be verified")
+		ensure(first.Cached(tk, 0, 1), "the segment is not cached after the error has passed")
+		check(d.Close(tk))
+	})
+}

@@ -19,7 +19,7 @@ type Part struct {
 
 var parts = []Part{
 	// The check of the durability contract.
-	{scenarios.Contract, 15, 163},
+	{scenarios.Contract, 15, 180},
 
 	// Model-based tests of the broker's state machines, which do no I/O.
 	{"model-raft", 2.5, 17},
@@ -48,27 +48,27 @@ var parts = []Part{
 	{"model-lost-files", 1, 16},
 
 	// Scenarios that each concentrate on one subsystem, weighted by that subsystem's size.
-	{"dense-log", 3, 62},
-	{"dense-disks", 2.5, 95},
-	{"dense-cleanup", 1.5, 160},
+	{"dense-log", 3, 80},
+	{"dense-disks", 2.5, 130},
+	{"dense-cleanup", 1.5, 200},
 	{"dense-requests", 2.5, 93},
-	{"dense-admin", 2, 190},
-	{"dense-policies", 0.5, 120},
+	{"dense-admin", 2, 240},
+	{"dense-policies", 0.5, 290},
 	{"dense-transactions", 2.5, 170},
-	{"dense-classic-groups", 3, 150},
-	{"dense-groups", 2.5, 140},
-	{"dense-shares", 1.5, 170},
-	{"dense-replication", 5, 190},
-	{"dense-repairs", 1, 250},
-	{"dense-elections", 4, 270},
-	{"dense-quorum", 5, 240},
-	{"dense-moves", 2.5, 230},
+	{"dense-classic-groups", 3, 170},
+	{"dense-groups", 2.5, 190},
+	{"dense-shares", 1.5, 200},
+	{"dense-replication", 5, 340},
+	{"dense-repairs", 1, 320},
+	{"dense-elections", 4, 340},
+	{"dense-quorum", 5, 320},
+	{"dense-moves", 2.5, 340},
 	{"dense-tiering", 1.5, 200},
 
 	// Failures and procedures that need a cluster without other faults, or a second cluster.
-	{"drills", 2, 130},
-	{"restores", 0.5, 170},
-	{"backup", 5, 420},
+	{"drills", 2, 170},
+	{"restores", 0.5, 220},
+	{"backup", 5, 570},
 	{"mirror", 4, 450},
 	{"rollbacks", 1, 350},
 	{"quorum-recoveries", 2, 460},
