@@ -258,14 +258,16 @@ var notStored = []string{
 // storedReplies returns the shard's replies that depend only on its records. Unlike [group.Shard.Dump], which prints
 // the records, they show the state that was decoded from them.
 func storedReplies(s *group.Shard, now group.Now) (replies []any) {
-	for _, c := range []group.Command{group.ConsumerDescribe{Group: "g"}, group.ShareDescribe{Group: "g"}, group.StreamsDescribe{Group: "g"}, group.Export{}} {
-		reply := s.Handle(c, now).Replies[0].Msg
-		if offsets, ok := reply.([]group.CommittedOffset); ok {
-			group.SortOffsets(offsets)
-		}
-		replies = append(replies, reply)
+	for _, c := range []group.Command{group.ConsumerDescribe{Group: "g"}, group.ShareDescribe{Group: "g"}, group.StreamsDescribe{Group: "g"}} {
+		replies = append(replies, s.Handle(c, now).Replies[0].Msg)
 	}
-	return replies
+	return append(replies, storedOffsets(s, now))
+}
+
+func storedOffsets(s *group.Shard, now group.Now) []group.CommittedOffset {
+	offsets := s.Handle(group.Export{}, now).Replies[0].Msg.([]group.CommittedOffset)
+	group.SortOffsets(offsets)
+	return offsets
 }
 
 func (h *host) describe(s *group.Shard) group.DescribeReply {

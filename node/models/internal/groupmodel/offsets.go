@@ -93,8 +93,8 @@ func (m *offsets) failOver() {
 	for _, replay := range m.log {
 		replay()
 	}
-	if live != nil {
-		m.t.Same("I27: the replies after a replay", storedReplies(m.shard, group.Now{}), storedReplies(live, group.Now{}))
+	if live != nil { // only the offsets are stored: the group has no record, so it ends with a failover if it has no offsets
+		m.t.Same("I27: the offsets after a replay", storedOffsets(m.shard, group.Now{}), storedOffsets(live, group.Now{}))
 	}
 	m.shard.Loaded(group.Now{})
 }

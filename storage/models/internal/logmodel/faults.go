@@ -119,7 +119,8 @@ func (m *machine) try(t *task.T, name string, operation func()) (done bool) {
 		m.lengths[name] = max(m.lengths[name], m.calls)
 		return true
 	}
-	t.Sleep(t.Now().Add(time.Second)) // a background task may have got the error, and needs time to report it
+	// A background task may have got the error. It needs time to report it, and the scheduler may hold it back meanwhile.
+	t.Sleep(t.Now().Add(time.Second + 8*time.Duration(m.s.Config().HoldMaxNs)))
 	if err == nil {
 		m.t.Reach("call failed, operation done")
 		return true

@@ -236,7 +236,7 @@ func (k *keyedModel) playLoss(r lossRound) {
 	if k.m.lose(k.m.t.Rand); r.Copied {
 		k.m.loseAll()
 	}
-	segments := k.m.segmentBytes()
+	segments, end := k.m.segmentBytes(), k.end
 	k.m.boot(func(t *task.T, env storage.Env) {
 		env.Disk = k.m.crashing(env.Disk, &r.RecoveryCrash)
 		s := &session{keyedModel: k, t: t, env: env, loadCfg: k.cfg}
@@ -244,21 +244,30 @@ func (k *keyedModel) playLoss(r lossRound) {
 	})
 	k.inSession(func(s *session) {
 		after := s.observe()
-		expect("the segments are unchanged", maps.Equal(k.m.segmentBytes(), segments), true)
-		expect("log start", after.start, before.start)
-		expect("newest timestamp", after.newestMs, before.newestMs)
-		// Once all batches of an open transaction are deleted, only the producer snapshots record the transaction. If
-		// the snapshots are lost too, the log forgets the transaction, and the last stable offset may rise.
-		if after.stable != before.stable && (before.stable > before.start || after.stable < before.stable) {
-			failf("the last stable offset went from %d to %d", before.stable, after.stable)
+		if k.end == end {
+			expect("the segments are unchanged", maps.Equal(k.m.segmentBytes(), segments), true)
+			k.expectUnchanged(before, after)
+		} else { // a failed sync during recovery has dropped unsynced records; see adoptEnd
+			k.expectCommitted(after, nil)
 		}
-		k.expectCommitted(after, before.committed)
 		s.do("compact", s.compactFully)
 		compacted := s.observe()
 		k.expectCommitted(compacted, nil)
 		expect("the table after compaction", fmt.Sprint(table(compacted.committed)), fmt.Sprint(table(after.committed)))
 		k.adoptSequences(s.l)
 	})
+}
+
+// expectUnchanged checks that a log serves the same after the loss of files as before.
+func (k *keyedModel) expectUnchanged(before, after served) {
+	expect("log start", after.start, before.start)
+	expect("newest timestamp", after.newestMs, before.newestMs)
+	// Once all batches of an open transaction are deleted, only the producer snapshots record the transaction. If
+	// the snapshots are lost too, the log forgets the transaction, and the last stable offset may rise.
+	if after.stable != before.stable && (before.stable > before.start || after.stable < before.stable) {
+		failf("the last stable offset went from %d to %d", before.stable, after.stable)
+	}
+	k.expectCommitted(after, before.committed)
 }
 
 func (k *keyedModel) adoptSequences(l *storage.Log) {
