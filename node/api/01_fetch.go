@@ -43,6 +43,7 @@ type fetchOp struct {
 	out          wire.FetchResponse
 	unknownTopic string // the last unknown topic name that was copied from the frame
 	held         reservation
+	withheld     int64 // the bytes of the fragments that the last read has dropped; as in Kafka, they count toward min_bytes
 
 	caller        *caller
 	deniedReplica bool // the request has a replica id, but its principal lacks CLUSTER_ACTION
@@ -133,7 +134,7 @@ func (op *fetchOp) read(t *task.T) bool {
 	}
 	left := int64(max(min(op.MaxBytes, op.s.Config().FetchMaxBytes), 0))
 	got, failed := int64(0), false
-	op.remote, op.loading = false, false
+	op.remote, op.loading, op.withheld = false, false, 0
 	for i := range op.targets {
 		target, result := &op.targets[i], &op.results[i]
 		result.Reset()
@@ -149,7 +150,7 @@ func (op *fetchOp) read(t *task.T) bool {
 		got += result.Data.Size
 		left = max(left-result.Data.Size, 0)
 	}
-	op.need = int64(min(op.MinBytes, op.MaxBytes, op.s.Config().FetchMaxBytes)) - got
+	op.need = int64(min(op.MinBytes, op.MaxBytes, op.s.Config().FetchMaxBytes)) - got - op.withheld
 	if op.loading = op.loading && got == 0; op.loading {
 		op.need = max(op.need, 1)
 	}
@@ -274,6 +275,7 @@ func (op *fetchOp) readOne(t *task.T, target *fetchsession.Target, result *wire.
 	}
 	if result.Data.FirstBatchIncomplete {
 		// As in Kafka, send nothing instead of a fragment. The Java consumer fails if a partition has bytes but no batch.
+		op.withheld += result.Data.Size
 		result.Data.Release()
 		result.Data.FirstBatchIncomplete, result.Data.Aborted = false, result.Data.Aborted[:0]
 	}

@@ -91,6 +91,17 @@ func fetchEdgeCases(r *harness.Run) {
 			got := fetchedPartitions(c.call(req).(*kmsg.FetchResponse))
 			c.Must(len(got) == 2 && len(got[1].RecordBatches) == 0, checker.KafkaErrorCodes, "a partition has only a fragment of a batch")
 		})
+		edgeCase(s, "min_bytes with a batch that does not fit", func(c edgeClient) {
+			req, _ := wire.Fetch(13, "", first.ID, 0, 0)
+			wire.AddFetch(req, "", second.ID, 0, 0)
+			all := fetchedPartitions(c.call(req).(*kmsg.FetchResponse))
+			n := int32(len(all[0].RecordBatches))
+			req.MinBytes, req.MaxBytes, req.MaxWaitMillis = n+50, n+50, 2000
+			began := c.t.Now()
+			c.call(req)
+			waited := c.t.Now().Sub(began)
+			c.Must(waited < time.Second, checker.TimelyResponses, "the fetch waits %v, although enough bytes are available", waited)
+		})
 		edgeCase(s, "a negative leader epoch", func(c edgeClient) {
 			req, part := wire.Fetch(13, "", first.ID, 0, 0)
 			part.CurrentLeaderEpoch = -2
