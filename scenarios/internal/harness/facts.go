@@ -51,7 +51,7 @@ func (r *Run) assertionFailed(machine, invariant, text string) {
 	if panicking() { // a deferred assertion sees a half-finished call, and would hide the panic
 		return
 	}
-	mayLackRecords := r.Losses() > 0 || r.LostSince(oracle.OffsetsTopic, 0) || r.BlackBox != nil
+	mayLackRecords := r.Losses() > 0 || r.LostSince(oracle.OffsetsTopic, 0)
 	if mayLackRecords && strings.Contains(text, "the loaded records contradict each other") {
 		r.World.Probe("group-shard-unchecked")
 		return

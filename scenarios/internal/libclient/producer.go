@@ -164,7 +164,8 @@ func (p *Producer) complete(b *batch, code int16, offset int64, now clock.Instan
 // does not search the object store. A Java producer would then store the batch twice. The contract excludes that case,
 // so the model ends such a producer, which leaves the outcomes of its batches unknown.
 func (p *Producer) retriesTooLate(b *batch) bool {
-	return b.overtaken >= inFlightMax && p.TransactionalID == "" && p.Env.Rec.TopicConfigs(b.queue.Topic.Name)["remote.storage.enable"] == "true"
+	tiered := p.Env.Rec.TopicConfigs(b.queue.Topic.Name)["remote.storage.enable"] == "true"
+	return tiered && b.overtaken >= inFlightMax && !p.Library.drains && p.TransactionalID == ""
 }
 
 func (p *Producer) finish(b *batch, ok bool, offset int64) {

@@ -17,9 +17,6 @@ import (
 	"seedlog/sim/sched"
 )
 
-// finalReadWithin allows for a remote log whose knobs make each batch a download of its own.
-const finalReadWithin = 10 * time.Minute
-
 // Contract runs client applications under random faults. It uses only faults that docs/durability.md
 // guarantees the cluster to survive.
 func Contract(r *harness.Run) {
@@ -65,10 +62,18 @@ func Contract(r *harness.Run) {
 		a.StartWith(r.StartClient)
 	}, func() bool { return r.World.Now() > end })
 	a.Healed()
-	judged := r.BlackBox.Settle(a.Done) && r.Do("final reader", finalReadWithin, a.ReadAll)
+	judged := r.BlackBox.Settle(a.Done) && r.Do("final reader", finalReadWithin(r), a.ReadAll)
 	if r.CollectClientFailures(); judged {
 		r.Verdict.Merge(a.Judge())
 	}
+}
+
+// finalReadWithin allows more time for a remote log, because its knobs may make each batch a download of its own.
+func finalReadWithin(r *harness.Run) time.Duration {
+	if r.Tiers != nil {
+		return 10 * time.Minute
+	}
+	return time.Minute
 }
 
 // awaitCalm waits until the new cluster has finished starting, and forbids elections from then on.
