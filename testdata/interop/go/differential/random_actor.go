@@ -78,7 +78,12 @@ func (a *actor) play(s step) outcome {
 	case *kmsg.LeaveGroupRequest:
 		return a.inGroup(r.Group, func() fields { return a.flatten(a.send(r)) })
 	case *kmsg.ConsumerGroupHeartbeatRequest:
-		return a.inGroup(r.Group, func() fields { return a.consumerHeartbeat(r) })
+		repeats := a.repeatsStaticJoin(r)
+		out := a.inGroup(r.Group, func() fields { return a.consumerHeartbeat(r) })
+		if repeats {
+			out.situation = repeatedStaticJoin
+		}
+		return out
 	}
 	return outcome{fields: a.flatten(a.send(req))}
 }

@@ -214,6 +214,17 @@ func (a *actor) sync(req *kmsg.SyncGroupRequest) fields {
 	return f
 }
 
+const repeatedStaticJoin = "the member has its instance ID already"
+
+func (a *actor) repeatsStaticJoin(req *kmsg.ConsumerGroupHeartbeatRequest) bool {
+	if req.MemberEpoch != 0 || req.InstanceID == nil {
+		return false
+	}
+	return slices.ContainsFunc(a.describeConsumer(req.Group).Groups[0].Members, func(m kmsg.ConsumerGroupDescribeResponseGroupMember) bool {
+		return m.MemberID == req.MemberID && m.InstanceID != nil && *m.InstanceID == *req.InstanceID && m.MemberEpoch >= 0
+	})
+}
+
 func (a *actor) consumerHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) fields {
 	resp := a.send(req)
 	r, ok := resp.(*kmsg.ConsumerGroupHeartbeatResponse)

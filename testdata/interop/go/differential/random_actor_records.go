@@ -156,7 +156,7 @@ func (a *actor) produceSituation(version int16, key producerPartition, b produce
 	switch {
 	case key.epoch == -1:
 		return "producer epoch -1"
-	case refused && lowest < b.first:
+	case refused && lowest < b.first && b.first == a.produced[key].next:
 		return "after a lower sequence that was not appended"
 	case version >= produceTxnV2 && b.first > 0 && a.refusedInVersion1[key.anyEpoch()]:
 		return "after a refusal in version 1"

@@ -19,7 +19,7 @@ var randomAllowed = []allowance{
 var randomDiverging = []allowance{
 	{"IncrementalAlterConfigs v*Op:9*", "Resources[*].ErrorCode: seedlog=* kafka=UNKNOWN_SERVER_ERROR|INVALID_CONFIG",
 		"No client has this operation. Kafka fails the whole request with an unhandled exception, unless it meets another error first."},
-	{"ConsumerGroupHeartbeat v*InstanceID:e*RebalanceTimeoutMillis:60000*", "ErrorCode: seedlog=NONE kafka=UNRELEASED_INSTANCE_ID", staticJoinRepeated},
+	{"ConsumerGroupHeartbeat v* (" + repeatedStaticJoin + ")", "ErrorCode: seedlog=NONE kafka=UNRELEASED_INSTANCE_ID", staticJoinRepeated},
 	{"Produce v*TransactionID:* (after a lower sequence that was not appended)", "Topics[*].ErrorCode: seedlog=NONE kafka=OUT_OF_ORDER_SEQUENCE_NUMBER",
 		"The batch has the producer's next sequence. Kafka refuses it if it has verified a lower one, such as a late retry, without appending it."},
 	{"EndTxn v5* (Complete* in version 1, epoch -1)", "ErrorCode: seedlog=PRODUCER_FENCED kafka=NONE|INVALID_TXN_STATE", noRetryInVersion1},

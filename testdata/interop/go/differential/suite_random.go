@@ -101,7 +101,7 @@ func (r *randomRun) check(name string, q sequence, flags string) result {
 	log.SetPrefix(name + ": ")
 	first := r.run(q, r.verbose)
 	r.total++
-	if first.differences == nil {
+	if len(first.differences) == 0 {
 		if first.tolerated {
 			r.tolerated++
 		}
@@ -116,7 +116,7 @@ func (r *randomRun) check(name string, q sequence, flags string) result {
 	smallest := first
 	shrink(first.steps, func(q sequence) sequence {
 		next := r.run(q, false)
-		if next.differences == nil || next.kind() != first.kind() {
+		if len(next.differences) == 0 || next.kind() != first.kind() {
 			return nil
 		}
 		smallest = next
@@ -156,24 +156,34 @@ func (r *randomRun) run(q sequence, verbose bool) (end result) {
 		if verbose {
 			fmt.Println("step", name, theirs.fields.errorCodes())
 		}
+		codesPart := false
 		for _, line := range differences(ours.fields, theirs.fields) {
 			switch {
 			case r.continuing.allows(name, line):
 				end.tolerated = true
 			case r.ending.allows(name, line):
 				end.tolerated, end.diverged = true, true
+				codesPart = codesPart || aboutErrorCode(line)
 			default:
 				end.differences = append(end.differences, line)
 			}
 		}
-		if end.diverged { // the step's other differences follow from the allowed one
-			end.differences = nil
+		if end.diverged { // the step's other differences follow from the allowed one, but a refusal follows only from a refusal
+			end.differences = slices.DeleteFunc(end.differences, func(line string) bool { return codesPart || !aboutErrorCode(line) })
 		}
-		if end.diverged || end.differences != nil {
+		if strings.HasSuffix(ours.situation, "with a wrong assignment") && end.diverged {
+			end.differences = append(end.differences, "Assignment: seedlog=wrong kafka=allowed")
+		}
+		if end.diverged || len(end.differences) > 0 {
 			break
 		}
 	}
 	return end
+}
+
+// aboutErrorCode reports whether a difference is in an error code of the step's own response.
+func aboutErrorCode(line string) bool {
+	return strings.Contains(line, "ErrorCode:") && !strings.HasPrefix(line, "Then.")
 }
 
 func together(first, second func()) {
