@@ -95,7 +95,10 @@ func (b *BlackBox) KillForGood(s *Server, power bool, replaced func()) {
 	b.dead, s.Gone = s, true
 	var watch func()
 	watch = func() {
-		if b.controller == s || slices.ContainsFunc(b.partitions(), func(p *cluster.Partition) bool { return slices.Contains(slices.Concat(p.ISR, p.ELR), s.ID) }) {
+		electable := slices.ContainsFunc(b.partitions(), func(p *cluster.Partition) bool { return slices.Contains(slices.Concat(p.ISR, p.ELR), s.ID) })
+		registration := b.Image.Broker(s.ID)
+		getsNewPartitions := registration != nil && !registration.Fenced
+		if b.controller == s || electable || getsNewPartitions {
 			b.r.World.Sched.At(b.r.World.Now().Add(100*time.Millisecond), watch)
 		} else if !b.r.Stopping {
 			replaced()
