@@ -9,7 +9,7 @@ func TestModels(t *testing.T) {
 	for _, m := range All() {
 		t.Run(m.Name, func(t *testing.T) {
 			seeds := uint64(40)
-			// Four seeds are enough for every generator to run (see cmd/internal/repocheck), but not to reach every probe.
+			// Four seeds are not enough to reach every probe.
 			if testing.Short() || os.Getenv("SEEDLOG_FULL") == "" {
 				seeds, m.Probes = 4, nil
 			}

@@ -18,7 +18,7 @@ import (
 )
 
 // Every command of a pure core needs a generator in a model. This file finds the commands in the source of the
-// packages in "pure", runs a few seeds of every model with coverage, and reports the commands that never ran.
+// packages in "pure", runs the tests of the models with coverage, and reports the commands that never ran.
 
 // withoutModel lists the pure packages that have no model, by reason.
 var withoutModel = map[string][]string{
@@ -148,7 +148,7 @@ func dispatchedCases(fn *ast.FuncDecl) (cases []*ast.CaseClause) {
 // runModels returns, by file, the blocks of the given packages that the models run.
 func runModels(t *testing.T, paths []string) map[string][]cover.ProfileBlock {
 	out := filepath.Join(t.TempDir(), "cover")
-	cmd := exec.Command("go", "test", "-short", "-vet=off", "-coverpkg="+strings.Join(paths, ","), "-coverprofile="+out, "./node/models", "./storage/models")
+	cmd := exec.Command("go", "test", "-vet=off", "-coverpkg="+strings.Join(paths, ","), "-coverprofile="+out, "./node/models", "./storage/models")
 	if text, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, text)
 	}
