@@ -32,7 +32,7 @@ func (s *Service) propose(t *task.T, r *conn.Request, req kmsg.Request, timeoutM
 	if err != nil {
 		return nil, err
 	}
-	until := visibleDeadline(t, req, began)
+	until := visibleDeadline(req, began, t.Deadline(visibleMax))
 	if offset >= 0 {
 		s.Quorum.WaitPublished(t, offset, until)
 	} else {
@@ -43,11 +43,10 @@ func (s *Service) propose(t *task.T, r *conn.Request, req kmsg.Request, timeoutM
 }
 
 // visibleDeadline returns when to stop waiting for a committed change to appear in this broker's metadata:
-// max(now + visibleMax, began + timeout/2), where timeout is that of req. For a request without a
-// timeout field the result is now + visibleMax. Such a request cannot wait much longer, because
+// max(until, began + timeout/2), where timeout is that of req. For a request without a
+// timeout field the result is until, which is visibleMax after the commit. Such a request cannot wait much longer, because
 // franz-go sends it again after 10 s.
-func visibleDeadline(t *task.T, req kmsg.Request, began clock.Instant) clock.Instant {
-	until := t.Deadline(visibleMax)
+func visibleDeadline(req kmsg.Request, began, until clock.Instant) clock.Instant {
 	if r, ok := req.(kmsg.TimeoutRequest); ok {
 		until = max(until, began.Add(millis(min(int64(r.Timeout()), proposeMaxMs)/2)))
 	}

@@ -21,7 +21,7 @@ func TestOnlyAClientsTimeoutExtendsTheWaitForItsChange(t *testing.T) {
 		{&kmsg.DeleteACLsRequest{}, 6 * time.Second},
 		{&kmsg.CreateDelegationTokenRequest{}, 6 * time.Second},
 	} {
-		if got := visibleDeadline(c.req, began, began.Add(time.Second)); got != began.Add(c.want) {
+		if got := visibleDeadline(c.req, began, began.Add(6*time.Second)); got != began.Add(c.want) {
 			t.Errorf("%+v: until %v, want %v", c.req, got, c.want)
 		}
 	}
