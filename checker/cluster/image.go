@@ -13,6 +13,9 @@ type image struct {
 	topics  map[ID]string
 	open    bool // a metadata transaction is open
 	waiting []any
+	// cordonsInDoubt is set once an unsafe downgrade of metadata.version has met cordoned directories. A snapshot at the
+	// lower level cannot hold them, while a node that keeps running remembers them.
+	cordonsInDoubt bool
 }
 
 func newImage() *image {
@@ -76,6 +79,7 @@ func (m *image) record(rec any) {
 	case unregisterBroker:
 		delete(m.brokers, r.id)
 		m.drop(fmt.Sprintf("broker %d", r.id))
+		m.drop(cordonsName(r.id))
 	case brokerChange:
 		m.brokerChange(r)
 	case topicRecord:
@@ -95,6 +99,9 @@ func (m *image) record(rec any) {
 		m.setOrDrop(fmt.Sprintf("config %d/%s/%s", r.kind, r.res, r.name), r.value, r.without)
 	case featureLevel:
 		m.setOrDrop("feature "+r.name, fmt.Sprint(r.level), r.level == 0)
+		if r.name == "metadata.version" && r.level < cordonsSince && m.cordonSum() != 0 {
+			m.cordonsInDoubt = true
+		}
 	case credentialRecord:
 		m.setOrDrop(fmt.Sprintf("credential %d/%s", r.mechanism, r.user), fmt.Sprintf("%x", r.keys), r.removed)
 	case keyedRecord:
@@ -140,8 +147,26 @@ func (m *image) brokerChange(r brokerChange) {
 
 func (m *image) setBroker(b registerBroker) {
 	m.brokers[b.id] = b
-	m.set(fmt.Sprintf("broker %d", b.id), fmt.Sprintf("incarnation %x, epoch %d, migrating %v, listeners and features %x, rack %q %v, fenced %v, shutting down %v, directories %x, cordoned %x",
-		b.incarnation, b.epoch, b.migrating, b.lists, b.rack, b.rackless, b.fenced, b.shutting, b.dirs, b.cordoned))
+	m.set(fmt.Sprintf("broker %d", b.id), fmt.Sprintf("incarnation %x, epoch %d, migrating %v, listeners and features %x, rack %q %v, fenced %v, shutting down %v, directories %x",
+		b.incarnation, b.epoch, b.migrating, b.lists, b.rack, b.rackless, b.fenced, b.shutting, b.dirs))
+	m.setOrDrop(cordonsName(b.id), fmt.Sprintf("%x", b.cordoned), b.cordoned == "")
+}
+
+// cordonsSince is the first metadata.version with cordoned directories (KIP-1066).
+const cordonsSince = 30
+
+func cordonsName(broker int32) string {
+	return fmt.Sprintf("cordoned directories of broker %d", broker)
+}
+
+// cordonSum returns the part of m.sum that comes from cordoned directories.
+func (m *image) cordonSum() (sum uint64) {
+	for id, b := range m.brokers { //order: a sum
+		if b.cordoned != "" {
+			sum += entrySum(cordonsName(id), m.entries[cordonsName(id)])
+		}
+	}
+	return sum
 }
 
 // partitionChange applies r to a partition. For an unknown partition it creates an entry without replicas, so
