@@ -68,7 +68,9 @@ func (p *process) disableTiering() {
 	local := p.l.LocalStartOffset()
 	if !p.doubt.emptied {
 		expect("the start of the tiered log", p.l.LogStartOffset(), p.start)
-		ensure(local <= p.doubt.maxStart, "the local log starts at %d, and only the records below %d are remote", local, p.doubt.maxStart)
+		// A move leaves out a wide offset gap at the local start, because a segment cannot span it.
+		skipsRecords := local > p.doubt.maxStart && len(p.bytesFrom(p.doubt.maxStart, local)) > 0
+		ensure(!skipsRecords, "the local log starts at %d, and only the records below %d are remote", local, p.doubt.maxStart)
 		p.drop(local)
 	}
 	p.cfg.Tiered = false
