@@ -73,6 +73,9 @@ func TestEveryAPIDeniesAClientWithoutACLs(t *testing.T) {
 			if r.addr == controller && key == kmsg.Fetch {
 				req.SetVersion(api.MaxVersion)
 			}
+			if describe, ok := req.(*kmsg.DescribeConfigsRequest); ok { // Kafka refuses an unknown type before it authorizes
+				describe.Resources[0].ResourceType = kmsg.ConfigResourceTypeTopic
+			}
 			if timed, ok := req.(kmsg.SetTimeoutRequest); ok {
 				timed.SetTimeout(int32(patience.Milliseconds()))
 			}
