@@ -164,8 +164,10 @@ func (p *Producer) complete(b *batch, code int16, offset int64, now clock.Instan
 // does not search the object store. A Java producer would then store the batch twice. The contract excludes that case,
 // so the model ends such a producer, which leaves the outcomes of its batches unknown.
 func (p *Producer) retriesTooLate(b *batch) bool {
-	tiered := p.Env.Rec.TopicConfigs(b.queue.Topic.Name)["remote.storage.enable"] == "true"
-	return tiered && b.overtaken >= inFlightMax && !p.Library.drains && p.TransactionalID == ""
+	if b.overtaken < inFlightMax || p.Library.drains || p.TransactionalID != "" {
+		return false
+	}
+	return p.Env.Rec.TopicConfigs(b.queue.Topic.Name)["remote.storage.enable"] == "true"
 }
 
 func (p *Producer) finish(b *batch, ok bool, offset int64) {
