@@ -38,6 +38,7 @@ class Ledger:
         self.rounds: list[Round] = []
         self.values = count()
         self.ended = self.stuck = False
+        self.single = False  # the next round has only one record
         self.log = directory / f"{topic}.err"
         arguments = [*map(str, argv), brokers, topic, *([topic] if mode == "transactional" else [])]
         with self.log.open("w") as log:
@@ -47,7 +48,9 @@ class Ledger:
         """Plays rounds until go is set, and then the given number."""
         while rounds and not self.ended:
             rounds -= go.is_set()
-            r = Round([list(islice(self.values, RECORDS)) for _ in range(SENDS[self.mode])])
+            sends, records = (1, 1) if self.single else (SENDS[self.mode], RECORDS)
+            self.single = False
+            r = Round([list(islice(self.values, records)) for _ in range(sends)])
             self.rounds.append(r)
             try:
                 self.version = self.version or self.answer(r)

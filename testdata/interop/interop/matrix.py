@@ -92,6 +92,17 @@ class Topics:
             time.sleep(0.1)
 
 
+def recreate(topics: Topics) -> None:
+    """Each producer learns the new topic ID with one record in flight.
+
+    With more, timing decides the result on Kafka and on Seedlog: Java may send one batch to the old ID and the next to the new ID.
+    The second batch is then stored, and the first is out of order until its delivery timeout.
+    """
+    topics.do("recreate")
+    for ledger in topics.ledgers:
+        ledger.single = True
+
+
 def restart(topics: Topics) -> None:
     (node,) = topics.nodes
     node.clean_exit = 0 if node.binary else Kafka.clean_exit
@@ -121,7 +132,7 @@ EVENTS = [
     Event("expiry", lambda topics: topics.do("expire")),
     Event("emptied", lambda topics: topics.do("empty"), deletes=True),
     Event("emptied-expired", lambda topics: topics.do("expire") + topics.do("empty"), deletes=True),
-    Event("recreated", lambda topics: topics.do("recreate"), deletes=True),
+    Event("recreated", recreate, deletes=True),
     Event("restart", restart, busy=True),
     Event("leader-change", change_leaders, nodes=3, busy=True),
 ]
@@ -148,7 +159,7 @@ def case(r: Run) -> None:
     | expiry | The producers are idle until DescribeProducers lists none of them. |
     | emptied | DeleteRecords moves each log start offset to the end. |
     | emptied-expired | Both, as when retention has deleted the records of an idle topic. |
-    | recreated | The topics are deleted, and created with new IDs. |
+    | recreated | The topics are deleted, and created with new IDs. Each producer then begins with a single record. |
     | restart | The only node stops cleanly and starts twice, while the producers send. |
     | leader-change | On three nodes, every leader and transaction coordinator changes twelve times, while the producers send. |
 
