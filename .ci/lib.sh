@@ -62,7 +62,7 @@ need_cgo() {
   need_file /usr/include/stdlib.h libc6-dev
 }
 
-# need_clients installs the toolchains with which testdata/interop installs Kafka's clients and tools.
+# need_clients installs the toolchains with which testdata/e2e/interop installs Kafka's clients and tools.
 need_clients() {
   need_python
   need javac default-jdk-headless

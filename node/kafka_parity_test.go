@@ -1,6 +1,6 @@
 package node_test
 
-// The tests in this file expect the results that Kafka 4.4 gives. testdata/interop/go/differential sends
+// The tests in this file expect the results that Kafka 4.4 gives. testdata/e2e/interop/go/differential sends
 // similar requests to a real Kafka.
 
 import (

@@ -10,8 +10,8 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
 	"seedlog/node/group"
-	"seedlog/node/internal/remote/backup"
-	"seedlog/node/internal/remote/bucket"
+	"seedlog/node/internal/backup/metadata"
+	"seedlog/node/internal/bucket"
 	"seedlog/node/meta"
 	"seedlog/node/partition"
 	"seedlog/node/replica"
@@ -21,7 +21,7 @@ import (
 // it. A nil *objectStore means that tiered storage is off; its methods then do nothing.
 type objectStore struct {
 	guard  *bucket.Guard
-	backup *backup.Writer
+	backup *metadata.Writer
 }
 
 // backupSource provides the offsets for a backup.
@@ -40,7 +40,7 @@ func newObjectStore(e *env, dirs *logDirs, source backupSource) *objectStore {
 		RT: e.RT, Objects: e.Objects, Events: e.Events, Rand: e.Rand("object store"), Entropy: e.Entropy,
 		ClusterID: dirs.identity.ClusterID, Self: e.cfg.NodeID, Image: e.image.Load, Disk: dirs.metadataDir().Disk(), Dir: e.cfg.MetadataLogDir,
 	})
-	return &objectStore{guard, backup.New(backup.Env{
+	return &objectStore{guard, metadata.New(metadata.Env{
 		RT: e.RT, Guard: guard, Events: e.Events, Self: e.cfg.NodeID, Image: e.image.Load,
 		Interval:      func() time.Duration { return millis(e.settings.Load().ObjectStore().BackupIntervalMs) },
 		Retention:     func() *bucket.Retention { return bucket.DefaultRetention(e.settings.Load()) },

@@ -5,7 +5,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/health"
-	"seedlog/node/internal/remote/records"
+	"seedlog/node/internal/backup/records"
 	"seedlog/node/internal/rpc/peerpool"
 )
 

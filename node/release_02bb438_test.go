@@ -22,12 +22,12 @@ import (
 // The archives in secondData, thirdData, fourthData and fifthData hold the same data as those in releaseData, plus the data that
 // these constants describe. writeExtendedRelease writes the additional data.
 const (
-	secondData = "../testdata/release-02bb438" // written by release 0.2.0
-	thirdData  = "../testdata/release-917d19a" // written by release 0.3.0
-	secondPort = 25510                         // the lowest port of the archived cluster, in which each node uses two ports
+	secondData = "../testdata/fixtures/release-02bb438" // written by release 0.2.0
+	thirdData  = "../testdata/fixtures/release-917d19a" // written by release 0.3.0
+	secondPort = 25510                                  // the lowest port of the archived cluster, in which each node uses two ports
 
-	fourthData = "../testdata/release-10b03ac6" // written by release 0.4.0
-	fifthData  = "../testdata/release-133931f2" // written by release 0.5.0
+	fourthData = "../testdata/fixtures/release-10b03ac6" // written by release 0.4.0
+	fifthData  = "../testdata/fixtures/release-133931f2" // written by release 0.5.0
 	fourthPort = 16510
 	fifthPort  = 16520
 

@@ -20,7 +20,7 @@ import (
 // These constants describe the archived data directories in the folder releaseData. TestWriteReleaseData
 // produces the archives.
 const (
-	releaseData       = "../testdata/release-b5bd73a"
+	releaseData       = "../testdata/fixtures/release-b5bd73a"
 	releasePort       = 24050 // the lowest port of the archived cluster; each node had two consecutive ports
 	releasePartitions = 2
 	releaseRecords    = 50 // per partition

@@ -6,13 +6,13 @@ import (
 	"slices"
 
 	"seedlog/scenarios/internal/harness"
-	"seedlog/scenarios/internal/mishap"
 	"seedlog/scenarios/internal/random"
-	"seedlog/scenarios/internal/suites/groups"
-	"seedlog/scenarios/internal/suites/protocol"
-	"seedlog/scenarios/internal/suites/quorum"
-	"seedlog/scenarios/internal/suites/replication"
-	"seedlog/scenarios/internal/suites/storage"
+	"seedlog/scenarios/internal/random/mishap"
+	"seedlog/scenarios/internal/script/groups"
+	"seedlog/scenarios/internal/script/protocol"
+	"seedlog/scenarios/internal/script/quorum"
+	"seedlog/scenarios/internal/script/replication"
+	"seedlog/scenarios/internal/script/storage"
 )
 
 // The names of the random scenarios.

@@ -5,13 +5,15 @@
 // and the cluster must make progress by a deadline. Last the nodes stop, and the logs on their
 // disks are compared with the clients' history.
 //
-// Each package under internal imports only those above it in this list:
+// The folders under internal hold:
 //
-//	oracle                  reads disks and events, and feeds package checker
-//	harness                 the run, its servers and its phases
-//	workload, fault, check  the parts of a random run, each with a catalog.go
-//	random, script          the random scenarios, and the API for scripted ones
-//	suites/...              the scripted scenarios, by subject
+//	harness    the run, its servers and its phases
+//	clients    the simulated clients and applications
+//	observers  readers of the network and the disks, which judge nothing
+//	check      the checks of what the observers and clients saw
+//	random     the random scenarios, with their workloads, faults and operators
+//	script     the API for scripted scenarios, and those scenarios by subject
+//	partial    the partial failures that both kinds of scenario cause
 //
 // docs/internals/simulation-extending.md shows how to add a workload, a fault, a check or a scenario.
 package scenarios

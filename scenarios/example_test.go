@@ -11,10 +11,10 @@ import (
 	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/internal/fault"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/random/fault"
+	"seedlog/scenarios/internal/random/workload"
 	"seedlog/scenarios/internal/script"
-	"seedlog/scenarios/internal/workload"
 )
 
 // The examples of docs/internals/simulation-extending.md.

@@ -11,9 +11,9 @@ import (
 )
 
 // kafkaWritten holds directories written by Apache Kafka. Its README explains how to regenerate them.
-const kafkaWritten = "../testdata/kafka-written"
+const kafkaWritten = "../testdata/fixtures/kafka-written"
 
-// kafkaLogs describes the partitions in kafkaWritten, whose records testdata/interop/java/Golden.java
+// kafkaLogs describes the partitions in kafkaWritten, whose records testdata/e2e/interop/java/Golden.java
 // produced.
 var kafkaLogs = map[string]struct {
 	end      int64

@@ -13,7 +13,7 @@ import (
 )
 
 // kafkaDir has logs that Apache Kafka wrote, and the output of kafka-dump-log for them.
-const kafkaDir = "../../testdata/kafka-written/"
+const kafkaDir = "../../testdata/fixtures/kafka-written/"
 
 // codecs lists the compression codecs, indexed by their numbers in a batch's attributes. In kafkaDir,
 // partition codecs-0 has one segment of 20 records for each codec, in this order.

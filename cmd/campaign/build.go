@@ -12,8 +12,8 @@ import (
 	"slices"
 	"strings"
 
-	"seedlog/cmd/internal/campaign/mutant"
-	"seedlog/cmd/internal/campaign/overlay"
+	"seedlog/cmd/campaign/internal/mutant"
+	"seedlog/cmd/campaign/internal/overlay"
 	"seedlog/sim/mutantswitch"
 )
 

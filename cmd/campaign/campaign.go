@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/term"
 
-	"seedlog/cmd/internal/campaign/results"
-	"seedlog/cmd/internal/campaign/runpage"
+	"seedlog/cmd/campaign/internal/results"
+	"seedlog/cmd/campaign/internal/runpage"
 	"seedlog/scenarios"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"seedlog/cmd/internal/campaign/results"
+	"seedlog/cmd/campaign/internal/results"
 	"seedlog/scenarios"
 )
 

@@ -13,10 +13,10 @@ import (
 
 	"golang.org/x/tools/cover"
 
-	"seedlog/cmd/internal/campaign/mix"
-	"seedlog/cmd/internal/campaign/overlay"
-	"seedlog/cmd/internal/campaign/reach"
-	"seedlog/cmd/internal/campaign/results"
+	"seedlog/cmd/campaign/internal/mix"
+	"seedlog/cmd/campaign/internal/overlay"
+	"seedlog/cmd/campaign/internal/reach"
+	"seedlog/cmd/campaign/internal/results"
 	"seedlog/scenarios"
 )
 

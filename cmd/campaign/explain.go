@@ -10,8 +10,8 @@ import (
 	"os"
 
 	"seedlog/checker"
-	"seedlog/cmd/internal/campaign/results"
-	"seedlog/cmd/internal/campaign/runpage"
+	"seedlog/cmd/campaign/internal/results"
+	"seedlog/cmd/campaign/internal/runpage"
 	"seedlog/scenarios"
 )
 

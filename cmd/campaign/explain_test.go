@@ -10,7 +10,7 @@ import (
 
 	"seedlog/checker"
 	"seedlog/checker/linear"
-	"seedlog/cmd/internal/campaign/runpage"
+	"seedlog/cmd/campaign/internal/runpage"
 	"seedlog/scenarios"
 	"seedlog/sim/timeline"
 )

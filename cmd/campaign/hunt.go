@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"seedlog/checker"
-	"seedlog/cmd/internal/campaign/mix"
-	"seedlog/cmd/internal/campaign/mutant"
-	"seedlog/cmd/internal/campaign/results"
-	"seedlog/cmd/internal/campaign/score"
+	"seedlog/cmd/campaign/internal/mix"
+	"seedlog/cmd/campaign/internal/mutant"
+	"seedlog/cmd/campaign/internal/results"
+	"seedlog/cmd/campaign/internal/score"
 	"seedlog/scenarios"
 )
 

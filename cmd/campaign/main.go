@@ -27,7 +27,7 @@ import (
 	"strings"
 	"syscall"
 
-	"seedlog/cmd/internal/campaign/realrun"
+	"seedlog/cmd/campaign/internal/realrun"
 	"seedlog/scenarios"
 )
 

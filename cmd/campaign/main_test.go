@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"seedlog/cmd/internal/campaign/mutant"
+	"seedlog/cmd/campaign/internal/mutant"
 	"seedlog/scenarios"
 )
 

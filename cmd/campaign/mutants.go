@@ -16,8 +16,8 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"seedlog/cmd/internal/campaign/mutant"
-	"seedlog/cmd/internal/campaign/results"
+	"seedlog/cmd/campaign/internal/mutant"
+	"seedlog/cmd/campaign/internal/results"
 	"seedlog/scenarios"
 )
 

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"seedlog/cmd/internal/campaign/mutant"
-	"seedlog/cmd/internal/campaign/score"
+	"seedlog/cmd/campaign/internal/mutant"
+	"seedlog/cmd/campaign/internal/score"
 )
 
 func TestAResultOfOtherCodeIsRefused(t *testing.T) {

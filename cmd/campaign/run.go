@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"seedlog/cmd/internal/campaign/mix"
-	"seedlog/cmd/internal/campaign/results"
+	"seedlog/cmd/campaign/internal/mix"
+	"seedlog/cmd/campaign/internal/results"
 	"seedlog/scenarios"
 )
 

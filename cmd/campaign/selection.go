@@ -9,7 +9,7 @@ import (
 	"os"
 	"time"
 
-	"seedlog/cmd/internal/campaign/mutant"
+	"seedlog/cmd/campaign/internal/mutant"
 	"seedlog/scenarios"
 )
 

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"seedlog/checker"
-	"seedlog/cmd/internal/campaign/results"
-	"seedlog/cmd/internal/campaign/shrink"
+	"seedlog/cmd/campaign/internal/results"
+	"seedlog/cmd/campaign/internal/shrink"
 	"seedlog/scenarios"
 )
 

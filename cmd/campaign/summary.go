@@ -8,7 +8,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"seedlog/cmd/internal/campaign/results"
+	"seedlog/cmd/campaign/internal/results"
 	"seedlog/scenarios"
 )
 

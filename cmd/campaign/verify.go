@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"sync"
 
-	"seedlog/cmd/internal/campaign/mix"
+	"seedlog/cmd/campaign/internal/mix"
 	"seedlog/scenarios"
 	"seedlog/sim/trace"
 )

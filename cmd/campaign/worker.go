@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"seedlog/checker"
-	"seedlog/cmd/internal/campaign/mix"
-	"seedlog/cmd/internal/campaign/reach"
+	"seedlog/cmd/campaign/internal/mix"
+	"seedlog/cmd/campaign/internal/reach"
 	"seedlog/scenarios"
 	"seedlog/sim/mutantswitch"
 	"seedlog/sim/timeline"

@@ -70,7 +70,7 @@ func TestDevRefusesChaosFlagsThatCannotWork(t *testing.T) {
 // `seedlog start`.
 func TestFaultsCannotBeInjectedIntoStart(t *testing.T) {
 	expectError(t, 2, []string{"start", "--chaos"}, "unknown flag")
-	injectors := []string{"cmd/internal/testkit/chaos", "cmd/internal/testkit/faulthost", "cmd/internal/testkit/intercept", "cmd/internal/testkit/program", "cmd/internal/campaign/realrun", "cmd/internal/testkit/testcluster", "cmd/seedlogtest"}
+	injectors := []string{"cmd/internal/testkit/chaos", "cmd/internal/testkit/faulthost", "cmd/internal/testkit/intercept", "cmd/internal/testkit/program", "cmd/campaign/internal/realrun", "cmd/internal/testkit/testcluster", "cmd/seedlogtest"}
 	users := append([]string{"cmd/campaign", "cmd/internal/testkit/audit"}, injectors...)
 	const devChaos = "cmd/seedlog/internal/server/devchaos"
 	root := filepath.Join("..", "..")

@@ -6,15 +6,15 @@ import (
 	"strings"
 	"testing"
 
-	"seedlog/cmd/seedlog/internal/console"
 	"seedlog/cmd/seedlog/internal/logs"
+	"seedlog/cmd/seedlog/internal/produce"
 	"seedlog/cmd/seedlog/internal/server"
 )
 
 func TestLogDumpTakesDirectories(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	err := server.RunInProcess(dir, func(addr string) error {
-		c := console.ProduceCommand()
+		c := produce.Command()
 		c.SetIn(strings.NewReader("hello\n"))
 		c.SetOut(new(bytes.Buffer))
 		c.SetArgs([]string{"orders", "-b", addr})

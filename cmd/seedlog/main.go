@@ -12,11 +12,12 @@ import (
 	"seedlog/cmd/seedlog/internal/bench"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/cluster"
-	"seedlog/cmd/seedlog/internal/console"
+	"seedlog/cmd/seedlog/internal/consume"
 	"seedlog/cmd/seedlog/internal/groups"
 	"seedlog/cmd/seedlog/internal/kubernetes"
 	"seedlog/cmd/seedlog/internal/logs"
 	"seedlog/cmd/seedlog/internal/mirrors"
+	"seedlog/cmd/seedlog/internal/produce"
 	"seedlog/cmd/seedlog/internal/quota"
 	"seedlog/cmd/seedlog/internal/recovery"
 	"seedlog/cmd/seedlog/internal/registry"
@@ -65,8 +66,8 @@ func main() {
 		acl.Command(),
 		quota.Command(),
 		transaction.Command(),
-		console.ProduceCommand(),
-		console.ConsumeCommand(),
+		produce.Command(),
+		consume.Command(),
 		groups.Command(),
 		registry.Command(),
 		subjects.Command(),

@@ -16,7 +16,7 @@ import (
 	"seedlog/cmd/seedlog/internal/cluster"
 )
 
-const fourthData = "../../testdata/release-10b03ac6/" // written by release 0.4.0
+const fourthData = "../../testdata/fixtures/release-10b03ac6/" // written by release 0.4.0
 
 var fourthBinary = flag.String("fourth-release-binary", "", "run this seedlog binary, and regenerate the backup and the mirror in "+fourthData)
 

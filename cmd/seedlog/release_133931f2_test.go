@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-const fifthData = "../../testdata/release-133931f2/" // written by release 0.5.0
+const fifthData = "../../testdata/fixtures/release-133931f2/" // written by release 0.5.0
 
 var fifthBinary = flag.String("fifth-release-binary", "", "run this seedlog binary, and regenerate the backup and the mirror in "+fifthData)
 

@@ -15,7 +15,7 @@ import (
 // The archive holds data written by an earlier release. Its topic has the offsets 5 to 29, all of them only in
 // the object store, and the record at offset n has the value n. A group has committed offset 15.
 func TestTieredDataOfTheThirdRelease(t *testing.T) {
-	testTieredRelease(t, "../../testdata/release-917d19a/tiered.zip")
+	testTieredRelease(t, "../../testdata/fixtures/release-917d19a/tiered.zip")
 }
 
 func TestTieredDataOfTheFourthRelease(t *testing.T) { testTieredRelease(t, fourthData+"tiered.zip") }

@@ -12,7 +12,7 @@ import (
 )
 
 func readKafkaVectors[V any](t *testing.T, name string) (vectors []V) {
-	text, err := os.ReadFile("../../testdata/kafka-vectors/" + name)
+	text, err := os.ReadFile("../../testdata/fixtures/kafka-vectors/" + name)
 	if err == nil {
 		err = json.Unmarshal(text, &vectors)
 	}

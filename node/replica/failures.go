@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"seedlog/node/event"
-	"seedlog/node/internal/remote/tiering"
+	"seedlog/node/internal/tiering"
 	"seedlog/storage"
 )
 

@@ -7,7 +7,7 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/event"
 	"seedlog/node/internal/logs/cleaner"
-	"seedlog/node/internal/remote/tiering"
+	"seedlog/node/internal/tiering"
 	"seedlog/node/meta"
 	"seedlog/storage"
 )

@@ -11,7 +11,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/config"
 	"seedlog/node/internal/logs/dirmove"
-	"seedlog/node/internal/remote/tiering"
+	"seedlog/node/internal/tiering"
 	"seedlog/node/mirror"
 	"seedlog/node/partition"
 	"seedlog/storage"

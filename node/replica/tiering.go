@@ -11,7 +11,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/disk/objstore"
-	"seedlog/node/internal/remote/tiering"
+	"seedlog/node/internal/tiering"
 	"seedlog/node/meta"
 	"seedlog/node/partition"
 	"seedlog/storage"

@@ -11,10 +11,10 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
 	"seedlog/node/config"
-	"seedlog/node/internal/remote/bucket"
-	"seedlog/node/internal/remote/catalog"
-	"seedlog/node/internal/remote/records"
-	"seedlog/node/internal/remote/remotelog"
+	"seedlog/node/internal/backup/catalog"
+	"seedlog/node/internal/backup/records"
+	"seedlog/node/internal/bucket"
+	"seedlog/node/internal/tiering/remotelog"
 	"seedlog/node/meta"
 )
 

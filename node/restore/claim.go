@@ -10,7 +10,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
-	"seedlog/node/internal/remote/bucket"
+	"seedlog/node/internal/bucket"
 	"seedlog/node/meta"
 )
 

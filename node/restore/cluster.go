@@ -14,10 +14,10 @@ import (
 	"seedlog/node/controller"
 	"seedlog/node/coord"
 	"seedlog/node/group"
-	"seedlog/node/internal/remote/bucket"
-	"seedlog/node/internal/remote/catalog"
-	"seedlog/node/internal/remote/remotelog"
-	"seedlog/node/internal/remote/salvage"
+	"seedlog/node/internal/backup/catalog"
+	"seedlog/node/internal/bucket"
+	"seedlog/node/internal/tiering/remotelog"
+	"seedlog/node/internal/tiering/salvage"
 	"seedlog/node/meta"
 )
 

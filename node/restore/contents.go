@@ -7,11 +7,11 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
-	"seedlog/node/internal/remote/bucket"
-	"seedlog/node/internal/remote/catalog"
-	"seedlog/node/internal/remote/remotelog"
-	"seedlog/node/internal/remote/salvage"
-	"seedlog/node/internal/remote/tiering"
+	"seedlog/node/internal/backup/catalog"
+	"seedlog/node/internal/bucket"
+	"seedlog/node/internal/tiering"
+	"seedlog/node/internal/tiering/remotelog"
+	"seedlog/node/internal/tiering/salvage"
 	"seedlog/node/mirror"
 	"seedlog/storage"
 )

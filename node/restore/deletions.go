@@ -8,8 +8,8 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
-	"seedlog/node/internal/remote/bucket"
-	"seedlog/node/internal/remote/catalog"
+	"seedlog/node/internal/backup/catalog"
+	"seedlog/node/internal/bucket"
 )
 
 // deletions is the object at deletionsKey. It maps the key prefix of a remote log to partition.deletedBelow.

@@ -10,7 +10,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk"
-	"seedlog/node/internal/remote/bucket"
+	"seedlog/node/internal/bucket"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
 	"seedlog/storage"

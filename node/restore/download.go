@@ -8,11 +8,11 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
-	"seedlog/node/internal/remote/bucket"
-	"seedlog/node/internal/remote/catalog"
-	"seedlog/node/internal/remote/rebuild"
-	"seedlog/node/internal/remote/remotelog"
-	"seedlog/node/internal/remote/tiering"
+	"seedlog/node/internal/backup/catalog"
+	"seedlog/node/internal/backup/rebuild"
+	"seedlog/node/internal/bucket"
+	"seedlog/node/internal/tiering"
+	"seedlog/node/internal/tiering/remotelog"
 )
 
 // windowShare limits the downloads that are running or waiting for their turn to this fraction of all bytes, plus one

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"seedlog/node/internal/remote/catalog"
-	"seedlog/node/internal/remote/remotelog"
+	"seedlog/node/internal/backup/catalog"
+	"seedlog/node/internal/tiering/remotelog"
 	"seedlog/node/meta"
 	"seedlog/node/restore"
 	"seedlog/sim/simdisk"

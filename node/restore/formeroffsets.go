@@ -10,8 +10,8 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
 	"seedlog/node/group"
-	"seedlog/node/internal/remote/bucket"
-	"seedlog/node/internal/remote/records"
+	"seedlog/node/internal/backup/records"
+	"seedlog/node/internal/bucket"
 )
 
 // groupOffsets holds committed offsets, and the start offsets of share groups.

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"seedlog/clock/task"
-	"seedlog/node/internal/remote/bucket"
-	"seedlog/node/internal/remote/catalog"
-	"seedlog/node/internal/remote/records"
-	"seedlog/node/internal/remote/salvage"
+	"seedlog/node/internal/backup/catalog"
+	"seedlog/node/internal/backup/records"
+	"seedlog/node/internal/bucket"
+	"seedlog/node/internal/tiering/salvage"
 )
 
 // losses is the object at bucket.LossesKey.

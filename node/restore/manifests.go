@@ -6,9 +6,9 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
-	"seedlog/node/internal/remote/bucket"
-	"seedlog/node/internal/remote/remotelog"
-	"seedlog/node/internal/remote/salvage"
+	"seedlog/node/internal/bucket"
+	"seedlog/node/internal/tiering/remotelog"
+	"seedlog/node/internal/tiering/salvage"
 	"seedlog/node/meta"
 )
 

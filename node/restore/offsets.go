@@ -7,7 +7,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/coord"
 	"seedlog/node/group"
-	"seedlog/node/internal/remote/rebuild"
+	"seedlog/node/internal/backup/rebuild"
 	"seedlog/node/internal/share/sharegroup"
 	"seedlog/node/internal/share/sharestate"
 	"seedlog/node/meta"

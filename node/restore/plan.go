@@ -11,10 +11,10 @@ import (
 	"seedlog/disk/objstore"
 	"seedlog/node/coord"
 	"seedlog/node/group"
-	"seedlog/node/internal/remote/backup"
-	"seedlog/node/internal/remote/bucket"
-	"seedlog/node/internal/remote/catalog"
-	"seedlog/node/internal/remote/remotelog"
+	"seedlog/node/internal/backup/catalog"
+	"seedlog/node/internal/backup/metadata"
+	"seedlog/node/internal/bucket"
+	"seedlog/node/internal/tiering/remotelog"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
 )
@@ -136,7 +136,7 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 			return nil, err
 		}
 	}
-	p.Offsets, p.Shares = backup.OffsetRecords(committed), backup.OffsetRecords(shares)
+	p.Offsets, p.Shares = metadata.OffsetRecords(committed), metadata.OffsetRecords(shares)
 	for _, r := range c.records() {
 		p.Metadata = append(p.Metadata, bucket.Record{Value: meta.AppendRecord(nil, r)})
 	}
@@ -349,11 +349,11 @@ func (p *plan) replaceBackups(t *task.T, store objstore.Store, image *meta.Image
 	if err != nil {
 		return err
 	}
-	contents := map[string]bucket.Backup{bucket.MetadataKey: {Records: backup.MetadataRecords(image), Retention: p.Retention}}
+	contents := map[string]bucket.Backup{bucket.MetadataKey: {Records: metadata.ImageRecords(image), Retention: p.Retention}}
 	keys = append(keys, bucket.MetadataKey)
 	for i, list := range offsets {
 		if key := bucket.OffsetsKey(int32(i)); len(list.committed)+len(list.shares) > 0 {
-			contents[key] = bucket.Backup{Records: backup.OffsetRecords(list.committed), Shares: backup.OffsetRecords(list.shares)}
+			contents[key] = bucket.Backup{Records: metadata.OffsetRecords(list.committed), Shares: metadata.OffsetRecords(list.shares)}
 			keys = append(keys, key)
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk"
-	"seedlog/node/internal/remote/bucket"
-	"seedlog/node/internal/remote/rebuild"
+	"seedlog/node/internal/backup/rebuild"
+	"seedlog/node/internal/bucket"
 	"seedlog/storage"
 	"seedlog/storage/checkpoint"
 )

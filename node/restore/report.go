@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"seedlog/node/group"
-	"seedlog/node/internal/remote/catalog"
-	"seedlog/node/internal/remote/remotelog"
+	"seedlog/node/internal/backup/catalog"
+	"seedlog/node/internal/tiering/remotelog"
 	"seedlog/node/meta"
 )
 

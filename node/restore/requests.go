@@ -8,7 +8,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
-	"seedlog/node/internal/remote/bucket"
+	"seedlog/node/internal/bucket"
 	"seedlog/node/internal/retry"
 )
 

@@ -27,7 +27,7 @@ import (
 	"seedlog/disk"
 	"seedlog/disk/objstore"
 	"seedlog/node/config"
-	"seedlog/node/internal/remote/bucket"
+	"seedlog/node/internal/bucket"
 	"seedlog/node/quorum"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"seedlog/node/config"
+	"seedlog/node/internal/bucket"
 	"seedlog/node/internal/mirroring/link"
-	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/meta"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/group"
-	"seedlog/node/internal/remote/backup"
-	"seedlog/node/internal/remote/bucket"
+	"seedlog/node/internal/backup/metadata"
+	"seedlog/node/internal/bucket"
 	"seedlog/node/internal/share/sharestate"
 	"seedlog/node/meta"
 	"seedlog/node/restore"
@@ -21,7 +21,7 @@ func TestShareGroupsComeBackWithTheirStartOffsets(t *testing.T) {
 	start := func(topic string, id meta.UUID, partition int32, offset int64) group.CommittedOffset {
 		return group.CommittedOffset{Key: group.OffsetKey{Group: "queue", Topic: topic, Partition: partition}, Offset: group.Offset{Offset: offset, TopicID: id}}
 	}
-	shares := backup.OffsetRecords([]group.CommittedOffset{start("orders", orders, 0, 70), start("orders", orders, 1, 5), start("plain", meta.UUID{8}, 0, 1)})
+	shares := metadata.OffsetRecords([]group.CommittedOffset{start("orders", orders, 0, 70), start("orders", orders, 1, 5), start("plain", meta.UUID{8}, 0, 1)})
 	w.store.Set(bucket.OffsetsKey(0), bucket.Encode(bucket.Backup{Stamp: bucket.Stamp{Owner: oldOwner}, Shares: shares}))
 	w.mustRestore(1)
 

@@ -8,10 +8,10 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
-	"seedlog/node/internal/remote/bucket"
-	"seedlog/node/internal/remote/catalog"
-	"seedlog/node/internal/remote/remotelog"
-	"seedlog/node/internal/remote/salvage"
+	"seedlog/node/internal/backup/catalog"
+	"seedlog/node/internal/bucket"
+	"seedlog/node/internal/tiering/remotelog"
+	"seedlog/node/internal/tiering/salvage"
 )
 
 // measure sets the overlap of each tiered partition of c, and lists the recoverable topics in its report.

@@ -9,11 +9,11 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
-	"seedlog/node/internal/remote/bucket"
-	"seedlog/node/internal/remote/catalog"
-	"seedlog/node/internal/remote/rebuild"
-	"seedlog/node/internal/remote/remotelog"
-	"seedlog/node/internal/remote/salvage"
+	"seedlog/node/internal/backup/catalog"
+	"seedlog/node/internal/backup/rebuild"
+	"seedlog/node/internal/bucket"
+	"seedlog/node/internal/tiering/remotelog"
+	"seedlog/node/internal/tiering/salvage"
 )
 
 // verifiedBytes is the size up to which a restore always reads and checks all tiered records. Above that size it

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"seedlog/clock/task"
-	"seedlog/node/internal/remote/catalog"
+	"seedlog/node/internal/backup/catalog"
 	"seedlog/node/restore"
 	"seedlog/storage"
 	"seedlog/storage/record"

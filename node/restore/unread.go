@@ -12,10 +12,10 @@ import (
 	"seedlog/disk/objstore"
 	"seedlog/node/config"
 	"seedlog/node/group"
+	"seedlog/node/internal/backup/catalog"
+	"seedlog/node/internal/bucket"
 	"seedlog/node/internal/groups/unread"
-	"seedlog/node/internal/remote/bucket"
-	"seedlog/node/internal/remote/catalog"
-	"seedlog/node/internal/remote/salvage"
+	"seedlog/node/internal/tiering/salvage"
 )
 
 // startWithin is the time that a plan allows for the downloads and the start of the cluster. All nodes and attempts

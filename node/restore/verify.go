@@ -6,9 +6,9 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
-	"seedlog/node/internal/remote/catalog"
-	"seedlog/node/internal/remote/rebuild"
-	"seedlog/node/internal/remote/records"
+	"seedlog/node/internal/backup/catalog"
+	"seedlog/node/internal/backup/rebuild"
+	"seedlog/node/internal/backup/records"
 )
 
 // verify downloads contents as a restore does, but writes no log. It marks the unreadable extents as stale, and

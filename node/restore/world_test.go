@@ -10,9 +10,9 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/config"
 	"seedlog/node/group"
-	"seedlog/node/internal/remote/backup"
-	"seedlog/node/internal/remote/bucket"
-	"seedlog/node/internal/remote/remotelog"
+	"seedlog/node/internal/backup/metadata"
+	"seedlog/node/internal/bucket"
+	"seedlog/node/internal/tiering/remotelog"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
 	"seedlog/node/raft"
@@ -86,8 +86,8 @@ func newWorld(t *testing.T, seed uint64, more ...meta.Body) *world {
 		return group.CommittedOffset{Key: group.OffsetKey{Group: groupID, Topic: topic, Partition: partition}, Offset: group.Offset{Offset: offset}}
 	}
 	w.store.Set(bucket.OwnerKey, bucket.Encode(oldOwner))
-	w.store.Set(bucket.MetadataKey, bucket.Encode(bucket.Backup{Stamp: stamp, Records: backup.MetadataRecords(image)}))
-	w.store.Set(bucket.OffsetsKey(1), bucket.Encode(bucket.Backup{Stamp: stamp, Records: backup.OffsetRecords([]group.CommittedOffset{
+	w.store.Set(bucket.MetadataKey, bucket.Encode(bucket.Backup{Stamp: stamp, Records: metadata.ImageRecords(image)}))
+	w.store.Set(bucket.OffsetsKey(1), bucket.Encode(bucket.Backup{Stamp: stamp, Records: metadata.OffsetRecords([]group.CommittedOffset{
 		offset("a", "gone", 0, 1), offset("a", "orders", 0, 70), offset("a", "plain", 0, 9), offset("b", "orders", 0, 130),
 	})}))
 	w.upload(remotelog.Location{Topic: orders}, "orders", 50)

@@ -211,7 +211,7 @@ func TestTheTimeoutBeginsWhenTheFirstRecordIsWritten(t *testing.T) {
 
 // Given the commands that Kafka handled, the shard writes the same bytes as Kafka, apart from the order of
 // partitions. The file is __transaction_state-0 of a new Kafka 4.4.0 broker after
-// testdata/interop/go/transactions ran against it.
+// testdata/e2e/interop/go/transactions ran against it.
 func TestRecordsEqualKafkas(t *testing.T) {
 	file, err := os.ReadFile("testdata/kafka-4.4.log")
 	batches, _, _ := logfile.Scan(file)

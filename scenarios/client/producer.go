@@ -12,7 +12,7 @@ import (
 	"seedlog/checker/history"
 	"seedlog/checker/logfile"
 	"seedlog/clock/task"
-	"seedlog/scenarios/internal/wire"
+	"seedlog/scenarios/internal/clients/wire"
 )
 
 // Producer writes unique records to random partitions.

@@ -14,7 +14,7 @@ func TestReadsEveryFormatAndCodecOfKafkasEncoder(t *testing.T) {
 		Codec string
 		Wire  []byte
 	}
-	text, err := os.ReadFile("../../testdata/kafka-vectors/record-sets.json")
+	text, err := os.ReadFile("../../testdata/fixtures/kafka-vectors/record-sets.json")
 	if err == nil {
 		err = json.Unmarshal(text, &vectors)
 	}

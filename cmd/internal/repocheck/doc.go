@@ -3,5 +3,5 @@
 //
 // rules_test.go lists which packages are pure (P) or run tasks (T), and what they may import and use.
 // rules_check_test.go checks the syntax trees, and rules_lock_test.go follows each task.Mutex through
-// a function. testdata/rules has a violation of every rule.
+// a function. testdata/fixtures/rules has a violation of every rule.
 package repocheck

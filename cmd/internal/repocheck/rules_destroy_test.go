@@ -77,7 +77,7 @@ func TestOnlyThePolicyDestroysRecords(t *testing.T) {
 
 func TestTheRuleFindsRemovalsWithoutThePolicy(t *testing.T) {
 	var got []string
-	for _, p := range unaskedRemovals(loadSamples(t, "./testdata/rules/removals")[0], map[string]bool{}) {
+	for _, p := range unaskedRemovals(loadSamples(t, "./testdata/fixtures/rules/removals")[0], map[string]bool{}) {
 		got = append(got, strings.Fields(p.text)[0])
 	}
 	if want := words("removals.Unasked removals.AskedLate removals.AnswerIgnored removals.MethodValue removals.RawFile"); !slices.Equal(got, want) {

@@ -144,11 +144,11 @@ func lengths(t *testing.T, pkg *packages.Package, path string) (out []problem) {
 	return out
 }
 
-// want matches the comments in testdata/rules that give a line's expected problem.
+// want matches the comments in testdata/fixtures/rules that give a line's expected problem.
 var want = regexp.MustCompile("// want `([^`]*)`")
 
 func TestEveryBanFires(t *testing.T) {
-	dirs, err := filepath.Glob("testdata/rules/*")
+	dirs, err := filepath.Glob("testdata/fixtures/rules/*")
 	if err != nil || len(dirs) == 0 {
 		t.Fatalf("no snippets: %v", err)
 	}

@@ -4,9 +4,9 @@ import "strings"
 
 // pure lists the packages of class P, which compute decisions without I/O, locks or clocks.
 var pure = []string{
-	"node/internal/remote/catalog/...", "node/internal/remote/records/plan", "node/internal/rpc/backuprpc", "node/internal/logs/batchtrim",
+	"node/internal/backup/catalog/...", "node/internal/backup/records/plan", "node/internal/rpc/backuprpc", "node/internal/logs/batchtrim",
 	"node/quorum/internal/lineage", "node/quorum/internal/clones", "node/internal/failure/insync",
-	"node/placement", "node/internal/retry", "node/internal/remote/remotelog", "node/internal/remote/tiering/plan",
+	"node/placement", "node/internal/retry", "node/internal/tiering/remotelog", "node/internal/tiering/plan",
 	"node/internal/security/acl", "node/internal/limits/quota", "node/internal/limits/topicpolicy", "node/internal/rpc/logreport", "node/internal/rpc/identity", "node/internal/rpc/removal", "node/internal/failure/stall", "node/health",
 	"node/api/internal/refused", "node/mirror", "node/internal/mirroring/link", "node/internal/mirroring/plan",
 	"wheel", "storage/destroy", "storage/record", "storage/record/internal/gunzip", "storage/index", "storage/epoch", "storage/producer", "storage/internal/cleanup/policy", "storage/internal/recovery/decision",
@@ -20,8 +20,8 @@ var waiting = []string{
 	"node/quorum/internal/metadir", "node/quorum/internal/offline",
 	"node/api/internal/wire", "node/api/internal/fetchsession",
 	"node/internal/mirroring/source", "node/internal/mirroring/pull", "node/internal/mirroring/manager",
-	"node/internal/failure/failover", "node/internal/failure/watchdog", "node/internal/remote/tiering", "node/internal/remote/tiering/cache",
-	"node/internal/remote/salvage", "storage/internal/hotwindow",
+	"node/internal/failure/failover", "node/internal/failure/watchdog", "node/internal/tiering", "node/internal/tiering/cache",
+	"node/internal/tiering/salvage", "storage/internal/hotwindow",
 	"storage/internal/cleanup", "storage/internal/files", "storage/internal/folder", "storage/internal/layout", "storage/internal/logview",
 	"storage/internal/read", "storage/internal/recovery", "storage/internal/repair", "storage/internal/segment", "storage/internal/space",
 	"clock/task", "storage", "storage/checkpoint", "node", "node/conn", "node/api",
@@ -30,7 +30,7 @@ var waiting = []string{
 	"node/internal/rpc/txnrpc", "node/internal/rpc/producersync", "node/internal/logs/dirmove", "node/internal/logs/repairer", "node/internal/logs/scrubber",
 	"node/internal/rpc/peerpool", "node/internal/share/sharerpc", "node/internal/share/sharelag", "node/internal/share/sharefetch", "node/internal/share/deadletter",
 	"node/internal/share/pause",
-	"node/internal/remote/bucket", "node/internal/remote/backup", "node/internal/remote/records", "node/internal/remote/rebuild", "node/restore", "node/internal/failure/stuck", "node/internal/logs/setaside",
+	"node/internal/bucket", "node/internal/backup/metadata", "node/internal/backup/records", "node/internal/backup/rebuild", "node/restore", "node/internal/failure/stuck", "node/internal/logs/setaside",
 }
 
 // In the packages of these three lists, only the imports are checked.
@@ -73,11 +73,11 @@ var forbidden = []struct{ from, to, instead string }{
 	{"node/replica", "seedlog/node/api", "api calls replica"},
 	{"node/quorum/...", "seedlog/node/controller", "node/control hosts the controller"},
 	{"node/coord", "seedlog/node/api", "api calls coord"},
-	{"scenarios/internal/disklog", "seedlog/checker", "it only observes: judge in package oracle"},
-	{"scenarios/internal/disklog", "seedlog/storage/...", "parse batches with checker/logfile"},
-	{"scenarios/internal/ledger", "seedlog/checker", "it only observes: report to package promise"},
-	{"scenarios/internal/ledger", "seedlog/storage/...", "parse batches with checker/logfile"},
-	{"scenarios/internal/wiretap", "seedlog/checker", "it only observes: report to package promise"},
+	{"scenarios/internal/observers/disklog", "seedlog/checker", "it only observes: judge in package oracle"},
+	{"scenarios/internal/observers/disklog", "seedlog/storage/...", "parse batches with checker/logfile"},
+	{"scenarios/internal/observers/ledger", "seedlog/checker", "it only observes: report to package promise"},
+	{"scenarios/internal/observers/ledger", "seedlog/storage/...", "parse batches with checker/logfile"},
+	{"scenarios/internal/observers/wiretap", "seedlog/checker", "it only observes: report to package promise"},
 	{"sim/sched", "seedlog/node/...", "the World in sim assembles nodes"},
 	{"sim/simdisk", "seedlog/node/...", "the World in sim assembles nodes"},
 	{"sim/simnet", "seedlog/node/...", "the World in sim assembles nodes"},

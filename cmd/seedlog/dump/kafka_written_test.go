@@ -11,9 +11,9 @@ import (
 	"seedlog/cmd/seedlog/dump"
 )
 
-// The expected output, testdata/kafka-written/dumps/*.txt, comes from Kafka's own tool.
+// The expected output, testdata/fixtures/kafka-written/dumps/*.txt, comes from Kafka's own tool.
 func TestKafkasFilesAreDumpedAsItsToolDumpsThem(t *testing.T) {
-	root := filepath.Join("..", "..", "..", "testdata", "kafka-written")
+	root := filepath.Join("..", "..", "..", "testdata", "fixtures", "kafka-written")
 	options := map[string]dump.Options{
 		"append-time-0":         {DeepIteration: true, PrintDataLog: true},
 		"codecs-0":              {DeepIteration: true, PrintDataLog: true},

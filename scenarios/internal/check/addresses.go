@@ -7,7 +7,7 @@ import (
 
 	"seedlog/checker"
 	"seedlog/scenarios/internal/harness"
-	"seedlog/scenarios/internal/wiretap"
+	"seedlog/scenarios/internal/observers/wiretap"
 )
 
 // addresses checks that a follower does not fetch from a broker that stale DNS has put in the place of its leader.

@@ -13,8 +13,8 @@ import (
 	"seedlog/node/event"
 	"seedlog/node/meta"
 	"seedlog/scenarios/internal/harness"
-	"seedlog/scenarios/internal/ledger"
-	"seedlog/scenarios/internal/wiretap"
+	"seedlog/scenarios/internal/observers/ledger"
+	"seedlog/scenarios/internal/observers/wiretap"
 )
 
 // auditTrail checks that every administrative change in the committed metadata, and every acknowledged deletion of

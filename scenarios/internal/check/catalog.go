@@ -1,8 +1,8 @@
 package check
 
 import (
-	"seedlog/scenarios/internal/disaster"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/random/disaster"
 )
 
 // All returns new instances of the checks that are applied to every random run.

@@ -10,7 +10,7 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/meta"
 	"seedlog/scenarios/internal/harness"
-	"seedlog/scenarios/internal/ledger"
+	"seedlog/scenarios/internal/observers/ledger"
 )
 
 // watchPolicies checks that no committed metadata batch breaks the topic policies that were in force before it.

@@ -1,10 +1,10 @@
 package check
 
 import (
-	"seedlog/scenarios/internal/deadline"
+	"seedlog/scenarios/internal/check/deadline"
+	"seedlog/scenarios/internal/check/promise"
 	"seedlog/scenarios/internal/harness"
-	"seedlog/scenarios/internal/ledger"
-	"seedlog/scenarios/internal/promise"
+	"seedlog/scenarios/internal/observers/ledger"
 )
 
 // promises runs the checks of two packages. Package promise verifies acknowledgements and state transitions as

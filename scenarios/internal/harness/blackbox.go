@@ -14,7 +14,7 @@ import (
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
 	"seedlog/node/raft"
-	"seedlog/scenarios/internal/oracle"
+	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/sim"
 	"seedlog/storage"
 	"seedlog/storage/checkpoint"

@@ -13,7 +13,7 @@ import (
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/internal/oracle"
+	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/sim/sched"
 	"seedlog/sim/simdisk"
 	"seedlog/storage/record"

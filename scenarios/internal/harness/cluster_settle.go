@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"seedlog/checker"
-	"seedlog/scenarios/internal/oracle"
+	"seedlog/scenarios/internal/check/oracle"
 )
 
 // InSyncWithin is how long a healed cluster has to elect leaders and to fill every ISR.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"seedlog/scenarios/internal/wiretap"
+	"seedlog/scenarios/internal/observers/wiretap"
 )
 
 // Observer is told the settings and requests of a run. It must not change or keep them.

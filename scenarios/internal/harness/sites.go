@@ -7,7 +7,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/internal/wiretap"
+	"seedlog/scenarios/internal/observers/wiretap"
 	"seedlog/sim/simnet"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/node/event"
-	"seedlog/scenarios/internal/wiretap"
+	"seedlog/scenarios/internal/observers/wiretap"
 	"seedlog/sim"
 )
 

@@ -8,8 +8,8 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/clients/wire"
 	"seedlog/scenarios/internal/harness"
-	"seedlog/scenarios/internal/wire"
 )
 
 const (

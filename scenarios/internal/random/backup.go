@@ -1,8 +1,8 @@
 package random
 
 import (
-	"seedlog/scenarios/internal/backups"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/random/backups"
 )
 
 // Backup runs applications on a cluster with a continuous backup, and restores that backup at random times.

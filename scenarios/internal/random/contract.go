@@ -9,11 +9,11 @@ import (
 
 	"seedlog/node/meta"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/internal/apps"
-	"seedlog/scenarios/internal/fault"
+	"seedlog/scenarios/internal/clients/apps"
+	"seedlog/scenarios/internal/clients/libclient"
 	"seedlog/scenarios/internal/harness"
-	"seedlog/scenarios/internal/libclient"
-	"seedlog/scenarios/internal/workload"
+	"seedlog/scenarios/internal/random/fault"
+	"seedlog/scenarios/internal/random/workload"
 	"seedlog/sim/sched"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"seedlog/scenarios/internal/apps"
+	"seedlog/scenarios/internal/clients/apps"
 	"seedlog/scenarios/internal/harness"
-	"seedlog/scenarios/internal/standby"
+	"seedlog/scenarios/internal/random/standby"
 )
 
 // Mirror runs the applications of Contract on one cluster, while a second cluster mirrors their topics. Most runs

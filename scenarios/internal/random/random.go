@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"seedlog/scenarios/internal/check"
-	"seedlog/scenarios/internal/fault"
 	"seedlog/scenarios/internal/harness"
-	"seedlog/scenarios/internal/workload"
+	"seedlog/scenarios/internal/random/fault"
+	"seedlog/scenarios/internal/random/workload"
 )
 
 // explore runs a random scenario with its workloads, faults and checks. It calls boot() to start the nodes and

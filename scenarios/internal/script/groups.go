@@ -9,8 +9,8 @@ import (
 	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/internal/wire"
-	"seedlog/scenarios/internal/wiretap"
+	"seedlog/scenarios/internal/clients/wire"
+	"seedlog/scenarios/internal/observers/wiretap"
 )
 
 // CallCoordinator sends a request to the group coordinator, and retries while it is unavailable or loading.

@@ -9,7 +9,7 @@ import (
 	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/internal/wire"
+	"seedlog/scenarios/internal/clients/wire"
 )
 
 // PendingProduce holds the result of a request that runs in the background.

@@ -17,10 +17,10 @@ import (
 )
 
 // The index settings with which Kafka wrote the partition folders "codecs-0", "txn-0" and "unclean-0" in
-// testdata/kafka-written. They come from testdata/interop/java/Golden.java.
+// testdata/fixtures/kafka-written. They come from testdata/e2e/interop/java/Golden.java.
 const indexBytes, intervalBytes = 1024, 256
 
-const kafkaWritten = "../../../testdata/kafka-written/"
+const kafkaWritten = "../../../testdata/fixtures/kafka-written/"
 
 // fixture is a segment in a temporary folder.
 type fixture struct {

@@ -11,7 +11,7 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// eachKafkaSegment runs a subtest for each sealed segment in testdata/kafka-written. The callback gets a
+// eachKafkaSegment runs a subtest for each sealed segment in testdata/fixtures/kafka-written. The callback gets a
 // fixture with that segment's base offset, and the name of the segment's partition.
 func eachKafkaSegment(t *testing.T, test func(f fixture, partition string)) {
 	for partition, bases := range map[string][]int64{"codecs-0": {0, 20, 40, 60, 80}, "txn-0": {0, 5}} {
@@ -23,7 +23,7 @@ func eachKafkaSegment(t *testing.T, test func(f fixture, partition string)) {
 	}
 }
 
-// kafkaAborts is the transaction index of the segment with base offset 5 in testdata/kafka-written/txn-0, as
+// kafkaAborts is the transaction index of the segment with base offset 5 in testdata/fixtures/kafka-written/txn-0, as
 // kafka-dump-log prints it.
 var kafkaAborts = []index.Txn{
 	{ProducerID: 6, FirstOffset: 6, LastOffset: 11, LastStableOffset: 12},
@@ -71,7 +71,7 @@ func TestLoadKeepsKafkasIndexesAndRebuildsDamagedOnes(t *testing.T) {
 	}
 }
 
-// The expected entries are from testdata/kafka-written/dumps/txn-0.txt.
+// The expected entries are from testdata/fixtures/kafka-written/dumps/txn-0.txt.
 func TestLookupsReturnTheNearestLowerEntry(t *testing.T) {
 	withSegment(t, 5, func(f fixture) {
 		f.copyKafkaFiles("txn-0", ".log", ".index", ".timeindex")

@@ -39,7 +39,7 @@ func TestEveryMagicAndCodecOfKafkaIsScanned(t *testing.T) {
 		Codec string
 		Wire  []byte
 	}
-	check(json.Unmarshal(must(os.ReadFile("../../../testdata/kafka-vectors/record-sets.json")), &vectors))
+	check(json.Unmarshal(must(os.ReadFile("../../../testdata/fixtures/kafka-vectors/record-sets.json")), &vectors))
 	if len(vectors) == 0 {
 		t.Fatal("no vectors")
 	}

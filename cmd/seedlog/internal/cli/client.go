@@ -188,3 +188,6 @@ func acceptsConnections(addr string) bool {
 	_ = c.Close()
 	return true
 }
+
+// ClientMaxBytes is the largest request or response that the client library allows.
+const ClientMaxBytes = 1 << 30

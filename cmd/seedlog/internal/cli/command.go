@@ -120,3 +120,13 @@ func SignalContext(parent context.Context) (context.Context, context.CancelFunc)
 	}
 	return signal.NotifyContext(parent, os.Interrupt, syscall.SIGTERM)
 }
+
+// StreamContext returns a context that the first SIGINT or SIGTERM cancels; a second signal ends the process.
+// It also ignores SIGPIPE, so that a closed standard output causes a write error and the command can finish
+// its work.
+func StreamContext(c *cobra.Command) (context.Context, context.CancelFunc) {
+	signal.Ignore(syscall.SIGPIPE)
+	ctx, stop := SignalContext(c.Context())
+	context.AfterFunc(ctx, stop)
+	return ctx, stop
+}

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// fakeAPI stores objects by name. testdata/kubernetes runs the commands against a real API server.
+// fakeAPI stores objects by name. testdata/e2e/kubernetes runs the commands against a real API server.
 type fakeAPI struct {
 	sync.Mutex
 	objects map[string]object

@@ -20,7 +20,7 @@ import (
 	"seedlog/cmd/internal/schema"
 )
 
-// golden holds Karapace's responses and the records of confluent-kafka-python. testdata/registry/run writes it.
+// golden holds Karapace's responses and the records of confluent-kafka-python. testdata/e2e/registry/run writes it.
 type golden struct {
 	Responses map[string]json.RawMessage
 	Samples   []struct {
@@ -32,7 +32,7 @@ type golden struct {
 
 func goldenDecoder(t testing.TB) (*Decoder, golden) {
 	var g golden
-	text, err := os.ReadFile("../../../../testdata/registry/golden.json")
+	text, err := os.ReadFile("../../../../testdata/e2e/registry/golden.json")
 	if err := errors.Join(err, json.Unmarshal(text, &g)); err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-// Package backuprpc carries the backup messages of package node/internal/remote/records between brokers. Each
+// Package backuprpc carries the backup messages of package node/internal/backup/records between brokers. Each
 // message is a tagged field of a ListOffsets request or response that lists no topics. Kafka and earlier
 // Seedlog releases ignore the field.
 package backuprpc

@@ -10,8 +10,8 @@ package backupmodel
 import (
 	"slices"
 
-	"seedlog/node/internal/remote/catalog"
-	"seedlog/node/internal/remote/records/plan"
+	"seedlog/node/internal/backup/catalog"
+	"seedlog/node/internal/backup/records/plan"
 	"seedlog/sim/model"
 )
 

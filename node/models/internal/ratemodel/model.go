@@ -9,7 +9,7 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/internal/failure/stall"
 	"seedlog/node/internal/limits/quota"
-	"seedlog/node/internal/remote/tiering/plan"
+	"seedlog/node/internal/tiering/plan"
 	"seedlog/node/partition"
 	"seedlog/sim/model"
 )

@@ -6,8 +6,8 @@ package tieringmodel
 import (
 	"slices"
 
-	"seedlog/node/internal/remote/remotelog"
-	"seedlog/node/internal/remote/tiering/plan"
+	"seedlog/node/internal/tiering/plan"
+	"seedlog/node/internal/tiering/remotelog"
 	"seedlog/sim/model"
 	"seedlog/storage/epoch"
 	"seedlog/storage/index"

@@ -1,7 +1,7 @@
 package tieringmodel
 
 import (
-	"seedlog/node/internal/remote/remotelog"
+	"seedlog/node/internal/tiering/remotelog"
 	"seedlog/sim/model"
 )
 

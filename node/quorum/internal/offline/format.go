@@ -8,7 +8,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk"
-	"seedlog/node/internal/remote/bucket"
+	"seedlog/node/internal/bucket"
 	"seedlog/node/meta"
 	"seedlog/node/quorum/internal/metadir"
 	"seedlog/storage"

@@ -1,0 +1,186 @@
+// Package results stores and merges the progress and failures of a campaign, which runs the simulator over
+// many seeds. The seeds are divided into shards that run and resume independently.
+package results
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"seedlog/checker"
+	"seedlog/cmd/campaign/internal/mix"
+	"seedlog/cmd/campaign/internal/shrink"
+	"seedlog/scenarios"
+)
+
+// Plan defines the runs of a shard. A shard resumes only with an equal plan.
+type Plan struct {
+	// Build identifies the executable. A seed means the same run only within one build.
+	Build     string   `json:"build"`
+	Mutant    string   `json:"mutant,omitempty"`
+	Scenarios []string `json:"scenarios"`
+	Ops       int      `json:"ops,omitempty"`
+	// The shard runs the seeds in [First, Last] for which seed % Count == Index.
+	First uint64 `json:"first_seed,string"`
+	Last  uint64 `json:"last_seed,string"`
+	Index uint64 `json:"shard"`
+	Count uint64 `json:"shards"`
+}
+
+// Name is the base name of the shard's files.
+func (p Plan) Name() string { return fmt.Sprintf("shard-%d-of-%d", p.Index, p.Count) }
+
+// Run returns the shard's nth run, or false if it has fewer.
+func (p Plan) Run(n uint64) (scenarios.Replay, bool) {
+	kinds := uint64(len(p.Scenarios))
+	offset := (p.Index+p.Count-p.First%p.Count)%p.Count + n/kinds*p.Count
+	seed := p.First + offset
+	return scenarios.Replay{Scenario: mix.Resolve(p.Scenarios[n%kinds], seed), Seed: seed, Ops: p.Ops, Mutant: p.Mutant}, offset <= p.Last-p.First
+}
+
+// Expanded returns p.Scenarios, with [mix.Name] replaced by the scenarios that it stands for.
+func (p Plan) Expanded() (names []string) {
+	for _, name := range p.Scenarios {
+		for _, part := range mix.Expand(name) {
+			names = append(names, part.Scenario)
+		}
+	}
+	return names
+}
+
+// BaseName is the name of a run's files, without an extension.
+func BaseName(run scenarios.Replay) string { return fmt.Sprintf("%s-%d", run.Scenario, run.Seed) }
+
+// Shard is the state of one shard.
+type Shard struct {
+	Plan Plan `json:"plan"`
+	// Revision is the commit of the build, if it is known.
+	Revision string `json:"revision,omitempty"`
+	// Workers identifies the executable of the worker processes that run the seeds. It is set only if the campaign
+	// compiled that executable from the source tree.
+	Workers string `json:"workers,omitempty"`
+	// Next and Pending hold run numbers, as passed to [Plan.Run]. Totals includes every run with a number below
+	// Next, except the unfinished ones listed in Pending.
+	Next    uint64   `json:"next"`
+	Pending []uint64 `json:"pending"`
+	// Elapsed is the shard's total wall-clock run time. Starts counts how often it was started or resumed.
+	Elapsed  time.Duration `json:"elapsed_ns"`
+	Starts   int           `json:"starts"`
+	Finished bool          `json:"finished"`
+	Findings
+}
+
+// Findings holds the totals and the failures of a set of runs.
+type Findings struct {
+	Totals Totals   `json:"totals"`
+	Groups []*Group `json:"failures"`
+}
+
+// Group collects the failures that have the same signature.
+type Group struct {
+	Signature string `json:"signature"`
+	Count     int    `json:"count"`
+	// Examples lists the group's earliest failing runs, up to maxExamples. Report is the failure report of
+	// Examples[0].
+	Examples []scenarios.Replay `json:"examples"`
+	Report   string             `json:"report"`
+	Shrunk   *Shrunk            `json:"shrunk,omitempty"`
+	// NotShrunk says why shrinking failed.
+	NotShrunk string `json:"not_shrunk,omitempty"`
+}
+
+// maxExamples limits Group.Examples, to keep the saved state small when most seeds fail.
+const maxExamples = 20
+
+// Shrunk is a failing run after package shrink has minimized it.
+type Shrunk struct {
+	Before shrink.Size      `json:"before"`
+	After  shrink.Size      `json:"after"`
+	Replay scenarios.Replay `json:"replay"`
+	Report string           `json:"report"`
+	// Notes are reasons why the reduced run may show a different bug than the original.
+	Notes []string `json:"notes,omitempty"`
+	// Others lists runs that were tried during shrinking and failed differently from the original, one for each
+	// kind of failure.
+	Others []scenarios.Replay `json:"others,omitempty"`
+}
+
+// AddGroup merges g into the existing group with the same signature. If there is none, it adds g as a new
+// group and returns true.
+func (f *Findings) AddGroup(g Group) bool {
+	i := slices.IndexFunc(f.Groups, func(old *Group) bool { return old.Signature == g.Signature })
+	if i < 0 {
+		f.Groups = append(f.Groups, &g)
+		return true
+	}
+	old := f.Groups[i]
+	old.Count += g.Count
+	old.Examples = slices.Concat(old.Examples, g.Examples)
+	old.Examples = old.Examples[:min(len(old.Examples), maxExamples)]
+	if old.Shrunk == nil {
+		old.Shrunk = g.Shrunk
+	}
+	return false
+}
+
+// Totals are sums over runs.
+type Totals struct {
+	Runs     int           `json:"runs"`
+	Failures int           `json:"failures"`
+	Events   uint64        `json:"events"`
+	Ops      int           `json:"operations"`
+	CPU      time.Duration `json:"cpu_ns"`
+	Sim      time.Duration `json:"simulated_ns"`
+	// Rolled counts the runs with at least three segment rolls.
+	Rolled int                   `json:"rolled"`
+	Faults map[string]FaultTotal `json:"faults"`
+	Probes map[string]int64      `json:"probes"`
+	// Counts has the number of cases that each check examined or exempted.
+	Counts    checker.Counts           `json:"counts"`
+	Scenarios map[string]ScenarioTotal `json:"scenarios,omitempty"`
+}
+
+// ScenarioTotal counts the runs of one scenario.
+type ScenarioTotal struct {
+	Runs     int           `json:"runs"`
+	Failures int           `json:"failures"`
+	CPU      time.Duration `json:"cpu_ns"`
+}
+
+// FaultTotal holds the totals for one kind of fault: in how many runs it was enabled and had an effect, and
+// how many times it fired and had an effect.
+type FaultTotal struct {
+	EnabledRuns   int   `json:"enabled_runs"`
+	EffectiveRuns int   `json:"effective_runs"`
+	Fired         int64 `json:"fired"`
+	Effective     int64 `json:"effective"`
+}
+
+// Add adds other totals.
+func (t *Totals) Add(o Totals) {
+	t.Runs += o.Runs
+	t.Failures += o.Failures
+	t.Events += o.Events
+	t.Ops += o.Ops
+	t.CPU += o.CPU
+	t.Sim += o.Sim
+	t.Rolled += o.Rolled
+	t.Counts.Add(o.Counts)
+	if t.Faults == nil || t.Probes == nil {
+		t.Faults, t.Probes = make(map[string]FaultTotal), make(map[string]int64)
+	}
+	if t.Scenarios == nil {
+		t.Scenarios = make(map[string]ScenarioTotal)
+	}
+	for name, b := range o.Scenarios {
+		a := t.Scenarios[name]
+		t.Scenarios[name] = ScenarioTotal{a.Runs + b.Runs, a.Failures + b.Failures, a.CPU + b.CPU}
+	}
+	for name, b := range o.Faults {
+		a := t.Faults[name]
+		t.Faults[name] = FaultTotal{a.EnabledRuns + b.EnabledRuns, a.EffectiveRuns + b.EffectiveRuns, a.Fired + b.Fired, a.Effective + b.Effective}
+	}
+	for name, n := range o.Probes {
+		t.Probes[name] += n
+	}
+}

@@ -1,0 +1,150 @@
+package consume
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/cmd/seedlog/internal/cli"
+)
+
+// bounds holds the start and end offsets of partitions, and the group's committed offsets. The start and end of a
+// partition without a leader are -1.
+type bounds struct {
+	topics       kadm.TopicDetails
+	starts, ends kadm.ListedOffsets
+	committed    kadm.OffsetResponses
+	// highWatermarks is set only with read_committed, where the ends are the last stable offsets.
+	highWatermarks kadm.ListedOffsets
+	byTime         kadm.ListedOffsets // set only by awaitBounds, if the command starts at a time
+}
+
+// readBounds reads the offsets of the wanted partitions.
+func (m *remaining) readBounds(ctx context.Context, wanted func(topicPartition) bool) (b bounds, err error) {
+	if b.topics, err = listTopics(ctx, m.cl, m.topics); err != nil {
+		return b, err
+	}
+	for name, t := range b.topics {
+		maps.DeleteFunc(t.Partitions, func(p int32, _ kadm.PartitionDetail) bool { return !wanted(topicPartition{name, p}) })
+	}
+	if m.committedOnly { // these are read first, so that they exceed the ends only if a transaction is open
+		_, b.highWatermarks = cli.LogBounds(ctx, m.cl, b.topics, false)
+	}
+	b.starts, b.ends = cli.LogBounds(ctx, m.cl, b.topics, m.committedOnly)
+	if m.group != "" {
+		if b.committed, err = kadm.NewClient(m.cl).FetchOffsets(ctx, m.group); errors.Is(err, kerr.GroupIDNotFound) {
+			err = nil
+		}
+	}
+	return b, cmp.Or(err, ctx.Err())
+}
+
+// errorOf returns the reason why an offset of the partition is unknown, or nil.
+func (b bounds) errorOf(topic string, p int32) error {
+	return cmp.Or(b.starts[topic][p].Err, b.ends[topic][p].Err, b.highWatermarks[topic][p].Err, b.byTime[topic][p].Err)
+}
+
+// unavailable returns an error that names the partitions whose offsets are unknown, or nil.
+func (b bounds) unavailable() (all error) {
+	for _, topic := range cli.SortedKeys(b.ends) {
+		var partitions []int32
+		var first error
+		for _, p := range cli.SortedKeys(b.ends[topic]) {
+			if err := b.errorOf(topic, p); err != nil {
+				partitions, first = append(partitions, p), cmp.Or(first, err)
+			}
+		}
+		if first != nil {
+			all = errors.Join(all, fmt.Errorf("partitions %s of %s were not read: %w", cli.IDList(partitions), topic, first))
+		}
+	}
+	return all
+}
+
+// leaderWaitMax is how long the command waits for partition leaders and the group's coordinator.
+const leaderWaitMax = 30 * time.Second
+
+// awaitBounds calls readBounds until all wanted partitions have a leader, for up to leaderWaitMax. Partitions
+// that still have no leader are recorded in m.skipped.
+func (m *remaining) awaitBounds(ctx context.Context, from position, wanted func(topicPartition) bool) (bounds, error) {
+	for deadline := time.Now().Add(leaderWaitMax); ; time.Sleep(stallCheckEvery) {
+		b, err := m.readBounds(ctx, wanted)
+		if err == nil && from.kind == atTime {
+			b.byTime = cli.OffsetsAt(ctx, m.cl, b.topics, from.millis())
+		}
+		cause := b.unavailable()
+		_, refused := errors.AsType[*kerr.Error](cause)
+		switch late := time.Now().After(deadline); {
+		case err != nil && (late || !kerr.IsRetriable(err)), err == nil && cause == nil:
+			return b, err
+		case err == nil && (late || refused && !kerr.IsRetriable(cause)):
+			m.skipped = cause
+			return b, nil
+		}
+	}
+}
+
+// findEnds returns, for each partition, the range of offsets to read before --exit-at-end or --until ends the command.
+// If there are none, it says why.
+func (f *consumeFlags) findEnds(ctx context.Context, cl *kgo.Client, topics []string, notes io.Writer) (*remaining, error) {
+	left := &remaining{cl: cl, topics: topics, group: f.group, committedOnly: f.committedOnly(), until: f.to.time, spans: map[topicPartition]*span{}}
+	follows := left.until.After(time.Now())
+	b, err := left.awaitBounds(ctx, f.from, func(p topicPartition) bool { return f.wants(p.partition) })
+	if err != nil {
+		return nil, err
+	}
+	resumed, hasRecords := false, false
+	for _, topic := range topics {
+		for _, p := range cli.SortedKeys(b.ends[topic]) {
+			if b.errorOf(topic, p) != nil {
+				continue
+			}
+			start, end, mark := b.starts[topic][p].Offset, b.ends[topic][p].Offset, b.highWatermarks[topic][p].Offset
+			if end < mark && !follows {
+				fmt.Fprintf(notes, "Warning: reading %s-%d stops at offset %d, where a transaction is open. The log ends at %d.\n", topic, p, end, mark)
+			}
+			hasRecords = hasRecords || start < max(end, mark)
+			s := &span{next: f.from.resolve(start, end, b.byTime[topic][p].Offset), end: min(end, f.to.resolve(start, end, -1))}
+			if at, ok := b.committed.Lookup(topic, p); ok && at.At >= start { // if the committed offset is below the log start, --offset applies instead
+				s.next, resumed = at.At, true
+			}
+			if follows {
+				s.end = math.MaxInt64
+			}
+			if s.next < s.end {
+				left.spans[topicPartition{topic, p}] = s
+			}
+		}
+	}
+	if len(left.spans) == 0 && left.skipped == nil {
+		fmt.Fprintln(notes, f.whyNoRange(strings.Join(topics, ", "), hasRecords, resumed))
+	}
+	return left, nil
+}
+
+// whyNoRange explains why no partition has offsets to read.
+func (f *consumeFlags) whyNoRange(topics string, hasRecords, resumed bool) string {
+	switch {
+	case !hasRecords && len(f.partitions) > 0:
+		return fmt.Sprintf("There are no records in partitions %s of %s.", cli.IDList(f.partitions), topics)
+	case !hasRecords:
+		return fmt.Sprintf("There are no records in %s.", topics)
+	case resumed:
+		return fmt.Sprintf("Group %s has no more to read in %s. `seedlog group seek` moves it back.", cli.Cell(f.group), topics)
+	case f.from.isEnd():
+		return fmt.Sprintf("Started at the end of %s, so there is nothing to read. Use -o start to read from the beginning.", topics)
+	case f.from.kind == atTime && f.until == "":
+		return fmt.Sprintf("All records in %s are older than %s.", topics, f.from.time.UTC().Format(time.RFC3339))
+	}
+	return fmt.Sprintf("There are no records in %s from %s until %s. `seedlog topic describe` shows the offsets.", topics, f.offset, cmp.Or(f.until, "the end"))
+}

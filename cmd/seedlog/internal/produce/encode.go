@@ -1,0 +1,56 @@
+package produce
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/schemas"
+)
+
+// recordEncoder encodes the keys and values of `seedlog produce` with the schemas of a registry.
+type recordEncoder struct {
+	registry                 schemas.Flag
+	keySubject, valueSubject string
+	key, value               *schemas.Encoder // nil for a part that is written as it is
+}
+
+func (e *recordEncoder) register(c *cobra.Command) {
+	c.Flags().StringVar(&e.registry.URLs, "schema-registry", "", "URL of a schema registry: each value is JSON, and is encoded with the last schema of TOPIC-value")
+	c.Flags().StringVar(&e.valueSubject, "value-subject", "", "`SUBJECT[@VERSION]` for the values, instead of TOPIC-value; empty: do not encode them")
+	c.Flags().StringVar(&e.keySubject, "key-subject", "", "`SUBJECT[@VERSION]` with which to encode the keys too")
+}
+
+// load reads the schemas. Call it before opening a client.
+func (e *recordEncoder) load(ctx context.Context, c *cobra.Command, connection *cli.ClientFlags, topic string) error {
+	if e.registry.URLs == "" && e.keySubject+e.valueSubject != "" {
+		return cli.Usagef("--key-subject and --value-subject need --schema-registry")
+	}
+	servers, err := e.registry.Client(connection)
+	if servers == nil {
+		return err
+	}
+	if !c.Flags().Changed("value-subject") {
+		e.valueSubject = topic + "-value"
+	}
+	if e.keySubject != "" {
+		e.key, err = schemas.NewEncoder(ctx, servers, e.keySubject)
+	}
+	if e.valueSubject != "" && err == nil {
+		e.value, err = schemas.NewEncoder(ctx, servers, e.valueSubject)
+	}
+	return err
+}
+
+func (e *recordEncoder) encode(r *kgo.Record) (err error) {
+	if r.Key, err = e.key.Encode(r.Key); err != nil {
+		return fmt.Errorf("the key: %w", err)
+	}
+	if r.Value, err = e.value.Encode(r.Value); err != nil {
+		return fmt.Errorf("the value: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,78 @@
+package rebuild
+
+import (
+	"seedlog/node/internal/backup/catalog"
+	"seedlog/storage/record"
+)
+
+// found is a batch with a valid checksum, at a position within an extent.
+type found struct {
+	record.Header
+	pos int
+}
+
+// Split divides an extent whose bytes fail their checksum into intact parts and damaged parts. The damaged
+// parts have Stale set. data holds the extent's bytes, and may end early. minEpoch is the leader epoch of the
+// log before the extent.
+//
+// A batch's own checksum does not cover its base offset and leader epoch. Split therefore keeps a batch only
+// if those fields fit between the neighboring batches.
+func Split(e catalog.Extent, data []byte, minEpoch int32) (parts []catalog.Extent) {
+	batches, bytes := scan(data)
+	// If all batches have valid checksums, the damage is in a field that those checksums do not cover, such as a
+	// base offset. A gap between offsets may then be that damage rather than the result of compaction.
+	gapsAllowed := bytes < int(e.Bytes)
+	next, pos := e.Base, 0
+	lose := func(end int64) {
+		if end > next {
+			parts = append(parts, catalog.Extent{Base: next, End: end, Pack: e.Pack, MaxTimestamp: record.NoTimestamp, LastEpoch: minEpoch, Stale: true})
+			next = end
+		}
+	}
+	for i, b := range batches {
+		limit, maxEpoch := e.End, e.LastEpoch
+		if i+1 < len(batches) {
+			limit, maxEpoch = batches[i+1].BaseOffset, min(max(batches[i+1].LeaderEpoch, minEpoch), e.LastEpoch)
+		}
+		fits := b.BaseOffset == next || b.NextOffset() == limit && (b.BaseOffset > next || b.pos == 0) ||
+			gapsAllowed && b.BaseOffset > next && b.NextOffset() < limit
+		if !fits || b.NextOffset() <= next || b.NextOffset() > e.End || b.LeaderEpoch < minEpoch || b.LeaderEpoch > maxEpoch {
+			continue
+		}
+		if b.pos > pos {
+			lose(b.BaseOffset)
+		}
+		if b.pos > pos || len(parts) == 0 {
+			parts = append(parts, catalog.Extent{Base: next, Pack: e.Pack, MaxTimestamp: record.NoTimestamp, Pos: e.Pos + uint32(b.pos)})
+		}
+		next, pos, minEpoch = b.NextOffset(), b.pos+b.Size(), b.LeaderEpoch
+		last := &parts[len(parts)-1]
+		last.End, last.Bytes, last.LastEpoch = next, last.Bytes+uint32(b.Size()), minEpoch
+		last.MaxTimestamp = max(last.MaxTimestamp, b.MaxTimestamp)
+	}
+	minEpoch = e.LastEpoch
+	lose(e.End)
+	return parts
+}
+
+// IntactBytes returns the size of the batches that Split keeps.
+func IntactBytes(e catalog.Extent, data []byte) (bytes uint32) {
+	for _, part := range Split(e, data, 0) {
+		bytes += part.Bytes
+	}
+	return bytes
+}
+
+// scan returns the batches in data that have a valid checksum, and their total size.
+func scan(data []byte) (batches []found, bytes int) {
+	const magicAt = 16
+	for pos := 0; pos+record.HeaderSize <= len(data); pos++ {
+		if data[pos+magicAt] != byte(record.MagicV2) {
+			continue
+		}
+		if h, batch, err := catalog.FirstBatch(data[pos:]); err == nil && record.CheckCRC(batch) == nil {
+			batches, bytes, pos = append(batches, found{h, pos}), bytes+len(batch), pos+len(batch)-1
+		}
+	}
+	return batches, bytes
+}

@@ -1,0 +1,62 @@
+package rebuild
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"seedlog/clock/task"
+	"seedlog/node/internal/backup/catalog"
+	"seedlog/sim/sched"
+	"seedlog/sim/simdisk"
+	"seedlog/storage"
+	"seedlog/storage/record"
+)
+
+func TestARestoreRevivesNoExpiredProducer(t *testing.T) {
+	const producers, recent = 200, 3
+	restore := func(tk *task.T) error {
+		rt := tk.Runtime().(*sched.Runtime)
+		d := simdisk.New(simdisk.Config{Rand: rt.Scheduler().Stream})
+		d.MakeDir("/data")
+		dir, err := storage.OpenDir(tk, storage.Env{RT: rt, Disk: d.Mount(rt), Rand: rt.Scheduler().Stream("storage")}, "/data", storage.DirConfig{})
+		if err != nil {
+			return err
+		}
+		log, err := dir.Create(tk, "a", [16]byte{1}, 0, storage.Config{})
+		if err != nil {
+			return err
+		}
+		w, err := NewWriter(tk, log, new(catalog.Partition), nil)
+		for id := int64(0); id < producers && err == nil; id++ {
+			options, at := record.NewOptions(id), tk.UnixMilli()
+			if options.ProducerID, options.ProducerEpoch, options.BaseSequence = id, 0, 0; id >= recent {
+				at -= (25 * time.Hour).Milliseconds() // producer.id.expiration.ms is a day
+			}
+			batch, encodeErr := record.AppendBatch(nil, options, nil, record.Record{Timestamp: at})
+			record.Stamp(batch, id, 0)
+			err = errors.Join(encodeErr, w.Append(tk, catalog.Extent{Base: id, End: id + 1}, batch))
+			if n := log.ProducerCount(); n > 2*recent {
+				t.Errorf("%d producers after batch %d", n, id)
+			}
+		}
+		if err = errors.Join(err, w.Finish(tk)); log.ProducerCount() != recent {
+			t.Errorf("%d producers at the end, want %d", log.ProducerCount(), recent)
+		}
+		return errors.Join(err, dir.CloseClean(tk, 1))
+	}
+	var failure error
+	if err := sched.Main(1, func(tk *task.T) { failure = restore(tk) }); err != nil || failure != nil {
+		t.Fatal(err, failure)
+	}
+}
+
+func TestATransactionWhoseMarkerLiesBetweenTheExtentsAndTheCutIsUndecided(t *testing.T) {
+	options := record.NewOptions(0)
+	options.ProducerID, options.ProducerEpoch, options.BaseSequence, options.Transactional = 7, 0, 0, true
+	batch, err := record.AppendBatch(nil, options, nil, record.Record{})
+	w := NewDryWriter(&catalog.Partition{Cut: catalog.Cut{Offset: 10, Stable: 10}}, nil)
+	if err = errors.Join(err, w.Append(nil, catalog.Extent{End: 1}, batch), w.EndTransactions(nil, 0, 0)); err != nil || len(w.Undecided()) != 1 {
+		t.Errorf("undecided transactions: %v, error: %v", w.Undecided(), err)
+	}
+}

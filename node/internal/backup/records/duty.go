@@ -1,0 +1,127 @@
+package records
+
+// This file decides which broker coordinates the backup, and lets other brokers ask it for one.
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/node/internal/bucket"
+)
+
+const (
+	// lease is how long a deputy coordinates after its last appointment.
+	lease = task.Timeout(10 * time.Second)
+	// demandWait is the longest that a request of stepDemand waits for the backup.
+	demandWait = 1500 * time.Millisecond
+)
+
+var (
+	errRunning  = errors.New("the uploads are still running")
+	errDisabled = errors.New("the backup of records is not enabled")
+)
+
+// duty is the state that a broker's coordinator shares with its agent. The [bucket.Writer] coordinates, unless it
+// cannot use the store and has appointed a deputy. Two coordinators at once do no harm: an agent takes part in one
+// cut at a time, and the catalog is replaced by a conditional write.
+type duty struct {
+	env     *Env
+	changed task.Signal
+	// appointed is this broker's appointment as a deputy, and deputy is the broker that it has appointed itself.
+	appointed task.Published[appointment]
+	deputy    task.Published[int32]
+	// storeFailures counts the consecutive backups in which the coordinator could not read or store the catalog.
+	storeFailures task.Int64
+	// begun counts the backups, and wanted is the number of one that somebody waits for.
+	// toCheck is the number of one that must carry out stepCheck.
+	begun, wanted, toCheck task.Int64
+	ended                  task.Published[outcome]
+	// leaving is 1 once the broker shuts down, and left once it has handed its partitions over.
+	leaving, left task.Int64
+}
+
+type appointment struct {
+	by    int32
+	until clock.Instant
+}
+
+type outcome struct {
+	backup int64
+	err    error
+}
+
+func (d *duty) init(env *Env) {
+	rt := env.Tasks.Runtime()
+	d.env = env
+	d.changed.Init(rt, "records.duty")
+	d.appointed.Init(rt, &appointment{})
+	d.deputy.Init(rt, nil)
+	d.ended.Init(rt, &outcome{})
+}
+
+// mandate reports whether this broker coordinates, and returns the Writer on whose behalf it does.
+func (d *duty) mandate(now clock.Instant) (writer int32, ok bool) {
+	writer, a := bucket.Writer(d.env.Image()), d.appointed.Load()
+	return writer, writer == d.env.Self || writer == a.by && now < a.until
+}
+
+func (d *duty) demanded() bool { return d.wanted.Load() > d.begun.Load() }
+
+// probe checks that this broker can write to the store.
+func (d *duty) probe(t *task.T, until clock.Instant) error {
+	key := fmt.Sprintf("%sbackup-%d", bucket.ProbePrefix, d.env.Self)
+	_, err := d.env.Guard.Store().Put(t, key, objstore.Bytes{0}, objstore.Condition{}, until)
+	return err
+}
+
+// accept carries out stepAppoint.
+func (d *duty) accept(t *task.T, req *request) (err error) {
+	_, serving := d.mandate(t.Now())
+	switch {
+	case req.limitMs == 0:
+	case !d.env.Enabled():
+		err = errDisabled
+	case !serving || d.storeFailures.Load() > 0:
+		err = d.probe(t, t.Now().Add(stepTimeout))
+	}
+	a := appointment{by: req.coordinator}
+	if err == nil && req.limitMs > 0 {
+		a.until = t.Now().Add(millis(req.limitMs))
+	}
+	d.appointed.Store(&a)
+	d.changed.Raise()
+	return err
+}
+
+// demand carries out stepDemand or stepCheck. It has the coordinator begin a backup at once, and returns that backup's error. If
+// the backup takes too long, it returns the previous one's error, or errRunning.
+func (a *Agent) demand(t *task.T, kind step) error {
+	d := &a.duty
+	if deputy := d.deputy.Load(); deputy != nil {
+		_, err := a.call(t, *deputy, request{step: kind})
+		return err
+	} else if _, ok := d.mandate(t.Now()); !ok || !a.env.Enabled() {
+		return fmt.Errorf("broker %d does not coordinate a backup", a.env.Self)
+	}
+	wanted := d.begun.Load() + 1
+	if kind == stepCheck {
+		d.toCheck.Store(wanted)
+	}
+	d.wanted.Store(wanted)
+	d.changed.Raise()
+	for until := t.Now().Add(demandWait); ; {
+		seen, last := d.changed.Generation(), d.ended.Load()
+		if last.backup >= wanted {
+			return last.err
+		} else if d.changed.Wait(t, seen, until) == task.Woken {
+			continue
+		} else if last.err != nil {
+			return last.err
+		}
+		return errRunning
+	}
+}

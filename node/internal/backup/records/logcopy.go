@@ -1,0 +1,186 @@
+package records
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/internal/backup/catalog"
+	"seedlog/node/internal/backup/records/plan"
+	"seedlog/node/replica"
+	"seedlog/storage"
+	"seedlog/storage/record"
+)
+
+// logCopy carries out one plan.Job.
+type logCopy struct {
+	job     plan.Job
+	replica *replica.Partition
+	log     *storage.Log
+	out     *packer
+	result  *plan.Result
+
+	next int64 // the first offset that is not copied yet
+	// firstGap is the lowest copied offset whose record compaction may have removed, or job.To if there is none.
+	firstGap int64
+	// skipped means that some of the job's offsets left the disk before they were read or compared.
+	skipped bool
+}
+
+// run copies the job's offsets. After the deadline it may stop with plan.Postponed, unless the job is a
+// rewrite, which must copy everything.
+func (c *logCopy) run(t *task.T, until clock.Instant) (plan.Outcome, error) {
+	for _, last := range c.job.Compare {
+		outcome, err := c.compare(t, last)
+		if err = cmp.Or(stillLeads(c.replica, &c.job), err); err != nil {
+			return plan.Failed, err
+		} else if outcome != plan.Copied {
+			return outcome, nil
+		}
+	}
+	// A copy must not contain a deleted value without its tombstone. Compaction removes a tombstone only in a
+	// later pass than the value. So a copy from the log start is safe if no pass that removes tombstones begins
+	// meanwhile, which Hold ensures.
+	expiry, fromStart := replica.ExpiryOf(c.replica), c.job.From <= c.log.LogStartOffset()
+	if fromStart {
+		defer expiry.Hold()()
+	}
+	for c.next, c.firstGap = c.job.From, c.job.To; c.next < c.job.To; {
+		if err := c.out.makeRoom(t); err != nil {
+			return plan.Failed, err
+		}
+		// Stop at the deadline, but not midway through the compacted part of the log. A job that resumed there could
+		// have missed a tombstone, and the whole log would have to be copied again (plan.Outdated).
+		if !c.job.Rewrite && t.Now() >= until && c.out.progressed() && (c.next == c.job.From || c.next >= c.log.CleanerOffset()) {
+			return plan.Postponed, nil
+		}
+		batches, e, err := c.read(t)
+		if err = cmp.Or(stillLeads(c.replica, &c.job), err); err != nil {
+			return plan.Failed, err
+		}
+		if !fromStart && c.firstGap < min(expiry.Below(), c.job.To) {
+			return plan.Outdated, nil
+		}
+		c.add(batches, e)
+	}
+	if c.skipped || c.compactedAfterCut() {
+		return plan.Overtaken, nil
+	}
+	return plan.Copied, nil
+}
+
+// compactedAfterCut reports whether compaction may have removed a record from the copied offsets because a
+// record above the cut has the same key. The copy would then not match the cut.
+func (c *logCopy) compactedAfterCut() bool {
+	if c.firstGap == c.job.To || c.log.HighWatermark() <= c.job.CutOffset {
+		return false
+	}
+	segments := c.log.Segments() // compaction never changes the last segment
+	return len(segments) > 0 && c.firstGap < segments[len(segments)-1].BaseOffset
+}
+
+// read returns the job's next batches, after verifying them, and an extent that describes them.
+func (c *logCopy) read(t *task.T) ([]byte, catalog.Extent, error) {
+	dst, room := c.out.spare()
+	bound := storage.ToHighWatermark
+	if c.job.To > c.log.HighWatermark() { // see sampler.readEnds
+		bound = storage.ToLogEnd
+	}
+	data, err := c.log.ReadInto(t, c.next, room, bound, true, dst)
+	if start := min(c.log.LocalStartOffset(), c.job.To); err != nil && start > c.next && !c.job.Rewrite {
+		c.skipped = true
+		return nil, catalog.Extent{Base: start, End: start}, nil
+	}
+	e, n := catalog.Extent{Base: c.next, End: c.next, MaxTimestamp: record.NoTimestamp}, 0
+	if err != nil {
+		return nil, e, err
+	}
+	for n < len(data) && e.End < c.job.To {
+		h, batch, err := catalog.FirstBatch(data[n:])
+		if errors.Is(err, record.ErrShort) && n > 0 {
+			break
+		} else if err == nil {
+			err = catalog.CheckBatch(&h, batch)
+		}
+		if err == nil && (h.NextOffset() <= e.End || n > 0 && h.BaseOffset < e.End || h.LeaderEpoch > c.job.LeaderEpoch || h.BaseOffset >= c.log.LogEndOffset()) {
+			err = fmt.Errorf("%w: the batch has offset %d and leader epoch %d", record.ErrCorrupt, h.BaseOffset, h.LeaderEpoch)
+		}
+		if err != nil {
+			return nil, e, fmt.Errorf("%s: offset %d: %w", c.replica, e.End, err)
+		}
+		if h.BaseOffset >= c.job.To {
+			break
+		}
+		if h.BaseOffset > e.End || h.Count <= h.LastOffsetDelta {
+			c.firstGap = min(c.firstGap, e.End)
+		}
+		e.End, e.LastEpoch, e.LastCRC, e.MaxTimestamp = min(h.NextOffset(), c.job.To), h.LeaderEpoch, identity(&h), max(e.MaxTimestamp, h.MaxTimestamp)
+		n += len(batch)
+	}
+	if n == 0 { // compaction has removed all remaining batches of the job
+		c.firstGap, e.End, e.LastEpoch = min(c.firstGap, c.next), c.job.To, c.log.EpochAt(c.job.To-1)
+	}
+	return data[:n], e, nil
+}
+
+// add appends batches to the open pack, and their extent e to the job's result. Both come from logCopy.read.
+func (c *logCopy) add(batches []byte, e catalog.Extent) {
+	if c.next = e.End; e.Base == e.End {
+		return
+	}
+	if len(batches) > 0 {
+		e.Pack, e.Pos, e.Bytes = c.out.openID(), uint32(len(c.out.buf)), uint32(len(batches))
+	}
+	list := c.result.Extents
+	if n := len(list) - 1; n >= 0 && list[n].End == e.Base && (list[n].Pack == e.Pack || e.Pack == 0) {
+		last := list[n]
+		e.Base, e.Pack, e.Pos, e.CRC, list = last.Base, last.Pack, last.Pos, last.CRC, list[:n]
+		e.Bytes, e.MaxTimestamp = last.Bytes+e.Bytes, max(last.MaxTimestamp, e.MaxTimestamp)
+	}
+	e.CRC = catalog.UpdateCRC(e.CRC, batches)
+	c.result.Extents = append(list, e)
+	c.out.add(batches)
+}
+
+// identity returns the CRC of a batch if it is the same on all replicas, and 0 otherwise. Each replica compacts
+// its own log, which changes CRCs, and a restore may change a transaction marker.
+func identity(h *record.Header) uint32 {
+	if _, compacted := h.DeleteHorizonMs(); compacted || h.Count <= h.LastOffsetDelta || h.IsControl() {
+		return 0
+	}
+	return h.CRC
+}
+
+// compare checks that the log has the records of the backup's last extent. It returns Copied if so.
+func (c *logCopy) compare(t *task.T, last catalog.Extent) (plan.Outcome, error) {
+	s := c.log.Standing(last.LastEpoch)
+	if last.End <= s.LocalStart {
+		c.skipped, c.result.LogEnd = true, plan.NotCompared // the log may have had other records there at the cut
+		return plan.Copied, nil
+	}
+	same := last.End <= s.LogEnd && (last.LastEpoch < 0 || last.End <= s.EpochEnd)
+	if same {
+		data, err := c.log.ReadInto(t, last.End-1, record.HeaderSize, storage.ToLogEnd, true, nil)
+		h, batch, parseErr := catalog.FirstBatch(data)
+		if err == nil && (len(data) == 0 || parseErr == nil && h.BaseOffset >= last.End) {
+			if last.LastCRC == 0 && s.Epoch == last.LastEpoch {
+				return plan.Copied, nil
+			}
+			return plan.Outdated, nil // compaction has removed the batch, so there is nothing to compare
+		}
+		if err = cmp.Or(err, parseErr); err == nil {
+			err = catalog.CheckBatch(&h, batch)
+		}
+		if err != nil {
+			return plan.Failed, fmt.Errorf("%s: offset %d: %w", c.replica, last.End-1, err)
+		}
+		same = (h.LeaderEpoch == last.LastEpoch || last.LastEpoch < 0) && (last.LastCRC == 0 || identity(&h) == 0 || h.CRC == last.LastCRC)
+	}
+	if same {
+		return plan.Copied, nil
+	}
+	c.result.Epochs, c.result.LogEnd = c.log.Epochs(), s.LogEnd
+	return plan.Diverged, nil
+}

@@ -1,0 +1,171 @@
+package records
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/node/internal/backup/catalog"
+	"seedlog/node/internal/bucket"
+	"seedlog/node/internal/retry"
+	tierplan "seedlog/node/internal/tiering/plan"
+)
+
+const (
+	// packBuffers is how many packs a broker holds in memory. It fills one, and uploads the others.
+	packBuffers = 4
+	putAttempts = 3
+	// smallPackBytes is the size up to which a pack's buffer grows gradually, so that a quiet broker uses little
+	// memory. Beyond it, the buffer grows to a full pack's size at once.
+	smallPackBytes = 1 << 20
+	// readBytes is the size of one read from a log. It is small enough that the batches are still in the CPU's cache
+	// when their checksums are computed.
+	readBytes = 256 << 10
+)
+
+// meter counts a broker's uploads, and holds them to remote.log.manager.copy.max.bytes.per.second.
+type meter struct {
+	uploaded task.Int64
+	mu       task.Mutex
+	quota    tierplan.Quota
+}
+
+func (m *meter) charge(bytes int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.quota.Add(int64(bytes))
+}
+
+func (m *meter) delay(t *task.T, env *Env) time.Duration {
+	rate, now := env.Config().Tiering.CopyBytesPerSecond, t.Now()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.quota.Delay(rate, now)
+}
+
+// packer collects batches into packs, and uploads each full pack in the background. One task uses it.
+type packer struct {
+	env   *Env
+	store objstore.Store
+	name  catalog.PackName
+	limit int
+	meter *meter
+	// throttled is set once the quota has delayed this packer.
+	throttled bool
+
+	buf     []byte // the contents of the open pack
+	free    *task.Queue[[]byte]
+	uploads *task.Group
+	sealed  []*upload
+	failure task.Published[error] // the error of a failed upload, or nil
+}
+
+// upload is a pack that takes no more batches. Its field err may be read once packer.finish has returned.
+type upload struct {
+	pack catalog.Pack
+	err  error
+}
+
+// newPacker returns a packer that reuses the given buffers, which come from [packer.release].
+func newPacker(t *task.T, env *Env, store objstore.Store, name catalog.PackName, meter *meter, buffers [packBuffers][]byte) *packer {
+	p := &packer{
+		env: env, store: store, name: name, limit: int(packBytes(t.Runtime())), meter: meter,
+		free: task.NewQueue[[]byte](t.Runtime(), "records.packer", packBuffers), uploads: t.Group().Sub("backup uploads"),
+	}
+	p.failure.Init(t.Runtime(), nil)
+	p.buf = buffers[0]
+	for _, buf := range buffers[1:] {
+		p.free.TryPush(buf)
+	}
+	return p
+}
+
+// openID returns the ID of the open pack. A packer numbers its packs from 1.
+func (p *packer) openID() int64 { return int64(len(p.sealed)) + 1 }
+
+// spare returns the unused memory of the open pack, and how many bytes to read next. Batches that
+// are read into that memory need no further copy.
+func (p *packer) spare() ([]byte, int32) {
+	return p.buf[len(p.buf):], int32(min(p.limit-len(p.buf), readBytes))
+}
+
+// add appends batches to the open pack.
+func (p *packer) add(batches []byte) {
+	if need := len(p.buf) + len(batches); need > max(cap(p.buf), smallPackBytes) {
+		// Allocate more than p.limit: a pack ends with a whole batch, so it may exceed the limit by one batch.
+		p.buf = slices.Grow(p.buf, max(need, p.limit+smallPackBytes)-len(p.buf))
+	}
+	p.buf = append(p.buf, batches...)
+	p.meter.charge(len(batches))
+}
+
+// progressed reports whether the packer has done enough that its jobs may stop at their deadline.
+func (p *packer) progressed() bool { return len(p.sealed) > 0 || p.throttled && len(p.buf) > 0 }
+
+// makeRoom seals the open pack if it is full, and waits for the quota. It returns an error once any upload has failed.
+func (p *packer) makeRoom(t *task.T) error {
+	if len(p.buf) >= p.limit {
+		p.seal()
+		p.buf, _ = p.free.Pop(t, clock.Never)
+	}
+	for d := p.meter.delay(t, p.env); d > 0 && t.Sleep(t.Now().Add(d)); d = p.meter.delay(t, p.env) {
+		p.throttled = true
+	}
+	if err := p.failure.Load(); err != nil {
+		return *err
+	} else if t.Stopping() {
+		return errOtherCut
+	}
+	return nil
+}
+
+func (p *packer) seal() {
+	p.name.Random = p.env.random()
+	u, body := &upload{catalog.Pack{ID: p.openID(), Name: p.name, Bytes: int64(len(p.buf))}, errOtherCut}, p.buf
+	p.sealed, p.buf = append(p.sealed, u), nil
+	p.uploads.Go("backup upload", func(t *task.T) {
+		if u.err = putPack(t, p.store, u.pack.Name.Key(), body); u.err != nil {
+			p.failure.Store(&u.err)
+		} else {
+			p.meter.uploaded.Add(u.pack.Bytes)
+		}
+		p.free.TryPush(body[:0])
+	})
+}
+
+// finish uploads the open pack, waits for all uploads, and returns them in the order of their IDs.
+func (p *packer) finish(t *task.T) []*upload {
+	if len(p.buf) > 0 {
+		p.seal()
+	}
+	p.uploads.Wait(t)
+	p.uploads.Stop()
+	return p.sealed
+}
+
+// release returns the buffers for the next packer, after finish has returned. It returns none unless a pack was
+// full, so that only a busy broker holds on to this memory.
+func (p *packer) release() (buffers [packBuffers][]byte) {
+	if len(p.sealed) > 1 {
+		for i := range buffers {
+			buffers[i], _ = p.free.TryPop()
+		}
+		slices.SortStableFunc(buffers[:], func(a, b []byte) int { return cap(b) - cap(a) })
+	}
+	return buffers
+}
+
+func putPack(t *task.T, s objstore.Store, key string, body []byte) error {
+	pauses := retry.Backoff{Min: 100 * time.Millisecond, Max: time.Second}
+	for attempt := 1; ; attempt++ {
+		// Allow time for packBuffers times the pack's size, because that many uploads may share the broker's
+		// bandwidth.
+		_, err := s.Put(t, key, objstore.Bytes(body), objstore.Condition{}, bucket.Deadline(t, packBuffers*int64(len(body))))
+		if err == nil || attempt == putAttempts || err == errHangs || errors.Is(err, objstore.ErrDenied) || !t.Sleep(t.Now().Add(pauses.After(attempt-1))) {
+			return err
+		}
+	}
+}

@@ -1,0 +1,104 @@
+package bucket
+
+// This file has the one rule by which an object counts as lost.
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/node/internal/backup/catalog"
+	"seedlog/node/internal/tiering/remotelog"
+)
+
+const (
+	// RequestTimeout bounds a request, not counting the time to transfer its bytes.
+	RequestTimeout = task.Timeout(10 * time.Second)
+	// slowBytesPerSecond is the slowest transfer that does not time out.
+	slowBytesPerSecond = 256 << 10
+	// verdicts is how many reads must find an object damaged or forbidden before that result is believed.
+	verdicts = 4
+	// contradictions is how often a read may miss an object that a listing has.
+	contradictions = 8
+)
+
+// ErrUnreadable means that the store keeps denying the reads of an object while its listings work, as it does for an
+// archived object. Such an object may become readable again, so it does not count as lost.
+var ErrUnreadable = errors.New("the store refuses to return an object")
+
+// Deadline returns the deadline of a request that transfers the given number of bytes.
+func Deadline(t *task.T, bytes int64) clock.Instant {
+	return t.Now().Add(RequestTimeout.In(t.Runtime()) + time.Duration(bytes/slowBytesPerSecond)*time.Second)
+}
+
+func isDamage(err error) bool {
+	return errors.Is(err, ErrDamaged) || errors.Is(err, remotelog.ErrDamaged) || errors.Is(err, catalog.ErrDamaged)
+}
+
+// IsLost reports whether an error of [Settle] means that the object is missing or damaged.
+func IsLost(err error) bool { return isDamage(err) || errors.Is(err, objstore.ErrNotExist) }
+
+// Settle calls read, which reads and checks one object, until the outcome is certain. The error is
+// objstore.ErrNotExist only if a listing lacks the key too, and a package's ErrDamaged or [ErrUnreadable] only after
+// several reads. No other error says anything about the object. Settle does not repeat a request that has failed;
+// a [Retrier] does.
+func Settle(t *task.T, s objstore.Store, key string, read func() error) error {
+	for damaged, denied, missed := 0, 0, 0; ; {
+		switch err := read(); {
+		case isDamage(err):
+			if damaged++; damaged == verdicts {
+				return err
+			}
+		case errors.Is(err, objstore.ErrDenied):
+			if denied++; denied < verdicts {
+				continue
+			}
+			if _, listErr := isListed(t, s, key); listErr != nil {
+				return fmt.Errorf("%v; %w", err, listErr)
+			}
+			return fmt.Errorf("%w: %w", ErrUnreadable, err)
+		case errors.Is(err, objstore.ErrNotExist):
+			if listed, listErr := isListed(t, s, key); listErr != nil {
+				return listErr
+			} else if !listed {
+				return err
+			}
+			if missed++; missed == contradictions || !pause(t, missed-1) {
+				return fmt.Errorf("%w: %s is listed, but cannot be found", objstore.ErrUnavailable, key)
+			}
+		default:
+			return err
+		}
+	}
+}
+
+func isListed(t *task.T, s objstore.Store, key string) (bool, error) {
+	all, err := objstore.ListAll(t, s, key, RequestTimeout.In(t.Runtime()))
+	return slices.ContainsFunc(all, func(o objstore.Info) bool { return o.Key == key }), err
+}
+
+// ReadWhole passes an object to decode, with the errors of [Settle]. It returns the object's info even if
+// decoding fails. Of an object with more than limit bytes, decode gets only the beginning, and so finds it damaged.
+func ReadWhole(t *task.T, s objstore.Store, key string, limit int64, decode func([]byte) error) (info objstore.Info, err error) {
+	size := int64(64 << 10)
+	err = Settle(t, s, key, func() (err error) {
+		for {
+			data, n := make([]byte, size), 0
+			if n, info, err = s.Get(t, key, 0, data, Deadline(t, size)); err != nil {
+				info = objstore.Info{}
+				return err
+			} else if info.Size > size && info.Size <= limit {
+				size = info.Size
+			} else if err = decode(data[:n:n]); err != nil {
+				return fmt.Errorf("%s: %w", key, err)
+			} else {
+				return nil
+			}
+		}
+	})
+	return info, err
+}

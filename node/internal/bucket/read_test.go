@@ -1,0 +1,64 @@
+package bucket_test
+
+import (
+	"errors"
+	"testing"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/disk/objstore"
+	"seedlog/node/internal/backup/catalog"
+	"seedlog/node/internal/bucket"
+	"seedlog/node/internal/tiering/remotelog"
+)
+
+// unlistable is a store whose listings fail with err, unless that is nil.
+type unlistable struct {
+	objstore.Store
+	err error
+}
+
+func (s unlistable) List(t *task.T, prefix, token string, until clock.Instant) ([]objstore.Info, string, error) {
+	if s.err != nil {
+		return nil, "", s.err
+	}
+	return s.Store.List(t, prefix, token, until)
+}
+
+func TestAnObjectIsLostOnlyOnEvidence(t *testing.T) {
+	const always = 1000
+	for name, c := range map[string]struct {
+		stored           bool
+		failures         int
+		readErr, listErr error
+		want             error
+		lost             bool
+	}{
+		"missing":                  {false, always, objstore.ErrNotExist, nil, objstore.ErrNotExist, true},
+		"missing, but listed":      {true, always, objstore.ErrNotExist, nil, objstore.ErrUnavailable, false},
+		"missing for a moment":     {true, 2, objstore.ErrNotExist, nil, nil, false},
+		"missing, with no listing": {false, always, objstore.ErrNotExist, objstore.ErrTimeout, objstore.ErrTimeout, false},
+		"damaged in transit":       {true, 3, bucket.ErrDamaged, nil, nil, false},
+		"a damaged backup":         {true, always, bucket.ErrDamaged, nil, bucket.ErrDamaged, true},
+		"a damaged catalog":        {true, always, catalog.ErrDamaged, nil, catalog.ErrDamaged, true},
+		"a damaged segment":        {true, always, remotelog.ErrDamaged, nil, remotelog.ErrDamaged, true},
+		"archived":                 {true, always, objstore.ErrDenied, nil, bucket.ErrUnreadable, false},
+		"expired credentials":      {true, always, objstore.ErrDenied, objstore.ErrDenied, objstore.ErrDenied, false},
+		"a timeout":                {false, 1, objstore.ErrTimeout, nil, objstore.ErrTimeout, false},
+	} {
+		inWorld(t, 1, func(w *world) {
+			if w.store.Set("key.other", nil); c.stored {
+				w.store.Set("key", nil)
+			}
+			err := bucket.Settle(w.task, unlistable{w.client, c.listErr}, "key", func() error {
+				if c.failures--; c.failures < 0 {
+					return nil
+				}
+				return c.readErr
+			})
+			if !errors.Is(err, c.want) || bucket.IsLost(err) != c.lost || errors.Is(err, bucket.ErrUnreadable) != (name == "archived") {
+				t.Errorf("%s: %v", name, err)
+			}
+		})
+	}
+}

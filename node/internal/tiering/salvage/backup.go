@@ -1,0 +1,83 @@
+package salvage
+
+// This file takes the offsets that no segment holds from the backup of records.
+
+import (
+	"cmp"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/node/internal/tiering/remotelog"
+)
+
+// Backup gives access to a partition's batches in the backup of records.
+type Backup struct {
+	// Start is the first offset that the backup lists.
+	Start int64
+	// Read visits the readable extents that overlap the given offsets, in ascending order, until visit returns false.
+	// The extents may overlap each other.
+	Read func(t *task.T, offsets Range, visit func(extent Range, batches []byte) bool) error
+}
+
+// readBackup visits the backed-up batches that end within the given offsets, until visit returns false.
+func (b *builder) readBackup(offsets Range, visit func(run) bool) error {
+	if b.Backup == nil || offsets.From >= offsets.To {
+		return nil
+	}
+	next := offsets.From
+	return b.Backup.Read(b.t, offsets, func(extent Range, data []byte) bool {
+		r := run{Range: Range{max(extent.From, next), min(extent.To, offsets.To)}}
+		for x := range batches(data) {
+			if r.From < x.NextOffset() && x.NextOffset() <= r.To {
+				r.batches = append(r.batches, x)
+			}
+		}
+		next = max(next, r.To)
+		return r.From >= r.To || visit(r)
+	})
+}
+
+// fillFromBackup adds pieces for the backed-up offsets below and between the segments. It returns the new log start
+// offset. An empty remote log stays empty, because a local log can then hold the whole backup.
+func (b *builder) fillFromBackup(start int64) (int64, error) {
+	if b.Backup == nil || start >= b.end {
+		return start, nil
+	}
+	if b.KeepFrom != nil {
+		start = min(start, max(*b.KeepFrom, b.Backup.Start))
+	}
+	segments, next := b.pieces, start
+	b.pieces = nil
+	for _, p := range segments {
+		if err := b.fill(Range{next, p.Base}); err != nil {
+			return 0, err
+		}
+		b.pieces, next = append(b.pieces, p), p.End
+	}
+	return start, b.fill(Range{next, b.end})
+}
+
+// fill appends a piece for each consecutive part of the given offsets that the backup has.
+func (b *builder) fill(offsets Range) (err error) {
+	var x *indexer
+	finish := func() {
+		if x != nil && x.End > x.Base {
+			x.fromBackup = true
+			b.pieces = append(b.pieces, x.finish())
+		}
+	}
+	readErr := b.readBackup(offsets, func(r run) bool {
+		if x == nil || x.End < r.From {
+			finish()
+			if x, err = b.newIndexer(remotelog.Entry{ID: b.ID, Base: r.From, UploadedMs: b.t.UnixMilli()}); err != nil {
+				return false
+			}
+		}
+		if refused := slices.ContainsFunc(r.batches, func(one batch) bool { return !x.add(one) }); !refused {
+			x.End = r.To
+		}
+		return true
+	})
+	finish()
+	return cmp.Or(readErr, err)
+}

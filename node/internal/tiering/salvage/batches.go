@@ -1,0 +1,74 @@
+package salvage
+
+import (
+	"iter"
+
+	"seedlog/node/internal/tiering/remotelog"
+	"seedlog/storage/record"
+)
+
+// batch is a record batch, or a message of an older format with an equivalent header.
+type batch struct {
+	record.Header
+	raw    []byte
+	intact bool // its CRC is right
+}
+
+// batches yields the batches in data, until one has a length that does not fit.
+func batches(data []byte) iter.Seq[batch] {
+	return func(yield func(batch) bool) {
+		for rest := data; ; {
+			_, size, magic, err := record.Peek(rest)
+			if err != nil || size > len(rest) {
+				return
+			}
+			x := batch{raw: rest[:size]}
+			if magic >= record.MagicV2 {
+				x.Header, err = record.ParseHeader(x.raw)
+				x.intact = err == nil && record.CheckCRC(x.raw) == nil
+			} else if m, err := record.ParseMessage(x.raw); err == nil {
+				x.Header = record.Header{BaseOffset: m.Offset, LeaderEpoch: record.NoLeaderEpoch, MaxTimestamp: m.Timestamp, ProducerID: record.NoProducerID, Count: 1}
+				x.intact = m.Valid()
+			}
+			if rest = rest[size:]; !yield(x) {
+				return
+			}
+		}
+	}
+}
+
+// run holds consecutive batches and the offset range that they cover.
+type run struct {
+	Range
+	batches []batch
+}
+
+// intactRuns returns the trustworthy parts of a chunk whose checksum is wrong. If every batch passes its own
+// CRC, the damage must be in a base offset or a leader epoch, which that CRC does not cover. A batch is then
+// trusted only if its offsets adjoin a neighbouring batch or an end of the chunk, and its epoch matches the
+// manifest m or a neighbouring batch.
+func intactRuns(chunk run, chunkBytes int64, m *remotelog.Manifest) (runs []run) {
+	all, next, damagedBytes := chunk.batches, chunk.From, chunkBytes
+	for _, x := range all {
+		if x.intact {
+			damagedBytes -= int64(len(x.raw))
+		}
+	}
+	for i, x := range all {
+		follows, precedes := i > 0, i+1 < len(all)
+		placed := damagedBytes > 0 && (!follows || all[i-1].intact) ||
+			x.BaseOffset == next || x.NextOffset() == chunk.To || precedes && x.NextOffset() == all[i+1].BaseOffset
+		epochFits := damagedBytes > 0 || x.LeaderEpoch == m.EpochAt(x.LastOffset()) ||
+			follows && x.LeaderEpoch == all[i-1].LeaderEpoch || precedes && x.LeaderEpoch == all[i+1].LeaderEpoch
+		if !x.intact || !placed || !epochFits || x.NextOffset() <= next || follows && x.BaseOffset < next || x.NextOffset() > chunk.To {
+			continue
+		}
+		if len(runs) == 0 || x.BaseOffset != next {
+			runs = append(runs, run{Range: Range{From: max(x.BaseOffset, next)}})
+		}
+		r := &runs[len(runs)-1]
+		next = x.NextOffset()
+		r.To, r.batches = next, append(r.batches, x)
+	}
+	return runs
+}

@@ -1,0 +1,223 @@
+package oracle
+
+import (
+	"encoding/json"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"seedlog/checker"
+	"seedlog/checker/cluster"
+	"seedlog/checker/logfile"
+	"seedlog/scenarios/internal/observers/disklog"
+)
+
+// Monitor incrementally reads all servers' logs from their disks during a run, and passes them to the checks
+// in package checker/cluster.
+type Monitor struct {
+	r          *Oracle
+	Quorum     *cluster.Quorum
+	Replicas   *cluster.Replicas
+	verdict    checker.Verdict
+	logs       []map[string]*watched // the logs read so far, by server index and then by folder path
+	cuts       map[int]cut           // the last permitted loss of records in each log, by the log's number in the client history
+	watermarks map[processLog][]reportedMark
+	followers  map[processLog]followerStart
+	starts     map[string]int64 // the highest log start offset, by partition
+	rises      int
+}
+
+// NewMonitor returns the monitor of a cluster with these initial voters.
+func NewMonitor(r *Oracle, voters []cluster.Voter) *Monitor {
+	g := &Monitor{r: r, cuts: make(map[int]cut), watermarks: make(map[processLog][]reportedMark), followers: make(map[processLog]followerStart)}
+	g.starts = make(map[string]int64)
+	g.Quorum = cluster.NewQuorum(len(r.nodes), voters, &g.verdict)
+	g.Replicas = cluster.NewReplicas(g.Quorum.State, &g.verdict)
+	for range r.nodes {
+		g.logs = append(g.logs, make(map[string]*watched))
+	}
+	r.Rec.OnTold, r.Rec.OnPoll, r.Rec.Leads, r.Rec.LedIn = g.onResponse, g.polled, g.leads, g.ledIn
+	r.Rec.Coordinates = g.coordinates
+	r.Rec.Reelected = g.reelected
+	return g
+}
+
+// Refresh reads the changes to the metadata logs and partition logs on all disks since the previous scan.
+func (g *Monitor) Refresh() {
+	g.refreshMetadata()
+	for i, s := range g.r.nodes {
+		g.scanNode(i, s) // scan partitions after the metadata, which is needed to identify their topics
+	}
+}
+
+// refreshMetadata reads what is new in the metadata logs.
+func (g *Monitor) refreshMetadata() {
+	for i, s := range g.r.nodes {
+		g.scanMetadata(i, s)
+	}
+	g.Quorum.Advance()
+	if id, behind := g.Quorum.Behind(); behind {
+		g.loadSnapshot(g.r.nodes[id-1])
+		g.Quorum.Advance()
+	}
+}
+
+// loadSnapshot advances the monitor's copy of the committed metadata to a server's newest snapshot. It is used
+// when no node's log still has the next records.
+func (g *Monitor) loadSnapshot(s *Node) {
+	for _, dir := range s.Recovery.LogDirs {
+		path, newest := dir+"/"+MetadataDir, ""
+		for _, info := range s.Disk.List(path) {
+			if strings.HasSuffix(info.Name, ".checkpoint") {
+				newest = info.Name // the listing is sorted by name, and thus by offset, so the last one is the newest
+			}
+		}
+		if b, ok := s.Disk.ReadFile(path + "/" + newest); ok && len(newest) > 20 {
+			end, err := strconv.ParseInt(newest[:20], 10, 64)
+			batches, _, why := logfile.Scan(b)
+			if err == nil && why == "" {
+				g.Quorum.Jump(end, batches)
+			}
+		}
+	}
+}
+
+// Check scans the disks and checks all replicas.
+func (g *Monitor) Check() {
+	g.Refresh()
+	g.recordLosses()
+	pending := g.Quorum.Unsettled()
+	g.Replicas.CheckReplicas(pending, g.usable)
+	g.flushVerdict()
+}
+
+// usable reports whether the checks may rely on a replica's files to hold everything that it has fetched. If
+// the node has a failed directory, they may do so only if no write to the replica's folder was dropped.
+func (g *Monitor) usable(node int32, name string) bool {
+	s := g.r.nodes[node-1]
+	if s.Gone || !s.Offline && !s.dropped() {
+		return !s.Gone
+	}
+	there := slices.ContainsFunc(s.Recovery.LogDirs, func(dir string) bool { return g.logs[node-1][dir+"/"+name] != nil })
+	return there && !s.Spoiled("/"+name)
+}
+
+// flushVerdict moves the monitor's violations and counts to the run's verdict.
+func (g *Monitor) flushVerdict() {
+	g.r.Found = g.r.Found || !g.verdict.OK()
+	g.r.Verdict.Merge(g.verdict)
+	g.verdict = checker.Verdict{}
+}
+
+// scanMetadata reads the changes in a server's metadata log.
+func (g *Monitor) scanMetadata(i int, s *Node) {
+	seen := g.logs[i]
+	for _, dir := range s.Recovery.LogDirs {
+		path := dir + "/" + MetadataDir
+		switch version, w := s.Disk.Version(path), seen[path]; {
+		case version == 0:
+			delete(seen, path)
+		case w == nil || w.Version != version || !s.serves && s.Up():
+			g.metadata(s, seen, path)
+		}
+	}
+}
+
+func (g *Monitor) metadata(s *Node, seen map[string]*watched, path string) {
+	w := seen[path]
+	if w == nil {
+		w = &watched{Log: disklog.Log{Metadata: true}}
+		seen[path] = w
+	}
+	kept, _ := w.read(s, path)
+	if id, ok := s.DirectoryID(Parent(path)); ok {
+		g.Quorum.Directory(s.ID, id)
+	}
+	g.Quorum.See(s.ID, w.MetadataStart(s.Segments, path), w.Batches, kept, w.DurableEnd(s.Segments))
+	g.vote(s, path)
+	g.checkSnapshots(s, w, path)
+}
+
+// checkSnapshots passes new metadata snapshots to the quorum checker.
+func (g *Monitor) checkSnapshots(s *Node, w *watched, path string) {
+	for _, info := range s.Disk.List(path) {
+		end, epoch, ok := cluster.SnapshotID(info.Name)
+		if !ok || w.snapshots[info.Name] {
+			continue
+		}
+		if w.snapshots == nil {
+			w.snapshots = make(map[string]bool)
+		}
+		w.snapshots[info.Name] = true
+		b, _ := s.Disk.ReadFile(path + "/" + info.Name)
+		batches, _, why := logfile.Scan(b)
+		if why != "" {
+			g.verdict.Failf(checker.MetadataMatchesLog, s.Where(path+"/"+info.Name), "%s", why)
+			continue
+		}
+		g.r.World.Probe("snapshot-read")
+		g.Quorum.Snapshot(s.Where(path+"/"+info.Name), end, epoch, batches)
+	}
+}
+
+// vote reads the epoch and vote in a node's durable "quorum-state" file, and passes them to g.Quorum.
+func (g *Monitor) vote(s *Node, path string) {
+	b, ok := s.Disk.ReadDurable(path + "/quorum-state")
+	if !ok {
+		return
+	}
+	var state struct{ LeaderEpoch, VotedID int32 }
+	state.VotedID = -1
+	if json.Unmarshal(b, &state) == nil {
+		g.Quorum.Vote(s.ID, state.LeaderEpoch, state.VotedID)
+	}
+}
+
+// began records that s began to lead a partition in epoch, at offset. That offset is checked once the metadata
+// on disk has the epoch. The call is ignored if the topic has been recreated under the same name, and s, whose
+// metadata lags, is starting to lead the deleted one.
+func (g *Monitor) began(s *Node, name string, epoch int32, offset int64) {
+	g.Refresh()
+	if id, ok := g.Replicas.ID(name); ok && (!g.has(s, name, id) || s.knowsAnother(name, id)) {
+		return
+	}
+	g.readStart(s, name)
+	g.Replicas.Began(s.ID, name, epoch, offset, uint64(g.r.Rec.Stamp()))
+	g.Check()
+}
+
+// knowsAnother reports whether, in the node's own metadata, the named partition's topic has an id other than
+// the given one. The node's folders cannot answer that, because a deleted topic's folder may remain in a
+// directory that went offline.
+func (s *Node) knowsAnother(name string, id cluster.ID) bool {
+	if s.Image() == nil {
+		return false
+	}
+	t := s.Image().Topic(topicOf(name))
+	return t != nil && cluster.ID(t.ID) != id
+}
+
+// Monitor.has reports whether s has a folder with the given partition name and topic id.
+func (g *Monitor) has(s *Node, name string, id cluster.ID) bool {
+	for _, dir := range s.Recovery.LogDirs {
+		if w := g.logs[s.ID-1][dir+"/"+name]; w != nil && w.id == id {
+			return true
+		}
+	}
+	return false
+}
+
+// scanInterval is the simulated time between two periodic scans.
+const scanInterval = time.Second
+
+// Watch scans the disks periodically until the run ends.
+func (g *Monitor) Watch() {
+	w := g.r.World
+	var again func()
+	again = func() {
+		g.Check()
+		w.Sched.At(w.Now().Add(scanInterval), again)
+	}
+	w.Sched.At(w.Now().Add(scanInterval), again)
+}

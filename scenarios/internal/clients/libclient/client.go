@@ -1,0 +1,235 @@
+package libclient
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker/contract"
+	"seedlog/clock/task"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/clients/dial"
+	"seedlog/scenarios/internal/clients/wire"
+	"seedlog/scenarios/internal/observers/wiretap"
+)
+
+// backoff is retry.backoff.ms.
+const backoff = 100 * time.Millisecond
+
+// History collects the operations of all clients, in the order of their calls.
+type History struct {
+	// Now reads the clock that all clients share.
+	Now func() time.Duration
+	// OnReturn is called for each finished operation.
+	OnReturn func(*contract.Op)
+	// OnError, if set, is called for each request that fails. err is nil if there was no response.
+	OnError func(client string, key kmsg.Key, err *kerr.Error)
+	ops     []*contract.Op
+}
+
+// Begin records the start of an operation, and returns its entry in the history.
+func (h *History) Begin(op contract.Op) *contract.Op {
+	op.Call = h.Now()
+	h.ops = append(h.ops, &op)
+	return &op
+}
+
+// Ops returns the operations so far.
+func (h *History) Ops() (ops []contract.Op) {
+	for _, op := range h.ops {
+		ops = append(ops, *op)
+	}
+	return ops
+}
+
+// Client is one instance of a simulated client library, such as one producer or consumer.
+type Client struct {
+	Env     client.Env
+	Library *Library
+	History *History
+	// Name identifies this client instance. Unlike Env.Name, it differs between the instances that run on one
+	// machine.
+	Name string
+	// Settled is set if the faults are over. The client can then assume that no response comes from a former
+	// leader or coordinator with stale state.
+	Settled bool
+	// Sessions makes a consumer use fetch sessions.
+	Sessions bool
+
+	conns        map[string]*client.Conn
+	coordinators map[coordinator]string
+	sessions     map[string]*session
+	// answered is the connection on which the last response arrived, and code is that response's error code.
+	answered *client.Conn
+	code     int16
+	// committedOn is the connection of the last successful offset commit. That commit proves that the broker at
+	// its other end was still the group's coordinator at the time committedAt.
+	committedOn *client.Conn
+	committedAt time.Duration
+	// fencing holds the details to record in the history if the client dies of a fencing error.
+	fencing contract.Op
+	closed  bool
+}
+
+// Alive reports whether the client has neither died nor been closed.
+func (c *Client) Alive() bool { return !c.closed }
+
+// Close stops the client at once, as a crash of its application does.
+func (c *Client) Close() {
+	c.closed = true
+	c.Env.CloseRoutes()
+	for _, addr := range slices.Sorted(maps.Keys(c.conns)) {
+		c.conns[addr].Abort()
+	}
+}
+
+func (c *Client) begin(op contract.Op) *contract.Op {
+	op.Client = c.Name
+	return c.History.Begin(op)
+}
+
+func (c *Client) end(op *contract.Op, ok bool) bool {
+	op.OK, op.Return = ok, c.History.Now()
+	c.History.OnReturn(op)
+	return ok
+}
+
+// record adds an operation that has already succeeded to the history. The caller sets op.Call to the time at
+// which the operation began.
+func (c *Client) record(op contract.Op) {
+	added := c.begin(op)
+	added.Call = op.Call
+	c.end(added, true)
+}
+
+func (c *Client) die(key kmsg.Key, code int16) {
+	if c.closed {
+		return
+	}
+	var op contract.Op
+	if slices.Contains(fenced, kerr.TypedErrorForCode(code)) {
+		op = c.fencing
+	}
+	op.Kind, op.Error, c.closed = contract.Fatal, key.Name()+": "+client.CodeName(code), true
+	c.record(op)
+}
+
+// destination returns the address of the broker to send a request to, or "" if it is unknown.
+type destination func(*task.T) string
+
+type coordinator struct {
+	kind int8
+	key  string
+}
+
+func (c *Client) anyBroker(*task.T) string {
+	all := c.Env.Routes.Bootstrap
+	return all[c.Env.Rand.IntN(len(all))]
+}
+
+func (c *Client) groupCoordinator(id string) destination { return c.coordinator(coordinator{0, id}) }
+
+func (c *Client) coordinator(k coordinator) destination {
+	return func(t *task.T) string {
+		if c.coordinators[k] == "" {
+			if resp, r := c.call(t, c.anyBroker, wire.FindCoordinator(0, k.kind, k.key)); r == succeed {
+				c.coordinators[k] = wire.Coordinator(resp)
+			}
+		}
+		return c.coordinators[k]
+	}
+}
+
+// call sends a request, and retries it for as long as c.Library treats the error as retriable.
+func (c *Client) call(t *task.T, to destination, req kmsg.Request) (kmsg.Response, reaction) {
+	for {
+		if resp, r := c.try(t, to, req); r != retry && r != reroute {
+			return resp, r
+		}
+	}
+}
+
+// try sends a request once, and returns the response together with c.Library's reaction to it, such as a
+// retry.
+func (c *Client) try(t *task.T, to destination, req kmsg.Request) (kmsg.Response, reaction) {
+	if c.conns == nil {
+		c.conns, c.coordinators = map[string]*client.Conn{}, map[coordinator]string{}
+	}
+	key := kmsg.Key(req.Key())
+	req.SetVersion(c.Library.apis[key].version)
+	addr := to(t)
+	resp := c.exchange(t, addr, req)
+	if c.closed || t.Stopping() {
+		return nil, fatal
+	}
+	if c.code = noResponse; resp != nil {
+		c.code = wiretap.FirstError(resp)
+	}
+	r := c.react(key, c.code)
+	switch r {
+	case fatal:
+		c.die(key, c.code)
+	case reroute:
+		c.Env.Outdated()
+		maps.DeleteFunc(c.coordinators, func(_ coordinator, at string) bool { return at == addr })
+		fallthrough
+	case retry:
+		t.Sleep(t.Now().Add(backoff))
+	}
+	return resp, r
+}
+
+func (c *Client) react(key kmsg.Key, code int16) reaction {
+	switch {
+	case code == 0 || c.closed || c.History == nil || c.History.OnError == nil:
+	case code == noResponse:
+		c.History.OnError(c.Name, key, nil)
+	default:
+		c.History.OnError(c.Name, key, kerr.TypedErrorForCode(code))
+	}
+	return c.Library.react(key, code)
+}
+
+func (c *Client) exchange(t *task.T, addr string, req kmsg.Request) kmsg.Response {
+	if addr == "" || c.closed {
+		return nil
+	}
+	until := t.Now().Add(c.Env.RequestTimeout)
+	if c.conns[addr] == nil {
+		conn, err := client.Dial(t, c.Env.Net, addr, c.Name, until)
+		if err != nil {
+			return nil
+		}
+		c.conns[addr] = conn
+	}
+	if join, ok := req.(*kmsg.JoinGroupRequest); ok {
+		until = until.Add(time.Duration(join.RebalanceTimeoutMillis) * time.Millisecond)
+	}
+	conn := c.conns[addr]
+	resp, err := conn.Call(t, req, until)
+	if err != nil {
+		c.abandon(conn, kmsg.Key(req.Key()))
+		delete(c.conns, addr)
+		return nil
+	}
+	c.answered = conn
+	return resp
+}
+
+// abandon closes a connection whose requests got no response. Normally those requests may still reach the
+// broker at any later time. For some APIs, such as OffsetCommit, the broker could not tell such a late request
+// from a new one, and docs/durability.md promises nothing in that case. For those, abandon also discards the
+// bytes in flight.
+func (c *Client) abandon(conn *client.Conn, key kmsg.Key) {
+	if key == kmsg.OffsetCommit || key == kmsg.InitProducerID || c.Library.protocol1 && c.fencing.TransactionalID != "" {
+		conn.Abort()
+	} else {
+		conn.Close()
+	}
+}
+
+// Partition is a partition of a topic.
+type Partition = dial.Partition

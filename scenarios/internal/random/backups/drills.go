@@ -1,0 +1,234 @@
+package backups
+
+// This file has the drills, which test one promise each on the healthy cluster before the calm phase.
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/checker"
+	"seedlog/checker/backup"
+	"seedlog/checker/contract"
+	"seedlog/clock/task"
+	"seedlog/node/config"
+	"seedlog/node/event"
+	"seedlog/node/health"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/clients/libclient"
+	"seedlog/scenarios/internal/harness"
+	"seedlog/sim/simstore"
+	"seedlog/storage"
+)
+
+// takeOverWithin is how long the others may need to notice a broken broker, and to take over its duties.
+const takeOverWithin = 20 * time.Second
+
+// runDrill runs one drill or none, and leaves a healthy cluster with a complete backup.
+func (s *Scenario) runDrill() bool {
+	switch s.rng.IntN(7) {
+	case 0:
+		return s.work(s.interval/2) && s.backUpOnDemand()
+	case 1:
+		return s.stopAll()
+	case 2, 3:
+		return s.breakOneBroker()
+	case 4:
+		return s.stopUnderLoad()
+	case 5:
+		return s.keep < long || s.undoDeletion()
+	}
+	return true
+}
+
+// backUpOnDemand does what `seedlog cluster backup` does. A restore must then have everything from before.
+func (s *Scenario) backUpOnDemand() bool {
+	began := s.now()
+	s.r.World.Probe("backup-on-demand")
+	if !s.r.Do("cluster backup", settleWithin, func(t *task.T, e *client.Env) {
+		p := client.OpenAt(t, e, s.r.Servers[s.rng.IntN(len(s.r.Servers))].Addr())
+		defer p.Close()
+		for progress := (health.BackupProgress{}); !progress.Done && t.Sleep(t.Now().Add(time.Millisecond)); {
+			req := &kmsg.DescribeClusterRequest{EndpointType: 1}
+			health.BackupCommand.Set(&req.UnknownTags, progress.Ticket)
+			if resp, err := p.Call(t, req); err == nil {
+				progress, _ = health.BackupResult.Get(&resp.(*kmsg.DescribeClusterResponse).UnknownTags, health.ResponseMaxBytes)
+			}
+		}
+	}) {
+		return false
+	}
+	s.complete = began
+	s.startTrial()
+	return s.ok()
+}
+
+// undoDeletion deletes a topic in which a group has an offset. A recovery must return the records and that offset.
+func (s *Scenario) undoDeletion() bool {
+	const group = "undo"
+	topic, facts := &client.Topic{Name: "mistake", Partitions: 1, Replication: 3}, new(backup.Topic)
+	s.apps.History().Topics[topic.Name] = facts
+	at := &libclient.Cursor{Partition: libclient.Partition{Topic: topic}, Offset: 1}
+	history := &libclient.History{Now: s.now, OnReturn: func(*contract.Op) {}} // the checker expects no offset to be older than the cut
+	do := func(what string, step func(*task.T, *libclient.Client)) bool {
+		return s.r.Do(what, time.Minute, func(t *task.T, e *client.Env) {
+			c := &libclient.Client{Env: *e, Library: libclient.Java, History: history, Name: e.Name}
+			defer c.Close()
+			step(t, c)
+		})
+	}
+	if !do("create and commit", func(t *task.T, c *libclient.Client) {
+		if client.Create(t, &c.Env, topic, [][2]string{{config.BackupRecords, "true"}}) == nil {
+			s.apps.Write(t, &c.Env, topic)
+			for !c.CommitOffset(t, group, at) && t.Sleep(t.Now().Add(s.interval)) {
+			}
+		}
+	}) || !s.backUpOnDemand() || !s.awaitTrials() {
+		return false
+	}
+	facts.DeleteCall = s.now()
+	deleted := do("delete", func(t *task.T, c *libclient.Client) { c.DeleteTopic(t, topic) })
+	if facts.DeleteReturn = s.now(); !deleted || !s.wait(s.draw(s.interval/4, 3*s.interval)) {
+		return false
+	}
+	s.r.World.Probe("restore-undoes-deletion")
+	c := s.newSpare()
+	c.source, c.spec.Topics = copyBucket(simstore.New(s.r.World.Sched), s.r.World.Store), []string{topic.Name}
+	s.start(c)
+	if n := len(s.inspect(c).Logs[at.String()].Records); s.ok() && (n == 0 || c.report.Offsets != 1) {
+		s.r.Failf(checker.BackupComplete, at.String(), "is recovered with %d records and %d group offsets: %+v", n, c.report.Offsets, *c.report)
+	}
+	return s.ok()
+}
+
+// stopAll stops all nodes cleanly: together, staggered or in turn. None may warn unless logs still grow, and a restore must then have
+// everything from before.
+func (s *Scenario) stopAll() bool {
+	if !s.work(s.interval / 2) {
+		return false
+	}
+	began, inTurn, gap, warned := s.now(), s.rng.IntN(3) == 0, s.draw(time.Millisecond, 4*time.Second), s.watch("backup-incomplete-at-stop")
+	s.r.World.Probe("backup-at-stop")
+	written := false // the markers of a transaction follow the response to its EndTxn
+	s.r.OnFact(func(_ *harness.Server, fact any) {
+		_, is := fact.(storage.ProducerWrote)
+		written = written || is
+	})
+	for n, i := range s.rng.Perm(len(s.r.Servers)) {
+		if s.r.Servers[i].Stop(); (inTurn || n == len(s.r.Servers)-1) && !s.r.Require("the nodes stop", 2*time.Minute, s.stopped) {
+			return false
+		}
+		s.wait(gap)
+	}
+	if *warned != "" && !written {
+		s.r.Failf(checker.BackupComplete, "stop", "without producers, %s", *warned)
+	}
+	s.complete = began
+	s.startTrial()
+	return s.awaitTrials() && s.settle() && s.awaitBackup()
+}
+
+// stopUnderLoad stops nodes cleanly while a producer writes. The stop of a single node must cause no warning.
+// If all stop and none warns, a restore must have every acknowledged record.
+func (s *Scenario) stopUnderLoad() bool {
+	r, order := s.r, s.rng.Perm(len(s.r.Servers))
+	topic := &client.Topic{Name: "late", Partitions: 1, Replication: 3, Assignment: [][]int32{nil}}
+	for _, i := range order[:3] {
+		topic.Assignment[0] = append(topic.Assignment[0], r.Servers[i].ID)
+	}
+	if !r.CreateTopic(topic, [][2]string{{config.BackupRecords, "true"}}) || !s.write(topic) || !s.awaitBackup() {
+		return false
+	}
+	warned := s.watch("backup-incomplete-at-stop")
+	usual, gap := r.World.Store.Config.MaxLatency, s.draw(10*time.Millisecond, time.Second)
+	if s.rng.IntN(3) == 0 {
+		order = order[:1]
+	} else {
+		r.World.Store.Config.MaxLatency = s.draw(usual, 200*time.Millisecond)
+	}
+	env, producer := r.Env(5 * time.Second)
+	producer.Go("late writer", func(t *task.T) {
+		for until := t.Now().Add(s.draw(gap, 4*gap)); t.Now() < until && t.Sleep(t.Now().Add(gap/16)); {
+			s.apps.Write(t, &env, topic)
+		}
+	})
+	for _, i := range order {
+		r.Servers[i].Stop()
+		s.wait(gap)
+	}
+	if !r.Require("the nodes stop", 2*time.Minute, s.stopped) {
+		return false
+	}
+	producer.Stop()
+	switch r.World.Store.Config.MaxLatency = usual; {
+	case len(order) == 1 && *warned != "":
+		r.Failf(checker.BackupComplete, topic.Name, "in a rolling restart, %s", *warned)
+	case len(order) > 1 && *warned == "":
+		r.World.Probe("backup-at-stop-under-load")
+		s.complete = s.now()
+		s.startTrial()
+	}
+	return s.awaitTrials() && s.settle() && s.awaitBackup()
+}
+
+// watch returns a string that is set when a broker logs the given warning.
+func (s *Scenario) watch(name string) *string {
+	warned := new(string)
+	s.r.Observe(func(x *harness.Server, e event.Event) {
+		if e.Name() == name {
+			*warned = fmt.Sprint(x.Name, " warns ", e)
+		}
+	})
+	return warned
+}
+
+func (s *Scenario) stopped() bool {
+	return !slices.ContainsFunc(s.r.Servers, func(x *harness.Server) bool { return x.Stopping() })
+}
+
+// breakOneBroker takes the store away from one broker, or kills it while it has the only replica of a partition.
+// Restores must still have whole transactions, and must get a later one that involves only the other brokers.
+func (s *Scenario) breakOneBroker() bool {
+	r, order := s.r, s.rng.Perm(len(s.r.Servers))
+	broken, included := r.Servers[order[0]], [][2]string{{config.BackupRecords, "true"}, {"min.insync.replicas", "1"}}
+	lonely := &client.Topic{Name: "lonely", Partitions: 1, Replication: 1, Assignment: [][]int32{{broken.ID}}}
+	ledger := &client.Topic{Name: "ledger", Partitions: 1, Replication: 2, Assignment: [][]int32{{r.Servers[order[1]].ID, r.Servers[order[2]].ID}}}
+	commit := func() bool {
+		return r.Do("commit", time.Minute, func(t *task.T, e *client.Env) { s.apps.WriteTransaction(t, e, ledger) })
+	}
+	if !r.CreateTopic(lonely, included) || !r.CreateTopic(ledger, included) || !commit() || !s.awaitBackup() || !s.write(lonely) {
+		return false
+	}
+	r.World.Probe("backup-without-one-broker")
+	handedOver := s.watch("backup-handed-over")
+	r.NoteFault(broken.Name, "drops out of the backup")
+	fault, within := []simstore.Fault{simstore.Outage, simstore.ExpiredCredentials, simstore.Hang}[s.rng.IntN(3)], takeOverWithin
+	if s.rng.IntN(3) == 0 {
+		broken.Kill()
+	} else if r.World.Store.SetFault(broken.Name, fault, 1); fault == simstore.Hang && s.rng.IntN(2) == 0 {
+		// The first requests that hang delay all brokers for a few seconds. Later ones must cost less.
+		if within /= 2; !s.write(lonely) || !s.wait(time.Minute+s.draw(10*time.Second, time.Minute)) {
+			return false
+		}
+	}
+	if !commit() || !s.wait(within) {
+		return false
+	}
+	if order[0] == 0 && broken.Up() && *handedOver == "" {
+		r.Failf(checker.BackupComplete, broken.Name, "has not logged backup-handed-over after %v", within)
+	}
+	c := s.newSpare()
+	c.source, c.spec.Topics = copyBucket(simstore.New(r.World.Sched), r.World.Store), []string{ledger.Name}
+	s.start(c)
+	if n := len(s.inspect(c).Logs["ledger-0"].Records); s.ok() && n != 2 {
+		r.Failf(checker.BackupComplete, "ledger-0", "has %d of 2 transactions, %v after %s dropped out; stuck: %q", n, within, broken.Name, s.stuck())
+	}
+	s.sometimeWithin(2*s.interval, s.startTrial)
+	if !s.ok() || !s.work(2*s.interval) || !s.wait(2*s.interval) {
+		return false
+	}
+	s.startTrial()
+	return s.heal()
+}

@@ -1,0 +1,118 @@
+package standby
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"seedlog/checker"
+	"seedlog/checker/contract"
+	"seedlog/clock"
+	"seedlog/node/mirror"
+	"seedlog/scenarios/client"
+	"seedlog/scenarios/internal/clients/libclient"
+	"seedlog/scenarios/internal/harness"
+)
+
+const (
+	// clicksTopic has a short retention, and fails over by itself. Package checker/mirrors does not judge it.
+	clicksTopic = "clicks"
+	clicksGroup = "billing"
+)
+
+// clicks checks that a group with auto.offset.reset=latest skips no input after a forced promotion. Its copied offset
+// is often old, because the group commits rarely and other mirrors hold the copies back.
+type clicks struct {
+	s         *Scenario
+	retention time.Duration
+	// failedOver is set once the source's clients may stop.
+	failedOver bool
+	// moved is set once the group has left the source.
+	moved bool
+}
+
+func newClicks(s *Scenario) *clicks {
+	k := &clicks{s: s, retention: harness.LogUniform(s.rng, time.Second, 4*time.Second)}
+	s.checker.Ignored = clicksTopic
+	s.source.CreateTopic(&client.Topic{Name: clicksTopic, Partitions: 1, Replication: 3},
+		[][2]string{{"retention.ms", fmt.Sprint(k.retention.Milliseconds())}, {"internal.segment.bytes", "200"}})
+	return k
+}
+
+func (k *clicks) add() {
+	add(&k.s.clients, k.s.source, "clicks-application", k.work)
+	add(&k.s.clients, k.s.standby, "clicks-operator", k.failOver)
+}
+
+// work writes steadily, and commits the log end now and then.
+func (k *clicks) work(c *session) {
+	consumer := c.newConsumer(func(*contract.Op) {})
+	defer consumer.Close()
+	for due := c.t.Now(); c.sleep(100*time.Millisecond, 300*time.Millisecond) && !c.Enough() && !k.failedOver; {
+		topic := c.topic(clicksTopic)
+		c.produce(topic, 0, client.Uncompressed, client.Record{Timestamp: c.t.UnixMilli(), Value: make([]byte, 50)})
+		if at := (&libclient.Cursor{Partition: partitionOf(topic, 0)}); c.t.Now() >= due && !k.moved && consumer.Seek(c.t, at, libclient.Latest) {
+			consumer.CommitOffset(c.t, clicksGroup, at)
+			due = c.t.Now().Add(harness.LogUniform(c.Rand, 200*time.Millisecond, 2*k.retention))
+		}
+	}
+}
+
+func (k *clicks) failOver(c *session) {
+	create := mirror.Request{
+		Action: mirror.Create, Topics: []string{clicksTopic}, Source: sourceName, ReplicationFactor: 3, Configs: map[string]string{"internal.segment.bytes": "200"},
+	}
+	for c.topic(clicksTopic) == nil && c.sleep(100*time.Millisecond, 500*time.Millisecond) {
+		c.manage(c.anyServer(), create)
+	}
+	if !c.sleep(3*time.Second, 8*time.Second) {
+		return
+	}
+	if c.Rand.IntN(3) == 0 {
+		k.moveEarly(c)
+	}
+	began, lifted := c.t.Now(), false
+	for done := false; !done; {
+		if !c.sleep(50*time.Millisecond, 300*time.Millisecond) {
+			return
+		}
+		resp, _ := c.manage(c.anyServer(), mirror.Request{Action: mirror.Promote, Topics: []string{clicksTopic}, Force: true})
+		done = slices.ContainsFunc(resp.Topics, mirror.Topic.Done)
+		lifted = setting(c.site.BlackBox.Image, clicksTopic, "retention.ms") == "-1"
+		if len(resp.Topics) == 1 && slices.ContainsFunc(resp.Topics[0].Omissions, func(text string) bool { return strings.Contains(text, clicksGroup) }) {
+			c.site.World.Probe("mirror-input-named")
+		}
+	}
+	k.failedOver = true
+	k.watch(c, began, lifted)
+}
+
+// moveEarly lets the group commit on the standby and stop, some time before the promotion.
+func (k *clicks) moveEarly(c *session) {
+	consumer := c.newConsumer(func(*contract.Op) {})
+	defer consumer.Close()
+	at := &libclient.Cursor{Partition: partitionOf(c.topic(clicksTopic), 0)}
+	if k.moved = true; consumer.Seek(c.t, at, libclient.Latest) {
+		consumer.CommitOffset(c.t, clicksGroup, at)
+	}
+	c.sleep(100*time.Millisecond, 2*k.retention)
+}
+
+// watch checks that the group's offset stays in the log for half of the retention from the start of the promotion,
+// and for good if the promotion has lifted the retention. A consumer would otherwise get OFFSET_OUT_OF_RANGE.
+func (k *clicks) watch(c *session, began clock.Instant, lifted bool) {
+	consumer, topic := c.newConsumer(func(*contract.Op) {}), c.topic(clicksTopic)
+	defer consumer.Close()
+	at, ok := consumer.Committed(c.t, clicksGroup, partitionOf(topic, 0))
+	if !ok || at.Offset < 0 {
+		return
+	}
+	for until := c.t.Now().Add(k.retention / 2); c.t.Now() < until && c.sleep(100*time.Millisecond, 200*time.Millisecond); {
+		start, end := c.bounds(topic, 0)
+		if inTime := c.t.Now().Sub(began) < k.retention/2-2*libclient.ClockSkew; start > at.Offset && (lifted || inTime) {
+			c.Rec.Failf(checker.CopiedOffsetsSafe, clicksTopic+"-0", "group %s has the offset %d after the promotion, so it skips the offsets %d to %d", clicksGroup, at.Offset, start, end)
+			return
+		}
+	}
+}

@@ -1,0 +1,69 @@
+package standby
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/meta"
+	"seedlog/scenarios/internal/observers/wiretap"
+)
+
+// shareGroup is a share group of the source.
+const shareGroup = "workers"
+
+// coordinate sends a request to the share group's coordinator, and returns nil unless it succeeds.
+func (c *session) coordinate(req kmsg.Request) kmsg.Response {
+	found, ok := c.call(c.anyServer(), &kmsg.FindCoordinatorRequest{Version: 3, CoordinatorKey: shareGroup}).(*kmsg.FindCoordinatorResponse)
+	if !ok || found.ErrorCode != 0 {
+		return nil
+	}
+	if resp := c.call(c.site.Servers[found.NodeID-1], req); resp != nil && wiretap.FirstError(resp) == 0 {
+		return resp
+	}
+	return nil
+}
+
+// moveShareGroup moves the share group's start offsets in both directions, until the source's clients must stop.
+func (s *Scenario) moveShareGroup(c *session) {
+	for c.sleep(200*time.Millisecond, 2*time.Second) && !c.Enough() && !s.leaving {
+		topic := c.topic(pick(c.Rand, s.topics...))
+		if start, end := c.bounds(topic, 0); 0 <= start && start <= end && !s.leaving {
+			before := s.shareInDoubt
+			s.shareInDoubt = true
+			if c.coordinate(&kmsg.AlterShareGroupOffsetsRequest{GroupID: shareGroup, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{{
+				Topic: topic.Name, Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{StartOffset: start + c.Rand.Int64N(end-start+1)}},
+			}}}) != nil && !s.leaving {
+				s.shareInDoubt = before
+			}
+		}
+	}
+}
+
+func (c *session) shareStart(topic string) (offset int64, ok bool) {
+	resp := c.coordinate(&kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{
+		GroupID: shareGroup, Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{{Topic: topic, Partitions: []int32{0}}},
+	}}})
+	if resp == nil {
+		return 0, false
+	}
+	return resp.(*kmsg.DescribeShareGroupOffsetsResponse).Groups[0].Topics[0].Partitions[0].StartOffset, true
+}
+
+// shareDifference compares the share group's start offset in both clusters. Only the broker that has copied an offset
+// moves it back, so the standby's may be higher, provided that a promotion says so.
+func (s *Scenario) shareDifference(c *session, topic *meta.Topic, promoted bool) string {
+	if !s.queue || promoted && s.shareInDoubt {
+		return ""
+	}
+	want, inSource := c.at(s.source).shareStart(topic.Name)
+	got, inStandby := c.shareStart(topic.Name)
+	named := slices.ContainsFunc(s.operator.notes, func(text string) bool { return strings.Contains(text, shareGroup+`" is further`) })
+	if inSource && inStandby && (got == want || got > want && (!promoted || named)) {
+		return ""
+	}
+	return fmt.Sprintf("share group %s starts at offset %d of %s, but at %d in the source", shareGroup, got, topic.Name, want)
+}

@@ -1,0 +1,32 @@
+package workload
+
+import (
+	"time"
+
+	"seedlog/scenarios/internal/clients/repeater"
+	"seedlog/scenarios/internal/harness"
+)
+
+// repetitions is a workload, active in a third of the runs, that resends earlier requests. See package
+// repeater.
+type repetitions struct{ capture *repeater.Capture }
+
+func (w *repetitions) Configure(r *harness.Run) {
+	if r.Profile.Draws(r.Rand("repeater"), harness.Repeater, 3) {
+		w.capture = repeater.NewCapture(r)
+	}
+}
+
+func (w *repetitions) Setup(r *harness.Run, c *Clients) {
+	if w.capture == nil {
+		return
+	}
+	for _, timeout := range []time.Duration{200 * time.Millisecond, 500 * time.Millisecond, 2 * time.Second} {
+		e, group := r.Env(timeout)
+		r.HideFromObserver(e.Name)
+		e.Pace = timeout / 10
+		c.Add(group, "repeater", repeater.New(w.capture, e).Run)
+	}
+}
+
+func (*repetitions) Check(*harness.Run) {}

@@ -1,0 +1,110 @@
+"""Prometheus with the rules and the dashboard of deploy/monitoring."""
+
+import json
+import subprocess
+from pathlib import Path
+from urllib.error import URLError
+from urllib.parse import urlencode
+from urllib.request import ProxyHandler, build_opener
+
+from cluster import NODES, Cluster, eventually
+from harness import Run
+from world import HERE, SEEDLOG, WORK, Broker, expect, free_ports, run
+
+BIN = WORK / "prometheus" / "usr" / "bin"
+DEPLOY = HERE.parents[2] / "deploy" / "monitoring"
+
+
+def get(url: str) -> str:
+    with build_opener(ProxyHandler({})).open(url, timeout=30) as response:
+        return str(response.read().decode())
+
+
+class Prometheus:
+    """A server on the loopback interface that scrapes the targets every two seconds."""
+
+    def __init__(self, directory: Path, targets: list[str]) -> None:
+        self.address = f"127.0.0.1:{free_ports(1)}"
+        config = directory / "prometheus.yaml"
+        config.write_text(json.dumps({
+            "global": {"scrape_interval": "2s", "evaluation_interval": "2s"},
+            "rule_files": [str(DEPLOY / "rules.yaml")],
+            "scrape_configs": [{"job_name": "seedlog", "static_configs": [{"targets": targets}]}],
+        }))
+        flags = [f"--config.file={config}", f"--storage.tsdb.path={directory}/tsdb", f"--web.listen-address={self.address}"]
+        self.process = subprocess.Popen([BIN / "prometheus", "--log.level=error", *flags])
+
+    def returns_data(self, query: str) -> bool:
+        try:
+            answer = json.loads(get(f"http://{self.address}/api/v1/query?{urlencode({'query': query})}"))
+        except URLError:  # it is still starting
+            return False
+        return any(series["value"][1] != "NaN" for series in answer["data"]["result"])
+
+    def wait_for(self, *queries: str) -> None:
+        for query in queries:
+            self._wait(query)
+
+    def _wait(self, query: str) -> None:
+        eventually(f"{query} returns data", lambda: self.returns_data(query), 90)
+
+
+def dashboard_queries() -> list[str]:
+    panels = json.loads((DEPLOY / "dashboard.json").read_text())["panels"]
+    return [t["expr"].replace("$job", "seedlog").replace("$__rate_interval", "5m") for p in panels for t in p["targets"]]
+
+
+def observe(r: Run, cluster: Cluster, source: Broker, prometheus: Prometheus) -> None:
+    def seedlog(*args: object, records: int = 0) -> None:
+        run([SEEDLOG, *args, "-b", cluster.address], stdin="key value\n" * records)
+
+    if not r.check("three nodes are scraped", lambda: prometheus.wait_for(f"sum(seedlog_ready) == {NODES}")):
+        return
+    seedlog("topic", "create", "orders", "-p", 1, "-r", NODES, "-c", "flush.messages=1")
+    seedlog("produce", "orders", records=100)
+    seedlog("consume", "orders", "-g", "billing", "-o", "start", "-n", 100)
+    prometheus.wait_for('seedlog:group_lag_records{group="billing"} == 0')
+    seedlog("produce", "orders", records=40)
+    r.check("group lag is exact", lambda: prometheus.wait_for('seedlog:group_lag_records{group="billing"} == 40'))
+    run([SEEDLOG, "produce", "copied", "-b", source.address], stdin="value\n")
+    seedlog("mirror", "create", "copied", "--source", "old")
+    r.check("every dashboard query returns data", lambda: prometheus.wait_for(*dashboard_queries()))
+    r.check("a healthy cluster fires no alert", lambda: expect(prometheus.returns_data('absent(ALERTS{alertstate="firing"})'), "an alert"))
+    for policy in ("compact", "delete"):
+        seedlog("topic", "create", policy, "-c", f"cleanup.policy={policy}", "-c", "segment.ms=1", "-c", "retention.ms=1")
+        for _ in range(2):
+            seedlog("produce", policy, "-f", "%k %v\n", records=10)
+    work = [f"seedlog_{name}_bytes_total > 0" for name in ("cleaner_read", "cleaner_written", "retention_deleted", "scrubber_verified")]
+    r.check("compaction, retention and scrubbing are counted", lambda: prometheus.wait_for(*work))
+    source.kill()
+    cluster.kill(NODES)
+    alerts = [f'ALERTS{{alertname="Seedlog{name}",alertstate="firing"}}' for name in ("NodeDown", "UnderReplicatedPartitions")]
+    r.check("a killed node fires alerts", lambda: prometheus.wait_for(*alerts))
+    r.check("a killed source raises an alert", lambda: prometheus.wait_for('ALERTS{alertname="SeedlogMirrorFailing",source="old"}'))
+    r.check("its mirror counts as stuck", lambda: prometheus.wait_for('seedlog_stuck_seconds{kind="mirror-failed"} > 0'))
+
+
+def case(r: Run) -> None:
+    """Debian's Prometheus scrapes `seedlog dev --nodes 3` with the rules in `deploy/monitoring`. Every query of the dashboard
+    must return data, and killing a node must fire alerts."""
+    r.check("promtool accepts the rules", lambda: run([BIN / "promtool", "check", "config", DEPLOY / "prometheus.yaml"]))
+    port = free_ports(NODES)
+    targets = [f"127.0.0.1:{port + i}" for i in range(NODES)]
+    intervals = [f"--set=log.{name}.ms=1000" for name in ("cleaner.backoff", "retention.check.interval", "scrub.interval")]
+    backup = ["remote.log.storage.system.enable=true", f"remote.storage.dir={r.directory}/store", "remote.storage.backup.records.enable=true"]
+    source = Broker(r.directory / "source")
+    settings = [*backup, f"mirror.source.old.bootstrap.servers={source.address}"]
+    cluster = Cluster(r.directory, "--http", targets[0], "--restart=-1s", *intervals, *(f"--set={s}" for s in settings))
+    try:
+        prometheus = Prometheus(r.directory, targets)
+        try:
+            with source:
+                observe(r, cluster, source, prometheus)
+        finally:
+            prometheus.process.kill()
+            prometheus.process.wait()
+        metrics = get(f"http://{targets[0]}/metrics")
+        r.check("promtool accepts the metrics", lambda: run([BIN / "promtool", "check", "metrics"], stdin=metrics))
+        cluster.stop()
+    finally:
+        cluster.end()
