@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
+	"seedlog/internal/tagged"
 	"seedlog/node/internal/rpc/logreport"
 	"seedlog/node/meta"
 )
@@ -85,7 +86,7 @@ func (b *brokerLifecycle) heartbeatRequest() *kmsg.BrokerHeartbeatRequest {
 	}
 	b.reportCordons(req)
 	if b.streamsServed.Load() != 0 && !b.env.image.Load().StreamsGroupsUsed() {
-		req.UnknownTags.Set(meta.StreamsUsedTag, nil)
+		tagged.StreamsUsed.Set(&req.UnknownTags)
 	}
 	b.objects.reportUse(req, b.env.image.Load())
 	b.watchdog.Status().Attach(&req.UnknownTags)

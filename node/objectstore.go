@@ -9,6 +9,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
+	"seedlog/internal/tagged"
 	"seedlog/node/group"
 	"seedlog/node/internal/remote/backup"
 	"seedlog/node/internal/remote/bucket"
@@ -66,13 +67,13 @@ func (o *objectStore) start(g *task.Group) {
 }
 
 // reportUse tells the controller whether this broker has ever used an object store, by adding
-// meta.StoreUsedTag to the heartbeat. It adds nothing if image already has the right value.
+// tagged.StoreUsed to the heartbeat. It adds nothing if image already has the right value.
 func (o *objectStore) reportUse(req *kmsg.BrokerHeartbeatRequest, image *meta.Image) {
 	if o == nil {
 		return
 	}
 	if used, known := o.guard.Used(); known && used != image.UsedStore(req.BrokerID) {
-		req.UnknownTags.Set(meta.StoreUsedTag, kbin.AppendBool(nil, used))
+		tagged.StoreUsed.Set(&req.UnknownTags, kbin.AppendBool(nil, used))
 	}
 }
 

@@ -20,7 +20,6 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/conn"
-	"seedlog/node/internal/rpc/backuprpc"
 	"seedlog/node/internal/rpc/producersync"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
@@ -52,9 +51,9 @@ func specialTimeSupported(timestamp int64, version int16) bool {
 
 func (s *Service) listOffsets(t *task.T, r *conn.Request, req *kmsg.ListOffsetsRequest) kmsg.Response {
 	image := s.Image()
-	resp := kmsg.NewPtrListOffsetsResponse()
-	if message := backuprpc.Message(&req.UnknownTags); message != nil && s.Backup != nil && callerOf(r).authorizeNode() == 0 {
-		backuprpc.Attach(&resp.UnknownTags, s.Backup(t, message))
+	resp, ok := s.servePrivate(t, r, req).(*kmsg.ListOffsetsResponse)
+	if !ok {
+		resp = kmsg.NewPtrListOffsetsResponse()
 	}
 	type partitionKey struct {
 		topic     string

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
+	"seedlog/internal/tagged"
 	"seedlog/node/conn"
 	"seedlog/node/health"
 	"seedlog/node/partition"
@@ -25,7 +26,7 @@ func (s *Service) describeLogDirs(t *task.T, r *conn.Request, req *kmsg.Describe
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
 	if s.StoreProblem != nil {
 		if err := s.StoreProblem(); err != nil {
-			resp.UnknownTags.Set(partition.StoreTag, []byte(err.Error()))
+			tagged.StoreProblem.Set(&resp.UnknownTags, []byte(err.Error()))
 		}
 	}
 	if s.BackupHealth != nil {
@@ -46,7 +47,7 @@ func (s *Service) describeLogDirs(t *task.T, r *conn.Request, req *kmsg.Describe
 			continue
 		}
 		if d.Dir.Full() {
-			dir.UnknownTags.Set(partition.FullTag, nil)
+			tagged.DirFull.Set(&dir.UnknownTags)
 		}
 		dir.IsCordoned = s.Config().Cordoned(d.Dir.Path())
 		dir.Topics = s.describeLogs(d, requested)
@@ -123,10 +124,10 @@ func (s *Service) describeLogs(d replica.Dir, requested map[namedLog]bool) []kms
 			damage = partition.AppendDamage(damage, x.From, x.To)
 		}
 		if damage != nil {
-			out.UnknownTags.Set(partition.DamageTag, damage)
+			tagged.Damage.Set(&out.UnknownTags, damage)
 		}
 		if remote, ok := s.remoteStatus(p); ok && !h.future {
-			out.UnknownTags.Set(partition.RemoteTag, remote.Encode())
+			tagged.Remote.Set(&out.UnknownTags, remote.Encode())
 		}
 		topic := &topics[len(topics)-1]
 		topic.Partitions = append(topic.Partitions, out)

@@ -14,7 +14,6 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/node/conn"
-	"seedlog/node/health"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
 )
@@ -31,19 +30,7 @@ func (s *Service) describeCluster(t *task.T, r *conn.Request, req *kmsg.Describe
 			return denial(req, code)
 		}
 	}
-	if command, ok := health.SetAsideCommand.Get(&req.UnknownTags, health.RequestMaxBytes); ok && s.SetAside != nil {
-		return s.setAside(t, r, req, command)
-	}
-	if ticket, ok := health.BackupCommand.Get(&req.UnknownTags, health.RequestMaxBytes); ok && s.AwaitBackup != nil {
-		if code := callerOf(r).Authorize(acl.Alter, acl.Cluster()); code != 0 {
-			return denial(req, code)
-		}
-		resp := kmsg.NewPtrDescribeClusterResponse()
-		resp.ClusterID = s.ClusterID
-		health.BackupResult.Set(&resp.UnknownTags, s.AwaitBackup(t, ticket))
-		return resp
-	}
-	if resp := s.mirrors(t, r, req); resp != nil {
+	if resp := s.servePrivate(t, r, req); resp != nil {
 		return resp
 	}
 	image := s.Image()

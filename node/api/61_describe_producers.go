@@ -15,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
+	"seedlog/internal/tagged"
 	"seedlog/node/conn"
 	"seedlog/node/controller"
-	"seedlog/node/internal/rpc/txnrpc"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
 	"seedlog/node/txn"
@@ -27,7 +27,7 @@ import (
 
 func (s *Service) describeProducers(_ *task.T, r *conn.Request, req *kmsg.DescribeProducersRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeProducersResponse()
-	image, openOnly := s.Image(), txnrpc.AsksOpenOnly(req)
+	image, openOnly := s.Image(), tagged.OpenOnly.In(&req.UnknownTags)
 	seen := map[txn.Partition]bool{}
 	for _, topic := range req.Topics {
 		out := kmsg.DescribeProducersResponseTopic{Topic: topic.Topic}

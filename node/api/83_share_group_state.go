@@ -7,8 +7,6 @@ package api
 //	85  WriteShareGroupState         0    1  the count of completed deliveries (KIP-1226)
 //	86  DeleteShareGroupState        0
 //	87  ReadShareGroupStateSummary   0    1  the same count
-//
-// Key 87 also carries the messages of package pause, in a tagged field.
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -32,14 +30,12 @@ func shareStateEntries() []entry {
 	}
 }
 
-func (s *Service) shareGroupState(t *task.T, _ *conn.Request, req kmsg.Request) kmsg.Response {
+func (s *Service) shareGroupState(t *task.T, r *conn.Request, req kmsg.Request) kmsg.Response {
 	if s.ShareState == nil {
 		return sharerpc.Refuse(req, kerr.CoordinatorNotAvailable.Code)
 	}
-	if s.ShareFetches != nil {
-		if resp := s.ShareFetches.Pauses.Serve(req); resp != nil {
-			return resp
-		}
+	if resp := s.servePrivate(t, r, req); resp != nil {
+		return resp
 	}
 	return s.ShareState.Serve(t, req)
 }

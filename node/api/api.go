@@ -11,7 +11,8 @@
 //	node/conn --> Serve --> table[key] --> raw(...)                       Produce, Fetch
 //	                                  \--> decode --> handle(...) --> encode   all others
 //
-// Each entry of the table declares how its requests are authorized ([access]).
+// Each entry of the table declares how its requests are authorized ([access]). Seedlog's own requests, which
+// travel in tagged fields of Kafka's, have a second table ([Service.privateEntries]).
 //
 // A handler runs in the connection's task and may wait. The connection serves no other request meanwhile. The
 // exception is Produce, which parks in the purgatory and responds from another task. As in Kafka, a body that
@@ -37,8 +38,9 @@ type Service struct {
 	Deps
 	role                      Role
 	entries                   []*entry // indexed by API key; nil for unsupported keys
-	budget                    budget   // memory for requests that use none of the budgets below
-	slow                      budget   // memory for requests that wait for the controller, replicas or disks
+	private                   []privateEntry
+	budget                    budget // memory for requests that use none of the budgets below
+	slow                      budget // memory for requests that wait for the controller, replicas or disks
 	wideProduces, wideFetches budget
 	nodes                     budget // memory for requests from other nodes
 
@@ -76,6 +78,7 @@ func New(d Deps, role Role) *Service {
 	s.codecs.init(d.RT)
 	s.turnstile.Init(d.RT)
 	s.fitMemory(d.Config().MemoryLimit())
+	s.private = s.privateEntries()
 	for _, e := range table() {
 		if e.at&role == 0 || e.txn && d.Txns == nil {
 			continue

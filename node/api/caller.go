@@ -124,6 +124,14 @@ func (c *caller) authorizeNode() int16 {
 	return code
 }
 
+// authorizeCluster checks op on the cluster. For CLUSTER_ACTION it is authorizeNode.
+func (c *caller) authorizeCluster(op acl.Operation) int16 {
+	if op == acl.ClusterAction {
+		return c.authorizeNode()
+	}
+	return c.Authorize(op, acl.Cluster())
+}
+
 // authorizeTopic authorizes op on a topic that a request gives by name or by id, and returns an error code.
 // `found` is the topic's metadata, or nil if it does not exist. For an unknown id the result is 0, because
 // there is no name to match ACLs against.

@@ -3,6 +3,7 @@ package controller
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/internal/tagged"
 	"seedlog/node/meta"
 )
 
@@ -29,10 +30,8 @@ func (s *State) lacksGroupTypes(features meta.Levels) bool {
 // withStreamsUse makes the metadata remember that streams groups are in use. If the broker heartbeat r is the
 // first to report such a group, it adds meta.StreamsUsedRecord to d's records.
 func (s *State) withStreamsUse(d Decision, r *kmsg.BrokerHeartbeatRequest) Decision {
-	r.UnknownTags.Each(func(tag uint32, _ []byte) {
-		if tag == meta.StreamsUsedTag && !s.image.StreamsGroupsUsed() {
-			d.Records = append(d.Records, meta.StreamsUsedRecord())
-		}
-	})
+	if tagged.StreamsUsed.In(&r.UnknownTags) && !s.image.StreamsGroupsUsed() {
+		d.Records = append(d.Records, meta.StreamsUsedRecord())
+	}
 	return d
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/internal/tagged"
 	"seedlog/node/meta"
 )
 
@@ -66,7 +67,7 @@ func TestAnOldBrokerCannotJoinOnceStreamsGroupsAreUsed(t *testing.T) {
 	if err := w.registerWith(1, 1, meta.SupportedFeatures().WithGroupTypes()); err != nil {
 		t.Fatal(err)
 	}
-	w.heartbeat(1, func(r *kmsg.BrokerHeartbeatRequest) { r.UnknownTags.Set(meta.StreamsUsedTag, nil) })
+	w.heartbeat(1, func(r *kmsg.BrokerHeartbeatRequest) { tagged.StreamsUsed.Set(&r.UnknownTags) })
 	if err := w.registerWith(2, 1, meta.SupportedFeatures()); err != kerr.UnsupportedVersion {
 		t.Errorf("at level 1: %v", err)
 	}

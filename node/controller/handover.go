@@ -1,19 +1,6 @@
 package controller
 
-import (
-	"slices"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"seedlog/node/partition"
-)
-
-// wantsHandOver reports whether the leader asks to be replaced, because its disk is full or its
-// log is damaged.
-func wantsHandOver(x *kmsg.AlterPartitionRequestTopicPartition) (wants bool) {
-	x.UnknownTags.Each(func(tag uint32, _ []byte) { wants = wants || tag == partition.HandOverTag })
-	return wants
-}
+import "slices"
 
 // handOver elects the next in-sync replica after the leader in the replica list, wrapping around, so that
 // repeated hand-overs reach every replica. If there is no other in-sync replica, the leader does not change.

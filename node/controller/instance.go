@@ -3,6 +3,7 @@ package controller
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/internal/tagged"
 	"seedlog/node/meta"
 )
 
@@ -18,13 +19,12 @@ func (s *State) withInstanceID(d Decision, in Input) Decision {
 // withStoreUse stores a broker's report of whether it has used the object store (meta.Image.UsedStore). If the
 // heartbeat r changes that value, withStoreUse adds a record to the heartbeat's decision d.
 func (s *State) withStoreUse(d Decision, r *kmsg.BrokerHeartbeatRequest) Decision {
-	r.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag != meta.StoreUsedTag || len(value) != 1 || s.checkEpoch(r.BrokerID, r.BrokerEpoch) != nil {
-			return
-		}
-		if used := value[0] == 1; used != s.image.UsedStore(r.BrokerID) {
-			d.Records = append(d.Records, meta.UsedStoreRecord(r.BrokerID, used))
-		}
-	})
+	value := tagged.StoreUsed.Value(&r.UnknownTags)
+	if len(value) != 1 || s.checkEpoch(r.BrokerID, r.BrokerEpoch) != nil {
+		return d
+	}
+	if used := value[0] == 1; used != s.image.UsedStore(r.BrokerID) {
+		d.Records = append(d.Records, meta.UsedStoreRecord(r.BrokerID, used))
+	}
 	return d
 }

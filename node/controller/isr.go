@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/internal/tagged"
 	"seedlog/node/internal/rpc/removal"
 	"seedlog/node/meta"
 )
@@ -59,7 +60,7 @@ func (s *State) alterOne(r *kmsg.AlterPartitionRequest, topic meta.UUID, x *kmsg
 	}
 	c := s.newChange(t, x.Partition)
 	c.isr, c.recovery = isr, x.LeaderRecoveryState
-	if wantsHandOver(x) {
+	if tagged.HandOver.In(&x.UnknownTags) { // the leader's disk is full, or its log is damaged
 		c.handOver()
 	}
 	records = s.appendChange(nil, c)

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/internal/tagged"
 	"seedlog/node/meta"
 )
 
@@ -120,11 +121,9 @@ func (s *State) checkTarget(p *meta.Partition, replicas []int32, fixedFactor boo
 // omits unknown partitions.
 func (s *State) listReassignments(r *kmsg.ListPartitionReassignmentsRequest) Decision {
 	resp := r.ResponseKind().(*kmsg.ListPartitionReassignmentsResponse)
-	r.UnknownTags.Each(func(tag uint32, _ []byte) {
-		if tag == meta.WritableMovesTag && !s.image.MovesPauseWrites() {
-			resp.UnknownTags.Set(tag, nil)
-		}
-	})
+	if tagged.WritableMoves.In(&r.UnknownTags) && !s.image.MovesPauseWrites() {
+		tagged.WritableMoves.Set(&resp.UnknownTags)
+	}
 	if r.Topics == nil {
 		for t := range s.image.Topics() {
 			ids := make([]int32, len(t.Partitions))

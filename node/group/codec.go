@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/internal/tagged"
 )
 
 // Records of __consumer_offsets, in Kafka's schemas. A key starts with its version, which
@@ -102,7 +104,7 @@ func ParseOffset(value []byte) (Offset, error) {
 		return Offset{}, fmt.Errorf("%w: offset commit: %w", ErrRecord, err)
 	}
 	o := Offset{v.Offset, v.LeaderEpoch, v.Metadata, v.CommitTimestamp, v.ExpireTimestamp, v.TopicID, false}
-	v.UnknownTags.Each(func(tag uint32, _ []byte) { o.Mirrored = o.Mirrored || tag == mirroredTag })
+	o.Mirrored = tagged.StoredMirrored.In(&v.UnknownTags)
 	if v.Version < 3 {
 		o.LeaderEpoch = -1
 	}
@@ -141,7 +143,7 @@ func offsetRecord(k OffsetKey, o Offset) Record {
 		v.Version = valueOffsetCommitTopicID
 	}
 	if o.Mirrored {
-		v.UnknownTags.Set(mirroredTag, nil)
+		tagged.StoredMirrored.Set(&v.UnknownTags)
 	}
 	return Record{offsetKey(k), v.AppendTo(nil)}
 }

@@ -8,9 +8,6 @@ import (
 	"seedlog/node/mirror"
 )
 
-// mirroredTag is an empty tagged field of OffsetCommitValue. It stores Offset.Mirrored.
-const mirroredTag = 10070
-
 // CopyOffsets is a command that stores a group's committed offsets for mirrored topics, as read from the
 // source cluster. It skips the topics that the group's members in this cluster may be reading. The reply is a
 // [CopyReply].

@@ -1,7 +1,9 @@
 package health
 
+import "seedlog/internal/tagged"
+
 // OwnBackup carries a broker's [Backup] in DescribeLogDirs responses, while the backup of records is enabled.
-const OwnBackup Field[Backup] = 10081
+const OwnBackup = Field[Backup](tagged.OwnBackup)
 
 // Backup says how far the backup of records is behind the partitions that one broker leads.
 type Backup struct {
@@ -13,8 +15,8 @@ type Backup struct {
 
 // BackupCommand in a DescribeCluster request asks a broker to wait for a backup, and BackupResult is its response.
 const (
-	BackupCommand Field[BackupTicket]   = 10086
-	BackupResult  Field[BackupProgress] = 10086
+	BackupCommand = Field[BackupTicket](tagged.AwaitBackup)
+	BackupResult  = Field[BackupProgress](tagged.AwaitBackup)
 )
 
 // BackupTicket identifies the moment at which a broker was first asked to wait for a backup. It is zero in that

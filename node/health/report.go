@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/internal/tagged"
 )
 
 // Field is the tag number of a tagged field whose value is a V, encoded as JSON.
@@ -15,9 +17,9 @@ type Field[V any] uint32
 const (
 	// OwnReport carries the sender's own report. It appears in Fetch requests for the metadata log, and in
 	// DescribeLogDirs responses.
-	OwnReport Field[Report] = 10040
+	OwnReport = Field[Report](tagged.OwnReport)
 	// AllReports carries the reports of all nodes, in a DescribeQuorum response.
-	AllReports Field[[]Report] = 10041
+	AllReports = Field[[]Report](tagged.AllReports)
 )
 
 // Size limits to pass to [Field.Get].
@@ -34,18 +36,18 @@ func (f Field[V]) Set(tags *kmsg.Tags, value V) {
 	if err != nil {
 		panic(err) // cannot happen: the values consist of strings and integers
 	}
-	tags.Set(uint32(f), b)
+	tagged.Bytes(f).Set(tags, b)
 }
 
 // Get returns the field's value. ok is false if it is absent, malformed or longer than maxBytes.
 func (f Field[V]) Get(tags *kmsg.Tags, maxBytes int) (value V, ok bool) {
-	tags.Each(func(tag uint32, b []byte) {
+	if b, found := tagged.Bytes(f).Get(tags); found && len(b) <= maxBytes {
 		var decoded V
-		if tag == uint32(f) && len(b) <= maxBytes && json.Unmarshal(b, &decoded) == nil {
-			value, ok = decoded, true
+		if json.Unmarshal(b, &decoded) == nil {
+			return decoded, true
 		}
-	})
-	return value, ok
+	}
+	return value, false
 }
 
 // Condition describes an operation that keeps failing on a node.

@@ -1,10 +1,12 @@
 package health
 
+import "seedlog/internal/tagged"
+
 // These tagged fields travel in the request and response of DescribeCluster. Brokers and controllers both
 // serve that API themselves, without forwarding it.
 const (
-	SetAsideCommand Field[SetAsideRequest]  = 10042
-	SetAsideResult  Field[SetAsideResponse] = 10042
+	SetAsideCommand = Field[SetAsideRequest](tagged.SetAside)
+	SetAsideResult  = Field[SetAsideResponse](tagged.SetAside)
 )
 
 // SetAsideRequest asks a node to list its set-aside data (see [SetAsideItem]), or to remove one item.

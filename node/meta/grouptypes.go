@@ -29,9 +29,9 @@ func (i *Image) enabled(feature string, level int16) bool {
 	return !i.oldBroker && i.Feature(feature) >= level
 }
 
-// StreamsUsedTag is an empty tagged field of BrokerHeartbeat, by which a broker reports that it has served a
-// streams group. The controller then writes [StreamsUsedRecord]. Kafka and earlier Seedlog releases skip the
-// field.
+// StreamsUsedTag is the empty field of BrokerHeartbeat that reports a streams group.
+//
+// Deprecated: the broker takes the number from its own table.
 const StreamsUsedTag = 10003
 
 const streamsUsedSetting = "seedlog.streams.groups.used"

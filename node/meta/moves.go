@@ -5,9 +5,9 @@ package meta
 // only in broker registrations. It is never finalized, and is hidden from clients.
 const MovesFeature = "seedlog.moves.version"
 
-// WritableMovesTag is an empty tagged field of ListPartitionReassignments. A client sends it to learn whether
-// partitions stay writable during a reassignment. The controller echoes it unless [Image.MovesPauseWrites] is
-// true.
+// WritableMovesTag is the empty field of ListPartitionReassignments that asks whether moves keep partitions writable.
+//
+// Deprecated: the broker takes the number from its own table.
 const WritableMovesTag = 10050
 
 // WithMoves returns the supported feature ranges l with MovesFeature added.

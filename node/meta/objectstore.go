@@ -18,9 +18,9 @@ const (
 	deletedTopicsKept = 1000
 )
 
-// StoreUsedTag is the tagged field of BrokerHeartbeat in which a broker reports whether it has used the object
-// store. The broker sends it only if [Image.UsedStore] says otherwise. The field has one byte, which is 1 for
-// true.
+// StoreUsedTag is the one-byte field of BrokerHeartbeat that reports the use of the object store.
+//
+// Deprecated: the broker takes the number from its own table.
 const StoreUsedTag = 10004
 
 // UsedStore reports whether a broker has reported that it has used the cluster's object store.

@@ -1,5 +1,7 @@
 package meta
 
+import "seedlog/internal/tagged"
+
 // ConfigRecord sets or, with a nil value, removes one key of a resource.
 type ConfigRecord struct {
 	ResourceType ResourceType
@@ -41,7 +43,7 @@ type NoOpRecord struct {
 func (*NoOpRecord) Key() int16        { return 20 }
 func (*NoOpRecord) MaxVersion() int16 { return 0 }
 func (r *NoOpRecord) walk(c *codec) {
-	c.tags(tag{removalsTag, r.Change != RemovalsChange{}, func() { r.Change.walk(c) }})
+	c.tags(tag{uint64(tagged.StoredRemovals), r.Change != RemovalsChange{}, func() { r.Change.walk(c) }})
 }
 
 // BeginTransactionRecord opens a metadata transaction (KIP-868). The records that follow apply only when it

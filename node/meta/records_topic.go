@@ -1,5 +1,7 @@
 package meta
 
+import "seedlog/internal/tagged"
+
 // TopicRecord adds a topic. Its partitions are added separately, by PartitionRecords.
 type TopicRecord struct {
 	Name    string
@@ -55,8 +57,8 @@ func (r *PartitionRecord) walk(c *codec) {
 		tag{0, r.LeaderRecoveryState != 0, func() { c.int8(&r.LeaderRecoveryState) }},
 		c.since(2, tag{1, r.EligibleLeaderReplicas != nil, func() { c.nullableInt32s(&r.EligibleLeaderReplicas) }}),
 		c.since(2, tag{2, r.LastKnownELR != nil, func() { c.nullableInt32s(&r.LastKnownELR) }}),
-		tag{removalsTag, r.Removals != Removals{}, func() { r.Removals.walk(c) }},
-		tag{uncleanEpochTag, r.UncleanEpoch != 0, func() { c.int32(&r.UncleanEpoch) }},
+		tag{uint64(tagged.StoredRemovals), r.Removals != Removals{}, func() { r.Removals.walk(c) }},
+		tag{uint64(tagged.StoredUncleanEpoch), r.UncleanEpoch != 0, func() { c.int32(&r.UncleanEpoch) }},
 	)
 }
 

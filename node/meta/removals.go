@@ -2,13 +2,6 @@ package meta
 
 import "fmt"
 
-// These are Seedlog's own tagged fields of NoOpRecord and PartitionRecord. Kafka and earlier Seedlog releases
-// skip these fields, and write snapshots without them.
-const (
-	removalsTag     = 10050
-	uncleanEpochTag = 10051
-)
-
 // Removals records what was permanently removed from a partition, so that a replica that missed a removal
 // cannot undo it.
 type Removals struct {

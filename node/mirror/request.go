@@ -12,13 +12,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/internal/tagged"
 	"seedlog/node/health"
 )
 
 // The tagged fields of DescribeCluster.
 const (
-	RequestField  health.Field[Request]  = 10070
-	ResponseField health.Field[Response] = 10070
+	RequestField  = health.Field[Request](tagged.MirrorCommand)
+	ResponseField = health.Field[Response](tagged.MirrorCommand)
 )
 
 // MaxTopics is the maximum number of topics that a Request may name.

@@ -33,14 +33,13 @@ type Answer struct {
 	DivergeEnd   int64
 	// LeaderEpoch is the epoch in which the follower sent the request.
 	LeaderEpoch int32
-	// ChecksStart is set if the leader sent ChecksStartTag.
+	// ChecksStart is set if the leader checks for divergence even at its log start. Kafka and earlier releases do not.
 	ChecksStart bool
 }
 
-// ChecksStartTag is an empty tagged field of a partition in the Fetch response to a follower. By sending it,
-// the leader promises to check for divergence even if the follower's log ends exactly at the leader's log
-// start: it reports a diverging epoch unless it can confirm the follower's last record. Kafka and earlier
-// releases accept such a follower unchecked.
+// ChecksStartTag is the empty field of a partition in a Fetch response that sets Answer.ChecksStart.
+//
+// Deprecated: the broker takes the number from its own table.
 const ChecksStartTag = 10000
 
 // Step is what a follower does next.

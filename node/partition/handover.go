@@ -1,7 +1,8 @@
 package partition
 
-// HandOverTag is a Seedlog-specific tagged field of a partition in AlterPartition. It requests the election of
-// another in-sync replica. A controller that does not know the tag sees a proposal that changes nothing.
+// HandOverTag is the empty field of a partition in AlterPartition that carries Proposal.HandOver.
+//
+// Deprecated: the broker takes the number from its own table.
 const HandOverTag = 10000
 
 // ProposeHandOver returns a proposal that asks the controller to elect another leader and leaves the ISR

@@ -3,15 +3,18 @@ package partition
 import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/internal/tagged"
 )
 
-// ImpairmentTag is a tagged field of a BrokerHeartbeat request and of a DescribeLogDirs response. It is
-// Seedlog's own, and absent while nothing is wrong. Its value is:
+// ImpairmentTag is the field of a BrokerHeartbeat request or a DescribeLogDirs response that holds an [Impairment].
 //
-//	isolated (1) | disk stalled (1) | count (varint) | for each unreachable broker: ID (4), epoch (8)
+// Deprecated: the broker takes the number from its own table.
 const ImpairmentTag = 10002
 
-// Impairment is the partial failures that a broker has noticed.
+// Impairment is the partial failures that a broker has noticed. Its encoding is:
+//
+//	isolated (1) | disk stalled (1) | count (varint) | for each unreachable broker: ID (4), epoch (8)
 type Impairment struct {
 	// Isolated is set if the broker is cut off from the controller while the rest of the cluster works.
 	Isolated bool
@@ -34,24 +37,19 @@ func (i Impairment) Attach(tags *kmsg.Tags) {
 	for _, m := range i.Unreachable {
 		b = kbin.AppendInt64(kbin.AppendInt32(b, m.ID), m.BrokerEpoch)
 	}
-	tags.Set(ImpairmentTag, b)
+	tagged.Impairment.Set(tags, b)
 }
 
 // ReadImpairment returns the impairment in a message's tagged fields. It ignores a malformed value, and
 // fields that a later version appends.
-func ReadImpairment(tags *kmsg.Tags) (found Impairment) {
-	tags.Each(func(tag uint32, value []byte) {
-		if tag != ImpairmentTag {
-			return
-		}
-		b := kbin.Reader{Src: value}
-		i := Impairment{Isolated: b.Bool(), DiskStalled: b.Bool()}
-		for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
-			i.Unreachable = append(i.Unreachable, Member{b.Int32(), b.Int64()})
-		}
-		if b.Ok() {
-			found = i
-		}
-	})
-	return found
+func ReadImpairment(tags *kmsg.Tags) Impairment {
+	b := kbin.Reader{Src: tagged.Impairment.Value(tags)}
+	i := Impairment{Isolated: b.Bool(), DiskStalled: b.Bool()}
+	for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
+		i.Unreachable = append(i.Unreachable, Member{b.Int32(), b.Int64()})
+	}
+	if !b.Ok() {
+		return Impairment{}
+	}
+	return i
 }

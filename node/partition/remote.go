@@ -6,14 +6,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
-// Seedlog's tagged fields in DescribeLogDirs for tiered storage. Other clients ignore them.
+// The tagged fields of DescribeLogDirs for tiered storage.
+//
+// Deprecated: the broker takes the numbers from its own table.
 const (
-	// RemoteTag is a field of each tiered partition that the responding broker leads. It holds an encoded
-	// [Remote].
-	RemoteTag = 10001
-	// StoreTag is a top-level field of the response. It holds the error text of a lasting problem with the object
-	// store.
-	StoreTag = 10001
+	RemoteTag = 10001 // a partition's encoded [Remote]
+	StoreTag  = 10001 // in the response itself: the text of a lasting error of the object store
 )
 
 // StuckAfter is how long uploads or backups must have failed to count as stuck.
@@ -31,13 +29,13 @@ type Remote struct {
 	Error   string
 }
 
-// Encode returns the value of a RemoteTag.
+// Encode returns r as the value of a tagged field in DescribeLogDirs.
 func (r Remote) Encode() []byte {
 	b := kbin.AppendInt64(kbin.AppendInt64(nil, r.Bytes), r.LagBytes)
 	return kbin.AppendCompactString(kbin.AppendInt64(b, r.Failing.Milliseconds()), r.Error)
 }
 
-// ParseRemote reads the value of a RemoteTag. It ignores fields that a later version appends.
+// ParseRemote reverses [Remote.Encode]. It ignores fields that a later version appends.
 func ParseRemote(value []byte) (r Remote, ok bool) {
 	b := kbin.Reader{Src: value}
 	r = Remote{b.Int64(), b.Int64(), time.Duration(b.Int64()) * time.Millisecond, b.CompactString()}

@@ -20,6 +20,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/disk"
+	"seedlog/internal/tagged"
 	"seedlog/node/meta"
 	"seedlog/node/quorum/internal/metadir"
 )
@@ -27,12 +28,7 @@ import (
 // ErrSuperseded means that the quorum was recovered without this node.
 var ErrSuperseded = errors.New("the metadata quorum was recovered without this node")
 
-const (
-	recoverySeparator = "/recovery/"
-	// generationTag is the tagged field in which a rejection carries the responder's generation, as an int32. Its
-	// number is far above those of Kafka's tags.
-	generationTag = 0x5eed
-)
+const recoverySeparator = "/recovery/"
 
 // generationError means that another member of this cluster rejected a request, because that member and this
 // node differ in which recovery plan they have applied.
@@ -67,14 +63,14 @@ func (n *localNode) checkGeneration(clusterID *string, tags *kmsg.Tags) int16 {
 	}
 	sameCluster := *clusterID == n.clusterID || strings.HasPrefix(*clusterID, n.clusterID+recoverySeparator)
 	if r := n.recovery(); sameCluster && r.ID != "" {
-		tags.Set(generationTag, binary.BigEndian.AppendUint32(nil, uint32(r.Generation)))
+		tagged.QuorumGeneration.Set(tags, binary.BigEndian.AppendUint32(nil, uint32(r.Generation)))
 	}
 	return kerr.InconsistentClusterID.Code
 }
 
 // refusedGeneration returns a generationError if a response has the tag that checkGeneration adds.
 func refusedGeneration(resp kmsg.Response) error {
-	if value, _ := tagged(tagsOf(resp), generationTag); len(value) == 4 {
+	if value := tagged.QuorumGeneration.Value(tagsOf(resp)); len(value) == 4 {
 		return generationError{int32(binary.BigEndian.Uint32(value))}
 	}
 	return nil

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
+	"seedlog/internal/tagged"
 	"seedlog/node/raft"
 )
 
@@ -37,7 +38,7 @@ func (c *codec) fetchRequest(m raft.Fetch, maxBytes int32) kmsg.Request {
 		c.tagFetch(&r.UnknownTags)
 	}
 	if m.CatchingUp {
-		r.UnknownTags.Set(catchingUpTag, nil)
+		tagged.CatchingUp.Set(&r.UnknownTags)
 	}
 	return r
 }
@@ -106,7 +107,7 @@ func (s *server) fetch(t *task.T, req *kmsg.FetchRequest, listener string) *kmsg
 	if req.Version >= 18 {
 		m.HighWatermark = p.HighWatermark
 	}
-	_, m.CatchingUp = tagged(&req.UnknownTags, catchingUpTag)
+	m.CatchingUp = tagged.CatchingUp.In(&req.UnknownTags)
 	reply, records, ok := s.inbox.request(t, m, min(req.MaxBytes, p.PartitionMaxBytes))
 	if !ok {
 		resp.ErrorCode = kerr.BrokerNotAvailable.Code

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
+	"seedlog/internal/tagged"
 	"seedlog/node/raft"
 )
 
@@ -34,7 +35,7 @@ func (c *codec) voteReply(r *kmsg.VoteResponse) (raft.Reply, []byte, error) {
 		return raft.Reply{}, nil, responseError(r.ErrorCode)
 	}
 	reply := raft.Reply{Code: p.ErrorCode, Epoch: p.LeaderEpoch, LeaderID: p.LeaderID, Granted: p.VoteGranted, HighWatermark: -1}
-	_, reply.Provisional = tagged(&r.UnknownTags, catchingUpTag)
+	reply.Provisional = tagged.CatchingUp.In(&r.UnknownTags)
 	reply.Endpoints = leaderAmong(c, p.LeaderID, r.NodeEndpoints)
 	return reply, nil, nil
 }
@@ -61,7 +62,7 @@ func (s *server) vote(t *task.T, req *kmsg.VoteRequest, listener string) *kmsg.V
 		return resp
 	}
 	if reply.Provisional {
-		resp.UnknownTags.Set(catchingUpTag, nil)
+		tagged.CatchingUp.Set(&resp.UnknownTags)
 	}
 	out := kmsg.NewVoteResponseTopicPartition()
 	out.ErrorCode, out.LeaderID, out.LeaderEpoch, out.VoteGranted = reply.Code, reply.LeaderID, reply.Epoch, reply.Granted

@@ -6,17 +6,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/internal/tagged"
 	"seedlog/node/quorum/internal/lineage"
 	"seedlog/node/raft"
-)
-
-// Private tagged fields of the messages between members. Kafka and earlier releases ignore them.
-const (
-	// processTag holds a processInfo. A response has this tag only if its request had it.
-	processTag = 10030
-	// catchingUpTag is a flag without a value. Its presence sets raft.Fetch.CatchingUp in a request, and
-	// raft.Reply.Provisional in a response.
-	catchingUpTag = 10031
 )
 
 const addressMaxBytes = 300
@@ -57,12 +49,12 @@ func (s *processInfo) attach(tags *kmsg.Tags) {
 	b = kbin.AppendInt8(b, int8(s.objection))
 	b = kbin.AppendBool(b, s.registered)
 	b = kbin.AppendCompactString(b, s.address)
-	tags.Set(processTag, kbin.AppendCompactBytes(b, s.history.Encode()))
+	tagged.QuorumProcess.Set(tags, kbin.AppendCompactBytes(b, s.history.Encode()))
 }
 
 // processOf decodes the processInfo in tags. It returns false if that is missing or invalid.
 func processOf(tags *kmsg.Tags) (s processInfo, ok bool) {
-	value, ok := tagged(tags, processTag)
+	value, ok := tagged.QuorumProcess.Get(tags)
 	if !ok {
 		return s, false
 	}
@@ -78,15 +70,6 @@ func processOf(tags *kmsg.Tags) (s processInfo, ok bool) {
 	}
 	s.address, s.history = string(address), history
 	return s, true
-}
-
-func tagged(tags *kmsg.Tags, tag uint32) (value []byte, found bool) {
-	tags.Each(func(k uint32, v []byte) {
-		if k == tag {
-			value, found = v, true
-		}
-	})
-	return value, found
 }
 
 // tagsOf returns the tagged fields of a quorum request or response. For any other message it returns empty

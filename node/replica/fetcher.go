@@ -11,6 +11,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/internal/tagged"
 	"seedlog/node/internal/failure/stuck"
 	"seedlog/node/internal/retry"
 	"seedlog/node/partition"
@@ -440,11 +441,10 @@ func (f *fetcher) handlePartition(t *task.T, x *followed, p *kmsg.FetchResponseT
 	return f.scheduleNext(t, x, step, err, p.ErrorCode)
 }
 
-// checksStart reports whether the leader sent partition.ChecksStartTag. With that tag, the leader promises to
-// check for divergence even if the follower's log ends exactly at the leader's log start.
-func checksStart(p *kmsg.FetchResponseTopicPartition) (sent bool) {
-	p.UnknownTags.Each(func(tag uint32, _ []byte) { sent = sent || tag == partition.ChecksStartTag })
-	return sent
+// checksStart reports whether the leader promises to check for divergence even if the follower's log ends exactly
+// at the leader's log start.
+func checksStart(p *kmsg.FetchResponseTopicPartition) bool {
+	return tagged.ChecksStart.In(&p.UnknownTags)
 }
 
 // scheduleNext decides from the outcome of a fetch when the partition is fetched again.

@@ -10,6 +10,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/internal/tagged"
 	"seedlog/node/partition"
 	"seedlog/storage"
 )
@@ -211,7 +212,7 @@ func encodeProposal(index, self int32, p partition.Proposal, ownEpoch int64) kms
 	out := kmsg.NewAlterPartitionRequestTopicPartition()
 	out.Partition, out.LeaderEpoch, out.PartitionEpoch = index, p.LeaderEpoch, p.PartitionEpoch
 	if p.HandOver {
-		out.UnknownTags.Set(partition.HandOverTag, nil)
+		tagged.HandOver.Set(&out.UnknownTags)
 	}
 	for _, m := range p.ISR {
 		b := kmsg.NewAlterPartitionRequestTopicPartitionNewEpochISR()

@@ -10,6 +10,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/internal/tagged"
 )
 
 const (
@@ -43,9 +45,6 @@ type metadata struct {
 	// marked is set if a completed transaction and all earlier ones are known to have their markers; see takeover.go.
 	marked bool
 }
-
-// bumpedByTag is the tag under which metadata.bumpedBy is stored, as a producer ID and an epoch.
-const bumpedByTag = 10060
 
 func (m *metadata) prepared() bool  { return m.state == prepareCommit || m.state == prepareAbort }
 func (m *metadata) completed() bool { return m.state == completeCommit || m.state == completeAbort }
@@ -121,7 +120,7 @@ func (m *metadata) encode(level int16) []byte {
 	v.TimeoutMillis, v.State, v.ClientTransactionVersion = m.timeoutMs, m.state, m.version
 	v.StartTimestamp, v.LastUpdateTimestamp = m.startMs, m.updateMs
 	if p := m.bumpedBy; p != nil && level > 0 {
-		v.UnknownTags.Set(bumpedByTag, binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint64(nil, uint64(p.ID)), uint16(p.Epoch)))
+		tagged.StoredBumpedBy.Set(&v.UnknownTags, binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint64(nil, uint64(p.ID)), uint16(p.Epoch)))
 	}
 	if m.state != empty {
 		v.Topics = []kmsg.TxnMetadataValueTopic{} // Kafka accepts a null topic list only in the state Empty
@@ -163,11 +162,9 @@ func decode(key, value []byte) (id string, m *metadata, err error) {
 		timeoutMs: v.TimeoutMillis, state: v.State, startMs: v.StartTimestamp, updateMs: v.LastUpdateTimestamp, version: v.ClientTransactionVersion,
 	}
 	m.marked = len(v.Topics) == 1 && v.Topics[0].Topic == ""
-	v.UnknownTags.Each(func(tag uint32, b []byte) {
-		if tag == bumpedByTag && len(b) == 10 {
-			m.bumpedBy = &Producer{int64(binary.BigEndian.Uint64(b)), int16(binary.BigEndian.Uint16(b[8:]))}
-		}
-	})
+	if b := tagged.StoredBumpedBy.Value(&v.UnknownTags); len(b) == 10 {
+		m.bumpedBy = &Producer{int64(binary.BigEndian.Uint64(b)), int16(binary.BigEndian.Uint16(b[8:]))}
+	}
 	if m.state == ongoing || m.prepared() {
 		for _, t := range v.Topics {
 			m.partitions = AppendPartitions(m.partitions, t.Topic, t.Partitions)

@@ -24,7 +24,7 @@ import (
 var withoutModel = map[string][]string{
 	"formats and settings, which keep no state of a protocol": words(`
 		storage/record storage/record/internal/gunzip storage/index node/meta node/config node/event node/sasl node/health node/mirror node/internal/mirroring/link
-		node/internal/remote/catalog/... node/internal/remote/remotelog node/internal/logs/batchtrim node/internal/rpc/...`),
+		node/internal/remote/catalog/... node/internal/remote/remotelog node/internal/logs/batchtrim node/internal/rpc/... internal/tagged`),
 	"they judge runs, and are no part of the broker":           words(`checker/...`),
 	"each rule is one comparison, which a model would repeat":  words(`storage/destroy`),
 	"their own tests compare random cases with a reference":    words(`wheel node/placement`),

@@ -9,7 +9,7 @@ var pure = []string{
 	"node/placement", "node/internal/retry", "node/internal/remote/remotelog", "node/internal/remote/tiering/plan",
 	"node/internal/security/acl", "node/internal/limits/quota", "node/internal/limits/topicpolicy", "node/internal/rpc/logreport", "node/internal/rpc/identity", "node/internal/rpc/removal", "node/internal/failure/stall", "node/health",
 	"node/api/internal/refused", "node/mirror", "node/internal/mirroring/link", "node/internal/mirroring/plan",
-	"wheel", "storage/destroy", "storage/record", "storage/record/internal/gunzip", "storage/index", "storage/epoch", "storage/producer", "storage/internal/cleanup/policy", "storage/internal/recovery/decision",
+	"internal/tagged", "wheel", "storage/destroy", "storage/record", "storage/record/internal/gunzip", "storage/index", "storage/epoch", "storage/producer", "storage/internal/cleanup/policy", "storage/internal/recovery/decision",
 	"node/internal/share/sharestate", "node/internal/share/sharegroup", "node/internal/share/delivery",
 	"node/partition", "node/raft", "node/meta", "node/controller", "node/group", "node/txn",
 	"node/event", "node/config", "node/sasl", "node/internal/groups/assignor", "node/internal/groups/consumer", "node/internal/groups/membership", "node/internal/groups/streams", "node/internal/groups/unread", "checker", "checker/...",

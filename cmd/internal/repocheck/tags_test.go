@@ -4,10 +4,13 @@ import (
 	"fmt"
 	"go/ast"
 	"go/constant"
+	"go/parser"
+	"go/token"
 	"go/types"
 	"os"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -16,50 +19,81 @@ import (
 
 const (
 	firstPrivateTag = 10000 // Kafka counts its tags from 0
+	tagsFile        = "internal/tagged/fields.go"
 	tagsPage        = "docs/internals/protocol-tags.md"
-	tagsHeader      = "| Tag | In | Meaning | Constant, below `node` |\n|---|---|---|---|\n"
+	tagsHeader      = "| Tag | In | Name | Kind | Meaning |\n|---|---|---|---|---|\n"
 )
 
-var tagName = regexp.MustCompile(`^tag$|Tag$`)
+var (
+	tagName = regexp.MustCompile(`^tag$|Tag$`)
+	tagType = regexp.MustCompile(`^seedlog/(internal/tagged\.|node/health\.Field\[)`)
+)
 
-// A private tag in the code is a constant that is named like a tag, or is a health.Field.
-func TestTheTableHasEveryPrivateTag(t *testing.T) {
-	found, listed := map[string]uint32{}, map[string]uint32{}
-	for _, pkg := range load(t, "seedlog/node/...") {
-		for _, object := range pkg.TypesInfo.Defs {
-			c, ok := object.(*types.Const)
-			if !ok || !tagName.MatchString(c.Name()) && !strings.HasPrefix(c.Type().String(), "seedlog/node/health.Field[") {
-				continue
+// privateTag is one constant of tagsFile.
+type privateTag struct {
+	number     uint32
+	name, kind string
+	carriers   string // the comment after the number
+	meaning    string // the first sentence of the doc comment, without the name
+}
+
+func privateTags(t *testing.T) (tags []privateTag) {
+	file, err := parser.ParseFile(token.NewFileSet(), tagsFile, nil, parser.ParseComments)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for node := range ast.Preorder(file) {
+		if spec, ok := node.(*ast.ValueSpec); ok {
+			name := spec.Names[0].Name
+			number, err := strconv.ParseUint(types.ExprString(spec.Values[0]), 0, 32)
+			meaning, documented := strings.CutPrefix(strings.ReplaceAll(spec.Doc.Text(), "\n", " "), name+" ")
+			if err != nil || number < firstPrivateTag || !documented || spec.Comment == nil {
+				t.Fatalf("tagged.%s needs a doc comment, a number from %d, and a comment with its carriers", name, firstPrivateTag)
 			}
-			if number, ok := privateNumber(c.Val()); ok {
-				found[strings.TrimPrefix(pkg.PkgPath, "seedlog/node/")+"."+c.Name()] = number
-			}
-		}
-		for expr, value := range pkg.TypesInfo.Types {
-			call, ok := expr.(*ast.CallExpr)
-			if !ok || !value.IsVoid() || !setsTag(pkg.TypesInfo, call) {
-				continue
-			}
-			name := types.ExprString(call.Args[0])
-			if _, ok := privateNumber(pkg.TypesInfo.Types[call.Args[0]].Value); ok && !tagName.MatchString(name) {
-				t.Errorf("%s: tag %s needs a constant whose name ends in Tag", pkg.Fset.Position(call.Pos()), name)
-			}
+			meaning, _, _ = strings.Cut(meaning, ". ")
+			tags = append(tags, privateTag{uint32(number), name, types.ExprString(spec.Type), strings.TrimSpace(spec.Comment.Text()), meaning})
 		}
 	}
-	for _, tag := range privateTags {
-		listed[tag.constant] = tag.number
+	return tags
+}
+
+func TestPrivateTagsKeepTheirNumbers(t *testing.T) {
+	found := map[string]uint32{}
+	for _, tag := range privateTags(t) {
+		found[tag.name] = tag.number
 	}
-	if diff := cmp.Diff(listed, found); diff != "" {
-		t.Errorf("privateTags differs from the code (-table +code):\n%s", diff)
+	if diff := cmp.Diff(releasedTags, found); diff != "" {
+		t.Errorf("%s differs from releasedTags (-released +code):\n%s", tagsFile, diff)
 	}
 }
 
-func privateNumber(v constant.Value) (uint32, bool) {
-	if v == nil || v.Kind() != constant.Int {
-		return 0, false
+// Outside package tagged, no literal becomes a tag's type, and no private number is named like a tag or passed to
+// kmsg.Tags.Set.
+func TestTheTableHasEveryPrivateTag(t *testing.T) {
+	for _, pkg := range load(t, "seedlog/node/...", "seedlog/cmd/seedlog/...") {
+		for _, object := range pkg.TypesInfo.Defs {
+			c, ok := object.(*types.Const)
+			if ok && tagName.MatchString(c.Name()) && isPrivateNumber(c.Val()) && !slices.Contains(deprecatedTags, pkg.Types.Name()+"."+c.Name()) {
+				t.Errorf("%s: declare %s in %s", pkg.Fset.Position(c.Pos()), c.Name(), tagsFile)
+			}
+		}
+		for expr, value := range pkg.TypesInfo.Types {
+			stray := false
+			switch expr := expr.(type) {
+			case *ast.BasicLit:
+				stray = tagType.MatchString(value.Type.String())
+			case *ast.CallExpr:
+				stray = setsTag(pkg.TypesInfo, expr) && isPrivateNumber(pkg.TypesInfo.Types[expr.Args[0]].Value)
+			}
+			if stray {
+				t.Errorf("%s: use a field of %s", pkg.Fset.Position(expr.Pos()), tagsFile)
+			}
+		}
 	}
-	n, _ := constant.Uint64Val(v)
-	return uint32(n), n >= firstPrivateTag
+}
+
+func isPrivateNumber(v constant.Value) bool {
+	return v != nil && v.Kind() == constant.Int && constant.Compare(v, token.GEQ, constant.MakeInt64(firstPrivateTag))
 }
 
 func setsTag(info *types.Info, call *ast.CallExpr) bool {
@@ -71,26 +105,42 @@ func setsTag(info *types.Info, call *ast.CallExpr) bool {
 	return ok && strings.HasSuffix(method.FullName(), "/kmsg.Tags).Set")
 }
 
+// expandCarriers turns "A/B request, C" into "A request", "B request" and "C".
+func expandCarriers(list string) (carriers []string) {
+	for item := range strings.SplitSeq(list, ", ") {
+		choice := regexp.MustCompile(`\S+/\S+`).FindString(item)
+		if choice == "" {
+			carriers = append(carriers, item)
+			continue
+		}
+		for word := range strings.SplitSeq(choice, "/") {
+			carriers = append(carriers, expandCarriers(strings.Replace(item, choice, word, 1))...)
+		}
+	}
+	return carriers
+}
+
 func tagCollisions(tags []privateTag) (problems []string) {
 	owners := map[string]string{}
 	for _, tag := range tags {
-		for _, place := range tag.places {
-			key := fmt.Sprintf("tag %d of %s", tag.number, place)
+		for _, carrier := range expandCarriers(tag.carriers) {
+			key := fmt.Sprintf("tag %d of %s", tag.number, carrier)
 			if owner, taken := owners[key]; taken {
-				problems = append(problems, fmt.Sprintf("%s is both %s and %s", key, owner, tag.constant))
+				problems = append(problems, fmt.Sprintf("%s is both %s and %s", key, owner, tag.name))
 			}
-			owners[key] = tag.constant
+			owners[key] = tag.name
 		}
 	}
 	return problems
 }
 
 func TestPrivateTagsDoNotCollide(t *testing.T) {
-	for _, problem := range tagCollisions(privateTags) {
+	tags := privateTags(t)
+	for _, problem := range tagCollisions(tags) {
 		t.Error(problem)
 	}
-	added := append(slices.Clone(privateTags), privateTag{10003, "x.newTag", both("BrokerHeartbeat"), ""})
-	if want := "tag 10003 of BrokerHeartbeat request is both meta.StreamsUsedTag and x.newTag"; !slices.Contains(tagCollisions(added), want) {
+	added := append(tags, privateTag{number: 10030, name: "New", carriers: "Produce request, Metadata/Fetch response"})
+	if want := "tag 10030 of Fetch response is both QuorumProcess and New"; !slices.Contains(tagCollisions(added), want) {
 		t.Errorf("not reported: %s", want)
 	}
 }
@@ -101,14 +151,15 @@ func TestTagsPageIsCurrent(t *testing.T) {
 		t.Fatalf("%s must end with a table that has the header\n%s", tagsPage, tagsHeader)
 	}
 	var table strings.Builder
-	for _, tag := range privateTags {
-		fmt.Fprintf(&table, "| %d | %s | %s | `%s` |\n", tag.number, strings.Join(tag.places, ", "), tag.meaning, tag.constant)
+	for _, tag := range privateTags(t) {
+		carriers, meaning := strings.Join(expandCarriers(tag.carriers), ", "), strings.ToUpper(tag.meaning[:1])+tag.meaning[1:]
+		fmt.Fprintf(&table, "| %d | %s | `%s` | %s | %s |\n", tag.number, carriers, tag.name, tag.kind, meaning)
 	}
 	if *update {
 		if err := os.WriteFile(tagsPage, []byte(introduction+tagsHeader+table.String()), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	} else if stored != table.String() {
-		t.Errorf("%s differs from privateTags; run go test ./cmd/internal/repocheck -run TagsPage -update", tagsPage)
+		t.Errorf("%s differs from %s; run go test ./cmd/internal/repocheck -run TagsPage -update", tagsPage, tagsFile)
 	}
 }

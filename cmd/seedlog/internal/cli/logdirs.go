@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/internal/tagged"
 	"seedlog/node/partition"
 )
 
@@ -39,11 +40,8 @@ func LogDirs(ctx context.Context, cl *kgo.Client, brokers []int32, topics []kmsg
 // RemoteBytes returns a partition's size in the object store, or -1 if the replica does not report one. Only
 // the leader of a tiered partition does.
 func RemoteBytes(p kmsg.DescribeLogDirsResponseDirTopicPartition) int64 {
-	size := int64(-1)
-	p.UnknownTags.Each(func(tag uint32, value []byte) {
-		if remote, ok := partition.ParseRemote(value); tag == partition.RemoteTag && ok {
-			size = remote.Bytes
-		}
-	})
-	return size
+	if remote, ok := partition.ParseRemote(tagged.Remote.Value(&p.UnknownTags)); ok {
+		return remote.Bytes
+	}
+	return -1
 }

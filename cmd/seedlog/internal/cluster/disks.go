@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/internal/tagged"
 	"seedlog/node/health"
 	"seedlog/node/partition"
 )
@@ -54,23 +55,19 @@ func (h *Health) readDisks(ctx context.Context, cl *kgo.Client, brokers []int32)
 }
 
 func (h *Health) addDir(broker int32, dir *kmsg.DescribeLogDirsResponseDir) {
-	dir.UnknownTags.Each(func(tag uint32, _ []byte) {
-		if tag == partition.FullTag {
-			h.FullDirs = append(h.FullDirs, fmt.Sprintf("%d:%s", broker, dir.Dir))
-		}
-	})
+	if tagged.DirFull.In(&dir.UnknownTags) {
+		h.FullDirs = append(h.FullDirs, fmt.Sprintf("%d:%s", broker, dir.Dir))
+	}
 	for _, topic := range dir.Topics {
 		for _, p := range topic.Partitions {
 			id := replicaID{topic.Topic, p.Partition, broker}
 			h.online[id] = h.online[id] || !p.IsFuture
-			p.UnknownTags.Each(func(tag uint32, value []byte) {
-				if tag == partition.DamageTag {
-					h.online[id] = false
-					partition.EachDamage(value, func(from, to int64) {
-						h.Damaged = append(h.Damaged, DamagedReplica{topic.Topic, p.Partition, broker, from, to - 1})
-					})
-				}
-			})
+			if value, ok := tagged.Damage.Get(&p.UnknownTags); ok {
+				h.online[id] = false
+				partition.EachDamage(value, func(from, to int64) {
+					h.Damaged = append(h.Damaged, DamagedReplica{topic.Topic, p.Partition, broker, from, to - 1})
+				})
+			}
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/internal/tagged"
 	"seedlog/node/partition"
 )
 
@@ -28,19 +29,15 @@ type StoreProblem struct {
 }
 
 func (h *Health) addTiering(broker int32, resp *kmsg.DescribeLogDirsResponse) {
-	resp.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == partition.StoreTag {
-			h.StoreProblems = append(h.StoreProblems, StoreProblem{broker, string(value)})
-		}
-	})
+	if value, ok := tagged.StoreProblem.Get(&resp.UnknownTags); ok {
+		h.StoreProblems = append(h.StoreProblems, StoreProblem{broker, string(value)})
+	}
 	for _, dir := range resp.Dirs {
 		for _, topic := range dir.Topics {
 			for _, p := range topic.Partitions {
-				p.UnknownTags.Each(func(tag uint32, value []byte) {
-					if r, ok := partition.ParseRemote(value); tag == partition.RemoteTag && ok && r.Failing >= partition.StuckAfter {
-						h.StuckUploads = append(h.StuckUploads, StuckUpload{topic.Topic, p.Partition, broker, r.Failing.Milliseconds(), r.LagBytes, r.Error})
-					}
-				})
+				if r, ok := partition.ParseRemote(tagged.Remote.Value(&p.UnknownTags)); ok && r.Failing >= partition.StuckAfter {
+					h.StuckUploads = append(h.StuckUploads, StuckUpload{topic.Topic, p.Partition, broker, r.Failing.Milliseconds(), r.LagBytes, r.Error})
+				}
 			}
 		}
 	}

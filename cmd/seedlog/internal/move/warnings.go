@@ -10,25 +10,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/node/meta"
+	"seedlog/internal/tagged"
 	"seedlog/node/placement"
 )
 
 // movesPauseWrites reports whether, on this cluster, a partition might refuse writes during a reassignment.
 // The required ISR size is min(min.insync.replicas, number of replicas). If a broker includes the replicas
 // that are still being added in that number, a move can raise the required size above the actual ISR. The
-// tagged field meta.WritableMovesTag in the controller's response guarantees that no broker does so.
+// field tagged.WritableMoves in the controller's response guarantees that no broker does so.
 func (r *runner) movesPauseWrites(ctx context.Context) (pause bool, err error) {
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
 	req.TimeoutMillis, req.Topics = int32(cli.RequestTimeout.Milliseconds()/2), []kmsg.ListPartitionReassignmentsRequestTopic{}
-	req.UnknownTags.Set(meta.WritableMovesTag, nil)
+	tagged.WritableMoves.Set(&req.UnknownTags)
 	resp, err := req.RequestWith(ctx, r)
 	if err != nil {
 		return false, err
 	}
-	pause = true
-	resp.UnknownTags.Each(func(tag uint32, _ []byte) { pause = pause && tag != meta.WritableMovesTag })
-	return pause, cli.ResponseError(resp.ErrorCode, resp.ErrorMessage)
+	return !tagged.WritableMoves.In(&resp.UnknownTags), cli.ResponseError(resp.ErrorCode, resp.ErrorMessage)
 }
 
 // readMinISR returns min.insync.replicas of the topics. It returns nothing if movesPauseWrites is false. If

@@ -3,8 +3,8 @@ package wire
 import (
 	"github.com/twmb/franz-go/pkg/kbin"
 
+	"seedlog/internal/tagged"
 	"seedlog/net"
-	"seedlog/node/partition"
 	"seedlog/storage"
 )
 
@@ -148,7 +148,7 @@ type FetchResult struct {
 	Diverges      bool
 	DivergeEpoch  int32
 	DivergeOffset int64
-	ChecksStart   bool // the leader checks for divergence even at its log start; see partition.ChecksStartTag
+	ChecksStart   bool // the leader checks for divergence even at its log start; see tagged.ChecksStart
 
 	Leader, LeaderEpoch int32
 	HasLeader           bool
@@ -301,7 +301,7 @@ func (f *FetchResponse) encodeTags(w *Writer, p *FetchResult) {
 		w.leaderTag(1, p.Leader, p.LeaderEpoch)
 	}
 	if p.ChecksStart {
-		w.uvarint(partition.ChecksStartTag)
+		w.uvarint(uint32(tagged.ChecksStart))
 		w.uvarint(0)
 	}
 }

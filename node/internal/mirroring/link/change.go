@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/internal/tagged"
 	"seedlog/node/health"
 	"seedlog/node/meta"
 	"seedlog/node/mirror"
@@ -15,8 +16,8 @@ import (
 // Changes and their results travel in an AlterPartition request without topics, which only a broker with a
 // current broker epoch can send.
 const (
-	changesField health.Field[[]Change] = 10071
-	outcomeField health.Field[Outcome]  = 10071
+	changesField = health.Field[[]Change](tagged.MirrorChanges)
+	outcomeField = health.Field[Outcome](tagged.MirrorChanges)
 )
 
 // MaxChanges is the maximum number of changes in one request.

@@ -9,6 +9,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/internal/tagged"
 	"seedlog/node/event"
 	"seedlog/node/health"
 	"seedlog/node/internal/mirroring/link"
@@ -21,8 +22,8 @@ import (
 
 // The tagged fields of DescribeCluster by which brokers ask each other about mirrors.
 const (
-	QueryField  health.Field[Query]  = 10072
-	ReportField health.Field[Report] = 10072
+	QueryField  = health.Field[Query](tagged.MirrorQuery)
+	ReportField = health.Field[Report](tagged.MirrorQuery)
 )
 
 // Query asks a broker about the mirror partitions that it leads.

@@ -13,6 +13,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/clock/task"
+	"seedlog/internal/tagged"
 	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/internal/remote/catalog/codec"
 	"seedlog/node/internal/remote/records/plan"
@@ -237,7 +238,7 @@ func (a *Agent) call(t *task.T, broker int32, req request) (resp response, err e
 	default:
 		err = a.env.Peers.Do(t, broker, backuprpc.Request(a.env.Self, message), t.Now().Add(requestTimeout), func(r kmsg.Response) {
 			tags := &r.(*kmsg.ListOffsetsResponse).UnknownTags
-			message, resp.outdated = slices.Clone(backuprpc.Message(tags)), !backuprpc.ReadsLayers(tags)
+			message, resp.outdated = slices.Clone(tagged.BackupMessage.Value(tags)), !tagged.ReadsLayers.In(tags)
 		})
 	}
 	if err != nil || len(message) == 0 {

@@ -9,9 +9,9 @@ package identity
 import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
-)
 
-const tag = 10100
+	"seedlog/internal/tagged"
+)
 
 // Node describes the node that has answered.
 type Node struct {
@@ -23,26 +23,20 @@ type Node struct {
 func Request(clusterID string) *kmsg.ApiVersionsRequest {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 3, "seedlog", "peer"
-	req.UnknownTags.Set(tag, []byte(clusterID))
+	tagged.Identity.Set(&req.UnknownTags, []byte(clusterID))
 	return req
 }
 
 // Answer adds the answer to resp, if req has the question.
 func Answer(req *kmsg.ApiVersionsRequest, resp *kmsg.ApiVersionsResponse, nodeID int32, clusterID string) {
-	req.UnknownTags.Each(func(key uint32, asked []byte) {
-		if key == tag {
-			resp.UnknownTags.Set(tag, kbin.AppendBool(kbin.AppendInt32(nil, nodeID), len(asked) > 0 && string(asked) != clusterID))
-		}
-	})
+	if asked, ok := tagged.Identity.Get(&req.UnknownTags); ok {
+		tagged.Identity.Set(&resp.UnknownTags, kbin.AppendBool(kbin.AppendInt32(nil, nodeID), len(asked) > 0 && string(asked) != clusterID))
+	}
 }
 
 // Of returns the answer in resp, if there is one.
 func Of(resp *kmsg.ApiVersionsResponse) (n Node, ok bool) {
-	resp.UnknownTags.Each(func(key uint32, value []byte) {
-		if r := (kbin.Reader{Src: value}); key == tag {
-			n = Node{r.Int32(), r.Bool()}
-			ok = r.Ok()
-		}
-	})
-	return n, ok
+	r := kbin.Reader{Src: tagged.Identity.Value(&resp.UnknownTags)}
+	n = Node{r.Int32(), r.Bool()}
+	return n, r.Ok()
 }

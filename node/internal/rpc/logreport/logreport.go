@@ -14,12 +14,12 @@ package logreport
 import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/internal/tagged"
 )
 
 const (
-	tag          = 0x5eed
 	reportBytes  = 45
-	historyTag   = 10010
 	historyBytes = 16
 
 	// MaxPerHeartbeat is the maximum number of reports in one heartbeat. It keeps the request below the 64 KiB
@@ -77,29 +77,25 @@ func Attach(r *kmsg.BrokerHeartbeatRequest, reports []Report) {
 		b = kbin.AppendInt64(b, x.LogEnd)
 		b = kbin.AppendBool(b, x.Replaced)
 	}
-	r.UnknownTags.Set(tag, b)
+	tagged.LogReports.Set(&r.UnknownTags, b)
 	if len(history) > 0 {
-		r.UnknownTags.Set(historyTag, history)
+		tagged.LogHistories.Set(&r.UnknownTags, history)
 	}
 }
 
 // Read returns the reports of a heartbeat. supported is false if the broker does not send reports.
 func Read(r *kmsg.BrokerHeartbeatRequest) (reports []Report, supported bool) {
-	r.UnknownTags.Each(func(key uint32, value []byte) {
-		if key != tag || len(value)%reportBytes != 0 {
-			return
+	value, ok := tagged.LogReports.Get(&r.UnknownTags)
+	if !ok || len(value)%reportBytes != 0 {
+		return nil, false
+	}
+	for b := (kbin.Reader{Src: value}); len(b.Src) > 0; {
+		reports = append(reports, Report{b.Uuid(), b.Int32(), b.Int32(), b.Int32(), b.Int64(), b.Int64(), b.Bool(), History{}})
+	}
+	if b := (kbin.Reader{Src: tagged.LogHistories.Value(&r.UnknownTags)}); len(b.Src) == len(reports)*historyBytes {
+		for i := range reports {
+			reports[i].History = History{b.Int32(), b.Int32(), b.Int64()}
 		}
-		supported = true
-		for b := (kbin.Reader{Src: value}); len(b.Src) > 0; {
-			reports = append(reports, Report{b.Uuid(), b.Int32(), b.Int32(), b.Int32(), b.Int64(), b.Int64(), b.Bool(), History{}})
-		}
-	})
-	r.UnknownTags.Each(func(key uint32, value []byte) {
-		if b := (kbin.Reader{Src: value}); key == historyTag && len(value) == len(reports)*historyBytes {
-			for i := range reports {
-				reports[i].History = History{b.Int32(), b.Int32(), b.Int64()}
-			}
-		}
-	})
-	return reports, supported
+	}
+	return reports, true
 }

@@ -3,6 +3,7 @@ package producersync
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/internal/tagged"
 	"seedlog/storage"
 	"seedlog/storage/producer"
 )
@@ -23,7 +24,7 @@ func respondCensus(log *storage.Log, out *kmsg.ListOffsetsResponseTopicPartition
 			return 0
 		}
 	}
-	out.UnknownTags.Set(censusTag, value)
+	tagged.ProducerCensus.Set(&out.UnknownTags, value)
 	return len(value)
 }
 

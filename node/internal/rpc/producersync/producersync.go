@@ -18,14 +18,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
+	"seedlog/internal/tagged"
 	"seedlog/storage"
 	"seedlog/storage/producer"
 )
 
 const (
-	stateTag   = 10021
-	censusTag  = 10022
-	excerptTag = 10023
 	// ResponseBytes is the budget for encoded producer state in one response. Once it is used up, no further
 	// partition's state is added.
 	ResponseBytes = 8 << 20
@@ -56,14 +54,14 @@ type Query struct {
 	ProducerID int64
 }
 
-func (q Query) tag() uint32 {
+func (q Query) field() tagged.Bytes {
 	switch {
 	case q.Excerpt:
-		return excerptTag
+		return tagged.ProducerExcerpt
 	case q.Offset == CensusOffset:
-		return censusTag
+		return tagged.ProducerCensus
 	}
-	return stateTag
+	return tagged.ProducerState
 }
 
 // Request returns the ListOffsets request that carries the queries. self is the sending broker's ID.
@@ -77,7 +75,7 @@ func Request(self int32, queries ...Query) *kmsg.ListOffsetsRequest {
 		if q.Excerpt {
 			value = binary.BigEndian.AppendUint64(value, uint64(q.ProducerID))
 		}
-		p.UnknownTags.Set(q.tag(), value)
+		q.field().Set(&p.UnknownTags, value)
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != q.Topic {
 			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: q.Topic})
 		}
@@ -87,23 +85,14 @@ func Request(self int32, queries ...Query) *kmsg.ListOffsetsRequest {
 	return req
 }
 
-func field(tags *kmsg.Tags, tag uint32) (value []byte, ok bool) {
-	tags.Each(func(key uint32, b []byte) {
-		if key == tag {
-			value, ok = b, true
-		}
-	})
-	return value, ok
-}
-
 // Asked decodes the [Query] in one partition of a ListOffsets request. It leaves q.Topic empty. ok is false if
 // the partition carries no query.
 func Asked(p *kmsg.ListOffsetsRequestTopicPartition) (q Query, ok bool) {
-	b, ok := field(&p.UnknownTags, stateTag)
+	b, ok := tagged.ProducerState.Get(&p.UnknownTags)
 	if !ok {
-		b, _ = field(&p.UnknownTags, censusTag)
+		b = tagged.ProducerCensus.Value(&p.UnknownTags)
 	}
-	if excerpt, _ := field(&p.UnknownTags, excerptTag); len(excerpt) == 32 {
+	if excerpt := tagged.ProducerExcerpt.Value(&p.UnknownTags); len(excerpt) == 32 {
 		b, q.Excerpt, q.ProducerID = excerpt[:24], true, int64(binary.BigEndian.Uint64(excerpt[24:]))
 	}
 	if len(b) != 24 {
@@ -128,7 +117,7 @@ func Only(topic *kmsg.ListOffsetsRequestTopic) bool {
 // Respond adds the log's producer state to a response, and returns the size of the encoded state. If log is
 // nil, the response tells the requester to retry.
 func (q Query) Respond(t *task.T, log *storage.Log, out *kmsg.ListOffsetsResponseTopicPartition) int {
-	if q.tag() == censusTag {
+	if q.field() == tagged.ProducerCensus {
 		return respondCensus(log, out)
 	}
 	var value []byte
@@ -144,7 +133,7 @@ func (q Query) Respond(t *task.T, log *storage.Log, out *kmsg.ListOffsetsRespons
 			return 0
 		}
 	}
-	out.UnknownTags.Set(q.tag(), value)
+	q.field().Set(&out.UnknownTags, value)
 	return len(value)
 }
 
@@ -164,7 +153,7 @@ func (q Query) value(resp kmsg.Response) ([]byte, error) {
 		for i := range topic.Partitions {
 			if p := &topic.Partitions[i]; p.Partition != q.Partition || topic.Topic != q.Topic {
 				continue
-			} else if value, ok := field(&p.UnknownTags, q.tag()); len(value) > 0 {
+			} else if value, ok := q.field().Get(&p.UnknownTags); len(value) > 0 {
 				return value, nil
 			} else if ok {
 				return nil, ErrNotReady

@@ -14,10 +14,11 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/internal/tagged"
 )
 
 const (
-	tag        = 10050
 	entryBytes = 16 + 4 + 4 + 1 + 8
 	// MaxEntries is the maximum number of entries in one request.
 	MaxEntries = 2000
@@ -53,18 +54,18 @@ func Request(broker int32, brokerEpoch int64, entries []Entry) *kmsg.AlterPartit
 	}
 	req := kmsg.NewPtrAlterPartitionRequest()
 	req.Version, req.BrokerID, req.BrokerEpoch = 3, broker, brokerEpoch
-	req.UnknownTags.Set(tag, b)
+	tagged.Removals.Set(&req.UnknownTags, b)
 	return req
 }
 
 // Is reports whether an AlterPartition request carries removals.
 func Is(req *kmsg.AlterPartitionRequest) bool {
-	return len(req.Topics) == 0 && len(field(&req.UnknownTags)) > 0
+	return len(req.Topics) == 0 && len(tagged.Removals.Value(&req.UnknownTags)) > 0
 }
 
 // Entries decodes a request. ok is false if it is malformed or too long.
 func Entries(req *kmsg.AlterPartitionRequest) (entries []Entry, ok bool) {
-	all := field(&req.UnknownTags)
+	all := tagged.Removals.Value(&req.UnknownTags)
 	if len(all)%entryBytes != 0 || len(all) > MaxEntries*entryBytes {
 		return nil, false
 	}
@@ -83,14 +84,14 @@ func SetCodes(resp *kmsg.AlterPartitionResponse, codes []int16) {
 	for _, code := range codes {
 		b = binary.BigEndian.AppendUint16(b, uint16(code))
 	}
-	resp.UnknownTags.Set(tag, b)
+	tagged.Removals.Set(&resp.UnknownTags, b)
 }
 
 // Code returns the error code of entry i. If the controller does not support removals and so omits the tagged
 // field, Code returns the top-level code, normally 0. Deletions and compaction then proceed as they do in
 // Kafka.
 func Code(resp *kmsg.AlterPartitionResponse, i int) int16 {
-	switch b := field(&resp.UnknownTags); {
+	switch b := tagged.Removals.Value(&resp.UnknownTags); {
 	case resp.ErrorCode != 0 || len(b) == 0:
 		return resp.ErrorCode
 	case len(b) < 2*i+2:
@@ -98,13 +99,4 @@ func Code(resp *kmsg.AlterPartitionResponse, i int) int16 {
 	default:
 		return int16(binary.BigEndian.Uint16(b[2*i:]))
 	}
-}
-
-func field(tags *kmsg.Tags) (value []byte) {
-	tags.Each(func(key uint32, b []byte) {
-		if key == tag {
-			value = b
-		}
-	})
-	return value
 }

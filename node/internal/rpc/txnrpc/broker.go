@@ -51,7 +51,7 @@ type Broker struct {
 	// An AddPartitionsToTxn request may wait for a WriteTxnMarkers request, so the two must not share connections.
 	enlistments, markers *peerpool.Pool
 	lister               *lister
-	// serial is the counter that gives each WriteTxnMarkers request its serial number; see attemptTag. It need not
+	// serial is the counter that gives each WriteTxnMarkers request its serial number; see attempt. It need not
 	// be persisted: a restart raises the coordinator epoch, which leaders compare before the serial number.
 	serial task.Int64
 }

@@ -7,27 +7,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
+	"seedlog/internal/tagged"
 	"seedlog/node/internal/rpc/peerpool"
 	"seedlog/node/txn"
 )
 
-const (
-	// openOnlyTag is an empty tagged field of a DescribeProducers request. It asks for only the producers with an
-	// open transaction. Kafka and Seedlog up to 0.5.0 ignore it, and list all producers.
-	openOnlyTag = 10024
-	// listedMax limits the partitions of one DescribeProducers request.
-	listedMax = 100
-)
-
-// AsksOpenOnly reports whether the request needs only the producers with an open transaction.
-func AsksOpenOnly(req *kmsg.DescribeProducersRequest) (asks bool) {
-	req.UnknownTags.Each(func(tag uint32, _ []byte) { asks = asks || tag == openOnlyTag })
-	return asks
-}
+// listedMax limits the partitions of one DescribeProducers request.
+const listedMax = 100
 
 // lister asks other brokers for the open transactions of their partitions.
 //
-// A leader that ignores openOnlyTag can need seconds for a list, and many coordinator shards load at once. So each
+// A leader that ignores tagged.OpenOnly can need seconds for a list, and many coordinator shards load at once. So each
 // leader is asked for one list at a time, and the shards that arrive meanwhile share the next list. They cannot
 // share the list in progress, because it may be older than the records that they have loaded.
 type lister struct {
@@ -88,7 +78,7 @@ func (l *lister) list(t *task.T, leader int32, partitions []txn.Partition) *list
 func (l *lister) fill(t *task.T, leader int32, into *list) error {
 	for some := range slices.Chunk(txn.Sorted(into.asked), task.Knob(t.Runtime(), "listed-partitions", 1, listedMax)) {
 		req := kmsg.NewPtrDescribeProducersRequest()
-		req.UnknownTags.Set(openOnlyTag, nil)
+		tagged.OpenOnly.Set(&req.UnknownTags)
 		for topic, indexes := range txn.ByTopic(some) {
 			req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: topic, Partitions: indexes})
 		}

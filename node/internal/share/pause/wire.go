@@ -7,13 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock/task"
+	"seedlog/internal/tagged"
 )
 
 const (
-	// tag is the tagged field of ReadShareGroupStateSummary that carries a message or its status. Kafka ignores
-	// the field. docs/formats/share-state.md has the encoding.
-	tag = 10095
-
 	requestTimeout = 2 * time.Second
 	// silence is how long claims skip a broker after a timeout, so that they do not each wait for that broker.
 	silence = task.Timeout(5 * time.Second)
@@ -31,17 +28,8 @@ func (m message) encode() kmsg.Request {
 	b = kbin.AppendInt32(b, m.ticket.broker)
 	b = kbin.AppendInt64(b, m.ticket.sequence)
 	req := &kmsg.ReadShareGroupStateSummaryRequest{GroupID: m.member.Group}
-	req.UnknownTags.Set(tag, kbin.AppendBool(b, m.resume))
+	tagged.SharePause.Set(&req.UnknownTags, kbin.AppendBool(b, m.resume))
 	return req
-}
-
-func field(tags *kmsg.Tags) (r kbin.Reader) {
-	tags.Each(func(key uint32, b []byte) {
-		if key == tag {
-			r.Src = b
-		}
-	})
-	return r
 }
 
 // Serve handles another broker's message. It returns nil if the request carries none.
@@ -50,13 +38,13 @@ func (b *Broker) Serve(request kmsg.Request) kmsg.Response {
 	if !ok {
 		return nil
 	}
-	r := field(&req.UnknownTags)
+	r := kbin.Reader{Src: tagged.SharePause.Value(&req.UnknownTags)}
 	m := message{Member{req.GroupID, r.String()}, ticket{r.Int32(), r.Int64()}, r.Bool()}
 	if !r.Ok() {
 		return nil
 	}
 	resp := new(kmsg.ReadShareGroupStateSummaryResponse)
-	resp.UnknownTags.Set(tag, []byte{byte(b.handle(m))})
+	tagged.SharePause.Set(&resp.UnknownTags, []byte{byte(b.handle(m))})
 	return resp
 }
 
@@ -81,7 +69,7 @@ func (b *Broker) send(t *task.T, to int32, m message) (s status, ok bool) {
 	}
 	until := t.Now().Add(requestTimeout)
 	err := b.env.Peers.Do(t, to, m.encode(), until, func(resp kmsg.Response) {
-		r := field(&resp.(*kmsg.ReadShareGroupStateSummaryResponse).UnknownTags)
+		r := kbin.Reader{Src: tagged.SharePause.Value(&resp.(*kmsg.ReadShareGroupStateSummaryResponse).UnknownTags)}
 		s, ok = status(r.Int8()), r.Ok()
 	})
 	if now := t.Now(); err != nil && now >= until {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kbin"
+
+	"seedlog/internal/tagged"
 )
 
 // Errors of [Decode].
@@ -20,12 +22,7 @@ const (
 )
 
 const (
-	completedTag = 0
-	// advancedTag is an empty tagged field for Record.Advanced. Only Seedlog knows it; Kafka skips it.
-	advancedTag = 10000
-	// stampTag is the tagged field for State.Stamp, which identifies the request that initialized the state. Only
-	// Seedlog knows the tag.
-	stampTag          = 10001
+	completedTag      = 0
 	encodedBatchBytes = 20
 )
 
@@ -75,11 +72,11 @@ func (r *Record) appendTags(b []byte) []byte {
 		b[count]++
 	}
 	if r.Advanced {
-		b = append(kbin.AppendUvarint(b, advancedTag), 0)
+		b = append(kbin.AppendUvarint(b, uint32(tagged.StoredAdvanced)), 0)
 		b[count]++
 	}
 	if r.Type == SnapshotType && r.Stamp != (Stamp{}) {
-		b = r.Stamp.Append(append(kbin.AppendUvarint(b, stampTag), stampBytes))
+		b = r.Stamp.Append(append(kbin.AppendUvarint(b, uint32(tagged.StoredStamp)), stampBytes))
 		b[count]++
 	}
 	return b
@@ -134,9 +131,9 @@ func (r *Record) readTags(v *kbin.Reader) {
 		switch field := (kbin.Reader{Src: v.Span(int(v.Uvarint()))}); {
 		case tag == completedTag && len(field.Src) == 4:
 			r.Completed = field.Int32()
-		case tag == advancedTag:
+		case tag == uint32(tagged.StoredAdvanced):
 			r.Advanced = true
-		case tag == stampTag:
+		case tag == uint32(tagged.StoredStamp):
 			r.Stamp = ParseStamp(field.Src)
 		}
 	}

@@ -1,0 +1,103 @@
+package tagged
+
+// The private fields of requests and responses. The comment after each number lists the structures that carry the
+// field, where "A/B" stands for both A and B. A number is unique within each structure, and keeps its meaning there
+// once it is released. Tests and docs/internals/protocol-tags.md use these comments.
+const (
+	// ChecksStart promises that the leader checks for divergence even at its log start. If a follower's log ends
+	// exactly there, the leader reports a diverging epoch unless it can confirm the follower's last record.
+	ChecksStart Flag = 10000 // Fetch response partition
+	// HandOver asks for the election of another in-sync replica. The proposal itself changes nothing.
+	HandOver Flag = 10000 // AlterPartition request partition
+	// Damage lists damaged offsets, as pairs of int64: from and below.
+	Damage Bytes = 10000 // DescribeLogDirs response partition
+	// DirFull marks a directory that is too full to accept produce requests.
+	DirFull Flag = 10000 // DescribeLogDirs response directory
+	// ShareStamp orders initializations and deletions of share state. It holds a sharestate.Stamp.
+	ShareStamp Bytes = 10000 // InitializeShareGroupState/WriteShareGroupState/DeleteShareGroupState request partition, ReadShareGroupState response partition
+	// Remote holds the state of a tiered partition that the broker leads. See partition.Remote.
+	Remote Bytes = 10001 // DescribeLogDirs response partition
+	// StoreProblem holds the text of a lasting error of the object store.
+	StoreProblem Bytes = 10001 // DescribeLogDirs response
+	// KeepShareState asks to leave existing state unchanged.
+	KeepShareState Flag = 10001 // InitializeShareGroupState request partition
+	// Impairment holds the broker's partial failures, if it has any. See partition.Impairment.
+	Impairment Bytes = 10002 // BrokerHeartbeat request, DescribeLogDirs response
+	// StreamsUsed reports that the broker has served a streams group. The controller writes meta.StreamsUsedRecord.
+	StreamsUsed Flag = 10003 // BrokerHeartbeat request
+	// StoreUsed reports whether the broker has used the object store. It has one byte, which is 1 for true. The
+	// broker sends it only if meta.Image.UsedStore says otherwise.
+	StoreUsed Bytes = 10004 // BrokerHeartbeat request
+	// LogHistories holds the leader epochs of the logs in LogReports. See package logreport.
+	LogHistories Bytes = 10010 // BrokerHeartbeat request
+	// MetadataEnd holds the int64 end offset of the metadata log that the broker found on its disk. The offset shows
+	// the controller how recent the disk's contents are.
+	MetadataEnd Bytes = 10010 // BrokerRegistration request
+	// MarkerAttempt lets a leader refuse a delayed marker. See txnrpc.attempt.
+	MarkerAttempt Bytes = 10020 // WriteTxnMarkers request topic
+	// ProducerState copies producer state between replicas. See package producersync, also for the next two fields.
+	ProducerState Bytes = 10021 // ListOffsets request/response partition
+	// ProducerCensus lists the producers that have not expired.
+	ProducerCensus Bytes = 10022 // ListOffsets request/response partition
+	// ProducerExcerpt copies the last batches of one producer.
+	ProducerExcerpt Bytes = 10023 // ListOffsets request/response partition
+	// OpenOnly asks for only the producers with an open transaction. Seedlog up to 0.5.0 lists all producers.
+	OpenOnly Flag = 10024 // DescribeProducers request
+	// QuorumProcess describes the sender's process and its committed metadata history. See quorum.processInfo. A
+	// response has the field only if its request had it.
+	QuorumProcess Bytes = 10030 // Vote/BeginQuorumEpoch/EndQuorumEpoch/Fetch/UpdateRaftVoter request/response
+	// CatchingUp says that the voter is still catching up. See raft.Fetch.CatchingUp and raft.Reply.Provisional.
+	CatchingUp Flag = 10031 // Fetch request, Vote response
+	// OwnReport holds the sender's health report.
+	OwnReport JSON = 10040 // Fetch request, DescribeLogDirs response
+	// AllReports holds the health reports of all nodes.
+	AllReports JSON = 10041 // DescribeQuorum response
+	// SetAside lists or removes set-aside data.
+	SetAside JSON = 10042 // DescribeCluster request/response
+	// Removals records a DeleteRecords or the expiry of tombstones. See package removal.
+	Removals Bytes = 10050 // AlterPartition request/response
+	// WritableMoves asks whether partitions stay writable during a reassignment. The controller echoes it unless
+	// meta.Image.MovesPauseWrites is true.
+	WritableMoves Flag = 10050 // ListPartitionReassignments request/response
+	// MirrorCommand holds a command of `seedlog mirror`, or its result.
+	MirrorCommand JSON = 10070 // DescribeCluster request/response
+	// MirrorChanges holds a broker's changes to mirrors, or their outcome.
+	MirrorChanges JSON = 10071 // AlterPartition request/response
+	// MirrorQuery asks another broker about its mirrors.
+	MirrorQuery JSON = 10072 // DescribeCluster request/response
+	// BackupMessage holds a message of the backup between brokers. See package backuprpc.
+	BackupMessage Bytes = 10080 // ListOffsets request/response
+	// OwnBackup holds the state of the broker's backup.
+	OwnBackup JSON = 10081 // DescribeLogDirs response
+	// ReadsLayers says that the sender reads backup catalogs with layers. Seedlog 0.4.0 does not.
+	ReadsLayers Flag = 10085 // ListOffsets request/response
+	// AwaitBackup waits for a backup, and reports its progress.
+	AwaitBackup JSON = 10086 // DescribeCluster request/response
+	// SharePause pauses a member for a last delivery attempt. docs/formats/share-state.md has the encoding.
+	SharePause Bytes = 10095 // ReadShareGroupStateSummary request/response
+	// Identity asks which node and cluster a connection has reached. See package identity.
+	Identity Bytes = 10100 // ApiVersions request/response
+	// Predecessor holds the int64 broker epoch that the registration replaces.
+	Predecessor Bytes = 0x5eed // BrokerRegistration request
+	// LogReports says where the logs of partitions without a leader end. See package logreport.
+	LogReports Bytes = 0x5eed // BrokerHeartbeat request
+	// QuorumGeneration holds the int32 generation of a recovered quorum, in a refusal.
+	QuorumGeneration Bytes = 0x5eed // Vote/BeginQuorumEpoch/EndQuorumEpoch/Fetch/UpdateRaftVoter response
+)
+
+// The private fields of stored records, in the same notation.
+const (
+	// StoredAdvanced says that a leader has changed the share state since its initialization.
+	StoredAdvanced Flag = 10000 // ShareSnapshot/ShareUpdate
+	// StoredStamp identifies the request that initialized the share state. It holds a sharestate.Stamp.
+	StoredStamp Bytes = 10001 // ShareSnapshot/ShareUpdate
+	// StoredRemovals says what was removed from a partition. Software that does not know this field or the next
+	// writes snapshots without it.
+	StoredRemovals Bytes = 10050 // NoOpRecord/PartitionRecord
+	// StoredUncleanEpoch holds the int32 leader epoch of the last unclean election.
+	StoredUncleanEpoch Bytes = 10051 // PartitionRecord
+	// StoredBumpedBy holds the int64 producer ID and the int16 epoch that asked for the last epoch bump.
+	StoredBumpedBy Bytes = 10060 // TransactionLogValue
+	// StoredMirrored says that the offset was copied from a mirror's source.
+	StoredMirrored Flag = 10070 // OffsetCommitValue
+)
