@@ -17,8 +17,8 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/conn"
 	"seedlog/node/controller"
-	"seedlog/node/internal/rpc/txnrpc"
 	"seedlog/node/internal/security/acl"
+	"seedlog/node/internal/tagged"
 	"seedlog/node/meta"
 	"seedlog/node/txn"
 	"seedlog/storage"
@@ -27,7 +27,7 @@ import (
 
 func (s *Service) describeProducers(_ *task.T, r *conn.Request, req *kmsg.DescribeProducersRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeProducersResponse()
-	image, openOnly := s.Image(), txnrpc.AsksOpenOnly(req)
+	image, openOnly := s.Image(), tagged.OpenOnly.In(&req.UnknownTags)
 	seen := map[txn.Partition]bool{}
 	for _, topic := range req.Topics {
 		out := kmsg.DescribeProducersResponseTopic{Topic: topic.Topic}

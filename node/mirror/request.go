@@ -13,12 +13,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/node/health"
+	"seedlog/node/internal/tagged"
 )
 
 // The tagged fields of DescribeCluster.
 const (
-	RequestField  health.Field[Request]  = 10070
-	ResponseField health.Field[Response] = 10070
+	RequestField  = health.Field[Request](tagged.MirrorCommand)
+	ResponseField = health.Field[Response](tagged.MirrorCommand)
 )
 
 // MaxTopics is the maximum number of topics that a Request may name.

@@ -54,23 +54,19 @@ func (h *Health) readDisks(ctx context.Context, cl *kgo.Client, brokers []int32)
 }
 
 func (h *Health) addDir(broker int32, dir *kmsg.DescribeLogDirsResponseDir) {
-	dir.UnknownTags.Each(func(tag uint32, _ []byte) {
-		if tag == partition.FullTag {
-			h.FullDirs = append(h.FullDirs, fmt.Sprintf("%d:%s", broker, dir.Dir))
-		}
-	})
+	if _, full := cli.TaggedField(&dir.UnknownTags, partition.FullTag); full {
+		h.FullDirs = append(h.FullDirs, fmt.Sprintf("%d:%s", broker, dir.Dir))
+	}
 	for _, topic := range dir.Topics {
 		for _, p := range topic.Partitions {
 			id := replicaID{topic.Topic, p.Partition, broker}
 			h.online[id] = h.online[id] || !p.IsFuture
-			p.UnknownTags.Each(func(tag uint32, value []byte) {
-				if tag == partition.DamageTag {
-					h.online[id] = false
-					partition.EachDamage(value, func(from, to int64) {
-						h.Damaged = append(h.Damaged, DamagedReplica{topic.Topic, p.Partition, broker, from, to - 1})
-					})
-				}
-			})
+			if value, ok := cli.TaggedField(&p.UnknownTags, partition.DamageTag); ok {
+				h.online[id] = false
+				partition.EachDamage(value, func(from, to int64) {
+					h.Damaged = append(h.Damaged, DamagedReplica{topic.Topic, p.Partition, broker, from, to - 1})
+				})
+			}
 		}
 	}
 }

@@ -28,19 +28,16 @@ type StoreProblem struct {
 }
 
 func (h *Health) addTiering(broker int32, resp *kmsg.DescribeLogDirsResponse) {
-	resp.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == partition.StoreTag {
-			h.StoreProblems = append(h.StoreProblems, StoreProblem{broker, string(value)})
-		}
-	})
+	if value, ok := cli.TaggedField(&resp.UnknownTags, partition.StoreTag); ok {
+		h.StoreProblems = append(h.StoreProblems, StoreProblem{broker, string(value)})
+	}
 	for _, dir := range resp.Dirs {
 		for _, topic := range dir.Topics {
 			for _, p := range topic.Partitions {
-				p.UnknownTags.Each(func(tag uint32, value []byte) {
-					if r, ok := partition.ParseRemote(value); tag == partition.RemoteTag && ok && r.Failing >= partition.StuckAfter {
-						h.StuckUploads = append(h.StuckUploads, StuckUpload{topic.Topic, p.Partition, broker, r.Failing.Milliseconds(), r.LagBytes, r.Error})
-					}
-				})
+				value, _ := cli.TaggedField(&p.UnknownTags, partition.RemoteTag)
+				if r, ok := partition.ParseRemote(value); ok && r.Failing >= partition.StuckAfter {
+					h.StuckUploads = append(h.StuckUploads, StuckUpload{topic.Topic, p.Partition, broker, r.Failing.Milliseconds(), r.LagBytes, r.Error})
+				}
 			}
 		}
 	}

@@ -17,7 +17,7 @@ import (
 // movesPauseWrites reports whether, on this cluster, a partition might refuse writes during a reassignment.
 // The required ISR size is min(min.insync.replicas, number of replicas). If a broker includes the replicas
 // that are still being added in that number, a move can raise the required size above the actual ISR. The
-// tagged field meta.WritableMovesTag in the controller's response guarantees that no broker does so.
+// field meta.WritableMovesTag in the controller's response guarantees that no broker does so.
 func (r *runner) movesPauseWrites(ctx context.Context) (pause bool, err error) {
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
 	req.TimeoutMillis, req.Topics = int32(cli.RequestTimeout.Milliseconds()/2), []kmsg.ListPartitionReassignmentsRequestTopic{}
@@ -26,9 +26,8 @@ func (r *runner) movesPauseWrites(ctx context.Context) (pause bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	pause = true
-	resp.UnknownTags.Each(func(tag uint32, _ []byte) { pause = pause && tag != meta.WritableMovesTag })
-	return pause, cli.ResponseError(resp.ErrorCode, resp.ErrorMessage)
+	_, writable := cli.TaggedField(&resp.UnknownTags, meta.WritableMovesTag)
+	return !writable, cli.ResponseError(resp.ErrorCode, resp.ErrorMessage)
 }
 
 // readMinISR returns min.insync.replicas of the topics. It returns nothing if movesPauseWrites is false. If

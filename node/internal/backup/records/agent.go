@@ -17,6 +17,7 @@ import (
 	"seedlog/node/internal/backup/records/plan"
 	"seedlog/node/internal/bucket"
 	"seedlog/node/internal/rpc/backuprpc"
+	"seedlog/node/internal/tagged"
 	"seedlog/node/meta"
 	"seedlog/node/replica"
 )
@@ -237,7 +238,7 @@ func (a *Agent) call(t *task.T, broker int32, req request) (resp response, err e
 	default:
 		err = a.env.Peers.Do(t, broker, backuprpc.Request(a.env.Self, message), t.Now().Add(requestTimeout), func(r kmsg.Response) {
 			tags := &r.(*kmsg.ListOffsetsResponse).UnknownTags
-			message, resp.outdated = slices.Clone(backuprpc.Message(tags)), !backuprpc.ReadsLayers(tags)
+			message, resp.outdated = slices.Clone(tagged.BackupMessage.Value(tags)), !tagged.ReadsLayers.In(tags)
 		})
 	}
 	if err != nil || len(message) == 0 {

@@ -14,6 +14,7 @@ import (
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/mirroring/plan"
 	"seedlog/node/internal/mirroring/pull"
+	"seedlog/node/internal/tagged"
 	"seedlog/node/meta"
 	"seedlog/node/mirror"
 	"seedlog/node/replica"
@@ -21,8 +22,8 @@ import (
 
 // The tagged fields of DescribeCluster by which brokers ask each other about mirrors.
 const (
-	QueryField  health.Field[Query]  = 10072
-	ReportField health.Field[Report] = 10072
+	QueryField  = health.Field[Query](tagged.MirrorQuery)
+	ReportField = health.Field[Report](tagged.MirrorQuery)
 )
 
 // Query asks a broker about the mirror partitions that it leads.
