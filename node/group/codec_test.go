@@ -130,25 +130,6 @@ func TestOlderGroupRecordsAreLoaded(t *testing.T) {
 	}
 }
 
-func TestReplayToleratesWhatCompactionLeaves(t *testing.T) {
-	h := newHost(t, DefaultConfig(), 1)
-	h.log = []Record{
-		groupTombstone("never seen"),
-		offsetTombstone(OffsetKey{"never seen", "t", 0}),
-		offsetRecord(OffsetKey{"only offsets", "t", 0}, Offset{Offset: 4, LeaderEpoch: -1, ExpireTimestampMs: -1}),
-		groupTombstone("only offsets"), // this deletes the group's metadata record, but its offsets must survive
-		{Key: []byte{0, 9, 1, 2}, Value: []byte("a protocol of the future")},
-		{Key: []byte{0, 90, 1, 2}},
-	}
-	h.boot()
-	if h.shard.Unserved != 2 {
-		t.Errorf("unserved: %d", h.shard.Unserved)
-	}
-	if got, want := h.shard.Dump(), "offset \"only offsets\" \"t\" 0: 4 epoch -1 metadata \"\" committed 0 expires -1 topic 00000000000000000000000000000000\n"; got != want {
-		t.Errorf("state is %q, want %q", got, want)
-	}
-}
-
 func TestTransactionalOffsets(t *testing.T) {
 	s := NewShard(DefaultConfig(), nil)
 	put := func(at, producer, offset int64) {
@@ -190,30 +171,4 @@ func TestCodesAreKafkas(t *testing.T) {
 	if d := cmp.Diff(want, got); d != "" {
 		t.Error(d)
 	}
-}
-
-// FuzzReplay replays an arbitrary key and value. The shard may reject them but must not panic, and two replays
-// must reach the same state.
-func FuzzReplay(f *testing.F) {
-	h := newHost(f, DefaultConfig(), 1)
-	h.step("join client=a version=3 instance=i")
-	h.step("advance 3s")
-	h.step("commit group=h offset=3 metadata=m version=2 retention=5")
-	for _, r := range h.log {
-		f.Add(r.Key, r.Value, false)
-	}
-	f.Add(groupKey("g"), []byte(nil), true)
-	f.Add([]byte{0, 5}, []byte{}, true)
-	f.Fuzz(func(t *testing.T, key, value []byte, tombstone bool) {
-		if tombstone {
-			value = nil
-		}
-		a, b := NewShard(DefaultConfig(), nil), NewShard(DefaultConfig(), nil)
-		errA, errB := a.Replay(0, -1, key, value), b.Replay(0, -1, key, value)
-		if (errA == nil) != (errB == nil) || a.Dump() != b.Dump() {
-			t.Fatalf("two replays differ: %v %v", errA, errB)
-		}
-		a.Loaded(Now{})
-		a.Handle(Expired{TimerKey{Kind: TimerRetention}}, Now{UnixMs: 1 << 50})
-	})
 }

@@ -1,4 +1,4 @@
-package group
+package group_test
 
 import (
 	"strings"
@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/group"
 )
 
 // Even with long group ids, batches of tombstones fit Kafka's default max.message.bytes, both after a topic
@@ -15,15 +17,15 @@ func TestLongGroupIDsAreSweptInSmallBatches(t *testing.T) {
 		name  string
 		sweep func(h *host)
 	}{
-		{"the topic is deleted", func(h *host) { h.do(TopicsDeleted{Topics: []string{"t"}}); h.advance(15 * time.Minute) }},
-		{"the time is up", func(h *host) { h.advance(2 * time.Hour) }},
+		{"the topic is deleted", func(h *host) { h.Do(group.TopicsDeleted{Topics: []string{"t"}}); h.Advance(15 * time.Minute) }},
+		{"the time is up", func(h *host) { h.Advance(2 * time.Hour) }},
 	} {
-		cfg := DefaultConfig()
+		cfg := group.DefaultConfig()
 		cfg.OffsetsRetentionMs = time.Hour.Milliseconds()
-		h := newHost(t, cfg, 1)
-		h.commitMany(strings.Repeat("g", textMax), "t", 40)
+		h := newHost(t, cfg)
+		h.commitMany(strings.Repeat("g", group.TextMax), "t", 40)
 		largest := 0
-		h.onFx = func(fx Effects) {
+		h.OnEffects = func(fx group.Effects) {
 			bytes := 0
 			for _, r := range fx.Records {
 				bytes += len(r.Key) + len(r.Value)
@@ -31,7 +33,7 @@ func TestLongGroupIDsAreSweptInSmallBatches(t *testing.T) {
 			largest = max(largest, bytes)
 		}
 		c.sweep(h)
-		if n := len(h.shard.groups); n != 0 {
+		if n := len(h.Shard.Groups()); n != 0 {
 			t.Errorf("%s: %d groups are left", c.name, n)
 		}
 		if largest == 0 || largest > 1<<20-1<<10 {

@@ -1,4 +1,4 @@
-package group
+package group_test
 
 import (
 	"fmt"
@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/group"
 )
 
 // commitMany commits offsets of the first n partitions of a topic.
@@ -14,17 +16,17 @@ func (h *host) commitMany(id, topic string, n int32) {
 	for p := int32(1); p < n; p++ {
 		req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: p})
 	}
-	h.do(Commit{Ticket: h.ticket("commit"), Req: req})
+	h.Do(group.Commit{Ticket: h.Ticket("commit"), Req: req})
 }
 
 func TestSweepsOfManyBatchesDeleteExactlyTheirOffsets(t *testing.T) {
-	const many = 2*sweepMax + 100
-	cfg := DefaultConfig()
+	const many = 2*group.SweepMax + 100
+	cfg := group.DefaultConfig()
 	cfg.OffsetsRetentionMs = time.Hour.Milliseconds()
-	h := newHost(t, cfg, 1)
+	h := newHost(t, cfg)
 	left := func(what, want string) {
 		t.Helper()
-		if got := fmt.Sprint(h.shard.readers); got != want {
+		if got := fmt.Sprint(h.Shard.Readers()); got != want {
 			t.Fatalf("%s, the offsets by topic and group are %s, want %s", what, got, want)
 		}
 	}
@@ -32,19 +34,19 @@ func TestSweepsOfManyBatchesDeleteExactlyTheirOffsets(t *testing.T) {
 		h.commitMany(id, "gone", many)
 		h.commitMany(id, "kept", many)
 	}
-	h.do(TopicsDeleted{Topics: []string{"gone"}})
-	h.advance(time.Second)
+	h.Do(group.TopicsDeleted{Topics: []string{"gone"}})
+	h.Advance(time.Second)
 	left("after the topic's deletion", "map[kept:map[a:2100 b:2100 c:2100]]")
 
-	h.do(Delete{Ticket: h.ticket("delete"), Group: "a"})
+	h.Do(group.Delete{Ticket: h.Ticket("delete"), Group: "a"})
 	h.commitMany("a", "early", 1) // the deletion is only partly done, and topic "early" sorts before the offsets that are left
 	for range 2 {
-		h.do(Delete{Ticket: h.ticket("delete"), Group: "a"})
+		h.Do(group.Delete{Ticket: h.Ticket("delete"), Group: "a"})
 	}
 	left("after the group's deletion", "map[kept:map[b:2100 c:2100]]")
 
-	h.advance(50 * time.Minute)
+	h.Advance(50 * time.Minute)
 	h.commitMany("b", "kept", 7)
-	h.advance(30 * time.Minute)
+	h.Advance(30 * time.Minute)
 	left("after the retention", "map[kept:map[b:7]]")
 }

@@ -1,9 +1,11 @@
-package group
+package group_test
 
 import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/group"
 )
 
 // An offset committed with one topic id is not returned for another. The ids can differ when a topic is
@@ -16,15 +18,15 @@ func TestOffsetsOfAnotherTopicIDAreNotReturned(t *testing.T) {
 	}{
 		{old, old, 5}, {old, next, -1}, {old, none, 5}, {none, next, 5}, {none, none, 5},
 	} {
-		h := newHost(t, DefaultConfig(), 1)
+		h := newHost(t, group.DefaultConfig())
 		req := commitOf("g", "t", 0)
 		req.Version, req.Topics[0].TopicID = 10, c.committed
-		h.do(Commit{Ticket: h.ticket("commit"), Req: req})
+		h.Do(group.Commit{Ticket: h.Ticket("commit"), Req: req})
 		got := int64(-2)
-		h.onReply = func(_ Ticket, msg any) { got = msg.(FetchReply).Group.Topics[0].Partitions[0].Offset }
+		h.OnReply = func(_ group.Ticket, msg any) { got = msg.(group.FetchReply).Group.Topics[0].Partitions[0].Offset }
 		rt := kmsg.NewOffsetFetchRequestGroupTopic()
 		rt.Topic, rt.TopicID, rt.Partitions = "t", c.requested, []int32{0}
-		h.do(Fetch{Ticket: h.ticket("fetch"), Group: "g", Topics: []kmsg.OffsetFetchRequestGroupTopic{rt}})
+		h.Do(group.Fetch{Ticket: h.Ticket("fetch"), Group: "g", Topics: []kmsg.OffsetFetchRequestGroupTopic{rt}})
 		if got != c.want {
 			t.Errorf("committed by %x, asked for by %x: %d, want %d", c.committed[:1], c.requested[:1], got, c.want)
 		}

@@ -1,4 +1,4 @@
-package group
+package group_test
 
 import (
 	"flag"
@@ -10,12 +10,15 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/group"
+	"seedlog/node/internal/groups/grouptest"
 )
 
 // To regenerate the expected output in testdata/*.txt, run "go test ./node/group -run Transcripts -update".
 var update = flag.Bool("update", false, "rewrite the transcripts in testdata")
 
-// TestTranscripts runs the scripts in testdata. Each unindented line is an input to a [Shard], and the
+// TestTranscripts runs the scripts in testdata. Each unindented line is an input to a [group.Shard], and the
 // indented lines below it are the expected output.
 func TestTranscripts(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
@@ -43,8 +46,8 @@ func TestTranscripts(t *testing.T) {
 }
 
 func play(t *testing.T, text string) string {
-	cfg := DefaultConfig()
-	h := newHost(t, cfg, 1)
+	cfg := group.DefaultConfig()
+	h := newHost(t, cfg)
 	var out strings.Builder
 	for _, line := range strings.Split(strings.TrimRight(text, "\n"), "\n") {
 		if strings.HasPrefix(line, "  ") {
@@ -99,39 +102,39 @@ func (h *host) step(line string) {
 	g := a.str("group", "g")
 	switch words[0] {
 	case "config":
-		h.cfg.MaxSize = int32(a.num("max-size", int(h.cfg.MaxSize)))
-		h.cfg.InitialRebalanceDelayMs = int64(a.num("initial-delay", int(h.cfg.InitialRebalanceDelayMs)))
-		h.cfg.OffsetsRetentionMs = int64(a.num("retention", int(h.cfg.OffsetsRetentionMs)))
-		h.cfg.OffsetsRetentionCheckMs = int64(a.num("check", int(h.cfg.OffsetsRetentionCheckMs)))
-		h.boot()
+		h.Config.MaxSize = int32(a.num("max-size", int(h.Config.MaxSize)))
+		h.Config.InitialRebalanceDelayMs = int64(a.num("initial-delay", int(h.Config.InitialRebalanceDelayMs)))
+		h.Config.OffsetsRetentionMs = int64(a.num("retention", int(h.Config.OffsetsRetentionMs)))
+		h.Config.OffsetsRetentionCheckMs = int64(a.num("check", int(h.Config.OffsetsRetentionCheckMs)))
+		h.Boot()
 	case "advance":
 		d, err := time.ParseDuration(words[1])
 		if err != nil {
 			panic(err)
 		}
-		h.advance(d)
+		h.Advance(d)
 	case "failover":
-		h.boot()
+		h.Boot()
 	case "refuse":
-		h.refuse = int16(a.num("code", 10))
+		h.Refuse = int16(a.num("code", 10))
 	case "dump":
-		for _, l := range strings.Split(strings.TrimSpace(h.shard.Dump()), "\n") {
+		for _, l := range strings.Split(strings.TrimSpace(h.Shard.Dump()), "\n") {
 			h.printf("  %s\n", l)
 		}
 	case "join":
-		h.do(Join{h.ticket("join"), a.str("client", "c"), "/10.0.0.1", h.joinRequest(g, a)})
+		h.Do(group.Join{h.Ticket("join"), a.str("client", "c"), "/10.0.0.1", h.joinRequest(g, a)})
 	case "sync":
-		h.do(Sync{h.ticket("sync"), h.syncRequest(g, a)})
+		h.Do(group.Sync{h.Ticket("sync"), h.syncRequest(g, a)})
 	case "heartbeat":
 		req := kmsg.NewPtrHeartbeatRequest()
 		req.Group, req.Version, req.MemberID, req.Generation, req.InstanceID = g, 4, h.resolve(a["member"]), int32(a.num("generation", 0)), a.ptr("instance")
-		h.do(Heartbeat{h.ticket("heartbeat"), req})
+		h.Do(group.Heartbeat{h.Ticket("heartbeat"), req})
 	case "leave":
-		h.do(Leave{h.ticket("leave"), h.leaveRequest(g, a)})
+		h.Do(group.Leave{h.Ticket("leave"), h.leaveRequest(g, a)})
 	case "commit":
-		h.do(Commit{h.ticket("commit"), h.commitRequest(g, a)})
+		h.Do(group.Commit{h.Ticket("commit"), h.commitRequest(g, a)})
 	case "fetch":
-		h.do(Fetch{Ticket: h.ticket("fetch"), Group: g, Topics: fetchTopics(a), RequireStable: a.num("stable", 0) == 1})
+		h.Do(group.Fetch{Ticket: h.Ticket("fetch"), Group: g, Topics: fetchTopics(a), RequireStable: a.num("stable", 0) == 1})
 	case "list":
 		req := kmsg.NewPtrListGroupsRequest()
 		req.Version = 5
@@ -141,11 +144,11 @@ func (h *host) step(line string) {
 		if v, ok := a["types"]; ok {
 			req.TypesFilter = strings.Split(v, ",")
 		}
-		h.do(List{h.ticket("list"), req})
+		h.Do(group.List{h.Ticket("list"), req})
 	case "describe":
-		h.do(Describe{h.ticket("describe"), g})
+		h.Do(group.Describe{h.Ticket("describe"), g})
 	case "delete-topic":
-		h.do(TopicsDeleted{[]string{a["topic"]}})
+		h.Do(group.TopicsDeleted{[]string{a["topic"]}})
 	default:
 		panic("unknown step: " + line)
 	}
@@ -162,17 +165,11 @@ func (h *host) joinRequest(g string, a args) *kmsg.JoinGroupRequest {
 		rp := kmsg.NewJoinGroupRequestProtocol()
 		rp.Name, rp.Metadata = name, []byte("sub-"+name)
 		if topics != "" {
-			rp.Metadata = subscription(strings.Split(topics, "+")...)
+			rp.Metadata = grouptest.Subscription(strings.Split(topics, "+")...)
 		}
 		req.Protocols = append(req.Protocols, rp)
 	}
 	return req
-}
-
-func subscription(topics ...string) []byte {
-	m := kmsg.NewConsumerMemberMetadata()
-	m.Topics = topics
-	return m.AppendTo(nil)
 }
 
 func (h *host) syncRequest(g string, a args) *kmsg.SyncGroupRequest {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/node/group"
+	"seedlog/node/internal/groups/grouptest"
 	"seedlog/sim/model"
 )
 
@@ -29,7 +30,7 @@ func runClassic(t *model.T) {
 	by := func(do func(*client)) func() {
 		return func() {
 			if t.OneIn(30, "write fails") {
-				m.h.refuse = refused
+				m.h.Refuse = grouptest.MessageTooLarge
 			}
 			do(model.Pick(t, "client", m.clients))
 		}
@@ -42,21 +43,21 @@ func runClassic(t *model.T) {
 		"leave":     {Weight: 1, Do: by(m.leave)},
 		"forget":    {Weight: 1, Do: by(func(c *client) { c.id, c.generation, c.leads = "", -1, false })},
 		"wait":      {Weight: 3, Do: by(m.wait)},
-		"failover":  {Weight: 1, Do: m.h.boot},
+		"failover":  {Weight: 1, Do: m.h.Boot},
 	}, func() {
-		m.h.refuse = 0
+		m.h.Refuse = 0
 		m.written()
 		m.checkOffsets()
 	})
-	if m.h.finish(m.h.shard.Unloaded(kerr.NotCoordinator.Code, m.h.now)); len(m.h.open) > 0 {
-		t.Fatalf("never answered: %v", m.h.open)
+	if m.h.Finish(m.h.Shard.Unloaded(kerr.NotCoordinator.Code, m.h.Now)); len(m.h.Open) > 0 {
+		t.Fatalf("never answered: %v", m.h.Open)
 	}
 }
 
 // wait advances time. A silence longer than all timeouts together must remove every member.
 func (m *classic) wait(*client) {
 	d := time.Duration(model.Pick(m.t, "ms", []int64{1, 500, 500, 3000, 3000, 9000, 70000})) * time.Millisecond
-	m.h.advance(d)
+	m.h.Advance(d)
 	if m.written(); d > time.Minute && len(m.members) > 0 {
 		m.t.Fatalf("the members %v are left after a silence of %v", m.members, d)
 	}
@@ -116,7 +117,7 @@ func newClassic(t *model.T) *classic {
 		offsets: map[topicPartition]int64{}, commits: map[topicPartition]int64{}, syncs: map[group.Ticket]int32{},
 		joins: map[group.Ticket]*client{}, pending: map[group.Ticket]commitTry{}}
 	m.h = newHost(t, cfg)
-	m.h.onReply = m.reply
+	m.h.OnReply = m.reply
 	for _, name := range []string{"a", "b", "c"} {
 		m.clients = append(m.clients, &client{name: name})
 	}
@@ -128,16 +129,16 @@ func newClassic(t *model.T) *classic {
 
 // written updates the model from the records that were appended to the log since its last call.
 func (m *classic) written() {
-	for ; m.logged < len(m.h.log); m.logged++ {
-		r := m.h.log[m.logged]
+	for ; m.logged < len(m.h.Log); m.logged++ {
+		r := m.h.Log[m.logged]
 		ok, gid, err := group.ParseKey(r.Key)
 		switch {
 		case err != nil:
 			m.t.Fatalf("record %d: %v", m.logged, err)
 		case ok != nil && r.Value == nil:
-			m.expired(topicPartition{ok.Topic, ok.Partition}, m.h.at[m.logged])
+			m.expired(topicPartition{ok.Topic, ok.Partition}, m.h.AppendedMs[m.logged])
 		case gid != nil:
-			m.groupRecord(r.Value, m.h.at[m.logged])
+			m.groupRecord(r.Value, m.h.AppendedMs[m.logged])
 		}
 	}
 }
@@ -178,7 +179,7 @@ func (m *classic) expired(tp topicPartition, now int64) {
 		m.t.Fatalf("I28: tombstone for %v, which has no offset", tp)
 	}
 	reads := len(m.members) > 0 && (tp.topic == "t" || !m.stable)
-	if reads || now-last < m.h.cfg.OffsetsRetentionMs || len(m.members) == 0 && m.emptyAt > 0 && now-m.emptyAt < m.h.cfg.OffsetsRetentionMs {
+	if reads || now-last < m.h.Config.OffsetsRetentionMs || len(m.members) == 0 && m.emptyAt > 0 && now-m.emptyAt < m.h.Config.OffsetsRetentionMs {
 		m.t.Fatalf("I28: %v expired at %d, committed at %d, empty since %d, members %v", tp, now, last, m.emptyAt, m.members)
 	}
 	delete(m.offsets, tp)
@@ -240,14 +241,14 @@ func (m *classic) synced(generation int32, r *kmsg.SyncGroupResponse) {
 }
 
 func (m *classic) committed(try commitTry, code int16) {
-	if code == refused {
+	if code == grouptest.MessageTooLarge {
 		return
 	}
 	if (code == 0) != try.ok {
-		m.t.Fatalf("I28: commit %v: answered %s, the model says %v", try, errName(code), try.ok)
+		m.t.Fatalf("I28: commit %v: answered %s, the model says %v", try, grouptest.ErrName(code), try.ok)
 	}
 	if code == 0 {
-		m.offsets[try.tp], m.commits[try.tp] = try.offset, m.h.now.UnixMs
+		m.offsets[try.tp], m.commits[try.tp] = try.offset, m.h.Now.UnixMs
 	}
 }
 
@@ -258,11 +259,11 @@ func (m *classic) join(c *client) {
 	req.SessionTimeoutMillis, req.ProtocolType = 10000, "consumer"
 	req.RebalanceTimeoutMillis = model.Pick(m.t, "rebalance", []int32{3000, 20000})
 	for _, name := range model.Pick(m.t, "protocols", [][]string{{"range"}, {"range", "sticky"}, {"sticky", "range"}}) {
-		req.Protocols = append(req.Protocols, kmsg.JoinGroupRequestProtocol{Name: name, Metadata: subscription("t")})
+		req.Protocols = append(req.Protocols, kmsg.JoinGroupRequestProtocol{Name: name, Metadata: grouptest.Subscription("t")})
 	}
-	k := m.h.ticket("join")
+	k := m.h.Ticket("join")
 	m.joins[k] = c
-	m.h.do(group.Join{Ticket: k, ClientID: c.name, ClientHost: "/h", Req: req})
+	m.h.Do(group.Join{Ticket: k, ClientID: c.name, ClientHost: "/h", Req: req})
 }
 
 // sync sends a SyncGroup. The leader includes an assignment of four partitions, and sometimes another member
@@ -284,9 +285,9 @@ func (m *classic) sync(c *client) {
 			req.GroupAssignment = append(req.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: id, MemberAssignment: []byte(id + ":" + strings.Join(mine, ","))})
 		}
 	}
-	k := m.h.ticket("sync")
+	k := m.h.Ticket("sync")
 	m.syncs[k] = req.Generation
-	m.h.do(group.Sync{Ticket: k, Req: req})
+	m.h.Do(group.Sync{Ticket: k, Req: req})
 }
 
 // stale draws the number of generations by which a request lags.
@@ -297,7 +298,7 @@ func (m *classic) heartbeat(c *client) {
 	req.Group, req.MemberID, req.Generation, req.InstanceID = "g", c.id, c.generation, c.instance
 	req.Generation -= m.stale()
 	m.beat = req
-	m.h.do(group.Heartbeat{Ticket: m.h.ticket("heartbeat"), Req: req})
+	m.h.Do(group.Heartbeat{Ticket: m.h.Ticket("heartbeat"), Req: req})
 }
 
 // commit sends an OffsetCommit, either as client c or as a non-member with generation -1.
@@ -310,10 +311,10 @@ func (m *classic) commit(c *client) {
 		req.MemberID, req.Generation, req.InstanceID = c.id, c.generation-m.stale(), c.instance
 	}
 	req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: tp.topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: tp.partition, Offset: offset, LeaderEpoch: -1}}}}
-	m.h.expect("I28: a transactional commit is accepted", m.h.acceptsTxnCommit(req.MemberID, req.InstanceID, req.Generation, 0), fmt.Sprint(m.mayCommit(req, true)))
-	k := m.h.ticket("commit")
+	m.h.Expect("I28: a transactional commit is accepted", m.h.acceptsTxnCommit(req.MemberID, req.InstanceID, req.Generation, 0), fmt.Sprint(m.mayCommit(req, true)))
+	k := m.h.Ticket("commit")
 	m.pending[k] = commitTry{tp, offset, m.mayCommit(req, false)}
-	m.h.do(group.Commit{Ticket: k, Req: req})
+	m.h.Do(group.Commit{Ticket: k, Req: req})
 }
 
 // mayCommit reports whether a commit must be accepted. The sender must be a current member of the stored
@@ -321,7 +322,7 @@ func (m *classic) commit(c *client) {
 //
 // A transactional commit need not wait for the assignment, and one that names no member is always accepted (KIP-447).
 func (m *classic) mayCommit(req *kmsg.OffsetCommitRequest, transactional bool) bool {
-	d := m.h.describe(m.h.shard)
+	d := m.h.describe(m.h.Shard)
 	state, present := d.Group.State, slices.ContainsFunc(d.Group.Members, func(x kmsg.DescribeGroupsResponseGroupMember) bool {
 		return x.MemberID == req.MemberID && (req.InstanceID == nil || x.InstanceID != nil && *x.InstanceID == *req.InstanceID)
 	})
@@ -335,13 +336,13 @@ func (m *classic) leave(c *client) {
 	req := kmsg.NewPtrLeaveGroupRequest()
 	req.Group, req.Version = "g", 3
 	req.Members = []kmsg.LeaveGroupRequestMember{{MemberID: c.id, InstanceID: c.instance}}
-	m.h.do(group.Leave{Ticket: m.h.ticket("leave"), Req: req})
+	m.h.Do(group.Leave{Ticket: m.h.Ticket("leave"), Req: req})
 }
 
 // checkOffsets compares every offset with the model's.
 func (m *classic) checkOffsets() {
 	got := map[topicPartition]int64{}
-	for _, topic := range m.h.shard.Handle(group.Fetch{Ticket: 1, Group: "g"}, m.h.now).Replies[0].Msg.(group.FetchReply).Group.Topics {
+	for _, topic := range m.h.Shard.Handle(group.Fetch{Ticket: 1, Group: "g"}, m.h.Now).Replies[0].Msg.(group.FetchReply).Group.Topics {
 		for _, p := range topic.Partitions {
 			got[topicPartition{topic.Topic, p.Partition}] = p.Offset
 		}
@@ -351,14 +352,8 @@ func (m *classic) checkOffsets() {
 	}
 }
 
-func subscription(topics ...string) []byte {
-	m := kmsg.NewConsumerMemberMetadata()
-	m.Topics = topics
-	return m.AppendTo(nil)
-}
-
 // joining reports whether a JoinGroup request is waiting for its response, which means that the group is
 // rebalancing.
 func (m *classic) joining() bool {
-	return slices.Contains(slices.Collect(maps.Values(m.h.open)), "join")
+	return slices.Contains(slices.Collect(maps.Values(m.h.Open)), "join")
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/node/group"
+	"seedlog/node/internal/groups/grouptest"
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/meta"
 	"seedlog/node/mirror"
@@ -42,8 +43,8 @@ type commit struct {
 
 func runOffsets(t *model.T) {
 	h := consumerHost(t)
-	h.publish(&meta.ConfigRecord{ResourceType: meta.TopicResource, ResourceName: "t", Name: link.StateSetting, Value: new(string(mirror.Mirroring))})
-	m := &offsets{t: t, cfg: h.cfg}
+	h.Publish(&meta.ConfigRecord{ResourceType: meta.TopicResource, ResourceName: "t", Name: link.StateSetting, Value: new(string(mirror.Mirroring))})
+	m := &offsets{t: t, cfg: h.Config}
 	m.failOver()
 	t.Repeat(50, map[string]model.Action{
 		"commit":     {Weight: 6, Do: m.commit},
@@ -69,22 +70,22 @@ func (h *host) removeLargeGroup() {
 		req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: p})
 		all.Req.Topics[0].Partitions = append(all.Req.Topics[0].Partitions, kmsg.OffsetDeleteRequestTopicPartition{Partition: p})
 	}
-	h.ask(group.Commit{Ticket: h.ticket("commit"), Req: req})
-	h.expect("committed offsets", len(h.log), fmt.Sprint(len(req.Topics[0].Partitions)))
-	h.refuse = model.Pick(h.t, "append", []int16{0, refused})
+	h.Ask(group.Commit{Ticket: h.Ticket("commit"), Req: req})
+	h.Expect("committed offsets", len(h.Log), fmt.Sprint(len(req.Topics[0].Partitions)))
+	h.Refuse = model.Pick(h.t, "append", []int16{0, grouptest.MessageTooLarge})
 	switch how := model.Range(h.t, "offsets, group, topic or expiry", 0, 3); how {
 	case 0, 1:
-		for r := (group.DeleteReply{More: true}); r.More || r.Code == refused; {
-			all.Ticket = h.ticket("delete")
-			r = h.ask([]group.Command{all, group.Delete{Ticket: all.Ticket, Group: id}}[how]).(group.DeleteReply)
+		for r := (group.DeleteReply{More: true}); r.More || r.Code == grouptest.MessageTooLarge; {
+			all.Ticket = h.Ticket("delete")
+			r = h.Ask([]group.Command{all, group.Delete{Ticket: all.Ticket, Group: id}}[how]).(group.DeleteReply)
 		}
 	case 2:
-		h.do(group.TopicsDeleted{Topics: []string{"t"}})
-		h.advance(time.Duration(h.cfg.OffsetsRetentionCheckMs) * time.Millisecond)
+		h.Do(group.TopicsDeleted{Topics: []string{"t"}})
+		h.Advance(time.Duration(h.Config.OffsetsRetentionCheckMs) * time.Millisecond)
 	case 3:
-		h.advance(time.Duration(h.cfg.OffsetsRetentionMs+2*h.cfg.OffsetsRetentionCheckMs) * time.Millisecond)
+		h.Advance(time.Duration(h.Config.OffsetsRetentionMs+2*h.Config.OffsetsRetentionCheckMs) * time.Millisecond)
 	}
-	h.expect("topics with offsets", len(h.query(group.Fetch{Group: id}).(group.FetchReply).Group.Topics), "0")
+	h.Expect("topics with offsets", len(h.Query(group.Fetch{Group: id}).(group.FetchReply).Group.Topics), "0")
 }
 
 func (m *offsets) failOver() {
@@ -110,7 +111,7 @@ func (m *offsets) write(c group.Command) bool {
 		m.t.Fatalf("I28: a command is answered before its write")
 	}
 	if m.t.OneIn(8, "write fails") {
-		m.shard.Refused(refused, group.Now{})
+		m.shard.Refused(grouptest.MessageTooLarge, group.Now{})
 		return false
 	}
 	if fx.Producer != nil {
@@ -181,7 +182,7 @@ func (m *offsets) endTxn() {
 // copy, and only if the source's offset has fallen below that.
 func (m *offsets) copy() {
 	p, source := m.draw()
-	from := group.SourceOffset{TopicID: topicT, Partition: p, Offset: source, HighWatermark: model.Range[int64](m.t, "high watermark", 5, 15)}
+	from := group.SourceOffset{TopicID: grouptest.TopicT, Partition: p, Offset: source, HighWatermark: model.Range[int64](m.t, "high watermark", 5, 15)}
 	old, offset := m.committed[p], min(source, from.HighWatermark)
 	if m.write(group.CopyOffsets{Ticket: 1, Group: "g", Offsets: []group.SourceOffset{from}}) && (offset > old.offset || old.copied && source < old.offset) {
 		m.committed[p] = commit{offset, len(m.log), true}
@@ -237,7 +238,7 @@ func (m *offsets) check() {
 			offset, code = -1, kerr.UnstableOffsetCommit.Code
 		}
 		if got.Offset != offset || got.ErrorCode != code {
-			m.t.Fatalf("I28: partition %d has offset %d (%s), want %d (%s)", p, got.Offset, errName(got.ErrorCode), offset, errName(code))
+			m.t.Fatalf("I28: partition %d has offset %d (%s), want %d (%s)", p, got.Offset, grouptest.ErrName(got.ErrorCode), offset, grouptest.ErrName(code))
 		}
 		if offset > 0 && !m.committed[p].copied {
 			m.t.Same("I28: the leader epoch and metadata", []any{got.LeaderEpoch, got.Metadata}, []any{epochOf(offset), metadataOf(offset)})

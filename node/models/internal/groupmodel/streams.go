@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/node/group"
+	"seedlog/node/internal/groups/grouptest"
 	"seedlog/sim/model"
 )
 
@@ -21,42 +22,42 @@ func runStreams(t *model.T) {
 		runTopology(t)
 	}
 	h := streamsHost(t, model.Range[int32](t, "standbys", 0, 2))
-	h.cfg.Streams.InitialRebalanceDelayMs = 100 * model.Range[int32](t, "initial delay", 0, 1)
-	h.shard.SetConfig(h.cfg)
-	h.commitAs("", -1, 0)
-	threads := []*streamThread{{h: h, id: "a1"}, {h: h, id: "a2"}, {h: h, id: "b", instance: new("i")}, {h: h, id: "c"}}
+	h.Config.Streams.InitialRebalanceDelayMs = 100 * model.Range[int32](t, "initial delay", 0, 1)
+	h.Shard.SetConfig(h.Config)
+	h.CommitAs("", -1, 0)
+	threads := []*grouptest.StreamThread{h.Thread("a1", nil), h.Thread("a2", nil), h.Thread("b", new("i")), h.Thread("c", nil)}
 	// beat returns a step in which a random thread sends a heartbeat, after prepare has run.
 	beat := func(prepare func(*kmsg.StreamsGroupHeartbeatRequest)) func() {
 		return func() {
 			m := model.Pick(t, "thread", threads)
-			req := m.request()
+			req := m.Request()
 			if t.Sometimes(5, "append fails") {
-				h.refuse = refused
+				h.Refuse = grouptest.MessageTooLarge
 			}
 			prepare(req)
-			t.Logf("  %s", m.send(req))
-			if m.epoch < 0 {
-				m.epoch, m.active, m.standby = 0, nil, nil
+			t.Logf("  %s", m.Send(req))
+			if m.Epoch < 0 {
+				m.Epoch, m.Active, m.Standby = 0, nil, nil
 			}
 			checkExclusive(t, threads)
-			h.refuse = 0
-			if m.epoch > 0 {
-				h.expect("the described epoch", h.memberEpochs()[m.id], fmt.Sprint(m.epoch))
+			h.Refuse = 0
+			if m.Epoch > 0 {
+				h.Expect("the described epoch", h.MemberEpochs()[m.ID], fmt.Sprint(m.Epoch))
 			}
-			m.checkStaleCommit(model.Pick(t, "other", threads))
+			h.checkStaleCommit(m, model.Pick(t, "other", threads))
 		}
 	}
 	type request = kmsg.StreamsGroupHeartbeatRequest
 	t.Repeat(50, map[string]model.Action{
 		"heartbeat":    {Weight: 14, Do: beat(func(*request) {})},
-		"failover":     {Weight: 1, Do: beat(func(*request) { h.boot() })},
+		"failover":     {Weight: 1, Do: beat(func(*request) { h.Boot() })},
 		"leave":        {Weight: 1, Do: beat(func(r *request) { r.MemberEpoch, r.Topology = -1, nil })},
 		"static leave": {Weight: 1, Do: beat(func(r *request) { r.MemberEpoch, r.Topology = -2, nil })},
 		"task offsets": {Weight: 1, Do: beat(func(r *request) { r.TaskOffsets = []kmsg.TaskOffset{{SubtopologyID: "0", Partition: 3, Offset: 7}} })},
-		"wait":         {Weight: 2, Do: beat(func(*request) { h.advance(100 * time.Millisecond) })},
+		"wait":         {Weight: 2, Do: beat(func(*request) { h.Advance(100 * time.Millisecond) })},
 	}, nil)
-	h.advance(time.Hour)
-	h.ask(group.Delete{Ticket: h.ticket("delete"), Group: "g"})
+	h.Advance(time.Hour)
+	h.Ask(group.Delete{Ticket: h.Ticket("delete"), Group: "g"})
 	h.checkEmpty()
 }
 
@@ -64,12 +65,13 @@ func runStreams(t *model.T) {
 // the internal topics and the tasks must be those of KIP-1071.
 func runTopology(t *model.T) {
 	t.Logf("topology")
-	m, sizes := &streamThread{h: streamsHost(t, 0), id: "a"}, []int32{0, 2, 2, 3, 3}
-	h, a, b, fixed := m.h, model.Pick(t, "a", sizes[1:]), model.Pick(t, "b", sizes), model.Pick(t, "repartition", []int32{0, 0, 2, 3})
-	if h.createTopic("a", 3, a); b > 0 {
-		h.createTopic("b", 4, b)
+	h := streamsHost(t, 0)
+	m, sizes := h.Thread("a", nil), []int32{0, 2, 2, 3, 3}
+	a, b, fixed := model.Pick(t, "a", sizes[1:]), model.Pick(t, "b", sizes), model.Pick(t, "repartition", []int32{0, 0, 2, 3})
+	if h.CreateTopic("a", 3, a); b > 0 {
+		h.CreateTopic("b", 4, b)
 	}
-	req, size, joins := m.request(), cmp.Or(fixed, a), t.OneIn(2, "copartitioned")
+	req, size, joins := m.Request(), cmp.Or(fixed, a), t.OneIn(2, "copartitioned")
 	req.Topology.Epoch, req.ClientTags = 1, []kmsg.StreamsGroupHeartbeatRequestClientTag{{Key: "zone", Value: "1"}, {Key: "rack", Value: "2"}}
 	req.Topology.Subtopologies = []subtopology{{SubtopologyID: "0", SourceTopics: []string{"a"}, RepartitionSinkTopics: []string{"r"}}, {
 		SubtopologyID: "1", SourceTopics: []string{"b"}, RepartitionSourceTopics: []kmsg.TopicInfo{{Topic: "r", NumPartitions: fixed}},
@@ -77,35 +79,35 @@ func runTopology(t *model.T) {
 	}}
 	s := &req.Topology.Subtopologies[1]
 	req.Topology.Subtopologies[0].SubtopologyID = model.Pick(t, "writer", []string{"0", "2"}) // the writer may follow its reader
-	h.cfg.Streams.RackAwareTags = model.Pick(t, "tags", []string{"", "zone"})
-	h.shard.SetConfig(h.cfg)
+	h.Config.Streams.RackAwareTags = model.Pick(t, "tags", []string{"", "zone"})
+	h.Shard.SetConfig(h.Config)
 	if joins {
 		s.CopartitionGroups, size = []copartitionGroup{{SourceTopics: []int16{0}, RepartitionSourceTopics: []int16{0}}}, cmp.Or(fixed, b)
 	}
 	if want := spoilStreamsJoin(t, req, s); want != "" {
-		h.expect("an invalid heartbeat", m.send(req), want)
+		h.Expect("an invalid heartbeat", m.Send(req), want)
 		return
 	}
-	switch m.send(req); {
+	switch m.Send(req); {
 	case b == 0:
-		m.expectStatus(missingSourceTopics)
+		h.expectStatus(m, missingSourceTopics)
 	case joins && size != b:
-		m.expectStatus(incorrectlyPartitioned)
+		h.expectStatus(m, incorrectlyPartitioned)
 	default:
-		m.expectStatus(missingInternalTopics)
-		r, log := m.last.Missing[0], m.last.Missing[1]
-		h.expect("internal topics", fmt.Sprint(r.NumPartitions, r.ReplicationFactor, log.NumPartitions, len(log.Configs)), fmt.Sprint(size, -1, max(size, b), 1))
+		h.expectStatus(m, missingInternalTopics)
+		r, log := m.Last.Missing[0], m.Last.Missing[1]
+		h.Expect("internal topics", fmt.Sprint(r.NumPartitions, r.ReplicationFactor, log.NumPartitions, len(log.Configs)), fmt.Sprint(size, -1, max(size, b), 1))
 		extra := model.Pick(t, "extra partitions", []int32{0, 0, 0, 1})
-		h.createTopic("r", 5, size)
-		h.createTopic("s", 6, max(size, b)+extra)
-		if m.send(m.request()); extra > 0 {
-			m.expectStatus(incorrectlyPartitioned)
+		h.CreateTopic("r", 5, size)
+		h.CreateTopic("s", 6, max(size, b)+extra)
+		if m.Send(m.Request()); extra > 0 {
+			h.expectStatus(m, incorrectlyPartitioned)
 		} else {
-			h.expect("tasks", len(m.active), fmt.Sprint(a+max(size, b)))
-			m.checkSecondMember(req)
+			h.Expect("tasks", len(m.Active), fmt.Sprint(a+max(size, b)))
+			h.checkSecondMember(m, req)
 		}
 	}
-	h.memberEpochs()
+	h.MemberEpochs()
 }
 
 // The status codes of KIP-1071.
@@ -117,12 +119,12 @@ const (
 	shutdownApplication
 )
 
-func (m *streamThread) expectStatus(codes ...int8) {
+func (h *host) expectStatus(m *grouptest.StreamThread, codes ...int8) {
 	var got []int8
-	for _, s := range m.last.Response.Status {
+	for _, s := range m.Last.Response.Status {
 		got = append(got, s.StatusCode)
 	}
-	m.h.expect("error and statuses", fmt.Sprint(m.last.Response.ErrorCode, got), fmt.Sprint(0, codes))
+	h.Expect("error and statuses", fmt.Sprint(m.Last.Response.ErrorCode, got), fmt.Sprint(0, codes))
 }
 
 // spoilStreamsJoin sometimes makes a joining heartbeat or its subtopology s invalid, and then returns the error.
@@ -140,23 +142,23 @@ func spoilStreamsJoin(t *model.T, req *kmsg.StreamsGroupHeartbeatRequest, s *sub
 }
 
 // checkSecondMember lets another member join with m's request. It may have an older topology, or ask for a shutdown.
-func (m *streamThread) checkSecondMember(req *kmsg.StreamsGroupHeartbeatRequest) {
-	other := &streamThread{h: m.h, id: "b"}
-	req.MemberID, req.ProcessID, req.Topology.Epoch = other.id, &other.id, model.Range[int32](m.h.t, "topology epoch", 0, 2)
+func (h *host) checkSecondMember(m *grouptest.StreamThread, req *kmsg.StreamsGroupHeartbeatRequest) {
+	other := h.Thread("b", nil)
+	req.MemberID, req.ProcessID, req.Topology.Epoch = other.ID, &other.ID, model.Range[int32](h.t, "topology epoch", 0, 2)
 	req.ShutdownApplication = req.Topology.Epoch == 1
-	switch got := other.send(req); req.Topology.Epoch {
+	switch got := other.Send(req); req.Topology.Epoch {
 	case 0:
-		other.expectStatus(staleTopology)
+		h.expectStatus(other, staleTopology)
 	case 1:
-		req.MemberID, req.ShutdownApplication = m.id, false
-		m.send(req)
-		m.expectStatus(shutdownApplication)
+		req.MemberID, req.ShutdownApplication = m.ID, false
+		m.Send(req)
+		h.expectStatus(m, shutdownApplication)
 	case 2: // Kafka cannot update a topology yet
-		m.h.expect("a new topology", got, "INVALID_REQUEST")
+		h.Expect("a new topology", got, "INVALID_REQUEST")
 	}
 }
 
-func checkExclusive(t *model.T, threads []*streamThread) {
+func checkExclusive(t *model.T, threads []*grouptest.StreamThread) {
 	seen := map[string]bool{}
 	claim := func(what ...any) {
 		if key := fmt.Sprint(what...); seen[key] {
@@ -166,12 +168,12 @@ func checkExclusive(t *model.T, threads []*streamThread) {
 		}
 	}
 	for _, m := range threads {
-		for _, p := range m.active {
+		for _, p := range m.Active {
 			claim("active task ", p)
-			claim("in process ", m.id[:1], " task ", p)
+			claim("in process ", m.ID[:1], " task ", p)
 		}
-		for _, p := range m.standby {
-			claim("in process ", m.id[:1], " task ", p)
+		for _, p := range m.Standby {
+			claim("in process ", m.ID[:1], " task ", p)
 		}
 	}
 }
@@ -181,82 +183,16 @@ type (
 	copartitionGroup = kmsg.StreamsGroupHeartbeatRequestTopologySubtopologyCopartitionGroup
 )
 
-// streamsHost returns a host that assigns tasks without delay. Its metadata has the topics "t" and "log", with
-// four partitions each.
-func streamsHost(t *model.T, standbys int32) *host {
-	h := consumerHost(t)
-	h.cfg.Streams.InitialRebalanceDelayMs, h.cfg.Streams.AssignmentIntervalMs, h.cfg.Streams.StandbyReplicas = 0, 0, standbys
-	h.createTopic("log", 2, 4)
-	return h
-}
-
-// streamThread is a group member that obeys its assignments. The first letter of its id serves as its process
-// ID.
-type streamThread struct {
-	h               *host
-	id              string
-	instance        *string
-	epoch           int32
-	active, standby []int32
-	last            group.StreamsReply
-	heldIn          map[int32]int32 // by task, the last member epoch in which it was active here since the thread joined
-}
-
-func (m *streamThread) request() *kmsg.StreamsGroupHeartbeatRequest {
-	req := &kmsg.StreamsGroupHeartbeatRequest{
-		Version: 1, Group: "g", MemberID: m.id, MemberEpoch: m.epoch, InstanceID: m.instance, RebalanceTimeoutMillis: 10_000,
-		ProcessID: new(m.id[:1]), ActiveTasks: []kmsg.TaskIDs{}, StandbyTasks: []kmsg.TaskIDs{}, WarmupTasks: []kmsg.TaskIDs{},
-	}
-	if m.epoch == 0 {
-		req.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []subtopology{
-			{SubtopologyID: "0", SourceTopics: []string{"t"}, StateChangelogTopics: []kmsg.TopicInfo{{Topic: "log"}}},
-		}}
-	} else {
-		req.ActiveTasks, req.StandbyTasks = []kmsg.TaskIDs{{SubtopologyID: "0", Partitions: m.active}}, []kmsg.TaskIDs{{SubtopologyID: "0", Partitions: m.standby}}
-	}
-	return req
-}
-
-// send sends a heartbeat and returns the response as text: either the error's name, or the member epoch, the
-// active and standby tasks, and the status codes.
-func (m *streamThread) send(req *kmsg.StreamsGroupHeartbeatRequest) string {
-	m.last = m.h.ask(group.StreamsHeartbeat{Ticket: m.h.ticket("heartbeat"), Req: req}).(group.StreamsReply)
-	r := m.last.Response
-	if r.ErrorCode != 0 {
-		return errName(r.ErrorCode)
-	}
-	partitions := func(lists []kmsg.TaskIDs) (all []int32) {
-		for _, ids := range lists {
-			all = append(all, ids.Partitions...)
-		}
-		return all
-	}
-	if m.epoch = r.MemberEpoch; r.ActiveTasks != nil {
-		m.active, m.standby = partitions(r.ActiveTasks), partitions(r.StandbyTasks)
-	}
-	if req.MemberEpoch <= 0 || m.heldIn == nil {
-		m.heldIn = map[int32]int32{}
-	}
-	for _, p := range m.active {
-		m.heldIn[p] = m.epoch
-	}
-	text := fmt.Sprint(m.epoch, m.active, m.standby)
-	for _, s := range r.Status {
-		text += fmt.Sprint(" status ", s.StatusCode)
-	}
-	return text
-}
-
 // checkStaleCommit has m commit offsets for the other thread's tasks, in m's previous member epoch and in the
 // one in which m held the task. It checks that the commits are refused.
-func (m *streamThread) checkStaleCommit(other *streamThread) {
-	if other == m || m.epoch <= 0 {
+func (h *host) checkStaleCommit(m, other *grouptest.StreamThread) {
+	if other == m || m.Epoch <= 0 {
 		return
 	}
-	for _, p := range other.active {
-		for _, epoch := range []int32{m.epoch - 1, m.heldIn[p]} {
+	for _, p := range other.Active {
+		for _, epoch := range []int32{m.Epoch - 1, m.HeldIn[p]} {
 			if epoch > 0 {
-				m.h.expect("I28: commit in an earlier epoch", m.h.commitAs(m.id, epoch, p), "STALE_MEMBER_EPOCH")
+				h.Expect("I28: commit in an earlier epoch", h.CommitAs(m.ID, epoch, p), "STALE_MEMBER_EPOCH")
 			}
 		}
 	}
