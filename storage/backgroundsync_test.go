@@ -13,6 +13,7 @@ import (
 	"seedlog/sim/simdisk"
 	"seedlog/storage/index"
 	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/producer"
 	"seedlog/storage/record"
 )
@@ -49,7 +50,7 @@ func appendTxns(t *task.T, l *Log, n int) {
 		if e, ok := l.producers.Entry(id); ok {
 			seq = e.LastSeq() + 1
 		}
-		must(l.Append(t, 1, batchOf(2, 100, t.UnixMilli(), func(o *record.Options) {
+		must(l.Append(t, 1, logtest.Batch(2, 100, t.UnixMilli(), func(o *record.Options) {
 			o.ProducerID, o.ProducerEpoch, o.BaseSequence, o.Transactional = id, 0, seq, true
 		}), Client))
 		if i%5 == 4 {
@@ -195,7 +196,7 @@ func TestDirectorySyncsBySizeAcrossItsLogs(t *testing.T) {
 		}
 		rng, most := rand.New(rand.NewPCG(1, 1)), int64(0)
 		for range 400 {
-			must(logs[rng.IntN(len(logs))].Append(tk, 1, batchOf(1, 1000, 1, nil), Client))
+			must(logs[rng.IntN(len(logs))].Append(tk, 1, logtest.Batch(1, 1000, 1, nil), Client))
 			pause(tk, 10*time.Second)
 			unsynced := int64(0)
 			for _, l := range logs {
@@ -214,7 +215,7 @@ func TestFailedWritebackTakesTheLogOffline(t *testing.T) {
 	m := newMachine(t, 1)
 	withSyncedLog(m, DirConfig{SyncBytes: 1 << 20}, func(tk *task.T, l *Log) {
 		m.d.Arm(&simdisk.Injection{Fault: simdisk.SyncForgets, Match: func(path string) bool { return strings.HasSuffix(path, ".log") }})
-		must(l.Append(tk, 1, batchOf(1, 9000, 1, nil), Client))
+		must(l.Append(tk, 1, logtest.Batch(1, 9000, 1, nil), Client))
 		pause(tk, 10*time.Second)
 		if err := l.Flush(tk); !errors.Is(err, disk.ErrIO) || !strings.Contains(err.Error(), "writeback") {
 			t.Errorf("the sync after a failed writeback returned %v", err)
@@ -226,7 +227,7 @@ func TestACrashRevivesNoProducerThatExpiredBeforeTheLastSync(t *testing.T) {
 	m, cfg := newMachine(t, 1), DirConfig{SyncBytes: DefaultSyncBytes, SyncMs: 1000}
 	withSyncedLog(m, cfg, func(t *task.T, l *Log) {
 		for id := range int64(30) {
-			must(l.Append(t, 1, keyedBatch(t.UnixMilli(), idempotent(id, 0, 0), "a=1"), Client))
+			must(l.Append(t, 1, logtest.KeyedBatch(t.UnixMilli(), idempotent(id, 0, 0), "a=1"), Client))
 			if l.SetHighWatermark(id + 1); id == 27 {
 				pause(t, 25*time.Hour) // producer.id.expiration.ms is a day
 			}

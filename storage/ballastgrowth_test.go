@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"seedlog/clock/task"
+	"seedlog/storage/internal/logtest"
 )
 
 func TestManyLogsStopAndStartOnADiskThatAnotherProcessFilled(t *testing.T) {
@@ -15,7 +16,7 @@ func TestManyLogsStopAndStartOnADiskThatAnotherProcessFilled(t *testing.T) {
 			d := must(OpenDir(tk, env, "/data/logs", DirConfig{BallastBytes: 8 << 10, ReserveBytes: 1 << 20}))
 			for i := range int32(logs) {
 				l := must(d.Create(tk, "a", [16]byte{1}, i, Config{}))
-				must(l.Append(tk, 0, batchOf(1, 10, 1, nil), Client))
+				must(l.Append(tk, 0, logtest.Batch(1, 10, 1, nil), Client))
 				check(l.Flush(tk))
 			}
 			if m.d.SetCapacity(m.d.Used()); clean {

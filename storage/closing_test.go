@@ -7,6 +7,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/sim/simdisk"
+	"seedlog/storage/internal/logtest"
 )
 
 // A topic may be deleted, or a replica reassigned, while the follower truncates.
@@ -45,7 +46,7 @@ func TestDeletionAndFlushDoNotRepeatAFailedSnapshotSync(t *testing.T) {
 		m.d.OnReuse(func(path, what string) { t.Errorf("seed %d: %s is %s again after a failure", seed, path, what) })
 		m.boot(func(tk *task.T, env Env) {
 			l := must(openDir(tk, env, "/data/logs").Create(tk, "a", [16]byte{1}, 0, Config{}))
-			must(l.Append(tk, 0, batchOf(1, 10, tk.UnixMilli(), idempotent(5, 0, 0)), Client))
+			must(l.Append(tk, 0, logtest.Batch(1, 10, tk.UnixMilli(), idempotent(5, 0, 0)), Client))
 			check(l.Flush(tk))
 			l.SetHighWatermark(1)
 			m.d.Arm(&simdisk.Injection{Fault: simdisk.SyncForgets, Match: func(path string) bool { return strings.HasSuffix(path, ".snapshot") }})

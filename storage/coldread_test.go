@@ -7,6 +7,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/sim/simdisk"
 	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/logtest"
 )
 
 func TestColdConsumersYieldOnlyWhileTheTailIsRead(t *testing.T) {
@@ -15,7 +16,7 @@ func TestColdConsumersYieldOnlyWhileTheTailIsRead(t *testing.T) {
 		d := must(OpenDir(tk, env, "/data/logs", DirConfig{ColdReadPercent: 25}))
 		old, live := must(d.Create(tk, "old", [16]byte{1}, 0, Config{})), must(d.Create(tk, "live", [16]byte{2}, 0, Config{}))
 		for range 200 {
-			must(old.Append(tk, 0, batchOf(1, 50_000, 0, nil), Client))
+			must(old.Append(tk, 0, logtest.Batch(1, 50_000, 0, nil), Client))
 		}
 		old.SetHighWatermark(200)
 		// Make the reads of this segment miss the page cache. The simulated disk treats any file with a flaw (injected
@@ -54,7 +55,7 @@ func TestASegmentThatCannotBeOpenedDoesNotCountAsCached(t *testing.T) {
 			check(l.Flush(tk))
 		}
 		first := (*l.segs.Load())[0]
-		m.d.Arm(&simdisk.Injection{Fault: simdisk.NameError, Match: isLog})
+		m.d.Arm(&simdisk.Injection{Fault: simdisk.NameError, Match: logtest.IsLog})
 		ensure(!first.Cached(tk, 0, 1), "the next read would not be verified")
 		ensure(first.Cached(tk, 0, 1), "the segment is not cached after the error has passed")
 		check(d.Close(tk))

@@ -13,6 +13,7 @@ import (
 	"seedlog/disk"
 	"seedlog/sim/simdisk"
 	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/record"
 )
 
@@ -20,7 +21,7 @@ import (
 // segment, so that the batches can be compacted.
 func sealKeyed(t *task.T, l *Log, pairs ...string) {
 	for _, p := range pairs {
-		must(l.Append(t, 0, keyedBatch(t.UnixMilli(), nil, p), Client))
+		must(l.Append(t, 0, logtest.KeyedBatch(t.UnixMilli(), nil, p), Client))
 	}
 	l.SetHighWatermark(l.LogEndOffset())
 	check(l.Roll(t))
@@ -71,7 +72,7 @@ func TestCompactionInsideALargeBatch(t *testing.T) {
 	for _, n := range []int{64, 65, 200} {
 		inLog(t, Config{Compact: true}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
 			pairs := append([]string{"a=1"}, slices.Repeat([]string{"b=1"}, n-1)...)
-			must(l.Append(tk, 0, keyedBatch(1, func(o *record.Options) { o.Codec = record.Snappy }, pairs...), Client))
+			must(l.Append(tk, 0, logtest.KeyedBatch(1, func(o *record.Options) { o.Codec = record.Snappy }, pairs...), Client))
 			sealKeyed(tk, l)
 			compactNow(tk, l)
 			expect("contents", contents(tk, l), fmt.Sprintf("0:a=1 %d:b=1", n-1))
@@ -92,7 +93,7 @@ func TestDirtyRatioAndLags(t *testing.T) {
 		sealKeyed(tk, l, "a=3", "b=2")
 		compactNow(tk, l)
 		expect("recent records replace nothing", contents(tk, l), "1:a=2 2:b=1 3:a=3 4:b=2")
-		must(l.Append(tk, 0, keyedBatch(tk.UnixMilli(), nil, "a=4"), Client))
+		must(l.Append(tk, 0, logtest.KeyedBatch(tk.UnixMilli(), nil, "a=4"), Client))
 		l.SetHighWatermark(6)
 		expect("exactly at the ratio", dueAfter(9*time.Minute), false)
 		expect("past the maximum lag", dueAfter(61*time.Second), true)
@@ -203,7 +204,7 @@ func TestATruncationBelowEveryBatchKeepsTheLogStart(t *testing.T) {
 func TestLogThatKafkaCompacted(t *testing.T) {
 	m := newMachine(t, 1)
 	at := func(offset int64, pair string) []byte {
-		return keyedBatch(1, func(o *record.Options) { o.BaseOffset = offset }, pair)
+		return logtest.KeyedBatch(1, func(o *record.Options) { o.BaseOffset = offset }, pair)
 	}
 	for base, content := range [][]byte{nil, slices.Concat(message(1, 11, 1, "keyless"), at(12, "a=1")), at(25, "a=2"), at(30, "b=1")} {
 		m.d.WriteFile(layout.SegmentName("/data/logs/a-0", int64(10*base), layout.LogSuffix), content)
@@ -223,7 +224,7 @@ func TestLogThatKafkaCompacted(t *testing.T) {
 func TestLeadingGapBelongsToNoOlderEpoch(t *testing.T) {
 	inLog(t, Config{Compact: true}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
 		check(l.TruncateFullyAt(tk, 50))
-		must(l.AppendFollower(tk, keyedBatch(1, func(o *record.Options) { o.BaseOffset, o.LeaderEpoch = 58, 8 }, "a=1")))
+		must(l.AppendFollower(tk, logtest.KeyedBatch(1, func(o *record.Options) { o.BaseOffset, o.LeaderEpoch = 58, 8 }, "a=1")))
 		_, end := l.EndOffsetForEpoch(7)
 		expect("end of epoch 7", end, int64(50))
 	})
@@ -251,7 +252,7 @@ func BenchmarkCompaction(b *testing.B) {
 		var pairs []string
 		for i := range b.N {
 			if pairs = append(pairs, fmt.Sprintf("key-%08d=%020d", env.Rand.IntN(b.N/10+1), i)); len(pairs) == 400 || i == b.N-1 {
-				must(l.Append(t, 0, keyedBatch(1, nil, pairs...), Client))
+				must(l.Append(t, 0, logtest.KeyedBatch(1, nil, pairs...), Client))
 				pairs = pairs[:0]
 			}
 		}

@@ -7,13 +7,14 @@ import (
 	"testing"
 
 	"seedlog/clock/task"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/record"
 )
 
 // miscountedBatch returns a compressed batch whose header claims one more record than it has. A broker with
 // compression.validation=header accepts such a batch.
 func miscountedBatch(t *task.T, pairs ...string) []byte {
-	b := keyedBatch(t.UnixMilli(), func(o *record.Options) { o.Codec = record.Snappy }, pairs...)
+	b := logtest.KeyedBatch(t.UnixMilli(), func(o *record.Options) { o.Codec = record.Snappy }, pairs...)
 	binary.BigEndian.PutUint32(b[23:], uint32(len(pairs)))
 	binary.BigEndian.PutUint32(b[57:], uint32(len(pairs)+1))
 	binary.BigEndian.PutUint32(b[17:], crc32.Checksum(b[21:], crc32.MakeTable(crc32.Castagnoli)))

@@ -10,6 +10,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/storage/index"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/record"
 )
 
@@ -102,7 +103,7 @@ func (c *crashLog) write(t *task.T, l *Log, r *rand.Rand) {
 		if n%5 == 4 {
 			id = 2
 		}
-		b := batchOf(1+r.IntN(4), r.IntN(200), 1_700_000_000_000+int64(n), func(o *record.Options) {
+		b := logtest.Batch(1+r.IntN(4), r.IntN(200), 1_700_000_000_000+int64(n), func(o *record.Options) {
 			o.ProducerID, o.ProducerEpoch, o.BaseSequence, o.Transactional = id, 0, c.nextSeq(id), id == 2
 		})
 		info := c.append(t, l, b, epoch, Client)
@@ -212,7 +213,7 @@ func (c *crashLog) compareDerived(t *task.T, l *Log, bytes []byte) {
 	m.end = l.LogEndOffset()
 	m.verifyEpochs(l)
 	m.verifySnapshots(t, l)
-	_, aborted := m.stable(m.batches)
+	_, aborted := logtest.Stable(m.batches, m.start, m.hw)
 	var got []index.Txn
 	for _, s := range *l.segs.Load() {
 		got = append(got, must(s.LoadTxns(t))...)

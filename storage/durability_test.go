@@ -7,6 +7,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/sim/simdisk"
+	"seedlog/storage/internal/logtest"
 )
 
 // After a failed sync, the kernel may keep pages that are marked clean but were never written. A restarted
@@ -21,7 +22,7 @@ func TestCachedPagesOfAFailedSyncDoNotCountAsDurable(t *testing.T) {
 			l := must(d.Create(tk, "a", [16]byte{1}, 0, Config{SegmentBytes: 2000}))
 			must(l.Append(tk, 0, plainBatch(), Client))
 			check(l.SyncTo(tk, 1))
-			m.d.Arm(&simdisk.Injection{Fault: simdisk.SyncForgets, Match: isLog})
+			m.d.Arm(&simdisk.Injection{Fault: simdisk.SyncForgets, Match: logtest.IsLog})
 			var err error
 			for n := 0; err == nil; n++ { // with some seeds, a segment roll syncs before the first Flush, so Append is the call that fails
 				if _, err = l.Append(tk, 0, plainBatch(), Client); err == nil && n > int(seed) {

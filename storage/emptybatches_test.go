@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"seedlog/clock/task"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/internal/read"
 	"seedlog/storage/record"
 )
@@ -41,7 +42,7 @@ func consumeOffsets(t *task.T, l *Log, offset int64, maxBytes int32, bound Bound
 // replicateBatch appends, as a follower, a batch that spans one offset. The batch has one record of the given
 // size, or no record if size is 0.
 func replicateBatch(t *task.T, l *Log, size int) {
-	b := batchOf(1, size, 1, nil)
+	b := logtest.Batch(1, size, 1, nil)
 	if size == 0 {
 		b = record.AppendEmptyBatch(nil, must(record.ParseHeader(b)))
 	}
@@ -69,7 +70,7 @@ func TestReadCommittedReachesTheLastStableOffsetThroughEmptyBatches(t *testing.T
 		for _, size := range []int{10, 0, 0} {
 			replicateBatch(tk, l, size)
 		}
-		must(l.Append(tk, 0, batchOf(1, 10, 1, func(o *record.Options) {
+		must(l.Append(tk, 0, logtest.Batch(1, 10, 1, func(o *record.Options) {
 			idempotent(7, 0, 0)(o)
 			o.Transactional = true
 		}), Client))

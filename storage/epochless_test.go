@@ -8,6 +8,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/record"
 	"seedlog/storage/record/recordtest"
 )
@@ -38,7 +39,7 @@ func oldReplica(t *task.T, env Env, n int, start int64, messages [][]byte) *Log 
 	l := must(openDir(t, env, fmt.Sprint("/data/", n)).Create(t, "a", [16]byte{1}, 0, replicaConfig))
 	check(l.TruncateFullyAt(t, start))
 	must(l.AppendFollower(t, slices.Concat(messages...)))
-	must(l.Append(t, 2, keyedBatch(1_700_000_000_000, nil, "x=1", "y=1"), Client))
+	must(l.Append(t, 2, logtest.KeyedBatch(1_700_000_000_000, nil, "x=1", "y=1"), Client))
 	l.SetHighWatermark(l.LogEndOffset())
 	check(l.Flush(t))
 	check(l.Dir().CheckpointRecoveryPoints(t))

@@ -15,6 +15,7 @@ import (
 	"seedlog/disk"
 	"seedlog/disk/osfs"
 	"seedlog/node/partition"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/internal/segment"
 )
 
@@ -380,7 +381,7 @@ func moveCallRun(t *testing.T, seed uint64, call int, power bool, seen map[strin
 		from, to := openDir(t, env, "/data/d0"), openDir(t, env, "/data/d1")
 		l := must(from.Create(t, "a", [16]byte{1}, 0, cfg))
 		for n := range 30 {
-			must(l.Append(t, int32(n/10), batchOf(2, 100, 1000, nil), Client))
+			must(l.Append(t, int32(n/10), logtest.Batch(2, 100, 1000, nil), Client))
 		}
 		check(l.Flush(t))
 		want = readAll(t, l, ToLogEnd)
@@ -388,7 +389,7 @@ func moveCallRun(t *testing.T, seed uint64, call int, power bool, seen map[strin
 		check(moveTo(t, l, to, nil))
 		// After this append, a restart must choose the log in the new directory, even if a power loss brings the old
 		// folder back.
-		must(l.Append(t, 3, batchOf(2, 100, 1000, nil), Client))
+		must(l.Append(t, 3, logtest.Batch(2, 100, 1000, nil), Client))
 		check(l.Flush(t))
 		want = readAll(t, l, ToLogEnd)
 		f.left = -1
@@ -443,7 +444,7 @@ func moveFaultRun(t *testing.T, failing, call int) (fired bool) {
 		}
 		l := must(dirs[0].Create(t, "a", [16]byte{1}, 0, cfg))
 		for n := range 30 {
-			must(l.Append(t, int32(n/10), batchOf(2, 100, 1000, nil), Client))
+			must(l.Append(t, int32(n/10), logtest.Batch(2, 100, 1000, nil), Client))
 		}
 		want := readAll(t, l, ToLogEnd)
 		f.left = call

@@ -12,12 +12,11 @@ import (
 	"seedlog/sim/simdisk"
 	"seedlog/storage/checkpoint"
 	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/logtest"
 )
 
-func isLog(path string) bool { return strings.HasSuffix(path, layout.LogSuffix) }
-
 // plainBatch is a batch of one record without a producer.
-func plainBatch() []byte { return batchOf(1, 100, 1_700_000_000_000, nil) }
+func plainBatch() []byte { return logtest.Batch(1, 100, 1_700_000_000_000, nil) }
 
 func expectOffline(err error, cause error) {
 	if !errors.Is(err, ErrOffline) || cause != nil && !errors.Is(err, cause) {
@@ -47,7 +46,7 @@ func TestFailedSyncTakesTheDirectoryOffline(t *testing.T) {
 			check(a.SyncTo(tk, 1))
 			must(a.Append(tk, 0, plainBatch(), Client))
 			must(b.Append(tk, 0, plainBatch(), Client))
-			m.d.Arm(&simdisk.Injection{Fault: fault, Match: func(p string) bool { return isLog(p) && strings.Contains(p, "/a-0/") }})
+			m.d.Arm(&simdisk.Injection{Fault: fault, Match: func(p string) bool { return logtest.IsLog(p) && strings.Contains(p, "/a-0/") }})
 			g := task.NewGroup(env.RT, "waiters")
 			failed := 0
 			for range 3 {
@@ -95,7 +94,7 @@ func TestFailedWriteTakesTheDirectoryOffline(t *testing.T) {
 		d := openDir(tk, env, "/data/logs")
 		l := must(d.Create(tk, "a", [16]byte{1}, 0, Config{}))
 		must(l.Append(tk, 0, plainBatch(), Client))
-		m.d.Arm(&simdisk.Injection{Fault: simdisk.WriteError, Match: isLog})
+		m.d.Arm(&simdisk.Injection{Fault: simdisk.WriteError, Match: logtest.IsLog})
 		_, err := l.Append(tk, 0, plainBatch(), Client)
 		expectOffline(err, disk.ErrIO)
 		_, err = l.Append(tk, 0, plainBatch(), Client)
@@ -297,7 +296,7 @@ func TestDerivedFilesAreRebuilt(t *testing.T) {
 		d := openDir(tk, env, "/data/logs")
 		l := must(d.Create(tk, "a", [16]byte{1}, 0, cfg))
 		for seq := range int32(60) {
-			must(l.Append(tk, seq/20, batchOf(1, 100, int64(seq), idempotent(5, 0, seq)), Client))
+			must(l.Append(tk, seq/20, logtest.Batch(1, 100, int64(seq), idempotent(5, 0, seq)), Client))
 		}
 		want = readAll(tk, l, ToLogEnd)
 		check(d.CloseClean(tk, 1))

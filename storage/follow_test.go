@@ -9,6 +9,7 @@ import (
 	"seedlog/disk"
 	"seedlog/sim/simdisk"
 	"seedlog/storage/epoch"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/record"
 )
 
@@ -21,7 +22,7 @@ func inEpoch(e int32, base int64) func(o *record.Options) {
 // fetching with that epoch.
 func TestTruncationForgetsAnEpochWithoutRecords(t *testing.T) {
 	inLog(t, Config{}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
-		must(l.AppendFetched(tk, 3, batchOf(2, 10, 1000, inEpoch(3, 0))))
+		must(l.AppendFetched(tk, 3, logtest.Batch(2, 10, 1000, inEpoch(3, 0))))
 		must(l.AssignEpochStart(tk, 5))
 		expect("latest epoch", l.LatestEpoch(), int32(5))
 		check(l.TruncateTo(tk, 2))
@@ -36,11 +37,11 @@ func TestTruncationForgetsAnEpochWithoutRecords(t *testing.T) {
 // (KAFKA-18723).
 func TestFetchedBatchesOfALaterEpochAreLeftOut(t *testing.T) {
 	inLog(t, Config{}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
-		fetched := append(batchOf(2, 10, 1000, inEpoch(3, 0)), batchOf(1, 10, 1000, inEpoch(4, 2))...)
+		fetched := append(logtest.Batch(2, 10, 1000, inEpoch(3, 0)), logtest.Batch(1, 10, 1000, inEpoch(4, 2))...)
 		info := must(l.AppendFetched(tk, 3, fetched))
 		expect("batches", info.Batches, 1)
 		expect("log end", l.LogEndOffset(), int64(2))
-		must(l.AppendFetched(tk, 4, batchOf(1, 10, 1000, inEpoch(4, 2))))
+		must(l.AppendFetched(tk, 4, logtest.Batch(1, 10, 1000, inEpoch(4, 2))))
 		expect("log end", l.LogEndOffset(), int64(3))
 	})
 }
@@ -53,7 +54,7 @@ func TestAFencedLeaderAppendsNoMore(t *testing.T) {
 		ended := 0
 		for range 4 {
 			tries.Go("append", func(tk *task.T) {
-				_, err := l.Append(tk, 2, batchOf(1, 10, 1000, nil), Client)
+				_, err := l.Append(tk, 2, logtest.Batch(1, 10, 1000, nil), Client)
 				if err != nil {
 					expectErr("an append behind the fence", err, ErrEpoch)
 				}
@@ -66,9 +67,9 @@ func TestAFencedLeaderAppendsNoMore(t *testing.T) {
 			tk.Sleep(tk.Now().Add(1e6))
 		}
 		expect("log end", l.LogEndOffset(), end)
-		_, err := l.Append(tk, 2, batchOf(1, 10, 1000, nil), Client)
+		_, err := l.Append(tk, 2, logtest.Batch(1, 10, 1000, nil), Client)
 		expectErr("append", err, ErrEpoch)
-		must(l.Append(tk, 3, batchOf(1, 10, 1000, nil), Client))
+		must(l.Append(tk, 3, logtest.Batch(1, 10, 1000, nil), Client))
 		tries.Stop()
 	})
 }
@@ -76,7 +77,7 @@ func TestAFencedLeaderAppendsNoMore(t *testing.T) {
 // Starting an old epoch is rejected, because it would remove the later epochs from the cache.
 func TestAnOldEpochDoesNotBegin(t *testing.T) {
 	inLog(t, Config{}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
-		must(l.AppendFetched(tk, 6, batchOf(2, 10, 1000, inEpoch(6, 0))))
+		must(l.AppendFetched(tk, 6, logtest.Batch(2, 10, 1000, inEpoch(6, 0))))
 		_, err := l.AssignEpochStart(tk, 4)
 		expectErr("epoch 4 after 6", err, ErrEpoch)
 		expect("latest epoch", l.LatestEpoch(), int32(6))
@@ -96,7 +97,7 @@ func TestFetchedBatchesFillNoIndexBeyondItsEnd(t *testing.T) {
 			follower := must(d.Create(tk, "follower", [16]byte{9}, 0, cfg))
 			var all []byte
 			for i := range int64(120) {
-				b := batchOf(1, 10, 1000+i/3, inEpoch(0, i))
+				b := logtest.Batch(1, 10, 1000+i/3, inEpoch(0, i))
 				must(leader.AppendFetched(tk, 0, b))
 				all = append(all, b...)
 			}
@@ -118,7 +119,7 @@ func TestFetchedBatchesFillNoIndexBeyondItsEnd(t *testing.T) {
 // A crash or truncation may remove records below the checkpointed high watermark. A later startup must not
 // treat the records that replace them as committed.
 func TestALostHighWatermarkDoesNotComeBack(t *testing.T) {
-	grow := func(tk *task.T, l *Log) { must(l.Append(tk, 1, batchOf(9, 10, 1000, nil), Client)) }
+	grow := func(tk *task.T, l *Log) { must(l.Append(tk, 1, logtest.Batch(9, 10, 1000, nil), Client)) }
 	load := func(tk *task.T, env Env) *Log {
 		d := openDir(tk, env, "/data/logs")
 		return must(d.Load(tk, func(string, [16]byte) Config { return Config{} }, nil))[0]
@@ -129,7 +130,7 @@ func TestALostHighWatermarkDoesNotComeBack(t *testing.T) {
 		m.boot(func(tk *task.T, env Env) {
 			d := openDir(tk, env, "/data/logs")
 			l := must(d.Create(tk, "a", [16]byte{1}, 0, Config{}))
-			must(l.Append(tk, 0, batchOf(2, 10, 1000, nil), Client))
+			must(l.Append(tk, 0, logtest.Batch(2, 10, 1000, nil), Client))
 			check(l.Flush(tk))
 			grow(tk, l)
 			l.SetHighWatermark(11)

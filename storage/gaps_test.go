@@ -15,6 +15,7 @@ import (
 	"seedlog/sim/simdisk"
 	"seedlog/storage/checkpoint"
 	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/record"
 )
 
@@ -27,11 +28,11 @@ func writeSegments(t *task.T, env Env, dir string, cfg Config) *Log {
 		case i%5 == 0 && i > 0:
 			must(l.Append(t, 0, record.AppendEndTxnBatch(nil, 7, 0, record.EndTxnMarker{Type: record.Abort}, 1), Coordinator))
 		case i%5 >= 3 && i < 25:
-			must(l.Append(t, 0, keyedBatch(1, func(o *record.Options) {
+			must(l.Append(t, 0, logtest.KeyedBatch(1, func(o *record.Options) {
 				o.ProducerID, o.ProducerEpoch, o.BaseSequence, o.Transactional = 7, 0, i/5*2+i%5-3, true
 			}, "k=aborted"), Client))
 		default:
-			must(l.Append(t, 0, keyedBatch(1, nil, fmt.Sprintf("%d=v", i)), Client))
+			must(l.Append(t, 0, logtest.KeyedBatch(1, nil, fmt.Sprintf("%d=v", i)), Client))
 		}
 		if i%5 == 4 {
 			check(l.Roll(t))
@@ -77,7 +78,7 @@ func TestAMissingSegmentIsDamage(t *testing.T) {
 		if stop != "killed" && (files == 1 || !cfg.Compact) && rapid.Bool().Draw(t, "no summaries") {
 			m.d.RemoveFile(lossFolder + "/" + layout.SummariesFile)
 		}
-		segments, salvage := m.segmentBytes(), rapid.Bool().Draw(t, "salvage")
+		segments, salvage := logtest.SegmentBytes(m.d, lossFolder), rapid.Bool().Draw(t, "salvage")
 		for range 2 {
 			m.load(cfg, func(t *task.T, l *Log) {
 				expectOffline(l.Err(), ErrCorrupt)
@@ -86,7 +87,7 @@ func TestAMissingSegmentIsDamage(t *testing.T) {
 				expect("damage", Damage{damage[0].From, damage[len(damage)-1].To}, Damage{from, to})
 				expectErr("repair without a peer", l.Repair(t, nil), ErrNoCopy)
 			})
-			expect("the segments are unchanged", maps.Equal(m.segmentBytes(), segments), true)
+			expect("the segments are unchanged", maps.Equal(logtest.SegmentBytes(m.d, lossFolder), segments), true)
 		}
 		m.boot(func(t *task.T, env Env) {
 			if salvage {
@@ -197,7 +198,7 @@ func TestKafkasGapsAreNotCutWithoutTheCleanerOffsets(t *testing.T) {
 			if m.d.RemoveFile(lossDir + "/" + checkpoint.RecoveryPointFile); point >= 0 {
 				m.d.WriteFile(lossDir+"/"+checkpoint.RecoveryPointFile, fmt.Appendf(nil, "0\n1\na 0 %d\n", point))
 			}
-			segments := m.segmentBytes()
+			segments := logtest.SegmentBytes(m.d, lossFolder)
 			for range 2 {
 				m.load(cfg, func(t *task.T, l *Log) {
 					if !thinned { // no segment has a gap between its batches to prove compaction, so the missing offsets count as damage
@@ -207,7 +208,7 @@ func TestKafkasGapsAreNotCutWithoutTheCleanerOffsets(t *testing.T) {
 					check(l.Err())
 					expect("records", countRecords(readAll(t, l, ToLogEnd)), 21)
 				})
-				expect("the segments are unchanged", maps.Equal(m.segmentBytes(), segments), true)
+				expect("the segments are unchanged", maps.Equal(logtest.SegmentBytes(m.d, lossFolder), segments), true)
 				m.d.WriteFile(lossFolder+"/"+layout.SummariesFile, nil)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"seedlog/clock/task"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/record"
 )
 
@@ -61,7 +62,7 @@ func TestLogsThatKafkaWroteAreRead(t *testing.T) {
 				for _, l := range logs {
 					verifyKafkaLog(tk, l)
 					l.SetHighWatermark(l.LogEndOffset())
-					info := must(l.Append(tk, 3, batchOf(1, 10, 0, nil), Client))
+					info := must(l.Append(tk, 3, logtest.Batch(1, 10, 0, nil), Client))
 					expect("the offset of our first record", info.BaseOffset, kafkaLogs[l.Name()].end)
 				}
 				check(d.CloseClean(tk, 11))

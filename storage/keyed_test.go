@@ -2,7 +2,6 @@ package storage
 
 import (
 	"slices"
-	"strings"
 
 	"seedlog/clock/task"
 	"seedlog/storage/record"
@@ -12,20 +11,6 @@ import (
 type keyed struct {
 	offset     int64
 	key, value string
-}
-
-// keyedBatch builds a batch from "key=value" pairs; "key=" is a tombstone and "=value" has no key.
-func keyedBatch(ts int64, edit func(o *record.Options), pairs ...string) []byte {
-	o := record.NewOptions(0)
-	if edit != nil {
-		edit(&o)
-	}
-	var records []record.Record
-	for _, p := range pairs {
-		key, value, _ := strings.Cut(p, "=")
-		records = append(records, record.Record{Timestamp: ts, Key: append([]byte(nil), key...), Value: append([]byte(nil), value...)})
-	}
-	return must(record.AppendBatch(nil, o, nil, records...))
 }
 
 // readCommitted consumes the log as a read_committed client does.

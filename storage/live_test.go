@@ -9,6 +9,7 @@ import (
 	"seedlog/clock/live"
 	"seedlog/clock/task"
 	"seedlog/disk/osfs"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/record"
 )
 
@@ -62,7 +63,7 @@ func TestConcurrentUseOnARealDisk(t *testing.T) {
 
 func writeSome(t *task.T, l *Log, id int64) {
 	for n := range 300 {
-		info := must(l.Append(t, 0, batchOf(1+n%3, 100, int64(n), nil), Client))
+		info := must(l.Append(t, 0, logtest.Batch(1+n%3, 100, int64(n), nil), Client))
 		if n%10 == 0 {
 			check(l.SyncTo(t, info.LastOffset+1))
 		}
@@ -107,7 +108,7 @@ func benchLog(b *testing.B, cfg Config, main func(t *task.T, l *Log)) {
 
 func BenchmarkAppend1KB(b *testing.B) {
 	benchLog(b, Config{SegmentBytes: 256 << 20}, func(t *task.T, l *Log) {
-		one := batchOf(1, 950, 1_700_000_000_000, nil)
+		one := logtest.Batch(1, 950, 1_700_000_000_000, nil)
 		b.SetBytes(int64(len(one)))
 		b.ReportAllocs()
 		for b.Loop() {
@@ -118,7 +119,7 @@ func BenchmarkAppend1KB(b *testing.B) {
 
 func BenchmarkAppend16KB(b *testing.B) {
 	benchLog(b, Config{SegmentBytes: 256 << 20}, func(t *task.T, l *Log) {
-		one := batchOf(16, 1000, 1_700_000_000_000, nil)
+		one := logtest.Batch(16, 1000, 1_700_000_000_000, nil)
 		b.SetBytes(int64(len(one)))
 		b.ReportAllocs()
 		for b.Loop() {
@@ -135,7 +136,7 @@ func BenchmarkAppendSynced64Clients(b *testing.B) {
 		b.ResetTimer()
 		for range 64 {
 			g.Go("client", func(t *task.T) {
-				one := batchOf(1, 950, 1_700_000_000_000, nil)
+				one := logtest.Batch(1, 950, 1_700_000_000_000, nil)
 				for left.Add(-1) >= 0 {
 					info := must(l.Append(t, 0, one, Client))
 					check(l.SyncTo(t, info.LastOffset+1))
@@ -148,7 +149,7 @@ func BenchmarkAppendSynced64Clients(b *testing.B) {
 
 func benchRead(b *testing.B, bytes int32, at func(i, end int64) int64) {
 	benchLog(b, Config{SegmentBytes: 16 << 20}, func(t *task.T, l *Log) {
-		one := batchOf(1, 950, 1_700_000_000_000, nil)
+		one := logtest.Batch(1, 950, 1_700_000_000_000, nil)
 		for range 50_000 {
 			must(l.Append(t, 0, one, Client))
 		}

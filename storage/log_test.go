@@ -14,6 +14,7 @@ import (
 	"seedlog/disk"
 	"seedlog/sim/simdisk"
 	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/producer"
 	"seedlog/storage/record"
 )
@@ -45,21 +46,21 @@ func expectErr(what string, err, want error) {
 func TestRetriesOfTheLastFiveBatches(t *testing.T) {
 	inLog(t, Config{FlushMessages: 1}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
 		for seq := int32(0); seq < 14; seq += 2 {
-			must(l.Append(tk, 0, batchOf(2, 10, 1000, idempotent(7, 0, seq)), Client))
+			must(l.Append(tk, 0, logtest.Batch(2, 10, 1000, idempotent(7, 0, seq)), Client))
 		}
 		for seq := int32(4); seq < 14; seq += 2 {
-			info := must(l.Append(tk, 0, batchOf(2, 10, 1000, idempotent(7, 0, seq)), Client))
+			info := must(l.Append(tk, 0, logtest.Batch(2, 10, 1000, idempotent(7, 0, seq)), Client))
 			if !info.Duplicate || info.BaseOffset != int64(seq) || info.LastOffset != int64(seq)+1 || !info.MustSync {
 				panic(fmt.Sprintf("retry of sequence %d: %+v", seq, info))
 			}
 		}
-		oldest := must(l.Append(tk, 0, batchOf(2, 10, 1000, idempotent(7, 0, 0)), Client))
+		oldest := must(l.Append(tk, 0, logtest.Batch(2, 10, 1000, idempotent(7, 0, 0)), Client))
 		ensure(oldest.Duplicate && oldest.BaseOffset == 0 && oldest.MustSync, "retry of the oldest: %+v", oldest)
-		_, err := l.Append(tk, 0, batchOf(2, 10, 1000, idempotent(7, 0, 16)), Client)
+		_, err := l.Append(tk, 0, logtest.Batch(2, 10, 1000, idempotent(7, 0, 16)), Client)
 		expectErr("gap", err, producer.ErrOutOfOrder)
 		expect("log end", l.LogEndOffset(), int64(14))
 		check(l.SyncTo(tk, 14))
-		info := must(l.Append(tk, 0, batchOf(2, 10, 1000, idempotent(7, 0, 12)), Client))
+		info := must(l.Append(tk, 0, logtest.Batch(2, 10, 1000, idempotent(7, 0, 12)), Client))
 		expect("MustSync of a durable duplicate", info.MustSync, false)
 	})
 }
@@ -67,7 +68,7 @@ func TestRetriesOfTheLastFiveBatches(t *testing.T) {
 func TestLogAppendTimeStampsTheBatch(t *testing.T) {
 	inLog(t, Config{TimestampType: LogAppendTime}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
 		before := tk.UnixMilli()
-		info := must(l.Append(tk, 3, batchOf(2, 10, 5, nil), Client))
+		info := must(l.Append(tk, 3, logtest.Batch(2, 10, 5, nil), Client))
 		if info.LogAppendTimeMs < before || info.LogAppendTimeMs > tk.UnixMilli() {
 			panic(fmt.Sprintf("stamped %d at %d", info.LogAppendTimeMs, before))
 		}
@@ -83,7 +84,7 @@ func TestLogAppendTimeStampsTheBatch(t *testing.T) {
 // A follower rejects batches that are damaged or do not continue the log.
 func TestFollowerAppendsAreChecked(t *testing.T) {
 	inLog(t, Config{}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
-		b := batchOf(3, 10, 5, nil)
+		b := logtest.Batch(3, 10, 5, nil)
 		record.Stamp(b, 10, 2)
 		info := must(l.AppendFollower(tk, b))
 		expect("base", info.BaseOffset, int64(10))
@@ -99,7 +100,7 @@ func TestFollowerAppendsAreChecked(t *testing.T) {
 		info = must(l.AppendFollower(tk, b[:20]))
 		expect("batches in a torn reply", info.Batches, 0)
 		expect("log end", l.LogEndOffset(), int64(13))
-		_, err = l.Append(tk, 1, batchOf(1, 1, 1, nil), Client)
+		_, err = l.Append(tk, 1, logtest.Batch(1, 1, 1, nil), Client)
 		expectErr("a leader of an older epoch", err, ErrEpoch)
 	})
 }
@@ -108,7 +109,7 @@ func TestFollowerAppendsAreChecked(t *testing.T) {
 func TestEpochsOfLeadershipsWithoutWrites(t *testing.T) {
 	inLog(t, Config{}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
 		expect("start", must(l.AssignEpochStart(tk, 0)), int64(0))
-		must(l.Append(tk, 0, batchOf(5, 1, 1, nil), Client))
+		must(l.Append(tk, 0, logtest.Batch(5, 1, 1, nil), Client))
 		expect("start", must(l.AssignEpochStart(tk, 4)), int64(5))
 		expect("start", must(l.AssignEpochStart(tk, 6)), int64(5))
 		expect("latest", l.LatestEpoch(), int32(6))
@@ -117,7 +118,7 @@ func TestEpochsOfLeadershipsWithoutWrites(t *testing.T) {
 			expect(fmt.Sprint("epoch of ", c.ask), int64(e), c.epoch)
 			expect(fmt.Sprint("end of ", c.ask), end, c.end)
 		}
-		must(l.Append(tk, 6, batchOf(1, 1, 1, nil), Client))
+		must(l.Append(tk, 6, logtest.Batch(1, 1, 1, nil), Client))
 		expect("epoch at 5", l.EpochAt(5), int32(6))
 	})
 }
@@ -126,10 +127,10 @@ func TestEpochsOfLeadershipsWithoutWrites(t *testing.T) {
 // are uncommitted.
 func TestHighWatermarkAtARoll(t *testing.T) {
 	inLog(t, Config{}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
-		must(l.Append(tk, 0, batchOf(3, 10, 1, nil), Client))
+		must(l.Append(tk, 0, logtest.Batch(3, 10, 1, nil), Client))
 		l.SetHighWatermark(3)
 		check(l.Roll(tk))
-		must(l.Append(tk, 0, batchOf(3, 10, 1, nil), Client))
+		must(l.Append(tk, 0, logtest.Batch(3, 10, 1, nil), Client))
 		var f Fetched
 		for _, at := range []int64{3, 4} {
 			check(l.Read(tk, at, 1<<20, ToHighWatermark, true, &f))
@@ -144,9 +145,9 @@ func TestHighWatermarkAtARoll(t *testing.T) {
 
 func TestFirstBatchComesWholeOrIsReported(t *testing.T) {
 	inLog(t, Config{}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
-		must(l.Append(tk, 0, batchOf(1, 500, 1, nil), Client))
-		must(l.Append(tk, 0, batchOf(1, 10, 1, nil), Client))
-		first := int64(len(batchOf(1, 500, 1, nil)))
+		must(l.Append(tk, 0, logtest.Batch(1, 500, 1, nil), Client))
+		must(l.Append(tk, 0, logtest.Batch(1, 10, 1, nil), Client))
+		first := int64(len(logtest.Batch(1, 500, 1, nil)))
 		var f Fetched
 		check(l.Read(tk, 0, 100, ToLogEnd, true, &f))
 		expect("with minOne", f.Size, first)
@@ -242,7 +243,7 @@ func TestSegmentsRollByTimestamp(t *testing.T) {
 	inLog(t, Config{SegmentMs: 10_000}, func(tk *task.T, m *machine, _ *Dir, l *Log) {
 		base := int64(1_000_000)
 		for _, ts := range []int64{base, base + 9_000, base + 10_000, base + 10_001, base + 12_000} {
-			must(l.Append(tk, 0, batchOf(1, 1, ts, nil), Client))
+			must(l.Append(tk, 0, logtest.Batch(1, 1, ts, nil), Client))
 		}
 		expect("segments", len(l.Segments()), 2)
 		expect("the second begins at", l.Segments()[1].BaseOffset, int64(3))
@@ -396,7 +397,7 @@ func TestNamesAreExclusive(t *testing.T) {
 		_, err = l.Append(tk, 0, make([]byte, 2), Client)
 		expectErr("appending nonsense", err, record.ErrShort)
 		l.SetConfig(Config{SegmentBytes: 100})
-		_, err = l.Append(tk, 0, batchOf(1, 200, 1, nil), Client)
+		_, err = l.Append(tk, 0, logtest.Batch(1, 200, 1, nil), Client)
 		expectErr("appending more than a segment", err, ErrBatchTooLarge)
 	})
 }

@@ -18,68 +18,13 @@ import (
 	"seedlog/disk"
 	"seedlog/sim/simdisk"
 	"seedlog/storage/checkpoint"
-	"seedlog/storage/index"
 	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/internal/segment"
 	"seedlog/storage/record"
 )
 
 const lossDir, lossFolder = "/data/logs", "/data/logs/a-0"
-
-// isDerived reports whether a file of a log directory can be rebuilt from the batches.
-func isDerived(name string) bool {
-	return !isLog(name) && name != checkpoint.PartitionMetadataFile && name != layout.LockFile && !strings.HasSuffix(name, layout.DeletedSuffix)
-}
-
-// segmentBytes returns the contents of the .log files by name.
-func (m *machine) segmentBytes() map[string]string {
-	out := map[string]string{}
-	for _, in := range m.d.List(lossFolder) {
-		if isLog(in.Name) {
-			b, _ := m.d.ReadFile(lossFolder + "/" + in.Name)
-			out[in.Name] = string(b)
-		}
-	}
-	return out
-}
-
-// lose removes or truncates random files among those that isDerived accepts. It picks a separate probability
-// for each kind of file, so that a run may lose all files of a kind, some or none.
-func (m *machine) lose(r *rand.Rand) {
-	odds := map[string]int{}
-	for _, dir := range []string{lossDir, lossFolder} {
-		for _, in := range m.d.List(dir) {
-			if in.Dir || !isDerived(in.Name) {
-				continue
-			}
-			kind, path := strings.TrimLeft(in.Name, "0123456789"), dir+"/"+in.Name
-			if odds[kind] == 0 {
-				odds[kind] = []int{1, 2, 4, 1000}[r.IntN(4)]
-			}
-			if r.IntN(odds[kind]) > 0 {
-				continue
-			}
-			unit := max(map[string]int{layout.OffsetsSuffix: 8, layout.TimesSuffix: 12, layout.TxnsSuffix: index.TxnEntrySize, layout.SummariesFile: segment.SummarySize}[kind]*r.IntN(2), 1)
-			if b, _ := m.d.ReadFile(path); r.IntN(2) == 0 || len(b) == 0 || kind == checkpoint.CleanShutdownFile {
-				m.d.RemoveFile(path)
-			} else {
-				m.d.WriteFile(path, b[:r.IntN(2)*r.IntN(len(b))/unit*unit])
-			}
-		}
-	}
-}
-
-// loseAll removes every file that isDerived accepts. The result looks as if only the partition's .log files
-// and partition.metadata had been copied into a new directory.
-func (m *machine) loseAll() {
-	for _, dir := range []string{lossDir, lossFolder} {
-		for _, in := range m.d.List(dir) {
-			if isDerived(in.Name) {
-				m.d.RemoveFile(dir + "/" + in.Name)
-			}
-		}
-	}
-}
 
 // visibleRecords reads the log batch by batch, and returns the records that are not in aborted transactions.
 func visibleRecords(t *task.T, l *Log) (out []keyed) {
@@ -160,16 +105,17 @@ func TestDamageIsNotCutWithoutARecoveryPoint(t *testing.T) {
 			at = 17 // in the last batch, spare the length and magic: recovery would take damage there for an unfinished write
 		}
 		m.d.FlipBits(layout.SegmentName(lossFolder, batch/5*5, layout.LogSuffix), batch%5*int64(len(plainBatch()))+at, 1<<rapid.IntRange(0, 7).Draw(t, "bit"))
-		m.lose(rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "loss"), 0)))
+		r := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "loss"), 0))
+		logtest.Lose(m.d, lossFolder, r, func(string) bool { return true }, func(string) {})
 		if m.d.RemoveFile(lossDir + "/" + checkpoint.RecoveryPointFile); rapid.Bool().Draw(t, "copied") {
-			m.loseAll()
+			logtest.LoseAll(m.d, lossFolder)
 		}
-		segments := m.segmentBytes()
+		segments := logtest.SegmentBytes(m.d, lossFolder)
 		for range 2 {
 			m.load(cfg, func(_ *task.T, l *Log) {
 				ensure(errors.Is(l.Err(), ErrCorrupt) || l.LogEndOffset() == 32, "the log ends at %d: %v", l.LogEndOffset(), l.Err())
 			})
-			expect("the segments are unchanged", maps.Equal(m.segmentBytes(), segments), true)
+			expect("the segments are unchanged", maps.Equal(logtest.SegmentBytes(m.d, lossFolder), segments), true)
 		}
 	})
 }
@@ -179,7 +125,7 @@ func TestADamagedEpochDoesNotEnterARebuiltCache(t *testing.T) {
 		m := newMachine(t, 1)
 		cfg := writePlain(m, false)
 		m.d.FlipBits(layout.SegmentName(lossFolder, batch/5*5, layout.LogSuffix), batch%5*int64(len(plainBatch()))+14, 8)
-		m.loseAll()
+		logtest.LoseAll(m.d, lossFolder)
 		m.load(cfg, func(t *task.T, l *Log) {
 			l.Scrub(t, batch/5*5, 1<<20, new([]byte))
 			check(l.Survey(t))
@@ -193,7 +139,7 @@ func TestSalvageFollowsAStartWithoutARecoveryPoint(t *testing.T) {
 	m := newMachine(t, 1)
 	cfg := writePlain(m, true)
 	m.d.FlipBits(layout.SegmentName(lossFolder, 5, layout.LogSuffix), 80, 1)
-	m.loseAll()
+	logtest.LoseAll(m.d, lossFolder)
 	m.load(cfg, func(_ *task.T, l *Log) { expectOffline(l.Err(), ErrCorrupt) })
 	m.boot(func(t *task.T, env Env) {
 		expect("given up", must(Salvage(t, env, lossFolder, false))[0].Damage, Damage{5, 6})
@@ -241,7 +187,7 @@ type openedDisk struct {
 }
 
 func (d openedDisk) Open(t *task.T, path string, mode disk.Mode) (disk.File, error) {
-	if isLog(path) {
+	if logtest.IsLog(path) {
 		d.opened[filepath.Base(path)] = true
 	}
 	return d.Disk.Open(t, path, mode)
@@ -278,7 +224,7 @@ func TestAStartReadsOnlyTheSegmentsThatLostFiles(t *testing.T) {
 
 func TestEachLostFileOfKafkasLogIsRebuilt(t *testing.T) {
 	for _, in := range must(os.ReadDir(kafkaWritten + "/txn-0")) {
-		if !isDerived(in.Name()) {
+		if !logtest.IsDerived(in.Name()) {
 			continue
 		}
 		onDisk(t, func(tk *task.T, env Env, root string) {

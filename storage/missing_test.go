@@ -9,6 +9,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/logtest"
 )
 
 // allSole is a catalog in which every partition has one replica.
@@ -76,7 +77,7 @@ func TestASoleReplicaReusesNoOffsetsUnasked(t *testing.T) {
 				m.boot(func(t *task.T, env Env) {
 					ensure(len(must(Salvage(t, env, lossFolder, false))) > 0, "the repair finds nothing")
 					l := loadSole(t, env, allSole{})
-					expect("next offset", must(l.Append(t, 1, keyedBatch(1, nil, "a=1"), Client)).BaseOffset, end)
+					expect("next offset", must(l.Append(t, 1, logtest.KeyedBatch(1, nil, "a=1"), Client)).BaseOffset, end)
 				})
 				m.boot(func(t *task.T, env Env) { check(loadSole(t, env, allSole{}).Err()) })
 			})

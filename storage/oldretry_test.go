@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"seedlog/clock/task"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/producer"
 	"seedlog/storage/record"
 )
@@ -18,7 +19,7 @@ func TestARetryOfACompactedBatchIsADuplicateIfItIsRemembered(t *testing.T) {
 		m.boot(func(t *task.T, env Env) {
 			l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, Config{Compact: true}))
 			send := func(sequence int32) error {
-				_, err := l.Append(t, 0, keyedBatch(t.UnixMilli(), idempotent(7, 0, sequence), "a=1"), Client)
+				_, err := l.Append(t, 0, logtest.KeyedBatch(t.UnixMilli(), idempotent(7, 0, sequence), "a=1"), Client)
 				return err
 			}
 			restartWithout := func(suffix string) {
@@ -53,7 +54,7 @@ func TestAnOldSequenceWithOtherRecordsIsOutOfOrder(t *testing.T) {
 		newMachine(t, 1).boot(func(t *task.T, env Env) {
 			l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, Config{}))
 			send := func(id int64, sequence int32, record string) error {
-				_, err := l.Append(t, 0, keyedBatch(1000, idempotent(id, 0, sequence), record), Client)
+				_, err := l.Append(t, 0, logtest.KeyedBatch(1000, idempotent(id, 0, sequence), record), Client)
 				return err
 			}
 			for sequence := range int32(8) {
@@ -88,11 +89,11 @@ func TestAnOldSequenceIsAcknowledgedOnlyWithItsOriginal(t *testing.T) {
 		"in a deleted segment": {Config{}, func(t *task.T, l *Log) { check(l.Roll(t)) }, deleteAll, false},
 		"compacted":            {Config{Compact: true}, nothing, func(t *task.T, l *Log) { sealKeyed(t, l); compactNow(t, l) }, false},
 		"behind a large batch": {Config{}, func(t *task.T, l *Log) {
-			must(l.Append(t, 0, batchOf(5000, 200, 1000, func(*record.Options) {}), Client))
+			must(l.Append(t, 0, logtest.Batch(5000, 200, 1000, func(*record.Options) {}), Client))
 		}, nothing, true},
 		"far behind": {Config{}, func(t *task.T, l *Log) {
 			for range 20 {
-				must(l.Append(t, 0, keyedBatch(1000, func(*record.Options) {}, "b="+strings.Repeat("x", 500_000)), Client))
+				must(l.Append(t, 0, logtest.KeyedBatch(1000, func(*record.Options) {}, "b="+strings.Repeat("x", 500_000)), Client))
 			}
 		}, nothing, false},
 	} {
@@ -100,9 +101,9 @@ func TestAnOldSequenceIsAcknowledgedOnlyWithItsOriginal(t *testing.T) {
 			newMachine(t, 1).boot(func(t *task.T, env Env) {
 				l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, c.cfg))
 				send := func(sequence int32, timestamp int64, record string) (AppendInfo, error) {
-					return l.Stage(t, 0, keyedBatch(timestamp, idempotent(7, 0, sequence), record))
+					return l.Stage(t, 0, logtest.KeyedBatch(timestamp, idempotent(7, 0, sequence), record))
 				}
-				must(l.Append(t, 0, keyedBatch(1000, idempotent(8, 0, 0), "b=1"), Client))
+				must(l.Append(t, 0, logtest.KeyedBatch(1000, idempotent(8, 0, 0), "b=1"), Client))
 				for sequence := range int32(7) {
 					must(send(sequence, 1000, "a=1"))
 					if sequence == 0 {
@@ -131,11 +132,11 @@ func TestLargeBatchesBeforeTheOriginalDoNotEndTheSearch(t *testing.T) {
 			l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, Config{}))
 			fill := func(batches int) {
 				for range batches {
-					must(l.Append(t, 0, keyedBatch(1000, func(*record.Options) {}, "b="+strings.Repeat("x", c.bytes)), Client))
+					must(l.Append(t, 0, logtest.KeyedBatch(1000, func(*record.Options) {}, "b="+strings.Repeat("x", c.bytes)), Client))
 				}
 			}
 			send := func(sequence int32) (AppendInfo, error) {
-				return l.Append(t, 0, keyedBatch(1000, idempotent(7, 0, sequence), "a=1"), Client)
+				return l.Append(t, 0, logtest.KeyedBatch(1000, idempotent(7, 0, sequence), "a=1"), Client)
 			}
 			fill(c.before)
 			must(send(0))
@@ -153,7 +154,7 @@ func TestARetryBelowTheFirstSegmentIsRecognizedWithAnotherReplicasState(t *testi
 	m := newMachine(t, 1)
 	m.boot(func(t *task.T, env Env) {
 		l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, Config{Tiered: true}))
-		batch := func(sequence int32) []byte { return keyedBatch(1000, idempotent(7, 0, sequence), "a=1") }
+		batch := func(sequence int32) []byte { return logtest.KeyedBatch(1000, idempotent(7, 0, sequence), "a=1") }
 		for sequence := range int32(3) {
 			must(l.Append(t, 0, batch(sequence), Client))
 		}
@@ -178,7 +179,7 @@ func TestNoBatchOvertakesItsTruncatedPredecessors(t *testing.T) {
 		newMachine(t, 1).boot(func(t *task.T, env Env) {
 			l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, Config{}))
 			send := func(epoch int32, id int64, sequence int32) error {
-				_, err := l.Stage(t, epoch, keyedBatch(1000, idempotent(id, 0, sequence), "a=1"))
+				_, err := l.Stage(t, epoch, logtest.KeyedBatch(1000, idempotent(id, 0, sequence), "a=1"))
 				return err
 			}
 			check(errors.Join(send(0, 8, 0), send(0, 7, 0), send(0, 7, 1), l.Flush(t), l.TruncateTo(t, kept)))
@@ -195,7 +196,7 @@ func TestAnExportHasTheProducersThatOnlyALaterSnapshotKnows(t *testing.T) {
 	m.boot(func(t *task.T, env Env) {
 		l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, Config{}))
 		for id := range int64(2) {
-			must(l.Append(t, 0, keyedBatch(t.UnixMilli(), idempotent(id, 0, 0), "a=1"), Client))
+			must(l.Append(t, 0, logtest.KeyedBatch(t.UnixMilli(), idempotent(id, 0, 0), "a=1"), Client))
 			check(l.Roll(t))
 		}
 		l.SetHighWatermark(2)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"seedlog/clock/task"
+	"seedlog/storage/internal/logtest"
 )
 
 // writeHistory appends batches written as "epoch:key,key", and rolls the log at each "|".
@@ -15,7 +16,7 @@ func writeHistory(t *task.T, l *Log, history string) {
 	for _, word := range strings.Fields(history) {
 		if e, keys, ok := strings.Cut(word, ":"); ok {
 			pairs := strings.Split(strings.ReplaceAll(keys, ",", "=1,")+"=1", ",")
-			must(l.Append(t, int32(must(strconv.Atoi(e))), keyedBatch(1, nil, pairs...), Client))
+			must(l.Append(t, int32(must(strconv.Atoi(e))), logtest.KeyedBatch(1, nil, pairs...), Client))
 		} else {
 			check(l.Roll(t))
 		}

@@ -7,6 +7,7 @@ import (
 	"seedlog/clock/live"
 	"seedlog/clock/task"
 	"seedlog/disk/osfs"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/producer"
 )
 
@@ -14,12 +15,12 @@ import (
 func BenchmarkLongestSearchForAnOldRetry(b *testing.B) {
 	benchLog(b, Config{SegmentBytes: 256 << 20}, func(t *task.T, l *Log) {
 		send := func(sequence int32) error {
-			_, err := l.Stage(t, 0, keyedBatch(1000, idempotent(7, 0, sequence), "a=1"))
+			_, err := l.Stage(t, 0, logtest.KeyedBatch(1000, idempotent(7, 0, sequence), "a=1"))
 			return err
 		}
 		check(send(0))
 		for l.Size() < 2*originalSearchBytes {
-			must(l.Append(t, 0, batchOf(1, 100, 1000, nil), Client))
+			must(l.Append(t, 0, logtest.Batch(1, 100, 1000, nil), Client))
 		}
 		for sequence := range int32(producer.BatchesKept + 1) {
 			check(send(1 + sequence))
@@ -33,7 +34,7 @@ func BenchmarkLongestSearchForAnOldRetry(b *testing.B) {
 func BenchmarkScrub(b *testing.B) {
 	benchLog(b, Config{SegmentBytes: 256 << 20}, func(t *task.T, l *Log) {
 		for range 64 {
-			must(l.Append(t, 0, batchOf(16, 1000, 1000, nil), Client))
+			must(l.Append(t, 0, logtest.Batch(16, 1000, 1000, nil), Client))
 		}
 		var buf []byte
 		for b.Loop() {
@@ -52,7 +53,7 @@ func BenchmarkCleanStartOf300Logs(b *testing.B) {
 		for i := range 300 {
 			l := must(d.Create(t, fmt.Sprint("t", i), [16]byte{1, byte(i), byte(i >> 8)}, 0, Config{SegmentBytes: 200}))
 			for epoch := range int32(10) {
-				must(l.Append(t, epoch, batchOf(1, 100, 1000, nil), Client))
+				must(l.Append(t, epoch, logtest.Batch(1, 100, 1000, nil), Client))
 			}
 		}
 		check(d.CloseClean(t, 1))

@@ -8,6 +8,7 @@ import (
 	"seedlog/disk"
 	"seedlog/storage/index"
 	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/logtest"
 )
 
 // The expected sizes and positions were measured on a Kafka broker. One idempotent producer wrote 20,000
@@ -17,7 +18,7 @@ func TestReferenceExperiment(t *testing.T) {
 		d := openDir(t2, env, root+"/data")
 		l := must(d.Create(t2, "exp", [16]byte{1}, 0, Config{SegmentBytes: 1048576}))
 		for seq := int32(0); seq < 20000; seq += 4 {
-			b := batchOf(4, 200, 1_700_000_000_000, idempotent(0, 0, seq))
+			b := logtest.Batch(4, 200, 1_700_000_000_000, idempotent(0, 0, seq))
 			if len(b) != 897 {
 				t.Fatalf("a batch has %d bytes", len(b))
 			}

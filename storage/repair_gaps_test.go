@@ -9,6 +9,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/record"
 )
 
@@ -108,12 +109,12 @@ func TestSalvageBesideAGap(t *testing.T) {
 // batches that follow it. In the first replica, a misdirected write has replaced the batch at 5-7 with zeros
 // and with another log's batch at offset 7.
 func (m *machine) withForeignBatch(t *task.T, env Env, more int64) (l, good *Log) {
-	first, foreign := batchOf(3, 100, 1, nil), numberedBatch(7)
+	first, foreign := logtest.Batch(3, 100, 1, nil), numberedBatch(7)
 	record.Stamp(first, 5, 2)
 	record.Stamp(foreign, 7, 2)
 	batches := [][]byte{first}
 	for i := range more {
-		batches = append(batches, batchOf(1, 50_000, 1, nil))
+		batches = append(batches, logtest.Batch(1, 50_000, 1, nil))
 		record.Stamp(batches[i+1], 8+i, 2)
 	}
 	l, good = sealedReplica(t, env, "/data/1", batches), sealedReplica(t, env, "/data/2", batches)

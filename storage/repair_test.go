@@ -14,6 +14,7 @@ import (
 	"seedlog/sim/simdisk"
 	"seedlog/storage/internal/folder"
 	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/internal/segment"
 	"seedlog/storage/record"
 )
@@ -125,7 +126,7 @@ func TestForeignBatchAfterAHoleIsReplaced(t *testing.T) {
 	m := newMachine(t, 10)
 	m.boot(func(tk *task.T, env Env) {
 		l, good := newReplica(tk, env, 1), newReplica(tk, env, 2)
-		large, foreign := batchOf(3, 100, 1, func(*record.Options) {}), numberedBatch(7)
+		large, foreign := logtest.Batch(3, 100, 1, func(*record.Options) {}), numberedBatch(7)
 		must(l.Append(tk, 3, large, Client))
 		must(good.Append(tk, 3, large, Client))
 		record.Stamp(foreign, 22, 3)

@@ -9,6 +9,7 @@ import (
 	"seedlog/storage/checkpoint"
 	"seedlog/storage/epoch"
 	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/logtest"
 )
 
 func TestRecoveryStoresTheEpochsThatItCorrects(t *testing.T) {
@@ -16,9 +17,9 @@ func TestRecoveryStoresTheEpochsThatItCorrects(t *testing.T) {
 	m := newMachine(t, 1)
 	var older []byte
 	withSyncedLog(m, DirConfig{}, func(tk *task.T, l *Log) {
-		must(l.Append(tk, 1, batchOf(1, 10, 1, nil), Client))
+		must(l.Append(tk, 1, logtest.Batch(1, 10, 1, nil), Client))
 		older, _ = m.d.ReadFile(file)
-		must(l.Append(tk, 2, batchOf(1, 10, 1, nil), Client))
+		must(l.Append(tk, 2, logtest.Batch(1, 10, 1, nil), Client))
 		check(l.Flush(tk))
 		check(l.Dir().CheckpointRecoveryPoints(tk))
 	})
@@ -37,7 +38,7 @@ func TestBackgroundSyncsBeginOnceTheDirectoryIsLoaded(t *testing.T) {
 	m.boot(func(tk *task.T, env Env) {
 		d := openDir(tk, env, "/data/logs")
 		for p := range int32(logs) {
-			must(must(d.Create(tk, "t", [16]byte{1}, p, Config{})).Append(tk, 1, batchOf(1, 2000, 1, nil), Client))
+			must(must(d.Create(tk, "t", [16]byte{1}, p, Config{})).Append(tk, 1, logtest.Batch(1, 2000, 1, nil), Client))
 		}
 		m.rt.Kill()
 	})

@@ -6,6 +6,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/sim/simdisk"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/record"
 )
 
@@ -42,7 +43,7 @@ func TestRetentionWithoutTimestampsUsesTheFileTime(t *testing.T) {
 	for _, exact := range []bool{false, true} {
 		inLog(t, Config{Delete: true, RetentionMs: 60_000, RetentionBytes: -1, ExactRetention: exact}, func(tk *task.T, _ *machine, _ *Dir, l *Log) {
 			tk.Sleep(tk.Now().Add(time.Hour))
-			must(l.Append(tk, 0, keyedBatch(record.NoTimestamp, nil, "a=1"), Client))
+			must(l.Append(tk, 0, logtest.KeyedBatch(record.NoTimestamp, nil, "a=1"), Client))
 			l.SetHighWatermark(1)
 			tk.Sleep(tk.Now().Add(55 * time.Second))
 			expect("after 55 s", retain(tk, l), int64(0))

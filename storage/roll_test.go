@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"seedlog/clock/task"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/record"
 )
 
@@ -15,7 +16,7 @@ import (
 // and keep what was synced.
 func TestAFollowerCopiesWideOffsetGaps(t *testing.T) {
 	batchAt := func(offset int64) []byte {
-		return keyedBatch(1, func(o *record.Options) { o.BaseOffset, o.LeaderEpoch = offset, 0 }, "a=1", "b=1", "c=1", "d=1", "e=1")
+		return logtest.KeyedBatch(1, func(o *record.Options) { o.BaseOffset, o.LeaderEpoch = offset, 0 }, "a=1", "b=1", "c=1", "d=1", "e=1")
 	}
 	for _, far := range []int64{math.MaxInt32, math.MaxInt32 + 1, 1 << 33} {
 		for variant := range 160 {
@@ -26,7 +27,7 @@ func TestAFollowerCopiesWideOffsetGaps(t *testing.T) {
 				m.boot(func(t *task.T, env Env) {
 					l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, cfg))
 					if near {
-						must(l.AppendFollower(t, keyedBatch(1, func(o *record.Options) { o.LeaderEpoch = 0 }, "a=0")))
+						must(l.AppendFollower(t, logtest.KeyedBatch(1, func(o *record.Options) { o.LeaderEpoch = 0 }, "a=0")))
 					}
 					if rolled {
 						check(l.Roll(t))

@@ -11,6 +11,7 @@ import (
 	"seedlog/disk"
 	"seedlog/sim/simdisk"
 	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/internal/segment"
 	"seedlog/storage/internal/space"
 )
@@ -48,7 +49,7 @@ func TestCompactionThatDoesNotFitRefusesNoProducer(t *testing.T) {
 			other := must(d.Create(tk, "b", [16]byte{2}, 0, Config{}))
 			sealRecords(tk, l, 0, 800)
 			before := m.d.Used()
-			err := tryCompact(tk, l, func(tk *task.T, _ int64) { must(other.Append(tk, 0, batchOf(1, size, 0, nil), Client)) })
+			err := tryCompact(tk, l, func(tk *task.T, _ int64) { must(other.Append(tk, 0, logtest.Batch(1, size, 0, nil), Client)) })
 			expectErr("compaction", err, ErrFull)
 			expect("times full", m.events.count(DirFull), 0)
 			ensure(m.d.Used()-other.Size() < before+64<<10, "the compaction left its files")
@@ -71,13 +72,13 @@ func TestCompactionMakesRoomOnAFullDisk(t *testing.T) {
 	onSmallDisk(t, Config{SegmentBytes: 1 << 20}, func(tk *task.T, _ *machine, d *Dir, l *Log) {
 		value := "k=" + strings.Repeat("v", 10_000)
 		for !d.Full() {
-			_, err := l.Append(tk, 0, keyedBatch(1, nil, value), Client)
+			_, err := l.Append(tk, 0, logtest.KeyedBatch(1, nil, value), Client)
 			ensure(err == nil || errors.Is(err, ErrFull), "append: %v", err)
 		}
 		l.SetHighWatermark(l.LogEndOffset())
 		check(tryCompact(tk, l, nil))
 		tk.Sleep(tk.Now().Add(time.Second))
-		must(l.Append(tk, 0, keyedBatch(1, nil, value), Client))
+		must(l.Append(tk, 0, logtest.KeyedBatch(1, nil, value), Client))
 	})
 }
 
@@ -106,10 +107,10 @@ func TestEveryLackOfRoomIsFull(t *testing.T) {
 				d := openWithReserve(tk, env)
 				for i := range int32(2 * space.BallastInodes) {
 					l := must(d.Create(tk, "a", [16]byte{1}, i, cfg("", [16]byte{})))
-					must(l.Append(tk, 0, batchOf(1, 10_000, 0, nil), Client))
+					must(l.Append(tk, 0, logtest.Batch(1, 10_000, 0, nil), Client))
 				}
 				limit(m.d)
-				stored = len(batchOf(1, 10_000, 0, nil)) + fillLog(tk, d.Logs()[0], Client)
+				stored = len(logtest.Batch(1, 10_000, 0, nil)) + fillLog(tk, d.Logs()[0], Client)
 				fillLog(tk, d.Logs()[1], Coordinator)
 				_, err := d.Create(tk, "b", [16]byte{2}, 0, Config{})
 				expectErr("create", err, ErrFull)
@@ -147,7 +148,7 @@ func TestSegmentsStayBelowTheFileSizeLimit(t *testing.T) {
 		sealRecords(tk, l, 0, 30)
 		compactNow(tk, l)
 		expect("records", len(readCommitted(tk, l)), 30)
-		_, err := l.Append(tk, 0, batchOf(1, 50_000, 0, nil), Client)
+		_, err := l.Append(tk, 0, logtest.Batch(1, 50_000, 0, nil), Client)
 		expectErr("a batch above the limit", err, ErrBatchTooLarge)
 	})
 }
@@ -203,10 +204,10 @@ func TestRetentionDeletesWithoutFreeInodes(t *testing.T) {
 		d := openWithReserve(tk, env)
 		for i := range int32(space.BallastInodes) {
 			l := must(d.Create(tk, "a", [16]byte{1}, i, Config{Delete: true, RetentionMs: 1, RetentionBytes: -1}))
-			must(l.Append(tk, 0, batchOf(1, 100, 1, nil), Client))
+			must(l.Append(tk, 0, logtest.Batch(1, 100, 1, nil), Client))
 			l.SetHighWatermark(1)
 			check(l.Roll(tk))
-			must(l.Append(tk, 0, batchOf(1, 100, 1, nil), Client))
+			must(l.Append(tk, 0, logtest.Batch(1, 100, 1, nil), Client))
 			l.SetHighWatermark(2)
 		}
 		m.d.SetInodes(m.d.UsedInodes())
@@ -299,7 +300,7 @@ func TestRetentionTakesNoInodesForMissingSummaries(t *testing.T) {
 		d := openWithReserve(tk, env)
 		for i := range int32(logs) {
 			l := must(d.Create(tk, "a", [16]byte{1}, i, cfg))
-			must(l.Append(tk, 0, batchOf(1, 100, 1, nil), Client))
+			must(l.Append(tk, 0, logtest.Batch(1, 100, 1, nil), Client))
 			l.SetHighWatermark(1)
 		}
 		check(d.CloseClean(tk, 1))
@@ -358,7 +359,7 @@ func TestALackOfSpaceInALogsSyncLeavesRoomToRestart(t *testing.T) {
 		check(l.Flush(tk))
 		must(l.Append(tk, 0, plainBatch(), Client))
 		m.d.SetCapacity(m.d.Used())
-		m.d.Arm(&simdisk.Injection{Fault: simdisk.SyncFull, Match: isLog})
+		m.d.Arm(&simdisk.Injection{Fault: simdisk.SyncFull, Match: logtest.IsLog})
 		expectOffline(l.Flush(tk), disk.ErrNoSpace)
 		expectOffline(l.Flush(tk), disk.ErrNoSpace) // the failure is final, because a retried sync could succeed despite lost data
 		expect("synced end", l.SyncedEnd(), int64(1))

@@ -8,6 +8,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/record"
 )
 
@@ -19,7 +20,7 @@ type flakyDisk struct {
 
 func (d flakyDisk) Open(t *task.T, path string, mode disk.Mode) (disk.File, error) {
 	f, err := d.Disk.Open(t, path, mode)
-	if err == nil && isLog(path) {
+	if err == nil && logtest.IsLog(path) {
 		f = flakyFile{f, d.readsLeft}
 	}
 	return f, err

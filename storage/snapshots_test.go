@@ -11,6 +11,7 @@ import (
 	"seedlog/sim/simdisk"
 	"seedlog/storage/checkpoint"
 	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/producer"
 )
 
@@ -47,7 +48,7 @@ func snapshotted(t *task.T, d *Dir) *Log {
 		if i > 0 && i%2 == 0 {
 			check(l.Roll(t))
 		}
-		must(l.Append(t, 0, batchOf(1, 10, 1_700_000_000_000, idempotent(5, 0, i)), Client))
+		must(l.Append(t, 0, logtest.Batch(1, 10, 1_700_000_000_000, idempotent(5, 0, i)), Client))
 	}
 	l.SetHighWatermark(8)
 	return l
@@ -145,7 +146,7 @@ func TestDeletedRecordsKeepTheirProducerOverAPowerLoss(t *testing.T) {
 		m := newMachine(t, seed)
 		m.boot(func(tk *task.T, env Env) {
 			l := must(openDir(tk, env, "/data/logs").Create(tk, "a", [16]byte{1}, 0, Config{}))
-			must(l.Append(tk, 0, batchOf(1, 10, tk.UnixMilli(), idempotent(5, 0, 0)), Client))
+			must(l.Append(tk, 0, logtest.Batch(1, 10, tk.UnixMilli(), idempotent(5, 0, 0)), Client))
 			check(l.Flush(tk))
 			l.SetHighWatermark(1)
 			l.mu.Lock()
@@ -176,7 +177,7 @@ func TestSyncDuringARollLeavesTheSnapshotToTheNext(t *testing.T) {
 		m.boot(func(tk *task.T, env Env) {
 			d := openDir(tk, env, "/data/logs")
 			l := must(d.Create(tk, "a", [16]byte{1}, 0, Config{}))
-			must(l.Append(tk, 0, batchOf(1, 10, 1_700_000_000_000, idempotent(5, 0, 0)), Client))
+			must(l.Append(tk, 0, logtest.Batch(1, 10, 1_700_000_000_000, idempotent(5, 0, 0)), Client))
 			m.d.Arm(&simdisk.Injection{Fault: simdisk.Slow, Match: func(p string) bool { return strings.HasSuffix(p, layout.SnapshotSuffix) }})
 			g := task.NewGroup(env.RT, "flush")
 			g.Go("flush", func(t *task.T) {

@@ -8,6 +8,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/producer"
 )
 
@@ -27,7 +28,7 @@ func openWithReserve(t *task.T, env Env) *Dir {
 // The log must stay online.
 func fillLog(t *task.T, l *Log, origin Origin) (bytes int) {
 	for {
-		b := batchOf(1, 10_000, 0, nil)
+		b := logtest.Batch(1, 10_000, 0, nil)
 		if _, err := l.Append(t, 0, b, origin); err != nil {
 			ensure(errors.Is(err, ErrFull) && l.Err() == nil, "append: %v, log: %v", err, l.Err())
 			return bytes
@@ -78,9 +79,9 @@ func TestDiskFilledByAnotherProcess(t *testing.T) {
 	m.boot(func(tk *task.T, env Env) {
 		d := openWithReserve(tk, env)
 		l := must(d.Create(tk, "a", [16]byte{1}, 0, Config{}))
-		must(l.Append(tk, 0, batchOf(1, 100, 0, idempotent(7, 0, 0)), Client))
+		must(l.Append(tk, 0, logtest.Batch(1, 100, 0, idempotent(7, 0, 0)), Client))
 		m.d.SetCapacity(m.d.Used() + 1024)
-		_, err := l.Append(tk, 0, batchOf(1, 5000, 0, idempotent(7, 0, 1)), Client)
+		_, err := l.Append(tk, 0, logtest.Batch(1, 5000, 0, idempotent(7, 0, 1)), Client)
 		ensure(errors.Is(err, ErrFull), "append: %v", err)
 		ensure(fileSize(tk, env.Disk, layout.SegmentName(l.Path(), 0, layout.LogSuffix)) == l.Size(), "a part of the refused batch is left")
 	})
@@ -96,7 +97,7 @@ func TestDiskFilledByAnotherProcess(t *testing.T) {
 		l := must(openWithReserve(tk, env).Load(tk, defaultConfig, nil))[0]
 		m.d.SetCapacity(1 << 30)
 		tk.Sleep(tk.Now().Add(time.Second))
-		info := must(l.Append(tk, 0, batchOf(1, 5000, 0, idempotent(7, 0, 1)), Client))
+		info := must(l.Append(tk, 0, logtest.Batch(1, 5000, 0, idempotent(7, 0, 1)), Client))
 		ensure(info.BaseOffset == 1 && !info.Duplicate, "the retry got %+v", info)
 		ensure(fileSize(tk, env.Disk, "/data/logs/.ballast") == 1<<20, "the ballast was not restored")
 	})
@@ -107,7 +108,7 @@ func TestRefusedFirstBatchIsNotOvertaken(t *testing.T) {
 	m.boot(func(tk *task.T, env Env) {
 		l := must(openWithReserve(tk, env).Create(tk, "a", [16]byte{1}, 0, Config{}))
 		send := func(sequence int32, want error) {
-			_, err := l.Append(tk, 0, batchOf(1, 5000, 0, idempotent(7, 0, sequence)), Client)
+			_, err := l.Append(tk, 0, logtest.Batch(1, 5000, 0, idempotent(7, 0, sequence)), Client)
 			ensure(errors.Is(err, want), "sequence %d: got %v, want %v", sequence, err, want)
 		}
 		m.d.SetCapacity(m.d.Used())

@@ -14,6 +14,7 @@ import (
 	"seedlog/disk"
 	"seedlog/sim/simdisk"
 	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/logtest"
 )
 
 // stagingLog creates a log that stages its batches, which means that it buffers them in memory until their
@@ -85,14 +86,14 @@ func runRandomSteps(tb testTB, seed uint64, steps int, stage bool) (results []st
 			case 5:
 				note(l.TruncateTo(t, max(l.NextOffset()-r.Int64N(4), 0)))
 			case 6:
-				note(l.Append(t, epoch, batchOf(1, 10, ts, nil), Coordinator))
+				note(l.Append(t, epoch, logtest.Batch(1, 10, ts, nil), Coordinator))
 			default:
 				ts += int64(r.IntN(2000) - 300)
 				seq := int32(0)
 				if known := l.Producers(); len(known) > 0 {
 					seq = max(known[0].LastSeq()+[]int32{1, 1, 1, 1, 1, 2, 0, -2}[r.IntN(8)], 0) // usually the next sequence number, but sometimes a gap or a duplicate
 				}
-				info, err := l.append(t, epoch, batchOf(1, r.IntN(600), ts, idempotent(7, 0, seq)), Client, stage)
+				info, err := l.append(t, epoch, logtest.Batch(1, r.IntN(600), ts, idempotent(7, 0, seq)), Client, stage)
 				note(info.BaseOffset, info.Duplicate, err)
 			}
 		}
@@ -122,7 +123,7 @@ func TestStagedBatchesMoveWithTheirLog(t *testing.T) {
 func TestARepeatOfAStagedBatchWaitsThoughTheSettingChanged(t *testing.T) {
 	newMachine(t, 1).boot(func(t *task.T, env Env) {
 		l := stagingLog(t, openDir(t, env, "/data/logs"), 0)
-		b := batchOf(1, 100, 1_700_000_000_000, idempotent(7, 0, 0))
+		b := logtest.Batch(1, 100, 1_700_000_000_000, idempotent(7, 0, 0))
 		must(l.Stage(t, 0, bytes.Clone(b)))
 		l.SetConfig(Config{})
 		if info := must(l.Stage(t, 0, b)); !info.Duplicate || !info.MustSync {
@@ -139,7 +140,7 @@ func TestAFailedWriteOfStagedBatchesFailsTheirSync(t *testing.T) {
 	m := newMachine(t, 1)
 	m.boot(func(t *task.T, env Env) {
 		l := stagingLog(t, openDir(t, env, "/data/logs"), 0)
-		m.d.Arm(&simdisk.Injection{Fault: simdisk.WriteError, Match: isLog})
+		m.d.Arm(&simdisk.Injection{Fault: simdisk.WriteError, Match: logtest.IsLog})
 		must(l.Stage(t, 0, plainBatch()))
 		expectOffline(l.SyncTo(t, 2), disk.ErrIO)
 		_, err := l.Stage(t, 0, plainBatch())

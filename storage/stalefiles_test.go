@@ -8,6 +8,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/record"
 )
 
@@ -27,7 +28,7 @@ func writeProduced(t *task.T, l *Log, epoch int32, history string) {
 		case "x":
 			must(l.Append(t, epoch, record.AppendEndTxnBatch(nil, 't', 0, record.EndTxnMarker{Type: record.Abort}, t.UnixMilli()), Coordinator))
 		default:
-			must(l.Append(t, epoch, keyedBatch(t.UnixMilli(), func(o *record.Options) {
+			must(l.Append(t, epoch, logtest.KeyedBatch(t.UnixMilli(), func(o *record.Options) {
 				if word != "p" {
 					o.ProducerID, o.ProducerEpoch, o.BaseSequence, o.Transactional = id, 0, seq, word == "t"
 				}

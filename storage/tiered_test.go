@@ -12,6 +12,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/storage/epoch"
 	"seedlog/storage/index"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/producer"
 	"seedlog/storage/record"
 )
@@ -24,7 +25,7 @@ func tieredLog(t *task.T, env Env) *Log {
 	d := openDir(t, env, "/data/logs")
 	l := must(d.Create(t, "t", [16]byte{1}, 0, tieredConfig))
 	for i := range int32(40) {
-		must(l.Append(t, i/10, batchOf(1, 150, t.UnixMilli(), idempotent(7, 0, i)), Client))
+		must(l.Append(t, i/10, logtest.Batch(1, 150, t.UnixMilli(), idempotent(7, 0, i)), Client))
 	}
 	l.SetHighWatermark(40)
 	check(errors.Join(l.Flush(t), d.CheckpointRecoveryPoints(t), d.CheckpointHighWatermarks(t)))
@@ -201,7 +202,7 @@ func TestAnExportHasTheOutcomeOfItsOpenTransactions(t *testing.T) {
 	newMachine(t, 1).boot(func(t *task.T, env Env) {
 		l := must(openDir(t, env, "/data/logs").Create(t, "t", [16]byte{1}, 0, tieredConfig))
 		for i := range int32(10) { // four batches fit in a segment
-			must(l.Append(t, 0, batchOf(1, 150, t.UnixMilli(), func(o *record.Options) { idempotent(7, 0, i)(o); o.Transactional = true }), Client))
+			must(l.Append(t, 0, logtest.Batch(1, 150, t.UnixMilli(), func(o *record.Options) { idempotent(7, 0, i)(o); o.Transactional = true }), Client))
 		}
 		l.SetHighWatermark(10)
 		var shown []int64

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"seedlog/clock/task"
+	"seedlog/storage/internal/logtest"
 )
 
 // There is a producer snapshot at the end of each segment. A truncation loads the newest snapshot at or below
@@ -17,7 +18,7 @@ func TestACutReloadsTheProducers(t *testing.T) {
 			if i > 0 && i%2 == 0 {
 				check(l.Roll(tk))
 			}
-			must(l.Append(tk, 0, batchOf(1, 10, 1_700_000_000_000, idempotent(5, 0, i)), Client))
+			must(l.Append(tk, 0, logtest.Batch(1, 10, 1_700_000_000_000, idempotent(5, 0, i)), Client))
 		}
 		for _, end := range []int32{8, 7, 4, 3, 1} {
 			check(l.TruncateTo(tk, int64(end)))

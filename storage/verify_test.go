@@ -8,19 +8,14 @@ import (
 	"seedlog/clock/task"
 	"seedlog/storage/epoch"
 	"seedlog/storage/index"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/internal/segment"
 	"seedlog/storage/record"
 )
 
-// parsedBatch is a batch with its header parsed.
-type parsedBatch struct {
-	record.Header
-	bytes []byte
-}
-
 // batchList holds the expected contents of a log as a plain slice of batches.
 type batchList struct {
-	batches []parsedBatch
+	batches []logtest.Parsed
 	start   int64
 	end     int64
 	hw      int64
@@ -32,63 +27,16 @@ func (m *batchList) String() string {
 
 func (m *batchList) add(b []byte) {
 	for it := record.NewBatches(b); it.Next(); {
-		m.batches = append(m.batches, parsedBatch{Header: *it.Header(), bytes: bytes.Clone(it.Bytes())})
+		m.batches = append(m.batches, logtest.Parsed{Header: *it.Header(), Bytes: bytes.Clone(it.Bytes())})
 		m.end = it.Header().NextOffset()
 	}
-}
-
-// live returns the batches that have an offset at or above the log start.
-func (m *batchList) live() []parsedBatch {
-	i := 0
-	for i < len(m.batches) && m.batches[i].NextOffset() <= m.start {
-		i++
-	}
-	return m.batches[i:]
-}
-
-// stable computes the last stable offset and the aborted transactions from the given batches alone.
-func (m *batchList) stable(batches []parsedBatch) (lso int64, aborted []index.Txn) {
-	lso = m.hw
-	first := map[int64]int64{}
-	for _, b := range batches {
-		switch {
-		case !b.IsTransactional():
-		case b.IsControl():
-			start, open := first[b.ProducerID]
-			if !open {
-				continue
-			}
-			delete(first, b.ProducerID)
-			if b.BaseOffset >= m.hw {
-				lso = min(lso, start)
-			}
-			if k := controlType(b.bytes); k == record.Abort {
-				aborted = append(aborted, index.Txn{ProducerID: b.ProducerID, FirstOffset: start, LastOffset: b.BaseOffset})
-			}
-		default:
-			if _, open := first[b.ProducerID]; !open {
-				first[b.ProducerID] = b.BaseOffset
-			}
-		}
-	}
-	for _, start := range first {
-		lso = min(lso, start)
-	}
-	return max(lso, m.start), aborted
-}
-
-func controlType(b []byte) record.ControlType {
-	it := record.NewRecords(b, nil, 0)
-	defer it.Close()
-	it.Next()
-	return must(record.ParseControlKey(it.Record().Key))
 }
 
 // verifyEpochs compares the log's leader epoch cache with one rebuilt from the batches at or above the log
 // start.
 func (m *batchList) verifyEpochs(l *Log) {
 	var c epoch.Cache
-	for _, b := range m.live() {
+	for _, b := range logtest.From(m.batches, m.start) {
 		c.Confirm(b.LeaderEpoch, b.BaseOffset)
 	}
 	c.TruncateFromStart(m.start)

@@ -100,20 +100,7 @@ func check(err error) {
 	}
 }
 
-// batchOf builds a batch of n records whose values have size bytes.
-func batchOf(n, size int, ts int64, edit func(o *record.Options)) []byte {
-	o := record.NewOptions(0)
-	if edit != nil {
-		edit(&o)
-	}
-	records := make([]record.Record, n)
-	for i := range records {
-		records[i] = record.Record{Offset: o.BaseOffset + int64(i), Timestamp: ts + int64(i)*7%10, Value: make([]byte, size)}
-	}
-	return must(record.AppendBatch(nil, o, nil, records...))
-}
-
-// idempotent returns an option for batchOf that sets the batch's producer ID, epoch and base sequence.
+// idempotent returns an option for logtest.Batch that sets the batch's producer ID, epoch and base sequence.
 func idempotent(id int64, epoch int16, seq int32) func(o *record.Options) {
 	return func(o *record.Options) { o.ProducerID, o.ProducerEpoch, o.BaseSequence = id, epoch, seq }
 }

@@ -10,6 +10,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/sim/model"
 	"seedlog/storage"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/record"
 )
 
@@ -67,20 +68,6 @@ func drawWrites(t *model.T, lo, hi int) []keyedWrite {
 type keyed struct {
 	offset     int64
 	key, value string
-}
-
-// keyedBatch builds a batch from "key=value" pairs; "key=" is a tombstone and "=value" has no key.
-func keyedBatch(ts int64, edit func(o *record.Options), pairs ...string) []byte {
-	o := record.NewOptions(0)
-	if edit != nil {
-		edit(&o)
-	}
-	var records []record.Record
-	for _, p := range pairs {
-		key, value, _ := strings.Cut(p, "=")
-		records = append(records, record.Record{Timestamp: ts, Key: append([]byte(nil), key...), Value: append([]byte(nil), value...)})
-	}
-	return must(record.AppendBatch(nil, o, nil, records...))
 }
 
 // readCommitted consumes the log as a read_committed client does.
@@ -212,7 +199,7 @@ func (k *keyedModel) write(t *task.T, l *storage.Log, w keyedWrite) {
 		r := k.next(key)
 		pairs, k.open[w.Producer] = append(pairs, r.key+"="+r.value), append(k.open[w.Producer], r)
 	}
-	batch := keyedBatch(t.UnixMilli(), func(o *record.Options) {
+	batch := logtest.KeyedBatch(t.UnixMilli(), func(o *record.Options) {
 		if w.Producer > 0 {
 			o.ProducerID, o.ProducerEpoch, o.BaseSequence = w.Producer, 0, k.sequences[w.Producer]
 		}

@@ -10,6 +10,7 @@ import (
 	"seedlog/sim/model"
 	"seedlog/storage"
 	"seedlog/storage/index"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/record"
 )
 
@@ -20,7 +21,7 @@ const crcStart = 21
 func (m *machine) flipBit(folder string, batch []byte) {
 	for _, in := range m.d.List(folder) {
 		content, _ := m.d.ReadFile(folder + "/" + in.Name)
-		if at := bytes.Index(content, batch); at >= 0 && isLog(in.Name) {
+		if at := bytes.Index(content, batch); at >= 0 && logtest.IsLog(in.Name) {
 			at += model.Range(m.t, "damaged byte", crcStart, len(batch)-1)
 			m.d.AddFlaw(folder+"/"+in.Name, int64(at), []byte{content[at] ^ 1})
 			return
@@ -45,11 +46,11 @@ func (p *process) damage() {
 		return
 	}
 	p.doubt.damaged = true
-	p.mc.flipBit(p.folder(), b.bytes)
+	p.mc.flipBit(p.folder(), b.Bytes)
 	diverged := p.mc.t.OneIn(4, "diverged")
 	if !diverged && !b.HasProducerID() && !p.mc.t.OneIn(3, "the peer's copy is equal") {
-		b.bytes = batchOf(int(b.Count), 0, b.BaseTimestamp, nil)
-		record.Stamp(b.bytes, b.BaseOffset, b.LeaderEpoch)
+		b.Bytes = logtest.Batch(int(b.Count), 0, b.BaseTimestamp, nil)
+		record.Stamp(b.Bytes, b.BaseOffset, b.LeaderEpoch)
 	}
 	if p.mc.t.OneIn(2, "found by recovery") {
 		p.mc.spare(p.reopen)
@@ -113,10 +114,10 @@ func (p *process) repair(expiredBelow int64) {
 
 // peer is a [storage.Peer] that has the model's batches and one more.
 func (p *process) peer(_ *task.T, offset int64) storage.PeerData {
-	later := batchOf(1, 0, p.ts, nil) // shows that a gap at the log's end has no records
+	later := logtest.Batch(1, 0, p.ts, nil) // shows that a gap at the log's end has no records
 	record.Stamp(later, p.end, p.epoch)
 	data := storage.PeerData{Batches: append(p.bytesFrom(offset, p.end), later...)}
-	_, aborted := p.stable(p.batches)
+	_, aborted := logtest.Stable(p.batches, p.start, p.hw)
 	for _, a := range aborted {
 		if a.LastOffset >= offset {
 			data.Aborted = append(data.Aborted, storage.AbortedTxn{ProducerID: a.ProducerID, FirstOffset: a.FirstOffset})
@@ -159,7 +160,7 @@ func (p *process) checkAbortedAreListed(batches []byte) {
 
 // withoutAborted returns the batches that have records, except the data of aborted transactions.
 func (m *spec) withoutAborted(batches []byte) []byte {
-	_, aborted := m.stable(m.batches)
+	_, aborted := logtest.Stable(m.batches, m.start, m.hw)
 	return without(batches, func(h *record.Header) bool {
 		return isEmpty(h) || slices.ContainsFunc(aborted, func(a index.Txn) bool {
 			return a.ProducerID == h.ProducerID && a.FirstOffset <= h.BaseOffset && h.BaseOffset < a.LastOffset

@@ -6,6 +6,7 @@ import (
 
 	"seedlog/storage/checkpoint"
 	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/record"
 )
 
@@ -34,7 +35,7 @@ func (m *spec) verifyFiles() {
 
 // verifySegment checks that a segment holds a prefix of the expected batches, and returns the batches after
 // that prefix.
-func (m *spec) verifySegment(base int64, rest []batch) []batch {
+func (m *spec) verifySegment(base int64, rest []logtest.Parsed) []logtest.Parsed {
 	path := layout.SegmentName(m.folder(), base, layout.LogSuffix)
 	content, _ := m.mc.d.ReadFile(path)
 	durable, _ := m.mc.d.ReadDurable(path)
@@ -50,7 +51,7 @@ func (m *spec) verifySegment(base int64, rest []batch) []batch {
 		if pos += len(it.Bytes()); h.NextOffset() <= m.start {
 			continue
 		}
-		ensure(len(rest) > 0 && bytes.Equal(it.Bytes(), rest[0].bytes) && h.BaseOffset >= base, "segment %d has an unexpected batch at %d", base, h.BaseOffset)
+		ensure(len(rest) > 0 && bytes.Equal(it.Bytes(), rest[0].Bytes) && h.BaseOffset >= base, "segment %d has an unexpected batch at %d", base, h.BaseOffset)
 		ensure(h.BaseOffset >= m.synced || bytes.HasPrefix(durable, content[:pos]), "I15: the batch at %d was synced and is not durable", h.BaseOffset)
 		rest = rest[1:]
 	}

@@ -10,6 +10,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/sim/model"
 	"seedlog/storage"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/record"
 )
 
@@ -20,15 +21,9 @@ var Log = model.Model{
 	Probes: []string{"operation failed", "call failed, operation done", "offline", "online after an error", "moved", "evicted", "repaired", "unloaded"},
 }
 
-// batch is a batch as the model keeps it.
-type batch struct {
-	record.Header
-	bytes []byte
-}
-
 // spec is the expected state of the log, with its batches in a plain slice.
 type spec struct {
-	batches []batch
+	batches []logtest.Parsed
 	start   int64
 	end     int64
 	hw      int64
@@ -67,7 +62,7 @@ func (m *spec) bound() int64 {
 
 func (m *spec) add(b []byte) {
 	for it := record.NewBatches(b); it.Next(); {
-		m.batches = append(m.batches, batch{Header: *it.Header(), bytes: bytes.Clone(it.Bytes())})
+		m.batches = append(m.batches, logtest.Parsed{Header: *it.Header(), Bytes: bytes.Clone(it.Bytes())})
 		m.end = it.Header().NextOffset()
 	}
 }
@@ -98,19 +93,13 @@ func (m *spec) drop(start int64) {
 }
 
 // live returns the batches that have an offset at or above the log start.
-func (m *spec) live() []batch {
-	i := 0
-	for i < len(m.batches) && m.batches[i].NextOffset() <= m.start {
-		i++
-	}
-	return m.batches[i:]
-}
+func (m *spec) live() []logtest.Parsed { return logtest.From(m.batches, m.start) }
 
 // bytesFrom returns the batches that have an offset at or above from, and begin below to.
 func (m *spec) bytesFrom(from, to int64) (all []byte) {
 	for _, b := range m.batches {
 		if b.NextOffset() > from && b.BaseOffset < to {
-			all = append(all, b.bytes...)
+			all = append(all, b.Bytes...)
 		}
 	}
 	return all

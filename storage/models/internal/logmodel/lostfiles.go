@@ -4,17 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"strings"
 
 	"seedlog/clock/task"
 	"seedlog/sim/model"
 	"seedlog/storage"
-	"seedlog/storage/checkpoint"
-	"seedlog/storage/index"
 	"seedlog/storage/internal/layout"
-	"seedlog/storage/internal/segment"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/record"
 )
 
@@ -46,72 +43,12 @@ func baseOffset(name string) int64 {
 	return base
 }
 
-func isLog(path string) bool { return strings.HasSuffix(path, layout.LogSuffix) }
-
-// isDerived reports whether a file of a log directory can be rebuilt from the batches.
-func isDerived(name string) bool {
-	return !isLog(name) && name != checkpoint.PartitionMetadataFile && name != layout.LockFile && !strings.HasSuffix(name, layout.DeletedSuffix)
-}
-
-// segmentBytes returns the contents of the .log files by name.
-func (m *machine) segmentBytes() map[string]string {
-	out := map[string]string{}
-	for _, in := range m.d.List(logFolder) {
-		if b, _ := m.d.ReadFile(logFolder + "/" + in.Name); isLog(in.Name) {
-			out[in.Name] = string(b)
-		}
-	}
-	return out
-}
-
-// lose removes or truncates random files among those that isDerived accepts. It picks a separate probability
-// for each kind of file, so that a run may lose all files of a kind, some or none.
-func (m *machine) lose(r *rand.Rand) {
-	odds := map[string]int{}
-	for _, dir := range []string{logDir, logFolder} {
-		for _, in := range m.d.List(dir) {
-			if in.Dir || !isDerived(in.Name) {
-				continue
-			}
-			kind, path := strings.TrimLeft(in.Name, "0123456789"), dir+"/"+in.Name
-			if !m.t.Enabled("lose " + kind) {
-				continue
-			}
-			if odds[kind] == 0 {
-				odds[kind] = []int{1, 2, 4, 1000}[r.IntN(4)]
-			}
-			if r.IntN(odds[kind]) > 0 {
-				continue
-			}
-			m.t.Logf("lose %s", in.Name)
-			unit := max(map[string]int{layout.OffsetsSuffix: 8, layout.TimesSuffix: 12, layout.TxnsSuffix: index.TxnEntrySize, layout.SummariesFile: segment.SummarySize}[kind]*r.IntN(2), 1)
-			if b, _ := m.d.ReadFile(path); r.IntN(2) == 0 || len(b) == 0 || kind == checkpoint.CleanShutdownFile {
-				m.d.RemoveFile(path)
-			} else {
-				m.d.WriteFile(path, b[:r.IntN(2)*r.IntN(len(b))/unit*unit])
-			}
-		}
-	}
-}
-
-// loseAll removes every file that can be rebuilt from the batches, as if an operator had copied only the
-// segments into a new directory.
-func (m *machine) loseAll() {
-	for _, dir := range []string{logDir, logFolder} {
-		for _, in := range m.d.List(dir) {
-			if isDerived(in.Name) {
-				m.d.RemoveFile(dir + "/" + in.Name)
-			}
-		}
-	}
-}
-
 // compactAsKafka removes the batches that Seedlog's cleaner keeps but Kafka's does not: empty batches, and
 // markers of transactions without data. It rewrites the sealed segments that end at or before the given
 // offset, and always keeps the last batch of that range. It also removes a producer's last batches, as Kafka does
 // once it has expired the producer. Such a producer cannot count on continuing its sequence.
 func (m *machine) compactAsKafka(below int64) {
-	segments := m.segmentBytes()
+	segments := logtest.SegmentBytes(m.d, logFolder)
 	names := slices.Sorted(maps.Keys(segments))
 	hasData := map[int64]bool{}
 	names = slices.DeleteFunc(names, func(name string) bool { return baseOffset(name) > below })
@@ -233,10 +170,12 @@ func (k *keyedModel) playLoss(r lossRound) {
 		k.m.compactAsKafka(before.stable)
 		k.producersExpired = true
 	}
-	if k.m.lose(k.m.t.Rand); r.Copied {
-		k.m.loseAll()
+	mayLose := func(kind string) bool { return k.m.t.Enabled("lose " + kind) }
+	logtest.Lose(k.m.d, logFolder, k.m.t.Rand, mayLose, func(name string) { k.m.t.Logf("lose %s", name) })
+	if r.Copied {
+		logtest.LoseAll(k.m.d, logFolder)
 	}
-	segments, end := k.m.segmentBytes(), k.end
+	segments, end := logtest.SegmentBytes(k.m.d, logFolder), k.end
 	k.m.boot(func(t *task.T, env storage.Env) {
 		env.Disk = k.m.crashing(env.Disk, &r.RecoveryCrash)
 		s := &session{keyedModel: k, t: t, env: env, loadCfg: k.cfg}
@@ -245,7 +184,7 @@ func (k *keyedModel) playLoss(r lossRound) {
 	k.inSession(func(s *session) {
 		after := s.observe()
 		if k.end == end {
-			expect("the segments are unchanged", maps.Equal(k.m.segmentBytes(), segments), true)
+			expect("the segments are unchanged", maps.Equal(logtest.SegmentBytes(k.m.d, logFolder), segments), true)
 			k.expectUnchanged(before, after)
 		} else { // a failed sync during recovery has dropped unsynced records; see adoptEnd
 			k.expectCommitted(after, nil)

@@ -5,6 +5,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/storage"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/producer"
 	"seedlog/storage/record"
 )
@@ -19,7 +20,7 @@ func (p *process) checkOffline() {
 	refused := func(what string, err error) {
 		ensure(errors.Is(err, storage.ErrOffline) || errors.Is(err, storage.ErrClosed), "%s returns %v while the log is offline", what, err)
 	}
-	b := batchOf(1, 10, p.ts, nil)
+	b := logtest.Batch(1, 10, p.ts, nil)
 	record.Stamp(b, l.LogEndOffset(), p.epoch+1)
 	refused("Append", errorOf(l.Append(t, p.epoch+1, b, storage.Client)))
 	refused("AppendFollower", errorOf(l.AppendFollower(t, b)))

@@ -11,6 +11,7 @@ import (
 	"seedlog/storage"
 	"seedlog/storage/checkpoint"
 	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/record"
 )
 
@@ -30,7 +31,7 @@ func (k *keyedModel) salvage() {
 	}
 	k.m.t.Logf("salvage")
 	if k.m.t.OneIn(4, "all segments lost") {
-		for name := range k.m.segmentBytes() {
+		for name := range logtest.SegmentBytes(k.m.d, logFolder) {
 			k.m.d.RemoveFile(logFolder + "/" + name)
 		}
 		batches = nil

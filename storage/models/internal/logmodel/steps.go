@@ -11,6 +11,7 @@ import (
 	"seedlog/sim/model"
 	"seedlog/storage"
 	"seedlog/storage/internal/layout"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/record"
 )
 
@@ -182,7 +183,7 @@ func (p *process) mirror() {
 // retry resends a batch that has a producer ID. The log must remember the last five, and find any other that it
 // still has.
 func (p *process) retry() {
-	list := slices.DeleteFunc(slices.Clone(p.batches), func(b batch) bool { return !b.HasProducerID() || b.IsControl() })
+	list := slices.DeleteFunc(slices.Clone(p.batches), func(b logtest.Parsed) bool { return !b.HasProducerID() || b.IsControl() })
 	for len(list) > 5 && list[0].BaseOffset < p.start {
 		list = list[1:]
 	}
@@ -190,7 +191,7 @@ func (p *process) retry() {
 		return
 	}
 	b := list[model.Range(p.mc.t, "batch", 0, len(list)-1)]
-	info := must(p.l.Append(p.t, p.epoch, bytes.Clone(b.bytes), storage.Client))
+	info := must(p.l.Append(p.t, p.epoch, bytes.Clone(b.Bytes), storage.Client))
 	ok := info.Duplicate && info.BaseOffset == b.BaseOffset && info.LastOffset == b.LastOffset()
 	ensure(ok, "I17: retry of [%d, %d]: %+v", b.BaseOffset, b.LastOffset(), info)
 }
@@ -218,7 +219,7 @@ func (p *process) appendInvalid() {
 		record.Stamp(b, p.end, p.l.LatestEpoch()-1)
 		_, err = p.l.AppendFollower(p.t, b)
 	case "too large":
-		_, err = p.l.Append(p.t, p.epoch, batchOf(1, int(p.cfg.SegmentBytes), p.ts, nil), storage.Client)
+		_, err = p.l.Append(p.t, p.epoch, logtest.Batch(1, int(p.cfg.SegmentBytes), p.ts, nil), storage.Client)
 	case "mirrored": // a mirror's batches must continue its log
 		record.Stamp(b, p.end+1, p.epoch)
 		_, err = p.l.AppendMirrored(p.t, p.epoch, b)
@@ -288,23 +289,10 @@ func (m *spec) newBatch(edit func(o *record.Options)) []byte {
 	if m.r.IntN(8) == 0 {
 		codec = record.Codec(m.r.IntN(5))
 	}
-	return batchOf(1+m.r.IntN(5), m.r.IntN(150), m.ts, func(o *record.Options) {
+	return logtest.Batch(1+m.r.IntN(5), m.r.IntN(150), m.ts, func(o *record.Options) {
 		o.Codec = codec
 		if edit != nil {
 			edit(o)
 		}
 	})
-}
-
-// batchOf builds a batch of n records. size is the length of each record's value.
-func batchOf(n, size int, ts int64, edit func(o *record.Options)) []byte {
-	o := record.NewOptions(0)
-	if edit != nil {
-		edit(&o)
-	}
-	records := make([]record.Record, n)
-	for i := range records {
-		records[i] = record.Record{Offset: o.BaseOffset + int64(i), Timestamp: ts + int64(i)*7%10, Value: make([]byte, size)}
-	}
-	return must(record.AppendBatch(nil, o, nil, records...))
 }

@@ -8,6 +8,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/storage"
 	"seedlog/storage/index"
+	"seedlog/storage/internal/logtest"
 	"seedlog/storage/record"
 )
 
@@ -29,11 +30,11 @@ func (m *spec) verifyRead(t *task.T, l *storage.Log) {
 	at := m.start + m.r.Int64N(m.end-m.start+1)
 	limit := int32(m.r.IntN(2000))
 	bound := []storage.Bound{storage.ToHighWatermark, storage.ToLastStable, storage.ToLogEnd}[m.r.IntN(3)]
-	lso, aborted := m.stable(m.batches)
+	lso, aborted := logtest.Stable(m.batches, m.start, m.hw)
 	if got := l.LastStableOffset(); got != lso {
 		// After a restart, the log may have forgotten a transaction that began below the log start offset. So also
 		// accept the last stable offset that follows from the remaining batches alone.
-		if rest, _ := m.stable(m.live()); got != rest {
+		if rest, _ := logtest.Stable(m.live(), m.start, m.hw); got != rest {
 			failf("last stable offset %d, want %d or %d, %v", got, lso, rest, m)
 		}
 		lso = got
@@ -46,7 +47,7 @@ func (m *spec) verifyRead(t *task.T, l *storage.Log) {
 	if f.Size > 0 {
 		got = fetchedBytes(t, &f)
 	}
-	i := slices.IndexFunc(m.batches, func(b batch) bool { return b.LastOffset() >= at })
+	i := slices.IndexFunc(m.batches, func(b logtest.Parsed) bool { return b.LastOffset() >= at })
 	if i < 0 || m.batches[i].NextOffset() > upTo || at >= upTo {
 		if len(got) > 0 {
 			failf("read at %d bound %d gave %d bytes, %v", at, upTo, len(got), m)
@@ -59,18 +60,18 @@ func (m *spec) verifyRead(t *task.T, l *storage.Log) {
 		if b.NextOffset() > upTo || len(want) >= len(got) {
 			break
 		}
-		want = append(want, b.bytes...)
+		want = append(want, b.Bytes...)
 		last = b.LastOffset()
 	}
-	if len(got) < len(m.batches[i].bytes) || len(got) > max(int(limit), len(m.batches[i].bytes)) || !bytes.HasPrefix(want, got) {
-		failf("read at %d of %d, bound %d: %d bytes, first batch has %d, %v", at, limit, upTo, len(got), len(m.batches[i].bytes), m)
+	if len(got) < len(m.batches[i].Bytes) || len(got) > max(int(limit), len(m.batches[i].Bytes)) || !bytes.HasPrefix(want, got) {
+		failf("read at %d of %d, bound %d: %d bytes, first batch has %d, %v", at, limit, upTo, len(got), len(m.batches[i].Bytes), m)
 	}
 	if bound != storage.ToLastStable {
 		return
 	}
 	// The read must report each aborted transaction that it overlaps. The reported first offset may be that of the
 	// transaction's first remaining record, or of an earlier, deleted one.
-	_, readable := m.stable(m.live())
+	_, readable := logtest.Stable(m.live(), m.start, m.hw)
 	for _, a := range readable {
 		has := slices.ContainsFunc(f.Aborted, func(x storage.AbortedTxn) bool { return x.ProducerID == a.ProducerID && m.begins(x, a) })
 		if needs := a.LastOffset >= at && a.FirstOffset <= last; needs && !has {
@@ -91,47 +92,9 @@ func (m *spec) begins(got storage.AbortedTxn, want index.Txn) bool {
 	if got.FirstOffset >= m.start {
 		return got.FirstOffset == want.FirstOffset
 	}
-	return got.FirstOffset < want.LastOffset && !slices.ContainsFunc(m.batches, func(b batch) bool {
+	return got.FirstOffset < want.LastOffset && !slices.ContainsFunc(m.batches, func(b logtest.Parsed) bool {
 		return b.IsControl() && b.ProducerID == got.ProducerID && got.FirstOffset <= b.BaseOffset && b.BaseOffset < want.LastOffset
 	})
-}
-
-// stable computes the last stable offset and the aborted transactions from the given batches alone.
-func (m *spec) stable(batches []batch) (lso int64, aborted []index.Txn) {
-	lso = m.hw
-	first := map[int64]int64{}
-	for _, b := range batches {
-		switch {
-		case !b.IsTransactional():
-		case b.IsControl():
-			start, open := first[b.ProducerID]
-			if !open {
-				continue
-			}
-			delete(first, b.ProducerID)
-			if b.BaseOffset >= m.hw {
-				lso = min(lso, start)
-			}
-			if k := controlType(b.bytes); k == record.Abort {
-				aborted = append(aborted, index.Txn{ProducerID: b.ProducerID, FirstOffset: start, LastOffset: b.BaseOffset})
-			}
-		default:
-			if _, open := first[b.ProducerID]; !open {
-				first[b.ProducerID] = b.BaseOffset
-			}
-		}
-	}
-	for _, start := range first {
-		lso = min(lso, start)
-	}
-	return max(lso, m.start), aborted
-}
-
-func controlType(b []byte) record.ControlType {
-	it := record.NewRecords(b, nil, 0)
-	defer it.Close()
-	it.Next()
-	return must(record.ParseControlKey(it.Record().Key))
 }
 
 // verifyTime compares lookups by timestamp with a scan of all records.
@@ -139,7 +102,7 @@ func (m *spec) verifyTime(t *task.T, l *storage.Log) {
 	ts := m.ts - int64(m.r.IntN(20000)) + 2000
 	want, wantMax := storage.TimeOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}, storage.TimeOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}
 	for _, b := range m.live() {
-		it := record.NewRecords(b.bytes, nil, 0)
+		it := record.NewRecords(b.Bytes, nil, 0)
 		for it.Next() {
 			r := it.Record()
 			if r.Offset < m.start {
