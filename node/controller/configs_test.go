@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/node/internal/controllertest"
 	"seedlog/node/meta"
 )
 
@@ -133,7 +134,7 @@ func TestAConfigValueMustFitInAResponse(t *testing.T) {
 	if v, _ := w.state.image.Config(meta.TopicResource, "t").Get(name); len(v) > 1<<15-1 {
 		t.Errorf("the value has %d bytes", len(v))
 	}
-	if x := w.do(createRequest("u", 1, 1, name+"="+list(9000))).(*kmsg.CreateTopicsResponse).Topics[0]; x.ErrorCode != kerr.InvalidConfig.Code {
+	if x := w.do(controllertest.CreateTopic("u", 1, 1, name+"="+list(9000))).(*kmsg.CreateTopicsResponse).Topics[0]; x.ErrorCode != kerr.InvalidConfig.Code {
 		t.Errorf("%v for a new topic", kerr.ErrorForCode(x.ErrorCode))
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/node/config"
+	"seedlog/node/internal/controllertest"
 )
 
 // configure changes one setting of a topic. If topic is "", it changes the default for all brokers instead.
@@ -92,7 +93,7 @@ func TestLeadersAreElectedByCommand(t *testing.T) {
 	// A recovering leader must be the only ISR member.
 	w.heartbeat(1, nil)
 	if r := w.alterPartition(2, func(x *kmsg.AlterPartitionRequestTopicPartition) {
-		x.NewEpochISR, x.LeaderRecoveryState = isrOf(2, -1, 1, -1), 1
+		x.NewEpochISR, x.LeaderRecoveryState = controllertest.ISR(2, -1, 1, -1), 1
 	}); r.ErrorCode != kerr.InvalidRequest.Code {
 		t.Errorf("a recovering leader with a follower: %+v", r)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock"
+	"seedlog/node/internal/controllertest"
 	"seedlog/node/meta"
 )
 
@@ -116,7 +117,7 @@ func TestAReplicaInAFailedDirectoryDoesNotJoin(t *testing.T) {
 	w.append([]meta.Record{{Version: 2, Body: &meta.PartitionChangeRecord{TopicID: topic.ID, Leader: meta.LeaderUnchanged, Directories: []meta.UUID{dirOf(1), lost}}}})
 	w.heartbeat(2, func(r *kmsg.BrokerHeartbeatRequest) { r.OfflineLogDirs = [][16]byte{lost} })
 	w.want("t", "leader=1 isr=[1] elr=[] last=[] recovering=0")
-	both := func(x *kmsg.AlterPartitionRequestTopicPartition) { x.NewEpochISR = isrOf(1, -1, 2, -1) }
+	both := func(x *kmsg.AlterPartitionRequestTopicPartition) { x.NewEpochISR = controllertest.ISR(1, -1, 2, -1) }
 	if r := w.alterPartition(1, both); r.ErrorCode != kerr.IneligibleReplica.Code {
 		t.Errorf("it joined: %+v", r)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/clock"
+	"seedlog/node/internal/controllertest"
 	"seedlog/node/partition"
 )
 
@@ -151,7 +152,7 @@ func BenchmarkBypassAmong100000Partitions(b *testing.B) {
 	w := newWorld(b, nil)
 	w.start(5)
 	for i := range 20 {
-		w.do(createRequest(fmt.Sprint("t", i), 5000, 3))
+		w.do(controllertest.CreateTopic(fmt.Sprint("t", i), 5000, 3))
 	}
 	for range 100 { // until the controller has made all its changes, 1,000 at a time
 		w.runImpaired(failures{stalled: []int32{1}}, 1)

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/node/internal/controllertest"
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/meta"
 	"seedlog/node/mirror"
@@ -24,14 +25,14 @@ func TestPoliciesApplyToNewTopics(t *testing.T) {
 	w := newWorld(t, map[string]string{"topic.policy.name.pattern": "a|ab"})
 	w.start(3)
 	w.alterOps(meta.BrokerResource, "", "set topic.policy.max.partitions=2", "set topic.policy.min.replication.factor=3", "set topic.policy.min.insync.replicas=2")
-	manual := createRequest("a", -1, -1)
+	manual := controllertest.CreateTopic("a", -1, -1)
 	manual.Topics[0].ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1, 2}}}
 	for req, rule := range map[*kmsg.CreateTopicsRequest]string{
-		createRequest("abc", 1, 3): "name.pattern", createRequest("__mine", 1, 3): "name.pattern",
-		createRequest("a", 3, 3):   "max.partitions",
-		createRequest("a", -1, -1): "min.replication.factor", manual: "min.replication.factor",
-		createRequest("a", 2, 3):                           "min.insync.replicas",
-		createRequest("ab", 2, 3, "min.insync.replicas=2"): "", createRequest(meta.OffsetsTopic, 50, 1): "",
+		controllertest.CreateTopic("abc", 1, 3): "name.pattern", controllertest.CreateTopic("__mine", 1, 3): "name.pattern",
+		controllertest.CreateTopic("a", 3, 3):   "max.partitions",
+		controllertest.CreateTopic("a", -1, -1): "min.replication.factor", manual: "min.replication.factor",
+		controllertest.CreateTopic("a", 2, 3):                           "min.insync.replicas",
+		controllertest.CreateTopic("ab", 2, 3, "min.insync.replicas=2"): "", controllertest.CreateTopic(meta.OffsetsTopic, 50, 1): "",
 	} {
 		for _, req.ValidateOnly = range []bool{true, false} {
 			got := w.do(req).(*kmsg.CreateTopicsResponse).Topics[0]

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"seedlog/clock"
+	"seedlog/node/internal/controllertest"
 	"seedlog/node/meta"
 )
 
@@ -41,10 +42,10 @@ func TestNoHistoryBreaksTheISR(t *testing.T) {
 				if p.Leader < 0 {
 					continue
 				}
-				isr := isrOf(int64(p.Leader), -1)
+				isr := controllertest.ISR(int64(p.Leader), -1)
 				for _, o := range p.Replicas {
 					if o != p.Leader && w.state.active(o) && rapid.Bool().Draw(r, "in") {
-						isr = append(isr, isrOf(int64(o), w.state.image.Broker(o).Epoch)...)
+						isr = append(isr, controllertest.ISR(int64(o), w.state.image.Broker(o).Epoch)...)
 					}
 				}
 				w.alterPartition(p.Leader, func(x *kmsg.AlterPartitionRequestTopicPartition) {

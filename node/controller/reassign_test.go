@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/node/internal/controllertest"
 	"seedlog/node/internal/rpc/logreport"
 	"seedlog/node/meta"
 )
@@ -34,7 +35,7 @@ func (w *world) propose(isr ...int32) kmsg.AlterPartitionResponseTopicPartition 
 	w.t.Helper()
 	return w.alterPartition(w.partition("t").Leader, func(x *kmsg.AlterPartitionRequestTopicPartition) {
 		for _, b := range isr {
-			x.NewEpochISR = append(x.NewEpochISR, isrOf(int64(b), -1)...)
+			x.NewEpochISR = append(x.NewEpochISR, controllertest.ISR(int64(b), -1)...)
 		}
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/node/internal/controllertest"
 	"seedlog/node/meta"
 )
 
@@ -61,7 +62,7 @@ func (w *world) finishMoves() (moving int) {
 		w.alterPartition(p.Leader, func(x *kmsg.AlterPartitionRequestTopicPartition) {
 			x.Partition, x.LeaderEpoch, x.PartitionEpoch = int32(id), p.LeaderEpoch, p.PartitionEpoch
 			for _, b := range slices.Concat(p.ISR, p.AddingReplicas) {
-				x.NewEpochISR = append(x.NewEpochISR, isrOf(int64(b), -1)...)
+				x.NewEpochISR = append(x.NewEpochISR, controllertest.ISR(int64(b), -1)...)
 			}
 		})
 	}
@@ -97,7 +98,7 @@ func (w *world) setCordon(broker string, value *string) error {
 
 func TestANewBrokerIsFilledAFewMovesAtATime(t *testing.T) {
 	w := rebalancing(t)
-	w.do(createRequest("t", 12, 3))
+	w.do(controllertest.CreateTopic("t", 12, 3))
 	w.join(4)
 	w.runFor(5, 1, 2, 3, 4)
 	var batches []int
@@ -149,7 +150,7 @@ func TestWhatKeepsANewBrokerEmpty(t *testing.T) {
 
 func TestADeadBrokersReplicasAreReplacedAfterTheTimeout(t *testing.T) {
 	w := rebalancing(t, "imbalance.percentage", "100")
-	w.do(createRequest("t", 3, 3))
+	w.do(controllertest.CreateTopic("t", 3, 3))
 	w.join(4)
 	w.runFor(68, 1, 2, 4) // broker 3 counts as dead only after 69 s: a 9 s session plus the 60 s timeout
 	w.wantReplicas("[3 3 3 0 0]")

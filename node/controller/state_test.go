@@ -3,7 +3,6 @@ package controller
 import (
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"testing"
 	"time"
 
@@ -13,10 +12,11 @@ import (
 	"seedlog/clock"
 	"seedlog/node/config"
 	"seedlog/node/event"
+	"seedlog/node/internal/controllertest"
 	"seedlog/node/meta"
 )
 
-const clusterID = "cluster"
+const clusterID = controllertest.ClusterID
 
 // tb is what testing.T and rapid.T share.
 type tb interface {
@@ -68,7 +68,9 @@ func (w *world) append(records []meta.Record) {
 		w.t.Fatal(err)
 	}
 	Events(delta, w.countEvent)
-	w.checkInvariants()
+	if err := controllertest.CheckPartitions(w.state.image, w.state.elrEnabled(), w.state.minISR); err != nil {
+		w.t.Fatal(err)
+	}
 }
 
 // countEvent increments w.events under the event's name. For a LeaderChanged event, it also increments the
@@ -87,40 +89,6 @@ func (w *world) do(req kmsg.Request) kmsg.Response {
 	return d.Response
 }
 
-// checkInvariants checks that each partition's ISR and ELR are valid (I8 in docs/internals/invariants.md), and that its
-// leader is in its ISR.
-func (w *world) checkInvariants() {
-	w.t.Helper()
-	for t := range w.state.image.Topics() {
-		for id, p := range t.Partitions {
-			name := fmt.Sprintf("%s-%d %+v", t.Name, id, *p)
-			in := func(list []int32, b int32) bool { return len(without(list, b)) < len(list) }
-			for _, b := range append(append([]int32{}, p.ISR...), p.ELR...) {
-				if !in(p.Replicas, b) {
-					w.t.Fatalf("%s: %d is no replica", name, b)
-				}
-			}
-			for _, b := range p.ELR {
-				if in(p.ISR, b) {
-					w.t.Fatalf("%s: ISR and ELR share %d", name, b)
-				}
-			}
-			if w.state.elrEnabled() && len(p.ISR) >= min(w.state.minISR(t.Name), len(p.Replicas)) && len(p.ELR) > 0 {
-				w.t.Fatalf("%s: a large enough ISR and an ELR", name)
-			}
-			for _, b := range p.ISR {
-				lastMember := !w.state.elrEnabled() && len(p.ISR) == 1
-				if x := w.state.image.Broker(b); !lastMember && (x == nil || !x.Active()) {
-					w.t.Fatalf("%s: broker %d, fenced or stopping, in the ISR", name, b)
-				}
-			}
-			if p.Leader >= 0 && !in(p.ISR, p.Leader) {
-				w.t.Fatalf("%s: the leader is not in the ISR", name)
-			}
-		}
-	}
-}
-
 // register registers a broker process with the given incarnation ID, and returns its broker epoch. The
 // argument `previous` is the broker epoch at the last clean shutdown, or -1 if there was none.
 func (w *world) register(id int32, incarnation byte, previous int64, rack string) int64 {
@@ -136,38 +104,17 @@ func (w *world) tryRegister(id int32, incarnation byte, previous int64, rack str
 	return w.do(registration(id, incarnation, previous, rack)).(*kmsg.BrokerRegistrationResponse)
 }
 
-func registration(id int32, incarnation byte, previous int64, rack string) *kmsg.BrokerRegistrationRequest {
-	req := kmsg.NewPtrBrokerRegistrationRequest()
-	req.Version, req.BrokerID, req.ClusterID, req.PreviousBrokerEpoch = 4, id, clusterID, previous
-	req.IncarnationID, req.LogDirs = [16]byte{1, byte(id), incarnation}, [][16]byte{dirOf(id)}
-	if rack != "" {
-		req.Rack = &rack
-	}
-	l := kmsg.NewBrokerRegistrationRequestListener()
-	l.Name, l.Host, l.Port = "PLAINTEXT", "127.0.0.1", 9092
-	req.Listeners = append(req.Listeners, l)
-	for _, f := range meta.SupportedFeatures() {
-		x := kmsg.NewBrokerRegistrationRequestFeature()
-		x.Name, x.MinSupportedVersion, x.MaxSupportedVersion = f.Name, f.Min, f.Max
-		req.Features = append(req.Features, x)
-	}
-	return req
-}
-
 func dirOf(id int32) meta.UUID { return meta.UUID{9, byte(id)} }
 
 func (w *world) heartbeat(id int32, change func(*kmsg.BrokerHeartbeatRequest)) *kmsg.BrokerHeartbeatResponse {
 	w.t.Helper()
-	req := kmsg.NewPtrBrokerHeartbeatRequest()
-	req.Version, req.BrokerID = 1, id
-	if b := w.state.image.Broker(id); b != nil {
-		req.BrokerEpoch = b.Epoch
-	}
-	req.CurrentMetadataOffset = w.state.image.Offset
-	if change != nil {
-		change(req)
-	}
-	return w.do(req).(*kmsg.BrokerHeartbeatResponse)
+	return w.do(controllertest.Heartbeat(w.state.image, id, change)).(*kmsg.BrokerHeartbeatResponse)
+}
+
+func registration(id int32, incarnation byte, previous int64, rack string) *kmsg.BrokerRegistrationRequest {
+	req := controllertest.Registration(id, incarnation, previous, rack, meta.SupportedFeatures())
+	req.LogDirs = [][16]byte{dirOf(id)}
+	return req
 }
 
 // start registers and unfences brokers 1 to n.
@@ -184,7 +131,7 @@ func (w *world) start(n int32) {
 // create creates a topic with manual replicas for its one partition.
 func (w *world) create(name string, replicas ...int32) *meta.Topic {
 	w.t.Helper()
-	req := createRequest(name, -1, -1)
+	req := controllertest.CreateTopic(name, -1, -1)
 	a := kmsg.NewCreateTopicsRequestTopicReplicaAssignment()
 	a.Replicas = replicas
 	req.Topics[0].ReplicaAssignment = append(req.Topics[0].ReplicaAssignment, a)
@@ -192,21 +139,6 @@ func (w *world) create(name string, replicas ...int32) *meta.Topic {
 		w.t.Fatalf("create %s: %v %v", name, kerr.ErrorForCode(x.ErrorCode), *x.ErrorMessage)
 	}
 	return w.state.image.Topic(name)
-}
-
-func createRequest(name string, partitions int32, factor int16, configs ...string) *kmsg.CreateTopicsRequest {
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Version = 7
-	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic, t.NumPartitions, t.ReplicationFactor = name, partitions, factor
-	for _, c := range configs {
-		k, v, _ := strings.Cut(c, "=")
-		x := kmsg.NewCreateTopicsRequestTopicConfig()
-		x.Name, x.Value = k, &v
-		t.Configs = append(t.Configs, x)
-	}
-	req.Topics = append(req.Topics, t)
-	return req
 }
 
 func (w *world) partition(topic string) *meta.Partition {
@@ -268,7 +200,7 @@ func TestALoneBrokerComesBack(t *testing.T) {
 
 	// The leader reports that it has recovered, by sending AlterPartition with leader recovery state 0.
 	p := w.partition("t")
-	resp := w.alterPartition(1, func(x *kmsg.AlterPartitionRequestTopicPartition) { x.NewEpochISR = isrOf(1, -1) })
+	resp := w.alterPartition(1, func(x *kmsg.AlterPartitionRequestTopicPartition) { x.NewEpochISR = controllertest.ISR(1, -1) })
 	if resp.ErrorCode != 0 || resp.PartitionEpoch != p.PartitionEpoch+1 {
 		t.Fatalf("%+v", resp)
 	}
@@ -281,16 +213,6 @@ func TestALoneBrokerComesBack(t *testing.T) {
 	w.want("t", "leader=-1 isr=[] elr=[1] last=[1] recovering=0")
 	w.heartbeat(1, nil)
 	w.want("t", "leader=1 isr=[1] elr=[] last=[] recovering=0")
-}
-
-func isrOf(pairs ...int64) []kmsg.AlterPartitionRequestTopicPartitionNewEpochISR {
-	var out []kmsg.AlterPartitionRequestTopicPartitionNewEpochISR
-	for i := 0; i < len(pairs); i += 2 {
-		x := kmsg.NewAlterPartitionRequestTopicPartitionNewEpochISR()
-		x.BrokerID, x.BrokerEpoch = int32(pairs[i]), pairs[i+1]
-		out = append(out, x)
-	}
-	return out
 }
 
 // alterPartition sends an AlterPartition request for t-0 from the given broker, with the current broker,
@@ -373,7 +295,7 @@ func TestEligibleLeaderReplicas(t *testing.T) {
 	w.register(3, 2, -1, "")
 	w.want("t", "leader=2 isr=[2] elr=[] last=[3] recovering=0")
 	w.heartbeat(3, nil)
-	w.alterPartition(2, func(x *kmsg.AlterPartitionRequestTopicPartition) { x.NewEpochISR = isrOf(2, -1, 3, -1) })
+	w.alterPartition(2, func(x *kmsg.AlterPartitionRequestTopicPartition) { x.NewEpochISR = controllertest.ISR(2, -1, 3, -1) })
 	w.want("t", "leader=2 isr=[2 3] elr=[] last=[] recovering=0")
 }
 
@@ -381,12 +303,12 @@ func TestUncleanElectionOnlyWhereItIsEnabled(t *testing.T) {
 	for _, enabled := range []string{"false", "true"} {
 		w := newWorld(t, nil)
 		w.start(2)
-		req := createRequest("t", -1, -1, "unclean.leader.election.enable="+enabled)
+		req := controllertest.CreateTopic("t", -1, -1, "unclean.leader.election.enable="+enabled)
 		a := kmsg.NewCreateTopicsRequestTopicReplicaAssignment()
 		a.Replicas = []int32{1, 2}
 		req.Topics[0].ReplicaAssignment = append(req.Topics[0].ReplicaAssignment, a)
 		w.do(req)
-		w.alterPartition(1, func(x *kmsg.AlterPartitionRequestTopicPartition) { x.NewEpochISR = isrOf(1, -1) })
+		w.alterPartition(1, func(x *kmsg.AlterPartitionRequestTopicPartition) { x.NewEpochISR = controllertest.ISR(1, -1) })
 		w.heartbeat(1, func(r *kmsg.BrokerHeartbeatRequest) { r.WantFence = true })
 		want := "leader=-1 isr=[] elr=[1] last=[1] recovering=0"
 		if enabled == "true" {
@@ -400,7 +322,7 @@ func TestAlterPartitionIsFenced(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(3)
 	w.create("t", 1, 2)
-	shrink := isrOf(1, -1)
+	shrink := controllertest.ISR(1, -1)
 	for _, c := range []struct {
 		name   string
 		broker int32
@@ -412,9 +334,9 @@ func TestAlterPartitionIsFenced(t *testing.T) {
 		{"earlier leader epoch", 1, kerr.FencedLeaderEpoch, func(x *kmsg.AlterPartitionRequestTopicPartition) { x.LeaderEpoch-- }},
 		{"earlier partition epoch", 1, kerr.InvalidUpdateVersion, func(x *kmsg.AlterPartitionRequestTopicPartition) { x.PartitionEpoch-- }},
 		{"no leader", 2, kerr.InvalidRequest, func(*kmsg.AlterPartitionRequestTopicPartition) {}},
-		{"not itself", 1, kerr.InvalidRequest, func(x *kmsg.AlterPartitionRequestTopicPartition) { x.NewEpochISR = isrOf(2, -1) }},
-		{"no replica", 1, kerr.InvalidRequest, func(x *kmsg.AlterPartitionRequestTopicPartition) { x.NewEpochISR = isrOf(1, -1, 3, -1) }},
-		{"stale broker epoch", 1, kerr.IneligibleReplica, func(x *kmsg.AlterPartitionRequestTopicPartition) { x.NewEpochISR = isrOf(1, -1, 2, 0) }},
+		{"not itself", 1, kerr.InvalidRequest, func(x *kmsg.AlterPartitionRequestTopicPartition) { x.NewEpochISR = controllertest.ISR(2, -1) }},
+		{"no replica", 1, kerr.InvalidRequest, func(x *kmsg.AlterPartitionRequestTopicPartition) { x.NewEpochISR = controllertest.ISR(1, -1, 3, -1) }},
+		{"stale broker epoch", 1, kerr.IneligibleReplica, func(x *kmsg.AlterPartitionRequestTopicPartition) { x.NewEpochISR = controllertest.ISR(1, -1, 2, 0) }},
 		{"recovering again", 1, kerr.InvalidRequest, func(x *kmsg.AlterPartitionRequestTopicPartition) { x.LeaderRecoveryState = 1 }},
 		{"unknown partition", 1, kerr.UnknownTopicOrPartition, func(x *kmsg.AlterPartitionRequestTopicPartition) { x.Partition = 1 }},
 	} {
@@ -430,7 +352,7 @@ func TestAlterPartitionIsFenced(t *testing.T) {
 	}
 	// A fenced broker must not rejoin the ISR.
 	w.heartbeat(2, func(r *kmsg.BrokerHeartbeatRequest) { r.WantFence = true })
-	if resp := w.alterPartition(1, func(x *kmsg.AlterPartitionRequestTopicPartition) { x.NewEpochISR = isrOf(1, -1, 2, -1) }); resp.ErrorCode != kerr.IneligibleReplica.Code {
+	if resp := w.alterPartition(1, func(x *kmsg.AlterPartitionRequestTopicPartition) { x.NewEpochISR = controllertest.ISR(1, -1, 2, -1) }); resp.ErrorCode != kerr.IneligibleReplica.Code {
 		t.Errorf("a fenced broker joined the ISR: %+v", resp)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/node/config"
+	"seedlog/node/internal/controllertest"
 	"seedlog/node/meta"
 )
 
@@ -36,7 +37,7 @@ func TestTieredTopicsAndNodesWithoutTieringExcludeEachOther(t *testing.T) {
 	if got := w.alterOps(meta.TopicResource, "t", "set remote.storage.enable=true"); got.ErrorCode != kerr.InvalidConfig.Code || !strings.HasPrefix(*got.ErrorMessage, "Node 2 ") {
 		t.Errorf("altering a topic: %+v", got)
 	}
-	if got := w.do(createRequest("u", 1, 1, "remote.storage.enable=true")).(*kmsg.CreateTopicsResponse).Topics[0]; got.ErrorCode != kerr.InvalidConfig.Code {
+	if got := w.do(controllertest.CreateTopic("u", 1, 1, "remote.storage.enable=true")).(*kmsg.CreateTopicsResponse).Topics[0]; got.ErrorCode != kerr.InvalidConfig.Code {
 		t.Errorf("creating a topic: %+v", got)
 	}
 	w.registerTiering(2)
@@ -190,7 +191,7 @@ func TestTheMetadataRemembersTheLatestDeletionsOfTieredTopics(t *testing.T) {
 	w := tieringWorld(t)
 	var ids []meta.UUID
 	for range 1010 {
-		if got := w.do(createRequest("u", 1, 1, "remote.storage.enable=true")).(*kmsg.CreateTopicsResponse).Topics[0]; got.ErrorCode != 0 {
+		if got := w.do(controllertest.CreateTopic("u", 1, 1, "remote.storage.enable=true")).(*kmsg.CreateTopicsResponse).Topics[0]; got.ErrorCode != 0 {
 			t.Fatal(*got.ErrorMessage)
 		}
 		ids = append(ids, w.state.image.Topic("u").ID)

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/node/internal/controllertest"
 	"seedlog/node/meta"
 )
 
@@ -46,7 +47,7 @@ func TestCreateTopicErrors(t *testing.T) {
 			configs = append(configs, c.configs)
 		}
 		for _, validateOnly := range []bool{true, false} {
-			req := createRequest(c.name, c.partitions, c.factor, configs...)
+			req := controllertest.CreateTopic(c.name, c.partitions, c.factor, configs...)
 			req.ValidateOnly = validateOnly
 			before := len(w.log)
 			x := w.do(req).(*kmsg.CreateTopicsResponse).Topics[0]
@@ -73,7 +74,7 @@ func TestLongErrorMessagesFitInTheResponse(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(1)
 	long := strings.Repeat("x", 1<<15-1)
-	for _, req := range []*kmsg.CreateTopicsRequest{createRequest(long, 1, 1), createRequest("t", 1, 1, "segment.bytes="+long)} {
+	for _, req := range []*kmsg.CreateTopicsRequest{controllertest.CreateTopic(long, 1, 1), controllertest.CreateTopic("t", 1, 1, "segment.bytes="+long)} {
 		req.Version = 4 // the last version with 16-bit string lengths
 		resp := w.do(req).(*kmsg.CreateTopicsResponse)
 		resp.Version = req.Version
@@ -88,9 +89,9 @@ func TestLongErrorMessagesFitInTheResponse(t *testing.T) {
 func TestTopicsOfOneRequestSeeEachOther(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(1)
-	req := createRequest("a.b", 1, 1)
+	req := controllertest.CreateTopic("a.b", 1, 1)
 	for _, name := range []string{"a_b", "c", "c", "d"} {
-		req.Topics = append(req.Topics, createRequest(name, 1, 1).Topics...)
+		req.Topics = append(req.Topics, controllertest.CreateTopic(name, 1, 1).Topics...)
 	}
 	var got []error
 	for _, x := range w.do(req).(*kmsg.CreateTopicsResponse).Topics {
@@ -117,7 +118,7 @@ func TestManualAssignments(t *testing.T) {
 		{"0:1,2 1:1", kerr.InvalidReplicaAssignment},
 		{"0:", kerr.InvalidReplicaAssignment},
 	} {
-		req := createRequest(fmt.Sprintf("t%d", i), -1, -1)
+		req := controllertest.CreateTopic(fmt.Sprintf("t%d", i), -1, -1)
 		for _, part := range strings.Fields(c.assignment) {
 			a := kmsg.NewCreateTopicsRequestTopicReplicaAssignment()
 			id, brokers, _ := strings.Cut(part, ":")
@@ -146,7 +147,7 @@ func TestPlacementSpreadsLeadersAndRacks(t *testing.T) {
 		w.register(id, 1, -1, fmt.Sprintf("rack%d", id%3))
 		w.heartbeat(id, nil)
 	}
-	w.do(createRequest("t", 60, 3))
+	w.do(controllertest.CreateTopic("t", 60, 3))
 	leaders, followers := map[int32]int{}, map[string]bool{}
 	for _, p := range w.state.image.Topic("t").Partitions {
 		racks := map[int32]bool{}
@@ -173,14 +174,14 @@ func TestFencedBrokersFollowAndNeverLead(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(2)
 	w.heartbeat(1, func(r *kmsg.BrokerHeartbeatRequest) { r.WantFence = true })
-	w.do(createRequest("t", 4, 2))
+	w.do(controllertest.CreateTopic("t", 4, 2))
 	for _, p := range w.state.image.Topic("t").Partitions {
 		if p.Leader != 2 || len(p.Replicas) != 2 || len(p.ISR) != 1 {
 			t.Errorf("%+v", p)
 		}
 	}
 	w.heartbeat(2, func(r *kmsg.BrokerHeartbeatRequest) { r.WantFence = true })
-	if x := w.do(createRequest("u", 1, 1)).(*kmsg.CreateTopicsResponse).Topics[0]; x.ErrorCode != kerr.InvalidReplicationFactor.Code {
+	if x := w.do(controllertest.CreateTopic("u", 1, 1)).(*kmsg.CreateTopicsResponse).Topics[0]; x.ErrorCode != kerr.InvalidReplicationFactor.Code {
 		t.Errorf("a topic without a leader: %+v", x)
 	}
 }

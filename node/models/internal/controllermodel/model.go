@@ -13,6 +13,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/node/controller"
+	"seedlog/node/internal/controllertest"
 	"seedlog/node/internal/failure/insync"
 	"seedlog/node/internal/rpc/logreport"
 	"seedlog/node/meta"
@@ -161,7 +162,7 @@ func (m *machine) proposeISR() {
 		// A lagging ISR member may stay in the ISR. Any other replica must have caught up to join.
 		may := slices.Contains(p.ISR, b) || l.leo[b] == l.leo[p.Leader] && m.serves(p, b)
 		if x := m.image.Broker(b); b == p.Leader || may && x != nil && m.t.OneIn(2, "in") {
-			a.NewEpochISR = append(a.NewEpochISR, isrOf(int64(b), x.Epoch)...)
+			a.NewEpochISR = append(a.NewEpochISR, controllertest.ISR(int64(b), x.Epoch)...)
 		}
 	}
 	stale := model.Range(m.t, "stale", 0, 11)

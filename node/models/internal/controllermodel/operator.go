@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/node/internal/controllertest"
 	"seedlog/node/internal/limits/topicpolicy"
 	"seedlog/node/meta"
 	"seedlog/sim/model"
@@ -158,7 +159,7 @@ func (m *machine) create() {
 	name := fmt.Sprint("t", model.Pick(m.t, "separator", []string{".", "_"}), model.Range(m.t, "name", 0, 3))
 	twin := m.image.Topic(strings.NewReplacer(".", "_", "_", ".").Replace(name))
 	want := cmp.Or(refusal(m.image.Topic(name) != nil, kerr.TopicAlreadyExists), refusal(twin != nil, kerr.InvalidTopicException))
-	req := createRequest(name, model.Range[int32](m.t, "partitions", 1, 2), model.Range[int16](m.t, "factor", 1, 3))
+	req := controllertest.CreateTopic(name, model.Range[int32](m.t, "partitions", 1, 2), model.Range[int16](m.t, "factor", 1, 3))
 	if code := m.ask(req).(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode; want != nil || code != kerr.InvalidReplicationFactor.Code {
 		m.expectCode(code, want)
 	}
@@ -174,7 +175,7 @@ func (m *machine) validateAssignment() {
 		func() { a.Replicas[0] = replicas[1] }, func() { a.Replicas[0] = brokers + 1 })
 	misplaced = misplaced || !slices.ContainsFunc(replicas, m.active) || slices.ContainsFunc(replicas, func(id int32) bool { return !m.registered(id) })
 	invalid := m.t.Spoil(4, func() { x.NumPartitions = 2 }, func() { x.ReplicationFactor = 2 }, func() { x.Topic = "__cluster_metadata" })
-	req := createRequest("first", -1, -1)
+	req := controllertest.CreateTopic("first", -1, -1)
 	req.Topics, req.ValidateOnly = append(req.Topics, x), true
 	r := m.ask(req).(*kmsg.CreateTopicsResponse).Topics[1]
 	want := cmp.Or(refusal(invalid, kerr.InvalidRequest), refusal(misplaced, kerr.InvalidReplicaAssignment))

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/node/internal/controllertest"
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/meta"
 	"seedlog/node/mirror"
@@ -45,7 +46,7 @@ func (m *admin) createResources() {
 	req.LogDirs = []meta.UUID{{9}}
 	epoch := m.do(req).(*kmsg.BrokerRegistrationResponse).BrokerEpoch
 	m.heartbeat(1, nil)
-	m.do(createRequest("t", 1, 1))
+	m.do(controllertest.CreateTopic("t", 1, 1))
 	origin := mirror.Pattern{Source: "s", ClusterID: "source"}
 	m.do(link.Request(1, epoch, []link.Change{{Kind: link.Create, Topic: "m", Partitions: 1, Origin: origin, Settings: map[string]string{"retention.ms": "9"}}}))
 	grow := &kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "m", Count: 2}}}
@@ -98,7 +99,7 @@ func (m *admin) alterSettings() {
 
 // checkDefaults checks the settings that a new topic inherits from the cluster's dynamic defaults (KIP-226).
 func (m *admin) checkDefaults() {
-	req, cluster := createRequest("new", 1, 1), m.settings[meta.ConfigResource{Type: meta.BrokerResource}]
+	req, cluster := controllertest.CreateTopic("new", 1, 1), m.settings[meta.ConfigResource{Type: meta.BrokerResource}]
 	req.ValidateOnly = true
 	want := map[string]string{"retention.bytes": cmp.Or(cluster["log.retention.bytes"], "-1"), "compression.type": cmp.Or(cluster["compression.type"], "producer")}
 	for _, c := range m.do(req).(*kmsg.CreateTopicsResponse).Topics[0].Configs {

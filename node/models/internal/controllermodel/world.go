@@ -1,7 +1,6 @@
 package controllermodel
 
 import (
-	"slices"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -10,13 +9,14 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/controller"
 	"seedlog/node/event"
+	"seedlog/node/internal/controllertest"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
 	"seedlog/sim/model"
 )
 
 const (
-	clusterID           = "cluster"
+	clusterID           = controllertest.ClusterID
 	maxPartitions       = 3
 	minISRName          = "min.insync.replicas"
 	uncleanElectionName = "unclean.leader.election.enable"
@@ -73,7 +73,10 @@ func (w *world) append(records []meta.Record) {
 		w.t.Fatalf("%v", err)
 	}
 	controller.Events(delta, w.countEvent)
-	if w.checkInvariants(); w.onDelta != nil {
+	if err := controllertest.CheckPartitions(w.image, w.elrEnabled(), w.minISR); err != nil {
+		w.t.Fatalf("%v", err)
+	}
+	if w.onDelta != nil {
 		w.onDelta(delta)
 	}
 }
@@ -93,84 +96,10 @@ func (w *world) do(req kmsg.Request) kmsg.Response {
 	return d.Response
 }
 
-// checkInvariants checks that each partition's ISR and ELR are valid, disjoint subsets of its replicas, and
-// that its leader is in the ISR (I8 in docs/internals/invariants.md).
-func (w *world) checkInvariants() {
-	for t := range w.image.Topics() {
-		for id, p := range t.Partitions {
-			name := partitionKey{t.ID, int32(id)}
-			for _, b := range append(append([]int32{}, p.ISR...), p.ELR...) {
-				if !slices.Contains(p.Replicas, b) {
-					w.t.Fatalf("%s: %d is no replica", name, b)
-				}
-			}
-			for _, b := range p.ELR {
-				if slices.Contains(p.ISR, b) {
-					w.t.Fatalf("%s: ISR and ELR share %d", name, b)
-				}
-			}
-			if w.elrEnabled() && len(p.ISR) >= min(w.minISR(t.Name), len(p.Replicas)) && len(p.ELR) > 0 {
-				w.t.Fatalf("%s: a large enough ISR and an ELR", name)
-			}
-			for _, b := range p.ISR {
-				lastMember := !w.elrEnabled() && len(p.ISR) == 1
-				if x := w.image.Broker(b); !lastMember && (x == nil || !x.Active()) {
-					w.t.Fatalf("%s: broker %d, fenced or stopping, in the ISR", name, b)
-				}
-			}
-			if p.Leader >= 0 && !slices.Contains(p.ISR, p.Leader) {
-				w.t.Fatalf("%s: the leader is not in the ISR", name)
-			}
-		}
-	}
+func (w *world) heartbeat(id int32, change func(*kmsg.BrokerHeartbeatRequest)) *kmsg.BrokerHeartbeatResponse {
+	return w.do(controllertest.Heartbeat(w.image, id, change)).(*kmsg.BrokerHeartbeatResponse)
 }
 
 func registration(id int32, incarnation byte, previous int64, rack string) *kmsg.BrokerRegistrationRequest {
-	req := kmsg.NewPtrBrokerRegistrationRequest()
-	req.Version, req.BrokerID, req.ClusterID, req.PreviousBrokerEpoch = 4, id, clusterID, previous
-	req.IncarnationID = [16]byte{1, byte(id), incarnation}
-	if rack != "" {
-		req.Rack = &rack
-	}
-	l := kmsg.NewBrokerRegistrationRequestListener()
-	l.Name, l.Host, l.Port = "PLAINTEXT", "127.0.0.1", 9092
-	req.Listeners = append(req.Listeners, l)
-	for _, f := range meta.SupportedFeatures().WithMirrors() {
-		x := kmsg.NewBrokerRegistrationRequestFeature()
-		x.Name, x.MinSupportedVersion, x.MaxSupportedVersion = f.Name, f.Min, f.Max
-		req.Features = append(req.Features, x)
-	}
-	return req
-}
-
-func (w *world) heartbeat(id int32, change func(*kmsg.BrokerHeartbeatRequest)) *kmsg.BrokerHeartbeatResponse {
-	req := kmsg.NewPtrBrokerHeartbeatRequest()
-	req.Version, req.BrokerID = 1, id
-	if b := w.image.Broker(id); b != nil {
-		req.BrokerEpoch = b.Epoch
-	}
-	req.CurrentMetadataOffset = w.image.Offset
-	if change != nil {
-		change(req)
-	}
-	return w.do(req).(*kmsg.BrokerHeartbeatResponse)
-}
-
-func createRequest(name string, partitions int32, factor int16) *kmsg.CreateTopicsRequest {
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Version = 7
-	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic, t.NumPartitions, t.ReplicationFactor = name, partitions, factor
-	req.Topics = append(req.Topics, t)
-	return req
-}
-
-func isrOf(pairs ...int64) []kmsg.AlterPartitionRequestTopicPartitionNewEpochISR {
-	var out []kmsg.AlterPartitionRequestTopicPartitionNewEpochISR
-	for i := 0; i < len(pairs); i += 2 {
-		x := kmsg.NewAlterPartitionRequestTopicPartitionNewEpochISR()
-		x.BrokerID, x.BrokerEpoch = int32(pairs[i]), pairs[i+1]
-		out = append(out, x)
-	}
-	return out
+	return controllertest.Registration(id, incarnation, previous, rack, meta.SupportedFeatures().WithMirrors())
 }
