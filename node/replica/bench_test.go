@@ -7,6 +7,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk/osfs"
 	"seedlog/node/config"
+	"seedlog/node/internal/metatest"
 	"seedlog/node/meta"
 	"seedlog/node/partition"
 	"seedlog/storage"
@@ -69,14 +70,11 @@ func leaderOfThree(b testing.TB, tk *task.T, cfg *config.Config) (*Partition, fu
 	if err != nil {
 		b.Fatal(err)
 	}
-	image, _, err := meta.Empty().Apply([]meta.Record{
-		{Body: &meta.RegisterBrokerRecord{BrokerID: 2, BrokerEpoch: 1}}, {Body: &meta.RegisterBrokerRecord{BrokerID: 3, BrokerEpoch: 1}},
-		{Body: &meta.TopicRecord{Name: "t", TopicID: meta.UUID{7}}},
-		{Body: &meta.PartitionRecord{TopicID: meta.UUID{7}, Replicas: []int32{self, 2, 3}, ISR: []int32{self, 2, 3}, Leader: self}},
-	}, 4, 1)
-	if err != nil {
-		b.Fatal(err)
-	}
+	image := metatest.Image(
+		&meta.RegisterBrokerRecord{BrokerID: 2, BrokerEpoch: 1}, &meta.RegisterBrokerRecord{BrokerID: 3, BrokerEpoch: 1},
+		&meta.TopicRecord{Name: "t", TopicID: meta.UUID{7}},
+		&meta.PartitionRecord{TopicID: meta.UUID{7}, Replicas: []int32{self, 2, 3}, ISR: []int32{self, 2, 3}, Leader: self},
+	)
 	m := NewManager(Env{RT: tk.Runtime(), Self: self, Config: func() *config.Config { return cfg }, Dirs: []Dir{{ID: meta.UUID{1}, Dir: dir}}})
 	m.Start()
 	m.MetadataChanged(tk, image.Full())

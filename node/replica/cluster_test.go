@@ -15,6 +15,7 @@ import (
 	"seedlog/disk"
 	"seedlog/node/config"
 	"seedlog/node/event"
+	"seedlog/node/internal/metatest"
 	"seedlog/node/meta"
 	"seedlog/node/partition"
 	"seedlog/sim/sched"
@@ -147,7 +148,7 @@ func (c *cluster) eventCount(name string) (n int) {
 
 // commit commits metadata records without publishing them to the brokers.
 func (c *cluster) commit(bodies ...meta.Body) {
-	next, delta := withRecords(c.t, c.image, bodies...)
+	next, delta := metatest.Append(c.image, bodies...)
 	c.image = next
 	c.deltas = append(c.deltas, delta)
 }

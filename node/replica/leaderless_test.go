@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"seedlog/node/event"
+	"seedlog/node/internal/metatest"
 	"seedlog/node/meta"
 )
 
@@ -17,14 +18,14 @@ import (
 func stopWithShortenedLog(t *testing.T, paths [2]string, damage func(segment string) error) *meta.Image {
 	t.Helper()
 	bodies := placedTopic("a", 7, meta.UUID{1})
-	image, _ := withRecords(t, meta.Empty(), bodies...)
+	image := metatest.Image(bodies...)
 	withDirs(t, paths, "", image, func(h *host) { h.fill(h.partition(7), 3) })
 	if err := damage(filepath.Join(paths[0], "a-0", "00000000000000000000.log")); err != nil {
 		t.Fatal(err)
 	}
 	p := bodies[1].(*meta.PartitionRecord)
 	p.Replicas, p.Directories, p.Leader = []int32{self, 2}, []meta.UUID{{1}, {9}}, meta.NoLeader
-	image, _ = withRecords(t, meta.Empty(), bodies...)
+	image = metatest.Image(bodies...)
 	return image
 }
 
@@ -68,7 +69,7 @@ func TestAnOutOfSyncReplicaWithoutItsFolderIsReportedAsReplaced(t *testing.T) {
 	bodies, k := placedTopic("a", 7, meta.UUID{1}), Key{Topic: meta.UUID{7}}
 	p := bodies[1].(*meta.PartitionRecord)
 	p.Replicas, p.ISR, p.Directories, p.Leader = []int32{self, 2}, []int32{2}, []meta.UUID{{1}, {9}}, meta.NoLeader
-	image, _ := withRecords(t, meta.Empty(), bodies...)
+	image := metatest.Image(bodies...)
 	withDirs(t, [2]string{t.TempDir(), t.TempDir()}, "", image, func(h *host) {
 		if id, ok := h.m.PlaceOf(k); !ok || id != meta.DirLost {
 			t.Errorf("the controller is told directory %v", id)
@@ -113,7 +114,7 @@ func TestASoleReplicaWarnsOfLostRecords(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			paths := [2]string{t.TempDir(), t.TempDir()}
 			stopWithShortenedLog(t, paths, c.damage)
-			image, _ := withRecords(t, meta.Empty(), placedTopic("a", 7, meta.UUID{1})...)
+			image := metatest.Image(placedTopic("a", 7, meta.UUID{1})...)
 			withDirs(t, paths, "", meta.Empty(), func(h *host) {
 				var missing missingCounter
 				h.m.env.events = &missing

@@ -15,6 +15,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk/osfs"
 	"seedlog/node/config"
+	"seedlog/node/internal/metatest"
 	"seedlog/node/meta"
 	"seedlog/node/partition"
 	"seedlog/storage"
@@ -109,22 +110,9 @@ func onDisk(t *testing.T, path string, image *meta.Image, fn func(h *host)) {
 // apply publishes metadata records to the manager.
 func (h *host) apply(bodies ...meta.Body) {
 	h.t.Helper()
-	next, delta := withRecords(h.t, h.image, bodies...)
+	next, delta := metatest.Append(h.image, bodies...)
 	h.image = next
 	h.m.MetadataChanged(h.tk, delta)
-}
-
-func withRecords(t *testing.T, image *meta.Image, bodies ...meta.Body) (*meta.Image, *meta.Delta) {
-	t.Helper()
-	var records []meta.Record
-	for _, b := range bodies {
-		records = append(records, meta.Record{Body: b})
-	}
-	next, delta, err := image.Apply(records, image.Offset+int64(len(records)), 1)
-	if err != nil {
-		t.Error(err)
-	}
-	return next, delta
 }
 
 // topicOf returns the records of a topic with one partition that broker 1 leads.
@@ -190,7 +178,7 @@ func TestALonePartitionCommitsWhatItAppends(t *testing.T) {
 
 func TestLogsAreFoundAgainAfterARestart(t *testing.T) {
 	path := t.TempDir()
-	image, _ := withRecords(t, meta.Empty(), topicOf("orders", 7, 0)...)
+	image := metatest.Image(topicOf("orders", 7, 0)...)
 	onDisk(t, path, image, func(h *host) {
 		for range 3 {
 			if _, _, err := h.append(h.partition(7)); err != nil {
@@ -210,7 +198,7 @@ func TestLogsAreFoundAgainAfterARestart(t *testing.T) {
 // it as leader although it has since lost the leadership or the tail of its log.
 func TestNothingIsLedBeforeTheRegistration(t *testing.T) {
 	path := t.TempDir()
-	before, _ := withRecords(t, meta.Empty(), append(topicOf("orders", 7, 3), &meta.RegisterBrokerRecord{BrokerID: self, IncarnationID: meta.UUID{1}})...)
+	before := metatest.Image(append(topicOf("orders", 7, 3), &meta.RegisterBrokerRecord{BrokerID: self, IncarnationID: meta.UUID{1}})...)
 	onDisk(t, path, meta.Empty(), func(h *host) {
 		h.m.reconciler.incarnation = meta.UUID{2}
 		h.image = before
@@ -232,13 +220,13 @@ func TestNothingIsLedBeforeTheRegistration(t *testing.T) {
 // although their folders have the same name.
 func TestARecreatedTopicDoesNotGetTheOldOnesLog(t *testing.T) {
 	path := t.TempDir()
-	old, _ := withRecords(t, meta.Empty(), topicOf("orders", 7, 0)...)
+	old := metatest.Image(topicOf("orders", 7, 0)...)
 	onDisk(t, path, old, func(h *host) {
 		if _, _, err := h.append(h.partition(7)); err != nil {
 			t.Error(err)
 		}
 	})
-	recreated, _ := withRecords(t, old, append([]meta.Body{&meta.RemoveTopicRecord{TopicID: meta.UUID{7}}}, topicOf("orders", 8, 0)...)...)
+	recreated, _ := metatest.Append(old, append([]meta.Body{&meta.RemoveTopicRecord{TopicID: meta.UUID{7}}}, topicOf("orders", 8, 0)...)...)
 	onDisk(t, path, recreated, func(h *host) {
 		if end := h.partition(8).Log().LogEndOffset(); end != 0 {
 			t.Errorf("the new topic begins with %d old records", end)
@@ -257,7 +245,7 @@ func TestARecreatedTopicDoesNotGetTheOldOnesLog(t *testing.T) {
 // left behind.
 func TestATopicDeletedMeanwhileLeavesNothing(t *testing.T) {
 	path := t.TempDir()
-	old, _ := withRecords(t, meta.Empty(), append(append(topicOf("orders", 7, 0), topicOf("gone", 9, 0)...), topicOf("unread", 10, 0)...)...)
+	old := metatest.Image(append(append(topicOf("orders", 7, 0), topicOf("gone", 9, 0)...), topicOf("unread", 10, 0)...)...)
 	onDisk(t, path, old, func(h *host) {
 		for _, id := range []byte{7, 9, 10} {
 			if _, _, err := h.append(h.partition(id)); err != nil {
@@ -268,7 +256,7 @@ func TestATopicDeletedMeanwhileLeavesNothing(t *testing.T) {
 	if err := os.Mkdir(path+"/begun-0", 0o755); err != nil {
 		t.Fatal(err)
 	}
-	now, _ := withRecords(t, meta.Empty(), topicOf("orders", 8, 0)...)
+	now := metatest.Image(topicOf("orders", 8, 0)...)
 	onDisk(t, path, meta.Empty(), func(h *host) {
 		first := now.Full()
 		first.Deleted = []meta.UUID{{7}, {9}}
@@ -291,9 +279,9 @@ func TestATopicDeletedMeanwhileLeavesNothing(t *testing.T) {
 // Only logs that the metadata does not assign to the broker become strays (KAFKA-13127).
 func TestOnlyUnassignedLogsAreStray(t *testing.T) {
 	path := t.TempDir()
-	both, _ := withRecords(t, meta.Empty(), append(topicOf("kept", 7, 0), topicOf("gone", 8, 0)...)...)
+	both := metatest.Image(append(topicOf("kept", 7, 0), topicOf("gone", 8, 0)...)...)
 	onDisk(t, path, both, func(h *host) {})
-	one, _ := withRecords(t, both, &meta.RemoveTopicRecord{TopicID: meta.UUID{8}})
+	one, _ := metatest.Append(both, &meta.RemoveTopicRecord{TopicID: meta.UUID{8}})
 	onDisk(t, path, one, func(h *host) {
 		names := dirNames(t, path)
 		if !strings.Contains(names, "kept-0") || strings.Contains(names, "kept-0.") {
@@ -316,7 +304,7 @@ func TestDirectoriesWithoutATopicIDAreStray(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	some, _ := withRecords(t, meta.Empty(), topicOf("orders", 7, 0)...)
+	some := metatest.Image(topicOf("orders", 7, 0)...)
 	onDisk(t, path, some, func(h *host) {
 		for _, name := range strings.Fields(dirNames(t, path)) {
 			if strings.HasSuffix(name, "-2") {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"seedlog/node/internal/metatest"
 	"seedlog/node/meta"
 	"seedlog/storage"
 )
@@ -79,7 +80,7 @@ func TestAReplicaMovesWhenTheControllerKnows(t *testing.T) {
 			t.Errorf("a move to where it is: %v", err)
 		}
 	})
-	image, _ := withRecords(t, meta.Empty(), placedTopic("a", 7, meta.UUID{2})...)
+	image := metatest.Image(placedTopic("a", 7, meta.UUID{2})...)
 	withDirs(t, paths, "", image, func(h *host) {
 		if p := h.partition(7); !h.in(p, paths[1]) || p.Log().LogEndOffset() != 30 || p.Log().WasUnclean() {
 			t.Errorf("after a start in %s: %+v", p.Log().Dir().Path(), p.Log().Offsets())
@@ -168,7 +169,7 @@ func TestADeletedReplicaHasNoCopy(t *testing.T) {
 // future log without a replica is deleted.
 func TestAMoveResumesAfterARestart(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
-	image, _ := withRecords(t, meta.Empty(), append(placedTopic("a", 7, meta.UUID{1}), placedTopic("b", 8, meta.UUID{1})...)...)
+	image := metatest.Image(append(placedTopic("a", 7, meta.UUID{1}), placedTopic("b", 8, meta.UUID{1})...)...)
 	withDirs(t, paths, "", image, func(h *host) {
 		for _, x := range []byte{7, 8} {
 			h.fill(h.partition(x), 3)
@@ -180,7 +181,7 @@ func TestAMoveResumesAfterARestart(t *testing.T) {
 			return h.m.FutureOf(h.partition(7)).LogEndOffset() == 3 && h.m.FutureOf(h.partition(8)).LogEndOffset() == 3
 		})
 	})
-	image, _ = withRecords(t, meta.Empty(), placedTopic("a", 7, meta.UUID{2})...)
+	image = metatest.Image(placedTopic("a", 7, meta.UUID{2})...)
 	withDirs(t, paths, "", image, func(h *host) {
 		p := h.partition(7)
 		if !h.in(p, paths[0]) || h.m.FutureOf(p) == nil || h.m.FutureOf(p).LogEndOffset() != 3 {
@@ -201,7 +202,7 @@ func TestAMoveResumesAfterARestart(t *testing.T) {
 // replica is reported as lost.
 func TestAFutureLogAloneIsNotServed(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
-	image, _ := withRecords(t, meta.Empty(), placedTopic("a", 7, meta.UUID{1})...)
+	image := metatest.Image(placedTopic("a", 7, meta.UUID{1})...)
 	withDirs(t, paths, "", image, func(h *host) {
 		h.fill(h.partition(7), 3)
 		if err := h.m.MoveTo(h.tk, "a", 0, paths[1]); err != nil {
@@ -209,7 +210,7 @@ func TestAFutureLogAloneIsNotServed(t *testing.T) {
 		}
 		h.until("told", func() bool { return h.lastReported() == meta.UUID{2} })
 	})
-	image, _ = withRecords(t, meta.Empty(), placedTopic("a", 7, meta.UUID{2})...)
+	image = metatest.Image(placedTopic("a", 7, meta.UUID{2})...)
 	k := Key{Topic: meta.UUID{7}}
 	withDirs(t, paths, paths[0], image, func(h *host) {
 		if _, err := h.m.Partition(k); !errors.Is(err, storage.ErrOffline) {
@@ -233,12 +234,12 @@ func TestAFutureLogAloneIsNotServed(t *testing.T) {
 // two logs of the replica. The longer log is used, even if stale metadata names the other directory.
 func TestOfTwoLogsOfAReplicaTheLongerIsTaken(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
-	image, _ := withRecords(t, meta.Empty(), placedTopic("a", 7, meta.UUID{1})...)
+	image := metatest.Image(placedTopic("a", 7, meta.UUID{1})...)
 	withDirs(t, paths, "", image, func(h *host) { h.fill(h.partition(7), 3) })
 	if err := os.CopyFS(filepath.Join(paths[1], "a-0"), os.DirFS(filepath.Join(paths[0], "a-0"))); err != nil {
 		t.Fatal(err)
 	}
-	later, _ := withRecords(t, meta.Empty(), placedTopic("a", 7, meta.UUID{2})...)
+	later := metatest.Image(placedTopic("a", 7, meta.UUID{2})...)
 	if err := os.Rename(filepath.Join(paths[0], "a-0"), filepath.Join(paths[0], "away")); err != nil {
 		t.Fatal(err)
 	}
@@ -260,7 +261,7 @@ func TestOfTwoLogsOfAReplicaTheLongerIsTaken(t *testing.T) {
 // needs the checkpoint, so enabling tiering must write it.
 func TestEnablingTieringStoresTheLogStart(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
-	image, _ := withRecords(t, meta.Empty(), placedTopic("a", 7, meta.UUID{1})...)
+	image := metatest.Image(placedTopic("a", 7, meta.UUID{1})...)
 	withDirs(t, paths, "", image, func(h *host) {
 		if err := h.partition(7).Log().TruncateFullyAt(h.tk, 100); err != nil {
 			t.Error(err)
@@ -277,12 +278,12 @@ func TestEnablingTieringStoresTheLogStart(t *testing.T) {
 // replica while the new directory is offline.
 func TestALeftoverFolderIsNotServed(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
-	before, _ := withRecords(t, meta.Empty(), placedTopic("a", 7, meta.UUID{1})...)
+	before := metatest.Image(placedTopic("a", 7, meta.UUID{1})...)
 	withDirs(t, paths, "", before, func(h *host) { h.fill(h.partition(7), 3) })
 	if err := os.CopyFS(filepath.Join(paths[1], "a-0"), os.DirFS(filepath.Join(paths[0], "a-0"))); err != nil {
 		t.Fatal(err)
 	}
-	moved, _ := withRecords(t, meta.Empty(), placedTopic("a", 7, meta.UUID{2})...)
+	moved := metatest.Image(placedTopic("a", 7, meta.UUID{2})...)
 	withDirs(t, paths, paths[0], moved, func(h *host) { h.fill(h.partition(7), 2) })
 	k := Key{Topic: meta.UUID{7}}
 	withDirs(t, paths, paths[1], moved, func(h *host) {
@@ -310,11 +311,11 @@ func TestALeftoverFolderIsNotServed(t *testing.T) {
 // that the new one lacks, so it must not be deleted.
 func TestAFolderWithRecordsOfItsOwnIsKept(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
-	image, _ := withRecords(t, meta.Empty(), placedTopic("a", 7, meta.UUID{1})...)
+	image := metatest.Image(placedTopic("a", 7, meta.UUID{1})...)
 	withDirs(t, paths, "", image, func(h *host) { h.fill(h.partition(7), 2) })
 	bodies := placedTopic("a", 7, meta.UUID{2})
 	bodies[1].(*meta.PartitionRecord).LeaderEpoch = 9
-	later, _ := withRecords(t, meta.Empty(), bodies...)
+	later := metatest.Image(bodies...)
 	withDirs(t, [2]string{t.TempDir(), paths[1]}, "", later, func(h *host) {
 		h.fill(h.partition(7), 3)
 		if _, err := h.partition(7).Log().DeleteRecords(h.tk, -1); err != nil {
@@ -381,7 +382,7 @@ func TestInvalidMovesAreRejected(t *testing.T) {
 func TestADirectoryThatFailsEndsTheMove(t *testing.T) {
 	for failing := range 2 {
 		paths := [2]string{t.TempDir(), t.TempDir()}
-		image, _ := withRecords(t, meta.Empty(), placedTopic("a", 7, meta.UUID{1})...)
+		image := metatest.Image(placedTopic("a", 7, meta.UUID{1})...)
 		withDirs(t, paths, "", image, func(h *host) {
 			p := h.partition(7)
 			h.fill(p, 3)

@@ -13,6 +13,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk/osfs"
 	"seedlog/node/config"
+	"seedlog/node/internal/metatest"
 	"seedlog/node/meta"
 	"seedlog/storage"
 )
@@ -62,7 +63,7 @@ func withDirs(t *testing.T, paths [2]string, broken string, image *meta.Image, f
 // the next start would find two logs.
 func TestAPartitionOfAnOfflineDirectoryIsNotCreatedElsewhere(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
-	image, _ := withRecords(t, meta.Empty(), append(topicOf("a", 7, 0), topicOf("b", 8, 0)...)...)
+	image := metatest.Image(append(topicOf("a", 7, 0), topicOf("b", 8, 0)...)...)
 	withDirs(t, paths, "", image, func(h *host) {
 		for _, id := range []byte{7, 8} {
 			if _, _, err := h.append(h.partition(id)); err != nil {
@@ -106,7 +107,7 @@ func TestASoleReplicaIsNotCreatedWhileADirectoryIsOffline(t *testing.T) {
 	replicated.Replicas, replicated.ISR, replicated.Leader, replicated.Directories = []int32{self, 2}, []int32{2}, 2, []meta.UUID{{2}, {9}}
 	sole := topicOf("b", 8, 0)
 	sole[1].(*meta.PartitionRecord).Directories = []meta.UUID{{2}}
-	image, _ := withRecords(t, meta.Empty(), append(bodies, sole...)...)
+	image := metatest.Image(append(bodies, sole...)...)
 	withDirs(t, paths, paths[0], image, func(h *host) {
 		if _, err := h.m.Partition(Key{Topic: meta.UUID{8}}); !errors.Is(err, storage.ErrOffline) {
 			t.Errorf("the sole replica: %v", err)
@@ -124,7 +125,7 @@ func TestAReplicaAddedWhileADirectoryIsOfflineIsCreated(t *testing.T) {
 	elsewhere := topicOf("b", 8, 0)
 	b := elsewhere[1].(*meta.PartitionRecord)
 	b.Replicas, b.ISR, b.Leader = []int32{2}, []int32{2}, 2
-	image, _ := withRecords(t, meta.Empty(), append(topicOf("a", 7, 0), elsewhere...)...)
+	image := metatest.Image(append(topicOf("a", 7, 0), elsewhere...)...)
 	withDirs(t, paths, "", image, func(h *host) { h.partition(7) })
 	withDirs(t, paths, paths[0], image, func(h *host) {
 		unassigned := []meta.UUID{meta.DirUnassigned, meta.DirUnassigned}
@@ -153,7 +154,7 @@ func TestAReplicaAddedWhileADirectoryIsOfflineIsCreated(t *testing.T) {
 // elect another leader.
 func TestAPartitionIsCreatedElsewhereWhenItsDirectoryFailsMeanwhile(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
-	image, _ := withRecords(t, meta.Empty(), topicOf("a", 7, 0)...)
+	image := metatest.Image(topicOf("a", 7, 0)...)
 	withDirs(t, paths, "", image, func(h *host) {
 		full := h.partition(7).Log().Dir().Path()
 		next, other := paths[0], paths[1]
@@ -174,7 +175,7 @@ func TestAPartitionIsCreatedElsewhereWhenItsDirectoryFailsMeanwhile(t *testing.T
 // directory fails during that step, the log is created in another directory.
 func TestAPartitionIsCreatedElsewhereWhenTheOldOneCannotBePutAside(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
-	old, _ := withRecords(t, meta.Empty(), topicOf("a", 7, 0)...)
+	old := metatest.Image(topicOf("a", 7, 0)...)
 	withDirs(t, paths, "", old, func(h *host) { h.fill(h.partition(7), 1) })
 	withDirs(t, paths, "", meta.Empty(), func(h *host) {
 		was, other := paths[0], paths[1]
@@ -184,7 +185,7 @@ func TestAPartitionIsCreatedElsewhereWhenTheOldOneCannotBePutAside(t *testing.T)
 		if err := errors.Join(os.Rename(was, was+".away"), os.WriteFile(was, nil, 0o644)); err != nil {
 			t.Error(err)
 		}
-		h.image, _ = withRecords(t, meta.Empty(), topicOf("a", 8, 0)...)
+		h.image = metatest.Image(topicOf("a", 8, 0)...)
 		h.m.MetadataChanged(h.tk, h.image.Full())
 		if p := h.partition(8); p != nil && !h.in(p, other) {
 			t.Errorf("made in %s", p.Log().Dir().Path())

@@ -10,6 +10,7 @@ import (
 	"seedlog/clock/live"
 	"seedlog/clock/task"
 	"seedlog/disk/osfs"
+	"seedlog/node/internal/metatest"
 	"seedlog/node/internal/rpc/logreport"
 	"seedlog/node/meta"
 	"seedlog/storage"
@@ -32,7 +33,7 @@ func TestASoleReplicaWithoutItsTopicIDWaitsForTheRepairCommand(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			paths, k := [2]string{t.TempDir(), t.TempDir()}, Key{Topic: meta.UUID{7}}
 			stopWithShortenedLog(t, paths, damage)
-			image, _ := withRecords(t, meta.Empty(), placedTopic("a", 7, meta.UUID{1})...)
+			image := metatest.Image(placedTopic("a", 7, meta.UUID{1})...)
 			for range 2 {
 				withDirs(t, paths, "", image, func(h *host) {
 					if _, err := h.m.Partition(k); err == nil || !strings.Contains(err.Error(), "seedlog log repair --topic-id="+meta.UUIDString(k.Topic)) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"seedlog/node/meta"
+	"seedlog/node/internal/metatest"
 )
 
 // These are the messages of the SCRAM-SHA-256 example exchange in RFC 7677, section 3.
@@ -28,10 +28,7 @@ func servers(t testing.TB) map[string]func() Server {
 	if err != nil {
 		t.Fatal(err)
 	}
-	image, _, err := meta.Empty().Apply([]meta.Record{{Body: SHA256.Credential("user", salt, salted, 4096)}}, 0, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	image := metatest.Image(SHA256.Credential("user", salt, salted, 4096))
 	validate := func(token string) (Identity, error) {
 		if token != "pencil" {
 			return Identity{}, errors.New("bad token")

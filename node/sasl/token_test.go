@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"seedlog/node/internal/metatest"
 	"seedlog/node/meta"
 )
 
@@ -19,13 +20,10 @@ func TestATokensHMACIsHMACSHA512(t *testing.T) { // RFC 4231, test case 2
 }
 
 func TestScramAcceptsOnlyValidTokens(t *testing.T) {
-	token := func(id, owner string, expiryMs int64) meta.Record {
-		return meta.Record{Body: &meta.DelegationTokenRecord{TokenID: id, Owner: owner, ExpirationTimestamp: expiryMs, MaxTimestamp: 900}}
+	token := func(id, owner string, expiryMs int64) meta.Body {
+		return &meta.DelegationTokenRecord{TokenID: id, Owner: owner, ExpirationTimestamp: expiryMs, MaxTimestamp: 900}
 	}
-	image, _, err := meta.Empty().Apply([]meta.Record{token("valid", "User:alice", 500), token("expired", "User:alice", 99), token("group", "Group:alice", 500)}, 0, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	image := metatest.Image(token("valid", "User:alice", 500), token("expired", "User:alice", 99), token("group", "Group:alice", 500))
 	enabled := Tokens{100, func(id string) (*meta.UserScramCredentialRecord, error) { return SHA512.TokenCredential("secret", id) }}
 	for name, c := range map[string]struct {
 		id, secret string

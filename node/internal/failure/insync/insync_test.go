@@ -3,6 +3,7 @@ package insync
 import (
 	"testing"
 
+	"seedlog/node/internal/metatest"
 	"seedlog/node/meta"
 )
 
@@ -26,14 +27,7 @@ func restarted(t testing.TB, partitions int) *history {
 
 func (h *history) expect(behind int, bodies ...meta.Body) Backlog {
 	h.Helper()
-	var records []meta.Record
-	for _, b := range bodies {
-		records = append(records, meta.Record{Body: b})
-	}
-	image, delta, err := h.image.Apply(records, h.image.Offset+int64(len(records)), 1)
-	if err != nil {
-		h.Fatal(err)
-	}
+	image, delta := metatest.Append(h.image, bodies...)
 	h.image = image
 	got := h.tracker.Apply(delta)
 	if got.Replicas != behind || (got.Check() == nil) != (behind == 0) {

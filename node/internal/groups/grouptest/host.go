@@ -14,6 +14,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/group"
+	"seedlog/node/internal/metatest"
 	"seedlog/node/meta"
 )
 
@@ -216,11 +217,7 @@ func (h *Host) CreateTopic(name string, id byte, partitions int32) {
 
 // Publish applies a metadata record, and gives the new image to the shard.
 func (h *Host) Publish(body meta.Body) {
-	image, _, err := h.Config.Metadata.Apply([]meta.Record{{Body: body}}, h.Config.Metadata.Offset+1, 1)
-	if err != nil {
-		h.t.Fatalf("%v", err)
-	}
-	h.Config.Metadata = image
+	h.Config.Metadata, _ = metatest.Append(h.Config.Metadata, body)
 	h.Shard.SetConfig(h.Config)
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"seedlog/clock"
 	"seedlog/node/config"
+	"seedlog/node/internal/metatest"
 	"seedlog/node/meta"
 )
 
@@ -17,11 +18,8 @@ func TestTheMostSpecificQuotaApplies(t *testing.T) {
 	id, anyID := meta.QuotaEntity{Type: ClientID, Name: &c}, meta.QuotaEntity{Type: ClientID}
 	image := meta.Empty()
 	for i, entity := range [][]meta.QuotaEntity{{anyID}, {id}, {anyUser}, {anyUser, anyID}, {anyUser, id}, {user}, {user, anyID}, {user, id}} {
-		var err error
 		record := &meta.ClientQuotaRecord{Entity: entity, QuotaName: "consumer_byte_rate", Value: float64(i + 1)}
-		if image, _, err = image.Apply([]meta.Record{{Body: record}}, int64(i), 0); err != nil {
-			t.Fatal(err)
-		}
+		image, _ = metatest.Append(image, record)
 		limits := Resolve(image.Quotas(), "User:u", c)
 		got, byUser, byClient := limits[Fetch], entity[0].Type == User, entity[len(entity)-1].Type == ClientID
 		if got.Rate != RateOf(record.Value) || (got.Name != "") != byUser || got.ByClient != byClient || limits[Produce].Rate != 0 {

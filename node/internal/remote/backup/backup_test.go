@@ -7,6 +7,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/event"
 	"seedlog/node/group"
+	"seedlog/node/internal/metatest"
 	"seedlog/node/internal/remote/backup"
 	"seedlog/node/internal/remote/bucket"
 	"seedlog/node/meta"
@@ -64,16 +65,7 @@ func withBroker(t *testing.T, seed uint64, fn func(b *broker)) {
 	}
 }
 
-func (b *broker) apply(bodies ...meta.Body) {
-	var records []meta.Record
-	for _, body := range bodies {
-		records = append(records, meta.Record{Body: body})
-	}
-	var err error
-	if b.image, _, err = b.image.Apply(records, b.image.Offset+int64(len(records)), 1); err != nil {
-		b.Error(err)
-	}
-}
+func (b *broker) apply(bodies ...meta.Body) { b.image, _ = metatest.Append(b.image, bodies...) }
 
 func (b *broker) commit(offset int64) {
 	b.highWatermark++

@@ -7,21 +7,18 @@ import (
 	"testing"
 
 	"seedlog/node/config"
+	"seedlog/node/internal/metatest"
 	"seedlog/node/meta"
 )
 
-func subjectWith(t testing.TB, host string, entries ...Entry) Subject {
-	var records []meta.Record
+func subjectWith(host string, entries ...Entry) Subject {
+	var records []meta.Body
 	for i, e := range entries {
 		e.ID, e.ResourceType = meta.UUID{byte(i), byte(i >> 8), 1}, 2
-		records = append(records, meta.Record{Body: &e})
-	}
-	image, _, err := meta.Empty().Apply(records, 1, 1)
-	if err != nil {
-		t.Fatal(err)
+		records = append(records, &e)
 	}
 	s := NewSubject(config.Authorizer{Enabled: true}, "User:0", host)
-	s.ACLs = image.ACLs()
+	s.ACLs = metatest.Image(records...).ACLs()
 	return s
 }
 
@@ -36,7 +33,7 @@ func TestTheIndexAgreesWithAScan(t *testing.T) {
 				Host: "*", Operation: int8(Read), PermissionType: deny + int8(min(rng.IntN(4), 1)),
 			}
 		}
-		s := subjectWith(t, "10.0.0.1", entries...)
+		s := subjectWith("10.0.0.1", entries...)
 		for range 50 {
 			topic, found := name(), map[int8]bool{}
 			for _, e := range entries {
@@ -56,7 +53,7 @@ func TestHosts(t *testing.T) {
 		{"0:0:0:0:0:0:0:1", "::1"}: true, {"::2", "::1"}: false, {"10.0.0.1", "10.0.0.10"}: false, {"name", "other"}: false,
 		{"10.0.0.0/8", "10.1.2.3"}: true, {"10.0.0.0/8", "11.0.0.1"}: false, {"fe80::/64", "fe80::1%eth0"}: true,
 	} {
-		s := subjectWith(t, hosts[1], Entry{ResourceName: "*", PatternType: literal, Principal: "User:*", Host: hosts[0], Operation: int8(Read), PermissionType: allow})
+		s := subjectWith(hosts[1], Entry{ResourceName: "*", PatternType: literal, Principal: "User:*", Host: hosts[0], Operation: int8(Read), PermissionType: allow})
 		if s.Can(Read, Topic("t")) != want {
 			t.Errorf("an ACL for %s matches %s: want %t", hosts[0], hosts[1], want)
 		}
@@ -66,7 +63,7 @@ func TestHosts(t *testing.T) {
 // An authorization decision must be cheap, because a connection caches decisions only for a limited number of
 // topics.
 func TestADecisionDoesNotAllocate(t *testing.T) {
-	s := subjectWith(t, "::1",
+	s := subjectWith("::1",
 		Entry{ResourceName: "t", PatternType: prefixed, Principal: "User:0", Host: "0:0:0:0:0:0:0:1", Operation: int8(Read), PermissionType: allow})
 	if n := testing.AllocsPerRun(10, func() { s.Operations(Topic("topic")) }); n != 0 {
 		t.Errorf("%v allocations", n)
