@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -114,21 +113,7 @@ func TestRandomBytesAtAControllerAreRefused(t *testing.T) {
 				b[8+rnd.IntN(len(b)-8)] = byte(rnd.Uint32())
 			}
 		}
-		conn := r.abrupt()
-		_, _ = conn.Write(b)
-		_ = conn.CloseWrite()
-		_ = conn.SetReadDeadline(time.Now().Add(patience))
-		var sink [4096]byte
-		for {
-			if _, err := conn.Read(sink[:]); err != nil {
-				var timeout net.Error
-				if errors.As(err, &timeout) && timeout.Timeout() {
-					t.Fatalf("bytes %x: the connection stays open", b)
-				}
-				break
-			}
-		}
-		conn.Close()
+		r.sendAndAwaitClose(b)
 	}
 	c.unharmed("after-noise")
 }

@@ -130,26 +130,32 @@ func TestRandomBytesAreRefused(t *testing.T) {
 				b[8+rnd.IntN(len(b)-8)] = byte(rnd.Uint32())
 			}
 		}
-		c := r.abrupt()
-		_, _ = c.Write(b)
-		_ = c.CloseWrite()
-		_ = c.SetReadDeadline(time.Now().Add(patience))
-		var sink [4096]byte
-		for {
-			if _, err := c.Read(sink[:]); err != nil {
-				var timeout net.Error
-				if errors.As(err, &timeout) && timeout.Timeout() {
-					t.Fatalf("bytes %x: the connection stays open", b)
-				}
-				break
-			}
-		}
-		c.Close()
+		r.sendAndAwaitClose(b)
 	}
 	// Use a new topic, because a corrupted request above may have been a valid deletion of an existing one.
 	r.createTopic("afterwards", 1, nil)
 	r.produce("afterwards", "v", 10)
 	values(t, r.consume("afterwards", 10), "v", 10)
+}
+
+// sendAndAwaitClose sends the bytes on a new connection and ends its stream. The node must then close the connection.
+func (r *running) sendAndAwaitClose(b []byte) {
+	r.t.Helper()
+	c := r.abrupt()
+	_, _ = c.Write(b)
+	_ = c.CloseWrite()
+	_ = c.SetReadDeadline(time.Now().Add(patience))
+	var sink [4096]byte
+	for {
+		if _, err := c.Read(sink[:]); err != nil {
+			var timeout net.Error
+			if errors.As(err, &timeout) && timeout.Timeout() {
+				r.t.Fatalf("bytes %x: the connection stays open", b)
+			}
+			break
+		}
+	}
+	c.Close()
 }
 
 // versionsToCut returns the versions of a request whose prefixes are sent: the newest, or all with SEEDLOG_FULL.
