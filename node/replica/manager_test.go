@@ -77,26 +77,10 @@ func onDisk(t *testing.T, path string, image *meta.Image, fn func(h *host)) {
 		t.Fatal(err)
 	}
 	live.Main(rt, func(tk *task.T) {
-		env := storage.Env{RT: rt, Disk: osfs.New(osfs.Options{}), Rand: rand.New(rand.NewPCG(1, 2))}
-		dir, err := storage.OpenDir(tk, env, path, storage.DirConfig{})
-		if err != nil {
-			t.Error(err)
-			return
-		}
-		topic := cfg.Topic(nil)
-		if _, err := dir.Load(tk, func(string, [16]byte) storage.Config { return LogConfig(cfg, &topic) }, nil); err != nil {
-			t.Error(err)
-			return
-		}
-		h := &host{t: t, tk: tk, dir: dir, cfg: cfg, image: image}
-		h.m = NewManager(Env{RT: rt, Self: self, Config: func() *config.Config { return cfg }, Dirs: []Dir{{ID: meta.UUID{1}, Dir: dir}}})
-		h.m.Adopt()
-		h.m.Start()
-		if image.Offset >= 0 {
-			h.m.MetadataChanged(tk, image.Full())
-		}
-		fn(h)
-		h.m.Close(tk)
+		h := &host{t: t, tk: tk, cfg: cfg, image: image}
+		h.dir = h.openDir(path, 2)
+		h.load(h.dir)
+		h.run(Env{Dirs: []Dir{{ID: meta.UUID{1}, Dir: h.dir}}}, fn)
 		if h.dir.Err() != nil {
 			_ = h.dir.Close(tk) // the test made the directory fail, so it cannot be closed cleanly
 			return
@@ -105,6 +89,30 @@ func onDisk(t *testing.T, path string, image *meta.Image, fn func(h *host)) {
 			t.Error(err)
 		}
 	})
+}
+
+func (h *host) openDir(path string, seed uint64) *storage.Dir {
+	env := storage.Env{RT: h.tk.Runtime(), Disk: osfs.New(osfs.Options{}), Rand: rand.New(rand.NewPCG(1, seed))}
+	return must(storage.OpenDir(h.tk, env, path, storage.DirConfig{}))
+}
+
+func (h *host) load(dir *storage.Dir) {
+	topic := h.cfg.Topic(nil)
+	must(dir.Load(h.tk, func(string, [16]byte) storage.Config { return LogConfig(h.cfg, &topic) }, nil))
+}
+
+// run starts a Manager on env's directories, gives it h.image, calls fn and closes the Manager.
+func (h *host) run(env Env, fn func(h *host)) {
+	cfg := h.cfg
+	env.RT, env.Self, env.Config = h.tk.Runtime(), self, func() *config.Config { return cfg }
+	h.m = NewManager(env)
+	h.m.Adopt()
+	h.m.Start()
+	if h.image.Offset >= 0 {
+		h.m.MetadataChanged(h.tk, h.image.Full())
+	}
+	fn(h)
+	h.m.Close(h.tk)
 }
 
 // apply publishes metadata records to the manager.

@@ -3,7 +3,6 @@ package replica
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,7 +10,6 @@ import (
 
 	"seedlog/clock/live"
 	"seedlog/clock/task"
-	"seedlog/disk/osfs"
 	"seedlog/node/config"
 	"seedlog/node/internal/metatest"
 	"seedlog/node/meta"
@@ -28,31 +26,18 @@ func withDirs(t *testing.T, paths [2]string, broken string, image *meta.Image, f
 		t.Fatal(err)
 	}
 	live.Main(rt, func(tk *task.T) {
+		h := &host{t: t, tk: tk, cfg: cfg, image: image}
 		var dirs []Dir
-		topic := cfg.Topic(nil)
 		for i, path := range paths {
-			dir, err := storage.OpenDir(tk, storage.Env{RT: rt, Disk: osfs.New(osfs.Options{}), Rand: rand.New(rand.NewPCG(1, uint64(i)))}, path, storage.DirConfig{})
-			if err != nil {
-				t.Error(err)
-				return
-			}
+			dir := h.openDir(path, uint64(i))
 			if path == broken {
 				dir.Fail(errors.New("the disk burns"))
-			} else if _, err := dir.Load(tk, func(string, [16]byte) storage.Config { return LogConfig(cfg, &topic) }, nil); err != nil {
-				t.Error(err)
-				return
+			} else {
+				h.load(dir)
 			}
 			dirs = append(dirs, Dir{ID: meta.UUID{byte(i + 1)}, Dir: dir})
 		}
-		h := &host{t: t, tk: tk, cfg: cfg, image: image}
-		h.m = NewManager(Env{RT: rt, Self: self, Config: func() *config.Config { return cfg }, Dirs: dirs, Placed: h.reportDir})
-		h.m.Adopt()
-		h.m.Start()
-		if image.Offset >= 0 {
-			h.m.MetadataChanged(tk, image.Full())
-		}
-		fn(h)
-		h.m.Close(tk)
+		h.run(Env{Dirs: dirs, Placed: h.reportDir}, fn)
 		for _, d := range dirs {
 			_ = d.Dir.CloseClean(tk, 1) // ignore the error, which is expected for an offline directory
 		}
