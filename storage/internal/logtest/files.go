@@ -40,8 +40,8 @@ func SegmentBytes(d Disk, folder string) map[string]string {
 }
 
 // Lose removes or truncates random derived files of a partition folder and its log directory, and passes their
-// names to lost. It picks a separate probability for each kind of file, so that a run may lose all files of a kind, some or
-// none. It spares the kinds for which mayLose returns false.
+// names to lost. It picks a separate probability for each kind of file, so that a run may lose all files of a kind,
+// some or none. It spares the kinds for which mayLose returns false.
 func Lose(d Disk, folder string, r *rand.Rand, mayLose func(kind string) bool, lost func(name string)) {
 	odds := map[string]int{}
 	for _, dir := range []string{path.Dir(folder), folder} {
