@@ -3,7 +3,6 @@ package replica
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,8 +10,8 @@ import (
 
 	"seedlog/clock/live"
 	"seedlog/clock/task"
-	"seedlog/disk/osfs"
 	"seedlog/node/config"
+	"seedlog/node/internal/metatest"
 	"seedlog/node/meta"
 	"seedlog/storage"
 )
@@ -27,31 +26,18 @@ func withDirs(t *testing.T, paths [2]string, broken string, image *meta.Image, f
 		t.Fatal(err)
 	}
 	live.Main(rt, func(tk *task.T) {
+		h := &host{t: t, tk: tk, cfg: cfg, image: image}
 		var dirs []Dir
-		topic := cfg.Topic(nil)
 		for i, path := range paths {
-			dir, err := storage.OpenDir(tk, storage.Env{RT: rt, Disk: osfs.New(osfs.Options{}), Rand: rand.New(rand.NewPCG(1, uint64(i)))}, path, storage.DirConfig{})
-			if err != nil {
-				t.Error(err)
-				return
-			}
+			dir := h.openDir(path, uint64(i))
 			if path == broken {
 				dir.Fail(errors.New("the disk burns"))
-			} else if _, err := dir.Load(tk, func(string, [16]byte) storage.Config { return LogConfig(cfg, &topic) }, nil); err != nil {
-				t.Error(err)
-				return
+			} else {
+				h.load(dir)
 			}
 			dirs = append(dirs, Dir{ID: meta.UUID{byte(i + 1)}, Dir: dir})
 		}
-		h := &host{t: t, tk: tk, cfg: cfg, image: image}
-		h.m = NewManager(Env{RT: rt, Self: self, Config: func() *config.Config { return cfg }, Dirs: dirs, Placed: h.reportDir})
-		h.m.Adopt()
-		h.m.Start()
-		if image.Offset >= 0 {
-			h.m.MetadataChanged(tk, image.Full())
-		}
-		fn(h)
-		h.m.Close(tk)
+		h.run(Env{Dirs: dirs, Placed: h.reportDir}, fn)
 		for _, d := range dirs {
 			_ = d.Dir.CloseClean(tk, 1) // ignore the error, which is expected for an offline directory
 		}
@@ -62,7 +48,7 @@ func withDirs(t *testing.T, paths [2]string, broken string, image *meta.Image, f
 // the next start would find two logs.
 func TestAPartitionOfAnOfflineDirectoryIsNotCreatedElsewhere(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
-	image, _ := withRecords(t, meta.Empty(), append(topicOf("a", 7, 0), topicOf("b", 8, 0)...)...)
+	image := metatest.Image(append(topicOf("a", 7, 0), topicOf("b", 8, 0)...)...)
 	withDirs(t, paths, "", image, func(h *host) {
 		for _, id := range []byte{7, 8} {
 			if _, _, err := h.append(h.partition(id)); err != nil {
@@ -106,7 +92,7 @@ func TestASoleReplicaIsNotCreatedWhileADirectoryIsOffline(t *testing.T) {
 	replicated.Replicas, replicated.ISR, replicated.Leader, replicated.Directories = []int32{self, 2}, []int32{2}, 2, []meta.UUID{{2}, {9}}
 	sole := topicOf("b", 8, 0)
 	sole[1].(*meta.PartitionRecord).Directories = []meta.UUID{{2}}
-	image, _ := withRecords(t, meta.Empty(), append(bodies, sole...)...)
+	image := metatest.Image(append(bodies, sole...)...)
 	withDirs(t, paths, paths[0], image, func(h *host) {
 		if _, err := h.m.Partition(Key{Topic: meta.UUID{8}}); !errors.Is(err, storage.ErrOffline) {
 			t.Errorf("the sole replica: %v", err)
@@ -124,7 +110,7 @@ func TestAReplicaAddedWhileADirectoryIsOfflineIsCreated(t *testing.T) {
 	elsewhere := topicOf("b", 8, 0)
 	b := elsewhere[1].(*meta.PartitionRecord)
 	b.Replicas, b.ISR, b.Leader = []int32{2}, []int32{2}, 2
-	image, _ := withRecords(t, meta.Empty(), append(topicOf("a", 7, 0), elsewhere...)...)
+	image := metatest.Image(append(topicOf("a", 7, 0), elsewhere...)...)
 	withDirs(t, paths, "", image, func(h *host) { h.partition(7) })
 	withDirs(t, paths, paths[0], image, func(h *host) {
 		unassigned := []meta.UUID{meta.DirUnassigned, meta.DirUnassigned}
@@ -153,7 +139,7 @@ func TestAReplicaAddedWhileADirectoryIsOfflineIsCreated(t *testing.T) {
 // elect another leader.
 func TestAPartitionIsCreatedElsewhereWhenItsDirectoryFailsMeanwhile(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
-	image, _ := withRecords(t, meta.Empty(), topicOf("a", 7, 0)...)
+	image := metatest.Image(topicOf("a", 7, 0)...)
 	withDirs(t, paths, "", image, func(h *host) {
 		full := h.partition(7).Log().Dir().Path()
 		next, other := paths[0], paths[1]
@@ -174,7 +160,7 @@ func TestAPartitionIsCreatedElsewhereWhenItsDirectoryFailsMeanwhile(t *testing.T
 // directory fails during that step, the log is created in another directory.
 func TestAPartitionIsCreatedElsewhereWhenTheOldOneCannotBePutAside(t *testing.T) {
 	paths := [2]string{t.TempDir(), t.TempDir()}
-	old, _ := withRecords(t, meta.Empty(), topicOf("a", 7, 0)...)
+	old := metatest.Image(topicOf("a", 7, 0)...)
 	withDirs(t, paths, "", old, func(h *host) { h.fill(h.partition(7), 1) })
 	withDirs(t, paths, "", meta.Empty(), func(h *host) {
 		was, other := paths[0], paths[1]
@@ -184,7 +170,7 @@ func TestAPartitionIsCreatedElsewhereWhenTheOldOneCannotBePutAside(t *testing.T)
 		if err := errors.Join(os.Rename(was, was+".away"), os.WriteFile(was, nil, 0o644)); err != nil {
 			t.Error(err)
 		}
-		h.image, _ = withRecords(t, meta.Empty(), topicOf("a", 8, 0)...)
+		h.image = metatest.Image(topicOf("a", 8, 0)...)
 		h.m.MetadataChanged(h.tk, h.image.Full())
 		if p := h.partition(8); p != nil && !h.in(p, other) {
 			t.Errorf("made in %s", p.Log().Dir().Path())

@@ -9,6 +9,7 @@ import (
 	"seedlog/node/group"
 	"seedlog/node/internal/backup/metadata"
 	"seedlog/node/internal/bucket"
+	"seedlog/node/internal/metatest"
 	"seedlog/node/meta"
 	"seedlog/sim/sched"
 	"seedlog/sim/simdisk"
@@ -64,16 +65,7 @@ func withBroker(t *testing.T, seed uint64, fn func(b *broker)) {
 	}
 }
 
-func (b *broker) apply(bodies ...meta.Body) {
-	var records []meta.Record
-	for _, body := range bodies {
-		records = append(records, meta.Record{Body: body})
-	}
-	var err error
-	if b.image, _, err = b.image.Apply(records, b.image.Offset+int64(len(records)), 1); err != nil {
-		b.Error(err)
-	}
-}
+func (b *broker) apply(bodies ...meta.Body) { b.image, _ = metatest.Append(b.image, bodies...) }
 
 func (b *broker) commit(offset int64) {
 	b.highWatermark++
