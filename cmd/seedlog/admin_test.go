@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -22,7 +23,7 @@ func TestKafkaSpellingsStartANode(t *testing.T) {
 	if out := mustRunSeedlog(t, "storage", "format", "-c", file, "-t", "shop-cluster"); !strings.Contains(out, `has no effect" name=num.io.threads`) {
 		t.Errorf("no warning in %s", out)
 	}
-	b, err := rig.RunBroker(addr, dir+"/data", []string{os.Args[0], "start", file, "--override", "listeners=PLAINTEXT://" + addr})
+	b, err := rig.RunBroker(addr, dir+"/data", exec.Command(os.Args[0], "start", file, "--override", "listeners=PLAINTEXT://"+addr))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -103,7 +104,7 @@ func TestChangeVotersAndUnregister(t *testing.T) {
 	s.expect(1, "", "quorum remove-controller -i 9", "not a voter")
 	s.expect(0, "", fmt.Sprint("quorum remove-controller -i ", id), "Removed")
 	s.await("", "quorum describe", "observer")
-	s.expect(0, "", "quorum add-controller -c "+d.node(id)+"/server.properties", "Added")
+	s.expect(0, "", "quorum add-controller -c "+d.node(id).File(), "Added")
 	if out := s.expect(0, "", "quorum describe", ""); strings.Count(out, "follower") != 2 {
 		t.Errorf("want two followers: %s", out)
 	}

@@ -2,7 +2,6 @@ package main
 
 import (
 	"encoding/json"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -20,13 +19,10 @@ func backedUp(h cluster.Health) bool { return h.Healthy && h.Backup != nil && h.
 // newSpare writes the settings of a single node that uses the given directory as its object store.
 func newSpare(t *testing.T, store string) *devCluster {
 	t.Helper()
-	d := &devCluster{t: t, dir: t.TempDir(), brokers: []string{fmt.Sprint("127.0.0.1:", freePorts(t, 1))}}
-	settings := append(tieredSettings(store), "node.id=1", "listeners=PLAINTEXT://"+d.brokers[0],
-		"log.dirs="+filepath.Join(d.node(1), "data"), "offsets.topic.replication.factor=1")
-	if err := os.Mkdir(d.node(1), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(d.node(1), "server.properties"), []byte(strings.Join(settings, "\n")), 0o644); err != nil {
+	d := newDevCluster(t, 1)
+	n := d.node(1)
+	settings := append(tieredSettings(store), "node.id=1", "listeners=PLAINTEXT://"+n.Broker, "log.dirs="+n.Data(), "offsets.topic.replication.factor=1")
+	if err := n.WriteFile(settings); err != nil {
 		t.Fatal(err)
 	}
 	return d
@@ -69,7 +65,7 @@ func TestDeletionsAreUndoneBesideTheRunningCluster(t *testing.T) {
 	}{
 		{[]string{"--source-dir", store, "--topic", "gone"}, map[string]int{"gone": 100}},
 		{[]string{"--source-dir", store, "--at", before}, map[string]int{"gone": 100, "orders": 100}},
-		{[]string{"--source-config", filepath.Join(d.node(1), "server.properties"), "--deleted"}, map[string]int{"gone": 100, "orders": 110}},
+		{[]string{"--source-config", d.node(1).File(), "--deleted"}, map[string]int{"gone": 100, "orders": 110}},
 	} {
 		spare := startRehearsal(t, c.flags...)
 		if list := spare.must("", "topic", "list"); strings.Contains(list, "orders") != (c.ends["orders"] > 0) {
@@ -119,7 +115,7 @@ func TestADemandedBackupReplacesLostObjects(t *testing.T) {
 	d.must(numbered(0, 100), "produce", "orders")
 	d.must("", "cluster", "backup")
 	verify := func(more ...string) (string, string, int) {
-		return runSeedlog(t, "", append([]string{"storage", "restore", "--verify", "--config", filepath.Join(d.node(1), "server.properties")}, more...)...)
+		return runSeedlog(t, "", append([]string{"storage", "restore", "--verify", "--config", d.node(1).File()}, more...)...)
 	}
 	const newest = "catalogs/*" // stands for the catalogs that have records
 	for _, pattern := range []string{newest, "packs/*", "catalog*", "*", "nothing"} {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/cmd/seedlog/internal/checklist"
 	"seedlog/cmd/seedlog/internal/cluster"
 	"seedlog/node/config"
@@ -53,17 +54,10 @@ func paste(t *testing.T, lines ...string) {
 
 // startStatic starts three nodes with a static quorum at the feature levels of Kafka 3.9.
 func startStatic(t *testing.T, settings ...string) *devCluster {
-	d := &devCluster{t: t, dir: t.TempDir(), port: freePorts(t, 6)}
-	voters := fmt.Sprintf("controller.quorum.voters=1@127.0.0.1:%d,2@127.0.0.1:%d,3@127.0.0.1:%d", d.port+1, d.port+3, d.port+5)
+	d := newDevCluster(t, 3)
 	for id := 1; id <= 3; id++ {
-		d.brokers = append(d.brokers, fmt.Sprint("127.0.0.1:", d.port+2*id-2))
-		if err := os.Mkdir(d.node(id), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		file := write(t, filepath.Join(d.node(id), "server.properties"), fmt.Sprintf(
-			"process.roles=broker,controller\nnode.id=%d\nbroker.rack=rack-%[1]d\nlisteners=PLAINTEXT://%s,CONTROLLER://127.0.0.1:%d\ncontroller.listener.names=CONTROLLER\nlog.dirs=%s/data\n%s\n%s",
-			id, d.brokers[id-1], d.port+2*id-1, d.node(id), voters, strings.Join(settings, "\n")))
-		mustRunSeedlog(t, "storage", "format", "--config", file, "--cluster-id", "static", "--release-version", "3.9")
+		d.configure(id, localnode.Static, append(settings, fmt.Sprint("broker.rack=rack-", id))...)
+		mustRunSeedlog(t, "storage", "format", "--config", d.node(id).File(), "--cluster-id", "static", "--release-version", "3.9")
 		d.start(id)
 	}
 	d.await("complete", func(h cluster.Health) bool { return h.Healthy && len(d.state().Brokers) == 3 })
@@ -75,7 +69,7 @@ func TestThePrintedCommandsMakeAClusterPassTheCheck(t *testing.T) {
 		t.Skip("NOT TESTED: a cluster and its reassignments take seconds; leave -short out")
 	}
 	t.Parallel()
-	d := startStatic(t, append(tieredSettings(t.TempDir()), "default.replication.factor=3", "offsets.topic.replication.factor=1", "unclean.leader.election.enable=true")...)
+	d := startStatic(t, append(tieredSettings(t.TempDir()), "min.insync.replicas=1", "offsets.topic.replication.factor=1", "unclean.leader.election.enable=true")...)
 	s := d.shell()
 	s.expect(0, "", "topic create --topic -dashed -r 1 -c min.insync.replicas=1 -c unclean.leader.election.enable=true", "")
 	s.prints("cluster health", "Healthy\n")

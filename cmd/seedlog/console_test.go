@@ -15,8 +15,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"seedlog/cmd/seedlog/internal/rig"
 )
 
 // shell runs client commands, given as one string, against a broker.
@@ -127,10 +125,7 @@ func TestConsumeEndsAtAnEmptyBatch(t *testing.T) {
 		t.Fatal(err)
 	}
 	write(t, file, string(empty.AppendTo(segment)))
-	if b, err = rig.StartBroker(b.Dir, "offsets.topic.num.partitions=1"); err != nil {
-		t.Fatal(err)
-	}
-	defer b.Kill()
+	b, _ = listeningBroker(t, b.Dir, "offsets.topic.num.partitions=1")
 	s := shell{t, b.Addr}
 	s.await("", "topic describe t", "End: 7")
 	s.prints("consume t -o start -e", "1\n2\n")

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -16,6 +15,7 @@ import (
 	"time"
 
 	"seedlog/cmd/internal/harness/child"
+	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/cluster"
 )
@@ -25,9 +25,31 @@ type devCluster struct {
 	t       *testing.T
 	dir     string
 	port    int
+	nodes   localnode.Cluster
 	brokers []string
 	proc    *child.Process // nil after stop
 	stderr  syncedText
+}
+
+// newDevCluster chooses the directories and addresses of n nodes. It writes and starts nothing.
+func newDevCluster(t *testing.T, n int) *devCluster {
+	d := &devCluster{t: t, dir: t.TempDir()}
+	d.newAddresses(n)
+	return d
+}
+
+func (d *devCluster) newAddresses(n int) {
+	d.port = freePorts(d.t, 2*n)
+	d.nodes = localnode.NewCluster(d.dir, n, localnode.Loopback(d.port))
+	d.brokers = d.nodes.Brokers()
+}
+
+// configure writes the settings of a node that the test starts itself.
+func (d *devCluster) configure(id int, quorum localnode.Quorum, overrides ...string) {
+	d.t.Helper()
+	if err := d.node(id).WriteFile(d.node(id).Settings(quorum, overrides...)); err != nil {
+		d.t.Fatal(err)
+	}
 }
 
 // startDev starts n nodes, waits until they serve, and stops them at the end of the test. `pause` is passed to
@@ -44,10 +66,7 @@ func startDev(t *testing.T, n int, pause string, settings ...string) *devCluster
 // startDevWith is like startDev, with any flags.
 func startDevWith(t *testing.T, n int, flags ...string) *devCluster {
 	t.Helper()
-	d := &devCluster{t: t, dir: t.TempDir(), port: freePorts(t, 2*n)}
-	for i := range n {
-		d.brokers = append(d.brokers, fmt.Sprintf("127.0.0.1:%d", d.port+2*i))
-	}
+	d := newDevCluster(t, n)
 	args := []string{"dev", "--nodes", strconv.Itoa(n), "--port", strconv.Itoa(d.port), "--data-dir", d.dir}
 	cmd := seedlogCommand(context.Background(), t, append(args, flags...)...)
 	cmd.Stderr = &d.stderr
@@ -81,11 +100,11 @@ func (d *devCluster) stop() {
 	}
 }
 
-func (d *devCluster) node(id int) string { return filepath.Join(d.dir, fmt.Sprint("node-", id)) }
+func (d *devCluster) node(id int) *localnode.Node { return d.nodes[id-1] }
 
 // log returns the text that a node has logged, or the error from reading it.
 func (d *devCluster) log(id int) string {
-	text, err := os.ReadFile(filepath.Join(d.node(id), "log"))
+	text, err := os.ReadFile(d.node(id).Log())
 	if err != nil {
 		return err.Error()
 	}
@@ -117,7 +136,7 @@ func (d *devCluster) pid(id int) int {
 // start restarts a dead node with `seedlog start`, and stops it at the end of the test.
 func (d *devCluster) start(id int) {
 	d.t.Helper()
-	n := startNode(d.t, filepath.Join(d.node(id), "server.properties"))
+	n := startNode(d.t, d.node(id).File())
 	d.t.Cleanup(func() {
 		_ = n.Signal(syscall.SIGTERM)
 		if code, line := n.awaitExit(); code != 0 {

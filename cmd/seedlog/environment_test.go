@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -8,7 +9,6 @@ import (
 	"testing"
 
 	"seedlog/cmd/internal/harness/testca"
-	"seedlog/cmd/seedlog/internal/rig"
 )
 
 // startContainer runs `seedlog container` with a SASL_SSL listener. The callback supplies additional
@@ -17,22 +17,12 @@ func startContainer(t *testing.T, variables func(n *securedNode) []string) *secu
 	n := &securedNode{t: t, dir: t.TempDir(), ca: testca.New()}
 	addr, data := fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1)), filepath.Join(n.dir, "data")
 	n.file("ca.pem", n.ca.TrustStore())
-	self, err := os.Executable()
-	if err == nil {
-		n.Broker, err = rig.RunBroker(addr, data, slices.Concat([]string{
-			"env", "KAFKA_LOG_DIRS=" + data, "KAFKA_CONNECTION_FAILED_AUTHENTICATION_DELAY_MS=0",
-			"KAFKA_LISTENERS=SASL_SSL://" + addr, "KAFKA_SSL_KEYSTORE_LOCATION=" + n.file("server.pem", n.ca.KeyStore("broker", "127.0.0.1")),
-		}, variables(n), []string{self, "container"}))
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := n.Stop(); err != nil || n.logged("s3cret") {
-			t.Errorf("the broker failed or logged a password: %v", err)
-		}
-	})
-	eventually(t, "the broker serves", func() bool { return n.logged("serving") })
+	cmd := seedlogCommand(context.Background(), t, "container")
+	cmd.Env = slices.Concat(os.Environ(), []string{
+		"KAFKA_LOG_DIRS=" + data, "KAFKA_CONNECTION_FAILED_AUTHENTICATION_DELAY_MS=0",
+		"KAFKA_LISTENERS=SASL_SSL://" + addr, "KAFKA_SSL_KEYSTORE_LOCATION=" + n.file("server.pem", n.ca.KeyStore("broker", "127.0.0.1")),
+	}, variables(n))
+	n.serve(addr, data, cmd)
 	return n
 }
 

@@ -10,8 +10,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"seedlog/cmd/seedlog/internal/rig"
 )
 
 // expectError runs seedlog, and expects the exit code and a single error line that contains every string in want.
@@ -43,15 +41,7 @@ func expectError(t *testing.T, code int, args []string, want ...string) {
 func formattedDir(t *testing.T) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "data")
-	b, err := rig.StartBroker(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(b.Kill)
-	c, err := b.Dial(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	b, c := listeningBroker(t, dir)
 	c.Close()
 	if err := b.Stop(); err != nil {
 		t.Fatal(err)
@@ -69,16 +59,7 @@ func write(t *testing.T, path, text string) string {
 
 func TestALockedDirectoryAndATakenPortReportOneError(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	b, err := rig.StartBroker(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer b.Kill()
-	c, err := b.Dial(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
+	b, _ := listeningBroker(t, dir)
 	expectError(t, 1, []string{"start", "--listen", "127.0.0.1:0", "--data-dir", dir}, dir, "lock")
 	expectError(t, 1, []string{"start", "--listen", b.Addr, "--data-dir", t.TempDir()}, b.Addr, "in use")
 }
@@ -152,15 +133,7 @@ func TestWrongSettingsReportOneError(t *testing.T) {
 	expectError(t, 2, start("--port", "9"), "unknown flag", "--port")
 
 	// An unknown setting causes only a warning.
-	b, err := rig.StartBroker(filepath.Join(t.TempDir(), "data"), "zookeeper.connect=here")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer b.Kill()
-	c, err := b.Dial(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
+	b, c := listeningBroker(t, filepath.Join(t.TempDir(), "data"), "zookeeper.connect=here")
 	c.Close()
 	if err := b.Stop(); err != nil {
 		t.Fatal(err)

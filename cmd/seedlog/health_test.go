@@ -19,7 +19,7 @@ func strayName(digit string) string { return "orders-0." + strings.Repeat(digit,
 func TestSetAsideDataIsListedDumpedAndRemoved(t *testing.T) {
 	t.Parallel()
 	d := startDev(t, 1, "-1s")
-	s, in := shell{t, d.brokers[0]}, func(names ...string) string { return filepath.Join(d.node(1), "data", filepath.Join(names...)) }
+	s, in := shell{t, d.brokers[0]}, func(names ...string) string { return filepath.Join(d.node(1).Data(), filepath.Join(names...)) }
 	d.must("kept\n", "produce", "orders", "-p", "0")
 	segment := segmentFile(0, ".log")
 	data, err := os.ReadFile(in("orders-0", segment))
@@ -85,7 +85,7 @@ func TestHealthNamesStuckNodesOfEveryRole(t *testing.T) {
 	id := d.info().ClusterID
 	listener := fmt.Sprint("127.0.0.1:", freePorts(t, 1))
 	file, data := d.formatExtraBroker(7, id, "process.roles=controller", "listeners=CONTROLLER://"+listener)
-	backup, obstacle := filepath.Join(data, "quorum-backup.1", segmentFile(0, ".log")), filepath.Join(d.node(1), "data", "orders-0")
+	backup, obstacle := filepath.Join(data, "quorum-backup.1", segmentFile(0, ".log")), filepath.Join(d.node(1).Data(), "orders-0")
 	var fs syscall.Statfs_t
 	err := errors.Join(syscall.Statfs(data, &fs), os.Mkdir(filepath.Dir(backup), 0o755), os.Mkdir(obstacle, 0o755))
 	if err = errors.Join(err, os.Truncate(write(t, backup, ""), int64(fs.Blocks)*int64(fs.Bsize))); err != nil { // make the backup as large as the file system; the file is sparse, so it uses no space

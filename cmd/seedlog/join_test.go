@@ -20,14 +20,10 @@ func (d *devCluster) formatExtraBroker(id int, cluster string, settings ...strin
 	d.t.Helper()
 	dir := d.t.TempDir()
 	data = filepath.Join(dir, "data")
-	var controllers []string
-	for i := range d.brokers {
-		controllers = append(controllers, fmt.Sprintf("127.0.0.1:%d", d.port+2*i+1))
-	}
 	lines := append([]string{
 		"process.roles=broker", fmt.Sprintf("node.id=%d", id), "log.dirs=" + data,
 		fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d", freePorts(d.t, 1)), "controller.listener.names=CONTROLLER",
-		"controller.quorum.bootstrap.servers=" + strings.Join(controllers, ","),
+		"controller.quorum.bootstrap.servers=" + strings.Join(d.nodes.Controllers(), ","),
 		"broker.heartbeat.interval.ms=200", "initial.broker.registration.timeout.ms=500", "controller.quorum.fetch.timeout.ms=700",
 	}, settings...)
 	file = write(d.t, filepath.Join(dir, "server.properties"), strings.Join(lines, "\n")+"\n")
@@ -60,7 +56,7 @@ func TestANodeThatCannotJoinReportsOneError(t *testing.T) {
 	}
 
 	file, data = d.formatExtraBroker(11, clusterID)
-	props, err := os.ReadFile(filepath.Join(d.node(1), "data", "meta.properties"))
+	props, err := os.ReadFile(filepath.Join(d.node(1).Data(), "meta.properties"))
 	if err != nil {
 		t.Fatal(err)
 	}

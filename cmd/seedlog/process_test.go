@@ -13,6 +13,7 @@ import (
 
 	"seedlog/cmd/internal/harness/child"
 	"seedlog/cmd/port"
+	"seedlog/cmd/seedlog/internal/rig"
 )
 
 // seedlogCommand returns a command that runs the test binary as the seedlog program; see TestMain.
@@ -49,6 +50,22 @@ func runSeedlog(t *testing.T, stdin string, args ...string) (out, errs string, c
 		t.Fatal(err)
 	}
 	return o.String(), e.String(), cmd.ProcessState.ExitCode()
+}
+
+// listeningBroker starts a single node on dir, and connects to it. It kills the node at the end of the test.
+func listeningBroker(t *testing.T, dir string, settings ...string) (*rig.Broker, *rig.Conn) {
+	t.Helper()
+	b, err := rig.StartBroker(dir, settings...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(b.Kill)
+	c, err := b.Dial(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	return b, c
 }
 
 // devNodeProcess is a `seedlog start` process that the test launched directly, together with its standard

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/cmd/seedlog/internal/cluster"
 )
 
@@ -23,7 +24,7 @@ type manualCluster struct {
 // newManualCluster starts a cluster. Unless `static` is set, its quorum is dynamic: it begins with one voter,
 // and the other nodes add themselves automatically.
 func newManualCluster(t *testing.T, static bool) *manualCluster {
-	c := &manualCluster{&devCluster{t: t, dir: t.TempDir()}, map[int]*devNodeProcess{}}
+	c := &manualCluster{newDevCluster(t, 3), map[int]*devNodeProcess{}}
 	t.Cleanup(func() {
 		for id, n := range c.running {
 			n.Kill()
@@ -32,7 +33,6 @@ func newManualCluster(t *testing.T, static bool) *manualCluster {
 			}
 		}
 	})
-	c.newAddresses()
 	for id := 1; id <= 3; id++ {
 		c.configure(id, static)
 		switch {
@@ -49,29 +49,13 @@ func newManualCluster(t *testing.T, static bool) *manualCluster {
 	return c
 }
 
-func (c *manualCluster) newAddresses() {
-	c.port, c.brokers = freePorts(c.t, 6), nil
-	for i := range 3 {
-		c.brokers = append(c.brokers, fmt.Sprintf("127.0.0.1:%d", c.port+2*i))
-	}
-}
-
 func (c *manualCluster) file(name string, id int) string {
 	return filepath.Join(c.dir, fmt.Sprintf("%s-%d", name, id))
 }
 
 func (c *manualCluster) configure(id int, static bool) {
-	controller := func(id int) string { return fmt.Sprintf("127.0.0.1:%d", c.port+2*id-1) }
-	quorum := fmt.Sprintf("controller.quorum.bootstrap.servers=%s,%s,%s", controller(1), controller(2), controller(3))
-	if static {
-		quorum = fmt.Sprintf("controller.quorum.voters=1@%s,2@%s,3@%s", controller(1), controller(2), controller(3))
-	}
-	write(c.t, c.file("properties", id), strings.Join([]string{
-		"process.roles=broker,controller", fmt.Sprint("node.id=", id), "log.dirs=" + c.node(id), "controller.listener.names=CONTROLLER",
-		fmt.Sprintf("listeners=PLAINTEXT://%s,CONTROLLER://%s", c.brokers[id-1], controller(id)), quorum,
-		"controller.quorum.auto.join.enable=true", "controller.quorum.fetch.timeout.ms=1000", "broker.heartbeat.interval.ms=200",
-		"broker.session.timeout.ms=3000", "default.replication.factor=3", "min.insync.replicas=2",
-	}, "\n"))
+	c.devCluster.configure(id, localnode.Quorum(static), "controller.quorum.auto.join.enable=true", "controller.quorum.fetch.timeout.ms=1000",
+		"broker.heartbeat.interval.ms=200", "broker.session.timeout.ms=3000")
 }
 
 // offline runs a command that needs no cluster, and returns what it prints.
@@ -86,10 +70,10 @@ func (c *manualCluster) offline(args ...string) string {
 }
 
 func (c *manualCluster) format(id int, flags ...string) string {
-	return c.offline(append([]string{"storage", "format", "--config", c.file("properties", id), "--cluster-id", recoveredClusterID}, flags...)...)
+	return c.offline(append([]string{"storage", "format", "--config", c.node(id).File(), "--cluster-id", recoveredClusterID}, flags...)...)
 }
 
-func (c *manualCluster) start(id int) { c.running[id] = startNode(c.t, c.file("properties", id)) }
+func (c *manualCluster) start(id int) { c.running[id] = startNode(c.t, c.node(id).File()) }
 
 // end sends a signal, unless it is 0, waits for the node to exit, and returns its last log line.
 func (c *manualCluster) end(id int, signal syscall.Signal) string {
@@ -109,7 +93,7 @@ func (c *manualCluster) awaitVoters(n int) {
 }
 
 func (c *manualCluster) export(id int) []string {
-	return []string{"quorum", "recover", "export", "--config", c.file("properties", id), "--output", c.file("export", id)}
+	return []string{"quorum", "recover", "export", "--config", c.node(id).File(), "--output", c.file("export", id)}
 }
 
 func (c *manualCluster) plan(flags ...string) []string {
@@ -117,7 +101,7 @@ func (c *manualCluster) plan(flags ...string) []string {
 }
 
 func (c *manualCluster) apply(id int, flags ...string) []string {
-	return append([]string{"quorum", "recover", "apply", "--config", c.file("properties", id), "--plan", c.file("plan", 1)}, flags...)
+	return append([]string{"quorum", "recover", "apply", "--config", c.node(id).File(), "--plan", c.file("plan", 1)}, flags...)
 }
 
 func (c *manualCluster) requireRecords(topic, want string) {
@@ -154,14 +138,14 @@ func TestRecoverFromTheLossOfTwoControllers(t *testing.T) {
 	c.must("only on the lost nodes\n", "produce", "late")
 	c.end(2, syscall.SIGKILL)
 	c.end(3, syscall.SIGKILL)
-	if err := os.RemoveAll(c.node(3)); err != nil {
+	if err := os.RemoveAll(c.node(3).Data()); err != nil {
 		t.Fatal(err)
 	}
 
 	requireText(t, c.offline(c.plan("--lost", "2,3", c.file("export", 1))...), "The metadata of node 1 is the newest", "only the lost nodes have (2,3)")
 	expectError(t, 1, c.apply(3), "has no meta.properties")
-	expectError(t, 1, c.apply(1, "--set", "log.dirs="+c.node(2)), "has node.id 2")
-	requireText(t, c.offline(c.apply(1)...), filepath.Join(c.node(1), "quorum-backup.1"))
+	expectError(t, 1, c.apply(1, "--set", "log.dirs="+c.node(2).Data()), "has node.id 2")
+	requireText(t, c.offline(c.apply(1)...), filepath.Join(c.node(1).Data(), "quorum-backup.1"))
 	expectError(t, 1, c.apply(1), "already applied")
 	c.start(1)
 	c.await("orders has a leader", func(h cluster.Health) bool { return len(h.Offline) == 0 && len(h.UnderMinISR) == 1 })
@@ -172,14 +156,14 @@ func TestRecoverFromTheLossOfTwoControllers(t *testing.T) {
 	c.start(2)
 	requireText(t, c.end(2, 0), "recovered without this node")
 	expectError(t, 1, c.apply(2), "does not cover this node")
-	requireText(t, c.offline(c.apply(2, "--force")...), filepath.Join(c.node(2), "late-0")+" is not one of its replicas")
+	requireText(t, c.offline(c.apply(2, "--force")...), filepath.Join(c.node(2).Data(), "late-0")+" is not one of its replicas")
 	c.start(2)
 	c.format(3, "--no-initial-controllers")
 	c.start(3)
 	c.awaitVoters(3)
 	c.must(numbered(2050, 2100), "produce", "orders")
 	c.requireRecords("orders", numbered(0, 2100))
-	if kept, _ := filepath.Glob(filepath.Join(c.node(2), "late-0.*-stray", "*.log")); len(kept) != 1 {
+	if kept, _ := filepath.Glob(filepath.Join(c.node(2).Data(), "late-0.*-stray", "*.log")); len(kept) != 1 {
 		t.Errorf("the segments of the lost topic are %v", kept)
 	}
 }
@@ -190,7 +174,7 @@ func TestRecoverWithADamagedLogAndAnOutdatedPlan(t *testing.T) {
 	for id := 1; id <= 3; id++ {
 		c.end(id, syscall.SIGKILL)
 	}
-	segment := filepath.Join(c.node(1), "__cluster_metadata-0", "00000000000000000000.log")
+	segment := filepath.Join(c.node(1).Data(), "__cluster_metadata-0", "00000000000000000000.log")
 	b, err := os.ReadFile(segment)
 	if err != nil {
 		t.Fatal(err)
@@ -204,7 +188,7 @@ func TestRecoverWithADamagedLogAndAnOutdatedPlan(t *testing.T) {
 	c.await("the lost nodes have a quorum", func(cluster.Health) bool { return c.active(2) && c.active(3) })
 	expectError(t, 1, c.apply(1), "accept connections at")
 
-	if err := os.RemoveAll(filepath.Join(c.node(1), "__cluster_metadata-0")); err != nil {
+	if err := os.RemoveAll(filepath.Join(c.node(1).Data(), "__cluster_metadata-0")); err != nil {
 		t.Fatal(err)
 	}
 	expectError(t, 1, c.apply(1, "--force"), "has lost its metadata log since the export")
@@ -223,7 +207,7 @@ func TestRecoverAStaticQuorumAtNewAddresses(t *testing.T) {
 	expectError(t, 1, c.plan(exports...), "needs no recovery")
 	expectError(t, 1, c.export(1), "file exists")
 
-	c.newAddresses()
+	c.newAddresses(3)
 	for id := 1; id <= 3; id++ {
 		c.configure(id, false)
 		if err := os.Remove(c.file("export", id)); err != nil {
@@ -244,7 +228,7 @@ func TestAutoJoinReplacesTheVoterOfAnOldDisk(t *testing.T) {
 	t.Parallel()
 	c := newManualCluster(t, false)
 	c.end(3, syscall.SIGKILL)
-	if err := os.RemoveAll(c.node(3)); err != nil {
+	if err := os.RemoveAll(c.node(3).Data()); err != nil {
 		t.Fatal(err)
 	}
 	formatted := c.format(3, "--no-initial-controllers")

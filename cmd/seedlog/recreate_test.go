@@ -128,7 +128,7 @@ func retryUntilDone(ctx context.Context, done error, try func() error) error {
 func (d *devCluster) leftovers() (left []string) {
 	d.t.Helper()
 	for id := 1; id <= len(d.brokers); id++ {
-		_ = filepath.WalkDir(d.node(id), func(path string, e os.DirEntry, err error) error {
+		_ = filepath.WalkDir(d.node(id).Dir, func(path string, e os.DirEntry, err error) error {
 			if err == nil && e.IsDir() && strings.Contains(e.Name(), "again-") {
 				left = append(left, path)
 			}

@@ -40,7 +40,7 @@ func lastingMirror(source *devCluster) []string {
 
 func (d *devCluster) shell() shell { return shell{d.t, strings.Join(d.brokers, ",")} }
 
-func (d *devCluster) data() string { return filepath.Join(d.node(1), "data") }
+func (d *devCluster) data() string { return d.node(1).Data() }
 
 // writeArchivedTopics leaves "orders" with the offsets 5 to 29, where the record at offset n has the value n, and
 // the group "billing" at offset 15. The topic "ledger" gets a committed, an aborted and a committed transaction.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"testing"
 
 	"seedlog/cmd/seedlog/internal/cluster"
@@ -50,7 +49,7 @@ func testTieredRelease(t *testing.T, archive string) {
 		d := startDev(t, 1, "-1s", append(tieredSettings(bucket), "offsets.retention.minutes=52560000")...)
 		d.stop()
 		unpack(t, archive, "bucket", bucket)
-		data := filepath.Join(d.node(1), "data")
+		data := d.node(1).Data()
 		if unpack(t, archive, "data", data); restores {
 			if err := os.RemoveAll(data); err != nil {
 				t.Fatal(err)

@@ -16,18 +16,7 @@ func TestOnlyCopyIsReportedAndRepairedByHand(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	folder := filepath.Join(dir, "orders-0")
 	var b *rig.Broker
-	start := func() {
-		var err error
-		if b, err = rig.StartBroker(dir, "log.scrub.interval.ms=100"); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(b.Kill)
-		c, err := b.Dial(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		c.Close()
-	}
+	start := func() { b, _ = listeningBroker(t, dir, "log.scrub.interval.ms=100") }
 	expect := func(want, stdin string, args ...string) {
 		t.Helper()
 		if out, errs, code := runSeedlog(t, stdin, args...); code != 0 || !strings.Contains(out, want) {

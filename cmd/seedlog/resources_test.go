@@ -6,7 +6,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -15,25 +14,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/internal/harness/child"
 	"seedlog/cmd/seedlog/internal/rig"
 )
-
-var statusKB = regexp.MustCompile(`(?m)^VmRSS:\s+(\d+) kB$`)
 
 // resources returns the broker's resident memory in bytes and its number of file descriptors.
 func resources(t *testing.T, b *rig.Broker) (rss int64, descriptors int) {
 	t.Helper()
-	proc := fmt.Sprintf("/proc/%d/", b.PID())
-	status, err := os.ReadFile(proc + "status")
+	kb, err := child.MemoryKB(b.PID(), "VmRSS")
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := statusKB.FindSubmatch(status)
-	if m == nil {
-		t.Fatalf("no VmRSS in %s", status)
-	}
-	kb, _ := strconv.ParseInt(string(m[1]), 10, 64)
-	fds, err := os.ReadDir(proc + "fd")
+	fds, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", b.PID()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,16 +49,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 // before it opens its files.
 func runningBroker(t *testing.T, settings ...string) (*rig.Broker, *rig.Conn) {
 	t.Helper()
-	b, err := rig.StartBroker(filepath.Join(t.TempDir(), "data"), settings...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(b.Kill)
-	c, err := b.Dial(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Close)
+	b, c := listeningBroker(t, filepath.Join(t.TempDir(), "data"), settings...)
 	mustRequest(t, c, kmsg.NewPtrMetadataRequest())
 	return b, c
 }

@@ -238,7 +238,7 @@ func TestVerifyFailsWithoutTheCatalogOfAnEnabledBackup(t *testing.T) {
 		if err := os.RemoveAll(filepath.Join(n.store, "records")); err != nil {
 			t.Fatal(err)
 		}
-		out, errs, code := runSeedlog(t, "", "storage", "restore", "--verify", "--config", filepath.Join(n.node(1), "server.properties"))
+		out, errs, code := runSeedlog(t, "", "storage", "restore", "--verify", "--config", n.node(1).File())
 		if code != 1 || !strings.Contains(out+errs, "there is no readable records/catalog") {
 			t.Errorf("exit code %d: %s%s", code, out, errs)
 		}
@@ -274,7 +274,7 @@ func TestADryRunWithAClusterIDFailsWhereTheRestoreWould(t *testing.T) {
 	if errs != "" || len(r.Partitions) != 1 || r.Partitions[0].End != 10 {
 		t.Errorf("%+v: %s", r, errs)
 	}
-	for _, dir := range []string{own, filepath.Join(spare.node(1), "data")} {
+	for _, dir := range []string{own, spare.node(1).Data()} {
 		if _, err := os.Stat(dir); err == nil {
 			t.Errorf("the dry run has created %s", dir)
 		}

@@ -6,7 +6,6 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,7 +14,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"seedlog/cmd/internal/adapter/livenode"
 	"seedlog/cmd/seedlog/internal/cluster"
 	"seedlog/node/restore"
 )
@@ -36,7 +34,7 @@ var restoreAudit = regexp.MustCompile(`(?m)^.* msg=audit .* operation=RestoreSto
 // returns the rest of standard error.
 func (d *devCluster) restoreNode(id int, flags ...string) (report restore.Report, errs string) {
 	d.t.Helper()
-	out, errs, code := runSeedlog(d.t, "", append([]string{"storage", "restore", "--format", "json", "--config", filepath.Join(d.node(id), "server.properties")}, flags...)...)
+	out, errs, code := runSeedlog(d.t, "", append([]string{"storage", "restore", "--format", "json", "--config", d.node(id).File()}, flags...)...)
 	if code == 0 {
 		if err := json.Unmarshal([]byte(out), &report); err != nil {
 			d.t.Fatalf("%v: %s", err, out)
@@ -133,16 +131,12 @@ func TestRestoreAfterLosingAllDisks(t *testing.T) {
 	}
 	d.stop()
 
-	var voters []string
-	for id := 1; id <= 3; id++ {
-		voters = append(voters, fmt.Sprintf("%d@127.0.0.1:%d:%s", id, d.port+2*id-1, livenode.RandomID()))
-	}
-	flags := []string{"--from", old.From, "--cluster-id", "restored", "--initial-controllers", strings.Join(voters, ",")}
+	flags := []string{"--from", old.From, "--cluster-id", "restored", "--initial-controllers", d.nodes.InitialControllers()}
 	if _, errs := d.restoreNode(1, flags...); !strings.Contains(errs, "restore into empty directories") {
 		t.Fatalf("a restore over a node's data: %q", errs)
 	}
 	for id := 1; id <= 3; id++ {
-		if err := os.RemoveAll(filepath.Join(d.node(id), "data")); err != nil {
+		if err := os.RemoveAll(d.node(id).Data()); err != nil {
 			t.Fatal(err)
 		}
 		report, errs := d.restoreNode(id, flags...)

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -28,20 +30,22 @@ func startSecured(t *testing.T, settings ...string) *securedNode {
 		"listener.name.sasl_ssl.ssl.keystore.location="+n.file("server.pem", n.ca.KeyStore("broker", "127.0.0.1")),
 		"sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512", "connection.failed.authentication.delay.ms=0", strings.Join(settings, "\n"))
 	mustRunSeedlog(t, "storage", "format", "--config", server, "--add-scram", `SCRAM-SHA-512=[name=admin,password="s3cret,1"]`)
-	self, err := os.Executable()
-	if err == nil {
-		n.Broker, err = rig.RunBroker(addr, data, []string{self, "start", "-v", server})
+	n.serve(addr, data, seedlogCommand(context.Background(), t, "start", "-v", server))
+	return n
+}
+
+// serve starts the broker and waits until it serves. At the end of the test, it must stop cleanly.
+func (n *securedNode) serve(addr, data string, cmd *exec.Cmd) {
+	var err error
+	if n.Broker, err = rig.RunBroker(addr, data, cmd); err != nil {
+		n.t.Fatal(err)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
+	n.t.Cleanup(func() {
 		if err := n.Stop(); err != nil || n.logged("s3cret") {
-			t.Errorf("the broker failed or logged a password: %v", err)
+			n.t.Errorf("the broker failed or logged a password: %v", err)
 		}
 	})
-	eventually(t, "the broker serves", func() bool { return n.logged("serving") })
-	return n
+	eventually(n.t, "the broker serves", func() bool { return n.logged("serving") })
 }
 
 func (n *securedNode) file(name string, lines ...string) string {

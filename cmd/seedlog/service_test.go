@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -12,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"seedlog/cmd/internal/harness/localnode"
 )
 
 // service is a node that runs as under systemd: without a terminal, and with a socket for notifications.
@@ -60,21 +61,11 @@ func (s *service) awaitNotification(t *testing.T, text string) string {
 // formatVoters formats a cluster, and returns each node's properties file. The data is in "data" beside the file.
 func formatVoters(t *testing.T, nodes int) (files []string) {
 	t.Helper()
-	port := freePorts(t, 2*nodes)
-	var voters []string
-	for id := range nodes {
-		voters = append(voters, fmt.Sprintf("%d@127.0.0.1:%d", id, port+id))
-	}
-	for id := range nodes {
-		dir := t.TempDir()
-		files = append(files, write(t, dir+"/server.properties", fmt.Sprintf(`node.id=%d
-process.roles=broker,controller
-listeners=PLAINTEXT://127.0.0.1:%d,CONTROLLER://127.0.0.1:%d
-controller.listener.names=CONTROLLER
-controller.quorum.voters=%s
-log.dirs=%s/data
-`, id, port+nodes+id, port+id, strings.Join(voters, ","), dir)))
-		mustRunSeedlog(t, "storage", "format", "-c", files[id], "-t", "service")
+	d := newDevCluster(t, nodes)
+	for _, n := range d.nodes {
+		d.configure(n.ID, localnode.Static)
+		mustRunSeedlog(t, "storage", "format", "-c", n.File(), "-t", "service")
+		files = append(files, n.File())
 	}
 	return files
 }

@@ -1,12 +1,12 @@
 package main
 
 import (
+	"context"
 	"crypto/x509"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -43,14 +43,11 @@ func formatMutual(t *testing.T, settings ...string) *mutualNode {
 func (n *mutualNode) addr(i int) string { return fmt.Sprintf("127.0.0.1:%d", n.port+i) }
 
 func (n *mutualNode) start() *mutualNode {
-	self, err := os.Executable()
-	if err == nil {
-		n.Broker, err = rig.RunBroker(n.addr(0), filepath.Join(n.dir, "data"), []string{self, "start", n.server})
-	}
+	broker, err := rig.RunBroker(n.addr(0), filepath.Join(n.dir, "data"), seedlogCommand(context.Background(), n.t, "start", n.server))
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	broker := n.Broker
+	n.Broker = broker
 	n.t.Cleanup(func() { _ = broker.Stop() })
 	eventually(n.t, "the node serves", func() bool { return n.logged("stage=serving") })
 	return n

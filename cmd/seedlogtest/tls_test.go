@@ -2,7 +2,6 @@ package seedlogtest_test
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"os"
 	"path/filepath"
 	"testing"
@@ -14,8 +13,7 @@ import (
 )
 
 func TestAClusterWithTLSServesAndRefusesFaults(t *testing.T) {
-	ca, roots := testca.New(), x509.NewCertPool()
-	roots.AppendCertsFromPEM([]byte(ca.TrustStore()))
+	ca := testca.New()
 	keyStore := filepath.Join(t.TempDir(), "key.pem")
 	if err := os.WriteFile(keyStore, []byte(ca.KeyStore("broker", "127.0.0.1")), 0o600); err != nil {
 		t.Fatal(err)
@@ -24,7 +22,7 @@ func TestAClusterWithTLSServesAndRefusesFaults(t *testing.T) {
 		c := seedlogtest.Start(r, seedlogtest.Setting("listener.security.protocol.map", "PLAINTEXT:SSL,CONTROLLER:PLAINTEXT"),
 			seedlogtest.Setting("ssl.keystore.type", "PEM"), seedlogtest.Setting("ssl.keystore.location", keyStore),
 			seedlogtest.Setting("ssl.truststore.type", "PEM"), seedlogtest.Setting("ssl.truststore.certificates", ca.TrustStore()))
-		client, err := kgo.NewClient(kgo.SeedBrokers(c.Brokers()...), kgo.DialTLSConfig(&tls.Config{RootCAs: roots}))
+		client, err := kgo.NewClient(kgo.SeedBrokers(c.Brokers()...), kgo.DialTLSConfig(&tls.Config{RootCAs: ca.Pool()}))
 		if err == nil {
 			defer client.Close()
 			err = client.Ping(t.Context())

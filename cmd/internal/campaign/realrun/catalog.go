@@ -28,22 +28,22 @@ func checkCatalog(m *kmsg.MetadataResponse, nodes []*node, v *checker.Verdict) {
 	}
 	for _, n := range nodes {
 		found := make(map[string]bool)
-		for _, path := range (&scenarios.Judge{Files: osFiles{}, LogDirs: []string{n.data()}}).Dirs() {
+		for _, path := range (&scenarios.Judge{Files: osFiles{}, LogDirs: []string{n.Data()}}).Dirs() {
 			name := filepath.Base(path)
-			where, id := fmt.Sprintf("node %d, %s", n.id, name), topicID(path)
+			where, id := fmt.Sprintf("node %d, %s", n.ID, name), topicID(path)
 			found[name] = true
 			switch p, ok := known[name]; {
 			case !ok:
 				v.Failf(checker.FilesMatchTopicID, where, "is the directory of a partition that the metadata does not have")
 			case id != base64.RawURLEncoding.EncodeToString(p.id[:]):
 				v.Failf(checker.FilesMatchTopicID, where, "has topic id %s, but the metadata has %x", id, p.id)
-			case !slices.Contains(p.replicas, int32(n.id)):
+			case !slices.Contains(p.replicas, int32(n.ID)):
 				v.Failf(checker.FilesMatchTopicID, where, "is on a broker that is not among the partition's replicas %v", p.replicas)
 			}
 		}
 		for name, p := range known { //order: each that is wrong is said
-			if slices.Contains(p.replicas, int32(n.id)) && !found[name] {
-				v.Failf(checker.FilesMatchTopicID, fmt.Sprintf("node %d, %s", n.id, name), "has no directory")
+			if slices.Contains(p.replicas, int32(n.ID)) && !found[name] {
+				v.Failf(checker.FilesMatchTopicID, fmt.Sprintf("node %d, %s", n.ID, name), "has no directory")
 			}
 		}
 	}

@@ -89,11 +89,12 @@ func (r *clusterRun) logStep(format string, args ...any) {
 	}
 }
 
+// baseSettings are those of every run with faults.
+var baseSettings = []string{"group.min.session.timeout.ms=100", "offsets.topic.num.partitions=3", "log.flush.offset.checkpoint.interval.ms=2000"}
+
 // drawSettings returns broker settings with random timeouts for failure detection.
 func (r *clusterRun) drawSettings() []string {
-	settings := []string{
-		"group.min.session.timeout.ms=100", "offsets.topic.num.partitions=3", "log.flush.offset.checkpoint.interval.ms=2000",
-	}
+	settings := slices.Clone(baseSettings)
 	if r.rng.IntN(4) == 0 {
 		return settings // a quarter of the runs keep the default timeouts
 	}
@@ -122,7 +123,7 @@ func (r *clusterRun) start(binary, dir string, network links.Network, count int,
 		return err
 	}
 	for _, n := range r.nodes {
-		r.rec.Boot(n.broker)
+		r.rec.Boot(n.Broker)
 		if err := n.start(); err != nil {
 			return err
 		}
@@ -142,13 +143,23 @@ func (r *clusterRun) env(timeout time.Duration) (client.Env, *task.Group) {
 	name := fmt.Sprintf("client%d", r.clients)
 	routes := new(client.Routes)
 	for _, n := range r.nodes {
-		routes.Bootstrap = append(routes.Bootstrap, n.broker)
+		routes.Bootstrap = append(routes.Bootstrap, n.Broker)
 	}
 	return client.Env{
 		Net: r.net, Routes: routes, Rand: stream(r.seed, name), Rec: r.rec, ID: r.clients, Name: name,
 		RequestTimeout: max(timeout, 2*time.Second), Pace: r.pace,
 		GiveUp: func(int) bool { return false }, Enough: r.stopped.Load,
 	}, task.NewGroup(r.rt, name)
+}
+
+// createTopic creates a topic with a new client.
+func createTopic(newClient scenarios.Surroundings, t *client.Topic, configs [][2]string) (err error) {
+	env, group := newClient(5 * time.Second)
+	group.Go("create", func(k *task.T) { err = client.Create(k, &env, t, configs) })
+	if !within(30*time.Second, func() bool { return group.Len() == 0 }) || err != nil {
+		return fmt.Errorf("creating %s: %v", t.Name, err)
+	}
+	return nil
 }
 
 func (r *clusterRun) createTopics() error {
@@ -160,11 +171,8 @@ func (r *clusterRun) createTopics() error {
 			t.Synced = true
 			configs = append(configs, [2]string{"flush.messages", "1"})
 		}
-		var err error
-		env, group := r.env(5 * time.Second)
-		group.Go("create", func(k *task.T) { err = client.Create(k, &env, t, configs) })
-		if !within(30*time.Second, func() bool { return group.Len() == 0 }) || err != nil {
-			return fmt.Errorf("creating %s: %v", t.Name, err)
+		if err := createTopic(r.env, t, configs); err != nil {
+			return err
 		}
 		r.interval[t.Name], r.segment[t.Name] = 512, segment
 		r.topics = append(r.topics, t)
@@ -211,7 +219,7 @@ func (r *clusterRun) run(duration time.Duration) (v checker.Verdict, err error) 
 			return v, nil
 		}
 	}
-	last, err := r.metadata(r.nodes[0].broker)
+	last, err := r.metadata(r.nodes[0].Broker)
 	if err != nil {
 		return v, err
 	}
@@ -221,7 +229,7 @@ func (r *clusterRun) run(duration time.Duration) (v checker.Verdict, err error) 
 	checkCatalog(last, r.nodes, &v)
 	j := scenarios.ClusterJudge{Rec: r.rec, Dead: map[int]bool{}, Interval: r.interval, Segment: r.segment, Reader: reader}
 	for _, n := range r.nodes {
-		j.Nodes = append(j.Nodes, &scenarios.Judge{Files: osFiles{}, LogDirs: []string{n.data()}, Rec: r.rec, Dead: map[int]bool{}})
+		j.Nodes = append(j.Nodes, &scenarios.Judge{Files: osFiles{}, LogDirs: []string{n.Data()}, Rec: r.rec, Dead: map[int]bool{}})
 	}
 	v.Merge(j.Verdict())
 	return v, nil
@@ -236,7 +244,7 @@ func (r *clusterRun) await(limit time.Duration, cond func() string) (pending str
 			if err := x.n.recordExit(x.err); err != nil {
 				return err.Error()
 			}
-			return fmt.Sprintf("node %d ended", x.n.id)
+			return fmt.Sprintf("node %d ended", x.n.ID)
 		default:
 		}
 		if pending = cond(); pending == "" || time.Now().After(end) {
@@ -249,12 +257,12 @@ func (r *clusterRun) await(limit time.Duration, cond func() string) (pending str
 // the first node that does not.
 func (r *clusterRun) pendingBrokers() string {
 	for _, n := range r.nodes {
-		m, err := r.metadata(n.broker)
+		m, err := r.metadata(n.Broker)
 		if err != nil {
-			return fmt.Sprintf("node %d: %v", n.id, err)
+			return fmt.Sprintf("node %d: %v", n.ID, err)
 		}
 		if len(m.Brokers) != len(r.nodes) {
-			return fmt.Sprintf("node %d knows of %d nodes", n.id, len(m.Brokers))
+			return fmt.Sprintf("node %d knows of %d nodes", n.ID, len(m.Brokers))
 		}
 	}
 	return ""
@@ -264,14 +272,14 @@ func (r *clusterRun) pendingBrokers() string {
 // describes the first problem.
 func (r *clusterRun) pendingISRs() string {
 	for _, n := range r.nodes {
-		m, err := r.metadata(n.broker)
+		m, err := r.metadata(n.Broker)
 		if err != nil {
-			return fmt.Sprintf("node %d: %v", n.id, err)
+			return fmt.Sprintf("node %d: %v", n.ID, err)
 		}
 		for _, t := range m.Topics {
 			for _, p := range t.Partitions {
 				if p.Leader < 0 || len(p.ISR) != len(p.Replicas) {
-					return fmt.Sprintf("%s-%d: replicas %v, ISR %v, leader %d in epoch %d, by node %d", *t.Topic, p.Partition, p.Replicas, p.ISR, p.Leader, p.LeaderEpoch, n.id)
+					return fmt.Sprintf("%s-%d: replicas %v, ISR %v, leader %d in epoch %d, by node %d", *t.Topic, p.Partition, p.Replicas, p.ISR, p.Leader, p.LeaderEpoch, n.ID)
 				}
 			}
 		}
@@ -386,7 +394,7 @@ func (r *clusterRun) stopAll() error {
 		case <-timeout:
 			for _, n := range r.nodes {
 				if n.state == nodeStopping {
-					failed = errors.Join(failed, fmt.Errorf("node %d does not stop within %v\n%s", n.id, stopWithin, n.logTail()))
+					failed = errors.Join(failed, fmt.Errorf("node %d does not stop within %v\n%s", n.ID, stopWithin, n.logTail()))
 					n.kill()
 				}
 			}

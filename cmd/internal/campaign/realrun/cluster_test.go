@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker"
+	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/scenarios/client"
 )
 
@@ -30,9 +31,9 @@ func TestTheControllerIsThatOfTheNewestEpoch(t *testing.T) {
 	dir := t.TempDir()
 	var nodes []*node
 	for i, state := range []string{`{"leaderId":1,"leaderEpoch":4}`, `{"leaderId":-1,"leaderEpoch":7}`, `{"leaderId":2,"leaderEpoch":7}`, ``} {
-		n := &node{id: i + 1, root: filepath.Join(dir, fmt.Sprint(i))}
+		n := &node{Node: &localnode.Node{ID: i + 1, Dir: filepath.Join(dir, fmt.Sprint(i))}}
 		if state != "" {
-			write(t, filepath.Join(n.data(), "__cluster_metadata-0", "quorum-state"), []byte(state))
+			write(t, filepath.Join(n.Data(), "__cluster_metadata-0", "quorum-state"), []byte(state))
 		}
 		nodes = append(nodes, n)
 	}
@@ -45,11 +46,11 @@ func TestTheControllerIsThatOfTheNewestEpoch(t *testing.T) {
 }
 
 func TestWhereALogEnds(t *testing.T) {
-	n := &node{root: t.TempDir()}
+	n := &node{Node: &localnode.Node{Dir: t.TempDir()}}
 	if end := n.logEnd("t-0"); end != -1 {
 		t.Errorf("a log that is not there ends at %d", end)
 	}
-	dir := filepath.Join(n.data(), "t-0")
+	dir := filepath.Join(n.Data(), "t-0")
 	records := []client.Record{{Value: []byte("a")}, {Value: []byte("b")}}
 	batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}, records)
 	write(t, filepath.Join(dir, "00000000000000000000.log"), batch)
@@ -77,9 +78,9 @@ func TestACatalogOfDirectories(t *testing.T) {
 	}
 	m := kmsg.NewPtrMetadataResponse()
 	m.Topics = append(m.Topics, topic)
-	n := &node{id: 1, root: t.TempDir()}
+	n := &node{Node: &localnode.Node{ID: 1, Dir: t.TempDir()}}
 	put := func(n *node, dir string, id [16]byte) {
-		write(t, filepath.Join(n.data(), dir, "partition.metadata"), []byte("version: 0\ntopic_id: "+base64.RawURLEncoding.EncodeToString(id[:])+"\n"))
+		write(t, filepath.Join(n.Data(), dir, "partition.metadata"), []byte("version: 0\ntopic_id: "+base64.RawURLEncoding.EncodeToString(id[:])+"\n"))
 	}
 	judge := func(n *node) (found string) {
 		var v checker.Verdict
@@ -102,7 +103,7 @@ func TestACatalogOfDirectories(t *testing.T) {
 	if found := judge(n); !strings.Contains(found, "t-2: is the directory of a partition that the metadata does not have") || !strings.Contains(found, "t-1: has topic id") {
 		t.Errorf("a stray directory and one of another topic: %q", found)
 	}
-	other := &node{id: 2, root: t.TempDir()}
+	other := &node{Node: &localnode.Node{ID: 2, Dir: t.TempDir()}}
 	put(other, "t-0", topic.TopicID)
 	if found := judge(other); !strings.Contains(found, "not among the partition's replicas") {
 		t.Errorf("a directory on a broker that is no replica: %q", found)

@@ -54,7 +54,7 @@ func (c contractRun) onProcesses(clientLog, faultLog io.Writer) (history []contr
 		return nil, err
 	}
 	for _, n := range r.nodes {
-		brokers = append(brokers, n.broker)
+		brokers = append(brokers, n.Broker)
 	}
 	if err := apps.CreateTopics(context.Background(), kgo.SeedBrokers(brokers...)); err != nil {
 		return nil, err

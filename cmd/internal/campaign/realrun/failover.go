@@ -66,7 +66,7 @@ func measureFailover(o realFlags) error {
 			if err != nil {
 				return fmt.Errorf("%s: %w", kind.what, err)
 			}
-			r.logStep("node %d: %v", n.id, took)
+			r.logStep("node %d: %v", n.ID, took)
 			all = append(all, took...)
 			if err := m.restart(n); err != nil {
 				return err
@@ -113,10 +113,8 @@ func (m *failover) start(o realFlags, network links.Network) (err error) {
 	}
 	topic := &client.Topic{Name: "failover", Partitions: failoverPartitions, Replication: 3, MinInsync: 2}
 	r.topics = append(r.topics, topic)
-	env, group := r.env(5 * time.Second)
-	group.Go("create", func(t *task.T) { err = client.Create(t, &env, topic, [][2]string{{"min.insync.replicas", "2"}}) })
-	if !within(30*time.Second, func() bool { return group.Len() == 0 }) || err != nil {
-		return fmt.Errorf("creating the topic: %v", err)
+	if err := createTopic(r.env, topic, [][2]string{{"min.insync.replicas", "2"}}); err != nil {
+		return err
 	}
 	if err := m.electPreferred(); err != nil {
 		return err
@@ -180,7 +178,7 @@ func (m *failover) probe(t *task.T, index int32) {
 func (m *failover) dialLeader(t *task.T, index int32) *client.Conn {
 	for _, n := range m.nodes {
 		until := t.Now().Add(2 * time.Second)
-		conn, err := client.Dial(t, m.net, n.broker, "probe", until)
+		conn, err := client.Dial(t, m.net, n.Broker, "probe", until)
 		if err != nil {
 			continue
 		}
@@ -198,7 +196,7 @@ func (m *failover) dialLeader(t *task.T, index int32) *client.Conn {
 		if id < 1 || int(id) > len(m.nodes) {
 			continue
 		}
-		if conn, err := client.Dial(t, m.net, m.nodes[id-1].broker, "probe", until); err == nil {
+		if conn, err := client.Dial(t, m.net, m.nodes[id-1].Broker, "probe", until); err == nil {
 			return conn
 		}
 	}
@@ -244,12 +242,12 @@ func (m *failover) chooseVictim(asController bool) (*node, error) {
 
 // partitionsLedBy returns the partitions that a node leads according to its own metadata.
 func (m *failover) partitionsLedBy(n *node) (out []int) {
-	resp, err := m.metadata(n.broker)
+	resp, err := m.metadata(n.Broker)
 	if err != nil {
 		return nil
 	}
 	for p := range failoverPartitions {
-		if leaderOf(resp, int32(p)) == int32(n.id) {
+		if leaderOf(resp, int32(p)) == int32(n.ID) {
 			out = append(out, p)
 		}
 	}
@@ -263,7 +261,7 @@ func (m *failover) measureKill(n *node) ([]time.Duration, error) {
 	at := time.Now()
 	n.kill()
 	if x := <-m.exits; x.n != n {
-		return nil, fmt.Errorf("node %d ended: %v", x.n.id, x.err)
+		return nil, fmt.Errorf("node %d ended: %v", x.n.ID, x.err)
 	} else if err := x.n.recordExit(x.err); err != nil {
 		return nil, err
 	}
@@ -306,7 +304,7 @@ func (m *failover) measureShutdown(n *node) ([]time.Duration, error) {
 	n.stop()
 	x := <-m.exits
 	if x.n != n {
-		return nil, fmt.Errorf("node %d ended: %v", x.n.id, x.err)
+		return nil, fmt.Errorf("node %d ended: %v", x.n.ID, x.err)
 	}
 	if err := x.n.recordExit(x.err); err != nil {
 		return nil, err
@@ -381,12 +379,12 @@ func (m *failover) electPreferred() error {
 	req := kmsg.NewPtrElectLeadersRequest()
 	req.Version, req.TimeoutMillis = 2, 10_000
 	if pending := m.await(serveWithin, func() string {
-		if _, err := m.request(m.nodes[0].broker, req); err != nil {
+		if _, err := m.request(m.nodes[0].Broker, req); err != nil {
 			return err.Error()
 		}
 		for _, n := range m.nodes {
 			if len(m.partitionsLedBy(n)) == 0 {
-				return fmt.Sprintf("node %d leads nothing", n.id)
+				return fmt.Sprintf("node %d leads nothing", n.ID)
 			}
 		}
 		return ""

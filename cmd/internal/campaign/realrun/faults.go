@@ -147,7 +147,7 @@ func (p *faultPlan) exited(x nodeExit) error {
 	if p.rng.IntN(3) == 0 {
 		rest = 0
 	}
-	p.r.logStep("node %d has ended, it comes back in %v", x.n.id, rest)
+	p.r.logStep("node %d has ended, it comes back in %v", x.n.ID, rest)
 	p.after(rest, func() error { return p.boot(x.n) })
 	return nil
 }
@@ -156,8 +156,8 @@ func (p *faultPlan) boot(n *node) error {
 	if n.state != nodeDown {
 		return nil
 	}
-	p.r.rec.Boot(n.broker)
-	p.r.logStep("node %d starts", n.id)
+	p.r.rec.Boot(n.Broker)
+	p.r.logStep("node %d starts", n.ID)
 	if err := n.start(); err != nil {
 		return err
 	}
@@ -166,7 +166,7 @@ func (p *faultPlan) boot(n *node) error {
 		p.after(p.between(0, 300*time.Millisecond), func() error {
 			if n.state == nodeUp && n.begun.Equal(begun) {
 				p.counts["kill-in-recovery"]++
-				p.r.logStep("node %d is killed while it recovers", n.id)
+				p.r.logStep("node %d is killed while it recovers", n.ID)
 				n.kill()
 			}
 			return nil
@@ -195,7 +195,7 @@ func (p *faultPlan) leader() *node {
 
 func (p *faultPlan) kill(n *node) error {
 	if n.state == nodeUp || n.state == nodeStopping {
-		p.r.logStep("node %d is killed%s", n.id, p.role(n))
+		p.r.logStep("node %d is killed%s", n.ID, p.role(n))
 		n.kill()
 	}
 	return nil
@@ -225,13 +225,13 @@ func (p *faultPlan) pause(n *node) error {
 	if p.rng.IntN(3) == 0 {
 		d = p.between(3*time.Second, 14*time.Second) // may exceed the broker's session timeout
 	}
-	p.r.logStep("node %d is paused for %v%s", n.id, d, p.role(n))
+	p.r.logStep("node %d is paused for %v%s", n.ID, d, p.role(n))
 	n.pause()
 	begun := n.begun
 	p.after(d, func() error {
 		if n.begun.Equal(begun) && n.state == nodeUp {
 			n.resume()
-			p.r.logStep("node %d goes on", n.id)
+			p.r.logStep("node %d goes on", n.ID)
 		}
 		return nil
 	})
@@ -240,7 +240,7 @@ func (p *faultPlan) pause(n *node) error {
 
 func (p *faultPlan) restart(n *node) error {
 	if n.state == nodeUp {
-		p.r.logStep("node %d is asked to stop%s", n.id, p.role(n))
+		p.r.logStep("node %d is asked to stop%s", n.ID, p.role(n))
 		n.stop()
 		begun := n.begun
 		// Kill the node if it has not stopped after 40 s. Its shutdown may block while other faults leave the quorum
@@ -248,7 +248,7 @@ func (p *faultPlan) restart(n *node) error {
 		p.after(40*time.Second, func() error {
 			if n.state == nodeStopping && n.begun.Equal(begun) {
 				p.counts["stop-that-was-killed"]++
-				p.r.logStep("node %d does not stop, and is killed", n.id)
+				p.r.logStep("node %d does not stop, and is killed", n.ID)
 				n.kill()
 			}
 			return nil
@@ -287,14 +287,14 @@ func (p *faultPlan) isolate(n *node) error {
 	}
 	var pairs [][2]int
 	for o := from; o <= len(p.r.nodes); o++ {
-		if o == n.id {
+		if o == n.ID {
 			continue
 		}
 		if how != 0 {
-			pairs = append(pairs, [2]int{n.id, o})
+			pairs = append(pairs, [2]int{n.ID, o})
 		}
 		if how != 1 {
-			pairs = append(pairs, [2]int{o, n.id})
+			pairs = append(pairs, [2]int{o, n.ID})
 		}
 	}
 	p.applyRule(pairs, links.Rule{Cut: true}, "isolated"+p.role(n))
@@ -313,10 +313,10 @@ func (p *faultPlan) slow() error {
 		if o == links.Clients && p.r.power != nil && rule.Loss > 0 {
 			continue // a retransmission could outlast the client's request timeout
 		}
-		if o != n.id && p.rng.IntN(3) > 0 {
-			pairs = append(pairs, [2]int{n.id, o})
+		if o != n.ID && p.rng.IntN(3) > 0 {
+			pairs = append(pairs, [2]int{n.ID, o})
 			if p.rng.IntN(2) == 0 {
-				pairs = append(pairs, [2]int{o, n.id})
+				pairs = append(pairs, [2]int{o, n.ID})
 			}
 		}
 	}

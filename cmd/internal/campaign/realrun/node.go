@@ -14,8 +14,8 @@ import (
 
 	"seedlog/checker/logfile"
 	"seedlog/cmd/campaign/links"
-	"seedlog/cmd/internal/adapter/livenode"
 	"seedlog/cmd/internal/harness/child"
+	"seedlog/cmd/internal/harness/localnode"
 )
 
 // nodeState is the state of a node's process.
@@ -30,10 +30,8 @@ const (
 
 // node is one member of a cluster of real processes. It holds the member's directory and its current process.
 type node struct {
-	id     int
+	*localnode.Node
 	binary string
-	root   string // the directory of the node's data, settings and log
-	broker string // the address for clients
 	net    links.Network
 	exits  chan<- nodeExit
 	proc   *child.Process
@@ -48,70 +46,36 @@ type nodeExit struct {
 	err error
 }
 
-func nodeRoot(dir string, id int) string { return filepath.Join(dir, fmt.Sprintf("node-%d", id)) }
-
-func (n *node) data() string { return filepath.Join(n.root, "data") }
-func (n *node) file() string { return filepath.Join(n.root, "server.properties") }
-func (n *node) log() string  { return filepath.Join(n.root, "log") }
-
 // newNodes writes the settings of a cluster's nodes and formats their directories. If the flag "static" is
 // set, the nodes use controller.quorum.voters instead of a dynamic quorum.
 func newNodes(binary, root string, network links.Network, count int, static bool, settings []string, exits chan<- nodeExit, formatArgs ...string) ([]*node, error) {
 	var nodes []*node
-	var controllers, voters, initial []string
-	for i := 1; i <= count; i++ {
-		broker, controller := network.Advertised(i)
-		nodes = append(nodes, &node{id: i, binary: binary, root: nodeRoot(root, i), broker: broker, net: network, exits: exits})
-		controllers = append(controllers, controller)
-		voters = append(voters, fmt.Sprintf("%d@%s", i, controller))
-		initial = append(initial, fmt.Sprintf("%d@%s:%s", i, controller, livenode.RandomID()))
-	}
-	quorum := "controller.quorum.bootstrap.servers=" + strings.Join(controllers, ",")
-	if static {
-		quorum = "controller.quorum.voters=" + strings.Join(voters, ",")
-	}
-	clusterID := livenode.RandomID()
-	for _, n := range nodes {
-		broker, controller := network.Listen(n.id)
-		_, advertised := network.Advertised(n.id)
-		lines := append([]string{
-			"process.roles=broker,controller",
-			fmt.Sprintf("node.id=%d", n.id),
+	cluster, quorum := localnode.NewCluster(root, count, network.Advertised), localnode.Quorum(static)
+	for _, n := range cluster {
+		broker, controller := network.Listen(n.ID)
+		listeners := []string{
 			fmt.Sprintf("listeners=PLAINTEXT://%s,CONTROLLER://%s", broker, controller),
-			fmt.Sprintf("advertised.listeners=PLAINTEXT://%s,CONTROLLER://%s", n.broker, advertised),
-			"controller.listener.names=CONTROLLER",
-			quorum,
-			"log.dirs=" + n.data(),
-			fmt.Sprintf("default.replication.factor=%d", min(3, count)),
-			fmt.Sprintf("offsets.topic.replication.factor=%d", min(3, count)),
-			fmt.Sprintf("min.insync.replicas=%d", max(1, min(3, count)-1)),
-			"group.initial.rebalance.delay.ms=0",
-		}, settings...)
-		if err := os.MkdirAll(n.root, 0o755); err != nil {
+			fmt.Sprintf("advertised.listeners=PLAINTEXT://%s,CONTROLLER://%s", n.Broker, n.Controller),
+		}
+		if err := n.WriteFile(n.Settings(quorum, append(listeners, settings...)...)); err != nil {
 			return nil, err
 		}
-		if err := os.WriteFile(n.file(), []byte(strings.Join(lines, "\n")+"\n"), 0o644); err != nil {
-			return nil, err
-		}
-		args := append([]string{"storage", "format", "--config", n.file(), "--cluster-id", clusterID}, formatArgs...)
-		if !static {
-			args = append(args, "--initial-controllers", strings.Join(initial, ","))
-		}
-		if out, err := exec.Command(binary, args...).CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("formatting node %d: %w\n%s", n.id, err, out)
-		}
+		nodes = append(nodes, &node{Node: n, binary: binary, net: network, exits: exits})
+	}
+	if err := cluster.Format(binary, quorum, formatArgs...); err != nil {
+		return nil, err
 	}
 	return nodes, nil
 }
 
 // start starts the process. Its exit is reported on n.exits.
 func (n *node) start() error {
-	p, err := child.Start(exec.Command(n.binary, "start", "--config", n.file()), child.Options{
-		Log:   n.log(),
-		Start: func(cmd *exec.Cmd) error { return n.net.Start(n.id, cmd) },
+	p, err := child.Start(n.Command(n.binary, "start", "--config"), child.Options{
+		Log:   n.Log(),
+		Start: func(cmd *exec.Cmd) error { return n.net.Start(n.ID, cmd) },
 	})
 	if err != nil {
-		return fmt.Errorf("starting node %d: %w", n.id, err)
+		return fmt.Errorf("starting node %d: %w", n.ID, err)
 	}
 	n.proc, n.state, n.paused, n.begun = p, nodeUp, false, time.Now()
 	go func() { n.exits <- nodeExit{n, p.Wait()} }()
@@ -151,16 +115,16 @@ func (n *node) recordExit(err error) error {
 	n.state, n.paused = nodeDown, false
 	switch {
 	case was == nodeUp:
-		return fmt.Errorf("node %d exited unexpectedly: %v\n%s", n.id, err, n.logTail())
+		return fmt.Errorf("node %d exited unexpectedly: %v\n%s", n.ID, err, n.logTail())
 	case was == nodeStopping && err != nil:
-		return fmt.Errorf("node %d was asked to stop and ended with: %v\n%s", n.id, err, n.logTail())
+		return fmt.Errorf("node %d was asked to stop and ended with: %v\n%s", n.ID, err, n.logTail())
 	}
 	return nil
 }
 
 // logTail returns an excerpt of a race report or panic in the node's log, or else the log's last lines.
 func (n *node) logTail() string {
-	text := readText(n.log())
+	text := readText(n.Log())
 	for _, what := range []string{"WARNING: DATA RACE", "panic:", "fatal error:"} {
 		if i := strings.Index(text, what); i >= 0 {
 			text = text[i:min(len(text), i+8000)]
@@ -175,7 +139,7 @@ func (n *node) logTail() string {
 func (n *node) quorumLeader() (id, epoch int) {
 	var state struct{ LeaderID, LeaderEpoch int }
 	state.LeaderID = -1
-	b, err := os.ReadFile(filepath.Join(n.data(), "__cluster_metadata-0", "quorum-state"))
+	b, err := os.ReadFile(filepath.Join(n.Data(), "__cluster_metadata-0", "quorum-state"))
 	if err != nil || json.Unmarshal(b, &state) != nil {
 		return -1, -1
 	}
@@ -190,7 +154,7 @@ func controller(nodes []*node) *node {
 			leader, newest = id, epoch
 		}
 	}
-	if i := slices.IndexFunc(nodes, func(n *node) bool { return n.id == leader }); i >= 0 {
+	if i := slices.IndexFunc(nodes, func(n *node) bool { return n.ID == leader }); i >= 0 {
 		return nodes[i]
 	}
 	return nil
@@ -198,7 +162,7 @@ func controller(nodes []*node) *node {
 
 // logEnd reads a replica's log end offset from its segments. It returns -1 if there are none.
 func (n *node) logEnd(partition string) int64 {
-	entries, err := os.ReadDir(filepath.Join(n.data(), partition))
+	entries, err := os.ReadDir(filepath.Join(n.Data(), partition))
 	if err != nil {
 		return -1
 	}
@@ -209,7 +173,7 @@ func (n *node) logEnd(partition string) int64 {
 		if !ok || err != nil {
 			continue
 		}
-		b, err := os.ReadFile(filepath.Join(n.data(), partition, e.Name()))
+		b, err := os.ReadFile(filepath.Join(n.Data(), partition, e.Name()))
 		if err != nil {
 			continue
 		}

@@ -71,8 +71,8 @@ func (m *failover) cutOff(asController, bridge bool) (gap time.Duration, err err
 	active, at := controller(m.nodes), time.Now()
 	for _, n := range m.nodes {
 		if n != victim && !(bridge && n == active) {
-			m.rules.Set(victim.id, n.id, links.Rule{Cut: true})
-			m.rules.Set(n.id, victim.id, links.Rule{Cut: true})
+			m.rules.Set(victim.ID, n.ID, links.Rule{Cut: true})
+			m.rules.Set(n.ID, victim.ID, links.Rule{Cut: true})
 		}
 	}
 	time.Sleep(partialLasts)

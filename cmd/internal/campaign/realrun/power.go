@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"seedlog/cmd/campaign/links"
+	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/cmd/internal/harness/loopdisk"
 )
 
@@ -41,14 +42,14 @@ type powerSupply struct {
 func newPowerSupply(root string, nodes int, synced bool) (*powerSupply, error) {
 	s := &powerSupply{synced: synced}
 	for id := 1; id <= nodes; id++ {
-		n := node{root: nodeRoot(root, id)}
-		mount := filepath.Join(n.root, "disk")
+		n := localnode.Node{Dir: localnode.Dir(root, id)}
+		mount := filepath.Join(n.Dir, "disk")
 		disk, err := loopdisk.New(mount, []string{"xfs", "ext4"}[id%2])
 		if err != nil {
 			return nil, err
 		}
 		s.disks = append(s.disks, disk)
-		if err := errors.Join(os.Mkdir(filepath.Join(mount, "data"), 0o755), os.Symlink("disk/data", n.data())); err != nil {
+		if err := errors.Join(os.Mkdir(filepath.Join(mount, "data"), 0o755), os.Symlink("disk/data", n.Data())); err != nil {
 			return nil, err
 		}
 	}
@@ -85,16 +86,16 @@ func (s *powerSupply) cut(p *faultPlan) error {
 	var pairs [][2]int
 	for _, n := range victims {
 		if !within(stopWithin, func() bool { return stopped(n.proc.PID()) }) {
-			return fmt.Errorf("node %d does not stop on SIGSTOP\n%s", n.id, n.logTail())
+			return fmt.Errorf("node %d does not stop on SIGSTOP\n%s", n.ID, n.logTail())
 		}
-		p.r.logStep("node %d loses power%s", n.id, p.role(n))
+		p.r.logStep("node %d loses power%s", n.ID, p.role(n))
 		p.counts["nodes-without-power"]++
-		if err := s.disks[n.id-1].Cut(p.rng); err != nil {
+		if err := s.disks[n.ID-1].Cut(p.rng); err != nil {
 			return err
 		}
 		for other := links.Clients; other <= len(p.r.nodes); other++ {
-			if other != n.id {
-				pairs = append(pairs, [2]int{n.id, other}, [2]int{other, n.id})
+			if other != n.ID {
+				pairs = append(pairs, [2]int{n.ID, other}, [2]int{other, n.ID})
 			}
 		}
 	}
@@ -102,7 +103,7 @@ func (s *powerSupply) cut(p *faultPlan) error {
 	for _, n := range victims {
 		n.kill()
 		<-n.proc.Exited()
-		if err := s.disks[n.id-1].Remount(); err != nil {
+		if err := s.disks[n.ID-1].Remount(); err != nil {
 			return err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"seedlog/checker"
 	"seedlog/clock/live"
 	"seedlog/cmd/campaign/links"
+	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/disk"
 	"seedlog/net/tcp"
 	"seedlog/scenarios/client"
@@ -89,9 +90,13 @@ func Command(args []string) error {
 
 // realOne runs `campaign real` with one node.
 func realOne(o realFlags, tmp string) error {
+	addr, err := localnode.FreeAddress()
+	if err != nil {
+		return err
+	}
 	r := &singleRun{
 		seed: o.seed, dir: o.dir, rec: client.NewRecorder(), interval: make(map[string]int64),
-		broker: &singleBroker{binary: o.binary, dir: o.dir, log: filepath.Join(tmp, "broker.log")},
+		broker: &singleBroker{binary: o.binary, dir: o.dir, log: filepath.Join(tmp, "broker.log"), addr: addr},
 		net:    tcp.New(tcp.Config{}), rt: live.New(live.Options{}),
 	}
 	v, err := r.run(o.duration)
@@ -101,7 +106,7 @@ func realOne(o realFlags, tmp string) error {
 	fmt.Printf("real: seed=%d duration=%v ops=%d kills=%d stops=%d pauses=%d verdict=%s\n", o.seed, o.duration, r.rec.Ops(), r.kills, r.stops, r.pauses, verdictText(v))
 	if !v.OK() {
 		printViolations(v)
-		return fmt.Errorf("the end of the broker's log:\n%s", r.broker.logTail())
+		return fmt.Errorf("the end of the broker's log:\n%s", r.broker.LogTail(40))
 	}
 	return nil
 }

@@ -99,7 +99,7 @@ func (r *clusterRun) grantClients() error {
 	var granted atomic.Bool
 	group.Go("grant", func(t *task.T) {
 		for i := 0; i < len(r.nodes) && t.Sleep(t.Now().Add(50*time.Millisecond)); {
-			p := client.OpenAt(t, &env, r.nodes[i].broker)
+			p := client.OpenAt(t, &env, r.nodes[i].Broker)
 			if resp, err := p.Call(t, req); err == nil && resp.(*kmsg.CreateACLsResponse).Results[0].ErrorCode == 0 {
 				i++
 			}

@@ -1,9 +1,9 @@
 package realrun
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
-	"os/exec"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -12,7 +12,7 @@ import (
 	"seedlog/clock/live"
 	"seedlog/clock/task"
 	"seedlog/cmd/internal/harness/child"
-	"seedlog/cmd/port"
+	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/net/tcp"
 	"seedlog/scenarios"
 	"seedlog/scenarios/client"
@@ -85,11 +85,8 @@ func (r *singleRun) createTopics(rng *rand.Rand) ([]*client.Topic, error) {
 			t.Synced = true
 			configs = append(configs, [2]string{"flush.messages", "1"})
 		}
-		var err error
-		env, group := r.env(5 * time.Second)
-		group.Go("create", func(k *task.T) { err = client.Create(k, &env, t, configs) })
-		if !within(30*time.Second, func() bool { return group.Len() == 0 }) || err != nil {
-			return nil, fmt.Errorf("creating %s: %v", t.Name, err)
+		if err := createTopic(r.env, t, configs); err != nil {
+			return nil, err
 		}
 		r.interval[t.Name] = 512
 		topics = append(topics, t)
@@ -152,26 +149,21 @@ type singleBroker struct {
 
 // start runs the broker and waits until it accepts connections.
 func (p *singleBroker) start() error {
-	if p.addr == "" {
-		at, err := port.Free(1)
-		if err != nil {
-			return err
-		}
-		p.addr = fmt.Sprintf("127.0.0.1:%d", at)
-	}
 	if err := p.spawn(); err != nil {
 		return err
 	}
-	if !within(30*time.Second, func() bool { return reachable(p.addr) }) {
-		return fmt.Errorf("the broker does not come up:\n%s", p.logTail())
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	defer cancel()
+	conn, err := p.Dial(ctx, p.addr)
+	if err != nil {
+		return fmt.Errorf("the broker does not come up:\n%s", p.LogTail(40))
 	}
-	return nil
+	return conn.Close()
 }
 
 // spawn starts the broker without waiting for it.
 func (p *singleBroker) spawn() error {
-	cmd := exec.Command(p.binary, "start", "--listen", p.addr, "--data-dir", p.dir, "--set", "group.min.session.timeout.ms=100",
-		"--set", "offsets.topic.num.partitions=3", "--set", "log.flush.offset.checkpoint.interval.ms=2000")
+	cmd := localnode.StandaloneCommand([]string{p.binary}, p.addr, p.dir, baseSettings...)
 	started, err := child.Start(cmd, child.Options{Log: p.log})
 	if err == nil {
 		p.Process = started
@@ -180,5 +172,3 @@ func (p *singleBroker) spawn() error {
 }
 
 func (p *singleBroker) stop() error { return p.Terminate(30 * time.Second) }
-
-func (p *singleBroker) logTail() string { return child.LastLines(readText(p.log), 40) }

@@ -49,10 +49,10 @@ func (s *site) send(ctx context.Context, to []partition, batches ...[]byte) erro
 		led[placement[p].Leader] = append(led[placement[p].Leader], p)
 	}
 	return s.nodes.Each(func(n *cluster.Node) error {
-		if len(led[n.ID]) == 0 {
+		if len(led[int32(n.ID)]) == 0 {
 			return nil
 		}
-		return pipeline(ctx, n.Address, led[n.ID], batches)
+		return pipeline(ctx, n.Broker, led[int32(n.ID)], batches)
 	})
 }
 

@@ -34,7 +34,7 @@ func checkNode(ctx context.Context, n *cluster.Node, want sizes) error {
 	}
 	var partitions, segments int
 	for _, p := range layout(want.partitions) {
-		files := segmentFiles(n.Data, p)
+		files := segmentFiles(n.Data(), p)
 		partitions, segments = partitions+min(len(files), 1), segments+len(files)
 	}
 	return errors.Join(err1, err2, err3, atLeast("entries of producer state on "+n.Name, int(entries), want.producers),

@@ -15,13 +15,13 @@ import (
 // memoryLimit puts each node in its own cgroup, as .ci/memory does. Where that is not possible, it only tells the nodes their limit.
 type memoryLimit struct {
 	bytes    int64
-	wrappers map[int32][]string // by node; each runs a command in the node's cgroup
-	groups   []string           // the directories of cgroup v1 that must be removed
+	wrappers map[int][]string // by node; each runs a command in the node's cgroup
+	groups   []string         // the directories of cgroup v1 that must be removed
 }
 
 func newMemoryLimit(bytes int64) *memoryLimit {
-	l := &memoryLimit{bytes: bytes, wrappers: map[int32][]string{}}
-	for id := int32(1); id <= cluster.Size; id++ {
+	l := &memoryLimit{bytes: bytes, wrappers: map[int][]string{}}
+	for id := 1; id <= cluster.Size; id++ {
 		wrapper, err := l.newWrapper(id)
 		if err == nil {
 			err = exec.Command(wrapper[0], slices.Concat(wrapper[1:], []string{"true"})...).Run()
@@ -36,7 +36,7 @@ func newMemoryLimit(bytes int64) *memoryLimit {
 	return l
 }
 
-func (l *memoryLimit) newWrapper(id int32) ([]string, error) {
+func (l *memoryLimit) newWrapper(id int) ([]string, error) {
 	own, err := os.ReadFile("/proc/self/cgroup")
 	v1 := regexp.MustCompile(`(?m)^\d+:memory:(.*)$`).FindSubmatch(own)
 	if v1 == nil {

@@ -21,8 +21,8 @@ func (s *site) checkOldRecords(ctx context.Context, state string, partitions int
 	return s.nodes.Each(func(n *cluster.Node) error {
 		var faults []error
 		for _, p := range layout(partitions) {
-			want, err1 := readLog(filepath.Join(state, filepath.Base(n.Data)), p)
-			got, err2 := readLog(n.Data, p)
+			want, err1 := readLog(dataIn(state, n), p)
+			got, err2 := readLog(n.Data(), p)
 			start, _ := starts.Lookup(p.topic, p.index)
 			if err := errors.Join(err1, err2); err != nil {
 				faults = append(faults, err)

@@ -10,7 +10,6 @@ import (
 	"maps"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -44,11 +43,11 @@ func (r *run) run(ctx context.Context, state string) (err error) {
 	}
 	r.site = s
 	for _, n := range s.nodes {
-		r.old = append(r.old, n.ID)
+		r.old = append(r.old, int32(n.ID))
 	}
 	defer func() {
 		if err = errors.Join(firstOf(r.faults), err, kill()); err == nil {
-			err = r.nodes.Each(func(n *cluster.Node) error { return errors.Join(os.RemoveAll(n.Data), os.RemoveAll(n.Data+lost)) })
+			err = r.nodes.Each(func(n *cluster.Node) error { return errors.Join(os.RemoveAll(n.Data()), os.RemoveAll(n.Data()+lost)) })
 		}
 	}()
 	if err := r.startCopy(ctx, state); err != nil {
@@ -87,8 +86,11 @@ func (r *run) run(ctx context.Context, state string) (err error) {
 func (r *run) startCopy(ctx context.Context, state string) error {
 	log.Printf("%s: copying the state", r.name)
 	err := r.nodes.Each(func(n *cluster.Node) error {
+		if err := os.Mkdir(n.Dir, 0o755); err != nil {
+			return err
+		}
 		// The copy keeps the modification times, by which a replay expires producers.
-		if output, err := exec.CommandContext(ctx, "cp", "-a", filepath.Join(state, filepath.Base(n.Data)), n.Data).CombinedOutput(); err != nil {
+		if output, err := exec.CommandContext(ctx, "cp", "-a", dataIn(state, n), n.Data()).CombinedOutput(); err != nil {
 			return fmt.Errorf("copying the state: %w\n%s", err, output)
 		}
 		return nil

@@ -30,7 +30,7 @@ type site struct {
 
 // newSite empties dir, and starts no node. The context that it returns ends when a node crashes. The function kills the nodes.
 func newSite(ctx context.Context, dir string) (*site, context.Context, func() error, error) {
-	nodes, err := cluster.New(dir, "PLAINTEXT", []string{"group.initial.rebalance.delay.ms=0"})
+	nodes, err := cluster.New(dir, "PLAINTEXT", nil)
 	if err = errors.Join(err, os.RemoveAll(dir), os.MkdirAll(dir, 0o755)); err != nil {
 		return nil, nil, nil, err
 	}
@@ -127,7 +127,7 @@ func (s *site) reassign(ctx context.Context, plan kadm.AlterPartitionAssignments
 					return fmt.Errorf("%s-%d has the replicas %v and the ISR %v", topic, index, p.Replicas, p.ISR)
 				}
 				for _, n := range s.nodes {
-					if _, err := os.Stat(fmt.Sprint(n.Data, "/", topic, "-", index)); !slices.Contains(replicas, n.ID) && !errors.Is(err, os.ErrNotExist) {
+					if _, err := os.Stat(fmt.Sprint(n.Data(), "/", topic, "-", index)); !slices.Contains(replicas, int32(n.ID)) && !errors.Is(err, os.ErrNotExist) {
 						return fmt.Errorf("%s still has %s-%d", n.Name, topic, index)
 					}
 				}

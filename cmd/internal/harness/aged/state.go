@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"seedlog/cmd/internal/harness/cluster"
+	"seedlog/cmd/internal/harness/localnode"
 )
 
 const (
@@ -74,6 +75,11 @@ func writeState(ctx context.Context, dir string, writer cluster.Program, z sizes
 		log.Printf("%s: %s took %.0f s", filepath.Base(dir), part.name, time.Since(began).Seconds())
 	}
 	return os.WriteFile(complete, nil, 0o600)
+}
+
+// dataIn returns a node's data directory in the state that writeState has left in dir.
+func dataIn(dir string, n *cluster.Node) string {
+	return filepath.Join(localnode.Dir(dir, n.ID), filepath.Base(n.Data()))
 }
 
 func (s *site) createTopics(ctx context.Context, all []partition) error {

@@ -61,7 +61,7 @@ func (r *run) killController(ctx context.Context) error {
 func (r *run) emptyDisk(ctx context.Context) error {
 	n := r.nodes[0]
 	return r.replace(ctx, n, func() error {
-		if err := cmp.Or(n.Kill(), os.Rename(n.Data, n.Data+lost)); err != nil {
+		if err := cmp.Or(n.Kill(), os.Rename(n.Data(), n.Data()+lost)); err != nil {
 			return err
 		}
 		return n.Format(cluster.Seedlog(r.binary))
@@ -70,8 +70,8 @@ func (r *run) emptyDisk(ctx context.Context) error {
 
 // replace ends a node's process with stop, and starts the column's binary. The node has healed when it is in all its ISRs.
 func (r *run) replace(ctx context.Context, n *cluster.Node, stop func() error) error {
-	r.old = slices.DeleteFunc(r.old, func(id int32) bool { return id == n.ID })
-	return r.disturb(ctx, cause{down: n.ID}, func() error {
+	r.old = slices.DeleteFunc(r.old, func(id int32) bool { return id == int32(n.ID) })
+	return r.disturb(ctx, cause{down: int32(n.ID)}, func() error {
 		if err := stop(); err != nil {
 			return err
 		}

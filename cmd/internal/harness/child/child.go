@@ -1,8 +1,12 @@
-// Package child starts, signals and stops broker processes. It is used by `seedlog dev`, `campaign real`, the
+// Package child starts, observes and stops broker processes. It is used by `seedlog dev`, `campaign real`, the
 // benchmarks and tests.
 package child
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"strings"
@@ -21,6 +25,7 @@ type Options struct {
 // Process is a child process. Its methods may be called concurrently, and after it has exited.
 type Process struct {
 	cmd    *exec.Cmd
+	log    string
 	exited chan struct{}
 	err    error // the result of cmd.Wait, set before exited is closed
 }
@@ -41,7 +46,7 @@ func Start(cmd *exec.Cmd, o Options) (*Process, error) {
 	if err := o.Start(cmd); err != nil {
 		return nil, err
 	}
-	p := &Process{cmd: cmd, exited: make(chan struct{})}
+	p := &Process{cmd: cmd, log: o.Log, exited: make(chan struct{})}
 	go func() {
 		p.err = cmd.Wait()
 		close(p.exited)
@@ -92,6 +97,44 @@ func (p *Process) Terminate(timeout time.Duration) error {
 	_ = p.Signal(syscall.SIGTERM) // the error is ignored because the process may have exited already
 	p.WaitOrKill(timeout)
 	return p.Wait()
+}
+
+// Dial connects to a TCP address, and retries until the process listens there. It fails if the process exits first.
+func (p *Process) Dial(ctx context.Context, addr string) (net.Conn, error) {
+	for {
+		if conn, err := net.Dial("tcp", addr); !errors.Is(err, syscall.ECONNREFUSED) {
+			return conn, err
+		}
+		select {
+		case <-p.exited:
+			return nil, fmt.Errorf("the broker ended: %v: %s", p.err, p.LogTail(1))
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		case <-time.After(200 * time.Microsecond): // short, because a benchmark measures the time to start
+		}
+	}
+}
+
+// MemoryKB returns a field of a process's status in Linux's /proc, such as VmRSS or VmHWM.
+func MemoryKB(pid int, field string) (kb int64, err error) {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	if err != nil {
+		return 0, err
+	}
+	_, value, _ := strings.Cut(string(status), "\n"+field+":")
+	if _, err := fmt.Sscan(value, &kb); err != nil {
+		return 0, fmt.Errorf("no %s in /proc", field)
+	}
+	return kb, nil
+}
+
+// LogTail returns the last n lines of the file Options.Log, or the error from reading it.
+func (p *Process) LogTail(n int) string {
+	text, err := os.ReadFile(p.log)
+	if err != nil {
+		return err.Error()
+	}
+	return LastLines(string(text), n)
 }
 
 // OpenLog opens a log file for appending, and creates it if necessary.

@@ -4,16 +4,14 @@ package cluster
 import (
 	"errors"
 	"fmt"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
 
 	"seedlog/cmd/internal/harness/child"
+	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/cmd/port"
 )
 
@@ -49,12 +47,11 @@ func Kafka(libs string) Program {
 
 // Node is one member of a cluster. It keeps its addresses and its directory when its process is replaced.
 type Node struct {
-	ID                  int32
-	Name, Data, Address string
+	*localnode.Node
+	Name string
 
 	http     string
-	files    string // the path of its settings and its log, without the extension
-	settings []string
+	settings []string                      // those that override the defaults of localnode
 	process  atomic.Pointer[child.Process] // nil while the node is meant to be down
 }
 
@@ -67,19 +64,12 @@ func New(dir, protocol string, settings []string) (c Cluster, err error) {
 	if err != nil {
 		return nil, err
 	}
-	address := func(i, kind int) string { return fmt.Sprint("127.0.0.1:", first+3*i+kind) }
-	var voters []string
-	for i := range Size {
-		voters = append(voters, fmt.Sprintf("%d@%s", i+1, address(i, 1)))
-	}
-	for i := range Size {
-		n := &Node{ID: int32(i + 1), Name: fmt.Sprint("node", i+1), Data: fmt.Sprint(dir, "/data", i+1), Address: address(i, 0), http: address(i, 2)}
-		n.files, n.settings = filepath.Join(dir, n.Name), slices.Concat([]string{
-			"process.roles=broker,controller", "controller.quorum.voters=" + strings.Join(voters, ","), "controller.listener.names=CONTROLLER",
+	for i, local := range localnode.NewCluster(dir, Size, localnode.Loopback(first)) {
+		n := &Node{Node: local, Name: fmt.Sprint("node", local.ID), http: fmt.Sprint("127.0.0.1:", first+2*Size+i)}
+		n.settings = append([]string{
 			fmt.Sprintf("listener.security.protocol.map=%s:%[1]s,CONTROLLER:%[1]s", protocol), "inter.broker.listener.name=" + protocol,
-			"listeners=" + protocol + "://" + n.Address + ",CONTROLLER://" + address(i, 1), fmt.Sprint("node.id=", n.ID), "log.dirs=" + n.Data,
-			"min.insync.replicas=2", "http.address=" + n.http, "http.pprof.enable=true",
-		}, settings)
+			"listeners=" + protocol + "://" + n.Broker + ",CONTROLLER://" + n.Controller, "http.address=" + n.http, "http.pprof.enable=true",
+		}, settings...)
 		c = append(c, n)
 	}
 	return c, nil
@@ -88,7 +78,7 @@ func New(dir, protocol string, settings []string) (c Cluster, err error) {
 // Addresses returns the addresses for clients.
 func (c Cluster) Addresses() (addresses []string) {
 	for _, n := range c {
-		addresses = append(addresses, n.Address)
+		addresses = append(addresses, n.Broker)
 	}
 	return addresses
 }
@@ -105,31 +95,24 @@ func (c Cluster) Each(f func(*Node) error) (err error) {
 	return err
 }
 
-// command writes the node's settings, and returns a command that reads them.
-func (n *Node) command(args, settings []string) (*exec.Cmd, error) {
-	path, text := n.files+".properties", strings.Join(slices.Concat(n.settings, settings), "\n")+"\n"
-	return exec.Command(args[0], slices.Concat(args[1:], []string{path})...), os.WriteFile(path, []byte(text), 0o600)
+func (n *Node) writeSettings(p Program) error {
+	return n.WriteFile(n.Settings(localnode.Static, slices.Concat(n.settings, p.Settings)...))
 }
 
 // Format prepares the node's empty directory.
 func (n *Node) Format(p Program) error {
-	cmd, err := n.command(p.Format, p.Settings)
-	if err != nil {
+	if err := n.writeSettings(p); err != nil {
 		return err
 	}
-	if output, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("formatting %s: %w\n%s", n.Name, err, output)
-	}
-	return nil
+	return n.Node.Format(p.Format...)
 }
 
 // Start starts the node's process, and does not wait until it serves.
 func (n *Node) Start(p Program) error {
-	cmd, err := n.command(p.Start, p.Settings)
-	if err != nil {
+	if err := n.writeSettings(p); err != nil {
 		return err
 	}
-	process, err := child.Start(cmd, child.Options{Log: n.files + ".log"})
+	process, err := child.Start(n.Command(p.Start...), child.Options{Log: n.Log()})
 	n.process.Store(process)
 	return err
 }

@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strconv"
 	"time"
+
+	"seedlog/cmd/internal/harness/child"
 )
 
 // Get returns a page of the node's HTTP endpoint.
@@ -49,8 +51,7 @@ func (n *Node) PID() int {
 
 // TakePeakMemory returns the most bytes that a process has had resident since the last call, or 0 if it has ended.
 func TakePeakMemory(pid int) int64 {
-	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	kib, _ := Find(status, "VmHWM:")
+	kib, _ := child.MemoryKB(pid, "VmHWM")
 	_ = os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0) // without this reset, the peak is that since the start
-	return int64(kib) << 10
+	return kib << 10
 }

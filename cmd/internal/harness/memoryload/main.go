@@ -5,19 +5,16 @@ package main
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"flag"
 	"fmt"
 	"log"
 	"os"
-	"os/exec"
-	"regexp"
 	"time"
 
 	"seedlog/cmd/internal/harness/child"
+	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/cmd/internal/harness/testca"
-	"seedlog/cmd/port"
 )
 
 func main() {
@@ -50,37 +47,31 @@ func run(l *load, command []string) error {
 		cancel()
 	}()
 	if err = l.run(ctx); err == nil {
-		status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", broker.PID()))
-		log.Printf("every request was answered; %s", regexp.MustCompile(`VmHWM:.*`).Find(status))
+		peak, _ := child.MemoryKB(broker.PID(), "VmHWM")
+		log.Printf("every request was answered; VmHWM:\t%8d kB", peak)
 	}
 	if exit := broker.Terminate(time.Minute); exit != nil {
 		err = errors.Join(err, fmt.Errorf("the broker ended: %w", exit))
 	}
 	if err != nil {
-		output, _ := os.ReadFile(dir + "/log")
-		return fmt.Errorf("%w\n%s", err, child.LastLines(string(output), 20))
+		return fmt.Errorf("%w\n%s", err, broker.LogTail(20))
 	}
 	return nil
 }
 
 // startBroker starts a single node with a TLS listener, and stores in l how to connect to the node.
 func startBroker(l *load, dir string, command []string) (*child.Process, error) {
-	at, err := port.Free(1)
+	addr, err := localnode.FreeAddress()
 	if err != nil {
 		return nil, err
 	}
 	ca := testca.New()
-	l.addr, l.tls = fmt.Sprint("127.0.0.1:", at), &tls.Config{RootCAs: x509.NewCertPool()}
-	l.tls.RootCAs.AppendCertsFromPEM([]byte(ca.TrustStore()))
+	l.addr, l.tls = addr, &tls.Config{RootCAs: ca.Pool()}
 	if err := os.WriteFile(dir+"/key.pem", []byte(ca.KeyStore("broker", "127.0.0.1")), 0o600); err != nil {
 		return nil, err
 	}
-	command = append(command, "start", "--data-dir", dir+"/data")
-	for _, setting := range []string{
-		"listeners=SSL://" + l.addr, "inter.broker.listener.name=SSL", "ssl.keystore.type=PEM", "ssl.keystore.location=" + dir + "/key.pem",
-		"ssl.truststore.type=PEM", "ssl.truststore.certificates=" + ca.TrustStore(), "log.cleaner.backoff.ms=100",
-	} {
-		command = append(command, "--set", setting)
-	}
-	return child.Start(exec.Command(command[0], command[1:]...), child.Options{Log: dir + "/log"})
+	cmd := localnode.StandaloneCommand(command, addr, dir+"/data",
+		"listeners=SSL://"+l.addr, "inter.broker.listener.name=SSL", "ssl.keystore.type=PEM", "ssl.keystore.location="+dir+"/key.pem",
+		"ssl.truststore.type=PEM", "ssl.truststore.certificates="+ca.TrustStore(), "log.cleaner.backoff.ms=100")
+	return child.Start(cmd, child.Options{Log: dir + "/log"})
 }

@@ -70,7 +70,7 @@ func measure(ctx context.Context, n *cluster.Node, profilePath string) ([]readin
 	descriptors, err6 := cluster.Find(metrics, "process_open_fds")
 	return []reading{
 		{n.Name + " heap MiB", inUse / mib, heap}, {n.Name + " goroutines", goroutines, count}, {n.Name + " descriptors", descriptors, count},
-		{n.Name + " disk MiB", diskBytes(n.Data) / mib, disk},
+		{n.Name + " disk MiB", diskBytes(n.Data()) / mib, disk},
 	}, errors.Join(err1, err2, err3, err4, err5, err6, os.WriteFile(profilePath, profile, 0o600))
 }
 

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"os"
@@ -40,7 +39,6 @@ metadata.log.segment.ms=60000
 metadata.max.retention.ms=60000
 remote.log.manager.task.interval.ms=2000
 remote.log.index.file.cache.total.size.bytes=16777216
-group.initial.rebalance.delay.ms=0
 group.streams.initial.rebalance.delay.ms=0
 `
 
@@ -54,8 +52,7 @@ type site struct {
 // startSite also returns the site after an error, because the caller must stop the nodes that have started.
 func startSite(binary, dir string, extra []string) (c *site, err error) {
 	ca := testca.New()
-	c = &site{binary: binary, dir: dir, tls: &tls.Config{RootCAs: x509.NewCertPool()}}
-	c.tls.RootCAs.AppendCertsFromPEM([]byte(ca.TrustStore()))
+	c = &site{binary: binary, dir: dir, tls: &tls.Config{RootCAs: ca.Pool()}}
 	trust := []string{"ssl.truststore.type=PEM", "ssl.truststore.location=" + dir + "/trust.pem"}
 	c.nodes, err = cluster.New(dir, "SSL", slices.Concat(strings.Fields(shortLifetimes), trust, []string{
 		"ssl.keystore.type=PEM", "ssl.keystore.location=" + dir + "/key.pem", "remote.log.storage.system.enable=true", "remote.storage.dir=" + c.store(),
@@ -89,7 +86,7 @@ func (c *site) command(ctx context.Context, args ...string) error {
 // checkHealth tries for a minute, because the cluster may be starting or creating a topic.
 func (c *site) checkHealth(ctx context.Context) (err error) {
 	for end := time.Now().Add(time.Minute); time.Now().Before(end) && ctx.Err() == nil; time.Sleep(time.Second) {
-		if err = c.command(ctx, "cluster", "health", "-b", c.nodes[0].Address, "--command-config", c.dir+"/client.properties"); err == nil {
+		if err = c.command(ctx, "cluster", "health", "-b", c.nodes[0].Broker, "--command-config", c.dir+"/client.properties"); err == nil {
 			return nil
 		}
 	}

@@ -30,6 +30,13 @@ func New() *Authority {
 // TrustStore returns the authority's certificate in PEM format.
 func (a *Authority) TrustStore() string { return encode("CERTIFICATE", a.cert.Raw) }
 
+// Pool returns a pool with only the authority's certificate.
+func (a *Authority) Pool() *x509.CertPool {
+	pool := x509.NewCertPool()
+	pool.AddCert(a.cert)
+	return pool
+}
+
 // KeyStore returns a new key and its certificate in PEM format. hosts are names or IP addresses.
 func (a *Authority) KeyStore(commonName string, hosts ...string) string {
 	return a.EditedKeyStore(func(*x509.Certificate) {}, commonName, hosts...)

@@ -108,7 +108,7 @@ func (r *clusterBench) start(dir string) error {
 		return err
 	}
 	for _, n := range nodes {
-		b, err := rig.RunBroker(n.Broker, n.Dir, []string{self, "start", "--config", n.File})
+		b, err := rig.RunBroker(n.Broker, n.Dir, n.Command(self, "start", "--config"))
 		if err != nil {
 			return err
 		}

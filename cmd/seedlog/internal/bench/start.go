@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/sys/unix"
 
+	"seedlog/cmd/internal/harness/child"
 	"seedlog/cmd/seedlog/internal/rig"
 )
 
@@ -90,7 +91,7 @@ func (r *limitsRun) oneStart(root string, batch []byte) (ms, residentKB float64,
 		return 0, 0, err
 	}
 	time.Sleep(20 * time.Millisecond) // let the broker become idle
-	kb, err := b.ResidentKB()
+	kb, err := child.MemoryKB(b.PID(), "VmRSS")
 	return float64(took.Microseconds()) / 1000, float64(kb), errors.Join(err, b.Stop())
 }
 

@@ -2,11 +2,9 @@
 package rig
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,7 +15,7 @@ import (
 	"time"
 
 	"seedlog/cmd/internal/harness/child"
-	"seedlog/cmd/port"
+	"seedlog/cmd/internal/harness/localnode"
 )
 
 // Broker is a broker that runs as a child process of this executable.
@@ -41,26 +39,20 @@ func StartBrokerUnder(wrap []string, dir string, settings ...string) (*Broker, e
 	if err != nil {
 		return nil, err
 	}
-	at, err := port.Free(1)
+	addr, err := localnode.FreeAddress()
 	if err != nil {
 		return nil, err
 	}
-	addr := net.JoinHostPort("127.0.0.1", strconv.Itoa(at))
-	args := append(slices.Clone(wrap), self, "start", "--data-dir", dir, "--listen", addr)
-	for _, s := range settings {
-		args = append(args, "--set", s)
-	}
-	return RunBroker(addr, dir, args)
+	return RunBroker(addr, dir, localnode.StandaloneCommand(append(slices.Clone(wrap), self), addr, dir, settings...))
 }
 
-// RunBroker starts a process with the command line in args. The command must run a broker at addr with its
-// data in dir.
-func RunBroker(addr, dir string, args []string) (*Broker, error) {
+// RunBroker starts a command that runs a broker at addr with its data in dir.
+func RunBroker(addr, dir string, cmd *exec.Cmd) (*Broker, error) {
 	log := dir + ".stderr"
 	if err := os.WriteFile(log, nil, 0o666); err != nil { // empty the file, which may hold the output of an earlier broker process
 		return nil, err
 	}
-	p, err := child.Start(exec.Command(args[0], args[1:]...), child.Options{Log: log})
+	p, err := child.Start(cmd, child.Options{Log: log})
 	if err != nil {
 		return nil, err
 	}
@@ -69,26 +61,7 @@ func RunBroker(addr, dir string, args []string) (*Broker, error) {
 
 // Dial connects to the broker, retrying until it listens.
 func (b *Broker) Dial(ctx context.Context) (*Conn, error) {
-	for {
-		if c, err := Dial(b.Addr); !errors.Is(err, syscall.ECONNREFUSED) {
-			return c, err
-		}
-		select {
-		case <-b.Exited():
-			return nil, fmt.Errorf("the broker ended: %v: %s", b.Wait(), b.lastLogLine())
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-time.After(200 * time.Microsecond):
-		}
-	}
-}
-
-func (b *Broker) lastLogLine() string {
-	text, err := os.ReadFile(b.Log)
-	if err != nil {
-		return err.Error()
-	}
-	return child.LastLines(string(text), 1)
+	return newConn(b.Process.Dial(ctx, b.Addr))
 }
 
 // Stop sends SIGTERM and returns an error unless the broker exits with code 0.
@@ -100,7 +73,7 @@ func (b *Broker) Stop() error {
 		return errors.New("the broker did not stop within two minutes of SIGTERM")
 	}
 	if err := b.Wait(); err != nil {
-		return fmt.Errorf("the broker ended: %w: %s", err, b.lastLogLine())
+		return fmt.Errorf("the broker ended: %w: %s", err, b.LogTail(1))
 	}
 	return nil
 }
@@ -127,21 +100,6 @@ func (b *Broker) CPU() (time.Duration, error) {
 		sum += time.Duration(n) * time.Second / ticks
 	}
 	return sum, nil
-}
-
-// ResidentKB is the broker's resident memory.
-func (b *Broker) ResidentKB() (int64, error) {
-	f, err := os.Open(fmt.Sprintf("/proc/%d/status", b.PID()))
-	if err != nil {
-		return 0, err
-	}
-	defer f.Close()
-	for s := bufio.NewScanner(f); s.Scan(); {
-		if v, ok := strings.CutPrefix(s.Text(), "VmRSS:"); ok {
-			return strconv.ParseInt(strings.Fields(v)[0], 10, 64)
-		}
-	}
-	return 0, errors.New("no VmRSS in /proc")
 }
 
 // TempDir creates a temporary directory below root, and returns the path for a data directory inside it. The

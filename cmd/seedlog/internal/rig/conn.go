@@ -24,8 +24,9 @@ type Conn struct {
 }
 
 // Dial connects to a broker.
-func Dial(addr string) (*Conn, error) {
-	nc, err := net.Dial("tcp", addr)
+func Dial(addr string) (*Conn, error) { return newConn(net.Dial("tcp", addr)) }
+
+func newConn(nc net.Conn, err error) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}

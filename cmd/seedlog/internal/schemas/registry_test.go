@@ -2,7 +2,6 @@ package schemas
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -177,8 +176,7 @@ func TestMutualTLS(t *testing.T) {
 			t.Fatal(err)
 		}
 		s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, stringSchema) }))
-		s.TLS = &tls.Config{Certificates: []tls.Certificate{certificate}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: x509.NewCertPool()}
-		s.TLS.ClientCAs.AppendCertsFromPEM([]byte(ca.TrustStore()))
+		s.TLS = &tls.Config{Certificates: []tls.Certificate{certificate}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: ca.Pool()}
 		s.StartTLS()
 		t.Cleanup(s.Close)
 		return s.URL

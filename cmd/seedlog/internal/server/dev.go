@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net"
 	"os"
 	"os/exec"
@@ -22,9 +21,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"seedlog/cmd/internal/adapter/livenode"
+	"seedlog/cmd/internal/backoff"
 	"seedlog/cmd/internal/declared"
 	"seedlog/cmd/internal/harness/child"
+	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/schemas"
 	"seedlog/cmd/seedlog/internal/ui"
@@ -151,7 +151,7 @@ func (f *DevFlags) run(c *cobra.Command) (err error) {
 	failures := make([]error, len(nodes))
 	for i, n := range nodes {
 		running.Go(func() {
-			if failures[i] = n.supervise(ctx, stderr, f.restart); failures[i] != nil {
+			if failures[i] = supervise(ctx, self, n, stderr, f.restart); failures[i] != nil {
 				stop() // one failed node stops the whole cluster
 			}
 		})
@@ -179,39 +179,20 @@ func (f *DevFlags) checkPorts() error {
 	return nil
 }
 
-// devNode is one node of the cluster that `seedlog dev` runs.
-type devNode struct {
-	id              int
-	Dir, File       string
-	Broker, control string // the host:port of the broker listener and of the controller listener
-	self            string // the path of this executable
-	http            string // the value of the node's http.address setting
-}
-
 // Prepare writes each node's settings, and formats the nodes of a new cluster.
-func (f *DevFlags) Prepare(self string) ([]*devNode, error) {
+func (f *DevFlags) Prepare(self string) (localnode.Cluster, error) {
 	http, err := httpAddresses(f.http, f.Nodes)
 	if err != nil {
 		return nil, err
 	}
-	nodes := make([]*devNode, f.Nodes)
-	for i := range nodes {
-		dir := filepath.Join(f.Dir, fmt.Sprintf("node-%d", i+1))
-		nodes[i] = &devNode{
-			id: i + 1, Dir: dir, File: filepath.Join(dir, "server.properties"), self: self, http: http[i],
-			Broker: fmt.Sprintf("127.0.0.1:%d", f.Port+2*i), control: fmt.Sprintf("127.0.0.1:%d", f.Port+2*i+1),
-		}
-	}
-	more := filepath.Join(f.Dir, fmt.Sprintf("node-%d", f.Nodes+1))
+	nodes := localnode.NewCluster(f.Dir, f.Nodes, localnode.Loopback(f.Port))
+	more := localnode.Dir(f.Dir, f.Nodes+1)
 	if isFormatted(more) {
 		return nil, fmt.Errorf("%s is formatted, so this cluster has more nodes: raise --nodes, or use another --data-dir", more)
 	}
-	var unformatted []*devNode
-	for _, n := range nodes {
-		if err := os.MkdirAll(n.Dir, 0o755); err != nil {
-			return nil, err
-		}
-		if err := os.WriteFile(n.File, []byte(n.properties(nodes, f.set)), 0o644); err != nil {
+	var unformatted localnode.Cluster
+	for i, n := range nodes {
+		if err := n.WriteFile(devSettings(n, http[i], f.set)); err != nil {
 			return nil, err
 		}
 		if !isFormatted(n.Dir) {
@@ -225,7 +206,7 @@ func (f *DevFlags) Prepare(self string) ([]*devNode, error) {
 		if err := checkSuperUsers(nodes); err != nil {
 			return nil, err
 		}
-		return nodes, format(nodes)
+		return nodes, nodes.Format(self, localnode.Dynamic)
 	}
 	return nil, fmt.Errorf("%s is not formatted and other nodes are: restore its directory, or use another --data-dir", unformatted[0].Dir)
 }
@@ -236,64 +217,33 @@ func isFormatted(dir string) bool {
 	return !errors.Is(err, os.ErrNotExist)
 }
 
-// properties returns the content of the node's properties file.
-func (n *devNode) properties(all []*devNode, set []string) string {
-	var controllers []string
-	for _, o := range all {
-		controllers = append(controllers, o.control)
+// devSettings returns the lines of a node's properties file. The values of --set come last.
+func devSettings(n *localnode.Node, http string, set []string) []string {
+	var own []string
+	if http != "" {
+		own = []string{"http.address=" + http}
 	}
-	settings := livenode.LocalSettings(n.id, n.Broker, controllers, filepath.Join(n.Dir, "data"))
-	if n.http != "" {
-		settings["http.address"] = n.http
-	}
-	lines := []string{"# Written by seedlog dev at each start."}
-	for _, name := range slices.Sorted(maps.Keys(settings)) {
-		lines = append(lines, name+"="+settings[name])
-	}
-	lines = append(lines, set...)
-	escape := strings.NewReplacer(`\`, `\\`, "\n", `\n`, "\r", `\r`) // flag values are literal, so escape them for the file
-	for i := range lines {
-		lines[i] = escape.Replace(lines[i])
-	}
-	return strings.Join(lines, "\n") + "\n"
-}
-
-// format formats a new cluster with all nodes as its voters.
-func format(nodes []*devNode) error {
-	cluster, voters := livenode.RandomID(), make([]string, len(nodes))
-	for i, n := range nodes {
-		voters[i] = fmt.Sprintf("%d@%s:%s", n.id, n.control, livenode.RandomID())
-	}
-	for _, n := range nodes {
-		cmd := exec.Command(n.self, "storage", "format", "--config", n.File, "--cluster-id", cluster, "--initial-controllers", strings.Join(voters, ","))
-		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C must not reach it
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return fmt.Errorf("formatting %s: %s", n.Dir, strings.TrimSpace(string(out)))
-		}
-	}
-	return nil
+	return slices.Concat([]string{"# Written by seedlog dev at each start."}, n.Settings(localnode.Dynamic, own...), set)
 }
 
 // supervise runs the node until ctx ends. If the node dies, supervise waits for `pause` and restarts it.
-func (n *devNode) supervise(ctx context.Context, stderr *syncPrinter, pause time.Duration) error {
+func supervise(ctx context.Context, self string, n *localnode.Node, stderr *syncPrinter, pause time.Duration) error {
 	for {
 		began := time.Now()
-		err := n.runOnce(ctx, stderr)
+		err := runOnce(ctx, self, n, stderr)
 		switch {
 		case ctx.Err() != nil:
 			return err
 		case err != nil && exitSignal(err) == 0 && time.Since(began) < time.Second: // it would only fail again
-			return fmt.Errorf("node %d exited during startup (%v): see %s", n.id, err, n.log())
+			return fmt.Errorf("node %d exited during startup (%v): see %s", n.ID, err, n.Log())
 		case pause < 0:
-			stderr.printf("node %d ended: %s; it stays down\n", n.id, describeExit(err))
+			stderr.printf("node %d ended: %s; it stays down\n", n.ID, describeExit(err))
 			<-ctx.Done()
 			return nil
 		}
-		stderr.printf("node %d ended: %s; it starts again in %v\n", n.id, describeExit(err), pause)
-		select {
-		case <-ctx.Done():
+		stderr.printf("node %d ended: %s; it starts again in %v\n", n.ID, describeExit(err), pause)
+		if !backoff.Sleep(ctx, pause) {
 			return nil
-		case <-time.After(pause):
 		}
 	}
 }
@@ -317,22 +267,20 @@ func exitSignal(err error) syscall.Signal {
 	return 0
 }
 
-func (n *devNode) log() string { return filepath.Join(n.Dir, "log") }
-
 // runOnce runs the node's process until it exits. When ctx ends, it stops the process cleanly.
-func (n *devNode) runOnce(ctx context.Context, stderr *syncPrinter) error {
-	cmd := exec.Command(n.self, "start", "--dev", "--config", n.File)
+func runOnce(ctx context.Context, self string, n *localnode.Node, stderr *syncPrinter) error {
+	cmd := n.Command(self, "start", "--dev", "--config")
 	// The node has its own process group, so Ctrl-C reaches only this process, which then stops the node. The
 	// kernel also sends the node SIGTERM when the OS thread that started it ends. Lock this goroutine to that
 	// thread to keep the thread alive until the node exits.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	cmd.SysProcAttr = child.Attributes(syscall.SIGTERM)
-	p, err := child.Start(cmd, child.Options{Log: n.log()})
+	p, err := child.Start(cmd, child.Options{Log: n.Log()})
 	if err != nil {
 		return err
 	}
-	stderr.printf("node %d: %s, process %d, log in %s\n", n.id, n.Broker, p.PID(), n.log())
+	stderr.printf("node %d: %s, process %d, log in %s\n", n.ID, n.Broker, p.PID(), n.Log())
 	select {
 	case <-p.Exited():
 		return p.Wait()
@@ -354,11 +302,8 @@ func (n *devNode) runOnce(ctx context.Context, stderr *syncPrinter) error {
 
 // announce waits until every broker's metadata lists all brokers. It starts the registry and applies the file of --apply, with
 // clients that have the given options. It then prints the bootstrap.servers value for clients.
-func (f *DevFlags) announce(ctx context.Context, c *cobra.Command, stderr *syncPrinter, nodes []*devNode, opts ...kgo.Opt) error {
-	var brokers []string
-	for _, n := range nodes {
-		brokers = append(brokers, n.Broker)
-	}
+func (f *DevFlags) announce(ctx context.Context, c *cobra.Command, stderr *syncPrinter, nodes localnode.Cluster, opts ...kgo.Opt) error {
+	brokers := nodes.Brokers()
 	connection := cli.ClientFlags{Brokers: brokers}
 	cl, err := connection.Client(kgo.RequestRetries(0))
 	if err != nil {

@@ -1,19 +1,21 @@
 package server
 
 import (
+	"os"
 	"testing"
 
+	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/node/config"
 )
 
 // A node must accept the settings that `seedlog dev` writes.
 func TestSettingsOfDev(t *testing.T) {
-	nodes := []*devNode{
-		{id: 1, Dir: "d/node-1", Broker: "127.0.0.1:9092", control: "127.0.0.1:9093"},
-		{id: 2, Dir: "d/node-2", Broker: "127.0.0.1:9094", control: "127.0.0.1:9095"},
-		{id: 3, Dir: "d/node-3", Broker: "127.0.0.1:9096", control: "127.0.0.1:9097"},
+	n := localnode.NewCluster(t.TempDir(), 3, localnode.Loopback(9092))[1]
+	if err := n.WriteFile(devSettings(n, "", []string{"num.partitions=4", "ssl.key.password=a\\b\nc"})); err != nil {
+		t.Fatal(err)
 	}
-	props, err := config.ParseProperties(nodes[1].properties(nodes, []string{"num.partitions=4", "ssl.key.password=a\\b\nc"}))
+	text, _ := os.ReadFile(n.File())
+	props, err := config.ParseProperties(string(text))
 	if got := props["ssl.key.password"]; got != "a\\b\nc" {
 		t.Errorf("a value of --set is read as %q", got)
 	}
@@ -24,7 +26,7 @@ func TestSettingsOfDev(t *testing.T) {
 	if err != nil || len(unknown) > 0 {
 		t.Fatalf("%v, unknown %v", err, unknown)
 	}
-	if cfg.NodeID != 2 || cfg.NumPartitions != 4 || cfg.LogDirs[0] != "d/node-2/data" || cfg.Topic(nil).MinInsyncReplicas != 2 {
+	if cfg.NodeID != 2 || cfg.NumPartitions != 4 || cfg.LogDirs[0] != n.Data() || cfg.Topic(nil).MinInsyncReplicas != 2 {
 		t.Errorf("the node would run with other settings: %+v", cfg)
 	}
 }

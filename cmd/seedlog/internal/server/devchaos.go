@@ -13,6 +13,7 @@ import (
 	"seedlog/cmd/internal/adapter/livenode"
 	"seedlog/cmd/internal/adapter/stores"
 	"seedlog/cmd/internal/harness/child"
+	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/cmd/internal/testkit/chaos"
 	"seedlog/cmd/internal/testkit/testcluster"
 	"seedlog/cmd/internal/testkit/timeline"
@@ -21,11 +22,11 @@ import (
 )
 
 // runChaos runs a cluster under chaos until ctx ends or a node fails.
-func (f *DevFlags) runChaos(ctx context.Context, c *cobra.Command, nodes []*devNode) error {
+func (f *DevFlags) runChaos(ctx context.Context, c *cobra.Command, nodes localnode.Cluster) error {
 	f.chaos.config.Timeline = new(timeline.Timeline)
 	stderr := &syncPrinter{w: c.ErrOrStderr()}
 	for _, n := range nodes {
-		stderr.printf("node %d: %s, log in %s\n", n.id, n.Broker, n.log())
+		stderr.printf("node %d: %s, log in %s\n", n.ID, n.Broker, n.Log())
 	}
 	return f.withChaosCluster(ctx, nodes, func(ctx context.Context, cluster *testcluster.Cluster) error {
 		if err := f.announce(ctx, c, stderr, nodes, kgo.Dialer(cluster.DialUnobserved)); err != nil {
@@ -37,16 +38,16 @@ func (f *DevFlags) runChaos(ctx context.Context, c *cobra.Command, nodes []*devN
 }
 
 // withChaosCluster runs the nodes in this process, with useCluster.
-func (f *DevFlags) withChaosCluster(ctx context.Context, nodes []*devNode, use func(context.Context, *testcluster.Cluster) error) error {
+func (f *DevFlags) withChaosCluster(ctx context.Context, nodes localnode.Cluster, use func(context.Context, *testcluster.Cluster) error) error {
 	spec := testcluster.Spec{PlacementSeed: new(f.chaos.config.Seed), OpenStore: stores.OpenForNode}
 	for _, n := range nodes {
-		file, err := child.OpenLog(n.log())
+		file, err := child.OpenLog(n.Log())
 		if err != nil {
 			return err
 		}
 		defer file.Close()
 		log := livenode.NewLogger(slog.NewTextHandler(file, nil))
-		cfg, err := (&NodeFlags{file: n.File}).Load(log)
+		cfg, err := (&NodeFlags{file: n.File()}).Load(log)
 		if err != nil {
 			return err
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/cmd/internal/testkit/program"
 	"seedlog/cmd/internal/testkit/testcluster"
 	"seedlog/cmd/internal/testkit/timeline"
@@ -152,12 +153,10 @@ func (f *DevFlags) runSeed(ctx context.Context, c *cobra.Command, outcome *seedR
 }
 
 // testProgram runs the command and prints the report. Findings count as a failure of the program.
-func (f *chaosFlags) testProgram(ctx context.Context, c *cobra.Command, cluster *testcluster.Cluster, nodes []*devNode, run *seedRun) (err error) {
+func (f *chaosFlags) testProgram(ctx context.Context, c *cobra.Command, cluster *testcluster.Cluster, nodes localnode.Cluster, run *seedRun) (err error) {
 	cfg := f.program.Config
 	cfg.Chaos, cfg.Expectations, cfg.Log = f.config, f.expectations, io.MultiWriter(&run.faults, c.ErrOrStderr())
-	for _, n := range nodes {
-		cfg.Brokers = append(cfg.Brokers, n.Broker)
-	}
+	cfg.Brokers = nodes.Brokers()
 	if run.Result, err = program.Run(ctx, cluster, cfg); err != nil || ctx.Err() != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/ui"
 )
@@ -13,14 +14,12 @@ import (
 // startConsole serves the cluster's web console until stop is called. The cluster is useful without a console,
 // so a failure is only a warning. Call startConsole after the nodes have bound their ports, so that the console
 // cannot take one of them.
-func (f *DevFlags) startConsole(c *cobra.Command, stderr *syncPrinter, nodes []*devNode, cfg ui.Config) (stop func()) {
+func (f *DevFlags) startConsole(c *cobra.Command, stderr *syncPrinter, nodes localnode.Cluster, cfg ui.Config) (stop func()) {
 	if f.ui == "" {
 		return func() {}
 	}
 	cfg.Address, cfg.Cluster, cfg.Decoder = f.ui, &cli.ClientFlags{}, f.decoder
-	for _, n := range nodes {
-		cfg.Cluster.Brokers = append(cfg.Cluster.Brokers, n.Broker)
-	}
+	cfg.Cluster.Brokers = nodes.Brokers()
 	if c.Flags().Changed("port") && !c.Flags().Changed("ui") {
 		cfg.Address = anyLoopbackPort // leave the default address to the cluster on the default ports
 	}

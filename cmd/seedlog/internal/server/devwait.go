@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/node/config"
 )
@@ -18,8 +19,8 @@ const anonymous = "User:ANONYMOUS"
 
 // checkSuperUsers fails if a new cluster has an authorizer but its nodes are not super users. Such nodes could
 // never elect a leader: until a controller has loaded the ACLs from the quorum, it serves only super users.
-func checkSuperUsers(nodes []*devNode) error {
-	cfg, err := (&NodeFlags{file: nodes[0].File}).Load(slog.New(slog.DiscardHandler))
+func checkSuperUsers(nodes localnode.Cluster) error {
+	cfg, err := (&NodeFlags{file: nodes[0].File()}).Load(slog.New(slog.DiscardHandler))
 	if err != nil || len(nodes) == 1 || !cfg.Authorizer.Enabled || slices.Contains(cfg.Authorizer.SuperUsers, anonymous) {
 		return nil // an error from Load is reported later, when the nodes are formatted
 	}
@@ -34,11 +35,11 @@ const devReportEvery = 10 * time.Second
 
 // reportNotReady prints the latest warnings from each node's log file, because the nodes do not log to the
 // terminal.
-func reportNotReady(stderr *syncPrinter, nodes []*devNode, waited time.Duration) {
+func reportNotReady(stderr *syncPrinter, nodes localnode.Cluster, waited time.Duration) {
 	stderr.printf("the cluster is not ready after %v\n", waited.Round(time.Second))
 	for _, n := range nodes {
-		for _, line := range lastWarnings(n.log()) {
-			stderr.printf("node %d: %s\n", n.id, line)
+		for _, line := range lastWarnings(n.Log()) {
+			stderr.printf("node %d: %s\n", n.ID, line)
 		}
 	}
 }
