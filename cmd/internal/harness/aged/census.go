@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"seedlog/cmd/internal/backoff"
 	"seedlog/cmd/internal/harness/cluster"
 )
 
@@ -19,7 +20,7 @@ func (s *site) checkState(ctx context.Context, want sizes) error {
 			atLeast("old transactional IDs", countPrefixed(ids.TransactionalIDs(), oldID), want.transactionalIDs),
 			atLeast("old groups", countPrefixed(groups.Groups(), oldGroup), want.groups),
 			s.nodes.Each(func(n *cluster.Node) error { return checkNode(ctx, n, want) }))
-		if err == nil || time.Now().After(end) || !sleep(ctx, 2*time.Second) {
+		if err == nil || time.Now().After(end) || !backoff.Sleep(ctx, 2*time.Second) {
 			return err
 		}
 	}

@@ -14,6 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/cmd/internal/backoff"
+	"seedlog/cmd/internal/harness/loadgen"
 )
 
 // groups has the options of each consumer group: one for each protocol.
@@ -50,7 +53,7 @@ func startLoad(ctx context.Context, s *site, fail context.CancelCauseFunc) (*loa
 	}
 	l.writers.Go(func() { l.produce(ctx, "steady") })
 	l.writers.Go(func() {
-		for i := 0; sleep(l.writing, time.Second); i++ {
+		for i := 0; backoff.Sleep(l.writing, time.Second); i++ {
 			l.report("a short-lived producer", l.produceOnce(ctx, fmt.Sprint("brief-", i), layout(0)[i%width], false))
 		}
 	})
@@ -70,7 +73,7 @@ func (l *load) report(client string, fatal error) {
 func (l *load) produce(ctx context.Context, writer string) {
 	cl := l.client(ctx, kgo.StopProducerOnDataLossDetected(), kgo.ProducerBatchMaxBytes(recordBytesMax/2))
 	defer cl.Close()
-	for sleep(l.writing, 100*time.Millisecond) {
+	for backoff.Sleep(l.writing, 100*time.Millisecond) {
 		for _, p := range layout(0) {
 			s, began := l.book.next(writer, p), time.Now()
 			cl.Produce(ctx, s.record(), func(_ *kgo.Record, err error) {
@@ -93,12 +96,12 @@ func (l *load) produceOnce(ctx context.Context, writer string, p partition, afte
 		large := l.book.next(writer, p).record()
 		large.Value = append(large.Value, make([]byte, recordBytesMax)...)
 		l.book.settle(withdrawn, sight(large).stamp)
-		if err := cl.ProduceSync(ctx, large).FirstErr(); !errors.Is(err, kerr.MessageTooLarge) {
+		if err := loadgen.Produce(ctx, cl, large); !errors.Is(err, kerr.MessageTooLarge) {
 			return fmt.Errorf("a record that is too large got: %v", err)
 		}
 	}
 	s := l.book.next(writer, p)
-	err := cl.ProduceSync(ctx, s.record()).FirstErr()
+	err := loadgen.Produce(ctx, cl, s.record())
 	if err == nil {
 		l.book.settle(acknowledged, s)
 	}
@@ -109,7 +112,7 @@ func (l *load) produceOnce(ctx context.Context, writer string, p partition, afte
 func (l *load) transact(ctx context.Context, id string) {
 	cl := l.client(ctx, kgo.TransactionalID(id), kgo.TransactionTimeout(patience))
 	defer cl.Close()
-	for i := 0; sleep(l.writing, 250*time.Millisecond); i++ {
+	for i := 0; backoff.Sleep(l.writing, 250*time.Millisecond); i++ {
 		l.report("the transactional producer "+id, l.transaction(ctx, cl, id, i%4 != 3))
 	}
 }
@@ -125,7 +128,7 @@ func (l *load) transaction(ctx context.Context, cl *kgo.Client, id string, commi
 		s := l.book.next(id, p)
 		stamps, records = append(stamps, s), append(records, s.record())
 	}
-	result, err := withdrawn, cl.ProduceSync(ctx, records...).FirstErr()
+	result, err := withdrawn, loadgen.Produce(ctx, cl, records...)
 	if err == nil && commit {
 		if err = cl.EndTransaction(ctx, kgo.TryCommit); err == nil {
 			l.book.settle(acknowledged, stamps...)
@@ -139,7 +142,7 @@ func (l *load) transaction(ctx context.Context, cl *kgo.Client, id string, commi
 	}
 	l.book.settle(result, stamps...)
 	for {
-		if err = cl.EndTransaction(ctx, kgo.TryAbort); !ofNetwork(err) || !sleep(ctx, retryPause) {
+		if err = cl.EndTransaction(ctx, kgo.TryAbort); !ofNetwork(err) || !backoff.Sleep(ctx, retryPause) {
 			return err
 		}
 	}
@@ -157,7 +160,7 @@ func (l *load) consume(ctx context.Context, group string) {
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(500 * time.Millisecond), kgo.ConsumeResetOffset(kgo.NoResetOffset())})...)
 	defer cl.Close()
 	l.readers.Go(func() {
-		for sleep(ctx, 250*time.Millisecond) {
+		for backoff.Sleep(ctx, 250*time.Millisecond) {
 			began := time.Now()
 			l.report(group, fatalForConsumer(cl.CommitUncommittedOffsets(ctx)))
 			l.book.waited("offset commit", began)
@@ -199,28 +202,13 @@ func (l *load) finish(ctx context.Context) error {
 func (l *load) readAgain(ctx context.Context) (read []sighting, err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	ends, err := l.admin.ListEndOffsets(ctx, hotTopic, quietTopic)
-	if err = cmp.Or(err, ends.Error()); err != nil {
-		return nil, err
-	}
-	behind := map[partition]int64{}
-	ends.Each(func(end kadm.ListedOffset) { behind[partition{end.Topic, end.Partition}] = end.Offset })
 	cl := l.client(ctx, kgo.ConsumePartitions(l.start.KOffsets()), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords())
 	defer cl.Close()
-	for len(behind) > 0 {
-		fetches := cl.PollFetches(ctx)
-		if err := fetches.Err(); err != nil {
-			return nil, err
+	err = loadgen.ReadToEnd(ctx, l.admin, cl, []string{hotTopic, quietTopic}, func(r *kgo.Record) error {
+		if !r.Attrs.IsControl() {
+			read = append(read, sight(r))
 		}
-		for r := range fetches.RecordsAll() {
-			s := sight(r)
-			if !r.Attrs.IsControl() {
-				read = append(read, s)
-			}
-			if r.Offset+1 >= behind[s.partition] {
-				delete(behind, s.partition)
-			}
-		}
-	}
-	return read, nil
+		return nil
+	})
+	return read, err
 }

@@ -8,11 +8,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/internal/harness/loadgen"
 )
 
 // sendRejected makes several producers at once send a record that is too large to each hot partition.
 func (l *load) sendRejected(ctx context.Context) error {
-	return together(6*width, func(i int) error {
+	return loadgen.Parallel(6*width, func(i int) error {
 		writer, p := fmt.Sprint("rejected-", i), layout(0)[i%width]
 		return errors.Join(l.produceBehindRejection(ctx, writer, p), l.produceOnce(ctx, writer, p, true))
 	})

@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"time"
 
+	"seedlog/cmd/internal/backoff"
 	"seedlog/cmd/internal/harness/cluster"
 )
 
@@ -64,12 +65,12 @@ func (r *run) run(ctx context.Context, state string) (err error) {
 		r.load.readers.Wait()
 	}()
 	go func() {
-		for sleep(ctx, 200*time.Millisecond) {
+		for backoff.Sleep(ctx, 200*time.Millisecond) {
 			r.meter.sample()
 		}
 	}()
 	for range 2 { // the clients connect and join their groups
-		sleep(ctx, time.Second)
+		backoff.Sleep(ctx, time.Second)
 		if err := r.load.book.drain(ctx); err != nil {
 			return err
 		}
@@ -178,7 +179,7 @@ func (r *run) watch(ctx context.Context, c cause, act func() error) error {
 		} else if healedFor > patience {
 			return errors.New("the cluster stays unhealthy")
 		} else if healedFor > 0 {
-			sleep(ctx, time.Second)
+			backoff.Sleep(ctx, time.Second)
 		}
 	}
 }

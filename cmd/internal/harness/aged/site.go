@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/internal/backoff"
 	"seedlog/cmd/internal/harness/cluster"
 )
 
@@ -40,7 +41,7 @@ func newSite(ctx context.Context, dir string) (*site, context.Context, func() er
 	s.admin = kadm.NewClient(s.raw)
 	s.admin.SetTimeoutMillis(int32(patience.Milliseconds()))
 	go func() {
-		for sleep(ctx, time.Second) {
+		for backoff.Sleep(ctx, time.Second) {
 			if err := nodes.Each((*cluster.Node).Crashed); err != nil {
 				cancel(err)
 			}

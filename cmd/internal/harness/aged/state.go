@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"seedlog/cmd/internal/harness/cluster"
+	"seedlog/cmd/internal/harness/loadgen"
 	"seedlog/cmd/internal/harness/localnode"
 )
 
@@ -162,7 +163,7 @@ func (s *site) fillHotTopic(ctx context.Context, n int) error {
 	if err := s.reassign(ctx, gather); err != nil {
 		return err
 	}
-	if err := together(connections, func(i int) error { return s.writeProducers(ctx, hot, i*n/connections, (i+1)*n/connections) }); err != nil {
+	if err := loadgen.Parallel(connections, func(i int) error { return s.writeProducers(ctx, hot, i*n/connections, (i+1)*n/connections) }); err != nil {
 		return err
 	}
 	if err := s.reassign(ctx, spread); err != nil {
@@ -181,7 +182,7 @@ func (s *site) concurrently(ctx context.Context, n int, write func(context.Conte
 	versions.SetMaxKeyVersion(kmsg.AddPartitionsToTxn.Int16(), 3)
 	versions.SetMaxKeyVersion(kmsg.EndTxn.Int16(), 4)
 	var taken atomic.Int64
-	return together(clients, func(int) (err error) {
+	return loadgen.Parallel(clients, func(int) (err error) {
 		cl := s.client(ctx, kgo.MaxVersions(versions))
 		defer cl.Close()
 		for i := int(taken.Add(1)); i <= n && err == nil; i = int(taken.Add(1)) {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/internal/backoff"
 	"seedlog/cmd/internal/harness/cluster"
 )
 
@@ -114,7 +115,7 @@ func (r *run) moveReplicas(ctx context.Context) error {
 // rejectRecords is the last step, so it also waits for any work that has begun to fail.
 func (r *run) rejectRecords(ctx context.Context) error {
 	return r.disturb(ctx, cause{}, func() error {
-		defer sleep(ctx, stuckAfter)
+		defer backoff.Sleep(ctx, stuckAfter)
 		return r.load.sendRejected(ctx)
 	})
 }

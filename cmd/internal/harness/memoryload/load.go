@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/internal/harness/loadgen"
 	"seedlog/cmd/internal/harness/rawclient"
 	"seedlog/storage/record"
 )
@@ -125,7 +126,7 @@ func buildBatch(codec record.Codec, records int, next func(i int) record.Record)
 func (l *load) connections(ctx context.Context, n int, work func(i int, c net.Conn) error) error {
 	ctx, closeAll := context.WithCancel(ctx)
 	defer closeAll()
-	conns, errs := make([]net.Conn, n), make([]error, n)
+	conns := make([]net.Conn, n)
 	for i := range conns {
 		c, err := (&tls.Dialer{Config: l.tls}).DialContext(ctx, "tcp", l.addr)
 		if err != nil {
@@ -134,12 +135,7 @@ func (l *load) connections(ctx context.Context, n int, work func(i int, c net.Co
 		conns[i] = c
 		context.AfterFunc(ctx, func() { c.Close() })
 	}
-	var all sync.WaitGroup
-	for i, c := range conns {
-		all.Go(func() { errs[i] = work(i, c) })
-	}
-	all.Wait()
-	return cmp.Or(errs...)
+	return loadgen.Parallel(n, func(i int) error { return work(i, conns[i]) })
 }
 
 func produceRequest(topic string, partition int32, batch []byte) []byte {

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/internal/backoff"
 )
 
 const (
@@ -94,7 +96,7 @@ func (l *load) streamsMember(ctx context.Context, number int) (tasks int, err er
 		}
 		return nil
 	}
-	for end := time.Now().Add(memberLifetime(number)); time.Now().Before(end); sleep(ctx, time.Second) {
+	for end := time.Now().Add(memberLifetime(number)); time.Now().Before(end); backoff.Sleep(ctx, time.Second) {
 		if err := heartbeat(); err != nil {
 			return tasks, err
 		}

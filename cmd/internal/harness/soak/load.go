@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/cmd/internal/backoff"
 )
 
 // load runs the workloads, each as an endless series of turns.
@@ -86,9 +88,9 @@ func (l *load) repeat(ctx context.Context, w *workload) {
 			return
 		}
 		if l.record(w, handled, err); err != nil {
-			sleep(ctx, time.Second)
+			backoff.Sleep(ctx, time.Second)
 		}
-		sleep(ctx, w.pause)
+		backoff.Sleep(ctx, w.pause)
 	}
 }
 
@@ -121,11 +123,4 @@ func (l *load) verdict(recently time.Duration) (err error) {
 		}
 	}
 	return err
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }

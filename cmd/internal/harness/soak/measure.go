@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"seedlog/cmd/internal/backoff"
 	"seedlog/cmd/internal/harness/cluster"
 )
 
@@ -26,7 +27,7 @@ const (
 func observe(ctx context.Context, c *site, l *load, duration time.Duration) (samples [][]reading, err error) {
 	for began := time.Now(); time.Since(began)+sampleInterval <= duration; {
 		third := 1 + int(3*time.Since(began)/duration)
-		if sleep(ctx, sampleInterval); ctx.Err() != nil {
+		if backoff.Sleep(ctx, sampleInterval); ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
 		sample := []reading{{"produce p99 ms", l.takeP99().Seconds() * 1000, latency}, {"store MiB", diskBytes(c.store()) / mib, disk}}

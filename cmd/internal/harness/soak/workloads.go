@@ -14,7 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"seedlog/cmd/internal/backoff"
 	"seedlog/cmd/internal/harness/cluster"
+	"seedlog/cmd/internal/harness/loadgen"
 )
 
 const (
@@ -69,43 +71,34 @@ func (l *load) produceEvents(ctx context.Context, sent *[partitions]uint64) (n i
 	for end := time.Now().Add(10 * time.Second); time.Now().Before(end); n++ {
 		p, value, began := n%partitions, make([]byte, 6000), time.Now()
 		binary.BigEndian.PutUint64(value, sent[p])
-		r, err := cl.ProduceSync(ctx, &kgo.Record{Topic: "events", Partition: int32(p), Value: value}).First()
-		if err != nil || uint64(r.Offset) != sent[p] {
-			return n, fmt.Errorf("%w: record %d of partition %d got offset %d: %v", errWrong, sent[p], p, r.Offset, err)
+		r := &kgo.Record{Topic: "events", Partition: int32(p), Value: value}
+		if err := loadgen.Produce(ctx, cl, r); err != nil {
+			return n, fmt.Errorf("%w: record %d of partition %d got no offset: %v", errWrong, sent[p], p, err)
+		} else if uint64(r.Offset) != sent[p] {
+			return n, fmt.Errorf("%w: record %d of partition %d got offset %d", errWrong, sent[p], p, r.Offset)
 		}
 		if sent[p]++; n >= partitions { // the first record of a partition waits for a connection
 			l.mu.Lock()
 			l.latencies = append(l.latencies, time.Since(began))
 			l.mu.Unlock()
 		}
-		sleep(ctx, 20*time.Millisecond)
+		backoff.Sleep(ctx, 20*time.Millisecond)
 	}
 	return n, nil
 }
 
 // replayEvents reads the tiered topic from its start.
 func (l *load) replayEvents(ctx context.Context, _ int) (n int, err error) {
-	ends, err := l.admin.ListEndOffsets(ctx, "events")
-	if err = cmp.Or(err, ends.Error()); err != nil {
-		return 0, err
-	}
 	cl := l.client(ctx, kgo.ConsumeTopics("events"))
 	defer cl.Close()
-	for behind := ends["events"]; len(behind) > 0; {
-		fetches := cl.PollFetches(ctx)
-		if err := fetches.Err(); err != nil {
-			return n, err
+	err = loadgen.ReadToEnd(ctx, l.admin, cl, []string{"events"}, func(r *kgo.Record) error {
+		if got := binary.BigEndian.Uint64(r.Value); got != uint64(r.Offset) {
+			return fmt.Errorf("%w: offset %d of partition %d has record %d", errWrong, r.Offset, r.Partition, got)
 		}
-		for r := range fetches.RecordsAll() {
-			if got := binary.BigEndian.Uint64(r.Value); got != uint64(r.Offset) {
-				return n, fmt.Errorf("%w: offset %d of partition %d has record %d", errWrong, r.Offset, r.Partition, got)
-			}
-			if n++; r.Offset+1 >= behind[r.Partition].Offset {
-				delete(behind, r.Partition)
-			}
-		}
-	}
-	return n, nil
+		n++
+		return nil
+	})
+	return n, err
 }
 
 // updateTable overwrites a fixed set of keys, writes and deletes ever new ones, and gives the groups their jobs.
@@ -119,11 +112,11 @@ func (l *load) updateTable(ctx context.Context, number int) (n int, err error) {
 			key := fmt.Append(nil, rand.IntN(1000))
 			records = append(records, &kgo.Record{Topic: "table", Key: key, Value: value}, &kgo.Record{Topic: "jobs", Key: key, Value: value[:50]})
 		}
-		if err := cl.ProduceSync(ctx, records...).FirstErr(); err != nil {
+		if err := loadgen.Produce(ctx, cl, records...); err != nil {
 			return n, err
 		}
 		n += len(records)
-		sleep(ctx, 250*time.Millisecond)
+		backoff.Sleep(ctx, 250*time.Millisecond)
 	}
 	return n, nil
 }
@@ -150,7 +143,7 @@ func (l *load) transform(ctx context.Context, number int) (n int, err error) {
 		for r := range fetches.RecordsAll() {
 			results = append(results, &kgo.Record{Topic: "results", Key: r.Key, Value: r.Value})
 		}
-		if err := session.ProduceSync(ctx, results...).FirstErr(); err != nil {
+		if err := loadgen.Produce(ctx, session.Client(), results...); err != nil {
 			return n, err
 		}
 		if i == transactions-1 && number%4 == 0 {
@@ -162,7 +155,7 @@ func (l *load) transform(ctx context.Context, number int) (n int, err error) {
 		} else if committed {
 			n += len(results)
 		}
-		sleep(ctx, 250*time.Millisecond)
+		backoff.Sleep(ctx, 250*time.Millisecond)
 	}
 	return n, nil
 }
@@ -182,7 +175,7 @@ func (l *load) replaceTopic(ctx context.Context, number int) (int, error) {
 	for key := range 20 {
 		records = append(records, kgo.KeyStringRecord(fmt.Sprint(key), topic))
 	}
-	if err := cl.ProduceSync(ctx, records...).FirstErr(); err != nil {
+	if err := loadgen.Produce(ctx, cl, records...); err != nil {
 		return 0, err
 	}
 	return 1, l.admin.CommitAllOffsets(ctx, "short-topics", kadm.Offsets{topic: {0: {Topic: topic, At: 1, LeaderEpoch: -1}}})
