@@ -22,9 +22,7 @@ func newSpare(t *testing.T, store string) *devCluster {
 	d := newDevCluster(t, 1)
 	n := d.node(1)
 	settings := append(tieredSettings(store), "node.id=1", "listeners=PLAINTEXT://"+n.Broker, "log.dirs="+n.Data(), "offsets.topic.replication.factor=1")
-	if err := n.WriteFile(settings); err != nil {
-		t.Fatal(err)
-	}
+	writeSettings(t, n, settings)
 	return d
 }
 

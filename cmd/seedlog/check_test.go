@@ -56,7 +56,7 @@ func paste(t *testing.T, lines ...string) {
 func startStatic(t *testing.T, settings ...string) *devCluster {
 	d := newDevCluster(t, 3)
 	for id := 1; id <= 3; id++ {
-		d.configure(id, localnode.Static, append(settings, fmt.Sprint("broker.rack=rack-", id))...)
+		writeSettings(t, d.node(id), d.node(id).Settings(localnode.Static, append(settings, fmt.Sprint("broker.rack=rack-", id))...))
 		mustRunSeedlog(t, "storage", "format", "--config", d.node(id).File(), "--cluster-id", "static", "--release-version", "3.9")
 		d.start(id)
 	}

@@ -125,7 +125,7 @@ func TestConsumeEndsAtAnEmptyBatch(t *testing.T) {
 		t.Fatal(err)
 	}
 	write(t, file, string(empty.AppendTo(segment)))
-	b, _ = listeningBroker(t, b.Dir, "offsets.topic.num.partitions=1")
+	b, _ = listeningBroker(t, nil, b.Dir, "offsets.topic.num.partitions=1")
 	s := shell{t, b.Addr}
 	s.await("", "topic describe t", "End: 7")
 	s.prints("consume t -o start -e", "1\n2\n")

@@ -44,11 +44,10 @@ func (d *devCluster) newAddresses(n int) {
 	d.brokers = d.nodes.Brokers()
 }
 
-// configure writes the settings of a node that the test starts itself.
-func (d *devCluster) configure(id int, quorum localnode.Quorum, overrides ...string) {
-	d.t.Helper()
-	if err := d.node(id).WriteFile(d.node(id).Settings(quorum, overrides...)); err != nil {
-		d.t.Fatal(err)
+func writeSettings(t *testing.T, n *localnode.Node, settings []string) {
+	t.Helper()
+	if err := n.WriteFile(settings); err != nil {
+		t.Fatal(err)
 	}
 }
 

@@ -41,7 +41,7 @@ func expectError(t *testing.T, code int, args []string, want ...string) {
 func formattedDir(t *testing.T) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "data")
-	b, c := listeningBroker(t, dir)
+	b, c := listeningBroker(t, nil, dir)
 	c.Close()
 	if err := b.Stop(); err != nil {
 		t.Fatal(err)
@@ -59,7 +59,7 @@ func write(t *testing.T, path, text string) string {
 
 func TestALockedDirectoryAndATakenPortReportOneError(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	b, _ := listeningBroker(t, dir)
+	b, _ := listeningBroker(t, nil, dir)
 	expectError(t, 1, []string{"start", "--listen", "127.0.0.1:0", "--data-dir", dir}, dir, "lock")
 	expectError(t, 1, []string{"start", "--listen", b.Addr, "--data-dir", t.TempDir()}, b.Addr, "in use")
 }
@@ -133,7 +133,7 @@ func TestWrongSettingsReportOneError(t *testing.T) {
 	expectError(t, 2, start("--port", "9"), "unknown flag", "--port")
 
 	// An unknown setting causes only a warning.
-	b, c := listeningBroker(t, filepath.Join(t.TempDir(), "data"), "zookeeper.connect=here")
+	b, c := listeningBroker(t, nil, filepath.Join(t.TempDir(), "data"), "zookeeper.connect=here")
 	c.Close()
 	if err := b.Stop(); err != nil {
 		t.Fatal(err)

@@ -12,24 +12,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/cmd/seedlog/internal/cluster"
 )
 
 // formatExtraBroker writes the settings of an additional broker, and formats its directory with the given cluster ID.
 func (d *devCluster) formatExtraBroker(id int, cluster string, settings ...string) (file, data string) {
 	d.t.Helper()
-	dir := d.t.TempDir()
-	data = filepath.Join(dir, "data")
-	lines := append([]string{
+	n := &localnode.Node{Dir: d.t.TempDir()}
+	file, data = n.File(), n.Data()
+	writeSettings(d.t, n, append([]string{
 		"process.roles=broker", fmt.Sprintf("node.id=%d", id), "log.dirs=" + data,
 		fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d", freePorts(d.t, 1)), "controller.listener.names=CONTROLLER",
 		"controller.quorum.bootstrap.servers=" + strings.Join(d.nodes.Controllers(), ","),
 		"broker.heartbeat.interval.ms=200", "initial.broker.registration.timeout.ms=500", "controller.quorum.fetch.timeout.ms=700",
-	}, settings...)
-	file = write(d.t, filepath.Join(dir, "server.properties"), strings.Join(lines, "\n")+"\n")
-	if _, errs, code := runSeedlog(d.t, "", "storage", "format", "--config", file, "--cluster-id", cluster, "--no-initial-controllers"); code != 0 {
-		d.t.Fatalf("formatting: %s", errs)
-	}
+	}, settings...))
+	mustRunSeedlog(d.t, "storage", "format", "--config", file, "--cluster-id", cluster, "--no-initial-controllers")
 	return file, data
 }
 

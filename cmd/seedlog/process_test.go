@@ -52,15 +52,17 @@ func runSeedlog(t *testing.T, stdin string, args ...string) (out, errs string, c
 	return o.String(), e.String(), cmd.ProcessState.ExitCode()
 }
 
-// listeningBroker starts a single node on dir, and connects to it. It kills the node at the end of the test.
-func listeningBroker(t *testing.T, dir string, settings ...string) (*rig.Broker, *rig.Conn) {
+// listeningBroker calls rig.StartBrokerUnder, and connects to the broker. It kills the broker at the end of the test.
+func listeningBroker(t *testing.T, wrap []string, dir string, settings ...string) (*rig.Broker, *rig.Conn) {
 	t.Helper()
-	b, err := rig.StartBroker(dir, settings...)
+	b, err := rig.StartBrokerUnder(wrap, dir, settings...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(b.Kill)
-	c, err := b.Dial(t.Context())
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
+	defer cancel()
+	c, err := b.Dial(ctx)
 	if err != nil {
 		t.Fatal(err)
 	}

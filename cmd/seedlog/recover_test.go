@@ -54,8 +54,8 @@ func (c *manualCluster) file(name string, id int) string {
 }
 
 func (c *manualCluster) configure(id int, static bool) {
-	c.devCluster.configure(id, localnode.Quorum(static), "controller.quorum.auto.join.enable=true", "controller.quorum.fetch.timeout.ms=1000",
-		"broker.heartbeat.interval.ms=200", "broker.session.timeout.ms=3000")
+	writeSettings(c.t, c.node(id), c.node(id).Settings(localnode.Quorum(static), "controller.quorum.auto.join.enable=true",
+		"controller.quorum.fetch.timeout.ms=1000", "broker.heartbeat.interval.ms=200", "broker.session.timeout.ms=3000"))
 }
 
 // offline runs a command that needs no cluster, and returns what it prints.

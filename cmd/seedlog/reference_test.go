@@ -3,7 +3,6 @@ package main
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"encoding/binary"
 	"fmt"
 	"os"
@@ -40,7 +39,6 @@ var refSegments = []struct{ base, log int64 }{
 // serves it.
 type reference struct {
 	t   *testing.T
-	ctx context.Context
 	dir string
 	b   *rig.Broker
 	c   *rig.Conn
@@ -48,9 +46,7 @@ type reference struct {
 
 func newReference(t *testing.T) *reference {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
-	t.Cleanup(cancel)
-	r := &reference{t: t, ctx: ctx, dir: filepath.Join(t.TempDir(), "data")}
+	r := &reference{t: t, dir: filepath.Join(t.TempDir(), "data")}
 	r.start(nil)
 	if err := r.c.CreateTopic(refTopic, [2]string{"segment.bytes", "1048576"}); err != nil {
 		t.Fatal(err)
@@ -61,15 +57,7 @@ func newReference(t *testing.T) *reference {
 
 func (r *reference) start(wrap []string) {
 	r.t.Helper()
-	b, err := rig.StartBrokerUnder(wrap, r.dir)
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	r.b = b
-	r.t.Cleanup(b.Kill)
-	if r.c, err = b.Dial(r.ctx); err != nil {
-		r.t.Fatal(err)
-	}
+	r.b, r.c = listeningBroker(r.t, wrap, r.dir)
 }
 
 func (r *reference) stop() {

@@ -40,8 +40,6 @@ func lastingMirror(source *devCluster) []string {
 
 func (d *devCluster) shell() shell { return shell{d.t, strings.Join(d.brokers, ",")} }
 
-func (d *devCluster) data() string { return d.node(1).Data() }
-
 // writeArchivedTopics leaves "orders" with the offsets 5 to 29, where the record at offset n has the value n, and
 // the group "billing" at offset 15. The topic "ledger" gets a committed, an aborted and a committed transaction.
 func (d *devCluster) writeArchivedTopics() {
@@ -88,7 +86,7 @@ func TestWriteFourthReleaseBackupAndMirror(t *testing.T) {
 	d.writeArchivedTopics()
 	d.writeDeletedTopic(bucket)
 	d.stop()
-	pack(t, fourthData+"backup.zip", map[string]string{"bucket": bucket, "data": d.data()})
+	pack(t, fourthData+"backup.zip", map[string]string{"bucket": bucket, "data": d.node(1).Data()})
 	writeArchivedMirror(t, fourthData)
 }
 
@@ -103,7 +101,7 @@ func writeArchivedMirror(t *testing.T, folder string) {
 	to.await("", "group describe billing", "orders")
 	target.stop()
 	source.stop()
-	pack(t, folder+"mirror.zip", map[string]string{"source": source.data(), "target": target.data()})
+	pack(t, folder+"mirror.zip", map[string]string{"source": source.node(1).Data(), "target": target.node(1).Data()})
 }
 
 // pack archives directories under the given names. It leaves out the ballast files, which only reserve disk space.
@@ -132,7 +130,7 @@ func prepareDev(t *testing.T, settings []string) *devCluster {
 	}
 	d := startDev(t, 1, "-1s", settings...)
 	d.stop()
-	if err := os.RemoveAll(d.data()); err != nil {
+	if err := os.RemoveAll(d.node(1).Data()); err != nil {
 		t.Fatal(err)
 	}
 	return d
@@ -152,7 +150,7 @@ func resumeArchivedBackup(t *testing.T, folder, how string, inspect func(bucket 
 	inspect(bucket)
 	mustRunSeedlog(t, "storage", "restore", "--verify", "--source-dir", bucket)
 	if how == "upgraded" {
-		unpack(t, folder+"backup.zip", "data", d.data())
+		unpack(t, folder+"backup.zip", "data", d.node(1).Data())
 	} else {
 		old, _ := d.restoreNode(1, "--dry-run")
 		if report, errs := d.restoreNode(1, "--from", old.From, "--cluster-id", "restored", "--standalone"); errs != "" || len(report.Lost)+len(report.Unreadable) > 0 {
@@ -196,8 +194,8 @@ func testArchivedMirror(t *testing.T, folder string) {
 	t.Parallel()
 	source := prepareDev(t, lastingSettings)
 	target := prepareDev(t, lastingMirror(source))
-	unpack(t, folder+"mirror.zip", "source", source.data())
-	unpack(t, folder+"mirror.zip", "target", target.data())
+	unpack(t, folder+"mirror.zip", "source", source.node(1).Data())
+	unpack(t, folder+"mirror.zip", "target", target.node(1).Data())
 	target.resume()
 	from, to := source.shell(), target.shell()
 	target.checkArchivedTopics(29)

@@ -30,7 +30,7 @@ func TestWriteFifthReleaseBackupAndMirror(t *testing.T) {
 	d.kill(1)                         // a clean stop would store a catalog without layers
 	_ = d.proc.Terminate(waitTimeout) // dev fails, because its node was killed
 	d.proc = nil
-	pack(t, fifthData+"backup.zip", map[string]string{"bucket": bucket, "data": d.data()})
+	pack(t, fifthData+"backup.zip", map[string]string{"bucket": bucket, "data": d.node(1).Data()})
 	writeArchivedMirror(t, fifthData)
 }
 

@@ -16,7 +16,7 @@ func TestOnlyCopyIsReportedAndRepairedByHand(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	folder := filepath.Join(dir, "orders-0")
 	var b *rig.Broker
-	start := func() { b, _ = listeningBroker(t, dir, "log.scrub.interval.ms=100") }
+	start := func() { b, _ = listeningBroker(t, nil, dir, "log.scrub.interval.ms=100") }
 	expect := func(want, stdin string, args ...string) {
 		t.Helper()
 		if out, errs, code := runSeedlog(t, stdin, args...); code != 0 || !strings.Contains(out, want) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,40 +14,33 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/cmd/internal/harness/localnode"
 )
 
 // resizedCluster is a cluster that a test builds with the commands of docs/cluster.md.
 type resizedCluster struct {
 	shell
-	dir, id string
-	port    int
-	nodes   map[int]*devNodeProcess
-}
-
-func (c *resizedCluster) address(id, listener int) string {
-	return fmt.Sprintf("127.0.0.1:%d", c.port+2*(id-1)+listener)
-}
-
-func (c *resizedCluster) file(id int) string {
-	return filepath.Join(c.dir, fmt.Sprint(id, ".properties"))
+	id     string
+	layout localnode.Cluster
+	nodes  map[int]*devNodeProcess
 }
 
 // add formats and starts a node. Nodes 1 to 3 are also controllers.
 func (c *resizedCluster) add(id int, quorumFlag string) {
-	roles, listeners := "broker", "PLAINTEXT://"+c.address(id, 0)
+	n := c.layout[id-1]
+	roles, listeners := "broker", "PLAINTEXT://"+n.Broker
 	if id <= 3 {
-		roles, listeners = "broker,controller", listeners+",CONTROLLER://"+c.address(id, 1)
+		roles, listeners = "broker,controller", listeners+",CONTROLLER://"+n.Controller
 	}
-	write(c.t, c.file(id), strings.Join([]string{
+	writeSettings(c.t, n, []string{
 		"process.roles=" + roles, fmt.Sprint("node.id=", id), "listeners=" + listeners, "advertised.listeners=" + listeners,
-		"controller.listener.names=CONTROLLER", "controller.quorum.bootstrap.servers=" + c.address(1, 1),
-		"log.dirs=" + filepath.Join(c.dir, fmt.Sprint("data", id)), "offsets.topic.replication.factor=1",
-	}, "\n"))
-	if out, errs, code := runSeedlog(c.t, "", "storage", "format", "--config", c.file(id), "--cluster-id", c.id, quorumFlag); code != 0 {
-		c.t.Fatalf("format of node %d: %s%s", id, out, errs)
-	}
-	c.nodes[id] = startNode(c.t, c.file(id))
-	c.await("", "cluster log-dirs", filepath.Join(c.dir, fmt.Sprint("data", id)))
+		"controller.listener.names=CONTROLLER", "controller.quorum.bootstrap.servers=" + c.layout[0].Controller,
+		"log.dirs=" + n.Data(), "offsets.topic.replication.factor=1",
+	})
+	mustRunSeedlog(c.t, "storage", "format", "--config", n.File(), "--cluster-id", c.id, quorumFlag)
+	c.nodes[id] = startNode(c.t, n.File())
+	c.await("", "cluster log-dirs", n.Data())
 }
 
 // step runs a seedlog command. It ends the test unless the command succeeds and prints the wanted text.
@@ -134,8 +126,8 @@ func TestAClusterGrowsToFiveAndShrinksToThreeUnderLoad(t *testing.T) {
 		t.Skip("set SEEDLOG_LONG=1, as .ci/nightly does")
 	}
 	id, _, _ := runSeedlog(t, "", "storage", "random-uuid")
-	c := &resizedCluster{dir: t.TempDir(), id: strings.TrimSpace(id), port: freePorts(t, 10), nodes: map[int]*devNodeProcess{}}
-	c.shell = shell{t, c.address(1, 0)}
+	c := &resizedCluster{id: strings.TrimSpace(id), layout: newDevCluster(t, 5).nodes, nodes: map[int]*devNodeProcess{}}
+	c.shell = shell{t, c.layout[0].Broker}
 	c.add(1, "--standalone")
 	c.step(fmt.Sprint("topic create orders -r 1 -p ", resizedPartitions), "")
 
@@ -166,8 +158,8 @@ func (c *resizedCluster) grow() {
 	for id := 2; id <= 5; id++ {
 		c.add(id, "--no-initial-controllers")
 	}
-	c.step("quorum add-controller --config "+c.file(2), "")
-	c.step("quorum add-controller --config "+c.file(3), "")
+	c.step("quorum add-controller --config "+c.layout[1].File(), "")
+	c.step("quorum add-controller --config "+c.layout[2].File(), "")
 	c.step("topic alter orders --replication-factor 3 --throttle 20000000", "copying 30 replicas")
 	c.step("topic alter __consumer_offsets --replication-factor 3", "copying 100 replicas")
 	c.step("config alter --broker-defaults -c min.insync.replicas=2", "")

@@ -49,7 +49,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 // before it opens its files.
 func runningBroker(t *testing.T, settings ...string) (*rig.Broker, *rig.Conn) {
 	t.Helper()
-	b, c := listeningBroker(t, filepath.Join(t.TempDir(), "data"), settings...)
+	b, c := listeningBroker(t, nil, filepath.Join(t.TempDir(), "data"), settings...)
 	mustRequest(t, c, kmsg.NewPtrMetadataRequest())
 	return b, c
 }

@@ -61,9 +61,8 @@ func (s *service) awaitNotification(t *testing.T, text string) string {
 // formatVoters formats a cluster, and returns each node's properties file. The data is in "data" beside the file.
 func formatVoters(t *testing.T, nodes int) (files []string) {
 	t.Helper()
-	d := newDevCluster(t, nodes)
-	for _, n := range d.nodes {
-		d.configure(n.ID, localnode.Static)
+	for _, n := range newDevCluster(t, nodes).nodes {
+		writeSettings(t, n, n.Settings(localnode.Static))
 		mustRunSeedlog(t, "storage", "format", "-c", n.File(), "-t", "service")
 		files = append(files, n.File())
 	}
@@ -105,7 +104,7 @@ func TestAServiceExitsWith78IfARestartCannotHelp(t *testing.T) {
 	}{
 		{78, "num.partitions", []string{"num.partitions=many"}},
 		{78, "not formatted", []string{"log.dirs=" + t.TempDir()}},
-		{78, "has node.id 0", []string{"node.id=7", "controller.quorum.voters=7@127.0.0.1:1"}},
+		{78, "has node.id 1", []string{"node.id=7", "controller.quorum.voters=7@127.0.0.1:1"}},
 		{78, "absent.p12", []string{protocol + "SSL", "inter.broker.listener.name=PLAINTEXT", "ssl.keystore.location=absent.p12", "ssl.keystore.password=test"}},
 		{1, "already in use", []string{"http.address=" + down.Listener.Addr().String()}},
 		{1, "identity provider's keys", []string{

@@ -15,6 +15,7 @@ import (
 	"seedlog/clock/live"
 	"seedlog/clock/task"
 	"seedlog/cmd/campaign/links"
+	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/net"
 	"seedlog/net/tcp"
 	"seedlog/scenarios"
@@ -37,7 +38,8 @@ type clusterRun struct {
 	rng     *rand.Rand
 	verbose bool
 	rec     *client.Recorder
-	nodes   []*node
+	cluster localnode.Cluster
+	nodes   []*node // the processes of the cluster's members
 	rules   *links.Rules
 	exits   chan nodeExit
 	net     net.Network
@@ -118,12 +120,18 @@ func (r *clusterRun) start(binary, dir string, network links.Network, count int,
 	if r.security != nil {
 		settings, formatArgs = append(settings, r.security.settings()...), r.security.formatArgs()
 	}
-	var err error
-	if r.nodes, err = newNodes(binary, dir, network, count, static, settings, r.exits, formatArgs...); err != nil {
+	if err := r.format(binary, dir, network, count, localnode.Quorum(static), settings, formatArgs...); err != nil {
 		return err
 	}
+	for _, addr := range r.cluster.Brokers() {
+		r.rec.Boot(addr)
+	}
+	return r.startNodes()
+}
+
+// startNodes starts all nodes, and waits until they serve.
+func (r *clusterRun) startNodes() error {
 	for _, n := range r.nodes {
-		r.rec.Boot(n.Broker)
 		if err := n.start(); err != nil {
 			return err
 		}
@@ -141,12 +149,8 @@ func (r *clusterRun) start(binary, dir string, network links.Network, count int,
 func (r *clusterRun) env(timeout time.Duration) (client.Env, *task.Group) {
 	r.clients++
 	name := fmt.Sprintf("client%d", r.clients)
-	routes := new(client.Routes)
-	for _, n := range r.nodes {
-		routes.Bootstrap = append(routes.Bootstrap, n.Broker)
-	}
 	return client.Env{
-		Net: r.net, Routes: routes, Rand: stream(r.seed, name), Rec: r.rec, ID: r.clients, Name: name,
+		Net: r.net, Routes: &client.Routes{Bootstrap: r.cluster.Brokers()}, Rand: stream(r.seed, name), Rec: r.rec, ID: r.clients, Name: name,
 		RequestTimeout: max(timeout, 2*time.Second), Pace: r.pace,
 		GiveUp: func(int) bool { return false }, Enough: r.stopped.Load,
 	}, task.NewGroup(r.rt, name)
@@ -256,14 +260,8 @@ func (r *clusterRun) await(limit time.Duration, cond func() string) (pending str
 // pendingBrokers returns "" if every node lists all brokers in its Metadata response. Otherwise it describes
 // the first node that does not.
 func (r *clusterRun) pendingBrokers() string {
-	for _, n := range r.nodes {
-		m, err := r.metadata(n.Broker)
-		if err != nil {
-			return fmt.Sprintf("node %d: %v", n.ID, err)
-		}
-		if len(m.Brokers) != len(r.nodes) {
-			return fmt.Sprintf("node %d knows of %d nodes", n.ID, len(m.Brokers))
-		}
+	if err := r.cluster.CheckReady(func(n *localnode.Node) (*kmsg.MetadataResponse, error) { return r.metadata(n.Broker) }); err != nil {
+		return err.Error()
 	}
 	return ""
 }

@@ -30,7 +30,7 @@ func (c contractRun) onProcesses(clientLog, faultLog io.Writer) (history []contr
 	logOrigin(faultLog, r.began)
 	defer func() { fmt.Fprintln(faultLog, strings.Join(r.steps, "\n")) }()
 	r.rules = links.NewRules(3, stream(c.seed, "loss"))
-	var settings, brokers []string
+	var settings []string
 	connect := links.NewRelays
 	if c.powerCuts {
 		if r.power, err = newPowerSupply(c.dir, 3, c.seed%2 == 0); err != nil {
@@ -53,9 +53,7 @@ func (c contractRun) onProcesses(clientLog, faultLog io.Writer) (history []contr
 	if err := r.start(c.binary, c.dir, network, 3, settings...); err != nil {
 		return nil, err
 	}
-	for _, n := range r.nodes {
-		brokers = append(brokers, n.Broker)
-	}
+	brokers := r.cluster.Brokers()
 	if err := apps.CreateTopics(context.Background(), kgo.SeedBrokers(brokers...)); err != nil {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ import (
 
 	"seedlog/clock/task"
 	"seedlog/cmd/campaign/links"
+	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/scenarios/client"
 )
 
@@ -98,18 +99,13 @@ type failover struct {
 }
 
 // start starts the nodes, creates the topic and starts the probes.
-func (m *failover) start(o realFlags, network links.Network) (err error) {
+func (m *failover) start(o realFlags, network links.Network) error {
 	r := m.clusterRun
-	if r.nodes, err = newNodes(o.binary, filepath.Join(o.dir, "failover"), network, o.nodes, false, nil, r.exits); err != nil {
+	if err := r.format(o.binary, filepath.Join(o.dir, "failover"), network, o.nodes, localnode.Dynamic, nil); err != nil {
 		return err
 	}
-	for _, n := range r.nodes {
-		if err := n.start(); err != nil {
-			return err
-		}
-	}
-	if what := r.await(serveWithin, r.pendingBrokers); what != "" {
-		return fmt.Errorf("the cluster does not come up: %s", what)
+	if err := r.startNodes(); err != nil {
+		return err
 	}
 	topic := &client.Topic{Name: "failover", Partitions: failoverPartitions, Replication: 3, MinInsync: 2}
 	r.topics = append(r.topics, topic)

@@ -46,26 +46,21 @@ type nodeExit struct {
 	err error
 }
 
-// newNodes writes the settings of a cluster's nodes and formats their directories. If the flag "static" is
-// set, the nodes use controller.quorum.voters instead of a dynamic quorum.
-func newNodes(binary, root string, network links.Network, count int, static bool, settings []string, exits chan<- nodeExit, formatArgs ...string) ([]*node, error) {
-	var nodes []*node
-	cluster, quorum := localnode.NewCluster(root, count, network.Advertised), localnode.Quorum(static)
-	for _, n := range cluster {
+// format creates the run's nodes, writes their settings and formats their directories.
+func (r *clusterRun) format(binary, root string, network links.Network, count int, quorum localnode.Quorum, settings []string, formatArgs ...string) error {
+	r.cluster = localnode.NewCluster(root, count, network.Advertised)
+	for _, n := range r.cluster {
 		broker, controller := network.Listen(n.ID)
 		listeners := []string{
 			fmt.Sprintf("listeners=PLAINTEXT://%s,CONTROLLER://%s", broker, controller),
 			fmt.Sprintf("advertised.listeners=PLAINTEXT://%s,CONTROLLER://%s", n.Broker, n.Controller),
 		}
 		if err := n.WriteFile(n.Settings(quorum, append(listeners, settings...)...)); err != nil {
-			return nil, err
+			return err
 		}
-		nodes = append(nodes, &node{Node: n, binary: binary, net: network, exits: exits})
+		r.nodes = append(r.nodes, &node{Node: n, binary: binary, net: network, exits: r.exits})
 	}
-	if err := cluster.Format(binary, quorum, formatArgs...); err != nil {
-		return nil, err
-	}
-	return nodes, nil
+	return r.cluster.Format(binary, quorum, formatArgs...)
 }
 
 // start starts the process. Its exit is reported on n.exits.

@@ -38,7 +38,7 @@ type powerSupply struct {
 	synced bool
 }
 
-// newPowerSupply mounts a disk for each node that newNodes will create in root. Node 2 gets XFS, and the others ext4.
+// newPowerSupply mounts a disk for each node that format will create in root. Node 2 gets XFS, and the others ext4.
 func newPowerSupply(root string, nodes int, synced bool) (*powerSupply, error) {
 	s := &powerSupply{synced: synced}
 	for id := 1; id <= nodes; id++ {

@@ -76,12 +76,7 @@ func New(dir, protocol string, settings []string) (c Cluster, err error) {
 }
 
 // Addresses returns the addresses for clients.
-func (c Cluster) Addresses() (addresses []string) {
-	for _, n := range c {
-		addresses = append(addresses, n.Broker)
-	}
-	return addresses
-}
+func (c Cluster) Addresses() []string { return c[0].Cluster.Brokers() }
 
 // Each calls f for all nodes at once, and waits for the results.
 func (c Cluster) Each(f func(*Node) error) (err error) {

@@ -1,5 +1,5 @@
 // Package localnode prepares nodes that run on this machine: their addresses, directories, settings and commands.
-// Package child runs the commands. The caller decides when a node is ready, and what happens when it exits.
+// Package child runs the commands. The caller decides what happens when a node exits.
 //
 // Each node of a cluster is a broker and a voter, and has these files:
 //
@@ -19,7 +19,10 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"seedlog/cmd/internal/adapter/livenode"
+	"seedlog/cmd/port"
 )
 
 // Quorum says how the nodes know the voters.
@@ -34,9 +37,8 @@ const (
 type Node struct {
 	ID                 int
 	Dir                string
-	Broker, Controller string // the host:port at which others reach each listener
-
-	cluster Cluster
+	Broker, Controller string  // the host:port at which others reach each listener
+	Cluster            Cluster // all nodes, including this one
 }
 
 // Cluster is the nodes in the order of their IDs, which begin at 1.
@@ -46,7 +48,7 @@ type Cluster []*Node
 func NewCluster(dir string, count int, addresses func(id int) (broker, controller string)) Cluster {
 	c := make(Cluster, count)
 	for i := range c {
-		c[i] = &Node{ID: i + 1, Dir: Dir(dir, i+1), cluster: c}
+		c[i] = &Node{ID: i + 1, Dir: Dir(dir, i+1), Cluster: c}
 		c[i].Broker, c[i].Controller = addresses(i + 1)
 	}
 	return c
@@ -93,10 +95,10 @@ func (n *Node) voter() string { return fmt.Sprintf("%d@%s", n.ID, n.Controller) 
 
 // Settings returns [livenode.LocalSettings] with the overrides applied, sorted by name. Each has the form name=value.
 func (n *Node) Settings(quorum Quorum, overrides ...string) (lines []string) {
-	settings := livenode.LocalSettings(n.ID, n.Broker, n.cluster.Controllers(), n.Data())
+	settings := livenode.LocalSettings(n.ID, n.Broker, n.Cluster.Controllers(), n.Data())
 	if quorum == Static {
 		delete(settings, "controller.quorum.bootstrap.servers")
-		settings["controller.quorum.voters"] = strings.Join(n.cluster.list((*Node).voter), ",")
+		settings["controller.quorum.voters"] = strings.Join(n.Cluster.list((*Node).voter), ",")
 	}
 	for _, setting := range overrides {
 		name, value, _ := strings.Cut(setting, "=")
@@ -149,4 +151,34 @@ func (c Cluster) Format(binary string, quorum Quorum, flags ...string) error {
 		}
 	}
 	return nil
+}
+
+// CheckReady fails unless each node lists all brokers. The function metadata must ask the given node, and not a cache.
+func (c Cluster) CheckReady(metadata func(*Node) (*kmsg.MetadataResponse, error)) error {
+	for _, n := range c {
+		m, err := metadata(n)
+		if err != nil {
+			return fmt.Errorf("node %d: %w", n.ID, err)
+		}
+		if len(m.Brokers) != len(c) {
+			return fmt.Errorf("node %d knows of %d nodes", n.ID, len(m.Brokers))
+		}
+	}
+	return nil
+}
+
+// FreeAddress returns a free host:port on the loopback interface.
+func FreeAddress() (string, error) {
+	at, err := port.Free(1)
+	return fmt.Sprint("127.0.0.1:", at), err
+}
+
+// StandaloneCommand returns the command of a single node, which needs no settings file and formats dir itself.
+// The program is the seedlog binary, optionally behind a wrapper that executes its arguments.
+func StandaloneCommand(program []string, addr, dir string, settings ...string) *exec.Cmd {
+	args := slices.Concat(program[1:], []string{"start", "--data-dir", dir, "--listen", addr})
+	for _, setting := range settings {
+		args = append(args, "--set", setting)
+	}
+	return exec.Command(program[0], args...)
 }

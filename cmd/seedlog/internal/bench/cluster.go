@@ -16,6 +16,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/internal/backoff"
+	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/cmd/port"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/rig"
@@ -114,14 +116,8 @@ func (r *clusterBench) start(dir string) error {
 		}
 		r.nodes = append(r.nodes, b)
 	}
-	return r.until("every node is ready and knows all others", func() (bool, error) {
-		for _, b := range r.nodes {
-			if m, err := r.metadata(b); err != nil || len(m.Brokers) != len(r.nodes) {
-				return false, nil // the node is still starting
-			}
-		}
-		return true, nil
-	})
+	metadata := func(n *localnode.Node) (*kmsg.MetadataResponse, error) { return r.metadata(r.nodes[n.ID-1]) }
+	return r.until("every node is ready and knows all others", func() (bool, error) { return nodes.CheckReady(metadata) == nil, nil })
 }
 
 func (r *clusterBench) stop() error {
@@ -151,10 +147,8 @@ func (r *clusterBench) until(what string, cond func() (bool, error)) error {
 		if time.Now().After(end) {
 			return fmt.Errorf("%s: not within two minutes", what)
 		}
-		select {
-		case <-r.ctx.Done():
+		if !backoff.Sleep(r.ctx, 20*time.Millisecond) {
 			return r.ctx.Err()
-		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }

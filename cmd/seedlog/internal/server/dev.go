@@ -310,10 +310,15 @@ func (f *DevFlags) announce(ctx context.Context, c *cobra.Command, stderr *syncP
 		return err
 	}
 	defer cl.Close()
+	metadata := func(n *localnode.Node) (*kmsg.MetadataResponse, error) {
+		req := kmsg.NewPtrMetadataRequest()
+		req.Topics = []kmsg.MetadataRequestTopic{}
+		return req.RequestWith(ctx, cl.SeedBrokers()[n.ID-1])
+	}
 	began, reports := time.Now(), time.NewTicker(devReportEvery)
 	defer reports.Stop()
 	for ctx.Err() == nil {
-		if allBrokersRegistered(ctx, cl, len(nodes)) {
+		if nodes.CheckReady(metadata) == nil {
 			if err := f.startRegistry(c, stderr, brokers, opts...); err != nil {
 				return err
 			}
@@ -331,20 +336,6 @@ func (f *DevFlags) announce(ctx context.Context, c *cobra.Command, stderr *syncP
 		}
 	}
 	return ctx.Err()
-}
-
-// allBrokersRegistered reports whether each seed broker lists n live brokers.
-func allBrokersRegistered(ctx context.Context, cl *kgo.Client, n int) bool {
-	for _, b := range cl.SeedBrokers() {
-		// Send the request directly, because the client would keep returning its cached metadata.
-		req := kmsg.NewPtrMetadataRequest()
-		req.Topics = []kmsg.MetadataRequestTopic{}
-		resp, err := b.Request(ctx, req)
-		if err != nil || len(resp.(*kmsg.MetadataResponse).Brokers) != n {
-			return false
-		}
-	}
-	return true
 }
 
 // syncPrinter serializes the output of several goroutines.
