@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -12,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"seedlog/cmd/internal/harness/localnode"
 )
 
 // service is a node that runs as under systemd: without a terminal, and with a socket for notifications.
@@ -60,21 +61,10 @@ func (s *service) awaitNotification(t *testing.T, text string) string {
 // formatVoters formats a cluster, and returns each node's properties file. The data is in "data" beside the file.
 func formatVoters(t *testing.T, nodes int) (files []string) {
 	t.Helper()
-	port := freePorts(t, 2*nodes)
-	var voters []string
-	for id := range nodes {
-		voters = append(voters, fmt.Sprintf("%d@127.0.0.1:%d", id, port+id))
-	}
-	for id := range nodes {
-		dir := t.TempDir()
-		files = append(files, write(t, dir+"/server.properties", fmt.Sprintf(`node.id=%d
-process.roles=broker,controller
-listeners=PLAINTEXT://127.0.0.1:%d,CONTROLLER://127.0.0.1:%d
-controller.listener.names=CONTROLLER
-controller.quorum.voters=%s
-log.dirs=%s/data
-`, id, port+nodes+id, port+id, strings.Join(voters, ","), dir)))
-		mustRunSeedlog(t, "storage", "format", "-c", files[id], "-t", "service")
+	for _, n := range newDevCluster(t, nodes).nodes {
+		writeSettings(t, n, n.Settings(localnode.Static))
+		mustRunSeedlog(t, "storage", "format", "-c", n.File(), "-t", "service")
+		files = append(files, n.File())
 	}
 	return files
 }
@@ -114,7 +104,7 @@ func TestAServiceExitsWith78IfARestartCannotHelp(t *testing.T) {
 	}{
 		{78, "num.partitions", []string{"num.partitions=many"}},
 		{78, "not formatted", []string{"log.dirs=" + t.TempDir()}},
-		{78, "has node.id 0", []string{"node.id=7", "controller.quorum.voters=7@127.0.0.1:1"}},
+		{78, "has node.id 1", []string{"node.id=7", "controller.quorum.voters=7@127.0.0.1:1"}},
 		{78, "absent.p12", []string{protocol + "SSL", "inter.broker.listener.name=PLAINTEXT", "ssl.keystore.location=absent.p12", "ssl.keystore.password=test"}},
 		{1, "already in use", []string{"http.address=" + down.Listener.Addr().String()}},
 		{1, "identity provider's keys", []string{

@@ -10,13 +10,13 @@ import (
 	"maps"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
+	"seedlog/cmd/internal/backoff"
 	"seedlog/cmd/internal/harness/cluster"
 )
 
@@ -44,11 +44,11 @@ func (r *run) run(ctx context.Context, state string) (err error) {
 	}
 	r.site = s
 	for _, n := range s.nodes {
-		r.old = append(r.old, n.ID)
+		r.old = append(r.old, int32(n.ID))
 	}
 	defer func() {
 		if err = errors.Join(firstOf(r.faults), err, kill()); err == nil {
-			err = r.nodes.Each(func(n *cluster.Node) error { return errors.Join(os.RemoveAll(n.Data), os.RemoveAll(n.Data+lost)) })
+			err = r.nodes.Each(func(n *cluster.Node) error { return errors.Join(os.RemoveAll(n.Data()), os.RemoveAll(n.Data()+lost)) })
 		}
 	}()
 	if err := r.startCopy(ctx, state); err != nil {
@@ -65,12 +65,12 @@ func (r *run) run(ctx context.Context, state string) (err error) {
 		r.load.readers.Wait()
 	}()
 	go func() {
-		for sleep(ctx, 200*time.Millisecond) {
+		for backoff.Sleep(ctx, 200*time.Millisecond) {
 			r.meter.sample()
 		}
 	}()
 	for range 2 { // the clients connect and join their groups
-		sleep(ctx, time.Second)
+		backoff.Sleep(ctx, time.Second)
 		if err := r.load.book.drain(ctx); err != nil {
 			return err
 		}
@@ -87,8 +87,11 @@ func (r *run) run(ctx context.Context, state string) (err error) {
 func (r *run) startCopy(ctx context.Context, state string) error {
 	log.Printf("%s: copying the state", r.name)
 	err := r.nodes.Each(func(n *cluster.Node) error {
+		if err := os.Mkdir(n.Dir, 0o755); err != nil {
+			return err
+		}
 		// The copy keeps the modification times, by which a replay expires producers.
-		if output, err := exec.CommandContext(ctx, "cp", "-a", filepath.Join(state, filepath.Base(n.Data)), n.Data).CombinedOutput(); err != nil {
+		if output, err := exec.CommandContext(ctx, "cp", "-a", dataIn(state, n), n.Data()).CombinedOutput(); err != nil {
 			return fmt.Errorf("copying the state: %w\n%s", err, output)
 		}
 		return nil
@@ -176,7 +179,7 @@ func (r *run) watch(ctx context.Context, c cause, act func() error) error {
 		} else if healedFor > patience {
 			return errors.New("the cluster stays unhealthy")
 		} else if healedFor > 0 {
-			sleep(ctx, time.Second)
+			backoff.Sleep(ctx, time.Second)
 		}
 	}
 }

@@ -19,6 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"seedlog/cmd/internal/harness/cluster"
+	"seedlog/cmd/internal/harness/loadgen"
+	"seedlog/cmd/internal/harness/localnode"
 )
 
 const (
@@ -74,6 +76,11 @@ func writeState(ctx context.Context, dir string, writer cluster.Program, z sizes
 		log.Printf("%s: %s took %.0f s", filepath.Base(dir), part.name, time.Since(began).Seconds())
 	}
 	return os.WriteFile(complete, nil, 0o600)
+}
+
+// dataIn returns a node's data directory in the state that writeState has left in dir.
+func dataIn(dir string, n *cluster.Node) string {
+	return filepath.Join(localnode.Dir(dir, n.ID), filepath.Base(n.Data()))
 }
 
 func (s *site) createTopics(ctx context.Context, all []partition) error {
@@ -156,7 +163,7 @@ func (s *site) fillHotTopic(ctx context.Context, n int) error {
 	if err := s.reassign(ctx, gather); err != nil {
 		return err
 	}
-	if err := together(connections, func(i int) error { return s.writeProducers(ctx, hot, i*n/connections, (i+1)*n/connections) }); err != nil {
+	if err := loadgen.Parallel(connections, func(i int) error { return s.writeProducers(ctx, hot, i*n/connections, (i+1)*n/connections) }); err != nil {
 		return err
 	}
 	if err := s.reassign(ctx, spread); err != nil {
@@ -175,7 +182,7 @@ func (s *site) concurrently(ctx context.Context, n int, write func(context.Conte
 	versions.SetMaxKeyVersion(kmsg.AddPartitionsToTxn.Int16(), 3)
 	versions.SetMaxKeyVersion(kmsg.EndTxn.Int16(), 4)
 	var taken atomic.Int64
-	return together(clients, func(int) (err error) {
+	return loadgen.Parallel(clients, func(int) (err error) {
 		cl := s.client(ctx, kgo.MaxVersions(versions))
 		defer cl.Close()
 		for i := int(taken.Add(1)); i <= n && err == nil; i = int(taken.Add(1)) {

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"seedlog/cmd/internal/backoff"
 	"seedlog/cmd/internal/harness/cluster"
 )
 
@@ -26,7 +27,7 @@ const (
 func observe(ctx context.Context, c *site, l *load, duration time.Duration) (samples [][]reading, err error) {
 	for began := time.Now(); time.Since(began)+sampleInterval <= duration; {
 		third := 1 + int(3*time.Since(began)/duration)
-		if sleep(ctx, sampleInterval); ctx.Err() != nil {
+		if backoff.Sleep(ctx, sampleInterval); ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
 		sample := []reading{{"produce p99 ms", l.takeP99().Seconds() * 1000, latency}, {"store MiB", diskBytes(c.store()) / mib, disk}}
@@ -70,7 +71,7 @@ func measure(ctx context.Context, n *cluster.Node, profilePath string) ([]readin
 	descriptors, err6 := cluster.Find(metrics, "process_open_fds")
 	return []reading{
 		{n.Name + " heap MiB", inUse / mib, heap}, {n.Name + " goroutines", goroutines, count}, {n.Name + " descriptors", descriptors, count},
-		{n.Name + " disk MiB", diskBytes(n.Data) / mib, disk},
+		{n.Name + " disk MiB", diskBytes(n.Data()) / mib, disk},
 	}, errors.Join(err1, err2, err3, err4, err5, err6, os.WriteFile(profilePath, profile, 0o600))
 }
 
