@@ -252,7 +252,9 @@ func (w *writer) takeRun(rest []byte, cfg *Config) (run []byte, first, last int6
 	n := 0
 	for n < len(rest) {
 		h, _ := segment.ParseBatch(rest[n:])
-		if count > 0 && (int64(n+h.Size()) > room || s.FullAt(&fill) || h.LastOffset()-end > 1<<31-1) {
+		segmentFull := int64(n+h.Size()) > room || s.FullAt(&fill)
+		offsetOverflows := h.LastOffset()-end > 1<<31-1
+		if count > 0 && (segmentFull || offsetOverflows) {
 			break
 		}
 		fill.Note(int64(h.Size()), h.MaxTimestamp, cfg.IndexIntervalBytes)
@@ -275,7 +277,9 @@ func (w *writer) assignEpochs(t *task.T, run []byte) error {
 		h, _ := segment.ParseBatch(run)
 		if h.LeaderEpoch > latest {
 			start := h.BaseOffset
-			if o := w.Offsets(); first && latest < 0 && o.LogStart > 0 && o.LogStart == o.LogEnd {
+			o := w.Offsets()
+			startsEmptyLog := first && latest < 0 && o.LogStart == o.LogEnd
+			if startsEmptyLog && o.LogStart > 0 {
 				// Compaction may have left a gap before the leader's first batch. The gap must not count as part of an older
 				// epoch, or a diverged replica would later keep its own records at those offsets.
 				start = o.LogStart

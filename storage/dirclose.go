@@ -225,5 +225,8 @@ func (w *writer) untouched() bool {
 	end, settled := w.leo.offset, w.truncations == 0 && !w.namesDirty && len(w.sealedDirty) == 0
 	settled = settled && !w.producers.Shrunk() // the old snapshot would bring expired producers back
 	w.mu.Unlock()
-	return settled && w.active().Untouched() && (end == 0 || w.folder.HasSnapshot(end))
+	if !settled || !w.active().Untouched() {
+		return false
+	}
+	return end == 0 || w.folder.HasSnapshot(end)
 }

@@ -71,7 +71,8 @@ func (v *Inventory) Scan(t *task.T, thorough bool) error {
 			items = append(items, SetAside{v.dir.path + "/" + in.Name, SetAsideRestoreLosses, in.Size, in.ModMillis})
 		}
 		kind, live := setAsideKind(in)
-		if kind == "" || live && !thorough && !hadBackups[in.Name] && (v.searched || v.loadedWithoutBackups(in.Name)) {
+		skippable := live && !thorough && !hadBackups[in.Name]
+		if kind == "" || skippable && v.wasSearched(in.Name) {
 			continue
 		}
 		found, failure := v.scanFolder(t, in, kind)
@@ -80,6 +81,10 @@ func (v *Inventory) Scan(t *task.T, thorough bool) error {
 	v.items, v.searched = items, err == nil
 	return err
 }
+
+// wasSearched reports whether a live log's folder was already searched for .damaged backups, either by an earlier
+// scan or by a load that found none.
+func (v *Inventory) wasSearched(name string) bool { return v.searched || v.loadedWithoutBackups(name) }
 
 func (v *Inventory) loadedWithoutBackups(name string) bool {
 	v.dir.mu.Lock()

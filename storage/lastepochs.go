@@ -71,5 +71,9 @@ func takeLastEpochs(t *task.T, dk disk.Disk, dir string, brokerEpoch int64) (las
 func (e lastEpochs) contradict(name string, log *recovery.Loaded) bool {
 	last := log.Epochs.EpochFor(log.End - 1)
 	stored, known := e[name]
-	return known && last >= 0 && log.End > max(log.Start, log.Segments[0].Base) && last != stored
+	if !known || last < 0 {
+		return false
+	}
+	hasRecords := log.End > max(log.Start, log.Segments[0].Base)
+	return hasRecords && last != stored
 }

@@ -84,6 +84,8 @@ func (d *Dir) examine(t *task.T, f *logFolder) error {
 			bytes += in.Size
 		}
 	}
+	// A crash during a log's creation leaves some of the log's files, without records.
+	unfinishedLog := bytes == 0 && all > 0 && len(files) == all
 	switch {
 	case f.id != [16]byte{}:
 		if d.catalog != nil && d.catalog.Contradicts(f.id, f.topic, f.partition) {
@@ -91,7 +93,7 @@ func (d *Dir) examine(t *task.T, f *logFolder) error {
 		}
 	case len(files) < all && f.segments == 0:
 		f.foreign = "it contains no log"
-	case unknown && (bytes > 0 || all == 0 || len(files) < all):
+	case unknown && !unfinishedLog:
 		f.foreign = "it has no topic id, and the metadata has no such partition"
 	}
 	return nil

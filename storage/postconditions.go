@@ -67,7 +67,8 @@ func (p postconditions) rebuilt() string {
 		// producer's last batch. It may not have copied that batch yet, and will restart at the batch's base offset to
 		// copy it.
 		beginsWithin := l.future && last.FirstOffset() < l.start
-		if ok && last.LastOffset >= l.leo.offset && !beginsWithin || e.TxnFirstOffset >= l.leo.offset {
+		batchAboveEnd := ok && last.LastOffset >= l.leo.offset && !beginsWithin
+		if batchAboveEnd || e.TxnFirstOffset >= l.leo.offset {
 			return "a producer has a batch above the log end"
 		}
 	}

@@ -51,7 +51,8 @@ func (w *writer) checkSequence(t *task.T, a *producer.Append, leaderEpoch int32,
 		return producer.Batch{}, false, w.producers.CheckFirst(a, leaderEpoch, askRetry)
 	}
 	dup, isDup, err := w.producers.Check(a)
-	if askRetry && w.cfg.Compact && errors.Is(err, producer.ErrOutOfOrder) && w.producers.MayFollowCompacted(a, t.UnixMilli()-w.cfg.ProducerExpirationMs) {
+	gapInCompactedLog := w.cfg.Compact && errors.Is(err, producer.ErrOutOfOrder)
+	if askRetry && gapInCompactedLog && w.producers.MayFollowCompacted(a, t.UnixMilli()-w.cfg.ProducerExpirationMs) {
 		err = w.producers.CheckFirst(a, leaderEpoch, true)
 	}
 	return dup, isDup, err

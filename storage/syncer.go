@@ -292,7 +292,8 @@ func (s *syncer) startWriteback(t *task.T, r writtenRange) {
 // caller holds mu.
 func (s *syncer) recoveryPoint() int64 {
 	at := min(s.state.synced, s.state.pointMax)
-	if !s.service.closed && at == s.offsets.leo.offset && at > s.offsets.leo.base && s.offsets.leo.base >= 0 {
+	atEndOfActive := at == s.offsets.leo.offset && at > s.offsets.leo.base && s.offsets.leo.base >= 0
+	if !s.service.closed && atEndOfActive {
 		at--
 	}
 	for _, seg := range s.state.sealedDirty {

@@ -107,10 +107,11 @@ func (l *Log) Evict(t *task.T, generation, offset int64, lastEpoch int32) (bytes
 	}
 	l.mu.Lock()
 	segs := *l.segs.Load()
-	agrees := l.cfg.Tiered && l.cfg.TierGeneration == generation && offset <= l.hw.offset && l.epochs.EpochFor(offset-1) == lastEpoch &&
-		(len(l.sealedDirty) == 0 || l.sealedDirty[0].Base >= offset)
+	agrees := l.cfg.Tiered && l.cfg.TierGeneration == generation && l.epochs.EpochFor(offset-1) == lastEpoch
+	committed := offset <= l.hw.offset
+	synced := len(l.sealedDirty) == 0 || l.sealedDirty[0].Base >= offset
 	l.mu.Unlock()
-	if !agrees {
+	if !agrees || !committed || !synced {
 		return 0, ErrInterrupted
 	}
 	n := segment.Floor(segs, offset)

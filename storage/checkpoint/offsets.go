@@ -180,7 +180,9 @@ func validTopic(s string) bool {
 	}
 	for i := range len(s) {
 		c := s[i]
-		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && c != '.' && c != '_' && c != '-' {
+		letter, digit := 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z', '0' <= c && c <= '9'
+		punctuation := c == '.' || c == '_' || c == '-'
+		if !letter && !digit && !punctuation {
 			return false
 		}
 	}

@@ -44,8 +44,9 @@ func (s *State) noteLost(refusals map[int64]refusal, entries iter.Seq[*Entry]) {
 		}
 	}
 	for e := range entries {
-		id := e.ProducerID
-		if first := e.batches[0]; s.entries.get(id) == nil && e.n > 0 && first.LastSeq >= 0 && first.LastOffset >= s.end {
+		id, first := e.ProducerID, e.batches[0]
+		allTruncated := e.n > 0 && first.LastSeq >= 0 && first.LastOffset >= s.end
+		if s.entries.get(id) == nil && allTruncated {
 			lost[id] = refusal{leaderEpoch: anyLeader, epoch: e.Epoch, lowest: first.FirstSeq(), highest: first.FirstSeq()}
 		}
 	}
@@ -84,8 +85,9 @@ func (s *State) NoteRefused(a *Append, leaderEpoch int32) (again bool) {
 // because the client has given that batch up.
 func (s *State) CheckFirst(a *Append, leaderEpoch int32, askRetry bool) error {
 	r, refused := s.refusals[a.ProducerID]
+	overtakesRefused := refused && r.holdsFor(a, leaderEpoch) && precedes(r.lowest, a.FirstSeq)
 	switch {
-	case !refused || !r.holdsFor(a, leaderEpoch) || a.FirstSeq <= 0 || !precedes(r.lowest, a.FirstSeq):
+	case !overtakesRefused || a.FirstSeq <= 0:
 	case !askRetry:
 		return fmt.Errorf("%w: producer %d: sequence %d before the refused %d", ErrOutOfOrder, a.ProducerID, a.FirstSeq, r.lowest)
 	case s.deferOnce(a, leaderEpoch):
@@ -104,6 +106,11 @@ func (s *State) CheckFirst(a *Append, leaderEpoch int32, askRetry bool) error {
 // The timestamp alone is not enough, because clients choose it.
 func (s *State) MayFollowCompacted(a *Append, idleMs int64) bool {
 	e := s.entries.get(a.ProducerID)
-	return e != nil && e.span != s.span && e.TxnFirstOffset == None && e.LastTimestamp <= idleMs &&
-		(a.Epoch > e.Epoch || e.n == 0 || precedes(e.LastSeq(), a.FirstSeq))
+	if e == nil {
+		return false
+	}
+	skippedOffsets := e.span != s.span
+	mayHaveExpired := e.TxnFirstOffset == None && e.LastTimestamp <= idleMs
+	isLater := a.Epoch > e.Epoch || e.n == 0 || precedes(e.LastSeq(), a.FirstSeq)
+	return skippedOffsets && mayHaveExpired && isLater
 }

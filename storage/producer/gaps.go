@@ -19,7 +19,9 @@ type gaps struct {
 func (s *State) DeferGap(a *Append, leaderEpoch int32, epochStart int64) bool {
 	if e := s.entries.get(a.ProducerID); e != nil {
 		_, refused := s.refusals[a.ProducerID]
-		if last, ok := e.LastBatch(); s.Reuses(a) || ok && !refused && last.LastOffset >= epochStart {
+		last, ok := e.LastBatch()
+		appendedInEpoch := ok && last.LastOffset >= epochStart
+		if s.Reuses(a) || appendedInEpoch && !refused {
 			return false
 		}
 	}

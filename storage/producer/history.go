@@ -46,7 +46,8 @@ func (s *State) Extend(other *State) {
 	s.sealUndo()
 	for earlier := range other.entries.all() {
 		e := s.entries.edit(earlier.ProducerID)
-		if last, ok := earlier.LastBatch(); ok && e != nil && e.Epoch == earlier.Epoch && last.LastOffset < s.end {
+		sameEpoch := e != nil && e.Epoch == earlier.Epoch
+		if last, ok := earlier.LastBatch(); ok && sameEpoch && last.LastOffset < s.end {
 			e.extend(earlier)
 		}
 	}
@@ -93,7 +94,8 @@ func (e *Entry) prepend(b Batch) {
 // true, the batch can only lie below the returned offset.
 func (s *State) SearchFrom(a *Append) (offset int64, ok bool) {
 	e := s.entries.get(a.ProducerID)
-	if e == nil || !e.abridged || e.n == 0 || e.Epoch != a.Epoch || !precedes(a.LastSeq, e.LastSeq()) {
+	lacksOlderBatches := e != nil && e.abridged && e.n > 0
+	if !lacksOlderBatches || e.Epoch != a.Epoch || !precedes(a.LastSeq, e.LastSeq()) {
 		return None, false
 	}
 	_, found := e.find(a.FirstSeq, a.LastSeq)

@@ -102,13 +102,16 @@ func (s *State) AdmitTxn(h *record.Header, c TxnCheck) error {
 	if v == nil || v != c.Verification {
 		return fmt.Errorf("%w: producer %d: the batch is not part of an open transaction", ErrTxnState, h.ProducerID)
 	}
-	if r, ok := s.refusals[h.ProducerID]; ok && !c.V2 && r.epoch == v.epoch && r.lowest == v.lowestSeq {
+	r, ok := s.refusals[h.ProducerID]
+	lowestWasRefused := ok && r.epoch == v.epoch && r.lowest == v.lowestSeq
+	if lowestWasRefused && !c.V2 {
 		return nil // let CheckFirst check the sequence: unlike ErrOutOfOrder, its error does not make librdkafka abort
 	}
 	// A producer that is unknown to this partition may normally start at any sequence. But a sequence above
 	// v.lowestSeq would skip an earlier batch whose verification failed. Under protocol version 2, the first
 	// sequence must be 0.
-	if _, known := s.Entry(h.ProducerID); !known && (h.BaseSequence > v.lowestSeq || c.V2 && h.BaseSequence > 0) {
+	skipsBatch := h.BaseSequence > v.lowestSeq || c.V2 && h.BaseSequence > 0
+	if _, known := s.Entry(h.ProducerID); !known && skipsBatch {
 		return fmt.Errorf("%w: producer %d: sequence %d is not the first of its transaction", ErrOutOfOrder, h.ProducerID, h.BaseSequence)
 	}
 	return nil

@@ -140,7 +140,8 @@ func Recompress(dst, batch []byte, codec Codec, level int, d *Decompressor, c *C
 	}
 	records := batch[HeaderSize:h.Size()]
 	if h.Codec() != None {
-		if codec == None && maxBytes > 0 && (inflatedMaxBytes <= 0 || inflatedMaxBytes > int64(maxBytes)) {
+		batchLimitIsLower := maxBytes > 0 && (inflatedMaxBytes <= 0 || inflatedMaxBytes > int64(maxBytes))
+		if codec == None && batchLimitIsLower {
 			inflatedMaxBytes = int64(maxBytes)
 		}
 		if err := d.open(h.Codec(), MagicV2, records, inflatedMaxBytes); err != nil {

@@ -21,7 +21,9 @@ func NewBatches(b []byte) Batches { return Batches{rest: b} }
 
 // Next advances to the next whole batch.
 func (it *Batches) Next() bool {
-	if it.err != nil || len(it.rest) < HeaderSize && (len(it.rest) < PeekSize || it.rest[magicAt] == MagicV2) {
+	// A whole message of magic 0 or 1 may be shorter than a batch's header.
+	partialHeader := len(it.rest) < HeaderSize && (len(it.rest) < PeekSize || it.rest[magicAt] == MagicV2)
+	if it.err != nil || partialHeader {
 		return false
 	}
 	h, err := ParseHeader(it.rest)

@@ -175,8 +175,10 @@ func makeWalk(h *Header, lim *Limits) walk {
 	// A client may not normally set the LogAppendTime flag. As in Kafka, the flag is tolerated on a CreateTime
 	// topic if the batch's timestamp is within the limits, so that batches can be copied from a LogAppendTime
 	// topic.
-	w.badType = h.TimestampType() == LogAppendTime &&
-		(lim.TimestampType == LogAppendTime || h.MaxTimestamp == NoTimestamp || h.MaxTimestamp < w.lo || h.MaxTimestamp > w.hi)
+	if h.TimestampType() == LogAppendTime {
+		withinLimits := h.MaxTimestamp != NoTimestamp && w.lo <= h.MaxTimestamp && h.MaxTimestamp <= w.hi
+		w.badType = lim.TimestampType == LogAppendTime || !withinLimits
+	}
 	return w
 }
 
@@ -256,9 +258,10 @@ func (w *walk) record(r walked) error {
 	if ts > w.info.MaxTimestamp {
 		w.info.MaxTimestamp, w.info.OffsetOfMaxTimestamp = ts, i
 	}
+	outOfRange := (ts < w.lo || ts > w.hi) && ts != NoTimestamp
 	if w.needKey && !r.keyed {
 		w.reject(i, ErrInvalid, ts)
-	} else if w.badType || (ts < w.lo || ts > w.hi) && ts != NoTimestamp {
+	} else if w.badType || outOfRange {
 		w.reject(i, ErrInvalidTimestamp, ts)
 	}
 	return nil

@@ -33,8 +33,12 @@ func timestampsSuffice(h *Header, lim *Limits) bool {
 	if h.TimestampType() == LogAppendTime {
 		return false
 	}
-	return lim.TimestampType == LogAppendTime || lim.BeforeMaxMs == math.MaxInt64 &&
-		0 <= h.BaseTimestamp && h.BaseTimestamp <= h.MaxTimestamp && h.MaxTimestamp-lim.NowMs <= lim.AfterMaxMs
+	if lim.TimestampType == LogAppendTime {
+		return true
+	}
+	plausible := 0 <= h.BaseTimestamp && h.BaseTimestamp <= h.MaxTimestamp
+	withinLimits := lim.BeforeMaxMs == math.MaxInt64 && h.MaxTimestamp-lim.NowMs <= lim.AfterMaxMs
+	return plausible && withinLimits
 }
 
 // startsAs reports whether src begins like a stream of the given codec, in a variant that Java clients can

@@ -79,7 +79,8 @@ func retainedFrom(t *task.T, v *logview.Snapshot, nowMs int64, remember func(log
 // It stops at the first record that has not expired, or at the high watermark.
 func firstUnexpired(t *task.T, v *logview.Snapshot, s *segment.Segment, start, nowMs int64, remember func(logview.OldestRecord)) (int64, error) {
 	cutoff := nowMs - v.Settings.RetentionMs
-	if o := v.Oldest; cutoff <= 0 || o.Start == start && o.Generation == v.Generation && o.TimestampMs >= cutoff {
+	knowsOldest := v.Oldest.Start == start && v.Oldest.Generation == v.Generation
+	if cutoff <= 0 || knowsOldest && v.Oldest.TimestampMs >= cutoff {
 		return start, nil
 	}
 	if s.MaxTimestamp() < 0 {

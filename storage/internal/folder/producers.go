@@ -270,7 +270,8 @@ func (f *Folder) nextBatchOf(t *task.T, segs []*segment.Segment, id, offset int6
 		}
 		err = s.Walk(t, pos, s.Size(), segment.ReplayChunk, func(_ *segment.Scanner, b *segment.Batch) (bool, error) {
 			dense, next = dense && b.BaseOffset <= next && b.Count > 0, max(next, b.NextOffset())
-			if b.ProducerID == id && b.LastOffset() >= offset && (b.Count > 0 || !b.IsControl()) {
+			emptiedMarker := b.Count <= 0 && b.IsControl()
+			if b.ProducerID == id && b.LastOffset() >= offset && !emptiedMarker {
 				found = b
 			}
 			return found == nil, nil

@@ -144,8 +144,11 @@ func (f *Folder) PruneSummaries(t *task.T) error {
 	f.summarizing.Enter(t)
 	defer f.summarizing.Leave(t)
 	stored, err := files.Read(t, f.Disk(), f.Path()+"/"+layout.SummariesFile)
-	if err != nil && !errors.Is(err, disk.ErrNotExist) || err == nil && !f.summariesOwed && bytes.Equal(stored, f.liveSummaries()) {
+	if err != nil && !errors.Is(err, disk.ErrNotExist) {
 		return err
+	}
+	if err == nil && !f.summariesOwed && bytes.Equal(stored, f.liveSummaries()) {
+		return nil
 	}
 	if live := f.liveSummaries(); f.Space().Full() && len(live) < len(stored) {
 		return f.writeSummaries(t, func(d disk.Disk, path string) error {

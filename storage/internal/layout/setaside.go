@@ -32,6 +32,8 @@ func IsMetadataFile(in disk.Info) bool {
 	name := strings.TrimSuffix(strings.TrimSuffix(in.Name, ".tmp"), DeletedSuffix)
 	id, rest, isSnapshot := strings.Cut(name, ".checkpoint")
 	end, epoch, _ := strings.Cut(id, "-")
-	isSnapshot = isSnapshot && isNumber(end) && isNumber(epoch) && (rest == "" || strings.HasSuffix(rest, ".part"))
+	wholeOrPartial := rest == "" || strings.HasSuffix(rest, ".part")
+	validID := isNumber(end) && isNumber(epoch)
+	isSnapshot = isSnapshot && validID && wholeOrPartial
 	return !in.Dir && (isSnapshot || slices.Contains([]string{checkpoint.QuorumStateFile, "deleted-topics", "superseded", "catching-up"}, name))
 }

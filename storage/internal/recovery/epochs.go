@@ -81,7 +81,8 @@ func (k *epochKeeper) finish(t *task.T, from, start, end int64, logUnchanged boo
 		return nil // a log without epochs needs no file
 	}
 	// A checkpoint counts a line only after that was synced, so an unchanged one needs only the sync of the folder.
-	if !k.lost && logUnchanged && !k.folder.EpochsUncounted() && slices.Equal(before, k.cache.Entries()) {
+	fileIsComplete := !k.lost && !k.folder.EpochsUncounted()
+	if fileIsComplete && logUnchanged && slices.Equal(before, k.cache.Entries()) {
 		return nil
 	}
 	return k.folder.WriteEpochs(t, k.cache)

@@ -41,7 +41,8 @@ func (f *finisher) run(t *task.T) error {
 		return err
 	}
 	active, point := f.Segments[len(f.Segments)-1], &f.found.point
-	if f.Uncovered = active.Size(); f.plan.Resumes && point.Base == active.Base && (f.plan.Clean || f.resumed == active) {
+	pointInActive := f.plan.Resumes && point.Base == active.Base
+	if f.Uncovered = active.Size(); pointInActive && (f.plan.Clean || f.resumed == active) {
 		f.Uncovered -= point.Bytes
 	}
 	f.LostTail = f.End < f.plan.Reached

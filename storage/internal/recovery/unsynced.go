@@ -139,7 +139,9 @@ func (u *unsyncedSegment) checkOrder(t *task.T, sc *segment.Scanner, b *segment.
 func (u *unsyncedSegment) checkTailHeader(t *task.T, sc *segment.Scanner, b *segment.Batch) error {
 	listed := u.Epochs.EpochFor(b.BaseOffset)
 	gap := b.BaseOffset > u.End
-	otherEpoch := !u.epochs.lost && !u.epochs.stale && !u.plan.Snapshotted && listed >= 0 && b.LeaderEpoch != listed && b.LeaderEpoch != epoch.None
+	epochsReliable := !u.epochs.lost && !u.epochs.stale && !u.plan.Snapshotted
+	differs := listed >= 0 && b.LeaderEpoch != listed && b.LeaderEpoch != epoch.None
+	otherEpoch := epochsReliable && differs
 	if b.Magic < record.MagicV2 || !gap && !otherEpoch {
 		return nil
 	}

@@ -87,7 +87,8 @@ func (a adoption) mayDiffer(t *task.T, s *segment.Segment, peers []Peer) bool {
 			return false
 		}
 		p, err := planPatch(t, &x, h, a.log.Snapshot().LogStart, peers)
-		return err != nil || !p.identical || h.Open && !h.Dense
+		endUnknown := h.Open && !h.Dense
+		return err != nil || !p.identical || endUnknown
 	})
 }
 

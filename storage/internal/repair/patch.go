@@ -160,11 +160,14 @@ func (p *patch) take(data PeerData, at int64, emit func([]byte) error) (int64, e
 // accepts reports whether a peer's batch may be used to fill the hole.
 func (p *patch) accepts(b *segment.Batch, sameHistory bool) bool {
 	listed := p.epochs.EpochFor(b.LastOffset())
-	sameHistory = sameHistory || b.LeaderEpoch == listed || b.LeaderEpoch == epoch.None || b.LastOffset() < p.deletedBelow && b.LeaderEpoch >= p.Epoch
+	epochFits := b.LeaderEpoch == listed || b.LeaderEpoch == epoch.None
+	deletedEpochFits := b.LastOffset() < p.deletedBelow && b.LeaderEpoch >= p.Epoch
+	sameHistory = sameHistory || epochFits || deletedEpochFits
 	// The batch must not start below p.next. The exception is a compressed message of magic 0 or 1 at the start of
 	// the segment, because the segment's base offset may lie inside such a message.
 	follows := b.BaseOffset >= p.next || b.Magic < record.MagicV2 && p.Pos == 0 && p.next == p.From
-	return sameHistory && follows && (b.NextOffset() <= p.To || p.Open)
+	endsInHole := b.NextOffset() <= p.To || p.Open
+	return sameHistory && follows && endsInHole
 }
 
 // skipTo advances p.next to the given offset without emitting data batches. It emits only the required

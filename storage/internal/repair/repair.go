@@ -181,8 +181,9 @@ func stillFit(patches []*patch, x *segment.Extent) bool {
 		return !slices.ContainsFunc(patches, func(p *patch) bool { return p.Pos <= h.Pos && h.End <= p.End })
 	}
 	outdated := func(p *patch) bool {
-		return p.End > x.Size || p.epochs.EpochFor(p.To-1) != x.Epochs.EpochFor(p.To-1) ||
-			!p.adopted && !slices.ContainsFunc(x.Holes, func(h segment.Hole) bool { return h.Pos == p.Pos })
+		truncated := p.End > x.Size || p.epochs.EpochFor(p.To-1) != x.Epochs.EpochFor(p.To-1)
+		repaired := !p.adopted && !slices.ContainsFunc(x.Holes, func(h segment.Hole) bool { return h.Pos == p.Pos })
+		return truncated || repaired
 	}
 	return !slices.ContainsFunc(x.Holes, uncovered) && !slices.ContainsFunc(patches, outdated)
 }
@@ -245,8 +246,12 @@ func (r Repairer) RepairBelow(t *task.T, offset int64, peers []Peer) (repaired b
 	part := h
 	part.To, part.Open = offset, true // Open, because the byte position at which this part ends is unknown
 	p, err := planPatch(t, &x, part, r.log.Snapshot().LogStart, peers)
-	if err != nil || !p.identical || !h.Open && p.Pos+p.bytes > h.End || !h.Writable() {
+	if err != nil || !p.identical {
 		return false, err
+	}
+	overflows := !h.Open && p.Pos+p.bytes > h.End
+	if overflows || !h.Writable() {
+		return false, nil
 	}
 	p.End, p.Open = p.Pos+p.bytes, false
 	err = r.overwrite(t, s, cuts, p)

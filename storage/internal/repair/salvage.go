@@ -82,7 +82,12 @@ func restamp(t *task.T, x *segment.Extent, h segment.Hole) (batches []byte, err 
 		// The first batch of h may be intact, and start above h.From because compaction left a gap. The scan for
 		// damage includes such a batch in h if the next batch is too damaged to confirm the jump in offsets. So try
 		// again, numbering from the first batch's own offset.
-		if first, _, err := readUnstamped(t, &sc, h.Pos, h.End); err == nil && h.From < first.BaseOffset && first.BaseOffset < h.To && first.End() < h.End && !h.Open {
+		first, _, err := readUnstamped(t, &sc, h.Pos, h.End)
+		if err != nil || h.Open {
+			return nil
+		}
+		followsGap := h.From < first.BaseOffset && first.BaseOffset < h.To
+		if followsGap && first.End() < h.End {
 			batches = restampFrom(t, x, &sc, h, first.BaseOffset)
 		}
 		return nil

@@ -149,11 +149,15 @@ func (s *survivorSearch) intactRun(t *task.T, pos, end int64) (run []survivor, a
 		if ok && next == v.To {
 			v.weight++
 		}
+		overlapsPrevious := !continues && v.From < stated
+		contradictedByNext := ok && next != v.To
+		confirmedByNext := ok && v.To <= next && next <= s.hole.To
+		confirmed := stated < 0 || continues || confirmedByNext
 		// The CRC does not cover a batch's offset. So if b follows an offset gap, only the next batch can confirm that
 		// b's offset is right.
 		switch unconfirmed = nil; {
-		case !s.fits(&b), !continues && v.From < stated && ok && next != v.To: // drop b: it is outside the hole or overlaps its predecessor
-		case b.Pos > s.hole.Pos && (stated < 0 || continues || ok && v.To <= next && next <= s.hole.To):
+		case !s.fits(&b), overlapsPrevious && contradictedByNext: // drop b
+		case b.Pos > s.hole.Pos && confirmed:
 			run = append(run, v)
 		case v.From > stated:
 			unconfirmed = []survivor{v}
@@ -171,7 +175,9 @@ func (s *survivorSearch) intactRun(t *task.T, pos, end int64) (run []survivor, a
 func (s *survivorSearch) fits(b *segment.Batch) bool {
 	h, listed := &s.hole, s.Epochs.EpochFor(b.LastOffset())
 	sameEpoch := b.LeaderEpoch == listed || b.LeaderEpoch == epoch.None || listed == epoch.None && b.LeaderEpoch >= h.Epoch
-	below := b.NextOffset() < h.To || b.NextOffset() == h.To && b.End() == h.End || h.Open && b.BaseOffset <= h.To
+	endsWithHole := b.NextOffset() == h.To && b.End() == h.End
+	inOpenHole := h.Open && b.BaseOffset <= h.To
+	below := b.NextOffset() < h.To || endsWithHole || inOpenHole
 	return sameEpoch && b.BaseOffset > h.From && below
 }
 

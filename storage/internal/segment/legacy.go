@@ -58,7 +58,8 @@ func (b *Batch) Widen(whole []byte) error {
 	}
 	inner := records[len(records)-1].Offset
 	last, delta := b.LastOffset(), inner-records[0].Offset
-	if delta < 0 || delta > min(last, math.MaxInt32) || b.Magic == 0 && inner != last {
+	wrongLastOffset := b.Magic == 0 && inner != last // inner offsets are absolute in magic 0
+	if delta < 0 || delta > min(last, math.MaxInt32) || wrongLastOffset {
 		return fmt.Errorf("%w at position %d: offset %d does not fit the compressed messages", ErrBadBatch, b.Pos, last)
 	}
 	b.BaseOffset, b.LastOffsetDelta, b.Count = last-delta, int32(delta), int32(len(records))
@@ -122,7 +123,9 @@ func (v *verifier) verifyLegacy(t *task.T, sc *Scanner, b Batch) error {
 		if err != nil && !errors.Is(err, ErrBadBatch) {
 			return err
 		}
-		if err == nil && v.Next < next && next < b.NextOffset() || v.End == math.MaxInt64 && b.LastOffset() > v.Point {
+		overlapsNext := err == nil && v.Next < next && next < b.NextOffset()
+		passesRecoveryPoint := v.End == math.MaxInt64 && b.LastOffset() > v.Point
+		if overlapsNext || passesRecoveryPoint {
 			return fmt.Errorf("%w at position %d: offset %d, expected %d", ErrBadBatch, b.Pos, b.BaseOffset, v.Next)
 		}
 	}

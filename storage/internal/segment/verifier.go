@@ -70,7 +70,9 @@ func (v *verifier) Verify(t *task.T, sc *Scanner, b *Batch) error {
 func (v *verifier) checkOffsets(b *Batch) error {
 	// Only compaction leaves offset gaps, and it never touches the active segment. So a gap across the recovery
 	// point in that segment is damage.
-	leaps := v.End == math.MaxInt64 && b.Magic == record.MagicV2 && b.BaseOffset > v.Next && v.Next < v.Point && b.LastOffset() > v.Point
+	active := v.End == math.MaxInt64
+	gapAcrossPoint := b.BaseOffset > v.Next && v.Next < v.Point && b.LastOffset() > v.Point
+	leaps := active && b.Magic == record.MagicV2 && gapAcrossPoint
 	if b.BaseOffset < v.Next || leaps {
 		return fmt.Errorf("%w at position %d: offset %d where %d is next", ErrBadBatch, b.Pos, b.BaseOffset, v.Next)
 	}
@@ -91,7 +93,8 @@ func (v *verifier) VerifyHeader(t *task.T, sc *Scanner, b *Batch) error {
 	listed := v.Epochs.EpochFor(b.LastOffset())
 	otherEpoch := listed >= 0 && b.LeaderEpoch != listed && b.LeaderEpoch != epoch.None && b.LeaderEpoch != v.unlisted
 	gap := b.BaseOffset > v.Next && v.Next < v.Point
-	if (gap || otherEpoch) && b.End()+record.LogOverhead+4 <= sc.limit && !v.holeAt(b.End()) {
+	suspect := gap || otherEpoch
+	if suspect && b.End()+record.LogOverhead+4 <= sc.limit && !v.holeAt(b.End()) {
 		// Compare b with the next batch. If their offsets overlap, then a gap before b comes from damage to b's base
 		// offset, and not from compaction.
 		head, err := sc.Peek(t, b.End(), record.LogOverhead+4)
@@ -101,7 +104,9 @@ func (v *verifier) VerifyHeader(t *task.T, sc *Scanner, b *Batch) error {
 		offset, e := BaseOffsetOf(head), int32(binary.BigEndian.Uint32(head[record.LogOverhead:]))
 		overlaps := v.Next < offset && offset < b.NextOffset()
 		follows := offset >= b.NextOffset() && offset < v.End && v.Segment.Fits(offset)
-		if gap && (overlaps || !follows && b.NextOffset() < v.Point) { // above the recovery point a crash may have torn the next batch, so only an overlap counts there
+		nextIsSynced := b.NextOffset() < v.Point // otherwise a crash may have torn the next batch, so only an overlap counts
+		contradicted := overlaps || !follows && nextIsSynced
+		if gap && contradicted {
 			return fmt.Errorf("%w at position %d: offset %d is followed by %d", ErrBadBatch, b.Pos, b.LastOffset(), offset)
 		}
 		if otherEpoch && e == b.LeaderEpoch && e != v.Epochs.EpochFor(offset) {

@@ -26,7 +26,8 @@ const (
 // IsBallast reports whether the name is that of a ballast file.
 func IsBallast(name string) bool {
 	n, numbered := strings.CutPrefix(name, BallastFile+"-")
-	return name == BallastFile || name == probeFile || numbered && len(n) == 2 && strings.Trim(n, "0123456789") == ""
+	numbered = numbered && len(n) == 2 && strings.Trim(n, "0123456789") == ""
+	return name == BallastFile || name == probeFile || numbered
 }
 
 func (g *Guard) inodeBallast(i int) string { return fmt.Sprintf("%s/%s-%02d", g.path, BallastFile, i) }
@@ -154,7 +155,9 @@ func (g *Guard) ShrinkBallast(t *task.T, n int64, inode bool) bool {
 	n = min(n, size)
 	path := g.path + "/" + BallastFile
 	if err != nil || n == 0 {
-		return released || inode && err == nil && g.removeBallast(t, path) == nil // if no other inode could be freed, remove BallastFile itself, which holds an inode even when empty
+		// If no other inode could be freed, remove BallastFile itself, which holds an inode even when empty.
+		removable := inode && err == nil
+		return released || removable && g.removeBallast(t, path) == nil
 	}
 	err = retryRelease(func() error {
 		return g.changeBallast(t, path, func(f disk.File) error { return f.Truncate(t, size-n) })

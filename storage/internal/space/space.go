@@ -134,11 +134,17 @@ func (g *Guard) Admit(t *task.T, n int64, priority bool) error {
 		}
 	}
 	r, err := g.measure(t, n)
-	if err != nil || !g.Full() || priority && g.exhausted.Load() == 0 && r.fitsPriority(n) {
-		return nil // also admit the write if measuring failed: on a broken disk, the write itself will report the error
+	if err != nil {
+		return nil // on a broken disk, the write itself will report the error
+	}
+	if !g.Full() || priority && g.admitsPriority(r, n) {
+		return nil
 	}
 	return g.FullError()
 }
+
+// admitsPriority reports whether a full directory has room for a write of n bytes that has priority.
+func (g *Guard) admitsPriority(r room, n int64) bool { return !g.Exhausted() && r.fitsPriority(n) }
 
 // FullError is ErrFull with the path.
 func (g *Guard) FullError() error { return fmt.Errorf("%w: %s", ErrFull, g.path) }
@@ -192,13 +198,18 @@ func (g *Guard) measure(t *task.T, n int64) (room, error) {
 	switch {
 	case spare < 0 || r.files.spare() < 0:
 		g.markFull(t, n, r.shortage())
-	case g.Full() && g.exhausted.Load() == 0 && spare >= max(g.wanted.Load(), r.bytes.reserve/8) && r.files.spare() >= r.files.reserve/8:
+	case g.Full() && g.hasRecovered(r, spare):
 		_ = g.restoreBallast(t) // the directory is usable even without its ballast
 		g.budget.Store(0)
 		g.wanted.Store(0)
 		g.owner.BecameWritable(r.bytes.free)
 	}
 	return r, nil
+}
+
+// hasRecovered reports whether a full directory has regained enough bytes and inodes to accept writes again.
+func (g *Guard) hasRecovered(r room, spare int64) bool {
+	return !g.Exhausted() && spare >= max(g.wanted.Load(), r.bytes.reserve/8) && r.files.spare() >= r.files.reserve/8
 }
 
 // markFull marks the directory as full, so that producers' appends are refused. n is the size of the write
@@ -262,7 +273,11 @@ func (g *Guard) AdmitLog(t *task.T, internal, metadata bool) error {
 	if !internal {
 		return g.Admit(t, LogOverheadBytes, true)
 	}
-	if metadata || g.cfg.ReserveBytes <= 0 || int64(t.Now()) < g.expires.Load() && !g.Full() {
+	if metadata || g.cfg.ReserveBytes <= 0 {
+		return nil
+	}
+	measuredRecently := int64(t.Now()) < g.expires.Load()
+	if measuredRecently && !g.Full() {
 		return nil
 	}
 	if r, err := g.measure(t, 0); err == nil && r.files.free < filesPerLog || g.exhausted.Load()&noInodes != 0 {

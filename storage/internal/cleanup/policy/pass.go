@@ -77,7 +77,8 @@ func (p *Pass) Index(batch []byte) (more bool, err error) {
 	for more = true; more; {
 		more = p.nextGroup(it)
 		for _, r := range p.group {
-			if r.keyed && (r.offset >= p.opts.From || r.tombstone && p.opts.AllTombstones) && !p.latest.put(r.key, r.offset) {
+			indexed := r.offset >= p.opts.From || r.tombstone && p.opts.AllTombstones
+			if r.keyed && indexed && !p.latest.put(r.key, r.offset) {
 				p.End = r.offset
 				return false, p.readToEnd(it) // fail if the rest is unreadable: keys from such a batch must not replace older records
 			}
@@ -167,7 +168,8 @@ func (p *Pass) selectRecords(h *record.Header, batch []byte) (kept int32, tombst
 	for more := true; more; {
 		more = p.nextGroup(it)
 		for _, r := range p.group {
-			keep := r.offset >= p.End || r.keyed && !(r.tombstone && expired) && r.offset >= p.latest.get(r.key)
+			live := r.keyed && !(r.tombstone && expired)
+			keep := r.offset >= p.End || live && r.offset >= p.latest.get(r.key)
 			if keep {
 				kept++
 				tombstones = tombstones || r.tombstone
@@ -214,7 +216,8 @@ func (p *Pass) filterControl(h *record.Header, batch []byte, boundary bool) (Fil
 // a follower that had just fetched the value would never see the tombstone.
 func (p *Pass) expired(h *record.Header) bool {
 	horizon, ok := h.DeleteHorizonMs()
-	return ok && horizon <= p.opts.NowMs && !p.opts.KeepExpired && h.LastOffset() < p.opts.From
+	horizonPassed, dirty := ok && horizon <= p.opts.NowMs, h.LastOffset() >= p.opts.From
+	return horizonPassed && !p.opts.KeepExpired && !dirty
 }
 
 // drop removes a batch. If boundary is set, the batch ends a segment or starts a leader epoch, and an empty

@@ -77,7 +77,9 @@ func Merge(segs []Segment, maxBytes, windowMs int64) int {
 	first, size := segs[0], segs[0].Size
 	for n, s := range segs[1:] {
 		size += s.Size
-		if size > maxBytes || s.End-1-first.Base > math.MaxInt32 || windowMs > 0 && s.NewestMs/windowMs != first.NewestMs/windowMs {
+		offsetOverflows := s.End-1-first.Base > math.MaxInt32
+		otherWindow := windowMs > 0 && s.NewestMs/windowMs != first.NewestMs/windowMs
+		if size > maxBytes || offsetOverflows || otherWindow {
 			return n + 1
 		}
 	}

@@ -83,7 +83,9 @@ func Decide(e Evidence) Plan {
 // first batch. And if the recovery point checkpoint lists the log (p.Listed), the log's creation is durable.
 func (p *Plan) neverWritten() bool {
 	offsets := p.Point + p.Start + p.HighWatermark
-	return p.Listed && !p.EpochsFile && offsets == 0 && len(p.Snapshots) == 0 && p.Blank() && p.Segments[0].Base == 0
+	checkpointedAsNew := p.Listed && offsets == 0
+	neverAppended := !p.EpochsFile && len(p.Snapshots) == 0 && p.Blank()
+	return checkpointedAsNew && neverAppended && p.Segments[0].Base == 0
 }
 
 func (p *Plan) dropBelow(offset int64) {
@@ -96,8 +98,9 @@ func (p *Plan) dropBelow(offset int64) {
 // the leader epochs begin at the true log start and that no whole segment lies below that start.
 func (p *Plan) startIsForeign() bool {
 	earliest, ok := p.Epochs.Earliest()
+	decidable := ok && p.Clean && !p.Snapshotted
 	switch {
-	case !ok || !p.Clean || p.Snapshotted || len(p.Segments) == 0 || p.Start <= max(earliest.Start+1, p.Segments[0].Base):
+	case !decidable || len(p.Segments) == 0 || p.Start <= max(earliest.Start+1, p.Segments[0].Base):
 		return false
 	case !p.Eviction.Holds && p.Segments[0].Base > earliest.Start+1:
 		return false // the epochs begin below the first segment, so it is the epochs that are outdated
@@ -112,7 +115,8 @@ func (p *Plan) startIsForeign() bool {
 // whole batch, the shutdown was clean, or another file shows that the log was longer.
 func (p *Plan) inferPoint() int64 {
 	reached := max(p.HighWatermark, p.Summaries[p.Segments[len(p.Segments)-1].Base].End, last(p.Snapshots))
-	if p.Tail.Invalid && (reached > p.Tail.Offset || p.Tail.WholeBatch || p.StoppedCleanly) {
+	notTorn := reached > p.Tail.Offset || p.Tail.WholeBatch || p.StoppedCleanly
+	if p.Tail.Invalid && notTorn {
 		return max(reached, p.Tail.Offset+1)
 	}
 	return p.Tail.Offset
@@ -122,7 +126,10 @@ func (p *Plan) inferPoint() int64 {
 // describes. Other software, such as Kafka, may have changed the log since the point was stored.
 func (p *Plan) segmentPointFits() bool {
 	x := p.SegmentPoint
-	return x.Matches && p.floor(x.Base) >= 0 && !p.EpochsLost && (x.End <= p.Start || p.Epochs.EpochFor(x.End-1) == x.Epoch)
+	if !x.Matches || p.floor(x.Base) < 0 || p.EpochsLost {
+		return false
+	}
+	return x.End <= p.Start || p.Epochs.EpochFor(x.End-1) == x.Epoch
 }
 
 func (p *Plan) reached() int64 {

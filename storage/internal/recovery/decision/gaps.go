@@ -27,7 +27,8 @@ type Gap struct {
 func (p *Plan) Adjoins(i int, end int64) bool {
 	next := p.Segments[i+1].Base
 	m, ok := p.SummaryOfSize(i)
-	return end >= next || tooWide(p.Segments[i].Base, next) || ok && m.End == next
+	summaryAdjoins := ok && m.End == next
+	return end >= next || tooWide(p.Segments[i].Base, next) || summaryAdjoins
 }
 
 // Boundary is what it means that a segment which is not durable does not end where the next one begins.
@@ -47,7 +48,8 @@ func (p *Plan) BoundaryAfter(i int, end int64) Boundary {
 	}
 	// Without Seedlog's files or a cleaner checkpoint, it is unknown which segments Kafka has compacted.
 	unknown := !p.Traces.Summarized() && p.NoCleaner
-	if _, summarized := p.summarizedAfter(i, end); end < next && (base < p.Cleaned || unknown || summarized) {
+	mayBeCompacted := base < p.Cleaned || unknown
+	if _, summarized := p.summarizedAfter(i, end); end < next && (mayBeCompacted || summarized) {
 		return Synced
 	}
 	return Torn
@@ -62,7 +64,9 @@ func (p *Plan) MissingIn(g Gap) (bases []int64, dense bool) {
 	// Kafka's cleaner may have removed all batches of an empty segment, unless a summary says that it once had some.
 	emptied := func(s Segment) bool { return s.Bytes == 0 && p.Summaries[s.Base].Bytes == 0 }
 	dense = p.Segments[g.After].Base >= p.Cleaned && !p.Compact && !g.Compacted && !slices.ContainsFunc(p.Segments[:len(p.Segments)-1], emptied)
-	if dense || g.Indexed && p.Durable(g.After) || p.HasPeers && p.doubts(g) {
+	indexShowsLoss := g.Indexed && p.Durable(g.After)
+	askPeers := p.HasPeers && p.doubts(g)
+	if dense || indexShowsLoss || askPeers {
 		bases = append(bases, g.End)
 	}
 	for _, base := range p.Orphans {

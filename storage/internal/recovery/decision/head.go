@@ -20,7 +20,9 @@ func (p *Plan) missingHead() []int64 {
 		return append([]int64{from}, slices.DeleteFunc(p.formerSegments(from, first.Base), func(base int64) bool { return base <= from })...)
 	}
 	rolled := slices.Contains(p.Snapshots, first.Base) // a roll writes a producer snapshot there, and a truncation does not
-	if len(p.Segments) == 1 && first.Bytes == 0 && (p.Point < first.Base || p.Inferred) && !rolled {
+	empty := len(p.Segments) == 1 && first.Bytes == 0
+	mayBeUnsynced := p.Point < first.Base || p.Inferred
+	if empty && mayBeUnsynced && !rolled {
 		return nil // nothing is missing: a crash interrupted a truncation that emptied the log to restart it at first.Base
 	}
 	earliest, hasEpochs := p.Epochs.Earliest()
@@ -33,8 +35,9 @@ func (p *Plan) missingHead() []int64 {
 	// Only a clean shutdown summarizes the active segment, and it drops the summaries of deleted segments.
 	_, summariesCurrent := p.SummaryOfSize(len(p.Segments) - 1)
 	bases := p.formerSegments(start, first.Base)
+	mayHaveEvicted := p.Tiered || p.Eviction.Happened
 	switch {
-	case (byEpochs || p.startsAboveCheckpoint()) && !p.Tiered && !p.Eviction.Happened:
+	case (byEpochs || p.startsAboveCheckpoint()) && !mayHaveEvicted:
 		if len(bases) == 0 || bases[0] > start+1 {
 			bases = slices.Insert(bases, 0, start)
 		}
@@ -55,7 +58,9 @@ func (p *Plan) missingHead() []int64 {
 func (p *Plan) lostAboveEviction() (base int64, lost bool) {
 	earliest, hasEpochs := p.Epochs.Earliest()
 	base = p.Eviction.Below
-	return base, p.HasPeers && p.Eviction.Holds && hasEpochs && max(p.Start, earliest.Start) < base && base < p.Segments[0].Base
+	withinLog := hasEpochs && max(p.Start, earliest.Start) < base
+	evictionInForce := p.Eviction.Holds && withinLog
+	return base, p.HasPeers && evictionInForce && base < p.Segments[0].Base
 }
 
 // startsAboveCheckpoint reports whether a log without a leader epoch checkpoint must ask its peers about the
@@ -63,7 +68,8 @@ func (p *Plan) lostAboveEviction() (base int64, lost bool) {
 // offsets are missing, because Kafka does not checkpoint a log start that equals a segment's base offset.
 func (p *Plan) startsAboveCheckpoint() bool {
 	first := p.Segments[0].Base
-	return !p.EpochsFile && p.HasPeers && !p.StartsLost && p.RecoveryPoint > first && !tooWide(p.Start, first)
+	checkpointsShowGap := !p.StartsLost && p.RecoveryPoint > first && !tooWide(p.Start, first)
+	return !p.EpochsFile && p.HasPeers && checkpointsShowGap
 }
 
 // formerSegments returns the base offsets of missing segments in [from, to) whose indexes or summaries still

@@ -27,8 +27,12 @@ func (p *Plan) Accepts(j Jump) bool {
 	// releases do not. So a gap is also plausible without the marker, in two cases. Either one of those programs
 	// wrote this log, and the log is compacted. Or the log already has an earlier gap, and the present gap cannot
 	// be the result of one flipped bit in the base offset.
-	unmarked := !p.Traces.Summarized() && !p.Traces.Claimed && (p.Compact || p.Cleaned > 0) || j.Again && !oneBitApart(j.Base, j.Expected)
-	return p.Traces.GapMarker || unmarked || j.Next <= j.Expected && j.End <= p.HighWatermark
+	otherWriter := !p.Traces.Summarized() && !p.Traces.Claimed
+	compacted := p.Compact || p.Cleaned > 0
+	anotherGap := j.Again && !oneBitApart(j.Base, j.Expected)
+	unmarked := otherWriter && compacted || anotherGap
+	lastCommitted := j.Next <= j.Expected && j.End <= p.HighWatermark
+	return p.Traces.GapMarker || unmarked || lastCommitted
 }
 
 // CheckpointIsOld reports whether to trust a batch's leader epoch ("found") over the different epoch that the
@@ -39,7 +43,8 @@ func (p *Plan) Accepts(j Jump) bool {
 // The batch is trusted if the following batch's epoch ("next") agrees with it. If that epoch is unknown, the
 // batch is trusted if found == listed+1 and no single flipped bit explains the difference.
 func CheckpointIsOld(listed, found, next int32) bool {
-	return next == found || next == epoch.None && found == listed+1 && !oneBitApart(int64(found), int64(listed))
+	plausibleSuccessor := found == listed+1 && !oneBitApart(int64(found), int64(listed))
+	return next == found || next == epoch.None && plausibleSuccessor
 }
 
 func oneBitApart(a, b int64) bool { return bits.OnesCount64(uint64(a^b)) == 1 }
