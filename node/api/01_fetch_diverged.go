@@ -53,7 +53,8 @@ func replicaEpochEnd(target *fetchsession.Target, result *wire.FetchResult) (epo
 	}
 	start := log.LogStartOffset()
 	result.ChecksStart = start > 0
-	if start > 0 && end == start && requested.LogStart < start && log.EpochAt(start-1) < 0 {
+	endsAtStart := start > 0 && end == start
+	if endsAtStart && requested.LogStart < start && log.EpochAt(start-1) < 0 {
 		end--
 	}
 	return epoch, end

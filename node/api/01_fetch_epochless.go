@@ -11,17 +11,21 @@ import (
 // either the follower or the leader has such messages at offsets where the other has records with an epoch.
 func (op *fetchOp) compareEpochless(t *task.T, target *fetchsession.Target, result *wire.FetchResult) error {
 	requested, log := target.Request, target.Replica.Log()
-	if result.Diverges || !target.Leads || !op.fromReplica() || requested.LastFetchedEpoch >= target.Epoch || requested.LogStart < 0 || requested.Offset <= requested.LogStart {
+	fromFollower := target.Leads && op.fromReplica()
+	hasRecords := requested.LogStart >= 0 && requested.Offset > requested.LogStart
+	endsInOlderEpoch := hasRecords && requested.LastFetchedEpoch < target.Epoch
+	if result.Diverges || !fromFollower || !endsInOlderEpoch {
 		return nil
 	}
 	key := target.Replica.Key()
 	state := op.image.Partition(key.Topic, key.Partition)
 	unclean := state != nil && state.UncleanEpoch > max(requested.LastFetchedEpoch, 0)
+	omitsEpoch := requested.LastFetchedEpoch < 0 && op.Version >= 12
 	switch {
 	// A Fetch without a last fetched epoch does not prove that the follower has old messages: a follower that runs
 	// Apache Kafka also omits the epoch after losing its leader epoch checkpoint. So this case requires further
 	// evidence before it makes the follower truncate.
-	case requested.LastFetchedEpoch < 0 && op.Version >= 12 && (unclean || log.EpochAt(log.LogStartOffset()) < 0):
+	case omitsEpoch && (unclean || log.EpochAt(log.LogStartOffset()) < 0):
 		end, err := storage.EpochlessEnd(t, log, requested.Offset)
 		if end < requested.Offset {
 			result.Diverges, result.DivergeEpoch, result.DivergeOffset = true, 0, end

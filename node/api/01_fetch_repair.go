@@ -13,7 +13,8 @@ import (
 // forRepair reports whether the request comes from a broker that is repairing damage in its replica of the
 // given partition. Such a broker sends partition.RepairEpoch as the current leader epoch.
 func (op *fetchOp) forRepair(target *fetchsession.Target) bool {
-	return target.Request.CurrentEpoch == partition.RepairEpoch && op.fromReplica() && op.session == nil && op.MaxWaitMs <= 0 && len(op.targets) == 1
+	singleRead := op.session == nil && op.MaxWaitMs <= 0 && len(op.targets) == 1
+	return target.Request.CurrentEpoch == partition.RepairEpoch && op.fromReplica() && singleRead
 }
 
 func (op *fetchOp) readForRepair(t *task.T, target *fetchsession.Target, result *wire.FetchResult, left int64) int16 {

@@ -110,7 +110,8 @@ func invalidMetadata(req *kmsg.MetadataRequest) kmsg.Response {
 }
 
 func (s *Service) shouldCreate(req *kmsg.MetadataRequest) bool {
-	return s.Config().AutoCreateTopics && (req.Version < 4 || req.AllowAutoTopicCreation) && len(req.Topics) > 0
+	clientAllows := req.Version < 4 || req.AllowAutoTopicCreation
+	return s.Config().AutoCreateTopics && clientAllows && len(req.Topics) > 0
 }
 
 // autoCreateMax limits the topics that one request creates automatically. The client's retries create the
@@ -140,7 +141,9 @@ func (s *Service) autoCreate(t *task.T, r *conn.Request, image *meta.Image, req 
 		}
 		// Of the internal topics, a Metadata request creates only __consumer_offsets and __transaction_state. A broker
 		// creates __share_group_state itself when it needs that topic.
-		if name := *topic.Topic; controller.CheckTopicName(name) == "" && (!isInternal(name) || name == coord.Topic || name == coord.TxnTopic) {
+		name := *topic.Topic
+		creatable := !isInternal(name) || name == coord.Topic || name == coord.TxnTopic
+		if controller.CheckTopicName(name) == "" && creatable {
 			missing = append(missing, name)
 		}
 	}

@@ -187,7 +187,8 @@ func (s *Service) checkDeletion(c *caller, image *meta.Image, topic string, inde
 	}
 	behind := part.BehindEpochStart()
 	start, err := part.Log().StartAfterDeletion(offset)
-	if behind && errors.Is(err, storage.ErrOffsetOutOfRange) && offset > 0 && offset <= part.Log().LogEndOffset() {
+	mayBeCommitted := behind && errors.Is(err, storage.ErrOffsetOutOfRange) && offset > 0
+	if mayBeCommitted && offset <= part.Log().LogEndOffset() {
 		// This leader is new, and its high watermark may lag. The previous leader may have committed the requested
 		// offset and even begun this deletion, so return an error that the client retries.
 		return failed(kerr.LeaderNotAvailable.Code)

@@ -33,7 +33,9 @@ func (s *Service) initProducerID(t *task.T, r *conn.Request, req *kmsg.InitProdu
 	result := s.withProducerID(t, func(unused int64) txn.Result {
 		result := s.initProducer(t, req, unused)
 		// Even if all its batches are refused, a transaction adds producer state with its markers.
-		if result.NeedsID && req.TransactionalID != nil && s.Producers != nil && s.Producers.Scarce() && !s.Producers.Admit(&callerOf(r).producers, 1) {
+		newTransactional := result.NeedsID && req.TransactionalID != nil
+		scarce := newTransactional && s.Producers != nil && s.Producers.Scarce()
+		if scarce && !s.Producers.Admit(&callerOf(r).producers, 1) {
 			return txn.Failed(kerr.CoordinatorLoadInProgress.Code)
 		}
 		return result

@@ -33,7 +33,8 @@ func (s *Service) mayManageTokens(r *conn.Request) bool {
 		return true
 	}
 	protocol := s.Config().Protocol(r.Conn.Listener())
-	return !r.Conn.UsedToken() && (protocol.UsesSASL() || protocol == config.SSL && c.Principal != conn.Anonymous)
+	authenticated := protocol.UsesSASL() || protocol == config.SSL && c.Principal != conn.Anonymous
+	return !r.Conn.UsedToken() && authenticated
 }
 
 // changeToken sends a request to create, renew or expire a token to the controller. It returns the response,

@@ -78,8 +78,12 @@ func (s *Service) describeTopicPartitions(t *task.T, r *conn.Request, req *kmsg.
 
 // validCursor reports whether the cursor, if any, points into the requested topics.
 func validCursor(req *kmsg.DescribeTopicPartitionsRequest) bool {
+	if req.Cursor == nil {
+		return true
+	}
 	atCursor := func(t kmsg.DescribeTopicPartitionsRequestTopic) bool { return t.Topic == req.Cursor.Topic }
-	return req.Cursor == nil || req.Cursor.Partition >= 0 && (len(req.Topics) == 0 || slices.ContainsFunc(req.Topics, atCursor))
+	requested := len(req.Topics) == 0 || slices.ContainsFunc(req.Topics, atCursor)
+	return req.Cursor.Partition >= 0 && requested
 }
 
 // pageTopics returns the sorted topics to describe, starting at the cursor. A request without topics selects

@@ -71,7 +71,8 @@ func (s *Service) beginShareFetch(t *task.T, r *conn.Request, req *kmsg.ShareFet
 	if failure := s.prepareShareRequest(r, req.GroupID, req.MemberID, &share); failure.Code != 0 {
 		return nil, failure
 	}
-	if req.IsRenewAck && (req.MaxBytes != 0 || req.MinBytes != 0 || req.MaxRecords != 0 || req.MaxWaitMillis != 0) {
+	setsLimits := req.MaxBytes != 0 || req.MinBytes != 0 || req.MaxRecords != 0 || req.MaxWaitMillis != 0
+	if req.IsRenewAck && setsLimits {
 		return nil, invalidShareRequest("With IsRenewAck, MaxBytes, MinBytes, MaxRecords and MaxWaitMs must be 0.")
 	}
 	for _, topic := range req.Topics {

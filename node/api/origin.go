@@ -15,7 +15,11 @@ import (
 func (s *Service) Origin(c *conn.Conn, key, version int16, clientID []byte) conn.Origin {
 	e := s.entry(key)
 	command := unsafeText(clientID) == commandLineClient && key != int16(kmsg.Fetch) && key != int16(kmsg.ShareFetch)
-	if e == nil || !onlyNodesSend(e, version) && !isNodeClientID(unsafeText(clientID)) && !command {
+	if e == nil {
+		return conn.FromClient
+	}
+	claimsToBeNode := onlyNodesSend(e, version) || isNodeClientID(unsafeText(clientID))
+	if !claimsToBeNode && !command {
 		return conn.FromClient
 	}
 	caller := s.identify(c)
@@ -32,8 +36,8 @@ func (s *Service) Origin(c *conn.Conn, key, version int16, clientID []byte) conn
 }
 
 func onlyNodesSend(e *entry, version int16) bool {
-	return e.access.op == acl.ClusterAction || e.key == int16(kmsg.WriteTxnMarkers) ||
-		e.key == int16(kmsg.AddPartitionsToTxn) && version >= addPartitionsFromBrokers
+	verifiesTxn := e.key == int16(kmsg.AddPartitionsToTxn) && version >= addPartitionsFromBrokers
+	return e.access.op == acl.ClusterAction || e.key == int16(kmsg.WriteTxnMarkers) || verifiesTxn
 }
 
 // isNodeClientID recognizes the client ids of Seedlog's nodes (node-1, node-1/..., raft-client-1) and

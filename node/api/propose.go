@@ -85,7 +85,8 @@ func (s *Service) forClient(c *caller, req kmsg.Request) *control.ClientRequest 
 func (s *Service) submitForClient(t *task.T, r *conn.Request, req kmsg.Request, until clock.Instant) (kmsg.Response, int64, error) {
 	_, isRouter := s.Control.(forwarder)
 	_, isHost := s.Control.(epochProposer)
-	if r == nil || !isRouter && !isHost && !callerOf(r).Restricted() { // pass req unwrapped: only a router or a controller host understands control.ClientRequest
+	understandsClientRequest := isRouter || isHost
+	if r == nil || !understandsClientRequest && !callerOf(r).Restricted() { // pass req without a control.ClientRequest
 		return s.submit(t, r, req, until)
 	}
 	var delayMs task.Int64
@@ -139,7 +140,10 @@ func visible(image *meta.Image, req kmsg.Request, resp kmsg.Response) bool {
 	case *kmsg.DeleteTopicsResponse:
 		for i := range r.Topics {
 			x := &r.Topics[i]
-			if x.ErrorCode == 0 && x.Topic != nil && image.Topic(*x.Topic) != nil && (r.Version < 6 || image.Topic(*x.Topic).ID == x.TopicID) {
+			if x.ErrorCode != 0 || x.Topic == nil {
+				continue
+			}
+			if topic := image.Topic(*x.Topic); topic != nil && (r.Version < 6 || topic.ID == x.TopicID) {
 				return false
 			}
 		}
@@ -147,7 +151,8 @@ func visible(image *meta.Image, req kmsg.Request, resp kmsg.Response) bool {
 		requested := req.(*kmsg.CreatePartitionsRequest)
 		for i := range r.Topics {
 			topic := image.Topic(r.Topics[i].Topic)
-			if r.Topics[i].ErrorCode == 0 && topic != nil && !requested.ValidateOnly && len(topic.Partitions) < requestedPartitionCount(requested, topic.Name) {
+			created := r.Topics[i].ErrorCode == 0 && !requested.ValidateOnly
+			if created && topic != nil && len(topic.Partitions) < requestedPartitionCount(requested, topic.Name) {
 				return false
 			}
 		}

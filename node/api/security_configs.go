@@ -101,7 +101,8 @@ func (s *Service) checkOwnSecurity(t *task.T, overrides map[string]string) error
 	stored := s.Image().Config(meta.BrokerResource, decimal(int64(s.NodeID)))
 	for _, name := range slices.Sorted(maps.Keys(overrides)) {
 		old, set := stored.Get(name)
-		if d := config.BrokerDef(name); (!set || old != overrides[name]) && (d == nil || d.Scope == config.ReadOnly) {
+		changed := !set || old != overrides[name]
+		if d := config.BrokerDef(name); changed && (d == nil || d.Scope == config.ReadOnly) {
 			delete(overrides, name) // the controller will reject this setting, so do not fetch a URL in it
 		}
 	}

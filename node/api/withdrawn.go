@@ -24,7 +24,10 @@ var errWithdrawn = errors.New("this broker is isolated or its disk hangs")
 // withdrawnFrom reports whether this broker has withdrawn and rejects clients' requests for the partition.
 func (s *Service) withdrawnFrom(p *meta.Partition) bool {
 	status := s.Watchdog.Status()
-	return status.Withdrawn && p != nil && (len(p.ISR) > 1 || status.Isolated && len(p.Replicas) > 1)
+	if !status.Withdrawn || p == nil {
+		return false
+	}
+	return len(p.ISR) > 1 || status.Isolated && len(p.Replicas) > 1
 }
 
 // rejectIfWithdrawn handles FindCoordinator and requests to a group or transaction coordinator. If this broker

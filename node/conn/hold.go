@@ -29,7 +29,9 @@ func (c *Conn) Prompt() { c.held.prompt = true }
 // hold decides whether to delay the reply r, which Serve has just completed, so that it shares a write with
 // the next response. If so, it counts r in c.held and returns true.
 func (c *Conn) hold(r *Reply, key int16, requestBytes int) bool {
-	if c.in.r == c.in.w || c.held.prompt || c.muted > 0 || key != keyProduce && key != keyFetch {
+	nextIsBuffered, dataRequest := c.in.r != c.in.w, key == keyProduce || key == keyFetch
+	mustNotHold := c.held.prompt || c.muted > 0
+	if !nextIsBuffered || !dataRequest || mustNotHold {
 		return false
 	}
 	next := held{responses: c.held.responses + 1, bytes: c.held.bytes + requestBytes}

@@ -121,7 +121,8 @@ func (c *Conn) retire(r *Reply) {
 	}
 	c.mu.Lock()
 	c.queued -= r.cost
-	if len(c.spare) < spareMin || len(c.spare) < spareMax && cap(r.buf) <= spareBytes && cap(r.parts) <= 1 {
+	small := cap(r.buf) <= spareBytes && cap(r.parts) <= 1
+	if len(c.spare) < spareMin || len(c.spare) < spareMax && small {
 		c.spare = append(c.spare, r)
 	}
 	c.mu.Unlock()

@@ -170,7 +170,8 @@ func (h *Host) push(t *task.T, c *command, epoch int32, until clock.Instant) err
 		seen := h.arrived.Generation()
 		h.mu.Lock()
 		err, room := h.closed, len(h.queue) < queueLength
-		if err == nil && (!h.active || epoch != anyTerm && epoch != h.activeEpoch) {
+		otherEpoch := epoch != anyTerm && epoch != h.activeEpoch
+		if err == nil && (!h.active || otherEpoch) {
 			err = ErrNotController
 		}
 		if err == nil && room {

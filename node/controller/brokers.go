@@ -214,8 +214,10 @@ func (s *State) checkRegistration(r *kmsg.BrokerRegistrationRequest, now clock.I
 // its old session to expire.
 func (s *State) alive(old *meta.Broker, r *kmsg.BrokerRegistrationRequest, now clock.Instant) bool {
 	x := s.sessions[old.ID]
-	if x == nil || x.epoch != old.Epoch || old.Fenced || old.InControlledShutdown || now >= x.until {
-		return false // if the epochs differ, the session x already belongs to the new incarnation
+	// If the epochs differ, the session x already belongs to the new incarnation.
+	inSession := x != nil && x.epoch == old.Epoch && now < x.until
+	if !inSession || old.Fenced || old.InControlledShutdown {
+		return false
 	}
 	holds := slices.ContainsFunc(r.LogDirs, func(d [16]byte) bool { return slices.Contains(old.LogDirs, d) })
 	sameAddress := slices.EqualFunc(r.Listeners, old.Endpoints, func(l kmsg.BrokerRegistrationRequestListener, e meta.Endpoint) bool {

@@ -146,7 +146,9 @@ func (s *State) appendUpdate(to []meta.Record, t *meta.Topic, id int32, e broker
 	c.uncleanlyStopped = e.unclean
 	c.isr = without(p.ISR, e.removed, e.unclean)
 	c.acceptable = func(b int32) bool {
-		return b != e.removed && b != e.unclean && s.dirOnline(p, b) && (b == e.added || s.active(b))
+		leaves := b == e.removed || b == e.unclean
+		active := b == e.added || s.active(b)
+		return !leaves && s.dirOnline(p, b) && active
 	}
 	return s.appendChange(to, c)
 }

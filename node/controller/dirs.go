@@ -31,7 +31,8 @@ func (s *State) defaultDir(broker int32) meta.UUID {
 // of c.replicas.
 func (c *change) directories() []meta.UUID {
 	p := c.partition
-	if c.movedBroker < 0 && len(p.Directories) == len(p.Replicas) && slices.Equal(p.Replicas, c.replicas) && !slices.ContainsFunc(p.ISR, c.leavesUnassigned) {
+	unchanged := c.movedBroker < 0 && len(p.Directories) == len(p.Replicas) && slices.Equal(p.Replicas, c.replicas)
+	if unchanged && !slices.ContainsFunc(p.ISR, c.leavesUnassigned) {
 		return p.Directories
 	}
 	out := make([]meta.UUID, len(c.replicas))

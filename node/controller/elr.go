@@ -178,7 +178,8 @@ func (s *State) elrEnds() []meta.Record {
 func (s *State) partitionInRecovery() (topic string, index int, found bool) {
 	for t := range s.image.Topics() {
 		for i, p := range t.Partitions {
-			if len(p.ISR)+len(p.ELR) == 0 && len(p.LastKnownELR) > 0 && s.active(p.LastKnownELR[0]) && s.dirOnline(p, p.LastKnownELR[0]) {
+			onlyLastKnown := len(p.ISR)+len(p.ELR) == 0 && len(p.LastKnownELR) > 0
+			if onlyLastKnown && s.active(p.LastKnownELR[0]) && s.dirOnline(p, p.LastKnownELR[0]) {
 				return t.Name, i, true
 			}
 		}

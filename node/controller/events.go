@@ -35,7 +35,9 @@ func (LeaderChanged) Name() string { return "leader-elected" }
 
 // Level is Warn if the change may lose records, or takes a partition offline unexpectedly.
 func (e LeaderChanged) Level() event.Level {
-	if e.How == HowUnclean || e.How == HowLastKnown || e.How == HowNone && !e.Planned {
+	lossy := e.How == HowUnclean || e.How == HowLastKnown
+	unexpectedlyOffline := e.How == HowNone && !e.Planned
+	if lossy || unexpectedlyOffline {
 		return event.Warn
 	}
 	return event.Debug
@@ -233,12 +235,13 @@ func partitionEvents(topic string, id int32, old, now *meta.Partition, planned b
 func electionKind(old, now *meta.Partition) string {
 	leader := now.Leader
 	lossy := now.LeaderRecoveryState == 1
+	noCleanCandidate := len(old.ISR)+len(old.ELR) == 0 || lastMemberInDoubt(old)
 	switch {
 	case leader < 0:
 		return HowNone
 	case slices.Contains(old.ELR, leader) && !slices.Contains(old.ISR, leader) && !lossy:
 		return HowELR
-	case lossy && (len(old.ISR)+len(old.ELR) == 0 || lastMemberInDoubt(old)) && slices.Contains(lastComplete(old), leader):
+	case lossy && noCleanCandidate && slices.Contains(lastComplete(old), leader):
 		return HowLastKnown
 	case lossy && (old.LeaderRecoveryState == 0 || !slices.Contains(old.ISR, leader)):
 		return HowUnclean
@@ -250,10 +253,11 @@ func electionKind(old, now *meta.Partition) string {
 
 func reassigned(old, now *meta.Partition) string {
 	was, is := reassigning(old), reassigning(now)
+	sameMoves := slices.Equal(old.AddingReplicas, now.AddingReplicas) && slices.Equal(old.RemovingReplicas, now.RemovingReplicas)
 	switch {
 	case !was && is:
 		return ReassignmentBegun
-	case was && is && (!slices.Equal(old.AddingReplicas, now.AddingReplicas) || !slices.Equal(old.RemovingReplicas, now.RemovingReplicas)):
+	case was && is && !sameMoves:
 		return ReassignmentReplaced
 	case was && !is && slices.Equal(now.Replicas, target(old)):
 		return ReassignmentCompleted

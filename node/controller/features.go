@@ -154,6 +154,7 @@ func (s *State) checkLevel(u kmsg.UpdateFeaturesRequestFeatureUpdate, kind int8,
 	if why := cmp.Or(s.notSupported(u.Feature, next, in), s.onlyListed(u.Feature, now, next)); why != "" {
 		return invalidLevel(u, "%s", why)
 	}
+	lowersMetadataVersion := u.Feature == meta.MetadataVersionFeature && next < now
 	switch {
 	case next < now && kind == upgrade:
 		return invalidLevel(u, "Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade.")
@@ -161,7 +162,7 @@ func (s *State) checkLevel(u kmsg.UpdateFeaturesRequestFeatureUpdate, kind int8,
 		return invalidLevel(u, "Can't downgrade to a newer version.")
 	case u.Feature == meta.KRaftVersionFeature && next < now:
 		return invalidLevel(u, "Can't downgrade the version of this feature.")
-	case u.Feature == meta.MetadataVersionFeature && next < now && kind == safeDowngrade && meta.ChangedBetween(next, now):
+	case lowersMetadataVersion && kind == safeDowngrade && meta.ChangedBetween(next, now):
 		return failf(kerr.InvalidUpdateVersion, "Invalid metadata.version %d. Refusing to perform the requested downgrade because it might delete metadata information.", next)
 	}
 	return s.checkDependencies(u, proposed)

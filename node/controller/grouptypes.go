@@ -23,7 +23,8 @@ func (s *State) onlyListed(feature string, now, next int16) string {
 // not implement them. Registering such a broker would disable those groups.
 func (s *State) lacksGroupTypes(features meta.Levels) bool {
 	shares := s.image.ShareGroupsEnabled() && s.image.Topic(meta.ShareStateTopic) != nil
-	return !features.ServesGroupTypes() && (shares || s.image.StreamsGroupsEnabled() && s.image.StreamsGroupsUsed())
+	streams := s.image.StreamsGroupsEnabled() && s.image.StreamsGroupsUsed()
+	return !features.ServesGroupTypes() && (shares || streams)
 }
 
 // withStreamsUse makes the metadata remember that streams groups are in use. If the broker heartbeat r is the

@@ -85,10 +85,11 @@ func (s *State) renewSession(b *meta.Broker, r *kmsg.BrokerHeartbeatRequest, now
 // nextTransition returns the transition that a heartbeat causes.
 func (s *State) nextTransition(b *meta.Broker, x *session, r *kmsg.BrokerHeartbeatRequest) transition {
 	wantsFence := r.WantFence || allOffline(b, r.OfflineLogDirs)
+	healthy := !wantsFence && !x.impairment.DiskStalled
 	switch {
 	case b.Fenced && r.WantShutdown:
 		return mayStop
-	case b.Fenced && !wantsFence && !x.impairment.DiskStalled && x.caughtUp(b, r.CurrentMetadataOffset):
+	case b.Fenced && healthy && x.caughtUp(b, r.CurrentMetadataOffset):
 		return becomesUnfenced
 	case b.Fenced:
 		return staysFenced

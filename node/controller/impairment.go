@@ -184,7 +184,8 @@ func (s *State) bestLeader(c *change, members []int32) (best int32, most []int32
 		// No broker fetches from the candidate yet, so none can have reported it as unreachable. If the candidate
 		// cannot reach a broker, assume that the reverse direction fails too.
 		followers := slices.DeleteFunc(s.followers(candidate, members), func(b int32) bool { return s.cannotReach(candidate, b) })
-		if len(followers) > len(most) || len(followers) == len(most) && len(most) > 0 && s.complaints(candidate) < s.complaints(best) {
+		tied := len(followers) == len(most) && len(most) > 0
+		if len(followers) > len(most) || tied && s.complaints(candidate) < s.complaints(best) {
 			best, most = candidate, followers
 		}
 	}

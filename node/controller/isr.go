@@ -129,7 +129,11 @@ func checkISR(p *meta.Partition, isr []int32, recovery int8) *apiError {
 func (s *State) checkEligible(p *meta.Partition, isr []int32, epochs []int64) *apiError {
 	for i, id := range isr {
 		b := s.image.Broker(id)
-		if b == nil || !b.Active() || epochs[i] != -1 && epochs[i] != b.Epoch || p.DirLost(b) {
+		if b == nil || !b.Active() {
+			return failf(kerr.IneligibleReplica, "")
+		}
+		restarted := epochs[i] != -1 && epochs[i] != b.Epoch
+		if restarted || p.DirLost(b) {
 			return failf(kerr.IneligibleReplica, "")
 		}
 	}

@@ -18,7 +18,8 @@ import (
 func (s *State) doubtLastMember(broker int32, intact func(*meta.Partition) bool) (records []meta.Record) {
 	for t := range s.image.Topics() {
 		for id, p := range t.Partitions {
-			if len(p.Replicas) > 1 && slices.Equal(p.ISR, []int32{broker}) && p.LeaderRecoveryState == 0 && !intact(p) {
+			isLastMember := len(p.Replicas) > 1 && slices.Equal(p.ISR, []int32{broker})
+			if isLastMember && p.LeaderRecoveryState == 0 && !intact(p) {
 				r := meta.NewPartitionChange(t.ID, int32(id))
 				r.LeaderRecoveryState = 1
 				records = append(records, s.partitionRecord(r))

@@ -44,7 +44,9 @@ func (c mirrorChange) adopt(l *link.Link, next map[string]string) (records []met
 			continue
 		}
 		next[name] = c.Own[name]
-		if c.s.checkTopicConfig(next) != nil || c.s.checkConfigPolicy(resource, next) != nil || name == "min.insync.replicas" && minISROr(next, 1) > l.Replicas() {
+		invalid := c.s.checkTopicConfig(next) != nil || c.s.checkConfigPolicy(resource, next) != nil
+		tooFewReplicas := name == "min.insync.replicas" && minISROr(next, 1) > l.Replicas()
+		if invalid || tooFewReplicas {
 			delete(next, name)
 			continue
 		}

@@ -28,7 +28,8 @@ func (s *State) keptForMirrors(r meta.ConfigResource, name string) bool {
 		return name == link.PatternsSetting
 	}
 	l := link.Of(s.image, r.Name)
-	return l != nil && l.State.ReadOnly() && (link.Guarded(name) || l.Follows(name))
+	isMirror := l != nil && l.State.ReadOnly()
+	return isMirror && (link.Guarded(name) || l.Follows(name))
 }
 
 // guardMirror refuses a client's alteration of a mirror's state, or of a setting that the source would overwrite.

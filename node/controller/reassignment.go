@@ -59,7 +59,8 @@ func (c *change) mayComplete(stay, isr []int32) bool {
 	needed := within(c.removing, slices.Concat(c.partition.ISR, c.partition.ELR, c.isr))
 	enough := len(isr) >= min(c.minISR, len(stay)) || len(needed) == 0
 	led := slices.ContainsFunc(isr, c.acceptable) && !lastMemberInDoubt(c.partition)
-	return led && enough && containsAll(isr, c.adding) && (!shrinks || containsAll(isr, stay))
+	caughtUp := containsAll(isr, c.adding) && (!shrinks || containsAll(isr, stay))
+	return led && enough && caughtUp
 }
 
 // losesData reports whether the change drops the replicas that are needed to keep all committed records.

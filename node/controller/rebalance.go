@@ -118,7 +118,8 @@ func (s *State) startMoves(now clock.Instant) (records []meta.Record) {
 	x := &s.rebalancer
 	moving, operator := s.movesInProgress()
 	x.started, x.yielded = slices.DeleteFunc(x.started, s.ended), x.yielded || operator
-	if x.balancing && (operator || !s.mayBalance(now)) || !slices.Equal(x.brokers, s.placementBrokers(now)) {
+	balanceInterrupted := x.balancing && (operator || !s.mayBalance(now))
+	if balanceInterrupted || !slices.Equal(x.brokers, s.placementBrokers(now)) {
 		x.queue = nil
 	}
 	x.queue = slices.DeleteFunc(x.queue, func(m placement.Move) bool {

@@ -51,7 +51,8 @@ func (s *State) placementPartitions(brokers []placement.Broker) (partitions []pl
 			replicas := target(p)
 			lost := slices.ContainsFunc(replicas, func(b int32) bool { return !alive[b] })
 			x := placement.Partition{Topic: t.Name, Index: int32(id), Replicas: replicas}
-			x.Fixed = excluded || p.Leader < 0 || !lost && (reassigning(p) || pauses && x.PausesWhileCopied(minISR))
+			disruptive := reassigning(p) || pauses && x.PausesWhileCopied(minISR)
+			x.Fixed = excluded || p.Leader < 0 || !lost && disruptive
 			partitions = append(partitions, x)
 			damaged = damaged || lost && !x.Fixed
 		}

@@ -69,7 +69,8 @@ func (s *State) takeReports(x *session, reports []logreport.Report, now clock.In
 	seen := make(map[logKey]bool, len(reports))
 	for _, r := range reports {
 		k, p := logKey{r.Topic, r.Partition}, s.image.Partition(r.Topic, r.Partition)
-		if p == nil || p.Leader >= 0 || p.LeaderEpoch != r.LeaderEpoch || seen[k] {
+		current := p != nil && p.Leader < 0 && p.LeaderEpoch == r.LeaderEpoch
+		if !current || seen[k] {
 			continue
 		}
 		if seen[k] = true; x.logs[k].Report != r {
@@ -104,7 +105,8 @@ func (s *State) recoveryOf(c *change, now clock.Instant) *recovery {
 		r.unreported[i].waitUntil = min(r.unreported[i].waitUntil, newest.Add(s.sessionTimeout()))
 	}
 	r.unreported = slices.DeleteFunc(r.unreported, func(x candidate) bool {
-		return c.elr && !x.active && now >= x.waitUntil && neverHadLog(p, x.broker)
+		givenUp := !x.active && now >= x.waitUntil
+		return c.elr && givenUp && neverHadLog(p, x.broker)
 	})
 	return r
 }
@@ -140,7 +142,8 @@ func (c *change) recoveredLeader() (leader candidate, ok bool) {
 	// Compare with the logs of inactive brokers too, because a broker reports its log before it is unfenced.
 	overall, _ := c.longest(r.reported)
 	unusable := slices.ContainsFunc(r.reported, func(x candidate) bool { return x.LogEnd == logreport.Unusable })
-	if !ok || leader.Replaced && (len(r.unreported) > 0 || unusable || !overall.Replaced) {
+	originalMayExist := len(r.unreported) > 0 || unusable || !overall.Replaced
+	if !ok || leader.Replaced && originalMayExist {
 		return leader, false
 	}
 	if unclean {
@@ -172,10 +175,12 @@ func (c *change) mayRecover() bool {
 	if slices.ContainsFunc(members, func(b int32) bool { return !replaced(b) }) {
 		return false // wait for that ISR or ELR member: it has all committed records, and may come back
 	}
-	needsAll := len(members) > 0 || len(lastKnown) == 0 || slices.ContainsFunc(lastKnown, replaced) ||
-		lastMemberInDoubt(c.partition) && c.effectiveMinISR() > 1
+	lastKnownUnusable := len(lastKnown) == 0 || slices.ContainsFunc(lastKnown, replaced)
+	othersMayBeComplete := lastMemberInDoubt(c.partition) && c.effectiveMinISR() > 1
+	needsAll := len(members) > 0 || lastKnownUnusable || othersMayBeComplete
 	return !slices.ContainsFunc(r.unreported, func(x candidate) bool {
-		return needsAll && !x.lost || slices.Contains(lastKnown, x.broker) || r.now < x.waitUntil
+		required := needsAll && !x.lost || slices.Contains(lastKnown, x.broker)
+		return required || r.now < x.waitUntil
 	})
 }
 
@@ -190,7 +195,8 @@ func (c *change) longest(logs []candidate) (best candidate, ok bool) {
 	outside := func(x candidate) bool { return !slices.Contains(lastComplete(c.partition), x.broker) }
 	if member, ok := c.compareLogs(slices.DeleteFunc(slices.Clone(logs), outside)); ok && member.LogEnd > 0 {
 		logs = slices.DeleteFunc(slices.Clone(logs), func(x candidate) bool {
-			return outside(x) && x.LastEpoch > member.LastEpoch && x.LogStart <= member.LogEnd && !x.Supersedes(member.Report)
+			onlyLaterEpoch := x.LastEpoch > member.LastEpoch && x.LogStart <= member.LogEnd && !x.Supersedes(member.Report)
+			return outside(x) && onlyLaterEpoch
 		})
 	}
 	return c.compareLogs(logs)

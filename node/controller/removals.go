@@ -57,7 +57,10 @@ func checkRemoval(broker int32, p *meta.Partition, e removal.Entry) *kerr.Error 
 		return kerr.FencedLeaderEpoch
 	case e.Kind == removal.Expiry && len(p.ISR) < len(p.Replicas):
 		return kerr.NotEnoughReplicas
-	case e.Below > 0 && (e.Kind == removal.Deletion && broker == p.Leader || e.Kind == removal.Expiry && slices.Contains(p.ISR, broker)):
+	}
+	deletionByLeader := e.Kind == removal.Deletion && broker == p.Leader
+	expiryByISRMember := e.Kind == removal.Expiry && slices.Contains(p.ISR, broker)
+	if e.Below > 0 && (deletionByLeader || expiryByISRMember) {
 		return nil
 	}
 	return kerr.InvalidRequest

@@ -34,7 +34,8 @@ func CheckTopicName(name string) string {
 	}
 	for _, c := range []byte(name) {
 		letter := c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z'
-		if !letter && !(c >= '0' && c <= '9') && c != '.' && c != '_' && c != '-' {
+		digit, punctuation := c >= '0' && c <= '9', c == '.' || c == '_' || c == '-'
+		if !letter && !digit && !punctuation {
 			return "Topic name is invalid: '" + name + "' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'"
 		}
 	}

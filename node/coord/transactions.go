@@ -88,7 +88,9 @@ func (c *TxnCoordinator) DoIn(t *task.T, partition, leaderEpoch int32, cmd txn.C
 // returns a result that is Final or Repeated, Decide commits a write to confirm its leadership, and runs the
 // command again.
 func (c *TxnCoordinator) Decide(t *task.T, id string, cmd txn.Command) txn.Result {
-	if r := c.decide(t, id, cmd); !r.Final() && !r.Repeated || c.replicated == nil || !c.replicated(id) {
+	r := c.decide(t, id, cmd)
+	mayBeStale := r.Final() || r.Repeated
+	if !mayBeStale || c.replicated == nil || !c.replicated(id) {
 		return r
 	}
 	if r := c.decide(t, id, txn.Barrier{}); r.Code != 0 {

@@ -192,9 +192,8 @@ func (s *Shard) joinKnown(g *group, c Join, ps []protocol) {
 		return
 	}
 	m := g.byID[req.MemberID]
-	again := g.state == CompletingRebalance && m.offers(ps) ||
-		g.state == Stable && m.offers(ps) && !g.isLeader(m.id)
-	if again {
+	keepsGeneration := g.state == CompletingRebalance || g.state == Stable && !g.isLeader(m.id)
+	if keepsGeneration && m.offers(ps) {
 		// The member missed the response, or rejoins unchanged, so no rebalance is needed.
 		s.reply(c.Ticket, g.joinResponse(m, req.Version))
 		return

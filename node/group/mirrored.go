@@ -86,7 +86,8 @@ func (s *Shard) copyOffsets(c CopyOffsets) {
 				}
 				continue
 			}
-			if ok && (c.Held && from.Offset >= old.Offset.Offset || !s.copyReplaces(old.Offset, next, from.Offset)) {
+			heldBack := c.Held && from.Offset >= old.Offset.Offset
+			if ok && (heldBack || !s.copyReplaces(old.Offset, next, from.Offset)) {
 				continue
 			}
 			growth -= g.offsetSize(tp)
@@ -149,7 +150,10 @@ func (s *Shard) mirroring(id meta.UUID) *meta.Topic {
 // subscriptions of a classic group are known only while it is stable.
 func (g *group) takesCopies(topic string) bool {
 	known := g.hosted() != nil || g.state == Stable && g.subscribedOK
-	return g.commitsOffsets() && (g.empty() || known && !g.readsTopic(topic))
+	if !g.commitsOffsets() {
+		return false
+	}
+	return g.empty() || known && !g.readsTopic(topic)
 }
 
 // copyReplaces reports whether an offset copied from a mirror's source should replace the stored one. The last

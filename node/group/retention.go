@@ -143,6 +143,7 @@ func (s *Shard) expires(g *group, k OffsetKey) bool {
 // offsets.
 func (s *Shard) expiredOffset(g *group, topic string, o stored) bool {
 	since := o.CommitTimestampMs
+	knowsSubscriptions := g.state == Stable && g.protocolType == consumerType && g.subscribedOK
 	switch {
 	case g.hosted() != nil && g.readsTopic(topic):
 		return false
@@ -152,7 +153,7 @@ func (s *Shard) expiredOffset(g *group, topic string, o stored) bool {
 		}
 	case g.state == Empty:
 		since = max(since, g.stateAtMs)
-	case g.state != Stable || g.protocolType != consumerType || !g.subscribedOK || g.readsTopic(topic):
+	case !knowsSubscriptions || g.readsTopic(topic):
 		return false
 	}
 	if o.ExpireTimestampMs >= 0 {

@@ -77,7 +77,9 @@ func (s *Shard) streamsGroupFor(req *kmsg.StreamsGroupHeartbeatRequest) (*stream
 	if g, ok := hostedAs[hostedStreams](s, req.Group); ok {
 		return g.Group, nil
 	}
-	if old := s.groups[req.Group]; req.MemberEpoch != membership.EpochJoin || old != nil && (old.hosted() != nil || !old.empty()) {
+	old := s.groups[req.Group]
+	idTaken := old != nil && (old.hosted() != nil || !old.empty())
+	if req.MemberEpoch != membership.EpochJoin || idTaken {
 		return nil, s.notOfType(req.Group, streams.Type)
 	}
 	return streams.New(req.Group), nil

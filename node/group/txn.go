@@ -39,10 +39,11 @@ func (s *Shard) txnCommit(c TxnCommit) {
 // neither is accepted here, so only the check of the producer epoch can stop a zombie producer.
 func (s *Shard) checkTxnCommit(req *kmsg.OffsetCommitRequest) int16 {
 	g := s.groups[req.Group]
+	namesNoMember := req.MemberID == "" && req.InstanceID == nil
 	switch {
 	case !g.commitsOffsets():
 		return kerr.GroupIDNotFound.Code
-	case req.Generation < 0 && (g == nil || req.MemberID == "" && req.InstanceID == nil):
+	case req.Generation < 0 && (g == nil || namesNoMember):
 		return codeNone
 	case g == nil:
 		return kerr.GroupIDNotFound.Code

@@ -83,6 +83,7 @@ func (d Decision) String() string {
 // AfterAnswer decides what a follower does with a fetch response. Divergence is handled before any records or
 // offsets are accepted: the leader's high watermark applies only to a prefix of the leader's log.
 func AfterAnswer(local Replica, a Answer, epochs EpochCache) Decision {
+	uncommittedOldTail := local.HighWatermark < local.LogEnd && local.LastEpoch < a.LeaderEpoch
 	switch {
 	case a.Code == kerr.OffsetOutOfRange.Code:
 		return Decision{Step: AskOffsets}
@@ -92,13 +93,14 @@ func AfterAnswer(local Replica, a Answer, epochs EpochCache) Decision {
 		return Decision{Step: RetryLater}
 	case a.Diverges:
 		at := truncationOffset(local, a, epochs)
-		if a.LogStart > 0 && (at < a.LogStart || at == a.LogStart && !a.ChecksStart) {
+		unconfirmable := at < a.LogStart || at == a.LogStart && !a.ChecksStart
+		if a.LogStart > 0 && unconfirmable {
 			// Discard the whole log. The leader has deleted the offsets that a truncation would keep, and so cannot
 			// confirm them.
 			return Decision{Step: RestartAt, Offset: a.LogStart}
 		}
 		return Decision{Step: Truncate, Offset: at}
-	case !a.ChecksStart && local.LogEnd <= a.LogStart && local.HighWatermark < local.LogEnd && local.LastEpoch < a.LeaderEpoch:
+	case uncommittedOldTail && local.LogEnd <= a.LogStart && !a.ChecksStart:
 		// The log ends with an earlier leader's records that may never have been committed. The leader has deleted
 		// those offsets, so it cannot confirm them. Discard the log along with its producer state. Otherwise a
 		// producer's retry could be acknowledged as a duplicate of a record that nobody could ever read.

@@ -113,7 +113,10 @@ func (l *Leader) InSync(id int32) bool { return l.inISR(id) }
 // committed.
 func (l *Leader) CanJoin(id int32) bool {
 	f := l.find(id)
-	return f != nil && !l.inMaximalISR(id) && f.known && f.endOffset >= l.hw && f.endOffset >= l.epochStart
+	if f == nil || l.inMaximalISR(id) {
+		return false
+	}
+	return f.known && f.endOffset >= l.hw && f.endOffset >= l.epochStart
 }
 
 // RequireLogStart lets a follower join the ISR only once its log start offset is at least offset. Otherwise a
@@ -150,7 +153,8 @@ func (l *Leader) NearestInRack(rack string, offset int64, racks Racks) int32 {
 	var best *follower
 	for i := range l.followers {
 		f := &l.followers[i]
-		if !f.known || !l.inISR(f.id) || f.endOffset < offset || f.logStart > offset {
+		hasOffset := f.known && f.logStart <= offset && offset <= f.endOffset
+		if !hasOffset || !l.inISR(f.id) {
 			continue
 		}
 		if r, ok := racks.Rack(f.id); !ok || r != rack {

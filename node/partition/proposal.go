@@ -56,7 +56,8 @@ func (p *Proposal) includes(id int32) bool {
 // Registered followers always send the epoch, because they use Fetch version 15 or later.
 func (f *follower) eligible(brokers Brokers) bool {
 	b := brokers.Standing(f.id)
-	return b.Known && !b.Fenced && !b.ShuttingDown && !b.DirLost && f.brokerEpoch == b.Epoch
+	active := b.Known && !b.Fenced && !b.ShuttingDown
+	return active && !b.DirLost && f.brokerEpoch == b.Epoch
 }
 
 // Joins reports whether a follower should be proposed for the ISR now.

@@ -75,7 +75,8 @@ func (l *layout) vacancy(p int) int32 {
 			if n > fewest {
 				break
 			}
-			if (best < 0 || n < fewest || l.load[b] < l.load[best]) && !slices.Contains(l.now[p], b) {
+			better := best < 0 || n < fewest || l.load[b] < l.load[best]
+			if better && !slices.Contains(l.now[p], b) {
 				best, fewest = b, n
 			}
 		}
@@ -96,7 +97,8 @@ func (l *layout) spreadOnce(p int) bool {
 	from, most := int32(-1), 1
 	for _, b := range l.now[p] {
 		n := l.inRack(l.now[p], b)
-		if (n > most || n == most && from >= 0 && l.load[b] > l.load[from]) && l.movable(p, b) {
+		winsTie := n == most && from >= 0 && l.load[b] > l.load[from]
+		if (n > most || winsTie) && l.movable(p, b) {
 			from, most = b, n
 		}
 	}

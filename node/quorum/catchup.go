@@ -21,7 +21,8 @@ func beginCatchUp(t *task.T, d disk.Disk, h *history, cfg *raft.Config) (bool, e
 	}
 	end, epoch := cfg.Log.End()
 	lostVotes := end > cfg.Log.Start() && cfg.State.Epoch < epoch
-	if end == 0 && cfg.State.Epoch == 0 || lostVotes || h.lacking() {
+	blank := end == 0 && cfg.State.Epoch == 0
+	if blank || lostVotes || h.lacking() {
 		return true, checkpoint.Replace(t, d, h.path+"/"+metadir.CatchingUpFile, nil)
 	}
 	return false, nil

@@ -105,9 +105,12 @@ func (c *Core) majority(n int) bool { return n > len(c.Voters())/2 }
 
 // onVote handles a Vote request. A granted vote is durable before the response is sent.
 func (c *Core) onVote(id uint64, m Vote, s *step) {
+	// A candidate has begun a new epoch, in which its log cannot have records. A pre-vote precedes that step.
+	logAheadOfEpoch := m.LastEpoch > m.Epoch || !m.PreVote && m.LastEpoch == m.Epoch
+	invalidLogEnd := m.EndOffset < 0 || m.LastEpoch < 0 || logAheadOfEpoch
+	invalidCandidate := m.Candidate.ID < 0 || m.Candidate.ID == c.cfg.Self.ID
 	switch {
-	case m.EndOffset < 0 || m.LastEpoch < 0 || m.LastEpoch > m.Epoch || !m.PreVote && m.LastEpoch == m.Epoch,
-		m.Candidate.ID < 0, m.Candidate.ID == c.cfg.Self.ID:
+	case invalidLogEnd || invalidCandidate:
 		c.respondCode(id, kerr.InvalidRequest.Code, s)
 		return
 	case m.Epoch < c.state.Epoch:

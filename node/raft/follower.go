@@ -72,8 +72,9 @@ func (c *Core) fetchFailed(s *step) {
 func (c *Core) onFetchResponse(r Reply, s *step) {
 	c.fetch.seq = 0
 	moved := c.observe(r.Epoch, r.LeaderID, r.Endpoints, s)
+	fromLeader := r.Epoch == c.state.Epoch && r.LeaderID == c.state.LeaderID
 	switch {
-	case c.role == Follower && r.Code == 0 && r.Epoch == c.state.Epoch && r.LeaderID == c.state.LeaderID:
+	case c.role == Follower && r.Code == 0 && fromLeader:
 		c.replicate(r, s)
 	case !moved:
 		c.fetchFailed(s)

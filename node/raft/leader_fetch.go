@@ -31,7 +31,9 @@ func (c *Core) leaderOnly(epoch int32) int16 {
 
 // onFetch responds to a Fetch, or parks it if there is nothing new.
 func (c *Core) onFetch(id uint64, m Fetch, s *step) {
-	if m.Offset < 0 || m.LastEpoch < 0 || m.Epoch >= 0 && m.LastEpoch > m.Epoch || m.MaxWait < 0 || m.Replica.ID == c.cfg.Self.ID {
+	logAheadOfEpoch := m.Epoch >= 0 && m.LastEpoch > m.Epoch
+	invalidLogEnd := m.Offset < 0 || m.LastEpoch < 0 || logAheadOfEpoch
+	if invalidLogEnd || m.MaxWait < 0 || m.Replica.ID == c.cfg.Self.ID {
 		c.respondCode(id, kerr.InvalidRequest.Code, s)
 		return
 	}
@@ -129,9 +131,10 @@ func (c *Core) fetchReply(m Fetch) Reply {
 	r.HighWatermark, r.LogStart = c.knownHW(), c.cfg.Log.Start()
 	snapshot, has := c.cfg.Log.Snapshot()
 	end, known := c.cfg.Log.EpochEnd(m.LastEpoch)
+	needsSnapshot := m.Offset == 0 || m.Offset < r.LogStart || !known
 	switch {
 	case m.Offset == 0 && !has && r.LogStart == 0:
-	case has && (m.Offset == 0 || m.Offset < r.LogStart || !known):
+	case has && needsSnapshot:
 		r.Snapshot = &snapshot
 	case m.Offset < r.LogStart:
 		r.Code = kerr.OffsetOutOfRange.Code

@@ -43,7 +43,14 @@ func (c *Core) canCampaign() bool {
 	if c.stopping || c.failed || !c.cfg.CanVote || c.state.Epoch == math.MaxInt32 {
 		return false
 	}
-	return c.IsVoter() || c.lastSet().Offset >= c.highWatermark && len(c.sets) > 1 && isIn(c.sets[len(c.sets)-2].Voters, c.cfg.Self)
+	return c.IsVoter() || c.removalUncommitted()
+}
+
+// removalUncommitted reports whether this node, which is not a voter, was one before the last change of the voter
+// set, and does not know that the change is committed.
+func (c *Core) removalUncommitted() bool {
+	wasVoter := len(c.sets) > 1 && isIn(c.sets[len(c.sets)-2].Voters, c.cfg.Self)
+	return wasVoter && c.lastSet().Offset >= c.highWatermark
 }
 
 // ownVote returns a list with this node's key, or nil if it is not a voter.
@@ -131,7 +138,11 @@ func (c *Core) sendDueUpdate(s *step) {
 	c.update.seq, c.update.due = 0, clock.Never
 	mine := c.self()
 	v := c.voter(c.cfg.Self)
-	if v == nil || !c.cfg.CanVote || v.equal(mine) || c.KRaftVersion() < 1 && c.update.accepted {
+	if v == nil || !c.cfg.CanVote {
+		return
+	}
+	acceptedByStaticQuorum := c.KRaftVersion() < 1 && c.update.accepted
+	if v.equal(mine) || acceptedByStaticQuorum {
 		return
 	}
 	c.seq++

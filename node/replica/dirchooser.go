@@ -47,7 +47,8 @@ func (c *dirChooser) choose(dirs []Dir, cfg *config.Config, a assignment, at int
 			failure = err
 			continue
 		}
-		if d.Dir == preferred || preferred == nil && at < len(assigned) && assigned[at] == d.ID {
+		isAssigned := at < len(assigned) && assigned[at] == d.ID
+		if d.Dir == preferred || preferred == nil && isAssigned {
 			best = d.Dir
 			break
 		}

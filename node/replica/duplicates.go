@@ -105,7 +105,9 @@ func (o *logOpener) checkSuperseded(state *meta.Partition, log *storage.Log) err
 // given log, found in another directory, has records.
 func (o *logOpener) reportRelocated(state *meta.Partition, log *storage.Log) {
 	assigned, _ := state.Dir(o.env.self)
-	if end := log.LogEndOffset(); len(state.Replicas) == 1 && assigned != meta.DirLost && o.env.assignedDirLost(state) && end > 0 {
+	end := log.LogEndOffset()
+	relocated := len(state.Replicas) == 1 && assigned != meta.DirLost && o.env.assignedDirLost(state)
+	if relocated && end > 0 {
 		o.env.emit(replicaRelocated{log.Topic(), log.Partition(), log.Dir().Path(), end})
 	}
 }

@@ -230,7 +230,8 @@ func (p *Partition) Serves(currentEpoch int32, anyReplica bool) (epoch int32, le
 	defer p.mu.Unlock()
 	// A replica that was elected leader but must first recover from the object store must not serve as a follower.
 	// Clients take it for the leader, and would reset their offsets after OFFSET_OUT_OF_RANGE.
-	if p.leader == nil && !p.closed && anyReplica && p.reg.Leader != p.env.self && !p.missesDeletion() {
+	follows := p.leader == nil && !p.closed && p.reg.Leader != p.env.self
+	if follows && anyReplica && !p.missesDeletion() {
 		if err := partition.CheckEpoch(currentEpoch, p.reg.LeaderEpoch); err != nil {
 			return -1, false, fmt.Errorf("%s: %w", p, err)
 		}

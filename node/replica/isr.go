@@ -102,7 +102,8 @@ func (k *isrKeeper) run(t *task.T) {
 func (k *isrKeeper) ledWithISR() (led []*Partition) {
 	for _, p := range k.partitions() {
 		p.mu.Lock()
-		if p.leader != nil && (len(p.reg.Replicas) > 1 || p.reg.Recovering || p.unsettled || p.handingOver != nil) {
+		mayPropose := p.reg.Recovering || p.unsettled || p.handingOver != nil
+		if p.leader != nil && (len(p.reg.Replicas) > 1 || mayPropose) {
 			led = append(led, p)
 		}
 		p.mu.Unlock()

@@ -15,7 +15,8 @@ func moveLogStarts(t *task.T, parts []fetchedPartition) {
 	var behind []fetchedPartition
 	for _, part := range parts {
 		r := part.response
-		if r.ErrorCode == 0 && r.DivergingEpoch.EndOffset < 0 && r.LogStartOffset > 0 && r.LogStartOffset > part.x.p.log.LogStartOffset() {
+		accepted := r.ErrorCode == 0 && r.DivergingEpoch.EndOffset < 0
+		if accepted && r.LogStartOffset > 0 && r.LogStartOffset > part.x.p.log.LogStartOffset() {
 			behind = append(behind, part)
 		}
 	}

@@ -26,7 +26,9 @@ func (o *logOpener) checkMissing(a assignment, state *meta.Partition) error {
 	missing := errors.Is(o.catalog.failure(a.key()), errMissing) || a.atStart
 	dir, known := state.Dir(o.env.self)
 	mayHaveExisted := o.env.expectsRecords(state) || known && !meta.ReservedUUID(dir)
-	if missing && mayHaveExisted && o.env.placed != nil && len(state.Replicas) > 1 && !o.env.assignedDirLost(state) {
+	mayHaveLostRecords := missing && mayHaveExisted
+	canReportLoss := o.env.placed != nil && len(state.Replicas) > 1
+	if mayHaveLostRecords && canReportLoss && !o.env.assignedDirLost(state) {
 		return errMissing
 	}
 	return nil
@@ -67,7 +69,8 @@ func (e *brokerEnv) expectsRecords(state *meta.Partition) bool {
 // does not have.
 func (e *brokerEnv) assignedDirLost(state *meta.Partition) bool {
 	dir, known := state.Dir(e.self)
-	return known && (dir == meta.DirLost || !meta.ReservedUUID(dir) && !slices.ContainsFunc(e.dirs, func(d Dir) bool { return d.ID == dir }))
+	absent := !meta.ReservedUUID(dir) && !slices.ContainsFunc(e.dirs, func(d Dir) bool { return d.ID == dir })
+	return known && (dir == meta.DirLost || absent)
 }
 
 // replacesLost reports whether p's log is an empty replacement for one in a lost directory. The broker does

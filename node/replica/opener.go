@@ -125,7 +125,8 @@ func (o *logOpener) mayBeOffline(state *meta.Partition, at int) error {
 	var offline error
 	for _, d := range o.env.dirs {
 		err := d.Dir.Err()
-		if err == nil && len(state.Replicas) > 1 && at < len(state.Directories) && state.Directories[at] == d.ID {
+		isAssigned := at < len(state.Directories) && state.Directories[at] == d.ID
+		if err == nil && len(state.Replicas) > 1 && isAssigned {
 			return nil
 		}
 		if err != nil && offline == nil {
@@ -151,7 +152,9 @@ func (o *logOpener) checkLoneFuture(t *task.T, f *storage.Log, state *meta.Parti
 	}
 	lost := len(state.Replicas) == 1 && o.env.assignedDirLost(state)
 	for _, d := range o.env.dirs {
-		if is, known := dirmove.AssignedTo(state, o.env.self, d.ID); d.Dir == f.Dir() && (is || !known || lost) {
+		is, known := dirmove.AssignedTo(state, o.env.self, d.ID)
+		mayPassForLog := is || !known || lost
+		if d.Dir == f.Dir() && mayPassForLog {
 			return fmt.Errorf("%w: %s: %w", storage.ErrOffline, f.Path(), errCopyOnly)
 		}
 	}

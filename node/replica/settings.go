@@ -52,7 +52,8 @@ func (r *reconciler) configsChanged(t *task.T, d *meta.Delta) {
 	var remote []*Partition
 	r.eachReconfigured(d, func(p *Partition, settings *config.Topic) {
 		configure := func(l *storage.Log) {
-			if settings.Tiering.Enabled && !l.Config().Tiered && l.LogStartOffset() > 0 && !slices.Contains(newlyTiered, l.Dir()) {
+			becomesTiered := settings.Tiering.Enabled && !l.Config().Tiered
+			if becomesTiered && l.LogStartOffset() > 0 && !slices.Contains(newlyTiered, l.Dir()) {
 				newlyTiered = append(newlyTiered, l.Dir())
 			}
 			l.SetConfig(logConfig(cfg, settings))

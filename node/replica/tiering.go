@@ -181,7 +181,9 @@ func (p *Partition) mayLackTiered(reg partition.Registration) bool {
 	if len(reg.Replicas) == 1 {
 		open := p.log.OngoingTxns()
 		unfinished := len(open) > 0 && open[0].FirstOffset < p.log.LocalStartOffset() // recovery from the store ends such old transactions, so an open one means that a crash interrupted it
-		suspect = p.log.LatestEpoch() < 0 && p.log.HasEvicted() || p.log.LostTail() && !r.done || unfinished || r.waiting
+		lostRecords := p.log.LatestEpoch() < 0 && p.log.HasEvicted()                  // it has evicted segments, so it once had epochs
+		lostRecords = lostRecords || p.log.LostTail() && !r.done
+		suspect = lostRecords || unfinished || r.waiting
 		// After `seedlog quorum recover`, this broker may run on a copy of its disk that is older than the object
 		// store. So the log is suspect until something is appended to it. The quorum recovery skips many leader
 		// epochs, so a large gap between the log's last epoch and the current one shows that nothing has been appended
@@ -195,7 +197,8 @@ func (p *Partition) mayLackTiered(reg partition.Registration) bool {
 	}
 	// Read the topic's settings from the metadata image, because the partition's cached settings may be older.
 	topic := p.env.config().Topic(p.env.image.Load().Config(meta.TopicResource, p.topic).Map()).Tiering
-	return topic.Enabled && !(r.done && r.leaderEpoch == reg.LeaderEpoch && r.generation == topic.Generation)
+	recovered := r.done && r.leaderEpoch == reg.LeaderEpoch && r.generation == topic.Generation
+	return topic.Enabled && !recovered
 }
 
 // ReadRemote reads from the object store for a consumer, after the local log has returned storage.ErrNotLocal.

@@ -35,7 +35,8 @@ func (c List) apply(s *Shard, k Ticket) {
 }
 
 func (c List) selects(e *entry, nowMs int64) bool {
-	return (c.States == nil || c.States[e.state]) &&
-		(c.ProducerIDs == nil || c.ProducerIDs[e.producer.ID]) &&
-		(c.LongerThanMs < 0 || nowMs-e.startMs > c.LongerThanMs)
+	byState := c.States == nil || c.States[e.state]
+	byProducer := c.ProducerIDs == nil || c.ProducerIDs[e.producer.ID]
+	byDuration := c.LongerThanMs < 0 || nowMs-e.startMs > c.LongerThanMs
+	return byState && byProducer && byDuration
 }

@@ -89,7 +89,8 @@ func (s *Shard) Replay(key, value []byte) error {
 			s.idBytes += int64(len(id))
 		}
 		// Compaction may have removed the records in between, so m may complete a later transaction than e's.
-		if !e.prepared() || !m.completed() || m.producer != e.producer || m.startMs != e.startMs {
+		sameTxn := m.producer == e.producer && m.startMs == e.startMs
+		if !e.prepared() || !m.completed() || !sameTxn {
 			e.resumer = Producer{ID: NoProducerID}
 		}
 		e.metadata = *m

@@ -141,7 +141,9 @@ var errUnknownVersion = errors.New("unknown record version")
 
 // decode parses a record of __transaction_state. m is nil for a tombstone.
 func decode(key, value []byte) (id string, m *metadata, err error) {
-	if len(key) >= 2 && binary.BigEndian.Uint16(key) > 0 || len(value) >= 2 && binary.BigEndian.Uint16(value) > 1 {
+	newerKey := len(key) >= 2 && binary.BigEndian.Uint16(key) > 0
+	newerValue := len(value) >= 2 && binary.BigEndian.Uint16(value) > 1
+	if newerKey || newerValue {
 		return "", nil, errUnknownVersion
 	}
 	var k kmsg.TxnMetadataKey

@@ -161,7 +161,8 @@ func (d *Markers) ends(open Producer, e *entry, p Partition) bool {
 	// Under protocol version 1, the next transaction has the marker's epoch too. Once it includes p, the two
 	// cannot be told apart.
 	ambiguous := d.Version >= Version2 || e != nil && e.has(p)
-	return open.ID == d.Producer.ID && (open.Epoch < d.Producer.Epoch || open.Epoch == d.Producer.Epoch && !ambiguous)
+	coversEpoch := open.Epoch < d.Producer.Epoch || open.Epoch == d.Producer.Epoch && !ambiguous
+	return open.ID == d.Producer.ID && coversEpoch
 }
 
 func (d *Markers) decidesAs(other *Markers) bool {

@@ -16,7 +16,9 @@ type refusal struct {
 }
 
 func (r *refusal) covers(size int, owner string, now clock.Instant) bool {
-	return now < r.until && size <= r.size && (r.fair || owner == r.owner && size == r.size)
+	sameRequest := owner == r.owner && size == r.size
+	noBetterClaim := size <= r.size && (r.fair || sameRequest)
+	return now < r.until && noBetterClaim
 }
 
 // victim returns the session to evict for a new one of n partitions, or nil. replica is true if the new
@@ -50,7 +52,8 @@ func (c *Cache) outdated(n int, replica bool, now clock.Instant) *Session {
 			stalest, oldest = s, used
 		}
 		lesser := s.size < n && s.replica == replica
-		if now.Sub(s.created) > evictionAge.In(c.rt) && lesser && (smallest == nil || s.size < smallest.size) {
+		smaller := smallest == nil || s.size < smallest.size
+		if now.Sub(s.created) > evictionAge.In(c.rt) && lesser && smaller {
 			smallest = s
 		}
 	}
@@ -73,7 +76,11 @@ func (c *Cache) outranked(n int, replica bool, owner string) (victim *Session, f
 	var victimUsed clock.Instant
 	for _, s := range c.list {
 		used, _ := s.lastUse()
-		if !s.replica && (victim == nil || weights[s.owner] > weights[victim.owner] || s.owner == victim.owner && used < victimUsed) {
+		if s.replica {
+			continue
+		}
+		heavierOwner := victim == nil || weights[s.owner] > weights[victim.owner]
+		if heavierOwner || s.owner == victim.owner && used < victimUsed {
 			victim, victimUsed = s, used
 		}
 	}

@@ -136,7 +136,8 @@ func (c *Change) HeartbeatClassic(id string) (rejoin bool) {
 	}
 	m := c.Currents[id]
 	blocked := func(p partition) bool { return c.isHeld(p) && !m.Holds(p) }
-	return m.Epoch < c.TargetEpoch.AssignmentEpoch || m.State == membership.Unrevoked || m.State == membership.Unreleased && !c.Targets[id].Any(blocked)
+	mayTakeReleased := m.State == membership.Unreleased && !c.Targets[id].Any(blocked)
+	return m.Epoch < c.TargetEpoch.AssignmentEpoch || m.State == membership.Unrevoked || mayTakeReleased
 }
 
 // Leaver returns the ID of the member that one entry of a LeaveGroup request refers to. The member may use

@@ -25,8 +25,9 @@ func CheckHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest, settings config.Con
 	texts := []*string{&req.Group, &req.MemberID, req.InstanceID, req.RackID, req.SubscribedTopicRegex}
 	joins := req.MemberEpoch == membership.EpochJoin
 	problem := ""
+	needsMemberID := req.Version >= 1 || req.MemberEpoch > 0 || req.MemberEpoch == membership.EpochLeave
 	switch {
-	case blank(&req.MemberID) && (req.Version >= 1 || req.MemberEpoch > 0 || req.MemberEpoch == membership.EpochLeave):
+	case needsMemberID && blank(&req.MemberID):
 		problem = "The member id is empty."
 	case blank(&req.Group):
 		problem = "The group id is empty."

@@ -81,7 +81,8 @@ type matches struct {
 func (c *Change) match(expr string) ([]string, error) {
 	image, m := c.env.Image, c.matches[expr]
 	_, viewed := c.viewers[expr]
-	if c.env.Settings.Authorized && (m.acls != image.ACLs() || !m.viewed || !viewed) {
+	accessChanged := m.acls != image.ACLs() || !m.viewed || !viewed
+	if c.env.Settings.Authorized && accessChanged {
 		m = matches{}
 	}
 	var re *regexp.Regexp

@@ -66,7 +66,9 @@ func (g *Group[M, K]) Identify(id string, instance *string) *Error {
 func (g *Group[M, K]) checkEpoch(id string, epoch int32, owned Set[K]) *Error {
 	m := g.Currents[id]
 	foreign := func(k K) bool { return !m.Assigned.Has(k) }
-	if epoch == m.Epoch || epoch < m.Epoch && epoch == m.Previous && owned != nil && !owned.Any(foreign) {
+	isPrevious := epoch < m.Epoch && epoch == m.Previous
+	missedResponse := isPrevious && owned != nil && !owned.Any(foreign)
+	if epoch == m.Epoch || missedResponse {
 		return nil
 	}
 	return Errorf(kerr.FencedMemberEpoch, "The member's epoch is %d, not %d. It must give up its partitions and join again.", m.Epoch, epoch)

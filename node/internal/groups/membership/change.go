@@ -108,7 +108,9 @@ func (c *Change[M, K]) PutCurrent(id string, m Progress[K]) {
 // group epoch, and is empty or at least intervalMs old (KIP-1263).
 func (c *Change[M, K]) AssignmentDue(intervalMs int32) bool {
 	age := c.nowMs - c.g.AssignedAtMs() // negative after the clock was set back
-	return c.g.TargetEpoch.AssignmentEpoch < c.g.epoch && (len(c.g.Targets) == 0 || age < 0 || age >= int64(intervalMs))
+	outdated := c.g.TargetEpoch.AssignmentEpoch < c.g.epoch
+	intervalPassed := age < 0 || age >= int64(intervalMs)
+	return outdated && (len(c.g.Targets) == 0 || intervalPassed)
 }
 
 // Assigned records that the target assignment is up to date with the group epoch.

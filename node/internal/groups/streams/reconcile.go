@@ -46,7 +46,10 @@ func (c *Change) advance(id string, owned tasks) {
 // given ID.
 func (g *Group) blocked(id string, t task) bool {
 	return slices.ContainsFunc(g.holders[t.taskID], func(other string) bool {
+		if other == id {
+			return false
+		}
 		sameProcess := g.Has(other) && g.Members[other].ProcessID == g.Members[id].ProcessID
-		return other != id && (sameProcess || t.role == active && g.Currents[other].Holds(t))
+		return sameProcess || t.role == active && g.Currents[other].Holds(t)
 	})
 }

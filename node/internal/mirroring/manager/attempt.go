@@ -141,7 +141,10 @@ func (a *attempt) nameLaggards(t *task.T) {
 	all := a.gather(t, others, a.until)
 	lags := func(p mirror.Partition) bool {
 		age := p.AgeSeconds(t.UnixMilli())
-		return p.Condition != mirror.Missing && (p.Condition != mirror.Copying || p.Lag() > 0 && (age < 0 || age > laggardSeconds))
+		if p.Condition != mirror.Copying {
+			return p.Condition != mirror.Missing
+		}
+		return p.Lag() > 0 && (age < 0 || age > laggardSeconds)
 	}
 	if others = filter(others, func(l *link.Link) bool { return slices.ContainsFunc(all.partitions(l), lags) }); len(others) > 0 {
 		for _, l := range read {

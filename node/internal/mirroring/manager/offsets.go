@@ -131,7 +131,8 @@ func (o *offsetCopier) copyingFirst(names []string) bool {
 func (o *offsetCopier) wanted(coordinators *meta.Topic, final bool) func(group string) bool {
 	return func(group string) bool {
 		state := coordinators.Partition(o.Groups.PartitionFor(group))
-		return (state == nil || state.Leader == o.Self || final && state.Leader == meta.NoLeader) && o.selected(group)
+		responsible := state == nil || state.Leader == o.Self || final && state.Leader == meta.NoLeader
+		return responsible && o.selected(group)
 	}
 }
 
@@ -171,7 +172,8 @@ func (o *offsetCopier) read(t *task.T, links []*link.Link, q source.GroupQuery, 
 
 // hold finds the outputs of a snapshot, and adds it to those that wait for them.
 func (o *offsetCopier) hold(t *task.T, s *snapshot, links []*link.Link, until clock.Instant) {
-	if len(s.Groups) == 0 || o.safe != nil && maps.Equal(s.ids, o.safe.ids) && maps.EqualFunc(s.Groups, o.safe.Groups, sameCommits) {
+	unchanged := o.safe != nil && maps.Equal(s.ids, o.safe.ids) && maps.EqualFunc(s.Groups, o.safe.Groups, sameCommits)
+	if len(s.Groups) == 0 || unchanged {
 		o.safe, o.held = s, nil
 		return
 	}
@@ -179,7 +181,8 @@ func (o *offsetCopier) hold(t *task.T, s *snapshot, links []*link.Link, until cl
 		s.awaited = append(s.awaited, filter(matches(s.view, p), func(name string) bool {
 			_, known := s.ids[name]
 			l := link.Of(o.Image(), name)
-			return !known && o.skips(o.source.Name, name) == nil && (l == nil || l.BeforePromotion())
+			unpromoted := l == nil || l.BeforePromotion()
+			return !known && o.skips(o.source.Name, name) == nil && unpromoted
 		})...)
 	}
 	var routes []plan.Route

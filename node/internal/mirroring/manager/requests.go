@@ -72,6 +72,7 @@ func (m *Manager) Handle(t *task.T, req mirror.Request) (resp mirror.Response) {
 
 func (c *call) validate() *mirror.Error {
 	byPattern := c.Action == mirror.AddPattern || c.Action == mirror.RemovePattern || c.Action == mirror.Match
+	lacksTopics := len(c.Topics) == 0 && c.Action != mirror.Status
 	switch {
 	case len(c.Topics) > mirror.MaxTopics:
 		return link.Errorf(kerr.InvalidRequest, "a request may name at most %d topics", mirror.MaxTopics)
@@ -79,7 +80,7 @@ func (c *call) validate() *mirror.Error {
 		return link.Errorf(kerr.InvalidRequest, "a pattern or its exclusions may have at most %d bytes", patternMaxBytes)
 	case byPattern && (c.Pattern == "" || len(c.Topics) > 0):
 		return link.Errorf(kerr.InvalidRequest, "%s takes a pattern and no topics", c.Action)
-	case !byPattern && (c.Pattern+c.Exclude != "" || len(c.Topics) == 0 && c.Action != mirror.Status):
+	case !byPattern && (c.Pattern+c.Exclude != "" || lacksTopics):
 		return link.Errorf(kerr.InvalidRequest, "%.64s takes topics and no pattern", c.Action)
 	}
 	for _, name := range c.Topics {

@@ -59,7 +59,11 @@ func (r resumer) compare(t *task.T, offsets []group.CommittedOffset, mirrors map
 	for _, o := range offsets {
 		l := mirrors[o.Key.Topic]
 		start, asked := q.Offsets[o.Key.Topic][o.Key.Partition]
-		if l == nil || !asked || o.Offset.TopicID != l.ID && o.Offset.TopicID != (meta.UUID{}) || o.Offset.Offset < 0 {
+		if l == nil || !asked {
+			continue
+		}
+		otherTopic := o.Offset.TopicID != l.ID && o.Offset.TopicID != (meta.UUID{})
+		if otherTopic || o.Offset.Offset < 0 {
 			continue
 		}
 		at := unread.Position{Group: o.Key.Group, Partition: o.Key.Partition, Offset: o.Offset.Offset}

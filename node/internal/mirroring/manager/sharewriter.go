@@ -86,9 +86,10 @@ func (w shareWriter) store(t *task.T, offsets []placed) (out written) {
 		last, ours := w.starts[keys[i]]
 		ours = ours && last.stored == have
 		_, exists := slices.BinarySearchFunc(known, keys[i], sharestate.Key.Compare)
+		mayRewind := ours && (final || o.Offset < last.reported)
 		switch {
 		case w.held && have >= 0 && next >= have:
-		case next > have, next < have && ours && (final || o.Offset < last.reported), !exists && have < 0:
+		case next > have, next < have && mayRewind, !exists && have < 0:
 			starts, changed = append(starts, sharegroup.Start{Topic: o.topicID, Partition: o.Partition, Offset: next}), append(changed, o.Topic)
 			last.reported, last.stored = o.Offset, next
 			copied[keys[i]] = last

@@ -180,7 +180,8 @@ func (f *topicFollower) follow(t *task.T, v *plan.View, links []*link.Link, sett
 	for _, l := range links {
 		c, topic, s := l.Change(link.Follow), v.Topics[l.Name], settings[l.Name]
 		c.Partitions, c.SourceTopicID, c.Own = int32(len(topic.Partitions)), topic.TopicID, s.Own(l)
-		if len(topic.Partitions) > len(l.Partitions) || l.Get(link.TopicIDSetting) == "" && topic.TopicID != (meta.UUID{}) || len(c.Own) > 0 {
+		learnsTopicID := l.Get(link.TopicIDSetting) == "" && topic.TopicID != (meta.UUID{})
+		if len(topic.Partitions) > len(l.Partitions) || learnsTopicID || len(c.Own) > 0 {
 			changes = append(changes, c)
 		}
 		if s.Failure != nil {

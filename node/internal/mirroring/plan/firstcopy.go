@@ -42,7 +42,9 @@ func (d *Detour) Next(v *View, r Route, c meta.FirstCopy, createdMs, nowMs int64
 	p := &v.Topics[r.Topic].Partitions[r.Partition]
 	usable := slices.Contains(p.ISR, c.Replica) && v.Brokers[c.Replica] != ""
 	late := nowMs-d.sinceMs > max(d.sinceMs-createdMs, patienceMinMs)
-	if !slices.Contains(p.Replicas, c.Replica) || late && (!usable || d.tried) {
+	gone := !slices.Contains(p.Replicas, c.Replica)
+	failing := !usable || d.tried
+	if gone || late && failing {
 		return "", nil
 	}
 	if d.tried = usable; usable {

@@ -28,7 +28,9 @@ func (s Settings) Changed(l *link.Link) map[string]string {
 	changed := map[string]string{}
 	for _, name := range link.Followed() {
 		own, set := l.Settings.Get(name)
-		if value, ok := s.Followed[name]; ok && (!set || own != value) && l.Follows(name) {
+		value, ok := s.Followed[name]
+		differs := !set || own != value
+		if ok && differs && l.Follows(name) {
 			changed[name] = value
 		}
 	}

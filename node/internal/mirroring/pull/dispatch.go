@@ -150,7 +150,9 @@ func (r *round) checkBounds(t *task.T) {
 // skip continues at the source's log start, which has passed the mirror's end. That deletes the mirror's records. By
 // default it does so only if the source has deleted the same ones, and the mirror follows such deletions.
 func (r *round) skip(t *task.T, p *partition, l *link.Link, start int64) {
-	if p.local.Log().LogStartOffset() == p.end || l.AllowsOvertaken() && (!p.suspect || l.Get(link.OvertakenSetting) != "") {
+	deletesNothing := p.local.Log().LogStartOffset() == p.end
+	mayDelete := l.AllowsOvertaken() && (!p.suspect || l.Get(link.OvertakenSetting) != "")
+	if deletesNothing || mayDelete {
 		r.addChange(p, link.Change{Kind: link.SkipTo, Offset: start})
 	} else {
 		r.backOff(p, plan.Failf(mirror.Overtaken, "the source has deleted offsets %d to %d before they were copied", p.end, start-1), t.Now())

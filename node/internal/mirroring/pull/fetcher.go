@@ -335,7 +335,8 @@ func (f *fetcher) publish(t *task.T, p *partition, r *kmsg.FetchResponseTopicPar
 	f.puller.mu.Lock()
 	s := &p.shared
 	s.copiedEnd, s.sourceCurrent = p.end, p.isCurrent(r.HighWatermark)
-	began := copied && !s.copying && (s.failure != nil || p.unconfirmed && !s.unconfirmed)
+	noteworthy := s.failure != nil || p.unconfirmed && !s.unconfirmed
+	began := copied && !s.copying && noteworthy
 	if s.sourceEnd, s.caughtUpMs = r.HighWatermark, max(s.caughtUpMs, p.freshness.Last.AtMs); copied {
 		s.copying, s.failure, s.sourceStart, s.unconfirmed = !s.recalled, nil, r.LogStartOffset, p.unconfirmed
 	}

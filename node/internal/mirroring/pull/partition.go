@@ -148,7 +148,8 @@ func (p *partition) lastBatch(t *task.T) ([]byte, *plan.Failure) {
 	if errors.Is(err, storage.ErrNotLocal) && p.sourceEpoch < 0 { // read the object store only if no source epoch is known that could be compared instead
 		b, err = p.lastRemoteBatch(t)
 	}
-	if errors.Is(err, storage.ErrOffsetOutOfRange) || errors.Is(err, storage.ErrNotLocal) || err == nil && len(b) == 0 {
+	deleted := errors.Is(err, storage.ErrOffsetOutOfRange) || errors.Is(err, storage.ErrNotLocal)
+	if deleted || err == nil && len(b) == 0 {
 		return nil, nil
 	}
 	if err = cmp.Or(err, record.CheckCRC(b)); err != nil {
@@ -257,7 +258,9 @@ func (p *partition) isCurrent(highWatermark int64) bool {
 	if p.first.follower != "" {
 		return false
 	}
-	return p.sourceEpoch >= 0 && p.sourceEpoch == p.route.LeaderEpoch || p.leaderEnd.route == p.route && highWatermark >= p.leaderEnd.offset
+	copiedLeadersEpoch := p.sourceEpoch >= 0 && p.sourceEpoch == p.route.LeaderEpoch
+	reachedLeadersEnd := p.leaderEnd.route == p.route && highWatermark >= p.leaderEnd.offset
+	return copiedLeadersEpoch || reachedLeadersEnd
 }
 
 // observe records the source's high watermark at a time. The leader may have been cut off since it was last confirmed,

@@ -130,6 +130,7 @@ func (u *Puller) Describe(topic meta.UUID, out *mirror.Partition, now clock.Inst
 	}
 	u.mu.Unlock()
 	out.SourceEnd, out.Unconfirmed, out.CaughtUpMs = s.sourceEnd, s.unconfirmed, max(out.CaughtUpMs, s.caughtUpMs)
+	expectsRecords := !s.copying || out.LogEnd < s.sourceEnd
 	switch {
 	case out.Condition == mirror.Stopped:
 	case !s.active:
@@ -138,7 +139,7 @@ func (u *Puller) Describe(topic meta.UUID, out *mirror.Partition, now clock.Inst
 		out.Condition, out.Detail = s.failure.Condition, s.failure.Detail
 	case s.turn == queued:
 		out.Condition = mirror.Queued
-	case (!s.copying || out.LogEnd < s.sourceEnd) && now.Sub(s.progressAt) > stalledAfter.In(u.env.RT) && !u.env.Throttle.limits():
+	case expectsRecords && now.Sub(s.progressAt) > stalledAfter.In(u.env.RT) && !u.env.Throttle.limits():
 		out.Condition, out.Detail = mirror.Stalled, fmt.Sprintf("the source sends no records at offset %d", out.LogEnd)
 		if out.HighWatermark < out.LogEnd {
 			out.Detail = "the copied records do not reach min.insync.replicas replicas"

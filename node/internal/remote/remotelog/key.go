@@ -104,7 +104,9 @@ func ParseKey(key string) (o Object, ok bool) {
 	copy(o.Topic[:], topic)
 	o.Generation, o.Partition, o.Kind = number(parts[2]), max(int32(number(parts[3])), 0), ManifestObject
 	name, kind, _ := strings.Cut(parts[4], ".")
-	if k, f := Kind(kind), strings.Split(name, "-"); len(f) == 5 && (k == SegmentObject || k == IndexObject || k == PageObject || k == DeletionMark) {
+	k, f := Kind(kind), strings.Split(name, "-")
+	hasID := k == SegmentObject || k == IndexObject || k == PageObject || k == DeletionMark
+	if hasID && len(f) == 5 {
 		cluster, _ := strconv.ParseUint(f[3], 16, 32)
 		attempt, _ := strconv.ParseUint(f[4], 16, 64)
 		o.Kind, o.Base, o.ID = k, number(f[0]), ID{number(f[1]), number(f[2]), uint32(cluster), attempt}

@@ -101,7 +101,9 @@ func (m *Manifest) EpochsBelow(offset int64) []epoch.Entry {
 
 // WithEpoch adds a leader epoch to an ascending list, unless the list has reached that epoch.
 func WithEpoch(list []epoch.Entry, leaderEpoch int32, start int64) []epoch.Entry {
-	if n := len(list); leaderEpoch < 0 || n > 0 && (list[n-1].Epoch >= leaderEpoch || list[n-1].Start >= start) {
+	n := len(list)
+	reached := n > 0 && (list[n-1].Epoch >= leaderEpoch || list[n-1].Start >= start)
+	if leaderEpoch < 0 || reached {
 		return list
 	}
 	return append(list, epoch.Entry{Epoch: leaderEpoch, Start: start})
@@ -118,8 +120,12 @@ func (m *Manifest) Obsolete(o Object) bool {
 		return !slices.ContainsFunc(m.Pages, func(p Page) bool { return p.ID == o.ID })
 	}
 	entries := m.From(o.Base)
-	return len(entries) == 0 || o.Base < entries[0].Base ||
-		entries[0].ID != o.ID && !entries[0].IsGap() && entries[0].ID.Attempt != CopyAttempt(entries[0].Base)
+	if len(entries) == 0 || o.Base < entries[0].Base {
+		return true
+	}
+	e := entries[0]
+	mayBeOnlyCopy := e.IsGap() || e.ID.Attempt == CopyAttempt(e.Base)
+	return e.ID != o.ID && !mayBeOnlyCopy
 }
 
 // RaiseStart drops the entries below a new log start offset. It returns the keys of the objects that m no
@@ -162,7 +168,8 @@ func (m *Manifest) Append(e Entry, epochs []epoch.Entry) {
 	}
 	for i, x := range epochs {
 		over := i+1 < len(epochs) && epochs[i+1].Start <= from
-		if !over && x.Start < e.End && (len(list) == 0 || x.Epoch > list[len(list)-1].Epoch) {
+		isNew := len(list) == 0 || x.Epoch > list[len(list)-1].Epoch
+		if !over && x.Start < e.End && isNew {
 			list = append(list, epoch.Entry{Epoch: x.Epoch, Start: max(x.Start, from)})
 		}
 	}

@@ -119,8 +119,10 @@ func (s *source) readBatch(t *task.T, offset int64) ([]byte, error) {
 		if errors.Is(err, storage.ErrNotLocal) {
 			err = s.led.ReadRemote(t, offset, 1, storage.ToHighWatermark, true, &f)
 		}
+		beyondEnd := errors.Is(err, storage.ErrOffsetOutOfRange) && offset > f.LogEndOffset
+		atEnd := err == nil && offset == f.LogEndOffset
 		switch {
-		case offset < f.LogStartOffset || errors.Is(err, storage.ErrOffsetOutOfRange) && offset > f.LogEndOffset || err == nil && offset == f.LogEndOffset:
+		case offset < f.LogStartOffset || beyondEnd || atEnd:
 			return nil, nil
 		case err != nil && !errors.Is(err, replica.ErrRemotePending):
 			return nil, err

@@ -40,7 +40,9 @@ func Validate(acks []Ack, renewal bool) error {
 	previous := int64(-1)
 	for _, a := range acks {
 		n := int64(len(a.Types))
-		if a.First <= previous || a.Last < a.First || n == 0 || n > 1 && n-1 != a.Last-a.First || slices.ContainsFunc(a.Types, unknown) {
+		ascending := previous < a.First && a.First <= a.Last
+		typesFit := n == 1 || n > 1 && n-1 == a.Last-a.First // one type for all offsets, or one for each
+		if !ascending || !typesFit || slices.ContainsFunc(a.Types, unknown) {
 			return ErrMalformed
 		}
 		previous = a.Last

@@ -221,5 +221,7 @@ func (a *acquisition) lock(s span) {
 }
 
 func (a *acquisition) extends(before, r Range) bool {
-	return before.Last+1 == r.First && before.Count == r.Count && (a.Exact || r.Count > 1 || before.size() < a.BatchSize)
+	continues := before.Last+1 == r.First && before.Count == r.Count
+	mayGrow := a.Exact || r.Count > 1 || before.size() < a.BatchSize
+	return continues && mayGrow
 }

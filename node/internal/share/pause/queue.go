@@ -62,7 +62,8 @@ func (q *queue) request(now clock.Instant, k ticket) bool {
 		i, q.waiters = len(q.waiters), append(q.waiters, waiter{ticket: k})
 	}
 	q.waiters[i].expiry = now.Add(lease)
-	if i == 0 && !q.active && (!q.heldBack || now >= q.changed.Add(yieldTime)) {
+	yielding := q.heldBack && now < q.changed.Add(yieldTime)
+	if i == 0 && !q.active && !yielding {
 		q.active, q.heldBack, q.changed, q.owner = true, false, now, k.broker
 	}
 	return i == 0 && q.active

@@ -93,7 +93,8 @@ func (f *fetch) visitReady(t *task.T) {
 	var served []*entry
 	f.deferred, f.needsClaim = 0, nil
 	ready = slices.DeleteFunc(ready, func(e *entry) bool {
-		if f.MaxRecords <= 0 || (f.MaxBytes <= 0 || f.alone) && f.acquired {
+		full := f.acquired && (f.MaxBytes <= 0 || f.alone)
+		if f.MaxRecords <= 0 || full {
 			return false
 		}
 		next := f.prepare(e)

@@ -248,12 +248,18 @@ func (p *partition) admit(e *entry, impatient bool) (admitted bool, closed Failu
 		return false, p.closed
 	case p.readsDone < e.read:
 		p.loading = append(p.loading, e)
-	case p.hasRecords() && (impatient || p.retryAt == 0 && (p.offered == nil || p.offered == e)):
+	case p.hasRecords() && (impatient || p.isTurnOf(e)):
 		return true, Failure{}
 	default:
 		p.waiting = append(p.waiting, e)
 	}
 	return false, Failure{}
+}
+
+// isTurnOf reports whether no read is backing off, and no entry other than e was offered the records. The caller
+// holds p.mu.
+func (p *partition) isTurnOf(e *entry) bool {
+	return p.retryAt == 0 && (p.offered == nil || p.offered == e)
 }
 
 // acknowledge applies a session's acknowledgements to the window, and puts their outcome in r. If the share

@@ -162,7 +162,9 @@ func (p *partition) lockRecords(t *task.T, r *reader, f *fetch, pl plan) []deliv
 			task.Report(p.m.env.RT, RecordsAcquired{p.key.Group, f.s.key.ID, p.key.Topic, p.key.Partition, p.epoch, a.First, a.Last, a.Count})
 		}
 	}
-	if next, _ := p.window.Next(); next == pl.first && !f.acquired && (f.alone || !p.window.LastAttemptIsNext()) {
+	next, _ := p.window.Next()
+	noProgress := next == pl.first && !f.acquired
+	if noProgress && (f.alone || !p.window.LastAttemptIsNext()) {
 		p.retryAt = now.Add(emptyReadRetry)
 	}
 	p.changed()

@@ -24,6 +24,7 @@ const (
 // CheckHeartbeat validates the parts of a heartbeat that do not depend on the group.
 func CheckHeartbeat(req *kmsg.ShareGroupHeartbeatRequest) *membership.Error {
 	problem := ""
+	idTooLong := membership.TooLong(req.GroupID) || req.RackID != nil && membership.TooLong(*req.RackID)
 	switch {
 	case membership.Blank(&req.MemberID) || len(req.MemberID) > memberIDMax:
 		problem = "The member id must have 1 to 36 characters."
@@ -31,7 +32,7 @@ func CheckHeartbeat(req *kmsg.ShareGroupHeartbeatRequest) *membership.Error {
 		problem = "The group id is empty."
 	case membership.Blank(req.RackID):
 		problem = "The rack id is empty."
-	case membership.TooLong(req.GroupID) || req.RackID != nil && membership.TooLong(*req.RackID) || slices.ContainsFunc(req.SubscribedTopicNames, membership.TooLong):
+	case idTooLong || slices.ContainsFunc(req.SubscribedTopicNames, membership.TooLong):
 		problem = "An id or a topic name is longer than 32767 bytes."
 	case req.MemberEpoch == membership.EpochJoin && len(req.SubscribedTopicNames) == 0:
 		problem = "A joining member must subscribe to a topic."
@@ -102,7 +103,8 @@ func (c *Change) refresh(resubscribed bool) {
 	}
 	topics := c.subscribedTopics()
 	current := c.TargetEpoch.AssignmentEpoch >= c.Epoch()
-	if resubscribed || !c.HasEpoch() || membership.MetadataHash(topics) != c.hash || current && c.hasUnassigned(topics) {
+	changed := resubscribed || !c.HasEpoch() || membership.MetadataHash(topics) != c.hash
+	if changed || current && c.hasUnassigned(topics) {
 		c.raiseEpochAbove(0)
 	}
 	c.editTopics(func(states topicStates) {

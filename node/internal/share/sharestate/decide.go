@@ -88,7 +88,8 @@ func (e *entry) fence(op *Op) Result {
 //   - The epochs are equal and a leader has changed e, so op looks like a delayed duplicate. But op's [Stamp]
 //     shows that it is a new request. A group that has lost its records can reuse an epoch in this way.
 func (e *entry) needsHigherEpoch(op *Op) bool {
-	return !op.Keep && (op.StateEpoch < e.StateEpoch || op.StateEpoch == e.StateEpoch && e.advanced && e.Stamp.before(op.Stamp))
+	reusesEpoch := op.StateEpoch == e.StateEpoch && e.advanced && e.Stamp.before(op.Stamp)
+	return !op.Keep && (op.StateEpoch < e.StateEpoch || reusesEpoch)
 }
 
 func (e *entry) summary() Result {

@@ -86,7 +86,9 @@ func (s *Shard) Unloaded() { s.charge(-s.memory.bytes, -s.memory.deletedBytes) }
 func (s *Shard) checkMemory(k Key, old *entry, next State) Result {
 	growth := (&entry{State: next}).bytes(k) - old.bytes(k)
 	used, limit := s.cfg.Memory.Add(0), s.cfg.MemoryMaxBytes
-	if over := used + growth - limit; growth <= 0 || over <= 0 || old != nil && over <= limit/4 {
+	over := used + growth - limit
+	tolerated := old != nil && over <= limit/4
+	if growth <= 0 || over <= 0 || tolerated {
 		return Result{}
 	}
 	if s.now.Mono >= s.memory.warnAt {

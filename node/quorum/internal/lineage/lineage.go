@@ -45,8 +45,9 @@ func (s Span) contradicts(o Span) bool {
 	case s.Epoch > o.Epoch:
 		return o.To > s.From
 	}
-	return s.Stamp != 0 && o.From < s.From || o.Stamp != 0 && s.From < o.From ||
-		s.Stamp != 0 && o.Stamp != 0 && s.Stamp != o.Stamp
+	beginsBeforeStamp := func(a, b Span) bool { return b.Stamp != 0 && a.From < b.From }
+	stampsDiffer := s.Stamp != 0 && o.Stamp != 0 && s.Stamp != o.Stamp
+	return beginsBeforeStamp(o, s) || beginsBeforeStamp(s, o) || stampsDiffer
 }
 
 // History holds the known spans of a committed log. It is immutable. The zero value is an empty history.

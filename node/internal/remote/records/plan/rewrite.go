@@ -96,7 +96,9 @@ func (p *Planner) savings(b *catalog.Partition, s *Sample, sparse map[int64]bool
 		first, end = p.mergeable(extents)
 	}
 	for i, e := range extents {
-		if shrunk && max(e.Base, from) < s.CleanerOffset || sparse[e.Pack] || first <= i && i < end {
+		compacted := shrunk && max(e.Base, from) < s.CleanerOffset
+		merged := first <= i && i < end
+		if compacted || sparse[e.Pack] || merged {
 			list = addSpan(list, span{max(e.Base, from), e.End, int64(e.Bytes)})
 		}
 	}

@@ -55,7 +55,8 @@ func (p *Planner) Follow(topics []Topic, wasDeleted func(id [16]byte) bool, nowM
 	}
 	for i := range c.Topics {
 		if t := &c.Topics[i]; t.LostMs != 0 && t.DeletedMs == 0 {
-			if wasDeleted(t.ID) || optedOut[t.Name] || t.Retention.Deletes && t.Retention.Ms >= 0 && nowMs-t.LostMs > t.Retention.Ms {
+			expired := t.Retention.Deletes && t.Retention.Ms >= 0 && nowMs-t.LostMs > t.Retention.Ms
+			if wasDeleted(t.ID) || optedOut[t.Name] || expired {
 				t.DeletedMs = nowMs
 			}
 		}
@@ -80,7 +81,8 @@ func (p *Planner) KeepLongerRetention(topics []Topic, nowMs int64) (lost []Lost)
 	for _, t := range c.Topics {
 		now, old := retention[t.ID], t.Retention
 		lower := func(limit, oldLimit int64) bool {
-			return now.Deletes && limit >= 0 && (!old.Deletes || oldLimit < 0 || limit < oldLimit)
+			limited, wasLimited := now.Deletes && limit >= 0, old.Deletes && oldLimit >= 0
+			return limited && (!wasLimited || limit < oldLimit)
 		}
 		shorter := lower(now.Ms, old.Ms) || lower(now.Bytes, old.Bytes) || now.Compacts && !old.Compacts
 		for i, b := range t.Partitions {
@@ -151,7 +153,8 @@ func sharedExtents(extents []catalog.Extent, epochs []epoch.Entry, logEnd int64)
 	// If the epochs match although the records differ, the cluster has used that leader epoch twice. That happens
 	// after all disks were put back from a copy.
 	reused := inLog(last)
-	for n > 0 && (!inLog(extents[n-1]) || reused && extents[n-1].LastEpoch == last.LastEpoch) {
+	diverged := func(e catalog.Extent) bool { return !inLog(e) || reused && e.LastEpoch == last.LastEpoch }
+	for n > 0 && diverged(extents[n-1]) {
 		n--
 	}
 	return n

@@ -35,7 +35,9 @@ type Limits struct{ Ms, Bytes int64 }
 // exceeded reports whether the limits allow deleting a log's oldest segment, given that segment's newest
 // timestamp and size, and the total size of the log.
 func (r Limits) exceeded(newestMs, size, total, nowMs int64) bool {
-	return r.Ms >= 0 && newestMs < nowMs-r.Ms || r.Bytes >= 0 && total-size >= r.Bytes
+	tooOld := r.Ms >= 0 && newestMs < nowMs-r.Ms
+	tooLarge := r.Bytes >= 0 && total-size >= r.Bytes
+	return tooOld || tooLarge
 }
 
 // Continues reports whether the local log l extends the remote log m without diverging from it. Comparing the
@@ -92,7 +94,9 @@ func UploadDue(m *remotelog.Manifest, l Log, lag Limits, nowMs int64) bool {
 		return false
 	}
 	age, after := nowMs-backlog[0].NewestMs, bytesFrom(l.Segments, backlog[0].End)
-	return lag.Ms >= 0 && (age >= lag.Ms || age < 0) || lag.Bytes >= 0 && after >= lag.Bytes
+	dueByAge := lag.Ms >= 0 && (age >= lag.Ms || age < 0)
+	dueBySize := lag.Bytes >= 0 && after >= lag.Bytes
+	return dueByAge || dueBySize
 }
 
 // bytesFrom is the size of the segments that begin at or above the offset.
@@ -143,7 +147,8 @@ func Unwanted(l Log, local Limits, nowMs int64) []Segment {
 		if s.WrittenMs > 0 { // a producer's wrong clock must not keep segments on the disk (KAFKA-20609)
 			s.NewestMs = s.WrittenMs
 		}
-		if s.Damaged || n == i && (s.Size == 0 || local.exceeded(s.NewestMs, s.Size, total, nowMs)) {
+		expired := s.Size == 0 || local.exceeded(s.NewestMs, s.Size, total, nowMs)
+		if s.Damaged || n == i && expired {
 			n = i + 1
 		}
 		total -= s.Size
