@@ -42,7 +42,7 @@ type Ledger struct{ logs map[string]*logLedger }
 
 type logLedger struct {
 	commits []commit
-	cuts    []cut
+	lost    []lostRange
 }
 
 // commit is a rise of the high watermark. A later loss may lower its offset.
@@ -51,8 +51,8 @@ type commit struct {
 	epoch      int32
 }
 
-// cut is a permitted loss that removed the committed records in [Offset, end). The range may be empty.
-type cut struct {
+// lostRange is a permitted loss that removed the committed records in [Offset, end). The range may be empty.
+type lostRange struct {
 	Loss
 	end int64
 }
@@ -70,9 +70,9 @@ func (g *Ledger) log(name string) *logLedger {
 // Committed records that a replica set its high watermark. epoch is the latest leader epoch in its log.
 func (g *Ledger) Committed(log string, epoch int32, highWatermark, at int64) {
 	l, c := g.log(log), commit{highWatermark, at, epoch}
-	for i := range l.cuts {
-		if epoch < l.cuts[i].Epoch {
-			l.cuts[i].take(&c)
+	for i := range l.lost {
+		if epoch < l.lost[i].Epoch {
+			l.lost[i].take(&c)
 		}
 	}
 	if n := len(l.commits); n == 0 || c.offset > l.commits[n-1].offset || epoch > l.commits[n-1].epoch {
@@ -83,16 +83,16 @@ func (g *Ledger) Committed(log string, epoch int32, highWatermark, at int64) {
 // Lost records a permitted loss that truncated the named log at offset. The last two arguments are the event
 // number of the loss and the first leader epoch after it.
 func (g *Ledger) Lost(log string, offset, at int64, epoch int32) {
-	l, x := g.log(log), cut{Loss{Offset: offset, At: at, Last: at, Epoch: epoch}, offset}
+	l, x := g.log(log), lostRange{Loss{Offset: offset, At: at, Last: at, Epoch: epoch}, offset}
 	for i := range l.commits {
 		if c := &l.commits[i]; c.at < at || c.epoch < epoch {
 			x.take(c)
 		}
 	}
-	l.cuts = append(l.cuts, x)
+	l.lost = append(l.lost, x)
 }
 
-func (x *cut) take(c *commit) {
+func (x *lostRange) take(c *commit) {
 	if c.offset > x.end {
 		if x.end == x.Offset {
 			x.First, x.At = c.at, max(x.At, c.at)
@@ -108,7 +108,7 @@ func (g *Ledger) Logs() []string { return slices.Sorted(maps.Keys(g.logs)) }
 // Of returns the losses that took committed records from a log.
 func (g *Ledger) Of(log string) (losses Losses) {
 	if l := g.logs[log]; l != nil {
-		for _, x := range l.cuts {
+		for _, x := range l.lost {
 			if x.end > x.Offset {
 				losses = append(losses, x.Loss)
 			}

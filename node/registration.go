@@ -144,17 +144,17 @@ func (b *brokerLifecycle) refused(err error) error {
 	case kerr.UnsupportedVersion:
 		why = fmt.Sprintf("a feature is finalized at a level that this node does not serve (%v)", b.env.cfg.Features)
 	}
-	return &refusal{broker: b.env.cfg.NodeID, code: err, why: why}
+	return &permanentError{broker: b.env.cfg.NodeID, code: err, why: why}
 }
 
-// refusal is a registration error that a retry would not change.
-type refusal struct {
+// permanentError is a registration error that a retry would not change.
+type permanentError struct {
 	broker int32
 	code   error // a *kerr.Error
 	why    string
 }
 
-func (r *refusal) Error() string {
+func (r *permanentError) Error() string {
 	name := r.code.Error()
 	var k *kerr.Error
 	if errors.As(r.code, &k) {
@@ -164,4 +164,4 @@ func (r *refusal) Error() string {
 }
 
 // Unwrap returns ErrRefused and the Kafka error.
-func (r *refusal) Unwrap() []error { return []error{ErrRefused, r.code} }
+func (r *permanentError) Unwrap() []error { return []error{ErrRefused, r.code} }

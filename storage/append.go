@@ -57,7 +57,7 @@ func (w *writer) appendLeader(t *task.T, leaderEpoch int32, batches []byte, orig
 	}
 	var firstMaxTs int64
 	for rest := batches; len(rest) > 0; info.Batches++ {
-		b, one, err := segment.CutBatch(rest)
+		b, one, err := segment.FirstBatch(rest)
 		if err != nil {
 			return info, err
 		}
@@ -216,7 +216,7 @@ func (w *writer) appendFetched(t *task.T, leaderEpoch int32, batches []byte) (Ap
 func (w *writer) checkFetched(batches []byte, next int64, latest, upTo int32) (int, error) {
 	n := 0
 	for n < len(batches) {
-		h, one, err := segment.CutStored(batches[n:])
+		h, one, err := segment.FirstStored(batches[n:])
 		if errors.Is(err, record.ErrShort) {
 			break
 		}
@@ -310,7 +310,7 @@ func (w *writer) write(t *task.T, batches []byte, cfg *Config) (err error) {
 	}
 	pos := at
 	for rest := batches; len(rest) > 0; {
-		b, one, err := segment.CutStored(rest)
+		b, one, err := segment.FirstStored(rest)
 		if err != nil {
 			panic(fmt.Sprintf("storage: %s: batch checked before: %v", w.Name(), err))
 		}

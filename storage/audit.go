@@ -76,7 +76,7 @@ func (r reporter) producerWrote(h *record.Header) {
 // written, because recovery may find them on disk even if the write fails or never returns.
 func (r reporter) writing(batches []byte) {
 	for task.Checked(r.l.env.RT) && len(batches) > 0 {
-		b, one, err := segment.CutBatch(batches)
+		b, one, err := segment.FirstBatch(batches)
 		if err != nil {
 			return
 		}

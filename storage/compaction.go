@@ -71,7 +71,7 @@ func (c *Compactor) Compact(t *task.T, l *Log, keepExpired bool) (Compacted, err
 			d.mu.Unlock()
 			l.mu.Lock()
 			defer l.mu.Unlock()
-			if l.cuts == v.Cuts {
+			if l.invalidations == v.Invalidations {
 				if v.Unconfirmed {
 					l.progress.CleanerOffset, l.progress.Unconfirmed = offset, false
 				}

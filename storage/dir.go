@@ -42,7 +42,7 @@ type Dir struct {
 	offline   task.Int64 // 1 once err is set; lets requests check for failure without locking mu
 
 	decompressors folder.Decompressors
-	appends       hotwindow.Sampler[appendPlace]
+	appends       hotwindow.Sampler[appendPosition]
 
 	everSuspected task.Int64             // see EverSuspected
 	lastConfig    task.Published[Config] // the cache of shareConfig

@@ -248,7 +248,7 @@ func (l *Log) load(t *task.T, s recovery.Stored, opts recovery.Log) (recovery.Lo
 	log := recovery.Log{
 		Name: l.Name(), Folder: &l.folder, Settings: l.cfg.settings(), EpochsFrom: l.epochsFrom, Snapshotted: l.topic == MetadataTopic,
 		Sole: l.sole, Files: opts.Files, OnSegment: opts.OnSegment, Syncing: opts.Syncing,
-		OnCut: func(offset, bytes int64, why error) {
+		OnTruncate: func(offset, bytes int64, why error) {
 			l.observe(Event{Kind: LogCut, Offset: offset, Bytes: bytes, Err: why})
 		},
 	}

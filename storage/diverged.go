@@ -43,20 +43,20 @@ func (l *Log) CutDiverged(t *task.T, d Divergence) error {
 
 // giveUpTail calls the given function, which must remove the records from d.Offset on. It saves those records
 // in a -stray folder, unless destroy.Check allows destroying them.
-func (w *writer) giveUpTail(t *task.T, d Divergence, cut func() error) error {
+func (w *writer) giveUpTail(t *task.T, d Divergence, truncate func() error) error {
 	o, from := w.Offsets(), max(d.Offset, w.LocalStartOffset())
 	if w.Unloaded() {
 		o.LogEnd, o.HighWatermark = o.SyncedEnd, o.SyncedEnd // the log failed to load, so assume that all its durable records are committed
 	}
 	why := destroy.Election{HighWatermark: o.HighWatermark, Unclean: max(w.EpochAt(from), 0) < d.UncleanEpoch}
 	if destroy.Check(from, o.LogEnd, why) == nil {
-		return cut()
+		return truncate()
 	}
 	segs := *w.segs.Load()
 	first := segs[segment.Floor(segs, from)]
 	at, err := w.cutAt(t, segs, from)
 	if err != nil {
-		at = position{first.Base, first.Base, 0} // the cut position cannot be found in the damaged segment, so save the whole segment
+		at = position{first.Base, first.Base, 0} // the truncation point cannot be found in the damaged segment, so save the whole segment
 	}
 	bytes, err := w.folder.BeginSetAside(t, w.Dir().retiredPath(w.Log, layout.StrayDirSuffix), w.id, first, at.offset, at.pos)
 	if errors.Is(err, ErrFull) {
@@ -67,7 +67,7 @@ func (w *writer) giveUpTail(t *task.T, d Divergence, cut func() error) error {
 	}
 	defer w.folder.EndSetAside()
 	w.observe(Event{Kind: RecordsSetAside, From: from, Offset: o.LogEnd, Bytes: bytes})
-	return cut()
+	return truncate()
 }
 
 // agreesUpTo compares the log's leader epochs with the given cache. It returns the first local offset for

@@ -155,7 +155,7 @@ func (w *writer) takeSegments(f *writer, path string) (gone []*segment.Segment) 
 	w.dir.Store(f.Dir())
 	w.folder.Replaced(&f.folder, path)
 	w.marked, w.tier.evicted = marked, f.tier.evicted
-	w.cleanupState = cleanupState{cuts: w.cuts + 1} // forget the compaction progress, because the future log may be less compacted
+	w.cleanupState = cleanupState{invalidations: w.invalidations + 1} // forget the compaction progress, because the future log may be less compacted
 	w.segs.Store(&segs)
 	w.truncations++
 	w.recent.reset()

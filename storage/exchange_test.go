@@ -54,7 +54,7 @@ func copyStep(t *task.T, l, f *Log) (bool, error) {
 }
 
 func cutFirst(b []byte) (int64, error) {
-	h, _, err := segment.CutBatch(b)
+	h, _, err := segment.FirstBatch(b)
 	return h.BaseOffset, err
 }
 

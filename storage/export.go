@@ -63,7 +63,7 @@ func (l *Log) Export(t *task.T, from int64, visit func(h *record.Header, batch [
 		visit(h, batch)
 	})
 	passed := (err != nil || !complete) && l.LogStartOffset() > from
-	if _, gone := l.folder.Extent(v.Segments[i]); gone != nil || logview.Uncut(logView{l}, v.Cuts) != nil || passed {
+	if _, gone := l.folder.Extent(v.Segments[i]); gone != nil || logview.CheckValid(logView{l}, v.Invalidations) != nil || passed {
 		if err == nil {
 			x.Batches.Release()
 		}

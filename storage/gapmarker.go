@@ -24,7 +24,7 @@ type gapMarker struct {
 func (g *gapMarker) beforeCopy(t *task.T, w *writer, next int64, batches []byte) error {
 	gap := false
 	for len(batches) > 0 {
-		b, one, err := segment.CutStored(batches)
+		b, one, err := segment.FirstStored(batches)
 		if err != nil {
 			return err
 		}

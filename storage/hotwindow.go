@@ -8,9 +8,9 @@ import (
 	"seedlog/storage/internal/segment"
 )
 
-// appendPlace is the position of an appended byte. It refers to the log by name, so that it does not keep a deleted
+// appendPosition is the position of an appended byte. It refers to the log by name, so that it does not keep a deleted
 // log in memory.
-type appendPlace struct {
+type appendPosition struct {
 	topic     string
 	partition int32
 	segment   *segment.Segment
@@ -20,7 +20,7 @@ type appendPlace struct {
 // sampleAppend reports the bytes [from, to) of s to the directory's estimate of its hot window.
 func (w *writer) sampleAppend(t *task.T, s *segment.Segment, from, to int64) {
 	if w.topic != MetadataTopic {
-		w.Dir().appends.Appended(t.Now(), to-from, appendPlace{w.topic, w.partition, s, (from + to) / 2})
+		w.Dir().appends.Appended(t.Now(), to-from, appendPosition{w.topic, w.partition, s, (from + to) / 2})
 	}
 }
 
@@ -28,7 +28,7 @@ func (w *writer) sampleAppend(t *task.T, s *segment.Segment, from, to int64) {
 // since the directory was opened, and ok is false if none of the sampled ones remains. It reads no data, but may
 // open a bounded number of files.
 func (d *Dir) HotWindow(t *task.T) (window time.Duration, ok bool) {
-	return d.appends.Estimate(t.Now(), func(p appendPlace) (cached, exists bool) {
+	return d.appends.Estimate(t.Now(), func(p appendPosition) (cached, exists bool) {
 		d.mu.Lock()
 		l := d.logs[layout.LogName(p.topic, p.partition)]
 		d.mu.Unlock()

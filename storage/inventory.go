@@ -152,7 +152,7 @@ func (v *Inventory) Remove(t *task.T, itemPath string, why destroy.Reason) (kept
 	if err := cmp.Or(destroy.Check(0, math.MaxInt64, why), v.dir.Err()); err != nil {
 		return 0, err
 	}
-	v.awaitCuts(t, path.Base(itemPath))
+	v.awaitTruncations(t, path.Base(itemPath))
 	// Try to remove the path itself before listing it, so that a symbolic link is removed and not followed.
 	dk, changed := v.dir.env.Disk, path.Dir(itemPath)
 	if err = dk.Remove(t, itemPath); errors.Is(err, disk.ErrNotEmpty) {
@@ -172,8 +172,8 @@ func (v *Inventory) Remove(t *task.T, itemPath string, why destroy.Reason) (kept
 	return kept, nil
 }
 
-// awaitCuts waits for a truncation that may still be moving segments into the folder.
-func (v *Inventory) awaitCuts(t *task.T, folder string) {
+// awaitTruncations waits for a truncation that may still be moving segments into the folder.
+func (v *Inventory) awaitTruncations(t *task.T, folder string) {
 	for _, l := range v.dir.Logs() {
 		if strings.HasPrefix(folder, layout.Trimmed(l.Name())) {
 			l.enter(t)

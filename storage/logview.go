@@ -13,7 +13,7 @@ import (
 func (w *writer) invalidateCleanup(t *task.T, from int64) error {
 	w.mu.Lock()
 	cleaned, planned := w.progress.CleanerOffset > from, w.plannedStart > w.start
-	w.cuts++
+	w.invalidations++
 	w.progress.CleanerOffset, w.plannedStart = min(w.progress.CleanerOffset, from), 0
 	w.mu.Unlock()
 	var err error
@@ -56,7 +56,7 @@ func (v logView) Snapshot() logview.Snapshot {
 	return logview.Snapshot{
 		Folder: &l.folder, Segments: *l.segs.Load(), Settings: l.cfg.settings(), Unloaded: l.unloaded && !l.closed,
 		LogStart: l.start, LastStable: l.lastStable(), HighWatermark: l.hw.offset, SyncedEnd: l.synced, LogEnd: l.leo.offset, Next: l.nextOffset(),
-		Generation: l.truncations, Cuts: l.cuts, SettingsVersion: l.cfgVersion, Progress: l.progress,
+		Generation: l.truncations, Invalidations: l.invalidations, SettingsVersion: l.cfgVersion, Progress: l.progress,
 	}
 }
 

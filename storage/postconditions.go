@@ -98,7 +98,7 @@ func (p postconditions) written(batches []byte, err *error) {
 	}
 	var h record.Header // after the loop, the header of the last batch
 	for len(batches) > 0 {
-		b, one, err := segment.CutStored(batches)
+		b, one, err := segment.FirstStored(batches)
 		if err != nil {
 			return // not reported here, because the write itself panics on a malformed batch
 		}

@@ -1,8 +1,8 @@
 package storage
 
-// recent caches the positions of a log's last batches, so that reads near the log end and updates of the high
+// recentPositions caches the positions of a log's last batches, so that reads near the log end and updates of the high
 // watermark need no index lookup. The log's mu guards it.
-type recent struct {
+type recentPositions struct {
 	ring []recentBatch // grows to recentBatches, so that an idle log holds little
 	n    int           // number of batches added since the last reset
 }
@@ -14,9 +14,9 @@ type recentBatch struct {
 
 const recentBatches = 32
 
-func (r *recent) reset() { r.n = 0 }
+func (r *recentPositions) reset() { r.n = 0 }
 
-func (r *recent) add(p position, last, size int64) {
+func (r *recentPositions) add(p position, last, size int64) {
 	i := r.n % recentBatches
 	if i == len(r.ring) {
 		r.ring = append(r.ring, recentBatch{})
@@ -27,7 +27,7 @@ func (r *recent) add(p position, last, size int64) {
 
 // find returns the position of the first batch whose last offset is at least offset, if the cache covers that
 // offset.
-func (r *recent) find(offset int64) (position, bool) {
+func (r *recentPositions) find(offset int64) (position, bool) {
 	i := r.index(offset)
 	if i < 0 {
 		return position{}, false
@@ -36,7 +36,7 @@ func (r *recent) find(offset int64) (position, bool) {
 }
 
 // findSized is like find, but also returns the batch's size.
-func (r *recent) findSized(offset int64) (position, int64, bool) {
+func (r *recentPositions) findSized(offset int64) (position, int64, bool) {
 	i := r.index(offset)
 	if i < 0 {
 		return position{}, 0, false
@@ -44,7 +44,7 @@ func (r *recent) findSized(offset int64) (position, int64, bool) {
 	return r.ring[i].position, r.ring[i].size, true
 }
 
-func (r *recent) index(offset int64) int {
+func (r *recentPositions) index(offset int64) int {
 	have := min(r.n, recentBatches)
 	// An offset before the oldest cached batch may belong to a batch that is not cached.
 	lo, hi := r.n-have, r.n

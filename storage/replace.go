@@ -28,16 +28,16 @@ var ErrInterrupted = logview.ErrInterrupted
 // The new segment must end at the same offset as the old ones, because recovery uses the new segment's offset
 // range to tell which segments to delete.
 type replacement struct {
-	l        *Log
-	dir      string
-	cuts     int64
-	old      []*segment.Segment
-	draft    *segment.Draft
-	seg      *segment.Segment // the new segment; nil until retire publishes it to readers
-	swapping bool             // set once the swap has begun, after which the new files must not be removed as temporary
+	l             *Log
+	dir           string
+	invalidations int64
+	old           []*segment.Segment
+	draft         *segment.Draft
+	seg           *segment.Segment // the new segment; nil until retire publishes it to readers
+	swapping      bool             // set once the swap has begun, after which the new files must not be removed as temporary
 }
 
-func (v logView) Replace(t *task.T, old []*segment.Segment, cuts int64) (logview.Replacement, error) {
+func (v logView) Replace(t *task.T, old []*segment.Segment, invalidations int64) (logview.Replacement, error) {
 	l, last := v.l, old[len(old)-1]
 	if err := l.syncer.awaitSealed(t, last); err != nil {
 		return nil, err
@@ -46,7 +46,7 @@ func (v logView) Replace(t *task.T, old []*segment.Segment, cuts int64) (logview
 		return nil, err
 	}
 	l.replacing.Enter(t)
-	r := &replacement{l: l, dir: l.Path(), cuts: cuts, old: old}
+	r := &replacement{l: l, dir: l.Path(), invalidations: invalidations, old: old}
 	cfg := l.Config()
 	r.draft = segment.NewDraft(l.env.RT, r.dir, old, cfg.SegmentIndexBytes, cfg.IndexIntervalBytes, l.folder.AdmitTemporary)
 	if err := r.create(t, r.draft.Create); err != nil {
@@ -61,7 +61,7 @@ func (r *replacement) Written() int64                    { return r.draft.Writte
 
 // check returns nil while the old segments are in the log, sealed and unchanged.
 func (r *replacement) check() error {
-	if err := logview.Uncut(logView{r.l}, r.cuts); err != nil {
+	if err := logview.CheckValid(logView{r.l}, r.invalidations); err != nil {
 		return err
 	}
 	segs := *r.l.segs.Load()

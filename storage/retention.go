@@ -16,7 +16,7 @@ type StartMove struct {
 	Done         bool
 	DeletedBytes int64
 
-	cuts int64
+	invalidations int64
 }
 
 // PlanLogStart plans to raise the log start offset, at most to the high watermark. It returns nil
@@ -41,7 +41,7 @@ func (w *writer) planStart(t *task.T, to int64) (*logview.Move, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.plannedStart = max(w.plannedStart, to)
-	return &logview.Move{From: w.start, To: to, Cuts: w.cuts}, nil
+	return &logview.Move{From: w.start, To: to, Invalidations: w.invalidations}, nil
 }
 
 // newStartMove binds a planned move to its log. It returns nil if m is nil.
@@ -49,7 +49,7 @@ func newStartMove(l *Log, m *logview.Move) *StartMove {
 	if m == nil {
 		return nil
 	}
-	return &StartMove{Log: l, From: m.From, To: m.To, DeletedBytes: m.DeletedBytes, cuts: m.Cuts}
+	return &StartMove{Log: l, From: m.From, To: m.To, DeletedBytes: m.DeletedBytes, invalidations: m.Invalidations}
 }
 
 // MoveLogStarts raises log start offsets and deletes the segments below them. It writes one
@@ -67,7 +67,7 @@ func (m *StartMove) apply(t *task.T) error {
 	l := m.Log
 	w := l.enter(t)
 	defer l.gate.Leave(t)
-	if err := logview.Uncut(logView{l}, m.cuts); err != nil {
+	if err := logview.CheckValid(logView{l}, m.invalidations); err != nil {
 		return err
 	}
 	before := *l.segs.Load()

@@ -44,7 +44,7 @@ func (l *Log) NextOffset() int64 {
 // tryStage stages a batch whose offset and leader epoch are already set. It returns false if the batch must be
 // written at once instead.
 func (w *writer) tryStage(t *task.T, one []byte, cfg *Config) (staged bool, err error) {
-	b, _, err := segment.CutBatch(one)
+	b, _, err := segment.FirstBatch(one)
 	if err != nil || !w.mayStage(&b, t.UnixMilli(), cfg) {
 		return false, err
 	}

@@ -36,7 +36,7 @@ type offsetState struct {
 	stagedEnd   int64 // the offset after the staged batches, or 0
 	hw          position
 	lso         position // the position of the last stable offset, if known
-	recent      recent
+	recent      recentPositions
 	truncations int64 // the log's "generation"; a read or sync is retried if this count changes while it runs
 	audited     int64 // truncations+1 as of Audit's last StateRestored report, so that Audit reports once per generation
 }
@@ -80,11 +80,11 @@ type serviceState struct {
 
 // cleanupState is a log's state for retention and compaction.
 //
-//   - The counter "cuts" is incremented before any change to the log's content other than an append,
+//   - The counter "invalidations" is incremented before any change to the log's content other than an append,
 //     retention or compaction: see invalidateCleanup.
 //   - The cleaner offset does not reach into the active segment.
 type cleanupState struct {
-	cuts int64
+	invalidations int64
 	// plannedStart is the highest log start offset that any [StartMove] has planned for this log. That offset may
 	// be in the checkpoint file already, even if the move has not finished.
 	plannedStart int64

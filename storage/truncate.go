@@ -40,42 +40,42 @@ func (w *writer) truncateTo(t *task.T, offset int64) (err error) {
 	if offset < segs[0].Base {
 		return w.truncateFully(t, min(offset, l.LogStartOffset()))
 	}
-	cut, err := w.cutAt(t, segs, offset)
+	newEnd, err := w.cutAt(t, segs, offset)
 	if err != nil {
 		return l.failed(t, err)
 	}
-	if cut.offset < l.LogStartOffset() {
+	if newEnd.offset < l.LogStartOffset() {
 		return w.truncateFully(t, min(offset, l.LogStartOffset()))
 	}
-	if cut.offset == l.LogStartOffset() && !w.knowsEpochBelowStart() {
+	if newEnd.offset == l.LogStartOffset() && !w.knowsEpochBelowStart() {
 		// No record remains, but the producer state still describes the records below the log start. Their leader
 		// epoch is unknown, so they cannot be checked for divergence from the leader's log. Truncate fully, which
 		// drops that state too.
-		return w.truncateFully(t, cut.offset)
+		return w.truncateFully(t, newEnd.offset)
 	}
-	if err := w.invalidateCleanup(t, cut.base); err != nil {
+	if err := w.invalidateCleanup(t, newEnd.base); err != nil {
 		return err
 	}
-	if err := w.lowerRecoveryPoint(t, cut.offset, cut.offset-1); err != nil {
+	if err := w.lowerRecoveryPoint(t, newEnd.offset, newEnd.offset-1); err != nil {
 		return err
 	}
 	committed := l.HighWatermark()
-	keep, gone := w.hideAbove(segs, cut)
+	keep, gone := w.hideAbove(segs, newEnd)
 	l.syncer.wakeWaiters()
-	if err := w.truncateFiles(t, keep, gone, cut); err != nil {
+	if err := w.truncateFiles(t, keep, gone, newEnd); err != nil {
 		return l.failed(t, err)
 	}
 	if err := w.syncer.exclusive(t, keep.Appender().Sync); err != nil {
 		return err
 	}
-	if err := w.afterTruncation(t, cut.offset); err != nil {
+	if err := w.afterTruncation(t, newEnd.offset); err != nil {
 		return err
 	}
 	if err := w.lowerMark(t, committed); err != nil {
 		return err
 	}
-	w.background.uncover(t, cut.pos)
-	l.observe(Event{Kind: LogTruncated, From: end, Offset: cut.offset})
+	w.background.uncover(t, newEnd.pos)
+	l.observe(Event{Kind: LogTruncated, From: end, Offset: newEnd.offset})
 	return nil
 }
 
@@ -104,15 +104,15 @@ func (w *writer) cutAt(t *task.T, segs []*segment.Segment, offset int64) (positi
 	if err != nil {
 		return position{}, err
 	}
-	cut := position{s.Base, s.Base, pos}
+	newEnd := position{s.Base, s.Base, pos}
 	err = s.Walk(t, pos, s.Size(), segment.LookupChunk, func(_ *segment.Scanner, b *segment.Batch) (bool, error) {
 		if b.LastOffset() >= offset {
 			return false, nil
 		}
-		cut.offset, cut.pos = b.NextOffset(), b.End()
-		return cut.offset < offset, nil // stop as early as possible, because later batches may be damaged
+		newEnd.offset, newEnd.pos = b.NextOffset(), b.End()
+		return newEnd.offset < offset, nil // stop as early as possible, because later batches may be damaged
 	})
-	return cut, err
+	return newEnd, err
 }
 
 // lowerRecoveryPoint durably lowers the recovery point before a truncation to offset. Otherwise, if a crash
@@ -165,30 +165,30 @@ func (w *writer) lowerMark(t *task.T, before int64) error {
 
 // hideAbove hides from readers the batches from the given position onwards. It returns the new active segment
 // and the segments to remove.
-func (w *writer) hideAbove(segs []*segment.Segment, cut position) (keep *segment.Segment, gone []*segment.Segment) {
+func (w *writer) hideAbove(segs []*segment.Segment, newEnd position) (keep *segment.Segment, gone []*segment.Segment) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	n := segment.Floor(segs, cut.base) + 1
+	n := segment.Floor(segs, newEnd.base) + 1
 	keep, gone = segs[n-1], segs[n:]
 	list := slices.Clone(segs[:n])
 	w.segs.Store(&list)
 	w.truncations++
-	w.synced, w.pointMax = min(w.synced, cut.offset), noPointMax
+	w.synced, w.pointMax = min(w.synced, newEnd.offset), noPointMax
 	w.recent.reset()
-	keep.SetSize(cut.pos)
-	w.leo = cut
+	keep.SetSize(newEnd.pos)
+	w.leo = newEnd
 	w.lso = unresolved(-1)
-	if w.hw.offset >= cut.offset {
-		w.hw = cut
+	if w.hw.offset >= newEnd.offset {
+		w.hw = newEnd
 	}
 	w.sealedDirty = slices.DeleteFunc(w.sealedDirty, func(s *segment.Segment) bool { return s == keep || slices.Contains(gone, s) })
 	return keep, gone
 }
 
 // truncateFiles removes the segments listed in "gone", newest first so that a crash leaves no gap. It then
-// truncates the segment "keep" at cut.pos. It durably removes the producer snapshots above cut.offset, which
+// truncates the segment "keep" at newEnd.pos. It durably removes the producer snapshots above newEnd.offset, which
 // describe the removed batches.
-func (w *writer) truncateFiles(t *task.T, keep *segment.Segment, gone []*segment.Segment, cut position) error {
+func (w *writer) truncateFiles(t *task.T, keep *segment.Segment, gone []*segment.Segment, newEnd position) error {
 	for _, s := range gone {
 		s.Unpin(t) // the segment has left the log, so nothing else would unpin it after a failure
 	}
@@ -202,13 +202,13 @@ func (w *writer) truncateFiles(t *task.T, keep *segment.Segment, gone []*segment
 			return err
 		}
 	}
-	if err := w.folder.RemoveSnapshots(t, func(o int64) bool { return o > cut.offset }); err != nil {
+	if err := w.folder.RemoveSnapshots(t, func(o int64) bool { return o > newEnd.offset }); err != nil {
 		return err
 	}
 	if err := w.folder.Disk().SyncDir(t, w.folder.HeldPath()); err != nil {
 		return err
 	}
-	return keep.Truncate(t, cut.pos, cut.offset, w.Config().IndexIntervalBytes)
+	return keep.Truncate(t, newEnd.pos, newEnd.offset, w.Config().IndexIntervalBytes)
 }
 
 // afterTruncation restores the epochs and the producer state as of the new log end.
@@ -497,8 +497,8 @@ func (w *writer) checkBeforeCut(t *task.T, segs []*segment.Segment, offset int64
 
 // canUndo reports whether a truncation to offset needs no replay of the producer state.
 func (w *writer) canUndo(t *task.T, segs []*segment.Segment, offset int64) bool {
-	cut, err := w.cutAt(t, segs, offset)
+	newEnd, err := w.cutAt(t, segs, offset)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return err == nil && w.producers.CanUndo(cut.offset)
+	return err == nil && w.producers.CanUndo(newEnd.offset)
 }

@@ -17,7 +17,7 @@ func (r *Replicas) Commits(node int32, name string, id ID, epoch int32, highWate
 	switch current := m.Leader == node && m.LeaderEpoch == epoch; {
 	case len(p.unjudged) > 0:
 		r.v.Excuse(checker.Commits, checker.PendingChange)
-	case current || p.cuts == 0 && !m.Strange():
+	case current || p.lossCount == 0 && !m.Strange():
 		p.reported = max(p.reported, highWatermark)
 	default:
 		r.v.Excuse(checker.Commits, checker.ReplacedLeader)

@@ -162,7 +162,7 @@ func (r *Replicas) checkStart(p *replicated, m *Partition, b leaderStart) (loss 
 		r.v.Failf(checker.AckedRecordsStay, p.name, "node %d becomes the leader of epoch %d at offset %d, below the offset %d that clients saw as committed (min.insync.replicas %d, at most %d in the ISR and ELR, crashed: %s)",
 			b.node, b.epoch, offset, b.reported, r.State.MinISR(m), m.maxElectable, p.crashes())
 	}
-	p.reported, p.cuts = min(p.reported, offset), p.cuts+1
+	p.reported, p.lossCount = min(p.reported, offset), p.lossCount+1
 	p.committed = p.committed[:position(p.committed, offset)]
 	for i := range p.logs {
 		p.logs[i].checked = min(p.logs[i].checked, offset)

@@ -42,8 +42,8 @@ type replicated struct {
 	// superseded has an element for each stale leader, a broker that began to lead in an epoch that had already
 	// ended. The element lists the leader epochs in that broker's log.
 	superseded [][]epochStart
-	// cuts counts how often a new leader of the partition lacked committed records.
-	cuts int
+	// lossCount counts how often a new leader of the partition lacked committed records.
+	lossCount int
 	// forced is the number of unclean elections that operators have requested and that the checker has not yet
 	// matched to an election. Each permits one election that would otherwise be a violation.
 	forced int

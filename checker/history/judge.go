@@ -16,21 +16,21 @@ type judge struct {
 	offsets []map[uint64]int64
 	// resent are the digests of idempotent sends: those that may be sent more than once.
 	resent map[uint64]bool
-	cuts   [][]Cut
+	losses [][]Cut
 }
 
 func newJudge(h *History, v *checker.Verdict) *judge {
-	j := &judge{h: h, v: v, offsets: make([]map[uint64]int64, len(h.Partitions)), resent: make(map[uint64]bool), cuts: make([][]Cut, len(h.Partitions))}
+	j := &judge{h: h, v: v, offsets: make([]map[uint64]int64, len(h.Partitions)), resent: make(map[uint64]bool), losses: make([][]Cut, len(h.Partitions))}
 	for i := range h.Sends {
 		if h.Sends[i].Idempotent {
 			j.resent[h.Sends[i].Digest] = true
 		}
 	}
 	for _, c := range h.Cuts {
-		j.cuts[c.Partition] = append(j.cuts[c.Partition], c)
+		j.losses[c.Partition] = append(j.losses[c.Partition], c)
 	}
 	for p := range h.Partitions {
-		slices.SortFunc(j.cuts[p], func(a, b Cut) int { return cmp.Compare(a.At, b.At) })
+		slices.SortFunc(j.losses[p], func(a, b Cut) int { return cmp.Compare(a.At, b.At) })
 		j.offsets[p] = make(map[uint64]int64, len(h.Logs[p].Records))
 		for _, r := range h.Logs[p].Records {
 			if at, twice := j.offsets[p][r.Digest]; twice {
@@ -60,18 +60,18 @@ func (c *Cut) excuses(off int64, since Stamp, epoch int32) bool {
 // lost reports whether a permitted loss may have removed offset off of partition p. See [Cut.excuses] for the
 // other parameters.
 func (j *judge) lost(p int, off int64, since Stamp, epoch int32) bool {
-	return slices.ContainsFunc(j.cuts[p], func(c Cut) bool { return c.excuses(off, since, epoch) })
+	return slices.ContainsFunc(j.losses[p], func(c Cut) bool { return c.excuses(off, since, epoch) })
 }
 
 // witness returns partition p's log as it was just before the first loss that may have removed offset off. The
 // other arguments describe the operation that reported off. It returns nil if no such copy of the log was
 // taken after the operation had returned.
 func (j *judge) witness(p int, off int64, since, returned Stamp, epoch int32) *Witness {
-	i := slices.IndexFunc(j.cuts[p], func(c Cut) bool { return c.excuses(off, since, epoch) })
+	i := slices.IndexFunc(j.losses[p], func(c Cut) bool { return c.excuses(off, since, epoch) })
 	if i < 0 {
 		return nil
 	}
-	if w := j.cuts[p][i].Before; w != nil && returned < w.At && off >= w.Start {
+	if w := j.losses[p][i].Before; w != nil && returned < w.At && off >= w.Start {
 		return w
 	}
 	return nil
@@ -107,7 +107,7 @@ func (j *judge) keptLeader(s *Send) bool {
 
 // lostSynced is like [judge.lost], but counts only losses that can remove synced records.
 func (j *judge) lostSynced(p int, off int64, since Stamp, epoch int32) bool {
-	return slices.ContainsFunc(j.cuts[p], func(c Cut) bool { return (c.Unclean || c.Wiped) && c.excuses(off, since, epoch) })
+	return slices.ContainsFunc(j.losses[p], func(c Cut) bool { return (c.Unclean || c.Wiped) && c.excuses(off, since, epoch) })
 }
 
 // kept reports whether the final log has the send at its acknowledged offset.

@@ -30,7 +30,7 @@ func (j *judge) checkPolls() {
 		j.v.Count(checker.Polls, len(q.Records))
 		where := j.where(p)
 		key := [2]int{q.Client, p}
-		if want, ok := next[key]; ok && !q.Seek && q.From != want && !j.cutSince(p, q.Invoke) {
+		if want, ok := next[key]; ok && !q.Seek && q.From != want && !j.lossSince(p, q.Invoke) {
 			j.v.Failf(checker.NoSkipBetweenPolls, where, "client %d read up to offset %d, but next fetched from offset %d", q.Client, want, q.From)
 		}
 		next[key] = q.From
@@ -73,8 +73,8 @@ func (j *judge) compacted(p int, from, to int64) bool {
 	return true
 }
 
-func (j *judge) cutSince(p int, before Stamp) bool {
-	return slices.ContainsFunc(j.cuts[p], func(c Cut) bool { return c.Unclean || c.At < before })
+func (j *judge) lossSince(p int, before Stamp) bool {
+	return slices.ContainsFunc(j.losses[p], func(c Cut) bool { return c.Unclean || c.At < before })
 }
 
 func (j *judge) read(q *Poll, r Seen) {
@@ -120,19 +120,19 @@ func (j *judge) checkWatermarks() {
 		for _, b := range polls {
 			for next < len(byReturn) && byReturn[next].Return < b.Invoke {
 				a := byReturn[next]
-				if high == nil || a.HighWatermark > high.HighWatermark || j.cutBetween(p, high, a) {
+				if high == nil || a.HighWatermark > high.HighWatermark || j.lossBetween(p, high, a) {
 					high = a
 				}
-				if a.LogStart >= 0 && (start == nil || a.LogStart > start.LogStart) || start != nil && j.cutBetween(p, start, a) {
+				if a.LogStart >= 0 && (start == nil || a.LogStart > start.LogStart) || start != nil && j.lossBetween(p, start, a) {
 					start = a
 				}
 				next++
 			}
-			if high != nil && b.HighWatermark < high.HighWatermark && !j.mayRegress(j.cutBetween(p, high, b), j.mayLag(p, high, b)) {
+			if high != nil && b.HighWatermark < high.HighWatermark && !j.mayRegress(j.lossBetween(p, high, b), j.mayLag(p, high, b)) {
 				j.v.Failf(checker.HighWatermarkMonotonic, j.where(p), "the high watermark fell to %d (event %d, %s in epoch %d) from %d (event %d, %s in epoch %d)",
 					b.HighWatermark, b.Return, b.Node, b.LeaderEpoch, high.HighWatermark, high.Return, high.Node, high.LeaderEpoch)
 			}
-			if start != nil && b.LogStart >= 0 && b.LogStart < start.LogStart && !j.mayRegress(j.cutBetween(p, start, b), j.startMayLag(p, start, b)) {
+			if start != nil && b.LogStart >= 0 && b.LogStart < start.LogStart && !j.mayRegress(j.lossBetween(p, start, b), j.startMayLag(p, start, b)) {
 				j.v.Failf(checker.ValidLogStart, j.where(p), "the log start offset fell to %d (event %d) from %d (event %d)", b.LogStart, b.Return, start.LogStart, start.Return)
 			}
 			if b.LogStart > b.HighWatermark {
@@ -177,9 +177,9 @@ func (j *judge) startMayLag(p int, start, b *Poll) bool {
 	return p < len(j.h.Replicated) && j.h.Replicated[p] && (start.LeaderEpoch < 0 || b.LeaderEpoch != start.LeaderEpoch)
 }
 
-// cutBetween reports whether a loss may have occurred between two polls.
-func (j *judge) cutBetween(p int, a, b *Poll) bool {
-	return slices.ContainsFunc(j.cuts[p], func(c Cut) bool {
+// lossBetween reports whether a loss may have occurred between two polls.
+func (j *judge) lossBetween(p int, a, b *Poll) bool {
+	return slices.ContainsFunc(j.losses[p], func(c Cut) bool {
 		return c.At > a.Invoke && c.At < b.Return || c.Unclean && min(a.ledIn(), b.ledIn()) < c.Epoch
 	})
 }

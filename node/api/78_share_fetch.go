@@ -102,21 +102,21 @@ func (s *Service) sendShareFetch(t *task.T, r *conn.Request, reply *conn.Reply, 
 	encodeFailure(&w, sharefetch.Failure{})
 	w.Int32(lockMs)
 	var hints leaderHints
-	topics, cuts := byTopic(results), make([]int, 0, len(results))
+	topics, positions := byTopic(results), make([]int, 0, len(results))
 	w.Array(len(topics))
 	for _, topic := range topics {
 		w.UUID(topic[0].Key.Topic)
 		w.Array(len(topic))
 		for _, result := range topic {
 			leader, epoch := s.shareLeader(r, &hints, result.Key, result.Failure.Code)
-			cuts = append(cuts, encodeSharePartition(&w, result, leader, epoch))
+			positions = append(positions, encodeSharePartition(&w, result, leader, epoch))
 		}
 		w.NoTags()
 	}
 	w.Endpoints(hints.endpoints)
 	w.NoTags()
 	reply.Keep(w.Buf)
-	reply.Send(insertRecords(reply.Parts(), w.Buf, cuts, results))
+	reply.Send(insertRecords(reply.Parts(), w.Buf, positions, results))
 }
 
 func encodeFailure(w *wire.Writer, f sharefetch.Failure) {
@@ -125,7 +125,7 @@ func encodeFailure(w *wire.Writer, f sharefetch.Failure) {
 }
 
 // encodeSharePartition writes a result without its batches, and returns the position at which they belong.
-func encodeSharePartition(w *wire.Writer, result *sharefetch.Result, leader, epoch int32) (cut int) {
+func encodeSharePartition(w *wire.Writer, result *sharefetch.Result, leader, epoch int32) (recordsAt int) {
 	w.Int32(result.Key.Partition)
 	encodeFailure(w, result.Failure)
 	encodeFailure(w, result.AckFailure)
@@ -133,7 +133,7 @@ func encodeSharePartition(w *wire.Writer, result *sharefetch.Result, leader, epo
 	w.Int32(epoch)
 	w.NoTags()
 	w.BytesLen(int(result.Bytes))
-	cut = len(w.Buf)
+	recordsAt = len(w.Buf)
 	w.Array(len(result.Acquired))
 	for _, a := range result.Acquired {
 		w.Int64(a.First)
@@ -142,16 +142,16 @@ func encodeSharePartition(w *wire.Writer, result *sharefetch.Result, leader, epo
 		w.NoTags()
 	}
 	w.NoTags()
-	return cut
+	return recordsAt
 }
 
 // insertRecords appends the encoded response buf to parts, with the file ranges of results[i] inserted at the
-// byte position cuts[i].
-func insertRecords(parts []net.Part, buf []byte, cuts []int, results []*sharefetch.Result) []net.Part {
+// byte position positions[i].
+func insertRecords(parts []net.Part, buf []byte, positions []int, results []*sharefetch.Result) []net.Part {
 	from := 0
 	for i, result := range results {
 		if len(result.Records) > 0 {
-			parts, from = append(parts, net.Part{Bytes: buf[from:cuts[i]]}), cuts[i]
+			parts, from = append(parts, net.Part{Bytes: buf[from:positions[i]]}), positions[i]
 		}
 		for _, records := range result.Records {
 			parts = append(parts, net.Part{File: records})

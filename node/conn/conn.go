@@ -35,7 +35,7 @@ type Conn struct {
 	origin        Origin
 	session       session
 	muted         time.Duration // how long to stop reading after the current request, to throttle the client
-	held          held
+	held          heldResponses
 	closing       error // if not nil, why the connection must close once the current reply is written
 	onClose       []func(*task.T)
 
@@ -138,7 +138,7 @@ func (c *Conn) serve(t *task.T, size int, key, version int16) error {
 	if !late && c.hold(r, key, size) {
 		return nil
 	}
-	c.held = held{}
+	c.held = heldResponses{}
 	if err := c.flush(t); err != nil || !late {
 		return err
 	}
@@ -261,7 +261,7 @@ func (c *Conn) await(t *task.T, limit int, bytes int64) error {
 		}
 		if !c.writing && ready(c.queue) {
 			c.mu.Unlock()
-			c.held = held{}
+			c.held = heldResponses{}
 			if err := c.flush(t); err != nil {
 				return err
 			}
@@ -334,7 +334,7 @@ func (c *Conn) shut(why error) {
 		return
 	}
 	e := event.ConnectionClosed{Listener: c.s.cfg.Name, Remote: c.nc.RemoteAddr(), Requests: requests, Reason: why.Error()}
-	var bad *refusal
+	var bad *clientError
 	e.Bad = errors.As(why, &bad)
 	if why == io.EOF {
 		e.Reason = "closed by the client"

@@ -15,8 +15,8 @@ import (
 // holdBytes bounds the total size of a connection's held responses and of their requests.
 const holdBytes = 128 << 10
 
-// held counts the responses that are ready but not yet written. It belongs to the reading task.
-type held struct {
+// heldResponses counts the responses that are ready but not yet written. It belongs to the reading task.
+type heldResponses struct {
 	responses int
 	bytes     int
 	prompt    bool // the current response must not be held back; set by Conn.Prompt
@@ -34,7 +34,7 @@ func (c *Conn) hold(r *Reply, key int16, requestBytes int) bool {
 	if !nextIsBuffered || !dataRequest || mustNotHold {
 		return false
 	}
-	next := held{responses: c.held.responses + 1, bytes: c.held.bytes + requestBytes}
+	next := heldResponses{responses: c.held.responses + 1, bytes: c.held.bytes + requestBytes}
 	c.mu.Lock()
 	// Hold r only if all earlier replies are held too. If an earlier reply is still incomplete, the task that
 	// completes it may write r at any time.
@@ -57,7 +57,7 @@ func (c *Conn) flushHeld(t *task.T) error {
 	if c.held.responses == 0 {
 		return nil
 	}
-	c.held = held{}
+	c.held = heldResponses{}
 	return c.flush(t)
 }
 

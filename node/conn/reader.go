@@ -25,12 +25,12 @@ var (
 	errStopped = errors.New("stopped")
 )
 
-// refusal is an error that closes a connection because of the client's behavior.
-type refusal struct{ why string }
+// clientError is an error that closes a connection because of the client's behavior.
+type clientError struct{ why string }
 
-func (r *refusal) Error() string { return r.why }
+func (r *clientError) Error() string { return r.why }
 
-func refuse(format string, args ...any) error { return &refusal{fmt.Sprintf(format, args...)} }
+func refuse(format string, args ...any) error { return &clientError{fmt.Sprintf(format, args...)} }
 
 // frame holds the bytes of a request, either in one of the connection's small buffers or in a buffer from the
 // Budget.

@@ -338,11 +338,11 @@ func (r *Router) release(c *connection) {
 func (r *Router) LeaderMoved() {
 	leader := r.env.Leader()
 	r.mu.Lock()
-	var cut []*connection
+	var dropped []*connection
 	keep := r.busy[:0]
 	for _, c := range r.busy {
 		if leader.ID >= 0 && c.epoch < leader.Epoch {
-			cut = append(cut, c)
+			dropped = append(dropped, c)
 			r.open--
 		} else {
 			keep = append(keep, c)
@@ -351,7 +351,7 @@ func (r *Router) LeaderMoved() {
 	clear(r.busy[len(keep):])
 	r.busy = keep
 	r.mu.Unlock()
-	for _, c := range cut {
+	for _, c := range dropped {
 		c.peer.Close()
 	}
 	r.freed.Raise()

@@ -28,7 +28,7 @@ type shard[K comparable] struct {
 	timers   timers[K]
 	tickets  ticket
 	waiting  map[ticket]*op
-	deferred []deferred      // replies that wait for the high watermark, sorted by the offset that each needs
+	deferred []deferredReply // replies that wait for the high watermark, sorted by the offset that each needs
 	actions  []pendingAction // actions that wait for the high watermark, sorted by the offset that each needs
 	running  *task.Group     // the tasks of the actions that have started
 	txn      *TxnWrite       // the transaction of the request being handled
@@ -37,8 +37,8 @@ type shard[K comparable] struct {
 	reload   bool // set only in simulation: a new shard takes over the mailbox, as after a change of the leader
 }
 
-// deferred is a reply that waits until the high watermark reaches deferred.next.
-type deferred struct {
+// deferredReply is a reply that waits until the high watermark reaches deferredReply.next.
+type deferredReply struct {
 	op    *op
 	msg   any
 	next  int64
@@ -187,7 +187,7 @@ func (s *shard[K]) apply(t *task.T, fx effects[K]) {
 	for _, r := range fx.replies {
 		o := s.waiting[r.ticket]
 		delete(s.waiting, r.ticket)
-		s.deferred = append(s.deferred, deferred{o, r.msg, s.written, until})
+		s.deferred = append(s.deferred, deferredReply{o, r.msg, s.written, until})
 	}
 }
 

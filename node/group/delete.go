@@ -86,7 +86,7 @@ func (s *Shard) deleteOffsets(c DeleteOffsets) {
 	case g.state != Empty && g.protocolType != consumerType:
 		s.reply(c.Ticket, DeleteReply{Code: kerr.NonEmptyGroup.Code})
 	default:
-		keys, subscribed := map[OffsetKey]stored{}, map[string]bool{}
+		keys, subscribed := map[OffsetKey]storedOffset{}, map[string]bool{}
 		for _, t := range c.Req.Topics {
 			if !g.empty() && g.readsTopic(t.Topic) {
 				subscribed[t.Topic] = true
@@ -94,7 +94,7 @@ func (s *Shard) deleteOffsets(c DeleteOffsets) {
 			}
 			for _, p := range t.Partitions {
 				if k := (OffsetKey{g.id, t.Topic, p.Partition}); len(keys) <= sweepMax && s.lastWritten(g, k) >= 0 {
-					keys[k] = stored{}
+					keys[k] = storedOffset{}
 				}
 			}
 		}
@@ -127,7 +127,7 @@ func (s *Shard) proposeDeletion(t Ticket, w *sweep, reply DeleteReply) {
 // offsetKeys returns the sorted keys of the group's offsets for the topics that the predicate accepts. It
 // includes offsets that are pending in open transactions.
 func (s *Shard) offsetKeys(g *group, of func(topic string) bool) []OffsetKey {
-	keys := map[OffsetKey]stored{}
+	keys := map[OffsetKey]storedOffset{}
 	for tp, o := range g.offsets { //order: sorted below
 		if of(tp.topic) {
 			keys[OffsetKey{g.id, tp.topic, tp.partition}] = o

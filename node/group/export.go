@@ -38,7 +38,7 @@ func SortOffsets(offsets []CommittedOffset) {
 
 func (s *Shard) export(c ExportDecided) {
 	// As in ReplayMarker, the offset that is latest in the log wins.
-	decided := map[OffsetKey]stored{}
+	decided := map[OffsetKey]storedOffset{}
 	for _, producer := range c.Committing {
 		for k, o := range s.txns[producer] { //order: the keys are distinct
 			if other, ok := decided[k]; !ok || other.at < o.at {

@@ -52,7 +52,7 @@ func (s *Shard) ReplayMarker(producer int64, commit bool) {
 	}
 }
 
-func (s *Shard) setOffset(g *group, tp topicPartition, o stored) {
+func (s *Shard) setOffset(g *group, tp topicPartition, o storedOffset) {
 	s.charge(offsetSize(tp.topic, o.Metadata) - g.offsetSize(tp))
 	if _, ok := g.offsets[tp]; !ok {
 		s.readers.add(tp.topic, g.id, 1)
@@ -84,7 +84,7 @@ func (s *Shard) dropPending(g *group, producer int64, k OffsetKey) {
 	}
 }
 
-func sortedOffsets(m map[OffsetKey]stored) []OffsetKey {
+func sortedOffsets(m map[OffsetKey]storedOffset) []OffsetKey {
 	keys := make([]OffsetKey, 0, len(m))
 	for k := range m { //order: sorted below
 		keys = append(keys, k)
@@ -118,7 +118,7 @@ func (s *Shard) replayOffset(at, producer int64, k OffsetKey, value []byte) erro
 	}
 	g := s.group(k.Group)
 	if producer < 0 {
-		s.setOffset(g, topicPartition{k.Topic, k.Partition}, stored{o, at})
+		s.setOffset(g, topicPartition{k.Topic, k.Partition}, storedOffset{o, at})
 		return nil
 	}
 	k.Group = g.id // Share the group's copy of the string among all keys, to save memory.
@@ -126,9 +126,9 @@ func (s *Shard) replayOffset(at, producer int64, k OffsetKey, value []byte) erro
 	s.charge(offsetSize(k.Topic, o.Metadata))
 	s.readers.add(k.Topic, g.id, 1)
 	if s.txns[producer] == nil {
-		s.txns[producer] = map[OffsetKey]stored{}
+		s.txns[producer] = map[OffsetKey]storedOffset{}
 	}
-	s.txns[producer][k] = stored{o, at}
+	s.txns[producer][k] = storedOffset{o, at}
 	if g.open == nil {
 		g.open = map[int64]int{}
 	}

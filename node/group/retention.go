@@ -123,7 +123,7 @@ func (s *Shard) sweepGroup(g *group, w *sweep) (finished bool) {
 
 // expiredKeys lists the group's expired offsets in order.
 func (s *Shard) expiredKeys(g *group) []OffsetKey {
-	keys := map[OffsetKey]stored{}
+	keys := map[OffsetKey]storedOffset{}
 	for tp, o := range g.offsets { //order: sorted below
 		if k := (OffsetKey{g.id, tp.topic, tp.partition}); s.expires(g, k) {
 			keys[k] = o
@@ -141,7 +141,7 @@ func (s *Shard) expires(g *group, k OffsetKey) bool {
 // commit or when the last member left, whichever is later. A stable consumer group never expires offsets of
 // subscribed topics. A classic group that is rebalancing, or whose subscriptions cannot be parsed, keeps all
 // offsets.
-func (s *Shard) expiredOffset(g *group, topic string, o stored) bool {
+func (s *Shard) expiredOffset(g *group, topic string, o storedOffset) bool {
 	since := o.CommitTimestampMs
 	knowsSubscriptions := g.state == Stable && g.protocolType == consumerType && g.subscribedOK
 	switch {

@@ -21,7 +21,7 @@ type Shard struct {
 	now    Now
 	groups map[string]*group
 	// txns holds the offsets of open transactions by producer id.
-	txns   map[int64]map[OffsetKey]stored
+	txns   map[int64]map[OffsetKey]storedOffset
 	staged *stage
 	// obsolete holds the offsets of deleted topics whose tombstones are not written yet.
 	obsolete []obsoleteOffset
@@ -55,7 +55,7 @@ type stage struct {
 func NewShard(cfg Config, r *rand.Rand) *Shard {
 	return &Shard{
 		cfg: cfg, rand: r, types: groupTypes(), groups: map[string]*group{}, readers: readers{}, withShareState: map[string]*hostedShare{},
-		txns: map[int64]map[OffsetKey]stored{}, deadlines: map[TimerKey]clock.Instant{},
+		txns: map[int64]map[OffsetKey]storedOffset{}, deadlines: map[TimerKey]clock.Instant{},
 	}
 }
 

@@ -89,9 +89,9 @@ type topicPartition struct {
 	partition int32
 }
 
-// stored is a committed offset together with the log offset of its record. The log offset keeps a
+// storedOffset is a committed offset together with the log offset of its record. The log offset keeps a
 // transaction's marker from overwriting a plain commit that was written later.
-type stored struct {
+type storedOffset struct {
 	Offset
 	at int64
 }
@@ -111,7 +111,7 @@ type group struct {
 	subscribed   []string
 	subscribedOK bool // the subscriptions could be parsed, and g.subscribed holds their sorted topics
 
-	offsets map[topicPartition]stored
+	offsets map[topicPartition]storedOffset
 	// open counts the pending offsets of each producer with an open transaction.
 	open map[int64]int
 	// deleting caches the sorted keys of the offsets that still need a tombstone, while a large group is being
@@ -150,7 +150,7 @@ type group struct {
 }
 
 func newGroup(id string) *group {
-	g := &group{id: id, offsets: map[topicPartition]stored{}}
+	g := &group{id: id, offsets: map[topicPartition]storedOffset{}}
 	g.clear()
 	return g
 }

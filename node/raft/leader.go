@@ -17,7 +17,7 @@ type leaderState struct {
 	// fetched since the deadline was set.
 	quorumDeadline clock.Instant
 	fetched        []ReplicaKey
-	parked         []parked
+	parked         []parkedFetch
 	change         *change
 	// staticVoters holds the entries that static voters have sent with UpdateVoter in this epoch.
 	staticVoters []Voter

@@ -8,8 +8,8 @@ import (
 	"seedlog/clock"
 )
 
-// parked is a Fetch that waits for new records or a new high watermark.
-type parked struct {
+// parkedFetch is a Fetch that waits for new records or a new high watermark.
+type parkedFetch struct {
 	id    uint64
 	fetch Fetch
 	until clock.Instant
@@ -58,7 +58,7 @@ func (c *Core) onFetch(id uint64, m Fetch, s *step) {
 		c.respondCode(id, kerr.NotLeaderForPartition.Code, s)
 		return
 	}
-	p := parked{id, m, s.now.Add(min(m.MaxWait, c.cfg.FetchTimeout/2))}
+	p := parkedFetch{id, m, s.now.Add(min(m.MaxWait, c.cfg.FetchTimeout/2))}
 	if c.hasUpdate(m) || m.MaxWait == 0 {
 		c.respondToFetch(p, s)
 		return
@@ -71,7 +71,7 @@ func (c *Core) unpark(k ReplicaKey, s *step) {
 	if k.ID < 0 {
 		return
 	}
-	c.lead.parked = slices.DeleteFunc(c.lead.parked, func(p parked) bool {
+	c.lead.parked = slices.DeleteFunc(c.lead.parked, func(p parkedFetch) bool {
 		if p.fetch.Replica == k {
 			c.respondToFetch(p, s)
 			return true
@@ -82,7 +82,7 @@ func (c *Core) unpark(k ReplicaKey, s *step) {
 
 // completeParked responds to the parked fetches that have timed out or now have something to return.
 func (c *Core) completeParked(s *step) {
-	c.lead.parked = slices.DeleteFunc(c.lead.parked, func(p parked) bool {
+	c.lead.parked = slices.DeleteFunc(c.lead.parked, func(p parkedFetch) bool {
 		if p.until <= s.now || c.hasUpdate(p.fetch) {
 			c.respondToFetch(p, s)
 			return true
@@ -91,7 +91,7 @@ func (c *Core) completeParked(s *step) {
 	})
 }
 
-func (c *Core) respondToFetch(p parked, s *step) {
+func (c *Core) respondToFetch(p parkedFetch, s *step) {
 	r := c.fetchReply(p.fetch)
 	if rep := c.replica(p.fetch.Replica); rep != nil {
 		rep.sentHW = r.HighWatermark

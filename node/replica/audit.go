@@ -19,11 +19,11 @@ type auditor struct {
 	partitions  func() []*Partition
 	reconciling *task.Gate    // audits are skipped while a task holds it
 	last        clock.Instant // the time of the previous audit
-	seen        map[*Partition]*audited
+	seen        map[*Partition]*auditState
 }
 
-// audited is what the auditor remembers about a partition.
-type audited struct {
+// auditState is what the auditor remembers about a partition.
+type auditState struct {
 	// settings and minInSync are cached values. They were derived from the broker's configuration and the topic's
 	// overrides, which the next two fields hold.
 	settings  storage.Config
@@ -36,7 +36,7 @@ type audited struct {
 }
 
 func startAudit(env *brokerEnv, partitions func() []*Partition, reconciling *task.Gate) {
-	a := &auditor{env: env, partitions: partitions, reconciling: reconciling, seen: map[*Partition]*audited{}}
+	a := &auditor{env: env, partitions: partitions, reconciling: reconciling, seen: map[*Partition]*auditState{}}
 	task.Audit(env.rt, a.audit)
 }
 
@@ -122,10 +122,10 @@ func (a *auditor) partition(p *Partition) {
 	p.log.Audit(want.settings)
 }
 
-func (a *auditor) expected(p *Partition, image *meta.Image) *audited {
+func (a *auditor) expected(p *Partition, image *meta.Image) *auditState {
 	want := a.seen[p]
 	if want == nil {
-		want = new(audited)
+		want = new(auditState)
 		a.seen[p] = want
 	}
 	if broker, overrides := a.env.config(), image.Config(meta.TopicResource, p.topic); want.broker != broker || !slices.Equal(want.overrides, overrides) {

@@ -27,12 +27,12 @@ type backlog struct {
 	waiting map[Key]bool
 
 	mu     task.Mutex
-	turns  []turn // the queue, changed only under reconciler.gate; replicas stay in it until their logs exist
-	closed bool   // the broker is stopping, so nothing more is postponed
+	turns  []topicQueue // the queue, changed only under reconciler.gate; replicas stay in it until their logs exist
+	closed bool         // the broker is stopping, so nothing more is postponed
 }
 
-// turn lists the queued partitions of one topic.
-type turn struct {
+// topicQueue lists the queued partitions of one topic.
+type topicQueue struct {
 	topic   meta.UUID
 	indexes []int32
 }
@@ -80,7 +80,7 @@ func (b *backlog) postpone(work []assignment) []assignment {
 
 func (b *backlog) add(k Key) {
 	if n := len(b.turns); n == 0 || b.turns[n-1].topic != k.Topic {
-		b.turns = append(b.turns, turn{topic: k.Topic})
+		b.turns = append(b.turns, topicQueue{topic: k.Topic})
 	}
 	last := &b.turns[len(b.turns)-1]
 	last.indexes, b.waiting[k] = append(last.indexes, k.Partition), true
@@ -136,9 +136,9 @@ func (b *backlog) rotate(n int) {
 	}
 }
 
-func (b *backlog) empty() bool { return !b.has(func(turn) bool { return true }) }
+func (b *backlog) empty() bool { return !b.has(func(topicQueue) bool { return true }) }
 
-func (b *backlog) has(which func(turn) bool) bool {
+func (b *backlog) has(which func(topicQueue) bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return slices.ContainsFunc(b.turns, which)
@@ -148,7 +148,7 @@ func (b *backlog) has(which func(turn) bool) bool {
 func (b *backlog) await(t *task.T, topic meta.UUID, until clock.Instant) {
 	for {
 		seen := b.changed.Generation()
-		if !b.has(func(x turn) bool { return x.topic == topic }) || b.changed.Wait(t, seen, until) != task.Woken {
+		if !b.has(func(x topicQueue) bool { return x.topic == topic }) || b.changed.Wait(t, seen, until) != task.Woken {
 			return
 		}
 	}

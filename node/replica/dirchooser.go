@@ -37,6 +37,7 @@ func (c *dirChooser) choose(dirs []Dir, cfg *config.Config, a assignment, at int
 	fewest := 0
 	var failure error
 	assigned := a.state().Directories
+	isAssigned := func(d Dir) bool { return at < len(assigned) && assigned[at] == d.ID }
 	preferred := c.preferred[a.name()] // overrides the metadata, as in Kafka
 	delete(c.preferred, a.name())
 	if preferred != nil && cfg.Cordoned(preferred.Path()) {
@@ -47,8 +48,7 @@ func (c *dirChooser) choose(dirs []Dir, cfg *config.Config, a assignment, at int
 			failure = err
 			continue
 		}
-		isAssigned := at < len(assigned) && assigned[at] == d.ID
-		if d.Dir == preferred || preferred == nil && isAssigned {
+		if d.Dir == preferred || preferred == nil && isAssigned(d) {
 			best = d.Dir
 			break
 		}

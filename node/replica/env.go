@@ -11,18 +11,18 @@ import (
 // brokerEnv holds the broker-wide services that partitions and the parts of a Manager share. It has no
 // lock: each field is either constant or safe for concurrent use. Env documents most of them.
 type brokerEnv struct {
-	rt          task.Runtime
-	self        int32
-	brokerEpoch func() int64
-	config      func() *config.Config
-	dirs        []Dir
-	events      event.Sink
-	dial        func(name string) Remote
-	listener    string // the inter-broker listener
-	controller  Controller
-	placed      func(Key)
-	watchdog    *watchdog.Watchdog
-	diskCalls   *watchdog.DiskCalls
+	rt              task.Runtime
+	self            int32
+	brokerEpoch     func() int64
+	config          func() *config.Config
+	dirs            []Dir
+	events          event.Sink
+	dial            func(name string) Remote
+	listener        string // the inter-broker listener
+	controller      Controller
+	assignDirectory func(Key)
+	watchdog        *watchdog.Watchdog
+	diskCalls       *watchdog.DiskCalls
 
 	group     *task.Group // runs all background tasks
 	purgatory *Purgatory
@@ -37,7 +37,7 @@ type brokerEnv struct {
 func newBrokerEnv(env Env) *brokerEnv {
 	e := &brokerEnv{
 		rt: env.RT, self: env.Self, brokerEpoch: env.BrokerEpoch, config: env.Config, dirs: env.Dirs, events: env.Events,
-		dial: env.Dial, listener: env.InterBrokerListener, controller: env.Controller, placed: env.Placed,
+		dial: env.Dial, listener: env.InterBrokerListener, controller: env.Controller, assignDirectory: env.Placed,
 		watchdog: env.Watchdog, diskCalls: env.DiskCalls,
 		purgatory: NewPurgatory(env.RT), group: task.NewGroup(env.RT, "replica"),
 	}
@@ -61,7 +61,7 @@ func (e *brokerEnv) emit(ev event.Event) {
 
 // reportDir schedules a report of the replica's directory to the controller.
 func (e *brokerEnv) reportDir(k Key) {
-	if e.placed != nil {
-		e.placed(k)
+	if e.assignDirectory != nil {
+		e.assignDirectory(k)
 	}
 }

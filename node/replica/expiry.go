@@ -76,7 +76,7 @@ func (p repairable) ExpiredBelow() int64 { return p.removals().ExpiredBelow }
 // Such gaps are harmless if the whole log was fetched from the current leader (x.fromStart). The leader
 // removes a value at least one compaction pass before its tombstone, and starts no expiry while this replica
 // is outside the ISR. So any value that this replica has copied still has its tombstone on the leader.
-func (x *followed) restartIfOutdated(t *task.T, a partition.Answer, batches []byte) (restarted bool, err error) {
+func (x *followedPartition) restartIfOutdated(t *task.T, a partition.Answer, batches []byte) (restarted bool, err error) {
 	if len(batches) == 0 || a.Code != 0 || a.Diverges {
 		return false, nil
 	}

@@ -34,7 +34,7 @@ type fetcher struct {
 	changed task.Signal
 
 	mu     task.Mutex
-	parts  map[Key]*followed
+	parts  map[Key]*followedPartition
 	dirty  []Key  // the partitions that were added, dropped or changed since the last request
 	remote Remote // the connection to the source broker; nil while there is nothing to fetch
 	// dialed is the source broker's epoch at the time when fetcher.remote was created.
@@ -45,20 +45,20 @@ type fetcher struct {
 	session   fetchSession
 	turns     catchUpTurns
 	req       kmsg.FetchRequest
-	revisit   []Key              // partitions to examine for the next request, because they were in the last response or are paused
-	lacking   []*followed        // the partitions left out of the last request because their logs lack producer state
-	requested map[Key]*followed  // the partitions in the last request or its session
-	fetched   []fetchedPartition // the memory that requestedIn reuses
-	responses int64              // the number of Fetch responses so far
-	failures  int                // consecutive failed requests
-	retryAt   clock.Instant      // the earliest time of the next request
+	revisit   []Key                      // partitions to examine for the next request, because they were in the last response or are paused
+	lacking   []*followedPartition       // the partitions left out of the last request because their logs lack producer state
+	requested map[Key]*followedPartition // the partitions in the last request or its session
+	fetched   []fetchedPartition         // the memory that requestedIn reuses
+	responses int64                      // the number of Fetch responses so far
+	failures  int                        // consecutive failed requests
+	retryAt   clock.Instant              // the earliest time of the next request
 
 	applyStep func(*task.T, int) // applyOne, bound once so that a response allocates nothing for it
 }
 
-// followed is the fetch state of a partition in one leader epoch. The fields f, p and epoch are immutable, and
+// followedPartition is the fetch state of a partition in one leader epoch. The fields f, p and epoch are immutable, and
 // only the fetcher's task uses the others, or the one task to which it has passed the partition.
-type followed struct {
+type followedPartition struct {
 	f         *fetcher
 	p         *Partition
 	epoch     int32
@@ -81,7 +81,7 @@ type followed struct {
 
 // Changed implements Subscriber. It marks the partition as dirty and ends the subscription, which the fetcher
 // renews when it builds its next request.
-func (x *followed) Changed() (keep bool) {
+func (x *followedPartition) Changed() (keep bool) {
 	x.f.mu.Lock()
 	x.f.dirty = append(x.f.dirty, x.p.key)
 	x.f.mu.Unlock()
@@ -89,7 +89,7 @@ func (x *followed) Changed() (keep bool) {
 }
 
 func newFetcher(env *brokerEnv, s source) *fetcher {
-	f := &fetcher{env: env, source: s, parts: map[Key]*followed{}, requested: map[Key]*followed{}}
+	f := &fetcher{env: env, source: s, parts: map[Key]*followedPartition{}, requested: map[Key]*followedPartition{}}
 	f.applyStep = f.applyOne
 	f.mu.Init(env.rt, "replica.fetcher")
 	f.changed.Init(env.rt, "replica.fetcher.changed")
@@ -103,7 +103,7 @@ func (f *fetcher) add(p *Partition, epoch int32) {
 		f.mu.Unlock()
 		return
 	}
-	f.parts[p.key] = &followed{f: f, p: p, epoch: epoch}
+	f.parts[p.key] = &followedPartition{f: f, p: p, epoch: epoch}
 	stuck.Resolve(f.env.events, p.refusal(0, nil))
 	f.dirty = append(f.dirty, p.key)
 	f.mu.Unlock()
@@ -128,7 +128,7 @@ func (f *fetcher) empty() bool {
 	return len(f.parts) == 0
 }
 
-func (f *fetcher) find(k Key) *followed {
+func (f *fetcher) find(k Key) *followedPartition {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.parts[k]
@@ -273,7 +273,7 @@ func (f *fetcher) syncAll(t *task.T, keys []Key) {
 
 // fetchable returns the position to fetch a partition from, or else when to try again. x is nil for
 // a partition that was dropped.
-func (f *fetcher) fetchable(t *task.T, x *followed) (at position, retryAt clock.Instant, ok bool) {
+func (f *fetcher) fetchable(t *task.T, x *followedPartition) (at position, retryAt clock.Instant, ok bool) {
 	now := t.Now()
 	switch {
 	case x == nil, x.abandoned:
@@ -307,7 +307,7 @@ const throttlePause = 100 * time.Millisecond
 
 // throttled reports whether a replication throttle forbids fetching the replica now. Only replicas that are
 // behind the leader's high watermark are throttled.
-func (f *fetcher) throttled(x *followed, now clock.Instant) bool {
+func (f *fetcher) throttled(x *followedPartition, now clock.Instant) bool {
 	if rate, limited := x.p.copyRate(f.env.self); limited && x.p.behind() && f.env.copiesReceived.exceeded(rate, now) {
 		return true
 	}
@@ -330,7 +330,7 @@ func (f *fetcher) fetch(t *task.T) {
 	}
 	f.resolveFailure()
 	f.failures, f.retryAt = 0, 0
-	var outside, moved []*followed
+	var outside, moved []*followedPartition
 	parts, bytes := f.requestedIn(r)
 	moveLogStarts(t, parts)
 	f.applyAll(t, bytes)
@@ -422,7 +422,7 @@ func (f *fetcher) pause(failures int) time.Duration {
 }
 
 // handlePartition applies one partition's part of a Fetch response.
-func (f *fetcher) handlePartition(t *task.T, x *followed, p *kmsg.FetchResponseTopicPartition) partition.Step {
+func (f *fetcher) handlePartition(t *task.T, x *followedPartition, p *kmsg.FetchResponseTopicPartition) partition.Step {
 	a := partition.Answer{Code: p.ErrorCode, HighWatermark: p.HighWatermark, LogStart: p.LogStartOffset, ChecksStart: checksStart(p)}
 	if p.DivergingEpoch.EndOffset >= 0 && p.DivergingEpoch.Epoch >= 0 {
 		a.Diverges, a.DivergeEpoch, a.DivergeEnd = true, p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset
@@ -448,7 +448,7 @@ func checksStart(p *kmsg.FetchResponseTopicPartition) (sent bool) {
 }
 
 // scheduleNext decides from the outcome of a fetch when the partition is fetched again.
-func (f *fetcher) scheduleNext(t *task.T, x *followed, step partition.Step, err error, code int16) partition.Step {
+func (f *fetcher) scheduleNext(t *task.T, x *followedPartition, step partition.Step, err error, code int16) partition.Step {
 	cause := err
 	if (errors.Is(err, storage.ErrCorrupt) || errors.Is(err, storage.ErrFull)) && !errors.Is(err, storage.ErrOffline) {
 		step, err = partition.RetryLater, nil // a truncation that hit damage or a full disk can succeed once the damage is repaired or space is freed
@@ -482,7 +482,7 @@ func (f *fetcher) scheduleNext(t *task.T, x *followed, step partition.Step, err 
 // giveUp stops fetching a partition after a local error, such as an offline log, until the metadata changes.
 // The exception is errStaleFetch: fetching then continues if the replica is still a follower in the same
 // epoch.
-func (f *fetcher) giveUp(x *followed, err error) {
+func (f *fetcher) giveUp(x *followedPartition, err error) {
 	if errors.Is(err, errStaleFetch) {
 		x.abandoned = !x.p.follows(x.epoch)
 		return
@@ -493,7 +493,7 @@ func (f *fetcher) giveUp(x *followed, err error) {
 
 // abandon stops fetching a partition. The node's health reports the partition as failing until f.add replaces
 // x or f.drop removes it.
-func (f *fetcher) abandon(x *followed, why FetchRefused) {
+func (f *fetcher) abandon(x *followedPartition, why FetchRefused) {
 	x.abandoned = true
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -514,7 +514,7 @@ const (
 
 // handleOutOfRange queries the leader's log start and end for the partitions that got OFFSET_OUT_OF_RANGE, and
 // adjusts their logs.
-func (f *fetcher) handleOutOfRange(t *task.T, outside []*followed) {
+func (f *fetcher) handleOutOfRange(t *task.T, outside []*followedPartition) {
 	starts, err := f.listOffsets(t, outside, earliestTimestamp)
 	var ends map[Key]int64
 	if err == nil {
@@ -539,13 +539,13 @@ func (f *fetcher) handleOutOfRange(t *task.T, outside []*followed) {
 }
 
 // listOffsets sends ListOffsets to the leader. The result omits partitions that failed.
-func (f *fetcher) listOffsets(t *task.T, of []*followed, timestamp int64) (map[Key]int64, error) {
+func (f *fetcher) listOffsets(t *task.T, of []*followedPartition, timestamp int64) (map[Key]int64, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.Version, req.ReplicaID = 7, f.env.self
 	if timestamp == earliestLocalTimestamp {
 		req.Version = 8
 	}
-	asked := map[string][]*followed{}
+	asked := map[string][]*followedPartition{}
 	for _, x := range of {
 		if asked[x.p.topic] == nil {
 			topic := kmsg.NewListOffsetsRequestTopic()

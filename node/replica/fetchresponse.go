@@ -18,7 +18,7 @@ const (
 
 // fetchedPartition is one partition's part of a Fetch response.
 type fetchedPartition struct {
-	x        *followed
+	x        *followedPartition
 	response *kmsg.FetchResponseTopicPartition
 	step     partition.Step // the outcome of applying it
 }

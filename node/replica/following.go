@@ -94,9 +94,9 @@ func (p *Partition) applyResponse(t *task.T, epoch int32, asked position, a part
 
 // cutDiverged carries out a decision to truncate or restart the log.
 func (p *Partition) cutDiverged(t *task.T, d partition.Decision) error {
-	cut := storage.Divergence{Offset: d.Offset, Restart: d.Step == partition.RestartAt}
+	divergence := storage.Divergence{Offset: d.Offset, Restart: d.Step == partition.RestartAt}
 	if state := p.env.image.Load().Partition(p.key.Topic, p.key.Partition); state != nil {
-		cut.UncleanEpoch = state.UncleanEpoch
+		divergence.UncleanEpoch = state.UncleanEpoch
 	}
 	_, epoch := p.Leader()
 	this := truncation{d, epoch}
@@ -106,7 +106,7 @@ func (p *Partition) cutDiverged(t *task.T, d partition.Decision) error {
 		return fmt.Errorf("%w: the leader sends records from offset %d on, and then denies them; stop it, remove the partition's leader-epoch-checkpoint and start it",
 			storage.ErrCorrupt, d.Offset)
 	}
-	err := p.log.CutDiverged(t, cut)
+	err := p.log.CutDiverged(t, divergence)
 	if err == nil {
 		p.lastTruncation = this
 	}

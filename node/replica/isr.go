@@ -117,8 +117,8 @@ func (k *isrKeeper) checkInterval() time.Duration {
 	return max(k.lagMax()/2, time.Millisecond)
 }
 
-// proposed is a partition with its proposal.
-type proposed struct {
+// partitionProposal is a partition with its proposal.
+type partitionProposal struct {
 	p        *Partition
 	proposal partition.Proposal
 }
@@ -142,16 +142,16 @@ func union(batch, more []*Partition) []*Partition {
 // propose sends the proposals of the given distinct partitions, and returns those that must retry.
 func (k *isrKeeper) propose(t *task.T, batch []*Partition) (again []*Partition) {
 	epoch := k.env.brokerEpoch()
-	var wanted []proposed
+	var wanted []partitionProposal
 	for _, p := range batch {
 		if proposal, ok := p.proposal(t, k.lagMax(), epoch); ok {
-			wanted = append(wanted, proposed{p, proposal})
+			wanted = append(wanted, partitionProposal{p, proposal})
 		}
 	}
 	if len(wanted) == 0 {
 		return nil
 	}
-	slices.SortFunc(wanted, func(a, b proposed) int { return a.p.key.Compare(b.p.key) })
+	slices.SortFunc(wanted, func(a, b partitionProposal) int { return a.p.key.Compare(b.p.key) })
 	until := t.Now().Add(min(k.lagMax(), millis(int64(k.env.config().RequestTimeoutMs))))
 	resp, _, err := k.env.controller.Propose(t, k.request(wanted, epoch), until)
 	if err != nil {
@@ -174,7 +174,7 @@ func (k *isrKeeper) propose(t *task.T, batch []*Partition) (again []*Partition) 
 	return again
 }
 
-func (k *isrKeeper) request(wanted []proposed, epoch int64) *kmsg.AlterPartitionRequest {
+func (k *isrKeeper) request(wanted []partitionProposal, epoch int64) *kmsg.AlterPartitionRequest {
 	req := kmsg.NewPtrAlterPartitionRequest()
 	req.Version, req.BrokerID, req.BrokerEpoch = 3, k.env.self, epoch
 	for _, x := range wanted {
@@ -193,7 +193,7 @@ func (k *isrKeeper) request(wanted []proposed, epoch int64) *kmsg.AlterPartition
 const codeUnsettled = -1
 
 // unsettled records that the outcome of the proposals is unknown, and returns the partitions that must retry.
-func (k *isrKeeper) unsettled(t *task.T, wanted []proposed) (again []*Partition) {
+func (k *isrKeeper) unsettled(t *task.T, wanted []partitionProposal) (again []*Partition) {
 	for _, x := range wanted {
 		if x.p.applyProposalResult(t, x.proposal, codeUnsettled, partition.Registration{}) {
 			again = append(again, x.p)

@@ -33,7 +33,7 @@ func raiseLogStarts(t *task.T, parts []fetchedPartition) {
 
 // planLogStart plans the change of log start that appendFetched would make for this response. It returns nil
 // if the response would not be appended.
-func (x *followed) planLogStart(t *task.T, p *kmsg.FetchResponseTopicPartition) *storage.StartMove {
+func (x *followedPartition) planLogStart(t *task.T, p *kmsg.FetchResponseTopicPartition) *storage.StartMove {
 	x.p.role.Enter(t)
 	defer x.p.role.Leave(t)
 	local, err := x.p.stateIfUnchanged(x.epoch, x.requested)
@@ -46,7 +46,7 @@ func (x *followed) planLogStart(t *task.T, p *kmsg.FetchResponseTopicPartition) 
 
 // applyLogStart raises the log start to the offset that has just been checkpointed, even if the leader has
 // changed since the fetch. That is safe because the old leader had committed all records below that offset.
-func (x *followed) applyLogStart(t *task.T, stored storage.StoredStart) {
+func (x *followedPartition) applyLogStart(t *task.T, stored storage.StoredStart) {
 	x.p.role.Enter(t)
 	defer x.p.role.Leave(t)
 	_ = stored.Apply(t) // appendFetched tries again and reports the error

@@ -27,7 +27,7 @@ func (o *logOpener) checkMissing(a assignment, state *meta.Partition) error {
 	dir, known := state.Dir(o.env.self)
 	mayHaveExisted := o.env.expectsRecords(state) || known && !meta.ReservedUUID(dir)
 	mayHaveLostRecords := missing && mayHaveExisted
-	canReportLoss := o.env.placed != nil && len(state.Replicas) > 1
+	canReportLoss := o.env.assignDirectory != nil && len(state.Replicas) > 1
 	if mayHaveLostRecords && canReportLoss && !o.env.assignedDirLost(state) {
 		return errMissing
 	}

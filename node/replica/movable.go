@@ -13,7 +13,7 @@ type movable struct {
 	catalog *catalog
 }
 
-func (p movable) TellPlace()                            { p.env.reportDir(p.key) }
+func (p movable) AssignDirectory()                      { p.env.reportDir(p.key) }
 func (p movable) Delete(t *task.T, future *storage.Log) { p.env.deleteDuplicate(t, future) }
 
 func (p movable) Swapped(from, to *storage.Dir) {

@@ -143,6 +143,6 @@ func (m *dirMoves) dirReported(k Key, id meta.UUID) {
 	if p == nil {
 		return
 	}
-	p.moves.PlaceTold()
+	p.moves.DirectoryAssigned()
 	m.wake()
 }

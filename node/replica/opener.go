@@ -123,10 +123,10 @@ func (o *logOpener) clearName(t *task.T, n partitionName) error {
 // operator might have moved to the offline directory.
 func (o *logOpener) mayBeOffline(state *meta.Partition, at int) error {
 	var offline error
+	isAssigned := func(d Dir) bool { return at < len(state.Directories) && state.Directories[at] == d.ID }
 	for _, d := range o.env.dirs {
 		err := d.Dir.Err()
-		isAssigned := at < len(state.Directories) && state.Directories[at] == d.ID
-		if err == nil && len(state.Replicas) > 1 && isAssigned {
+		if err == nil && len(state.Replicas) > 1 && isAssigned(d) {
 			return nil
 		}
 		if err != nil && offline == nil {

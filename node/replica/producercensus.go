@@ -19,7 +19,7 @@ type censusState struct {
 }
 
 // needsCensus reports whether the follower must request a census before it fetches.
-func (x *followed) needsCensus() bool {
+func (x *followedPartition) needsCensus() bool {
 	if !x.census.wanted {
 		return false
 	}
@@ -29,7 +29,7 @@ func (x *followed) needsCensus() bool {
 }
 
 // applyCensus removes the producers that the leader has expired. The caller holds the partition's role gate.
-func (x *followed) applyCensus(t *task.T, q producersync.Query, resp kmsg.Response) error {
+func (x *followedPartition) applyCensus(t *task.T, q producersync.Query, resp kmsg.Response) error {
 	census, err := q.Census(resp)
 	if err != nil {
 		return err

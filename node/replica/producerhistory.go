@@ -39,12 +39,12 @@ func (p *Partition) historyQuery(epoch int32) (q producersync.Query, missing boo
 }
 
 // lacksHistory reports whether the follower must request producer state or a census before it fetches.
-func (x *followed) lacksHistory() bool {
+func (x *followedPartition) lacksHistory() bool {
 	_, due := x.nextQuery()
 	return due
 }
 
-func (x *followed) nextQuery() (q producersync.Query, due bool) {
+func (x *followedPartition) nextQuery() (q producersync.Query, due bool) {
 	q, missing := x.p.historyQuery(x.epoch)
 	if due = missing && x.noHistoryAt != q.Offset+1; !due && x.needsCensus() {
 		q.Offset, due = producersync.CensusOffset, true
@@ -78,7 +78,7 @@ func (f *fetcher) fetchHistories(t *task.T) {
 	})
 }
 
-func (x *followed) applyHistory(t *task.T, q producersync.Query, resp kmsg.Response) error {
+func (x *followedPartition) applyHistory(t *task.T, q producersync.Query, resp kmsg.Response) error {
 	x.p.role.Enter(t)
 	defer x.p.role.Leave(t)
 	if !x.p.follows(x.epoch) {

@@ -216,7 +216,7 @@ func TestEachStepOfAFetchAdoptsTheLogStart(t *testing.T) {
 
 		response := kmsg.NewFetchResponseTopicPartition()
 		response.HighWatermark, response.LogStartOffset = 5, 2
-		moveLogStarts(c.tk, []fetchedPartition{{x: &followed{p: p, epoch: epoch, requested: asked}, response: &response}})
+		moveLogStarts(c.tk, []fetchedPartition{{x: &followedPartition{p: p, epoch: epoch, requested: asked}, response: &response}})
 		expect("log start after the shared step", p.Log().LogStartOffset(), int64(2))
 
 		must(p.applyResponse(c.tk, epoch, asked, partition.Answer{HighWatermark: 5, LogStart: 4}, nil))

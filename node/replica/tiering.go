@@ -181,8 +181,8 @@ func (p *Partition) mayLackTiered(reg partition.Registration) bool {
 	if len(reg.Replicas) == 1 {
 		open := p.log.OngoingTxns()
 		unfinished := len(open) > 0 && open[0].FirstOffset < p.log.LocalStartOffset() // recovery from the store ends such old transactions, so an open one means that a crash interrupted it
-		lostRecords := p.log.LatestEpoch() < 0 && p.log.HasEvicted()                  // it has evicted segments, so it once had epochs
-		lostRecords = lostRecords || p.log.LostTail() && !r.done
+		lostEpochs := p.log.LatestEpoch() < 0 && p.log.HasEvicted()
+		lostRecords := lostEpochs || p.log.LostTail() && !r.done
 		suspect = lostRecords || unfinished || r.waiting
 		// After `seedlog quorum recover`, this broker may run on a copy of its disk that is older than the object
 		// store. So the log is suspect until something is appended to it. The quorum recovery skips many leader
@@ -253,7 +253,7 @@ const earliestLocalTimestamp = -4
 // restartFromRemote handles followers that need records which are no longer on the leader's disk, only in the
 // object store. It asks the leader for its first local offset, and has each follower's log restarted with
 // state from the store. Their fetches back off meanwhile, as after any error.
-func (f *fetcher) restartFromRemote(t *task.T, behind []*followed) {
+func (f *fetcher) restartFromRemote(t *task.T, behind []*followedPartition) {
 	starts, err := f.listOffsets(t, behind, earliestLocalTimestamp)
 	if err != nil && !errors.Is(err, errStaleFetch) {
 		f.failed(t, err)
@@ -267,6 +267,6 @@ func (f *fetcher) restartFromRemote(t *task.T, behind []*followed) {
 
 // movedToRemote reports whether code is OFFSET_MOVED_TO_TIERED_STORAGE and the partition is tiered on this
 // broker too.
-func (x *followed) movedToRemote(code int16) bool {
+func (x *followedPartition) movedToRemote(code int16) bool {
 	return code == kerr.OffsetMovedToTieredStorage.Code && x.p.tiered()
 }

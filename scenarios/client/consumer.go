@@ -386,7 +386,7 @@ func (c *Consumer) outOfRange(t *task.T, src *source, p *position) error {
 		// lowered the log start offset since the fetch.
 		now := c.Rec.Stamp()
 		excuses := func(cut history.Cut) bool { return cut.At < now && (cut.Offset < from || cut.At > asked) }
-		c.Rec.unlessCut(p.log, excuses, checker.FetchesComplete, "client %d: OFFSET_OUT_OF_RANGE for offset %d, but the log has [%d, %d]", c.ID, p.fetchOffset, start, end)
+		c.Rec.unlessLost(p.log, excuses, checker.FetchesComplete, "client %d: OFFSET_OUT_OF_RANGE for offset %d, but the log has [%d, %d]", c.ID, p.fetchOffset, start, end)
 	}
 	return nil
 }

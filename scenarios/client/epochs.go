@@ -55,11 +55,11 @@ func (c *Consumer) queryEpochs(t *task.T, src *source, p *position, losses int, 
 	return nil
 }
 
-// epochResponse is a recorded OffsetForLeaderEpoch response. cuts is the number of data losses (history.Cut)
+// epochResponse is a recorded OffsetForLeaderEpoch response. priorLosses is the number of data losses (history.Cut)
 // recorded before it, or -1 if a power loss occurred during the request.
 type epochResponse struct {
 	store.EpochEnd
-	cuts int
+	priorLosses int
 	// judged is set once TakeEpochEnds has returned this response.
 	judged bool
 }
@@ -68,9 +68,9 @@ type epochResponse struct {
 func (r *Recorder) EpochEnd(partition, losses int, e store.EpochEnd) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	a := epochResponse{EpochEnd: e, cuts: len(r.h.Cuts)}
+	a := epochResponse{EpochEnd: e, priorLosses: len(r.h.Cuts)}
 	if losses != r.powerLosses {
-		a.cuts = -1
+		a.priorLosses = -1
 	}
 	if r.epochs == nil {
 		r.epochs = make(map[int][]epochResponse)
@@ -107,7 +107,7 @@ func (r *Recorder) TakeEpochEnds(partition int) (ends []store.EpochEnd) {
 // outdated reports whether a data loss after the given response may have removed the batch that determined the
 // epoch's end offset.
 func (r *Recorder) outdated(partition int, a epochResponse) bool {
-	return a.cuts < 0 || slices.ContainsFunc(r.h.Cuts[a.cuts:], func(c history.Cut) bool {
+	return a.priorLosses < 0 || slices.ContainsFunc(r.h.Cuts[a.priorLosses:], func(c history.Cut) bool {
 		return c.Partition == partition && (c.Offset < a.End || c.Offset == a.End && a.Closed)
 	})
 }

@@ -57,10 +57,10 @@ func (r *Recorder) failUnless(e excusable, invariant, where, format string, args
 // by the end of the run, such a loss has truncated the given log to an offset less than the argument `below`
 // (see history.Cut).
 func (r *Recorder) Unless(log int, below int64, invariant, format string, args ...any) {
-	r.unlessCut(log, func(c history.Cut) bool { return c.Offset < below }, invariant, format, args...)
+	r.unlessLost(log, func(c history.Cut) bool { return c.Offset < below }, invariant, format, args...)
 }
 
-func (r *Recorder) unlessCut(log int, excuses func(history.Cut) bool, invariant, format string, args ...any) {
+func (r *Recorder) unlessLost(log int, excuses func(history.Cut) bool, invariant, format string, args ...any) {
 	excused := func() bool {
 		return slices.ContainsFunc(r.h.Cuts, func(c history.Cut) bool { return c.Partition == log && excuses(c) })
 	}

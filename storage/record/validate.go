@@ -245,7 +245,7 @@ func (w *walk) malformed(why string) error {
 	return fmt.Errorf("%w: record %d: %s", ErrInvalid, w.info.Count, why)
 }
 
-func (w *walk) record(r walked) error {
+func (w *walk) record(r walkedRecord) error {
 	i := w.info.Count
 	if r.offsetDelta != i {
 		return fmt.Errorf("%w: record %d has offset delta %d", ErrInvalid, i, r.offsetDelta)

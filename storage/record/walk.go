@@ -14,8 +14,8 @@ const (
 	badRecordSize = "record length differs from its contents"
 )
 
-// walked holds the fields of a record that validation needs.
-type walked struct {
+// walkedRecord holds the fields of a record that validation needs.
+type walkedRecord struct {
 	timestampDelta int64
 	offsetDelta    int32
 	keyed          bool
@@ -23,7 +23,7 @@ type walked struct {
 
 // walkRecord checks the structure of one record, given without its length prefix. The second result says why
 // the record is malformed, or is "" if it is not.
-func walkRecord(b []byte) (w walked, bad string) {
+func walkRecord(b []byte) (w walkedRecord, bad string) {
 	if len(b) == 0 {
 		return w, badLength
 	}
@@ -70,7 +70,7 @@ func walkRecord(b []byte) (w walked, bad string) {
 	if p != len(b) {
 		return w, badRecordSize
 	}
-	return walked{timestampDelta: ts, offsetDelta: off, keyed: klen >= 0}, ""
+	return walkedRecord{timestampDelta: ts, offsetDelta: off, keyed: klen >= 0}, ""
 }
 
 func walkHeaders(b []byte, p int, headers int32) (end int, bad string) {
@@ -102,7 +102,7 @@ func walkHeaders(b []byte, p int, headers int32) (end int, bad string) {
 
 // next checks the next record of a compressed batch, or returns io.EOF after the last. The batch is
 // decompressed one window of bytes at a time. A record that spans windows is checked piece by piece.
-func (d *Decompressor) next() (w walked, bad string, err error) {
+func (d *Decompressor) next() (w walkedRecord, bad string, err error) {
 	size, n := varint(d.window)
 	if n > 0 && size > 0 && int(size) <= len(d.window)-n {
 		w, bad = walkRecord(d.window[n : n+int(size)])
@@ -132,7 +132,7 @@ type slowWalk struct {
 	err  error
 }
 
-func (s *slowWalk) record() (w walked) {
+func (s *slowWalk) record() (w walkedRecord) {
 	s.skip(1, badLength)
 	w.timestampDelta = s.varlong(10)
 	w.offsetDelta = int32(s.varlong(5))

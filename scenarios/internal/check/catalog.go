@@ -11,7 +11,7 @@ func All() []harness.Check {
 		storedHistory{},
 		directories{},
 		commits{},
-		cutRecords{},
+		truncatedRecords{},
 		restoredState{},
 		forgottenProducers{},
 		resources{},

@@ -10,11 +10,11 @@ import (
 	"seedlog/storage"
 )
 
-// cutRecords checks that a follower which truncates below its own high watermark has saved the removed records
+// truncatedRecords checks that a follower which truncates below its own high watermark has saved the removed records
 // in a -stray folder (I4).
-type cutRecords struct{}
+type truncatedRecords struct{}
 
-func (cutRecords) Start(r *harness.Run) {
+func (truncatedRecords) Start(r *harness.Run) {
 	committed := map[string]int64{} // the latest high watermark, by machine and partition
 	r.OnFact(func(s *harness.Server, fact any) {
 		if e, ok := fact.(storage.HighWatermarkRaised); ok {
@@ -48,4 +48,4 @@ func (cutRecords) Start(r *harness.Run) {
 	})
 }
 
-func (cutRecords) Verify(*harness.Run) {}
+func (truncatedRecords) Verify(*harness.Run) {}

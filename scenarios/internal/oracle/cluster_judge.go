@@ -57,8 +57,8 @@ func (j *ClusterJudge) Verdict() checker.Verdict {
 		h.Deleted[i], h.Logs[i], h.Epochs[i] = j.Dead[i], history.Log{}, nil
 	}
 	for _, name := range slices.Sorted(maps.Keys(dirs)) {
-		cuts := slices.DeleteFunc(slices.Clone(h.Cuts), func(c history.Cut) bool { return !slices.Contains(logs[name], c.Partition) })
-		p, epochs := j.checkReplicas(name, dirs[name], len(logs[name]) > 0, cuts, &v)
+		losses := slices.DeleteFunc(slices.Clone(h.Cuts), func(c history.Cut) bool { return !slices.Contains(logs[name], c.Partition) })
+		p, epochs := j.checkReplicas(name, dirs[name], len(logs[name]) > 0, losses, &v)
 		for _, i := range logs[name] {
 			h.Logs[i], h.Epochs[i] = resolve(p, starts[name]), epochs
 		}
@@ -67,7 +67,7 @@ func (j *ClusterJudge) Verdict() checker.Verdict {
 	v.Merge(h.Check())
 	v.Merge(linear.CheckTopics(topics))
 	offsets = slices.DeleteFunc(slices.Clone(offsets), func(o linear.OffsetOp) bool {
-		if !j.missesCutOffset(o) {
+		if !j.missesLostOffset(o) {
 			return false
 		}
 		v.Count(checker.OffsetOrder, 1)
@@ -77,10 +77,10 @@ func (j *ClusterJudge) Verdict() checker.Verdict {
 	return v
 }
 
-// missesCutOffset reports whether o is a read that found no committed offset, for this acceptable reason:
+// missesLostOffset reports whether o is a read that found no committed offset, for this acceptable reason:
 // compaction removed the group's older records, and then a permitted data loss (checker.Loss) removed the
 // newer ones.
-func (j *ClusterJudge) missesCutOffset(o linear.OffsetOp) bool {
+func (j *ClusterJudge) missesLostOffset(o linear.OffsetOp) bool {
 	return !o.Commit && !o.Unknown && o.Offset < 0 && j.Rec.GroupCut != nil &&
 		slices.ContainsFunc(j.Rec.LossesOfGroup(o.Group), func(l checker.Loss) bool { return l.At <= o.Return }) && j.Rec.GroupCut(o.Group)
 }
@@ -93,11 +93,11 @@ type nodeDir struct {
 
 // checkReplicas checks each replica of a partition. If clients used the partition, it also compares the
 // replicas byte for byte (I1). Other partitions may differ, because a coordinator's writes during shutdown may
-// reach only some replicas. cuts are the partition's permitted data losses. It returns the replica with the
+// reach only some replicas. losses are the partition's permitted data losses. It returns the replica with the
 // lowest log start, and the start offsets of the leader epochs.
-func (j *ClusterJudge) checkReplicas(name string, dirs []nodeDir, used bool, cuts []history.Cut, v *checker.Verdict) (longest *store.Partition, epochs []history.EpochStart) {
+func (j *ClusterJudge) checkReplicas(name string, dirs []nodeDir, used bool, losses []history.Cut, v *checker.Verdict) (longest *store.Partition, epochs []history.EpochStart) {
 	var lost, forgot []int64
-	for _, c := range cuts {
+	for _, c := range losses {
 		if lost = append(lost, c.Offset); c.Empty {
 			forgot = append(forgot, c.Offset)
 		}

@@ -21,7 +21,7 @@ type Monitor struct {
 	Replicas   *cluster.Replicas
 	verdict    checker.Verdict
 	logs       []map[string]*watched // the logs read so far, by server index and then by folder path
-	cuts       map[int]cut           // the last permitted loss of records in each log, by the log's number in the client history
+	lastLoss   map[int]permittedLoss // the last permitted loss of records in each log, by the log's number in the client history
 	watermarks map[processLog][]reportedMark
 	followers  map[processLog]followerStart
 	starts     map[string]int64 // the highest log start offset, by partition
@@ -30,7 +30,7 @@ type Monitor struct {
 
 // NewMonitor returns the monitor of a cluster with these initial voters.
 func NewMonitor(r *Oracle, voters []cluster.Voter) *Monitor {
-	g := &Monitor{r: r, cuts: make(map[int]cut), watermarks: make(map[processLog][]reportedMark), followers: make(map[processLog]followerStart)}
+	g := &Monitor{r: r, lastLoss: make(map[int]permittedLoss), watermarks: make(map[processLog][]reportedMark), followers: make(map[processLog]followerStart)}
 	g.starts = make(map[string]int64)
 	g.Quorum = cluster.NewQuorum(len(r.nodes), voters, &g.verdict)
 	g.Replicas = cluster.NewReplicas(g.Quorum.State, &g.verdict)

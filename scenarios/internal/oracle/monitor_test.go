@@ -376,7 +376,7 @@ func TestASnapshotTakesTheLogsPlace(t *testing.T) {
 // log. The monitor must ignore such a report if it reaches into the lost offsets. It always accepts the
 // current leader's report.
 func TestOldLeadersResponsesAreIgnoredAboveALoss(t *testing.T) {
-	const log, name, cutAt, epoch = 0, "t-0", 9, 3
+	const log, name, lostAt, epoch = 0, "t-0", 9, 3
 	for _, c := range []struct {
 		told   client.Told
 		lost   bool
@@ -402,16 +402,16 @@ func TestOldLeadersResponsesAreIgnoredAboveALoss(t *testing.T) {
 		two := &Node{r: &Oracle{}, Machine: w.AddMachine("b2", simdisk.Config{}, sched.ClockParams{}), ID: 2}
 		three := &Node{r: &Oracle{}, Machine: w.AddMachine("b3", simdisk.Config{}, sched.ClockParams{}), ID: 3}
 		r := &Oracle{Rec: client.NewRecorder(), nodes: []*Node{one, two, three}}
-		g := &Monitor{r: r, cuts: make(map[int]cut)}
+		g := &Monitor{r: r, lastLoss: make(map[int]permittedLoss)}
 		g.Quorum = cluster.NewQuorum(2, nil, &g.verdict)
 		g.Replicas = cluster.NewReplicas(g.Quorum.State, &g.verdict)
 		r.Rec.Log("t", [16]byte{1}, 0)
 		g.Replicas.See(1, name, cluster.ID{1}, 0, []cluster.Entry{{Base: 0, Last: 7, Epoch: 1}}, 0)
 		g.Replicas.Began(1, name, 1, 0, 1)
-		g.Replicas.Began(2, name, epoch, 5, cutAt)
+		g.Replicas.Began(2, name, epoch, 5, lostAt)
 		g.Replicas.Began(3, name, epoch+1, 5, 21)
 		if c.lost {
-			g.cuts[log] = cut{at: cutAt, epoch: epoch, offset: 5}
+			g.lastLoss[log] = permittedLoss{at: lostAt, epoch: epoch, offset: 5}
 		}
 		if got := g.onResponse(c.told); got != c.teller {
 			t.Errorf("lost %v, %+v: teller %v", c.lost, c.told, got)

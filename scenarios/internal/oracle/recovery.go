@@ -14,7 +14,7 @@ import (
 
 // Recovery compares a broker's disk before a boot with the recovered logs (I16 in docs/internals/invariants.md). It
 // checks recovery points and clean-shutdown markers after a crash (I15). It also records where a power loss
-// cut each log, so that the checks of the clients' history allow for the lost records.
+// truncated each log, so that the checks of the clients' history allow for the lost records.
 type Recovery struct {
 	*Judge
 	s *Node
@@ -204,7 +204,7 @@ func (g *Recovery) crashed(power, stopped bool) {
 	}
 	clear(g.witnesses)
 	for _, name := range g.r.ledger.Logs() {
-		// Record the cut as a permitted data loss, unless the log syncs records before it commits them. Such a log
+		// Record the truncation as a permitted data loss, unless the log syncs records before it commits them. Such a log
 		// must not lose any committed record.
 		if synced := g.Rec.OffsetsSynced && g.Rec.TopicConfigs(topicOf(name))["flush.messages"] == ""; !synced {
 			before := len(g.r.LossesOf(name))

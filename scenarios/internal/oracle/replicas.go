@@ -101,7 +101,7 @@ func (g *Monitor) polled(p history.Poll) {
 			return // the response may come from an earlier process, or from a replica that was since deleted
 		}
 		told := client.Told{Log: p.Partition, Below: p.HighWatermark, By: p.Node}
-		if c, ok := g.cuts[p.Partition]; ok && (p.Invoke < c.at || p.LeaderEpoch < c.epoch || g.stranded(name, c, told)) {
+		if c, ok := g.lastLoss[p.Partition]; ok && (p.Invoke < c.at || p.LeaderEpoch < c.epoch || g.stranded(name, c, told)) {
 			return
 		}
 		g.checkWatermark(processLog{s.ID, s.Boots, name, g.r.Rec.TopicID(p.Partition)}, p.HighWatermark, p.Invoke, p.Return)

@@ -10,9 +10,9 @@ import (
 	"seedlog/scenarios/client"
 )
 
-// cut describes the last time that a log lost records in a way that Kafka's guarantees permit, such as by an
+// permittedLoss describes the last time that a log lost records in a way that Kafka's guarantees permit, such as by an
 // unclean election.
-type cut struct {
+type permittedLoss struct {
 	at     history.Stamp
 	epoch  int32
 	offset int64
@@ -27,7 +27,7 @@ const risesPerCheck = 8
 func (g *Monitor) onResponse(told client.Told) client.Teller {
 	name := g.r.Rec.Name(told.Log)
 	if told.Below > g.Replicas.HighWatermark(name) {
-		if c, lost := g.cuts[told.Log]; lost {
+		if c, lost := g.lastLoss[told.Log]; lost {
 			if g.stranded(name, c, told) {
 				return client.Stranded
 			}
@@ -92,16 +92,16 @@ func (g *Monitor) reelected(log int, addr string, after int32, offset int64) boo
 // addr is where clients reach a node.
 func (g *Monitor) addr(id int32) string { return g.r.nodes[id-1].Addr() }
 
-// cut.before reports whether a response may predate the loss c: its request was sent earlier, or it has an
+// before reports whether a response may predate the loss c: its request was sent earlier, or it has an
 // older leader epoch.
-func (c cut) before(told client.Told) bool {
+func (c permittedLoss) before(told client.Told) bool {
 	return told.Asked < c.at || told.Epoch >= 0 && told.Epoch < c.epoch
 }
 
 // stranded reports whether a response shows offsets that were lost in c, and comes from a broker that had not
 // led since that loss. An old leader or a follower serves its old log until it learns of the new leader.
 // Ignoring a follower's response hides no violation, since its high watermark comes from a leader.
-func (g *Monitor) stranded(name string, c cut, told client.Told) bool {
+func (g *Monitor) stranded(name string, c permittedLoss, told client.Told) bool {
 	if told.Below <= c.offset {
 		return false
 	}
@@ -126,7 +126,7 @@ func (g *Monitor) recordLosses() {
 		at := history.Stamp(loss.At)
 		if i := g.r.Rec.Index(loss.Name); i >= 0 {
 			if !loss.Superseded {
-				g.cuts[i] = cut{at, loss.Epoch, loss.Offset}
+				g.lastLoss[i] = permittedLoss{at, loss.Epoch, loss.Offset}
 			}
 			g.r.Rec.Cut(history.Cut{At: at, Partition: i, Offset: loss.Offset, Unclean: loss.Unclean, Wiped: loss.Wiped, Empty: loss.Empty, Epoch: loss.Epoch})
 		}

@@ -32,7 +32,7 @@ func (m *message) requireStored(check checker.Check, invariant, id string, log *
 	if err != nil && uncommitted != nil {
 		err = fmt.Errorf("%v: %w", log, uncommitted)
 	} else {
-		err = m.unlessCut(check, log, id, err)
+		err = m.unlessTruncated(check, log, id, err)
 	}
 	m.require(check, invariant, id, err)
 }

@@ -56,7 +56,7 @@ func (w *watcher) watchGroups(tap *wiretap.Tap) {
 func (w *watcher) groupChanged(s *harness.Server, b *ledger.Batch, id string) {
 	before, after := b.Before().Groups[id], b.Stored.Groups[id]
 	invariant, err := coordinator.CheckGroupStep(before, after)
-	if err = w.unlessCut(checker.GroupSteps, b.Log, id, err); err == nil {
+	if err = w.unlessTruncated(checker.GroupSteps, b.Log, id, err); err == nil {
 		invariant, err = checker.OffsetsLinearizable, w.checkRemovedOffsets(s, id, before, after)
 	}
 	if err == nil && w.l.GroupLog(id) != b.Log {

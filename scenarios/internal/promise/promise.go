@@ -28,8 +28,8 @@ type watcher struct {
 	groups       groupState
 	transactions transactionState
 	// snapshots holds the end of the newest metadata snapshot that each node has had.
-	snapshots map[*harness.Server]int64
-	cuts      map[*ledger.Log][]cut
+	snapshots   map[*harness.Server]int64
+	truncations map[*ledger.Log][]truncation
 }
 
 // Watch starts this package's checks. It must be called before the run creates its nodes.
@@ -40,7 +40,7 @@ func Watch(r *harness.Run, l *ledger.Ledger, tap *wiretap.Tap) {
 	w.watchCheckpoints()
 	w.watchQuorum()
 	w.watchTiers()
-	w.watchCuts()
+	w.watchTruncations()
 	w.watchController(tap)
 	w.watchPlacements(tap)
 	w.watchGroups(tap)

@@ -101,7 +101,7 @@ func (w *watcher) notePlanted(req *kmsg.ProduceRequest) {
 func (w *watcher) transactionChanged(s *harness.Server, b *ledger.Batch, id string) {
 	before, after := b.Before().Transactions[id], b.Stored.Transactions[id]
 	w.judge(checker.TransactionSteps, checker.TransactionStateDurable, s, id, cmp.Or(
-		w.unlessCut(checker.TransactionSteps, b.Log, id, coordinator.CheckTransactionStep(before, after)),
+		w.unlessTruncated(checker.TransactionSteps, b.Log, id, coordinator.CheckTransactionStep(before, after)),
 		unless(w.l.TransactionLog(id) == b.Log, "the transactional id does not belong to %v", b.Log),
 	))
 	if after == nil {

@@ -126,7 +126,7 @@ func (x *compaction) check(t *task.T) error {
 	if t.Stopping() || !x.allowed() {
 		return logview.ErrInterrupted
 	}
-	return logview.Uncut(x.Log, x.View.Cuts)
+	return logview.CheckValid(x.Log, x.View.Invalidations)
 }
 
 // allowed reports whether the current settings still permit what the pass removes.
@@ -329,7 +329,7 @@ func (w *groupWriter) begin(t *task.T, unchanged int64) (err error) {
 	if err := destroy.Check(w.group[0].Base, w.end, destroy.Compaction{Compacts: v.Settings.Compact, Committed: v.HighWatermark}); err != nil {
 		return err
 	}
-	if w.out, err = w.x.Log.Replace(t, w.group, w.x.View.Cuts); err != nil {
+	if w.out, err = w.x.Log.Replace(t, w.group, w.x.View.Invalidations); err != nil {
 		return err
 	}
 	return w.x.scan(t, w.group[0], 0, unchanged, w.end, func(b *segment.Batch, whole []byte) (bool, error) {

@@ -107,18 +107,18 @@ func (f *Folder) SyncFiles(t *task.T, segs, sealed []*segment.Segment, from int6
 }
 
 // Discard renames a segment's files to .deleted, so that their names can be reused at once. A background task
-// unlinks the files later. If `cut` is true, the .log is emptied first, so that any connection that is still
+// unlinks the files later. If `truncate` is true, the .log is emptied first, so that any connection that is still
 // sending records from that file fails and closes.
-func (f *Folder) Discard(t *task.T, s *segment.Segment, cut bool) error {
+func (f *Folder) Discard(t *task.T, s *segment.Segment, truncate bool) error {
 	s.Unpin(t)
 	handles := s.Handles()
 	if f.aside.takes(s) {
 		if err := f.moveAside(t, s); err != nil {
 			return err
 		}
-		handles, cut = handles[1:], false
+		handles, truncate = handles[1:], false
 	}
-	if cut {
+	if truncate {
 		if err := s.WithLog(t, func(log disk.File) error { return log.Truncate(t, 0) }); err != nil {
 			return err
 		}
@@ -134,14 +134,14 @@ func (f *Folder) Discard(t *task.T, s *segment.Segment, cut bool) error {
 
 // DiscardAll discards all segments of a log. It removes the first one only when the other removals are
 // durable, so that a crash does not leave a log that seems to have lost its first segments.
-func (f *Folder) DiscardAll(t *task.T, segs []*segment.Segment, cut bool) error {
+func (f *Folder) DiscardAll(t *task.T, segs []*segment.Segment, truncate bool) error {
 	for i, s := range slices.Backward(segs) {
 		if i == 0 && len(segs) > 1 {
 			if err := f.Disk().SyncDir(t, f.path); err != nil {
 				return err
 			}
 		}
-		if err := f.Discard(t, s, cut); err != nil {
+		if err := f.Discard(t, s, truncate); err != nil {
 			return err
 		}
 	}

@@ -31,9 +31,9 @@ type Log interface {
 	Roll(t *task.T) error
 
 	// Replace starts writing a segment that will replace the given consecutive sealed segments. The argument
-	// "cuts" is the value that Snapshot.Cuts had before the caller read those segments. A log allows one
+	// "invalidations" is the value that Snapshot.Invalidations had before the caller read those segments. A log allows one
 	// Replacement at a time, so the caller must close it.
-	Replace(t *task.T, old []*segment.Segment, cuts int64) (Replacement, error)
+	Replace(t *task.T, old []*segment.Segment, invalidations int64) (Replacement, error)
 	// RaiseStart plans to delete the records below the offset, unless the segments or the settings have
 	// changed since the snapshot. The log's owner carries the plan out, together with those of other logs.
 	RaiseStart(t *task.T, since Snapshot, offset int64) (*Move, error)
@@ -56,8 +56,8 @@ type Replacement interface {
 
 // Move is a planned move of the log start offset.
 type Move struct {
-	From, To, Cuts int64
-	DeletedBytes   int64 // the size of the segments that were already deleted during planning, because the disk is full
+	From, To, Invalidations int64
+	DeletedBytes            int64 // the size of the segments that were already deleted during planning, because the disk is full
 }
 
 // Snapshot holds the segments, offsets and settings that a log had at one instant.
@@ -75,8 +75,8 @@ type Snapshot struct {
 	// Generation changes whenever segments are removed from the log, or batches change their positions in the
 	// segment files.
 	Generation int64
-	// Cuts counts truncations and all other changes to the log's content except appends, retention and compaction.
-	Cuts int64
+	// Invalidations counts truncations and all other changes to the log's content except appends, retention and compaction.
+	Invalidations int64
 	// SettingsVersion changes with the topic's settings.
 	SettingsVersion int64
 	Progress
@@ -99,12 +99,12 @@ func (v *Snapshot) Exact() bool {
 	return v.Settings.ExactRetention && v.Settings.Delete && v.Settings.RetentionMs >= 0
 }
 
-// Uncut returns ErrInterrupted if the log is out of service, or if its Snapshot.Cuts no longer equals cuts.
-func Uncut(l Log, cuts int64) error {
+// CheckValid returns ErrInterrupted if the log is out of service, or if its Snapshot.Invalidations no longer has the given value.
+func CheckValid(l Log, invalidations int64) error {
 	if err := l.Err(); err != nil {
 		return errors.Join(ErrInterrupted, err)
 	}
-	if l.Snapshot().Cuts != cuts {
+	if l.Snapshot().Invalidations != invalidations {
 		return ErrInterrupted
 	}
 	return nil
@@ -112,7 +112,7 @@ func Uncut(l Log, cuts int64) error {
 
 // ChangedSince reports whether the log is out of service, or has lost or replaced segments since the snapshot.
 func ChangedSince(l Log, v *Snapshot) bool {
-	return Uncut(l, v.Cuts) != nil || l.Snapshot().Generation != v.Generation
+	return CheckValid(l, v.Invalidations) != nil || l.Snapshot().Generation != v.Generation
 }
 
 // OldestRecord caches the timestamp of the first unexpired record that the last retention check found. It is

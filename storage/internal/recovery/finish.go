@@ -34,7 +34,7 @@ func (f *finisher) run(t *task.T) error {
 	}
 	// Trim the epochs only now that the log's end is durable. Until then, a power loss can bring back the batches of an
 	// unsynced truncation, which need their epochs.
-	if err := f.epochs.finish(t, f.log.EpochsFrom(f.Start), f.Start, f.End, f.plan.Clean && !f.cut || f.undamaged()); err != nil {
+	if err := f.epochs.finish(t, f.log.EpochsFrom(f.Start), f.Start, f.End, f.plan.Clean && !f.truncated || f.undamaged()); err != nil {
 		return err
 	}
 	if err := f.restoreProducers(t); err != nil {
@@ -51,7 +51,7 @@ func (f *finisher) run(t *task.T) error {
 
 // undamaged reports whether only the last segment had to be verified, and verification left the log unchanged.
 func (f *finisher) undamaged() bool {
-	return !f.cut && len(f.rescanned) == 0 && !f.epochs.stale && len(f.checked) == 1
+	return !f.truncated && len(f.rescanned) == 0 && !f.epochs.stale && len(f.checked) == 1
 }
 
 // removeOrphans removes the indexes that have no .log. The scan has verified that no segment is missing.
@@ -87,7 +87,7 @@ func (f *finisher) restart(t *task.T, at int64) error {
 	if err != nil {
 		return err
 	}
-	f.Segments, f.End, f.cut = append(old, s), at, true
+	f.Segments, f.End, f.truncated = append(old, s), at, true
 	if f.Epochs.Clear(); f.fresh {
 		return f.markNew(t)
 	}
@@ -133,7 +133,7 @@ func (f *finisher) markNew(t *task.T) error {
 // activate opens the last segment for appending, and syncs the segments that may not be durable.
 func (f *finisher) activate(t *task.T) error {
 	s := f.Segments[len(f.Segments)-1]
-	if f.plan.Clean && !f.cut && len(f.rescanned) == 0 {
+	if f.plan.Clean && !f.truncated && len(f.rescanned) == 0 {
 		s.ActivateUntouched()
 		return nil
 	}

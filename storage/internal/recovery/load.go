@@ -1,4 +1,4 @@
-// Package recovery turns the files in a partition's folder into a log. It finds the end, cuts writes that a
+// Package recovery turns the files in a partition's folder into a log. It finds the end, truncates writes that a
 // crash left unfinished, and rebuilds indexes, epochs and producer state. It destroys no durable bytes: damage
 // to them is reported as segment.ErrCorrupt.
 //
@@ -38,10 +38,10 @@ type Log struct {
 	Files []disk.Info
 	// EpochsFrom returns, for a given log start offset, the lowest offset whose leader epoch the log keeps.
 	EpochsFrom func(start int64) int64
-	// OnSegment, if not nil, is called after each segment has been loaded. OnCut is called when recovery truncates
+	// OnSegment, if not nil, is called after each segment has been loaded. OnTruncate is called when recovery truncates
 	// the log.
-	OnSegment func()
-	OnCut     func(offset, bytes int64, why error)
+	OnSegment  func()
+	OnTruncate func(offset, bytes int64, why error)
 	// Syncing, if not nil, must call sync. That step only waits for the disk, so other logs can be read meanwhile.
 	Syncing func(t *task.T, sync func(*task.T) error) error
 }

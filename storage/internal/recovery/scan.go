@@ -21,7 +21,7 @@ type scan struct {
 	rescanned []*segment.Segment // trusted segments that were read for their indexes
 	resumed   *segment.Segment   // the segment whose verification began at the segment point, or nil
 	jumped    bool               // a batch above the recovery point did not follow the previous one
-	cut       bool               // recovery has truncated the log or restarted it empty
+	truncated bool               // recovery has truncated the log or restarted it empty
 }
 
 // run finds the end of the log. After a clean shutdown it trusts the segments. Otherwise it reads the

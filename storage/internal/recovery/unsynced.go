@@ -196,8 +196,8 @@ func (u *unsyncedSegment) cutTail(t *task.T, why error) error {
 		return err
 	}
 	u.s.SetSize(u.good)
-	u.cut = true
-	u.log.OnCut(u.End, size-u.good, why)
+	u.truncated = true
+	u.log.OnTruncate(u.End, size-u.good, why)
 	if u.i+1 < len(u.Segments) {
 		return u.cutFrom(t, u.i+1)
 	}
@@ -216,7 +216,7 @@ func (u *unsyncedSegment) cutFrom(t *task.T, i int) error {
 			return err
 		}
 	}
-	u.Segments, u.cut = u.Segments[:i], true
-	u.log.OnCut(u.End, bytes, nil)
+	u.Segments, u.truncated = u.Segments[:i], true
+	u.log.OnTruncate(u.End, bytes, nil)
 	return nil
 }

@@ -130,8 +130,8 @@ func (s *holeSearch) intactFrom(t *task.T, pos, bytes int64) (offset int64, ok b
 		if err == nil {
 			stated = firstOffset(t, sc, at, head)
 		}
-		overlapsSecond := err == nil && n == 1 && stated != v.Next
-		if overlaps && overlapsSecond {
+		secondDisagrees := err == nil && n == 1 && stated != v.Next
+		if overlaps && secondDisagrees {
 			return 0, false // the first batch fits neither neighbor, so its offset is damaged
 		}
 		if err == nil && at-pos >= bytes {

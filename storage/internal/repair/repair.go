@@ -35,7 +35,7 @@ func (r Repairer) Repair(t *task.T, peers []Peer) error {
 // repairSegment overwrites each hole for which a peer has exactly the lost bytes. It writes a new segment
 // instead if the replicas were compacted differently or the disk blocks are unreadable.
 func (r Repairer) repairSegment(t *task.T, s *segment.Segment, peers []Peer) error {
-	x, cuts, err := r.stableExtent(t, s)
+	x, invalidations, err := r.stableExtent(t, s)
 	if err != nil {
 		return err
 	}
@@ -53,7 +53,7 @@ func (r Repairer) repairSegment(t *task.T, s *segment.Segment, peers []Peer) err
 			// another log's batches there. Extend the hole to the end of the segment.
 			h.End, h.To = x.Size, x.End
 			if rest, err := planPatch(t, &x, h, r.log.Snapshot().LogStart, peers); err == nil && rest.identical {
-				return errors.Join(failed, r.overwrite(t, s, cuts, rest))
+				return errors.Join(failed, r.overwrite(t, s, invalidations, rest))
 			} else if err == nil {
 				patches = append(patches, rest) // this patch also covers the later holes
 				break
@@ -62,7 +62,7 @@ func (r Repairer) repairSegment(t *task.T, s *segment.Segment, peers []Peer) err
 		switch {
 		case err != nil:
 		case p.identical && h.Writable():
-			err = r.overwrite(t, s, cuts, p)
+			err = r.overwrite(t, s, invalidations, p)
 		default:
 			patches = append(patches, p)
 		}
@@ -72,7 +72,7 @@ func (r Repairer) repairSegment(t *task.T, s *segment.Segment, peers []Peer) err
 		return failed
 	}
 	if r.log.Snapshot().Unloaded {
-		err = r.whileUnchanged(t, s, cuts, func() error { return r.replaceUnloaded(t, s, patches) })
+		err = r.whileUnchanged(t, s, invalidations, func() error { return r.replaceUnloaded(t, s, patches) })
 	} else {
 		err = r.replaceSegment(t, s, patches)
 	}
@@ -90,7 +90,7 @@ func (r Repairer) repairSegment(t *task.T, s *segment.Segment, peers []Peer) err
 
 // overwrite repairs a hole in place. It changes only bytes that are already damaged, so a crash during the
 // write cannot lose intact data.
-func (r Repairer) overwrite(t *task.T, s *segment.Segment, cuts int64, p *patch) error {
+func (r Repairer) overwrite(t *task.T, s *segment.Segment, invalidations int64, p *patch) error {
 	online := !r.log.Snapshot().Unloaded
 	if online {
 		_ = r.flush(t) // sync most data now, because the sync below blocks appends
@@ -121,7 +121,7 @@ func (r Repairer) overwrite(t *task.T, s *segment.Segment, cuts int64, p *patch)
 		if w.Buf = append(w.Buf, one...); len(w.Buf) < task.Knob(t.Runtime(), "repair-write-bytes", 128, files.ChunkBytes) {
 			return nil
 		}
-		return r.whileUnchanged(t, s, cuts, flush)
+		return r.whileUnchanged(t, s, invalidations, flush)
 	})
 	if err == nil && !p.identical {
 		err = logview.ErrInterrupted
@@ -129,7 +129,7 @@ func (r Repairer) overwrite(t *task.T, s *segment.Segment, cuts int64, p *patch)
 	if err != nil {
 		return err
 	}
-	return r.whileUnchanged(t, s, cuts, func() error {
+	return r.whileUnchanged(t, s, invalidations, func() error {
 		if err := flush(); err != nil {
 			return err
 		}
@@ -152,14 +152,14 @@ func (r Repairer) replaceSegment(t *task.T, s *segment.Segment, patches []*patch
 	if err := r.host.Uncompact(t, s.Base); err != nil {
 		return err
 	}
-	x, cuts, err := r.stableExtent(t, s)
+	x, invalidations, err := r.stableExtent(t, s)
 	if err != nil {
 		return err
 	}
 	if !stillFit(patches, &x) {
 		return logview.ErrInterrupted // the log was truncated meanwhile
 	}
-	out, err := r.log.Replace(t, []*segment.Segment{s}, cuts)
+	out, err := r.log.Replace(t, []*segment.Segment{s}, invalidations)
 	if err != nil {
 		return err
 	}
@@ -236,7 +236,7 @@ func (r Repairer) RepairBelow(t *task.T, offset int64, peers []Peer) (repaired b
 	if s == nil {
 		return false, logview.ErrInterrupted
 	}
-	x, cuts, err := r.stableExtent(t, s)
+	x, invalidations, err := r.stableExtent(t, s)
 	if err != nil {
 		return false, err
 	}
@@ -254,6 +254,6 @@ func (r Repairer) RepairBelow(t *task.T, offset int64, peers []Peer) (repaired b
 		return false, nil
 	}
 	p.End, p.Open = p.Pos+p.bytes, false
-	err = r.overwrite(t, s, cuts, p)
+	err = r.overwrite(t, s, invalidations, p)
 	return err == nil, err
 }

@@ -54,25 +54,25 @@ func New(log logview.Log, host InPlace, f *folder.Folder) Repairer {
 // flush syncs all batches that have been appended so far.
 func (r Repairer) flush(t *task.T) error { return r.log.Sync(t, r.log.Snapshot().Next) }
 
-// stableExtent returns a segment's extent and Snapshot.Cuts, which counts the log's truncations and similar
+// stableExtent returns a segment's extent and Snapshot.Invalidations, which counts the log's truncations and similar
 // changes to existing content. It reads both while no truncation is in progress.
-func (r Repairer) stableExtent(t *task.T, s *segment.Segment) (x segment.Extent, cuts int64, err error) {
+func (r Repairer) stableExtent(t *task.T, s *segment.Segment) (x segment.Extent, invalidations int64, err error) {
 	err = r.log.Exclusive(t, func() error {
 		if err := r.log.Err(); err != nil {
 			return err
 		}
 		x, err = r.folder.Extent(s)
-		cuts = r.log.Snapshot().Cuts
+		invalidations = r.log.Snapshot().Invalidations
 		return err
 	})
-	return x, cuts, err
+	return x, invalidations, err
 }
 
 // whileUnchanged calls fn within Log.Exclusive. It returns ErrInterrupted instead if the log is out of
-// service, no longer has s, or had a truncation or similar change since stableExtent returned `cuts`.
-func (r Repairer) whileUnchanged(t *task.T, s *segment.Segment, cuts int64, fn func() error) error {
+// service, no longer has s, or had a truncation or similar change since stableExtent returned `invalidations`.
+func (r Repairer) whileUnchanged(t *task.T, s *segment.Segment, invalidations int64, fn func() error) error {
 	return r.log.Exclusive(t, func() error {
-		if v := r.log.Snapshot(); r.log.Err() != nil || v.Cuts != cuts || !slices.Contains(v.Segments, s) {
+		if v := r.log.Snapshot(); r.log.Err() != nil || v.Invalidations != invalidations || !slices.Contains(v.Segments, s) {
 			return logview.ErrInterrupted
 		}
 		return fn()

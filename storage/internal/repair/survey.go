@@ -58,7 +58,7 @@ func (r Repairer) Survey(t *task.T) error {
 }
 
 func (r Repairer) surveySegment(t *task.T, s *segment.Segment) error {
-	x, cuts, err := r.stableExtent(t, s)
+	x, invalidations, err := r.stableExtent(t, s)
 	suspected := s.Suspected()
 	if err != nil || !suspected && holesRemain(t, &x) {
 		return err
@@ -68,7 +68,7 @@ func (r Repairer) surveySegment(t *task.T, s *segment.Segment) error {
 		return err
 	}
 	var failedAt int64
-	err = r.whileUnchanged(t, s, cuts, func() error {
+	err = r.whileUnchanged(t, s, invalidations, func() error {
 		failedAt = s.Surveyed(holes)
 		if len(x.Holes) > 0 {
 			r.host.ForgetPositions()

@@ -220,7 +220,7 @@ func TestADraftGoesThroughKafkasCleanedAndSwapFiles(t *testing.T) {
 		defer d.Release(f.task, false)
 		check(d.Create(f.task))
 		for rest := f.kafkaFile("txn-0", ".log"); len(rest) > 0; {
-			_, one, err := segment.CutBatch(rest)
+			_, one, err := segment.FirstBatch(rest)
 			check(err)
 			check(d.Add(f.task, one))
 			rest = rest[len(one):]

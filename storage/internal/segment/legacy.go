@@ -16,12 +16,12 @@ import (
 // widenMaxBytes bounds the uncompressed size of a message that Widen reads.
 const widenMaxBytes = 64 << 20
 
-// CutStored returns the header and the bytes of the first batch in its argument. Unlike CutBatch, it also
+// FirstStored returns the header and the bytes of the first batch in its argument. Unlike FirstBatch, it also
 // accepts messages of magic 0 and 1. Stored and replicated data may have those formats, although producers
 // must send magic 2.
-func CutStored(rest []byte) (Batch, []byte, error) {
+func FirstStored(rest []byte) (Batch, []byte, error) {
 	if len(rest) <= legacyCheckedAt || rest[legacyCheckedAt] >= record.MagicV2 {
-		return CutBatch(rest)
+		return FirstBatch(rest)
 	}
 	b, err := ParseBatch(rest)
 	if err != nil {

@@ -192,9 +192,9 @@ func (s *Scanner) Verified(t *task.T, b *Batch) ([]byte, error) {
 // for it: its length field may be damaged.
 const verifyFirstBytes = 8 << 20
 
-// CutBatch parses the first batch in its argument, which must have magic 2. It returns the batch's header and
+// FirstBatch parses the first batch in its argument, which must have magic 2. It returns the batch's header and
 // the batch's bytes.
-func CutBatch(rest []byte) (Batch, []byte, error) {
+func FirstBatch(rest []byte) (Batch, []byte, error) {
 	h, err := record.ParseHeader(rest)
 	if err != nil {
 		return Batch{}, nil, err

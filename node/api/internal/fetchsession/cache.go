@@ -43,7 +43,7 @@ type Cache struct {
 	list     []*Session                // in the order of creation
 	partsMax int
 	parts    int
-	refusal  refusal
+	refusal  failedEviction
 	sweepAt  clock.Instant // the earliest time of the next search for abandoned sessions
 }
 

@@ -6,16 +6,16 @@ import (
 	"seedlog/clock"
 )
 
-// refusal remembers the last search that found no session to evict for a consumer's new session. For a while,
+// failedEviction remembers the last search that found no session to evict for a consumer's new session. For a while,
 // similar sessions are then rejected without searching the whole cache again.
-type refusal struct {
+type failedEviction struct {
 	until clock.Instant
 	size  int    // the number of partitions in the rejected session
 	owner string // the owner of the rejected session
 	fair  bool   // no owner had more than half of the cache, so the result holds for all owners
 }
 
-func (r *refusal) covers(size int, owner string, now clock.Instant) bool {
+func (r *failedEviction) covers(size int, owner string, now clock.Instant) bool {
 	sameRequest := owner == r.owner && size == r.size
 	noBetterClaim := size <= r.size && (r.fair || sameRequest)
 	return now < r.until && noBetterClaim
@@ -32,7 +32,7 @@ func (c *Cache) victim(n int, replica bool, owner string, now clock.Instant) *Se
 	}
 	s, fair := c.outranked(n, replica, owner)
 	if s == nil && !replica {
-		c.refusal = refusal{now.Add(searchPause), n, owner, fair}
+		c.refusal = failedEviction{now.Add(searchPause), n, owner, fair}
 	}
 	return s
 }

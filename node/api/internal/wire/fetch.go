@@ -184,16 +184,16 @@ type FetchResponse struct {
 	ThrottleMs int32
 	Results    []*FetchResult
 	Endpoints  []Endpoint
-	cuts       []cut
+	insertions []insertion
 }
 
 // Reset starts an empty response of the given version, reusing f's slices.
 func (f *FetchResponse) Reset(version int16) {
-	*f = FetchResponse{Version: version, cuts: f.cuts[:0], Results: f.Results[:0]}
+	*f = FetchResponse{Version: version, insertions: f.insertions[:0], Results: f.Results[:0]}
 }
 
-// cut is the position in the encoded response at which a result's file ranges are inserted.
-type cut struct {
+// insertion is the position in the encoded response at which a result's file ranges are inserted.
+type insertion struct {
 	at     int
 	result *FetchResult
 }
@@ -202,7 +202,7 @@ type cut struct {
 // as alternating slices of buf and file ranges. The caller takes ownership of the ranges.
 func (f *FetchResponse) Encode(buf []byte, parts []net.Part) ([]byte, []net.Part) {
 	w := Writer{Buf: buf, Flexible: f.Version >= 12}
-	f.cuts = f.cuts[:0]
+	f.insertions = f.insertions[:0]
 	w.Int32(f.ThrottleMs)
 	if f.Version >= 7 {
 		w.Int16(f.Code)
@@ -259,7 +259,7 @@ func (f *FetchResponse) encodePart(w *Writer, p *FetchResult) {
 		w.Int32(p.preferredReplica())
 	}
 	w.BytesLen(int(p.Data.Size))
-	f.cuts = append(f.cuts, cut{len(w.Buf), p})
+	f.insertions = append(f.insertions, insertion{len(w.Buf), p})
 	if w.Flexible {
 		f.encodeTags(w, p)
 	}
@@ -309,7 +309,7 @@ func (f *FetchResponse) encodeTags(w *Writer, p *FetchResult) {
 // assemble interleaves the encoded bytes with the results' file ranges.
 func (f *FetchResponse) assemble(buf []byte, parts []net.Part) []net.Part {
 	from := 0
-	for _, c := range f.cuts {
+	for _, c := range f.insertions {
 		if len(c.result.Data.Ranges) == 0 {
 			continue
 		}

@@ -39,8 +39,8 @@ const (
 	failed
 )
 
-// link is the state of the network path to another broker.
-type link struct {
+// peerPath is the state of the network path to another broker.
+type peerPath struct {
 	epoch   int64 // the other broker's epoch
 	waiting int   // requests in progress
 	last    outcome
@@ -58,13 +58,13 @@ type view struct {
 	diskBusy int // ticks for which a disk call has been running without returning
 	diskHold int // remaining ticks for which a disk stall is reported, even if it has ended
 
-	links map[int32]*link
+	links map[int32]*peerPath
 	peers []partition.Member // the other unfenced brokers
 }
 
-func (v *view) link(broker int32) *link {
+func (v *view) link(broker int32) *peerPath {
 	if v.links[broker] == nil {
-		v.links[broker] = &link{epoch: -1}
+		v.links[broker] = &peerPath{epoch: -1}
 	}
 	return v.links[broker]
 }
@@ -81,7 +81,7 @@ func (v *view) ended(broker int32, o outcome) {
 }
 
 // controllerAnswered records that the controller accepted a heartbeat. If the controller had been unreachable,
-// the links to other brokers may be recovering too. So each link.silent is capped, which gives those brokers
+// the links to other brokers may be recovering too. So each peerPath.silent is capped, which gives those brokers
 // time to respond before they are reported as unreachable.
 func (v *view) controllerAnswered() {
 	if v.missesController() {
@@ -117,7 +117,7 @@ func (v *view) tick(peers []partition.Member, diskProgress bool) {
 	for _, p := range peers {
 		l := v.link(p.ID)
 		if l.epoch != p.BrokerEpoch {
-			*l = link{epoch: p.BrokerEpoch, waiting: l.waiting}
+			*l = peerPath{epoch: p.BrokerEpoch, waiting: l.waiting}
 		}
 		if l.waiting > 0 || l.last >= refused {
 			l.silent++

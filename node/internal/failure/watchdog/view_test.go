@@ -10,7 +10,7 @@ import (
 
 var others = []partition.Member{{ID: 2, BrokerEpoch: 20}, {ID: 3, BrokerEpoch: 30}}
 
-func newView() *view { return &view{sessionTicks: 18, links: map[int32]*link{}} }
+func newView() *view { return &view{sessionTicks: 18, links: map[int32]*peerPath{}} }
 
 // pass advances the view by the given number of ticks. If controller is true, the controller accepts a
 // heartbeat at each tick. The outcomes are the results of probing brokers 2 and 3.

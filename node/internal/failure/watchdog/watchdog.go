@@ -54,7 +54,7 @@ func New(rt task.Runtime, env Env) *Watchdog {
 	w := &Watchdog{env: env, tick: max(env.Timeout/timeoutTicks, time.Millisecond), probing: map[int32]*peer.Client{}}
 	w.view = view{
 		sessionTicks: sessionTicks(env.SessionTimeout, w.tick), heartbeatTicks: heartbeatTicks(env.HeartbeatInterval, w.tick),
-		links: map[int32]*link{},
+		links: map[int32]*peerPath{},
 	}
 	w.status.Init(rt, new(Status))
 	w.mu.Init(rt, "watchdog.Watchdog")

@@ -107,7 +107,7 @@ func (x *move) announce(t *task.T) {
 func (x *move) sendAssignment(t *task.T) {
 	if now := t.Now(); now >= x.resendAt {
 		x.resendAt = now.Add(announceAgain)
-		x.r.host.TellPlace()
+		x.r.host.AssignDirectory()
 	}
 }
 
@@ -124,7 +124,7 @@ func (x *move) swap(t *task.T) error {
 	x.finish()
 	x.r.host.Swapped(from, x.target.Dir)
 	x.r.host.Report(Done, x.target.Dir, x.r.log.LogEndOffset())
-	x.r.host.TellPlace()
+	x.r.host.AssignDirectory()
 	return nil
 }
 
@@ -144,7 +144,7 @@ func (x *move) finish() {
 func (x *move) stall() {
 	if x.state.Abandon() {
 		x.r.setAnnounced(false)
-		x.r.host.TellPlace()
+		x.r.host.AssignDirectory()
 	}
 }
 

@@ -27,9 +27,9 @@ const (
 // Host is implemented by the code that manages a replica. A move calls it to reach the controller, delete a
 // future log and report progress.
 type Host interface {
-	// TellPlace queues a request that tells the controller which log directory to assign the replica to. It must
+	// AssignDirectory queues a request that tells the controller which log directory to assign the replica to. It must
 	// not block.
-	TellPlace()
+	AssignDirectory()
 	// Swapped is called once the log is synced in its new directory.
 	Swapped(from, to *storage.Dir)
 	// Delete deletes a future log.
@@ -200,8 +200,8 @@ func (r *Replica) AnnouncedLocked() (dir meta.UUID, ok bool) {
 	return r.move.target.ID, true
 }
 
-// PlaceTold records that the controller has accepted the directory assignment that Host.TellPlace queued.
-func (r *Replica) PlaceTold() {
+// DirectoryAssigned records that the controller has accepted the directory assignment that Host.AssignDirectory queued.
+func (r *Replica) DirectoryAssigned() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.confirmed = true

@@ -84,7 +84,7 @@ func (f *groupFindings) compare(image *meta.Image, s *snapshot, links []*link.Li
 }
 
 // noteGone names a group that is below the mirrors' log starts. Its own offsets replace those of the source.
-func (f *groupFindings) noteGone(id string, offsets []placed, own []group.SourceOffset) {
+func (f *groupFindings) noteGone(id string, offsets []mirroredCommit, own []group.SourceOffset) {
 	if f == nil {
 		return
 	}
@@ -104,7 +104,7 @@ func (f *groupFindings) noteGone(id string, offsets []placed, own []group.Source
 }
 
 // note adds the result of storing a group's offsets.
-func (f *groupFindings) note(id string, r written) {
+func (f *groupFindings) note(id string, r storeResult) {
 	if f == nil {
 		return
 	}

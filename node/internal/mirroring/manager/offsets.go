@@ -181,8 +181,8 @@ func (o *offsetCopier) hold(t *task.T, s *snapshot, links []*link.Link, until cl
 		s.awaited = append(s.awaited, filter(matches(s.view, p), func(name string) bool {
 			_, known := s.ids[name]
 			l := link.Of(o.Image(), name)
-			unpromoted := l == nil || l.BeforePromotion()
-			return !known && o.skips(o.source.Name, name) == nil && unpromoted
+			beforePromotion := l == nil || l.BeforePromotion()
+			return !known && o.skips(o.source.Name, name) == nil && beforePromotion
 		})...)
 	}
 	var routes []plan.Route
@@ -225,7 +225,7 @@ func (s *snapshot) rewindTo(newer *snapshot) {
 	if s == nil {
 		return
 	}
-	type place struct {
+	type commitKey struct {
 		topic     string
 		partition int32
 	}
@@ -233,12 +233,12 @@ func (s *snapshot) rewindTo(newer *snapshot) {
 		if newer.Groups[id] == nil {
 			continue
 		}
-		now := map[place]source.Commit{}
+		now := map[commitKey]source.Commit{}
 		for _, c := range newer.Groups[id].Commits {
-			now[place{c.Topic, c.Partition}] = c
+			now[commitKey{c.Topic, c.Partition}] = c
 		}
 		for i, c := range g.Commits {
-			if next, ok := now[place{c.Topic, c.Partition}]; ok && next.Offset < c.Offset && s.ids[c.Topic] == newer.ids[c.Topic] {
+			if next, ok := now[commitKey{c.Topic, c.Partition}]; ok && next.Offset < c.Offset && s.ids[c.Topic] == newer.ids[c.Topic] {
 				g.Commits[i] = next
 			}
 		}

@@ -37,15 +37,15 @@ type offsetWriter struct {
 	findings     *groupFindings // nil except for a promotion
 }
 
-// placed is an offset of the source, with the mirror's partition that takes it.
-type placed struct {
+// mirroredCommit is an offset of the source, with the mirror's partition that takes it.
+type mirroredCommit struct {
 	source.Commit
 	topicID   meta.UUID
 	partition *mirror.Partition
 }
 
-// written is the result of storing one group's offsets.
-type written struct {
+// storeResult is the result of storing one group's offsets.
+type storeResult struct {
 	group.CopyReply
 	err error
 	// repeats lists the topics in which a share group has finished records beyond its start offset.
@@ -60,23 +60,23 @@ func (w *offsetWriter) store(t *task.T, s *snapshot) (err error) {
 			targets[l.Name] = w.reports.partitions(l)
 		}
 	}
-	place := func(id string) (list []placed) {
+	place := func(id string) (list []mirroredCommit) {
 		for _, c := range s.Groups[id].Commits {
 			if to := targets[c.Topic]; c.Partition < 0 || int(c.Partition) >= len(to) || !takesOffsets(to[c.Partition].Condition) {
 				w.findings.wait(c.Topic, "a partition is not being copied")
 			} else {
-				list = append(list, placed{c, s.ids[c.Topic], &to[c.Partition]})
+				list = append(list, mirroredCommit{c, s.ids[c.Topic], &to[c.Partition]})
 			}
 		}
 		return list
 	}
 	ids := filter(slices.Sorted(maps.Keys(s.Groups)), w.wanted(w.Image().Topic(meta.OffsetsTopic), w.findings != nil))
 	for chunk := range slices.Chunk(ids, commitsAtOnce) {
-		offsets := map[string][]placed{}
+		offsets := map[string][]mirroredCommit{}
 		for _, id := range chunk {
 			offsets[id] = place(id)
 		}
-		results := source.InParallel(t, chunk, func(t *task.T, id string) written {
+		results := source.InParallel(t, chunk, func(t *task.T, id string) storeResult {
 			if s.Groups[id].Share {
 				return shareWriter{w, s, id}.store(t, offsets[id])
 			}
@@ -104,7 +104,7 @@ func (w *offsetWriter) store(t *task.T, s *snapshot) (err error) {
 
 func takesOffsets(c mirror.Condition) bool { return c == mirror.Copying || c == mirror.Queued }
 
-func (w *offsetWriter) storeCommits(t *task.T, id string, offsets []placed) (out written) {
+func (w *offsetWriter) storeCommits(t *task.T, id string, offsets []mirroredCommit) (out storeResult) {
 	limit := task.Knob(t.Runtime(), "mirror-commit-bytes", 1, commitBytesMax)
 	for len(offsets) > 0 && out.Code == 0 {
 		c := group.CopyOffsets{Group: id, Held: w.held, DryRun: w.dryRun}

@@ -50,11 +50,11 @@ type shareWriter struct {
 
 var errNoShareGroups = errors.New("it is a share group, and this cluster has share.version=0")
 
-func (w shareWriter) store(t *task.T, offsets []placed) (out written) {
+func (w shareWriter) store(t *task.T, offsets []mirroredCommit) (out storeResult) {
 	if len(offsets) == 0 {
 		return out
 	} else if !w.Image().ShareGroupsEnabled() {
-		return written{err: errNoShareGroups}
+		return storeResult{err: errNoShareGroups}
 	}
 	keys, local := make([]sharestate.Key, len(offsets)), make([]sharestate.Result, len(offsets))
 	for i, o := range offsets {

@@ -18,11 +18,11 @@ const (
 	largeCopyOffsets = 10_000
 )
 
-// turn says whether a partition takes part in the limit of large first copies.
-type turn uint8
+// firstCopyState says whether a partition takes part in the limit of large first copies.
+type firstCopyState uint8
 
 const (
-	unlimited turn = iota
+	unlimited firstCopyState = iota
 	queued
 	admitted
 )
@@ -119,7 +119,7 @@ func (r *round) admit(p *partition) bool {
 
 // setTurn changes a partition's turn. If that leaves room for a first copy, the next one begins at once. The caller
 // holds u.mu.
-func (u *Puller) setTurn(p *partition, next turn, now clock.Instant) {
+func (u *Puller) setTurn(p *partition, next firstCopyState, now clock.Instant) {
 	if p.shared.turn == admitted && next != admitted {
 		for _, other := range u.all {
 			if other.shared.turn == queued {

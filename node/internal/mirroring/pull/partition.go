@@ -74,7 +74,7 @@ type sharedState struct {
 	recalled bool     // the fetcher must return the partition
 	retryAt  clock.Instant
 	pause    time.Duration
-	turn     turn
+	turn     firstCopyState
 
 	// route is that of the last assignment to a fetcher. confirmedMs is the last time at which the source's other
 	// replicas are known to have accepted its leader, or 0.

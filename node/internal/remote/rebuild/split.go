@@ -5,8 +5,8 @@ import (
 	"seedlog/storage/record"
 )
 
-// found is a batch with a valid checksum, at a position within an extent.
-type found struct {
+// foundBatch is a batch with a valid checksum, at a position within an extent.
+type foundBatch struct {
 	record.Header
 	pos int
 }
@@ -64,14 +64,14 @@ func IntactBytes(e catalog.Extent, data []byte) (bytes uint32) {
 }
 
 // scan returns the batches in data that have a valid checksum, and their total size.
-func scan(data []byte) (batches []found, bytes int) {
+func scan(data []byte) (batches []foundBatch, bytes int) {
 	const magicAt = 16
 	for pos := 0; pos+record.HeaderSize <= len(data); pos++ {
 		if data[pos+magicAt] != byte(record.MagicV2) {
 			continue
 		}
 		if h, batch, err := catalog.FirstBatch(data[pos:]); err == nil && record.CheckCRC(batch) == nil {
-			batches, bytes, pos = append(batches, found{h, pos}), bytes+len(batch), pos+len(batch)-1
+			batches, bytes, pos = append(batches, foundBatch{h, pos}), bytes+len(batch), pos+len(batch)-1
 		}
 	}
 	return batches, bytes

@@ -12,7 +12,7 @@ func BenchmarkManifestHeap(b *testing.B) {
 	for i := range int64(100_000) {
 		m.ID.Sequence++
 		m.Entries, m.End = append(m.Entries, Entry{ID: m.ID, Base: i, End: i + 1, Bytes: 1 << 30, IndexBytes: 1 << 10}), i+1
-		key, page := m.CutPage(PageEntries)
+		key, page := m.SealPage(PageEntries)
 		pages[key] = page
 	}
 	object := m.Encode()

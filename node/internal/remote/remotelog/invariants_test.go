@@ -16,7 +16,7 @@ func TestCheckNoticesACorruptManifest(t *testing.T) {
 	} {
 		m := new(Manifest)
 		m.Append(Entry{Base: 0, End: 10}, []epoch.Entry{{Epoch: 1}})
-		m.CutPage(1)
+		m.SealPage(1)
 		m.Append(Entry{Base: 10, End: 20}, []epoch.Entry{{Epoch: 1}, {Epoch: 2, Start: 15}})
 		if err := m.CheckInvariants(); err != nil {
 			t.Fatal(err)

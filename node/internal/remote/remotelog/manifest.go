@@ -184,9 +184,9 @@ func (m *Manifest) unpaged() []Entry {
 	return m.From(m.Pages[len(m.Pages)-1].End)
 }
 
-// CutPage moves the entries that are not yet in a page to a new page, if their number is at least size. It
+// SealPage moves the entries that are not yet in a page to a new page, if their number is at least size. It
 // returns the page's key and contents, or "" and nil. The caller must write the page before the manifest.
-func (m *Manifest) CutPage(size int) (key string, body []byte) {
+func (m *Manifest) SealPage(size int) (key string, body []byte) {
 	entries := m.unpaged()
 	if len(entries) < size {
 		return "", nil

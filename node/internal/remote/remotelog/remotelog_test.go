@@ -68,7 +68,7 @@ func commit(m Manifest, objects map[string][]byte, start, records int64, pageSiz
 		m.Append(e, epochs)
 		objects[location.Key(SegmentObject, e.Base, e.ID)], objects[location.Key(IndexObject, e.Base, e.ID)] = nil, nil
 	}
-	if key, body := m.CutPage(pageSize); body != nil {
+	if key, body := m.SealPage(pageSize); body != nil {
 		objects[key] = body
 	}
 	return m
@@ -113,7 +113,7 @@ func TestManyEntriesNeedASmallManifest(t *testing.T) {
 	m := Manifest{Location: location}
 	for i := range int64(100_000) {
 		m.Entries, m.End = append(m.Entries, Entry{Base: i, End: i + 1}), i+1
-		m.CutPage(PageEntries)
+		m.SealPage(PageEntries)
 	}
 	if object, memory := len(m.Encode()), len(m.Entries)*int(unsafe.Sizeof(Entry{})); object > 64<<10 || memory > 10<<20 {
 		t.Errorf("the manifest has %d bytes and takes %d in memory", object, memory)
@@ -134,7 +134,7 @@ func TestDamageAndLaterVersionsAreRefused(t *testing.T) {
 	}
 	m := Manifest{ID: e.ID, Location: location, Start: 10, End: 10}
 	m.Append(e, nil)
-	_, page := m.CutPage(1)
+	_, page := m.SealPage(1)
 	for _, c := range []struct {
 		object []byte
 		decode func(b []byte) error

@@ -399,7 +399,7 @@ func (b *builder) assemble(r *Result, start int64) error {
 	if err := skipTo(b.end, newestMs); err != nil {
 		return err
 	}
-	if key, page := m.CutPage(remotelog.PageEntries); page != nil {
+	if key, page := m.SealPage(remotelog.PageEntries); page != nil {
 		return b.put(key, page)
 	}
 	return nil

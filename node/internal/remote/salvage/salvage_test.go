@@ -98,7 +98,7 @@ func (l *remoteLog) upload(state *producer.State) {
 	m.Append(e, []epoch.Entry{{}, {Epoch: 1, Start: 7}, {Epoch: 2, Start: 14}})
 	l.Set(at.Key(remotelog.SegmentObject, e.Base, e.ID), data)
 	l.Set(at.Key(remotelog.IndexObject, e.Base, e.ID), encoded)
-	if key, page := m.CutPage(3); page != nil {
+	if key, page := m.SealPage(3); page != nil {
 		l.Set(key, page)
 	}
 	l.manifests = append(l.manifests, m.Encode())

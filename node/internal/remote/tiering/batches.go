@@ -19,26 +19,26 @@ const (
 // batchTable finds the batches of a chunk by offset.
 type batchTable struct {
 	size  int64
-	marks []mark
+	marks []sparseEntry
 	// emptyTail is true if the chunk's last batch has no records. That batch is sent to a consumer only if it ends
 	// the range of offsets that the consumer may read.
 	emptyTail bool
 }
 
-// mark is a sparse index entry: all batches before pos have offsets below offset.
-type mark struct{ offset, pos int64 }
+// sparseEntry is a sparse index entry: all batches before pos have offsets below offset.
+type sparseEntry struct{ offset, pos int64 }
 
-// span holds the end offset and size of a batch, as read from its header.
-type span struct {
+// batchBounds holds the end offset and size of a batch, as read from its header.
+type batchBounds struct {
 	next  int64 // the first offset after the batch
 	size  int64
 	empty bool
 }
 
 // parseSpan reads the header of a batch of any magic.
-func parseSpan(b []byte) (span, error) {
+func parseSpan(b []byte) (batchBounds, error) {
 	offset, size, magic, err := record.Peek(b)
-	s := span{next: offset + 1, size: int64(size)}
+	s := batchBounds{next: offset + 1, size: int64(size)}
 	if err == nil && magic >= record.MagicV2 {
 		var h record.Header
 		h, err = record.ParseHeader(b)
@@ -65,7 +65,7 @@ func visibleBatches(b []byte, base int64) (visible []byte, table batchTable, err
 		}
 		if !s.empty || end == int64(len(b)) {
 			if n := len(table.marks); n == 0 || table.size-table.marks[n-1].pos >= markInterval {
-				table.marks = append(table.marks, mark{base, table.size})
+				table.marks = append(table.marks, sparseEntry{base, table.size})
 			}
 			if table.size < pos {
 				copy(b[table.size:], b[pos:end])

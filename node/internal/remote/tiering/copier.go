@@ -51,7 +51,7 @@ type copierState struct {
 
 // change is an attempt to replace a manifest.
 type change struct {
-	base     *stored
+	base     *cachedManifest
 	next     remotelog.Manifest
 	uploaded *remotelog.Entry // nil if it adds no entry
 	unlisted []string
@@ -150,7 +150,7 @@ func (p *Partition) lead(t *task.T, v view) (again clock.Instant, err error) {
 
 // applyRetention raises the log start offset as retention.ms and retention.bytes require. The new offset is
 // durable before any manifest drops the segments below it. It returns the log's resulting state.
-func (p *Partition) applyRetention(t *task.T, v view, s *stored) (plan.Log, error) {
+func (p *Partition) applyRetention(t *task.T, v view, s *cachedManifest) (plan.Log, error) {
 	l := p.describe(t)
 	switch {
 	case !p.isCurrent(v):
@@ -220,14 +220,14 @@ func (p *Partition) expire(t *task.T, l plan.Log, recorded, start int64) error {
 }
 
 // sharesEpoch reports whether another process has uploaded in this leader's epoch.
-func (p *Partition) sharesEpoch(v view, s *stored) bool {
+func (p *Partition) sharesEpoch(v view, s *cachedManifest) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return !s.Empty() && s.LeaderEpoch == v.LeaderEpoch && p.wroteIn != v.LeaderEpoch
 }
 
 // newChange starts an attempt to replace the manifest s with its successor.
-func (p *Partition) newChange(v view, s *stored) *change {
+func (p *Partition) newChange(v view, s *cachedManifest) *change {
 	p.mu.Lock()
 	p.wroteIn = v.LeaderEpoch
 	p.mu.Unlock()
@@ -241,7 +241,7 @@ func (p *Partition) newChange(v view, s *stored) *change {
 
 // prepare uploads a segment if one is due, and sets the pending change if the manifest needs an update. If the
 // quota delays the upload, prepare returns the time to try again.
-func (p *Partition) prepare(t *task.T, v view, s *stored, l plan.Log) (again clock.Instant, err error) {
+func (p *Partition) prepare(t *task.T, v view, s *cachedManifest, l plan.Log) (again clock.Instant, err error) {
 	again = clock.Never
 	topic := p.replica.Settings().Tiering
 	due := !topic.CopyDisabled && plan.UploadDue(&s.Manifest, l, plan.Limits{Ms: topic.CopyLagMs, Bytes: topic.CopyLagBytes}, t.UnixMilli())
@@ -313,7 +313,7 @@ func (p *Partition) commit(t *task.T, v view, x *change) error {
 	body := x.next.Encode()
 	version, err := p.m.env.Objects.Put(t, v.at.ManifestKey(), objstore.Bytes(body), objstore.IfVersion(x.base.version), bucket.Deadline(t, int64(len(body))))
 	if err == nil {
-		p.publish(stored{x.next, version, x.base.readInEpoch, x.base.readAtLocalStart})
+		p.publish(cachedManifest{x.next, version, x.base.readInEpoch, x.base.readAtLocalStart})
 	}
 	if !errors.Is(err, objstore.ErrPrecondition) {
 		return err
@@ -331,7 +331,7 @@ func (p *Partition) commit(t *task.T, v view, x *change) error {
 
 // sweep deletes the partition's obsolete objects. If the manifest write of an abandoned upload could still
 // succeed, sweep schedules another manifest change, after which that write must fail.
-func (p *Partition) sweep(t *task.T, v view, s *stored) error {
+func (p *Partition) sweep(t *task.T, v view, s *cachedManifest) error {
 	var obsolete []string
 	var deleted []remotelog.Object
 	listed := map[remotelog.ID]int{} // counts the segment and index objects of each upload

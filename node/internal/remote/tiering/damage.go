@@ -31,8 +31,8 @@ type suspect struct {
 	from, to    int64 // the offsets that depend on it
 	failures    int
 	first, last clock.Instant
-	manifest    *stored // the cached manifest at the time of the first failure
-	lost        error   // non-nil once the object is considered lost; see lostAfter
+	manifest    *cachedManifest // the cached manifest at the time of the first failure
+	lost        error           // non-nil once the object is considered lost; see lostAfter
 }
 
 // noteDownload updates p.suspect with the result of downloading the offsets [from, to). It emits ObjectLost

@@ -34,7 +34,7 @@ func (m *Manager) wrote(id remotelog.ID) bool {
 }
 
 // checkManifest returns an error if a manifest that was just read cannot be the partition's current one.
-func (p *Partition) checkManifest(t *task.T, v view, s *stored) error {
+func (p *Partition) checkManifest(t *task.T, v view, s *cachedManifest) error {
 	// A quorum recovery raises the leader epochs of all partitions, so a partition with a low epoch was created
 	// after the recovery. A manifest from before the recovery then belongs to an earlier partition that the
 	// recovery lost.
@@ -79,7 +79,7 @@ func (p *Partition) reclaim(x *change) bool {
 }
 
 // checkNotOutdated returns errManifestLost if an object proves that the manifest s had a successor with more records.
-func (p *Partition) checkNotOutdated(s *stored, o remotelog.Object) error {
+func (p *Partition) checkNotOutdated(s *cachedManifest, o remotelog.Object) error {
 	if plan.Outdates(o, &s.Manifest, p.replica.Log().LogStartOffset()) {
 		return fmt.Errorf("%s is newer than its manifest: %w", o.Key(), errManifestLost)
 	}
@@ -88,7 +88,7 @@ func (p *Partition) checkNotOutdated(s *stored, o remotelog.Object) error {
 
 // confirmStored checks that the store has the objects of the offsets [from, to), before a replica gives up its local
 // copy of those offsets. It returns errOnlyLocal if an object is lost.
-func (p *Partition) confirmStored(t *task.T, v view, s *stored, from, to int64) error {
+func (p *Partition) confirmStored(t *task.T, v view, s *cachedManifest, from, to int64) error {
 	for _, e := range s.From(from) {
 		if max(e.Base, from) >= to {
 			break
@@ -128,7 +128,7 @@ func (m *Manager) confirmObject(t *task.T, key string, size int64) error {
 }
 
 // holdsOnlyCopy reports whether the store has lost records that the local log has below the offset end.
-func (p *Partition) holdsOnlyCopy(t *task.T, v view, s *stored, end int64) (bool, error) {
+func (p *Partition) holdsOnlyCopy(t *task.T, v view, s *cachedManifest, end int64) (bool, error) {
 	l := p.offsets()
 	if p.m.env.Image().Recovery().ID != "" && plan.HasExpired(l, &s.Manifest) {
 		return true, nil // the writer of s is no evidence here, because an elected replica has already fenced the manifest

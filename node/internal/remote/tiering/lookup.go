@@ -63,10 +63,10 @@ func (p *Partition) UploadedEnd(t *task.T, until clock.Instant) (end int64, err 
 
 // lookUp runs a search over both tiers, and repeats it if their boundary moves. search receives the remote
 // entries with offsets in [start, local start).
-func (p *Partition) lookUp(t *task.T, until clock.Instant, search func(s *stored, remote []remotelog.Entry, start int64) (storage.TimeOffset, error)) (storage.TimeOffset, error) {
+func (p *Partition) lookUp(t *task.T, until clock.Instant, search func(s *cachedManifest, remote []remotelog.Entry, start int64) (storage.TimeOffset, error)) (storage.TimeOffset, error) {
 	for {
 		l, found := p.offsets(), noRecord()
-		var s *stored
+		var s *cachedManifest
 		var remote []remotelog.Entry
 		var err error
 		if l.Start < l.LocalStart {
@@ -88,7 +88,7 @@ func (p *Partition) lookUp(t *task.T, until clock.Instant, search func(s *stored
 
 // OffsetForTime is storage.Log.OffsetForTime over both tiers.
 func (p *Partition) OffsetForTime(t *task.T, timestamp int64, until clock.Instant) (storage.TimeOffset, error) {
-	return p.lookUp(t, until, func(s *stored, remote []remotelog.Entry, start int64) (storage.TimeOffset, error) {
+	return p.lookUp(t, until, func(s *cachedManifest, remote []remotelog.Entry, start int64) (storage.TimeOffset, error) {
 		if found, err := p.firstAtTime(t, until, s, remote, start, timestamp); err != nil || found.Offset >= 0 {
 			return found, err
 		}
@@ -98,7 +98,7 @@ func (p *Partition) OffsetForTime(t *task.T, timestamp int64, until clock.Instan
 
 // MaxTimestamp is storage.Log.MaxTimestamp over both tiers.
 func (p *Partition) MaxTimestamp(t *task.T, until clock.Instant) (storage.TimeOffset, error) {
-	return p.lookUp(t, until, func(s *stored, remote []remotelog.Entry, start int64) (storage.TimeOffset, error) {
+	return p.lookUp(t, until, func(s *cachedManifest, remote []remotelog.Entry, start int64) (storage.TimeOffset, error) {
 		local, err := p.replica.Log().MaxTimestamp(t)
 		if err != nil || len(remote) == 0 {
 			return local, err
@@ -125,7 +125,7 @@ func (p *Partition) MaxTimestamp(t *task.T, until clock.Instant) (storage.TimeOf
 
 // firstAtTime returns the first record in the given remote segments with offset >= start and timestamp >=
 // since.
-func (p *Partition) firstAtTime(t *task.T, until clock.Instant, s *stored, remote []remotelog.Entry, start, since int64) (found storage.TimeOffset, err error) {
+func (p *Partition) firstAtTime(t *task.T, until clock.Instant, s *cachedManifest, remote []remotelog.Entry, start, since int64) (found storage.TimeOffset, err error) {
 	found = noRecord()
 	for i := 0; i < len(remote) && since >= 0 && err == nil; i++ {
 		err = p.walk(t, until, s, remote[i], start, &since, func(r *record.Record, leaderEpoch int32) int64 {
@@ -138,7 +138,7 @@ func (p *Partition) firstAtTime(t *task.T, until clock.Instant, s *stored, remot
 
 // walk calls walkRecords on the chunks of the remote segment e that hold offsets >= start. It skips chunks
 // whose MaxTimestamp is below *since, a value that the visit callback may update.
-func (p *Partition) walk(t *task.T, until clock.Instant, s *stored, e remotelog.Entry, start int64, since *int64, visit func(*record.Record, int32) int64) error {
+func (p *Partition) walk(t *task.T, until clock.Instant, s *cachedManifest, e remotelog.Entry, start int64, since *int64, visit func(*record.Record, int32) int64) error {
 	if e.MaxTimestamp < *since {
 		return nil
 	}

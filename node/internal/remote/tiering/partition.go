@@ -53,9 +53,9 @@ type Partition struct {
 	lostIndexReads  int   // consecutive failed reads of lostIndex
 	restartedIn     int32 // one more than the leader epoch in which the follower last restarted its log
 
-	mu           task.Mutex // guards what follows
-	stored       *stored    // the newest manifest that was read or written, or nil
-	reload       bool       // a reader needs the manifest to be read again
+	mu           task.Mutex      // guards what follows
+	stored       *cachedManifest // the newest manifest that was read or written, or nil
+	reload       bool            // a reader needs the manifest to be read again
 	reloadAt     clock.Instant
 	readers      readers
 	gaps         []gap // known offset ranges without records, the most recently noted last
@@ -66,8 +66,8 @@ type Partition struct {
 	suspect      *suspect
 }
 
-// stored is a manifest as the store had it. It is never changed.
-type stored struct {
+// cachedManifest is a manifest as the store had it. It is never changed.
+type cachedManifest struct {
 	remotelog.Manifest
 	version objstore.Version
 	// The replica's leader epoch and local log start offset, as they were just before it read the manifest.
@@ -106,7 +106,7 @@ func (p *Partition) isCurrent(v view) bool {
 }
 
 // known returns the last manifest seen at a location, or nil.
-func (p *Partition) known(at remotelog.Location) *stored {
+func (p *Partition) known(at remotelog.Location) *cachedManifest {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.stored == nil || p.stored.Location != at {
@@ -117,7 +117,7 @@ func (p *Partition) known(at remotelog.Location) *stored {
 
 // refresh reads the manifest from the store and caches it. It returns errManifestLost if the manifest is
 // damaged, is older than the cached one, or lacks offsets that the replica has evicted.
-func (p *Partition) refresh(t *task.T, v view) (*stored, error) {
+func (p *Partition) refresh(t *task.T, v view) (*cachedManifest, error) {
 	before := &remotelog.Manifest{Location: v.at}
 	if s := p.known(v.at); s != nil {
 		before = &s.Manifest
@@ -125,7 +125,7 @@ func (p *Partition) refresh(t *task.T, v view) (*stored, error) {
 	log := p.replica.Log()
 	expected := log.HasEvicted() && log.LogStartOffset() < log.LocalStartOffset()
 	evicted := log.EvictedBelow()
-	s := stored{readInEpoch: v.LeaderEpoch, readAtLocalStart: log.LocalStartOffset()}
+	s := cachedManifest{readInEpoch: v.LeaderEpoch, readAtLocalStart: log.LocalStartOffset()}
 	var err error
 	if s.Manifest, s.version, err = readManifest(t, p.m.env.Objects, before); isLoss(err) {
 		return nil, fmt.Errorf("%w: %w", err, errManifestLost)
@@ -143,7 +143,7 @@ func (p *Partition) refresh(t *task.T, v view) (*stored, error) {
 
 // publish caches s in p.stored, unless the cached manifest is newer. It returns the manifest that is now
 // cached.
-func (p *Partition) publish(s stored) *stored {
+func (p *Partition) publish(s cachedManifest) *cachedManifest {
 	p.mu.Lock()
 	old := p.stored
 	if old != nil && old.Location == s.Location {

@@ -83,7 +83,7 @@ var errGap = errors.New("the offset is neither in this replica nor in the remote
 // covering returns a manifest that covers offset. The last argument is the local log start offset, which is
 // greater than offset. On a leader the returned manifest may end at or before offset, if the records between
 // the manifest's end and the local log start were lost before their upload.
-func (p *Partition) covering(t *task.T, offset, local int64) (*stored, error) {
+func (p *Partition) covering(t *task.T, offset, local int64) (*cachedManifest, error) {
 	v, ok := p.view()
 	if !ok {
 		return nil, ErrPending
@@ -121,7 +121,7 @@ type fetch struct {
 
 // readChunk serves the read r from the chunk that contains r.offset. If that chunk has no more batches for the
 // consumer, it moves r.offset past the chunk and returns false.
-func (p *Partition) readChunk(t *task.T, s *stored, r *fetch) (done bool, err error) {
+func (p *Partition) readChunk(t *task.T, s *cachedManifest, r *fetch) (done bool, err error) {
 	e := s.From(r.offset)[0]
 	index, err := p.index(t.Now(), s.Location, e)
 	if err != nil {
@@ -184,7 +184,7 @@ func (p *Partition) readChunk(t *task.T, s *stored, r *fetch) (done bool, err er
 
 // readAhead prefetches the chunks after c. It prefetches only one until the consumer is seen to read
 // sequentially.
-func (p *Partition) readAhead(now clock.Instant, s *stored, c remotelog.Chunk, consumer reader) {
+func (p *Partition) readAhead(now clock.Instant, s *cachedManifest, c remotelog.Chunk, consumer reader) {
 	window, until := 1, consumer.holdUntil(now)
 	if consumer.inOrder {
 		window = task.Knob(p.m.tasks.Runtime(), "remote-read-ahead", 1, readAheadChunks)

@@ -31,7 +31,7 @@ func (p *Partition) rebuildIfAllowed(t *task.T, v view, failure error) (rebuilt 
 	if suspect.To <= l.Start && !errors.Is(failure, errManifestLost) && !errors.Is(failure, errOnlyLocal) {
 		return false, nil
 	}
-	x := p.newChange(v, cmp.Or(p.known(v.at), new(stored)))
+	x := p.newChange(v, cmp.Or(p.known(v.at), new(cachedManifest)))
 	store := bucket.NewRetrier(t.Runtime(), bucket.Patience{Outage: rebuildPatience.In(t.Runtime()), Remedy: "the repair will begin again"}).Wrap(p.m.env.Objects)
 	spec := salvage.Spec{Store: store, At: v.at, ID: x.next.ID, Suspect: suspect, Leader: &salvage.Log{Start: l.Start, LocalStart: l.LocalStart, End: l.End}}
 	if v.Recovers { // before recovery, the local records may differ from the remote ones, so do not offer them as replacements
@@ -59,7 +59,7 @@ func (p *Partition) rebuildIfAllowed(t *task.T, v view, failure error) (rebuilt 
 		}
 	}
 	m.TopicName, m.LeaderEpoch = x.next.TopicName, v.LeaderEpoch
-	x.base, x.next = &stored{version: result.Version, readInEpoch: v.LeaderEpoch, readAtLocalStart: l.LocalStart}, *m
+	x.base, x.next = &cachedManifest{version: result.Version, readInEpoch: v.LeaderEpoch, readAtLocalStart: l.LocalStart}, *m
 	if err := p.commit(t, v, x); err != nil {
 		return false, err
 	}

@@ -40,7 +40,7 @@ func (p *Partition) RepairPeer() storage.Peer {
 type repairSource struct {
 	p       *Partition
 	view    view
-	stored  *stored
+	stored  *cachedManifest
 	index   remotelog.Index
 	chunk   remotelog.Chunk
 	batches []byte

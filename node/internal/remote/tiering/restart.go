@@ -135,7 +135,7 @@ func (p *Partition) readProducers(t *task.T, v view, e remotelog.Entry) (remotel
 // restartAfter replaces the local log with an empty one that begins at the given offset. onlyCopy means that
 // the store has lost records that the local log has. The old local records are then set aside on disk instead
 // of being deleted.
-func (p *Partition) restartAfter(t *task.T, s *stored, end int64, producers []byte, onlyCopy bool) error {
+func (p *Partition) restartAfter(t *task.T, s *cachedManifest, end int64, producers []byte, onlyCopy bool) error {
 	log := p.replica.Log()
 	from := log.LogEndOffset()
 	err := log.RestartAfter(t, storage.RemotePrefix{
@@ -187,7 +187,7 @@ func (p *Partition) recover(t *task.T, v view) error {
 
 // fence writes the replica's leader epoch into the stored manifest, so that no earlier leader can change it.
 // It returns that manifest.
-func (p *Partition) fence(t *task.T, v view) (*stored, error) {
+func (p *Partition) fence(t *task.T, v view) (*cachedManifest, error) {
 	var objects []remotelog.Object // list before reading the manifest, so that a concurrent upload cannot make the manifest look outdated
 	if err := p.m.list(t, v.at.Prefix(), func(o remotelog.Object) error { objects = append(objects, o); return nil }); err != nil {
 		return nil, err
@@ -214,7 +214,7 @@ func (p *Partition) fence(t *task.T, v view) (*stored, error) {
 // fencingChange returns the manifest change with which a new leader takes over the remote log. It returns
 // errDiverged if the local log has newer records at offsets of the manifest s. It returns errManifestLost if
 // one of the objects shows that s is outdated, because the leader would then reuse that object's offsets.
-func (p *Partition) fencingChange(t *task.T, v view, s *stored, objects []remotelog.Object) (*change, error) {
+func (p *Partition) fencingChange(t *task.T, v view, s *cachedManifest, objects []remotelog.Object) (*change, error) {
 	if plan.Supersedes(p.offsets(), &s.Manifest) {
 		return nil, errDiverged
 	}
@@ -235,7 +235,7 @@ func (p *Partition) fencingChange(t *task.T, v view, s *stored, objects []remote
 
 // adopt makes the local log continue the remote log that s describes. The argument last is the index of s's
 // newest entry, or nil if that index is lost or not needed.
-func (p *Partition) adopt(t *task.T, v view, s *stored, last *remotelog.Index, onlyCopy bool) error {
+func (p *Partition) adopt(t *task.T, v view, s *cachedManifest, last *remotelog.Index, onlyCopy bool) error {
 	log := p.replica.Log()
 	if l := p.offsets(); l.Start < s.End && !plan.Continues(&s.Manifest, l) {
 		var producers []byte

@@ -32,7 +32,7 @@ type segmentUpload struct {
 
 // checkUnfinished forgets a failed upload unless the next upload can continue it. The segment's object must have
 // arrived, and the manifest s must be unchanged, because a newer manifest allows a sweep to delete that object.
-func (p *Partition) checkUnfinished(t *task.T, s *stored, l plan.Log) error {
+func (p *Partition) checkUnfinished(t *task.T, s *cachedManifest, l plan.Log) error {
 	if u := p.copier.unfinished; u != nil && u.entry.ID.Sequence == s.ID.Sequence+1 && u.entry.Base == max(s.End, l.Start) {
 		_, info, err := p.m.env.Objects.Get(t, s.Location.Key(remotelog.SegmentObject, u.entry.Base, u.entry.ID), 0, nil, bucket.Deadline(t, 0))
 		unusable := err == nil && info.Size != u.entry.Bytes || errors.Is(err, objstore.ErrNotExist) || errors.Is(err, objstore.ErrDenied)
@@ -62,7 +62,7 @@ func (p *Partition) upload(t *task.T, x *change, l plan.Log) error {
 		u.index = nil
 	}
 	next.Append(u.entry, u.epochs)
-	if key, page := next.CutPage(task.Knob(t.Runtime(), "remote-page-entries", 1, remotelog.PageEntries)); page != nil {
+	if key, page := next.SealPage(task.Knob(t.Runtime(), "remote-page-entries", 1, remotelog.PageEntries)); page != nil {
 		if err := p.m.create(t, key, page); err != nil {
 			return err
 		}

@@ -73,8 +73,8 @@ func (s *Subject) AuthorizeCreate(topic string) int16 {
 	return s.Authorize(Create, Topic(topic))
 }
 
-// verdict accumulates the operations that are allowed and denied by the ACLs that match a resource.
-type verdict struct {
+// matchedOperations accumulates the operations that are allowed and denied by the ACLs that match a resource.
+type matchedOperations struct {
 	allowed, denied Operations
 	protected       bool // an ACL matches the resource, for any principal
 }
@@ -84,7 +84,7 @@ func (s *Subject) Operations(r Resource) Operations {
 	if !s.restricted {
 		return everything
 	}
-	var v verdict
+	var v matchedOperations
 	s.addPattern(&v, literal, r)
 	s.addWiderPatterns(&v, r)
 	if !v.protected && s.allowByDefault {
@@ -96,7 +96,7 @@ func (s *Subject) Operations(r Resource) Operations {
 // addWiderPatterns adds to v the wildcard ACLs, and the prefixed ACLs that match the resource's name. Rather
 // than look up every prefix of the name, it uses the next name in the sorted ACLs to skip prefixes that have
 // no ACL.
-func (s *Subject) addWiderPatterns(v *verdict, r Resource) {
+func (s *Subject) addWiderPatterns(v *matchedOperations, r Resource) {
 	s.addPattern(v, literal, Resource{r.Type, wildcard})
 	for n := 0; n <= len(r.Name); n++ {
 		next, ok := s.nextName(prefixed, Resource{r.Type, r.Name[:n]})
@@ -120,7 +120,7 @@ func (s *Subject) nextName(pattern int8, r Resource) (name string, ok bool) {
 	return "", false
 }
 
-func (s *Subject) addPattern(v *verdict, pattern int8, r Resource) {
+func (s *Subject) addPattern(v *matchedOperations, pattern int8, r Resource) {
 	if name, ok := s.nextName(pattern, r); !ok || name != r.Name {
 		return
 	}
@@ -169,7 +169,7 @@ func (s *Subject) CanWriteSomeTopic() bool {
 		if e.Principal != s.Principal && e.Principal != anyUser {
 			continue
 		}
-		var v verdict
+		var v matchedOperations
 		s.addPattern(&v, e.PatternType, Topic(e.ResourceName))
 		s.addWiderPatterns(&v, Topic(e.ResourceName))
 		if (v.allowed &^ v.denied).Has(Write) {

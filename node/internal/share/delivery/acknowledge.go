@@ -93,7 +93,7 @@ func (w *Window) Acknowledge(h Holder, acks []Ack, deadline clock.Instant) (Writ
 	onlyRenewed := true
 	for r := range runs(acks) {
 		onlyRenewed = onlyRenewed && r.kind == Renew
-		spans := w.cut(r.first, r.last)
+		spans := w.splitRange(r.first, r.last)
 		for i := range spans {
 			if s := &spans[i]; s.State == Acquired {
 				outcome[r.kind] += s.size()

@@ -89,7 +89,7 @@ func (w *Window) Acquire(r Request, from int64, batches []Batch, out []Range) []
 }
 
 func (w *Window) setWidth(r Range) {
-	spans := w.cut(r.First, r.Last)
+	spans := w.splitRange(r.First, r.Last)
 	for i := range spans {
 		spans[i].width = widthOf(r)
 	}
@@ -111,7 +111,7 @@ func (w *Window) skip(first, last int64) {
 	if first > last {
 		return
 	}
-	spans := w.cut(first, last)
+	spans := w.splitRange(first, last)
 	for i := range spans {
 		if spans[i].State == Available {
 			spans[i].become(Archived)
@@ -141,7 +141,7 @@ func (a *acquisition) takeBatch(first, last int64) bool {
 			return false
 		}
 		if s.acquirable() && s.Count >= a.w.Rules.DeliveryLimit { // possible if DeliveryLimit was lowered after these records became available
-			a.w.giveUp(&a.w.cut(s.First, s.Last)[0], false)
+			a.w.giveUp(&a.w.splitRange(s.First, s.Last)[0], false)
 			a.w.advance()
 		} else if s.acquirable() {
 			if !a.admit(&s) {
@@ -210,7 +210,7 @@ func (a *acquisition) lock(s span) {
 	if w, n := a.w, len(a.w.spans); s.First == w.end && n > 0 && s.continues(&w.spans[n-1]) {
 		w.spans[n-1].Last, w.end = s.Last, s.Last+1
 	} else {
-		w.cut(s.First, s.Last)[0] = s
+		w.splitRange(s.First, s.Last)[0] = s
 	}
 	a.MaxRecords -= s.size()
 	if n := len(a.out); n > 0 && a.extends(a.out[n-1], s.Range) {

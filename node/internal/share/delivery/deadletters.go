@@ -28,7 +28,7 @@ func (w *Window) DueDeadLetters(most int64) (due []DeadLetters) {
 // letters of those offsets are written.
 func (w *Window) Archive(due []DeadLetters, last int64) {
 	for _, d := range due {
-		spans := w.cut(d.First, min(d.Last, last, w.end-1))
+		spans := w.splitRange(d.First, min(d.Last, last, w.end-1))
 		for i := range spans {
 			if spans[i].State == Archiving {
 				spans[i].become(Archived)

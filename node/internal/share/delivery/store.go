@@ -28,7 +28,7 @@ type Update struct {
 func Load(rules Rules, start int64, ranges []Range) *Window {
 	w := &Window{Rules: rules, start: start, end: start, storedStart: start}
 	for _, r := range ranges {
-		spans := w.cut(r.First, min(r.Last, math.MaxInt64-1))
+		spans := w.splitRange(r.First, min(r.Last, math.MaxInt64-1))
 		for i := range spans {
 			s := &spans[i]
 			s.State, s.Count = r.State, r.Count
@@ -53,7 +53,7 @@ func (w *Window) KeepLocks(old *Window) {
 		if held.State != Acquired {
 			continue
 		}
-		spans := w.cut(held.First, held.Last)
+		spans := w.splitRange(held.First, held.Last)
 		for i := range spans {
 			if s := &spans[i]; s.State == Available && s.Count < held.Count {
 				s.State, s.Count, s.width, s.holder, s.deadline = Acquired, held.Count, held.width, held.holder, held.deadline

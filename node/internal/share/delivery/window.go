@@ -141,9 +141,9 @@ func (w *Window) splitAt(offset int64) int {
 	return i + 1
 }
 
-// cut splits spans as needed and returns those that cover exactly [first, last], leaving out offsets below the
-// start offset. The window grows to cover them. The result is valid until the next cut.
-func (w *Window) cut(first, last int64) []span {
+// splitRange splits spans as needed and returns those that cover exactly [first, last], leaving out offsets below the
+// start offset. The window grows to cover them. The result is valid until the next call.
+func (w *Window) splitRange(first, last int64) []span {
 	if last < max(first, w.start) {
 		return nil
 	}

@@ -129,18 +129,18 @@ func (f *fetch) hasMinBytes(t *task.T) bool {
 	return found >= want || found == 0 || f.failed
 }
 
-// verdict says what a fetch does next with an entry from session.ready.
-type verdict uint8
+// entryAction says what a fetch does next with an entry from session.ready.
+type entryAction uint8
 
 const (
-	readNow    verdict = iota
-	staysReady         // the entry cannot be read because of an error, and stays in session.ready
-	leftReady          // the entry has moved from session.ready to a wait queue of its partition, or to fetch.resting
+	readNow    entryAction = iota
+	staysReady             // the entry cannot be read because of an error, and stays in session.ready
+	leftReady              // the entry has moved from session.ready to a wait queue of its partition, or to fetch.resting
 )
 
 // prepare looks up e's partition. If there is nothing to read, it puts e in one of the partition's wait
 // queues.
-func (f *fetch) prepare(e *entry) verdict {
+func (f *fetch) prepare(e *entry) entryAction {
 	led, epoch, code := f.resolve(e.key)
 	if code != 0 {
 		f.result(e.key).Failure, f.failed = Failure{Code: code}, true
@@ -165,7 +165,7 @@ func (f *fetch) prepare(e *entry) verdict {
 
 // rest records an entry's error and moves the entry to f.resting. It does not end the fetch early, because the
 // client would retry at once and get the same error.
-func (f *fetch) rest(e *entry, why Failure) verdict {
+func (f *fetch) rest(e *entry, why Failure) entryAction {
 	f.result(e.key).Failure, f.resting = why, append(f.resting, e)
 	return leftReady
 }

@@ -73,11 +73,11 @@ func (p *partition) run(t *task.T) {
 	p.window = nil
 }
 
-// duty is what the keeper does next.
-type duty uint8
+// keeperAction is what the keeper does next.
+type keeperAction uint8
 
 const (
-	sleep duty = iota
+	sleep keeperAction = iota
 	readState
 	writeState
 	end
@@ -106,7 +106,7 @@ func (k *keeper) trust(until clock.Instant) {
 	k.trustedUntil = until
 }
 
-func (k *keeper) choose(now clock.Instant) (next duty, until clock.Instant) {
+func (k *keeper) choose(now clock.Instant) (next keeperAction, until clock.Instant) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.sleepsUntil = 0

@@ -35,14 +35,14 @@ const (
 // reader reads a range of a log and locates the batches in it. It parses only their headers, and leaves the
 // records in the log files.
 type reader struct {
-	fetched storage.Fetched
-	batches []delivery.Batch
-	places  []place // the file position of each batch
-	aborted map[int64]bool
-	buf     []byte
+	fetched   storage.Fetched
+	batches   []delivery.Batch
+	positions []batchPosition // the file position of each batch
+	aborted   map[int64]bool
+	buf       []byte
 }
 
-type place struct {
+type batchPosition struct {
 	in        *disk.Range
 	pos, size int64
 	control   bool
@@ -62,9 +62,9 @@ func (m *Manager) takeReader() *reader {
 
 func (m *Manager) putReader(r *reader) {
 	r.fetched.Release()
-	clear(r.places)
+	clear(r.positions)
 	clear(r.aborted)
-	r.batches, r.places = r.batches[:0], r.places[:0]
+	r.batches, r.positions = r.batches[:0], r.positions[:0]
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if len(m.readers) < keptReaders {
@@ -177,7 +177,7 @@ func (r *reader) bytesPerOffset() int64 {
 		return 0
 	}
 	var bytes int64
-	for _, p := range r.places {
+	for _, p := range r.positions {
 		bytes += p.size
 	}
 	return bytes/(r.batches[len(r.batches)-1].Last-r.batches[0].First+1) + 1
@@ -209,7 +209,7 @@ func (r *reader) scan(t *task.T, pl plan) error {
 			for ; len(aborts) > 0 && aborts[0].FirstOffset <= h.LastOffset(); aborts = aborts[1:] {
 				r.aborted[aborts[0].ProducerID] = true
 			}
-			if b := r.add(&h, place{in, pos, size, h.IsControl()}); !b.Hidden {
+			if b := r.add(&h, batchPosition{in, pos, size, h.IsControl()}); !b.Hidden {
 				missing -= b.Last - max(b.First, next) + 1
 			}
 			ahead, next = ahead[min(size, int64(len(ahead))):], h.NextOffset()
@@ -253,13 +253,13 @@ func parseHeader(b []byte, next int64) (record.Header, error) {
 
 // add appends the batch with header h to r.batches. A control batch ends its producer's transaction, so add
 // removes that producer from r.aborted.
-func (r *reader) add(h *record.Header, at place) delivery.Batch {
+func (r *reader) add(h *record.Header, at batchPosition) delivery.Batch {
 	if h.IsControl() {
 		delete(r.aborted, h.ProducerID)
 	}
 	b := delivery.Batch{First: h.BaseOffset, Last: h.LastOffset()}
 	b.Hidden = h.IsControl() || h.Count == 0 || h.IsTransactional() && r.aborted[h.ProducerID]
-	r.batches, r.places = append(r.batches, b), append(r.places, at)
+	r.batches, r.positions = append(r.batches, b), append(r.positions, at)
 	return b
 }
 
@@ -267,7 +267,7 @@ func (r *reader) add(h *record.Header, at place) delivery.Batch {
 // range keeps its file open until it is released. The ranges include the transaction markers between those
 // batches, so that fewer ranges are needed.
 func (r *reader) slices(acquired []delivery.Range) (ranges []*disk.Range, bytes int64) {
-	var runs []place
+	var runs []batchPosition
 	for i, b := range r.batches {
 		for len(acquired) > 0 && acquired[0].Last < b.First {
 			acquired = acquired[1:]
@@ -275,7 +275,7 @@ func (r *reader) slices(acquired []delivery.Range) (ranges []*disk.Range, bytes 
 		if len(acquired) == 0 {
 			break
 		}
-		at, n := r.places[i], len(runs)-1
+		at, n := r.positions[i], len(runs)-1
 		adjacent, wanted := n >= 0 && runs[n].in == at.in && runs[n].pos+runs[n].size == at.pos, acquired[0].First <= b.Last
 		if adjacent && (wanted || at.control) {
 			runs[n].size += at.size

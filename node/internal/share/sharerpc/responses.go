@@ -83,13 +83,13 @@ func (c call) summaryResult() summaryResult {
 	return p
 }
 
-// place identifies a topic partition in a response.
-type place struct {
+// responseKey identifies a topic partition in a response.
+type responseKey struct {
 	topic meta.UUID
 	index int32
 }
 
-type answers map[place]sharestate.Result
+type answers map[responseKey]sharestate.Result
 
 func addAnswers[P any](to answers, topic meta.UUID, partitions []P, parse func(P) (plainResult, sharestate.State)) {
 	for _, p := range partitions {
@@ -98,7 +98,7 @@ func addAnswers[P any](to answers, topic meta.UUID, partitions []P, parse func(P
 		if r.State = state; plain.ErrorMessage != nil {
 			r.Message = strings.Clone(*plain.ErrorMessage)
 		}
-		to[place{topic, plain.Partition}] = r
+		to[responseKey{topic, plain.Partition}] = r
 	}
 }
 

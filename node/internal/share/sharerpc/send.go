@@ -150,7 +150,7 @@ func (b *Broker) send(t *task.T, broker int32, calls []call, until clock.Instant
 	var all answers
 	err := b.peers.Do(t, broker, encodeRequest(calls), until, func(resp kmsg.Response) { all = decodeResponse(resp) })
 	for _, c := range calls {
-		r, answered := all[place{c.Topic, c.Partition}]
+		r, answered := all[responseKey{c.Topic, c.Partition}]
 		if !answered {
 			r = sharestate.Result{Code: coord.CodeNotAvailable, InDoubt: !errors.Is(err, peer.ErrUnsent)}
 		}

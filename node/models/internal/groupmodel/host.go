@@ -55,9 +55,9 @@ func (h *host) boot() {
 // loseAfterCompaction simulates a log that loses its tail after compaction. It calls write(), removes the
 // records appended during that call and all older records with the same keys, and reloads the shard.
 func (h *host) loseAfterCompaction(write func()) {
-	cut := len(h.log)
+	kept := len(h.log)
 	write()
-	lost := slices.Clone(h.log[cut:])
+	lost := slices.Clone(h.log[kept:])
 	for i := len(h.log) - 1; i >= 0; i-- {
 		if slices.ContainsFunc(lost, func(r group.Record) bool { return slices.Equal(r.Key, h.log[i].Key) }) {
 			h.log, h.at = slices.Delete(h.log, i, i+1), slices.Delete(h.at, i, i+1)

@@ -33,7 +33,7 @@ func run(t *model.T) {
 	}, nil)
 }
 
-func cuts(t *model.T, from, to int64) (list []plan.Segment) {
+func drawSegments(t *model.T, from, to int64) (list []plan.Segment) {
 	for from < to {
 		end := min(from+model.Range[int64](t, "size", 1, 20), to)
 		list, from = append(list, plan.Segment{Base: from, End: end, Size: end - from, NewestMs: end - 1}), end
@@ -44,14 +44,14 @@ func cuts(t *model.T, from, to int64) (list []plan.Segment) {
 // drawPartition returns a random manifest and local log. Their segment boundaries differ, as if another leader
 // had uploaded the segments.
 func drawPartition(t *model.T) (m remotelog.Manifest, l plan.Log) {
-	for _, s := range cuts(t, 0, model.Range[int64](t, "uploaded", 1, 80)) {
+	for _, s := range drawSegments(t, 0, model.Range[int64](t, "uploaded", 1, 80)) {
 		m.Append(remotelog.Entry{Base: s.Base, End: s.End, Bytes: s.Size, MaxTimestamp: s.NewestMs}, []epoch.Entry{{Epoch: 1}})
 	}
 	l.LocalStart, l.End = model.Range[int64](t, "local start", 0, m.End), m.End+model.Range[int64](t, "tail", 1, 40)
 	l.Start = model.Range[int64](t, "start", 0, l.LocalStart)
 	l.HighWatermark = model.Range[int64](t, "high watermark", l.LocalStart, l.End)
 	l.LastStable = model.Range[int64](t, "last stable", l.Start, l.HighWatermark)
-	l.Segments, l.EpochAt = cuts(t, l.LocalStart, l.End), func(int64) int32 { return 1 }
+	l.Segments, l.EpochAt = drawSegments(t, l.LocalStart, l.End), func(int64) int32 { return 1 }
 	return m, l
 }
 

@@ -40,18 +40,18 @@ type envelope struct {
 }
 
 type cluster struct {
-	rnd     *rand.Rand
-	now     clock.Instant
-	nodes   []*node
-	initial []raft.Voter
-	level   int16
-	net     []envelope
-	cut     map[[2]int32]bool
-	calm    bool // if set, no faults are injected
-	busy    bool // if set, the voters change more often and no snapshots are taken
-	nextRec int
-	oracle  oracle
-	t       *model.T
+	rnd          *rand.Rand
+	now          clock.Instant
+	nodes        []*node
+	initial      []raft.Voter
+	level        int16
+	net          []envelope
+	disconnected map[[2]int32]bool
+	calm         bool // if set, no faults are injected
+	busy         bool // if set, the voters change more often and no snapshots are taken
+	nextRec      int
+	oracle       oracle
+	t            *model.T
 }
 
 type voteKey struct {
@@ -66,7 +66,7 @@ type oracle struct {
 }
 
 func newCluster(t *model.T) *cluster {
-	m := &cluster{rnd: t.Rand, cut: map[[2]int32]bool{}, t: t}
+	m := &cluster{rnd: t.Rand, disconnected: map[[2]int32]bool{}, t: t}
 	m.oracle = oracle{leaders: map[int32]int32{}, votes: map[voteKey]raft.ReplicaKey{}}
 	voters, spares := 1+m.rnd.IntN(5), m.rnd.IntN(3)
 	m.level = int16(min(1, m.rnd.IntN(4)))
@@ -214,7 +214,7 @@ func (n *node) apply(out raft.Effects, records *envelope) {
 	stages := []func(){
 		func() { n.persist(out.Persist) },
 		func() { n.resigned(out) },
-		func() { n.cutLog(out, records) },
+		func() { n.updateLog(out, records) },
 		func() { n.begin(out) },
 		func() { n.committed(out.HighWatermark, voters) },
 		func() { n.send(out) },
@@ -269,8 +269,8 @@ func (n *node) resigned(out raft.Effects) {
 	}
 }
 
-// cutLog truncates the node's log or appends the fetched records, as the effects direct.
-func (n *node) cutLog(out raft.Effects, records *envelope) {
+// updateLog truncates the node's log or appends the fetched records, as the effects direct.
+func (n *node) updateLog(out raft.Effects, records *envelope) {
 	d := &n.disk
 	if out.Truncate != nil {
 		at := *out.Truncate

@@ -43,7 +43,7 @@ func (m *cluster) isolateLeader() {
 	}
 	m.trace("node %d is isolated", leader.key.ID)
 	for _, v := range voters {
-		m.cut[[2]int32{v.Key.ID, leader.key.ID}], m.cut[[2]int32{leader.key.ID, v.Key.ID}] = true, true
+		m.disconnected[[2]int32{v.Key.ID, leader.key.ID}], m.disconnected[[2]int32{leader.key.ID, v.Key.ID}] = true, true
 	}
 	for until := m.now.Add(10 * time.Second); leader.core.Role() == raft.Leader; m.now = m.now.Add(50 * time.Millisecond) {
 		if m.now > until {
@@ -62,7 +62,7 @@ func (m *cluster) deliver(i int) {
 	e := m.net[i]
 	m.net = slices.Delete(m.net, i, i+1)
 	to := m.nodes[e.to-1]
-	if to.core == nil || m.cut[[2]int32{e.from, e.to}] {
+	if to.core == nil || m.disconnected[[2]int32{e.from, e.to}] {
 		return
 	}
 	if e.reply != nil {
@@ -142,9 +142,9 @@ func (m *cluster) chaos() {
 		n.start()
 	case p < 944:
 		other := m.nodes[m.rnd.IntN(len(m.nodes))]
-		m.ifEnabled("cut link", func() { m.cut[[2]int32{n.key.ID, other.key.ID}] = true })
+		m.ifEnabled("cut link", func() { m.disconnected[[2]int32{n.key.ID, other.key.ID}] = true })
 	case p < 960:
-		clear(m.cut)
+		clear(m.disconnected)
 	case p < 964 && n.core != nil:
 		m.ifEnabled("resign", n.resign)
 	case p < 966 && n.core != nil:
@@ -286,7 +286,7 @@ func (m *cluster) admin() {
 // other node has the leader's log and high watermark.
 func (m *cluster) heal() {
 	m.calm = true
-	clear(m.cut)
+	clear(m.disconnected)
 	for _, n := range m.nodes {
 		n.crash() // crash every node, so that those that were asked to shut down start afresh too
 		n.start()

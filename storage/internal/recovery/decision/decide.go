@@ -13,7 +13,7 @@ var (
 )
 
 // Damage is the finding that the offsets [From, To) were durable and cannot be served. Recovery raises the recovery
-// point to To, so that they are repaired instead of being cut as a torn tail.
+// point to To, so that they are repaired instead of being truncated as a torn tail.
 type Damage struct {
 	From, To int64
 	Cause    error

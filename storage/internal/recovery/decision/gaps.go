@@ -8,7 +8,7 @@ import (
 // A segment may end below the base of the next one for three reasons:
 //
 //	Kafka's cleaner removed the batches     accepted; Seedlog's cleaner leaves no such gap
-//	a crash lost an unsynced tail           the log is cut there
+//	a crash lost an unsynced tail           the log is truncated there
 //	a .log file was removed or shortened    damage: the log stays unloaded until it is repaired
 
 // Gap describes the offsets between the last batch of a segment and the next segment.

@@ -94,7 +94,7 @@ func (p *process) survey() {
 func (p *process) dropDamaged() {
 	p.survey()
 	if damage := p.l.Damage(); len(damage) > 0 {
-		p.mayCutTo(p.endBelow(damage[0].From))
+		p.mayTruncateTo(p.endBelow(damage[0].From))
 		check(p.l.DropDamaged(p.t, damage[0].From))
 		check(p.l.Reload(p.t))
 	}

@@ -130,7 +130,7 @@ func readAll(t *task.T, l *storage.Log, bound storage.Bound) []byte {
 	for {
 		b := must(l.ReadInto(t, at, 1<<20, bound, true, nil))
 		before := at
-		for h, one, err := segment.CutStored(b); err == nil; h, one, err = segment.CutStored(b) {
+		for h, one, err := segment.FirstStored(b); err == nil; h, one, err = segment.FirstStored(b) {
 			at, out, b = h.NextOffset(), append(out, one...), b[len(one):]
 		}
 		if at == before {

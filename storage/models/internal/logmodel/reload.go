@@ -22,8 +22,8 @@ type doubt struct {
 // settle ends all doubt, once an operation is complete or the model has adopted its outcome.
 func (m *spec) settle() { m.doubt = doubt{minEnd: m.end, maxStart: m.start} }
 
-// mayCutTo allows a truncation that leaves the log with the given end.
-func (m *spec) mayCutTo(end int64) {
+// mayTruncateTo allows a truncation that leaves the log with the given end.
+func (m *spec) mayTruncateTo(end int64) {
 	m.doubt.minEnd = min(m.doubt.minEnd, end)
 	m.doubt.emptied = m.doubt.emptied || end == m.start
 }

@@ -19,7 +19,7 @@ func (p *process) truncate() {
 	p.mc.t.Logf("  to %d", at)
 	end := p.endBelow(at)
 	if at < p.end {
-		p.mayCutTo(end)
+		p.mayTruncateTo(end)
 	}
 	if p.mc.t.OneIn(2, "diverged") {
 		check(p.l.CutDiverged(p.t, storage.Divergence{Offset: at}))

@@ -22,7 +22,7 @@ func TestOnlyAMissingOffsetOfACutGroupIsExcused(t *testing.T) {
 		"a deletion":              {linear.OffsetOp{Group: "cut", Return: 20, Offset: -1, Commit: true}, false},
 		"another group":           {linear.OffsetOp{Group: "whole", Return: 20, Offset: -1}, false},
 	} {
-		if got := j.missesCutOffset(c.op); got != c.excused {
+		if got := j.missesLostOffset(c.op); got != c.excused {
 			t.Errorf("%s: excused is %v", name, got)
 		}
 	}

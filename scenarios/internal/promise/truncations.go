@@ -9,39 +9,39 @@ import (
 	"seedlog/scenarios/internal/ledger"
 )
 
-// cut records that a new leader of a coordinator's partition began with a log that ended below the highest
+// truncation records that a new leader of a coordinator's partition began with a log that ended below the highest
 // offset written so far. The records above the leader's log end are lost.
-type cut struct {
+type truncation struct {
 	offset int64
 	// written holds the batches that had been written to the partition by the time that the new leader began.
 	written []*ledger.Batch
 }
 
-func (w *watcher) watchCuts() {
-	w.cuts = map[*ledger.Log][]cut{}
-	w.r.Rec.GroupCut = func(group string) bool { return w.wasCut(w.l.GroupLog(group), group) }
+func (w *watcher) watchTruncations() {
+	w.truncations = map[*ledger.Log][]truncation{}
+	w.r.Rec.GroupCut = func(group string) bool { return w.wasTruncated(w.l.GroupLog(group), group) }
 	w.r.Observe(func(s *harness.Server, e event.Event) {
 		if e, ok := e.(event.LeaderBegan); ok {
 			if log, _ := w.l.On(s, e.Topic, e.Partition); log != nil {
-				w.cuts[log] = append(w.cuts[log], cut{e.Offset, log.Batches})
+				w.truncations[log] = append(w.truncations[log], truncation{e.Offset, log.Batches})
 			}
 		}
 	})
 }
 
-// unlessCut returns err, unless id has lost its records in the way that wasCut describes. It then counts a
+// unlessTruncated returns err, unless id has lost its records in the way that wasTruncated describes. It then counts a
 // tolerated violation and returns nil. id is a group ID or a transactional ID.
-func (w *watcher) unlessCut(check checker.Check, log *ledger.Log, id string, err error) error {
-	if err != nil && w.wasCut(log, id) && w.r.Verdict.Excuse(check, checker.CutCompactedLog) {
+func (w *watcher) unlessTruncated(check checker.Check, log *ledger.Log, id string, err error) error {
+	if err != nil && w.wasTruncated(log, id) && w.r.Verdict.Excuse(check, checker.CutCompactedLog) {
 		return nil
 	}
 	return err
 }
 
-// wasCut reports whether a group or transactional id has lost both its old and its new records: compaction
+// wasTruncated reports whether a group or transactional id has lost both its old and its new records: compaction
 // removed the old ones, and a later leader lacked the committed ones that replaced them. The coordinator then
 // cannot be expected to load either the old or the new state.
-func (w *watcher) wasCut(log *ledger.Log, id string) bool {
+func (w *watcher) wasTruncated(log *ledger.Log, id string) bool {
 	removed := func(b *ledger.Batch) bool {
 		for offset := b.Base; offset <= b.Last; offset++ {
 			if w.r.Archive(log.String()).Removed(offset) {
@@ -50,7 +50,7 @@ func (w *watcher) wasCut(log *ledger.Log, id string) bool {
 		}
 		return false
 	}
-	for _, c := range w.cuts[log] {
+	for _, c := range w.truncations[log] {
 		touched := slices.DeleteFunc(slices.Clone(c.written), func(b *ledger.Batch) bool { return !slices.Contains(b.Stored.Touched, id) })
 		lost := slices.ContainsFunc(touched, func(b *ledger.Batch) bool {
 			return b.Base >= c.offset && b.Last < w.r.Archive(log.String()).End() && b.Committed() == nil
