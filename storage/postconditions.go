@@ -67,7 +67,8 @@ func (p postconditions) rebuilt() string {
 		// producer's last batch. It may not have copied that batch yet, and will restart at the batch's base offset to
 		// copy it.
 		beginsWithin := l.future && last.FirstOffset() < l.start
-		if ok && last.LastOffset >= l.leo.offset && !beginsWithin || e.TxnFirstOffset >= l.leo.offset {
+		batchAboveEnd := ok && last.LastOffset >= l.leo.offset && !beginsWithin
+		if batchAboveEnd || e.TxnFirstOffset >= l.leo.offset {
 			return "a producer has a batch above the log end"
 		}
 	}
@@ -97,7 +98,7 @@ func (p postconditions) written(batches []byte, err *error) {
 	}
 	var h record.Header // after the loop, the header of the last batch
 	for len(batches) > 0 {
-		b, one, err := segment.CutStored(batches)
+		b, one, err := segment.FirstStored(batches)
 		if err != nil {
 			return // not reported here, because the write itself panics on a malformed batch
 		}

@@ -15,8 +15,8 @@ import (
 // holdBytes bounds the total size of a connection's held responses and of their requests.
 const holdBytes = 128 << 10
 
-// held counts the responses that are ready but not yet written. It belongs to the reading task.
-type held struct {
+// heldResponses counts the responses that are ready but not yet written. It belongs to the reading task.
+type heldResponses struct {
 	responses int
 	bytes     int
 	prompt    bool // the current response must not be held back; set by Conn.Prompt
@@ -29,10 +29,12 @@ func (c *Conn) Prompt() { c.held.prompt = true }
 // hold decides whether to delay the reply r, which Serve has just completed, so that it shares a write with
 // the next response. If so, it counts r in c.held and returns true.
 func (c *Conn) hold(r *Reply, key int16, requestBytes int) bool {
-	if c.in.r == c.in.w || c.held.prompt || c.muted > 0 || key != keyProduce && key != keyFetch {
+	nextIsBuffered, dataRequest := c.in.r != c.in.w, key == keyProduce || key == keyFetch
+	mustNotHold := c.held.prompt || c.muted > 0
+	if !nextIsBuffered || !dataRequest || mustNotHold {
 		return false
 	}
-	next := held{responses: c.held.responses + 1, bytes: c.held.bytes + requestBytes}
+	next := heldResponses{responses: c.held.responses + 1, bytes: c.held.bytes + requestBytes}
 	c.mu.Lock()
 	// Hold r only if all earlier replies are held too. If an earlier reply is still incomplete, the task that
 	// completes it may write r at any time.
@@ -55,7 +57,7 @@ func (c *Conn) flushHeld(t *task.T) error {
 	if c.held.responses == 0 {
 		return nil
 	}
-	c.held = held{}
+	c.held = heldResponses{}
 	return c.flush(t)
 }
 

@@ -8,8 +8,8 @@ import (
 	"seedlog/clock"
 )
 
-// parked is a Fetch that waits for new records or a new high watermark.
-type parked struct {
+// parkedFetch is a Fetch that waits for new records or a new high watermark.
+type parkedFetch struct {
 	id    uint64
 	fetch Fetch
 	until clock.Instant
@@ -31,7 +31,9 @@ func (c *Core) leaderOnly(epoch int32) int16 {
 
 // onFetch responds to a Fetch, or parks it if there is nothing new.
 func (c *Core) onFetch(id uint64, m Fetch, s *step) {
-	if m.Offset < 0 || m.LastEpoch < 0 || m.Epoch >= 0 && m.LastEpoch > m.Epoch || m.MaxWait < 0 || m.Replica.ID == c.cfg.Self.ID {
+	logAheadOfEpoch := m.Epoch >= 0 && m.LastEpoch > m.Epoch
+	invalidLogEnd := m.Offset < 0 || m.LastEpoch < 0 || logAheadOfEpoch
+	if invalidLogEnd || m.MaxWait < 0 || m.Replica.ID == c.cfg.Self.ID {
 		c.respondCode(id, kerr.InvalidRequest.Code, s)
 		return
 	}
@@ -56,7 +58,7 @@ func (c *Core) onFetch(id uint64, m Fetch, s *step) {
 		c.respondCode(id, kerr.NotLeaderForPartition.Code, s)
 		return
 	}
-	p := parked{id, m, s.now.Add(min(m.MaxWait, c.cfg.FetchTimeout/2))}
+	p := parkedFetch{id, m, s.now.Add(min(m.MaxWait, c.cfg.FetchTimeout/2))}
 	if c.hasUpdate(m) || m.MaxWait == 0 {
 		c.respondToFetch(p, s)
 		return
@@ -69,7 +71,7 @@ func (c *Core) unpark(k ReplicaKey, s *step) {
 	if k.ID < 0 {
 		return
 	}
-	c.lead.parked = slices.DeleteFunc(c.lead.parked, func(p parked) bool {
+	c.lead.parked = slices.DeleteFunc(c.lead.parked, func(p parkedFetch) bool {
 		if p.fetch.Replica == k {
 			c.respondToFetch(p, s)
 			return true
@@ -80,7 +82,7 @@ func (c *Core) unpark(k ReplicaKey, s *step) {
 
 // completeParked responds to the parked fetches that have timed out or now have something to return.
 func (c *Core) completeParked(s *step) {
-	c.lead.parked = slices.DeleteFunc(c.lead.parked, func(p parked) bool {
+	c.lead.parked = slices.DeleteFunc(c.lead.parked, func(p parkedFetch) bool {
 		if p.until <= s.now || c.hasUpdate(p.fetch) {
 			c.respondToFetch(p, s)
 			return true
@@ -89,7 +91,7 @@ func (c *Core) completeParked(s *step) {
 	})
 }
 
-func (c *Core) respondToFetch(p parked, s *step) {
+func (c *Core) respondToFetch(p parkedFetch, s *step) {
 	r := c.fetchReply(p.fetch)
 	if rep := c.replica(p.fetch.Replica); rep != nil {
 		rep.sentHW = r.HighWatermark
@@ -129,9 +131,10 @@ func (c *Core) fetchReply(m Fetch) Reply {
 	r.HighWatermark, r.LogStart = c.knownHW(), c.cfg.Log.Start()
 	snapshot, has := c.cfg.Log.Snapshot()
 	end, known := c.cfg.Log.EpochEnd(m.LastEpoch)
+	needsSnapshot := m.Offset == 0 || m.Offset < r.LogStart || !known
 	switch {
 	case m.Offset == 0 && !has && r.LogStart == 0:
-	case has && (m.Offset == 0 || m.Offset < r.LogStart || !known):
+	case has && needsSnapshot:
 		r.Snapshot = &snapshot
 	case m.Offset < r.LogStart:
 		r.Code = kerr.OffsetOutOfRange.Code

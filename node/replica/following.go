@@ -94,9 +94,9 @@ func (p *Partition) applyResponse(t *task.T, epoch int32, asked position, a part
 
 // cutDiverged carries out a decision to truncate or restart the log.
 func (p *Partition) cutDiverged(t *task.T, d partition.Decision) error {
-	cut := storage.Divergence{Offset: d.Offset, Restart: d.Step == partition.RestartAt}
+	divergence := storage.Divergence{Offset: d.Offset, Restart: d.Step == partition.RestartAt}
 	if state := p.env.image.Load().Partition(p.key.Topic, p.key.Partition); state != nil {
-		cut.UncleanEpoch = state.UncleanEpoch
+		divergence.UncleanEpoch = state.UncleanEpoch
 	}
 	_, epoch := p.Leader()
 	this := truncation{d, epoch}
@@ -106,7 +106,7 @@ func (p *Partition) cutDiverged(t *task.T, d partition.Decision) error {
 		return fmt.Errorf("%w: the leader sends records from offset %d on, and then denies them; stop it, remove the partition's leader-epoch-checkpoint and start it",
 			storage.ErrCorrupt, d.Offset)
 	}
-	err := p.log.CutDiverged(t, cut)
+	err := p.log.CutDiverged(t, divergence)
 	if err == nil {
 		p.lastTruncation = this
 	}
@@ -230,7 +230,8 @@ func (p *Partition) Serves(currentEpoch int32, anyReplica bool) (epoch int32, le
 	defer p.mu.Unlock()
 	// A replica that was elected leader but must first recover from the object store must not serve as a follower.
 	// Clients take it for the leader, and would reset their offsets after OFFSET_OUT_OF_RANGE.
-	if p.leader == nil && !p.closed && anyReplica && p.reg.Leader != p.env.self && !p.missesDeletion() {
+	follows := p.leader == nil && !p.closed && p.reg.Leader != p.env.self
+	if follows && anyReplica && !p.missesDeletion() {
 		if err := partition.CheckEpoch(currentEpoch, p.reg.LeaderEpoch); err != nil {
 			return -1, false, fmt.Errorf("%s: %w", p, err)
 		}

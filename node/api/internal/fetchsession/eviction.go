@@ -6,17 +6,19 @@ import (
 	"seedlog/clock"
 )
 
-// refusal remembers the last search that found no session to evict for a consumer's new session. For a while,
+// failedEviction remembers the last search that found no session to evict for a consumer's new session. For a while,
 // similar sessions are then rejected without searching the whole cache again.
-type refusal struct {
+type failedEviction struct {
 	until clock.Instant
 	size  int    // the number of partitions in the rejected session
 	owner string // the owner of the rejected session
 	fair  bool   // no owner had more than half of the cache, so the result holds for all owners
 }
 
-func (r *refusal) covers(size int, owner string, now clock.Instant) bool {
-	return now < r.until && size <= r.size && (r.fair || owner == r.owner && size == r.size)
+func (r *failedEviction) covers(size int, owner string, now clock.Instant) bool {
+	sameRequest := owner == r.owner && size == r.size
+	noBetterClaim := size <= r.size && (r.fair || sameRequest)
+	return now < r.until && noBetterClaim
 }
 
 // victim returns the session to evict for a new one of n partitions, or nil. replica is true if the new
@@ -30,7 +32,7 @@ func (c *Cache) victim(n int, replica bool, owner string, now clock.Instant) *Se
 	}
 	s, fair := c.outranked(n, replica, owner)
 	if s == nil && !replica {
-		c.refusal = refusal{now.Add(searchPause), n, owner, fair}
+		c.refusal = failedEviction{now.Add(searchPause), n, owner, fair}
 	}
 	return s
 }
@@ -50,7 +52,8 @@ func (c *Cache) outdated(n int, replica bool, now clock.Instant) *Session {
 			stalest, oldest = s, used
 		}
 		lesser := s.size < n && s.replica == replica
-		if now.Sub(s.created) > evictionAge.In(c.rt) && lesser && (smallest == nil || s.size < smallest.size) {
+		smaller := smallest == nil || s.size < smallest.size
+		if now.Sub(s.created) > evictionAge.In(c.rt) && lesser && smaller {
 			smallest = s
 		}
 	}
@@ -73,7 +76,11 @@ func (c *Cache) outranked(n int, replica bool, owner string) (victim *Session, f
 	var victimUsed clock.Instant
 	for _, s := range c.list {
 		used, _ := s.lastUse()
-		if !s.replica && (victim == nil || weights[s.owner] > weights[victim.owner] || s.owner == victim.owner && used < victimUsed) {
+		if s.replica {
+			continue
+		}
+		heavierOwner := victim == nil || weights[s.owner] > weights[victim.owner]
+		if heavierOwner || s.owner == victim.owner && used < victimUsed {
 			victim, victimUsed = s, used
 		}
 	}

@@ -50,11 +50,11 @@ type shareWriter struct {
 
 var errNoShareGroups = errors.New("it is a share group, and this cluster has share.version=0")
 
-func (w shareWriter) store(t *task.T, offsets []placed) (out written) {
+func (w shareWriter) store(t *task.T, offsets []mirroredCommit) (out storeResult) {
 	if len(offsets) == 0 {
 		return out
 	} else if !w.Image().ShareGroupsEnabled() {
-		return written{err: errNoShareGroups}
+		return storeResult{err: errNoShareGroups}
 	}
 	keys, local := make([]sharestate.Key, len(offsets)), make([]sharestate.Result, len(offsets))
 	for i, o := range offsets {
@@ -86,9 +86,10 @@ func (w shareWriter) store(t *task.T, offsets []placed) (out written) {
 		last, ours := w.starts[keys[i]]
 		ours = ours && last.stored == have
 		_, exists := slices.BinarySearchFunc(known, keys[i], sharestate.Key.Compare)
+		mayRewind := ours && (final || o.Offset < last.reported)
 		switch {
 		case w.held && have >= 0 && next >= have:
-		case next > have, next < have && ours && (final || o.Offset < last.reported), !exists && have < 0:
+		case next > have, next < have && mayRewind, !exists && have < 0:
 			starts, changed = append(starts, sharegroup.Start{Topic: o.topicID, Partition: o.Partition, Offset: next}), append(changed, o.Topic)
 			last.reported, last.stored = o.Offset, next
 			copied[keys[i]] = last

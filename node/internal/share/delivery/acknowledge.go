@@ -40,7 +40,9 @@ func Validate(acks []Ack, renewal bool) error {
 	previous := int64(-1)
 	for _, a := range acks {
 		n := int64(len(a.Types))
-		if a.First <= previous || a.Last < a.First || n == 0 || n > 1 && n-1 != a.Last-a.First || slices.ContainsFunc(a.Types, unknown) {
+		ascending := previous < a.First && a.First <= a.Last
+		typesFit := n == 1 || n > 1 && n-1 == a.Last-a.First // one type for all offsets, or one for each
+		if !ascending || !typesFit || slices.ContainsFunc(a.Types, unknown) {
 			return ErrMalformed
 		}
 		previous = a.Last
@@ -91,7 +93,7 @@ func (w *Window) Acknowledge(h Holder, acks []Ack, deadline clock.Instant) (Writ
 	onlyRenewed := true
 	for r := range runs(acks) {
 		onlyRenewed = onlyRenewed && r.kind == Renew
-		spans := w.cut(r.first, r.last)
+		spans := w.splitRange(r.first, r.last)
 		for i := range spans {
 			if s := &spans[i]; s.State == Acquired {
 				outcome[r.kind] += s.size()
