@@ -38,7 +38,8 @@ func TestExcusedOperationsAreNotJudged(t *testing.T) {
 		t.Errorf("the uses by check are %v", sum.Uses)
 	}
 	earlier := run
-	if run.Excuse(Sends, ExpiredProducer); earlier.Counts().Exemptions["expired-producer"] != 1 {
+	run.Excuse(Sends, ExpiredProducer)
+	if earlier.Counts().Exemptions["expired-producer"] != 1 {
 		t.Error("a copy of a tally changes with the original")
 	}
 	if idle := sum.Idle(AllRuns); slices.Contains(idle, Sends) || !slices.Contains(idle, Swaps) || !slices.Contains(idle, Directories) {

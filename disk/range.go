@@ -54,7 +54,8 @@ func (r *Range) Slice(off, n int64) *Range {
 	s := &Range{Off: r.Off + off, Len: n, file: r.file, pins: r.pins}
 	r.pins.mu.Lock()
 	defer r.pins.mu.Unlock()
-	if s.cut, s.freed = r.cut || r.freed, r.freed; !s.freed {
+	s.cut, s.freed = r.cut || r.freed, r.freed
+	if !s.freed {
 		r.pins.ranges = append(r.pins.ranges, s)
 	}
 	return s

@@ -130,7 +130,8 @@ func (a *assigner) assign(t *task.T, keys []assignment) bool {
 	if err == nil {
 		err = kerr.ErrorForCode(r.ErrorCode)
 	}
-	if noteRequest(a.env.Events, "AssignReplicasToDirs", err); err != nil {
+	noteRequest(a.env.Events, "AssignReplicasToDirs", err)
+	if err != nil {
 		return false
 	}
 	// Do not retry per-partition errors, which mean that the partition was deleted or reassigned. If the replica

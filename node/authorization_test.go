@@ -37,7 +37,8 @@ func (w *raw) createACLs(acls ...kmsg.CreateACLsRequestCreation) {
 
 // errorCodesIn lists the errors anywhere in a response.
 func errorCodesIn(v reflect.Value) (list []error) {
-	switch v = reflect.Indirect(v); v.Kind() {
+	v = reflect.Indirect(v)
+	switch v.Kind() {
 	case reflect.Slice:
 		for i := range v.Len() {
 			list = append(list, errorCodesIn(v.Index(i))...)

@@ -43,7 +43,8 @@ func TestWideFetchesThatWaitShareTheirMemory(t *testing.T) {
 			}
 		}
 	})
-	if t.Logf("%d MB", grew>>20); grew > 300<<20 {
+	t.Logf("%d MB", grew>>20)
+	if grew > 300<<20 {
 		t.Errorf("%d clients take %d MB", len(clients), grew>>20)
 	}
 }
@@ -120,7 +121,8 @@ func TestALongNameIsNotMultiplied(t *testing.T) {
 				t.Errorf("%s is answered with %d, want %d", what, code, c.want)
 			}
 		})
-		if t.Logf("%s: %d MB", what, grew>>20); grew > 128<<20 {
+		t.Logf("%s: %d MB", what, grew>>20)
+		if grew > 128<<20 {
 			t.Errorf("%s takes %d MB", what, grew>>20)
 		}
 	}

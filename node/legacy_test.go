@@ -54,7 +54,8 @@ func TestReplicasWithOldMessagesBecomeEqual(t *testing.T) {
 					requireNoError(t, client.ProduceSync(timeout(t), kgo.StringRecord("new")).FirstErr())
 				}
 			}
-			if lead(); winner == "old messages" {
+			lead()
+			if winner == "old messages" {
 				requireNoError(t, leader.stop())
 				leader, follower = follower, leader
 				lead()
@@ -64,7 +65,8 @@ func TestReplicasWithOldMessagesBecomeEqual(t *testing.T) {
 			c.await("a full ISR", func() bool { return c.inSync("old", 2) })
 			want, err := os.ReadFile(oldSegment(leader))
 			got, otherErr := os.ReadFile(oldSegment(follower))
-			if requireNoError(t, err, otherErr, follower.stop(), leader.stop()); !bytes.Equal(got, want) {
+			requireNoError(t, err, otherErr, follower.stop(), leader.stop())
+			if !bytes.Equal(got, want) {
 				t.Errorf("the follower is in sync with %d bytes that differ from the leader's %d", len(got), len(want))
 			}
 		})

@@ -95,10 +95,12 @@ func TestAnyBrokerCreatesTopicsAndShowsThem(t *testing.T) {
 		dt := kmsg.NewDeleteTopicsRequestTopic()
 		dt.Topic = &topic
 		del.Topics = append(del.Topics, dt)
-		if resp, err = cl.SeedBrokers()[0].Request(timeout(t), del); err != nil || resp.(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode != 0 {
+		resp, err = cl.SeedBrokers()[0].Request(timeout(t), del)
+		if err != nil || resp.(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode != 0 {
 			t.Errorf("deleting: %v %v", resp, err)
 		}
-		if resp, err = cl.SeedBrokers()[0].Request(timeout(t), md); err != nil || resp.(*kmsg.MetadataResponse).Topics[0].ErrorCode != kerr.UnknownTopicOrPartition.Code {
+		resp, err = cl.SeedBrokers()[0].Request(timeout(t), md)
+		if err != nil || resp.(*kmsg.MetadataResponse).Topics[0].ErrorCode != kerr.UnknownTopicOrPartition.Code {
 			t.Errorf("broker %d shows the deleted topic: %+v %v", m.id, resp, err)
 		}
 		cl.Close()

@@ -82,7 +82,8 @@ func (s *memStore) Put(t *task.T, key string, body objstore.Source, cond objstor
 func (s *memStore) Get(t *task.T, key string, off int64, p []byte, until clock.Instant) (int, objstore.Info, error) {
 	var o memObject
 	err := s.transfer(t, memRequest{"get", key, len(p), until.Sub(t.Now()), func() error {
-		if o = s.objects[key]; o.version == "" {
+		o = s.objects[key]
+		if o.version == "" {
 			return objstore.ErrNotExist
 		}
 		return nil

@@ -27,7 +27,8 @@ func TestRequestTimeIsThrottledForAtMostOneWindow(t *testing.T) {
 	if ms := w.ask(&kmsg.MetadataRequest{Version: 9}).(*kmsg.MetadataResponse).ThrottleMillis; ms != 1000 {
 		t.Errorf("throttled for %d ms", ms)
 	}
-	if apiVersions(w, 0); time.Since(began) < time.Second {
+	apiVersions(w, 0)
+	if time.Since(began) < time.Second {
 		t.Error("the connection was not muted")
 	}
 }
@@ -99,7 +100,8 @@ func BenchmarkThrottledClient(b *testing.B) {
 		c, began = r.client(kgo.ConsumeTopics("orders")), time.Now()
 		for n := 0; n < records; {
 			polled := c.PollFetches(ctx)
-			if n += polled.NumRecords(); polled.Err() != nil {
+			n += polled.NumRecords()
+			if polled.Err() != nil {
 				b.Fatal(polled.Err())
 			}
 		}

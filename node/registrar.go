@@ -120,7 +120,8 @@ func (r *registrar) register(t *task.T) bool {
 	if err == nil {
 		err = kerr.ErrorForCode(resp.(*kmsg.ControllerRegistrationResponse).ErrorCode)
 	}
-	if noteRequest(r.env.Events, "ControllerRegistration", err); err != nil {
+	noteRequest(r.env.Events, "ControllerRegistration", err)
+	if err != nil {
 		return false
 	}
 	return r.quorum.WaitPublished(t, seen+1, until) == task.Woken

@@ -29,7 +29,8 @@ func (b *brokerLifecycle) register(t *task.T) error {
 	for pause := pauses.Min; ; pause = pauses.Next(pause) {
 		until := t.Now().Add(timeout)
 		err := b.tryRegister(t, b.previousEpoch(), until)
-		if b.noteOutcome(err); t.Now() >= until {
+		b.noteOutcome(err)
+		if t.Now() >= until {
 			// The controller still has to process the request that timed out. Wait longer next time, or the retries could
 			// keep it overloaded.
 			timeout = timeouts.Next(timeout)

@@ -164,7 +164,8 @@ func readUntil(t *testing.T, connect func(...kgo.Opt) *kgo.Client, topic string,
 		fetches := client.PollFetches(timeout(t))
 		requireNoError(t, fetches.Err())
 		for _, r := range fetches.Records() {
-			if at = r.Offset; !r.Attrs.IsControl() {
+			at = r.Offset
+			if !r.Attrs.IsControl() {
 				records = append(records, r)
 			}
 		}
@@ -307,7 +308,8 @@ func checkACLs(t *testing.T, client *kgo.Client) {
 		want = append(want, fmt.Sprintln(a.ResourceType, a.ResourceName, a.ResourcePatternType, a.Principal, a.Host, a.Operation, a.PermissionType))
 	}
 	slices.Sort(got)
-	if slices.Sort(want); !slices.Equal(got, want) {
+	slices.Sort(want)
+	if !slices.Equal(got, want) {
 		t.Errorf("the ACLs are\n%swant\n%s", strings.Join(got, ""), strings.Join(want, ""))
 	}
 }

@@ -173,7 +173,8 @@ func fillConsumerGroup(t *testing.T, client *kgo.Client) {
 		resp, err := beat.RequestWith(timeout(t), client)
 		requireNoError(t, err)
 		requireNoError(t, kerr.ErrorForCode(resp.ErrorCode))
-		if beat.MemberEpoch = resp.MemberEpoch; len(beat.Topics) > 0 {
+		beat.MemberEpoch = resp.MemberEpoch
+		if len(beat.Topics) > 0 {
 			return nil
 		}
 		if resp.Assignment != nil {

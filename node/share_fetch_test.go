@@ -408,7 +408,8 @@ func TestASteadyPartitionDoesNotStarveOneWithALargeBatch(t *testing.T) {
 	})
 	q.produce("large", strings.Repeat("v", 2000), 1, kgo.ProducerBatchCompression(kgo.NoCompression()))
 	for range 100 {
-		if q.write(1); fetch() {
+		q.write(1)
+		if fetch() {
 			return
 		}
 	}

@@ -81,7 +81,8 @@ func (c *tiered) write(cl *kgo.Client, n int) (records []*kgo.Record) {
 	c.t.Helper()
 	for range n {
 		r := &kgo.Record{Topic: "t", Value: fmt.Appendf(nil, "%0500d", c.written), Timestamp: c.began.Add(time.Duration(c.written) * time.Second)}
-		if c.written++; c.written == 1 {
+		c.written++
+		if c.written == 1 {
 			r.Timestamp = c.began.Add(10 * time.Minute)
 		}
 		if err := cl.ProduceSync(timeout(c.t), r).FirstErr(); err != nil {

@@ -55,7 +55,8 @@ func (w *waitReporter) run(t *task.T) {
 		if e.what != what {
 			what, since, due = e.what, t.Now(), waitReportMin.In(t.Runtime())
 		}
-		if e.waited = t.Now().Sub(since); what != "" && e.waited >= due {
+		e.waited = t.Now().Sub(since)
+		if what != "" && e.waited >= due {
 			w.env.Events.Emit(e)
 			due = e.waited + min(e.waited, waitReportMax.In(t.Runtime()))
 		}

@@ -105,7 +105,8 @@ func (m *Machine) Boot(cfg *config.Config) *Incarnation {
 	inc.group.Go("node", func(t *task.T) {
 		err := inc.Node.Run(t)
 		if !rt.Dead() {
-			if inc.ended, inc.err = true, err; m.onExit != nil {
+			inc.ended, inc.err = true, err
+			if m.onExit != nil {
 				(*m.onExit)(err)
 			}
 		}

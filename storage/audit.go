@@ -118,7 +118,8 @@ func (r reporter) droppingProducers(offset int64) {
 // raisingHighWatermark reports HighWatermarkRaised if hw is above the current high watermark. It must be
 // called before the high watermark is set to hw. The caller holds the log's mu.
 func (r reporter) raisingHighWatermark(hw int64) {
-	if hw = min(hw, r.l.leo.offset); task.Checked(r.l.env.RT) && hw > r.l.hw.offset && !r.l.future {
+	hw = min(hw, r.l.leo.offset)
+	if task.Checked(r.l.env.RT) && hw > r.l.hw.offset && !r.l.future {
 		task.Report(r.l.env.RT, HighWatermarkRaised{r.l.topic, r.l.id, r.l.partition, r.l.epochs.Latest(), hw})
 	}
 }

@@ -94,7 +94,8 @@ func (b *backgroundSync) grew(t *task.T, n int64) {
 // noteExpired records that n producers have expired. Replaying their batches after a crash would revive them, so
 // enough of them justify a segment point, however few bytes it covers.
 func (b *backgroundSync) noteExpired(t *task.T, n int) {
-	if b.growth.expired += n; !b.disabled && b.pointDue() {
+	b.growth.expired += n
+	if !b.disabled && b.pointDue() {
 		b.queueByAge(t)
 	}
 }
@@ -114,7 +115,8 @@ func (b *backgroundSync) queueByAge(t *task.T) {
 // uncover records that the log's last n bytes are durable but lie after its segment point, so recovery would
 // have to read them. It queues the log only if n is large enough to justify a new segment point.
 func (b *backgroundSync) uncover(t *task.T, n int64) {
-	if b.growth.uncovered, b.growth.unreported = 0, 0; n >= b.pointBytes() {
+	b.growth.uncovered, b.growth.unreported = 0, 0
+	if n >= b.pointBytes() {
 		b.grew(t, n)
 	} else {
 		b.growth.uncovered = n
@@ -165,7 +167,8 @@ func (b *backgroundSync) run(t *task.T, s *syncScheduler, unlist func(*growth)) 
 }
 
 func (b *backgroundSync) takePointIfDue(t *task.T) *pendingPoint {
-	if b.growth.unreported = 0; b.owner.err() != nil || !b.pointDue() {
+	b.growth.unreported = 0
+	if b.owner.err() != nil || !b.pointDue() {
 		return nil
 	}
 	p := b.owner.takePoint(t)

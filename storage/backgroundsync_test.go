@@ -151,7 +151,8 @@ func TestDamageBelowTheSegmentPointIsNeverCut(t *testing.T) {
 		want, _, size := writeAroundPoint(m)
 		b, _ := m.d.ReadFile(syncedLog)
 		b[100] ^= 1
-		if m.d.WriteFile(syncedLog, b); !indexed {
+		m.d.WriteFile(syncedLog, b)
+		if !indexed {
 			m.d.RemoveFile(layout.SegmentName(syncedFolder, 0, layout.OffsetsSuffix))
 		}
 		withSyncedLog(m, DirConfig{}, func(tk *task.T, l *Log) {
@@ -228,7 +229,8 @@ func TestACrashRevivesNoProducerThatExpiredBeforeTheLastSync(t *testing.T) {
 	withSyncedLog(m, cfg, func(t *task.T, l *Log) {
 		for id := range int64(30) {
 			must(l.Append(t, 1, logtest.KeyedBatch(t.UnixMilli(), idempotent(id, 0, 0), "a=1"), Client))
-			if l.SetHighWatermark(id + 1); id == 27 {
+			l.SetHighWatermark(id + 1)
+			if id == 27 {
 				pause(t, 25*time.Hour) // producer.id.expiration.ms is a day
 			}
 		}

@@ -19,7 +19,8 @@ func TestManyLogsStopAndStartOnADiskThatAnotherProcessFilled(t *testing.T) {
 				must(l.Append(tk, 0, logtest.Batch(1, 10, 1, nil), Client))
 				check(l.Flush(tk))
 			}
-			if m.d.SetCapacity(m.d.Used()); clean {
+			m.d.SetCapacity(m.d.Used())
+			if clean {
 				check(d.CloseClean(tk, 1))
 			}
 		})

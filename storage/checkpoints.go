@@ -22,7 +22,8 @@ func (d *Dir) readOffsets(t *task.T, file string) (map[string]int64, error) {
 // is missing or damaged. Package recovery then infers the offsets from each log's files.
 func (d *Dir) readCheckpoint(t *task.T, file string) (offsets map[string]int64, lost bool, err error) {
 	list, err := checkpoint.ReadOffsets(t, d.env.Disk, d.path+"/"+file)
-	if lost = errors.Is(err, disk.ErrNotExist) || errors.Is(err, checkpoint.ErrDamaged); err != nil && !lost {
+	lost = errors.Is(err, disk.ErrNotExist) || errors.Is(err, checkpoint.ErrDamaged)
+	if err != nil && !lost {
 		return nil, false, err
 	}
 	out := make(map[string]int64, len(list))

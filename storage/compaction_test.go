@@ -251,7 +251,8 @@ func BenchmarkCompaction(b *testing.B) {
 		l := must(d.Create(t, "a", [16]byte{1}, 0, Config{Compact: true, SegmentBytes: 100 << 20}))
 		var pairs []string
 		for i := range b.N {
-			if pairs = append(pairs, fmt.Sprintf("key-%08d=%020d", env.Rand.IntN(b.N/10+1), i)); len(pairs) == 400 || i == b.N-1 {
+			pairs = append(pairs, fmt.Sprintf("key-%08d=%020d", env.Rand.IntN(b.N/10+1), i))
+			if len(pairs) == 400 || i == b.N-1 {
 				must(l.Append(t, 0, logtest.KeyedBatch(1, nil, pairs...), Client))
 				pairs = pairs[:0]
 			}

@@ -119,7 +119,8 @@ func (w *deferredWork) runDue(t *task.T, h housekeeper, now clock.Instant) (done
 	if w.owner.housekeeper() != h {
 		return true
 	}
-	if done = w.next() == clock.Never; done {
+	done = w.next() == clock.Never
+	if done {
 		w.listed = false
 	}
 	return done

@@ -25,7 +25,8 @@ func TestMorePartitionsThanDescriptors(t *testing.T) {
 				var left []*Log
 				held := make([]Fetched, len(unread))
 				for i, l := range unread {
-					if check(l.Read(tk, 0, 1000, ToLogEnd, true, &held[i])); held[i].Size == 0 {
+					check(l.Read(tk, 0, 1000, ToLogEnd, true, &held[i]))
+					if held[i].Size == 0 {
 						left = append(left, l)
 					}
 				}

@@ -266,7 +266,8 @@ func (d *Dir) Logs() []*Log {
 
 // setLog registers l under name, or removes the entry if l is nil. The caller holds mu.
 func (d *Dir) setLog(name string, l *Log) {
-	if d.sorted = nil; l == nil {
+	d.sorted = nil
+	if l == nil {
 		delete(d.logs, name)
 		d.removedLogs++
 	} else {

@@ -224,7 +224,8 @@ func (d *Dir) loadLog(t *task.T, l *Log, opts recovery.Log) error {
 	if err == nil && s.Clean && got.End > s.RecoveryPoint { // after a clean shutdown the recovery point equals the log end, so this checkpoint is outdated
 		d.pointsOld.Store(1)
 	}
-	if l.pointInferred = got.StorePoint; !errors.Is(err, ErrCorrupt) {
+	l.pointInferred = got.StorePoint
+	if !errors.Is(err, ErrCorrupt) {
 		return err
 	}
 	l.observe(Event{Kind: LogCorrupt, From: min(got.End, got.Point), Offset: got.Point, Err: err})

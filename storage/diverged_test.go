@@ -42,7 +42,8 @@ func TestAFollowerSetsAsideWhatMayBeCommitted(t *testing.T) {
 			cfg := writePlain(m, true)
 			var want []byte
 			m.load(cfg, func(t *task.T, l *Log) {
-				if l.SetHighWatermark(c.highWatermark); c.kept {
+				l.SetHighWatermark(c.highWatermark)
+				if c.kept {
 					want = readAll(t, l, ToLogEnd)[int(c.Offset)*len(plainBatch()):]
 				}
 				check(l.CutDiverged(t, c.Divergence))
@@ -64,7 +65,8 @@ func TestAPowerLossWhileRecordsAreSetAsideLosesNone(t *testing.T) {
 		m.load(cfg, func(t *task.T, l *Log) {
 			renames := 1 + seed%25
 			m.d.OnRename(func(string) {
-				if renames--; renames == 0 {
+				renames--
+				if renames == 0 {
 					m.s.At(m.s.Now(), func() { m.rt.Kill(); m.d.PowerLoss() })
 				}
 			})

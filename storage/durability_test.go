@@ -25,7 +25,8 @@ func TestCachedPagesOfAFailedSyncDoNotCountAsDurable(t *testing.T) {
 			m.d.Arm(&simdisk.Injection{Fault: simdisk.SyncForgets, Match: logtest.IsLog})
 			var err error
 			for n := 0; err == nil; n++ { // with some seeds, a segment roll syncs before the first Flush, so Append is the call that fails
-				if _, err = l.Append(tk, 0, plainBatch(), Client); err == nil && n > int(seed) {
+				_, err = l.Append(tk, 0, plainBatch(), Client)
+				if err == nil && n > int(seed) {
 					err = l.Flush(tk)
 				}
 			}

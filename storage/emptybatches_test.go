@@ -120,7 +120,8 @@ func TestConsumersSeeAnEmptyBatchOnlyAtTheHighWatermark(t *testing.T) {
 				for _, size := range r.Sizes {
 					replicateBatch(tk, l, size)
 				}
-				if sizes = append(sizes, r.Sizes...); r.Restart {
+				sizes = append(sizes, r.Sizes...)
+				if r.Restart {
 					check(d.CloseClean(tk, 1))
 					d = openDir(tk, env, "/data/logs")
 					l = must(d.Open(tk, "a", [16]byte{1}, 0, cfg))
@@ -151,7 +152,8 @@ func BenchmarkConsumerRead(b *testing.B) {
 				d := openDir(t, env, root)
 				l := must(d.Open(t, "a", [16]byte{1}, 0, Config{}))
 				for i := range 1024 {
-					if replicateBatch(t, l, 1<<10); name == "with-empty-batches" && i%64 == 0 {
+					replicateBatch(t, l, 1<<10)
+					if name == "with-empty-batches" && i%64 == 0 {
 						replicateBatch(t, l, 0)
 					}
 				}

@@ -22,7 +22,8 @@ func eachOldFormat(t *testing.T, fn func(m *machine, messages [][]byte)) {
 			var records []record.Record
 			for offset := range int64(24) {
 				r := record.Record{Offset: offset, Timestamp: 1_700_000_000_000, Key: fmt.Append(nil, offset%21), Value: []byte("v")}
-				if records = append(records, r); codec == record.None {
+				records = append(records, r)
+				if codec == record.None {
 					messages = append(messages, recordtest.AppendMessage(nil, magic, r))
 				} else if len(records) == 4 {
 					messages, records = append(messages, recordtest.AppendWrapper(nil, magic, codec, false, r.Timestamp, records)), nil

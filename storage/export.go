@@ -116,7 +116,8 @@ func (e *exporter) export(t *task.T, i int, from int64, visit func(h *record.Hea
 	var bytes int64
 	err = v.Folder.WalkVerified(t, s, max(from, s.Base), new([]byte), func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
 		whole, err := sc.Verified(t, b)
-		if bytes += b.Bytes; err == nil {
+		bytes += b.Bytes
+		if err == nil {
 			visit(&b.Header, whole)
 		}
 		if err == nil && t.Stopping() {

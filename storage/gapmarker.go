@@ -33,7 +33,8 @@ func (g *gapMarker) beforeCopy(t *task.T, w *writer, next int64, batches []byte)
 	if !gap {
 		return nil
 	}
-	if g.below = max(g.below, next); g.present {
+	g.below = max(g.below, next)
+	if g.present {
 		return nil
 	}
 	g.present = true

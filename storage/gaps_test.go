@@ -63,7 +63,8 @@ func TestAMissingSegmentIsDamage(t *testing.T) {
 				compactNow(t, l)
 				check(l.Dir().CheckpointCleanerOffsets(t))
 			}
-			switch want = visibleRecords(t, l); stop {
+			want = visibleRecords(t, l)
+			switch stop {
 			case "clean":
 				check(l.Dir().CloseClean(t, 1))
 			case "checkpointed":
@@ -127,7 +128,8 @@ func TestAnInterruptedTruncationLeavesNoMissingSegment(t *testing.T) {
 			renames := 1 + seed%15
 			m.d.OnRename(func(to string) {
 				if strings.HasSuffix(to, layout.DeletedSuffix) {
-					if renames--; renames == 0 {
+					renames--
+					if renames == 0 {
 						m.s.At(m.s.Now(), func() { m.rt.Kill(); m.d.PowerLoss() })
 					}
 				}
@@ -191,11 +193,13 @@ func TestKafkasGapsAreNotCutWithoutTheCleanerOffsets(t *testing.T) {
 			m := newMachine(t, 1)
 			cfg := writePlain(m, false)
 			m.keepBatches(5, 0, 1)
-			if m.removeSegment(10, segmentSuffixes...); thinned {
+			m.removeSegment(10, segmentSuffixes...)
+			if thinned {
 				m.keepBatches(15, 1, 4)
 			}
 			m.d.RemoveFile(lossFolder + "/" + layout.SummariesFile)
-			if m.d.RemoveFile(lossDir + "/" + checkpoint.RecoveryPointFile); point >= 0 {
+			m.d.RemoveFile(lossDir + "/" + checkpoint.RecoveryPointFile)
+			if point >= 0 {
 				m.d.WriteFile(lossDir+"/"+checkpoint.RecoveryPointFile, fmt.Appendf(nil, "0\n1\na 0 %d\n", point))
 			}
 			segments := logtest.SegmentBytes(m.d, lossFolder)

@@ -46,7 +46,8 @@ func TestDeletedRecordsDoNotHideADamagedEpoch(t *testing.T) {
 	m.boot(func(t *task.T, env Env) {
 		l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, Config{}))
 		for i := range 7 {
-			if must(l.Append(t, 2, plainBatch(), Client)); i == 3 {
+			must(l.Append(t, 2, plainBatch(), Client))
+			if i == 3 {
 				l.SetHighWatermark(4)
 				must(l.DeleteRecords(t, 3))
 			}
@@ -105,7 +106,8 @@ func TestAMissingFirstSegmentIsNoDeletion(t *testing.T) {
 				})
 				path := layout.SegmentName(lossFolder, start/5*5, layout.LogSuffix)
 				backup, _ := m.d.ReadFile(path)
-				if m.removeSegment(start/5*5, segmentSuffixes...); lost != "" && !cfg.Tiered {
+				m.removeSegment(start/5*5, segmentSuffixes...)
+				if lost != "" && !cfg.Tiered {
 					m.d.RemoveFile(lossDir + "/" + lost)
 				}
 				m.load(cfg, func(_ *task.T, l *Log) { expectOffline(l.Err(), ErrCorrupt) })

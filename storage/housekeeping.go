@@ -20,7 +20,8 @@ func (d *Dir) Run(t *task.T) {
 		d.mu.Unlock()
 		// No work is missed: nextDue sees what was scheduled before d.wakeAt was set, and Dir.schedule wakes this task
 		// for what is scheduled afterwards.
-		if next = min(next, d.nextDue()); next <= t.Now() && !t.Stopping() {
+		next = min(next, d.nextDue())
+		if next <= t.Now() && !t.Stopping() {
 			continue
 		}
 		if t.Park(next) == task.Stopping {

@@ -37,7 +37,8 @@ func idleRestartCalls(t *testing.T, logs, batches int, clean bool) callCounts {
 				l.SetHighWatermark(must(l.Append(tk, 0, plainBatch(), Client)).LastOffset + 1)
 			}
 		}
-		if check(d.CheckpointRecoveryPoints(tk)); clean {
+		check(d.CheckpointRecoveryPoints(tk))
+		if clean {
 			check(d.CloseClean(tk, 1))
 		}
 	})

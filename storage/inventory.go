@@ -96,7 +96,8 @@ func (v *Inventory) loadedWithoutBackups(name string) bool {
 // setAsideKind returns the [SetAside.Kind] of the data that a directory entry is or may contain, or "". live
 // reports whether the entry is the folder of a current log.
 func setAsideKind(in disk.Info) (kind string, live bool) {
-	switch _, _, _, live = layout.ParseAnyDir(in.Name); {
+	_, _, _, live = layout.ParseAnyDir(in.Name)
+	switch {
 	case !in.Dir:
 	case live, layout.IsRetiredLogDir(in.Name, layout.DeleteDirSuffix):
 		return SetAsideDamaged, live
@@ -155,8 +156,10 @@ func (v *Inventory) Remove(t *task.T, itemPath string, why destroy.Reason) (kept
 	v.awaitTruncations(t, path.Base(itemPath))
 	// Try to remove the path itself before listing it, so that a symbolic link is removed and not followed.
 	dk, changed := v.dir.env.Disk, path.Dir(itemPath)
-	if err = dk.Remove(t, itemPath); errors.Is(err, disk.ErrNotEmpty) {
-		if kept, err = v.removeOwnFiles(t, itemPath); kept > 0 {
+	err = dk.Remove(t, itemPath)
+	if errors.Is(err, disk.ErrNotEmpty) {
+		kept, err = v.removeOwnFiles(t, itemPath)
+		if kept > 0 {
 			changed = itemPath
 		} else if err == nil {
 			err = dk.Remove(t, itemPath)

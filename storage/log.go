@@ -126,7 +126,8 @@ func (l *Log) Config() Config {
 // SetConfig replaces the settings. Index sizes apply from the next segment on.
 func (l *Log) SetConfig(c Config) {
 	l.mu.Lock()
-	if c = c.withDefaults(); c != *l.cfg {
+	c = c.withDefaults()
+	if c != *l.cfg {
 		if l.cfg.Tiered && (!c.Tiered || c.TierGeneration != l.cfg.TierGeneration) {
 			l.tier.forgetRemote()
 		}

@@ -60,7 +60,8 @@ func (l *Log) PlanLeaderStart(t *task.T, to int64) *StartMove {
 	defer l.gate.Leave(t)
 	o := l.Offsets()
 	why := destroy.RecordedStart{Offset: to}
-	if to = min(to, o.LogEnd); to <= o.LogStart || destroy.Check(o.LogStart, to, why) != nil {
+	to = min(to, o.LogEnd)
+	if to <= o.LogStart || destroy.Check(o.LogStart, to, why) != nil {
 		return nil
 	}
 	m, _ := w.planStart(t, to) // the error needs no handling here, because a failure already takes the log offline

@@ -107,7 +107,8 @@ func TestDamageIsNotCutWithoutARecoveryPoint(t *testing.T) {
 		m.d.FlipBits(layout.SegmentName(lossFolder, batch/5*5, layout.LogSuffix), batch%5*int64(len(plainBatch()))+at, 1<<rapid.IntRange(0, 7).Draw(t, "bit"))
 		r := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "loss"), 0))
 		logtest.Lose(m.d, lossFolder, r, func(string) bool { return true }, func(string) {})
-		if m.d.RemoveFile(lossDir + "/" + checkpoint.RecoveryPointFile); rapid.Bool().Draw(t, "copied") {
+		m.d.RemoveFile(lossDir + "/" + checkpoint.RecoveryPointFile)
+		if rapid.Bool().Draw(t, "copied") {
 			logtest.LoseAll(m.d, lossFolder)
 		}
 		segments := logtest.SegmentBytes(m.d, lossFolder)

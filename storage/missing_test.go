@@ -38,7 +38,8 @@ func stopSole(t *testing.T, stop string) *machine {
 	m.boot(func(t *task.T, env Env) {
 		l := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, Config{}))
 		writeProduced(t, l, 0, "p p | p p")
-		switch l.SetHighWatermark(4); stop {
+		l.SetHighWatermark(4)
+		switch stop {
 		case "clean":
 			check(l.Dir().CloseClean(t, 1))
 		case "checkpointed":

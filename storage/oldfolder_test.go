@@ -51,7 +51,8 @@ func TestACleanStopCountsOnlyWithItsRecoveryPoints(t *testing.T) {
 	const file = lossDir + "/recovery-point-offset-checkpoint"
 	for points, want := range map[string]int64{"0\n1\na 0 2\n": 1, "0\n1\na 0 1\n": -1, "": -1} {
 		m := withOldFolder(t, Config{}, func(t *task.T, l *Log) { sealKeyed(t, l, "a=1", "b=1") }, func(*task.T, *Log) {})
-		if m.d.WriteFile(file, []byte(points)); points == "" {
+		m.d.WriteFile(file, []byte(points))
+		if points == "" {
 			m.d.RemoveFile(file)
 		}
 		m.load(Config{}, func(_ *task.T, l *Log) { expect("the epoch with "+points, l.Dir().PreviousBrokerEpoch(), want) })

@@ -38,7 +38,8 @@ func TestARetryOfACompactedBatchIsADuplicateIfItIsRemembered(t *testing.T) {
 				restartWithout(".producers")
 				want = producer.ErrOutOfOrder
 			}
-			if compactNow(t, l); replayed { // rebuild the producer state from the compacted log alone, as a replica that copies the log must
+			compactNow(t, l)
+			if replayed { // rebuild the producer state from the compacted log alone, as a replica that copies the log must
 				restartWithout(".snapshot")
 			}
 			end, err := l.LogEndOffset(), send(1)

@@ -51,7 +51,8 @@ func TestAnOldFolderWithOldCheckpointsDoesNotRegisterAsClean(t *testing.T) {
 			oldPoints, _ := m.d.ReadFile(points)
 			l = loadLoss(t, env, true)
 			writeHistory(t, l, "0:b")
-			if check(l.Dir().CloseClean(t, 7)); old {
+			check(l.Dir().CloseClean(t, 7))
+			if old {
 				restore()
 				m.d.WriteFile(points, oldPoints)
 			}
@@ -72,7 +73,8 @@ func TestAFolderFromBeforeATruncationHasLostItsTail(t *testing.T) {
 			restore := backUp(m, "")
 			check(l.TruncateTo(t, 1))
 			writeHistory(t, l, c.committed)
-			if check(l.Dir().CloseClean(t, 7)); c.restored {
+			check(l.Dir().CloseClean(t, 7))
+			if c.restored {
 				for _, in := range m.d.List(lossFolder) {
 					m.d.RemoveFile(lossFolder + "/" + in.Name)
 				}

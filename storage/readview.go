@@ -167,7 +167,8 @@ func (v *readView) locate(t *task.T, s *segment.Segment, offset, n int64, bound 
 	reach := max(n, size) + int64(v.service.cfg.IndexIntervalBytes)
 	v.mu.Unlock()
 	if !tail {
-		if p.pos, err = v.folder.IndexedPosition(t, s, offset, &f.scratch); err != nil && !s.Doubtful() {
+		p.pos, err = v.folder.IndexedPosition(t, s, offset, &f.scratch)
+		if err != nil && !s.Doubtful() {
 			return at, err
 		}
 	}

@@ -30,7 +30,8 @@ func TestRepairBringsNoDeletedKeyBack(t *testing.T) {
 				for i := range 2 {
 					l := must(openDir(tk, env, fmt.Sprint("/data/", i)).Create(tk, "a", [16]byte{1}, 0, cfg))
 					sealKeyed(tk, l, "a=1", "b=1")
-					if sealKeyed(tk, l, "a=", "c=1"); i == 1 {
+					sealKeyed(tk, l, "a=", "c=1")
+					if i == 1 {
 						l.SetConfig(Config{Compact: true, DeleteRetentionMs: 1000, SegmentBytes: 100}) // The small segment size keeps compaction from merging segments.
 						compactNow(tk, l)
 						tk.Sleep(tk.Now().Add(time.Minute))

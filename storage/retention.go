@@ -25,7 +25,8 @@ func (l *Log) PlanLogStart(t *task.T, to int64) *StartMove {
 	w := l.enter(t)
 	defer l.gate.Leave(t)
 	o := l.Offsets()
-	if to = min(to, o.HighWatermark); to <= o.LogStart {
+	to = min(to, o.HighWatermark)
+	if to <= o.LogStart {
 		return nil
 	}
 	m, _ := w.planStart(t, to) // the error can be ignored, because it has taken the log offline

@@ -34,7 +34,8 @@ func TestAFollowerCopiesWideOffsetGaps(t *testing.T) {
 					}
 					must(l.AppendFollower(t, slices.Concat(batchAt(far), batchAt(3*far))))
 					ensure(l.Offsets().HighWatermark >= l.LogStartOffset(), "the offsets are out of order: %+v", l.Offsets())
-					if want = readAll(t, l, ToLogEnd); synced {
+					want = readAll(t, l, ToLogEnd)
+					if synced {
 						check(l.Flush(t))
 					}
 				})

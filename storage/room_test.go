@@ -121,7 +121,8 @@ func TestEveryLackOfRoomIsFull(t *testing.T) {
 					d := openWithReserve(tk, env)
 					logs := must(d.Load(tk, cfg, nil))
 					expect("bytes", len(readAll(tk, logs[0], ToLogEnd)), stored)
-					if check(d.Err()); i%8 != 0 {
+					check(d.Err())
+					if i%8 != 0 {
 						check(d.CloseClean(tk, 1))
 					}
 				})

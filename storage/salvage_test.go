@@ -32,7 +32,8 @@ type flakyFile struct {
 }
 
 func (f flakyFile) ReadAt(t *task.T, p []byte, off int64) (int, error) {
-	if *f.readsLeft--; *f.readsLeft == -1 {
+	*f.readsLeft--
+	if *f.readsLeft == -1 {
 		return 0, disk.ErrIO
 	}
 	return f.File.ReadAt(t, p, off)

@@ -62,7 +62,8 @@ func (l *Log) dropDeletedSegments(t *task.T) error {
 // directory's reserve of free space. Appends to the metadata log are never refused, because the topic
 // deletions that would free space must be recorded there.
 func (w *writer) admit(t *task.T, n int, priority bool) error {
-	if w.Dir().space.BeginUse(t); n == 0 || w.topic == MetadataTopic {
+	w.Dir().space.BeginUse(t)
+	if n == 0 || w.topic == MetadataTopic {
 		return nil
 	}
 	if w.future {

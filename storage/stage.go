@@ -49,7 +49,8 @@ func (w *writer) tryStage(t *task.T, one []byte, cfg *Config) (staged bool, err 
 		return false, err
 	}
 	if w.staged == nil {
-		if w.staged = w.Dir().takeStage(); w.staged == nil {
+		w.staged = w.Dir().takeStage()
+		if w.staged == nil {
 			return false, nil
 		}
 		w.staged.fill = w.active().Fill()

@@ -86,7 +86,8 @@ func putBackDerived(t *testing.T, truncated, committed string, suffixes []string
 		check(l.TruncateTo(t, 1))
 		writeProduced(t, l, 1, committed)
 		want = describe(t, l)
-		if check(errors.Join(l.Dir().CheckpointRecoveryPoints(t), l.Dir().CheckpointHighWatermarks(t))); clean {
+		check(errors.Join(l.Dir().CheckpointRecoveryPoints(t), l.Dir().CheckpointHighWatermarks(t)))
+		if clean {
 			check(l.Dir().CloseClean(t, 1))
 		}
 	})

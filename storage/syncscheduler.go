@@ -76,7 +76,8 @@ func (s *syncScheduler) addAged(l *backgroundSync, now clock.Instant) {
 // size-based round of syncs (see syncGrown).
 func (s *syncScheduler) addGrown(l *backgroundSync, n int64, list bool) {
 	s.mu.Lock()
-	if s.grownBytes += n; list {
+	s.grownBytes += n
+	if list {
 		s.grown = append(s.grown, l)
 	}
 	start := !s.draining && s.grownBytes >= s.afterBytes
@@ -110,7 +111,8 @@ func (s *syncScheduler) syncGrown(t *task.T) {
 	for !t.Stopping() {
 		s.mu.Lock()
 		logs, more := s.grown, s.grownBytes >= s.afterBytes
-		if s.draining = more; more {
+		s.draining = more
+		if more {
 			s.grown, s.grownBytes = nil, 0
 		}
 		s.mu.Unlock()

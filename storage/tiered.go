@@ -128,7 +128,8 @@ func (l *Log) Evict(t *task.T, generation, offset int64, lastEpoch int32) (bytes
 		bytes += s.Size()
 	}
 	err = w.removeFront(t, segs, n)
-	if w.tier.checkGeneration(); err != nil {
+	w.tier.checkGeneration()
+	if err != nil {
 		return bytes, err
 	}
 	return bytes, w.applyForgotten(t)

@@ -25,7 +25,8 @@ func (m *model) due() (ids []int) {
 	for id, d := range m.pending {
 		up := d
 		if r := d % wheel.TickNs; d > 0 && r != 0 {
-			if up = d - r + wheel.TickNs; up < d {
+			up = d - r + wheel.TickNs
+			if up < d {
 				continue // rounding up overflowed int64, so the entry is never due
 			}
 		}

@@ -38,7 +38,8 @@ func CheckKept(h *History, r *Restore, restored []Contents) checker.Verdict {
 		if w.Txn != "" || w.Record.Key != "" || j.due(w.committed()) == never || !j.missing(w) {
 			continue
 		}
-		if j.Count(checker.RestoredRecords, 1); !slices.ContainsFunc(restored, func(c Contents) bool {
+		j.Count(checker.RestoredRecords, 1)
+		if !slices.ContainsFunc(restored, func(c Contents) bool {
 			return slices.ContainsFunc(c.Logs[w.Partition].Records, w.matches)
 		}) {
 			j.Failf(checker.BackupComplete, w.Partition, "%v was backed up, but no version of the topic has it any more", w)

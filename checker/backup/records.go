@@ -21,7 +21,8 @@ func (j *judge) checkOrigins(name string) {
 		case !w.mayCount():
 			j.Failf(checker.RestoreConsistent, name, "%v is restored, but its transaction was never committed", w)
 		default:
-			if w.restored, w.Record.Offset = true, r.Offset; w.txn != nil {
+			w.restored, w.Record.Offset = true, r.Offset
+			if w.txn != nil {
 				w.txn.shown = w
 			}
 		}
@@ -71,7 +72,8 @@ func (j *judge) findIncompleteTransactions() {
 // checkSend reports a violation if the record sent by w is missing from the restore, although the backup's
 // guarantees require it.
 func (j *judge) checkSend(w *write) {
-	switch j.Count(checker.RestoredRecords, 1); {
+	j.Count(checker.RestoredRecords, 1)
+	switch {
 	case !j.missing(w):
 	case w.txn != nil && w.txn.shown != nil:
 		j.Failf(checker.RestoreConsistent, w.Partition, "%v is missing, but %v is restored", w, w.txn.shown)

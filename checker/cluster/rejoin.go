@@ -20,7 +20,8 @@ func (s *State) NotRejoined(broker int32, epoch, seen int64) *Partition {
 
 // noteChange records that p changes at the given metadata offset. Call it before updating p.ISR.
 func (p *Partition) noteChange(at int64) {
-	if p.changed = at; p.lastInISR == nil {
+	p.changed = at
+	if p.lastInISR == nil {
 		p.lastInISR = make(map[int32]int64)
 	}
 	for _, id := range p.ISR {

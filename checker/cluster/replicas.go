@@ -276,7 +276,8 @@ func (r *Replicas) CheckReplicas(pending func(topic ID, index int32) bool, usabl
 			if !m.Member(node) {
 				continue
 			}
-			switch r.v.Count(checker.Electable, 1); {
+			r.v.Count(checker.Electable, 1)
+			switch {
 			case p.crashed(node):
 				r.v.Excuse(checker.Electable, checker.CrashedReplica)
 			case !usable(node, p.name):
@@ -479,7 +480,8 @@ func (r *Replicas) Synced(m *Partition, below int64, pending func(topic ID, inde
 	}
 	changing := pending(m.ID, m.Index) || m.outsiderEpoch > p.checkedEpoch || len(p.unjudged) > 0
 	for _, id := range m.ISR {
-		switch r.v.Count(checker.SyncedReplicas, 1); {
+		r.v.Count(checker.SyncedReplicas, 1)
+		switch {
 		case changing:
 			r.v.Excuse(checker.SyncedReplicas, checker.PendingChange)
 		case p.crashed(id):

@@ -378,7 +378,8 @@ func (s *State) touch(p *Partition) {
 	if !p.touched {
 		p.touched, p.wasISR, p.wasEpoch = true, slices.Clone(p.ISR), p.LeaderEpoch
 		p.wasELR, p.replaced, p.wasDoubted = slices.Clone(p.ELR), nil, p.doubted()
-		if p.wasEligible = p.wasELR; len(p.ELR) == 0 {
+		p.wasEligible = p.wasELR
+		if len(p.ELR) == 0 {
 			p.wasEligible = slices.Clone(p.known)
 		}
 		s.touched = append(s.touched, p)
@@ -411,7 +412,8 @@ func (p *Partition) join(isr []int32, at int64) {
 	was := p.joined
 	p.joined = make(map[int32]int64, len(isr))
 	for _, id := range isr {
-		if p.joined[id] = at; slices.Contains(p.ISR, id) {
+		p.joined[id] = at
+		if slices.Contains(p.ISR, id) {
 			p.joined[id] = was[id]
 		}
 	}
@@ -437,7 +439,8 @@ func (s *State) change(r partitionChange, at int64) {
 	set(&p.ISR, r.isr)
 	set(&p.ELR, r.elr)
 	set(&p.known, r.known)
-	if set(&p.Replicas, r.replicas); r.replicas != nil {
+	set(&p.Replicas, r.replicas)
+	if r.replicas != nil {
 		p.Placed = at
 	}
 	set(&p.Adding, r.adding)

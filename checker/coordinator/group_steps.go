@@ -62,7 +62,8 @@ func checkClassic(g *kmsg.GroupMetadataValue) error {
 		if ids[m.MemberID] || m.InstanceID != nil && instances[*m.InstanceID] {
 			return fmt.Errorf("member %s or its instance is listed twice", m.MemberID)
 		}
-		if ids[m.MemberID] = true; m.InstanceID != nil {
+		ids[m.MemberID] = true
+		if m.InstanceID != nil {
 			instances[*m.InstanceID] = true
 		}
 	}

@@ -186,7 +186,8 @@ func (g *Group) apply(kind int16, key *kbin.Reader, r logfile.Record, b *logfile
 	case offsetRecordV0, offsetRecord:
 		return g.applyOffset(Partition{key.String(), key.Int32()}, r, b)
 	case classicRecord:
-		if g.Classic = nil; r.Value != nil {
+		g.Classic = nil
+		if r.Value != nil {
 			g.Classic = new(kmsg.GroupMetadataValue)
 			return g.Classic.ReadFrom(r.Value)
 		}

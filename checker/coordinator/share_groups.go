@@ -68,7 +68,8 @@ func (g *Group) applyShare(kind int16, key *kbin.Reader, value []byte) error {
 	default:
 		s.applyMember(kind, key.String(), r, value != nil)
 	}
-	if g.share = &s; !s.Membership.Exists() && !s.hasState() {
+	g.share = &s
+	if !s.Membership.Exists() && !s.hasState() {
 		g.share = nil
 	}
 	if value == nil {
@@ -80,7 +81,8 @@ func (g *Group) applyShare(kind int16, key *kbin.Reader, value []byte) error {
 func (s *ShareGroup) applyMember(kind int16, id string, r *kbin.Reader, exists bool) {
 	members := cloneMap(s.Membership.Members)
 	m, known := members[id]
-	switch s.Membership.Members = members; kind {
+	s.Membership.Members = members
+	switch kind {
 	case shareMemberRecord:
 		_, _, _, m.Topics = r.CompactNullableString(), r.CompactString(), r.CompactString(), nil // skip the rack, client ID and host
 		for range r.CompactArrayLen() {
@@ -92,7 +94,8 @@ func (s *ShareGroup) applyMember(kind int16, id string, r *kbin.Reader, exists b
 		m.Epoch, m.PreviousEpoch, _ = r.Int32(), r.Int32(), r.Int8()
 		m.Assigned = readAssigned(r)
 	}
-	if members[id] = m; !exists && (!known || kind == shareMemberRecord) {
+	members[id] = m
+	if !exists && (!known || kind == shareMemberRecord) {
 		delete(members, id)
 	}
 }

@@ -97,7 +97,8 @@ func readTasks(r *kbin.Reader) (list []Assigned) {
 }
 
 func (g *Group) applyTopology(value []byte) error {
-	if g.Readers = nil; value == nil {
+	g.Readers = nil
+	if value == nil {
 		return nil
 	}
 	g.Readers = map[string]string{}

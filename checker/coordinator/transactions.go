@@ -65,7 +65,8 @@ func (s Transactions) Apply(b *logfile.Batch) (next Transactions, touched []stri
 			continue // a no-op record, which the coordinator writes to confirm its leadership
 		}
 		touched = append(touched, key.TransactionalID)
-		if delete(next, key.TransactionalID); r.Value == nil {
+		delete(next, key.TransactionalID)
+		if r.Value == nil {
 			continue
 		}
 		t := new(Transaction)

@@ -221,7 +221,8 @@ func (j *judge) checkRejections() {
 		if !s.Idempotent && !s.Disowned || s.BatchOrdinal > 0 || j.h.Deleted[s.Partition] {
 			continue
 		}
-		if j.v.Count(checker.Rejections, 1); !s.Disowned {
+		j.v.Count(checker.Rejections, 1)
+		if !s.Disowned {
 			continue
 		}
 		if why, ok := j.mayReject(s); ok {

@@ -107,7 +107,8 @@ func (j *judge) checkWatermarks() {
 		var polls []*Poll
 		for i := range j.h.Polls {
 			if q := &j.h.Polls[i]; q.Partition == p && q.HighWatermark >= 0 && !q.Follower {
-				if j.v.Count(checker.Watermarks, 1); !(q.Bygone && j.v.Excuse(checker.Watermarks, checker.ReplacedLeader)) {
+				j.v.Count(checker.Watermarks, 1)
+				if !(q.Bygone && j.v.Excuse(checker.Watermarks, checker.ReplacedLeader)) {
 					polls = append(polls, q)
 				}
 			}

@@ -202,7 +202,8 @@ func unsnappy(b []byte) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if out = append(out, block...); len(out) > maxInflated {
+		out = append(out, block...)
+		if len(out) > maxInflated {
 			return nil, fmt.Errorf("decompresses to more than %d bytes", maxInflated)
 		}
 		b = b[4+n:]
@@ -238,7 +239,8 @@ func record(b []byte) (r Record, rest []byte, err error) {
 	}
 	for ; n > 0; n-- {
 		var k, v []byte
-		if k, body, err = field(body); err != nil || k == nil {
+		k, body, err = field(body)
+		if err != nil || k == nil {
 			return r, nil, errRecord
 		}
 		if v, body, err = field(body); err != nil {

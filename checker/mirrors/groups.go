@@ -58,7 +58,8 @@ func (r *record) hasType(t uint16) bool {
 
 func decodeOffset(r *record) (_ offsetKey, v kmsg.OffsetCommitValue, err error) {
 	var k kmsg.OffsetCommitKey
-	if err = k.ReadFrom(r.Key); err == nil && r.Value != nil {
+	err = k.ReadFrom(r.Key)
+	if err == nil && r.Value != nil {
 		err = v.ReadFrom(r.Value)
 	}
 	return offsetKey{k.Group, k.Topic, k.Partition}, v, err
@@ -73,7 +74,8 @@ func (c *Checker) CommitSourceOffsets(partition int32, b logfile.Batch) error {
 	records, err := decode(b)
 	for _, r := range records {
 		r.at, r.ended = c.Now, c.Now
-		if g.open[partition].apply(r); r.hasType(offsetRecord) && r.Value != nil {
+		g.open[partition].apply(r)
+		if r.hasType(offsetRecord) && r.Value != nil {
 			key, value, invalid := decodeOffset(r)
 			g.source[key], err = append(g.source[key], sourceCommit{r, value.Offset}), errors.Join(err, invalid)
 		}
@@ -89,7 +91,8 @@ func (c *Checker) CommitLocalOffsets(b logfile.Batch) error {
 		case r.hasType(classicGroupRecord):
 			var key kmsg.GroupMetadataKey
 			var value kmsg.GroupMetadataValue
-			if err = errors.Join(err, key.ReadFrom(r.Key)); r.Value != nil {
+			err = errors.Join(err, key.ReadFrom(r.Key))
+			if r.Value != nil {
 				err = errors.Join(err, value.ReadFrom(r.Value))
 			}
 			c.groups.members[key.Group] = value.Members
@@ -97,7 +100,8 @@ func (c *Checker) CommitLocalOffsets(b logfile.Batch) error {
 			key, value, invalid := decodeOffset(r)
 			copied := false
 			value.UnknownTags.Each(func(tag uint32, _ []byte) { copied = copied || tag == copiedTag })
-			if err = errors.Join(err, invalid); key.topic == c.Ignored {
+			err = errors.Join(err, invalid)
+			if key.topic == c.Ignored {
 				continue
 			} else if copied {
 				c.checkCopiedOffset(key, &value)

@@ -92,7 +92,8 @@ func check(t *testing.T, name, want string, copied []int64, then func(fixture)) 
 		f.must(c.CommitSourceOffsets(0, groupOffset(2, 7, false)))
 		f.Promoting(1)
 		f.Promoted(2)
-		if f.copies(copied...); then != nil {
+		f.copies(copied...)
+		if then != nil {
 			then(f)
 		}
 		if v.OK() != (want == "") || slices.ContainsFunc(v.Violations, func(x checker.Violation) bool { return x.Invariant != want }) {

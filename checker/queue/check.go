@@ -181,7 +181,8 @@ func (j *judge) sent(offset int64, kind Kind) bool {
 func (j *judge) checkFinished() {
 	letters := map[int64]DeadLetter{}
 	for _, d := range j.DeadLetters {
-		if letters[d.Offset] = d; d.Count != j.DeliveryLimit && !j.sent(d.Offset, Reject) {
+		letters[d.Offset] = d
+		if d.Count != j.DeliveryLimit && !j.sent(d.Offset, Reject) {
 			j.Failf(checker.ShareRecordsDelivered, j.Name, "offset %d has a dead letter after only %d deliveries, although no member rejected it", d.Offset, d.Count)
 		}
 	}

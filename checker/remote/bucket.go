@@ -83,7 +83,8 @@ func (b *Bucket) Put(key string, object []byte, v *checker.Verdict) (log *Log, a
 		return nil, nil
 	}
 	old, existed := b.objects[key]
-	if b.objects[key] = object; kind != ManifestKind {
+	b.objects[key] = object
+	if kind != ManifestKind {
 		if existed && !bytes.Equal(old, object) {
 			v.Failf(checker.ValidManifest, key, "is overwritten")
 		}
@@ -91,7 +92,8 @@ func (b *Bucket) Put(key string, object []byte, v *checker.Verdict) (log *Log, a
 	}
 	log, added, err := b.commit(at, object)
 	if b.Live(at) {
-		if v.Count(checker.Manifests, 1); err != nil {
+		v.Count(checker.Manifests, 1)
+		if err != nil {
 			v.Failf(checker.ValidManifest, key, "%v", err)
 		}
 	}
@@ -195,7 +197,8 @@ func readSegment(e Entry, batches, indexObject []byte) (*Segment, error) {
 			return nil, fmt.Errorf("the chunk at offset %d has a wrong size or CRC", next)
 		}
 		inChunk, _, why := logfile.Scan(batches[:c.bytes])
-		if batches = batches[c.bytes:]; why != "" {
+		batches = batches[c.bytes:]
+		if why != "" {
 			return nil, errors.New(why)
 		}
 		newestInChunk := int64(-1)
@@ -203,11 +206,13 @@ func readSegment(e Entry, batches, indexObject []byte) (*Segment, error) {
 			if b.Last < next || b.Base < next && len(s.Batches) > 0 { // reject overlaps only; offset gaps are allowed, because an earlier compaction may have left them
 				return nil, fmt.Errorf("found batch %d-%d, want one that starts at offset %d", b.Base, b.Last, next)
 			}
-			if s.Batches, next = append(s.Batches, b), b.Last+1; b.Count > 0 {
+			s.Batches, next = append(s.Batches, b), b.Last+1
+			if b.Count > 0 {
 				newestInChunk = max(newestInChunk, b.MaxTs)
 			}
 		}
-		if newest = max(newest, newestInChunk); c.end != next || c.maxTimestamp != newestInChunk {
+		newest = max(newest, newestInChunk)
+		if c.end != next || c.maxTimestamp != newestInChunk {
 			return nil, fmt.Errorf("a chunk has end offset %d and largest timestamp %d, but the index lists %d and %d", next, newestInChunk, c.end, c.maxTimestamp)
 		}
 	}

@@ -117,11 +117,13 @@ func (c *swapCheck) survey(p *Partition) {
 			for _, base := range pending[id] {
 				c.aborted[base] = !m.Commit
 			}
-			if delete(pending, id); b.ProducerEpoch != epochs[id] {
+			delete(pending, id)
+			if b.ProducerEpoch != epochs[id] {
 				delete(c.last, id)
 			}
 		} else if id >= 0 {
-			if c.last[id], c.lastMs[id], epochs[id] = b.Base, b.MaxTs, b.ProducerEpoch; b.IsTransactional() {
+			c.last[id], c.lastMs[id], epochs[id] = b.Base, b.MaxTs, b.ProducerEpoch
+			if b.IsTransactional() {
 				pending[id] = append(pending[id], b.Base)
 			}
 		}

@@ -28,7 +28,8 @@ func (p *Partition) CheckSealed(recoveryPoint int64, o Options) checker.Verdict 
 			found.Failf(checker.RecoveryKeepsPrefix, fmt.Sprintf("%s/%020d.snapshot", p.Name, s), "is damaged")
 		}
 	}
-	if v.Add(&found.Tally); unindexed {
+	v.Add(&found.Tally)
+	if unindexed {
 		v.Excuse(checker.DurableFiles, checker.MissingIndexes)
 	}
 	for _, x := range found.Violations {

@@ -23,7 +23,8 @@ func TestOnlyTheSegmentThatLostItsIndexIsExcused(t *testing.T) {
 func TestALogWithRecordsNeedsItsEpochCheckpoint(t *testing.T) {
 	for start, ok := range map[int64]bool{6: true, 5: false} {
 		p, v := Parse("t-0", sound()[3:4])
-		if p.checkEpochs(&v, Options{Closed: true, LogStartOffset: start}); v.OK() != ok {
+		p.checkEpochs(&v, Options{Closed: true, LogStartOffset: start})
+		if v.OK() != ok {
 			t.Errorf("log start %d: violations %v", start, v.Violations)
 		}
 	}
@@ -47,7 +48,8 @@ func TestOnlyARepairedSegmentMayHaveTheDefaultIndexInterval(t *testing.T) {
 	}{{1, 0, true}, {1, 5, false}, {600, 0, false}} {
 		log := join(batch(0, c.records, 0, -1, -1), batch(int64(c.records), 1, 0, -1, -1))
 		p, v := Parse("t-0", []File{{logName(0, "log"), log}, {logName(0, "index"), nil}})
-		if p.checkIndex(&v, 0, Options{Closed: true, IndexIntervalBytes: 10, Repaired: []int64{c.repaired}}); v.OK() != c.ok {
+		p.checkIndex(&v, 0, Options{Closed: true, IndexIntervalBytes: 10, Repaired: []int64{c.repaired}})
+		if v.OK() != c.ok {
 			t.Errorf("%+v: violations %v", c, v.Violations)
 		}
 	}

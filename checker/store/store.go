@@ -260,7 +260,8 @@ func (p *Partition) checkOffsets(v *checker.Verdict) {
 			if b.Base != next {
 				v.Failf(checker.OffsetsContiguous, where, "found batch %d-%d at position %d, want one that starts at offset %d", b.Base, b.Last, b.Pos, next)
 			}
-			if next = b.Last + 1; isGap(b) {
+			next = b.Last + 1
+			if isGap(b) {
 				continue
 			}
 			if int64(b.Count) != b.Last-b.Base+1 {

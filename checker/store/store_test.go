@@ -135,7 +135,8 @@ func TestALeaderWithoutProducerStateAcceptsAnySequence(t *testing.T) {
 		ok     bool
 	}{{nil, false}, {[]int64{5}, true}, {[]int64{6}, false}, {[]int64{0}, false}} {
 		var v checker.Verdict
-		if p.checkSequences(&v, Options{Forgot: c.forgot}); v.OK() != c.ok {
+		p.checkSequences(&v, Options{Forgot: c.forgot})
+		if v.OK() != c.ok {
 			t.Errorf("forgot %v: %v", c.forgot, v.Violations)
 		}
 	}
@@ -172,7 +173,8 @@ func TestALossExcusesOnlyAProducerWhoseBatchWasCompacted(t *testing.T) {
 		p.archive = NewArchive()
 		p.archive.byLast[first.Last] = []*archived{{original: *first, versions: []batchID{idOf(first)}, dropped: c.dropped}}
 		var v checker.Verdict
-		if p.checkSequences(&v, Options{Lost: c.lost}); v.OK() != c.ok {
+		p.checkSequences(&v, Options{Lost: c.lost})
+		if v.OK() != c.ok {
 			t.Errorf("dropped %v, lost at %v: %v", c.dropped, c.lost, v.Violations)
 		}
 	}

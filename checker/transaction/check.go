@@ -50,7 +50,8 @@ func (h *History) newJudge(excused func(*Txn) bool) *judge {
 // count adds one operation to the tally of check c. If judged is false, it is tallied as skipped because of
 // lost records.
 func (j *judge) count(c checker.Check, judged bool) {
-	if j.Count(c, 1); !judged {
+	j.Count(c, 1)
+	if !judged {
 		j.Excuse(c, checker.LossWindow)
 	}
 }

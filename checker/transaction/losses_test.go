@@ -115,7 +115,8 @@ func TestEndedTransactionsAreJudgedBeforeALoss(t *testing.T) {
 		x := r.Begin("a")
 		r.write(x)
 		r.Wrote(x)
-		if x.Outcome = Committed; c.marker != none {
+		x.Outcome = Committed
+		if c.marker != none {
 			r.end(x, c.marker, Committed)
 		}
 		found := r.CheckBeforeLoss([]Log{r.data}, nil)

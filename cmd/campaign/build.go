@@ -131,7 +131,8 @@ func (b *build) compile(name string, files overlay.Files, flags ...string) (bina
 	defer stop()
 	// A campaign's saved state is valid only for an executable with the same hash. With -buildvcs=false, new
 	// commits and untracked files do not change that hash.
-	if err = compileSimulator(binary, files, append(flags, "-buildvcs=false")...); ctx.Err() != nil {
+	err = compileSimulator(binary, files, append(flags, "-buildvcs=false")...)
+	if ctx.Err() != nil {
 		err = errInterrupted
 	}
 	return binary, err

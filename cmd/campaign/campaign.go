@@ -70,7 +70,8 @@ func (c *campaign) run(plan results.Plan, workers int) (err error) {
 	var wg sync.WaitGroup
 	for i := range workers {
 		wg.Go(func() {
-			if errs[i] = c.work(ctx); errs[i] != nil {
+			errs[i] = c.work(ctx)
+			if errs[i] != nil {
 				stop()
 			}
 		})
@@ -144,7 +145,8 @@ func (c *campaign) nextGroup() (*results.Group, scenarios.Replay) {
 	defer c.mu.Unlock()
 	for c.store != nil && c.shrinkBudget > 0 && c.offered < len(c.shard.Groups) {
 		g := c.shard.Groups[c.offered]
-		if c.offered++; g.Shrunk == nil && g.NotShrunk == "" {
+		c.offered++
+		if g.Shrunk == nil && g.NotShrunk == "" {
 			return g, g.Examples[0]
 		}
 	}
@@ -194,7 +196,8 @@ func (c *campaign) shrink(ctx context.Context, w *worker, g *results.Group, run 
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if g.Shrunk = shrunk; err != nil {
+	g.Shrunk = shrunk
+	if err != nil {
 		g.NotShrunk = err.Error()
 	}
 	return c.save()

@@ -40,7 +40,8 @@ func TestShardsRunEverySeedOnce(t *testing.T) {
 				}
 			}
 		}
-		if slices.Sort(seeds); !slices.Equal(seeds, []uint64{5, 6, 7, 8, 9, 10, 11}) {
+		slices.Sort(seeds)
+		if !slices.Equal(seeds, []uint64{5, 6, 7, 8, 9, 10, 11}) {
 			t.Errorf("%s run %v", shards, seeds)
 		}
 	}

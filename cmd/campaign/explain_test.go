@@ -100,7 +100,8 @@ func TestPageZoomsInOnTheViolation(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, section, _ := strings.Cut(page.String(), want[0])
-		if section, _, _ = strings.Cut(section, "<h2>"); !strings.Contains(section, want[1]) || strings.Contains(section, want[2]) {
+		section, _, _ = strings.Cut(section, "<h2>")
+		if !strings.Contains(section, want[1]) || strings.Contains(section, want[2]) {
 			t.Errorf("%+v shows %s", zoom, section)
 		}
 	}

@@ -112,7 +112,8 @@ func (g *hunter) spendBudget(h *hunt) error {
 			return nil
 		}
 		search.add(run, o)
-		if h.Runs, h.Spent = h.Runs+1, h.Spent+o.CPU; o.PatchIdle {
+		h.Runs, h.Spent = h.Runs+1, h.Spent+o.CPU
+		if o.PatchIdle {
 			h.Idle++
 		}
 		if o.OK {

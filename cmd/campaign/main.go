@@ -139,7 +139,8 @@ func parseSeeds(s string) (lo, hi uint64, err error) {
 	if !ok {
 		return lo, lo, nil
 	}
-	if hi, err = strconv.ParseUint(b, 10, 64); err != nil || hi < lo {
+	hi, err = strconv.ParseUint(b, 10, 64)
+	if err != nil || hi < lo {
 		return 0, 0, fmt.Errorf("-seeds %q: use the form A-B, with A not above B", s)
 	}
 	return lo, hi, nil

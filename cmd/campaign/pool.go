@@ -162,7 +162,8 @@ func drive(n int, start func() *worker, next func() (request, bool), handle func
 				}
 				mu.Unlock()
 				o, err := w.send(req)
-				if mu.Lock(); err == nil {
+				mu.Lock()
+				if err == nil {
 					err = handle(req.Run, o)
 				}
 				failed = errors.Join(failed, err)

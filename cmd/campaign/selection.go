@@ -81,7 +81,8 @@ func (s *selection) findSeed(ctx context.Context, budget time.Duration) error {
 		if err != nil {
 			return err
 		}
-		if budget -= o.CPU; o.OK {
+		budget -= o.CPU
+		if o.OK {
 			continue
 		}
 		if passes, err := s.build.passesWithoutMutant(s.run); err != nil || passes {

@@ -85,7 +85,8 @@ func blocks(seeds <-chan uint64) iter.Seq[[]uint64] {
 	return func(yield func([]uint64) bool) {
 		var block []uint64
 		for s := range seeds {
-			if block = append(block, s); len(block) == blockSeeds {
+			block = append(block, s)
+			if len(block) == blockSeeds {
 				if !yield(block) {
 					return
 				}

@@ -48,7 +48,8 @@ func TestDevChaosPrintsFaultsAndReportsDuplicates(t *testing.T) {
 	}
 	_ = dev.Process.Signal(syscall.SIGTERM)
 	report, _ := io.ReadAll(out)
-	if _ = dev.Wait(); dev.ProcessState.ExitCode() != 1 || !strings.Contains(string(report), "shows them\nreport: duplicate-records: client \"checkout\"") {
+	_ = dev.Wait()
+	if dev.ProcessState.ExitCode() != 1 || !strings.Contains(string(report), "shows them\nreport: duplicate-records: client \"checkout\"") {
 		t.Errorf("dev ended with %v, and printed:\n%s%s", dev.ProcessState, &faults, report)
 	}
 }

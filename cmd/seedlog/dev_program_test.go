@@ -129,7 +129,8 @@ func TestDevEndsItsProgramWhenInterrupted(t *testing.T) {
 	}
 	_ = dev.Process.Signal(os.Interrupt)
 	rest, _ := io.ReadAll(out)
-	if _ = dev.Wait(); dev.ProcessState.ExitCode() != 130 || len(rest) > 0 {
+	_ = dev.Wait()
+	if dev.ProcessState.ExitCode() != 130 || len(rest) > 0 {
 		t.Errorf("dev ended with %v, and printed %q", dev.ProcessState, rest)
 	}
 }

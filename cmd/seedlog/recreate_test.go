@@ -64,7 +64,8 @@ func TestRecreatedTopicsLeaveNothing(t *testing.T) {
 	d.await("healthy again", func(h cluster.Health) bool { return h.Healthy })
 	var left []string
 	for until := time.Now().Add(waitTimeout); time.Now().Before(until); <-time.After(200 * time.Millisecond) {
-		if left = d.leftovers(); len(left) == 0 {
+		left = d.leftovers()
+		if len(left) == 0 {
 			return
 		}
 	}

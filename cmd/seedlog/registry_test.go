@@ -80,7 +80,8 @@ schemas:
 			t.Fatal(err)
 		}
 		page, _ := io.ReadAll(resp.Body)
-		if resp.Body.Close(); !strings.Contains(string(page), want) {
+		resp.Body.Close()
+		if !strings.Contains(string(page), want) {
 			t.Errorf("%s lacks %s:\n%s", path, want, page)
 		}
 	}

@@ -50,7 +50,8 @@ func testTieredRelease(t *testing.T, archive string) {
 		d.stop()
 		unpack(t, archive, "bucket", bucket)
 		data := d.node(1).Data()
-		if unpack(t, archive, "data", data); restores {
+		unpack(t, archive, "data", data)
+		if restores {
 			if err := os.RemoveAll(data); err != nil {
 				t.Fatal(err)
 			}

@@ -60,7 +60,8 @@ func tieredSettings(dir string) []string {
 func (d *devCluster) writeTransactions(topic string) (committed string) {
 	d.t.Helper()
 	must := func(err error) {
-		if d.t.Helper(); err != nil {
+		d.t.Helper()
+		if err != nil {
 			d.t.Fatal(err)
 		}
 	}

@@ -68,7 +68,8 @@ func (n *securedNode) login(user, password string) string {
 func (n *securedNode) expect(properties, command, stdin string, code int, want string) {
 	n.t.Helper()
 	out, errs, got := runSeedlog(n.t, stdin, append(strings.Fields(command), "--command-config", properties)...)
-	if out += errs; got != code || !strings.Contains(out, want) || strings.Contains(out, "s3cret") {
+	out += errs
+	if got != code || !strings.Contains(out, want) || strings.Contains(out, "s3cret") {
 		n.t.Errorf("%s: exit code %d, want %d and %q:\n%s", command, got, code, want, out)
 	}
 }

@@ -189,7 +189,8 @@ func TestShareConsumersFinishEveryJobUnderKills(t *testing.T) {
 	}
 	stop()
 	clients.Wait()
-	if t.Logf("%d acceptances were confirmed, and %d deliveries repeated", len(l.confirmed), l.repeated); len(l.confirmed) < jobCount/2 {
+	t.Logf("%d acceptances were confirmed, and %d deliveries repeated", len(l.confirmed), l.repeated)
+	if len(l.confirmed) < jobCount/2 {
 		t.Error("too few acceptances were confirmed")
 	}
 }

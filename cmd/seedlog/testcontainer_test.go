@@ -117,7 +117,8 @@ func TestTheTestContainerReportsDuplicates(t *testing.T) {
 	c.expect(1, `duplicate-records: client "checkout"`, "testcontainer", "report")
 	c.expect(1, `topic "invoices" does not exist`, "testcontainer", "report", "--expect-at-least-once", "orders:invoices", "--wait", "10ms")
 	_ = node.Process.Signal(syscall.SIGTERM)
-	if _ = node.Wait(); node.ProcessState.ExitCode() != 1 {
+	_ = node.Wait()
+	if node.ProcessState.ExitCode() != 1 {
 		t.Errorf("the node ended with %v: %s", node.ProcessState, &c.log)
 	}
 }

@@ -206,7 +206,8 @@ func TestNodeStartsWithItsDynamicKeyStore(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.file("server.pem", n.ca.EditedKeyStore(func(c *x509.Certificate) { c.NotAfter = c.NotBefore }, "node", "127.0.0.1"))
-	if n.start(); !n.logged("certificates-reloaded listener=BROKER") || !n.logged("has expired") {
+	n.start()
+	if !n.logged("certificates-reloaded listener=BROKER") || !n.logged("has expired") {
 		t.Error("the expired certificate was not reported and replaced")
 	}
 }

@@ -25,7 +25,8 @@ func TestTxnCommandsFreeTheLastStableOffset(t *testing.T) {
 	expect := func(line, want string) string {
 		t.Helper()
 		out, errs, code := runSeedlog(t, "", args(line)...)
-		if out = strings.Join(strings.Fields(out), " "); code != 0 || !strings.Contains(out, want) {
+		out = strings.Join(strings.Fields(out), " ")
+		if code != 0 || !strings.Contains(out, want) {
 			t.Fatalf("txn %s: exit %d, %q, %q; want %q", line, code, out, errs, want)
 		}
 		return out

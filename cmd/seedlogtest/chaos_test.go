@@ -82,7 +82,8 @@ func TestAClientThatBacksOffStillGetsResponses(t *testing.T) {
 	chaosOutput(t, func(c client) {
 		lost := 0
 		for range 30 {
-			if time.Sleep(10 * time.Second); c.produce("tea") != nil {
+			time.Sleep(10 * time.Second)
+			if c.produce("tea") != nil {
 				lost++
 			}
 		}
@@ -99,7 +100,8 @@ func TestThrottlingIsAnnouncedToClientsUntilStopChaos(t *testing.T) {
 				resp, err := send[*kmsg.FetchResponse](c, 1, 12, kmsg.NewPtrFetchRequest())
 				c.must(err)
 				c.must(kerr.ErrorForCode(resp.ErrorCode))
-				if time.Sleep(100 * time.Millisecond); resp.ThrottleMillis > 0 {
+				time.Sleep(100 * time.Millisecond)
+				if resp.ThrottleMillis > 0 {
 					responses++
 				}
 			}
@@ -130,7 +132,8 @@ func TestTheTimelineShowsFaultsLeadersAndFindingsWhileChaosRuns(t *testing.T) {
 	chaosOutput(t, func(c client) {
 		c.DropResponses(nextProduce)
 		c.eventually(func() error { return c.produce("tea") })
-		if time.Sleep(10 * time.Second); !line.Snapshot().CheckedAt.IsZero() {
+		time.Sleep(10 * time.Second)
+		if !line.Snapshot().CheckedAt.IsZero() {
 			c.t.Error("findings were computed before the timeline had a reader")
 		}
 		time.Sleep(10 * time.Second)

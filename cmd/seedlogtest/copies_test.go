@@ -51,7 +51,8 @@ func TestCopiesInOtherPartitions(t *testing.T) {
 		"from a client that writes to all partitions": func(c client) {
 			c.sendTo(0, plain, "milk")
 			c.sendTo(1, plain, "milk")
-			if c.expectNoFindings(); len(c.NotChecked()) > 0 {
+			c.expectNoFindings()
+			if len(c.NotChecked()) > 0 {
 				c.t.Errorf("not checked without any failure: %q", c.NotChecked())
 			}
 			retry(c, plain)
@@ -80,7 +81,8 @@ func TestASendOfKafkaJSMaySpanTopicsOfOnePartition(t *testing.T) {
 		_, err := send[*kmsg.ApiVersionsResponse](c, 1, 2, kmsg.NewPtrApiVersionsRequest())
 		c.must(err)
 		c.sendTo(0, record.NewOptions(0), "tea")
-		if c.expectNoFindings(); len(c.NotChecked()) > 0 {
+		c.expectNoFindings()
+		if len(c.NotChecked()) > 0 {
 			t.Errorf("not checked with one partition: %q", c.NotChecked())
 		}
 		c.createTopic("invoices", -1)

@@ -124,7 +124,8 @@ func (c *Cluster) configure(o options, id int, addr string, controllers []string
 	for _, d := range cfg.Ignored() {
 		c.tb.Logf("seedlogtest: setting %s has no effect: %s", d.Name, d.Reason)
 	}
-	if n.Config = cfg; o.inMemory {
+	n.Config = cfg
+	if o.inMemory {
 		err = checkInMemory(cfg)
 	}
 	return n, err

@@ -162,7 +162,8 @@ func TestARuleSparesReplicationAndLastsUntilItIsRemoved(t *testing.T) {
 			}
 		}
 		rule.Remove()
-		if c.expectStored("tea"); rule.Hits() != 2 {
+		c.expectStored("tea")
+		if rule.Hits() != 2 {
 			t.Errorf("the rule has %d hits", rule.Hits())
 		}
 	}, three)
@@ -171,7 +172,8 @@ func TestARuleSparesReplicationAndLastsUntilItIsRemoved(t *testing.T) {
 func TestTheFirstStartSkipsTheElectionTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
-		if seedlogtest.Start(t, three, seedlogtest.InMemory()); time.Since(began) >= time.Second {
+		seedlogtest.Start(t, three, seedlogtest.InMemory())
+		if time.Since(began) >= time.Second {
 			t.Errorf("the start took %v of virtual time", time.Since(began))
 		}
 	})

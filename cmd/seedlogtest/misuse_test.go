@@ -54,7 +54,8 @@ func expectFailure(t *testing.T, want string, test func(*recorder)) {
 		test(r)
 	}()
 	<-done
-	if r.end(); !strings.Contains(r.failure, want) {
+	r.end()
+	if !strings.Contains(r.failure, want) {
 		t.Errorf("the test failed with %q, want %q", r.failure, want)
 	}
 }

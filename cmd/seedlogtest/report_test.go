@@ -251,7 +251,8 @@ func TestFindingsArePrintedAtTheEndUnlessReportReturnedThem(t *testing.T) {
 			r := &recorder{TB: t}
 			c := client{seedlogtest.Start(r, seedlogtest.InMemory()), t, "app\n", time.Minute}
 			c.createTopic(topic, 1)
-			if c.transact(); asks {
+			c.transact()
+			if asks {
 				c.Report()
 			}
 			if output := r.end(); strings.Contains(output, `report: open-transaction: client "app\n" left`) == asks {

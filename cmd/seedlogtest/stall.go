@@ -35,7 +35,8 @@ func checkForStallLater(previous stall, times int) {
 		if virtualClusters.Load() > 0 {
 			current = findStall(allStacks())
 		}
-		if times++; current != previous {
+		times++
+		if current != previous {
 			times = 1
 		}
 		if current != (stall{}) && times == 2 {

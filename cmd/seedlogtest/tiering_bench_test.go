@@ -54,7 +54,8 @@ func newTieredBench(b *testing.B, opts []seedlogtest.Option, settings ...string)
 }
 
 func (x *tieredBench) check(err error) {
-	if x.Helper(); err != nil {
+	x.Helper()
+	if err != nil {
 		x.Fatal(err)
 	}
 }
@@ -96,7 +97,8 @@ func (x *tieredBench) partition() kadm.PartitionDetail {
 
 func (x *tieredBench) poll(done func() bool) {
 	for deadline := time.Now().Add(time.Duration(*tieredMiB) * 200 * time.Millisecond); !done(); time.Sleep(10 * time.Millisecond) {
-		if x.Helper(); time.Now().After(deadline) {
+		x.Helper()
+		if time.Now().After(deadline) {
 			x.Fatal("timed out")
 		}
 	}
@@ -171,7 +173,8 @@ func (x *tieredBench) consume(b *testing.B) time.Duration {
 	began := time.Now()
 	for left := *tieredMiB << 20 / tieredRecordBytes; left > 0; {
 		fetches := cl.PollFetches(b.Context())
-		if left -= fetches.NumRecords(); fetches.Err() != nil {
+		left -= fetches.NumRecords()
+		if fetches.Err() != nil {
 			b.Fatal(fetches.Err())
 		}
 	}

@@ -121,7 +121,8 @@ func TestARefusedRecordIsReportedOnlyIfItWasAbandoned(t *testing.T) {
 		"sent to another topic by another client": func(c client) {
 			c.createTopic("letters", -1)
 			c.as("other").write("letters", "key=tea")
-			if c.expectNoFindings(); len(c.NotChecked()) > 0 {
+			c.expectNoFindings()
+			if len(c.NotChecked()) > 0 {
 				c.t.Error(c.NotChecked())
 			}
 		},

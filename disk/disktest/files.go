@@ -67,13 +67,16 @@ func readEOF(c *C) {
 	if n != 2 || err != nil {
 		failf("read to the end: n=%d err=%v", n, err)
 	}
-	if n, err = f.ReadAt(c.T, b, 5); n != 0 || err != io.EOF {
+	n, err = f.ReadAt(c.T, b, 5)
+	if n != 0 || err != io.EOF {
 		failf("read at the end: n=%d err=%v", n, err)
 	}
-	if n, err = f.ReadAt(c.T, b, 1<<40); n != 0 || err != io.EOF {
+	n, err = f.ReadAt(c.T, b, 1<<40)
+	if n != 0 || err != io.EOF {
 		failf("read far past the end: n=%d err=%v", n, err)
 	}
-	if n, err = f.ReadAt(c.T, nil, 5); n != 0 || err != nil {
+	n, err = f.ReadAt(c.T, nil, 5)
+	if n != 0 || err != nil {
 		failf("empty read: n=%d err=%v", n, err)
 	}
 	c.close(f)

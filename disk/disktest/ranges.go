@@ -67,7 +67,8 @@ func sliceOutlivesItsRange(c *C) {
 	s := r.Slice(1, 3)
 	r.Release()
 	c.want(c.readRange(s, 0, 3), "345")
-	if s.Release(); f.HasRanges() || r.Slice(0, 1).Begin() {
+	s.Release()
+	if f.HasRanges() || r.Slice(0, 1).Begin() {
 		failf("a slice is pinned after its release, or after that of its range")
 	}
 }

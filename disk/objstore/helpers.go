@@ -42,7 +42,8 @@ func ListAll(t *task.T, s Store, prefix string, timeout time.Duration) ([]Info, 
 			return nil, err
 		}
 		all = append(all, page...)
-		if token = next; token == "" {
+		token = next
+		if token == "" {
 			slices.SortFunc(all, func(a, b Info) int { return strings.Compare(a.Key, b.Key) })
 			return all, nil
 		}

@@ -132,7 +132,8 @@ func (d *Disk) Open(t *task.T, name string, mode disk.Mode) (disk.File, error) {
 	if mode == disk.Read {
 		// The kernel allows opening a directory for reading, but disk.Disk requires ErrIsDir.
 		var st unix.Stat_t
-		if err = unix.Fstat(fd, &st); err == nil && st.Mode&unix.S_IFMT == unix.S_IFDIR {
+		err = unix.Fstat(fd, &st)
+		if err == nil && st.Mode&unix.S_IFMT == unix.S_IFDIR {
 			err = unix.EISDIR
 		}
 		if err != nil {

@@ -31,7 +31,8 @@ func TestASharedSyncCoversOnlyEarlierWrites(t *testing.T) {
 			}
 		})
 	}
-	if all.Wait(); calls.Load() >= writers*rounds {
+	all.Wait()
+	if calls.Load() >= writers*rounds {
 		t.Errorf("%d syncs for as many callers", calls.Load())
 	}
 }

@@ -25,13 +25,15 @@ type pacer struct {
 func (c tlsConn) PacedHandshake(t *task.T, until clock.Instant, await func(net.LoginStep) (clock.Instant, error)) (string, error) {
 	var abandoned error
 	c.records.pacer.await = func(step net.LoginStep) error {
-		if until, abandoned = await(step); abandoned != nil {
+		until, abandoned = await(step)
+		if abandoned != nil {
 			return abandoned
 		}
 		return c.c.SetDeadline(deadline(t, until))
 	}
 	subject, err := c.Handshake(t, until)
-	if c.records.pacer = (pacer{}); abandoned != nil {
+	c.records.pacer = (pacer{})
+	if abandoned != nil {
 		return "", abandoned
 	}
 	return subject, err

@@ -82,7 +82,8 @@ func (r *resolver) resolve(host string, deadline time.Time) ([]string, error) {
 func (r *resolver) begin(host string) (h *hostState, done chan struct{}, wait time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if h = r.hosts[host]; h == nil {
+	h = r.hosts[host]
+	if h == nil {
 		if r.hosts == nil || len(r.hosts) >= hostsMax {
 			r.hosts = map[string]*hostState{}
 		}

@@ -236,7 +236,8 @@ func (c *conn) copyParts(t *task.T, parts []net.Part) error {
 				return err
 			}
 			off += int64(n)
-			if fill += n; fill == len(buf) {
+			fill += n
+			if fill == len(buf) {
 				if err := flush(); err != nil {
 					return err
 				}

@@ -163,7 +163,8 @@ func (op *produceOp) appendAll(t *task.T, c *caller) {
 		op.appendStep = op.appendPart
 		op.mu.Init(op.s.RT, "api.produceOp")
 	}
-	if op.caller = c; c.refused.Holds() {
+	op.caller = c
+	if c.refused.Holds() {
 		op.refusals.Store(1)
 	}
 	part := 0
@@ -179,7 +180,8 @@ func (op *produceOp) appendAll(t *task.T, c *caller) {
 		index int32
 	}
 	task.OverlapByKey(t, "append", len(op.Parts), func(i int) key { return key{op.Parts[i].State.topic, op.Parts[i].Index} }, op.appendStep)
-	if op.caller = nil; op.refusals.Load() != 0 {
+	op.caller = nil
+	if op.refusals.Load() != 0 {
 		op.refusals.Store(0)
 	}
 }
@@ -188,7 +190,8 @@ func (op *produceOp) appendAll(t *task.T, c *caller) {
 func (op *produceOp) appendPart(t *task.T, i int) {
 	p := &op.Parts[i]
 	topic, found := &op.Topics[p.Topic], p.State.topic
-	if op.append(t, op.caller, topic, found, p); p.Code != 0 {
+	op.append(t, op.caller, topic, found, p)
+	if p.Code != 0 {
 		now := t.Now()
 		op.mu.Lock()
 		order{op.caller, topic, found, p}.noteRefusal(now, op.s.Config().ProducerIDExpirationMs)

@@ -20,7 +20,8 @@ type newProducers struct {
 // admitProducers decides whether the request may add producer state. The decision holds for all of its batches,
 // because KafkaJS reuses the sequences of a whole request after any error.
 func (op *produceOp) admitProducers(c *caller) {
-	if op.producers.refused = false; op.s.Producers == nil || !op.s.Producers.Scarce() {
+	op.producers.refused = false
+	if op.s.Producers == nil || !op.s.Producers.Scarce() {
 		return
 	}
 	var unknown int64

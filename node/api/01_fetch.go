@@ -151,7 +151,8 @@ func (op *fetchOp) read(t *task.T) bool {
 		left = max(left-result.Data.Size, 0)
 	}
 	op.need = int64(min(op.MinBytes, op.MaxBytes, op.s.Config().FetchMaxBytes)) - got - op.withheld
-	if op.loading = op.loading && got == 0; op.loading {
+	op.loading = op.loading && got == 0
+	if op.loading {
 		op.need = max(op.need, 1)
 	}
 	return failed || op.need <= 0 || empty || op.remote
@@ -164,7 +165,8 @@ func (op *fetchOp) resolve(target *fetchsession.Target, result *wire.FetchResult
 	var topic *meta.Topic
 	if op.Version >= 13 {
 		result.ID = target.Request.ID
-		if topic = op.image.TopicByID(target.Request.ID); topic == nil && !op.deniedReplica {
+		topic = op.image.TopicByID(target.Request.ID)
+		if topic == nil && !op.deniedReplica {
 			return op.unknownID(target)
 		}
 		if topic != nil && target.Cached != nil {
@@ -250,7 +252,8 @@ func (op *fetchOp) readOne(t *task.T, target *fetchsession.Target, result *wire.
 		limit /= 8
 	}
 	known := op.diverged(target, result)
-	if target.Throttled = op.throttled(t, target); target.Throttled {
+	target.Throttled = op.throttled(t, target)
+	if target.Throttled {
 		limit, minOne = 0, false
 	}
 	err := op.compareEpochless(t, target, result)
@@ -259,10 +262,13 @@ func (op *fetchOp) readOne(t *task.T, target *fetchsession.Target, result *wire.
 	}
 	if result.Diverges {
 		err = op.readOffsets(target, result)
-	} else if err = target.Replica.Log().Read(t, target.Request.Offset, limit, bound, minOne, &result.Data); errors.Is(err, storage.ErrOffsetOutOfRange) {
-		err = op.checkOutOfRange(target, result, err)
-	} else if err == storage.ErrNotLocal {
-		err = op.readRemote(t, target, result, limit, minOne)
+	} else {
+		err = target.Replica.Log().Read(t, target.Request.Offset, limit, bound, minOne, &result.Data)
+		if errors.Is(err, storage.ErrOffsetOutOfRange) {
+			err = op.checkOutOfRange(target, result, err)
+		} else if err == storage.ErrNotLocal {
+			err = op.readRemote(t, target, result, limit, minOne)
+		}
 	}
 	if err == nil && !known {
 		err = errUnknownEpoch

@@ -29,7 +29,8 @@ func (op *fetchOp) readRemote(t *task.T, target *fetchsession.Target, result *wi
 	}
 	target.RemoteLoads = target.Replica.RemoteLoads()
 	err := target.Replica.ReadRemote(t, target.Request.Offset, limit, op.bound(target), minOne, &result.Data)
-	if target.Loading = errors.Is(err, replica.ErrRemotePending); target.Loading {
+	target.Loading = errors.Is(err, replica.ErrRemotePending)
+	if target.Loading {
 		op.loading = true
 		return nil
 	}

@@ -212,7 +212,8 @@ func (q *offsetQuery) producers(t *task.T, c *caller, sync producersync.Query, r
 	part, code := q.s.localReplica(q.image, replica.Key{Topic: sync.TopicID, Partition: sync.Partition})
 	if code == 0 {
 		_, _, err := part.Serves(sync.LeaderEpoch, sync.Offset != producersync.CensusOffset)
-		if code = errorCode(err); code == 0 && *room > 0 {
+		code = errorCode(err)
+		if code == 0 && *room > 0 {
 			log = part.Log()
 		}
 	}

@@ -162,13 +162,15 @@ func (s *Service) describeRequestedTopic(c *caller, image *meta.Image, requested
 	case byID:
 		missing.Topic, missing.ErrorCode = nil, kerr.UnknownTopicID.Code
 		if topic := image.TopicByID(requested.TopicID); topic != nil {
-			if missing.ErrorCode = c.Authorize(acl.Describe, acl.Topic(topic.Name)); missing.ErrorCode == 0 {
+			missing.ErrorCode = c.Authorize(acl.Describe, acl.Topic(topic.Name))
+			if missing.ErrorCode == 0 {
 				return s.describeTopic(c, image, topic, listener, req)
 			}
 		}
 		return missing
 	}
-	if missing.ErrorCode = c.Authorize(acl.Describe, acl.Topic(*requested.Topic)); missing.ErrorCode != 0 {
+	missing.ErrorCode = c.Authorize(acl.Describe, acl.Topic(*requested.Topic))
+	if missing.ErrorCode != 0 {
 		return missing
 	}
 	if topic := image.Topic(*requested.Topic); topic != nil {

@@ -23,7 +23,8 @@ import (
 
 func (s *Service) apiVersions(t *task.T, r *conn.Request, req *kmsg.ApiVersionsRequest) kmsg.Response {
 	resp := kmsg.NewPtrApiVersionsResponse()
-	if resp.ErrorCode = s.checkClient(req); resp.ErrorCode != 0 {
+	resp.ErrorCode = s.checkClient(req)
+	if resp.ErrorCode != 0 {
 		return resp
 	}
 	for _, e := range s.entries {

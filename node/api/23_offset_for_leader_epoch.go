@@ -34,7 +34,8 @@ func (s *Service) epochEnd(c *caller, image *meta.Image, topic string, p *kmsg.O
 	out := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
 	out.Partition, out.LeaderEpoch, out.EndOffset = p.Partition, -1, -1
 	if !c.Can(acl.ClusterAction, acl.Cluster()) {
-		if out.ErrorCode = c.Authorize(acl.Describe, acl.Topic(topic)); out.ErrorCode != 0 {
+		out.ErrorCode = c.Authorize(acl.Describe, acl.Topic(topic))
+		if out.ErrorCode != 0 {
 			return out
 		}
 	}

@@ -27,7 +27,8 @@ const addPartitionsFromBrokers = 4
 func (s *Service) addPartitionsToTxn(t *task.T, r *conn.Request, req *kmsg.AddPartitionsToTxnRequest) kmsg.Response {
 	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
 	if req.Version >= addPartitionsFromBrokers {
-		if resp.ErrorCode = callerOf(r).authorizeNode(); resp.ErrorCode != 0 {
+		resp.ErrorCode = callerOf(r).authorizeNode()
+		if resp.ErrorCode != 0 {
 			return resp
 		}
 		for i := range req.Transactions {

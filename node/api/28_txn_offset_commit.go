@@ -57,7 +57,8 @@ func (s *Service) resolveTxnOffsets(c *caller, req *kmsg.TxnOffsetCommitRequest)
 	for _, rt := range req.Topics {
 		topic, unknown := image.Topic(rt.Topic), kerr.UnknownTopicOrPartition.Code
 		if req.Version >= 6 {
-			if topic = image.TopicByID(rt.TopicID); topic == nil {
+			topic = image.TopicByID(rt.TopicID)
+			if topic == nil {
 				unknown = kerr.UnknownTopicID.Code
 			}
 		}

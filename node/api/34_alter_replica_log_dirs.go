@@ -48,7 +48,8 @@ func (s *Service) alterReplicaLogDirs(t *task.T, r *conn.Request, req *kmsg.Alte
 					resp.Topics = append(resp.Topics, out)
 				}
 				p := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
-				if p.Partition, p.ErrorCode = index, denied; denied == 0 {
+				p.Partition, p.ErrorCode = index, denied
+				if denied == 0 {
 					p.ErrorCode = moveCode(s.Replicas.MoveTo(t, topic.Topic, index, d.Dir))
 				}
 				out := &resp.Topics[at[topic.Topic]]

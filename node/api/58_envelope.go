@@ -42,7 +42,8 @@ func (s *Service) envelope(t *task.T, r *conn.Request, req *kmsg.EnvelopeRequest
 	}
 	defer held.release()
 	resp := e.handle(s, t, &inner, decoded)
-	if resp.SetVersion(opened.Version); control.NotController(resp) {
+	resp.SetVersion(opened.Version)
+	if control.NotController(resp) {
 		return fail(kerr.NotController.Code) // a Kafka broker retries only if NOT_CONTROLLER is in the outer response
 	}
 	return opened.Respond(resp)

@@ -41,7 +41,8 @@ func (s *Service) describeProducers(_ *task.T, r *conn.Request, req *kmsg.Descri
 					continue
 				}
 				seen[p] = true
-				if result.ErrorCode = denied; denied == 0 {
+				result.ErrorCode = denied
+				if denied == 0 {
 					result.ActiveProducers, result.ErrorCode = s.activeProducers(image, p, openOnly)
 				}
 			}

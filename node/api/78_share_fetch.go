@@ -60,7 +60,8 @@ func (s *Service) shareLimits(t *task.T, r *conn.Request, req *kmsg.ShareFetchRe
 		Exact: req.ShareAcquireMode == recordLimitMode, ErrorCode: errorCode,
 	}
 	maxBytes, overQuota := s.fetchAllowance(t, callerOf(r), min(req.MaxBytes, s.Config().FetchMaxBytes))
-	if limits.MaxBytes = int64(maxBytes); overQuota {
+	limits.MaxBytes = int64(maxBytes)
+	if overQuota {
 		limits.MaxRecords = 0
 	}
 	return limits

@@ -50,7 +50,8 @@ func (s *Service) describeStreamsGroup(t *task.T, c *caller, id string) (g kmsg.
 		return g, kerr.InvalidGroupID.Code
 	}
 	msg, code := s.Groups.Do(t, id, func(k group.Ticket) group.Command { return group.StreamsDescribe{Ticket: k, Group: id} })
-	if g, _ = msg.(kmsg.StreamsGroupDescribeResponseGroup); g.Topology == nil {
+	g, _ = msg.(kmsg.StreamsGroupDescribeResponseGroup)
+	if g.Topology == nil {
 		return g, code
 	}
 	for _, sub := range g.Topology.Subtopologies {

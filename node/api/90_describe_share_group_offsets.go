@@ -35,7 +35,8 @@ func (s *Service) describeShareGroupOffsets(t *task.T, r *conn.Request, req *kms
 	resp, c := kmsg.NewPtrDescribeShareGroupOffsetsResponse(), callerOf(r)
 	for q := range firstOfEach(req.Groups, func(q shareOffsetsQuery) string { return q.GroupID }) {
 		g := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: q.GroupID}
-		switch g.ErrorCode, g.ErrorMessage = s.admitShareGroup(c, acl.Describe, q.GroupID); {
+		g.ErrorCode, g.ErrorMessage = s.admitShareGroup(c, acl.Describe, q.GroupID)
+		switch {
 		case g.ErrorCode != 0:
 		case q.GroupID == "":
 			g.ErrorCode = kerr.InvalidGroupID.Code

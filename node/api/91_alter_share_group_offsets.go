@@ -64,7 +64,8 @@ func (s *Service) checkShareStarts(c *caller, topics []kmsg.AlterShareGroupOffse
 		}
 		for i, p := range requested.Partitions {
 			place := &out.Partitions[i]
-			switch place.Partition = p.Partition; {
+			place.Partition = p.Partition
+			switch {
 			case denied != 0:
 				place.ErrorCode = denied
 			case topic.Partition(p.Partition) == nil:

@@ -17,7 +17,8 @@ import (
 
 func (s *Service) deleteShareGroupOffsets(t *task.T, r *conn.Request, req *kmsg.DeleteShareGroupOffsetsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDeleteShareGroupOffsetsResponse()
-	if resp.ErrorCode, resp.ErrorMessage = s.admitShareGroup(callerOf(r), acl.Delete, req.GroupID); resp.ErrorCode != 0 {
+	resp.ErrorCode, resp.ErrorMessage = s.admitShareGroup(callerOf(r), acl.Delete, req.GroupID)
+	if resp.ErrorCode != 0 {
 		return resp
 	}
 	var topics []meta.UUID

@@ -83,7 +83,8 @@ func (b *budget) mayWait(own demand, n int64) bool {
 func (b *budget) add(owner string, held, wanted int64) {
 	b.all = demand{b.all.held + held, b.all.wanted + wanted}
 	own := b.owners[owner]
-	if own = (demand{own.held + held, own.wanted + wanted}); own == (demand{}) {
+	own = (demand{own.held + held, own.wanted + wanted})
+	if own == (demand{}) {
 		delete(b.owners, owner)
 	} else {
 		b.owners[owner] = own

@@ -59,7 +59,8 @@ func TestOnlyHeavyRequestsGiveWay(t *testing.T) {
 			s.turnstile.Init(rt)
 			x.request(tk, s, &caller{work: s.turnstile.Meter(tk)})
 		})
-		if <-done; rt.yields < x.least || rt.yields > x.most {
+		<-done
+		if rt.yields < x.least || rt.yields > x.most {
 			t.Errorf("%s gave way %d times, want %d to %d", name, rt.yields, x.least, x.most)
 		}
 	}

@@ -71,7 +71,8 @@ func (s *Service) screenConfigs(t *task.T, from *caller, req *kmsg.AlterConfigsR
 
 // brokerProblem validates a broker's overrides, and returns an error code and message, or 0.
 func (s *Service) brokerProblem(t *task.T, from *caller, broker string, overrides map[string]string, checkSecurity bool) (code int16, message *string) {
-	if code, message = s.cordonProblem(from, broker, overrides); code != 0 || !checkSecurity {
+	code, message = s.cordonProblem(from, broker, overrides)
+	if code != 0 || !checkSecurity {
 		return code, message
 	}
 	return s.securityProblem(t, from, broker, overrides)

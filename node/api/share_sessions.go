@@ -57,10 +57,12 @@ func (s *Service) resolveSharePartition(c *caller, k replica.Key) (led *replica.
 		return nil, 0, kerr.UnknownTopicID.Code
 	}
 	s.refreshACLs(c) // the ACLs may have changed while the request waited
-	if code = c.authorizeData(acl.Read, topic.Name); code != 0 {
+	code = c.authorizeData(acl.Read, topic.Name)
+	if code != 0 {
 		return nil, 0, code
 	}
-	if led, code = s.localReplicaByName(s.Image(), topic.Name, k.Partition); code != 0 {
+	led, code = s.localReplicaByName(s.Image(), topic.Name, k.Partition)
+	if code != 0 {
 		return nil, 0, code
 	} else if led.Key() != k {
 		return nil, 0, kerr.UnknownTopicID.Code

@@ -106,7 +106,8 @@ func table() []entry {
 		if e.key == int16(kmsg.Produce) {
 			e.listedMin = 0
 		}
-		if e.layout = wire.LayoutOf(kmsg.Key(e.key)); e.layout != nil {
+		e.layout = wire.LayoutOf(kmsg.Key(e.key))
+		if e.layout != nil {
 			e.maxFrame = max(e.maxFrame, namesFrame)
 		}
 		e.flexible = firstFlexible(e.key, e.max)

@@ -72,7 +72,8 @@ func (s *Service) fetchAllowance(t *task.T, c *caller, maxBytes int32) (allowed 
 }
 
 func (op *fetchOp) limitToQuota(t *task.T) {
-	if op.overQuota = false; !op.fromReplica() {
+	op.overQuota = false
+	if !op.fromReplica() {
 		op.MaxBytes, op.overQuota = op.s.fetchAllowance(t, op.caller, op.MaxBytes)
 	}
 }

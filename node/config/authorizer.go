@@ -23,7 +23,8 @@ func (c *Config) resolveAuthorizer() error {
 	c.Authorizer = Authorizer{Enabled: c.text("authorizer.class.name") != "", AllowIfNoACL: c.flag("allow.everyone.if.no.acl.found")}
 	c.ConsumerGroups.Authorized = c.Authorizer.Enabled
 	for _, user := range strings.Split(c.text("super.users"), ";") {
-		switch user = strings.TrimSpace(user); {
+		user = strings.TrimSpace(user)
+		switch {
 		case strings.Contains(user, ":"):
 			c.Authorizer.SuperUsers = append(c.Authorizer.SuperUsers, user)
 		case user != "" && c.Authorizer.Enabled:

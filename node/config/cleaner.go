@@ -41,7 +41,8 @@ const million = 1_000_000
 // clamped to [0, math.MaxInt64].
 func fixedPoint(text string, scale float64) int64 {
 	f, _ := strconv.ParseFloat(text, 64)
-	switch f = math.Round(f * scale); {
+	f = math.Round(f * scale)
+	switch {
 	case f >= math.MaxInt64: //float: parsing a setting gives the same result everywhere
 		return math.MaxInt64
 	case f > 0: //float: as above

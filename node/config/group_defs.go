@@ -88,7 +88,8 @@ func (c *Config) DescribeGroup(overrides map[string]string) (out []Entry) {
 		} else if d.Internal {
 			continue
 		}
-		if e.Synonyms = append(e.Synonyms, c.layers(d.synonyms)...); len(d.synonyms) == 0 {
+		e.Synonyms = append(e.Synonyms, c.layers(d.synonyms)...)
+		if len(d.synonyms) == 0 {
 			e.Synonyms = append(e.Synonyms, Synonym{Name: d.Name, Value: d.Default, Source: SourceDefault})
 		}
 		e.Value, e.Source = e.Synonyms[0].Value, e.Synonyms[0].Source

@@ -102,7 +102,8 @@ func (c *Config) Topic(overrides map[string]string) Topic {
 	if v, _ := strconv.ParseInt(r.text("internal.segment.bytes"), 10, 32); v > 0 {
 		t.SegmentBytes = int32(v)
 	}
-	if t.Tiering = r.tiering(); t.Tiering.Enabled {
+	t.Tiering = r.tiering()
+	if t.Tiering.Enabled {
 		t.CleanupCompact = false // A tiered topic is never compacted. Both are enabled only if a broker default changed later.
 	}
 	if state := overrides["mirror.state"]; state != "" && state != "promoted" && !OwnsRetention(overrides["mirror.local.configs"]) {

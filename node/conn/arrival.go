@@ -256,7 +256,8 @@ func (c *Conn) readPiece(t *task.T, buf []byte) error {
 	case err == io.EOF:
 		return refuse("connection ended within a frame of %d bytes, after %d", a.size, a.read)
 	}
-	if a.read += n; a.read < a.size {
+	a.read += n
+	if a.read < a.size {
 		a.note(t.Now())
 	}
 	return err

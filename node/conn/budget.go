@@ -198,7 +198,8 @@ func (b *Budget) track(a *arrival, next charge) {
 
 // grant admits a waiting frame if there is room; mu is held.
 func (b *Budget) grant(c *claim) bool {
-	if c.granted = b.admit(c.a); c.granted {
+	c.granted = b.admit(c.a)
+	if c.granted {
 		b.dequeue(c)
 	}
 	return c.granted
@@ -333,7 +334,8 @@ func (b *Budget) closeStalled(now clock.Instant) {
 	if now >= b.sweepAt {
 		b.sweepAt = now.Add(sweepDelay / 2)
 		b.purging = max(b.purging-1, 0)
-		if stalled = b.stalledConns(now); len(stalled) > 0 {
+		stalled = b.stalledConns(now)
+		if len(stalled) > 0 {
 			b.purging = purgeSweeps
 		}
 	}

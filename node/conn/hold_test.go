@@ -82,7 +82,8 @@ func TestFlushAndPromptWriteAResponseBeforeTheNextRequestWaits(t *testing.T) {
 			const wait = 10 * time.Second
 			onSim(t, 4, simnet.Calm(), func(e *env) {
 				e.svc.serve = func(t *task.T, r *Request, reply *Reply) {
-					if waitIn(t, r); r.CorrelationID == 2 {
+					waitIn(t, r)
+					if r.CorrelationID == 2 {
 						t.Sleep(t.Now().Add(wait))
 					}
 					reply.SendBody(reply.Buffer())

@@ -113,7 +113,8 @@ func TestClientThatNeverReadsIsClosedAndHoldsBoundedMemory(t *testing.T) {
 		e.cfg.IdleMaxMs = 10_000
 		served := 0
 		e.svc.serve = func(t *task.T, r *Request, reply *Reply) {
-			if served++; served > 10 {
+			served++
+			if served > 10 {
 				e.t.Error("requests run although no reply is read")
 			}
 			reply.SendBody(make([]byte, 100_000))

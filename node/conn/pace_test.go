@@ -62,7 +62,8 @@ func TestQueuedLoginsCompleteUnlessTheirClientsLeave(t *testing.T) {
 				return err
 			}
 		}
-		if t.Sleep(t.Now().Add(5 * time.Minute)); checked != each {
+		t.Sleep(t.Now().Add(5 * time.Minute))
+		if checked != each {
 			return fmt.Errorf("%d passwords were checked, want %d", checked, each)
 		}
 		return nil

@@ -59,7 +59,8 @@ func (r *Reply) Send(parts []net.Part) {
 		return
 	}
 	r.parts = parts
-	if r.large = held > bufferKept; r.large {
+	r.large = held > bufferKept
+	if r.large {
 		r.budget.unread.add(holding{r, r.req.Conn, r.owner, max(held, cap(r.buf))})
 	}
 	r.complete(replySend)

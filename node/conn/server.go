@@ -134,7 +134,8 @@ func (s *server) open(t *task.T, nc net.Conn) {
 	if !refused {
 		s.accepted++
 		c.id, c.index = s.accepted, len(s.conns)
-		if c.slot.granted = s.slotFree(); !c.slot.granted {
+		c.slot.granted = s.slotFree()
+		if !c.slot.granted {
 			s.spare = append(s.spare, c)
 		}
 		s.conns = append(s.conns, c)
@@ -161,7 +162,8 @@ func (s *server) closed(c *Conn) {
 	s.conns[c.index].index = c.index
 	s.conns[last] = nil
 	s.conns = s.conns[:last]
-	if s.perIP[ip]--; s.perIP[ip] == 0 {
+	s.perIP[ip]--
+	if s.perIP[ip] == 0 {
 		delete(s.perIP, ip)
 	}
 	acceptor := s.acceptor

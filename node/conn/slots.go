@@ -97,7 +97,8 @@ func (c *Conn) acquireSlot(t *task.T) error {
 			c.slot.waiting = t
 		}
 		s.mu.Unlock()
-		if c.hasSlot = slot.granted; slot.granted || slot.node {
+		c.hasSlot = slot.granted
+		if slot.granted || slot.node {
 			return nil
 		}
 		if err := c.flushHeld(t); err != nil {

@@ -103,11 +103,13 @@ func TestTheNodesOwnStallsDoNotCountAgainstAFrame(t *testing.T) {
 	var a arrival
 	now := clock.Instant(0).Add(time.Hour)
 	a.watch(1<<20, now)
-	if now = now.Add(time.Minute); a.alive.stalled(now) || a.keepsPace.stalled(now) {
+	now = now.Add(time.Minute)
+	if a.alive.stalled(now) || a.keepsPace.stalled(now) {
 		t.Error("a frame is stalled although its task has not run")
 	}
 	a.read++
-	if a.note(now); a.alive.stalled(now) || a.keepsPace.stalled(now) {
+	a.note(now)
+	if a.alive.stalled(now) || a.keepsPace.stalled(now) {
 		t.Error("a frame is stalled after its task's first read")
 	}
 	for range stallTime / pollTime {

@@ -116,7 +116,8 @@ func (s *State) Expire(now clock.Instant) (records []meta.Record, next clock.Ins
 		return s.fence(b), now // one broker per call, so that the next decision sees these records
 	}
 	records, at := s.elections(now)
-	if next = min(next, at); len(records) == 0 {
+	next = min(next, at)
+	if len(records) == 0 {
 		records, at = s.rebalance(now)
 	}
 	return records, min(next, at)

@@ -97,7 +97,8 @@ func (s *State) alterAll(c *acl.Subject, voters []int32, all []alteration, work 
 			a.err = failf(kerr.InvalidRequest, "Each resource must appear at most once.")
 			continue
 		}
-		if a.err = denied(c.Authorize(acl.AlterConfigs, acl.ConfigOwner(a.resource.Type, a.resource.Name))); a.err != nil {
+		a.err = denied(c.Authorize(acl.AlterConfigs, acl.ConfigOwner(a.resource.Type, a.resource.Name)))
+		if a.err != nil {
 			continue
 		}
 		if !slices.Contains(alterableResources[:], a.resource.Type) {
@@ -214,7 +215,8 @@ func (s *State) alter(records []meta.Record, a *alteration) []meta.Record {
 	current := s.image.Config(a.resource.Type, a.resource.Name)
 	next := current.Map()
 	for _, c := range a.changes {
-		if a.err = checkValueSize(c.Value); a.err != nil {
+		a.err = checkValueSize(c.Value)
+		if a.err != nil {
 			return records
 		}
 		next[c.Name] = c.Value
@@ -222,10 +224,12 @@ func (s *State) alter(records []meta.Record, a *alteration) []meta.Record {
 	for _, name := range a.removals {
 		delete(next, name)
 	}
-	if a.err = cmp.Or(s.checkConfig(*a, next), s.checkConnectionLimits(a.resource, next), s.guardMirror(a, next), s.checkConfigPolicy(a.resource, next)); a.err != nil {
+	a.err = cmp.Or(s.checkConfig(*a, next), s.checkConnectionLimits(a.resource, next), s.guardMirror(a, next), s.checkConfigPolicy(a.resource, next))
+	if a.err != nil {
 		return records
 	}
-	if a.err = s.keepTieringGeneration(a, next); a.err != nil {
+	a.err = s.keepTieringGeneration(a, next)
+	if a.err != nil {
 		return records
 	}
 	broker := a.resource.Type == meta.BrokerResource

@@ -31,7 +31,8 @@ func (s *State) deleteTopics(r *kmsg.DeleteTopicsRequest, in Input) Decision {
 	count := make(map[topicRef]int)
 	var distinct []kmsg.DeleteTopicsRequestTopic
 	add := func(entry kmsg.DeleteTopicsRequestTopic) {
-		if count[refOf(entry)]++; count[refOf(entry)] == 1 {
+		count[refOf(entry)]++
+		if count[refOf(entry)] == 1 {
 			distinct = append(distinct, entry)
 		}
 	}
@@ -48,7 +49,8 @@ func (s *State) deleteTopics(r *kmsg.DeleteTopicsRequest, in Input) Decision {
 		out.Topic, out.TopicID = entry.Topic, entry.TopicID
 		t, err := s.findDeleted(r.Version, refOf(entry), count[refOf(entry)])
 		if code := authorizeDeletion(&in.Caller, entry.Topic, t); code != 0 {
-			if err = denied(code); t != nil && in.Caller.Can(acl.Describe, acl.Topic(t.Name)) {
+			err = denied(code)
+			if t != nil && in.Caller.Can(acl.Describe, acl.Topic(t.Name)) {
 				out.Topic = &t.Name
 			}
 		}

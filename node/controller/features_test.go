@@ -107,7 +107,8 @@ func TestKRaftVersionUpdates(t *testing.T) {
 		t.Errorf("%q", why)
 	}
 	req.FeatureUpdates[1].MaxVersionLevel = 34
-	if d = w.state.Decide(req, in); d.KRaftVersion != 0 || len(d.Records) > 0 || d.Response.(*kmsg.UpdateFeaturesResponse).ErrorCode == 0 {
+	d = w.state.Decide(req, in)
+	if d.KRaftVersion != 0 || len(d.Records) > 0 || d.Response.(*kmsg.UpdateFeaturesResponse).ErrorCode == 0 {
 		t.Errorf("all or none: %+v", d)
 	}
 	in.KRaftVersion = 1

@@ -33,7 +33,8 @@ func (s *State) noteImpairment(x *session, r *kmsg.BrokerHeartbeatRequest, now c
 	if i.DiskStalled != x.impairment.DiskStalled || !slices.Equal(i.Unreachable, x.impairment.Unreachable) {
 		x.impairmentChangedAt = now
 	}
-	if x.impairment = i; i.Any() && s.timers.bypassAt == clock.Never {
+	x.impairment = i
+	if i.Any() && s.timers.bypassAt == clock.Never {
 		s.timers.bypassAt = now
 	}
 }
@@ -157,7 +158,8 @@ func (s *State) appendBypass(to []meta.Record, c *change) []meta.Record {
 // no candidate has enough followers in the ISR, and the current leader has too few even among all replicas.
 func (s *State) bypass(c *change) (leader int32, followers []int32) {
 	leader, least := c.partition.Leader, c.effectiveMinISR()
-	if followers = s.followers(leader, c.isr); 2*len(followers) > len(c.isr) && len(followers) >= least {
+	followers = s.followers(leader, c.isr)
+	if 2*len(followers) > len(c.isr) && len(followers) >= least {
 		return leader, followers
 	}
 	active := slices.DeleteFunc(slices.Clone(c.replicas), func(b int32) bool { return !c.acceptable(b) })

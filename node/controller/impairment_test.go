@@ -102,7 +102,8 @@ func TestAPausedLeaderGetsTimeToBeReachedAgain(t *testing.T) {
 		records, _ := w.state.Expire(w.now)
 		w.append(records)
 		w.want("t", "leader=1 isr=[1 2 3] elr=[] last=[] recovering=0")
-		if w.runImpaired(c.after, 2); w.partition("t").Leader != c.leader {
+		w.runImpaired(c.after, 2)
+		if w.partition("t").Leader != c.leader {
 			t.Errorf("after %+v the leader is %d, want %d", c.after, w.partition("t").Leader, c.leader)
 		}
 	}
@@ -139,10 +140,12 @@ func TestAStalledBrokerNeitherRejoinsNorIsUnfenced(t *testing.T) {
 		t.Errorf("rejoining: %v", kerr.ErrorForCode(code))
 	}
 	w.runImpaired(failures{dead: []int32{3}}, 10)
-	if w.runImpaired(stalled, 2); !w.state.image.Broker(3).Fenced {
+	w.runImpaired(stalled, 2)
+	if !w.state.image.Broker(3).Fenced {
 		t.Error("it is unfenced while its disk hangs")
 	}
-	if w.runImpaired(failures{}, 1); w.propose(1, 2, 3).ErrorCode != 0 {
+	w.runImpaired(failures{}, 1)
+	if w.propose(1, 2, 3).ErrorCode != 0 {
 		t.Error("it cannot rejoin after the stall")
 	}
 }

@@ -45,7 +45,8 @@ func TestAnOutdatedDiskWaitsForEveryReplica(t *testing.T) {
 				logreport.SetMetadataEnd(req, c.metadataEnd)
 				o.do(req)
 				o.logs[3] = logreport.Report{LogEnd: 5}
-				if o.wait(); !c.outdated {
+				o.wait()
+				if !c.outdated {
 					o.wantLeader(3)
 					return
 				}

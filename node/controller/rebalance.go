@@ -151,7 +151,8 @@ func (s *State) beginMove(t *meta.Topic, p *meta.Partition, m placement.Move) *c
 		return nil
 	}
 	c := s.newChange(t, m.Index)
-	if c.reassign(m.Target); c.losesData() || c.soleMayLackTiered(c.replicas) {
+	c.reassign(m.Target)
+	if c.losesData() || c.soleMayLackTiered(c.replicas) {
 		return nil
 	}
 	return c

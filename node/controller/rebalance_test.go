@@ -110,7 +110,8 @@ func TestANewBrokerIsFilledAFewMovesAtATime(t *testing.T) {
 	}
 	w.wantReplicas("[9 9 9 9 0]")
 	before := len(w.log)
-	if w.runFor(5, 1, 2, 3, 4); len(w.log) > before {
+	w.runFor(5, 1, 2, 3, 4)
+	if len(w.log) > before {
 		t.Errorf("a balanced cluster got %d more records", len(w.log)-before)
 	}
 }

@@ -73,7 +73,8 @@ func (s *State) takeReports(x *session, reports []logreport.Report, now clock.In
 		if !current || seen[k] {
 			continue
 		}
-		if seen[k] = true; x.logs[k].Report != r {
+		seen[k] = true
+		if x.logs[k].Report != r {
 			x.logs[k] = reportedLog{r, now}
 		}
 		c := s.newChange(s.image.TopicByID(r.Topic), r.Partition)

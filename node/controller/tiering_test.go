@@ -126,7 +126,8 @@ func TestATieredPartitionKeepsItsReplicasUntilTheLastOneHasRecovered(t *testing.
 		if err := w.move(false, 2); err != nil || fmt.Sprint(w.partition("t").Replicas) != want {
 			t.Errorf("tiered=%t: %s, %v", tiered, w.layout(), err)
 		}
-		if w.propose(2); len(w.partition("t").Replicas) != 1 {
+		w.propose(2)
+		if len(w.partition("t").Replicas) != 1 {
 			t.Errorf("tiered=%t, after the recovery: %s", tiered, w.layout())
 		}
 	}

@@ -198,7 +198,8 @@ func (s *State) SweepTokens(now clock.Instant, unixMs int64) (records []meta.Rec
 		if !t.Expired(unixMs) {
 			continue
 		}
-		if records = append(records, tokenRemoval(t)); len(records) == tokenRemovalsMax {
+		records = append(records, tokenRemoval(t))
+		if len(records) == tokenRemovalsMax {
 			return records, now
 		}
 	}

@@ -99,7 +99,8 @@ func TestExpiredTokensAreSweptInBatches(t *testing.T) {
 		left      int
 	}{{0, 0, 1101, 2}, {0, time.Second, 1101, 1}, {time.Second - 1, time.Second, 9999, 1}, {time.Second, 2 * time.Second, 9999, 0}} {
 		records, next := w.state.SweepTokens(clock.Instant(step.now), step.unixMs)
-		if w.append(records); next != clock.Instant(step.next) || w.state.image.NumDelegationTokens() != step.left {
+		w.append(records)
+		if next != clock.Instant(step.next) || w.state.image.NumDelegationTokens() != step.left {
 			t.Errorf("sweep %d leaves %d tokens until %v", i, w.state.image.NumDelegationTokens(), next)
 		}
 	}

@@ -19,7 +19,8 @@ type batchBuilder struct {
 // build appends one batch with the records to dst.
 func (x *batchBuilder) build(dst []byte, opts record.Options, records []record.Record, nowMs int64) ([]byte, error) {
 	var comp *record.Compressor
-	if opts.Codec = x.codec; x.codec != 0 {
+	opts.Codec = x.codec
+	if x.codec != 0 {
 		comp = x.take()
 		defer x.give(comp)
 	}

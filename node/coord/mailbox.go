@@ -161,7 +161,8 @@ func (m *mailbox) backlog() int {
 func (m *mailbox) take() (notifications []command, o *op) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if notifications, m.notifications = m.notifications, nil; notifications != nil {
+	notifications, m.notifications = m.notifications, nil
+	if notifications != nil {
 		return notifications, nil
 	}
 	if len(m.requests) > 0 {

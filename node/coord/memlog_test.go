@@ -132,7 +132,8 @@ func (l *memLog) Watch(next int64, wake func()) {
 // hold freezes or unfreezes the high watermark.
 func (l *memLog) hold(on bool) {
 	l.change(func() {
-		if l.held = on; !on {
+		l.held = on
+		if !on {
 			l.hw = l.end
 		}
 	})

@@ -9,7 +9,8 @@ func (r readers) add(topic, group string, n int32) {
 		r[topic] = map[string]int32{}
 	}
 	groups := r[topic]
-	if groups[group] += n; groups[group] == 0 {
+	groups[group] += n
+	if groups[group] == 0 {
 		delete(groups, group)
 	}
 	if len(groups) == 0 {
@@ -65,7 +66,8 @@ func (s *Shard) sweepObsolete(w *sweep) {
 		w.offset(d.key)
 	}
 	s.obsolete = s.obsolete[n-len(swept):]
-	if copy(s.obsolete, swept); len(s.obsolete) == 0 {
+	copy(s.obsolete, swept)
+	if len(s.obsolete) == 0 {
 		s.obsolete = nil
 	}
 }

@@ -20,7 +20,8 @@ func TestALostTargetIsAssignedAgain(t *testing.T) {
 			g.Converge(false)
 			epoch := g.Members[0].Epoch
 			g.Restart()
-			if g.Converge(false); g.Members[0].Epoch != epoch {
+			g.Converge(false)
+			if g.Members[0].Epoch != epoch {
 				t.Errorf("a load without a loss raised the epoch from %d to %d", epoch, g.Members[0].Epoch)
 			}
 			g.LoseAfterCompaction(func() { g.Replace(1) })

@@ -69,7 +69,8 @@ func (s *Shard) downgraded(ch *consumer.Change) (v *kmsg.GroupMetadataValue, off
 	if len(ch.Outcome.Removed) == 0 || !s.cfg.Consumer.Downgrade || ch.Size() > int(s.cfg.MaxSize) {
 		return nil, nil
 	}
-	if v = ch.AsClassic(); v == nil {
+	v = ch.AsClassic()
+	if v == nil {
 		return nil, nil
 	}
 	offered = map[string][]protocol{}

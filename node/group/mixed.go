@@ -27,7 +27,8 @@ func (s *Shard) joinConsumerGroup(g *group, c Join) {
 	}
 	r := &kmsg.JoinGroupResponse{Version: req.Version, MemberID: id, ProtocolType: new(consumerType)}
 	decide := func(ch *consumer.Change) *membership.Error {
-		if r.Generation, r.ErrorCode = ch.JoinClassic(id, m.subscription(), req); r.ErrorCode != codeNone {
+		r.Generation, r.ErrorCode = ch.JoinClassic(id, m.subscription(), req)
+		if r.ErrorCode != codeNone {
 			return &membership.Error{Code: r.ErrorCode}
 		}
 		return nil

@@ -59,7 +59,8 @@ func (s *Shard) offsetRecords(req *kmsg.OffsetCommitRequest) (records []Record, 
 				continue
 			}
 			r := offsetRecord(OffsetKey{req.Group, t.Topic, p.Partition}, s.offsetOf(req, t, p))
-			if bytes += len(r.Key) + len(r.Value); bytes > commitBytesMax {
+			bytes += len(r.Key) + len(r.Value)
+			if bytes > commitBytesMax {
 				return nil, false
 			}
 			records = append(records, r)
@@ -170,7 +171,8 @@ func (s *Shard) fetch(c Fetch) {
 	r.Group = c.Group
 	g := s.groups[c.Group]
 	if h := g.hosted(); h != nil && c.MemberID != nil {
-		if r.ErrorCode = h.CheckFetch(*c.MemberID, c.MemberEpoch); r.ErrorCode != codeNone {
+		r.ErrorCode = h.CheckFetch(*c.MemberID, c.MemberEpoch)
+		if r.ErrorCode != codeNone {
 			s.reply(c.Ticket, FetchReply{r})
 			return
 		}

@@ -76,10 +76,12 @@ func (s *Shard) dropPending(g *group, producer int64, k OffsetKey) {
 	}
 	s.charge(-offsetSize(k.Topic, o.Metadata))
 	s.readers.add(k.Topic, g.id, -1)
-	if delete(s.txns[producer], k); len(s.txns[producer]) == 0 {
+	delete(s.txns[producer], k)
+	if len(s.txns[producer]) == 0 {
 		delete(s.txns, producer)
 	}
-	if g.open[producer]--; g.open[producer] == 0 {
+	g.open[producer]--
+	if g.open[producer] == 0 {
 		delete(g.open, producer)
 	}
 }

@@ -127,7 +127,8 @@ func (g *hostedShare) run(s *Shard, job sharegroup.Job, w shareWaiter) {
 }
 
 func (g *hostedShare) wait(s *Shard, w shareWaiter) {
-	if g.jobs.waiters = append(g.jobs.waiters, w); len(g.jobs.waiters) == 1 {
+	g.jobs.waiters = append(g.jobs.waiters, w)
+	if len(g.jobs.waiters) == 1 {
 		s.setDeadline(g.timer(timerWaiters), shareWaitMs)
 	}
 }

@@ -199,7 +199,8 @@ func (g *group) add(m *member, protocolType string) {
 
 func (g *group) count(m *member, by int) {
 	for _, p := range m.protocols {
-		if g.support[p.name] += by; g.support[p.name] == 0 {
+		g.support[p.name] += by
+		if g.support[p.name] == 0 {
 			delete(g.support, p.name)
 		}
 	}
@@ -284,7 +285,8 @@ func (g *group) vote() string {
 	for _, m := range g.members {
 		for _, p := range m.protocols {
 			if g.support[p.name] == len(g.members) {
-				if votes[p.name]++; votes[p.name] == 1 {
+				votes[p.name]++
+				if votes[p.name] == 1 {
 					order = append(order, p.name)
 				}
 				break

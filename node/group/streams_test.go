@@ -204,11 +204,13 @@ func TestEndpointsMeanTheSameAfterAFailover(t *testing.T) {
 		req.EndpointInformationEpoch = first.EndpointInformationEpoch
 	}
 	h.Boot()
-	if a.Expect("2 [0 1 2 3] []", known); a.Last.Response.PartitionsByUserEndpoint != nil {
+	a.Expect("2 [0 1 2 3] []", known)
+	if a.Last.Response.PartitionsByUserEndpoint != nil {
 		t.Error("unchanged endpoints are sent again")
 	}
 	h.Thread("b", nil).Expect("3 [] []")
-	if a.Expect("2 [0 1] []", known); a.Last.Response.PartitionsByUserEndpoint == nil {
+	a.Expect("2 [0 1] []", known)
+	if a.Last.Response.PartitionsByUserEndpoint == nil {
 		t.Error("changed endpoints are not sent")
 	}
 }
@@ -234,7 +236,8 @@ func TestHeartbeatRebuildsOnlyItsOwnEndpoint(t *testing.T) {
 	}
 	epoch := b.Last.Response.EndpointInformationEpoch
 	h.Boot()
-	if b.Expect("3 [2 3] []"); b.Last.Response.EndpointInformationEpoch != epoch {
+	b.Expect("3 [2 3] []")
+	if b.Last.Response.EndpointInformationEpoch != epoch {
 		t.Error("a new coordinator has other endpoints")
 	}
 }

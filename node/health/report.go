@@ -84,7 +84,8 @@ func NewReport(node int32, conditions []Condition) Report {
 	for turn := 1; turn <= MaxConditions; turn++ {
 		seen := map[string]int{}
 		for _, c := range conditions {
-			if seen[c.Kind]++; seen[c.Kind] != turn || len(r.Stuck) == MaxConditions {
+			seen[c.Kind]++
+			if seen[c.Kind] != turn || len(r.Stuck) == MaxConditions {
 				continue
 			}
 			if b, err := json.Marshal(c); err == nil && len(b) <= room {

@@ -16,7 +16,8 @@ func TestEarlierImagesKeepTheirACLsAndQuotas(t *testing.T) {
 			id := UUID{byte(rng.IntN(30)), byte(rng.IntN(30))}
 			name := string(id[:2])
 			var change Body = &AccessControlEntryRecord{ID: id, ResourceName: name}
-			if present[name] = rng.IntN(3) > 0; !present[name] {
+			present[name] = rng.IntN(3) > 0
+			if !present[name] {
 				delete(present, name)
 				change = &RemoveAccessControlEntryRecord{id}
 			}

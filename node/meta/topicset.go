@@ -18,11 +18,13 @@ func (s TopicSet) Since(old TopicSet) iter.Seq2[string, bool] {
 			case len(a) > 0 && len(a) == len(b) && &a[0] == &b[0]:
 				was.chunk, is.chunk = nil, nil
 			case len(b) == 0 || len(a) > 0 && a[0].key < b[0].key:
-				if was.chunk = a[1:]; !yield(a[0].key, false) {
+				was.chunk = a[1:]
+				if !yield(a[0].key, false) {
 					return
 				}
 			case len(a) == 0 || b[0].key < a[0].key:
-				if is.chunk = b[1:]; !yield(b[0].key, true) {
+				is.chunk = b[1:]
+				if !yield(b[0].key, true) {
 					return
 				}
 			default:

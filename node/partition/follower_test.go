@@ -56,7 +56,8 @@ func TestFollowerStepForEachResponse(t *testing.T) {
 	// The leader's log starts at 5, so it cannot confirm the records below that.
 	for end, want := range map[int64]string{4: "restart-at 5", 5: "restart-at 5", 8: "truncate 8"} { //order: each by itself
 		a := diverges(3, end)
-		if a.LogStart = 5; end <= 5 {
+		a.LogStart = 5
+		if end <= 5 {
 			a.DivergeEpoch = 1
 		}
 		if got := AfterAnswer(local, a, epochs).String(); got != want {

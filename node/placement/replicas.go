@@ -23,7 +23,8 @@ func (l *layout) resize() (short []Partition) {
 			}
 		}
 		l.shrink(p, factor)
-		if l.grow(p, factor); len(l.now[p]) < factor {
+		l.grow(p, factor)
+		if len(l.now[p]) < factor {
 			short = append(short, *partition)
 			for _, b := range leaving[:min(len(leaving), factor-len(l.now[p]))] {
 				l.take(p, b)

@@ -100,7 +100,8 @@ func (j *joiner) try(t *task.T) error {
 		j.silent = 0
 		return errVoterRuns
 	}
-	if j.silent++; j.silent < silentChecks {
+	j.silent++
+	if j.silent < silentChecks {
 		return nil
 	}
 	if err := j.remove(t, addr, sameID.ReplicaDirectoryID); err != nil {

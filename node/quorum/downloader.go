@@ -80,7 +80,8 @@ func (dl *downloader) run(t *task.T) {
 				client.Close()
 				client = nil
 			}
-			if target = next; target != nil {
+			target = next
+			if target != nil {
 				client = dl.dialer.newClient("quorum snapshot fetcher")
 				client.Expect(target.To.ID)
 				number++
@@ -100,7 +101,8 @@ func (dl *downloader) run(t *task.T) {
 
 // download fetches the snapshot d.target into the temporary file d.part, and verifies it.
 func (dl *downloader) download(t *task.T, c *peer.Client, d *download) {
-	if d.err = dl.fetchChunks(t, c, d.target, d.part); d.err == nil {
+	d.err = dl.fetchChunks(t, c, d.target, d.part)
+	if d.err == nil {
 		d.snapshot, d.err = metadir.ReadSnapshot(t, dl.disk, d.part)
 	}
 	if d.err == nil {

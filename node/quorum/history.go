@@ -88,7 +88,8 @@ func (h *history) commit(t *task.T, end int64) error {
 	if err := h.add(added); err != nil {
 		return err
 	}
-	if h.end = end; h.epoch != before {
+	h.end = end
+	if h.epoch != before {
 		h.files.request(end)
 	}
 	return nil

@@ -87,10 +87,14 @@ func (f *historyFiles) runWriter(t *task.T, dir metadir.HistoryDir) {
 			err := checkpoint.Replace(t, dir.Disk, dir.Path+"/"+metadir.HistoryFile, known.Encode())
 			if err == nil {
 				stored = known.Last().To
-			} else if retry = t.Deadline(historyRetry); !failing {
-				f.reportFailure(dir.Path, err)
+			} else {
+				retry = t.Deadline(historyRetry)
+				if !failing {
+					f.reportFailure(dir.Path, err)
+				}
 			}
-			if failing = err != nil; dir.Data == nil {
+			failing = err != nil
+			if dir.Data == nil {
 				f.tried.Store(known.Last().To)
 				f.written.Raise()
 			}

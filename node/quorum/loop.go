@@ -110,7 +110,8 @@ func (l *raftLoop) turn(t *task.T) error {
 		if ops[0].epoch == l.core.Epoch() && l.leads() {
 			call := l.diskCalls.Begin(t)
 			err := l.write(t, ops)
-			if call.End(); err != nil {
+			call.End()
+			if err != nil {
 				return err
 			}
 		}
@@ -118,7 +119,8 @@ func (l *raftLoop) turn(t *task.T) error {
 			return err
 		}
 	}
-	if l.now = began; l.now >= l.core.NextDeadline() {
+	l.now = began
+	if l.now >= l.core.NextDeadline() {
 		if err := l.step(t, raft.Tick{}); err != nil {
 			return err
 		}
@@ -129,7 +131,8 @@ func (l *raftLoop) turn(t *task.T) error {
 	if err := l.publishSnapshot(); err != nil {
 		return err
 	}
-	if l.offerSnapshot(); len(in) == 0 && len(ops) == 0 {
+	l.offerSnapshot()
+	if len(in) == 0 && len(ops) == 0 {
 		l.inbox.work.Wait(t, seen, l.clock.Idle(t.Now(), min(l.core.NextDeadline(), l.snapshotter.dueAt(l.replay))))
 	}
 	return nil

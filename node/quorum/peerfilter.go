@@ -137,7 +137,8 @@ func (f *peerFilter) classify(t *task.T, from *processInfo) (objection, ticket) 
 // span.
 func (f *peerFilter) refresh(resp *kmsg.Tags, all bool) {
 	if self, ok := processOf(resp); ok {
-		if self.history = f.history.current(); !all {
+		self.history = f.history.current()
+		if !all {
 			self.history = self.history.Summary()
 		}
 		self.attach(resp)
@@ -219,11 +220,13 @@ func (f *peerFilter) checkOwnAddress(t *task.T) {
 		if errors.Is(err, net.ErrReset) && t.Sleep(t.Now().Add(f.requestTimeout/20)) && t.Now() < until {
 			continue
 		}
-		if responses++; err != nil {
+		responses++
+		if err != nil {
 			return
 		}
 		from, _ := f.accept(t, addr, resp)
-		if self.ticket = from.ticket; from.ticket.number == 0 {
+		self.ticket = from.ticket
+		if from.ticket.number == 0 {
 			return
 		}
 	}
@@ -239,7 +242,8 @@ func (f *peerFilter) awaitCloneCheck(t *task.T) bool {
 // leader's committed metadata contradicts this node's.
 func (f *peerFilter) trustedLeader() (id, epoch int32, addr string) {
 	leader := f.view.currentLeader()
-	if addr = f.self.address(leader.Endpoints); f.hasDiverged(addr) {
+	addr = f.self.address(leader.Endpoints)
+	if f.hasDiverged(addr) {
 		return raft.None, leader.Epoch, ""
 	}
 	return leader.LeaderID, leader.Epoch, addr

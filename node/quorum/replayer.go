@@ -47,7 +47,8 @@ func (r *replayer) behind() bool { return r.next < r.to }
 func (r *replayer) replayChunk(t *task.T, now clock.Instant) (*meta.Delta, error) {
 	var records []meta.Record
 	var last *record.Header
-	if r.complete = false; r.sinceBytes == 0 {
+	r.complete = false
+	if r.sinceBytes == 0 {
 		r.changedAt = now
 	}
 	_, err := r.reader.readSome(t, r.next, r.to, storage.ToHighWatermark, func(head *record.Header, batch []byte) (err error) {

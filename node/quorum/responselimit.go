@@ -35,7 +35,8 @@ func (l *responseLimit) next(most int32) int32 {
 // responded notes a response. If it took at most a quarter of the timeout, the limit doubles, up to the
 // maximum.
 func (l *responseLimit) responded(took, timeout time.Duration) {
-	if l.outstanding = false; took <= timeout/4 {
+	l.outstanding = false
+	if took <= timeout/4 {
 		l.halvings = max(l.halvings-1, 0)
 	}
 }

@@ -36,7 +36,8 @@ func TestTheResponseLimitRecoversAfterAnOutage(t *testing.T) {
 		limit.responded(time.Millisecond, time.Second)
 		limit.next(fetchMaxBytes)
 	}
-	if limit.responded(time.Second, time.Second); limit.next(fetchMaxBytes) != fetchMaxBytes {
+	limit.responded(time.Second, time.Second)
+	if limit.next(fetchMaxBytes) != fetchMaxBytes {
 		t.Errorf("after 14 quick responses the limit is still %+v", limit)
 	}
 }

@@ -42,7 +42,8 @@ func (s *server) beginQuorumEpoch(t *task.T, req *kmsg.BeginQuorumEpochRequest, 
 	p := metadataPartition(req.Topics, func(t *kmsg.BeginQuorumEpochRequestTopic) (string, []kmsg.BeginQuorumEpochRequestTopicPartition) {
 		return t.Topic, t.Partitions
 	}, func(p *kmsg.BeginQuorumEpochRequestTopicPartition) int32 { return p.Partition })
-	if resp.ErrorCode = s.checkRequest(t, req.ClusterID, p != nil, &req.UnknownTags, &resp.UnknownTags); resp.ErrorCode != 0 {
+	resp.ErrorCode = s.checkRequest(t, req.ClusterID, p != nil, &req.UnknownTags, &resp.UnknownTags)
+	if resp.ErrorCode != 0 {
 		return resp
 	}
 	m := raft.BeginQuorumEpoch{Epoch: p.LeaderEpoch, LeaderID: p.LeaderID, Voter: raft.NoReplica()}
@@ -100,7 +101,8 @@ func (s *server) endQuorumEpoch(t *task.T, req *kmsg.EndQuorumEpochRequest, list
 	p := metadataPartition(req.Topics, func(t *kmsg.EndQuorumEpochRequestTopic) (string, []kmsg.EndQuorumEpochRequestTopicPartition) {
 		return t.Topic, t.Partitions
 	}, func(p *kmsg.EndQuorumEpochRequestTopicPartition) int32 { return p.Partition })
-	if resp.ErrorCode = s.checkRequest(t, req.ClusterID, p != nil, &req.UnknownTags, &resp.UnknownTags); resp.ErrorCode != 0 {
+	resp.ErrorCode = s.checkRequest(t, req.ClusterID, p != nil, &req.UnknownTags, &resp.UnknownTags)
+	if resp.ErrorCode != 0 {
 		return resp
 	}
 	m := raft.EndQuorumEpoch{Epoch: p.LeaderEpoch, LeaderID: p.LeaderID}

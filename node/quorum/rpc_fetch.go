@@ -91,7 +91,8 @@ func (s *server) fetch(t *task.T, req *kmsg.FetchRequest, listener string) *kmsg
 	if p != nil && p.FetchOffset == 0 && !s.self.isOtherCluster(clusterID) {
 		clusterID = nil // skip checkGeneration: an empty log has no records from before a quorum recovery that could conflict
 	}
-	if resp.ErrorCode = s.checkRequest(t, clusterID, p != nil, &req.UnknownTags, &resp.UnknownTags); resp.ErrorCode != 0 {
+	resp.ErrorCode = s.checkRequest(t, clusterID, p != nil, &req.UnknownTags, &resp.UnknownTags)
+	if resp.ErrorCode != 0 {
 		return resp
 	}
 	m := raft.Fetch{

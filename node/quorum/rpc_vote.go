@@ -46,7 +46,8 @@ func (s *server) vote(t *task.T, req *kmsg.VoteRequest, listener string) *kmsg.V
 		return t.Topic, t.Partitions
 	},
 		func(p *kmsg.VoteRequestTopicPartition) int32 { return p.Partition })
-	if resp.ErrorCode = s.checkRequest(t, req.ClusterID, p != nil, &req.UnknownTags, &resp.UnknownTags); resp.ErrorCode != 0 {
+	resp.ErrorCode = s.checkRequest(t, req.ClusterID, p != nil, &req.UnknownTags, &resp.UnknownTags)
+	if resp.ErrorCode != 0 {
 		return resp
 	}
 	voter := raft.NoReplica()

@@ -62,7 +62,8 @@ func (s *server) updateVoter(t *task.T, req *kmsg.UpdateRaftVoterRequest, listen
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		return resp
 	}
-	if resp.ErrorCode = s.filter.admit(t, &req.UnknownTags, &resp.UnknownTags); resp.ErrorCode != 0 {
+	resp.ErrorCode = s.filter.admit(t, &req.UnknownTags, &resp.UnknownTags)
+	if resp.ErrorCode != 0 {
 		return resp
 	}
 	reply, _, ok := s.inbox.request(t, raft.UpdateVoter{Epoch: req.CurrentLeaderEpoch, Voter: v}, 0)

@@ -126,7 +126,8 @@ func (w *view) anyAddress() string {
 	if len(servers) == 0 {
 		return ""
 	}
-	if w.rotation++; servers[w.rotation%len(servers)] == w.lastFetched {
+	w.rotation++
+	if servers[w.rotation%len(servers)] == w.lastFetched {
 		w.rotation++
 	}
 	return servers[w.rotation%len(servers)]

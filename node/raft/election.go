@@ -23,7 +23,8 @@ func (c *Core) becomeProspective(s *step) {
 		c.becomeCandidate(s)
 		return
 	}
-	if c.roleDeadline = c.openingEnds; !opening {
+	c.roleDeadline = c.openingEnds
+	if !opening {
 		c.roleDeadline = c.electionTimeout(s)
 	}
 	c.broadcast(s)

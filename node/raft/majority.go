@@ -41,7 +41,8 @@ func (ch *change) noMajority() string {
 	var all, silent []string
 	for _, v := range ch.proposed {
 		id := strconv.Itoa(int(v.Key.ID))
-		if all = append(all, id); !slices.Contains(ch.alive, v.Key.ID) {
+		all = append(all, id)
+		if !slices.Contains(ch.alive, v.Key.ID) {
 			silent = append(silent, id)
 		}
 	}

@@ -13,7 +13,8 @@ const openingStagger = 30 * time.Millisecond
 
 // scheduleOpening schedules the opening pre-vote, after the first election timeout has been set.
 func (c *Core) scheduleOpening(s *step) {
-	if c.opening = c.canCampaign() && c.IsVoter(); !c.opening {
+	c.opening = c.canCampaign() && c.IsVoter()
+	if !c.opening {
 		return
 	}
 	rank := 0

@@ -95,7 +95,8 @@ func TestAnIdleFetchIsAnsweredWithinHalfTheFetchTimeout(t *testing.T) {
 		if len(out.Answers) > 0 {
 			t.Fatalf("answered at once: %+v", out.Answers)
 		}
-		if out = c.Step(Tick{}, clock.Instant(0).Add(timeout/2), nil); len(out.Answers) != 1 {
+		out = c.Step(Tick{}, clock.Instant(0).Add(timeout/2), nil)
+		if len(out.Answers) != 1 {
 			t.Errorf("fetch timeout %v: no answer after half of it", timeout)
 		}
 	}

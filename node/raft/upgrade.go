@@ -57,7 +57,8 @@ func (c *Core) votersForLevel(level int16) (voters []Voter, why string) {
 	}
 	for _, v := range c.Voters() {
 		if v.Key.Directory == [16]byte{} {
-			if v, why = c.reportedVoter(v); why != "" {
+			v, why = c.reportedVoter(v)
+			if why != "" {
 				return nil, why
 			}
 		}

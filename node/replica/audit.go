@@ -71,7 +71,8 @@ func (a *auditor) delayedOperations() {
 	var fact DelayedAudited
 	for _, p := range a.partitions() {
 		p.eachWaiting(func(d *Delayed) {
-			switch fact.Waiting++; {
+			fact.Waiting++
+			switch {
 			case !d.op.Ready():
 			case deferred[d]:
 				fact.Deferred++

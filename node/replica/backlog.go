@@ -128,7 +128,8 @@ func (b *backlog) finishBatch(n int) {
 func (b *backlog) rotate(n int) {
 	first := b.turns[0]
 	b.turns = b.turns[1:]
-	if first.indexes = first.indexes[n:]; len(first.indexes) > 0 {
+	first.indexes = first.indexes[n:]
+	if len(first.indexes) > 0 {
 		b.turns = append(b.turns, first)
 	}
 	if len(b.turns) == 0 {

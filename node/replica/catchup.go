@@ -24,7 +24,8 @@ const catchUpRequests = 64
 // begin starts a request that admits about this many replicas.
 func (c *catchUpTurns) begin(replicas int) {
 	c.size, c.asked = max(replicas, c.asked/catchUpRequests), 0
-	if c.request++; c.last < c.request {
+	c.request++
+	if c.last < c.request {
 		c.last, c.promised = c.request, 0
 	}
 }
@@ -32,7 +33,8 @@ func (c *catchUpTurns) begin(replicas int) {
 // take reports whether a replica that is behind may be fetched in this request, and queues it if necessary. The caller
 // resets its turn once it has received records.
 func (c *catchUpTurns) take(own *catchUpTurn) bool {
-	if c.asked++; *own == 0 {
+	c.asked++
+	if *own == 0 {
 		if c.promised >= max(c.size, c.asked/catchUpRequests) {
 			c.last, c.promised = c.last+1, 0
 		}

@@ -28,7 +28,8 @@ func TestEveryReplicaThatCatchesUpGetsItsShare(t *testing.T) {
 			for _, i := range session[:n] {
 				turns[i], served[i] = 0, served[i]+1
 			}
-			if session = append(session[n:], session[:n]...); n > c.mostServed {
+			session = append(session[n:], session[:n]...)
+			if n > c.mostServed {
 				t.Fatalf("%+v: a response has %d replicas", c, n)
 			}
 		}

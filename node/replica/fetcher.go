@@ -293,7 +293,8 @@ func (f *fetcher) fetchable(t *task.T, x *followedPartition) (at position, retry
 	if err == nil {
 		return at, clock.Never, true
 	}
-	if f.giveUp(x, err); x.abandoned {
+	f.giveUp(x, err)
+	if x.abandoned {
 		return at, clock.Never, false
 	}
 	return at, now.Add(f.pause(1)), false
@@ -530,7 +531,8 @@ func (f *fetcher) handleOutOfRange(t *task.T, outside []*followedPartition) {
 		step := partition.RetryLater
 		var failure error
 		if ok1 && ok2 {
-			if step, failure = x.p.applyLeaderOffsets(t, x.epoch, x.requested, start, end); failure == nil && step == partition.AskAgain && x.p.log.LogEndOffset() == x.requested.offset {
+			step, failure = x.p.applyLeaderOffsets(t, x.epoch, x.requested, start, end)
+			if failure == nil && step == partition.AskAgain && x.p.log.LogEndOffset() == x.requested.offset {
 				step = partition.RetryLater // the local log is unchanged, so an immediate retry would fail again
 			}
 		}

@@ -91,7 +91,8 @@ func (k *isrKeeper) run(t *task.T) {
 			k.stalls.slept(began, checkAt, t.Now(), k.lagMax())
 			continue
 		}
-		if again = k.propose(t, batch); len(again) > 0 {
+		again = k.propose(t, batch)
+		if len(again) > 0 {
 			t.Sleep(t.Now().Add(unsettledPause))
 		}
 	}

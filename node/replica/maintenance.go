@@ -91,7 +91,8 @@ func (m *maintenance) expireProducers(t *task.T) {
 	interval, expirationMs := millis(m.env.config().ProducerIDExpirationCheckMs), m.env.config().ProducerIDExpirationMs
 	for due := t.Now().Add(interval); t.Sleep(min(due, t.Deadline(settingCheck))); {
 		before := expirationMs
-		if expirationMs = m.env.config().ProducerIDExpirationMs; t.Now() < due && expirationMs >= before {
+		expirationMs = m.env.config().ProducerIDExpirationMs
+		if t.Now() < due && expirationMs >= before {
 			continue
 		}
 		due = t.Now().Add(interval)

@@ -52,7 +52,8 @@ func (o *logOpener) checkShortened(t *task.T, a assignment, state *meta.Partitio
 // replica has had records. Otherwise it returns nil.
 func (o *logOpener) openMissing(t *task.T, a assignment, cfg storage.Config) (log *storage.Log, err error) {
 	for _, d := range o.env.dirs {
-		if log, err = d.Dir.OpenMissing(t, a.topic.Name, a.topic.ID, a.index, cfg); log != nil || err != nil {
+		log, err = d.Dir.OpenMissing(t, a.topic.Name, a.topic.ID, a.index, cfg)
+		if log != nil || err != nil {
 			o.catalog.countInDir(d.Dir, 1)
 			break
 		}

@@ -46,7 +46,8 @@ func (x *followedPartition) lacksHistory() bool {
 
 func (x *followedPartition) nextQuery() (q producersync.Query, due bool) {
 	q, missing := x.p.historyQuery(x.epoch)
-	if due = missing && x.noHistoryAt != q.Offset+1; !due && x.needsCensus() {
+	due = missing && x.noHistoryAt != q.Offset+1
+	if !due && x.needsCensus() {
 		q.Offset, due = producersync.CensusOffset, true
 	}
 	return q, due
@@ -140,7 +141,8 @@ func (p *Partition) searchHistory(t *task.T, reg partition.Registration, batch [
 	now, patience := t.Now(), p.isr.lagMax()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.history.giveUp = cmp.Or(p.history.giveUp, now.Add(patience)); missing && failure != nil && now < p.history.giveUp {
+	p.history.giveUp = cmp.Or(p.history.giveUp, now.Add(patience))
+	if missing && failure != nil && now < p.history.giveUp {
 		return failure
 	}
 	p.history.next, p.history.giveUp = reg.PartitionEpoch+1, 0
@@ -272,7 +274,8 @@ func (p *Partition) searchRetried(t *task.T, epoch int32, batch []byte) (found b
 			}
 			p.role.Leave(t)
 		}
-		if _, lacks = history.MayLack(batch); !lacks {
+		_, lacks = history.MayLack(batch)
+		if !lacks {
 			return true, nil
 		}
 	}

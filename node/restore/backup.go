@@ -94,7 +94,8 @@ func (b *recordBackup) findMissing(t *task.T, s objstore.Store) error {
 		// Packs for the very next catalog are normal: the cluster was in the middle of a backup. But if the
 		// object at catalog.LatestKey is gone, it may have been that catalog.
 		newer := name.Sequence > b.Sequence+1 || name.Sequence > b.Sequence && b.found.Latest == ""
-		if sizes[name] = o.Size; ok && (!b.exists() || name.Series == b.Series && newer) {
+		sizes[name] = o.Size
+		if ok && (!b.exists() || name.Series == b.Series && newer) {
 			b.newerPacks++
 		}
 	}
@@ -130,7 +131,8 @@ func (b *recordBackup) confirm(t *task.T, s objstore.Store) error {
 // metadata returns the newer of the catalog's metadata and the object at bucket.MetadataKey. The warning is that of
 // readMetadata.
 func (b *recordBackup) metadata(t *task.T, spec *Spec, s objstore.Store, logs *remoteLogs) (stored bucket.Backup, warning string, err error) {
-	if stored, warning, err = readMetadata(t, s, logs); !b.exists() || err != nil && !errors.Is(err, errNothing) {
+	stored, warning, err = readMetadata(t, s, logs)
+	if !b.exists() || err != nil && !errors.Is(err, errNothing) {
 		return stored, warning, err
 	}
 	own := bucket.Backup{

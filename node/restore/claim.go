@@ -105,7 +105,8 @@ func claimEmpty(t *task.T, spec *Spec) (claim, error) {
 	case id == source.ClusterID:
 		return claim{}, errOldID(id)
 	}
-	if spec.From = source.ClusterID; spec.Objects == nil && !spec.Join {
+	spec.From = source.ClusterID
+	if spec.Objects == nil && !spec.Join {
 		return claim{}, nil
 	} else if spec.Objects == nil {
 		return claim{}, errNothingToJoin(spec)
@@ -119,7 +120,8 @@ func claimEmpty(t *task.T, spec *Spec) (claim, error) {
 	}
 	const advice = "a restore from a source needs an empty prefix of its own, and the same --cluster-id on every node"
 	var owner bucket.Owner
-	switch _, err = bucket.Read(t, spec.Objects, bucket.OwnerKey, &owner); {
+	_, err = bucket.Read(t, spec.Objects, bucket.OwnerKey, &owner)
+	switch {
 	case err == nil && owner.ClusterID == spec.Format.ClusterID:
 		return claimOwn(t, spec)
 	case err == nil:

@@ -336,7 +336,8 @@ func (c *cluster) keepOffsets(offsets []group.CommittedOffset) (kept []group.Com
 		}
 		kept = append(kept, o)
 	}
-	if c.report.Offsets += len(kept); len(kept) < len(offsets) {
+	c.report.Offsets += len(kept)
+	if len(kept) < len(offsets) {
 		c.warnf("%d group offsets are of topics or partitions that are not restored.", len(offsets)-len(kept))
 	}
 	return kept

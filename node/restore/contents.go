@@ -96,7 +96,8 @@ func (b *recordBackup) extents(from *catalog.Partition, deleted bool) (list []ca
 // partition needs no local log.
 func (b *recordBackup) localLog(p *partition, from catalog.Partition, deleted bool) (out catalog.Partition) {
 	extents := b.extents(&from, deleted)
-	if out.Start = from.Start; deleted && len(extents) > 0 {
+	out.Start = from.Start
+	if deleted && len(extents) > 0 {
 		out.Start = min(out.Start, extents[0].Base)
 	}
 	if m := &p.manifest; deleted && !m.Empty() || out.Start < m.Start {
@@ -114,7 +115,8 @@ func (b *recordBackup) localLog(p *partition, from catalog.Partition, deleted bo
 	if next == p.manifest.End && out.Start == p.manifest.Start {
 		return catalog.Partition{}
 	}
-	if out.Cut = from.Cut; p.cut == nil && next > from.Cut.Offset {
+	out.Cut = from.Cut
+	if p.cut == nil && next > from.Cut.Offset {
 		out.Cut = catalog.Cut{Offset: next, Stable: next}
 	}
 	if p.manifest.End > out.Start {

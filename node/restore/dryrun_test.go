@@ -29,7 +29,8 @@ func TestADryRunIsTheRestoreWithoutItsWrites(t *testing.T) {
 				}
 			})
 			want := fmt.Sprintf("%+v", w.mustRestore(node, kind, dry))
-			if dryRun = false; w.store.Counts(simstore.All).Puts != puts {
+			dryRun = false
+			if w.store.Counts(simstore.All).Puts != puts {
 				t.Error("the dry run writes to the store")
 			}
 			if got := fmt.Sprintf("%+v", w.mustRestore(node, kind)); got != want {

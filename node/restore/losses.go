@@ -129,7 +129,8 @@ func (w *replicaWriter) keepUnrestored(t *task.T, replicas []localReplica) error
 		p, lost := &c.Topics[at].Partitions[r.index], lostRanges(r.from)
 		var kept []catalog.Extent
 		for _, e := range p.Extents {
-			if e.Stale = slices.ContainsFunc(lost, func(l salvage.Range) bool { return l.From < e.End && e.Base < l.To }); e.Stale || e.End > r.firstAborted {
+			e.Stale = slices.ContainsFunc(lost, func(l salvage.Range) bool { return l.From < e.End && e.Base < l.To })
+			if e.Stale || e.End > r.firstAborted {
 				kept = append(kept, e)
 			}
 		}

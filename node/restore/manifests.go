@@ -66,7 +66,8 @@ func (r *remoteLogs) survey(t *task.T) ([]remotelog.Manifest, error) {
 		m, _, err := salvage.ReadManifest(t, r.store, r.locations[i])
 		starts[i] = r.startOfUploads(&m)
 		m.ID = r.newestWrite(m.Location, m.ID)
-		if manifests[i] = m; err == nil || errors.Is(err, bucket.ErrUnreadable) {
+		manifests[i] = m
+		if err == nil || errors.Is(err, bucket.ErrUnreadable) {
 			return nil
 		}
 		return fmt.Errorf("%s: %w", m.Location.ManifestKey(), err)

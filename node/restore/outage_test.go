@@ -145,7 +145,8 @@ func TestARestoreContinuesWithoutDownloadingAgain(t *testing.T) {
 		w.store.Remove(packKey(5))
 		var rt *sched.Runtime
 		rt = w.start(3, func(tk *task.T, spec restore.Spec) {
-			if fail(&spec); failure == objstore.ErrTimeout {
+			fail(&spec)
+			if failure == objstore.ErrTimeout {
 				w.sim.Sched.At(w.sim.Now().Add(time.Minute), func() { w.disk(3).PowerLoss(); rt.Kill() })
 			}
 			if _, err := restore.Run(tk, spec); err == nil {
@@ -170,7 +171,8 @@ func TestAKilledRestoreRepeatsFewDownloads(t *testing.T) {
 	var rt *sched.Runtime
 	w.store.OnCall(func(_ string, _ simstore.Op, key string) {
 		if _, ok := catalog.ParsePackKey(key); ok {
-			if reads++; reads == 60 {
+			reads++
+			if reads == 60 {
 				w.sim.Sched.At(w.sim.Now(), func() { w.disk(3).Kill(); rt.Kill() })
 			}
 		}
@@ -178,7 +180,8 @@ func TestAKilledRestoreRepeatsFewDownloads(t *testing.T) {
 	w.store.Config.MaxLatency = 50 * time.Millisecond
 	rt = w.start(3, func(tk *task.T, spec restore.Spec) { _, _ = restore.Run(tk, spec) }) // it is killed
 	w.finish()
-	if w.mustRestore(3); reads <= packs || reads > packs+packs/10 || w.records() != 2*packs {
+	w.mustRestore(3)
+	if reads <= packs || reads > packs+packs/10 || w.records() != 2*packs {
 		t.Errorf("%d reads of %d packs, and %d records", reads, packs, w.records())
 	}
 }
@@ -293,7 +296,8 @@ func (s *lostAnswer) Put(t *task.T, key string, body objstore.Source, cond objst
 		return s.Store.Put(t, key, body, cond, until)
 	}
 	m, err := remotelog.DecodeManifest(body.(objstore.Bytes), at)
-	if s.done = true; s.rival {
+	s.done = true
+	if s.rival {
 		m.ID.Attempt++
 	}
 	_, putErr := s.Store.Put(t, key, objstore.Bytes(m.Encode()), cond, until)

@@ -208,7 +208,8 @@ func readOffsets(t *task.T, s objstore.Store, report *Report) (groupOffsets, err
 	}
 	backups, errs := make([]bucket.Backup, len(keys)), make([]error, len(keys))
 	if err := each(t, len(keys), func(t *task.T, i int) error {
-		if _, errs[i] = bucket.Read(t, s, keys[i], &backups[i]); bucket.IsLost(errs[i]) {
+		_, errs[i] = bucket.Read(t, s, keys[i], &backups[i])
+		if bucket.IsLost(errs[i]) {
 			return nil
 		}
 		return errs[i]
@@ -323,7 +324,8 @@ func (p *plan) offsetsByPartition(image *meta.Image) ([]groupOffsets, error) {
 	offsets, err := parseOffsets(p.Offsets)
 	shares, shareErr := parseOffsets(p.Shares)
 	topic := image.Topic(meta.OffsetsTopic)
-	if err = errors.Join(err, shareErr); err != nil || topic == nil {
+	err = errors.Join(err, shareErr)
+	if err != nil || topic == nil {
 		return nil, err
 	}
 	out := make([]groupOffsets, len(topic.Partitions))

@@ -82,7 +82,8 @@ func (p *progress) advance(log, extents int, w *rebuild.Writer, intact bool) {
 	defer p.advanced.Raise()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.damaged[log] = p.damaged[log] || !intact; !p.damaged[log] {
+	p.damaged[log] = p.damaged[log] || !intact
+	if !p.damaged[log] {
 		p.reached[log] = logProgress{extents, state}
 	}
 }
@@ -154,7 +155,8 @@ func (p *progress) saveDuring(t *task.T, fn func() error) error {
 	errs[0] = fn()
 	done.Set()
 	p.advanced.Raise()
-	if savers.Wait(t); errs[1] == nil && errs[2] == nil {
+	savers.Wait(t)
+	if errs[1] == nil && errs[2] == nil {
 		errs[1], errs[2] = p.save(t), p.saveUnsynced(t)
 	}
 	return errors.Join(errs[:]...)

@@ -133,7 +133,8 @@ func (w *replicaWriter) writeRecords(t *task.T, list []localReplica) error {
 		saved := []logProgress{unsynced[log.Name()], synced[log.Name()]}
 		slices.SortStableFunc(saved, func(a, b logProgress) int { return b.Extents - a.Extents })
 		for _, at := range saved {
-			if d.writers[i], err = rebuild.Resume(t, log, r.from, at.Writer); d.writers[i] != nil {
+			d.writers[i], err = rebuild.Resume(t, log, r.from, at.Writer)
+			if d.writers[i] != nil {
 				d.reached.advance(i, at.Extents, d.writers[i], true)
 				return nil
 			} else if err != nil {
@@ -159,7 +160,8 @@ func (w *replicaWriter) writeRecords(t *task.T, list []localReplica) error {
 func (w *replicaWriter) finishLogs(t *task.T, list []localReplica, d *downloader) error {
 	err := each(t, len(list), func(t *task.T, i int) error {
 		r := &list[i]
-		if r.from.Extents, r.firstAborted = d.result(i), d.writers[i].FirstAborted(); !r.mirror {
+		r.from.Extents, r.firstAborted = d.result(i), d.writers[i].FirstAborted()
+		if !r.mirror {
 			if err := d.writers[i].EndTransactions(t, r.topic.Partitions[r.index].LeaderEpoch, w.plan.WrittenMs); err != nil {
 				return err
 			}

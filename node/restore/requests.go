@@ -68,7 +68,8 @@ func each(t *task.T, n int, fn func(t *task.T, i int) error) error {
 	for w := range errs {
 		workers.Go("restore", func(t *task.T) {
 			for i := int(next.Add(1) - 1); i < n && failed.Load() == 0; i = int(next.Add(1) - 1) {
-				if errs[w] = fn(t, i); errs[w] != nil {
+				errs[w] = fn(t, i)
+				if errs[w] != nil {
 					failed.Store(1)
 				}
 			}

@@ -123,7 +123,8 @@ func Run(t *task.T, spec Spec) (*Report, error) {
 	}
 	var owner claim
 	if err := repeatRaces(t, func() (err error) {
-		if owner, err = findClaim(t, &spec); err != nil || spec.DryRun {
+		owner, err = findClaim(t, &spec)
+		if err != nil || spec.DryRun {
 			return err
 		}
 		return owner.record(t, &spec)
@@ -224,7 +225,8 @@ func agreeOnPlan(t *task.T, spec *Spec, store objstore.Store, owner bucket.Owner
 	var own *plan
 	err = repeatRaces(t, func() (err error) {
 		var version objstore.Version
-		if p, version, err = readPlan(t, store, owner); p != nil || err != nil {
+		p, version, err = readPlan(t, store, owner)
+		if p != nil || err != nil {
 			return err
 		}
 		if own == nil {

@@ -201,7 +201,8 @@ func TestAnInterruptedRestoreContinues(t *testing.T) {
 		w, left, finished := newWorld(t, uint64(calls)), calls, false
 		var rt *sched.Runtime
 		count := func() {
-			if left--; left == 0 {
+			left--
+			if left == 0 {
 				w.disk(1).PowerLoss()
 				rt.Kill()
 			}
@@ -210,11 +211,13 @@ func TestAnInterruptedRestoreContinues(t *testing.T) {
 		w.disk(1).OnCall(func(simdisk.Op, string) { count() })
 		rt = w.start(1, func(tk *task.T, spec restore.Spec) {
 			_, err := restore.Run(tk, spec)
-			if finished = left > 0; finished && err != nil {
+			finished = left > 0
+			if finished && err != nil {
 				t.Error(err)
 			}
 		})
-		if w.finish(); finished {
+		w.finish()
+		if finished {
 			t.Logf("interrupted at each of %d calls", calls-1)
 			return
 		}
@@ -282,7 +285,8 @@ func TestLostObjectsDoNotBlockARestore(t *testing.T) {
 		for _, damaged := range []bool{false, true} {
 			w := newWorld(t, 1)
 			for _, key := range c.keys {
-				if w.store.Remove(key); damaged {
+				w.store.Remove(key)
+				if damaged {
 					w.store.Set(key, []byte("x"))
 				}
 			}

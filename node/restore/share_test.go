@@ -50,7 +50,8 @@ func TestShareGroupsComeBackWithTheirStartOffsets(t *testing.T) {
 		})
 	})
 	w.finish()
-	if slices.Sort(states); !slices.Equal(states, []string{"queue 0 70 <nil>", "queue 1 0 <nil>"}) {
+	slices.Sort(states)
+	if !slices.Equal(states, []string{"queue 0 70 <nil>", "queue 1 0 <nil>"}) {
 		t.Errorf("share state: %q", states)
 	}
 	initialized := groups.Handle(group.SharePartitions{Group: "queue"}, group.Now{}).Replies[0].Msg.([]sharestate.Key)

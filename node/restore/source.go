@@ -21,7 +21,8 @@ var errNothing = errors.New("there is nothing to restore, because the object sto
 // that object is missing or damaged, it infers the owner from the other objects, and returns recorded ==
 // false.
 func currentOwner(t *task.T, s objstore.Store, from string) (owner bucket.Owner, version objstore.Version, recorded bool, err error) {
-	if version, err = bucket.Read(t, s, bucket.OwnerKey, &owner); !bucket.IsLost(err) {
+	version, err = bucket.Read(t, s, bucket.OwnerKey, &owner)
+	if !bucket.IsLost(err) {
 		return owner, version, true, err
 	}
 	keys, err := list(t, s, bucket.ClusterPrefix)
@@ -78,12 +79,14 @@ func lastUploader(t *task.T, s objstore.Store, from string) (string, error) {
 // readMetadata returns the backup of the metadata. If that is lost, it returns a warning and a substitute: the state
 // in which an earlier restore began, or else the metadata of a new cluster.
 func readMetadata(t *task.T, s objstore.Store, logs *remoteLogs) (b bucket.Backup, warning string, err error) {
-	if _, err = bucket.Read(t, s, bucket.MetadataKey, &b); !bucket.IsLost(err) {
+	_, err = bucket.Read(t, s, bucket.MetadataKey, &b)
+	if !bucket.IsLost(err) {
 		return b, "", err
 	}
 	const lost = bucket.MetadataKey + " is missing or damaged. "
 	var earlier plan
-	switch _, err = bucket.Read(t, s, bucket.RestoreKey, &earlier); {
+	_, err = bucket.Read(t, s, bucket.RestoreKey, &earlier)
+	switch {
 	case err == nil:
 		b = bucket.Backup{Stamp: earlier.Stamp, Records: earlier.Metadata, Retention: earlier.Retention}
 		return b, lost + "Topics, settings, ACLs and quotas are as they were after the last restore.", nil

@@ -47,8 +47,11 @@ func (r tieredRestore) run(t *task.T, c *cluster) (manifests []storedManifest, e
 	how := salvage.Spec{Store: r.logs.store, ID: remotelog.ID{Attempt: r.spec.Rand.Uint64()}, DryRun: r.dryRun, Workers: parallelism / max(len(tiered), 1)}
 	if r.spec.Source != nil && !r.dryRun {
 		how.Target = r.store
-	} else if how.Verify = r.spec.Verify || total <= verifiedBytes; !how.Verify {
-		c.warnf("The tiered records exceed %d GiB, so only the sizes of their objects are checked. The flag --verify checks the contents.", verifiedBytes>>30)
+	} else {
+		how.Verify = r.spec.Verify || total <= verifiedBytes
+		if !how.Verify {
+			c.warnf("The tiered records exceed %d GiB, so only the sizes of their objects are checked. The flag --verify checks the contents.", verifiedBytes>>30)
+		}
 	}
 	var done task.Int64
 	if r.spec.Progress != nil && total > 0 && (how.Verify || how.Target != nil) {
@@ -94,7 +97,8 @@ func (r tieredRestore) restore(t *task.T, p *partition, how salvage.Spec, earlie
 		how.KeepFrom = new(int64(0))
 	}
 	extents := r.backup.extents(from, r.spec.Deleted && r.backup.KeepMs > 0)
-	if how.BackedUp, how.Cut = lastRun(extents), p.cut; len(extents) > 0 {
+	how.BackedUp, how.Cut = lastRun(extents), p.cut
+	if len(extents) > 0 {
 		how.Backup = &salvage.Backup{Start: extents[0].Base, Read: extentReader{r.logs.store, r.backup.Catalog, extents}.read}
 	}
 	if r.spec.AtMs != 0 && p.topic.backup != nil {
@@ -127,10 +131,12 @@ func (r tieredRestore) restore(t *task.T, p *partition, how salvage.Spec, earlie
 		}
 	}
 	m := &result.Manifest
-	if m.TopicName = p.topic.name; m.Empty() && len(extents) > 0 && extents[0].Base < m.Start { // the backup still has records that the remote log has deleted, so lower the log start to include them
+	m.TopicName = p.topic.name
+	if m.Empty() && len(extents) > 0 && extents[0].Base < m.Start { // the backup still has records that the remote log has deleted, so lower the log start to include them
 		m.Start, m.End, m.Epochs = extents[0].Base, extents[0].Base, nil
 	}
-	if p.manifest, p.notes, p.losses = *m, result.Notes, result.Losses; !r.dryRun && how.Target == nil {
+	p.manifest, p.notes, p.losses = *m, result.Notes, result.Losses
+	if !r.dryRun && how.Target == nil {
 		err = replaceManifest(t, r.store, m, result.Version)
 	}
 	return result, err

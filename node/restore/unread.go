@@ -141,7 +141,8 @@ func (r *Report) addGone(offsets []group.CommittedOffset) {
 	r.Gone = slices.Clone(r.Gone)
 	for _, o := range offsets {
 		for _, l := range missing[Lost{Topic: o.Key.Topic, Partition: o.Key.Partition}] {
-			if l.Start = max(l.Start, o.Offset.Offset); l.Start < l.End {
+			l.Start = max(l.Start, o.Offset.Offset)
+			if l.Start < l.End {
 				r.Gone = append(r.Gone, Gone{o.Key.Group, l})
 			}
 		}
@@ -152,7 +153,8 @@ func (r *Report) addGone(offsets []group.CommittedOffset) {
 	}
 	texts := 0
 	for topic, text := range gone.Texts() {
-		if texts++; texts <= goneMax {
+		texts++
+		if texts <= goneMax {
 			r.warnf("%s: %s.", topic, text)
 		}
 	}

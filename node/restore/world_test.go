@@ -202,7 +202,8 @@ func (w *world) read(node int32) (image *meta.Image, offsets []string) {
 			}
 		}
 	})
-	if w.finish(); image == nil {
+	w.finish()
+	if image == nil {
 		w.FailNow()
 	}
 	return image, offsets

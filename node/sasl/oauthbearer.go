@@ -23,7 +23,8 @@ func OAuthBearerServer(validate func(token string) (Identity, error)) Server {
 			return nil, nil, errMalformed
 		}
 		var id Identity
-		if id, rejected = validate(token); rejected != nil {
+		id, rejected = validate(token)
+		if rejected != nil {
 			return []byte(invalidToken), nil, nil
 		}
 		if err := checkAuthorizationID(authorizationID, id.User); err != nil {

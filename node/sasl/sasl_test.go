@@ -44,7 +44,8 @@ func servers(t testing.TB) map[string]func() Server {
 
 func feed(server Server, messages ...string) (id *Identity, err error) {
 	for _, m := range messages {
-		if _, id, err = server([]byte(m)); id != nil || err != nil {
+		_, id, err = server([]byte(m))
+		if id != nil || err != nil {
 			break
 		}
 	}

@@ -112,7 +112,8 @@ func (m Scram) ServerWithTokens(image *meta.Image, tokens Tokens, nonce func() s
 	var id Identity
 	server, _ := scram.HashGeneratorFcn(m.newHash).NewServer(func(user string) (scram.StoredCredentials, error) { // NewServer never returns an error
 		var c *meta.UserScramCredentialRecord
-		if c, id, failure = m.find(image, tokens, text, user); failure != nil {
+		c, id, failure = m.find(image, tokens, text, user)
+		if failure != nil {
 			return scram.StoredCredentials{}, failure
 		}
 		failure = fmt.Errorf("wrong password or nonce for user %q", user)

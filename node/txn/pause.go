@@ -56,7 +56,8 @@ func (c Pause) apply(s *Shard, k Ticket) {
 
 func (c Resume) apply(s *Shard, k Ticket) {
 	held := s.pause.token == c.Token
-	if s.reply(k, held); held {
+	s.reply(k, held)
+	if held {
 		s.endPause()
 	}
 }

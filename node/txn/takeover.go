@@ -76,7 +76,8 @@ func (x *takeover) replayed(id string, old *entry, m *metadata) {
 
 // begin ends the replay, and asks for the inspection.
 func (x *takeover) begin(s *Shard) {
-	if x.loaded = true; !s.cfg.WritesMissingMarkers {
+	x.loaded = true
+	if !s.cfg.WritesMissingMarkers {
 		x.decisions = nil
 	}
 	var all []Partition

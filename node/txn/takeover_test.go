@@ -128,7 +128,8 @@ func TestATakeoverWritesExactlyTheMissingMarkers(t *testing.T) {
 				if fx.Record == nil {
 					return
 				}
-				if barrier = fx.Record.Value == nil; barrier && rapid.IntRange(0, 3).Draw(t, "refused") == 3 {
+				barrier = fx.Record.Value == nil
+				if barrier && rapid.IntRange(0, 3).Draw(t, "refused") == 3 {
 					refused = refused || string(fx.Record.Key) == checkedKey
 					barrier, fx = false, s.Refused(kerr.CoordinatorNotAvailable.Code, Now{})
 				} else {

@@ -103,7 +103,8 @@ func (c *Churner) Run(t *task.T) {
 	var conn *Conn
 	for ; c.Ops > 0 && !c.Enough() && !t.Stopping(); c.Ops-- {
 		if conn == nil {
-			if conn = c.dial(t); conn == nil {
+			conn = c.dial(t)
+			if conn == nil {
 				break
 			}
 		}
@@ -128,7 +129,8 @@ func (c *Churner) step(t *task.T, conn *Conn) bool {
 	req := []kmsg.Request{create, create, remove, grow}[c.Rand.IntN(4)]
 	var ops []linear.TopicOp
 	for _, i := range c.Rand.Perm(len(c.Names))[:min(1+c.Rand.IntN(2), len(c.Names))] {
-		switch op.Topic = c.Names[i]; req {
+		op.Topic = c.Names[i]
+		switch req {
 		case create:
 			op.Kind, op.Partitions = linear.CreateTopic, int32(1+c.Rand.IntN(4))
 			create.Topics = append(create.Topics, kmsg.CreateTopicsRequestTopic{Topic: op.Topic, NumPartitions: op.Partitions, ReplicationFactor: 1})
@@ -197,12 +199,14 @@ func (c *Trimmer) Run(t *task.T) {
 		index := c.Rand.Int32N(topic.Partitions)
 		chosen := int64(-1)
 		if c.Choose != nil {
-			if chosen = c.Choose(routeKey(topic, index)); chosen < 0 {
+			chosen = c.Choose(routeKey(topic, index))
+			if chosen < 0 {
 				continue
 			}
 		}
 		if conn == nil {
-			if conn = c.dial(t); conn == nil {
+			conn = c.dial(t)
+			if conn == nil {
 				break
 			}
 		}
@@ -213,7 +217,8 @@ func (c *Trimmer) Run(t *task.T) {
 				conn = nil
 				continue
 			}
-			if conn = c.connect(t, addr); conn == nil {
+			conn = c.connect(t, addr)
+			if conn == nil {
 				continue
 			}
 		}

@@ -79,7 +79,8 @@ func (c *Consumer) Run(t *task.T) {
 			continue
 		}
 		if src.conn == nil {
-			if src.conn = c.connect(t, src.addr); src.conn == nil {
+			src.conn = c.connect(t, src.addr)
+			if src.conn == nil {
 				c.dropPreferred(src)
 				continue
 			}
@@ -190,7 +191,8 @@ func (c *Consumer) request(src *source) *kmsg.FetchRequest {
 		src.addForgotten(req)
 	}
 	for _, p := range src.positions(c) {
-		if p.requested = !p.unset && !(c.GiveUp != nil && c.GiveUp(p.log)); !p.requested {
+		p.requested = !p.unset && !(c.GiveUp != nil && c.GiveUp(p.log))
+		if !p.requested {
 			continue
 		}
 		p.fetchOffset = p.next
@@ -198,7 +200,8 @@ func (c *Consumer) request(src *source) *kmsg.FetchRequest {
 		if incremental && p.sent == p.next && p.epoch == epoch {
 			continue
 		}
-		if p.sent, p.epoch = p.next, epoch; leader == src.addr {
+		p.sent, p.epoch = p.next, epoch
+		if leader == src.addr {
 			p.ledIn = epoch
 		}
 		part := wire.AddFetch(req, p.topic.Name, p.topic.ID, p.index, p.next)
@@ -257,7 +260,8 @@ func (c *Consumer) checkProgress(src *source, resp *kmsg.FetchResponse) {
 				whole = len(batches) > 0
 			}
 			if p := c.find(topic.Topic, topic.TopicID, r.Partition); p != nil {
-				if p.sessionHigh = r.HighWatermark; r.ErrorCode != 0 || r.PreferredReadReplica >= 0 || r.DivergingEpoch.EndOffset >= 0 {
+				p.sessionHigh = r.HighWatermark
+				if r.ErrorCode != 0 || r.PreferredReadReplica >= 0 || r.DivergingEpoch.EndOffset >= 0 {
 					p.sessionHigh, p.requested = -1, false
 				}
 			}
@@ -345,7 +349,8 @@ func (c *Consumer) handlePartition(t *task.T, src *source, p *position, r *kmsg.
 	if next > p.fetchOffset && p.next > r.HighWatermark && r.HighWatermark >= 0 {
 		c.Rec.Failf(checker.ReadRecordsStay, where, "client %d read up to offset %d, above the high watermark %d of the same response", c.ID, p.next, r.HighWatermark)
 	}
-	if p.read, p.high = true, r.HighWatermark; c.ToEnd && !c.atEnd(p) {
+	p.read, p.high = true, r.HighWatermark
+	if c.ToEnd && !c.atEnd(p) {
 		c.Rec.Note(c.ID, "%s is read up to offset %d; its high watermark is %d and its end offset %d", where, p.next, r.HighWatermark, c.Ends[p.log])
 	}
 	return nil
@@ -394,7 +399,8 @@ func (c *Consumer) outOfRange(t *task.T, src *source, p *position) error {
 // Bounds returns a partition's log start offset and high watermark. start is -1 if the partition is
 // unavailable.
 func Bounds(t *task.T, e *Env, conn *Conn, topic *Topic, index int32) (start, end int64, err error) {
-	if start, err = ListOffset(t, e, conn, topic, index, -2); err != nil || start < 0 {
+	start, err = ListOffset(t, e, conn, topic, index, -2)
+	if err != nil || start < 0 {
 		return -1, -1, err
 	}
 	end, err = ListOffset(t, e, conn, topic, index, -1)

@@ -16,7 +16,8 @@ func TestAnOldLeaderRespondsAsAFollowerInTheNextEpoch(t *testing.T) {
 	old := c.source("a")
 	p := &position{topic: topic, from: old, sent: -1, ledIn: noEpoch}
 	c.positions = []*position{p}
-	if c.request(old); p.ledIn != 4 || c.epochOf(p) != 4 {
+	c.request(old)
+	if p.ledIn != 4 || c.epochOf(p) != 4 {
 		t.Errorf("who is asked leads in epoch 4: %+v", p)
 	}
 	old.sessionID, old.epoch = 7, 1 // makes the next fetch incremental
@@ -29,7 +30,8 @@ func TestAnOldLeaderRespondsAsAFollowerInTheNextEpoch(t *testing.T) {
 		t.Errorf("another leads in epoch 5: %+v, %+v", p, req.Topics)
 	}
 	c.choose(nil)
-	if c.request(p.from); p.from.addr != "b" || p.ledIn != 5 || c.epochOf(p) != 5 {
+	c.request(p.from)
+	if p.from.addr != "b" || p.ledIn != 5 || c.epochOf(p) != 5 {
 		t.Errorf("the leader of epoch 5 is asked: %+v", p)
 	}
 }

@@ -53,7 +53,8 @@ type owned struct {
 func (m *Member) Run(t *task.T) {
 	for !t.Stopping() && m.Commits > 0 && !m.Enough() {
 		if m.conn == nil {
-			if m.conn = m.coordinator(t); m.conn == nil {
+			m.conn = m.coordinator(t)
+			if m.conn == nil {
 				continue
 			}
 		}
@@ -154,7 +155,8 @@ func (m *Member) join(t *task.T) ([]kmsg.JoinGroupResponseMember, error) {
 		return nil, nil
 	}
 	m.memberID, m.generation = r.MemberID, r.Generation
-	if m.Rec.Count(checker.Generations, 1); m.generation < m.highest.generation &&
+	m.Rec.Count(checker.Generations, 1)
+	if m.generation < m.highest.generation &&
 		(m.Rec.coordinates(m.Group, m.conn.addr) || !m.Rec.Excuse(checker.Generations, checker.ReplacedCoordinator)) {
 		m.Rec.unlessGroupLost(m.Group, m.highest.asked, checker.GenerationsIncrease, "member %s joined generation %d after generation %d", m.Name, m.generation, m.highest.generation)
 	}
@@ -271,7 +273,8 @@ func (r *Recorder) checkAssignment(m *Member, share []byte) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	key, ok := r.generationKey(m, m.memberID)
-	if r.tally.Count(checker.Generations, 1); !ok {
+	r.tally.Count(checker.Generations, 1)
+	if !ok {
 		r.tally.Excuse(checker.Generations, checker.RestartedGroup)
 	}
 	want, known := r.assignments[key]
@@ -405,7 +408,8 @@ func (m *Member) commit(t *task.T) (bool, error) {
 		m.handleError(t, refused)
 		return false, nil
 	}
-	if m.Rec.Count(checker.Generations, 1); newest.generation > m.generation {
+	m.Rec.Count(checker.Generations, 1)
+	if newest.generation > m.generation {
 		m.Rec.unlessGroupLost(m.Group, newest.asked, checker.OffsetsLinearizable, "an offset commit of member %s in generation %d was accepted after generation %d had begun",
 			m.Name, m.generation, newest.generation)
 	}

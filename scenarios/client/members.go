@@ -144,7 +144,8 @@ func (o *Operator) changeFeature(t *task.T, conn *Conn) error {
 			return err
 		}
 		code := resp.(*kmsg.UpdateFeaturesResponse).ErrorCode
-		if o.did("feature-change", code); code == 0 {
+		o.did("feature-change", code)
+		if code == 0 {
 			if level >= unregistrationLevel {
 				return o.unregisterController(t, conn)
 			}

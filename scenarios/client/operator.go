@@ -41,7 +41,8 @@ func (o *Operator) Run(t *task.T) {
 	for ; o.Ops > 0 && !o.Enough() && !t.Stopping(); o.Ops-- {
 		t.Sleep(t.Now().Add(time.Duration(o.Rand.Int64N(2 * int64(o.Pace)))))
 		if conn == nil {
-			if conn = o.dial(t); conn == nil {
+			conn = o.dial(t)
+			if conn == nil {
 				break
 			}
 		}
@@ -104,7 +105,8 @@ func (o *Operator) reassign(t *task.T, conn *Conn, topic *Topic, index int32) er
 	if err != nil {
 		return err
 	}
-	if o.did("reassignment", code); code != 0 || o.Rand.IntN(2) == 0 {
+	o.did("reassignment", code)
+	if code != 0 || o.Rand.IntN(2) == 0 {
 		return nil
 	}
 	// Cancel the reassignment, at once or while a new replica is still behind.

@@ -82,7 +82,8 @@ func TestUnwatchedStartsCountAsReloads(t *testing.T) {
 	if r.Loaded(log, "b2", since) {
 		t.Error("loaded, and nothing was started")
 	}
-	if r.Boot("b1"); !r.Loaded(log, "b2", since) {
+	r.Boot("b1")
+	if !r.Loaded(log, "b2", since) {
 		t.Error("a broker was started, and another one has loaded nothing")
 	}
 }

@@ -92,7 +92,8 @@ func (e *Env) Find(t *task.T, topic *Topic, index int32) (addr string, epoch int
 	if !slices.Contains(r.topics, topic) {
 		r.topics, r.stale = append(r.topics, topic), true
 	}
-	if addr, epoch = e.Leader(topic, index); addr != "" && !r.stale {
+	addr, epoch = e.Leader(topic, index)
+	if addr != "" && !r.stale {
 		return addr, epoch
 	}
 	e.refresh(t)
@@ -126,7 +127,8 @@ func (e *Env) refresh(t *task.T) {
 	}
 	r.asked = t.Now()
 	if r.conn == nil {
-		if r.conn = e.open(t, e.anyBroker()); r.conn == nil {
+		r.conn = e.open(t, e.anyBroker())
+		if r.conn == nil {
 			e.pause(t)
 			return
 		}

@@ -73,7 +73,8 @@ func (m Model) Verify(n uint64) error {
 			return fmt.Errorf("%s\n%sreplay: go test ./sim -scenario=model-%s -seed=%d -v", r.Failure, r.Stack, m.Name, seed)
 		}
 		if seed <= 3 {
-			if m.Execute(seed, &again, nil); again.Hash() != log.Hash() {
+			m.Execute(seed, &again, nil)
+			if again.Hash() != log.Hash() {
 				return fmt.Errorf("seed %d takes other steps when it runs again", seed)
 			}
 		}

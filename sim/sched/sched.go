@@ -281,7 +281,8 @@ func (s *Scheduler) loop(until func() bool, deadline clock.Instant) Outcome {
 }
 
 func (s *Scheduler) advance(to clock.Instant) {
-	if s.now = to; to >= s.keying.next && s.keying.window > 0 {
+	s.now = to
+	if to >= s.keying.next && s.keying.window > 0 {
 		s.keying.advance(to)
 	}
 	s.log.SetNow(int64(to))
@@ -325,7 +326,8 @@ func (s *Scheduler) fire(e *event) {
 
 // step runs one task until it waits, yields or ends.
 func (s *Scheduler) step() {
-	if s.countStep(); s.failure != nil {
+	s.countStep()
+	if s.failure != nil {
 		return
 	}
 	last := len(s.runnable) - 1

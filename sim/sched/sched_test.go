@@ -442,7 +442,8 @@ func TestAConditionWithSideEffectsIsEvaluatedAgain(t *testing.T) {
 	s, rt := world(t, sched.Calm())
 	looks, done := 0, false
 	out := s.Run(func() bool {
-		if looks++; looks == 2 {
+		looks++
+		if looks == 2 {
 			spawn(rt, "late", func(t *task.T) { done = true })
 		}
 		return done

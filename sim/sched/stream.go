@@ -73,7 +73,8 @@ func (src *source) restart() {
 
 func (src *source) Uint64() uint64 {
 	if epoch := src.s.keying.epoch; src.epoch != epoch {
-		if src.epoch = epoch; src.key != src.currentKey() {
+		src.epoch = epoch
+		if src.key != src.currentKey() {
 			src.name = cmp.Or(src.successor, src.name)
 			src.restart()
 		}

@@ -172,7 +172,8 @@ func (d *Disk) fires(f Fault, path string) bool {
 	if s.due() && (s.match == nil || s.match(path)) {
 		hit = true
 	}
-	if hit = hit || d.chooser.strikes(f, path); hit {
+	hit = hit || d.chooser.strikes(f, path)
+	if hit {
 		s.fired++
 		d.noteName(trace.DiskFault, uint64(f), path)
 	}

@@ -354,7 +354,8 @@ func BenchmarkAppendAndRead(b *testing.B) {
 		for b.Loop() {
 			must(f.WriteAt(tk, p, off))
 			must(f.ReadAt(tk, p, off))
-			if off += 1024; off == 1<<20 {
+			off += 1024
+			if off == 1<<20 {
 				off = 0
 				check(f.Sync(tk))
 				check(f.Truncate(tk, 0))

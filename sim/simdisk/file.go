@@ -81,7 +81,8 @@ func (f *file) read(t *task.T, c call, p []byte, off int64, pinned bool) (n int,
 		if d.fires(BitRot, f.path) {
 			d.rot(d.faults[BitRot].match)
 		}
-		if n = f.n.read(d, p, off); n < len(p) {
+		n = f.n.read(d, p, off)
+		if n < len(p) {
 			err = io.EOF
 		}
 		if readable, failed := f.n.distort(p[:n], off, pinned); failed != nil {
@@ -89,7 +90,8 @@ func (f *file) read(t *task.T, c call, p []byte, off int64, pinned bool) (n int,
 		}
 	}
 	d.note(trace.DiskRead, f.n.id, uint64(off), uint64(n))
-	if err = f.finish(t, c, "read", err); err != nil && err != io.EOF {
+	err = f.finish(t, c, "read", err)
+	if err != nil && err != io.EOF {
 		n = 0
 	}
 	return n, err

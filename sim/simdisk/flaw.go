@@ -122,7 +122,8 @@ func (n *inode) distort(p []byte, off int64, sent bool) (readable int, err error
 				continue
 			}
 			p[int(at)+i] ^= bits
-			if f.Read, f.Sent = true, f.Sent || sent; f.Unreadable {
+			f.Read, f.Sent = true, f.Sent || sent
+			if f.Unreadable {
 				readable, err = min(readable, int(at)+i), disk.ErrIO
 			}
 		}

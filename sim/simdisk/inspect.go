@@ -23,7 +23,8 @@ func (d *Disk) ReadFile(name string) ([]byte, bool) {
 func (d *Disk) ReadDurable(name string) ([]byte, bool) {
 	n := d.root
 	for _, part := range splitPath(name) {
-		if n = lookup(n.dur, part); n == nil {
+		n = lookup(n.dur, part)
+		if n == nil {
 			return nil, false
 		}
 	}
@@ -69,7 +70,8 @@ func (d *Disk) Appended(name string, since Seen) (b []byte, now Seen, all, ok bo
 		return nil, now, false, true
 	}
 	from := since.Size
-	if all = since.inode != n.id || since.rewrites != n.rewrites; all {
+	all = since.inode != n.id || since.rewrites != n.rewrites
+	if all {
 		from = 0
 	}
 	b = make([]byte, n.size-from)
@@ -96,7 +98,8 @@ func (n *inode) peek(b []byte, from int64) {
 func (d *Disk) DurableEnd(name string) int64 {
 	n := d.root
 	for _, part := range splitPath(name) {
-		if n = lookup(n.dur, part); n == nil {
+		n = lookup(n.dur, part)
+		if n == nil {
 			return 0
 		}
 	}

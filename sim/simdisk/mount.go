@@ -266,7 +266,8 @@ func (m *Mount) ReadDir(t *task.T, path string) (infos []disk.Info, err error) {
 		if !n.isDir {
 			return errNotDir
 		}
-		if infos = m.d.List(path); m.d.hiding {
+		infos = m.d.List(path)
+		if m.d.hiding {
 			infos = slices.DeleteFunc(slices.Clone(infos), func(in disk.Info) bool { return lookup(n.ents, in.Name).hidden() })
 		}
 		m.d.note(trace.DiskList, n.id, uint64(len(infos)), 0)

@@ -71,7 +71,8 @@ func (d *Disk) resolve(path string) *inode {
 		if !n.isDir {
 			return nil
 		}
-		if n = lookup(n.ents, name); n == nil {
+		n = lookup(n.ents, name)
+		if n == nil {
 			return nil
 		}
 	}
@@ -82,7 +83,8 @@ func (d *Disk) resolve(path string) *inode {
 func (d *Disk) parent(path string) (dir *inode, name string) {
 	path = strings.TrimRight(path, "/")
 	i := strings.LastIndexByte(path, '/')
-	if dir = d.resolve(path[:max(i, 0)]); dir != nil && !dir.isDir {
+	dir = d.resolve(path[:max(i, 0)])
+	if dir != nil && !dir.isDir {
 		dir = nil
 	}
 	return dir, path[i+1:]

@@ -44,7 +44,8 @@ var DefaultPower = Power{All: 1, None: 1, Prefix: 1, Holes: 1, SizeAhead: 500, G
 func (p Power) draw(r *rand.Rand) Fate {
 	k := r.IntN(p.All + p.None + p.Prefix + p.Holes)
 	for f, w := range []int{p.All, p.None, p.Prefix, p.Holes} {
-		if k -= w; k < 0 {
+		k -= w
+		if k < 0 {
 			return Fate(f)
 		}
 	}

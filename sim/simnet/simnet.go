@@ -89,7 +89,8 @@ func (n *Net) machine(name string) *machine {
 
 func (m *machine) port() int {
 	for {
-		if m.lastPort++; m.lastPort > 60999 {
+		m.lastPort++
+		if m.lastPort > 60999 {
 			m.lastPort = 32768
 		}
 		if m.listeners[m.addr(m.lastPort)] == nil {

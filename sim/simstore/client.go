@@ -53,7 +53,8 @@ func (c *Client) Get(t *task.T, key string, off int64, p []byte, until clock.Ins
 	var o object
 	err := c.do(t, &request{op: OpGet, key: key, bytes: len(p), effect: func() error {
 		var ok bool
-		if o, ok = c.store.objects[key]; !ok || c.hits(MissingObject, key) != nil {
+		o, ok = c.store.objects[key]
+		if !ok || c.hits(MissingObject, key) != nil {
 			return objstore.ErrNotExist
 		}
 		return nil
@@ -62,7 +63,8 @@ func (c *Client) Get(t *task.T, key string, off int64, p []byte, until clock.Ins
 		return 0, objstore.Info{}, err
 	}
 	data := o.data[min(off, o.info.Size):]
-	if data = data[:min(len(data), len(p))]; len(data) == 0 {
+	data = data[:min(len(data), len(p))]
+	if len(data) == 0 {
 		return 0, o.info, nil
 	}
 	if rng := c.hits(ShortRead, key); rng != nil {

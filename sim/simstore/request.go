@@ -46,7 +46,8 @@ func (c *Client) do(t *task.T, r *request, until clock.Instant) error {
 		}
 		for !r.responded && t.Park(until) == task.Woken {
 		}
-		if r.caller = nil; r.responded {
+		r.caller = nil
+		if r.responded {
 			err = r.err
 		}
 	}

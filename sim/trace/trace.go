@@ -144,7 +144,8 @@ func (l *Log) keep(k Kind, a, b, c uint64, text string) {
 		return
 	}
 	l.ring[l.next] = e
-	if l.next++; l.next == len(l.ring) {
+	l.next++
+	if l.next == len(l.ring) {
 		l.next = 0
 	}
 }
@@ -201,7 +202,8 @@ func Diff(a, b io.Reader) (*Difference, error) {
 		if errA == io.EOF {
 			return nil, nil
 		}
-		if since = append(since, la); len(since) > context {
+		since = append(since, la)
+		if len(since) > context {
 			since = since[1:]
 		}
 	}

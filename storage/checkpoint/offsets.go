@@ -146,7 +146,8 @@ func parseList[V any](b []byte, fields int, parse func(line int, f []string) (V,
 	if err != nil {
 		return nil, err
 	}
-	if lines = lines[2:]; int64(len(lines)) != count {
+	lines = lines[2:]
+	if int64(len(lines)) != count {
 		return nil, damaged(2, "the count is %d, and %d lines follow", count, len(lines))
 	}
 	list := make([]V, 0, len(lines))

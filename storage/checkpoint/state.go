@@ -165,7 +165,8 @@ func WriteQuorumState(t *task.T, d disk.Disk, name string, s QuorumState) error 
 
 // parseJSON reads one JSON object and nothing after it. Unknown fields are ignored.
 func parseJSON(b []byte, v any) error {
-	if b = bytes.TrimSpace(b); len(b) == 0 || b[0] != '{' {
+	b = bytes.TrimSpace(b)
+	if len(b) == 0 || b[0] != '{' {
 		return damaged(0, "not a JSON object: %q", clip(string(b)))
 	}
 	if err := json.Unmarshal(b, v); err != nil {

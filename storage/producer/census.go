@@ -74,7 +74,8 @@ func (s CensusSchedule) Due(producers int) bool { return producers > s.allowed }
 
 // Taken records that the copy has kept this many producers after a comparison with c, which may be nil.
 func (s *CensusSchedule) Taken(c *Census, kept int) {
-	if s.allowed = 2 * kept; c != nil {
+	s.allowed = 2 * kept
+	if c != nil {
 		s.allowed = kept + max(kept, len(c.IDs))
 	}
 }

@@ -42,7 +42,8 @@ func TestCensusesOfALongCopyAreLinearAndBoundItsState(t *testing.T) {
 	s, work, most := NewState(0), 0, 0
 	for id := range int64(copied) {
 		appendOne(s, id, 0, false)
-		if most = max(most, s.Len()); schedule.Due(s.Len()) {
+		most = max(most, s.Len())
+		if schedule.Due(s.Len()) {
 			work += s.Len() + live
 			s.Forget(census, 0)
 			schedule.Taken(census, s.Len())

@@ -79,7 +79,8 @@ type varints struct {
 
 func (r *varints) next() int64 {
 	v, n := binary.Varint(r.rest)
-	if r.bad = r.bad || n <= 0; r.bad {
+	r.bad = r.bad || n <= 0
+	if r.bad {
 		return 0
 	}
 	r.rest = r.rest[n:]
@@ -88,7 +89,8 @@ func (r *varints) next() int64 {
 
 func (r *varints) count(most int) int {
 	n := r.next()
-	if r.bad = r.bad || n < 0 || n > int64(most); r.bad {
+	r.bad = r.bad || n < 0 || n > int64(most)
+	if r.bad {
 		return 0
 	}
 	return int(n)

@@ -69,7 +69,8 @@ func (s *State) NoteRefused(a *Append, leaderEpoch int32) (again bool) {
 	default:
 		again = true
 	}
-	if r.leaderEpoch = leaderEpoch; precedes(a.FirstSeq, r.gaps.lowest) {
+	r.leaderEpoch = leaderEpoch
+	if precedes(a.FirstSeq, r.gaps.lowest) {
 		r.gaps = gaps{}
 	}
 	if s.refusals == nil || !ok && len(s.refusals) >= refusalsMax {

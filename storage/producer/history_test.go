@@ -42,7 +42,8 @@ func TestFullSnapshotKeepsAllAndReadsAsKafkas(t *testing.T) {
 	}
 	entries, err := DecodeSnapshot(full)
 	old := NewState(0)
-	if old.Load(9, entries, 10*dayMs, dayMs); err != nil || old.Len() != 1 || len(old.Ongoing()) > 0 {
+	old.Load(9, entries, 10*dayMs, dayMs)
+	if err != nil || old.Len() != 1 || len(old.Ongoing()) > 0 {
 		t.Errorf("an earlier release loads %+v, %v", old.Entries(), err)
 	}
 }

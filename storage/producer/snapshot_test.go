@@ -53,7 +53,8 @@ func TestGoldenSnapshotOfOneProducerHas56Bytes(t *testing.T) {
 	body = binary.BigEndian.AppendUint32(body, 0xffffffff)
 	body = binary.BigEndian.AppendUint64(body, 0xffffffffffffffff)
 	want := binary.BigEndian.AppendUint32([]byte{0, 1}, crc32.Checksum(body, crc32.MakeTable(crc32.Castagnoli)))
-	if want = append(want, body...); string(want) != string(b) {
+	want = append(want, body...)
+	if string(want) != string(b) {
 		t.Errorf("by the schema:\n got %x\nwant %x", b, want)
 	}
 }

@@ -166,7 +166,8 @@ func (s *State) Check(a *Append) (dup Batch, isDup bool, err error) {
 		return Batch{}, false, nil // a new or expired producer may begin at any sequence; see CheckFirst and invariant I18
 	}
 	if a.Origin == Client && a.Epoch == e.Epoch {
-		if dup, isDup = e.find(a.FirstSeq, a.LastSeq); isDup {
+		dup, isDup = e.find(a.FirstSeq, a.LastSeq)
+		if isDup {
 			return dup, true, nil
 		}
 	}

@@ -233,7 +233,8 @@ func TestProducersOutliveTheirRecords(t *testing.T) {
 	if _, dup, err := l.send(1, 0, 0, 10, false); !dup || err != nil {
 		t.Errorf("a retry after retention: dup %v, %v", dup, err)
 	}
-	if l.s.OnLogStart(50); l.s.End() != 50 {
+	l.s.OnLogStart(50)
+	if l.s.End() != 50 {
 		t.Errorf("end %d", l.s.End())
 	}
 }

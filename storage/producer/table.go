@@ -97,7 +97,8 @@ func (t *table) remove(id int64) {
 	p := &t.pages[n]
 	p.own()
 	t.len--
-	if p.ids, p.entries = slices.Delete(p.ids, i, i+1), slices.Delete(p.entries, i, i+1); len(p.ids) == 0 {
+	p.ids, p.entries = slices.Delete(p.ids, i, i+1), slices.Delete(p.entries, i, i+1)
+	if len(p.ids) == 0 {
 		t.pages = slices.Delete(t.pages, n, n+1)
 	}
 }

@@ -17,7 +17,8 @@ type tableCase struct {
 func (c *tableCase) check(t *rapid.T) {
 	var ids []int64
 	for e := range c.all() {
-		if ids = append(ids, e.ProducerID); e.LastTimestamp != c.want[e.ProducerID] || c.get(e.ProducerID) != e {
+		ids = append(ids, e.ProducerID)
+		if e.LastTimestamp != c.want[e.ProducerID] || c.get(e.ProducerID) != e {
 			t.Fatalf("producer %d has %d, want %d", e.ProducerID, e.LastTimestamp, c.want[e.ProducerID])
 		}
 	}

@@ -43,7 +43,8 @@ func (u *undoLog) dropBelow(offset int64) {
 	for n < len(u.steps) && u.steps[n].offset < offset {
 		n++
 	}
-	if u.steps = u.steps[:copy(u.steps, u.steps[n:])]; len(u.steps) == 0 && cap(u.steps) > 16 {
+	u.steps = u.steps[:copy(u.steps, u.steps[n:])]
+	if len(u.steps) == 0 && cap(u.steps) > 16 {
 		u.steps = nil // an idle partition does not keep the memory of a burst
 	}
 }

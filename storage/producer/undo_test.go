@@ -82,7 +82,8 @@ func TestUndoRefusesWhatItCannotTakeBack(t *testing.T) {
 		l := newLog(t)
 		l.s.OnHighWatermark(0)
 		l.must(1, 0, 0, 1)
-		if c.then(l); l.s.Undo(0) {
+		c.then(l)
+		if l.s.Undo(0) {
 			t.Errorf("Undo succeeds after %s", c.name)
 		}
 	}

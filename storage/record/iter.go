@@ -97,7 +97,8 @@ func (it *Records) Reset(batch []byte, d *Decompressor, inflatedMaxBytes int64) 
 	if it.h.Codec() == None {
 		return
 	}
-	if it.d = d; d == nil {
+	it.d = d
+	if d == nil {
 		it.d = new(Decompressor)
 	}
 	it.err = it.d.open(it.h.Codec(), MagicV2, it.in, inflatedMaxBytes)

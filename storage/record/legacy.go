@@ -79,7 +79,8 @@ func ParseMessage(b []byte) (Message, error) {
 		m.Timestamp = int64(binary.BigEndian.Uint64(b[18:]))
 	}
 	var ok bool
-	if m.Key, at, ok = takeLegacy(b, at); ok {
+	m.Key, at, ok = takeLegacy(b, at)
+	if ok {
 		m.Value, at, ok = takeLegacy(b, at)
 	}
 	if !ok || at != size {

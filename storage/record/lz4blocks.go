@@ -37,7 +37,8 @@ func (l *lz4Blocks) reset(src []byte) bool {
 	for rest := src[lz4MinHeadBytes:]; len(rest) >= lz4WordBytes; {
 		word := binary.LittleEndian.Uint32(rest)
 		n := int(word &^ lz4Stored)
-		if rest = rest[lz4WordBytes:]; word == 0 && len(rest) == 0 {
+		rest = rest[lz4WordBytes:]
+		if word == 0 && len(rest) == 0 {
 			l.src, l.max = src[lz4MinHeadBytes:], blockMax
 			return true
 		}
@@ -57,13 +58,15 @@ func (l *lz4Blocks) next() ([]byte, error) {
 	}
 	end := lz4WordBytes + int(word&^lz4Stored)
 	chunk := l.src[lz4WordBytes:end:end]
-	if l.src = l.src[end:]; word&lz4Stored != 0 {
+	l.src = l.src[end:]
+	if word&lz4Stored != 0 {
 		return chunk, nil
 	}
 	// The buffer grows until the block fits, because a block does not declare its uncompressed size. Allocating
 	// l.max at once would waste memory, as some clients always declare a maximum of 4 MiB.
 	for size := max(len(l.block), inflateWindowBytes); ; size *= 4 {
-		if size = min(size, l.max); size > len(l.block) {
+		size = min(size, l.max)
+		if size > len(l.block) {
 			l.block = make([]byte, size)
 		}
 		n, err := lz4.UncompressBlock(chunk, l.block[:size])

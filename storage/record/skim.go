@@ -54,11 +54,13 @@ func (w *walk) skim(b []byte) (n int) {
 		if !isLength(size) || end > limit || delta >= shortMax || !isLength(offset) || offset>>1 != int(w.info.Count) {
 			break
 		}
-		if p += key >> 1; p >= end || !isLength(key) && (key != zigzagNull || w.needKey) {
+		p += key >> 1
+		if p >= end || !isLength(key) && (key != zigzagNull || w.needKey) {
 			break
 		}
 		value, p := shortVarint(b, p)
-		if p += value >> 1; p >= end || !isLength(value) && value != zigzagNull {
+		p += value >> 1
+		if p >= end || !isLength(value) && value != zigzagNull {
 			break
 		}
 		if (b[p] != 0 || p+1 != end) && !onlyHeaders(b[p:end]) {

@@ -168,7 +168,8 @@ func (s *slowWalk) varlong(limit int) int64 {
 		s.err = err
 		return 0
 	}
-	if s.left -= n; s.left < 0 {
+	s.left -= n
+	if s.left < 0 {
 		s.bad = badVarint
 	}
 	return v

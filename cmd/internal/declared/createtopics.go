@@ -14,7 +14,8 @@ const CreateTopicsVariable = "KAFKA_CREATE_TOPICS"
 // only created. A topic that f already has keeps that declaration. An empty separator means a comma.
 func (f *File) AddCreateTopics(list, separator string) error {
 	for entry := range strings.SplitSeq(list, cmp.Or(separator, ",")) {
-		if entry = strings.TrimSpace(entry); entry == "" {
+		entry = strings.TrimSpace(entry)
+		if entry == "" {
 			continue
 		}
 		t := Topic{Place: CreateTopicsVariable, OnlyCreate: true}

@@ -120,7 +120,8 @@ func (stored storedSettings) exported() map[string]plain {
 func exportedACLs(acls map[ACL]bool) (out []exportedACL) {
 	var previous ACL
 	for _, a := range sortedACLs(acls) {
-		if previous.Operation = a.Operation; previous != a {
+		previous.Operation = a.Operation
+		if previous != a {
 			entry := exportedACL{Principal: a.Principal, Resource: word(a.Resource), Prefixed: a.Prefixed, Deny: a.Deny}
 			if a.Resource != kmsg.ACLResourceTypeCluster {
 				entry.Name = a.Name

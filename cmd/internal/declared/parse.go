@@ -164,7 +164,8 @@ func (p *parser) secret(n *yaml.Node) string {
 		}
 		text = string(b)
 	}
-	if text = strings.TrimRight(text, "\r\n"); text == "" || !utf8.ValidString(text) {
+	text = strings.TrimRight(text, "\r\n")
+	if text == "" || !utf8.ValidString(text) {
 		p.failf(n, "the secret in %s is missing, empty or not UTF-8", printable(cmp.Or(variable, path)))
 	}
 	return text
@@ -238,7 +239,8 @@ func (p *parser) acls(n *yaml.Node) (all []DeclaredACL) {
 		p.failf(n, "list the operations, such as [read, describe]")
 	}
 	for _, item := range operations {
-		if a.Operation, _ = kmsg.ParseACLOperation(p.text(item)); a.Operation <= kmsg.ACLOperationAny {
+		a.Operation, _ = kmsg.ParseACLOperation(p.text(item))
+		if a.Operation <= kmsg.ACLOperationAny {
 			p.failf(item, "unknown operation %q: see seedlog acl add --help", p.text(item))
 		}
 		all = append(all, DeclaredACL{p.place(n), a})
@@ -253,7 +255,8 @@ func (p *parser) quotas(n *yaml.Node) (all []Quota) {
 	var e Entity
 	for i, kind := range entityTypes {
 		part := &e[i]
-		if part.Named, part.Default = fields[kind] != nil, p.flag(fields["default-"+kind]); part.Named {
+		part.Named, part.Default = fields[kind] != nil, p.flag(fields["default-"+kind])
+		if part.Named {
 			part.Name = p.name(n, fields, kind)
 		}
 		if part.Named && part.Default {
@@ -267,7 +270,8 @@ func (p *parser) quotas(n *yaml.Node) (all []Quota) {
 		q := Quota{Place: p.place(fields[name]), Entity: e, Name: name}
 		if value := resolve(fields[name]); !isNull(value) || value.Value == "" {
 			v, err := strconv.ParseFloat(p.text(value), 64)
-			if q.Value = &v; err != nil || !(v > 0) || math.IsInf(v, 0) {
+			q.Value = &v
+			if err != nil || !(v > 0) || math.IsInf(v, 0) {
 				p.failf(fields[name], "%s must be a number above 0, or null", name)
 			}
 		}

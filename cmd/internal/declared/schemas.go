@@ -59,7 +59,8 @@ func (s *Schema) read(dir, path, typeName string) (err error) {
 	}
 	defer file.Close()
 	text, err := readText(file, schema.SourceMaxBytes)
-	if s.Text = string(text); err == nil && !utf8.Valid(text) {
+	s.Text = string(text)
+	if err == nil && !utf8.Valid(text) {
 		err = fmt.Errorf("%s is not UTF-8", path)
 	}
 	return err

@@ -24,7 +24,8 @@ const (
 func nextBatch(changes []*Change) []*Change {
 	partitions, entities := 0, map[Entity]bool{}
 	for i, c := range changes {
-		if partitions += int(c.topic.Partitions); c.topic.Partitions == BrokerDefault {
+		partitions += int(c.topic.Partitions)
+		if c.topic.Partitions == BrokerDefault {
 			partitions += unknownPartitions
 		}
 		repeated := c.quota != nil && entities[c.quota.Entity] // a request may name each entity only once
@@ -76,7 +77,8 @@ func inOrder[K comparable](changes []*Change, results map[K]error, keyOf func(in
 	errs := make([]error, len(changes))
 	for i, c := range changes {
 		var ok bool
-		if errs[i], ok = results[keyOf(i, c)]; !ok {
+		errs[i], ok = results[keyOf(i, c)]
+		if !ok {
 			errs[i] = errNoResult
 		}
 	}

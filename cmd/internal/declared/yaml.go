@@ -118,7 +118,8 @@ func (w *walker) children(n *yaml.Node, kind yaml.Kind, wanted string) []*yaml.N
 		w.failf(n, "expected %s", wanted)
 		return nil
 	}
-	if w.visited += len(resolve(n).Content); w.visited > valuesMax {
+	w.visited += len(resolve(n).Content)
+	if w.visited > valuesMax {
 		return nil
 	}
 	return resolve(n).Content
@@ -165,7 +166,8 @@ func (w *walker) pairs(n *yaml.Node, depth int) (all []pair) {
 func (w *walker) fields(n *yaml.Node, names ...string) map[string]*yaml.Node {
 	values := map[string]*yaml.Node{}
 	for _, p := range w.pairs(n, 0) {
-		if values[p.key.Value] = p.value; !slices.Contains(names, p.key.Value) && !strings.HasPrefix(p.key.Value, "x-") {
+		values[p.key.Value] = p.value
+		if !slices.Contains(names, p.key.Value) && !strings.HasPrefix(p.key.Value, "x-") {
 			w.failf(p.key, "unknown field %s: use %s", printable(p.key.Value), strings.Join(names, ", "))
 		}
 	}

@@ -116,7 +116,8 @@ func TestAWebPageCannotChangeTheRegistry(t *testing.T) {
 	t.Parallel()
 	request, response := httptest.NewRequest("POST", "/subjects/a/versions", strings.NewReader(order(id))), httptest.NewRecorder()
 	request.Header.Set("Origin", "https://example.com")
-	if startInstance(t, seedlogtest.Start(t, seedlogtest.InMemory())).api.ServeHTTP(response, request); response.Code != http.StatusForbidden {
+	startInstance(t, seedlogtest.Start(t, seedlogtest.InMemory())).api.ServeHTTP(response, request)
+	if response.Code != http.StatusForbidden {
 		t.Errorf("got %d %s", response.Code, response.Body)
 	}
 }
@@ -172,7 +173,8 @@ func TestALateWriteIsVoid(t *testing.T) {
 	early.expect(t, "POST /subjects/a/versions", order(id), 200, `{"id":1}`)
 	decisions := 0
 	err := late.store.Write(t.Context(), func(c *catalog.Catalog) (records []catalog.Record, err error) {
-		if decisions++; decisions == 1 {
+		decisions++
+		if decisions == 1 {
 			early.expect(t, "POST /subjects/b/versions", `{"schema":"\"int\""}`, 200, `{"id":2}`)
 		} else if decisions == 2 { // the settings are checked only before the first attempt
 			early.expect(t, "POST /subjects/b/versions", `{"schema":"\"long\""}`, 200, `{"id":3}`)

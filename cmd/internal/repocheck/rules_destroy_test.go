@@ -95,7 +95,8 @@ func unaskedRemovals(pkg *packages.Package, declared map[string]bool) (problems 
 				continue
 			}
 			name := qualifiedName(pkg.TypesInfo.Defs[fn.Name])
-			if declared[name] = true; mayRemove(name) {
+			declared[name] = true
+			if mayRemove(name) {
 				continue
 			}
 			if use := firstUnasked(pkg.TypesInfo, fn.Body); use != nil {

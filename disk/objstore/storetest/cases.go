@@ -143,7 +143,8 @@ type failingBody struct {
 
 func (b *failingBody) ReadAt(t *task.T, p []byte, off int64) (int, error) {
 	if off+int64(len(p)) == b.Size() {
-		if b.passes--; b.passes < 0 {
+		b.passes--
+		if b.passes < 0 {
 			return 0, errBody
 		}
 	}
@@ -207,7 +208,8 @@ func pages(c *check) {
 				c.want("delete", c.s.Delete(c.t, info.Key, c.until()), nil)
 			}
 		}
-		if token = next; token == "" {
+		token = next
+		if token == "" {
 			break
 		}
 	}

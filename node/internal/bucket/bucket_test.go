@@ -92,7 +92,8 @@ func (w *world) refuses(g *bucket.Guard, why string) {
 	if _, written := w.store.Object("topics/x"); written || w.store.Counts(simstore.All).Deletes != before.Deletes {
 		w.Error("a change was sent")
 	}
-	if w.wait(); !strings.Contains(w.events[len(w.events)-1], why) {
+	w.wait()
+	if !strings.Contains(w.events[len(w.events)-1], why) {
 		w.Errorf("the log lacks %q: %q", why, w.events)
 	}
 }
@@ -107,7 +108,8 @@ func TestBrokersShareTheirPrefixAndAreThenSilent(t *testing.T) {
 			w.Error(err)
 		}
 		before := w.store.Counts(simstore.All)
-		if w.wait(); w.store.Counts(simstore.All) != before {
+		w.wait()
+		if w.store.Counts(simstore.All) != before {
 			w.Errorf("idle brokers sent requests: %+v, then %+v", before, w.store.Counts(simstore.All))
 		}
 	})
@@ -118,7 +120,8 @@ func TestAnotherClusterWritesNothing(t *testing.T) {
 		inWorld(t, 1, func(w *world) {
 			w.start(first, 1)
 			puts := w.store.Counts(simstore.All).Puts
-			if w.refuses(w.start(other, 1), why); w.store.Counts(simstore.All).Puts != puts {
+			w.refuses(w.start(other, 1), why)
+			if w.store.Counts(simstore.All).Puts != puts {
 				w.Error("the second cluster wrote")
 			}
 		})
@@ -154,7 +157,8 @@ func TestAPrefixWithoutAnOwner(t *testing.T) {
 		w.refuses(g, "is empty")
 		w.refuses(w.start(first, 1), "is empty") // the refusal must survive a restart
 		w.store.Set(bucket.MetadataKey, bucket.Encode(bucket.Backup{Stamp: bucket.Stamp{Owner: first}}))
-		if w.wait(); w.put(g) != nil {
+		w.wait()
+		if w.put(g) != nil {
 			w.Errorf("the cluster does not recognize its own backup: %v", g.Err())
 		}
 	})
@@ -197,7 +201,8 @@ func TestWrongCredentialsAreNamedAndRetried(t *testing.T) {
 		g := w.start(first, 1)
 		w.refuses(g, "provide credentials")
 		w.store.CalmDown()
-		if w.wait(); w.put(g) != nil {
+		w.wait()
+		if w.put(g) != nil {
 			w.Error(g.Err())
 		}
 	})
@@ -218,7 +223,8 @@ func TestOneOfTwoClustersWinsUnderFaults(t *testing.T) {
 			}
 			w.wait()
 			w.store.CalmDown()
-			if w.wait(); (w.put(a) == nil) == (w.put(b) == nil) {
+			w.wait()
+			if (w.put(a) == nil) == (w.put(b) == nil) {
 				w.Errorf("seed %d: %v and %v", seed, a.Err(), b.Err())
 			}
 		})

@@ -50,11 +50,13 @@ func Settle(t *task.T, s objstore.Store, key string, read func() error) error {
 	for damaged, denied, missed := 0, 0, 0; ; {
 		switch err := read(); {
 		case isDamage(err):
-			if damaged++; damaged == verdicts {
+			damaged++
+			if damaged == verdicts {
 				return err
 			}
 		case errors.Is(err, objstore.ErrDenied):
-			if denied++; denied < verdicts {
+			denied++
+			if denied < verdicts {
 				continue
 			}
 			if _, listErr := isListed(t, s, key); listErr != nil {
@@ -67,7 +69,8 @@ func Settle(t *task.T, s objstore.Store, key string, read func() error) error {
 			} else if !listed {
 				return err
 			}
-			if missed++; missed == contradictions || !pause(t, missed-1) {
+			missed++
+			if missed == contradictions || !pause(t, missed-1) {
 				return fmt.Errorf("%w: %s is listed, but cannot be found", objstore.ErrUnavailable, key)
 			}
 		default:

@@ -47,11 +47,13 @@ func TestAnObjectIsLostOnlyOnEvidence(t *testing.T) {
 		"a timeout":                {false, 1, objstore.ErrTimeout, nil, objstore.ErrTimeout, false},
 	} {
 		inWorld(t, 1, func(w *world) {
-			if w.store.Set("key.other", nil); c.stored {
+			w.store.Set("key.other", nil)
+			if c.stored {
 				w.store.Set("key", nil)
 			}
 			err := bucket.Settle(w.task, unlistable{w.client, c.listErr}, "key", func() error {
-				if c.failures--; c.failures < 0 {
+				c.failures--
+				if c.failures < 0 {
 					return nil
 				}
 				return c.readErr

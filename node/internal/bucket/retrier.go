@@ -114,7 +114,8 @@ func (r *Retrier) retryUntil(now clock.Instant, err error, refused bool, limit c
 	defer r.mu.Unlock()
 	switch {
 	case isAnswer(err):
-		if r.answered = true; refused {
+		r.answered = true
+		if refused {
 			r.refusedUntil = 0
 		}
 		return now

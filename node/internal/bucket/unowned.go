@@ -106,7 +106,8 @@ func (g *Guard) recognizeLogs(t *task.T, image *meta.Image, objects []objstore.I
 		if !ok || p == nil {
 			continue
 		}
-		if own = true; o.Kind != remotelog.ManifestObject || sampled == manifestsSampled {
+		own = true
+		if o.Kind != remotelog.ManifestObject || sampled == manifestsSampled {
 			continue
 		}
 		sampled++

@@ -15,7 +15,8 @@ func TestPausesDoubleUpToTheMaximum(t *testing.T) {
 	} {
 		var pause time.Duration
 		for n, want := range pauses {
-			if pause = b.Next(pause); pause != want || b.After(n) != want {
+			pause = b.Next(pause)
+			if pause != want || b.After(n) != want {
 				t.Errorf("%v, pause %d: Next gives %d and After %d, want %d", b, n, pause, b.After(n), want)
 			}
 		}

@@ -90,7 +90,8 @@ func (b *batchTable) find(t *task.T, f chunkFile, offset int64) (pos, size int64
 	}
 	for pos = from; pos < min(from+markInterval, b.size); pos += size {
 		s, err := parseSpan(window[pos-from:])
-		if size = s.size; err != nil || s.next > offset {
+		size = s.size
+		if err != nil || s.next > offset {
 			return pos, size, err
 		}
 	}
@@ -116,7 +117,8 @@ func walkRecords(b []byte, from, since int64, visit func(r *record.Record, leade
 			return err
 		}
 		one, leaderEpoch := b[:s.size], int32(record.NoLeaderEpoch)
-		if b = b[s.size:]; s.next <= from {
+		b = b[s.size:]
+		if s.next <= from {
 			continue
 		}
 		each := func(r *record.Record) {
@@ -132,7 +134,8 @@ func walkRecords(b []byte, from, since int64, visit func(r *record.Record, leade
 			for since >= 0 && it.Next() {
 				each(it.Record())
 			}
-			if err = it.Err(); err != nil && h.Codec() != record.None { // Produce may accept a compressed batch without decoding it (see record.ValidateHeader), so use a placeholder
+			err = it.Err()
+			if err != nil && h.Codec() != record.None { // Produce may accept a compressed batch without decoding it (see record.ValidateHeader), so use a placeholder
 				each(new(record.StandIn(&h, from)))
 				err = nil
 			}

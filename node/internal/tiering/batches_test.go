@@ -17,7 +17,8 @@ func TestAWalkByTimeVisitsAnUnreadableBatchOnce(t *testing.T) {
 	for from, want := range map[int64]int64{0: 10, 11: 11} {
 		visits := 0
 		err := walkRecords(b, from, 200, func(r *record.Record, _ int32) int64 {
-			if visits++; r.Offset != want || r.Timestamp != 300 {
+			visits++
+			if r.Offset != want || r.Timestamp != 300 {
 				t.Errorf("from %d: offset %d with timestamp %d, want %d with 300", from, r.Offset, r.Timestamp, want)
 			}
 			return 200

@@ -54,7 +54,8 @@ func (b *buffers) put(buf []byte) {
 func (b *buffers) release() (used bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if used, b.used = b.used, false; !used {
+	used, b.used = b.used, false
+	if !used {
 		b.free = nil
 	}
 	return used

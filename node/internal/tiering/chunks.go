@@ -142,7 +142,8 @@ func (c *chunkCache) trim(t *task.T) {
 			c.noDiskUntil.Store(int64(t.Deadline(diskPause)))
 		}
 	}
-	if c.files.Shrink(t, keep); c.current(t.Now()) == c.files {
+	c.files.Shrink(t, keep)
+	if c.current(t.Now()) == c.files {
 		c.memory.Shrink(t, 0)
 	}
 }
@@ -183,7 +184,8 @@ func (c *chunkCache) source(p *Partition, into *cache.Cache[chunkKey, *chunk], a
 		if err != nil {
 			return nil, err
 		}
-		if b, x.batchTable, err = visibleBatches(b, want.Base); err != nil || into == c.memory {
+		b, x.batchTable, err = visibleBatches(b, want.Base)
+		if err != nil || into == c.memory {
 			x.memory = b
 			return x, err
 		}
@@ -194,10 +196,12 @@ func (c *chunkCache) source(p *Partition, into *cache.Cache[chunkKey, *chunk], a
 			x.memory = b
 			return x, nil
 		}
-		if x.crc = want.CRC; x.size != want.Bytes {
+		x.crc = want.CRC
+		if x.size != want.Bytes {
 			x.crc = crc32.Checksum(b, castagnoli)
 		}
-		if x.path = c.write(t, b); x.path == "" {
+		x.path = c.write(t, b)
+		if x.path == "" {
 			c.noDiskUntil.Store(int64(t.Deadline(diskPause)))
 			return nil, errNoDisk
 		}

@@ -79,7 +79,8 @@ func (p *Partition) maintain(t *task.T) clock.Instant {
 	}
 	if v.Leads && c.divergedAt == 0 {
 		rebuilt, rebuildErr := p.rebuildIfAllowed(t, v, err)
-		if err = cmp.Or(rebuildErr, err); rebuilt {
+		err = cmp.Or(rebuildErr, err)
+		if rebuilt {
 			c.pending = nil
 		}
 	}
@@ -141,7 +142,8 @@ func (p *Partition) lead(t *task.T, v view) (again clock.Instant, err error) {
 		if fresh, err := p.refresh(t, v); err != nil || fresh.ID != s.ID { // an earlier leader may have replaced the manifest since s was read
 			return t.Now(), err
 		}
-		if err = p.sweep(t, v, s); c.pending != nil {
+		err = p.sweep(t, v, s)
+		if c.pending != nil {
 			again = t.Now()
 		}
 	}
@@ -368,7 +370,8 @@ func (p *Partition) sweep(t *task.T, v view, s *cachedManifest) error {
 			}
 		}
 	}
-	if c.mayHaveGarbage, c.sweepAt = undecided, t.Now().Add(millis(p.m.config().SweepIntervalMs)); undecided {
+	c.mayHaveGarbage, c.sweepAt = undecided, t.Now().Add(millis(p.m.config().SweepIntervalMs))
+	if undecided {
 		c.pending = p.newChange(v, s)
 	}
 	if keeps {
@@ -408,7 +411,8 @@ const maxConfirmed = 16
 
 // evictSegments removes the local copy of each of the given segments that is already in the object store.
 func (p *Partition) evictSegments(t *task.T, v view, l plan.Log, unwanted []plan.Segment) (err error) {
-	if unwanted = unwanted[:min(len(unwanted), len(l.Segments)-1)]; len(unwanted) == 0 {
+	unwanted = unwanted[:min(len(unwanted), len(l.Segments)-1)]
+	if len(unwanted) == 0 {
 		return nil
 	}
 	c, log, s := &p.copier, p.replica.Log(), p.known(v.at)

@@ -53,7 +53,8 @@ func (p *Partition) UploadedEnd(t *task.T, until clock.Instant) (end int64, err 
 		if s.LeaderEpoch > v.LeaderEpoch {
 			return ErrPending // a newer leader wrote the manifest, so this replica may lack the uploaded offsets
 		}
-		if end = s.End; s.Empty() {
+		end = s.End
+		if s.Empty() {
 			end = -1
 		}
 		return nil

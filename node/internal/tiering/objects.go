@@ -49,7 +49,8 @@ func ReadRange(t *task.T, s objstore.Store, key string, pos int64, b []byte) (n 
 	const maxRequests = 64
 	for {
 		got, _, err := s.Get(t, key, pos+int64(n), b[n:], bucket.Deadline(t, int64(len(b)-n)))
-		if n += got; err == nil || got <= len(b)/maxRequests {
+		n += got
+		if err == nil || got <= len(b)/maxRequests {
 			return n, err
 		}
 	}
@@ -85,7 +86,8 @@ func (m *Manager) delete(t *task.T, keys []string) error {
 	for first := range errs {
 		g.Go("remote delete", func(t *task.T) {
 			for i := first; i < len(keys) && errs[first] == nil; i += len(errs) {
-				if errs[first] = m.env.Objects.Delete(t, keys[i], bucket.Deadline(t, 0)); errs[first] == nil {
+				errs[first] = m.env.Objects.Delete(t, keys[i], bucket.Deadline(t, 0))
+				if errs[first] == nil {
 					m.count(&m.totals.DeletedObjects, 1)
 				}
 			}
@@ -104,7 +106,8 @@ func (m *Manager) list(t *task.T, prefix string, visit func(remotelog.Object) er
 				err = visit(o)
 			}
 		}
-		if token = next; err != nil || token == "" {
+		token = next
+		if err != nil || token == "" {
 			return err
 		}
 	}

@@ -127,7 +127,8 @@ func (p *Partition) refresh(t *task.T, v view) (*cachedManifest, error) {
 	evicted := log.EvictedBelow()
 	s := cachedManifest{readInEpoch: v.LeaderEpoch, readAtLocalStart: log.LocalStartOffset()}
 	var err error
-	if s.Manifest, s.version, err = readManifest(t, p.m.env.Objects, before); isLoss(err) {
+	s.Manifest, s.version, err = readManifest(t, p.m.env.Objects, before)
+	if isLoss(err) {
 		return nil, fmt.Errorf("%w: %w", err, errManifestLost)
 	} else if err != nil {
 		return nil, err

@@ -106,7 +106,8 @@ func (q *pool) runRetries(t *task.T) {
 		seen, now, next := q.delayed.Generation(), t.Now(), clock.Never
 		q.mu.Lock()
 		due := slices.Clone(q.later[:q.due(now)])
-		if q.later = slices.Delete(q.later, 0, len(due)); len(q.later) > 0 {
+		q.later = slices.Delete(q.later, 0, len(due))
+		if len(q.later) > 0 {
 			next = q.later[0].at
 		}
 		q.mu.Unlock()

@@ -53,7 +53,8 @@ func (p *Partition) Read(t *task.T, offset int64, maxBytes int32, bound storage.
 		case err != nil:
 			return err
 		case r.offset < s.Start:
-			if p.m.copiers.add(p); p.replica.Role().Leads {
+			p.m.copiers.add(p)
+			if p.replica.Role().Leads {
 				return ErrPending // until this replica adopts s.Start, an out-of-range error would reset the consumer to a deleted offset again
 			}
 			return fmt.Errorf("%w: the remote log starts at %d, asked for %d", storage.ErrOffsetOutOfRange, s.Start, r.offset)
@@ -160,7 +161,8 @@ func (p *Partition) readChunk(t *task.T, s *cachedManifest, r *fetch) (done bool
 	}
 	n := min(r.maxBytes, limit-pos)
 	if n < size {
-		if r.out.FirstBatchIncomplete = !r.minOne; r.minOne {
+		r.out.FirstBatchIncomplete = !r.minOne
+		if r.minOne {
 			n = size
 		}
 	}
@@ -293,7 +295,8 @@ func (p *Partition) downloaded(t *task.T, e remotelog.Entry, bytes int64, outcom
 	}
 	m.mu.Lock()
 	warn := now >= m.warnAt
-	if m.totals.ReadErrors++; warn {
+	m.totals.ReadErrors++
+	if warn {
 		m.warnAt = t.Deadline(readWarningInterval)
 	}
 	m.mu.Unlock()

@@ -46,7 +46,8 @@ type slowStore struct {
 
 func (s *slowStore) Get(_ *task.T, _ string, off int64, p []byte, _ clock.Instant) (n int, _ objstore.Info, err error) {
 	n = copy(p[:min(len(p), s.perRequest)], s.object[off:])
-	if s.sent += n; n < len(p) {
+	s.sent += n
+	if n < len(p) {
 		err = objstore.ErrTimeout
 	}
 	return n, objstore.Info{}, err

@@ -22,7 +22,8 @@ func (p *Partition) RepairPeer() storage.Peer {
 		var data storage.PeerData
 		for b := r.batches; r.err == nil && len(b) > 0 && data.Batches == nil; {
 			s, err := parseSpan(b)
-			if r.err = err; s.next > offset && err == nil {
+			r.err = err
+			if s.next > offset && err == nil {
 				data.Batches = b
 			}
 			b = b[min(s.size, int64(len(b))):]

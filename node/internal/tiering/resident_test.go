@@ -61,10 +61,12 @@ func TestABufferIsNotReusedWhileAResponseIsSentFromIt(t *testing.T) {
 	f := &memoryFile{bytes: r.buf, release: r.release}
 	sending := f.Range(0, 10)
 	_ = f.Close(nil)
-	if x.read[r.key] = true; x.download(2) != nil || len(x.buffers.free) != 0 {
+	x.read[r.key] = true
+	if x.download(2) != nil || len(x.buffers.free) != 0 {
 		t.Error("the buffer of an evicted chunk is given away during its send")
 	}
-	if sending.Release(); len(x.buffers.free) != 1 || r.acquire() || x.download(3) == nil {
+	sending.Release()
+	if len(x.buffers.free) != 1 || r.acquire() || x.download(3) == nil {
 		t.Error("the buffer is not free after the send")
 	}
 }

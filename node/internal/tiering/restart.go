@@ -126,7 +126,8 @@ func (p *Partition) readProducers(t *task.T, v view, e remotelog.Entry) (remotel
 	if !isLoss(err) || p.lostIndex != e.ID {
 		p.lostIndex, p.lostIndexReads = e.ID, 0
 	}
-	if p.lostIndexReads++; isLoss(err) && p.lostIndexReads >= indexLostAfter {
+	p.lostIndexReads++
+	if isLoss(err) && p.lostIndexReads >= indexLostAfter {
 		err = fmt.Errorf("%w: %w", errIndexLost, err)
 	}
 	return index, err
@@ -198,10 +199,12 @@ func (p *Partition) fence(t *task.T, v view) (*cachedManifest, error) {
 		if x, err = p.fencingChange(t, v, s, objects); err != nil {
 			return nil, err
 		}
-		if err = p.commit(t, v, x); errors.Is(err, errRaced) {
+		err = p.commit(t, v, x)
+		if errors.Is(err, errRaced) {
 			err = nil
 		}
-		if s = p.known(v.at); s == nil {
+		s = p.known(v.at)
+		if s == nil {
 			return nil, storage.ErrInterrupted
 		}
 	}

@@ -149,7 +149,8 @@ func (s *sweeper) run(t *task.T) {
 			continue
 		}
 		s.m.count(&s.m.totals.TaskErrors, 1)
-		if failures++; failures&(failures-1) == 0 {
+		failures++
+		if failures&(failures-1) == 0 {
 			s.m.env.Emit(SweepFailed{err})
 		}
 		t.Sleep(t.Now().Add(s.m.backoff(failures)))

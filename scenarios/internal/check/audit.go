@@ -100,7 +100,8 @@ func (a *auditTrail) require(changes []auditedChange) {
 		if kind, name, _ := strings.Cut(c.resource, ":"); len(name) > auditedNameBytes {
 			c.resource = kind + ":" + strings.ToValidUTF8(name[:auditedNameBytes], "") + "..."
 		}
-		if a.started[c]--; a.started[c] < 0 {
+		a.started[c]--
+		if a.started[c] < 0 {
 			a.r.Rec.Failf(checker.ChangesAudited, c.resource, "%s took effect without a STARTED event", c.operation)
 		}
 	}

@@ -37,7 +37,8 @@ func probeAfter(r *harness.Run, s *harness.Server, inc *sim.Incarnation, pause t
 		}
 		stats, _ := inc.Node.Stats()
 		own := stats.Metadata.Broker(s.ID)
-		if r.Monitor.Refresh(); own == nil || r.Monitor.Quorum.Committed() <= stats.Metadata.Offset {
+		r.Monitor.Refresh()
+		if own == nil || r.Monitor.Quorum.Committed() <= stats.Metadata.Offset {
 			return
 		}
 		if p := r.Monitor.Quorum.State.NotRejoined(s.ID, own.Epoch, stats.Metadata.Offset); p != nil {

@@ -83,7 +83,8 @@ type restoredNode struct {
 func (x *restoredNode) run(g *task.Group, fn func(t *task.T) error) error {
 	done, err := false, errors.New("the restore does not finish")
 	g.Go("restore", func(t *task.T) { err, done = fn(t), true })
-	if x.world.Run(func() bool { return done }, 10*time.Minute); x.world.Failure() != nil {
+	x.world.Run(func() bool { return done }, 10*time.Minute)
+	if x.world.Failure() != nil {
 		return fmt.Errorf("%v", x.world.Failure())
 	}
 	return err
@@ -215,7 +216,8 @@ func (x *restoredNode) fetch(t *task.T, log *remote.Log, offset int64) ([]logfil
 				return batches, nil
 			}
 			if code := kerr.ErrorForCode(topic.Partitions[0].ErrorCode); code != nil {
-				if err = code; !kerr.IsRetriable(code) {
+				err = code
+				if !kerr.IsRetriable(code) {
 					return nil, err
 				}
 			}

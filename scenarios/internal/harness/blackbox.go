@@ -162,7 +162,8 @@ func (b *BlackBox) Clone(s *Server, m *sim.Machine, d time.Duration) {
 	until := w.Now().Add(d)
 	var watch func()
 	watch = func() {
-		if b.cloned = m.Up() && w.Now() < until && (!s.Voter || s.Incarnation() == original && s.Up() && !s.Stopping()); b.cloned {
+		b.cloned = m.Up() && w.Now() < until && (!s.Voter || s.Incarnation() == original && s.Up() && !s.Stopping())
+		if b.cloned {
 			w.Sched.At(w.Now().Add(time.Millisecond), watch)
 		} else {
 			m.Kill()

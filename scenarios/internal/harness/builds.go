@@ -30,7 +30,8 @@ func (s *Server) Install(b Build) {
 	s.Build = b
 	s.Settings["internal.metadata.version.max"] = strconv.Itoa(int(b.MetadataVersion))
 	s.Settings["internal.eligible.leader.replicas.version.max"] = strconv.Itoa(int(b.ELR))
-	if delete(s.Settings, "partial.failure.timeout.ms"); b != NewestBuild { // a timeout of 0 turns off partial-failure reports, which older builds neither send nor read
+	delete(s.Settings, "partial.failure.timeout.ms")
+	if b != NewestBuild { // a timeout of 0 turns off partial-failure reports, which older builds neither send nor read
 		s.Settings["partial.failure.timeout.ms"] = "0"
 	}
 }

@@ -104,7 +104,8 @@ func (r *Run) StartCluster(sh Shape) bool {
 			s.Install(sh.Builds[i])
 		}
 		s.ControllerOnly = i >= sh.Nodes-sh.Controllers
-		if s.Voter = s.ControllerOnly || i < sh.Voters-sh.Controllers; s.Voter {
+		s.Voter = s.ControllerOnly || i < sh.Voters-sh.Controllers
+		if s.Voter {
 			static = append(static, fmt.Sprintf("%d@%s:9093", s.ID, s.Name))
 			v := cluster.Voter{ID: s.ID}
 			if c.Dynamic {

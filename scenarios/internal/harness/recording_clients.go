@@ -23,12 +23,14 @@ func (r *Run) noteRequest(name string, req client.Request) {
 // NoteOperation counts an application's operation. If the run records a timeline, it also adds the entry that
 // describe() returns.
 func (r *Run) NoteOperation(describe func() timeline.Entry) {
-	if r.BlackBox.operations++; r.recording == nil {
+	r.BlackBox.operations++
+	if r.recording == nil {
 		return
 	}
 	e := describe()
 	e.Kind = timeline.Operation
-	if r.recording.add(e); r.Options.Transcript != nil {
+	r.recording.add(e)
+	if r.Options.Transcript != nil {
 		r.writeTranscript(e.Actor, "operation", e.Text)
 	}
 }

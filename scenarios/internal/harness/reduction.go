@@ -91,7 +91,8 @@ func (r *Run) Gate(kind PartKind, name string) *Gate {
 	g := &Gate{r: r, usage: Usage{Part: Part{Kind: kind, Name: name}}}
 	if red := r.Options.Reduction; red != nil {
 		i := slices.IndexFunc(red.Parts, func(p Part) bool { return p.Name == name })
-		if g.removed = i < 0; !g.removed {
+		g.removed = i < 0
+		if !g.removed {
 			g.usage.Part, g.permitted = red.Parts[i], red.Windows[name]
 		}
 	}
@@ -255,7 +256,8 @@ func (r *Run) permitOnLink(f simnet.Fault, from, to string) bool {
 func (r *Run) activity() map[string][]int {
 	windows := make(map[string][]int)
 	for _, g := range r.gates {
-		if g.refresh(); len(g.acted) > 0 {
+		g.refresh()
+		if len(g.acted) > 0 {
 			windows[g.usage.Name] = g.acted
 		}
 	}
@@ -269,7 +271,8 @@ func (r *Run) usage() (parts []Usage) {
 		g.refresh()
 		u := g.usage
 		if u.Kind == ClientPart {
-			if u.Ops += ops[g.client]; u.Ops == 0 {
+			u.Ops += ops[g.client]
+			if u.Ops == 0 {
 				u.Ops = u.Count
 			}
 		}

@@ -96,7 +96,8 @@ func (s *Server) Start() bool {
 	if s.r.Config == nil || s == s.r.Servers[0] {
 		s.r.Config = cfg
 	}
-	if s.Config, s.Offline = cfg, false; s.r.BlackBox == nil {
+	s.Config, s.Offline = cfg, false
+	if s.r.BlackBox == nil {
 		s.BeforeBoot(cfg)
 	}
 	if o := s.r.Options.Observer; o != nil {
@@ -149,7 +150,8 @@ func (s *Server) serving() bool {
 		return s.Ready() && !s.Outdated
 	default:
 		_, err := inc.Ended()
-		if s.Crash(false); err != nil {
+		s.Crash(false)
+		if err != nil {
 			s.UpgradeIfOutdated(err)
 		}
 	}

@@ -63,10 +63,12 @@ func (r *Run) Settle(done func() bool, online func()) {
 		}
 	}
 	var ok bool
-	if r.FinalReader, ok = r.readAll(); !ok {
+	r.FinalReader, ok = r.readAll()
+	if !ok {
 		return
 	}
-	if r.FinalCatalog, ok = r.ReadCatalog(); !ok {
+	r.FinalCatalog, ok = r.ReadCatalog()
+	if !ok {
 		r.CollectClientFailures()
 		return
 	}
@@ -170,7 +172,8 @@ func (r *Run) anyOutdated() bool {
 func (r *Run) withRestarts(cond func() bool) func() bool {
 	mending := false
 	return func() bool {
-		if mending = mending || r.anyOffline() || r.anyOutdated(); mending {
+		mending = mending || r.anyOffline() || r.anyOutdated()
+		if mending {
 			mending = !r.BringUp()
 			return false
 		}

@@ -186,7 +186,8 @@ func createClusterTopics(r *harness.Run, rng *rand.Rand, sh harness.Shape) bool 
 		}
 		set("message.timestamp.after.max.ms", 1<<62)
 		r.TopicText = append(r.TopicText, text)
-		if topic.Partitions = r.Partitions(topic.Name, topic.Partitions); topic.Partitions == 0 {
+		topic.Partitions = r.Partitions(topic.Name, topic.Partitions)
+		if topic.Partitions == 0 {
 			continue
 		}
 		if !r.CreateTopic(topic, configs) {

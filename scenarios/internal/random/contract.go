@@ -25,7 +25,8 @@ func Contract(r *harness.Run) {
 	drawContractSettings(r, rng)
 	sh := drawDeployment(r, rng, &spec)
 	dies := rng.IntN(8) == 0
-	if spec.Calm = !dies && rng.IntN(12) == 0; spec.Calm {
+	spec.Calm = !dies && rng.IntN(12) == 0
+	if spec.Calm {
 		spec.Recreator, spec.Grower = false, false // Kafka returns errors for a partition that is just being created
 		r.Heal()
 	} else {
@@ -44,7 +45,8 @@ func Contract(r *harness.Run) {
 	}
 	p := &fault.Plan{Run: r}
 	if !spec.Calm {
-		if p = fault.NewContractPlan(r, rng, favorites); rng.IntN(3) == 0 {
+		p = fault.NewContractPlan(r, rng, favorites)
+		if rng.IntN(3) == 0 {
 			a.AddOperators(rng, r)
 		}
 	}
@@ -63,7 +65,8 @@ func Contract(r *harness.Run) {
 	}, func() bool { return r.World.Now() > end })
 	a.Healed()
 	judged := r.BlackBox.Settle(a.Done) && r.Do("final reader", finalReadWithin(r), a.ReadAll)
-	if r.CollectClientFailures(); judged {
+	r.CollectClientFailures()
+	if judged {
 		r.Verdict.Merge(a.Judge())
 	}
 }

@@ -29,7 +29,8 @@ func (p profile) run(r *harness.Run) {
 	rng := r.Rand(p.name)
 	if nodes := p.nodes[rng.IntN(len(p.nodes))]; nodes > 1 {
 		sh := drawShape(rng)
-		if sh.Nodes = nodes; nodes < sh.Voters {
+		sh.Nodes = nodes
+		if nodes < sh.Voters {
 			sh.Voters = 3
 		}
 		if p.Adds(rng, harness.VoterChanges) {

@@ -31,7 +31,8 @@ func Mirror(r *harness.Run) {
 		r.Description += fmt.Sprintf("; %s; %s", site.Cluster.Text, knobText(site))
 	}
 	a := apps.New(r, rng, drawMirroredApps(rng, s.Promotes()))
-	if s.Setup(a); !r.Verdict.OK() || r.Aborted() {
+	s.Setup(a)
+	if !r.Verdict.OK() || r.Aborted() {
 		r.CollectClientFailures()
 		return
 	}

@@ -145,7 +145,8 @@ func createTopics(r *harness.Run, rng *rand.Rand) bool {
 			text += " " + kv[0] + "=" + kv[1]
 		}
 		r.TopicText = append(r.TopicText, text)
-		if topic.Partitions = r.Partitions(topic.Name, topic.Partitions); topic.Partitions == 0 {
+		topic.Partitions = r.Partitions(topic.Name, topic.Partitions)
+		if topic.Partitions == 0 {
 			continue
 		}
 		if !r.CreateTopic(topic, configs) {

@@ -84,7 +84,8 @@ func (s *Script) ProposeAlteredISR(topic *client.Topic, isr []int32, epochs []in
 			return
 		}
 		r := resp.(*kmsg.AlterPartitionResponse)
-		if code = r.ErrorCode; code == 0 && len(r.Topics) == 1 && len(r.Topics[0].Partitions) == 1 {
+		code = r.ErrorCode
+		if code == 0 && len(r.Topics) == 1 && len(r.Topics[0].Partitions) == 1 {
 			code = r.Topics[0].Partitions[0].ErrorCode
 		}
 	})

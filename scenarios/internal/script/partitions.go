@@ -124,7 +124,8 @@ func (s *Script) HighWatermark(id int32, topic *client.Topic, from int64) (hw in
 func (s *Script) AwaitHighWatermark(id int32, topic *client.Topic, want int64) bool {
 	hw := int64(-1)
 	for range 60 {
-		if hw, _ = s.HighWatermark(id, topic, 0); hw == want || s.Failed {
+		hw, _ = s.HighWatermark(id, topic, 0)
+		if hw == want || s.Failed {
 			break
 		}
 		s.Wait(500 * time.Millisecond)

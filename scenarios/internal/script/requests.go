@@ -70,7 +70,8 @@ func (s *Script) CreateAnyTopic(names ...string) { s.CreateAnyTopicAt(4, names..
 func (s *Script) CreateAnyTopicAt(id int32, names ...string) {
 	code := int16(-1)
 	for _, name := range names {
-		if code = s.TryCreateTopic(id, name, 2000); code == 0 || s.Failed {
+		code = s.TryCreateTopic(id, name, 2000)
+		if code == 0 || s.Failed {
 			return
 		}
 		s.Wait(time.Second)

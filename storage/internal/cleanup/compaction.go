@@ -98,7 +98,8 @@ func (x *compaction) run(t *task.T) error {
 		o.Aborted = append(o.Aborted, list...)
 	}
 	from, bytes := o.From, b.DirtyBytes
-	if o.AllTombstones = v.Unconfirmed; o.AllTombstones {
+	o.AllTombstones = v.Unconfirmed
+	if o.AllTombstones {
 		from, bytes = v.Segments[0].Base, b.CleanBytes+b.DirtyBytes
 	}
 	// Estimate the number of keys from both the offset range and the size, because offsets can have wide gaps. If
@@ -168,7 +169,8 @@ func (x *compaction) scan(t *task.T, s *segment.Segment, from, limit, end int64,
 		if err != nil {
 			return false, err
 		}
-		if x.result.BytesRead += b.Bytes; x.result.BytesRead+x.result.BytesWritten-x.charged >= segment.ReplayChunk {
+		x.result.BytesRead += b.Bytes
+		if x.result.BytesRead+x.result.BytesWritten-x.charged >= segment.ReplayChunk {
 			if err := x.pace(t); err != nil {
 				return false, err
 			}
@@ -253,7 +255,8 @@ func (x *compaction) rewrite(t *task.T) error {
 		if len(now.Segments) == 0 {
 			return logview.ErrInterrupted
 		}
-		if v.Generation, n = now.Generation, 1; described[i].Base < now.Segments[0].Base {
+		v.Generation, n = now.Generation, 1
+		if described[i].Base < now.Segments[0].Base {
 			continue // retention has deleted this segment
 		}
 		// If the disk has no room for the merged segment, try merging fewer segments.
@@ -342,7 +345,8 @@ func (w *groupWriter) write(t *task.T, b *segment.Batch, whole []byte, f policy.
 		w.aborted = append(w.aborted, *f.Aborted)
 	}
 	if f.Changed {
-		if whole = f.Batch; w.out == nil {
+		whole = f.Batch
+		if w.out == nil {
 			if err := w.begin(t, b.Pos); err != nil {
 				return err
 			}
@@ -358,7 +362,8 @@ func (w *groupWriter) write(t *task.T, b *segment.Batch, whole []byte, f policy.
 }
 
 func (w *groupWriter) close(t *task.T) {
-	if w.x.held = 0; w.out != nil {
+	w.x.held = 0
+	if w.out != nil {
 		w.out.Close(t)
 	}
 }

@@ -67,7 +67,8 @@ func retainedFrom(t *task.T, v *logview.Snapshot, nowMs int64, remember func(log
 		}
 		// Find where the expired records end within s. If that is the end of s, because its unexpired records are all
 		// below the log start, continue with the next segment.
-		if start, err = firstUnexpired(t, v, s, start, nowMs, remember); err != nil || start < d.End {
+		start, err = firstUnexpired(t, v, s, start, nowMs, remember)
+		if err != nil || start < d.End {
 			return start, err
 		}
 		size -= d.Size

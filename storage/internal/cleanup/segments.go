@@ -26,7 +26,8 @@ func describe(t *task.T, v *logview.Snapshot, i int, timed bool) (d policy.Segme
 	if err := v.Folder.Load(t, s); err != nil {
 		return d, err
 	}
-	if d.NewestMs = s.MaxTimestamp(); d.NewestMs >= 0 {
+	d.NewestMs = s.MaxTimestamp()
+	if d.NewestMs >= 0 {
 		return d, nil
 	}
 	in, err := v.Folder.Disk().Stat(t, layout.SegmentName(v.Folder.Path(), s.Base, layout.LogSuffix))

@@ -35,7 +35,8 @@ func (a *Active) pin(t *task.T) {
 
 // KeepOpen records a write and tries to pin the file. It reports whether the file was newly pinned.
 func (a *Active) KeepOpen(t *task.T) bool {
-	if a.written = true; a.pinned != nil {
+	a.written = true
+	if a.pinned != nil {
 		return false
 	}
 	a.pin(t)
@@ -44,7 +45,8 @@ func (a *Active) KeepOpen(t *task.T) bool {
 
 // UnpinIfIdle reports whether the file was written since the previous call, and unpins it if not.
 func (a *Active) UnpinIfIdle(t *task.T) (busy bool) {
-	if busy, a.written = a.written, false; !busy {
+	busy, a.written = a.written, false
+	if !busy {
 		a.Unpin(t)
 	}
 	return busy

@@ -84,7 +84,8 @@ func WriteNew(t *task.T, dk disk.Disk, path string, fill func(emit func([]byte) 
 	var size int64
 	err = fill(func(b []byte) error {
 		w.At, w.Buf = size-int64(len(w.Buf)), append(w.Buf, b...)
-		if size += int64(len(b)); len(w.Buf) < ChunkBytes {
+		size += int64(len(b))
+		if len(w.Buf) < ChunkBytes {
 			return nil
 		}
 		return w.Flush(t, f)

@@ -23,7 +23,8 @@ func (f *Folder) ReadEpochs(t *task.T) (c epoch.Cache, found bool, err error) {
 	for i, e := range file.List {
 		entries[i] = epoch.Entry{Epoch: e.Epoch, Start: e.StartOffset}
 	}
-	if c, err = epoch.FromEntries(entries); errors.Is(err, epoch.ErrDamaged) {
+	c, err = epoch.FromEntries(entries)
+	if errors.Is(err, epoch.ErrDamaged) {
 		return epoch.Cache{}, false, nil
 	}
 	return c, err == nil, err

@@ -173,7 +173,8 @@ func appendSummaries(t *task.T, d disk.Disk, path string, b []byte) (size int64,
 	if size, err = f.Size(t); err != nil {
 		return 0, err
 	}
-	if size -= size % segment.SummarySize; size > 0 {
+	size -= size % segment.SummarySize
+	if size > 0 {
 		var base [8]byte
 		if n, _ := f.ReadAt(t, base[:], size-segment.SummarySize); n == len(base) && base == [8]byte(b) {
 			size -= segment.SummarySize

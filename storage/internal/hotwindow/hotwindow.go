@@ -83,8 +83,11 @@ func (s *Sampler[P]) Estimate(now clock.Instant, probe func(P) (cached, exists b
 		ok = true
 		if !cached {
 			balance -= x.bytes
-		} else if balance += x.bytes; balance > best {
-			best, window = balance, max(now.Sub(x.at), 0)
+		} else {
+			balance += x.bytes
+			if balance > best {
+				best, window = balance, max(now.Sub(x.at), 0)
+			}
 		}
 	}
 	return window, ok

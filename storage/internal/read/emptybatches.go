@@ -74,7 +74,8 @@ func (r *Reader) ScanVisible(t *task.T, s *segment.Segment, at Span, end, bound 
 // hidden to the given spans. The argument "size" is the size of the batch just before sc's position.
 func appendVisible(t *task.T, visible []VisibleSpan, sc *segment.Scanner, size, end, bound int64) ([]VisibleSpan, error) {
 	for sc.Position() < end {
-		if sc.SetChunk(int(min(segment.ReplayChunk, end-sc.Position()+record.HeaderSize))); size >= hopBytes {
+		sc.SetChunk(int(min(segment.ReplayChunk, end-sc.Position()+record.HeaderSize)))
+		if size >= hopBytes {
 			sc.SetChunk(record.HeaderSize)
 		}
 		b, ok, err := sc.Next(t)
@@ -94,7 +95,8 @@ func appendVisible(t *task.T, visible []VisibleSpan, sc *segment.Scanner, size, 
 			visible = append(visible, VisibleSpan{From: b.Pos})
 		}
 		last := &visible[len(visible)-1]
-		if last.To = b.End(); b.IsEmpty() {
+		last.To = b.End()
+		if b.IsEmpty() {
 			last.EmptyTail = b.Bytes
 		}
 	}

@@ -111,7 +111,8 @@ func SearchRecords(t *task.T, f *folder.Folder, sc *segment.Scanner, b *segment.
 				break
 			}
 		}
-		if err = it.Err(); err != nil && b.Codec() != record.None { // record.ValidateHeader can admit a batch that does not decode; answer from its header
+		err = it.Err()
+		if err != nil && b.Codec() != record.None { // record.ValidateHeader can admit a batch that does not decode; answer from its header
 			if r := record.StandIn(&b.Header, from); r.Offset <= b.LastOffset() && r.Timestamp >= ts {
 				out = TimeOffset{r.Timestamp, r.Offset, b.LeaderEpoch}
 			}

@@ -46,7 +46,8 @@ func (k *epochKeeper) rebuild(t *task.T, segs []*segment.Segment) error {
 			break
 		}
 	}
-	if r.confirm(); !r.damaged {
+	r.confirm()
+	if !r.damaged {
 		return nil
 	}
 	k.lost = false // a batch has a damaged epoch; Survey and Repair need an epoch checkpoint to find and replace that batch

@@ -42,7 +42,8 @@ func (f *finisher) run(t *task.T) error {
 	}
 	active, point := f.Segments[len(f.Segments)-1], &f.found.point
 	pointInActive := f.plan.Resumes && point.Base == active.Base
-	if f.Uncovered = active.Size(); pointInActive && (f.plan.Clean || f.resumed == active) {
+	f.Uncovered = active.Size()
+	if pointInActive && (f.plan.Clean || f.resumed == active) {
 		f.Uncovered -= point.Bytes
 	}
 	f.LostTail = f.End < f.plan.Reached
@@ -80,7 +81,8 @@ func (f *finisher) restart(t *task.T, at int64) error {
 		return err
 	}
 	create := dir.NewActive
-	if f.fresh = len(old) == 0; f.fresh {
+	f.fresh = len(old) == 0
+	if f.fresh {
 		create = dir.NewFirst
 	}
 	s, err := create(t, at)
@@ -88,7 +90,8 @@ func (f *finisher) restart(t *task.T, at int64) error {
 		return err
 	}
 	f.Segments, f.End, f.truncated = append(old, s), at, true
-	if f.Epochs.Clear(); f.fresh {
+	f.Epochs.Clear()
+	if f.fresh {
 		return f.markNew(t)
 	}
 	// Make the new segment durable first, because a folder without segments counts as damaged.

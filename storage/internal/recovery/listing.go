@@ -60,7 +60,8 @@ func (l Listing) MissingHead() []segment.Hole {
 func (l Listing) holes(bases []int64, end int64, dense bool) (holes []segment.Hole) {
 	for k, base := range bases {
 		h := segment.Hole{End: l.gaps.plan.Summaries[base].Bytes, Missing: true, Dense: dense, Cause: decision.ErrSegmentMissing}
-		if h.From, h.To = base, end; k+1 < len(bases) {
+		h.From, h.To = base, end
+		if k+1 < len(bases) {
 			h.To = bases[k+1]
 		}
 		holes = append(holes, h)

@@ -107,7 +107,8 @@ func newScan(t *task.T, log *Log, stored Stored) (v *scan, err error) {
 		return v, err
 	}
 	found, e, err := gather(t, log, stored, infos)
-	if v.found, v.Segments = found, found.segments; err == nil {
+	v.found, v.Segments = found, found.segments
+	if err == nil {
 		err = found.readDurableEnd(t, &e)
 	}
 	if err != nil {

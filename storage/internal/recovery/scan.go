@@ -58,7 +58,8 @@ func (v *scan) run(t *task.T) error {
 // epochs and recovery point.
 func extentOf(p *decision.Plan, segs []*segment.Segment, i int, epochsLost bool) *segment.Extent {
 	x := segment.ExtentOf(segs, i)
-	if x.Point = p.Point; !epochsLost {
+	x.Point = p.Point
+	if !epochsLost {
 		x.Epochs = p.Epochs.Clone()
 	}
 	if p.MatchesSummary(i) {

@@ -120,7 +120,8 @@ func (d trustedSegment) rescan(t *task.T) error {
 		d.Checked += b.Bytes
 		return nil
 	})
-	if d.End = v.Next; err != nil {
+	d.End = v.Next
+	if err != nil {
 		return badTrusted(s, d.End, err)
 	}
 	if d.sealed() {
@@ -133,7 +134,8 @@ func (d trustedSegment) rescan(t *task.T) error {
 		return err
 	}
 	txns := !stored.covers(aborted)
-	if s.SetTxns(stored.list); txns {
+	s.SetTxns(stored.list)
+	if txns {
 		if err := d.txns.write(t, s, aborted); err != nil {
 			return err
 		}
@@ -142,7 +144,8 @@ func (d trustedSegment) rescan(t *task.T) error {
 		f.ReportRebuilt(s)
 	}
 	d.rescanned = append(d.rescanned, s)
-	if err = f.SyncFiles(t, []*segment.Segment{s}, []*segment.Segment{s}, s.Base, f.HeldPath()); err != nil && indexes {
+	err = f.SyncFiles(t, []*segment.Segment{s}, []*segment.Segment{s}, s.Base, f.HeldPath())
+	if err != nil && indexes {
 		s.EmptyIndexes(t)
 	}
 	return err

@@ -54,7 +54,8 @@ func (u *unsyncedSegment) check(t *task.T) error {
 	var w rewriter
 	from, durable := u.good, extentOf(u.plan, u.Segments, u.i, u.epochs.lost).Verifier(u.End)
 	bad := s.Walk(t, from, s.Size(), segment.ReplayChunk*4, func(sc *segment.Scanner, b *segment.Batch) (more bool, err error) {
-		if err = u.checkOrder(t, sc, b); err == nil && u.End < u.Point {
+		err = u.checkOrder(t, sc, b)
+		if err == nil && u.End < u.Point {
 			err = durable.VerifyHeader(t, sc, b)
 		} else if err == nil {
 			err = u.checkTailHeader(t, sc, b)
@@ -90,7 +91,8 @@ func (u *unsyncedSegment) check(t *task.T) error {
 // indexes, and otherwise the first byte.
 func (u *unsyncedSegment) begin(t *task.T) error {
 	u.End, u.epoch = max(u.End, u.s.Base), record.NoLeaderEpoch
-	if u.sure = u.End; u.i > 0 {
+	u.sure = u.End
+	if u.i > 0 {
 		u.epoch = u.Epochs.EpochFor(u.s.Base - 1)
 	}
 	u.s.BeginIndexing()
@@ -152,7 +154,8 @@ func (u *unsyncedSegment) checkTailHeader(t *task.T, sc *segment.Scanner, b *seg
 	if gap && !u.plan.Accepts(decision.Jump{Expected: u.End, Base: b.BaseOffset, End: b.NextOffset(), Next: next.Start, Again: u.jumped}) {
 		return fmt.Errorf("%w at position %d: offset %d, expected %d", segment.ErrBadBatch, b.Pos, b.BaseOffset, u.End)
 	}
-	if u.jumped = u.jumped || gap; otherEpoch && !decision.CheckpointIsOld(listed, b.LeaderEpoch, next.Epoch) {
+	u.jumped = u.jumped || gap
+	if otherEpoch && !decision.CheckpointIsOld(listed, b.LeaderEpoch, next.Epoch) {
 		// A wrong epoch means damage, not a write torn by a crash.
 		why := fmt.Errorf("%w at position %d: offset %d has leader epoch %d, expected %d", segment.ErrBadBatch, b.Pos, b.BaseOffset, b.LeaderEpoch, listed)
 		return &decision.Damage{From: u.sure, To: b.NextOffset(), Cause: why}
@@ -180,7 +183,8 @@ func (u *unsyncedSegment) successor(t *task.T, sc *segment.Scanner, b *segment.B
 func (u *unsyncedSegment) accept(b *segment.Batch) {
 	u.s.Note(b, u.log.Settings.IndexIntervalBytes)
 	u.epochs.confirm(b)
-	if u.sure = u.End; b.BaseOffset == u.End {
+	u.sure = u.End
+	if b.BaseOffset == u.End {
 		u.sure = b.NextOffset()
 	}
 	u.End, u.good, u.epoch = b.NextOffset(), b.End(), max(u.epoch, b.LeaderEpoch)

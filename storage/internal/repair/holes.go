@@ -43,7 +43,8 @@ func scanHoles(t *task.T, x *segment.Extent, sc *segment.Scanner, note func(b *s
 		pos := sc.Position()
 		b, err := v.Step(t, sc)
 		if err == nil {
-			if epoch = max(epoch, b.LeaderEpoch); note != nil {
+			epoch = max(epoch, b.LeaderEpoch)
+			if note != nil {
 				note(&b)
 			}
 			continue
@@ -52,7 +53,8 @@ func scanHoles(t *task.T, x *segment.Extent, sc *segment.Scanner, note func(b *s
 			return nil, err
 		}
 		h := segment.Hole{Range: segment.Range{From: v.Next}, Pos: pos, Epoch: epoch, Cause: err}
-		if h.End, h.To = holeEnd(t, x, sc, &h, &b); h.To > x.Point {
+		h.End, h.To = holeEnd(t, x, sc, &h, &b)
+		if h.To > x.Point {
 			h.End, h.To, h.Open = x.Size, x.Point, true
 		}
 		holes = append(holes, h)
@@ -73,7 +75,8 @@ func holeEnd(t *task.T, x *segment.Extent, sc *segment.Scanner, h *segment.Hole,
 		_ = sc.Widen(t, bad) // if Widen cannot determine the batch's offset range, the offsets in its header are used instead
 	}
 	// Usually only one field is damaged, so first try the position that the bad batch's length points to.
-	if pos = h.Pos + bad.Bytes; bad.Bytes > 0 && pos < x.Size {
+	pos = h.Pos + bad.Bytes
+	if bad.Bytes > 0 && pos < x.Size {
 		s.expectedAt, s.expected = pos, h.From+int64(bad.LastOffsetDelta)+1
 		if last := bad.LastOffset(); last >= s.expected && last < x.End && x.Segment.Fits(last) {
 			s.expected = last + 1 // the header's higher offsets may be right, if compaction left a gap before the batch
@@ -116,7 +119,8 @@ func (s *holeSearch) intactFrom(t *task.T, pos, bytes int64) (offset int64, ok b
 	if err != nil || segment.BaseOffsetOf(head) <= s.after {
 		return 0, false
 	}
-	if offset = firstOffset(t, sc, pos, head); offset <= s.after {
+	offset = firstOffset(t, sc, pos, head)
+	if offset <= s.after {
 		return 0, false
 	}
 	v := s.Verifier(offset)

@@ -104,7 +104,8 @@ func (p *patch) copy(t *task.T, emit func(one []byte) error) error {
 			}
 		}
 		if at == from {
-			if at = deleted; at <= from {
+			at = deleted
+			if at <= from {
 				err := fmt.Errorf("%w of offsets %d to %d", ErrNoCopy, from, p.To-1)
 				if p.spansEnd {
 					err = fmt.Errorf("%w: %w", err, errSpansHoleEnd)
@@ -128,7 +129,8 @@ func (p *patch) take(data PeerData, at int64, emit func([]byte) error) (int64, e
 			break
 		}
 		one := rest[:b.Bytes]
-		if rest = rest[b.Bytes:]; b.CheckCRC(one) != nil || b.Widen(one) != nil {
+		rest = rest[b.Bytes:]
+		if b.CheckCRC(one) != nil || b.Widen(one) != nil {
 			break
 		}
 		if b.BaseOffset >= p.To && b.LeaderEpoch >= p.epochs.EpochFor(p.To-1) {

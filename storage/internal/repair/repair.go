@@ -44,7 +44,8 @@ func (r Repairer) repairSegment(t *task.T, s *segment.Segment, peers []Peer) err
 	for _, h := range x.Holes {
 		p, err := planPatch(t, &x, h, r.log.Snapshot().LogStart, peers)
 		if errors.Is(err, ErrNoCopy) && h.Missing { // the local epoch cache may be lost or outdated too, so retry with the peers that match the batch after the hole
-			if p, err = planPatch(t, &x, h, r.log.Snapshot().LogStart, r.peersByNextBatch(t, h, peers)); errors.Is(err, ErrNoCopy) && x.Epochs.Len() == 0 {
+			p, err = planPatch(t, &x, h, r.log.Snapshot().LogStart, r.peersByNextBatch(t, h, peers))
+			if errors.Is(err, ErrNoCopy) && x.Epochs.Len() == 0 {
 				err = fmt.Errorf("%w: %w", err, errEpochsLost)
 			}
 		}
@@ -106,7 +107,8 @@ func (r Repairer) overwrite(t *task.T, s *segment.Segment, invalidations int64, 
 		}
 		end := w.At + int64(len(w.Buf))
 		err := s.WithLog(t, func(f disk.File) error { return w.Flush(t, f) })
-		if w.At = end; err == nil {
+		w.At = end
+		if err == nil {
 			err = s.SyncLog(t)
 		}
 		if err != nil {
@@ -118,7 +120,8 @@ func (r Repairer) overwrite(t *task.T, s *segment.Segment, invalidations int64, 
 		if !p.identical {
 			return logview.ErrInterrupted // the peer has compacted meanwhile
 		}
-		if w.Buf = append(w.Buf, one...); len(w.Buf) < task.Knob(t.Runtime(), "repair-write-bytes", 128, files.ChunkBytes) {
+		w.Buf = append(w.Buf, one...)
+		if len(w.Buf) < task.Knob(t.Runtime(), "repair-write-bytes", 128, files.ChunkBytes) {
 			return nil
 		}
 		return r.whileUnchanged(t, s, invalidations, flush)

@@ -76,7 +76,8 @@ func restamp(t *task.T, x *segment.Extent, h segment.Hole) (batches []byte, err 
 	}
 	err = x.Segment.WithLog(t, func(f disk.File) error {
 		sc := segment.NewScanner(f, h.Pos, h.End, segment.ReplayChunk, nil)
-		if batches = restampFrom(t, x, &sc, h, h.From); batches != nil {
+		batches = restampFrom(t, x, &sc, h, h.From)
+		if batches != nil {
 			return nil
 		}
 		// The first batch of h may be intact, and start above h.From because compaction left a gap. The scan for
@@ -124,7 +125,8 @@ func readUnstamped(t *task.T, sc *segment.Scanner, pos, end int64) (b segment.Ba
 	if b.Header, err = record.ParseHeader(head); err != nil {
 		return b, nil, err
 	}
-	if b.Pos, b.Bytes = pos, int64(b.Size()); b.Magic != record.MagicV2 || b.LastOffsetDelta < 0 || b.End() > end {
+	b.Pos, b.Bytes = pos, int64(b.Size())
+	if b.Magic != record.MagicV2 || b.LastOffsetDelta < 0 || b.End() > end {
 		return b, nil, segment.ErrBadBatch
 	}
 	whole, err = sc.Verified(t, &b)

@@ -32,7 +32,8 @@ func Scrub(t *task.T, log logview.Log, offset, maxBytes int64, buf *[]byte) (nex
 	}
 	cold := s.IsCold(t, pos, maxBytes, false)
 	_ = v.Folder.WalkVerified(t, s, offset, buf, func(_ *segment.Scanner, b *segment.Batch) (bool, error) {
-		if bytes += b.Bytes; bytes >= maxBytes {
+		bytes += b.Bytes
+		if bytes >= maxBytes {
 			next = b.NextOffset()
 		}
 		return bytes < maxBytes, nil

@@ -155,7 +155,8 @@ func (s *survivorSearch) intactRun(t *task.T, pos, end int64) (run []survivor, a
 		confirmed := stated < 0 || continues || confirmedByNext
 		// The CRC does not cover a batch's offset. So if b follows an offset gap, only the next batch can confirm that
 		// b's offset is right.
-		switch unconfirmed = nil; {
+		unconfirmed = nil
+		switch {
 		case !s.fits(&b), overlapsPrevious && contradictedByNext: // drop b
 		case b.Pos > s.hole.Pos && confirmed:
 			run = append(run, v)

@@ -60,7 +60,8 @@ func (r Repairer) SurveyFiles(t *task.T, salvage bool) (segs []*segment.Segment,
 		if err != nil {
 			return nil, epochs, errors.Join(err, list.Close(t))
 		}
-		if segs = append(segs, missing...); (damaged || len(head) > 0) && !salvage {
+		segs = append(segs, missing...)
+		if (damaged || len(head) > 0) && !salvage {
 			break
 		}
 	}
@@ -80,7 +81,8 @@ func (r Repairer) surveyFile(t *task.T, v *logview.Snapshot, list recovery.Listi
 		end = b.NextOffset()
 	})
 	s.SetHoles(holes)
-	if r.reportHoles(holes); err != nil || x.End > x.Point || i+1 == len(list.Segments()) {
+	r.reportHoles(holes)
+	if err != nil || x.End > x.Point || i+1 == len(list.Segments()) {
 		return nil, len(holes) > 0, err
 	}
 	if n := len(holes); n > 0 {

@@ -54,7 +54,8 @@ func (d *Draft) Add(t *task.T, one []byte) error {
 	if err := d.seg.Extend(one, d.interval); err != nil {
 		return err
 	}
-	if d.buf = append(d.buf, one...); len(d.buf) < task.Knob(t.Runtime(), "draft-write-bytes", 128, files.ChunkBytes) {
+	d.buf = append(d.buf, one...)
+	if len(d.buf) < task.Knob(t.Runtime(), "draft-write-bytes", 128, files.ChunkBytes) {
 		return nil
 	}
 	return d.flush(t)
@@ -90,7 +91,8 @@ func (d *Draft) Seal(t *task.T) error {
 
 // Finish writes the aborted transactions and syncs all files.
 func (d *Draft) Finish(t *task.T, aborted []index.Txn) error {
-	if d.seg.SetTxns(aborted); len(aborted) > 0 {
+	d.seg.SetTxns(aborted)
+	if len(aborted) > 0 {
 		if err := d.writeAt(t, &d.seg.txns.h, encodeTxns(aborted), 0); err != nil {
 			return err
 		}
@@ -136,7 +138,8 @@ func (d *Draft) Succeed(last *Segment) *Segment {
 // log. If not, Release closes the segment and returns the paths for the caller to remove.
 func (d *Draft) Release(t *task.T, published bool) (paths []string) {
 	for _, h := range d.created {
-		if d.seg.files.Release(t, h); !published {
+		d.seg.files.Release(t, h)
+		if !published {
 			paths = append(paths, h.Path())
 		}
 	}

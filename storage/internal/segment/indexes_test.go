@@ -186,7 +186,8 @@ func TestTruncationKeepsTheEarlierIndexEntries(t *testing.T) {
 		var want [][]byte
 		for _, written := range []int64{end, batches} {
 			withSegment(t, 0, func(f fixture) {
-				if f.fill(batchesIn(0, written)); written > end {
+				f.fill(batchesIn(0, written))
+				if written > end {
 					if from := f.seg.TruncationReadsFrom(f.task, end); from < end-4 {
 						t.Errorf("a truncation to %d reads from offset %d", end, from)
 					}

@@ -51,7 +51,8 @@ func (s *Segment) Above(t *task.T, position int64, none int64, buf *[]byte) (int
 	var page []byte
 	for ; p*s.offsets.PerPage() < s.offsets.Len(); p++ {
 		var ok bool
-		if page, ok = s.offsets.Page(p); !ok {
+		page, ok = s.offsets.Page(p)
+		if !ok {
 			off, n := s.offsets.Where(p)
 			s.mu.Unlock()
 			b, err := s.offsets.read(t, s.files, off, n, *buf)

@@ -42,7 +42,8 @@ type readHistory struct {
 // Callers verify the data that is not cached. So Cached returns false if the file cannot be opened, because the caller's
 // read may then succeed.
 func (s *Segment) Cached(t *task.T, pos, n int64) bool {
-	if n = min(n, s.Size()-pos); n <= 0 {
+	n = min(n, s.Size()-pos)
+	if n <= 0 {
 		return true
 	}
 	cached := false

@@ -117,7 +117,8 @@ func (s *Segment) TrustSummary(t *task.T, m Summary, offsets, times, txns int64)
 	var aborted []index.Txn
 	if txns > 0 {
 		var err error
-		if aborted, err = s.ReadTxns(t); err != nil && !errors.Is(err, index.ErrDamaged) {
+		aborted, err = s.ReadTxns(t)
+		if err != nil && !errors.Is(err, index.ErrDamaged) {
 			return false, err
 		}
 		if len(aborted) == 0 || TxnsCRC(aborted) != m.TxnsCRC {

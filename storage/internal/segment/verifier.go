@@ -151,7 +151,8 @@ func (x *Extent) Walk(t *task.T, offset int64, buf *[]byte, visit Visitor) error
 			if x.holeAt(sc.pos) {
 				return errKnownDamage
 			}
-			if b, more, err = sc.Next(t); !more {
+			b, more, err = sc.Next(t)
+			if !more {
 				return err
 			}
 			if indexed && b.LastOffset() < offset && b.End() < x.Size {
@@ -163,8 +164,11 @@ func (x *Extent) Walk(t *task.T, offset int64, buf *[]byte, visit Visitor) error
 					continue
 				}
 				err = sc.Check(t, &b)
-			} else if err = v.Verify(t, &sc, &b); err == nil && b.LastOffset() >= offset {
-				more, err = visit(&sc, &b)
+			} else {
+				err = v.Verify(t, &sc, &b)
+				if err == nil && b.LastOffset() >= offset {
+					more, err = visit(&sc, &b)
+				}
 			}
 			if err != nil {
 				return err

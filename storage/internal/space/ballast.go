@@ -58,7 +58,8 @@ func (g *Guard) changeBallast(t *task.T, path string, change func(f disk.File) e
 // system. Guard.retry cannot be used, because it makes room with these very calls.
 func retryRelease(call func() error) (err error) {
 	for range ReleaseAttempts {
-		if err = call(); !errors.Is(err, disk.ErrNoSpace) {
+		err = call()
+		if !errors.Is(err, disk.ErrNoSpace) {
 			break
 		}
 	}
@@ -218,7 +219,8 @@ func (g *Guard) growBallast(t *task.T, r room, n int64) int64 {
 		return 0
 	}
 	usage, err := g.rawDisk.Usage(t, g.path)
-	if want = min(want, usage.Total/32); err != nil || size >= want || !r.ample(n+want-size) {
+	want = min(want, usage.Total/32)
+	if err != nil || size >= want || !r.ample(n+want-size) {
 		return 0
 	}
 	_ = g.fillBallast(t, g.path+"/"+BallastFile, size, want) // the directory is usable even if the ballast cannot grow

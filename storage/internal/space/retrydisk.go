@@ -149,7 +149,8 @@ func (r retryDisk) SyncDir(t *task.T, path string) error {
 // retryOpen is like Guard.retry, but repeats the call only if it fails for lack of file descriptors.
 func (g *Guard) retryOpen(t *task.T, call func() error) (err error) {
 	_ = g.retry(t, 0, func() error {
-		if err = call(); errors.Is(err, disk.ErrTooManyFiles) {
+		err = call()
+		if errors.Is(err, disk.ErrTooManyFiles) {
 			return err
 		}
 		return nil

@@ -32,7 +32,8 @@ func (f *retryFile) isCheckpoint() bool { return strings.HasSuffix(f.Path(), ".t
 
 func (f *retryFile) WriteAt(t *task.T, p []byte, off int64) (n int, err error) {
 	if f.isCheckpoint() {
-		if f.content = p; off > 0 {
+		f.content = p
+		if off > 0 {
 			f.content = nil
 		} else if p == nil {
 			f.content = []byte{} // non-nil, so that an empty checkpoint is also rewritten after a failed sync

@@ -302,7 +302,8 @@ func (g *Guard) ClaimFolder(t *task.T, path string) error {
 // WriteOptional runs a write that the directory can do without, and therefore releases no ballast for it. If
 // the write fails for lack of space, it returns true and no error.
 func (g *Guard) WriteOptional(t *task.T, write func(disk.Disk) error) (noRoom bool, err error) {
-	if err = g.retryOpen(t, func() error { return write(g.rawDisk) }); !errors.Is(err, disk.ErrNoSpace) {
+	err = g.retryOpen(t, func() error { return write(g.rawDisk) })
+	if !errors.Is(err, disk.ErrNoSpace) {
 		return false, err
 	}
 	g.OutOfSpace(t, 0, err)

@@ -70,7 +70,8 @@ func TestSarama(t *testing.T) {
 		defer done()
 		for ctx.Err() == nil {
 			must(t, group.Consume(ctx, []string{"orders"}, saramaHandler(func(message *sarama.ConsumerMessage) {
-				if read = append(read, string(message.Value)); len(read) == len(values) {
+				read = append(read, string(message.Value))
+				if len(read) == len(values) {
 					done()
 				}
 			})))

@@ -57,7 +57,8 @@ func TestCommitBeforeProcessing(t *testing.T) {
 		for ctx.Err() == nil {
 			err := ship(ctx, opts, buggy, func(order *kgo.Record) {
 				time.Sleep(400 * time.Millisecond)
-				if shipped[string(order.Value)] = true; len(shipped) == orders {
+				shipped[string(order.Value)] = true
+				if len(shipped) == orders {
 					finish()
 				}
 			})

@@ -24,7 +24,8 @@ func TestTheManualShowsTheExamples(t *testing.T) {
 			if block[1] == "go" && !strings.Contains(block[2], "func ") {
 				continue
 			}
-			if found++; !strings.Contains(examples, block[2]) {
+			found++
+			if !strings.Contains(examples, block[2]) {
 				t.Errorf("%s shows code that is in no example:\n%s", page, block[2])
 			}
 		}

@@ -77,7 +77,8 @@ func (a *app) loop() {
 	for a.open(); !a.run.stopping.Load() && a.run.ctx.Err() == nil; time.Sleep(pace) {
 		began := a.run.now()
 		ok := a.step(a)
-		if a.steps++; ok {
+		a.steps++
+		if ok {
 			a.succeeded.Store(int64(began))
 		}
 		if a.client.dead || ok && a.rand.IntN(stepsPerClient) == 0 {
@@ -89,7 +90,8 @@ func (a *app) loop() {
 }
 
 func (a *app) open() {
-	if a.client = a.run.open(a.name, a.config); a.config.TransactionalID != "" {
+	a.client = a.run.open(a.name, a.config)
+	if a.config.TransactionalID != "" {
 		a.client.initTxn()
 	}
 }

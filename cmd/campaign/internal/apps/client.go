@@ -124,8 +124,11 @@ func (c *client) flush() bool {
 	for i, r := range resp.Results {
 		if c.end(r, sends[i]) {
 			sends[i].Record.Offset = r.Offset
-		} else if all = false; c.txn == "" { // in a transaction, endTxn finds out whether the error is fatal
-			c.checkFatal(send, r)
+		} else {
+			all = false
+			if c.txn == "" { // in a transaction, endTxn finds out whether the error is fatal
+				c.checkFatal(send, r)
+			}
 		}
 	}
 	return all
@@ -193,7 +196,8 @@ func (c *client) endTxn(tryCommit bool) (committed bool) {
 		op := c.begin(contract.Op{Kind: kind, Txn: c.txn, TransactionalID: c.config.TransactionalID})
 		return c.end(c.retry(request{Method: m}).result, op)
 	}
-	if committed = tryCommit && try(contract.CommitTxn, commitTxn); !committed {
+	committed = tryCommit && try(contract.CommitTxn, commitTxn)
+	if !committed {
 		try(contract.AbortTxn, abortTxn)
 		clear(c.positions) // after an abort, franz-go rewinds to the committed offsets
 	}

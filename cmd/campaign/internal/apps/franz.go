@@ -128,7 +128,8 @@ func (c *franzClient) do(ctx context.Context, req request, resp *response) (err 
 		err = c.session.Begin()
 	case commitTxn:
 		var committed bool
-		if committed, err = c.session.End(ctx, kgo.TryCommit); err == nil && !committed {
+		committed, err = c.session.End(ctx, kgo.TryCommit)
+		if err == nil && !committed {
 			err = errAborted
 		}
 	case abortTxn:

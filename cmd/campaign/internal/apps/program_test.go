@@ -23,7 +23,8 @@ func TestAProgramThatLeavesOutAResultFailsTheRun(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err = Run(p, 1, time.Now(), time.Second, func(uint64, time.Duration) error { return nil })
-		if p.Close(); err == nil || !strings.Contains(err.Error(), want) {
+		p.Close()
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", script, err, want)
 		}
 	}

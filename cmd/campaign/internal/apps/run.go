@@ -53,7 +53,8 @@ func Run(library Library, seed uint64, began time.Time, duration time.Duration, 
 		running.Go(a.loop)
 	}
 	for round := uint64(1); duration > 0; round, duration = round+1, duration-roundMax {
-		if r.awaitApps(fmt.Sprintf("before round %d of the faults", round)); r.ctx.Err() != nil {
+		r.awaitApps(fmt.Sprintf("before round %d of the faults", round))
+		if r.ctx.Err() != nil {
 			break
 		}
 		if err := faults(seed<<16+round, min(duration, roundMax)); err != nil {

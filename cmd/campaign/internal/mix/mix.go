@@ -101,7 +101,8 @@ func Resolve(name string, seed uint64) string {
 	// or over every nth seed, which is what each machine gets when a campaign is split.
 	at := float64(seed*0x9e3779b97f4a7c15) / (1 << 64) * total
 	for _, p := range parts[1:] {
-		if at -= p.Share / p.CostMs; at < 0 {
+		at -= p.Share / p.CostMs
+		if at < 0 {
 			return p.Scenario
 		}
 	}

@@ -101,7 +101,8 @@ func (m *Mutant) parse(text string) error {
 			file = strings.TrimPrefix(fields[1], "b/")
 		case strings.HasPrefix(line, "@@"):
 			m.hunks = append(m.hunks, hunk{file: file})
-			if h = &m.hunks[len(m.hunks)-1]; file != "" {
+			h = &m.hunks[len(m.hunks)-1]
+			if file != "" {
 				break
 			}
 			if len(fields) != 3 {

@@ -83,7 +83,8 @@ func readFile(name string, blocks []cover.ProfileBlock) (list []*function, waits
 	for _, decl := range syntax.Decls {
 		fn := &function{name: "var", file: path.Base(name), line: f.lines.Line(decl.Pos())}
 		if d, ok := decl.(*ast.FuncDecl); ok && d.Body != nil && len(d.Body.List) > 0 {
-			if fn.name = d.Name.Name; d.Recv != nil {
+			fn.name = d.Name.Name
+			if d.Recv != nil {
 				receiver, _, _ := strings.Cut(strings.TrimPrefix(types.ExprString(d.Recv.List[0].Type), "*"), "[")
 				fn.name = receiver + "." + fn.name
 			}
@@ -128,10 +129,12 @@ func (f *file) count(fn *function, k kind, head, open token.Pos, body []ast.Stmt
 	if assertionFile.MatchString(f.name) || k != whole && slices.ContainsFunc(body, asserts) {
 		k = assertion
 	}
-	if fn.all[k]++; f.ran(first) {
+	fn.all[k]++
+	if f.ran(first) {
 		return
 	}
-	if fn.missed[k]++; k == whole || k == assertion {
+	fn.missed[k]++
+	if k == whole || k == assertion {
 		return
 	}
 	if n := len(fn.gaps); n > 0 && head < fn.gaps[n-1].end && fn.gaps[n-1].line <= f.lines.Line(head) {

@@ -251,7 +251,8 @@ func (r *clusterRun) await(limit time.Duration, cond func() string) (pending str
 			return fmt.Sprintf("node %d ended", x.n.ID)
 		default:
 		}
-		if pending = cond(); pending == "" || time.Now().After(end) {
+		pending = cond()
+		if pending == "" || time.Now().After(end) {
 			return pending
 		}
 	}

@@ -95,7 +95,8 @@ func (c contractRun) run() error {
 	if err != nil { // the run was aborted, so the applications had no chance to resume after the faults
 		v.Violations = slices.DeleteFunc(v.Violations, func(x checker.Violation) bool { return x.Invariant == checker.EverythingResumes })
 	}
-	if printViolations(v); !v.OK() {
+	printViolations(v)
+	if !v.OK() {
 		err = errors.Join(err, fmt.Errorf("the history violates %s", verdictText(v)))
 	}
 	fmt.Printf("contract: client=%s seed=%d duration=%v%s passed=%v\n", c.client, c.seed, c.duration, countOps(history), err == nil)
@@ -112,7 +113,8 @@ func logOrigin(w io.Writer, began time.Time) {
 func countOps(history []contract.Op) (text string) {
 	succeeded, called := map[contract.Kind]int{}, map[contract.Kind]int{}
 	for _, op := range history {
-		if called[op.Kind]++; op.OK {
+		called[op.Kind]++
+		if op.OK {
 			succeeded[op.Kind]++
 		}
 	}

@@ -65,7 +65,8 @@ func (c contractRun) onProcesses(clientLog, faultLog io.Writer) (history []contr
 	}
 	defer library.Close()
 	history, err = apps.Run(library, c.seed, r.began, c.duration, r.contractFaults)
-	if err = errors.Join(err, r.stopAll()); err == nil && r.power != nil {
+	err = errors.Join(err, r.stopAll())
+	if err == nil && r.power != nil {
 		err = r.power.unmount()
 	}
 	return history, err

@@ -139,7 +139,8 @@ func (m *failover) probe(t *task.T, index int32) {
 	var conn *client.Conn
 	for !m.stopped.Load() {
 		if conn == nil {
-			if conn = m.dialLeader(t, index); conn == nil {
+			conn = m.dialLeader(t, index)
+			if conn == nil {
 				t.Sleep(t.Now().Add(probeEvery))
 				continue
 			}
@@ -267,7 +268,8 @@ func (m *failover) measureKill(n *node) ([]time.Duration, error) {
 			if took[i] != 0 {
 				continue
 			}
-			if took[i] = m.firstAfter(p, at); took[i] == 0 {
+			took[i] = m.firstAfter(p, at)
+			if took[i] == 0 {
 				return fmt.Sprintf("partition %d takes nothing", p)
 			}
 		}

@@ -42,7 +42,8 @@ type fault struct {
 
 func newFaultPlan(r *clusterRun, seed uint64) *faultPlan {
 	p := &faultPlan{r: r, rng: stream(seed, "faults"), counts: make(map[string]int)}
-	if p.oneAtATime = p.rng.IntN(2) == 0; p.oneAtATime {
+	p.oneAtATime = p.rng.IntN(2) == 0
+	if p.oneAtATime {
 		p.maxInterval = 4 * time.Second << p.rng.IntN(2)
 	} else {
 		p.maxInterval = 6 * time.Second << p.rng.IntN(2)
@@ -89,7 +90,8 @@ func (p *faultPlan) run(duration time.Duration) error {
 		}
 		k := p.rng.IntN(sum)
 		for _, f := range all {
-			if k -= f.weight; k < 0 {
+			k -= f.weight
+			if k < 0 {
 				p.counts[f.name]++
 				return f.do()
 			}

@@ -49,7 +49,8 @@ func measurePartial(o realFlags) error {
 			if err != nil {
 				return fmt.Errorf("%s: %w", kind.what, err)
 			}
-			if all = append(all, gap); gap > resumeMax {
+			all = append(all, gap)
+			if gap > resumeMax {
 				failed = errors.Join(failed, fmt.Errorf("%s stopped writes for %v", kind.what, gap))
 			}
 		}

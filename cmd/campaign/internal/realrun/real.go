@@ -156,7 +156,8 @@ func (r *clusterRun) newNetwork(o realFlags) (network links.Network, err error) 
 	r.rules = links.NewRules(o.nodes, stream(o.seed, "loss"))
 	if links.Alone() {
 		links.Settle()
-		if network, err = links.NewNamespaces(r.rules, o.nodes); err == nil || o.net == "namespaces" {
+		network, err = links.NewNamespaces(r.rules, o.nodes)
+		if err == nil || o.net == "namespaces" {
 			if err == nil {
 				fmt.Printf("real: network: %v\n", network)
 			}

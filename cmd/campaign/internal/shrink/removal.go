@@ -94,7 +94,8 @@ func (s *search) removeLikely() bool {
 	slices.SortStableFunc(units, func(a, b unit) int { return cmp.Compare(risk[a.unitID], risk[b.unitID]) })
 	n, best, gain, harmless := 0, 0.0, 0.0, 1.0
 	for i, u := range units {
-		if gain, harmless = gain+u.gain, harmless*(1-u.needed); gain*harmless > best {
+		gain, harmless = gain+u.gain, harmless*(1-u.needed)
+		if gain*harmless > best {
 			n, best = i+1, gain*harmless
 		}
 	}
@@ -129,10 +130,12 @@ func (s *search) drop(c *scenarios.Reduction, units []unit, removed map[unitID]b
 			continue
 		}
 		var left []int
-		if done[u.name] = true; u.repeats {
+		done[u.name] = true
+		if u.repeats {
 			left = slices.DeleteFunc(slices.Clone(s.current.Activity[u.name]), func(window int) bool { return removed[unitID{u.name, window}] })
 		}
-		if c.Windows[u.name] = slices.Compact(left); len(left) == 0 {
+		c.Windows[u.name] = slices.Compact(left)
+		if len(left) == 0 {
 			gone[u.name] = true
 			delete(c.Windows, u.name)
 		}

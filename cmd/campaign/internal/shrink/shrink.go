@@ -124,19 +124,22 @@ func (s *search) try(change func(*scenarios.Reduction)) bool {
 	change(c.Reduction)
 	key := fmt.Sprint(*c.Reduction, c.Schedule)
 	if s.passed[key] {
-		if c.Schedule = 1 + s.rng.Uint64N(1_000_000); s.rng.IntN(4) == 0 {
+		c.Schedule = 1 + s.rng.Uint64N(1_000_000)
+		if s.rng.IntN(4) == 0 {
 			c.Reduction.Variant = 1 + s.rng.IntN(1000)
 		}
 	}
 	// If the violation occurred during the safety phase, in which faults are injected, skip the later phases.
 	c.Reduction.SafetyOnly = s.current.Aborted
 	r, fails := s.run(c)
-	if c.Reduction.SafetyOnly = false; !fails {
+	c.Reduction.SafetyOnly = false
+	if !fails {
 		s.passed[key] = true
 		return false
 	}
 	r.Replay = c
-	if s.current = r; r.Size().compare(s.best.Size()) <= 0 {
+	s.current = r
+	if r.Size().compare(s.best.Size()) <= 0 {
 		s.best = r
 	}
 	return true
@@ -150,7 +153,8 @@ func (r Run) reduction() *scenarios.Reduction {
 	}
 	old := r.Replay.Reduction
 	for _, p := range r.Parts {
-		if c.Parts = append(c.Parts, p.Part); old != nil && old.Windows[p.Name] != nil {
+		c.Parts = append(c.Parts, p.Part)
+		if old != nil && old.Windows[p.Name] != nil {
 			c.Windows[p.Name] = old.Windows[p.Name]
 		}
 	}

@@ -94,7 +94,8 @@ func (f *fakeAzure) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func (f *fakeAzure) list(w io.Writer, prefix, marker string) {
 	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(f.blobs)), func(key string) bool { return !strings.HasPrefix(key, prefix) || key < marker })
-	if marker = ""; len(keys) > 500 {
+	marker = ""
+	if len(keys) > 500 {
 		keys, marker = keys[:500], keys[500]
 	}
 	fmt.Fprint(w, `<EnumerationResults ContainerName="bucket"><Blobs>`)

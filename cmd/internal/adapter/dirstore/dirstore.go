@@ -59,7 +59,8 @@ func (s *Store) Get(t *task.T, key string, off int64, p []byte, until clock.Inst
 	if stat.IsDir() {
 		return 0, info, objstore.ErrNotExist
 	}
-	if n, err = f.ReadAt(p, off); err != nil && err != io.EOF {
+	n, err = f.ReadAt(p, off)
+	if err != nil && err != io.EOF {
 		return 0, info, osError(err)
 	}
 	// Sync the directory, because the caller may assume that an object it has read is durable, and the Put that

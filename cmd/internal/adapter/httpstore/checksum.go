@@ -70,7 +70,8 @@ type crcProbe struct {
 func (p *crcProbe) begin(now clock.Instant) (due, enforced bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if due = p.key != "" && now >= p.next; due {
+	due = p.key != "" && now >= p.next
+	if due {
 		p.next = now.Add(probeInterval)
 	}
 	return due, p.enforced

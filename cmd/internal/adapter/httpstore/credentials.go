@@ -70,7 +70,8 @@ func (c *Credentials[T]) refresh(ctx context.Context) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	wait := failedRefresh
-	if c.err = err; err == nil {
+	c.err = err
+	if err == nil {
 		c.value, c.expires, wait = &value, expires, staticRefresh
 		if !expires.IsZero() {
 			wait = max(time.Until(expires)/2, time.Second)

@@ -72,7 +72,8 @@ func (s *Store) Get(t *task.T, key string, off int64, p []byte, until clock.Inst
 		return 0, info, err
 	}
 	err = call(t, until, nil, func(ctx context.Context) (err error) {
-		if n, info, err = s.get(ctx, key, off, p); errors.Is(err, ErrRepeat) {
+		n, info, err = s.get(ctx, key, off, p)
+		if errors.Is(err, ErrRepeat) {
 			n, info, err = s.get(ctx, key, off, p)
 		}
 		return err
@@ -89,7 +90,8 @@ var errNoVersion = errors.New("the response has no ETag or generation")
 func (s *Store) get(ctx context.Context, key string, off int64, p []byte) (int, objstore.Info, error) {
 	d, err := s.service.Get(ctx, key, off, int64(max(len(p), 1)))
 	if errors.Is(err, ErrBeyondEnd) {
-		if d.Info, err = s.service.Stat(ctx, key); err == nil && d.Size > off {
+		d.Info, err = s.service.Stat(ctx, key)
+		if err == nil && d.Size > off {
 			err = ErrRepeat
 		}
 	} else if err == nil {
@@ -143,7 +145,8 @@ func (s *Store) List(t *task.T, prefix, token string, until clock.Instant) (page
 	}
 	var all []objstore.Info
 	err = call(t, until, nil, func(ctx context.Context) (err error) {
-		if all, next, err = s.service.List(ctx, prefix, token); errors.Is(err, objstore.ErrNotExist) {
+		all, next, err = s.service.List(ctx, prefix, token)
+		if errors.Is(err, objstore.ErrNotExist) {
 			return ErrNotListing
 		}
 		return err

@@ -41,7 +41,8 @@ func (s *Store) Put(t *task.T, key string, body objstore.Source, cond objstore.C
 
 func (s *Store) put(t *task.T, key string, body objstore.Source, sum Checksum, cond objstore.Condition, until clock.Instant) (version objstore.Version, err error) {
 	err = write(t, until, func() (err error) {
-		if version, err = s.send(t, key, body, sum, cond, until); errors.Is(err, ErrRepeat) {
+		version, err = s.send(t, key, body, sum, cond, until)
+		if errors.Is(err, ErrRepeat) {
 			version, err = s.send(t, key, body, sum, cond, until)
 		}
 		return err
@@ -63,7 +64,8 @@ func (s *Store) send(t *task.T, key string, body objstore.Source, sum Checksum, 
 	}
 	size := body.Size()
 	err = call(t, until, step, func(ctx context.Context) (err error) {
-		switch version, err = s.service.Put(ctx, key, Body{open(ctx), size, sum}, cond); {
+		version, err = s.service.Put(ctx, key, Body{open(ctx), size, sum}, cond)
+		switch {
 		case errors.Is(err, objstore.ErrNotExist) && cond.Match != "":
 			return objstore.ErrPrecondition
 		case errors.Is(err, objstore.ErrPrecondition) && cond == (objstore.Condition{}): // the condition is the store's own, so no race was lost

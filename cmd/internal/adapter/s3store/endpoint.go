@@ -42,7 +42,8 @@ func resolveEndpoint(cfg Config) (e endpoint, err error) {
 		return e, fmt.Errorf("%q is a directory bucket (S3 Express One Zone), which cannot list keys by any prefix: use a general purpose bucket", cfg.Bucket)
 	}
 	const global = "https://s3.amazonaws.com"
-	if e.url = cmp.Or(cfg.Endpoint, DefaultEndpoint(), global); !endpointURL.MatchString(e.url) { // the error omits the URL, which may hold a password
+	e.url = cmp.Or(cfg.Endpoint, DefaultEndpoint(), global)
+	if !endpointURL.MatchString(e.url) { // the error omits the URL, which may hold a password
 		return e, errors.New("AWS_ENDPOINT_URL_S3 and AWS_ENDPOINT_URL must be http://host[:port] or https://host[:port], without a user, a bucket or a path")
 	}
 	u, err := url.Parse(e.url)

@@ -53,7 +53,8 @@ func (id identity) Retrieve(ctx context.Context) (aws.Credentials, error) {
 
 // lookup is Retrieve for httpstore.Credentials.
 func (id identity) lookup(ctx context.Context) (value aws.Credentials, expires time.Time, err error) {
-	if value, err = id.Retrieve(ctx); err == nil && !value.HasKeys() {
+	value, err = id.Retrieve(ctx)
+	if err == nil && !value.HasKeys() {
 		err = errors.New("the AWS credentials are incomplete")
 	}
 	if value.CanExpire {

@@ -64,7 +64,8 @@ func TestAStoreThatAllowsOneWritePerKeyAndSecond(t *testing.T) {
 	fake := &fakeS3{}
 	s := quirky(t, fake, func(*http.Request) (int, string) {
 		early := time.Since(last) < time.Second
-		if last = time.Now(); early {
+		last = time.Now()
+		if early {
 			return http.StatusTooManyRequests, "TooManyRequests"
 		}
 		return 0, ""
@@ -74,7 +75,8 @@ func TestAStoreThatAllowsOneWritePerKeyAndSecond(t *testing.T) {
 		if err == nil {
 			version, err = s.Put(tk, "k", struct{ objstore.Source }{objstore.Bytes("two")}, objstore.IfVersion(version), clock.Never)
 		}
-		if err = errors.Join(err, s.Delete(tk, "k", clock.Never)); err != nil || `"`+string(version)+`"` != etag([]byte("two")) || len(fake.objects) > 0 {
+		err = errors.Join(err, s.Delete(tk, "k", clock.Never))
+		if err != nil || `"`+string(version)+`"` != etag([]byte("two")) || len(fake.objects) > 0 {
 			t.Errorf("version %s: %v", version, err)
 		}
 	})

@@ -61,7 +61,8 @@ func New(cfg Config) (*Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	if cfg.Endpoint, cfg.Region = cmp.Or(e.url, "Amazon S3"), e.region; cfg.KMSKeyID != "" {
+	cfg.Endpoint, cfg.Region = cmp.Or(e.url, "Amazon S3"), e.region
+	if cfg.KMSKeyID != "" {
 		cfg.Encryption = string(types.ServerSideEncryptionAwsKms)
 	}
 	s := &Service{cfg: cfg, client: client, credentials: &httpstore.Credentials[aws.Credentials]{Lookup: id.lookup}}
@@ -117,7 +118,8 @@ func (s *Service) Put(ctx context.Context, key string, body httpstore.Body, cond
 		in.IfMatch = new(`"` + string(cond.Match) + `"`)
 	}
 	out, err := s.api.PutObject(ctx, in, unsignedPayload)
-	if err = s.classify(err); cond.Match != "" && !known {
+	err = s.classify(err)
+	if cond.Match != "" && !known {
 		err = s.learnIfMatch(ctx, key, cond.Match, bare, err)
 	}
 	if err != nil {

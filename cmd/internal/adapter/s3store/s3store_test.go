@@ -159,7 +159,8 @@ func TestErrorsAreClassifiedAndNotRetried(t *testing.T) {
 	} {
 		var requests atomic.Int64
 		s := open(t, serve(t, func(w http.ResponseWriter, _ *http.Request) {
-			if requests.Add(1); c.code != "" {
+			requests.Add(1)
+			if c.code != "" {
 				s3Error(w, c.status, c.code)
 				return
 			}

@@ -21,7 +21,8 @@ func newClient(secure bool, id identity) (*httpstore.Client, error) {
 			return nil, fmt.Errorf("AWS_CA_BUNDLE or ca_bundle: %w", err)
 		}
 		roots := httpstore.SystemRoots()
-		if client.Transport.TLSClientConfig.RootCAs = roots; !roots.AppendCertsFromPEM(pem) {
+		client.Transport.TLSClientConfig.RootCAs = roots
+		if !roots.AppendCertsFromPEM(pem) {
 			return nil, fmt.Errorf("AWS_CA_BUNDLE or ca_bundle: %s has no PEM certificate", path)
 		}
 	}

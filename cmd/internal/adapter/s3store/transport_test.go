@@ -36,7 +36,8 @@ func TestTheCABundleIsTrustedForTheBucketAndForSTS(t *testing.T) {
 		setEnvironment(t, "AWS_CA_BUNDLE", variable, "AWS_CONFIG_FILE", profiles, "AWS_ENDPOINT_URL_STS", sts.URL)
 		plain, role := openWith(t, Config{Endpoint: bucket.URL}), openWith(t, Config{Endpoint: bucket.URL, Profile: "role"})
 		value, err := role.service.credentials.Get(t.Context())
-		if err = errors.Join(err, useStore(plain)); err != nil || value.AccessKeyID != "testkey+r" {
+		err = errors.Join(err, useStore(plain))
+		if err != nil || value.AccessKeyID != "testkey+r" {
 			t.Errorf("AWS_CA_BUNDLE=%s: key %q, error %v", variable, value.AccessKeyID, err)
 		}
 	}

@@ -69,7 +69,8 @@ func pipeline(ctx context.Context, address string, to []partition, batches [][]b
 	cl, req := rawclient.NewSize(conn, "aged", 64<<10), &kmsg.ProduceRequest{Version: 9, Acks: 1, TimeoutMillis: 120_000}
 	var frames []byte
 	for i, b := range batches {
-		if req.Topics = nil; i == len(batches)-1 {
+		req.Topics = nil
+		if i == len(batches)-1 {
 			req.Acks = -1
 		}
 		for j, p := range to {

@@ -66,7 +66,8 @@ func (b *book) settle(result outcome, stamps ...stamp) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, s := range stamps {
-		if b.sent[s] = result; result != acknowledged {
+		b.sent[s] = result
+		if result != acknowledged {
 			for _, r := range b.readers {
 				delete(r.unread, s)
 			}

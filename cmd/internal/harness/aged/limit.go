@@ -56,7 +56,8 @@ func (l *memoryLimit) setting() []string { return []string{fmt.Sprint("memory.li
 // program returns a seedlog binary under the limit of a node.
 func (l *memoryLimit) program(binary string, n *cluster.Node) cluster.Program {
 	p := cluster.Seedlog(binary)
-	if p.Start = slices.Concat(l.wrappers[n.ID], p.Start); len(l.wrappers) == 0 {
+	p.Start = slices.Concat(l.wrappers[n.ID], p.Start)
+	if len(l.wrappers) == 0 {
 		p.Settings = l.setting()
 	}
 	return p

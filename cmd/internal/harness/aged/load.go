@@ -77,7 +77,8 @@ func (l *load) produce(ctx context.Context, writer string) {
 		for _, p := range layout(0) {
 			s, began := l.book.next(writer, p), time.Now()
 			cl.Produce(ctx, s.record(), func(_ *kgo.Record, err error) {
-				if l.report("the idempotent producer", err); err == nil {
+				l.report("the idempotent producer", err)
+				if err == nil {
 					l.book.settle(acknowledged, s)
 					l.book.waited("produce", began)
 				}
@@ -142,7 +143,8 @@ func (l *load) transaction(ctx context.Context, cl *kgo.Client, id string, commi
 	}
 	l.book.settle(result, stamps...)
 	for {
-		if err = cl.EndTransaction(ctx, kgo.TryAbort); !ofNetwork(err) || !backoff.Sleep(ctx, retryPause) {
+		err = cl.EndTransaction(ctx, kgo.TryAbort)
+		if !ofNetwork(err) || !backoff.Sleep(ctx, retryPause) {
 			return err
 		}
 	}

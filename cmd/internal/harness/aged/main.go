@@ -111,7 +111,8 @@ func (c *check) runVariant(ctx context.Context, variant string) (err error) {
 			return errors.Join(err, fmt.Errorf("%s: writing the state: %w", name, stateErr))
 		}
 		runErr := r.run(ctx, state)
-		if results[column] = r.measurements; runErr == nil {
+		results[column] = r.measurements
+		if runErr == nil {
 			continue
 		}
 		if column == releaseColumn && ctx.Err() == nil {

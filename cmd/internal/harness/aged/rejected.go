@@ -40,7 +40,8 @@ func (l *load) produceBehindRejection(ctx context.Context, writer string, p part
 		encoded := batch(id.ProducerID, b.epoch, b.sequence, time.Now(), append(s.record().Value, make([]byte, b.padding)...))
 		var got error
 		err := await(ctx, "a final answer", retryPause, func() error {
-			if got = l.send(ctx, []partition{p}, encoded); kerr.IsRetriable(got) {
+			got = l.send(ctx, []partition{p}, encoded)
+			if kerr.IsRetriable(got) {
 				return got
 			}
 			return nil

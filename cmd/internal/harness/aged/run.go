@@ -125,7 +125,8 @@ func (r *run) measure(ctx context.Context, name string, do func(*run, context.Co
 		m.wait, kinds = max(m.wait, w.length), append(kinds, fmt.Sprintf("%s %.2f s from %s", kind, w.length.Seconds(), w.since.Format(time.TimeOnly)))
 	}
 	log.Printf("%s: %s took %.0f s and %d MiB; longest waits: %s", r.name, name, time.Since(began).Seconds(), m.memory>>20, strings.Join(kinds, ", "))
-	if r.measurements = append(r.measurements, m); m.memory > r.sizes.memory {
+	r.measurements = append(r.measurements, m)
+	if m.memory > r.sizes.memory {
 		r.fault(fmt.Errorf("a node used %d MiB, which is above its limit", m.memory>>20))
 	}
 	return cmp.Or(context.Cause(ctx), err)
@@ -159,7 +160,8 @@ func (r *run) watch(ctx context.Context, c cause, act func() error) error {
 		var healedFor time.Duration
 		select {
 		case <-healed:
-			if healedFor = max(time.Since(healedAt), 1); err != nil {
+			healedFor = max(time.Since(healedAt), 1)
+			if err != nil {
 				return err
 			}
 		case <-time.After(2 * time.Second):

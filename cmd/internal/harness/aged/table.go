@@ -29,7 +29,8 @@ func table(columns map[string][]measurement) string {
 			}
 		}
 		if aged, empty := columns[agedColumn], columns[emptyColumn]; i < len(aged) && i < len(empty) {
-			if fmt.Fprintf(&b, " %7.2f s", target(empty[i].wait).Seconds()); aged[i].wait > target(empty[i].wait) {
+			fmt.Fprintf(&b, " %7.2f s", target(empty[i].wait).Seconds())
+			if aged[i].wait > target(empty[i].wait) {
 				b.WriteString("  OVER")
 			}
 		}

@@ -21,7 +21,8 @@ func main() {
 	var l load
 	flag.IntVar(&l.producers, "producers", 400, "connections that each send two requests of 1 MB")
 	flag.IntVar(&l.consumers, "consumers", 500, "connections that each fetch 8 MB, and are slow to read them")
-	if flag.Parse(); flag.NArg() == 0 {
+	flag.Parse()
+	if flag.NArg() == 0 {
 		log.Fatal("usage: memoryload [flags] [WRAPPER...] SEEDLOG")
 	}
 	if err := run(&l, flag.Args()); err != nil {

@@ -56,7 +56,8 @@ func (l *load) member(ctx context.Context, number int, opts ...kgo.Opt) (n int, 
 		if polling.Err() != nil {
 			break
 		}
-		if n += fetches.NumRecords(); fetches.Err() != nil {
+		n += fetches.NumRecords()
+		if fetches.Err() != nil {
 			return n, fetches.Err()
 		}
 	}
@@ -88,7 +89,8 @@ func (l *load) streamsMember(ctx context.Context, number int) (tasks int, err er
 		} else if resp.ErrorCode != 0 {
 			return fmt.Errorf("%w %s", kerr.ErrorForCode(resp.ErrorCode), *cmp.Or(resp.ErrorMessage, new("")))
 		}
-		if req.MemberEpoch, req.Topology = resp.MemberEpoch, nil; resp.ActiveTasks != nil {
+		req.MemberEpoch, req.Topology = resp.MemberEpoch, nil
+		if resp.ActiveTasks != nil {
 			req.ActiveTasks = resp.ActiveTasks
 			for _, ids := range resp.ActiveTasks {
 				tasks += len(ids.Partitions)

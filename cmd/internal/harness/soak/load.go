@@ -84,10 +84,12 @@ func (l *load) repeat(ctx context.Context, w *workload) {
 	for number := 0; ; number++ {
 		turnCtx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 		handled, err := w.turn(turnCtx, number)
-		if cancel(); ctx.Err() != nil {
+		cancel()
+		if ctx.Err() != nil {
 			return
 		}
-		if l.record(w, handled, err); err != nil {
+		l.record(w, handled, err)
+		if err != nil {
 			backoff.Sleep(ctx, time.Second)
 		}
 		backoff.Sleep(ctx, w.pause)
@@ -97,12 +99,14 @@ func (l *load) repeat(ctx context.Context, w *workload) {
 func (l *load) record(w *workload, handled int, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if w.turns, w.handled = w.turns+1, w.handled+handled; handled > 0 {
+	w.turns, w.handled = w.turns+1, w.handled+handled
+	if handled > 0 {
 		w.progressAt = time.Now()
 	}
 	if err != nil {
 		log.Printf("%s: %v", w.name, err)
-		if w.failures++; !errors.Is(w.lastErr, errWrong) {
+		w.failures++
+		if !errors.Is(w.lastErr, errWrong) {
 			w.lastErr = err
 		}
 	}

@@ -27,7 +27,8 @@ func main() {
 		settings = append(settings, s)
 		return nil
 	})
-	if flag.Parse(); flag.NArg() != 1 || *duration < time.Minute {
+	flag.Parse()
+	if flag.NArg() != 1 || *duration < time.Minute {
 		log.Fatal("usage: soak [-duration AT_LEAST_1m] [-set NAME=VALUE]... SEEDLOG")
 	}
 	dir, err := os.MkdirTemp("", "soak")
@@ -60,7 +61,8 @@ func run(ctx context.Context, binary, dir string, settings []string, duration ti
 	if err != nil {
 		return err
 	}
-	if err = errors.Join(l.verdict(duration/3), c.checkHealth(ctx)); duration >= shortestRun {
+	err = errors.Join(l.verdict(duration/3), c.checkHealth(ctx))
+	if duration >= shortestRun {
 		err = errors.Join(err, checkBackgroundWork(ctx, c))
 	}
 	trends := compareThirds(samples)

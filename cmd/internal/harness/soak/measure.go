@@ -27,7 +27,8 @@ const (
 func observe(ctx context.Context, c *site, l *load, duration time.Duration) (samples [][]reading, err error) {
 	for began := time.Now(); time.Since(began)+sampleInterval <= duration; {
 		third := 1 + int(3*time.Since(began)/duration)
-		if backoff.Sleep(ctx, sampleInterval); ctx.Err() != nil {
+		backoff.Sleep(ctx, sampleInterval)
+		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
 		sample := []reading{{"produce p99 ms", l.takeP99().Seconds() * 1000, latency}, {"store MiB", diskBytes(c.store()) / mib, disk}}
@@ -38,7 +39,8 @@ func observe(ctx context.Context, c *site, l *load, duration time.Duration) (sam
 			}
 			sample = append(sample, readings...)
 		}
-		if samples = append(samples, sample); len(samples)%10 == 1 {
+		samples = append(samples, sample)
+		if len(samples)%10 == 1 {
 			var line []string
 			for _, r := range sample {
 				line = append(line, fmt.Sprintf("%s %.1f", r.name, r.value))
@@ -54,7 +56,8 @@ func (l *load) takeP99() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	latencies := l.latencies
-	if l.latencies = nil; len(latencies) == 0 {
+	l.latencies = nil
+	if len(latencies) == 0 {
 		return sampleInterval
 	}
 	slices.Sort(latencies)

@@ -77,7 +77,8 @@ func (l *load) produceEvents(ctx context.Context, sent *[partitions]uint64) (n i
 		} else if uint64(r.Offset) != sent[p] {
 			return n, fmt.Errorf("%w: record %d of partition %d got offset %d", errWrong, sent[p], p, r.Offset)
 		}
-		if sent[p]++; n >= partitions { // the first record of a partition waits for a connection
+		sent[p]++
+		if n >= partitions { // the first record of a partition waits for a connection
 			l.mu.Lock()
 			l.latencies = append(l.latencies, time.Since(began))
 			l.mu.Unlock()

@@ -70,7 +70,8 @@ func (c Client) call(ctx context.Context, method, path string, body, into any) (
 	}
 	for _, s := range c {
 		var failed bool
-		if failed, err = s.call(ctx, method, path, text, into); !failed {
+		failed, err = s.call(ctx, method, path, text, into)
+		if !failed {
 			break
 		}
 	}

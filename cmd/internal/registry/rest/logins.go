@@ -113,7 +113,8 @@ func (l *Logins) grant(user, password string, patient bool) (grant, error) {
 	l.mu.Unlock()
 	<-v.done
 	l.mu.Lock()
-	if g, known = l.grants[key]; known && (v.err == nil || l.isAway()) {
+	g, known = l.grants[key]
+	if known && (v.err == nil || l.isAway()) {
 		return g, nil
 	}
 	return grant{}, cmp.Or(v.err, errBusy)
@@ -128,7 +129,8 @@ func (l *Logins) renew(key loginKey, user, password string, v *verification) {
 	defer l.mu.Unlock()
 	defer close(v.done)
 	delete(l.pending, key)
-	switch v.err = err; err {
+	v.err = err
+	switch err {
 	case nil:
 		l.remember(key, g)
 		l.away = time.Time{}

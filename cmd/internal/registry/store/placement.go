@@ -45,7 +45,8 @@ func (p *partition) leader(ctx context.Context) (*placement, error) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.stale = p.known.leader < 0; p.stale {
+	p.stale = p.known.leader < 0
+	if p.stale {
 		return nil, kerr.LeaderNotAvailable
 	}
 	return p.known, nil
@@ -115,7 +116,8 @@ func (p *partition) ask(ctx context.Context, brokers []int32, enough int) (resul
 	}
 	for len(results) < len(brokers) && enough > 0 {
 		err := <-answers
-		if results = append(results, err); err == nil {
+		results = append(results, err)
+		if err == nil {
 			enough--
 		}
 	}

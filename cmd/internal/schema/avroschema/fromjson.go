@@ -60,7 +60,8 @@ type encoder struct {
 }
 
 func (e *encoder) step(n int, at *path) error {
-	switch e.steps += n; {
+	e.steps += n
+	switch {
 	case e.exhausted != nil:
 	case e.steps > encoderStepsMax:
 		e.exhausted = at.errorf("the value has too many parts, defaults or possible types")

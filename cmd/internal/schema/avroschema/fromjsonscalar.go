@@ -51,7 +51,8 @@ func (e *encoder) integer(s *shape, v any, at *path) (err error) {
 	text, isString := v.(string)
 	switch {
 	case isNumber:
-		if text = string(number); s.logicalType != "" || text == "-0" {
+		text = string(number)
+		if s.logicalType != "" || text == "-0" {
 			e.liberties++
 		}
 	case isString && s.logicalType != "" && !e.inDefault:

@@ -54,7 +54,8 @@ func (r *jsonReader) checkBrackets(text string) error {
 		case c == '}' || c == ']':
 			open--
 		case c == '{' || c == '[':
-			if open++; open > schema.NestingMax {
+			open++
+			if open > schema.NestingMax {
 				return fmt.Errorf("it is nested more than %d levels deep", schema.NestingMax)
 			}
 			if c == '{' {

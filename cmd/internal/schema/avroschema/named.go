@@ -48,7 +48,8 @@ func (b *builder) define(simple string, node object, at place) (s *shape, err er
 	case b.strict && !hasNamespace && node["namespace"] != nil:
 		return nil, at.errorf(`"namespace" must be a string`)
 	}
-	if s = b.forward[name]; s == nil {
+	s = b.forward[name]
+	if s == nil {
 		if s, err = b.newType(name, at); err != nil {
 			return nil, err
 		}
@@ -62,7 +63,8 @@ func (b *builder) define(simple string, node object, at place) (s *shape, err er
 }
 
 func (b *builder) newType(name string, at place) (*shape, error) {
-	if b.types++; b.types > schema.TypesMax {
+	b.types++
+	if b.types > schema.TypesMax {
 		return nil, at.errorf("the schema has more than %d named types", schema.TypesMax)
 	}
 	return &shape{name: name}, checkLength(name, at)
@@ -84,7 +86,8 @@ func (b *builder) checkName(name string, at place) error {
 
 // countMember applies the limits to a field, a symbol or an alias.
 func (b *builder) countMember(name string, at place) error {
-	if b.members++; b.members > schema.FieldsMax {
+	b.members++
+	if b.members > schema.FieldsMax {
 		return at.errorf("the schema has more than %d fields, symbols and aliases", schema.FieldsMax)
 	}
 	return checkLength(name, at)
@@ -153,7 +156,8 @@ func (b *builder) fixed(s *shape, node object, at place) error {
 		size = json.Number(text)
 	}
 	var ok bool
-	if s.size, ok = integer(size); !ok || s.size < 0 {
+	s.size, ok = integer(size)
+	if !ok || s.size < 0 {
 		return at.errorf(`the %s needs a "size" that is a number of bytes`, s)
 	}
 	s.annotate(node)

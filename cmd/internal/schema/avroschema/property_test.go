@@ -93,7 +93,8 @@ func (s *sampler) collection(of func(string) string, depth int) sample {
 	item, keyed := s.any(depth-1), of("") == mapOf("")
 	return sample{of(item.text), func(to []byte) []byte {
 		for i := range rapid.IntRange(0, 3).Draw(s.T, "items") {
-			if to = append(to, 2); keyed {
+			to = append(to, 2)
+			if keyed {
 				to = appendBytes(to, fmt.Sprint("k", i))
 			}
 			to = item.data(to)

@@ -92,7 +92,8 @@ func (p printer) docAndAliases(node object, spell func(alias string) string) {
 		slices.Sort(aliases)
 		aliases = slices.Compact(aliases)
 	}
-	if node["aliases"] = aliases; len(aliases) == 0 {
+	node["aliases"] = aliases
+	if len(aliases) == 0 {
 		delete(node, "aliases")
 	}
 }

@@ -40,7 +40,8 @@ type decoder struct {
 }
 
 func (d *decoder) value(s *shape, depth int) any {
-	if d.fail(d.Spend(depth, s.nameBytes)); d.err != nil {
+	d.fail(d.Spend(depth, s.nameBytes))
+	if d.err != nil {
 		return nil
 	}
 	switch s.kind {

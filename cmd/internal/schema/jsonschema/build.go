@@ -120,7 +120,8 @@ func (s subschema) refuse(reason string) {
 
 // countEntries counts the subschemas in a list or under names, which need not be objects.
 func (b *builder) countEntries(n int) {
-	if b.entries += n; b.entries > schema.FieldsMax {
+	b.entries += n
+	if b.entries > schema.FieldsMax {
 		b.fail(fmt.Errorf("it has more than %d subschemas", schema.FieldsMax))
 	}
 }

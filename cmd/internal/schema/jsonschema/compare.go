@@ -66,7 +66,8 @@ func compare(reader, writer *node) []schema.Problem {
 // covers says why the reader's node may refuse a value that is written. The caller must not change the result.
 func (c *comparison) covers(r *node, w written) problems {
 	defer c.leave()
-	if r = r.resolved(); !c.enter() || w.kinds == 0 || r.allowsAll() || c.includes(w, r) {
+	r = r.resolved()
+	if !c.enter() || w.kinds == 0 || r.allowsAll() || c.includes(w, r) {
 		return nil
 	}
 	q := question{r, w.key()}

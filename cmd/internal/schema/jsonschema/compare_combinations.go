@@ -48,7 +48,8 @@ func (c *comparison) coversKind(keyword string, branches []*node, w written) pro
 		if len(found) == 0 {
 			return nil
 		}
-		if tried++; closest == nil || len(found) < len(closest) {
+		tried++
+		if closest == nil || len(found) < len(closest) {
 			closest = found
 		}
 	}

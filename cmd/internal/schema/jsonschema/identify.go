@@ -70,7 +70,8 @@ func (s subschema) addAnchor(name string, n *node) {
 
 func (b *builder) countIdentifier(name string) {
 	b.checkName(name)
-	if b.identifiers++; b.identifiers > schema.TypesMax {
+	b.identifiers++
+	if b.identifiers > schema.TypesMax {
 		b.fail(fmt.Errorf("it has more than %d identifiers and anchors", schema.TypesMax))
 	}
 }

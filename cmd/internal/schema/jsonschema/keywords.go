@@ -165,7 +165,8 @@ func (s subschema) bound(keyword, exclusiveKeyword string, side side) *bound {
 	if exclusive == nil {
 		return plain
 	}
-	if exclusive.exclusive = true; s.within(plain, exclusive, side) {
+	exclusive.exclusive = true
+	if s.within(plain, exclusive, side) {
 		return plain
 	}
 	return exclusive
@@ -191,7 +192,8 @@ func (s subschema) readArray(n *node) {
 		}
 	}
 	n.unevaluatedItems = s.single(draft2019, "unevaluatedItems")
-	if n.contains = s.single(draft6, "contains"); n.contains == nil {
+	n.contains = s.single(draft6, "contains")
+	if n.contains == nil {
 		return
 	}
 	n.containsFit = span{1, math.MaxInt}
@@ -237,7 +239,8 @@ func (s subschema) readCombinations(n *node) {
 	n.oneOf = s.list(draft4, "oneOf")
 	n.not = s.single(draft4, "not")
 	then, otherwise := s.single(draft7, "then"), s.single(draft7, "else")
-	if n.condition = s.single(draft7, "if"); n.condition != nil {
+	n.condition = s.single(draft7, "if")
+	if n.condition != nil {
 		n.then, n.otherwise = then, otherwise
 	}
 	s.single(draft2019, "contentSchema")

@@ -24,7 +24,8 @@ func (m *meter) exhausted() bool { return m.steps > stepsMax }
 
 // enter reports whether a nested call may run. Call leave in either case.
 func (m *meter) enter() bool {
-	if m.calls++; m.calls > callsMax {
+	m.calls++
+	if m.calls > callsMax {
 		return m.spend(stepsMax + 1)
 	}
 	return m.spend(1)

@@ -54,7 +54,8 @@ func (v *validator) check(n *node, value any, outer evaluated) *violation {
 	if !v.enter() {
 		return &violation{}
 	}
-	if n = n.resolved(); n == nil {
+	n = n.resolved()
+	if n == nil {
 		return nil
 	}
 	var seen evaluated
@@ -68,7 +69,8 @@ func (v *validator) check(n *node, value any, outer evaluated) *violation {
 	if bad == nil && seen != nil {
 		bad = v.checkUnevaluated(n, value, seen)
 	}
-	if v.spend(2 * len(seen)); bad == nil && outer != nil {
+	v.spend(2 * len(seen))
+	if bad == nil && outer != nil {
 		maps.Copy(outer, seen)
 	}
 	return bad
@@ -178,8 +180,11 @@ func (v *validator) checkChoice(keyword string, branches []*node, value any, see
 		}
 		if bad := v.check(branch, value, seen); bad != nil {
 			failures = append(failures, bad)
-		} else if fits++; keyword == "anyOf" && seen == nil {
-			break
+		} else {
+			fits++
+			if keyword == "anyOf" && seen == nil {
+				break
+			}
 		}
 	}
 	switch {

@@ -57,7 +57,8 @@ func (v *validator) checkContains(n *node, items []any, seen evaluated) *violati
 		if v.check(n.contains, item, nil) != nil {
 			continue
 		}
-		if fits++; n.containsEvaluates {
+		fits++
+		if n.containsEvaluates {
 			seen.add(i)
 		}
 	}

@@ -65,7 +65,8 @@ func (m *meter) kindOf(value any) kinds {
 	case bool:
 		return kindBoolean
 	case json.Number:
-		if m.spendText(string(value)); !strings.ContainsAny(string(value), ".eE") || m.exact(value).IsInt() {
+		m.spendText(string(value))
+		if !strings.ContainsAny(string(value), ".eE") || m.exact(value).IsInt() {
 			return kindInteger
 		}
 		return kindFraction

@@ -34,7 +34,8 @@ func readIndexes(data []byte) (indexes []int64, rest []byte) {
 	if size <= 0 || count < 0 || count > schema.NestingMax {
 		return nil, nil
 	}
-	if data = data[size:]; count == 0 {
+	data = data[size:]
+	if count == 0 {
 		return []int64{0}, data
 	}
 	for range count {
@@ -60,7 +61,8 @@ func (s *Schema) choose(indexes []int64, data []byte) (protoreflect.MessageDescr
 	var named, fitting []protoreflect.MessageDescriptor
 	for _, m := range []protoreflect.MessageDescriptor{all, declared, none} {
 		if m != nil && !slices.Contains(named, m) {
-			if named = append(named, m); s.fits(m, data) {
+			named = append(named, m)
+			if s.fits(m, data) {
 				fitting = append(fitting, m)
 			}
 		}
@@ -81,7 +83,8 @@ func (s *Schema) choose(indexes []int64, data []byte) (protoreflect.MessageDescr
 func (s *Schema) follow(indexes []int64, skip func(protoreflect.MessageDescriptor) bool) (m protoreflect.MessageDescriptor) {
 	candidates := s.recordFile().Messages()
 	for _, index := range indexes {
-		if m = messageAt(candidates, index, skip); m == nil || m.IsMapEntry() {
+		m = messageAt(candidates, index, skip)
+		if m == nil || m.IsMapEntry() {
 			return nil
 		}
 		candidates = m.Messages()

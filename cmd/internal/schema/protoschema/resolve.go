@@ -67,7 +67,8 @@ func ownTypes(file *descriptorpb.FileDescriptorProto) map[string]fieldType {
 func (r *typeResolver) see(file protoreflect.FileDescriptor) bool {
 	r.visible[file.Path()] = true
 	for imported := range each(file.Imports()) {
-		if r.importPaths++; r.importPaths > importPathsMax || imported.IsPublic && !r.see(imported.FileDescriptor) {
+		r.importPaths++
+		if r.importPaths > importPathsMax || imported.IsPublic && !r.see(imported.FileDescriptor) {
 			return false
 		}
 	}

@@ -46,7 +46,8 @@ func (s *scanner) scan(text string) error {
 		if err := s.check(at, token); err != nil {
 			return err
 		}
-		if at.column += len(token); blank && strings.Contains(token, "\n") {
+		at.column += len(token)
+		if blank && strings.Contains(token, "\n") {
 			at.column = len(token) - strings.LastIndexByte(token, '\n')
 		}
 	}

@@ -137,7 +137,8 @@ func (w *walk) numbers(f protoreflect.FieldDescriptor, content []byte, depth int
 }
 
 func (w *walk) any(data []byte, depth int) error {
-	if w.anyBytes += len(data); w.anyBytes > 2*schema.DataMaxBytes {
+	w.anyBytes += len(data)
+	if w.anyBytes > 2*schema.DataMaxBytes {
 		return errors.New("the data has too many bytes in nested Any fields")
 	}
 	var packed anypb.Any

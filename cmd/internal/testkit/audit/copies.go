@@ -18,7 +18,8 @@ import (
 type recent[K comparable, V any] struct{ young, old map[K]V }
 
 func (r *recent[K, V]) get(key K) (v V, ok bool) {
-	if v, ok = r.young[key]; !ok {
+	v, ok = r.young[key]
+	if !ok {
 		v, ok = r.old[key]
 	}
 	return v, ok
@@ -78,7 +79,8 @@ func (a *Audit) beginCopy(b *inFlight, content recordHash) {
 		return
 	}
 	if last.acked && last.failures == s.failures {
-		if s.deliberate = true; !a.clients[b.client].isKafkaJS() {
+		s.deliberate = true
+		if !a.clients[b.client].isKafkaJS() {
 			return
 		}
 	}

@@ -84,7 +84,8 @@ type wrongKeys struct {
 }
 
 func (w *wrongKeys) add(partition replica.Key, rec *record.Record) {
-	if w.count++; w.count == 1 {
+	w.count++
+	if w.count == 1 {
 		w.key, w.partition, w.offset = string(rec.Key), partition, rec.Offset
 	}
 }

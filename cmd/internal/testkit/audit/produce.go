@@ -83,7 +83,8 @@ func (a *Audit) produce(r *intercept.Request, req *kmsg.ProduceRequest) intercep
 				if b == nil {
 					continue
 				}
-				if b.errorCode = p.ErrorCode; p.ErrorCode == 0 {
+				b.errorCode = p.ErrorCode
+				if p.ErrorCode == 0 {
 					b.accepted = a.ack(r.Node, b, p.BaseOffset)
 					opened()
 					a.step(Produced, id)

@@ -106,7 +106,8 @@ func (a *Audit) fetched(client string, resp *kmsg.FetchResponse) {
 		for _, p := range topic.Partitions {
 			offsets, outOfRange := span{-1, -1}, p.ErrorCode == kerr.OffsetOutOfRange.Code
 			for batches := record.NewBatches(p.RecordBatches); batches.Next(); {
-				if offsets.to = batches.Header().NextOffset(); offsets.from < 0 {
+				offsets.to = batches.Header().NextOffset()
+				if offsets.from < 0 {
 					offsets.from = batches.Header().BaseOffset
 				}
 			}

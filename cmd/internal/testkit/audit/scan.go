@@ -92,7 +92,8 @@ func (r *report) scan(t *task.T, key replica.Key, offsets span, visit func(*reco
 // scanCommitted is like scan, but leaves out the records of aborted and open transactions.
 func (r *report) scanCommitted(t *task.T, key replica.Key, offsets span, visit func(*record.Header, *record.Record)) (wholeFrom int64) {
 	if r.commits[key] == nil {
-		if r.commits[key] = r.findCommits(t, key); r.commits[key] == nil {
+		r.commits[key] = r.findCommits(t, key)
+		if r.commits[key] == nil {
 			return unreadable
 		}
 	}

@@ -181,7 +181,8 @@ func (a *Audit) committed(c commit, key replica.Key) {
 func (a *Audit) readersOf(g *group, key replica.Key) []*reader {
 	var own, all []*reader
 	for client, r := range a.readers[key] {
-		if all = append(all, r); g.clients[client] != nil {
+		all = append(all, r)
+		if g.clients[client] != nil {
 			own = append(own, r)
 		}
 	}

@@ -38,7 +38,8 @@ func (r *Runner) noteLeaderChanges(before, after *meta.Image) {
 			if old == nil || old.Leader == p.Leader {
 				continue
 			}
-			if changes++; changes <= leaderChangesMax {
+			changes++
+			if changes <= leaderChangesMax {
 				r.timeline.Add(timeline.LeaderChange, fmt.Sprintf("partition %d of topic %q: from %s to %s", i, topic.Name, leaderName(old), leaderName(p)))
 			}
 		}

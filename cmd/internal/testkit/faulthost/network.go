@@ -122,7 +122,8 @@ func (c *accepted) Read(t *task.T, b []byte, until clock.Instant) (int, error) {
 		c.client.Received(b[:n])
 		return n, nil
 	}
-	if c.chosen = c.guardedConn; n == 1 {
+	c.chosen = c.guardedConn
+	if n == 1 {
 		return c.Read(t, b, until)
 	}
 	return copy(b, b[1:n]), nil

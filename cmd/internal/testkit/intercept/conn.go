@@ -101,7 +101,8 @@ func (c *Conn) Write(t *task.T, parts []net.Part, until clock.Instant) error {
 	err := c.gather(t, parts)
 	for size := frameSize(c.out); err == nil && size > 0 && size <= len(c.out); size = frameSize(c.out) {
 		d := c.decide(t.Now(), c.out[:size])
-		if c.out = c.out[size:]; !c.postpone(t, d) {
+		c.out = c.out[size:]
+		if !c.postpone(t, d) {
 			err = c.send(t, d, until)
 		}
 	}

@@ -68,7 +68,8 @@ func setErrorCode(resp kmsg.Response, code int16) bool {
 	for _, level := range all {
 		setErrorCodes(level, ^code)
 		other := resp.AppendTo(nil)
-		if setErrorCodes(level, code); !bytes.Equal(other, resp.AppendTo(nil)) {
+		setErrorCodes(level, code)
+		if !bytes.Equal(other, resp.AppendTo(nil)) {
 			removeResults(level)
 			return true
 		}

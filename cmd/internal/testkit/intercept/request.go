@@ -57,7 +57,8 @@ func parseRequest(frame []byte) *Request {
 		return nil
 	}
 	rest, err := b.Src, error(nil)
-	if body.SetVersion(version); body.IsFlexible() {
+	body.SetVersion(version)
+	if body.IsFlexible() {
 		rest, err = conn.SkipTags(rest)
 	}
 	if err != nil || body.ReadFrom(rest) != nil {

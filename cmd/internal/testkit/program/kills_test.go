@@ -68,7 +68,8 @@ func TestLaterKillsHitOtherRecordsInEachSeed(t *testing.T) {
 		p.next()
 		p.next()
 		at := killedAt(p.next(), steps)
-		if places[at] = true; at < 1000 || steps[at] != 'c' {
+		places[at] = true
+		if at < 1000 || steps[at] != 'c' {
 			t.Errorf("seed %d: the third kill comes at step %d, want a commit after a second", seed, at)
 		}
 	}

@@ -214,7 +214,8 @@ func (k *killer) consult(ask func(*trigger) string) {
 	if k.trigger == nil || k.spared.Load() {
 		return
 	}
-	if k.reason = ask(k.trigger); k.reason != "" {
+	k.reason = ask(k.trigger)
+	if k.reason != "" {
 		k.trigger = nil
 		k.victim.signal(syscall.SIGKILL)
 	}

@@ -74,7 +74,8 @@ func (s *service) drive(ctx context.Context) error {
 	if err := cmp.Or(s.faults.Stop(), ctx.Err()); err != nil {
 		return err
 	}
-	if s.catchUp(ctx); ctx.Err() != nil {
+	s.catchUp(ctx)
+	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	// The input's requests look like the program's, and a program may connect only when the input calls it.

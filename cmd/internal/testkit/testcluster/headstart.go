@@ -30,7 +30,8 @@ func (r *headStartRuntime) Park(t *task.T, until clock.Instant) task.Reason {
 	}
 	if t.Name() == quorumTask && r.left > 0 {
 		wait := max(until, 0).Sub(r.Now())
-		if r.left -= max(wait, 0); wait > 0 && r.left >= 0 {
+		r.left -= max(wait, 0)
+		if wait > 0 && r.left >= 0 {
 			r.ahead.Add(int64(wait))
 		}
 	}

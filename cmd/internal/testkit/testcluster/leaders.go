@@ -69,7 +69,8 @@ func (c *Cluster) Leader(ctx context.Context, p Partition) (id int, err error) {
 		if err != nil {
 			return err
 		}
-		if id = int(state.Leader); c.leads(id, key) {
+		id = int(state.Leader)
+		if c.leads(id, key) {
 			return nil
 		}
 		if !slices.ContainsFunc(state.Replicas, func(id int32) bool { return c.checkAvailable(int(id)) == nil }) {
@@ -173,7 +174,8 @@ func (c *Cluster) CoordinatorPartition(ctx context.Context, typ CoordinatorType,
 		p.Topic, indexOf = coord.TxnTopic, coord.TxnPartition
 	}
 	err := retry(ctx, func() error {
-		if p.Index = indexOf(c.Image(), key); p.Index >= 0 {
+		p.Index = indexOf(c.Image(), key)
+		if p.Index >= 0 {
 			return nil
 		}
 		if err := c.checkQuorum(); err != nil {

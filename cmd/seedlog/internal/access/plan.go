@@ -234,7 +234,8 @@ func createCommand(name string, mechanisms, connection []string) string {
 	if len(mechanisms) == 1 {
 		words = append(words, "--mechanism", mechanisms[0])
 	}
-	if words = append(words, connection...); strings.HasPrefix(name, "-") {
+	words = append(words, connection...)
+	if strings.HasPrefix(name, "-") {
 		words = append(words, "--")
 	}
 	words = append(words, name)

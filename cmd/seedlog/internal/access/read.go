@@ -60,7 +60,8 @@ func (c *cluster) read(ctx context.Context, cl *kgo.Client, skip []string) error
 
 func (c *cluster) readACLs(ctx context.Context, cl *kgo.Client) (err error) {
 	c.acls, err = acl.All(ctx, cl)
-	if c.noAuthorizer = errors.Is(err, kerr.SecurityDisabled); c.noAuthorizer {
+	c.noAuthorizer = errors.Is(err, kerr.SecurityDisabled)
+	if c.noAuthorizer {
 		return nil
 	}
 	return err

@@ -30,7 +30,8 @@ func (h *histogram) percentiles() map[string]float64 {
 func (h *histogram) quantile(q float64) float64 {
 	left := int64(q * float64(h.n))
 	for i, n := range h.count {
-		if left -= n; left < 0 {
+		left -= n
+		if left < 0 {
 			return float64(bucketStart(i)) / 1000
 		}
 	}

@@ -156,7 +156,8 @@ func (r *replayRun) tailDuring(ctx context.Context, h *histogram, work func() er
 		if err != nil {
 			return err
 		}
-		if h.add(latency); len(done) > 0 {
+		h.add(latency)
+		if len(done) > 0 {
 			return <-done
 		}
 	}

@@ -169,7 +169,8 @@ func nameFailedBrokers(err error) error {
 			ids = append(ids, e.Broker.NodeID)
 		}
 	}
-	if slices.Sort(ids); len(ids) == 0 {
+	slices.Sort(ids)
+	if len(ids) == 0 {
 		return err
 	}
 	return fmt.Errorf("no result from broker %s: %w", IDList(slices.Compact(ids)), err)

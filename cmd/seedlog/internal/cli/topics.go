@@ -109,7 +109,8 @@ func EachPartitionState(ctx context.Context, cl *kgo.Client, topics []string, fn
 					fn(Text(t.Topic), &t.Partitions[i])
 				}
 			}
-			if more = resp.NextCursor != nil; more {
+			more = resp.NextCursor != nil
+			if more {
 				req.Cursor = &kmsg.DescribeTopicPartitionsRequestCursor{Topic: resp.NextCursor.Topic, Partition: resp.NextCursor.Partition}
 			}
 		}

@@ -24,7 +24,8 @@ func TestHealthShowsTheOldestRecordWithoutABackup(t *testing.T) {
 			h.addBackup(int32(broker), &resp)
 		}
 		var out strings.Builder
-		if h.printBackup(&out); out.String() != want || h.backupOverdue() != strings.Contains(want, "overdue") {
+		h.printBackup(&out)
+		if out.String() != want || h.backupOverdue() != strings.Contains(want, "overdue") {
 			t.Errorf("printed %q with overdue=%v, want %q", out.String(), h.backupOverdue(), want)
 		}
 	}

@@ -75,13 +75,15 @@ func awaitBackup(ctx context.Context, cl *kgo.Client) error {
 			var requests sync.WaitGroup
 			for i, b := range metadata.Brokers {
 				p := cmp.Or(progress[b.NodeID], new(health.BackupProgress))
-				if progress[b.NodeID] = p; !p.Done {
+				progress[b.NodeID] = p
+				if !p.Done {
 					requests.Go(func() { errs[i] = requestBackup(ctx, cl, b.NodeID, p) })
 				}
 			}
 			requests.Wait()
 			// A broker may not have seen a setting yet that was changed a moment ago.
-			if err = errors.Join(errs...); err == nil || errors.Is(err, errNoBackup) && round > 1 || errors.Is(err, kerr.ClusterAuthorizationFailed) {
+			err = errors.Join(errs...)
+			if err == nil || errors.Is(err, errNoBackup) && round > 1 || errors.Is(err, kerr.ClusterAuthorizationFailed) {
 				return err
 			} else if ctx.Err() == nil {
 				reason = cmp.Or(errs...)
@@ -107,7 +109,8 @@ func requestBackup(ctx context.Context, cl *kgo.Client, broker int32, p *health.
 		return fmt.Errorf("broker %d: %w", broker, err)
 	}
 	next, ok := health.BackupResult.Get(&resp.UnknownTags, health.ResponseMaxBytes)
-	switch *p = next; {
+	*p = next
+	switch {
 	case !ok:
 		return fmt.Errorf("%w: broker %d runs a release without this command", errNoBackup, broker)
 	case p.Disabled:

@@ -75,7 +75,8 @@ func setAsideOn(ctx context.Context, cl *kgo.Client, c *cobra.Command, brokers [
 	ctx, cancel := context.WithTimeout(ctx, cli.BrokerTimeout)
 	defer cancel()
 	for _, in := range scanBrokers(ctx, cl, brokers, false) {
-		if items = append(items, in.Items...); in.err != nil && !errors.Is(in.err, errNoInventory) {
+		items = append(items, in.Items...)
+		if in.err != nil && !errors.Is(in.err, errNoInventory) {
 			c.PrintErrf("Warning: data that is set aside may be missing from the list: %v\n", in.err)
 		}
 	}

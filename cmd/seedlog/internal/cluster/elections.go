@@ -49,7 +49,8 @@ func (h *Health) pendingElection(topic string, p *cli.PartitionState) (e Pending
 	replaced := func(b int32) bool { return online(b) && slices.Contains(p.OfflineReplicas, b) }
 	e = PendingElection{Topic: topic, Partition: p.Partition, CanForce: slices.ContainsFunc(p.Replicas, online)}
 	members := slices.Concat(p.ISR, p.EligibleLeaderReplicas)
-	if e.WaitsFor = slices.DeleteFunc(slices.Clone(members), replaced); len(e.WaitsFor) == 0 {
+	e.WaitsFor = slices.DeleteFunc(slices.Clone(members), replaced)
+	if len(e.WaitsFor) == 0 {
 		e.CompareLogs, e.WaitsFor = true, p.LastKnownELR
 		if len(members) > 0 || len(p.LastKnownELR) == 0 || slices.ContainsFunc(p.LastKnownELR, replaced) {
 			e.WaitsFor = p.Replicas

@@ -88,7 +88,8 @@ func (r *factReader) addBrokers(ctx context.Context, cl *kgo.Client) {
 	var requests sync.WaitGroup
 	for i, b := range r.Brokers {
 		r.facts.Brokers[i] = checklist.Broker{ID: b.ID, Rack: cli.Text(b.Rack), Fenced: b.Fenced}
-		if failed[i] = down[b.ID]; b.Fenced {
+		failed[i] = down[b.ID]
+		if b.Fenced {
 			failed[i] = errors.New("the broker is fenced")
 		} else if failed[i] == nil {
 			requests.Go(func() {

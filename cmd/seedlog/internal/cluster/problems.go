@@ -80,7 +80,8 @@ func (h Health) Problems(list func([]string) string) (problems []Problem) {
 	}
 	for _, s := range h.sections(list, func(ids []int32) string { return "ID " + cli.IDList(ids) }) {
 		var text strings.Builder
-		if s.print(&text); text.Len() > 0 {
+		s.print(&text)
+		if text.Len() > 0 {
 			problems = append(problems, Problem{strings.TrimSpace(text.String()), s.remedy})
 		}
 	}

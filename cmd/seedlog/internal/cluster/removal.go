@@ -46,7 +46,8 @@ func (s *State) checkDecommissioned(ctx context.Context, cl *kgo.Client, id int3
 			held = append(held, fmt.Sprintf("%s-%d", p.Topic, p.Partition))
 		}
 	})
-	if slices.Sort(held); len(held) > 0 {
+	slices.Sort(held)
+	if len(held) > 0 {
 		return fmt.Errorf("broker %d has replicas (%d): %s", id, len(held), cli.SomeNames(held))
 	}
 	if !slices.ContainsFunc(s.Brokers, func(b Broker) bool { return b.ID == id && !b.Fenced }) {

@@ -168,7 +168,8 @@ func quorumRisk(id int32, voters, live []int32) []StopRisk {
 	}
 	r := StopRisk{Kind: "quorum", Message: fmt.Sprintf("The quorum would be lost: it needs %d of the voters %s", need, cli.IDList(voters))}
 	silent := slices.DeleteFunc(without(voters, id), func(v int32) bool { return slices.Contains(live, v) })
-	if r.Unavoidable = len(silent) == 0; !r.Unavoidable {
+	r.Unavoidable = len(silent) == 0
+	if !r.Unavoidable {
 		r.Message += ", and these are down or behind: " + cli.IDList(silent)
 	}
 	return []StopRisk{r}

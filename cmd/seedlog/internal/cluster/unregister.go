@@ -73,7 +73,8 @@ func checkUnregister(ctx context.Context, cl *kgo.Client, id int32, force bool) 
 			return
 		}
 		name := fmt.Sprintf("%s-%d", topic, p.Partition)
-		if held = append(held, name); !completeElsewhere(p, id) {
+		held = append(held, name)
+		if !completeElsewhere(p, id) {
 			only = append(only, name)
 		}
 	})

@@ -42,7 +42,8 @@ func (m *remaining) readBounds(ctx context.Context, wanted func(topicPartition) 
 	}
 	b.starts, b.ends = cli.LogBounds(ctx, m.cl, b.topics, m.committedOnly)
 	if m.group != "" {
-		if b.committed, err = kadm.NewClient(m.cl).FetchOffsets(ctx, m.group); errors.Is(err, kerr.GroupIDNotFound) {
+		b.committed, err = kadm.NewClient(m.cl).FetchOffsets(ctx, m.group)
+		if errors.Is(err, kerr.GroupIDNotFound) {
 			err = nil
 		}
 	}

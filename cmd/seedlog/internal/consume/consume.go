@@ -168,7 +168,8 @@ func (f *consumeFlags) run(c *cobra.Command, topics []string) error {
 		if left, err = f.findEnds(ctx, admin, topics, c.ErrOrStderr()); err != nil {
 			return err
 		}
-		if skipped = left.skipped; len(left.spans) == 0 {
+		skipped = left.skipped
+		if len(left.spans) == 0 {
 			return skipped
 		}
 	} else if f.from.isEnd() && f.group == "" && cli.IsTerminal(c.ErrOrStderr()) {
@@ -179,7 +180,8 @@ func (f *consumeFlags) run(c *cobra.Command, topics []string) error {
 		return err
 	}
 	defer cl.Close()
-	if err = f.read(ctx, cl, left, out, c); errors.Is(err, syscall.EPIPE) {
+	err = f.read(ctx, cl, left, out, c)
+	if errors.Is(err, syscall.EPIPE) {
 		err = nil // the reader, such as head, has closed the pipe
 	}
 	return errors.Join(err, f.commit(cl), skipped)

@@ -44,7 +44,8 @@ func (d *recordDecoder) decode(r *kgo.Record, part schemas.Part, data []byte) de
 		return decodedPart{bytes: data}
 	}
 	reason := err.Error()
-	if d.raw++; len(d.reasons[part]) < reasonsMax && !slices.Contains(d.reasons[part], reason) {
+	d.raw++
+	if len(d.reasons[part]) < reasonsMax && !slices.Contains(d.reasons[part], reason) {
 		d.reasons[part] = append(d.reasons[part], reason)
 		fmt.Fprintf(d.warnings, "Warning: the %s at offset %d of %s-%d is shown raw: %s\n", part, r.Offset, r.Topic, r.Partition, reason)
 	}

@@ -59,7 +59,8 @@ func (f *consumeFlags) readShared(ctx context.Context, topics []string, layout p
 		return err
 	}
 	defer cl.Close()
-	if err = f.read(ctx, cl, nil, layout, c); errors.Is(err, syscall.EPIPE) {
+	err = f.read(ctx, cl, nil, layout, c)
+	if errors.Is(err, syscall.EPIPE) {
 		err = nil
 	}
 	cl.MarkAcks(kgo.AckRelease)

@@ -83,7 +83,8 @@ func describe(ctx context.Context, cl *kgo.Client, group string) (d *Description
 	for _, as := range []func(context.Context, *kgo.Client, string) (*Description, error){
 		describeClassicGroup, describeConsumerGroup, describeShareGroup, describeStreamsGroup,
 	} {
-		if d, err = as(ctx, cl, group); !errors.Is(err, kerr.GroupIDNotFound) {
+		d, err = as(ctx, cl, group)
+		if !errors.Is(err, kerr.GroupIDNotFound) {
 			break
 		}
 	}
@@ -93,7 +94,8 @@ func describe(ctx context.Context, cl *kgo.Client, group string) (d *Description
 func describeClassicGroup(ctx context.Context, cl *kgo.Client, group string) (*Description, error) {
 	classic, err := kadm.NewClient(cl).DescribeGroups(ctx, group)
 	g := classic[group]
-	if err = cmp.Or(err, g.Err); errors.Is(err, kerr.GroupIDNotFound) || g.State == "Dead" {
+	err = cmp.Or(err, g.Err)
+	if errors.Is(err, kerr.GroupIDNotFound) || g.State == "Dead" {
 		return nil, kerr.GroupIDNotFound
 	}
 	d := &Description{Summary: Summary{group, "classic", g.State, g.Coordinator.NodeID}, Assignor: g.Protocol, Members: []member{}}

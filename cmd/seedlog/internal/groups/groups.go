@@ -123,7 +123,8 @@ func deleteOne(ctx context.Context, cl *kgo.Client, group string, selected kadm.
 		return "group", errors.Join(err, r.Error())
 	}
 	r, err := a.DeleteOffsets(ctx, group, selected)
-	if err = errors.Join(err, r.Error()); errors.Is(err, kerr.GroupIDNotFound) {
+	err = errors.Join(err, r.Error())
+	if errors.Is(err, kerr.GroupIDNotFound) {
 		if share, _ := isShareGroup(ctx, cl, group); share {
 			err = deleteShareOffsets(ctx, a, group, selected)
 		}

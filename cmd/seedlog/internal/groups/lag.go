@@ -48,7 +48,8 @@ func (d *Description) addOffsets(ctx context.Context, cl *kgo.Client) error {
 			owners[topicPartition{topic, index}] = append(owners[topicPartition{topic, index}], m.ID)
 		})
 	}
-	if d.Partitions = []*Progress{}; len(all) == 0 {
+	d.Partitions = []*Progress{}
+	if len(all) == 0 {
 		return nil
 	}
 	// An offline partition must not hide the others, so failures only leave its offsets unknown.

@@ -28,7 +28,8 @@ func listLags(ctx context.Context, cl *kgo.Client, all []Summary, warnings io.Wr
 		describers.Go(func() {
 			defer func() { <-slots }()
 			d, err := DescribeWithLag(ctx, cl, g.Group)
-			if listed[i] = (listedLag{Summary: g, err: err}); err == nil {
+			listed[i] = (listedLag{Summary: g, err: err})
+			if err == nil {
 				listed[i].Lag, listed[i].Partial = &d.Lag, d.lagIsPartial()
 			}
 		})

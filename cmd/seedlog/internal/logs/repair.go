@@ -74,7 +74,8 @@ func restoreTopicID(t *task.T, env storage.Env, w io.Writer, folder, text string
 	if err != nil || id == (checkpoint.UUID{}) {
 		return false, fmt.Errorf("--topic-id: %q is not a topic ID", text)
 	}
-	switch lost, err = storage.RestoreTopicID(t, env, folder, id, dryRun); {
+	lost, err = storage.RestoreTopicID(t, env, folder, id, dryRun)
+	switch {
 	case err != nil:
 	case !lost:
 		fmt.Fprintf(w, "%s already has this topic ID.\n", filepath.Base(folder))

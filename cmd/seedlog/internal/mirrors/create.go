@@ -43,7 +43,8 @@ that match --exclude. The command names the matching topics that it cannot mirro
 
 func (f *createFlags) run(c *cobra.Command, args []string) error {
 	overrides, err := settings.ParsePairs(f.configs)
-	switch err = errors.Join(err, f.parseTopics(c, args)); {
+	err = errors.Join(err, f.parseTopics(c, args))
+	switch {
 	case err != nil:
 		return err
 	case len(f.topics) == 0 && f.pattern == "":
@@ -70,7 +71,8 @@ func (f *createFlags) run(c *cobra.Command, args []string) error {
 func (f *createFlags) addPattern(ctx context.Context, c *cobra.Command, cl *kgo.Client, req mirror.Request) error {
 	req.Action, req.Pattern, req.Exclude = mirror.AddPattern, f.pattern, f.exclude()
 	session := cli.NewSession(cl, c.ErrOrStderr())
-	if session.Timeout = workMax + cli.RequestTimeout; req.Exclude != "" {
+	session.Timeout = workMax + cli.RequestTimeout
+	if req.Exclude != "" {
 		probe := mirror.Request{Action: mirror.Match, Source: f.source, Pattern: f.pattern}
 		if r, err := send(ctx, session, probe); err != nil || r.NowMs == 0 {
 			return cmp.Or(err, errors.New("the broker would ignore --exclude: upgrade it"))

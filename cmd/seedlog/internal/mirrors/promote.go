@@ -78,7 +78,8 @@ func (f *promoteFlags) run(ctx context.Context, c *cobra.Command, cl *kgo.Client
 			return err
 		})
 	}
-	switch err = errors.Join(err, topicErrors(before.Topics)); {
+	err = errors.Join(err, topicErrors(before.Topics))
+	switch {
 	case ctx.Err() != nil:
 		return fmt.Errorf("%w: nothing was promoted", stopCause(ctx))
 	case err != nil:
@@ -87,7 +88,8 @@ func (f *promoteFlags) run(ctx context.Context, c *cobra.Command, cl *kgo.Client
 		return errNoMatch
 	}
 	session.Timeout = workMax + cli.RequestTimeout
-	if f.warn(c, before); !f.force {
+	f.warn(c, before)
+	if !f.force {
 		f.warnUnmirrored(ctx, c, session, before)
 	}
 	switch {
@@ -208,7 +210,8 @@ func (p *promotion) await(ctx context.Context, progress *progress) error {
 			progress.clear()
 			fmt.Fprintln(progress.out, line)
 		}
-		if progress.show(p.waiting); len(p.waiting) == 0 {
+		progress.show(p.waiting)
+		if len(p.waiting) == 0 {
 			return nil
 		}
 		if !backoff.Sleep(ctx, pollInterval) {

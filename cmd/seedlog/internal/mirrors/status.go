@@ -206,7 +206,8 @@ func ageLines(r mirror.Response) (lines []string) {
 		lines = append(lines, fmt.Sprintf("The copy of %s was complete at most %d s ago.", cli.SomeNames(byAge[age]), age))
 	}
 	former := func(p mirror.Partition) bool { return p.CaughtUpMs == 0 && p.FormerCaughtUpMs > 0 }
-	if topics = slices.DeleteFunc(topics, func(t mirror.Topic) bool { return !slices.ContainsFunc(t.Partitions, former) }); len(topics) > 0 {
+	topics = slices.DeleteFunc(topics, func(t mirror.Topic) bool { return !slices.ContainsFunc(t.Partitions, former) })
+	if len(topics) > 0 {
 		lines = append(lines, fmt.Sprintf("Since then, %s may have lost records in a crash or restore of this cluster.", cli.SomeNames(namesOf(topics))))
 	}
 	return lines

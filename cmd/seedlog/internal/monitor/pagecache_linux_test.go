@@ -14,7 +14,8 @@ func TestTheHotWindowFollowsAnEviction(t *testing.T) {
 	dir := t.TempDir()
 	n := newTestNode(t, "log.dirs", dir)
 	var fs unix.Statfs_t
-	if n.must(unix.Statfs(dir, &fs)); fs.Type == unix.TMPFS_MAGIC || fs.Type == unix.OVERLAYFS_SUPER_MAGIC {
+	n.must(unix.Statfs(dir, &fs))
+	if fs.Type == unix.TMPFS_MAGIC || fs.Type == unix.OVERLAYFS_SUPER_MAGIC {
 		t.Skip("the temporary directory has no evictable pages of its own")
 	}
 	n.start()

@@ -157,7 +157,8 @@ func someOf(partitions []placement.Partition, name func(placement.Partition) str
 	for _, p := range partitions {
 		names = append(names, name(p))
 	}
-	if names = slices.Compact(names); len(names) > most {
+	names = slices.Compact(names)
+	if len(names) > most {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
 	}
 	return strings.Join(names, ", ")

@@ -64,7 +64,8 @@ func (j *rebalance) plan(ctx context.Context, r *runner, v *view) (placement.Pla
 	j.skipped, j.spared = 0, 0
 	return v.compute(nil, placement.Options{Balance: true, SlackBytes: slackBytes}, func(p *partition, want *placement.Partition) {
 		degraded := len(p.Lagging) > 0 || p.leader < 0
-		if want.Fixed = degraded || p.moving() || !j.awaits(p); degraded {
+		want.Fixed = degraded || p.moving() || !j.awaits(p)
+		if degraded {
 			j.skipped++
 		}
 		if !want.Fixed && p.PausesWhileCopied(minISR[p.Topic]) {

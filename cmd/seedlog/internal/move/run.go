@@ -89,7 +89,8 @@ func (f *Flags) run(c *cobra.Command, client *cli.ClientFlags, j job, once bool)
 			return printPlan(c, client, plan, len(r.awaited(v)))
 		}
 		summary, err := r.runJob(ctx, v, plan)
-		if err = errors.Join(err, r.removeThrottle(ctx, err == nil)); err != nil && ctx.Err() != nil {
+		err = errors.Join(err, r.removeThrottle(ctx, err == nil))
+		if err != nil && ctx.Err() != nil {
 			return fmt.Errorf("%w: the moves that have started go on; run the command again to finish", cli.ErrInterrupted)
 		}
 		if err != nil {
@@ -154,7 +155,8 @@ func (r *runner) runJob(ctx context.Context, v *view, plan placement.Plan) (summ
 			fmt.Fprintf(r.notes, "Waiting for %d reassignments that are in progress.\n", len(awaited))
 			err = r.awaitOthers(ctx, awaited)
 		case len(plan.Moves) > 0:
-			if err = r.execute(ctx, plan.Moves); err == nil && r.once {
+			err = r.execute(ctx, plan.Moves)
+			if err == nil && r.once {
 				return r.job.end(ctx, r, v)
 			}
 		case !first || r.once:

@@ -43,7 +43,8 @@ func (r *runner) readMinISR(ctx context.Context, topics []string) (minISR map[st
 		minISR, err = cli.MinISR(ctx, r.client, topics)
 		return err
 	})
-	if r.minISRHidden = errors.Is(err, kerr.TopicAuthorizationFailed); r.minISRHidden {
+	r.minISRHidden = errors.Is(err, kerr.TopicAuthorizationFailed)
+	if r.minISRHidden {
 		fmt.Fprintf(r.notes, "Warning: min.insync.replicas is not checked: %v\n", err)
 		return nil, nil
 	}

@@ -170,7 +170,8 @@ func (p *producer) sendFiles(ctx context.Context, topic string, warnings io.Writ
 			in.name = name
 			err = p.sendAll(ctx, in, topic)
 		}
-		if file.Close(); err != nil {
+		file.Close()
+		if err != nil {
 			return err
 		}
 	}

@@ -153,7 +153,8 @@ func (w *waste) add(part Part, took time.Duration) {
 	if now.After(w.until) {
 		*w = waste{failure: failure{until: now.Add(retryAfter)}}
 	}
-	if w.spent += took; w.spent >= requestTimeout {
+	w.spent += took
+	if w.spent >= requestTimeout {
 		w.failure = failure{fmt.Errorf("its schema was not looked up, because too many %ss have named unusable schemas", part), now.Add(retryAfter)}
 	}
 }

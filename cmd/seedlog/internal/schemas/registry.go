@@ -100,14 +100,16 @@ type referenceTree struct {
 }
 
 func (t *referenceTree) add(ctx context.Context, name string, d definition) error {
-	if t.bytes += len(d.Text); t.bytes > schema.SourceMaxBytes {
+	t.bytes += len(d.Text)
+	if t.bytes > schema.SourceMaxBytes {
 		return anyschema.ErrTooLarge
 	}
 	for _, ref := range d.References {
 		if t.seen[ref.Name] {
 			continue
 		}
-		if t.seen[ref.Name] = true; len(t.seen) > schema.ReferencesMax {
+		t.seen[ref.Name] = true
+		if len(t.seen) > schema.ReferencesMax {
 			return fmt.Errorf("it has more than %d references", schema.ReferencesMax)
 		}
 		subject := inContextOf(d.Subject, ref.Subject)

@@ -35,7 +35,8 @@ func TestCredentials(t *testing.T) {
 		{"", "schema.registry.basic.auth.user.info", "Aladdin:open sesame", basic},
 		{"", "bearer.auth.token", "abc", "Bearer abc"},
 	} {
-		if outcome(t, decoderOf(t, strings.Replace(url, "//", "//"+c.userInfo, 1), map[string]string{c.name: c.value})); got != c.want {
+		outcome(t, decoderOf(t, strings.Replace(url, "//", "//"+c.userInfo, 1), map[string]string{c.name: c.value}))
+		if got != c.want {
 			t.Errorf("%v: sent %q", c, got)
 		}
 	}

@@ -151,7 +151,8 @@ func (f *DevFlags) run(c *cobra.Command) (err error) {
 	failures := make([]error, len(nodes))
 	for i, n := range nodes {
 		running.Go(func() {
-			if failures[i] = supervise(ctx, self, n, stderr, f.restart); failures[i] != nil {
+			failures[i] = supervise(ctx, self, n, stderr, f.restart)
+			if failures[i] != nil {
 				stop() // one failed node stops the whole cluster
 			}
 		})
@@ -294,7 +295,8 @@ func runOnce(ctx context.Context, self string, n *localnode.Node, stderr *syncPr
 		case <-time.After(50 * time.Millisecond): // a node ignores the signal until it has read its settings
 		}
 	}
-	if err = p.Wait(); exitSignal(err) == syscall.SIGTERM || exitSignal(err) == clusterStops {
+	err = p.Wait()
+	if exitSignal(err) == syscall.SIGTERM || exitSignal(err) == clusterStops {
 		return nil // the node died before it installed its signal handler, so it had not opened any data yet
 	}
 	return err

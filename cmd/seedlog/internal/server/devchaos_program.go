@@ -97,7 +97,8 @@ func (f *DevFlags) runProgram(c *cobra.Command) error {
 	defer results.printReplays()
 	for i := 0; i <= flags.lastSeed-flags.firstSeed; i++ {
 		run := &seedRun{seed: flags.firstSeed + i, began: time.Now()}
-		if run.err = f.runSeed(ctx, c, run); ctx.Err() != nil {
+		run.err = f.runSeed(ctx, c, run)
+		if ctx.Err() != nil {
 			run.err = cli.ErrInterrupted
 		}
 		if err := results.add(run); err != nil {
@@ -157,7 +158,8 @@ func (f *chaosFlags) testProgram(ctx context.Context, c *cobra.Command, cluster 
 	cfg := f.program.Config
 	cfg.Chaos, cfg.Expectations, cfg.Log = f.config, f.expectations, io.MultiWriter(&run.faults, c.ErrOrStderr())
 	cfg.Brokers = nodes.Brokers()
-	if run.Result, err = program.Run(ctx, cluster, cfg); err != nil || ctx.Err() != nil {
+	run.Result, err = program.Run(ctx, cluster, cfg)
+	if err != nil || ctx.Err() != nil {
 		return err
 	}
 	ended, remedy := "the program ended", "let it run longer"

@@ -100,7 +100,8 @@ func (f *restoreFlags) parse(c *cobra.Command) error {
 	}
 	if f.at != "" {
 		at, ok := cli.ParseTime(f.at, time.Now())
-		if s.AtMs = at.UnixMilli(); !ok || s.AtMs <= 0 {
+		s.AtMs = at.UnixMilli()
+		if !ok || s.AtMs <= 0 {
 			return cli.Usagef("--at is %q: use a time such as 2026-01-31T12:00:00Z, or an age such as 90m", f.at)
 		}
 	}
@@ -152,7 +153,8 @@ func (f *restoreFlags) run(c *cobra.Command) error {
 		return errors.New("the node's settings name no object store: set " + stores.Settings + ", on a controller with --set")
 	}
 	do, progress := restore.Preview, restoreProgress{what: "verifying", quiet: f.quiet}
-	if spec.DryRun = f.dryRun; f.clusterID != "" {
+	spec.DryRun = f.dryRun
+	if f.clusterID != "" {
 		if err := f.prepareNode(host, &spec); err != nil {
 			return err
 		}
@@ -167,7 +169,8 @@ func (f *restoreFlags) run(c *cobra.Command) error {
 	}
 	var report *restore.Report
 	live.Main(rt, func(t *task.T) { report, err = do(t, spec) })
-	if progress.end(); err != nil {
+	progress.end()
+	if err != nil {
 		return err
 	}
 	if !f.dryRun {
@@ -194,7 +197,8 @@ func (f *restoreFlags) prepareNode(host node.Host, spec *restore.Spec) (err erro
 	} else if !f.dryRun {
 		return os.MkdirAll(store.Dir, 0o755)
 	}
-	if _, err = os.Stat(store.Dir); errors.Is(err, os.ErrNotExist) {
+	_, err = os.Stat(store.Dir)
+	if errors.Is(err, os.ErrNotExist) {
 		spec.Objects, err = nil, nil
 	}
 	return err

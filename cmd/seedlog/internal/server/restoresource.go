@@ -52,7 +52,8 @@ func (f *sourceFlags) settings(destination config.ObjectStore) (source config.Ob
 	if f.dir != "" {
 		return config.ObjectStore{Dir: f.dir}, nil
 	}
-	if source = destination; f.file != "" {
+	source = destination
+	if f.file != "" {
 		if source, err = readStoreSettings(f.file); err != nil {
 			return source, fmt.Errorf("--source-config: %w", err)
 		}

@@ -78,7 +78,8 @@ func (f *startFlags) run() error {
 	if f.pprof {
 		f.set = append(f.set, "http.pprof.enable=true")
 	}
-	if err = f.serve(log); err != nil && f.logFormat == "json" {
+	err = f.serve(log)
+	if err != nil && f.logFormat == "json" {
 		log.Error("node-failed", "error", err)
 	}
 	return err

@@ -170,7 +170,8 @@ func (in *invocation) read(ctx context.Context, file string) (d catalog.Definiti
 	for _, text := range in.references {
 		name, target, _ := strings.Cut(text, "=")
 		r := catalog.Reference{Name: name}
-		if r.Subject, r.Version = schemas.SplitVersion(target); r.Name == "" || r.Subject == "" {
+		r.Subject, r.Version = schemas.SplitVersion(target)
+		if r.Name == "" || r.Subject == "" {
 			return d, cli.Usagef("--reference %q: write NAME=SUBJECT or NAME=SUBJECT@VERSION", text)
 		}
 		d.References = append(d.References, r)
@@ -179,7 +180,8 @@ func (in *invocation) read(ctx context.Context, file string) (d catalog.Definiti
 	if err != nil {
 		return d, err
 	}
-	if d.Text = strings.TrimPrefix(string(cli.ToUTF8(text)), "\uFEFF"); !utf8.ValidString(d.Text) {
+	d.Text = strings.TrimPrefix(string(cli.ToUTF8(text)), "\uFEFF")
+	if !utf8.ValidString(d.Text) {
 		return d, fmt.Errorf("%s is not UTF-8", file)
 	}
 	return in.registry.Pin(ctx, d)

@@ -79,7 +79,8 @@ const lookupsMax = 12
 // request after a dial error.
 func describeGroup(ctx context.Context, cl *kgo.Client, id string) (d *groups.Description, err error) {
 	for range lookupsMax {
-		if d, err = groups.DescribeWithLag(ctx, cl, id); d != nil || !reachedNoBroker(err) {
+		d, err = groups.DescribeWithLag(ctx, cl, id)
+		if d != nil || !reachedNoBroker(err) {
 			break
 		}
 	}

@@ -175,7 +175,8 @@ func (h *lagHistory) due(listed []groups.Summary) (due []string) {
 	defer h.mu.Unlock()
 	exists := map[string]bool{}
 	for _, g := range listed {
-		if exists[g.Group] = true; h.tracked[g.Group] == nil && len(h.tracked) < trackedMax {
+		exists[g.Group] = true
+		if h.tracked[g.Group] == nil && len(h.tracked) < trackedMax {
 			h.tracked[g.Group] = &series{}
 		}
 	}

@@ -108,7 +108,8 @@ func (r *logReader) decode(raw []byte) batch {
 	if errors.Is(decoded.Err, kgo.ErrMaxDecompress) {
 		b.bytes, b.err = batchMaxBytes, fmt.Errorf("the batch decompresses to more than %d MiB", batchMaxBytes>>20)
 	}
-	if b.err = cmp.Or(b.err, decoded.Err); b.err == nil && len(decoded.Records) > 0 {
+	b.err = cmp.Or(b.err, decoded.Err)
+	if b.err == nil && len(decoded.Records) > 0 {
 		b.records, b.Start = decoded.Records, min(b.Start, decoded.Records[0].Offset)
 	}
 	return b

@@ -70,14 +70,16 @@ func (b browser) loadRecords(ctx context.Context, cl *kgo.Client, p *page) (any,
 	for i, r := range readers {
 		s := &scan{partition: r.request.Partition, log: r.log, batchAt: r.batchAt, decode: decode, search: []byte(p.Query.Get("q")), backward: backward,
 			bytesLeft: scanMaxBytes / len(readers), deadline: deadline, position: positions[i]}
-		if scans[i] = s; !r.log.known() || s.position < 0 {
+		scans[i] = s
+		if !r.log.known() || s.position < 0 {
 			continue
 		}
 		if len(s.search) > 0 {
 			r.request.MaxBytes = 1 << 20
 		}
 		s.position = min(max(s.position, r.log.Start), r.log.End)
-		if s.err = b.readers.acquire(ctx); s.err == nil {
+		s.err = b.readers.acquire(ctx)
+		if s.err == nil {
 			running.Go(func() {
 				defer b.readers.release()
 				s.run(ctx)
@@ -118,7 +120,8 @@ func newRecordList(p *page, scans []*scan, partitions int) (*recordList, error) 
 // partitions as a page can read.
 func selectPartitions(t kadm.TopicDetail, text string) ([]kadm.PartitionDetail, error) {
 	all := t.Partitions.Sorted()
-	if text = strings.TrimSpace(text); text == "" && len(all) > 0 {
+	text = strings.TrimSpace(text)
+	if text == "" && len(all) > 0 {
 		return all[:min(len(all), scanMaxPartitions)], nil
 	}
 	low, high, _ := strings.Cut(text, "-")
@@ -152,7 +155,8 @@ func startPositions(ctx context.Context, cl *kgo.Client, p *page, t kadm.TopicDe
 		start, backward = math.MaxInt64, true
 	case "oldest":
 	default:
-		if start, err = strconv.ParseInt(strings.ReplaceAll(from, ",", ""), 10, 64); err == nil && start >= 0 {
+		start, err = strconv.ParseInt(strings.ReplaceAll(from, ",", ""), 10, 64)
+		if err == nil && start >= 0 {
 			break
 		}
 		at, ok := cli.ParseTime(from, p.Now)
@@ -169,7 +173,8 @@ func startPositions(ctx context.Context, cl *kgo.Client, p *page, t kadm.TopicDe
 			p.unknown(fmt.Sprintf("the offset of partition %d at that time", d.Partition), found.Err)
 		}
 		if i < len(cursor) && cursor[i] != "" && cursor[i] != "-1" {
-			if position, err = strconv.ParseInt(cursor[i], 10, 64); err != nil || position < 0 {
+			position, err = strconv.ParseInt(cursor[i], 10, 64)
+			if err != nil || position < 0 {
 				return nil, false, badRequest("The cursor in this link is invalid.")
 			}
 		}

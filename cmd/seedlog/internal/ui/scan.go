@@ -49,7 +49,8 @@ func (s *scan) run(ctx context.Context) {
 
 func (s *scan) stepForward(ctx context.Context) {
 	var b batch
-	if b, s.err = s.batchAt(ctx, s.position); s.err == nil {
+	b, s.err = s.batchAt(ctx, s.position)
+	if s.err == nil {
 		rows, examined := s.match(b, span{s.position, s.log.End})
 		s.rows, s.examined, s.position = append(s.rows, rows...), s.examined+examined, min(b.End, s.log.End)
 	}
@@ -65,7 +66,8 @@ func (s *scan) stepBack(ctx context.Context, width int64) int64 {
 			return width
 		}
 		var b batch
-		if b, s.err = s.batchAt(ctx, at); s.err != nil {
+		b, s.err = s.batchAt(ctx, at)
+		if s.err != nil {
 			return width
 		}
 		if at == from && s.isGap(b) {
@@ -74,7 +76,8 @@ func (s *scan) stepBack(ctx context.Context, width int64) int64 {
 		}
 		from, at = max(min(from, b.Start), s.log.Start), b.End // take the whole first batch, to decode it only once
 		rows, n := s.match(b, span{from, s.position})
-		if examined += n; len(rows) > 0 {
+		examined += n
+		if len(rows) > 0 {
 			found = append(rows, found[:min(len(found), rowsKept-len(rows))]...)
 		}
 	}
@@ -102,7 +105,8 @@ func (s *scan) skipGap(ctx context.Context, inside, step int64) {
 	for low := s.log.Start; low < s.position && time.Now().Before(s.deadline); step *= 2 {
 		step = min(step, (s.position-low+1)/2)
 		var b batch
-		if b, s.err = s.batchAt(ctx, s.position-step); s.err != nil {
+		b, s.err = s.batchAt(ctx, s.position-step)
+		if s.err != nil {
 			return
 		}
 		if s.isGap(b) {
@@ -170,7 +174,8 @@ func merge(scans []*scan) (rows []recordRow) {
 	}
 	for _, s := range scans {
 		if len(s.rows) > 0 {
-			if s.position = s.rows[0].Offset; s.backward {
+			s.position = s.rows[0].Offset
+			if s.backward {
 				s.position++
 			}
 		}

@@ -41,7 +41,8 @@ func TestContinuedScansFindEachMatchOnceWithAnyBudget(t *testing.T) {
 				}
 			}
 		}
-		if s.position = s.log.Start; s.backward {
+		s.position = s.log.Start
+		if s.backward {
 			s.position = s.log.End
 			slices.Reverse(want)
 		}

@@ -77,7 +77,8 @@ func (s schemaPages) loadSubject(ctx context.Context, p *page) (any, error) {
 	p.unknown("the other versions", err)
 	if at := slices.Index(view.Numbers, v.Number); at > 0 {
 		before, err := s.registry.Version(ctx, subject, view.Numbers[at-1])
-		if p.unknown("the previous version", err); err == nil {
+		p.unknown("the previous version", err)
+		if err == nil {
 			view.Previous, view.Difference = before.Number, difference(readable(p, before.Text), text)
 		}
 	}

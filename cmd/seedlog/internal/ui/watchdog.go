@@ -112,7 +112,8 @@ func (w *watchdog) probeWhileUsed(address string, b *watchedBroker) {
 			w.failedAt = time.Now()
 		}
 		// A prompt error also ends the silence, so that pages show the real cause, such as a wrong password.
-		if wasUp = err == nil; (wasUp || prompt) && b.responsive.Err() != nil {
+		wasUp = err == nil
+		if (wasUp || prompt) && b.responsive.Err() != nil {
 			b.responsive, b.silence = context.WithCancel(context.Background())
 			w.failedAt = time.Now()
 		}

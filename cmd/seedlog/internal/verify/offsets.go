@@ -48,7 +48,8 @@ func (w *workload) commitOffsets(ctx context.Context, id int) error {
 func (w *workload) fetchOffset(ctx context.Context, admin *kadm.Client, id int) error {
 	op := linear.OffsetOp{Client: id, Invoke: int64(w.stamp()), Offset: -1}
 	fetched, err := admin.FetchOffsets(ctx, w.name)
-	if err = cmp.Or(err, fetched.Error()); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+	err = cmp.Or(err, fetched.Error())
+	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return err
 	}
 	if o, ok := fetched.Lookup(w.name, 0); ok {

@@ -189,7 +189,8 @@ func (c *Cache) end(id int32) {
 // resume claims a session for an incremental request, or returns an error code. A session that another request is
 // using has no valid epoch.
 func (c *Cache) resume(q *wire.FetchRequest, now clock.Instant) (s *Session, code int16) {
-	if s = c.byID.Get(q.SessionID); s == nil {
+	s = c.byID.Get(q.SessionID)
+	if s == nil {
 		return nil, kerr.FetchSessionIDNotFound.Code
 	}
 	s.mu.Lock()

@@ -359,7 +359,8 @@ func TestAnAbandonedSessionIsRemovedAlthoughThereIsRoom(t *testing.T) {
 	if abandoned.Evicted() {
 		t.Error("a session is removed after five minutes")
 	}
-	if newIdleSession(t, c, 1, at(11)); !abandoned.Evicted() || waiting.Evicted() || paused.Evicted() || c.parts != 3 {
+	newIdleSession(t, c, 1, at(11))
+	if !abandoned.Evicted() || waiting.Evicted() || paused.Evicted() || c.parts != 3 {
 		t.Errorf("removed: abandoned %v, waiting %v, paused %v; %d partitions", abandoned.Evicted(), waiting.Evicted(), paused.Evicted(), c.parts)
 	}
 }

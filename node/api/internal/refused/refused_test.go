@@ -45,7 +45,8 @@ func TestRefusalsAreBoundedAndFreed(t *testing.T) {
 	if !b.Holds() || len(b.last) > batchesMax {
 		t.Errorf("%d refusals", len(b.last))
 	}
-	if b.Before(Partition{}, &record.Header{}, 100); b.Holds() {
+	b.Before(Partition{}, &record.Header{}, 100)
+	if b.Holds() {
 		t.Error("expired refusals are kept")
 	}
 }

@@ -181,7 +181,8 @@ func (c *Catalog) Partitions(yield func(*Topic, *Partition) bool) {
 func (c *Catalog) OnlyOptedIn(setting string) (found bool) {
 	for i := range c.Topics {
 		if t := &c.Topics[i]; t.Current() {
-			if found = slices.ContainsFunc(t.Settings, func(s Setting) bool { return s.Name == setting }); !found {
+			found = slices.ContainsFunc(t.Settings, func(s Setting) bool { return s.Name == setting })
+			if !found {
 				break
 			}
 		}

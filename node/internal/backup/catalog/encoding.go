@@ -80,7 +80,8 @@ func DecodeHead(b []byte) (h *Head, err error) {
 		err = codec.Decode(b[headerBytes:], h.catalog.fields)
 		h.Owner, h.Chain.Sequence = h.catalog.Owner, h.catalog.Sequence
 	case layeredVersion:
-		if err = codec.Decode(b[headerBytes:], h.fields); h.Chain.Layers < 1 || h.Chain.Layers > MaxLayers {
+		err = codec.Decode(b[headerBytes:], h.fields)
+		if h.Chain.Layers < 1 || h.Chain.Layers > MaxLayers {
 			err = codec.ErrMalformed
 		}
 	default:

@@ -46,7 +46,8 @@ func (s *Stack) Encode(c *Catalog, body []byte, usesPerLayer int, random uint64)
 			return nil, nil, err
 		}
 		layer = append(binary.BigEndian.AppendUint32([]byte(layerMagic), UpdateCRC(0, layer)), layer...)
-		if s.Layers++; s.Layers == 1 {
+		s.Layers++
+		if s.Layers == 1 {
 			s.rootBytes = len(layer)
 		} else {
 			s.laterBytes += len(layer)
@@ -98,7 +99,8 @@ func (h *Head) Catalog(layers []Patch) (*Catalog, error) {
 	var body, spare []byte
 	ok := true
 	for _, p := range append(layers[:len(layers):len(layers)], h.patch) {
-		if spare, ok = p.apply(spare[:0], body); !ok {
+		spare, ok = p.apply(spare[:0], body)
+		if !ok {
 			break
 		}
 		body, spare = spare, body

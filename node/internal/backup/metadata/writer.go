@@ -130,7 +130,8 @@ func (w *Writer) Run(t *task.T) {
 func (w *Writer) note(began clock.Instant, err error) {
 	w.mu.Lock()
 	first := w.err == nil && err != nil
-	if w.err = err; first {
+	w.err = err
+	if first {
 		w.failingSince = began
 	}
 	w.mu.Unlock()

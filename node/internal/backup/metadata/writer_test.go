@@ -143,7 +143,8 @@ func TestAStaleBrokerKeepsANewerBackup(t *testing.T) {
 			Records: metadata.OffsetRecords([]group.CommittedOffset{{Offset: group.Offset{Offset: 20}}}),
 		}))
 		b.commit(10)
-		if b.after(time.Hour); b.stored() != 20 {
+		b.after(time.Hour)
+		if b.stored() != 20 {
 			b.Errorf("the stored offset is %d", b.stored())
 		}
 	})
@@ -153,7 +154,8 @@ func TestADamagedBackupIsReplaced(t *testing.T) {
 	withBroker(t, 1, func(b *broker) {
 		b.store.Set(bucket.OffsetsKey(0), []byte("noise"))
 		b.commit(0)
-		if b.after(time.Minute); b.stored() != 0 {
+		b.after(time.Minute)
+		if b.stored() != 0 {
 			b.Errorf("the stored offset is %d", b.stored())
 		}
 	})
@@ -168,7 +170,8 @@ func TestBackupsCatchUpAfterFaults(t *testing.T) {
 			for offset := range int64(20) {
 				before := b.stored()
 				b.commit(offset)
-				if b.after(30 * time.Second); b.stored() < before {
+				b.after(30 * time.Second)
+				if b.stored() < before {
 					b.Errorf("seed %d: the stored offset fell from %d to %d", seed, before, b.stored())
 				}
 			}

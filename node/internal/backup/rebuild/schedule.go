@@ -62,7 +62,8 @@ func (s *scheduler) offer(it Item) {
 		return
 	}
 	pack := s.logs[it.Log][it.Extent].Pack
-	if s.ready[pack] = append(s.ready[pack], it); len(s.ready[pack]) == 1 {
+	s.ready[pack] = append(s.ready[pack], it)
+	if len(s.ready[pack]) == 1 {
 		s.waiting = append(s.waiting, pack)
 	}
 	if len(s.ready[pack]) == s.left[pack] || pack == 0 { // extents without a pack cost no request
@@ -78,7 +79,8 @@ func (s *scheduler) choose() (pack int64, ok bool) {
 		return pack, true
 	}
 	slices.Sort(s.waiting)
-	if s.waiting = slices.DeleteFunc(slices.Compact(s.waiting), func(id int64) bool { return len(s.ready[id]) == 0 }); len(s.waiting) == 0 {
+	s.waiting = slices.DeleteFunc(slices.Compact(s.waiting), func(id int64) bool { return len(s.ready[id]) == 0 })
+	if len(s.waiting) == 0 {
 		return 0, false
 	}
 	return slices.MaxFunc(s.waiting, func(a, b int64) int { return len(s.ready[a]) - len(s.ready[b]) }), true

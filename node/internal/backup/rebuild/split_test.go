@@ -23,7 +23,8 @@ func TestAFlippedBitLosesOnlyItsBatch(t *testing.T) {
 			if p.Base != next || !bytes.Equal(damaged[p.Pos:p.Pos+p.Bytes], data[p.Pos:p.Pos+p.Bytes]) {
 				t.Fatalf("bit %d: %+v follows offset %d", bit, p, next)
 			}
-			if next = p.End; p.Stale {
+			next = p.End
+			if p.Stale {
 				lost += p.End - p.Base
 			}
 		}

@@ -206,7 +206,8 @@ func (w *Writer) Append(t *task.T, e catalog.Extent, data []byte) error {
 		data, n = data[n+len(batch):], 0
 	}
 	err := w.write(t, data)
-	if w.covered = max(w.covered, e.End); w.log == nil {
+	w.covered = max(w.covered, e.End)
+	if w.log == nil {
 		return err
 	}
 	w.log.SetHighWatermark(w.log.LogEndOffset())
@@ -231,7 +232,8 @@ func (w *Writer) begin(t *task.T, firstBatch int64) error {
 	if w.begun {
 		return nil
 	}
-	if w.begun, w.dryEnd = true, min(w.start, firstBatch); w.log == nil {
+	w.begun, w.dryEnd = true, min(w.start, firstBatch)
+	if w.log == nil {
 		return nil
 	}
 	return Reset(t, w.log, min(w.start, firstBatch))
@@ -283,7 +285,8 @@ func (w *Writer) settle(h *record.Header, batch []byte) (abort []byte) {
 	if !open || w.mayCommit(first, h.BaseOffset) && (h.BaseOffset < w.cut.Offset || w.cut.Commits(h.ProducerID, first)) {
 		return nil
 	}
-	if abort = AsAbort(h, batch); abort != nil && first >= w.lostEnd {
+	abort = AsAbort(h, batch)
+	if abort != nil && first >= w.lostEnd {
 		w.firstAborted = min(w.firstAborted, first)
 	}
 	return abort
@@ -361,7 +364,8 @@ func (w *Writer) Finish(t *task.T) error {
 	if err := w.pad(t, record.NoLeaderEpoch); err != nil {
 		return err
 	}
-	if w.log.SetHighWatermark(w.log.LogEndOffset()); w.start > w.log.LogStartOffset() {
+	w.log.SetHighWatermark(w.log.LogEndOffset())
+	if w.start > w.log.LogStartOffset() {
 		if err := w.log.AdoptLogStart(t, destroy.RecordedStart{Offset: w.start}); err != nil {
 			return err
 		}

@@ -30,7 +30,8 @@ func TestARestoreRevivesNoExpiredProducer(t *testing.T) {
 		w, err := NewWriter(tk, log, new(catalog.Partition), nil)
 		for id := int64(0); id < producers && err == nil; id++ {
 			options, at := record.NewOptions(id), tk.UnixMilli()
-			if options.ProducerID, options.ProducerEpoch, options.BaseSequence = id, 0, 0; id >= recent {
+			options.ProducerID, options.ProducerEpoch, options.BaseSequence = id, 0, 0
+			if id >= recent {
 				at -= (25 * time.Hour).Milliseconds() // producer.id.expiration.ms is a day
 			}
 			batch, encodeErr := record.AppendBatch(nil, options, nil, record.Record{Timestamp: at})
@@ -40,7 +41,8 @@ func TestARestoreRevivesNoExpiredProducer(t *testing.T) {
 				t.Errorf("%d producers after batch %d", n, id)
 			}
 		}
-		if err = errors.Join(err, w.Finish(tk)); log.ProducerCount() != recent {
+		err = errors.Join(err, w.Finish(tk))
+		if log.ProducerCount() != recent {
 			t.Errorf("%d producers at the end, want %d", log.ProducerCount(), recent)
 		}
 		return errors.Join(err, dir.CloseClean(tk, 1))
@@ -56,7 +58,8 @@ func TestATransactionWhoseMarkerLiesBetweenTheExtentsAndTheCutIsUndecided(t *tes
 	options.ProducerID, options.ProducerEpoch, options.BaseSequence, options.Transactional = 7, 0, 0, true
 	batch, err := record.AppendBatch(nil, options, nil, record.Record{})
 	w := NewDryWriter(&catalog.Partition{Cut: catalog.Cut{Offset: 10, Stable: 10}}, nil)
-	if err = errors.Join(err, w.Append(nil, catalog.Extent{End: 1}, batch), w.EndTransactions(nil, 0, 0)); err != nil || len(w.Undecided()) != 1 {
+	err = errors.Join(err, w.Append(nil, catalog.Extent{End: 1}, batch), w.EndTransactions(nil, 0, 0))
+	if err != nil || len(w.Undecided()) != 1 {
 		t.Errorf("undecided transactions: %v, error: %v", w.Undecided(), err)
 	}
 }

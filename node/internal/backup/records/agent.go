@@ -86,7 +86,8 @@ func (a *Agent) Serve(t *task.T, message []byte) []byte {
 	if err == nil {
 		resp, err = a.handle(t, &req)
 	}
-	if resp.metadataOffset = a.env.Image().Offset; err == nil {
+	resp.metadataOffset = a.env.Image().Offset
+	if err == nil {
 		encoded, err = codec.Encode(resp.fields)
 	}
 	if err != nil {
@@ -152,7 +153,8 @@ func (a *Agent) advance(t *task.T, req *request) (resp response) {
 		resp = readCommits(t, a.env, req.jobs)
 	case stepStored, stepPartStored:
 		a.noteStored(req)
-		if clear(a.buffers[:]); a.copier != nil && a.copier.done.IsSet() {
+		clear(a.buffers[:])
+		if a.copier != nil && a.copier.done.IsSet() {
 			a.buffers = a.copier.buffers
 		}
 		a.sampler, a.copier = nil, nil
@@ -167,9 +169,12 @@ func (a *Agent) noteStored(req *request) {
 	next.ends = make(map[plan.Key]storedEnd, len(old.ends))
 	if req.step == stepPartStored {
 		maps.Copy(next.ends, old.ends)
-	} else if next.at, next.complete = began, true; len(req.jobs) == 0 { // Seedlog 0.4.0 sends no jobs
-		for _, p := range a.sampler.led {
-			next.ends[p.Key] = storedEnd{p.Cut.Offset, p.LeaderEpoch, began}
+	} else {
+		next.at, next.complete = began, true
+		if len(req.jobs) == 0 { // Seedlog 0.4.0 sends no jobs
+			for _, p := range a.sampler.led {
+				next.ends[p.Key] = storedEnd{p.Cut.Offset, p.LeaderEpoch, began}
+			}
 		}
 	}
 	for _, job := range req.jobs {
@@ -244,7 +249,8 @@ func (a *Agent) call(t *task.T, broker int32, req request) (resp response, err e
 	if err != nil || len(message) == 0 {
 		return resp, cmp.Or(err, errNoAgent)
 	}
-	if err = codec.Decode(message, resp.fields); err == nil && resp.refusal != "" {
+	err = codec.Decode(message, resp.fields)
+	if err == nil && resp.refusal != "" {
 		err = errors.New(resp.refusal)
 	}
 	return resp, err

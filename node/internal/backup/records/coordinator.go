@@ -92,7 +92,8 @@ func (c *Coordinator) Run(t *task.T) {
 			c.duty.changed.Wait(t, seen, min(due, t.Now().Add(checkEvery)))
 		default:
 			began = t.Now()
-			if err = c.attempt(t); writer == c.env.Self && c.duty.storeFailures.Load()+c.agent.store.failing.Load() > 0 {
+			err = c.attempt(t)
+			if writer == c.env.Self && c.duty.storeFailures.Load()+c.agent.store.failing.Load() > 0 {
 				c.handOver(t)
 			}
 		}
@@ -145,13 +146,15 @@ func (c *Coordinator) resign(t *task.T) {
 
 // standBy is called while the backup is disabled or another broker coordinates it. It returns when to look again.
 func (c *Coordinator) standBy(t *task.T, enabled bool) clock.Instant {
-	if c.resign(t); enabled {
+	c.resign(t)
+	if enabled {
 		c.dropAt = t.Now()
 		return t.Now().Add(min(checkEvery, c.env.interval()/2))
 	}
 	c.agent.stored.Store(&storedCut{at: t.Now()})
 	if t.Now() >= c.dropAt && bucket.Writer(c.env.Image()) == c.env.Self && c.env.Guard.Err() == nil {
-		if c.dropAt = t.Now().Add(c.env.interval()); dropCut(t, c.env.Guard.Store()) == nil {
+		c.dropAt = t.Now().Add(c.env.interval())
+		if dropCut(t, c.env.Guard.Store()) == nil {
 			c.dropAt = clock.Never
 		}
 	}
@@ -159,7 +162,8 @@ func (c *Coordinator) standBy(t *task.T, enabled bool) clock.Instant {
 }
 
 func (c *Coordinator) report(t *task.T, err error) {
-	if c.failures++; err == nil || t.Stopping() {
+	c.failures++
+	if err == nil || t.Stopping() {
 		c.failures = 0
 	}
 	// Log the 2nd, 4th, 8th and so on of consecutive failures. A single failure is normal while leadership moves.
@@ -231,7 +235,8 @@ func (c *Coordinator) settle(t *task.T, last *cut) []plan.Sample {
 	// A long rewrite leaves a backlog, so it must outlast the cuts that fail for that reason. But the stored catalog
 	// gets no new records of its partition meanwhile, so it is given up if the cuts keep failing for another.
 	if last.err != errBacklog {
-		if c.setbacks++; c.setbacks >= maxSetbacks {
+		c.setbacks++
+		if c.setbacks >= maxSetbacks {
 			p.UndoRewrites()
 		}
 	}
@@ -263,7 +268,8 @@ func (c *Coordinator) followMetadata(t *task.T, from *cut, owner catalog.Owner) 
 	cat, image, cfg := c.keeper.planner.Catalog, from.image, c.env.Config()
 	sameHistory := cat.Owner == owner
 	if sameHistory && image.Offset < cat.MetadataOffset {
-		if c.behindSince = min(c.behindSince, t.Now()); from.dropped {
+		c.behindSince = min(c.behindSince, t.Now())
+		if from.dropped {
 			c.behindSince = t.Now()
 		}
 		if t.Now().Sub(c.behindSince) < behindFor.In(t.Runtime()) {
@@ -275,7 +281,8 @@ func (c *Coordinator) followMetadata(t *task.T, from *cut, owner catalog.Owner) 
 	if settings.Enabled != from.all || !c.env.Enabled() || image.InTransaction() {
 		return errors.New("the metadata is changing")
 	}
-	if c.behindSince = clock.Never; !sameHistory {
+	c.behindSince = clock.Never
+	if !sameHistory {
 		cat.Series, c.keeper.planner.Excluded = c.env.random(), nil
 	}
 	topics := describeTopics(image, cfg)

@@ -51,7 +51,8 @@ func TestACoordinatorWithNothingToUploadStopsProbingOnceTheStoreAnswers(t *testi
 		env.Guard.Await(w.task)
 		agent := NewAgent(env)
 		agent.store.failing.Store(1)
-		if NewCoordinator(agent).handOver(w.task); agent.store.failing.Load() != 0 {
+		NewCoordinator(agent).handOver(w.task)
+		if agent.store.failing.Load() != 0 {
 			w.Error("the failed upload is remembered, so each backup probes the store again")
 		}
 	})

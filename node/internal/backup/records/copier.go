@@ -52,7 +52,8 @@ func (a *Agent) startCopier(t *task.T, req *request) *copier {
 
 // await returns the results, or a pending response if the jobs still run at the deadline.
 func (c *copier) await(t *task.T, until clock.Instant) response {
-	if c.done.Wait(t, until); !c.done.IsSet() {
+	c.done.Wait(t, until)
+	if !c.done.IsSet() {
 		return response{pending: true}
 	}
 	return c.reply

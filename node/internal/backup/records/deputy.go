@@ -26,7 +26,8 @@ func (c *Coordinator) handOver(t *task.T) {
 	}
 	for i := 0; cause != nil && i < min(candidates, len(others)); i++ {
 		deputy := others[c.asked%len(others)]
-		if c.asked++; c.appoint(t, deputy, lease.In(t.Runtime())) {
+		c.asked++
+		if c.appoint(t, deputy, lease.In(t.Runtime())) {
 			c.superviseDeputy(t, backupHandedOver{deputy, cause})
 			return
 		}
@@ -41,7 +42,8 @@ func (c *Coordinator) superviseDeputy(t *task.T, e backupHandedOver) {
 	stuck.Hold(c.env.Events, e)
 	for probeAt := t.Now().Add(2 * c.env.interval()); t.Sleep(t.Now().Add(checkEvery)); {
 		if t.Now() >= probeAt {
-			if probeAt = t.Now().Add(c.env.interval()); c.duty.probe(t, t.Now().Add(stepTimeout)) == nil {
+			probeAt = t.Now().Add(c.env.interval())
+			if c.duty.probe(t, t.Now().Add(stepTimeout)) == nil {
 				break
 			}
 		}

@@ -90,7 +90,8 @@ func inParallel(t *task.T, n int, until clock.Instant, fn func(t *task.T, i int)
 	var finished task.Int64
 	for i := range n {
 		g.Go("backup step", func(t *task.T) {
-			if fn(t, i); finished.Add(1) == int64(n) {
+			fn(t, i)
+			if finished.Add(1) == int64(n) {
 				done.Set()
 			}
 		})

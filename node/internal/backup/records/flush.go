@@ -124,7 +124,8 @@ func (a *Agent) Leave(t *task.T, handOver func()) {
 	}
 	missed := slices.ContainsFunc(ends, a.lacks)
 	handOver()
-	if a.duty.left.Store(1); missed {
+	a.duty.left.Store(1)
+	if missed {
 		a.env.Events.Emit(lastBackupMissed{cmp.Or(err, errRunning)})
 		return
 	}

@@ -37,7 +37,8 @@ func (s *watchedStore) probe(t *task.T, patience time.Duration) error {
 		}
 		done.Set()
 	})
-	if done.Wait(t, began.Add(patience)); !done.IsSet() || err != nil && t.Now() >= until {
+	done.Wait(t, began.Add(patience))
+	if !done.IsSet() || err != nil && t.Now() >= until {
 		return errHangs
 	}
 	return err
@@ -61,13 +62,15 @@ func (s *watchedStore) watch(t *task.T, request func(t *task.T) error) (err erro
 	})
 	hangs := false
 	for pause := stepTimeout; !hangs; pause *= 2 {
-		if done.Wait(t, t.Now().Add(pause)); done.IsSet() || t.Stopping() {
+		done.Wait(t, t.Now().Add(pause))
+		if done.IsSet() || t.Stopping() {
 			break
 		}
 		hangs = s.probe(t, max(stepTimeout, 2*time.Duration(s.slowest.Load()))) == errHangs
 	}
 	g.Stop()
-	if g.Wait(t); hangs && err != nil {
+	g.Wait(t)
+	if hangs && err != nil {
 		return errHangs
 	}
 	return err

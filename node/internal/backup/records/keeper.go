@@ -101,14 +101,16 @@ func (k *keeper) adopt(t *task.T, found Catalogs) {
 	if k.planner == nil || found.Latest != k.version {
 		k.sweepAt, k.stored = t.Now(), digest{}
 	}
-	if k.layered = found.Layered; k.planner == nil || found.Latest != k.version || found.FromCopy || len(found.Damaged) > 0 {
+	k.layered = found.Layered
+	if k.planner == nil || found.Latest != k.version || found.FromCopy || len(found.Damaged) > 0 {
 		k.stack = catalog.Stack{}
 	}
 	if c := found.Newest; k.planner == nil || c != nil && c.Sequence > k.planner.Catalog.Sequence {
 		if c == nil {
 			c = new(catalog.Catalog)
 		}
-		if k.storedSeries = c.Series; found.Newest == nil || found.FromCopy || len(found.Damaged) > 0 {
+		k.storedSeries = c.Series
+		if found.Newest == nil || found.FromCopy || len(found.Damaged) > 0 {
 			c.Series = k.env.random()
 		} else {
 			k.storedCutMs = c.CutMs
@@ -204,8 +206,10 @@ func (k *keeper) deleteExpired(t *task.T, hurry func() bool) error {
 	if err != nil || len(k.copies) == 0 || stop() {
 		return err
 	}
-	if keys, err = k.layers.expired(t, k.store, k.copies[0], k.stack.Chain); len(keys) > 0 {
-		if k.loaded, err = k.knowsOldestCopy(t); !k.loaded {
+	keys, err = k.layers.expired(t, k.store, k.copies[0], k.stack.Chain)
+	if len(keys) > 0 {
+		k.loaded, err = k.knowsOldestCopy(t)
+		if !k.loaded {
 			return err
 		}
 		deleted, err = k.deleteAll(t, keys, stop)

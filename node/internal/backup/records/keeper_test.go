@@ -103,7 +103,8 @@ func TestUploadsDoNotGrowWithTheBackupsAge(t *testing.T) {
 		for _, key := range w.objects.Keys(catalog.LayerPrefix) {
 			chains = append(chains, key[:strings.IndexByte(key, '-')])
 		}
-		if chains = slices.Compact(chains); len(chains) > 2 {
+		chains = slices.Compact(chains)
+		if len(chains) > 2 {
 			w.Errorf("the chains %v are kept for an hour of catalogs", chains)
 		}
 	})
@@ -129,7 +130,8 @@ func TestNoSingleObjectIsNeeded(t *testing.T) {
 			w.Errorf("without both copies of a layer, a catalog from before its chain is not used; damaged: %v", found.Damaged)
 		}
 		w.adopt(w.task, found)
-		if w.backUp(1); !w.isCurrent(w.read().Newest) {
+		w.backUp(1)
+		if !w.isCurrent(w.read().Newest) {
 			w.Error("the keeper has not replaced the lost layers")
 		}
 	})

@@ -127,7 +127,8 @@ func (c *logCopy) read(t *task.T) ([]byte, catalog.Extent, error) {
 
 // add appends batches to the open pack, and their extent e to the job's result. Both come from logCopy.read.
 func (c *logCopy) add(batches []byte, e catalog.Extent) {
-	if c.next = e.End; e.Base == e.End {
+	c.next = e.End
+	if e.Base == e.End {
 		return
 	}
 	if len(batches) > 0 {

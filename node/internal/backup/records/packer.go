@@ -127,7 +127,8 @@ func (p *packer) seal() {
 	u, body := &upload{catalog.Pack{ID: p.openID(), Name: p.name, Bytes: int64(len(p.buf))}, errOtherCut}, p.buf
 	p.sealed, p.buf = append(p.sealed, u), nil
 	p.uploads.Go("backup upload", func(t *task.T) {
-		if u.err = putPack(t, p.store, u.pack.Name.Key(), body); u.err != nil {
+		u.err = putPack(t, p.store, u.pack.Name.Key(), body)
+		if u.err != nil {
 			p.failure.Store(&u.err)
 		} else {
 			p.meter.uploaded.Add(u.pack.Bytes)

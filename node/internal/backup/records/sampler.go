@@ -56,7 +56,8 @@ func beginCut(t *task.T, env *Env, cut uint64) *sampler {
 				p.TieredEnd = max(p.TieredEnd, localStart)
 			}
 		}
-		switch s.led = append(s.led, p); r.Topic() {
+		s.led = append(s.led, p)
+		switch r.Topic() {
 		case coord.TxnTopic:
 			s.txns = append(s.txns, p)
 		case meta.OffsetsTopic:
@@ -107,7 +108,8 @@ func (s *sampler) readEnds() {
 		if behind && !internal(p.replica.Topic()) && p.replica.Stats().UnderMinISR {
 			// The high watermark cannot rise until a replica returns. Everything that was acknowledged is below the start
 			// of the leader's epoch, and this leader will commit all of that.
-			if p.Cut.Offset = p.replica.Log().Standing(p.LeaderEpoch - 1).EpochEnd; p.Cut.Offset >= o.HighWatermark {
+			p.Cut.Offset = p.replica.Log().Standing(p.LeaderEpoch - 1).EpochEnd
+			if p.Cut.Offset >= o.HighWatermark {
 				behind = false
 			}
 		}

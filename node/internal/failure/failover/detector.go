@@ -121,7 +121,8 @@ func (w *watch) run(t *task.T) {
 		switch {
 		case err == nil:
 			w.awaitClose(t, conn)
-			if lost = t.Now(); lost.Sub(began) > pause {
+			lost = t.Now()
+			if lost.Sub(began) > pause {
 				pause = redialMin
 			}
 		case errors.Is(err, net.ErrRefused) && lost <= began && began.Sub(lost) < w.env.SessionTimeout:

@@ -68,7 +68,8 @@ func (c *Clock) Idle(real, deadline clock.Instant) (wake clock.Instant) {
 // Reaches returns the real time at which the clock will reach the deadline if Progress is not called again. It
 // returns clock.Never if the clock would stop before then.
 func (c *Clock) Reaches(deadline clock.Instant) (real clock.Instant) {
-	if real = deadline.Add(c.lost); real > c.stopsAt {
+	real = deadline.Add(c.lost)
+	if real > c.stopsAt {
 		return clock.Never
 	}
 	return real

@@ -28,7 +28,8 @@ func describe(e event.Event) (c health.Condition, byClient bool) {
 		if f.Key == "code" && f.IsNum {
 			f.Text = codeText(int16(f.Num))
 		}
-		if values[f.Key] = f.Text; f.Text == "" {
+		values[f.Key] = f.Text
+		if f.Text == "" {
 			continue
 		}
 		switch f.Key {

@@ -104,7 +104,8 @@ func (x *Exchange) AttachAll(tags *kmsg.Tags) {
 		}
 	}
 	x.mu.Unlock()
-	if reports = slices.DeleteFunc(reports, health.Report.Empty); len(reports) > 0 {
+	reports = slices.DeleteFunc(reports, health.Report.Empty)
+	if len(reports) > 0 {
 		health.AllReports.Set(tags, reports)
 	}
 }

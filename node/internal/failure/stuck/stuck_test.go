@@ -58,7 +58,8 @@ func simulate(t *testing.T, story func(w *world)) {
 		story(w)
 		g.Stop()
 	})
-	if s.Run(func() bool { return g.Len() == 0 }, clock.Never); s.Failure() != nil {
+	s.Run(func() bool { return g.Len() == 0 }, clock.Never)
+	if s.Failure() != nil {
 		t.Fatal(s.Failure())
 	}
 }

@@ -72,7 +72,8 @@ func (t *table) note(now clock.Instant, c health.Condition, how source) {
 	k := keyOf(c)
 	e := t.entries[k]
 	if e == nil || e.lapsed(now) {
-		if t.remove(k); t.subjects[k.kind] == maxSubjects {
+		t.remove(k)
+		if t.subjects[k.kind] == maxSubjects {
 			return
 		}
 		e = &entry{rule: ruleFor(k.kind), first: now, last: now, attempts: 1}

@@ -19,7 +19,8 @@ func (w *Watchdog) probeWhileNeeded(t *task.T, client *peer.Client, broker int32
 		w.ended(broker, w.probe(t, client, broker))
 		running := t.Sleep(t.Now().Add(2 * w.tick))
 		w.mu.Lock()
-		if needed = running && w.view.needsProbe(broker); !needed {
+		needed = running && w.view.needsProbe(broker)
+		if !needed {
 			delete(w.probing, broker)
 		}
 		w.mu.Unlock()

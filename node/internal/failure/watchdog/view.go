@@ -74,7 +74,8 @@ func (v *view) began(broker int32) { v.link(broker).waiting++ }
 func (v *view) ended(broker int32, o outcome) {
 	l := v.link(broker)
 	l.waiting--
-	if l.last = o; o < refused {
+	l.last = o
+	if o < refused {
 		l.silent = 0
 	}
 	v.fenced = v.fenced || o == answeredFenced

@@ -77,7 +77,8 @@ func TestASlowFetchIsNoBrokenLink(t *testing.T) {
 func TestATickMayBeLongerThanHalfASession(t *testing.T) {
 	v := newView()
 	v.sessionTicks = sessionTicks(9*time.Second, 6*time.Second)
-	if v.pass(3, true, answered, answered); v.needsProbe(2) {
+	v.pass(3, true, answered, answered)
+	if v.needsProbe(2) {
 		t.Error("it probes although the controller answers")
 	}
 	v.began(2)

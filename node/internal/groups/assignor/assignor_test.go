@@ -22,7 +22,8 @@ func checkComplete(t *rapid.T, sizes []int32, members []Member, shares [][]Parti
 	owners, want := map[Partition]int{}, 0
 	for i, share := range shares {
 		for _, p := range share {
-			if owners[p]++; owners[p] > 1 || p.Index >= sizes[p.Topic] || !slices.Contains(members[i].Topics, p.Topic) {
+			owners[p]++
+			if owners[p] > 1 || p.Index >= sizes[p.Topic] || !slices.Contains(members[i].Topics, p.Topic) {
 				t.Fatalf("member %d must not get %v: %v", i, p, shares)
 			}
 		}

@@ -14,7 +14,8 @@ func TestSimpleCoversEveryPartitionAndMemberEvenlyAndIsSticky(t *testing.T) {
 			sizes := rapid.SliceOfN(rapid.Int32Range(1, 6), 2, 2).Draw(t, "partitions")
 			members := make([]Member, rapid.IntRange(1, 30).Draw(t, "members"))
 			for i := range members {
-				if members[i].Topics = []int{0, 1}; i < len(previous) {
+				members[i].Topics = []int{0, 1}
+				if i < len(previous) {
 					members[i].Previous = previous[i]
 				}
 			}
@@ -35,7 +36,8 @@ func checkSharing(t *rapid.T, partitions int, assignment [][]Partition) {
 	for _, held := range assignment {
 		loads = append(loads, len(held))
 		for i, p := range held {
-			if holders[p]++; slices.Contains(held[:i], p) {
+			holders[p]++
+			if slices.Contains(held[:i], p) {
 				t.Fatalf("a member has %v twice: %v", p, assignment)
 			}
 		}

@@ -50,7 +50,8 @@ func Sticky(subtopologies []Subtopology, threads []Thread, standbys int) []Tasks
 	var all, stateful []Task
 	for i, sub := range subtopologies {
 		for p := range sub.Tasks {
-			if all = append(all, Task{i, p}); sub.Stateful {
+			all = append(all, Task{i, p})
+			if sub.Stateful {
 				stateful = append(stateful, Task{i, p})
 			}
 		}
@@ -189,7 +190,8 @@ func (s *sticky) spread(tasks []Task, copies int) {
 	for _, t := range tasks {
 		for popped = popped[:0]; len(s.placed[t]) < copies; {
 			thread := heap.Pop(s).(int)
-			if popped = append(popped, thread); s.fits(t, thread) {
+			popped = append(popped, thread)
+			if s.fits(t, thread) {
 				s.place(t, thread)
 			}
 		}

@@ -84,7 +84,8 @@ func (s *share) take(i int) Partition {
 	s.queue = s.queue[1:]
 	last := len(s.held[t]) - 1
 	p := Partition{t, s.held[t][last]}
-	if s.held[t] = s.held[t][:last]; last > 0 {
+	s.held[t] = s.held[t][:last]
+	if last > 0 {
 		s.queue = append(s.queue, t)
 	}
 	return p

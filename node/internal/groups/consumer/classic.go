@@ -143,7 +143,8 @@ func (c *Change) HeartbeatClassic(id string) (rejoin bool) {
 // Leaver returns the ID of the member that one entry of a LeaveGroup request refers to. The member may use
 // either protocol.
 func (g *Group) Leaver(who kmsg.LeaveGroupRequestMember) (id string, code int16) {
-	if id = who.MemberID; id == "" {
+	id = who.MemberID
+	if id == "" {
 		id = g.HolderOf(who.InstanceID)
 	}
 	if err := g.Identify(id, who.InstanceID); err != nil {

@@ -82,7 +82,8 @@ func (c *Change) assign() {
 		}
 	}
 	run := assignor.Uniform
-	if c.Outcome.Assignor = c.preferredAssignor(c.env.Settings); c.Outcome.Assignor == "range" {
+	c.Outcome.Assignor = c.preferredAssignor(c.env.Settings)
+	if c.Outcome.Assignor == "range" {
 		run = assignor.Range
 	}
 	for i, share := range run(sizes, members) {

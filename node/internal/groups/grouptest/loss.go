@@ -22,7 +22,8 @@ func SendConsumerHeartbeat(h *ShareHost, m *Heartbeater) {
 	req := BeatOf(m.id, m.Epoch, m.owned...)
 	req.InstanceID = m.instance
 	resp := h.Beat(req)
-	if m.Epoch, m.owned = resp.MemberEpoch, nil; resp.Assignment != nil && len(resp.Assignment.Topics) > 0 {
+	m.Epoch, m.owned = resp.MemberEpoch, nil
+	if resp.Assignment != nil && len(resp.Assignment.Topics) > 0 {
 		m.owned = resp.Assignment.Topics[0].Partitions
 	}
 }
@@ -31,7 +32,8 @@ func SendConsumerHeartbeat(h *ShareHost, m *Heartbeater) {
 func SendStreamsHeartbeat(h *ShareHost, m *Heartbeater) {
 	thread := &StreamThread{h: h.Host, ID: m.id, Instance: m.instance, Epoch: m.Epoch, Active: m.owned}
 	thread.Send(thread.Request())
-	if m.Epoch, m.owned = thread.Epoch, thread.Active; thread.Last.Response.ErrorCode != 0 {
+	m.Epoch, m.owned = thread.Epoch, thread.Active
+	if thread.Last.Response.ErrorCode != 0 {
 		m.Epoch, m.owned = 0, nil
 	}
 }
@@ -39,7 +41,8 @@ func SendStreamsHeartbeat(h *ShareHost, m *Heartbeater) {
 // SendShareHeartbeat is the [SendHeartbeat] of share groups. It also completes the pending jobs.
 func SendShareHeartbeat(h *ShareHost, m *Heartbeater) {
 	resp := h.Heartbeat(m.id, m.Epoch)
-	if m.Epoch, m.owned = resp.MemberEpoch, nil; resp.Assignment != nil && len(resp.Assignment.TopicPartitions) > 0 {
+	m.Epoch, m.owned = resp.MemberEpoch, nil
+	if resp.Assignment != nil && len(resp.Assignment.TopicPartitions) > 0 {
 		m.owned = resp.Assignment.TopicPartitions[0].Partitions
 	}
 	for len(h.Jobs) > 0 {
@@ -93,7 +96,8 @@ func (g *LossyGroup) Converge(shared bool) {
 	for range 10 {
 		for _, m := range g.Members {
 			before := m.Epoch
-			if g.send(g.ShareHost, m); 0 < m.Epoch && m.Epoch < before {
+			g.send(g.ShareHost, m)
+			if 0 < m.Epoch && m.Epoch < before {
 				g.t.Fatalf("the epoch of %s fell from %d to %d", m.id, before, m.Epoch)
 			}
 		}
@@ -101,11 +105,13 @@ func (g *LossyGroup) Converge(shared bool) {
 	}
 	var owned []int32
 	for _, m := range g.Members {
-		if owned = append(owned, m.owned...); len(m.owned) == 0 {
+		owned = append(owned, m.owned...)
+		if len(m.owned) == 0 {
 			g.t.Fatalf("%s has no partition", m.id)
 		}
 	}
-	if slices.Sort(owned); shared {
+	slices.Sort(owned)
+	if shared {
 		owned = slices.Compact(owned)
 	}
 	if !slices.Equal(owned, []int32{0, 1, 2, 3}) {

@@ -30,7 +30,8 @@ func NewShareHost(host *Host) *ShareHost {
 	h.OnReply = func(k group.Ticket, msg any) { h.Replies[k] = msg }
 	h.OnEffects = func(fx group.Effects) {
 		for _, a := range fx.Actions {
-			if h.Jobs = append(h.Jobs, a.(group.ShareJob)); len(h.Jobs) > 1 {
+			h.Jobs = append(h.Jobs, a.(group.ShareJob))
+			if len(h.Jobs) > 1 {
 				h.t.Fatalf("two jobs run at once: %+v", h.Jobs)
 			}
 		}
@@ -82,7 +83,8 @@ func (h *ShareHost) Heartbeat(member string, epoch int32) *kmsg.ShareGroupHeartb
 	k := h.Ticket("heartbeat")
 	h.Do(group.ShareHeartbeat{Ticket: k, Req: &kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: "g", MemberID: member, MemberEpoch: epoch, SubscribedTopicNames: []string{"t"}}})
 	r := h.Replies[k].(*kmsg.ShareGroupHeartbeatResponse)
-	if h.epochs[member] = max(r.MemberEpoch, 0); r.MemberEpoch > 0 {
+	h.epochs[member] = max(r.MemberEpoch, 0)
+	if r.MemberEpoch > 0 {
 		h.Expect("the described epoch", h.MemberEpochs()[member], fmt.Sprint(r.MemberEpoch))
 	}
 	return r

@@ -62,7 +62,8 @@ func (m *StreamThread) Send(req *kmsg.StreamsGroupHeartbeatRequest) string {
 		}
 		return all
 	}
-	if m.Epoch = r.MemberEpoch; r.ActiveTasks != nil {
+	m.Epoch = r.MemberEpoch
+	if r.ActiveTasks != nil {
 		m.Active, m.Standby = partitions(r.ActiveTasks), partitions(r.StandbyTasks)
 	}
 	if req.MemberEpoch <= 0 || m.HeldIn == nil {

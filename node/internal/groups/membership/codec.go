@@ -74,7 +74,8 @@ func Optional[E any](c *Codec, p **E, walk func(*E)) {
 	if *p != nil {
 		present = 1
 	}
-	if c.Int8(&present); present <= 0 {
+	c.Int8(&present)
+	if present <= 0 {
 		return
 	}
 	if *p == nil {

@@ -69,7 +69,8 @@ type Counts[K comparable] map[K]int
 // deleted.
 func (c Counts[K]) Add(by int, keys ...K) {
 	for _, k := range keys {
-		if c[k] += by; c[k] == 0 {
+		c[k] += by
+		if c[k] == 0 {
 			delete(c, k)
 		}
 	}

@@ -54,7 +54,8 @@ func New(id string) *Group {
 
 // Stored implements membership.Protocol.
 func (g *Group) Stored(k membership.Key, v membership.Value, exists bool) {
-	if g.routes = nil; g.layout != nil {
+	g.routes = nil
+	if g.layout != nil {
 		delete(g.layout.routeByMember, k.Name)
 	}
 	switch v := v.(type) {

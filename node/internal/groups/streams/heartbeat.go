@@ -53,7 +53,8 @@ func (c *Change) Heartbeat(from Client, req *kmsg.StreamsGroupHeartbeatRequest) 
 		resp.ActiveTasks, resp.StandbyTasks, resp.WarmupTasks = a.ActiveTasks, a.StandbyTasks, a.WarmupTasks
 	}
 	routes := c.routesFor(c.env.Image)
-	if resp.EndpointInformationEpoch = routes.epoch; routes.epoch != req.EndpointInformationEpoch {
+	resp.EndpointInformationEpoch = routes.epoch
+	if routes.epoch != req.EndpointInformationEpoch {
 		resp.PartitionsByUserEndpoint = routes.byMember
 	}
 	return Reply{resp, c.currentLayout().missing}, nil

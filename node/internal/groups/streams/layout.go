@@ -200,7 +200,8 @@ func (p planner) copartition() {
 					flexible = append(flexible, t.Name)
 				}
 			}
-			if p.equalize(fixed, flexible); !p.ready() {
+			p.equalize(fixed, flexible)
+			if !p.ready() {
 				return
 			}
 		}
@@ -216,7 +217,8 @@ func (p planner) equalize(fixed, flexible []string) {
 		size = max(size, p.count(name))
 	}
 	for _, name := range fixed {
-		if size = p.count(fixed[0]); p.count(name) != size {
+		size = p.count(fixed[0])
+		if p.count(name) != size {
 			p.problem = statusf(statusIncorrectlyPartitioned, "Topics %s and %s must have the same number of partitions, but have %d and %d.",
 				fixed[0], name, size, p.count(name))
 			return

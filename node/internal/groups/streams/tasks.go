@@ -108,7 +108,8 @@ func reportedTasks(req *kmsg.StreamsGroupHeartbeatRequest) tasks {
 // find looks up a task ID in set, and returns the task with the role that it has there.
 func find(set tasks, id taskID) (t task, ok bool) {
 	for r := range roles {
-		if t = (task{id, r}); set.Has(t) {
+		t = (task{id, r})
+		if set.Has(t) {
 			return t, true
 		}
 	}

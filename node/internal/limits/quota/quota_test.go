@@ -35,7 +35,8 @@ func TestABucketSavesUpToItsBurst(t *testing.T) {
 	b := NewBucket(Limit{Key{Kind: Mutations}, RateOf(5)}, config.QuotaWindow{Count: 100, Size: time.Second}, start)
 	for _, now := range []clock.Instant{start, start.Add(time.Hour)} {
 		b.Refill(RateOf(5), now)
-		if b.Take(560); b.Debt() != 12*time.Second {
+		b.Take(560)
+		if b.Debt() != 12*time.Second {
 			t.Errorf("the debt is %v", b.Debt())
 		}
 	}
@@ -45,7 +46,8 @@ func TestABucketSavesUpToItsBurst(t *testing.T) {
 // for one window of 1 s, so the client is throttled for 200 ms.
 func TestRequestTimeIsAPercentageOfOneThread(t *testing.T) {
 	b := NewBucket(Limit{Key{Kind: RequestTime}, RateOf(50)}, config.QuotaWindow{Count: 11, Size: time.Second}, 0)
-	if b.Take(int64(600 * time.Millisecond)); b.Debt() != 200*time.Millisecond {
+	b.Take(int64(600 * time.Millisecond))
+	if b.Debt() != 200*time.Millisecond {
 		t.Errorf("the debt is %v", b.Debt())
 	}
 }

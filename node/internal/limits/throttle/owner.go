@@ -32,8 +32,11 @@ func (o *producerOwner) floods(limit int64) bool { return o.added > limit/100 &&
 func (o *producerOwner) vote(host, clientID string, n int64) {
 	if host == o.host && clientID == o.clientID {
 		o.votes += n
-	} else if o.votes -= n; o.votes < 0 {
-		o.host, o.clientID, o.votes = host, strings.Clone(clientID), -o.votes
+	} else {
+		o.votes -= n
+		if o.votes < 0 {
+			o.host, o.clientID, o.votes = host, strings.Clone(clientID), -o.votes
+		}
 	}
 }
 

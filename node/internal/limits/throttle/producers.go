@@ -140,7 +140,8 @@ func (p *Producers) Added(c *ProducerClient, clientID string, producerID, n int6
 	}
 	o.vote(c.Host, clientID[:min(len(clientID), 200)], n)
 	p.entries.Add(n)
-	if p.uncounted += n; !o.floods(p.limit()) {
+	p.uncounted += n
+	if !o.floods(p.limit()) {
 		p.modest += n
 	}
 	stale := p.uncounted > p.limit()/100 // the followed partitions may have grown as fast
@@ -207,7 +208,8 @@ func (p *Producers) Recount() {
 
 // Failures is a stuck.Probe. It counts the entries, and yields an event if they are near their limit.
 func (p *Producers) Failures(yield func(event.Event) bool) {
-	if p.Recount(); !p.reached(reportPercent) {
+	p.Recount()
+	if !p.reached(reportPercent) {
 		return
 	}
 	p.mu.Lock()

@@ -94,7 +94,8 @@ func TestAFloodingConnectionLeavesRoomForItsHost(t *testing.T) {
 func TestManySmallClientsStayWithinTheLimit(t *testing.T) {
 	b := newProducerBroker(0, 0)
 	b.flood(func(i int) string { return fmt.Sprint(i) })
-	if b.expect(t, 100, 100); len(b.owners) > ownersMax {
+	b.expect(t, 100, 100)
+	if len(b.owners) > ownersMax {
 		t.Errorf("%d clients are remembered", len(b.owners))
 	}
 }
@@ -121,7 +122,8 @@ func TestAnEstablishedProducerReachesNewPartitionsBesideAFlood(t *testing.T) {
 		t.Error("only the established producer must be admitted")
 	}
 	b.held += testLimit / 5 // the flood goes on through another leader
-	if b.Recount(); !b.write(&ProducerClient{Owner: "User:b"}, "ordinary") || b.write(&ProducerClient{Owner: "User:a", Established: true}, "old") {
+	b.Recount()
+	if !b.write(&ProducerClient{Owner: "User:b"}, "ordinary") || b.write(&ProducerClient{Owner: "User:a", Established: true}, "old") {
 		t.Error("above the limit, only the other client must be admitted")
 	}
 }

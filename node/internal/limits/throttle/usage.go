@@ -101,7 +101,8 @@ func (u *Usage) charge(memo *Memo, l quota.Limit, amount int64, now clock.Instan
 // lock returns a client's account with its mu held.
 func (u *Usage) lock(memo *Memo, l quota.Limit, now clock.Instant) *account {
 	if a := memo.account; a != nil && memo.key == l.Key {
-		if a.mu.Lock(); !a.dropped {
+		a.mu.Lock()
+		if !a.dropped {
 			return a
 		}
 		a.mu.Unlock()
@@ -119,7 +120,8 @@ func (u *Usage) account(l quota.Limit, now clock.Instant) Memo {
 	if a := u.accounts[l.Key]; a != nil {
 		return Memo{l.Key, a}
 	}
-	if u.sweep(now); u.bytes >= memoryMax {
+	u.sweep(now)
+	if u.bytes >= memoryMax {
 		l.Key = quota.Key{Kind: l.Kind}
 	}
 	if u.accounts[l.Key] == nil {
@@ -146,7 +148,8 @@ func (u *Usage) sweep(now clock.Instant) {
 	u.swept = now
 	for key, a := range u.accounts { //order: filters a map
 		a.mu.Lock()
-		if a.dropped = a.Unused(keep, now); a.dropped {
+		a.dropped = a.Unused(keep, now)
+		if a.dropped {
 			delete(u.accounts, key)
 			u.bytes -= sizeOf(key)
 		}

@@ -42,7 +42,8 @@ func (m *Meter) For(t *task.T) *Meter {
 
 // Spend counts work of the given cost. It may wait, so the caller must hold no lock.
 func (m *Meter) Spend(cost time.Duration) {
-	if m.left -= cost; m.left < 0 && m.turnstile != nil {
+	m.left -= cost
+	if m.left < 0 && m.turnstile != nil {
 		m.turnstile.Pass(m.t, max(cost, passCostMin))
 		m.left = slice
 	}

@@ -41,7 +41,8 @@ func (s *Turnstile) Init(rt task.Runtime) {
 // of Admit is ahead of it.
 func (s *Turnstile) Pass(t *task.T, cost time.Duration) (queued bool) {
 	queued = enter(t, &s.gate)
-	if s.started += cost; s.started >= s.round {
+	s.started += cost
+	if s.started >= s.round {
 		s.started = 0
 		t.Yield()
 	}
@@ -57,7 +58,8 @@ func (s *Turnstile) Admit(t *task.T, cost time.Duration) (queued bool) {
 }
 
 func enter(t *task.T, g *task.Gate) (queued bool) {
-	if queued = !g.TryEnter(t); queued {
+	queued = !g.TryEnter(t)
+	if queued {
 		g.Enter(t)
 	}
 	return queued

@@ -116,7 +116,8 @@ func (c *Cleaner) take(t *task.T) (j job, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for len(c.queue) > 0 && c.workers <= threads && !t.Stopping() {
-		if j, c.queue = c.queue[0], c.queue[1:]; !c.busy[j.Replica] {
+		j, c.queue = c.queue[0], c.queue[1:]
+		if !c.busy[j.Replica] {
 			c.busy[j.Replica] = true
 			return j, true
 		}
@@ -174,7 +175,8 @@ func (c *Cleaner) compact(t *task.T, compactor *storage.Compactor, j job) {
 	compactor.Throttle = func(t *task.T, bytes int64) {
 		// A throttled pass can take hours. Once it is well beyond the point at which the last pass failed, that failure
 		// is no longer reported.
-		if passBytes += bytes; failing && passBytes > 2*last.passBytes {
+		passBytes += bytes
+		if failing && passBytes > 2*last.passBytes {
 			failing = false
 			stuck.Resolve(c.env.Failures, CompactionFailed{LogID: idOf(j)})
 		}

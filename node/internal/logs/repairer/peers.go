@@ -54,7 +54,8 @@ func (r *Repairer) peer(p Replica, broker int32) storage.Peer {
 		req.Version, req.ReplicaState.ID, req.ReplicaState.Epoch = fetchVersion, r.env.Self, r.env.BrokerEpoch()
 		req.Topics = []kmsg.FetchRequestTopic{{TopicID: p.Log().TopicID(), Partitions: []kmsg.FetchRequestTopicPartition{part}}}
 		resp, _ := r.ask(t, broker, req).(*kmsg.FetchResponse)
-		if reachable = resp != nil && len(resp.Topics) == 1 && len(resp.Topics[0].Partitions) == 1; !reachable {
+		reachable = resp != nil && len(resp.Topics) == 1 && len(resp.Topics[0].Partitions) == 1
+		if !reachable {
 			return data
 		}
 		got := &resp.Topics[0].Partitions[0]

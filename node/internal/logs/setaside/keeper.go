@@ -83,8 +83,11 @@ func (k *Keeper) scan(t *task.T, thorough bool) (failed error) {
 		}
 		if err := k.inventories[i].Scan(t, thorough); err == nil {
 			stuck.Resolve(k.env.Events, scanFailed{dir: d.Path()})
-		} else if failed = errors.Join(failed, err); !t.Stopping() {
-			k.env.Events.Emit(scanFailed{d.Path(), err})
+		} else {
+			failed = errors.Join(failed, err)
+			if !t.Stopping() {
+				k.env.Events.Emit(scanFailed{d.Path(), err})
+			}
 		}
 	}
 	return failed

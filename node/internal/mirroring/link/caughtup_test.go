@@ -19,7 +19,8 @@ func TestTheCaughtUpTimeIsVoidOnceALogMayBeOlder(t *testing.T) {
 		l := &Link{Topic: &meta.Topic{Partitions: []*meta.Partition{{}}}}
 		l.Settings = meta.Config{{Name: CaughtUpSetting, Value: NeverCaughtUp(50, -7)}, {Name: CreatedSetting, Value: "100"}}
 		l.Settings[0].Value = CaughtUp{900, 50}.Encode(l)
-		if c.change(l); l.CaughtUp() != (CaughtUp{c.want, 50}) {
+		c.change(l)
+		if l.CaughtUp() != (CaughtUp{c.want, 50}) {
 			t.Errorf("%s: got %+v, want the time %d", name, l.CaughtUp(), c.want)
 		}
 		if created, leaders := l.Created(); created != (CaughtUp{100, 50}) || leaders != -7 {

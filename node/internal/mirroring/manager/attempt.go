@@ -146,7 +146,8 @@ func (a *attempt) nameLaggards(t *task.T) {
 		}
 		return p.Lag() > 0 && (age < 0 || age > laggardSeconds)
 	}
-	if others = filter(others, func(l *link.Link) bool { return slices.ContainsFunc(all.partitions(l), lags) }); len(others) > 0 {
+	others = filter(others, func(l *link.Link) bool { return slices.ContainsFunc(all.partitions(l), lags) })
+	if len(others) > 0 {
 		for _, l := range read {
 			a.add(l, mirror.Findings{Omissions: []string{"the groups' output may be missing from the mirrors " + someNames(link.Names(others)) + ", which have not caught up"}})
 		}

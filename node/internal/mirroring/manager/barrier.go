@@ -55,7 +55,8 @@ func (b *barrier) wait(t *task.T, until clock.Instant) bool {
 
 	ok := b.ask(t, until)
 	b.mu.Lock()
-	if b.finished = needed; ok {
+	b.finished = needed
+	if ok {
 		b.succeeded = needed
 	}
 	b.mu.Unlock()

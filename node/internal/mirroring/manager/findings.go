@@ -71,7 +71,8 @@ func (f *groupFindings) compare(image *meta.Image, s *snapshot, links []*link.Li
 			}
 		}
 		for _, topic := range distinct(topics) {
-			if f.add(topic, mirror.Findings{Groups: []string{fmt.Sprintf("%.100s", id)}}); len(unmirrored) > 0 {
+			f.add(topic, mirror.Findings{Groups: []string{fmt.Sprintf("%.100s", id)}})
+			if len(unmirrored) > 0 {
 				f.omit(topic, "group %.100q also has offsets in %s, which this cluster lacks", id, someNames(distinct(unmirrored)))
 			}
 			for _, kv := range s.Groups[id].Settings {

@@ -98,10 +98,14 @@ func (f *finisher) advance(t *task.T, links []*link.Link) (delays []event.Event)
 	var last []*link.Link
 	for _, l := range links {
 		step, waiting := plan.NextPromotionStep(l, all.partitions(l))
-		if waiting = cmp.Or(all.failure(), waiting); waiting != "" {
+		waiting = cmp.Or(all.failure(), waiting)
+		if waiting != "" {
 			delays = append(delays, promotionDelayed{l.Name, waiting})
-		} else if steps = append(steps, step); step.Kind == link.Finish {
-			last = append(last, l)
+		} else {
+			steps = append(steps, step)
+			if step.Kind == link.Finish {
+				last = append(last, l)
+			}
 		}
 	}
 	if waiting := (resumer{f.broker}).raise(t, last, all, until); waiting != "" {

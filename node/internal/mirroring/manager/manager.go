@@ -129,7 +129,8 @@ func (m *Manager) MetadataChanged(t *task.T, d *meta.Delta) {
 				s.topics.wake.Raise()
 			}
 		} else if from, to := link.StateOf(d.From, r.Name), link.StateOf(d.To, r.Name); r.Type == meta.TopicResource && from+to != "" {
-			if touched = true; from != to && to != "" && d.From.Offset >= 0 {
+			touched = true
+			if from != to && to != "" && d.From.Offset >= 0 {
 				m.Events.Emit(stateChanged{r.Name, to})
 			}
 		}

@@ -104,7 +104,8 @@ func (o *offsetCopier) copyPeriodic(t *task.T, until clock.Instant) (problems []
 	s, f := o.read(t, links, source.GroupQuery{Wanted: o.wanted(o.Image().Topic(meta.OffsetsTopic), false)}, until)
 	if f == nil {
 		o.hold(t, s, links, until)
-		if f = s.Failure; len(s.Denied) > 0 {
+		f = s.Failure
+		if len(s.Denied) > 0 {
 			report(true, deniedGroups(s.Denied))
 		}
 	}
@@ -159,7 +160,8 @@ func (o *offsetCopier) read(t *task.T, links []*link.Link, q source.GroupQuery, 
 	if q.Stable == nil && len(o.patterns(o.source.Name)) > 0 {
 		names = nil // all topics
 	}
-	if s.view, f = o.source.Metadata(t, names, until); f != nil {
+	s.view, f = o.source.Metadata(t, names, until)
+	if f != nil {
 		return nil, f
 	}
 	for _, l := range links {
@@ -189,7 +191,8 @@ func (o *offsetCopier) hold(t *task.T, s *snapshot, links []*link.Link, until cl
 	s.outputs = plan.Outputs{}
 	survey := o.source.Survey(t, s.view, link.Names(links), until)
 	for _, l := range links {
-		if s.outputs[l.ID] = nil; survey.Deleted(s.view, l.Name) {
+		s.outputs[l.ID] = nil
+		if survey.Deleted(s.view, l.Name) {
 			s.outputs[l.ID] = []int64{}
 		}
 		if _, exists := s.ids[l.Name]; exists && survey.Confirms(s.view, l.Name) == nil {
@@ -258,7 +261,8 @@ func (o *offsetCopier) release(t *task.T, until clock.Instant) (behind []string,
 	all := o.gather(t, links, until)
 	for i, s := range slices.Backward(o.held) {
 		lacking := filter(links, func(l *link.Link) bool { return !s.outputs.Copied(l.ID, all.partitions(l)) })
-		if behind = distinct(append(link.Names(lacking), s.awaited...)); len(behind) == 0 {
+		behind = distinct(append(link.Names(lacking), s.awaited...))
+		if len(behind) == 0 {
 			o.safe, o.held = s, o.held[i+1:]
 			break
 		}
@@ -291,7 +295,8 @@ func (o *offsetCopier) copyFinal(t *task.T, links []*link.Link, dryRun bool, r *
 	}
 	defer o.leave()
 	coordinators, found := o.Image().Topic(meta.OffsetsTopic), newGroupFindings(r)
-	if r.Coordinators = link.Leadership(coordinators); o.source.Groups != ".*" {
+	r.Coordinators = link.Leadership(coordinators)
+	if o.source.Groups != ".*" {
 		found.omitFromAll(links, fmt.Sprintf("only the groups that match mirror.source.%s.groups are copied", o.source.Name))
 	}
 	if o.source.Groups == "" {
@@ -307,7 +312,8 @@ func (o *offsetCopier) copyFinal(t *task.T, links []*link.Link, dryRun bool, r *
 	switch {
 	case len(s.Groups) == 0:
 	case coordinators == nil: // no group of this cluster is in the way
-		if o.CreateOffsetsTopic(t); !dryRun {
+		o.CreateOffsetsTopic(t)
+		if !dryRun {
 			return errNoOffsetsTopic
 		}
 	default:

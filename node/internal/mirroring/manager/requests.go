@@ -158,7 +158,8 @@ func (c *call) matchPattern(t *task.T) (resp mirror.Response) {
 		if id, found := c.Image().NodeBelow(meta.MirrorFeature, 2); found && c.Exclude != "" {
 			return mirror.Response{Error: link.Errorf(kerr.UnsupportedVersion, "node %d would ignore the exclusions: upgrade it, or unregister it", id)}
 		}
-		if resp = c.editPatterns(t, link.AddPattern, c.origin(v)); resp.Error == nil {
+		resp = c.editPatterns(t, link.AddPattern, c.origin(v))
+		if resp.Error == nil {
 			resp.Topics = c.source(c.Source).topics.applyPattern(t, v, c.origin(v), c.until)
 		}
 		return resp
@@ -219,7 +220,8 @@ func (c *call) force(t *task.T, links []*link.Link, until clock.Instant) {
 		return
 	}
 	var changes []link.Change
-	if changes, c.checked = (resumer{c.broker}).prepare(t, links, until); c.Action == mirror.Check {
+	changes, c.checked = (resumer{c.broker}).prepare(t, links, until)
+	if c.Action == mirror.Check {
 		return
 	}
 	for i, err := range c.propose(t, changes, c.until) {

@@ -130,7 +130,8 @@ func (r resumer) ask(t *task.T, links []*link.Link, step resumeStep, offsets byP
 		coordinators := link.Leadership(r.Image().Topic(meta.OffsetsTopic))
 		asked := filter(links, func(l *link.Link) bool { return part[l.Name] != nil })
 		answers := r.query(t, r.slow, Query{Resume: &Resumption{step, part}}, asked, until)
-		if failure = answers.failure(); failure != "" {
+		failure = answers.failure()
+		if failure != "" {
 			return all, failure
 		}
 		for _, report := range filter(answers, func(report Report) bool { return report.Resumed != nil }) {
@@ -149,7 +150,8 @@ func splitOffsets(offsets byPartition[int64]) (parts []byPartition[int64]) {
 	for _, topic := range slices.Sorted(maps.Keys(offsets)) {
 		room -= 2*len(topic) + partitionBytes
 		for _, partition := range slices.Sorted(maps.Keys(offsets[topic])) {
-			if room -= partitionBytes; room < 0 {
+			room -= partitionBytes
+			if room < 0 {
 				parts, room = append(parts, byPartition[int64]{}), resumptionBytesMax
 			}
 			parts[len(parts)-1].set(topic, partition, offsets[topic][partition])

@@ -134,13 +134,15 @@ func (r resumer) lifted(t *task.T, l *link.Link, partition int32, offset int64, 
 		return err != nil || found.Offset < 0 || found.Offset > offset // an object store that fails must not prevent a failover
 	}}
 	for _, s := range slices.Backward(p.Log().Segments()) {
-		if backlog.Bytes += s.Size; s.BaseOffset <= offset {
+		backlog.Bytes += s.Size
+		if s.BaseOffset <= offset {
 			break
 		}
 	}
 	if offset < p.Log().LocalStartOffset() {
 		remote := p.Tiering()
-		if backlog.Bytes += remote.RemoteBytes; !remote.Known {
+		backlog.Bytes += remote.RemoteBytes
+		if !remote.Known {
 			backlog.Bytes += max(settings.RetentionBytes, 0)
 		}
 	}

@@ -65,17 +65,20 @@ func (w shareWriter) store(t *task.T, offsets []mirroredCommit) (out storeResult
 	if len(known) > 0 {
 		local = w.Shares.Summarize(t, keys, w.until)
 	}
-	if out.Code = cmp.Or(code, sharegroup.Failure(local).Code); out.Code != 0 {
+	out.Code = cmp.Or(code, sharegroup.Failure(local).Code)
+	if out.Code != 0 {
 		return out
 	}
 	var starts []sharegroup.Start
 	var changed []string
 	copied, wanted, final := copiedStarts{}, make([]sharestate.State, len(offsets)), w.findings != nil
 	for i, o := range offsets {
-		if wanted[i].StartOffset = min(o.Offset, o.partition.HighWatermark); final {
+		wanted[i].StartOffset = min(o.Offset, o.partition.HighWatermark)
+		if final {
 			var repeats bool
 			stored := w.from.shares[w.from.sourceKey(w.id, o.Topic, o.Partition)]
-			if wanted[i], repeats = plan.ShareProgress(o.Offset, o.Lag, o.partition.HighWatermark, stored); repeats && (stored == nil || !w.dryRun) {
+			wanted[i], repeats = plan.ShareProgress(o.Offset, o.Lag, o.partition.HighWatermark, stored)
+			if repeats && (stored == nil || !w.dryRun) {
 				out.repeats = append(out.repeats, o.Topic)
 			}
 		}
@@ -135,7 +138,8 @@ func (w shareWriter) writeBatches(t *task.T, keys []sharestate.Key, wanted []sha
 			continue
 		}
 		r := w.Shares.Summarize(t, keys[i:i+1], w.until)[0]
-		if s.StateEpoch, s.LeaderEpoch = r.StateEpoch, r.LeaderEpoch; r.Code == 0 && r.StartOffset == s.StartOffset {
+		s.StateEpoch, s.LeaderEpoch = r.StateEpoch, r.LeaderEpoch
+		if r.Code == 0 && r.StartOffset == s.StartOffset {
 			r = w.Shares.Write(t, keys[i], s, w.until)
 		}
 		code = cmp.Or(code, r.Code)

@@ -90,7 +90,8 @@ func (f *topicFollower) followSome(t *task.T) (problems []mirror.Problem) {
 	all := f.gather(t, links[from:to], until)
 	f.recordCaughtUp(t, links[from:to], all)
 	found, failure := f.followAll(t, mirroring(links[from:to], f.source.Name), all, until)
-	if f.next = to; failure != nil {
+	f.next = to
+	if failure != nil {
 		return []mirror.Problem{f.problem("settings", "", failure.Detail)}
 	}
 	for i, l := range links {
@@ -195,7 +196,8 @@ func (f *topicFollower) follow(t *task.T, v *plan.View, links []*link.Link, sett
 	}
 	for i, doubt := range f.confirm(t, v, differing, until) {
 		l, c := differing[i], differing[i].Change(link.Follow)
-		if c.Settings, c.Origin.ClusterID = settings[l.Name].Changed(l), v.ClusterID; doubt != nil {
+		c.Settings, c.Origin.ClusterID = settings[l.Name].Changed(l), v.ClusterID
+		if doubt != nil {
 			problems[l.Name] = f.problem("settings", l.Name, doubt.Detail)
 		} else {
 			changes = append(changes, c)

@@ -75,7 +75,8 @@ func (c *Copy) add(b *batch) {
 	if b.HasProducerID() {
 		record.SetProducerID(b.bytes, mirror.LocalProducerID(b.ProducerID))
 	}
-	if c.End = b.NextOffset(); c.shared && !b.rebuilt {
+	c.End = b.NextOffset()
+	if c.shared && !b.rebuilt {
 		c.Batches = c.Batches[:len(c.Batches)+len(b.bytes)]
 		return
 	}
@@ -141,7 +142,8 @@ func (b *batch) verify() (err error) {
 	if b.BaseOffset < 0 || b.NextOffset() <= b.BaseOffset || b.Count < 0 || b.Count-1 > b.LastOffsetDelta {
 		return fmt.Errorf("%w: %d records at offsets %d to %d", record.ErrInvalid, b.Count, b.BaseOffset, b.LastOffset())
 	}
-	if b.useless = b.Count == 0; b.IsControl() && !b.useless {
+	b.useless = b.Count == 0
+	if b.IsControl() && !b.useless {
 		var marker bool
 		_, marker, err = producer.ReadMarker(&b.Header, b.bytes, producer.Replication)
 		b.useless = !marker
@@ -152,7 +154,8 @@ func (b *batch) verify() (err error) {
 // trim rebuilds the batch so that it begins at the given offset. A log can start inside a batch after DeleteRecords.
 func (b *batch) trim(from int64) error {
 	trimmed, err := batchtrim.From(&b.Header, b.bytes, from)
-	if b.useless = trimmed == nil; b.useless || err != nil {
+	b.useless = trimmed == nil
+	if b.useless || err != nil {
 		return err
 	}
 	b.bytes, b.rebuilt = trimmed, true

@@ -47,7 +47,8 @@ func (d *Detour) Next(v *View, r Route, c meta.FirstCopy, createdMs, nowMs int64
 	if gone || late && failing {
 		return "", nil
 	}
-	if d.tried = usable; usable {
+	d.tried = usable
+	if usable {
 		return v.Brokers[c.Replica], nil
 	}
 	return "", Failf(mirror.Unreachable, "the first copy of this compacted partition waits for broker %d of the source, from which it has read so far", c.Replica)

@@ -162,7 +162,8 @@ func TestAFirstCopyCrossesGapsOnlyOnOneReplica(t *testing.T) {
 		began := link.CaughtUp{AtMs: 1000, RetentionMs: 100}
 		f.ReadFrom(c.first)
 		f.AssumeEmpty(began)
-		if f.Observe(0, 10, began); c.caughtUp {
+		f.Observe(0, 10, began)
+		if c.caughtUp {
 			f.Observe(10, 20, link.CaughtUp{AtMs: 1010, RetentionMs: 100})
 		}
 		f.ReadFrom(c.next)

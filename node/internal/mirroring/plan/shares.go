@@ -7,7 +7,8 @@ import "seedlog/node/internal/share/sharestate"
 // Kafka's start offset trails the last acknowledgements, so it alone would repeat finished records. If that remains so,
 // repeats is set.
 func ShareProgress(start, lag, end int64, stored *sharestate.State) (s sharestate.State, repeats bool) {
-	switch s.StartOffset = min(start, end); {
+	s.StartOffset = min(start, end)
+	switch {
 	case start < 0:
 		return s, false
 	case lag == 0:
@@ -17,7 +18,8 @@ func ShareProgress(start, lag, end int64, stored *sharestate.State) (s sharestat
 	}
 	for _, b := range stored.Batches {
 		finished := b.State == sharestate.Acknowledged || b.State == sharestate.Archived
-		switch b.Last = min(b.Last, end-1); {
+		b.Last = min(b.Last, end-1)
+		switch {
 		case b.First > b.Last:
 		case finished && b.First == s.StartOffset:
 			s.StartOffset = b.Last + 1

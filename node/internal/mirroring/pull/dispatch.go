@@ -36,7 +36,8 @@ type round struct {
 // dispatch gives each of the partitions to a fetcher, or makes it back off.
 func (u *Puller) dispatch(t *task.T, due []*partition) {
 	r := round{Puller: u, beganMs: t.UnixMilli()}
-	if due = slices.DeleteFunc(due, func(p *partition) bool { return !r.checkLocal(t, p) }); len(due) > 0 {
+	due = slices.DeleteFunc(due, func(p *partition) bool { return !r.checkLocal(t, p) })
+	if len(due) > 0 {
 		r.route(t, due)
 		r.checkBounds(t)
 	}
@@ -84,11 +85,13 @@ func (r *round) route(t *task.T, parts []*partition) {
 		if f == nil {
 			p.route, f = r.view.Route(p.topic, p.key.Partition)
 			p.topicLeaders = r.view.Leaders[p.topic]
-			if p.suspect = p.suspect || r.view.Restored(l) || p.end > 0 && p.end == shortAt(l, p); p.suspect {
+			p.suspect = p.suspect || r.view.Restored(l) || p.end > 0 && p.end == shortAt(l, p)
+			if p.suspect {
 				p.sourceEpoch = record.NoLeaderEpoch // a restored source can reuse leader epochs
 			}
 		}
-		switch p.lastDeleted = false; {
+		p.lastDeleted = false
+		switch {
 		case f != nil:
 			r.backOff(p, f, t.Now())
 		case p.outOfRange || p.beginsFirstCopy(l, r.beganMs):

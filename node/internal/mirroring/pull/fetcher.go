@@ -87,7 +87,8 @@ func (f *fetcher) readInbox() (added []*partition) {
 	f.puller.mu.Lock()
 	defer f.puller.mu.Unlock()
 	defer f.puller.assert(f.checkInvariants)
-	if added = f.inbox.added; len(added) > 0 {
+	added = f.inbox.added
+	if len(added) > 0 {
 		f.session.members, f.inbox.added = append(f.session.members, f.inbox.added...), nil
 		f.session.restart()
 	}
@@ -152,7 +153,8 @@ func (f *fetcher) releaseAll(t *task.T, failure *plan.Failure) {
 // p.freshness that p still had all of the source's records at f.currentMs.
 func (f *fetcher) endIdleness(p *partition, s sharedState) (was bool) {
 	p.confirmedMs = s.confirmedMs
-	if was, p.caughtUp = p.caughtUp, false; was {
+	was, p.caughtUp = p.caughtUp, false
+	if was {
 		p.observe(p.end, f.currentMs.Load())
 	}
 	return was
@@ -176,8 +178,10 @@ func (f *fetcher) fetch(t *task.T, client *peer.Client) {
 		f.releaseAll(t, source.Classify(err))
 		return
 	}
-	if x.FetchResponse = resp.(*kmsg.FetchResponse); x.ErrorCode != 0 {
-		if f.session.restart(); req.SessionEpoch == 0 { // give up only if a full fetch failed; otherwise the session was probably just evicted
+	x.FetchResponse = resp.(*kmsg.FetchResponse)
+	if x.ErrorCode != 0 {
+		f.session.restart()
+		if req.SessionEpoch == 0 { // give up only if a full fetch failed; otherwise the session was probably just evicted
 			f.session.id = 0
 			f.releaseAll(t, plan.Refusal(x.ErrorCode))
 		}
@@ -222,7 +226,8 @@ func (f *fetcher) applyAll(t *task.T, x *exchange) (bytes int64) {
 			if failure != nil || p.outOfRange || p.outrunsFollowers(t.Runtime()) || p.endsFirstCopy() {
 				f.leaving[p] = failure
 			}
-			if bytes += int64(n); n > 0 {
+			bytes += int64(n)
+			if n > 0 {
 				p.servedIn, f.session.moved = f.requests, append(f.session.moved, p)
 			}
 		}
@@ -258,7 +263,8 @@ func (f *fetcher) apply(t *task.T, x *exchange, p *partition, r *kmsg.FetchRespo
 		p.outOfRange = true
 		return 0, nil
 	case p.compareBytes > 0:
-		if failure = p.compare(t, r.RecordBatches, x.empty); p.compareBytes == 0 {
+		failure = p.compare(t, r.RecordBatches, x.empty)
+		if p.compareBytes == 0 {
 			f.session.restart()
 		}
 		return 0, failure
@@ -314,7 +320,8 @@ func (f *fetcher) checkGap(t *task.T, p *partition, l *link.Link) *plan.Failure 
 	ms, known := f.retentions[p.topic]
 	if !known {
 		var failure *plan.Failure
-		if ms, failure = f.puller.env.Source.DeleteRetentionMs(t, f.key.addr, p.route, p.local.Settings().DeleteRetentionMs); failure != nil {
+		ms, failure = f.puller.env.Source.DeleteRetentionMs(t, f.key.addr, p.route, p.local.Settings().DeleteRetentionMs)
+		if failure != nil {
 			return failure
 		}
 		f.retentions[p.topic] = ms
@@ -337,7 +344,8 @@ func (f *fetcher) publish(t *task.T, p *partition, r *kmsg.FetchResponseTopicPar
 	s.copiedEnd, s.sourceCurrent = p.end, p.isCurrent(r.HighWatermark)
 	noteworthy := s.failure != nil || p.unconfirmed && !s.unconfirmed
 	began := copied && !s.copying && noteworthy
-	if s.sourceEnd, s.caughtUpMs = r.HighWatermark, max(s.caughtUpMs, p.freshness.Last.AtMs); copied {
+	s.sourceEnd, s.caughtUpMs = r.HighWatermark, max(s.caughtUpMs, p.freshness.Last.AtMs)
+	if copied {
 		s.copying, s.failure, s.sourceStart, s.unconfirmed = !s.recalled, nil, r.LogStartOffset, p.unconfirmed
 	}
 	if copied && progressed {

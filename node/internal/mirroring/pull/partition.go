@@ -245,7 +245,8 @@ func (p *partition) diverge(format string, args ...any) *plan.Failure {
 // says whether the source compares leader epochs (KIP-595), which works even if the records are gone.
 func (p *partition) confirm(comparesEpochs bool) *plan.Failure {
 	p.unconfirmed = p.unconfirmed && !(comparesEpochs && p.sourceEpoch >= 0)
-	if p.unconfirmed = p.unconfirmed && p.local.Log().LogStartOffset() < p.end; p.unconfirmed && p.suspect {
+	p.unconfirmed = p.unconfirmed && p.local.Log().LogStartOffset() < p.end
+	if p.unconfirmed && p.suspect {
 		return p.diverge("the source was truncated or restored, and no record below offset %d is left to compare", p.end)
 	}
 	p.suspect = false

@@ -100,7 +100,8 @@ func (u *Puller) SetMirrors(links []*link.Link, now clock.Instant) {
 		}
 	}
 	for _, p := range old {
-		if p.shared.active = p.shared.active && u.byKey[p.key] == p; !p.shared.active {
+		p.shared.active = p.shared.active && u.byKey[p.key] == p
+		if !p.shared.active {
 			p.shared.recall()
 		}
 	}
@@ -186,7 +187,8 @@ func (u *Puller) sort(now clock.Instant) (due, running []*partition, next clock.
 		if s := &p.shared; s.active && s.fetcher != nil {
 			running = append(running, p)
 		} else if s.active {
-			if next = min(next, s.retryAt); s.retryAt <= now.Add(s.pause/2) {
+			next = min(next, s.retryAt)
+			if s.retryAt <= now.Add(s.pause/2) {
 				due = append(due, p)
 			}
 		}

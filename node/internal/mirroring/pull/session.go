@@ -87,7 +87,8 @@ func (p *partition) fetchEntry(maxBytes int32) kmsg.FetchRequestTopicPartition {
 // advance moves to the next session epoch after a response with the given session ID. An ID of 0 means that
 // the source granted no session, so the next request is a full fetch again.
 func (s *session) advance(id int32) {
-	if s.id, s.epoch = id, s.epoch%math.MaxInt32+1; id == 0 {
+	s.id, s.epoch = id, s.epoch%math.MaxInt32+1
+	if id == 0 {
 		s.epoch = 0
 	}
 }

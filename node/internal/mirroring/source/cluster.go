@@ -155,10 +155,12 @@ func (c *Cluster) takeIdle(addr string) (client *peer.Client) {
 func (c *Cluster) putIdle(addr string, client *peer.Client, err error, now clock.Instant) (kept bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if delete(c.avoid, addr); err != nil {
+	delete(c.avoid, addr)
+	if err != nil {
 		c.avoid[addr] = now.Add(avoidFor.In(c.env.RT))
 	}
-	if kept = err == nil && len(c.idle[addr]) < task.Knob(c.env.RT, "mirror-idle-connections", 1, idleMax); kept {
+	kept = err == nil && len(c.idle[addr]) < task.Knob(c.env.RT, "mirror-idle-connections", 1, idleMax)
+	if kept {
 		c.idle[addr] = append(c.idle[addr], client)
 	}
 	return kept

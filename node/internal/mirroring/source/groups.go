@@ -119,7 +119,8 @@ func (c *Cluster) coordinatorOffsets(t *task.T, addr string, q GroupQuery, until
 			left = left[out.read(req, resp.(*kmsg.OffsetFetchResponse)):]
 		}
 	}
-	if fetch(groups); q.Search && out.Failure == nil {
+	fetch(groups)
+	if q.Search && out.Failure == nil {
 		fetch(q.uncommitted(slices.DeleteFunc(groups, out.denies()), out.Groups))
 	}
 	for chunk := range slices.Chunk(shares, groupsPerRequest) {
@@ -248,7 +249,8 @@ func (o *GroupOffsets) add(group, topic string, p kmsg.OffsetFetchResponseGroupT
 		o.Pending[topic] = group
 		return
 	}
-	if o.check(group, p.ErrorCode); p.ErrorCode == 0 && p.Offset >= 0 {
+	o.check(group, p.ErrorCode)
+	if p.ErrorCode == 0 && p.Offset >= 0 {
 		o.store(group, false, Commit{topic, p.Partition, p.Offset, *cmp.Or(p.Metadata, new(string)), -1})
 	}
 }
@@ -269,7 +271,8 @@ func (o *GroupOffsets) readShares(asked int, resp *kmsg.DescribeShareGroupOffset
 		o.check(g.GroupID, g.ErrorCode)
 		for _, topic := range g.Topics {
 			for _, p := range topic.Partitions {
-				if o.check(g.GroupID, p.ErrorCode); p.ErrorCode == 0 {
+				o.check(g.GroupID, p.ErrorCode)
+				if p.ErrorCode == 0 {
 					o.store(g.GroupID, true, Commit{Topic: topic.Topic, Partition: p.Partition, Offset: max(p.StartOffset, -1), Lag: p.Lag})
 				}
 			}

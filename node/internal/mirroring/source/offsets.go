@@ -80,7 +80,8 @@ func (c *Cluster) TopicBounds(t *task.T, v *plan.View, topics []string, until cl
 	for _, topic := range topics {
 		for i := range v.Topics[topic].Partitions {
 			route, f := v.Route(topic, int32(i))
-			if out[topic] = append(out[topic], plan.Bounds{Failure: f}); f == nil {
+			out[topic] = append(out[topic], plan.Bounds{Failure: f})
+			if f == nil {
 				routes = append(routes, route)
 			}
 		}

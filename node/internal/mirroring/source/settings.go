@@ -29,7 +29,8 @@ func (c *Cluster) Settings(t *task.T, v *plan.View, topics []string, until clock
 	out := map[string]plan.Settings{}
 	for _, topic := range topics {
 		route, f := v.Route(topic, 0)
-		if out[topic] = (plan.Settings{Failure: f}); f == nil {
+		out[topic] = (plan.Settings{Failure: f})
+		if f == nil {
 			routes = append(routes, route)
 		}
 	}

@@ -104,7 +104,8 @@ func replay(batches []byte, states map[sharestate.Key]*sharestate.State) error {
 			}
 		}
 		err, batches = records.Err(), batches[size:]
-		if records.Close(); err != nil {
+		records.Close()
+		if err != nil {
 			return err
 		}
 	}

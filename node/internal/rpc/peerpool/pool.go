@@ -78,7 +78,8 @@ func (c *connection) do(t *task.T, addr string, req kmsg.Request, until clock.In
 	if err != nil && !errors.Is(err, peer.ErrUnsent) && t.Now() < until {
 		// Retry once, because the other broker may have closed the connection while it was idle.
 		first := err
-		if resp, err = c.Do(t, addr, req, until); errors.Is(err, peer.ErrUnsent) {
+		resp, err = c.Do(t, addr, req, until)
+		if errors.Is(err, peer.ErrUnsent) {
 			err = first
 		}
 	}

@@ -20,7 +20,8 @@ func respondCensus(log *storage.Log, out *kmsg.ListOffsetsResponseTopicPartition
 		if census == nil {
 			return 0
 		}
-		if value = census.Encode(); len(value) > stateBytesMax {
+		value = census.Encode()
+		if len(value) > stateBytesMax {
 			return 0
 		}
 	}

@@ -46,7 +46,8 @@ func (b *Broker) Enlist(t *task.T, tx Transaction, writes ...*Write) {
 	for _, w := range writes {
 		var err error
 		w.Check = check
-		if w.LeaderEpoch, err = w.Partition.LeaderEpoch(-1); err == nil && check.Verify {
+		w.LeaderEpoch, err = w.Partition.LeaderEpoch(-1)
+		if err == nil && check.Verify {
 			var seen int32
 			w.Check.Verification, seen, err = w.Partition.Log().StartVerification(tx.Producer.ID, tx.Producer.Epoch, w.FirstSeq, t.UnixMilli())
 			minEpoch = max(minEpoch, seen)

@@ -83,7 +83,8 @@ func (f *Filter) Select(acls *meta.ACLs) (matches []*Entry, examined int) {
 		if onePattern && !SamePattern(e, &start) {
 			break
 		}
-		if examined++; f.matches(e) {
+		examined++
+		if f.matches(e) {
 			matches = append(matches, e)
 		}
 	}

@@ -40,7 +40,8 @@ func setting(kind kmsg.ConfigResourceType, name string, value *string, res resul
 
 // word quotes a client's text if the text could be mistaken for several parts of a detail.
 func word(s string) string {
-	if s = clip(s); s == "" || strings.ContainsAny(s, "; \"") {
+	s = clip(s)
+	if s == "" || strings.ContainsAny(s, "; \"") {
 		return strconv.Quote(s)
 	}
 	return s

@@ -56,7 +56,8 @@ func (r *repeats) add(e event.Audit) (counted bool) {
 // addPoll is like add for a change that its client requests again and again until the change is complete. It
 // counts only exact repeats, so every distinct change is logged.
 func (r *repeats) addPoll(e event.Audit) (counted bool) {
-	if _, counted = r.index[e]; counted {
+	_, counted = r.index[e]
+	if counted {
 		r.counter(e).Repeats++
 	} else if r.polls < pollsMax {
 		r.polls++

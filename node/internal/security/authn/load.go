@@ -68,7 +68,8 @@ func (m *Manager) loadTLS(t *task.T, l *listener, old, next *state) (err error) 
 	if m.env.Provider == nil {
 		return errNoProvider
 	}
-	if next.server.TLS, err = m.env.Provider.LoadTLS(t, settings, previous); err != nil || previous == nil || previous == next.server.TLS {
+	next.server.TLS, err = m.env.Provider.LoadTLS(t, settings, previous)
+	if err != nil || previous == nil || previous == next.server.TLS {
 		return err
 	}
 	return l.role.checkReplacement(previous, next.server.TLS)

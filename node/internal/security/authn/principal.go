@@ -27,7 +27,8 @@ func parsePrincipalRules(text string) (principalRules, error) {
 	syntax := regexp.MustCompile(`^(?:DEFAULT|RULE:` + field + `/` + field + `/([LU]?))\s*(?:,|$)`)
 	var rules principalRules
 	for {
-		if text = strings.TrimLeft(text, ", \t\r\n"); text == "" {
+		text = strings.TrimLeft(text, ", \t\r\n")
+		if text == "" {
 			return rules, nil
 		}
 		m := syntax.FindStringSubmatch(text)

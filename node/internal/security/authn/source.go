@@ -62,11 +62,13 @@ func (c *SourceCredentials) watch(t *task.T) {
 		next, err := c.reload(t, old)
 		if err != nil {
 			next = old
-			if next.err = err; old.err == nil || old.err.Error() != err.Error() {
+			next.err = err
+			if old.err == nil || old.err.Error() != err.Error() {
 				events.Emit(sourceReloadFailed{c.source.Name, err})
 			}
 		}
-		if next.changes = old.changes; next.tls != old.tls || !maps.Equal(next.settings, old.settings) {
+		next.changes = old.changes
+		if next.tls != old.tls || !maps.Equal(next.settings, old.settings) {
 			next.changes++
 		}
 		c.state.Store(&next)

@@ -68,7 +68,8 @@ func (d *draft) adapt(refusal error) bool {
 
 func (d *draft) written() (w Written) {
 	for _, l := range d.letters {
-		if w.Last = l.Offset; l.omitted != nil {
+		w.Last = l.Offset
+		if l.omitted != nil {
 			w.Omitted = append(w.Omitted, Omission{l.Offset, l.omitted})
 		}
 	}

@@ -69,7 +69,8 @@ func (w *Writer) collect(t *task.T, job Job, maxBytes int) (letters []letter, er
 		if err != nil && len(letters) == 0 {
 			return nil, fmt.Errorf("offset %d: %w", l.Offset, err)
 		}
-		if room -= sizeOf(&l.Record); err != nil || room < 0 && len(letters) > 0 {
+		room -= sizeOf(&l.Record)
+		if err != nil || room < 0 && len(letters) > 0 {
 			break
 		}
 		letters = append(letters, l)

@@ -176,7 +176,8 @@ func (w *Writer) create(t *task.T, name string) error {
 	resp, _, err := w.env.Propose(t, req, until)
 	if err == nil {
 		for _, topic := range resp.(*kmsg.CreateTopicsResponse).Topics {
-			if err = kerr.ErrorForCode(topic.ErrorCode); err != nil && topic.ErrorMessage != nil {
+			err = kerr.ErrorForCode(topic.ErrorCode)
+			if err != nil && topic.ErrorMessage != nil {
 				err = fmt.Errorf("%w %s", err, *topic.ErrorMessage)
 			}
 		}

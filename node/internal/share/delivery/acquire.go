@@ -72,7 +72,8 @@ func (w *Window) Acquire(r Request, from int64, batches []Batch, out []Range) []
 	a := acquisition{Request: r, w: w, out: out[len(out):]}
 	for _, b := range batches {
 		w.skip(from, b.First-1)
-		if from = max(from, b.First); b.Hidden {
+		from = max(from, b.First)
+		if b.Hidden {
 			w.skip(from, b.Last)
 		} else if !a.takeBatch(from, b.Last) {
 			break

@@ -94,7 +94,8 @@ func (c *Claim) grant(now clock.Instant, waited bool) bool {
 	if c.phase != Pending {
 		return false
 	}
-	if c.phase = Granted; waited {
+	c.phase = Granted
+	if waited {
 		c.waitedUntil = now
 	}
 	return true

@@ -85,7 +85,8 @@ func (q *queue) remove(now clock.Instant, k ticket) {
 
 // expire removes the tickets whose leases have ended, and reports whether that has ended a pause.
 func (q *queue) expire(now clock.Instant) (lapsed bool) {
-	if lapsed = q.active && q.waiters[0].expiry <= now; lapsed {
+	lapsed = q.active && q.waiters[0].expiry <= now
+	if lapsed {
 		q.active = false
 	}
 	q.waiters = slices.DeleteFunc(q.waiters, func(w waiter) bool { return w.expiry <= now })

@@ -22,7 +22,8 @@ func TestPausesTakeTurnsWithEachOtherAndWithFetches(t *testing.T) {
 	if q.request(now, third) || !q.request(now, second) {
 		t.Error("the pauses do not begin in the order of their requests")
 	}
-	if q.remove(now, first); !q.active {
+	q.remove(now, first)
+	if !q.active {
 		t.Error("a repeated message has ended another ticket's pause")
 	}
 }

@@ -84,7 +84,8 @@ func (p *partition) nextDeadLetters() (deadletter.Job, *delivery.Window) {
 	if p.serves() {
 		job.Due = p.window.DueDeadLetters(task.Knob[int64](p.m.env.RT, "dead-letters", 1, deadLettersMax))
 	}
-	if p.archiving = len(job.Due) > 0; !p.archiving {
+	p.archiving = len(job.Due) > 0
+	if !p.archiving {
 		return job, nil
 	}
 	return job, p.window

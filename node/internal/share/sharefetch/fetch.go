@@ -63,7 +63,8 @@ func (op *Operation) Fetch(t *task.T, limits Limits) {
 			f.visitReady(t)
 		}
 		endOffers(offers)
-		if offers = nil; f.acquired || f.failed || f.final {
+		offers = nil
+		if f.acquired || f.failed || f.final {
 			break
 		}
 		f.shortenForPause(t.Now())

@@ -50,7 +50,8 @@ type backoff struct {
 func (b *backoff) fail(t *task.T) (retryAt clock.Instant, warn bool) {
 	now := t.Now()
 	b.delay = retry.Backoff{Min: backoffMin, Max: backoffMax}.Next(b.delay)
-	if warn = now >= b.warnAfter; warn {
+	warn = now >= b.warnAfter
+	if warn {
 		b.warnAfter = t.Deadline(warnInterval)
 	}
 	return now.Add(b.delay), warn
@@ -130,7 +131,8 @@ func (k *keeper) choose(now clock.Instant) (next keeperAction, until clock.Insta
 	case k.closed.Code != 0:
 		return end, 0
 	}
-	if k.sleepsUntil = k.nextTimer(); k.wantsRead {
+	k.sleepsUntil = k.nextTimer()
+	if k.wantsRead {
 		k.sleepsUntil = min(k.sleepsUntil, k.readAfter)
 	}
 	return sleep, k.sleepsUntil
@@ -217,7 +219,8 @@ func (k *keeper) failed(t *task.T, operation string, r sharestate.Result) {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if k.wantsRead = true; lasting.Code != 0 {
+	k.wantsRead = true
+	if lasting.Code != 0 {
 		k.close(lasting)
 		k.discard(lasting)
 	}

@@ -101,7 +101,8 @@ func (f *fetch) useClaim(t *task.T) (done bool) {
 		return true
 	}
 	f.s.claim.Use(func() bool {
-		if f.alone = !f.s.holds(); f.alone {
+		f.alone = !f.s.holds()
+		if f.alone {
 			f.visitReady(t)
 		}
 		f.alone = false

@@ -186,7 +186,8 @@ func (m *Manager) find(group string, k replica.Key) *partition {
 func (m *Manager) MetadataChanged(_ *task.T, d *meta.Delta) {
 	groups, all := map[string]bool{}, false
 	for _, r := range d.Configs {
-		if all = all || r.Type == meta.BrokerResource; r.Type == meta.GroupResource {
+		all = all || r.Type == meta.BrokerResource
+		if r.Type == meta.GroupResource {
 			groups[r.Name] = true
 		}
 	}

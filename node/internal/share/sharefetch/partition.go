@@ -101,7 +101,8 @@ func (p *partition) leave(e *entry) {
 		p.changed()
 	}
 	e.session.setSource(p, false)
-	if p.users--; p.users == 0 {
+	p.users--
+	if p.users == 0 {
 		p.work.Raise()
 	}
 }
@@ -156,7 +157,8 @@ func (p *partition) Changed() (keep bool) {
 func (p *partition) configure() *settings {
 	s := p.settings.get(&p.m.env, p.key.Group)
 	if p.window != nil {
-		if p.window.Rules = s.rules; p.m.memoryExhausted() {
+		p.window.Rules = s.rules
+		if p.m.memoryExhausted() {
 			p.window.Rules.MaxLocks = 1 // almost no new records are acquired, so acknowledgements shrink the window and free memory
 		}
 	}

@@ -86,7 +86,8 @@ func (p *partition) plan(records int64) plan {
 		return plan{}
 	}
 	p.window.SkipDeleted(p.led.Log().LogStartOffset())
-	if p.changed(); !p.hasRecords() {
+	p.changed()
+	if !p.hasRecords() {
 		return plan{}
 	}
 	first, _ := p.window.Next()
@@ -199,7 +200,8 @@ func (r *reader) scan(t *task.T, pl plan) error {
 				return err
 			}
 			h, err := parseHeader(ahead, next)
-			if size = int64(h.Size()); errors.Is(err, record.ErrShort) || err == nil && pos+size > in.Len {
+			size = int64(h.Size())
+			if errors.Is(err, record.ErrShort) || err == nil && pos+size > in.Len {
 				return nil // the fetched range ends in the middle of this batch, so the batch is left out
 			} else if err != nil {
 				return err

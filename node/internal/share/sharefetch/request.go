@@ -126,7 +126,8 @@ func (op *Operation) acknowledge(t *task.T, r *Result, acks []delivery.Ack, rene
 		r.AckFailure = Failure{kerr.InvalidRequest.Code, err.Error()}
 		return
 	}
-	if _, _, r.AckFailure.Code = op.resolve(r.Key); r.AckFailure.Code != 0 || len(acks) == 0 {
+	_, _, r.AckFailure.Code = op.resolve(r.Key)
+	if r.AckFailure.Code != 0 || len(acks) == 0 {
 		return
 	}
 	if p := op.s.m.find(op.s.key.Group, r.Key); p != nil {

@@ -97,7 +97,8 @@ func (m *Manager) take(t *task.T, key pause.Member) *session {
 		if s == nil {
 			return nil
 		}
-		if s.enter(t); !s.closed {
+		s.enter(t)
+		if !s.closed {
 			return s
 		}
 		s.turn.Leave(t)
@@ -261,7 +262,8 @@ func (s *session) wake(e *entry, from *partition) (offered bool) {
 	s.mu.Lock()
 	s.ready = append(s.ready, e)
 	parked := s.parked
-	if offered = parked && from != nil; offered {
+	offered = parked && from != nil
+	if offered {
 		s.offers = append(s.offers, offer{from, e})
 	}
 	s.mu.Unlock()

@@ -15,7 +15,8 @@ func byTopic[P any](calls []call, convert func(call) P) iter.Seq2[meta.UUID, []P
 	return func(yield func(meta.UUID, []P) bool) {
 		var run []P
 		for i, c := range calls {
-			if run = append(run, convert(c)); i+1 < len(calls) && calls[i+1].Topic == c.Topic {
+			run = append(run, convert(c))
+			if i+1 < len(calls) && calls[i+1].Topic == c.Topic {
 				continue
 			}
 			if !yield(c.Topic, run) {

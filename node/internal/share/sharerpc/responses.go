@@ -95,7 +95,8 @@ func addAnswers[P any](to answers, topic meta.UUID, partitions []P, parse func(P
 	for _, p := range partitions {
 		plain, state := parse(p)
 		r := outcome(plain.ErrorCode)
-		if r.State = state; plain.ErrorMessage != nil {
+		r.State = state
+		if plain.ErrorMessage != nil {
 			r.Message = strings.Clone(*plain.ErrorMessage)
 		}
 		to[responseKey{topic, plain.Partition}] = r

@@ -28,7 +28,8 @@ const responseBatchesMax = 200_000
 func limitBatches(calls []call) {
 	batches := 0
 	for _, c := range calls {
-		if batches += len(c.result.Batches); batches > responseBatchesMax {
+		batches += len(c.result.Batches)
+		if batches > responseBatchesMax {
 			c.finish(sharestate.Result{Code: kerr.PolicyViolation.Code, Message: "The response is too large. Read fewer partitions at once."})
 		}
 	}

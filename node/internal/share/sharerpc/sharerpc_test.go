@@ -51,7 +51,8 @@ func TestOperationsAndResultsSurviveTheWire(t *testing.T) {
 func TestAResponseHasALimitedNumberOfBatches(t *testing.T) {
 	calls, results := newCalls(make([]sharestate.Op, 3))
 	failAll(calls, sharestate.Result{State: sharestate.State{Batches: make([]sharestate.Batch, responseBatchesMax/2)}})
-	if limitBatches(calls); results[1].Code != 0 || results[2].Code != kerr.PolicyViolation.Code || results[2].Batches != nil {
+	limitBatches(calls)
+	if results[1].Code != 0 || results[2].Code != kerr.PolicyViolation.Code || results[2].Batches != nil {
 		t.Errorf("codes %d and %d", results[1].Code, results[2].Code)
 	}
 }
@@ -62,7 +63,8 @@ func TestAWriteStaysInDoubtUntilItSucceeds(t *testing.T) {
 		code    int16
 		inDoubt bool
 	}{{coord.CodeLoadInProgress, false}, {coord.CodeNotCoordinator, true}, {kerr.FencedLeaderEpoch.Code, true}, {0, false}} {
-		if calls[0].finish(outcome(attempt.code)); results[0].InDoubt != attempt.inDoubt {
+		calls[0].finish(outcome(attempt.code))
+		if results[0].InDoubt != attempt.inDoubt {
 			t.Errorf("after code %d: %+v", attempt.code, results[0])
 		}
 	}

@@ -48,7 +48,8 @@ func (r *ranges) add(first, last int64, like Batch) {
 func merge(a, b []Batch, start int64, both rule) []Batch {
 	var out ranges
 	for at := start; ; {
-		if a, b = from(a, at), from(b, at); len(a)+len(b) == 0 {
+		a, b = from(a, at), from(b, at)
+		if len(a)+len(b) == 0 {
 			return out
 		}
 		x, y := head(a, at), head(b, at)

@@ -114,12 +114,14 @@ func (r *Record) decodeValue(v *kbin.Reader) error {
 	}
 	for n := v.CompactArrayLen(); n > 0 && v.Ok(); n-- {
 		b := Batch{v.Int64(), v.Int64(), v.Int8(), v.Int16()}
-		if new(Record).readTags(v); v.Ok() && !b.valid() {
+		new(Record).readTags(v)
+		if v.Ok() && !b.valid() {
 			return fmt.Errorf("%w: batch %+v of %s", ErrCorruptRecord, b, r.Key)
 		}
 		r.Batches = append(r.Batches, b)
 	}
-	if r.readTags(v); !v.Ok() {
+	r.readTags(v)
+	if !v.Ok() {
 		return fmt.Errorf("%w: the value of %s ends early", ErrCorruptRecord, r.Key)
 	}
 	return nil

@@ -173,7 +173,8 @@ func (s *Shard) Refused(code int16, now Now) Effects {
 }
 
 func (s *Shard) afterAppend(r Result) Effects {
-	if s.appending = nil; len(s.ops) == 0 {
+	s.appending = nil
+	if len(s.ops) == 0 {
 		return s.finish() // the records came from periodic maintenance, not from a request
 	}
 	if op := &s.ops[0]; op.Kind == Read && r.Code == 0 {

@@ -91,7 +91,8 @@ func TestADeletionMakesRoomInOtherShardsAndItsStampHasALimitOfItsOwn(t *testing.
 			t.Fatalf("the stamps of %d deletions take %d bytes", i+1, used)
 		}
 	}
-	if w.shard.Unloaded(); w.cfg.DeletedMemory.Add(0) != 0 {
+	w.shard.Unloaded()
+	if w.cfg.DeletedMemory.Add(0) != 0 {
 		t.Error("an unloaded shard is still charged for its stamps")
 	}
 }

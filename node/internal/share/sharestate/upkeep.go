@@ -94,7 +94,8 @@ func (s *Shard) findCold() {
 		}
 	}
 	slices.SortFunc(u.queue, Key.Compare)
-	if u.coldBelow = s.next; len(u.queue) > 0 {
+	u.coldBelow = s.next
+	if len(u.queue) > 0 {
 		s.schedule(rewrite, 0)
 	}
 }

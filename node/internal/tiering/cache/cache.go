@@ -113,18 +113,21 @@ func (c *Cache[K, V]) Get(now clock.Instant, key K, s Source[V], w Waiter) (v V,
 		start, err = c.enqueue(&item[K, V]{Source: s, key: key, waiters: []Waiter{w}, awaited: true}, idle, limits), ErrPending
 		c.misses++
 	case !x.done:
-		if err = ErrPending; !slices.Contains(x.waiters, w) {
+		err = ErrPending
+		if !slices.Contains(x.waiters, w) {
 			x.waiters = append(x.waiters, w)
 		}
 		x.awaited = true
 	case x.err != nil:
 		err = x.err
 	default:
-		if v = x.value; !x.awaited { // a reader that returns after a miss does not count as a hit
+		v = x.value
+		if !x.awaited { // a reader that returns after a miss does not count as a hit
 			c.hits++
 		}
 		x.awaited, x.pinnedUntil = false, min(now.Add(readerGrace), x.loadedAt.Add(maxTurn.In(c.tasks.Runtime())))
-		if freed = now < c.noPinsUntil; freed {
+		freed = now < c.noPinsUntil
+		if freed {
 			x.pinnedUntil = 0
 		}
 		c.classify(x, x.class)
@@ -288,7 +291,8 @@ func (c *Cache[K, V]) runLoader(t *task.T) {
 		c.mu.Lock()
 		waiters := x.waiters
 		x.value, x.err, x.waiters, x.Load, x.done, x.loadedAt = v, err, nil, nil, true, now
-		if c.settle(x); err != nil {
+		c.settle(x)
+		if err != nil {
 			x.pinnedUntil = now.Add(pause)
 		} else if x.awaited {
 			x.pinnedUntil = now.Add(readerGrace)
@@ -325,7 +329,8 @@ func (c *Cache[K, V]) next(t *task.T) *item[K, V] {
 			c.unlink(x)
 		}
 		c.mu.Unlock()
-		if c.dropAll(t, gone); fits {
+		c.dropAll(t, gone)
+		if fits {
 			return x
 		} else if !cancelled {
 			c.freed.Wait(t, seen, now.Add(readerGrace/4))

@@ -88,7 +88,8 @@ func TestALoadOutlivesItsReaderAndAFailedOneIsRepeatedAfterAPause(t *testing.T) 
 		failure, loads, dropped := errors.New("down"), 0, 0
 		c := New[int](tk.Group(), func() Limits { return Limits{10, 1, 1, time.Minute} }, func(_ *task.T, v int) { dropped = v })
 		source := Source[int]{Bytes: 10, Load: func(*task.T) (int, error) {
-			if loads++; loads == 1 {
+			loads++
+			if loads == 1 {
 				return 0, failure
 			}
 			return 7, nil

@@ -47,7 +47,8 @@ func (c *Cache[K, V]) each(from, to class, visit func(*item[K, V]) bool) {
 	for k := from; k <= to; k++ {
 		for e := c.recent[k].Front(); e != nil; {
 			x := e.Value.(*item[K, V])
-			if e = e.Next(); !visit(x) {
+			e = e.Next()
+			if !visit(x) {
 				return
 			}
 		}
@@ -73,7 +74,8 @@ func (c *Cache[K, V]) expireHolds(now clock.Instant) {
 func (c *Cache[K, V]) remove(x *item[K, V], gone []V) []V {
 	delete(c.items, x.key)
 	c.unlink(x)
-	if c.bytes -= x.Bytes; x.err == nil {
+	c.bytes -= x.Bytes
+	if x.err == nil {
 		gone = append(gone, x.value)
 	}
 	return gone
@@ -105,13 +107,15 @@ func (c *Cache[K, V]) reserve(x *item[K, V], limit int64, now clock.Instant) (go
 	}
 	if x.Size == nil {
 		gone = c.evict(most, highest, now)
-		if fits = c.bytes <= most; fits {
+		fits = c.bytes <= most
+		if fits {
 			c.bytes += x.Bytes
 		}
 		return gone, fits
 	}
 	gone = c.evict(limit, highest, now)
-	if fits = c.bytes <= limit && c.scratchBytes <= most; fits {
+	fits = c.bytes <= limit && c.scratchBytes <= most
+	if fits {
 		c.scratchBytes += x.Bytes
 	}
 	return gone, fits

@@ -18,7 +18,8 @@ func Release(deleted, marks []remotelog.Object, keepMs, nowMs int64) (due []remo
 	}
 	var marked, released int64
 	for _, mark := range marks {
-		if marked = max(marked, mark.Base); nowMs-mark.DeletedMs() >= keepMs {
+		marked = max(marked, mark.Base)
+		if nowMs-mark.DeletedMs() >= keepMs {
 			due, released = append(due, mark), max(released, mark.Base)
 		}
 	}

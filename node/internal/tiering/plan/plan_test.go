@@ -23,7 +23,8 @@ func TestCopyLag(t *testing.T) {
 			t.Errorf("%+v: want %v", lag, want)
 		}
 	}
-	if l.LastStable--; UploadDue(new(remotelog.Manifest), l, Limits{}, nowMs) {
+	l.LastStable--
+	if UploadDue(new(remotelog.Manifest), l, Limits{}, nowMs) {
 		t.Error("an unstable segment is due")
 	}
 }

@@ -104,7 +104,8 @@ func (r *reader) close() error {
 // parameter is the length of one element in bytes.
 func (r *reader) count(size int) int {
 	n := int(r.Int32())
-	if r.require(n >= 0 && n <= len(r.Src)/size, "a list is longer than the object"); r.err != nil {
+	r.require(n >= 0 && n <= len(r.Src)/size, "a list is longer than the object")
+	if r.err != nil {
 		return 0
 	}
 	return n

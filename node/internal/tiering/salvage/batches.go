@@ -30,7 +30,8 @@ func batches(data []byte) iter.Seq[batch] {
 				x.Header = record.Header{BaseOffset: m.Offset, LeaderEpoch: record.NoLeaderEpoch, MaxTimestamp: m.Timestamp, ProducerID: record.NoProducerID, Count: 1}
 				x.intact = m.Valid()
 			}
-			if rest = rest[size:]; !yield(x) {
+			rest = rest[size:]
+			if !yield(x) {
 				return
 			}
 		}

@@ -54,11 +54,13 @@ func (b *builder) endAt(end int64) error {
 		return nil
 	}
 	last := b.pieces[i].Entry
-	if b.pieces = b.pieces[:i]; last.Base >= end || b.BackedUp.From <= last.Base && end <= b.BackedUp.To {
+	b.pieces = b.pieces[:i]
+	if last.Base >= end || b.BackedUp.From <= last.Base && end <= b.BackedUp.To {
 		return nil
 	}
 	p, err := b.reindex(last, end) // the stored index is unusable: its producer snapshot is from the end of the whole segment
-	if p.shortened = true; p.End > p.Base {
+	p.shortened = true
+	if p.End > p.Base {
 		b.pieces = append(b.pieces, p)
 	}
 	return err

@@ -25,7 +25,8 @@ type lateTxns struct {
 // the cut. The early flag means that the transaction's marker lies below the cut.
 func (l *lateTxns) end(producerID, offset int64, early bool) {
 	first, open := l.open[producerID]
-	if delete(l.open, producerID); open && !early && first >= l.cut.Stable && !l.cut.Commits(producerID, first) {
+	delete(l.open, producerID)
+	if open && !early && first >= l.cut.Stable && !l.cut.Commits(producerID, first) {
 		l.list = append(l.list, index.Txn{ProducerID: producerID, FirstOffset: first, LastOffset: offset, LastStableOffset: first})
 	}
 }

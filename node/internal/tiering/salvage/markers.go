@@ -56,7 +56,8 @@ func (b *builder) findMarkers(from int64, producers []int64) (*markerSearch, err
 // readPiece sets p.index. It then visits the readable batches of the chunks that end above the given offset, until
 // visit returns false.
 func (b *builder) readPiece(p *piece, from int64, visit func(run) bool) (err error) {
-	if p.index, err = b.indexOf(*p); bucket.IsLost(err) {
+	p.index, err = b.indexOf(*p)
+	if bucket.IsLost(err) {
 		return nil
 	} else if err != nil {
 		return err

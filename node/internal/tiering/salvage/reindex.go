@@ -75,7 +75,8 @@ func (b *builder) scan(key string, size int64, visit func(batch) bool) error {
 		// Only damage in the window's first batch counts. A later damaged batch becomes the first of the next window.
 		var first int
 		data, err := b.readRange(key, pos, min(window, size-pos), func(data []byte) (err error) {
-			if _, first, _, err = record.Peek(data); err != nil || int64(first) > size-pos {
+			_, first, _, err = record.Peek(data)
+			if err != nil || int64(first) > size-pos {
 				return remotelog.ErrDamaged
 			}
 			for x := range batches(data[:min(first, len(data))]) {
@@ -97,7 +98,8 @@ func (b *builder) scan(key string, size int64, visit func(batch) bool) error {
 			if !x.intact {
 				break
 			}
-			if pos += int64(len(x.raw)); !visit(x) {
+			pos += int64(len(x.raw))
+			if !visit(x) {
 				return nil
 			}
 		}

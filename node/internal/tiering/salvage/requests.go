@@ -24,7 +24,8 @@ func ReadManifest(t *task.T, s objstore.Store, at remotelog.Location) (m remotel
 		m, err = remotelog.DecodeManifest(data, at)
 		return err
 	})
-	if m.Location = at; bucket.IsLost(err) {
+	m.Location = at
+	if bucket.IsLost(err) {
 		err = nil
 	}
 	return m, info.Version, err
@@ -36,7 +37,8 @@ func (b *builder) readRange(key string, pos, size int64, check func([]byte) erro
 	buf := make([]byte, size)
 	err = bucket.Settle(b.t, b.Store, key, func() error {
 		n, _, err := b.Store.Get(b.t, key, pos, buf, bucket.Deadline(b.t, size))
-		if data = buf[:n]; err != nil {
+		data = buf[:n]
+		if err != nil {
 			return err
 		}
 		return check(data)

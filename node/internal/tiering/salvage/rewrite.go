@@ -33,13 +33,15 @@ func (b *builder) rewriteAll(late []index.Txn) error {
 			worker.t = t
 			for i := int(next.Add(1) - 1); i < len(results); i = int(next.Add(1) - 1) {
 				p := b.pieces[i]
-				if results[i], damaged[i], errs[w] = worker.rewrite(p, overlapping(late, Range{p.Base, p.End})); errs[w] != nil {
+				results[i], damaged[i], errs[w] = worker.rewrite(p, overlapping(late, Range{p.Base, p.End}))
+				if errs[w] != nil {
 					next.Store(int64(len(results)))
 				}
 			}
 		})
 	}
-	if g.Wait(b.t); b.t.Stopping() {
+	g.Wait(b.t)
+	if b.t.Stopping() {
 		return errors.New("the task was stopped")
 	}
 	for i, p := range b.pieces {
@@ -74,7 +76,8 @@ func (b *builder) rewrite(p piece, late []index.Txn) (out []piece, damaged bool,
 	if !p.damaged && (b.DryRun || !b.mustCopy(p)) && len(late) == 0 {
 		return []piece{p}, false, nil
 	}
-	if p.index, err = b.indexOf(p); bucket.IsLost(err) {
+	p.index, err = b.indexOf(p)
+	if bucket.IsLost(err) {
 		return nil, true, nil
 	} else if err != nil {
 		return nil, false, err
@@ -98,7 +101,8 @@ func (b *builder) rewrite(p piece, late []index.Txn) (out []piece, damaged bool,
 				id.Attempt = remotelog.CopyAttempt(r.From)
 			}
 			x := &remotelog.Index{Aborted: overlapping(slices.Concat(p.index.Aborted, late), r.Range)}
-			if r.abort(late); r.To == p.End {
+			r.abort(late)
+			if r.To == p.End {
 				x.Producers = p.index.Producers
 			}
 			stored, err := b.store(r, x, id, p.UploadedMs)
@@ -119,7 +123,8 @@ func (b *builder) copiedBefore(p piece, id remotelog.ID, base int64) (done piece
 		return done, false
 	}
 	done, err := b.readIndex(b.Target, e)
-	if done.index, done.UploadedMs = nil, p.UploadedMs; err == nil {
+	done.index, done.UploadedMs = nil, p.UploadedMs
+	if err == nil {
 		b.progress(done.Bytes)
 	}
 	return done, err == nil

@@ -154,7 +154,8 @@ func rebuildListed(t *task.T, spec Spec) (Result, error) {
 	}
 	if b.DryRun && err == nil {
 		var last *remotelog.Index
-		if last, err = b.neighbour(len(b.pieces)-1, r.Manifest.End); last != nil {
+		last, err = b.neighbour(len(b.pieces)-1, r.Manifest.End)
+		if last != nil {
 			r.Producers = last.Producers
 		}
 	}
@@ -390,7 +391,8 @@ func (b *builder) assemble(r *Result, start int64) error {
 		if err := skipTo(p.Base, newestMs); err != nil {
 			return err
 		}
-		if m.Entries, m.End = append(m.Entries, p.Entry), p.End; p.End > known {
+		m.Entries, m.End = append(m.Entries, p.Entry), p.End
+		if p.End > known {
 			if err := b.addEpochs(m, p); err != nil {
 				return err
 			}

@@ -59,7 +59,8 @@ func withLog(t *testing.T, fn func(l *remoteLog)) {
 }
 
 func (l *remoteLog) check(err error) {
-	if l.Helper(); err != nil {
+	l.Helper()
+	if err != nil {
 		l.Error(err)
 	}
 }
@@ -126,7 +127,8 @@ func (l *remoteLog) rebuild(spec salvage.Spec) string {
 	spec.Objects, _ = objstore.ListAll(l.task, l.client, at.Prefix(), time.Minute)
 	result, err := salvage.Rebuild(l.task, spec)
 	l.check(err)
-	if l.unreadable, l.undecided = result.Unreadable, result.Undecided; spec.Target == nil {
+	l.unreadable, l.undecided = result.Unreadable, result.Undecided
+	if spec.Target == nil {
 		l.Set(at.ManifestKey(), result.Manifest.Encode())
 	} else {
 		l.prefix = "copy/"
@@ -147,7 +149,8 @@ func (l *remoteLog) rebuild(spec salvage.Spec) string {
 			l.check(c.Check(data))
 			for it := record.NewBatches(data); it.Next() && it.Header().Count > 0; {
 				h, offset := it.Header(), it.Header().BaseOffset
-				if seen[offset] = script[offset]; script[offset] == 'C' && rebuild.AsAbort(h, it.Bytes()) == nil {
+				seen[offset] = script[offset]
+				if script[offset] == 'C' && rebuild.AsAbort(h, it.Bytes()) == nil {
 					seen[offset] = 'A'
 				} else if !slices.Equal(it.Bytes(), l.batchAt(offset)) || m.EpochAt(offset) != epochAt(offset) {
 					l.Errorf("offset %d differs; the epochs are %v", offset, m.Epochs)

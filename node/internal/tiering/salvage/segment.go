@@ -106,7 +106,8 @@ func (b *builder) add(p piece, verify bool) error {
 		return err
 	}
 	if verify || segment.Size != p.Bytes {
-		if p.epochs, err = b.readEpochs(p.Entry, p.index.Chunks); bucket.IsLost(err) {
+		p.epochs, err = b.readEpochs(p.Entry, p.index.Chunks)
+		if bucket.IsLost(err) {
 			p.damaged, b.bad = true, append(b.bad, b.segmentKey(p.Entry))
 		} else if err != nil {
 			return err

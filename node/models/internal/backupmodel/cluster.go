@@ -71,12 +71,14 @@ func (m *machine) createTopic() {
 func (m *machine) removeTopic(l *log) {
 	recorded := m.t.OneIn(2, "recorded")
 	for _, l := range l.topic.logs {
-		if l.damaged, l.current = true, false; recorded {
+		l.damaged, l.current = true, false
+		if recorded {
 			m.markDeleted(l, func(*record) bool { return true })
 		}
 	}
 	m.deleted[l.Topic] = recorded
-	if m.topics = slices.DeleteFunc(m.topics, func(t *topic) bool { return t == l.topic }); len(m.topics) == 0 {
+	m.topics = slices.DeleteFunc(m.topics, func(t *topic) bool { return t == l.topic })
+	if len(m.topics) == 0 {
 		m.createTopic()
 	}
 }
@@ -167,7 +169,8 @@ func (m *machine) copy(j plan.Job, pack *catalog.Pack, faults bool) (r plan.Resu
 	if l.epoch != j.LeaderEpoch || j.Rewrite && j.From < l.start {
 		return plan.Result{Outcome: plan.Failed}
 	}
-	if r.Outcome = plan.Copied; j.From < min(l.start, j.To) {
+	r.Outcome = plan.Copied
+	if j.From < min(l.start, j.To) {
 		r.Outcome = plan.Overtaken
 	}
 	for _, last := range j.Compare {

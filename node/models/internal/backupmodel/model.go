@@ -102,7 +102,8 @@ func (m *machine) shortenRetention(l *log) {
 	shorter.Retention.Ms = 1
 	m.planner.KeepLongerRetention([]plan.Topic{shorter}, m.nowMs)
 	if extents := was.Partitions[l.Partition].Extents; len(extents) > 0 {
-		if m.t.Reach("longer retention"); !slices.ContainsFunc(c.Topics, func(t catalog.Topic) bool {
+		m.t.Reach("longer retention")
+		if !slices.ContainsFunc(c.Topics, func(t catalog.Topic) bool {
 			return t.ID == was.ID && !t.Current() && t.Retention == was.Retention && int(l.Partition) < len(t.Partitions) && slices.Equal(t.Partitions[l.Partition].Extents, extents)
 		}) {
 			m.t.Fatalf("no entry keeps %v with its retention", extents)
@@ -136,7 +137,8 @@ type cut struct {
 // backUp calls the planner in the order that its package documents. It reports whether the cut was complete.
 func (m *machine) backUp(faults bool) bool {
 	p := m.planner
-	if m.nowMs++; plan.Reconcile(p.Catalog, m.packs, m.nowMs) > 0 {
+	m.nowMs++
+	if plan.Reconcile(p.Catalog, m.packs, m.nowMs) > 0 {
 		m.t.Reach("pack missing")
 	}
 	p.Follow(m.describe(), func(id [16]byte) bool { return m.deleted[id] }, m.nowMs)
@@ -186,7 +188,8 @@ func (m *machine) copyToCut(faults bool) cut {
 		m.t.Logf("  %x-%d: [%d, %d), rewrite %t", j.Topic[0], j.Partition, j.From, j.To, j.Rewrite)
 		r := m.copy(j, &pack, faults)
 		m.t.Logf("    outcome %d, %d extents", r.Outcome, len(r.Extents))
-		if results = append(results, r); r.Outcome == plan.Overtaken {
+		results = append(results, r)
+		if r.Outcome == plan.Overtaken {
 			c.samples, c.complete = slices.DeleteFunc(c.samples, func(s plan.Sample) bool { return s.Key == j.Key }), false
 		} else if j.Rewrite && r.Outcome == plan.Copied {
 			m.t.Reach("rewritten")
@@ -250,11 +253,13 @@ func (m *machine) store() {
 	m.t.Same("the stored catalog", stored, next)
 	m.catalogs = append(m.catalogs, c.CopyName())
 	expired := plan.ExpiredCopies(m.catalogs, sinceMs)
-	if m.catalogs = slices.DeleteFunc(m.catalogs, func(n catalog.CopyName) bool { return slices.Contains(expired, n) }); slices.Contains(expired, c.CopyName()) {
+	m.catalogs = slices.DeleteFunc(m.catalogs, func(n catalog.CopyName) bool { return slices.Contains(expired, n) })
+	if slices.Contains(expired, c.CopyName()) {
 		m.t.Fatalf("the newest catalog has expired")
 	}
 	for _, pack := range plan.ExpiredPacks(next, sinceMs) {
-		if m.t.Reach("pack deleted"); m.usedMs[pack.Name] > sinceMs {
+		m.t.Reach("pack deleted")
+		if m.usedMs[pack.Name] > sinceMs {
 			m.t.Fatalf("a pack that was needed at %d is deleted at %d", m.usedMs[pack.Name], m.nowMs)
 		}
 		same := func(p catalog.Pack) bool { return p.Name == pack.Name }
@@ -350,7 +355,8 @@ func (m *machine) finish() {
 	}
 	m.t.Logf("all topics are deleted")
 	for _, r := range m.records {
-		if r.log.damaged = true; r.deletedMs == 0 {
+		r.log.damaged = true
+		if r.deletedMs == 0 {
 			r.deletedMs = m.nowMs
 		}
 	}

@@ -76,7 +76,8 @@ func (m *admin) deleteACLs() {
 		return e.ResourceType == f.ResourceType && (f.Principal == nil || *f.Principal == e.Principal) && (named || f.ResourcePatternType == match && covers(e, *f.ResourceName))
 	})
 	for _, r := range m.do(&kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{f, f}}).(*kmsg.DeleteACLsResponse).Results {
-		if m.expectCode(r.ErrorCode, nil); len(r.MatchingACLs) != before-len(m.acls) {
+		m.expectCode(r.ErrorCode, nil)
+		if len(r.MatchingACLs) != before-len(m.acls) {
 			m.t.Fatalf("the filter deletes %+v, want %d ACLs", r.MatchingACLs, before-len(m.acls))
 		} else if len(m.acls) < before {
 			m.t.Reach("ACL deleted")
@@ -90,7 +91,8 @@ func (m *admin) permits(s acl.Subject, op kmsg.ACLOperation, r acl.Resource, ope
 		if e.ResourceType != r.Type || !covers(e, r.Name) {
 			continue
 		}
-		if open = false; (e.Principal == s.Principal || e.Principal == "User:*") && slices.Contains([]string{s.Host, "10.0.0.0/31", "*"}, e.Host) {
+		open = false
+		if (e.Principal == s.Principal || e.Principal == "User:*") && slices.Contains([]string{s.Host, "10.0.0.0/31", "*"}, e.Host) {
 			named := e.Operation == op || e.Operation == kmsg.ACLOperationAll
 			if e.PermissionType == deny && named {
 				return false

@@ -113,7 +113,8 @@ func (m *admin) alterQuota() {
 	req := &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{entry}, ValidateOnly: m.t.OneIn(5, "validate")}
 	code := m.do(req).(*kmsg.AlterClientQuotasResponse).Entries[0].ErrorCode
 	if m.expectCode(code, refusal(invalid, kerr.InvalidRequest)) && !req.ValidateOnly {
-		if m.quotas[entity] = op.Value; op.Remove {
+		m.quotas[entity] = op.Value
+		if op.Remove {
 			delete(m.quotas, entity)
 		}
 	}
@@ -188,7 +189,8 @@ func (m *admin) createToken() {
 	}
 	want = cmp.Or(want, refusal(m.t.Spoil(8, func() { req.Renewers[0].PrincipalType = "Group" }), kerr.InvalidPrincipalType))
 	r := m.do(req).(*kmsg.CreateDelegationTokenResponse)
-	if m.caller = (acl.Subject{}); !m.expectCode(r.ErrorCode, want) {
+	m.caller = (acl.Subject{})
+	if !m.expectCode(r.ErrorCode, want) {
 		return
 	} else if askedMs < 0 {
 		askedMs = tokenLifetimeMs
@@ -236,11 +238,13 @@ func (m *admin) sweepTokens() {
 		return
 	}
 	records, _ := m.state.SweepTokens(m.now, m.unixMs())
-	if m.append(records); len(records) > 0 {
+	m.append(records)
+	if len(records) > 0 {
 		m.t.Reach("token swept")
 	}
 	for _, x := range m.tokens {
-		if x.removed = x.removed || x.ExpiryTimestamp < m.unixMs(); x.removed != (m.image.DelegationToken(x.TokenID) == nil) {
+		x.removed = x.removed || x.ExpiryTimestamp < m.unixMs()
+		if x.removed != (m.image.DelegationToken(x.TokenID) == nil) {
 			m.t.Fatalf("at %d, the sweep is wrong for a token that expires at %d", m.unixMs(), x.ExpiryTimestamp)
 		}
 	}

@@ -149,7 +149,8 @@ func (m *machine) refuseConnection() {
 		return
 	}
 	n, r := m.nodes[b.ID], controller.Refusal{Broker: b.ID, Epoch: b.Epoch, Since: m.now}
-	switch m.now = m.now.Add(time.Millisecond); {
+	m.now = m.now.Add(time.Millisecond)
+	switch {
 	case m.t.OneIn(3, "earlier process"):
 		r.Epoch--
 	case n.running:
@@ -158,7 +159,8 @@ func (m *machine) refuseConnection() {
 		n.refusedEpoch = b.Epoch
 	}
 	m.state.BrokerRefused(r, m.now)
-	if m.expire(); n.refusedEpoch == b.Epoch && !m.image.Broker(b.ID).Fenced {
+	m.expire()
+	if n.refusedEpoch == b.Epoch && !m.image.Broker(b.ID).Fenced {
 		m.t.Fatalf("the dead broker %d is not fenced", b.ID)
 	}
 }

@@ -275,7 +275,8 @@ func (m *machine) startBroker(id int32) {
 	}
 	n.broken = nil
 	before := m.image
-	switch m.boot(id, previous); {
+	m.boot(id, previous)
+	switch {
 	case !n.running || previous < 0:
 	case previous < before.Broker(id).Epoch:
 		m.checkOldDisk(id, before)
@@ -387,7 +388,8 @@ func (m *machine) expire() {
 // open, which must then have no effect (KIP-868).
 func (m *machine) failover() {
 	t, _, _ := m.drawPartition()
-	if m.activatedAt = m.now; m.t.OneIn(4, "open transaction") {
+	m.activatedAt = m.now
+	if m.t.OneIn(4, "open transaction") {
 		m.append([]meta.Record{{Body: &meta.BeginTransactionRecord{}}, {Body: &meta.RemoveTopicRecord{TopicID: t.ID}}})
 	}
 	m.activate()

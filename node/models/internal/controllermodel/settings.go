@@ -50,7 +50,8 @@ func (m *admin) createResources() {
 	origin := mirror.Pattern{Source: "s", ClusterID: "source"}
 	m.do(link.Request(1, epoch, []link.Change{{Kind: link.Create, Topic: "m", Partitions: 1, Origin: origin, Settings: map[string]string{"retention.ms": "9"}}}))
 	grow := &kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "m", Count: 2}}}
-	if m.do(grow); len(m.image.Topic("m").Partitions) != 1 {
+	m.do(grow)
+	if len(m.image.Topic("m").Partitions) != 1 {
 		m.t.Fatalf("a mirror has more partitions than its source")
 	}
 	m.settings, m.kept = map[meta.ConfigResource]map[string]string{}, map[meta.ConfigResource]map[string]string{}
@@ -75,7 +76,8 @@ func (m *admin) alterSettings() {
 	for _, change := range strings.Fields(model.Pick(m.t, "change", strings.Split(changes, "|"))) {
 		name, text, set := strings.Cut(change, "=")
 		c := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: map[bool]*string{true: &text}[set]}
-		if next[name] = text; want == nil && !replaces && strings.Contains(m.settings[k][name], ",") && m.t.OneIn(2, "subtract") {
+		next[name] = text
+		if want == nil && !replaces && strings.Contains(m.settings[k][name], ",") && m.t.OneIn(2, "subtract") {
 			c.Op = kmsg.IncrementalAlterConfigOpSubtract
 			*c.Value, next[name], _ = strings.Cut(text, ",")
 		}

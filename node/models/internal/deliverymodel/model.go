@@ -110,7 +110,8 @@ func (m *spec) acquire(r delivery.Request, from, storedStart int64, batches []de
 	for _, b := range batches {
 		m.skip(from, b.First)
 		first := max(from, b.First)
-		if from = b.Last + 1; b.Hidden {
+		from = b.Last + 1
+		if b.Hidden {
 			m.skip(first, from)
 			continue
 		}
@@ -250,7 +251,8 @@ func (x *machine) acquire() {
 	var got []int64
 	for _, a := range x.w.Acquire(r, from, batches, nil) {
 		for o := a.First; o <= a.Last; o++ {
-			if got = append(got, o); x.confirmed[o] || a.Count != x.m.cells[o].count {
+			got = append(got, o)
+			if x.confirmed[o] || a.Count != x.m.cells[o].count {
 				x.t.Fatalf("offset %d delivered with count %d: confirmed %t, model %+v", o, a.Count, x.confirmed[o], x.m.cells[o])
 			}
 			if a.Count == 1 {

@@ -49,7 +49,8 @@ func runClassic(t *model.T) {
 		m.written()
 		m.checkOffsets()
 	})
-	if m.h.Finish(m.h.Shard.Unloaded(kerr.NotCoordinator.Code, m.h.Now)); len(m.h.Open) > 0 {
+	m.h.Finish(m.h.Shard.Unloaded(kerr.NotCoordinator.Code, m.h.Now))
+	if len(m.h.Open) > 0 {
 		t.Fatalf("never answered: %v", m.h.Open)
 	}
 }
@@ -58,7 +59,8 @@ func runClassic(t *model.T) {
 func (m *classic) wait(*client) {
 	d := time.Duration(model.Pick(m.t, "ms", []int64{1, 500, 500, 3000, 3000, 9000, 70000})) * time.Millisecond
 	m.h.Advance(d)
-	if m.written(); d > time.Minute && len(m.members) > 0 {
+	m.written()
+	if d > time.Minute && len(m.members) > 0 {
 		m.t.Fatalf("the members %v are left after a silence of %v", m.members, d)
 	}
 }

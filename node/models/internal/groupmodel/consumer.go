@@ -67,10 +67,12 @@ func (g *consumers) heartbeat(m *consumer) {
 		g.leave(m)
 		return
 	}
-	if g.Expect("heartbeat", grouptest.ErrName(r.ErrorCode), "ok"); r.MemberEpoch < m.newest {
+	g.Expect("heartbeat", grouptest.ErrName(r.ErrorCode), "ok")
+	if r.MemberEpoch < m.newest {
 		g.t.Fatalf("I26: the epoch of %s fell from %d to %d", m.id, m.newest, r.MemberEpoch)
 	}
-	if m.newest = r.MemberEpoch; g.t.OneIn(8, "response lost") {
+	m.newest = r.MemberEpoch
+	if g.t.OneIn(8, "response lost") {
 		return
 	}
 	m.epoch, m.assigned = r.MemberEpoch, nil
@@ -129,7 +131,8 @@ func (g *consumers) inspect() {
 			want[m.id] = m.newest
 		}
 	}
-	if g.Expect("the members' epochs", g.MemberEpochs(), fmt.Sprint(want)); len(want) > 0 {
+	g.Expect("the members' epochs", g.MemberEpochs(), fmt.Sprint(want))
+	if len(want) > 0 {
 		g.Expect("subscribed topics", g.Query(deleteOffset(0)).(group.DeleteReply).Subscribed, "map[t:true]")
 	}
 }

@@ -64,7 +64,8 @@ func (h *host) CheckReplay() {
 	}
 	cfg.Memory = nil
 	s := group.NewShard(cfg, h.t.Rand)
-	if h.ReplayInto(s, log); s.Dump() != h.Shard.Dump() {
+	h.ReplayInto(s, log)
+	if s.Dump() != h.Shard.Dump() {
 		h.t.Fatalf("I27: a replay differs from the live state\nlive:\n%s\nreplayed:\n%s", h.Shard.Dump(), s.Dump())
 	}
 	h.t.Same("I27: the replies after a replay", storedReplies(s, h.Now), storedReplies(h.Shard, h.Now), notStored...)

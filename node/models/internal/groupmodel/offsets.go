@@ -152,7 +152,8 @@ func txnCommit(p int32, offset int64) *kmsg.TxnOffsetCommitRequest {
 func (m *offsets) commitInTxn() {
 	p, offset := m.draw()
 	req := txnCommit(p, offset)
-	if req.ProducerID = model.Range[int64](m.t, "producer", 0, 1); m.write(group.TxnCommit{Ticket: 1, Req: req}) {
+	req.ProducerID = model.Range[int64](m.t, "producer", 0, 1)
+	if m.write(group.TxnCommit{Ticket: 1, Req: req}) {
 		m.pending[req.ProducerID][p] = commit{offset: offset, at: len(m.log)}
 	}
 }
@@ -172,7 +173,8 @@ func (m *offsets) withCommitted(list [2]commit, producer int64) [2]commit {
 func (m *offsets) endTxn() {
 	id, commits := model.Range[int64](m.t, "producer", 0, 1), m.t.OneIn(2, "commit")
 	m.log = append(m.log, func() { m.shard.ReplayMarker(id, commits) })
-	if m.shard.ReplayMarker(id, commits); commits {
+	m.shard.ReplayMarker(id, commits)
+	if commits {
 		m.committed = m.withCommitted(m.committed, id)
 	}
 	clear(m.pending[id][:])

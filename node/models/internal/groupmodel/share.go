@@ -51,7 +51,8 @@ func runShare(t *model.T) {
 	}, nil)
 	h.Refuse = 0
 	for range 4 {
-		if h.Advance(time.Minute); len(h.Jobs) > 0 {
+		h.Advance(time.Minute)
+		if len(h.Jobs) > 0 {
 			h.Complete()
 		}
 	}

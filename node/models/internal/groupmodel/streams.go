@@ -68,7 +68,8 @@ func runTopology(t *model.T) {
 	h := streamsHost(t, 0)
 	m, sizes := h.Thread("a", nil), []int32{0, 2, 2, 3, 3}
 	a, b, fixed := model.Pick(t, "a", sizes[1:]), model.Pick(t, "b", sizes), model.Pick(t, "repartition", []int32{0, 0, 2, 3})
-	if h.CreateTopic("a", 3, a); b > 0 {
+	h.CreateTopic("a", 3, a)
+	if b > 0 {
 		h.CreateTopic("b", 4, b)
 	}
 	req, size, joins := m.Request(), cmp.Or(fixed, a), t.OneIn(2, "copartitioned")
@@ -88,7 +89,8 @@ func runTopology(t *model.T) {
 		h.Expect("an invalid heartbeat", m.Send(req), want)
 		return
 	}
-	switch m.Send(req); {
+	m.Send(req)
+	switch {
 	case b == 0:
 		h.expectStatus(m, missingSourceTopics)
 	case joins && size != b:
@@ -100,7 +102,8 @@ func runTopology(t *model.T) {
 		extra := model.Pick(t, "extra partitions", []int32{0, 0, 0, 1})
 		h.CreateTopic("r", 5, size)
 		h.CreateTopic("s", 6, max(size, b)+extra)
-		if m.Send(m.Request()); extra > 0 {
+		m.Send(m.Request())
+		if extra > 0 {
 			h.expectStatus(m, incorrectlyPartitioned)
 		} else {
 			h.Expect("tasks", len(m.Active), fmt.Sprint(a+max(size, b)))

@@ -72,7 +72,8 @@ func run(t *model.T) {
 	}, nil)
 	c.down = [brokers]bool{}
 	for before := c.restarts; c.end < c.source.end(); c.elect(broker()) { // rolling restarts alone must not cost the progress
-		if c.step(1); c.restarts > before+1 {
+		c.step(1)
+		if c.restarts > before+1 {
 			t.Fatalf("the copy begins again and again")
 		}
 	}
@@ -101,8 +102,11 @@ func (c *copier) step(batches int) {
 		} else if addr == "" {
 			c.restart()
 			return
-		} else if from, c.detour = c.first.Replica, (plan.Detour{}); addr != v.Brokers[from] {
-			c.Fatalf("the first copy from broker %d goes on at %s", from, addr)
+		} else {
+			from, c.detour = c.first.Replica, (plan.Detour{})
+			if addr != v.Brokers[from] {
+				c.Fatalf("the first copy from broker %d goes on at %s", from, addr)
+			}
 		}
 	}
 	if c.lastBatch != nil {
@@ -149,7 +153,8 @@ func (c *copier) append(batches []byte) {
 		for records.Next() {
 			e := entry{offset: records.Record().Offset, key: string(records.Record().Key), value: string(records.Record().Value)}
 			e.wrapper = c.written[e.offset].wrapper
-			if c.copied, c.lastBatch = append(c.copied, e), batches[:size]; e != c.written[e.offset] {
+			c.copied, c.lastBatch = append(c.copied, e), batches[:size]
+			if e != c.written[e.offset] {
 				c.Fatalf("the mirror has %+v, and the source %+v", e, c.written[e.offset])
 			}
 		}

@@ -99,7 +99,8 @@ func checkShares(t *model.T) {
 	stored, lag, finished := &sharestate.State{StartOffset: start}, int64(0), map[int64]bool{}
 	for offset := int64(start); offset < end; offset++ {
 		state := []int8{-1, sharestate.Available, sharestate.Acknowledged, sharestate.Acknowledged, sharestate.Archived}[model.Range(t, "state", 0, 4)]
-		if finished[offset] = state > sharestate.Available; !finished[offset] {
+		finished[offset] = state > sharestate.Available
+		if !finished[offset] {
 			lag++
 		}
 		if state >= 0 {

@@ -82,7 +82,8 @@ func (s *source) fetch(broker int32, from int64, n int) (batches []byte) {
 		if rest[size-1].offset < from {
 			continue
 		}
-		if n--; s.magic == record.MagicV2 {
+		n--
+		if s.magic == record.MagicV2 {
 			batches, _ = record.AppendBatch(batches, record.NewOptions(e.offset), nil, records...)
 		} else {
 			batches = model.AppendMessages(batches, s.magic, e.wrapper >= 0, records...)
@@ -96,7 +97,8 @@ func (s *source) view(deleted bool) *plan.View {
 	p := kmsg.MetadataResponseTopicPartition{Leader: s.leader, LeaderEpoch: s.epoch}
 	resp := &kmsg.MetadataResponse{Version: 12, ClusterID: new("source")}
 	for id := range int32(brokers) {
-		if p.Replicas = append(p.Replicas, id); !s.down[id] {
+		p.Replicas = append(p.Replicas, id)
+		if !s.down[id] {
 			p.ISR, resp.Brokers = append(p.ISR, id), append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: id, Host: "b", Port: id})
 		}
 	}
@@ -111,7 +113,8 @@ func (s *source) view(deleted bool) *plan.View {
 func table(entries []entry) map[string]string {
 	values := map[string]string{}
 	for _, e := range entries {
-		if values[e.key] = e.value; e.value == "" {
+		values[e.key] = e.value
+		if e.value == "" {
 			delete(values, e.key)
 		}
 	}

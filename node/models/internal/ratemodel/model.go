@@ -52,7 +52,8 @@ func checkClientQuota(t *model.T) {
 	b := quota.NewBucket(limit, window, 0)
 	drive(t, rate, time.Duration(window.Count)*window.Size, func(bytes int64, now clock.Instant) (int64, time.Duration) {
 		b.Refill(limit.Rate, now)
-		if b.Take(bytes); b.Unused(time.Second, now.Add(b.Debt())) || !b.Unused(time.Second, now.Add(b.Debt()+time.Second)) {
+		b.Take(bytes)
+		if b.Unused(time.Second, now.Add(b.Debt())) || !b.Unused(time.Second, now.Add(b.Debt()+time.Second)) {
 			t.Fatalf("a bucket with a debt of %v must be forgotten a second after it is paid", b.Debt())
 		}
 		return bytes, b.Debt()
@@ -104,12 +105,14 @@ func checkStalls(t *model.T) {
 		t.Logf("step")
 		from, before := real, c.Progress(real)
 		deadline := before.Add(timeout)
-		if real = real.Add(10 * time.Millisecond); t.OneIn(2, "idle") {
+		real = real.Add(10 * time.Millisecond)
+		if t.OneIn(2, "idle") {
 			real = c.Idle(from, deadline)
 		}
 		stalls := t.OneIn(3, "stalls")
 		if stalls {
-			if real = real.Add(timeout * model.Range[time.Duration](t, "timeouts", 1, 100)); c.Reaches(deadline) != clock.Never {
+			real = real.Add(timeout * model.Range[time.Duration](t, "timeouts", 1, 100))
+			if c.Reaches(deadline) != clock.Never {
 				t.Fatalf("a stall can reach the deadline")
 			}
 		}

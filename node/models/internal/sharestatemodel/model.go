@@ -53,7 +53,8 @@ func (w *world) operate() {
 	if got := kerr.TypedErrorForCode(r.Code); got != want && (!w.refuse || got == nil) {
 		w.t.Fatalf("operation %d with %+v: %v (%s), want %v", kind, s, got, r.Message, want)
 	}
-	if w.refuse = false; kind == sharestate.Read && want == nil {
+	w.refuse = false
+	if kind == sharestate.Read && want == nil {
 		w.compare("the live state", r, w.specs[k])
 	}
 }

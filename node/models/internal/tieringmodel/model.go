@@ -143,7 +143,8 @@ func checkSweep(t *model.T) {
 			due, unmarked = due[:t.Rand.IntN(len(due)+1)], 0
 		}
 		gone := func(o remotelog.Object) bool { return slices.Contains(due, o) }
-		if objects, marks = slices.DeleteFunc(objects, gone), slices.DeleteFunc(marks, gone); unmarked != 0 {
+		objects, marks = slices.DeleteFunc(objects, gone), slices.DeleteFunc(marks, gone)
+		if unmarked != 0 {
 			marks = append(marks, remotelog.Object{Kind: remotelog.DeletionMark, Base: unmarked, ID: remotelog.ID{Attempt: uint64(now)}})
 		}
 	}
@@ -179,7 +180,8 @@ func checkMarker(t *model.T) {
 	var all, aborted []index.Txn
 	for i := range int64(6) { // the transactions of two producers overlap
 		x := index.Txn{ProducerID: i % 2, FirstOffset: 2 * i, LastOffset: 2*i + 3}
-		if all = append(all, x); t.OneIn(2, "aborted") {
+		all = append(all, x)
+		if t.OneIn(2, "aborted") {
 			aborted = append(aborted, x)
 		}
 	}

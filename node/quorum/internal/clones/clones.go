@@ -74,7 +74,8 @@ func (r *Registry) Check(replica raft.ReplicaKey, p Process, now clock.Instant) 
 }
 
 func (r *Registry) note(replica raft.ReplicaKey, p Process, now clock.Instant) sighting {
-	if r.tickets++; r.seen == nil || len(r.seen) > maxReplicas {
+	r.tickets++
+	if r.seen == nil || len(r.seen) > maxReplicas {
 		r.seen = map[raft.ReplicaKey][]sighting{}
 	}
 	list := slices.DeleteFunc(r.seen[replica], func(s sighting) bool { return now.Sub(s.last) >= r.Silence })

@@ -80,7 +80,8 @@ func (h History) Summary() History {
 func (h History) Below(end int64) History {
 	out := History{Generation: h.Generation}
 	for _, s := range h.Spans {
-		if s.To = min(s.To, end); s.From < s.To {
+		s.To = min(s.To, end)
+		if s.From < s.To {
 			out.Spans = append(out.Spans, s)
 		}
 	}

@@ -82,7 +82,8 @@ func ReadFile(t *task.T, d disk.Disk, path string) ([]byte, error) {
 	if err == nil {
 		b = make([]byte, size)
 		var n int
-		if n, err = f.ReadAt(t, b, 0); errors.Is(err, io.EOF) && int64(n) == size {
+		n, err = f.ReadAt(t, b, 0)
+		if errors.Is(err, io.EOF) && int64(n) == size {
 			err = nil
 		}
 	}

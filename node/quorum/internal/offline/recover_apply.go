@@ -72,7 +72,8 @@ func ApplyRecovery(t *task.T, d disk.Disk, n StoppedNode, p *RecoveryPlan, o App
 		return nil, err
 	}
 	result := &Applied{Unplanned: cmp.Or(p.checkCovers(id, in.position()), checkStillLost(o.Listening))}
-	if result.Unassigned, err = n.unassigned(t, d, image); err != nil || o.DryRun {
+	result.Unassigned, err = n.unassigned(t, d, image)
+	if err != nil || o.DryRun {
 		return result, err
 	}
 	if result.Unplanned != nil && !o.Force {
@@ -254,7 +255,8 @@ func copyFile(t *task.T, d disk.Disk, from, to string) (err error) {
 		if _, err := dst.WriteAt(t, buf[:n], at); err != nil {
 			return err
 		}
-		if at += int64(n); readErr != nil {
+		at += int64(n)
+		if readErr != nil {
 			return dst.Sync(t)
 		}
 	}

@@ -89,7 +89,8 @@ func ExportNode(t *task.T, d disk.Disk, n StoppedNode) (*NodeExport, error) {
 	if in.damage != nil {
 		e.Damage = in.damage.Error()
 	}
-	if e.Endpoints, err = n.endpoints(voters); err != nil || e.Position.EndOffset == 0 {
+	e.Endpoints, err = n.endpoints(voters)
+	if err != nil || e.Position.EndOffset == 0 {
 		return e, err
 	}
 	image := in.Image

@@ -30,7 +30,8 @@ func checkOneHistory(exports []*NodeExport) error {
 	histories := make([]lineage.History, len(exports))
 	for i, e := range exports {
 		var err error
-		if histories[i], err = lineage.Decode(e.History); err != nil && e.History != nil {
+		histories[i], err = lineage.Decode(e.History)
+		if err != nil && e.History != nil {
 			return fmt.Errorf("the export of node %d: %w", e.NodeID, err)
 		}
 		for j, o := range exports[:i] {

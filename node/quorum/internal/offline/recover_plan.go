@@ -169,7 +169,8 @@ func (p *RecoveryPlan) keepsMajority(voters []record.Voter) bool {
 }
 
 func (p *RecoveryPlan) chooseVoters(old []record.Voter, wanted []int32) (voters []record.Voter, err error) {
-	if p.Voters = sortedSet(wanted); len(wanted) == 0 {
+	p.Voters = sortedSet(wanted)
+	if len(wanted) == 0 {
 		p.Voters = p.defaultVoters(old)
 	}
 	if len(p.Voters) == 0 {

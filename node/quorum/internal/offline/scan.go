@@ -95,7 +95,8 @@ func (in *Scan) readSnapshot(t *task.T, d disk.Disk, path string, id raft.Snapsh
 	if err != nil {
 		return err
 	}
-	if _, err = metadir.ParseSnapshot(b); errors.Is(err, meta.ErrUnknownRecord) {
+	_, err = metadir.ParseSnapshot(b)
+	if errors.Is(err, meta.ErrUnknownRecord) {
 		err = nil
 	}
 	for it := record.NewBatches(b); err == nil && it.Next(); {

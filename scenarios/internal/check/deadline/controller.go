@@ -22,7 +22,8 @@ func (w *watcher) pollController() {
 	preferred, elsewhere := map[int32]int32{}, map[int32]int32{}
 	for t := range v.Topics() {
 		for _, p := range t.Partitions {
-			if preferred[p.Replicas[0]]++; p.Leader != p.Replicas[0] {
+			preferred[p.Replicas[0]]++
+			if p.Leader != p.Replicas[0] {
 				elsewhere[p.Replicas[0]]++
 			}
 		}

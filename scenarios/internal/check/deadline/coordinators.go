@@ -224,7 +224,8 @@ func (w *watcher) pollTransaction(x *shard, id string, t *coordinator.Transactio
 		d.what, d.subject = "the abort of an open transaction", shardSubject{x, id, [2]int64{int64(t.ProducerEpoch), t.StartTimestamp}}
 		w.owes(d, checker.TransactionsEnd, millis(t.TimeoutMillis))
 	case t.Prepared():
-		if d.what = "the completion of a decided transaction"; slices.ContainsFunc(t.Partitions, w.degraded) {
+		d.what = "the completion of a decided transaction"
+		if slices.ContainsFunc(t.Partitions, w.degraded) {
 			w.postpone(d)
 		} else {
 			w.owes(d, checker.TransactionsEnd, time.Second)
@@ -274,7 +275,8 @@ func (w *watcher) pollMembers(x *shard, id string, g coordinator.Group) {
 	silent := func(memberID string, session time.Duration) {
 		m := member{id, memberID}
 		seen := *c.contact(m)
-		if seen.migrations = c.contact(member{id, ""}).migrations; seen.responses < seen.requests || seen.requests == 0 {
+		seen.migrations = c.contact(member{id, ""}).migrations
+		if seen.responses < seen.requests || seen.requests == 0 {
 			session += 2 * millis(joins.rebalanceMs) // a session cannot expire while the member's request waits for a rebalance
 		}
 		if g.Classic != nil {

@@ -97,7 +97,8 @@ func (w *watcher) poll() {
 	w.pollController()
 	for d, o := range w.duties { //order: each is counted or not
 		if o.round < w.round {
-			if w.r.Verdict.Count(d.check, 1); o.disturbed {
+			w.r.Verdict.Count(d.check, 1)
+			if o.disturbed {
 				w.r.Verdict.Excuse(d.check, checker.DisturbedTimer)
 			}
 			delete(w.duties, d)

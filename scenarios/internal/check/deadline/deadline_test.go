@@ -19,7 +19,8 @@ func overdue(t *testing.T, pauseEvery time.Duration) (failed bool) {
 			broker := s.Servers[0]
 			w.start(broker, "a test", "late", time.Second, func() bool { return true })
 			for elapsed := pollEvery; elapsed < 10*time.Second; elapsed += pollEvery {
-				if broker.Resume(); elapsed%pauseEvery == 0 {
+				broker.Resume()
+				if elapsed%pauseEvery == 0 {
 					broker.Pause()
 				}
 				w.poll()

@@ -145,7 +145,8 @@ func (d drill) failover() {
 		return
 	}
 	dies := d.rng.IntN(2) == 0
-	if d.NoteFault(s.Name, "drill: dies=%v", dies); dies {
+	d.NoteFault(s.Name, "drill: dies=%v", dies)
+	if dies {
 		s.Crash(false)
 	} else {
 		s.Pause()

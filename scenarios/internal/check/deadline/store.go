@@ -16,7 +16,8 @@ func (w *watcher) watchStore() {
 		key := func(topic string, index int32) file { return file{s, fmt.Sprintf("%s-%d", topic, index)} }
 		switch e := e.(type) {
 		case replica.FollowerBegan:
-			if delete(w.awaitStore, key(e.Topic, e.Partition)); e.Leader == s.ID && w.r.IsTiered(e.Topic) {
+			delete(w.awaitStore, key(e.Topic, e.Partition))
+			if e.Leader == s.ID && w.r.IsTiered(e.Topic) {
 				w.awaitStore[key(e.Topic, e.Partition)] = s.Boots
 			}
 		case event.LeaderBegan:

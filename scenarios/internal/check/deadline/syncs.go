@@ -74,7 +74,8 @@ func (w *watcher) syncBySize(s *harness.Server, b, _ *ledger.Batch) {
 	}
 	for _, u := range q.oldest {
 		if u.Log == b.Log && u.counted == 0 {
-			if u.behind += b.Size(); u.behind >= step {
+			u.behind += b.Size()
+			if u.behind >= step {
 				u.counted = q.bytes
 			}
 		}

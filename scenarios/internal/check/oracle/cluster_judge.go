@@ -98,7 +98,8 @@ type nodeDir struct {
 func (j *ClusterJudge) checkReplicas(name string, dirs []nodeDir, used bool, losses []history.Cut, v *checker.Verdict) (longest *store.Partition, epochs []history.EpochStart) {
 	var lost, forgot []int64
 	for _, c := range losses {
-		if lost = append(lost, c.Offset); c.Empty {
+		lost = append(lost, c.Offset)
+		if c.Empty {
 			forgot = append(forgot, c.Offset)
 		}
 	}

@@ -43,7 +43,8 @@ func (g *Monitor) Committed(s *Node, e storage.HighWatermarkRaised) {
 // metadataCommitted checks that a majority of the voters has synced the metadata log up to the high watermark
 // that s is setting (I35).
 func (g *Monitor) metadataCommitted(s *Node, e storage.HighWatermarkRaised) {
-	if g.r.Count(checker.MetadataCommits, 1); e.Offset <= g.Quorum.Committed() {
+	g.r.Count(checker.MetadataCommits, 1)
+	if e.Offset <= g.Quorum.Committed() {
 		return
 	}
 	g.refreshMetadata()

@@ -55,7 +55,8 @@ func (g *Monitor) scanNode(i int, s *Node) {
 			if seen[path] == nil {
 				seen[path] = &watched{}
 			}
-			if listed[path] = seen[path].identify(s, path); listed[path] {
+			listed[path] = seen[path].identify(s, path)
+			if listed[path] {
 				names = append(names, info.Name)
 			}
 		}

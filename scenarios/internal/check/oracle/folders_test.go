@@ -48,7 +48,8 @@ func TestALeftoverFolderIsNotTheReplica(t *testing.T) {
 			s.serves, s.Recovery.s = true, s
 			change(s, func() { g.scanNode(0, s) })
 			for range 2 {
-				if g.scanNode(0, s); g.Replicas.Ends("t-0")[1] != 16 {
+				g.scanNode(0, s)
+				if g.Replicas.Ends("t-0")[1] != 16 {
 					t.Errorf("%s, directories %v: ends %v, want 16", name, dirs, g.Replicas.Ends("t-0"))
 				}
 			}
@@ -69,7 +70,8 @@ func TestARepairMayEmptyOnlyADeletedBatch(t *testing.T) {
 		s.Disk.WriteFile("/data/log-start-offset-checkpoint", fmt.Appendf(nil, "0\n1\nt 0 %d\n", start))
 		s.Disk.WriteFile(segmentPath(0)+".swap", repaired)
 		(&Cleanup{r: s.r}).swapped(s, segmentPath(0)+".swap")
-		if g.scanNode(0, s); g.verdict.OK() != ok {
+		g.scanNode(0, s)
+		if g.verdict.OK() != ok {
 			t.Errorf("log start %d: violations %v", start, g.verdict.Violations)
 		}
 	}

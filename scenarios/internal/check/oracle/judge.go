@@ -179,7 +179,8 @@ func (j *Judge) Verdict() checker.Verdict {
 	}
 	for _, path := range j.Dirs() {
 		p, pv := j.Parse(path)
-		if parsed[p.Name] = p; dead[p.Name] {
+		parsed[p.Name] = p
+		if dead[p.Name] {
 			continue
 		}
 		v.Merge(pv)

@@ -169,7 +169,8 @@ func TestAFolderThatAMoveLeftBehindIsNotTheReplica(t *testing.T) {
 	s.Recovery.LogDirs, s.movedTo = []string{"/more", "/third"}, map[string]string{"t-0": "/third"}
 	write("/more", 3)
 	write("/third", 5)
-	if g.scanNode(0, s); g.Replicas.Ends("t-0")[1] != 5 {
+	g.scanNode(0, s)
+	if g.Replicas.Ends("t-0")[1] != 5 {
 		t.Errorf("ends %v", g.Replicas.Ends("t-0"))
 	}
 }

@@ -100,7 +100,8 @@ func (g *Recovery) beforeBoot() {
 			g.r.Failf(checker.CleanMeansDurable, Base(path), "the log is corrupt %s, but no fault damaged the disk", rec.Corrupt)
 		}
 		g.expected[path], g.topicIDs[path] = rec, g.topicID(path)
-		if g.r.Count(checker.Recoveries, 1); rec.GapBelowStart {
+		g.r.Count(checker.Recoveries, 1)
+		if rec.GapBelowStart {
 			g.r.Excuse(checker.Recoveries, checker.RepairedGap)
 		}
 	}
@@ -208,7 +209,8 @@ func (g *Recovery) crashed(power, stopped bool) {
 		// must not lose any committed record.
 		if synced := g.Rec.OffsetsSynced && g.Rec.TopicConfigs(topicOf(name))["flush.messages"] == ""; !synced {
 			before := len(g.r.LossesOf(name))
-			if g.r.ledger.Lost(name, ends[name], int64(at), 0); len(g.r.LossesOf(name)) > before {
+			g.r.ledger.Lost(name, ends[name], int64(at), 0)
+			if len(g.r.LossesOf(name)) > before {
 				g.r.noteLoss(name)
 			}
 		}

@@ -51,7 +51,8 @@ func durableBelow(s *Node, name string, below int64) bool {
 		if _, ok := s.Recovery.TopicID(path); !ok {
 			continue
 		}
-		if there = true; folderDurableBelow(s, path, below) {
+		there = true
+		if folderDurableBelow(s, path, below) {
 			return true
 		}
 	}

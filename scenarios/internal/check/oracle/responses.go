@@ -36,7 +36,8 @@ func (g *Monitor) onResponse(told client.Told) client.Teller {
 			}
 		}
 		g.Replicas.Told(name, told.Below)
-		if g.rises++; g.rises%risesPerCheck == 0 {
+		g.rises++
+		if g.rises%risesPerCheck == 0 {
 			g.Check()
 			g.checkSynced(name, told.Below)
 		}

@@ -100,7 +100,8 @@ func (s *Node) ProducerOptions(partition string) store.Options {
 func (s *Node) RestartsFromRemote(partition string, end int64) {
 	s.mayExpireProducers(partition, end)
 	for _, e := range s.r.expiries[partition] {
-		if e.node = s.ID; !slices.ContainsFunc(s.r.expiries[partition], e.equal) {
+		e.node = s.ID
+		if !slices.ContainsFunc(s.r.expiries[partition], e.equal) {
 			s.r.expiries[partition] = append(s.r.expiries[partition], e)
 		}
 	}

@@ -169,7 +169,8 @@ func listEdited(have meta.Config, c kmsg.IncrementalAlterConfigsRequestResourceC
 
 func elements(list string) (all []string) {
 	for e := range strings.SplitSeq(list, ",") {
-		if e = strings.TrimSpace(e); e != "" {
+		e = strings.TrimSpace(e)
+		if e != "" {
 			all = append(all, e)
 		}
 	}

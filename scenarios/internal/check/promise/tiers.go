@@ -26,7 +26,8 @@ func (w *watcher) watchTiers() {
 	w.r.Bucket.Live = w.live
 	w.r.World.Store.Watch(func(c simstore.Change) {
 		var v checker.Verdict
-		if uploaders[c.Key] = c.Machine; c.Deleted {
+		uploaders[c.Key] = c.Machine
+		if c.Deleted {
 			w.r.Bucket.Delete(c.Key, &v)
 		} else if log, added := w.r.Bucket.Put(c.Key, c.New, &v); log != nil {
 			written = append(written, log.Location)
@@ -176,7 +177,8 @@ func (w *watcher) evictionStored(s *harness.Server, folder string) {
 			snapshot = f.Name
 		}
 		if base, ok := strings.CutSuffix(f.Name, ".log"); ok {
-			if segments++; number(base) < e.Below {
+			segments++
+			if number(base) < e.Below {
 				w.evicted(s, log, m, folder+"/"+f.Name)
 			}
 		}
@@ -225,7 +227,8 @@ func (w *watcher) restarted(s *harness.Server, log *ledger.Log, m *remote.Log, f
 		producers, _ := s.Disk.ReadFile(folder + "/" + snapshot)
 		v := replay.CheckSnapshot(producers, s.ProducerOptions(log.String()))
 		v.Merge(replay.CheckEpochs(s.Recovery.ParseEpochs(folder), max(m.Start, log.Start)))
-		if w.r.Verdict.Add(&v.Tally); !v.OK() {
+		w.r.Verdict.Add(&v.Tally)
+		if !v.OK() {
 			err = fmt.Errorf("the log restarts at offset %d: %s", end, v.Violations[0].Text)
 		}
 	}

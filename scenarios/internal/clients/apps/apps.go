@@ -128,7 +128,8 @@ func (a *Apps) create(rng *rand.Rand, name, policy string) (partitions []libclie
 	if a.spec.Varied && !strings.HasPrefix(name, "__") {
 		configs = append(configs[:1], a.varyTopic(rng, topic)...)
 	} else if name == coord.Topic { // one change of a group must fit in a segment
-		if configs[1][1] = "2048"; a.spec.ConsumerProtocol {
+		configs[1][1] = "2048"
+		if a.spec.ConsumerProtocol {
 			configs[1][1] = draw(3072, 4096)
 		}
 	}

@@ -135,7 +135,8 @@ func lag(p *process, t *task.T, from libclient.Partition) {
 	c, at := p.newClient(), &libclient.Cursor{Partition: from}
 	defer c.Close()
 	for last, due := false, t.Now(); !last && !t.Stopping(); {
-		if last = p.round(t); t.Now() >= due && c.Seek(t, at, libclient.Latest) {
+		last = p.round(t)
+		if t.Now() >= due && c.Seek(t, at, libclient.Latest) {
 			c.CommitOffset(t, "laggard", at)
 			due = t.Now().Add(harness.LogUniform(p.env.Rand, 500*time.Millisecond, 8*time.Second))
 		}

@@ -39,7 +39,8 @@ func (l *pipeline) runInstance(p *process, t *task.T) bool {
 	defer consumer.Close()
 	defer producer.Close()
 	defer admin.Close()
-	if admin.Library = libclient.Java; l.transactional {
+	admin.Library = libclient.Java
+	if l.transactional {
 		producer.TransactionalID, producer.TxnTimeout = l.group, time.Minute
 	}
 	if !producer.Start(t) {
@@ -56,7 +57,8 @@ func (l *pipeline) runInstance(p *process, t *task.T) bool {
 		if len(records) == 0 {
 			continue
 		}
-		if l.write(p, t, producer, records); !last && p.oneIn(20) || !l.commit(t, consumer, producer, at) {
+		l.write(p, t, producer, records)
+		if !last && p.oneIn(20) || !l.commit(t, consumer, producer, at) {
 			return false
 		}
 		if l.purges && p.oneIn(2) {

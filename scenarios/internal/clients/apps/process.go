@@ -37,7 +37,8 @@ func (p *process) newClient() *libclient.Client {
 func (p *process) newProducer(id string, timeout time.Duration) *libclient.Producer {
 	producer := &libclient.Producer{Client: p.newClient(), TransactionalID: id, TxnTimeout: timeout}
 	if p.spec.Varied {
-		if producer.Edit = p.vary; p.oneIn(4) {
+		producer.Edit = p.vary
+		if p.oneIn(4) {
 			producer.Codec = client.Gzip + client.Codec(p.rng.IntN(4))
 		}
 	}
@@ -69,7 +70,8 @@ func (p *process) send(t *task.T, producer *libclient.Producer, last bool) {
 	if to := p.anyPartition(); !last {
 		targets = nil
 		for range 1 + p.rng.IntN(7) {
-			if targets = append(targets, to); p.oneIn(3) {
+			targets = append(targets, to)
+			if p.oneIn(3) {
 				to = p.anyPartition()
 			}
 		}
@@ -77,7 +79,8 @@ func (p *process) send(t *task.T, producer *libclient.Producer, last bool) {
 	for _, to := range targets {
 		records := make([]contract.Record, 1+p.rng.IntN(3))
 		for i := range records {
-			if records[i].ID = p.name("r"); to.Topic.Keys > 0 {
+			records[i].ID = p.name("r")
+			if to.Topic.Keys > 0 {
 				// Use new keys each second. Otherwise later records would supersede every old one, and a wrongly lost record
 				// would look like compaction.
 				records[i].Key = "k" + strconv.Itoa(int(p.history.Now()/time.Second)*2+p.rng.IntN(to.Topic.Keys))
@@ -111,7 +114,8 @@ func (p *process) transact(t *task.T, id string) {
 			last := p.round(t)
 			done = p.transaction(t, producer, last, func() { p.sendOwnOffset(t, producer, last) }) && last
 		}
-		if producer.Close(); done {
+		producer.Close()
+		if done {
 			return
 		}
 	}
@@ -160,7 +164,8 @@ func (p *process) consume(t *task.T, group, transactionalID string) {
 	for done := false; !done && !t.Stopping(); {
 		m := &libclient.Member{Client: p.newClient(), Group: group, Session: 3 * time.Second, ConsumerProtocol: p.spec.ConsumerProtocol && !p.oneIn(4)}
 		producer, commit := new(libclient.Producer), func(at *libclient.Cursor, _ bool) bool { return m.Commit(t, at) }
-		if producer.Client = m.Client; transactionalID != "" {
+		producer.Client = m.Client
+		if transactionalID != "" {
 			producer, m.Session = p.newProducer(transactionalID, time.Minute), 1500*time.Millisecond
 			producer.Name = m.Name
 			producer.Start(t)
@@ -205,7 +210,8 @@ func (p *process) generation(t *task.T, m *libclient.Member, assigned []libclien
 		at.ReadCommitted, cursors = readCommitted, append(cursors, at)
 	}
 	for last := false; !last; {
-		if last = p.round(t); !m.Heartbeat(t) || len(m.Partitions) < len(p.partitions) {
+		last = p.round(t)
+		if !m.Heartbeat(t) || len(m.Partitions) < len(p.partitions) {
 			return false
 		}
 		if len(cursors) == 0 {

@@ -25,7 +25,8 @@ func (a *Apps) varyTopic(rng *rand.Rand, topic *client.Topic) [][2]string {
 		configs = append(configs, [2]string{"compression.type", []string{"gzip", "snappy", "lz4", "zstd", "uncompressed"}[rng.IntN(5)]})
 	}
 	if topic.Name == "events" && rng.IntN(5) == 0 {
-		if a.retention = harness.LogUniform(rng, time.Second, 8*time.Second); a.r.Tiers != nil {
+		a.retention = harness.LogUniform(rng, time.Second, 8*time.Second)
+		if a.r.Tiers != nil {
 			a.retention = max(a.retention, 4*time.Second) // not below local.retention.ms
 		}
 		configs = append(configs, [2]string{"retention.ms", fmt.Sprint(a.retention.Milliseconds())})

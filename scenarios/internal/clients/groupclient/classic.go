@@ -81,7 +81,8 @@ func (m *member) rebalance(t *task.T) (again bool, code int16) {
 	if m.rarely("slow-member", 5) {
 		m.sleep(t, m.g.Session/2)
 	}
-	if resp, code = m.send(t, sync); code != 0 {
+	resp, code = m.send(t, sync)
+	if code != 0 {
 		return true, code
 	}
 	var a kmsg.ConsumerMemberAssignment

@@ -58,7 +58,8 @@ func (m *member) runConsumer(t *task.T) {
 		return // exit without leaving the group
 	}
 	req := m.heartbeat(false, false)
-	if req.MemberEpoch = -1; m.instance != nil && m.oneIn(2) {
+	req.MemberEpoch = -1
+	if m.instance != nil && m.oneIn(2) {
 		req.MemberEpoch = -2
 	}
 	m.send(t, req)

@@ -123,7 +123,8 @@ func (s *session) run(t *task.T) bool {
 		if !s.connect(t) {
 			continue
 		}
-		if left--; !ops[s.Rand.IntN(len(ops))](t) {
+		left--
+		if !ops[s.Rand.IntN(len(ops))](t) {
 			return false
 		}
 		if s.oneIn(3) {

@@ -56,7 +56,8 @@ func (m *member) runThread(t *task.T) {
 	th := &thread{member: m, process: fmt.Sprint("process-", m.Rand.IntN(3))}
 	slowness := 1 << m.Rand.IntN(4)
 	for alive := true; alive; alive = m.step(t) {
-		if th.commitLate(t); m.oneIn(2) && m.commit(t) == unknown {
+		th.commitLate(t)
+		if m.oneIn(2) && m.commit(t) == unknown {
 			th.audit(t)
 		}
 		if m.Enough() || m.oneIn(slowness) {
@@ -76,7 +77,8 @@ func (m *member) runThread(t *task.T) {
 			return
 		}
 	}
-	if m.epoch = -1; m.instance != nil && m.oneIn(2) {
+	m.epoch = -1
+	if m.instance != nil && m.oneIn(2) {
 		m.epoch = -2
 	}
 	if !m.oneIn(5) {
@@ -86,7 +88,8 @@ func (m *member) runThread(t *task.T) {
 
 func (th *thread) receive(r *kmsg.StreamsGroupHeartbeatResponse) {
 	th.sawEpoch(r.MemberEpoch)
-	if th.epoch = r.MemberEpoch; r.ActiveTasks != nil {
+	th.epoch = r.MemberEpoch
+	if r.ActiveTasks != nil {
 		th.assigned, th.assignedStandbys = th.partitionsOf(r.ActiveTasks), th.partitionsOf(r.StandbyTasks)
 		th.take(th.assigned)
 		th.standbys = slices.DeleteFunc(slices.Clone(th.standbys), func(p partition) bool { return slices.Contains(th.assigned, p) })

@@ -165,7 +165,8 @@ func (c *Client) try(t *task.T, to destination, req kmsg.Request) (kmsg.Response
 	if c.closed || t.Stopping() {
 		return nil, fatal
 	}
-	if c.code = noResponse; resp != nil {
+	c.code = noResponse
+	if resp != nil {
 		c.code = wiretap.FirstError(resp)
 	}
 	r := c.react(key, c.code)

@@ -35,7 +35,8 @@ type Cursor struct {
 // *epoch. It ignores a leader whose epoch is older than the cursor's.
 func (c *Client) leader(at *Cursor, epoch *int32) destination {
 	return func(t *task.T) (addr string) {
-		if addr, *epoch = c.Env.Find(t, at.Topic, at.Index); *epoch < at.epoch {
+		addr, *epoch = c.Env.Find(t, at.Topic, at.Index)
+		if *epoch < at.epoch {
 			return ""
 		}
 		return addr
@@ -87,7 +88,8 @@ func (c *Client) poll(t *task.T, at *Cursor, current func() bool) bool {
 	case reset:
 		c.Seek(t, at, Latest)
 	}
-	if op.To = at.Offset; op.To != op.From || len(op.Records) > 0 {
+	op.To = at.Offset
+	if op.To != op.From || len(op.Records) > 0 {
 		c.record(op)
 	}
 	return r == succeed
@@ -127,7 +129,8 @@ func (c *Client) ReadAll(t *task.T, p Partition, replica string) []contract.Reco
 	at, end := &Cursor{Partition: p, ReadCommitted: true}, &Cursor{Partition: p}
 	for c.Seek(t, end, Latest); at.Offset < end.Offset && c.Alive() && !t.Stopping(); {
 		records, r := c.fetch(t, at, replica)
-		if op.Records = append(op.Records, records...); r != reset {
+		op.Records = append(op.Records, records...)
+		if r != reset {
 			continue
 		}
 		refused := at.Offset
@@ -153,7 +156,8 @@ func (c *Client) fetch(t *task.T, at *Cursor, replica string) ([]contract.Record
 	s.prepare(req, position{at.Partition, at.Offset, asked.CurrentLeaderEpoch})
 	resp, r := c.try(t, func(*task.T) string { return replica }, req)
 	fetched, _ := resp.(*kmsg.FetchResponse)
-	if s.update(fetched); r != succeed || req.SessionEpoch > 0 && len(fetched.Topics) == 0 {
+	s.update(fetched)
+	if r != succeed || req.SessionEpoch > 0 && len(fetched.Topics) == 0 {
 		return nil, r
 	}
 	records, intact := at.advance(&fetched.Topics[0].Partitions[0])

@@ -83,7 +83,8 @@ func (m *Member) joinClassic(t *task.T) bool {
 		}
 		sync.GroupAssignment = append(sync.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: member.MemberID, MemberAssignment: share.AppendTo(nil)})
 	}
-	if resp, r = m.send(t, sync); r != succeed {
+	resp, r = m.send(t, sync)
+	if r != succeed {
 		return false
 	}
 	var own kmsg.ConsumerMemberAssignment
@@ -121,10 +122,12 @@ func (m *Member) Heartbeat(t *task.T) bool {
 		}
 	}
 	resp, r := m.send(t, req)
-	if m.known = r == succeed; r == rejoin {
+	m.known = r == succeed
+	if r == rejoin {
 		m.generation, m.target = 0, nil
 	} else if beat, _ := resp.(*kmsg.ConsumerGroupHeartbeatResponse); m.known {
-		if m.generation = beat.MemberEpoch; beat.Assignment != nil {
+		m.generation = beat.MemberEpoch
+		if beat.Assignment != nil {
 			m.target = nil
 			for _, topic := range beat.Assignment.Topics {
 				m.assign("", topic.TopicID, topic.Partitions)
@@ -136,7 +139,8 @@ func (m *Member) Heartbeat(t *task.T) bool {
 
 // Resume returns the committed position in a partition that Join has just assigned.
 func (m *Member) Resume(t *task.T, p Partition) (at *Cursor, ok bool) {
-	if at, ok = m.Committed(t, m.Group, p); ok && m.answered == m.joinedOn {
+	at, ok = m.Committed(t, m.Group, p)
+	if ok && m.answered == m.joinedOn {
 		m.History.ops[len(m.History.ops)-1].Generation = m.generation // Committed has just recorded this operation
 	}
 	return at, ok

@@ -128,7 +128,8 @@ func (p *Producer) complete(b *batch, code int16, offset int64, now clock.Instan
 		return
 	}
 	if r == sequence {
-		if r = p.Library.laterOutOfOrder; b.sequence == q.acknowledged && !b.renumbered {
+		r = p.Library.laterOutOfOrder
+		if b.sequence == q.acknowledged && !b.renumbered {
 			r = p.Library.nextOutOfOrder
 		}
 	}

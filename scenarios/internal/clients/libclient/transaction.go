@@ -53,7 +53,8 @@ func (p *Producer) extend(t *task.T, to destination, req kmsg.Request) bool {
 }
 
 func (p *Producer) addPartition(t *task.T, to Partition) bool {
-	if p.txn.started = true; !p.Library.protocol1 || slices.Contains(p.txn.added, to) {
+	p.txn.started = true
+	if !p.Library.protocol1 || slices.Contains(p.txn.added, to) {
 		return !p.txn.failed
 	}
 	p.txn.added = append(p.txn.added, to)
@@ -111,7 +112,8 @@ func (p *Producer) endTxn(t *task.T, commit bool) bool {
 		return p.Alive()
 	}
 	resp, r := p.call(t, p.txnCoordinator(), &kmsg.EndTxnRequest{TransactionalID: p.TransactionalID, ProducerID: p.id, ProducerEpoch: p.epoch, Commit: commit})
-	if p.note(r); r == succeed && !p.Library.protocol1 {
+	p.note(r)
+	if r == succeed && !p.Library.protocol1 {
 		next := resp.(*kmsg.EndTxnResponse)
 		p.identity = identity{next.ProducerID, next.ProducerEpoch}
 	}

@@ -17,7 +17,8 @@ func (v *logView) manyWaiters() {
 	req.MinBytes, req.MaxWaitMillis = 1, 1000
 	waiters := make([]*conn, 2+v.Rand.IntN(24))
 	for i := range waiters {
-		if waiters[i] = v.dial(v.addr); waiters[i].c == nil {
+		waiters[i] = v.dial(v.addr)
+		if waiters[i].c == nil {
 			break
 		}
 	}

@@ -116,7 +116,8 @@ func (w *extremeWriter) largest() []client.Record {
 
 func (w *extremeWriter) write() {
 	spec, records := anonymous, w.records()
-	if spec.Codec = client.Codec(w.Rand.IntN(5)); w.Rand.IntN(8) == 0 {
+	spec.Codec = client.Codec(w.Rand.IntN(5))
+	if w.Rand.IntN(8) == 0 {
 		spec.Codec, records = client.Uncompressed, w.largest()
 	}
 	leader, batch := w.dialLeader(w.topic, 0), client.Encode(spec, records)
@@ -162,7 +163,8 @@ func (w *extremeWriter) readBack(sent extremeBatch) {
 		return i < 0 || i >= int64(len(sent.records)) || r.Timestamp != sent.records[i].Timestamp ||
 			client.Digest(r.Key, r.Value, r.Headers) != client.Digest(sent.records[i].Key, sent.records[i].Value, sent.records[i].Headers)
 	}
-	switch w.Run.Count(checker.ExtremeRecords, 1); {
+	w.Run.Count(checker.ExtremeRecords, 1)
+	switch {
 	case w.lostSince(w.topic, sent.sentAt), v.servesLostRecords(req.Topics[0].Partitions[0].FetchOffset, batches):
 		w.Run.Excuse(checker.ExtremeRecords, checker.LostRecords)
 	case err != nil || slices.ContainsFunc(stored, changed) || !w.compacted && len(stored) != len(sent.records):

@@ -79,7 +79,8 @@ func (g *group) known() bool {
 // of this group can continue.
 func (g *group) must(ok bool, invariant, format string, args ...any) bool {
 	if !g.lost {
-		if g.Rec.Count(checker.ModelGroups, 1); !g.known() {
+		g.Rec.Count(checker.ModelGroups, 1)
+		if !g.known() {
 			g.Rec.Excuse(checker.ModelGroups, checker.UncertainSession)
 		}
 	}
@@ -198,7 +199,8 @@ func (g *group) fallSilent() {
 // unchanged JoinGroup, so any other member first changes its subscription.
 func (g *group) rejoin() {
 	m := pick(g.Rand, g.members...)
-	if g.loads = g.coordinatorLoads(); m.id != g.leader {
+	g.loads = g.coordinatorLoads()
+	if m.id != g.leader {
 		m.subscription = g.newSubscription()
 	}
 	m.send(g.joinRequest(m))
@@ -216,7 +218,8 @@ func (g *group) restartStatic() {
 	m.id = ""
 	m.send(g.joinRequest(m))
 	resp := m.joined()
-	if m.id = resp.MemberID; old.id == g.leader {
+	m.id = resp.MemberID
+	if old.id == g.leader {
 		g.leader = m.id
 	}
 	g.expect(resp.ErrorCode, nil, "the JoinGroup of a restarted static member")

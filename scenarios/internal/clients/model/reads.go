@@ -71,10 +71,12 @@ func (v *logView) read() bool {
 	latest := v.listOffset(-1, -1)
 	v.epoch, v.highWatermark = latest.LeaderEpoch, latest.Offset
 	earliest := v.listOffset(-2, v.epoch)
-	if v.start = earliest.Offset; latest.ErrorCode != 0 || earliest.ErrorCode != 0 {
+	v.start = earliest.Offset
+	if latest.ErrorCode != 0 || earliest.ErrorCode != 0 {
 		return false
 	}
-	switch v.Rec.Count(checker.ModelReads, 1); {
+	v.Rec.Count(checker.ModelReads, 1)
+	switch {
 	case latest.Offset >= committed:
 	case v.lostSince(v.topic, began):
 		v.Rec.Excuse(checker.ModelReads, checker.LostRecords)
@@ -116,7 +118,8 @@ func (v *logView) failf(invariant, format string, args ...any) {
 
 func (v *logView) listOffset(timestamp int64, epoch int32) kmsg.ListOffsetsResponseTopicPartition {
 	req := kmsg.NewPtrListOffsetsRequest()
-	switch req.Version = v.version(4, 10); timestamp {
+	req.Version = v.version(4, 10)
+	switch timestamp {
 	case -3:
 		req.Version = v.version(7, 10)
 	case earliestLocal, latestTiered:

@@ -45,7 +45,8 @@ func (v *logView) tierBorders() {
 	uploadedTo := func(end int64) bool {
 		return slices.ContainsFunc(log.Segments, func(s *remote.Segment) bool { return s.End == end })
 	}
-	switch v.Rec.Count(checker.TierBorders, 1); {
+	v.Rec.Count(checker.TierBorders, 1)
+	switch {
 	case local.Offset < v.start:
 		v.failf(checker.TieredLogComplete, "ListOffsets returns the local log start offset %d, below the log start offset", local.Offset)
 	case last.Offset >= 0 && !uploadedTo(last.Offset+1), pending.Offset > max(v.start, log.Start) && !uploadedTo(pending.Offset):

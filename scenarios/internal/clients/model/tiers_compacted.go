@@ -49,7 +49,8 @@ func (c *Client) CheckOnceCompacted(topic *client.Topic) {
 		reached := retry(func() bool {
 			batches, _, _ := logfile.Scan(v.fetch(v.fetchRequest(next)).RecordBatches)
 			for _, b := range batches {
-				if next = b.Last + 1; b.Last >= want {
+				next = b.Last + 1
+				if b.Last >= want {
 					if b.Base != want || b.Count != 1 {
 						c.Rec.Failf(checker.FetchesComplete, v.name(), "a consumer that starts at %d does not get the record at %d", from, want)
 					}
@@ -58,7 +59,8 @@ func (c *Client) CheckOnceCompacted(topic *client.Topic) {
 			}
 			return false
 		})
-		if c.Rec.Count(checker.RemoteReads, 1); !reached {
+		c.Rec.Count(checker.RemoteReads, 1)
+		if !reached {
 			c.Rec.Failf(checker.FetchesComplete, v.name(), "a consumer that starts at %d stays at %d, before the record at %d", from, next, want)
 			return
 		}

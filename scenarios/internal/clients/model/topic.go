@@ -43,7 +43,8 @@ func (c *Client) CheckTopicChanges(name string) {
 	// Use only two settings, so that deletions often leave the topic without any override.
 	settings := []setting{pick(c.Rand, topicSettings[:4]...), pick(c.Rand, topicSettings[:4]...)}
 	for created := false; c.rest(500 * time.Millisecond); m.close() {
-		if m.conn = c.dialAny(); !created {
+		m.conn = c.dialAny()
+		if !created {
 			resp, ok := m.call(&kmsg.CreateTopicsRequest{Version: c.version(2, 7), TimeoutMillis: 1000, Topics: []kmsg.CreateTopicsRequestTopic{
 				{Topic: name, NumPartitions: 1, ReplicationFactor: int16(m.replicas)},
 			}}).(*kmsg.CreateTopicsResponse)

@@ -114,7 +114,8 @@ func (w *writer) produce(batch []byte) (code int16, offset int64) {
 				w.Rec.Failf(checker.KafkaErrorCodes, w.topic.Name+"-0", "a single broker refuses a producer's first batch, with sequence %d", w.spec.BaseSequence)
 			}
 		}
-		if w.leader.close(); !w.rest(500 * time.Millisecond) {
+		w.leader.close()
+		if !w.rest(500 * time.Millisecond) {
 			return noResponse, -1
 		}
 	}
@@ -185,7 +186,8 @@ func (w *writer) nextEpoch() {
 		return
 	}
 	w.spec.ProducerEpoch, w.spec.BaseSequence = old.ProducerEpoch+1, 0
-	if w.next(); len(w.acked) == 0 {
+	w.next()
+	if len(w.acked) == 0 {
 		return
 	}
 	w.acked = w.acked[len(w.acked)-1:]

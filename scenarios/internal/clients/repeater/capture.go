@@ -118,7 +118,8 @@ func (c *Capture) answered(x *wiretap.Exchange) {
 	}
 	s := c.kinds[i]
 	n := s.seen
-	if s.seen++; n > 64 && n%16 != 0 {
+	s.seen++
+	if n > 64 && n%16 != 0 {
 		return // after the first 64 requests of a kind, keep only every 16th: encoding them all would slow the run
 	}
 	o := &original{

@@ -55,7 +55,8 @@ func structs(v reflect.Value) (held []reflect.Value) {
 
 // text returns the value of a string or nullable string. It reports false for null and other types.
 func text(v reflect.Value) (string, bool) {
-	if v = reflect.Indirect(v); v.Kind() == reflect.String {
+	v = reflect.Indirect(v)
+	if v.Kind() == reflect.String {
 		return v.String(), true
 	}
 	return "", false

@@ -157,7 +157,8 @@ func (r *Repeater) sendHarmless(t *task.T, o *original) {
 	asConsumer(req)
 	probe := "repeated-read"
 	if !readOnly(req) || r.Rand.IntN(4) == 0 {
-		if probe = "repeated-redirected"; !r.sandbox.redirect(req, r.Rand) && !readOnly(req) {
+		probe = "repeated-redirected"
+		if !r.sandbox.redirect(req, r.Rand) && !readOnly(req) {
 			return
 		}
 	}

@@ -141,7 +141,8 @@ func (a *Admin) heartbeat(t *task.T, g *adminGroup, member int) (partitions int)
 // it does so for every member.
 func (g *adminGroup) leave(t *task.T, all bool) {
 	for member, epoch := range g.epochs {
-		if g.epochs[member] = 0; epoch > 0 || all {
+		g.epochs[member] = 0
+		if epoch > 0 || all {
 			g.ask(t, &kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: g.id, MemberID: fmt.Sprint("m", member), MemberEpoch: -1})
 		}
 	}
@@ -168,12 +169,14 @@ func (a *Admin) alter(t *task.T, g *adminGroup) {
 	for i, p := range asked.Partitions {
 		code := kerr.NetworkException.Code
 		if ok {
-			if code = resp.ErrorCode; code == 0 {
+			code = resp.ErrorCode
+			if code == 0 {
 				code = resp.Topics[0].Partitions[i].ErrorCode
 			}
 		}
 		a.Rec.Note(a.ID, "%s: alter partition %d to %d: %s", g.id, p.Partition, p.StartOffset, client.CodeName(code))
-		if g.note(p.Partition, p.StartOffset, code); code == 0 {
+		g.note(p.Partition, p.StartOffset, code)
+		if code == 0 {
 			g.setAt[p.Partition] = began
 		}
 	}
@@ -213,7 +216,8 @@ func (a *Admin) describe(t *task.T, g *adminGroup) (starts []int64) {
 		return nil
 	}
 	for _, p := range resp.Groups[0].Topics[0].Partitions {
-		if starts = append(starts, p.StartOffset); p.ErrorCode != 0 {
+		starts = append(starts, p.StartOffset)
+		if p.ErrorCode != 0 {
 			return nil
 		}
 	}

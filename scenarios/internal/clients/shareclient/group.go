@@ -87,7 +87,8 @@ func (m *Member) heartbeat(t *task.T) {
 		}
 	}
 	if resp, ok := m.askCoordinator(t, req).(*kmsg.ShareGroupHeartbeatResponse); ok && resp.ErrorCode == 0 {
-		if m.epoch = resp.MemberEpoch; resp.Assignment != nil {
+		m.epoch = resp.MemberEpoch
+		if resp.Assignment != nil {
 			m.Group.noteAssigned(resp.Assignment)
 		}
 		return
@@ -109,7 +110,8 @@ func (m *Member) Drain(t *task.T, within time.Duration) {
 			if end, known := ends[p]; !known || end < 0 {
 				ends[p] = m.listOffset(t, p, -1)
 			}
-			if p.Pending = ""; !described || ends[p] < 0 || p.Finished < ends[p] {
+			p.Pending = ""
+			if !described || ends[p] < 0 || p.Finished < ends[p] {
 				p.Pending, pending = fmt.Sprintf("the start offset is %d, but the log ends at %d", p.Finished, ends[p]), true
 			}
 		}

@@ -80,7 +80,8 @@ func (s *session) takeAcks(now queue.Moment, renewal bool) (all []*sent) {
 			all = append(all, &sent{p: h.p})
 		}
 		x := all[len(all)-1]
-		if x.add(h, kind); !h.gap {
+		x.add(h, kind)
+		if !h.gap {
 			a := &queue.Ack{Sent: now, Member: s.Name, Offset: h.first, Kind: kind, Count: h.count}
 			x.acks, h.p.Acks = append(x.acks, a), append(h.p.Acks, a)
 		}
@@ -120,7 +121,8 @@ func (s *session) advance(code int16, sentAt queue.Moment) bool {
 		s.reset()
 		return false
 	}
-	if s.epoch++; s.epoch == 1 {
+	s.epoch++
+	if s.epoch == 1 {
 		s.id = len(s.Group.History.Alive) + 1
 	}
 	s.Group.History.Alive[s.id] = sentAt.Event
@@ -129,7 +131,8 @@ func (s *session) advance(code int16, sentAt queue.Moment) bool {
 
 func (s *session) acknowledge(t *task.T, closing bool) {
 	req := &kmsg.ShareAcknowledgeRequest{Version: int16(1 + s.Rand.IntN(2)), GroupID: &s.Group.ID, MemberID: &s.Name, ShareSessionEpoch: s.epoch}
-	if req.IsRenewAck = req.Version == 2; closing {
+	req.IsRenewAck = req.Version == 2
+	if closing {
 		req.ShareSessionEpoch = -1
 		defer s.reset()
 	}
@@ -267,7 +270,8 @@ func (s *session) hold(p *Partition, g *queue.Grant) {
 		if offset > next {
 			s.held = append(s.held, held{p: p, first: next, last: offset - 1, gap: true})
 		}
-		if next = offset + 1; offset > g.Last {
+		next = offset + 1
+		if offset > g.Last {
 			break
 		}
 		h := held{p: p, first: offset, last: offset, count: g.Count}

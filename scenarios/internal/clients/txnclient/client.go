@@ -96,7 +96,8 @@ func (c *Client) once(t *task.T, to destination, req kmsg.Request) (kmsg.Respons
 	if addr == "" {
 		return nil, kerr.NetworkException.Code
 	}
-	if c.lastAddr = addr; c.conns[addr] == nil {
+	c.lastAddr = addr
+	if c.conns[addr] == nil {
 		c.conns[addr] = &dial.Link{Addr: addr}
 	}
 	if !c.conns[addr].Open(t, &c.Env) {

@@ -36,7 +36,8 @@ func Read(b []byte, from int64, aborted []Aborted) (f Fetched) {
 			aborted = slices.DeleteFunc(aborted, covers)
 		}
 		var records []logfile.Record
-		if records, f.Err = f.Last.Records(); f.Err != nil {
+		records, f.Err = f.Last.Records()
+		if f.Err != nil {
 			break
 		}
 		hidden := f.Last.IsControl() || f.Last.IsTransactional() && slices.ContainsFunc(aborted, covers)

@@ -54,7 +54,8 @@ func (l *Log) Update(r *Reader, folder string, archive *store.Archive, mayBeTorn
 			l.parts, kept = append(l.parts[:i], part{}), min(kept, at)
 		}
 		p := &l.parts[i]
-		if p.SegmentFile = file; p.state != s.state || p.end < s.state.size {
+		p.SegmentFile = file
+		if p.state != s.state || p.end < s.state.size {
 			l.extend(p, at, s, archive, mayBeTorn)
 			changed = true
 		}

@@ -253,7 +253,8 @@ func (l *Ledger) wrote(s *harness.Server, seg *segment, from, to int64) {
 		}
 		b, first := seg.log.wrote(s.ID, &batches[i], l.r.World)
 		seg.batches = append(seg.batches, placed{b, batches[i].Pos + batches[i].Size()})
-		if seg.log.replica(s.ID).files[b] = seg; !first {
+		seg.log.replica(s.ID).files[b] = seg
+		if !first {
 			continue
 		}
 		if b.Writer == s.ID {
@@ -294,14 +295,16 @@ func (l *Ledger) appended(b *Batch) {
 func (l *Ledger) settle(s *harness.Server) {
 	waiting := l.syncing[s][:0]
 	for _, seg := range l.syncing[s] {
-		if seg.path = seg.file.Path(seg.path); seg.path == "" {
+		seg.path = seg.file.Path(seg.path)
+		if seg.path == "" {
 			continue
 		}
 		// Stop at seg.flushed even if the file's durable size is larger. A batch that was never synced may still be in
 		// the file after a power loss, but torn.
 		for end := s.Disk.DurableEnd(seg.path); seg.synced < seg.flushed && seg.batches[seg.synced].end <= end; seg.synced++ {
 			b := seg.batches[seg.synced].Batch
-			if b.synced.add(s.ID); b.Log == l.Metadata.Log {
+			b.synced.add(s.ID)
+			if b.Log == l.Metadata.Log {
 				l.Metadata.synced(s, b)
 			}
 		}

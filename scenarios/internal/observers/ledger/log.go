@@ -166,7 +166,8 @@ func (l *Log) EndOf(node int32, end int64) *Batch {
 // the node wrote that batch for the first time.
 func (l *Log) wrote(node int32, stored *logfile.Batch, w *sim.World) (b *Batch, first bool) {
 	r, end := l.replica(node), stored.Last+1
-	if b = l.Find(stored.Epoch, stored.Last); b == nil {
+	b = l.Find(stored.Epoch, stored.Last)
+	if b == nil {
 		b = &Batch{Batch: *stored, Log: l, Writer: node, Event: w.Trace.Count(), Time: w.Now(), Prev: l.EndOf(node, stored.Base)}
 		l.Batches, l.byEnd[end] = append(l.Batches, b), append(l.byEnd[end], b)
 		r.addTip(b.Event, b, end)
@@ -174,7 +175,8 @@ func (l *Log) wrote(node int32, stored *logfile.Batch, w *sim.World) (b *Batch, 
 	// Do not let a rewritten batch displace a newer one. Recovery may rewrite the tail of a leftover folder, while
 	// the replica's current folder has batches of a later epoch.
 	old := r.ends[end]
-	if first = !b.written.has(node); first || old == nil || old.Epoch <= b.Epoch || r.files[old] == nil || !r.files[old].holds(old) {
+	first = !b.written.has(node)
+	if first || old == nil || old.Epoch <= b.Epoch || r.files[old] == nil || !r.files[old].holds(old) {
 		r.ends[end] = b
 	}
 	b.written.add(node)

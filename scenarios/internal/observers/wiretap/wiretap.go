@@ -92,7 +92,8 @@ func (t *Tap) sent(w simnet.Write) {
 			s.began, s.beganAt = t.world.Trace.Count(), t.world.Now()
 		}
 		var frame []byte
-		switch frame, rest = s.fill(rest); {
+		frame, rest = s.fill(rest)
+		switch {
 		case frame == nil:
 		case w.Response:
 			t.response(c, frame)
@@ -114,7 +115,8 @@ func (s *stream) fill(b []byte) (frame, rest []byte) {
 		return nil, nil
 	}
 	size := binary.BigEndian.Uint32(s.buf)
-	if s.broken = size > frameMax; s.broken || !take(4+int(size)) {
+	s.broken = size > frameMax
+	if s.broken || !take(4+int(size)) {
 		return nil, nil
 	}
 	frame, s.buf = s.buf[4:], nil
@@ -132,7 +134,8 @@ func (t *Tap) request(c *connection, w simnet.Write, frame []byte) {
 		x.ClientID = *id
 	}
 	if req != nil && version >= 0 && version <= req.MaxVersion() {
-		if req.SetVersion(version); req.IsFlexible() {
+		req.SetVersion(version)
+		if req.IsFlexible() {
 			kmsg.SkipTags(&r)
 		}
 		if r.Ok() && req.ReadFrom(r.Src) == nil {

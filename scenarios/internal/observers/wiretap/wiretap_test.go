@@ -41,7 +41,8 @@ func TestResponsesFindTheirRequestsInAnyPieces(t *testing.T) {
 		for piece := range slices.Chunk(responses, size) {
 			tap.sent(simnet.Write{Head: piece, Response: true})
 		}
-		if w.Close(); len(codes) != 2 || codes["flexible"] != 25 || codes["plain"] != 27 {
+		w.Close()
+		if len(codes) != 2 || codes["flexible"] != 25 || codes["plain"] != 27 {
 			t.Fatalf("in pieces of %d bytes, the codes are %v", size, codes)
 		}
 	}

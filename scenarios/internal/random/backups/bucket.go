@@ -40,7 +40,8 @@ func copyBucket(to, from *simstore.Store) *simstore.Store {
 func damageBucket(store *simstore.Store, rng *rand.Rand, flip bool) []string {
 	keys := store.Keys(packPrefix)
 	rng.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
-	if keys = keys[:min(len(keys), 1+rng.IntN(3))]; rng.IntN(3) == 0 && len(store.Keys(catalogKey)) > 1 {
+	keys = keys[:min(len(keys), 1+rng.IntN(3))]
+	if rng.IntN(3) == 0 && len(store.Keys(catalogKey)) > 1 {
 		keys = append(keys, catalogKey)
 	}
 	// The second copy of a layer is stored after the first, so the first is there too.

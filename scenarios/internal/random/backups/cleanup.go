@@ -33,7 +33,8 @@ func (s *Scenario) checkCleanup(x *trial) {
 	m := x.cmd.machine
 	m.Boot(spareConfig(m, "log.retention.check.interval.ms", "300"))
 	defer m.Kill()
-	if s.r.World.Probe("restore-endangered-input"); !s.r.World.Run(m.Ready, time.Minute) {
+	s.r.World.Probe("restore-endangered-input")
+	if !s.r.World.Run(m.Ready, time.Minute) {
 		s.r.Failf(checker.BackupComplete, m.Name, "the restored node does not start again")
 		return
 	}

@@ -53,7 +53,8 @@ func (s *Scenario) attempt(c *command) {
 		if t.Runtime().(*sched.Runtime).Dead() {
 			return
 		}
-		if c.report, c.ended = report, s.now(); err != nil {
+		c.report, c.ended = report, s.now()
+		if err != nil {
 			s.r.Failf(checker.BackupComplete, "restore", "fails on %s: %v", c.machine.Name, err)
 		} else {
 			s.checkReport(c)
@@ -65,7 +66,8 @@ func (s *Scenario) attempt(c *command) {
 	s.sometimeWithin(s.draw(200*time.Millisecond, 5*time.Second), func() {
 		_, formatted := c.machine.Disk.Size(dataDir + "/meta.properties")
 		if _, unfinished := c.machine.Disk.Size(dataDir + "/restore-in-progress"); c.ended == 0 && (unfinished || !formatted) {
-			if kill(); s.rng.IntN(2) == 0 {
+			kill()
+			if s.rng.IntN(2) == 0 {
 				c.machine.PowerLoss()
 			}
 			s.r.NoteFault(c.machine.Name, "the restore is interrupted")

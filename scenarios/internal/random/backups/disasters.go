@@ -102,7 +102,8 @@ func (s *Scenario) loseDisks() bool {
 // cluster ID.
 func (s *Scenario) restoreCluster(from, to string) bool {
 	x := &result{Restore: s.expectation(), base: s.base, name: "the cluster " + to}
-	if s.wipe(); !s.awaitTrials() {
+	s.wipe()
+	if !s.awaitTrials() {
 		return false
 	}
 	var commands []*command
@@ -148,7 +149,8 @@ func (s *Scenario) harmBucket(harm func(*simstore.Store)) bool {
 		return false
 	}
 	s.strike()
-	if harm(s.r.World.Store); s.rng.IntN(2) == 0 {
+	harm(s.r.World.Store)
+	if s.rng.IntN(2) == 0 {
 		for _, server := range s.r.Servers {
 			server.Kill()
 		}
@@ -181,7 +183,8 @@ func (s *Scenario) electUncleanly() bool {
 	if !s.heal() || !r.CreateTopic(topic, configs) || s.rng.IntN(4) > 0 && !s.write(topic) || !s.wait(s.draw(s.interval/4, 2*s.interval)) {
 		return false
 	}
-	if follower.Kill(); !s.write(topic) || !s.awaitBackup() {
+	follower.Kill()
+	if !s.write(topic) || !s.awaitBackup() {
 		return false
 	}
 	s.strike()

@@ -90,7 +90,8 @@ func (s *Scenario) undoDeletion() bool {
 	}
 	facts.DeleteCall = s.now()
 	deleted := do("delete", func(t *task.T, c *libclient.Client) { c.DeleteTopic(t, topic) })
-	if facts.DeleteReturn = s.now(); !deleted || !s.wait(s.draw(s.interval/4, 3*s.interval)) {
+	facts.DeleteReturn = s.now()
+	if !deleted || !s.wait(s.draw(s.interval/4, 3*s.interval)) {
 		return false
 	}
 	s.r.World.Probe("restore-undoes-deletion")
@@ -117,7 +118,8 @@ func (s *Scenario) stopAll() bool {
 		written = written || is
 	})
 	for n, i := range s.rng.Perm(len(s.r.Servers)) {
-		if s.r.Servers[i].Stop(); (inTurn || n == len(s.r.Servers)-1) && !s.r.Require("the nodes stop", 2*time.Minute, s.stopped) {
+		s.r.Servers[i].Stop()
+		if (inTurn || n == len(s.r.Servers)-1) && !s.r.Require("the nodes stop", 2*time.Minute, s.stopped) {
 			return false
 		}
 		s.wait(gap)
@@ -162,7 +164,8 @@ func (s *Scenario) stopUnderLoad() bool {
 		return false
 	}
 	producer.Stop()
-	switch r.World.Store.Config.MaxLatency = usual; {
+	r.World.Store.Config.MaxLatency = usual
+	switch {
 	case len(order) == 1 && *warned != "":
 		r.Failf(checker.BackupComplete, topic.Name, "in a rolling restart, %s", *warned)
 	case len(order) > 1 && *warned == "":
@@ -207,10 +210,14 @@ func (s *Scenario) breakOneBroker() bool {
 	fault, within := []simstore.Fault{simstore.Outage, simstore.ExpiredCredentials, simstore.Hang}[s.rng.IntN(3)], takeOverWithin
 	if s.rng.IntN(3) == 0 {
 		broken.Kill()
-	} else if r.World.Store.SetFault(broken.Name, fault, 1); fault == simstore.Hang && s.rng.IntN(2) == 0 {
-		// The first requests that hang delay all brokers for a few seconds. Later ones must cost less.
-		if within /= 2; !s.write(lonely) || !s.wait(time.Minute+s.draw(10*time.Second, time.Minute)) {
-			return false
+	} else {
+		r.World.Store.SetFault(broken.Name, fault, 1)
+		if fault == simstore.Hang && s.rng.IntN(2) == 0 {
+			// The first requests that hang delay all brokers for a few seconds. Later ones must cost less.
+			within /= 2
+			if !s.write(lonely) || !s.wait(time.Minute+s.draw(10*time.Second, time.Minute)) {
+				return false
+			}
 		}
 	}
 	if !commit() || !s.wait(within) {

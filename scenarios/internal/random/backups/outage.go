@@ -33,7 +33,8 @@ func (s *Scenario) drawOutage(c *command) *outage {
 	}
 	errs := []error{objstore.ErrThrottled, objstore.ErrUnavailable, objstore.ErrTimeout, objstore.ErrDenied}
 	o := &outage{s: s, machine: c.machine.Name, err: errs[s.rng.IntN(len(errs))], length: s.draw(time.Second, 20*time.Second), skip: 1 + s.rng.IntN(60)}
-	if o.onlyReads = s.rng.IntN(3) > 0; o.onlyReads && s.rng.IntN(3) > 0 {
+	o.onlyReads = s.rng.IntN(3) > 0
+	if o.onlyReads && s.rng.IntN(3) > 0 {
 		o.onlyRecords, o.skip = true, s.rng.IntN(16)
 	}
 	// Minutes are cheap to simulate only if no running cluster waits for the restore.
@@ -48,7 +49,8 @@ func (o *outage) check(key string, reads bool) error {
 	if o.onlyReads && !reads || o.onlyRecords && !strings.HasPrefix(key, packPrefix) && !strings.HasSuffix(key, ".log") {
 		return nil
 	}
-	if o.skip--; o.skip == -1 {
+	o.skip--
+	if o.skip == -1 {
 		o.until = o.s.now() + o.length
 		o.s.r.NoteFault(o.machine, "the store fails for %v: %v", o.length, o.err)
 		o.s.r.World.Probe("restore-outage")

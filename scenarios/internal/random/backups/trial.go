@@ -55,7 +55,8 @@ func (s *Scenario) startTrial() {
 	w, c := s.r.World, s.newSpare()
 	x := &trial{c, result{Restore: s.expectation(), base: s.base, name: c.machine.Name}}
 	if s.rng.IntN(3) > 0 {
-		if c.source = copyBucket(simstore.New(w.Sched), w.Store); s.rng.IntN(4) == 0 {
+		c.source = copyBucket(simstore.New(w.Sched), w.Store)
+		if s.rng.IntN(4) == 0 {
 			x.damaged, x.name = true, fmt.Sprint(x.name, " damaged=", damageBucket(c.source, s.rng, true))
 			w.Probe("restore-damaged")
 		}
@@ -67,7 +68,8 @@ func (s *Scenario) startTrial() {
 	c.spec.Verify, c.compare = s.rng.IntN(4) == 0, c.source != w.Store && s.rng.IntN(2) == 0
 	c.choose = func(preview *restore.Report) {
 		s.checkDryRun(x, preview)
-		if c.spec.From = preview.From; c.source != nil {
+		c.spec.From = preview.From
+		if c.source != nil {
 			s.chooseOptions(x, preview)
 		}
 	}
@@ -91,7 +93,8 @@ func (s *Scenario) checkDryRun(x *trial, preview *restore.Report) {
 // chooseOptions draws the options that only a rehearsal has.
 func (s *Scenario) chooseOptions(x *trial, preview *restore.Report) {
 	spec := &x.cmd.spec
-	if spec.Deleted = s.rng.IntN(2) == 0; spec.Deleted {
+	spec.Deleted = s.rng.IntN(2) == 0
+	if spec.Deleted {
 		x.damaged = x.damaged || s.struck && s.disaster.needsSweep // the disaster may have destroyed packs with deleted records, which no broker can upload again
 		s.r.World.Probe("restore-deleted")
 	}
@@ -107,7 +110,8 @@ func (s *Scenario) chooseOptions(x *trial, preview *restore.Report) {
 	}
 	if len(preview.Times) > 0 && !s.struck && x.cmd.source != s.r.World.Store && s.rng.IntN(3) == 0 && spec.Topics == nil {
 		spec.AtMs = preview.Times[s.rng.IntN(len(preview.Times))]
-		if x.Calm, x.Complete = (backup.Period{}), 0; !s.tiered {
+		x.Calm, x.Complete = (backup.Period{}), 0
+		if !s.tiered {
 			x.Read.To = s.timeOf(spec.AtMs)
 		}
 		x.expiring = (spec.Deleted || s.tiered) && s.keep < long // an earlier catalog lists deleted records that have expired since
@@ -124,10 +128,12 @@ func (s *Scenario) awaitTrials() bool {
 
 func (s *Scenario) checkTrials() {
 	for _, x := range s.trials {
-		if x.Contents = s.inspect(x.cmd); !s.ok() {
+		x.Contents = s.inspect(x.cmd)
+		if !s.ok() {
 			return
 		}
-		if x.report = x.cmd.report; x.cmd.source == s.r.World.Store {
+		x.report = x.cmd.report
+		if x.cmd.source == s.r.World.Store {
 			// The cluster keeps replaced objects only for a while, so a slow rehearsal may find some of them gone.
 			x.Read.To = x.cmd.ended
 			x.expiring = s.keep < long && (x.Deleted || s.tiered)

@@ -51,7 +51,8 @@ func (d *drill) expectLogs() error {
 					l.start, best = max(l.start, f.start), slices.MaxFunc([]*folder{best, f}, compareFolders)
 				}
 			}
-			if l.batches = best.batches; len(l.batches) > 0 {
+			l.batches = best.batches
+			if len(l.batches) > 0 {
 				l.addRemote(d.bucket.logs)
 				d.logs = append(d.logs, l)
 			}
@@ -79,7 +80,8 @@ func (l *expectedLog) addRemote(logs []remote.Log) {
 		return
 	}
 	r := &logs[i]
-	if l.start = max(l.start, r.Start); len(r.Entries) == 0 {
+	l.start = max(l.start, r.Start)
+	if len(r.Entries) == 0 {
 		return
 	}
 	var batches []logfile.Batch

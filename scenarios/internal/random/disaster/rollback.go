@@ -54,7 +54,8 @@ func (c *Rollback) Start(r *harness.Run) {
 		if e.Name() != "segment-uploaded" {
 			return
 		}
-		if uploads++; c.rng.IntN(uploads) == 0 { // reservoir sampling: the copy that survives was taken at a uniformly random upload
+		uploads++
+		if c.rng.IntN(uploads) == 0 { // reservoir sampling: the copy that survives was taken at a uniformly random upload
 			c.disks, c.bucket = copyAllDisks(r), copyBucket(r)
 		}
 	})

@@ -55,8 +55,11 @@ func (d *rollbackDrill) loseSoleFiles(state *Check) {
 			if id := f.path + "/partition.metadata"; state.rng.IntN(2) == 0 {
 				l.batches = slices.DeleteFunc(l.batches, func(b logfile.Batch) bool { return b.Last >= f.start })
 				maps.DeleteFunc(fs, func(name string, _ []byte) bool { return path.Dir(name) == f.path && path.Ext(name) == ".log" })
-			} else if fs[id] = oracle.WithoutTopicID(state.rng, fs[id]); fs[id] == nil {
-				delete(fs, id)
+			} else {
+				fs[id] = oracle.WithoutTopicID(state.rng, fs[id])
+				if fs[id] == nil {
+					delete(fs, id)
+				}
 			}
 		}
 	}

@@ -119,7 +119,8 @@ func (d *rollbackDrill) requireHeld() error {
 	maps.Copy(held, d.onDisks())
 	for _, l := range d.partitions {
 		for _, b := range l.batches {
-			if d.r.Count(checker.Rollbacks, 1); !held.has(l, b) {
+			d.r.Count(checker.Rollbacks, 1)
+			if !held.has(l, b) {
 				return fmt.Errorf("%s: batch %d-%d of epoch %d is erased", l.name(), b.Base, b.Last, b.Epoch)
 			}
 		}
@@ -196,8 +197,11 @@ func (d *rollbackDrill) consume(mayStop func(l *expectedLog, leader *machine) bo
 					if err == nil {
 						seen.add(l.topic.ID, l.index, got)
 						offset = got[len(got)-1].Last + 1
-					} else if stopped = mayStop(l, leader); stopped {
-						return nil
+					} else {
+						stopped = mayStop(l, leader)
+						if stopped {
+							return nil
+						}
 					}
 					return err
 				})

@@ -45,7 +45,8 @@ func (p *Plan) restartWithoutDirs(s *harness.Server, rng *rand.Rand) {
 	rng.Shuffle(len(dirs), func(i, j int) { dirs[i], dirs[j] = dirs[j], dirs[i] })
 	var next func()
 	next = func() {
-		if p.withoutDir = len(dirs) > 0 && !s.Gone && !s.Formatting; !p.withoutDir {
+		p.withoutDir = len(dirs) > 0 && !s.Gone && !s.Formatting
+		if !p.withoutDir {
 			return
 		}
 		identity := dirs[0] + "/meta.properties"

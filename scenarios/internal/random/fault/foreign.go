@@ -65,7 +65,8 @@ func (f *foreignFiles) Verify(r *harness.Run) {
 				intact = intact || string(b) == file.content
 			}
 		})
-		if r.Count(checker.ForeignFiles, 1); !intact {
+		r.Count(checker.ForeignFiles, 1)
+		if !intact {
 			r.Failf(checker.ForeignFilesStay, file.server.Where(file.path), "was changed, moved or deleted")
 		}
 	}

@@ -149,7 +149,8 @@ func (m *mistake) apply(p *Plan, v *volume) {
 	s.Disk.Wipe()
 	s.RestoreSpace()
 	s.Disk.Restore(v.files)
-	if s.Formatting = len(v.files) == 0; s.Formatting {
+	s.Formatting = len(v.files) == 0
+	if s.Formatting {
 		p.formatAgain(s, down)
 	} else {
 		p.BootIn(s, down)
@@ -311,7 +312,8 @@ func (v *volume) loseTopicIDs() {
 			continue
 		}
 		v.changed = append(v.changed, name)
-		if file.Content = oracle.WithoutTopicID(v.rng, file.Content); file.Content == nil {
+		file.Content = oracle.WithoutTopicID(v.rng, file.Content)
+		if file.Content == nil {
 			delete(v.files, name)
 		} else {
 			v.files[name] = file

@@ -134,7 +134,8 @@ func (p *Plan) killInRecovery(rng *rand.Rand) (fired, effective bool) {
 	p.After(time.Millisecond+harness.LogUniform(rng, 100*time.Microsecond, 200*time.Millisecond), func() {
 		if s.Up() && !s.Ready() {
 			p.Run.World.Probe("crash-in-recovery")
-			if power = power && p.Run.CanLoseData(s); power {
+			power = power && p.Run.CanLoseData(s)
+			if power {
 				p.Run.World.Probe("power-loss-in-recovery")
 			}
 			p.Crash(s, power)

@@ -14,7 +14,8 @@ import (
 // outageWithNewDisk kills every node and replaces one disk. The nodes return in any order, so an emptied
 // replica may be the first to return, or the last one that the controller considered fit to lead.
 func (p *Plan) outageWithNewDisk(rng *rand.Rand) (fired, effective bool) {
-	if fired, _ = p.wipe(rng); !fired {
+	fired, _ = p.wipe(rng)
+	if !fired {
 		return false, false
 	}
 	for _, s := range p.Run.Servers {

@@ -62,7 +62,8 @@ func (x succession) stale() time.Duration {
 	x.then("segment-uploaded", func() bool { return !m.Member(x.successor.ID) }, func() {
 		d, diverge := x.session+harness.LogUniform(x.rng, time.Second, 3*time.Second), x.rng.IntN(3) > 0
 		for _, s := range x.others() {
-			if x.silence(s, d); diverge {
+			x.silence(s, d)
+			if diverge {
 				x.setStoreFaultOf(s.Name, simstore.Outage, 1, d)
 			}
 		}

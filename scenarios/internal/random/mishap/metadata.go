@@ -111,12 +111,14 @@ func emptiedVoter(w *world) {
 	for range 2 { // the emptied node's vote must not elect the lagging node, not even after the emptied node restarts
 		w.boot(emptied, lagging)
 		w.Run(nil, 15*time.Second)
-		if w.must(!lagging.Ready(), "a leader without the committed metadata was elected"); w.err != nil {
+		w.must(!lagging.Ready(), "a leader without the committed metadata was elected")
+		if w.err != nil {
 			return // no node boots after a failure, and the next steps need a process
 		}
 		_, exit := emptied.Incarnation().Ended()
 		// An old folder is refused if the directory's checkpoint shows that the log start has passed its snapshots.
-		if w.crash(emptied); restored && errors.Is(exit, quorum.ErrLost) {
+		w.crash(emptied)
+		if restored && errors.Is(exit, quorum.ErrLost) {
 			emptied.restore(metadataLog, nil) // the remedy that the error gives
 		}
 	}
@@ -192,7 +194,8 @@ func (w *world) onEach(nodes []*machine, command func(*task.T, disk.Disk, quorum
 		done := false
 		kill := m.StartTool("recover", func(t *task.T, d disk.Disk) { err = command(t, d, node.Stopped(cfg)) }, func() { done = true })
 		w.await("the command ends", func() bool { return done })
-		if kill(); err != nil {
+		kill()
+		if err != nil {
 			return err
 		}
 	}

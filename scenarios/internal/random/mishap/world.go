@@ -136,7 +136,8 @@ func (w *world) empty(nodes ...*machine) {
 func (w *world) boot(nodes ...*machine) {
 	for _, m := range nodes {
 		cfg, _, err := config.Parse(m.settings)
-		if w.must(err == nil, "%v", err); w.err == nil && m.Incarnation() == nil {
+		w.must(err == nil, "%v", err)
+		if w.err == nil && m.Incarnation() == nil {
 			m.Boot(cfg)
 		}
 	}
@@ -167,7 +168,8 @@ func (w *world) crash(nodes ...*machine) {
 // requireExit boots a node, which must exit with an error that contains the text.
 func (w *world) requireExit(m *machine, text string) {
 	w.boot(m)
-	if w.await(m.Name+" exits", func() bool { return !m.Up() }); w.err == nil {
+	w.await(m.Name+" exits", func() bool { return !m.Up() })
+	if w.err == nil {
 		_, err := m.Incarnation().Ended()
 		w.must(err != nil && strings.Contains(err.Error(), text), "%s exits with %v, and not with %q", m.Name, err, text)
 		m.Reap()

@@ -18,7 +18,8 @@ import (
 func CordonDirectory(s *harness.Server, dir string) Procedure {
 	topics := 0
 	return Procedure{Name: "directory-cordon", Follow: func(o *Operator) bool {
-		if topics++; topics > 3 {
+		topics++
+		if topics > 3 {
 			return false
 		}
 		topic, boots := fmt.Sprint("beside-cordon-", topics), s.Boots

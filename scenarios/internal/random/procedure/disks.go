@@ -23,7 +23,8 @@ func diskFailed(err error) bool {
 func (o *Operator) format(s *harness.Server, empty func()) {
 	for {
 		spec, err := o.Run.Cluster.FormatSpec(s)
-		if spec.IgnoreFormatted = true; err == nil {
+		spec.IgnoreFormatted = true
+		if err == nil {
 			ended := false
 			o.onMachine(func() { s.StartFormat(spec, func(e error) { ended, err = true, e }) })
 			o.await(func() bool { return ended })
@@ -63,7 +64,8 @@ func (o *Operator) replaceDataDisk() bool {
 	}
 	return o.Run.CanLoseData(s) && o.whileStopped(s, func() (replaced bool) {
 		o.onMachine(func() {
-			if replaced = o.Run.CanLoseData(s) && !hasForeignFiles(s, dir); !replaced {
+			replaced = o.Run.CanLoseData(s) && !hasForeignFiles(s, dir)
+			if !replaced {
 				return
 			}
 			for _, path := range s.Recovery.Dirs() {
@@ -94,7 +96,8 @@ func (o *Operator) moveFolder() bool {
 			}
 			from := folders[o.Rand.IntN(len(folders))]
 			to := otherDir(s, from) + "/" + oracle.Base(from)
-			if moved = mayMove(o.Run, s, from); !moved {
+			moved = mayMove(o.Run, s, from)
+			if !moved {
 				return
 			}
 			o.Run.NoteFault(s.Name, "an operator moves %s to %s", from, to)

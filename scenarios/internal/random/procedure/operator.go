@@ -114,7 +114,8 @@ func (o *Operator) whileStopped(s *harness.Server, work func() bool) bool {
 	o.await(func() bool { return s.Incarnation() != inc || !s.Up() })
 	o.onMachine(func() {
 		ended, err := inc.Ended()
-		if held = ended && err == nil && !s.Offline && !s.Formatting && (s.Incarnation() == inc || s.Incarnation() == nil); held {
+		held = ended && err == nil && !s.Offline && !s.Formatting && (s.Incarnation() == inc || s.Incarnation() == nil)
+		if held {
 			s.Crash(false)
 			s.Formatting = true
 		}

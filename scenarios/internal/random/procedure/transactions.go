@@ -89,7 +89,8 @@ func (o *Operator) abortHanging(topic *client.Topic, p producerState) bool {
 	}
 	boots, led := s.Boots, o.leader(topic) == s
 	open := slices.ContainsFunc(o.openTransactions(topic), func(x producerState) bool { return x.ProducerID == p.ProducerID })
-	switch o.Run.Count(checker.HangingTransactions, 1); {
+	o.Run.Count(checker.HangingTransactions, 1)
+	switch {
 	case !open:
 	case o.Run.LostSince(topic.Name, sentAt):
 		o.Run.Excuse(checker.HangingTransactions, checker.LostRecords)

@@ -23,7 +23,8 @@ type syncChain struct {
 // each one that fits gives the longest series.
 func (s *syncChain) add(now clock.Instant) time.Duration {
 	const duration = 2 * time.Millisecond
-	if s.syncs++; now >= s.free {
+	s.syncs++
+	if now >= s.free {
 		s.longest, s.free = s.longest+1, now.Add(duration)
 	}
 	return duration

@@ -93,7 +93,8 @@ func (k *clicks) moveEarly(c *session) {
 	consumer := c.newConsumer(func(*contract.Op) {})
 	defer consumer.Close()
 	at := &libclient.Cursor{Partition: partitionOf(c.topic(clicksTopic), 0)}
-	if k.moved = true; consumer.Seek(c.t, at, libclient.Latest) {
+	k.moved = true
+	if consumer.Seek(c.t, at, libclient.Latest) {
 		consumer.CommitOffset(c.t, clicksGroup, at)
 	}
 	c.sleep(100*time.Millisecond, 2*k.retention)

@@ -57,7 +57,8 @@ func (o *operator) run(c *session) {
 	switchAt := c.t.Now().Add(harness.LogUniform(c.Rand, time.Second, 8*time.Second))
 	for step := 1; !c.Enough() && (!o.s.Promotes() || c.t.Now() < switchAt); step++ {
 		o.maintain(c)
-		if c.sleep(200*time.Millisecond, time.Second); c.site.Gate(harness.FaultPart, fmt.Sprint("operator#", step)).Pass() {
+		c.sleep(200*time.Millisecond, time.Second)
+		if c.site.Gate(harness.FaultPart, fmt.Sprint("operator#", step)).Pass() {
 			o.interfere(c)
 		}
 	}

@@ -140,7 +140,8 @@ func (s *Scenario) Setup(a *apps.Apps) {
 	if s.operator.creations[sideTopic].Pattern != "" {
 		s.source.CreateTopic(&client.Topic{Name: excludedTopic, Partitions: 1, Replication: 1}, nil)
 	}
-	if s.queue = s.rng.IntN(3) == 0 && s.source.BlackBox.Image.ShareGroupsEnabled() && s.standby.BlackBox.Image.ShareGroupsEnabled(); s.queue {
+	s.queue = s.rng.IntN(3) == 0 && s.source.BlackBox.Image.ShareGroupsEnabled() && s.standby.BlackBox.Image.ShareGroupsEnabled()
+	if s.queue {
 		add(&s.clients, s.source, "share-operator", s.moveShareGroup)
 	}
 	add(&s.required, s.standby, "operator", s.operator.run)

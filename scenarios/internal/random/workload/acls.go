@@ -108,7 +108,8 @@ func (w *acls) change(t *task.T, e *client.Env, addr string) {
 	marker.ResourceType, marker.ResourceName = kmsg.ACLResourceTypeUser, fmt.Sprint("marker-", w.markers)
 	req := &kmsg.CreateACLsRequest{Version: oneOf[int16](e.Rand, 1, 3), Creations: []kmsg.CreateACLsRequestCreation{a, marker}}
 	resp, ok := dial.Once(t, e, addr, req).(*kmsg.CreateACLsResponse)
-	if ok = ok && resp.Results[1].ErrorCode == 0; ok {
+	ok = ok && resp.Results[1].ErrorCode == 0
+	if ok {
 		w.acknowledged = append(w.acknowledged, marker.ResourceName)
 	}
 	w.r.CountFault("acl-change", ok)
@@ -137,7 +138,8 @@ func (w *acls) read(t *task.T, e *client.Env, addr string) {
 	before, ok := describeACLs(t, e, addr)
 	for polls := 0; ok && polls < 25 && !e.Enough() && s.poll(t, w.asTenant(e)); polls++ {
 		var after aclList
-		if after, ok = describeACLs(t, e, addr); ok && reflect.DeepEqual(before, after) {
+		after, ok = describeACLs(t, e, addr)
+		if ok && reflect.DeepEqual(before, after) {
 			for _, p := range s.parts {
 				code := p.reported.Code
 				if code != kerr.UnknownTopicID.Code && tenantMayRead(after, p.topic.Name) == (code == kerr.TopicAuthorizationFailed.Code) {

@@ -63,7 +63,8 @@ func (recordBackup) Check(r *harness.Run) {
 			}
 			node := s.Incarnation().Node
 			stats, _ := node.Backup()
-			if caughtUp[s] = stats.Age == 0; !caughtUp[s] {
+			caughtUp[s] = stats.Age == 0
+			if !caughtUp[s] {
 				pending = append(pending, fmt.Sprintf("%s lags by %v, and is stuck in %v", s.Name, stats.Age, node.Stuck()))
 			}
 		}

@@ -57,7 +57,8 @@ func (w *cleanup) Setup(r *harness.Run, c *Clients) {
 	if w.rng == nil {
 		return
 	}
-	if w.slow = r.Cluster != nil && w.rng.IntN(3) == 0; w.slow {
+	w.slow = r.Cluster != nil && w.rng.IntN(3) == 0
+	if w.slow {
 		w.slowCompactions(r)
 	}
 	topic := w.createTopic(r)

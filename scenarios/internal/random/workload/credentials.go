@@ -144,7 +144,8 @@ func (w *credentials) login(t *task.T, e *client.Env, conn *client.Conn, addr st
 	if err != nil {
 		return err
 	}
-	switch w.r.Count(checker.Authentication, 1); {
+	w.r.Count(checker.Authentication, 1)
+	switch {
 	case change.deletion:
 		w.r.Failf(checker.CredentialsEnforced, addr, "accepted a password that was never set")
 	case change.acknowledged && index < w.newest[addr]:

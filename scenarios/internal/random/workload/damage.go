@@ -119,7 +119,8 @@ func (d *damage) pickSegment(s *harness.Server) (path string) {
 	for _, dir := range s.Recovery.Dirs() {
 		for _, f := range s.Disk.List(dir) {
 			if strings.HasSuffix(f.Name, ".log") && f.Size > 0 {
-				if seen++; d.rng.IntN(seen) == 0 {
+				seen++
+				if d.rng.IntN(seen) == 0 {
 					path = dir + "/" + f.Name
 				}
 			}
@@ -183,7 +184,8 @@ func (d *damage) removeSegment(s *harness.Server) {
 		if _, evicted := s.Recovery.Eviction(dir); evicted || site.to > point || site.from < d.logStart(name) {
 			continue
 		}
-		if site.Flaw = s.Disk.Hide(fmt.Sprintf("%s/%020d.log", dir, site.from)); site.Flaw != nil {
+		site.Flaw = s.Disk.Hide(fmt.Sprintf("%s/%020d.log", dir, site.from))
+		if site.Flaw != nil {
 			d.sites = append(d.sites, site)
 			d.r.Count(checker.DamagedBytes, 1)
 			return

@@ -120,7 +120,8 @@ func (s *watchedSession) poll(t *task.T, e *client.Env) bool {
 		}
 		p.reported = stateOf(got)
 	})
-	if s.id, s.epoch = id, s.epoch+1; id == 0 {
+	s.id, s.epoch = id, s.epoch+1
+	if id == 0 {
 		s.epoch = 0
 	}
 	return ok

@@ -85,7 +85,8 @@ func (w *longIdle) expect(r *harness.Run, topic *client.Topic, after string, wan
 		got, ok = m.FindRemains(topic)
 		return ok && got == want
 	}
-	if r.Count(checker.IdlePeriods, 1); !r.Aborted() && !w.ask(r, "", found) {
+	r.Count(checker.IdlePeriods, 1)
+	if !r.Aborted() && !w.ask(r, "", found) {
 		r.Failf(checker.TimelyExpiry, topic.Name, "after %s there is %+v, want %+v", after, got, want)
 	}
 }

@@ -41,7 +41,8 @@ func (w *moves) setup(r *harness.Run, c *Clients) {
 		}
 	}
 	kind := rng.IntN(3)
-	if w.automatic = kind > 0; w.automatic {
+	w.automatic = kind > 0
+	if w.automatic {
 		w.enable(r, rng)
 	}
 	if kind < 2 {

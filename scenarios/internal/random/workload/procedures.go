@@ -31,7 +31,8 @@ func (w *procedures) Configure(r *harness.Run) {
 		return
 	}
 	w.rng = rng
-	if w.hanging = w.transactions.rng == nil && w.groups.rng == nil && rng.IntN(3) == 0; w.hanging {
+	w.hanging = w.transactions.rng == nil && w.groups.rng == nil && rng.IntN(3) == 0
+	if w.hanging {
 		r.Set("transaction.partition.verification.enable", "false")
 	}
 }

@@ -34,7 +34,8 @@ type producerFlood struct {
 
 func (w *producerFlood) Configure(r *harness.Run) {
 	rng := r.Rand("producer flood")
-	if w.active = r.Profile.Draws(rng, harness.ProducerFlood, 12); !w.active {
+	w.active = r.Profile.Draws(rng, harness.ProducerFlood, 12)
+	if !w.active {
 		return
 	}
 	r.Set("producer.state.max.entries", strconv.Itoa(floodLimit))
@@ -110,7 +111,8 @@ func (w *producerFlood) Check(r *harness.Run) {
 		}
 		added, done := 0, false
 		w.group.Go("flood", func(t *task.T) { added, done = w.burst(t, r, s.Addr(), floodLimit+1), true })
-		if r.World.Run(func() bool { return done }, 5*time.Minute); added > floodLimit && !r.ProducersMayExpire() {
+		r.World.Run(func() bool { return done }, 5*time.Minute)
+		if added > floodLimit && !r.ProducersMayExpire() {
 			r.Failf(checker.Liveness, s.Name, "one client has added %d entries of producer state, with a limit of %d", added, floodLimit)
 		}
 		r.Do("beside a flood", time.Minute, func(t *task.T, e *client.Env) {

@@ -84,7 +84,8 @@ func (w *quotas) exceed(t *task.T, e *client.Env, addr string) {
 		if err != nil {
 			return
 		}
-		if w.r.Count(checker.Quotas, 1); t.Now() < mutedUntil {
+		w.r.Count(checker.Quotas, 1)
+		if t.Now() < mutedUntil {
 			w.r.Failf(checker.QuotasEnforced, addr, "responded %v before the end of the throttle time", mutedUntil.Sub(t.Now()))
 		}
 		if throttledSince < sent {

@@ -57,7 +57,8 @@ func createShareStateTopic(r *harness.Run, rng *rand.Rand) (ok bool) {
 func createShareTopic(r *harness.Run, topic *client.Topic, configs [][2]string) (ok bool) {
 	r.Do("create "+topic.Name, 5*time.Minute, func(t *task.T, e *client.Env) {
 		err := client.Create(t, e, topic, configs)
-		if ok = err == nil; !ok {
+		ok = err == nil
+		if !ok {
 			r.Failf(checker.StepsSucceed, topic.Name, "%v", err)
 		}
 	})
@@ -114,7 +115,8 @@ func nextEpoch(rng *rand.Rand, current *int32, mayRise bool) int32 {
 // of the calls return no stamp, to imitate requests from Kafka.
 func nextStamp(rng *rand.Rand, current *int32) (tags kmsg.Tags) {
 	const stampTag = 10000
-	if *current++; rng.IntN(4) > 0 {
+	*current++
+	if rng.IntN(4) > 0 {
 		tags.Set(stampTag, binary.BigEndian.AppendUint64(make([]byte, 8), uint64(max(1, *current-rng.Int32N(2)*4))))
 	}
 	return tags

@@ -57,7 +57,8 @@ func (w *shares) Configure(r *harness.Run) {
 		DeliveryLimit: int16(2 + rng.IntN(5)), MaxLocks: 100, LockDuration: time.Duration(1+rng.IntN(8)) * time.Second,
 		ReadCommitted: rng.IntN(3) > 0, CopiesRecords: rng.IntN(2) == 0, Alive: map[int]int64{},
 	}}
-	if w.letterBytes = 2 << 20; rng.IntN(2) == 0 {
+	w.letterBytes = 2 << 20
+	if rng.IntN(2) == 0 {
 		w.letterBytes = letterOverhead + int(harness.LogUniform[int64](rng, 1, 1000))
 	}
 	w.group.Now = func() queue.Moment {
@@ -77,7 +78,8 @@ func (w *shares) Setup(r *harness.Run, c *Clients) {
 	if w.rng == nil {
 		return
 	}
-	if w.chooseTopics(r); len(w.group.Partitions) == 0 || !w.createTopics(r) || !w.configureGroup(r) {
+	w.chooseTopics(r)
+	if len(w.group.Partitions) == 0 || !w.createTopics(r) || !w.configureGroup(r) {
 		w.rng = nil
 		return
 	}

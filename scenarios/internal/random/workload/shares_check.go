@@ -73,7 +73,8 @@ func (w *shares) readQueue(r *harness.Run, p *shareclient.Partition) {
 		}
 		records, _ := b.Records()
 		for _, record := range records {
-			if all, latest[string(record.Key)] = append(all, record), record.Offset; b.IsTransactional() {
+			all, latest[string(record.Key)] = append(all, record), record.Offset
+			if b.IsTransactional() {
 				open[b.ProducerID] = append(open[b.ProducerID], record.Offset)
 			}
 		}

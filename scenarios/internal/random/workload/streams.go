@@ -43,7 +43,8 @@ func (w *streamsGroup) Setup(r *harness.Run, c *Clients) {
 	}
 	for i, partitions := range []int32{2 + w.rng.Int32N(4), 1} {
 		topic := &client.Topic{Name: fmt.Sprint("streams-", i), Partitions: partitions, Replication: int16(min(3, len(r.BrokerNodes)))}
-		if w.group.Topics = append(w.group.Topics, topic); !createPrivate(r, topic, nil) {
+		w.group.Topics = append(w.group.Topics, topic)
+		if !createPrivate(r, topic, nil) {
 			return
 		}
 	}

@@ -43,7 +43,8 @@ func Tiered() []Workload {
 func (w *tiers) draw(lo, hi int64) int64 { return harness.LogUniform(w.r.Tiers.Rand, lo, hi) }
 
 func (w *tiers) Configure(r *harness.Run) {
-	if w.r = r; r.Tiers == nil {
+	w.r = r
+	if r.Tiers == nil {
 		return
 	}
 	rng := r.Tiers.Rand

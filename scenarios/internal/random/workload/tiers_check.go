@@ -78,9 +78,12 @@ func (w *tiers) awaitSettled() bool {
 		}
 		if !r.BringUp() {
 			pending = "a node is not ready"
-		} else if pending = w.unsettled(); pending == "" {
-			r.Count(checker.SettledTiers, 1)
-			return true
+		} else {
+			pending = w.unsettled()
+			if pending == "" {
+				r.Count(checker.SettledTiers, 1)
+				return true
+			}
 		}
 	}
 	r.Failf(checker.TieringSettles, "tiering", "%v after healing, %s", tiersSettleWithin, pending)
@@ -227,7 +230,8 @@ func (x *tieredReplica) leaderOwes() string {
 	for _, e := range m.Entries[1:] {
 		rest += e.Bytes
 	}
-	if ageMs = x.nowMs - oldest.MaxTimestamp; oldest.MaxTimestamp < 0 {
+	ageMs = x.nowMs - oldest.MaxTimestamp
+	if oldest.MaxTimestamp < 0 {
 		ageMs = x.nowMs - oldest.UploadedMs
 	}
 	if exceeds(ageMs, rest, x.topic.RetentionMs, x.topic.RetentionBytes) && !(keptLocally && x.excuse(checker.SettledTiers, checker.RetainedLocalSegment)) {
@@ -297,7 +301,8 @@ func (w *tiers) checkOutage() {
 			if !ok {
 				continue
 			}
-			if r.Count(checker.StoreOutages, 1); took > promptWithin || code == kerr.OffsetOutOfRange.Code || code == kerr.KafkaStorageError.Code {
+			r.Count(checker.StoreOutages, 1)
+			if took > promptWithin || code == kerr.OffsetOutOfRange.Code || code == kerr.KafkaStorageError.Code {
 				r.Failf(checker.StoreFailureContained, topic.Name, "while the store hangs, Produce takes %v and Fetch returns code %d", took, code)
 			}
 		}

@@ -75,7 +75,8 @@ func (w *tokens) use(t *task.T, e *client.Env, addr string) {
 	if err != nil {
 		return
 	}
-	if w.r.Count(checker.Authentication, 1); lifetimeMs <= 0 {
+	w.r.Count(checker.Authentication, 1)
+	if lifetimeMs <= 0 {
 		w.r.Failf(checker.CredentialsEnforced, addr, "the session of a delegation token has no expiry")
 	}
 	if resp, err := conn.Call(t, &kmsg.CreateDelegationTokenRequest{Version: 3}, until); err == nil {

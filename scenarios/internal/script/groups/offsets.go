@@ -124,7 +124,8 @@ func offsetsRetention(r *harness.Run) {
 		s.Client("commit", func(t *task.T, p *client.Plain) {
 			ok := false
 			if s.FindCoordinator(t, p) {
-				if member, generation, ok = joinGroup(s, t, p, "", 30*time.Second); ok {
+				member, generation, ok = joinGroup(s, t, p, "", 30*time.Second)
+				if ok {
 					s.ExpectCode(s.CommitOffset(t, p, member, generation, 5), nil, "commit")
 				}
 			}

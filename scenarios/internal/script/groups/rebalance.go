@@ -79,7 +79,8 @@ func refusedGeneration(r *harness.Run) {
 				s.ExpectCode(sendHeartbeat(s, t, p, id, nil, generation), nil, "heartbeat in the unchanged group")
 				s.ExpectCode(s.CommitOffset(t, p, id, generation, 5), nil, "commit")
 			}
-			if id, generation, ok = joinGroup(s, t, p, id, 2*time.Second); ok {
+			id, generation, ok = joinGroup(s, t, p, id, 2*time.Second)
+			if ok {
 				s.ExpectCode(s.CommitOffset(t, p, id, generation, 6), nil, "commit in the next generation")
 			}
 		})
@@ -155,7 +156,8 @@ func rebalances(r *harness.Run) {
 			if !awaitRebalance(s, t, p, other, otherGeneration, "the member that comes back") {
 				return
 			}
-			if other, otherGeneration, ok = joinGroup(s, t, p, other, session); !ok {
+			other, otherGeneration, ok = joinGroup(s, t, p, other, session)
+			if !ok {
 				return
 			}
 			for i := 0; i < 10 && !again && !s.Failed; i++ {
@@ -196,7 +198,8 @@ func unassignedMember(r *harness.Run) {
 			if !s.FindCoordinator(t, p) {
 				return
 			}
-			if j = joinAlone(s, t, p, session, rebalance); j != nil {
+			j = joinAlone(s, t, p, session, rebalance)
+			if j != nil {
 				s.ExpectCode(s.CommitOffset(t, p, j.MemberID, j.Generation, 5), kerr.RebalanceInProgress, "commit before there is an assignment")
 				groupState(s, t, p, "CompletingRebalance", "before there is an assignment")
 			}
@@ -211,7 +214,8 @@ func unassignedMember(r *harness.Run) {
 			groupState(s, t, p, "CompletingRebalance", "still before there is an assignment")
 			code := int16(0)
 			for range 8 {
-				if code = sendHeartbeat(s, t, p, j.MemberID, nil, j.Generation); code != 0 || s.Failed {
+				code = sendHeartbeat(s, t, p, j.MemberID, nil, j.Generation)
+				if code != 0 || s.Failed {
 					break
 				}
 				t.Sleep(t.Now().Add(time.Second))

@@ -124,7 +124,8 @@ func checkDistinctSessions(s *script.Script, topic *client.Topic) {
 			if !s.Must(f.id != 0 && !taken, checker.FetchesComplete, "session %d has the invalid id %d (used by another session: %v)", i, f.id, taken) {
 				return
 			}
-			if live = append(live, f); i%3 == 1 {
+			live = append(live, f)
+			if i%3 == 1 {
 				live[0].fetch(t, -1, nil)
 				live = live[1:]
 			}

@@ -32,7 +32,8 @@ func sequences(r *harness.Run) {
 		}
 		s.Client("produce past the largest sequence", func(t *task.T, p *client.Plain) {
 			var err error
-			if id, _, err = p.ProducerID(t); !s.NoError(err, "producer id") {
+			id, _, err = p.ProducerID(t)
+			if !s.NoError(err, "producer id") {
 				return
 			}
 			next(t, p, 0, math.MaxInt32-3, "a first sequence that is not 0")

@@ -50,7 +50,8 @@ func isolatedController(r *harness.Run) {
 		s.Must(code != kerr.TopicAlreadyExists.Code || known("alone"), checker.MetadataMatchesLog, "CreateTopics returns TOPIC_ALREADY_EXISTS for a topic that is not committed")
 		s.Wait(5 * time.Second)
 		for until := s.World.Now().Add(20 * time.Second); code != 0 && s.World.Now() < until && !s.Failed; {
-			if code = s.TryCreateTopic(4, "new", 2000); code == kerr.TopicAlreadyExists.Code {
+			code = s.TryCreateTopic(4, "new", 2000)
+			if code == kerr.TopicAlreadyExists.Code {
 				code = 0 // an earlier attempt succeeded, but its response was lost
 			}
 		}
@@ -76,7 +77,8 @@ func minorityController(r *harness.Run) {
 		s.Until("another node leads the quorum", 20*time.Second, func() bool { c := s.Cluster.Controller(); return c != nil && c != old })
 		code := int16(-1)
 		for until := s.World.Now().Add(20 * time.Second); code != 0 && s.World.Now() < until && !s.Failed; {
-			if code = s.TryCreateTopic(6, "new", 2000); code == kerr.TopicAlreadyExists.Code {
+			code = s.TryCreateTopic(6, "new", 2000)
+			if code == kerr.TopicAlreadyExists.Code {
 				code = 0 // an earlier attempt succeeded, but its response was lost
 			}
 		}
@@ -227,7 +229,8 @@ func awaitSnapshotInstall(s *script.Script, leader *harness.Server, voter int32,
 					!s.Must(len(got.Bytes) > 0 && bytes.HasPrefix(file[at:], got.Bytes), checker.MetadataMatchesLog, "%d bytes at position %d of a snapshot differ from the leader's file", len(got.Bytes), at) {
 					return
 				}
-				if at += len(got.Bytes); at == len(file) && at > len(got.Bytes) {
+				at += len(got.Bytes)
+				if at == len(file) && at > len(got.Bytes) {
 					wholes++
 				}
 				t.Sleep(t.Now().Add(200 * time.Millisecond))

@@ -57,7 +57,8 @@ func voterChanges(r *harness.Run) {
 		s.Wait(2 * time.Second)
 		// Request two voter removals. A network cut keeps the first from being committed, so the leader must not start
 		// the second.
-		if leader = s.Cluster.Controller(); s.Failed || !s.Must(leader != nil, checker.Liveness, "the quorum has no leader") {
+		leader = s.Cluster.Controller()
+		if s.Failed || !s.Must(leader != nil, checker.Liveness, "the quorum has no leader") {
 			return
 		}
 		first, second := int32(0), int32(0)
@@ -168,7 +169,8 @@ func reelect(s *script.Script, old *harness.Server) {
 		}
 		s.Kill(c.ID)
 		s.AwaitController(func(now *harness.Server) bool { return now != c })
-		if s.Start(c.ID); s.Failed {
+		s.Start(c.ID)
+		if s.Failed {
 			return
 		}
 		s.Wait(2 * time.Second)

@@ -53,7 +53,8 @@ func startDeleteRecords(s *script.Script, id int32, topic *client.Topic, before 
 	group.Go("delete records", func(t *task.T) {
 		p := client.OpenAt(t, &e, s.Node(id).Addr())
 		resp, err := p.Call(t, wire.DeleteRecords(0, within, topic.Name, 0, before))
-		if a.Err = err; err == nil {
+		a.Err = err
+		if err == nil {
 			a.Code = resp.(*kmsg.DeleteRecordsResponse).Topics[0].Partitions[0].ErrorCode
 		}
 		a.Done = true

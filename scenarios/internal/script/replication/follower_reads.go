@@ -47,7 +47,8 @@ func closestReplica(r *harness.Run) {
 		s.Reconnect()
 		s.AwaitEqualLogs(topic, 15)
 		for range 20 {
-			if got = ask(4, 0); got.Preferred == 5 || s.Failed {
+			got = ask(4, 0)
+			if got.Preferred == 5 || s.Failed {
 				break
 			}
 			s.Wait(500 * time.Millisecond)

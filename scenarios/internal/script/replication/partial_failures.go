@@ -158,7 +158,8 @@ func asksTwice(s *script.Script, id int32, clientID string) (answered bool) {
 			return
 		}
 		defer conn.Close()
-		if _, err = conn.Call(t, kmsg.NewPtrMetadataRequest(), until); s.NoError(err, "metadata") {
+		_, err = conn.Call(t, kmsg.NewPtrMetadataRequest(), until)
+		if s.NoError(err, "metadata") {
 			_, err = conn.Call(t, kmsg.NewPtrMetadataRequest(), until)
 			answered = err == nil
 		}

@@ -62,7 +62,8 @@ func spreadReplicas(r *harness.Run) {
 	sh.Racks = 3
 	script.Cluster(r, sh, func(s *script.Script) {
 		topic := &client.Topic{Name: "spread", Partitions: 12, Replication: 3}
-		if s.Failed = !s.CreateTopic(topic, nil); s.Failed {
+		s.Failed = !s.CreateTopic(topic, nil)
+		if s.Failed {
 			return
 		}
 		s.Monitor.Refresh()
@@ -86,7 +87,8 @@ func spreadReplicas(r *harness.Run) {
 		first := make(map[int32]bool)
 		for i := range 12 {
 			lone := &client.Topic{Name: fmt.Sprint("lone-", i), Partitions: 1, Replication: 3}
-			if s.Failed = s.Failed || !s.CreateTopic(lone, nil); s.Failed {
+			s.Failed = s.Failed || !s.CreateTopic(lone, nil)
+			if s.Failed {
 				return
 			}
 			s.Monitor.Refresh()
@@ -108,7 +110,8 @@ func skipsFenced(s *script.Script, id int32) {
 		return b != nil && b.Fenced
 	})
 	topic := &client.Topic{Name: "unfenced", Partitions: 12, Replication: 3}
-	if s.Failed = s.Failed || !s.CreateTopic(topic, nil); s.Failed {
+	s.Failed = s.Failed || !s.CreateTopic(topic, nil)
+	if s.Failed {
 		return
 	}
 	s.Monitor.Refresh()

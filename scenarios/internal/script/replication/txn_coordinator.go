@@ -34,7 +34,8 @@ func (request unwritten) isolatedTxnCoordinator(r *harness.Run) {
 		call := func(req kmsg.Request) (resp kmsg.Response, code int16) {
 			s.ClientAt(4, "producer", func(t *task.T, p *client.Plain) {
 				var err error
-				if resp, err = p.Conn.Call(t, req, t.Now().Add(time.Minute)); s.NoError(err, kmsg.NameForKey(req.Key())) {
+				resp, err = p.Conn.Call(t, req, t.Now().Add(time.Minute))
+				if s.NoError(err, kmsg.NameForKey(req.Key())) {
 					code = wiretap.FirstError(resp)
 				}
 			})

@@ -57,7 +57,8 @@ func leaderEpochs(r *harness.Run) {
 func epochStarts(s *script.Script, topic *client.Topic) (lines []epochStart, start, end int64) {
 	s.Client("epochs of "+topic.Name, func(t *task.T, p *client.Plain) {
 		var err error
-		if start, end, err = client.Bounds(t, p.Env, p.Conn, topic, 0); !s.NoError(err, "bounds") {
+		start, end, err = client.Bounds(t, p.Env, p.Conn, topic, 0)
+		if !s.NoError(err, "bounds") {
 			return
 		}
 		got, err := p.Fetch(t, topic, 0, 11, start, -1)

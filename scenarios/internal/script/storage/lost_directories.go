@@ -102,10 +102,12 @@ func withoutDirectory(r *harness.Run) {
 		var topic *client.Topic
 		dir := script.TwoDirs[0] // this directory holds the metadata log, so create topics until one lands in the other
 		for _, name := range []string{"a", "b", "c"} {
-			if topic = s.ReplicatedTopic(name, []int32{4, 6}, [2]string{"min.insync.replicas", "2"}); s.Failed {
+			topic = s.ReplicatedTopic(name, []int32{4, 6}, [2]string{"min.insync.replicas", "2"})
+			if s.Failed {
 				return
 			}
-			if dir, _, _ = script.LocateReplica(b, name+"-0"); dir == script.TwoDirs[1] {
+			dir, _, _ = script.LocateReplica(b, name+"-0")
+			if dir == script.TwoDirs[1] {
 				break
 			}
 		}

@@ -89,7 +89,8 @@ func (x *recreating) cycles(t *task.T, e *client.Env) {
 func (x *recreating) retry(t *task.T, e *client.Env, topic *client.Topic, ask func(*task.T, *client.Plain, *client.Topic) bool) {
 	for done := false; !done && !t.Stopping(); {
 		p := client.Open(t, e)
-		if done = ask(t, p, topic); !done {
+		done = ask(t, p, topic)
+		if !done {
 			t.Sleep(t.Now().Add(100 * time.Millisecond))
 		}
 		p.Close()
@@ -137,7 +138,8 @@ func (x *recreating) remove(t *task.T, p *client.Plain, topic *client.Topic) boo
 func (x *recreating) checkLeftovers() {
 	var litter []string
 	for range 18 {
-		if litter = x.leftovers(); len(litter) == 0 {
+		litter = x.leftovers()
+		if len(litter) == 0 {
 			break
 		}
 		x.Wait(10 * time.Second)

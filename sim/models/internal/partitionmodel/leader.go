@@ -130,7 +130,8 @@ func (l *leader) advance() {
 	}
 	hw, moved := l.core.AdvanceHighWatermark(l.n.end(), m.minISR, partition.Surroundings{Brokers: m, LagMax: lagMax, Now: m.now})
 	m.expect("I7: high watermark", hw, l.n.hw)
-	if m.expect("the high watermark has moved", moved, hw > before); moved {
+	m.expect("the high watermark has moved", moved, hw > before)
+	if moved {
 		m.expect("the leader's own assertion", l.core.AssertCommitted(m.minISR), nil)
 	}
 	m.expect("acks=all is accepted", l.core.CheckMinInSync(m.minISR) == nil, enough)
@@ -186,7 +187,8 @@ func (l *leader) propose() bool {
 		return !l.eligible(id) || l.followers[id].offset < max(l.n.hw, l.epochStart) || l.followers[id].logStart < l.logStart
 	})
 	p, ok := l.core.Propose(l.n.end(), lagMax, m, m.brokers[l.n.id].Epoch, m.now)
-	if m.expect("an ISR is proposed", ok, l.pending == nil && !slices.Equal(want, l.reg.ISR)); !ok {
+	m.expect("an ISR is proposed", ok, l.pending == nil && !slices.Equal(want, l.reg.ISR))
+	if !ok {
 		return false
 	}
 	m.t.Logf("  %+v", p)
@@ -197,7 +199,8 @@ func (l *leader) propose() bool {
 			m.expect("proposed broker epoch", member.BrokerEpoch, l.followers[member.ID].brokerEpoch)
 		}
 	}
-	if l.pending = &p; len(want) < len(l.reg.ISR) {
+	l.pending = &p
+	if len(want) < len(l.reg.ISR) {
 		m.t.Reach("shrunk")
 	} else {
 		m.t.Reach("expanded")
@@ -235,7 +238,8 @@ func (l *leader) requireLogStart() {
 // handOver asks for another leader. That needs a second ISR member, and must leave the ISR as it is.
 func (l *leader) handOver() {
 	p, ok := l.core.ProposeHandOver(l.m.brokers[l.n.id].Epoch)
-	if l.m.expect("a hand-over is proposed", ok, l.pending == nil && len(l.reg.ISR) > 1); ok {
+	l.m.expect("a hand-over is proposed", ok, l.pending == nil && len(l.reg.ISR) > 1)
+	if ok {
 		l.m.expect("the ISR is unchanged", p.HandOver && slices.Equal(ids(p), l.reg.ISR), true)
 		l.pending = &p
 	}
@@ -249,7 +253,8 @@ func (l *leader) inspect() {
 	lag, nearest := int64(0), int64(-1)
 	for _, id := range l.reg.Replicas {
 		f, inISR := l.followers[id], slices.Contains(l.reg.ISR, id)
-		if m.expect("the replica is a follower", l.core.Has(id), id != l.n.id); l.inMaximalISR(id) {
+		m.expect("the replica is a follower", l.core.Has(id), id != l.n.id)
+		if l.inMaximalISR(id) {
 			maximal = append(maximal, id)
 		}
 		if id != l.n.id && inISR && !l.keepsUp(id) {

@@ -48,7 +48,8 @@ func (l *batchLog) truncate(to int64) {
 }
 
 func (l *batchLog) raise(to int64) {
-	if to = min(to, l.end()); to > l.start {
+	to = min(to, l.end())
+	if to > l.start {
 		l.epochs = l.epochs[to-l.start:]
 		l.start = to
 	}

@@ -215,7 +215,8 @@ func (m *machine) verify() {
 	if v == nil {
 		v = &verification{epoch: max(epoch, 0)}
 		var err error
-		if v.token, err = m.s.StartVerification(pid, v.epoch, 0, m.now); err != nil || (v.token == nil) != (m.open(pid) >= 0) {
+		v.token, err = m.s.StartVerification(pid, v.epoch, 0, m.now)
+		if err != nil || (v.token == nil) != (m.open(pid) >= 0) {
 			m.t.Fatalf("only an open transaction needs no verification: %v", err)
 		}
 		m.verified[pid] = v

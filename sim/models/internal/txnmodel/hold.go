@@ -74,7 +74,8 @@ func runHold(t *model.T) {
 func (h *holder) loadFromKafka() {
 	h.shard = txn.NewShard(txn.Config{Version: 1, IDExpirationMs: 1 << 30, PrepareWaitMs: 500, WritesMissingMarkers: true})
 	states := []kmsg.TransactionState{prepareAbort, completeAbort}
-	if h.committed = h.t.OneIn(2, "committed"); h.committed {
+	h.committed = h.t.OneIn(2, "committed")
+	if h.committed {
 		states = []kmsg.TransactionState{prepareCommit, completeCommit}
 	}
 	key, value := kmsg.TxnMetadataKey{TransactionalID: "x"}, kmsg.NewTxnMetadataValue()
@@ -164,7 +165,8 @@ func (h *holder) checkReply(c txn.Command, reply any) {
 		if h.token == 0 {
 			h.resumesAt = h.now.Add(pauseMs * time.Millisecond)
 		}
-		if h.token = c.Token; (len(reply.([]txn.Markers)) > 0) != (h.state == prepareCommit) {
+		h.token = c.Token
+		if (len(reply.([]txn.Markers)) > 0) != (h.state == prepareCommit) {
 			h.t.Fatalf("a pause in the state %v lists %+v", h.state, reply)
 		} else if h.state == prepareCommit {
 			h.t.Reach("paused in PrepareCommit")
@@ -184,8 +186,11 @@ func (h *holder) inspect(list []txn.Partition) {
 	for _, p := range list {
 		if !h.calm && h.t.OneIn(4, "no leader") {
 			c.Left = append(c.Left, txn.Inspection{Partitions: []txn.Partition{p}, Again: true})
-		} else if c.Open[p] = []txn.Producer{{ID: owner.ID + 1}}; h.unmarked[p] {
-			c.Open[p] = append(c.Open[p], owner)
+		} else {
+			c.Open[p] = []txn.Producer{{ID: owner.ID + 1}}
+			if h.unmarked[p] {
+				c.Open[p] = append(c.Open[p], owner)
+			}
 		}
 	}
 	h.send(c)
@@ -201,7 +206,8 @@ func (h *holder) doWork() {
 }
 
 func (h *holder) wait() {
-	if h.now = h.now.Add(100 * time.Millisecond); h.token != 0 && h.now >= h.resumesAt {
+	h.now = h.now.Add(100 * time.Millisecond)
+	if h.token != 0 && h.now >= h.resumesAt {
 		h.t.Reach("pause expired")
 		h.token = 0
 	}

@@ -62,7 +62,8 @@ func (h *host) step(x *transactionalID, c txn.Command, specify func()) {
 	specify()
 	fx := h.shard.Handle(h.ticket, c, h.now())
 	for x.collect(fx); fx.Record != nil; x.collect(fx) {
-		if accepts--; accepts < 0 {
+		accepts--
+		if accepts < 0 {
 			fx = h.shard.Refused(kerr.CoordinatorNotAvailable.Code, h.now())
 		} else {
 			x.log = append(x.log, *fx.Record)
@@ -81,7 +82,8 @@ func (x *transactionalID) collect(fx txn.Effects) {
 	for _, r := range fx.Replies {
 		result := r.Msg.(txn.Result)
 		x.t.Logf("  response %d: %+v", r.Ticket, result)
-		if x.got.replies = append(x.got.replies, r); result.Producer.ID > 0 {
+		x.got.replies = append(x.got.replies, r)
+		if result.Producer.ID > 0 {
 			x.granted = append(x.granted, result.Producer)
 		}
 	}
@@ -174,7 +176,8 @@ func (s stored) summary() summary {
 }
 
 func (x *transactionalID) checkRecord(r txn.Record, want stored) {
-	if x.expect("record is a tombstone", r.Value == nil, !want.exists); !want.exists {
+	x.expect("record is a tombstone", r.Value == nil, !want.exists)
+	if !want.exists {
 		return
 	}
 	var v kmsg.TxnMetadataValue

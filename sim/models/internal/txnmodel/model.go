@@ -37,7 +37,8 @@ func run(t *model.T) {
 	}}}
 	for _, name := range []string{"x", "y"}[:model.Range(t, "ids", 1, 2)] {
 		x := &transactionalID{spec: spec{environment: &h.environment, id: name}, granted: []txn.Producer{{ID: h.unusedID()}}}
-		if h.ids = append(h.ids, x); t.OneIn(2, "aged") {
+		h.ids = append(h.ids, x)
+		if t.OneIn(2, "aged") {
 			x.age()
 		}
 	}
@@ -126,7 +127,8 @@ func (h *host) retry(x *transactionalID) {
 	}
 	switch c := model.Pick(h.t, "request", x.sent[max(0, len(x.sent)-3):]).(type) {
 	case txn.Init:
-		if c.UnusedID = h.unusedID(); h.t.OneIn(3, "has waited for its ID") {
+		c.UnusedID = h.unusedID()
+		if h.t.OneIn(3, "has waited for its ID") {
 			h.send(x, txn.DelayedInit(c))
 		} else {
 			h.send(x, c)

@@ -101,7 +101,8 @@ func (s *spec) refuse(r request, err *kerr.Error) {
 
 // write stores a new state, and reports whether the log accepted it. A rejected write changes nothing.
 func (s *spec) write(next stored) bool {
-	if s.accepts--; s.accepts < 0 {
+	s.accepts--
+	if s.accepts < 0 {
 		return false
 	}
 	if !s.prepared() {
@@ -114,7 +115,8 @@ func (s *spec) write(next stored) bool {
 	}
 	extends := s.state == ongoing && next.state == ongoing
 	next.updateMs = s.wallMs
-	if s.stored, s.history = next, append(s.history, next); !extends {
+	s.stored, s.history = next, append(s.history, next)
+	if !extends {
 		s.enter()
 	}
 	return true
@@ -141,7 +143,8 @@ func (s *spec) writeOrRetry(next stored) bool {
 // enter performs the action of the current state. For PrepareCommit and PrepareAbort it sends the markers, and
 // for other states it starts the timer.
 func (s *spec) enter() {
-	switch s.deadlineMs = never; {
+	s.deadlineMs = never
+	switch {
 	case !s.exists:
 	case s.prepared():
 		m := txn.Markers{ID: s.id, Producer: s.producer, Commit: s.state == prepareCommit, Partitions: listed(s.partitions)}
@@ -166,7 +169,8 @@ func (s *spec) load(n int, replayed []int) {
 	if slices.Contains(replayed, n-2) && s.history[n-2].prepared() && s.history[n-2].asker != nil {
 		s.retrier = *s.history[n-2].asker // use the previous record: the last one has no tagged fields if transaction.version dropped to 0
 	}
-	if s.enter(); s.exists {
+	s.enter()
+	if s.exists {
 		s.t.Reach("loaded-" + s.state.String())
 	}
 }
@@ -174,7 +178,8 @@ func (s *spec) load(n int, replayed []int) {
 func (s *spec) handle(r request) {
 	if c, delayed := r.command.(txn.DelayedInit); delayed {
 		// A request that has waited for a new producer ID must not fence a producer, unless the ID is still needed.
-		if r.command = txn.Init(c); s.exists && bumped(s.producer).Epoch < fencingEpoch {
+		r.command = txn.Init(c)
+		if s.exists && bumped(s.producer).Epoch < fencingEpoch {
 			s.refuse(r, kerr.ConcurrentTransactions)
 			return
 		}
@@ -243,7 +248,8 @@ func (s *spec) initProducer(r request, c txn.Init) {
 	}
 	if s.state == ongoing {
 		next := s.fenced()
-		if next.asker = &c.Expected; s.writeFor(r, next) {
+		next.asker = &c.Expected
+		if s.writeFor(r, next) {
 			s.retrier = c.Expected
 			s.handle(r)
 		}
@@ -286,7 +292,8 @@ func (s *spec) addPartitions(r request, c txn.Add) {
 		next.state, next.startMs, next.ended = ongoing, s.wallMs, nobody
 	}
 	maps.Copy(missing, s.partitions)
-	if next.partitions = missing; s.writeFor(r, next) {
+	next.partitions = missing
+	if s.writeFor(r, next) {
 		s.reply(r, txn.Result{})
 	}
 }
@@ -320,14 +327,16 @@ func (s *spec) endAgain(r request, c txn.End) {
 	next := s.stored
 	p, ok := s.usable(r, s.producer, c.UnusedID)
 	same := p == s.producer
-	if next.producer = p; ok && (same || s.writeFor(r, next)) {
+	next.producer = p
+	if ok && (same || s.writeFor(r, next)) {
 		s.reply(r, txn.Result{Producer: p, Repeated: same && !c.V2})
 	}
 }
 
 func (s *spec) decide(r request, c txn.End) {
 	next := s.stored
-	if next.state = prepareAbort; c.Commit {
+	next.state = prepareAbort
+	if c.Commit {
 		next.state = prepareCommit
 	}
 	if s.state != ongoing {
@@ -337,7 +346,8 @@ func (s *spec) decide(r request, c txn.End) {
 		next.ended, next.producer = s.producer, bumped(s.producer)
 	}
 	p, ok := s.usable(r, next.producer, c.UnusedID)
-	if next.next = p; ok && s.writeFor(r, next) {
+	next.next = p
+	if ok && s.writeFor(r, next) {
 		s.reply(r, txn.Result{Producer: p})
 	}
 }
@@ -345,10 +355,12 @@ func (s *spec) decide(r request, c txn.End) {
 // complete runs after the last marker is written. The waiting requests then continue in order.
 func (s *spec) complete() {
 	next := s.stored
-	if next.state = completeAbort; s.state == prepareCommit {
+	next.state = completeAbort
+	if s.state == prepareCommit {
 		next.state = completeCommit
 	}
-	if next.producer, next.partitions = s.next, nil; !s.writeOrRetry(next) {
+	next.producer, next.partitions = s.next, nil
+	if !s.writeOrRetry(next) {
 		return
 	}
 	waiting := s.waiting

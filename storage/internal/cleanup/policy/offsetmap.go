@@ -126,7 +126,8 @@ func (m *OffsetMap) find(d *digest) *slot {
 		if s := &m.slots[i]; s.delta == 0 || s.key == *d {
 			return s
 		}
-		if i++; i == uint64(len(m.slots)) {
+		i++
+		if i == uint64(len(m.slots)) {
 			i = 0
 		}
 	}

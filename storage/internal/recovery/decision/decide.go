@@ -55,24 +55,28 @@ func Decide(e Evidence) Plan {
 	p.dropBelow(p.Eviction.Below)
 	if p.startIsForeign() {
 		earliest, _ := p.Epochs.Earliest()
-		if p.Start = earliest.Start; p.Start > 0 && p.Traces.Summarized() {
+		p.Start = earliest.Start
+		if p.Start > 0 && p.Traces.Summarized() {
 			p.Start++ // Seedlog, unlike Kafka, keeps the epoch of the record just below the log start
 		}
 	}
 	p.dropBelow(p.Start)
 
-	if p.Inferred = !p.Listed && !p.Traces.NewLog && len(p.Segments) > 0; p.Inferred {
+	p.Inferred = !p.Listed && !p.Traces.NewLog && len(p.Segments) > 0
+	if p.Inferred {
 		p.Point = p.inferPoint()
 	}
 	// Stay one below the segment point's end. If the segment rolled there, a recovery point of that end would make
 	// recovery trust the segment's indexes, which may not have been synced.
 	p.Resumes = p.segmentPointFits()
-	if p.Raised = p.Resumes && !p.Clean && p.SegmentPoint.End-1 > p.Point; p.Raised {
+	p.Raised = p.Resumes && !p.Clean && p.SegmentPoint.End-1 > p.Point
+	if p.Raised {
 		p.Point = p.SegmentPoint.End - 1
 	}
 	p.Reached = p.reached()
 
-	if p.MissingHead = p.missingHead(); len(p.MissingHead) > 0 {
+	p.MissingHead = p.missingHead()
+	if len(p.MissingHead) > 0 {
 		p.Damage = Missing(p.MissingHead[0], p.Segments[0].Base)
 	}
 	return p

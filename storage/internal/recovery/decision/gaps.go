@@ -104,7 +104,8 @@ func (p *Plan) summarizedAfter(i int, end int64) (bases []int64, all bool) {
 	next := p.Segments[i+1].Base
 	m, ok := p.SummaryOfSize(i)
 	for ok = ok && m.End >= end; ok && m.End < next; {
-		if m, ok = p.Summaries[m.End]; m.End <= m.Base || m.End > next {
+		m, ok = p.Summaries[m.End]
+		if m.End <= m.Base || m.End > next {
 			return bases, false
 		}
 		if m.Bytes > 0 {

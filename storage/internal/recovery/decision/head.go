@@ -79,7 +79,8 @@ func (p *Plan) formerSegments(from, to int64) (bases []int64) {
 	for _, base := range slices.Sorted(maps.Keys(p.Summaries)) {
 		// Skip a summary that overlaps its predecessor: compaction has merged the two segments.
 		if m := p.Summaries[base]; base >= end && m.End <= to && m.Bytes > 0 {
-			if end = m.End; end > from {
+			end = m.End
+			if end > from {
 				bases = append(bases, base)
 			}
 		}

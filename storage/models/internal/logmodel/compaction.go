@@ -111,7 +111,8 @@ func readCommitted(t *task.T, l *storage.Log) (out []keyed) {
 func table(records []keyed) map[string]keyed {
 	out := map[string]keyed{}
 	for _, r := range records {
-		if out[r.key] = r; r.value == "" {
+		out[r.key] = r
+		if r.value == "" {
 			delete(out, r.key)
 		}
 	}
@@ -182,7 +183,8 @@ func (k *keyedModel) inherit(t *task.T, l *storage.Log, writes []keyedWrite) {
 // next returns the next record, which is a tombstone if key is negative.
 func (k *keyedModel) next(key int) keyed {
 	r := keyed{offset: k.end, key: strings.Repeat("key-", max(key, -key)+1)}
-	if k.end++; key >= 0 {
+	k.end++
+	if key >= 0 {
 		r.value = fmt.Sprint(r.offset)
 	}
 	return r
@@ -203,7 +205,8 @@ func (k *keyedModel) write(t *task.T, l *storage.Log, w keyedWrite) {
 		if w.Producer > 0 {
 			o.ProducerID, o.ProducerEpoch, o.BaseSequence = w.Producer, 0, k.sequences[w.Producer]
 		}
-		if o.Transactional = w.Producer > 1; w.Snappy {
+		o.Transactional = w.Producer > 1
+		if w.Snappy {
 			o.Codec = record.Snappy
 		}
 	}, pairs...)

@@ -48,7 +48,8 @@ func (m *spec) verifySegment(base int64, rest []logtest.Parsed) []logtest.Parsed
 		h := it.Header()
 		newestMs = max(newestMs, h.MaxTimestamp)
 		positions[h.LastOffset()], times[h.LastOffset()] = pos, newestMs
-		if pos += len(it.Bytes()); h.NextOffset() <= m.start {
+		pos += len(it.Bytes())
+		if h.NextOffset() <= m.start {
 			continue
 		}
 		ensure(len(rest) > 0 && bytes.Equal(it.Bytes(), rest[0].Bytes) && h.BaseOffset >= base, "segment %d has an unexpected batch at %d", base, h.BaseOffset)

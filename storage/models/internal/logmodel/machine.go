@@ -76,7 +76,8 @@ func (m *machine) boot(main func(t *task.T, env storage.Env)) {
 // reaches zero.
 func (m *machine) crashing(d disk.Disk, left *int) disk.Disk {
 	return hookedDisk{d, func(t *task.T) {
-		if *left--; *left == 0 {
+		*left--
+		if *left == 0 {
 			m.t.Logf("crash")
 			for m.s.At(m.s.Now(), m.rt.Kill); ; {
 				t.ParkHard()

@@ -60,7 +60,8 @@ func checkBacklog(t *model.T, log []policy.Segment, cleanerOffset, lastStable in
 		log = log[:n]
 	}
 	want := policy.Backlog{CleanBytes: size(slices.DeleteFunc(slices.Clone(log), dirty))}
-	if want.DirtyBytes = size(log) - want.CleanBytes; len(log) > 0 {
+	want.DirtyBytes = size(log) - want.CleanBytes
+	if len(log) > 0 {
 		want.End = log[len(log)-1].End
 	}
 	if off := b.DirtyPPM()*size(log) - want.DirtyBytes*policy.Million; b != want || off < 0 || off >= max(size(log), 1) {

@@ -117,7 +117,8 @@ func (d *Decoder) decodeSymbols() phase {
 			for {
 				d.out[end&mask] = byte(e.base())
 				end, bits, count = end+1, bits>>e.totalBits(), count-e.totalBits()
-				if e = d.literals.entries[bits&literalMask]; e&isLiteral == 0 || count < literalBits {
+				e = d.literals.entries[bits&literalMask]
+				if e&isLiteral == 0 || count < literalBits {
 					break
 				}
 			}
@@ -134,7 +135,8 @@ func (d *Decoder) decodeSymbols() phase {
 					end++
 					continue
 				}
-				if next = unusual; e&isEnd != 0 {
+				next = unusual
+				if e&isEnd != 0 {
 					next = d.afterBlock()
 				}
 				break
@@ -143,7 +145,8 @@ func (d *Decoder) decodeSymbols() phase {
 		length := e.value(bits)
 		bits, count = bits>>e.totalBits(), count-e.totalBits()
 
-		if e = d.distances.entries[bits&distanceMask]; e&isLong != 0 {
+		e = d.distances.entries[bits&distanceMask]
+		if e&isLong != 0 {
 			e = d.distances.long(bits)
 		}
 		from := end - e.value(bits)
@@ -154,7 +157,8 @@ func (d *Decoder) decodeSymbols() phase {
 		}
 
 		to := end
-		if end += length; to-from < 8 {
+		end += length
+		if to-from < 8 {
 			for ; to < end; from, to = from+1, to+1 {
 				d.out[to&mask] = d.out[from&mask]
 			}

@@ -77,7 +77,8 @@ func encode(t testing.TB, r *rand.Rand, data []byte) []byte {
 	}
 	for err == nil && len(data) > 0 {
 		n := min(len(data), 1+r.IntN(2*len(data)))
-		if _, err = w.Write(data[:n]); err == nil && r.IntN(2) == 0 {
+		_, err = w.Write(data[:n])
+		if err == nil && r.IntN(2) == 0 {
 			err = w.Flush()
 		}
 		data = data[n:]
@@ -125,7 +126,8 @@ func FuzzAgainstTheLibrary(f *testing.F) {
 	f.Fuzz(func(t *testing.T, src []byte) {
 		checkAgainstLibrary(t, d, src)
 		// Changed data rarely has the right checksum. So write the trailer that the decoder expects, which it then accepts.
-		if d.Reset(src); d.phase != unusual {
+		d.Reset(src)
+		if d.phase != unusual {
 			for i, err := 0, error(nil); err == nil && i < 100; i++ {
 				_, err = d.Next()
 			}

@@ -79,7 +79,8 @@ func (t *table) build(lengths []uint8, meanings []entry, width int) bool {
 		return false
 	}
 	for symbol, n := range lengths {
-		if n &= maxCodeBits; n > 0 {
+		n &= maxCodeBits
+		if n > 0 {
 			t.sorted[starts[n]] = meanings[symbol].withLength(int(n))
 			starts[n]++
 		}

@@ -92,7 +92,8 @@ func Parse(settings map[string]string) (p Policy, err error) {
 
 func split(list string) (entries []string) {
 	for entry := range strings.SplitSeq(strings.ToLower(strings.Trim(list, `"' `)), ",") {
-		if entry = strings.TrimSpace(entry); entry != "" {
+		entry = strings.TrimSpace(entry)
+		if entry != "" {
 			entries = append(entries, entry)
 		}
 	}

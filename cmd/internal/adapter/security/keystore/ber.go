@@ -22,8 +22,11 @@ func toDER(data []byte, depth int) (der, rest []byte, err error) {
 	v := asn1.RawValue{Class: int(data[0] >> 6), Tag: int(data[0] & numberMask), IsCompound: data[0]&constructed != 0}
 	if v.IsCompound && data[1] == indefinite {
 		v.Bytes, rest, err = childrenToDER(data[2:], true, depth)
-	} else if v.Bytes, rest, err = definiteContent(data[1:]); err == nil && v.IsCompound {
-		v.Bytes, _, err = childrenToDER(v.Bytes, false, depth)
+	} else {
+		v.Bytes, rest, err = definiteContent(data[1:])
+		if err == nil && v.IsCompound {
+			v.Bytes, _, err = childrenToDER(v.Bytes, false, depth)
+		}
 	}
 	if err == nil && v.Class == asn1.ClassUniversal && v.Tag == asn1.TagOctetString {
 		v.Bytes, err = octets(v)

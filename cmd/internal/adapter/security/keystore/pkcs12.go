@@ -108,7 +108,8 @@ func (m macData) verify(signed []byte, password string) error {
 		if err != nil {
 			return err
 		}
-		if mac.Write(signed); hmac.Equal(mac.Sum(nil), m.Digest.Value) {
+		mac.Write(signed)
+		if hmac.Equal(mac.Sum(nil), m.Digest.Value) {
 			return nil
 		}
 	}

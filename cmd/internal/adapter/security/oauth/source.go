@@ -98,7 +98,8 @@ type grant struct {
 
 func (s *Source) store(now time.Time, g grant) {
 	s.refreshAt = now.Add(max(retryPause, time.Duration(float64(g.lifetime)*s.refreshFactor)))
-	if s.err = g.err; g.err == nil {
+	s.err = g.err
+	if g.err == nil {
 		s.token, s.expires = g.token, now.Add(g.lifetime)
 	}
 }

@@ -88,7 +88,8 @@ func (v *Validator) Validate(token string, now time.Time) (sasl.Identity, error)
 		return sasl.Identity{}, err
 	}
 	user, _ := all[v.userClaim].(string)
-	if user = strings.TrimSpace(user); user == "" || claims.Expiry == nil || claims.IssuedAt == nil {
+	user = strings.TrimSpace(user)
+	if user == "" || claims.Expiry == nil || claims.IssuedAt == nil {
 		return sasl.Identity{}, fmt.Errorf("the token lacks one of the claims %s, exp and iat", v.userClaim)
 	}
 	claims.IssuedAt = nil // skip the check of the issue time, because Kafka accepts one in the future

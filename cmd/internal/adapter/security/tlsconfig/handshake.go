@@ -39,7 +39,8 @@ func (c *Config) CheckServer(server net.TLS, host string) error {
 		<-accepted
 	}
 	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
-		if err = validityError(invalid.Cert); invalid.Cert.IsCA && isSelfIssued(invalid.Cert) && anyPair(other.pairs, checkValidity) == nil {
+		err = validityError(invalid.Cert)
+		if invalid.Cert.IsCA && isSelfIssued(invalid.Cert) && anyPair(other.pairs, checkValidity) == nil {
 			return fmt.Errorf("%w: %w", net.ErrUnsupportedCertificate, err)
 		}
 	}
@@ -71,7 +72,8 @@ type memoryConn struct {
 func (c *memoryConn) Read(p []byte) (int, error) {
 	if len(c.unread) == 0 {
 		var open bool
-		if c.unread, open = <-c.in; !open {
+		c.unread, open = <-c.in
+		if !open {
 			return 0, io.EOF
 		}
 	}

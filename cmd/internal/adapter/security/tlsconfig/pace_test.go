@@ -50,7 +50,8 @@ func TestEachStepOfAHandshakeAwaitsItsTurn(t *testing.T) {
 		for hello, client := range map[net.LoginStep]net.TLS{net.ClientHello: c, net.NodeHello: c.ForNodes()} {
 			var steps []net.LoginStep
 			err := pacedHandshake(client, c, func(_ *task.T, step net.LoginStep, _, server net.Conn) error {
-				if steps = append(steps, step); server.(net.CloseDetector).Ended() {
+				steps = append(steps, step)
+				if server.(net.CloseDetector).Ended() {
 					return errors.New("an open connection counts as ended")
 				}
 				return nil

@@ -74,7 +74,8 @@ func (l *Loader) Load(s config.Security, previous *Config) (*Config, error) {
 	if previous != nil && maps.Equal(s, previous.settings) && bytes.Equal(c.keys.data, previous.keys.data) && bytes.Equal(c.trust.data, previous.trust.data) {
 		return previous, nil
 	}
-	if err = c.decode(l); err == nil && previous != nil {
+	err = c.decode(l)
+	if err == nil && previous != nil {
 		err = c.checkReplaces(previous)
 	}
 	if err != nil {

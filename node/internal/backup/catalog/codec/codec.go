@@ -31,7 +31,8 @@ type Coder struct {
 // Marshal returns the uncompressed encoding of the fields that the callback passes to the Coder.
 func Marshal(fields func(*Coder)) ([]byte, error) {
 	var c Coder
-	if fields(&c); len(c.buf) > MaxBytes {
+	fields(&c)
+	if len(c.buf) > MaxBytes {
 		return nil, fmt.Errorf("the encoding has %d bytes, and the limit is %d", len(c.buf), MaxBytes)
 	}
 	return c.buf, nil
@@ -40,7 +41,8 @@ func Marshal(fields func(*Coder)) ([]byte, error) {
 // Unmarshal is the inverse of Marshal. The decoded fields share memory with data.
 func Unmarshal(data []byte, fields func(*Coder)) error {
 	c := Coder{buf: data, reading: true}
-	if fields(&c); c.failed || len(c.buf) > 0 {
+	fields(&c)
+	if c.failed || len(c.buf) > 0 {
 		return ErrMalformed
 	}
 	return nil
@@ -85,7 +87,8 @@ func Int[N ~int | ~int32 | ~int64 | ~uint32 | ~uint64](c *Coder, values ...*N) {
 // Delta writes or reads an integer as its difference from base.
 func (c *Coder) Delta(v *int64, base int64) {
 	d := *v - base
-	if Int(c, &d); c.reading {
+	Int(c, &d)
+	if c.reading {
 		*v = base + d
 	}
 }
@@ -97,7 +100,8 @@ func (c *Coder) Bool(values ...*bool) {
 		if *v {
 			n = 1
 		}
-		if Int(c, &n); c.reading {
+		Int(c, &n)
+		if c.reading {
 			*v = n != 0
 		}
 	}
@@ -106,7 +110,8 @@ func (c *Coder) Bool(values ...*bool) {
 // length writes or reads a length prefix, and returns it. When reading, it ignores n, and fails unless the
 // remaining input has at least as many bytes as the prefix says.
 func (c *Coder) length(n int) int {
-	if Int(c, &n); c.reading && (n < 0 || n > len(c.buf)) {
+	Int(c, &n)
+	if c.reading && (n < 0 || n > len(c.buf)) {
 		c.fail()
 		return 0
 	}
@@ -126,7 +131,8 @@ func (c *Coder) Bytes(v *[]byte) {
 func (c *Coder) Text(values ...*string) {
 	for _, v := range values {
 		b := []byte(*v)
-		if c.Bytes(&b); c.reading {
+		c.Bytes(&b)
+		if c.reading {
 			*v = string(b)
 		}
 	}

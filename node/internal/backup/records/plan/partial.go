@@ -34,10 +34,12 @@ func readExcluded(c *catalog.Catalog) *Excluded {
 // writeExcluded stores e as the key of the first metadata record. Metadata records have no keys, so Seedlog 0.4.0
 // ignores it, and drops it when it stores a catalog.
 func writeExcluded(c *catalog.Catalog, e *Excluded) {
-	if c.Metadata = slices.Clone(c.Metadata); len(c.Metadata) == 0 {
+	c.Metadata = slices.Clone(c.Metadata)
+	if len(c.Metadata) == 0 {
 		return
 	}
-	if c.Metadata[0].Key = nil; e != nil {
+	c.Metadata[0].Key = nil
+	if e != nil {
 		c.Metadata[0].Key, _ = codec.Encode(e.fields) // without a key, the next cut must be complete
 	}
 }

@@ -162,7 +162,8 @@ func (p *Planner) replace(b *catalog.Partition, j Job, copied []catalog.Extent, 
 			addDeleted(b, e, nowMs)
 		}
 	}
-	if b.Extents = slices.Concat(before, copied, after); j.To == j.CutOffset {
+	b.Extents = slices.Concat(before, copied, after)
+	if j.To == j.CutOffset {
 		delete(p.outdated, j.Key)
 	}
 }
@@ -208,7 +209,8 @@ func (p *Planner) Settle(samples []Sample, offsetsTopic [16]byte, nowMs int64) {
 			for len(groups) <= int(s.Partition) {
 				groups = append(groups, catalog.GroupOffsets{})
 			}
-			if groups[s.Partition] = s.Groups; s.SharesUnknown && int(s.Partition) < len(c.Groups) {
+			groups[s.Partition] = s.Groups
+			if s.SharesUnknown && int(s.Partition) < len(c.Groups) {
 				groups[s.Partition].Shares = c.Groups[s.Partition].Shares
 			}
 		}

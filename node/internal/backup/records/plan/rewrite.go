@@ -116,7 +116,8 @@ func (p *Planner) mergeable(extents []catalog.Extent) (first, end int) {
 			runEnd, bytes = i, 0
 			continue
 		}
-		if bytes += size; runEnd-i >= width && bytes >= size*int64(width)/2 {
+		bytes += size
+		if runEnd-i >= width && bytes >= size*int64(width)/2 {
 			first, end = i, runEnd
 		}
 	}
@@ -131,7 +132,8 @@ func (p *Planner) usedBytes() map[int64]int64 {
 	for t, b := range c.Partitions {
 		for i := 0; i < len(b.Extents) && t.DeletedMs == 0; i++ {
 			e := &b.Extents[i]
-			if used[e.Pack] += int64(e.Bytes); !t.Current() {
+			used[e.Pack] += int64(e.Bytes)
+			if !t.Current() {
 				used[e.Pack] += p.limits.PackBytes
 			}
 		}
@@ -148,7 +150,8 @@ func (p *Planner) sparsePacks() map[int64]bool {
 	var needed, wasted, moved int64
 	for _, pack := range p.Catalog.Packs {
 		if n := min(used[pack.ID], pack.Bytes); n > 0 {
-			if needed, wasted = needed+n, wasted+pack.Bytes-n; 2*n < pack.Bytes {
+			needed, wasted = needed+n, wasted+pack.Bytes-n
+			if 2*n < pack.Bytes {
 				candidates = append(candidates, pack)
 			}
 		}

@@ -44,10 +44,12 @@ func (p *Planner) Follow(topics []Topic, wasDeleted func(id [16]byte) bool, nowM
 		if !t.Current() {
 			continue
 		}
-		if p.current[t.ID] = i; exists[t.ID] && !optedOut[t.Name] {
+		p.current[t.ID] = i
+		if exists[t.ID] && !optedOut[t.Name] {
 			continue
 		}
-		if p.retire(t); exists[t.ID] || wasDeleted(t.ID) {
+		p.retire(t)
+		if exists[t.ID] || wasDeleted(t.ID) {
 			t.DeletedMs = nowMs
 		} else {
 			t.LostMs, lost = nowMs, append(lost, Lost{Selector: t.Selector(), Partition: -1})
@@ -127,7 +129,8 @@ func (p *Planner) setAside(k Key, r *Result, nowMs int64) Lost {
 	tail := slices.Clone(b.Extents[n:])
 	from, to := tail[0].Base, tail[len(tail)-1].End
 	selector := p.Catalog.KeepLost(p.Catalog.Topics[p.current[k.Topic]], int(k.Partition), tail, nowMs)
-	if b.Extents = slices.Clone(b.Extents[:n]); b.Cut.Offset > from {
+	b.Extents = slices.Clone(b.Extents[:n])
+	if b.Cut.Offset > from {
 		b.Cut = catalog.Cut{Offset: from, Stable: min(b.Cut.Stable, from)}
 	}
 	if p.Catalog.Topics[p.current[k.Topic]].Retention.Compacts { // compaction may have dropped older values of the lost records' keys, so copy the remaining extents again

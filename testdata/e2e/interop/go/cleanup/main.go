@@ -151,7 +151,8 @@ func (t *target) read() {
 		fetches := c.PollFetches(t.ctx)
 		gen.Fatal(fetches.Err())
 		for r := range fetches.RecordsAll() {
-			if next = r.Offset + 1; string(r.Key) == rollKey {
+			next = r.Offset + 1
+			if string(r.Key) == rollKey {
 				r.Timestamp = time.UnixMilli(0)
 			}
 			fmt.Printf("%d %d %q %q tombstone=%v %q\n", r.Offset, r.Timestamp.UnixMilli(), r.Key, r.Value, r.Value == nil, r.Headers)

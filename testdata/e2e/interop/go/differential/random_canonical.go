@@ -62,7 +62,8 @@ func mergeFetchedTopics(topics []kmsg.FetchResponseTopic) (merged []kmsg.FetchRe
 // canonicalize replaces generated IDs and the broker's clock in v, which is the field with the given name, and
 // sorts its lists.
 func (a *actor) canonicalize(name string, v reflect.Value) {
-	switch v = reflect.Indirect(v); v.Kind() {
+	v = reflect.Indirect(v)
+	switch v.Kind() {
 	case reflect.String:
 		if alias := a.aliases[v.String()]; alias != "" {
 			v.SetString(alias)

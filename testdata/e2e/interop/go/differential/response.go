@@ -44,7 +44,8 @@ func flatten(resp kmsg.Response, skip ...string) fields {
 }
 
 func (f fields) walk(path, name string, v reflect.Value, skip []string) {
-	switch v = reflect.Indirect(v); {
+	v = reflect.Indirect(v)
+	switch {
 	case slices.Contains(skip, name):
 	case !v.IsValid():
 		f[path] = "null"
@@ -70,7 +71,8 @@ func (f fields) walk(path, name string, v reflect.Value, skip []string) {
 		seen := map[string]int{}
 		for i := range v.Len() {
 			key := label(v.Index(i), i)
-			if seen[key]++; seen[key] > 1 {
+			seen[key]++
+			if seen[key] > 1 {
 				key += "#" + strconv.Itoa(seen[key])
 			}
 			f.walk(path+"["+key+"]", "", v.Index(i), skip)

@@ -102,7 +102,8 @@ func describeTokens(p *pair, name string) {
 // useToken logs in with the most recent token on a new connection, and sends a request.
 func useToken(p *pair, name string) {
 	p.each(func(b *broker) {
-		if b.login = b.vars["$token"].(login); b.conns[b.login] != nil {
+		b.login = b.vars["$token"].(login)
+		if b.conns[b.login] != nil {
 			b.disconnect()
 		}
 	})

@@ -165,7 +165,8 @@ func create(ctx context.Context, a gen.Args) error {
 		if !first && errors.Is(err, kerr.TopicAlreadyExists) {
 			return nil // an earlier attempt created the topic, but its response was lost
 		}
-		if first = false; err != nil {
+		first = false
+		if err != nil {
 			return fmt.Errorf("create %s: %w", a.Topic, err)
 		}
 		return nil

@@ -74,7 +74,8 @@ func (s *shareRound) consume(c *wire.Conn, member string, end time.Time) (t tall
 		must(c.Write(c.Frame(req)))
 		gen.Fatal(c.Receive(&resp))
 		gen.Fatal(kerr.ErrorForCode(resp.ErrorCode))
-		if req.ShareSessionEpoch++; len(resp.Topics) == 0 {
+		req.ShareSessionEpoch++
+		if len(resp.Topics) == 0 {
 			continue
 		}
 		got := &resp.Topics[0].Partitions[0]
