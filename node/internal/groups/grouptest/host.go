@@ -81,9 +81,9 @@ func (h *Host) Boot() {
 // LoseAfterCompaction simulates a log that loses its tail after compaction. It calls write(), removes the
 // records appended during that call and all older records with the same keys, and reloads the shard.
 func (h *Host) LoseAfterCompaction(write func()) {
-	cut := len(h.Log)
+	kept := len(h.Log)
 	write()
-	lost := slices.Clone(h.Log[cut:])
+	lost := slices.Clone(h.Log[kept:])
 	for i := len(h.Log) - 1; i >= 0; i-- {
 		if slices.ContainsFunc(lost, func(r group.Record) bool { return slices.Equal(r.Key, h.Log[i].Key) }) {
 			h.Log, h.AppendedMs = slices.Delete(h.Log, i, i+1), slices.Delete(h.AppendedMs, i, i+1)
