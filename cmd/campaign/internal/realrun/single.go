@@ -156,7 +156,7 @@ func (p *singleBroker) start() error {
 	defer cancel()
 	conn, err := p.Dial(ctx, p.addr)
 	if err != nil {
-		return fmt.Errorf("the broker does not come up:\n%s", p.LogTail(40))
+		return fmt.Errorf("the broker does not come up: %w\n%s", err, p.LogTail(40))
 	}
 	return conn.Close()
 }
