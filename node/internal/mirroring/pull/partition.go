@@ -148,8 +148,8 @@ func (p *partition) lastBatch(t *task.T) ([]byte, *plan.Failure) {
 	if errors.Is(err, storage.ErrNotLocal) && p.sourceEpoch < 0 { // read the object store only if no source epoch is known that could be compared instead
 		b, err = p.lastRemoteBatch(t)
 	}
-	deleted := errors.Is(err, storage.ErrOffsetOutOfRange) || errors.Is(err, storage.ErrNotLocal)
-	if deleted || err == nil && len(b) == 0 {
+	notInLocalLog := errors.Is(err, storage.ErrOffsetOutOfRange) || errors.Is(err, storage.ErrNotLocal)
+	if notInLocalLog || err == nil && len(b) == 0 {
 		return nil, nil
 	}
 	if err = cmp.Or(err, record.CheckCRC(b)); err != nil {
