@@ -101,8 +101,9 @@ func (g *Guard) check(t *task.T) (self Owner, err error) {
 // precedes reports whether owner is a predecessor whose prefix self may take over. A predecessor is the
 // restore that created this cluster, or this cluster before a quorum recovery.
 func precedes(owner, self Owner, image *meta.Image) bool {
-	return owner.ClusterID == self.ClusterID && owner.RestoreID == self.RestoreID &&
-		(owner.InstanceID == "" || slices.Contains(image.FormerInstanceIDs(), owner.InstanceID))
+	sameCluster := owner.ClusterID == self.ClusterID && owner.RestoreID == self.RestoreID
+	isRestore := owner.InstanceID == ""
+	return sameCluster && (isRestore || slices.Contains(image.FormerInstanceIDs(), owner.InstanceID))
 }
 
 // readMarker looks for MarkerFile, unless an earlier call has done so.

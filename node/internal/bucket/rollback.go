@@ -46,8 +46,12 @@ func (b *Backup) contradicts(image *meta.Image, self int32) bool {
 		return false
 	}
 	now := RegistrationOf(image, b.Writer.Broker)
-	return now != nil && *now != *b.Writer && image.Broker(now.Broker).Epoch <= b.MetadataOffset &&
-		(now.Broker == self || image.Offset >= b.MetadataOffset)
+	if now == nil || *now == *b.Writer {
+		return false
+	}
+	registeredBeforeBackup := image.Broker(now.Broker).Epoch <= b.MetadataOffset
+	decidable := now.Broker == self || image.Offset >= b.MetadataOffset
+	return registeredBeforeBackup && decidable
 }
 
 // checkRollback returns an error if the object store holds newer state than the cluster's disks, as after the

@@ -222,7 +222,8 @@ func (w *Writer) update(t *task.T, key string, at position, stamp bucket.Stamp, 
 	if err != nil {
 		return err
 	}
-	if damaged || !sameContents(&old, &next) || version != "" && old.Owner != stamp.Owner {
+	otherOwner := version != "" && old.Owner != stamp.Owner
+	if damaged || !sameContents(&old, &next) || otherOwner {
 		next.Stamp = stamp
 		next.WrittenMs = t.UnixMilli()
 		if err := bucket.Write(t, w.store, key, next, version); err != nil {
@@ -236,9 +237,11 @@ func (w *Writer) update(t *task.T, key string, at position, stamp bucket.Stamp, 
 
 func sameContents(a, b *bucket.Backup) bool {
 	sameRecord := func(a, b bucket.Record) bool { return bytes.Equal(a.Key, b.Key) && bytes.Equal(a.Value, b.Value) }
-	return slices.EqualFunc(a.Records, b.Records, sameRecord) && slices.EqualFunc(a.Shares, b.Shares, sameRecord) &&
-		(b.Retention == nil || a.Retention != nil && *a.Retention == *b.Retention) &&
-		(b.Writer == nil || a.Writer != nil && *a.Writer == *b.Writer) // bucket.Guard needs a current Writer to detect disks that were rolled back
+	sameRecords := slices.EqualFunc(a.Records, b.Records, sameRecord) && slices.EqualFunc(a.Shares, b.Shares, sameRecord)
+	sameRetention := b.Retention == nil || a.Retention != nil && *a.Retention == *b.Retention
+	// bucket.Guard needs a current Writer to detect disks that were rolled back.
+	sameWriter := b.Writer == nil || a.Writer != nil && *a.Writer == *b.Writer
+	return sameRecords && sameRetention && sameWriter
 }
 
 type backupStored struct {

@@ -34,9 +34,13 @@ func Split(e catalog.Extent, data []byte, minEpoch int32) (parts []catalog.Exten
 		if i+1 < len(batches) {
 			limit, maxEpoch = batches[i+1].BaseOffset, min(max(batches[i+1].LeaderEpoch, minEpoch), e.LastEpoch)
 		}
-		fits := b.BaseOffset == next || b.NextOffset() == limit && (b.BaseOffset > next || b.pos == 0) ||
-			gapsAllowed && b.BaseOffset > next && b.NextOffset() < limit
-		if !fits || b.NextOffset() <= next || b.NextOffset() > e.End || b.LeaderEpoch < minEpoch || b.LeaderEpoch > maxEpoch {
+		adjoinsPrevious, afterGap := b.BaseOffset == next, b.BaseOffset > next
+		adjoinsNext := b.NextOffset() == limit && (afterGap || b.pos == 0)
+		betweenGaps := afterGap && b.NextOffset() < limit
+		placed := adjoinsPrevious || adjoinsNext || gapsAllowed && betweenGaps
+		endFits := next < b.NextOffset() && b.NextOffset() <= e.End
+		epochFits := minEpoch <= b.LeaderEpoch && b.LeaderEpoch <= maxEpoch
+		if !placed || !endFits || !epochFits {
 			continue
 		}
 		if b.pos > pos {

@@ -282,7 +282,11 @@ func (w *Writer) settle(h *record.Header, batch []byte) (abort []byte) {
 		return nil
 	}
 	delete(w.open, h.ProducerID)
-	if !open || w.mayCommit(first, h.BaseOffset) && (h.BaseOffset < w.cut.Offset || w.cut.Commits(h.ProducerID, first)) {
+	if !open {
+		return nil
+	}
+	endedByCut := h.BaseOffset < w.cut.Offset || w.cut.Commits(h.ProducerID, first)
+	if w.mayCommit(first, h.BaseOffset) && endedByCut {
 		return nil
 	}
 	abort = AsAbort(h, batch)

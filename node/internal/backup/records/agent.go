@@ -226,7 +226,9 @@ func (a *Agent) Age() time.Duration {
 func (a *Agent) led() (list []*replica.Partition) {
 	image, all := a.env.Image(), a.env.Config().Backup().Enabled
 	for _, p := range a.env.Replicas.Partitions() {
-		if leader, _ := p.Leader(); leader == a.env.Self && (!internal(p.Topic()) || p.Topic() == meta.OffsetsTopic) && inCut(image, p.Topic(), all) {
+		leader, _ := p.Leader()
+		holdsRecordsOrOffsets := !internal(p.Topic()) || p.Topic() == meta.OffsetsTopic
+		if leader == a.env.Self && holdsRecordsOrOffsets && inCut(image, p.Topic(), all) {
 			list = append(list, p)
 		}
 	}

@@ -184,7 +184,7 @@ func (c *Coordinator) backUp(t *task.T, owner catalog.Owner, check bool) error {
 		return storeError{err}
 	}
 	var last *cut
-	for attempt := 0; attempt < cutAttempts && (last == nil || last.err != nil && !last.lasting); attempt++ {
+	for attempt := 0; attempt < cutAttempts && (last == nil || last.retriable()); attempt++ {
 		awake := t.Sleep(t.Now().Add(time.Duration(attempt) * firstPause / 10))
 		writer, coordinates := c.duty.mandate(t.Now())
 		if !awake || !coordinates {

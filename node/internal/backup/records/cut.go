@@ -50,6 +50,9 @@ type cut struct {
 	overtaken map[plan.Key]bool
 }
 
+// retriable reports whether the cut has failed for a reason that may be gone at the next attempt.
+func (c *cut) retriable() bool { return c.err != nil && !c.lasting }
+
 // takeCut runs the five steps of a cut. Commits of transactions wait for at most the given time.
 func takeCut(t *task.T, env *Env, local *Agent, writer int32, pause time.Duration) *cut {
 	c := &cut{env: env, local: local, id: env.random(), writer: writer, all: env.Config().Backup().Enabled, image: env.Image(), overtaken: map[plan.Key]bool{}}

@@ -146,7 +146,9 @@ func (k *keeper) commit(t *task.T, complete bool) error {
 	next.Sequence, next.WrittenMs = next.Sequence+1, t.UnixMilli()
 	body, sum, err := encode(next)
 	fresh := next.CutMs-k.storedCutMs < task.Knob(t.Runtime(), "backup-idle-refresh", 20*time.Second, idleRefresh).Milliseconds()
-	if err != nil || sum == k.stored && fresh && !(complete && k.layered) {
+	upToDate := sum == k.stored && fresh
+	mustMergeLayers := complete && k.layered
+	if err != nil || upToDate && !mustMergeLayers {
 		return err
 	}
 	k.loaded, k.stored = false, digest{}

@@ -53,7 +53,8 @@ func (c *logCopy) run(t *task.T, until clock.Instant) (plan.Outcome, error) {
 		}
 		// Stop at the deadline, but not midway through the compacted part of the log. A job that resumed there could
 		// have missed a tombstone, and the whole log would have to be copied again (plan.Outdated).
-		if !c.job.Rewrite && t.Now() >= until && c.out.progressed() && (c.next == c.job.From || c.next >= c.log.CleanerOffset()) {
+		wantsToStop := !c.job.Rewrite && t.Now() >= until && c.out.progressed()
+		if wantsToStop && (c.next == c.job.From || c.next >= c.log.CleanerOffset()) {
 			return plan.Postponed, nil
 		}
 		batches, e, err := c.read(t)
@@ -104,7 +105,8 @@ func (c *logCopy) read(t *task.T) ([]byte, catalog.Extent, error) {
 		} else if err == nil {
 			err = catalog.CheckBatch(&h, batch)
 		}
-		if err == nil && (h.NextOffset() <= e.End || n > 0 && h.BaseOffset < e.End || h.LeaderEpoch > c.job.LeaderEpoch || h.BaseOffset >= c.log.LogEndOffset()) {
+		overlaps := h.NextOffset() <= e.End || n > 0 && h.BaseOffset < e.End
+		if err == nil && (overlaps || c.isFromFuture(&h)) {
 			err = fmt.Errorf("%w: the batch has offset %d and leader epoch %d", record.ErrCorrupt, h.BaseOffset, h.LeaderEpoch)
 		}
 		if err != nil {
@@ -125,6 +127,11 @@ func (c *logCopy) read(t *task.T) ([]byte, catalog.Extent, error) {
 	return data[:n], e, nil
 }
 
+// isFromFuture reports whether a batch has a later leader epoch than the job, or begins at or after the log end offset.
+func (c *logCopy) isFromFuture(h *record.Header) bool {
+	return h.LeaderEpoch > c.job.LeaderEpoch || h.BaseOffset >= c.log.LogEndOffset()
+}
+
 // add appends batches to the open pack, and their extent e to the job's result. Both come from logCopy.read.
 func (c *logCopy) add(batches []byte, e catalog.Extent) {
 	c.next = e.End
@@ -135,7 +142,9 @@ func (c *logCopy) add(batches []byte, e catalog.Extent) {
 		e.Pack, e.Pos, e.Bytes = c.out.openID(), uint32(len(c.out.buf)), uint32(len(batches))
 	}
 	list := c.result.Extents
-	if n := len(list) - 1; n >= 0 && list[n].End == e.Base && (list[n].Pack == e.Pack || e.Pack == 0) {
+	n := len(list) - 1
+	adjoinsLast := n >= 0 && list[n].End == e.Base
+	if adjoinsLast && (list[n].Pack == e.Pack || e.Pack == 0) {
 		last := list[n]
 		e.Base, e.Pack, e.Pos, e.CRC, list = last.Base, last.Pack, last.Pos, last.CRC, list[:n]
 		e.Bytes, e.MaxTimestamp = last.Bytes+e.Bytes, max(last.MaxTimestamp, e.MaxTimestamp)
@@ -165,7 +174,8 @@ func (c *logCopy) compare(t *task.T, last catalog.Extent) (plan.Outcome, error) 
 	if same {
 		data, err := c.log.ReadInto(t, last.End-1, record.HeaderSize, storage.ToLogEnd, true, nil)
 		h, batch, parseErr := catalog.FirstBatch(data)
-		if err == nil && (len(data) == 0 || parseErr == nil && h.BaseOffset >= last.End) {
+		batchGone := len(data) == 0 || parseErr == nil && h.BaseOffset >= last.End
+		if err == nil && batchGone {
 			if last.LastCRC == 0 && s.Epoch == last.LastEpoch {
 				return plan.Copied, nil
 			}
@@ -177,7 +187,9 @@ func (c *logCopy) compare(t *task.T, last catalog.Extent) (plan.Outcome, error) 
 		if err != nil {
 			return plan.Failed, fmt.Errorf("%s: offset %d: %w", c.replica, last.End-1, err)
 		}
-		same = (h.LeaderEpoch == last.LastEpoch || last.LastEpoch < 0) && (last.LastCRC == 0 || identity(&h) == 0 || h.CRC == last.LastCRC)
+		epochMatches := h.LeaderEpoch == last.LastEpoch || last.LastEpoch < 0
+		crcMatches := last.LastCRC == 0 || identity(&h) == 0 || h.CRC == last.LastCRC
+		same = epochMatches && crcMatches
 	}
 	if same {
 		return plan.Copied, nil

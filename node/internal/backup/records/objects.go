@@ -59,7 +59,8 @@ func readListed(t *task.T, s objstore.Store) (found Catalogs, err error) {
 		}
 		// Reading an object that was moved to an archive storage class fails with ErrUnreadable. If that happens at
 		// catalog.LatestKey and a copy exists, treat the object as damaged, so that the copy is read.
-		if errors.Is(err, catalog.ErrDamaged) || errors.Is(err, bucket.ErrUnreadable) && key == catalog.LatestKey && len(listing) > 1 {
+		hasCopy := key == catalog.LatestKey && len(listing) > 1
+		if errors.Is(err, catalog.ErrDamaged) || errors.Is(err, bucket.ErrUnreadable) && hasCopy {
 			found.Damaged, err = append(found.Damaged, key), nil
 		}
 		return got.catalog, got.version, err
@@ -165,8 +166,12 @@ func putCatalog(t *task.T, s objstore.Store, key string, data []byte, cond objst
 // storage and the backup of group offsets continue then, and a restore must not take them back to that old cut.
 func dropCut(t *task.T, s objstore.Store) error {
 	found, err := ReadCatalogs(t, s)
-	if err != nil || found.Newest == nil || found.Newest.CutMs == 0 && !found.Layered {
+	if err != nil || found.Newest == nil {
 		return err
+	}
+	alreadyDropped := found.Newest.CutMs == 0 && !found.Layered
+	if alreadyDropped {
+		return nil
 	}
 	found.Newest.CutMs, found.Newest.Groups = 0, nil
 	return found.Replace(t, s)
