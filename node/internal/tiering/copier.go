@@ -159,7 +159,7 @@ func (p *Partition) applyRetention(t *task.T, v view, s *cachedManifest) (plan.L
 		return l, storage.ErrInterrupted
 	case s.LeaderEpoch > v.LeaderEpoch:
 		return l, fmt.Errorf("%w: %d, and this leader has %d", errFenced, s.LeaderEpoch, v.LeaderEpoch)
-	case l.Start < s.End && (p.copier.divergedAt > 0 || !plan.Continues(&s.Manifest, l) || p.sharesEpoch(v, s)):
+	case l.Start < s.End && p.hasDiverged(v, s, l):
 		p.copier.divergedAt = s.End
 		return l, fmt.Errorf("%w: it ends at offset %d", errDiverged, s.End)
 	}
@@ -182,6 +182,12 @@ func (p *Partition) applyRetention(t *task.T, v view, s *cachedManifest) (plan.L
 		return l, err
 	}
 	return p.describe(t), nil
+}
+
+// hasDiverged reports whether the local log l and the remote log s have different histories. An earlier finding of
+// divergence still counts.
+func (p *Partition) hasDiverged(v view, s *cachedManifest, l plan.Log) bool {
+	return p.copier.divergedAt > 0 || !plan.Continues(&s.Manifest, l) || p.sharesEpoch(v, s)
 }
 
 // retention returns the limits that apply to both tiers together.
@@ -416,7 +422,9 @@ func (p *Partition) evictSegments(t *task.T, v view, l plan.Log, unwanted []plan
 		return nil
 	}
 	c, log, s := &p.copier, p.replica.Log(), p.known(v.at)
-	if behind := s == nil || s.End < unwanted[len(unwanted)-1].End; behind && !v.Leads && (l.End != c.idleEnd || t.Now() >= c.rereadAt) {
+	behind := s == nil || s.End < unwanted[len(unwanted)-1].End
+	awaitsLeader := behind && !v.Leads
+	if awaitsLeader && (l.End != c.idleEnd || t.Now() >= c.rereadAt) {
 		if s, err = p.refresh(t, v); err != nil {
 			c.evictAt = 0
 			return err

@@ -42,8 +42,13 @@ func (p *Partition) noteDownload(now clock.Instant, key chunkKey, from, to int64
 	start := p.replica.Log().LogStartOffset()
 	p.mu.Lock()
 	x := p.suspect
-	if x != nil && (x.to <= start || x.key.at != key.at || x.key == key && err == nil || x.key != key && x.lost == nil && now.Sub(x.last) > suspectTTL.In(p.m.tasks.Runtime())) {
-		x = nil
+	if x != nil {
+		obsolete := x.to <= start || x.key.at != key.at
+		readable := x.key == key && err == nil
+		mayExpire := x.key != key && x.lost == nil
+		if obsolete || readable || mayExpire && now.Sub(x.last) > suspectTTL.In(p.m.tasks.Runtime()) {
+			x = nil
+		}
 	}
 	if x == nil && isLoss(err) && to > start {
 		x = &suspect{key: key, from: from, to: to, first: now, manifest: p.stored}

@@ -32,13 +32,18 @@ func (p *Partition) await(t *task.T, until clock.Instant, offset int64, try func
 			return nil
 		}
 		v, tiered := p.view()
-		if s := p.known(v.at); offset >= 0 && (offset < p.replica.Log().LogStartOffset() || s != nil && offset < s.Start) {
+		if s := p.known(v.at); offset >= 0 && p.isBelowStart(s, offset) {
 			return errLogChanged
 		}
 		if !tiered || t.Now() >= until || p.loaded.Wait(t, seen, min(until, t.Now().Add(millis(p.m.config().BackoffMs)))) == task.Stopping {
 			return cmp.Or(p.replica.Log().Err(), readError(err))
 		}
 	}
+}
+
+// isBelowStart reports whether an offset is below the start of the replica's log or of the manifest s, which may be nil.
+func (p *Partition) isBelowStart(s *cachedManifest, offset int64) bool {
+	return offset < p.replica.Log().LogStartOffset() || s != nil && offset < s.Start
 }
 
 // UploadedEnd returns the first offset that the leader has not uploaded, or -1 if the remote log is empty.

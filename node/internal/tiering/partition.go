@@ -133,7 +133,9 @@ func (p *Partition) refresh(t *task.T, v view) (*cachedManifest, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	if s.ID.Sequence < before.ID.Sequence || expected && !s.Exists() || max(s.End, log.LogStartOffset()) < evicted {
+	older := s.ID.Sequence < before.ID.Sequence
+	missing := expected && !s.Exists()
+	if older || missing || max(s.End, log.LogStartOffset()) < evicted {
 		return nil, fmt.Errorf("%s: %w", v.at.ManifestKey(), errManifestLost)
 	}
 	if err := p.checkManifest(t, v, &s); err != nil {
@@ -239,7 +241,7 @@ func (p *Partition) Stats() Stats {
 // finish notes the outcome of background work, counts the failures in a row, and returns when to try again.
 func (p *Partition) finish(t *task.T, v view, err error, failures *int) (retryAt clock.Instant) {
 	now := t.Now()
-	if err != nil && (t.Stopping() || errors.Is(err, storage.ErrInterrupted) || !p.isCurrent(v)) {
+	if err != nil && p.wasInterrupted(t, v, err) {
 		return now.Add(p.m.backoff(1))
 	}
 	p.mu.Lock()
@@ -260,4 +262,9 @@ func (p *Partition) finish(t *task.T, v view, err error, failures *int) (retryAt
 		p.m.env.Emit(Failed{p.id(), int64(n), err})
 	}
 	return now.Add(p.m.backoff(*failures))
+}
+
+// wasInterrupted reports whether background work that ended with err was cut short, which does not count as a failure.
+func (p *Partition) wasInterrupted(t *task.T, v view, err error) bool {
+	return t.Stopping() || errors.Is(err, storage.ErrInterrupted) || !p.isCurrent(v)
 }

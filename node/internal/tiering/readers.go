@@ -38,7 +38,9 @@ type readers []reader
 func (rs *readers) note(now clock.Instant, chunk chunkKey, offset int64) (r reader, left []chunkKey) {
 	list, at := *rs, -1
 	for i, x := range list {
-		if x.offset <= offset && offset <= x.chunk.end && (at < 0 || x.offset > list[at].offset) {
+		mayContinue := x.offset <= offset && offset <= x.chunk.end
+		closer := at < 0 || x.offset > list[at].offset
+		if mayContinue && closer {
 			at = i
 		}
 	}

@@ -162,7 +162,9 @@ func (p *Partition) recover(t *task.T, v view) error {
 	}
 	var last *remotelog.Index
 	l, open := p.offsets(), p.replica.Log().OngoingTxns()
-	if !s.Empty() && l.Start < s.End && (!plan.Continues(&s.Manifest, l) || len(open) > 0 && open[0].FirstOffset < s.End) {
+	needsRemoteLog := !s.Empty() && l.Start < s.End
+	tieredTxnOpen := len(open) > 0 && open[0].FirstOffset < s.End
+	if needsRemoteLog && (!plan.Continues(&s.Manifest, l) || tieredTxnOpen) {
 		e := s.Entries[len(s.Entries)-1]
 		switch index, err := p.readProducers(t, v, e); {
 		case errors.Is(err, errIndexLost): // continue without the index, or the partition would never have a leader again

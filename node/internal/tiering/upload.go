@@ -35,7 +35,8 @@ type segmentUpload struct {
 func (p *Partition) checkUnfinished(t *task.T, s *cachedManifest, l plan.Log) error {
 	if u := p.copier.unfinished; u != nil && u.entry.ID.Sequence == s.ID.Sequence+1 && u.entry.Base == max(s.End, l.Start) {
 		_, info, err := p.m.env.Objects.Get(t, s.Location.Key(remotelog.SegmentObject, u.entry.Base, u.entry.ID), 0, nil, bucket.Deadline(t, 0))
-		unusable := err == nil && info.Size != u.entry.Bytes || errors.Is(err, objstore.ErrNotExist) || errors.Is(err, objstore.ErrDenied)
+		wrongSize := err == nil && info.Size != u.entry.Bytes
+		unusable := wrongSize || errors.Is(err, objstore.ErrNotExist) || errors.Is(err, objstore.ErrDenied)
 		if !unusable {
 			return err
 		}

@@ -208,8 +208,12 @@ func (c *Cache[K, V]) ForgetIdle(t *task.T, key K) bool {
 	var gone []V
 	now := t.Now()
 	c.mu.Lock()
-	if x := c.items[key]; x != nil && x.done && x.pinnedUntil <= now && (x.class == idle || x.heldUntil <= now) {
-		gone = c.remove(x, gone)
+	if x := c.items[key]; x != nil && x.done {
+		pinned := now < x.pinnedUntil
+		held := x.class != idle && now < x.heldUntil
+		if !pinned && !held {
+			gone = c.remove(x, gone)
+		}
 	}
 	c.mu.Unlock()
 	c.dropAll(t, gone)

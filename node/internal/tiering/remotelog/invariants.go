@@ -7,8 +7,9 @@ import "fmt"
 func (m *Manifest) CheckInvariants() error {
 	next := m.Start
 	for i, e := range m.Entries {
+		baseFits := e.Base == next || i == 0 && e.Base < next
 		switch {
-		case e.End <= next || e.Base > next || i > 0 && e.Base != next:
+		case e.End <= next || !baseFits:
 			return fmt.Errorf("the entry [%d, %d) does not continue at offset %d", e.Base, e.End, next)
 		case e.ID.Sequence > m.ID.Sequence:
 			return fmt.Errorf("the entry [%d, %d) was uploaded for manifest %d, and this is %d", e.Base, e.End, e.ID.Sequence, m.ID.Sequence)

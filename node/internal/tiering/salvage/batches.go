@@ -57,11 +57,18 @@ func intactRuns(chunk run, chunkBytes int64, m *remotelog.Manifest) (runs []run)
 	}
 	for i, x := range all {
 		follows, precedes := i > 0, i+1 < len(all)
-		placed := damagedBytes > 0 && (!follows || all[i-1].intact) ||
-			x.BaseOffset == next || x.NextOffset() == chunk.To || precedes && x.NextOffset() == all[i+1].BaseOffset
-		epochFits := damagedBytes > 0 || x.LeaderEpoch == m.EpochAt(x.LastOffset()) ||
-			follows && x.LeaderEpoch == all[i-1].LeaderEpoch || precedes && x.LeaderEpoch == all[i+1].LeaderEpoch
-		if !x.intact || !placed || !epochFits || x.NextOffset() <= next || follows && x.BaseOffset < next || x.NextOffset() > chunk.To {
+		afterDamage := follows && !all[i-1].intact
+		adjoinsPrevious := x.BaseOffset == next
+		adjoinsNext := x.NextOffset() == chunk.To || precedes && x.NextOffset() == all[i+1].BaseOffset
+		placed := damagedBytes > 0 && !afterDamage || adjoinsPrevious || adjoinsNext
+
+		epochOfPrevious := follows && x.LeaderEpoch == all[i-1].LeaderEpoch
+		epochOfNext := precedes && x.LeaderEpoch == all[i+1].LeaderEpoch
+		epochFits := damagedBytes > 0 || x.LeaderEpoch == m.EpochAt(x.LastOffset()) || epochOfPrevious || epochOfNext
+
+		overlaps := x.NextOffset() <= next || follows && x.BaseOffset < next
+		offsetsFit := placed && !overlaps && x.NextOffset() <= chunk.To
+		if !x.intact || !offsetsFit || !epochFits {
 			continue
 		}
 		if len(runs) == 0 || x.BaseOffset != next {

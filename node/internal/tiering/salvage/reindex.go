@@ -110,7 +110,11 @@ func (b *builder) scan(key string, size int64, visit func(batch) bool) error {
 // neighbour returns the segment index of b.pieces[i] if that piece begins or ends at the given offset. It
 // returns nil otherwise, or if the index object is lost.
 func (b *builder) neighbour(i int, offset int64) (*remotelog.Index, error) {
-	if i < 0 || i >= len(b.pieces) || b.pieces[i].Base != offset && b.pieces[i].End != offset {
+	if i < 0 || i >= len(b.pieces) {
+		return nil, nil
+	}
+	adjoins := b.pieces[i].Base == offset || b.pieces[i].End == offset
+	if !adjoins {
 		return nil, nil
 	}
 	x, err := b.indexOf(b.pieces[i])

@@ -68,12 +68,15 @@ func overlapping(all []index.Txn, r Range) (list []index.Txn) {
 // key.
 func (b *builder) mustCopy(p piece) bool {
 	listed := b.old.From(p.Base)
-	return b.Target != nil || p.fromBackup || p.shortened || p.reindexed && b.Leader == nil && (len(listed) == 0 || listed[0].ID != p.ID)
+	unlisted := len(listed) == 0 || listed[0].ID != p.ID
+	indexMayBeOverwritten := p.reindexed && b.Leader == nil && unlisted
+	return b.Target != nil || p.fromBackup || p.shortened || indexMayBeOverwritten
 }
 
 // rewrite returns the pieces that take the place of p, and whether some of p's bytes could not be read.
 func (b *builder) rewrite(p piece, late []index.Txn) (out []piece, damaged bool, err error) {
-	if !p.damaged && (b.DryRun || !b.mustCopy(p)) && len(late) == 0 {
+	needsRepair := p.damaged || len(late) > 0
+	if !needsRepair && (b.DryRun || !b.mustCopy(p)) {
 		return []piece{p}, false, nil
 	}
 	p.index, err = b.indexOf(p)

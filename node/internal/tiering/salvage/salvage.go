@@ -249,7 +249,9 @@ func (b *builder) findUploads() {
 		b.listed[info.Key], newest = info, max(newest, o.ID.Sequence)
 		// An upload beyond the manifest's end has failed if the manifest was written after that upload began.
 		failed := o.Base >= b.old.End && o.ID.Sequence <= b.old.ID.Sequence
-		if ok && (o.Kind == remotelog.SegmentObject || o.Kind == remotelog.IndexObject) && !failed && o.ID.Attempt != remotelog.GapAttempt(o.Base) {
+		segmentOrIndex := ok && (o.Kind == remotelog.SegmentObject || o.Kind == remotelog.IndexObject)
+		isGap := o.ID.Attempt == remotelog.GapAttempt(o.Base)
+		if segmentOrIndex && !failed && !isGap {
 			o.Kind = remotelog.SegmentObject
 			b.uploads = append(b.uploads, o)
 			if o.ID.Attempt != remotelog.CopyAttempt(o.Base) {

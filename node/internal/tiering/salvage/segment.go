@@ -65,7 +65,9 @@ func (b *builder) describe(o remotelog.Object, limit int64) (piece, error) {
 	if bucket.IsLost(err) {
 		// A missing index is not reported as damage if the upload or copy may be unfinished. The index is written
 		// after the segment, and is never written if the segment's records were deleted during the upload.
-		unfinished := o.ID.Sequence == b.old.ID.Sequence+1 || o.Base < b.old.Start && (len(b.old.Entries) == 0 || b.old.Entries[0].ID != o.ID)
+		isFirstEntry := len(b.old.Entries) > 0 && b.old.Entries[0].ID == o.ID
+		deleted := o.Base < b.old.Start && !isFirstEntry
+		unfinished := o.ID.Sequence == b.old.ID.Sequence+1 || deleted
 		copying := o.ID.Sequence > b.old.ID.Sequence && o.ID.Attempt == remotelog.CopyAttempt(o.Base)
 		if !unfinished && !copying || !errors.Is(err, objstore.ErrNotExist) {
 			b.bad = append(b.bad, b.indexKey(e))
