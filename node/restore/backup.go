@@ -73,7 +73,8 @@ func (b *recordBackup) exists() bool { return b.Sequence > 0 }
 // only for Spec.Verify on its own store, because otherwise they may be meant for the new cluster.
 func (c *cluster) expectsCatalog(spec *Spec) bool {
 	_, dynamic := c.image.Config(meta.BrokerResource, "").Get(config.BackupRecords)
-	return bucket.TopicOptsIn(c.image) || (dynamic || spec.Verify && spec.Source == nil) && c.settingsOn(spec.Config).Backup().Enabled
+	settingsApply := dynamic || spec.Verify && spec.Source == nil
+	return bucket.TopicOptsIn(c.image) || settingsApply && c.settingsOn(spec.Config).Backup().Enabled
 }
 
 func readEarlier(t *task.T, s objstore.Store, copies []catalog.CopyName, atMs int64) (*catalog.Catalog, error) {
@@ -95,7 +96,8 @@ func (b *recordBackup) findMissing(t *task.T, s objstore.Store) error {
 		// object at catalog.LatestKey is gone, it may have been that catalog.
 		newer := name.Sequence > b.Sequence+1 || name.Sequence > b.Sequence && b.found.Latest == ""
 		sizes[name] = o.Size
-		if ok && (!b.exists() || name.Series == b.Series && newer) {
+		aheadOfCatalog := !b.exists() || name.Series == b.Series && newer
+		if ok && aheadOfCatalog {
 			b.newerPacks++
 		}
 	}
@@ -122,10 +124,14 @@ func (b *recordBackup) confirm(t *task.T, s objstore.Store) error {
 		return nil
 	}
 	now, err := records.ReadCatalogs(t, s)
-	if err == nil && now.Newest != nil && (b.found.Newest == nil || now.Newest.Sequence > b.found.Newest.Sequence) {
+	if err != nil || now.Newest == nil {
+		return err
+	}
+	storedSince := b.found.Newest == nil || now.Newest.Sequence > b.found.Newest.Sequence
+	if storedSince {
 		b.newerPacks = 0
 	}
-	return err
+	return nil
 }
 
 // metadata returns the newer of the catalog's metadata and the object at bucket.MetadataKey. The warning is that of
@@ -215,7 +221,9 @@ func (b *recordBackup) chooseTopics(c *cluster, spec *Spec) error {
 		wanted := slices.Contains(spec.Topics, entry.Name) || spec.Deleted && len(spec.Topics) == 0
 		// Restore the entry if no topic has its name, or if its topic has opted out of the backup. In the second case
 		// the topic exists with the same ID, but has no current entry.
-		if t := c.topics[entry.Name]; wanted && newest[entry.Name] == entry && (t == nil || t.id == entry.ID && t.backup == nil) {
+		t := c.topics[entry.Name]
+		restorable := t == nil || t.id == entry.ID && t.backup == nil
+		if wanted && newest[entry.Name] == entry && restorable {
 			c.undelete(entry)
 		}
 	}
@@ -259,8 +267,9 @@ func (c *cluster) undelete(entry *catalog.Topic) {
 // the time that the spec selects.
 func (c *cluster) wanted(spec *Spec, m *remotelog.Manifest) bool {
 	t, name := c.byID[m.Location.Topic], m.TopicName
+	fromCatalog := t != nil && (t.undeleted || spec.AtMs != 0)
 	switch {
-	case t != nil && (t.undeleted || spec.AtMs != 0) && !t.tiered():
+	case fromCatalog && !t.tiered():
 		return false
 	case t != nil:
 		name = t.name

@@ -319,8 +319,11 @@ func (c *cluster) keepOffsets(offsets []group.CommittedOffset) (kept []group.Com
 		if t == nil || o.Key.Partition < 0 || int(o.Key.Partition) >= len(t.partitions) {
 			continue
 		}
-		if id := o.Offset.TopicID; id != t.id && (id != meta.UUID{} || t.newerAt >= 0 && c.image.Topic(t.name) != nil) {
-			continue // the offset may belong to an earlier topic with this name
+		if id := o.Offset.TopicID; id != t.id {
+			hasID := id != meta.UUID{}
+			if hasID || c.wasRecreated(t) {
+				continue // the offset may belong to an earlier topic with this name
+			}
 		}
 		p := t.partitions[o.Key.Partition]
 		if start := p.start(); 0 <= o.Offset.Offset && o.Offset.Offset < start {
@@ -342,6 +345,9 @@ func (c *cluster) keepOffsets(offsets []group.CommittedOffset) (kept []group.Com
 	}
 	return kept
 }
+
+// wasRecreated reports whether t was created after the backup, which has an earlier topic with the same name.
+func (c *cluster) wasRecreated(t *topic) bool { return t.newerAt >= 0 && c.image.Topic(t.name) != nil }
 
 // records returns the new cluster's initial metadata records.
 func (c *cluster) records() (out []meta.Record) {

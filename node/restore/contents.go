@@ -35,7 +35,12 @@ func mirrors(settings map[string]string) bool {
 // backup has no cut, it sets one only with Spec.AtMs.
 func (b *recordBackup) assignCuts(c *cluster, spec *Spec) {
 	for _, t := range c.sorted() {
-		if b.CutMs == 0 && spec.AtMs == 0 || spec.PartialTransactions || mirrors(t.settings) || t.backup == nil && b.existedAtCut(t) {
+		noCut := b.CutMs == 0 && spec.AtMs == 0
+		if noCut || spec.PartialTransactions || mirrors(t.settings) {
+			continue
+		}
+		optedOut := t.backup == nil && b.existedAtCut(t)
+		if optedOut {
 			continue
 		}
 		for i, p := range t.partitions {
@@ -131,8 +136,12 @@ func (b *recordBackup) localLog(p *partition, from catalog.Partition, deleted bo
 func (p *partition) findSkipped(from *catalog.Partition) {
 	next := max(p.local.Start, p.local.TieredEnd)
 	for _, e := range p.local.Extents {
-		if end := gapEnd(e); end > next && (end <= max(from.Start, p.deletedBelow) || end == e.Base && (!p.topic.tiered() || next >= from.TieredEnd)) {
-			p.skipped = append(p.skipped, salvage.Range{From: next, To: end})
+		if end := gapEnd(e); end > next {
+			deleted := end <= max(from.Start, p.deletedBelow)
+			mayBeLostSegment := end != e.Base || p.topic.tiered() && next < from.TieredEnd
+			if deleted || !mayBeLostSegment {
+				p.skipped = append(p.skipped, salvage.Range{From: next, To: end})
+			}
 		}
 		next = e.End
 	}

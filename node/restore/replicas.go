@@ -50,8 +50,12 @@ func (w *replicaWriter) write(t *task.T) (err error) {
 	if limited, ok := w.spec.Disk.(disk.DescriptorLimiter); ok {
 		cfg.DescriptorLimit = max(limited.DescriptorLimit(), 0) / 2 / len(paths)
 	}
+	needed := len(paths)
+	if len(w.contents.Topics) == 0 {
+		needed = min(needed, 1) // for the group offsets
+	}
 	var dirs []*storage.Dir
-	for i := 0; i < len(paths) && err == nil && (i == 0 || len(w.contents.Topics) > 0); i++ {
+	for i := 0; i < needed && err == nil; i++ {
 		// Each directory draws random numbers under its own lock, so they must not share a generator.
 		env := storage.Env{RT: t.Runtime(), Disk: w.spec.Disk, Rand: rand.New(rand.NewPCG(w.spec.Rand.Uint64(), 0))}
 		var dir *storage.Dir

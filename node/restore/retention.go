@@ -64,7 +64,9 @@ func (c *cluster) keepRetention(old *bucket.Retention, node *config.Config) {
 	} {
 		changed := 0
 		for _, t := range c.sorted() {
-			if _, overridden := t.settings[s.name]; s.differs && (t.tiered() || t.backup != nil) && !overridden {
+			_, overridden := t.settings[s.name]
+			hasRecords := t.tiered() || t.backup != nil
+			if s.differs && hasRecords && !overridden {
 				t.settings[s.name] = s.value
 				if t.tiered() { // a tiered topic is never compacted, whatever the default
 					t.settings[s.name] = strings.TrimPrefix(strings.TrimPrefix(s.value, "compact"), ",")

@@ -54,7 +54,8 @@ func (r tieredRestore) run(t *task.T, c *cluster) (manifests []storedManifest, e
 		}
 	}
 	var done task.Int64
-	if r.spec.Progress != nil && total > 0 && (how.Verify || how.Target != nil) {
+	readsRecords := how.Verify || how.Target != nil
+	if r.spec.Progress != nil && total > 0 && readsRecords {
 		how.Progress = func(bytes int64) { r.spec.Progress(min(done.Add(bytes), total), total) }
 	}
 	results := make([]salvage.Result, len(tiered))
