@@ -46,7 +46,9 @@ func (r *gapReader) missingAfter(t *task.T, i int, end int64) (bases []int64, de
 			return nil, false, err
 		}
 		rel, ok := lastIndexed(b, suffix)
-		g.Indexed = g.Indexed || ok && end <= base+int64(rel) && base+int64(rel) < r.segments[i+1].Base
+		offset := base + int64(rel)
+		inGap := ok && end <= offset && offset < r.segments[i+1].Base
+		g.Indexed = g.Indexed || inGap
 	}
 	bases, dense = r.plan.MissingIn(g)
 	return bases, dense, nil

@@ -127,7 +127,8 @@ func (u *unsyncedSegment) checkOrder(t *task.T, sc *segment.Scanner, b *segment.
 	// would seem to lie above the recovery point, and would be truncated. So a gap across the recovery point is
 	// accepted only if compaction can explain it. cleanup.policy is not consulted, because the log may have been
 	// compacted under an earlier policy.
-	u.compacted = u.compacted || b.BaseOffset > u.End && u.End < u.Point && b.LastOffset() > u.Point
+	gapSpansPoint := b.BaseOffset > u.End && u.End < u.Point && b.LastOffset() > u.Point
+	u.compacted = u.compacted || gapSpansPoint
 	if u.compacted && (u.i+1 == len(u.Segments) || b.NextOffset() > u.Segments[u.i+1].Base) {
 		return fmt.Errorf("%w at position %d: offset %d, expected %d", segment.ErrBadBatch, b.Pos, b.BaseOffset, u.End)
 	}

@@ -151,7 +151,9 @@ func (p *patch) take(data PeerData, at int64, emit func([]byte) error) (int64, e
 		}
 		p.lastEpoch = max(p.lastEpoch, b.LeaderEpoch)
 		p.next, p.bytes, at = b.NextOffset(), p.bytes+int64(len(one)), b.NextOffset()
-		p.identical = p.identical && b.Count == b.LastOffsetDelta+1 && (p.Open || p.bytes <= p.End-p.Pos)
+		uncompacted := b.Count == b.LastOffsetDelta+1
+		fitsHole := p.Open || p.bytes <= p.End-p.Pos
+		p.identical = p.identical && uncompacted && fitsHole
 		if err := emit(one); err != nil {
 			return at, err
 		}
@@ -167,7 +169,8 @@ func (p *patch) accepts(b *segment.Batch, sameHistory bool) bool {
 	sameHistory = sameHistory || epochFits || deletedEpochFits
 	// The batch must not start below p.next. The exception is a compressed message of magic 0 or 1 at the start of
 	// the segment, because the segment's base offset may lie inside such a message.
-	follows := b.BaseOffset >= p.next || b.Magic < record.MagicV2 && p.Pos == 0 && p.next == p.From
+	legacyAtStart := b.Magic < record.MagicV2 && p.Pos == 0 && p.next == p.From
+	follows := b.BaseOffset >= p.next || legacyAtStart
 	endsInHole := b.NextOffset() <= p.To || p.Open
 	return sameHistory && follows && endsInHole
 }
