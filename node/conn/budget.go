@@ -154,8 +154,14 @@ func (b *Budget) allocateAndUnlock(a *arrival) []byte {
 // admit charges a frame for its next buffer if there is room; mu is held.
 func (b *Budget) admit(a *arrival) bool {
 	whole := charge{a.owner, advanced, bufferSize(a.size)}
-	if a.trusted && (b.exchange(a, whole) || !b.shares.canEverHold(whole) && b.admitOverflow(a)) {
-		return true
+	if a.trusted {
+		if b.exchange(a, whole) {
+			return true
+		}
+		oversized := !b.shares.canEverHold(whole)
+		if oversized && b.admitOverflow(a) {
+			return true
+		}
 	}
 	if a.read < firstBytes {
 		return false

@@ -252,7 +252,8 @@ func (s *State) checkFeatures(r *kmsg.BrokerRegistrationRequest) *apiError {
 	for name, level := range s.image.Features() {
 		ok := false
 		for _, f := range r.Features {
-			ok = ok || f.Name == name && f.MinSupportedVersion <= level && level <= f.MaxSupportedVersion
+			inRange := f.MinSupportedVersion <= level && level <= f.MaxSupportedVersion
+			ok = ok || f.Name == name && inRange
 		}
 		if !ok {
 			return failf(kerr.UnsupportedVersion, "")

@@ -139,7 +139,8 @@ func (c *change) recoveredLeader() (leader candidate, ok bool) {
 		}
 		return leader, ok
 	}
-	ok = ok && leader.active && (leader.Replaced || c.acceptable(leader.broker))
+	electable := func(x candidate) bool { return x.active && (x.Replaced || c.acceptable(x.broker)) }
+	ok = ok && electable(leader)
 	// Compare with the logs of inactive brokers too, because a broker reports its log before it is unfenced.
 	overall, _ := c.longest(r.reported)
 	unusable := slices.ContainsFunc(r.reported, func(x candidate) bool { return x.LogEnd == logreport.Unusable })
@@ -161,7 +162,8 @@ func (c *change) needsUnusable() (needs bool) {
 		if slices.Contains(complete, x.broker) && !x.Replaced {
 			return false
 		}
-		needs = needs || x.LogEnd == logreport.Unusable && (len(complete) == 0 || slices.Contains(complete, x.broker))
+		mayBeComplete := len(complete) == 0 || slices.Contains(complete, x.broker)
+		needs = needs || x.LogEnd == logreport.Unusable && mayBeComplete
 	}
 	return needs
 }

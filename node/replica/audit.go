@@ -102,7 +102,7 @@ func (a *auditor) partition(p *Partition) {
 	switch {
 	case state == nil || !slices.Contains(state.Replicas, a.env.self):
 		p.assert("I32", errors.New("the broker hosts a replica that the metadata does not assign to it"))
-	case p.reg.LeaderEpoch != state.LeaderEpoch || p.reg.PartitionEpoch < state.PartitionEpoch || p.leader != nil && state.Leader != a.env.self:
+	case a.contradictsMetadata(p, state):
 		p.assert("I31", fmt.Errorf("the replica is at %+v, the metadata at %+v", p.reg, registration(state)))
 	case p.minInSync() != want.minInSync:
 		p.assert("I31", fmt.Errorf("min.insync.replicas is %d instead of %d", p.minInSync(), want.minInSync))
@@ -121,6 +121,13 @@ func (a *auditor) partition(p *Partition) {
 		}
 	}
 	p.log.Audit(want.settings)
+}
+
+// contradictsMetadata reports whether a replica's epochs or role disagree with the partition's state in the metadata.
+func (a *auditor) contradictsMetadata(p *Partition, state *meta.Partition) bool {
+	wrongEpoch := p.reg.LeaderEpoch != state.LeaderEpoch || p.reg.PartitionEpoch < state.PartitionEpoch
+	wronglyLeads := p.leader != nil && state.Leader != a.env.self
+	return wrongEpoch || wronglyLeads
 }
 
 func (a *auditor) expected(p *Partition, image *meta.Image) *auditState {

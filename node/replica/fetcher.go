@@ -438,7 +438,8 @@ func (f *fetcher) handlePartition(t *task.T, x *followedPartition, p *kmsg.Fetch
 	}
 	old := a.HighWatermark > x.requested.offset || x.p.leaderHW.Load() == 0 // committed without this replica, or just recovered
 	step, err := x.p.applyResponse(t, x.epoch, x.requested, a, p.RecordBatches)
-	x.census.wanted = err == nil && step == partition.Append && (old || x.census.wanted)
+	appended := err == nil && step == partition.Append
+	x.census.wanted = appended && (old || x.census.wanted)
 	return f.scheduleNext(t, x, step, err, p.ErrorCode)
 }
 

@@ -190,7 +190,8 @@ func (p *Partition) mayLackTiered(reg partition.Registration) bool {
 		// yet.
 		last := max(p.log.LatestEpoch(), 0)
 		unwritten := reg.LeaderEpoch-last > meta.RecoveryEpochGap(last)/2
-		suspect = suspect || reg.Recovering && unwritten && p.env.image.Load().Recovery().ID != ""
+		mayBeOldCopy := reg.Recovering && unwritten
+		suspect = suspect || mayBeOldCopy && p.env.image.Load().Recovery().ID != ""
 	}
 	if !suspect {
 		return false

@@ -130,7 +130,11 @@ func (f *fetch) mayRead(now clock.Instant, p *partition) bool {
 // shortenForPause applies [pause.Broker.FetchDeadline], unless the fetch is the one that should get the last attempt.
 func (f *fetch) shortenForPause(now clock.Instant) {
 	until, own := f.s.m.Pauses.FetchDeadline(now, f.s.key)
-	if until < f.Deadline && (!own || f.s.claim.Phase() > pause.Granted || f.s.holds()) {
+	if until >= f.Deadline {
+		return
+	}
+	getsLastAttempt := own && f.s.claim.Phase() <= pause.Granted && !f.s.holds()
+	if !getsLastAttempt {
 		f.Deadline = until
 	}
 }

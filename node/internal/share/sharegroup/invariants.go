@@ -18,7 +18,8 @@ func (g *Group) CheckIndexes() error {
 		t := g.topics[id]
 		sorted := slices.IsSorted(t.initializing) && slices.IsSorted(t.initialized)
 		overlap := slices.ContainsFunc(t.initializing, func(index int32) bool { return contains(t.initialized, index) })
-		if !sorted || overlap || t.deleting && len(t.initializing)+len(t.initialized) > 0 {
+		deletingWithPartitions := t.deleting && len(t.initializing)+len(t.initialized) > 0
+		if !sorted || overlap || deletingWithPartitions {
 			return fmt.Errorf("a topic has the impossible state %+v", t)
 		}
 	}
