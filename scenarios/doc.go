@@ -11,9 +11,13 @@
 //	clients    the simulated clients and applications
 //	observers  readers of the network and the disks, which judge nothing
 //	check      the checks of what the observers and clients saw
-//	random     the random scenarios, with their workloads, faults and operators
+//	oracle     the link from disks and events to package checker
+//	workload   the choice of a random run's clients
+//	random     the random scenarios, with their faults and operators
 //	script     the API for scripted scenarios, and those scenarios by subject
 //	partial    the partial failures that both kinds of scenario cause
+//
+// This package exports aliases of types in oracle and workload, so the paths of those two are part of its API.
 //
 // docs/internals/simulation-extending.md shows how to add a workload, a fault, a check or a scenario.
 package scenarios

@@ -13,8 +13,8 @@ import (
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/random/fault"
-	"seedlog/scenarios/internal/random/workload"
 	"seedlog/scenarios/internal/script"
+	"seedlog/scenarios/internal/workload"
 )
 
 // The examples of docs/internals/simulation-extending.md.

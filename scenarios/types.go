@@ -1,9 +1,9 @@
 package scenarios
 
 import (
-	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/scenarios/internal/harness"
-	"seedlog/scenarios/internal/random/workload"
+	"seedlog/scenarios/internal/oracle"
+	"seedlog/scenarios/internal/workload"
 )
 
 type (

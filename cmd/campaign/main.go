@@ -89,9 +89,9 @@ func usage() {
   campaign mutants   [-only NAMES] [-budget SECONDS] [-workers W] [-pick N -salt TEXT] [-random-only] [-scenario NAMES] [-shrink D] [-state DIR] [-compile] [-dir PATH]
   campaign coverage  [-budget D] [-seeds A-B] [-workers W] [-o PROFILE]
   campaign build     [-o FILE] [-mutants NAMES|all]
-  campaign real      -seed N -duration D [-nodes N] [-network auto|namespaces|relay] [-binary PATH] [-dir PATH] [-v]
-  campaign real      -failover K [-nodes N] [-binary PATH]
-  campaign contract  [-client franz-go|java|librdkafka] [-seed N] [-duration D] [-binary PATH] [-out DIR]
+  campaign real      -seed N -duration D [-nodes N] [-network auto|namespaces|relay] [-secure] [-binary PATH] [-dir PATH] [-v]
+  campaign real      (-failover K | -partial K) [-nodes N] [-binary PATH]
+  campaign contract  [-client franz-go|java|librdkafka] [-seed N] [-duration D] [-power-cuts] [-binary PATH] [-out DIR]
   campaign scenarios`)
 	os.Exit(2)
 }

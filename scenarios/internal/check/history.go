@@ -2,8 +2,8 @@ package check
 
 import (
 	"seedlog/checker"
-	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
 )
 
 // storedHistory is a check that compares the recorded history of client operations with the logs on the

@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"seedlog/checker"
-	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
 	"seedlog/storage"
 )
 

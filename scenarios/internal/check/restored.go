@@ -6,8 +6,8 @@ import (
 	"seedlog/checker"
 	"seedlog/checker/logfile"
 	"seedlog/checker/store"
-	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
 	"seedlog/storage"
 	"seedlog/storage/producer"
 )

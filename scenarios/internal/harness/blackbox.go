@@ -14,7 +14,7 @@ import (
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
 	"seedlog/node/raft"
-	"seedlog/scenarios/internal/check/oracle"
+	"seedlog/scenarios/internal/oracle"
 	"seedlog/sim"
 	"seedlog/storage"
 	"seedlog/storage/checkpoint"

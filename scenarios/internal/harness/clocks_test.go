@@ -3,7 +3,7 @@ package harness
 import (
 	"testing"
 
-	"seedlog/scenarios/internal/check/oracle"
+	"seedlog/scenarios/internal/oracle"
 	"seedlog/sim"
 	"seedlog/sim/sched"
 	"seedlog/sim/simdisk"

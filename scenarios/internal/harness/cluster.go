@@ -13,7 +13,7 @@ import (
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/internal/check/oracle"
+	"seedlog/scenarios/internal/oracle"
 	"seedlog/sim/sched"
 	"seedlog/sim/simdisk"
 	"seedlog/storage/record"

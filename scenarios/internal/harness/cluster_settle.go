@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"seedlog/checker"
-	"seedlog/scenarios/internal/check/oracle"
+	"seedlog/scenarios/internal/oracle"
 )
 
 // InSyncWithin is how long a healed cluster has to elect leaders and to fill every ISR.

@@ -5,7 +5,7 @@ import (
 	"runtime/debug"
 	"strings"
 
-	"seedlog/scenarios/internal/check/oracle"
+	"seedlog/scenarios/internal/oracle"
 )
 
 // OnFact calls fn for every fact, which is a value such as storage.HighWatermarkRaised that a node passes to

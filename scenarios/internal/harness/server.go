@@ -7,7 +7,7 @@ import (
 	"seedlog/checker"
 	"seedlog/checker/logfile"
 	"seedlog/node/config"
-	"seedlog/scenarios/internal/check/oracle"
+	"seedlog/scenarios/internal/oracle"
 	"seedlog/sim"
 	"seedlog/sim/sched"
 	"seedlog/sim/simdisk"

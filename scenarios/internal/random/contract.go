@@ -13,7 +13,7 @@ import (
 	"seedlog/scenarios/internal/clients/libclient"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/random/fault"
-	"seedlog/scenarios/internal/random/workload"
+	"seedlog/scenarios/internal/workload"
 	"seedlog/sim/sched"
 )
 

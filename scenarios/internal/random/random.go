@@ -8,7 +8,7 @@ import (
 	"seedlog/scenarios/internal/check"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/random/fault"
-	"seedlog/scenarios/internal/random/workload"
+	"seedlog/scenarios/internal/workload"
 )
 
 // explore runs a random scenario with its workloads, faults and checks. It calls boot() to start the nodes and

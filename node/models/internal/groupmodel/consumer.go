@@ -76,7 +76,7 @@ func (g *consumers) heartbeat(m *consumer) {
 		return
 	}
 	m.epoch, m.assigned = r.MemberEpoch, nil
-	for _, topic := range r.Assignment.Topics { // Assignment is never nil: beatOf sends a full heartbeat, which always gets the assignment
+	for _, topic := range r.Assignment.Topics { // Assignment is never nil: grouptest.BeatOf sends a full heartbeat, which always gets the assignment
 		m.assigned = topic.Partitions
 	}
 	g.t.Logf("  epoch %d, partitions %v", m.epoch, m.assigned)

@@ -9,9 +9,9 @@ import (
 	"seedlog/checker"
 	"seedlog/node/event"
 	"seedlog/node/meta"
-	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/observers/ledger"
+	"seedlog/scenarios/internal/oracle"
 	"seedlog/storage"
 )
 

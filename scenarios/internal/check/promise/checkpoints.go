@@ -10,9 +10,9 @@ import (
 	"seedlog/checker/cluster"
 	"seedlog/checker/store"
 	"seedlog/node/event"
-	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/observers/ledger"
+	"seedlog/scenarios/internal/oracle"
 )
 
 // watchCheckpoints checks each checkpoint when it is written, since the node will rely on it after a restart.

@@ -6,8 +6,8 @@ import (
 
 	"seedlog/checker"
 	"seedlog/node/event"
-	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
 )
 
 const segmentPointFile = "segment-recovery-point"

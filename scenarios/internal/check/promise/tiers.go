@@ -12,9 +12,9 @@ import (
 	"seedlog/checker/remote"
 	"seedlog/checker/store"
 	"seedlog/node/meta"
-	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/observers/ledger"
+	"seedlog/scenarios/internal/oracle"
 	"seedlog/sim/simstore"
 )
 

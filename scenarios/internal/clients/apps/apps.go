@@ -19,7 +19,7 @@ import (
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/clients/libclient"
 	"seedlog/scenarios/internal/harness"
-	"seedlog/scenarios/internal/random/workload"
+	"seedlog/scenarios/internal/workload"
 	"seedlog/sim/timeline"
 )
 

@@ -13,7 +13,7 @@ import (
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/clients/libclient"
 	"seedlog/scenarios/internal/harness"
-	"seedlog/scenarios/internal/random/workload"
+	"seedlog/scenarios/internal/workload"
 	"seedlog/sim/sched"
 	"seedlog/sim/simnet"
 )

@@ -12,8 +12,8 @@ import (
 	"seedlog/checker"
 	"seedlog/clock"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
 )
 
 // group drives all members of one classic consumer group, so it knows the group's state.

@@ -13,9 +13,9 @@ import (
 	"seedlog/node/event"
 	"seedlog/node/group"
 	"seedlog/node/txn"
-	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/observers/wiretap"
+	"seedlog/scenarios/internal/oracle"
 	"seedlog/sim/simdisk"
 	"seedlog/storage"
 )

@@ -17,8 +17,8 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/event"
 	"seedlog/node/meta"
-	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
 	"seedlog/sim"
 	"seedlog/sim/simdisk"
 )

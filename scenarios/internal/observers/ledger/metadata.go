@@ -10,8 +10,8 @@ import (
 	"seedlog/clock"
 	"seedlog/node/config"
 	"seedlog/node/meta"
-	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
 )
 
 // Metadata is the history of the metadata quorum, as observed on the nodes' disks. A batch of epoch E counts

@@ -18,7 +18,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
-	"seedlog/scenarios/internal/check/oracle"
+	"seedlog/scenarios/internal/oracle"
 )
 
 // checkSource requires that the quorum was recovered from the newest metadata log on any surviving machine.

@@ -16,8 +16,8 @@ import (
 	"seedlog/node"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
-	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
 	"seedlog/storage/checkpoint"
 )
 

@@ -13,7 +13,7 @@ import (
 	"seedlog/checker/remote"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/internal/check/oracle"
+	"seedlog/scenarios/internal/oracle"
 )
 
 // keepRestored adds to d.partitions the batches that were uploaded and on every replica when the disks and the bucket

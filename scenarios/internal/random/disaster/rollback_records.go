@@ -15,7 +15,7 @@ import (
 	"seedlog/checker/remote"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/internal/check/oracle"
+	"seedlog/scenarios/internal/oracle"
 )
 
 // committedLogs returns the batches of the tiered partitions with unlimited retention, from the log start on. The

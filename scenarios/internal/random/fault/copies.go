@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"seedlog/disk"
-	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
 	"seedlog/sim/simdisk"
 )
 

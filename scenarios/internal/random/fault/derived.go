@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"seedlog/checker/store"
-	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
 )
 
 // lostDerivedFiles stops a node, cleanly or not, and removes or truncates some of its indexes, snapshots and

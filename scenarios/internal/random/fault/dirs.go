@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
 	"seedlog/sim/simdisk"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"seedlog/checker"
 	"seedlog/disk"
-	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
 	"seedlog/sim/simdisk"
 )
 

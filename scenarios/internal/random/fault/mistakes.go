@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"seedlog/checker/logfile"
-	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
 	"seedlog/sim/sched"
 	"seedlog/sim/simdisk"
 )

@@ -6,8 +6,8 @@ import (
 	"math/rand/v2"
 	"strings"
 
-	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
 	"seedlog/sim/simdisk"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"seedlog/checker/logfile"
-	"seedlog/scenarios/internal/check/oracle"
+	"seedlog/scenarios/internal/oracle"
 )
 
 // flipLastOffset kills a node and sets a bit in the base offset of a log's last batch, which is not synced

@@ -10,8 +10,8 @@ import (
 
 	"seedlog/checker"
 	"seedlog/disk"
-	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
 )
 
 // diskFailed reports whether a fault of the disk explains an error.

@@ -14,8 +14,8 @@ import (
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
 	"seedlog/storage"
 )
 

@@ -21,7 +21,7 @@ import (
 	"seedlog/scenarios/internal/clients/apps"
 	"seedlog/scenarios/internal/harness"
 	"seedlog/scenarios/internal/random/fault"
-	"seedlog/scenarios/internal/random/workload"
+	"seedlog/scenarios/internal/workload"
 )
 
 const (

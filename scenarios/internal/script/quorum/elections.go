@@ -13,9 +13,9 @@ import (
 	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/scenarios/internal/clients/wire"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
 	"seedlog/scenarios/internal/script"
 	"seedlog/sim/simdisk"
 )

@@ -13,8 +13,8 @@ import (
 	"seedlog/checker/cluster"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
 	"seedlog/scenarios/internal/script"
 	"seedlog/sim/simdisk"
 )

@@ -6,8 +6,8 @@ import (
 
 	"seedlog/checker"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
 	"seedlog/scenarios/internal/script"
 )
 

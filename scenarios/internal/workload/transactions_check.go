@@ -12,9 +12,9 @@ import (
 	"seedlog/checker/transaction"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/scenarios/internal/clients/txnclient"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
 )
 
 // txnsEndWithin is how long the cluster has to end all transactions after the injected faults have stopped.

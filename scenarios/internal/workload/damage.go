@@ -13,8 +13,8 @@ import (
 	"seedlog/clock"
 	"seedlog/disk"
 	"seedlog/node/event"
-	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
 	"seedlog/sim/simdisk"
 )
 

@@ -13,9 +13,9 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/event"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/scenarios/internal/clients/model"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
 )
 
 // tiers is the workload for runs with tiered storage. In those runs, the other workloads' topics are tiered

@@ -18,9 +18,9 @@ import (
 	"seedlog/node/config"
 	"seedlog/node/meta"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/scenarios/internal/clients/model"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
 	"seedlog/sim/simstore"
 )
 

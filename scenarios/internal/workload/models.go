@@ -10,9 +10,9 @@ import (
 	"seedlog/checker"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
-	"seedlog/scenarios/internal/check/oracle"
 	"seedlog/scenarios/internal/clients/model"
 	"seedlog/scenarios/internal/harness"
+	"seedlog/scenarios/internal/oracle"
 )
 
 // addModel adds a model.Client that executes run, if feature f is drawn for this run. By default that happens
