@@ -167,6 +167,12 @@ func (r *Run) StartClient(name string, start func()) bool {
 	return true
 }
 
+// ClientRemoved reports whether [Run.StartClient] has left the named client out.
+func (r *Run) ClientRemoved(name string) bool {
+	g := r.gateByName[r.qualify(name)]
+	return g != nil && g.removed
+}
+
 // clientStream returns a client's random source (Env.Rand) and the function that tells the client when to stop
 // (Env.Enough). Each call of that function also reseeds rng, so that the random choices of the client's next
 // step do not depend on how many retries earlier steps needed.

@@ -73,8 +73,13 @@ func addMembers(r *harness.Run, c *Clients, g *groupclient.Group, name string, m
 		c.Add(tasks, text, func(t *task.T) { run(t, &e) })
 	}
 	add("group "+name, g.Supervise)
+	supervisor := c.names[len(c.names)-1]
 	for range members {
-		add("group-member", g.RunMember)
+		add("group-member", func(t *task.T, e *client.Env) {
+			if !r.ClientRemoved(supervisor) { // only the supervisor lets a member exit, and shrinking may have removed it
+				g.RunMember(t, e)
+			}
+		})
 	}
 	return add
 }
