@@ -12,6 +12,7 @@ func TestACLAndQuotaCommands(t *testing.T) {
 	n.expect(admin, "user set alice", "s3cret", 0, "alice")
 	n.expect(alice, "topic create app-1", "", 1, "TOPIC_AUTHORIZATION_FAILED")
 	n.expect(alice, "acl add --allow-principal User:alice --cluster --operation all", "", 1, "CLUSTER_AUTHORIZATION_FAILED")
+	n.expect(alice, "topic reassign --list", "", 1, "CLUSTER_AUTHORIZATION_FAILED")
 	n.expect(admin, "acl add --allow-principal alice --topic t --producer", "", 2, "User:alice")
 	n.expect(admin, "acl add --allow-principal User:alice --topic app- --resource-pattern-type prefixed --producer", "", 0, "WRITE")
 	n.expect(alice, "topic create app-1", "", 0, "app-1")

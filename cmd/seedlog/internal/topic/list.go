@@ -8,8 +8,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/move"
 )
 
 // listedMove is one reassignment in the output of `topic reassign --list`.
@@ -21,27 +23,41 @@ type listedMove struct {
 	Removing  []int32 `json:"removing"`
 }
 
-// listMoves lists the reassignments in progress for the given partitions, or for all topics if partitions is
-// nil. It gives up after cli.ListTimeout if no controller responds.
+// listMoves lists the reassignments in progress for the given partitions. It gives up after cli.ListTimeout if no
+// controller responds.
 func listMoves(ctx context.Context, a *kadm.Client, partitions kadm.TopicsSet) (kadm.ListPartitionReassignmentsResponses, error) {
 	ctx, cancel := context.WithTimeout(ctx, cli.ListTimeout)
 	defer cancel()
-	if partitions == nil { // for nil, kadm would return nothing without sending a request
-		m, err := a.Metadata(ctx)
-		if err != nil {
-			return nil, err
-		}
-		partitions = m.Topics.TopicsSet()
-	}
 	moving, err := a.ListPartitionReassignments(ctx, partitions)
-	if errors.Is(err, context.DeadlineExceeded) {
-		err = fmt.Errorf("listing the reassignments: %w", kerr.RequestTimedOut)
-	}
-	return moving, err
+	return moving, listError(err)
 }
 
-func (f *reassignFlags) runList(ctx context.Context, c *cobra.Command, a *kadm.Client) error {
-	moving, err := listMoves(ctx, a, nil)
+// listAllMoves is like listMoves for all topics, including those that the user may not describe. kadm cannot ask that.
+func listAllMoves(ctx context.Context, cl *kgo.Client) (kadm.ListPartitionReassignmentsResponses, error) {
+	ctx, cancel := context.WithTimeout(ctx, cli.ListTimeout)
+	defer cancel()
+	topics, err := move.ListReassignments(ctx, cl)
+	moving := kadm.ListPartitionReassignmentsResponses{}
+	for _, t := range topics {
+		moving[t.Topic] = map[int32]kadm.ListPartitionReassignmentsResponse{}
+		for _, p := range t.Partitions {
+			moving[t.Topic][p.Partition] = kadm.ListPartitionReassignmentsResponse{
+				Topic: t.Topic, Partition: p.Partition, Replicas: p.Replicas, AddingReplicas: p.AddingReplicas, RemovingReplicas: p.RemovingReplicas,
+			}
+		}
+	}
+	return moving, listError(err)
+}
+
+func listError(err error) error {
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("listing the reassignments: %w", kerr.RequestTimedOut)
+	}
+	return err
+}
+
+func (f *reassignFlags) runList(ctx context.Context, c *cobra.Command, _ *kadm.Client) error {
+	moving, err := listAllMoves(ctx, f.client)
 	if err != nil {
 		return err
 	}

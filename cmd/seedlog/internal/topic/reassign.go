@@ -169,7 +169,7 @@ func (f *reassignFlags) runExecute(ctx context.Context, c *cobra.Command, a *kad
 	if err != nil {
 		return err
 	}
-	moving, err := listMoves(ctx, a, nil)
+	moving, err := listAllMoves(ctx, f.client)
 	if err != nil {
 		return err
 	}
@@ -206,7 +206,7 @@ func (f *reassignFlags) runExecute(ctx context.Context, c *cobra.Command, a *kad
 		// Remove the throttle even if Ctrl-C has cancelled ctx.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rollbackTimeout)
 		defer cancel()
-		err = errors.Join(err, clearThrottle(ctx, a, plan))
+		err = errors.Join(err, f.clearThrottle(ctx, a, plan))
 	}
 	if err != nil {
 		return err
@@ -317,7 +317,7 @@ func (f *reassignFlags) runVerify(ctx context.Context, c *cobra.Command, a *kadm
 	case moving > 0:
 		return fmt.Errorf("%d partitions are still being moved", moving)
 	case !f.keepThrottle:
-		err = clearThrottle(ctx, a, plan)
+		err = f.clearThrottle(ctx, a, plan)
 	}
 	if err == nil && elsewhere > 0 {
 		err = fmt.Errorf("%d partitions are not where the plan wants them", elsewhere)
@@ -386,7 +386,7 @@ func (f *reassignFlags) runCancel(ctx context.Context, c *cobra.Command, a *kadm
 		}
 	}
 	if !f.keepThrottle {
-		if err := clearThrottle(ctx, a, plan); err != nil {
+		if err := f.clearThrottle(ctx, a, plan); err != nil {
 			return err
 		}
 	}

@@ -110,8 +110,8 @@ func (r *reassignment) removableThrottles(under kadm.ListPartitionReassignmentsR
 
 // clearThrottle removes the throttle from the plan's topics and from all brokers, except where other moves in
 // progress still need it.
-func clearThrottle(ctx context.Context, a *kadm.Client, plan *reassignment) error {
-	under, err := listMoves(ctx, a, nil)
+func (f *reassignFlags) clearThrottle(ctx context.Context, a *kadm.Client, plan *reassignment) error {
+	under, err := listAllMoves(ctx, f.client)
 	if err != nil {
 		return err
 	}
