@@ -285,8 +285,8 @@ func (w *Writer) settle(h *record.Header, batch []byte) (abort []byte) {
 	if !open {
 		return nil
 	}
-	endedByCut := h.BaseOffset < w.cut.Offset || w.cut.Commits(h.ProducerID, first)
-	if w.mayCommit(first, h.BaseOffset) && endedByCut {
+	keptByCut := h.BaseOffset < w.cut.Offset || w.cut.Commits(h.ProducerID, first)
+	if w.mayCommit(first, h.BaseOffset) && keptByCut {
 		return nil
 	}
 	abort = AsAbort(h, batch)

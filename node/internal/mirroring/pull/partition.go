@@ -141,8 +141,9 @@ func (p *partition) outrunsFollowers(rt task.Runtime) bool {
 	return p.windowUsed >= window
 }
 
-// lastBatch returns the mirror's last batch, or nil if that is empty or deleted. It checks the CRC,
-// so that local damage is not taken for divergence.
+// lastBatch returns the mirror's last batch, or nil if that is empty or deleted. It also returns nil if the
+// batch is only in the object store and the source epoch is known. It checks the CRC, so that local
+// damage is not taken for divergence.
 func (p *partition) lastBatch(t *task.T) ([]byte, *plan.Failure) {
 	b, err := p.local.Log().ReadInto(t, p.end-1, 1, storage.ToLogEnd, true, nil)
 	if errors.Is(err, storage.ErrNotLocal) && p.sourceEpoch < 0 { // read the object store only if no source epoch is known that could be compared instead
