@@ -228,9 +228,10 @@ func (p *Partition) Serves(currentEpoch int32, anyReplica bool) (epoch int32, le
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	// A replica that was elected leader but must first recover from the object store must not serve as a follower.
-	// Clients take it for the leader, and would reset their offsets after OFFSET_OUT_OF_RANGE.
-	follows := p.leader == nil && !p.closed && p.reg.Leader != p.env.self
+	// An elected replica must not serve as a follower while it recovers from the object store or its log is repaired.
+	// Clients take it for the leader. They would see an old high watermark, or reset their offsets after OFFSET_OUT_OF_RANGE.
+	elected := p.reg.Leader == p.env.self || p.failedToLead
+	follows := p.leader == nil && !p.closed && !elected
 	if follows && anyReplica && !p.missesDeletion() {
 		if err := partition.CheckEpoch(currentEpoch, p.reg.LeaderEpoch); err != nil {
 			return -1, false, fmt.Errorf("%s: %w", p, err)

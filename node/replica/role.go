@@ -24,7 +24,13 @@ func (p *Partition) applyRole(t *task.T, state *meta.Partition, registered bool)
 		p.follow(t, reg)
 		return nil
 	}
-	return p.lead(t, reg)
+	err := p.lead(t, reg)
+	if err != nil {
+		p.mu.Lock()
+		p.failedToLead = true
+		p.mu.Unlock()
+	}
+	return err
 }
 
 func registration(state *meta.Partition) partition.Registration {
@@ -84,7 +90,7 @@ func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 	// An earlier leader may have acknowledged a DeleteRecords, which followers must apply before they join the
 	// ISR.
 	p.leader.RequireLogStart(p.log.LogStartOffset())
-	p.reg = reg
+	p.reg, p.failedToLead = reg, false
 	p.raiseHighWatermark() // consumers must not see the stale high watermark from the checkpoint
 	p.mu.Unlock()
 	p.syncTail(t)
@@ -113,6 +119,7 @@ func (p *Partition) follow(t *task.T, reg partition.Registration) {
 	began := reg.LeaderEpoch > p.reg.LeaderEpoch
 	led := p.leader != nil
 	p.leader, p.reg = nil, reg
+	p.failedToLead = false
 	p.mu.Unlock()
 	p.notifyWaiters()
 	if led {
