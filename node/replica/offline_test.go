@@ -183,19 +183,19 @@ func TestAReplicaThatFailedToLeadDoesNotServeAsAFollower(t *testing.T) {
 	withDirs(t, [2]string{t.TempDir(), t.TempDir()}, "", metatest.Image(topicOf("a", 7, 0)...), func(h *host) {
 		p := h.partition(7)
 		elect := func(leader int32) { h.apply(&meta.PartitionChangeRecord{TopicID: meta.UUID{7}, Leader: leader}) }
-		expect := func(when string, want bool) {
-			if _, leads, err := p.Serves(-1, true); (err == nil) != want || err == nil && leads {
+		expect := func(when string, want error) {
+			if _, leads, err := p.Serves(-1, true); !errors.Is(err, want) || err == nil && leads {
 				t.Errorf("%s: leads=%v, error %v", when, leads, err)
 			}
 		}
 		elect(meta.NoLeader)
-		expect("as a follower", true)
+		expect("as a follower", nil)
 		if _, err := p.Log().BeginEpoch(h.tk, 100); err != nil { // the log then refuses to begin an earlier epoch
 			t.Error(err)
 		}
 		elect(self)
-		expect("after the election", false)
+		expect("after the election", ErrNotLeader)
 		elect(meta.NoLeader)
-		expect("as a follower again", true)
+		expect("as a follower again", nil)
 	})
 }
