@@ -87,7 +87,7 @@ func (s *Segment) FindTail(t *task.T) (tail Tail, err error) {
 			case err != nil && !errors.Is(err, ErrBadBatch):
 				return err
 			case pos == tail.Pos:
-				tail.WholeBatch = whole
+				tail.WholeBatch = 0 < b.Bytes && pos+b.Bytes <= sc.limit // also if Next has refused the batch's offsets
 			}
 		}
 		return nil
