@@ -71,6 +71,9 @@ func (s *shard[K]) ending(t *task.T) bool {
 // run is the shard's task.
 func (s *shard[K]) run(t *task.T, newCore func(name string, epoch int32) core[K]) {
 	s.mu.Lock()
+	if s.phase == phaseEnded { // see shard.reload: the previous shard's actions may have reported after its end
+		s.notifications = nil
+	}
 	s.task, s.phase = t, phaseLoading
 	s.mu.Unlock()
 	s.core = newCore(s.name, s.epoch)
