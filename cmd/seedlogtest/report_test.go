@@ -189,6 +189,24 @@ func TestACommitPastUnfetchedRecordsIsReported(t *testing.T) {
 	})
 }
 
+func TestTheReportNamesSearchesOfRecordsThatHaveLeftTheDisk(t *testing.T) {
+	virtual(t, func(t *testing.T, c client) {
+		c.produceEach("0", "1", "2")
+		c.fetchOne(0)
+		c.commit(3)
+		c.DropResponses(nextProduce)
+		batch := c.batch(record.NewOptions(0), "3")
+		c.eventually(func() error { return c.produceBatch(1, -1, nil, batch) })
+		time.Sleep(time.Minute)
+		c.expectNoFindings()
+		for _, sought := range []string{"skipped records", "duplicates"} {
+			if lines := strings.Join(c.NotChecked(), "\n"); !strings.Contains(lines, sought+` in a part of topic "orders"`) {
+				t.Errorf("no line about %s in %q", sought, lines)
+			}
+		}
+	}, seedlogtest.Setting("log.retention.ms", "20000"), seedlogtest.Setting("log.retention.check.interval.ms", "1000"))
+}
+
 func TestStartingAtTheEndAndSeekingWithAToolAreNotReported(t *testing.T) {
 	virtual(t, func(t *testing.T, c client) {
 		c.produceEach("0", "1")

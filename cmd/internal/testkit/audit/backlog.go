@@ -79,6 +79,8 @@ func (r *report) countMissing(t *task.T, e Expectation) (missing int64) {
 func (r *report) countUncommitted(t *task.T, p position) (records int64) {
 	if r.scanCommitted(t, p.partition, span{p.offset, math.MaxInt64}, func(*record.Header, *record.Record) { records++ }) == unreadable {
 		records++ // the partition may have some
+	} else if log := r.leaderLog(p.partition); log != nil {
+		records += max(log.LocalStartOffset()-max(p.offset, log.LogStartOffset()), 0) // a scan does not read tiered offsets
 	}
 	return records
 }

@@ -153,7 +153,7 @@ type place struct {
 // findCopies counts each committed copy of a record but one, unless findDuplicates has counted it.
 func (r *report) findCopies(t *task.T, topic meta.UUID, subjects map[recordHash]*subject) {
 	stored := map[recordHash]bool{}
-	r.scanTopic(t, topic, func(partition replica.Key, rec *record.Record) {
+	r.scanTopic(t, topic, "duplicates", func(partition replica.Key, rec *record.Record) {
 		content := r.audit.contentHash(r.audit.payloadOf(rec), rec)
 		if s := subjects[content]; s != nil && !r.duplicates[place{partition, rec.Offset}] {
 			if stored[content] {

@@ -186,7 +186,7 @@ func (r *report) findDuplicates(t *task.T, partition replica.Key, retries map[re
 	for _, x := range retries {
 		from = min(from, x.from)
 	}
-	r.scan(t, partition, span{from, math.MaxInt64}, func(h *record.Header, rec *record.Record) {
+	wholeFrom := r.scan(t, partition, span{from, math.MaxInt64}, func(h *record.Header, rec *record.Record) {
 		if h.HasProducerID() {
 			return
 		}
@@ -204,6 +204,7 @@ func (r *report) findDuplicates(t *task.T, partition replica.Key, retries map[re
 			r.count(repeated.subject(partition.Topic), partition.Partition, rec.Offset, 1)
 		}
 	})
+	r.noteRemoved("duplicates", partition.Topic, from, wholeFrom)
 }
 
 func (x *retry) subject(topic meta.UUID) subject {

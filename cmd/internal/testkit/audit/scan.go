@@ -32,6 +32,13 @@ func (r *report) leaderLog(key replica.Key) *storage.Log {
 	return leader.Log()
 }
 
+// noteRemoved says that a search from an offset was incomplete, if its scan has returned a later offset as wholeFrom.
+func (r *report) noteRemoved(sought string, topic meta.UUID, from, wholeFrom int64) {
+	if wholeFrom > max(from, 0) && wholeFrom != unreadable { // a scan reports an unreadable partition itself
+		r.notChecked("%s in a part of topic %q: %s", sought, r.image.TopicByID(topic).Name, doubtDeleted)
+	}
+}
+
 // scanBatches calls visit() for each batch on the leader's local disk that overlaps the offsets, with the
 // lowest offset that is both wanted and retained. It returns the offset from which no record of the range has
 // been removed, or `unreadable`.
@@ -131,8 +138,8 @@ func (r *report) findCommits(t *task.T, key replica.Key) map[int64]spans {
 }
 
 // scanTopic calls visit() for each committed record of a topic. It reports whether it could read all that were
-// ever stored.
-func (r *report) scanTopic(t *task.T, id meta.UUID, visit func(replica.Key, *record.Record)) (whole bool) {
+// ever stored, and otherwise says that the search for `sought` was incomplete.
+func (r *report) scanTopic(t *task.T, id meta.UUID, sought string, visit func(replica.Key, *record.Record)) (whole bool) {
 	topic := r.image.TopicByID(id)
 	if topic == nil {
 		r.notChecked("the records of deleted topics")
@@ -142,6 +149,7 @@ func (r *report) scanTopic(t *task.T, id meta.UUID, visit func(replica.Key, *rec
 	for i := range topic.Partitions {
 		key := replica.Key{Topic: id, Partition: int32(i)}
 		wholeFrom := r.scanCommitted(t, key, span{0, math.MaxInt64}, func(_ *record.Header, rec *record.Record) { visit(key, rec) })
+		r.noteRemoved(sought, id, 0, wholeFrom)
 		whole = whole && wholeFrom == 0
 	}
 	return whole

@@ -74,7 +74,7 @@ func (s *sequenceTracker) byTopic() map[meta.UUID]map[payload]*reusingAttempt {
 
 // findUnwritten counts the records with reused sequence numbers that their topic lacks.
 func (r *report) findUnwritten(t *task.T, topic meta.UUID, records map[payload]*reusingAttempt) {
-	whole := r.scanTopic(t, topic, func(_ replica.Key, rec *record.Record) { delete(records, r.audit.payloadOf(rec)) })
+	whole := r.scanTopic(t, topic, "records with reused sequence numbers", func(_ replica.Key, rec *record.Record) { delete(records, r.audit.payloadOf(rec)) })
 	if r.image.TopicByID(topic) == nil {
 		return
 	}

@@ -267,9 +267,10 @@ func (a *Audit) firstPosition(client string, key replica.Key, r *reader) int64 {
 func (r *report) findSkipped(t *task.T, key skipKey, skipped spans) {
 	s := key.subject()
 	for _, gap := range skipped {
-		r.scanCommitted(t, key.partition, gap, func(_ *record.Header, rec *record.Record) {
+		wholeFrom := r.scanCommitted(t, key.partition, gap, func(_ *record.Header, rec *record.Record) {
 			r.count(s, key.partition.Partition, rec.Offset, 1)
 		})
+		r.noteRemoved("skipped records", key.partition.Topic, gap.from, wholeFrom)
 	}
 }
 
