@@ -77,5 +77,7 @@ func main() {
 		bench.Command(),
 		versionCommand(),
 	)
-	os.Exit(cli.Execute(root))
+	stdout := new(cli.Stdout)
+	root.SetOut(stdout)
+	os.Exit(stdout.ExitCode(cli.Execute(root)))
 }

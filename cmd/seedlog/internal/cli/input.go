@@ -2,16 +2,13 @@ package cli
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/binary"
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 	"unicode/utf16"
 	"unicode/utf8"
 
@@ -85,23 +82,4 @@ func SplitSetting(pair string) (name, value string, err error) {
 		return "", "", Usagef("setting %q: the value is not UTF-8", name)
 	}
 	return name, value, nil
-}
-
-var ageInDays = regexp.MustCompile(`^-?(\d{1,5})d(\d[\d.hms]*[hms])?$`)
-
-// ParseTime parses an age such as 90m or 1d12h, or a date with an optional time. The default time zone is UTC.
-func ParseTime(text string, now time.Time) (time.Time, bool) {
-	if m := ageInDays.FindStringSubmatch(text); m != nil {
-		days, _ := strconv.Atoi(m[1]) // the pattern allows only a few digits
-		now, text = now.Add(-time.Duration(days)*24*time.Hour), cmp.Or(m[2], "0s")
-	}
-	if d, err := time.ParseDuration(text); err == nil && text[0] != '+' {
-		return now.Add(-d.Abs()), true
-	}
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateTime, "2006-01-02 15:04", time.DateOnly} {
-		if at, err := time.Parse(layout, text); err == nil {
-			return at, true
-		}
-	}
-	return time.Time{}, false
 }

@@ -111,7 +111,7 @@ func IDList(list []int32) string {
 
 // IsTerminal reports whether a command's input or output is a terminal.
 func IsTerminal(stream any) bool {
-	f, ok := stream.(*os.File)
+	f, ok := stream.(descriptor)
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
