@@ -67,6 +67,10 @@ type input struct {
 	terminator   []byte
 	maxLineBytes int
 	current      bytes.Reader // the line that the parser reads
+
+	source     *terminated
+	warnings   io.Writer
+	spansLines bool // the layout treats a newline as data, perhaps by mistake, and there has been no warning yet
 }
 
 func newInput(r io.Reader, f inputFlags, warnings io.Writer) (*input, error) {
@@ -82,7 +86,8 @@ func newInput(r io.Reader, f inputFlags, warnings io.Writer) (*input, error) {
 		isText := strings.HasSuffix(terminator, "\n") && !strings.ContainsAny(verbs, "TKVH")
 		r = &markedInput{raw: bufio.NewReader(r), isText: isText, warnings: warnings}
 	}
-	r = &terminated{r: r, terminator: in.terminator}
+	in.source, in.warnings, in.spansLines = &terminated{r: r, terminator: in.terminator}, warnings, lacksLineEnd(f.layout)
+	r = in.source
 	if terminator != "" && strings.Count(text, terminator) == 1 && !selfDelimiting.MatchString(f.layout) {
 		in.lines, r = bufio.NewReaderSize(r, 64<<10), &in.current
 	}
@@ -107,6 +112,14 @@ func (in *input) at(number int, err error) error {
 
 // next returns the next record, or io.EOF.
 func (in *input) next() (*kgo.Record, error) {
+	r, err := in.read()
+	if err == nil && in.spansLines && in.source.hasNewline {
+		err = in.checkLineEnd(r)
+	}
+	return r, err
+}
+
+func (in *input) read() (*kgo.Record, error) {
 	if in.lines == nil {
 		in.number++
 		return in.parse()
@@ -200,10 +213,12 @@ type terminated struct {
 	r          io.Reader
 	terminator []byte
 	tail       []byte // the last bytes read
+	hasNewline bool   // some byte read was a newline
 }
 
 func (t *terminated) Read(p []byte) (int, error) {
 	n, err := t.r.Read(p)
+	t.hasNewline = t.hasNewline || bytes.IndexByte(p[:n], '\n') >= 0
 	t.tail = append(t.tail, p[max(0, n-len(t.terminator)):n]...)
 	t.tail = t.tail[max(0, len(t.tail)-len(t.terminator)):]
 	if err != io.EOF || len(t.tail) == 0 || bytes.Equal(t.tail, t.terminator) {

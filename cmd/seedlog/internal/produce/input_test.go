@@ -62,6 +62,35 @@ func TestInput(t *testing.T) {
 	}
 }
 
+func TestALayoutWithoutALineEndGetsAMessage(t *testing.T) {
+	for _, c := range []struct {
+		layout, text, want string
+		warns              bool
+	}{
+		{`%k:%v`, "a:1\nb:2\n\nc:3\n", "error@1", false},
+		{`%v\t%k`, "1\ta\r\n2\tb", "error@1", false},
+		{`%k:%v`, "a:1", "a=1", false},
+		{`%k:%v`, "a:1\n", "a=1\n", true},
+		{`%k:%v`, "a:{\nb:2\n}", "a={\nb:2\n}", true},
+		{`%k:%vn`, "a:1\nb:2", "a=1\nb:2", true}, // a shell has removed the backslash
+		{`%k:%v{json}`, "a:{}\nb:{}", "a={} \nb={}", true},
+		{`%v`, "a\nb", "null=a\nb", true},
+		{`%v{base64}`, "YWJj\nYWJj", "null=abcabc", true},
+		{`%v`, "\x80\n\x81", "null=\x80\n\x81", false},
+		{`%v\x00`, "a\nb\x00", "null=a\nb", false},
+		{`%V %v`, "3 a\nb", "null=a\nb", false},
+	} {
+		var warnings strings.Builder
+		in, err := newInput(strings.NewReader(c.text), inputFlags{layout: c.layout}, &warnings)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(readAll(in), " "); got != c.want || strings.Contains(warnings.String(), `\n`) != c.warns {
+			t.Errorf("%s of %q: got %q and the warnings %q, want %q", c.layout, c.text, got, &warnings, c.want)
+		}
+	}
+}
+
 func readAll(in *input) (out []string) {
 	show := func(b []byte) string {
 		if b == nil {

@@ -57,7 +57,7 @@ func Command() *cobra.Command {
 	c.Flags().StringVarP(&f.layout, "input", "f", "%v\n", "layout of the input: %k key, %v value, and literal text")
 	c.Flags().StringArrayVar(&f.files, "file", nil, "read this file instead of standard input; may be repeated")
 	c.Flags().StringVar(&f.inputFormat, "input-format", "text", "text, as -f describes it, or json, as consume --format json writes it")
-	c.Flags().BoolVar(&f.keepPartition, "keep-partition", false, "with JSON input, write each record to the partition that it names")
+	c.Flags().BoolVar(&f.keepPartition, "keep-partition", false, "with JSON input or %p, write each record to the partition that it names")
 	c.Flags().BoolVar(&f.keepBOM, "keep-bom", false, "treat a byte order mark as data, and do not convert UTF-16")
 	c.Flags().StringArrayVarP(&f.headers, "header", "H", nil, "a header of every record, key=value; may be repeated")
 	c.Flags().Int32VarP(&f.partition, "partition", "p", -1, "the partition; -1 chooses by key")
@@ -72,11 +72,15 @@ func Command() *cobra.Command {
 // checkInputFormat sets f.fromJSON, and rejects the flags that do not apply to the format.
 func (f *produceFlags) checkInputFormat(c *cobra.Command) error {
 	f.fromJSON = f.inputFormat == "json"
+	verbs, _ := splitLayout(f.layout)
+	namesPartition := strings.Contains(verbs, "p")
 	switch {
 	case !f.fromJSON && f.inputFormat != "text":
 		return cli.Usagef("--input-format is %q: use text or json", f.inputFormat)
-	case f.keepPartition && (!f.fromJSON || f.partition >= 0):
-		return cli.Usagef("--keep-partition needs --input-format json, and excludes --partition")
+	case f.keepPartition && (!f.fromJSON && !namesPartition || f.partition >= 0):
+		return cli.Usagef("--keep-partition needs --input-format json or %%p in -f, and excludes --partition")
+	case namesPartition && !f.keepPartition && f.partition < 0:
+		c.PrintErrln("Warning: the partition that -f reads is ignored without --keep-partition.")
 	}
 	for _, name := range []string{"input", "null-marker", "ignore-error", "schema-registry"} {
 		if f.fromJSON && c.Flags().Changed(name) {
@@ -128,6 +132,7 @@ func (f *produceFlags) run(c *cobra.Command, topic string) error {
 	}
 	ctx, stop := cli.StreamContext(c)
 	defer stop()
+	defer cli.ExitIfBlocked(ctx, c.OutOrStdout())()
 	if p.sender, err = newSender(ctx, &f.ClientFlags, topic, opts); err != nil {
 		return err
 	}
