@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"regexp"
 	"strings"
 	"testing"
@@ -61,7 +62,11 @@ func TestGroupCommands(t *testing.T) {
 	beat.MemberEpoch = -1
 	mustRequest(t, conn, beat)
 	expect("group delete g --topic t:0", 0, "Deleted")
-	expect("group describe g", 0, "MEMBER t 1 0 0 0 0s -$")
+	expect("group describe g", 0, `>=0 .* MEMBER t 1 0 0 0 0s - Warning: the lag leaves out \[t-0\]`)
+	expect("group describe g --format json", 0, `"lagPartial": true`)
+	expect("group seek g --to start --dry-run", 0, `no committed offset in \[t-0\]`)
+	expect(fmt.Sprint("group seek g --to ", time.Now().UnixMilli()), 1, "if you mean a time")
+	expect("group list --state stabel", 2, "use one of")
 	expect("group delete none g", 1, "Deleted group g.* group none: GROUP_ID_NOT_FOUND")
 	expect("group list --format json", 0, `^\[\]$`)
 }

@@ -92,8 +92,10 @@ func MinISR(ctx context.Context, cl *kgo.Client, topics []string) (map[string]in
 // the eligible leader replicas.
 type PartitionState = kmsg.DescribeTopicPartitionsResponseTopicPartition
 
-// EachPartitionState calls fn for the partitions of the topics, whose names must be sorted.
+// EachPartitionState calls fn for the partitions of the topics, whose names must be sorted. It skips topics that were
+// deleted. If another topic cannot be described, it goes on with the rest and returns that error.
 func EachPartitionState(ctx context.Context, cl *kgo.Client, topics []string, fn func(topic string, p *PartitionState)) error {
+	var refused error
 	for some := range slices.Chunk(topics, topicsPerRequest) {
 		req := kmsg.NewPtrDescribeTopicPartitionsRequest()
 		for _, name := range some {
@@ -105,6 +107,9 @@ func EachPartitionState(ctx context.Context, cl *kgo.Client, topics []string, fn
 				return err
 			}
 			for _, t := range resp.Topics {
+				if t.ErrorCode != 0 && t.ErrorCode != kerr.UnknownTopicOrPartition.Code {
+					refused = cmp.Or(refused, fmt.Errorf("topic %s: %w", Text(t.Topic), kerr.ErrorForCode(t.ErrorCode)))
+				}
 				for i := range t.Partitions {
 					fn(Text(t.Topic), &t.Partitions[i])
 				}
@@ -115,7 +120,7 @@ func EachPartitionState(ctx context.Context, cl *kgo.Client, topics []string, fn
 			}
 		}
 	}
-	return nil
+	return refused
 }
 
 // WarnOfOfflineCoordinators warns if partitions of a coordinator's topic, such as __consumer_offsets, have no

@@ -21,10 +21,13 @@ type Description struct {
 	Summary
 	Assignor   string      `json:"assignor"`
 	Lag        int64       `json:"lag"`
+	LagPartial bool        `json:"lagPartial"` // some partition's lag is unknown, so Lag is a lower bound
 	Members    []member    `json:"members"`
 	Partitions []*Progress `json:"partitions"`
-	// Unlisted counts the other partitions of the same topics that have records. They have no member and no committed offset.
+	// Unlisted counts the other partitions of the same topics that may have records. They have no member and no committed offset.
 	Unlisted int `json:"-"`
+
+	leftOut map[string][]string // the partitions that Lag leaves out, by reason
 }
 
 type member struct {
@@ -48,7 +51,8 @@ func describeCommand() *cobra.Command {
 
 LAG counts the offsets that are still to be read. TIME-LAG is the age of the first
 unread record, by its timestamp and this machine's clock. For a share group, START is
-the first offset that is not finished, and LAG leaves out the finished records after it.`,
+the first offset that is not finished, and LAG leaves out the finished records after it.
+A total that begins with >= leaves out partitions, which a warning names.`,
 		Example: "  seedlog group describe billing",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -60,6 +64,7 @@ the first offset that is not finished, and LAG leaves out the finished records a
 				if err != nil {
 					return fmt.Errorf("group %s: %w", cell(args[0]), err)
 				}
+				d.warnOfLeftOut(c.ErrOrStderr())
 				return f.Print(c, d, "%s", d)
 			})
 		},
@@ -128,7 +133,7 @@ func describeConsumerGroup(ctx context.Context, cl *kgo.Client, group string) (*
 func (d *Description) String() string {
 	text := table{
 		{"GROUP", "TYPE", "STATE", "COORDINATOR", "ASSIGNOR", "MEMBERS", "LAG"},
-		{d.Group, d.Type, d.State, d.Coordinator, d.Assignor, len(d.Members), d.Lag},
+		{d.Group, d.Type, d.State, d.Coordinator, d.Assignor, len(d.Members), lagCell(&d.Lag, d.LagPartial)},
 	}.String()
 	partitions := table{{"TOPIC", "PARTITION", "COMMITTED", "END", "LAG", "TIME-LAG", "MEMBER"}}
 	if d.Type == typeShare {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"text/tabwriter"
@@ -51,6 +52,22 @@ func List(ctx context.Context, cl *kgo.Client, types, states []string, warnings 
 	return out, err
 }
 
+// The names in Kafka's GroupState and GroupType.
+var (
+	groupStates = []string{"Empty", "Stable", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "NotReady", "Dead"}
+	groupTypes  = []string{"classic", "consumer", typeShare, typeStreams}
+)
+
+// checkNames refuses a mistyped filter, for which brokers would return an empty list.
+func checkNames(flag string, given, known []string) error {
+	for _, name := range given {
+		if !slices.ContainsFunc(known, func(k string) bool { return strings.EqualFold(k, strings.TrimSpace(name)) }) {
+			return cli.Usagef("--%s %q: use one of %s", flag, name, strings.Join(known, ", "))
+		}
+	}
+	return nil
+}
+
 func listCommand() *cobra.Command {
 	var f cli.ClientFlags
 	var states, types []string
@@ -61,6 +78,9 @@ func listCommand() *cobra.Command {
 		Example: "  seedlog group list --state empty",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
+			if err := errors.Join(checkNames("state", states, groupStates), checkNames("type", types, groupTypes)); err != nil {
+				return err
+			}
 			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
 				out, err := List(ctx, cl, types, states, c.ErrOrStderr())
 				if err != nil && len(out) == 0 {

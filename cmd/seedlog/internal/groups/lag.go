@@ -3,6 +3,9 @@ package groups
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -48,12 +51,12 @@ func (d *Description) addOffsets(ctx context.Context, cl *kgo.Client) error {
 			owners[topicPartition{topic, index}] = append(owners[topicPartition{topic, index}], m.ID)
 		})
 	}
-	d.Partitions = []*Progress{}
+	d.Partitions, d.leftOut = []*Progress{}, map[string][]string{}
 	if len(all) == 0 {
 		return nil
 	}
 	// An offline partition must not hide the others, so failures only leave its offsets unknown.
-	topics, _ := cli.Topics(ctx, cl, all.Topics()...)
+	topics, topicsErr := cli.Topics(ctx, cl, all.Topics()...)
 	starts, ends := cli.LogBounds(ctx, cl, topics, false)
 	for _, t := range all.Sorted() {
 		for _, index := range t.Partitions {
@@ -66,16 +69,36 @@ func (d *Description) addOffsets(ctx context.Context, cl *kgo.Client) error {
 					p.Lag = new(min(*p.Lag, lag))
 				}
 				d.Lag += *p.Lag
+			} else if p.End == nil || *p.End > 0 {
+				d.leaveOut(t.Topic, index, cmp.Or(topicsErr, topics[t.Topic].Err, ends[t.Topic][index].Err, starts[t.Topic][index].Err, committed[t.Topic][index].Err))
 			}
 			d.Partitions = append(d.Partitions, p)
 		}
 	}
 	ends.Each(func(end kadm.ListedOffset) {
-		if !all.Lookup(end.Topic, end.Partition) && end.Offset > starts[end.Topic][end.Partition].Offset {
+		mayHaveRecords := end.Err != nil || end.Offset > starts[end.Topic][end.Partition].Offset
+		if mayHaveRecords && !all.Lookup(end.Topic, end.Partition) {
 			d.Unlisted++
+			d.leaveOut(end.Topic, end.Partition, end.Err)
 		}
 	})
 	return ctx.Err()
+}
+
+// leaveOut notes that d.Lag lacks a partition that may have unread records. err is nil if the group has no offset there.
+func (d *Description) leaveOut(topic string, index int32, err error) {
+	reason := "the group has no committed offset there"
+	if err != nil {
+		reason = err.Error()
+	}
+	d.LagPartial, d.leftOut[reason] = true, append(d.leftOut[reason], fmt.Sprintf("%s-%d", topic, index))
+}
+
+func (d *Description) warnOfLeftOut(w io.Writer) {
+	for _, reason := range cli.SortedKeys(d.leftOut) {
+		slices.Sort(d.leftOut[reason])
+		fmt.Fprintf(w, "Warning: the lag leaves out %s: %s\n", cli.SomeNames(d.leftOut[reason]), reason)
+	}
 }
 
 // groupOffsets returns committed offsets, or the start offsets and lags of a share group.

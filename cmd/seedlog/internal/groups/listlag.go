@@ -30,7 +30,7 @@ func listLags(ctx context.Context, cl *kgo.Client, all []Summary, warnings io.Wr
 			d, err := DescribeWithLag(ctx, cl, g.Group)
 			listed[i] = (listedLag{Summary: g, err: err})
 			if err == nil {
-				listed[i].Lag, listed[i].Partial = &d.Lag, d.lagIsPartial()
+				listed[i].Lag, listed[i].Partial = &d.Lag, d.LagPartial
 			}
 		})
 	}
@@ -40,21 +40,15 @@ func listLags(ctx context.Context, cl *kgo.Client, all []Summary, warnings io.Wr
 		if g.err != nil && ctx.Err() == nil {
 			fmt.Fprintf(warnings, "Warning: the lag of group %s is unknown: %v\n", cell(g.Group), g.err)
 		}
-		lag := cell(g.Lag)
-		if g.Partial {
-			lag = ">=" + lag
-		}
-		t.add(g.Group, g.Type, g.State, g.Coordinator, lag)
+		t.add(g.Group, g.Type, g.State, g.Coordinator, lagCell(g.Lag, g.Partial))
 	}
 	return listed, t
 }
 
-// lagIsPartial reports whether d.Lag leaves out a partition that may have records.
-func (d *Description) lagIsPartial() bool {
-	for _, p := range d.Partitions {
-		if p.Lag == nil && (p.End == nil || *p.End > 0) {
-			return true
-		}
+// lagCell formats a group's total lag.
+func lagCell(lag *int64, partial bool) string {
+	if partial {
+		return ">=" + cell(lag)
 	}
-	return d.Unlisted > 0
+	return cell(lag)
 }

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"slices"
 	"strconv"
 	"time"
 
@@ -37,7 +39,7 @@ func parsePosition(text string, now time.Time) (position, error) {
 	if at, ok := cli.ParseTime(text, now); ok {
 		return position{at: at}, nil
 	}
-	return position{}, cli.Usagef("--to is %q: use start, end, an offset, +N, -N, an age such as 90m or 48h, or a time such as 2026-01-31T12:00:00Z", text)
+	return position{}, cli.Usagef("--to is %q: use start, end, an offset, +N, -N, %s", text, cli.TimeForms)
 }
 
 // move is the planned change of a group's committed offset for one partition.
@@ -69,6 +71,9 @@ func seekCommand() *cobra.Command {
 				}
 				a := kadm.NewClient(cl)
 				moves, err := planSeek(ctx, a, args[0], share, topics, pos)
+				if err == nil {
+					err = checkSeek(ctx, cl, moves, pos, len(topics) == 0, c.ErrOrStderr())
+				}
 				if err == nil && !dryRun {
 					err = commit(ctx, cl, args[0], share, moves)
 				}
@@ -133,6 +138,33 @@ func planSeek(ctx context.Context, a *kadm.Client, group string, share bool, top
 		}
 	}
 	return moves, nil
+}
+
+// checkSeek refuses a timestamp that was taken for an offset. If the seek is for the whole group, it warns of the partitions
+// of the group's topics that do not move.
+func checkSeek(ctx context.Context, cl *kgo.Client, moves []move, pos position, wholeGroup bool, warnings io.Writer) error {
+	var moved kadm.TopicsSet
+	for _, m := range moves {
+		moved.Add(m.Topic, m.Partition)
+	}
+	topics, err := cli.Topics(ctx, cl, moved.Topics()...)
+	if err == nil && !pos.relative {
+		err = cli.CheckOffset(ctx, cl, topics, pos.offset)
+	}
+	if err != nil || !wholeGroup {
+		return err
+	}
+	var others []string
+	topics.EachPartition(func(p kadm.PartitionDetail) {
+		if !moved.Lookup(p.Topic, p.Partition) {
+			others = append(others, fmt.Sprintf("%s-%d", p.Topic, p.Partition))
+		}
+	})
+	if len(others) > 0 {
+		slices.Sort(others)
+		fmt.Fprintf(warnings, "Warning: the group has no committed offset in %s, and gets none unless you pass --topic.\n", cli.SomeNames(others))
+	}
+	return nil
 }
 
 func commit(ctx context.Context, cl *kgo.Client, group string, share bool, moves []move) (err error) {

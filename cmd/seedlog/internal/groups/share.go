@@ -39,7 +39,7 @@ func isShareGroup(ctx context.Context, cl *kgo.Client, group string) (bool, erro
 }
 
 // shareOffsets returns a share group's start offsets in the form of committed offsets, and its known lags.
-// A partition that cannot be read has the offset -1.
+// A partition that cannot be read has the offset -1 and an error.
 func shareOffsets(ctx context.Context, a *kadm.Client, group string) (kadm.OffsetResponses, map[topicPartition]int64, error) {
 	described, err := a.DescribeShareGroupOffsets(ctx, group)
 	starts, lags := kadm.OffsetResponses{}, map[topicPartition]int64{}
@@ -49,7 +49,7 @@ func shareOffsets(ctx context.Context, a *kadm.Client, group string) (kadm.Offse
 		} else if o.Lag >= 0 {
 			lags[topicPartition{o.Topic, o.Partition}] = o.Lag
 		}
-		starts.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: o.StartOffset}})
+		starts.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: o.StartOffset}, Err: o.Err})
 	})
 	return starts, lags, cmp.Or(err, described[group].Err)
 }

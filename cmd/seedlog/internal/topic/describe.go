@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,7 +66,7 @@ last known ones, and its offline replicas. Unknown offsets are -1, or a dash on 
 				if err != nil {
 					return err
 				}
-				addSizes(ctx, cl, all)
+				addSizes(ctx, cl, all, c.ErrOrStderr())
 				if asJSON, err := f.JSON(); err != nil || asJSON {
 					return errors.Join(err, cli.PrintJSON(c.OutOrStdout(), all))
 				}
@@ -94,7 +95,7 @@ func describeTopics(ctx context.Context, cl *kgo.Client, names []string, warning
 		return nil, err
 	}
 	starts, ends := cli.LogBounds(ctx, cl, topics, false)
-	warnOfUnknownOffsets(warnings, topics, ends)
+	warnOfUnknownOffsets(warnings, topics, starts, ends)
 	for _, t := range topics.Sorted() {
 		d := described{Topic: t.Topic, TopicID: cli.FormatID(t.ID), Internal: t.IsInternal, Configs: map[string]string{}}
 		for _, e := range configs[t.Topic] {
@@ -120,13 +121,13 @@ func describeTopics(ctx context.Context, cl *kgo.Client, names []string, warning
 // orEmpty returns a non-nil copy of ids, so that an empty list is [] in JSON rather than null.
 func orEmpty(ids []int32) []int32 { return append([]int32{}, ids...) }
 
-// warnOfUnknownOffsets warns of partitions whose end offset could not be read. It prints one line per distinct
+// warnOfUnknownOffsets warns of partitions whose offsets could not be read. It prints one line per distinct
 // error.
-func warnOfUnknownOffsets(w io.Writer, topics kadm.TopicDetails, ends kadm.ListedOffsets) {
+func warnOfUnknownOffsets(w io.Writer, topics kadm.TopicDetails, starts, ends kadm.ListedOffsets) {
 	byError := map[string][]string{}
 	for _, t := range topics.Sorted() {
 		for _, p := range t.Partitions.Sorted() {
-			if err := ends[t.Topic][p.Partition].Err; err != nil {
+			if err := cmp.Or(ends[t.Topic][p.Partition].Err, starts[t.Topic][p.Partition].Err); err != nil {
 				byError[err.Error()] = append(byError[err.Error()], fmt.Sprintf("%s-%d", t.Topic, p.Partition))
 			}
 		}

@@ -2,10 +2,13 @@ package topic
 
 import (
 	"context"
+	"fmt"
+	"io"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -37,7 +40,7 @@ const sizesTimeout = 3 * time.Second
 
 // addSizes asks the leaders of tiered partitions for the partitions' sizes. A size stays unknown if the leader
 // does not respond, or the user is not authorized to describe the cluster.
-func addSizes(ctx context.Context, cl *kgo.Client, all []described) {
+func addSizes(ctx context.Context, cl *kgo.Client, all []described, warnings io.Writer) {
 	type replica struct {
 		topic             string
 		partition, broker int32
@@ -62,7 +65,11 @@ func addSizes(ctx context.Context, cl *kgo.Client, all []described) {
 	ctx, cancel := context.WithTimeout(ctx, sizesTimeout)
 	defer cancel()
 	for _, shard := range cl.RequestSharded(ctx, req) {
+		if shard.Err == nil {
+			shard.Err = kerr.ErrorForCode(shard.Resp.(*kmsg.DescribeLogDirsResponse).ErrorCode)
+		}
 		if shard.Err != nil {
+			fmt.Fprintln(warnings, "Warning: some sizes may be unknown:", shard.Err)
 			continue
 		}
 		for _, dir := range shard.Resp.(*kmsg.DescribeLogDirsResponse).Dirs {
