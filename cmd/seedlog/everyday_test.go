@@ -61,6 +61,8 @@ func TestConsumeSelectsRecords(t *testing.T) {
 		}
 	}
 	s.expect(1, "", "consume t missing -e", "missing")
+	s.expect(1, "", fmt.Sprint("consume t -e -o ", time.Now().Unix()), "if you mean a time")
+	s.expect(2, "", "consume t --from-beginning -o 2", "exclude each other")
 	s.expect(2, "", "consume t -g g -k a", "do not work in a group")
 	s.expect(2, "", "consume t --until soon", "--until is")
 	s.prints("consume u -o start --until "+time.Now().Add(2*time.Second).Format(time.RFC3339), "5\n")
@@ -86,6 +88,8 @@ func TestRecordsSurviveARoundTripAsJSON(t *testing.T) {
 	s.prints("consume t -o start -e --format json", records)
 	s.expect(1, "", produce+"/bad", "bad: line 1")
 	s.expect(1, `{"value":"v"}`, "produce t --input-format json --keep-partition", `"partition" is missing`)
+	s.expect(0, "1:v\n", `produce t -f %p:%v\n --keep-partition`, "partition 1 at")
+	s.expect(0, "1:v\n", `produce t -f %p:%v\n`, "ignored without --keep-partition")
 }
 
 func TestListsShowSizesAndLag(t *testing.T) {

@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/internal/loggap"
 )
 
 const (
@@ -106,7 +108,9 @@ func (p *partition) listOffset(ctx context.Context, timestamp int64) (offset int
 
 // fetch returns some records from an offset, and the offset at which to continue.
 func (p *partition) fetch(ctx context.Context, offset int64) (records []*kgo.Record, next int64, err error) {
+	var leader *kgo.Broker
 	resp, err := toLeader(ctx, p, func(at *placement) kmsg.Request {
+		leader = p.client.Broker(int(at.leader))
 		req, wanted := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 		wanted.CurrentLeaderEpoch, wanted.FetchOffset, wanted.PartitionMaxBytes = at.epoch, offset, fetchMaxBytes
 		req.ReplicaID, req.MaxBytes = -1, fetchMaxBytes
@@ -124,6 +128,12 @@ func (p *partition) fetch(ctx context.Context, offset int64) (records []*kgo.Rec
 		return nil, offset, err
 	}
 	fetched, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: offset, Topic: p.topic}, &resp.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
+	if fetched.Err == nil && next <= offset {
+		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+		defer cancel()
+		read := loggap.Read{Topic: p.topic, Offset: offset, Result: &resp.Topics[0].Partitions[0], Throttled: resp.ThrottleMillis > 0}
+		next, fetched.Err = read.End(ctx, leader)
+	}
 	if fetched.Err == nil && next <= offset {
 		fetched.Err = fmt.Errorf("the broker returns no record at offset %d", offset)
 	}

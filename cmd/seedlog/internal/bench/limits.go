@@ -200,7 +200,7 @@ func (r *limitsRun) compareFetch(b *rig.Broker, c *rig.Conn, frame int, share in
 }
 
 func (r *limitsRun) progress(loop string, bytes, round int) {
-	if r.format == "text" && isTerminal(r.progressOut) {
+	if r.format == "text" && cli.IsTerminal(r.progressOut) {
 		fmt.Fprintf(r.progressOut, "\r\x1b[K%s, requests of %d bytes: round %d of %d", loop, bytes, round+1, r.rounds)
 		if round+1 == r.rounds {
 			fmt.Fprint(r.progressOut, "\r\x1b[K")

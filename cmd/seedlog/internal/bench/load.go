@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"sync"
 	"time"
 
@@ -13,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"golang.org/x/term"
 
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/consume"
 )
 
 type benchProduceFlags struct {
@@ -68,7 +67,7 @@ func (f *benchProduceFlags) bench(c *cobra.Command, topic string) error {
 			return err
 		}
 	}
-	load := newLoad(f.records, "records", isTerminal(c.ErrOrStderr()))
+	load := newLoad(f.records, "records", cli.IsTerminal(c.ErrOrStderr()))
 	if err := f.send(ctx, cl, load); err != nil {
 		return err
 	}
@@ -116,7 +115,7 @@ func benchConsumeCommand() *cobra.Command {
 	}
 	f.Register(c)
 	c.Flags().Int64VarP(&f.records, "records", "n", 1_000_000, "stop after this many records")
-	c.Flags().DurationVar(&f.timeout, "timeout", 10*time.Second, "stop when no record arrives for this long")
+	c.Flags().DurationVar(&f.timeout, "timeout", 10*time.Second, "stop when no record arrives for this long, and fail if some are unread")
 	return c
 }
 
@@ -135,22 +134,27 @@ func (f *benchConsumeFlags) bench(c *cobra.Command, topic string) error {
 	if err := cl.Ping(ctx); err != nil { // report a failed login now, because polling for records would hide it
 		return err
 	}
-	load := newLoad(f.records, "records", isTerminal(c.ErrOrStderr()))
+	load := newLoad(f.records, "records", cli.IsTerminal(c.ErrOrStderr()))
+	positions := consume.Positions{}
 	for load.n < f.records {
 		polled, cancel := context.WithTimeout(ctx, f.timeout)
 		fetches := cl.PollFetches(polled)
-		idle := polled.Err() != nil && fetches.Empty()
+		idle := polled.Err() != nil && fetches.NumRecords() == 0
 		cancel()
 		if err := ctx.Err(); err != nil {
 			return err
 		}
 		if idle {
-			fmt.Fprintf(c.ErrOrStderr(), "no record arrived for %v\n", f.timeout)
+			if err := f.checkAllRead(ctx, topic, positions); err != nil {
+				return fmt.Errorf("no record arrived within --timeout %v, but %w", f.timeout, err)
+			}
+			fmt.Fprintf(c.ErrOrStderr(), "no record arrived for %v: the topic has only %d records\n", f.timeout, load.n)
 			break
 		}
 		for _, e := range fetches.Errors() {
 			return fmt.Errorf("%s-%d: %w", e.Topic, e.Partition, e.Err)
 		}
+		positions.Advance(fetches)
 		bytes, n := 0, 0
 		fetches.EachRecord(func(r *kgo.Record) {
 			bytes += len(r.Key) + len(r.Value)
@@ -159,6 +163,16 @@ func (f *benchConsumeFlags) bench(c *cobra.Command, topic string) error {
 		load.done(int64(n), bytes, 0, nil)
 	}
 	return load.report(c.OutOrStdout(), asJSON)
+}
+
+// checkAllRead uses a client of its own, because its requests would wait behind those of the consumer.
+func (f *benchConsumeFlags) checkAllRead(ctx context.Context, topic string, positions consume.Positions) error {
+	cl, err := f.Client()
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	return positions.CheckAllRead(ctx, cl, topic)
 }
 
 // bar is the part of a progress bar's interface that [load] uses.
@@ -232,9 +246,4 @@ func (l *load) report(w io.Writer, asJSON bool) error {
 		fmt.Fprintf(w, "latency in ms: p50 %.2f, p95 %.2f, p99 %.2f, p99.9 %.2f, max %.2f\n", p["p50"], p["p95"], p["p99"], p["p99.9"], p["max"])
 	}
 	return nil
-}
-
-func isTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
 }

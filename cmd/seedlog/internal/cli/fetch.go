@@ -8,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/internal/loggap"
 )
 
 // Fetch is a single read of one partition, without a consumer or a fetch session.
@@ -22,9 +24,11 @@ type Fetch struct {
 	MaxWait time.Duration
 }
 
-// Send reads from the partition's leader. The caller must check the error code in the result. A throttled
-// response may be empty although the log has records at the offset.
-func (f Fetch) Send(ctx context.Context, cl *kgo.Client) (result *kmsg.FetchResponseTopicPartition, throttled bool, err error) {
+// Send reads from the partition's leader. The caller must check the error code in the result.
+//
+// A result may have no batch although the log has records at the offset. The caller must then fetch again at `resume`,
+// which is above f.Offset only if the log ends in a gap.
+func (f Fetch) Send(ctx context.Context, cl *kgo.Client) (result *kmsg.FetchResponseTopicPartition, resume int64, err error) {
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes = f.Partition, f.Offset, f.MaxBytes
 	req := kmsg.NewPtrFetchRequest()
@@ -33,14 +37,18 @@ func (f Fetch) Send(ctx context.Context, cl *kgo.Client) (result *kmsg.FetchResp
 	if f.CommittedOnly {
 		req.IsolationLevel = 1
 	}
-	resp, err := req.RequestWith(ctx, cl.Broker(int(f.Topic.Partitions[f.Partition].Leader)))
+	leader := cl.Broker(int(f.Topic.Partitions[f.Partition].Leader))
+	resp, err := req.RequestWith(ctx, leader)
 	switch {
 	case err != nil:
-		return nil, false, err
+		return nil, f.Offset, err
 	case len(resp.Topics) == 1 && len(resp.Topics[0].Partitions) == 1:
-		return &resp.Topics[0].Partitions[0], resp.ThrottleMillis > 0, nil
+		result = &resp.Topics[0].Partitions[0]
+		read := loggap.Read{Topic: f.Topic.Topic, Offset: f.Offset, CommittedOnly: f.CommittedOnly, Result: result, Throttled: resp.ThrottleMillis > 0}
+		resume, err = read.End(ctx, leader)
+		return result, resume, err
 	case resp.ThrottleMillis > 0:
-		return new(kmsg.FetchResponseTopicPartition), true, nil
+		return new(kmsg.FetchResponseTopicPartition), f.Offset, nil
 	}
-	return nil, false, errors.New("the Fetch response lacks the partition")
+	return nil, f.Offset, errors.New("the Fetch response lacks the partition")
 }

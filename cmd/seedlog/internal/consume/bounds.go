@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"math"
 	"strings"
 	"time"
 
@@ -52,7 +51,34 @@ func (m *remaining) readBounds(ctx context.Context, wanted func(topicPartition) 
 
 // errorOf returns the reason why an offset of the partition is unknown, or nil.
 func (b bounds) errorOf(topic string, p int32) error {
-	return cmp.Or(b.starts[topic][p].Err, b.ends[topic][p].Err, b.highWatermarks[topic][p].Err, b.byTime[topic][p].Err)
+	return cmp.Or(b.starts[topic][p].Err, b.ends[topic][p].Err, b.highWatermarks[topic][p].Err, b.byTime[topic][p].Err, b.committed[topic][p].Err)
+}
+
+// firstToRead returns the offset at which a read of the partition begins, and whether that is the group's committed offset.
+func (b bounds) firstToRead(p topicPartition, from position) (offset int64, resumed bool) {
+	start, end := b.starts[p.topic][p.partition].Offset, b.ends[p.topic][p.partition].Offset
+	if at, ok := b.committed.Lookup(p.topic, p.partition); ok && at.At >= start { // if the committed offset is below the log start, --offset applies instead
+		return at.At, true
+	}
+	return from.resolve(start, end, b.byTime[p.topic][p.partition].Offset), false
+}
+
+// warnOfOpenTransaction warns if a read_committed consumer cannot reach the end of the partition.
+func (b bounds) warnOfOpenTransaction(w io.Writer, p topicPartition) {
+	if end, mark := b.ends[p.topic][p.partition].Offset, b.highWatermarks[p.topic][p.partition].Offset; end < mark {
+		fmt.Fprintf(w, "Warning: reading %s stops at offset %d, where a transaction is open. The log ends at %d.\n", p, end, mark)
+	}
+}
+
+// warnOfDeletedStart warns if the offset of --offset or of the group is below the start of the log.
+func (b bounds) warnOfDeletedStart(w io.Writer, p topicPartition, from position) {
+	wanted, isExact := from.offset, from.kind == atOffset
+	if at, ok := b.committed.Lookup(p.topic, p.partition); ok && at.At >= 0 {
+		wanted, isExact = at.At, true
+	}
+	if start := b.starts[p.topic][p.partition].Offset; isExact && wanted < start {
+		fmt.Fprintf(w, "Warning: offset %d of %s is deleted. The log starts at %d.\n", wanted, p, start)
+	}
 }
 
 // unavailable returns an error that names the partitions whose offsets are unknown, or nil.
@@ -75,10 +101,10 @@ func (b bounds) unavailable() (all error) {
 // leaderWaitMax is how long the command waits for partition leaders and the group's coordinator.
 const leaderWaitMax = 30 * time.Second
 
-// awaitBounds calls readBounds until all wanted partitions have a leader, for up to leaderWaitMax. Partitions
+// awaitBounds calls readBounds until all wanted partitions have a leader, for up to waitMax. Partitions
 // that still have no leader are recorded in m.skipped.
-func (m *remaining) awaitBounds(ctx context.Context, from position, wanted func(topicPartition) bool) (bounds, error) {
-	for deadline := time.Now().Add(leaderWaitMax); ; time.Sleep(stallCheckEvery) {
+func (m *remaining) awaitBounds(ctx context.Context, from position, wanted func(topicPartition) bool, waitMax time.Duration) (bounds, error) {
+	for deadline := time.Now().Add(waitMax); ; time.Sleep(stallCheckEvery) {
 		b, err := m.readBounds(ctx, wanted)
 		if err == nil && from.kind == atTime {
 			b.byTime = cli.OffsetsAt(ctx, m.cl, b.topics, from.millis())
@@ -98,9 +124,9 @@ func (m *remaining) awaitBounds(ctx context.Context, from position, wanted func(
 // findEnds returns, for each partition, the range of offsets to read before --exit-at-end or --until ends the command.
 // If there are none, it says why.
 func (f *consumeFlags) findEnds(ctx context.Context, cl *kgo.Client, topics []string, notes io.Writer) (*remaining, error) {
-	left := &remaining{cl: cl, topics: topics, group: f.group, committedOnly: f.committedOnly(), until: f.to.time, spans: map[topicPartition]*span{}}
-	follows := left.until.After(time.Now())
-	b, err := left.awaitBounds(ctx, f.from, func(p topicPartition) bool { return f.wants(p.partition) })
+	left := f.newRemaining(cl, topics, notes)
+	follows := left.follows()
+	b, err := left.awaitBounds(ctx, f.from, func(p topicPartition) bool { return f.wants(p.partition) }, leaderWaitMax)
 	if err != nil {
 		return nil, err
 	}
@@ -111,19 +137,17 @@ func (f *consumeFlags) findEnds(ctx context.Context, cl *kgo.Client, topics []st
 				continue
 			}
 			start, end, mark := b.starts[topic][p].Offset, b.ends[topic][p].Offset, b.highWatermarks[topic][p].Offset
-			if end < mark && !follows {
-				fmt.Fprintf(notes, "Warning: reading %s-%d stops at offset %d, where a transaction is open. The log ends at %d.\n", topic, p, end, mark)
-			}
-			hasRecords = hasRecords || start < max(end, mark)
-			s := &span{next: f.from.resolve(start, end, b.byTime[topic][p].Offset), end: min(end, f.to.resolve(start, end, -1))}
-			if at, ok := b.committed.Lookup(topic, p); ok && at.At >= start { // if the committed offset is below the log start, --offset applies instead
-				s.next, resumed = at.At, true
-			}
-			if follows {
-				s.end = math.MaxInt64
+			key := topicPartition{topic, p}
+			b.warnOfDeletedStart(notes, key, f.from)
+			next, committed := b.firstToRead(key, f.from)
+			resumed, hasRecords = resumed || committed, hasRecords || start < max(end, mark)
+			s := &span{topicID: b.topics[topic].ID, next: next, end: openEnd}
+			if !follows {
+				s.end = min(end, f.to.resolve(start, end, -1))
+				b.warnOfOpenTransaction(notes, key)
 			}
 			if s.next < s.end {
-				left.spans[topicPartition{topic, p}] = s
+				left.spans[key] = s
 			}
 		}
 	}

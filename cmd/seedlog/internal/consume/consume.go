@@ -8,14 +8,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
+	"io/fs"
 	"slices"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/seedlog/internal/cli"
@@ -34,7 +33,8 @@ type consumeFlags struct {
 	registry                 schemas.Flag
 	filter                   filter
 
-	from, to position // parsed from offset and until
+	from, to   position // parsed from offset and until
+	hasTimeout bool     // --timeout-ms is given, even as 0
 }
 
 // Command returns `seedlog consume`.
@@ -72,14 +72,15 @@ func Command() *cobra.Command {
 	c.Flags().BoolVar(&f.fromBeginning, "from-beginning", false, "the same as -o start")
 	c.Flags().BoolVarP(&f.exitAtEnd, "exit-at-end", "e", false, "stop at the offsets where the log ended when the command started")
 	c.Flags().StringVar(&f.isolation, "isolation-level", "read_uncommitted", "read_committed hides open and aborted transactions")
-	c.Flags().Uint32Var(&f.timeoutMs, "timeout-ms", 0, "stop when no record arrives for this long; 0 is never")
+	c.Flags().Uint32Var(&f.timeoutMs, "timeout-ms", 0, "stop when no record arrives for this long, and fail if some are unread; 0 is never")
 	return c
 }
 
 // parse checks the flags that select records, and sets f.from and f.to.
 func (f *consumeFlags) parse(c *cobra.Command) (err error) {
 	now := time.Now()
-	if f.fromBeginning {
+	f.hasTimeout = c.Flags().Changed("timeout-ms")
+	if f.fromBeginning && !c.Flags().Changed("offset") {
 		f.offset = "start"
 	}
 	if f.from, err = parsePosition("offset", f.offset, now); err != nil {
@@ -90,6 +91,8 @@ func (f *consumeFlags) parse(c *cobra.Command) (err error) {
 	}
 	f.exitAtEnd = f.exitAtEnd || f.until != ""
 	switch {
+	case f.fromBeginning && f.from.kind != atStart:
+		return cli.Usagef("--from-beginning and --offset %s exclude each other", f.offset)
 	case f.from.kind == atTime && f.to.kind == atTime && f.to.time.Before(f.from.time):
 		return cli.Usagef("--until %s is before --offset %s", f.until, f.offset)
 	case f.group != "" && len(f.partitions) > 0:
@@ -153,38 +156,53 @@ func (f *consumeFlags) run(c *cobra.Command, topics []string) error {
 	defer admin.Close()
 	ctx, stop := cli.StreamContext(c)
 	defer stop()
-	if err := f.check(ctx, admin, topics, c.ErrOrStderr()); err != nil {
-		return err
+	defer cli.ExitIfBlocked(ctx, c.OutOrStdout())()
+	ctx, cancel := cli.UntilClosed(ctx, c.OutOrStdout())
+	defer cancel()
+	r := &reader{consumeFlags: f, admin: admin, topics: topics, print: out, positions: Positions{},
+		out: bufio.NewWriterSize(c.OutOrStdout(), 64<<10), notes: c.ErrOrStderr()}
+	if err := f.check(ctx, admin, topics, r.notes); err != nil {
+		return f.outcome(ctx, err)
 	}
 	if f.shareGroup != "" {
-		if isOtherGroupType(ctx, admin, f.shareGroup) {
-			return fmt.Errorf("group %s is not a share group: use another group ID", f.shareGroup)
-		}
-		return f.readShared(ctx, topics, out, c)
+		return r.readShared(ctx)
 	}
-	var left *remaining
-	var skipped error
-	if f.exitAtEnd {
-		if left, err = f.findEnds(ctx, admin, topics, c.ErrOrStderr()); err != nil {
-			return err
+	return r.readPartitions(ctx)
+}
+
+// readPartitions prints records as a plain consumer or as a member of a consumer group.
+func (r *reader) readPartitions(ctx context.Context) (err error) {
+	if r.exitAtEnd {
+		if r.left, err = r.findEnds(ctx, r.admin, r.topics, r.notes); err != nil {
+			return r.outcome(ctx, err)
 		}
-		skipped = left.skipped
-		if len(left.spans) == 0 {
-			return skipped
+		if len(r.left.spans) == 0 {
+			return r.left.incomplete()
 		}
-	} else if f.from.isEnd() && f.group == "" && cli.IsTerminal(c.ErrOrStderr()) {
-		c.PrintErrln("Waiting for new records. Use -o start to read from the beginning.")
+	} else if r.from.isEnd() && r.group == "" && cli.IsTerminal(r.notes) {
+		fmt.Fprintln(r.notes, "Waiting for new records. Use -o start to read from the beginning.")
 	}
-	cl, err := f.Client(f.options(topics, left)...)
-	if err != nil {
+	if r.consumer, err = r.Client(append(r.options(r.topics, r.left), kgo.WithHooks(r))...); err != nil {
 		return err
 	}
-	defer cl.Close()
-	err = f.read(ctx, cl, left, out, c)
-	if errors.Is(err, syscall.EPIPE) {
-		err = nil // the reader, such as head, has closed the pipe
+	defer r.consumer.Close()
+	err = r.outcome(ctx, r.read(ctx))
+	return errors.Join(err, r.commit(r.consumer), r.left.incomplete())
+}
+
+// outcome returns the result of a command that has stopped with err. A closed output is no failure, because its reader,
+// such as head, has all that it wants. A signal is the normal way to stop only a command that has no other end.
+func (f *consumeFlags) outcome(ctx context.Context, err error) error {
+	_, isOutput := errors.AsType[*fs.PathError](err) // a connection to a broker can fail with EPIPE too
+	switch {
+	case err == nil, isOutput && errors.Is(err, syscall.EPIPE), errors.Is(context.Cause(ctx), syscall.EPIPE):
+		return nil
+	case ctx.Err() == nil || isOutput:
+		return err
+	case f.exitAtEnd || f.max > 0:
+		return fmt.Errorf("%w before all records were printed", cli.ErrInterrupted)
 	}
-	return errors.Join(err, f.commit(cl), skipped)
+	return nil
 }
 
 func (f *consumeFlags) committedOnly() bool { return f.isolation == "read_committed" }
@@ -222,62 +240,6 @@ func (f *consumeFlags) options(topics []string, left *remaining) []kgo.Opt {
 	return append(opts, kgo.ConsumePartitions(from))
 }
 
-// stallCheckEvery is how often the command checks for --timeout-ms and for stalled partitions.
-const stallCheckEvery = 500 * time.Millisecond
-
-// read prints records until the record limit, --timeout-ms or --exit-at-end stops it. `left` holds the offsets
-// that remain to be read, and is nil without --exit-at-end.
-func (f *consumeFlags) read(ctx context.Context, cl *kgo.Client, left *remaining, layout printer, c *cobra.Command) error {
-	w := bufio.NewWriterSize(c.OutOrStdout(), 64<<10)
-	var waited, idle time.Duration // time spent waiting for records: since the last stall check, and since the last record
-	var printed, filtered int64
-	more := func() bool { return (f.max <= 0 || printed < f.max) && (left == nil || len(left.spans) > 0) }
-	for more() && (f.timeoutMs == 0 || idle.Milliseconds() < int64(f.timeoutMs)) {
-		began := time.Now()
-		fetches, err := poll(ctx, cl, c.ErrOrStderr())
-		if ctx.Err() != nil {
-			return nil
-		}
-		var done []*kgo.Record
-		for it := fetches.RecordIter(); !it.Done() && more(); {
-			r := it.Next()
-			if left != nil && !left.admit(r) {
-				continue
-			}
-			switch {
-			case r.Attrs.IsControl():
-			case !f.filter.matches(r):
-				filtered++
-			default:
-				_, _ = w.Write(layout(w.AvailableBuffer(), r)) // a write error is reported by the later Flush
-				printed++
-			}
-			done = append(done, r)
-		}
-		if err := w.Flush(); err != nil {
-			return err
-		}
-		f.markDone(cl, done)
-		if left != nil {
-			left.pauseFinished(cl)
-		}
-		waited, idle = waited+time.Since(began), idle+time.Since(began)
-		if len(done) > 0 {
-			waited, idle = 0, 0
-		}
-		if err == nil && left != nil && waited >= stallCheckEvery {
-			waited, err = 0, left.skipGaps(ctx)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	if printed == 0 {
-		c.PrintErrln(f.whyNothing(filtered, more()))
-	}
-	return nil
-}
-
 // whyNothing explains why read printed no record.
 func (f *consumeFlags) whyNothing(filtered int64, timedOut bool) string {
 	switch {
@@ -291,28 +253,6 @@ func (f *consumeFlags) whyNothing(filtered int64, timedOut bool) string {
 		return fmt.Sprintf("There is no record to read before %s.", f.to.time.UTC().Format(time.RFC3339))
 	}
 	return "The offsets in this range hold no record to print: they may be transaction markers, aborted, compacted away, or read by another member."
-}
-
-// poll waits briefly for records. If the client can recover from an error, poll prints a warning instead of
-// returning the error.
-func poll(ctx context.Context, cl *kgo.Client, warnings io.Writer) (kgo.Fetches, error) {
-	ctx, cancel := context.WithTimeout(ctx, stallCheckEvery)
-	defer cancel()
-	fetches := cl.PollFetches(ctx)
-	for _, e := range fetches.Errors() {
-		_, truncated := errors.AsType[*kgo.ErrDataLoss](e.Err)
-		_, unreachable := errors.AsType[*net.OpError](e.Err)
-		switch {
-		case errors.Is(e.Err, ctx.Err()):
-		case truncated, unreachable, errors.Is(e.Err, kerr.UnknownMemberID), errors.Is(e.Err, kerr.IllegalGeneration):
-			fmt.Fprintln(warnings, "Warning:", e.Err)
-		case e.Topic == "":
-			return fetches, e.Err
-		default:
-			return fetches, fmt.Errorf("%s-%d: %w", e.Topic, e.Partition, e.Err)
-		}
-	}
-	return fetches, nil
 }
 
 // commitTimeout bounds the final commit.
@@ -350,7 +290,7 @@ func (f *consumeFlags) check(ctx context.Context, cl *kgo.Client, names []string
 			}
 		}
 	}
-	return nil
+	return cmp.Or(cli.CheckOffset(ctx, cl, topics, f.from.offset), cli.CheckOffset(ctx, cl, topics, f.to.offset))
 }
 
 // listTopics returns the metadata of the named topics, or the error of the first one that has an error.

@@ -1,9 +1,13 @@
 package consume
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -16,15 +20,26 @@ import (
 
 // span is the offsets of a partition that remain to be read.
 type span struct {
+	topicID   kadm.TopicID
 	next, end int64
+	// probeAfter delays the next probe once one has found a record, which the consumer is about to receive. Probes use
+	// up the same quotas as the consumer.
+	probeAfter time.Time
+	obstacle   error // what the last check has found in the way, if anything
 }
+
+// openEnd is the end of a span until skipGaps sets it to the end of the log, as when the time of --until has passed.
+const openEnd = math.MaxInt64
 
 type topicPartition struct {
 	topic     string
 	partition int32
 }
 
+func (p topicPartition) String() string { return fmt.Sprintf("%s-%d", p.topic, p.partition) }
+
 // remaining tracks --exit-at-end and --until: the partitions that have not reached the offset where the command stops.
+// Only offsets finish a partition. Neither silence nor an empty response does.
 type remaining struct {
 	cl            *kgo.Client
 	topics        []string
@@ -32,8 +47,61 @@ type remaining struct {
 	committedOnly bool
 	until         time.Time // a partition ends before its first record of this time or later; zero for none
 	spans         map[topicPartition]*span
-	finished      kadm.TopicsSet // since the last pauseFinished
-	skipped       error          // names the partitions that had no leader at the start
+	finished      kadm.TopicsSet   // since the last pauseFinished
+	skipped       error            // names the partitions that had no leader at the start
+	lost          map[string]error // by partition: the first records that left the log before they were read
+	notes         io.Writer
+}
+
+func (f *consumeFlags) newRemaining(cl *kgo.Client, topics []string, notes io.Writer) *remaining {
+	return &remaining{cl: cl, topics: topics, group: f.group, committedOnly: f.committedOnly(), until: f.to.time,
+		spans: map[topicPartition]*span{}, lost: map[string]error{}, notes: notes}
+}
+
+// follows reports whether the command waits for records that are not written yet.
+func (m *remaining) follows() bool { return m.until.After(time.Now()) }
+
+// incomplete returns an error if the command has given up some records. m may be nil.
+func (m *remaining) incomplete() error {
+	if m == nil {
+		return nil
+	}
+	all := []error{m.skipped}
+	for _, partition := range cli.SortedKeys(m.lost) {
+		all = append(all, m.lost[partition])
+	}
+	return errors.Join(all...)
+}
+
+// unread returns an error that names the offsets that remain, or nil if there are none.
+func (m *remaining) unread() error {
+	var names []string
+	var obstacle error
+	for p, s := range m.spans {
+		names, obstacle = append(names, fmt.Sprintf("%s@%d", p, s.next)), cmp.Or(obstacle, s.obstacle)
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	slices.Sort(names)
+	obstacle = cmp.Or(obstacle, errors.New("an object store, a quota or a group's rebalance may delay them"))
+	return fmt.Errorf("records are unread from the offsets %s: %w", cli.SomeNames(names), obstacle)
+}
+
+// skipDeleted moves a span up to the start of its log, and notes the loss.
+func (m *remaining) skipDeleted(p topicPartition, s *span, logStart int64) {
+	if to := min(logStart, s.end); s.next < to {
+		m.lost[p.String()] = cmp.Or(m.lost[p.String()], fmt.Errorf("offsets %d to %d of %s were deleted before they were read", s.next, to-1, p))
+		s.next = to
+	}
+}
+
+// noteTruncated gives up a partition whose log has lost its records from an offset on.
+func (m *remaining) noteTruncated(p topicPartition, offset int64) {
+	if s := m.spans[p]; s != nil && offset < s.end {
+		m.lost[p.String()] = fmt.Errorf("%s was truncated to offset %d while it was read", p, offset)
+		m.finish(p)
+	}
 }
 
 func isolation(committedOnly bool) kgo.IsolationLevel {
@@ -44,17 +112,18 @@ func isolation(committedOnly bool) kgo.IsolationLevel {
 }
 
 // admit advances the span of r's partition past r. It reports whether r is before the end of that span, and so
-// should be printed.
-func (m *remaining) admit(r *kgo.Record) bool {
+// should be printed. logStart is from the response that has r.
+func (m *remaining) admit(r *kgo.Record, logStart int64) bool {
 	p := topicPartition{r.Topic, r.Partition}
 	s := m.spans[p]
 	if s == nil {
 		return false
 	}
+	m.skipDeleted(p, s, min(logStart, r.Offset))
 	if !m.until.IsZero() && !r.Attrs.IsControl() && r.Timestamp.UnixMilli() >= m.until.UnixMilli() {
 		s.end = min(s.end, r.Offset)
 	}
-	s.next = r.Offset + 1
+	s.next, s.probeAfter = r.Offset+1, time.Time{}
 	if s.next >= s.end {
 		m.finish(p)
 	}
@@ -74,56 +143,73 @@ func (m *remaining) pauseFinished(reader *kgo.Client) {
 	m.finished = nil
 }
 
-// skipGaps marks a partition as finished if its remaining records will never arrive: compaction or retention
-// removed them, they were aborted, or another member of the group has read them. If a request fails, the next
-// call tries again.
-func (m *remaining) skipGaps(ctx context.Context) error {
-	if m.until.After(time.Now()) {
-		return nil // more records may be written
-	}
+// skipGaps moves the spans past the offsets that the consumer will never deliver: compaction or retention removed them,
+// they were aborted, or another member of the group has read them. It reports whether a span has moved. It returns early
+// once the consumer has records. If a request fails, the next call tries again.
+func (m *remaining) skipGaps(ctx context.Context, hasRecords func() bool) (moved bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, cli.ListTimeout)
+	defer cancel()
 	b, err := m.readBounds(ctx, func(p topicPartition) bool { return m.spans[p] != nil })
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
-		return err
-	} else if err != nil {
-		return nil
+		return false, err
 	}
 	for p, s := range m.spans {
-		s.next = max(s.next, b.starts[p.topic][p.partition].Offset, b.committed[p.topic][p.partition].At)
-		if now, ok := b.ends.Lookup(p.topic, p.partition); ok && now.Err != nil {
+		s.obstacle = cmp.Or(err, b.errorOf(p.topic, p.partition))
+		if s.obstacle != nil || hasRecords() || ctx.Err() != nil {
 			continue
-		} else if ok {
-			s.end = min(s.end, now.Offset) // the log may have been truncated, or --until has just passed
 		}
-		for s.next < s.end {
-			next := m.nextRecord(ctx, b.topics[p.topic], p.partition, s)
-			if next <= s.next {
-				break
-			}
-			s.next = next
+		if b.topics[p.topic].ID != s.topicID {
+			return false, fmt.Errorf("topic %s was deleted and created again while it was read", p.topic)
 		}
+		before := s.next
+		s.obstacle = m.skipGap(ctx, b, p, s)
 		if s.next >= s.end {
 			m.finish(p)
+		}
+		moved = moved || s.next > before || s.next >= s.end
+	}
+	return moved, nil
+}
+
+func (m *remaining) skipGap(ctx context.Context, b bounds, p topicPartition, s *span) error {
+	end, ok := b.ends.Lookup(p.topic, p.partition)
+	if !ok {
+		return kerr.UnknownTopicOrPartition
+	}
+	if s.end == openEnd {
+		s.end = end.Offset
+		b.warnOfOpenTransaction(m.notes, p)
+	}
+	s.next = max(s.next, b.committed[p.topic][p.partition].At)
+	m.skipDeleted(p, s, b.starts[p.topic][p.partition].Offset)
+	if end.Offset < s.end { // the span keeps its end, because a restarted leader's high watermark may catch up
+		return fmt.Errorf("the end of %s has moved back from offset %d to %d", p, s.end, end.Offset)
+	}
+	for s.next < s.end && time.Now().After(s.probeAfter) {
+		before := s.next
+		if err := m.probe(ctx, b.topics[p.topic], p.partition, s); err != nil || s.next == before {
+			return err
 		}
 	}
 	return nil
 }
 
-// nextRecord fetches at s.next, and returns an offset below which there is nothing to print. It sends its own
-// request, because the consuming client hides responses without records.
-func (m *remaining) nextRecord(ctx context.Context, topic kadm.TopicDetail, partition int32, s *span) int64 {
-	raw, throttled, err := cli.Fetch{Topic: topic, Partition: partition, Offset: s.next, MaxBytes: 16 << 10, CommittedOnly: m.committedOnly}.Send(ctx, m.cl)
+// probe fetches at s.next, and moves s past the batches that have nothing to print. It sends its own request, because the
+// consuming client hides such batches.
+func (m *remaining) probe(ctx context.Context, topic kadm.TopicDetail, partition int32, s *span) error {
+	raw, resume, err := cli.Fetch{Topic: topic, Partition: partition, Offset: s.next, MaxBytes: 16 << 10, CommittedOnly: m.committedOnly}.Send(ctx, m.cl)
 	if err != nil {
-		return s.next
+		return err
 	}
 	opts := kgo.ProcessFetchPartitionOpts{Topic: topic.Topic, Partition: partition, Offset: s.next, IsolationLevel: isolation(m.committedOnly)}
 	fetched, next := kgo.ProcessFetchPartition(opts, raw, kgo.DefaultDecompressor(), nil)
 	switch {
 	case fetched.Err != nil:
-		return s.next
+		return fetched.Err
 	case len(fetched.Records) > 0:
-		return fetched.Records[0].Offset
-	case len(raw.RecordBatches) == 0 && !throttled:
-		return raw.LastStableOffset
+		s.next, s.probeAfter = fetched.Records[0].Offset, time.Now().Add(stallMax/2)
+	default:
+		s.next = max(next, resume)
 	}
-	return next
+	return nil
 }

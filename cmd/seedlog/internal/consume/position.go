@@ -42,7 +42,7 @@ func parsePosition(flag, text string, now time.Time) (position, error) {
 	if at, ok := cli.ParseTime(text, now); ok {
 		return position{kind: atTime, time: at}, nil
 	}
-	return position{}, cli.Usagef("--%s is %q: use start, end, a number, -N, an age such as 15m or 1d, or a time such as 2026-01-31T12:00:00Z", flag, text)
+	return position{}, cli.Usagef("--%s is %q: use start, end, a number, -N, %s", flag, text, cli.TimeForms)
 }
 
 func (p position) isEnd() bool { return p.kind == fromEnd && p.offset == 0 }

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
 
 	"seedlog/cmd/seedlog/internal/cli"
 
@@ -48,21 +47,22 @@ func isOtherGroupType(ctx context.Context, cl *kgo.Client, group string) bool {
 
 // readShared prints records as a member of a share group. It acknowledges the printed records as accepted, and
 // releases the other records that it acquired.
-func (f *consumeFlags) readShared(ctx context.Context, topics []string, layout printer, c *cobra.Command) error {
-	var failed ackFailure
-	opts := []kgo.Opt{kgo.ShareGroup(f.shareGroup), kgo.ConsumeTopics(topics...), kgo.BrokerMaxReadBytes(cli.ClientMaxBytes), kgo.ShareAckCallback(failed.note)}
-	if f.max > 0 { // acquire no more than f.max records, because an unprinted one would waste a delivery attempt
-		opts = append(opts, kgo.ShareMaxRecords(int32(min(f.max, math.MaxInt32))), kgo.ShareMaxRecordsStrict())
+func (r *reader) readShared(ctx context.Context) error {
+	if isOtherGroupType(ctx, r.admin, r.shareGroup) {
+		return fmt.Errorf("group %s is not a share group: use another group ID", r.shareGroup)
 	}
-	cl, err := f.Client(opts...)
+	var failed ackFailure
+	opts := []kgo.Opt{kgo.ShareGroup(r.shareGroup), kgo.ConsumeTopics(r.topics...), kgo.BrokerMaxReadBytes(cli.ClientMaxBytes), kgo.ShareAckCallback(failed.note)}
+	if r.max > 0 { // acquire no more than r.max records, because an unprinted one would waste a delivery attempt
+		opts = append(opts, kgo.ShareMaxRecords(int32(min(r.max, math.MaxInt32))), kgo.ShareMaxRecordsStrict())
+	}
+	cl, err := r.Client(opts...)
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
-	err = f.read(ctx, cl, nil, layout, c)
-	if errors.Is(err, syscall.EPIPE) {
-		err = nil
-	}
+	r.consumer = cl
+	err = r.outcome(ctx, r.read(ctx))
 	cl.MarkAcks(kgo.AckRelease)
 	limited, cancel := context.WithTimeout(context.Background(), commitTimeout)
 	defer cancel()

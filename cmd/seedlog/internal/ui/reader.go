@@ -22,12 +22,8 @@ const (
 	batchMaxRecords = 250_000
 )
 
-const (
-	// fetchWait gives the leader time to download a tiered segment.
-	fetchWait = 300 * time.Millisecond
-	// earliestLocal is the ListOffsets timestamp that asks for the first offset on the leader's disk.
-	earliestLocal = -4
-)
+// fetchWait gives the leader time to download a tiered segment.
+const fetchWait = 300 * time.Millisecond
 
 // batch is a decoded record batch. A transaction marker or a gap in the log is a batch without records.
 type batch struct {
@@ -74,23 +70,15 @@ func (r *logReader) batchAt(ctx context.Context, offset int64) (batch, error) {
 func (r *logReader) fetch(ctx context.Context, offset int64) (gapEnd int64, err error) {
 	// Only a read_committed response lists the aborted transactions, but it stops at the last stable offset.
 	r.request.Offset, r.request.CommittedOnly, r.request.MaxWait = offset, offset < r.lastStable, fetchWait
-	resp, throttled, err := r.request.Send(ctx, r.client)
+	resp, gapEnd, err := r.request.Send(ctx, r.client)
 	if err != nil {
 		return 0, err
 	}
 	r.buffered, r.aborted = resp.RecordBatches, resp.AbortedTransactions
-	if resp.ErrorCode != 0 || len(r.buffered) > 0 || throttled {
-		return 0, kerr.ErrorForCode(resp.ErrorCode)
+	if r.request.CommittedOnly {
+		gapEnd = min(gapEnd, r.lastStable)
 	}
-	t, index := r.request.Topic, r.request.Partition
-	local := cli.OffsetsAt(ctx, r.client, only(t, t.Partitions[index]), earliestLocal)[t.Topic][index]
-	switch {
-	case local.Err != nil || offset < local.Offset: // an empty response below the local log means that the download continues
-		return 0, local.Err
-	case r.request.CommittedOnly:
-		return min(r.lastStable, resp.LastStableOffset), nil
-	}
-	return min(r.log.End, resp.HighWatermark), nil
+	return min(gapEnd, r.log.End), kerr.ErrorForCode(resp.ErrorCode)
 }
 
 func (r *logReader) decode(raw []byte) batch {

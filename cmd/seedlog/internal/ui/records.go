@@ -157,11 +157,14 @@ func startPositions(ctx context.Context, cl *kgo.Client, p *page, t kadm.TopicDe
 	default:
 		start, err = strconv.ParseInt(strings.ReplaceAll(from, ",", ""), 10, 64)
 		if err == nil && start >= 0 {
+			if err := cli.CheckOffset(ctx, cl, only(t, partitions...), start); err != nil {
+				return nil, false, badRequest("Cannot start there, because %v.", err)
+			}
 			break
 		}
 		at, ok := cli.ParseTime(from, p.Now)
 		if !ok {
-			return nil, false, badRequest("Cannot start at %q. Give newest, oldest, an offset, an age such as 15m, or a time such as 2026-01-31 12:00:00.", from)
+			return nil, false, badRequest("Cannot start at %q. Give newest, oldest, an offset, %s.", from, cli.TimeForms)
 		}
 		start, byTime = math.MaxInt64, cli.OffsetsAt(ctx, cl, only(t, partitions...), max(at.UnixMilli(), 0))[t.Topic]
 	}
