@@ -20,7 +20,8 @@ func placedTopic(name string, id byte, dir meta.UUID) []meta.Body {
 	return bodies
 }
 
-// assign assigns a topic's replica to a directory, as the controller does after a report.
+// assign assigns a topic's replica to a directory, as the controller does after a report. The caller must wait for
+// that report first, because the broker ignores the response to a report that it has not made.
 func (h *host) assign(id byte, dir meta.UUID) {
 	h.t.Helper()
 	change := meta.NewPartitionChange(meta.UUID{id}, 0)
@@ -426,6 +427,7 @@ func TestACopyFollowsATruncation(t *testing.T) {
 		}
 		h.apply(&meta.PartitionChangeRecord{TopicID: meta.UUID{7}, Leader: self, LeaderRecoveryState: meta.RecoveryUnchanged})
 		h.fill(p, 9) // append in the next leader epoch, until the log is longer than the future log was
+		h.until("told", func() bool { return h.lastReported() == meta.UUID{2} })
 		h.assign(7, meta.UUID{2})
 		h.until("moved", func() bool { return h.in(p, paths[1]) })
 		if epoch, end := p.Log().EndOffsetForEpoch(0); epoch != 0 || end != 4 {
