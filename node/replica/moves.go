@@ -143,6 +143,6 @@ func (m *dirMoves) dirReported(k Key, id meta.UUID) {
 	if p == nil {
 		return
 	}
-	p.moves.DirectoryAssigned()
+	p.moves.DirectoryAssigned(id)
 	m.wake()
 }

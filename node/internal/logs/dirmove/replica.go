@@ -200,11 +200,14 @@ func (r *Replica) AnnouncedLocked() (dir meta.UUID, ok bool) {
 	return r.move.target.ID, true
 }
 
-// DirectoryAssigned records that the controller has accepted the directory assignment that Host.AssignDirectory queued.
-func (r *Replica) DirectoryAssigned() {
+// DirectoryAssigned records that the controller has assigned the replica to dir. It ignores the response to an earlier
+// request if the move has been announced or cancelled since.
+func (r *Replica) DirectoryAssigned(dir meta.UUID) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.confirmed = true
+	if r.move != nil && r.announced == (dir == r.move.target.ID) {
+		r.confirmed = true
+	}
 }
 
 func (r *Replica) isConfirmed() bool {
