@@ -170,6 +170,18 @@ func (p *Partition) BehindEpochStart() bool {
 	return p.leader != nil && p.leader.HighWatermark() < p.leader.EpochStart()
 }
 
+// CommittedAtMost returns an upper bound of the committed offsets in this replica's log. For an established leader, that
+// is the high watermark. Any other replica may hold records that another leader has acknowledged without telling it.
+func (p *Partition) CommittedAtMost() int64 {
+	o := p.log.Offsets()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.leader == nil || p.leader.LeaderEpoch() != p.reg.LeaderEpoch {
+		return o.LogEnd
+	}
+	return max(o.HighWatermark, p.leader.EpochStart())
+}
+
 // Leader returns the leader and leader epoch in the newest metadata.
 func (p *Partition) Leader() (id, epoch int32) {
 	p.mu.Lock()

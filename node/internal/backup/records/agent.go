@@ -215,7 +215,7 @@ func (a *Agent) Age() time.Duration {
 	}
 	oldest := now
 	for _, p := range a.led() {
-		if stored.lacks(logEnd{p, p.Log().HighWatermark()}) {
+		if stored.lacks(logEnd{p, p.CommittedAtMost()}) {
 			oldest = min(oldest, max(stored.at, stored.ends[plan.Key(p.Key())].at))
 		}
 	}

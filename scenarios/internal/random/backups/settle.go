@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 
 	"seedlog/checker"
 	"seedlog/clock/task"
+	"seedlog/node/replica"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/clients/libclient"
 	"seedlog/scenarios/internal/harness"
@@ -77,11 +79,27 @@ func (s *Scenario) lagging() string {
 	return ""
 }
 
+// unreported names a partition whose records are in no broker's backup age, or returns "". The age covers only the
+// partitions that a broker leads, so it says nothing about one that is between two leaders.
+func (s *Scenario) unreported() string {
+	for _, p := range s.r.Cluster.Partitions() {
+		leads := func(r *replica.Partition) bool {
+			leader, epoch := r.Leader()
+			return r.String() == p.Name() && leader == p.Leader && epoch == p.LeaderEpoch
+		}
+		running := p.Leader > 0 && s.r.Servers[p.Leader-1].Ready()
+		if !running || !slices.ContainsFunc(s.r.Servers[p.Leader-1].Incarnation().Node.Replicas(), leads) {
+			return p.Name() + " has no leader"
+		}
+	}
+	return ""
+}
+
 // awaitBackup waits until the brokers report that all records have a backup. It advances s.complete, so later
 // restores must return the records that were acknowledged before this call.
 func (s *Scenario) awaitBackup() bool {
 	began := s.now()
-	ok := s.await(s.lagging)
+	ok := s.await(func() string { return cmp.Or(s.unreported(), s.lagging()) })
 	s.complete = began
 	return ok
 }

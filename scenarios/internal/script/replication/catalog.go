@@ -45,6 +45,7 @@ var Scenarios = []harness.Scenario{
 	{Name: "uncleanly-led", Doc: "KIP-966: a crashed broker that may lead is elected uncleanly, not as a member of the ISR", Run: uncleanlyLed},
 	{Name: "cleanly-behind", Doc: "invariant I14: a follower that stops while it catches up keeps its high watermark within its log", Run: cleanlyBehind},
 	{Name: "silent-follower", Doc: "invariant I7: a new leader's high watermark waits for followers that have not fetched yet", Run: silentFollower},
+	{Name: "inherited-backup-age", Doc: "invariant I47: a new leader's backup age covers what its predecessor has acknowledged", Run: inheritedBackupAge},
 	{Name: "stale-replica", Doc: "KIP-903: a restarted broker cannot join the ISR with fetches of its old broker epoch", Run: staleReplica},
 	{Name: "kept-reassignment", Doc: "a reassignment cannot be cancelled if only its new replicas are in sync", Run: keptReassignment},
 	{Name: "taken-back-uncleanly", Doc: "with unclean elections, a reassignment can be cancelled although only its new replicas are in sync", Run: takenBackUncleanly},

@@ -63,6 +63,35 @@ func silentFollower(r *harness.Run) {
 	})
 }
 
+// inheritedBackupAge checks that a new leader reports the records without a backup that its predecessor has
+// acknowledged, although they are above its own high watermark.
+func inheritedBackupAge(r *harness.Run) {
+	r.Set("replica.lag.time.max.ms", "60000")
+	r.Set("remote.log.storage.system.enable", "true")
+	r.Set("remote.storage.backup.records.enable", "true")
+	r.Set("remote.storage.backup.interval.ms", "600000")
+	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
+		s.Wait(5 * time.Second) // for the first backup, which is also the last
+		topic := s.ReplicatedTopic("inherited", []int32{4, 5, 6})
+		s.AwaitHighWatermark(4, topic, 0)
+		s.Disconnect(6, 4, 5)
+		pending := startProduce(s, 4, topic)
+		s.Until("node 5 replicates the record", 10*time.Second, func() bool { return s.LogEnds(topic)[5] == 1 })
+		s.Wait(time.Second) // for its next fetch
+		s.Disconnect(5, 4)
+		reconnect(s, 6, 4)
+		s.Until("the record is acknowledged", 40*time.Second, func() bool { return pending.Done && pending.Err == nil && pending.Code == 0 })
+		s.Kill(4)
+		s.Until("node 5 leads", 30*time.Second, func() bool { return s.Node(5).Incarnation().Node.Replicas()[0].Leads(1) })
+		s.AwaitHighWatermark(5, topic, 0)
+		stats, _ := s.Node(5).Incarnation().Node.Backup()
+		s.Must(stats.Age > 0, checker.BackupComplete, "the new leader reports that every record has a backup")
+		s.Reconnect()
+		s.Start(4)
+		s.AwaitEqualLogs(topic, 1)
+	})
+}
+
 // startProduce produces one record in the background, with acks=all and a timeout of one minute.
 func startProduce(s *script.Script, id int32, topic *client.Topic) *script.PendingProduce {
 	a := &script.PendingProduce{}
