@@ -3,6 +3,8 @@
 package osfs
 
 import (
+	"errors"
+	"io/fs"
 	"sync"
 	"time"
 
@@ -98,11 +100,20 @@ func (s *sharedSyncs) run(own *sharedSync) {
 // sync makes an open file durable with syncOne, or with a shared sync. The caller holds a slot, which is free while it
 // waits for a shared sync.
 func (a *admission) sync(t *task.T, fd int, syncOne func(fd int) error) error {
-	shared := a.shared.Load()
-	if !shared.covers(fd) {
-		return retry(func() error { return syncOne(fd) })
+	if shared := a.shared.Load(); shared.covers(fd) {
+		a.leave()
+		err := shared.sync()
+		a.enter(t)
+		if !unavailable(err) {
+			return err
+		}
+		a.shared.CompareAndSwap(shared, nil)
 	}
-	a.leave()
-	defer a.enter(t)
-	return shared.sync()
+	return retry(func() error { return syncOne(fd) })
+}
+
+// unavailable reports whether err means that the kernel or a sandbox has refused a system call. A sync of the file
+// itself is safe afterwards, because syncfs does not consume the errors of single files.
+func unavailable(err error) bool {
+	return errors.Is(err, errors.ErrUnsupported) || errors.Is(err, fs.ErrPermission) || errors.Is(err, unix.EINVAL)
 }

@@ -76,3 +76,26 @@ func TestOldKernelsDoNotShareSyncs(t *testing.T) {
 		}
 	}
 }
+
+func TestFilesAreSyncedSinglyWithoutSyncfs(t *testing.T) {
+	fd, err := unix.Open(t.TempDir(), unix.O_RDONLY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Close(fd)
+	for errno, want := range map[unix.Errno]error{unix.ENOSYS: nil, unix.EOPNOTSUPP: nil, unix.EPERM: nil, unix.EIO: unix.EIO, unix.ENOSPC: unix.ENOSPC} {
+		a, s := newAdmission(1), &sharedSyncs{syncAll: func() error { return errno }}
+		if err := unix.Fstat(fd, &s.device); err != nil {
+			t.Fatal(err)
+		}
+		a.shared.Store(s)
+		a.enter(nil)
+		for range 2 {
+			synced := false
+			err := a.sync(nil, fd, func(int) error { synced = true; return nil })
+			if !errors.Is(err, want) || synced != (want == nil) {
+				t.Errorf("syncfs returns %q: got %v, synced singly: %v", errno, err, synced)
+			}
+		}
+	}
+}
