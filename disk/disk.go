@@ -171,8 +171,8 @@ type File interface {
 	// of a cut Range fail, and the connection that is sending it is closed.
 	Truncate(t *task.T, size int64) error
 	// Sync makes contents and size durable. It covers every write that returned before the call. After an error,
-	// unsynced data must not be trusted. Every unreleased [Range] is then cut (invalidated), because the kernel
-	// may have dropped its data.
+	// unsynced data must not be trusted. Every present and future [Range] of this File is then cut (invalidated),
+	// because the kernel may have dropped its data.
 	Sync(t *task.T) error
 	// Size is the current size.
 	Size(t *task.T) (int64, error)

@@ -1,7 +1,9 @@
 package disk
 
 import (
+	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"seedlog/clock/task"
 )
@@ -92,13 +94,18 @@ func (r *Range) End() {
 }
 
 // ReadAt copies a piece of the range, for senders that cannot use sendfile: TLS and the simulated network. off
-// is relative to the start of the range.
+// is relative to the start of the range. The error is ErrClosed if the range is cut, and also ErrIO if a failed sync
+// has cut it.
 func (r *Range) ReadAt(t *task.T, p []byte, off int64) (int, error) {
-	if !r.Begin() {
-		return 0, ErrClosed
+	n, err := 0, ErrClosed
+	if r.Begin() {
+		defer r.End()
+		n, err = r.file.ReadPinned(t, p, r.Off+off)
 	}
-	defer r.End()
-	return r.file.ReadPinned(t, p, r.Off+off)
+	if r.pins.syncFailed.Load() { // checked after the read, because CutAll does not wait for it
+		return 0, fmt.Errorf("read %s after a failed sync: %w: %w", r.file.Path(), ErrIO, ErrClosed)
+	}
+	return n, err
 }
 
 // Cut reports whether a truncation, or a failed sync, cut the range.
@@ -136,15 +143,18 @@ type Pins struct {
 	waiters []*task.T
 	closed  bool
 	onLast  func()
+
+	syncFailed atomic.Bool // written under mu
 }
 
-// New pins a range of f. After Close, it returns a range that is already cut.
+// New pins a range of f. After Close or CutAll, it returns a range that is already cut.
 func (p *Pins) New(f Pinned, off, n int64) *Range {
 	r := &Range{Off: off, Len: n, file: f, pins: p}
 	p.mu.Lock()
 	if p.closed {
 		r.cut, r.freed = true, true
 	} else {
+		r.cut = p.syncFailed.Load()
 		p.ranges = append(p.ranges, r)
 	}
 	p.mu.Unlock()
@@ -205,10 +215,12 @@ func (p *Pins) CutAbove(t *task.T, size int64) {
 	}
 }
 
-// CutAll cuts every range after a failed sync. It does not wait for reads in progress.
+// CutAll cuts every range after a failed sync. That includes later ranges, because a reader may pin one before it
+// learns of the failure. CutAll does not wait for reads in progress.
 func (p *Pins) CutAll() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.syncFailed.Store(true)
 	for _, r := range p.ranges {
 		r.cut = true
 	}

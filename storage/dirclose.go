@@ -62,7 +62,7 @@ func (d *Dir) remove(t *task.T, l *Log, suffix string) (to string, err error) {
 	d.dropStoredOffsets(l.Name())
 	d.mu.Unlock()
 	err = errors.Join(l.closeSegments(t), d.env.Disk.SyncDir(t, d.path))
-	if err != nil && d.Err() == nil {
+	if err != nil {
 		return to, d.fault(t, err)
 	}
 	return to, nil

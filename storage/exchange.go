@@ -191,7 +191,7 @@ func (d *Dir) retire(t *task.T, l *Log, path string, gone []*segment.Segment) {
 	for _, s := range slices.Backward(gone) {
 		err = errors.Join(err, s.Close(t))
 	}
-	if err != nil && d.Err() == nil {
+	if err != nil { // keep the files, because a power loss may bring the folder back under its old name
 		d.failed(t, err)
 		return
 	}

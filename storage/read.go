@@ -92,7 +92,8 @@ func (l *Log) ReadInto(t *task.T, offset int64, max int32, bound Bound, minOne b
 		dst = dst[:0]
 		err := f.copyTo(t, &dst)
 		f.Release()
-		if err == nil || !errors.Is(err, disk.ErrClosed) {
+		truncated := errors.Is(err, disk.ErrClosed) && !errors.Is(err, disk.ErrIO)
+		if !truncated {
 			return dst, err
 		}
 	}

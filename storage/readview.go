@@ -201,6 +201,10 @@ func (v *readView) pin(t *task.T, s *segment.Segment, pos, n int64, f *Fetched) 
 		if v.offsets.truncations != v.generation {
 			return errMoved
 		}
+		// A failed sync may have dropped the data, which a reopened file does not remember. A corrupt log still serves repairs.
+		if err := v.service.err; err != nil && !errors.Is(err, ErrCorrupt) {
+			return err
+		}
 		r = file.Range(pos, n)
 		return nil
 	})

@@ -140,6 +140,13 @@ func TestAFailedSyncCutsTheRanges(t *testing.T) {
 				t.Errorf("%v: a range of before the failure can still be sent", fault)
 			}
 			before.Release()
+			after := f.Range(0, 4096)
+			defer after.Release()
+			if after.Begin() {
+				t.Errorf("%v: a range of after the failure can be sent", fault)
+			}
+			_, err := after.ReadAt(tk, make([]byte, 1), 0)
+			isErr(t, "read", err, disk.ErrIO)
 		})
 	}
 }
