@@ -47,6 +47,10 @@ func FinishSwaps(t *task.T, d disk.Disk, dir string, infos []disk.Info) (changed
 			obsolete = append(obsolete, segmentFiles(infos, base, max(end, base+1))...)
 		}
 	}
+	var retired []string
+	if len(logs) > 0 {
+		retired = slices.DeleteFunc(indexesOfDeleted(infos), func(name string) bool { return slices.Contains(obsolete, name) })
+	}
 	obsolete = append(obsolete, orphanedProducers(infos)...)
 	slices.Sort(obsolete)
 	remove := func(path string) error { return d.Remove(t, path) }
@@ -55,7 +59,7 @@ func FinishSwaps(t *task.T, d disk.Disk, dir string, infos []disk.Info) (changed
 	for _, step := range []struct {
 		names []string
 		do    func(path string) error
-	}{{incomplete, remove}, {slices.Compact(obsolete), remove}, {logs, rename}, {indexes, rename}} {
+	}{{incomplete, remove}, {retired, remove}, {slices.Compact(obsolete), remove}, {logs, rename}, {indexes, rename}} {
 		if swaps && len(step.names) > 0 {
 			if err := d.SyncDir(t, dir); err != nil {
 				return true, err
@@ -68,6 +72,24 @@ func FinishSwaps(t *task.T, d disk.Disk, dir string, infos []disk.Info) (changed
 		}
 	}
 	return swaps || len(obsolete) > 0, nil
+}
+
+// indexesOfDeleted lists the indexes of the segments whose .log is already renamed to .deleted. The cleaners of Kafka
+// and of earlier releases also replace segments beyond the last batch that they keep. If an index of such a segment
+// outlasted the .deleted file, recovery would conclude that the segment is lost.
+func indexesOfDeleted(infos []disk.Info) (names []string) {
+	exists := map[string]bool{}
+	for _, in := range infos {
+		exists[in.Name] = true
+	}
+	for _, in := range infos {
+		if base := layout.SegmentFileBase(in.Name, ""); base >= 0 {
+			if log := layout.FileName(base, layout.LogSuffix); !exists[log] && exists[log+layout.DeletedSuffix] {
+				names = append(names, in.Name)
+			}
+		}
+	}
+	return names
 }
 
 // segmentFiles lists the files of the segments whose base offsets lie in [from, to).

@@ -44,7 +44,7 @@ func TestOffsetsFarApart(t *testing.T) {
 	if !m.put(digestOf(key), first) || !m.put(digestOf(key), first+math.MaxUint32-1) || m.put(digestOf(key), first+math.MaxUint32) || m.get(digestOf(key)) != first+math.MaxUint32-1 {
 		t.Errorf("the map does not end where relative offsets overflow: the key is at %d", m.get(digestOf(key)))
 	}
-	segs := []Segment{{Base: 0, End: 10}, {Base: 10, End: math.MaxInt32 + 1}, {Base: math.MaxInt32 + 1, End: math.MaxInt32 + 2}}
+	segs := []Segment{{Base: 0, End: 10, Size: 1}, {Base: 10, End: math.MaxInt32 + 1, Size: 1}, {Base: math.MaxInt32 + 1, End: math.MaxInt32 + 2, Size: 1}}
 	if n := Merge(segs, 1000, 0); n != 2 {
 		t.Errorf("%d segments are merged; an index can name the offsets of 2", n)
 	}

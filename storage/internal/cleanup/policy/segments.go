@@ -73,15 +73,21 @@ func (b Backlog) DirtyPPM() int64 {
 // Merge returns how many leading segments of segs to compact into one segment of at most maxBytes. If windowMs
 // is positive, it merges only segments with the same quotient NewestMs/windowMs. A segment expires by its
 // newest timestamp, so old records that kept being merged with recent ones would never expire.
+//
+// The last of several merged segments is never empty, as Kafka's cleaner may have left it. Recovery finds the
+// segments that an interrupted swap replaces by the offsets of the new batches, and those would end before it.
 func Merge(segs []Segment, maxBytes, windowMs int64) int {
-	first, size := segs[0], segs[0].Size
+	first, size, merged := segs[0], segs[0].Size, 1
 	for n, s := range segs[1:] {
 		size += s.Size
 		offsetOverflows := s.End-1-first.Base > math.MaxInt32
 		otherWindow := windowMs > 0 && s.NewestMs/windowMs != first.NewestMs/windowMs
 		if size > maxBytes || offsetOverflows || otherWindow {
-			return n + 1
+			break
+		}
+		if s.Size > 0 {
+			merged = n + 2
 		}
 	}
-	return len(segs)
+	return merged
 }

@@ -79,7 +79,11 @@ func checkMerge(t *model.T, log []policy.Segment) {
 		}
 		return size(part) <= maxBytes && part[len(part)-1].End <= 1<<31 && !slices.ContainsFunc(part, apart)
 	}
-	if n := policy.Merge(log, maxBytes, windowMs); n > 1 && !fits(log[:n]) || n < len(log) && fits(log[:n+1]) {
+	want := len(log) // the longest run that fits and ends with a batch
+	for want > 1 && (!fits(log[:want]) || log[want-1].Size == 0) {
+		want--
+	}
+	if n := policy.Merge(log, maxBytes, windowMs); n != want {
 		t.Fatalf("%d of %+v are merged", n, log)
 	}
 }
