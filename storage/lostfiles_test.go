@@ -101,9 +101,6 @@ func TestDamageIsNotCutWithoutARecoveryPoint(t *testing.T) {
 		clean := rapid.Bool().Draw(t, "clean")
 		cfg := writePlain(m, clean)
 		batch, at := rapid.Int64Range(0, 31).Draw(t, "batch"), rapid.Int64Range(0, int64(len(plainBatch()))-1).Draw(t, "byte")
-		if batch == 31 && at <= 16 {
-			at = 17 // in the last batch, spare the length and magic: recovery would take damage there for an unfinished write
-		}
 		m.d.FlipBits(layout.SegmentName(lossFolder, batch/5*5, layout.LogSuffix), batch%5*int64(len(plainBatch()))+at, 1<<rapid.IntRange(0, 7).Draw(t, "bit"))
 		r := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "loss"), 0))
 		logtest.Lose(m.d, lossFolder, r, func(string) bool { return true }, func(string) {})

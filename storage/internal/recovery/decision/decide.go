@@ -115,7 +115,7 @@ func (p *Plan) startIsForeign() bool {
 // inferPoint chooses a recovery point for a log that has no checkpointed one.
 //
 // The point is normally the end of the last intact batch. It is set higher if the invalid bytes after that
-// batch cannot be an unfinished write. Any one of these facts rules that out: the bytes have the length of a
+// batch cannot be an unfinished write. Any one of these facts rules that out: the bytes may be a
 // whole batch, the shutdown was clean, or another file shows that the log was longer.
 func (p *Plan) inferPoint() int64 {
 	reached := max(p.HighWatermark, p.Summaries[p.Segments[len(p.Segments)-1].Base].End, last(p.Snapshots))

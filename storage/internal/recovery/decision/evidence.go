@@ -86,7 +86,7 @@ type SegmentPoint struct {
 type Tail struct {
 	Offset     int64 // the offset after that batch
 	Invalid    bool  // more bytes follow
-	WholeBatch bool  // they begin with a batch that is complete but corrupt
+	WholeBatch bool  // they may begin with a batch that is complete but corrupt
 }
 
 // Traces says which of the files that only Seedlog writes are in the folder.
