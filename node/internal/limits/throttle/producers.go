@@ -45,7 +45,7 @@ type Producers struct {
 	mu        task.Mutex
 	owners    map[string]*producerOwner
 	largest   *producerOwner
-	modest    int64 // the entries of the owners that do not flood
+	modest    int64 // the sum of the owners' reserveShare
 	uncounted int64 // the entries added since the last count
 }
 
@@ -94,14 +94,27 @@ func (p *Producers) Admit(c *ProducerClient, n int64) bool {
 	defer p.mu.Unlock()
 	limit := p.limit()
 	free := limit - p.entries.Load()
-	refuse := n > free && 100*(p.modest+n)/reservePercent > limit
-	if o := p.owners[c.Owner]; o != nil && o.floods(limit) {
-		refuse = refuse || n > free || p.crowdsOut(c, o, free)
+	o, reserved := p.owners[c.Owner], p.modest
+	if o != nil {
+		reserved += o.added - reserveShare(o, limit) // a client's own entries count in full
+	}
+	refuse := n > free && 100*(reserved+n)/reservePercent > limit
+	if o != nil && o.floods(limit) {
+		refuse = n > free || p.crowdsOut(c, o, free)
 	}
 	if refuse {
 		p.throttled.Add(1)
 	}
 	return !refuse
+}
+
+// reserveShare returns how much of the reserve o takes from the other clients. That is at most half, because a flood
+// that writes to many partitions can fill the reserve before it has enough producers to be recognized.
+func reserveShare(o *producerOwner, limit int64) int64 {
+	if o.floods(limit) {
+		return 0
+	}
+	return min(o.added, limit/(2*100/reservePercent))
 }
 
 // crowdsOut reports whether c or its owner holds so much that the free entries are kept for others. The caller
@@ -129,7 +142,8 @@ func (c *ProducerClient) Mute(now clock.Instant) time.Duration {
 // Added records that a request of c has added n entries, the last of them for producerID.
 func (p *Producers) Added(c *ProducerClient, clientID string, producerID, n int64) {
 	p.mu.Lock()
-	o := p.owner(c.Owner)
+	o, limit := p.owner(c.Owner), p.limit()
+	p.modest -= reserveShare(o, limit)
 	if c.lastID != producerID {
 		c.lastID, c.ids, o.ids = producerID, c.ids+1, o.ids+1
 	}
@@ -141,10 +155,8 @@ func (p *Producers) Added(c *ProducerClient, clientID string, producerID, n int6
 	o.vote(c.Host, clientID[:min(len(clientID), 200)], n)
 	p.entries.Add(n)
 	p.uncounted += n
-	if !o.floods(p.limit()) {
-		p.modest += n
-	}
-	stale := p.uncounted > p.limit()/100 // the followed partitions may have grown as fast
+	p.modest += reserveShare(o, limit)
+	stale := p.uncounted > limit/100 // the followed partitions may have grown as fast
 	p.mu.Unlock()
 	if stale {
 		p.Recount()
@@ -195,9 +207,7 @@ func (p *Producers) Recount() {
 		if sum > entries {
 			o.shrinkTo(o.added * entries / sum)
 		}
-		if !o.floods(p.limit()) {
-			p.modest += o.added
-		}
+		p.modest += reserveShare(o, p.limit())
 		if o.added == 0 {
 			delete(p.owners, name)
 		} else if o.added > p.largest.added {

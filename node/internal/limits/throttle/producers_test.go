@@ -203,3 +203,22 @@ func TestAFloodOnManyLastingConnectionsLeavesRoom(t *testing.T) {
 	}
 	b.expect(t, 90, 90)
 }
+
+// A restart forgets who has flooded. The flood's first producers then look like those of any other client.
+func TestAWideFloodAfterARestartLeavesRoomForOtherClients(t *testing.T) {
+	for _, percent := range []int64{95, 98, 100} {
+		for _, partitions := range []int64{100, 500, 1000, 5000} {
+			b, leaky := newProducerBroker(percent*testLimit/100, 0), &ProducerClient{Owner: "User:a"}
+			for b.Admit(leaky, partitions) {
+				b.held += partitions
+				b.Added(leaky, "leaky", b.held, partitions)
+			}
+			b.expect(t, percent, 105)
+			if !b.write(&ProducerClient{Owner: "User:b"}, "ordinary") {
+				t.Errorf("restart at %d%%, flood of %d partitions: another client is refused", percent, partitions)
+			}
+			b.flood(func(i int) string { return fmt.Sprint(i) })
+			b.expect(t, 100, 108)
+		}
+	}
+}
