@@ -360,7 +360,7 @@ func (p *Partition) sweep(t *task.T, v view, s *cachedManifest) error {
 	if err != nil {
 		return err
 	}
-	released, keeps, err := p.m.release(t, v.at, deleted)
+	released, pause, err := p.m.release(t, v.at, deleted)
 	obsolete = append(obsolete, released...)
 	if err = cmp.Or(err, p.m.delete(t, obsolete)); err != nil {
 		return err
@@ -376,12 +376,9 @@ func (p *Partition) sweep(t *task.T, v view, s *cachedManifest) error {
 			}
 		}
 	}
-	c.mayHaveGarbage, c.sweepAt = undecided, t.Now().Add(millis(p.m.config().SweepIntervalMs))
+	c.mayHaveGarbage, c.sweepAt = undecided, t.Now().Add(pause)
 	if undecided {
 		c.pending = p.newChange(v, s)
-	}
-	if keeps {
-		c.sweepAt = t.Now().Add(p.m.keptSweepInterval())
 	}
 	return nil
 }

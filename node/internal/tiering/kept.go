@@ -4,6 +4,7 @@ package tiering
 // can return them. The manifest drops such segments at once, and a later sweep deletes their objects.
 
 import (
+	"slices"
 	"time"
 
 	"seedlog/clock/task"
@@ -52,9 +53,9 @@ func (m *Manager) keptSweepInterval() time.Duration {
 }
 
 // release is given a partition's deletion marks and its objects below the log start offset. It returns the
-// keys that a sweep may delete now, and whether any of the objects must stay longer. It also writes a deletion
+// keys that a sweep may delete now, and the time until the next sweep. It also writes a deletion
 // mark for staying objects that no mark covers yet.
-func (m *Manager) release(t *task.T, at remotelog.Location, objects []remotelog.Object) (keys []string, keeps bool, err error) {
+func (m *Manager) release(t *task.T, at remotelog.Location, objects []remotelog.Object) (keys []string, pause time.Duration, err error) {
 	var deleted, marks []remotelog.Object
 	for _, o := range objects {
 		switch {
@@ -80,5 +81,16 @@ func (m *Manager) release(t *task.T, at remotelog.Location, objects []remotelog.
 		id := remotelog.ID{MetadataOffset: m.env.Image().Offset, Cluster: remotelog.ClusterTag(m.env.ClusterID), Attempt: uint64(t.UnixMilli())}
 		err = m.create(t, at.Key(remotelog.DeletionMark, unmarked, id), nil)
 	}
-	return keys, len(keys) < len(objects), err
+	pauseMs := m.config().SweepIntervalMs
+	if unmarked > 0 {
+		pauseMs = m.keptSweepInterval().Milliseconds()
+	}
+	for _, mark := range marks {
+		// A mark from a clock that was ahead needs no sweep until this broker's clock has reached its time.
+		aheadMs := max(mark.DeletedMs()-t.UnixMilli(), 0)
+		if !slices.Contains(due, mark) {
+			pauseMs = min(pauseMs, max(aheadMs, m.keptSweepInterval().Milliseconds()))
+		}
+	}
+	return keys, millis(pauseMs), err
 }
