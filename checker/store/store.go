@@ -331,7 +331,7 @@ func (p *Partition) checkEpochs(v *checker.Verdict, o Options) {
 		case i < 0:
 			v.Failf(checker.ValidEpochCache, p.Name, "batch %d-%d has epoch %d, which the leader epoch cache lacks: %v", b.Base, b.Last, b.Epoch, p.Epochs)
 		case p.Epochs[i].Start == b.Base:
-		case first && (p.Epochs[i].Start <= b.Base || p.Epochs[i].Start == o.LogStartOffset || p.Epochs[i].Start == o.LogStartOffset-1):
+		case first && p.Epochs[i].Start <= max(b.Base, o.LogStartOffset): // a follower may have trimmed its cache to an earlier log start
 		case from <= p.Epochs[i].Start && p.Epochs[i].Start < b.Base:
 			v.Count(checker.DurableFiles, 1)
 			v.Excuse(checker.DurableFiles, checker.RepairedGap)

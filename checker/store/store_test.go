@@ -295,3 +295,13 @@ func TestRecoveryAcceptsAGapBelowTheLogStart(t *testing.T) {
 		t.Errorf("a gap above the log start was accepted: %+v", r)
 	}
 }
+
+func TestTheFirstEpochMustCoverALogStartInsideABatch(t *testing.T) {
+	p, _ := Parse("t-0", []File{{Name: logName(0, "log"), Data: batch(0, 8, 0, -1, -1)}})
+	const logStart = 4
+	for start := range int64(8) {
+		if v := p.CheckEpochs([]Epoch{{Start: start}}, logStart); v.OK() != (start <= logStart) {
+			t.Errorf("the epoch begins at %d: violations %v", start, v.Violations)
+		}
+	}
+}
