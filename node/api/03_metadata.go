@@ -184,6 +184,9 @@ func (s *Service) describeRequestedTopic(c *caller, image *meta.Image, requested
 	if s.shouldCreate(req) {
 		missing.ErrorCode = cmp.Or(c.AuthorizeCreate(*requested.Topic), missing.ErrorCode)
 	}
+	if req.IncludeTopicAuthorizedOperations && missing.ErrorCode != kerr.TopicAuthorizationFailed.Code {
+		missing.AuthorizedOperations = c.topicOperations(*requested.Topic)
+	}
 	return missing
 }
 
