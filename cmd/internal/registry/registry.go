@@ -38,10 +38,11 @@ type Config struct {
 	Log    *slog.Logger
 }
 
-// Registry is a running instance. It creates its topic at the first write, or in Prepare.
+// Registry is a running instance. It creates its topic at the first write.
 type Registry struct {
 	store   *store.Store
 	client  *kgo.Client
+	logins  bool
 	server  *http.Server
 	cancel  context.CancelFunc
 	running sync.WaitGroup
@@ -52,6 +53,7 @@ type Registry struct {
 func Start(cfg Config, listener net.Listener) *Registry {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &Registry{store: store.New(cfg.Client, cmp.Or(cfg.Topic, store.DefaultTopic), cfg.Log), client: cfg.Client, cancel: cancel, failed: make(chan error, 1)}
+	r.logins = cfg.Logins != nil
 	r.server = &http.Server{
 		Handler: rest.New(r.store, cfg.Logins), BaseContext: func(net.Listener) context.Context { return ctx },
 		ReadHeaderTimeout: 10 * time.Second, ReadTimeout: time.Minute, WriteTimeout: 2 * time.Minute, IdleTimeout: 10 * time.Minute,
@@ -66,14 +68,14 @@ func Start(cfg Config, listener net.Listener) *Registry {
 	return r
 }
 
-// Prepare creates the topic if it is missing, checks it and loads it. It tries until ctx ends, unless the error is a
+// Prepare loads the topic and checks it. It tries until ctx ends, unless the error is a
 // store.Refusal.
 func (r *Registry) Prepare(ctx context.Context) error {
 	// Look for the topic first, because a user who may not create it gets no other answer to that request.
 	if err := r.store.Sync(ctx); err != nil {
 		return err
 	}
-	return r.store.Prepare(ctx)
+	return r.store.Check(ctx, r.logins)
 }
 
 // Failed yields the error if the listener fails.

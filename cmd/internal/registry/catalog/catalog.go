@@ -92,6 +92,8 @@ type Catalog struct {
 	spoiled   map[versionKey]bool
 	highestID int
 	versions  int
+	// remembered has the schemas that a recovery of the topic has lost; see Remember.
+	remembered map[int]Definition
 }
 
 // New returns an empty Catalog.
@@ -134,6 +136,7 @@ func (c *Catalog) put(version Version, foreign bool) {
 		c.referrers[versionKey{r.Subject, r.Version}] = append(c.referrers[versionKey{r.Subject, r.Version}], v)
 	}
 	c.highestID = max(c.highestID, v.ID)
+	delete(c.remembered, v.ID)
 	c.versions++
 }
 

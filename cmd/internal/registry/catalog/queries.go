@@ -82,6 +82,9 @@ func (c *Catalog) version(subject string, number int, withDeleted bool) (*stored
 
 // Schema returns what an ID stands for. Old records need it, so a soft deletion does not hide it.
 func (c *Catalog) Schema(id int) (Definition, error) {
+	if d, lost := c.remembered[id]; lost {
+		return d, nil
+	}
 	v := newest(c.byID[id], true)
 	if v == nil {
 		return Definition{}, Errorf(SchemaNotFound, "Schema %d not found", id)
@@ -89,7 +92,7 @@ func (c *Catalog) Schema(id int) (Definition, error) {
 	return v.Definition, nil
 }
 
-// HighestID returns the highest ID that was ever registered.
+// HighestID returns the highest ID that was ever registered or skipped.
 func (c *Catalog) HighestID() int { return c.highestID }
 
 // VersionsOf returns the visible versions that have an ID, in the order of their subjects.

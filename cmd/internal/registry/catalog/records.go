@@ -84,7 +84,9 @@ func (c *Catalog) tombstones(k key) []Record {
 }
 
 // Batch returns all records of a write. The last one is no tombstone, so compaction never removes the end of the topic.
-func (c *Catalog) Batch(decided []Record) (all []Record) {
+func (c *Catalog) Batch(decided []Record) []Record { return c.batch(decided, c.highestID) }
+
+func (c *Catalog) batch(decided []Record, highestID int) (all []Record) {
 	for k := range c.spoiled {
 		if v := c.find(k.subject, k.number); v != nil {
 			all = append(all, v.record())
@@ -92,7 +94,7 @@ func (c *Catalog) Batch(decided []Record) (all []Record) {
 			all = append(all, Record{Key: key{keySchema, k.subject, k.number}.bytes()})
 		}
 	}
-	return append(append(all, decided...), Record{key{Type: keyNoop}.bytes(), encode(noopValue{c.highestID})})
+	return append(append(all, decided...), Record{key{Type: keyNoop}.bytes(), encode(noopValue{highestID})})
 }
 
 // Void takes the place of Apply for a record that was decided on an older state, and so must have no effect.

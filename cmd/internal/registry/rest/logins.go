@@ -163,6 +163,11 @@ func (l *Logins) remember(key loginKey, g grant) {
 
 var errBusy = catalog.Errorf(codeUnavailable, "Too many logins are being verified. Try again.")
 
+// hasPermissions reports whether the metadata says what the user may do. Brokers also say that of a topic that does not exist yet.
+func hasPermissions(topic kmsg.MetadataResponseTopic) bool {
+	return topic.ErrorCode == 0 || topic.ErrorCode == kerr.UnknownTopicOrPartition.Code && topic.AuthorizedOperations >= 0
+}
+
 // verify connects as the user, and asks which operations the user may do on the topic.
 func (l *Logins) verify(user, password string) (grant, error) {
 	select {
@@ -183,7 +188,7 @@ func (l *Logins) verify(user, password string) (grant, error) {
 	if errors.Is(err, kerr.SaslAuthenticationFailed) {
 		return grant{}, errBadLogin
 	}
-	if err == nil && len(resp.Topics) == 1 && resp.Topics[0].ErrorCode != kerr.TopicAuthorizationFailed.Code {
+	if err == nil && len(resp.Topics) == 1 && !hasPermissions(resp.Topics[0]) && resp.Topics[0].ErrorCode != kerr.TopicAuthorizationFailed.Code {
 		err = kerr.ErrorForCode(resp.Topics[0].ErrorCode)
 	}
 	if err != nil {
@@ -192,7 +197,7 @@ func (l *Logins) verify(user, password string) (grant, error) {
 	g := grant{verified: time.Now()}
 	for _, topic := range resp.Topics {
 		allows := func(op kmsg.ACLOperation) bool {
-			return topic.ErrorCode == 0 && topic.AuthorizedOperations&(1<<op) != 0
+			return hasPermissions(topic) && topic.AuthorizedOperations&(1<<op) != 0
 		}
 		g.read, g.write = allows(kmsg.ACLOperationRead), allows(kmsg.ACLOperationWrite)
 	}

@@ -36,13 +36,20 @@ const (
 // lastRecord describes the last record that a store has read.
 type lastRecord struct {
 	offset, producerID int64
+	epoch              int32 // of the leader that stored it
 	foreign, void      bool
+}
+
+// copied reports whether a store wrote the record to another topic. Mirrors and tools give their copies other producer IDs.
+func (l lastRecord) copied() bool {
+	began := l.producerID - firstProducerID
+	return !l.foreign && (began < 0 || began > l.offset)
 }
 
 // producerAt returns the producer ID and the sequence number for a batch at the end of the topic.
 func (l lastRecord) producerAt(end int64) (id int64, sequence int32) {
 	began := l.producerID - firstProducerID
-	if l.offset != end-1 || l.foreign || l.void || began < 0 || began > l.offset {
+	if l.offset != end-1 || l.foreign || l.void || l.copied() {
 		return firstProducerID + end, 0
 	}
 	return l.producerID, int32((end - began) % (1 << 31))
@@ -52,6 +59,7 @@ func (l lastRecord) producerAt(end int64) (id int64, sequence int32) {
 type write struct {
 	token    string
 	expected int64
+	reloads  int // Store.reloads when the write was decided
 	batch    []byte
 	landed   bool // the store has read the batch at that offset
 }

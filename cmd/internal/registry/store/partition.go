@@ -38,7 +38,7 @@ type partition struct {
 type lostHistory struct{ error }
 
 func (p *partition) lost(format string, args ...any) error {
-	return Refusal{lostHistory{fmt.Errorf("the topic %s has lost records: %s; restore it, and restart the registry", p.topic, fmt.Sprintf(format, args...))}}
+	return Refusal{lostHistory{fmt.Errorf("the topic %s has lost records: %s", p.topic, fmt.Sprintf(format, args...))}}
 }
 
 // toLeader sends a request to the leader. `build` makes the request, and `code` finds the error in its response.

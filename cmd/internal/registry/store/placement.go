@@ -20,6 +20,7 @@ var (
 
 // placement is where the partition is, as one broker sees it.
 type placement struct {
+	cluster       string
 	id            [16]byte
 	leader, epoch int32
 	replicas      []int32
@@ -27,10 +28,24 @@ type placement struct {
 
 func (at *placement) majority() int { return len(at.replicas)/2 + 1 }
 
-func (p *partition) exists() bool {
+func (p *partition) exists() bool { return p.current() != nil }
+
+// current returns the newest known placement, or nil.
+func (p *partition) current() *placement {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.known != nil
+	return p.known
+}
+
+// moveTo takes the placement of a recovered topic, which learn refuses.
+func (p *partition) moveTo(at *placement) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.known, p.stale = at, false
+}
+
+func (p *partition) gone() error {
+	return refusef("the topic %s no longer exists: restore it", p.topic)
 }
 
 // leader returns the newest known placement. After a failure, it first asks the cluster again.
@@ -78,7 +93,7 @@ func (p *partition) locate(ctx context.Context, last *placement) error {
 	case len(results) == 0 || slices.ContainsFunc(results, func(err error) bool { return err != errNoTopic }):
 		return errors.Join(errors.New("not all brokers say whether the topic exists"), errors.Join(results...))
 	case p.exists():
-		return refusef("the topic %s no longer exists: restore it, and restart the registry", p.topic)
+		return p.gone()
 	}
 	return errNoTopic
 }
@@ -142,11 +157,18 @@ func (p *partition) learn(resp *kmsg.MetadataResponse) error {
 	case len(topic.Partitions) != 1:
 		return refusef("the topic %s has %d partitions, and a registry needs exactly one", p.topic, len(topic.Partitions))
 	}
-	at := &placement{topic.TopicID, topic.Partitions[0].Leader, topic.Partitions[0].LeaderEpoch, topic.Partitions[0].Replicas}
+	state := topic.Partitions[0]
+	at := &placement{id: topic.TopicID, leader: state.Leader, epoch: state.LeaderEpoch, replicas: state.Replicas}
+	if resp.ClusterID != nil {
+		at.cluster = *resp.ClusterID
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.known != nil && p.known.id != at.id {
 		return p.lost("it was deleted and created again")
+	}
+	if p.known != nil && (p.known.cluster != at.cluster || at.epoch-p.known.epoch >= recoveryEpochGap) {
+		return p.lost("the cluster was restored or recovered")
 	}
 	if p.known == nil || at.epoch > p.known.epoch || at.epoch == p.known.epoch && at.leader >= 0 {
 		p.known = at

@@ -14,9 +14,6 @@ const skippedLogged = 20
 // readToEnd replays the records up to the high watermark that the partition has now.
 func (s *Store) readToEnd(ctx context.Context) error {
 	status := s.Status()
-	if _, refused := errors.AsType[lostHistory](status.Failure); refused {
-		return status.Failure
-	}
 	end, err := s.partition.end(ctx)
 	if err != nil {
 		return err
@@ -41,7 +38,7 @@ func (s *Store) replay(records []*kgo.Record, next int64) {
 	defer s.mu.Unlock()
 	for _, r := range records {
 		token, void := originOf(r)
-		s.last = lastRecord{offset: r.Offset, producerID: r.ProducerID, foreign: token == "", void: void}
+		s.last = lastRecord{offset: r.Offset, producerID: r.ProducerID, epoch: r.LeaderEpoch, foreign: token == "", void: void}
 		if s.write != nil && token == s.write.token && !void {
 			s.write.landed = true
 		}

@@ -47,6 +47,8 @@ type Store struct {
 	log       *slog.Logger
 	wake      chan struct{}
 	writing   chan struct{} // a lock, held during a write
+	// unmarkedLoss wakes recordLosses.
+	unmarkedLoss chan struct{}
 
 	roundMu sync.Mutex
 	next    *round // the round that has not begun yet
@@ -58,8 +60,12 @@ type Store struct {
 	status   Status
 	last     lastRecord
 	write    *write // the write in progress, or nil
+	// reloads counts how often the catalog was replaced by that of a recovered topic. highestSeen is the highest ID of the replaced ones.
+	reloads, highestSeen int
 
-	failureLogged bool // only Run uses it
+	// Only Run uses these.
+	failureLogged bool
+	successor     *Store // loads the topic again after it has lost records, and is otherwise nil
 }
 
 // round is one attempt to read to the end of the topic. All callers that wait for it share its requests.
@@ -72,18 +78,21 @@ type round struct {
 func New(client *kgo.Client, topic string, log *slog.Logger) *Store {
 	return &Store{
 		partition: &partition{client: client, topic: topic}, log: log, catalog: catalog.New(),
-		wake: make(chan struct{}, 1), writing: make(chan struct{}, 1), next: &round{done: make(chan struct{})},
+		wake: make(chan struct{}, 1), writing: make(chan struct{}, 1), unmarkedLoss: make(chan struct{}, 1), next: &round{done: make(chan struct{})},
 	}
 }
 
 // Run follows the topic until ctx ends. It does not poll for a topic that does not exist; each Sync looks for it.
 func (s *Store) Run(ctx context.Context) {
+	var recording sync.WaitGroup
+	defer recording.Wait()
+	recording.Go(func() { s.recordLosses(ctx) })
 	for {
 		s.roundMu.Lock()
 		r := s.next
 		s.next = &round{done: make(chan struct{})}
 		s.roundMu.Unlock()
-		r.err = s.readToEnd(ctx)
+		r.err = s.follow(ctx)
 		if ctx.Err() == nil {
 			s.noteOutcome(r.err)
 		}

@@ -1,9 +1,11 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -33,8 +35,8 @@ func (p *partition) replicationFactor(ctx context.Context, admin *kadm.Client) (
 	return max(min(3, len(cluster.Brokers)), int(trials[p.topic].ReplicationFactor)), err
 }
 
-// create creates the topic, unless it exists.
-func (p *partition) create(ctx context.Context) error {
+// create creates the topic, unless it exists. A dry run only checks that it could.
+func (p *partition) create(ctx context.Context, dryRun bool) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	admin := kadm.NewClient(p.client)
@@ -42,9 +44,14 @@ func (p *partition) create(ctx context.Context) error {
 	if err != nil {
 		return p.explain(err)
 	}
-	_, err = admin.CreateTopic(ctx, 1, int16(replicas), map[string]*string{
+	create := admin.CreateTopics
+	if dryRun {
+		create = admin.ValidateCreateTopics
+	}
+	results, err := create(ctx, 1, int16(replicas), map[string]*string{
 		"cleanup.policy": new("compact"), "unclean.leader.election.enable": new("false"), "min.insync.replicas": new(strconv.Itoa((replicas + 1) / 2)),
 	}, p.topic)
+	err = cmp.Or(err, results.Error())
 	switch {
 	case errors.Is(err, kerr.TopicAlreadyExists):
 		return nil
@@ -54,15 +61,26 @@ func (p *partition) create(ctx context.Context) error {
 	return p.explain(err)
 }
 
+// reportsPermissions reports whether the topic's metadata has the user's permissions.
+func (p *partition) reportsPermissions(ctx context.Context) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	req := p.metadataRequest()
+	req.IncludeTopicAuthorizedOperations = true
+	resp, err := req.RequestWith(ctx, p.client)
+	return err == nil && len(resp.Topics) == 1 && resp.Topics[0].AuthorizedOperations != math.MinInt32, err
+}
+
 // expirationMin is the shortest producer.id.expiration.ms with which a broker still knows the producer of any batch in flight.
 const expirationMin = 10 * time.Minute
 
 // checkSettings refuses a topic that can lose records. It also checks the leader's settings, if the user may read those.
-func (p *partition) checkSettings(ctx context.Context) error {
+// It reports whether the topic is or was a mirror.
+func (p *partition) checkSettings(ctx context.Context) (mirrored bool, err error) {
 	settings := map[string]string{}
-	_, err := toLeader(ctx, p, func(at *placement) kmsg.Request {
+	_, err = toLeader(ctx, p, func(at *placement) kmsg.Request {
 		return &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
-			{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: p.topic, ConfigNames: []string{"cleanup.policy", "unclean.leader.election.enable"}},
+			{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: p.topic, ConfigNames: []string{"cleanup.policy", "unclean.leader.election.enable", "mirror.state"}},
 			{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(at.leader)), ConfigNames: []string{"producer.id.expiration.ms"}},
 		}}
 	}, func(resp *kmsg.DescribeConfigsResponse) error {
@@ -79,8 +97,12 @@ func (p *partition) checkSettings(ctx context.Context) error {
 		return nil
 	})
 	if err != nil {
-		return err
+		return false, err
 	}
+	return settings["mirror.state"] != "", p.checkValues(settings)
+}
+
+func (p *partition) checkValues(settings map[string]string) error {
 	for name, want := range map[string]string{"cleanup.policy": "compact", "unclean.leader.election.enable": "false"} {
 		if value, known := settings[name]; known && value != want {
 			return refusef("the topic %s can lose schemas, because it has %s=%s: set it to %s", p.topic, name, value, want)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"seedlog/cmd/internal/backoff"
 	"seedlog/cmd/internal/registry/catalog"
 )
 
@@ -27,25 +28,32 @@ type Decision func(*catalog.Catalog) ([]catalog.Record, error)
 
 // Write makes a decision on the current catalog, and returns when its records are committed and replayed.
 func (s *Store) Write(ctx context.Context, decide Decision) error {
-	select {
-	case s.writing <- struct{}{}:
-		defer func() { <-s.writing }()
-	case <-ctx.Done():
-		return fmt.Errorf("earlier writes are still waiting: %w", cmp.Or(s.Status().Failure, ctx.Err()))
+	if err := s.beginWrite(ctx); err != nil {
+		return err
 	}
-	defer s.setWrite(nil)
-	for checked := false; ; checked = true {
+	defer s.endWrite()
+	var from origin
+	for checkedAt := -1; ; {
 		if err := s.Sync(ctx); err != nil {
 			return err
 		}
-		w, foreign, err := s.decide(decide)
+		w, delay, err := s.decide(decide)
 		if w == nil {
 			return err
 		}
-		if !checked {
-			if err := s.checkWritable(ctx, foreign); err != nil {
+		if checkedAt != w.reloads {
+			if from, err = s.checkWritable(ctx); err != nil {
 				return err
 			}
+			checkedAt = w.reloads
+		}
+		if skipped, err := s.skipLostIDs(ctx, from, ""); skipped || err == errOvertaken {
+			continue
+		} else if err != nil {
+			return err
+		}
+		if delay > 0 {
+			backoff.Sleep(ctx, delay)
 		}
 		if ctx.Err() != nil {
 			return errLate
@@ -56,15 +64,43 @@ func (s *Store) Write(ctx context.Context, decide Decision) error {
 	}
 }
 
-// decide returns no write if the decision fails or changes nothing. foreign is set if another kind of registry wrote last.
-func (s *Store) decide(decide Decision) (w *write, foreign bool, err error) {
+func (s *Store) beginWrite(ctx context.Context) error {
+	select {
+	case s.writing <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("earlier writes are still waiting: %w", cmp.Or(s.Status().Failure, ctx.Err()))
+	}
+}
+
+func (s *Store) endWrite() {
+	s.setWrite(nil)
+	<-s.writing
+}
+
+// decide returns no write if the decision fails or changes nothing. The write must wait for the delay.
+func (s *Store) decide(decide Decision) (w *write, delay time.Duration, err error) {
 	s.slow.RLock()
 	defer s.slow.RUnlock()
 	records, err := decide(s.catalog)
 	if err != nil || len(records) == 0 {
-		return nil, false, err
+		return nil, 0, err
 	}
-	return newWrite(rand.Text(), s.catalog.Batch(records), s.last, s.status.Offset), s.last.foreign, nil
+	return s.newWrite(s.catalog.Batch(records)), s.catalog.IDDelay(time.Now()), nil
+}
+
+// newWrite returns a write at the end of the topic. The caller holds s.slow.
+func (s *Store) newWrite(records []catalog.Record) *write {
+	w := newWrite(rand.Text(), records, s.last, s.status.Offset)
+	w.reloads = s.reloads
+	return w
+}
+
+// reloadedSince reports whether the write was decided on a catalog that has been replaced.
+func (s *Store) reloadedSince(w *write) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.reloads != w.reloads
 }
 
 func (s *Store) setWrite(w *write) {
@@ -74,27 +110,69 @@ func (s *Store) setWrite(w *write) {
 }
 
 // checkWritable refuses a write that another registry could contradict, or that the topic could lose.
-func (s *Store) checkWritable(ctx context.Context, foreign bool) error {
-	if since := time.Since(s.Status().ForeignWrite); since < ForeignQuiet {
-		return refusef("another registry wrote to the topic %s %v ago: stop it, and try again after %v", s.partition.topic, since.Round(time.Second), ForeignQuiet)
+func (s *Store) checkWritable(ctx context.Context) (origin, error) {
+	s.mu.RLock()
+	since, foreign := time.Since(s.status.ForeignWrite), s.last.foreign
+	s.mu.RUnlock()
+	if since < ForeignQuiet {
+		return origin{}, refusef("another registry wrote to the topic %s %v ago: stop it, and try again after %v",
+			s.partition.topic, since.Round(time.Second), ForeignQuiet)
 	}
 	if foreign {
 		if err := s.partition.checkNoOtherRegistry(ctx); err != nil {
-			return err
+			return origin{}, err
 		}
 	}
-	return s.Prepare(ctx)
+	return s.prepare(ctx)
 }
 
-// Prepare creates the topic if it is missing, and checks that it cannot lose records.
-func (s *Store) Prepare(ctx context.Context) error {
-	return retry(ctx, func() error {
-		if !s.partition.exists() {
-			if err := s.partition.create(ctx); err != nil {
+// prepare creates the topic if it is missing, and checks that it cannot lose records.
+func (s *Store) prepare(ctx context.Context) (from origin, err error) {
+	p := s.partition
+	if s.Status().Offset == 0 {
+		err = retry(ctx, func() (err error) {
+			from, err = p.clusterOrigin(ctx)
+			return err
+		})
+	}
+	switch {
+	case err != nil:
+		return from, err
+	case from.source != "" && !p.exists():
+		return from, refusef("the schemas are in this cluster's mirror source %s: run `seedlog mirror create %s --source %[1]s`, "+
+			"or create the topic %[2]s with cleanup.policy=compact for a separate registry", from.source, p.topic)
+	}
+	err = retry(ctx, func() (err error) {
+		if !p.exists() {
+			if err := p.create(ctx, false); err != nil {
 				return err
 			}
 		}
-		return s.partition.checkSettings(ctx)
+		from.promoted, err = p.checkSettings(ctx)
+		return err
+	})
+	return from, err
+}
+
+// Check refuses a topic that can lose records, or a missing one that the store could not create. It leaves the creation to the
+// first write, because the topic would be in the way of a mirror or of an undone deletion. forLogins creates the topic anyway
+// if the cluster does not report a user's permissions on a missing topic, as Seedlog 0.6 does not.
+func (s *Store) Check(ctx context.Context, forLogins bool) error {
+	p := s.partition
+	return retry(ctx, func() error {
+		if p.exists() {
+			_, err := p.checkSettings(ctx)
+			return err
+		}
+		if forLogins {
+			if reported, err := p.reportsPermissions(ctx); err != nil {
+				return err
+			} else if !reported {
+				_, err = s.prepare(ctx)
+				return err
+			}
+		}
+		return p.create(ctx, true)
 	})
 }
 
@@ -103,6 +181,10 @@ func (s *Store) Prepare(ctx context.Context) error {
 func (s *Store) commit(ctx context.Context, w *write) (outcome error) {
 	s.setWrite(w)
 	err := retry(ctx, func() error {
+		if s.reloadedSince(w) {
+			outcome = errOvertaken
+			return nil
+		}
 		sent := s.partition.produce(ctx, w.batch)
 		if _, refused := errors.AsType[Refusal](sent); refused {
 			return sent

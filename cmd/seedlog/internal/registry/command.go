@@ -59,6 +59,7 @@ topic decide who reads and writes. Without that flag, an address besides loopbac
 	c.Flags().BoolVar(&f.anonymous, "allow-anonymous", false, "let everybody who reaches --listen read and change the schemas")
 	c.MarkFlagsRequiredTogether("tls-cert", "tls-key")
 	c.MarkFlagsMutuallyExclusive("logins", "allow-anonymous")
+	c.AddCommand(skipIDsCommand())
 	return c
 }
 

@@ -1,0 +1,138 @@
+package store
+
+// This file finds out whether the topic may lack schemas whose IDs are in use. It needs no record of its own for that, so
+// it also works for a topic that an earlier release or another kind of registry has written.
+
+import (
+	"context"
+	"errors"
+	"regexp"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/node/mirror"
+)
+
+// A restore and a recovery of the quorum raise each leader epoch and the next producer ID by at least this much.
+const (
+	recoveryEpochGap    = 1000
+	recoveryProducerGap = 1 << 32
+)
+
+// sourceTimeoutMs is how long a broker gets to look for the topic in a mirror's source.
+const sourceTimeoutMs = 2000
+
+// origin is what the cluster says about where its records come from.
+type origin struct {
+	// promoted is set if the topic was a mirror.
+	promoted bool
+	// The remaining fields are set only while the topic is empty or missing.
+	restored bool
+	// mirrors is set if the cluster has, or may be about to get, records with the IDs of another cluster's registry.
+	mirrors bool
+	// source names a mirror source that has a topic of the same name, or is "".
+	source string
+}
+
+// doubt returns why the topic may lack schemas, or "". Any write of a store ends the doubt, so the first one skips IDs.
+// end and epoch are the topic's end offset and its current leader epoch.
+func (o origin) doubt(last lastRecord, end int64, epoch int32) string {
+	empty := end == 0
+	switch {
+	case epoch-last.epoch >= recoveryEpochGap, empty && o.restored:
+		return "the cluster was restored or recovered"
+	case o.promoted && (empty || last.foreign), !empty && last.copied():
+		return "the topic was copied from another cluster"
+	case empty && o.mirrors:
+		return "the cluster mirrors the topics of another cluster, but not its schemas"
+	}
+	return ""
+}
+
+// clusterOrigin asks the cluster what the registry's user may know of it.
+func (p *partition) clusterOrigin(ctx context.Context) (o origin, err error) {
+	if o.restored, err = p.wasRestored(ctx); err != nil {
+		return o, err
+	}
+	status, err := p.askMirrors(ctx, mirror.Request{Action: mirror.Status})
+	if errors.Is(err, mirror.ErrUnsupported) {
+		return o, nil
+	} else if unlessRefused(err) != nil {
+		return o, err
+	}
+	o.mirrors = len(status.Topics)+len(status.Patterns) > 0
+	sources, err := p.mirrorSources(ctx)
+	for _, source := range sources {
+		found, err := p.askMirrors(ctx, mirror.Request{Action: mirror.Match, Source: source, Pattern: regexp.QuoteMeta(p.topic)})
+		if len(found.Topics) > 0 {
+			o.source = source
+		}
+		o.mirrors = o.mirrors || len(found.Topics) > 0 || errors.Is(err, kerr.ClusterAuthorizationFailed)
+	}
+	return o, err
+}
+
+// unlessRefused drops the error of a request that the cluster will never answer, as for a lack of permission.
+func unlessRefused(err error) error {
+	if refusal, answered := errors.AsType[*kerr.Error](err); answered && !refusal.Retriable {
+		return nil
+	}
+	return err
+}
+
+// wasRestored takes a producer ID, which needs no permission besides Write on the topic.
+func (p *partition) wasRestored(ctx context.Context) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	resp, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(ctx, p.client)
+	if err != nil {
+		return false, err
+	}
+	return resp.ProducerID >= recoveryProducerGap, unlessRefused(kerr.ErrorForCode(resp.ErrorCode))
+}
+
+func (p *partition) askMirrors(ctx context.Context, req mirror.Request) (mirror.Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	versions, err := (&kmsg.ApiVersionsRequest{ClientSoftwareName: "seedlog", ClientSoftwareVersion: "1"}).RequestWith(ctx, p.client)
+	if err != nil {
+		return mirror.Response{}, err
+	}
+	if !slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == kmsg.DescribeCluster.Int16() }) {
+		return mirror.Response{}, mirror.ErrUnsupported // Kafka before 2.8
+	}
+	req.TimeoutMs = sourceTimeoutMs
+	resp, err := req.Message().RequestWith(ctx, p.client)
+	if err != nil {
+		return mirror.Response{}, err
+	}
+	return mirror.Decode(resp)
+}
+
+var sourceSetting = regexp.MustCompile(`^mirror\.source\.([^.]+)\.bootstrap\.servers$`)
+
+// mirrorSources returns the sources that a broker's settings define. It finds none without DescribeConfigs on the cluster.
+func (p *partition) mirrorSources(ctx context.Context) (names []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	cluster, err := p.metadataRequest().RequestWith(ctx, p.client)
+	if err != nil {
+		return nil, err
+	}
+	broker := kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(cluster.ControllerID))}
+	resp, err := (&kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{broker}}).RequestWith(ctx, p.client)
+	if err != nil {
+		return nil, err
+	}
+	for _, resource := range resp.Resources {
+		for _, setting := range resource.Configs {
+			if found := sourceSetting.FindStringSubmatch(setting.Name); found != nil {
+				names = append(names, found[1])
+			}
+		}
+	}
+	return names, nil
+}
