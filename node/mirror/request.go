@@ -64,6 +64,8 @@ type Request struct {
 	ReplicationFactor int16 `json:"replicationFactor,omitempty"`
 	// Configs are topic settings of new mirrors. They take precedence over the source's settings.
 	Configs map[string]string `json:"configs,omitempty"`
+	// RefuseSkips makes a planned Promote fail for a topic with Findings.Skips. Seedlog 0.6 ignores it.
+	RefuseSkips bool `json:"refuseSkips,omitempty"`
 	// Force makes Promote proceed without the source, and abort the transactions that are open in the mirror.
 	Force bool `json:"force,omitempty"`
 	// TimeoutMs limits how long the broker works on the request. 0 selects 8 seconds.

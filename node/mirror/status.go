@@ -82,6 +82,8 @@ type Findings struct {
 	Omissions []string `json:"omissions,omitempty"`
 	// Notes say what the operator may have intended, and should know otherwise. Seedlog 0.5 lists them as Omissions.
 	Notes []string `json:"notes,omitempty"`
+	// Skips name the groups that are further on this cluster than in the source, and may not have read the records in between.
+	Skips []string `json:"skips,omitempty"`
 	// Groups are the source's groups that have offsets in the topic.
 	Groups []string `json:"groups,omitempty"`
 }

@@ -62,6 +62,7 @@ func (f *createFlags) run(c *cobra.Command, args []string) error {
 			return f.addPattern(ctx, c, cl, req)
 		}
 		r, err := send(ctx, cli.Bootstrap(cl), req)
+		warnAfterCreation(ctx, c, cl, r.Topics)
 		return errors.Join(err, printChanged(c, &f.ClientFlags, r.Topics, "Created"))
 	}, patient)
 }
@@ -90,6 +91,7 @@ func (f *createFlags) addPattern(ctx context.Context, c *cobra.Command, cl *kgo.
 			names = append(names, cli.Cell(t.Name))
 		}
 	}
+	warnAfterCreation(ctx, c, cl, r.Topics)
 	matches := "It matches no topic yet"
 	if len(names) > 0 {
 		matches = "It mirrors " + cli.SomeNames(names)

@@ -27,6 +27,9 @@ func (f *promoteFlags) check(ctx context.Context, c *cobra.Command, session *cli
 		if t.Error != nil {
 			t.Blockers = []string{t.Error.Message}
 		}
+		if !f.keepOffsets {
+			t.Blockers = append(t.Blockers, t.Skips...)
+		}
 		if len(t.Blockers) > 0 {
 			blocked = append(blocked, t.Name)
 		}
@@ -48,7 +51,7 @@ func (f *promoteFlags) check(ctx context.Context, c *cobra.Command, session *cli
 	if len(blocked) > 0 {
 		err = fmt.Errorf("the promotion of %s is blocked", cli.SomeNames(blocked))
 	}
-	return errors.Join(err, f.Print(c, result{orEmpty(topics)}, "%s\n", strings.Join(lines, "\n")))
+	return errors.Join(err, f.skipsAdvice(topics), f.Print(c, result{orEmpty(topics)}, "%s\n", strings.Join(lines, "\n")))
 }
 
 // checkForced prints what a forced promotion of the topics would do to their groups.

@@ -21,8 +21,8 @@ const pollInterval = 300 * time.Millisecond
 
 type promoteFlags struct {
 	selection
-	force, dryRun bool
-	timeout       time.Duration
+	force, dryRun, keepOffsets bool
+	timeout                    time.Duration
 }
 
 func promoteCommand() *cobra.Command {
@@ -36,6 +36,9 @@ Stop the topics' producers and consumers on the source first. The command waits 
 offsets are copied, no transaction is open, and the source has been quiet for a few seconds. Each topic is
 promoted as soon as it is ready. If you interrupt the command, the other topics keep copying. The command
 warns of the records, settings and groups that stay behind.
+
+The command refuses a topic in which a group may have skipped records, because its members were running here
+before its offsets were copied. --keep-offsets lets such a group continue from where it is.
 
 --dry-run lists all that would block the promotion or stay behind, while the clients may still run. It exits
 with 1 if something blocks it.
@@ -59,6 +62,7 @@ group's unread records, it lifts that limit of the topic and says so.`,
 	f.register(c)
 	c.Flags().BoolVar(&f.force, "force", false, "promote without the source, even if records are lost")
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "promote nothing; list what would block the promotion or stay behind")
+	c.Flags().BoolVar(&f.keepOffsets, "keep-offsets", false, "promote even if a group on this cluster may have skipped records")
 	c.Flags().DurationVar(&f.timeout, "timeout", 0, "stop waiting after this long; 0 is never")
 	return c
 }
@@ -92,13 +96,16 @@ func (f *promoteFlags) run(ctx context.Context, c *cobra.Command, cl *kgo.Client
 	if !f.force {
 		f.warnUnmirrored(ctx, c, session, before)
 	}
+	if err := f.checkApplications(ctx, c, cl, before); err != nil {
+		return err
+	}
 	switch {
 	case f.dryRun && f.force:
 		return f.checkForced(ctx, c, session, before.Topics)
 	case f.dryRun:
 		return f.check(ctx, c, session, namesOf(before.Topics))
 	}
-	p := &promotion{session: session, force: f.force, waiting: before.Topics, warned: map[[2]string]bool{}}
+	p := &promotion{session: session, force: f.force, refuseSkips: !f.keepOffsets, waiting: before.Topics, warned: map[[2]string]bool{}}
 	err = p.await(ctx, newProgress(c.ErrOrStderr(), len(before.Topics)))
 	p.ended = f.skipDeleted(c, p.ended)
 	var text strings.Builder
@@ -109,7 +116,7 @@ func (f *promoteFlags) run(ctx context.Context, c *cobra.Command, cl *kgo.Client
 	}
 	all := slices.Concat(p.ended, p.waiting)
 	slices.SortFunc(all, func(a, b mirror.Topic) int { return strings.Compare(a.Name, b.Name) })
-	return errors.Join(err, topicErrors(p.ended), f.Print(c, result{all}, "%s", &text))
+	return errors.Join(err, topicErrors(p.ended), f.skipsAdvice(p.ended), f.Print(c, result{all}, "%s", &text))
 }
 
 // warn prints what the promoted topics will lack, as far as the cluster knows.
@@ -190,10 +197,10 @@ func lastKnownLag(t mirror.Topic) (sum int64) {
 // promotion repeats the Promote request until every topic is promoted or refused. The requests go to one broker,
 // because that broker measures for how long the source has been quiet.
 type promotion struct {
-	session        *cli.Session
-	force          bool
-	waiting, ended []mirror.Topic
-	warned         map[[2]string]bool // the topics and findings that have been printed
+	session            *cli.Session
+	force, refuseSkips bool
+	waiting, ended     []mirror.Topic
+	warned             map[[2]string]bool // the topics and findings that have been printed
 }
 
 func (p *promotion) await(ctx context.Context, progress *progress) error {
@@ -232,7 +239,7 @@ func (p *promotion) unprinted(topic string, findings []string) (texts []string) 
 // poll asks once for the promotion of the waiting topics. It returns the last transient error of a topic, so that
 // the session retries on another broker.
 func (p *promotion) poll(ctx context.Context) error {
-	r, err := send(ctx, p.session, mirror.Request{Action: mirror.Promote, Topics: namesOf(p.waiting), Force: p.force})
+	r, err := send(ctx, p.session, mirror.Request{Action: mirror.Promote, Topics: namesOf(p.waiting), Force: p.force, RefuseSkips: p.refuseSkips})
 	for _, t := range r.Topics {
 		switch i := slices.IndexFunc(p.waiting, func(w mirror.Topic) bool { return w.Name == t.Name }); {
 		case i < 0:

@@ -3,6 +3,7 @@ package manager
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -64,6 +65,16 @@ func (a *attempt) block(reason func(*link.Link) string) {
 
 func (a *attempt) add(l *link.Link, more mirror.Findings) {
 	a.results[l.Name].Findings = merge(a.results[l.Name].Findings, more)
+}
+
+// refuseSkips gives an error to each mirror in which a group may have skipped records, because waiting would not help.
+func (a *attempt) refuseSkips() {
+	for _, r := range a.results { //order: each is judged by itself
+		if len(r.Skips) > 0 {
+			r.Error = link.Errorf(kerr.PolicyViolation, "%s", strings.Join(r.Skips, "; "))
+		}
+	}
+	a.mirrors = filter(a.mirrors, func(l *link.Link) bool { return a.results[l.Name].Error == nil })
 }
 
 func detail(f *plan.Failure) string {

@@ -140,6 +140,7 @@ func merge(f, more mirror.Findings) mirror.Findings {
 	}
 	return mirror.Findings{
 		Blockers: add(f.Blockers, more.Blockers), Omissions: add(f.Omissions, more.Omissions), Notes: add(f.Notes, more.Notes), Groups: add(f.Groups, more.Groups),
+		Skips: add(f.Skips, more.Skips),
 	}
 }
 

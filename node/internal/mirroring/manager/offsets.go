@@ -37,8 +37,9 @@ type offsetCopier struct {
 	safe *snapshot
 	held []*snapshot
 	// creating is set once a pass has asked for the creation of __consumer_offsets.
-	creating bool
-	starts   copiedStarts
+	creating  bool
+	starts    copiedStarts
+	handovers handovers
 }
 
 // snapshot holds the offsets that groups had in the source at one time.
@@ -57,7 +58,7 @@ type snapshot struct {
 }
 
 func newOffsetCopier(b *broker, c *source.Cluster) *offsetCopier {
-	o := &offsetCopier{broker: b, source: c, starts: copiedStarts{}}
+	o := &offsetCopier{broker: b, source: c, starts: copiedStarts{}, handovers: handovers{}}
 	o.selected, _ = link.Matcher(c.Groups) // config.Parse has checked the expression
 	o.freed.Init(b.RT, "manager.offsetCopier")
 	o.problems.Init(b.RT, new([]mirror.Problem))
@@ -103,6 +104,7 @@ func (o *offsetCopier) copyPeriodic(t *task.T, until clock.Instant) (problems []
 	}
 	s, f := o.read(t, links, source.GroupQuery{Wanted: o.wanted(o.Image().Topic(meta.OffsetsTopic), false)}, until)
 	if f == nil {
+		o.handovers.forget(t.Now())
 		o.hold(t, s, links, until)
 		f = s.Failure
 		if len(s.Denied) > 0 {

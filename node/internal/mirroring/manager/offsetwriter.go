@@ -91,6 +91,7 @@ func (w *offsetWriter) store(t *task.T, s *snapshot) (err error) {
 			}
 			maps.Copy(w.starts, r.starts)
 			w.findings.note(chunk[i], r)
+			w.findings.noteSkips(w.handovers.note(chunk[i], offsets[chunk[i]], r, w.dryRun, t.Now()))
 			w.findings.noteGone(chunk[i], offsets[chunk[i]], r.Own)
 		}
 	}

@@ -45,7 +45,8 @@ func (p *promoter) check(t *task.T, links []*link.Link, until clock.Instant) map
 }
 
 // try moves the mirrors that would lose nothing to the state Promoting. It returns what each other one waits for.
-func (p *promoter) try(t *task.T, links []*link.Link, until clock.Instant) map[string]*mirror.Topic {
+// refuseSkips is mirror.Request.RefuseSkips.
+func (p *promoter) try(t *task.T, links []*link.Link, refuseSkips bool, until clock.Instant) map[string]*mirror.Topic {
 	if len(links) == 0 {
 		return nil
 	}
@@ -58,6 +59,9 @@ func (p *promoter) try(t *task.T, links []*link.Link, until clock.Instant) map[s
 		ripe = filter(a.mirrors, func(l *link.Link) bool { return p.isRipe(l, a.bounds[l.Name], began) })
 		a.copyOffsets(t, filter(a.mirrors, func(l *link.Link) bool { return !slices.Contains(ripe, l) }), true)
 		a.copyOffsets(t, ripe, false)
+		if refuseSkips {
+			a.refuseSkips()
+		}
 	}
 	// The source is read again at the end, because the last copy of group offsets can take a while.
 	a.run(t, a.identify, a.confirmLeaders, a.followSettings, a.readMirrors, a.compareEnds, copyOffsets, a.nameLaggards, a.compareEnds, a.confirmLeaders)
