@@ -3,7 +3,7 @@ package catalog
 // A recovered topic lacks the schemas that were registered after its copy was made, but records and clients still have their
 // IDs. So new IDs continue in the next range of idRange IDs. The same copy can be recovered twice, and the second recovery
 // cannot see which IDs the first has given out. The place within the range therefore follows the clock, and IDs are not given
-// out faster than that place moves. See docs/decisions/0130-recovered-registries-skip-ids.md.
+// out faster than that place moves. See docs/decisions/0126-recovered-registries-skip-ids.md.
 
 import (
 	"maps"
