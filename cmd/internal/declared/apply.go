@@ -50,7 +50,7 @@ func (f *File) compareCluster(ctx context.Context, broker kmsg.Requestor, o Opti
 	} else if err != nil {
 		return nil, err
 	}
-	p := compare(f, s, o)
+	p := compare(f, s, o).deferMirrors(ctx, broker, o)
 	errs := p.invalid
 	for rest := p.Changes; len(rest) > 0 && len(errs) <= errorsMax; {
 		batch := nextBatch(rest)
@@ -199,7 +199,7 @@ func (f *File) Await(ctx context.Context, broker kmsg.Requestor, o Options) erro
 		if err != nil && !IsTemporary(err) {
 			return err
 		} else if err == nil {
-			left := compare(f, s, o).Changes
+			left := compare(f, s, o).deferMirrors(ctx, broker, o).Changes
 			if len(left) == 0 {
 				return nil
 			}
