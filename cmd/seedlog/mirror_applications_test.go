@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/cmd/internal/declared"
 )
 
 func TestPromotionRefusesAGroupThatStartedWithoutItsOffsets(t *testing.T) {
@@ -60,4 +62,40 @@ func TestMirrorCommandsNameRunningConsumersAndTopicsInTheWay(t *testing.T) {
 	awaitStable("billing")
 	to.expect(0, "", "mirror promote --source old --force --dry-run", `group "billing" has members`)
 	to.expect(0, "", "mirror promote --source old --force", "[own] match a mirror pattern")
+}
+
+func TestADeclaredFileWaitsForThePromotionOfAMirror(t *testing.T) {
+	_, _, from, to := startMirroring(t, 1)
+	from.expect(0, "", "topic create orders -c retention.ms=-1", "")
+	to.expect(0, "", "mirror create orders --source old", "")
+	client, err := kgo.NewClient(kgo.SeedBrokers(to.addr))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	file := declared.File{Topics: []declared.Topic{
+		{Name: "orders", Partitions: 2, Replicas: 1, Settings: []declared.Setting{{Name: "retention.ms", Value: new("3600000")}}},
+		{Name: "other", Partitions: 1, Replicas: 1},
+	}}
+	if done, err := file.ApplyAtStart(t.Context(), client, ""); err != nil || len(done.Conflicts) != 2 || len(done.Changes) != 1 {
+		t.Fatalf("before the promotion: %+v, %v", done, err)
+	}
+	to.expect(0, "", "mirror promote orders", "")
+	if done, err := file.ApplyAtStart(t.Context(), client, ""); err != nil || len(done.Conflicts) != 0 || len(done.Changes) != 2 {
+		t.Fatalf("after the promotion: %+v, %v", done, err)
+	}
+}
+
+func TestRestoringADeletedTopicWarnsOfItsApplications(t *testing.T) {
+	t.Parallel()
+	store := t.TempDir()
+	d := startDev(t, 1, "-1s", append(tieredSettings(store), backupEnabled)...)
+	d.must("tea\n", "produce", "orders")
+	for _, command := range []string{"group seek billing --topic orders --to start", "cluster backup", "topic delete orders", "cluster backup"} {
+		d.must("", strings.Fields(command)...)
+	}
+	spare := newSpare(t, t.TempDir()).node(1).File()
+	out, errs, _ := runSeedlog(t, "", "storage", "restore", "--config", spare, "--source-dir", store, "--topic", "orders", "--cluster-id", "spare")
+	requireText(t, out+errs, "stop their consumers")
+	requireText(t, out+errs, "A declared file")
 }

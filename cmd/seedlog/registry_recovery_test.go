@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"seedlog/cmd/seedlog/internal/cluster"
@@ -85,7 +86,16 @@ func TestARestoredRegistryReusesNoID(t *testing.T) {
 	// All restores are of the same backup.
 	withoutTopic := startRehearsal(t, "--source-dir", store, "--topic", "orders")
 	used.add(withoutTopic.shell().startRegistry(), "alone")
-	spare := startRehearsal(t, "--source-dir", store)
+	spare := newSpare(t, t.TempDir())
+	n := spare.node(1)
+	restoreAs := func(clusterID string) *devNodeProcess {
+		writeSettings(t, n, append(tieredSettings(t.TempDir()), "node.id=1", "listeners=PLAINTEXT://"+n.Broker, "log.dirs="+t.TempDir()))
+		expectSchemaCommand(t, 0, "Restart the producers", "", "storage", "restore", "--config", n.File(), "--source-dir", store, "--cluster-id", clusterID)
+		process := startNode(t, n.File())
+		spare.await("restored", func(h cluster.Health) bool { return h.Healthy })
+		return process
+	}
+	process := restoreAs("first")
 	running := spare.shell().startRegistry()
 	requireText(t, running.call("PUT", "/config", `{"compatibility":"FULL"}`), "FULL") // a first write that needs no ID
 	first := used.add(running, "first")
@@ -93,14 +103,9 @@ func TestARestoredRegistryReusesNoID(t *testing.T) {
 		t.Errorf("ID %d follows %d", second, first)
 	}
 
-	spare.kill(1)
-	n := spare.node(1)
-	writeSettings(t, n, append(tieredSettings(t.TempDir()), "node.id=1", "listeners=PLAINTEXT://"+n.Broker, "log.dirs="+t.TempDir()))
-	if _, errs := spare.restoreNode(1, "--source-dir", store, "--cluster-id", "again"); errs != "" {
-		t.Fatal(errs)
-	}
-	spare.start(1)
-	spare.await("restored", func(h cluster.Health) bool { return h.Healthy })
+	_ = process.Signal(syscall.SIGKILL)
+	process.awaitExit()
+	restoreAs("again")
 	used.add(spare.shell().startRegistry(), "third")
 	used.add(running, "fourth")
 	running.await("/subjects", `["fourth","kept","third"]`)

@@ -103,6 +103,7 @@ func TestTheClusterVerifiesTheRegistrysLogins(t *testing.T) {
 	pair := n.file("registry.pem", n.ca.KeyStore("registry", "127.0.0.1"))
 	url := startServing(t, []string{"registry", "--listen", "127.0.0.1:0", "--command-config", n.login("registry", "s3cret-2"), "--logins", "--tls-cert", pair, "--tls-key", pair},
 		"schema.registry.url=")[0]
+	expectSchemaCommand(t, 1, "_schemas", "", "topic", "describe", "_schemas", "--command-config", n.login("admin", "s3cret,1")) // logins need no topic
 	read, register := []string{"schema", "list"}, []string{"schema", "register", "orders-value", n.file("order.avsc", `"string"`)}
 	for _, c := range []struct {
 		login string

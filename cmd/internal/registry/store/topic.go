@@ -77,10 +77,11 @@ const expirationMin = 10 * time.Minute
 // checkSettings refuses a topic that can lose records. It also checks the leader's settings, if the user may read those.
 // It reports whether the topic is or was a mirror.
 func (p *partition) checkSettings(ctx context.Context) (mirrored bool, err error) {
+	ofTopic := []string{"cleanup.policy", "unclean.leader.election.enable", "mirror.state"}
 	settings := map[string]string{}
 	_, err = toLeader(ctx, p, func(at *placement) kmsg.Request {
 		return &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{
-			{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: p.topic, ConfigNames: []string{"cleanup.policy", "unclean.leader.election.enable", "mirror.state"}},
+			{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: p.topic, ConfigNames: ofTopic},
 			{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(at.leader)), ConfigNames: []string{"producer.id.expiration.ms"}},
 		}}
 	}, func(resp *kmsg.DescribeConfigsResponse) error {

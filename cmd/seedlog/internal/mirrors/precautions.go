@@ -53,7 +53,7 @@ func (f *promoteFlags) checkApplications(ctx context.Context, c *cobra.Command, 
 	}
 	if f.force {
 		warnOfSubscribers(ctx, c, cl, namesOf(selected.Topics),
-			"They continue from their own offsets, and have skipped records if they started before their offsets were copied. Check with `seedlog group describe`.")
+			"They continue from their own offsets, and have skipped records if they started before their offsets were copied.")
 	}
 	local, err := cli.Topics(ctx, cl)
 	all, statusErr := send(ctx, cli.Bootstrap(cl), mirror.Request{Action: mirror.Status})
@@ -71,7 +71,8 @@ func (f *promoteFlags) checkApplications(ctx context.Context, c *cobra.Command, 
 			"records with the wrong schemas. Save and delete that topic and restart the registry, or add --exclude %[1]s to promote anyway", schemasTopic)
 	}
 	if f.force && len(displacing) > 0 { // a planned promotion asks the source instead
-		c.PrintErrf("Warning: %s match a mirror pattern, but are this cluster's own topics. They have none of the source's records.\n", cli.SomeNames(displacing))
+		c.PrintErrf("Warning: %s match a mirror pattern, but are this cluster's own topics. They have none of the source's records.\n",
+			cli.SomeNames(displacing))
 	}
 	unpromotedSchemas := func(t mirror.Topic) bool { return t.Name == schemasTopic && !promotionBegun(t) }
 	switch {
