@@ -32,7 +32,7 @@ func Execute(root *cobra.Command) int {
 	root.SilenceUsage, root.SilenceErrors = true, true
 	began := false // set once the arguments have been validated; any error before that is a usage error
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
-		err := cmp.Or(c.ValidateRequiredFlags(), c.ValidateFlagGroups())
+		err := cmp.Or(c.ValidateRequiredFlags(), c.ValidateFlagGroups(), checkRepeatedFlags(c, os.Args[1:]))
 		began = err == nil
 		return err
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -30,18 +29,9 @@ func (f *ChangeFlags) Register(c *cobra.Command) {
 // Changes maps a setting to its new value, or to nil if it is deleted.
 type Changes map[string]*string
 
-var listEntry = regexp.MustCompile(`(\[[^\]]*\]|[^,])+`)
-
 // Parse returns the changes that the flags name.
 func (f *ChangeFlags) Parse() (Changes, error) {
-	pairs := slices.Clone(f.set)
-	for _, entry := range listEntry.FindAllString(strings.Join(f.lists, ","), -1) {
-		if name, value, _ := strings.Cut(entry, "="); strings.HasPrefix(value, "[") && strings.HasSuffix(value, "]") {
-			entry = name + "=" + value[1:len(value)-1]
-		}
-		pairs = append(pairs, entry)
-	}
-	changes, err := ParsePairs(pairs)
+	changes, err := ParsePairs(slices.Concat(f.set, cli.SplitSettingList(strings.Join(f.lists, ","))))
 	if err != nil {
 		return nil, err
 	}

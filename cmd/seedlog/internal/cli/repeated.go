@@ -1,0 +1,94 @@
+package cli
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+var (
+	// textOptions are the flags of type string that say how a command works. All others name what it works on.
+	textOptions = []string{
+		"acks", "compression", "data-dir", "dir", "election-type", "format", "http", "input-format", "isolation-level", "junit", "key", "listen",
+		"log-format", "login-mechanism", "memory-dir", "null-marker", "offset", "output", "output-dir", "prefix", "registry", "release-version",
+		"type", "ui", "until",
+	}
+	// numericInputs are the other flags that name what a command works on.
+	numericInputs = []string{"broker", "controller-id", "id", "offset", "partition", "start-offset", "version"}
+	// settingFlags are the repeatable flags whose values are name=value.
+	settingFlags = []string{"add-config", "config", "feature", "override", "set"}
+)
+
+// checkRepeatedFlags finds the values in args that a later value replaces, which the flag library does in silence.
+//
+// Two inputs, as in --topic a --topic b, are an error, because the command would do only half of its work. Two values
+// of an option, as in --format text --format json, get a warning, because that is how a user overrides an alias or a
+// script. No message has the values, which may be secrets.
+func checkRepeatedFlags(c *cobra.Command, args []string) error {
+	if c.DisableFlagParsing {
+		return nil
+	}
+	last := map[string]string{}
+	flags := pflag.NewFlagSet(c.Name(), pflag.ContinueOnError)
+	flags.AddFlagSet(c.Flags())
+	return flags.ParseAll(args, func(flag *pflag.Flag, text string) error {
+		for _, a := range assignments(flag, text) {
+			previous, repeated := last[a.name]
+			last[a.name] = a.value
+			switch {
+			case !repeated || previous == a.value:
+			case namesInput(c, flag) && previous != "":
+				return Usagef("%s is given more than once, but %q takes only one", a.name, c.CommandPath())
+			default:
+				c.PrintErrf("Warning: %s is given more than once, and only one value applies.\n", a.name)
+			}
+		}
+		return nil
+	})
+}
+
+// assignment gives a value to a flag or a setting that holds only one.
+type assignment struct{ name, value string }
+
+func assignments(flag *pflag.Flag, text string) (all []assignment) {
+	if _, repeatable := flag.Value.(pflag.SliceValue); !repeatable {
+		return []assignment{{"--" + flag.Name, text}}
+	}
+	if !slices.Contains(settingFlags, flag.Name) {
+		return nil
+	}
+	pairs := []string{text}
+	if flag.Name == "add-config" {
+		pairs = SplitSettingList(text)
+	}
+	for _, pair := range pairs {
+		if name, value, err := SplitSetting(pair); err == nil { // the command reports a malformed pair
+			all = append(all, assignment{name, value})
+		}
+	}
+	return all
+}
+
+func namesInput(c *cobra.Command, flag *pflag.Flag) bool {
+	if flag.Value.Type() != "string" {
+		return slices.Contains(numericInputs, flag.Name)
+	}
+	isLayout := c.Name() == "produce" && flag.Name == "input" // the --input of dev is a command to run
+	return !isLayout && !slices.Contains(textOptions, flag.Name)
+}
+
+var listEntry = regexp.MustCompile(`(\[[^\]]*\]|[^,])+`)
+
+// SplitSettingList splits a list as kafka-configs takes it, such as a=1,b=[x,y], into pairs of the form name=value.
+func SplitSettingList(list string) (pairs []string) {
+	for _, entry := range listEntry.FindAllString(list, -1) {
+		if name, value, _ := strings.Cut(entry, "="); strings.HasPrefix(value, "[") && strings.HasSuffix(value, "]") {
+			entry = name + "=" + value[1:len(value)-1]
+		}
+		pairs = append(pairs, entry)
+	}
+	return pairs
+}
