@@ -64,7 +64,7 @@ func Start(tb testing.TB, opts ...Option) *Cluster {
 	if o.registry {
 		c.must(c.startRegistry(o.log))
 	}
-	c.must(c.apply(o.applyPath))
+	c.must(c.apply(o.applyPaths))
 	if o.chaos != nil {
 		c.chaos = chaos.Start(c.inner, *o.chaos, tb.Output())
 	}

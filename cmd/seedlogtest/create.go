@@ -131,12 +131,12 @@ func (c *Cluster) configure(o options, id int, addr string, controllers []string
 	return n, err
 }
 
-// apply applies the file of the option Apply, if there is one.
-func (c *Cluster) apply(path string) error {
-	if path == "" {
+// apply applies the files of the option Apply.
+func (c *Cluster) apply(paths []string) error {
+	if len(paths) == 0 {
 		return nil
 	}
-	file, err := declared.ReadFile(path)
+	file, err := declared.ReadFiles(paths, nil)
 	if err != nil {
 		return err
 	}

@@ -18,7 +18,7 @@ type options struct {
 	inMemory      bool
 	chaos         *chaos.Config
 	chaosInterval *time.Duration
-	applyPath     string
+	applyPaths    []string
 	registry      bool
 	expectations  []audit.Expectation
 	noFaults      bool // leave out the fault injection layer; set only by this package's benchmarks of the broker
@@ -32,7 +32,14 @@ func Setting(name, value string) Option { return func(o *options) { o.settings[n
 
 // Apply creates the topics, settings, users, ACLs and quotas of a YAML file before [Start] returns. The file is that
 // of `seedlog apply`. With an authorizer, User:ANONYMOUS must be one of the super.users.
-func Apply(path string) Option { return func(o *options) { o.applyPath = path } }
+// If the option is repeated, all files are applied as one.
+func Apply(path string) Option {
+	return func(o *options) {
+		if path != "" {
+			o.applyPaths = append(o.applyPaths, path)
+		}
+	}
+}
 
 // SchemaRegistry also starts a schema registry on a free port of 127.0.0.1; see [Cluster.SchemaRegistryURL]. It does not
 // work in virtual time. The report ignores the registry's own requests.

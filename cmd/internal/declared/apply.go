@@ -54,13 +54,42 @@ func (f *File) compareCluster(ctx context.Context, broker kmsg.Requestor, o Opti
 	errs := p.invalid
 	for rest := p.Changes; len(rest) > 0 && len(errs) <= errorsMax; {
 		batch := nextBatch(rest)
-		_, refused, err := send(ctx, request{broker, batch, true})
+		_, refused, err := send(ctx, request{broker, withNewDefaults(batch, f.Settings), true})
 		if err != nil {
 			return nil, err
 		}
 		rest, errs = rest[len(batch):], append(errs, refused...)
 	}
 	return p, joinSome(errs)
+}
+
+// dependentDefaults maps broker settings to the topic settings whose defaults they are. It has those against which
+// Kafka checks other settings of a topic. For example, local.retention.ms must not exceed retention.ms.
+var dependentDefaults = map[string]string{
+	"log.retention.ms": "retention.ms", "log.local.retention.ms": "local.retention.ms",
+	"log.retention.bytes": "retention.bytes", "log.local.retention.bytes": "local.retention.bytes",
+	"log.cleaner.min.compaction.lag.ms": "min.compaction.lag.ms", "log.cleaner.max.compaction.lag.ms": "max.compaction.lag.ms",
+	"log.cleanup.policy": "cleanup.policy",
+}
+
+// withNewDefaults returns the batch to validate in place of the given one. New topics get the defaults that they will
+// inherit from the file as their own settings, because the cluster does not have those defaults yet.
+func withNewDefaults(batch []*Change, defaults []Setting) (trials []*Change) {
+	if batch[0].step != createTopic {
+		return batch
+	}
+	for _, c := range batch {
+		trial := *c
+		for _, s := range defaults {
+			s.Name = dependentDefaults[s.Name]
+			overridden := slices.ContainsFunc(c.topic.Settings, func(own Setting) bool { return own.Name == s.Name })
+			if s.Name != "" && s.Value != nil && !overridden {
+				trial.topic.Settings = append(slices.Clip(trial.topic.Settings), s)
+			}
+		}
+		trials = append(trials, &trial)
+	}
+	return trials
 }
 
 // send returns the changes that the cluster has accepted, and an error for each of the others.
@@ -108,7 +137,7 @@ func (f *File) Apply(ctx context.Context, broker kmsg.Requestor, o Options) (*Pl
 	if err != nil {
 		return done, err
 	}
-	done.Conflicts = append(done.Conflicts, conflicts...)
+	done.Conflicts = slices.Concat(f.Overridden, done.Conflicts, conflicts)
 	for _, step := range steps {
 		if err := step.apply(ctx, o.Registry); err != nil {
 			return done, step.errorf("schema %s: %w", printable(step.Subject), err)

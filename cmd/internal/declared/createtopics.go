@@ -2,6 +2,7 @@ package declared
 
 import (
 	"cmp"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -32,8 +33,10 @@ func (f *File) AddCreateTopics(list, separator string) error {
 		if parts[3] != "" {
 			t.Settings = []Setting{{Place: t.Place, Name: "cleanup.policy", Value: &parts[3]}}
 		}
-		if !slices.ContainsFunc(f.Topics, func(other Topic) bool { return other.Name == t.Name }) {
+		if i := slices.IndexFunc(f.Topics, func(other Topic) bool { return other.Name == t.Name }); i < 0 {
 			f.Topics = append(f.Topics, t)
+		} else if !reflect.DeepEqual(f.Topics[i], t) {
+			f.Overridden = append(f.Overridden, t.errorf("%.300q is ignored, because %s already declares that topic", entry, f.Topics[i].Place))
 		}
 	}
 	return nil

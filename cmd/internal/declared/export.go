@@ -4,37 +4,78 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.yaml.in/yaml/v3"
+
+	"seedlog/cmd/internal/registry/store"
+	"seedlog/node/config"
+	"seedlog/node/mirror"
 )
 
 // Sections are the parts of a file.
 func Sections() []string { return []string{"settings", "topics", "users", "acls", "quotas"} }
 
 // Export writes the file that describes a cluster, without the given sections. The file has no passwords, no sensitive
-// settings and no internal topics. Export writes nothing if it cannot read a section.
-func Export(ctx context.Context, broker kmsg.Requestor, skip []string, w io.Writer) error {
+// settings, no internal topics and no settings that the cluster maintains. Export writes nothing if it cannot read a
+// section. The warnings say what to check before the file is applied to another cluster.
+func Export(ctx context.Context, broker kmsg.Requestor, skip []string, w io.Writer) (warnings []string, err error) {
 	s := &state{topics: map[string]*storedTopic{}}
 	readers := map[string]func(context.Context, kmsg.Requestor) error{
-		"settings": s.readSettings, "topics": s.readAllTopics, "users": s.readUsers, "acls": s.readACLs, "quotas": s.readQuotas,
+		"settings": s.readChosenSettings, "topics": s.readAllTopics, "users": s.readUsers, "acls": s.readACLs, "quotas": s.readQuotas,
 	}
 	for _, section := range Sections() {
 		if slices.Contains(skip, section) {
 			continue
 		}
 		if err := readers[section](ctx, broker); err != nil && !errors.Is(err, kerr.SecurityDisabled) {
-			return err
+			return nil, err
 		}
 	}
+	if slices.ContainsFunc(slices.Collect(maps.Values(s.topics)), func(t *storedTopic) bool { return t.mayBeMoving }) {
+		if err := s.readMoves(ctx, broker, nil); ctx.Err() != nil {
+			return nil, ctx.Err()
+		} else if err != nil {
+			warnings = append(warnings, fmt.Sprintf("a topic that is being moved may have too many replicas in the file: %v", err))
+		}
+	}
+	return append(warnings, s.exportWarnings()...), s.exported().write(w)
+}
+
+func (f exportedFile) write(w io.Writer) error {
+	var root yaml.Node
+	if err := root.Encode(f); err != nil {
+		return err
+	}
+	markLiterals(&root)
 	e := yaml.NewEncoder(w)
 	e.SetIndent(2)
-	return errors.Join(e.Encode(s.exported()), e.Close())
+	return errors.Join(e.Encode(&root), e.Close())
+}
+
+func (s *state) exportWarnings() (warnings []string) {
+	// These may be someone's choice. But the first may also be a copy of an earlier static value, and a restore stores the second.
+	for _, weak := range [][2]string{{minISR, "1"}, {config.BackupRecords, "false"}} {
+		if s.settings.has(weak[0], weak[1]) {
+			warnings = append(warnings, fmt.Sprintf("the file sets %s=%s for all brokers, which can weaken another cluster", weak[0], weak[1]))
+		}
+	}
+	for _, name := range sortedNames(s.topics) {
+		t := s.topics[name]
+		if t.settings["mirror.state"] != nil && !t.settings.has("mirror.state", string(mirror.Promoted)) {
+			warnings = append(warnings, fmt.Sprintf("topic %s is a mirror, and the file declares it as an ordinary topic", name))
+		}
+		if factors := t.factors(); len(factors) > 1 {
+			warnings = append(warnings, fmt.Sprintf("the partitions of topic %s have %d to %d replicas, and the file declares %[2]d",
+				name, factors[0], slices.Max(factors)))
+		}
+	}
+	return warnings
 }
 
 func (s *state) readAllTopics(ctx context.Context, broker kmsg.Requestor) error {
@@ -42,6 +83,7 @@ func (s *state) readAllTopics(ctx context.Context, broker kmsg.Requestor) error 
 		return err
 	}
 	maps.DeleteFunc(s.topics, func(_ string, t *storedTopic) bool { return t.internal })
+	delete(s.topics, store.DefaultTopic) // a registry creates it, with the durability that its cluster allows
 	return s.readTopicSettings(ctx, broker, sortedNames(s.topics))
 }
 
@@ -92,7 +134,7 @@ func (s *state) exported() exportedFile {
 		t := s.topics[name]
 		exported := exportedTopic{Name: name, Partitions: t.partitions, Settings: t.settings.exported()}
 		if len(t.replicas) > 0 {
-			exported.Replicas = t.replicas[0] // a partition that is being moved has more
+			exported.Replicas = t.factors()[0]
 		}
 		f.Topics = append(f.Topics, exported)
 	}
@@ -106,11 +148,11 @@ func (s *state) exported() exportedFile {
 	return f
 }
 
-// exported leaves out sensitive settings, and the lists of replicas that a reassignment throttles.
+// exported leaves out sensitive settings, and those that the cluster maintains.
 func (stored storedSettings) exported() map[string]plain {
 	out := map[string]plain{}
 	for name, value := range stored {
-		if value != nil && !strings.HasSuffix(name, ".replication.throttled.replicas") {
+		if value != nil && !isMaintained(name, *value) {
 			out[name] = plain(*value)
 		}
 	}

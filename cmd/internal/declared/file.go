@@ -1,9 +1,9 @@
 // Package declared makes a cluster match a file that declares its topics, settings, users, ACLs and quotas. It uses
 // only Kafka's admin API, and a registry's REST API for the schemas.
 //
-//	Parse ──File──┐
-//	              ├─> compare ──Plan──> Validate ──> send ──> Await
-//	read ──state──┘
+//	ReadFiles ──File───┐
+//	                   ├─> compare ──Plan──> Validate ──> send ──> Await
+//	readState ──state──┘
 //
 // It never deletes a topic or a user, and never moves a replica. docs/apply.md describes the file.
 package declared
@@ -26,6 +26,8 @@ type File struct {
 	HasACLs  bool // the file has the section, which may be empty
 	Quotas   []Quota
 	Schemas  []Schema
+	// Overridden describes the declarations that others with precedence have replaced. Apply reports them among the conflicts.
+	Overridden []error
 }
 
 // Place says where something is declared, such as "cluster.yaml:12".

@@ -2,6 +2,7 @@ package declared
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -25,27 +26,55 @@ const (
 	nameMaxBytes   = math.MaxInt16
 )
 
-// ReadFile reads and checks a file, and the secrets that it refers to.
-func ReadFile(path string) (*File, error) {
+// ReadFiles reads and checks files and the secrets that they refer to, and merges all their YAML documents.
+// The path "-" stands for stdin, unless that is nil.
+func ReadFiles(paths []string, stdin io.Reader) (*File, error) {
+	var documents []*File
+	var errs []error
+	for i, path := range paths {
+		if slices.Contains(paths[:i], path) {
+			continue // a pipe can be read only once
+		}
+		some, err := readFile(path, stdin)
+		documents, errs = append(documents, some...), append(errs, err)
+	}
+	if err := errors.Join(errs...); err != nil {
+		return nil, err
+	}
+	return merge(documents)
+}
+
+func readFile(path string, stdin io.Reader) ([]*File, error) {
+	if path == "-" && stdin != nil {
+		return parseDocuments(stdin, "standard input", ".")
+	}
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	return Parse(f, path, filepath.Dir(path))
+	return parseDocuments(f, path, filepath.Dir(path))
 }
 
-// Parse is like ReadFile for a stream. Errors call it by the given name, and paths of secrets are relative to dir.
-func Parse(r io.Reader, name, dir string) (*File, error) {
+// parseDocuments returns the documents of a stream. Errors call it by the given name, and paths in it are relative to dir.
+func parseDocuments(r io.Reader, name, dir string) (documents []*File, err error) {
 	text, err := readText(r, fileMaxBytes)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	p := parser{walker: walker{name: name}, dir: dir, declared: map[string]int{}}
-	root, err := p.document(text)
+	p := parser{walker: walker{name: name}, dir: dir}
+	roots, err := p.documents(text)
 	if err != nil {
 		return nil, err
 	}
+	for _, root := range roots {
+		documents = append(documents, p.document(root))
+	}
+	return documents, p.err()
+}
+
+func (p *parser) document(root *yaml.Node) *File {
+	p.declared = map[string]int{}
 	sections := p.fields(root, "topics", "settings", "users", "acls", "quotas", "schemas")
 	f := &File{Settings: p.settings(sections["settings"]), HasACLs: !isNull(sections["acls"])}
 	for _, n := range p.list(sections["topics"], "topics") {
@@ -63,10 +92,7 @@ func Parse(r io.Reader, name, dir string) (*File, error) {
 	for _, n := range p.list(sections["schemas"], "schemas") {
 		f.Schemas = append(f.Schemas, p.schema(n))
 	}
-	if err := p.err(); err != nil {
-		return nil, err
-	}
-	return f, nil
+	return f
 }
 
 // readText reads at most maxBytes. It removes a byte order mark, and converts UTF-16 that has one.
@@ -85,7 +111,7 @@ func readText(r io.Reader, maxBytes int) ([]byte, error) {
 type parser struct {
 	walker
 	dir      string
-	declared map[string]int // the line of each topic, user and quota
+	declared map[string]int // the line of each topic, user and quota of the current document
 }
 
 // once reports a second declaration with the same key.
@@ -131,15 +157,22 @@ func (p *parser) settings(n *yaml.Node) (all []Setting) {
 		case value.Kind == yaml.SequenceNode:
 			var items []string
 			for _, item := range p.list(value, "values") {
-				items = append(items, p.text(item))
+				items = append(items, p.settingText(item))
 			}
 			s.Value = new(strings.Join(items, ","))
 		default:
-			s.Value = &value.Value
+			s.Value = new(p.settingText(value))
 		}
 		all = append(all, s)
 	}
 	return all
+}
+
+// settingText is like text, but leaves references to config providers to the broker.
+func (p *parser) settingText(n *yaml.Node) string {
+	text := p.scalar(n)
+	p.checkLiteral(resolve(n), providerReference.ReplaceAllString(text, ""))
+	return text
 }
 
 // secret returns the text of {env: NAME} or {file: PATH}, without a final line break. Errors never quote that text.
@@ -209,9 +242,7 @@ func (p *parser) user(n *yaml.Node) User {
 			u.Mechanisms = append(u.Mechanisms, m)
 		}
 	}
-	if u.Mechanisms == nil {
-		u.Mechanisms = AllMechanisms()
-	}
+	slices.Sort(u.Mechanisms)
 	return u
 }
 

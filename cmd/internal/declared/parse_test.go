@@ -3,6 +3,7 @@ package declared
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"os"
 	"strings"
 	"testing"
@@ -11,13 +12,21 @@ import (
 	"golang.org/x/text/encoding/unicode"
 )
 
+func parse(r io.Reader, name, dir string) (*File, error) {
+	documents, err := parseDocuments(r, name, dir)
+	if err != nil {
+		return nil, err
+	}
+	return merge(documents)
+}
+
 func TestEncodingsGiveTheSameFile(t *testing.T) {
 	t.Setenv("RENE_PASSWORD", "rené-secret\n")
 	text, err := os.ReadFile("testdata/cluster.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	want, err := Parse(bytes.NewReader(text), "f", "testdata")
+	want, err := parse(bytes.NewReader(text), "f", "testdata")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,7 +37,7 @@ func TestEncodingsGiveTheSameFile(t *testing.T) {
 	little, _ := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().Bytes(windows)
 	big, _ := unicode.UTF16(unicode.BigEndian, unicode.UseBOM).NewEncoder().Bytes(text)
 	for name, b := range map[string][]byte{"CR LF": windows, "mark": append([]byte("\ufeff"), text...), "UTF-16LE": little, "UTF-16BE": big} {
-		got, err := Parse(bytes.NewReader(b), "f", "testdata")
+		got, err := parse(bytes.NewReader(b), "f", "testdata")
 		if diff := cmp.Diff(want, got); err != nil || diff != "" {
 			t.Errorf("%s: %v %s", name, err, diff)
 		}
@@ -37,9 +46,9 @@ func TestEncodingsGiveTheSameFile(t *testing.T) {
 
 func TestErrorsNameTheirLine(t *testing.T) {
 	for text, want := range map[string]string{
-		"# nothing\n":                "f declares nothing",
-		"topics: []\n---\nusers: []": "f:3: a second YAML document",
-		"topics:\n\t- name: a":       "f:2: found character",
+		"# nothing\n":               "f declares nothing",
+		"topics: []\n---\nuser: []": "f:3: unknown field user",
+		"topics:\n\t- name: a":      "f:2: found character",
 		"topics:\n  - name: a\n    partitions: 3\n   replicas: 1\n  - name: b": "f:4: did not find",
 		"topics:\n- name: a\n- *nope\n- name: b":                               "f:3: unknown anchor",
 		"topics: []\ntopic: []":                                                "f:2: unknown field topic",
@@ -61,9 +70,10 @@ func TestErrorsNameTheirLine(t *testing.T) {
 		"acls:\n- {principal: 'User:a', resource: group, deny: y}":             "neither true nor false",
 		"quotas:\n- {producer_byte_rate: 1}":                                   "f:2: name a user",
 		"quotas:\n- {user: a, producer_byte_rate: .nan}":                       "f:2: producer_byte_rate must be a number above 0",
+		"settings:\n  <<: {a: 1}\n  <<: {a: 2}":                                "f:3: a is given by two <<",
 		"settings: &a {<<: *a}":                                                "nested more than",
 	} {
-		if _, err := Parse(strings.NewReader(text), "f", "."); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := parse(strings.NewReader(text), "f", "."); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", text, err, want)
 		}
 	}
@@ -71,7 +81,7 @@ func TestErrorsNameTheirLine(t *testing.T) {
 
 func TestCreateTopicsVariable(t *testing.T) {
 	f := &File{Topics: []Topic{{Name: "declared", Partitions: 9}}}
-	if err := f.AddCreateTopics("a:1:2; b:3:1:compact,delete;declared:1:1;", ";"); err != nil {
+	if err := f.AddCreateTopics("a:1:2; b:3:1:compact,delete;declared:1:1;a:1:2;a:5:2;", ";"); err != nil {
 		t.Fatal(err)
 	}
 	want := []Topic{
@@ -81,6 +91,9 @@ func TestCreateTopicsVariable(t *testing.T) {
 	}
 	if diff := cmp.Diff(want, f.Topics); diff != "" {
 		t.Error(diff)
+	}
+	if got := fmt.Sprint(f.Overridden); len(f.Overridden) != 2 || !strings.Contains(got, `"a:5:2" is ignored`) {
+		t.Errorf("got the warnings %s, want those for declared:1:1 and a:5:2", got)
 	}
 	for _, list := range []string{"a", "a:1", "a:x:1", "a:1:0", "a b:1:1", "a:1:1:compact:more"} {
 		if err := new(File).AddCreateTopics(list, ""); err == nil {
@@ -95,7 +108,7 @@ func FuzzParse(f *testing.F) {
 		if strings.Contains(text, "file") {
 			t.Skip("it could read any file")
 		}
-		if file, err := Parse(strings.NewReader(text), "f", "."); (file == nil) == (err == nil) {
+		if file, err := parse(strings.NewReader(text), "f", "."); (file == nil) == (err == nil) {
 			t.Errorf("got %v and %v", file, err)
 		}
 	})

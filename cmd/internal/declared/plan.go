@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/internal/registry/client"
+	"seedlog/node/config"
 )
 
 // Options say what may change besides that which a file declares and the cluster lacks.
@@ -65,7 +66,8 @@ const (
 	createTopic
 	addPartitions
 	alterTopic
-	setSHA256 // a request may name each user only once
+	alterPolicies // after the topics, because an exported cluster may have topics that are older than its policies
+	setSHA256     // a request may name each user only once
 	setSHA512
 	alterQuota
 	addDenial
@@ -88,9 +90,7 @@ func (c *Change) Settings() []Setting { return c.topic.Settings }
 // compare returns what the cluster needs to match f.
 func compare(f *File, s *state, o Options) *Plan {
 	p := new(Plan)
-	if changed, detail := p.compareSettings(f.Settings, s.settings, o); changed != nil {
-		p.add(Change{Action: "change", Kind: "settings", Name: "of all brokers", Detail: detail, Place: changed[0].Place, step: alterBrokers, topic: Topic{Settings: changed}})
-	}
+	p.compareBrokers(f.Settings, s.settings, o)
 	for _, t := range f.Topics {
 		if stored := s.topics[t.Name]; stored == nil {
 			p.create(t)
@@ -110,6 +110,20 @@ func compare(f *File, s *state, o Options) *Plan {
 }
 
 func (p *Plan) add(c Change) { p.Changes = append(p.Changes, &c) }
+
+func (p *Plan) compareBrokers(wanted []Setting, stored storedSettings, o Options) {
+	for _, step := range []step{alterBrokers, alterPolicies} {
+		some := slices.DeleteFunc(slices.Clone(wanted), func(s Setting) bool {
+			return strings.HasPrefix(s.Name, config.TopicPolicyPrefix) != (step == alterPolicies)
+		})
+		if changed, detail := p.compareSettings(some, stored, o); changed != nil {
+			p.add(Change{
+				Action: "change", Kind: "settings", Name: "of all brokers", Detail: detail, Place: changed[0].Place,
+				step: step, topic: Topic{Settings: changed},
+			})
+		}
+	}
+}
 
 func (p *Plan) create(t Topic) {
 	var details []string
@@ -136,9 +150,9 @@ func (p *Plan) compareTopic(t Topic, stored *storedTopic, o Options) {
 	case t.Partitions != BrokerDefault && t.Partitions < stored.partitions:
 		p.Conflicts = append(p.Conflicts, t.errorf("topic %s has %d partitions, not %d, and partitions cannot be removed", t.Name, stored.partitions, t.Partitions))
 	}
-	if t.Replicas != BrokerDefault && len(stored.replicas) > 0 && !slices.Contains(stored.replicas, int(t.Replicas)) {
+	if !stored.hasFactor(t.Replicas) {
 		p.Conflicts = append(p.Conflicts, t.errorf("topic %s has a replication factor of %d, not %d; this moves its data: seedlog topic alter %s --replication-factor %d",
-			t.Name, stored.replicas[0], t.Replicas, t.Name, t.Replicas))
+			t.Name, stored.factors()[0], t.Replicas, t.Name, t.Replicas))
 	}
 	if changed, detail := p.compareSettings(t.Settings, stored.settings, o); changed != nil {
 		change.step, change.topic, change.Detail = alterTopic, Topic{Name: t.Name, Settings: changed}, detail

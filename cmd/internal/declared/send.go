@@ -56,7 +56,7 @@ func (r request) send(ctx context.Context) ([]error, error) {
 		return r.createTopics(ctx)
 	case s == addPartitions:
 		return r.addPartitions(ctx)
-	case s == alterBrokers:
+	case s == alterBrokers, s == alterPolicies:
 		return r.alterSettings(ctx, kmsg.ConfigResourceTypeBroker)
 	case s == alterTopic:
 		return r.alterSettings(ctx, kmsg.ConfigResourceTypeTopic)

@@ -24,10 +24,19 @@ type state struct {
 type storedSettings map[string]*string
 
 type storedTopic struct {
-	partitions int32
-	replicas   []int // the distinct numbers of replicas that its partitions have
-	internal   bool
-	settings   storedSettings
+	partitions  int32
+	replicas    map[int32]int // the number of replicas of each partition
+	mayBeMoving bool          // a replica is out of sync
+	internal    bool
+	settings    storedSettings
+}
+
+// factors returns the distinct numbers of replicas that the partitions have, in ascending order.
+func (t *storedTopic) factors() []int { return slices.Compact(slices.Sorted(maps.Values(t.replicas))) }
+
+// hasFactor reports whether the topic satisfies a declared number of replicas.
+func (t *storedTopic) hasFactor(replicas int16) bool {
+	return replicas == BrokerDefault || len(t.replicas) == 0 || slices.Contains(t.factors(), int(replicas))
 }
 
 type quotaKey struct {
@@ -51,10 +60,21 @@ func readState(ctx context.Context, broker kmsg.Requestor, f *File, prunes bool)
 			return nil, err
 		}
 	}
+	var moving []kmsg.MetadataRequestTopic
 	for _, t := range f.Topics {
-		if s.topics[t.Name] != nil && len(t.Settings) > 0 && !t.OnlyCreate {
+		stored := s.topics[t.Name]
+		if stored == nil || t.OnlyCreate {
+			continue
+		}
+		if len(t.Settings) > 0 {
 			configured = append(configured, t.Name)
 		}
+		if stored.mayBeMoving && !stored.hasFactor(t.Replicas) {
+			moving = append(moving, kmsg.MetadataRequestTopic{Topic: &t.Name})
+		}
+	}
+	if len(moving) > 0 {
+		_ = s.readMoves(ctx, broker, moving) // after a failure, these topics are reported as conflicts
 	}
 	err := s.readTopicSettings(ctx, broker, configured)
 	for _, part := range []struct {
@@ -84,13 +104,11 @@ func (s *state) readTopics(ctx context.Context, broker kmsg.Requestor, names []k
 		} else if err := refusal(t.ErrorCode, nil); err != nil {
 			return fmt.Errorf("reading topic %s: %w", *t.Topic, err)
 		}
-		stored := &storedTopic{partitions: int32(len(t.Partitions)), internal: t.IsInternal}
+		stored := &storedTopic{partitions: int32(len(t.Partitions)), replicas: map[int32]int{}, internal: t.IsInternal}
 		for _, p := range t.Partitions {
-			if !slices.Contains(stored.replicas, len(p.Replicas)) {
-				stored.replicas = append(stored.replicas, len(p.Replicas))
-			}
+			stored.replicas[p.Partition] = len(p.Replicas)
+			stored.mayBeMoving = stored.mayBeMoving || len(p.ISR) < len(p.Replicas)
 		}
-		slices.Sort(stored.replicas)
 		s.topics[*t.Topic] = stored
 	}
 	return nil

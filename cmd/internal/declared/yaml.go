@@ -31,23 +31,19 @@ type walker struct {
 	visited int
 }
 
-// document returns the root of the only YAML document in text.
-func (w *walker) document(text []byte) (*yaml.Node, error) {
-	var root *yaml.Node
+// documents returns the root of each YAML document in text that is not empty.
+func (w *walker) documents(text []byte) (roots []*yaml.Node, err error) {
 	for d := yaml.NewDecoder(bytes.NewReader(text)); ; {
 		var doc yaml.Node
 		switch err := d.Decode(&doc); {
-		case err == io.EOF && root == nil:
+		case err == io.EOF && roots == nil:
 			return nil, fmt.Errorf("%s declares nothing", w.name)
 		case err == io.EOF:
-			return root, nil
+			return roots, nil
 		case err != nil:
 			return nil, fmt.Errorf("%s:%d: %s", w.name, lineOfProblem(text, problemOf(err)), problemOf(err))
-		case isNull(doc.Content[0]):
-		case root != nil:
-			return nil, w.place(doc.Content[0]).errorf("a second YAML document begins here: write only one")
-		default:
-			root = doc.Content[0]
+		case !isNull(doc.Content[0]):
+			roots = append(roots, doc.Content[0])
 		}
 	}
 }
@@ -77,8 +73,12 @@ func lineOfProblem(text []byte, problem string) int {
 func (w *walker) place(n *yaml.Node) Place { return Place(fmt.Sprintf("%s:%d", w.name, n.Line)) }
 
 func (w *walker) failf(n *yaml.Node, format string, args ...any) {
-	if len(w.errs) <= errorsMax {
-		w.errs = append(w.errs, w.place(n).errorf(format, args...))
+	if len(w.errs) > errorsMax {
+		return
+	}
+	err := w.place(n).errorf(format, args...)
+	if !slices.ContainsFunc(w.errs, func(other error) bool { return other.Error() == err.Error() }) { // a value may be read several times
+		w.errs = append(w.errs, err)
 	}
 }
 
@@ -134,7 +134,7 @@ type pair struct{ key, value *yaml.Node }
 
 // pairs returns the entries of a mapping, followed by those that it merges in with "<<".
 func (w *walker) pairs(n *yaml.Node, depth int) (all []pair) {
-	var merged []*yaml.Node
+	var merged []pair
 	seen := map[string]bool{}
 	for entry := range slices.Chunk(w.children(n, yaml.MappingNode, "entries of the form name: value"), 2) {
 		key, value := resolve(entry[0]), entry[1]
@@ -142,23 +142,35 @@ func (w *walker) pairs(n *yaml.Node, depth int) (all []pair) {
 		case isMerge && depth == mergeDepthMax:
 			w.failf(key, "<< is nested more than %d times", mergeDepthMax)
 		case isMerge && resolve(value).Kind == yaml.SequenceNode:
-			merged = append(merged, w.list(value, "mappings")...)
+			for _, item := range w.list(value, "mappings") {
+				merged = append(merged, pair{key, item})
+			}
 		case isMerge:
-			merged = append(merged, value)
+			merged = append(merged, pair{key, value})
 		case seen[key.Value]:
 			w.failf(key, "%s is given twice", printable(key.Value))
 		default:
 			all, seen[key.Value] = append(all, pair{key, value}), true
 		}
 	}
+	taken := map[string]pair{} // for each name, the "<<" that has supplied it, and the value
 	for _, other := range merged {
-		for _, p := range w.pairs(other, depth+1) {
-			if !seen[p.key.Value] {
-				all, seen[p.key.Value] = append(all, p), true
+		for _, p := range w.pairs(other.value, depth+1) {
+			name := p.key.Value
+			if first, ok := taken[name]; ok && first.key != other.key && !sameNode(first.value, p.value) {
+				w.failf(other.key, "%s is given by two <<: write <<: [*a, *b], where the first one wins", printable(name))
+			} else if !seen[name] {
+				all, seen[name], taken[name] = append(all, p), true, pair{other.key, p.value}
 			}
 		}
 	}
 	return all
+}
+
+// sameNode reports whether a and b are one node, or equal scalars.
+func sameNode(a, b *yaml.Node) bool {
+	a, b = resolve(a), resolve(b)
+	return a == b || a.Value != "" && a.Value == b.Value
 }
 
 // fields returns the values of a mapping that may have the given names. A name that begins with "x-" is ignored, so
@@ -174,7 +186,16 @@ func (w *walker) fields(n *yaml.Node, names ...string) map[string]*yaml.Node {
 	return values
 }
 
+// text returns a single value that is not a placeholder.
 func (w *walker) text(n *yaml.Node) string {
+	text := w.scalar(n)
+	if n != nil {
+		w.checkLiteral(resolve(n), text)
+	}
+	return text
+}
+
+func (w *walker) scalar(n *yaml.Node) string {
 	if isNull(n) {
 		return ""
 	}

@@ -24,7 +24,7 @@ const exitDifferent = 3
 
 type flags struct {
 	cli.ClientFlags
-	file                        string
+	files                       []string
 	registry                    schemas.Flag
 	dryRun, prune, resetSecrets bool
 }
@@ -47,30 +47,32 @@ func Command() *cobra.Command {
     - {user: shop, producer_byte_rate: 1048576}
 
 What the file does not name stays as it is. The command never deletes a topic or moves data.
+Several files are applied as one, and must not contradict each other.
 "seedlog export" writes the file of a running cluster.`,
-		Example: "  seedlog apply -f cluster.yaml --dry-run\n  seedlog apply -f cluster.yaml",
-		Args:    cobra.NoArgs,
+		Example: "  seedlog apply -f cluster.yaml --dry-run\n  seedlog apply -f shop.yaml -f billing.yaml",
+		Args:    noArguments,
 		RunE:    func(c *cobra.Command, _ []string) error { return f.run(c) },
 	}
 	f.Register(c)
-	c.Flags().StringVarP(&f.file, "file", "f", "", "the YAML file, or - for standard input")
+	c.Flags().StringArrayVarP(&f.files, "file", "f", nil, "a YAML file, or - for standard input; may be repeated")
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "print the difference and change nothing; the exit code is 3 if there is one")
-	c.Flags().BoolVar(&f.prune, "prune", false, "remove all ACLs that the file does not declare")
+	c.Flags().BoolVar(&f.prune, "prune", false, "remove all ACLs that no file declares")
 	c.Flags().BoolVar(&f.resetSecrets, "reset-secrets", false, "set the passwords and sensitive settings that exist again; they cannot be compared")
 	c.Flags().StringVar(&f.registry.URLs, "schema-registry", "", "URL of a schema registry, for the file's schemas")
 	cli.Require(c, "file")
 	return c
 }
 
-func (f *flags) read(c *cobra.Command) (*declared.File, error) {
-	if f.file == "-" {
-		return declared.Parse(c.InOrStdin(), "standard input", ".")
+// noArguments explains the usual cause of an argument, which is -f *.yaml.
+func noArguments(_ *cobra.Command, args []string) error {
+	if len(args) > 0 {
+		return cli.Usagef("unexpected argument %q: put -f before each file", args[0])
 	}
-	return declared.ReadFile(f.file)
+	return nil
 }
 
 func (f *flags) run(c *cobra.Command) error {
-	file, err := f.read(c)
+	file, err := declared.ReadFiles(f.files, c.InOrStdin())
 	if err != nil {
 		return err
 	}
@@ -164,7 +166,11 @@ func ExportCommand() *cobra.Command {
 				}
 			}
 			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
-				return declared.Export(ctx, cli.Bootstrap(cl), skip, c.OutOrStdout())
+				warnings, err := declared.Export(ctx, cli.Bootstrap(cl), skip, c.OutOrStdout())
+				for _, warning := range warnings {
+					c.PrintErrln("# Warning:", warning) // a YAML comment, because `docker exec -t` merges both streams
+				}
+				return err
 			})
 		},
 	}

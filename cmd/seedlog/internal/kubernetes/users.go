@@ -48,6 +48,11 @@ type rule struct {
 
 // declare adds the user and its ACLs to a file. It replaces the file's user of that name.
 func (u user) declare(f *declared.File) {
+	for _, other := range f.Users {
+		if other.Name == u.Name && other.Password != "" && other.Password != u.password {
+			f.Overridden = append(f.Overridden, fmt.Errorf("user %q is declared twice, and gets the password of its last entry in auth.users", u.Name))
+		}
+	}
 	f.Users = slices.DeleteFunc(f.Users, func(other declared.User) bool { return other.Name == u.Name })
 	f.Users = append(f.Users, declared.User{Name: u.Name, Password: u.password, Mechanisms: declared.AllMechanisms()})
 	for _, r := range u.ACLs {
@@ -152,7 +157,7 @@ type userSync struct {
 func newUserSync(ctx context.Context, api *apiClient, usersPath, applyPath string) (s *userSync, err error) {
 	s = &userSync{api: api, file: new(declared.File), hasUsers: usersPath != ""}
 	if applyPath != "" {
-		if s.file, err = declared.ReadFile(applyPath); err != nil {
+		if s.file, err = declared.ReadFiles([]string{applyPath}, nil); err != nil {
 			return nil, err
 		}
 	}

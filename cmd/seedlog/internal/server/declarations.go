@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -26,7 +27,7 @@ import (
 
 // declarations applies the file of `seedlog apply` when a container's node starts.
 type declarations struct {
-	path   string
+	paths  []string
 	client ownClient
 
 	// serving and ready may be nil. The first is called once the node serves, and the second once the file is applied too.
@@ -40,26 +41,34 @@ type declarations struct {
 }
 
 func (d *declarations) register(c *cobra.Command) {
-	c.Flags().StringVar(&d.path, "apply", os.Getenv("SEEDLOG_APPLY"), "a YAML file for seedlog apply; the node is ready once it is applied (SEEDLOG_APPLY)")
+	c.Flags().StringArrayVar(&d.paths, "apply", namedFiles([]string{os.Getenv("SEEDLOG_APPLY")}),
+		"a YAML file for seedlog apply; the node is ready once it is applied; may be repeated (SEEDLOG_APPLY)")
 	d.client.RegisterConfig(c, "apply-config", os.Getenv("SEEDLOG_APPLY_CONFIG"), "file with the client properties for applying, for TLS and SASL (SEEDLOG_APPLY_CONFIG)")
 }
 
-// load reads the file and KAFKA_CREATE_TOPICS, and chooses the listener through which they are applied.
-func (d *declarations) load(cfg *config.Config) (err error) {
-	file, topics := new(declared.File), os.Getenv(declared.CreateTopicsVariable)
-	if d.path == "" && strings.TrimSpace(topics) == "" || !cfg.IsBroker {
+// namedFiles returns the values of --apply without the empty ones, which stand for no file.
+func namedFiles(paths []string) []string {
+	return slices.DeleteFunc(slices.Clone(paths), func(path string) bool { return path == "" })
+}
+
+// load reads the files and KAFKA_CREATE_TOPICS, and chooses the listener through which they are applied.
+func (d *declarations) load(cfg *config.Config) error {
+	paths, topics := namedFiles(d.paths), os.Getenv(declared.CreateTopicsVariable)
+	if len(paths) == 0 && strings.TrimSpace(topics) == "" || !cfg.IsBroker {
 		return nil
 	}
-	if d.path != "" {
-		if file, err = declared.ReadFile(d.path); err != nil {
-			return err
-		}
+	file, err := declared.ReadFiles(paths, nil)
+	if err != nil {
+		return err
+	}
+	if path := os.Getenv("SEEDLOG_APPLY"); path != "" && !slices.Contains(paths, path) {
+		file.Overridden = append(file.Overridden, fmt.Errorf("SEEDLOG_APPLY=%s is ignored, because --apply replaces it: repeat --apply to use both", path))
 	}
 	if err := file.AddCreateTopics(topics, os.Getenv(declared.CreateTopicsVariable+"_SEPARATOR")); err != nil {
 		return err
 	}
 	if err := d.client.chooseListener(cfg); err != nil {
-		return fmt.Errorf("%s cannot be applied: %w", cmp.Or(d.path, declared.CreateTopicsVariable), err)
+		return fmt.Errorf("%s cannot be applied: %w", cmp.Or(strings.Join(paths, ", "), declared.CreateTopicsVariable), err)
 	}
 	d.file = file
 	return nil

@@ -42,8 +42,8 @@ type DevFlags struct {
 	ui      string
 	chaos   chaosFlags
 
-	applyPath string
-	declared  *declared.File // nil without --apply
+	applyPaths []string
+	declared   *declared.File // nil without --apply
 
 	registry    schemas.Flag
 	decoder     *schemas.Decoder // for the console
@@ -89,7 +89,7 @@ the service has caught up, the service gets SIGTERM.`,
 	c.Flags().DurationVar(&f.restart, "restart", time.Second, "delay before a dead node is restarted; negative: never")
 	c.Flags().StringVar(&f.http, "http", devHTTPAddress, "host:port of node 1's metrics and health checks; empty: none")
 	c.Flags().StringVar(&f.ui, "ui", ui.DefaultAddress, "loopback host:port of the web console, or a free port if that one is taken; empty: none")
-	c.Flags().StringVar(&f.applyPath, "apply", "", "a YAML file for seedlog apply; the cluster is ready once it is applied")
+	c.Flags().StringArrayVar(&f.applyPaths, "apply", nil, "a YAML file for seedlog apply; the cluster is ready once it is applied; may be repeated")
 	c.Flags().StringVar(&f.ownRegistry.address, "registry", devRegistryAddress, "loopback host:port of the built-in schema registry; empty, or with --schema-registry: none")
 	f.registry.Register(c)
 	f.chaos.register(c)
@@ -115,8 +115,8 @@ func (f *DevFlags) run(c *cobra.Command) (err error) {
 	if f.decoder, err = f.registry.Decoder(&cli.ClientFlags{}); err != nil {
 		return err
 	}
-	if f.applyPath != "" {
-		if f.declared, err = declared.ReadFile(f.applyPath); err != nil {
+	if paths := namedFiles(f.applyPaths); len(paths) > 0 {
+		if f.declared, err = declared.ReadFiles(paths, nil); err != nil {
 			return err
 		}
 	}

@@ -1,0 +1,54 @@
+package main
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"seedlog/cmd/seedlogtest"
+)
+
+func TestNoCommandDropsAnInputInSilence(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	a, b := write(t, filepath.Join(dir, "a"), "topics: [{name: a}]"), write(t, filepath.Join(dir, "b"), "topics: [{name: b}]")
+	s := shell{t, seedlogtest.Start(t, seedlogtest.Apply(a), seedlogtest.Apply(b)).Brokers()[0]}
+	for command, flag := range map[string]string{
+		"topic delete -t a --topic=b":                        "--topic",
+		"topic delete-records a -p0 -p 1 -o 0":               "--partition",
+		"config alter --topic a --topic b -c retention.ms=1": "--topic",
+		"cluster safe-to-stop --id 1 --id 2":                 "--id",
+		"quota set --user a --user b producer_byte_rate=1":   "--user",
+		"topic list --command-config a --command-config b":   "--command-config",
+	} {
+		expectError(t, 2, s.args(command), flag+" is given more than once")
+	}
+	expectError(t, 2, s.args("apply -f a b"), "put -f before each file")
+	const user = " -S SCRAM-SHA-256=[name=a,password="
+	format := "storage format --data-dir " + t.TempDir()
+	expectError(t, 2, strings.Fields(format+user+"1]"+user+"2]"), "given more than once")
+	expectError(t, 2, strings.Fields(format+user+"1,name=b,password=2]"), "name is given more than once")
+	s.expect(0, "", "topic describe -t a -t a", "")
+	if got := s.expect(0, "", "topic list --format json --format text", "Warning: --format is given more than once"); got != "a\nb\n" {
+		t.Errorf("the topics are %q", got)
+	}
+	s.expect(0, "", "topic alter a -c cleanup.policy=delete --add-config segment.ms=9,cleanup.policy=[compact]", "Warning: cleanup.policy is given")
+}
+
+func TestSeveralFilesAreAppliedAsOne(t *testing.T) {
+	t.Parallel()
+	file := func(name string) string {
+		dir := t.TempDir()
+		write(t, filepath.Join(dir, name), "secret") // paths are relative to their own file
+		return write(t, filepath.Join(dir, "a,b.yaml"), strings.ReplaceAll(`topics: [{name: orders, partitions: 2}]
+users: [{name: @, password: {file: @}}]
+acls: [{principal: "User:@", resource: topic, name: orders, operations: [read]}]`, "@", name))
+	}
+	shop, billing := file("shop"), file("billing")
+	s := startDevWith(t, 1, "--apply", shop, "--apply", billing, "--set", withAuthorizer[0], "--set", withAuthorizer[1]).shell()
+	s.prints("apply --prune -f "+shop+" -f "+billing, "The cluster matches the file.\n")
+	s.expect(1, "topics: [{name: new}, {name: orders, partitions: 3}]", "apply --prune -f - -f "+shop, "the first is at standard input:1")
+	s.expect(1, "", "apply --prune -f - -f "+shop, "standard input declares nothing")
+	s.prints("topic list", "orders\n")
+	requireText(t, s.words("acl list"), "User:shop", "User:billing")
+}
