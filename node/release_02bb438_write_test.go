@@ -19,6 +19,7 @@ var (
 	thirdBinary  = flag.String("third-release-binary", "", "regenerate "+thirdData+" with this seedlog binary")
 	fourthBinary = flag.String("fourth-release-binary", "", "regenerate "+fourthData+" with this seedlog binary")
 	fifthBinary  = flag.String("fifth-release-binary", "", "regenerate "+fifthData+" with this seedlog binary")
+	sixthBinary  = flag.String("sixth-release-binary", "", "regenerate "+sixthData+" with this seedlog binary")
 )
 
 func TestWriteSecondReleaseData(t *testing.T) {
@@ -47,6 +48,13 @@ func TestWriteFifthReleaseData(t *testing.T) {
 		t.Skip("regenerates test data; needs -fifth-release-binary")
 	}
 	writeExtendedRelease(t, *fifthBinary, fifthData, fifthPort)
+}
+
+func TestWriteSixthReleaseData(t *testing.T) {
+	if *sixthBinary == "" {
+		t.Skip("regenerates test data; needs -sixth-release-binary")
+	}
+	writeExtendedRelease(t, *sixthBinary, sixthData, sixthPort)
 }
 
 // writeExtendedRelease is like writeRelease, and also stores users, ACLs, a compacted topic,

@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 var releaseBinary = flag.String("release-binary", "", "regenerate "+releaseData+" with this seedlog binary")
@@ -47,6 +48,7 @@ func writeRelease(t *testing.T, binary, folder string, port int, settings []stri
 			"--set", "offsets.topic.num.partitions=5", "--set", "log.index.size.max.bytes=1024",
 			"--set", "metadata.log.max.record.bytes.between.snapshots=1500")...)
 		cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // SIGTERM instead of the default SIGKILL, so that "seedlog dev" can stop its nodes
+		cmd.Stderr = t.Output()
 		requireNoError(t, cmd.Start())
 		fillRelease(t, addr, c.nodes)
 		fillMore(dir, addr, c.nodes)
@@ -65,10 +67,12 @@ func fillRelease(t *testing.T, addr string, nodes int16) {
 		requireNoError(t, err)
 		return client
 	}
-	ctx, admin := timeout(t), kadm.NewClient(connect(kgo.NoCompression()))
+	first := connect(kgo.NoCompression())
+	ctx, admin := timeout(t), kadm.NewClient(first)
 	defer admin.Close()
 	for {
-		if m, err := admin.BrokerMetadata(ctx); err == nil && len(m.Brokers) == int(nodes) {
+		// The admin client would answer from its cache, which may be from before the last broker was ready.
+		if m, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, first); err == nil && len(m.Brokers) == int(nodes) {
 			break
 		}
 		requireNoError(t, ctx.Err())
