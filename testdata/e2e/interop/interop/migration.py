@@ -34,6 +34,7 @@ RELEASES = {
     "917d19a": (WORK / "bin" / "seedlog-917d19a", FULL_WORKLOAD),
     "10b03ac6": (WORK / "bin" / "seedlog-10b03ac6", FULL_WORKLOAD + NEW_GROUP_TYPES),
     "133931f2": (WORK / "bin" / "seedlog-133931f2", FULL_WORKLOAD + NEW_GROUP_TYPES),
+    "fcc0c2de": (WORK / "bin" / "seedlog-fcc0c2de", FULL_WORKLOAD + NEW_GROUP_TYPES),
 }
 SINGLE_NODE = ["offsets.topic.num.partitions=1", "share.coordinator.state.topic.num.partitions=1"]
 SETTINGS = [
@@ -152,7 +153,7 @@ def release_case(r: Run) -> None:
     """Three nodes of each Seedlog release are upgraded one by one, and one is rolled back.
     From b5bd73a, an idempotent Java producer and two classic groups run throughout.
     From 02bb438 and 917d19a, a transactional producer, a classic group and a KIP-848 group do.
-    From 10b03ac6 and 133931f2, a share group and a streams group run as well.
+    From 10b03ac6 and later releases, a share group and a streams group run as well.
     """
     for commit, (binary, workload) in RELEASES.items():
         roll(r, binary, workload, commit)
