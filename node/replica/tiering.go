@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"time"
 
@@ -210,6 +211,35 @@ func (p *Partition) ReadRemote(t *task.T, offset int64, maxBytes int32, bound st
 		return storage.ErrNotLocal
 	}
 	return p.remote.Read(t, offset, maxBytes, bound, minOne, f)
+}
+
+// ReadBatch returns the first committed batch whose last offset is at least offset, from the local log or the object
+// store. It returns nil if offset is not in the log. If the deadline passes first, it returns ErrRemotePending.
+func (p *Partition) ReadBatch(t *task.T, offset int64, until clock.Instant) ([]byte, error) {
+	const pollInterval = 20 * time.Millisecond // far less than the time for which the cache keeps a download for its reader
+	var f storage.Fetched
+	defer f.Release()
+	for f.Size == 0 {
+		err := p.log.Read(t, offset, 1, storage.ToHighWatermark, true, &f)
+		if errors.Is(err, storage.ErrNotLocal) {
+			err = p.ReadRemote(t, offset, 1, storage.ToHighWatermark, true, &f)
+		}
+		beyondEnd := errors.Is(err, storage.ErrOffsetOutOfRange) && offset > f.LogEndOffset
+		atEnd := err == nil && offset == f.LogEndOffset
+		switch {
+		case offset < f.LogStartOffset || beyondEnd || atEnd:
+			return nil, nil
+		case err != nil && !errors.Is(err, ErrRemotePending):
+			return nil, err
+		case f.Size == 0 && (t.Now() >= until || !t.Sleep(t.Now().Add(pollInterval))):
+			return nil, ErrRemotePending
+		}
+	}
+	batch := make([]byte, f.Ranges[0].Len)
+	if n, err := f.Ranges[0].ReadAt(t, batch, 0); n < len(batch) {
+		return nil, fmt.Errorf("reading the batch at offset %d: %w", offset, err)
+	}
+	return batch, nil
 }
 
 // RemoteLoads counts the downloads that reads of the partition have waited for.

@@ -42,9 +42,14 @@ func (u *Puller) dispatch(t *task.T, due []*partition) {
 		r.checkBounds(t)
 	}
 	r.ready = slices.DeleteFunc(r.ready, func(p *partition) bool {
-		f := r.chooseReplica(p, r.state(p).link)
+		s := r.state(p)
+		f := r.chooseReplica(p, s.link)
+		if f == nil && p.needsDownload(s.download) {
+			u.setDownload(p, download{wanted: true, timeouts: s.download.timeouts})
+			return true
+		}
 		if f == nil {
-			f = p.beginComparison(t)
+			f = p.beginComparison(t, s.download)
 		}
 		if f != nil {
 			u.backOff(p, f, t.Now())

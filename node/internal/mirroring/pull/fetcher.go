@@ -263,12 +263,15 @@ func (f *fetcher) apply(t *task.T, x *exchange, p *partition, r *kmsg.FetchRespo
 		p.outOfRange = true
 		return 0, nil
 	case p.compareBytes > 0:
-		failure = p.compare(t, r.RecordBatches, x.empty)
+		failure = p.compare(t, s.download, r.RecordBatches, x.empty)
 		if p.compareBytes == 0 {
 			f.session.restart()
 		}
 		return 0, failure
 	case !s.copying:
+		if s.download.batch != nil {
+			f.puller.setDownload(p, download{})
+		}
 		failure = p.confirm(x.Version >= fetchComparesEpochs)
 	}
 	if failure == nil {

@@ -50,6 +50,8 @@ func (u *Puller) checkPartition(p *partition) error {
 		return errors.New("it is copying or recalled, but has no fetcher")
 	case s.copying && (s.recalled || s.failure != nil):
 		return errors.New("it is copying, although it was recalled or has failed")
+	case fetched && s.download.wanted:
+		return errors.New("it has a fetcher while it waits for its last batch")
 	case fetched && s.turn == queued:
 		return errors.New("it has a fetcher while its first copy is queued")
 	}

@@ -75,6 +75,7 @@ type sharedState struct {
 	retryAt  clock.Instant
 	pause    time.Duration
 	turn     firstCopyState
+	download download
 
 	// route is that of the last assignment to a fetcher. confirmedMs is the last time at which the source's other
 	// replicas are known to have accepted its leader, or 0.
@@ -144,10 +145,12 @@ func (p *partition) outrunsFollowers(rt task.Runtime) bool {
 // lastBatch returns the mirror's last batch, or nil if that is empty or deleted. It also returns nil if the
 // batch is only in the object store and the source epoch is known. It checks the CRC, so that local
 // damage is not taken for divergence.
-func (p *partition) lastBatch(t *task.T) ([]byte, *plan.Failure) {
+func (p *partition) lastBatch(t *task.T, d download) ([]byte, *plan.Failure) {
 	b, err := p.local.Log().ReadInto(t, p.end-1, 1, storage.ToLogEnd, true, nil)
-	if errors.Is(err, storage.ErrNotLocal) && p.sourceEpoch < 0 { // read the object store only if no source epoch is known that could be compared instead
-		b, err = p.lastRemoteBatch(t)
+	if errors.Is(err, storage.ErrNotLocal) && d.has(p.end) {
+		b, err = d.batch, nil
+	} else if p.needsDownload(d) { // the batch has just left the local log
+		err = replica.ErrRemotePending
 	}
 	notInLocalLog := errors.Is(err, storage.ErrOffsetOutOfRange) || errors.Is(err, storage.ErrNotLocal)
 	if notInLocalLog || err == nil && len(b) == 0 {
@@ -163,35 +166,10 @@ func (p *partition) lastBatch(t *task.T) ([]byte, *plan.Failure) {
 	return b, nil
 }
 
-// lastRemoteBatch reads the mirror's last batch from the object store. It fails with replica.ErrRemotePending
-// until the batch has been downloaded.
-func (p *partition) lastRemoteBatch(t *task.T) ([]byte, error) {
-	var f storage.Fetched
-	defer f.Release()
-	if err := p.local.Log().Read(t, p.end-1, 1, storage.ToHighWatermark, true, &f); !errors.Is(err, storage.ErrNotLocal) {
-		return nil, cmp.Or(err, replica.ErrRemotePending)
-	}
-	if err := p.local.ReadRemote(t, p.end-1, 1, storage.ToHighWatermark, true, &f); err != nil {
-		return nil, err
-	}
-	var batch []byte
-	for _, r := range f.Ranges {
-		part := make([]byte, r.Len)
-		if n, err := r.ReadAt(t, part, 0); n < len(part) {
-			return nil, cmp.Or(err, record.ErrShort)
-		}
-		batch = append(batch, part...)
-	}
-	if len(batch) == 0 {
-		return nil, replica.ErrRemotePending
-	}
-	return batch, nil
-}
-
 // beginComparison prepares the check that the source's log still has the mirror's last batch. Comparing end offsets
 // is not enough, because the source may have been truncated and have grown again.
-func (p *partition) beginComparison(t *task.T) *plan.Failure {
-	last, f := p.lastBatch(t)
+func (p *partition) beginComparison(t *task.T, d download) *plan.Failure {
+	last, f := p.lastBatch(t, d)
 	switch {
 	case f != nil:
 		return f
@@ -204,7 +182,7 @@ func (p *partition) beginComparison(t *task.T) *plan.Failure {
 
 // compare handles the response to the fetch of the last batch. If "exhaustive" is true, no size limit can have
 // kept the source from sending a batch.
-func (p *partition) compare(t *task.T, fetched []byte, exhaustive bool) *plan.Failure {
+func (p *partition) compare(t *task.T, d download, fetched []byte, exhaustive bool) *plan.Failure {
 	if len(fetched) == 0 {
 		// The source sent no batch. In a compacted topic, conclude that the batch was removed: compaction in older
 		// Kafka releases can remove a log's last batch. In any other topic, fetch again: the topic may be tiered, and
@@ -214,7 +192,7 @@ func (p *partition) compare(t *task.T, fetched []byte, exhaustive bool) *plan.Fa
 		}
 		return nil
 	}
-	last, f := p.lastBatch(t)
+	last, f := p.lastBatch(t, d)
 	if f != nil {
 		return f
 	} else if last == nil {

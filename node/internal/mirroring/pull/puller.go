@@ -138,6 +138,8 @@ func (u *Puller) Describe(topic meta.UUID, out *mirror.Partition, now clock.Inst
 		out.Condition = mirror.Connecting
 	case s.failure != nil:
 		out.Condition, out.Detail = s.failure.Condition, s.failure.Detail
+	case s.download.wanted:
+		out.Condition, out.Detail = mirror.Connecting, "reading the mirror's last batch from the object store"
 	case s.turn == queued:
 		out.Condition = mirror.Queued
 	case expectsRecords && now.Sub(s.progressAt) > stalledAfter.In(u.env.RT) && !u.env.Throttle.limits():
@@ -159,6 +161,9 @@ func (u *Puller) Run(t *task.T) {
 	var followAt clock.Instant
 	for !t.Stopping() {
 		seen := u.wake.Generation()
+		for _, p := range u.nextDownloads() {
+			t.Go("mirror download", func(t *task.T) { u.runDownload(t, p) })
+		}
 		due, running, next := u.sort(t.Now())
 		if len(running) > 0 && t.Now() >= followAt {
 			u.followLogStarts(t, running)
@@ -186,7 +191,7 @@ func (u *Puller) sort(now clock.Instant) (due, running []*partition, next clock.
 	for _, p := range u.all {
 		if s := &p.shared; s.active && s.fetcher != nil {
 			running = append(running, p)
-		} else if s.active {
+		} else if s.active && !s.download.wanted {
 			next = min(next, s.retryAt)
 			if s.retryAt <= now.Add(s.pause/2) {
 				due = append(due, p)
@@ -248,6 +253,7 @@ func (u *Puller) backOff(p *partition, f *plan.Failure, now clock.Instant) {
 	if f != nil {
 		u.setTurn(p, unlimited, now)
 	}
+	s.download.batch = nil // a partition that keeps failing must not block the downloads of others
 	s.caughtUpMs = max(s.caughtUpMs, p.freshness.Last.AtMs)
 	s.pause = retry.Backoff{Min: retryMin, Max: u.env.Source.MetadataMaxAge}.Next(s.pause)
 	s.fetcher, s.recalled, s.copying, s.retryAt, s.failure = nil, false, false, now.Add(s.pause), cmp.Or(f, s.failure)

@@ -62,7 +62,7 @@ func damaged(err error) error { return fmt.Errorf("%w: %w", ErrDamaged, err) }
 // would fill a dead-letter batch.
 func (s *source) load(t *task.T, offset int64) error {
 	s.records, s.bytes, s.end, s.unreadable = nil, 0, offset+1, nil
-	batch, err := s.readBatch(t, offset)
+	batch, err := s.led.ReadBatch(t, offset, t.Deadline(requestTimeout))
 	if errors.Is(err, storage.ErrCorrupt) || errors.Is(err, record.ErrCorrupt) {
 		return damaged(err)
 	} else if batch == nil {
@@ -107,32 +107,4 @@ func (s *source) keep(r *record.Record, from int64) {
 		s.records = append(s.records, record.Record{Offset: r.Offset, Key: slices.Clone(r.Key), Value: slices.Clone(r.Value)})
 		s.bytes, s.end = s.bytes+sizeOf(r), r.Offset+1
 	}
-}
-
-// readBatch returns the first batch whose last offset is at least offset, from the local log or tiered
-// storage. It returns nil if offset is not in the log.
-func (s *source) readBatch(t *task.T, offset int64) ([]byte, error) {
-	var f storage.Fetched
-	defer f.Release()
-	for until := t.Deadline(requestTimeout); f.Size == 0; {
-		err := s.led.Log().Read(t, offset, 1, storage.ToHighWatermark, true, &f)
-		if errors.Is(err, storage.ErrNotLocal) {
-			err = s.led.ReadRemote(t, offset, 1, storage.ToHighWatermark, true, &f)
-		}
-		beyondEnd := errors.Is(err, storage.ErrOffsetOutOfRange) && offset > f.LogEndOffset
-		atEnd := err == nil && offset == f.LogEndOffset
-		switch {
-		case offset < f.LogStartOffset || beyondEnd || atEnd:
-			return nil, nil
-		case err != nil && !errors.Is(err, replica.ErrRemotePending):
-			return nil, err
-		case f.Size == 0 && (t.Now() >= until || !t.Sleep(t.Now().Add(pollInterval))):
-			return nil, errors.New("the record cannot be read now")
-		}
-	}
-	batch := make([]byte, f.Ranges[0].Len)
-	if n, err := f.Ranges[0].ReadAt(t, batch, 0); n < len(batch) {
-		return nil, fmt.Errorf("reading the record: %w", err)
-	}
-	return batch, nil
 }

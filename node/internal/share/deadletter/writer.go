@@ -34,8 +34,7 @@ const (
 	produceVersion = 12
 	// requestOverhead is an upper bound on the bytes of a Produce request other than its batch.
 	requestOverhead = 1 << 10
-	// pollInterval is how often a Writer polls while it waits for a newly created topic to appear, or for a
-	// download from tiered storage to finish.
+	// pollInterval is how often a Writer polls while it waits for a newly created topic to appear.
 	pollInterval = 20 * time.Millisecond
 
 	enableSetting = "errors.deadletterqueue.group.enable"
