@@ -34,6 +34,7 @@ func (s *Service) privateEntries() []privateEntry {
 		{kmsg.DescribeCluster, s.AwaitBackup != nil, clusterCommand(health.BackupCommand, health.BackupResult, always[health.BackupTicket](acl.Alter), s.AwaitBackup)},
 		{kmsg.DescribeCluster, s.Mirrors != nil, clusterCommand(manager.QueryField, manager.ReportField, always[manager.Query](acl.ClusterAction), s.Mirrors.Report)},
 		{kmsg.DescribeCluster, s.Mirrors != nil, clusterCommand(mirror.RequestField, mirror.ResponseField, mirrorNeeds, s.Mirrors.Handle)},
+		{kmsg.DescribeCluster, s.Replicas != nil, clusterCommand(health.CleanupCommand, health.CleanupResult, cleanupNeeds, s.Replicas.CleanupPauses)},
 		{kmsg.ReadShareGroupStateSummary, s.ShareFetches != nil, (*Service).sharePause}, // the carrier needs CLUSTER_ACTION
 	}
 }
@@ -52,6 +53,13 @@ func setAsideNeeds(command health.SetAsideRequest) acl.Operation {
 
 func mirrorNeeds(command mirror.Request) acl.Operation {
 	if command.Action == mirror.Status {
+		return acl.Describe
+	}
+	return acl.Alter
+}
+
+func cleanupNeeds(command health.CleanupRequest) acl.Operation {
+	if len(command.Resume) == 0 {
 		return acl.Describe
 	}
 	return acl.Alter

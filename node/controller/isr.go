@@ -14,14 +14,14 @@ import (
 
 // alterPartition handles leaders' proposals of a new ISR or recovery state. It checks the broker, leader and
 // partition epochs.
-func (s *State) alterPartition(r *kmsg.AlterPartitionRequest) Decision {
+func (s *State) alterPartition(r *kmsg.AlterPartitionRequest, nowMs int64) Decision {
 	resp := r.ResponseKind().(*kmsg.AlterPartitionResponse)
 	if err := s.checkEpoch(r.BrokerID, r.BrokerEpoch); err != nil {
 		resp.ErrorCode = err.code
 		return Decision{Response: resp}
 	}
 	if removal.Is(r) {
-		return s.recordRemovals(r)
+		return s.recordRemovals(r, nowMs)
 	}
 	var records []meta.Record
 	next := s // the state with the records so far applied, so that each partition sees the earlier changes

@@ -6,7 +6,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"seedlog/node/config"
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/security/acl"
 	"seedlog/node/meta"
@@ -86,8 +85,10 @@ func (c mirrorChange) decide() ([]meta.Record, *apiError) {
 		return setMirrorState(l, mirror.Paused), nil
 	case c.Kind == link.Resume && beforePromotion:
 		return append(setMirrorState(l, mirror.Mirroring), setMirrorSetting(l, link.FailureSetting, "")...), nil
-	case c.Kind == link.Promote && copying, c.Kind == link.ForcePromote && beforePromotion:
-		return slices.Concat(forgetRestart(l), c.liftLimits(l), c.fence(l, mirror.Promoting)), nil
+	case c.Kind == link.Promote && copying:
+		return append(forgetRestart(l), c.fence(l, mirror.Promoting)...), nil
+	case c.Kind == link.ForcePromote && beforePromotion:
+		return slices.Concat(forgetRestart(l), c.pauseCleanup(l), c.fence(l, mirror.Promoting)), nil
 	case c.Kind == link.RecordAborts && l.State == mirror.Promoting && l.Get(link.AbortedSetting) == "":
 		return append(c.copyEnds(l), setMirrorSetting(l, link.AbortedSetting, c.Text)...), checkValueSize(c.Text)
 	case c.Kind == link.Finish && l.State == mirror.Promoting:
@@ -131,11 +132,14 @@ func (c mirrorChange) fence(l *link.Link, state mirror.State) []meta.Record {
 	return records
 }
 
-// liftLimits returns the records that store those of c.Settings which decide what cleanup removes.
-func (c mirrorChange) liftLimits(l *link.Link) (records []meta.Record) {
-	for _, name := range link.Followed() {
-		if value, ok := c.Settings[name]; ok && config.TopicDef(name).Check(value) == nil {
-			records = append(records, setMirrorSetting(l, name, value)...)
+// pauseCleanup returns the records that give each partition the pause of a forced promotion.
+func (c mirrorChange) pauseCleanup(l *link.Link) (records []meta.Record) {
+	pause := l.CleanupPause(c.s.brokerConfig(), c.PauseMs)
+	for id, p := range l.Partitions {
+		if pause.LengthMs > 0 {
+			change := meta.RemovalsChange{PartitionID: int32(id), TopicID: l.ID, Removals: p.Removals}
+			change.Removals.Pause = pause
+			records = append(records, meta.Record{Body: &meta.NoOpRecord{Change: change}})
 		}
 	}
 	return records

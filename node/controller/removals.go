@@ -12,7 +12,7 @@ import (
 
 // recordRemovals stores in meta.Removals the offsets below which a broker deletes or expires records, so that
 // a replica that missed the removal cannot bring the records back.
-func (s *State) recordRemovals(r *kmsg.AlterPartitionRequest) Decision {
+func (s *State) recordRemovals(r *kmsg.AlterPartitionRequest, nowMs int64) Decision {
 	resp := r.ResponseKind().(*kmsg.AlterPartitionResponse)
 	entries, ok := removal.Entries(r)
 	if !ok {
@@ -32,7 +32,7 @@ func (s *State) recordRemovals(r *kmsg.AlterPartitionRequest) Decision {
 			seen[p] = true
 			// Write a record for a removal.Expiry even if it changes nothing. Only the record's commit proves that this
 			// controller is still active, and thus that checkRemoval saw the current ISR.
-			if next := withRemoval(p.Removals, e); next != p.Removals || e.Kind == removal.Expiry {
+			if next := withRemoval(p.Removals, e, nowMs); next != p.Removals || e.Kind == removal.Expiry {
 				change := meta.RemovalsChange{PartitionID: e.Partition, TopicID: e.Topic, Removals: next}
 				records = append(records, meta.Record{Body: &meta.NoOpRecord{Change: change}})
 			}
@@ -57,6 +57,8 @@ func checkRemoval(broker int32, p *meta.Partition, e removal.Entry) *kerr.Error 
 		return kerr.FencedLeaderEpoch
 	case e.Kind == removal.Expiry && len(p.ISR) < len(p.Replicas):
 		return kerr.NotEnoughReplicas
+	case e.Kind == removal.PauseEnd, e.Kind == removal.PauseServed && broker == p.Leader:
+		return nil
 	}
 	deletionByLeader := e.Kind == removal.Deletion && broker == p.Leader
 	expiryByISRMember := e.Kind == removal.Expiry && slices.Contains(p.ISR, broker)
@@ -66,8 +68,13 @@ func checkRemoval(broker int32, p *meta.Partition, e removal.Entry) *kerr.Error 
 	return kerr.InvalidRequest
 }
 
-func withRemoval(r meta.Removals, e removal.Entry) meta.Removals {
+func withRemoval(r meta.Removals, e removal.Entry, nowMs int64) meta.Removals {
 	switch {
+	case e.Kind == removal.PauseServed && r.Pause.LengthMs > 0 && r.Pause.UntilMs == 0:
+		r.Pause.UntilMs = nowMs + r.Pause.LengthMs
+	case e.Kind == removal.PauseServed && nowMs < r.Pause.UntilMs: // a repeated request, or a broker whose clock is ahead
+	case e.Kind == removal.PauseServed, e.Kind == removal.PauseEnd:
+		r.Pause = meta.CleanupPause{}
 	case e.Kind == removal.Expiry:
 		r.ExpiredBelow = max(r.ExpiredBelow, e.Below)
 	case e.LeaderEpoch > r.DeletedEpoch || e.Below > r.DeletedBelow:

@@ -38,3 +38,17 @@ func TestRemovalsAreFencedAndNeverTakenBack(t *testing.T) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }
+
+func TestAPauseRunsFromItsFirstServiceByTheControllersClock(t *testing.T) {
+	r := meta.Removals{Pause: meta.CleanupPause{LengthMs: 100}}
+	running := meta.CleanupPause{LengthMs: 100, UntilMs: 5100}
+	for _, step := range []struct {
+		nowMs int64
+		want  meta.CleanupPause
+	}{{5000, running}, {5099, running}, {nowMs: 5100}, {nowMs: 6000}} {
+		r = withRemoval(r, removal.Entry{Kind: removal.PauseServed, LeaderEpoch: 3}, step.nowMs)
+		if r != (meta.Removals{Pause: step.want}) {
+			t.Errorf("at %d: got %+v, want the pause %+v", step.nowMs, r, step.want)
+		}
+	}
+}

@@ -123,7 +123,7 @@ func (s *State) Decide(req kmsg.Request, in Input) Decision {
 		if changes, ok := link.Changes(r); ok {
 			return s.changeMirrors(r, changes, in)
 		}
-		return s.alterPartition(r)
+		return s.alterPartition(r, in.UnixMs)
 	case *kmsg.AssignReplicasToDirsRequest:
 		return s.assignReplicasToDirs(r)
 	case *kmsg.ControllerRegistrationRequest:

@@ -17,7 +17,23 @@ type Removals struct {
 	FirstCopy FirstCopy `json:",omitzero"`
 	// SourceShortAt is a log end offset at which a mirror has found its source's log shorter than its own.
 	SourceShortAt int64 `json:",omitzero"`
+	// Pause is set while cleanup must leave the partition's records to its groups.
+	Pause CleanupPause `json:",omitzero"`
 }
+
+// CleanupPause suspends retention and the removal of tombstones after a restore or a forced promotion.
+type CleanupPause struct {
+	// UntilMs is 0 until the partition is first served. The controller then sets it to its own time plus LengthMs.
+	LengthMs, UntilMs int64
+}
+
+func (p *CleanupPause) walk(c *codec) {
+	c.int64(&p.LengthMs)
+	c.int64(&p.UntilMs)
+}
+
+// CleanupPaused reports whether the partition has a [CleanupPause]. p may be nil.
+func (p *Partition) CleanupPaused() bool { return p != nil && p.Removals.Pause.LengthMs > 0 }
 
 // FirstCopy binds an empty mirror to one replica of its source, up to an offset. Replicas compact independently, so
 // one can still have a value whose tombstone another has removed.
@@ -56,7 +72,7 @@ func (r *Removals) walk(c *codec) {
 	c.int32(&r.DeletedEpoch)
 	c.int64(&r.ExpiredBelow)
 	c.tags(tag{0, r.CopyEnd != CopyEnd{}, func() { r.CopyEnd.walk(c) }}, tag{1, r.FirstCopy != FirstCopy{}, func() { r.FirstCopy.walk(c) }},
-		tag{2, r.SourceShortAt != 0, func() { c.int64(&r.SourceShortAt) }})
+		tag{2, r.SourceShortAt != 0, func() { c.int64(&r.SourceShortAt) }}, tag{3, r.Pause != CleanupPause{}, func() { r.Pause.walk(c) }})
 }
 
 // RemovalsChange replaces the Removals of a partition. A NoOpRecord carries it, because a PartitionChangeRecord

@@ -24,12 +24,12 @@ type auditor struct {
 
 // auditState is what the auditor remembers about a partition.
 type auditState struct {
-	// settings and minInSync are cached values. They were derived from the broker's configuration and the topic's
-	// overrides, which the next two fields hold.
+	// settings and minInSync are cached values. They were derived from the next three fields.
 	settings  storage.Config
 	minInSync int
 	broker    *config.Config
 	overrides meta.Config
+	paused    bool
 	// epoch is the newest partition epoch seen. `before` is the time of the last audit before that epoch appeared.
 	epoch  int32
 	before clock.Instant
@@ -136,9 +136,10 @@ func (a *auditor) expected(p *Partition, image *meta.Image) *auditState {
 		want = new(auditState)
 		a.seen[p] = want
 	}
-	if broker, overrides := a.env.config(), image.Config(meta.TopicResource, p.topic); want.broker != broker || !slices.Equal(want.overrides, overrides) {
-		topic := broker.Topic(overrides.Map())
-		want.broker, want.overrides = broker, overrides
+	broker, overrides, paused := a.env.config(), image.Config(meta.TopicResource, p.topic), cleanupPaused(image, p.key)
+	if want.broker != broker || want.paused != paused || !slices.Equal(want.overrides, overrides) {
+		topic := effectiveSettings(broker, overrides, paused)
+		want.broker, want.overrides, want.paused = broker, overrides, paused
 		want.settings, want.minInSync = logConfig(broker, &topic), int(topic.MinInsyncReplicas)
 	}
 	if want.epoch != p.reg.PartitionEpoch {

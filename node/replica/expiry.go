@@ -53,7 +53,8 @@ func (e Expiry) Hold() (release func()) {
 // metadata.
 func (p cleanable) RecordExpiry(t *task.T) bool {
 	_, epoch := p.Leader()
-	if !p.FullyReplicated() || p.log.NeedsRepair() || p.expiry.holds.Load() > 0 || !(Mirrored{p.Partition, epoch}).mayExpire(t.UnixMilli()) {
+	held := p.expiry.holds.Load() > 0 || cleanupPaused(p.env.image.Load(), p.key)
+	if held || !p.FullyReplicated() || p.log.NeedsRepair() || !(Mirrored{p.Partition, epoch}).mayExpire(t.UnixMilli()) {
 		return false
 	}
 	e := removal.Entry{Topic: p.key.Topic, Partition: p.key.Partition, LeaderEpoch: epoch, Kind: removal.Expiry, Below: p.log.CleanerOffset()}

@@ -18,6 +18,7 @@ type maintenance struct {
 	env        *brokerEnv
 	partitions func() []*Partition
 	cleaner    *cleaner.Cleaner
+	pauses     *cleanupPauses
 	tiers      *tiering.Manager // nil without tiered storage
 
 	// settingsCurrent becomes 1 once the metadata includes this broker process's registration, and so is no older
@@ -36,6 +37,7 @@ type activator interface {
 func newMaintenance(env *brokerEnv, partitions func() []*Partition, tiers TieringEnv) *maintenance {
 	m := &maintenance{env: env, partitions: partitions}
 	m.cleaner = cleaner.New(env.rt, cleaner.Env{Config: env.config, Replicas: m.cleanables, Emit: env.emit, Failures: env.events})
+	m.pauses = newCleanupPauses(env, partitions)
 	m.tiers = m.newTiers(tiers)
 	return m
 }
@@ -43,6 +45,7 @@ func newMaintenance(env *brokerEnv, partitions func() []*Partition, tiers Tierin
 // startPeriodic starts all jobs except those of startRepairs.
 func (m *maintenance) startPeriodic(cfg *config.Config) {
 	m.cleaner.Start(m.env.group)
+	m.env.group.Go("cleanup pauses", m.pauses.run)
 	if m.tiers != nil {
 		m.tiers.Start()
 	}
@@ -57,6 +60,9 @@ func (m *maintenance) startPeriodic(cfg *config.Config) {
 func (m *maintenance) metadataChanged(d *meta.Delta, registered bool) {
 	if len(d.Configs) > 0 {
 		m.cleaner.Reconfigured()
+	}
+	if m.pauses.reportEnded(d) {
+		m.cleaner.CheckRetention()
 	}
 	if registered {
 		m.settingsCurrent.Store(1)

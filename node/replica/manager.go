@@ -5,6 +5,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/config"
 	"seedlog/node/event"
+	"seedlog/node/health"
 	"seedlog/node/internal/failure/watchdog"
 	"seedlog/node/internal/rpc/logreport"
 	"seedlog/node/meta"
@@ -188,3 +189,8 @@ func (m *Manager) BeginFollowerRead(t *task.T, follower int32) FollowerRead {
 
 // TieringTotals returns the broker's counters of tiered storage.
 func (m *Manager) TieringTotals() TieringTotals { return m.maintenance.tieringTotals() }
+
+// CleanupPauses serves an operator's request about the pauses of cleanup in the whole cluster.
+func (m *Manager) CleanupPauses(t *task.T, req health.CleanupRequest) health.CleanupResponse {
+	return m.maintenance.pauses.serve(t, req)
+}

@@ -31,7 +31,7 @@ type reconciler struct {
 	created     func(*task.T, Key) // if set, called when a retried log creation succeeds
 
 	gate         task.Gate
-	lastSettings task.Published[derivedSettings] // the cache of topicSettings
+	lastSettings task.Published[derivedSettings] // the cache of settingsOf
 }
 
 func (r *reconciler) init() {
@@ -165,6 +165,9 @@ func (r *reconciler) assign(t *task.T, image *meta.Image, a assignment) {
 		r.fetchers.assign(p, registration(state))
 		r.catalog.noteLeader(k, state)
 	}
+	if state.CleanupPaused() {
+		r.maintenance.pauses.assigned.Raise()
+	}
 	if err != nil && !errors.Is(err, storage.ErrClosed) {
 		r.assignFailed(a, err)
 	}
@@ -207,7 +210,7 @@ func (r *reconciler) host(t *task.T, image *meta.Image, a assignment) (*Partitio
 		log = nil
 	}
 	cfg := r.env.config()
-	settings := r.topicSettings(cfg, image, a.topic.Name)
+	settings := r.settingsOf(cfg, image, a.topic.Name, a.key())
 	var err error
 	if log == nil {
 		log, err = r.logs.openNew(t, a, future, logConfig(cfg, settings))

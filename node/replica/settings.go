@@ -14,18 +14,28 @@ import (
 type derivedSettings struct {
 	broker    *config.Config
 	overrides meta.Config
+	paused    bool
 	topic     config.Topic
 }
 
-// topicSettings returns the settings of a topic. It caches the last result, so consecutive calls with the same
-// broker settings and topic overrides return the same pointer.
-func (r *reconciler) topicSettings(broker *config.Config, image *meta.Image, topic string) *config.Topic {
+// settingsOf returns the settings of a partition. It caches the last result, so consecutive calls with the same inputs
+// return the same pointer.
+func (r *reconciler) settingsOf(broker *config.Config, image *meta.Image, topic string, k Key) *config.Topic {
 	overrides, last := image.Config(meta.TopicResource, topic), r.lastSettings.Load()
-	if last.broker != broker || !slices.Equal(last.overrides, overrides) {
-		last = &derivedSettings{broker, overrides, broker.Topic(overrides.Map())}
+	if paused := cleanupPaused(image, k); last.broker != broker || last.paused != paused || !slices.Equal(last.overrides, overrides) {
+		last = &derivedSettings{broker, overrides, paused, effectiveSettings(broker, overrides, paused)}
 		r.lastSettings.Store(last)
 	}
 	return &last.topic
+}
+
+// effectiveSettings returns the settings by which a replica acts. It has no retention while its cleanup is paused.
+func effectiveSettings(broker *config.Config, overrides meta.Config, paused bool) config.Topic {
+	topic := broker.Topic(overrides.Map())
+	if paused {
+		topic.RetentionMs, topic.RetentionBytes = -1, -1
+	}
+	return topic
 }
 
 // raiseMinISR applies any increase of min.insync.replicas in d. It must run before d's partition changes are
@@ -43,7 +53,7 @@ func (r *reconciler) raiseMinISR(d *meta.Delta) {
 
 // configsChanged applies changed broker and topic settings.
 func (r *reconciler) configsChanged(t *task.T, d *meta.Delta) {
-	if len(d.Configs) == 0 {
+	if len(d.Configs) == 0 && !changesPause(d) {
 		return
 	}
 	cfg := r.env.config()
@@ -84,7 +94,7 @@ func (r *reconciler) configsChanged(t *task.T, d *meta.Delta) {
 // eachReconfigured calls fn for each partition whose settings may have changed. A change of the broker's
 // settings affects all partitions, because topics inherit them.
 func (r *reconciler) eachReconfigured(d *meta.Delta, fn func(*Partition, *config.Topic)) {
-	if len(d.Configs) == 0 {
+	if len(d.Configs) == 0 && !changesPause(d) {
 		return
 	}
 	cfg := r.env.config()
@@ -94,8 +104,8 @@ func (r *reconciler) eachReconfigured(d *meta.Delta, fn func(*Partition, *config
 		return found
 	}
 	for _, p := range r.catalog.all() {
-		if broker || changed(p.topic) {
-			fn(p, r.topicSettings(cfg, d.To, p.topic))
+		if broker || changed(p.topic) || cleanupPaused(d.From, p.key) != cleanupPaused(d.To, p.key) {
+			fn(p, r.settingsOf(cfg, d.To, p.topic, p.key))
 		}
 	}
 }

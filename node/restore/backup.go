@@ -5,6 +5,7 @@ package restore
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -259,7 +260,7 @@ func (c *cluster) undelete(entry *catalog.Topic) {
 	for _, s := range entry.Settings {
 		t.settings[s.Name] = s.Value
 	}
-	t.factor, t.undeleted = int(entry.Replicas), true
+	t.factor, t.undeleted, t.former = int(entry.Replicas), true, maps.Clone(t.settings)
 	t.attach(entry)
 }
 

@@ -52,6 +52,9 @@ type topic struct {
 	id         meta.UUID
 	settings   map[string]string
 	partitions []*partition
+	// former has the settings in the old cluster. It is nil if they are unknown.
+	former map[string]string
+	pause  meta.CleanupPause
 	// factor is the replication factor of partitions that the backup lacks.
 	factor int
 	// newerAt is -1 for a topic that is in the backup. For a topic created after the backup, it is a metadata
@@ -124,6 +127,7 @@ func newCluster(stored bucket.Backup) (*cluster, error) {
 		}
 		t := c.add(old.Name, old.ID, -1)
 		maps.Copy(t.settings, image.Config(meta.TopicResource, old.Name).Map())
+		t.former = maps.Clone(t.settings)
 		t.grow(len(old.Partitions))
 		for i, p := range old.Partitions {
 			if p != nil {
@@ -386,6 +390,7 @@ func (c *cluster) partitionRecord(p *partition) *meta.PartitionRecord {
 		TopicID: p.topic.id, PartitionID: p.index, Replicas: p.replicas, Leader: meta.NoLeader, LeaderRecoveryState: 1,
 		LeaderEpoch: known + min(leaderEpochGap, (math.MaxInt32-known)/2),
 		Directories: slices.Repeat([]meta.UUID{meta.DirUnassigned}, len(p.replicas)),
+		Removals:    meta.Removals{Pause: p.topic.pause},
 	}
 	if len(p.replicas) == 1 {
 		if c.image.Feature(meta.ELRVersionFeature) > 0 {

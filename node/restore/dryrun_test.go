@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+
 	"seedlog/node/internal/backup/catalog"
 	"seedlog/node/internal/tiering/remotelog"
 	"seedlog/node/meta"
@@ -28,13 +31,13 @@ func TestADryRunIsTheRestoreWithoutItsWrites(t *testing.T) {
 					t.Errorf("the dry run changes %s", c.Path)
 				}
 			})
-			want := fmt.Sprintf("%+v", w.mustRestore(node, kind, dry))
+			want := w.mustRestore(node, kind, dry)
 			dryRun = false
 			if w.store.Counts(simstore.All).Puts != puts {
 				t.Error("the dry run writes to the store")
 			}
-			if got := fmt.Sprintf("%+v", w.mustRestore(node, kind)); got != want {
-				t.Errorf("node %d: the dry run has\n%s\nand the restore\n%s", node, want, got)
+			if diff := cmp.Diff(want, w.mustRestore(node, kind), cmpopts.EquateEmpty()); diff != "" {
+				t.Errorf("node %d: (-dry run +restore)\n%s", node, diff)
 			}
 		}
 		if _, err := w.restore(2, kind, dry, func(s *restore.Spec) { s.Brokers = []int32{2} }); !strings.Contains(fmt.Sprint(err), "the same --brokers") {

@@ -23,12 +23,14 @@ func (c *cluster) stopMirroring() {
 	if len(paused) > 0 {
 		c.warnf("These mirrors are paused: %s. To continue them, run seedlog mirror resume.", someNames(paused))
 	}
+	if len(link.Patterns(c.image)) > 0 {
+		c.setDefault(link.PatternsSetting, nil)
+	}
 	for _, p := range link.Patterns(c.image) {
 		except := ""
 		if p.Exclude != "" {
 			except = fmt.Sprintf(" without %q", p.Exclude)
 		}
-		c.setDefault(link.PatternsSetting, nil)
 		c.warnf("The mirror pattern %q%s of source %s is not restored. To add it, run seedlog mirror create --pattern.", p.Pattern, except, p.Source)
 	}
 }
@@ -53,5 +55,6 @@ func (c *cluster) stopBackup(b *recordBackup, node *config.Config) {
 
 // setDefault changes a cluster-wide broker setting of the new cluster. A nil value removes it.
 func (c *cluster) setDefault(name string, value *string) {
+	c.noteChange("", name, lookUp(c.image.Config(meta.BrokerResource, "").Map(), name), value)
 	c.defaults = append(c.defaults, meta.Record{Body: &meta.ConfigRecord{ResourceType: meta.BrokerResource, Name: name, Value: value}})
 }

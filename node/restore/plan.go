@@ -38,6 +38,8 @@ type plan struct {
 	Manifests []storedManifest `json:"manifests,omitempty"`
 	// Selection is the result of Spec.selection on the first node.
 	Selection string `json:"selection,omitempty"`
+	// CleanupPauseMs is Spec.CleanupPauseMs on the first node.
+	CleanupPauseMs int64 `json:"cleanupPauseMs,omitempty"`
 	// TieredSizes means that the bytes and timestamps in Report.Partitions omit Contents. Plans of Seedlog 0.4.0 include it.
 	TieredSizes bool `json:"tieredSizes,omitempty"`
 }
@@ -76,6 +78,7 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 		return nil, err
 	}
 	p := &plan{Stamp: bucket.Stamp{MetadataOffset: -1, WrittenMs: t.UnixMilli()}, Retention: c.retention, Selection: spec.selection(), TieredSizes: true}
+	p.CleanupPauseMs = spec.CleanupPauseMs
 	var recorded deletions
 	if why == restoring {
 		if err := recorded.record(t, store, c, func(p *partition) int64 { return p.deletedBelow }); err != nil {
@@ -114,7 +117,6 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 	}
 	c.keepRecovered(spec)
 	c.keepRetention(c.retention, spec.Config)
-	c.suspendExpiry(spec.Config, t.UnixMilli())
 	if spec.Source == nil {
 		c.keepBackupSettings(b, spec.Config)
 	} else {
@@ -131,11 +133,7 @@ func newPlan(t *task.T, spec *Spec, store objstore.Store, why purpose) (*plan, e
 		return nil, err
 	}
 	committed, shares := c.keepOffsets(offsets.committed), c.keepOffsets(offsets.shares)
-	if why != checking {
-		if err := b.keepUnread(t, source, c, spec.Config, slices.Concat(committed, shares)); err != nil {
-			return nil, err
-		}
-	}
+	c.pauseCleanup(spec, slices.Concat(committed, shares), t.UnixMilli())
 	p.Offsets, p.Shares = metadata.OffsetRecords(committed), metadata.OffsetRecords(shares)
 	for _, r := range c.records() {
 		p.Metadata = append(p.Metadata, bucket.Record{Value: meta.AppendRecord(nil, r)})
@@ -295,6 +293,9 @@ func (p *plan) check(spec *Spec) (*meta.Image, error) {
 	problems := []error{image.CheckFeatures(spec.Config.Features)}
 	if own := spec.selection(); own != p.Selection {
 		problems = append(problems, fmt.Errorf("this restore began with the options [%s], not [%s]: use the same flags on every node", p.Selection, own))
+	}
+	if spec.CleanupPauseMs != 0 && spec.CleanupPauseMs != p.CleanupPauseMs {
+		problems = append(problems, errors.New("this restore began with another --cleanup-pause: use the same flags on every node"))
 	}
 	if spec.AtMs != 0 && spec.AtMs < p.Report.BackupMs {
 		problems = append(problems, errors.New("this restore began with a later --at: use the same flags on every node"))

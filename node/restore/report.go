@@ -30,6 +30,9 @@ type Report struct {
 	Offsets    int         `json:"offsets"`
 	Rewound    []Rewound   `json:"rewoundOffsets"`
 	Warnings   []string    `json:"warnings"`
+	// Changed lists every setting that differs from the old cluster's, and Paused the topics whose cleanup waits.
+	Changed []Changed `json:"changedSettings,omitempty"`
+	Paused  []Paused  `json:"pausedCleanup,omitempty"`
 	// Gone lists the offsets that a group has yet to read, and that the restore does not return. Warnings names the first.
 	Gone []Gone `json:"goneInput,omitempty"`
 	// Lost lists the offsets whose objects are missing or damaged. Warnings describes them too.
@@ -53,6 +56,12 @@ type Report struct {
 	// Times lists the earlier states of the backup that Spec.AtMs can select.
 	Times       []int64       `json:"times,omitempty"`
 	Recoverable []Recoverable `json:"recoverable,omitempty"`
+}
+
+// Paused is a topic in which retention and the removal of tombstones wait for LengthMs after it is first served.
+type Paused struct {
+	Topic    string `json:"topic"`
+	LengthMs int64  `json:"lengthMs"`
 }
 
 // Recoverable describes records that the backup keeps although the old cluster no longer had them.
@@ -113,6 +122,7 @@ func (c *cluster) finishReport() Report {
 		if t.name == meta.OffsetsTopic || t.name == meta.ShareStateTopic {
 			continue
 		}
+		c.noteChanges(t)
 		if t.backup != nil {
 			c.report.BackedUp = append(c.report.BackedUp, t.name)
 		}

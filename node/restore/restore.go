@@ -48,6 +48,9 @@ type Spec struct {
 	Brokers []int32
 	// Join allows restoring a node after the new cluster has started.
 	Join bool
+	// CleanupPauseMs is how long cleanup waits in the topics of Report.Paused. 0 selects each topic's retention.ms, but
+	// at least an hour and at most a day. A negative value selects no pause.
+	CleanupPauseMs int64
 
 	// Source, if not nil, is the old cluster's store. The restore only reads it, so that cluster may keep running.
 	// Objects must then be empty, and From may be omitted.
@@ -169,9 +172,7 @@ func Run(t *task.T, spec Spec) (*Report, error) {
 	if err = spec.accept(w.report()); err == nil {
 		err = dirs.write(t, w)
 	}
-	report := w.report()
-	p.warnOfLateStart(report, t.UnixMilli())
-	return report, err
+	return w.report(), err
 }
 
 // dryRun returns the report of the plan that Run would use, or the error that it would find in that plan.
@@ -184,9 +185,7 @@ func dryRun(t *task.T, spec *Spec, owner bucket.Owner) (*Report, error) {
 		if err != nil {
 			return nil, err
 		} else if p != nil && !spec.Verify {
-			report, err := p.plannedReport(spec)
-			p.warnOfLateStart(report, t.UnixMilli())
-			return report, err
+			return p.plannedReport(spec)
 		}
 	}
 	return checkPlan(t, spec, previewing)

@@ -80,30 +80,6 @@ func (c *cluster) keepRetention(old *bucket.Retention, node *config.Config) {
 	}
 }
 
-// suspendExpiry disables time-based retention for topics in which it would empty a partition at once. That can
-// happen if the restore comes long after the backup.
-func (c *cluster) suspendExpiry(node *config.Config, nowMs int64) {
-	settings := c.settingsOn(node)
-	for _, t := range c.sorted() {
-		s, expired := settings.Topic(t.settings), 0
-		for _, p := range t.partitions {
-			d := p.describe()
-			d.add(p.local.Extents)
-			if n := len(p.manifest.Entries); n > 0 {
-				d.NewestMs = max(d.NewestMs, p.manifest.Entries[n-1].NewestMs()) // a segment without timestamps ages from its upload
-			}
-			if d.Bytes > 0 && d.NewestMs >= 0 && s.CleanupDelete && s.RetentionMs >= 0 && d.NewestMs < nowMs-s.RetentionMs {
-				expired++
-			}
-		}
-		if expired > 0 {
-			t.settings["retention.ms"] = "-1"
-			c.warnf("All records of %d partitions of %s are older than retention.ms=%d. It now has retention.ms=-1: set that back when they may go.",
-				expired, t.name, s.RetentionMs)
-		}
-	}
-}
-
 // keepBackupSettings adds cluster-wide settings that continue the old cluster's backup of records, if the new
 // node's own settings would end that backup or keep its deleted records for less time.
 func (c *cluster) keepBackupSettings(b *recordBackup, node *config.Config) {

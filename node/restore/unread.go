@@ -3,129 +3,59 @@ package restore
 // This file keeps the restored groups from skipping input; see package unread.
 
 import (
-	"cmp"
-	"maps"
 	"slices"
-	"time"
 
-	"seedlog/clock/task"
-	"seedlog/disk/objstore"
 	"seedlog/node/config"
 	"seedlog/node/group"
-	"seedlog/node/internal/backup/catalog"
-	"seedlog/node/internal/bucket"
 	"seedlog/node/internal/groups/unread"
-	"seedlog/node/internal/tiering/salvage"
+	"seedlog/node/internal/mirroring/link"
+	"seedlog/node/meta"
 )
 
-// startWithin is the time that a plan allows for the downloads and the start of the cluster. All nodes and attempts
-// share the plan, so its settings cannot follow the clock.
-const startWithin = 6 * time.Hour //fixed: is added to stored settings, and never awaited
-
-// slowest is the lowest restored offset of a partition, with the settings that keep the records from there on.
-type slowest struct {
-	unread.Position
-	lifted map[string]string
-}
-
-// keepUnread lifts the limits by which the new cluster would soon remove records that a group has yet to read.
-func (b *recordBackup) keepUnread(t *task.T, store objstore.Store, c *cluster, node *config.Config, offsets []group.CommittedOffset) error {
-	lowest := map[*partition]*slowest{}
-	var behind []*partition
+// pauseCleanup gives a pause to each topic for which a group has offsets. A topic also gets one if retention would
+// empty a partition at once, which can happen if the restore comes long after the backup.
+func (c *cluster) pauseCleanup(spec *Spec, offsets []group.CommittedOffset, nowMs int64) {
+	consumed := map[string]bool{}
 	for _, o := range offsets {
-		p := c.topics[o.Key.Topic].partitions[o.Key.Partition]
-		if o.Offset.Offset >= p.end() || lowest[p] != nil && lowest[p].Offset <= o.Offset.Offset {
+		consumed[o.Key.Topic] = true
+	}
+	defaults := c.settingsOn(spec.Config)
+	for _, t := range c.sorted() {
+		followsSource := mirrors(t.settings) && !config.OwnsRetention(t.settings[link.LocalSetting])
+		if followsSource || t.name == meta.OffsetsTopic {
 			continue
 		}
-		if lowest[p] == nil {
-			behind = append(behind, p)
+		s, when := defaults.Topic(t.settings), "once the cluster runs"
+		expired := t.expiredPartitions(&s, nowMs)
+		if consumed[t.name] || expired > 0 {
+			t.pause = unread.Pause(spec.CleanupPauseMs, s.RetentionMs)
 		}
-		lowest[p] = &slowest{Position: unread.Position{Group: o.Key.Group, Partition: p.index, Offset: o.Offset.Offset}}
-	}
-	defaults := c.settingsOn(node)
-	if err := each(t, len(behind), func(t *task.T, i int) (err error) {
-		p, at := behind[i], lowest[behind[i]]
-		backlog := unread.Backlog{Bytes: p.bytesFrom(at.Offset), Older: func(unixMs int64) (older bool) {
-			older, readErr := b.olderThan(t, store, p, at.Offset, unixMs)
-			err = cmp.Or(err, readErr)
-			return older
-		}}
-		at.lifted = unread.Lifted(new(defaults.Topic(p.topic.settings)), backlog, t.UnixMilli()+startWithin.Milliseconds())
-		return err
-	}); err != nil {
-		return err
-	}
-	lifts := map[*topic]*unread.Lift{}
-	var topics []*topic
-	for _, p := range behind {
-		if lifts[p.topic] == nil {
-			lifts[p.topic], topics = new(unread.Lift), append(topics, p.topic)
+		if t.pause.LengthMs > 0 {
+			c.report.Paused, when = append(c.report.Paused, Paused{t.name, t.pause.LengthMs}), "when the pause of cleanup ends"
 		}
-		lifts[p.topic].Add(lowest[p].Position, lowest[p].lifted)
-	}
-	for _, x := range topics {
-		lift := lifts[x]
-		if len(lift.Settings) > 0 && !mirrors(x.settings) {
-			c.warnf("%s: %s.", x.name, lift.Text(x.settings))
-			maps.Copy(x.settings, lift.Settings)
+		if expired > 0 {
+			c.warnf("All records of %d partitions of %s are older than retention.ms=%d, and are deleted %s. To keep them, give the topic retention.ms=-1.",
+				expired, t.name, s.RetentionMs, when)
 		}
-	}
-	return nil
-}
-
-// warnOfLateStart adds a warning to r if the plan is too old for its settings to keep the groups' input.
-func (p *plan) warnOfLateStart(r *Report, nowMs int64) {
-	if r != nil && nowMs-p.WrittenMs > startWithin.Milliseconds() && len(p.Offsets)+len(p.Shares) > 0 {
-		r.warnf("This restore began more than %.0f hours ago, so retention or compaction may remove records before their groups read them. "+
-			"Unless the cluster is running already, restore all nodes again with a new --cluster-id, or start them with cleanup paused; see docs/groups.md.", startWithin.Hours())
 	}
 }
 
-// bytesFrom returns the size of the remote segments and extents that have records from an offset on.
-func (p *partition) bytesFrom(offset int64) int64 {
-	var d Partition
-	d.addSegments(p.manifest.From(offset))
-	d.add(p.extentsFrom(offset))
-	return d.Bytes
-}
-
-func (p *partition) extentsFrom(offset int64) []catalog.Extent {
-	return slices.DeleteFunc(slices.Clone(p.local.Extents), func(e catalog.Extent) bool { return e.End <= offset || e.Stale || e.Bytes == 0 })
-}
-
-// olderThan reports whether the first record from an offset on is older than a time. For a remote segment, which
-// expires as a whole, its newest record counts. The catalog has only each extent's newest timestamp, so olderThan may
-// have to read one extent.
-func (b *recordBackup) olderThan(t *task.T, store objstore.Store, p *partition, offset, unixMs int64) (older bool, err error) {
-	for _, e := range p.manifest.From(offset) {
-		if !e.IsGap() {
-			return e.NewestMs() < unixMs, nil
+// expiredPartitions counts the partitions whose records are all older than retention.ms.
+func (t *topic) expiredPartitions(s *config.Topic, nowMs int64) (expired int) {
+	if !s.CleanupDelete || s.RetentionMs < 0 {
+		return 0
+	}
+	for _, p := range t.partitions {
+		d := p.describe()
+		d.add(p.local.Extents)
+		if n := len(p.manifest.Entries); n > 0 {
+			d.NewestMs = max(d.NewestMs, p.manifest.Entries[n-1].NewestMs()) // a segment without timestamps ages from its upload
+		}
+		if d.Bytes > 0 && d.NewestMs >= 0 && d.NewestMs < nowMs-s.RetentionMs {
+			expired++
 		}
 	}
-	extents := p.extentsFrom(offset)
-	switch {
-	case len(extents) == 0:
-		return false, nil
-	case extents[0].MaxTimestamp < unixMs:
-		return extents[0].MaxTimestamp >= 0, nil
-	case slices.ContainsFunc(p.local.Extents, func(e catalog.Extent) bool { return e.End <= offset && !e.Stale && e.MaxTimestamp >= unixMs }):
-		return false, nil // retention stops at that earlier record
-	}
-	err = extentReader{store, b.Catalog, extents[:1]}.read(t, salvage.Range{From: offset, To: extents[0].End}, func(_ salvage.Range, data []byte) bool {
-		for len(data) > 0 {
-			h, batch, err := catalog.FirstBatch(data)
-			if err != nil || h.NextOffset() > offset && h.MaxTimestamp >= 0 {
-				older = err == nil && h.MaxTimestamp < unixMs
-				return false
-			}
-			data = data[len(batch):]
-		}
-		return true
-	})
-	if bucket.IsLost(err) {
-		return true, nil
-	}
-	return older, err
+	return expired
 }
 
 // goneMax is the most warnings about input that is gone. Report.Gone has all.

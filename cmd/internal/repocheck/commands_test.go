@@ -35,11 +35,11 @@ var withoutModel = map[string][]string{
 var withoutGenerator = map[string][]string{
 	"they build a message, count memory or store a setting": words(`
 		mirroring/plan.Remedy controller.Refused partition.EachDamage membership.Codec.Uint16 delivery.Window.Bytes sharestate.Shard.SetConfig
-		unread.Lift. unread.Gone.`),
+		unread.Gone.`),
 	"only the scenario mirror sends them": words(`controller.mirrorChange.`),
 	"only scenarios and unit tests reach them": words(`
 		insync.Controller.Check producer.CensusSchedule. sharegroup.Group.Subscribes sharegroup.Restore
-		decision.CheckpointIsOld`),
+		decision.CheckpointIsOld unread.Pause`),
 }
 
 // describes matches the functions that convert or print a value.

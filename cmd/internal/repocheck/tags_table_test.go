@@ -7,7 +7,7 @@ var releasedTags = map[string]uint32{
 	"Remote": 10001, "StoreProblem": 10001, "KeepShareState": 10001,
 	"Impairment": 10002, "StreamsUsed": 10003, "StoreUsed": 10004, "LogHistories": 10010, "MetadataEnd": 10010,
 	"MarkerAttempt": 10020, "ProducerState": 10021, "ProducerCensus": 10022, "ProducerExcerpt": 10023, "OpenOnly": 10024,
-	"QuorumProcess": 10030, "CatchingUp": 10031, "OwnReport": 10040, "AllReports": 10041, "SetAside": 10042,
+	"QuorumProcess": 10030, "CatchingUp": 10031, "OwnReport": 10040, "AllReports": 10041, "SetAside": 10042, "CleanupPauses": 10043,
 	"Removals": 10050, "WritableMoves": 10050, "MirrorCommand": 10070, "MirrorChanges": 10071, "MirrorQuery": 10072,
 	"BackupMessage": 10080, "OwnBackup": 10081, "ReadsLayers": 10085, "AwaitBackup": 10086, "SharePause": 10095, "Identity": 10100,
 	"Predecessor": 0x5eed, "LogReports": 0x5eed, "QuorumGeneration": 0x5eed,

@@ -54,7 +54,9 @@ const (
 	AllReports JSON = 10041 // DescribeQuorum response
 	// SetAside lists or removes set-aside data.
 	SetAside JSON = 10042 // DescribeCluster request/response
-	// Removals records a DeleteRecords or the expiry of tombstones. See package removal.
+	// CleanupPauses lists or ends the pauses of cleanup.
+	CleanupPauses JSON = 10043 // DescribeCluster request/response
+	// Removals records a DeleteRecords, the expiry of tombstones, or a step of a pause of cleanup. See package removal.
 	Removals Bytes = 10050 // AlterPartition request/response
 	// WritableMoves asks whether partitions stay writable during a reassignment. The controller echoes it unless
 	// meta.Image.MovesPauseWrites is true.

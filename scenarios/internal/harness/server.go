@@ -31,7 +31,8 @@ type Server struct {
 	// Formatting is set while the server's new disk is being formatted.
 	Formatting bool
 	// SpaceLimited is set while a fault limits the bytes or inodes of the server's disk.
-	SpaceLimited bool
+	SpaceLimited    bool
+	wasSpaceLimited bool
 	// failedAtStart is the result of failedDiskCalls when the process started.
 	failedAtStart int64
 }
@@ -54,10 +55,15 @@ func (r *Run) addServer(name string, dc simdisk.Config, cp sched.ClockParams) *S
 
 // RestoreSpace resets the disk's capacity and inode limit to their defaults, and removes any quota.
 func (s *Server) RestoreSpace() {
-	s.SpaceLimited = false
+	s.SpaceLimited, s.wasSpaceLimited = false, s.wasSpaceLimited || s.SpaceLimited
 	s.Disk.SetCapacity(DiskBytes)
 	s.Disk.SetInodes(DiskBytes / (16 << 10))
 	s.Disk.SetQuota(0, 0)
+}
+
+// WasShortOfSpace reports whether the server's disk has ever lacked space.
+func (s *Server) WasShortOfSpace() bool {
+	return s.SpaceLimited || s.wasSpaceLimited || s.TimesFull > 0
 }
 
 // ServerOn returns the server on a machine, or nil.

@@ -45,6 +45,7 @@ type Env struct {
 type Cleaner struct {
 	env          Env
 	reconfigured task.Signal
+	retentionDue task.Signal
 
 	mu       task.Mutex // guards what follows
 	queue    []job
@@ -59,6 +60,7 @@ func New(rt task.Runtime, env Env) *Cleaner {
 	c := &Cleaner{env: env, busy: map[Replica]bool{}, failures: map[Replica]failure{}}
 	c.mu.Init(rt, "cleaner.Cleaner")
 	c.reconfigured.Init(rt, "cleaner.Cleaner.reconfigured")
+	c.retentionDue.Init(rt, "cleaner.Cleaner.retentionDue")
 	return c
 }
 
@@ -70,5 +72,8 @@ func (c *Cleaner) Start(g *task.Group) {
 
 // Reconfigured makes waiting tasks read the broker's settings again.
 func (c *Cleaner) Reconfigured() { c.reconfigured.Raise() }
+
+// CheckRetention begins the next check of retention at once.
+func (c *Cleaner) CheckRetention() { c.retentionDue.Raise() }
 
 func millis(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }

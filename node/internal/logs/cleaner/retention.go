@@ -13,8 +13,8 @@ func (c *Cleaner) runRetention(t *task.T) {
 	cfg := c.env.Config()
 	next := t.Now().Add(millis(min(cfg.RetentionInitialDelayMs, cfg.RetentionCheckMs)))
 	var failed []RetentionFailed
-	for t.Sleep(next) && !t.Stopping() {
-		next = t.Now().Add(millis(cfg.RetentionCheckMs))
+	for seen := c.retentionDue.Generation(); c.retentionDue.Wait(t, seen, next) != task.Stopping && !t.Stopping(); {
+		seen, next = c.retentionDue.Generation(), t.Now().Add(millis(cfg.RetentionCheckMs))
 		before := failed
 		failed = c.checkRetention(t, &buffer)
 		c.trackRetention(before, failed)

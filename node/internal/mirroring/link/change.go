@@ -7,7 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/node/config"
 	"seedlog/node/health"
+	"seedlog/node/internal/groups/unread"
 	"seedlog/node/internal/tagged"
 	"seedlog/node/meta"
 	"seedlog/node/mirror"
@@ -41,7 +43,7 @@ const (
 	Resume         Kind = "resume"
 	Fail           Kind = "fail"          // Partition, LeaderEpoch, Text
 	Promote        Kind = "promote"       // Leadership, LogStarts
-	ForcePromote   Kind = "force-promote" // Settings: the limits to lift; see package unread
+	ForcePromote   Kind = "force-promote" // PauseMs
 	RecordAborts   Kind = "record-aborts" // Leadership, LogEnds, Text: stores Text in AbortedSetting
 	Finish         Kind = "finish"        // Leadership, LogEnds: completes a promotion
 )
@@ -67,6 +69,8 @@ type Change struct {
 	Partition, LeaderEpoch int32  `json:",omitempty"`
 	Offset                 int64  `json:",omitempty"`
 	Text                   string `json:",omitempty"`
+	// PauseMs is the length of the pause of cleanup, as for [unread.Pause].
+	PauseMs int64 `json:",omitempty"`
 	// LogStarts are the log start offsets of the source's partitions.
 	LogStarts []int64 `json:",omitempty"`
 	// LogEnds are the log end offsets of the mirror's partitions before any transaction is aborted.
@@ -79,6 +83,13 @@ type Change struct {
 // Change returns a change of this mirror.
 func (l *Link) Change(kind Kind) Change {
 	return Change{Kind: kind, Topic: l.Name, ID: l.ID, Leadership: Leadership(l.Topic)}
+}
+
+// CleanupPause returns the pause that a ForcePromote with this PauseMs gives the topic.
+func (l *Link) CleanupPause(defaults *config.Config, pauseMs int64) meta.CleanupPause {
+	promoted := l.Settings.Map()
+	promoted[StateSetting] = string(mirror.Promoted)
+	return unread.Pause(pauseMs, defaults.Topic(promoted).RetentionMs)
 }
 
 // Request returns the request that applies the changes, each independently of the others.

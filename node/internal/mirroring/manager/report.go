@@ -70,7 +70,7 @@ func (m *Manager) Report(t *task.T, q Query) Report {
 		}
 	}
 	if q.Resume != nil {
-		if err := (resumer{m.broker}).serve(t, links, q.Resume, &r, until); err != nil {
+		if err := (resumer{m.broker}).serve(t, links, q.Resume, &r); err != nil {
 			r.Error = err.Error()
 		}
 		return r

@@ -1,21 +1,19 @@
 package manager
 
 // A promotion must leave each group where it skips no input; see package unread. The copied offsets may be much older
-// than the source's, and the log start may have passed them. Queries with a [Resumption] have three uses:
+// than the source's, and the log start may have passed them. Queries with a [Resumption] have two uses:
 //
-//	before a forced promotion  the coordinators name the groups below the log start, and each partition's slowest group
-//	                           the leaders say which limits would soon remove that group's records
+//	before a forced promotion  the coordinators name the groups below the log start, and the topics that have groups
 //	before any promotion ends  the coordinators raise the offsets to the log start
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"seedlog/clock"
 	"seedlog/clock/task"
-	"seedlog/node/internal/groups/unread"
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/meta"
 	"seedlog/node/mirror"
@@ -24,78 +22,68 @@ import (
 // resumptionBytesMax limits the estimated size of a Resumption, because a Query must fit in a small request.
 const resumptionBytesMax = 40 << 10
 
+const (
+	pausedText   = "cleanup pauses for %v, so that the groups can catch up; see seedlog cluster cleanup status"
+	unpausedText = "the pause of cleanup, which node %d does not support: raise the topic's retention until its groups have caught up"
+)
+
 // resumeStep says what a Resumption asks for.
 type resumeStep string
 
 const (
 	compareCopies resumeStep = "compare" // the offsets are log starts
 	raiseCopies   resumeStep = "raise"   // the same
-	liftLimits    resumeStep = "lift"    // the offsets are those of the slowest groups
 )
 
-// byPartition holds a value for some partitions of some topics.
-type byPartition[V any] map[string]map[int32]V
+// byPartition holds an offset for some partitions of some topics.
+type byPartition map[string]map[int32]int64
 
-func (m byPartition[V]) set(topic string, partition int32, v V) {
+func (m byPartition) set(topic string, partition int32, offset int64) {
 	if m[topic] == nil {
-		m[topic] = map[int32]V{}
+		m[topic] = map[int32]int64{}
 	}
-	m[topic][partition] = v
+	m[topic][partition] = offset
 }
 
 // Resumption is a part of a Query. Seedlog up to 0.5.0 ignores it.
 type Resumption struct {
 	Step    resumeStep
-	Offsets byPartition[int64]
+	Offsets byPartition
 }
 
 // Resumed is the part of a Report that answers a Resumption.
 type Resumed struct {
-	// Gone describes the groups below the log start, by topic. Slowest has each partition's lowest offset after a raise.
-	Gone    map[string][]string
-	Slowest byPartition[unread.Position]
-	Lifted  byPartition[map[string]string]
+	// Gone describes the groups below the log start, by topic.
+	Gone map[string][]string
+	// Consumed has the topics for which a group has offsets.
+	Consumed map[string]bool
 }
 
-func (r *Resumed) noteOffset(topic string, at unread.Position) {
-	if old, ok := r.Slowest[topic][at.Partition]; !ok || at.Offset < old.Offset {
-		r.Slowest.set(topic, at.Partition, at)
-	}
-}
-
-func newResumed() *Resumed {
-	return &Resumed{map[string][]string{}, byPartition[unread.Position]{}, byPartition[map[string]string]{}}
-}
+func newResumed() *Resumed { return &Resumed{map[string][]string{}, map[string]bool{}} }
 
 // resumer sends and serves the queries with a Resumption.
 type resumer struct{ *broker }
 
 // prepare returns the change that forces the promotion of each mirror, and what the operator must know of its groups.
 // A result's Waiting is set if a broker has not answered.
-func (r resumer) prepare(t *task.T, links []*link.Link, until clock.Instant) (changes []link.Change, results map[string]*mirror.Topic) {
+func (r resumer) prepare(t *task.T, links []*link.Link, pauseMs int64, until clock.Instant) (changes []link.Change, results map[string]*mirror.Topic) {
 	all := r.gather(t, links, until)
 	groups, waiting := r.ask(t, links, compareCopies, logStarts(links, all), until)
-	slowest := byPartition[int64]{}
-	for topic, positions := range groups.Slowest { //order: fills a map
-		for _, at := range positions { //order: fills a map
-			slowest.set(topic, at.Partition, at.Offset)
-		}
-	}
-	leaders, failure := r.ask(t, links, liftLimits, slowest, until)
 	results = map[string]*mirror.Topic{}
 	for _, l := range links {
-		change, result := l.Change(link.ForcePromote), &mirror.Topic{Waiting: cmp.Or(waiting, failure)}
+		change, result := l.Change(link.ForcePromote), &mirror.Topic{Waiting: waiting}
 		results[l.Name], result.Omissions = result, groups.Gone[l.Name]
-		var lift unread.Lift
 		for _, p := range all.partitions(l) {
 			if p.LogStart < 0 {
 				result.Waiting = fmt.Sprintf("partition %d is %s: %s", p.Index, p.Condition, p.Detail)
 			}
-			lift.Add(groups.Slowest[l.Name][p.Index], leaders.Lifted[l.Name][p.Index])
 		}
-		if len(lift.Settings) > 0 {
-			result.Notes = append(result.Notes, lift.Text(l.Settings.Map()))
-			change.Settings = lift.Settings
+		change.PauseMs = -1
+		if id, old := r.Image().NodeBelow(meta.MirrorFeature, 3); old && pauseMs >= 0 {
+			result.Omissions = append(result.Omissions, fmt.Sprintf(unpausedText, id))
+		} else if pause := l.CleanupPause(r.Config(), pauseMs); pause.LengthMs > 0 && groups.Consumed[l.Name] {
+			change.PauseMs = pause.LengthMs
+			result.Notes = append(result.Notes, fmt.Sprintf(pausedText, time.Duration(pause.LengthMs)*time.Millisecond))
 		}
 		if result.Waiting == "" {
 			changes = append(changes, change)
@@ -112,8 +100,8 @@ func (r resumer) raise(t *task.T, links []*link.Link, all reports, until clock.I
 	return waiting
 }
 
-func logStarts(links []*link.Link, all reports) byPartition[int64] {
-	starts := byPartition[int64]{}
+func logStarts(links []*link.Link, all reports) byPartition {
+	starts := byPartition{}
 	for _, l := range links {
 		for _, p := range all.partitions(l) {
 			starts.set(l.Name, p.Index, p.LogStart)
@@ -124,7 +112,7 @@ func logStarts(links []*link.Link, all reports) byPartition[int64] {
 
 // ask sends the offsets to all brokers, in as many queries as they need, and merges the answers. It fails unless the
 // brokers agree on the coordinators, so that no group is left out.
-func (r resumer) ask(t *task.T, links []*link.Link, step resumeStep, offsets byPartition[int64], until clock.Instant) (all *Resumed, failure string) {
+func (r resumer) ask(t *task.T, links []*link.Link, step resumeStep, offsets byPartition, until clock.Instant) (all *Resumed, failure string) {
 	all = newResumed()
 	for _, part := range splitOffsets(offsets) {
 		coordinators := link.Leadership(r.Image().Topic(meta.OffsetsTopic))
@@ -144,7 +132,7 @@ func (r resumer) ask(t *task.T, links []*link.Link, step resumeStep, offsets byP
 	return all, ""
 }
 
-func splitOffsets(offsets byPartition[int64]) (parts []byPartition[int64]) {
+func splitOffsets(offsets byPartition) (parts []byPartition) {
 	const partitionBytes = 32
 	room := 0
 	for _, topic := range slices.Sorted(maps.Keys(offsets)) {
@@ -152,7 +140,7 @@ func splitOffsets(offsets byPartition[int64]) (parts []byPartition[int64]) {
 		for _, partition := range slices.Sorted(maps.Keys(offsets[topic])) {
 			room -= partitionBytes
 			if room < 0 {
-				parts, room = append(parts, byPartition[int64]{}), resumptionBytesMax
+				parts, room = append(parts, byPartition{}), resumptionBytesMax
 			}
 			parts[len(parts)-1].set(topic, partition, offsets[topic][partition])
 		}
@@ -164,14 +152,5 @@ func (r *Resumed) add(more *Resumed) {
 	for topic, texts := range more.Gone { //order: each is changed by itself
 		r.Gone[topic] = append(r.Gone[topic], texts...)
 	}
-	for topic, positions := range more.Slowest { //order: each is changed by itself
-		for _, at := range positions { //order: each is changed by itself
-			r.noteOffset(topic, at)
-		}
-	}
-	for topic, partitions := range more.Lifted { //order: each is changed by itself
-		for partition, settings := range partitions { //order: each is changed by itself
-			r.Lifted.set(topic, partition, settings)
-		}
-	}
+	maps.Copy(r.Consumed, more.Consumed)
 }

@@ -8,23 +8,18 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/group"
 	"seedlog/node/internal/groups/unread"
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/mirroring/source"
 	"seedlog/node/meta"
-	"seedlog/node/mirror"
 )
 
 // serve answers a Resumption.
-func (r resumer) serve(t *task.T, links []*link.Link, q *Resumption, report *Report, until clock.Instant) error {
+func (r resumer) serve(t *task.T, links []*link.Link, q *Resumption, report *Report) error {
 	coordinators, out := r.Image().Topic(meta.OffsetsTopic), newResumed()
 	report.Resumed, report.Coordinators = out, link.Leadership(coordinators)
-	if q.Step == liftLimits {
-		return r.liftAll(t, links, q.Offsets, out, until)
-	}
 	mirrors := map[string]*link.Link{}
 	for _, l := range links {
 		mirrors[l.Name] = l
@@ -73,9 +68,8 @@ func (r resumer) compare(t *task.T, offsets []group.CommittedOffset, mirrors map
 				r.Events.Emit(inputGone{l.Name, at, start})
 				raised[at.Group] = append(raised[at.Group], group.SourceOffset{TopicID: l.ID, Partition: at.Partition, LogStart: start})
 			}
-			at.Offset = start
 		}
-		out.noteOffset(l.Name, at)
+		out.Consumed[l.Name] = true
 	}
 	for topic, text := range gone.Texts() {
 		if n := len(out.Gone[topic]); n < findingsMax {
@@ -100,51 +94,4 @@ func (r resumer) store(t *task.T, id string, offsets []group.SourceOffset) (code
 		code = cmp.Or(code, failed, reply.Code)
 	}
 	return code
-}
-
-// liftAll answers the step liftLimits for the partitions that this broker leads.
-func (r resumer) liftAll(t *task.T, links []*link.Link, slowest byPartition[int64], out *Resumed, until clock.Instant) error {
-	storeUntil := min(until, t.Now().Add(reportMax))
-	for _, l := range links {
-		for _, partition := range slices.Sorted(maps.Keys(slowest[l.Name])) {
-			if state := l.Partition(partition); state == nil || state.Leader != r.Self {
-				continue
-			}
-			settings, err := r.lifted(t, l, partition, slowest[l.Name][partition], storeUntil)
-			if err != nil {
-				return err
-			}
-			out.Lifted.set(l.Name, partition, settings)
-		}
-	}
-	return nil
-}
-
-// lifted returns the settings that keep a partition's records from an offset on.
-func (r resumer) lifted(t *task.T, l *link.Link, partition int32, offset int64, storeUntil clock.Instant) (map[string]string, error) {
-	p, err := r.leading(l, int(partition))
-	if err != nil || offset >= p.Log().LogEndOffset() {
-		return nil, err
-	}
-	overrides := l.Settings.Map()
-	overrides[link.StateSetting] = string(mirror.Promoted)
-	settings := r.Config().Topic(overrides)
-	backlog := unread.Backlog{Older: func(unixMs int64) bool {
-		found, err := p.OffsetForTime(t, unixMs, storeUntil)
-		return err != nil || found.Offset < 0 || found.Offset > offset // an object store that fails must not prevent a failover
-	}}
-	for _, s := range slices.Backward(p.Log().Segments()) {
-		backlog.Bytes += s.Size
-		if s.BaseOffset <= offset {
-			break
-		}
-	}
-	if offset < p.Log().LocalStartOffset() {
-		remote := p.Tiering()
-		backlog.Bytes += remote.RemoteBytes
-		if !remote.Known {
-			backlog.Bytes += max(settings.RetentionBytes, 0)
-		}
-	}
-	return unread.Lifted(&settings, backlog, t.UnixMilli()), nil
 }

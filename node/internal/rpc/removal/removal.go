@@ -33,6 +33,10 @@ const (
 	// Expiry announces that compaction is about to remove expired tombstones and transaction markers. Any replica
 	// may send it, but the controller accepts it only if all replicas are in the ISR.
 	Expiry
+	// PauseServed starts the time of a meta.CleanupPause, or ends the pause if that time is over. The leader sends it.
+	PauseServed
+	// PauseEnd ends a meta.CleanupPause early. Any broker may send it.
+	PauseEnd
 )
 
 // Entry describes a removal from one partition. It affects committed records at offsets less than Below.

@@ -24,6 +24,18 @@ func extensions(r *report, req *kmsg.DescribeClusterRequest, resp *kmsg.Describe
 		removeSetAside(r, command.Remove, resp)
 	} else if command, ok := mirror.RequestField.Get(&req.UnknownTags, health.RequestMaxBytes); ok {
 		manageMirrors(r, command, resp)
+	} else if command, ok := health.CleanupCommand.Get(&req.UnknownTags, health.RequestMaxBytes); ok {
+		resumeCleanup(r, command.Resume, resp)
+	}
+}
+
+func resumeCleanup(r *report, topics []string, resp *kmsg.DescribeClusterResponse) {
+	if outcome, _ := health.CleanupResult.Get(&resp.UnknownTags, health.ResponseMaxBytes); outcome.Error != "" {
+		r.overall.code = kerr.UnknownServerError.Code // the response has only a message
+	}
+	r.operation = "ResumeCleanup"
+	for _, topic := range topics {
+		r.add("TOPIC:"+clip(topic), r.overall, "")
 	}
 }
 

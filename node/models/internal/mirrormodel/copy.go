@@ -68,7 +68,7 @@ func run(t *model.T) {
 		"stop":       {Weight: 1, Do: func() { id := broker(); c.down[id] = id != c.leader }},
 		"new leader": {Weight: 1, Do: func() { c.freshness, c.detour = plan.Freshness{}, plan.Detour{} }},
 		"survey":     {Weight: 1, Do: c.checkSurvey},
-		"promotion":  {Weight: 1, Do: func() { checkPromotion(t); checkSettings(t); checkShares(t); checkUnread(t) }},
+		"promotion":  {Weight: 1, Do: func() { checkPromotion(t); checkSettings(t); checkShares(t) }},
 	}, nil)
 	c.down = [brokers]bool{}
 	for before := c.restarts; c.end < c.source.end(); c.elect(broker()) { // rolling restarts alone must not cost the progress

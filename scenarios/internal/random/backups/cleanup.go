@@ -4,45 +4,78 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"seedlog/checker"
 	"seedlog/checker/backup"
-	"seedlog/checker/contract"
-	"seedlog/scenarios/internal/clients/libclient"
+	"seedlog/clock/task"
+	"seedlog/node/health"
+	"seedlog/node/restore"
+	"seedlog/scenarios/client"
+	"seedlog/sim"
 )
 
-// checkCleanup lets retention run on a restored spare machine. It must not remove a group's next record if that was
-// past half of its retention at the restore, because the group could not have read it in time. With
-// auto.offset.reset=latest, the group would then skip the remaining records too.
+// expiringTopic has a retention of seconds, so a restore pauses its cleanup for an hour.
+const expiringTopic, expiringPartition = "expiring", "expiring-0"
+
+// checkCleanup restarts a restored spare machine within its pause of cleanup. Retention must not remove a group's
+// unread records, because with auto.offset.reset=latest the group would skip the remaining records too. After the
+// pause, the topic's own retention must remove them all.
 func (s *Scenario) checkCleanup(x *trial) {
-	h := s.apps.History()
-	var endangered []backup.Position
-	for _, op := range h.Ops {
-		at, facts := backup.Position{Group: "laggard", Partition: op.Partition}, h.Topics["expiring"]
-		offset, reads := x.Offsets[at]
-		records := x.Logs[op.Partition].Records
-		next := slices.IndexFunc(records, func(r contract.Record) bool { return r.Offset >= offset })
-		// In a tiered topic, the age of a whole segment counts.
-		if reads && !s.tiered && next >= 0 && op.Kind == contract.Send && op.Record.ID == records[next].ID && op.OK &&
-			x.Read.From-op.Return > facts.Retention/2+2*libclient.ClockSkew {
-			endangered = append(endangered, at)
-		}
-	}
-	if len(endangered) == 0 || !s.ok() {
+	offset, reads := x.Offsets[backup.Position{Group: "laggard", Partition: expiringPartition}]
+	if !reads || !s.ok() || len(x.Logs[expiringPartition].Records) == 0 {
 		return
 	}
 	m := x.cmd.machine
-	m.Boot(spareConfig(m, "log.retention.check.interval.ms", "300"))
+	m.Jump(s.draw(time.Second, 30*time.Minute).Milliseconds())
+	m.Boot(spareConfig(m, "log.retention.check.interval.ms", "300", "remote.log.manager.task.interval.ms", "300"))
 	defer m.Kill()
 	s.r.World.Probe("restore-endangered-input")
 	if !s.r.World.Run(m.Ready, time.Minute) {
 		s.r.Failf(checker.BackupComplete, m.Name, "the restored node does not start again")
 		return
 	}
-	s.wait(time.Second)
-	after := s.read(m)
-	for _, at := range endangered {
-		if start := after.Logs[at.Partition].Start; s.ok() && start > x.Offsets[at] {
-			s.r.Failf(checker.RestoreConsistent, at.Partition, "%s: retention has moved the log start to %d, past the offset %d of group %s", x.name, start, x.Offsets[at], at.Group)
+	s.wait(2 * time.Second)
+	if start := s.read(m).Logs[expiringPartition].Start; s.ok() && start > offset {
+		s.r.Failf(checker.RestoreConsistent, expiringPartition, "%s: retention has moved the log start to %d, past the group's offset %d", x.name, start, offset)
+	}
+	if unlimited := s.checkChanges(x); unlimited || !s.ok() {
+		return
+	}
+	how := s.endPause(m)
+	for until := s.now() + 30*time.Second; s.wait(2*time.Second) && len(s.read(m).Logs[expiringPartition].Records) > 0; {
+		if s.now() > until {
+			s.r.Failf(checker.RestoreConsistent, expiringPartition, "%s: retention does not resume after %s", x.name, how)
 		}
 	}
+}
+
+// checkChanges reports whether the restore says that it has changed the topic's retention.ms. It may do that only for
+// recovered records, or if the backup lacks the setting.
+func (s *Scenario) checkChanges(x *trial) bool {
+	i := slices.IndexFunc(x.report.Changed, func(c restore.Changed) bool { return c.Topic == expiringTopic && c.Name == "retention.ms" })
+	if recovers := x.Deleted || x.cmd.spec.AtMs != 0; i >= 0 && !recovers && x.report.Changed[i].Old != nil {
+		s.r.Failf(checker.RestoreConsistent, expiringTopic, "%s: the restore has changed retention.ms", x.name)
+	}
+	return i >= 0
+}
+
+// endPause causes one of the events that end a pause of cleanup, and names it.
+func (s *Scenario) endPause(m *sim.Machine) string {
+	switch s.rng.IntN(3) {
+	case 0:
+		m.Jump(time.Hour.Milliseconds())
+		return "an hour"
+	case 1:
+		s.r.World.Probe("cleanup-pause-full-disk")
+		m.Disk.SetCapacity(m.Disk.Used() * 21 / 20)
+		return "the disk has filled"
+	}
+	s.r.Do("cleanup resume", time.Minute, func(t *task.T, e *client.Env) {
+		p, req := client.OpenAt(t, e, m.Addr()), &kmsg.DescribeClusterRequest{EndpointType: 1}
+		defer p.Close()
+		health.CleanupCommand.Set(&req.UnknownTags, health.CleanupRequest{Resume: []string{expiringTopic}})
+		_, _ = p.Call(t, req) // the caller checks the effect
+	})
+	return "the operator's request"
 }

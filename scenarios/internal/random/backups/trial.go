@@ -35,14 +35,18 @@ func (s *Scenario) newSpare() *command {
 	}}}
 }
 
-// spareConfig returns the settings of a spare machine, with one more.
-func spareConfig(m *sim.Machine, name, value string) *config.Config {
-	cfg, _, err := config.Parse(map[string]string{
+// spareConfig returns the settings of a spare machine, with more as pairs of a name and a value.
+func spareConfig(m *sim.Machine, more ...string) *config.Config {
+	settings := map[string]string{
 		"node.id": "1", "log.dirs": dataDir, "process.roles": "broker,controller", "controller.listener.names": "CONTROLLER",
 		"listeners": fmt.Sprintf("PLAINTEXT://%s,CONTROLLER://%s:9093", m.Addr(), m.Name), "controller.quorum.voters": "1@" + m.Name + ":9093",
 		"offsets.topic.replication.factor": "1", "offsets.topic.num.partitions": "1", "log.index.size.max.bytes": "1024",
-		"remote.log.storage.system.enable": "true", name: value,
-	})
+		"remote.log.storage.system.enable": "true",
+	}
+	for pair := range slices.Chunk(more, 2) {
+		settings[pair[0]] = pair[1]
+	}
+	cfg, _, err := config.Parse(settings)
 	if err != nil {
 		panic(err) // the settings are constants
 	}

@@ -6,9 +6,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"seedlog/checker"
 	"seedlog/checker/contract"
 	"seedlog/clock"
+	"seedlog/node/health"
 	"seedlog/node/mirror"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/clients/libclient"
@@ -72,20 +75,28 @@ func (k *clicks) failOver(c *session) {
 	if c.Rand.IntN(3) == 0 {
 		k.moveEarly(c)
 	}
-	began, lifted := c.t.Now(), false
+	began, promote := c.t.Now(), mirror.Request{Action: mirror.Promote, Topics: []string{clicksTopic}, Force: true}
+	pause := time.Hour // the shortest default
+	if c.Rand.IntN(3) == 0 {
+		pause = harness.LogUniform(c.Rand, time.Second, 5*time.Second)
+		promote.CleanupPauseMs = pause.Milliseconds()
+	}
 	for done := false; !done; {
 		if !c.sleep(50*time.Millisecond, 300*time.Millisecond) {
 			return
 		}
-		resp, _ := c.manage(c.anyServer(), mirror.Request{Action: mirror.Promote, Topics: []string{clicksTopic}, Force: true})
+		resp, _ := c.manage(c.anyServer(), promote)
 		done = slices.ContainsFunc(resp.Topics, mirror.Topic.Done)
-		lifted = setting(c.site.BlackBox.Image, clicksTopic, "retention.ms") == "-1"
 		if len(resp.Topics) == 1 && slices.ContainsFunc(resp.Topics[0].Omissions, func(text string) bool { return strings.Contains(text, clicksGroup) }) {
 			c.site.World.Probe("mirror-input-named")
 		}
 	}
 	k.failedOver = true
-	k.watch(c, began, lifted)
+	if got := setting(c.site.BlackBox.Image, clicksTopic, "retention.ms"); got != fmt.Sprint(k.retention.Milliseconds()) {
+		c.Rec.Failf(checker.CopiedOffsetsSafe, clicksTopic, "the promotion has changed retention.ms to %q", got)
+	}
+	k.watch(c, began.Add(pause-2*libclient.ClockSkew))
+	k.endPause(c, promote.CleanupPauseMs != 0)
 }
 
 // moveEarly lets the group commit on the standby and stop, some time before the promotion.
@@ -100,20 +111,51 @@ func (k *clicks) moveEarly(c *session) {
 	c.sleep(100*time.Millisecond, 2*k.retention)
 }
 
-// watch checks that the group's offset stays in the log for half of the retention from the start of the promotion,
-// and for good if the promotion has lifted the retention. A consumer would otherwise get OFFSET_OUT_OF_RANGE.
-func (k *clicks) watch(c *session, began clock.Instant, lifted bool) {
+// watch checks that the group's offset stays in the log during the pause of cleanup, unless a disk runs short of space.
+// A consumer would otherwise get OFFSET_OUT_OF_RANGE.
+func (k *clicks) watch(c *session, pausedUntil clock.Instant) {
 	consumer, topic := c.newConsumer(func(*contract.Op) {}), c.topic(clicksTopic)
 	defer consumer.Close()
 	at, ok := consumer.Committed(c.t, clicksGroup, partitionOf(topic, 0))
 	if !ok || at.Offset < 0 {
 		return
 	}
-	for until := c.t.Now().Add(k.retention / 2); c.t.Now() < until && c.sleep(100*time.Millisecond, 200*time.Millisecond); {
+	for until := c.t.Now().Add(k.retention); c.t.Now() < until && c.sleep(100*time.Millisecond, 400*time.Millisecond); {
 		start, end := c.bounds(topic, 0)
-		if inTime := c.t.Now().Sub(began) < k.retention/2-2*libclient.ClockSkew; start > at.Offset && (lifted || inTime) {
-			c.Rec.Failf(checker.CopiedOffsetsSafe, clicksTopic+"-0", "group %s has the offset %d after the promotion, so it skips the offsets %d to %d", clicksGroup, at.Offset, start, end)
+		paused := c.t.Now() < pausedUntil && !slices.ContainsFunc(c.site.Servers, (*harness.Server).WasShortOfSpace)
+		if paused && start > at.Offset {
+			c.Rec.Failf(checker.CopiedOffsetsSafe, clicksTopic+"-0", "group %s has the offset %d after the promotion, so it skips the offsets %d to %d",
+				clicksGroup, at.Offset, start, end)
 			return
 		}
 	}
+}
+
+// endPause lets the pause end by its time, by a request or by a full disk. All records must then expire.
+func (k *clicks) endPause(c *session, short bool) {
+	server, fills := c.anyServer(), !short && c.Rand.IntN(2) == 0
+	c.await(checker.Liveness, clicksTopic, func() string {
+		switch {
+		case !c.topic(clicksTopic).Partition(0).CleanupPaused():
+			return ""
+		case fills:
+			c.site.World.Probe("cleanup-pause-full-disk")
+			server.SpaceLimited = true
+			server.Disk.SetCapacity(server.Disk.Used() * 21 / 20)
+		case !short:
+			req := &kmsg.DescribeClusterRequest{EndpointType: 1}
+			health.CleanupCommand.Set(&req.UnknownTags, health.CleanupRequest{Resume: []string{clicksTopic}})
+			c.call(c.anyServer(), req)
+		}
+		return fmt.Sprintf("the pause of cleanup does not end (short: %t, full disk: %t)", short, fills)
+	})
+	if fills {
+		server.RestoreSpace()
+	}
+	c.await(checker.Liveness, clicksTopic, func() string {
+		if start, end := c.bounds(c.topic(clicksTopic), 0); start < end {
+			return fmt.Sprintf("offsets %d to %d do not expire after the pause of cleanup", start, end-1)
+		}
+		return ""
+	})
 }

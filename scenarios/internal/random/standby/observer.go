@@ -122,6 +122,7 @@ func (o *observer) standbyFact(from *harness.Server, fact any) {
 	switch f := fact.(type) {
 	case quorum.Publishing:
 		if f.Done {
+			o.checkPausedTombstones(o.images[from], f.Image)
 			o.images[from] = f.Image
 		}
 		for topic := range f.Image.Topics() {
@@ -254,4 +255,18 @@ func watchForPassword(r *harness.Run) {
 			check(s.Name, e.Name(), []byte(f.Text))
 		}
 	})
+}
+
+// checkPausedTombstones checks that no replica gets leave to remove tombstones during a pause of cleanup.
+func (o *observer) checkPausedTombstones(before, after *meta.Image) {
+	if before == nil {
+		return
+	}
+	for topic := range after.Topics() {
+		for i, p := range topic.Partitions {
+			if old := before.Partition(topic.ID, int32(i)); old.CleanupPaused() && p.CleanupPaused() && p.Removals.ExpiredBelow > old.Removals.ExpiredBelow {
+				o.standby.Failf(checker.CopiedOffsetsSafe, topic.Name, "tombstones of partition %d expire during the pause of cleanup", i)
+			}
+		}
+	}
 }

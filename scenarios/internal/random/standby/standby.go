@@ -98,6 +98,7 @@ func Configure(source, standby *harness.Run, rng *rand.Rand) *Scenario {
 	standby.Set(prefix+"fetch.max.wait.ms", draw(rng, 200, 500))
 	standby.Set(prefix+"fetch.max.bytes", draw(rng, 1024, 1<<20))
 	standby.Set(prefix+"max.partition.fetch.bytes", draw(rng, 200, 1<<16))
+	standby.Set("log.retention.check.interval.ms", draw(rng, 300, 5000))
 	if rng.IntN(6) == 0 {
 		source.EnableSASL("PLAIN", "PLAIN")
 		standby.EnableSASL("PLAIN", "PLAIN")
