@@ -2,6 +2,7 @@ package checklist
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"seedlog/node/config"
@@ -12,6 +13,7 @@ func (c *checker) advise() {
 	c.adviseOnQuorum()
 	c.adviseOnRacks()
 	c.adviseOnBackup()
+	c.adviseOnRecoveredTopics()
 	c.adviseOnListeners()
 }
 
@@ -86,6 +88,22 @@ func (c *checker) adviseOnBackup() {
 		f.Remedy, f.Commands = "Kafka, and Seedlog before 0.4.0, cannot back up records. Replace these brokers, or mirror the topics to another cluster.", nil
 	case slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.Settings.is("remote.log.storage.system.enable", "false") }):
 		f.Remedy, f.Commands = fmt.Sprintf("Set remote.log.storage.system.enable=true and a store (remote.storage.s3.bucket, .azure.container or .gcs.bucket) in each server.properties, restart one node at a time, and run `%s`.", f.Commands[0]), nil
+	}
+	c.addIfAny(f)
+}
+
+// adviseOnRecoveredTopics goes by the settings, because they also reach a cluster that has mirrored a recovered topic.
+func (c *checker) adviseOnRecoveredTopics() {
+	f := Finding{
+		Check: "unlimited-topics", Level: Advice, Message: "Topics have their retention or compaction turned off, as recovered topics do, so they grow without limit",
+		Remedy: "Unless that is intended, set the old values that the restore has printed, with `seedlog topic alter`.",
+	}
+	for _, t := range c.Topics {
+		own := func(name, value string) bool { return t.Settings[name].Own && t.Settings.is(name, value) }
+		unlimited := own(retentionMs, "-1") && own(retentionBytes, "-1")
+		if !t.Internal && (unlimited || own(minCompactionLag, fmt.Sprint(int64(math.MaxInt64)))) {
+			f.Topics = append(f.Topics, t.Name)
+		}
 	}
 	c.addIfAny(f)
 }

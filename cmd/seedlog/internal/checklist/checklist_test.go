@@ -125,8 +125,10 @@ func TestFindings(t *testing.T) {
 		"no backup": {
 			changes{broker2("remote.storage.backup.records.enable=false")}, []string{"advice backup [] [2]; seedlog config alter --broker-defaults -c remote.storage.backup.records.enable=true"},
 		},
-		"no object store": {changes{broker2("remote.storage.backup.records.enable=false", "remote.log.storage.system.enable=false")}, []string{"advice backup [] [2]"}},
-		"a Kafka broker":  {changes{func(f *Facts) { delete(f.Brokers[1].Settings, "remote.storage.backup.records.enable") }}, []string{"advice backup [] [2]"}},
+		"no object store":              {changes{broker2("remote.storage.backup.records.enable=false", "remote.log.storage.system.enable=false")}, []string{"advice backup [] [2]"}},
+		"a Kafka broker":               {changes{func(f *Facts) { delete(f.Brokers[1].Settings, "remote.storage.backup.records.enable") }}, []string{"advice backup [] [2]"}},
+		"a recovered topic":            {changes{orders("retention.ms=-1!", "retention.bytes=-1!")}, []string{"advice unlimited-topics [orders] []"}},
+		"a topic without a time limit": {changes{orders("retention.ms=-1!", "retention.bytes=-1")}, nil},
 		"a topic without a backup": {
 			changes{orders("remote.storage.backup.records.enable=false!")},
 			[]string{"advice backup-topics [orders] []; seedlog topic alter --topic orders --delete-config remote.storage.backup.records.enable"},

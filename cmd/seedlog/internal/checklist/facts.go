@@ -62,10 +62,16 @@ const (
 	defaultFactor = "default.replication.factor"
 	minISR        = "min.insync.replicas"
 	unclean       = "unclean.leader.election.enable"
+
+	retentionMs      = "retention.ms"
+	retentionBytes   = "retention.bytes"
+	minCompactionLag = "min.compaction.lag.ms"
 )
 
 // TopicSettings returns the names of the topic settings that the checklist uses.
-func TopicSettings() []string { return []string{minISR, unclean, config.BackupRecords} }
+func TopicSettings() []string {
+	return []string{minISR, unclean, config.BackupRecords, retentionMs, retentionBytes, minCompactionLag}
+}
 
 func (s Settings) has(name string) bool {
 	_, ok := s[name]

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/checklist"
+	"seedlog/cmd/seedlog/internal/cleanup"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/move"
 	"seedlog/node/meta"
@@ -25,7 +26,7 @@ import (
 // Command returns `seedlog cluster`.
 func Command() *cobra.Command {
 	return cli.Family("cluster", "Inspect and rebalance a cluster, and remove nodes", clusterInfo(), clusterHealth(), clusterCheck(), clusterSafeToStop(), clusterBackup(), clusterLogDirs(), clusterSetAside(),
-		move.RebalanceCommand(), move.DecommissionCommand(), clusterUnregister(), clusterUnregisterController())
+		cleanup.Command(), move.RebalanceCommand(), move.DecommissionCommand(), clusterUnregister(), clusterUnregisterController())
 }
 
 // State is what `cluster info` prints.

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/checklist"
+	"seedlog/cmd/seedlog/internal/cleanup"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/move"
 	"seedlog/node/health"
@@ -55,6 +56,9 @@ type Health struct {
 	SetAside []SetAsideTotal  `json:"setAside"`
 	// RestoreLosses lists the files in which a restore has recorded losses that no operator has accepted yet.
 	RestoreLosses []health.SetAsideItem `json:"restoreLosses,omitempty"`
+
+	// PausedCleanup lists the topics whose cleanup waits after a recovery. Warnings names them too.
+	PausedCleanup []health.PausedTopic `json:"pausedCleanup,omitempty"`
 
 	dirs    []cli.BrokerDirs
 	reports []health.Report
@@ -143,6 +147,7 @@ func (s *State) checkHealth(ctx context.Context, cl *kgo.Client) (*Health, error
 	}
 	h.Unreachable = s.unreachable(ctx, cl)
 	h.Warnings = append(h.Warnings, move.ThrottleWarnings(ctx, cl)...)
+	h.readPauses(ctx, cl)
 	h.readDisks(ctx, cl, s.usable(h.Unreachable))
 	h.addReports(h.reports)
 	h.readSetAside(ctx, cl, s.usable(h.Unreachable))
@@ -150,6 +155,15 @@ func (s *State) checkHealth(ctx context.Context, cl *kgo.Client) (*Health, error
 	h.Healthy = !h.NoController && !h.backupOverdue() && len(h.Damaged)+len(h.FullDirs)+len(h.StuckUploads)+len(h.StoreProblems)+len(h.Unreachable)+len(h.Impaired) == 0 &&
 		len(h.FencedBrokers)+len(h.Offline)+len(h.UnderMinISR)+len(h.UnderReplicated)+len(h.SilentVoters)+len(h.Stuck)+len(h.RestoreLosses) == 0
 	return h, ctx.Err()
+}
+
+func (h *Health) readPauses(ctx context.Context, cl *kgo.Client) {
+	paused, err := cleanup.Paused(ctx, cl)
+	if len(paused) > 0 {
+		h.PausedCleanup, h.Warnings = paused, append(h.Warnings, cleanup.Warning(paused))
+	} else if err != nil && !errors.Is(err, cleanup.ErrUnsupported) {
+		h.Warnings = append(h.Warnings, fmt.Sprintf("Could not read whether cleanup is paused: %v", err))
+	}
 }
 
 // readPartitions classifies all partitions, and returns the topics that have offline partitions.

@@ -16,6 +16,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/cmd/internal/adapter/livenode"
 	"seedlog/cmd/internal/adapter/stores"
+	"seedlog/cmd/seedlog/internal/cleanup"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/node"
 	"seedlog/node/restore"
@@ -50,6 +51,9 @@ Such a cluster neither mirrors nor backs up until you ask it to.
 and fails where that would. If the store fails, the command waits for three minutes. If a restore fails or is
 interrupted, run it again, and it continues.
 
+Cleanup pauses in the topics that have groups, so that those can catch up; see "seedlog cluster cleanup".
+The report lists every setting that the restore changes, with its old value.
+
 Records in missing or damaged objects are left out, unless you pass --strict. "seedlog cluster health" then
 fails until you accept the loss.`,
 		Example: "  seedlog storage restore --config server.properties --verify --max-age 10m\n" +
@@ -60,6 +64,7 @@ fails until you accept the loss.`,
 	}
 	f.Register(c)
 	f.source.register(c)
+	cleanup.RegisterFlag(c, &f.choices.CleanupPauseMs)
 	fs := c.Flags()
 	fs.StringVar(&f.choices.From, "from", "", "the ID of the old cluster")
 	fs.StringVarP(&f.clusterID, "cluster-id", "t", "", "the ID of the new cluster, the same on every node")

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -67,6 +68,8 @@ func printRestoreReport(out io.Writer, r restoreOutput, conclusion string) error
 	fmt.Fprintf(w, "Brokers: %s\nACLs: %d\nGroups: %d, with %d offsets\n\n", cli.IDList(r.Brokers), r.ACLs, r.Groups, r.Offsets)
 	printRestoredPartitions(w, r.Report)
 	printRecoverable(w, r.Recoverable)
+	printChangedSettings(w, r.Changed)
+	printPauses(w, r.Paused)
 	for _, o := range r.Rewound {
 		fmt.Fprintf(w, "Group %s goes back from offset %d to the end of %s-%d, %d.\n", cli.Cell(o.Group), o.From, cli.Cell(o.Topic), o.Partition, o.To)
 	}
@@ -93,6 +96,35 @@ func printRestoredPartitions(w io.Writer, r *restore.Report) {
 		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%s\n", cli.Cell(p.Topic), p.Partition, p.Start, p.End, p.Bytes, newest)
 	}
 	fmt.Fprintln(w)
+}
+
+func printChangedSettings(w io.Writer, list []restore.Changed) {
+	if len(list) == 0 {
+		return
+	}
+	text := func(value *string) string {
+		if value == nil {
+			return "(default)"
+		}
+		return cli.Cell(*value)
+	}
+	fmt.Fprintln(w, "CHANGED\tSETTING\tOLD\tNEW")
+	for _, c := range list {
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", cli.Cell(cmp.Or(c.Topic, "(brokers)")), cli.Cell(c.Name), text(c.Old), text(c.New))
+	}
+	fmt.Fprintln(w)
+}
+
+// printPauses prints a line for each length of a pause.
+func printPauses(w io.Writer, list []restore.Paused) {
+	topics := map[time.Duration][]string{}
+	for _, p := range list {
+		length := time.Duration(p.LengthMs) * time.Millisecond
+		topics[length] = append(topics[length], cli.Cell(p.Topic))
+	}
+	for _, length := range cli.SortedKeys(topics) {
+		fmt.Fprintf(w, "Cleanup of %s pauses for %v from the start; see seedlog cluster cleanup status.\n", cli.SomeNames(topics[length]), length)
+	}
 }
 
 func printRecoverable(w io.Writer, list []restore.Recoverable) {
