@@ -59,3 +59,17 @@ func TestARestorePausesCleanupAndPrintsWhatItChanges(t *testing.T) {
 	s.prints("cluster cleanup status", "Cleanup is not paused.\n")
 	s.awaitExpiry("clicks")
 }
+
+func TestAForcedPromotionPausesCleanupForTheChosenTime(t *testing.T) {
+	_, _, from, to := startMirroring(t, 1)
+	from.expect(0, numbered(0, 10), "produce clicks", "")
+	from.expect(0, "", "group seek billing --topic clicks --to 4", "")
+	to.expect(0, "", "mirror create clicks --source old", "")
+	eventually(t, "the offset is copied", func() bool {
+		out, _, _ := runSeedlog(t, "", to.args("group describe billing")...)
+		return strings.Contains(out, "clicks")
+	})
+	to.expect(2, "", "mirror promote clicks --cleanup-pause 72h", "needs --force")
+	to.expect(0, "", "mirror promote clicks --force --cleanup-pause 72h", "cleanup pauses for 72h")
+	to.shows("cluster cleanup status --format json", "259200000", "billing")
+}

@@ -56,7 +56,7 @@ func (f *promoteFlags) check(ctx context.Context, c *cobra.Command, session *cli
 
 // checkForced prints what a forced promotion of the topics would do to their groups.
 func (f *promoteFlags) checkForced(ctx context.Context, c *cobra.Command, session *cli.Session, topics []mirror.Topic) error {
-	r, err := send(ctx, session, mirror.Request{Action: mirror.Check, Topics: namesOf(topics), Force: true})
+	r, err := send(ctx, session, mirror.Request{Action: mirror.Check, Topics: namesOf(topics), Force: true, CleanupPauseMs: f.pauseMs})
 	if err != nil {
 		return err
 	}

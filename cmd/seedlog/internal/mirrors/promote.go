@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/internal/backoff"
+	"seedlog/cmd/seedlog/internal/cleanup"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/node/mirror"
 )
@@ -22,6 +23,7 @@ const pollInterval = 300 * time.Millisecond
 type promoteFlags struct {
 	selection
 	force, dryRun, keepOffsets bool
+	pauseMs                    int64
 	timeout                    time.Duration
 }
 
@@ -44,14 +46,17 @@ before its offsets were copied. --keep-offsets lets such a group continue from w
 with 1 if something blocks it.
 
 --force needs no source. It gives the age of each copy, gives up the records that were not copied, and aborts
-and lists open transactions. It names the groups whose unread records are gone. If cleanup would soon remove a
-group's unread records, it lifts that limit of the topic and says so.`,
+and lists open transactions. It names the groups whose unread records are gone. It pauses cleanup in the topics
+that have groups, so that those can catch up; see "seedlog cluster cleanup".`,
 		Example: `  seedlog mirror promote --source old --dry-run
   seedlog mirror promote orders payments
   seedlog mirror promote --source primary --force`,
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := f.parseRequired(c, args); err != nil {
 				return err
+			}
+			if f.pauseMs != 0 && !f.force {
+				return cli.Usagef("--%s needs --force", cleanup.Flag)
 			}
 			if f.timeout < 0 {
 				return cli.Usagef("--timeout must not be negative")
@@ -60,6 +65,7 @@ group's unread records, it lifts that limit of the topic and says so.`,
 		},
 	}
 	f.register(c)
+	cleanup.RegisterFlag(c, &f.pauseMs)
 	c.Flags().BoolVar(&f.force, "force", false, "promote without the source, even if records are lost")
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "promote nothing; list what would block the promotion or stay behind")
 	c.Flags().BoolVar(&f.keepOffsets, "keep-offsets", false, "promote even if a group on this cluster may have skipped records")
@@ -105,7 +111,8 @@ func (f *promoteFlags) run(ctx context.Context, c *cobra.Command, cl *kgo.Client
 	case f.dryRun:
 		return f.check(ctx, c, session, namesOf(before.Topics))
 	}
-	p := &promotion{session: session, force: f.force, refuseSkips: !f.keepOffsets, waiting: before.Topics, warned: map[[2]string]bool{}}
+	request := mirror.Request{Action: mirror.Promote, Force: f.force, RefuseSkips: !f.keepOffsets, CleanupPauseMs: f.pauseMs}
+	p := &promotion{session: session, request: request, waiting: before.Topics, warned: map[[2]string]bool{}}
 	err = p.await(ctx, newProgress(c.ErrOrStderr(), len(before.Topics)))
 	p.ended = f.skipDeleted(c, p.ended)
 	var text strings.Builder
@@ -197,10 +204,10 @@ func lastKnownLag(t mirror.Topic) (sum int64) {
 // promotion repeats the Promote request until every topic is promoted or refused. The requests go to one broker,
 // because that broker measures for how long the source has been quiet.
 type promotion struct {
-	session            *cli.Session
-	force, refuseSkips bool
-	waiting, ended     []mirror.Topic
-	warned             map[[2]string]bool // the topics and findings that have been printed
+	session        *cli.Session
+	request        mirror.Request
+	waiting, ended []mirror.Topic
+	warned         map[[2]string]bool // the topics and findings that have been printed
 }
 
 func (p *promotion) await(ctx context.Context, progress *progress) error {
@@ -239,7 +246,8 @@ func (p *promotion) unprinted(topic string, findings []string) (texts []string) 
 // poll asks once for the promotion of the waiting topics. It returns the last transient error of a topic, so that
 // the session retries on another broker.
 func (p *promotion) poll(ctx context.Context) error {
-	r, err := send(ctx, p.session, mirror.Request{Action: mirror.Promote, Topics: namesOf(p.waiting), Force: p.force, RefuseSkips: p.refuseSkips})
+	p.request.Topics = namesOf(p.waiting)
+	r, err := send(ctx, p.session, p.request)
 	for _, t := range r.Topics {
 		switch i := slices.IndexFunc(p.waiting, func(w mirror.Topic) bool { return w.Name == t.Name }); {
 		case i < 0:
