@@ -156,7 +156,8 @@ func (o *operator) switchOver(c *session) {
 	s.leaving = true
 	o.maintainUntil(c, s.apps.Leave)
 	if s.promotion == planned {
-		o.promote(c, mirror.Request{Action: mirror.Promote, Topics: s.topics}, func() { o.maintain(c) })
+		// No group has read on the standby yet, so a refusal would be wrong, and would keep the applications from moving.
+		o.promote(c, mirror.Request{Action: mirror.Promote, Topics: s.topics, RefuseSkips: true}, func() { o.maintain(c) })
 	}
 	// Wait until no broker still describes a deleted mirror. The applications would learn its leader epochs, and
 	// unlike real clients, the simulated ones do not forget those when the topic's ID changes.
