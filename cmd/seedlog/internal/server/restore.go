@@ -107,7 +107,7 @@ func (f *restoreFlags) parse(c *cobra.Command) error {
 		at, ok := cli.ParseTime(f.at, time.Now())
 		s.AtMs = at.UnixMilli()
 		if !ok || s.AtMs <= 0 {
-			return cli.Usagef("--at is %q: use a time such as 2026-01-31T12:00:00Z, or an age such as 90m", f.at)
+			return cli.Usagef("--at is %q: use %s", f.at, cli.TimeForms)
 		}
 	}
 	f.dryRun = f.dryRun || s.Verify
