@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -156,7 +157,6 @@ func (o *operator) switchOver(c *session) {
 	s.leaving = true
 	o.maintainUntil(c, s.apps.Leave)
 	if s.promotion == planned {
-		// No group has read on the standby yet, so a refusal would be wrong, and would keep the applications from moving.
 		o.promote(c, mirror.Request{Action: mirror.Promote, Topics: s.topics, RefuseSkips: true}, func() { o.maintain(c) })
 	}
 	// Wait until no broker still describes a deleted mirror. The applications would learn its leader epochs, and
@@ -191,6 +191,12 @@ func (o *operator) promote(c *session, req mirror.Request, meanwhile func()) {
 		o.lastAttempt = describe(req, resp, nil)
 		for _, topic := range resp.Topics {
 			o.notes = append(o.notes, topic.Notes...)
+			for _, text := range topic.Skips {
+				if !strings.Contains(text, strconv.Quote(readerGroup)) { // the only group that runs on both clusters
+					c.site.Failf(checker.CopiedOffsetsSafe, topic.Name, "the promotion doubts a group that has never run on the standby: %s", text)
+				}
+				req.RefuseSkips = false // as --keep-offsets does
+			}
 		}
 		if !ok {
 			broker = c.anyServer()
