@@ -188,6 +188,18 @@ func TestASurveyExposesALeaderThatIsCutOff(t *testing.T) {
 	}
 }
 
+func TestALeaderDoesNotConfirmItselfIfTwoOtherReplicasCouldReplaceIt(t *testing.T) {
+	for _, replicas := range [][]int32{{1}, {1, 2}, {1, 2, 3}} {
+		alone := NewView(&kmsg.MetadataResponse{
+			Version: 12, Brokers: []kmsg.MetadataResponseBroker{{NodeID: 1, Host: "a"}},
+			Topics: []kmsg.MetadataResponseTopic{{Topic: new("t"), Partitions: []kmsg.MetadataResponseTopicPartition{{Leader: 1, Replicas: replicas, ISR: []int32{1}}}}},
+		})
+		if f := (Survey{1: alone}).Confirms(alone, "t"); (f == nil) != (len(replicas) < 3) {
+			t.Errorf("replicas %v: %v", replicas, f)
+		}
+	}
+}
+
 func BenchmarkTranslate(b *testing.B) {
 	var fetched []byte
 	for offset := range int64(64) {

@@ -46,18 +46,26 @@ func (s Survey) Confirms(v *View, topic string) *Failure {
 // ConfirmsLeader returns nil if v has a partition's current leader. A broker that is cut off from its cluster keeps
 // acting as a leader, with old offsets and settings. Its successor is another replica, so all replicas that are in sync
 // or running must have responded, and must agree.
+//
+// Replicas that are down according to v may have started since. Two of them suffice to commit records, so they must not
+// be half of the replicas or more.
 func (s Survey) ConfirmsLeader(v *View, topic string, partition int32) *Failure {
 	if _, f := v.Route(topic, partition); f != nil {
 		return f
 	}
-	want := &v.Topics[topic].Partitions[partition]
+	want, down := &v.Topics[topic].Partitions[partition], 0
 	for _, id := range want.Replicas {
 		switch own := s[id]; {
 		case own == nil && (v.Brokers[id] != "" || slices.Contains(want.ISR, id)):
 			return Failf(mirror.Unreachable, "broker %d of the source, a replica of %s-%d, does not respond", id, topic, partition)
-		case own != nil && !own.agrees(v, topic, partition):
+		case own == nil:
+			down++
+		case !own.agrees(v, topic, partition):
 			return Failf(mirror.Unreachable, "the source's brokers disagree about the leaders of %s", topic)
 		}
+	}
+	if down > 1 && 2*down >= len(want.Replicas) {
+		return Failf(mirror.Unreachable, "%d of the %d replicas of %s-%d in the source are down", down, len(want.Replicas), topic, partition)
 	}
 	return nil
 }

@@ -198,6 +198,7 @@ func (c *copier) checkSurvey() {
 			survey[id] = old
 		}
 	}
+	all = all && len(survey) > brokers/2 // the brokers that are down could have started, and elected one of them
 	if confirmed := survey.Confirms(old, topic) == nil; confirmed != (all && now.leader == c.leader && !deleted) {
 		c.Fatalf("leader %d is confirmed: %t, and broker %d leads", c.leader, confirmed, now.leader)
 	}
