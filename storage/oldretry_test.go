@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"seedlog/clock/task"
 	"seedlog/storage/internal/logtest"
@@ -96,7 +97,7 @@ func TestAnOldSequenceIsAcknowledgedOnlyWithItsOriginal(t *testing.T) {
 			for range 20 {
 				must(l.Append(t, 0, logtest.KeyedBatch(1000, func(*record.Options) {}, "b="+strings.Repeat("x", 500_000)), Client))
 			}
-		}, nothing, false},
+		}, nothing, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			newMachine(t, 1).boot(func(t *task.T, env Env) {
@@ -122,6 +123,67 @@ func TestAnOldSequenceIsAcknowledgedOnlyWithItsOriginal(t *testing.T) {
 				expectErr("another value", err, producer.ErrOutOfOrder)
 				_, err = send(0, 2000, "a=1")
 				expectErr("another timestamp", err, producer.ErrOutOfOrder)
+			})
+		})
+	}
+}
+
+// Another producer writes 100 KB every 100 ms: 4 MB before the original, and usually 10 MB after it.
+func TestAnOldRetryIsFoundAmongTheBatchesOfABusyPartition(t *testing.T) {
+	const hourMs = 3_600_000
+	value, appendTime, rolled := "b="+strings.Repeat("x", 100_000), Config{TimestampType: LogAppendTime}, Config{SegmentBytes: 450_000}
+	for name, c := range map[string]struct {
+		cfg             Config
+		skewMs, firstMs int64 // added to the timestamps of the retrying producer, and to the log's first
+		elections       int32 // the first comes three batches after the original
+		near, refused   bool  // near: only 6 MB follow the original
+	}{
+		"equal clocks":                            {},
+		"a clock that is a second behind":         {skewMs: -1000},
+		"a clock that is ahead":                   {skewMs: hourMs},
+		"append time":                             {cfg: appendTime, skewMs: -500},
+		"rolled segments":                         {cfg: rolled, skewMs: -1000},
+		"an old segment with a future timestamp":  {cfg: rolled, firstMs: hourMs},
+		"old timestamps and an election":          {skewMs: -hourMs, elections: 1},
+		"a slow clock, rolls and two elections":   {cfg: rolled, skewMs: -10_000, elections: 2},
+		"append time, a fast clock and elections": {cfg: appendTime, skewMs: 2000, elections: 2},
+		"old timestamps within the bound":         {skewMs: -hourMs, near: true},
+		"old timestamps beyond the bound":         {skewMs: -hourMs, refused: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			newMachine(t, 1).boot(func(t *task.T, env Env) {
+				l, epoch := must(openDir(t, env, lossDir).Create(t, "a", [16]byte{1}, 0, c.cfg)), int32(0)
+				fill := func(batches int, aheadMs int64) {
+					for range batches {
+						must(l.Append(t, epoch, logtest.KeyedBatch(t.UnixMilli()+aheadMs, func(*record.Options) {}, value), Client))
+						t.Sleep(t.Now().Add(100 * time.Millisecond))
+					}
+				}
+				fill(1, c.firstMs)
+				fill(39, 0)
+				timestamp := t.UnixMilli() + c.skewMs
+				send := func(sequence int32, record string) (AppendInfo, error) {
+					return l.Append(t, epoch, logtest.KeyedBatch(timestamp, idempotent(7, 0, sequence), record), Client)
+				}
+				original := must(send(0, "a=1"))
+				fill(3, 0)
+				epoch = min(1, c.elections)
+				fill(57, 0)
+				epoch = c.elections
+				if !c.near {
+					fill(40, 0)
+				}
+				for sequence := range int32(producer.BatchesKept) {
+					must(send(1+sequence, "a=1"))
+				}
+				info, err := send(0, "a=1")
+				if c.refused {
+					expectErr("the retry", err, producer.ErrOutOfOrder)
+				} else {
+					ensure(err == nil && info.BaseOffset == 40 && info.LogAppendTimeMs == original.LogAppendTimeMs, "the retry gets %+v, %v", info, err)
+				}
+				_, err = send(0, "a=2")
+				expectErr("another value", err, producer.ErrOutOfOrder)
 			})
 		})
 	}

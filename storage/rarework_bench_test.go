@@ -11,22 +11,32 @@ import (
 	"seedlog/storage/producer"
 )
 
-// The search for an old retry reads as far back as it may, through small batches of other producers.
+// The search for an old retry reads as much as it may, through small batches of other producers with the same timestamp.
 func BenchmarkLongestSearchForAnOldRetry(b *testing.B) {
+	benchOldRetry(b, 1000, producer.ErrOutOfOrder)
+}
+
+func BenchmarkSearchForAnOldRetryByTime(b *testing.B) { benchOldRetry(b, 2000, nil) }
+
+func benchOldRetry(b *testing.B, timestamp int64, want error) {
 	benchLog(b, Config{SegmentBytes: 256 << 20}, func(t *task.T, l *Log) {
 		send := func(sequence int32) error {
-			_, err := l.Stage(t, 0, logtest.KeyedBatch(1000, idempotent(7, 0, sequence), "a=1"))
+			_, err := l.Stage(t, 0, logtest.KeyedBatch(timestamp, idempotent(7, 0, sequence), "a=1"))
 			return err
 		}
-		check(send(0))
-		for l.Size() < 2*originalSearchBytes {
-			must(l.Append(t, 0, logtest.Batch(1, 100, 1000, nil), Client))
+		fillTo := func(size int64) {
+			for l.Size() < size {
+				must(l.Append(t, 0, logtest.Batch(1, 100, 1000, nil), Client))
+			}
 		}
+		fillTo(originalSearchBytes)
+		check(send(0))
+		fillTo(3 * originalSearchBytes)
 		for sequence := range int32(producer.BatchesKept + 1) {
 			check(send(1 + sequence))
 		}
 		for b.Loop() {
-			expectErr("the retry", send(0), producer.ErrOutOfOrder)
+			expectErr("the retry", send(0), want)
 		}
 	})
 }

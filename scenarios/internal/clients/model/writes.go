@@ -52,7 +52,7 @@ func (c *Client) CheckWrites(topic *client.Topic) {
 			w.begin()
 			continue
 		}
-		c.step("write", w.next, w.next, w.next, w.next, w.retry, w.retry, w.reuse, w.gap, w.nextEpoch, w.invalid, w.deleteRecords, w.readBack)
+		c.step("write", w.next, w.next, w.next, w.next, w.retry, w.retry, w.reuse, w.gap, w.nextEpoch, w.invalid, w.deleteRecords, w.readBack, w.overtake)
 	}
 }
 
@@ -149,8 +149,23 @@ func (w *writer) next() {
 
 // retry resends an acknowledged batch. The broker must answer any of the last five with its original offset,
 // and an older one too if it still has the original. Otherwise it answers as Kafka does.
-func (w *writer) retry() {
-	back := w.Rand.IntN(min(8, len(w.acked)))
+func (w *writer) retry() { w.resend(w.Rand.IntN(min(8, len(w.acked)))) }
+
+// overtake retries a batch after five later ones and some of another producer, as the Java producer does when a leader
+// hangs. The sequences then do not tell the broker where the original is.
+func (w *writer) overtake() {
+	for range 1 + w.Rand.IntN(3) {
+		w.produce(w.batch(anonymous, 1+w.Rand.Int32N(3)))
+	}
+	for i := 0; i < 5 && len(w.acked) > 0; i++ {
+		w.next()
+	}
+	if len(w.acked) > 5 {
+		w.resend(5)
+	}
+}
+
+func (w *writer) resend(back int) {
 	old := w.acked[len(w.acked)-1-back]
 	code, offset := w.produce(old.bytes)
 	mayBeGone := old.offset < w.deletedBelow || w.Run.Tiers != nil
