@@ -47,7 +47,7 @@ func TestForwardedAndDirectChangesAreAudited(t *testing.T) {
 			t.Errorf("a forbidden name got %v", kerr.ErrorForCode(code))
 		}
 	}
-	create("orders") // only the next response has the topic's ID
+	create("orders") // on a slow machine, only the next response has the topic's ID
 	deletion := &kmsg.DeleteTopicsRequest{Version: 6, TimeoutMillis: int32(patience.Milliseconds()), Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: create("orders").TopicID}}}
 	(&running{t: t, addr: c.members[0].control}).raw().ask(deletion)
 	if err := broker.stop(); err != nil {

@@ -12,6 +12,7 @@ import (
 	"seedlog/node/internal/limits/throttle"
 	"seedlog/node/internal/mirroring/manager"
 	"seedlog/node/internal/rpc/logreport"
+	"seedlog/node/internal/rpc/peerpool"
 	"seedlog/node/internal/rpc/txnrpc"
 	"seedlog/node/meta"
 	"seedlog/node/quorum"
@@ -34,6 +35,7 @@ type brokerRole struct {
 	assigner    *assigner
 	groups      *coord.Coordinator
 	txns        *txnrpc.Broker
+	peers       *peerpool.Pool // connections of the request handlers
 	shares      *shareGroups
 	mirrors     *manager.Manager
 	shards      *hosted.Listener // loads and unloads each coordinator partition's state as its leadership moves
@@ -65,6 +67,7 @@ func newBrokerRole(s *services, h *handles) *brokerRole {
 		RT: e.RT, Tasks: b.tasks, Events: e.Events, Config: e.settings.Load, Image: e.image.Load,
 		Dial: s.security.brokerClient, Replicas: b.replicas, Groups: b.groups,
 	})
+	b.peers = peerpool.New(peerpool.Env{RT: e.RT, Config: e.settings.Load, Image: e.image.Load, Dial: s.security.brokerClient}, "new leaders")
 	b.shares = newShareGroups(e, shareDeps{
 		tasks: b.tasks, replicas: b.replicas, groups: b.groups, forwarding: s.routers.forwarding,
 		dial: s.security.brokerClient, highWatermark: b.highWatermark, createStateTopic: b.createShareStateTopic,
@@ -178,7 +181,7 @@ func (b *brokerRole) serve() {
 	d.ShareState, d.ShareLag, d.ShareFetches = b.shares.state, b.shares.lag, b.shares.fetches
 	d.StoreProblem, d.Watchdog, d.CheckSecurity = b.objects.problem, b.impairments.watchdog, b.security.authn.Check
 	d.Backup, d.BackupHealth, d.AwaitBackup = b.backup.serve, b.backup.health, b.backup.await
-	d.Producers = b.producers
+	d.Producers, d.Peers = b.producers, b.peers
 	b.producers.Recount()
 	b.serving = task.NewGroup(b.env.RT, "serving")
 	b.service.Store(api.New(d, api.Broker))
@@ -188,6 +191,7 @@ func (b *brokerRole) serve() {
 // stop ends the broker's connections and tasks, and closes its replicas.
 func (b *brokerRole) stop(t *task.T) {
 	b.txns.Close()
+	b.peers.Close()
 	b.shares.close()
 	b.mirrors.Close()
 	b.backup.close()

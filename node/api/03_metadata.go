@@ -120,8 +120,8 @@ const autoCreateMax = 1000
 
 // autoCreate creates the requested topics that image lacks, and returns the error code to report for each.
 //
-// As in Kafka, a topic that was just created is still reported as unknown. Its leaders may not know it yet, and
-// would drop records with acks=0. They learn of it while the client backs off.
+// Kafka reports a topic that was just created as unknown, but kafka-go and KafkaJS do not ask again. So a topic has no
+// error here if its leaders accept records in time.
 func (s *Service) autoCreate(t *task.T, r *conn.Request, image *meta.Image, req *kmsg.MetadataRequest) (codes map[string]int16) {
 	var missing []string
 	seen := make(map[string]bool)
@@ -147,7 +147,16 @@ func (s *Service) autoCreate(t *task.T, r *conn.Request, image *meta.Image, req 
 			missing = append(missing, name)
 		}
 	}
-	return s.createMissing(t, r, missing)
+	codes, created := s.createMissing(t, r, missing)
+	if len(created) > 0 {
+		ready := s.awaitLeaders(t, created)
+		for _, name := range created {
+			if ready[name] {
+				codes[name] = 0
+			}
+		}
+	}
+	return codes
 }
 
 func (s *Service) describeRequestedTopic(c *caller, image *meta.Image, requested *kmsg.MetadataRequestTopic, listener string, req *kmsg.MetadataRequest) kmsg.MetadataResponseTopic {

@@ -21,10 +21,11 @@ import (
 func (s *Service) CreateMissing(t *task.T, names []string) { s.createMissing(t, nil, names) }
 
 // createMissing is like CreateMissing, but creates the topics on behalf of the client that sent r. If r is
-// nil, it creates them on behalf of the broker. It returns each topic's error code for a Metadata response.
-func (s *Service) createMissing(t *task.T, r *conn.Request, names []string) (codes map[string]int16) {
+// nil, it creates them on behalf of the broker. It returns each topic's error code for a Metadata response that
+// does not describe the topic, and the topics that the controller now has.
+func (s *Service) createMissing(t *task.T, r *conn.Request, names []string) (codes map[string]int16, created []string) {
 	if len(names) == 0 {
-		return nil
+		return nil, nil
 	}
 	cfg := s.Config()
 	create := kmsg.NewPtrCreateTopicsRequest()
@@ -51,6 +52,9 @@ func (s *Service) createMissing(t *task.T, r *conn.Request, names []string) (cod
 	codes = map[string]int16{}
 	for _, topic := range s.createImplicitly(t, r, create) {
 		codes[topic.Topic] = kerr.UnknownTopicOrPartition.Code
+		if topic.ErrorCode == 0 || topic.ErrorCode == kerr.TopicAlreadyExists.Code {
+			created = append(created, topic.Topic)
+		}
 		if topic.ErrorCode == kerr.PolicyViolation.Code && topicpolicy.NamesRule(topic.ErrorMessage) {
 			codes[topic.Topic] = topic.ErrorCode
 		}
@@ -58,7 +62,7 @@ func (s *Service) createMissing(t *task.T, r *conn.Request, names []string) (cod
 			s.warnTooFewBrokers(t, topic.Topic)
 		}
 	}
-	return codes
+	return codes, created
 }
 
 // createImplicitly creates topics that a request of another API needs. r is that request, or nil if the broker

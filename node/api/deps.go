@@ -17,6 +17,7 @@ import (
 	"seedlog/node/internal/limits/throttle"
 	"seedlog/node/internal/logs/setaside"
 	"seedlog/node/internal/mirroring/manager"
+	"seedlog/node/internal/rpc/peerpool"
 	"seedlog/node/internal/rpc/txnrpc"
 	"seedlog/node/internal/security/audit"
 	"seedlog/node/internal/share/sharefetch"
@@ -57,6 +58,8 @@ type Deps struct {
 	Audit *audit.Trail
 	// Loggers controls the node's log levels. It may be nil.
 	Loggers event.Loggers
+	// Peers reaches the leaders of automatically created topics. It may be nil; then only this broker counts as ready.
+	Peers *peerpool.Pool
 	// Txns may be nil; then transactions are not served.
 	Txns *txnrpc.Broker
 	// ShareState may be nil; then no share coordinator is available.

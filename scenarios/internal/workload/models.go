@@ -42,6 +42,7 @@ func drawModels(r *harness.Run, c *Clients) {
 	addModel(r, c, harness.AdminModels, "administrator", func(m *model.Client) { m.Administer(topics) })
 	addModel(r, c, harness.AdminModels, "recreator", func(m *model.Client) { m.CheckRecreation("recreated") })
 	addModel(r, c, harness.AdminModels, "topic-model", func(m *model.Client) { m.CheckTopicChanges("changed") })
+	addModel(r, c, harness.AdminModels, "auto-creator", func(m *model.Client) { m.CheckAutoCreation("automatic-") })
 	topic := &client.Topic{Name: "aged", Partitions: 1, Replication: int16(min(3, len(r.BrokerNodes))), MaxBatchBytes: 600}
 	if addModel(r, c, harness.WriteModel, "write-model", func(m *model.Client) { m.CheckWrites(topic) }) {
 		createAged(r, topic)

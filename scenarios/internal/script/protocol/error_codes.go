@@ -2,7 +2,6 @@ package protocol
 
 import (
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -45,31 +44,6 @@ func errorCodes(r *harness.Run) {
 			}
 			_, err := p.Call(t, kmsg.NewPtrApiVersionsRequest())
 			s.Must(err != nil && !errors.Is(err, net.ErrTimeout), checker.KafkaErrorCodes, "the connection stays open after an error under acks=0: %v", err)
-		})
-	})
-}
-
-// automaticCreation checks that a client must ask twice for a new topic, as in Kafka. Without that pause, its first
-// records could reach leaders that do not know the topic yet.
-func automaticCreation(r *harness.Run) {
-	r.Set("auto.create.topics.enable", "true")
-	script.Single(r, func(s *script.Script) {
-		s.Topic("old", 1)
-		s.Client("ask twice in each version", func(t *task.T, p *client.Plain) {
-			for version := range int16(14) {
-				req := wire.Metadata(version, fmt.Sprint("new-", version), "old")
-				req.AllowAutoTopicCreation = true
-				for leaders, want := range []*kerr.Error{kerr.UnknownTopicOrPartition, nil} {
-					resp, err := p.Call(t, req)
-					if !s.NoError(err, "Metadata") {
-						return
-					}
-					topics := resp.(*kmsg.MetadataResponse).Topics
-					s.ExpectCode(topics[0].ErrorCode, want, "Metadata for a new topic")
-					s.ExpectCode(topics[1].ErrorCode, nil, "Metadata for an existing topic")
-					s.Must(len(topics[0].Partitions) == leaders, checker.KafkaErrorCodes, "the new topic has %d partitions, want %d", len(topics[0].Partitions), leaders)
-				}
-			}
 		})
 	})
 }

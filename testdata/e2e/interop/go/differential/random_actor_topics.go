@@ -54,7 +54,8 @@ func (a *actor) readTopics() fields {
 	return f
 }
 
-// metadata waits for the topics that the request creates. Kafka creates them after it has responded.
+// metadata waits for the topics that the request creates. Kafka creates them after it has responded, whereas
+// Seedlog describes them at once. So the first response of Seedlog is compared with the one that Kafka gives afterwards.
 func (a *actor) metadata(req *kmsg.MetadataRequest) outcome {
 	resp := a.send(req)
 	r, ok := resp.(*kmsg.MetadataResponse)
@@ -63,6 +64,7 @@ func (a *actor) metadata(req *kmsg.MetadataRequest) outcome {
 			if t.ErrorCode == kerr.UnknownTopicOrPartition.Code {
 				a.retry(kmsg.Metadata, 12, `Topics:[{Topic:`+*t.Topic+`}]`)
 				a.settle()
+				resp = a.send(req)
 			}
 		}
 		a.readTopics()

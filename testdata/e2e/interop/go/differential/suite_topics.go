@@ -9,6 +9,8 @@ import (
 var topicsAllowed = []allowance{
 	{"DescribeTopicPartitions v0: ResponsePartitionLimit:0", "*",
 		"Seedlog takes an unset limit as the broker's limit. Kafka returns one partition per page."},
+	{"Metadata v12: Topics:[{Topic:~auto}] AllowAutoTopicCreation:true", "Topics[*auto]*",
+		"Seedlog describes the topic that the request has created, because kafka-go and KafkaJS do not ask again. Kafka reports it as unknown."},
 }
 
 func topics(p *pair) {
