@@ -1,0 +1,88 @@
+package replica
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/clock"
+	"seedlog/clock/task"
+	"seedlog/node/internal/rpc/producersync"
+	"seedlog/storage"
+)
+
+// historyRemote answers queries for producer state from the logs of broker 3, except those that it lets time out.
+type historyRemote struct {
+	c      *cluster
+	silent func(addr, topic string) bool
+}
+
+func (historyRemote) Close() {}
+
+func (r historyRemote) Do(t *task.T, addr string, req kmsg.Request, until clock.Instant) (kmsg.Response, error) {
+	topic := req.(*kmsg.ListOffsetsRequest).Topics[0]
+	if r.silent(addr, topic.Topic) {
+		t.Sleep(until)
+		return nil, errCut
+	}
+	q, _ := producersync.Asked(&topic.Partitions[0])
+	out := kmsg.ListOffsetsResponseTopic{Topic: topic.Topic, Partitions: make([]kmsg.ListOffsetsResponseTopicPartition, 1)}
+	q.Respond(t, r.c.part(3, Key{Topic: q.TopicID}).Log(), &out.Partitions[0])
+	return &kmsg.ListOffsetsResponse{Topics: []kmsg.ListOffsetsResponseTopic{out}}, nil
+}
+
+// leadWithoutHistory makes broker 1 the leader of a new topic whose producer state only broker 3 has. It returns a
+// function that reports whether broker 1 has copied that state.
+func (c *cluster) leadWithoutHistory(topic byte, replicas ...int32) (copied func() bool) {
+	k := c.create(topic, replicas...)
+	c.elect(k, -1, replicas...)
+	c.publish()
+	check(c.part(1, k).Log().TruncateFullyAt(c.tk, 10))
+	for range 10 {
+		must(c.part(3, k).Log().Append(c.tk, 0, oneRecord(), storage.Client))
+	}
+	copied = func() bool {
+		_, missing := storage.ProducerHistory{Log: c.part(1, k).Log()}.Missing()
+		return !missing
+	}
+	expect("the state is there before the election", copied(), false)
+	c.elect(k, 1, replicas...)
+	c.publish(1)
+	return copied
+}
+
+func withHistoryRemote(t *testing.T, silent func(addr, topic string) bool, test func(*cluster)) {
+	inCluster(t, 3, map[string]string{"replica.lag.time.max.ms": "600000"}, func(c *cluster) {
+		c.isolated[2], c.isolated[3] = true, true // no follower fetches
+		c.brokers[1].m.env.dial = func(string) Remote { return historyRemote{c, silent} }
+		test(c)
+	})
+}
+
+func TestASilentBrokerDelaysTheBackgroundCopyOfProducerStateOnlyOnce(t *testing.T) {
+	withHistoryRemote(t, func(addr, _ string) bool { return addr == "h:2" }, func(c *cluster) {
+		var copies []func() bool
+		for topic := range byte(10) {
+			copies = append(copies, c.leadWithoutHistory(1+topic, 1, 2, 3))
+		}
+		c.tk.Sleep(c.tk.Now().Add(2 * historyTimeout))
+		for i, copied := range copies {
+			expect(fmt.Sprintf("topic %d has its producer state", 1+i), copied(), true)
+		}
+	})
+}
+
+func TestAPartitionWhoseProducerStateTimesOutLetsOthersGoFirst(t *testing.T) {
+	for _, later := range []time.Duration{100 * time.Millisecond, historyTimeout + 100*time.Millisecond} {
+		slow := "topic1"
+		withHistoryRemote(t, func(_, topic string) bool { return topic == slow }, func(c *cluster) {
+			first := c.leadWithoutHistory(1, 1, 3)
+			c.tk.Sleep(c.tk.Now().Add(later))
+			c.until("the second topic has its producer state", c.leadWithoutHistory(2, 1, 3))
+			slow = ""
+			c.until("the first topic has its producer state", first)
+		})
+	}
+}
