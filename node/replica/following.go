@@ -228,10 +228,10 @@ func (p *Partition) Serves(currentEpoch int32, anyReplica bool) (epoch int32, le
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	// An elected replica must not serve as a follower while it recovers from the object store or its log is repaired.
-	// Clients take it for the leader. They would see an old high watermark, or reset their offsets after OFFSET_OUT_OF_RANGE.
-	elected := p.reg.Leader == p.env.self || p.failedToLead
-	follows := p.leader == nil && !p.closed && !elected
+	// A replica serves as a follower only if it knows that it is not elected. Otherwise clients may take it for the leader.
+	// They would see an old high watermark, or reset their offsets after OFFSET_OUT_OF_RANGE.
+	notElected := p.reg.LeaderEpoch >= 0 && p.reg.Leader != p.env.self
+	follows := p.leader == nil && !p.closed && notElected
 	if follows && anyReplica && !p.missesDeletion() {
 		if err := partition.CheckEpoch(currentEpoch, p.reg.LeaderEpoch); err != nil {
 			return -1, false, fmt.Errorf("%s: %w", p, err)

@@ -79,7 +79,6 @@ type Partition struct {
 	leader          *partition.Leader      // nil unless this broker leads
 	reg             partition.Registration // the partition's leader, epochs, replicas and ISR in the newest metadata
 	brokers         standings              // the state of the replicas' brokers in the newest metadata
-	failedToLead    bool                   // the replica is elected, but could not begin its epoch, so reg is stale
 	closed          bool                   // the replica was removed, or the node is stopping
 	syncing         bool                   // a task is syncing the log
 	unsettled       bool                   // the pending ISR proposal must be sent again

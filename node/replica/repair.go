@@ -82,7 +82,7 @@ func (p repairable) DropDamaged(t *task.T, leaderEpoch int32, offset int64) bool
 func (p *Partition) Repairing() bool { return p.log.Unloaded() || p.reloading.Load() > 0 }
 
 // registration returns the partition's state in the newest metadata. It does not use p.reg, because p.reg is
-// stale if the replica failed to become leader.
+// stale until the replica has taken its role.
 func (p *Partition) registration() partition.Registration {
 	if state := p.env.image.Load().Partition(p.key.Topic, p.key.Partition); state != nil {
 		return registration(state)

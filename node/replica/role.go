@@ -8,7 +8,9 @@ import (
 	"seedlog/node/partition"
 )
 
-// applyRole makes the replica a leader or a follower. An unregistered broker never leads.
+// applyRole makes the replica a leader or a follower. An elected replica that cannot lead steps down: it
+// takes the new leader epoch as a follower of itself, and so serves nobody. That applies if its broker is unregistered,
+// if it must first recover from the object store, and if it fails to begin the epoch.
 func (p *Partition) applyRole(t *task.T, state *meta.Partition, registered bool) error {
 	p.mu.Lock()
 	p.brokers.state = state
@@ -26,9 +28,7 @@ func (p *Partition) applyRole(t *task.T, state *meta.Partition, registered bool)
 	}
 	err := p.lead(t, reg)
 	if err != nil {
-		p.mu.Lock()
-		p.failedToLead = true
-		p.mu.Unlock()
+		p.follow(t, reg)
 	}
 	return err
 }
@@ -90,7 +90,7 @@ func (p *Partition) lead(t *task.T, reg partition.Registration) error {
 	// An earlier leader may have acknowledged a DeleteRecords, which followers must apply before they join the
 	// ISR.
 	p.leader.RequireLogStart(p.log.LogStartOffset())
-	p.reg, p.failedToLead = reg, false
+	p.reg = reg
 	p.raiseHighWatermark() // consumers must not see the stale high watermark from the checkpoint
 	p.mu.Unlock()
 	p.syncTail(t)
@@ -119,7 +119,6 @@ func (p *Partition) follow(t *task.T, reg partition.Registration) {
 	began := reg.LeaderEpoch > p.reg.LeaderEpoch
 	led := p.leader != nil
 	p.leader, p.reg = nil, reg
-	p.failedToLead = false
 	p.mu.Unlock()
 	p.notifyWaiters()
 	if led {
