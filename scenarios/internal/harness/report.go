@@ -13,6 +13,9 @@ const (
 	violationsShown = 3
 	violationBytes  = 600
 	stackLinesShown = 14
+	causeLinesShown = 5  // of a model
+	modelLinesShown = 24 // its steps and stack together
+	stepBytes       = 150
 )
 
 // Report returns the summary from Line. For a failure it adds what fits on one screen: the invariant in words, the
@@ -31,7 +34,8 @@ func (r *Result) Report() string {
 		lines = append(lines, short.Error())
 	}
 	if r.Found() == checker.MatchesModel { // the violation lists the model's last steps, and there are no nodes
-		return strings.Join(append(lines, r.Verdict.Violations[0].Error(), "replay: "+r.Replay()), "\n  ")
+		lines = append(lines, modelSummary(r.Verdict.Violations[0].Error()), "replay: "+r.Replay(), "add -details for the whole message, more steps and the stack")
+		return strings.Join(lines, "\n  ")
 	}
 	violations := r.Verdict.Violations
 	for _, v := range violations[:min(len(violations), violationsShown)] {
@@ -50,6 +54,28 @@ func (r *Result) Report() string {
 	}
 	lines = append(lines, "add -details for all violations, a longer timeline, the seed's choices and the tasks' stacks")
 	return strings.Join(lines, "\n  ")
+}
+
+// modelSummary shortens a model's failure, which has its cause, its last steps and, after a panic, a stack.
+func modelSummary(failure string) string {
+	const heading = "  last steps of case "
+	failure, stack, panicked := strings.Cut(failure, "\ngoroutine ")
+	cause, rest, hasSteps := strings.Cut(strings.TrimSpace(failure), "\n"+heading)
+	lines := strings.SplitN(cause, "\n", causeLinesShown) // Clip joins and shortens the remainder
+	var frames []string
+	if panicked {
+		frames = strings.Split(panicSite(stack), "\n")
+	}
+	if hasSteps {
+		steps := strings.Split(rest, "\n")
+		lines = append(lines, heading+steps[0])
+		lines = append(lines, steps[max(1, len(steps)+len(frames)-modelLinesShown):]...)
+	}
+	summary := []string{timeline.Clip(lines[0], violationBytes)}
+	for _, line := range append(lines[1:], frames...) {
+		summary = append(summary, timeline.Clip(line, stepBytes))
+	}
+	return strings.Join(summary, "\n")
 }
 
 // panicSite returns the innermost frames of a stack, from the call that panicked.

@@ -37,6 +37,7 @@ func run(t *model.T) {
 		"produce":         {Weight: 3, Do: m.produceSome},
 		"replicate":       {Weight: 3, Do: m.replicateSome},
 		"propose":         {Weight: 3, Do: m.proposeISR},
+		"late-propose":    {Weight: 1, Do: m.proposeLate},
 		"heartbeat":       {Weight: 3, Do: m.beat},
 		"stale-heartbeat": {Weight: 1, Do: m.staleHeartbeat},
 		"producer-ids":    {Weight: 1, Do: m.allocateProducerIDs},
@@ -74,6 +75,7 @@ type machine struct {
 	oracle
 	activatedAt    clock.Instant
 	nextProducerID int64
+	applied        []*kmsg.AlterPartitionRequest // the requests that have changed a partition
 }
 
 const brokers = 5
@@ -188,13 +190,30 @@ func (m *machine) proposeISR() {
 	}
 	req.Topics = append(req.Topics, x)
 	resp := m.ask(req).(*kmsg.AlterPartitionResponse)
-	if after := m.image.Partition(k.topic, k.id); stale == 5 && after.PartitionEpoch > p.PartitionEpoch+1 {
+	after := m.image.Partition(k.topic, k.id)
+	if after.PartitionEpoch > p.PartitionEpoch {
+		m.applied = append(m.applied, req)
+	}
+	if stale == 5 && after.PartitionEpoch > p.PartitionEpoch+1 {
 		m.t.Fatalf("named twice, it was changed twice: %+v from %+v", *after, *p)
 	}
 	for i := 0; i < len(resp.Topics) && (stale > 0 && stale < 5 || stale == 7 || req.BrokerID != p.Leader); i++ {
 		if resp.Topics[i].Partitions[0].ErrorCode == 0 {
 			m.t.Fatalf("a proposal of stale kind %d is accepted", stale)
 		}
+	}
+}
+
+// proposeLate delivers an AlterPartition request again, as a leader does that got no response. The partition may have
+// another leader or other replicas by now, or be deleted. The request must change nothing.
+func (m *machine) proposeLate() {
+	if len(m.applied) == 0 {
+		return
+	}
+	from := len(m.log)
+	m.ask(model.Pick(m.t, "request", m.applied))
+	if len(m.log) > from {
+		m.t.Fatalf("a repeated AlterPartition request writes %d records", len(m.log)-from)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 // Consumer is the model of consumer groups (KIP-848).
 var Consumer = model.Model{
 	Name: "consumer-group", Doc: "a partition has one owner, also while a group changes its protocol (I25, I27)", Run: runConsumer, Cases: 6,
+	Probes: []string{"late-heartbeat"},
 }
 
 func runConsumer(t *model.T) {
@@ -33,7 +34,11 @@ func runConsumer(t *model.T) {
 		"leave":     {Weight: 1, Do: by(g.leave)},
 		"failover":  {Weight: 1, Do: g.Boot},
 		"inspect":   {Weight: 2, Do: g.inspect},
-	}, g.checkMembers)
+		"late":      {Weight: 2, Do: g.lateHeartbeat(func(id string, epoch int32) int16 { return g.Beat(grouptest.BeatOf(id, epoch)).ErrorCode })},
+	}, func() {
+		g.checkMembers()
+		g.noteEpochs()
+	})
 }
 
 // consumers simulates a consumer group whose members follow the protocol, but are slow to revoke partitions

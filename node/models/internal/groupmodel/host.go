@@ -15,7 +15,8 @@ import (
 // host logs the steps of a grouptest.Host as those of a model.
 type host struct {
 	*grouptest.Host
-	t *model.T
+	t      *model.T
+	epochs map[string][]int32 // the member epochs that each member has had, in ascending order
 }
 
 func newHost(t *model.T, cfg group.Config) *host {

@@ -16,10 +16,12 @@ import (
 // Share is the model of share groups (KIP-932).
 var Share = model.Model{
 	Name: "share-group", Doc: "a share group agrees with the share coordinator on which partitions have state", Run: runShare, Cases: 12,
+	Probes: []string{"late-heartbeat"},
 }
 
 func runShare(t *model.T) {
-	h := grouptest.NewShareHost(consumerHost(t).Host)
+	base := consumerHost(t)
+	h := grouptest.NewShareHost(base.Host)
 	member := func() string { return model.Pick(t, "member", []string{"a", "b", "c"}) }
 	partitions := func(label string) []int32 { return model.Subset(t, label, 0, 2, 0, 1, 2, 3) }
 	ifRunning := func(do func()) func() {
@@ -48,7 +50,8 @@ func runShare(t *model.T) {
 		"restart":      {Weight: 1, Do: func() { h.Restart() }},
 		"refuse":       {Weight: 1, Do: func() { h.Refuse = kerr.CoordinatorNotAvailable.Code }},
 		"wait":         {Weight: 1, Do: func() { h.Advance(time.Duration(model.Range(t, "seconds", 1, 50)) * time.Second) }},
-	}, nil)
+		"late":         {Weight: 1, Do: base.lateHeartbeat(func(id string, epoch int32) int16 { return h.Heartbeat(id, epoch).ErrorCode })},
+	}, base.noteEpochs)
 	h.Refuse = 0
 	for range 4 {
 		h.Advance(time.Minute)

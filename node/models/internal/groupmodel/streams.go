@@ -15,6 +15,7 @@ import (
 // Streams is the random model test of streams groups (KIP-1071).
 var Streams = model.Model{
 	Name: "streams-group", Doc: "no two threads hold a task, and no process holds one twice (I25, I27)", Run: runStreams, Cases: 3,
+	Probes: []string{"late-heartbeat"},
 }
 
 func runStreams(t *model.T) {
@@ -55,7 +56,13 @@ func runStreams(t *model.T) {
 		"static leave": {Weight: 1, Do: beat(func(r *request) { r.MemberEpoch, r.Topology = -2, nil })},
 		"task offsets": {Weight: 1, Do: beat(func(r *request) { r.TaskOffsets = []kmsg.TaskOffset{{SubtopologyID: "0", Partition: 3, Offset: 7}} })},
 		"wait":         {Weight: 2, Do: beat(func(*request) { h.Advance(100 * time.Millisecond) })},
-	}, nil)
+		"late": {Weight: 2, Do: h.lateHeartbeat(func(id string, epoch int32) int16 {
+			old := h.Thread(id, nil)
+			old.Epoch = epoch
+			old.Send(old.Request())
+			return old.Last.Response.ErrorCode
+		})},
+	}, h.noteEpochs)
 	h.Advance(time.Hour)
 	h.Ask(group.Delete{Ticket: h.Ticket("delete"), Group: "g"})
 	h.checkEmpty()

@@ -30,7 +30,7 @@ type logView struct {
 
 // CheckReads reads random partitions and compares lookups by time, epoch and offset with what it read.
 func (c *Client) CheckReads(topics []*client.Topic) {
-	for c.pause(2 * time.Second) {
+	for c.pause(500 * time.Millisecond) {
 		topic := pick(c.Rand, topics...)
 		c.checkPartition(topic, c.Rand.Int32N(topic.Partitions))
 	}

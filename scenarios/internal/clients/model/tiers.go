@@ -66,7 +66,7 @@ func (v *logView) tierBorders() {
 // CheckTiers is like CheckReads, for tiered topics. It also checks the offsets at which the local log starts
 // and the remote log ends.
 func (c *Client) CheckTiers(topics []*client.Topic) {
-	for c.pause(time.Second) {
+	for c.pause(200 * time.Millisecond) {
 		topic := pick(c.Rand, topics...)
 		index := c.Rand.Int32N(topic.Partitions)
 		v := &logView{conn: c.dialLeader(topic, index), topic: topic, index: index, epoch: -1}

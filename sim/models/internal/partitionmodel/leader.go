@@ -158,13 +158,17 @@ func (l *leader) alterPartition() {
 	switch {
 	case l.respond != nil:
 		l.respond()
-		l.respond = nil
+		l.respond, l.n.respond = nil, nil
+	case l.n.respond != nil: // this response must change nothing
+		l.n.respond(l.core)
+		l.n.respond = nil
 	case l.pending != nil:
 		p := l.pending
 		code, reg := l.m.decide(*p)
 		if l.m.t.OneIn(4, "response lost") {
 			code = kerr.RequestTimedOut.Code
 		}
+		l.n.respond = func(later *partition.Leader) { later.Answered(*p, code, reg, l.m.now) }
 		l.respond = func() {
 			l.core.Answered(*p, code, reg, l.m.now)
 			if code == 0 {

@@ -14,14 +14,15 @@ import (
 // Model is the model-based test of replication.
 var Model = model.Model{
 	Name: "partition", Doc: "leaders move the ISR and the high watermark by Kafka's rules, and replicas agree (I1 to I7)", Run: run, Cases: 25,
-	Probes: []string{"diverged", "re-elected", "committed", "shrunk", "expanded"},
+	Probes: []string{"diverged", "re-elected", "committed", "shrunk", "expanded", "older-metadata"},
 }
 
 // cluster is three replicas and a controller.
 type cluster struct {
 	t         *model.T
 	nodes     [3]*replica
-	reg       partition.Registration // the leader and ISR in the controller's metadata
+	reg       partition.Registration   // the leader and ISR in the controller's metadata
+	history   []partition.Registration // the values of reg after each step, without repeats
 	brokers   [3]partition.Standing
 	committed []entry
 	named     map[position]int
@@ -39,10 +40,11 @@ func (m *cluster) Rack(id int32) (string, bool) { return [...]string{"a", "b", "
 func run(t *model.T) {
 	m := &cluster{t: t, named: map[position]int{}, minISR: model.Pick(t, "min.insync.replicas", []int{1, 1, 2, 2, 4})}
 	m.reg = partition.Registration{Replicas: []int32{0, 1, 2}, ISR: []int32{0, 1, 2}}
+	m.history = append(m.history, m.reg)
 	for i := range m.nodes {
 		m.nodes[i] = &replica{id: int32(i), reg: partition.Registration{Leader: -1, LeaderEpoch: -1, PartitionEpoch: -1}}
 		m.brokers[i] = partition.Standing{Known: true, Epoch: 1}
-		m.applyMetadata(m.nodes[i])
+		m.applyMetadata(m.nodes[i], m.reg)
 	}
 	onAny := func(do func(*replica)) func() { return func() { do(m.pick("broker")) } }
 	onLeader := func(do func(*replica)) func() {
@@ -57,7 +59,8 @@ func run(t *model.T) {
 		"produce":  {Weight: 8, Do: onLeader(m.produce)},
 		"fetch":    {Weight: 8, Do: onAny(m.fetch)},
 		"receive":  {Weight: 8, Do: onAny(m.receive)},
-		"metadata": {Weight: 5, Do: onAny(m.applyMetadata)},
+		"metadata": {Weight: 5, Do: onAny(func(n *replica) { m.applyMetadata(n, m.reg) })},
+		"lagging":  {Weight: 3, Do: onAny(m.applyEarlierMetadata)},
 		"alter":    {Weight: 10, Do: onLeader(func(n *replica) { n.leader.alterPartition() })},
 		"idle":     {Weight: 2, Do: onLeader(func(n *replica) { n.leader.idleFetch(m.pick("follower").id) })},
 		"stall":    {Weight: 1, Do: onLeader(func(n *replica) { n.leader.stall() })},
@@ -68,7 +71,12 @@ func run(t *model.T) {
 		"elect":    {Weight: 1, Do: onAny(func(n *replica) { m.elect(n.id) })},
 		"lose":     {Weight: 1, Do: onAny(m.lose)},
 		"fence":    {Weight: 1, Do: onAny(m.fence)},
-	}, m.check)
+	}, func() {
+		m.check()
+		if m.reg.PartitionEpoch != m.history[len(m.history)-1].PartitionEpoch {
+			m.history = append(m.history, m.reg)
+		}
+	})
 }
 
 func (m *cluster) expect(what string, got, want any) {
@@ -120,6 +128,8 @@ type replica struct {
 	reg    partition.Registration // the leader and ISR in this replica's metadata, which may lag
 	leader *leader
 	inbox  *fetchResponse
+	// respond delivers the controller's response that is on its way, if any, after the node has begun a later leader epoch.
+	respond func(*partition.Leader)
 }
 
 // fetchResponse is a Fetch response in flight.
@@ -140,16 +150,25 @@ func (m *cluster) pick(what string) *replica {
 	return m.nodes[model.Range(m.t, what, 0, 2)]
 }
 
-// applyMetadata gives a node the newest metadata.
-func (m *cluster) applyMetadata(n *replica) {
-	reg := m.reg
+// applyEarlierMetadata gives a node the metadata that it has already, or any later version. A leader may know a newer ISR
+// than that from an AlterPartition response.
+func (m *cluster) applyEarlierMetadata(n *replica) {
+	from := slices.IndexFunc(m.history, func(reg partition.Registration) bool { return reg.PartitionEpoch >= n.reg.PartitionEpoch })
+	m.applyMetadata(n, model.Pick(m.t, "version", m.history[from:]))
+}
+
+// applyMetadata gives a node a version of the metadata.
+func (m *cluster) applyMetadata(n *replica, reg partition.Registration) {
 	reg.ISR = slices.Clone(reg.ISR)
 	switch {
+	case reg.Leader == n.id && n.leader != nil && n.reg.LeaderEpoch == reg.LeaderEpoch:
+		if reg.PartitionEpoch < n.leader.reg.PartitionEpoch {
+			m.t.Reach("older-metadata")
+		}
+		m.expect("the metadata is applied", n.leader.core.Update(reg, m.now), reg.PartitionEpoch > n.leader.reg.PartitionEpoch)
+		n.leader.update(reg)
 	case reg.PartitionEpoch <= n.reg.PartitionEpoch:
 		return
-	case reg.Leader == n.id && n.leader != nil && n.reg.LeaderEpoch == reg.LeaderEpoch:
-		n.leader.core.Update(reg, m.now)
-		n.leader.update(reg)
 	case reg.Leader == n.id:
 		n.epochs.Assign(reg.LeaderEpoch, n.end())
 		n.leader = newLeader(m, n, reg)
@@ -283,9 +302,9 @@ func (m *cluster) lose(n *replica) {
 	n.log = n.log[:model.Range[int64](m.t, "left", 0, n.end())]
 	n.epochs.TruncateFromEnd(n.end())
 	n.hw = min(n.hw, n.end())
-	n.leader, n.inbox = nil, nil
+	n.leader, n.inbox, n.respond = nil, nil, nil
 	n.reg.PartitionEpoch = -1
-	m.applyMetadata(n)
+	m.applyMetadata(n, m.reg)
 }
 
 func (m *cluster) check() {
