@@ -103,9 +103,10 @@ func TestReadersWaitForTieredRecords(t *testing.T) {
 
 	s.await("", "group seek shared --share --to start --topic t", "")
 	s.expect(0, "", "config alter --broker-defaults -c "+rate+"1", "")
+	s.expect(0, "", "config alter --group new -c share.auto.offset.reset=earliest", "")
 	for _, command := range []string{
 		"consume t -o start -e --timeout-ms 100", "consume t -o start --timeout-ms 100", "consume t -o start -g g --timeout-ms 100",
-		"consume t --share-group shared --timeout-ms 100", "bench consume t --timeout 100ms",
+		"consume t --share-group shared --timeout-ms 100", "consume t --share-group new --timeout-ms 100", "bench consume t --timeout 100ms",
 	} {
 		s.expect(1, "", command, "records are unread")
 	}
@@ -220,6 +221,24 @@ func TestConsumeIsCompleteOrFailsWhenTheLogChanges(t *testing.T) {
 	s.expect(0, "", "topic delete t", "")
 	s.await("", "topic create t", "")
 	finish(1, "")
+}
+
+func TestAGroupStartsWhereTheLogWasWhenConsumeBegan(t *testing.T) {
+	t.Parallel()
+	b, _ := runningBroker(t, "offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=1500")
+	s := shell{t, b.Addr}
+	s.expect(0, numbers(0, 9), "produce t", "")
+	cmd, _, out := s.start("consume t -g joining -o -3 -e")
+	s.await("", "group list", "joining")
+	s.expect(0, numbers(10, 19), "produce t", "")
+	got, err := io.ReadAll(out)
+	if err := errors.Join(err, cmd.Wait()); err != nil || string(got) != numbers(7, 9) {
+		t.Errorf("the last three records are %q: %v", got, err)
+	}
+
+	s.expect(0, "", "topic delete-records t --partition 0 --offset 15", "")
+	s.expect(0, "", "consume t -g joining -e", "the group skips offsets 15 to 19")
+	s.prints("consume t -g joining -o -2 -e", numbers(18, 19))
 }
 
 func TestOutputThatIsClosedOrFull(t *testing.T) {

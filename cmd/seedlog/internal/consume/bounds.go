@@ -78,6 +78,9 @@ func (b bounds) warnOfDeletedStart(w io.Writer, p topicPartition, from position)
 	}
 	if start := b.starts[p.topic][p.partition].Offset; isExact && wanted < start {
 		fmt.Fprintf(w, "Warning: offset %d of %s is deleted. The log starts at %d.\n", wanted, p, start)
+		if first, _ := b.firstToRead(p, from); first > start {
+			fmt.Fprintf(w, "Warning: the group skips offsets %d to %d of %s, because --offset applies there. Use -o start to read them.\n", start, first-1, p)
+		}
 	}
 }
 
@@ -141,9 +144,11 @@ func (f *consumeFlags) findEnds(ctx context.Context, cl *kgo.Client, topics []st
 			b.warnOfDeletedStart(notes, key, f.from)
 			next, committed := b.firstToRead(key, f.from)
 			resumed, hasRecords = resumed || committed, hasRecords || start < max(end, mark)
-			s := &span{topicID: b.topics[topic].ID, next: next, end: openEnd}
+			s := &span{topicID: b.topics[topic].ID, next: next, end: openEnd, logStart: start}
 			if !follows {
 				s.end = min(end, f.to.resolve(start, end, -1))
+			}
+			if s.end == end {
 				b.warnOfOpenTransaction(notes, key)
 			}
 			if s.next < s.end {

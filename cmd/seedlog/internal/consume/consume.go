@@ -219,6 +219,9 @@ func (f *consumeFlags) options(topics []string, left *remaining) []kgo.Opt {
 		from[topic][partition] = at
 	}
 	switch {
+	case f.group != "" && left != nil:
+		opts = append(opts, kgo.ConsumerGroup(f.group), kgo.AutoCommitMarks(), left.pinStarts())
+		start = kgo.NewOffset().AtStart()
 	case f.group != "":
 		opts = append(opts, kgo.ConsumerGroup(f.group), kgo.AutoCommitMarks())
 	case left != nil:

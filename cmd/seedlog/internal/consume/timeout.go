@@ -12,9 +12,11 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/groups"
+	"seedlog/cmd/seedlog/internal/settings"
 )
 
 // Positions holds the offset after the last record that a consumer has received from each partition.
@@ -103,19 +105,28 @@ func (r *reader) checkShareLag(ctx context.Context) error {
 	if len(d.Members) > 1 {
 		return nil
 	}
+	left := r.newRemaining(r.admin, r.topics, io.Discard)
+	left.committedOnly = true // the group receives at least these records, whatever its share.isolation.level
+	fromStart := r.shareGroupStartsAtEarliest(ctx)
 	for _, topic := range r.topics {
-		if !slices.ContainsFunc(d.Partitions, func(p *groups.Progress) bool { return p.Topic == topic }) {
+		switch assigned := slices.ContainsFunc(d.Partitions, func(p *groups.Progress) bool { return p.Topic == topic }); {
+		case assigned:
+		case fromStart:
+			for partition := range topics[topic].Partitions {
+				left.spans[topicPartition{topic, partition}] = &span{topicID: topics[topic].ID, end: openEnd}
+			}
+		default:
 			fmt.Fprintf(r.notes, "Warning: %s may have unread records, because the share group has not assigned it yet.\n", topic)
 		}
 	}
-	left := r.newRemaining(r.admin, r.topics, io.Discard)
-	left.committedOnly = true // the group receives at least these records, whatever its share.isolation.level
 	for _, p := range d.Partitions {
 		key := topicPartition{p.Topic, p.Partition}
 		switch {
 		case !slices.Contains(r.topics, p.Topic):
 		case p.End == nil:
 			return fmt.Errorf("the end offset of %s is unknown", key)
+		case p.Lag == nil && fromStart:
+			left.spans[key] = &span{topicID: topics[p.Topic].ID, end: openEnd}
 		case p.Lag == nil && *p.End > 0:
 			fmt.Fprintf(r.notes, "Warning: %s may have unread records, because the share group has no start offset there yet.\n", key)
 		case p.Lag != nil && *p.Lag > 0:
@@ -124,4 +135,16 @@ func (r *reader) checkShareLag(ctx context.Context) error {
 	}
 	_, err = left.skipGaps(ctx, func() bool { return false })
 	return cmp.Or(err, left.unread())
+}
+
+// shareGroupStartsAtEarliest reports whether the share group will receive all records of a partition in which it has no
+// start offset yet. It returns false if the user may not read the group's settings.
+func (r *reader) shareGroupStartsAtEarliest(ctx context.Context) bool {
+	described, _ := settings.Describe(ctx, r.admin, settings.Resource{Type: kmsg.ConfigResourceTypeGroupConfig, Name: r.shareGroup}, true)
+	for _, d := range described {
+		if d.Name == "share.auto.offset.reset" {
+			return cli.Text(d.Value) == "earliest"
+		}
+	}
+	return false
 }
