@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlogtest"
 )
 
@@ -173,4 +174,24 @@ func TestTheExportOfANewClusterDeclaresNothing(t *testing.T) {
 	s.prints("export", "topics: []\n")
 	s.runAll("config alter --broker-defaults -c min.insync.replicas=2")
 	s.await("", "export", "min.insync.replicas: 2")
+}
+
+func TestExportWarnsOfTopicsThatACLsHide(t *testing.T) {
+	t.Parallel()
+	b, _ := runningBroker(t, withAuthorizer[0], "allow.everyone.if.no.acl.found=true")
+	s := shell{t, b.Addr}
+	s.runAll("topic create hidden")
+	s.expect(0, "1\n", "produce hidden", "")
+	if cli.MayHideTopics(t.Context(), s.client()) {
+		t.Error("topics count as hidden without any ACL")
+	}
+	warns := func() bool {
+		_, errs, code := runSeedlog(t, "", s.args("export --skip settings,users,acls,quotas")...)
+		return code == 0 && strings.Contains(errs, "you may not describe all topics")
+	}
+	s.runAll("acl add --allow-principal User:other --operation all --topic hidden")
+	eventually(t, "export notices one hidden topic", warns)
+	s.runAll("acl add --allow-principal User:other --operation all --topic * --cluster")
+	s.awaitFailure("acl list", "CLUSTER_AUTHORIZATION_FAILED")
+	eventually(t, "export warns a user who may not describe the cluster", warns)
 }

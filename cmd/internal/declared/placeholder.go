@@ -9,12 +9,14 @@ import (
 
 // placeholder matches the ways in which other tools name a variable. It leaves passwords such as pa$$word and $ecret alone.
 var placeholder = regexp.MustCompile(strings.Join([]string{
-	`\$\{[A-Za-z_][\w.-]*([:?+=][^}]*)?\}`,                        // ${NAME} and ${NAME:-default}: Compose and Spring
-	`(^|[:="'])\$([A-Z][A-Z\d_]+|[a-z]+(_[a-z\d]+)+)($|["'\s.-])`, // $NAME: shells and envsubst
-	`\$\([A-Za-z_][\w ./-]+\)`,                                    // $(NAME): Kubernetes and make
-	`\{\{-? *[.$]?[A-Za-z_][^{}]*\}\}`,                            // {{ name }}: Helm, Ansible and GitHub Actions
-	`^(%[A-Z][A-Z\d_]+%|\$[Ee]nv:\w+)$`,                           // Windows
-	`^\{ *(env|file) *:.*\}$`,                                     // this file's own form, but in quotes
+	`\$\{[A-Za-z_][\w.-]*([:?+=][^}]*)?\}`,                                          // ${NAME} and ${NAME:-default}: Compose and Spring
+	`(^|[:="'\s,./_-])\$([A-Z][A-Z\d_]+|[a-z]+(_[a-z\d]+)+)($|["'\s,./:-]|\$[A-Z])`, // $NAME: shells and envsubst
+	`^\$\w*(?i:pass|password|passwd|pwd|secret|token)$`,                             // $password and $shopSecret
+	`^(\$\{.+\}|\$\(.+\)|<%=.+%>)$`,                                                 // a whole expression of a shell or of ERB
+	`\$\([A-Za-z_][\w ./-]+\)`,                                                      // $(NAME): Kubernetes and make
+	`\{\{-? *[.$]?[A-Za-z_][^{}]*\}\}`,                                              // {{ name }}: Helm, Ansible and GitHub Actions
+	`^(%[A-Z][A-Z\d_]+%|\$[Ee]nv:\w+)$`,                                             // Windows
+	`^\{ *(env|file) *:.*\}$`,                                                       // this file's own form, but in quotes
 }, "|"))
 
 // providerReference matches ${provider:key}, which Apache Kafka resolves in the value of a setting.

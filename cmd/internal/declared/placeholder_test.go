@@ -13,6 +13,7 @@ func TestPlaceholdersAreRefused(t *testing.T) {
 		for _, value := range []string{
 			"${SHOP}", `"${SHOP:-x}"`, "${SHOP:x}", "a-${SHOP}-b", "$SHOP", "User:$SHOP", "$shop_password", "$(SHOP)", `"{{ .Values.SHOP }}"`,
 			"${{ secrets.SHOP }}", `"%SHOP%"`, "$env:SHOP", `"{env: SHOP}"`, "!env SHOP", "!!binary SHOP",
+			"a-$SHOP", "orders.$SHOP", "$SHOP$ENV", "$SHOP/key", "$password", "$shopPassword", "${1}", "${SHOP#x}", "$(cat SHOP | head)", "<%= SHOP %>",
 		} {
 			_, err := parse(strings.NewReader(field+value), "f", ".")
 			if err == nil || !strings.HasPrefix(err.Error(), "f:3: this ") || strings.Contains(err.Error(), "SHOP") {

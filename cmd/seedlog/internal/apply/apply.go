@@ -167,6 +167,9 @@ func ExportCommand() *cobra.Command {
 			}
 			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
 				warnings, err := declared.Export(ctx, cli.Bootstrap(cl), skip, c.OutOrStdout())
+				if err == nil && !slices.Contains(skip, "topics") && cli.MayHideTopics(ctx, cl) {
+					warnings = append(warnings, "you may not describe all topics, and the file has only those that you may")
+				}
 				for _, warning := range warnings {
 					c.PrintErrln("# Warning:", warning) // a YAML comment, because `docker exec -t` merges both streams
 				}

@@ -14,6 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+// madeUpTopic is a name that only a wildcard ACL covers.
+const madeUpTopic = "any-topic.seedlog"
+
 // CheckNoneHidden fails if a broker's log directories hold a topic that the user is not authorized to
 // describe. The callback `listed` reports whether a topic was in the Metadata response. An unlisted topic is
 // not necessarily hidden: it may have just been created or deleted.
@@ -38,9 +41,32 @@ func CheckNoneHidden(ctx context.Context, cl *kgo.Client, broker int32, dirs kad
 // made-up topic that only a wildcard ACL would cover. Use it instead of CheckNoneHidden for a broker that is
 // down.
 func WarnOfHiddenTopics(ctx context.Context, cl *kgo.Client, broker int32, w io.Writer) {
-	if hidden, _ := isHidden(ctx, cl, "any-topic.seedlog"); hidden {
+	if hidden, _ := isHidden(ctx, cl, madeUpTopic); hidden {
 		fmt.Fprintf(w, "Warning: you lack DESCRIBE on all topics, so broker %d may have replicas that this command does not see.\n", broker)
 	}
+}
+
+// MayHideTopics reports whether ACLs may keep topics out of the user's Metadata responses. A denial of single topics
+// shows only in the brokers' log directories, so it is found only if the user may describe those.
+func MayHideTopics(ctx context.Context, cl *kgo.Client) bool {
+	ctx, cancel := context.WithTimeout(ctx, ListTimeout)
+	defer cancel()
+	if hidden, _ := isHidden(ctx, cl, madeUpTopic); hidden {
+		return true
+	}
+	topics, err := Topics(ctx, cl)
+	if err != nil {
+		return false
+	}
+	listing, cancel := context.WithTimeout(ctx, BrokerTimeout) // a silent broker must leave time to check the others
+	defer cancel()
+	all, _ := kadm.NewClient(cl).DescribeAllLogDirs(listing, nil)
+	for broker, dirs := range all {
+		if errors.Is(CheckNoneHidden(ctx, cl, broker, dirs, topics.Has), kerr.TopicAuthorizationFailed) {
+			return true
+		}
+	}
+	return false
 }
 
 func isHidden(ctx context.Context, cl *kgo.Client, topic string) (bool, error) {
