@@ -32,6 +32,16 @@ func TestNoCommandDropsAnInputInSilence(t *testing.T) {
 	if got := s.expect(0, "", "topic list --format json --format text", "Warning: --format is given more than once"); got != "a\nb\n" {
 		t.Errorf("the topics are %q", got)
 	}
+	for command, warning := range map[string]string{
+		"consume a -e -n 1 --max-messages 2":               "--num is given more than once",
+		`produce a -f %k:%v\n --key k`:                     "--key replaces",
+		`produce a -f %p:%v\n -p 0`:                        "the partition that -f reads is ignored",
+		`produce a -f %v:%v\n`:                             "-f reads the key or the value more than once",
+		"topic reassign --list --topics a":                 "--topics and --broker-list are ignored",
+		"topic reassign --list --reassignment-json-file a": "--reassignment-json-file is ignored",
+	} {
+		s.expect(0, "1:2\n", command, "Warning: "+warning)
+	}
 	s.expect(0, "", "topic alter a -c cleanup.policy=delete --add-config segment.ms=9,cleanup.policy=[compact]", "Warning: cleanup.policy is given")
 }
 

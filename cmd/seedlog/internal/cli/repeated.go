@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,6 +19,8 @@ var (
 	}
 	// numericInputs are the other flags that name what a command works on.
 	numericInputs = []string{"broker", "controller-id", "id", "offset", "partition", "start-offset", "version"}
+	// flagAliases maps the second name of a flag to its first.
+	flagAliases = map[string]string{"max-messages": "num"}
 	// settingFlags are the repeatable flags whose values are name=value.
 	settingFlags = []string{"add-config", "config", "feature", "override", "set"}
 )
@@ -55,7 +58,7 @@ type assignment struct{ name, value string }
 
 func assignments(flag *pflag.Flag, text string) (all []assignment) {
 	if _, repeatable := flag.Value.(pflag.SliceValue); !repeatable {
-		return []assignment{{"--" + flag.Name, text}}
+		return []assignment{{"--" + cmp.Or(flagAliases[flag.Name], flag.Name), text}}
 	}
 	if !slices.Contains(settingFlags, flag.Name) {
 		return nil

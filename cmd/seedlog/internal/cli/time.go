@@ -72,13 +72,14 @@ func number(digits string) int {
 
 var (
 	unixSeconds = regexp.MustCompile(`^(?:@(\d{1,10})|(\d{10}))(?:\.(\d{1,9}))?$`)
-	unixMillis  = regexp.MustCompile(`^@?(\d{13})$`)
+	unixMillis  = regexp.MustCompile(`^@?(\d{13})(\d{3}|\d{6})?$`)
 )
 
-// parseUnixTime parses seconds, as `date +%s` prints them, or the milliseconds of a record's timestamp.
+// parseUnixTime parses seconds, as `date +%s` prints them, the milliseconds of a record's timestamp, or microseconds
+// or nanoseconds.
 func parseUnixTime(text string) (time.Time, bool) {
 	if m := unixMillis.FindStringSubmatch(text); m != nil {
-		return time.UnixMilli(int64(number(m[1]))), true
+		return time.UnixMilli(int64(number(m[1]))).Add(time.Duration(number((m[2] + "000000")[:6]))), true
 	}
 	if m := unixSeconds.FindStringSubmatch(text); m != nil {
 		return time.Unix(int64(number(m[1]+m[2])), int64(number((m[3] + "000000000")[:9]))), true

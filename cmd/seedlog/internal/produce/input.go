@@ -116,6 +116,9 @@ func (in *input) next() (*kgo.Record, error) {
 	if err == nil && in.spansLines && in.source.hasNewline {
 		err = in.checkLineEnd(r)
 	}
+	if err == nil && in.number == 1 && in.source.appended {
+		in.warnOfMissingCR(r)
+	}
 	return r, err
 }
 
@@ -213,6 +216,7 @@ type terminated struct {
 	r          io.Reader
 	terminator []byte
 	tail       []byte // the last bytes read
+	appended   bool   // the input has ended without a terminator
 	hasNewline bool   // some byte read was a newline
 }
 
@@ -228,6 +232,6 @@ func (t *terminated) Read(p []byte) (int, error) {
 	if t.tail[len(t.tail)-1] == '\n' { // the input already has the terminator's leading newline
 		missing = bytes.TrimPrefix(missing, []byte("\n"))
 	}
-	t.r = bytes.NewReader(missing)
+	t.r, t.appended = bytes.NewReader(missing), true
 	return n, nil
 }

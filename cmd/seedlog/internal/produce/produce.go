@@ -79,8 +79,14 @@ func (f *produceFlags) checkInputFormat(c *cobra.Command) error {
 		return cli.Usagef("--input-format is %q: use text or json", f.inputFormat)
 	case f.keepPartition && (!f.fromJSON && !namesPartition || f.partition >= 0):
 		return cli.Usagef("--keep-partition needs --input-format json or %%p in -f, and excludes --partition")
-	case namesPartition && !f.keepPartition && f.partition < 0:
+	case namesPartition && !f.keepPartition:
 		c.PrintErrln("Warning: the partition that -f reads is ignored without --keep-partition.")
+	}
+	if strings.Count(verbs, "k") > 1 || strings.Count(verbs, "v") > 1 {
+		c.PrintErrln("Warning: -f reads the key or the value more than once, and only the last one is written.")
+	}
+	if f.key != "" && (f.fromJSON || strings.Contains(verbs, "k")) {
+		c.PrintErrln("Warning: --key replaces any key that the input has.")
 	}
 	for _, name := range []string{"input", "null-marker", "ignore-error", "schema-registry"} {
 		if f.fromJSON && c.Flags().Changed(name) {

@@ -98,6 +98,7 @@ func (f *reassignFlags) run(c *cobra.Command) error {
 	if len(verbs) != 1 {
 		return cli.Usagef("name one of --generate, --execute, --verify, --cancel and --list")
 	}
+	f.warnOfUnusedInputs(c)
 	if c.Flags().Changed("throttle") && f.throttle < 1 {
 		return cli.Usagef("--throttle is %d: it must be at least 1 byte per second", f.throttle)
 	}
@@ -108,6 +109,17 @@ func (f *reassignFlags) run(c *cobra.Command) error {
 		f.client = cl
 		return verbs[0](ctx, c, kadm.NewClient(cl))
 	})
+}
+
+// warnOfUnusedInputs warns of the inputs that the action does not read. For example, --topics does not limit --execute to a part
+// of the plan. They are no error, because a script may pass the same flags to every action.
+func (f *reassignFlags) warnOfUnusedInputs(c *cobra.Command) {
+	if !f.generate && len(f.topics)+len(f.brokers) > 0 {
+		c.PrintErrln("Warning: --topics and --broker-list are ignored without --generate.")
+	}
+	if f.file != "" && (f.generate || f.list) {
+		c.PrintErrln("Warning: --reassignment-json-file is ignored with --generate and --list.")
+	}
 }
 
 // plan reads and parses the reassignment plan that --reassignment-json-file names.
