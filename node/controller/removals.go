@@ -30,9 +30,7 @@ func (s *State) recordRemovals(r *kmsg.AlterPartitionRequest, nowMs int64) Decis
 			codes[i] = kerr.InvalidRequest.Code
 		default:
 			seen[p] = true
-			// Write a record for a removal.Expiry even if it changes nothing. Only the record's commit proves that this
-			// controller is still active, and thus that checkRemoval saw the current ISR.
-			if next := withRemoval(p.Removals, e, nowMs); next != p.Removals || e.Kind == removal.Expiry {
+			if next := withRemoval(p.Removals, e, nowMs); next != p.Removals || recordedUnchanged(e.Kind, p) {
 				change := meta.RemovalsChange{PartitionID: e.Partition, TopicID: e.Topic, Removals: next}
 				records = append(records, meta.Record{Body: &meta.NoOpRecord{Change: change}})
 			}
@@ -40,6 +38,16 @@ func (s *State) recordRemovals(r *kmsg.AlterPartitionRequest, nowMs int64) Decis
 	}
 	removal.SetCodes(resp, codes)
 	return Decision{Records: records, Response: resp}
+}
+
+// recordedUnchanged reports whether a request needs a record even if it changes nothing in this controller's metadata.
+func recordedUnchanged(kind removal.Kind, p *meta.Partition) bool {
+	if kind == removal.PauseServed || kind == removal.PauseEnd {
+		// The sender may still have a pause that this node forgot while it ran an older release.
+		return !p.CleanupPaused()
+	}
+	// Only the record's commit proves that this controller is still active, and thus that checkRemoval saw the current ISR.
+	return kind == removal.Expiry
 }
 
 // checkRemoval validates e, a broker's request to remove records from p. The request must have the current
@@ -57,7 +65,7 @@ func checkRemoval(broker int32, p *meta.Partition, e removal.Entry) *kerr.Error 
 		return kerr.FencedLeaderEpoch
 	case e.Kind == removal.Expiry && len(p.ISR) < len(p.Replicas):
 		return kerr.NotEnoughReplicas
-	case e.Kind == removal.PauseEnd, e.Kind == removal.PauseServed && broker == p.Leader:
+	case e.Kind == removal.PauseEnd, e.Kind == removal.PauseServed:
 		return nil
 	}
 	deletionByLeader := e.Kind == removal.Deletion && broker == p.Leader

@@ -52,3 +52,16 @@ func TestAPauseRunsFromItsFirstServiceByTheControllersClock(t *testing.T) {
 		}
 	}
 }
+
+func TestAPauseEndsAlthoughTheControllerHasForgottenIt(t *testing.T) {
+	w := newWorld(t, nil)
+	w.start(2)
+	topic := w.create("t", 1, 2)
+	for _, kind := range []removal.Kind{removal.PauseServed, removal.PauseEnd} {
+		before := len(w.log)
+		w.do(removal.Request(2, w.state.image.Broker(2).Epoch, []removal.Entry{{Topic: topic.ID, Kind: kind}}))
+		if len(w.log) != before+1 || w.partition("t").CleanupPaused() {
+			t.Errorf("kind %d: no record tells the follower that its pause is over", kind)
+		}
+	}
+}

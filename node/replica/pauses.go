@@ -5,6 +5,7 @@ package replica
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"seedlog/clock/task"
 	"seedlog/node/event"
 	"seedlog/node/health"
+	"seedlog/node/internal/groups/unread"
 	"seedlog/node/internal/mirroring/link"
 	"seedlog/node/internal/rpc/removal"
 	"seedlog/node/meta"
@@ -26,9 +28,7 @@ const (
 	// While a broker has paused replicas, it checks their times and the space in their directories at these intervals.
 	pauseCheckInterval = time.Second
 	spaceCheckInterval = 100 * time.Millisecond
-	// A pause leaves a tenth of a disk free, but at most pauseMarginBytes, for the writes until retention has run.
-	pauseMarginBytes = 4 << 30
-	recordPauseMax   = task.Timeout(5 * time.Second)
+	recordPauseMax     = task.Timeout(5 * time.Second)
 )
 
 func cleanupPaused(image *meta.Image, k Key) bool {
@@ -73,9 +73,10 @@ func (c *cleanupPauses) run(t *task.T) {
 	}
 }
 
-// check records the steps that are due, and returns the directories with paused replicas. The next check repeats a
+// check records the steps that are due, and returns the directories whose pauses continue. The next check repeats a
 // step that fails.
-func (c *cleanupPauses) check(t *task.T) (dirs []*storage.Dir) {
+func (c *cleanupPauses) check(t *task.T) (paused []*storage.Dir) {
+	var dirs []*storage.Dir
 	var served []removal.Entry
 	image, nowMs, ends := c.env.image.Load(), t.UnixMilli(), map[*storage.Dir][]removal.Entry{}
 	for _, p := range c.partitions() {
@@ -87,17 +88,22 @@ func (c *cleanupPauses) check(t *task.T) (dirs []*storage.Dir) {
 			dirs = append(dirs, dir)
 		}
 		ends[dir] = append(ends[dir], pauseEntry(removal.PauseEnd, p.key, state))
-		if state.Removals.Pause.UntilMs <= nowMs && p.Leads(state.LeaderEpoch) && link.StateOf(image, p.topic) != mirror.Promoting {
+		untilMs := state.Removals.Pause.UntilMs
+		begins := untilMs == 0 && p.Leads(state.LeaderEpoch) && link.StateOf(image, p.topic) != mirror.Promoting
+		over := untilMs > 0 && untilMs <= nowMs // also on a follower, because a leader that was rolled back has forgotten the pause
+		if begins || over {
 			served = append(served, pauseEntry(removal.PauseServed, p.key, state))
 		}
 	}
 	for _, dir := range dirs {
 		if shortOfSpace(t, dir) && c.record(t, ends[dir]) == nil {
 			c.env.emit(pauseCutShort{dir.Path(), len(ends[dir])})
+		} else {
+			paused = append(paused, dir)
 		}
 	}
 	_ = c.record(t, served)
-	return dirs
+	return paused
 }
 
 func pauseEntry(kind removal.Kind, k Key, state *meta.Partition) removal.Entry {
@@ -109,7 +115,7 @@ func shortOfSpace(t *task.T, d *storage.Dir) bool {
 		return false
 	}
 	bytes, err := d.Disk().Usage(t, d.Path())
-	return err == nil && bytes.Free < min(bytes.Total/10, pauseMarginBytes) || d.AdmitCopy(t, 0) != nil
+	return err == nil && bytes.Free < unread.SpaceMargin(bytes.Total) || d.AdmitCopy(t, 0) != nil
 }
 
 // record sends the entries to the controller.
@@ -148,7 +154,9 @@ func (c *cleanupPauses) serve(t *task.T, req health.CleanupRequest) (resp health
 			}
 		}
 	}
-	if err := c.record(t, ends); err != nil {
+	if err := c.record(t, ends); errors.Is(err, kerr.InvalidRequest) {
+		resp.Error = "the active controller runs a release without the pause of cleanup: upgrade it, or finish the rollback"
+	} else if err != nil {
 		resp.Error = err.Error()
 	}
 	if len(req.Resume) > 0 {

@@ -6,6 +6,8 @@
 package unread
 
 import (
+	"fmt"
+
 	"seedlog/node/meta"
 )
 
@@ -31,4 +33,16 @@ func Pause(chosenMs, retentionMs int64) meta.CleanupPause {
 		return meta.CleanupPause{LengthMs: dayMs}
 	}
 	return meta.CleanupPause{LengthMs: min(max(retentionMs, hourMs), dayMs)}
+}
+
+// SpaceMargin returns the free bytes below which the pauses on a disk end. The margin takes the writes until retention has run.
+func SpaceMargin(totalBytes int64) int64 { return min(totalBytes/10, 4<<30) }
+
+// SpaceWarning describes a log directory in which a pause would end at once or soon. It returns "" for any other.
+func SpaceWarning(dir string, freeBytes, totalBytes int64) string {
+	if freeBytes >= 2*SpaceMargin(totalBytes) {
+		return ""
+	}
+	return fmt.Sprintf("%s has only %d of %d MiB free, so the pause may end at once, and retention then deletes unread records",
+		dir, freeBytes>>20, totalBytes>>20)
 }

@@ -33,7 +33,7 @@ const (
 	// Expiry announces that compaction is about to remove expired tombstones and transaction markers. Any replica
 	// may send it, but the controller accepts it only if all replicas are in the ISR.
 	Expiry
-	// PauseServed starts the time of a meta.CleanupPause, or ends the pause if that time is over. The leader sends it.
+	// PauseServed starts the time of a meta.CleanupPause, or ends the pause if that time is over. Followers send it only to end one.
 	PauseServed
 	// PauseEnd ends a meta.CleanupPause early. Any broker may send it.
 	PauseEnd
