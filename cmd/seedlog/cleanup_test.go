@@ -5,6 +5,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"seedlog/cmd/seedlogtest"
+	"seedlog/node/config"
 )
 
 // shows fails the test unless a command prints each of the texts. Each run of white space counts as one space.
@@ -72,4 +75,21 @@ func TestAForcedPromotionPausesCleanupForTheChosenTime(t *testing.T) {
 	to.expect(2, "", "mirror promote clicks --cleanup-pause 72h", "needs --force")
 	to.expect(0, "", "mirror promote clicks --force --cleanup-pause 72h", "cleanup pauses for 72h")
 	to.shows("cluster cleanup status --format json", "259200000", "billing")
+}
+
+func TestCleanupStatusFailsIfATopicsGroupsAreHidden(t *testing.T) {
+	t.Parallel()
+	source := seedlogtest.Start(t).Brokers()[0]
+	target := seedlogtest.Start(t, seedlogtest.Setting("mirror.source.old.bootstrap.servers", source),
+		seedlogtest.Setting("authorizer.class.name", config.StandardAuthorizer), seedlogtest.Setting("allow.everyone.if.no.acl.found", "true"))
+	from, to := shell{t, source}, shell{t, target.Brokers()[0]}
+	from.expect(0, "", "topic create clicks", "")
+	for _, command := range []string{
+		"mirror create clicks --source old", "group seek billing --topic clicks --to start", "mirror promote clicks --force",
+		"cluster cleanup status", "acl add --allow-principal User:alice --topic clicks --operation all",
+	} {
+		to.expect(0, "", command, "")
+	}
+	eventually(t, "the ACL applies", func() bool { return !strings.Contains(to.expect(0, "", "topic list", ""), "clicks") })
+	to.expect(1, "", "cluster cleanup status", "the groups of [clicks] are unknown")
 }

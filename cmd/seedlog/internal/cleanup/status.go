@@ -85,7 +85,16 @@ func readBacklogs(ctx context.Context, cl *kgo.Client, paused []health.PausedTop
 		})
 	}
 	describers.Wait()
-	return append([]backlog{}, slices.Concat(found...)...), errors.Join(err, errors.Join(errs...))
+	return append([]backlog{}, slices.Concat(found...)...), errors.Join(err, checkVisible(ctx, cl, paused), errors.Join(errs...))
+}
+
+// checkVisible fails if the user may not describe a paused topic. Brokers leave out the groups' offsets in such a topic without an error.
+func checkVisible(ctx context.Context, cl *kgo.Client, paused []health.PausedTopic) error {
+	visible, err := cli.Topics(ctx, cl)
+	if hidden := slices.DeleteFunc(namesOf(paused), visible.Has); err == nil && len(hidden) > 0 {
+		return fmt.Errorf("the groups of %s are unknown without DESCRIBE on those topics", cli.SomeNames(hidden))
+	}
+	return err
 }
 
 // backlogsOf sums a group's lag in the given partitions, which are sorted.
