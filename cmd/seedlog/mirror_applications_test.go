@@ -31,6 +31,7 @@ func TestPromotionRefusesAGroupThatStartedWithoutItsOffsets(t *testing.T) {
 	}
 	to.expect(1, "", "mirror promote orders --dry-run", `Blocks [orders]: group "billing" may have skipped offsets 6 to 9`)
 	to.expect(1, "", "mirror promote orders", "seedlog group delete GROUP --topic TOPIC")
+	to.expect(0, "", "mirror promote orders --force --dry-run", `group "billing" continues from offsets that it committed on this cluster`)
 	to.expect(0, "", "group delete billing --topic orders", "")
 	to.expect(0, "", "mirror promote orders", "")
 	to.prints("consume orders -g billing -n 4", numbers(6, 9))
@@ -94,8 +95,11 @@ func TestRestoringADeletedTopicWarnsOfItsApplications(t *testing.T) {
 	for _, command := range []string{"group seek billing --topic orders --to start", "cluster backup", "topic delete orders", "cluster backup"} {
 		d.must("", strings.Fields(command)...)
 	}
-	spare := newSpare(t, t.TempDir()).node(1).File()
-	out, errs, _ := runSeedlog(t, "", "storage", "restore", "--config", spare, "--source-dir", store, "--topic", "orders", "--cluster-id", "spare")
-	requireText(t, out+errs, "stop their consumers")
-	requireText(t, out+errs, "A declared file")
+	for _, format := range []string{"text", "json"} {
+		spare := newSpare(t, t.TempDir()).node(1).File()
+		out, errs, _ := runSeedlog(t, "", "storage", "restore", "--config", spare, "--source-dir", store, "--topic", "orders", "--cluster-id", "spare",
+			"--format", format)
+		requireText(t, out+errs, "stop their consumers")
+		requireText(t, out+errs, "A declared file")
+	}
 }

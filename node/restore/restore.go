@@ -172,7 +172,9 @@ func Run(t *task.T, spec Spec) (*Report, error) {
 	if err = spec.accept(w.report()); err == nil {
 		err = dirs.write(t, w)
 	}
-	return w.report(), err
+	report := w.report()
+	report.warnOfSpace(t, &spec)
+	return report, err
 }
 
 // dryRun returns the report of the plan that Run would use, or the error that it would find in that plan.

@@ -5,6 +5,7 @@ package restore
 import (
 	"slices"
 
+	"seedlog/clock/task"
 	"seedlog/node/config"
 	"seedlog/node/group"
 	"seedlog/node/internal/groups/unread"
@@ -36,6 +37,19 @@ func (c *cluster) pauseCleanup(spec *Spec, offsets []group.CommittedOffset, nowM
 		if expired > 0 {
 			c.warnf("All records of %d partitions of %s are older than retention.ms=%d, and are deleted %s. To keep them, give the topic retention.ms=-1.",
 				expired, t.name, s.RetentionMs, when)
+		}
+	}
+}
+
+// warnOfSpace names the restored directories that leave no room for a pause.
+func (r *Report) warnOfSpace(t *task.T, spec *Spec) {
+	if len(r.Paused) == 0 || !spec.Config.IsBroker {
+		return
+	}
+	for _, dir := range spec.Format.LogDirs {
+		bytes, err := spec.Disk.Usage(t, dir)
+		if text := unread.SpaceWarning(dir, bytes.Free, bytes.Total); err == nil && text != "" {
+			r.warnf("%s. Make room before you start the node.", text)
 		}
 	}
 }

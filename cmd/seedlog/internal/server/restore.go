@@ -223,7 +223,8 @@ func (f *restoreFlags) conclude(w io.Writer, r *restore.Report, nodeID int32, no
 		if losses > 0 {
 			conclusion = "The restore is incomplete: see the warnings. The cluster is unhealthy until you accept that.\n" + conclusion
 		}
-		conclusion = f.applicationAdvice(r) + conclusion
+		out.Advice = f.applicationAdvice(r)
+		conclusion = out.Advice + conclusion
 	case f.choices.Verify && len(r.Unreadable)+losses > 0, f.choices.Strict && losses > 0:
 		failure = fmt.Errorf("the backup is incomplete (missing or damaged objects: %d, lost offset ranges: %d, other losses: %d)",
 			len(r.Unreadable), len(r.Lost), losses-len(r.Lost))

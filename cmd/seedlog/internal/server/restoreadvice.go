@@ -13,6 +13,8 @@ func (f *restoreFlags) applicationAdvice(r *restore.Report) (lines string) {
 	if undoesDeletion && r.Groups > 0 {
 		lines += "Before you copy records back to the original cluster, stop their consumers there. " +
 			"A group that has lost its offsets follows auto.offset.reset, and can skip all of them.\n"
+	} else if r.Groups > 0 {
+		lines += "Restart the consumers that will use this cluster. A running one can keep its position, and skip the new records below it.\n"
 	}
 	if undoesDeletion {
 		lines += "A declared file sets a topic's limits again, which deletes its old records. Leave recovered topics out of it until they have been read.\n"

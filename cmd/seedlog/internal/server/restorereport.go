@@ -31,6 +31,8 @@ type restoreOutput struct {
 	// AgeMs is the time since the backup's last cut or, without one, since records were stored. It is set only in a
 	// dry run, and only if there is a backup of records.
 	AgeMs *int64 `json:"ageMs,omitempty"`
+	// Advice has a line for each precaution that running applications need. A dry run has none.
+	Advice string `json:"advice,omitempty"`
 }
 
 func (r restoreOutput) age() time.Duration { return time.Duration(*r.AgeMs) * time.Millisecond }

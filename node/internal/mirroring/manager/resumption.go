@@ -23,7 +23,9 @@ import (
 const resumptionBytesMax = 40 << 10
 
 const (
-	pausedText   = "cleanup pauses for %v, so that the groups can catch up; see seedlog cluster cleanup status"
+	pausedText = "cleanup pauses for %v, so that the groups can catch up; see seedlog cluster cleanup status"
+	ownText    = "group %.100q continues from offsets that it committed on this cluster; " +
+		"if a trial or auto.offset.reset has set them, move the group back"
 	unpausedText = "the pause of cleanup, which node %d does not support: raise the topic's retention until its groups have caught up"
 )
 
@@ -57,9 +59,15 @@ type Resumed struct {
 	Gone map[string][]string
 	// Consumed has the topics for which a group has offsets.
 	Consumed map[string]bool
+	// Own has the groups with offsets that were committed on this cluster, by topic.
+	Own map[string][]string
+	// Crowded describes the log directories that leave no room for a pause.
+	Crowded []string
 }
 
-func newResumed() *Resumed { return &Resumed{map[string][]string{}, map[string]bool{}} }
+func newResumed() *Resumed {
+	return &Resumed{Gone: map[string][]string{}, Consumed: map[string]bool{}, Own: map[string][]string{}}
+}
 
 // resumer sends and serves the queries with a Resumption.
 type resumer struct{ *broker }
@@ -78,12 +86,16 @@ func (r resumer) prepare(t *task.T, links []*link.Link, pauseMs int64, until clo
 				result.Waiting = fmt.Sprintf("partition %d is %s: %s", p.Index, p.Condition, p.Detail)
 			}
 		}
+		for _, id := range groups.Own[l.Name] {
+			result.Notes = append(result.Notes, fmt.Sprintf(ownText, id))
+		}
 		change.PauseMs = -1
 		if id, old := r.Image().NodeBelow(meta.MirrorFeature, 3); old && pauseMs >= 0 {
 			result.Omissions = append(result.Omissions, fmt.Sprintf(unpausedText, id))
 		} else if pause := l.CleanupPause(r.Config(), pauseMs); pause.LengthMs > 0 && groups.Consumed[l.Name] {
 			change.PauseMs = pause.LengthMs
 			result.Notes = append(result.Notes, fmt.Sprintf(pausedText, time.Duration(pause.LengthMs)*time.Millisecond))
+			result.Notes = append(result.Notes, groups.Crowded...)
 		}
 		if result.Waiting == "" {
 			changes = append(changes, change)
@@ -152,5 +164,9 @@ func (r *Resumed) add(more *Resumed) {
 	for topic, texts := range more.Gone { //order: each is changed by itself
 		r.Gone[topic] = append(r.Gone[topic], texts...)
 	}
+	for topic, ids := range more.Own { //order: each is changed by itself
+		r.Own[topic] = distinct(append(r.Own[topic], ids...))
+	}
 	maps.Copy(r.Consumed, more.Consumed)
+	r.Crowded = distinct(append(r.Crowded, more.Crowded...))
 }

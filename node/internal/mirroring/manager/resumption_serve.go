@@ -32,6 +32,7 @@ func (r resumer) serve(t *task.T, links []*link.Link, q *Resumption, report *Rep
 		}
 		offsets, code := r.Groups.Export(t, i)
 		if code == 0 && q.Step == compareCopies { // a share group needs no raise, because it continues at the log start by itself
+			out.noteOwn(offsets, q.Offsets)
 			var starts []group.CommittedOffset
 			starts, code = r.ShareStarts(t, i)
 			offsets = append(offsets, starts...)
@@ -43,7 +44,34 @@ func (r resumer) serve(t *task.T, links []*link.Link, q *Resumption, report *Rep
 			return fmt.Errorf("the groups of %s-%d: %w", meta.OffsetsTopic, i, kerr.ErrorForCode(code))
 		}
 	}
+	if q.Step == compareCopies {
+		out.Crowded = r.crowdedDirs(t)
+	}
 	return nil
+}
+
+// noteOwn adds the groups whose offsets in the given topics are no copies. Only the source could tell whether they skip records.
+func (r *Resumed) noteOwn(offsets []group.CommittedOffset, topics byPartition) {
+	for _, o := range offsets {
+		own, named := topics[o.Key.Topic] != nil && !o.Offset.Mirrored, r.Own[o.Key.Topic]
+		if own && len(named) < findingsMax && !slices.Contains(named, o.Key.Group) {
+			r.Own[o.Key.Topic] = append(named, o.Key.Group)
+		}
+	}
+}
+
+func (r resumer) crowdedDirs(t *task.T) (texts []string) {
+	for _, dir := range r.Replicas.Dirs() {
+		d := dir.Dir
+		if d == nil || d.Err() != nil {
+			continue
+		}
+		bytes, err := d.Disk().Usage(t, d.Path())
+		if text := unread.SpaceWarning(d.Path(), bytes.Free, bytes.Total); err == nil && text != "" {
+			texts = append(texts, fmt.Sprintf("on broker %d, %s", r.Self, text))
+		}
+	}
+	return texts
 }
 
 // compare adds a coordinator's offsets of mirrors to the answer, and raises them if the query says so. They are copies,
