@@ -62,6 +62,7 @@ func TestMirrorCommandsNameRunningConsumersAndTopicsInTheWay(t *testing.T) {
 	defer consumer.Close()
 	awaitStable("billing")
 	to.expect(0, "", "mirror promote --source old --force --dry-run", `group "billing" has members`)
+	to.expect(0, "", "mirror promote --source old --force --dry-run", "save the records that were never copied")
 	to.expect(0, "", "mirror promote --source old --force", "[own] match a mirror pattern")
 }
 

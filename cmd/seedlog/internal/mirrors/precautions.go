@@ -24,6 +24,8 @@ const (
 	retakeOffsets = "Stop the members, run `seedlog group delete GROUP --topic TOPIC`, and start them after the promotion."
 	skipsRemedy   = "a group gets its offsets from the source only while no member reads the topic. " + retakeOffsets +
 		" If the group has read those records, add --keep-offsets"
+	sourceReturns = "Notice: nothing fences the source. If it returns, keep the clients away from it, " +
+		"and save the records that were never copied before you delete its topics."
 )
 
 // warnAfterCreation names what is in the way of the mirrors that a request has created, or could not create.
@@ -54,6 +56,7 @@ func (f *promoteFlags) checkApplications(ctx context.Context, c *cobra.Command, 
 	if f.force {
 		warnOfSubscribers(ctx, c, cl, namesOf(selected.Topics),
 			"They continue from their own offsets, and have skipped records if they started before their offsets were copied.")
+		c.PrintErrln(sourceReturns)
 	}
 	local, err := cli.Topics(ctx, cl)
 	all, statusErr := send(ctx, cli.Bootstrap(cl), mirror.Request{Action: mirror.Status})
