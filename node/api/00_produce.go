@@ -20,9 +20,11 @@ package api
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/node/api/internal/wire"
 	"seedlog/node/conn"
@@ -50,6 +52,9 @@ const inflatedMaxBytes = 1 << 30
 // recordErrorsMax limits the per-record errors in one response.
 const recordErrorsMax = 1024
 
+// newLogsWait is how long a request with acks=0 waits for the logs of new partitions.
+const newLogsWait = 30 * time.Second //fixed: records are dropped after it
+
 // adminClient is the client id that may write to internal topics, as in Kafka.
 const adminClient = "__admin_client"
 
@@ -70,6 +75,7 @@ type produceOp struct {
 	watch        []*replica.Watchers
 	pending      task.Int64 // where Ready begins in Parts; any value is valid
 	producers    newProducers
+	logsDeadline clock.Instant // the end of newLogsWait; set only with acks=0
 
 	// The appends of a request overlap once one of them has waited for a sync. They take mu only after a failure.
 	caller     *caller
@@ -114,6 +120,9 @@ func (s *Service) produce(t *task.T, r *conn.Request, reply *conn.Reply) {
 		op.enlist(t)
 	}
 	op.TxnID = nil
+	if op.Acks == acksNone {
+		op.logsDeadline = t.Now().Add(newLogsWait)
+	}
 	op.appendAll(t, c)
 	op.confirmMirrors(t, r)
 	c.exempt = op.Acks == acksNone
@@ -204,6 +213,11 @@ func (op *produceOp) appendPart(t *task.T, i int) {
 // append validates and appends the batch of one partition.
 func (op *produceOp) append(t *task.T, c *caller, topic *wire.ProduceTopic, found *meta.Topic, p *producePart) {
 	part, code := op.target(found, p)
+	if code == kerr.NotLeaderForPartition.Code && op.Acks == acksNone && found.Partition(p.Index).Leader == op.s.NodeID {
+		// The logs of many new partitions are created in the background, and this producer will not retry.
+		op.s.Replicas.AwaitLogs(t, found.ID, op.logsDeadline)
+		part, code = op.target(found, p)
+	}
 	if code != 0 {
 		p.Fail(code, "")
 		op.hint(found, p)

@@ -37,8 +37,9 @@ func (s *Service) metadata(t *task.T, r *conn.Request, req *kmsg.MetadataRequest
 	c := callerOf(r)
 	image := s.Image()
 	var creating map[string]int16
+	var late map[string]bool
 	if s.shouldCreate(req) {
-		creating = s.autoCreate(t, r, image, req)
+		creating, late = s.autoCreate(t, r, image, req)
 		image = s.Image()
 	}
 	listener := r.Conn.Listener()
@@ -88,10 +89,21 @@ func (s *Service) metadata(t *task.T, r *conn.Request, req *kmsg.MetadataRequest
 				Topic: requested.Topic, ErrorCode: code, IsInternal: isInternal(k.name), AuthorizedOperations: operationsOmitted,
 			})
 		} else {
-			resp.Topics = append(resp.Topics, s.describeRequestedTopic(c, image, requested, listener, req))
+			described := s.describeRequestedTopic(c, image, requested, listener, req)
+			if late[k.name] {
+				hideLeaders(described.Partitions)
+			}
+			resp.Topics = append(resp.Topics, described)
 		}
 	}
 	return resp
+}
+
+// hideLeaders reports the partitions as leaderless, so that the client asks again.
+func hideLeaders(partitions []kmsg.MetadataResponseTopicPartition) {
+	for i := range partitions {
+		partitions[i].Leader, partitions[i].ErrorCode = meta.NoLeader, kerr.LeaderNotAvailable.Code
+	}
 }
 
 func needsTopicIDs(topic kmsg.MetadataRequestTopic) bool {
@@ -120,9 +132,9 @@ const autoCreateMax = 1000
 
 // autoCreate creates the requested topics that image lacks, and returns the error code to report for each.
 //
-// Kafka reports a topic that was just created as unknown, but kafka-go and KafkaJS do not ask again. So a topic has no
-// error here if its leaders accept records in time.
-func (s *Service) autoCreate(t *task.T, r *conn.Request, image *meta.Image, req *kmsg.MetadataRequest) (codes map[string]int16) {
+// Kafka reports a topic that was just created as unknown, but kafka-go and KafkaJS do not ask again. So such a topic has
+// no error here. It is late if one of its leaders does not accept records in time.
+func (s *Service) autoCreate(t *task.T, r *conn.Request, image *meta.Image, req *kmsg.MetadataRequest) (codes map[string]int16, late map[string]bool) {
 	var missing []string
 	seen := make(map[string]bool)
 	for _, topic := range req.Topics {
@@ -150,13 +162,12 @@ func (s *Service) autoCreate(t *task.T, r *conn.Request, image *meta.Image, req 
 	codes, created := s.createMissing(t, r, missing)
 	if len(created) > 0 {
 		ready := s.awaitLeaders(t, created)
+		late = map[string]bool{}
 		for _, name := range created {
-			if ready[name] {
-				codes[name] = 0
-			}
+			codes[name], late[name] = 0, !ready[name]
 		}
 	}
-	return codes
+	return codes, late
 }
 
 func (s *Service) describeRequestedTopic(c *caller, image *meta.Image, requested *kmsg.MetadataRequestTopic, listener string, req *kmsg.MetadataRequest) kmsg.MetadataResponseTopic {

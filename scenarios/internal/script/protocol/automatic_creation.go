@@ -15,14 +15,18 @@ import (
 	"seedlog/scenarios/internal/script"
 )
 
-// createByMetadata asks for a new topic, which must have the given error and number of partitions.
+// createByMetadata asks for a new topic, which must have the given number of partitions, each with the given error.
 func createByMetadata(s *script.Script, t *task.T, p *client.Plain, version int16, name string, want *kerr.Error, partitions int) {
 	req := wire.Metadata(version, name)
 	req.AllowAutoTopicCreation = true
 	resp, err := p.Call(t, req)
 	if s.NoError(err, "Metadata") {
 		topic := resp.(*kmsg.MetadataResponse).Topics[0]
-		s.ExpectCode(topic.ErrorCode, want, "Metadata for the topic "+name)
+		s.ExpectCode(topic.ErrorCode, nil, "Metadata for the topic "+name)
+		for _, part := range topic.Partitions {
+			s.ExpectCode(part.ErrorCode, want, "Metadata for a partition of "+name)
+			s.Must((part.Leader >= 0) == (want == nil), checker.KafkaErrorCodes, "%s-%d has the leader %d", name, part.Partition, part.Leader)
+		}
 		s.Must(len(topic.Partitions) == partitions, checker.KafkaErrorCodes, "%s has %d partitions, want %d", name, len(topic.Partitions), partitions)
 	}
 }
@@ -41,6 +45,37 @@ func automaticCreation(r *harness.Run) {
 				}
 			}
 		})
+	})
+}
+
+// unacknowledgedToNewTopic writes with acks=0 to the last partition of a large topic, as soon as Metadata names it. The
+// broker is then still creating the topic's logs.
+func unacknowledgedToNewTopic(r *harness.Run) {
+	script.Single(r, func(s *script.Script) {
+		topic := &client.Topic{Name: "large", Partitions: 40}
+		clients := script.ConcurrentClients{Script: s}
+		clients.Spawn("create", 1, func(t *task.T, p *client.Plain, _ int) error {
+			large := kmsg.CreateTopicsRequestTopic{Topic: topic.Name, NumPartitions: topic.Partitions, ReplicationFactor: 1}
+			_, err := p.Call(t, &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 5000, Topics: []kmsg.CreateTopicsRequestTopic{large}})
+			return err
+		})
+		clients.Spawn("produce", 1, func(t *task.T, p *client.Plain, _ int) error {
+			for named := false; !named; {
+				resp, err := p.Call(t, wire.Metadata(12, topic.Name))
+				if err != nil {
+					return err
+				}
+				named = resp.(*kmsg.MetadataResponse).Topics[0].ErrorCode == 0
+			}
+			batch := script.Batch(t.UnixMilli(), script.NoProducer, 1, 50, 0)
+			if err := p.Conn.Send(t, client.ProduceRequest(topic, topic.Partitions-1, 9, 0, batch), t.Now().Add(time.Second)); err != nil {
+				return err
+			}
+			next, err := p.Produce(t, topic, topic.Partitions-1, 9, 1, batch)
+			s.Must(next.Base == 1, checker.KafkaErrorCodes, "the record after one with acks=0 gets %+v, %v", next, err)
+			return err
+		})
+		clients.Join()
 	})
 }
 
@@ -64,7 +99,7 @@ func automaticCreationWithLag(r *harness.Run) {
 		s.DeleteTopic(4, "again")
 		s.ClientAt(4, "create while a broker lags", func(t *task.T, p *client.Plain) {
 			began := t.Now()
-			createByMetadata(s, t, p, 12, "again", kerr.UnknownTopicOrPartition, 0)
+			createByMetadata(s, t, p, 12, "again", kerr.LeaderNotAvailable, 6)
 			s.Must(t.Now().Sub(began) < 4*time.Second, checker.TimelyResponses, "Metadata takes %v", t.Now().Sub(began))
 			createByMetadata(s, t, p, 12, "again", nil, 6)
 		})

@@ -14,6 +14,7 @@ var Scenarios = []harness.Scenario{
 	{Name: "admin-edge-cases", Doc: "unusual cleanup policies, resource types and topic IDs have Kafka's results", Run: adminEdgeCases},
 	{Name: "automatic-creation", Doc: "the Metadata request that creates a topic names a leader that accepts records", Run: automaticCreation},
 	{Name: "automatic-creation-lag", Doc: "the Metadata request that creates a topic names no leader that lacks it", Run: automaticCreationWithLag},
+	{Name: "acks-0-to-new-topic", Doc: "a record with acks=0 waits for the log of its new partition", Run: unacknowledgedToNewTopic},
 	{Name: "producer-outlives-data", Doc: "KAFKA-7190, KIP-360: a producer whose records are deleted is still known", Run: producerOutlivesData},
 	{Name: "changed-settings", Doc: "an open log applies altered topic settings", Run: changedSettings},
 	{Name: "prompt-answers", Doc: "invariant I30: a delayed request completes when its condition is met, not at its timeout", Run: promptAnswers},
