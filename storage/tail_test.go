@@ -44,6 +44,7 @@ func TestOnlyAnIncompleteLastBatchIsCutWithoutARecoveryPoint(t *testing.T) {
 		for n := 1; n < len(last); n++ {
 			try(fmt.Sprint("a write of ", n, " bytes"), last[:n], true)
 		}
+		try("an offset and then zeros", slices.Concat(last[:8], make([]byte, 1000)), true)
 		try("zeros", make([]byte, 1000), true)
 	}
 }

@@ -66,8 +66,11 @@ func (s *Scanner) mayBeWhole(t *task.T, pos int64) (bool, error) {
 	}
 	offset, size, magic, err := record.Peek(head)
 	validHeader := err == nil && offset >= 0 && uint8(magic) <= uint8(record.MagicV2)
-	if !validHeader || int64(size) <= left {
-		return s.containsByte(t, pos, func(b byte) bool { return b != 0 })
+	if !validHeader { // the written part may end within the offset or the length
+		return s.containsByte(t, pos+record.LogOverhead, func(b byte) bool { return b != 0 })
+	}
+	if int64(size) <= left {
+		return true, nil
 	}
 	// The CRC does not cover the length. If it matches fewer bytes than the header announces, the length is damaged.
 	from, table := int64(checkedAt), castagnoli
