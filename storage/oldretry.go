@@ -20,9 +20,8 @@ import (
 // other records under used sequences. So the log acknowledges such a batch only if it finds an equal original.
 
 const (
-	// One such batch makes the log read up to likelyPlacesBytes at its timestamp and at leader changes, and up to
-	// originalSearchBytes before its producer's later batches. Appends wait meanwhile.
-	likelyPlacesBytes, originalSearchBytes = 6 << 20, 8 << 20
+	// originalSearchBytes bounds what one such batch makes the log read. Appends wait meanwhile.
+	originalSearchBytes = 8 << 20
 	// originalStepBytes bounds one step of that search. A step reads forwards, so the batches before the original
 	// count against originalSearchBytes too.
 	originalStepBytes = 1 << 20
@@ -81,8 +80,8 @@ type originalSearch struct {
 
 func (s *originalSearch) ended() bool { return s.found || s.budget <= 0 }
 
-// run reads the likely places first, and then goes backwards from s.highest. The likely places have their own budget, so
-// that wrong guesses cannot hide a recent original. An unreadable place does not end the search either.
+// run reads the likely places first, and spends the remaining budget below s.highest. An unreadable place does not
+// end the search, because the original may be in another.
 func (s *originalSearch) run(t *task.T) error {
 	if s.highest < s.segs[0].Base {
 		return nil
@@ -91,11 +90,8 @@ func (s *originalSearch) run(t *task.T) error {
 	if s.ended() {
 		return err
 	}
-	remaining := s.budget
-	s.budget = likelyPlacesBytes
 	timeErr := s.nearTime(t)
 	epochErr := s.nearEpochEnds(t)
-	s.budget = remaining
 	if err == nil {
 		_, err = s.backwards(t, below, 16, s.budget)
 	}

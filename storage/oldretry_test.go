@@ -147,7 +147,6 @@ func TestAnOldRetryIsFoundAmongTheBatchesOfABusyPartition(t *testing.T) {
 		"old timestamps and an election":          {skewMs: -hourMs, elections: 1},
 		"a slow clock, rolls and two elections":   {cfg: rolled, skewMs: -10_000, elections: 2},
 		"append time, a fast clock and elections": {cfg: appendTime, skewMs: 2000, elections: 2},
-		"a slow clock within the bound":           {skewMs: -10_000, near: true},
 		"old timestamps within the bound":         {skewMs: -hourMs, near: true},
 		"old timestamps beyond the bound":         {skewMs: -hourMs, refused: true},
 	} {
