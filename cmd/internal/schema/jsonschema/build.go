@@ -1,7 +1,6 @@
 package jsonschema
 
 import (
-	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -34,6 +33,13 @@ func draftOf(object map[string]any, fallback draft) draft {
 		return draft(i)
 	}
 	return fallback
+}
+
+func (d draft) idKeyword() string {
+	if d == draft4 {
+		return "id"
+	}
+	return "$id"
 }
 
 // place is a position in a source, for messages. The root is nil.
@@ -71,18 +77,28 @@ type builder struct {
 	// dynamicLinks may have other targets, if dynamicAnchors counts more than one anchor of their name.
 	dynamicLinks   []dynamicLink
 	dynamicAnchors map[string]int
-	// own lists the subschemas of the last source.
-	own         []subschema
+	// subschemas has the origin of each node but always and never.
+	subschemas  map[*node]subschema
 	identifiers int
 	entries     int
 	always      *node
 	never       *node
-	// err is the first limit that was exceeded. invalid is the first fault of the last source.
-	err, invalid error
+	// err is the first fault, such as an exceeded limit. repeated is the first identifier that two subschemas have.
+	err, repeated error
 }
 
-func build(sources []schema.Source, rigor schema.Rigor) (*node, error) {
-	b := &builder{byObject: map[uintptr]*node{}, dynamicAnchors: map[string]int{}}
+func buildGraph(sources []schema.Source) (*node, error) {
+	b, root := readSources(sources)
+	if b.err != nil {
+		return nil, b.err
+	}
+	settle(b.nodes)
+	return root.node, nil
+}
+
+// readSources reads the last source and those that it uses.
+func readSources(sources []schema.Source) (*builder, *resource) {
+	b := &builder{byObject: map[uintptr]*node{}, dynamicAnchors: map[string]int{}, subschemas: map[*node]subschema{}}
 	b.always, b.never = b.newNode(), b.newNode()
 	b.never.kinds = 0
 	for i, s := range sources {
@@ -92,29 +108,14 @@ func build(sources []schema.Source, rigor schema.Rigor) (*node, error) {
 	b.resolveLinks(root)
 	b.markAmbiguousLinks()
 	if b.exhausted() {
-		b.fail(errors.New("its values and references take too much work to read"))
+		b.fail(errTooMuchWork)
 	}
-	if b.err == nil && rigor == schema.Strict {
-		b.fail(checkMetaschema(b.own))
-		b.fail(b.invalid)
-	}
-	if b.err != nil {
-		return nil, b.err
-	}
-	settle(b.nodes)
-	return root.node, nil
+	return b, root
 }
 
 func (b *builder) fail(err error) {
 	if b.err == nil {
 		b.err = err
-	}
-}
-
-// refuse records a fault that only a strict parser reports.
-func (s subschema) refuse(reason string) {
-	if s.resource.source.last && s.invalid == nil {
-		s.invalid = fmt.Errorf("at %s: %s", s.place, reason)
 	}
 }
 
@@ -149,6 +150,9 @@ func (b *builder) load(s *source) *resource {
 	s.root = &resource{source: s, url: s.url, draft: draftOf(object, draft7), value: value}
 	s.resources[s.url.String()] = s.root
 	s.root.node = b.read(value, s.root, nil)
+	if s.root.node == nil && s.last {
+		s.root.node = b.always // Confluent takes a list, a string or a number for an empty schema.
+	}
 	return s.root
 }
 
@@ -172,9 +176,7 @@ func (b *builder) read(value any, in *resource, at *place) *node {
 	b.byObject[identity] = n
 	s := subschema{b, object, in, at}
 	s.resource = s.identify(n)
-	if in.source.last {
-		b.own = append(b.own, s)
-	}
+	b.subschemas[n] = s
 	s.readKeywords(n)
 	return n
 }

@@ -33,8 +33,11 @@ func (ps *problems) add(more problems) {
 // rules that can accept a reader which refuses some value:
 //   - The reader may require a property that the writer does not, if it has a default for it.
 //   - The reader's oneOf counts as anyOf, so its alternatives may overlap.
+//
+// If warn is set, it reports the first case, and the second one if the reader adds alternatives.
 type comparison struct {
 	equality
+	warn    bool
 	answers map[question]*answer
 	// proven lists the questions without problems, in the order of their answers.
 	proven []question
@@ -51,8 +54,8 @@ type answer struct {
 	used     bool
 }
 
-func compare(reader, writer *node) []schema.Problem {
-	c := &comparison{equality: equality{new(meter), map[pair]bool{}}, answers: map[question]*answer{}}
+func compare(reader, writer *node, warn bool) []schema.Problem {
+	c := &comparison{equality: equality{new(meter), map[pair]bool{}}, warn: warn, answers: map[question]*answer{}}
 	found := slices.Clone(c.covers(reader, c.narrow(anyValue, writer)))
 	if c.exhausted() {
 		found = problem("%s, because the combinations of $ref, allOf, anyOf and oneOf take too much work to compare", undecided)
@@ -102,12 +105,12 @@ func (c *comparison) includes(w written, r *node) bool {
 }
 
 // below moves problems to the path of an item or a property.
-func (c *comparison) below(path string, found problems) problems {
+func (m *meter) below(path string, found problems) problems {
 	found = slices.Clone(found)
 	for i := range found {
 		found[i].Path = path + found[i].Path
-		c.spend(4)
-		c.spendText(found[i].Path)
+		m.spend(4)
+		m.spendText(found[i].Path)
 	}
 	return found
 }

@@ -8,6 +8,9 @@ func (c *comparison) coversCombinations(r *node, w written) (found problems) {
 	}
 	found.add(c.coversChoice("anyOf", r.anyOf, w))
 	found.add(c.coversChoice("oneOf", r.oneOf, w))
+	if c.warn && c.addsOverlap(r.oneOf, w) {
+		found.add(problem("the reader's oneOf has more alternatives, and refuses a value that fits two of them: use anyOf, or tell them apart"))
+	}
 	if r.not != nil && !c.excludes(w, r.not) {
 		found.add(undecidedFor(`"not"`))
 	}
@@ -15,6 +18,33 @@ func (c *comparison) coversCombinations(r *node, w written) (found problems) {
 		found.add(c.coversCondition(r, w))
 	}
 	return found
+}
+
+// addsOverlap reports whether the reader's oneOf has grown, and a value that is written may fit two of its branches.
+func (c *comparison) addsOverlap(branches []*node, w written) bool {
+	if w.has(func(n *node) bool { return len(n.oneOf) >= len(branches) }) {
+		return false
+	}
+	for i, branch := range branches {
+		values := c.narrow(w, branch)
+		for _, other := range branches[:i] {
+			if !c.spend(10) || !c.isEmpty(c.narrow(values, other)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// isEmpty reports whether it is certain that no value fits, for its type, its enum or a required property.
+func (c *comparison) isEmpty(w written) bool {
+	hasNoValue := func(w written) bool {
+		values, finite := w.candidates()
+		return finite && c.spend(len(values)) && !slices.ContainsFunc(values, func(value any) bool { return c.mayAllow(w, value) })
+	}
+	return hasNoValue(w) || w.kinds == kindObject && w.has(func(n *node) bool {
+		return slices.ContainsFunc(n.required, func(name string) bool { return c.spend(len(w.nodes)) && hasNoValue(c.property(w, name)) })
+	})
 }
 
 // coversChoice looks for a branch of the reader for each kind of value.

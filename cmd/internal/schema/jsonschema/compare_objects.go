@@ -2,6 +2,14 @@ package jsonschema
 
 import "slices"
 
+const (
+	newlyRequired     = "the reader requires the property, but the writer does not: make it optional, or give it a default"
+	addedToOpenObject = `only the reader has this property, and the writer's content model is open, so its data may have any value ` +
+		`under this name: let the property allow any value, or use "additionalProperties": false from the first version on`
+	removedFromClosedObject = "only the writer has this property, and the reader's content model is closed: " +
+		"declare the property in the reader, or allow additional properties"
+)
+
 func (c *comparison) coversObjects(r *node, w written) problems {
 	found := coversSpan(r.propertyCount, w.span(propertyCount), "Properties")
 	for _, name := range c.declaredNames(r, w) {
@@ -10,8 +18,12 @@ func (c *comparison) coversObjects(r *node, w written) problems {
 		}
 	}
 	for _, name := range r.required {
-		if declared := r.properties.find(name); !w.requires(name) && (declared == nil || !declared.hasDefault) {
-			found.add(c.belowProperty(name, problem("the reader requires the property, but the writer does not: make it optional, or give it a default")))
+		switch declared := r.properties.find(name); {
+		case w.requires(name):
+		case declared == nil || !declared.hasDefault:
+			found.add(c.belowProperty(name, problem(newlyRequired)))
+		case c.warn:
+			found.add(c.belowProperty(name, problem("only the reader requires the property, and most validators do not fill in its default")))
 		}
 	}
 	for _, p := range r.patternProperties {
@@ -38,25 +50,22 @@ func propertyCount(n *node) span {
 }
 
 func (w written) requires(name string) bool {
-	return w.has(func(n *node) bool {
-		_, ok := slices.BinarySearch(n.required, name)
-		return ok
-	})
+	return w.has(func(n *node) bool { return hasName(n.required, name) })
 }
 
-func (c *comparison) belowProperty(name string, found problems) problems {
+func (m *meter) belowProperty(name string, found problems) problems {
 	if len(found) == 0 {
 		return nil
 	}
-	return c.below(segment(name), found)
+	return m.below(segment(name), found)
 }
 
 // explained puts some words before each reason.
-func (c *comparison) explained(words string, found problems) problems {
+func (m *meter) explained(words string, found problems) problems {
 	found = slices.Clone(found)
 	for i := range found {
 		found[i].Reason = clip(words+found[i].Reason, 500)
-		c.spendText(found[i].Reason)
+		m.spendText(found[i].Reason)
 	}
 	return found
 }
@@ -134,16 +143,14 @@ func (c *comparison) coversDeclared(declared *node, w written, name string, valu
 	case w.has(func(n *node) bool { return n.unevaluatedProperties != nil }):
 		return problem("%s for the writer's unevaluatedProperties, because only the reader has this property", undecided)
 	}
-	return problem(`only the reader has this property, and the writer's content model is open, so its data may have any value ` +
-		`under this name: let the property allow any value, or use "additionalProperties": false from the first version on`)
+	return problem(addedToOpenObject)
 }
 
 // coversUndeclared compares a property that falls under the reader's additionalProperties.
 func (c *comparison) coversUndeclared(additional *node, values written) problems {
 	found := c.covers(additional, values)
 	if len(found) > 0 && additional.allowsNothing() {
-		return problem("only the writer has this property, and the reader's content model is closed: " +
-			"declare the property in the reader, or allow additional properties")
+		return problem(removedFromClosedObject)
 	}
 	return c.explained("under the reader's additionalProperties, ", found)
 }

@@ -19,9 +19,14 @@ func wantProblems(t *testing.T, subject string, got []schema.Problem, want ...st
 	}
 }
 
+// byMeaning is the comparison behind Risks, which also stands in where Confluent has no verdict.
+func byMeaning(reader, writer schema.Schema) []schema.Problem {
+	return reader.(*parsed).compareMeaning(writer.(*parsed), false)
+}
+
 func checkPair(t *testing.T, reader, writer string, want ...string) {
 	t.Helper()
-	got := mustParse(t, schema.Strict, reader).Problems(mustParse(t, schema.Strict, writer))
+	got := byMeaning(mustParse(t, schema.Lenient, reader), mustParse(t, schema.Lenient, writer))
 	wantProblems(t, "reader "+reader+", writer "+writer, got, want...)
 }
 
@@ -149,7 +154,7 @@ func TestUndecided(t *testing.T) {
 		"unevaluatedItems":      {`'allOf':[{}],'unevaluatedItems':false`, `'allOf':[{}]`},
 	} {
 		reader := in2020 + `'properties':{'p':{` + pair[0] + `},'q':{}}}`
-		got := mustParse(t, schema.Strict, reader).Problems(mustParse(t, schema.Strict, in2020+`'properties':{'p':{`+pair[1]+`}}}`))
+		got := byMeaning(mustParse(t, schema.Lenient, reader), mustParse(t, schema.Lenient, in2020+`'properties':{'p':{`+pair[1]+`}}}`))
 		wantProblems(t, reader, got, "/p: "+undecided+" for the reader's "+keyword)
 		checkPair(t, reader, in2020+`'properties':{'p':{'title':'a','connect.index':1,`+pair[0]+`},'q':false}}`)
 	}

@@ -31,11 +31,12 @@ func FuzzSchemas(f *testing.F) {
 			return
 		}
 		checkTextIsStable(t, s)
+		s.(*parsed).LookupKey() // It must survive a broken reference.
 		if data, err := s.FromJSON([]byte(document)); err == nil && !json.Valid(data) {
 			t.Errorf("FromJSON returned %q", data)
 		}
 		if writer, err := Parse(sources[:1], schema.Lenient); err == nil {
-			if n := max(len(s.Problems(writer)), len(writer.Problems(s))); n > schema.ProblemsMax {
+			if n := max(len(s.Problems(writer)), len(writer.Problems(s)), len(s.(*parsed).Risks(writer))); n > schema.ProblemsMax {
 				t.Errorf("got %d problems", n)
 			}
 		}

@@ -10,11 +10,7 @@ import (
 
 // identify registers the identifier and the anchors of a subschema, and returns the resource that it belongs to.
 func (s subschema) identify(n *node) *resource {
-	keyword := "$id"
-	if s.resource.draft == draft4 {
-		keyword = "id"
-	}
-	id, _ := s.object[keyword].(string)
+	id, _ := s.object[s.resource.draft.idKeyword()].(string)
 	if s.isBareRef() && s.place != nil {
 		id = ""
 	}
@@ -22,9 +18,7 @@ func (s subschema) identify(n *node) *resource {
 	if address != "" {
 		s.resource = s.enterResource(address, n)
 	}
-	if !strings.HasPrefix(anchor, "/") {
-		s.addAnchor(anchor, n)
-	}
+	s.addAnchor(anchor, n)
 	for _, keyword := range []string{"$anchor", "$dynamicAnchor"} {
 		name, _ := s.since(draft2019, keyword).(string)
 		s.addAnchor(name, n)
@@ -53,19 +47,38 @@ func (s subschema) enterResource(address string, n *node) *resource {
 	s.countIdentifier(key)
 	if r.source.resources[key] == nil {
 		r.source.resources[key] = r
+	} else if r.source.resources[key] != r {
+		s.noteRepeated(address)
 	}
 	return r
 }
 
 func (s subschema) addAnchor(name string, n *node) {
+	if other := s.resource.anchors[name]; other != nil && other != n {
+		s.noteRepeated("#" + name)
+	}
 	if name == "" || s.resource.anchors[name] != nil {
 		return
 	}
-	s.countIdentifier(name)
+	if name[0] != '/' { // Some generators give every subschema its own pointer as $id.
+		s.countIdentifier(name)
+	}
 	if s.resource.anchors == nil {
 		s.resource.anchors = map[string]*node{}
 	}
 	s.resource.anchors[name] = n
+}
+
+// noteRepeated records an identifier that is taken. Confluent looks for those only outside lists and "definitions".
+func (s subschema) noteRepeated(id string) {
+	for p := s.place; p != nil; p = p.parent {
+		if p.name == "definitions" || keywordRules[p.name].kinds == kindArray {
+			return
+		}
+	}
+	if s.repeated == nil {
+		s.repeated = fmt.Errorf("at %s: another subschema has the identifier %s too", s.place, quote(id))
+	}
 }
 
 func (b *builder) countIdentifier(name string) {

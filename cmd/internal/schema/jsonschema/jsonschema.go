@@ -1,16 +1,19 @@
 // Package jsonschema implements JSON Schema in the drafts 4, 6, 7, 2019-09 and 2020-12.
 //
-// A schema becomes a graph of nodes, which is the same for all drafts. Validation and comparison walk that graph and
-// count their steps, because a few references can stand for exponential work. A library checks a schema against its
-// metaschema. It does not get whole schemas: its compiler takes quadratic time, and its validator cannot be stopped.
+// A schema has two forms. Its graph of nodes has the meaning that the specification gives it, and serves to validate data
+// and to find risks. Its outline has the structure that Confluent's registry sees, and decides whether the schema is
+// accepted and compatible. All walks count their steps, because a few references can stand for exponential work.
 package jsonschema
 
 import (
 	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"unicode/utf8"
 
@@ -20,8 +23,9 @@ import (
 type parsed struct {
 	text       string
 	references []schema.Source
-	// root builds the graph on first use. Reading data does not need it.
-	root func() (*node, error)
+	// root and outline build their form on first use. Reading data needs neither.
+	root    func() (*node, error)
+	outline func() (*outline, error)
 }
 
 // Parse parses the last of the sources. A $ref resolves within its own source or to another source, and nowhere else.
@@ -39,9 +43,14 @@ func Parse(sources []schema.Source, rigor schema.Rigor) (schema.Schema, error) {
 	}
 	own := slices.Clone(sources)
 	own[last].Text = text
-	p := &parsed{text, own[:last], sync.OnceValues(func() (*node, error) { return build(own, rigor) })}
+	p := &parsed{
+		text:       text,
+		references: own[:last],
+		root:       sync.OnceValues(func() (*node, error) { return buildGraph(own) }),
+		outline:    sync.OnceValues(func() (*outline, error) { return buildOutline(own) }),
+	}
 	if rigor == schema.Strict {
-		if _, err := p.root(); err != nil {
+		if _, err := p.outline(); err != nil {
 			return nil, err
 		}
 	}
@@ -52,18 +61,68 @@ func (p *parsed) Text(normalize bool) string {
 	if !normalize {
 		return p.text
 	}
-	value, _ := decode(p.text) // Parse has checked the text.
-	return encode(value)
+	return canonical(p.text, true)
 }
 
+// LookupKey is equal for schemas that have the same Text, and the same Text in each reference that they use.
+func (p *parsed) LookupKey() string {
+	texts := map[string]string{}
+	if len(p.references) > 0 {
+		b, _ := readSources(append(slices.Clone(p.references), schema.Source{Text: p.text}))
+		for _, s := range b.sources[:len(p.references)] {
+			if b.err != nil {
+				texts[s.Name] = s.Text
+			} else if s.root != nil {
+				texts[s.Name] = canonical(s.Text, false)
+			}
+		}
+	}
+	sum := sha256.Sum256([]byte(encode(texts) + p.text))
+	return hex.EncodeToString(sum[:])
+}
+
+// Format returns the text for the parameter "format" of the registry's API. A JSON schema has only the default format.
+func (p *parsed) Format(name string) (string, error) {
+	if strings.TrimSpace(name) != "" {
+		return "", fmt.Errorf("a JSON schema does not have the format %s", quote(name))
+	}
+	return p.text, nil
+}
+
+// Problems gives the verdict of Confluent's registry. If a stored schema has no outline, or the outlines take too much
+// work to compare, the meaning of the schemas decides.
 func (p *parsed) Problems(writer schema.Schema) []schema.Problem {
 	w, ok := writer.(*parsed)
 	if !ok {
 		return []schema.Problem{{Path: "/", Reason: "the reader is a JSON schema, and the writer is not"}}
 	}
-	if p.text == w.text && slices.Equal(p.references, w.references) {
+	if p.sameSources(w) {
 		return nil
 	}
+	readerOutline, readerErr := p.outline()
+	writerOutline, writerErr := w.outline()
+	if readerErr == nil && writerErr == nil {
+		if found, decided := judge(readerOutline, writerOutline); decided {
+			return found
+		}
+	}
+	return p.compareMeaning(w, false)
+}
+
+// Risks says why this schema may refuse data of a writer with which it has no Problems.
+func (p *parsed) Risks(writer schema.Schema) []schema.Problem {
+	w, ok := writer.(*parsed)
+	if !ok || p.sameSources(w) || len(p.Problems(w)) > 0 {
+		return nil
+	}
+	return p.compareMeaning(w, true)
+}
+
+func (p *parsed) sameSources(w *parsed) bool {
+	return w.text == p.text && slices.Equal(p.references, w.references)
+}
+
+func (p *parsed) compareMeaning(w *parsed, warn bool) []schema.Problem {
 	readerRoot, err := p.root()
 	if err != nil {
 		return []schema.Problem{{Path: "/", Reason: undecided + " for the reader's schema: " + err.Error()}}
@@ -72,7 +131,7 @@ func (p *parsed) Problems(writer schema.Schema) []schema.Problem {
 	if err != nil {
 		return []schema.Problem{{Path: "/", Reason: undecided + " for the writer's schema: " + err.Error()}}
 	}
-	return compare(readerRoot, writerRoot)
+	return compare(readerRoot, writerRoot, warn)
 }
 
 // ToJSON does not validate a document against its schema, because it is readable either way.

@@ -152,7 +152,7 @@ func (s subschema) readScalar(n *node) {
 	}
 	n.length = s.span("minLength", "maxLength")
 	if text, ok := s.object["pattern"].(string); ok {
-		n.pattern = s.pattern(text)
+		n.pattern = s.patterns.compile(text)
 	}
 }
 
@@ -170,14 +170,6 @@ func (s subschema) bound(keyword, exclusiveKeyword string, side side) *bound {
 		return plain
 	}
 	return exclusive
-}
-
-func (s subschema) pattern(text string) *pattern {
-	p := s.patterns.compile(text)
-	if p.malformed {
-		s.refuse("the pattern " + quote(text) + " is not a regular expression: " + p.failure)
-	}
-	return p
 }
 
 func (s subschema) readArray(n *node) {
@@ -208,7 +200,7 @@ func (s subschema) readObject(n *node) {
 	n.required = s.names(s.object["required"])
 	n.properties = s.members("properties")
 	for _, m := range s.members("patternProperties") {
-		n.patternProperties = append(n.patternProperties, patternProperty{s.pattern(m.name), m.schema})
+		n.patternProperties = append(n.patternProperties, patternProperty{s.patterns.compile(m.name), m.schema})
 	}
 	n.additionalProperties = s.single(draft4, "additionalProperties")
 	n.propertyNames = s.single(draft6, "propertyNames")

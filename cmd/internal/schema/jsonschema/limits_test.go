@@ -93,7 +93,7 @@ func TestChoicesThatMultiply(t *testing.T) {
 	t.Parallel()
 	choices := numbered(40, `{'anyOf':[{'required':['a%[1]d']},{'required':['b%[1]d']}]}`)
 	writer := mustParse(t, schema.Strict, `{'allOf':[`+choices+`,{'anyOf':[{'maxLength':1},{'maxLength':2}]}]}`)
-	wantProblems(t, "choices", mustParse(t, schema.Strict, `{'maxLength':3}`).Problems(writer), "too much work")
+	wantProblems(t, "choices", byMeaning(mustParse(t, schema.Strict, `{'maxLength':3}`), writer), "too much work")
 }
 
 func TestLongChainOfReferences(t *testing.T) {
@@ -104,7 +104,7 @@ func TestLongChainOfReferences(t *testing.T) {
 	}
 	s := chain(`{'maxLength':1}`)
 	wantError(t, "chain", fromJSON(s, `'a'`), "too much work")
-	wantProblems(t, "chain", s.Problems(mustParse(t, schema.Strict, `{}`)), "too much work")
+	wantProblems(t, "chain", s.Problems(chain(`{}`)), "too much work")
 }
 
 func TestWideSchemas(t *testing.T) {

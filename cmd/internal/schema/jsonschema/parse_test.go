@@ -68,7 +68,7 @@ func TestOnlyStrictRefuses(t *testing.T) {
 		`true`:                                   "",
 		`{'connect.index':1,'x':{'type':5}}`:     "",
 		`{'$schema':'https://example.com/own'}`:  "",
-		`{'pattern':'^(?!a)(?<=b)\\1a++[^]'}`:    "",
+		`{'pattern':'^(?!a)(?<=b)\\1a++'}`:       "",
 		`{'patternProperties':{'(?=a)':{}}}`:     "",
 		`{'enum':[[1],[2],{'a':1},{'a':2}]}`:     "",
 		`{'default':{'$ref':'#/nowhere'}}`:       "",
@@ -77,7 +77,7 @@ func TestOnlyStrictRefuses(t *testing.T) {
 		in4 + `'minimum':1,'exclusiveMinimum':true}`: "",
 		in6 + `'if':5}`:                      "",
 		in4 + `'exclusiveMinimum':1}`:        "at #/exclusiveMinimum: ",
-		in4 + `'properties':{'a':true}}`:     "at #/properties/a: ",
+		in4 + `'items':true}`:                "at #/items: ",
 		in2019 + `'$defs':{'a':{'type':1}}}`: "at #/$defs/a/type: ",
 		in2020 + `'items':[{}]}`:             "at #/items: ",
 		in2020 + `'$anchor':'1 a'}`:          "at #/$anchor: ",
@@ -86,9 +86,9 @@ func TestOnlyStrictRefuses(t *testing.T) {
 		`{'type':'text'}`:           "at #/type: ",
 		`{'exclusiveMinimum':true}`: "at #/exclusiveMinimum: ",
 		`{'properties':{'a\n':{'required':true}}}`: "at #/properties/a /required: ",
-		`{'items':[{'minLength':-1}]}`:             "at #/items/0/minLength: ",
-		`{'anyOf':[]}`:                             "at #/anyOf: ",
-		`{'required':['a','a']}`:                   "at #/required: ",
+		`{'items':[{'minLength':1.0}]}`:            "at #/items/0/minLength: ",
+		`{'anyOf':{}}`:                             "at #/anyOf: ",
+		`{'required':['a',1]}`:                     "at #/required: ",
 		`{'$ref':'#/x','x':{'type':5}}`:            "at #/x/type: ",
 		`{'pattern':'(a'}`:                         "the pattern '(a' is not a regular expression",
 		`{'not':{'$ref':'#/definitions/a'}}`:       "at #/not: the $ref '#/definitions/a' is neither",
@@ -105,8 +105,8 @@ func TestOnlyStrictRefuses(t *testing.T) {
 
 func TestNoSchema(t *testing.T) {
 	for text, want := range map[string]string{
-		``: "not JSON", `{`: "not JSON", `{} {}`: "not JSON", "{'\xff':1}": "not UTF-8",
-		`[]`: "not a JSON object", `null`: "not a JSON object", `'string'`: "not a JSON object",
+		``: "not JSON", `{`: "not JSON", `truex`: "not JSON", "{'\xff':1}": "not UTF-8",
+		`null`: "not a JSON object",
 	} {
 		_, err := parse(schema.Lenient, text)
 		wantError(t, text, err, want)
@@ -116,8 +116,8 @@ func TestNoSchema(t *testing.T) {
 func TestText(t *testing.T) {
 	s := mustParse(t, schema.Strict, `{ 'title': '\u00e9\/<\n\\u', 'enum': [ 2.50, {'b': 1, 'a': 1e3} ] }`)
 	for normalize, want := range map[bool]string{
-		false: `{'title':'é/<\n\\u','enum':[2.50,{'b':1,'a':1e3}]}`,
-		true:  `{'enum':[2.50,{'a':1e3,'b':1}],'title':'é/<\n\\u'}`,
+		false: `{'title':'é/<\n\\u','enum':[2.50,{'b':1,'a':1E+3}]}`,
+		true:  `{'enum':[2.50,{'a':1E+3,'b':1}],'title':'é/<\n\\u'}`,
 	} {
 		if got := s.Text(normalize); got != asJSON(want) {
 			t.Errorf("Text(%t) = %s, want %s", normalize, got, want)
@@ -136,6 +136,7 @@ func TestReferences(t *testing.T) {
 		{in2019 + `'$ref':'#a','$defs':{'b':{'$anchor':'a','type':'string'}}}`},
 		{in2020 + `'$id':'https://x.test/a','$ref':'b','$defs':{'b':{'$id':'b','$ref':'#/$defs/c','$defs':{'c':` + text + `}}}}`},
 		{`{'$ref':'a.json'}`, "a.json", text},
+		{`{'allOf':[{'$id':'b','allOf':[{'$ref':'#/x'}]}],'x':` + text + `}`},
 		{`{'$ref':'./a.json'}`, "a.json", text},
 		{`{'$ref':'my type'}`, "my type", text},
 		{`{'$ref':'a.json#/definitions/b'}`, "a.json", `{'definitions':{'b':` + text + `}}`},
@@ -147,7 +148,7 @@ func TestReferences(t *testing.T) {
 		{`{'$ref':'d/a'}`, "d/b", text, "d/a", `{'$ref':'b'}`},
 		{`{'$ref':'a'}`, "a", `{'type':'string','required':true,'items':{'$ref':'nowhere'}}`},
 	} {
-		s := mustParse(t, schema.Strict, sources[0], sources[1:]...)
+		s := mustParse(t, schema.Lenient, sources[0], sources[1:]...)
 		wantError(t, sources[0], fromJSON(s, `'a'`), "")
 		wantError(t, sources[0], fromJSON(s, `1`), "must be string")
 	}

@@ -19,10 +19,9 @@ const (
 type pattern struct {
 	text   string
 	digest [sha256.Size]byte // of the text, to compare it in constant time
-	// regexp is nil if there is a failure. malformed means that Java and JavaScript would fail too.
-	regexp    *regexp.Regexp
-	failure   string
-	malformed bool
+	// regexp is nil if there is a failure.
+	regexp  *regexp.Regexp
+	failure string
 	// prefix is the start of every text that matches.
 	prefix       string
 	instructions int
@@ -42,7 +41,7 @@ func (ps *patterns) compile(text string) *pattern {
 	if err := ps.fill(p); err != nil {
 		p.failure = err.Error()
 		if cause, ok := errors.AsType[*syntax.Error](err); ok {
-			p.failure, p.malformed = cause.Code.String(), isMalformed(text, cause.Code)
+			p.failure = cause.Code.String()
 		}
 	}
 	if ps.byText == nil {
@@ -103,15 +102,6 @@ func instructions(tree *syntax.Regexp) int {
 		size *= max(tree.Min, tree.Max, 1)
 	}
 	return size
-}
-
-// isMalformed recognizes unbalanced brackets. JavaScript has the classes [] and [^], which Go takes to be unfinished.
-func isMalformed(text string, code syntax.ErrorCode) bool {
-	switch code {
-	case syntax.ErrMissingBracket, syntax.ErrMissingParen, syntax.ErrUnexpectedParen, syntax.ErrTrailingBackslash:
-		return !strings.Contains(text, "[]") && !strings.Contains(text, "[^]")
-	}
-	return false
 }
 
 // withGoEscapes turns \u00e9 into \x{00e9}.

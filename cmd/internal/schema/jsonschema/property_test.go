@@ -26,7 +26,7 @@ func (g generator) root(value any) any {
 }
 
 func (g generator) parse(value any) schema.Schema {
-	return mustParse(g.t, schema.Strict, encode(g.root(value)))
+	return mustParse(g.t, schema.Lenient, encode(g.root(value)))
 }
 
 func (g generator) oracle(value any) *library.Schema {
@@ -97,7 +97,7 @@ func TestReaderWithoutProblemsAllowsWritersDocuments(t *testing.T) {
 }
 
 func (g generator) checkReads(reader, writer any, documents []any) {
-	if len(g.parse(reader).Problems(g.parse(writer))) > 0 {
+	if len(byMeaning(g.parse(reader), g.parse(writer))) > 0 {
 		return
 	}
 	writes, reads := g.oracle(writer), g.oracle(relaxed(reader))
@@ -133,7 +133,7 @@ func TestAnnotationsDoNotMatter(t *testing.T) {
 		}
 		annotated := maps.Clone(plain)
 		annotated["title"] = "a"
-		if found := g.parse(annotated).Problems(g.parse(plain)); len(found) > 0 {
+		if found := byMeaning(g.parse(annotated), g.parse(plain)); len(found) > 0 {
 			t.Fatalf("%s: %v", encode(plain), found)
 		}
 	})

@@ -74,7 +74,6 @@ func (b *builder) resolveLinks(root *resource) {
 		target := l.target(root)
 		if target == nil {
 			l.from.obstacle = l.String() + ", which does not resolve"
-			l.refuse("the " + l.String() + " is neither in the schema nor among its references")
 			continue
 		}
 		l.from.allOf = append(l.from.allOf, target)
@@ -95,7 +94,13 @@ func (l link) target(root *resource) *node {
 	case fragment == "":
 		return r.node
 	case fragment[0] == '/':
-		return l.follow(r, fragment)
+		if n := l.follow(r, fragment); n != nil {
+			return n
+		}
+		// Up to draft 7, Confluent starts a pointer at the root even below a nested $id.
+		if address == "" && r.draft < draft2019 && r.anchors[fragment] == nil {
+			return l.follow(r.source.root, fragment)
+		}
 	}
 	return r.anchors[fragment]
 }

@@ -2,43 +2,9 @@ package jsonschema
 
 import (
 	"encoding/json"
-	"errors"
-	"fmt"
 	"iter"
 	"strings"
-	"unicode/utf8"
 )
-
-// schemaText returns a schema without white space and needless escapes, which differ between clients.
-func schemaText(text string) (string, error) {
-	if !utf8.ValidString(text) {
-		return "", errors.New("it is not UTF-8")
-	}
-	data, err := compact([]byte(text))
-	if err != nil {
-		return "", fmt.Errorf("it is not JSON: %w", err)
-	}
-	if !strings.Contains("{tf", string(data[:1])) {
-		return "", errors.New("it is not a JSON object, true or false")
-	}
-	var out strings.Builder
-	out.Grow(len(data))
-	for token := range tokens(string(data)) {
-		out.WriteString(unescaped(token))
-	}
-	return out.String(), nil
-}
-
-func unescaped(token string) string {
-	if !strings.Contains(token, `\u`) && !strings.Contains(token, `\/`) {
-		return token
-	}
-	var s string
-	if json.Unmarshal([]byte(token), &s) != nil || strings.ContainsRune(s, utf8.RuneError) {
-		return token // Half of a surrogate pair has no form in UTF-8.
-	}
-	return encode(s)
-}
 
 // tokens yields the strings, numbers, literals and punctuation of a text, which need not be valid JSON.
 func tokens(text string) iter.Seq[string] {
