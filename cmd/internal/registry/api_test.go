@@ -66,7 +66,7 @@ func TestTheAPI(t *testing.T) {
 		{"GET /schemas?latestOnly=true&offset=1&limit=1", "", 200, `[{"subject":"orders","version":2`},
 
 		{"POST /subjects/bad/versions", `{"schema":"{"}`, 422, "42201"},
-		{"POST /subjects/bad/versions", order(`{"name":"an id","type":"int"}`), 422, "42201"},
+		{"POST /subjects/bad/versions", order(`{"name":"id","type":"int","order":"up"}`), 422, "42201"},
 		{"POST /subjects/bad/versions", `{"schema":{}}`, 422, "sent as a string"},
 		{"POST /subjects/bad/versions", `{"schemaType":"XML","schema":"<a/>"}`, 422, "42201"},
 		{"POST /subjects/bad/versions", fmt.Sprintf(`{"schemaType":"JSON","schema":"{\"title\":\"%s\"}"}`, strings.Repeat("x", 2<<20)), 422, "42209"},

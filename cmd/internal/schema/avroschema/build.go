@@ -11,20 +11,15 @@ import (
 
 // builder turns sources into shapes.
 type builder struct {
-	jsonReader
-	referenced     map[string]*shape // the types of the earlier sources
-	types, members int
-	defaults       []placedField // to be checked when all types are complete
+	referenced  map[string]*shape // the types of the earlier sources
+	definitions []*shape
+	shadowing   bool // whether a source's own definition hides that of an earlier source
+	conflict    bool // whether the build failed because two definitions of a name differ
 
 	// Of the current source:
 	strict  bool
 	own     map[string]*shape
 	forward map[string]*shape // types that are used, but not defined yet
-}
-
-type placedField struct {
-	field
-	at *path
 }
 
 // place is a position in a source.
@@ -35,16 +30,24 @@ type place struct {
 
 func (p place) child(name string) place { return place{p.to(name), p.namespace} }
 
-func newBuilder() *builder { return &builder{referenced: map[string]*shape{}} }
+// build takes the sources with the texts that a sourceScanner returned for them.
+func (b *builder) build(sources []schema.Source, texts []string, rigor schema.Rigor) (_ *parsed, err error) {
+	b.referenced = map[string]*shape{}
+	roots, last := make([]*shape, len(texts)), len(texts)-1
+	for i, text := range texts {
+		b.strict = rigor == schema.Strict && i == last
+		if roots[i], err = b.source(text); err != nil {
+			return nil, inSource(sources, i, err)
+		}
+	}
+	return &parsed{sources, roots[last], roots[:last], b.definitions, b.shadowing}, nil
+}
 
 // source returns the shape of a text, and keeps its named types for later sources.
-func (b *builder) source(text string, rigor schema.Rigor) (*shape, error) {
-	tree, err := b.read(text)
-	if err != nil {
-		return nil, err
-	}
-	b.strict, b.own, b.forward = rigor == schema.Strict, map[string]*shape{}, map[string]*shape{}
-	root, err := b.shape(tree, place{})
+func (b *builder) source(text string) (*shape, error) {
+	b.own, b.forward = map[string]*shape{}, map[string]*shape{}
+	t := tokens{text}
+	root, err := b.shape(t.tree(t.next()), place{})
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +57,7 @@ func (b *builder) source(text string, rigor schema.Rigor) (*shape, error) {
 	for name, s := range b.own {
 		b.referenced[name] = cmp.Or(b.referenced[name], s)
 	}
-	return root, nil
+	return cmp.Or(root.first, root), nil
 }
 
 func (b *builder) shape(node any, at place) (*shape, error) {
@@ -63,14 +66,14 @@ func (b *builder) shape(node any, at place) (*shape, error) {
 		return b.byName(node, at)
 	case []any:
 		return b.union(node, at)
-	case object:
+	case members:
 		return b.object(node, at)
 	}
 	return nil, at.errorf("a type must be a name, an object or an array")
 }
 
-func (b *builder) object(node object, at place) (*shape, error) {
-	kind, ok := node["type"].(string)
+func (b *builder) object(node members, at place) (*shape, error) {
+	kind, ok := node.get("type").(string)
 	switch {
 	case !ok:
 		return nil, at.errorf(`the object needs a "type" that is a string`)
@@ -81,9 +84,15 @@ func (b *builder) object(node object, at place) (*shape, error) {
 	case kind == "map":
 		return b.collection(kind, "values", node, at)
 	case isPrimitive(kind):
-		return primitives[kind].annotated(node), nil
+		s := unnamed(kind, node)
+		s.annotate(node)
+		return s, nil
 	}
 	return b.byName(kind, at)
+}
+
+func unnamed(kind string, node members) *shape {
+	return &shape{kind: kind, attributes: attributes{properties: node.without(typeReserved...)}}
 }
 
 func (b *builder) byName(name string, at place) (*shape, error) {
@@ -92,22 +101,30 @@ func (b *builder) byName(name string, at place) (*shape, error) {
 	}
 	full := join(split(name, at.namespace))
 	if s := cmp.Or(b.own[full], b.referenced[full], b.forward[full], b.own[name], b.referenced[name]); s != nil {
+		if b.strict && s.name != full && !s.complete {
+			return nil, at.errorf("the type %s needs a namespace, because it contains itself within the namespace %s", name, at.namespace)
+		}
 		return s, nil
 	}
-	if b.strict {
-		return nil, at.errorf("the type %.200q is not defined before its use or in a reference", full)
+	if len(b.forward) == schema.TypesMax {
+		return nil, errTooManyTypes
 	}
-	s, err := b.newType(full, at)
+	s, err := newType(full, at)
 	b.forward[full] = s
 	return s, err
 }
 
-func (b *builder) collection(kind, property string, node object, at place) (*shape, error) {
-	if node[property] == nil {
+func (b *builder) collection(kind, property string, node members, at place) (*shape, error) {
+	if node.get(property) == nil {
 		return nil, at.errorf("the %s needs %q", kind, property)
 	}
-	items, err := b.shape(node[property], at.child(anyItem))
-	return &shape{kind: kind, items: items}, err
+	s := unnamed(kind, node)
+	err := s.checkIntegers(at.path)
+	if b.strict && err != nil {
+		return nil, err
+	}
+	s.items, err = b.shape(node.get(property), at.child(anyItem))
+	return s, err
 }
 
 func (b *builder) union(branches []any, at place) (*shape, error) {

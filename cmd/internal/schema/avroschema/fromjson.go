@@ -34,11 +34,15 @@ func (p *parsed) FromJSON(document []byte) ([]byte, error) {
 
 // checkDefaults notes the defaults that do not fit their types. Other registries accept them, and many schemas have
 // one, such as null for a string. They matter only to a reader whose writer lacks the field.
-func checkDefaults(fields []placedField) {
+func checkDefaults(definitions []*shape) {
 	e := encoder{inDefault: true}
-	for _, f := range fields {
-		e.out = e.out[:0]
-		*f.defaultError = e.value(f.shape, f.defaultValue, f.at)
+	for _, s := range definitions {
+		for i, f := range s.fields {
+			if f.hasDefault {
+				e.out = e.out[:0]
+				s.fields[i].defaultError = e.value(f.shape, f.defaultDocument, f.at)
+			}
+		}
 	}
 }
 
@@ -153,7 +157,7 @@ func (e *encoder) missing(f field, at *path) error {
 	}
 	outer := e.inDefault
 	e.inDefault = true
-	err := e.value(f.shape, f.defaultValue, at)
+	err := e.value(f.shape, f.defaultDocument, at)
 	e.inDefault = outer
 	e.liberties++
 	if err != nil && !outer && e.exhausted == nil {

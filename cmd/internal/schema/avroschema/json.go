@@ -25,10 +25,7 @@ type jsonReader struct{ objects int }
 
 // read returns a tree in which numbers keep their text.
 func (r *jsonReader) read(text string) (tree any, err error) {
-	if !utf8.ValidString(text) {
-		return nil, errors.New("it is not UTF-8")
-	}
-	if err := r.checkBrackets(text); err != nil {
+	if err := r.check(text); err != nil {
 		return nil, err
 	}
 	d := json.NewDecoder(strings.NewReader(text))
@@ -42,7 +39,11 @@ func (r *jsonReader) read(text string) (tree any, err error) {
 	return tree, nil
 }
 
-func (r *jsonReader) checkBrackets(text string) error {
+// check applies the limits.
+func (r *jsonReader) check(text string) error {
+	if !utf8.ValidString(text) {
+		return errors.New("it is not UTF-8")
+	}
 	open, quoted := 0, false
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
@@ -69,30 +70,23 @@ func (r *jsonReader) checkBrackets(text string) error {
 	return nil
 }
 
-// members is a JSON object with an order.
-type members struct {
-	names  []string
-	values []any
-}
-
-func membersOf(o object, names []string) members {
-	m := members{names, make([]any, len(names))}
-	for i, name := range names {
-		m.values[i] = o[name]
-	}
-	return m
-}
-
 // jsonWriter writes compact JSON. It sorts the keys of a map, and keeps the order of members.
 type jsonWriter struct {
 	bytes.Buffer
-	scalars *json.Encoder
+	scalar func(any) error
 }
 
 func marshal(v any) ([]byte, error) {
 	w := &jsonWriter{}
-	w.scalars = json.NewEncoder(&w.Buffer)
-	w.scalars.SetEscapeHTML(false)
+	scalars := json.NewEncoder(&w.Buffer)
+	scalars.SetEscapeHTML(false)
+	w.scalar = func(v any) error {
+		if err := scalars.Encode(v); err != nil {
+			return err
+		}
+		w.Truncate(w.Len() - len("\n"))
+		return nil
+	}
 	err := w.value(v)
 	return w.Bytes(), err
 }
@@ -103,14 +97,12 @@ func (w *jsonWriter) value(v any) error {
 		return w.list("{}", len(v.names), func(i int) error { return w.member(v.names[i], v.values[i]) })
 	case object:
 		return w.value(membersOf(v, sortedKeys(v)))
+	case []string:
+		return w.list("[]", len(v), func(i int) error { return w.scalar(v[i]) })
 	case []any:
 		return w.list("[]", len(v), func(i int) error { return w.value(v[i]) })
 	}
-	if err := w.scalars.Encode(v); err != nil {
-		return err
-	}
-	w.Truncate(w.Len() - len("\n"))
-	return nil
+	return w.scalar(v)
 }
 
 func (w *jsonWriter) member(name string, v any) error {

@@ -15,8 +15,8 @@ type logical struct {
 const connectDecimal = "org.apache.kafka.connect.data.Decimal"
 
 // annotate gives a primitive type or a fixed the logical type of its definition.
-func (s *shape) annotate(node object) {
-	name, _ := node["logicalType"].(string)
+func (s *shape) annotate(node members) {
+	name, _ := node.get("logicalType").(string)
 	var fits bool
 	switch name {
 	case "decimal":
@@ -36,12 +36,12 @@ func (s *shape) annotate(node object) {
 }
 
 // annotateDecimal also accepts the scales that only Kafka Connect allows: negative, or greater than the precision.
-func (s *shape) annotateDecimal(node object) {
-	precision, hasPrecision := integer(node["precision"])
-	scale, hasScale := integer(node["scale"])
+func (s *shape) annotateDecimal(node members) {
+	precision, hasPrecision := integer(node.get("precision"))
+	scale, hasScale := integer(node.get("scale"))
 	switch {
-	case s.kind != "bytes" && s.size == 0, !hasScale && node["scale"] != nil, abs(scale) > scaleMax:
-	case node["connect.name"] == connectDecimal && hasScale && (scale < 0 || scale > precision):
+	case s.kind != "bytes" && s.size == 0, !hasScale && node.get("scale") != nil, abs(scale) > scaleMax:
+	case node.get("connect.name") == connectDecimal && hasScale && (scale < 0 || scale > precision):
 		s.logical, s.nameBytes = logical{"decimal", scale, 0}, abs(scale)
 	case hasPrecision && precision > 0 && scale >= 0 && scale <= precision && s.holdsDigits(precision):
 		s.logical, s.nameBytes = logical{"decimal", scale, precision}, scale
@@ -53,8 +53,8 @@ func (s *shape) holdsDigits(digits int) bool {
 }
 
 // annotated returns a copy of a plain primitive type with the logical type of a definition, if that has one.
-func (s *shape) annotated(node object) *shape {
-	if s != primitives[s.kind] || node["logicalType"] == nil {
+func (s *shape) annotated(node members) *shape {
+	if !isPrimitive(s.kind) || s.properties.get("logicalType") != nil || node.get("logicalType") == nil {
 		return s
 	}
 	own := *s
@@ -63,7 +63,7 @@ func (s *shape) annotated(node object) *shape {
 }
 
 // annotatedByField accepts a common mistake: a logical type beside a field's type instead of within it.
-func (s *shape) annotatedByField(node object) *shape {
+func (s *shape) annotatedByField(node members) *shape {
 	if i := slices.IndexFunc(s.branches, func(branch *shape) bool { return branch.kind != "null" }); i >= 0 {
 		s.branches[i] = s.branches[i].annotated(node)
 	}

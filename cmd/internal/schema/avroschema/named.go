@@ -1,73 +1,70 @@
 package avroschema
 
 import (
+	"cmp"
 	"encoding/json"
-	"maps"
 	"slices"
 
 	"seedlog/cmd/internal/schema"
 )
 
 // named builds a record, an enum or a fixed.
-func (b *builder) named(kind string, node object, at place) (*shape, error) {
+func (b *builder) named(kind string, node members, at place) (*shape, error) {
 	namespace, simple := definedName(node, at.namespace)
 	at.namespace = namespace
 	s, err := b.define(simple, node, at)
 	if err != nil {
 		return nil, err
 	}
-	if s.aliases, err = b.aliases(node, at); err != nil {
+	if s.attributes, err = b.attributes(node, typeReserved, at); err != nil {
 		return nil, err
-	}
-	for i, alias := range s.aliases {
-		s.aliases[i] = join(split(alias, namespace))
 	}
 	s.kind, s.index = kind, map[string]int{}
 	switch kind {
 	case "enum":
-		return s, b.enum(s, node, at)
+		err = b.enum(s, node, at)
 	case "fixed":
-		return s, b.fixed(s, node, at)
+		err = b.fixed(s, node, at)
+	default:
+		s.kind, s.isError = "record", kind == "error"
+		err = b.record(s, node, at)
 	}
-	s.kind = "record" // which an error is too
-	return s, b.record(s, node, at)
+	if err != nil {
+		return nil, err
+	}
+	if s.first != s && !s.repeatsFirst() {
+		b.conflict = true
+		return nil, at.errorf("the type %s is already defined differently in the schema or a reference", s.name)
+	}
+	s.complete = true
+	b.definitions = append(b.definitions, s)
+	return s, nil
 }
 
-func (b *builder) define(simple string, node object, at place) (s *shape, err error) {
+func (b *builder) define(simple string, node members, at place) (*shape, error) {
 	name := join(at.namespace, simple)
-	_, hasNamespace := node["namespace"].(string)
-	switch {
+	switch own := b.own[name]; {
 	case simple == "":
-		return nil, at.errorf(`the %s needs a "name"`, node["type"])
+		return nil, at.errorf(`the %s needs a "name"`, node.get("type"))
 	case isPrimitive(name):
 		return nil, at.errorf("%s is the name of a primitive type", name)
-	case b.own[name] != nil:
+	case own != nil && (b.shadowing || !own.complete):
 		return nil, at.errorf("the type %s is defined twice", name)
-	case b.strict && b.referenced[name] != nil:
-		return nil, at.errorf("the type %s is already defined in a reference", name)
-	case b.strict && !hasNamespace && node["namespace"] != nil:
-		return nil, at.errorf(`"namespace" must be a string`)
 	}
-	s = b.forward[name]
-	if s == nil {
-		if s, err = b.newType(name, at); err != nil {
-			return nil, err
-		}
-	}
-	if b.strict && !validNamespace.MatchString(at.namespace) {
-		return nil, at.errorf("%q is not a valid namespace", at.namespace)
-	}
+	s, err := newType(name, at)
+	s = cmp.Or(b.forward[name], s)
 	delete(b.forward, name)
-	b.own[name] = s
-	return s, b.checkName(simple, at)
+	if !b.shadowing {
+		s.first = cmp.Or(b.own[name], b.referenced[name], s)
+	}
+	b.own[name] = s.first
+	return s, err
 }
 
-func (b *builder) newType(name string, at place) (*shape, error) {
-	b.types++
-	if b.types > schema.TypesMax {
-		return nil, at.errorf("the schema has more than %d named types", schema.TypesMax)
-	}
-	return &shape{name: name}, checkLength(name, at)
+func newType(name string, at place) (*shape, error) {
+	s := &shape{name: name}
+	s.first = s
+	return s, checkLength(name, at)
 }
 
 func checkLength(name string, at place) error {
@@ -77,46 +74,16 @@ func checkLength(name string, at place) error {
 	return nil
 }
 
-func (b *builder) checkName(name string, at place) error {
-	if b.strict && !validName.MatchString(name) {
-		return at.errorf("%.200q is not a valid name: use letters, digits and _, and no digit first", name)
-	}
-	return nil
-}
-
-// countMember applies the limits to a field, a symbol or an alias.
-func (b *builder) countMember(name string, at place) error {
-	b.members++
-	if b.members > schema.FieldsMax {
-		return at.errorf("the schema has more than %d fields, symbols and aliases", schema.FieldsMax)
-	}
-	return checkLength(name, at)
-}
-
 // addMember adds the name of a field or a symbol.
-func (b *builder) addMember(s *shape, name string, at place) error {
-	if err := b.countMember(name, at); err != nil {
+func (s *shape) addMember(name string, at place) error {
+	if err := checkLength(name, at); err != nil {
 		return err
 	}
 	if !s.addToIndex(name) {
 		return at.errorf("the %s has %q twice", s, name)
 	}
 	s.names = append(s.names, name)
-	return b.checkName(name, at)
-}
-
-// aliases need not be valid names, because they serve to correct invalid ones.
-func (b *builder) aliases(node object, at place) ([]string, error) {
-	names, ok := stringList(node["aliases"])
-	if b.strict && !ok && node["aliases"] != nil {
-		return nil, at.errorf(`"aliases" must be an array of strings`)
-	}
-	for _, name := range names {
-		if err := b.countMember(name, at); err != nil {
-			return nil, err
-		}
-	}
-	return names, nil
+	return nil
 }
 
 func stringList(v any) (list []string, ok bool) {
@@ -131,27 +98,28 @@ func stringList(v any) (list []string, ok bool) {
 	return list, ok
 }
 
-func (b *builder) enum(s *shape, node object, at place) error {
-	symbols, ok := stringList(node["symbols"])
+func (b *builder) enum(s *shape, node members, at place) error {
+	symbols, ok := stringList(node.get("symbols"))
 	if !ok {
 		return at.errorf(`the %s needs "symbols", an array of strings`, s)
 	}
 	for _, symbol := range symbols {
-		if err := b.addMember(s, symbol, at); err != nil {
+		if err := s.addMember(symbol, at); err != nil {
 			return err
 		}
 		s.nameBytes = max(s.nameBytes, len(symbol))
 	}
-	symbol, ok := node["default"].(string)
-	s.hasDefaultSymbol = ok && slices.Contains(symbols, symbol)
-	if b.strict && !s.hasDefaultSymbol && node["default"] != nil {
+	symbol, ok := node.get("default").(string)
+	s.hasDefault, s.defaultValue = ok && slices.Contains(symbols, symbol), symbol
+	s.properties = s.properties.without("default")
+	if b.strict && ok && !s.hasDefault {
 		return at.errorf("the default of the %s is not one of its symbols", s)
 	}
 	return nil
 }
 
-func (b *builder) fixed(s *shape, node object, at place) error {
-	size := node["size"]
+func (b *builder) fixed(s *shape, node members, at place) error {
+	size := node.get("size")
 	if text, quoted := size.(string); quoted && !b.strict {
 		size = json.Number(text)
 	}
@@ -164,18 +132,22 @@ func (b *builder) fixed(s *shape, node object, at place) error {
 	return nil
 }
 
-func (b *builder) record(s *shape, node object, at place) error {
-	fields, ok := node["fields"].([]any)
+func (b *builder) record(s *shape, node members, at place) error {
+	fields, ok := node.get("fields").([]any)
 	if !ok {
 		return at.errorf(`the %s needs "fields", an array`, s)
 	}
+	if err := s.checkIntegers(at.path); b.strict && err != nil {
+		return err
+	}
+	s.fields = make([]field, 0, len(fields))
 	for _, item := range fields {
-		node, _ := item.(object)
-		name, ok := node["name"].(string)
+		node, _ := item.(members)
+		name, ok := node.get("name").(string)
 		if !ok {
 			return at.errorf(`each field of the %s must be an object with a "name"`, s)
 		}
-		if err := b.addMember(s, name, at); err != nil {
+		if err := s.addMember(name, at); err != nil {
 			return err
 		}
 		f, err := b.field(name, node, at.child(name))
@@ -188,37 +160,28 @@ func (b *builder) record(s *shape, node object, at place) error {
 	return nil
 }
 
-func (b *builder) field(name string, node object, at place) (f field, err error) {
-	f.name = name
-	f.defaultValue, f.hasDefault = node["default"]
-	if f.shape, err = b.shape(b.fieldType(node), at); err != nil {
+func (b *builder) field(name string, node members, at place) (f field, err error) {
+	f.name, f.at = name, at.path
+	typ, node := b.splitField(node)
+	if f.shape, err = b.shape(typ, at); err != nil {
 		return f, err
 	}
 	f.shape = f.shape.annotatedByField(node)
-	if b.strict && !slices.Contains([]any{nil, "ascending", "descending", "ignore"}, node["order"]) {
-		return f, at.errorf(`"order" must be ascending, descending or ignore`)
-	}
-	if f.hasDefault {
-		f.defaultError = new(error)
-		b.defaults = append(b.defaults, placedField{f, at.path})
-	}
-	f.aliases, err = b.aliases(node, at)
+	f.attributes, err = b.fieldAttributes(node, f.shape, at)
+	f.defaultDocument = unordered(f.defaultValue)
 	return f, err
 }
 
 // definingKeys has, for each complex type, the attribute that a definition of that type must have.
 var definingKeys = map[string]string{"enum": "symbols", "array": "items", "map": "values", "record": "fields", "fixed": "size"}
 
-// fieldType returns the type of a field. Schemas that were written for linkedin/goavro may define the type in the field
+// splitField returns the type and the attributes of a field. Schemas that were written for linkedin/goavro may define the type in the field
 // itself, as in {"name": "e", "type": "enum", "symbols": ["A"]}. The specification does not allow that.
-func (b *builder) fieldType(field object) any {
-	kind, _ := field["type"].(string)
+func (b *builder) splitField(field members) (any, members) {
+	kind, _ := field.get("type").(string)
 	key, isComplex := definingKeys[kind]
-	if b.strict || !isComplex || field[key] == nil {
-		return field["type"]
+	if b.strict || !isComplex || field.get(key) == nil {
+		return field.get("type"), field
 	}
-	definition := maps.Clone(field)
-	delete(definition, "default")
-	delete(definition, "aliases")
-	return definition
+	return field.without("default", "aliases"), field.without(key)
 }

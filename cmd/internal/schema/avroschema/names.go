@@ -1,17 +1,6 @@
 package avroschema
 
-import (
-	"regexp"
-	"strings"
-)
-
-var (
-	// Java's Avro allows all letters, so Kafka Connect writes them for the columns of a database.
-	validName = regexp.MustCompile(`^[\pL_][\pL\p{Nd}_]*$`)
-	// Java's Avro long left namespaces unchecked. Connectors put the names of servers and topics in them, and
-	// reflection puts a $ after an enclosing class.
-	validNamespace = regexp.MustCompile(`^([\pL\p{Nd}_$-]+(\.[\pL\p{Nd}_$-]+)*)?$`)
-)
+import "strings"
 
 // split returns the parts of a name that appears in a namespace.
 func split(name, enclosing string) (namespace, simple string) {
@@ -34,17 +23,28 @@ func simpleName(name string) string {
 }
 
 // definedName returns the parts of the name that a record, an enum or a fixed defines.
-func definedName(definition object, enclosing string) (namespace, simple string) {
-	if own, ok := definition["namespace"].(string); ok {
+func definedName(definition members, enclosing string) (namespace, simple string) {
+	if own, ok := definition.get("namespace").(string); ok {
 		enclosing = own
 	}
-	name, _ := definition["name"].(string)
+	name, _ := definition.get("name").(string)
 	return split(name, enclosing)
 }
 
-// shorten leaves out the namespace of a name where that keeps its meaning.
+func compareFullNames(a, b, enclosing string) int {
+	aSpace, aName := split(a, enclosing)
+	bSpace, bName := split(b, enclosing)
+	if aSpace == bSpace {
+		return strings.Compare(aName, bName)
+	}
+	return strings.Compare(join(aSpace, aName), join(bSpace, bName))
+}
+
+// shorten leaves out the enclosing namespace, unless the name would then look like one of Avro's own types.
 func shorten(name, enclosing string) string {
-	if namespace, simple := split(name, enclosing); namespace == enclosing && !isPrimitive(simple) && !isComplex(simple) {
+	namespace, simple := split(name, enclosing)
+	isBuiltIn := isPrimitive(simple) || definingKeys[simple] != "" || simple == "union"
+	if namespace == enclosing && !isBuiltIn {
 		return simple
 	}
 	return name

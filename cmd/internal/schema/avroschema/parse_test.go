@@ -19,12 +19,12 @@ func parse(rigor schema.Rigor, texts ...string) (schema.Schema, error) {
 	return Parse(sources, rigor)
 }
 
-func mustParse(t interface{ Fatalf(string, ...any) }, texts ...string) schema.Schema {
+func mustParse(t interface{ Fatalf(string, ...any) }, texts ...string) *parsed {
 	s, err := parse(schema.Lenient, texts...)
 	if err != nil {
 		t.Fatalf("%.300s: %v", texts, err)
 	}
-	return s
+	return s.(*parsed)
 }
 
 func record(name string, fields ...string) string {
@@ -84,7 +84,8 @@ func wantError(t *testing.T, input any, err error, want string) {
 func TestUnusableSchemas(t *testing.T) {
 	for text, want := range map[string]string{
 		``:                            "not JSON",
-		`'int' 'int'`:                 "text follows",
+		`'int' 'int'`:                 "not JSON",
+		`'int' /*/`:                   "not JSON",
 		"'\xff'":                      "not UTF-8",
 		`5`:                           "a type must be",
 		`'integer'`:                   `"integer" is not defined`,
@@ -111,14 +112,11 @@ func TestUnusableSchemas(t *testing.T) {
 
 func TestOnlyStrictRefuses(t *testing.T) {
 	for text, want := range map[string]string{
-		record("1R"):                                     "not a valid name",
-		record("a b.R"):                                  "not a valid namespace",
-		record("R", member("a-b", `'int'`)):              "not a valid name",
-		enum("E", `['A B']`):                             "not a valid name",
+		`'int' // why`:                                   "a comment",
 		enum("E", `['A'],'default':'B'`):                 "not one of its symbols",
 		enum("E", `['A'],'aliases':'B'`):                 "array of strings",
 		record("R", member("a", `'int','order':['up']`)): "ascending",
-		`['F',` + array(fixed("F", 1)) + `]`:             "before its use",
+		record("R", defaulted("a", `'float'`, `'x'`)):    "not a number",
 	} {
 		_, err := parse(schema.Strict, text)
 		wantError(t, text, err, want)
@@ -128,7 +126,7 @@ func TestOnlyStrictRefuses(t *testing.T) {
 	}
 }
 
-func TestAnInvalidDefaultIsRefusedOnlyWhereItIsNeeded(t *testing.T) {
+func TestAnInvalidDefaultIsARiskOnlyWhereItIsNeeded(t *testing.T) {
 	withDefault := func(typ, value string) string { return record("R", defaulted("a", typ, value)) }
 	for text, want := range map[string]string{
 		withDefault(`'string'`, `null`):            "invalid default: /a: expected string, got null",
@@ -148,7 +146,7 @@ func TestAnInvalidDefaultIsRefusedOnlyWhereItIsNeeded(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if needed := s.Problems(mustParse(t, record("R"))); len(needed) != 1 || !strings.Contains(needed[0].Reason, want) || len(s.Problems(s)) > 0 {
+		if needed := s.(*parsed).Risks(mustParse(t, record("R"))); len(needed) != 1 || !strings.Contains(needed[0].Reason, want) || len(s.(*parsed).Risks(s)) > 0 {
 			t.Errorf("%s: %v, want %q", text, needed, want)
 		}
 	}
@@ -178,7 +176,7 @@ func TestReferences(t *testing.T) {
 		t.Errorf("got %s, %v", got, err)
 	}
 	_, err := parse(schema.Strict, first, inline)
-	wantError(t, inline, err, "already defined in a reference")
+	wantError(t, inline, err, "already defined differently")
 	_, err = parse(schema.Lenient, `{`, first)
 	wantError(t, first, err, `its reference "source0"`)
 }
@@ -201,6 +199,21 @@ func TestLimits(t *testing.T) {
 	}
 }
 
+func TestCountsAreCheckedBeforeATreeIsBuilt(t *testing.T) {
+	for _, text := range []string{
+		"[" + repeat(schema.TypesMax+1, func(int) string { return record("R") }) + "]",
+		record("R", repeat(schema.FieldsMax+1, func(int) string { return member("f", `'int'`) })),
+	} {
+		allocations := testing.AllocsPerRun(1, func() {
+			_, err := parse(schema.Strict, text)
+			wantError(t, text, err, "more than")
+		})
+		if allocations > 100 {
+			t.Errorf("%.40s: %v allocations", text, allocations)
+		}
+	}
+}
+
 func TestReferencesThatDoubleAreNotExpanded(t *testing.T) {
 	texts := []string{record("D0")}
 	for i := range schema.ReferencesMax {
@@ -210,6 +223,10 @@ func TestReferencesThatDoubleAreNotExpanded(t *testing.T) {
 	s := mustParse(t, texts...)
 	if problems := s.Problems(s); len(problems) > 0 {
 		t.Error(problems)
+	}
+	wantError(t, "CheckNormalizable", s.CheckNormalizable(), "too many parts")
+	if s.LookupKey() == mustParse(t, texts[:len(texts)-1]...).LookupKey() {
+		t.Error("two schemas have one key")
 	}
 	_, err := s.ToJSON(nil)
 	wantError(t, "ToJSON", err, "levels deep")

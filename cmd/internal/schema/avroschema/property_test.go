@@ -176,6 +176,11 @@ func FuzzSchema(f *testing.F) {
 			return
 		}
 		checkTexts(t, s)
+		if s.(*parsed).CheckNormalizable() == nil && strictErr == nil {
+			if _, err := Parse([]schema.Source{{Text: s.Text(true)}}, schema.Strict); err != nil {
+				t.Fatalf("the normalized text is invalid: %v", err)
+			}
+		}
 		if encoded, err := s.FromJSON(document); err == nil {
 			if _, err := s.ToJSON(encoded); err != nil {
 				t.Fatalf("the data of FromJSON cannot be read: %v", err)
@@ -187,7 +192,7 @@ func FuzzSchema(f *testing.F) {
 	})
 }
 
-// checkTexts fails unless each Text is stable, and has the meaning of the schema.
+// checkTexts fails unless each Text is stable, and the plain one has no more problems with the schema than the schema has with itself.
 func checkTexts(t *testing.T, s schema.Schema) {
 	for _, normalize := range []bool{false, true} {
 		text := s.Text(normalize)
@@ -195,7 +200,7 @@ func checkTexts(t *testing.T, s schema.Schema) {
 		if err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}
-		if problems := again.Problems(s); again.Text(normalize) != text || len(problems) > 0 {
+		if problems := again.Problems(s); again.Text(normalize) != text || !normalize && len(problems) > len(s.Problems(s)) {
 			t.Fatalf("%s became %s, with the problems %v", text, again.Text(normalize), problems)
 		}
 	}

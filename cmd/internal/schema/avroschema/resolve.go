@@ -1,6 +1,7 @@
 package avroschema
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -9,6 +10,8 @@ import (
 
 // comparisonStepsMax bounds a comparison. Each record of the reader can meet each record of the writer.
 const comparisonStepsMax = 1_000_000
+
+const tooComplex = "the reader and the writer are too complex to be compared"
 
 // promotions lists the types as which a writer's type can be read.
 var promotions = map[string][]string{
@@ -19,24 +22,20 @@ var promotions = map[string][]string{
 	"bytes":  {"string"},
 }
 
-// Problems applies the section "Schema Resolution" of the specification. A problem within a named type is reported
+// resolve applies the section "Schema Resolution" of the specification. A problem within a named type is reported
 // once, with the shortest path through records.
-func (p *parsed) Problems(writer schema.Schema) []schema.Problem {
-	w, ok := writer.(*parsed)
-	if !ok {
-		return []schema.Problem{{Path: "/", Reason: "the reader is an Avro schema, and the writer is not"}}
-	}
+func resolve(reader, writer *shape) comparison {
 	c := comparison{seen: map[pair]bool{}}
-	c.compare(p.root, w.root, nil)
+	c.compare(reader, writer, nil)
 	for len(c.records) > 0 && c.step(1) {
 		next := c.records[0]
 		c.records = c.records[1:]
 		c.fields(next.reader, next.writer, next.at)
 	}
 	if c.steps > comparisonStepsMax {
-		c.report(nil, "the reader and the writer are too complex to be compared")
+		c.report(nil, tooComplex)
 	}
-	return c.problems
+	return c
 }
 
 type pair struct{ reader, writer *shape }
@@ -51,6 +50,7 @@ type comparison struct {
 	records  []placedPair  // whose fields are still to be compared
 	steps    int
 	problems []schema.Problem
+	risks    []schema.Problem // in defaults and logical types, which Confluent's registry does not compare
 }
 
 // step counts work, and reports whether to go on.
@@ -62,6 +62,12 @@ func (c *comparison) step(n int) bool {
 func (c *comparison) report(at *path, format string, args ...any) {
 	if len(c.problems) < schema.ProblemsMax {
 		c.problems = append(c.problems, schema.Problem{Path: at.String(), Reason: fmt.Sprintf(format, args...)})
+	}
+}
+
+func (c *comparison) warn(at *path, format string, args ...any) {
+	if len(c.risks) < schema.ProblemsMax {
+		c.risks = append(c.risks, schema.Problem{Path: at.String(), Reason: fmt.Sprintf(format, args...)})
 	}
 }
 
@@ -100,13 +106,29 @@ func (c *comparison) branchFor(union, writer *shape) *shape {
 	return nil
 }
 
-// matches compares the kinds and names of two types that are not unions.
 func (c *comparison) matches(reader, writer *shape) bool {
 	c.step(1 + len(reader.aliases))
-	if reader.kind != writer.kind {
-		return slices.Contains(promotions[writer.kind], reader.kind)
+	return reader.matches(writer)
+}
+
+// matches compares the kinds and names of two types that are not unions. As in Java's Avro, a type in a namespace cannot
+// have an alias without one.
+func (s *shape) matches(writer *shape) bool {
+	if s.kind != writer.kind {
+		return slices.Contains(promotions[writer.kind], s.kind)
 	}
-	return simpleName(reader.name) == simpleName(writer.name) || slices.Contains(reader.aliases, writer.name)
+	namespace, name := split(s.name, "")
+	writerSpace, writerName := split(writer.name, "")
+	switch {
+	case name == writerName:
+		return true
+	case namespace != "" && writerSpace == "":
+		return false
+	}
+	return slices.ContainsFunc(s.aliases, func(alias string) bool {
+		aliasSpace, aliasName := split(alias, namespace)
+		return aliasName == writerName && aliasSpace == writerSpace
+	})
 }
 
 // contents compares two types that match.
@@ -126,8 +148,8 @@ func (c *comparison) contents(reader, writer *shape, at *path) {
 		c.compare(reader.items, writer.items, at.to(anyItem))
 	case reader.size != writer.size:
 		c.report(at, "the reader's %s has %d bytes, and the writer's has %d", reader, reader.size, writer.size)
-	case reader.logicalType == "decimal" && writer.logicalType == "decimal":
-		c.decimals(reader.logical, writer.logical, at)
+	default:
+		c.logicalTypes(reader, writer, at)
 	}
 }
 
@@ -136,43 +158,58 @@ func (c *comparison) fields(reader, writer *shape, at *path) {
 		if !c.step(1 + len(f.aliases)) {
 			return
 		}
-		if written := writer.fieldFor(f); written != nil {
-			c.compare(f.shape, written.shape, at.to(f.name))
+		if written := writer.fieldsFor(f); len(written) > 0 {
+			c.compare(f.shape, written[0], at.to(f.name))
 		} else if !f.hasDefault {
 			c.report(at.to(f.name), "the reader's field has no default, and the writer lacks it")
-		} else if *f.defaultError != nil {
-			c.report(at.to(f.name), "the writer lacks the field, and the reader has an invalid default: %v", *f.defaultError)
+		} else if f.defaultError != nil {
+			c.warn(at.to(f.name), "the writer lacks the field, and the reader has an invalid default: %v", f.defaultError)
 		}
 	}
 }
 
-// fieldFor returns the field of a writer's record that a reader's field reads, or nil.
-func (s *shape) fieldFor(reader field) *field {
+// fieldsFor returns the types of the fields of a writer's record that have the name or an alias of a reader's field.
+func (s *shape) fieldsFor(reader field) (types []*shape) {
 	for _, name := range append([]string{reader.name}, reader.aliases...) {
 		if i, ok := s.index[name]; ok {
-			return &s.fields[i]
+			types = append(types, s.fields[i].shape)
 		}
 	}
-	return nil
+	return types
 }
 
 func (c *comparison) symbols(reader, writer *shape, at *path) {
-	if reader.hasDefaultSymbol || !c.step(len(writer.names)) {
+	if !c.step(len(writer.names)) {
 		return
 	}
-	for _, symbol := range writer.names {
-		if _, ok := reader.index[symbol]; !ok {
-			c.report(at, "the reader's %s has no default, and lacks the writer's symbol %s", reader, symbol)
-		}
+	for _, symbol := range reader.missingSymbols(writer) {
+		c.report(at, "the reader's %s has no default, and lacks the writer's symbol %s", reader, symbol)
 	}
 }
 
-// decimals allows the reader a greater precision, which changes no value, although the specification wants it equal.
-func (c *comparison) decimals(reader, writer logical, at *path) {
+// missingSymbols returns the symbols of a writer's enum that a reader's enum cannot read.
+func (s *shape) missingSymbols(writer *shape) (missing []string) {
+	for _, symbol := range writer.names {
+		if _, ok := s.index[symbol]; !ok && !s.hasDefault {
+			missing = append(missing, symbol)
+		}
+	}
+	return missing
+}
+
+// logicalTypes warns if the same bytes mean another value. A number may gain or lose a unit of time, and a decimal may
+// get a greater precision, because that changes no value.
+func (c *comparison) logicalTypes(reader, writer *shape, at *path) {
+	both := []string{reader.logicalType, writer.logicalType}
 	switch {
+	case reader.logicalType != writer.logicalType:
+		if !slices.Contains(both, "") || slices.Contains(both, "decimal") || slices.Contains(both, "big-decimal") {
+			c.warn(at, "the reader takes the writer's %s as %s, without converting it",
+				cmp.Or(writer.logicalType, writer.kind), cmp.Or(reader.logicalType, reader.kind))
+		}
 	case reader.scale != writer.scale:
-		c.report(at, "the reader's decimal has the scale %d, and the writer's has %d", reader.scale, writer.scale)
+		c.warn(at, "the reader's decimal has the scale %d, and the writer's has %d", reader.scale, writer.scale)
 	case reader.precision != 0 && reader.precision < writer.precision:
-		c.report(at, "the reader's decimal has the precision %d, and the writer's has %d", reader.precision, writer.precision)
+		c.warn(at, "the reader's decimal has the precision %d, and the writer's has %d", reader.precision, writer.precision)
 	}
 }

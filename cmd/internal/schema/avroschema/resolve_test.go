@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/avro"
+	"pgregory.net/rapid"
+
 	"seedlog/cmd/internal/schema"
 )
 
@@ -55,14 +58,65 @@ func TestResolution(t *testing.T) {
 		{linkedList, strings.Replace(linkedList, "long", "int", 1), ""},
 		{strings.Replace(linkedList, "long", "int", 1), linkedList, "/value: the reader's int cannot"},
 		{logicalOf("long", "timestamp-millis"), `'int'`, ""},
-		{decimalOf(5, 2), decimalOf(4, 2), ""},
-		{decimalOf(4, 2), decimalOf(5, 2), "/: the reader's decimal has the precision 4"},
-		{decimalOf(4, 2), decimalOf(4, 1), "/: the reader's decimal has the scale 2"},
+		{record("R", member("b", `'int','aliases':['a']`)), record("R", a, b), "/b: more than one"},
 	} {
 		got := mustParse(t, c.reader).Problems(mustParse(t, c.writer))
 		if len(got) != min(1, len(c.want)) || len(got) == 1 && !strings.HasPrefix(got[0].String(), c.want) {
 			t.Errorf("%s reading %s: got %v, want %q", c.reader, c.writer, got, c.want)
 		}
+	}
+}
+
+func TestUnsafeChangesAreRisks(t *testing.T) {
+	for _, c := range []struct{ reader, writer, want string }{
+		{decimalOf(5, 2), decimalOf(4, 2), ""},
+		{logicalOf("long", "timestamp-millis"), `'long'`, ""},
+		{decimalOf(4, 2), decimalOf(5, 2), "the precision 4"},
+		{decimalOf(4, 2), decimalOf(4, 1), "the scale 2"},
+		{`['null','string']`, decimalOf(4, 1), "decimal as string"},
+		{logicalOf("long", "timestamp-micros"), logicalOf("long", "timestamp-millis"), "timestamp-millis as timestamp-micros"},
+		{record("R", defaulted("a", `'string'`, `null`)), record("R"), "invalid default"},
+		{`[` + record("x.R") + `,` + record("y.R", member("a", `'int'`)) + `]`, record("y.R"), "has no default"},
+	} {
+		reader, writer := mustParse(t, c.reader), mustParse(t, c.writer)
+		if problems := reader.Problems(writer); len(problems) > 0 {
+			t.Errorf("%s reading %s: %v", c.reader, c.writer, problems)
+		}
+		if got := reader.Risks(writer); len(got) != min(1, len(c.want)) || !strings.Contains(fmt.Sprint(got), c.want) {
+			t.Errorf("%s reading %s: got %v, want %q", c.reader, c.writer, got, c.want)
+		}
+	}
+}
+
+// The library differs from Confluent in two rules, which the schemas avoid. It compares decimals, and it gives a union that
+// starts with null the default null.
+func TestALibraryGivesTheSameVerdicts(t *testing.T) {
+	common := strings.NewReplacer("logicalType", "ignored", `'type':['null'`, `'default':null,'type':['null'`)
+	rapid.Check(t, func(t *rapid.T) {
+		text := (&sampler{T: t}).record(3).text
+		for range 5 {
+			reader, writer := common.Replace(edited(t, text, changes)), common.Replace(edited(t, text, changes))
+			libraryReader, readerErr := avro.Parse(q(reader))
+			libraryWriter, writerErr := avro.Parse(q(writer))
+			if readerErr != nil || writerErr != nil {
+				continue
+			}
+			err := avro.CheckCompatibility(libraryWriter, libraryReader)
+			if problems := mustParse(t, reader).Problems(mustParse(t, writer)); (err == nil) != (len(problems) == 0) {
+				t.Fatalf("%s reading %s: got %v, and the library %v", reader, writer, problems, err)
+			}
+		}
+	})
+}
+
+func TestCyclesOfRecordsDoNotExhaustTheStack(t *testing.T) {
+	cycle := func(n int) *parsed {
+		return mustParse(t, "["+repeat(n, func(i int) string {
+			return record(fmt.Sprintf("n%d.R", i), member("next", fmt.Sprintf("'n%d.R'", (i+1)%n)))
+		})+"]")
+	}
+	if got := cycle(200).Problems(cycle(201)); len(got) != 1 || got[0].Reason != tooComplex {
+		t.Error(got)
 	}
 }
 

@@ -1,118 +1,174 @@
 package avroschema
 
 import (
-	"encoding/json"
+	"errors"
+	"fmt"
 	"slices"
-	"strconv"
+	"strings"
+
+	"seedlog/cmd/internal/schema"
 )
 
-// Text follows Java's Avro in names and in the order of properties, so that a schema is the same whether a person or a
-// Java serializer sends it. Custom properties are always sorted.
+// Text returns what Confluent's registry stores, which is the schema as Java's Avro prints it. A named type is defined
+// at its first use, unless it is the outermost type of a reference.
+//
+// In rare cases that text would mean another schema, for example if two references give a name different definitions.
+// Text then returns the source unchanged.
 func (p *parsed) Text(normalize bool) string {
-	tree, _ := new(jsonReader).read(p.source) // Parse has read it
-	text, _ := marshal(printer{normalize}.schema(tree, ""))
-	return string(text)
+	style := asGiven
+	if normalize {
+		style = normalized
+	}
+	text, last := style.print(p.root, p.referenceRoots...), len(p.sources)-1
+	if given := p.sources[last].Text; text != given && p.checkPrinted(text, p.sources[:last]) != nil {
+		return given
+	}
+	return text
 }
 
-// printer rewrites the JSON tree of a schema that Parse has accepted.
-type printer struct{ normalize bool }
-
-func (p printer) schema(node any, namespace string) any {
-	switch node := node.(type) {
-	case string:
-		return shorten(node, namespace)
-	case []any:
-		for i, branch := range node {
-			node[i] = p.schema(branch, namespace)
+// Format returns the text for the registry's parameter "format". The format "resolved" includes the referenced types.
+func (p *parsed) Format(name string) (string, error) {
+	switch strings.ToLower(name) {
+	case "", "default":
+		return p.Text(false), nil
+	case "resolved":
+		text := asGiven.print(p.root)
+		if err := p.checkPrinted(text, nil); err != nil {
+			return "", fmt.Errorf("the schema and its references cannot be written as one text: %w", err)
 		}
-		return node
+		return text, nil
 	}
-	return p.object(node.(object), namespace)
+	return "", fmt.Errorf("an Avro schema has the formats default and resolved, but not %.100q", name)
 }
 
-func (p printer) object(node object, namespace string) any {
-	if p.normalize && node["logicalType"] == "decimal" && node["precision"] != nil {
-		dropIf(node, "scale", json.Number("0"))
-	}
-	kind := node["type"].(string)
+// checkPrinted fails unless a text decodes all data as this schema does.
+func (p *parsed) checkPrinted(text string, references []schema.Source) error {
+	again, err := parseSources(append(slices.Clip(references), schema.Source{Text: text}), schema.Lenient)
 	switch {
-	case isNamed(kind):
-		return p.named(kind, node, namespace)
-	case kind == "array":
-		node["items"] = p.schema(node["items"], namespace)
-	case kind == "map":
-		node["values"] = p.schema(node["values"], namespace)
-	case len(node) == 1:
-		return shorten(kind, namespace)
-	default:
-		node["type"] = shorten(kind, namespace)
+	case err != nil:
+		return err
+	case again.conflicting && !p.conflicting:
+		return errors.New("a type would differ from its definition in a reference")
+	case forDecoding.print(again.root) != forDecoding.print(p.root):
+		return errors.New("a name would mean two types")
 	}
-	return ordered(node, "type", "items", "values")
+	return nil
 }
 
-func (p printer) named(kind string, node object, enclosing string) members {
-	namespace, simple := definedName(node, enclosing)
-	node["name"], node["namespace"] = simple, namespace
-	dropIf(node, "namespace", enclosing)
-	p.docAndAliases(node, func(alias string) string { return shorten(alias, namespace) })
-	if kind == "record" || kind == "error" {
-		fields := node["fields"].([]any)
-		for i, f := range fields {
-			fields[i] = p.field(f.(object), namespace)
+// style chooses the attributes that are printed.
+type style struct {
+	ofType  func(*shape) attributes
+	ofField func(field) attributes
+	// compared is for a text that is only compared with others. It refers to a type by a number, which is never ambiguous.
+	compared bool
+	// anonymous leaves out the names of types.
+	anonymous bool
+	// normalizes sorts aliases, and moves a type without a namespace into the enclosing one, as Confluent does.
+	normalizes bool
+}
+
+var asGiven = style{
+	ofType:  func(s *shape) attributes { return s.attributes },
+	ofField: func(f field) attributes { return f.attributes },
+}
+
+// print defines each named type at its first use, except the known ones.
+func (st style) print(root *shape, known ...*shape) string {
+	p := printer{style: st, defined: map[*shape]int{}}
+	for _, s := range known {
+		p.defined[s.first] = len(p.defined)
+	}
+	return marshalAsJava(p.schema(root, ""))
+}
+
+// printer turns shapes into a JSON tree, with the attributes in Java's order.
+type printer struct {
+	style
+	defined map[*shape]int // numbers the first definitions of the named types that have appeared
+	shallow bool           // whether named types are only referred to
+}
+
+func (p printer) schema(s *shape, namespace string) any {
+	switch {
+	case s.name != "":
+		return p.named(s, namespace)
+	case s.kind == "union":
+		return mapped(s.branches, func(branch *shape) any { return p.schema(branch, namespace) })
+	}
+	properties := p.ofType(s).properties
+	if s.items == nil && len(properties.names) == 0 {
+		return s.kind
+	}
+	var m members
+	m.add("type", s.kind)
+	if s.items != nil {
+		m.add(definingKeys[s.kind], p.schema(s.items, namespace))
+	}
+	m.addAll(properties)
+	return m
+}
+
+func (p printer) named(s *shape, namespace string) any {
+	number, defined := p.defined[s.first]
+	if !defined {
+		number = len(p.defined)
+		p.defined[s.first] = number
+	}
+	switch {
+	case !defined && !p.shallow:
+		return p.definition(s, namespace)
+	case p.compared:
+		return number
+	}
+	return shorten(s.name, namespace)
+}
+
+func (p printer) definition(s *shape, enclosing string) (m members) {
+	a, kind := p.ofType(s), s.kind
+	if a.isError {
+		kind = "error"
+	}
+	namespace, simple := split(s.name, "")
+	switch {
+	case p.anonymous:
+		namespace, simple = "", ""
+	case p.normalizes && namespace == "":
+		namespace = enclosing
+	}
+	m.add("type", kind)
+	m.add("name", simple)
+	m.addIf(namespace != enclosing, "namespace", namespace)
+	m.addIf(a.doc != nil, "doc", a.doc)
+	m.addIf(s.kind == "record", "fields", mapped(s.fields, func(f field) any { return p.field(f, namespace) }))
+	m.addIf(s.kind == "enum", "symbols", s.names)
+	m.addIf(s.kind == "fixed", "size", s.size)
+	m.addIf(a.hasDefault, "default", a.defaultValue)
+	m.addAll(a.properties)
+	m.addIf(len(a.aliases) > 0, "aliases", p.aliases(a.aliases, namespace))
+	return m
+}
+
+func (p printer) aliases(given []string, namespace string) []string {
+	aliases := distinct(mapped(given, func(alias string) string {
+		if strings.LastIndexByte(alias, '.') == 0 && !p.compared { // Java leaves out the dot that stands for no namespace
+			alias = alias[1:]
 		}
+		return shorten(alias, namespace)
+	}))
+	if p.normalizes || p.compared {
+		slices.SortFunc(aliases, func(a, b string) int { return compareFullNames(a, b, namespace) })
 	}
-	return ordered(node, "type", "name", "namespace", "doc", "fields", "symbols", "size", "default")
+	return aliases
 }
 
-func (p printer) field(node object, namespace string) members {
-	node["type"] = p.schema(node["type"], namespace)
-	dropIf(node, "order", "ascending")
-	p.docAndAliases(node, func(alias string) string { return alias })
-	if number, ok := node["default"].(json.Number); ok && p.normalize && (node["type"] == "float" || node["type"] == "double") {
-		if f, err := number.Float64(); err == nil {
-			node["default"] = json.Number(strconv.FormatFloat(f, 'g', -1, 64))
-		}
-	}
-	return ordered(node, "name", "type", "doc", "default", "order", "aliases")
-}
-
-func (p printer) docAndAliases(node object, spell func(alias string) string) {
-	dropIf(node, "doc", nil)
-	if p.normalize {
-		dropIf(node, "doc", "")
-	}
-	aliases, ok := stringList(node["aliases"])
-	if !ok {
-		return
-	}
-	for i, alias := range aliases {
-		aliases[i] = spell(alias)
-	}
-	if p.normalize {
-		slices.Sort(aliases)
-		aliases = slices.Compact(aliases)
-	}
-	node["aliases"] = aliases
-	if len(aliases) == 0 {
-		delete(node, "aliases")
-	}
-}
-
-func dropIf(node object, property string, value any) {
-	if node[property] == value {
-		delete(node, property)
-	}
-}
-
-// ordered puts some properties first, and sorts the others.
-func ordered(node object, first ...string) members {
-	rank := func(name string) int {
-		if i := slices.Index(first, name); i >= 0 {
-			return i
-		}
-		return len(first)
-	}
-	names := sortedKeys(node)
-	slices.SortStableFunc(names, func(a, b string) int { return rank(a) - rank(b) })
-	return membersOf(node, names)
+func (p printer) field(f field, namespace string) (m members) {
+	a := p.ofField(f)
+	m.add("name", f.name)
+	m.add("type", p.schema(f.shape, namespace))
+	m.addIf(a.doc != nil, "doc", a.doc)
+	m.addIf(a.hasDefault, "default", a.defaultValue)
+	m.addIf(a.order != "", "order", a.order)
+	m.addIf(len(a.aliases) > 0, "aliases", a.aliases)
+	m.addAll(a.properties)
+	return m
 }
