@@ -2,7 +2,9 @@ package protoschema
 
 import (
 	"strings"
+	"sync"
 
+	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
 	"seedlog/cmd/internal/schema"
@@ -23,10 +25,11 @@ func (f *files) provide(path string) error {
 	if f.has(path) {
 		return nil
 	}
-	if types, ok := builtInTypes[path]; ok {
-		directory := path[:strings.LastIndexByte(path, '/')]
-		text := `syntax = "proto3"; package ` + strings.ReplaceAll(directory, "/", ".") + "; " + types
-		_, err := f.add(schema.Source{Name: path, Text: text}, schema.Lenient)
+	if _, ok := builtInTypes[path]; ok {
+		source, err := f.read(builtInSource(path))
+		if err == nil {
+			_, err = f.add(source.descriptor)
+		}
 		return err
 	}
 	wellKnown, err := protoregistry.GlobalFiles.FindFileByPath(path)
@@ -40,6 +43,29 @@ func (f *files) provide(path string) error {
 	}
 	return f.register(wellKnown)
 }
+
+func builtInSource(path string) schema.Source {
+	directory := path[:strings.LastIndexByte(path, '/')]
+	return schema.Source{Name: path, Text: `syntax = "proto3"; package ` + strings.ReplaceAll(directory, "/", ".") + "; " + builtInTypes[path]}
+}
+
+// builtInSymbols has the declarations of all files that need no reference.
+var builtInSymbols = sync.OnceValue(func() symbols {
+	all := symbols{}
+	for path := range builtInTypes {
+		source, err := newFiles().read(builtInSource(path))
+		if err != nil {
+			panic(err)
+		}
+		all.addFile(source.tree)
+	}
+	for file := range protoregistry.GlobalFiles.RangeFiles {
+		if strings.HasPrefix(file.Path(), "google/protobuf/") {
+			all.addFile(treeOfDescriptor(protodesc.ToFileDescriptorProto(file)))
+		}
+	}
+	return all
+})
 
 // builtInTypes has the definitions, by file, that registries know besides Protobuf's well-known types. A file's
 // package is named after its directory. The Go module of google/type would add most of Google Cloud's client

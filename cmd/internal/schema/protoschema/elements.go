@@ -2,7 +2,6 @@ package protoschema
 
 import (
 	"iter"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -64,8 +63,6 @@ func join(scope, name string) string {
 	}
 	return scope + "." + name
 }
-
-func lastName(fullName string) string { return fullName[strings.LastIndexByte(fullName, '.')+1:] }
 
 func isEntry(m *descriptorpb.DescriptorProto) bool { return m.GetOptions().GetMapEntry() }
 

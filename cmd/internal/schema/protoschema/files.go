@@ -1,6 +1,7 @@
 package protoschema
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"strings"
@@ -10,8 +11,6 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
 	"google.golang.org/protobuf/types/dynamicpb"
-
-	"seedlog/cmd/internal/schema"
 )
 
 // files holds the linked files of one schema.
@@ -23,8 +22,16 @@ type files struct {
 	// extensions is in the order of declaration.
 	extensions []protoreflect.ExtensionDescriptor
 	extended   map[extensionKey]protoreflect.ExtensionDescriptor
-	// implied has the full names of the entry types that their source does not declare, because it uses map<K, V>.
+	// implied has the full names of the messages without a message statement: those of map<K, V> and of groups in a text.
 	implied map[string]bool
+	// groups has the full names of the types of all groups.
+	groups map[string]bool
+	// repaired has the paths of the files that needed repair.
+	repaired map[string]bool
+
+	symbols symbols
+	// references has the hash of each reference by its path.
+	references map[string][sha256.Size]byte
 
 	scanner scanner // counts the sources
 	size    counts  // counts the descriptors that are read from them
@@ -42,11 +49,15 @@ func keyOf(x protoreflect.ExtensionDescriptor) extensionKey {
 func newFiles() *files {
 	registry := new(protoregistry.Files)
 	return &files{
-		registry: registry,
-		types:    dynamicpb.NewTypes(registry),
-		declared: map[string]protoreflect.Descriptor{},
-		extended: map[extensionKey]protoreflect.ExtensionDescriptor{},
-		implied:  map[string]bool{},
+		registry:   registry,
+		types:      dynamicpb.NewTypes(registry),
+		declared:   map[string]protoreflect.Descriptor{},
+		extended:   map[extensionKey]protoreflect.ExtensionDescriptor{},
+		implied:    map[string]bool{},
+		groups:     map[string]bool{},
+		repaired:   map[string]bool{},
+		symbols:    symbols{},
+		references: map[string][sha256.Size]byte{},
 	}
 }
 
@@ -56,20 +67,13 @@ func (f *files) has(path string) bool {
 }
 
 // add links a file, whose references must have been added. The first file with a name stands for all others.
-func (f *files) add(source schema.Source, rigor schema.Rigor) (protoreflect.FileDescriptor, error) {
-	if known, err := f.registry.FindFileByPath(source.Name); err == nil {
+func (f *files) add(unlinked *descriptorpb.FileDescriptorProto) (protoreflect.FileDescriptor, error) {
+	if known, err := f.registry.FindFileByPath(unlinked.GetName()); err == nil {
 		return known, nil
-	}
-	unlinked, err := f.read(source, rigor)
-	if err != nil {
-		return nil, err
 	}
 	missing, err := f.provideImports(unlinked)
 	if err != nil {
 		return nil, err
-	}
-	if missing != "" && rigor == schema.Strict {
-		return nil, fmt.Errorf("it has no reference for %s", missing)
 	}
 	// A file that only defines options can be missing without harm.
 	file, err := f.link(unlinked, protodesc.FileOptions{AllowUnresolvable: missing != ""})
@@ -78,10 +82,6 @@ func (f *files) add(source schema.Source, rigor schema.Rigor) (protoreflect.File
 		return nil, fmt.Errorf("it has no reference for %s: %w", missing, err)
 	case err != nil:
 		return nil, err
-	case rigor == schema.Strict && file.Syntax() != protoreflect.Proto2:
-		if err := checkJSONNames(file.Messages()); err != nil {
-			return nil, err
-		}
 	}
 	return file, f.register(file)
 }
@@ -103,6 +103,11 @@ func (f *files) link(file *descriptorpb.FileDescriptorProto, options protodesc.F
 	if err := f.resolveTypes(file); err != nil {
 		return nil, err
 	}
+	if linked, err := options.New(file, f.registry); err == nil {
+		return linked, nil
+	}
+	f.repaired[file.GetName()] = true
+	repair(file)
 	return options.New(file, f.registry)
 }
 
@@ -134,21 +139,6 @@ func (f *files) declare(c container) error {
 	for m := range each(c.Messages()) {
 		f.declared[string(m.FullName())] = m
 		if err := f.declare(m); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// checkJSONNames applies a rule of proto3 and editions that protodesc leaves out.
-func checkJSONNames(messages protoreflect.MessageDescriptors) error {
-	for m := range each(messages) {
-		for field := range each(m.Fields()) {
-			if first := m.Fields().ByJSONName(field.JSONName()); first != field {
-				return fmt.Errorf("the fields %s and %s have the same JSON name", first.FullName(), field.FullName())
-			}
-		}
-		if err := checkJSONNames(m.Messages()); err != nil {
 			return err
 		}
 	}

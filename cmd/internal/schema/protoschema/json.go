@@ -17,6 +17,9 @@ import (
 // ToJSON decodes the message indexes and a message into Protobuf's JSON mapping, with the field names of the schema.
 func (s *Schema) ToJSON(data []byte) (_ []byte, err error) {
 	defer recoverInto(&err)
+	if err := s.CheckUsable(); err != nil {
+		return nil, err
+	}
 	descriptor, data, err := s.selectMessage(data)
 	if err != nil {
 		return nil, err
@@ -43,6 +46,9 @@ func (s *Schema) ToJSON(data []byte) (_ []byte, err error) {
 // FromJSON encodes a document as the first message of the file, after its message indexes.
 func (s *Schema) FromJSON(document []byte) (_ []byte, err error) {
 	defer recoverInto(&err)
+	if err := s.CheckUsable(); err != nil {
+		return nil, err
+	}
 	messages := s.recordFile().Messages()
 	if messages.Len() == 0 {
 		return nil, errors.New("the schema has no message")

@@ -3,6 +3,7 @@ package protoschema
 import (
 	"fmt"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
@@ -22,8 +23,10 @@ const (
 )
 
 var (
-	errNesting  = fmt.Errorf("it is nested more than %d levels deep", schema.NestingMax)
-	errLongName = fmt.Errorf("it has a name that is longer than %d bytes", schema.NameMaxBytes)
+	errNesting     = fmt.Errorf("it is nested more than %d levels deep", schema.NestingMax)
+	errExpanded    = fmt.Errorf("it has more than %d MiB of full names and options", expandedMaxBytes>>20)
+	errImportPaths = fmt.Errorf("its public imports lead to other files in more than %d ways", importPathsMax)
+	errLongName    = fmt.Errorf("it has a name that is longer than %d bytes", schema.NameMaxBytes)
 )
 
 // counts is the size of a schema with its references.
@@ -40,7 +43,7 @@ func (c *counts) check() error {
 	case c.tokens > tokensMax:
 		return fmt.Errorf("it has more than %d tokens", tokensMax)
 	case c.expandedBytes > expandedMaxBytes:
-		return fmt.Errorf("it has more than %d MiB of full names and options", expandedMaxBytes>>20)
+		return errExpanded
 	}
 	return nil
 }
@@ -76,6 +79,9 @@ func (c *counts) addFile(file *descriptorpb.FileDescriptorProto) error {
 			if err := c.addName(join(scope, named.GetName())); err != nil {
 				return err
 			}
+		}
+		if options := optionsOf(element); options != nil {
+			c.tokens += countMeta(options.GetUnknown())
 		}
 		for _, option := range uninterpreted(element) {
 			c.options++
@@ -114,4 +120,19 @@ func (c *counts) addName(fullName string) error {
 	}
 	c.expandedBytes += len(fullName)
 	return c.check()
+}
+
+// countMeta counts the values in an encoded confluent.Meta option, which addValue takes for one unknown field.
+func countMeta(options []byte) (tokens int) {
+	const tokensPerValue = 4 // a parameter or a rule has up to four strings
+	for _, data := range encodedFields(options, metaNumber) {
+		for len(data) > 0 {
+			_, _, size := protowire.ConsumeField(data)
+			if size < 0 {
+				return tokens + len(options)*tokensPerValue
+			}
+			tokens, data = tokens+tokensPerValue, data[size:]
+		}
+	}
+	return tokens
 }

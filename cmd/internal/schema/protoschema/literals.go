@@ -1,109 +1,37 @@
 package protoschema
 
 import (
-	"cmp"
 	"fmt"
 	"math"
-	"slices"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// optionTexts returns the options of an element, each as `name = value`. The known ones come first, by number.
-func optionTexts(element proto.Message) []string {
-	options := optionsOf(element)
-	if options == nil {
-		return nil
-	}
-	texts := assignments("", options)
-	for _, option := range uninterpreted(element) {
-		texts = append(texts, optionName(option)+" = "+optionValue(option))
-	}
-	return texts
+var stringEscapes = strings.NewReplacer("\a", `\a`, "\b", `\b`, "\f", `\f`, "\n", `\n`, "\r", `\r`, "\t", `\t`, "\v", `\v`, `\`, `\\`, `'`, `\'`, `"`, `\"`)
+
+// stringScalar quotes a string as Confluent's registry does.
+func stringScalar(text string) scalar {
+	return scalar(`"` + stringEscapes.Replace(strings.ToValidUTF8(text, "\uFFFD")) + `"`)
 }
 
-func assignments(prefix string, m protoreflect.Message) (texts []string) {
-	for _, field := range setFields(m) {
-		name, value := prefix+string(field.Name()), m.Get(field)
-		if field.IsExtension() {
-			name = prefix + "(" + string(field.FullName()) + ")"
-		}
-		switch {
-		case name == uninterpretedField:
-		case name == "features":
-			texts = append(texts, assignments("features.", value.Message())...)
-		case field.IsList():
-			for item := range each(value.List()) {
-				texts = append(texts, name+" = "+literal(field, item))
-			}
-		default:
-			texts = append(texts, name+" = "+literal(field, value))
-		}
+var bareWord = regexp.MustCompile(`^([A-Za-z_]\w{0,999}|0|[1-9]\d{0,17})$`)
+
+// bareDefault returns the default of a field that is no string, such as bytes. Confluent's registry drops its quotes.
+// They stay here if the value could not be read without them.
+func bareDefault(escaped string) scalar {
+	if bareWord.MatchString(escaped) {
+		return scalar(escaped)
 	}
-	return texts
+	return scalar(`"` + escaped + `"`)
 }
 
-func setFields(m protoreflect.Message) (fields []protoreflect.FieldDescriptor) {
-	for field := range m.Range {
-		fields = append(fields, field)
-	}
-	slices.SortFunc(fields, func(a, b protoreflect.FieldDescriptor) int { return cmp.Compare(a.Number(), b.Number()) })
-	return fields
-}
-
-// literal prints a single value. prototext cannot, because it varies its output on purpose.
-func literal(field protoreflect.FieldDescriptor, value protoreflect.Value) string {
-	switch v := value.Interface().(type) {
-	case protoreflect.Message:
-		return messageLiteral(v)
-	case protoreflect.EnumNumber:
-		if symbol := field.Enum().Values().ByNumber(v); symbol != nil {
-			return string(symbol.Name())
-		}
-	case string:
-		return quote(v)
-	case []byte:
-		return quote(string(v))
-	case float32:
-		return floatLiteral(float64(v), 32)
-	case float64:
-		return floatLiteral(v, 64)
-	}
-	return value.String()
-}
-
-// messageLiteral uses colons, commas and lists, like the options that Confluent's clients write and parse.
-func messageLiteral(m protoreflect.Message) string {
-	var members []string
-	for _, field := range setFields(m) {
-		members = append(members, field.TextName()+": "+fieldLiteral(field, m.Get(field)))
-	}
-	return braces(strings.Join(members, ", "))
-}
-
-func fieldLiteral(field protoreflect.FieldDescriptor, value protoreflect.Value) string {
-	var items []string
-	switch {
-	case field.IsList():
-		for item := range each(value.List()) {
-			items = append(items, literal(field, item))
-		}
-	case field.IsMap():
-		for key, item := range value.Map().Range {
-			items = append(items, braces("key: "+literal(field.MapKey(), key.Value())+", value: "+literal(field.MapValue(), item)))
-		}
-		slices.Sort(items)
-	default:
-		return literal(field, value)
-	}
-	return "[" + strings.Join(items, ", ") + "]"
-}
+// withoutPlus turns 1e+10 into 1e10, because Confluent's Java clients cannot parse the sign.
+func withoutPlus(number string) string { return strings.ReplaceAll(number, "+", "") }
 
 func braces(content string) string {
 	if content == "" {

@@ -10,15 +10,13 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
-
-	"seedlog/cmd/internal/schema"
 )
 
 // An option is interpreted by writing it in Protobuf's text format, so `(a).b = 1` becomes `[a] { b: 1 }`. An option
 // without a known definition stays as it was written, because registries accept it.
 
 // interpretStandardOptions comes before linking, because options such as map_entry and features shape the types.
-func interpretStandardOptions(element proto.Message, rigor schema.Rigor) error {
+func interpretStandardOptions(element proto.Message) error {
 	options := optionsOf(element)
 	for _, option := range takeUninterpreted(element) {
 		if field, ok := element.(*descriptorpb.FieldDescriptorProto); ok && setPseudoOption(field, option) {
@@ -37,7 +35,7 @@ func interpretStandardOptions(element proto.Message, rigor schema.Rigor) error {
 		switch {
 		case err == nil:
 			proto.Merge(options.Interface(), value)
-		case rigor == schema.Strict || name == "features": // features can change the encoding
+		case name == "features": // features can change the encoding
 			return fmt.Errorf("the option %s has an invalid name or value: %.100s", optionName(option), optionValue(option))
 		default:
 			addUninterpreted(options, option)
@@ -68,7 +66,7 @@ func setPseudoOption(field *descriptorpb.FieldDescriptorProto, option *descripto
 }
 
 // interpretCustomOptions decodes the custom options of an element, whether they come from text or from a descriptor.
-// Encoded options without a definition have no name that could be printed, and are dropped.
+// Encoded options without a definition are dropped.
 func (f *files) interpretCustomOptions(scope string, element proto.Message, w *walk) error {
 	options := optionsOf(element)
 	if options == nil {

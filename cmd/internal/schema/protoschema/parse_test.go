@@ -69,19 +69,12 @@ func TestRigor(t *testing.T) {
 		text, reason string
 		readable     bool
 	}{
-		{proto3 + `import "options.proto"; message A { int32 a = 1 [(check).min = 1]; }`, "no reference for options.proto", true},
 		{proto3 + `import "b.proto"; message A { B b = 1; }`, "no reference for b.proto", false},
 		{proto2 + `message A { int32 a = 1; }`, "no label", true},
-		{proto3 + `message A { int32 a = 1 [default = 2]; }`, "default values are not allowed", true},
-		{proto3 + `message A { int32 a = 1 [deprecated = 7]; }`, "option deprecated", true},
-		{proto3 + `message A { int32 a_b = 1; int32 aB = 2; }`, "same JSON name", true},
+		{proto3 + `message A { required int32 a = 1; }`, "only proto2", true},
+		{proto3 + `message A { int32 a; }`, "no valid number", false},
 		{proto3 + `message A { B b = 1; }`, `A.b uses the type "B"`, false},
-		{proto3 + `message A { int32 a = 1; int32 b = 1; }`, "same tag", false},
-		{proto3 + `message A { reserved 1; int32 a = 1; }`, "reserved", false},
-		{proto3 + `message A { int32 a = 19000; }`, "reserved range", false},
 		{proto3 + `message A { map<float, int32> a = 1; }`, "syntax error", false},
-		{proto3 + `enum E { A = 1; }`, "first value", false},
-		{proto2 + `message A { extensions 1; } extend A { optional int32 a = 1; optional bool b = 1; }`, "same number", false},
 		{edition + `option features.field_presence = SOMETIMES;`, "features.field_presence", false},
 		{`message {`, "syntax error", false},
 		{"garbage1", "neither .proto text nor", false},
@@ -93,6 +86,45 @@ func TestRigor(t *testing.T) {
 		if _, err := Parse(sources(c.text), schema.Lenient); (err == nil) != c.readable {
 			t.Errorf("%s: a lenient parser gives %v", c.text, err)
 		}
+	}
+}
+
+func TestSchemasThatOnlyJavaAllowsDecodeData(t *testing.T) {
+	for _, c := range []struct{ text, data, want string }{
+		{`import "options.proto"; message A { int32 a = 1 [(check).min = 1]; }`, "\x08\x01", `{"a":1}`},
+		{`message A { reserved 1; int32 a = 1; int32 b = 19000; oneof o {} }`, "\x08\x01", `{"a":1}`},
+		{`message A { E e = 1; } enum E { X = 1; Y = 1; }`, "\x08\x01", `{"e":"X"}`},
+		{`message A { E e = 1; } enum E { N = -1; Z = 0; X = 1; }`, "\x08\x01", `{"e":"X"}`},
+		{`message A { repeated mEntry m = 1; message mEntry { option map_entry = true; int32 key = 1; int32 value = 2; } }`,
+			"\x0a\x04\x08\x01\x10\x02", `{"m":{"1":2}}`},
+	} {
+		if got := toJSON(mustParse(t, schema.Strict, proto3+c.text), "\x00"+c.data); got != c.want {
+			t.Errorf("%s: got %s, want %s", c.text, got, c.want)
+		}
+	}
+}
+
+func TestAnUnusableSchemaSaysWhy(t *testing.T) {
+	s := mustParse(t, schema.Strict, proto3+`message A { int32 a = 1; int32 b = 1; }`)
+	_, encoding := s.FromJSON([]byte("{}"))
+	_, formatting := s.Format("serialized")
+	for _, got := range []any{s.CheckUsable(), toJSON(s, "\x00"), encoding, formatting, s.Risks(s)} {
+		if !strings.Contains(fmt.Sprint(got), "conflicting fields") {
+			t.Errorf("got %v", got)
+		}
+	}
+}
+
+func TestSizeWithoutComments(t *testing.T) {
+	if got, want := SizeWithoutComments("/* a */ import '// b'; // c"), len("import'// b';"); got != want {
+		t.Errorf("got %d, want %d", got, want)
+	}
+}
+
+func TestIndentationIsLimited(t *testing.T) {
+	text := strings.Repeat("option (a) = "+strings.Repeat("{a", 250)+"{}"+strings.Repeat("}", 250)+";", 140)
+	if _, err := Parse(sources(text), schema.Lenient); !isLimit(err) {
+		t.Errorf("got %v", err)
 	}
 }
 
@@ -196,7 +228,7 @@ func FuzzParse(f *testing.F) {
 			text = base64.StdEncoding.EncodeToString(data)
 		}
 		s, err := Parse(sources(text), schema.Lenient)
-		if err != nil {
+		if err != nil || s.(*Schema).CheckNormalizable() != nil {
 			return
 		}
 		checkRoundTrip(t, s.(*Schema), schema.Lenient)

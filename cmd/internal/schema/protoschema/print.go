@@ -1,153 +1,231 @@
 package protoschema
 
 import (
-	"cmp"
-	"fmt"
-	"math"
+	"slices"
+	"strconv"
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// printer writes .proto text. Registries identify a schema by this text, so a change to the layout gives stored schemas
-// new IDs.
+// printer writes .proto text in the layout of Confluent's registry. Every byte counts, even the indentation of an
+// empty line, because the GUID of a schema is a hash of this text.
 type printer struct {
 	out     strings.Builder
-	syntax  string
-	implied func(entry string) bool // whether message indexes may leave out the entry type of a map
 	depth   int
-	opened  bool // the last line has opened a block
-	gap     bool // an empty line comes before the next line
+	midLine bool
 }
 
-func printFile(file *descriptorpb.FileDescriptorProto, implied func(entry string) bool) string {
-	p := &printer{syntax: cmp.Or(file.GetSyntax(), "proto2"), implied: implied}
-	if p.syntax == "editions" {
-		p.line("edition = %q;", strings.TrimPrefix(file.GetEdition().String(), "EDITION_"))
-	} else {
-		p.line("syntax = %q;", p.syntax)
+func printFile(file *decl) (string, error) {
+	var p printer
+	switch file.label {
+	case "":
+	case "proto2", "proto3":
+		p.write("syntax = ", quote(file.label), ";", "\n")
+	default:
+		p.write("edition = ", quote(file.label), ";", "\n")
 	}
-	if file.GetPackage() != "" {
-		p.line("package %s;", file.GetPackage())
+	if file.name != "" {
+		p.write("package ", file.name, ";", "\n")
 	}
-	p.imports(file)
-	p.options(file)
-	p.newScope(file.GetPackage(), file.MessageType, nil, file.Extension).finish(file.EnumType)
-	for _, service := range file.Service {
-		p.service(service)
+	section(&p, 0, file.all(kindImport, kindPublic), p.decl)
+	section(&p, 0, file.options, p.optionStatement)
+	section(&p, 0, file.all(kindMessage, kindEnum), p.decl)
+	section(&p, 0, file.all(kindExtend), p.decl)
+	section(&p, 0, file.all(kindService), p.decl)
+	if p.full() {
+		return "", errExpanded
 	}
-	return p.out.String()
+	return p.out.String(), nil
 }
 
-func (p *printer) line(format string, args ...any) {
-	if p.gap && !p.opened {
-		p.out.WriteByte('\n')
+func (p *printer) full() bool { return p.out.Len() > expandedMaxBytes }
+
+// write indents each line. The end of a line must be a part of its own.
+func (p *printer) write(parts ...string) {
+	for _, part := range parts {
+		if p.full() {
+			return
+		}
+		if !p.midLine {
+			p.out.WriteString(strings.Repeat("  ", p.depth))
+		}
+		p.out.WriteString(part)
+		p.midLine = part != "\n"
 	}
-	p.gap, p.opened = false, false
-	p.out.WriteString(strings.Repeat("  ", p.depth))
-	fmt.Fprintf(&p.out, format, args...)
-	p.out.WriteByte('\n')
 }
 
-// block writes the options of an element, which may be nil, and a body, between braces and empty lines.
-func (p *printer) block(head string, element proto.Message, body func()) {
-	p.gap = true
-	p.line("%s {", head)
-	p.opened = true
+// section writes a line end and the items, if there are any. That makes an empty line between two sections.
+func section[E any](p *printer, indent int, items []E, write func(E)) {
+	if len(items) > 0 {
+		p.write("\n")
+	}
+	p.depth += indent
+	for _, item := range items {
+		write(item)
+	}
+	p.depth -= indent
+}
+
+// enclose writes items between brackets, each on its own line.
+func enclose[E any](p *printer, opening, closing string, items []E, write func(E)) {
+	p.write(opening, "\n")
 	p.depth++
-	if element != nil {
-		p.options(element)
+	for i, item := range items {
+		write(item)
+		if i < len(items)-1 {
+			p.write(",")
+		}
+		p.write("\n")
 	}
-	body()
 	p.depth--
-	p.gap = false
-	p.line("}")
-	p.gap = true
+	p.write(closing)
 }
 
-func (p *printer) imports(file *descriptorpb.FileDescriptorProto) {
-	keywords := map[int32]string{}
-	for _, i := range file.PublicDependency {
-		keywords[i] = "public "
-	}
-	p.gap = true
-	for i, path := range file.Dependency {
-		p.line("import %s%s;", keywords[int32(i)], quote(path))
-	}
-}
-
-func (p *printer) options(element proto.Message) {
-	p.gap = true
-	for _, option := range optionTexts(element) {
-		p.line("option %s;", option)
-	}
-	p.gap = true
-}
-
-func brackets(options []string) string {
-	if len(options) == 0 {
-		return ""
-	}
-	return " [" + strings.Join(options, ", ") + "]"
-}
-
-func (p *printer) enum(e *descriptorpb.EnumDescriptorProto) {
-	p.block("enum "+e.GetName(), e, func() {
-		for _, r := range e.ReservedRange {
-			p.line("reserved %s;", rangeText(r.GetStart(), r.GetEnd(), math.MaxInt32))
+func (p *printer) decl(d *decl) {
+	number := strconv.FormatInt(d.number, 10)
+	switch d.kind {
+	case kindImport, kindPublic:
+		p.write(string(d.kind), " ", quote(d.name), ";")
+	case kindField:
+		p.write(d.typeText(), " ", d.name, " = ", number)
+		p.brackets(d.options, ";")
+	case kindEnumValue:
+		p.write(d.name, " = ", number)
+		p.brackets(d.options, ";")
+	case kindReserved, kindExtensions:
+		p.write(string(d.kind), " ", spansText(d.spans))
+		p.brackets(d.options, ";")
+	case kindMethod:
+		p.write("rpc ", d.name, " (", d.children[0].typeText(), ") returns (", d.children[1].typeText(), ")")
+		if len(d.options) > 0 {
+			p.body(&decl{options: d.options})
 		}
-		p.reservedNames(e.ReservedName)
-		for _, value := range e.Value {
-			p.line("%s = %d%s;", value.GetName(), value.GetNumber(), brackets(optionTexts(value)))
+		p.write(";")
+	case kindGroup:
+		p.write(strings.TrimSpace(d.label+" group"), " ", d.name, " = ", number)
+		p.brackets(d.fieldOptions, "")
+		p.body(d)
+	case kindEnum:
+		p.enum(d)
+	default:
+		p.write(string(d.kind), " ", d.name)
+		p.body(d)
+	}
+	p.write("\n")
+}
+
+func (p *printer) body(d *decl) {
+	p.write(" {")
+	section(p, 1, d.all(kindReserved), p.decl)
+	section(p, 1, d.options, p.optionStatement)
+	for _, k := range []kind{kindField, kindOneof, kindGroup, kindExtensions, kindExtend, kindMethod} {
+		section(p, 1, d.all(k), p.decl)
+	}
+	section(p, 1, d.all(kindMessage, kindEnum), p.decl)
+	p.write("}")
+}
+
+// enum writes a body without empty lines.
+func (p *printer) enum(d *decl) {
+	p.write("enum ", d.name, " {")
+	if len(d.children)+len(d.options) > 0 {
+		p.write("\n")
+	}
+	p.depth++
+	for _, reserved := range d.all(kindReserved) {
+		p.decl(reserved)
+	}
+	for _, o := range d.options {
+		p.optionStatement(o)
+	}
+	for _, symbol := range d.all(kindEnumValue) {
+		p.decl(symbol)
+	}
+	p.depth--
+	p.write("}")
+}
+
+// typeText returns the label and the type of a field.
+func (d *decl) typeText() string {
+	if d.keyType != "" {
+		return "map<" + d.keyType + ", " + d.typeName + ">"
+	}
+	return strings.TrimSpace(d.label + " " + d.typeName)
+}
+
+func spansText(spans []span) string {
+	var texts []string
+	for _, s := range spans {
+		text := strconv.FormatInt(s.first, 10)
+		switch {
+		case s.name != "":
+			text = s.name
+		case s.isRange && s.last >= int64(protowire.MaxValidNumber):
+			text += " to max"
+		case s.isRange:
+			text += " to " + strconv.FormatInt(s.last, 10)
 		}
-	})
+		texts = append(texts, text)
+	}
+	return strings.Join(texts, ", ")
 }
 
-// ranges writes the numbers and names that the fields of a message cannot have.
-func (p *printer) ranges(m *descriptorpb.DescriptorProto) {
-	const highest = int32(protowire.MaxValidNumber)
-	for _, r := range m.ExtensionRange {
-		p.line("extensions %s%s;", rangeText(r.GetStart(), r.GetEnd()-1, highest), brackets(optionTexts(r)))
+func (p *printer) brackets(options []option, end string) {
+	if len(options) == 1 {
+		p.write(" [")
+		p.option(options[0])
+		p.write("]")
+	} else if len(options) > 1 {
+		enclose(p, " [", "]", options, p.option)
 	}
-	for _, r := range m.ReservedRange {
-		p.line("reserved %s;", rangeText(r.GetStart(), r.GetEnd()-1, highest))
-	}
-	p.reservedNames(m.ReservedName)
+	p.write(end)
 }
 
-func (p *printer) reservedNames(names []string) {
-	for _, name := range names {
-		if p.syntax != "editions" {
-			name = quote(name)
+func (p *printer) optionStatement(o option) {
+	p.write("option ")
+	p.option(o)
+	p.write(";", "\n")
+}
+
+func (p *printer) option(o option) {
+	if o.custom {
+		p.write("(", o.name, ")")
+	} else {
+		p.write(o.name)
+	}
+	for _, name := range o.path {
+		p.write(".", name)
+	}
+	p.write(" = ")
+	p.value(o.value)
+}
+
+func (p *printer) value(v value) {
+	switch v := v.(type) {
+	case scalar:
+		p.write(string(v))
+	case list:
+		enclose(p, "[", "]", v, p.value)
+	case aggregate:
+		enclose(p, "{", "}", v, func(m member) {
+			p.write(m.name, ": ")
+			p.value(m.value)
+		})
+	}
+}
+
+// withoutExtensions returns a copy without extensions, their ranges, and custom options other than Confluent's.
+func withoutExtensions(d *decl) *decl {
+	isForeign := func(o option) bool { return o.custom && !strings.HasPrefix(o.name, "confluent.") }
+	result := *d
+	result.options = slices.DeleteFunc(slices.Clone(d.options), isForeign)
+	result.fieldOptions = slices.DeleteFunc(slices.Clone(d.fieldOptions), isForeign)
+	result.children = nil
+	for _, child := range d.children {
+		if child.kind != kindExtend && child.kind != kindExtensions {
+			result.add(withoutExtensions(child))
 		}
-		p.line("reserved %s;", name)
 	}
-	p.gap = true
-}
-
-func rangeText(first, last, highest int32) string {
-	switch last {
-	case first:
-		return fmt.Sprint(first)
-	case highest:
-		return fmt.Sprint(first, " to max")
-	}
-	return fmt.Sprint(first, " to ", last)
-}
-
-func (p *printer) service(s *descriptorpb.ServiceDescriptorProto) {
-	stream := map[bool]string{true: "stream "}
-	p.block("service "+s.GetName(), s, func() {
-		for _, m := range s.Method {
-			head := fmt.Sprintf("rpc %s(%s%s) returns (%s%s)",
-				m.GetName(), stream[m.GetClientStreaming()], m.GetInputType(), stream[m.GetServerStreaming()], m.GetOutputType())
-			if len(optionTexts(m)) == 0 {
-				p.line("%s;", head)
-			} else {
-				p.block(head, m, func() {})
-			}
-		}
-	})
+	return &result
 }

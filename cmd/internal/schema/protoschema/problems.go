@@ -11,22 +11,38 @@ import (
 )
 
 // Problems applies Confluent's rules for Protobuf. A path begins with the message, as in /Order/address/zip.
+//
+// The rules compare declarations and not their encoding. They ignore groups, extensions, and the type of a field that
+// enters or leaves a oneof. Risks reports those.
 func (s *Schema) Problems(writer schema.Schema) []schema.Problem {
 	other, ok := writer.(*Schema)
 	if !ok {
 		return []schema.Problem{{Path: "/", Reason: "the reader is a Protobuf schema, and the writer is not"}}
 	}
-	c := comparison{reader: s.recordFile(), writer: other.recordFile(), seen: map[[2]protoreflect.MessageDescriptor]bool{}}
-	if c.reader.Package() != c.writer.Package() {
-		c.report(nil, "the reader's package is %q, and the writer's is %q", c.reader.Package(), c.writer.Package())
+	v := verdict{reader: s, writer: other, seen: map[[2]*decl]bool{}}
+	if s.tree.name != other.tree.name {
+		v.report(nil, "the reader's package is %q, and the writer's is %q", s.tree.name, other.tree.name)
 	}
-	c.declarations(nil, c.reader.Messages(), c.writer.Messages())
-	for _, w := range other.files.extensions {
-		if r := s.files.extended[keyOf(w)]; r != nil && w.ContainingMessage().ParentFile().Package() != "google.protobuf" {
-			c.field(&path{name: "[" + string(r.FullName()) + "]"}, r, w)
+	v.message(nil, s.tree, other.tree)
+	return v.problems
+}
+
+// WithMapsRestored returns a copy for Problems in which `repeated TagsEntry tags` counts as a map, even if TagsEntry lacks
+// the option map_entry. Karapace stores maps in that form, which Confluent's rules find incompatible with the original.
+func (s *Schema) WithMapsRestored() (schema.Schema, error) {
+	restored, err := compile(s.references, s.text)
+	if err != nil {
+		return nil, err
+	}
+	for _, message := range restored.files.symbols {
+		for _, field := range message.all(kindField) {
+			entry := restored.files.symbols.findType(field.scope, field.typeName)
+			if entry != nil && field.label == "repeated" && entry.scope == join(field.scope, entryName(field.name)) {
+				entry.asMap = entryAsMap(entry)
+			}
 		}
 	}
-	return c.problems
+	return restored, nil
 }
 
 // path is a list from a field up to its top-level message. Nil is the whole schema.
@@ -34,8 +50,6 @@ type path struct {
 	parent *path
 	name   string
 }
-
-func (p *path) to(d protoreflect.Descriptor) *path { return &path{p, string(d.Name())} }
 
 func (p *path) String() string {
 	var names []string
@@ -46,157 +60,126 @@ func (p *path) String() string {
 	return "/" + strings.Join(names, "/")
 }
 
-// comparison collects the problems of two files. In its methods, r belongs to the reader and w to the writer.
-type comparison struct {
-	reader, writer protoreflect.FileDescriptor
-	seen           map[[2]protoreflect.MessageDescriptor]bool
-	problems       []schema.Problem
-}
+type findings struct{ problems []schema.Problem }
 
-func (c *comparison) report(at *path, format string, args ...any) {
-	if len(c.problems) < schema.ProblemsMax {
-		c.problems = append(c.problems, schema.Problem{Path: at.String(), Reason: fmt.Sprintf(format, args...)})
+func (f *findings) report(at *path, format string, args ...any) {
+	if len(f.problems) < schema.ProblemsMax {
+		f.problems = append(f.problems, schema.Problem{Path: at.String(), Reason: fmt.Sprintf(format, args...)})
 	}
 }
 
-// declarations compares messages by name, because a record can have any of them as its type.
-func (c *comparison) declarations(at *path, readers, writers protoreflect.MessageDescriptors) {
-	for w := range each(writers) {
-		switch r := readers.ByName(w.Name()); {
-		case w.IsMapEntry():
-		case r == nil:
-			c.report(at.to(w), "the reader lacks this message of the writer")
-		default:
-			c.message(at.to(w), r, w)
-			c.declarations(at.to(w), r.Messages(), w.Messages())
-		}
-	}
+// verdict collects the problems of two schemas. In its methods, r belongs to the reader and w to the writer.
+type verdict struct {
+	findings
+	reader, writer *Schema
+	seen           map[[2]*decl]bool
 }
 
-func (c *comparison) message(at *path, r, w protoreflect.MessageDescriptor) {
-	pair := [2]protoreflect.MessageDescriptor{r, w}
-	if r == w || c.seen[pair] || len(c.problems) == schema.ProblemsMax {
+// message compares two messages or files. It pairs the messages in them by name, because each can be a record's type.
+func (v *verdict) message(at *path, r, w *decl) {
+	if r == w || v.seen[[2]*decl{r, w}] || len(v.problems) == schema.ProblemsMax {
 		return
 	}
-	c.seen[pair] = true
-	for field := range each(r.Fields()) {
-		if written := w.Fields().ByNumber(field.Number()); written != nil {
-			c.field(at.to(field), field, written)
-		} else if isRequired(field) {
-			c.report(at.to(field), "the reader's field %d is required, and the writer lacks it", field.Number())
-		}
-	}
-	for field := range each(w.Fields()) {
-		if isRequired(field) && r.Fields().ByNumber(field.Number()) == nil {
-			c.report(at.to(field), "the writer's field %d is required, and the reader lacks it", field.Number())
-		}
-	}
-	for oneof := range each(r.Oneofs()) {
-		c.joinedFields(at, oneof, w)
-	}
-	for oneof := range each(w.Oneofs()) {
-		c.lostAlternatives(at, r, oneof)
-	}
-}
-
-func isRequired(f protoreflect.FieldDescriptor) bool { return f.Cardinality() == protoreflect.Required }
-
-// joinedFields reports a oneof of the reader with fields that the writer can set together.
-func (c *comparison) joinedFields(at *path, r protoreflect.OneofDescriptor, w protoreflect.MessageDescriptor) {
-	var first protoreflect.FieldDescriptor
-	for field := range each(r.Fields()) {
-		switch written := w.Fields().ByNumber(field.Number()); {
-		case written == nil:
-		case first == nil:
-			first = written
-		case written.ContainingOneof() == nil || written.ContainingOneof() != first.ContainingOneof():
-			c.report(at.to(field), "the reader has this field in the oneof %s with %s, and the writer can set both", r.Name(), first.Name())
-			return
+	v.seen[[2]*decl{r, w}] = true
+	v.fields(at, r, w)
+	v.oneofs(at, r, w)
+	nested := byName(r.all(kindMessage))
+	for _, written := range w.all(kindMessage) {
+		if read := nested[written.name]; read != nil {
+			v.message(&path{at, written.name}, read, written)
+		} else if written.asMap == nil {
+			v.report(&path{at, written.name}, "the reader lacks this message of the writer")
 		}
 	}
 }
 
-// lostAlternatives reports the fields that the reader lacks of a oneof of the writer, unless the whole oneof is gone.
-func (c *comparison) lostAlternatives(at *path, r protoreflect.MessageDescriptor, w protoreflect.OneofDescriptor) {
-	var lost []protoreflect.FieldDescriptor
-	for field := range each(w.Fields()) {
-		if r.Fields().ByNumber(field.Number()) == nil {
-			lost = append(lost, field)
+// fields compares the fields outside oneofs.
+func (v *verdict) fields(at *path, r, w *decl) {
+	read, written := byNumber(append(r.all(kindField), alternatives(r)...)), byNumber(w.all(kindField))
+	for _, field := range r.all(kindField) {
+		if other := written[field.number]; other != nil {
+			v.field(&path{at, field.name}, field, other)
+		} else if field.label == "required" {
+			v.report(&path{at, field.name}, "the reader's field %d is required, and the writer may leave it out", field.number)
 		}
 	}
-	if w.IsSynthetic() || len(lost) == w.Fields().Len() && r.Oneofs().ByName(w.Name()) == nil {
-		return
-	}
-	for _, field := range lost {
-		c.report(at.to(field), "the writer has field %d in the oneof %s, and the reader lacks it", field.Number(), w.Name())
-	}
-}
-
-func (c *comparison) field(at *path, r, w protoreflect.FieldDescriptor) {
-	switch {
-	case !interchangeable(r, w):
-		c.report(at, "the reader's field %d is %s, and the writer's is %s", r.Number(), describe(r), describe(w))
-		return
-	case isRequired(r) && !isRequired(w):
-		c.report(at, "the reader's field %d is required, and the writer's is not", r.Number())
-	}
-	// Two messages that the files themselves declare are compared under their own path.
-	if m := r.Message(); m != nil && (w.IsMap() || m.ParentFile() != c.reader || w.Message().ParentFile() != c.writer) {
-		c.message(at, m, w.Message())
+	for _, field := range w.all(kindField) {
+		if field.label == "required" && read[field.number] == nil {
+			v.report(&path{at, field.name}, "the writer's field %d is required, and the reader lacks it", field.number)
+		}
 	}
 }
 
-// interchangeable compares the types and labels of two fields, but not the fields of their messages.
-func interchangeable(r, w protoreflect.FieldDescriptor) bool {
-	sameLabel := (r.Cardinality() == protoreflect.Repeated) == (w.Cardinality() == protoreflect.Repeated)
-	switch kind := family(r.Kind()); {
-	case kind != family(w.Kind()):
+// alternatives returns the fields of all oneofs of a message.
+func alternatives(message *decl) (fields []*decl) {
+	for _, oneof := range message.all(kindOneof) {
+		fields = append(fields, oneof.all(kindField)...)
+	}
+	return fields
+}
+
+func (v *verdict) oneofs(at *path, r, w *decl) {
+	outside, inside, written := byNumber(w.all(kindField)), byNumber(alternatives(w)), byName(w.all(kindOneof))
+	for _, oneof := range r.all(kindOneof) {
+		known := slices.DeleteFunc(oneof.all(kindField), func(f *decl) bool { return outside[f.number] == nil && inside[f.number] == nil })
+		for _, field := range slices.Backward(known) {
+			if outside[field.number] != nil && len(known) > 1 {
+				v.report(&path{at, field.name}, "the reader has this field in the oneof %s, and the writer can set it with another of its fields", oneof.name)
+				break
+			}
+		}
+		if other := written[oneof.name]; other != nil {
+			delete(written, oneof.name)
+			v.oneof(at, oneof, other)
+		}
+	}
+}
+
+func (v *verdict) oneof(at *path, r, w *decl) {
+	read := byNumber(r.all(kindField))
+	for _, field := range w.all(kindField) {
+		if other := read[field.number]; other != nil {
+			v.field(&path{at, other.name}, other, field)
+		} else {
+			v.report(&path{at, field.name}, "the writer has field %d in the oneof %s, and the reader does not", field.number, w.name)
+		}
+	}
+}
+
+func (v *verdict) field(at *path, r, w *decl) {
+	number := r.number
+	r, w = v.reader.files.symbols.withMapType(r), v.writer.files.symbols.withMapType(w)
+	sameKey := family(protoreflect.Kind(scalarType(r.keyType))) == family(protoreflect.Kind(scalarType(w.keyType)))
+	if !sameKey || !v.sameType(at, r, w) {
+		v.report(at, "the reader's field %d is %s, and the writer's is %s", number, r.typeText(), w.typeText())
+	}
+}
+
+// sameType compares the types and labels of two fields. It reports the problems within their messages itself.
+func (v *verdict) sameType(at *path, r, w *decl) bool {
+	read, written := v.reader.files.symbols.findType(r.scope, r.typeName), v.writer.files.symbols.findType(w.scope, w.typeName)
+	switch encoding := familyOf(r, read); {
+	case encoding != familyOf(w, written):
 		return false
-	case r.IsMap() && w.IsMap():
-		return true
-	case r.IsMap() || w.IsMap(): // Karapace stores a map as a list of entries
-		return sameLabel && localName(r.Message()) == localName(w.Message())
-	case r.Message() != nil:
-		return localName(r.Message()) == localName(w.Message())
-	default: // repeated numbers can be packed, which a single number cannot
-		return sameLabel || kind == protoreflect.BytesKind
+	case encoding != protoreflect.MessageKind:
+		labelChanged := r.label != "" && w.label != "" && r.label != w.label
+		return !labelChanged || encoding == protoreflect.BytesKind
+	case read == nil || written == nil:
+		return r.typeName == w.typeName
+	case strings.TrimPrefix(read.scope, read.file.name+".") != strings.TrimPrefix(written.scope, written.file.name+"."):
+		return false
+	case read.file != v.reader.tree || written.file != v.writer.tree: // otherwise they are compared under their own path
+		v.message(at, read, written)
 	}
+	return true
 }
 
-// family returns one kind for all that can read each other's encoding.
-func family(kind protoreflect.Kind) protoreflect.Kind {
-	switch kind {
-	case protoreflect.Int32Kind, protoreflect.Uint32Kind, protoreflect.Uint64Kind, protoreflect.BoolKind, protoreflect.EnumKind:
-		return protoreflect.Int64Kind
-	case protoreflect.Sint32Kind:
-		return protoreflect.Sint64Kind
-	case protoreflect.Sfixed32Kind:
-		return protoreflect.Fixed32Kind
-	case protoreflect.Sfixed64Kind:
-		return protoreflect.Fixed64Kind
-	case protoreflect.StringKind:
-		return protoreflect.BytesKind
+func familyOf(field, definition *decl) protoreflect.Kind {
+	if t := scalarType(field.typeName); t != 0 {
+		return family(protoreflect.Kind(t))
 	}
-	return kind
-}
-
-// localName leaves out the package, which a message in a reference may change.
-func localName(m protoreflect.MessageDescriptor) string {
-	return strings.TrimPrefix(string(m.FullName()), string(m.ParentFile().Package())+".")
-}
-
-func describe(f protoreflect.FieldDescriptor) string {
-	text := f.Kind().String()
-	switch {
-	case f.IsMap():
-		return fmt.Sprintf("map<%s, %s>", describe(f.MapKey()), describe(f.MapValue()))
-	case f.Message() != nil:
-		text += " " + string(f.Message().FullName())
-	case f.Enum() != nil:
-		text += " " + string(f.Enum().FullName())
+	if definition != nil && definition.kind == kindEnum {
+		return family(protoreflect.EnumKind)
 	}
-	if f.IsList() {
-		return "repeated " + text
-	}
-	return text
+	return protoreflect.MessageKind
 }

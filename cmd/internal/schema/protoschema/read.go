@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/bufbuild/protocompile/ast"
 	"github.com/bufbuild/protocompile/parser"
 	"github.com/bufbuild/protocompile/reporter"
 	"google.golang.org/protobuf/proto"
@@ -24,56 +25,84 @@ func fromBase64(text string) (data []byte, ok bool) {
 	return data, err == nil && len(data) > 0
 }
 
-// read turns a source into a descriptor that is within the limits, and whose standard options are interpreted.
-func (f *files) read(source schema.Source, rigor schema.Rigor) (file *descriptorpb.FileDescriptorProto, err error) {
+// sourceFile is a source that is within the limits. Its descriptor has the standard options interpreted, and is not linked.
+type sourceFile struct {
+	tree       *decl
+	descriptor *descriptorpb.FileDescriptorProto
+	// binary says that the source is a descriptor, and ownName is the name of the file in it.
+	binary  bool
+	ownName string
+}
+
+func (f *files) read(source schema.Source) (_ *sourceFile, err error) {
+	var file *descriptorpb.FileDescriptorProto
+	var text *ast.FileNode
 	data, binary := fromBase64(source.Text)
 	if binary {
 		file, err = f.readDescriptor(data)
 	} else {
-		file, err = f.readText(source, rigor)
+		text, file, err = f.readText(source)
 	}
 	if err != nil {
 		return nil, err
 	}
-	file.Name = &source.Name
 	if err := f.size.addFile(file); err != nil {
 		return nil, err
 	}
+	result := &sourceFile{descriptor: file, binary: binary, ownName: file.GetName()}
+	file.Name = &source.Name
+	if binary {
+		result.tree = treeOfDescriptor(file)
+	} else {
+		result.tree = treeOfText(text)
+	}
 	for scope, element := range elements(file) {
-		if binary {
+		field, _ := element.(*descriptorpb.FieldDescriptorProto)
+		message, _ := element.(*descriptorpb.DescriptorProto)
+		switch {
+		case binary:
 			takeUninterpreted(element) // nothing has checked their syntax
-		} else if m, ok := element.(*descriptorpb.DescriptorProto); ok && isEntry(m) {
-			f.implied[join(scope, m.GetName())] = true // a declared entry type gets its option only in the next step
+		case isEntry(message): // a declared entry type gets its option only in the next step
+			f.implied[join(scope, message.GetName())] = true
+		case isGroup(field):
+			f.implied[join(scope, field.GetTypeName())] = true
 		}
-		if err := interpretStandardOptions(element, rigor); err != nil {
+		if err := interpretStandardOptions(element); err != nil {
 			return nil, err
 		}
-		if field, ok := element.(*descriptorpb.FieldDescriptorProto); ok && rigor == schema.Lenient && file.GetSyntax() == "proto3" {
+		if field != nil && file.GetSyntax() == "proto3" {
 			field.DefaultValue = nil // invalid, but without effect on the data
 		}
 	}
-	return file, nil
+	return result, nil
 }
 
-func (f *files) readText(source schema.Source, rigor schema.Rigor) (*descriptorpb.FileDescriptorProto, error) {
-	if err := f.scanner.scan(source.Text); err != nil {
-		return nil, err
+func (f *files) readText(source schema.Source) (*ast.FileNode, *descriptorpb.FileDescriptorProto, error) {
+	// Confluent's registry does not escape a zero byte in a string, and the parser refuses it.
+	text := strings.ReplaceAll(source.Text, "\x00", `\000`)
+	if err := f.scanner.scan(text); err != nil {
+		return nil, nil, err
 	}
-	tree, err := parser.Parse(source.Name, strings.NewReader(source.Text), reporter.NewHandler(nil))
+	tree, err := parser.Parse(source.Name, strings.NewReader(text), reporter.NewHandler(nil))
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	parsed, err := parser.ResultFromAST(tree, rigor == schema.Strict, reporter.NewHandler(reporter.NewReporter(allowEntryTypes, nil)))
-	if err != nil && !errors.Is(err, reporter.ErrInvalidSource) { // which stands for the errors that were allowed
-		return nil, err
+	parsed, err := parser.ResultFromAST(tree, false, reporter.NewHandler(reporter.NewReporter(tolerate, nil)))
+	if err != nil && !errors.Is(err, reporter.ErrInvalidSource) { // which stands for the errors that were tolerated
+		return nil, nil, err
 	}
-	return parsed.FileDescriptorProto(), nil
+	return tree, parsed.FileDescriptorProto(), nil
 }
 
-// allowEntryTypes lets a text declare the entry type of a map, as Confluent's Java serializer does.
-func allowEntryTypes(err reporter.ErrorWithPos) error {
-	if strings.HasSuffix(err.Unwrap().Error(), "map_entry option should not be set explicitly; use map type instead") {
-		return nil
+// tolerate drops the parser's errors for rules that Confluent's registry does not have.
+func tolerate(err reporter.ErrorWithPos) error {
+	for _, rule := range []string{
+		"is in disallowed reserved range", "must be greater than zero", "is higher than max allowed tag number", "is already reserved",
+		"oneof must contain at least one field", "extend sections must define at least one extension",
+	} {
+		if strings.Contains(err.Unwrap().Error(), rule) {
+			return nil
+		}
 	}
 	return err
 }

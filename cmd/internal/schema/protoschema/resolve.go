@@ -29,7 +29,7 @@ func (f *files) resolveTypes(file *descriptorpb.FileDescriptorProto) error {
 	r := typeResolver{files: f, own: ownTypes(file), visible: map[string]bool{}}
 	for _, path := range file.GetDependency() {
 		if imported, err := f.registry.FindFileByPath(path); err == nil && !r.see(imported) {
-			return fmt.Errorf("its public imports lead to other files in more than %d ways", importPathsMax)
+			return errImportPaths
 		}
 	}
 	for scope, element := range elements(file) {
@@ -37,6 +37,9 @@ func (f *files) resolveTypes(file *descriptorpb.FileDescriptorProto) error {
 		switch e := element.(type) {
 		case *descriptorpb.FieldDescriptorProto:
 			err = r.resolve(scope, e.GetName(), e.TypeName, e.Extendee)
+			if isGroup(e) {
+				f.groups[strings.TrimPrefix(e.GetTypeName(), ".")] = true
+			}
 			if e.Type == nil { // protodesc applies features.message_encoding only if it is told the kind
 				e.Type = r.typeOf(strings.TrimPrefix(e.GetTypeName(), ".")).Enum()
 			}

@@ -108,6 +108,22 @@ func (at *position) pass(token string) {
 	at.last, at.beforeLast = token, at.last
 }
 
+// SizeWithoutComments returns the bytes of a source besides comments and white space, without parsing it. A registry can
+// use it to refuse an oversized schema cheaply. For a descriptor, it is the size after decoding Base64.
+func SizeWithoutComments(text string) (bytes int) {
+	if data, binary := fromBase64(text); binary {
+		return len(data)
+	}
+	for text != "" {
+		token, blank := nextToken(text)
+		text = text[len(token):]
+		if !blank {
+			bytes += len(token)
+		}
+	}
+	return bytes
+}
+
 // nextToken returns the start of a text that is not empty. White space and comments are blank.
 func nextToken(text string) (token string, blank bool) {
 	switch c := text[0]; {
