@@ -166,7 +166,7 @@ func TestARegistryMayStartEarlyOnAStandby(t *testing.T) {
 func TestAStandbyWithItsOwnSchemas(t *testing.T) {
 	_, _, from, to := startMirroring(t, 1)
 	primary, standby, used := from.startRegistry(), to.startRegistry(), schemaIDs{}
-	requireText(t, standby.register("own"), `{"id":1}`)
+	requireText(t, standby.register("own"), `"id":1,`)
 	used.add(primary, "order")
 	from.expect(0, "", "topic create orders", "")
 	to.expect(0, "", "mirror create orders --source old", "_schemas, which is not mirrored")

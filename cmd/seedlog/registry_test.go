@@ -1,6 +1,7 @@
 package main
 
 import (
+	"crypto/md5"
 	"io"
 	"net/http"
 	"path/filepath"
@@ -9,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // startServing runs a command until the end of the test, and returns the values of the lines that match the patterns.
@@ -68,11 +71,38 @@ schemas:
 	expectSchemaCommand(t, 0, `{"price":{"cents":250},"note":"<b>"}`, "", "consume", "orders", "-o", "start", "-e", brokers, registry)
 	expectSchemaCommand(t, 0, "\x00\x00\x00\x00\x03\xf4\x03\x06<b>", "", "consume", "orders", "-o", "start", "-e", brokers)
 
+	expectSchemaCommand(t, 2, "version", "", "schema", "get", "--id", "1", "--version", "2", registry)
+	expectSchemaCommand(t, 1, "schema is empty", "", "schema", "register", "money", write(t, filepath.Join(dir, "empty.avsc"), ""), registry)
+	decimal := func(scale string) string {
+		return write(t, filepath.Join(dir, "decimal.avsc"), `{"type":"bytes","logicalType":"decimal","precision":9,"scale":`+scale+"}")
+	}
+	expectSchemaCommand(t, 0, "version 1", "", "schema", "register", "prices", decimal("2"), registry)
+	expectSchemaCommand(t, 1, "Invalid AVRO schema", "", "schema", "check", "prices", decimal(""), registry)
+	expectSchemaCommand(t, 0, "Warning: this schema (the reader) may misread", "", "schema", "check", "prices", decimal("3"), registry)
+	expectSchemaCommand(t, 0, "version 2", "", "schema", "register", "prices", decimal("3"), registry)
+
+	guid := md5.Sum([]byte(`{"type":"record","name":"Money","fields":[{"name":"cents","type":"long"}]}`))
+	producer, err := kgo.NewClient(kgo.SeedBrokers(urls[0]), kgo.AllowAutoTopicCreation())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer producer.Close()
+	expectSchemaCommand(t, 0, "", `{"price":{"cents":7}}`, "produce", "tips", "--value-subject=orders-value", "-H", "__value_schema_id=old", brokers, registry)
+	header := kgo.RecordHeader{Key: "__value_schema_id", Value: append([]byte{1}, guid[:]...)}
+	if err := producer.ProduceSync(t.Context(), &kgo.Record{Topic: "tips", Value: []byte{54}, Headers: []kgo.RecordHeader{header}}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{`{"price":{"cents":7}`, `{"cents":27}`} {
+		expectSchemaCommand(t, 0, want, "", "consume", "tips", "-o", "start", "-e", brokers, registry)
+	}
+
 	browser := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	for path, want := range map[string]string{
 		"/schemas":                     `href="/schema?subject=orders-value"`,
 		"/schema?subject=orders-value": `<span class="added">&#43;      &#34;default&#34;: &#34;&lt;b&gt;&#34;`,
 		"/schema?subject=other":        "not found",
+		"/schema?subject=prices":       "may misread",
+		"/topics/tips/records":         `"literal">27<`,
 		"/topics/orders/records":       "cents",
 	} {
 		resp, err := browser.Get(urls[2] + path)
@@ -111,15 +141,15 @@ func TestTheClusterVerifiesTheRegistrysLogins(t *testing.T) {
 		code  int
 		want  string
 	}{
-		{"", read, 1, "needs a valid login"},
-		{"writer:wrong", read, 1, "needs a valid login"},
-		{"nobody:s3cret-2", read, 1, "needs a valid login"},
+		{"", read, 1, "needs credentials"},
+		{"writer:wrong", read, 1, "refuses the credentials"},
+		{"nobody:s3cret-2", read, 1, "refuses the credentials"},
 		{"other:s3cret-2", read, 1, "needs Read"},
 		{"viewer:s3cret-2", read, 1, "needs Read"},
 		{"reader:s3cret-2", register, 1, "needs Write"},
 		{"writer:s3cret-2", register, 0, "with the ID 1"},
 		{"reader:s3cret-2", read, 0, "orders-value"},
-		{"writer:wrong", register, 1, "needs a valid login"},
+		{"writer:wrong", register, 1, "refuses the credentials"},
 	} {
 		properties := n.file("client.properties", "basic.auth.user.info="+c.login, "schema.registry.ssl.truststore.location="+filepath.Join(n.dir, "ca.pem"))
 		expectSchemaCommand(t, c.code, c.want, "", append(c.args, "--schema-registry", url, "--command-config", properties)...)

@@ -42,21 +42,21 @@ func TestTheAPI(t *testing.T) {
 		{"GET /schemas/ids/1", "", 404, "40403"},
 		{"GET /config", "", 200, `{"compatibilityLevel":"BACKWARD"}`},
 		{"POST /compatibility/subjects/orders/versions/latest", order(id), 200, `{"is_compatible":true}`},
-		{"POST /subjects/orders/versions", order(id), 200, `{"id":1}`},
-		{"GET /schemas/ids/1", "", 200, order(id)},
-		{"POST /subjects/orders/versions", order(" " + id), 200, `{"id":1}`},
-		{"POST /subjects/a%2Fb/versions/", order(id), 200, `{"id":1}`},
+		{"POST /subjects/orders/versions", order(id), 200, `"id":1,`},
+		{"GET /schemas/ids/1", "", 200, strings.Trim(order(id), "{}")},
+		{"POST /subjects/orders/versions", order(" " + id), 200, `"id":1,`},
+		{"POST /subjects/a%2Fb/versions/", order(id), 200, `"id":1,`},
 		{"GET /schemas/ids/1/versions", "", 200, `[{"subject":"a/b","version":1},{"subject":"orders","version":1}]`},
 		{"POST /subjects/orders/versions", order(id, note), 409, "/note"},
 		{"POST /compatibility/subjects/orders/versions/1?verbose=true", order(id, note), 200, `"is_compatible":false,"messages":["the new schema`},
 		{"POST /subjects/orders/versions", `{"schemaType":"JSON","schema":"{}"}`, 409, "has the type AVRO"},
-		{"POST /subjects/orders/versions", order(id, optionalNote), 200, `{"id":2}`},
+		{"POST /subjects/orders/versions", order(id, optionalNote), 200, `"id":2,`},
 		{"POST /compatibility/subjects/orders/versions", order(id, note), 200, "true"},
 		{"PUT /config/orders", `{"compatibility":"BACKWARD_TRANSITIVE"}`, 200, `{"compatibility":"BACKWARD_TRANSITIVE"}`},
 		{"POST /subjects/orders/versions", order(id, note), 409, "version 1"},
 		{"PUT /config/orders", `{"compatibility":"FORWARD"}`, 200, ""},
 		{"POST /subjects/orders/versions", order(note), 409, "/id"},
-		{"POST /subjects/orders", order(id), 200, `{"subject":"orders","version":1,"id":1,"schema":`},
+		{"POST /subjects/orders", order(id), 200, `{"subject":"orders","version":1,"id":1,`},
 		{"POST /subjects/orders", order(note), 404, "40403"},
 		{"POST /subjects/other", order(note), 404, "40401"},
 		{"GET /subjects/orders/versions/latest", "", 200, `"version":2,"id":2`},
@@ -73,12 +73,20 @@ func TestTheAPI(t *testing.T) {
 		{"POST /subjects/:.eu:orders/versions", order(id), 422, "contexts are not supported"},
 		{"GET /schemas/ids/1?subject=:.eu:orders", "", 422, "contexts are not supported"},
 		{"PUT /config", `{"compatibility":"SIDEWAYS"}`, 422, "42203"},
-		{"PUT /config", `{"compatibility":"NONE","compatibilityGroup":"major"}`, 422, "not supported"},
+		{"PUT /config", `{"compatibility":"NONE","validateFields":true}`, 422, "not supported"},
+		{"GET /subjects/orders/versions/1?findTags=PII", "", 422, "findTags"},
+		{"DELETE /subjects/orders?permanent=yes", "", 422, "permanent"},
+		{"GET /schemas/ids/1?format=yaml", "", 422, "format"},
+		{"GET /subjects?deleted_only=True&limit=-1", "", 200, "[]"},
+		{"POST /subjects/bad/versions", `{"schema":"\"int\"","propagateSchemaTags":true}`, 422, "Tags"},
+		{"POST /subjects/bad/versions", `{"schema":"\"int\"","metadata":{"owner":"x"}}`, 422, "Invalid metadata"},
+		{"POST /subjects/bad/versions", `{"schema":"\"int\"","ruleSet":{"domainRules":[{"name":"a"}]}}`, 422, "42210"},
+		{"GET /v1/metadata/id", "", 200, `{"scope":{"clusters":{"kafka-cluster":"`},
 		{"GET /config/other", "", 404, "40408"},
 		{"GET /config/other?defaultToGlobal=true", "", 200, "BACKWARD"},
 		{"PATCH /subjects", "", 405, `"error_code":405`},
 
-		{"POST /subjects/batches/versions", batch, 200, `{"id":3}`},
+		{"POST /subjects/batches/versions", batch, 200, `"id":3,`},
 		{"GET /subjects/orders/versions/1/referencedby", "", 200, "[3]"},
 		{"DELETE /subjects/orders", "", 422, "42206"},
 		{"DELETE /subjects/batches/versions/1?permanent=true", "", 404, "40407"},
@@ -94,17 +102,17 @@ func TestTheAPI(t *testing.T) {
 		{"DELETE /subjects/batches?permanent=true", "", 200, "[1]"},
 		{"DELETE /subjects/orders?permanent=true", "", 200, "[1,2]"},
 		{"GET /schemas/ids/2/versions", "", 404, "40403"},
-		{"POST /subjects/orders/versions", order(note), 200, `{"id":4}`},
+		{"POST /subjects/orders/versions", order(note), 200, `"id":4,`},
 
 		{"POST /subjects/old/versions", `{"schema":"\"int\"","id":50,"version":3}`, 422, "42205"},
 		{"PUT /mode", `{"mode":"IMPORT"}`, 422, "42205"},
 		{"PUT /mode/old", `{"mode":"IMPORT"}`, 200, "IMPORT"},
 		{"POST /subjects/old/versions", `{"schema":"\"int\"","id":4}`, 422, "belongs to another schema"},
-		{"POST /subjects/old/versions", `{"schema":"\"int\"","id":50,"version":3,"metadata":{"properties": {"owner":"shop"}}}`, 200, `{"id":50}`},
+		{"POST /subjects/old/versions", `{"schema":"\"int\"","id":50,"version":3,"metadata":{"properties": {"owner":"shop"}}}`, 200, `"id":50,`},
 		{"GET /subjects/old/versions/3", "", 200, `"metadata":{"properties":{"owner":"shop"}}`},
-		{"POST /subjects/new/versions", `{"schema":"\"long\""}`, 200, `{"id":51}`},
+		{"POST /subjects/new/versions", `{"schema":"\"long\""}`, 200, `"id":51,`},
 		{"PUT /mode", `{"mode":"READONLY"}`, 200, ""},
-		{"POST /subjects/new/versions", `{"schema":"\"long\""}`, 200, `{"id":51}`},
+		{"POST /subjects/new/versions", `{"schema":"\"long\""}`, 200, `"id":51,`},
 		{"DELETE /subjects/new", "", 422, "42205"},
 		{"GET /metrics", "", 200, "seedlog_registry_subjects 4"},
 	} {
@@ -122,11 +130,49 @@ func TestAWebPageCannotChangeTheRegistry(t *testing.T) {
 	}
 }
 
+func TestALoopbackRegistryChecksTheHost(t *testing.T) {
+	t.Parallel()
+	url := seedlogtest.Start(t, seedlogtest.InMemory(), seedlogtest.SchemaRegistry()).SchemaRegistryURL()
+	for host, want := range map[string]int{"localhost:1": 200, "[::1]:1": 200, "example.com": 403, "localhost.example.com:8081": 403} {
+		request, _ := http.NewRequest("GET", url+"/subjects", nil)
+		request.Host = host
+		response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		response.Body.Close()
+		if response.StatusCode != want {
+			t.Errorf("%s gets %d", host, response.StatusCode)
+		}
+	}
+}
+
+func TestTheTopicsLimitAppliesBeforeParsing(t *testing.T) {
+	t.Parallel()
+	cluster := seedlogtest.Start(t, seedlogtest.InMemory())
+	r, filler := startInstance(t, cluster), strings.Repeat("x", 1_100_000)
+	setLimit := func(bytes string) {
+		change := []kadm.AlterConfig{{Name: "max.message.bytes", Value: &bytes}}
+		if _, err := kadm.NewClient(newClient(t, cluster)).AlterTopicConfigs(t.Context(), change, "_schemas"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r.expect(t, "POST /subjects/a/versions", order("/*"+filler+"*/"), 200, `"id":1,`)
+	for _, schemaType := range []string{"AVRO", "PROTOBUF", "JSON"} { // a parser would call the text invalid
+		r.expect(t, "POST /subjects/a", fmt.Sprintf(`{"schemaType":%q,"schema":"{%s"}`, schemaType, filler), 422, "42209")
+	}
+	large := order(`{"name":"a","type":"int","doc":"` + filler + `"}`)
+	setLimit("2000000")
+	r.expect(t, "POST /subjects/b/versions", large, 200, `"id":2,`)
+	setLimit("1000000")
+	r.expect(t, "POST /subjects/b/versions", large, 200, `"id":2,`)
+}
+
 func TestKnownSchemasAreServedWhileTheClusterIsDown(t *testing.T) {
 	t.Parallel()
 	cluster := seedlogtest.Start(t, seedlogtest.InMemory())
 	r := startInstance(t, cluster)
-	r.expect(t, "POST /subjects/a/versions", order(id), 200, `{"id":1}`)
+	r.expect(t, "POST /subjects/a/versions", order(id), 200, `"id":1,`)
 	cluster.Stop()
 	r.expect(t, "GET /schemas/ids/1", "", 200, "Order")
 	r.expect(t, "GET /schemas/ids/2", "", 503, "50301")
@@ -134,18 +180,18 @@ func TestKnownSchemasAreServedWhileTheClusterIsDown(t *testing.T) {
 		t.Errorf("got %d %v", response.Code, response.Header())
 	}
 	// Most serializers register their schema when they start.
-	r.expect(t, "POST /subjects/a/versions", order(id), 200, `{"id":1}`)
+	r.expect(t, "POST /subjects/a/versions", order(id), 200, `"id":1,`)
 	r.expect(t, "GET /readyz", "", 200, "ok")
 	r.expect(t, "GET /healthz/topic", "", 503, "")
 	cluster.Start()
-	r.expect(t, "POST /subjects/b/versions", order(note), 200, `{"id":2}`)
+	r.expect(t, "POST /subjects/b/versions", order(note), 200, `"id":2,`)
 }
 
 func TestTheTopicGetsThreeReplicasWhileABrokerIsDown(t *testing.T) {
 	t.Parallel()
 	cluster := seedlogtest.Start(t, seedlogtest.Nodes(3), seedlogtest.InMemory(), seedlogtest.Setting("default.replication.factor", "1"))
 	cluster.Node(3).Stop()
-	startInstance(t, cluster).expect(t, "POST /subjects/a/versions", order(id), 200, `{"id":1}`)
+	startInstance(t, cluster).expect(t, "POST /subjects/a/versions", order(id), 200, `"id":1,`)
 	topics, err := kadm.NewClient(newClient(t, cluster)).ListTopics(t.Context(), "_schemas")
 	if replicas := topics["_schemas"].Partitions[0].Replicas; err != nil || len(replicas) != 3 {
 		t.Errorf("the replicas are %v (%v)", replicas, err)
@@ -170,14 +216,14 @@ func TestALateWriteIsVoid(t *testing.T) {
 		time.Sleep(300 * time.Millisecond)
 	}
 	late, early := startInstance(t, cluster), startInstance(t, cluster)
-	early.expect(t, "POST /subjects/a/versions", order(id), 200, `{"id":1}`)
+	early.expect(t, "POST /subjects/a/versions", order(id), 200, `"id":1,`)
 	decisions := 0
 	err := late.store.Write(t.Context(), func(c *catalog.Catalog) (records []catalog.Record, err error) {
 		decisions++
 		if decisions == 1 {
-			early.expect(t, "POST /subjects/b/versions", `{"schema":"\"int\""}`, 200, `{"id":2}`)
+			early.expect(t, "POST /subjects/b/versions", `{"schema":"\"int\""}`, 200, `"id":2,`)
 		} else if decisions == 2 { // the settings are checked only before the first attempt
-			early.expect(t, "POST /subjects/b/versions", `{"schema":"\"long\""}`, 200, `{"id":3}`)
+			early.expect(t, "POST /subjects/b/versions", `{"schema":"\"long\""}`, 200, `"id":3,`)
 			expireAfter("1")
 			expireAfter("86400000")
 		}
@@ -189,7 +235,8 @@ func TestALateWriteIsVoid(t *testing.T) {
 	}
 	for _, r := range []*instance{late, early, startInstance(t, cluster)} {
 		r.expect(t, "GET /schemas/ids/3", "", 200, "long")
-		r.expect(t, "GET /subjects/b/versions/3", "", 200, `"id":4,"schema":"\"double\""`)
+		r.expect(t, "GET /subjects/b/versions/3", "", 200, `"id":4,`)
+		r.expect(t, "GET /schemas/ids/4", "", 200, "double")
 	}
 
 	// Compaction keeps the last record of each key, and another registry knows nothing of void ones.
@@ -218,7 +265,7 @@ func TestATopicThatIsNotSafeIsRefused(t *testing.T) {
 	must(admin.CreateTopic(t.Context(), 1, 1, nil, "_schemas"))
 	r.expect(t, "POST /subjects/a/versions", order(id), 500, "cleanup.policy=delete")
 	must(admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "cleanup.policy", Value: new("compact")}}, "_schemas"))
-	r.expect(t, "POST /subjects/a/versions", order(id), 200, `{"id":1}`)
+	r.expect(t, "POST /subjects/a/versions", order(id), 200, `"id":1,`)
 
 	must(nil, client.ProduceSync(t.Context(), &kgo.Record{
 		Topic: "_schemas", Key: []byte(`{"keytype":"SCHEMA","subject":"b","version":1,"magic":1}`), Value: []byte(`{"id":2,"schema":"\"int\""}`),
@@ -227,11 +274,11 @@ func TestATopicThatIsNotSafeIsRefused(t *testing.T) {
 	r.expect(t, "POST /subjects/c/versions", order(note), 500, "another registry wrote")
 	r.expect(t, "GET /healthz/topic", "", 503, "another registry wrote")
 	successor := startInstance(t, cluster)
-	successor.expect(t, "POST /subjects/c/versions", order(note), 200, `{"id":3}`)
+	successor.expect(t, "POST /subjects/c/versions", order(note), 200, `"id":3,`)
 
 	must(admin.DeleteTopic(t.Context(), "_schemas"))
 	successor.expect(t, "POST /subjects/d/versions", order(id, note), 500, "no longer exists")
-	startInstance(t, cluster).expect(t, "POST /subjects/d/versions", order(id, note), 200, `{"id":1}`)
+	startInstance(t, cluster).expect(t, "POST /subjects/d/versions", order(id, note), 200, `"id":1,`)
 	successor.expect(t, "POST /subjects/d/versions", order(id, note), 500, "deleted and created again")
 	successor.expect(t, "GET /schemas/ids/3", "", 200, "note")
 }

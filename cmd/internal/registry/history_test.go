@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"flag"
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"reflect"
@@ -64,6 +65,8 @@ type result struct {
 type model struct {
 	subjects [2][]modelVersion
 	sizes    []int // of the ID i+1
+	// numbered has each pair of an ID and a version number that there has been.
+	numbered map[[2]int]bool
 }
 
 type modelVersion struct {
@@ -92,7 +95,10 @@ func (m model) step(o operation) (model, result) {
 		if !slices.Contains(versions, modelVersion{id: id}) {
 			m.subjects[o.subject] = append(versions, modelVersion{id: id})
 		}
-		return m, result{found: true, id: id}
+		number := slices.Index(m.subjects[o.subject], modelVersion{id: id}) + 1
+		m.numbered = maps.Clone(m.numbered)
+		m.numbered[[2]int{id, number}] = true
+		return m, result{true, id, number, o.size}
 	case o.kind == "resolve" && m.inUse(o.id):
 		return m, result{found: true, size: m.sizes[o.id-1]}
 	case o.kind == "latest" && live:
@@ -112,14 +118,16 @@ func (m model) step(o operation) (model, result) {
 }
 
 var registryModel = porcupine.Model{
-	Init:  func() any { return model{} },
+	Init:  func() any { return model{numbered: map[[2]int]bool{}} },
 	Equal: reflect.DeepEqual,
 	Step: func(state, input, output any) (bool, any) {
 		o := input.(operation)
 		next, want := state.(model).step(o)
-		// An instance may still resolve an ID that was deleted permanently, but only to its old meaning.
-		remembered := o.kind == "resolve" && o.id <= len(next.sizes) && output == result{found: true, size: next.sizes[o.id-1]}
-		return output == nil || output == want || remembered, next
+		if got, _ := output.(result); o.kind == "resolve" && got.found {
+			// The answer names any version of the ID. An instance may still resolve one that was deleted permanently, but only to its old meaning.
+			return next.numbered[[2]int{o.id, got.version}] && got == result{true, 0, got.version, next.sizes[o.id-1]}, next
+		}
+		return output == nil || output == want, next
 	},
 }
 

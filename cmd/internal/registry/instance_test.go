@@ -60,6 +60,6 @@ func (i *instance) call(request, body string) *httptest.ResponseRecorder {
 func (i *instance) expect(t *testing.T, request, body string, status int, want string) {
 	t.Helper()
 	if response := i.call(request, body); response.Code != status || !strings.Contains(response.Body.String(), want) {
-		t.Errorf("%s %s: got %d %s, want %d and %s", request, body, response.Code, response.Body, status, want)
+		t.Errorf("%s %.300s: got %d %.1000s, want %d and %s", request, body, response.Code, response.Body, status, want)
 	}
 }

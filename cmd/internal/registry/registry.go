@@ -35,7 +35,9 @@ type Config struct {
 	Topic string
 	// Logins may be nil.
 	Logins *rest.Logins
-	Log    *slog.Logger
+	// Hosts lists the names that the Host header may have on a loopback listener, besides those of loopback.
+	Hosts []string
+	Log   *slog.Logger
 }
 
 // Registry is a running instance. It creates its topic at the first write.
@@ -58,6 +60,9 @@ func Start(cfg Config, listener net.Listener) *Registry {
 		Handler: rest.New(r.store, cfg.Logins), BaseContext: func(net.Listener) context.Context { return ctx },
 		ReadHeaderTimeout: 10 * time.Second, ReadTimeout: time.Minute, WriteTimeout: 2 * time.Minute, IdleTimeout: 10 * time.Minute,
 		MaxHeaderBytes: 64 << 10, ErrorLog: slog.NewLogLogger(cfg.Log.Handler(), slog.LevelDebug),
+	}
+	if address, ok := listener.Addr().(*net.TCPAddr); ok && address.IP.IsLoopback() {
+		r.server.Handler = rest.OnlyHosts(cfg.Hosts, r.server.Handler)
 	}
 	r.running.Go(func() { r.store.Run(ctx) })
 	r.running.Go(func() {

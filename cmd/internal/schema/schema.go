@@ -29,17 +29,38 @@ const (
 
 // Schema is a parsed schema with its references. It is safe for concurrent use.
 type Schema interface {
-	// Text returns the form that the registry stores and returns, without the text of the references. Two schemas with
-	// the same references are the same schema if their Text is equal, and parsing a Text gives the same Text again.
-	// Normalizing also removes the differences that have no meaning, such as the order of properties.
+	// Text returns the form that the registry stores and returns, without the text of the references. It is the form
+	// of Confluent's registry. Normalizing also removes differences such as the order of properties.
 	Text(normalize bool) string
-	// Problems says why this schema cannot read all data that was written with another schema of the same type.
-	// The result is empty if it can, and has at most ProblemsMax entries.
+	// CheckNormalizable fails if a new schema must not be stored as Text(true).
+	CheckNormalizable() error
+	// Format returns the text for the API's parameter "format", or an error if the type has no such format.
+	Format(name string) (string, error)
+	// LookupKey is equal for spellings of one schema, and only if they decode all data alike. It may change between releases.
+	LookupKey() string
+	// Problems says why this schema is not compatible with data that was written with another schema of the same type.
+	// The result is empty if Confluent's registry accepts the pair, and has at most ProblemsMax entries.
 	Problems(writer Schema) []Problem
+	// Risks says why this schema may misread or refuse the writer's data, although there are no Problems.
+	Risks(writer Schema) []Problem
 	// ToJSON decodes the data that follows the schema ID in Confluent's wire format, into JSON on one line.
 	ToJSON(data []byte) ([]byte, error)
 	// FromJSON is the reverse of ToJSON. It refuses a document that does not fit the schema.
 	FromJSON(document []byte) ([]byte, error)
+}
+
+// Indexed is a Schema whose records name their message by its position in the text, as those of Protobuf do.
+type Indexed interface {
+	// NormalizingMovesMessages reports whether a message has other indexes in Text(true) than in Text(false).
+	NormalizingMovesMessages() bool
+	// NormalizedLookupKey is the LookupKey with the indexes of Text(true).
+	NormalizedLookupKey() string
+	// Serialized returns the descriptor, which has the order of the declarations but not their spelling.
+	Serialized() string
+	// WithMapsRestored returns a copy for Problems, in which a list of entries that Karapace has made of a map is a map.
+	WithMapsRestored() (Schema, error)
+	// CheckUsable fails for a schema that can be registered, but converts no data.
+	CheckUsable() error
 }
 
 // Problem is one reason why a reader's schema cannot read a writer's data, or why that cannot be decided.

@@ -19,7 +19,7 @@ type Reference struct {
 	Version int    `json:"version"`
 }
 
-// Definition is what an ID stands for. The registry stores Metadata and RuleSet as given, and does not act on them.
+// Definition is what an ID stands for. Metadata and RuleSet stay JSON, so that they keep what another registry has stored.
 type Definition struct {
 	Type       schema.Type     `json:"schemaType,omitempty"` // empty for Avro
 	References []Reference     `json:"references,omitempty"`
@@ -57,14 +57,20 @@ type Version struct {
 	Subject string `json:"subject"`
 	Number  int    `json:"version"`
 	ID      int    `json:"id"`
+	// MD5 is the GUID. Records of Karapace and of Seedlog 0.6.0 lack it, as do most of Confluent's.
+	MD5 []byte `json:"md5,omitempty"`
 	Definition
 	Deleted bool `json:"deleted"`
+	// TimestampMs is that of the version's last record.
+	TimestampMs int64 `json:"-"`
 }
 
 // stored is a Version in a Catalog.
 type stored struct {
 	Version
-	foreign bool // another kind of registry has written it
+	guid     GUID
+	contract contract
+	foreign  bool // another kind of registry has written it
 	// identity caches the result of parsing. A start parses nothing, and other registries format their texts differently.
 	identity atomic.Pointer[identity]
 	// accepted identifies the last check that this version has passed. A decision that must be made again then costs little.
@@ -80,10 +86,10 @@ type versionKey struct {
 type Catalog struct {
 	subjects  map[string][]*stored // in the order of their numbers; never empty
 	byID      map[int][]*stored    // in the order of their records
-	byText    map[string][]*stored
+	byGUID    map[GUID][]*stored
 	referrers map[versionKey][]*stored
 	// configs and modes are by subject. The subject "" stands for the whole registry.
-	configs map[string]map[string]json.RawMessage
+	configs map[string]Options
 	modes   map[string]Mode
 	// spellings has the keys that other registries have written with other bytes than ours. Compaction compares bytes, so
 	// each of them needs its own tombstone.
@@ -99,8 +105,8 @@ type Catalog struct {
 // New returns an empty Catalog.
 func New() *Catalog {
 	return &Catalog{
-		subjects: map[string][]*stored{}, byID: map[int][]*stored{}, byText: map[string][]*stored{}, referrers: map[versionKey][]*stored{},
-		configs: map[string]map[string]json.RawMessage{}, modes: map[string]Mode{}, spellings: map[key][]string{}, spoiled: map[versionKey]bool{},
+		subjects: map[string][]*stored{}, byID: map[int][]*stored{}, byGUID: map[GUID][]*stored{}, referrers: map[versionKey][]*stored{},
+		configs: map[string]Options{}, modes: map[string]Mode{}, spellings: map[key][]string{}, spoiled: map[versionKey]bool{},
 	}
 }
 
@@ -124,14 +130,14 @@ func (c *Catalog) find(subject string, number int) *stored {
 
 func (c *Catalog) put(version Version, foreign bool) {
 	c.remove(version.Subject, version.Number)
-	v := &stored{Version: version, foreign: foreign}
-	if same := c.byText[v.Text]; len(same) > 0 {
+	v := &stored{Version: version, guid: version.GUID(), contract: storedContract(version.Metadata, version.RuleSet), foreign: foreign}
+	if same := c.byGUID[v.guid]; len(same) > 0 && same[0].Text == v.Text {
 		v.Text = same[0].Text // share the memory
 	}
 	i, _ := c.search(v.Subject, v.Number)
 	c.subjects[v.Subject] = slices.Insert(c.subjects[v.Subject], i, v)
 	c.byID[v.ID] = append(c.byID[v.ID], v)
-	c.byText[v.Text] = append(c.byText[v.Text], v)
+	c.byGUID[v.guid] = append(c.byGUID[v.guid], v)
 	for _, r := range v.References {
 		c.referrers[versionKey{r.Subject, r.Version}] = append(c.referrers[versionKey{r.Subject, r.Version}], v)
 	}
@@ -147,7 +153,7 @@ func (c *Catalog) remove(subject string, number int) {
 	}
 	unlist(c.subjects, subject, v)
 	unlist(c.byID, v.ID, v)
-	unlist(c.byText, v.Text, v)
+	unlist(c.byGUID, v.guid, v)
 	for _, r := range v.References {
 		unlist(c.referrers, versionKey{r.Subject, r.Version}, v)
 	}

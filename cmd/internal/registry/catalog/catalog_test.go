@@ -39,7 +39,7 @@ func viewOf(c *Catalog) view {
 func replay(t interface{ Fatal(...any) }, log []Record) *Catalog {
 	c := New()
 	for _, r := range log {
-		if err := c.Apply(r, true); err != nil {
+		if err := c.Apply(r, Origin{Foreign: true}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -75,7 +75,8 @@ func randomDecision(t *rapid.T, c *Catalog) (records []Record, err error) {
 		_, records, err = c.DeleteSubject(subject, flag)
 		return records, err
 	case 6:
-		return c.SetConfig(scope, Config{Level: rapid.SampledFrom(Levels()).Draw(t, "level")})
+		_, records, err = c.SetConfig(scope, Options{"compatibility": encode(rapid.SampledFrom(Levels()).Draw(t, "level"))})
+		return records, err
 	case 7:
 		return c.SetMode(scope, rapid.SampledFrom([]Mode{ReadWrite, ReadWrite, ReadOnly, Import}).Draw(t, "mode"), flag)
 	}
@@ -99,7 +100,7 @@ func TestEveryCompactedTopicGivesTheSameCatalog(t *testing.T) {
 			}
 			for _, r := range records {
 				log = append(log, r)
-				if err := c.Apply(r, true); err != nil {
+				if err := c.Apply(r, Origin{Foreign: true}); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -130,7 +131,7 @@ func TestRecordsHaveTheFormatOfOtherRegistries(t *testing.T) {
 	c := New()
 	_, registered, _ := c.Register("orders", Registration{Definition: Definition{Text: `"int"`}}, false)
 	c = replay(t, registered)
-	config, _ := c.SetConfig("", Config{Level: "full"})
+	_, config, _ := c.SetConfig("", Options{"compatibility": encode("full")})
 	mode, _ := c.SetMode("orders", ReadOnly, false)
 	_, deleted, _ := c.DeleteSubject("orders", false)
 	var got []string
@@ -138,7 +139,8 @@ func TestRecordsHaveTheFormatOfOtherRegistries(t *testing.T) {
 		got = append(got, string(r.Key), string(r.Value))
 	}
 	want := []string{
-		`{"keytype":"SCHEMA","subject":"orders","version":1,"magic":1}`, `{"subject":"orders","version":1,"id":1,"schema":"\"int\"","deleted":false}`,
+		`{"keytype":"SCHEMA","subject":"orders","version":1,"magic":1}`,
+		`{"subject":"orders","version":1,"id":1,"md5":"71JOobkecxc9k4reNsHbMg==","schema":"\"int\"","deleted":false}`,
 		`{"keytype":"CONFIG","subject":null,"magic":0}`, `{"compatibilityLevel":"FULL"}`,
 		`{"keytype":"MODE","subject":"orders","magic":0}`, `{"mode":"READONLY"}`,
 		`{"keytype":"DELETE_SUBJECT","subject":"orders","magic":0}`, `{"subject":"orders","version":1}`,
@@ -155,7 +157,8 @@ func TestATopicOfAnotherRegistryKeepsItsIDs(t *testing.T) {
 		{[]byte(`{"keytype":"CLEAR_SUBJECT","subject":"x","magic":0}`), []byte(`{"subject":"x"}`)},
 		{[]byte(`{"keytype":"SCHEMA","subject":"a","version":3,"magic":1}`), []byte(`{"id":7,"schema":"{\"items\": \"int\", \"type\": \"array\"}"}`)},
 	})
-	if err := c.Apply(Record{[]byte(`{"keytype":"SCHEMA","subject":":.eu:a","version":1,"magic":1}`), []byte(`{"id":7,"schema":"\"long\""}`)}, true); err != ErrOtherContext {
+	other := Record{[]byte(`{"keytype":"SCHEMA","subject":":.eu:a","version":1,"magic":1}`), []byte(`{"id":7,"schema":"\"long\""}`)}
+	if err := c.Apply(other, Origin{Foreign: true}); err != ErrOtherContext {
 		t.Errorf("a record of another context gives %v", err)
 	}
 	v, records, err := c.Register("a", Registration{Definition: Definition{Text: `{"type":"array","items":"int"}`}}, false)
@@ -176,11 +179,11 @@ func FuzzApply(f *testing.F) {
 	f.Add([]byte(`{"keytype":"CONFIG","subject":"a"}`), []byte(`{"compatibilityLevel":3}`))
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		c := New()
-		if c.Apply(Record{key, value}, true) != nil && c.Size() != (Size{}) {
+		if c.Apply(Record{key, value}, Origin{Foreign: true}) != nil && c.Size() != (Size{}) {
 			t.Error("a refused record has had an effect")
 		}
 		_, _, _ = c.Register("a", Registration{Definition: Definition{Text: `"int"`}}, false)
 		_, _, _ = c.DeleteVersion("a", Latest, false)
-		_, _ = c.SetConfig("a", Config{Level: "NONE"})
+		_, _, _ = c.SetConfig("a", Options{"compatibility": encode("NONE")})
 	})
 }

@@ -21,9 +21,14 @@ func Levels() []Level {
 	return []Level{"NONE", "BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE"}
 }
 
-func (l Level) transitive() bool { return strings.HasSuffix(string(l), "_TRANSITIVE") }
-func (l Level) backward() bool   { return l != "NONE" && !strings.HasPrefix(string(l), "FORWARD") }
-func (l Level) forward() bool    { return l != "NONE" && !strings.HasPrefix(string(l), "BACKWARD") }
+// Transitive reports whether the level compares with all versions.
+func (l Level) Transitive() bool { return strings.HasSuffix(string(l), "_TRANSITIVE") }
+
+// Backward reports whether a new schema must read old data.
+func (l Level) Backward() bool { return l != "NONE" && !strings.HasPrefix(string(l), "FORWARD") }
+
+// Forward reports whether an old schema must read new data.
+func (l Level) Forward() bool { return l != "NONE" && !strings.HasPrefix(string(l), "BACKWARD") }
 
 // AllVersions stands for the versions with which a registration compares a schema.
 const AllVersions = 0
@@ -31,11 +36,11 @@ const AllVersions = 0
 // Check returns the reasons why a schema is incompatible with a version, which may be Latest or AllVersions. A subject
 // without versions accepts any valid schema.
 func (c *Catalog) Check(subject string, number int, d Definition, normalize bool) ([]string, error) {
-	others := c.compared(subject)
+	others := visible(c.subjects[subject], false)
 	if number != AllVersions && (number != Latest || len(others) > 0) {
 		v, err := c.version(subject, number, false)
 		if err != nil {
-			return nil, err
+			return nil, versionNotFound(number)
 		}
 		others = []*stored{v}
 	}
@@ -43,34 +48,39 @@ func (c *Catalog) Check(subject string, number int, d Definition, normalize bool
 	if err != nil {
 		return nil, err
 	}
-	if number == AllVersions && c.match(subject, n, false) != nil {
+	if number == AllVersions && c.registered(subject, n, Registration{}) != nil {
 		return nil, nil // a registration would return that version
 	}
-	if err := c.checkValid(n); err != nil {
+	if err := c.checkValid(subject, n); err != nil {
 		return nil, err
 	}
 	return c.problems(subject, n, others), nil
 }
 
-// compared returns the versions with which the subject's level compares a new schema.
-func (c *Catalog) compared(subject string) []*stored {
-	if c.EffectiveConfig(subject).Level.transitive() {
-		return visible(c.subjects[subject], false)
+// compared returns those of the versions with which the config's group and level compare a new schema.
+func compared(config Config, n *candidate, versions []*stored) []*stored {
+	if config.Group != "" {
+		group, grouped := n.inherited.property(config.Group)
+		versions = slices.DeleteFunc(slices.Clone(versions), func(v *stored) bool {
+			value, found := v.contract.property(config.Group)
+			return value != group || found != grouped
+		})
 	}
-	if last := newest(c.subjects[subject], false); last != nil {
-		return []*stored{last}
+	if config.Level.Transitive() || len(versions) == 0 {
+		return versions
 	}
-	return nil
+	return versions[len(versions)-1:]
 }
 
 // problems describes the newest of the versions that is incompatible with the candidate.
 func (c *Catalog) problems(subject string, n *candidate, others []*stored) (problems []string) {
-	level := c.EffectiveConfig(subject).Level
+	config := c.EffectiveConfig(subject)
+	level := config.Level
 	if level == "NONE" {
 		return nil
 	}
 	check := c.checkKey(n, level)
-	for _, v := range slices.Backward(others) {
+	for _, v := range slices.Backward(compared(config, n, others)) {
 		if passed := v.accepted.Load(); passed != nil && *passed == *check {
 			continue
 		}
@@ -81,11 +91,11 @@ func (c *Catalog) problems(subject string, n *candidate, others []*stored) (prob
 		if err != nil {
 			return []string{fmt.Sprintf("compatibility cannot be decided, because version %d cannot be parsed: %.400v", v.Number, err)}
 		}
-		if level.backward() {
-			problems = describe(problems, n.parsed.Problems(old), "the new schema (the reader) cannot read data of version %d (the writer)", v)
-		}
-		if level.forward() {
-			problems = describe(problems, old.Problems(n.parsed), "version %d (the reader) cannot read data of the new schema (the writer)", v)
+		problems = level.compare(n.parsed, old, v)
+		if messages, ok := old.(schema.Indexed); ok && v.foreign && len(problems) > 0 { // Karapace may have rewritten its maps
+			if restored, err := messages.WithMapsRestored(); err == nil && len(level.compare(n.parsed, restored, v)) == 0 {
+				problems = nil
+			}
 		}
 		if len(problems) > 0 {
 			break
@@ -95,12 +105,22 @@ func (c *Catalog) problems(subject string, n *candidate, others []*stored) (prob
 	return problems
 }
 
+func (l Level) compare(parsed, old schema.Schema, v *stored) (problems []string) {
+	if l.Backward() {
+		problems = describe(problems, parsed.Problems(old), "the new schema (the reader) cannot read data of version %d (the writer)", v)
+	}
+	if l.Forward() {
+		problems = describe(problems, old.Problems(parsed), "version %d (the reader) cannot read data of the new schema (the writer)", v)
+	}
+	return problems
+}
+
 // checkKey identifies a candidate together with the level of its check.
 type checkKey [sha256.Size]byte
 
 func (c *Catalog) checkKey(n *candidate, level Level) *checkKey {
 	hash := sha256.New()
-	fmt.Fprintf(hash, "%s %s %x", level, n.Type, n.identity.plain)
+	fmt.Fprintf(hash, "%s %s %x", level, n.Type, n.textHash)
 	for _, r := range n.References {
 		fmt.Fprintf(hash, " %q %d", r.Name, c.find(r.Subject, r.Version).ID) // checkValid has found them
 	}

@@ -16,13 +16,13 @@ func (c *Catalog) DeleteVersion(subject string, number int, permanent bool) (int
 	if err := c.checkDeletable([]*stored{v}, permanent); err != nil {
 		return 0, nil, err
 	}
-	if permanent {
-		return v.Number, c.tombstones(key{keySchema, subject, v.Number}), nil
+	if !permanent {
+		deleted := v.Version
+		deleted.Deleted = true
+		return v.Number, []Record{deleted.record()}, nil
 	}
-	deleted := v.Version
-	deleted.Deleted = true
-	records := []Record{deleted.record()}
-	if len(visible(c.subjects[subject], false)) == 1 {
+	records := c.tombstones(key{keySchema, subject, v.Number})
+	if len(c.subjects[subject]) == 1 {
 		records = append(records, c.settingsTombstones(subject)...)
 	}
 	return v.Number, records, nil
@@ -52,7 +52,7 @@ func (c *Catalog) DeleteSubject(subject string, permanent bool) (numbers []int, 
 	if !permanent {
 		// Compaction keeps only the last of these records, so it must also cover the versions that earlier ones have deleted.
 		upTo := deleteSubjectValue{subject, all[len(all)-1].Number}
-		records = append(records, Record{key{Type: keyDeleteSubject, Subject: subject}.bytes(), encode(upTo)})
+		return numbers, []Record{{key{Type: keyDeleteSubject, Subject: subject}.bytes(), encode(upTo)}}, nil
 	}
 	return numbers, append(records, c.settingsTombstones(subject)...), nil
 }
@@ -74,7 +74,7 @@ func (c *Catalog) checkDeletable(doomed []*stored, permanent bool) error {
 	return nil
 }
 
-// settingsTombstones removes a subject's config and mode, which end with its last version.
+// settingsTombstones removes a subject's config and mode, which end with the permanent deletion of its last version.
 func (c *Catalog) settingsTombstones(subject string) (records []Record) {
 	if _, set := c.configs[subject]; set {
 		records = c.tombstones(key{Type: keyConfig, Subject: subject})

@@ -25,6 +25,7 @@ const (
 	ReferenceExists       Code = 42206
 	InvalidSubject        Code = 42208
 	SchemaTooLarge        Code = 42209
+	InvalidRuleSet        Code = 42210
 )
 
 // Error is a refusal of a request.
@@ -47,6 +48,8 @@ func (e *Error) Status() int {
 func Errorf(code Code, format string, args ...any) error {
 	return &Error{code, fmt.Sprintf(format, args...)}
 }
+
+var errNoSuchSchema = Errorf(SchemaNotFound, "Schema not found")
 
 func subjectNotFound(subject string) error {
 	return Errorf(SubjectNotFound, "Subject '%s' not found.", subject)

@@ -92,6 +92,39 @@ func (c *Catalog) Schema(id int) (Definition, error) {
 	return v.Definition, nil
 }
 
+// VersionWithID returns a version that has an ID, if possible of the given subject. A schema that a recovery has lost has no subject.
+func (c *Catalog) VersionWithID(id int, subject string) (Version, error) {
+	for _, v := range slices.Backward(c.subjects[subject]) {
+		if v.ID == id {
+			return v.Version, nil
+		}
+	}
+	if v := newest(c.byID[id], true); v != nil {
+		return v.Version, nil
+	}
+	d, err := c.Schema(id)
+	return Version{ID: id, Definition: d}, err
+}
+
+// LatestWith returns the last visible version whose metadata has all the properties.
+func (c *Catalog) LatestWith(subject string, properties map[string]string, withDeleted bool) (Version, error) {
+	versions := visible(c.subjects[subject], withDeleted)
+	if len(versions) == 0 {
+		return Version{}, subjectNotFound(subject)
+	}
+	for _, v := range slices.Backward(versions) {
+		fits := v.contract.metadata != nil
+		for name, want := range properties {
+			value, found := v.contract.property(name)
+			fits = fits && found && value == want
+		}
+		if fits {
+			return v.Version, nil
+		}
+	}
+	return Version{}, errNoSuchSchema
+}
+
 // HighestID returns the highest ID that was ever registered or skipped.
 func (c *Catalog) HighestID() int { return c.highestID }
 

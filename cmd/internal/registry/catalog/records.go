@@ -112,9 +112,15 @@ func (c *Catalog) Void(r Record) {
 // ErrOtherContext is the result of replaying a record of a context besides the default one.
 var ErrOtherContext = errors.New("the subject belongs to a context, and contexts are not supported")
 
+// Origin says who has written a record, and when.
+type Origin struct {
+	Foreign     bool // another kind of registry
+	TimestampMs int64
+}
+
 // Apply replays a record. After an error, the record has had no effect. Any subset of the records that compaction
-// can leave gives the same Catalog. foreign is set for a record of another kind of registry.
-func (c *Catalog) Apply(r Record, foreign bool) error {
+// can leave gives the same Catalog.
+func (c *Catalog) Apply(r Record, from Origin) error {
 	if len(r.Key) == 0 && len(r.Value) == 0 {
 		return nil // Karapace's restore fills gaps in the offsets with such records
 	}
@@ -128,9 +134,9 @@ func (c *Catalog) Apply(r Record, foreign bool) error {
 	var err error
 	switch k.Type {
 	case keySchema:
-		err = c.applySchema(k, r.Value, foreign)
+		err = c.applySchema(k, r.Value, from)
 	case keyConfig:
-		err = applySetting(c.configs, k.Subject, r.Value, func(config map[string]json.RawMessage) map[string]json.RawMessage { return config })
+		err = applySetting(c.configs, k.Subject, r.Value, func(config Options) Options { return config })
 	case keyMode:
 		err = applySetting(c.modes, k.Subject, r.Value, func(v modeValue) Mode { return v.Mode })
 	case keyDeleteSubject:
@@ -150,7 +156,7 @@ func (c *Catalog) Apply(r Record, foreign bool) error {
 	return err
 }
 
-func (c *Catalog) applySchema(k key, value []byte, foreign bool) error {
+func (c *Catalog) applySchema(k key, value []byte, from Origin) error {
 	delete(c.spoiled, versionKey{k.Subject, k.Version})
 	if len(value) == 0 {
 		c.remove(k.Subject, k.Version)
@@ -163,9 +169,9 @@ func (c *Catalog) applySchema(k key, value []byte, foreign bool) error {
 	if k.Subject == "" || k.Version < 1 || v.Text == "" {
 		return errors.New("the record lacks a subject, a version or a schema")
 	}
-	v.Subject, v.Number = k.Subject, k.Version
+	v.Subject, v.Number, v.TimestampMs = k.Subject, k.Version, from.TimestampMs
 	v.tidy()
-	c.put(v, foreign)
+	c.put(v, from.Foreign)
 	return nil
 }
 

@@ -15,7 +15,7 @@ func recovered(highestID int, now time.Time) *Catalog {
 	c.highestID = highestID
 	records, _ := c.SkipIDs(0, now)
 	for _, r := range records {
-		_ = c.Apply(r, false) // the callers check the effect
+		_ = c.Apply(r, Origin{}) // the callers check the effect
 	}
 	return c
 }

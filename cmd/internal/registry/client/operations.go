@@ -59,6 +59,9 @@ func (c Client) LookUp(ctx context.Context, subject string, d catalog.Definition
 
 // Register registers a schema unless the subject has it, and returns its ID.
 func (c Client) Register(ctx context.Context, subject string, d catalog.Definition) (int, error) {
+	if strings.TrimSpace(d.Text) == "" { // a registry would take the text of the last version
+		return 0, errors.New("the schema is empty")
+	}
 	var registered struct{ ID int }
 	err := c.call(ctx, "POST", "/subjects/"+segment(subject)+"/versions", d, &registered)
 	return registered.ID, err
@@ -71,9 +74,13 @@ func (c Client) Check(ctx context.Context, subject string, d catalog.Definition)
 		Messages   []string
 	}
 	path := "/compatibility/subjects/" + segment(subject) + "/versions"
-	err = c.call(ctx, "POST", path+"?verbose=true", d, &verdict)
+	err = c.call(ctx, "POST", path, d, &verdict)
 	if refusal, ok := errors.AsType[*catalog.Error](err); ok && refusal.Code == 404 { // Karapace needs a version
-		err = c.call(ctx, "POST", path+"/latest?verbose=true", d, &verdict)
+		path += "/latest"
+		err = c.call(ctx, "POST", path, d, &verdict)
+	}
+	if err == nil && !verdict.Compatible { // a verbose answer alone would call an invalid schema incompatible
+		err = c.call(ctx, "POST", path+"?verbose=true", d, &verdict)
 	}
 	switch {
 	case IsNotFound(err), err == nil && verdict.Compatible:
@@ -91,6 +98,15 @@ func (c Client) Level(ctx context.Context, subject string) (catalog.Level, error
 		return config.Level, err
 	}
 	return "", nil
+}
+
+// EffectiveConfig returns the options that apply to a subject.
+func (c Client) EffectiveConfig(ctx context.Context, subject string) (config catalog.Config, err error) {
+	err = c.call(ctx, "GET", "/config/"+segment(subject)+"?defaultToGlobal=true", nil, &config)
+	if IsNotFound(err) {
+		err = c.call(ctx, "GET", "/config", nil, &config)
+	}
+	return config, err
 }
 
 // SetLevel sets a subject's compatibility level.

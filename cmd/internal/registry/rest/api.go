@@ -52,7 +52,7 @@ func New(s *store.Store, logins *Logins) *API {
 	a := &API{store: s, logins: logins, mux: http.NewServeMux(), metrics: newMetrics(s), parsing: make(chan struct{}, parsersMax)}
 	paths := map[string]bool{}
 	for _, r := range routes {
-		a.mux.Handle(r.method+" "+r.path, a.handler(r))
+		a.mux.Handle(r.method+" "+r.path, a.handler(r.followingAliases()))
 		paths[r.path] = true
 	}
 	for path := range paths {
@@ -76,13 +76,39 @@ func refusal(status int, message string) http.HandlerFunc {
 	}
 }
 
-// route is one operation. It has exactly one of the functions `read` and `write`.
+// route is one operation. It has exactly one of the functions `read`, `write` and `ask`.
 type route struct {
 	method, path string
 	read         func(*request, *catalog.Catalog) (any, error)
 	write        func(*request, *catalog.Catalog) (any, []catalog.Record, error)
+	ask          func(context.Context, *store.Store) (any, error)
 	// immutable is set if a successful read is the same at all times, so that it need not ask the cluster.
 	immutable bool
+}
+
+// followingAliases lets an operation on a subject's schemas see the subject that an alias stands for. Configs and modes are the alias's own.
+func (rt route) followingAliases() route {
+	read, write := rt.read, rt.write
+	switch {
+	case !strings.Contains(rt.path, "/subjects/{subject}") && !strings.HasPrefix(rt.path, "/schemas/ids/"):
+	case read != nil:
+		rt.read = func(r *request, c *catalog.Catalog) (any, error) {
+			r, err := r.resolved(c)
+			if err != nil {
+				return nil, err
+			}
+			return read(r, c)
+		}
+	default:
+		rt.write = func(r *request, c *catalog.Catalog) (any, []catalog.Record, error) {
+			r, err := r.resolved(c)
+			if err != nil {
+				return nil, nil, err
+			}
+			return write(r, c)
+		}
+	}
+	return rt
 }
 
 func (a *API) handler(rt route) http.HandlerFunc {
@@ -116,6 +142,14 @@ func (a *API) serve(rt route, w http.ResponseWriter, r *http.Request) (any, erro
 	req, err := parseRequest(w, r)
 	if err != nil {
 		return nil, err
+	}
+	if err := a.checkSize(req); err != nil {
+		return nil, err
+	}
+	if rt.ask != nil {
+		ctx, cancel := context.WithTimeout(r.Context(), readPatience)
+		defer cancel()
+		return rt.ask(ctx, a.store)
 	}
 	if rt.write == nil {
 		return a.read(rt, req, w.Header())
@@ -204,7 +238,7 @@ func asAPIError(err error) *catalog.Error {
 		return refused
 	}
 	if errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.RecordListTooLarge) {
-		return &catalog.Error{Code: catalog.SchemaTooLarge, Message: "The schema is too large for the topic's max.message.bytes."}
+		return errTooLarge
 	}
 	if errors.Is(err, store.ErrUnknownOutcome) {
 		return &catalog.Error{Code: codeTimeout, Message: "Operation timed out: " + err.Error()}

@@ -26,10 +26,14 @@ type request struct {
 	subject     string
 	version, id int
 	body        []byte
+	given       catalog.Registration // the body of a POST
 }
 
 func parseRequest(w http.ResponseWriter, r *http.Request) (req *request, err error) {
 	req = &request{Request: r, query: r.URL.Query()}
+	if err := checkParameters(req.query); err != nil {
+		return nil, err
+	}
 	if name := r.PathValue("subject"); name != "" {
 		if req.subject, err = catalog.ParseSubject(name); err != nil {
 			return nil, err
@@ -47,6 +51,7 @@ func parseRequest(w http.ResponseWriter, r *http.Request) (req *request, err err
 		}
 	}
 	if text := r.PathValue("id"); text != "" {
+		req.subject = strings.TrimPrefix(req.query.Get("subject"), ":.:")
 		if req.id, err = strconv.Atoi(text); err != nil {
 			return nil, catalog.Errorf(http.StatusNotFound, "HTTP 404 Not Found")
 		}
@@ -59,7 +64,17 @@ func parseRequest(w http.ResponseWriter, r *http.Request) (req *request, err err
 	} else if err != nil {
 		return nil, catalog.Errorf(http.StatusBadRequest, "The request cannot be read: %v", err)
 	}
-	return req, nil
+	if r.Method == http.MethodPost {
+		req.given, err = req.registration()
+	}
+	return req, err
+}
+
+// resolved returns a copy with the subject that an alias stands for.
+func (r *request) resolved(c *catalog.Catalog) (resolved *request, err error) {
+	resolved = new(*r)
+	resolved.subject, err = c.Resolve(r.subject)
+	return resolved, err
 }
 
 func parseVersion(text string) (int, error) {
@@ -75,6 +90,8 @@ func parseVersion(text string) (int, error) {
 }
 
 func (r *request) flag(name string) bool { return strings.EqualFold(r.query.Get(name), "true") }
+
+func (r *request) deletedOnly() bool { return r.flag("deletedOnly") || r.flag("deleted_only") }
 
 // decode parses the body. It refuses one that is not UTF-8, because decoding would silently replace characters.
 func (r *request) decode(into any) error {
@@ -94,11 +111,12 @@ func (r *request) decode(into any) error {
 func (r *request) registration() (catalog.Registration, error) {
 	var body struct {
 		catalog.Registration
-		TagsToAdd    []json.RawMessage `json:"schemaTagsToAdd"`
-		TagsToRemove []json.RawMessage `json:"schemaTagsToRemove"`
+		TagsToAdd     []json.RawMessage `json:"schemaTagsToAdd"`
+		TagsToRemove  []json.RawMessage `json:"schemaTagsToRemove"`
+		PropagateTags bool              `json:"propagateSchemaTags"`
 	}
 	err := r.decode(&body)
-	if err == nil && len(body.TagsToAdd)+len(body.TagsToRemove) > 0 {
+	if err == nil && (len(body.TagsToAdd)+len(body.TagsToRemove) > 0 || body.PropagateTags) {
 		err = catalog.Errorf(catalog.InvalidSchema, "Tags are not supported.")
 	}
 	return body.Registration, err
@@ -108,7 +126,7 @@ func (r *request) registration() (catalog.Registration, error) {
 func page[T any](r *request, all []T) []T {
 	offset, _ := strconv.Atoi(r.query.Get("offset")) // a missing one is 0
 	all = all[min(max(offset, 0), len(all)):]
-	if limit, err := strconv.Atoi(r.query.Get("limit")); err == nil && limit >= 0 {
+	if limit, err := strconv.Atoi(r.query.Get("limit")); err == nil && limit > 0 {
 		all = all[:min(limit, len(all))]
 	}
 	return all

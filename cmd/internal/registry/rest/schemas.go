@@ -1,60 +1,102 @@
 package rest
 
 import (
+	"maps"
 	"slices"
+	"strings"
 
 	"seedlog/cmd/internal/registry/catalog"
 	"seedlog/cmd/internal/schema"
 )
 
-// versionBody is a version in a response. Unlike its record, it mentions `deleted` only if that is set.
+// versionBody is a version in a response. Each operation clears the fields that Confluent's registry leaves out of it.
 type versionBody struct {
-	catalog.Version
-	Deleted bool `json:"deleted,omitempty"`
+	Subject string `json:"subject,omitempty"`
+	Number  int    `json:"version,omitempty"`
+	ID      *int   `json:"id,omitempty"`
+	GUID    string `json:"guid"`
+	catalog.Definition
+	MaxID       int      `json:"maxId,omitempty"`
+	TimestampMs int64    `json:"ts,omitempty"`
+	Deleted     *bool    `json:"deleted,omitempty"`
+	Aliases     []string `json:"aliases,omitempty"`
 }
 
 func bodyOf(r *request, c *catalog.Catalog, v catalog.Version) (body versionBody, err error) {
-	v.Definition, err = formatted(r, c, v.Definition)
-	return versionBody{v, v.Deleted}, err
-}
-
-// formatted applies the parameter `format`. Clients without a parser for Protobuf's text ask for a descriptor.
-func formatted(r *request, c *catalog.Catalog, d catalog.Definition) (catalog.Definition, error) {
-	if r.query.Get("format") != "serialized" || d.Type != schema.Protobuf {
-		return d, nil
+	body = versionBody{
+		Subject: v.Subject, Number: v.Number, ID: &v.ID, GUID: v.GUID().String(), Definition: v.Definition, TimestampMs: v.TimestampMs, Deleted: &v.Deleted,
 	}
-	parsed, err := c.Parse(&d, schema.Lenient)
-	if err != nil {
-		return d, catalog.Errorf(catalog.InvalidSchema, "The stored schema cannot be serialized: %.1000v", err)
-	}
-	d.Text = parsed.(interface{ Serialized() string }).Serialized()
-	return d, nil
-}
-
-func definitionByID(r *request, c *catalog.Catalog) (catalog.Definition, error) {
-	d, err := c.Schema(r.id)
-	if err != nil {
-		return d, err
-	}
-	return formatted(r, c, d)
-}
-
-func schemaByID(r *request, c *catalog.Catalog) (any, error) {
-	var body struct {
-		catalog.Definition
-		MaxID int `json:"maxId,omitempty"`
-	}
-	if r.flag("fetchMaxId") {
-		body.MaxID = c.HighestID()
-	}
-	var err error
-	body.Definition, err = definitionByID(r, c)
+	body.Type = v.SchemaType()
+	body.Text, err = formatted(c, &v.Definition, strings.ToLower(r.query.Get("format")))
 	return body, err
 }
 
+// brief leaves out the time and the state of a version that is not deleted.
+func (b versionBody) brief() versionBody {
+	if !*b.Deleted {
+		b.TimestampMs, b.Deleted = 0, nil
+	}
+	return b
+}
+
+// formatted applies the parameter `format`. A client may ask for one before it knows the schema's type.
+func formatted(c *catalog.Catalog, d *catalog.Definition, format string) (text string, err error) {
+	asStored := format == "" || format == "default"
+	switch format {
+	case "resolved":
+		asStored = len(d.References) == 0
+	case "serialized", "ignore_extensions":
+		asStored = d.Type != schema.Protobuf
+	}
+	if asStored {
+		return d.Text, nil
+	}
+	parsed, err := c.Parse(d, schema.Lenient)
+	if err == nil {
+		text, err = parsed.Format(format)
+	}
+	if err != nil {
+		return "", catalog.Errorf(catalog.InvalidSchema, "The schema cannot be returned in this format: %.1000v", err)
+	}
+	return text, nil
+}
+
+func bodyOfID(r *request, c *catalog.Catalog, id int) (versionBody, error) {
+	v, err := c.VersionWithID(id, r.subject)
+	if err != nil {
+		return versionBody{}, err
+	}
+	body, err := bodyOf(r, c, v)
+	body.ID = nil
+	if r.flag("fetchMaxId") {
+		body.MaxID = c.HighestID()
+	}
+	return body, err
+}
+
+func schemaByID(r *request, c *catalog.Catalog) (any, error) { return bodyOfID(r, c, r.id) }
+
 func textByID(r *request, c *catalog.Catalog) (any, error) {
-	d, err := definitionByID(r, c)
-	return plainText(d.Text), err
+	body, err := bodyOfID(r, c, r.id)
+	return plainText(body.Text), err
+}
+
+func schemaByGUID(r *request, c *catalog.Catalog) (any, error) {
+	id, err := c.IDOf(r.PathValue("guid"))
+	if err != nil {
+		return nil, err
+	}
+	body, err := bodyOfID(r, c, id)
+	body.Subject, body.Number = "", 0
+	return body, err
+}
+
+func idsOfGUID(r *request, c *catalog.Catalog) (any, error) {
+	ids := []map[string]any{}
+	if id, err := c.IDOf(r.PathValue("guid")); err == nil {
+		ids = append(ids, map[string]any{"context": ".", "id": id})
+	}
+	return ids, nil
 }
 
 func subjectsOfID(r *request, c *catalog.Catalog) (any, error) {
@@ -80,18 +122,31 @@ func versionsOfID(r *request, c *catalog.Catalog) (any, error) {
 }
 
 func listSchemas(r *request, c *catalog.Catalog) (any, error) {
-	all := []versionBody{}
-	for _, subject := range c.Subjects(subjectPrefix(r), r.flag("deleted")) {
+	var aliases map[string][]string
+	if r.flag("aliases") {
+		aliases = c.Aliases(subjectPrefix(r))
+	}
+	subjects := slices.AppendSeq(c.Subjects(subjectPrefix(r), r.flag("deleted")), maps.Keys(aliases))
+	slices.Sort(subjects)
+	var all []catalog.Version
+	for _, subject := range slices.Compact(subjects) {
 		versions, err := c.Versions(subject, r.flag("deleted"))
+		if err == nil && r.flag("latestOnly") { // an alias may stand for a missing subject
+			versions = versions[len(versions)-1:]
+		}
+		all = append(all, versions...)
+	}
+	if ruleType := r.query.Get("ruleType"); ruleType != "" {
+		all = slices.DeleteFunc(all, func(v catalog.Version) bool { return !v.HasRule(ruleType) })
+	}
+	bodies := []versionBody{}
+	for _, v := range page(r, all) {
+		body, err := bodyOf(r, c, v)
 		if err != nil {
 			return nil, err
 		}
-		if r.flag("latestOnly") {
-			versions = versions[len(versions)-1:]
-		}
-		for _, v := range versions {
-			all = append(all, versionBody{v, v.Deleted})
-		}
+		body.Aliases = aliases[v.Subject]
+		bodies = append(bodies, body.brief())
 	}
-	return page(r, all), nil
+	return bodies, nil
 }

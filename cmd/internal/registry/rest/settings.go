@@ -1,20 +1,10 @@
 package rest
 
 import (
-	"cmp"
-	"encoding/json"
-	"maps"
-	"slices"
 	"strings"
 
 	"seedlog/cmd/internal/registry/catalog"
 )
-
-// configChange is the body of a request that sets a config, and of its response.
-type configChange struct {
-	Level     catalog.Level `json:"compatibility,omitempty"`
-	Normalize *bool         `json:"normalize,omitempty"`
-}
 
 func getConfig(r *request, c *catalog.Catalog) (any, error) {
 	if r.flag("defaultToGlobal") {
@@ -24,19 +14,17 @@ func getConfig(r *request, c *catalog.Catalog) (any, error) {
 }
 
 func setConfig(r *request, c *catalog.Catalog) (any, []catalog.Record, error) {
-	var change configChange
-	var options map[string]json.RawMessage
-	if err := cmp.Or(r.decode(&change), r.decode(&options)); err != nil {
+	var change catalog.Options
+	if err := r.decode(&change); err != nil {
 		return nil, nil, err
 	}
-	for _, name := range slices.Sorted(maps.Keys(options)) {
-		unset := slices.Contains([]string{"null", "false", `""`}, string(options[name]))
-		if name != "compatibility" && name != "normalize" && !unset {
-			return nil, nil, catalog.Errorf(catalog.InvalidConfig, `The option %.80q is not supported. The options are "compatibility" and "normalize".`, name)
-		}
-	}
-	records, err := c.SetConfig(r.subject, catalog.Config(change))
-	return change, records, err
+	config, records, err := c.SetConfig(r.subject, change)
+	body := struct {
+		catalog.Config
+		Compatibility catalog.Level `json:"compatibility,omitempty"` // the name that the level has in the request
+	}{config, config.Level}
+	body.Level = ""
+	return body, records, err
 }
 
 func deleteConfig(r *request, c *catalog.Catalog) (any, []catalog.Record, error) {

@@ -1,6 +1,8 @@
 package rest
 
 import (
+	"errors"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -13,8 +15,8 @@ func subjectPrefix(r *request) string {
 }
 
 func listSubjects(r *request, c *catalog.Catalog) (any, error) {
-	subjects := c.Subjects(subjectPrefix(r), r.flag("deleted") || r.flag("deletedOnly"))
-	if r.flag("deletedOnly") {
+	subjects := c.Subjects(subjectPrefix(r), r.flag("deleted") || r.deletedOnly())
+	if r.deletedOnly() {
 		subjects = slices.DeleteFunc(subjects, func(subject string) bool {
 			_, err := c.Version(subject, catalog.Latest, false)
 			return err == nil
@@ -24,7 +26,7 @@ func listSubjects(r *request, c *catalog.Catalog) (any, error) {
 }
 
 func listVersions(r *request, c *catalog.Catalog) (any, error) {
-	deletedOnly := r.flag("deletedOnly")
+	deletedOnly := r.deletedOnly()
 	versions, err := c.Versions(r.subject, r.flag("deleted") || deletedOnly)
 	numbers := []int{}
 	for _, v := range versions {
@@ -55,33 +57,47 @@ func referencedBy(r *request, c *catalog.Catalog) (any, error) {
 	return page(r, ids), err
 }
 
-func lookUp(r *request, c *catalog.Catalog) (any, error) {
-	given, err := r.registration()
-	if err != nil {
-		return nil, err
+func latestWithMetadata(r *request, c *catalog.Catalog) (any, error) {
+	names, values := r.query["key"], r.query["value"]
+	if len(names) != len(values) {
+		return nil, catalog.Errorf(http.StatusUnprocessableEntity, "Each parameter key needs one parameter value.")
 	}
-	v, err := c.LookUp(r.subject, given.Definition, r.flag("normalize"), r.flag("deleted"))
+	properties := map[string]string{}
+	for i, name := range names {
+		properties[name] = values[i]
+	}
+	v, err := c.LatestWith(r.subject, properties, r.flag("deleted"))
 	if err != nil {
 		return nil, err
 	}
 	return bodyOf(r, c, v)
 }
 
-func register(r *request, c *catalog.Catalog) (any, []catalog.Record, error) {
-	given, err := r.registration()
-	if err != nil {
-		return nil, nil, err
-	}
-	v, records, err := c.Register(r.subject, given, r.flag("normalize"))
-	return map[string]int{"id": v.ID}, records, err
-}
-
-func checkCompatibility(r *request, c *catalog.Catalog) (any, error) {
-	given, err := r.registration()
+func lookUp(r *request, c *catalog.Catalog) (any, error) {
+	v, err := c.LookUp(r.subject, r.given.Definition, r.flag("normalize"), r.flag("deleted"))
 	if err != nil {
 		return nil, err
 	}
-	problems, err := c.Check(r.subject, r.version, given.Definition, r.flag("normalize"))
+	body, err := bodyOf(r, c, v)
+	return body.brief(), err
+}
+
+// register returns the stored schema, because Java's serializers go on with its text and its rules.
+func register(r *request, c *catalog.Catalog) (any, []catalog.Record, error) {
+	v, records, err := c.Register(r.subject, r.given, r.flag("normalize"))
+	if err != nil {
+		return nil, nil, err
+	}
+	body, err := bodyOf(r, c, v)
+	body.Subject = ""
+	return body.brief(), records, err
+}
+
+func checkCompatibility(r *request, c *catalog.Catalog) (any, error) {
+	problems, err := c.Check(r.subject, r.version, r.given.Definition, r.flag("normalize"))
+	if refused, ok := errors.AsType[*catalog.Error](err); ok && refused.Code == catalog.InvalidSchema && r.flag("verbose") {
+		problems, err = []string{refused.Message}, nil
+	}
 	body := map[string]any{"is_compatible": len(problems) == 0}
 	if r.flag("verbose") {
 		body["messages"] = append([]string{}, problems...)

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/cmd/internal/registry/catalog"
 )
 
 // skippedLogged is how many skipped records get a line in the log.
@@ -48,7 +50,7 @@ func (s *Store) replay(records []*kgo.Record, next int64) {
 		if void {
 			s.catalog.Void(toCatalog(r))
 			s.skip(r, errors.New("it was decided on an older state of the topic"))
-		} else if err := s.catalog.Apply(toCatalog(r), token == ""); err != nil {
+		} else if err := s.catalog.Apply(toCatalog(r), catalog.Origin{Foreign: token == "", TimestampMs: r.Timestamp.UnixMilli()}); err != nil {
 			s.skip(r, err)
 		}
 	}

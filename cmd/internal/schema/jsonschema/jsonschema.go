@@ -81,6 +81,9 @@ func (p *parsed) LookupKey() string {
 	return hex.EncodeToString(sum[:])
 }
 
+// CheckNormalizable never fails, because normalizing only sorts names.
+func (p *parsed) CheckNormalizable() error { return nil }
+
 // Format returns the text for the parameter "format" of the registry's API. A JSON schema has only the default format.
 func (p *parsed) Format(name string) (string, error) {
 	if strings.TrimSpace(name) != "" {

@@ -9,7 +9,11 @@ import (
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/descriptorpb"
+
+	"seedlog/cmd/internal/schema"
 )
+
+var _ schema.Indexed = (*Schema)(nil)
 
 // LookupKey is equal for the spellings of a schema that give each message the same indexes and the same encoding,
 // such as a .proto file and the descriptor of its generated class. It is not stable across releases.

@@ -115,8 +115,8 @@ func TestAnUnusableSchemaSaysWhy(t *testing.T) {
 	}
 }
 
-func TestSizeWithoutComments(t *testing.T) {
-	if got, want := SizeWithoutComments("/* a */ import '// b'; // c"), len("import'// b';"); got != want {
+func TestStoredSize(t *testing.T) {
+	if got, want := StoredSize("/* a */ option b='// b'; // c"), len(`  option b = '// b';\n`); got != want {
 		t.Errorf("got %d, want %d", got, want)
 	}
 }

@@ -108,9 +108,8 @@ func (at *position) pass(token string) {
 	at.last, at.beforeLast = token, at.last
 }
 
-// SizeWithoutComments returns the bytes of a source besides comments and white space, without parsing it. A registry can
-// use it to refuse an oversized schema cheaply. For a descriptor, it is the size after decoding Base64.
-func SizeWithoutComments(text string) (bytes int) {
+// StoredSize estimates the size of the printed text as a JSON string, without parsing.
+func StoredSize(text string) (bytes int) {
 	if data, binary := fromBase64(text); binary {
 		return len(data)
 	}
@@ -119,6 +118,12 @@ func SizeWithoutComments(text string) (bytes int) {
 		text = text[len(token):]
 		if !blank {
 			bytes += len(token)
+		}
+		switch token {
+		case "=":
+			bytes += 2 // the spaces around it
+		case ";":
+			bytes += 5 // the indentation, a space after the type, and an escaped line break
 		}
 	}
 	return bytes

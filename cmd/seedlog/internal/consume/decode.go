@@ -36,7 +36,7 @@ type decodedPart struct {
 
 // decode is not interrupted by a signal, because the remaining records would then be printed raw and committed.
 func (d *recordDecoder) decode(r *kgo.Record, part schemas.Part, data []byte) decodedPart {
-	decoded, err := d.decoder.ForTopic(r.Topic).Decode(context.Background(), part, data)
+	decoded, err := d.decoder.ForTopic(r.Topic).Decode(context.Background(), part, data, r.Headers...)
 	switch {
 	case err == nil:
 		return decodedPart{bytes: decoded.JSON, schema: &decoded.Schema}

@@ -3,6 +3,7 @@ package produce
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -46,11 +47,18 @@ func (e *recordEncoder) load(ctx context.Context, c *cobra.Command, connection *
 }
 
 func (e *recordEncoder) encode(r *kgo.Record) (err error) {
+	if e.key == nil && e.value == nil {
+		return nil
+	}
 	if r.Key, err = e.key.Encode(r.Key); err != nil {
 		return fmt.Errorf("the key: %w", err)
 	}
 	if r.Value, err = e.value.Encode(r.Value); err != nil {
 		return fmt.Errorf("the value: %w", err)
 	}
+	// A deserializer would prefer the schema in a header, which a record from `consume` may have, to the new prefix.
+	r.Headers = slices.DeleteFunc(slices.Clone(r.Headers), func(h kgo.RecordHeader) bool {
+		return h.Key == schemas.Key.Header() && e.key != nil || h.Key == schemas.Value.Header() && e.value != nil
+	})
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -23,11 +24,11 @@ const reportEvery = 10 * time.Second
 
 type flags struct {
 	cli.ClientFlags
-	listen, topic     string
-	certificate, key  string
-	logins, anonymous bool
-	mechanism         string
-	loginBrokers      []string
+	listen, topic       string
+	certificate, key    string
+	logins, anonymous   bool
+	mechanism           string
+	loginBrokers, hosts []string
 }
 
 // Command returns `seedlog registry`.
@@ -57,6 +58,7 @@ topic decide who reads and writes. Without that flag, an address besides loopbac
 	c.Flags().StringVar(&f.mechanism, "login-mechanism", "", "PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512, for --logins (default: the registry's own sasl.mechanism)")
 	c.Flags().StringSliceVar(&f.loginBrokers, "login-bootstrap-server", nil, "the listener that verifies --logins, if it is not the registry's own")
 	c.Flags().BoolVar(&f.anonymous, "allow-anonymous", false, "let everybody who reaches --listen read and change the schemas")
+	c.Flags().StringSliceVar(&f.hosts, "allow-host", nil, "further host names by which clients reach a registry on loopback, such as through a proxy")
 	c.MarkFlagsRequiredTogether("tls-cert", "tls-key")
 	c.MarkFlagsMutuallyExclusive("logins", "allow-anonymous")
 	c.AddCommand(skipIDsCommand())
@@ -64,9 +66,14 @@ topic decide who reads and writes. Without that flag, an address besides loopbac
 }
 
 func (f *flags) run(c *cobra.Command) (err error) {
-	cfg := registry.Config{Topic: f.topic, Log: slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil))}
+	cfg := registry.Config{Topic: f.topic, Hosts: append(f.hosts, f.listen), Log: slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil))}
 	if f.topic == "" {
 		return cli.Usagef("--topic is empty")
+	}
+	for _, host := range f.hosts {
+		if host == "" || strings.ContainsAny(host, "/* ") {
+			return cli.Usagef("--allow-host %q: give a host name, such as registry.example.com", host)
+		}
 	}
 	if cfg.Logins, err = f.newLogins(); err != nil {
 		return err

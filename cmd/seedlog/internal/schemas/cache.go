@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"seedlog/cmd/internal/registry/client"
 	"seedlog/cmd/internal/schema"
 )
 
@@ -22,6 +23,14 @@ type lookup struct {
 	topic string
 	part  Part
 	id    uint32
+	guid  string // takes the place of the ID
+}
+
+func (l lookup) schema(t schema.Type) Schema {
+	if l.guid != "" {
+		return Schema{GUID: l.guid, Type: string(t)}
+	}
+	return Schema{ID: &l.id, Type: string(t)}
 }
 
 // fetchFunc returns the type of a schema, and its sources in the order that anyschema.Parse needs.
@@ -102,10 +111,10 @@ func (c *cache) load(l lookup) {
 	s, err := c.compile(l)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if outage, down := errors.AsType[unavailableError](err); down {
+	if outage, failed := errors.AsType[*client.Failure](err); failed && outage.Unavailable() {
 		c.outage = failure{printable(outage), time.Now().Add(retryAfter)}
 	} else if err != nil {
-		c.remember(l, printable(fmt.Errorf("schema %d: %w", l.id, err)))
+		c.remember(l, printable(fmt.Errorf("schema %s: %w", l.schema("").name(), err)))
 		c.wasted[l.part].add(l.part, time.Since(began))
 	} else {
 		c.store(l, s)
@@ -119,7 +128,7 @@ func (c *cache) compile(l lookup) (*compiled, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &compiled{Schema: Schema{l.id, string(schemaType)}}
+	s := &compiled{Schema: l.schema(schemaType)}
 	for _, source := range sources {
 		s.sourceBytes += len(source.Text)
 	}
@@ -154,7 +163,7 @@ func (w *waste) add(part Part, took time.Duration) {
 		*w = waste{failure: failure{until: now.Add(retryAfter)}}
 	}
 	w.spent += took
-	if w.spent >= requestTimeout {
+	if w.spent >= client.LoadTimeout {
 		w.failure = failure{fmt.Errorf("its schema was not looked up, because too many %ss have named unusable schemas", part), now.Add(retryAfter)}
 	}
 }

@@ -10,9 +10,13 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/cmd/internal/registry/catalog"
 	"seedlog/cmd/internal/registry/client"
 	"seedlog/cmd/internal/schema"
 	"seedlog/cmd/internal/schema/anyschema"
@@ -29,11 +33,24 @@ const (
 
 func (p Part) String() string { return [...]string{"key", "value"}[p] }
 
-// Schema identifies a schema in the registry.
+// Header returns the name of the record header that can name the part's schema.
+func (p Part) Header() string { return [...]string{"__key_schema_id", "__value_schema_id"}[p] }
+
+// Schema identifies a schema in the registry, by the ID or the GUID that a record has.
 type Schema struct {
-	ID   uint32 `json:"id"`
-	Type string `json:"type"` // AVRO, PROTOBUF or JSON
+	ID   *uint32 `json:"id,omitempty"`
+	GUID string  `json:"guid,omitempty"`
+	Type string  `json:"type"` // AVRO, PROTOBUF or JSON
 }
+
+func (s Schema) name() string {
+	if s.ID == nil {
+		return s.GUID
+	}
+	return fmt.Sprint(*s.ID)
+}
+
+func (s Schema) String() string { return s.Type + " schema " + s.name() }
 
 // Decoded is a key or a value as JSON on one line.
 type Decoded struct {
@@ -45,7 +62,8 @@ type Decoded struct {
 // not use the registry.
 var ErrNoSchemaID = errors.New("it does not begin with a zero byte and a schema ID")
 
-const headerBytes = 5
+// An ID follows the byte 0, and a GUID the byte 1. These sizes include that byte.
+const idBytes, guidBytes = 5, 17
 
 // Decoder decodes keys and values. It is safe for concurrent use.
 type Decoder struct {
@@ -55,7 +73,7 @@ type Decoder struct {
 }
 
 func newDecoder(servers client.Client) *Decoder {
-	return &Decoder{schemas: newCache(newRegistry(servers).fetch), servers: servers}
+	return &Decoder{schemas: newCache(fetchFrom(servers)), servers: servers}
 }
 
 // Registry returns the decoder's registry, or nil for a nil Decoder.
@@ -72,23 +90,47 @@ func (d *Decoder) ForTopic(topic string) *Decoder { return &Decoder{d.schemas, t
 
 // Decode returns data as JSON. An error gives the reason in one short line of printable text. When ctx ends,
 // Decode stops waiting for the registry, but the schema is still loaded for later calls.
-func (d *Decoder) Decode(ctx context.Context, part Part, data []byte) (Decoded, error) {
-	switch {
-	case len(data) < headerBytes || data[0] != 0:
-		return Decoded{}, ErrNoSchemaID
-	case len(data) > schema.DataMaxBytes:
-		return Decoded{}, fmt.Errorf("it is larger than %d MiB", schema.DataMaxBytes>>20)
-	}
-	id := binary.BigEndian.Uint32(data[1:])
-	s, err := d.schemas.get(ctx, lookup{d.topic, part, id})
+func (d *Decoder) Decode(ctx context.Context, part Part, data []byte, headers ...kgo.RecordHeader) (Decoded, error) {
+	l, data, err := d.split(part, data, headers)
 	if err != nil {
 		return Decoded{}, err
 	}
-	text, err := guarded(func() ([]byte, error) { return s.parsed.ToJSON(data[headerBytes:]) })
+	s, err := d.schemas.get(ctx, l)
 	if err != nil {
-		return Decoded{}, fmt.Errorf("%s schema %d: %w", s.Type, id, err)
+		return Decoded{}, err
+	}
+	text, err := guarded(func() ([]byte, error) { return s.parsed.ToJSON(data) })
+	if err != nil {
+		return Decoded{}, fmt.Errorf("%v: %w", s.Schema, err)
 	}
 	return Decoded{text, s.Schema}, nil
+}
+
+// split returns the schema that a record names, and the message indexes and payload. As in Confluent's deserializers,
+// the last header of the part comes before a prefix of the data.
+func (d *Decoder) split(part Part, data []byte, headers []kgo.RecordHeader) (l lookup, rest []byte, err error) {
+	var header []byte
+	for _, h := range headers {
+		if h.Key == part.Header() && data != nil {
+			header = h.Value
+		}
+	}
+	l = lookup{topic: d.topic, part: part}
+	switch {
+	case header == nil && (len(data) < idBytes || data[0] != 0):
+		err = ErrNoSchemaID
+	case len(data) > schema.DataMaxBytes:
+		err = fmt.Errorf("it is larger than %d MiB", schema.DataMaxBytes>>20)
+	case header == nil:
+		l.id, rest = binary.BigEndian.Uint32(data[1:]), data[idBytes:]
+	case len(header) >= idBytes && header[0] == 0:
+		l.id, rest = binary.BigEndian.Uint32(header[1:]), slices.Concat(header[idBytes:], data)
+	case len(header) >= guidBytes && header[0] == 1:
+		l.guid, rest = catalog.GUID(header[1:]).String(), slices.Concat(header[guidBytes:], data)
+	default:
+		err = fmt.Errorf("the header %s has neither a schema ID nor a GUID", part.Header())
+	}
+	return l, rest, err
 }
 
 // parse replaces a JSON schema by one that allows everything, because its documents are readable without it.

@@ -12,7 +12,6 @@ import (
 	"seedlog/cmd/internal/registry/catalog"
 	"seedlog/cmd/internal/registry/client"
 	"seedlog/cmd/internal/schema"
-	"seedlog/cmd/internal/schema/anyschema"
 )
 
 // Encoder turns JSON into Confluent's wire format, with one version of a subject.
@@ -37,15 +36,10 @@ func NewEncoder(ctx context.Context, servers client.Client, target string) (*Enc
 	if err != nil {
 		return nil, err
 	}
-	root := definition{Text: v.Text, Subject: v.Subject, References: v.References}
 	if len(v.RuleSet) > 0 {
 		return nil, fmt.Errorf("version %d of %q has rules, such as for encryption, which are not supported", v.Number, subject)
 	}
-	tree := referenceTree{registry: newRegistry(servers), seen: map[string]bool{}}
-	if err := tree.add(ctx, "", root); err != nil {
-		return nil, printable(err)
-	}
-	parsed, err := anyschema.Parse(v.SchemaType(), tree.sources, schema.Lenient)
+	parsed, err := parseVersion(ctx, servers, v)
 	if err != nil {
 		return nil, printable(fmt.Errorf("schema %d: %w", v.ID, err))
 	}

@@ -74,7 +74,8 @@ func newClient(urls string, props map[string]string) (servers client.Client, err
 	return servers, nil
 }
 
-func newServer(address string, props map[string]string) (s client.Server, err error) {
+func newServer(address string, props map[string]string) (s *client.Server, err error) {
+	s = new(client.Server)
 	// A password with a reserved character ends up in other parts of the URL, so the error does not quote it.
 	u, err := url.Parse(address)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || strings.ContainsAny(address, "?#") || strings.Contains(u.Path, "@") {

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"seedlog/cmd/internal/harness/testca"
 )
 
@@ -165,6 +167,38 @@ func TestWhatTheRegistryAddsToASchema(t *testing.T) {
 		if got, err := d.Decode(t.Context(), Value, framed(1, c.data)); !strings.Contains(fmt.Sprint(string(got.JSON), err), c.want) {
 			t.Errorf("%s: got %s, %v", c.body, got.JSON, err)
 		}
+	}
+}
+
+func TestAHeaderNamesTheSchemaAndTheMessage(t *testing.T) {
+	d := decoderOf(t, serveByURI(t, map[string]string{
+		"/schemas/ids/1": stringSchema,
+		"/schemas/guids/30313233-3435-3637-3839-616263646566": `{"schemaType": "PROTOBUF", "schema": "message A {} message B { optional int32 b = 1; }"}`,
+	}), nil)
+	for _, c := range []struct{ name, header, data, want string }{
+		{"__value_schema_id", "\x010123456789abcdef\x02\x02", "\x08\x07", `{"b":7}`},
+		{"__value_schema_id", "\x010123456789abcdef\x00", "", `{}`},
+		{"__value_schema_id", "\x00\x00\x00\x00\x01", "\x04ok", `"ok"`},
+		{"__value_schema_id", "\x01short", "\x04ok", "neither a schema ID nor a GUID"},
+		{"__key_schema_id", "\x01short", "\x00\x00\x00\x00\x01\x04ok", `"ok"`},
+	} {
+		got, err := d.Decode(t.Context(), Value, []byte(c.data), kgo.RecordHeader{Key: c.name, Value: []byte(c.header)})
+		if !strings.Contains(fmt.Sprint(string(got.JSON), err), c.want) {
+			t.Errorf("%q: got %s, %v", c, got.JSON, err)
+		}
+	}
+}
+
+func TestCommandsAndTheDecoderAvoidAServerThatHasFailed(t *testing.T) {
+	requests := 0
+	busy := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+		requests++
+		http.Error(w, `{"error_code": 429}`, http.StatusTooManyRequests)
+	})
+	d := decoderOf(t, busy+","+serveByURI(t, map[string]string{"/subjects": "[]", "/schemas/ids/1": stringSchema}), nil)
+	_, err := d.Registry().Subjects(t.Context())
+	if got := outcome(t, d); err != nil || got != `"ok"` || requests != 1 {
+		t.Errorf("got %v and %s, after %d requests to the busy server", err, got, requests)
 	}
 }
 

@@ -23,7 +23,8 @@ const devRegistryAddress = "127.0.0.1:" + registry.DefaultPort
 
 // start serves the registry, which then owns the listener and the client.
 func (r *embeddedRegistry) start(listener net.Listener, client *kgo.Client, log *slog.Logger) {
-	r.running, r.url = registry.Start(registry.Config{Client: client, Log: log}, listener), "http://"+listener.Addr().String()
+	r.running = registry.Start(registry.Config{Client: client, Hosts: []string{r.address}, Log: log}, listener)
+	r.url = "http://" + listener.Addr().String()
 }
 
 func (r *embeddedRegistry) stop() {

@@ -213,14 +213,34 @@ func check(ctx context.Context, in *invocation, args []string) error {
 	}
 	result := map[string]any{"compatible": len(problems) == 0, "problems": append([]string{}, problems...)}
 	if len(problems) == 0 {
-		if _, err := in.registry.Versions(ctx, args[0]); client.IsNotFound(err) {
-			return in.Print(in.c, result, "The subject has no versions yet, so it accepts the schema.\n")
-		}
-		return in.Print(in.c, result, "The schema is compatible.\n")
+		return in.printAccepted(ctx, catalog.Version{Subject: args[0], Definition: d}, result)
 	}
 	var text strings.Builder
 	for _, problem := range problems {
 		fmt.Fprintln(&text, cli.Cell(problem))
 	}
 	return cmp.Or[error](in.Print(in.c, result, "%s", &text), &cli.ExitError{Code: exitIncompatible, Err: errors.New("the schema is incompatible")})
+}
+
+// printAccepted reports a compatible schema, and warns of the unsafe changes that the registry lets pass.
+func (in *invocation) printAccepted(ctx context.Context, v catalog.Version, result map[string]any) error {
+	verdict := "The schema is compatible."
+	earlier, err := in.registry.Versions(ctx, v.Subject)
+	if client.IsNotFound(err) {
+		verdict, err = "The subject has no versions yet, so it accepts the schema.", nil
+	}
+	var warnings []string
+	if err == nil {
+		warnings, err = schemas.Warnings(ctx, in.registry, v, earlier)
+	}
+	if err != nil {
+		warnings = append(warnings, fmt.Sprint("the schema was not checked for unsafe changes: ", err))
+	}
+	if len(warnings) > 0 {
+		result["warnings"] = warnings
+	}
+	for _, warning := range warnings {
+		fmt.Fprintln(in.c.ErrOrStderr(), "Warning:", cli.Cell(warning))
+	}
+	return in.Print(in.c, result, "%s\n", verdict)
 }

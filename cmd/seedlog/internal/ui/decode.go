@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -17,18 +16,18 @@ const decodeMaxTime = pageTimeout / 2
 var errDecodeTime = errors.New("the page ran out of time; reload it")
 
 // decodeFunc decodes the keys and values of one page. It is nil without a schema registry.
-type decodeFunc func(topic string, part schemas.Part, data []byte) (schemas.Decoded, error)
+type decodeFunc func(r *kgo.Record, part schemas.Part, data []byte) (schemas.Decoded, error)
 
 func newDecodeFunc(ctx context.Context, decoder *schemas.Decoder) (decodeFunc, context.CancelFunc) {
 	if decoder == nil {
 		return nil, func() {}
 	}
 	ctx, cancel := context.WithTimeout(ctx, decodeMaxTime)
-	return func(topic string, part schemas.Part, data []byte) (schemas.Decoded, error) {
+	return func(r *kgo.Record, part schemas.Part, data []byte) (schemas.Decoded, error) {
 		if ctx.Err() != nil {
 			return schemas.Decoded{}, errDecodeTime
 		}
-		return decoder.ForTopic(topic).Decode(ctx, part, data)
+		return decoder.ForTopic(r.Topic).Decode(ctx, part, data, r.Headers...)
 	}, cancel
 }
 
@@ -47,10 +46,10 @@ type decoding struct {
 func (decode decodeFunc) record(r *kgo.Record) shownRecord {
 	shown := shownRecord{Record: r}
 	if decode != nil && r.Key != nil {
-		shown.key.Decoded, shown.key.err = decode(r.Topic, schemas.Key, r.Key)
+		shown.key.Decoded, shown.key.err = decode(r, schemas.Key, r.Key)
 	}
 	if decode != nil && r.Value != nil {
-		shown.value.Decoded, shown.value.err = decode(r.Topic, schemas.Value, r.Value)
+		shown.value.Decoded, shown.value.err = decode(r, schemas.Value, r.Value)
 	}
 	return shown
 }
@@ -68,7 +67,7 @@ func (d decoding) payload(raw []byte, maxBytes int) payload {
 	if d.err != nil {
 		p.Reason, p.Failed = d.err.Error(), d.failed()
 	} else if d.JSON != nil {
-		p.decoded, p.Schema = new(newPayload(d.JSON, maxBytes)), fmt.Sprintf("%s schema %d", d.Schema.Type, d.Schema.ID)
+		p.decoded, p.Schema = new(newPayload(d.JSON, maxBytes)), d.Schema.String()
 	}
 	return p
 }

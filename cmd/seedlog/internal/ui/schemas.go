@@ -75,11 +75,19 @@ func (s schemaPages) loadSubject(ctx context.Context, p *page) (any, error) {
 	view := subjectView{Version: &v, Lines: schemaLines(text, nil)}
 	view.Numbers, err = s.registry.Versions(ctx, subject)
 	p.unknown("the other versions", err)
-	if at := slices.Index(view.Numbers, v.Number); at > 0 {
+	at := slices.Index(view.Numbers, v.Number)
+	if at > 0 {
 		before, err := s.registry.Version(ctx, subject, view.Numbers[at-1])
 		p.unknown("the previous version", err)
 		if err == nil {
 			view.Previous, view.Difference = before.Number, difference(readable(p, before.Text), text)
+		}
+	}
+	if len(v.Text) <= shownSchemaMaxBytes { // a longer one has a notice, and takes long to parse
+		warnings, err := schemas.Warnings(ctx, s.registry, v, view.Numbers[:max(at, 0)])
+		p.unknown("whether the schema has unsafe changes", err)
+		for _, warning := range warnings {
+			p.notice("Warning: " + warning)
 		}
 	}
 	return view, nil

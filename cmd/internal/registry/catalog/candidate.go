@@ -1,0 +1,126 @@
+package catalog
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"slices"
+	"strings"
+	"sync"
+
+	"seedlog/cmd/internal/schema"
+)
+
+// candidate is the schema of a request. It is parsed leniently, so that it finds a version that would be refused today.
+// Its Definition has the text and the references that the registry would store, and `parsed` is that text.
+type candidate struct {
+	Definition
+	parsed    schema.Schema
+	textHash  [sha256.Size]byte
+	normalize bool
+
+	given       Definition
+	givenParsed schema.Schema
+	// own has the stored text and references that the request prefers to all others.
+	own Definition
+	// key and orderKey are those of `parsed`, and looseKey is that of the given text. Most requests need none.
+	key, orderKey, looseKey func() string
+
+	// contract is as given. inherited is that of a new version.
+	contract, inherited contract
+	// storeErr is why the candidate cannot be stored, even by an import.
+	storeErr error
+}
+
+func invalidSchema(d *Definition, err error) error {
+	return Errorf(InvalidSchema, "Invalid %.20s schema: %.1000v", d.SchemaType(), err)
+}
+
+func (c *Catalog) newCandidate(subject string, d Definition, normalize bool) (n *candidate, err error) {
+	d.tidy()
+	if strings.TrimSpace(d.Text) == "" {
+		return nil, Errorf(InvalidSchema, "Empty schema")
+	}
+	if d.References, err = c.pin(d.References); err != nil {
+		return nil, err
+	}
+	parsed, err := c.Parse(&d, schema.Lenient)
+	if err != nil {
+		return nil, invalidSchema(&d, err)
+	}
+	n = &candidate{Definition: d, parsed: parsed, given: d, givenParsed: parsed, own: d}
+	n.contract, n.storeErr = parseContract(d.Metadata, d.RuleSet)
+	n.inherited = c.inherit(subject, n.contract)
+	// A serializer that has not asked for normalizing writes the message indexes of its own text.
+	messages, indexed := parsed.(schema.Indexed)
+	n.normalize = normalize || c.EffectiveConfig(subject).normalizes() && (!indexed || !messages.NormalizingMovesMessages())
+	n.Text = parsed.Text(n.normalize)
+	if n.normalize {
+		n.References = normalizeReferences(d.References)
+		n.own = n.Definition
+		if !normalize && !c.nearestConfig(subject).normalizes() { // Confluent's registry has not normalized in this subject
+			n.own.Text, n.own.References = parsed.Text(false), d.References
+		}
+		if again, err := c.Parse(&n.Definition, schema.Lenient); err != nil {
+			n.storeErr = invalidSchema(&d, err)
+		} else {
+			n.parsed = again
+		}
+	}
+	n.textHash = sha256.Sum256([]byte(n.Text))
+	n.key = sync.OnceValue(n.parsed.LookupKey)
+	n.orderKey = sync.OnceValue(func() string { return orderKey(n.parsed) })
+	n.looseKey = sync.OnceValue(func() string {
+		if indexed && n.normalize {
+			return messages.NormalizedLookupKey()
+		}
+		return looseKey(d.Type, parsed)
+	})
+	return n, nil
+}
+
+// pin replaces Latest by the present numbers.
+func (c *Catalog) pin(references []Reference) ([]Reference, error) {
+	if len(references) > schema.ReferencesMax {
+		return nil, Errorf(InvalidSchema, "The schema has more than %d references.", schema.ReferencesMax)
+	}
+	references = slices.Clone(references)
+	for i, r := range references {
+		if r.Name == "" || r.Subject == "" {
+			return nil, Errorf(InvalidSchema, "Each reference needs a name, a subject and a version.")
+		}
+		if last := newest(c.subjects[r.Subject], false); r.Version == Latest && last != nil {
+			references[i].Version = last.Number
+		}
+	}
+	return references, nil
+}
+
+// normalizeReferences sorts the references, and keeps the first of each name.
+func normalizeReferences(references []Reference) (sorted []Reference) {
+	for _, r := range references {
+		if !slices.ContainsFunc(sorted, func(earlier Reference) bool { return earlier.Name == r.Name }) {
+			sorted = append(sorted, r)
+		}
+	}
+	slices.SortStableFunc(sorted, func(a, b Reference) int {
+		return cmp.Or(cmp.Compare(a.Subject, b.Subject), cmp.Compare(a.Version, b.Version))
+	})
+	return sorted
+}
+
+// checkValid makes the checks that only a new schema must pass.
+func (c *Catalog) checkValid(subject string, n *candidate) error {
+	for _, r := range n.References {
+		if v := c.find(r.Subject, r.Version); v == nil || v.Deleted {
+			return Errorf(InvalidSchema, "The schema refers to version %d of the subject %q, which is deleted or missing.", r.Version, r.Subject)
+		}
+	}
+	_, err := c.Parse(&n.given, schema.Strict)
+	if err == nil && n.normalize && c.EffectiveConfig(subject).validatesNames() {
+		err = n.givenParsed.CheckNormalizable()
+	}
+	if err != nil {
+		return invalidSchema(&n.given, err)
+	}
+	return n.storeErr
+}

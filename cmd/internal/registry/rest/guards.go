@@ -1,0 +1,87 @@
+package rest
+
+import (
+	"context"
+	"maps"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"seedlog/cmd/internal/registry/catalog"
+	"seedlog/cmd/internal/schema/anyschema"
+)
+
+// OnlyHosts refuses a request unless its Host is loopback or one of the given names. That stops DNS rebinding, in which a
+// web site points its own name at a registry on loopback to read it. No site can have the names by which containers reach their host.
+func OnlyHosts(names []string, next http.Handler) http.HandlerFunc {
+	names = append([]string{"localhost", "host.docker.internal", "host.containers.internal", "host.testcontainers.internal"}, names...)
+	withoutPort := func(host string) string { return (&url.URL{Host: host}).Hostname() }
+	return func(w http.ResponseWriter, r *http.Request) {
+		host := withoutPort(r.Host)
+		if net.ParseIP(host).IsLoopback() || slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(withoutPort(name), host) }) {
+			next.ServeHTTP(w, r)
+			return
+		}
+		const message = "The registry does not serve this host name. Allow it with `seedlog registry --allow-host`."
+		respond(w, r, http.StatusForbidden, catalog.Errorf(codeForbidden, message))
+	}
+}
+
+// checkParameters refuses a parameter that asks for something which the registry does not do. It does not look at the path,
+// because clients send the same parameters with several kinds of request.
+func checkParameters(query url.Values) error {
+	for _, name := range slices.Sorted(maps.Keys(query)) {
+		for _, value := range query[name] {
+			if value != "" && !isSupported(name, strings.ToLower(value)) {
+				return catalog.Errorf(http.StatusUnprocessableEntity, "The parameter %.80q is not supported with the value %.80q.", name, value)
+			}
+		}
+	}
+	return nil
+}
+
+// isSupported also knows deleted_only and reference_format, which Confluent's Python client sends.
+func isSupported(name, value string) bool {
+	switch name {
+	case "subject", "subjectPrefix", "contextPrefix", "key", "value", "ruleType":
+		return true
+	case "aliases", "defaultToGlobal", "deleted", "deletedOnly", "deleted_only", "fetchMaxId", "force", "latestOnly", "normalize", "permanent", "verbose":
+		return value == "true" || value == "false"
+	case "offset", "limit":
+		_, err := strconv.Atoi(value)
+		return err == nil
+	case "format":
+		return slices.Contains([]string{"default", "resolved", "serialized", "ignore_extensions"}, value)
+	case "referenceFormat", "reference_format":
+		return value == "qualified" // a subject of the default context is its own qualified form
+	}
+	return value == "false"
+}
+
+// usualSchemaMaxBytes is about the default of max.message.bytes.
+const usualSchemaMaxBytes = 1 << 20
+
+// checkSize refuses a schema that the topic cannot take, before it is parsed. It asks the cluster only for an unusual size.
+func (a *API) checkSize(r *request) error {
+	size := anyschema.StoredSize(r.given.Type, r.given.Text) + len(r.given.Metadata) + len(r.given.RuleSet)
+	if size <= usualSchemaMaxBytes {
+		return nil
+	}
+	var versions []catalog.Version
+	a.store.View(func(c *catalog.Catalog) { versions, _ = c.Versions(r.subject, true) }) // a missing subject has none
+	if slices.ContainsFunc(versions, func(v catalog.Version) bool { return size <= anyschema.StoredSize(v.Type, v.Text) }) {
+		return nil // the request may be for that version, whatever the limit is now
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), readPatience)
+	defer cancel()
+	limit, err := a.store.BatchMaxBytes(ctx)
+	if err == nil && size > limit {
+		return errTooLarge
+	}
+	return err
+}
+
+var errTooLarge = &catalog.Error{Code: catalog.SchemaTooLarge, Message: "The schema is too large for the topic's max.message.bytes."}
