@@ -143,6 +143,8 @@ func TestARunningRegistryRecordsThatTheDisksAreOlder(t *testing.T) {
 func TestARegistryMayStartEarlyOnAStandby(t *testing.T) {
 	_, _, from, to := startMirroring(t, 1)
 	primary, standby, used := from.startRegistry(), to.startRegistry(), schemaIDs{}
+	from.expect(0, "", "topic describe _schemas", "")
+	to.expect(1, "", "topic describe _schemas", "_schemas")
 	used.add(primary, "order")
 	requireText(t, standby.register("early"), "seedlog mirror create _schemas --source old")
 	to.expect(0, "", "mirror create _schemas --source old", "")

@@ -133,7 +133,10 @@ func TestAWebPageCannotChangeTheRegistry(t *testing.T) {
 func TestALoopbackRegistryChecksTheHost(t *testing.T) {
 	t.Parallel()
 	url := seedlogtest.Start(t, seedlogtest.InMemory(), seedlogtest.SchemaRegistry()).SchemaRegistryURL()
-	for host, want := range map[string]int{"localhost:1": 200, "[::1]:1": 200, "example.com": 403, "localhost.example.com:8081": 403} {
+	for host, want := range map[string]int{
+		"localhost:1": 200, "[::1]:1": 200, "0.0.0.0:8081": 200, "192.0.2.1": 200, "registry.localhost:1": 200,
+		"example.com": 403, "localhost.example.com:8081": 403, "127.0.0.1.example.com": 403, "notlocalhost": 403,
+	} {
 		request, _ := http.NewRequest("GET", url+"/subjects", nil)
 		request.Host = host
 		response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
@@ -145,6 +148,14 @@ func TestALoopbackRegistryChecksTheHost(t *testing.T) {
 			t.Errorf("%s gets %d", host, response.StatusCode)
 		}
 	}
+}
+
+func TestTheBrokersLimitAppliesWhileTheTopicIsMissing(t *testing.T) {
+	t.Parallel()
+	r := startInstance(t, seedlogtest.Start(t, seedlogtest.InMemory(), seedlogtest.Setting("message.max.bytes", "1200000")))
+	const body = `{"schemaType":"JSON","schema":"{\"title\":\"%s\"}"}`
+	r.expect(t, "POST /subjects/a", fmt.Sprintf(body, strings.Repeat("x", 1_300_000)), 422, "42209")
+	r.expect(t, "POST /subjects/a/versions", fmt.Sprintf(body, strings.Repeat("x", 1_100_000)), 200, `"id":1,`)
 }
 
 func TestTheTopicsLimitAppliesBeforeParsing(t *testing.T) {

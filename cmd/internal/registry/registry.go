@@ -40,7 +40,7 @@ type Config struct {
 	Log   *slog.Logger
 }
 
-// Registry is a running instance. It creates its topic at the first write.
+// Registry is a running instance. Its first write creates the topic, unless Prepare has.
 type Registry struct {
 	store   *store.Store
 	client  *kgo.Client
@@ -73,14 +73,14 @@ func Start(cfg Config, listener net.Listener) *Registry {
 	return r
 }
 
-// Prepare loads the topic and checks it. It tries until ctx ends, unless the error is a
-// store.Refusal.
+// Prepare loads the topic and checks it. It creates a missing topic, unless the cluster may be a standby. It tries until ctx ends,
+// unless the error is a store.Refusal.
 func (r *Registry) Prepare(ctx context.Context) error {
 	// Look for the topic first, because a user who may not create it gets no other answer to that request.
 	if err := r.store.Sync(ctx); err != nil {
 		return err
 	}
-	return r.store.Check(ctx, r.logins)
+	return r.store.Open(ctx, r.logins)
 }
 
 // Failed yields the error if the listener fails.

@@ -14,18 +14,20 @@ import (
 	"seedlog/cmd/internal/schema/anyschema"
 )
 
-// OnlyHosts refuses a request unless its Host is loopback or one of the given names. That stops DNS rebinding, in which a
+// OnlyHosts refuses a request unless its Host is an IP address, a name of loopback or one of the given names. That stops DNS rebinding, in which a
 // web site points its own name at a registry on loopback to read it. No site can have the names by which containers reach their host.
 func OnlyHosts(names []string, next http.Handler) http.HandlerFunc {
 	names = append([]string{"localhost", "host.docker.internal", "host.containers.internal", "host.testcontainers.internal"}, names...)
 	withoutPort := func(host string) string { return (&url.URL{Host: host}).Hostname() }
 	return func(w http.ResponseWriter, r *http.Request) {
 		host := withoutPort(r.Host)
-		if net.ParseIP(host).IsLoopback() || slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(withoutPort(name), host) }) {
+		// Health checks over HTTP/1.0 send no Host, and browsers resolve *.localhost without DNS.
+		withoutDNS := host == "" || net.ParseIP(host) != nil || strings.HasSuffix(host, ".localhost")
+		if withoutDNS || slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(withoutPort(name), host) }) {
 			next.ServeHTTP(w, r)
 			return
 		}
-		const message = "The registry does not serve this host name. Allow it with `seedlog registry --allow-host`."
+		const message = "The registry does not serve this host name. Use an IP address, or allow the name with `seedlog registry --allow-host`."
 		respond(w, r, http.StatusForbidden, catalog.Errorf(codeForbidden, message))
 	}
 }

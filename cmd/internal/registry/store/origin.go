@@ -8,8 +8,8 @@ import (
 	"errors"
 	"regexp"
 	"slices"
-	"strconv"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -57,15 +57,9 @@ func (p *partition) clusterOrigin(ctx context.Context) (o origin, err error) {
 	if o.restored, err = p.wasRestored(ctx); err != nil {
 		return o, err
 	}
-	status, err := p.askMirrors(ctx, mirror.Request{Action: mirror.Status})
-	if errors.Is(err, mirror.ErrUnsupported) {
-		return o, nil
-	} else if unlessRefused(err) != nil {
-		return o, err
-	}
-	o.mirrors = len(status.Topics)+len(status.Patterns) > 0
-	sources, err := p.mirrorSources(ctx)
-	for _, source := range sources {
+	setup, err := p.mirrorSetup(ctx)
+	o.mirrors = setup.active
+	for _, source := range setup.sources {
 		found, err := p.askMirrors(ctx, mirror.Request{Action: mirror.Match, Source: source, Pattern: regexp.QuoteMeta(p.topic)})
 		if len(found.Topics) > 0 {
 			o.source = source
@@ -73,6 +67,29 @@ func (p *partition) clusterOrigin(ctx context.Context) (o origin, err error) {
 		o.mirrors = o.mirrors || len(found.Topics) > 0 || errors.Is(err, kerr.ClusterAuthorizationFailed)
 	}
 	return o, err
+}
+
+// mirrorSetup is what the registry's user may know of the cluster's mirroring.
+type mirrorSetup struct {
+	// active is set if the cluster has mirrors or patterns.
+	active  bool
+	sources []string
+	// hidden is set if the user may not list the sources.
+	hidden bool
+}
+
+func (m mirrorSetup) mayBeStandby() bool { return m.active || m.hidden || len(m.sources) > 0 }
+
+// mirrorSetup asks only this cluster, so it does not wait for a source that is down.
+func (p *partition) mirrorSetup(ctx context.Context) (mirrorSetup, error) {
+	status, err := p.askMirrors(ctx, mirror.Request{Action: mirror.Status})
+	if errors.Is(err, mirror.ErrUnsupported) {
+		return mirrorSetup{}, nil
+	} else if unlessRefused(err) != nil {
+		return mirrorSetup{}, err
+	}
+	settings, err := p.brokerSettings(ctx)
+	return mirrorSetup{active: len(status.Topics)+len(status.Patterns) > 0, sources: mirrorSources(settings), hidden: err != nil}, unlessRefused(err)
 }
 
 // unlessRefused drops the error of a request that the cluster will never answer, as for a lack of permission.
@@ -114,25 +131,12 @@ func (p *partition) askMirrors(ctx context.Context, req mirror.Request) (mirror.
 
 var sourceSetting = regexp.MustCompile(`^mirror\.source\.([^.]+)\.bootstrap\.servers$`)
 
-// mirrorSources returns the sources that a broker's settings define. It finds none without DescribeConfigs on the cluster.
-func (p *partition) mirrorSources(ctx context.Context) (names []string, err error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	cluster, err := p.metadataRequest().RequestWith(ctx, p.client)
-	if err != nil {
-		return nil, err
-	}
-	broker := kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(cluster.ControllerID))}
-	resp, err := (&kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{broker}}).RequestWith(ctx, p.client)
-	if err != nil {
-		return nil, err
-	}
-	for _, resource := range resp.Resources {
-		for _, setting := range resource.Configs {
-			if found := sourceSetting.FindStringSubmatch(setting.Name); found != nil {
-				names = append(names, found[1])
-			}
+// mirrorSources returns the sources that a broker's settings define.
+func mirrorSources(settings []kadm.Config) (names []string) {
+	for _, setting := range settings {
+		if found := sourceSetting.FindStringSubmatch(setting.Key); found != nil {
+			names = append(names, found[1])
 		}
 	}
-	return names, nil
+	return names
 }

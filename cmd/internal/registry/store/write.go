@@ -154,25 +154,33 @@ func (s *Store) prepare(ctx context.Context) (from origin, err error) {
 	return from, err
 }
 
-// Check refuses a topic that can lose records, or a missing one that the store could not create. It leaves the creation to the
-// first write, because the topic would be in the way of a mirror or of an undone deletion. forLogins creates the topic anyway
-// if the cluster does not report a user's permissions on a missing topic, as Seedlog 0.6 does not.
-func (s *Store) Check(ctx context.Context, forLogins bool) error {
+// Open creates a missing topic, and refuses one that can lose records. A cluster that may be a standby needs the topic's name for
+// a mirror, so there Open only checks that the first write could create it. forLogins creates the topic anyway if the cluster
+// does not report a user's permissions on a missing topic, as Seedlog 0.6 does not.
+func (s *Store) Open(ctx context.Context, forLogins bool) error {
 	p := s.partition
 	return retry(ctx, func() error {
 		if p.exists() {
 			_, err := p.checkSettings(ctx)
 			return err
 		}
-		if forLogins {
-			if reported, err := p.reportsPermissions(ctx); err != nil {
-				return err
-			} else if !reported {
-				_, err = s.prepare(ctx)
+		setup, err := p.mirrorSetup(ctx)
+		if err != nil {
+			return err
+		}
+		postpone := setup.mayBeStandby()
+		if postpone && forLogins {
+			if postpone, err = p.reportsPermissions(ctx); err != nil {
 				return err
 			}
 		}
-		return p.create(ctx, true)
+		if postpone {
+			return p.create(ctx, true)
+		}
+		if _, err := s.prepare(ctx); err != nil {
+			return err
+		}
+		return s.Sync(ctx) // Run polls only a topic that it has found
 	})
 }
 
