@@ -57,6 +57,8 @@ type Indexed interface {
 	NormalizedLookupKey() string
 	// Serialized returns the descriptor, which has the order of the declarations but not their spelling.
 	Serialized() string
+	// JavaText returns what Java's clients print after parsing Text(false). It differs for a descriptor with a group, which becomes a message.
+	JavaText() string
 	// WithMapsRestored returns a copy for Problems, in which a list of entries that Karapace has made of a map is a map.
 	WithMapsRestored() (Schema, error)
 	// CheckUsable fails for a schema that can be registered, but converts no data.

@@ -88,6 +88,9 @@ func (c *Catalog) Aliases(prefix string) map[string][]string {
 func (c *Catalog) SetConfig(subject string, change Options) (Config, []Record, error) {
 	options := Options(overlayMap(c.configs[subject], nil))
 	for _, name := range slices.Sorted(maps.Keys(change)) {
+		if name == "compatibilityLevel" && compact(change["compatibility"]) != nil {
+			continue // the client has read the config and set a new level in it
+		}
 		if err := options.set(name, compact(change[name])); err != nil {
 			return Config{}, nil, err
 		}

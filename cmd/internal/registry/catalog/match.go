@@ -13,7 +13,9 @@ import (
 // identity is what matching needs of a parsed version.
 type identity struct {
 	// printed is the hash of the text that the registry would store today.
-	printed            [sha256.Size]byte
+	printed [sha256.Size]byte
+	// printedByJava is the hash of a Protobuf schema's JavaText.
+	printedByJava      [sha256.Size]byte
 	looseKey, orderKey string
 	// rewritten is set for a text that may come from Karapace, which sorts JSON and has its own layout of Protobuf.
 	rewritten bool
@@ -48,6 +50,9 @@ func (c *Catalog) identify(v *stored) *identity {
 	}
 	printed := parsed.Text(false)
 	id := &identity{printed: sha256.Sum256([]byte(printed)), looseKey: looseKey(v.Type, parsed), orderKey: orderKey(parsed)}
+	if messages, ok := parsed.(schema.Indexed); ok {
+		id.printedByJava = sha256.Sum256([]byte(messages.JavaText()))
+	}
 	if v.foreign && v.Type == schema.JSON {
 		id.rewritten = printed == parsed.Text(true)
 	} else if v.foreign {
@@ -127,6 +132,17 @@ func (s search) isOtherSpelling(v *stored) bool {
 	return (s.anySpelling || v.legacy() || id.rewritten) && id.looseKey == s.looseKey()
 }
 
+// reprinted finds a descriptor with a group by Java's text, as a sink connector does to learn a record's version. That text has a
+// message in place of the group, so a producer must not get an ID this way. Unlike sinks, producers do not ask for deleted versions.
+func (s search) reprinted(versions []*stored) *stored {
+	for _, v := range slices.Backward(versions) {
+		if s.referencesFit(v) && s.catalog.identify(v).printedByJava == s.textHash && s.contract.describes(v) {
+			return v
+		}
+	}
+	return nil
+}
+
 // LookUp returns the version of a subject that has a schema.
 func (c *Catalog) LookUp(subject string, d Definition, normalize, withDeleted bool) (Version, error) {
 	versions := visible(c.subjects[subject], withDeleted)
@@ -141,6 +157,11 @@ func (c *Catalog) LookUp(subject string, d Definition, normalize, withDeleted bo
 	s.anySpelling = true
 	if v := s.among(versions); v != nil {
 		return v.Version, nil
+	}
+	if withDeleted {
+		if v := s.reprinted(versions); v != nil {
+			return v.Version, nil
+		}
 	}
 	return Version{}, errNoSuchSchema
 }

@@ -117,6 +117,27 @@ func TestAnotherSpellingPrefersItsOwnOrderOfFields(t *testing.T) {
 	}
 }
 
+func TestOnlyASinkFindsAGroupByJavasText(t *testing.T) {
+	const descriptor = "CgdkZWZhdWx0EgZwZ3JvdXAiTQoBVBISCgRtYXJrGAEgASgJUgRtYXJrEhkKAWcYAiABKAoyCy5wZ3JvdXAuVC5HUgFnGhkKAUcSFAoFd3JvbmcYASABKAlSBXdyb25n"
+	c := inherited(false, Definition{Type: schema.Protobuf, Text: descriptor})
+	printed := Definition{Type: schema.Protobuf, Text: `package pgroup;
+
+message T {
+  optional string mark = 1 [json_name = "mark"];
+  optional .pgroup.T.G g = 2 [json_name = "g"];
+
+  message G {
+    optional string wrong = 1 [json_name = "wrong"];
+  }
+}
+`}
+	for _, withDeleted := range []bool{false, true} {
+		if _, err := c.LookUp("s", printed, false, withDeleted); (err == nil) != withDeleted {
+			t.Errorf("deleted=%v gives %v", withDeleted, err)
+		}
+	}
+}
+
 func TestAMapIsCompatibleWithTheListThatKarapaceHasMadeOfIt(t *testing.T) {
 	c := inherited(true, protobuf("repeated .O.TagsEntry tags = 1; message TagsEntry { string key = 1; string value = 2; }"))
 	for value, want := range map[string]bool{"string": true, "double": false} {

@@ -30,7 +30,11 @@ type request struct {
 }
 
 func parseRequest(w http.ResponseWriter, r *http.Request) (req *request, err error) {
-	req = &request{Request: r, query: r.URL.Query()}
+	req = &request{Request: r}
+	// Go drops a parameter with a semicolon, which is an ordinary character for Confluent's registry.
+	if req.query, err = url.ParseQuery(strings.ReplaceAll(r.URL.RawQuery, ";", "%3B")); err != nil {
+		return nil, catalog.Errorf(http.StatusBadRequest, "The parameters cannot be read: %v", err)
+	}
 	if err := checkParameters(req.query); err != nil {
 		return nil, err
 	}

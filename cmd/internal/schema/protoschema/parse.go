@@ -216,6 +216,15 @@ func (s *Schema) Text(normalize bool) string {
 	return s.text
 }
 
+// JavaText is like Text(false), but also prints a descriptor with a group. It is empty if that fails.
+func (s *Schema) JavaText() string {
+	text, err := printFile(s.tree)
+	if err != nil {
+		return ""
+	}
+	return text
+}
+
 // Format returns the schema as the registry's format parameter asks for it.
 func (s *Schema) Format(name string) (string, error) {
 	switch strings.ToLower(name) {
