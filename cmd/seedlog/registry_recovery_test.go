@@ -167,9 +167,9 @@ func TestARegistryMayStartEarlyOnAStandby(t *testing.T) {
 
 func TestAStandbyWithItsOwnSchemas(t *testing.T) {
 	_, _, from, to := startMirroring(t, 1)
-	primary, standby, used := from.startRegistry(), to.startRegistry(), schemaIDs{}
-	requireText(t, standby.register("own"), `"id":1,`)
-	used.add(primary, "order")
+	standby, used := to.startRegistry(), schemaIDs{}
+	requireText(t, standby.register("own"), `"id":1,`) // the source has no _schemas yet
+	used.add(from.startRegistry(), "order")
 	from.expect(0, "", "topic create orders", "")
 	to.expect(0, "", "mirror create orders --source old", "_schemas, which is not mirrored")
 	to.expect(0, "", "mirror promote orders --force --dry-run", "_schemas is this cluster's own topic")
