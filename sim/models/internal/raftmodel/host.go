@@ -60,9 +60,16 @@ type voteKey struct {
 }
 
 type oracle struct {
-	committed []entry
-	leaders   map[int32]int32
-	votes     map[voteKey]raft.ReplicaKey
+	committed   []entry
+	committedIn []int32 // for each entry, the epoch of the leader that committed it
+	leaders     map[int32]int32
+	votes       map[voteKey]raft.ReplicaKey
+}
+
+// binds reports whether an offset was committed in the given epoch or before. Raft promises nothing to the nodes that are
+// still in an earlier epoch: they were not part of the commit, and their leader may lack the entry.
+func (g *oracle) binds(offset int64, epoch int32) bool {
+	return offset < int64(len(g.committed)) && g.committedIn[offset] <= epoch
 }
 
 func newCluster(t *model.T) *cluster {
@@ -275,7 +282,7 @@ func (n *node) updateLog(out raft.Effects, records *envelope) {
 	if out.Truncate != nil {
 		at := *out.Truncate
 		for o := at; o < d.end(); o++ {
-			if o < int64(len(n.m.oracle.committed)) && n.m.oracle.committed[o].id == d.entries[o-d.start].id {
+			if n.m.oracle.binds(o, n.core.Epoch()) && n.m.oracle.committed[o].id == d.entries[o-d.start].id {
 				n.m.t.Fatalf("node %d truncates to %d, and what it has at %d is committed (I35)", n.key.ID, at, o)
 			}
 		}
@@ -321,7 +328,7 @@ func (n *node) begin(out raft.Effects) {
 		}
 		n.m.oracle.leaders[b.Epoch] = n.key.ID
 		n.m.checkGranting(n, b)
-		for o := d.start; o < int64(len(n.m.oracle.committed)); o++ {
+		for o := d.start; n.m.oracle.binds(o, b.Epoch); o++ {
 			if o >= d.end() || d.entries[o-d.start].id != n.m.oracle.committed[o].id {
 				n.m.t.Fatalf("leader %d of epoch %d lacks the committed offset %d", n.key.ID, b.Epoch, o)
 			}
@@ -405,6 +412,7 @@ func (n *node) committed(hw int64, voters []raft.Voter) {
 	}
 	for o := int64(len(g.committed)); o < hw; o++ {
 		g.committed = append(g.committed, d.entries[o-d.start])
+		g.committedIn = append(g.committedIn, d.entries[hw-1-d.start].epoch)
 	}
 	n.m.t.Reach("committed")
 }
