@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/disk/objstore"
 	"seedlog/node/config"
@@ -106,6 +107,37 @@ func TestUploadsDoNotGrowWithTheBackupsAge(t *testing.T) {
 		chains = slices.Compact(chains)
 		if len(chains) > 2 {
 			w.Errorf("the chains %v are kept for an hour of catalogs", chains)
+		}
+	})
+}
+
+// stalledStore calls meanwhile before the first read of a key.
+type stalledStore struct {
+	objstore.Store
+	key       string
+	meanwhile func(*task.T)
+}
+
+func (s *stalledStore) Get(t *task.T, key string, off int64, p []byte, until clock.Instant) (int, objstore.Info, error) {
+	if key == s.key {
+		s.key = ""
+		s.meanwhile(t)
+		until = clock.Never
+	}
+	return s.Store.Get(t, key, off, p, until)
+}
+
+func TestALayerThatExpiresBetweenTheReadsOfItsCopiesIsNoDamage(t *testing.T) {
+	withWriter(t, func(w *writer) {
+		w.backUp(30)
+		reader, second := w.task, w.stack.Copies(0)[1].Key()
+		found, err := ReadCatalogs(reader, &stalledStore{w.store, second, func(tk *task.T) {
+			for w.task = tk; len(w.objects.Keys(second)) > 0; {
+				w.backUp(10)
+			}
+		}})
+		if err != nil || len(found.Damaged) > 0 || !w.isCurrent(found.Newest) {
+			w.Errorf("got the error %v, the damaged objects %v, or an old catalog", err, found.Damaged)
 		}
 	})
 }

@@ -104,16 +104,22 @@ type loaded struct {
 }
 
 func load(t *task.T, s objstore.Store, key string) (got loaded, err error) {
-	for {
+	for chain := (catalog.Chain{}); ; {
 		// A running cluster deletes layers after their catalogs. So lost layers count only if the catalog is still the same.
 		head, version, headErr := readHead(t, s, key)
 		if headErr != nil || err != nil && version == got.version {
 			return loaded{version: version}, cmp.Or(headErr, err)
 		}
+		if err == nil && got.catalog != nil && head.Chain.Sequence == chain.Sequence && head.Chain.Random == chain.Random {
+			return got, nil // the layers with one lost copy are still in use
+		}
 		var layers []catalog.Patch
-		got = loaded{version: version, layered: head.Chain.Layers > 0}
+		got, chain = loaded{version: version, layered: head.Chain.Layers > 0}, head.Chain
 		if layers, got.damaged, err = readLayers(t, s, head.Chain); err == nil {
 			got.catalog, err = head.Catalog(layers)
+		}
+		if err == nil && len(got.damaged) > 0 {
+			continue
 		}
 		if !errors.Is(err, catalog.ErrDamaged) {
 			return got, err
