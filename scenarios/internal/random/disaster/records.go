@@ -44,7 +44,8 @@ func (d *drill) expectLogs() error {
 			continue
 		}
 		for i, p := range state.Partitions {
-			l := &expectedLog{topic: topic, index: int32(i), written: -1}
+			// The metadata may record a DeleteRecords that no surviving replica has applied. The next leader applies it.
+			l := &expectedLog{topic: topic, index: int32(i), start: p.Removals.DeletedBelow, written: -1}
 			best := new(folder)
 			for _, id := range p.Replicas {
 				if f := find(folders[id], l.name(), topic.ID); f != nil {
