@@ -24,33 +24,28 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"seedlog/cmd/internal/testkit/chaos"
+	"seedlog/cmd/internal/testkit/testbed"
 	"seedlog/cmd/internal/testkit/testcluster"
 )
 
 // Cluster is a set of nodes in this process.
 type Cluster struct {
-	tb          testing.TB
-	inner       *testcluster.Cluster
-	nodes       []*Node
-	inMemory    bool
-	virtual     bool          // set if the cluster was started inside testing/synctest
-	chaos       *chaos.Runner // nil without the Chaos option
-	registryURL string        // "" without the SchemaRegistry option
-	closed      atomic.Bool
-	returned    sync.Map // the findings that Report has returned
-
-	expectationsDue atomic.Bool              // the cluster has expectations, and Report has not been called
-	unchecked       atomic.Pointer[[]string] // what the last Report could not check
+	tb       testing.TB
+	bed      *testbed.Bed
+	inner    *testcluster.Cluster
+	nodes    []*Node
+	inMemory bool
+	virtual  bool // set if the cluster was started inside testing/synctest
+	closed   atomic.Bool
+	returned sync.Map // the findings that Report has returned
 }
 
 // Start creates a cluster and returns when every node serves clients.
 func Start(tb testing.TB, opts ...Option) *Cluster {
 	tb.Helper()
 	o := options{
-		nodes: 1,
-		// Kafka's 50 partitions for each internal topic would only slow a test down.
-		settings: map[string]string{"offsets.topic.num.partitions": "3", "transaction.state.log.num.partitions": "3", "share.coordinator.state.topic.num.partitions": "3"},
+		nodes:    1,
+		settings: map[string]string{},
 		log:      slog.New(slog.NewTextHandler(tb.Output(), &slog.HandlerOptions{Level: slog.LevelError})),
 	}
 	for _, opt := range opts {
@@ -58,15 +53,14 @@ func Start(tb testing.TB, opts ...Option) *Cluster {
 	}
 	c := &Cluster{tb: tb, inMemory: o.inMemory, virtual: inVirtualTime()}
 	c.must(c.create(o))
-	c.expectationsDue.Store(len(o.expectations) > 0)
 	tb.Cleanup(c.close)
 	c.Start()
 	if o.registry {
-		c.must(c.startRegistry(o.log))
+		c.must(c.bed.StartRegistry())
 	}
 	c.must(c.apply(o.applyPaths))
 	if o.chaos != nil {
-		c.chaos = chaos.Start(c.inner, *o.chaos, tb.Output())
+		c.must(c.bed.StartChaos(*o.chaos, tb.Output()))
 	}
 	return c
 }
@@ -74,18 +68,11 @@ func Start(tb testing.TB, opts ...Option) *Cluster {
 // close ends the faults, prints the report and stops the nodes.
 func (c *Cluster) close() {
 	c.tb.Helper()
-	if c.chaos != nil {
-		c.check(c.chaos.Stop())
-	}
+	_, err := c.bed.StopChaos()
+	c.check(err)
 	c.printReport()
 	c.closed.Store(true)
-	c.inner.Heal()
-	for _, n := range c.inner.Nodes() {
-		if c.inMemory && n.Running() { // an in-memory disk is discarded, so a clean stop would only waste time
-			c.check(n.Kill())
-		}
-	}
-	c.check(c.inner.Stop())
+	c.check(c.bed.Close())
 }
 
 func (c *Cluster) checkUsable() error {
@@ -116,10 +103,7 @@ func (c *Cluster) check(err error) {
 func (c *Cluster) do(op func() error) {
 	c.tb.Helper()
 	c.must(c.checkUsable())
-	if c.chaos != nil {
-		defer c.chaos.Suspend()()
-	}
-	c.must(op())
+	c.must(c.bed.Do(op))
 }
 
 // stop runs op, which stops nodes. It differs from Cluster.do in two ways: it does nothing once the test has
@@ -134,13 +118,7 @@ func (c *Cluster) stop(op func() error) {
 }
 
 // Brokers returns the nodes' client addresses as host:port. They stay the same after a restart.
-func (c *Cluster) Brokers() []string {
-	var addrs []string
-	for _, n := range c.nodes {
-		addrs = append(addrs, n.addr)
-	}
-	return addrs
-}
+func (c *Cluster) Brokers() []string { return c.bed.Brokers() }
 
 // Dial connects to a node. Pass this method to the Kafka client as its dialer. That is required with
 // [InMemory], and harmless otherwise.

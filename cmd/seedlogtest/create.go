@@ -3,19 +3,14 @@ package seedlogtest
 import (
 	"errors"
 	"fmt"
-	"maps"
-	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
-	"seedlog/cmd/internal/adapter/livenode"
 	"seedlog/cmd/internal/adapter/stores"
 	"seedlog/cmd/internal/declared"
 	"seedlog/cmd/internal/testkit/chaos"
 	"seedlog/cmd/internal/testkit/inmemory"
+	"seedlog/cmd/internal/testkit/testbed"
 	"seedlog/cmd/internal/testkit/testcluster"
-	"seedlog/cmd/port"
 	"seedlog/node/config"
 )
 
@@ -31,8 +26,6 @@ func inVirtualTime() bool {
 
 func (o *options) check() error {
 	switch {
-	case o.nodes < 1:
-		return fmt.Errorf("a cluster needs at least one node, not %d", o.nodes)
 	case inVirtualTime() && !o.inMemory:
 		return errors.New("real sockets would stop the clock of testing/synctest: add the option InMemory")
 	case inVirtualTime() && o.registry:
@@ -42,93 +35,54 @@ func (o *options) check() error {
 	case o.chaosInterval != nil:
 		o.chaos.Interval = *o.chaosInterval
 	}
-	for _, e := range o.expectations {
-		if err := e.Check(); err != nil {
-			return err
-		}
-	}
 	return nil
 }
 
-// addresses chooses the address of each node's broker listener and controller listener.
-func (o *options) addresses() (brokers, controllers []string, err error) {
-	if o.inMemory {
-		brokers, controllers = testcluster.InMemoryAddresses(o.nodes)
-		return brokers, controllers, nil
+func (c *Cluster) bedConfig(o options) testbed.Config {
+	cfg := testbed.Config{Spec: testcluster.Spec{NoFaults: o.noFaults, OpenStore: stores.OpenForNode}, Nodes: o.nodes, Settings: o.settings, Log: o.log}
+	if o.chaos != nil {
+		cfg.Spec.PlacementSeed = &o.chaos.Seed
 	}
-	first, err := port.Free(2 * o.nodes)
-	for i := range o.nodes {
-		brokers = append(brokers, fmt.Sprintf("127.0.0.1:%d", first+i))
-		controllers = append(controllers, fmt.Sprintf("127.0.0.1:%d", first+o.nodes+i))
+	if !o.inMemory {
+		cfg.NewDir = c.tb.TempDir
+		return cfg
 	}
-	return brokers, controllers, err
+	var latency time.Duration
+	if c.virtual {
+		latency = virtualLatency
+	}
+	cfg.Spec.Network, cfg.DiskBytes, cfg.Check = inmemory.NewNetwork(latency), inmemory.DefaultDiskBytes, checkInMemory
+	return cfg
 }
 
 // create configures and formats the nodes.
-func (c *Cluster) create(o options) error {
+func (c *Cluster) create(o options) (err error) {
 	if err := o.check(); err != nil {
 		return err
 	}
-	brokers, controllers, err := o.addresses()
-	if err != nil {
+	if c.bed, err = testbed.New(c.bedConfig(o)); err != nil {
 		return err
 	}
-	spec := testcluster.Spec{NoFaults: o.noFaults, OpenStore: stores.OpenForNode}
-	if o.chaos != nil {
-		spec.PlacementSeed = &o.chaos.Seed
-	}
-	for i, addr := range brokers {
-		n, err := c.configure(o, i+1, addr, controllers)
-		if err != nil {
-			return err
-		}
-		spec.Nodes = append(spec.Nodes, n)
-	}
-	if err := spec.Format(controllers); err != nil {
-		return err
+	for _, warning := range c.bed.Warnings() {
+		c.tb.Logf("seedlogtest: %s", warning)
 	}
 	if c.virtual {
-		spec.Network = inmemory.NewNetwork(virtualLatency)
 		virtualClusters.Add(1)
 		c.tb.Cleanup(func() { virtualClusters.Add(-1) })
-	} else if o.inMemory {
-		spec.Network = inmemory.NewNetwork(0)
 	}
-	c.inner = testcluster.New(spec)
-	c.inner.Audit().Expect(o.expectations)
-	for i, n := range c.inner.Nodes() {
-		c.nodes = append(c.nodes, &Node{cluster: c, inner: n, addr: brokers[i]})
+	c.inner = c.bed.Cluster()
+	for i, addr := range c.bed.Brokers() {
+		c.nodes = append(c.nodes, &Node{cluster: c, inner: c.inner.Nodes()[i], addr: addr})
+	}
+	for _, e := range o.expectations {
+		if err := c.bed.Expect(e); err != nil {
+			return err
+		}
 	}
 	if o.chaos != nil {
 		return chaos.Check(c.inner, *o.chaos)
 	}
 	return nil
-}
-
-func (c *Cluster) configure(o options, id int, addr string, controllers []string) (testcluster.NodeSpec, error) {
-	n, dir := testcluster.NodeSpec{Log: o.log.With("node", id)}, "/data"
-	if o.inMemory {
-		n.Disk = inmemory.NewDisk()
-	} else {
-		dir = c.tb.TempDir()
-	}
-	settings := livenode.LocalSettings(id, addr, controllers, dir)
-	maps.Copy(settings, o.settings)
-	cfg, unknown, err := config.Parse(settings)
-	if len(unknown) > 0 {
-		return n, fmt.Errorf("unknown setting %s", strings.Join(unknown, ", "))
-	}
-	if err != nil {
-		return n, err
-	}
-	for _, d := range cfg.Ignored() {
-		c.tb.Logf("seedlogtest: setting %s has no effect: %s", d.Name, d.Reason)
-	}
-	n.Config = cfg
-	if o.inMemory {
-		err = checkInMemory(cfg)
-	}
-	return n, err
 }
 
 // apply applies the files of the option Apply.
@@ -140,12 +94,7 @@ func (c *Cluster) apply(paths []string) error {
 	if err != nil {
 		return err
 	}
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Brokers()...), kgo.Dialer(c.inner.DialUnobserved))
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	_, err = file.ApplyAtStart(c.tb.Context(), cl, c.registryURL)
+	_, err = c.bed.Apply(c.tb.Context(), file)
 	return err
 }
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"seedlog/cmd/internal/testkit/testcluster"
+	"seedlog/cmd/internal/testkit/testbed"
 )
 
 // Isolate cuts a node off from all other nodes until [Cluster.Heal]. Clients still reach it, so a leader goes
@@ -25,86 +25,63 @@ func (c *Cluster) Heal() {
 func (c *Cluster) StopChaos() {
 	c.tb.Helper()
 	c.must(c.checkUsable())
-	if c.chaos == nil {
+	if !c.bed.HasChaos() {
 		c.must(errors.New("StopChaos needs the option Chaos"))
 	}
-	c.must(c.chaos.Stop())
+	_, err := c.bed.StopChaos()
+	c.must(err)
 }
 
 // Leader returns the ID of the node that leads a partition. If that node is down, paused or isolated,
 // Leader waits for its successor.
 func (c *Cluster) Leader(topic string, partition int32) int {
 	c.tb.Helper()
-	return c.leader(named(topic, partition))
+	return c.leader(testbed.Partition(topic, partition))
 }
 
 // MoveLeader makes the node with the given ID the leader of a partition, and waits until it leads. The node
 // must have a replica of the partition, and also becomes its preferred leader.
 func (c *Cluster) MoveLeader(topic string, partition int32, to int) {
 	c.tb.Helper()
-	c.move(named(topic, partition), to)
+	c.move(testbed.Partition(topic, partition), to)
 }
 
 // GroupCoordinator returns the ID of the node that coordinates a group. Like [Cluster.Leader], it waits for a
 // failover. The group need not exist.
 func (c *Cluster) GroupCoordinator(group string) int {
 	c.tb.Helper()
-	return c.leader(c.coordinating(testcluster.GroupCoordinator, group))
+	return c.leader(testbed.Group(group))
 }
 
 // MoveGroupCoordinator makes a node the coordinator of a group, by applying [Cluster.MoveLeader] to the
 // group's partition of __consumer_offsets. Other groups in that partition move too.
 func (c *Cluster) MoveGroupCoordinator(group string, to int) {
 	c.tb.Helper()
-	c.move(c.coordinating(testcluster.GroupCoordinator, group), to)
+	c.move(testbed.Group(group), to)
 }
 
 // TransactionCoordinator is like [Cluster.GroupCoordinator], for a transactional ID.
 func (c *Cluster) TransactionCoordinator(transactionalID string) int {
 	c.tb.Helper()
-	return c.leader(c.coordinating(testcluster.TxnCoordinator, transactionalID))
+	return c.leader(testbed.Transaction(transactionalID))
 }
 
 // MoveTransactionCoordinator is like [Cluster.MoveGroupCoordinator], for a transactional ID.
 func (c *Cluster) MoveTransactionCoordinator(transactionalID string, to int) {
 	c.tb.Helper()
-	c.move(c.coordinating(testcluster.TxnCoordinator, transactionalID), to)
+	c.move(testbed.Transaction(transactionalID), to)
 }
 
-// locator returns the partition whose leader is to be looked up or moved.
-type locator func() (testcluster.Partition, error)
-
-func named(topic string, partition int32) locator {
-	return func() (testcluster.Partition, error) {
-		return testcluster.Partition{Topic: topic, Index: partition}, nil
-	}
-}
-
-func (c *Cluster) coordinating(typ testcluster.CoordinatorType, key string) locator {
-	return func() (testcluster.Partition, error) {
-		return c.inner.CoordinatorPartition(context.Background(), typ, key)
-	}
-}
-
-func (c *Cluster) leader(locate locator) (id int) {
+func (c *Cluster) leader(locate testbed.Locator) int {
 	c.tb.Helper()
-	c.do(func() error {
-		p, err := locate()
-		if err == nil {
-			id, err = c.inner.Leader(context.Background(), p)
-		}
-		return err
-	})
+	c.must(c.checkUsable())
+	id, err := c.bed.Leader(context.Background(), locate)
+	c.must(err)
 	return id
 }
 
-func (c *Cluster) move(locate locator, to int) {
+func (c *Cluster) move(locate testbed.Locator, to int) {
 	c.tb.Helper()
-	c.do(func() error {
-		p, err := locate()
-		if err != nil {
-			return err
-		}
-		return c.inner.MoveLeader(context.Background(), p, to)
-	})
+	c.must(c.checkUsable())
+	c.must(c.bed.MoveLeader(context.Background(), locate, to))
 }

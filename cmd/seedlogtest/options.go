@@ -32,7 +32,7 @@ func Setting(name, value string) Option { return func(o *options) { o.settings[n
 
 // Apply creates the topics, settings, users, ACLs and quotas of a YAML file before [Start] returns. The file is that
 // of `seedlog apply`. With an authorizer, User:ANONYMOUS must be one of the super.users.
-// If the option is repeated, all files are applied as one.
+// If the option is repeated, all files are applied as one. A topic gets at most one replica on each node, whatever the file declares.
 func Apply(path string) Option {
 	return func(o *options) {
 		if path != "" {

@@ -1,20 +1,11 @@
 package seedlogtest
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"seedlog/cmd/internal/testkit/audit"
 )
-
-// failoverTimeout is how long Report waits for partitions to get a leader.
-const failoverTimeout = 30 * time.Second
-
-// crashDelay is how long NoteCrash lets the nodes read the last requests of the crashed application.
-const crashDelay = 100 * time.Millisecond
 
 // FindingKind is the kind of a [Finding].
 type FindingKind string
@@ -60,59 +51,32 @@ func (f Finding) String() string {
 // When the test ends, findings that Report has not returned are printed. They do not fail the test.
 func (c *Cluster) Report() (findings []Finding) {
 	c.tb.Helper()
-	c.do(func() error {
-		if c.inner.Available() == 0 {
-			return errors.New("no node is available, so the report cannot read the logs: call Start, Resume or Heal first")
-		}
-		now := time.Now()
-		c.inner.AwaitClients(now)
-		ctx, cancel := context.WithTimeout(context.Background(), failoverTimeout)
-		defer cancel()
-		found, unchecked := c.inner.Report(ctx, now)
-		for _, f := range found {
-			findings = append(findings, Finding{FindingKind(f.Kind), f.ClientID, f.Problem, f.Remedy})
-			c.returned.Store(f, true)
-		}
-		c.printUnchecked(unchecked)
-		c.unchecked.Store(&unchecked)
-		c.expectationsDue.Store(false)
-		return c.inner.CheckFaults()
-	})
+	c.must(c.checkUsable())
+	report, err := c.bed.Report()
+	for _, f := range report.Findings {
+		findings = append(findings, Finding{FindingKind(f.Kind), f.ClientID, f.Problem, f.Remedy})
+		c.returned.Store(f, true)
+	}
+	c.printUnchecked(report.NotChecked)
+	c.must(err)
 	return findings
 }
 
 // NotChecked returns what the last call of [Cluster.Report] could not check or decide, one case in each string.
 // The wording may change between releases.
-func (c *Cluster) NotChecked() []string {
-	if unchecked := c.unchecked.Load(); unchecked != nil {
-		return slices.Clone(*unchecked)
-	}
-	return nil
-}
+func (c *Cluster) NotChecked() []string { return slices.Clone(c.bed.LastReport().NotChecked) }
 
 // NoteCrash tells the report that the test has crashed the application on purpose. The report then does not
 // blame any client for the retries and transactions that were unfinished. Call it after the application's
 // connections are closed, and before the application starts again.
-func (c *Cluster) NoteCrash() {
-	time.Sleep(crashDelay)
-	c.inner.Audit().NoteCrash()
-}
+func (c *Cluster) NoteCrash() { c.bed.NoteCrash() }
 
 // printReport prints the findings that Report has not returned, and fails the test for a broken expectation
 // that Report has not checked. Only for such expectations does it wait for clients and leaders.
 func (c *Cluster) printReport() {
 	c.tb.Helper()
-	now, timeout := time.Now(), time.Duration(0)
-	if c.expectationsDue.Load() {
-		c.inner.AwaitClients(now)
-		timeout = failoverTimeout
-	} else {
-		c.inner.Audit().Expect(nil)
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
-	defer cancel()
-	findings, unchecked := c.inner.Report(ctx, now)
-	for _, f := range findings {
+	report := c.bed.FinalReport(true)
+	for _, f := range report.Findings {
 		if f.Kind.OfExpectation() {
 			c.tb.Errorf("report: %v", f)
 		} else if _, known := c.returned.Load(f); !known {
@@ -120,7 +84,7 @@ func (c *Cluster) printReport() {
 		}
 	}
 	printed := c.NotChecked()
-	c.printUnchecked(slices.DeleteFunc(unchecked, func(what string) bool { return slices.Contains(printed, what) }))
+	c.printUnchecked(slices.DeleteFunc(report.NotChecked, func(what string) bool { return slices.Contains(printed, what) }))
 }
 
 func (c *Cluster) printUnchecked(unchecked []string) {

@@ -1,10 +1,10 @@
 package seedlogtest
 
 import (
-	"fmt"
 	"time"
 
 	"seedlog/cmd/internal/testkit/intercept"
+	"seedlog/cmd/internal/testkit/testbed"
 )
 
 // Requests selects the client requests to which a [Rule] applies. Requests between nodes never match.
@@ -37,10 +37,9 @@ func (c *Cluster) DropResponses(to Requests) *Rule {
 // because responses are sent in order.
 func (c *Cluster) DelayResponses(to Requests, delay time.Duration) *Rule {
 	c.tb.Helper()
-	if delay <= 0 {
-		c.must(fmt.Errorf("the delay must be positive, not %v", delay))
-	}
-	return c.addRule(to, intercept.Action{Delay: delay})
+	action, err := testbed.Delay(delay)
+	c.must(err)
+	return c.addRule(to, action)
 }
 
 // FailResponses puts an error code into responses. errorName is from Kafka's protocol, such as
@@ -55,15 +54,9 @@ func (c *Cluster) FailResponses(to Requests, errorName string) *Rule {
 func (c *Cluster) addRule(to Requests, action intercept.Action) *Rule {
 	c.tb.Helper()
 	c.must(c.checkUsable())
-	if to.Count < 0 {
-		c.must(fmt.Errorf("the count must not be negative: %d", to.Count))
-	}
-	c.must(c.inner.CheckFaults())
-	api, err := intercept.ParseAPI(to.API)
+	rule, err := c.bed.AddRule(testbed.Requests(to), action)
 	c.must(err)
-	r := &Rule{c.inner.Rules(), &intercept.Rule{API: api, Topic: to.Topic, ClientID: to.ClientID, Limit: to.Count, Action: action}}
-	c.must(r.owner.Add(r.inner))
-	return r
+	return &Rule{c.inner.Rules(), rule}
 }
 
 // Hits returns how many responses the rule has changed. Check it to be sure that the fault happened.

@@ -15,12 +15,15 @@ type Disk struct {
 	sim *simdisk.Disk
 }
 
-// capacityBytes is the disk's size. It is small to save memory: at its first start, a node writes a file of a
+// DefaultDiskBytes is a disk's usual size. It is small to save memory: at its first start, a node writes a file of a
 // thousandth of the disk's size, to reserve space for emergencies.
-const capacityBytes = 2 << 30
+const DefaultDiskBytes = 2 << 30
 
-// NewDisk returns an empty disk.
-func NewDisk() *Disk {
+// NewDisk returns an empty disk of DefaultDiskBytes.
+func NewDisk() *Disk { return NewDiskOf(DefaultDiskBytes) }
+
+// NewDiskOf returns an empty disk of the given size.
+func NewDiskOf(capacityBytes int64) *Disk {
 	return &Disk{sim: simdisk.New(simdisk.Config{
 		Rand:     func(string) *rand.Rand { return rand.New(rand.NewPCG(0, 0)) },
 		Latency:  simdisk.None{},

@@ -1,5 +1,5 @@
 // Package testcluster runs the nodes of a cluster in this process, and injects faults into them. It is the
-// base of package seedlogtest, of `seedlog dev --chaos` and of the test image's faults. `seedlog start` does not use it.
+// base of package testbed, of `seedlog dev --chaos` and of the test image's faults. `seedlog start` does not use it.
 //
 //	client ──> faulthost (kill, pause) ──> intercept (rules; shows traffic to audit) ──> node
 //	node   ──> faulthost (kill, pause, isolate) ─────────────────────────────────────> node

@@ -76,7 +76,7 @@ func (c *Cluster) Leader(ctx context.Context, p Partition) (id int, err error) {
 		if !slices.ContainsFunc(state.Replicas, func(id int32) bool { return c.checkAvailable(int(id)) == nil }) {
 			return fmt.Errorf("%v has no leader: none of its replicas %v is available", p, state.Replicas)
 		}
-		if err := c.checkQuorum(); err != nil {
+		if err := c.CheckQuorum(); err != nil {
 			return fmt.Errorf("%v has no leader: %w", p, err)
 		}
 		return retriableError{fmt.Errorf("%v has no leader", p)}
@@ -111,8 +111,8 @@ func (c *Cluster) MoveLeader(ctx context.Context, p Partition, to int) error {
 			return fmt.Errorf("node %d has no replica of %v; its replicas are %v", to, p, state.Replicas)
 		case c.leads(to, key):
 			return nil
-		case c.checkQuorum() != nil:
-			return c.checkQuorum()
+		case c.CheckQuorum() != nil:
+			return c.CheckQuorum()
 		case reassigning(state):
 			return fmt.Errorf("%v is being reassigned", p)
 		case state.Replicas[0] != int32(to):
@@ -178,7 +178,7 @@ func (c *Cluster) CoordinatorPartition(ctx context.Context, typ CoordinatorType,
 		if p.Index >= 0 {
 			return nil
 		}
-		if err := c.checkQuorum(); err != nil {
+		if err := c.CheckQuorum(); err != nil {
 			return fmt.Errorf("topic %q cannot be created: %w", p.Topic, err)
 		}
 		req := &kmsg.FindCoordinatorRequest{CoordinatorKey: key, CoordinatorType: int8(typ)}

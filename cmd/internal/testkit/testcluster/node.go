@@ -59,6 +59,26 @@ func (n *Node) Config() *config.Config { return n.spec.Config }
 // Running reports whether the node was started, and not stopped or killed since.
 func (n *Node) Running() bool { return n.running.Load() != nil }
 
+// Available reports whether the node runs, and is neither paused nor isolated.
+func (n *Node) Available() bool {
+	_, err := n.available()
+	return err == nil
+}
+
+// Failure returns why the node has ended by itself, or nil.
+func (n *Node) Failure() error {
+	r := n.running.Load()
+	if r == nil || r.stopping.Load() {
+		return nil
+	}
+	select {
+	case <-r.ended:
+		return errors.Join(fmt.Errorf("node %d has ended by itself", n.id), r.err)
+	default:
+		return nil
+	}
+}
+
 // Start starts the node if it is stopped, and waits until it serves.
 func (n *Node) Start(ctx context.Context) error {
 	if err := n.launch(false); err != nil {

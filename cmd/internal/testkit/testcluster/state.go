@@ -75,7 +75,8 @@ func (c *Cluster) availableNodes() []*Node {
 // Available is the number of nodes that run, and are neither paused nor isolated.
 func (c *Cluster) Available() int { return len(c.availableNodes()) }
 
-func (c *Cluster) checkQuorum() error {
+// CheckQuorum returns an error unless a majority of the nodes is available.
+func (c *Cluster) CheckQuorum() error {
 	if available := c.Available(); 2*available <= len(c.nodes) {
 		return fmt.Errorf("the controller needs a majority, and %d of %d nodes are available", available, len(c.nodes))
 	}
@@ -85,7 +86,7 @@ func (c *Cluster) checkQuorum() error {
 // failingOver reports whether some partition has no working leader now, but the controller can still elect
 // one.
 func (c *Cluster) failingOver() bool {
-	if c.checkQuorum() != nil {
+	if c.CheckQuorum() != nil {
 		return false
 	}
 	for topic := range c.Image().Topics() {
