@@ -6,6 +6,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -135,4 +137,33 @@ func TestContainersRefuseFaultsThatCannotWork(t *testing.T) {
 	} {
 		newTestContainer(t, "SEEDLOG_CHAOS=7", variable).expect(2, want, "testcontainer")
 	}
+}
+
+func TestTheTestContainerFitsAProductionFileToOneNode(t *testing.T) {
+	t.Parallel()
+	file := write(t, filepath.Join(t.TempDir(), "cluster.yaml"), "topics: [{name: jobs, replicas: 3, settings: {min.insync.replicas: 2}}]")
+	c := newTestContainer(t, "SEEDLOG_APPLY="+file, "KAFKA_CREATE_TOPICS=orders:1:3", "KAFKA_OFFSETS_TOPIC_NUM_PARTITIONS=2")
+	c.start()
+	if _, errs, code := runSeedlog(t, "wash\n", "produce", "jobs", "-b", c.address); code != 0 {
+		t.Fatal(errs)
+	}
+	c.expect(0, "", "config", "alter", "--group", "workers", "--add-config", "share.auto.offset.reset=earliest", "-b", c.address)
+	c.expect(0, "wash", "consume", "jobs", "--share-group", "workers", "-n", "1", "-b", c.address)
+	out, _, _ := runSeedlog(t, "", "config", "describe", "--broker", "1", "--all", "-b", c.address)
+	for _, want := range []string{`group.initial.rebalance.delay.ms\W+0\b`, `transaction.state.log.num.partitions\W+3\b`, `offsets.topic.num.partitions\W+2\b`} {
+		if !regexp.MustCompile(want).MatchString(out) {
+			t.Errorf("the settings lack %s:\n%s", want, out)
+		}
+	}
+}
+
+func TestTheTestContainerTakesTheVariablesOfTheDotNetModule(t *testing.T) {
+	t.Parallel()
+	c := newTestContainer(t, "KAFKA_ZOOKEEPER_CONNECT=localhost:2181")
+	c.variables = slices.DeleteFunc(c.variables, func(v string) bool {
+		return strings.HasPrefix(v, "KAFKA_PROCESS_ROLES=") || strings.HasPrefix(v, "KAFKA_CONTROLLER_LISTENER_NAMES=")
+	})
+	c.variables = append(c.variables, "KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://"+c.address+",BROKER://published.invalid:2,")
+	c.start()
+	c.expect(0, "orders", "topic", "list", "-b", c.address)
 }

@@ -43,7 +43,7 @@ KAFKA_CREATE_TOPICS=name:partitions:replicas[:cleanup.policy],... creates topics
 			if os.Getenv(chaosVariable) != "" {
 				return cli.Usagef("%s is set, but only the test image injects faults", chaosVariable)
 			}
-			if _, _, err := f.prepareContainer(c.OutOrStdout(), nil); err != nil {
+			if _, _, err := f.prepareContainer(c.OutOrStdout(), nil, nil); err != nil {
 				return err
 			}
 			return f.run()
@@ -55,8 +55,8 @@ KAFKA_CREATE_TOPICS=name:partitions:replicas[:cleanup.policy],... creates topics
 }
 
 // prepareContainer reads the node's settings and declarations from the container's variables and files, and formats
-// its directories. scram has values of --add-scram.
-func (f *startFlags) prepareContainer(out io.Writer, scram []string) (*config.Config, *slog.Logger, error) {
+// its directories. scram has values of --add-scram. adapt may change the settings, and may be nil.
+func (f *startFlags) prepareContainer(out io.Writer, scram []string, adapt func(*image.Inputs)) (*config.Config, *slog.Logger, error) {
 	in, err := image.Read(image.Source{Environ: os.Environ(), Root: "/", File: f.file, QuickStart: quickStart})
 	if err != nil {
 		return nil, nil, err
@@ -64,6 +64,9 @@ func (f *startFlags) prepareContainer(out io.Writer, scram []string) (*config.Co
 	f.base, f.source = in.Settings, in.File
 	if err := os.Setenv("KAFKA_OPTS", in.KafkaOpts); err != nil {
 		return nil, nil, err
+	}
+	if adapt != nil {
+		adapt(in)
 	}
 	log, err := newLogger(f.logFormat, f.verbose)
 	if err != nil {

@@ -21,6 +21,8 @@ type testContainer struct {
 	startFlags
 	scram    []string
 	registry embeddedRegistry
+	// onlyBroker is set if no other broker is expected, so that a partition can have only one replica.
+	onlyBroker bool
 }
 
 // TestContainerCommand returns `seedlog testcontainer`.
@@ -69,9 +71,12 @@ func (t *testContainer) run(c *cobra.Command) error {
 	return t.startFlags.run()
 }
 
-// prepare is prepareContainer, and also arranges for the registry to start once the node serves.
+// prepare is prepareContainer with the defaults for tests, and also arranges for the registry to start once the node serves.
 func (t *testContainer) prepare(out io.Writer) (*config.Config, *slog.Logger, error) {
-	cfg, log, err := t.prepareContainer(out, t.scram)
+	cfg, log, err := t.prepareContainer(out, t.scram, t.adapt)
+	if t.onlyBroker && t.declarations.file != nil {
+		t.declarations.file.Fit(1)
+	}
 	if err != nil || t.registry.address == "" {
 		return cfg, log, err
 	}
