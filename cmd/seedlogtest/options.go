@@ -75,19 +75,6 @@ func Chaos(seed int, kinds ...Fault) Option {
 // ChaosInterval sets the mean pause between two faults of [Chaos]. The default is 2 s.
 func ChaosInterval(d time.Duration) Option { return func(o *options) { o.chaosInterval = &d } }
 
-// ExpectAtLeastOnce expects that each key of the topic `input` appears in the topic `output`. Only committed
-// records count. [Cluster.Report] checks the expectation, so call it after the application has processed its
-// input. If the test never calls Report, the expectation is checked when the test ends, and can fail it.
-func ExpectAtLeastOnce(input, output string) Option {
-	return expect(audit.Expectation{Input: input, Output: output})
-}
-
-// ExpectExactlyOnce is like [ExpectAtLeastOnce], and also expects that no key appears more often in `output`
-// than in `input`.
-func ExpectExactlyOnce(input, output string) Option {
-	return expect(audit.Expectation{Input: input, Output: output, ExactlyOnce: true})
-}
-
 func expect(e audit.Expectation) Option {
 	return func(o *options) { o.expectations = append(o.expectations, e) }
 }

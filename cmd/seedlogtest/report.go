@@ -25,6 +25,9 @@ const (
 	MissingKeys FindingKind = "missing-keys"
 	// RepeatedKeys means that the output of [ExpectExactlyOnce] has keys more often than the input.
 	RepeatedKeys FindingKind = "repeated-keys"
+	// ReorderedKeys means that the records of one key have lost the order that [ExpectAtLeastOnceOf] or
+	// [ExpectExactlyOnceOf] requires.
+	ReorderedKeys FindingKind = "reordered-keys"
 	// UnverifiableExpectation means that an expectation's topics cannot be compared, for example because one does
 	// not exist or the input is empty.
 	UnverifiableExpectation FindingKind = "unverifiable-expectation"

@@ -4,14 +4,18 @@
 //
 // If the traffic fits a correct application as well as a mistake, the report lists the case as not checked.
 //
-// Between reports it uses less than 128 MiB: at most stateMaxBytes for offsets and names, plus bounded tables
-// of hashes: of records that were recently sent, acknowledged or repeated, of unconfirmed ones, and of sequence numbers.
+// Its record of the traffic takes less than 160 MiB: stateMaxBytes for offsets and names, journalMaxBytes for the latest
+// events, and bounded tables of hashes: of records that were recently sent, acknowledged or repeated, of unconfirmed ones,
+// and of sequence numbers. Progress also keeps an entry for each ID of an expectation.
+//
+// Package expect defines and matches expectations, and package diagnose finds the cause of a broken one.
 package audit
 
 import (
 	"fmt"
 	"hash/maphash"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -43,7 +47,20 @@ type Audit struct {
 	cluster Cluster
 	seed    maphash.Seed
 
-	mu           sync.Mutex
+	mu sync.Mutex
+	recording
+	clients       map[string]*client
+	openConns     map[uint64]bool
+	newestConn    uint64 // the highest connection ID so far; later connections have higher IDs
+	traffic       Traffic
+	onStep        func(Step) // may be nil
+	crashes       int32      // how often an instance of the application has ended
+	sendsInFlight int
+	generation    int // counts the changes of the expectations
+}
+
+// recording is the part of an Audit that Reset discards.
+type recording struct {
 	freeBytes    int // negative once the memory limit has been reached
 	acknowledged map[ackKey]*spans
 	sent         recentRecords
@@ -63,26 +80,65 @@ type Audit struct {
 	unchecked    map[string]*struct{} // lines for the report's list of what was not checked
 	expectations []Expectation
 
-	clients    map[string]*client
-	openConns  map[uint64]bool
-	newestConn uint64 // the highest connection ID so far; later connections have higher IDs
-	traffic    Traffic
-	onStep     func(Step) // may be nil
-	crashes    int32      // the number of calls of NoteCrash
-	exited     bool
-	untracked  bool // a record without an acknowledgement did not fit into `unconfirmed`
+	journal   journal
+	cursors   map[consumerKey]*cursor         // by client ID
+	positions map[consumerKey]*int64          // the committed offsets, by group
+	shares    map[consumerKey]*sharePartition // by group
+	forgotten map[replica.Key]int64           // the offsets below which Reset may have discarded fetches
+	follower  *follower                       // nil before and during a call of Progress
+	lastStep  time.Time
+	consumes  bool
+	hadPause  bool
+	exited    bool
+	untracked bool // a record without an acknowledgement did not fit into `unconfirmed`
 }
 
 // New returns an Audit that has recorded nothing yet.
 func New(c Cluster) *Audit {
-	return &Audit{
-		cluster: c, seed: maphash.MakeSeed(), freeBytes: stateMaxBytes,
+	return &Audit{cluster: c, seed: maphash.MakeSeed(), recording: newRecording(), clients: map[string]*client{}, openConns: map[uint64]bool{}}
+}
+
+// Reset forgets the recorded traffic and the expectations, so that another test can use the cluster. Clients may
+// stay connected.
+func (a *Audit) Reset() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	old := a.recording
+	a.recording = newRecording()
+	a.generation++
+	for id, c := range a.clients {
+		if c.isConnected() {
+			a.reserveMemory(entryBytes + len(id))
+		} else {
+			delete(a.clients, id)
+		}
+	}
+	for topic := range a.cluster.Image().Topics() {
+		for i := range topic.Partitions {
+			key := replica.Key{Topic: topic.ID, Partition: int32(i)}
+			a.forgotten[key] = old.forgotten[key]
+			if leader := a.cluster.LeaderReplica(key); leader != nil {
+				a.forgotten[key] = leader.Log().LogEndOffset()
+			}
+		}
+	}
+	for key, c := range old.cursors { // a partition may have no leader now
+		if end, exists := a.forgotten[key.partition]; exists {
+			a.forgotten[key.partition] = max(end, c.next)
+		}
+	}
+}
+
+func newRecording() recording {
+	return recording{
+		freeBytes: stateMaxBytes, lastStep: time.Now(), forgotten: map[replica.Key]int64{},
+		cursors: map[consumerKey]*cursor{}, positions: map[consumerKey]*int64{}, shares: map[consumerKey]*sharePartition{},
 		acknowledged: map[ackKey]*spans{}, resent: map[recordHash]*resentRecord{}, readers: map[replica.Key]map[string]*reader{},
 		copies: copyTracker{senders: map[producedTopic]*sender{}}, sequences: sequenceTracker{acknowledged: map[topicPayload]*reusingAttempt{}},
 		positioned: map[replica.Key]*struct{}{}, groups: map[string]*group{}, skipped: map[skipKey]*spans{}, transactions: map[string]*transaction{},
 		unconfirmed: unconfirmedRecords{map[payload]*attempt{}, map[recordHash]uint8{}},
 		confirmed:   map[recordHash]bool{}, outcomes: map[producedTopic]*outcomes{},
-		repeaters: map[repeater]*struct{}{}, unchecked: map[string]*struct{}{}, clients: map[string]*client{}, openConns: map[uint64]bool{},
+		repeaters: map[repeater]*struct{}{}, unchecked: map[string]*struct{}{},
 	}
 }
 
@@ -104,16 +160,13 @@ func (a *Audit) watch(r *intercept.Request) intercept.Watch {
 	case *kmsg.FetchRequest:
 		a.traffic.Fetches++
 		a.fetching(r.ClientID, req)
-		return onResponse(a, func(resp *kmsg.FetchResponse) { a.fetched(r.ClientID, resp) })
+		return onResponse(a, func(resp *kmsg.FetchResponse) { a.fetched(r, req, resp) })
 	case *kmsg.ShareFetchRequest:
 		a.traffic.Fetches++
 		a.noteUnchecked("how client %q acknowledges the records of its share group", r.ClientID)
-		for _, topic := range req.Topics {
-			for _, p := range topic.Partitions {
-				entry(a, a.positioned, replica.Key{Topic: topic.TopicID, Partition: p.Partition}, 0)
-			}
-		}
-		return onResponse(a, a.shareFetched)
+		return a.shareFetch(r, req)
+	case *kmsg.ShareAcknowledgeRequest:
+		return a.shareAcknowledge(r, req)
 	case *kmsg.ListOffsetsRequest:
 		return onResponse(a, func(resp *kmsg.ListOffsetsResponse) { a.listed(r.ClientID, req, resp) })
 	case *kmsg.OffsetFetchRequest:
@@ -127,12 +180,22 @@ func (a *Audit) watch(r *intercept.Request) intercept.Watch {
 				opened()
 			}
 		})
+	case *kmsg.AddOffsetsToTxnRequest:
+		return onResponse(a, func(resp *kmsg.AddOffsetsToTxnResponse) { a.endIfFenced(&req.TransactionalID, resp.ErrorCode) })
+	case *kmsg.AddPartitionsToTxnRequest:
+		return onResponse(a, func(resp *kmsg.AddPartitionsToTxnResponse) {
+			for _, topic := range resp.Topics {
+				for _, p := range topic.Partitions {
+					a.endIfFenced(&req.TransactionalID, p.ErrorCode)
+				}
+			}
+		})
 	case *kmsg.EndTxnRequest:
-		refused := a.end(&req.TransactionalID)
-		return onResponse(a, func(resp *kmsg.EndTxnResponse) { refused(resp.ErrorCode) })
+		responded := a.end(r.ClientID, &req.TransactionalID, req.Commit)
+		return onResponse(a, func(resp *kmsg.EndTxnResponse) { responded(resp.ErrorCode) })
 	case *kmsg.InitProducerIDRequest:
-		refused := a.end(req.TransactionalID)
-		return onResponse(a, func(resp *kmsg.InitProducerIDResponse) { refused(resp.ErrorCode) })
+		responded := a.end(r.ClientID, req.TransactionalID, false)
+		return onResponse(a, func(resp *kmsg.InitProducerIDResponse) { responded(resp.ErrorCode) })
 	}
 	return intercept.Watch{}
 }

@@ -1,8 +1,11 @@
 package audit
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/internal/testkit/audit/diagnose"
 	"seedlog/cmd/internal/testkit/intercept"
 	"seedlog/node/meta"
 )
@@ -14,6 +17,43 @@ type client struct {
 	keepsTimestamps bool
 	// apiVersions2 is set if the library's newest version of ApiVersions is 2. Among current ones, only KafkaJS's is.
 	apiVersions2 bool
+	// apiVersions0 is set if the library has used version 0 of ApiVersions, which has no software name.
+	apiVersions0 bool
+	library      diagnose.Library // as its requests show it
+}
+
+func (c *client) isConnected() bool { return c != nil && c.connections > 0 }
+
+// recognize notes what a request says about the client's library.
+func (c *client) recognize(body kmsg.Request) {
+	switch req := body.(type) {
+	case *kmsg.ApiVersionsRequest:
+		// Sarama and kafka-go set timestamps when they encode a request. Of the two, only Sarama sends its name.
+		c.keepsTimestamps = c.keepsTimestamps || req.ClientSoftwareName != "" && req.ClientSoftwareName != "sarama"
+		c.apiVersions2 = c.apiVersions2 || req.Version == 2
+		c.apiVersions0 = c.apiVersions0 || req.Version == 0
+		c.library = cmp.Or(diagnose.LibraryNamed(req.ClientSoftwareName), c.library)
+	case *kmsg.FetchRequest:
+		if c.apiVersions0 && req.Version == 10 { // the newest version of kafka-go's Reader
+			c.library = cmp.Or(c.library, diagnose.KafkaGo)
+		}
+	}
+}
+
+// libraryOf returns the library of the first of the client IDs for which it is known.
+func (a *Audit) libraryOf(ids ...string) diagnose.Library {
+	for _, id := range ids {
+		switch c, named := a.clients[id], diagnose.LibraryNamed(id); {
+		case c == nil || id == toolClientID:
+		case c.library != "" && named != diagnose.Streams:
+			return c.library
+		case named != "":
+			return named
+		case c.isKafkaJS():
+			return diagnose.KafkaJS
+		}
+	}
+	return ""
 }
 
 // isKafkaJS reports whether the client, which may be nil, seems to use KafkaJS. When one broker fails, that library
@@ -59,22 +99,27 @@ func (a *Audit) OnlyTool() bool {
 	return len(a.clients) == 1 && a.clients[toolClientID] != nil
 }
 
-// NoteCrash records that the application was killed, and so could not finish its retries and transactions.
-// Call it after the application has died and before it starts again.
-func (a *Audit) NoteCrash() {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.crashes++
-	for _, txn := range a.transactions {
-		*txn = transaction{client: txn.client, ends: txn.ends + 1}
-	}
+// isApplication reports whether a client's reads count as the application's. Those of the seedlog command count
+// only if there is no other client.
+func (a *Audit) isApplication(client string) bool {
+	return client != toolClientID || len(a.clients) == 1
 }
 
-// NoteExit records that the application has ended for good, so that the report need not wait for it.
-func (a *Audit) NoteExit() {
+// Consumes reports whether a client other than the seedlog command has tried to consume.
+func (a *Audit) Consumes() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.exited = true
+	return a.consumes
+}
+
+func isConsumerRequest(body kmsg.Request) bool {
+	switch req := body.(type) {
+	case *kmsg.FindCoordinatorRequest:
+		return req.CoordinatorType == 0 // of a group
+	case *kmsg.FetchRequest, *kmsg.ShareFetchRequest, *kmsg.JoinGroupRequest, *kmsg.ConsumerGroupHeartbeatRequest, *kmsg.ShareGroupHeartbeatRequest:
+		return true
+	}
+	return false
 }
 
 // noteClient records the sender of a request. For the first request of a connection, it returns a function to
@@ -86,13 +131,8 @@ func (a *Audit) noteClient(r *intercept.Request) (closed func()) {
 	if c == nil {
 		return nil
 	}
-	// Sarama and kafka-go set timestamps when they encode a request. Of the two, only Sarama sends its name.
-	if hello, ok := r.Body.(*kmsg.ApiVersionsRequest); ok && hello.ClientSoftwareName != "" && hello.ClientSoftwareName != "sarama" {
-		c.keepsTimestamps = true
-	}
-	if hello, ok := r.Body.(*kmsg.ApiVersionsRequest); ok && hello.Version == 2 {
-		c.apiVersions2 = true
-	}
+	c.recognize(r.Body)
+	a.consumes = a.consumes || r.ClientID != toolClientID && isConsumerRequest(r.Body)
 	if a.openConns[conn] {
 		return nil
 	}

@@ -76,6 +76,9 @@ func (a *Audit) beginCopy(b *inFlight, content recordHash) {
 	a.copies.last.set(key, lastSend{partition: b.partition.Partition, crashes: a.crashes, failures: s.failures})
 	b.contents = append(b.contents, content)
 	if !seen || last.crashes != a.crashes {
+		if s.repeated[content] {
+			s.repeated[content] = false // the replay after a crash explains a copy as well as the retry does
+		}
 		return
 	}
 	if last.acked && last.failures == s.failures {

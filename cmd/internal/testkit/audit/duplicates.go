@@ -13,6 +13,7 @@ import (
 	"math"
 
 	"seedlog/clock/task"
+	"seedlog/cmd/internal/testkit/audit/diagnose"
 	"seedlog/node/meta"
 	"seedlog/node/replica"
 	"seedlog/storage/record"
@@ -212,7 +213,7 @@ func (x *retry) subject(topic meta.UUID) subject {
 	s.problem = problem{"may have stored ", " again after a failed request", ""}
 	if x.doubt == "" {
 		s.problem = problem{"stored ", " again", ": it retried without idempotence a request that had taken effect"}
-		s.remedy = "set enable.idempotence=true on the producer, and leave retries to the client library"
+		s.remedy = string(diagnose.Idempotence)
 	}
 	return s
 }

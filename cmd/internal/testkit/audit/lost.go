@@ -6,6 +6,7 @@ package audit
 // which firstOffset allows for.
 
 import (
+	"seedlog/cmd/internal/testkit/audit/diagnose"
 	"seedlog/node/replica"
 	"seedlog/storage"
 )
@@ -34,7 +35,7 @@ const (
 func (e exposure) explain() (cause, remedy string) {
 	switch e {
 	case leaderOnly:
-		return "with acks=1, the leader acknowledged them before its followers had them", "set acks=all on the producer"
+		return "with acks=1, the leader acknowledged them before its followers had them", string(diagnose.AcksAll)
 	case singleReplica:
 		return "the topic has one replica, which had not synced them", "raise the topic's replication factor, or set flush.messages=1 on it"
 	case singleInSync:
@@ -87,6 +88,9 @@ func (r *report) findLost(key ackKey, acknowledged spans) {
 		r.notChecked("the deleted records of topic %q", log.Topic())
 	}
 	for _, lost := range acknowledged.without(spans{held}).without(spans{deleted}) {
+		if key.exposure != leaderOnly {
+			r.lostDespiteAcks[log.Topic()] = true
+		}
 		cause, remedy := key.exposure.explain()
 		s := subject{kind: Lost, client: key.client, topic: key.partition.Topic, remedy: remedy}
 		s.problem = problem{"lost ", " after the acknowledgement", ": " + cause}

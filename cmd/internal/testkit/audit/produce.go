@@ -33,6 +33,8 @@ type inFlight struct {
 	*attempt
 	count          int64
 	transactional  bool
+	idempotent     bool
+	batch          []byte
 	payloads       []payload
 	sent           []*sentRecord
 	contents       []recordHash
@@ -60,16 +62,17 @@ func (a *Audit) produce(r *intercept.Request, req *kmsg.ProduceRequest) intercep
 	batches := map[replica.Key]*inFlight{}
 	for _, topic := range req.Topics {
 		id := a.topicID(topic.Topic, topic.TopicID)
-		if req.Acks == 0 {
-			a.step(Produced, id)
-		}
 		for _, p := range topic.Partitions {
 			key := replica.Key{Topic: id, Partition: p.Partition}
+			if req.Acks == 0 {
+				a.step(key, Step{Kind: Produced, ClientID: client, Offset: noOffset})
+			}
 			if h, err := record.ParseHeader(p.Records); err == nil && batches[key] == nil {
 				batches[key] = &inFlight{count: int64(h.Count), transactional: h.IsTransactional(), attempt: &attempt{
 					partition: key, client: client, conn: r.Conn, at: time.Now(), crashes: a.crashes, acks: req.Acks,
 				}}
-				a.beginAttempt(r.Node, batches[key], p.Records)
+				batches[key].batch, batches[key].idempotent = p.Records, h.HasProducerID()
+				a.beginAttempt(r.Node, batches[key])
 				batches[key].reusesSequence = h.HasProducerID() && a.reusesSequence(batches[key], &h)
 			}
 		}
@@ -84,10 +87,11 @@ func (a *Audit) produce(r *intercept.Request, req *kmsg.ProduceRequest) intercep
 					continue
 				}
 				b.errorCode = p.ErrorCode
+				a.endIfFenced(req.TransactionID, p.ErrorCode)
 				if p.ErrorCode == 0 {
 					b.accepted = a.ack(r.Node, b, p.BaseOffset)
 					opened()
-					a.step(Produced, id)
+					a.step(b.partition, Step{Kind: Produced, ClientID: client, Offset: b.accepted.offsets.to, Transactional: b.transactional})
 				}
 			}
 		}
@@ -102,12 +106,13 @@ func (a *Audit) produce(r *intercept.Request, req *kmsg.ProduceRequest) intercep
 	return watch
 }
 
-func (a *Audit) beginAttempt(node int, b *inFlight, batch []byte) {
+func (a *Audit) beginAttempt(node int, b *inFlight) {
+	a.sendsInFlight++
 	own := a.cluster.Replica(node, b.partition)
 	if own != nil {
 		b.from = own.Log().HighWatermark()
 	}
-	records := record.NewRecords(batch, &a.decompressor, inflatedMaxBytes)
+	records := record.NewRecords(b.batch, &a.decompressor, inflatedMaxBytes)
 	defer records.Close()
 	for len(b.payloads) < unconfirmedMax && records.Next() {
 		p := a.payloadOf(records.Record())
@@ -125,6 +130,8 @@ func (a *Audit) beginAttempt(node int, b *inFlight, batch []byte) {
 
 func (a *Audit) finishAttempt(b *inFlight, acknowledged bool) {
 	b.finished, b.at = true, time.Now()
+	a.sendsInFlight--
+	a.journal.addSend(b, acknowledged)
 	settle(b.sent, acknowledged || b.acks == 0)
 	a.finishCopies(b, acknowledged || b.acks == 0)
 	a.noteOutcome(b, acknowledged)

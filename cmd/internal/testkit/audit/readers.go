@@ -6,6 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"seedlog/cmd/internal/testkit/audit/diagnose"
+	"seedlog/cmd/internal/testkit/intercept"
 	"seedlog/node/meta"
 	"seedlog/node/replica"
 	"seedlog/storage/record"
@@ -67,6 +69,7 @@ func (a *Audit) fetching(client string, req *kmsg.FetchRequest) {
 		for _, p := range topic.Partitions {
 			key := replica.Key{Topic: id, Partition: p.Partition}
 			entry(a, a.positioned, key, 0)
+			a.moveCursor(client, key, p.FetchOffset)
 			if r := a.readers[key][client]; r != nil {
 				r.noteMove(p.FetchOffset)
 			}
@@ -101,7 +104,8 @@ func (r *reader) noteMove(offset int64) {
 	}
 }
 
-func (a *Audit) fetched(client string, resp *kmsg.FetchResponse) {
+func (a *Audit) fetched(request *intercept.Request, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) {
+	client := request.ClientID
 	for _, topic := range resp.Topics {
 		for _, p := range topic.Partitions {
 			offsets, outOfRange := span{-1, -1}, p.ErrorCode == kerr.OffsetOutOfRange.Code
@@ -114,11 +118,11 @@ func (a *Audit) fetched(client string, resp *kmsg.FetchResponse) {
 			if offsets.size() == 0 && !outOfRange {
 				continue
 			}
-			id := a.topicID(topic.Topic, topic.TopicID)
+			key := replica.Key{Topic: a.topicID(topic.Topic, topic.TopicID), Partition: p.Partition}
 			if !outOfRange {
-				a.step(Fetched, id)
+				a.deliver(request, req, key, offsets)
 			}
-			if r := a.reader(client, replica.Key{Topic: id, Partition: p.Partition}); r != nil {
+			if r := a.reader(client, key); r != nil {
 				r.noteMove(offsets.from)
 				r.outOfRange = outOfRange
 				a.addSpan(&r.fetched, offsets)
@@ -127,14 +131,17 @@ func (a *Audit) fetched(client string, resp *kmsg.FetchResponse) {
 	}
 }
 
-func (a *Audit) shareFetched(resp *kmsg.ShareFetchResponse) {
-	for _, topic := range resp.Topics {
-		for _, p := range topic.Partitions {
-			if len(p.AcquiredRecords) > 0 {
-				a.step(Fetched, topic.TopicID)
-			}
-		}
+// deliver records that a fetch returns the batches at the offsets.
+func (a *Audit) deliver(r *intercept.Request, req *kmsg.FetchRequest, key replica.Key, offsets span) {
+	c := a.cursor(r.ClientID, key)
+	c.next, c.fetches = offsets.to, true
+	if c.requested < offsets.to {
+		offsets.from = max(offsets.from, c.requested) // a client drops the part of a batch that it did not ask for
 	}
+	a.journal.add(journalEntry{
+		Event: diagnose.Event{Kind: diagnose.Fetched, Client: r.ClientID}, partition: key, offsets: offsets, conn: r.Conn, seesAborted: req.IsolationLevel == 0,
+	})
+	a.step(key, Step{Kind: Fetched, ClientID: r.ClientID, Offset: offsets.to})
 }
 
 func (a *Audit) listed(client string, req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse) {
@@ -154,6 +161,9 @@ func (a *Audit) listed(client string, req *kmsg.ListOffsetsRequest, resp *kmsg.L
 			key := replica.Key{Topic: id, Partition: p.Partition}
 			if r := a.reader(client, key); r != nil {
 				r.noteLookup(p.Offset, asksForEnd[key])
+			}
+			if asksForEnd[key] {
+				a.cursor(client, key).end = p.Offset
 			}
 		}
 	}

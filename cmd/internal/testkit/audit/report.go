@@ -9,6 +9,7 @@ import (
 
 	"seedlog/clock/live"
 	"seedlog/clock/task"
+	"seedlog/cmd/internal/testkit/audit/diagnose"
 	"seedlog/node/meta"
 	"seedlog/node/replica"
 	"seedlog/storage/record"
@@ -25,13 +26,16 @@ const (
 	LeftOpen   Kind = "open-transaction"
 	Abandoned  Kind = "abandoned-records"
 
-	MissingKeys  Kind = "missing-keys"
-	RepeatedKeys Kind = "repeated-keys"
-	Unverifiable Kind = "unverifiable-expectation"
+	MissingKeys   Kind = "missing-keys"
+	RepeatedKeys  Kind = "repeated-keys"
+	ReorderedKeys Kind = "reordered-keys"
+	Unverifiable  Kind = "unverifiable-expectation"
 )
 
 // OfExpectation reports whether findings of this kind come from an Expectation.
-func (k Kind) OfExpectation() bool { return k == MissingKeys || k == RepeatedKeys || k == Unverifiable }
+func (k Kind) OfExpectation() bool {
+	return slices.Contains([]Kind{MissingKeys, RepeatedKeys, ReorderedKeys, Unverifiable}, k)
+}
 
 // Finding is one mistake of one client, or an Expectation that does not hold.
 type Finding struct {
@@ -62,7 +66,7 @@ func (a *Audit) Settled(begunBy time.Time) bool {
 	if !a.exited && len(a.openTransactions(begunBy)) > 0 {
 		return false
 	}
-	return !slices.ContainsFunc(a.expectations, func(e Expectation) bool { return a.awaitsMarkers(e.Input) || a.awaitsMarkers(e.Output) })
+	return !slices.ContainsFunc(a.expectations, func(e Expectation) bool { return slices.ContainsFunc(append(e.Outputs(), e.Input), a.awaitsMarkers) })
 }
 
 // Report returns the findings and a list of what could not be checked. It ignores transactions that began
@@ -82,13 +86,15 @@ func (a *Audit) Report(begunBy time.Time) (findings []Finding, unchecked []strin
 		r.notChecked("retries that came more than %d records after their first attempt", generationRecords)
 	}
 	r.partial = a.untracked || a.sent.overflowed || !a.reserveMemory(0)
-	expectations := a.expectations
 	a.mu.Unlock()
 
 	for key, offsets := range acknowledged {
 		r.findLost(key, offsets)
 	}
 	live.Main(live.New(live.Options{}), func(t *task.T) {
+		for i := 0; i < len(r.expectations) && !begunBy.IsZero(); i++ {
+			r.checkExpectation(t, r.expectations[i])
+		}
 		for partition, records := range retries {
 			r.findDuplicates(t, partition, records)
 		}
@@ -103,9 +109,6 @@ func (a *Audit) Report(begunBy time.Time) (findings []Finding, unchecked []strin
 		}
 		for key, offsets := range skipped {
 			r.findSkipped(t, key, offsets)
-		}
-		for i := 0; i < len(expectations) && !begunBy.IsZero(); i++ {
-			r.checkExpectation(t, expectations[i])
 		}
 	})
 	r.describeTallies()
@@ -130,15 +133,33 @@ type report struct {
 	decompressor record.Decompressor
 	tallies      map[subject]*tally
 	buf          []byte
-	commits      map[replica.Key]map[int64]spans // the results of findCommits
-	duplicates   map[place]bool                  // the copies that findDuplicates has counted
+	commits      map[replica.Key]committedOffsets // the results of findCommits
+	duplicates   map[place]bool                   // the copies that findDuplicates has counted
 	findings     []Finding
 	unchecked    []string
 	partial      bool // a limit was reached, so counts may be too low
+
+	// These fields are copies of the Audit's.
+	expectations []Expectation
+	journal      journal
+	hadPause     bool
+
+	lostDespiteAcks map[string]bool // the topics that have lost records for another reason than acks=1
+	complete        []string        // the outputs in which an expectation shows that failed records were replaced
 }
 
 func (a *Audit) newReport() *report {
-	return &report{audit: a, image: a.cluster.Image(), tallies: map[subject]*tally{}, commits: map[replica.Key]map[int64]spans{}, duplicates: map[place]bool{}}
+	return &report{
+		audit: a, image: a.cluster.Image(), expectations: a.expectations, journal: a.journal, hadPause: a.hadPause,
+		tallies: map[subject]*tally{}, commits: map[replica.Key]committedOffsets{}, duplicates: map[place]bool{}, lostDespiteAcks: map[string]bool{},
+	}
+}
+
+// advise adds the terms of a client's library to a remedy.
+func (a *Audit) advise(client, remedy string) string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.libraryOf(client).Advise(diagnose.Advice(remedy))
 }
 
 func (r *report) notChecked(format string, args ...any) {
@@ -196,7 +217,7 @@ func (r *report) describeTallies() {
 		}
 		text := fmt.Sprintf("%s%s of topic %q%s (%s)%s", p.beforeRecords, countRecords(t.records), topic, p.beforePlace, place, p.afterPlace)
 		if s.doubt == "" {
-			r.findings = append(r.findings, Finding{s.kind, s.client, text, s.remedy})
+			r.findings = append(r.findings, Finding{s.kind, s.client, text, r.audit.advise(s.client, s.remedy)})
 		} else {
 			r.notChecked("client %q %s; %s", s.client, text, s.doubt)
 		}

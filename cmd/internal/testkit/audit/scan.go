@@ -32,6 +32,16 @@ func (r *report) leaderLog(key replica.Key) *storage.Log {
 	return leader.Log()
 }
 
+// partitionsOf returns the partitions of a topic, or none if it does not exist.
+func (r *report) partitionsOf(name string) (keys []replica.Key) {
+	if topic := r.image.Topic(name); topic != nil {
+		for i := range topic.Partitions {
+			keys = append(keys, replica.Key{Topic: topic.ID, Partition: int32(i)})
+		}
+	}
+	return keys
+}
+
 // noteRemoved says that a search from an offset was incomplete, if its scan has returned a later offset as wholeFrom.
 func (r *report) noteRemoved(sought string, topic meta.UUID, from, wholeFrom int64) {
 	if wholeFrom > max(from, 0) && wholeFrom != unreadable { // a scan reports an unreadable partition itself
@@ -99,24 +109,30 @@ func (r *report) scan(t *task.T, key replica.Key, offsets span, visit func(*reco
 // scanCommitted is like scan, but leaves out the records of aborted and open transactions.
 func (r *report) scanCommitted(t *task.T, key replica.Key, offsets span, visit func(*record.Header, *record.Record)) (wholeFrom int64) {
 	if r.commits[key] == nil {
-		r.commits[key] = r.findCommits(t, key)
+		r.commits[key] = r.findCommits(t, key, 0)
 		if r.commits[key] == nil {
 			return unreadable
 		}
 	}
 	commits := r.commits[key]
 	return r.scan(t, key, offsets, func(h *record.Header, rec *record.Record) {
-		if !h.IsTransactional() || commits[h.ProducerID].contains(rec.Offset) {
+		if commits.has(h, rec) {
 			visit(h, rec)
 		}
 	})
 }
 
-// findCommits returns, for each producer ID, the offsets of a partition at which that producer's records are
-// committed. It returns nil if the partition is unreadable.
-func (r *report) findCommits(t *task.T, key replica.Key) map[int64]spans {
-	commits, lastMarker := map[int64]spans{}, map[int64]int64{}
-	result := r.scanBatches(t, key, span{0, math.MaxInt64}, func(h *record.Header, batch []byte, _ int64) {
+// committedOffsets holds, for each producer ID, the offsets of a partition at which that producer's records are committed.
+type committedOffsets map[int64]spans
+
+func (c committedOffsets) has(h *record.Header, rec *record.Record) bool {
+	return !h.IsTransactional() || c[h.ProducerID].contains(rec.Offset)
+}
+
+// findCommits reads the markers that decide the records from an offset on. It returns nil if the partition is unreadable.
+func (r *report) findCommits(t *task.T, key replica.Key, from int64) committedOffsets {
+	commits, lastMarker := committedOffsets{}, map[int64]int64{}
+	result := r.scanBatches(t, key, span{from, math.MaxInt64}, func(h *record.Header, batch []byte, _ int64) {
 		if !h.IsControl() {
 			return
 		}

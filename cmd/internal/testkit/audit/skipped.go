@@ -32,10 +32,11 @@ const (
 )
 
 type group struct {
-	clients    map[string]*struct{} // the client IDs that have fetched or committed the group's offsets
-	offsets    map[replica.Key]*int64
-	hadMembers bool
-	resumed    bool // a client has asked for the committed offsets
+	clients       map[string]*struct{} // the client IDs that have fetched or committed the group's offsets
+	offsets       map[replica.Key]*int64
+	hadMembers    bool
+	transactional bool // the latest commit was part of a transaction
+	resumed       bool // a client has asked for the committed offsets
 }
 
 type skipKey struct {
@@ -65,6 +66,7 @@ func (a *Audit) offsetsFetched(client string, req *kmsg.OffsetFetchRequest, resp
 		if g := a.group(groupID, client); g != nil && code == 0 {
 			g.resumed = true
 			a.setOffset(g, key, offset)
+			a.resume(client, groupID, key, offset)
 		}
 	}
 	for _, topic := range resp.Topics { // responses up to version 7 use Topics, and later ones use Groups
@@ -91,11 +93,13 @@ func (a *Audit) setOffset(g *group, key replica.Key, offset int64) {
 type commit struct {
 	client, group string
 	byMember      bool
+	transactional bool
+	unfenced      bool // transactional, and without a member ID
 	offsets       map[replica.Key]int64
 }
 
 func (a *Audit) offsetsCommitted(client string, req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse) {
-	c := commit{client, req.Group, req.MemberID != "", map[replica.Key]int64{}}
+	c := commit{client: client, group: req.Group, byMember: req.MemberID != "", offsets: map[replica.Key]int64{}}
 	for _, topic := range req.Topics {
 		for _, p := range topic.Partitions {
 			c.offsets[replica.Key{Topic: a.topicID(topic.Topic, topic.TopicID), Partition: p.Partition}] = p.Offset
@@ -112,7 +116,7 @@ func (a *Audit) offsetsCommitted(client string, req *kmsg.OffsetCommitRequest, r
 
 // txnOffsetsCommitted records a TxnOffsetCommit, and reports whether the broker accepted any of its offsets.
 func (a *Audit) txnOffsetsCommitted(client string, req *kmsg.TxnOffsetCommitRequest, resp *kmsg.TxnOffsetCommitResponse) (accepted bool) {
-	c := commit{client, req.Group, true, map[replica.Key]int64{}}
+	c := commit{client: client, group: req.Group, byMember: true, transactional: true, unfenced: req.MemberID == "", offsets: map[replica.Key]int64{}}
 	for _, topic := range req.Topics {
 		id := a.topicID(topic.Topic, topic.TopicID)
 		for _, p := range topic.Partitions {
@@ -124,8 +128,10 @@ func (a *Audit) txnOffsetsCommitted(client string, req *kmsg.TxnOffsetCommitRequ
 		for _, p := range topic.Partitions {
 			if p.ErrorCode == 0 {
 				a.committed(c, replica.Key{Topic: id, Partition: p.Partition})
+				a.deferCommit(req.TransactionalID, &c, replica.Key{Topic: id, Partition: p.Partition})
 				accepted = true
 			}
+			a.endIfFenced(&req.TransactionalID, p.ErrorCode)
 		}
 	}
 	return accepted
@@ -140,10 +146,14 @@ func (a *Audit) committed(c commit, key replica.Key) {
 		return
 	}
 	readers := a.readersOf(g, key)
-	gaps := spans{{previousOffset(g, key, readers, offset), offset}}
+	gaps := spans{{max(previousOffset(g, key, readers, offset), a.forgotten[key]), offset}}
 	if known := g.offsets[key]; offset > 0 && (known == nil || offset > *known) {
-		a.step(Committed, key.Topic)
+		a.step(key, Step{Kind: Committed, ClientID: c.client, Offset: offset, Transactional: c.transactional})
 	}
+	if !c.transactional {
+		a.advance(c, key, offset)
+	}
+	g.transactional = c.transactional
 	a.setOffset(g, key, offset)
 	g.hadMembers = g.hadMembers || c.byMember
 	own := a.readers[key][c.client]

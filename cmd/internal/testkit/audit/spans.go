@@ -30,6 +30,24 @@ func (set *spans) add(s span) {
 	*set = slices.Replace(*set, first, end, s)
 }
 
+func (set *spans) addAll(other spans) {
+	for _, s := range other {
+		set.add(s)
+	}
+}
+
+func (set spans) size() (offsets int64) {
+	for _, s := range set {
+		offsets += s.size()
+	}
+	return offsets
+}
+
+func (set spans) overlaps(s span) bool {
+	i := set.firstEndingAt(s.from + 1)
+	return s.size() > 0 && i < len(set) && set[i].from < s.to
+}
+
 // without returns the offsets of the set that are not in other.
 func (set spans) without(other spans) (rest spans) {
 	for _, s := range set {

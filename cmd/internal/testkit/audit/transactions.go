@@ -9,12 +9,17 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/cmd/internal/testkit/audit/diagnose"
+	"seedlog/node/replica"
 )
 
 type transaction struct {
-	client string
-	opened time.Time // zero if no transaction is open
-	ends   int       // counts the attempts to end a transaction
+	client  string
+	opened  time.Time               // zero if no transaction is open
+	ends    int                     // counts the attempts to end a transaction
+	used    bool                    // a write was tried since the last end that succeeded
+	offsets map[consumerKey]*commit // by group: the commits that take effect with the transaction
 }
 
 // mayOpen is called for a request that writes in a transaction. It returns a function to call if the broker
@@ -28,6 +33,7 @@ func (a *Audit) mayOpen(client string, id *string) (accepted func()) {
 	if txn == nil {
 		return func() {}
 	}
+	txn.used = true
 	ends := txn.ends
 	return func() {
 		if txn.ends == ends && txn.opened.IsZero() && a.reserveMemory(max(0, len(client)-len(txn.client))) {
@@ -39,7 +45,7 @@ func (a *Audit) mayOpen(client string, id *string) (accepted func()) {
 // end is called for a request that ends a transaction, and marks the transaction as ended. Call the returned
 // function with the response's error code. If that error is retriable, the function marks the transaction as
 // open again.
-func (a *Audit) end(id *string) (responded func(code int16)) {
+func (a *Audit) end(client string, id *string, commits bool) (responded func(code int16)) {
 	if id == nil || a.transactions[*id] == nil {
 		return func(int16) {}
 	}
@@ -50,6 +56,39 @@ func (a *Audit) end(id *string) (responded func(code int16)) {
 		if txn.ends == ends && txn.opened.IsZero() && kerr.IsRetriable(kerr.ErrorForCode(code)) {
 			txn.opened = opened
 		}
+		if code == 0 {
+			a.complete(client, txn, commits)
+		}
+	}
+}
+
+func (a *Audit) complete(client string, txn *transaction, commits bool) {
+	if commits {
+		for key, c := range txn.offsets {
+			a.advance(*c, key.partition, c.offsets[key.partition])
+		}
+	} else if txn.used {
+		a.journal.add(journalEntry{Event: diagnose.Event{Kind: diagnose.Aborted, Client: client}})
+	}
+	txn.offsets, txn.used = nil, false
+}
+
+// deferCommit holds a partition's offset back until its transaction commits.
+func (a *Audit) deferCommit(id string, c *commit, key replica.Key) {
+	txn, position := a.transactions[id], consumerKey{c.group, key}
+	if txn == nil || entry(a, a.positions, position, len(c.group)) == nil {
+		return
+	}
+	if txn.offsets == nil {
+		txn.offsets = map[consumerKey]*commit{}
+	}
+	txn.offsets[position] = c
+}
+
+// endIfFenced ends a transaction whose producer is told that it was fenced, because that producer can no longer abort.
+func (a *Audit) endIfFenced(id *string, code int16) {
+	if code == kerr.ProducerFenced.Code || code == kerr.InvalidProducerEpoch.Code {
+		a.end("", id, false)
 	}
 }
 

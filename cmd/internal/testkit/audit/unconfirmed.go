@@ -8,11 +8,13 @@ import (
 	"fmt"
 	"hash/maphash"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"seedlog/clock/task"
+	"seedlog/cmd/internal/testkit/audit/diagnose"
 	"seedlog/node/meta"
 	"seedlog/node/replica"
 	"seedlog/storage/record"
@@ -153,7 +155,7 @@ func (a *Audit) suspects(interim bool) map[meta.UUID]map[payload]suspect {
 		case isPermanentRefusal(at.errorCode):
 			s.doubt = "a retry could not succeed, and brokers cannot see whether the application handled the error"
 		case at.crashes != a.crashes:
-			s.doubt = "the application was killed later, perhaps before it could retry"
+			s.doubt = "the application was killed or ended later, perhaps before it could retry"
 		case a.unconfirmed.mayHaveChangedCopy(p):
 			s.doubt = "a later record with the same key or value may be a changed copy; give each record its own key to find out"
 		}
@@ -187,9 +189,12 @@ func (r *report) findUnstored(t *task.T, id meta.UUID, suspects map[payload]susp
 			found.doubt = doubtDeleted
 		}
 		if s.acks == 0 {
-			found.kind, found.remedy = Lost, "set acks=all on the producer"
+			found.kind, found.remedy = Lost, string(diagnose.AcksAll)
 			found.problem = problem{"sent ", " that the topic lacks", ": with acks=0, a producer never learns that a write failed"}
 		} else {
+			if found.doubt == "" && slices.Contains(r.complete, topic.Name) {
+				found.doubt = "every input record has an output, so a dead letter or another instance may have replaced the failed records"
+			}
 			found.remedy = "check the result of every send and send failed records again, or let the client library retry"
 			if s.kafkaJS {
 				found.remedy += "; if every send succeeded, KafkaJS has left them out of its retry, so give each send one partition or use another library"

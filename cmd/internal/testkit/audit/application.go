@@ -1,0 +1,103 @@
+package audit
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"seedlog/cmd/internal/testkit/audit/diagnose"
+	"seedlog/node/replica"
+)
+
+// application holds the groups and client IDs that seem to make up a pipeline. Others may read its input too.
+type application struct {
+	groups, readers, writers []string
+	consumer, producer       diagnose.Library
+}
+
+// owns reports whether a consumer's event is the application's.
+func (app application) owns(e *journalEntry) bool {
+	if e.Group != "" {
+		return slices.Contains(app.groups, e.Group)
+	}
+	return slices.Contains(app.readers, e.Client)
+}
+
+func (a *Audit) applicationOf(input replica.Key, outputs []string) application {
+	app := application{writers: a.writersOf(outputs)}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	writes := func(client string) bool {
+		stem := strings.TrimSuffix(client, "consumer") // as Kafka Streams names its clients
+		return slices.Contains(app.writers, client) || slices.Contains(app.writers, stem+"producer")
+	}
+	members := func(group string) []string {
+		if g := a.groups[group]; g != nil {
+			return slices.Collect(maps.Keys(g.clients))
+		}
+		return nil
+	}
+	app.groups = append(consumersOf(a.positions, input), consumersOf(a.shares, input)...)
+	app.groups = prefer(app.groups, func(group string) bool { return slices.ContainsFunc(members(group), writes) })
+	app.readers = prefer(consumersOf(a.cursors, input), func(client string) bool { return a.cursors[consumerKey{client, input}].fetches })
+	app.readers = prefer(app.readers, a.isApplication)
+	if len(app.groups) == 1 {
+		app.readers = prefer(app.readers, func(client string) bool { return slices.Contains(members(app.groups[0]), client) })
+	}
+	consumer, producer := a.libraryOf(app.readers...), a.libraryOf(app.writers...)
+	app.consumer, app.producer = cmp.Or(consumer, producer), cmp.Or(producer, consumer)
+	return app
+}
+
+// prefer returns the names that pass a test, or all names if none does.
+func prefer(names []string, test func(string) bool) []string {
+	if !slices.ContainsFunc(names, test) {
+		return names
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return !test(name) })
+}
+
+func consumersOf[V any](m map[consumerKey]V, partition replica.Key) (names []string) {
+	for key := range m {
+		if key.partition == partition {
+			names = append(names, key.name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// writersOf returns the client IDs that have sent records to the topics.
+func (a *Audit) writersOf(topics []string) (clients []string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for key := range a.outcomes {
+		if topic := a.cluster.Image().TopicByID(key.topic); topic != nil && slices.Contains(topics, topic.Name) {
+			clients = append(clients, key.client)
+		}
+	}
+	slices.Sort(clients)
+	return slices.Compact(clients)
+}
+
+// describeCommits says which groups have committed past a record.
+func (a *Audit) describeCommits(at place) string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, group := range consumersOf(a.shares, at.partition) {
+		if a.shares[consumerKey{group, at.partition}].acknowledged.contains(at.offset) {
+			return fmt.Sprintf("share group %q has acknowledged that record", group)
+		}
+	}
+	groups := consumersOf(a.positions, at.partition)
+	passed := slices.DeleteFunc(slices.Clone(groups), func(group string) bool { return *a.positions[consumerKey{group, at.partition}] <= at.offset })
+	switch {
+	case len(passed) == 0:
+		return "no group has committed past that record"
+	case len(groups) == 1:
+		return fmt.Sprintf("group %q has committed past that record", passed[0])
+	}
+	return fmt.Sprintf("of the %d groups that read it, %q have committed past that record", len(groups), passed)
+}

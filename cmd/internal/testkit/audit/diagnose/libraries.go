@@ -1,0 +1,166 @@
+package diagnose
+
+import (
+	"fmt"
+	"strings"
+)
+
+// Library is the name of a client library. It is empty if the library is unknown.
+type Library string
+
+// The libraries whose settings a remedy can name. Spring sends the same requests as the Java client that it wraps,
+// so the advice for Java covers both.
+const (
+	Java        Library = "Java"
+	Streams     Library = "Kafka Streams"
+	Librdkafka  Library = "librdkafka"
+	KafkaJS     Library = "KafkaJS"
+	FranzGo     Library = "franz-go"
+	Sarama      Library = "Sarama"
+	KafkaGo     Library = "kafka-go"
+	KafkaPython Library = "kafka-python"
+	Aiokafka    Library = "aiokafka"
+)
+
+// LibraryNamed recognizes a library by its software name in ApiVersions, or by its default client ID.
+func LibraryNamed(name string) Library {
+	for _, known := range []struct {
+		part    string
+		library Library
+	}{
+		{"-StreamThread-", Streams}, {"apache-kafka-java", Java}, {"rdkafka", Librdkafka}, {"confluent-kafka-", Librdkafka}, {"kafkajs", KafkaJS},
+		{"sarama", Sarama}, {"kafka-go", KafkaGo}, {"aiokafka", Aiokafka}, {"kafka-python", KafkaPython},
+	} {
+		if strings.Contains(name, known.part) {
+			return known.library
+		}
+	}
+	if name == "kgo" {
+		return FranzGo
+	}
+	return ""
+}
+
+// Advice is a change to an application, in Kafka's general terms.
+type Advice string
+
+// The changes for which libraries have their own terms.
+const (
+	AcksAll              Advice = "set acks=all on the producer"
+	Idempotence          Advice = "set enable.idempotence=true on the producer, and leave retries to the client library"
+	ResetEarliest        Advice = "set auto.offset.reset=earliest on the consumer, and do not seek to the end"
+	ReadCommitted        Advice = "set isolation.level=read_committed on the consumer"
+	CommitLast           Advice = "commit an offset only after the record's output is acknowledged, which auto-commit does not wait for"
+	CheckSends           Advice = "check the result of every send, and after a failure retry, write a dead letter, or exit without a commit"
+	Flush                Advice = "on SIGTERM, finish the fetched records and flush the producer before the consumer closes"
+	Transactions         Advice = "write the output and commit the input's offsets in one transaction"
+	OffsetsInTransaction Advice = "commit the input's offsets only in the transaction that writes the output"
+	Rewind               Advice = "abort a transaction that has failed, and then seek back to the committed offsets"
+	Fencing              Advice = "pass the consumer's group metadata with the offsets, or use one transactional.id for each input partition"
+)
+
+// Advise returns the advice, followed by the library's own terms for it if it has any.
+func (l Library) Advise(a Advice) string {
+	own := terms[l][a]
+	if a == OffsetsInTransaction {
+		own = terms[l][Transactions]
+	}
+	if own == "" {
+		return string(a)
+	}
+	return fmt.Sprintf("%s (in %s: %s)", a, l, own)
+}
+
+var terms = map[Library]map[Advice]string{
+	Java: {
+		AcksAll:       "acks; in Spring: spring.kafka.producer.acks",
+		Idempotence:   "enable.idempotence; in Spring: spring.kafka.producer.properties.enable.idempotence",
+		ResetEarliest: "auto.offset.reset; in Spring: spring.kafka.consumer.auto-offset-reset",
+		ReadCommitted: "isolation.level; in Spring: spring.kafka.consumer.isolation-level",
+		CommitLast:    "enable.auto.commit=false, and commitSync() last; in Spring: wait for the send in the listener, or spring.kafka.listener.ack-mode=manual",
+		CheckSends:    "get() on the result of send(), because flush() reports no failure; in Spring: also a DeadLetterPublishingRecoverer",
+		Flush:         "producer.close(), and a shutdown hook that waits for it; in Spring: KafkaTemplate.flush()",
+		Transactions:  "transactional.id, sendOffsetsToTransaction() and enable.auto.commit=false; in Spring: spring.kafka.producer.transaction-id-prefix",
+		Rewind:        "seek() to committed() after abortTransaction(); in Spring: let the listener throw the exception",
+		Fencing:       "consumer.groupMetadata()",
+	},
+	Streams: {
+		AcksAll:       "producer.acks=all",
+		Idempotence:   "producer.enable.idempotence=true",
+		ResetEarliest: "consumer.auto.offset.reset, or the reset policy of Consumed",
+		ReadCommitted: "processing.guarantee=exactly_once_v2",
+		CommitLast:    "write with to() or forward(), and keep pending records in a state store",
+		CheckSends:    "a production.exception.handler that fails instead of continuing",
+		Flush:         "KafkaStreams.close() in a shutdown hook",
+		Transactions:  "processing.guarantee=exactly_once_v2",
+	},
+	Librdkafka: {
+		CommitLast:   "enable.auto.commit=false or enable.auto.offset.store=false, and commit or store the offset after the delivery report",
+		CheckSends:   "the error in the delivery report, because flush() reports no failure",
+		Flush:        "flush() until no message remains",
+		Transactions: "transactional.id, send_offsets_to_transaction() and enable.auto.commit=false",
+		Rewind:       "seek() to committed() after abort_transaction()",
+		Fencing:      "consumer_group_metadata()",
+	},
+	KafkaJS: {
+		AcksAll:       "acks: -1 in send()",
+		Idempotence:   "idempotent: true and maxInFlightRequests: 1",
+		ResetEarliest: "fromBeginning: true in subscribe()",
+		ReadCommitted: "readUncommitted: false",
+		CommitLast:    "await send() in eachMessage, or autoCommit: false and commitOffsets() last",
+		CheckSends:    "await send(), and let eachMessage throw its error",
+		Flush:         "await every send() before disconnect()",
+		Transactions:  "transactionalId, transaction.sendOffsets() and autoCommit: false",
+		Rewind:        "throw from the handler, or consumer.seek(), after transaction.abort()",
+		Fencing:       "a transactionalId for each input partition",
+	},
+	FranzGo: {
+		AcksAll:       "kgo.RequiredAcks(kgo.AllISRAcks())",
+		Idempotence:   "remove kgo.DisableIdempotentWrite()",
+		ResetEarliest: "kgo.ConsumeResetOffset(kgo.NewOffset().AtStart())",
+		ReadCommitted: "kgo.FetchIsolationLevel(kgo.ReadCommitted())",
+		CommitLast:    "kgo.AutoCommitMarks() or kgo.DisableAutoCommit(), and MarkCommitRecords or CommitRecords last",
+		CheckSends:    "ProduceSync(...).FirstErr(), or the error that the promise gets",
+		Flush:         "Flush before Close, with contexts that the signal has not canceled",
+		Transactions:  "kgo.TransactionalID and kgo.NewGroupTransactSession",
+		Rewind:        "GroupTransactSession.End does both",
+	},
+	Sarama: {
+		AcksAll:       "Producer.RequiredAcks = sarama.WaitForAll",
+		Idempotence:   "Producer.Idempotent = true and Net.MaxOpenRequests = 1",
+		ResetEarliest: "Consumer.Offsets.Initial = sarama.OffsetOldest",
+		ReadCommitted: "Consumer.IsolationLevel = sarama.ReadCommitted",
+		CommitLast:    "MarkMessage after SendMessage has succeeded",
+		CheckSends:    "the error of SendMessage, or AsyncProducer.Errors()",
+		Flush:         "AsyncProducer.Close()",
+		Transactions:  "Producer.Transaction.ID, AddMessageToTxn and Consumer.Offsets.AutoCommit.Enable = false",
+		Rewind:        "return from ConsumeClaim after AbortTxn",
+		Fencing:       "a Producer.Transaction.ID for each input partition",
+	},
+	KafkaGo: {
+		AcksAll:       "RequiredAcks: kafka.RequireAll",
+		Idempotence:   "Writer has no idempotence, so use another library or tolerate copies",
+		ResetEarliest: "StartOffset: kafka.FirstOffset",
+		ReadCommitted: "IsolationLevel: kafka.ReadCommitted",
+		CommitLast:    "FetchMessage and later CommitMessages, because ReadMessage commits at once",
+		CheckSends:    "the error of WriteMessages, with Async: false",
+		Flush:         "Writer.Close()",
+		Transactions:  "Writer has no transactions, so use another library or expect at least once",
+	},
+	KafkaPython: pythonTerms("get() on the result of send()", "producer.flush()"),
+	Aiokafka:    pythonTerms("await send_and_wait()", "await producer.stop()"),
+}
+
+func pythonTerms(checkSends, flush string) map[Advice]string {
+	return map[Advice]string{
+		AcksAll:       `acks="all"`,
+		Idempotence:   "enable_idempotence=True",
+		ResetEarliest: `auto_offset_reset="earliest"`,
+		ReadCommitted: `isolation_level="read_committed"`,
+		CommitLast:    "enable_auto_commit=False, and commit() last",
+		CheckSends:    checkSends,
+		Flush:         flush,
+		Transactions:  "transactional_id, send_offsets_to_transaction() and enable_auto_commit=False",
+		Rewind:        "seek() to committed() after abort_transaction()",
+	}
+}

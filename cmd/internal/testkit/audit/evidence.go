@@ -1,0 +1,167 @@
+package audit
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"seedlog/clock/live"
+	"seedlog/clock/task"
+	"seedlog/node/meta"
+	"seedlog/node/replica"
+)
+
+// Evidence is what the brokers saw an application do. A report without findings means little if it did nothing.
+type Evidence struct {
+	// Fetched, Committed and Written count committed records, each once. Committed includes the acknowledgements of
+	// share groups. Written includes the input, unless the seedlog command wrote that.
+	Fetched, Committed, Written int64
+	// Verified says what holds, for each expectation that has matched any record.
+	Verified []string
+
+	topics   []topicEvidence
+	consumes bool
+}
+
+type topicEvidence struct {
+	name                                 string
+	records, fetched, committed, written int64
+	fed                                  bool    // the seedlog command has written to the topic
+	unread                               []int32 // the partitions with records that no client has asked for
+}
+
+// partitionUse holds the offsets of a partition that clients have handled.
+type partitionUse struct {
+	fetched, committed, fed spans
+	requested               bool
+}
+
+// Evidence reads the logs of the topics that clients have used. The caller must not pause or kill a node during the call.
+func (a *Audit) Evidence() (e Evidence) {
+	a.mu.Lock()
+	r, uses := a.newReport(), a.partitionUses()
+	written := map[meta.UUID]bool{} // has an entry for each topic in use
+	for key := range uses {
+		written[key.Topic] = false
+	}
+	for key := range a.outcomes {
+		written[key.topic] = written[key.topic] || key.client != toolClientID
+	}
+	e.consumes = a.consumes
+	a.mu.Unlock()
+
+	live.Main(live.New(live.Options{}), func(t *task.T) {
+		for topic := range r.image.Topics() {
+			if byApplication, used := written[topic.ID]; used {
+				te := r.topicEvidence(t, topic.Name, uses, byApplication)
+				e.topics = append(e.topics, te)
+				e.Fetched, e.Committed, e.Written = e.Fetched+te.fetched, e.Committed+te.committed, e.Written+te.written
+			}
+		}
+		for _, expectation := range r.expectations {
+			if text := r.judge(t, expectation).verified(); text != "" {
+				e.Verified = append(e.Verified, text)
+			}
+		}
+	})
+	return e
+}
+
+func (a *Audit) partitionUses() map[replica.Key]*partitionUse {
+	uses := map[replica.Key]*partitionUse{}
+	use := func(key replica.Key) *partitionUse {
+		if uses[key] == nil {
+			uses[key] = &partitionUse{requested: a.positioned[key] != nil}
+		}
+		return uses[key]
+	}
+	for key, c := range a.cursors {
+		u := use(key.partition)
+		if r := a.readers[key.partition][key.name]; r != nil && c.fetches && a.isApplication(key.name) {
+			u.fetched.addAll(r.fetched)
+		}
+	}
+	for key, offset := range a.positions {
+		use(key.partition).committed.add(span{0, *offset})
+	}
+	for key, p := range a.shares {
+		use(key.partition).fetched.addAll(p.acquired)
+		use(key.partition).committed.addAll(p.acknowledged)
+	}
+	for key, offsets := range a.acknowledged {
+		if key.client == toolClientID {
+			use(key.partition).fed.addAll(*offsets)
+		}
+	}
+	return uses
+}
+
+func (r *report) topicEvidence(t *task.T, name string, uses map[replica.Key]*partitionUse, written bool) topicEvidence {
+	e := topicEvidence{name: name}
+	for _, key := range r.partitionsOf(name) {
+		tl, log, use := tails{}.read(t, r, key, nil), r.leaderLog(key), uses[key]
+		if tl == nil || log == nil {
+			continue
+		}
+		if use == nil {
+			use = &partitionUse{}
+		}
+		tl.records.add(span{0, max(log.LocalStartOffset(), log.LogStartOffset())}) // each removed offset counts as a record
+		records := tl.records.size()
+		e.records += records
+		e.fetched += records - tl.records.without(use.fetched).size()
+		e.committed += records - tl.records.without(use.committed).size()
+		e.fed = e.fed || len(use.fed) > 0
+		if written {
+			e.written += tl.records.without(use.fed).size()
+		}
+		if records > 0 && !use.requested {
+			e.unread = append(e.unread, key.Partition)
+		}
+	}
+	return e
+}
+
+// String returns the evidence as one line.
+func (e Evidence) String() string {
+	var reads, writes []string
+	for _, t := range e.topics {
+		if t.fetched > 0 {
+			reads = append(reads, fmt.Sprintf("fetched %d and committed %d of the %s of %q", t.fetched, t.committed, countRecords(t.records), t.name))
+		}
+		if t.written > 0 {
+			writes = append(writes, fmt.Sprintf("wrote %s to %q", countRecords(t.written), t.name))
+		}
+	}
+	if parts := slices.Concat(e.Verified, reads, writes); len(parts) > 0 {
+		return strings.Join(parts, "; ")
+	}
+	return "no record was fetched or written"
+}
+
+// Lack returns an error if nothing shows that a service has worked on its input.
+func (e Evidence) Lack() error {
+	if len(e.Verified) > 0 {
+		return nil
+	}
+	var untouched []string
+	var fed, fetchedInput bool
+	for _, t := range e.topics {
+		if t.fed && t.fetched > 0 && len(t.unread) > 0 {
+			return fmt.Errorf("the program has never fetched from the partitions %v of topic %q", t.unread, t.name)
+		}
+		if t.records > 0 && t.fetched == 0 {
+			untouched = append(untouched, fmt.Sprintf("the %s of topic %q", countRecords(t.records), t.name))
+		}
+		fed, fetchedInput = fed || t.fed, fetchedInput || t.fed && t.fetched > 0
+	}
+	consumedNothing := fed && !fetchedInput || e.consumes && e.Fetched == 0
+	switch {
+	case consumedNothing && len(untouched) > 0:
+		return fmt.Errorf("the program has fetched none of %s; check the topics that it subscribes to, and auto.offset.reset", strings.Join(untouched, " or "))
+	case e.Fetched+e.Written == 0:
+		return errors.New("the program has neither fetched nor written a record")
+	}
+	return nil
+}

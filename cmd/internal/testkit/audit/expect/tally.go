@@ -1,0 +1,143 @@
+package expect
+
+import (
+	"hash/maphash"
+
+	"seedlog/storage/record"
+)
+
+// IDsMax is how many distinct IDs an input may have.
+const IDsMax = 5_000_000
+
+// The indexes of the input and of the first output in Expectation.Topics.
+const (
+	Input = iota
+	FirstOutput
+)
+
+// ID is the hash of a record's ID. Zero means that the record cannot be matched.
+type ID uint64
+
+// Count is what a Tally knows about one ID.
+type Count struct {
+	Input, Output int32
+	// Offset and Partition locate the first input record.
+	Offset    int64
+	Partition int32
+	// ByContent is set if the input record lacks its ID, so that only an unchanged copy matches it.
+	ByContent bool
+	// Diverted is set if an output other than the first has the ID.
+	Diverted bool
+}
+
+// Missing reports whether the input has the ID and no output has.
+func (c Count) Missing() bool { return c.Input > 0 && c.Output == 0 }
+
+// Repeated reports whether the input has the ID and the outputs have it more often.
+func (c Count) Repeated() bool { return c.Input > 0 && c.Output > c.Input }
+
+// Tally counts the IDs in the topics of an expectation. Records may be added in any order.
+type Tally struct {
+	// IDs counts the distinct IDs of the input. Missing and Repeated count those whose Count says so.
+	IDs, Missing, Repeated int64
+	// Identified counts the input records that have their ID.
+	Identified int64
+
+	seed       maphash.Seed
+	byKey      bool
+	extractors []extractor
+	counts     map[ID]Count
+}
+
+// NewTally returns an empty Tally, or an error if the expectation is invalid.
+func NewTally(e Expectation) (*Tally, error) {
+	t := &Tally{seed: maphash.MakeSeed(), byKey: e.Topics()[Input].ID == Key, counts: map[ID]Count{}}
+	for _, topic := range e.Topics() {
+		extract, _ := topic.ID.compile() // Check returns the error
+		t.extractors = append(t.extractors, extract)
+	}
+	return t, e.Check()
+}
+
+// Identify returns the ID of a record of the topic with an index in Expectation.Topics, and the ID's text.
+//
+// If the record lacks its ID, the error says why. Such a record is identified by its value, or a tombstone by its
+// key, because a service copies a malformed record to its dead-letter topic. That does not apply to a match by key.
+func (t *Tally) Identify(topic int, r *record.Record) (id ID, text []byte, lack error) {
+	text, lack = t.extractors[topic](r)
+	switch {
+	case lack == nil:
+		return ID(maphash.Bytes(t.seed, text)), text, nil
+	case t.byKey:
+		return 0, nil, lack
+	}
+	return t.contentID(r), content(r), lack
+}
+
+func (t *Tally) contentID(r *record.Record) ID { return ^ID(maphash.Bytes(t.seed, content(r))) }
+
+func content(r *record.Record) []byte {
+	if len(r.Value) == 0 {
+		return r.Key
+	}
+	return r.Value
+}
+
+// Add counts a committed record.
+func (t *Tally) Add(topic int, partition int32, r *record.Record) {
+	id, _, lack := t.Identify(topic, r)
+	if topic != Input && t.counts[id].Input == 0 && t.counts[t.contentID(r)].ByContent {
+		id = t.contentID(r) // the copy of a malformed record has gained an ID
+	}
+	c, known := t.counts[id]
+	full := t.IDs > IDsMax || topic != Input && len(t.counts) > IDsMax
+	if id == 0 || full && !known {
+		return
+	}
+	t.sum(c, -1)
+	if topic == Input {
+		if c.Input == 0 {
+			c.Partition, c.Offset, c.ByContent = partition, r.Offset, lack != nil
+		}
+		if lack == nil {
+			t.Identified++
+		}
+		c.Input++
+	} else {
+		c.Output++
+		c.Diverted = c.Diverted || topic != FirstOutput
+	}
+	t.sum(c, 1)
+	t.counts[id] = c
+}
+
+func (t *Tally) sum(c Count, sign int64) {
+	if c.Input > 0 {
+		t.IDs += sign
+	}
+	if c.Missing() {
+		t.Missing += sign
+	}
+	if c.Repeated() {
+		t.Repeated += sign
+	}
+}
+
+// Count returns what is known about an ID.
+func (t *Tally) Count(id ID) Count { return t.counts[id] }
+
+// Overtaken reports whether each missing ID has a later record in its input partition that is not missing.
+func (t *Tally) Overtaken() bool {
+	last := map[int32]Count{}
+	for _, c := range t.counts {
+		if c.Input > 0 && c.Offset >= last[c.Partition].Offset {
+			last[c.Partition] = c
+		}
+	}
+	for _, c := range last {
+		if c.Missing() {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,64 @@
+package audit
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/cmd/internal/testkit/audit/diagnose"
+	"seedlog/node/replica"
+)
+
+const journalMaxBytes = 24 << 20
+
+// journal holds the latest events in their order. It explains findings, and never decides whether there is one.
+type journal struct {
+	entries   []*journalEntry // never changed once added, so a report can read them without the lock
+	bytes     int
+	truncated bool
+}
+
+// journalEntry is an event with the records that it concerns. Every send has the kind Written, until a report
+// has compared it with the log.
+type journalEntry struct {
+	diagnose.Event
+	partition   replica.Key
+	offsets     span
+	conn        uint64
+	seesAborted bool   // a fetch with read_uncommitted
+	batch       []byte // of a send that the log may lack
+}
+
+func (e *journalEntry) size() int { return entryBytes + len(e.Client) + len(e.Group) + len(e.batch) }
+
+func (j *journal) add(e journalEntry) {
+	e.At = time.Now()
+	j.entries = append(j.entries, &e)
+	j.bytes += e.size()
+	if j.bytes <= journalMaxBytes {
+		return
+	}
+	for j.bytes > journalMaxBytes*3/4 {
+		j.bytes -= j.entries[0].size()
+		j.entries = j.entries[1:]
+	}
+	j.entries, j.truncated = slices.Clone(j.entries), true
+}
+
+func (j *journal) addSend(b *inFlight, acknowledged bool) {
+	e := journalEntry{partition: b.partition}
+	e.Event = diagnose.Event{Kind: diagnose.Written, Client: b.client, Transactional: b.transactional, Idempotent: b.idempotent}
+	if b.accepted != nil {
+		e.offsets = b.accepted.offsets
+	}
+	if !acknowledged && b.acks != 0 {
+		e.Failure = describeFailure(b.errorCode)
+		e.Permanent = isPermanentRefusal(b.errorCode) || b.errorCode == kerr.UnknownServerError.Code
+	}
+	if !acknowledged || b.acks != -1 {
+		e.batch = bytes.Clone(b.batch)
+	}
+	j.add(e)
+}

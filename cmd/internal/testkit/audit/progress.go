@@ -1,0 +1,177 @@
+package audit
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"seedlog/clock/live"
+	"seedlog/clock/task"
+	"seedlog/cmd/internal/testkit/audit/expect"
+	"seedlog/node/replica"
+)
+
+// Backlog is the work that an application has not done yet.
+type Backlog struct {
+	// MissingKeys counts the keys that the outputs of the expectations lack. A topic that cannot be compared yet
+	// counts as more keys than an input may have.
+	MissingKeys int64
+	// Uncommitted counts the records after the groups' committed offsets, those that a share group has not acknowledged,
+	// and those that a consumer without a group has yet to fetch. If there are expectations, it covers only their inputs.
+	Uncommitted int64
+}
+
+func (b Backlog) String() string {
+	switch {
+	case b.MissingKeys > expect.IDsMax:
+		return "a topic of an expectation is missing or unreadable, or its input has no keys"
+	case b.MissingKeys > 0:
+		return fmt.Sprintf("the output lacks %d of the input's keys", b.MissingKeys)
+	}
+	return fmt.Sprintf("the groups have not committed %s", countRecords(b.Uncommitted))
+}
+
+// Progress tells whether waiting longer can change the report.
+type Progress struct {
+	Backlog
+	// Broken means that an output repeats a key against an expectation of exactly once. No later output repairs that.
+	Broken bool
+	// Drained means that the consumers have committed or skipped all records of all topics that they read, and that no
+	// send or transaction is under way. Further output can come only from records that the application itself holds.
+	Drained bool
+	// Overtaken means that keys are missing although a later record of each one's partition has its output. It is
+	// set only with Drained.
+	Overtaken bool
+	// Idle is the time since the last Step or Event.
+	Idle time.Duration
+}
+
+// follower holds what Progress has read so far.
+type follower struct {
+	generation  int // of the expectations
+	comparisons []*comparison
+	consumed    tails
+}
+
+// consumption says how far one group, or the consumers without a group, have come in a partition.
+type consumption struct {
+	partition replica.Key
+	done      spans
+	skippedTo int64
+}
+
+// Backlog returns the backlog of Progress.
+func (a *Audit) Backlog() Backlog { return a.Progress().Backlog }
+
+// Progress reads the records that are new since its last call. The caller must not pause or kill a node during the call.
+func (a *Audit) Progress() (p Progress) {
+	a.mu.Lock()
+	r, f, consumptions := a.newReport(), a.follower, a.consumptions()
+	if f == nil {
+		f = &follower{generation: a.generation, consumed: tails{}, comparisons: make([]*comparison, len(a.expectations))}
+	}
+	a.follower = nil // a concurrent call reads the logs from their start
+	p.Idle = time.Since(a.lastStep)
+	p.Drained = a.sendsInFlight == 0 && len(a.openTransactions(time.Now())) == 0 && !a.awaitsRetry() && r.coversInputs(consumptions)
+	a.mu.Unlock()
+
+	live.Main(live.New(live.Options{}), func(t *task.T) {
+		f.measureConsumers(t, r, consumptions, &p)
+		f.measureExpectations(t, r, &p)
+	})
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if f.generation == a.generation {
+		a.follower = f
+	}
+	return p
+}
+
+// awaitsRetry reports whether a send has failed so recently that its producer may be backing off.
+func (a *Audit) awaitsRetry() bool {
+	for _, at := range a.unconfirmed.latest {
+		if at.acks != 0 && at.crashes == a.crashes && time.Since(at.at) < Grace && a.underWay(at) {
+			return true
+		}
+	}
+	return false
+}
+
+func (a *Audit) consumptions() (all []consumption) {
+	skippedTo, grouped := map[consumerKey]int64{}, map[replica.Key]bool{}
+	for key, c := range a.cursors {
+		group := consumerKey{c.group, key.partition}
+		skippedTo[group] = max(skippedTo[group], c.skippedTo)
+	}
+	for key, offset := range a.positions {
+		all = append(all, consumption{key.partition, spans{{0, max(*offset, 0)}}, skippedTo[key]})
+		grouped[key.partition] = true
+	}
+	for key, p := range a.shares {
+		all = append(all, consumption{partition: key.partition, done: p.done()})
+		grouped[key.partition] = true
+	}
+	// Beside a group, a consumer without one usually loads state, as from a changelog, and need not follow its topic.
+	for key, c := range a.cursors {
+		follows := !grouped[key.partition] && (len(grouped) == 0 || isInput(a.cluster.Image(), a.expectations, key.partition))
+		if follows && c.fetches && a.isApplication(key.name) && a.clients[key.name].isConnected() {
+			all = append(all, consumption{partition: key.partition, done: spans{{0, c.next}}})
+		}
+	}
+	return all
+}
+
+// coversInputs reports whether there are consumers, and whether each partition of the expectations' inputs has one.
+func (r *report) coversInputs(consumptions []consumption) bool {
+	consumed := map[replica.Key]bool{}
+	for _, c := range consumptions {
+		consumed[c.partition] = true
+	}
+	for _, e := range r.expectations {
+		if slices.ContainsFunc(r.partitionsOf(e.Input), func(key replica.Key) bool { return !consumed[key] }) {
+			return false
+		}
+	}
+	return len(consumed) > 0
+}
+
+func (f *follower) measureConsumers(t *task.T, r *report, consumptions []consumption, p *Progress) {
+	if f.consumed.stale(r) {
+		clear(f.consumed)
+	}
+	for _, c := range consumptions {
+		if r.image.TopicByID(c.partition.Topic) == nil {
+			continue
+		}
+		left := spans{{c.skippedTo, c.skippedTo + 1}} // an unreadable partition may have a record
+		if tl, log := f.consumed.read(t, r, c.partition, nil), r.leaderLog(c.partition); tl != nil && log != nil {
+			left = tl.records.without(c.done)
+			left.addAll(spans{{0, log.LocalStartOffset()}}.without(c.done)) // a scan does not read tiered offsets
+			left = left.without(spans{{0, log.LogStartOffset()}})
+		}
+		if len(r.expectations) == 0 || isInput(r.image, r.expectations, c.partition) {
+			p.Uncommitted += left.size()
+		}
+		p.Drained = p.Drained && len(left.without(spans{{0, c.skippedTo}})) == 0
+	}
+}
+
+func (f *follower) measureExpectations(t *task.T, r *report, p *Progress) {
+	overtaken := p.Drained
+	for i, e := range r.expectations {
+		if f.comparisons[i] == nil || f.comparisons[i].tails.stale(r) {
+			f.comparisons[i] = newComparison(e)
+		}
+		c := f.comparisons[i]
+		// The input is read again, because an output may belong to a record that came after the first read.
+		if c.update(t, r) != nil || c.updateTopic(t, r, expect.Input) != nil {
+			p.MissingKeys += expect.IDsMax + 1
+			overtaken = false
+			continue
+		}
+		p.MissingKeys += c.tally.Missing
+		p.Broken = p.Broken || e.ExactlyOnce && c.tally.Repeated > 0 && !c.trimmed[e.Input]
+		overtaken = overtaken && (c.tally.Missing == 0 || c.tally.Overtaken())
+	}
+	p.Overtaken = overtaken && p.MissingKeys > 0
+}
