@@ -67,13 +67,13 @@ func TestDevRefusesChaosFlagsThatCannotWork(t *testing.T) {
 	}
 }
 
-// Only devchaos*.go may import the fault injectors, so no setting or environment variable can enable them in
+// Only package devchaos may import the fault injectors, so no setting or environment variable can enable them in
 // `seedlog start`.
 func TestFaultsCannotBeInjectedIntoStart(t *testing.T) {
 	expectError(t, 2, []string{"start", "--chaos"}, "unknown flag")
 	injectors := []string{"cmd/internal/testkit/chaos", "cmd/internal/testkit/faulthost", "cmd/internal/testkit/intercept", "cmd/internal/testkit/program", "cmd/campaign/internal/realrun", "cmd/internal/testkit/testcluster", "cmd/seedlogtest"}
 	users := append([]string{"cmd/campaign", "cmd/internal/testkit/audit"}, injectors...)
-	const devChaos = "cmd/seedlog/internal/server/devchaos"
+	const devChaos = "cmd/seedlog/internal/devchaos/"
 	root := filepath.Join("..", "..")
 	err := fs.WalkDir(os.DirFS(root), ".", func(name string, entry fs.DirEntry, err error) error {
 		switch {
@@ -97,10 +97,10 @@ func TestFaultsCannotBeInjectedIntoStart(t *testing.T) {
 				t.Errorf("%s imports %s, which only %s*.go may", name, imported.Path.Value, devChaos)
 			}
 		}
-		if strings.Contains(string(source), "runChaos") && name != "cmd/seedlog/internal/server/dev.go" {
-			t.Errorf("%s calls runChaos, which only `seedlog dev` may", name)
+		if strings.Contains(string(source), "chaos.RunCluster") && name != "cmd/seedlog/internal/server/dev.go" {
+			t.Errorf("%s calls RunCluster, which only `seedlog dev` may", name)
 		}
-		if strings.Contains(string(source), "runWithFaults") && name != "cmd/seedlog/internal/server/testcontainer.go" {
+		if strings.Contains(string(source), ".runWithFaults") && name != "cmd/seedlog/internal/server/testcontainer.go" {
 			t.Errorf("%s calls runWithFaults, which only `seedlog testcontainer` may", name)
 		}
 		return nil

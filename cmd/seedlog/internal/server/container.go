@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/devchaos"
 	"seedlog/cmd/seedlog/internal/image"
 	"seedlog/node/config"
 	"seedlog/node/meta"
@@ -40,8 +41,8 @@ KAFKA_CREATE_TOPICS=name:partitions:replicas[:cleanup.policy],... creates topics
 		Example: "  KAFKA_LOG_DIRS=/tmp/seedlog KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:9092 seedlog container",
 		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if os.Getenv(chaosVariable) != "" {
-				return cli.Usagef("%s is set, but only the test image injects faults", chaosVariable)
+			if os.Getenv(devchaos.SeedVariable) != "" {
+				return cli.Usagef("%s is set, but only the test image injects faults", devchaos.SeedVariable)
 			}
 			if _, _, err := f.prepareContainer(c.OutOrStdout(), nil, nil); err != nil {
 				return err

@@ -26,6 +26,7 @@ import (
 	"seedlog/cmd/internal/harness/child"
 	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/cmd/seedlog/internal/devchaos"
 	"seedlog/cmd/seedlog/internal/schemas"
 	"seedlog/cmd/seedlog/internal/ui"
 	"seedlog/node/config"
@@ -40,7 +41,7 @@ type DevFlags struct {
 	restart time.Duration
 	http    string
 	ui      string
-	chaos   chaosFlags
+	chaos   devchaos.Flags
 
 	applyPaths []string
 	declared   *declared.File // nil without --apply
@@ -92,7 +93,7 @@ the service has caught up, the service gets SIGTERM.`,
 	c.Flags().StringArrayVar(&f.applyPaths, "apply", nil, "a YAML file for seedlog apply; the cluster is ready once it is applied; may be repeated")
 	c.Flags().StringVar(&f.ownRegistry.address, "registry", devRegistryAddress, "loopback host:port of the built-in schema registry; empty, or with --schema-registry: none")
 	f.registry.Register(c)
-	f.chaos.register(c)
+	f.chaos.Register(c)
 	return c
 }
 
@@ -109,7 +110,7 @@ func (f *DevFlags) run(c *cobra.Command) (err error) {
 			c.PrintErrf("warning: unknown setting %q is ignored\n", name)
 		}
 	}
-	if err := cmp.Or(f.chaos.check(c, f.Nodes), f.checkRegistryFlag(c)); err != nil {
+	if err := cmp.Or(f.chaos.Check(c, f.Nodes), f.checkRegistryFlag(c)); err != nil {
 		return err
 	}
 	if f.decoder, err = f.registry.Decoder(&cli.ClientFlags{}); err != nil {
@@ -121,9 +122,9 @@ func (f *DevFlags) run(c *cobra.Command) (err error) {
 		}
 	}
 	if c.Flags().NArg() > 0 {
-		return f.runProgram(c)
+		return f.chaos.RunProgram(c, f.chaosHost())
 	}
-	if f.chaos.on {
+	if f.chaos.On() {
 		f.http = ""
 	} else if !c.Flags().Changed("http") && (c.Flags().Changed("port") || !f.httpPortsFree()) {
 		f.http = anyLoopbackPort // use any free port, so that several clusters can run side by side
@@ -142,9 +143,9 @@ func (f *DevFlags) run(c *cobra.Command) (err error) {
 		return err
 	}
 	defer f.ownRegistry.stop()
-	if f.chaos.on {
+	if f.chaos.On() {
 		context.AfterFunc(ctx, stop) // stop catching signals after the first, so that a second one ends the process
-		return f.runChaos(ctx, c, nodes)
+		return f.chaos.RunCluster(ctx, c, &chaosSite{*f, nodes})
 	}
 	var running sync.WaitGroup
 	stderr := &syncPrinter{w: c.ErrOrStderr()}

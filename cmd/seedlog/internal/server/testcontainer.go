@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"seedlog/cmd/seedlog/internal/devchaos"
 	"seedlog/node/config"
 )
 
@@ -36,8 +37,8 @@ func TestContainerCommand() *cobra.Command {
 It takes the variables of "seedlog container". Once the node serves and its declared topics exist,
 it prints the line that the Kafka modules of Testcontainers wait for.
 
-With a seed in ` + chaosVariable + `, the node loses responses, forces rebalances and throttles clients.
-` + chaosFaultsVariable + ` and ` + chaosIntervalVariable + ` are as the flags of "seedlog dev --chaos".`,
+With a seed in ` + devchaos.SeedVariable + `, the node loses responses, forces rebalances and throttles clients.
+` + devchaos.FaultsVariable + ` and ` + devchaos.IntervalVariable + ` are as the flags of "seedlog dev --chaos".`,
 		Example: "  SEEDLOG_CHAOS=7 KAFKA_LOG_DIRS=/tmp/seedlog KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:9092 seedlog testcontainer",
 		Args:    cobra.NoArgs,
 		RunE:    func(c *cobra.Command, _ []string) error { return t.run(c) },
@@ -46,12 +47,12 @@ With a seed in ` + chaosVariable + `, the node loses responses, forces rebalance
 	t.declarations.register(c)
 	c.Flags().StringArrayVar(&t.scram, "add-scram", nil, "an initial user, as for storage format; may be repeated")
 	c.Flags().StringVar(&t.registry.address, "registry", os.Getenv("SEEDLOG_REGISTRY"), "host:port of a schema registry without logins, such as 0.0.0.0:8081 (SEEDLOG_REGISTRY)")
-	c.AddCommand(containerReportCommand())
+	c.AddCommand(devchaos.ReportCommand(requestReport))
 	return c
 }
 
 func (t *testContainer) run(c *cobra.Command) error {
-	if err := checkChaosVariables(); err != nil {
+	if err := devchaos.CheckVariables(); err != nil {
 		return err
 	}
 	socket, err := claimReadySocket()
@@ -60,7 +61,7 @@ func (t *testContainer) run(c *cobra.Command) error {
 	}
 	defer socket.close()
 	defer t.registry.stop()
-	if os.Getenv(chaosVariable) != "" {
+	if os.Getenv(devchaos.SeedVariable) != "" {
 		return t.runWithFaults(c, socket)
 	}
 	cfg, _, err := t.prepare(c.OutOrStdout())
@@ -103,7 +104,7 @@ func (t *testContainer) startRegistry(dial dialFunc, log *slog.Logger) error {
 }
 
 // announceContainer tells health checks and Testcontainers that the node is ready.
-func announceContainer(out io.Writer, socket *readySocket, nodeID int32, report reporter) error {
+func announceContainer(out io.Writer, socket *readySocket, nodeID int32, report devchaos.Reporter) error {
 	if err := socket.open(report); err != nil {
 		return err
 	}
@@ -111,6 +112,6 @@ func announceContainer(out io.Writer, socket *readySocket, nodeID int32, report 
 	return err
 }
 
-func refuseReport(context.Context, reportRequest) reportResponse {
-	return reportResponse{Error: "there is no report, because the container runs without " + chaosVariable}
+func refuseReport(context.Context, devchaos.ReportRequest) devchaos.ReportResponse {
+	return devchaos.ReportResponse{Error: "there is no report, because the container runs without " + devchaos.SeedVariable}
 }

@@ -10,24 +10,13 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"time"
 
-	"seedlog/cmd/internal/testkit/audit"
+	"seedlog/cmd/seedlog/internal/devchaos"
 )
 
 // readySocket is a Unix socket that exists while the node of the test image is ready. The image's health check looks
-// for it. Each connection carries one reportRequest and its reportResponse, as JSON.
+// for it. Each connection carries one devchaos.ReportRequest and its devchaos.ReportResponse, as JSON.
 type readySocket struct{ listener net.Listener }
-
-type reportRequest struct {
-	Expectations []audit.Expectation
-	Wait         time.Duration
-}
-
-type reportResponse struct{ Text, Error string }
-
-// reporter makes a report. The context ends when the caller gives up.
-type reporter func(context.Context, reportRequest) reportResponse
 
 func readySocketPath() string { return filepath.Join(os.TempDir(), "seedlog-testcontainer.sock") }
 
@@ -45,7 +34,7 @@ func claimReadySocket() (*readySocket, error) {
 }
 
 // open creates the socket, and serves each connection in the background.
-func (s *readySocket) open(report reporter) (err error) {
+func (s *readySocket) open(report devchaos.Reporter) (err error) {
 	if s.listener, err = net.Listen("unix", readySocketPath()); err != nil {
 		return fmt.Errorf("the test image needs a writable temporary directory: %w", err)
 	}
@@ -57,9 +46,9 @@ func (s *readySocket) open(report reporter) (err error) {
 	return nil
 }
 
-func serveReport(conn net.Conn, report reporter) {
+func serveReport(conn net.Conn, report devchaos.Reporter) {
 	defer conn.Close()
-	var req reportRequest
+	var req devchaos.ReportRequest
 	if json.NewDecoder(conn).Decode(&req) != nil {
 		return
 	}
@@ -78,7 +67,7 @@ func (s *readySocket) close() {
 }
 
 // requestReport returns the text of the report. The error is also set if the report has findings.
-func requestReport(req reportRequest) (string, error) {
+func requestReport(req devchaos.ReportRequest) (string, error) {
 	conn, err := net.Dial("unix", readySocketPath())
 	if errors.Is(err, fs.ErrPermission) {
 		return "", fmt.Errorf("run the command as the container's user: %w", err)
@@ -86,7 +75,7 @@ func requestReport(req reportRequest) (string, error) {
 		return "", fmt.Errorf("no node of the test image is ready in this container: %w", err)
 	}
 	defer conn.Close()
-	var resp reportResponse
+	var resp devchaos.ReportResponse
 	if err = json.NewEncoder(conn).Encode(req); err == nil {
 		err = json.NewDecoder(conn).Decode(&resp)
 	}

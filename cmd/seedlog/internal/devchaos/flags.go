@@ -1,4 +1,4 @@
-package server
+package devchaos
 
 import (
 	"cmp"
@@ -13,7 +13,8 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 )
 
-type chaosFlags struct {
+// Flags holds the flags of `seedlog dev` that concern faults.
+type Flags struct {
 	on      bool
 	kinds   []string
 	config  chaos.Config
@@ -21,7 +22,11 @@ type chaosFlags struct {
 	expectationFlags
 }
 
-func (f *chaosFlags) register(c *cobra.Command) {
+// On reports whether --chaos is set.
+func (f *Flags) On() bool { return f.on }
+
+// Register adds the flags to a command.
+func (f *Flags) Register(c *cobra.Command) {
 	c.Flags().BoolVar(&f.on, "chaos", false, "inject faults, and report the mistakes of clients at the end")
 	c.Flags().IntVar(&f.config.Seed, "seed", 0, "seed of the faults and the replica placement of --chaos (default: a random one)")
 	c.Flags().StringSliceVar(&f.kinds, "chaos-faults", nil, fmt.Sprintf("comma-separated kinds of faults, from %v (default: all)", chaos.Kinds()))
@@ -30,8 +35,8 @@ func (f *chaosFlags) register(c *cobra.Command) {
 	f.program.register(c)
 }
 
-// check validates the flags and completes the config.
-func (f *chaosFlags) check(c *cobra.Command, nodes int) error {
+// Check validates the flags and completes the config.
+func (f *Flags) Check(c *cobra.Command, nodes int) error {
 	if !f.on && c.ArgsLenAtDash() == 0 && c.Flags().NArg() > 0 {
 		return cli.Usagef("a command after -- needs --chaos")
 	}

@@ -1,4 +1,4 @@
-package server
+package devchaos
 
 import (
 	"context"
@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"seedlog/cmd/internal/harness/localnode"
 	"seedlog/cmd/internal/testkit/program"
@@ -22,7 +21,6 @@ import (
 	"seedlog/cmd/internal/testkit/timeline"
 	"seedlog/cmd/port"
 	"seedlog/cmd/seedlog/internal/cli"
-	"seedlog/cmd/seedlog/internal/ui"
 )
 
 // defaultWait exceeds the clients' default session timeout, for which a group may have to wait.
@@ -80,8 +78,17 @@ func (f *programFlags) check(c *cobra.Command, seed int) error {
 	return refuseFlags(c, "does not work with --seeds", "seed", "data-dir")
 }
 
-// runProgram tests the command on each seed, and then prints how to replay the seeds that failed.
-func (f *DevFlags) runProgram(c *cobra.Command) error {
+// Host makes the cluster of each seed.
+type Host struct {
+	// These are the values of --nodes, --port and --data-dir.
+	Nodes, Port int
+	Dir         string
+	// Prepare formats a cluster. The values of --set override the given settings.
+	Prepare func(dir string, port int, settings []string) (Site, error)
+}
+
+// RunProgram tests the command on each seed, and then prints how to replay the seeds that failed.
+func (f *Flags) RunProgram(c *cobra.Command, host Host) error {
 	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) { // nohup ignores the signal
 		signals = append(signals, syscall.SIGHUP)
@@ -89,7 +96,7 @@ func (f *DevFlags) runProgram(c *cobra.Command) error {
 	ctx, stop := signal.NotifyContext(c.Context(), signals...)
 	defer stop()
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // a closed output must not end this process before it cleans up
-	flags := &f.chaos.program
+	flags := &f.program
 	results := &seedResults{out: c.OutOrStdout(), junit: flags.junit, command: flags.Command}
 	if err := results.save(); err != nil {
 		return cli.Usagef("--junit: %v", err)
@@ -97,7 +104,7 @@ func (f *DevFlags) runProgram(c *cobra.Command) error {
 	defer results.printReplays()
 	for i := 0; i <= flags.lastSeed-flags.firstSeed; i++ {
 		run := &seedRun{seed: flags.firstSeed + i, began: time.Now()}
-		run.err = f.runSeed(ctx, c, run)
+		run.err = f.runSeed(ctx, c, host, run)
 		if ctx.Err() != nil {
 			run.err = cli.ErrInterrupted
 		}
@@ -109,52 +116,45 @@ func (f *DevFlags) runProgram(c *cobra.Command) error {
 }
 
 // runSeed tests the command on a new cluster. The error is a failure of the cluster, not of the program.
-func (f *DevFlags) runSeed(ctx context.Context, c *cobra.Command, outcome *seedRun) (err error) {
+func (f *Flags) runSeed(ctx context.Context, c *cobra.Command, host Host, outcome *seedRun) (err error) {
 	run := *f
-	run.chaos.config.Seed, run.http = outcome.seed, ""
+	run.config.Seed = outcome.seed
 	if c.Flags().Changed("ui") {
-		run.chaos.config.Timeline = new(timeline.Timeline)
-	} else {
-		run.ui = ""
+		run.config.Timeline = new(timeline.Timeline)
 	}
 	// Kafka's 50 partitions for each internal topic would only slow a run down.
-	run.set = append([]string{"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "share.coordinator.state.topic.num.partitions=3"}, f.set...)
+	settings := []string{"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "share.coordinator.state.topic.num.partitions=3"}
 	if !c.Flags().Changed("data-dir") {
-		if run.Dir, err = os.MkdirTemp("", "seedlog-dev-"); err != nil {
+		if host.Dir, err = os.MkdirTemp("", "seedlog-dev-"); err != nil {
 			return err
 		}
-		defer func() { err = errors.Join(err, os.RemoveAll(run.Dir)) }()
-	} else if entries, _ := os.ReadDir(run.Dir); len(entries) > 0 || run.Dir == "" { // Prepare reports an unusable directory
-		return cli.Usagef("--data-dir %q must be new or empty, because a command runs against a new cluster", run.Dir)
+		defer func() { err = errors.Join(err, os.RemoveAll(host.Dir)) }()
+	} else if entries, _ := os.ReadDir(host.Dir); len(entries) > 0 || host.Dir == "" { // Prepare reports an unusable directory
+		return cli.Usagef("--data-dir %q must be new or empty, because a command runs against a new cluster", host.Dir)
 	}
 	if !c.Flags().Changed("port") {
-		if run.Port, err = port.Free(2 * f.Nodes); err != nil {
+		if host.Port, err = port.Free(2 * host.Nodes); err != nil {
 			return err
 		}
 	}
-	self, err := os.Executable()
-	if err != nil {
-		return err
-	}
-	nodes, err := run.Prepare(self)
+	site, err := host.Prepare(host.Dir, host.Port, settings)
 	if err != nil {
 		return err
 	}
 	outcome.Failure = errors.New("the cluster did not start")
-	return run.withChaosCluster(ctx, nodes, func(ctx context.Context, cluster *testcluster.Cluster) (err error) {
-		stderr := &syncPrinter{w: c.ErrOrStderr()}
-		defer run.ownRegistry.stop()
-		if err = run.announce(ctx, c, stderr, nodes, kgo.Dialer(cluster.DialUnobserved)); err == nil {
-			defer run.startConsole(c, stderr, nodes, ui.Config{Timeline: run.chaos.config.Timeline, Dial: cluster.DialUnobserved})()
-			run.chaos.program.RegistryURL = run.ownRegistry.url
-			err = run.chaos.testProgram(ctx, c, cluster, nodes, outcome)
+	return run.withChaosCluster(ctx, site, func(ctx context.Context, cluster *testcluster.Cluster) error {
+		url, stop, err := site.Serve(ctx, c, cluster.DialUnobserved, run.config.Timeline)
+		if err != nil {
+			return err
 		}
-		return err
+		defer stop()
+		run.program.RegistryURL = url
+		return run.testProgram(ctx, c, cluster, site.Nodes(), outcome)
 	})
 }
 
 // testProgram runs the command and prints the report. Findings count as a failure of the program.
-func (f *chaosFlags) testProgram(ctx context.Context, c *cobra.Command, cluster *testcluster.Cluster, nodes localnode.Cluster, run *seedRun) (err error) {
+func (f *Flags) testProgram(ctx context.Context, c *cobra.Command, cluster *testcluster.Cluster, nodes localnode.Cluster, run *seedRun) (err error) {
 	cfg := f.program.Config
 	cfg.Chaos, cfg.Expectations, cfg.Log = f.config, f.expectations, io.MultiWriter(&run.faults, c.ErrOrStderr())
 	cfg.Brokers = nodes.Brokers()
