@@ -67,12 +67,13 @@ func TestDevRefusesChaosFlagsThatCannotWork(t *testing.T) {
 	}
 }
 
-// Only package devchaos may import the fault injectors, so no setting or environment variable can enable them in
+// Only the packages devchaos and fixture may import the fault injectors, so no setting or environment variable can enable them in
 // `seedlog start`.
 func TestFaultsCannotBeInjectedIntoStart(t *testing.T) {
 	expectError(t, 2, []string{"start", "--chaos"}, "unknown flag")
 	injectors := []string{"cmd/internal/testkit/chaos", "cmd/internal/testkit/faulthost", "cmd/internal/testkit/intercept", "cmd/internal/testkit/program", "cmd/campaign/internal/realrun", "cmd/internal/testkit/testcluster", "cmd/seedlogtest"}
-	users := append([]string{"cmd/campaign", "cmd/internal/testkit/audit"}, injectors...)
+	injectors = append(injectors, "cmd/internal/testkit/moment", "cmd/internal/testkit/testbed")
+	users := append([]string{"cmd/campaign", "cmd/internal/testkit", "cmd/seedlog/internal/fixture"}, injectors...)
 	const devChaos = "cmd/seedlog/internal/devchaos/"
 	root := filepath.Join("..", "..")
 	err := fs.WalkDir(os.DirFS(root), ".", func(name string, entry fs.DirEntry, err error) error {

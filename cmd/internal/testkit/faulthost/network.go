@@ -120,7 +120,7 @@ func (c *accepted) Read(t *task.T, b []byte, until clock.Instant) (int, error) {
 	if b[0] != Marker {
 		c.chosen = c.client
 		c.client.Received(b[:n])
-		return n, nil
+		return c.client.Read(t, b, until)
 	}
 	c.chosen = c.guardedConn
 	if n == 1 {

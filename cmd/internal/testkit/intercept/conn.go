@@ -15,7 +15,7 @@ import (
 // writeTimeout bounds the write of a delayed response.
 const writeTimeout = time.Minute
 
-var errDropped = fmt.Errorf("%w: a response was dropped on purpose", net.ErrReset)
+var errDropped = fmt.Errorf("%w: a message was dropped on purpose", net.ErrReset)
 
 // Conn wraps the broker's end of a client connection, and intercepts the requests and responses on it.
 type Conn struct {
@@ -25,8 +25,11 @@ type Conn struct {
 	id    uint64
 
 	// Only the reading task uses these fields.
-	in       []byte // an incomplete request
-	unframed bool   // the client sent an impossible frame size, so its requests are no longer parsed
+	in        []byte // an incomplete request
+	unframed  bool   // the client sent an impossible frame size, so its requests are no longer parsed
+	arrivals  []arrival
+	heldBytes int    // read since arrivals was last empty
+	admitted  []byte // for the broker to read
 	// Only the writing task uses these fields.
 	out        []byte // an incomplete response
 	mutedUntil clock.Instant
@@ -46,53 +49,7 @@ type delivery struct {
 	due     clock.Instant
 	drop    bool
 	failed  bool
-}
-
-// Read implements net.Conn.
-func (c *Conn) Read(t *task.T, b []byte, until clock.Instant) (int, error) {
-	n, err := c.Conn.Read(t, b, until)
-	c.Received(b[:n])
-	return n, err
-}
-
-// Received parses requests from bytes that the broker is about to read.
-func (c *Conn) Received(b []byte) {
-	if c.unframed {
-		return
-	}
-	c.in = append(c.in, b...)
-	for size := frameSize(c.in); size > 0; size = frameSize(c.in) {
-		if size > requestMaxBytes {
-			c.in, c.unframed = nil, true
-		}
-		if size > len(c.in) {
-			return
-		}
-		if r := parseRequest(c.in[:size]); r != nil {
-			c.begin(r)
-		}
-		c.in = c.in[size:]
-	}
-}
-
-func (c *Conn) begin(r *Request) {
-	r.Node, r.Conn = c.node, c.id
-	r.watch = c.owner.observe(r)
-	c.mu.Lock()
-	closed, waits := c.closed, !c.closed && r.expectsResponse()
-	if !closed && r.watch.Closed != nil {
-		c.onClose = append(c.onClose, r.watch.Closed)
-	}
-	if waits {
-		c.pending = append(c.pending, r)
-	}
-	c.mu.Unlock()
-	if !waits {
-		r.finish(!r.expectsResponse())
-	}
-	if closed && r.watch.Closed != nil {
-		r.watch.Closed()
-	}
+	holds   []*Hold
 }
 
 // Write implements net.Conn. If a rule delays a response, Write queues it and returns at once, so that the
@@ -139,8 +96,14 @@ func (c *Conn) decide(now clock.Instant, frame []byte) delivery {
 		return d
 	}
 	resp := &response{request: d.request, frame: frame}
+	d.due = d.due.Add(resp.edit())
 	if responded := d.request.watch.Responded; responded != nil && resp.body() != nil {
 		responded(resp.body())
+	}
+	for _, h := range d.request.handlings {
+		if h.Responded != nil && resp.body() != nil {
+			d.holds = append(d.holds, h.Responded(resp.body())...)
+		}
 	}
 	action := c.owner.apply(resp)
 	d.frame, d.due, d.drop, d.failed = resp.frame, d.due.Add(action.Delay), action.Drop, action.ErrorCode != 0
@@ -171,7 +134,7 @@ func (c *Conn) takeRequest(frame []byte) *Request {
 func (c *Conn) postpone(t *task.T, d delivery) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.sender == nil && d.due <= t.Now() {
+	if c.sender == nil && d.due <= t.Now() && len(d.holds) == 0 {
 		return false
 	}
 	c.delayed = append(c.delayed, d)
@@ -183,8 +146,12 @@ func (c *Conn) postpone(t *task.T, d delivery) bool {
 
 func (c *Conn) sendDelayed(t *task.T) {
 	for d, ok := c.nextDelayed(); ok; d, ok = c.nextDelayed() {
-		for t.Now() < d.due && !c.isClosed() {
-			if t.Park(d.due) == task.Stopping {
+		for (t.Now() < d.due || stateOf(d.holds) == holding) && !c.isClosed() {
+			wake := d.due
+			if wake <= t.Now() {
+				wake = t.Now().Add(holdPoll)
+			}
+			if t.Park(wake) == task.Stopping {
 				c.Close()
 			}
 		}
@@ -213,7 +180,7 @@ func (c *Conn) isClosed() bool {
 
 func (c *Conn) send(t *task.T, d delivery, until clock.Instant) error {
 	err := errDropped
-	if !d.drop {
+	if !d.drop && stateOf(d.holds) == released {
 		err = c.Conn.Write(t, []net.Part{{Bytes: d.frame}}, until)
 	}
 	if d.request != nil {

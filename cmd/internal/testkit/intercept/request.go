@@ -1,10 +1,11 @@
 // Package intercept sits between a broker and its clients. It shows their requests and responses to an
-// observer, and applies rules that delay, fail or drop responses. Requests always reach the broker
-// unchanged, so a request whose response is lost has taken effect.
+// observer, and applies rules that delay, fail or drop responses. A request whose response is lost has taken effect.
+// Only a [Refusal] or a [Hold] keeps a request from the broker.
 package intercept
 
 import (
 	"encoding/binary"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,9 +19,13 @@ type Request struct {
 	Conn     uint64 // identifies the client's connection; unique across all nodes of the cluster
 	ClientID string
 	Body     kmsg.Request
+	// These are the two ends of the connection, as host:port.
+	ClientAddr, NodeAddr string
 
 	correlation uint32
 	watch       Watch
+	handlings   []Handling
+	refused     []kmsg.ProduceResponseTopic
 }
 
 // Watch holds an observer's callbacks for one request. Each may be nil.
@@ -91,6 +96,25 @@ func (r *response) body() kmsg.Response {
 	return r.decoded
 }
 
+// edit adds the errors of a refusal, and applies the edits of the taps. It returns their delay.
+func (r *response) edit() (delay time.Duration) {
+	changed := len(r.request.refused) > 0 && r.body() != nil
+	if changed {
+		produce := r.body().(*kmsg.ProduceResponse)
+		produce.Topics = append(produce.Topics, r.request.refused...)
+	}
+	for _, h := range r.request.handlings {
+		if h.Edit != nil && r.body() != nil {
+			edited, wait := h.Edit(r.body())
+			changed, delay = changed || edited, delay+wait
+		}
+	}
+	if changed {
+		r.encode()
+	}
+	return delay
+}
+
 // encode rebuilds r.frame from r.decoded, after the caller has changed r.decoded.
 func (r *response) encode() {
 	r.frame = r.decoded.AppendTo(r.frame[:r.headerBytes:r.headerBytes])
@@ -102,6 +126,8 @@ const (
 	correlationBytes = 4
 	// requestMaxBytes is the default of socket.request.max.bytes.
 	requestMaxBytes = 100 << 20
+	// heldMaxBytes is how much a client may send behind a held request before its connection is closed.
+	heldMaxBytes = 64 << 20
 )
 
 // frameSize returns the length of the frame that b begins with, or 0 if that is not known yet.

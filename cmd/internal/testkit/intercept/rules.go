@@ -23,6 +23,7 @@ type Interceptor struct {
 
 	mu    sync.Mutex
 	rules []*Rule
+	taps  []*Tap
 }
 
 // New returns an Interceptor without rules. observe is called for each request, and returns the callbacks for
@@ -44,7 +45,12 @@ type Action struct {
 	ErrorCode int16
 	// Throttle is reported as the throttle time. Later responses wait until it has passed (KIP-219).
 	Throttle time.Duration
+	// Refuse and Abort act on a Produce request before it takes effect, as Code and Abort of a [Refusal] do.
+	Refuse int16
+	Abort  bool
 }
+
+func (a Action) refuses() bool { return a.Refuse != 0 || a.Abort }
 
 // Rule applies an action to the responses of some requests. It must not change after Add.
 type Rule struct {
@@ -70,6 +76,9 @@ func (r *Rule) Hits() int { return int(r.hits.Load()) }
 
 // Add adds a rule. Of the rules that match a response, the oldest applies.
 func (i *Interceptor) Add(r *Rule) error {
+	if r.Action.refuses() && r.API != kmsg.Produce {
+		return fmt.Errorf("only Produce requests can be refused, not %s", r.API.Name())
+	}
 	if r.Topic != "" && !namesTopics(r.API) {
 		return fmt.Errorf("%s requests name no topic, so topic %q would never match", r.API.Name(), r.Topic)
 	}
@@ -95,30 +104,41 @@ func (i *Interceptor) apply(resp *response) Action {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	for at, r := range i.rules {
-		if !i.matches(r, resp) {
+		if r.Action.refuses() || !i.matches(r, resp) || r.spares() {
 			continue
 		}
-		if r.spared < r.Spare {
-			r.spared++
-			continue
+		if rewrite(resp, r.Action) {
+			i.hit(at, resp.request)
+			return r.Action
 		}
-		if !rewrite(resp, r.Action) {
-			continue
-		}
-		if int(r.hits.Add(1)) == r.Limit {
-			i.rules = slices.Delete(i.rules, at, at+1)
-		}
-		if r.OnHit != nil {
-			r.OnHit(resp.request)
-		}
-		return r.Action
 	}
 	return Action{}
 }
 
+// spares counts a match, and reports whether the rule leaves it alone.
+func (r *Rule) spares() bool {
+	r.spared++
+	return r.spared <= r.Spare
+}
+
+// hit counts an application of the rule with the given index.
+func (i *Interceptor) hit(at int, req *Request) {
+	r := i.rules[at]
+	if int(r.hits.Add(1)) == r.Limit {
+		i.rules = slices.Delete(i.rules, at, at+1)
+	}
+	if r.OnHit != nil {
+		r.OnHit(req)
+	}
+}
+
+func (r *Rule) matchesClient(req *Request) bool {
+	return r.ClientID == "" || r.ClientID == req.ClientID
+}
+
 func (i *Interceptor) matches(r *Rule, resp *response) bool {
 	req := resp.request
-	if int16(r.API) != req.Body.Key() || r.ClientID != "" && r.ClientID != req.ClientID {
+	if int16(r.API) != req.Body.Key() || !r.matchesClient(req) {
 		return false
 	}
 	if r.Topic == "" {

@@ -1,0 +1,111 @@
+package moment
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/internal/testkit/testcluster"
+)
+
+// expireTimeout bounds the wait for coordinators. What has not expired by then ends by its own timeout.
+const expireTimeout = 15 * time.Second
+
+// transaction is a transaction that has not ended.
+type transaction struct {
+	testcluster.Transaction
+	conns   []*connection // those that have carried its requests
+	commits []commit
+}
+
+func (x *exchange) transaction(id string, producerID int64, epoch int16) *transaction {
+	named, txn := testcluster.Transaction{ID: id, ProducerID: producerID, Epoch: epoch}, x.transactions[id]
+	if txn == nil || txn.Transaction != named {
+		fenced := txn != nil && txn.ProducerID == producerID && txn.Epoch > epoch
+		txn = &transaction{Transaction: named}
+		if !fenced {
+			put(x.transactions, id, txn)
+		}
+	}
+	if !slices.Contains(txn.conns, x.conn) {
+		txn.conns = append(txn.conns, x.conn)
+	}
+	return txn
+}
+
+// membership follows the requests with which clients join groups and stay in them.
+func (x *exchange) membership(body kmsg.Request) {
+	note := func(heartbeat kmsg.Key, group string, member *string, confirmed bool) {
+		if member != nil && *member != "" {
+			put(x.sessions, testcluster.Session{Heartbeat: heartbeat, Group: group, Member: *member}, x.conn)
+		}
+		if confirmed {
+			x.emit(Confirmed, Event{})
+		}
+	}
+	switch req := body.(type) {
+	case *kmsg.JoinGroupRequest:
+		note(kmsg.Heartbeat, req.Group, &req.MemberID, false)
+		onResponse(x, func(r *kmsg.JoinGroupResponse) { note(kmsg.Heartbeat, req.Group, &r.MemberID, false) })
+	case *kmsg.SyncGroupRequest:
+		onResponse(x, func(r *kmsg.SyncGroupResponse) { note(kmsg.Heartbeat, req.Group, &req.MemberID, r.ErrorCode == 0) })
+	case *kmsg.HeartbeatRequest:
+		onResponse(x, func(r *kmsg.HeartbeatResponse) { note(kmsg.Heartbeat, req.Group, &req.MemberID, r.ErrorCode == 0) })
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		onResponse(x, func(r *kmsg.ConsumerGroupHeartbeatResponse) {
+			note(kmsg.ConsumerGroupHeartbeat, req.Group, r.MemberID, r.ErrorCode == 0)
+		})
+	case *kmsg.ShareGroupHeartbeatRequest:
+		onResponse(x, func(r *kmsg.ShareGroupHeartbeatResponse) {
+			note(kmsg.ShareGroupHeartbeat, req.GroupID, &req.MemberID, r.ErrorCode == 0)
+		})
+	case *kmsg.StreamsGroupHeartbeatRequest:
+		onResponse(x, func(r *kmsg.StreamsGroupHeartbeatResponse) {
+			note(kmsg.StreamsGroupHeartbeat, req.Group, &req.MemberID, r.ErrorCode == 0)
+		})
+	}
+}
+
+// Expire removes a process from its groups. If its connections are closed, it also aborts its open transactions. Its
+// successor then need not wait for their timeouts.
+func (w *Watcher) Expire(ctx context.Context, owner Owner) {
+	w.expire(ctx, func(c *connection) bool { return c.owner == owner })
+}
+
+// ExpireDisconnected is like Expire, for all clients whose connections are closed.
+func (w *Watcher) ExpireDisconnected(ctx context.Context) {
+	w.expire(ctx, func(c *connection) bool { return w.conns[c.id] == nil })
+}
+
+// expire ignores errors. They usually mean that the session or transaction has ended already.
+func (w *Watcher) expire(ctx context.Context, gone func(*connection) bool) {
+	ctx, cancel := context.WithTimeout(ctx, expireTimeout)
+	defer cancel()
+	sessions, transactions := w.takeExpired(gone)
+	for _, t := range transactions {
+		_ = w.cluster.ExpireTransaction(ctx, t)
+	}
+	for _, s := range sessions {
+		_ = w.cluster.ExpireSession(ctx, s)
+	}
+}
+
+func (w *Watcher) takeExpired(gone func(*connection) bool) (sessions []testcluster.Session, transactions []testcluster.Transaction) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for s, c := range w.sessions {
+		if gone(c) {
+			sessions = append(sessions, s)
+			delete(w.sessions, s)
+		}
+	}
+	for id, t := range w.transactions {
+		if !slices.ContainsFunc(t.conns, func(c *connection) bool { return !gone(c) || w.conns[c.id] != nil }) {
+			transactions = append(transactions, t.Transaction)
+			delete(w.transactions, id)
+		}
+	}
+	return sessions, transactions
+}
