@@ -239,6 +239,11 @@ func (p *process) generation(t *task.T, m *libclient.Member, assigned []libclien
 func (p *process) deleteRecords(t *task.T, of libclient.Partition) {
 	d := &libclient.Deleter{Client: p.newClient(), Partition: of}
 	defer d.Close()
+	if moved := p.move.bootstrap != nil; moved {
+		if partition := p.r.BlackBox.Image.Topic(of.Topic.Name).Partition(of.Index); partition != nil {
+			d.FirstEpoch = partition.LeaderEpoch
+		}
+	}
 	for !p.round(t) && d.Alive() {
 		if end := (&libclient.Cursor{Partition: of}); p.oneIn(4) && !p.deletedLast && d.Seek(t, end, libclient.Latest) {
 			d.Delete(t, max(0, end.Offset-p.rng.Int64N(2)*p.rng.Int64N(30)))

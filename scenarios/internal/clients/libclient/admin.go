@@ -13,6 +13,9 @@ import (
 type Deleter struct {
 	*Client
 	Partition
+	// FirstEpoch is the partition's leader epoch when the client started. A new client can still find an earlier
+	// leader, which may have missed the deletions of an earlier Deleter.
+	FirstEpoch int32
 	// unconfirmed is the connection on which the last deletion was acknowledged. It is reset to nil once a fetch
 	// succeeds on that connection. That fetch confirms the broker's leader epoch, so the client then ignores older
 	// leaders, which may still have the deleted records.
@@ -36,7 +39,9 @@ func (d *Deleter) ReadFirst(t *task.T) {
 		if d.answered == d.unconfirmed {
 			d.unconfirmed = nil
 		}
-		return d.unconfirmed == nil
+		_, epoch := d.Env.Leader(d.Topic, d.Index)
+		replaced := 0 <= epoch && epoch < d.FirstEpoch
+		return d.unconfirmed == nil && !replaced
 	})
 }
 
