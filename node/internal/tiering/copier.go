@@ -450,6 +450,13 @@ func (p *Partition) evictSegments(t *task.T, v view, l plan.Log, unwanted []plan
 		c.evictAt = 0
 		return err
 	}
+	if err := p.confirmSameRecords(t, v, s, l, end); err != nil {
+		c.evictAt = 0
+		if v.Leads && errors.Is(err, errDiverged) {
+			c.divergedAt = s.End
+		}
+		return err
+	}
 	bytes, err := log.Evict(t, v.at.Generation, end, s.EpochAt(end-1))
 	if local := log.LocalStartOffset(); err == nil && local > l.LocalStart {
 		p.m.env.Emit(Evicted{p.id(), l.LocalStart, local, bytes})

@@ -127,6 +127,31 @@ func (m *Manager) confirmObject(t *task.T, key string, size int64) error {
 	return err
 }
 
+// confirmSameRecords returns errDiverged if the store has other records than the local log l below the offset end.
+// Leader epochs cannot prove that the records are the same, because older disks reuse epochs if they start without a
+// quorum recovery. Two histories never join again, so the last batch of each remote segment decides.
+func (p *Partition) confirmSameRecords(t *task.T, v view, s *cachedManifest, l plan.Log, end int64) error {
+	p.mu.Lock()
+	firstSeen := p.firstSeen
+	p.mu.Unlock()
+	remote := repairSource{p: p, view: v, stored: s}
+	for _, offset := range plan.OffsetsToCompare(&s.Manifest, l, firstSeen, end) {
+		local, err := p.replica.Log().ReadInto(t, offset, 1, storage.ToLogEnd, true, nil)
+		if errors.Is(err, storage.ErrOffsetOutOfRange) || errors.Is(err, storage.ErrCorrupt) {
+			continue // the batch was deleted, or the eviction is its repair
+		} else if err != nil {
+			return err
+		}
+		if err := remote.load(t, offset); err != nil {
+			return err
+		}
+		if plan.Contradicts(local, remote.batches) {
+			return fmt.Errorf("%w: they have different records at offset %d", errDiverged, offset)
+		}
+	}
+	return nil
+}
+
 // holdsOnlyCopy reports whether the store has lost records that the local log has below the offset end.
 func (p *Partition) holdsOnlyCopy(t *task.T, v view, s *cachedManifest, end int64) (bool, error) {
 	l := p.offsets()

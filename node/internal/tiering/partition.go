@@ -1,6 +1,7 @@
 package tiering
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -61,6 +62,7 @@ type Partition struct {
 	gaps         []gap // known offset ranges without records, the most recently noted last
 	restart      *restartRequest
 	wroteIn      int32 // the last leader epoch in which this process began a manifest change, or -1
+	firstSeen    int64 // the sequence number of the first manifest that this process saw, or 0
 	failure      error // the error of the latest background work, or nil; see finish
 	failingSince clock.Instant
 	suspect      *suspect
@@ -148,6 +150,7 @@ func (p *Partition) refresh(t *task.T, v view) (*cachedManifest, error) {
 // cached.
 func (p *Partition) publish(s cachedManifest) *cachedManifest {
 	p.mu.Lock()
+	p.firstSeen = cmp.Or(p.firstSeen, s.ID.Sequence)
 	old := p.stored
 	if old != nil && old.Location == s.Location {
 		if old.ID.Sequence > s.ID.Sequence {

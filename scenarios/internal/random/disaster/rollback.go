@@ -21,6 +21,8 @@ import (
 	"seedlog/sim/simstore"
 )
 
+const metadataKey = "cluster/metadata"
+
 // Rollback is the [harness.Check] that makes the disks and the object store disagree. It copies both during the run.
 // After the run, it starts a separate sim.World in one of these states:
 //
@@ -90,6 +92,9 @@ func (c *Rollback) Verify(r *harness.Run) {
 		}
 	case 4:
 		kind, steps, state.survivors = "older-disks", []func() error{d.start, d.work}, c.disks
+		if old := c.bucket.objects[metadataKey]; old != nil && c.rng.IntN(2) == 0 {
+			state.bucket.objects[metadataKey] = old // the metadata backup lags, so it cannot reveal the rollback
+		}
 	case 5, 6:
 		recoverQuorum := func() error {
 			return runSteps(d.makePlan, d.recoverSurvivors, func() error { return d.keepRestored(c.bucket) })

@@ -1,0 +1,52 @@
+package plan
+
+import (
+	"slices"
+
+	"seedlog/node/internal/tiering/remotelog"
+	"seedlog/storage/record"
+)
+
+// OffsetsToCompare returns the offsets at which the local log l must match the remote log m before the local segments
+// below end are evicted. There is one for each remote segment that may come from another history.
+//
+// Disks are put back only while the node is stopped. Such a segment was therefore already in the first manifest that the
+// process saw, whose sequence number is firstSeen. A segment with the offsets, size and largest timestamp of a local
+// one needs no comparison.
+func OffsetsToCompare(m *remotelog.Manifest, l Log, firstSeen, end int64) (offsets []int64) {
+	for _, e := range m.From(l.LocalStart) {
+		if max(e.Base, l.LocalStart) >= end {
+			break
+		}
+		isLocal := func(s Segment) bool {
+			return s.Base == e.Base && s.End == e.End && s.Size == e.Bytes && s.NewestMs == e.MaxTimestamp
+		}
+		if e.ID.Sequence <= firstSeen && e.Bytes > 0 && !e.IsGap() && !slices.ContainsFunc(l.Segments, isLocal) {
+			offsets = append(offsets, min(e.End, end)-1)
+		}
+	}
+	return offsets
+}
+
+// Contradicts reports whether the remote batches have other records at the offsets of the first local batch. A batch
+// that is missing, empty or damaged contradicts nothing.
+func Contradicts(local, remote []byte) bool {
+	own := record.NewBatches(local)
+	if !own.Next() || own.Header().Count == 0 || record.CheckCRC(own.Bytes()) != nil {
+		return false
+	}
+	a := own.Header()
+	for others := record.NewBatches(remote); others.Next(); {
+		if b := others.Header(); b.Count > 0 && b.BaseOffset <= a.LastOffset() && a.BaseOffset <= b.LastOffset() {
+			otherOffsets := a.BaseOffset != b.BaseOffset || a.LastOffset() != b.LastOffset()
+			return otherOffsets || a.CRC != b.CRC && !wasCompacted(a) && !wasCompacted(b)
+		}
+	}
+	return false
+}
+
+// wasCompacted reports whether compaction has rewritten a batch. That can happen before a topic is tiered, and each
+// replica compacts by itself.
+func wasCompacted(h *record.Header) bool {
+	return h.Count <= h.LastOffsetDelta || h.Attributes.HasDeleteHorizon()
+}
