@@ -17,12 +17,14 @@ import (
 	"seedlog/cmd/internal/declared"
 	"seedlog/cmd/internal/registry"
 	"seedlog/cmd/internal/testkit/chaos"
+	"seedlog/cmd/internal/testkit/moment"
 	"seedlog/cmd/internal/testkit/testcluster"
 )
 
 // Bed is the cluster of a test. StartRegistry, StartChaos, Reset and Close must not run beside another method.
 type Bed struct {
 	cluster      *testcluster.Cluster
+	moments      *moment.Watcher
 	brokers      []string
 	log          *slog.Logger
 	diskInMemory bool
@@ -35,6 +37,9 @@ type Bed struct {
 
 // Cluster returns the nodes. Change their state only inside [Bed.Do].
 func (b *Bed) Cluster() *testcluster.Cluster { return b.cluster }
+
+// Moments returns the watcher of the clients' steps.
+func (b *Bed) Moments() *moment.Watcher { return b.moments }
 
 // Brokers returns the nodes' client addresses, in the order of their IDs.
 func (b *Bed) Brokers() []string { return slices.Clone(b.brokers) }
@@ -85,7 +90,7 @@ func (b *Bed) Apply(ctx context.Context, file *declared.File) (*declared.Plan, e
 }
 
 // Reset prepares the cluster for another test. It ends chaos, brings all nodes back, and forgets the expectations and
-// the clients' traffic. The caller removes its own rules first.
+// the clients' traffic. The caller removes its own rules and traps first.
 func (b *Bed) Reset(ctx context.Context) error {
 	_, failure := b.StopChaos()
 	b.chaos = nil
@@ -93,7 +98,7 @@ func (b *Bed) Reset(ctx context.Context) error {
 		return errors.Join(failure, err)
 	}
 	b.reports = reports{}
-	b.cluster.Audit().Expect(nil)
+	b.cluster.Audit().Reset()
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"seedlog/cmd/internal/adapter/livenode"
 	"seedlog/cmd/internal/testkit/inmemory"
+	"seedlog/cmd/internal/testkit/moment"
 	"seedlog/cmd/internal/testkit/testcluster"
 	"seedlog/cmd/port"
 	"seedlog/node/config"
@@ -59,7 +60,8 @@ func New(cfg Config) (*Bed, error) {
 	if err := cfg.Spec.Format(controllers); err != nil {
 		return nil, err
 	}
-	return &Bed{cluster: testcluster.New(cfg.Spec), brokers: brokers, log: cfg.Log, diskInMemory: cfg.NewDir == nil}, nil
+	cluster := testcluster.New(cfg.Spec)
+	return &Bed{cluster: cluster, moments: moment.Watch(cluster, nil), brokers: brokers, log: cfg.Log, diskInMemory: cfg.NewDir == nil}, nil
 }
 
 // addresses chooses the address of each node's broker listener and controller listener. Package port keeps other test

@@ -42,6 +42,8 @@ type incarnation struct {
 
 func (r *incarnation) paused() bool { return r.process != nil && r.process.Paused() }
 
+func (r *incarnation) killed() bool { return r.process != nil && r.process.Dead() }
+
 func (r *incarnation) requestStop() {
 	r.stopping.Store(true)
 	if r.process != nil {
@@ -169,7 +171,7 @@ func (r *incarnation) run(t *task.T) {
 		}
 	})
 	g.Go("node", func(t *task.T) {
-		if err := r.node.Run(t); r.process == nil || !r.process.Dead() {
+		if err := r.node.Run(t); !r.killed() {
 			r.err = err
 		}
 		g.Stop()
@@ -251,7 +253,7 @@ func (n *Node) Resume() error {
 func (n *Node) available() (*node.Node, error) {
 	r := n.running.Load()
 	switch {
-	case r == nil:
+	case r == nil || r.killed():
 		return nil, fmt.Errorf("node %d is not running", n.id)
 	case r.paused():
 		return nil, fmt.Errorf("node %d is paused", n.id)
