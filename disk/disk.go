@@ -60,6 +60,18 @@ type DescriptorLimiter interface {
 	DescriptorLimit() int
 }
 
+// CaseProber is implemented by a Disk whose file systems may ignore the case of names, as is the default on macOS.
+type CaseProber interface {
+	// IgnoresCase reports whether the file at path, whose name is in lower case, also has that name in upper case.
+	IgnoresCase(t *task.T, path string) bool
+}
+
+// IgnoresCase calls d.IgnoresCase if d is a CaseProber, and otherwise returns false.
+func IgnoresCase(t *task.T, d Disk, path string) bool {
+	prober, ok := d.(CaseProber)
+	return ok && prober.IgnoresCase(t, path)
+}
+
 // Mode describes how a file is opened.
 type Mode uint8
 

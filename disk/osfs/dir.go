@@ -14,12 +14,6 @@ import (
 	"seedlog/disk"
 )
 
-// direntBuffer is the size of the buffer for reading directory entries. It lets one system call return a few
-// hundred names.
-const direntBuffer = 32 << 10
-
-var direntBuffers = sync.Pool{New: func() any { return new([direntBuffer]byte) }}
-
 // ReadDir lists a directory, sorted by name. An entry that is removed during the call is left out.
 func (d *Disk) ReadDir(t *task.T, name string) ([]disk.Info, error) {
 	adm := d.admission(name)
@@ -34,6 +28,7 @@ func (d *Disk) ReadDir(t *task.T, name string) ([]disk.Info, error) {
 	if err != nil {
 		return nil, fail("read directory", name, err)
 	}
+	slices.Sort(names)
 	infos := make([]disk.Info, 0, len(names))
 	for _, n := range names {
 		var st unix.Stat_t
@@ -52,25 +47,14 @@ func (d *Disk) ReadDir(t *task.T, name string) ([]disk.Info, error) {
 	return infos, nil
 }
 
-func readNames(fd int) ([]string, error) {
-	buf := direntBuffers.Get().(*[direntBuffer]byte)
-	defer direntBuffers.Put(buf)
-	names := make([]string, 0, 8)
-	for {
-		n, err := unix.ReadDirent(fd, buf[:])
-		if err == unix.EINTR {
-			continue
-		}
-		if err != nil {
-			return nil, err
-		}
-		if n <= 0 {
-			break
-		}
-		_, _, names = unix.ParseDirent(buf[:n], -1, names)
+// IgnoresCase implements disk.CaseProber. It does not compare inode numbers, because FUSE gives each spelling its own.
+func (d *Disk) IgnoresCase(t *task.T, name string) bool {
+	dir, upper := path.Dir(name), strings.ToUpper(path.Base(name))
+	if _, err := d.Stat(t, path.Join(dir, upper)); err != nil {
+		return false
 	}
-	slices.SortFunc(names, strings.Compare)
-	return names, nil
+	entries, _ := d.ReadDir(t, dir) // without a list, the usual reason for the second name is assumed
+	return !slices.ContainsFunc(entries, func(in disk.Info) bool { return in.Name == upper })
 }
 
 // Lock locks a directory tree, and gives it a separate limit on concurrent system calls.

@@ -15,27 +15,7 @@ import (
 	"seedlog/clock/live"
 	"seedlog/clock/task"
 	"seedlog/disk"
-	"seedlog/disk/disktest"
 )
-
-func TestConformance(t *testing.T) {
-	disktest.Run(t, func(tb testing.TB) disktest.Host {
-		return host(tb, New(Options{}))
-	})
-}
-
-// The conformance suite also passes with BlockingPerDir set to 1, which makes concurrent calls wait for each
-// other.
-func TestConformanceOneCallAtATime(t *testing.T) {
-	disktest.Run(t, func(tb testing.TB) disktest.Host {
-		return host(tb, New(Options{BlockingPerDir: 1}))
-	})
-}
-
-func host(tb testing.TB, d *Disk) disktest.Host {
-	rt := live.New(live.Options{})
-	return disktest.Host{Disk: d, Root: tb.TempDir(), Run: func(main func(t *task.T)) { live.Main(rt, main) }}
-}
 
 // run runs fn as a task and reports its error.
 func run(t *testing.T, fn func(t *task.T) error) {

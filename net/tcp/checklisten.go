@@ -19,7 +19,10 @@ func (n *Network) CheckListen(_ *task.T, addr string) error {
 		if err != nil {
 			return err
 		}
-		closed := c.Control(func(fd uintptr) { err = syscall.Bind(int(fd), sockaddr(network, local)) })
+		if bindsOverlap && answers(local) {
+			return ErrnoInUse
+		}
+		closed := c.Control(func(fd uintptr) { err = bind(fd, sockaddr(network, local)) })
 		return cmp.Or(closed, err, errBound) // an error keeps the library from listening
 	}}
 	if _, err := config.Listen(context.Background(), "tcp", addr); !errors.Is(err, errBound) {

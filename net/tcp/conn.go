@@ -42,7 +42,7 @@ func (n *Network) newConn(c *stdnet.TCPConn) (*conn, error) {
 		readUntil: clock.Never, writeUntil: clock.Never,
 	}
 	cn.in.init()
-	cn.out.init(n.counters.newTally())
+	cn.out.init(c, n.counters.newTally())
 	return cn, nil
 }
 

@@ -4,8 +4,6 @@ import (
 	"crypto/tls"
 	"slices"
 
-	"golang.org/x/sys/unix"
-
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/net"
@@ -65,9 +63,7 @@ func (w *recordWriter) Read(p []byte) (int, error) {
 
 // Ended implements net.CloseDetector.
 func (c *conn) Ended() bool {
-	var ready int
-	err := c.raw.Control(func(fd uintptr) {
-		ready, _ = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: pollPeerClosed}}, 0)
-	})
-	return err != nil || ready > 0
+	var closed bool
+	err := c.raw.Control(func(fd uintptr) { closed = peerClosed(fd) })
+	return err != nil || closed
 }

@@ -11,7 +11,7 @@
 // A call that waits blocks its goroutine instead of parking the task, so it does not notice that the task's
 // group stops. Code that stops a group must close the group's connections.
 //
-// In the steady state neither Read nor Write allocates.
+// On Linux, neither Read nor Write allocates in the steady state. On macOS and Windows, file ranges are copied.
 package tcp
 
 import (
@@ -22,6 +22,7 @@ import (
 	"io"
 	stdnet "net"
 	"os"
+	"slices"
 	"syscall"
 	"time"
 
@@ -63,7 +64,7 @@ func (n *Network) Counters() *Counters { return n.counters.watch() }
 
 // Listen implements net.Network.
 func (n *Network) Listen(_ *task.T, addr string) (net.Listener, error) {
-	l, err := stdnet.Listen("tcp", addr)
+	l, err := ListenExclusive(addr)
 	if err != nil {
 		return nil, mapErr("listen", addr, err)
 	}
@@ -143,6 +144,7 @@ func mapErr(op, addr string, err error) error {
 	if err == io.EOF || err == nil {
 		return err
 	}
+	errno, _ := errors.AsType[syscall.Errno](err)
 	kind := net.ErrReset
 	switch {
 	case errors.Is(err, net.ErrCut), errors.Is(err, net.ErrClosed), errors.Is(err, net.ErrDNS):
@@ -151,12 +153,11 @@ func mapErr(op, addr string, err error) error {
 		kind = net.ErrClosed
 	case errors.Is(err, os.ErrDeadlineExceeded), op == "dial" && isTimeout(err):
 		kind = net.ErrTimeout
-	case errors.Is(err, syscall.EADDRINUSE):
+	case errno == ErrnoInUse:
 		kind = net.ErrInUse
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case errno == ErrnoRefused:
 		kind = net.ErrRefused
-	case errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE), errors.Is(err, io.ErrUnexpectedEOF),
-		errors.Is(err, syscall.ETIMEDOUT): // a TCP keep-alive timed out, not the caller's deadline, so report a reset
+	case slices.Contains(lostConnection, errno), errors.Is(err, io.ErrUnexpectedEOF):
 	default:
 		return fmt.Errorf("%s %s: %w", op, addr, err)
 	}

@@ -1,3 +1,5 @@
+//go:build unix
+
 package tcp_test
 
 import (
@@ -9,6 +11,7 @@ import (
 	"crypto/x509/pkix"
 	"math/big"
 	stdnet "net"
+	"runtime"
 	"testing"
 	"time"
 
@@ -149,6 +152,9 @@ func fetch(t *testing.T, n *tcp.Network, times int, wrap func(disk.File) disk.Fi
 }
 
 func TestPlaintextFetchLeavesBySendfileWithoutAllocation(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux uses sendfile")
+	}
 	n := tcp.New(tcp.Config{})
 	const times = 200
 	allocs := fetch(t, n, times, nil)

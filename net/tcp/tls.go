@@ -11,8 +11,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/net"
@@ -150,9 +148,8 @@ func (w *recordWriter) send(p []byte) (int, error) {
 	if !w.closing.Load() {
 		return w.Conn.Write(p)
 	}
-	// The connection is closing, so p is the close_notify alert. Send it without blocking, and drop it if the
-	// socket's buffer is full.
-	_ = w.raw.Control(func(fd uintptr) { _ = unix.Send(int(fd), p, unix.MSG_NOSIGNAL) })
+	// The connection is closing, so p is the close_notify alert. It is not worth waiting for.
+	w.sendIfRoom(p)
 	return 0, stdnet.ErrClosed
 }
 

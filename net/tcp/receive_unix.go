@@ -1,3 +1,5 @@
+//go:build unix
+
 package tcp
 
 import (
@@ -28,4 +30,10 @@ func (r *receiver) arrived(raw syscall.RawConn, p []byte) int {
 	_ = raw.Read(r.poll)
 	r.p = nil
 	return max(r.n, 0)
+}
+
+// peerClosed reports whether the peer has closed the connection. It does not wait.
+func peerClosed(fd uintptr) bool {
+	ready, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: pollPeerClosed}}, 0)
+	return ready > 0
 }
