@@ -1,7 +1,10 @@
 package node
 
 import (
+	"slices"
+
 	"seedlog/clock/task"
+	"seedlog/disk"
 	"seedlog/node/api"
 	"seedlog/node/control"
 	"seedlog/node/internal/failure/failover"
@@ -17,10 +20,13 @@ type controllerRole struct {
 	serving   *task.Group // the tasks that serve connections to the controller listeners
 }
 
-func newControllerRole(s *services) *controllerRole {
+func newControllerRole(t *task.T, s *services) *controllerRole {
 	host := control.New(s.env.RT, s.quorum, s.env.cfg, s.env.Rand("controller"))
 	host.Events, host.Audit = s.env.Events, s.env.audit
 	host.PlacementRand = s.env.PlacementRand
+	host.IgnoresCase = slices.ContainsFunc(s.env.cfg.LogDirs, func(dir string) bool {
+		return disk.IgnoresCase(t, s.env.Disk, dir+"/meta.properties")
+	})
 	return &controllerRole{services: s, host: host}
 }
 

@@ -60,7 +60,7 @@ func (p *process) start(t *task.T) error {
 	if err := p.open(t); err != nil {
 		return err
 	}
-	p.createRoles()
+	p.createRoles(t)
 	p.startTasks()
 	if p.controller != nil {
 		p.controller.serve()
@@ -126,10 +126,10 @@ func (p *process) openQuorum(t *task.T, cfg quorum.Config) error {
 // createRoles creates the broker and controller roles and subscribes the metadata listeners. Listeners see
 // each change in the order of subscription, which is chosen so that a broker updates its replicas before
 // requests see the new image.
-func (p *process) createRoles() {
+func (p *process) createRoles(t *task.T) {
 	var local *control.Host
 	if p.env.cfg.IsController {
-		p.controller = newControllerRole(&p.services)
+		p.controller = newControllerRole(t, &p.services)
 		local = p.controller.host
 	}
 	p.routers = newRouters(p.env, p.quorum, local, p.security.controllerClient)

@@ -387,6 +387,24 @@ func TestATruncationCutsRangesDespiteCacheEviction(t *testing.T) {
 	})
 }
 
+// caselessDisk finds a folder with a name in lower case under every spelling.
+type caselessDisk struct{ disk.Disk }
+
+func (d caselessDisk) Stat(t *task.T, path string) (disk.Info, error) {
+	return d.Disk.Stat(t, strings.ToLower(path))
+}
+
+func TestTheFolderOfATopicInAnotherCaseIsNotCalledForeign(t *testing.T) {
+	inLog(t, Config{}, func(tk *task.T, _ *machine, d *Dir, _ *Log) {
+		d.env.Disk = caselessDisk{d.env.Disk}
+		_, err := d.Create(tk, "A", [16]byte{2}, 0, Config{})
+		expectErr("creating A beside a", err, ErrExists)
+		if !strings.Contains(err.Error(), "is the folder a-0") {
+			panic(err)
+		}
+	})
+}
+
 // A directory can be opened only once, and its logs have unique names.
 func TestNamesAreExclusive(t *testing.T) {
 	inLog(t, Config{}, func(tk *task.T, m *machine, d *Dir, l *Log) {

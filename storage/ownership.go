@@ -109,7 +109,25 @@ func (d *Dir) claimName(t *task.T, path string) error {
 	if list, err := d.env.Disk.ReadDir(t, path); err == nil && len(list) == 0 {
 		return nil
 	}
+	if other := d.otherSpelling(t, path); other != "" {
+		return fmt.Errorf("%w: %s is the folder %s, because the file system ignores case; use another topic name", ErrExists, path, other)
+	}
 	return fmt.Errorf("%w: %s does not belong to this partition; move it out of the log directory", ErrExists, path)
+}
+
+// otherSpelling returns the name under which the directory lists an existing path, if that name differs in case.
+func (d *Dir) otherSpelling(t *task.T, path string) (other string) {
+	name := strings.TrimPrefix(path, d.path+"/")
+	list, _ := d.env.Disk.ReadDir(t, d.path) // the result only improves a message
+	for _, in := range list {
+		if in.Name == name {
+			return ""
+		}
+		if strings.EqualFold(in.Name, name) {
+			other = in.Name
+		}
+	}
+	return other
 }
 
 // warnForeign emits an event for a file or folder that the broker did not create, and so leaves untouched.

@@ -56,6 +56,8 @@ type Host struct {
 	Audit *audit.Trail
 	// PlacementRand is passed on in each [controller.Input]. It may be nil, and must be set before Run.
 	PlacementRand func(topic string) *rand.Rand
+	// IgnoresCase is passed on in each [controller.Input]. It must be set before Run.
+	IgnoresCase bool
 
 	q    *quorum.Host
 	cfg  *config.Config
@@ -348,7 +350,7 @@ func (h *Host) take() []*command {
 
 // decide handles the command c and stores its result in c. A returned error ends the controller's term.
 func (h *Host) decide(t *task.T, c *command) error {
-	in := controller.Input{Rand: h.rand, PlacementRand: h.PlacementRand, UnixMs: t.UnixMilli()}
+	in := controller.Input{Rand: h.rand, PlacementRand: h.PlacementRand, IgnoresCase: h.IgnoresCase, UnixMs: t.UnixMilli()}
 	req, err := h.admit(c.req, &in)
 	if err != nil {
 		c.fail(err)

@@ -72,6 +72,8 @@ type Input struct {
 	Rand       *rand.Rand
 	// PlacementRand returns the generator that places a topic's new partitions. If it is nil, Rand is used.
 	PlacementRand func(topic string) *rand.Rand
+	// IgnoresCase is true if the file system cannot tell the folder orders-0 from Orders-0.
+	IgnoresCase bool
 	// The quorum's kraft.version and the IDs of its other voters. UpdateFeatures and changes of settings need
 	// them, and the image lacks them.
 	KRaftVersion int16

@@ -48,6 +48,8 @@ func CheckTopicName(name string) string {
 type collisionIndex struct {
 	img   *meta.Image
 	names map[string]string
+	// byLowerCase has all topics. Only checkCase builds it.
+	byLowerCase map[string]string
 }
 
 func metricName(name string) string { return strings.ReplaceAll(name, ".", "_") }
@@ -55,6 +57,9 @@ func metricName(name string) string { return strings.ReplaceAll(name, ".", "_") 
 func (f *collisionIndex) add(name string) {
 	if f.names != nil && strings.ContainsAny(name, "._") {
 		f.names[metricName(name)] = name
+	}
+	if f.byLowerCase != nil {
+		f.byLowerCase[strings.ToLower(name)] = name
 	}
 }
 
@@ -71,6 +76,23 @@ func (f *collisionIndex) collision(name string) string {
 		}
 	}
 	return f.names[metricName(name)]
+}
+
+// checkCase refuses a name that differs only in case from that of another topic. Internal topics count before they exist.
+func (f *collisionIndex) checkCase(name string) *apiError {
+	if f.byLowerCase == nil {
+		f.byLowerCase = make(map[string]string)
+		for _, internal := range []string{"__cluster_metadata", "__transaction_state", meta.OffsetsTopic, meta.ShareStateTopic} {
+			f.byLowerCase[internal] = internal
+		}
+		for t := range f.img.Topics() {
+			f.byLowerCase[strings.ToLower(t.Name)] = t.Name
+		}
+	}
+	if other := f.byLowerCase[strings.ToLower(name)]; other != "" && other != name {
+		return failf(kerr.InvalidTopicException, "Topic '%s' collides with topic '%s', because the file system of log.dirs ignores case.", name, other)
+	}
+	return nil
 }
 
 // newTopic is a validated topic and the records that create it.
@@ -153,6 +175,11 @@ func (s *State) createTopic(img *meta.Image, taken *collisionIndex, req *kmsg.Cr
 	}
 	if err := checkNewName(img, taken, req.Topic, twice); err != nil {
 		return nil, err
+	}
+	if in.IgnoresCase {
+		if err := taken.checkCase(req.Topic); err != nil {
+			return nil, err
+		}
 	}
 	overrides, err := s.creationConfigs(req)
 	if err != nil {

@@ -103,6 +103,27 @@ func TestTopicsOfOneRequestSeeEachOther(t *testing.T) {
 	}
 }
 
+func TestNamesThatDifferInCaseCollideOnlyIfTheFileSystemIgnoresCase(t *testing.T) {
+	w := newWorld(t, nil)
+	w.start(1)
+	w.create("Orders", 1)
+	req := controllertest.CreateTopic("orders", 1, 1)
+	for _, name := range []string{"a.b", "A.b", "A_B", "__Cluster_Metadata", "__CONSUMER_OFFSETS", "__consumer_offsets"} {
+		req.Topics = append(req.Topics, controllertest.CreateTopic(name, 1, 1).Topics...)
+	}
+	for ignores, want := range map[bool][]string{false: nil, true: {"orders", "A.b", "__Cluster_Metadata", "__CONSUMER_OFFSETS"}} {
+		var refused []string
+		for _, x := range w.state.Decide(req, Input{Rand: w.rnd, IgnoresCase: ignores}).Response.(*kmsg.CreateTopicsResponse).Topics {
+			if x.ErrorCode != 0 {
+				refused = append(refused, x.Topic)
+			}
+		}
+		if !slices.Equal(refused, want) {
+			t.Errorf("with IgnoresCase=%v, it refuses %v, want %v", ignores, refused, want)
+		}
+	}
+}
+
 func TestManualAssignments(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(3)

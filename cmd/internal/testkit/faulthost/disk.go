@@ -64,6 +64,10 @@ func (d guardedDisk) Inodes(t *task.T, path string) (disk.Usage, error) {
 	return disk.Usage{}, nil
 }
 
+func (d guardedDisk) IgnoresCase(t *task.T, path string) bool {
+	return disk.IgnoresCase(t, d.Disk, path)
+}
+
 func (d guardedDisk) FileSizeLimit() int64 {
 	if limiter, ok := d.Disk.(disk.FileSizeLimiter); ok {
 		return limiter.FileSizeLimit()
