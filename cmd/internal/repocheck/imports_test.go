@@ -37,3 +37,15 @@ func TestOnlyPackagesThatNeedACloudLinkIt(t *testing.T) {
 		}
 	}
 }
+
+func TestTheTagNocloudLeavesTheSDKsOut(t *testing.T) {
+	out, err := exec.Command("go", "list", "-tags", "nocloud", "-deps", "./cmd/seedlog", "./cmd/seedlogtest").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range strings.Fields(string(out)) {
+		if in(cloudSDKs, path) {
+			t.Fatalf("a build with the tag nocloud links %s; instead: use it only through cloud.go in package stores", path)
+		}
+	}
+}

@@ -3,17 +3,13 @@ package s3store
 import (
 	"context"
 	"errors"
-	"os/exec"
 	"strings"
-	"syscall"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/credentials/processcreds"
 	"github.com/aws/aws-sdk-go-v2/credentials/stscreds"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
-	"github.com/google/shlex"
 )
 
 // processProvider returns the provider for a profile whose credentials come from a credential_process, either
@@ -45,17 +41,4 @@ func (p credentialProcess) Retrieve(ctx context.Context) (aws.Credentials, error
 		err = errors.New("the output of credential_process is not the JSON that AWS specifies")
 	}
 	return value, err
-}
-
-// NewCommand implements processcreds.NewCommandBuilder. When ctx ends, the command and its children are killed.
-func (p credentialProcess) NewCommand(ctx context.Context) (*exec.Cmd, error) {
-	args, err := shlex.Split(string(p))
-	if err != nil || len(args) == 0 {
-		return nil, errors.New("credential_process is empty or has an unclosed quote")
-	}
-	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	cmd.WaitDelay = time.Second
-	return cmd, nil
 }

@@ -9,10 +9,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"seedlog/cmd/internal/adapter/azurestore"
-	"seedlog/cmd/internal/adapter/dirstore"
-	"seedlog/cmd/internal/adapter/gcsstore"
-	"seedlog/cmd/internal/adapter/s3store"
 	"seedlog/disk/objstore"
 	"seedlog/node/config"
 )
@@ -24,7 +20,8 @@ func OpenSource(o config.ObjectStore) (store objstore.Store, release func(), err
 		return nil, nil, err
 	}
 	if o.Dir != "" {
-		return dirstore.NewReadOnly(o.Dir), func() {}, nil
+		store, err = openDir(o.Dir, true)
+		return store, func() {}, err
 	}
 	return openBucket(o)
 }
@@ -69,15 +66,7 @@ func dirWithin(inner, outer string) bool {
 // serverOf normalizes an endpoint, so that the usual spellings of one server's URL compare equal. It returns
 // one name for all endpoints of a cloud, because a bucket name means the same bucket on all of them.
 func serverOf(o config.ObjectStore) string {
-	endpoint := o.Endpoint
-	switch o.Service {
-	case config.StoreS3:
-		endpoint = cmp.Or(endpoint, s3store.DefaultEndpoint(), "https://s3.amazonaws.com")
-	case config.StoreAzure:
-		endpoint = cmp.Or(endpoint, azurestore.DefaultEndpoint(o.Account))
-	case config.StoreGCS:
-		endpoint = cmp.Or(endpoint, gcsstore.DefaultEndpoint)
-	}
+	endpoint := cmp.Or(o.Endpoint, defaultEndpoint(o))
 	u, err := url.Parse(strings.ToLower(endpoint))
 	if err != nil {
 		return endpoint

@@ -1,5 +1,5 @@
 // Package stores opens the object store that a node's settings name. It imports the SDKs of all three clouds, which
-// take long to compile and to link, so only packages that open a store import it.
+// take long to compile and to link, so only packages that open a store import it. The build tag nocloud leaves them out.
 package stores
 
 import (
@@ -7,15 +7,9 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"path"
 	"path/filepath"
 	"slices"
 
-	"seedlog/cmd/internal/adapter/azurestore"
-	"seedlog/cmd/internal/adapter/dirstore"
-	"seedlog/cmd/internal/adapter/gcsstore"
-	"seedlog/cmd/internal/adapter/httpstore"
-	"seedlog/cmd/internal/adapter/s3store"
 	"seedlog/disk/objstore"
 	"seedlog/node/config"
 )
@@ -64,9 +58,9 @@ func Open(cfg *config.Config) (store objstore.Store, release func(), err error) 
 		return openBucket(o)
 	}
 	if o.Dir != "" {
-		store = dirstore.New(o.Dir)
+		store, err = openDir(o.Dir, false)
 	}
-	return store, func() {}, nil
+	return store, func() {}, err
 }
 
 // OpenForNode is like Open, for a node that is about to start. It creates remote.storage.dir, and
@@ -87,30 +81,4 @@ func OpenForNode(cfg *config.Config, log *slog.Logger) (store objstore.Store, re
 		}
 	}
 	return store, release, nil
-}
-
-// checksumProbe is the object with which a store finds out whether its service enforces CRC-32C.
-const checksumProbe = "probe/checksum"
-
-func openBucket(o config.ObjectStore) (store objstore.Store, release func(), err error) {
-	var service httpstore.Service
-	probe := path.Join(o.Prefix, checksumProbe)
-	switch o.Service {
-	case config.StoreS3:
-		service, err = s3store.New(s3store.Config{
-			Bucket: o.Bucket, Endpoint: o.Endpoint, Region: o.Region, InstanceMetadata: o.InstanceMetadata,
-			Profile: o.Profile, AddressingStyle: o.AddressingStyle, Encryption: o.SSEAlgorithm, KMSKeyID: o.KMSKeyID,
-		})
-	case config.StoreAzure:
-		probe = "" // Azure has no CRC-32C
-		service, err = azurestore.New(azurestore.Config{
-			Account: o.Account, Container: o.Bucket, Endpoint: o.Endpoint, AccountKey: o.AccountKey, SASToken: o.SASToken, WorkloadIdentity: o.InstanceMetadata,
-		})
-	case config.StoreGCS:
-		service, err = gcsstore.New(gcsstore.Config{Bucket: o.Bucket, Endpoint: o.Endpoint, CredentialsFile: o.CredentialsFile, WorkloadIdentity: o.InstanceMetadata})
-	}
-	if err != nil {
-		return nil, nil, fmt.Errorf("%s: %w", o.Service.Settings(), err)
-	}
-	return objstore.WithPrefix(httpstore.New(service, probe), o.Prefix), service.Close, nil
 }
