@@ -16,7 +16,8 @@ import (
 	"net"
 	"slices"
 	"sync"
-	"syscall"
+
+	"seedlog/net/tcp"
 )
 
 const (
@@ -75,7 +76,7 @@ func (f *finder) claim(port int) bool {
 	}
 	socket, err := net.ListenPacket("udp", fmt.Sprintf("127.0.0.1:%d", port))
 	if err != nil {
-		return !errors.Is(err, syscall.EADDRINUSE) // a sandbox without UDP has no claims
+		return !errors.Is(err, tcp.ErrnoInUse) // a sandbox without UDP has no claims
 	}
 	if len(f.claims) == claimsMax {
 		f.claims[0].socket.Close()
@@ -91,7 +92,7 @@ func (f *finder) firstUsed(from, n int) int {
 		if !f.claim(p) {
 			return p
 		}
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", p))
+		l, err := tcp.ListenExclusive(fmt.Sprintf("127.0.0.1:%d", p))
 		if err != nil {
 			return p
 		}

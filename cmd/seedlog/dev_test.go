@@ -339,3 +339,25 @@ func TestDevStartsANodeAgain(t *testing.T) {
 		t.Errorf("it came back with %q: %s", out, &d.stderr)
 	}
 }
+
+func TestNodesStopWhenDevIsKilled(t *testing.T) {
+	t.Parallel()
+	d := startDev(t, 3, "-1s", longSession)
+	d.proc.Kill()
+	d.proc = nil
+	stoppedCleanly := func(n *localnode.Node) bool {
+		_, err := os.Stat(n.Data() + "/.kafka_cleanshutdown")
+		return err == nil
+	}
+	deadline := time.Now().Add(waitTimeout)
+	for _, n := range d.nodes {
+		for !stoppedCleanly(n) {
+			if time.Now().After(deadline) {
+				d.kill(n.ID)
+				t.Errorf("node %d outlives dev:\n%s", n.ID, d.log(n.ID))
+				break
+			}
+			time.Sleep(20 * time.Millisecond)
+		}
+	}
+}

@@ -30,6 +30,7 @@ import (
 	"seedlog/cmd/seedlog/internal/ui"
 	"seedlog/cmd/seedlog/internal/user"
 	"seedlog/cmd/seedlog/internal/verify"
+	"seedlog/disk/osfs"
 )
 
 func main() {
@@ -79,6 +80,9 @@ func main() {
 		bench.Command(),
 		versionCommand(),
 	)
+	if !osfs.Supported {
+		refuseDiskCommands(root)
+	}
 	stdout := new(cli.Stdout)
 	root.SetOut(stdout)
 	os.Exit(stdout.ExitCode(cli.Execute(root)))

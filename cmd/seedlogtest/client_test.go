@@ -15,6 +15,7 @@ import (
 
 	"seedlog/cmd/internal/harness/rawclient"
 	"seedlog/cmd/seedlogtest"
+	"seedlog/disk/osfs"
 	"seedlog/storage/record"
 )
 
@@ -167,5 +168,12 @@ func (c client) expectNoFindings() {
 	c.t.Helper()
 	for _, finding := range c.Report() {
 		c.t.Error(finding)
+	}
+}
+
+func needsDisk(t *testing.T) {
+	t.Helper()
+	if !osfs.Supported {
+		t.Skip("nodes have no directories on this system")
 	}
 }

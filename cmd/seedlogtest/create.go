@@ -11,6 +11,7 @@ import (
 	"seedlog/cmd/internal/testkit/inmemory"
 	"seedlog/cmd/internal/testkit/testbed"
 	"seedlog/cmd/internal/testkit/testcluster"
+	"seedlog/disk/osfs"
 	"seedlog/node/config"
 )
 
@@ -43,15 +44,18 @@ func (c *Cluster) bedConfig(o options) testbed.Config {
 	if o.chaos != nil {
 		cfg.Spec.PlacementSeed = &o.chaos.Seed
 	}
+	cfg.DiskBytes = inmemory.DefaultDiskBytes
 	if !o.inMemory {
-		cfg.NewDir = c.tb.TempDir
+		if osfs.Supported {
+			cfg.NewDir = c.tb.TempDir
+		}
 		return cfg
 	}
 	var latency time.Duration
 	if c.virtual {
 		latency = virtualLatency
 	}
-	cfg.Spec.Network, cfg.DiskBytes, cfg.Check = inmemory.NewNetwork(latency), inmemory.DefaultDiskBytes, checkInMemory
+	cfg.Spec.Network, cfg.Check = inmemory.NewNetwork(latency), checkInMemory
 	return cfg
 }
 

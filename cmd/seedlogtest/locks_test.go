@@ -72,6 +72,7 @@ func startCounted(t *testing.T, rt *lockCounter) string {
 // There must be no single mutex that all requests take. The test counts acquisitions, because contention would
 // not show on a machine with few cores.
 func TestSmallProducesAndFetchesShareNoLock(t *testing.T) {
+	needsDisk(t)
 	const partitions, times = 96, 10
 	rt := &lockCounter{Runtime: live.New(live.Options{}), counts: map[*task.Mutex]int{}}
 	streams := openStreams(t, startCounted(t, rt), partitions, 1)

@@ -149,6 +149,7 @@ func TestAGroupWaitsForTheMirrorThatMayHaveItsOutput(t *testing.T) {
 }
 
 func TestATruncationIsRememberedAfterItsTracesAreDeleted(t *testing.T) {
+	needsDisk(t)
 	src, dst := startSites(t, 1)
 	dir, old := src.Node(1).Dir(), t.TempDir()
 	src.Stop()

@@ -330,6 +330,7 @@ func TestOneLocalRetentionLimitReplacesBothOfTheSource(t *testing.T) {
 }
 
 func TestASourceOnOldDisksDoesNotPassOnItsRetention(t *testing.T) {
+	needsDisk(t)
 	src, dst := startSites(t, 1)
 	dir, old := src.Node(1).Dir(), t.TempDir()
 	src.Stop()

@@ -111,6 +111,7 @@ func TestOptionsThatCannotWorkFailTheTest(t *testing.T) {
 }
 
 func TestPowerOffNeedsMemory(t *testing.T) {
+	needsDisk(t)
 	expectFailure(t, "start the cluster with InMemory", func(r *recorder) { seedlogtest.Start(r).Node(1).PowerOff() })
 }
 

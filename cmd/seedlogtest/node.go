@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"seedlog/cmd/internal/testkit/testcluster"
+	"seedlog/disk/osfs"
 )
 
 // Node is one node of a [Cluster].
@@ -17,9 +18,9 @@ type Node struct {
 // Addr returns the node's client address as host:port.
 func (n *Node) Addr() string { return n.addr }
 
-// Dir returns the node's log directory. With [InMemory] there is none, and the test fails.
+// Dir returns the node's log directory. With [InMemory] and on Windows there is none, and the test fails.
 func (n *Node) Dir() string {
-	if n.cluster.inMemory {
+	if n.cluster.inMemory || !osfs.Supported {
 		n.cluster.tb.Helper()
 		n.cluster.must(errors.New("a node in memory has no directory"))
 	}

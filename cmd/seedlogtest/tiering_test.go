@@ -12,6 +12,7 @@ import (
 )
 
 func TestATopicIsTieredToADirectory(t *testing.T) {
+	needsDisk(t)
 	dir := filepath.Join(t.TempDir(), "new")
 	c := seedlogtest.Start(t, seedlogtest.Setting("remote.log.storage.system.enable", "true"), seedlogtest.Setting("remote.storage.dir", dir),
 		seedlogtest.Setting("remote.log.manager.task.interval.ms", "50"), seedlogtest.Setting("log.retention.check.interval.ms", "50"))

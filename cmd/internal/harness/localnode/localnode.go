@@ -17,11 +17,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/internal/adapter/livenode"
+	"seedlog/cmd/internal/harness/child"
 	"seedlog/cmd/port"
 )
 
@@ -132,7 +132,7 @@ func (n *Node) Command(args ...string) *exec.Cmd {
 // Format runs a [Node.Command] that formats the data directory.
 func (n *Node) Format(args ...string) error {
 	cmd := n.Command(args...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // Ctrl-C must not reach it, because a partly formatted cluster cannot start
+	cmd.SysProcAttr = child.Attributes(0) // Ctrl-C must not reach it, because a partly formatted cluster cannot start
 	if output, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("formatting %s: %s", n.Dir, cmp.Or(strings.TrimSpace(string(output)), err.Error()))
 	}

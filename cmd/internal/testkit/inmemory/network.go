@@ -16,6 +16,7 @@ import (
 	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/net"
+	"seedlog/net/tcp"
 )
 
 // Ephemeral ports are assigned in sequence from Linux's default range.
@@ -78,7 +79,7 @@ func (n *Network) DialContext(ctx context.Context, network, addr string) (stdnet
 		if c := n.connect(address(addr)); c != nil {
 			return c, nil
 		}
-		err = asSyscallError("connect", syscall.ECONNREFUSED)
+		err = asSyscallError("connect", tcp.ErrnoRefused)
 	}
 	return nil, &stdnet.OpError{Op: "dial", Net: network, Addr: address(addr), Err: err}
 }

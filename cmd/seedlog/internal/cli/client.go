@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,6 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"seedlog/disk/osfs"
+	"seedlog/net/tcp"
 	"seedlog/node/config"
 )
 
@@ -132,7 +133,7 @@ func (f *ClientFlags) Connect(c *cobra.Command, fn func(ctx context.Context, cl 
 func Explain(err error, brokers []string) error {
 	err = nameFailedBrokers(err)
 	switch {
-	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET):
+	case errors.Is(err, io.EOF), errors.Is(err, tcp.ErrnoReset):
 		return fmt.Errorf("the broker closed the connection; check that -b names no controller listener, and if the listener uses TLS or SASL, set security.protocol with --command-config: %w", err)
 	case isAny(err, kerr.RequestTimedOut, kerr.NotController, kerr.CoordinatorNotAvailable, kerr.LeaderNotAvailable):
 		return fmt.Errorf("%w (`seedlog cluster health` shows whether a controller or a leader is missing)", err)
@@ -142,7 +143,7 @@ func Explain(err error, brokers []string) error {
 	op, _ := errors.AsType[*net.OpError](err)
 	// Match the text, because some client errors do not wrap their cause. Requiring "dial tcp" rules out a
 	// "connection refused" inside an error message that a broker sent.
-	refused := strings.Contains(err.Error(), "dial tcp") && strings.Contains(err.Error(), "connection refused")
+	refused := strings.Contains(err.Error(), "dial tcp") && strings.Contains(err.Error(), tcp.ErrnoRefused.Error())
 	switch {
 	case op != nil && op.Op == "read" && op.Timeout():
 		return fmt.Errorf("a node accepted the connection and did not respond: it hangs, is starting or has no controller; look for node-waiting in its log: %w", err)
@@ -153,7 +154,12 @@ func Explain(err error, brokers []string) error {
 	case !refused:
 		return err
 	}
-	return fmt.Errorf("no broker answers at %s: start one with `seedlog start`, or name yours with -b; if it is starting, look for node-waiting in its log", strings.Join(brokers, ","))
+	start := "start"
+	if !osfs.Supported {
+		start = "fixture"
+	}
+	return fmt.Errorf("no broker answers at %s: start one with `seedlog %s`, or name yours with -b; if it is starting, look for node-waiting in its log",
+		strings.Join(brokers, ","), start)
 }
 
 // nameFailedBrokers prefixes err with the IDs of the brokers that failed, if err is from a request that kadm

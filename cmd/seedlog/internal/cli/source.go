@@ -6,10 +6,11 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"syscall"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/net/tcp"
 )
 
 // SourceFlags holds the flags of a command that also reads a second cluster.
@@ -38,7 +39,7 @@ func (f *SourceFlags) Connect(ctx context.Context, fn func(cl *kgo.Client) error
 	if err = dropSilentSeeds(ctx, cl, addresses(f.client.Brokers)); err == nil {
 		err = fn(cl)
 	}
-	if isAny(err, io.EOF, syscall.ECONNRESET) {
+	if isAny(err, io.EOF, tcp.ErrnoReset) {
 		err = errors.Join(err, errors.New("if the listener uses TLS or SASL, set security.protocol with --from-config"))
 	}
 	if err != nil {

@@ -2,16 +2,12 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
-	"runtime"
 	"sync/atomic"
 	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"seedlog/cmd/internal/backoff"
 )
@@ -33,7 +29,7 @@ func (s *Stdout) Write(b []byte) (int, error) {
 	s.begun.Add(1)
 	defer s.ended.Add(1)
 	n, err := os.Stdout.Write(b)
-	if err != nil && !errors.Is(err, syscall.EPIPE) { // a reader that closes the pipe wants no more
+	if err != nil && !IsClosedPipe(err) { // a reader that closes the pipe wants no more
 		s.failure.CompareAndSwap(nil, new(err))
 	}
 	return n, err
@@ -79,13 +75,4 @@ func UntilClosed(parent context.Context, out io.Writer) (context.Context, contex
 		}()
 	}
 	return ctx, func() { cancel(nil) }
-}
-
-func readerIsGone(f descriptor) bool {
-	polled := []unix.PollFd{{Fd: int32(f.Fd())}}
-	if runtime.GOOS == "darwin" {
-		polled[0].Events = unix.POLLOUT // macOS reports a hang-up only to a caller that waits for some event
-	}
-	_, err := unix.Poll(polled, 0)
-	return err == nil && polled[0].Revents&(unix.POLLERR|unix.POLLHUP) != 0
 }

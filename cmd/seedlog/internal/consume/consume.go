@@ -195,7 +195,7 @@ func (r *reader) readPartitions(ctx context.Context) (err error) {
 func (f *consumeFlags) outcome(ctx context.Context, err error) error {
 	_, isOutput := errors.AsType[*fs.PathError](err) // a connection to a broker can fail with EPIPE too
 	switch {
-	case err == nil, isOutput && errors.Is(err, syscall.EPIPE), errors.Is(context.Cause(ctx), syscall.EPIPE):
+	case err == nil, isOutput && cli.IsClosedPipe(err), errors.Is(context.Cause(ctx), syscall.EPIPE):
 		return nil
 	case ctx.Err() == nil || isOutput:
 		return err

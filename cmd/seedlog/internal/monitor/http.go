@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
 	"net/http/pprof"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"seedlog/clock/live"
+	"seedlog/net/tcp"
 	"seedlog/node"
 	"seedlog/node/config"
 )
@@ -19,7 +19,7 @@ import (
 // Serve serves n's metrics and health checks over HTTP until the returned server is closed. It may be called
 // before n has started.
 func (m *Metrics) Serve(rt *live.Runtime, n *node.Node, cfg config.Monitoring, log *slog.Logger) (*http.Server, error) {
-	ln, err := net.Listen("tcp", cfg.HTTPAddress)
+	ln, err := tcp.ListenExclusive(cfg.HTTPAddress)
 	if err != nil {
 		return nil, fmt.Errorf("http.address (--http) must be a free host:port: %w", err)
 	}

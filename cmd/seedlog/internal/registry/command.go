@@ -17,6 +17,7 @@ import (
 	"seedlog/cmd/internal/registry"
 	"seedlog/cmd/internal/registry/store"
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/net/tcp"
 )
 
 // reportEvery is how often a starting registry says what it waits for.
@@ -121,7 +122,7 @@ func (f *flags) open(log *slog.Logger) (listener net.Listener, url string, err e
 			return nil, "", err
 		}
 	}
-	if listener, err = net.ListenTCP("tcp", address); err != nil {
+	if listener, err = tcp.ListenExclusive(address.String()); err != nil {
 		return nil, "", err
 	}
 	if pair == nil {

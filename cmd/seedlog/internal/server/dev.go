@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -29,6 +28,7 @@ import (
 	"seedlog/cmd/seedlog/internal/devchaos"
 	"seedlog/cmd/seedlog/internal/schemas"
 	"seedlog/cmd/seedlog/internal/ui"
+	"seedlog/net/tcp"
 	"seedlog/node/config"
 )
 
@@ -171,8 +171,8 @@ func (f *DevFlags) run(c *cobra.Command) (err error) {
 // checkPorts fails if another program listens on a node's port. If that is a cluster, announce would take it for this one.
 func (f *DevFlags) checkPorts() error {
 	for port := f.Port; port < f.Port+2*f.Nodes; port++ {
-		ln, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
-		if errors.Is(err, syscall.EADDRINUSE) {
+		ln, err := tcp.ListenExclusive(fmt.Sprint("127.0.0.1:", port))
+		if errors.Is(err, tcp.ErrnoInUse) {
 			return fmt.Errorf("port %d is in use, and the nodes need %d to %d: stop the other program, or choose another --port", port, f.Port, f.Port+2*f.Nodes-1)
 		} else if err == nil {
 			ln.Close()
@@ -221,9 +221,9 @@ func isFormatted(dir string) bool {
 
 // devSettings returns the lines of a node's properties file. The values of --set come last.
 func devSettings(n *localnode.Node, http string, set []string) []string {
-	var own []string
+	own := laptopSettings(runtime.GOOS)
 	if http != "" {
-		own = []string{"http.address=" + http}
+		own = append(own, "http.address="+http)
 	}
 	return slices.Concat([]string{"# Written by seedlog dev at each start."}, n.Settings(localnode.Dynamic, own...), set)
 }
@@ -272,12 +272,12 @@ func exitSignal(err error) syscall.Signal {
 // runOnce runs the node's process until it exits. When ctx ends, it stops the process cleanly.
 func runOnce(ctx context.Context, self string, n *localnode.Node, stderr *syncPrinter) error {
 	cmd := n.Command(self, "start", "--dev", "--config")
-	// The node has its own process group, so Ctrl-C reaches only this process, which then stops the node. The
-	// kernel also sends the node SIGTERM when the OS thread that started it ends. Lock this goroutine to that
-	// thread to keep the thread alive until the node exits.
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	cmd.SysProcAttr = child.Attributes(syscall.SIGTERM)
+	cmd.SysProcAttr = child.Attributes(0) // Ctrl-C reaches only this process, which then stops the node
+	input, err := cmd.StdinPipe()
+	if err != nil {
+		return err
+	}
+	defer input.Close()
 	p, err := child.Start(cmd, child.Options{Log: n.Log()})
 	if err != nil {
 		return err
@@ -288,16 +288,9 @@ func runOnce(ctx context.Context, self string, n *localnode.Node, stderr *syncPr
 		return p.Wait()
 	case <-ctx.Done():
 	}
-	for exited := false; !exited; {
-		_ = p.Signal(clusterStops) // the process may have exited
-		select {
-		case <-p.Exited():
-			exited = true
-		case <-time.After(50 * time.Millisecond): // a node ignores the signal until it has read its settings
-		}
-	}
+	input.Close() // see stopWithDev
 	err = p.Wait()
-	if exitSignal(err) == syscall.SIGTERM || exitSignal(err) == clusterStops {
+	if exitSignal(err) == syscall.SIGTERM {
 		return nil // the node died before it installed its signal handler, so it had not opened any data yet
 	}
 	return err

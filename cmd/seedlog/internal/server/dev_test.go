@@ -1,6 +1,7 @@
 package server
 
 import (
+	"log/slog"
 	"os"
 	"testing"
 
@@ -28,5 +29,18 @@ func TestSettingsOfDev(t *testing.T) {
 	}
 	if cfg.NodeID != 2 || cfg.NumPartitions != 4 || cfg.LogDirs[0] != n.Data() || cfg.Topic(nil).MinInsyncReplicas != 2 {
 		t.Errorf("the node would run with other settings: %+v", cfg)
+	}
+}
+
+func TestOnlyMacOSHasSmallInternalTopics(t *testing.T) {
+	for system, want := range map[string]int32{"linux": 50, "darwin": 3} {
+		f := NodeFlags{base: quickStart, set: laptopSettings(system)}
+		cfg, err := f.Load(slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if cfg.OffsetsTopicPartitions != want || cfg.TxnTopicPartitions != want {
+			t.Errorf("%s has %d and %d partitions, want %d", system, cfg.OffsetsTopicPartitions, cfg.TxnTopicPartitions, want)
+		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/net/tcp"
 )
 
 const (
@@ -40,7 +41,7 @@ func httpAddresses(first string, nodes int) ([]string, error) {
 func (f *DevFlags) httpPortsFree() bool {
 	addresses, err := httpAddresses(f.http, f.Nodes)
 	for _, address := range addresses {
-		ln, err := net.Listen("tcp", address)
+		ln, err := tcp.ListenExclusive(address)
 		if err != nil {
 			return false
 		}

@@ -10,6 +10,7 @@ import (
 
 	"seedlog/cmd/internal/registry"
 	"seedlog/cmd/seedlog/internal/cli"
+	"seedlog/net/tcp"
 )
 
 // embeddedRegistry is a schema registry without logins, in the process of `seedlog dev` or of the test image.
@@ -59,7 +60,7 @@ func (f *DevFlags) startRegistry(c *cobra.Command, stderr *syncPrinter, brokers 
 	if r.address == "" {
 		return nil
 	}
-	listener, err := net.Listen("tcp", r.address)
+	listener, err := tcp.ListenExclusive(r.address)
 	if err != nil && !c.Flags().Changed("registry") {
 		stderr.printf("warning: the schema registry cannot use its default address: %v; using a free loopback port\n", err)
 		listener, err = net.Listen("tcp", anyLoopbackPort)

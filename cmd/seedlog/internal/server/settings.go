@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net"
 	"os"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -29,6 +30,15 @@ var quickStart = map[string]string{
 	"share.coordinator.state.topic.replication.factor": "1",
 	"share.coordinator.state.topic.min.isr":            "1",
 	"group.initial.rebalance.delay.ms":                 "0",
+}
+
+// laptopSettings returns what a system adds to quickStart and to the settings of `seedlog dev`, as name=value. On macOS each
+// sync empties the drive's cache, so the first group or transaction would wait seconds for 50 new partitions.
+func laptopSettings(system string) []string {
+	if system != "darwin" {
+		return nil
+	}
+	return []string{"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3", "share.coordinator.state.topic.num.partitions=3"}
 }
 
 // NodeFlags holds the command-line flags that determine a node's settings.
@@ -55,13 +65,12 @@ func (f *NodeFlags) Register(c *cobra.Command) {
 // properties returns the node's settings. It starts from f.base, the properties file or quickStart, and
 // applies the command-line flags on top.
 func (f *NodeFlags) properties() (map[string]string, error) {
-	props := make(map[string]string)
+	props, set := make(map[string]string), f.set
 	if f.base != nil {
 		maps.Copy(props, f.base)
 	} else if f.file == "" {
-		for k, v := range quickStart {
-			props[k] = v
-		}
+		maps.Copy(props, quickStart)
+		set = append(laptopSettings(runtime.GOOS), set...)
 	} else {
 		var err error
 		if f.source, err = cli.ReadPropertiesFile(f.file); err != nil {
@@ -77,7 +86,7 @@ func (f *NodeFlags) properties() (map[string]string, error) {
 	if f.listen != "" {
 		props["listeners"] = "PLAINTEXT://" + f.listen
 	}
-	for _, kv := range f.set {
+	for _, kv := range set {
 		k, v, err := cli.SplitSetting(kv)
 		if err != nil {
 			return nil, err

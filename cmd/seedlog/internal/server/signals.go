@@ -1,6 +1,7 @@
 package server
 
 import (
+	"io"
 	"log/slog"
 	"os"
 	"os/signal"
@@ -20,16 +21,10 @@ func ignoreHangupWithoutTerminal() {
 	_ = terminal.Close()
 }
 
-// clusterStops tells a node of `seedlog dev` to stop together with all others. Other nodes ignore the signal.
-const clusterStops = syscall.SIGUSR2
-
 // stopSignals returns a channel with the signals that stop a node.
-func stopSignals(dev bool) <-chan os.Signal {
+func stopSignals() <-chan os.Signal {
 	signals := make(chan os.Signal, 4)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
-	if dev {
-		signal.Notify(signals, clusterStops)
-	}
 	if !signal.Ignored(syscall.SIGHUP) { // Notify would undo nohup and ignoreHangupWithoutTerminal
 		signal.Notify(signals, syscall.SIGHUP)
 	}
@@ -41,10 +36,6 @@ func stopSignals(dev bool) <-chan os.Signal {
 func stopOn(signals <-chan os.Signal, n *node.Node, log *slog.Logger) {
 	terminating := false
 	for s := range signals {
-		if s == clusterStops {
-			n.StopWithCluster()
-			continue
-		}
 		if s != syscall.SIGHUP {
 			if terminating {
 				log.Error("exiting at a second signal; the next start will recover the logs")
@@ -55,4 +46,14 @@ func stopOn(signals <-chan os.Signal, n *node.Node, log *slog.Logger) {
 		log.Info("stopping", "signal", s.String())
 		n.Stop()
 	}
+}
+
+// stopWithDev stops a node of `seedlog dev`, together with all others, when that command closes the node's standard
+// input. The system also closes that pipe if the command is killed.
+func stopWithDev(n *node.Node) {
+	if input, err := os.Stdin.Stat(); err != nil || input.Mode()&os.ModeNamedPipe == 0 {
+		return // the node was started by hand
+	}
+	_, _ = io.Copy(io.Discard, os.Stdin)
+	n.StopWithCluster()
 }

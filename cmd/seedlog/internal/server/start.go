@@ -5,9 +5,6 @@ import (
 	"cmp"
 	"log/slog"
 	"os"
-	"runtime"
-	"strconv"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -126,7 +123,7 @@ func (f *startFlags) serve(log *slog.Logger) error {
 	}
 	defer release()
 	host.Objects, host.ReadSettings = objects, f.reread
-	signals := stopSignals(f.dev)
+	signals := stopSignals()
 	var metrics *monitor.Metrics
 	if cfg.HTTPAddress != "" {
 		metrics = monitor.Instrument(&host)
@@ -142,23 +139,10 @@ func (f *startFlags) serve(log *slog.Logger) error {
 		defer server.Close()
 	}
 	go stopOn(signals, n, log)
+	if f.dev {
+		go stopWithDev(n)
+	}
 	finish := f.declarations.start(n, log)
 	err = service.Run(rt, n, log)
 	return cmp.Or(finish(), err)
-}
-
-// raiseDescriptors raises the soft limit of open files to the hard limit, because partitions and connections
-// need descriptors.
-func raiseDescriptors(log *slog.Logger) {
-	if runtime.GOOS == "darwin" {
-		return // the Go runtime has already raised the soft limit to kern.maxfilesperproc, the real maximum
-	}
-	var l syscall.Rlimit
-	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l); err != nil || l.Cur >= l.Max {
-		return
-	}
-	l.Cur = l.Max
-	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &l); err != nil {
-		log.Warn("cannot raise the limit of open files", "limit", strconv.FormatUint(l.Max, 10), "error", err)
-	}
 }

@@ -14,6 +14,7 @@ import (
 	"seedlog/cmd/internal/testkit/timeline"
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/schemas"
+	"seedlog/net/tcp"
 )
 
 const (
@@ -62,7 +63,7 @@ func Listen(cfg Config) (*Console, error) {
 	if err != nil {
 		return nil, err
 	}
-	listener, err := net.ListenTCP("tcp", address)
+	listener, err := tcp.ListenExclusive(address.String())
 	if err != nil {
 		clients.close()
 		return nil, fmt.Errorf("the console needs a free address: %w", err)

@@ -1,3 +1,5 @@
+//go:build !linux
+
 package bench
 
 import (
@@ -6,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// These benchmarks are only stubs on macOS, because they need Linux's epoll, /proc, /dev/shm or posix_fadvise.
+// These benchmarks are refused on other systems, because they need Linux's epoll, /proc, /dev/shm or posix_fadvise.
 
 func benchLimitsCommand() *cobra.Command  { return linuxOnly("limits") }
 func benchClusterCommand() *cobra.Command { return linuxOnly("cluster") }

@@ -1,0 +1,18 @@
+package platform
+
+import (
+	"os"
+	"testing"
+)
+
+func TestCommandsThatNeedADataDirectoryAreRefused(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, line := range []string{
+		"start", "dev", "dev --chaos", "dev --chaos -- cmd", "container", "testcontainer", "storage format", "storage check data", "log repair data/orders-0",
+	} {
+		fails(t, line, "does not work on Windows")
+	}
+	if files, err := os.ReadDir("."); err != nil || len(files) > 0 {
+		t.Errorf("the commands have left %v (%v)", files, err)
+	}
+}
