@@ -71,6 +71,7 @@ func TestDevTestsAService(t *testing.T) {
 		feed    = `printf 'a:1\nb:2\n' | "$SEEDLOG" produce in -q -f '%k:%v\n' -b $SEEDLOG_BOOTSTRAP_SERVERS`
 		consume = `"$0" consume in -o start -f '%k:%v\n' $b`
 		produce = `"$0" produce out -q -f '%k:%v\n' $b`
+		copies  = consume + " | " + produce
 	)
 	for name, c := range map[string]struct {
 		flags, input, script string
@@ -81,8 +82,13 @@ func TestDevTestsAService(t *testing.T) {
 		"slow":                {"--expect-exactly-once in:out", feed, consume + " | (sleep 2; " + produce + ")", 0, "report: no findings"},
 		"repeats at restarts": {"--expect-exactly-once in:out --kill-program 1", feed, consume + " | " + produce, 1, `repeated-keys: topic "out" repeats`},
 		"crashes once":        {"--expect-at-least-once in:out --restart-program", feed, `[ $SEEDLOG_RESTARTS = 1 ] || { ` + consume + ` -n 1; exit 3; }; ` + consume + " | " + produce, 0, "exit status 3; start it again"},
-		"never connects":      {"", feed, "wait", 1, "never connected"},
+		"never connects":      {"--wait 1s", feed, "wait", 1, "never connected"},
 		"shuts down slowly":   {"--expect-at-least-once in:out", feed, `(trap 'sleep 0.5; echo shut down; exit' TERM; ` + consume + " | " + produce + ` & wait) & wait`, 0, "shut down\n"},
+		"reads another topic": {"--wait 1s", feed, `"$0" topic create other $b; "$0" consume other $b`, 1, `fetched none of the 2 records of topic "in"`},
+		"fails at its end":    {"--expect-at-least-once in:out", feed, "trap 'exit 3' TERM; " + copies + " & wait", 1, "at its shutdown: exit status 3"},
+		"ends with 143":       {"--expect-at-least-once in:out --check true", feed, "trap 'exit 143' TERM; " + copies + " & wait", 0, "verified: the check passed"},
+		"fails its check":     {"--expect-at-least-once in:out --check false", feed, copies, 1, "FAILED: the check failed: exit status 1"},
+		"has no transactions": {"--expect-at-least-once in:out --program-faults aborts", feed, copies, 1, "none of the faults [aborts] has hit"},
 		"exits":               {"", feed, consume + " -e; exit 0", 1, "with --input it must run until it is stopped"},
 		"has a bad input":     {"--expect-at-least-once in:out", "exit 4", consume, 1, "the input command failed: exit status 4"},
 	} {
@@ -93,6 +99,25 @@ func TestDevTestsAService(t *testing.T) {
 				t.Errorf("%v, want exit code %d and %q:\n%s", dev.ProcessState, c.code, c.want, out)
 			}
 		})
+	}
+}
+
+func TestSeedsRunSideBySideUnlessTheyShareAFile(t *testing.T) {
+	t.Parallel()
+	const script = `b="-b $SEEDLOG_BOOTSTRAP_SERVERS"; echo $SEEDLOG_SEED >> "$SEEDLOG_SCRATCH/starts"; touch started$SEEDLOG_SEED
+[ $SEEDLOG_RESTARTS = 1 ] || { "$0" topic create t $b; (seq 99; sleep 1000) | "$0" produce t $b; }; `
+	const check = `[ "$(uniq -c "$SEEDLOG_SCRATCH/starts" | xargs)" = "2 $SEEDLOG_SEED" ]`
+	for script, serial := range map[string]bool{
+		script + "until [ -e started2 ]; do sleep 0.1; done":                          false,
+		"exec 3>> database; " + script + "[ $SEEDLOG_SEED = 2 ] || [ ! -e started2 ]": true,
+	} {
+		cmd := seedlogCommand(t.Context(), t, strings.Fields("test --nodes 1 --seeds 1-2 --chaos-interval 1h --program-faults restarts --timeout 2m")...)
+		cmd.Args, cmd.Dir = append(cmd.Args, "--check", check, "--", "sh", "-c", script, cmd.Path), t.TempDir()
+		out, err := cmd.CombinedOutput()
+		_, rest, _ := strings.Cut(string(out), "seed 1: passed")
+		if err != nil || !strings.Contains(rest, "seed 2: passed") || strings.Contains(string(out), "one after another") != serial {
+			t.Errorf("%v, want two passes, one after another: %v\n%s", err, serial, out)
+		}
 	}
 }
 
@@ -137,20 +162,25 @@ func TestDevEndsItsProgramWhenInterrupted(t *testing.T) {
 
 func TestDevRefusesProgramsThatCannotRun(t *testing.T) {
 	for flags, want := range map[string]string{
-		"-- true":                               "needs --chaos",
-		"--chaos true":                          `unexpected argument "true"`,
-		"--chaos --":                            "name a command",
-		"--chaos -- ./missing":                  "cannot run the program",
-		"--chaos --seeds 1-2":                   "a command after --",
-		"--chaos --seeds 2-1 -- true":           "FIRST-LAST",
-		"--chaos --seeds 1-2 --seed 1 -- true":  "--seed does not work with --seeds",
-		"--chaos --data-dir . -- true":          "must be new or empty",
-		"--chaos --input true":                  "a command after --",
-		"--chaos --input= -- true":              "--input is empty",
-		"--chaos --wait 1s -- true":             "--wait needs --input",
-		"--chaos --junit missing/a.xml -- true": "--junit: open missing/a.xml",
-		"--chaos --expect-exactly-once a":       "IN:OUT",
-		"--chaos --expect-exactly-once a:a":     "two topics",
+		"-- true":                                 "needs --chaos",
+		"--chaos true":                            `unexpected argument "true"`,
+		"--chaos --":                              "name a command",
+		"--chaos -- ./missing":                    "cannot run the program",
+		"--chaos --seeds 1-2":                     "a command after --",
+		"--chaos --seeds 2-1 -- true":             "FIRST-LAST",
+		"--chaos --seeds 1-2 --seed 1 -- true":    "--seed does not work with --seeds",
+		"--chaos --data-dir . -- true":            "must be new or empty",
+		"--chaos --check= -- true":                "--check is empty",
+		"--chaos --program-faults x -- true":      "unknown kind",
+		"--chaos --program-faults pauses -- true": "two instances",
+		"--chaos --instances 0 -- true":           "--instances must",
+		"--chaos --parallel 2 --port 9 -- true":   "cannot share a port",
+		"--chaos --input true":                    "a command after --",
+		"--chaos --input= -- true":                "--input is empty",
+		"--chaos --wait 1s -- true":               "--wait needs --input",
+		"--chaos --junit missing/a.xml -- true":   "--junit: open missing/a.xml",
+		"--chaos --expect-exactly-once a":         "IN:OUT",
+		"--chaos --expect-exactly-once a:a":       "two topics",
 	} {
 		expectError(t, 2, append([]string{"dev"}, strings.Fields(flags)...), want)
 	}

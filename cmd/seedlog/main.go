@@ -13,6 +13,7 @@ import (
 	"seedlog/cmd/seedlog/internal/cli"
 	"seedlog/cmd/seedlog/internal/cluster"
 	"seedlog/cmd/seedlog/internal/consume"
+	"seedlog/cmd/seedlog/internal/devchaos"
 	"seedlog/cmd/seedlog/internal/fixture"
 	"seedlog/cmd/seedlog/internal/groups"
 	"seedlog/cmd/seedlog/internal/kubernetes"
@@ -52,6 +53,7 @@ func main() {
 	root.AddCommand(
 		server.StartCommand(),
 		server.DevCommand(),
+		devchaos.TestCommand(server.DevCommand()),
 		server.ContainerCommand(),
 		server.TestContainerCommand(),
 		fixture.Command(version),

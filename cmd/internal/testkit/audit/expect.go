@@ -31,6 +31,13 @@ func (a *Audit) Expect(expectations []Expectation) {
 	a.generation++
 }
 
+// Expectations returns what Expect has set.
+func (a *Audit) Expectations() []Expectation {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.expectations
+}
+
 func isInput(image *meta.Image, expectations []Expectation, key replica.Key) bool {
 	topic := image.TopicByID(key.Topic)
 	return topic != nil && slices.ContainsFunc(expectations, func(e Expectation) bool { return e.Input == topic.Name })

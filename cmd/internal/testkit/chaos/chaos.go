@@ -44,6 +44,7 @@ type Runner struct {
 	skipped map[Kind]string // for each kind of fault, the last printed reason for skipping it; the same reason is not printed twice in a row
 
 	printing sync.Mutex
+	tally    Tally
 	out      io.Writer
 	timeline *timeline.Timeline // may be nil
 }
@@ -71,7 +72,7 @@ func Start(c *testcluster.Cluster, cfg Config, out io.Writer) *Runner {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &Runner{
 		cluster: c, began: time.Now(), cancel: cancel, done: make(chan struct{}), turn: make(chan struct{}, 1),
-		drops: map[kmsg.Key]*intercept.Rule{}, skipped: map[Kind]string{}, out: out, timeline: cfg.Timeline,
+		drops: map[kmsg.Key]*intercept.Rule{}, skipped: map[Kind]string{}, tally: Tally{}, out: out, timeline: cfg.Timeline,
 	}
 	kinds, omitted := cfg.kinds(len(c.Nodes()))
 	r.Printf("seed %d, a fault about every %v: %v", cfg.Seed, cfg.Interval, kinds)

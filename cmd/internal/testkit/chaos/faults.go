@@ -56,7 +56,7 @@ func (r *Runner) kill(ctx context.Context, s step) error {
 		return skipError{obstacle}
 	}
 	n := pick(victims, s.first)
-	r.Announce("isolate node %d for %v, then kill it for %v", n.ID(), s.short, s.long)
+	r.announce(s.kind, "isolate node %d for %v, then kill it for %v", n.ID(), s.short, s.long)
 	if err := r.cluster.Isolate(n.ID()); err != nil {
 		return err
 	}
@@ -101,7 +101,7 @@ func (r *Runner) moveLeader(ctx context.Context, s step) error {
 	}
 	p := pick(all, s.first)
 	to := pick(p.followers, s.second)
-	r.Announce("move the leader of %v from node %d to node %d", p.Partition, p.leader, to)
+	r.announce(s.kind, "move the leader of %v from node %d to node %d", p.Partition, p.leader, to)
 	return skipIf(r.cluster.MoveLeader(ctx, p.Partition, int(to)))
 }
 
@@ -113,7 +113,7 @@ func (r *Runner) moveCoordinators(ctx context.Context, s step) error {
 		return skipError{errors.New("no client has used a replicated coordinator")}
 	}
 	from := pick(all, s.first).leader
-	r.Announce("move the coordinators of node %d to other nodes", from)
+	r.announce(s.kind, "move the coordinators of node %d to other nodes", from)
 	for _, p := range all {
 		if p.leader != from {
 			continue
@@ -142,7 +142,7 @@ func (r *Runner) loseResponses(s step) error {
 			spare = sparedMin + int(s.first%sparedMin)
 		}
 		r.drops[api] = &intercept.Rule{API: api, Spare: spare, Limit: 1, Yields: true, Action: intercept.Action{Drop: true}, OnHit: func(req *intercept.Request) {
-			r.Announce("drop node %d's %s response to client %q, and close the connection", req.Node, api.Name(), req.ClientID)
+			r.announce(s.kind, "drop node %d's %s response to client %q, and close the connection", req.Node, api.Name(), req.ClientID)
 		}}
 		if err := r.cluster.Rules().Add(r.drops[api]); err != nil {
 			return err
@@ -165,14 +165,14 @@ func (r *Runner) rebalance(ctx context.Context, s step) error {
 		return skipIf(err)
 	}
 	m := pick(members, s.second)
-	r.Announce("rebalance group %q by removing a member, client %q", g.ID, m.ClientID)
+	r.announce(s.kind, "rebalance group %q by removing a member, client %q", g.ID, m.ClientID)
 	return skipIf(g.Remove(ctx, m))
 }
 
 // throttle throttles clients with interception rules. It does not use Kafka quotas, because those would
 // overwrite any that the user has set, and their effect would depend on the workload's rate.
 func (r *Runner) throttle(ctx context.Context, s step) error {
-	r.Announce("throttle producers and consumers for %v, by %v a request", s.long, s.short)
+	r.announce(s.kind, "throttle producers and consumers for %v, by %v a request", s.long, s.short)
 	for _, api := range []kmsg.Key{kmsg.Produce, kmsg.Fetch, kmsg.ShareFetch} {
 		rule := &intercept.Rule{API: api, Yields: true, Action: intercept.Action{Throttle: s.short}}
 		if err := r.cluster.Rules().Add(rule); err != nil {

@@ -3,182 +3,159 @@ package program
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"runtime"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"seedlog/cmd/internal/backoff"
-	"seedlog/cmd/internal/testkit/audit"
 )
 
-const (
-	// startPatience is how long the input waits for the consumers of a service. Without an expectation, the service may
-	// have none, and the input waits for only producerPatience.
-	startPatience, producerPatience = time.Minute, 5 * time.Second
-	// faultsPatience is how long the faults go on after the input while the service makes no progress.
-	faultsPatience = 10 * time.Second
-	// repeatPatience is how long a restarted service gets to repeat its output. A service that commits no offsets has
-	// no backlog to wait for, because its earlier start has written all keys.
-	repeatPatience = 2 * time.Second
-)
-
-var errServed = errors.New("the service has had its input")
+const progressPoll = 100 * time.Millisecond
 
 // service tests a program that never exits. It feeds the input, lets the program catch up, and then stops it.
 type service struct {
 	*supervisor
-	feeding atomic.Bool
-	result  Result
+	result Result
+	// lack says why nothing shows yet that the service has worked on its input.
+	lack    error
+	askedAt time.Time
 }
 
 func (s *service) run(ctx context.Context) Result {
-	s.startFaults(s.feeding.Load)
 	// Most consumers do not create a topic, and some look for it only every few minutes.
-	for _, topic := range firstInputs(s.Expectations) {
+	for _, topic := range s.planConfig().Inputs {
 		if err := s.cluster.EnsureTopic(ctx, topic); err != nil {
-			s.faults.Printf("cannot create the input topic %q: %v", topic, err)
+			s.chaos.Printf("cannot create the input topic %q: %v", topic, err)
 		}
 	}
 	ctx, end := context.WithCancelCause(ctx)
-	fed := make(chan struct{})
+	driven := make(chan struct{})
 	go func() {
-		defer close(fed)
-		end(s.drive(ctx))
+		defer close(driven)
+		if err := s.drive(ctx); err != nil {
+			end(err)
+		} else {
+			close(s.served)
+		}
 	}()
 	err := s.supervise(ctx)
 	end(nil)
-	<-fed
-	switch {
-	case err == errServed:
-		return s.result
-	case err == nil:
-		err = errors.New("the program exited, but with --input it must run until it is stopped")
-	}
-	return Result{Failure: err, Ended: time.Now()}
+	<-driven
+	s.result.Failure, s.result.Ended = cmp.Or(s.result.Failure, err), cmp.Or(s.result.Ended, time.Now())
+	return s.result
 }
 
-// drive returns the reason for stopping the program, which is errServed if the test has run to its end.
+// drive returns nil if the test has run to its end.
 func (s *service) drive(ctx context.Context) error {
-	connected := s.awaitConsumers(ctx)
+	s.awaitConsumers(ctx)
 	if err := s.feed(ctx); err != nil {
 		return err
 	}
-	AwaitBacklog(ctx, faultsPatience, func() audit.Backlog {
-		defer s.faults.Suspend()()
-		return s.cluster.Audit().Backlog()
-	})
-	s.spared.Store(true)
-	if err := cmp.Or(s.faults.Stop(), ctx.Err()); err != nil {
+	s.lack = ErrNeverConnected // until the first observation
+	last := s.watch(ctx, (*judge).faultsEnd)
+	s.fleet.spare()
+	if err := cmp.Or(s.chaos.Stop(), ctx.Err()); err != nil {
 		return err
 	}
-	s.catchUp(ctx)
+	if last.worked || !last.lacking { // otherwise the service has had its time
+		if !last.caughtUp() && !last.Broken && !s.aimed() {
+			s.chaos.Printf("%v; wait until the program makes no progress for %v (--wait)", last.Backlog, s.Wait)
+		}
+		last = s.watch(ctx, (*judge).certain)
+	}
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	// The input's requests look like the program's, and a program may connect only when the input calls it.
-	if !connected && s.cluster.Audit().OnlyTool() && s.cluster.Audit().Traffic().Fetches == 0 {
-		s.result.Failure = errNeverConnected
-	} else if !connected {
-		s.result.Unchecked = append(s.result.Unchecked, "whether the program has connected; it had not done so before the input")
-	}
+	s.conclude(last)
 	s.result.Ended = time.Now()
 	s.cluster.AwaitClients(s.result.Ended)
-	return errServed
+	return nil
 }
 
-// awaitConsumers holds the input back, because a consumer that starts at the end of a partition would skip it. It reports
-// whether the program has connected.
-func (s *service) awaitConsumers(ctx context.Context) (connected bool) {
-	inputs, patience := firstInputs(s.Expectations), startPatience
-	if len(inputs) == 0 {
-		patience = producerPatience
+func (s *service) awaitConsumers(ctx context.Context) {
+	cfg := s.planConfig()
+	decision, patience := starter{expected: len(cfg.Inputs) > 0}, cfg.StartPatience
+	if !decision.expected {
+		patience = max(s.Wait, producerPatience)
 	}
-	if !await(ctx, patience, func() bool { return s.cluster.Audit().FetchesAll(inputs) }) && len(inputs) > 0 && ctx.Err() == nil {
-		s.faults.Printf("after %v, the program does not fetch all partitions of %q; start the input", patience, inputs)
-	}
-	return s.connected()
-}
-
-// await reports whether a condition has come to hold in time.
-func await(ctx context.Context, patience time.Duration, holds func() bool) bool {
-	for until := time.Now().Add(patience); !holds(); {
-		if time.Now().After(until) || !backoff.Sleep(ctx, trafficPoll) {
-			return false
+	for began := time.Now(); !decision.mayFeed(s.startSigns(cfg.Inputs), time.Now()) && backoff.Sleep(ctx, progressPoll); {
+		if time.Since(began) > patience {
+			s.chaos.Printf("after %v, the program does not fetch all partitions of its input; start the input", patience)
+			return
 		}
 	}
-	return true
 }
 
-// feed runs the input command to its end.
+func (s *service) startSigns(inputs []string) (o startSigns) {
+	state := s.fleet.state(time.Time{})
+	var lives []*life
+	s.fleet.locked(func() {
+		lives = slices.Clone(s.fleet.lives)
+		for topic := range s.fleet.missing {
+			o.lacksTopic = o.lacksTopic || s.cluster.Image().Topic(topic) == nil
+		}
+	})
+	o.positioned, o.consumes = state.ready && s.cluster.Audit().FetchesAll(inputs), s.cluster.Audit().Consumes()
+	o.up = state.connected || len(inputs) == 0 && slices.ContainsFunc(lives, (*life).Listens)
+	return o
+}
+
+// feed runs the input to its end.
 func (s *service) feed(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	p, err := startGroup([]string{"sh", "-c", s.Input}, s.variables())
+	p, err := s.fleet.startInput()
 	if err != nil {
 		return fmt.Errorf("the input command cannot start: %w", err)
 	}
-	defer p.kill()
-	s.feeding.Store(true)
-	select {
-	case <-ctx.Done():
-		p.terminate()
-		return ctx.Err()
-	case <-p.Exited():
-	}
-	if err := p.Wait(); err != nil {
+	if err := Finish(ctx, p); err != nil && len(s.fleet.hitsSoFar()) > 0 {
+		return fmt.Errorf("the input command failed: %w; if it calls the program, it must retry during the program's faults", err)
+	} else if err != nil {
 		return fmt.Errorf("the input command failed: %w", err)
 	}
-	s.faults.Printf("the input has ended")
+	s.fleet.locked(func() { s.fleet.inputEnded = true })
+	s.chaos.Printf("the input has ended")
 	return nil
 }
 
-// catchUp waits for the program on the healed cluster. The program must also have resumed and committed its input,
-// because it could otherwise be about to repeat some output.
-func (s *service) catchUp(ctx context.Context) {
-	backoff.Sleep(ctx, restartDelay) // a kill may be under way
-	if backlog := s.cluster.Audit().Backlog(); backlog != (audit.Backlog{}) {
-		s.faults.Printf("%v; wait until the program makes no progress for %v (--wait)", backlog, s.Wait)
-	}
-	resumed := func() bool {
-		fetches := s.cluster.Audit().Traffic().Fetches
-		return fetches == 0 || fetches > s.fetchesBefore.Load()
-	}
-	if !await(ctx, s.Wait, resumed) {
-		s.result.Failure = fmt.Errorf("the program has not fetched for %v since its restart (--wait)", s.Wait)
-		return
-	}
-	if s.fetchesBefore.Load() > 0 && slices.ContainsFunc(s.Expectations, func(e audit.Expectation) bool { return e.ExactlyOnce }) {
-		backoff.Sleep(ctx, repeatPatience)
-	}
-	switch backlog := AwaitBacklog(ctx, s.Wait, s.cluster.Audit().Backlog); {
-	case backlog.MissingKeys > 0 || backlog.Uncommitted == 0: // the report names the missing keys
-	case len(s.Expectations) == 0:
-		s.result.Failure = fmt.Errorf("the program has not caught up: %v", backlog)
-	default:
-		s.result.Unchecked = append(s.result.Unchecked, fmt.Sprintf("whether the program has finished: %v", backlog))
+// watch observes the service until a decision of a new judge ends the wait, and returns the last observation.
+func (s *service) watch(ctx context.Context, over func(*judge, observation) bool) observation {
+	j, began := &judge{wait: s.Wait, fullWait: s.FullWait, aimed: s.aimed()}, time.Now()
+	for {
+		o := s.observe(began)
+		// An observation reads logs, and may take at most a fifth of the time.
+		if over(j, o) || !backoff.Sleep(ctx, max(progressPoll, 4*time.Since(o.now))) {
+			return o
+		}
 	}
 }
 
-// AwaitBacklog measures the backlog until it is empty, until it has not shrunk for the given time, or until ctx
-// ends. It returns the last measurement. Measuring reads logs, so it takes at most a fifth of the time.
-func AwaitBacklog(ctx context.Context, patience time.Duration, measure func() audit.Backlog) audit.Backlog {
-	var least int64
-	for until := (time.Time{}); ; {
-		began := time.Now()
-		backlog := measure()
-		size := backlog.MissingKeys + backlog.Uncommitted
-		if until.IsZero() || size < least {
-			least, until = size, time.Now().Add(patience)
-		}
-		pause := min(max(10*trafficPoll, 4*time.Since(began)), time.Until(until))
-		if size == 0 || !began.Before(until) || !backoff.Sleep(ctx, pause) {
-			return backlog
-		}
+func (s *service) observe(soundSince time.Time) observation {
+	defer s.chaos.Suspend()()
+	now := time.Now()
+	state, progress := s.fleet.state(soundSince), s.cluster.Audit().Progress()
+	// Evidence reads whole logs, so it is asked for again only after the service has done something.
+	if s.lack != nil && progress.Idle <= time.Since(s.askedAt) {
+		s.lack, s.askedAt = s.cluster.Audit().Evidence().Lack(), now
+	}
+	return observation{Progress: progress, fleetState: state, lacking: s.lack != nil || !state.worked, now: now}
+}
+
+// conclude notes why a service has not caught up, unless the report will.
+func (s *service) conclude(o observation) {
+	switch {
+	case o.Broken, !o.connected:
+	case o.lacking:
+		s.result.Failure = cmp.Or(s.lack, errIdle)
+	case !o.resumed:
+		s.result.Failure = fmt.Errorf("the program has not fetched for %v since its restart (--wait)", s.Wait)
+	case o.MissingKeys > 0:
+		s.chaos.Printf("%v, and the program makes no progress; if it only needs more time, set --wait", o.Backlog)
+	case o.Uncommitted == 0:
+	case len(s.Expectations) == 0:
+		s.result.Failure = fmt.Errorf("the program has not caught up: %v", o.Backlog)
+	default:
+		s.result.Unchecked = append(s.result.Unchecked, fmt.Sprintf("whether the program has finished: %v", o.Backlog))
 	}
 }

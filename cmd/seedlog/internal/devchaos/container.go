@@ -156,6 +156,6 @@ The report covers all traffic since the container started. The exit code is 1 if
 		},
 	}
 	expect.register(c)
-	c.Flags().DurationVar(&wait, "wait", defaultWait, "how long the output of an expectation may lack keys and gain none")
+	c.Flags().DurationVar(&wait, "wait", program.DefaultWait, "how long the output of an expectation may lack keys and gain none")
 	return c
 }

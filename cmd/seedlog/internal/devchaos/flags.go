@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -68,7 +67,8 @@ type expectationFlags struct {
 }
 
 func (f *expectationFlags) register(c *cobra.Command) {
-	c.Flags().StringArrayVar(&f.atLeastOnce, "expect-at-least-once", nil, "for two topics `IN:OUT`, expect each key of IN in OUT; may be repeated")
+	c.Flags().StringArrayVar(&f.atLeastOnce, "expect-at-least-once", nil, "for two topics `IN:OUT`, expect each key of IN in OUT; may be repeated;\n"+
+		"in full IN[@ID]:OUT[@ID][,OUT...][:ordered], where ID is key, value, header=NAME, json=PATH or key-json=PATH")
 	c.Flags().StringArrayVar(&f.exactlyOnce, "expect-exactly-once", nil, "for two topics `IN:OUT`, expect each key of IN in OUT, and no more often; may be repeated")
 }
 
@@ -79,10 +79,9 @@ func (f *expectationFlags) parse() error {
 // expect parses the values of a flag into f.expectations.
 func (f *expectationFlags) expect(flag string, values []string, exactlyOnce bool) error {
 	for _, value := range values {
-		e := audit.Expectation{ExactlyOnce: exactlyOnce}
-		e.Input, e.Output, _ = strings.Cut(value, ":")
-		if err := e.Check(); err != nil {
-			return cli.Usagef("--%s %q: want two topics as IN:OUT: %v", flag, value, err)
+		e, err := audit.ParseExpectation(value, exactlyOnce)
+		if err != nil {
+			return cli.Usagef("--%s %q: %v", flag, value, err)
 		}
 		f.expectations = append(f.expectations, e)
 	}

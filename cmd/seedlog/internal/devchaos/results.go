@@ -9,23 +9,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"seedlog/cmd/internal/junit"
-	"seedlog/cmd/internal/testkit/program"
 	"seedlog/cmd/seedlog/internal/cli"
 )
-
-// seedRun is the test of a program with one seed.
-type seedRun struct {
-	program.Result
-	seed  int
-	began time.Time
-	// err is a failure of the cluster, or an interruption.
-	err error
-	// These hold copies of what was printed.
-	faults, report strings.Builder
-}
 
 // seedResults prints the result of each seed, and keeps the JUnit file up to date.
 type seedResults struct {
@@ -39,7 +26,7 @@ type seedResults struct {
 
 // add returns an error if no further seed can run.
 func (r *seedResults) add(run *seedRun) error {
-	c := junit.Case{Name: fmt.Sprint("seed ", run.seed), Duration: time.Since(run.began), Output: run.faults.String() + run.report.String()}
+	c := junit.Case{Name: fmt.Sprint("seed ", run.seed), Duration: run.took, Output: run.faults.String() + run.report.String()}
 	verdict := fmt.Sprintf("passed (faults: %d)", run.Faults)
 	if run.err != nil {
 		c.Error = &junit.Problem{Message: run.err.Error()}

@@ -1,0 +1,292 @@
+package faultplan
+
+// The input of a service is held back, and handed out a few records at a time. Each fault then has records to hit,
+// however fast the input is written and however slowly the service starts, and a replay hits the same ones.
+//
+//	choose a target ──> strike ──> settle ──┬──> spread the rest over a round of the brokers' faults
+//	  ^─────────────────────────────────────┘
+//
+// Other applications cannot be paced: jobs, producers and share groups. They are hit after a number of records.
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"seedlog/cmd/internal/testkit/moment"
+	"seedlog/cmd/internal/testkit/testcluster"
+)
+
+const (
+	// A target has from targetMin to twice as many records, and at most a third of what is left in its partition.
+	targetMin, targetShare = 6, 3
+	// calmRecords follow each target, so that the application commits past what it has lost. The last one is a
+	// spare, which it gets if it has been quiet for sparePatience.
+	calmRecords   = 2
+	sparePatience = 1500 * time.Millisecond
+	// inputPatience is how long a target waits for a slow input to fill it.
+	inputPatience = 5 * time.Second
+	// quietPeriod without a step means that an application has processed what it has fetched.
+	quietPeriod = 300 * time.Millisecond
+	// roundExtra is about how long the faults of one round of the brokers last, without their roundPauses.
+	roundExtra, roundPauses, spreadMax = 7 * time.Second, 6, 20 * time.Second
+	// refusedTopicsMax limits the output topics that each get a refused send.
+	refusedTopicsMax = 4
+)
+
+type phase int
+
+const (
+	choosing phase = iota
+	striking
+	settling
+	spreading
+	finished
+)
+
+// Aimed is a Plan that injects each of its faults once.
+type Aimed struct {
+	input
+	kinds   []Kind
+	todo    []*strike
+	current *strike
+	phase   phase
+	// since is the start of the phase, or the last time at which an instance was not ready.
+	since   time.Time
+	readyAt time.Time
+	stage   Stage
+
+	// These are the times of the application's last steps.
+	fetchedAt, storedAt, committedAt time.Time
+	work                             int64    // the records fetched and stored in this phase
+	refusable                        bool     // the application has made a send that could be refused
+	refused                          []string // topics
+	spreadFrom                       map[*lane]int64
+}
+
+// NewAimed plans the faults of a seed. Where a fault has variants, consecutive seeds take them in turn.
+func NewAimed(cfg Config, kinds []Kind) *Aimed {
+	a := &Aimed{input: input{Config: cfg}, kinds: kinds, spreadFrom: map[*lane]int64{}}
+	random := rand.New(rand.NewPCG(uint64(cfg.Seed), 2))
+	order := slices.DeleteFunc([]tactic{killBeforeCommit, killAfterCommit, killAtOutput, restart, refuse, pause}, func(t tactic) bool {
+		return !slices.ContainsFunc(t.kinds(), func(k Kind) bool { return slices.Contains(kinds, k) })
+	})
+	// The first strike shows whether the application has outputs. A kill there also hits a group without offsets.
+	if cfg.Seed%2 == 0 || !slices.Contains(kinds, Kill) {
+		order = slices.Insert(order, 0, observe)
+	}
+	random.Shuffle(len(order)-1, func(i, j int) { order[i+1], order[j+1] = order[j+1], order[i+1] })
+	for i, t := range order {
+		a.todo = append(a.todo, &strike{tactic: t, variant: uint(cfg.Seed), turn: uint(cfg.Seed + i), size: t.size(targetMin + random.Int64N(targetMin))})
+	}
+	return a
+}
+
+// Stage implements Plan.
+func (a *Aimed) Stage() Stage { return a.stage }
+
+// Limit implements Plan.
+func (a *Aimed) Limit(p testcluster.Partition) int64 {
+	if l, _ := a.lane(p); l != nil && a.phase != finished && a.paces(p.Topic) {
+		return l.limit
+	}
+	return moment.NoLimit
+}
+
+// Exited implements Plan.
+func (a *Aimed) Exited(owner moment.Owner, now time.Time) {
+	for _, l := range a.lanes {
+		if l.reader == owner {
+			l.fetched = 0
+		}
+	}
+	if a.phase == striking && a.current.victim == owner {
+		a.settle(now)
+	}
+}
+
+// Step implements Plan.
+func (a *Aimed) Step(e moment.Event, now time.Time) Order {
+	a.note(e)
+	if e.Owner == moment.Outsider {
+		return Order{}
+	}
+	c := cue{Event: e, now: now, output: a.isOutput(e.Topic)}
+	c.refusable = c.is(moment.Sending) && !e.NoAcks && slices.Contains(a.kinds, refusalOf(e))
+	if a.count(c) && len(a.pacedLanes()) == 0 {
+		a.stage = Running
+		if a.phase == choosing && a.next() != nil && a.work >= a.next().size {
+			a.begin(now)
+			a.current.victim, a.current.began = e.Owner, now
+		}
+	}
+	if a.phase == striking {
+		return a.strike(c)
+	}
+	// A topic with few records, such as that of dead letters, is seldom hit by a strike.
+	if a.phase >= spreading && c.refusable && len(a.refused) < refusedTopicsMax && !slices.Contains(a.refused, e.Topic) {
+		a.refused = append(a.refused, e.Topic)
+		return refusal(e)
+	}
+	return Order{}
+}
+
+// count notes a step, and reports whether it has fetched or stored records.
+func (a *Aimed) count(c cue) bool {
+	a.refusable = a.refusable || c.refusable
+	switch {
+	case c.Step == moment.Committed:
+		a.committedAt = c.now
+		return false
+	case c.Step == moment.Fetched:
+		a.fetchedAt = c.now
+	case c.is(moment.Stored):
+		a.storedAt = c.now
+	default:
+		return false
+	}
+	a.work += max(c.To-c.From, 1)
+	return true
+}
+
+// Tick implements Plan.
+func (a *Aimed) Tick(f Facts, now time.Time) Order {
+	if f.Ready || a.readyAt.IsZero() {
+		a.readyAt = now
+	}
+	switch {
+	case a.phase == finished:
+		a.stage = Done
+	case a.phase == spreading:
+		a.spread(f, now)
+	case a.phase == striking && a.current.victim != moment.Outsider:
+		return a.strike(cue{now: now})
+	case now.Sub(a.readyAt) > a.StartPatience:
+		a.enter(finished, now)
+		return Order{Text: fmt.Sprintf("an instance has not been ready for %v; skip the other faults of the program", a.StartPatience)}
+	case !f.Ready || a.since.IsZero():
+		a.since = now
+	case a.phase == choosing:
+		a.choose(f, now)
+	case now.Sub(a.since) > stepPatience, a.phase == settling && a.settled(now):
+		a.enter(choosing, now)
+	}
+	return Order{}
+}
+
+func (a *Aimed) enter(p phase, now time.Time) { a.phase, a.since, a.work = p, now, 0 }
+
+// next drops the strikes that cannot hit this application, and returns the next one or nil.
+func (a *Aimed) next() *strike {
+	for ; len(a.todo) > 0; a.todo = a.todo[1:] {
+		if a.todo[0].tactic == refuse && !a.refusable {
+			a.todo = append(a.todo[1:], a.todo[0]) // the application may still begin to send
+		}
+		t := a.todo[0].tactic
+		onlyProduces := a.fetchedAt.IsZero() && len(a.lanes) == 0 && !a.storedAt.IsZero()
+		useless := t.needsConsumer() && onlyProduces || t == refuse && !a.refusable
+		useless = useless || t == observe && a.work > 0
+		if !useless {
+			return a.todo[0]
+		}
+	}
+	return nil
+}
+
+func (a *Aimed) begin(now time.Time) {
+	a.current, a.todo = a.todo[0], a.todo[1:]
+	a.current.sink = len(a.Outputs) == 0 && a.storedAt.IsZero()
+	a.enter(striking, now)
+}
+
+// choose hands out the next target. It waits until more input could not change the target.
+func (a *Aimed) choose(f Facts, now time.Time) {
+	lanes, s := a.pacedLanes(), a.next()
+	if s == nil {
+		a.enter(spreading, now)
+		return
+	}
+	if len(lanes) == 0 {
+		if a.stage == Running && f.InputEnded && a.quiet(now) > sparePatience {
+			a.stage = Done
+		}
+		return
+	}
+	left := func(l *lane) int64 { return f.End(l.Partition) - l.planned }
+	l := lanes[s.turn%uint(len(lanes))]
+	if left(l) < targetShare*s.size && !f.InputEnded && now.Sub(a.since) < inputPatience {
+		return
+	}
+	if left(l) <= calmRecords {
+		l = slices.MaxFunc(lanes, func(x, y *lane) int { return int(left(x) - left(y)) })
+	}
+	if left(l) > 0 {
+		s.lane, s.from, s.to = l, l.planned, l.planned+max(1, min(s.size, left(l)/targetShare))
+		l.limit, l.planned = s.to, min(s.to+calmRecords, f.End(l.Partition))
+		a.begin(now)
+	} else if f.InputEnded && now.Sub(a.since) > sparePatience { // the application may be about to ask for more partitions
+		a.enter(finished, now)
+	}
+}
+
+func (a *Aimed) strike(c cue) Order {
+	order := a.current.react(c)
+	if order.Action == Refuse {
+		a.refused = append(a.refused, c.Topic)
+	}
+	if a.current.over {
+		a.settle(c.now)
+	}
+	return order
+}
+
+func (a *Aimed) settle(now time.Time) {
+	if s := a.current; s.lane != nil {
+		s.lane.limit = max(s.lane.limit, min(s.to+1, s.lane.planned))
+		a.enter(settling, now)
+	} else {
+		a.enter(choosing, now)
+	}
+}
+
+// settled reports whether the application has got past the last target. After a refusal it must also have committed,
+// because a kill would otherwise give it the lost records again.
+func (a *Aimed) settled(now time.Time) bool {
+	s, l, quiet := a.current, a.current.lane, a.quiet(now)
+	past := min(s.to+1, l.planned)
+	switch {
+	case quiet < quietPeriod:
+		return false
+	case l.committed >= past:
+		return true
+	case l.fetched >= past && s.tactic != refuse && a.storedAt.After(a.fetchedAt):
+		return true
+	case l.fetched >= past && s.sink && !a.committedAt.IsZero() && quiet > sparePatience:
+		return true
+	case quiet > sparePatience:
+		l.limit = l.planned
+	}
+	return l.fetched >= past && quiet > autoCommitPeriod
+}
+
+// quiet returns for how long the application has not fetched or stored a record in this phase.
+func (a *Aimed) quiet(now time.Time) time.Duration {
+	return min(now.Sub(a.since), now.Sub(a.fetchedAt), now.Sub(a.storedAt))
+}
+
+// spread hands out the remaining records evenly, so that each fault of the brokers meets some.
+func (a *Aimed) spread(f Facts, now time.Time) {
+	a.stage = Running
+	lanes, share := a.pacedLanes(), float64(now.Sub(a.since))/float64(min(roundPauses*a.Interval+roundExtra, spreadMax))
+	if share >= 1 || len(lanes) == 0 || a.Interval > spreadMax {
+		a.enter(finished, now)
+	}
+	for _, l := range lanes {
+		if _, known := a.spreadFrom[l]; !known {
+			a.spreadFrom[l] = l.planned
+		}
+		from := a.spreadFrom[l]
+		l.limit = max(l.limit, from+int64(share*float64(f.End(l.Partition)-from)))
+	}
+}

@@ -1,0 +1,123 @@
+package faultplan
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"seedlog/cmd/internal/testkit/moment"
+	"seedlog/cmd/internal/testkit/testcluster"
+)
+
+func pipeline(seed int) Config {
+	return Config{Seed: seed, Service: true, Inputs: []string{"in"}, Outputs: []string{"out"}, Interval: time.Second, StartPatience: time.Minute}
+}
+
+// model is a service with one partition, which fetches, writes and commits in turn.
+type model struct {
+	records                           int64
+	inputPause, stepPause, startPause time.Duration
+}
+
+// play returns the faults of a whole plan.
+func (m model) play(t *testing.T, plan Plan) (faults []string) {
+	cycle := []moment.Step{moment.Positioned, moment.Fetched, moment.Sending, moment.Stored, moment.Committing, moment.Committed}
+	began, in := time.Unix(1, 0), testcluster.Partition{Topic: "in"}
+	owner, step, up, due := moment.Owner(1), 0, began, began
+	var committed, fetched int64
+	for now := began; plan.Stage() != Done; now = now.Add(5 * time.Millisecond) {
+		if now.Sub(began) > time.Hour {
+			t.Fatalf("the plan does not end after %q", faults)
+		}
+		end := min(m.records, int64(now.Sub(began)/m.inputPause))
+		order := plan.Tick(Facts{end == m.records, now.After(up), func(testcluster.Partition) int64 { return end }}, now)
+		if step <= 1 {
+			fetched = committed + int64(step)*(min(end, plan.Limit(in))-committed)
+		}
+		if idle := step == 1 && fetched == committed; order.Action == Nothing && now.After(due) && !idle {
+			e := moment.Event{Step: cycle[step], Owner: owner, Topic: "in", From: committed, To: fetched}
+			switch e.Step {
+			case moment.Sending, moment.Stored:
+				e.Topic = "out"
+			case moment.Committed:
+				committed = fetched
+			}
+			order, step, due = plan.Step(e, now), (step+1)%len(cycle), now.Add(m.stepPause)
+		}
+		if order.Fault != "" {
+			faults = append(faults, order.Text)
+			plan.Exited(owner, now)
+			owner, step, up, due = owner+1, 0, now.Add(m.startPause), now.Add(m.startPause)
+		}
+	}
+	if plan.Limit(in) != moment.NoLimit {
+		t.Error("records are held back after the plan's end")
+	}
+	return faults
+}
+
+func TestASeedAimsAtTheSameRecordsAtAnySpeed(t *testing.T) {
+	plans := map[string]bool{}
+	for seed := range 10 {
+		fast := model{200, 1, 0, 0}.play(t, NewAimed(pipeline(seed), KindsFor(1)))
+		slow := model{200, 50 * time.Millisecond, 200 * time.Millisecond, 40 * time.Second}.play(t, NewAimed(pipeline(seed), KindsFor(1)))
+		if !slices.Equal(fast, slow) {
+			t.Errorf("seed %d gives a fast service\n%q\nand a slow one\n%q", seed, fast, slow)
+		}
+		all := strings.Join(fast, "\n")
+		plans[all] = true
+		for _, want := range []string{"before its commit", "as its commit", "its output is stored", "SIGTERM", "refuse a send"} {
+			if strings.Count(all, want) != 1 {
+				t.Errorf("seed %d: want %q once in\n%s", seed, want, all)
+			}
+		}
+	}
+	if len(plans) != 10 {
+		t.Errorf("ten seeds give %d plans", len(plans))
+	}
+}
+
+func TestAPlanEndsWhenItCannotGoOn(t *testing.T) {
+	for name, c := range map[string]struct {
+		model
+		faults int
+	}{
+		"no input":        {model{0, 1, 0, 0}, 0},
+		"one record":      {model{1, 1, 0, 0}, 1},
+		"no second start": {model{200, 1, 0, 2 * time.Hour}, 1},
+	} {
+		if got := c.play(t, NewAimed(pipeline(1), []Kind{Kill})); len(got) != c.faults {
+			t.Errorf("%s: %q, want %d faults", name, got, c.faults)
+		}
+	}
+}
+
+func TestWithoutAnExpectationOnlyTheLastInputTopicIsHeldBack(t *testing.T) {
+	plan := NewAimed(Config{Service: true}, Kinds())
+	for _, topic := range []string{"customers", "orders"} {
+		plan.Step(moment.Event{Step: moment.Positioned, Owner: 1, Topic: topic}, time.Time{})
+		plan.Step(moment.Event{Step: moment.Sending, Topic: topic}, time.Time{})
+	}
+	table, stream := plan.Limit(testcluster.Partition{Topic: "customers"}), plan.Limit(testcluster.Partition{Topic: "orders"})
+	if table != moment.NoLimit || stream != 0 {
+		t.Errorf("the limits are %d and %d", table, stream)
+	}
+}
+
+func TestAProducerIsHitWithoutAnInputTopic(t *testing.T) {
+	plan, now, owner := NewAimed(Config{Seed: 2, StartPatience: time.Minute}, KindsFor(1)), time.Unix(1, 0), moment.Owner(1)
+	var faults []Kind
+	for i := range 200 {
+		order := plan.Step(moment.Event{Step: []moment.Step{moment.Sending, moment.Stored}[i%2], Owner: owner, Topic: "out"}, now)
+		if order.Fault != "" {
+			faults = append(faults, order.Fault)
+			plan.Exited(owner, now)
+			owner++
+		}
+	}
+	slices.Sort(faults)
+	if !slices.Equal(faults, []Kind{FailedSend, Kill, Restart}) {
+		t.Errorf("the faults are %v", faults)
+	}
+}

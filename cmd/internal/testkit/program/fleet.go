@@ -1,0 +1,314 @@
+package program
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"seedlog/cmd/internal/testkit/audit"
+	"seedlog/cmd/internal/testkit/chaos"
+	"seedlog/cmd/internal/testkit/faultplan"
+	"seedlog/cmd/internal/testkit/intercept"
+	"seedlog/cmd/internal/testkit/moment"
+	"seedlog/cmd/internal/testkit/testcluster"
+)
+
+// toolClientID is the client ID of the seedlog command.
+const toolClientID = "seedlog"
+
+// life is one start of an instance.
+type life struct {
+	Process
+	owner    moment.Owner
+	instance int
+	// orders passes on the actions that take time to the instance's goroutine.
+	orders chan faultplan.Action
+
+	// The fleet's lock guards these fields.
+	hold    *intercept.Hold
+	ending  faultplan.Action // the order that ends the process, if any
+	evicted bool
+	signs
+}
+
+// signs are what the requests of a process have shown.
+type signs struct {
+	connected, polled, worked bool
+	confirmed                 time.Time // when its group last accepted it
+}
+
+func (s *signs) note(step moment.Step) {
+	switch step {
+	case moment.Polling:
+		s.polled = true
+	case moment.Confirmed:
+		s.confirmed = time.Now()
+	case moment.Fetched, moment.Stored:
+		s.worked = true
+	}
+}
+
+// fleet holds the running processes, and applies the plan's orders to them. It implements moment.Hooks.
+type fleet struct {
+	Config
+	audit *audit.Audit
+	chaos *chaos.Runner
+
+	mu   sync.Mutex
+	plan faultplan.Plan
+	// The plan's orders apply from begin until spare.
+	begun, spared bool
+	lives         []*life
+	newest        moment.Owner
+	input         Process // nil before its start
+	inputEnded    bool
+	visible       bool            // Owns has recognized a connection of the program
+	ever          signs           // of all lives
+	missing       map[string]bool // the topics that the program has asked for in vain
+	hits          chaos.Tally
+	inspected     bool
+}
+
+func (f *fleet) locked(fn func()) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	fn()
+}
+
+func (f *fleet) begin() { f.locked(func() { f.begun = true }) }
+
+// spare ends the faults of the program.
+func (f *fleet) spare() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.spared = true
+	for _, l := range f.lives {
+		f.resume(l)
+	}
+}
+
+func (f *fleet) resume(l *life) {
+	if l.evicted {
+		l.evicted = false
+		f.audit.Note(audit.Resumed)
+	}
+	l.hold.Release()
+	l.hold = new(intercept.Hold)
+	l.Resume()
+}
+
+func (f *fleet) hitsSoFar() chaos.Tally {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return maps.Clone(f.hits)
+}
+
+// start holds the lock while the process starts, so that Owner knows the process before its first request.
+func (f *fleet) start(instance, restarts int) (*life, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	p, err := f.Start(instance, restarts)
+	if err != nil {
+		return nil, err
+	}
+	f.newest++
+	l := &life{Process: p, owner: f.newest, instance: instance, orders: make(chan faultplan.Action, 4), hold: new(intercept.Hold)}
+	f.lives = append(f.lives, l)
+	return l, nil
+}
+
+func (f *fleet) startInput() (Process, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	p, err := f.Input()
+	if err == nil {
+		f.input, f.begun = p, true
+	}
+	return p, err
+}
+
+// remove forgets a process that has ended. It returns the order that has ended it, if any.
+func (f *fleet) remove(l *life) faultplan.Action {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	l.hold.Cut()
+	f.lives = slices.DeleteFunc(f.lives, func(other *life) bool { return other == l })
+	f.plan.Exited(l.owner, time.Now())
+	return l.ending
+}
+
+func (f *fleet) life(owner moment.Owner) *life {
+	if i := slices.IndexFunc(f.lives, func(l *life) bool { return l.owner == owner }); i >= 0 {
+		return f.lives[i]
+	}
+	return nil
+}
+
+// Owner implements moment.Hooks.
+func (f *fleet) Owner(r *intercept.Request) moment.Owner {
+	l, known := f.lookUp(r)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.visible = f.visible || l != nil
+	hidden, alone := !known && f.MayHide && !f.visible, f.Instances == 1 && len(f.lives) == 1
+	if hidden && alone && (r.ClientID != toolClientID || f.input == nil) {
+		l = f.lives[0]
+	}
+	if l == nil {
+		return moment.Outsider
+	}
+	l.connected, f.ever.connected = true, true
+	return l.owner
+}
+
+// lookUp asks the processes whose connection it is. For one of the input, it returns nil and true.
+func (f *fleet) lookUp(r *intercept.Request) (l *life, known bool) {
+	f.mu.Lock()
+	lives, input := slices.Clone(f.lives), f.input
+	f.mu.Unlock()
+	for range 3 { // the kernel's list of sockets can omit one while others come and go
+		for _, l := range lives {
+			if l.Owns(r.ClientAddr, r.NodeAddr) {
+				return l, true
+			}
+		}
+		if input != nil && input.Owns(r.ClientAddr, r.NodeAddr) {
+			return nil, true
+		}
+	}
+	return nil, false
+}
+
+// Limit implements moment.Hooks.
+func (f *fleet) Limit(p testcluster.Partition) int64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.spared {
+		return moment.NoLimit
+	}
+	return f.plan.Limit(p)
+}
+
+// React implements moment.Hooks.
+func (f *fleet) React(e moment.Event) (r moment.Reaction) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	l := f.life(e.Owner)
+	if l != nil {
+		f.note(l, e)
+	}
+	dead, startingUp := l == nil && e.Owner != moment.Outsider, !f.begun && e.Step != moment.Positioned
+	if dead || startingUp || f.spared {
+		return r
+	}
+	order := f.plan.Step(e, time.Now())
+	f.apply(order)
+	if order.Hold {
+		r.Hold = l.hold
+	}
+	if order.Action == faultplan.Refuse {
+		// Clients do not retry this error. A mistake in an ACL causes it, so the same record may succeed later.
+		r.Refusal = intercept.Refusal{Topic: e.Topic, Code: kerr.TopicAuthorizationFailed.Code, Abort: e.Transactional}
+	}
+	return r
+}
+
+func (f *fleet) note(l *life, e moment.Event) {
+	l.note(e.Step)
+	f.ever.note(e.Step)
+	if e.Step == moment.TopicMissing && !f.begun {
+		f.missing[e.Topic] = true
+	}
+	if e.Step == moment.Committing {
+		f.inspect(l)
+	}
+}
+
+func (f *fleet) inspect(l *life) {
+	if !f.inspected && f.Inspect != nil {
+		f.inspected = true
+		f.Inspect(l.Process)
+	}
+}
+
+func (f *fleet) tick(end func(testcluster.Partition) int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.begun && !f.spared {
+		f.apply(f.plan.Tick(faultplan.Facts{InputEnded: f.inputEnded, Ready: f.ready(), End: end}, time.Now()))
+	}
+}
+
+func (f *fleet) apply(o faultplan.Order) {
+	l := f.life(o.Victim)
+	if l != nil && o.Action != faultplan.Nothing {
+		f.inspect(l)
+		f.act(l, o.Action)
+	}
+	if l != nil && o.Text != "" && f.Instances > 1 {
+		o.Text = fmt.Sprintf("instance %d: %s", l.instance, o.Text)
+	}
+	if o.Fault != "" {
+		f.hits[chaos.Kind(o.Fault)]++
+		f.chaos.Announce("%s", o.Text)
+	} else if o.Text != "" {
+		f.chaos.Printf("%s", o.Text)
+	}
+}
+
+// act sends the signal at once, so that the process cannot take its next step first.
+func (f *fleet) act(l *life, a faultplan.Action) {
+	switch a {
+	case faultplan.SendKill:
+		l.Kill()
+		l.ending = a
+		l.orders <- a
+	case faultplan.SendTerminate:
+		l.Terminate()
+		l.ending = a
+		l.orders <- a
+	case faultplan.Evict:
+		l.Pause()
+		l.evicted = true
+		f.audit.Note(audit.Paused)
+		l.orders <- a
+	case faultplan.Freeze:
+		l.Pause()
+	case faultplan.Resume:
+		f.resume(l)
+	}
+}
+
+// all reports whether every instance runs and meets a condition.
+func (f *fleet) all(holds func(*life) bool) bool {
+	return len(f.lives) == f.Instances && !slices.ContainsFunc(f.lives, func(l *life) bool { return l.ending != faultplan.Nothing || !holds(l) })
+}
+
+func (f *fleet) ready() bool {
+	return f.all(func(l *life) bool { return !f.ever.polled || l.polled || !l.confirmed.IsZero() })
+}
+
+// fleetState is a snapshot for the decisions in verdict.go.
+type fleetState struct {
+	signs                   // of all lives
+	stage                   faultplan.Stage
+	begun, ready, restarted bool
+	// resumed means that a running instance fetches, if the program is a consumer.
+	resumed bool
+	// sound means that every instance is connected, and that its group has accepted it since a given time.
+	sound bool
+}
+
+func (f *fleet) state(soundSince time.Time) fleetState {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return fleetState{
+		signs: f.ever, stage: f.plan.Stage(), begun: f.begun, ready: f.ready(), restarted: int(f.newest) > f.Instances,
+		resumed: slices.ContainsFunc(f.lives, func(l *life) bool { return l.ending == faultplan.Nothing && (l.polled || !f.ever.polled) }),
+		sound:   f.all(func(l *life) bool { return l.connected && (f.ever.confirmed.IsZero() || l.confirmed.After(soundSince)) }),
+	}
+}

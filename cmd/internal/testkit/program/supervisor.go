@@ -1,0 +1,228 @@
+package program
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"seedlog/cmd/internal/backoff"
+	"seedlog/cmd/internal/testkit/audit"
+	"seedlog/cmd/internal/testkit/chaos"
+	"seedlog/cmd/internal/testkit/faultplan"
+	"seedlog/cmd/internal/testkit/moment"
+	"seedlog/cmd/internal/testkit/testcluster"
+	"seedlog/node/replica"
+)
+
+const (
+	tickPeriod = 5 * time.Millisecond
+	exitPoll   = 20 * time.Millisecond
+	// restartDelay lets the nodes read the last requests of a killed program before the next one starts.
+	restartDelay = 500 * time.Millisecond
+	// A process gets shutdownTimeout between SIGTERM and SIGKILL, as in Kubernetes. If the run is given up, it gets abortTimeout.
+	shutdownTimeout, abortTimeout = 30 * time.Second, 5 * time.Second
+)
+
+var (
+	errFailed = errors.New("the program failed")
+	errIdle   = errors.New("the program has neither fetched nor written a record")
+	errExited = errors.New("the program exited, but with --input it must run until it is stopped")
+)
+
+// supervisor starts the instances of the program, and starts them again.
+type supervisor struct {
+	Config
+	cluster *testcluster.Cluster
+	chaos   *chaos.Runner
+	fleet   *fleet
+	watcher *moment.Watcher
+	before  audit.Traffic // of the run
+	// served is closed to stop a service whose test has run to its end.
+	served chan struct{}
+
+	crashes  atomic.Int64
+	lingered atomic.Bool
+}
+
+func newSupervisor(cluster *testcluster.Cluster, cfg Config) *supervisor {
+	f := &fleet{Config: cfg, audit: cluster.Audit(), plan: faultplan.NewKills(cfg.planConfig(), cfg.Kills), missing: map[string]bool{}, hits: chaos.Tally{}}
+	if cfg.aimed() {
+		f.plan = faultplan.NewAimed(cfg.planConfig(), cfg.Faults)
+	}
+	s := &supervisor{Config: cfg, cluster: cluster, fleet: f, before: cluster.Audit().Traffic(), served: make(chan struct{})}
+	cfg.Chaos.When = func() bool {
+		state := f.state(time.Time{})
+		return state.begun && state.stage != faultplan.Undisturbed && cluster.Audit().Traffic() != s.before
+	}
+	s.chaos = chaos.Start(cluster, cfg.Chaos, cfg.Log)
+	f.chaos = s.chaos
+	s.watcher = moment.Watch(cluster, f)
+	return s
+}
+
+// connected reports whether the program has sent a request. Without an input, every request is the program's.
+func (s *supervisor) connected() bool {
+	return s.fleet.state(time.Time{}).connected || s.Input == nil && s.cluster.Audit().Traffic() != s.before
+}
+
+// supervise runs the instances until all have ended for good. The failure of one ends the others.
+func (s *supervisor) supervise(ctx context.Context) error {
+	ctx, end := context.WithCancelCause(ctx)
+	var instances, ticks sync.WaitGroup
+	ticks.Go(func() {
+		for backoff.Sleep(ctx, tickPeriod) {
+			s.fleet.tick(s.readableEnd)
+		}
+	})
+	failures := make([]error, s.Instances)
+	for i := range failures {
+		instances.Go(func() {
+			failures[i] = s.runInstance(ctx, i)
+			if failures[i] != nil {
+				end(failures[i])
+			}
+		})
+	}
+	instances.Wait()
+	end(nil)
+	ticks.Wait()
+	return cmp.Or(failures...)
+}
+
+// readableEnd returns zero while the partition has no leader.
+func (s *supervisor) readableEnd(p testcluster.Partition) int64 {
+	if topic := s.cluster.Image().Topic(p.Topic); topic != nil {
+		if leader := s.cluster.LeaderReplica(replica.Key{Topic: topic.ID, Partition: p.Index}); leader != nil {
+			return leader.Log().LastStableOffset()
+		}
+	}
+	return 0
+}
+
+func (s *supervisor) runInstance(ctx context.Context, instance int) error {
+	for restarts := 0; ; restarts++ {
+		l, err := s.fleet.start(instance, restarts)
+		if err != nil {
+			return fmt.Errorf("the program cannot start: %w", err)
+		}
+		final := s.attend(ctx, l)
+		l.Kill()
+		ending := s.fleet.remove(l)
+		terminated, err := l.Err()
+		switch {
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case final && (err == nil || terminated || ending != faultplan.Nothing):
+			return nil
+		case final:
+			return fmt.Errorf("%w at its shutdown: %w", errFailed, err)
+		case err == nil && s.Input == nil && ending != faultplan.SendTerminate:
+			return nil
+		}
+		event, err := s.explainExit(ending, terminated, err)
+		if err != nil {
+			return err
+		}
+		s.cleanUp(ctx, l, event)
+	}
+}
+
+// explainExit returns an error unless a process that has exited in mid-run is to be started again.
+func (s *supervisor) explainExit(ending faultplan.Action, terminated bool, exit error) (audit.Event, error) {
+	switch {
+	case ending == faultplan.SendKill:
+		return audit.Killed, nil
+	case ending == faultplan.SendTerminate && (exit == nil || terminated):
+		return audit.Stopped, nil
+	}
+	restart, err := s.Restart && s.connected(), fmt.Errorf("%w: %w", errFailed, exit)
+	if exit == nil { // some frameworks exit with 0 after a fatal error
+		restart, err = restart && s.aimed() && s.chaos.Faults() > 0, errors.New("the program exited")
+	}
+	switch {
+	case restart:
+		s.crashes.Add(1)
+		s.chaos.Printf("%v; start it again", err)
+		return audit.Failed, nil
+	case exit == nil:
+		err = errExited
+	}
+	return audit.Failed, err
+}
+
+// cleanUp ends what a dead process has left, so that its successor need not wait for timeouts.
+func (s *supervisor) cleanUp(ctx context.Context, l *life, how audit.Event) {
+	time.Sleep(restartDelay)
+	s.cluster.Audit().Note(how)
+	s.watcher.Expire(ctx, l.owner)
+	if s.Instances == 1 {
+		s.cluster.ExpireSessions(ctx) // also a member that died before it learned its ID
+	}
+}
+
+// attend waits until the process has ended or must be killed. It reports whether it has stopped the process for good.
+func (s *supervisor) attend(ctx context.Context, l *life) (final bool) {
+	for {
+		select {
+		case action := <-l.orders:
+			if action == faultplan.Evict {
+				s.watcher.Expire(ctx, l.owner)
+				continue
+			}
+		case <-l.Exited():
+		case <-s.served:
+			final = true
+			l.Terminate()
+		case <-ctx.Done():
+			final = true
+			s.fleet.spare()
+			l.Terminate()
+		}
+		stopping := final
+		s.fleet.locked(func() { stopping = stopping || l.ending == faultplan.SendTerminate })
+		if began := time.Now(); stopping && !awaitEnd(ctx, l) {
+			s.chaos.Printf("the program has not ended %v after SIGTERM; kill it", time.Since(began).Round(time.Second))
+			s.noteLingering(l)
+		}
+		return final
+	}
+}
+
+// noteLingering keeps the exit status of a process that has exited and only left others behind.
+func (s *supervisor) noteLingering(l *life) {
+	s.lingered.Store(true)
+	select {
+	case <-l.Exited():
+	default:
+		s.fleet.locked(func() { l.ending = faultplan.SendKill })
+	}
+}
+
+// awaitEnd reports whether a process ends in time after Terminate. It waits for all its parts, because a wrapper
+// script ends at once, while the program behind it shuts down.
+func awaitEnd(ctx context.Context, p Process) bool {
+	for began := time.Now(); p.Running(); time.Sleep(exitPoll) {
+		if waited := time.Since(began); waited > shutdownTimeout || ctx.Err() != nil && waited > abortTimeout {
+			return false
+		}
+	}
+	return true
+}
+
+// Finish waits for a process that must exit by itself, and returns its failure. If ctx ends first, it stops the process.
+func Finish(ctx context.Context, p Process) error {
+	defer p.Kill()
+	select {
+	case <-ctx.Done():
+		p.Terminate()
+		awaitEnd(ctx, p)
+		return context.Cause(ctx)
+	case <-p.Exited():
+		_, err := p.Err()
+		return err
+	}
+}

@@ -1,0 +1,129 @@
+package program
+
+// This file decides when each wait in the test of a service is over. It is pure: service.go makes the observations.
+
+import (
+	"time"
+
+	"seedlog/cmd/internal/testkit/audit"
+	"seedlog/cmd/internal/testkit/faultplan"
+)
+
+const (
+	// producerPatience is how long the input waits for the consumers of a service that is up and may have none.
+	producerPatience = 5 * time.Second
+	// topicPatience is how long a service gets to create a topic that it lacks. The input may then do so.
+	topicPatience = 2 * time.Second
+	// faultsPatience is how long the faults go on after the input while the service makes no progress.
+	faultsPatience = 10 * time.Second
+	// holePatience is how long a service gets to write an output although it has committed and passed its input.
+	holePatience = 10 * time.Second
+	// repeatPatience is how long a restarted service gets to repeat its output. A service that commits no offsets has
+	// no backlog to wait for, because its earlier start has written all keys.
+	repeatPatience = 2 * time.Second
+	// soundPatience is how long a service that has caught up gets to notice that a fault has removed it from its
+	// group. Its last commit would otherwise fail at the shutdown.
+	soundPatience = 15 * time.Second
+)
+
+// streak measures for how long a condition has held.
+type streak struct{ since time.Time }
+
+// lasts takes an observation, and reports whether the condition has held for the given time.
+func (s *streak) lasts(holds bool, d time.Duration, now time.Time) bool {
+	if !holds {
+		s.since = time.Time{}
+	} else if s.since.IsZero() {
+		s.since = now
+	}
+	return holds && now.Sub(s.since) >= d
+}
+
+// startSigns are observations of a service before its input.
+type startSigns struct {
+	// positioned means that every instance is ready, and that each partition of the input is being fetched.
+	positioned bool
+	// up means that the service has connected or listens on a port.
+	up, consumes, lacksTopic bool
+}
+
+// starter decides when the input begins. A consumer that starts at the end of a partition would skip an earlier input.
+type starter struct {
+	expected          bool // expectations name the input topics
+	producer, lacking streak
+}
+
+func (s *starter) mayFeed(o startSigns, now time.Time) bool {
+	producer, lacking := s.producer.lasts(o.up && !o.consumes, producerPatience, now), s.lacking.lasts(o.lacksTopic, topicPatience, now)
+	return o.positioned || !s.expected && (producer || lacking)
+}
+
+// observation is the state of a service after its input.
+type observation struct {
+	audit.Progress
+	fleetState
+	// lacking means that nothing shows any work on the input yet. The backlog may be empty then.
+	lacking bool
+	now     time.Time
+}
+
+func (o observation) caughtUp() bool { return o.Backlog == audit.Backlog{} && !o.lacking }
+
+// judge decides when one wait is over. Each of its methods must get every observation.
+type judge struct {
+	wait            time.Duration
+	fullWait, aimed bool
+
+	least                  int64
+	wasLacking, hasResumed bool
+	advanced               time.Time
+	caughtUp               streak
+}
+
+// stuck returns for how long the backlog has not shrunk. The first fetch after a restart also counts as progress, but only
+// once, so that a loop of crashes ends.
+func (j *judge) stuck(o observation) time.Duration {
+	size, started := o.MissingKeys+o.Uncommitted, j.wasLacking && !o.lacking || o.resumed && !j.hasResumed
+	if j.advanced.IsZero() || size < j.least || started {
+		j.least, j.advanced = size, o.now
+	}
+	j.wasLacking, j.hasResumed = o.lacking, j.hasResumed || o.resumed
+	return o.now.Sub(j.advanced)
+}
+
+// faultsEnd reports whether more faults cannot change the verdict, or would only hold the service up.
+func (j *judge) faultsEnd(o observation) bool {
+	switch stuck := j.stuck(o); {
+	case o.Broken:
+		return true
+	case o.lacking && !o.worked:
+		return stuck >= j.wait
+	case j.aimed:
+		return o.stage == faultplan.Done || o.Idle > max(j.wait, DefaultWait)
+	default:
+		return o.caughtUp() || o.Overtaken || stuck >= faultsPatience
+	}
+}
+
+// certain reports whether the service can be stopped on the healed cluster.
+func (j *judge) certain(o observation) bool {
+	patience := time.Duration(0)
+	if !o.sound {
+		patience = soundPatience
+	} else if o.restarted {
+		patience = repeatPatience
+	}
+	stuck, finished := j.stuck(o), o.caughtUp() && o.resumed
+	switch calm := j.caughtUp.lasts(finished, patience, o.now); {
+	case o.Broken:
+		return true
+	case finished:
+		return calm
+	case !j.fullWait && o.resumed && o.Drained && (o.Overtaken || o.skipped()):
+		return stuck >= min(holePatience, j.wait)
+	}
+	return stuck >= j.wait
+}
+
+// skipped reports whether a drained service has moved past records that it never fetched, as after an offset reset.
+func (o observation) skipped() bool { return o.Uncommitted > 0 }

@@ -1,0 +1,138 @@
+//go:build synctests
+
+package seedlogtest_test
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"seedlog/cmd/seedlogtest"
+)
+
+var serviceSeeds = flag.Int("service-seeds", 2, "the number of seeds for each service")
+
+// copier copies orders to invoices. Its value names its bug or its way of working.
+type copier string
+
+func invoicesFor(orders []*kgo.Record) (invoices []*kgo.Record) {
+	for _, order := range orders {
+		invoices = append(invoices, &kgo.Record{Topic: "invoices", Key: order.Key})
+	}
+	return invoices
+}
+
+func (mode copier) run(ctx context.Context, opts ...kgo.Opt) error {
+	cl, err := kgo.NewClient(append(opts, kgo.DisableAutoCommit())...)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	for err == nil && ctx.Err() == nil {
+		orders := cl.PollFetches(ctx).Records()
+		if mode == "commits first" {
+			err = cl.CommitRecords(ctx, orders...)
+		}
+		results := make(chan error, len(orders))
+		for _, invoice := range invoicesFor(orders) {
+			cl.Produce(ctx, invoice, func(_ *kgo.Record, err error) { results <- err })
+		}
+		if stopped := cl.Flush(ctx); stopped != nil && mode == "does not flush" {
+			return cl.CommitRecords(context.Background(), orders...)
+		} else if stopped != nil {
+			return stopped
+		}
+		for range orders {
+			if failure := <-results; failure != nil && mode != "ignores errors" {
+				err = failure
+			}
+		}
+		if err == nil {
+			err = cl.CommitRecords(ctx, orders...)
+		}
+	}
+	return err
+}
+
+func (mode copier) transact(ctx context.Context, in *seedlogtest.Instance, opts ...kgo.Opt) error {
+	session, err := kgo.NewGroupTransactSession(append(opts, kgo.TransactionalID(fmt.Sprint("billing-", in.ID)))...)
+	if err != nil {
+		return err
+	}
+	defer session.Close()
+	for err == nil && ctx.Err() == nil {
+		orders := session.PollFetches(ctx).Records()
+		if err = session.Begin(); err != nil {
+			break
+		}
+		produced := session.ProduceSync(ctx, invoicesFor(orders)...).FirstErr() == nil
+		if !produced && mode == "transacts without a rewind" {
+			err = session.Client().EndTransaction(ctx, kgo.TryAbort)
+		} else {
+			_, err = session.End(ctx, kgo.TransactionEndTry(produced))
+		}
+	}
+	return err
+}
+
+func (mode copier) service(c client, seed, instances int) seedlogtest.Service {
+	return seedlogtest.Service{
+		Seed: seed, Instances: instances,
+		Run: func(ctx context.Context, in *seedlogtest.Instance) error {
+			opts := []kgo.Opt{kgo.SeedBrokers(c.Brokers()...), kgo.Dialer(in.Dial), kgo.WithContext(in.Alive()), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics(topic)}
+			if strings.HasPrefix(string(mode), "transacts") {
+				return mode.transact(ctx, in, opts...)
+			}
+			return mode.run(ctx, opts...)
+		},
+		Input: func(ctx context.Context) error {
+			cl, err := kgo.NewClient(kgo.SeedBrokers(c.Brokers()...), kgo.Dialer(c.Dial), kgo.ClientID("shop"), kgo.DefaultProduceTopic(topic))
+			if err != nil {
+				return err
+			}
+			defer cl.Close()
+			var orders []*kgo.Record
+			for i := range 150 {
+				orders = append(orders, kgo.KeyStringRecord(fmt.Sprint("order-", i), "tea"))
+			}
+			return cl.ProduceSync(ctx, orders...).FirstErr()
+		},
+	}
+}
+
+func TestRunServiceFindsEachBugWithEachSeed(t *testing.T) {
+	atLeastOnce, exactlyOnce := seedlogtest.ExpectAtLeastOnce(topic, "invoices"), seedlogtest.ExpectExactlyOnce(topic, "invoices")
+	for mode, want := range map[copier]struct {
+		expectation seedlogtest.Option
+		instances   int
+		finding     seedlogtest.FindingKind
+	}{
+		"commits last":               {atLeastOnce, 1, ""},
+		"transacts":                  {exactlyOnce, 2, ""},
+		"commits first":              {atLeastOnce, 1, seedlogtest.MissingKeys},
+		"ignores errors":             {atLeastOnce, 1, seedlogtest.MissingKeys},
+		"does not flush":             {atLeastOnce, 1, seedlogtest.MissingKeys},
+		"transacts without a rewind": {exactlyOnce, 1, seedlogtest.MissingKeys},
+		"has no transactions":        {exactlyOnce, 1, seedlogtest.RepeatedKeys},
+	} {
+		for seed := range *serviceSeeds {
+			t.Run(fmt.Sprint(mode, "/", seed), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					c := start(t, three, seedlogtest.InMemory(), seedlogtest.Setting("num.partitions", "3"), want.expectation)
+					c.createTopic("invoices", -1)
+					err, report := c.RunService(mode.service(c, seed, want.instances)), c.Report()
+					found := slices.ContainsFunc(report, func(f seedlogtest.Finding) bool { return f.Kind == want.finding })
+					if passed := err == nil && len(report) == 0; !found && (want.finding != "" || !passed) {
+						t.Errorf("%v and %v, want the finding %q", err, report, want.finding)
+					}
+				})
+			})
+		}
+	}
+}
