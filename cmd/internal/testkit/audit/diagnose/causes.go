@@ -137,17 +137,21 @@ func (h History) Repeated() Diagnosis {
 	case !h.Events[first].Transactional || !h.Events[last].Transactional:
 		return h.conclude(none, "the record was fetched and processed again", h.Producer.Advise(Transactions))
 	}
-	return h.repeatedInTransactions(first, last)
+	return h.repeatedInTransactions(first)
 }
 
-func (h History) repeatedInTransactions(first, last int) Diagnosis {
+func (h History) repeatedInTransactions(first int) Diagnosis {
 	commit, short := h.first(Committed), h.next(first, CommittedAt)
+	copyFetchedAfter := func(event int) bool {
+		fetch := h.next(event, Fetched)
+		return event != none && fetch != none && fetch < h.next(first, Written)
+	}
 	switch {
-	case short != none && short < last && h.Events[short].Transactional:
+	case copyFetchedAfter(short) && h.Events[short].Transactional:
 		return h.conclude(short, "the transaction committed the record's own offset", "commit the offset of the last processed record plus one")
 	case commit == none || !h.Events[commit].Transactional:
 		return h.conclude(none, "the transaction that wrote the output did not include the offset", h.Consumer.Advise(OffsetsInTransaction))
-	case commit < h.last(Fetched):
+	case copyFetchedAfter(commit):
 		return h.conclude(none, "the consumer went back to a record whose transaction had committed",
 			"resume from the group's committed offsets, also after a commit whose outcome is unknown")
 	case h.Events[commit].Unfenced:
