@@ -48,6 +48,7 @@ func (h History) Missing() Diagnosis {
 }
 
 func (h History) skipped(jump int) Diagnosis {
+	h.Events = h.Events[:jump+1] // each later restart may skip the record again
 	switch h.Events[jump].Kind {
 	case ResetToEnd:
 		return h.conclude(none, "the group had no valid offset in the partition, so its consumer began at the end", h.Consumer.Advise(ResetEarliest))
@@ -66,6 +67,7 @@ func (h History) dropped(fetch, commit int) Diagnosis {
 	abort, overtaken := h.next(fetch, Uncommitted, Aborted), h.next(fetch, Overtaken)
 	inTransaction := h.next(fetch, Uncommitted) != none || failure > fetch && h.Events[failure].Transactional
 	abortedBeforeCommit := abort != none && (abort < commit || commit == none && h.next(fetch, Aborted) != none)
+	committedDespiteRefusal := failure != none && failure < commit && h.Events[failure].Permanent
 	switch {
 	case commit == none && end != none && h.Events[end].Kind != Exited:
 		return h.unknown(end, "the record was not fetched again after the restart, so the application may be stuck or need more time")
@@ -73,7 +75,7 @@ func (h History) dropped(fetch, commit int) Diagnosis {
 		return h.conclude(end, "the offset was committed outside the transaction, which did not commit", h.Consumer.Advise(OffsetsInTransaction))
 	case abortedBeforeCommit || inTransaction && commit != none:
 		return h.conclude(abort, "the consumer went on after a failed transaction without fetching the record again", h.Consumer.Advise(Rewind))
-	case failure > fetch && (h.Events[failure].Permanent || end == none):
+	case failure > fetch && (end == none || committedDespiteRefusal):
 		return h.conclude(none, "the send failed, and the application did not send the output again",
 			h.Producer.Advise(CheckSends)+"; and "+h.commitLast(commit))
 	case commit == none && overtaken == none:

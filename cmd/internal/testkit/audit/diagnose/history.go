@@ -97,17 +97,18 @@ func (h History) last(kinds ...Kind) int {
 // stepsMax is how many steps of a history are printed.
 const stepsMax = 10
 
-// tell returns the history as text. It ends with the record's own last event, or with the event at the index `until`
-// if that is later.
+// tell returns the history as text, from the record's own first event to its last. It also includes the event at the
+// index `until`, and what preceded the skip of a record that was never fetched.
 func (h History) tell(until int) string {
 	own := []Kind{Fetched, Committed, Acknowledged, Rejected, ResetToEnd, SoughtToEnd, BeganAtEnd, ShareBegan, Written, Uncommitted, SendFailed, SendLost}
 	var steps []string
 	if h.first(Fetched) == none && h.Gap == "" {
 		steps = append(steps, "never fetched")
 	}
+	begin := min(h.first(Fetched), h.first(own...))
 	for i, e := range h.Events[:max(until, h.last(own...))+1] {
 		routine := e.Kind == Reassigned || e.Kind == CommittedAt || e.Kind == Overtaken
-		if !routine || i == until {
+		if !routine && i >= begin || i == until {
 			steps = append(steps, e.String())
 		}
 	}
