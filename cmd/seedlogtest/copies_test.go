@@ -39,6 +39,13 @@ func TestCopiesInOtherPartitions(t *testing.T) {
 			retry(c, plain)
 			c.expectReport(seedlogtest.DuplicateRecords, "stored 1 record of", "another partition")
 		},
+		"a replay after a refused write, its retry and a crash": func(c client) {
+			c.sendTo(99, plain, "tea")
+			c.sendTo(1, plain, "tea")
+			c.NoteCrash()
+			c.sendTo(1, plain, "tea")
+			c.expectUndecided("more than once")
+		},
 		"a retry with idempotence": func(c client) {
 			retry(c, c.firstSequence())
 			c.expectReport(seedlogtest.DuplicateRecords, "stored 1 record of", "a key or a partition")

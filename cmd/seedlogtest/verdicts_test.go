@@ -262,6 +262,19 @@ func TestATransactionThatACrashInterruptedIsNoFinding(t *testing.T) {
 	})
 }
 
+func TestAFencedProducerIsNotBlamedForItsTransaction(t *testing.T) {
+	virtual(t, func(t *testing.T, c client) {
+		end := c.transact()
+		time.Sleep(2 * time.Minute)
+		c.expectReport(seedlogtest.OpenTransaction)
+		_, err := send[kmsg.Response](c, 1, 3, &kmsg.AddOffsetsToTxnRequest{
+			TransactionalID: end.TransactionalID, ProducerID: end.ProducerID, ProducerEpoch: end.ProducerEpoch, Group: "shipping",
+		})
+		c.must(err)
+		c.expectNoFindings()
+	})
+}
+
 func TestExpectationsCompareTheKeysOfTwoTopics(t *testing.T) {
 	endTransaction := func(c client, commit bool) {
 		end := c.transact()

@@ -53,8 +53,7 @@ type Audit struct {
 	openConns     map[uint64]bool
 	newestConn    uint64 // the highest connection ID so far; later connections have higher IDs
 	traffic       Traffic
-	onStep        func(Step) // may be nil
-	crashes       int32      // how often an instance of the application has ended
+	crashes       int32 // how often an instance of the application has ended
 	sendsInFlight int
 	generation    int // counts the changes of the expectations
 }
@@ -86,7 +85,6 @@ type recording struct {
 	shares    map[consumerKey]*sharePartition // by group
 	forgotten map[replica.Key]int64           // the offsets below which Reset may have discarded fetches
 	follower  *follower                       // nil before and during a call of Progress
-	lastStep  time.Time
 	consumes  bool
 	hadPause  bool
 	exited    bool
@@ -131,7 +129,7 @@ func (a *Audit) Reset() {
 
 func newRecording() recording {
 	return recording{
-		freeBytes: stateMaxBytes, lastStep: time.Now(), forgotten: map[replica.Key]int64{},
+		freeBytes: stateMaxBytes, journal: journal{lastWork: time.Now()}, forgotten: map[replica.Key]int64{},
 		cursors: map[consumerKey]*cursor{}, positions: map[consumerKey]*int64{}, shares: map[consumerKey]*sharePartition{},
 		acknowledged: map[ackKey]*spans{}, resent: map[recordHash]*resentRecord{}, readers: map[replica.Key]map[string]*reader{},
 		copies: copyTracker{senders: map[producedTopic]*sender{}}, sequences: sequenceTracker{acknowledged: map[topicPayload]*reusingAttempt{}},
@@ -158,11 +156,9 @@ func (a *Audit) watch(r *intercept.Request) intercept.Watch {
 	case *kmsg.ProduceRequest:
 		return a.produce(r, req)
 	case *kmsg.FetchRequest:
-		a.traffic.Fetches++
 		a.fetching(r.ClientID, req)
 		return onResponse(a, func(resp *kmsg.FetchResponse) { a.fetched(r, req, resp) })
 	case *kmsg.ShareFetchRequest:
-		a.traffic.Fetches++
 		a.noteUnchecked("how client %q acknowledges the records of its share group", r.ClientID)
 		return a.shareFetch(r, req)
 	case *kmsg.ShareAcknowledgeRequest:

@@ -45,6 +45,17 @@ type emptyCluster struct{ Cluster }
 
 func (emptyCluster) Image() *meta.Image { return meta.Empty() }
 
+func TestTheJournalDropsItsOldestEntries(t *testing.T) {
+	var j journal
+	batch := make([]byte, 1<<20)
+	for i := range uint64(100) {
+		j.add(journalEntry{batch: batch, conn: i})
+	}
+	if n := len(j.entries); !j.truncated || n*len(batch) > journalMaxBytes || j.entries[n-1].conn != 99 {
+		t.Errorf("the journal has %d entries, and truncated is %v", n, j.truncated)
+	}
+}
+
 func TestMemoryStaysBelowTheLimitAndTheReportSaysSo(t *testing.T) {
 	heap := func() int64 {
 		var stats runtime.MemStats

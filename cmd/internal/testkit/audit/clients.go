@@ -24,6 +24,9 @@ type client struct {
 
 func (c *client) isConnected() bool { return c != nil && c.connections > 0 }
 
+// unnamedLibraries holds the libraries that use version 0 of ApiVersions, by their consumer's newest version of Fetch.
+var unnamedLibraries = map[int16]diagnose.Library{10: diagnose.KafkaGo, 11: diagnose.Aiokafka}
+
 // recognize notes what a request says about the client's library.
 func (c *client) recognize(body kmsg.Request) {
 	switch req := body.(type) {
@@ -34,8 +37,8 @@ func (c *client) recognize(body kmsg.Request) {
 		c.apiVersions0 = c.apiVersions0 || req.Version == 0
 		c.library = cmp.Or(diagnose.LibraryNamed(req.ClientSoftwareName), c.library)
 	case *kmsg.FetchRequest:
-		if c.apiVersions0 && req.Version == 10 { // the newest version of kafka-go's Reader
-			c.library = cmp.Or(c.library, diagnose.KafkaGo)
+		if c.apiVersions0 {
+			c.library = cmp.Or(c.library, unnamedLibraries[req.Version])
 		}
 	}
 }
@@ -81,8 +84,6 @@ func (a *Audit) noteKafkaJS() {
 // Traffic counts what clients have done. Only differences between two values are meaningful.
 type Traffic struct {
 	Requests int64
-	// Fetches counts the Fetch and ShareFetch requests.
-	Fetches int64
 }
 
 // Traffic returns the counts so far.
@@ -90,13 +91,6 @@ func (a *Audit) Traffic() Traffic {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.traffic
-}
-
-// OnlyTool reports whether the seedlog command is the only client so far.
-func (a *Audit) OnlyTool() bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return len(a.clients) == 1 && a.clients[toolClientID] != nil
 }
 
 // isApplication reports whether a client's reads count as the application's. Those of the seedlog command count

@@ -24,7 +24,6 @@ func (a *Audit) Note(e Event) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.journal.add(journalEntry{Event: diagnose.Event{Kind: diagnose.Kind(e)}})
-	a.lastStep = time.Now()
 	if e == Paused || e == Resumed {
 		a.hadPause = true
 	} else {

@@ -18,6 +18,7 @@ type journal struct {
 	entries   []*journalEntry // never changed once added, so a report can read them without the lock
 	bytes     int
 	truncated bool
+	lastWork  time.Time // of the latest event that shows the application at work
 }
 
 // journalEntry is an event with the records that it concerns. Every send has the kind Written, until a report
@@ -35,6 +36,9 @@ func (e *journalEntry) size() int { return entryBytes + len(e.Client) + len(e.Gr
 
 func (j *journal) add(e journalEntry) {
 	e.At = time.Now()
+	if e.Kind != diagnose.Reassigned { // a lag monitor asks for offsets all the time
+		j.lastWork = e.At
+	}
 	j.entries = append(j.entries, &e)
 	j.bytes += e.size()
 	if j.bytes <= journalMaxBytes {

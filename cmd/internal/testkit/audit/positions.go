@@ -4,8 +4,6 @@ package audit
 // request: a position moves only when the commit's transaction has committed too.
 
 import (
-	"time"
-
 	"seedlog/cmd/internal/testkit/audit/diagnose"
 	"seedlog/node/replica"
 )
@@ -78,7 +76,6 @@ func (a *Audit) advance(c commit, key replica.Key, offset int64) {
 		return
 	}
 	if offset > *position {
-		a.lastStep = time.Now()
 		a.journal.add(journalEntry{partition: key, offsets: span{*position, offset}, Event: diagnose.Event{
 			Kind: diagnose.Committed, Client: c.client, Group: c.group, Offset: offset, Transactional: c.transactional, Unfenced: c.unfenced,
 		}})

@@ -64,9 +64,6 @@ func (a *Audit) produce(r *intercept.Request, req *kmsg.ProduceRequest) intercep
 		id := a.topicID(topic.Topic, topic.TopicID)
 		for _, p := range topic.Partitions {
 			key := replica.Key{Topic: id, Partition: p.Partition}
-			if req.Acks == 0 {
-				a.step(key, Step{Kind: Produced, ClientID: client, Offset: noOffset})
-			}
 			if h, err := record.ParseHeader(p.Records); err == nil && batches[key] == nil {
 				batches[key] = &inFlight{count: int64(h.Count), transactional: h.IsTransactional(), attempt: &attempt{
 					partition: key, client: client, conn: r.Conn, at: time.Now(), crashes: a.crashes, acks: req.Acks,
@@ -91,7 +88,6 @@ func (a *Audit) produce(r *intercept.Request, req *kmsg.ProduceRequest) intercep
 				if p.ErrorCode == 0 {
 					b.accepted = a.ack(r.Node, b, p.BaseOffset)
 					opened()
-					a.step(b.partition, Step{Kind: Produced, ClientID: client, Offset: b.accepted.offsets.to, Transactional: b.transactional})
 				}
 			}
 		}

@@ -42,7 +42,7 @@ type Progress struct {
 	// Overtaken means that keys are missing although a later record of each one's partition has its output. It is
 	// set only with Drained.
 	Overtaken bool
-	// Idle is the time since the last Step or Event.
+	// Idle is the time since records were last fetched, sent or committed, or since the last Event.
 	Idle time.Duration
 }
 
@@ -71,7 +71,7 @@ func (a *Audit) Progress() (p Progress) {
 		f = &follower{generation: a.generation, consumed: tails{}, comparisons: make([]*comparison, len(a.expectations))}
 	}
 	a.follower = nil // a concurrent call reads the logs from their start
-	p.Idle = time.Since(a.lastStep)
+	p.Idle = time.Since(a.journal.lastWork)
 	p.Drained = a.sendsInFlight == 0 && len(a.openTransactions(time.Now())) == 0 && !a.awaitsRetry() && r.coversInputs(consumptions)
 	a.mu.Unlock()
 

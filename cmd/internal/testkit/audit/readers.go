@@ -141,7 +141,6 @@ func (a *Audit) deliver(r *intercept.Request, req *kmsg.FetchRequest, key replic
 	a.journal.add(journalEntry{
 		Event: diagnose.Event{Kind: diagnose.Fetched, Client: r.ClientID}, partition: key, offsets: offsets, conn: r.Conn, seesAborted: req.IsolationLevel == 0,
 	})
-	a.step(key, Step{Kind: Fetched, ClientID: r.ClientID, Offset: offsets.to})
 }
 
 func (a *Audit) listed(client string, req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse) {

@@ -134,15 +134,13 @@ func (s *shareRequest) acknowledging(key replica.Key, batch span, types []int8) 
 }
 
 func (s *shareRequest) acknowledged(key replica.Key, code int16) {
-	final := s.final[key]
-	if code != 0 || len(final) == 0 {
+	if code != 0 {
 		return
 	}
-	for _, e := range final {
+	for _, e := range s.final[key] {
 		s.audit.addSpan(&s.partition(key).acknowledged, e.offsets)
 		s.audit.journal.add(e)
 	}
-	s.audit.step(key, Step{Kind: Committed, ClientID: s.client, Offset: final[len(final)-1].Offset})
 }
 
 func (s *shareRequest) acquired(key replica.Key, offsets span) {
@@ -153,5 +151,4 @@ func (s *shareRequest) acquired(key replica.Key, offsets span) {
 	s.audit.addSpan(&p.acquired, offsets)
 	p.returned = p.returned.without(spans{offsets})
 	s.audit.journal.add(s.event(diagnose.Fetched, key, offsets))
-	s.audit.step(key, Step{Kind: Fetched, ClientID: s.client, Offset: offsets.to})
 }

@@ -147,9 +147,6 @@ func (a *Audit) committed(c commit, key replica.Key) {
 	}
 	readers := a.readersOf(g, key)
 	gaps := spans{{max(previousOffset(g, key, readers, offset), a.forgotten[key]), offset}}
-	if known := g.offsets[key]; offset > 0 && (known == nil || offset > *known) {
-		a.step(key, Step{Kind: Committed, ClientID: c.client, Offset: offset, Transactional: c.transactional})
-	}
 	if !c.transactional {
 		a.advance(c, key, offset)
 	}

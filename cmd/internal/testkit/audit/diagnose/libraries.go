@@ -135,7 +135,7 @@ var terms = map[Library]map[Advice]string{
 		Flush:         "AsyncProducer.Close()",
 		Transactions:  "Producer.Transaction.ID, AddMessageToTxn and Consumer.Offsets.AutoCommit.Enable = false",
 		Rewind:        "return from ConsumeClaim after AbortTxn",
-		Fencing:       "a Producer.Transaction.ID for each input partition",
+		Fencing:       "AddMessageToTxnWithGroupMetadata",
 	},
 	KafkaGo: {
 		AcksAll:       "RequiredAcks: kafka.RequireAll",
