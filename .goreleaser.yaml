@@ -1,4 +1,4 @@
-# .ci/release runs GoReleaser, and adds the images, the chart and the checksums.
+# .ci/release runs GoReleaser, and adds the images, the test packages, the chart and the checksums.
 version: 2
 project_name: seedlog
 
@@ -7,12 +7,15 @@ builds:
     env: [CGO_ENABLED=0]
     flags: [-trimpath, -pgo=cmd/seedlog/release.pgo]
     ldflags: ["-s -w -X main.version={{ .Version }}"]
-    goos: [linux, darwin]
+    goos: [linux, darwin, windows]
     goarch: [amd64, arm64]
 
 # The manual links to the workflows.
 archives:
   - wrap_in_directory: true
+    format_overrides:
+      - goos: windows
+        formats: [zip]
     files: [LICENSE, README.md, CHANGELOG.md, CONTRIBUTING.md, SECURITY.md, docs, deploy, .github/workflows]
 
 nfpms:

@@ -62,6 +62,15 @@ need_cgo() {
   need_file /usr/include/stdlib.h libc6-dev
 }
 
+# need_packagers installs the tools of deploy/build-packages.
+need_packagers() {
+  need_python
+  python3 -c 'import pip' 2>/dev/null || apt_get install python3-pip
+  need javac default-jdk-headless
+  need mvn maven
+  need npm
+}
+
 # need_clients installs the toolchains with which testdata/e2e/interop installs Kafka's clients and tools.
 need_clients() {
   need_python

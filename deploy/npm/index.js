@@ -1,0 +1,176 @@
+// index.d.ts documents these functions. The package is CommonJS, so that both `require` and `import` can load it.
+/** @import * as api from "./index.d.ts" */
+const { AssertionError } = require("node:assert");
+const { fileURLToPath } = require("node:url");
+const { FixtureProcess, SeedlogError, binaryPath } = require("./fixture.js");
+
+/** @typedef {InstanceType<typeof FixtureProcess>} Fixture */
+
+/** @type {Set<Fixture>} The clusters whose expectations nothing has checked yet. */
+const unchecked = new Set();
+process.on("exit", () => {
+  if (unchecked.size === 0) return;
+  console.error("seedlog: an expectation was never checked; end the test with `await cluster.stop()`");
+  process.exitCode ||= 1;
+});
+
+/** @param {api.Options} options */
+function flagsOf({ nodes = 1, settings = {}, apply = [], schemaRegistry = false, memoryMb, ...unknown }) {
+  if (Object.keys(unknown).length > 0) throw new TypeError(`unknown option: ${Object.keys(unknown).join(", ")}`);
+  return [
+    `--nodes=${nodes}`,
+    `--schema-registry=${schemaRegistry}`,
+    ...Object.entries(settings).map(([name, value]) => `--set=${name}=${value}`),
+    ...[apply].flat().map((file) => `--apply=${typeof file === "string" ? file : fileURLToPath(file)}`),
+    ...(memoryMb === undefined ? [] : [`--memory-mb=${memoryMb}`]),
+  ];
+}
+
+/** Renames fields such as clientId to the protocol's client_id. The binary refuses those that it does not know. */
+function snakeCase(fields = {}) {
+  return Object.fromEntries(
+    Object.entries(fields).map(([name, value]) => [name.replace(/[A-Z]/g, "_$&").toLowerCase(), value]),
+  );
+}
+
+/** @type {(fixture: Fixture, outcome?: api.Outcome) => Promise<void>} */
+async function endTest(fixture, { failed } = {}) {
+  try {
+    const { passed, text } = await fixture.call("end_test", { failed });
+    if (!passed) throw new AssertionError({ message: text, operator: "fail" });
+    if (text && failed !== false) console.error(text);
+  } catch (error) {
+    if (!failed) throw error;
+    console.error(/** @type {Error} */ (error).message); // throwing it would hide the test's own failure
+  } finally {
+    unchecked.delete(fixture);
+  }
+}
+
+/** @type {(fixture: Fixture, greeting: any) => api.Cluster} */
+function clusterOf(fixture, greeting) {
+  let stopped = false;
+  /** @type {(name: string, fields?: object) => Promise<any>} */
+  const command = async (name, fields) => {
+    const result = await fixture.call(name, snakeCase(fields));
+    if (name === "expect") unchecked.add(fixture);
+    if (name === "report") unchecked.delete(fixture);
+    return result;
+  };
+  /** @type {(name: string, fields?: object) => Promise<void>} */
+  const run = async (name, fields) => {
+    await command(name, fields);
+  };
+  /** @type {(name: string, fields: object) => Promise<number>} */
+  const findNode = async (name, fields) => (await command(name, fields)).node;
+  /** @type {(name: string, fields: object) => Promise<api.Rule>} */
+  const addRule = async (name, fields) => {
+    const { rule } = await command(name, fields);
+    return {
+      hits: async () => (await command("rule_hits", { rule })).hits,
+      remove: () => run("remove_rule", { rule }),
+    };
+  };
+  /** @type {(guarantee: string) => api.Cluster["expectExactlyOnce"]} */
+  const expect = (guarantee) => (input, outputs, options) =>
+    run("expect", { ...options, guarantee, input, outputs: [outputs].flat() });
+  /** @type {api.Cluster["stop"]} */
+  const stop = async (outcome) => {
+    if (stopped) return;
+    stopped = true;
+    await endTest(fixture, outcome).finally(() => fixture.close());
+  };
+  return {
+    bootstrapServers: greeting.bootstrap_servers,
+    brokers: greeting.bootstrap_servers.split(","),
+    schemaRegistryUrl: greeting.schema_registry_url ?? undefined,
+    pid: fixture.pid,
+    command,
+    stop,
+    [Symbol.asyncDispose]: stop,
+    reset: (outcome) => endTest(fixture, outcome).finally(() => run("reset")),
+    createTopic: (topic, options) => run("create_topic", { ...options, topic }),
+    deleteTopic: (topic) => run("delete_topic", { topic }),
+    leader: (topic, partition) => findNode("leader", { topic, partition }),
+    moveLeader: (topic, partition, to) => run("move_leader", { topic, partition, to }),
+    groupCoordinator: (group) => findNode("group_coordinator", { group }),
+    moveGroupCoordinator: (group, to) => run("move_group_coordinator", { group, to }),
+    transactionCoordinator: (transactionalId) => findNode("transaction_coordinator", { transactionalId }),
+    moveTransactionCoordinator: (transactionalId, to) => run("move_transaction_coordinator", { transactionalId, to }),
+    kill: (node) => run("kill", { node }),
+    powerOff: (node) => run("power_off", { node }),
+    stopNode: (node) => run("stop", { node }),
+    startNode: (node) => run("start", { node }),
+    restartNode: (node) => run("restart", { node }),
+    pause: (node) => run("pause", { node }),
+    resume: (node) => run("resume", { node }),
+    isolate: (node) => run("isolate", { node }),
+    heal: () => run("heal"),
+    dropResponses: (api, requests) => addRule("drop_responses", { ...requests, api }),
+    delayResponses: (api, delayMs, requests) => addRule("delay_responses", { ...requests, api, delayMs }),
+    failResponses: (api, error, requests) => addRule("fail_responses", { ...requests, api, error }),
+    refuseSends: (requests) => addRule("refuse_sends", { ...requests }),
+    abortTransactions: (requests) => addRule("abort_transactions", { ...requests }),
+    holdAt: async (step, options) => trapOf(fixture, (await command("hold_at", { ...options, step })).trap),
+    startChaos: (seed, options) => run("start_chaos", { ...options, seed }),
+    stopChaos: async () => (await command("stop_chaos")).faults,
+    expectAtLeastOnce: expect("at-least-once"),
+    expectExactlyOnce: expect("exactly-once"),
+    noteCrash: () => run("note_crash"),
+    report: async () => reportOf(await command("report")),
+    diagnostics: async () => (await command("diagnostics")).text,
+  };
+}
+
+/** @type {(fixture: Fixture, trap: number) => api.Trap} */
+function trapOf(fixture, trap) {
+  return {
+    async wait(timeoutMs = 60_000) {
+      const held = await fixture.call("await_trap", { trap, timeout_ms: timeoutMs });
+      const { step, topic, partition } = held;
+      return { step, clientId: held.client_id, topic, partition, fromOffset: held.from, toOffset: held.to };
+    },
+    async release() {
+      await fixture.call("release_trap", { trap });
+    },
+    async cut() {
+      await fixture.call("cut_trap", { trap });
+    },
+  };
+}
+
+/** @type {(result: { findings: Record<string, string>[], not_checked: string[], text: string }) => api.Report} */
+function reportOf({ findings, not_checked, text }) {
+  return {
+    findings: findings.map(({ kind, client_id, problem, remedy }) => ({ kind, clientId: client_id, problem, remedy })),
+    notChecked: not_checked,
+    text,
+  };
+}
+
+/** @type {typeof api.start} */
+async function start({ timeoutMs = 180_000, ...options } = {}) {
+  const fixture = new FixtureProcess(flagsOf(options), timeoutMs);
+  try {
+    return clusterOf(fixture, await fixture.greeting);
+  } catch (error) {
+    await fixture.close();
+    throw error;
+  }
+}
+
+/** @type {typeof api.withCluster} */
+async function withCluster(options, test) {
+  if (typeof test !== "function") throw new TypeError("withCluster takes the options, and then a function");
+  const cluster = await start(options);
+  let failed = true;
+  try {
+    const result = await test(cluster);
+    failed = false;
+    return result;
+  } finally {
+    await cluster.stop({ failed });
+  }
+}
+
+module.exports = { SeedlogError, binaryPath, start, withCluster };
