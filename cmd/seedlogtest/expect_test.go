@@ -90,8 +90,7 @@ func TestAnExpectationMatchesFieldsInSeveralOutputs(t *testing.T) {
 			c.expectReport(seedlogtest.RepeatedKeys, `together with "letters", repeats 1 of the 4 IDs`)
 		},
 		"the wrong order": func(c client) {
-			c.write(invoices, `x={"order":2}`)
-			c.write(invoices, `x={"order":1}`)
+			c.write(invoices, `x={"order":2}`, `x={"order":1}`)
 			c.expectReport(seedlogtest.ReorderedKeys, `History of "1"`, "a later record's output written, output written", "one worker")
 		},
 		"no two records to compare": func(c client) {
@@ -176,6 +175,11 @@ func TestTheRemedyFollowsFromTheHistory(t *testing.T) {
 			c.as("app-StreamThread-1-producer").write(invoices, "b=x")
 			finish(c)
 			c.expectText(c.Report(), "processing.guarantee=exactly_once_v2")
+		},
+		"an early stop after a repeat": func(c client) {
+			c.write(invoices, "b=x", "b=x")
+			c.audit().NoteExit()
+			c.expectReport(seedlogtest.RepeatedKeys)
 		},
 		"a retry": func(c client) {
 			c.DropResponses(seedlogtest.Requests{API: "Produce", Count: 1})

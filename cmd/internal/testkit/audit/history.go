@@ -48,8 +48,16 @@ func (v *verdict) placeOf(id expect.ID) place {
 	return place{replica.Key{Topic: v.image.Topic(v.Input).ID, Partition: n.Partition}, n.Offset}
 }
 
+// explanation is the diagnosis of a finding, with the record that it shows.
+type explanation struct {
+	diagnose.Diagnosis
+	text    string
+	shown   place
+	example string // names that record
+}
+
 // explain examines some of the wrong records, and returns the most frequent cause with one record's history.
-func (v *verdict) explain(t *task.T, w wrongRecords, examine func(diagnose.History) diagnose.Diagnosis) (explanation, remedy string) {
+func (v *verdict) explain(t *task.T, w wrongRecords, examine func(diagnose.History) diagnose.Diagnosis) explanation {
 	traces := make([]*trace, min(len(w.examples), tracesMax))
 	for i := range traces {
 		id := w.examples[i*len(w.examples)/len(traces)]
@@ -66,14 +74,18 @@ func (v *verdict) explain(t *task.T, w wrongRecords, examine func(diagnose.Histo
 		votes[diagnoses[i].Cause]++
 	}
 	d := slices.MaxFunc(diagnoses, func(a, b diagnose.Diagnosis) int { return cmp.Compare(votes[a.Cause], votes[b.Cause]) })
-	explanation = d.Cause
+	tr := traces[slices.Index(diagnoses, d)]
+	e := explanation{Diagnosis: d, text: d.Cause, shown: tr.place, example: w.first}
+	if tr != traces[0] {
+		e.example = fmt.Sprintf("such as %s, at partition %d, offset %d", tr.text, tr.partition.Partition, tr.offset)
+	}
 	if len(votes) > 1 {
-		explanation += fmt.Sprintf(" (for %d of %d records examined)", votes[d.Cause], len(traces))
+		e.text += fmt.Sprintf(" (for %d of %d records examined)", votes[d.Cause], len(traces))
 	}
-	if tr := traces[slices.Index(diagnoses, d)]; d.History != "" {
-		explanation += fmt.Sprintf(". History of %s (partition %d, offset %d): %s", tr.text, tr.partition.Partition, tr.offset, d.History)
+	if d.History != "" {
+		e.text += fmt.Sprintf(". History of %s: %s", tr.text, d.History)
 	}
-	return explanation, d.Remedy
+	return e
 }
 
 func (v *verdict) traceLog(t *task.T, topic int, traces []*trace) {
@@ -133,6 +145,9 @@ func (v *verdict) history(tr *trace) diagnose.History {
 		switch e.Kind {
 		case diagnose.Written:
 			event.Kind, relevant = tr.outcome(e)
+			if event.Kind == diagnose.Written && tr.overtakenWithin(e) {
+				h.Events = append(h.Events, diagnose.Event{Kind: diagnose.Overtaken, At: e.At})
+			}
 			if relevant {
 				event.Topic = v.image.TopicByID(e.partition.Topic).Name
 			}
@@ -188,6 +203,12 @@ func (tr *trace) outcome(send *journalEntry) (kind diagnose.Kind, relevant bool)
 		return diagnose.Written, true
 	}
 	return diagnose.SendLost, true
+}
+
+// overtakenWithin reports whether a send has the output of a later record before the record's own.
+func (tr *trace) overtakenWithin(send *journalEntry) bool {
+	own := tr.written[send.partition].lastStart(send.offsets.to - 1)
+	return tr.overtook[send.partition].overlaps(span{send.offsets.from, own})
 }
 
 // survived reports whether the instance that made a fetch outlived the end of an instance, which is since[0].

@@ -142,6 +142,7 @@ type report struct {
 	// These fields are copies of the Audit's.
 	expectations []Expectation
 	journal      journal
+	exited       bool
 	hadPause     bool
 
 	lostDespiteAcks map[string]bool // the topics that have lost records for another reason than acks=1
@@ -150,7 +151,7 @@ type report struct {
 
 func (a *Audit) newReport() *report {
 	return &report{
-		audit: a, image: a.cluster.Image(), expectations: a.expectations, journal: a.journal, hadPause: a.hadPause,
+		audit: a, image: a.cluster.Image(), expectations: a.expectations, journal: a.journal, hadPause: a.hadPause, exited: a.exited,
 		tallies: map[subject]*tally{}, commits: map[replica.Key]committedOffsets{}, duplicates: map[place]bool{}, lostDespiteAcks: map[string]bool{},
 	}
 }

@@ -185,8 +185,13 @@ func (v *verdict) reportMissing(t *task.T) {
 		v.add(MissingKeys, fmt.Sprintf("%s: the output has %s, and none matches an input record", problem, countRecords(v.outputRecords)),
 			"say where each topic has the ID that input and output share, as in IN@json=PATH:OUT@header=NAME")
 	default:
-		explanation, remedy := v.explain(t, v.missing, diagnose.History.Missing)
-		v.add(MissingKeys, fmt.Sprintf("%s: %s; %s", problem, v.audit.describeCommits(v.placeOf(v.missing.examples[0])), explanation), remedy)
+		e := v.explain(t, v.missing, diagnose.History.Missing)
+		if e.Cause == diagnose.NotReached && v.exited && v.repeated.count > 0 { // a runner stops a program once Progress.Broken is set
+			v.notChecked("%s; the program had repeated other records, and ended before it reached these", problem)
+			return
+		}
+		v.missing.first = e.example
+		v.add(MissingKeys, fmt.Sprintf("%s: %s; %s", v.describe("lacks", v.missing), v.audit.describeCommits(e.shown), e.text), e.Remedy)
 	}
 }
 
@@ -196,11 +201,12 @@ func (v *verdict) reportRepeated(t *task.T) {
 		v.notChecked("%s; %s", problem, doubtDeleted)
 		return
 	}
-	explanation, remedy := v.explain(t, v.repeated, diagnose.History.Repeated)
+	e := v.explain(t, v.repeated, diagnose.History.Repeated)
+	v.repeated.first = e.example
 	if v.nonTransactional {
-		explanation = "the output is written without transactions; " + explanation
+		e.text = "the output is written without transactions; " + e.text
 	}
-	v.add(RepeatedKeys, problem+": "+explanation, remedy)
+	v.add(RepeatedKeys, v.describe("repeats", v.repeated)+": "+e.text, e.Remedy)
 }
 
 func (v *verdict) reportOrder(t *task.T) {
@@ -211,8 +217,8 @@ func (v *verdict) reportOrder(t *task.T) {
 	case v.early.count > 0 && v.trimmed[v.Output]:
 		v.notChecked("%s; %s", describe(v.early, "before"), doubtDeleted)
 	case v.early.count > 0:
-		explanation, remedy := v.explain(t, v.early, diagnose.History.Late)
-		v.add(ReorderedKeys, describe(v.early, "before")+": "+explanation, remedy)
+		e := v.explain(t, v.early, diagnose.History.Late)
+		v.add(ReorderedKeys, describe(v.early, "before")+": "+e.text, e.Remedy)
 	case v.order.Pairs == 0 && v.missing.count == 0:
 		v.unverifiable(fmt.Sprintf("the order of topic %q cannot be checked: none of its partitions has two records of one key of topic %q", v.Output, v.Input),
 			"give several input records the same key and different IDs, and keep them in one partition of the output")

@@ -13,6 +13,9 @@ type Diagnosis struct {
 // Unknown begins the Cause of a record whose history shows none.
 const Unknown = "the cause is unknown"
 
+// NotReached is the Cause of a record that was neither fetched nor skipped.
+const NotReached = "the application has not reached the record"
+
 // reorderWindow is how long a record's output is taken to be still under way after that of a later record is stored.
 // Workers and sends to different brokers overtake each other. A crash that comes later does not explain a missing output.
 const reorderWindow = 2 * time.Second
@@ -41,7 +44,7 @@ func (h History) Missing() Diagnosis {
 	case fetch == none && commit != none:
 		return h.conclude(none, "the commit passed a record that was never fetched", "commit the offset after the last processed record, not a later one")
 	case fetch == none:
-		return h.conclude(none, "the application has not reached the record",
+		return h.conclude(none, NotReached,
 			"let the application process all of its input before the report, and check that it reads every partition")
 	}
 	return h.dropped(fetch, commit)
