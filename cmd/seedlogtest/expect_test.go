@@ -141,6 +141,12 @@ func TestTheRemedyFollowsFromTheHistory(t *testing.T) {
 			c.listLatest()
 			c.fetchOne(3)
 			c.expectReport(seedlogtest.MissingKeys, "skipped to offset 3", "auto.offset.reset", "auto_offset_reset")
+			c.commit(3)
+			c.as("seedlog").write(topic, "d=4")
+			c.askForOffset()
+			c.listLatest()
+			c.fetchOne(4)
+			c.expectReport(seedlogtest.MissingKeys, "the consumer did a seek to the end. History")
 		},
 		"an ignored error": func(c client) {
 			_, _ = send[kmsg.Response](c, 1, 12, c.produceRequest(invoices, record.NewOptions(0), "b="+strings.Repeat("x", 2<<20)))

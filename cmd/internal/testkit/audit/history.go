@@ -138,6 +138,10 @@ func (v *verdict) history(tr *trace) diagnose.History {
 	h := diagnose.History{Consumer: app.consumer, Producer: app.producer}
 	entries := v.journal.entries
 	stored := slices.IndexFunc(entries, func(e *journalEntry) bool { return e.Kind == diagnose.Written && tr.isIn(e) })
+	// Where a group has no offset, a seek to the end looks like a reset. The consumer's other moves tell them apart.
+	seeks := slices.ContainsFunc(entries, func(e *journalEntry) bool {
+		return e.Kind == diagnose.SoughtToEnd && e.offsets.size() > 0 && app.owns(e)
+	})
 	var lastFetch *journalEntry
 	for i, e := range entries {
 		h.ReadAborted = h.ReadAborted || e.seesAborted && app.owns(e) && tr.abortedInput.overlap(e)
@@ -161,6 +165,9 @@ func (v *verdict) history(tr *trace) diagnose.History {
 			relevant = app.owns(e) && e.partition == tr.partition
 		default:
 			relevant = app.owns(e) && tr.isIn(e)
+			if e.Kind == diagnose.ResetToEnd && seeks {
+				event.Kind = diagnose.SoughtToEnd
+			}
 			if e.Kind == diagnose.Committed && (place{e.partition, e.Offset}) == tr.place {
 				event.Kind, relevant = diagnose.CommittedAt, app.owns(e)
 			}

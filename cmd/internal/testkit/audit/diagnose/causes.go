@@ -84,7 +84,12 @@ func (h History) dropped(fetch, commit int) Diagnosis {
 	case commit == none && overtaken == none:
 		return h.unknown(none, "the application may be stuck or need more time")
 	case commit != none && end != none:
-		return h.interrupted(commit, end)
+		d := h.interrupted(commit, end)
+		if overtaken != none && overtaken < end {
+			d.Cause = Unknown + ": later records have their output, so the application filtered this one or was still at work on it when it ended"
+			d.Remedy = "unless the record is filtered on purpose, " + d.Remedy
+		}
+		return d
 	}
 	if rebalance := h.next(commit, Reassigned); commit != none && rebalance != none && rebalance < overtaken {
 		return h.conclude(rebalance, "the record was committed before its output was written, and a rebalance came in between", h.commitLast(commit))
@@ -151,10 +156,13 @@ func (h History) repeatedInTransactions(first int) Diagnosis {
 		fetch := h.next(event, Fetched)
 		return event != none && fetch != none && fetch < h.next(first, Written)
 	}
+	// A transaction with the offset would have committed it before its program ended. A paused instance commits later.
+	end := h.next(first, Killed, Stopped, Failed)
+	endedWithoutOffset := copyFetchedAfter(end) && commit > h.next(first, Written) && h.next(h.first(Fetched), Paused) == none
 	switch {
 	case copyFetchedAfter(short) && h.Events[short].Transactional:
 		return h.conclude(short, "the transaction committed the record's own offset", "commit the offset of the last processed record plus one")
-	case commit == none || !h.Events[commit].Transactional:
+	case commit == none || !h.Events[commit].Transactional || endedWithoutOffset:
 		return h.conclude(none, "the transaction that wrote the output did not include the offset", h.Consumer.Advise(OffsetsInTransaction))
 	case copyFetchedAfter(commit):
 		return h.conclude(none, "the consumer went back to a record whose transaction had committed",

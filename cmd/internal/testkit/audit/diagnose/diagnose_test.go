@@ -43,6 +43,7 @@ func TestTheCauseOfAMissingRecord(t *testing.T) {
 		"fetch lose commit kill":        "acks=all",
 		"fetch commit assign overtake":  "rebalance",
 		"fetch commit overtake assign":  Unknown,
+		"fetch commit overtake kill":    Unknown,
 		"fetch commit exit":             Unknown,
 		"fetch uncommitted kill abort":  Unknown,
 		"fetch abort txn-commit kill":   "seek back",
@@ -54,6 +55,7 @@ func TestTheCauseOfAMissingRecord(t *testing.T) {
 
 func TestTheCauseOfARepeatedRecord(t *testing.T) {
 	expectDiagnoses(t, History.Repeated, map[string]string{
+		"fetch txn-write kill fetch txn-write txn-commit":                           "did not include the offset",
 		"fetch write write commit":                                                  Unknown,
 		"fetch txn-write txn-commit fetch txn-write":                                "went back",
 		"fetch txn-write pause fetch txn-commit-at txn-write unfenced-commit fetch": "group metadata",

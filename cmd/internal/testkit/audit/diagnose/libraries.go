@@ -62,7 +62,7 @@ const (
 // Advise returns the advice, followed by the library's own terms for it if it has any.
 func (l Library) Advise(a Advice) string {
 	own := terms[l][a]
-	if a == OffsetsInTransaction {
+	if a == OffsetsInTransaction && own == "" {
 		own = terms[l][Transactions]
 	}
 	if own == "" {
@@ -83,6 +83,9 @@ var terms = map[Library]map[Advice]string{
 		Transactions:  "transactional.id, sendOffsetsToTransaction() and enable.auto.commit=false; in Spring: spring.kafka.producer.transaction-id-prefix",
 		Rewind:        "seek() to committed() after abortTransaction(); in Spring: let the listener throw the exception",
 		Fencing:       "consumer.groupMetadata()",
+
+		OffsetsInTransaction: "sendOffsetsToTransaction() and enable.auto.commit=false; " +
+			"in Spring: send in the listener container's transaction, not in executeInTransaction()",
 	},
 	Streams: {
 		AcksAll:       "producer.acks=all",
