@@ -84,6 +84,8 @@ func TestFaultsCannotBeInjectedIntoStart(t *testing.T) {
 			return fs.SkipDir
 		case path.Ext(name) != ".go" || strings.HasSuffix(name, "_test.go") || strings.HasPrefix(name, devChaos):
 			return nil
+		case name == "cmd/seedlog/internal/server/testcontainer_settings.go": // the test image has the defaults of package testbed
+			return nil
 		}
 		source, err := os.ReadFile(filepath.Join(root, name))
 		if err != nil {

@@ -10,7 +10,7 @@ import (
 
 // diskCommands lists the commands that open a node's data directory.
 var diskCommands = []string{
-	"start", "dev", "container", "testcontainer", "kubernetes prepare", "storage format", "storage check", "storage restore",
+	"start", "dev", "test", "container", "testcontainer", "kubernetes prepare", "storage format", "storage check", "storage restore",
 	"log repair", "quorum recover export", "quorum recover apply",
 }
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -29,6 +30,9 @@ func invoicesFor(orders []*kgo.Record) (invoices []*kgo.Record) {
 }
 
 func (mode copier) run(ctx context.Context, opts ...kgo.Opt) error {
+	if mode == "has acks=1" {
+		opts = append(opts, kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
+	}
 	cl, err := kgo.NewClient(append(opts, kgo.DisableAutoCommit())...)
 	if err != nil {
 		return err
@@ -61,7 +65,9 @@ func (mode copier) run(ctx context.Context, opts ...kgo.Opt) error {
 }
 
 func (mode copier) transact(ctx context.Context, in *seedlogtest.Instance, opts ...kgo.Opt) error {
-	session, err := kgo.NewGroupTransactSession(append(opts, kgo.TransactionalID(fmt.Sprint("billing-", in.ID)))...)
+	// No successor fences this ID, so the transaction of a killed instance blocks all others until RunService expires it.
+	id := fmt.Sprint("billing-", in.ID, "-", time.Now().UnixNano())
+	session, err := kgo.NewGroupTransactSession(append(opts, kgo.TransactionalID(id), kgo.TransactionTimeout(15*time.Minute))...)
 	if err != nil {
 		return err
 	}
@@ -115,6 +121,7 @@ func TestRunServiceFindsEachBugWithEachSeed(t *testing.T) {
 	}{
 		"commits last":               {atLeastOnce, 1, ""},
 		"transacts":                  {exactlyOnce, 2, ""},
+		"has acks=1":                 {atLeastOnce, 1, seedlogtest.LostRecords},
 		"commits first":              {atLeastOnce, 1, seedlogtest.MissingKeys},
 		"ignores errors":             {atLeastOnce, 1, seedlogtest.MissingKeys},
 		"does not flush":             {atLeastOnce, 1, seedlogtest.MissingKeys},

@@ -9,6 +9,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,6 +37,7 @@ type Runner struct {
 	cancel  context.CancelFunc
 	done    chan struct{}
 	turn    chan struct{} // a lock, held during a fault and while the Runner is suspended
+	weak    weakSends
 	faults  atomic.Int64
 	err     error // set before done is closed
 
@@ -84,8 +86,14 @@ func Start(c *testcluster.Cluster, cfg Config, out io.Writer) *Runner {
 		watchers.Go(func() { r.watchLeaders(ctx) })
 		watchers.Go(func() { r.watchFindings(ctx) })
 	}
+	r.weak.caught = make(chan int, 1)
+	removeTap := func() {}
+	if cfg.AimAtWeakAcks && slices.Contains(kinds, Kills) {
+		removeTap = c.Rules().AddTap(r.weak.tap)
+	}
 	go func() {
 		defer close(r.done)
+		defer removeTap()
 		for cfg.When != nil && !cfg.When() && backoff.Sleep(ctx, beginPoll) {
 		}
 		r.err = r.run(ctx, newPlan(cfg, kinds))
@@ -121,6 +129,9 @@ func (r *Runner) Suspend() (resume func()) {
 }
 
 func (r *Runner) run(ctx context.Context, p *plan) error {
+	if err := r.killWeakLeader(ctx); err != nil {
+		return err
+	}
 	for {
 		s := p.next()
 		if !backoff.Sleep(ctx, s.pause) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -55,18 +56,22 @@ func (r *Runner) kill(ctx context.Context, s step) error {
 	if len(victims) == 0 {
 		return skipError{obstacle}
 	}
-	n := pick(victims, s.first)
-	r.announce(s.kind, "isolate node %d for %v, then kill it for %v", n.ID(), s.short, s.long)
+	return r.isolateAndKill(ctx, pick(victims, s.first), "for "+s.short.String(), s.long, func() { backoff.Sleep(ctx, s.short) })
+}
+
+// isolateAndKill isolates a node during wait(), which howLong describes, and then keeps it down for a time.
+func (r *Runner) isolateAndKill(ctx context.Context, n *testcluster.Node, howLong string, down time.Duration, wait func()) error {
+	r.announce(Kills, "isolate node %d %s, then kill it for %v", n.ID(), howLong, down)
 	if err := r.cluster.Isolate(n.ID()); err != nil {
 		return err
 	}
-	backoff.Sleep(ctx, s.short)
+	wait()
 	err := n.Kill()
 	r.cluster.Heal()
 	if err != nil {
 		return err
 	}
-	backoff.Sleep(ctx, s.long)
+	backoff.Sleep(ctx, down)
 	return n.Start(context.WithoutCancel(ctx))
 }
 

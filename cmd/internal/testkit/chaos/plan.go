@@ -44,6 +44,8 @@ type Config struct {
 	Timeline *timeline.Timeline
 	// When holds the first fault back until it returns true. It may be nil.
 	When func() bool
+	// AimAtWeakAcks begins with the kill of a leader to which a producer has sent records without acks=all.
+	AimAtWeakAcks bool
 }
 
 // Check validates the Config for a cluster with the given number of nodes.

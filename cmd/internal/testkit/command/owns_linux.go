@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 )
@@ -17,7 +18,7 @@ func (g *Group) Owns(local, remote string) bool {
 		return g.resources().has(local, remote)
 	}
 	name := fmt.Sprintf("socket:[%d]", inode)
-	return slices.ContainsFunc(descriptors(g.members()), func(link string) bool {
+	return inode != 0 && slices.ContainsFunc(descriptors(g.members()), func(link string) bool {
 		target, _ := os.Readlink(link)
 		return target == name
 	})
@@ -36,6 +37,9 @@ type socketQuery struct {
 
 // inodeAt is the position of idiag_inode in the response.
 const inodeAt = unix.SizeofNlMsghdr + 68
+
+// kernelAnswers is set once a query has succeeded. An error then means that the socket is closed, and not that the kernel lacks sock_diag.
+var kernelAnswers atomic.Bool
 
 // inodeOf asks the kernel for one IPv4 socket. Reading /proc/net/tcp instead would delay each connection by tens of milliseconds.
 func inodeOf(local, remote string) (inode uint32, ok bool) {
@@ -60,6 +64,10 @@ func inodeOf(local, remote string) (inode uint32, ok bool) {
 		return 0, false
 	}
 	n, _ := kernel.Read(response)
+	if n > 0 && binary.NativeEndian.Uint16(response[4:]) == unix.NLMSG_ERROR {
+		return 0, kernelAnswers.Load()
+	}
 	found := n >= inodeAt+4 && binary.NativeEndian.Uint16(response[4:]) == unix.SOCK_DIAG_BY_FAMILY
+	kernelAnswers.CompareAndSwap(false, found)
 	return binary.NativeEndian.Uint32(response[inodeAt:]), found
 }

@@ -115,6 +115,15 @@ func (x *exchange) produce(req *kmsg.ProduceRequest) {
 	})
 }
 
+// subscribe handles a subscription at the coordinator, for which a client need not ask for metadata.
+func (x *exchange) subscribe(topics []string) {
+	for _, topic := range topics {
+		if x.cluster.Image().Topic(topic) == nil {
+			x.emit(TopicMissing, Event{Topic: topic})
+		}
+	}
+}
+
 func (x *exchange) metadata(resp *kmsg.MetadataResponse) {
 	for _, t := range resp.Topics {
 		if t.Topic != nil && t.ErrorCode == kerr.UnknownTopicOrPartition.Code {

@@ -54,10 +54,12 @@ func (x *exchange) membership(body kmsg.Request) {
 	case *kmsg.HeartbeatRequest:
 		onResponse(x, func(r *kmsg.HeartbeatResponse) { note(kmsg.Heartbeat, req.Group, &req.MemberID, r.ErrorCode == 0) })
 	case *kmsg.ConsumerGroupHeartbeatRequest:
+		x.subscribe(req.SubscribedTopicNames)
 		onResponse(x, func(r *kmsg.ConsumerGroupHeartbeatResponse) {
 			note(kmsg.ConsumerGroupHeartbeat, req.Group, r.MemberID, r.ErrorCode == 0)
 		})
 	case *kmsg.ShareGroupHeartbeatRequest:
+		x.subscribe(req.SubscribedTopicNames)
 		onResponse(x, func(r *kmsg.ShareGroupHeartbeatResponse) {
 			note(kmsg.ShareGroupHeartbeat, req.GroupID, &req.MemberID, r.ErrorCode == 0)
 		})

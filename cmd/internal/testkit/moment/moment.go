@@ -36,7 +36,7 @@ const (
 	Positioned Step = "positioned"
 	// Confirmed means that a coordinator has accepted a request of a group's member.
 	Confirmed Step = "confirmed"
-	// TopicMissing means that a client has asked for the metadata of a topic that does not exist.
+	// TopicMissing means that a client has asked for a topic that does not exist.
 	TopicMissing Step = "topic-missing"
 )
 

@@ -66,7 +66,8 @@ type fleet struct {
 	newest        moment.Owner
 	input         Process // nil before its start
 	inputEnded    bool
-	visible       bool            // Owns has recognized a connection of the program
+	visible       bool            // the program's consumer is among the recognized clients
+	recognized    map[string]bool // the client IDs for which Owns has found the process
 	ever          signs           // of all lives
 	missing       map[string]bool // the topics that the program has asked for in vain
 	hits          chaos.Tally
@@ -148,12 +149,14 @@ func (f *fleet) life(owner moment.Owner) *life {
 	return nil
 }
 
-// Owner implements moment.Hooks.
+// Owner implements moment.Hooks. A connection of no known process counts as the program's if that may be in a container.
 func (f *fleet) Owner(r *intercept.Request) moment.Owner {
 	l, known := f.lookUp(r)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.visible = f.visible || l != nil
+	if l != nil && !f.visible {
+		f.recognized[r.ClientID] = true
+	}
 	hidden, alone := !known && f.MayHide && !f.visible, f.Instances == 1 && len(f.lives) == 1
 	if hidden && alone && (r.ClientID != toolClientID || f.input == nil) {
 		l = f.lives[0]
@@ -220,6 +223,7 @@ func (f *fleet) React(e moment.Event) (r moment.Reaction) {
 func (f *fleet) note(l *life, e moment.Event) {
 	l.note(e.Step)
 	f.ever.note(e.Step)
+	f.visible = f.visible || e.Step == moment.Polling && f.recognized[e.ClientID]
 	if e.Step == moment.TopicMissing && !f.begun {
 		f.missing[e.Topic] = true
 	}

@@ -19,8 +19,9 @@ import (
 )
 
 const (
-	tickPeriod = 5 * time.Millisecond
-	exitPoll   = 20 * time.Millisecond
+	// No request shows the work of a sink, so its faults need a finer clock.
+	tickPeriod, sinkTickPeriod = 25 * time.Millisecond, 5 * time.Millisecond
+	exitPoll                   = 20 * time.Millisecond
 	// restartDelay lets the nodes read the last requests of a killed program before the next one starts.
 	restartDelay = 500 * time.Millisecond
 	// A process gets shutdownTimeout between SIGTERM and SIGKILL, as in Kubernetes. If the run is given up, it gets abortTimeout.
@@ -49,11 +50,13 @@ type supervisor struct {
 }
 
 func newSupervisor(cluster *testcluster.Cluster, cfg Config) *supervisor {
-	f := &fleet{Config: cfg, audit: cluster.Audit(), plan: faultplan.NewKills(cfg.planConfig(), cfg.Kills), missing: map[string]bool{}, hits: chaos.Tally{}}
+	f := &fleet{Config: cfg, audit: cluster.Audit(), plan: faultplan.NewKills(cfg.planConfig(), cfg.Kills), missing: map[string]bool{}}
+	f.recognized, f.hits = map[string]bool{}, chaos.Tally{}
 	if cfg.aimed() {
 		f.plan = faultplan.NewAimed(cfg.planConfig(), cfg.Faults)
 	}
 	s := &supervisor{Config: cfg, cluster: cluster, fleet: f, before: cluster.Audit().Traffic(), served: make(chan struct{})}
+	cfg.Chaos.AimAtWeakAcks = cfg.aimed()
 	cfg.Chaos.When = func() bool {
 		state := f.state(time.Time{})
 		return state.begun && state.stage != faultplan.Undisturbed && cluster.Audit().Traffic() != s.before
@@ -74,7 +77,11 @@ func (s *supervisor) supervise(ctx context.Context) error {
 	ctx, end := context.WithCancelCause(ctx)
 	var instances, ticks sync.WaitGroup
 	ticks.Go(func() {
-		for backoff.Sleep(ctx, tickPeriod) {
+		period := tickPeriod
+		if s.aimed() && len(s.Expectations) == 0 {
+			period = sinkTickPeriod
+		}
+		for backoff.Sleep(ctx, period) {
 			s.fleet.tick(s.readableEnd)
 		}
 	})

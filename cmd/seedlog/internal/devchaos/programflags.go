@@ -39,7 +39,8 @@ func (f *programFlags) register(c *cobra.Command) {
 	c.Flags().StringVar(&f.input, "input", "", "a shell `command` that feeds COMMAND, which is then a service that does not exit")
 	c.Flags().DurationVar(&f.Wait, "wait", program.DefaultWait, "with --input, how long the service may make no progress after the faults")
 	c.Flags().StringVar(&f.checkCommand, "check", "", "a shell `command` that runs after COMMAND has stopped; the seed fails unless it exits with 0")
-	c.Flags().StringVar(&f.faults, "program-faults", noFaults, fmt.Sprintf("faults of COMMAND itself: all, none, or comma-separated `kinds` from %v", faultplan.Kinds()))
+	c.Flags().StringVar(&f.faults, "program-faults", noFaults,
+		fmt.Sprintf("faults of COMMAND itself: all, none, or comma-separated `kinds` from %v", faultplan.Kinds()))
 	c.Flags().IntVar(&f.Instances, "instances", 1, "how many copies of COMMAND run at once; each has its number, from 0, in $SEEDLOG_INSTANCE")
 	c.Flags().IntVar(&f.parallel, "parallel", 1, "how many seeds run side by side")
 	c.Flags().StringVar(&f.junit, "junit", "", "write the result of each seed to this `file`, as JUnit XML")

@@ -113,7 +113,8 @@ func (s *scheduler) widen(shared string) {
 		s.width = s.flags.program.parallel
 		return
 	}
-	s.c.PrintErrf("the seeds run one after another, because the program %s; if they cannot disturb each other, set --parallel %d\n", shared, s.flags.program.parallel)
+	s.c.PrintErrf("the seeds run one after another, because the program %s; if they cannot disturb each other, set --parallel %d\n",
+		shared, s.flags.program.parallel)
 }
 
 func (s *scheduler) print(results *seedResults) error {
