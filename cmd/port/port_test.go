@@ -54,6 +54,7 @@ func TestAUsedPortIsSkipped(t *testing.T) {
 
 // Each finder stands for a process. The first has not bound its ports yet, as before a broker's start.
 func TestProcessesDoNotGetEachOthersPorts(t *testing.T) {
+	needsUDP(t)
 	p, err := Free(3)
 	if err != nil {
 		t.Fatal(err)
@@ -65,6 +66,7 @@ func TestProcessesDoNotGetEachOthersPorts(t *testing.T) {
 }
 
 func TestAProcessKeepsOnlyItsNewestClaims(t *testing.T) {
+	needsUDP(t)
 	f := &finder{next: process.next}
 	for range 2 * claimsMax {
 		if _, err := f.free(blockPorts); err != nil {
@@ -74,4 +76,13 @@ func TestAProcessKeepsOnlyItsNewestClaims(t *testing.T) {
 	if len(f.claims) != claimsMax {
 		t.Errorf("the process holds %d blocks, want %d", len(f.claims), claimsMax)
 	}
+}
+
+// needsUDP skips a test of claims where Go cannot open a UDP socket, as under Wine 8.
+func needsUDP(t *testing.T) {
+	socket, err := net.ListenPacket("udp", "127.0.0.1:0")
+	if err != nil {
+		t.Skip(err)
+	}
+	socket.Close()
 }

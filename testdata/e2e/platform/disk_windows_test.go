@@ -8,7 +8,7 @@ import (
 func TestCommandsThatNeedADataDirectoryAreRefused(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for _, line := range []string{
-		"start", "dev", "dev --chaos", "dev --chaos -- cmd", "container", "testcontainer", "storage format", "storage check data", "log repair data/orders-0",
+		"start", "dev", "dev --chaos", "test -- cmd", "container", "testcontainer", "storage format", "storage check data", "log repair data/orders-0",
 	} {
 		fails(t, line, "does not work on Windows")
 	}

@@ -109,8 +109,9 @@ func (b *Bed) Close() error {
 	}
 	b.cluster.Heal()
 	var failures []error
+	kill := b.diskInMemory && b.cluster.CheckFaults() == nil // an in-memory disk is discarded, so a clean stop would only waste time
 	for _, n := range b.cluster.Nodes() {
-		if b.diskInMemory && n.Running() { // an in-memory disk is discarded, so a clean stop would only waste time
+		if kill && n.Running() {
 			failures = append(failures, n.Kill())
 		}
 	}
