@@ -15,8 +15,10 @@ on:
 permissions:
   contents: read
 
+# One night would use most of the free minutes that a private repository has in a month.
 jobs:
   campaign:
+    if: ${{ !github.event.repository.private || github.event_name == 'workflow_dispatch' || vars.SEEDLOG_ALL_JOBS == 'true' }}
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     strategy:
@@ -35,7 +37,7 @@ jobs:
           DURATION: ${{ inputs.duration || '5h' }}
           SHARD: ${{ matrix.shard }}/${{ strategy.job-total }}
         run: bin/campaign run -duration "$DURATION" -shard "$SHARD" -seeds "${GITHUB_RUN_NUMBER}00000000-" -out results
-      - uses: actions/upload-artifact@v5
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: shard-${{ matrix.shard }}
@@ -44,7 +46,7 @@ jobs:
 
   report:
     needs: campaign
-    if: ${{ !cancelled() }}
+    if: ${{ !cancelled() && needs.campaign.result != 'skipped' }}
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
@@ -52,14 +54,14 @@ jobs:
       - uses: actions/setup-go@v6
         with:
           go-version-file: go.mod
-      - uses: actions/download-artifact@v6
+      - uses: actions/download-artifact@v8
         with:
           pattern: shard-*
           path: results
       - name: Merge the shards
         shell: bash
         run: go run ./cmd/campaign report results | sed 's/^/    /' | tee -a "$GITHUB_STEP_SUMMARY"
-      - uses: actions/upload-artifact@v5
+      - uses: actions/upload-artifact@v7
         if: ${{ !cancelled() }}
         with:
           name: report
@@ -67,12 +69,14 @@ jobs:
           overwrite: true
 
   checks:
+    if: ${{ !github.event.repository.private || github.event_name == 'workflow_dispatch' || vars.SEEDLOG_ALL_JOBS == 'true' }}
     runs-on: ubuntu-24.04
     timeout-minutes: 350  # .ci/nightly ends a part after 330
     strategy:
       fail-fast: false
       matrix:
-        part: [seeds, reach, race, race_tests, flakes, contract, power, interop, differential, stores, registry, examples, console, packaging, arm64, compose, testcontainers, kubernetes, memory, soak, aged, fuzz]
+        part: [seeds, reach, race, race_tests, flakes, contract, power, interop, differential, stores, registry, examples, table, console,
+               packaging, packages, wine, arm64, compose, testcontainers, kubernetes, memory, soak, aged, fuzz]
         include:
           - {part: mutants, shard: 0/4}
           - {part: mutants, shard: 1/4}
@@ -83,14 +87,14 @@ jobs:
         with:
           fetch-depth: 0
       - uses: ./.github/actions/toolchains
-      - uses: mamba-org/setup-micromamba@v2
       - run: .ci/nightly ${{ matrix.part }}
         env:
           SEEDLOG_NIGHTLY_PERCENT: ${{ inputs.percent }}
+          SEEDLOG_AGED_MAX_PERCENT: "40" # the full size needs 20 GB, and a runner promises 14
           SEEDLOG_MUTANT_SHARD: ${{ matrix.shard }}
           SEEDLOG_CONTRACT_OUT: ${{ runner.temp }}/contract
           SEEDLOG_REACH_OUT: ${{ runner.temp }}/reach.txt
-      - uses: actions/upload-artifact@v5
+      - uses: actions/upload-artifact@v7
         if: ${{ matrix.part == 'reach' }}
         with:
           name: reach
@@ -99,7 +103,7 @@ jobs:
       - name: Take over the files of the power cuts from root
         if: ${{ failure() && matrix.part == 'power' }}
         run: sudo chown -R "$USER" "$RUNNER_TEMP/contract"
-      - uses: actions/upload-artifact@v5
+      - uses: actions/upload-artifact@v7
         if: ${{ failure() && (matrix.part == 'contract' || matrix.part == 'power') }}
         with:
           name: ${{ matrix.part }}

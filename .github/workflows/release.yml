@@ -20,8 +20,9 @@ jobs:
           go-version: "1.26" # go.mod would give its first release, without the security fixes
           check-latest: true
           cache: false
+      - uses: mamba-org/setup-micromamba@v3
       - run: .ci/release "$GITHUB_REF_NAME"
-      - uses: actions/upload-artifact@v5
+      - uses: actions/upload-artifact@v7
         with:
           name: release
           path: dist
@@ -34,7 +35,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v6
+      - uses: actions/download-artifact@v8
         with:
           name: release
       - run: sha256sum --check SHA256SUMS

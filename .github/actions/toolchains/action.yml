@@ -14,3 +14,8 @@ runs:
     - uses: actions/setup-python@v6
       with:
         python-version: "3.11"
+    - uses: actions/setup-node@v6
+      with:
+        node-version: "22"
+    - uses: mamba-org/setup-micromamba@v3
+      if: runner.os == 'Linux'
