@@ -30,6 +30,7 @@ const metadataKey = "cluster/metadata"
 //   - The disks are empty, and are restored from such a store.
 //   - The disks are the copy, with or without a recovery of the quorum. The store is current.
 //   - The disks and the store are current, but sole replicas lack their segments or topic IDs.
+//   - The disks are put back after they have run once, so they reuse the leader epochs of the store's newest records.
 //
 // The nodes then take writes, sweep, and crash together. No record may be erased (I36). After a restore or a repair,
 // a consumer must get every record that is left.
@@ -80,7 +81,7 @@ func (c *Rollback) Verify(r *harness.Run) {
 	d := &rollbackDrill{partitions: committedLogs(state)}
 	var kind string
 	var steps []func() error
-	switch c.rng.IntN(8) {
+	switch c.rng.IntN(9) {
 	case 0, 1:
 		kind, steps = "older-bucket", []func() error{d.start, d.workLosingUploads, d.requireReports, d.repair, d.readAll}
 		c.ageBucket(&state.bucket)
@@ -92,9 +93,6 @@ func (c *Rollback) Verify(r *harness.Run) {
 		}
 	case 4:
 		kind, steps, state.survivors = "older-disks", []func() error{d.start, d.work}, c.disks
-		if old := c.bucket.objects[metadataKey]; old != nil && c.rng.IntN(2) == 0 {
-			state.bucket.objects[metadataKey] = old // the metadata backup lags, so it cannot reveal the rollback
-		}
 	case 5, 6:
 		recoverQuorum := func() error {
 			return runSteps(d.makePlan, d.recoverSurvivors, func() error { return d.keepRestored(c.bucket) })
@@ -103,9 +101,11 @@ func (c *Rollback) Verify(r *harness.Run) {
 	case 7:
 		kind, steps = "lost-sole-files", []func() error{d.start, d.requireNoReuse}
 		d.loseSoleFiles(state)
+	case 8:
+		kind, steps = "same-disks-twice", []func() error{d.start, d.work, d.putDisksBack, d.start, d.work}
 	}
 	d.drill = newDrill(state)
-	defer d.world.Close()
+	defer func() { d.world.Close() }()
 	d.settings = map[string]string{
 		"remote.log.sweep.interval.ms": "2000", "log.retention.check.interval.ms": "500", "remote.log.manager.task.retry.backoff.max.ms": "1000",
 	}
@@ -163,6 +163,24 @@ func (d *rollbackDrill) start() error {
 		m.Boot(m.config)
 	}
 	return d.awaitReady(d.nodes)
+}
+
+// putDisksBack replaces the world with one that has the drill's first disks and its current store. The store keeps
+// its first backup of the metadata, as if that backup lagged, and so cannot reveal that the disks are older.
+func (d *rollbackDrill) putDisksBack() error {
+	objects, settings := files{}, d.settings
+	for _, key := range d.world.Store.Keys("") {
+		objects[key], _ = d.world.Store.Object(key)
+	}
+	if old := d.bucket.objects[metadataKey]; old != nil {
+		objects[metadataKey] = old
+	}
+	d.world.Close()
+	d.bucket.objects = objects
+	d.drill = newDrill(d.Check)
+	d.settings = settings
+	d.keepOnly(d.inStore(func(string) bool { return true }))
+	return d.configureAll()
 }
 
 // work writes to each partition, and gives the nodes time to upload, evict and sweep, before and after a crash.

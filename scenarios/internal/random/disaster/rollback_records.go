@@ -108,6 +108,11 @@ func (d *rollbackDrill) keepHeld(disksCurrent bool) {
 	if disksCurrent {
 		maps.Copy(held, d.onDisks())
 	}
+	d.keepOnly(held)
+}
+
+// keepOnly reduces d.partitions to the given batches.
+func (d *rollbackDrill) keepOnly(held batchSet) {
 	for _, l := range d.partitions {
 		l.batches = slices.DeleteFunc(l.batches, func(b logfile.Batch) bool { return !held.has(l, b) })
 	}
