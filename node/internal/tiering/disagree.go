@@ -152,14 +152,17 @@ func (p *Partition) confirmSameRecords(t *task.T, v view, s *cachedManifest, l p
 	return nil
 }
 
-// holdsOnlyCopy reports whether the store has lost records that the local log has below the offset end.
+// holdsOnlyCopy reports whether the store lacks records that the local log has below the offset end.
 func (p *Partition) holdsOnlyCopy(t *task.T, v view, s *cachedManifest, end int64) (bool, error) {
 	l := p.offsets()
 	if p.m.env.Image().Recovery().ID != "" && plan.HasExpired(l, &s.Manifest) {
 		return true, nil // the writer of s is no evidence here, because an elected replica has already fenced the manifest
 	}
 	err := p.confirmStored(t, v, s, l.LocalStart, min(l.End, end))
-	if errors.Is(err, errOnlyLocal) {
+	if err == nil {
+		err = p.confirmSameRecords(t, v, s, l, min(l.End, end))
+	}
+	if errors.Is(err, errOnlyLocal) || errors.Is(err, errDiverged) || isLoss(err) {
 		return true, nil
 	}
 	return false, err

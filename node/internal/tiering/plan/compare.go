@@ -8,7 +8,7 @@ import (
 )
 
 // OffsetsToCompare returns the offsets at which the local log l must match the remote log m before the local segments
-// below end are evicted. There is one for each remote segment that may come from another history.
+// below end are removed. There is one for each remote segment that may come from another history with the same leader epoch.
 //
 // Disks are put back only while the node is stopped. Such a segment was therefore already in the first manifest that the
 // process saw, whose sequence number is firstSeen. A segment with the offsets, size and largest timestamp of a local
@@ -21,8 +21,9 @@ func OffsetsToCompare(m *remotelog.Manifest, l Log, firstSeen, end int64) (offse
 		isLocal := func(s Segment) bool {
 			return s.Base == e.Base && s.End == e.End && s.Size == e.Bytes && s.NewestMs == e.MaxTimestamp
 		}
-		if e.ID.Sequence <= firstSeen && e.Bytes > 0 && !e.IsGap() && !slices.ContainsFunc(l.Segments, isLocal) {
-			offsets = append(offsets, min(e.End, end)-1)
+		last, hasRecords := min(e.End, end)-1, e.Bytes > 0 && !e.IsGap()
+		if e.ID.Sequence <= firstSeen && hasRecords && l.EpochAt(last) == m.EpochAt(last) && !slices.ContainsFunc(l.Segments, isLocal) {
+			offsets = append(offsets, last)
 		}
 	}
 	return offsets

@@ -17,6 +17,7 @@ func TestOnlyUnknownSegmentsFromBeforeTheStartAreCompared(t *testing.T) {
 		m.Entries = append(m.Entries, remotelog.Entry{ID: remotelog.ID{Sequence: i + 1}, Base: 10 * i, End: 10*i + 10, Bytes: 100, MaxTimestamp: 7})
 	}
 	l := Log{Segments: []Segment{{End: 10, Size: 100, NewestMs: 7}, {Base: 10, End: 20, Size: 100, NewestMs: 8}, {Base: 20, End: 25}, {Base: 25, End: 40}}}
+	l.EpochAt = m.EpochAt
 	for _, c := range []struct {
 		firstSeen, end int64
 		want           []int64
