@@ -152,7 +152,8 @@ func (a *Aimed) count(c cue) bool {
 
 // Tick implements Plan.
 func (a *Aimed) Tick(f Facts, now time.Time) Order {
-	if f.Ready || a.readyAt.IsZero() {
+	ready := f.Ready && !a.awaitsFetch()
+	if ready || a.readyAt.IsZero() {
 		a.readyAt = now
 	}
 	switch {
@@ -164,15 +165,24 @@ func (a *Aimed) Tick(f Facts, now time.Time) Order {
 		return a.strike(cue{now: now})
 	case now.Sub(a.readyAt) > a.StartPatience:
 		a.enter(finished, now)
-		return Order{Text: fmt.Sprintf("an instance has not been ready for %v; skip the other faults of the program", a.StartPatience)}
-	case !f.Ready || a.since.IsZero():
+		return Order{Text: fmt.Sprintf("the program has not started or fetched for %v; skip its other faults", a.StartPatience)}
+	case !ready || a.since.IsZero():
 		a.since = now
 	case a.phase == choosing:
 		a.choose(f, now)
-	case now.Sub(a.since) > stepPatience, a.phase == settling && a.settled(now):
+	case a.phase == striking: // the application has moved past the target without getting a record, as over a transaction's marker
+		a.todo = slices.Insert(a.todo, 0, a.current)
+		a.enter(choosing, now)
+	case now.Sub(a.since) > stepPatience, a.settled(now):
 		a.enter(choosing, now)
 	}
 	return Order{}
+}
+
+// awaitsFetch reports whether the application has yet to fetch what it was given, as while it joins its group again.
+func (a *Aimed) awaitsFetch() bool {
+	underWay := a.phase == striking || a.phase == settling
+	return underWay && a.current.lane != nil && a.current.lane.fetched < a.current.lane.limit
 }
 
 func (a *Aimed) enter(p phase, now time.Time) { a.phase, a.since, a.work = p, now, 0 }

@@ -48,7 +48,8 @@ func (m model) play(t *testing.T, plan Plan) (faults []string) {
 		if order.Fault != "" {
 			faults = append(faults, order.Text)
 			plan.Exited(owner, now)
-			owner, step, up, due = owner+1, 0, now.Add(m.startPause), now.Add(m.startPause)
+			// For the second half of its start, the service is in its group and has no partitions.
+			owner, step, up, due = owner+1, 0, now.Add(m.startPause/2), now.Add(m.startPause)
 		}
 	}
 	if plan.Limit(in) != moment.NoLimit {
@@ -61,7 +62,7 @@ func TestASeedAimsAtTheSameRecordsAtAnySpeed(t *testing.T) {
 	plans := map[string]bool{}
 	for seed := range 10 {
 		fast := model{200, 1, 0, 0}.play(t, NewAimed(pipeline(seed), KindsFor(1)))
-		slow := model{200, 50 * time.Millisecond, 200 * time.Millisecond, 40 * time.Second}.play(t, NewAimed(pipeline(seed), KindsFor(1)))
+		slow := model{200, 50 * time.Millisecond, 200 * time.Millisecond, 50 * time.Second}.play(t, NewAimed(pipeline(seed), KindsFor(1)))
 		if !slices.Equal(fast, slow) {
 			t.Errorf("seed %d gives a fast service\n%q\nand a slow one\n%q", seed, fast, slow)
 		}
