@@ -87,6 +87,8 @@ func TestDevTestsAService(t *testing.T) {
 		"reads another topic": {"--wait 1s", feed, `"$0" topic create other $b; "$0" consume other $b`, 1, `fetched none of the 2 records of topic "in"`},
 		"fails at its end":    {"--expect-at-least-once in:out", feed, "trap 'exit 3' TERM; " + copies + " & wait", 1, "at its shutdown: exit status 3"},
 		"ends with 143":       {"--expect-at-least-once in:out --check true", feed, "trap 'exit 143' TERM; " + copies + " & wait", 0, "verified: the check passed"},
+		"is not checked early": {"--expect-exactly-once in:out --check false", feed,
+			consume + " | while read l; do echo $l; echo $l; done | " + produce, 1, "FAILED: the report has findings\n"},
 		"fails its check":     {"--expect-at-least-once in:out --check false", feed, copies, 1, "FAILED: the check failed: exit status 1"},
 		"has no transactions": {"--expect-at-least-once in:out --program-faults aborts", feed, copies, 1, "none of the faults [aborts] has hit"},
 		"exits":               {"", feed, consume + " -e; exit 0", 1, "with --input it must run until it is stopped"},

@@ -103,6 +103,8 @@ type Result struct {
 	Failure error
 	// Faults counts all faults, including those of the program.
 	Faults, Kills int
+	// CutShort is set if a service was stopped before it had caught up, because it had broken an expectation for good.
+	CutShort bool
 	// Hits lists the kinds of faults with their counts.
 	Hits string
 	// Ended is when the program had done its work. A service may begin more until it is stopped.

@@ -145,7 +145,9 @@ func (s *service) observe(soundSince time.Time) observation {
 // conclude notes why a service has not caught up, unless the report will.
 func (s *service) conclude(o observation) {
 	switch {
-	case o.Broken, !o.connected:
+	case o.Broken:
+		s.result.CutShort = true
+	case !o.connected:
 	case o.lacking:
 		s.result.Failure = cmp.Or(s.lack, errIdle)
 	case !o.resumed:

@@ -148,7 +148,7 @@ func (r *seedRun) test(ctx context.Context, cluster *testcluster.Cluster) (err e
 		r.Failure = fmt.Errorf("%w to the address in $%s", r.Failure, addressVariable)
 	}
 	r.noteMissedFaults()
-	out, completed := io.MultiWriter(&r.report, r.c.OutOrStdout()), r.Failure == nil
+	out, completed := io.MultiWriter(&r.report, r.c.OutOrStdout()), r.Failure == nil && !r.CutShort
 	r.Failure = errors.Join(r.Failure, printReport(out, cluster, r.flags.expectations, r.Ended, r.Unchecked...))
 	// The audit is asked first, because it would take the clients of the check for the program's.
 	evidence, suspicion := cluster.Audit().Evidence().String(), cluster.Audit().Suspicion()
