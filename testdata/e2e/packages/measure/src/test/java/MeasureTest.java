@@ -61,7 +61,8 @@ abstract class MeasureTest {
   }
 
   static Running kafka(int nodes) throws Exception {
-    var layout = new TestKitNodes.Builder().setCombined(true).setNumBrokerNodes(nodes).setNumControllerNodes(nodes).build();
+    // One controller favours Kafka. With three, the followers' Raft threads in this kit fail on a refused UpdateRaftVoter request.
+    var layout = new TestKitNodes.Builder().setCombined(true).setNumBrokerNodes(nodes).setNumControllerNodes(1).build();
     var cluster = new KafkaClusterTestKit.Builder(layout)
         .setConfigProp("group.initial.rebalance.delay.ms", "0")
         .setConfigProp("offsets.topic.num.partitions", "1")
