@@ -3,14 +3,18 @@ package restore
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"math/rand/v2"
+	"path"
 	"slices"
+	"strings"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
 	"seedlog/disk/objstore"
 	"seedlog/node/internal/backup/catalog"
 	"seedlog/node/internal/backup/rebuild"
+	"seedlog/node/internal/bucket"
 	"seedlog/node/meta"
 	"seedlog/node/replica"
 	"seedlog/storage"
@@ -45,6 +49,9 @@ type localReplica struct {
 func (w *replicaWriter) write(t *task.T) (err error) {
 	if !w.spec.Config.IsBroker {
 		return nil
+	}
+	if err := w.checkCase(t); err != nil {
+		return err
 	}
 	paths, cfg := w.spec.Format.LogDirs, storage.DirConfig{RecoveryThreads: parallelism}
 	if limited, ok := w.spec.Disk.(disk.DescriptorLimiter); ok {
@@ -86,6 +93,23 @@ func (w *replicaWriter) write(t *task.T) (err error) {
 		}
 	}
 	return err
+}
+
+// checkCase refuses topics that would share their folders, because the file system ignores case.
+func (w *replicaWriter) checkCase(t *task.T) error {
+	ignoresCase := func(dir string) bool { return disk.IgnoresCase(t, w.spec.Disk, path.Join(dir, bucket.RestoreFile)) }
+	if !slices.ContainsFunc(w.spec.Format.LogDirs, ignoresCase) {
+		return nil
+	}
+	names := map[string]string{}
+	for topic := range w.image.Topics() {
+		lower := strings.ToLower(topic.Name)
+		if other, taken := names[lower]; taken {
+			return fmt.Errorf("the file system of log.dirs ignores case, so it cannot hold both topic %q and topic %q; use another", other, topic.Name)
+		}
+		names[lower] = topic.Name
+	}
+	return nil
 }
 
 // localReplicas lists the replicas to write, and spreads them over the directories by size.

@@ -346,3 +346,21 @@ func TestARehearsalCopiesTheTieredRecords(t *testing.T) {
 	}
 	w.finish()
 }
+
+type caseFoldingDisk struct{ disk.Disk }
+
+func (d caseFoldingDisk) IgnoresCase(t *task.T, path string) bool {
+	_, err := d.Stat(t, path) // a real disk needs an existing file for its answer
+	return err == nil
+}
+
+func TestTopicsThatWouldShareTheirFoldersAreRefused(t *testing.T) {
+	foldCase := func(s *restore.Spec) { s.Disk = caseFoldingDisk{s.Disk} }
+	newWorld(t, 1).mustRestore(1, foldCase)
+	w := newWorld(t, 1)
+	w.upload(remotelog.Location{Topic: meta.UUID{5, 5}}, "Orders", backupOffset+1)
+	if _, err := w.restore(1, foldCase); err == nil || !strings.Contains(err.Error(), `"Orders"`) {
+		t.Errorf("got %v, want an error that names the topic", err)
+	}
+	w.mustRestore(1)
+}
