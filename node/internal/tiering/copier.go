@@ -450,7 +450,7 @@ func (p *Partition) evictSegments(t *task.T, v view, l plan.Log, unwanted []plan
 		c.evictAt = 0
 		return err
 	}
-	if err := p.confirmSameRecords(t, v, s, l, end); err != nil {
+	if err := p.confirmSameRecords(t, v, s, p.offsetsToCompare(s, l, end)); err != nil {
 		c.evictAt = 0
 		if v.Leads && errors.Is(err, errDiverged) {
 			c.divergedAt = s.End

@@ -127,42 +127,17 @@ func (m *Manager) confirmObject(t *task.T, key string, size int64) error {
 	return err
 }
 
-// confirmSameRecords returns errDiverged if the store has other records than the local log l below the offset end.
-// Leader epochs cannot prove that the records are the same, because older disks reuse epochs if they start without a
-// quorum recovery. Two histories never join again, so the last batch of each remote segment decides.
-func (p *Partition) confirmSameRecords(t *task.T, v view, s *cachedManifest, l plan.Log, end int64) error {
-	p.mu.Lock()
-	firstSeen := p.firstSeen
-	p.mu.Unlock()
-	remote := repairSource{p: p, view: v, stored: s}
-	for _, offset := range plan.OffsetsToCompare(&s.Manifest, l, firstSeen, end) {
-		local, err := p.replica.Log().ReadInto(t, offset, 1, storage.ToLogEnd, true, nil)
-		if errors.Is(err, storage.ErrOffsetOutOfRange) || errors.Is(err, storage.ErrCorrupt) {
-			continue // the batch was deleted, or the eviction is its repair
-		} else if err != nil {
-			return err
-		}
-		if err := remote.load(t, offset); err != nil {
-			return err
-		}
-		if plan.Contradicts(local, remote.batches) {
-			return fmt.Errorf("%w: they have different records at offset %d", errDiverged, offset)
-		}
-	}
-	return nil
-}
-
 // holdsOnlyCopy reports whether the store lacks records that the local log has below the offset end.
 func (p *Partition) holdsOnlyCopy(t *task.T, v view, s *cachedManifest, end int64) (bool, error) {
-	l := p.offsets()
+	l := p.describe(t)
 	if p.m.env.Image().Recovery().ID != "" && plan.HasExpired(l, &s.Manifest) {
 		return true, nil // the writer of s is no evidence here, because an elected replica has already fenced the manifest
 	}
 	err := p.confirmStored(t, v, s, l.LocalStart, min(l.End, end))
-	if err == nil {
-		err = p.confirmSameRecords(t, v, s, l, min(l.End, end))
+	if offsets := p.offsetsToCompare(s, l, min(l.End, end)); err == nil && len(offsets) > 0 {
+		err = p.confirmSameRecords(t, v, s, offsets[len(offsets)-1:]) // the partition waits for this, and the last batch differs if any does
 	}
-	if errors.Is(err, errOnlyLocal) || errors.Is(err, errDiverged) || isLoss(err) {
+	if errors.Is(err, errOnlyLocal) || errors.Is(err, errDiverged) || errors.Is(err, errUnreadableCopy) {
 		return true, nil
 	}
 	return false, err

@@ -2,13 +2,15 @@ package plan
 
 import (
 	"slices"
+	"sort"
 
 	"seedlog/node/internal/tiering/remotelog"
 	"seedlog/storage/record"
 )
 
 // OffsetsToCompare returns the offsets at which the local log l must match the remote log m before the local segments
-// below end are removed. There is one for each remote segment that may come from another history with the same leader epoch.
+// below end are removed. There is one for each remote segment that may come from another history. Two histories never
+// join again, so it is the segment's last offset at which both logs have the same leader epoch.
 //
 // Disks are put back only while the node is stopped. Such a segment was therefore already in the first manifest that the
 // process saw, whose sequence number is firstSeen. A segment with the offsets, size and largest timestamp of a local
@@ -21,9 +23,16 @@ func OffsetsToCompare(m *remotelog.Manifest, l Log, firstSeen, end int64) (offse
 		isLocal := func(s Segment) bool {
 			return s.Base == e.Base && s.End == e.End && s.Size == e.Bytes && s.NewestMs == e.MaxTimestamp
 		}
-		last, hasRecords := min(e.End, end)-1, e.Bytes > 0 && !e.IsGap()
-		if e.ID.Sequence <= firstSeen && hasRecords && l.EpochAt(last) == m.EpochAt(last) && !slices.ContainsFunc(l.Segments, isLocal) {
-			offsets = append(offsets, last)
+		if e.ID.Sequence > firstSeen || e.Bytes == 0 || e.IsGap() || slices.ContainsFunc(l.Segments, isLocal) {
+			continue
+		}
+		from, to := max(e.Base, l.LocalStart), min(e.End, end)
+		differs := func(offset int64) bool { return l.EpochAt(offset) != m.EpochAt(offset) }
+		if differs(to - 1) {
+			to = from + int64(sort.Search(int(to-from), func(i int) bool { return differs(from + int64(i)) }))
+		}
+		if from < to {
+			offsets = append(offsets, to-1)
 		}
 	}
 	return offsets

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/node/internal/tiering/remotelog"
+	"seedlog/storage/epoch"
 )
 
 func TestOnlyUnknownSegmentsFromBeforeTheStartAreCompared(t *testing.T) {
@@ -25,6 +26,11 @@ func TestOnlyUnknownSegmentsFromBeforeTheStartAreCompared(t *testing.T) {
 		if got := OffsetsToCompare(m, l, c.firstSeen, c.end); !slices.Equal(got, c.want) {
 			t.Errorf("%+v: got %v", c, got)
 		}
+	}
+	m.Epochs = []epoch.Entry{{Epoch: 5}, {Epoch: 6, Start: 23}}
+	l.EpochAt = func(int64) int32 { return 5 }
+	if got := OffsetsToCompare(m, l, 4, 40); !slices.Equal(got, []int64{19, 22}) {
+		t.Errorf("with other epochs from offset 23 on: got %v", got)
 	}
 }
 

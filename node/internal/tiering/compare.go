@@ -1,0 +1,71 @@
+package tiering
+
+// This file compares local records with remote ones before the local ones are removed. Equal leader epochs are no
+// proof, because older disks reuse epochs if they start without a quorum recovery.
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"seedlog/clock/task"
+	"seedlog/node/internal/bucket"
+	"seedlog/node/internal/tiering/plan"
+	"seedlog/node/internal/tiering/remotelog"
+	"seedlog/storage"
+)
+
+// errUnreadableCopy has the text of errOnlyLocal, but starts no repair at once. A repair finds damage inside an object
+// only after Partition.noteDownload has declared that object lost.
+var errUnreadableCopy = errors.New(errOnlyLocal.Error())
+
+func (p *Partition) offsetsToCompare(s *cachedManifest, l plan.Log, end int64) []int64 {
+	p.mu.Lock()
+	firstSeen := p.firstSeen
+	p.mu.Unlock()
+	return plan.OffsetsToCompare(&s.Manifest, l, firstSeen, end)
+}
+
+// confirmSameRecords returns errDiverged if the store has other records than the local log at one of the offsets.
+func (p *Partition) confirmSameRecords(t *task.T, v view, s *cachedManifest, offsets []int64) error {
+	for _, offset := range offsets {
+		local, err := p.replica.Log().ReadInto(t, offset, 1, storage.ToLogEnd, true, nil)
+		if errors.Is(err, storage.ErrOffsetOutOfRange) || errors.Is(err, storage.ErrCorrupt) {
+			continue // the batch was deleted, or its removal repairs the log
+		} else if err != nil {
+			return err
+		}
+		e := s.From(offset)[0]
+		remote, err := p.settledChunk(t, v.at, e, offset)
+		if bucket.IsLost(err) {
+			if fresh, readErr := p.refresh(t, v); readErr != nil || !slices.Contains(fresh.Entries, e) {
+				return cmp.Or(readErr, storage.ErrInterrupted)
+			}
+			return fmt.Errorf("%v: %w", err, errUnreadableCopy)
+		} else if err != nil {
+			return err
+		}
+		if plan.Contradicts(local, remote) {
+			return fmt.Errorf("%w: they have different records at offset %d", errDiverged, offset)
+		}
+	}
+	return nil
+}
+
+// settledChunk downloads the chunk of e that has the offset. Its errors are those of [bucket.Settle].
+func (p *Partition) settledChunk(t *task.T, at remotelog.Location, e remotelog.Entry, offset int64) ([]byte, error) {
+	var index remotelog.Index
+	store := p.m.env.Objects
+	err := bucket.Settle(t, store, at.Key(remotelog.IndexObject, e.Base, e.ID), func() (err error) {
+		index, err = ReadIndex(t, store, at, e)
+		p.noteDownload(t.Now(), indexKey(at, e), e.Base, e.End, err)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	chunk := index.From(offset)[0]
+	batches := make([]byte, chunk.Bytes)
+	return batches, bucket.Settle(t, store, at.Key(remotelog.SegmentObject, e.Base, e.ID), func() error { return p.download(t, at, e, chunk, batches) })
+}
