@@ -33,6 +33,9 @@ type BlackBox struct {
 	// of the loss.
 	damaged   *Server
 	damagedAt int64
+	// AbridgedAt is when a node last lost its .producers files and kept Kafka's snapshots, which have one batch of each
+	// producer. ForgottenBefore gets that time at the next loss, which may take the last copy of the other batches.
+	AbridgedAt, ForgottenBefore clock.Instant
 	// dead is a node that never returns, or nil.
 	dead *Server
 	// unhealthyAt is when the damaged node was last seen not to have recovered.

@@ -27,7 +27,10 @@ type History struct {
 	OnReturn func(*contract.Op)
 	// OnError, if set, is called for each request that fails. err is nil if there was no response.
 	OnError func(client string, key kmsg.Key, err *kerr.Error)
-	ops     []*contract.Op
+	// MayHaveForgotten, if set, reports whether faults may have removed a batch that was sent at the given time from
+	// the producer snapshots of all in-sync replicas.
+	MayHaveForgotten func(sent time.Duration) bool
+	ops              []*contract.Op
 }
 
 // Begin records the start of an operation, and returns its entry in the history.

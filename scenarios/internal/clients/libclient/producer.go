@@ -123,7 +123,7 @@ func (p *Producer) Flush(t *task.T, most int) {
 func (p *Producer) complete(b *batch, code int16, offset int64, now clock.Instant) {
 	q, r := b.queue, p.react(kmsg.Produce, code)
 	b.inFlight, b.retryAt = false, now.Add(backoff)
-	if r == sequence && p.retriesTooLate(b) {
+	if r == sequence && (p.retriesTooLate(b) || p.retriesForgotten(b)) {
 		p.Close()
 		return
 	}
@@ -169,6 +169,19 @@ func (p *Producer) retriesTooLate(b *batch) bool {
 		return false
 	}
 	return p.Env.Rec.TopicConfigs(b.queue.Topic.Name)["remote.storage.enable"] == "true"
+}
+
+// retriesForgotten reports whether a stored batch may be in no snapshot and no local segment. The contract excludes
+// that case too.
+func (p *Producer) retriesForgotten(b *batch) bool {
+	h := p.History
+	if h.MayHaveForgotten == nil || len(b.sends) == 0 || !h.MayHaveForgotten(b.sends[0].Call) {
+		return false
+	}
+	deletes := func(op *contract.Op) bool {
+		return op.Kind == contract.Delete && op.Partition == b.sends[0].Partition && op.Call >= b.sends[0].Call
+	}
+	return slices.ContainsFunc(h.ops, deletes) || p.Env.Rec.TopicConfigs(b.queue.Topic.Name)["remote.storage.enable"] == "true"
 }
 
 func (p *Producer) finish(b *batch, ok bool, offset int64) {

@@ -143,6 +143,10 @@ func (m *mistake) apply(p *Plan, v *volume) {
 	m.edit(v)
 	v.noteUnreplicated()
 	p.Run.BlackBox.Damage(s)
+	p.Run.BlackBox.ForgottenBefore = p.Run.BlackBox.AbridgedAt
+	if slices.Contains(v.changed, ".producers") && !slices.Contains(v.changed, ".snapshot") {
+		p.Run.BlackBox.AbridgedAt = p.Run.World.Now()
+	}
 	p.Run.BlackBox.OldMetadata = m.needsCopy && slices.Contains(v.changed, metadataLog+"/")
 	p.Run.CountFault(m.name, true)
 	p.Run.NoteFault(s.Name, "%s %s", m.name, v.changed)
