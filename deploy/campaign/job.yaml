@@ -1,4 +1,4 @@
-# An eight-hour simulation campaign in eight shards. See docs/campaigns.md.
+# An eight-hour simulation campaign in eight shards. See docs/internals/campaigns.md.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
