@@ -28,7 +28,7 @@ func Check(h *History, r *Restore) checker.Verdict {
 }
 
 // CheckKept checks that the backup still has the records that the cluster may have lost, as in an unclean
-// election. The backup keeps such records as a separate version of the topic (NAME@N in docs/backup.md). The
+// election. The backup keeps such records as a separate version of the topic (NAME@N in docs/backup-reference.md). The
 // last argument holds a restore of each version. Together, these must have the records that were acknowledged
 // before r.Complete. CheckKept ignores transactions and compacted topics, because a version may hold only a
 // part of a log.
