@@ -62,7 +62,7 @@ type Rule struct {
 	// Limit is the number of hits after which the rule is removed; 0 means no limit.
 	Limit  int
 	Action Action
-	// Yields gives the rule a lower priority than all rules without this flag, even newer ones.
+	// Yields gives the rule a lower priority than all rules without this flag, even newer ones, and than a Refusal.
 	Yields bool
 	// OnHit, if not nil, is called each time that the rule is applied, with the Interceptor locked.
 	OnHit func(*Request)
@@ -104,7 +104,9 @@ func (i *Interceptor) apply(resp *response) Action {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	for at, r := range i.rules {
-		if r.Action.refuses() || !i.matches(r, resp) || r.spares() {
+		// A client that lost a refusal would retry, and its application would never see the error.
+		inapplicable := r.Action.refuses() || r.Yields && len(resp.request.refused) > 0
+		if inapplicable || !i.matches(r, resp) || r.spares() {
 			continue
 		}
 		if rewrite(resp, r.Action) {
