@@ -72,6 +72,8 @@ func TestDevTestsAService(t *testing.T) {
 		consume = `"$0" consume in -o start -f '%k:%v\n' $b`
 		produce = `"$0" produce out -q -f '%k:%v\n' $b`
 		copies  = consume + " | " + produce
+		delays  = consume + " | (read x; read y; echo $y; sleep 13; echo $x; cat) | " + produce
+		loads   = `"$0" consume out -o start -g g $b`
 	)
 	for name, c := range map[string]struct {
 		flags, input, script string
@@ -90,6 +92,16 @@ func TestDevTestsAService(t *testing.T) {
 		"is not checked early": {"--expect-exactly-once in:out --check false", feed,
 			consume + " | while read l; do echo $l; echo $l; done | " + produce, 1, "FAILED: the report has findings\n"},
 		"fails its check":     {"--expect-at-least-once in:out --check false", feed, copies, 1, "FAILED: the check failed: exit status 1"},
+		"has a missing check": {"--expect-at-least-once in:out --check ./missing", feed, copies, 1, "no verdict, because a command is missing"},
+		"has a wrapper":       {"--expect-at-least-once in:out", feed, `(trap 'sleep 2; exit 3' TERM; ` + copies + ` & wait) & wait`, 0, "its wrapper ended first"},
+		"cannot run twice":    {"--instances 2 --restart-program", feed, `[ $SEEDLOG_INSTANCE = 1 ] && exit 3; ` + copies, 1, "instance 1 ended before it connected"},
+		"has repeated keys":   {"--expect-at-least-once in:out", feed + ";" + feed, copies, 0, "4 records share these keys"},
+		"has a typo":          {"--expect-at-least-once in:uot --wait 1s", feed, copies, 1, `clients have written to ["in"`},
+		"has an outbox":       {"--expect-at-least-once in:out", feed, delays, 0, "no findings"},
+		"has an outbox file":  {"--expect-at-least-once in:out --kill-program 1", feed, `touch "$SEEDLOG_SCRATCH/db"; ` + delays, 0, "no findings"},
+		"commits only a part": {"--check true --wait 10s", feed, `"$0" topic create in $b; ` + consume + " -g g -n 1; " + consume, 0, "the check decides"},
+		"has a second stage": {"--expect-at-least-once in:out --check true", feed,
+			`"$0" topic create out $b; echo z:0 | ` + produce + "; " + loads + " -n 1; " + copies + " & sleep 4; " + loads, 0, "committed 3 of"},
 		"has no transactions": {"--expect-at-least-once in:out --program-faults aborts", feed, copies, 1, "none of the faults [aborts] has hit"},
 		"exits":               {"", feed, consume + " -e; exit 0", 1, "with --input it must run until it is stopped"},
 		"has a bad input":     {"--expect-at-least-once in:out", "exit 4", consume, 1, "the input command failed: exit status 4"},

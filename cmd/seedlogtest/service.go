@@ -43,8 +43,7 @@ type Service struct {
 	Instances int
 	// Faults is empty for all kinds.
 	Faults []ServiceFault
-	// Wait is how long the service may make no progress after the faults. The default is a minute, or 10 s if the
-	// service has passed over the records that its output lacks.
+	// Wait is how long the service may make no progress after the faults. The default is a minute.
 	Wait time.Duration
 }
 
@@ -99,7 +98,7 @@ func (c *Cluster) serviceConfig(s Service) program.Config {
 			return function.Start(c.Dial, func(ctx context.Context, _ *function.Call) error { return s.Input(ctx) }), nil
 		},
 		Instances: cmp.Or(s.Instances, 1), Chaos: chaos.Config{Seed: s.Seed, Interval: program.QuickInterval}, Expectations: c.inner.Audit().Expectations(),
-		Log: c.tb.Output(), Restart: true, Timeout: program.DefaultTimeout + s.Wait, Wait: cmp.Or(s.Wait, program.DefaultWait), FullWait: s.Wait != 0,
+		Log: c.tb.Output(), Restart: true, Timeout: program.DefaultTimeout + s.Wait, Wait: cmp.Or(s.Wait, program.DefaultWait),
 	}
 	for _, kind := range s.Faults {
 		cfg.Faults = append(cfg.Faults, faultplan.Kind(kind))

@@ -40,7 +40,14 @@ func (mode copier) run(ctx context.Context, opts ...kgo.Opt) error {
 	defer cl.Close()
 	for err == nil && ctx.Err() == nil {
 		orders := cl.PollFetches(ctx).Records()
-		if mode == "commits first" {
+		if strings.HasSuffix(string(mode), "every 30 s") {
+			select {
+			case <-ctx.Done():
+				return nil
+			case <-time.After(30 * time.Second):
+			}
+		}
+		if strings.HasPrefix(string(mode), "commits first") {
 			err = cl.CommitRecords(ctx, orders...)
 		}
 		results := make(chan error, len(orders))
@@ -142,4 +149,38 @@ func TestRunServiceFindsEachBugWithEachSeed(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestRunServiceKillsAtACommitThatComesLate(t *testing.T) {
+	for mode, findings := range map[copier]int{"commits first every 30 s": 1, "commits last every 30 s": 0} {
+		synctest.Test(t, func(t *testing.T) {
+			c := start(t, seedlogtest.InMemory(), seedlogtest.ExpectAtLeastOnce(topic, "invoices"))
+			c.createTopic("invoices", -1)
+			service := mode.service(c, 1, 1)
+			service.Faults = []seedlogtest.ServiceFault{seedlogtest.ServiceKills}
+			if err, report := c.RunService(service), c.Report(); err != nil || len(report) != findings {
+				t.Errorf("a service that %s: %v and %v, want %d findings", mode, err, report, findings)
+			}
+		})
+	}
+}
+
+func TestRunServiceFailsAShutdownThatHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := start(t, seedlogtest.InMemory())
+		c.createTopic("invoices", -1)
+		service := copier("commits last").service(c, 1, 1)
+		run := service.Run
+		service.Faults = []seedlogtest.ServiceFault{seedlogtest.ServiceKills}
+		service.Run = func(ctx context.Context, in *seedlogtest.Instance) error {
+			err := run(ctx, in)
+			if ctx.Err() != nil {
+				<-in.Alive().Done()
+			}
+			return err
+		}
+		if err := c.RunService(service); err == nil || !strings.Contains(err.Error(), "had not ended 30s after") {
+			t.Errorf("the result is %v", err)
+		}
+	})
 }

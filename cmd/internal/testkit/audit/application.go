@@ -82,6 +82,26 @@ func (a *Audit) writersOf(topics []string) (clients []string) {
 	return slices.Compact(clients)
 }
 
+// topicsShownMax limits a list of topics in a finding.
+const topicsShownMax = 10
+
+// writtenTopics returns the topics to which clients have sent records, so that a user can spot a misspelled name.
+func (a *Audit) writtenTopics() (names []string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for key := range a.outcomes {
+		if topic := a.cluster.Image().TopicByID(key.topic); topic != nil {
+			names = append(names, topic.Name)
+		}
+	}
+	slices.Sort(names)
+	names = slices.Compact(names)
+	if len(names) > topicsShownMax {
+		return append(names[:topicsShownMax], "...")
+	}
+	return names
+}
+
 // describeCommits says which groups have committed past a record.
 func (a *Audit) describeCommits(at place) string {
 	a.mu.Lock()

@@ -140,6 +140,11 @@ func (e Evidence) String() string {
 	return "no record was fetched or written"
 }
 
+// FetchedAll reports whether the application has fetched every record of the topics from which it has fetched any.
+func (e Evidence) FetchedAll() bool {
+	return e.Fetched > 0 && !slices.ContainsFunc(e.topics, func(t topicEvidence) bool { return t.fetched > 0 && t.fetched < t.records })
+}
+
 // Lack returns an error if nothing shows that a service has worked on its input.
 func (e Evidence) Lack() error {
 	if len(e.Verified) > 0 {

@@ -34,6 +34,8 @@ func (b Backlog) String() string {
 // Progress tells whether waiting longer can change the report.
 type Progress struct {
 	Backlog
+	// OtherUncommitted is like Uncommitted, for the topics that are no input of an expectation.
+	OtherUncommitted int64
 	// Broken means that an output repeats a key against an expectation of exactly once. No later output repairs that.
 	Broken bool
 	// Drained means that the consumers have committed or skipped all records of all topics that they read, and that no
@@ -151,6 +153,8 @@ func (f *follower) measureConsumers(t *task.T, r *report, consumptions []consump
 		}
 		if len(r.expectations) == 0 || isInput(r.image, r.expectations, c.partition) {
 			p.Uncommitted += left.size()
+		} else {
+			p.OtherUncommitted += left.size()
 		}
 		p.Drained = p.Drained && len(left.without(spans{{0, c.skippedTo}})) == 0
 	}

@@ -135,7 +135,8 @@ func (r *report) checkExpectation(t *task.T, e Expectation) {
 	v := r.judge(t, e)
 	if v.err != nil {
 		v.unverifiable(fmt.Sprintf("the %s of topic %q cannot be compared with topic %s: %v", v.noun(), e.Input, quoteAll(e.Outputs(), " or "), v.err),
-			fmt.Sprintf("check the topics' names, and that the application writes records with %s to both", v.noun()))
+			fmt.Sprintf("check the topics' names, and that the application writes records with %s to both; clients have written to %.80q",
+				v.noun(), r.audit.writtenTopics()))
 		return
 	}
 	if v.missing.count > 0 {
@@ -284,6 +285,10 @@ func (v *verdict) verified() string {
 	}
 	if n := v.unmatched[expect.Input].count; n > 0 {
 		text += fmt.Sprintf(", but %s could not be matched", countRecords(n))
+	}
+	if v.tally.Identified > v.tally.IDs && (!v.ExactlyOnce || v.merged.count > 0) {
+		text += fmt.Sprintf(", but %s share these %s, so a lost one may not show (match by a unique ID, as in IN@json=PATH:OUT)",
+			countRecords(v.tally.Identified), v.noun())
 	}
 	return text
 }

@@ -2,6 +2,7 @@ package command
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -39,6 +40,17 @@ func (g *Group) Shares(addresses []string, folder string) string {
 		folder = resolved
 	}
 	return g.resources().shared(addresses, folder, ownResources().written)
+}
+
+// Stateless reports whether the group has no file open for writing, and has connected only to the given addresses.
+func (g *Group) Stateless(addresses []string) bool {
+	return g.resources().withoutServers().shared(addresses, os.DevNull, ownResources().written) == ""
+}
+
+// withoutServers leaves out the listeners, such as a health port, and the connections that they have accepted.
+func (r resources) withoutServers() resources {
+	served := func(s socket) bool { return slices.Contains(r.sockets, socket{local: s.local}) }
+	return resources{slices.DeleteFunc(slices.Clone(r.sockets), served), r.written}
 }
 
 func (r resources) shared(addresses []string, folder string, inherited []string) string {

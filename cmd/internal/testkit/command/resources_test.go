@@ -19,3 +19,10 @@ func TestWhatRunsOfACommandWouldShare(t *testing.T) {
 		}
 	}
 }
+
+func TestAHealthPortIsNoState(t *testing.T) {
+	r := resources{sockets: []socket{{8080, 0}, {8080, 40000}, {50000, 5432}}}.withoutServers()
+	if len(r.sockets) != 1 || r.sockets[0].remote != 5432 {
+		t.Errorf("the sockets are %v, want only that of the database", r.sockets)
+	}
+}

@@ -63,6 +63,13 @@ type Aimed struct {
 	refusable                        bool     // the application has made a send that could be refused
 	refused                          []string // topics
 	spreadFrom                       map[*lane]int64
+
+	// due holds the tactics that have not met their moment.
+	due []tactic
+	// refusedOwner has not committed since its send was refused. A kill would give it the lost records again.
+	refusedOwner moment.Owner
+	// killed is the victim of the last late kill. Its requests may still arrive.
+	killed moment.Owner
 }
 
 // NewAimed plans the faults of a seed. Where a fault has variants, consecutive seeds take them in turn.
@@ -72,6 +79,7 @@ func NewAimed(cfg Config, kinds []Kind) *Aimed {
 	order := slices.DeleteFunc([]tactic{killBeforeCommit, killAfterCommit, killAtOutput, restart, refuse, pause}, func(t tactic) bool {
 		return !slices.ContainsFunc(t.kinds(), func(k Kind) bool { return slices.Contains(kinds, k) })
 	})
+	a.due = slices.Clone(order)
 	// The first strike shows whether the application has outputs. A kill there also hits a group without offsets.
 	if cfg.Seed%2 == 0 || !slices.Contains(kinds, Kill) {
 		order = slices.Insert(order, 0, observe)
@@ -124,10 +132,8 @@ func (a *Aimed) Step(e moment.Event, now time.Time) Order {
 	if a.phase == striking {
 		return a.strike(c)
 	}
-	// A topic with few records, such as that of dead letters, is seldom hit by a strike.
-	if a.phase >= spreading && c.refusable && len(a.refused) < refusedTopicsMax && !slices.Contains(a.refused, e.Topic) {
-		a.refused = append(a.refused, e.Topic)
-		return refusal(e)
+	if a.phase >= spreading {
+		return a.late(c)
 	}
 	return Order{}
 }
@@ -138,6 +144,9 @@ func (a *Aimed) count(c cue) bool {
 	switch {
 	case c.Step == moment.Committed:
 		a.committedAt = c.now
+		if c.Owner == a.refusedOwner {
+			a.refusedOwner = moment.Outsider
+		}
 		return false
 	case c.Step == moment.Fetched:
 		a.fetchedAt = c.now
@@ -194,14 +203,20 @@ func (a *Aimed) next() *strike {
 			a.todo = append(a.todo[1:], a.todo[0]) // the application may still begin to send
 		}
 		t := a.todo[0].tactic
-		onlyProduces := a.fetchedAt.IsZero() && len(a.lanes) == 0 && !a.storedAt.IsZero()
-		useless := t.needsConsumer() && onlyProduces || t == refuse && !a.refusable
-		useless = useless || t == observe && a.work > 0
-		if !useless {
+		if observed := t == observe && a.work > 0; a.canHit(t) && !observed {
 			return a.todo[0]
 		}
 	}
 	return nil
+}
+
+// canHit reports whether the application has the steps that a tactic needs, as far as its requests have shown.
+func (a *Aimed) canHit(t tactic) bool {
+	if t == refuse {
+		return a.refusable
+	}
+	onlyProduces := a.fetchedAt.IsZero() && len(a.lanes) == 0 && !a.storedAt.IsZero()
+	return !t.needsConsumer() || !onlyProduces
 }
 
 func (a *Aimed) begin(now time.Time) {
@@ -221,11 +236,16 @@ func (a *Aimed) choose(f Facts, now time.Time) {
 		if a.stage == Running && f.InputEnded && a.quiet(now) > sparePatience {
 			a.stage = Done
 		}
+		if a.stage == Undisturbed { // inputPatience begins with the first lane
+			a.since = now
+		}
 		return
 	}
 	left := func(l *lane) int64 { return f.End(l.Partition) - l.planned }
 	l := lanes[s.turn%uint(len(lanes))]
-	if left(l) < targetShare*s.size && !f.InputEnded && now.Sub(a.since) < inputPatience {
+	filling := left(l) < targetShare*s.size && !f.InputEnded
+	joining := a.current == nil && len(lanes) < f.Partitions(l.Topic) // a consumer asks for a new topic's partitions one by one
+	if (filling || joining) && now.Sub(a.since) < inputPatience {
 		return
 	}
 	if left(l) <= calmRecords {
@@ -243,7 +263,9 @@ func (a *Aimed) choose(f Facts, now time.Time) {
 func (a *Aimed) strike(c cue) Order {
 	order := a.current.react(c)
 	if order.Action == Refuse {
-		a.refused = append(a.refused, c.Topic)
+		a.noteRefusal(c)
+	} else if order.Fault != "" && !a.current.early {
+		a.noteHit(a.current.tactic)
 	}
 	if a.current.over {
 		a.settle(c.now)

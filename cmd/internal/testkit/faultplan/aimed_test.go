@@ -31,7 +31,7 @@ func (m model) play(t *testing.T, plan Plan) (faults []string) {
 			t.Fatalf("the plan does not end after %q", faults)
 		}
 		end := min(m.records, int64(now.Sub(began)/m.inputPause))
-		order := plan.Tick(Facts{end == m.records, now.After(up), func(testcluster.Partition) int64 { return end }}, now)
+		order := plan.Tick(Facts{end == m.records, now.After(up), func(testcluster.Partition) int64 { return end }, func(string) int { return 1 }}, now)
 		if step <= 1 {
 			fetched = committed + int64(step)*(min(end, plan.Limit(in))-committed)
 		}
@@ -120,5 +120,27 @@ func TestAProducerIsHitWithoutAnInputTopic(t *testing.T) {
 	slices.Sort(faults)
 	if !slices.Equal(faults, []Kind{FailedSend, Kill, Restart}) {
 		t.Errorf("the faults are %v", faults)
+	}
+}
+
+func TestAPlanNamesTheFaultsThatNeverCame(t *testing.T) {
+	for records, want := range map[int64][]string{1: {"a kill after a commit", "a kill at an output"}, 200: nil} {
+		plan := NewAimed(pipeline(1), []Kind{Kill})
+		model{records, 1, 0, 0}.play(t, plan)
+		if got := plan.Missed(); !slices.Equal(got, want) {
+			t.Errorf("%d records: %q, want %q", records, got, want)
+		}
+	}
+}
+
+func TestTheFirstTargetWaitsForAllPartitions(t *testing.T) {
+	plan, now := NewAimed(pipeline(1), Kinds()), time.Unix(1, 0)
+	facts := Facts{true, true, func(testcluster.Partition) int64 { return 100 }, func(string) int { return 3 }}
+	for _, index := range []int32{2, 0, 1} {
+		plan.Step(moment.Event{Step: moment.Positioned, Owner: 1, Topic: "in", Partition: index}, now)
+		plan.Tick(facts, now)
+	}
+	if plan.Limit(testcluster.Partition{Topic: "in", Index: 1}) == 0 {
+		t.Error("seed 1 does not begin with partition 1")
 	}
 }

@@ -81,6 +81,8 @@ type Facts struct {
 	Ready bool
 	// End returns the offset up to which a partition can be read.
 	End func(testcluster.Partition) int64
+	// Partitions returns how many partitions a topic has.
+	Partitions func(topic string) int
 }
 
 // Stage is how far a plan has come.
@@ -91,7 +93,7 @@ const (
 	// Undisturbed means that the faults of brokers must wait, because they would spoil the aim.
 	Undisturbed Stage = iota
 	Running
-	// Done means that the plan needs no more time.
+	// Done means that the plan needs no more time. It may still hit a step for which it has waited in vain.
 	Done
 )
 
@@ -106,6 +108,8 @@ type Plan interface {
 	// Limit returns the offset up to which the application may fetch.
 	Limit(testcluster.Partition) int64
 	Stage() Stage
+	// Missed names the faults that suit the application, and have not met their moment.
+	Missed() []string
 }
 
 // Config describes the application and its test.

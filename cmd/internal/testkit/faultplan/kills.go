@@ -52,6 +52,9 @@ func NewKills(cfg Config, kills int) *Kills {
 // Stage implements Plan.
 func (k *Kills) Stage() Stage { return Done }
 
+// Missed implements Plan. The caller knows how many kills it has asked for.
+func (k *Kills) Missed() []string { return nil }
+
 // Limit implements Plan.
 func (k *Kills) Limit(testcluster.Partition) int64 { return moment.NoLimit }
 
@@ -80,7 +83,7 @@ func (k *Kills) Step(e moment.Event, now time.Time) Order {
 	switch {
 	case e.Owner != k.victim, !k.fetched, k.point() == afterDelay, early:
 	case e.Step == moment.Committed:
-		return k.kill(" as its commit takes effect")
+		return k.kill(asCommitted)
 	case e.Step == moment.Stored && k.point() == atFirstStep && slices.Contains(k.ExactOutputs, e.Topic):
 		return k.kill(" as its output is stored")
 	}

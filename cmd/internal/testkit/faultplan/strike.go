@@ -101,6 +101,8 @@ type strike struct {
 	// acted is the time of the tactic's decisive order.
 	acted                          time.Time
 	delayed, resumed, killed, over bool
+	// stored is set once the victim has stored an output, and early if it was killed before any output or commit.
+	stored, early bool
 }
 
 func (s *strike) inTarget(c cue, step moment.Step) bool {
@@ -118,6 +120,7 @@ func (s *strike) react(c cue) Order {
 	if s.received.IsZero() && s.inTarget(c, moment.Positioned) {
 		s.received = c.now
 	}
+	s.stored = s.stored || c.is(moment.Stored)
 	order := s.decide(c)
 	order.Victim, s.killed = s.victim, order.Action == SendKill
 	if order.Fault != "" && s.lane != nil {
@@ -155,6 +158,14 @@ func (s *strike) sinkIsBusy(c cue) bool {
 	return s.sink && (c.after(s.received, workDelay<<(s.variant%3)) || c.after(s.began, quietPeriod))
 }
 
+const beforeCommit, asCommitted = " before its commit takes effect", " as its commit takes effect"
+
+// killWithoutCommit ends the wait for a commit. If the output is stored, the kill still separates it from its commit.
+func (s *strike) killWithoutCommit() Order {
+	s.early = !s.stored
+	return kill("")
+}
+
 func kill(when string) Order {
 	return Order{Action: SendKill, Hold: true, Fault: Kill, Text: "kill the program" + when + ", and start it again"}
 }
@@ -162,9 +173,9 @@ func kill(when string) Order {
 func (s *strike) killBeforeCommit(c cue) Order {
 	switch {
 	case s.inTarget(c, moment.Committing):
-		return kill(" before its commit takes effect")
+		return kill(beforeCommit)
 	case c.after(s.began, autoCommitPeriod):
-		return kill("")
+		return s.killWithoutCommit()
 	}
 	return Order{}
 }
@@ -172,9 +183,9 @@ func (s *strike) killBeforeCommit(c cue) Order {
 func (s *strike) killAfterCommit(c cue) Order {
 	switch {
 	case s.inTarget(c, moment.Committed):
-		return kill(" as its commit takes effect")
+		return kill(asCommitted)
 	case c.after(s.acted, commitPatience):
-		return kill("")
+		return s.killWithoutCommit()
 	case c.is(moment.Sending) && !c.Transactional && !s.resumed:
 		return s.delay(Order{Hold: true}, "stall the program's sends until it commits, for at most %v")
 	case !s.acted.IsZero():
@@ -187,7 +198,7 @@ func (s *strike) killAfterCommit(c cue) Order {
 		s.resumed = true
 		return Order{Action: Resume}
 	case c.after(s.began, autoCommitPeriod+commitPatience):
-		return kill("")
+		return s.killWithoutCommit()
 	}
 	return Order{}
 }

@@ -71,6 +71,7 @@ type fleet struct {
 	ever          signs           // of all lives
 	missing       map[string]bool // the topics that the program has asked for in vain
 	hits          chaos.Tally
+	hitAt         time.Time // of the last fault
 	inspected     bool
 }
 
@@ -106,6 +107,12 @@ func (f *fleet) hitsSoFar() chaos.Tally {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return maps.Clone(f.hits)
+}
+
+func (f *fleet) running() []*life {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Clone(f.lives)
 }
 
 // start holds the lock while the process starts, so that Owner knows the process before its first request.
@@ -239,11 +246,12 @@ func (f *fleet) inspect(l *life) {
 	}
 }
 
-func (f *fleet) tick(end func(testcluster.Partition) int64) {
+func (f *fleet) tick(facts faultplan.Facts) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.begun && !f.spared {
-		f.apply(f.plan.Tick(faultplan.Facts{InputEnded: f.inputEnded, Ready: f.ready(), End: end}, time.Now()))
+		facts.InputEnded, facts.Ready = f.inputEnded, f.ready()
+		f.apply(f.plan.Tick(facts, time.Now()))
 	}
 }
 
@@ -258,6 +266,7 @@ func (f *fleet) apply(o faultplan.Order) {
 	}
 	if o.Fault != "" {
 		f.hits[chaos.Kind(o.Fault)]++
+		f.hitAt = time.Now()
 		f.chaos.Announce("%s", o.Text)
 	} else if o.Text != "" {
 		f.chaos.Printf("%s", o.Text)
@@ -300,6 +309,7 @@ func (f *fleet) ready() bool {
 type fleetState struct {
 	signs                   // of all lives
 	stage                   faultplan.Stage
+	hitAt                   time.Time
 	begun, ready, restarted bool
 	// resumed means that a running instance fetches, if the program is a consumer.
 	resumed bool
@@ -311,7 +321,7 @@ func (f *fleet) state(soundSince time.Time) fleetState {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return fleetState{
-		signs: f.ever, stage: f.plan.Stage(), begun: f.begun, ready: f.ready(), restarted: int(f.newest) > f.Instances,
+		signs: f.ever, stage: f.plan.Stage(), hitAt: f.hitAt, begun: f.begun, ready: f.ready(), restarted: int(f.newest) > f.Instances,
 		resumed: slices.ContainsFunc(f.lives, func(l *life) bool { return l.ending == faultplan.Nothing && (l.polled || !f.ever.polled) }),
 		sound:   f.all(func(l *life) bool { return l.connected && (f.ever.confirmed.IsZero() || l.confirmed.After(soundSince)) }),
 	}

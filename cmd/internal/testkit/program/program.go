@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"seedlog/cmd/internal/testkit/audit"
@@ -77,10 +78,13 @@ type Config struct {
 	Restart bool
 	// Timeout limits the whole run, with its restarts.
 	Timeout time.Duration
-	// Wait is how long a service may make no progress after the faults have ended. Without FullWait, the run ends
-	// earlier if the service has visibly passed over the records that its output lacks.
-	Wait     time.Duration
-	FullWait bool
+	// Wait is how long a service may make no progress after the faults have ended.
+	Wait time.Duration
+	// Stateless, unless it is nil, reports whether a process has no file or database in which a record could wait, as in an
+	// outbox. The run then ends before Wait if the service has passed over the records that its output lacks.
+	Stateless func(Process) bool
+	// Checked is set if the caller inspects the service's results afterwards.
+	Checked bool
 }
 
 func (c Config) aimed() bool { return len(c.Faults) > 0 }
@@ -154,10 +158,18 @@ func (s *supervisor) complete(r *Result) {
 	if r.Failure == nil && s.aimed() && len(hits) == 0 {
 		r.Failure = fmt.Errorf("none of the faults %v has hit the program; give it more records, or choose other faults", s.Faults)
 	}
+	var missed []string
+	s.fleet.locked(func() { missed = s.fleet.plan.Missed() })
+	if len(missed) > 0 && r.Failure == nil && !r.CutShort {
+		r.Unchecked = append(r.Unchecked, strings.Join(missed, ", ")+": no such moment came; if the program has that step, give it more input")
+	}
+	if s.wrapped.Load() {
+		r.Unchecked = append(r.Unchecked, "the program's exit code at its shutdown: its wrapper ended first; in a script, start the program with exec")
+	}
 	if n := s.crashes.Load(); n > 0 {
 		r.Unchecked = append(r.Unchecked, fmt.Sprintf("why the program failed by itself; its restarts after a failure: %d", n))
 	}
-	if s.lingered.Load() {
+	if s.lingered.Load() && !errors.Is(r.Failure, errHung) {
 		r.Unchecked = append(r.Unchecked, "the program's shutdown; it was killed because it did not end after SIGTERM")
 	}
 }

@@ -5,12 +5,18 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"seedlog/cmd/internal/backoff"
+	"seedlog/cmd/internal/testkit/faultplan"
 )
 
-const progressPoll = 100 * time.Millisecond
+const (
+	progressPoll = 100 * time.Millisecond
+	// hintDelay is how long the input waits in silence for a consumer that does not fetch it.
+	hintDelay = 10 * time.Second
+)
 
 // service tests a program that never exits. It feeds the input, lets the program catch up, and then stops it.
 type service struct {
@@ -19,6 +25,9 @@ type service struct {
 	// lack says why nothing shows yet that the service has worked on its input.
 	lack    error
 	askedAt time.Time
+	// stateful is set once any instance was seen with state of its own.
+	stateful    bool
+	inspectedAt time.Time
 }
 
 func (s *service) run(ctx context.Context) Result {
@@ -53,7 +62,9 @@ func (s *service) drive(ctx context.Context) error {
 	}
 	s.lack = ErrNeverConnected // until the first observation
 	last := s.watch(ctx, (*judge).faultsEnd)
-	s.fleet.spare()
+	if !s.aimed() || last.stage != faultplan.Done { // otherwise the faults that are still due may hit the last batches
+		s.fleet.spare()
+	}
 	if err := cmp.Or(s.chaos.Stop(), ctx.Err()); err != nil {
 		return err
 	}
@@ -61,6 +72,10 @@ func (s *service) drive(ctx context.Context) error {
 		if !last.caughtUp() && !last.Broken && !s.aimed() {
 			s.chaos.Printf("%v; wait until the program makes no progress for %v (--wait)", last.Backlog, s.Wait)
 		}
+		last = s.watch(ctx, (*judge).certain)
+	}
+	s.fleet.spare()
+	if s.fleet.state(time.Time{}).hitAt.After(last.hitAt) {
 		last = s.watch(ctx, (*judge).certain)
 	}
 	if ctx.Err() != nil {
@@ -78,7 +93,13 @@ func (s *service) awaitConsumers(ctx context.Context) {
 	if !decision.expected {
 		patience = max(s.Wait, producerPatience)
 	}
+	hint := sync.OnceFunc(func() {
+		s.chaos.Printf("wait until the program fetches all partitions of %q, the input of the expectations", cfg.Inputs)
+	})
 	for began := time.Now(); !decision.mayFeed(s.startSigns(cfg.Inputs), time.Now()) && backoff.Sleep(ctx, progressPoll); {
+		if decision.expected && time.Since(began) > hintDelay {
+			hint()
+		}
 		if time.Since(began) > patience {
 			s.chaos.Printf("after %v, the program does not fetch all partitions of its input; start the input", patience)
 			return
@@ -88,15 +109,13 @@ func (s *service) awaitConsumers(ctx context.Context) {
 
 func (s *service) startSigns(inputs []string) (o startSigns) {
 	state := s.fleet.state(time.Time{})
-	var lives []*life
 	s.fleet.locked(func() {
-		lives = slices.Clone(s.fleet.lives)
 		for topic := range s.fleet.missing {
 			o.lacksTopic = o.lacksTopic || s.cluster.Image().Topic(topic) == nil
 		}
 	})
 	o.positioned, o.consumes = state.ready && s.cluster.Audit().FetchesAll(inputs), s.cluster.Audit().Consumes()
-	o.up = state.connected || len(inputs) == 0 && slices.ContainsFunc(lives, (*life).Listens)
+	o.up = state.connected || len(inputs) == 0 && slices.ContainsFunc(s.fleet.running(), (*life).Listens)
 	return o
 }
 
@@ -121,7 +140,7 @@ func (s *service) feed(ctx context.Context) error {
 
 // watch observes the service until a decision of a new judge ends the wait, and returns the last observation.
 func (s *service) watch(ctx context.Context, over func(*judge, observation) bool) observation {
-	j, began := &judge{wait: s.Wait, fullWait: s.FullWait, aimed: s.aimed()}, time.Now()
+	j, began := &judge{wait: s.Wait, aimed: s.aimed()}, time.Now()
 	for {
 		o := s.observe(began)
 		// An observation reads logs, and may take at most a fifth of the time.
@@ -139,7 +158,26 @@ func (s *service) observe(soundSince time.Time) observation {
 	if s.lack != nil && progress.Idle <= time.Since(s.askedAt) {
 		s.lack, s.askedAt = s.cluster.Audit().Evidence().Lack(), now
 	}
-	return observation{Progress: progress, fleetState: state, lacking: s.lack != nil || !state.worked, now: now}
+	o := observation{Progress: progress, fleetState: state, lacking: s.lack != nil || !state.worked, now: now}
+	if s.Checked { // the check may inspect the results of a later stage
+		o.Uncommitted += o.OtherUncommitted
+	}
+	if passedOver := o.Drained && (o.Overtaken || o.skipped()); passedOver && o.resumed {
+		o.dropped = s.isStateless()
+	}
+	return o
+}
+
+// isStateless inspects the processes at most once a second, because that is costly.
+func (s *service) isStateless() bool {
+	if s.Stateless == nil || s.stateful {
+		return false
+	}
+	if time.Since(s.inspectedAt) > time.Second {
+		s.inspectedAt = time.Now()
+		s.stateful = slices.ContainsFunc(s.fleet.running(), func(l *life) bool { return !s.Stateless(l.Process) })
+	}
+	return !s.stateful
 }
 
 // conclude notes why a service has not caught up, unless the report will.
@@ -155,6 +193,9 @@ func (s *service) conclude(o observation) {
 	case o.MissingKeys > 0:
 		s.chaos.Printf("%v, and the program makes no progress; if it only needs more time, set --wait", o.Backlog)
 	case o.Uncommitted == 0:
+	case s.Checked && s.cluster.Audit().Evidence().FetchedAll():
+		// A sink may keep its offsets in its database, or write its last batch at its shutdown.
+		s.chaos.Printf("%v, but the program has fetched them and has made no progress for %v (--wait); the check decides", o.Backlog, s.Wait)
 	case len(s.Expectations) == 0:
 		s.result.Failure = fmt.Errorf("the program has not caught up: %v", o.Backlog)
 	default:

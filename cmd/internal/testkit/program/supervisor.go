@@ -30,6 +30,7 @@ const (
 
 var (
 	errFailed = errors.New("the program failed")
+	errHung   = fmt.Errorf("%w at its shutdown: it had not ended %v after SIGTERM", errFailed, shutdownTimeout)
 	errIdle   = errors.New("the program has neither fetched nor written a record")
 	errExited = errors.New("the program exited, but with --input it must run until it is stopped")
 )
@@ -45,8 +46,9 @@ type supervisor struct {
 	// served is closed to stop a service whose test has run to its end.
 	served chan struct{}
 
-	crashes  atomic.Int64
-	lingered atomic.Bool
+	crashes atomic.Int64
+	// lingered is set if a process has ignored SIGTERM, and wrapped if SIGTERM has ended a command before its children.
+	lingered, wrapped atomic.Bool
 }
 
 func newSupervisor(cluster *testcluster.Cluster, cfg Config) *supervisor {
@@ -82,7 +84,7 @@ func (s *supervisor) supervise(ctx context.Context) error {
 			period = sinkTickPeriod
 		}
 		for backoff.Sleep(ctx, period) {
-			s.fleet.tick(s.readableEnd)
+			s.fleet.tick(faultplan.Facts{End: s.readableEnd, Partitions: s.partitions})
 		}
 	})
 	failures := make([]error, s.Instances)
@@ -100,6 +102,13 @@ func (s *supervisor) supervise(ctx context.Context) error {
 	return cmp.Or(failures...)
 }
 
+func (s *supervisor) partitions(name string) int {
+	if topic := s.cluster.Image().Topic(name); topic != nil {
+		return len(topic.Partitions)
+	}
+	return 0
+}
+
 // readableEnd returns zero while the partition has no leader.
 func (s *supervisor) readableEnd(p testcluster.Partition) int64 {
 	if topic := s.cluster.Image().Topic(p.Topic); topic != nil {
@@ -111,24 +120,32 @@ func (s *supervisor) readableEnd(p testcluster.Partition) int64 {
 }
 
 func (s *supervisor) runInstance(ctx context.Context, instance int) error {
+	connected := false
 	for restarts := 0; ; restarts++ {
 		l, err := s.fleet.start(instance, restarts)
 		if err != nil {
 			return fmt.Errorf("the program cannot start: %w", err)
 		}
-		final := s.attend(ctx, l)
+		final, hung := s.attend(ctx, l)
 		l.Kill()
 		ending := s.fleet.remove(l)
 		terminated, err := l.Err()
 		switch {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
+		case final && hung && s.aimed():
+			return errHung
 		case final && (err == nil || terminated || ending != faultplan.Nothing):
 			return nil
 		case final:
 			return fmt.Errorf("%w at its shutdown: %w", errFailed, err)
 		case err == nil && s.Input == nil && ending != faultplan.SendTerminate:
 			return nil
+		}
+		s.fleet.locked(func() { connected = connected || l.connected })
+		if s.Instances > 1 && s.Input != nil && !connected {
+			const remedy = "if the instances need their own ports or files, derive them from the instance's number"
+			return fmt.Errorf("instance %d ended before it connected: %w; %s", instance, cmp.Or(err, errExited), remedy)
 		}
 		event, err := s.explainExit(ending, terminated, err)
 		if err != nil {
@@ -171,8 +188,9 @@ func (s *supervisor) cleanUp(ctx context.Context, l *life, how audit.Event) {
 	}
 }
 
-// attend waits until the process has ended or must be killed. It reports whether it has stopped the process for good.
-func (s *supervisor) attend(ctx context.Context, l *life) (final bool) {
+// attend waits until the process has ended or must be killed. It reports whether it has stopped the process for good,
+// and whether the process has ignored SIGTERM.
+func (s *supervisor) attend(ctx context.Context, l *life) (final, hung bool) {
 	for {
 		select {
 		case action := <-l.orders:
@@ -191,33 +209,52 @@ func (s *supervisor) attend(ctx context.Context, l *life) (final bool) {
 		}
 		stopping := final
 		s.fleet.locked(func() { stopping = stopping || l.ending == faultplan.SendTerminate })
-		if began := time.Now(); stopping && !awaitEnd(ctx, l) {
-			s.chaos.Printf("the program has not ended %v after SIGTERM; kill it", time.Since(began).Round(time.Second))
-			s.noteLingering(l)
-		}
-		return final
+		return final, stopping && s.awaitShutdown(ctx, l)
 	}
 }
 
-// noteLingering keeps the exit status of a process that has exited and only left others behind.
-func (s *supervisor) noteLingering(l *life) {
+// awaitShutdown reports whether a process still runs when its time after SIGTERM is up. One that has exited and only
+// left others behind keeps its exit status.
+func (s *supervisor) awaitShutdown(ctx context.Context, l *life) (hung bool) {
+	began := time.Now()
+	ended, wrapped := awaitEnd(ctx, l)
+	s.wrapped.CompareAndSwap(false, wrapped)
+	if ended {
+		return false
+	}
+	s.chaos.Printf("the program has not ended %v after SIGTERM; kill it", time.Since(began).Round(time.Second))
 	s.lingered.Store(true)
+	if hasExited(l) {
+		return wrapped
+	}
+	s.fleet.locked(func() { l.ending = faultplan.SendKill })
+	return true
+}
+
+func hasExited(p Process) bool {
 	select {
-	case <-l.Exited():
+	case <-p.Exited():
+		return true
 	default:
-		s.fleet.locked(func() { l.ending = faultplan.SendKill })
+		return false
 	}
 }
 
-// awaitEnd reports whether a process ends in time after Terminate. It waits for all its parts, because a wrapper
-// script ends at once, while the program behind it shuts down.
-func awaitEnd(ctx context.Context, p Process) bool {
-	for began := time.Now(); p.Running(); time.Sleep(exitPoll) {
+// awaitEnd reports whether a process ends in time after Terminate. It waits for all its parts, because the signal ends
+// a wrapper script at once, while the program behind it shuts down. In that case it sets wrapped.
+func awaitEnd(ctx context.Context, p Process) (ended, wrapped bool) {
+	for began := time.Now(); ; time.Sleep(exitPoll) {
+		exited := hasExited(p)
+		if !p.Running() {
+			return true, wrapped
+		}
+		if exited {
+			wrapped, _ = p.Err()
+		}
 		if waited := time.Since(began); waited > shutdownTimeout || ctx.Err() != nil && waited > abortTimeout {
-			return false
+			return false, wrapped
 		}
 	}
-	return true
 }
 
 // Finish waits for a process that must exit by itself, and returns its failure. If ctx ends first, it stops the process.

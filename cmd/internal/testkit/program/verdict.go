@@ -64,6 +64,8 @@ type observation struct {
 	fleetState
 	// lacking means that nothing shows any work on the input yet. The backlog may be empty then.
 	lacking bool
+	// dropped means that the service has passed over records, and could hold them only in its memory.
+	dropped bool
 	now     time.Time
 }
 
@@ -71,18 +73,21 @@ func (o observation) caughtUp() bool { return o.Backlog == audit.Backlog{} && !o
 
 // judge decides when one wait is over. Each of its methods must get every observation.
 type judge struct {
-	wait            time.Duration
-	fullWait, aimed bool
+	wait  time.Duration
+	aimed bool
 
 	least                  int64
 	wasLacking, hasResumed bool
-	advanced               time.Time
+	advanced, hitAt        time.Time
 	caughtUp               streak
 }
 
 // stuck returns for how long the backlog has not shrunk. The first fetch after a restart also counts as progress, but only
-// once, so that a loop of crashes ends.
+// once for each fault, so that a loop of crashes ends.
 func (j *judge) stuck(o observation) time.Duration {
+	if o.hitAt.After(j.hitAt) {
+		j.hitAt, j.advanced, j.hasResumed = o.hitAt, time.Time{}, false
+	}
 	size, started := o.MissingKeys+o.Uncommitted, j.wasLacking && !o.lacking || o.resumed && !j.hasResumed
 	if j.advanced.IsZero() || size < j.least || started {
 		j.least, j.advanced = size, o.now
@@ -101,7 +106,7 @@ func (j *judge) faultsEnd(o observation) bool {
 	case j.aimed:
 		return o.stage == faultplan.Done || o.Idle > max(j.wait, DefaultWait)
 	default:
-		return o.caughtUp() || o.Overtaken || stuck >= faultsPatience
+		return o.caughtUp() || o.dropped || stuck >= faultsPatience
 	}
 }
 
@@ -119,7 +124,7 @@ func (j *judge) certain(o observation) bool {
 		return true
 	case finished:
 		return calm
-	case !j.fullWait && o.resumed && o.Drained && (o.Overtaken || o.skipped()):
+	case o.dropped:
 		return stuck >= min(holePatience, j.wait)
 	}
 	return stuck >= j.wait

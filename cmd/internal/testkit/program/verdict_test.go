@@ -20,22 +20,22 @@ func secondsUntil(decided func(second int64, now time.Time) bool) int64 {
 func TestASeedEndsWhenItsVerdictIsCertain(t *testing.T) {
 	hole := audit.Progress{Backlog: audit.Backlog{MissingKeys: 1}, Drained: true, Overtaken: true}
 	for name, c := range map[string]struct {
-		at       func(o *observation, second int64)
-		fullWait bool
-		want     int64
+		at   func(o *observation, second int64)
+		want int64
 	}{
-		"has caught up":                   {func(*observation, int64) {}, false, 0},
-		"may repeat its output":           {func(o *observation, _ int64) { o.restarted = true }, false, 2},
-		"has repeated its output":         {func(o *observation, _ int64) { o.Broken, o.MissingKeys = true, 9 }, false, 0},
-		"has done nothing":                {func(o *observation, _ int64) { o.lacking = true }, false, 60},
-		"must rejoin its group":           {func(o *observation, s int64) { o.sound = s >= 7 }, false, 7},
-		"has passed over a record":        {func(o *observation, _ int64) { o.Progress = hole }, false, 10},
-		"has passed over it, with --wait": {func(o *observation, _ int64) { o.Progress = hole }, true, 60},
-		"writes through a slow outbox":    {func(o *observation, s int64) { o.Drained, o.MissingKeys = true, 3-s/50 }, false, 150},
-		"starts slowly, and then idles":   {func(o *observation, s int64) { o.resumed, o.Uncommitted = s >= 50, 1-s/100 }, false, 100},
-		"crashes in a loop":               {func(o *observation, s int64) { o.resumed, o.Uncommitted = s%2 == 0, 1 }, false, 60},
+		"has caught up":                 {func(*observation, int64) {}, 0},
+		"may repeat its output":         {func(o *observation, _ int64) { o.restarted = true }, 2},
+		"has repeated its output":       {func(o *observation, _ int64) { o.Broken, o.MissingKeys = true, 9 }, 0},
+		"has done nothing":              {func(o *observation, _ int64) { o.lacking = true }, 60},
+		"must rejoin its group":         {func(o *observation, s int64) { o.sound = s >= 7 }, 7},
+		"has passed over a record":      {func(o *observation, _ int64) { o.Progress, o.dropped = hole, true }, 10},
+		"may have it in a database":     {func(o *observation, _ int64) { o.Progress = hole }, 60},
+		"writes through a slow outbox":  {func(o *observation, s int64) { o.Drained, o.MissingKeys = true, 3-s/50 }, 150},
+		"starts slowly, and then idles": {func(o *observation, s int64) { o.resumed, o.Uncommitted = s >= 50, 1-s/100 }, 100},
+		"is hit by a late fault":        {func(o *observation, s int64) { o.hitAt, o.Uncommitted = time.Unix(min(s, 40), 0), 1 }, 100},
+		"crashes in a loop":             {func(o *observation, s int64) { o.resumed, o.Uncommitted = s%2 == 0, 1 }, 60},
 	} {
-		j := judge{wait: time.Minute, fullWait: c.fullWait}
+		j := judge{wait: time.Minute}
 		got := secondsUntil(func(second int64, now time.Time) bool {
 			o := observation{fleetState: fleetState{resumed: true, sound: true}, now: now}
 			c.at(&o, second)

@@ -49,7 +49,7 @@ func (f *programFlags) register(c *cobra.Command) {
 // check validates the flags and the command. The argument `seed` is the seed to use without --seeds.
 func (f *programFlags) check(c *cobra.Command, seed int) error {
 	f.command, f.firstSeed, f.lastSeed = c.Flags().Args(), seed, seed
-	f.test, f.FullWait = c.Name() == testName, c.Flags().Changed("wait")
+	f.test, f.Checked = c.Name() == testName, f.checkCommand != ""
 	switch {
 	case len(f.command) > 0 && c.ArgsLenAtDash() != 0 && f.test:
 		return cli.Usagef("unexpected argument %q: the program to test follows --", f.command[0])

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"time"
@@ -126,13 +127,24 @@ func (r *seedRun) config() program.Config {
 	if r.inspected != nil {
 		cfg.Inspect = func(p program.Process) { r.inspected <- r.shared(p.(*command.Group)) }
 	}
+	// A program that is never killed may keep committed records in its memory for all of --wait.
+	if mayDie := len(f.Faults) > 0 || f.Kills > 0; mayDie && !r.c.Flags().Changed("wait") {
+		cfg.Stateless = func(p program.Process) bool { return !r.usesScratch() && p.(*command.Group).Stateless(r.addresses()) }
+	}
 	return cfg
+}
+
+func (r *seedRun) addresses() []string { return append([]string{r.registryURL}, r.brokers...) }
+
+func (r *seedRun) usesScratch() bool {
+	entries, _ := os.ReadDir(r.scratch)
+	return len(entries) > 0
 }
 
 // shared describes what the program may share with that of another seed, or returns "".
 func (r *seedRun) shared(g *command.Group) string {
-	shared := g.Shares(append([]string{r.registryURL}, r.brokers...), r.scratch)
-	if entries, _ := os.ReadDir(r.scratch); shared == "" && r.flags.program.checkCommand != "" && len(entries) == 0 {
+	shared := g.Shares(r.addresses(), r.scratch)
+	if shared == "" && r.flags.program.Checked && !r.usesScratch() {
 		return "has no results in $" + scratchVariable + " yet"
 	}
 	return shared
@@ -147,15 +159,17 @@ func (r *seedRun) test(ctx context.Context, cluster *testcluster.Cluster) (err e
 	if errors.Is(r.Failure, program.ErrNeverConnected) {
 		r.Failure = fmt.Errorf("%w to the address in $%s", r.Failure, addressVariable)
 	}
-	r.noteMissedFaults()
+	r.noteUnchecked()
 	out, completed := io.MultiWriter(&r.report, r.c.OutOrStdout()), r.Failure == nil && !r.CutShort
 	r.Failure = errors.Join(r.Failure, printReport(out, cluster, r.flags.expectations, r.Ended, r.Unchecked...))
 	// The audit is asked first, because it would take the clients of the check for the program's.
 	evidence, suspicion := cluster.Audit().Evidence().String(), cluster.Audit().Suspicion()
-	if completed && r.flags.program.checkCommand != "" {
+	if completed && r.flags.program.Checked {
 		evidence = "the check passed; " + evidence
 		if err := r.check(ctx); err != nil && ctx.Err() == nil {
-			fmt.Fprintf(out, "check: %s\n", suspicion)
+			if !errors.Is(err, errNoVerdict) {
+				fmt.Fprintf(out, "check: %s\n", suspicion)
+			}
 			r.Failure = errors.Join(r.Failure, fmt.Errorf("the check failed: %w", err))
 		}
 	}
@@ -165,7 +179,7 @@ func (r *seedRun) test(ctx context.Context, cluster *testcluster.Cluster) (err e
 	return nil
 }
 
-func (r *seedRun) noteMissedFaults() {
+func (r *seedRun) noteUnchecked() {
 	f, ended, remedy := &r.flags.program, "the program ended", "let it run longer"
 	if f.input != "" {
 		ended, remedy = "the input was processed", "spread it over a longer time"
@@ -179,15 +193,29 @@ func (r *seedRun) noteMissedFaults() {
 	if f.input != "" && f.checkCommand == "" && len(r.flags.expectations) == 0 {
 		r.Unchecked = append(r.Unchecked, "whether the service's results are complete; add an expectation or --check")
 	}
+	if f.Checked && r.seed > f.firstSeed && !r.usesScratch() {
+		r.Unchecked = append(r.Unchecked, "whether the check sees the results of an earlier seed; keep them in $"+scratchVariable+", or delete them in each seed")
+	}
 }
+
+// The shell exits with these codes if it cannot run a command.
+const notExecutableCode, notFoundCode = 126, 127
+
+// errNoVerdict marks a failure of the check that says nothing about the program.
+var errNoVerdict = errors.New("it gave no verdict")
 
 func (r *seedRun) check(ctx context.Context) error {
 	f := &r.flags.program
-	ctx, cancel := context.WithTimeoutCause(ctx, f.Timeout, fmt.Errorf("it did not end within %v (--timeout)", f.Timeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, f.Timeout, fmt.Errorf("%w within %v (--timeout)", errNoVerdict, f.Timeout))
 	defer cancel()
+	r.c.PrintErrf("run the check, for at most %v (--timeout)\n", f.Timeout)
 	p, err := r.start([]string{"sh", "-c", f.checkCommand})
 	if err != nil {
 		return err
 	}
-	return program.Finish(ctx, p)
+	err = program.Finish(ctx, p)
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && (exit.ExitCode() == notExecutableCode || exit.ExitCode() == notFoundCode) {
+		return fmt.Errorf("%w, because a command is missing or not executable: %w", errNoVerdict, err)
+	}
+	return err
 }
