@@ -4,7 +4,6 @@ package bugs_test
 
 import (
 	"context"
-	"net"
 	"sync"
 	"testing"
 	"time"
@@ -17,7 +16,7 @@ import (
 )
 
 // A pipeline writes an invoice for each order until ctx ends or an error occurs.
-type pipeline func(ctx context.Context, opts []kgo.Opt) error
+type pipeline func(ctx context.Context, opts ...kgo.Opt) error
 
 func invoices(orders []*kgo.Record) (all []*kgo.Record) {
 	for _, order := range orders {
@@ -26,69 +25,71 @@ func invoices(orders []*kgo.Record) (all []*kgo.Record) {
 	return all
 }
 
-// closeOnCrash closes a client when ctx ends or the returned function is called. Only Close ends a write whose
-// outcome is unknown.
-func closeOnCrash(ctx context.Context, client interface{ Close() }) func() {
-	ctx, cancel := context.WithCancel(ctx)
-	closed := make(chan struct{})
-	context.AfterFunc(ctx, func() { client.Close(); close(closed) })
-	return func() { cancel(); <-closed }
-}
-
-// atLeastOnce commits the offsets of orders after their invoices are acknowledged.
-func atLeastOnce(ctx context.Context, opts []kgo.Opt) error {
-	client, err := kgo.NewClient(append(opts, kgo.AutoCommitMarks())...)
+// consume passes the orders of each poll to process.
+func consume(ctx context.Context, opts []kgo.Opt, process func(*kgo.Client, []*kgo.Record) error) error {
+	client, err := kgo.NewClient(opts...)
 	if err != nil {
 		return err
 	}
-	defer closeOnCrash(ctx, client)()
-	for ctx.Err() == nil {
-		orders := client.PollFetches(ctx).Records()
+	defer client.Close()
+	for err == nil && ctx.Err() == nil {
+		err = process(client, client.PollFetches(ctx).Records())
+	}
+	return err
+}
+
+// atLeastOnce commits the offsets of orders after their invoices are acknowledged.
+func atLeastOnce(ctx context.Context, opts ...kgo.Opt) error {
+	return consume(ctx, append(opts, kgo.DisableAutoCommit()), func(client *kgo.Client, orders []*kgo.Record) error {
 		if err := client.ProduceSync(ctx, invoices(orders)...).FirstErr(); err != nil {
 			return err
 		}
-		client.MarkCommitRecords(orders...)
-	}
-	return nil
+		return client.CommitRecords(ctx, orders...)
+	})
+}
+
+// commitFirst has the two steps of atLeastOnce in the wrong order.
+func commitFirst(ctx context.Context, opts ...kgo.Opt) error {
+	return consume(ctx, append(opts, kgo.DisableAutoCommit()), func(client *kgo.Client, orders []*kgo.Record) error {
+		if err := client.CommitRecords(ctx, orders...); err != nil {
+			return err
+		}
+		return client.ProduceSync(ctx, invoices(orders)...).FirstErr()
+	})
 }
 
 // seekToEnd starts at the end of its partitions after every rebalance.
-func seekToEnd(ctx context.Context, opts []kgo.Opt) error {
+func seekToEnd(ctx context.Context, opts ...kgo.Opt) error {
 	type offsets = map[string]map[int32]kgo.Offset
 	return atLeastOnce(ctx, append(opts, kgo.AdjustFetchOffsetsFn(func(_ context.Context, assigned offsets) (offsets, error) {
 		for partition := range assigned["orders"] {
 			assigned["orders"][partition] = kgo.NewOffset().AtEnd() // the bug
 		}
 		return assigned, nil
-	})))
+	}))...)
 }
 
 // asynchronous hands orders to other goroutines, while auto-commit takes every polled order as processed.
-func asynchronous(ctx context.Context, opts []kgo.Opt) error {
-	client, err := kgo.NewClient(opts...)
-	if err != nil {
-		return err
-	}
-	defer closeOnCrash(ctx, client)()
+func asynchronous(ctx context.Context, opts ...kgo.Opt) error {
 	var workers sync.WaitGroup
 	defer workers.Wait()
-	for ctx.Err() == nil {
-		orders := client.PollFetches(ctx).Records()
+	return consume(ctx, opts, func(client *kgo.Client, orders []*kgo.Record) error {
 		workers.Go(func() { // the bug
-			time.Sleep(2 * time.Second)
-			client.ProduceSync(ctx, invoices(orders)...)
+			for client.ProduceSync(ctx, invoices(orders)...).FirstErr() != nil && ctx.Err() == nil {
+				time.Sleep(time.Second)
+			}
 		})
-	}
-	return nil
+		return nil
+	})
 }
 
 // exactlyOnce writes invoices and commits offsets in one transaction.
-func exactlyOnce(ctx context.Context, opts []kgo.Opt) error {
-	session, err := kgo.NewGroupTransactSession(append(opts, kgo.TransactionalID("billing"), kgo.TransactionTimeout(10*time.Second))...)
+func exactlyOnce(ctx context.Context, opts ...kgo.Opt) error {
+	session, err := kgo.NewGroupTransactSession(append(opts, kgo.TransactionalID("billing"))...)
 	if err != nil {
 		return err
 	}
-	defer closeOnCrash(ctx, session)()
+	defer session.Close()
 	for err == nil && ctx.Err() == nil {
 		orders := session.PollFetches(ctx).Records()
 		if err = session.Begin(); err == nil {
@@ -99,54 +100,49 @@ func exactlyOnce(ctx context.Context, opts []kgo.Opt) error {
 	return err
 }
 
-// runUntilCrash runs a pipeline for a time, and then cuts its connections as the end of a process would.
-func runUntilCrash(t *testing.T, cluster *seedlogtest.Cluster, run pipeline, lifetime time.Duration) {
-	alive, crash := context.WithTimeout(t.Context(), lifetime)
-	defer crash()
-	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
-		if alive.Err() != nil {
-			return nil, net.ErrClosed
-		}
-		conn, err := cluster.Dial(ctx, network, address)
-		if err == nil {
-			context.AfterFunc(alive, func() { conn.Close() })
-		}
-		return conn, err
-	}
-	for ; alive.Err() == nil; time.Sleep(time.Second) {
-		t.Log("the pipeline ended: ", run(alive, options(cluster, kgo.WithContext(alive), kgo.Dialer(dial), kgo.ClientID("billing"),
-			kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.AutoCommitInterval(time.Second),
-			kgo.SessionTimeout(6*time.Second), kgo.HeartbeatInterval(time.Second))))
-	}
-	cluster.NoteCrash()
+func serve(cluster *seedlogtest.Cluster, seed int, run pipeline) error {
+	return cluster.RunService(seedlogtest.Service{
+		Seed:  seed,
+		Input: func(ctx context.Context) error { return feed(ctx, cluster) },
+		Run: func(ctx context.Context, in *seedlogtest.Instance) error {
+			return run(ctx, kgo.SeedBrokers(cluster.Brokers()...), kgo.Dialer(in.Dial), kgo.WithContext(in.Alive()),
+				kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.AllowAutoTopicCreation())
+		},
+	})
 }
 
-// billing returns an application that crashes twice under chaos, and then has time to finish.
-func billing(withBug, fixed pipeline) expect.App {
-	return func(t *testing.T, cluster *seedlogtest.Cluster, buggy bool) error {
-		run := fixed
-		if buggy {
-			run = withBug
-		}
-		placed := make(chan error, 1)
-		go func() { placed <- placeOrders(t, cluster, failOnError(t)) }()
-		runUntilCrash(t, cluster, run, 8500*time.Millisecond)
-		runUntilCrash(t, cluster, run, 14*time.Second)
-		cluster.StopChaos()
-		err := <-placed
-		runUntilCrash(t, cluster, run, 40*time.Second)
+// feed places 200 orders at once.
+func feed(ctx context.Context, cluster *seedlogtest.Cluster) error {
+	client, err := kgo.NewClient(options(cluster, kgo.ClientID("checkout"))...)
+	if err != nil {
 		return err
 	}
+	defer client.Close()
+	var all []*kgo.Record
+	for i := range 200 {
+		all = append(all, order(i))
+	}
+	return client.ProduceSync(ctx, all...).FirstErr()
+}
+
+func billing(run pipeline) expect.Service {
+	return func(cluster *seedlogtest.Cluster, seed int) error { return serve(cluster, seed, run) }
+}
+
+var everyOrder = seedlogtest.ExpectAtLeastOnce("orders", "invoices")
+
+func TestCommitFirst(t *testing.T) {
+	expect.ServiceBug(t, seedlogtest.MissingKeys, billing(commitFirst), billing(atLeastOnce), everyOrder)
 }
 
 func TestSeekToEnd(t *testing.T) {
-	expect.Named(t, seedlogtest.SkippedRecords, "seek to the end", billing(seekToEnd, atLeastOnce))
+	expect.ServiceBug(t, seedlogtest.SkippedRecords, billing(seekToEnd), billing(atLeastOnce), everyOrder)
 }
 
 func TestAsynchronousAutoCommit(t *testing.T) {
-	expect.Named(t, seedlogtest.MissingKeys, "auto-commit", billing(asynchronous, atLeastOnce), seedlogtest.ExpectAtLeastOnce("orders", "invoices"))
+	expect.ServiceBug(t, seedlogtest.MissingKeys, billing(asynchronous), billing(atLeastOnce), everyOrder)
 }
 
 func TestNoTransactions(t *testing.T) {
-	expect.Named(t, seedlogtest.RepeatedKeys, "without transactions", billing(atLeastOnce, exactlyOnce), seedlogtest.ExpectExactlyOnce("orders", "invoices"))
+	expect.ServiceBug(t, seedlogtest.RepeatedKeys, billing(atLeastOnce), billing(exactlyOnce), seedlogtest.ExpectExactlyOnce("orders", "invoices"))
 }

@@ -1,6 +1,6 @@
 //go:build synctests
 
-// Package bugs_test has six typical mistakes of Kafka applications, each with its fix. The report must name
+// Package bugs_test has typical mistakes of Kafka applications, each with its fix. The report must name
 // each mistake, and must have no findings for the fixed application.
 package bugs_test
 
@@ -24,6 +24,10 @@ func options(cluster *seedlogtest.Cluster, opts ...kgo.Opt) []kgo.Opt {
 	return append([]kgo.Opt{kgo.SeedBrokers(cluster.Brokers()...), kgo.Dialer(cluster.Dial), kgo.AllowAutoTopicCreation(), kgo.AlwaysRetryEOF()}, opts...)
 }
 
+func order(i int) *kgo.Record {
+	return &kgo.Record{Topic: "orders", Key: fmt.Append(nil, "order-", i), Value: []byte("tea")}
+}
+
 // placeOrders sends four orders every 100 ms, and calls delivered() with the result of each.
 func placeOrders(t *testing.T, cluster *seedlogtest.Cluster, delivered func(*kgo.Record, error), opts ...kgo.Opt) error {
 	client, err := kgo.NewClient(options(cluster, append(opts, kgo.ClientID("checkout"))...)...)
@@ -32,8 +36,7 @@ func placeOrders(t *testing.T, cluster *seedlogtest.Cluster, delivered func(*kgo
 	}
 	defer client.Close()
 	for i := range orders {
-		order := &kgo.Record{Topic: "orders", Key: fmt.Append(nil, "order-", i), Value: []byte("tea")}
-		client.Produce(t.Context(), order, delivered)
+		client.Produce(t.Context(), order(i), delivered)
 		if i%4 == 3 {
 			time.Sleep(100 * time.Millisecond)
 		}

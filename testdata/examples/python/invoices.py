@@ -1,35 +1,24 @@
-"""A service that writes an invoice for each order, and never exits. It knows nothing of Seedlog.
-
-usage: invoices.py SERVERS commit-first|commit-last|transactional
-
-Only the last mode writes each invoice exactly once.
-"""
-
-import sys
+"""Writes an invoice for each order, at least once."""
 
 from confluent_kafka import Consumer, Producer
+from service import client, commit, member, poll, raise_on_error, start, stopping
 
-servers, mode = sys.argv[1:]
-settings = {"bootstrap.servers": servers, "client.id": "invoices"}
-consumer = Consumer(settings | {"group.id": "invoices", "auto.offset.reset": "earliest", "enable.auto.commit": False})
-producer = Producer(settings | ({"transactional.id": "invoices"} if mode == "transactional" else {"enable.idempotence": True}))
-if mode == "transactional":
-    producer.init_transactions()
+bug = start("commit-first", "ignore-errors", "reset-to-latest", "acks-1")
+settings = member("invoices") | {"enable.auto.commit": False}
+if bug == "reset-to-latest":
+    del settings["auto.offset.reset"]
+consumer = Consumer(settings)
+producer = Producer(client("invoices") | ({"acks": 1} if bug == "acks-1" else {"enable.idempotence": True}))
+delivered = None if bug == "ignore-errors" else raise_on_error
 consumer.subscribe(["orders"])
 
-while True:
-    orders = [order for order in consumer.consume(10, timeout=0.2) if not order.error()]
-    if not orders:
-        continue
-    if mode == "commit-first":
-        consumer.commit(asynchronous=False)
-    if mode == "transactional":
-        producer.begin_transaction()
-    for order in orders:
-        producer.produce("invoices", b"3 euros", order.key())
-    producer.flush()
-    if mode == "commit-last":
-        consumer.commit(asynchronous=False)
-    if mode == "transactional":
-        producer.send_offsets_to_transaction(consumer.position(consumer.assignment()), consumer.consumer_group_metadata())
-        producer.commit_transaction()
+while not stopping.is_set():
+    if orders := poll(consumer):
+        if bug == "commit-first":
+            commit(consumer)
+        for order in orders:
+            producer.produce("invoices", order.value(), order.key(), on_delivery=delivered)
+        producer.flush()
+        if bug != "commit-first":
+            commit(consumer)
+consumer.close()
