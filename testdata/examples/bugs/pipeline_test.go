@@ -136,7 +136,7 @@ func TestCommitFirst(t *testing.T) {
 }
 
 func TestSeekToEnd(t *testing.T) {
-	expect.ServiceBug(t, seedlogtest.SkippedRecords, billing(seekToEnd), billing(atLeastOnce), everyOrder)
+	expect.ServiceBug(t, seedlogtest.MissingKeys, billing(seekToEnd), billing(atLeastOnce), everyOrder)
 }
 
 func TestAsynchronousAutoCommit(t *testing.T) {

@@ -17,7 +17,7 @@ func TestTheManualShowsTheExamples(t *testing.T) {
 		}
 		return string(text)
 	}
-	examples := read("../producer/producer_test.go") + read("../consumer/consumer_test.go") + read("../python/payments.py")
+	examples := read("../producer/producer_test.go") + read("../bugs/pipeline_test.go") + read("../python/invoices.py")
 	for page, want := range map[string]int{"docs/fault-testing.md": 3} {
 		found := 0
 		for _, block := range regexp.MustCompile("(?s)```(go|python)\n(.*?)```").FindAllStringSubmatch(read("../../../"+page), -1) {
