@@ -4,7 +4,6 @@ package audit
 // offset, and the logs say which sends held the record's output.
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -56,7 +55,7 @@ type explanation struct {
 	example string // names that record
 }
 
-// explain examines some of the wrong records, and returns the most frequent cause with one record's history.
+// explain examines some of the wrong records, and returns their main cause with one record's history.
 func (v *verdict) explain(t *task.T, w wrongRecords, examine func(diagnose.History) diagnose.Diagnosis) explanation {
 	traces := make([]*trace, min(len(w.examples), tracesMax))
 	for i := range traces {
@@ -68,19 +67,18 @@ func (v *verdict) explain(t *task.T, w wrongRecords, examine func(diagnose.Histo
 		v.traceLog(t, topic, traces)
 		v.traceSends(topic, traces)
 	}
-	diagnoses, votes := make([]diagnose.Diagnosis, len(traces)), map[string]int{}
+	diagnoses := make([]diagnose.Diagnosis, len(traces))
 	for i, tr := range traces {
 		diagnoses[i] = examine(v.history(tr))
-		votes[diagnoses[i].Cause]++
 	}
-	d := slices.MaxFunc(diagnoses, func(a, b diagnose.Diagnosis) int { return cmp.Compare(votes[a.Cause], votes[b.Cause]) })
+	d, votes := diagnose.Choose(diagnoses)
 	tr := traces[slices.Index(diagnoses, d)]
 	e := explanation{Diagnosis: d, text: d.Cause, shown: tr.place, example: w.first}
 	if tr != traces[0] {
 		e.example = fmt.Sprintf("such as %s, at partition %d, offset %d", tr.text, tr.partition.Partition, tr.offset)
 	}
-	if len(votes) > 1 {
-		e.text += fmt.Sprintf(" (for %d of %d records examined)", votes[d.Cause], len(traces))
+	if votes < len(traces) {
+		e.text += fmt.Sprintf(" (for %d of %d records examined)", votes, len(traces))
 	}
 	if d.History != "" {
 		e.text += fmt.Sprintf(". History of %s: %s", tr.text, d.History)

@@ -13,6 +13,8 @@ type Diagnosis struct {
 // Unknown begins the Cause of a record whose history shows none.
 const Unknown = "the cause is unknown"
 
+const ignoredFailure = "the send failed, and the application did not send the output again"
+
 // NotReached is the Cause of a record that was neither fetched nor skipped.
 const NotReached = "the application has not reached the record"
 
@@ -79,7 +81,7 @@ func (h History) dropped(fetch, commit int) Diagnosis {
 	case abortedBeforeCommit || inTransaction && commit != none:
 		return h.conclude(abort, "the consumer went on after a failed transaction without fetching the record again", h.Consumer.Advise(Rewind))
 	case failure > fetch && (end == none || committedDespiteRefusal):
-		return h.conclude(none, "the send failed, and the application did not send the output again",
+		return h.conclude(none, ignoredFailure,
 			h.Producer.Advise(CheckSends)+"; and "+h.commitLast(commit))
 	case commit == none && overtaken == none:
 		return h.unknown(none, "the application may be stuck or need more time")
