@@ -44,6 +44,9 @@ func (r *incarnation) paused() bool { return r.process != nil && r.process.Pause
 
 func (r *incarnation) killed() bool { return r.process != nil && r.process.Dead() }
 
+// meantToEnd reports whether the end of the node is no failure. A killed node may end before it is asked to stop.
+func (r *incarnation) meantToEnd() bool { return r.stopping.Load() || r.killed() }
+
 func (r *incarnation) requestStop() {
 	r.stopping.Store(true)
 	if r.process != nil {
@@ -70,7 +73,7 @@ func (n *Node) Available() bool {
 // Failure returns why the node has ended by itself, or nil.
 func (n *Node) Failure() error {
 	r := n.running.Load()
-	if r == nil || r.stopping.Load() {
+	if r == nil || r.meantToEnd() {
 		return nil
 	}
 	select {
@@ -128,7 +131,7 @@ func (n *Node) launch(headStart bool) error {
 	task.NewGroup(host.RT, "main").Go("main", func(t *task.T) {
 		r.run(t)
 		release()
-		if !r.stopping.Load() {
+		if !r.meantToEnd() {
 			select {
 			case n.cluster.failed <- struct{}{}:
 			default:
