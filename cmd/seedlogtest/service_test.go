@@ -184,3 +184,25 @@ func TestRunServiceFailsAShutdownThatHangs(t *testing.T) {
 		}
 	})
 }
+
+func TestRunServiceFailsIfASlowStartMakesItSkipFaults(t *testing.T) {
+	for wait, skips := range map[time.Duration]bool{time.Minute: true, 2 * time.Minute: false} {
+		synctest.Test(t, func(t *testing.T) {
+			c := start(t, seedlogtest.InMemory())
+			c.createTopic("invoices", -1)
+			service := copier("commits last").service(c, 1, 1)
+			run, starts := service.Run, 0
+			service.Wait = wait
+			service.Run = func(ctx context.Context, in *seedlogtest.Instance) error {
+				starts++
+				if starts == 2 {
+					time.Sleep(80 * time.Second)
+				}
+				return run(ctx, in)
+			}
+			if err := c.RunService(service); (err != nil) != skips || skips && !strings.Contains(err.Error(), "faults were skipped") {
+				t.Errorf("with a wait of %v, the result is %v", wait, err)
+			}
+		})
+	}
+}

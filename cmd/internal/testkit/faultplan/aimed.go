@@ -174,7 +174,7 @@ func (a *Aimed) Tick(f Facts, now time.Time) Order {
 		return a.strike(cue{now: now})
 	case now.Sub(a.readyAt) > a.StartPatience:
 		a.enter(finished, now)
-		return Order{Text: fmt.Sprintf("the program has not started or fetched for %v; skip its other faults", a.StartPatience)}
+		return Order{GiveUp: true, Text: fmt.Sprintf("the program has not started or fetched for %v; skip its other faults", a.StartPatience)}
 	case !ready || a.since.IsZero():
 		a.since = now
 	case a.phase == choosing:

@@ -70,6 +70,8 @@ type Order struct {
 	Hold bool
 	// Fault is set if the order counts as a fault.
 	Fault Kind
+	// GiveUp is set if the plan skips its other faults, because the application is not ready for them.
+	GiveUp bool
 	// Text is a line to print, or empty.
 	Text string
 }

@@ -73,6 +73,7 @@ type fleet struct {
 	hits          chaos.Tally
 	hitAt         time.Time // of the last fault
 	inspected     bool
+	gaveUp        bool // the plan has skipped faults
 }
 
 func (f *fleet) locked(fn func()) {
@@ -256,6 +257,7 @@ func (f *fleet) tick(facts faultplan.Facts) {
 }
 
 func (f *fleet) apply(o faultplan.Order) {
+	f.gaveUp = f.gaveUp || o.GiveUp
 	l := f.life(o.Victim)
 	if l != nil && o.Action != faultplan.Nothing {
 		f.inspect(l)

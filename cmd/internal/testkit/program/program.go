@@ -155,11 +155,16 @@ func (s *supervisor) complete(r *Result) {
 	if !s.connected() {
 		r.Failure = errors.Join(r.Failure, ErrNeverConnected)
 	}
+	var missed []string
+	var gaveUp bool
+	s.fleet.locked(func() { missed, gaveUp = s.fleet.plan.Missed(), s.fleet.gaveUp })
+	if r.Failure == nil && gaveUp && s.Input != nil {
+		r.Failure = fmt.Errorf("faults were skipped, because the program did not start or fetch for %v; if it only needs more time, raise --wait",
+			s.planConfig().StartPatience)
+	}
 	if r.Failure == nil && s.aimed() && len(hits) == 0 {
 		r.Failure = fmt.Errorf("none of the faults %v has hit the program; give it more records, or choose other faults", s.Faults)
 	}
-	var missed []string
-	s.fleet.locked(func() { missed = s.fleet.plan.Missed() })
 	if len(missed) > 0 && r.Failure == nil && !r.CutShort {
 		r.Unchecked = append(r.Unchecked, strings.Join(missed, ", ")+": no such moment came; if the program has that step, give it more input")
 	}
