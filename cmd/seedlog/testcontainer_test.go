@@ -142,7 +142,8 @@ func TestContainersRefuseFaultsThatCannotWork(t *testing.T) {
 func TestTheTestContainerFitsAProductionFileToOneNode(t *testing.T) {
 	t.Parallel()
 	file := write(t, filepath.Join(t.TempDir(), "cluster.yaml"), "topics: [{name: jobs, replicas: 3, settings: {min.insync.replicas: 2}}]")
-	c := newTestContainer(t, "SEEDLOG_APPLY="+file, "KAFKA_CREATE_TOPICS=orders:1:3", "KAFKA_OFFSETS_TOPIC_NUM_PARTITIONS=2")
+	c := newTestContainer(t, "SEEDLOG_APPLY="+file, "KAFKA_CREATE_TOPICS=orders:1:3", "KAFKA_OFFSETS_TOPIC_NUM_PARTITIONS=2",
+		"KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR=1")
 	c.start()
 	if _, errs, code := runSeedlog(t, "wash\n", "produce", "jobs", "-b", c.address); code != 0 {
 		t.Fatal(errs)

@@ -25,6 +25,12 @@ func (f *File) Fit(brokers int) {
 	}
 }
 
+// Fits reports whether [File.Fit] would change nothing.
+func (f *File) Fits(brokers int) bool {
+	return !slices.ContainsFunc(f.Topics, func(t Topic) bool { return int(t.Replicas) > brokers }) &&
+		!slices.ContainsFunc(f.Settings, func(s Setting) bool { return s.Value != nil && FitSetting(s.Name, *s.Value, brokers) != *s.Value })
+}
+
 // FitSetting returns the value of a broker setting, lowered to the number of brokers if it asks for more replicas.
 func FitSetting(name, value string, brokers int) string {
 	count, err := strconv.ParseInt(strings.TrimSpace(value), 10, 16)

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/cmd/internal/backoff"
 	"seedlog/cmd/internal/declared"
@@ -33,6 +34,8 @@ type declarations struct {
 	// serving and ready may be nil. The first is called once the node serves, and the second once the file is applied too.
 	serving func(dialFunc, *slog.Logger) error
 	ready   func() error
+	// fitAfter is how long other brokers have to join, before the file is fitted to one broker. If it is nil, that never happens.
+	fitAfter *time.Duration
 	// registryURL is set once a registry runs beside the node.
 	registryURL string
 
@@ -127,6 +130,7 @@ func (d *declarations) apply(ctx context.Context, log *slog.Logger, dial dialFun
 		return err
 	}
 	defer cl.Close()
+	d.fitIfAlone(ctx, cl.SeedBrokers()[0], log)
 	for reported := ""; ; {
 		done, err := d.file.ApplyAtStart(ctx, cl, d.registryURL)
 		switch {
@@ -143,6 +147,29 @@ func (d *declarations) apply(ctx context.Context, log *slog.Logger, dial dialFun
 		}
 		backoff.Sleep(ctx, 250*time.Millisecond)
 	}
+}
+
+// fitIfAlone lowers the file's numbers of replicas to one, unless another broker registers within d.fitAfter.
+func (d *declarations) fitIfAlone(ctx context.Context, cl kmsg.Requestor, log *slog.Logger) {
+	if d.fitAfter == nil || d.file.Fits(1) {
+		return
+	}
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.IncludeFencedBrokers = true // after a restart, the others may still be down
+	for deadline := time.Now().Add(*d.fitAfter); ; {
+		if resp, err := req.RequestWith(ctx, cl); err == nil && len(resp.Brokers) > 1 {
+			return
+		}
+		if !time.Now().Before(deadline) {
+			break
+		}
+		if !backoff.Sleep(ctx, 250*time.Millisecond) {
+			return
+		}
+	}
+	d.file.Fit(1)
+	log.Warn("apply-warning", "detail", "the declared topics get one replica, because this is the only broker; "+
+		"if others will join, set KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR to more than 1")
 }
 
 func (d *declarations) finish(done *declared.Plan, log *slog.Logger) {

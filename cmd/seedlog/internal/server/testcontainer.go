@@ -22,8 +22,6 @@ type testContainer struct {
 	startFlags
 	scram    []string
 	registry embeddedRegistry
-	// onlyBroker is set if no other broker is expected, so that a partition can have only one replica.
-	onlyBroker bool
 }
 
 // TestContainerCommand returns `seedlog testcontainer`.
@@ -75,9 +73,6 @@ func (t *testContainer) run(c *cobra.Command) error {
 // prepare is prepareContainer with the defaults for tests, and also arranges for the registry to start once the node serves.
 func (t *testContainer) prepare(out io.Writer) (*config.Config, *slog.Logger, error) {
 	cfg, log, err := t.prepareContainer(out, t.scram, t.adapt)
-	if t.onlyBroker && t.declarations.file != nil {
-		t.declarations.file.Fit(1)
-	}
 	if err != nil || t.registry.address == "" {
 		return cfg, log, err
 	}

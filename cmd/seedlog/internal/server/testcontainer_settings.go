@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"time"
 
 	"seedlog/cmd/internal/declared"
 	"seedlog/cmd/internal/testkit/testbed"
@@ -13,15 +14,25 @@ import (
 	"seedlog/node/config"
 )
 
+// joinTimeout is how long a declared file with several replicas waits for a second broker, if the settings do not say whether there is one.
+const joinTimeout = 15 * time.Second
+
 // adapt turns the container's settings, which are also t.base, into those of a broker for tests.
 func (t *testContainer) adapt(in *image.Inputs) {
 	acceptOldSettings(in.Settings)
 	addDefaults(in.Settings, testbed.Defaults())
 	cfg, err := t.Load(slog.New(slog.DiscardHandler)) // the caller loads again, and reports the error
-	t.onlyBroker = err == nil && isOnlyBroker(cfg, in)
-	if !t.onlyBroker {
+	if err != nil || !mayBeOnlyBroker(cfg, in) {
 		return
 	}
+	onLoopback := slices.ContainsFunc(cfg.Voters, func(v config.Voter) bool { return v.Host == "localhost" || net.ParseIP(v.Host).IsLoopback() })
+	if !cfg.Alone() && !onLoopback {
+		// Other containers can join. A share group already depends on the single replica of the offsets topic.
+		addDefaults(in.Settings, map[string]string{"share.coordinator.state.topic.replication.factor": "1"})
+		t.declarations.fitAfter = new(joinTimeout)
+		return
+	}
+	t.declarations.fitAfter = new(time.Duration(0))
 	addDefaults(in.Settings, quickStart)
 	for name, value := range in.Settings {
 		in.Settings[name] = declared.FitSetting(name, value, 1)
@@ -48,17 +59,20 @@ func acceptOldSettings(settings map[string]string) {
 	}
 }
 
-// isOnlyBroker reports whether the settings describe a cluster of one node. Being the only controller is not enough, because
-// other containers may join it as brokers.
-func isOnlyBroker(cfg *config.Config, in *image.Inputs) bool {
+// mayBeOnlyBroker reports whether the settings suit a cluster of one node. Being the only controller is not enough, because
+// other containers may join it as brokers. A set-up for one node of Kafka must give the offsets topic one replica.
+func mayBeOnlyBroker(cfg *config.Config, in *image.Inputs) bool {
+	if cfg.Alone() {
+		return true
+	}
 	severalControllers := len(cfg.Voters) > 1 || len(cfg.BootstrapServers) > 1 || strings.Contains(in.InitialControllers, ",")
 	if !cfg.IsBroker || !cfg.IsController || severalControllers {
 		return false
 	}
-	onLoopback := slices.ContainsFunc(cfg.Voters, func(v config.Voter) bool { return v.Host == "localhost" || net.ParseIP(v.Host).IsLoopback() })
-	offsetReplicas := in.Settings["offsets.topic.replication.factor"]
-	if onLoopback {
-		offsetReplicas = cmp.Or(offsetReplicas, "1")
+	for name, value := range in.Settings {
+		if declared.FitSetting(name, value, 1) != value {
+			return false
+		}
 	}
-	return cfg.Alone() || offsetReplicas == "1" && cmp.Or(in.Settings["default.replication.factor"], "1") == "1"
+	return cfg.OffsetsTopicReplication == 1
 }

@@ -1,18 +1,29 @@
 package server
 
 import (
+	"context"
+	"log/slog"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"seedlog/cmd/internal/declared"
 	"seedlog/cmd/seedlog/internal/image"
 )
 
 func TestOnlyALoneTestContainerLowersItsReplicas(t *testing.T) {
-	for _, c := range []struct{ voters, offsetReplicas, wantShareReplicas string }{
-		{"1@localhost:9093", "", "1"},
-		{"1@kafka:9093", "1", "1"},
-		{"1@kafka:9093", "", ""},
-		{"1@localhost:9093", "3", ""},
-		{"1@kafka:9093,2@other:9093", "1", ""},
+	const transactions, shares = "transaction.state.log.replication.factor", "share.coordinator.state.topic.replication.factor"
+	for _, c := range []struct{ voters, offsetReplicas, txnReplicas, wantTxnReplicas, wantShareReplicas string }{
+		{"1@localhost:9093", "1", "", "1", "1"},
+		{"1@localhost:9093", "", "", "", ""},
+		{"1@localhost:9093", "3", "", "", ""},
+		{"1@kafka:9093", "1", "", "", "1"},
+		{"1@kafka:9093", "1", "3", "3", ""},
+		{"1@kafka:9093", "", "", "", ""},
+		{"1@kafka:9093,2@other:9093", "1", "", "", ""},
 	} {
 		var node testContainer
 		node.base = map[string]string{
@@ -22,9 +33,36 @@ func TestOnlyALoneTestContainerLowersItsReplicas(t *testing.T) {
 		if c.offsetReplicas != "" {
 			node.base["offsets.topic.replication.factor"] = c.offsetReplicas
 		}
+		if c.txnReplicas != "" {
+			node.base[transactions] = c.txnReplicas
+		}
 		node.adapt(&image.Inputs{Settings: node.base})
-		if got := node.base["share.coordinator.state.topic.replication.factor"]; got != c.wantShareReplicas {
-			t.Errorf("%+v: got %q", c, got)
+		if node.base[transactions] != c.wantTxnReplicas || node.base[shares] != c.wantShareReplicas {
+			t.Errorf("%+v: got %v", c, node.base)
 		}
 	}
+}
+
+// secondBrokerAt describes a cluster that a second broker joins at the given time.
+type secondBrokerAt time.Time
+
+func (at secondBrokerAt) Request(context.Context, kmsg.Request) (kmsg.Response, error) {
+	brokers := make([]kmsg.DescribeClusterResponseBroker, 2)
+	if time.Now().Before(time.Time(at)) {
+		brokers = brokers[:1]
+	}
+	return &kmsg.DescribeClusterResponse{Brokers: brokers}, nil
+}
+
+func TestDeclaredTopicsKeepTheirReplicasIfABrokerJoins(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for delay, want := range map[time.Duration]int16{10 * time.Second: 3, time.Hour: 1} {
+			var log strings.Builder
+			d := declarations{fitAfter: new(joinTimeout), file: &declared.File{Topics: []declared.Topic{{Name: "orders", Replicas: 3}}}}
+			d.fitIfAlone(t.Context(), secondBrokerAt(time.Now().Add(delay)), slog.New(slog.NewTextHandler(&log, nil)))
+			if got := d.file.Topics[0].Replicas; got != want || strings.Contains(log.String(), "one replica") != (want == 1) {
+				t.Errorf("with a second broker after %v: %d replicas, and the log %q", delay, got, &log)
+			}
+		}
+	})
 }
