@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -91,6 +92,28 @@ func (b *Bed) FinalReport(mayWait bool) Report {
 	b.cluster.Audit().Expect(due)
 	defer b.cluster.Audit().Expect(all)
 	return b.report(mayWait && len(due) > 0)
+}
+
+// Recheck is like [Bed.FinalReport], but checks every expectation, because records may have been written since
+// [Bed.Report]. broken is set if an expectation has a finding that the last such report did not return.
+func (b *Bed) Recheck(mayWait bool) (r Report, broken bool) {
+	b.reports.mu.Lock()
+	count, checked, seen := len(b.reports.expectations), b.reports.checked, b.reports.last.Findings
+	b.reports.mu.Unlock()
+	r = b.report(mayWait && count > 0)
+	compared := checked == count && !slices.ContainsFunc(seen, func(f audit.Finding) bool { return f.Kind == audit.Unverifiable })
+	return r, slices.ContainsFunc(r.Findings, func(f audit.Finding) bool {
+		cleanedUp := compared && f.Kind == audit.Unverifiable // such as by deleting the topics after the report
+		known := slices.ContainsFunc(seen, func(old audit.Finding) bool { return summary(old) == summary(f) })
+		return f.Kind.OfExpectation() && !cleanedUp && !known
+	})
+}
+
+// summary returns the topics and counts of an expectation's finding. It omits the example and its history, which change
+// when a consumer commits as it closes.
+func summary(f audit.Finding) string {
+	text, _, _ := strings.Cut(f.Problem, " (")
+	return text
 }
 
 // InterimReport returns the findings that need no wait. It checks neither expectations nor open transactions.
