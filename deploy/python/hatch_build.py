@@ -47,7 +47,7 @@ def compile_binary(platform: str, output: Path) -> None:
     if not shutil.which("go"):
         raise RuntimeError("building Seedlog needs Go on the PATH; install Go, or install a release's wheel")
     system, architecture = platform.split("/")
-    flags = ["-trimpath", f"-ldflags=-s -w -X main.version={seedlog_version()}"]
+    flags = ["-trimpath", "-tags=nocloud", f"-ldflags=-s -w -X main.version={seedlog_version()}"]
     environment = os.environ | {"CGO_ENABLED": "0", "GOOS": system, "GOARCH": architecture}
     subprocess.run(["go", "build", *flags, "-o", output, "./cmd/seedlog"], cwd=REPOSITORY, env=environment, check=True)
 
