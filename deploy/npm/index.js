@@ -14,6 +14,17 @@ process.on("exit", () => {
   process.exitCode ||= 1;
 });
 
+/**
+ * Refuses a number or the like in place of options, as in `start(3)`. Spreading would ignore it.
+ * @type {<T extends object>(options?: T) => Partial<T>}
+ */
+function named(options) {
+  if (options !== undefined && typeof options !== "object") {
+    throw new TypeError(`expected an object with options, not the ${typeof options} ${options}`);
+  }
+  return options ?? {};
+}
+
 /** @param {api.Options} options */
 function flagsOf({ nodes = 1, settings = {}, apply = [], schemaRegistry = false, memoryMb, ...unknown }) {
   if (Object.keys(unknown).length > 0) throw new TypeError(`unknown option: ${Object.keys(unknown).join(", ")}`);
@@ -73,7 +84,7 @@ function clusterOf(fixture, greeting) {
   };
   /** @type {(guarantee: string) => api.Cluster["expectExactlyOnce"]} */
   const expect = (guarantee) => (input, outputs, options) =>
-    run("expect", { ...options, guarantee, input, outputs: [outputs].flat() });
+    run("expect", { ...named(options), guarantee, input, outputs: [outputs].flat() });
   /** @type {api.Cluster["stop"]} */
   const stop = async (outcome) => {
     if (stopped) return;
@@ -89,7 +100,7 @@ function clusterOf(fixture, greeting) {
     stop,
     [Symbol.asyncDispose]: stop,
     reset: (outcome) => endTest(fixture, outcome).finally(() => run("reset")),
-    createTopic: (topic, options) => run("create_topic", { ...options, topic }),
+    createTopic: (topic, options) => run("create_topic", { ...named(options), topic }),
     deleteTopic: (topic) => run("delete_topic", { topic }),
     leader: (topic, partition) => findNode("leader", { topic, partition }),
     moveLeader: (topic, partition, to) => run("move_leader", { topic, partition, to }),
@@ -106,13 +117,13 @@ function clusterOf(fixture, greeting) {
     resume: (node) => run("resume", { node }),
     isolate: (node) => run("isolate", { node }),
     heal: () => run("heal"),
-    dropResponses: (api, requests) => addRule("drop_responses", { ...requests, api }),
-    delayResponses: (api, delayMs, requests) => addRule("delay_responses", { ...requests, api, delayMs }),
-    failResponses: (api, error, requests) => addRule("fail_responses", { ...requests, api, error }),
-    refuseSends: (requests) => addRule("refuse_sends", { ...requests }),
-    abortTransactions: (requests) => addRule("abort_transactions", { ...requests }),
-    holdAt: async (step, options) => trapOf(fixture, (await command("hold_at", { ...options, step })).trap),
-    startChaos: (seed, options) => run("start_chaos", { ...options, seed }),
+    dropResponses: (api, requests) => addRule("drop_responses", { ...named(requests), api }),
+    delayResponses: (api, delayMs, requests) => addRule("delay_responses", { ...named(requests), api, delayMs }),
+    failResponses: (api, error, requests) => addRule("fail_responses", { ...named(requests), api, error }),
+    refuseSends: (requests) => addRule("refuse_sends", named(requests)),
+    abortTransactions: (requests) => addRule("abort_transactions", named(requests)),
+    holdAt: async (step, options) => trapOf(fixture, (await command("hold_at", { ...named(options), step })).trap),
+    startChaos: (seed, options) => run("start_chaos", { ...named(options), seed }),
     stopChaos: async () => (await command("stop_chaos")).faults,
     expectAtLeastOnce: expect("at-least-once"),
     expectExactlyOnce: expect("exactly-once"),
@@ -149,8 +160,9 @@ function reportOf({ findings, not_checked, text }) {
 }
 
 /** @type {typeof api.start} */
-async function start({ timeoutMs = 180_000, ...options } = {}) {
-  const fixture = new FixtureProcess(flagsOf(options), timeoutMs);
+async function start(options) {
+  const { timeoutMs = 180_000, ...others } = named(options);
+  const fixture = new FixtureProcess(flagsOf(others), timeoutMs);
   try {
     return clusterOf(fixture, await fixture.greeting);
   } catch (error) {

@@ -15,14 +15,17 @@ function stage(name, files, contents) {
   fs.writeFileSync(path.join(directory, name, "package.json"), `${JSON.stringify(contents, null, 2)}\n`);
 }
 
-// The binaries are optional peers that only peerDependenciesMeta names. For optionalDependencies and peerDependencies,
-// npm asks the registry, where anyone may own these names. With "file:" versions, `npm ci` needs every platform's file.
-const names = platforms.map((name) => `@seedlog/${name}`);
+// Anyone may own these names in the registry, so each dependency names a file. Declaring them as bundled leaves it to the project
+// to install those that it needs. Otherwise `npm ci` would require the files of all platforms.
+const optionalDependencies = Object.fromEntries(
+  platforms.map((name) => [`@seedlog/${name}`, `file:seedlog-npm-${version}-${name}.tgz`]),
+);
 const sources = manifest.files.map((file) => path.join(__dirname, file));
 stage("library", sources, {
   ...manifest,
   version,
-  peerDependenciesMeta: Object.fromEntries(names.map((name) => [name, { optional: true }])),
+  optionalDependencies,
+  bundleDependencies: Object.keys(optionalDependencies),
 });
 
 // Without the fields os and cpu, a project can have the binaries of all its developers as devDependencies.

@@ -24,8 +24,18 @@ function runNode(script, env) {
 test("installing runs no script and names no package of a registry", () => {
   /** @type {Record<string, unknown>} */
   const { scripts, dependencies, optionalDependencies, peerDependencies } = require("seedlog/package.json");
-  assert.deepEqual([scripts, dependencies, optionalDependencies, peerDependencies].filter(Boolean), []);
+  assert.deepEqual([scripts, dependencies, peerDependencies].filter(Boolean), []);
+  const sources = Object.values(optionalDependencies ?? {}).map((source) => String(source).split(":")[0]);
+  assert.deepEqual(sources, Array(6).fill("file"));
 });
+
+test("a number in place of the options is refused", () =>
+  withCluster({}, async (cluster) => {
+    // @ts-expect-error: this means { nodes: 3 }
+    await assert.rejects(start(3), /object with options/);
+    // @ts-expect-error: this means { count: 1 }
+    await assert.rejects(async () => cluster.dropResponses("Produce", 1), /object with options/);
+  }));
 
 test("options reach the cluster, and stop ends it", async () => {
   const cluster = await start({ settings: { "num.partitions": 4 }, schemaRegistry: true, memoryMb: 512 });
