@@ -45,3 +45,40 @@ def test_the_closest_marker_wins(pytester: pytest.Pytester) -> None:
             assert "," not in seedlog_cluster.bootstrap_servers and seedlog_cluster.schema_registry_url
     """)
     pytester.runpytest("--strict-markers").assert_outcomes(passed=1)
+
+
+def test_no_expectation_goes_unchecked(pytester: pytest.Pytester) -> None:
+    pytester.makepyfile("""
+        import pytest, seedlog
+
+        def test_never_stopped():
+            seedlog.Cluster().expect_exactly_once("orders", "invoices")
+
+        def test_skipped_subtest(seedlog_cluster, subtests):
+            seedlog_cluster.expect_exactly_once("orders", "invoices")
+            with subtests.test():
+                pytest.skip()
+    """)
+    outcomes = pytester.runpytest().parseoutcomes()
+    assert (outcomes["failed"], outcomes["errors"]) == (1, 1)
+
+
+def test_a_failed_teardown_shows_the_faults_and_an_interrupt_has_no_verdict(pytester: pytest.Pytester) -> None:
+    pytester.makepyfile("""
+        import pytest
+
+        @pytest.fixture
+        def ledger(seedlog_cluster):
+            yield
+            assert False
+
+        def test_teardown(seedlog_cluster, ledger):
+            seedlog_cluster.kill(1)
+
+        def test_interrupted(seedlog_cluster):
+            seedlog_cluster.expect_exactly_once("orders", "invoices")
+            raise KeyboardInterrupt
+    """)
+    result = pytester.runpytest_subprocess()
+    assert result.ret == pytest.ExitCode.INTERRUPTED
+    result.stdout.fnmatch_lines(["*kill node=1*"])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import atexit
 import os
 import sys
 from collections.abc import Mapping, Sequence
@@ -16,6 +17,15 @@ if TYPE_CHECKING:
 Settings = Mapping[str, str | int | float | bool]
 Step = Literal["fetched", "sending", "stored", "committing", "committed"]
 File = str | os.PathLike[str]
+
+# The clusters with an expectation that nothing has checked yet.
+unchecked: set[Cluster] = set()
+
+
+@atexit.register
+def warn_of_unchecked() -> None:
+    if unchecked:
+        print("seedlog: an expectation was never checked; use `with Cluster()`, or call stop()", file=sys.stderr)
 
 
 class Requests(TypedDict, total=False):
@@ -123,6 +133,7 @@ class Cluster:
             flags.append(f"--memory-mb={memory_mb}")
         self._process = FixtureProcess(flags, timeout)
         self._judged = False  # whether the current test has had its verdict
+        self._explanation = ""  # the text of a verdict that has passed, in case the test fails later
         self.bootstrap_servers: str = self._process.greeting["bootstrap_servers"]
         self.schema_registry_url: str | None = self._process.greeting["schema_registry_url"]
         self.pid: int = self._process.pid
@@ -165,11 +176,13 @@ class Cluster:
         verdict = self.command("end_test")
         if not verdict["passed"]:
             raise AssertionError(verdict["text"])
+        self._explanation = verdict["text"]
 
     def _explain_failure(self) -> str:
         """Ends a test that has failed by itself. It raises nothing that would hide that failure."""
         if self._judged:
-            return ""
+            text, self._explanation = self._explanation, ""
+            return text
         self._judged = True
         try:
             return str(self.command("end_test", failed=True)["text"])
@@ -179,9 +192,13 @@ class Cluster:
     def command(self, name: str, /, **fields: Any) -> dict[str, Any]:
         """Sends any command of the fixture protocol, and returns its result."""
         __tracebackhide__ = True
+        if name in ("end_test", "report"):
+            unchecked.discard(self)
         result = self._process.call(name, fields)
+        if name == "expect":
+            unchecked.add(self)
         if name in ("expect", "reset"):
-            self._judged = False
+            self._judged, self._explanation = False, ""
         return result
 
     def create_topic(

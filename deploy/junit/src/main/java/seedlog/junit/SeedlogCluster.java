@@ -20,7 +20,7 @@ import org.junit.jupiter.api.extension.ExtensionContext;
  * </pre>
  *
  * <p>An instance field gives each test a new cluster. With a static field, the tests of a class share one: topics stay, and faults and
- * expectations end with each test. A cluster also works in a try-with-resources statement.
+ * expectations end with each test. Without the extension, write {@code try (var cluster = new SeedlogCluster().start())}.
  */
 public final class SeedlogCluster implements BeforeAllCallback, BeforeEachCallback, AfterEachCallback, AfterAllCallback, AutoCloseable {
   private final List<String> flags = new ArrayList<>();
@@ -28,6 +28,7 @@ public final class SeedlogCluster implements BeforeAllCallback, BeforeEachCallba
   private boolean keepRunning;
   private FixtureProcess process;
   private boolean closed;
+  private volatile boolean managed; // whether JUnit or the caller of start() will end the test
   private int runningClasses; // nested classes and subclasses share a static field
 
   /** Describes a cluster of one node. */
@@ -71,6 +72,13 @@ public final class SeedlogCluster implements BeforeAllCallback, BeforeEachCallba
     return this;
   }
 
+  /** Starts a cluster that is not registered as an extension. The caller must close it, which checks the expectations. */
+  public SeedlogCluster start() {
+    process();
+    managed = true;
+    return this;
+  }
+
   private synchronized SeedlogCluster withFlag(String flag) {
     requireNotStarted();
     flags.add(flag);
@@ -96,11 +104,12 @@ public final class SeedlogCluster implements BeforeAllCallback, BeforeEachCallba
   @Override
   public synchronized void beforeAll(ExtensionContext context) {
     runningClasses++;
-    closed = false;
+    beforeEach(context);
   }
 
   @Override
   public synchronized void beforeEach(ExtensionContext context) {
+    managed = true;
     closed = false;
   }
 
@@ -332,6 +341,10 @@ public final class SeedlogCluster implements BeforeAllCallback, BeforeEachCallba
 
   /** Fails the test at its end unless the expectation holds. */
   public void expect(Expectation expectation) {
+    if (!managed) {
+      throw new IllegalStateException("nothing would check this expectation: annotate the cluster's field with @RegisterExtension and"
+          + " set the expectation in a test or in @BeforeEach, or call start() and close()");
+    }
     command("expect", expectation.fields);
   }
 

@@ -1,6 +1,7 @@
 package seedlog.junit;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.util.HashSet;
@@ -45,6 +46,14 @@ class ExtensionTest {
     assertEquals("its own", failure.getMessage());
     assertTrue(failure.getSuppressed()[0].getMessage().contains("kill node=1"));
     assertEquals(2, pids.size());
+  }
+
+  @Test
+  void expectationThatNothingWouldCheckIsRefused() {
+    SeedlogCluster cluster = new SeedlogCluster();
+    assertThrows(IllegalStateException.class, () -> cluster.expectExactlyOnce("orders", "invoices"));
+    cluster.start().expectExactlyOnce("orders", "invoices");
+    assertThrows(AssertionError.class, cluster::close);
   }
 
   static class Shared {
