@@ -6,6 +6,8 @@ import signal
 import socket
 import subprocess
 import sys
+import threading
+import time
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -129,3 +131,15 @@ def test_a_dead_or_hung_process_fails_the_test(name: str, message: str) -> None:
         if name == "SIGSTOP":
             os.waitpid(cluster.pid, os.WUNTRACED)
             cluster._process._timeout = 0.1  # as an option, it would limit the start too
+
+
+@pytest.mark.skipif(sys.platform == "win32", reason="needs signals")
+def test_ctrl_c_does_not_wait_for_a_trap(request: pytest.FixtureRequest) -> None:
+    usual = signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell's background job ignores the signal
+    request.addfinalizer(lambda: signal.signal(signal.SIGINT, usual))
+    began = time.monotonic()
+    with pytest.raises(KeyboardInterrupt), Cluster() as cluster:
+        trap = cluster.hold_at("stored")
+        threading.Timer(0.1, signal.pthread_kill, [threading.get_ident(), signal.SIGINT]).start()
+        trap.wait(120)
+    assert time.monotonic() - began < 120

@@ -158,6 +158,7 @@ class Cluster:
         try:
             self._judge()
         finally:
+            unchecked.discard(self)
             self._process.close()
 
     def reset(self) -> None:
@@ -170,7 +171,7 @@ class Cluster:
 
     def _judge(self) -> None:
         __tracebackhide__ = True
-        if self._judged:
+        if self._judged or self._process.interrupted:
             return
         self._judged = True
         verdict = self.command("end_test")
@@ -180,7 +181,7 @@ class Cluster:
 
     def _explain_failure(self) -> str:
         """Ends a test that has failed by itself. It raises nothing that would hide that failure."""
-        if self._judged:
+        if self._judged or self._process.interrupted:
             text, self._explanation = self._explanation, ""
             return text
         self._judged = True

@@ -40,6 +40,7 @@ class FixtureProcess:
         self._lock = threading.Lock()
         self._id = 0
         self._ended = ""  # why the process takes no more commands
+        self.interrupted = False  # whether Ctrl-C ended the last call, which the process may still be carrying out
         self.pid = self._child.pid
         try:
             self.greeting = self._exchange("the start", b"", timeout)
@@ -79,6 +80,10 @@ class FixtureProcess:
                 self._requests.write(request)
                 self._requests.flush()
             reply = self._read_reply()
+            self.interrupted = False
+        except KeyboardInterrupt:
+            self.interrupted = True
+            raise
         finally:
             watchdog.cancel()
         if not reply["ok"]:
