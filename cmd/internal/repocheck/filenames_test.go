@@ -22,7 +22,7 @@ func TestFileNamesSuitWindowsAndMacOS(t *testing.T) {
 		}
 		name := entry.Name()
 		hidden := strings.HasPrefix(name, ".") && name != ".ci" && name != ".github"
-		if entry.IsDir() && (hidden || name == "node_modules" || name == "data") {
+		if entry.IsDir() && (hidden || name == "node_modules" || name == "seedlog-data" || name == "seedlog-dev") {
 			return filepath.SkipDir
 		}
 		if strings.ContainsAny(name, `<>:"\|?*`) || strings.HasSuffix(name, ".") {
