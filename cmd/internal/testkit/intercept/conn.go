@@ -172,6 +172,13 @@ func (c *Conn) nextDelayed() (d delivery, ok bool) {
 	return d, true
 }
 
+// OwesResponse implements Socket.
+func (c *Conn) OwesResponse() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.pending) > 0 || c.sender != nil
+}
+
 func (c *Conn) isClosed() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -80,6 +80,7 @@ func (c *Conn) arrive(frame []byte) {
 	a := arrival{request: parseRequest(frame), frame: frame}
 	if r := a.request; r != nil {
 		r.Node, r.Conn, r.ClientAddr, r.NodeAddr = c.node, c.id, c.RemoteAddr(), c.LocalAddr()
+		r.Socket = c
 		r.handlings = c.owner.tap(r)
 		for _, h := range r.handlings {
 			a.holds = append(a.holds, h.Holds...)

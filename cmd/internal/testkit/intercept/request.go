@@ -21,11 +21,19 @@ type Request struct {
 	Body     kmsg.Request
 	// These are the two ends of the connection, as host:port.
 	ClientAddr, NodeAddr string
+	Socket               Socket
 
 	correlation uint32
 	watch       Watch
 	handlings   []Handling
 	refused     []kmsg.ProduceResponseTopic
+}
+
+// Socket is the broker's end of a request's connection.
+type Socket interface {
+	// OwesResponse reports whether the client waits for the response to a request that the broker has got.
+	OwesResponse() bool
+	Close()
 }
 
 // Watch holds an observer's callbacks for one request. Each may be nil.

@@ -10,6 +10,7 @@ package moment
 import (
 	"math"
 	"sync"
+	"time"
 
 	"seedlog/cmd/internal/testkit/intercept"
 	"seedlog/cmd/internal/testkit/testcluster"
@@ -98,23 +99,32 @@ type Watcher struct {
 	committed    map[groupPartition]int64
 	sessions     map[testcluster.Session]*connection // the connection of each member's last request
 	transactions map[string]*transaction
+	offsetsCalls map[string]*offsetsCall // by transactional ID
 }
 
 type connection struct {
-	id    uint64
-	owner Owner
+	id         uint64
+	owner      Owner
+	client     string
+	socket     intercept.Socket
+	used       time.Time // of the last request
+	librdkafka bool
 	// positions holds the fetch offsets, which the requests of a fetch session name only when they change.
 	positions map[testcluster.Partition]int64
 }
 
 // Watch watches a cluster until Close is called. The hooks may be nil.
 func Watch(cluster *testcluster.Cluster, hooks Hooks) *Watcher {
-	w := &Watcher{
-		cluster: cluster, hooks: hooks, conns: map[uint64]*connection{}, committed: map[groupPartition]int64{},
-		sessions: map[testcluster.Session]*connection{}, transactions: map[string]*transaction{},
-	}
+	w := newWatcher(cluster, hooks)
 	w.remove = cluster.Rules().AddTap(w.tap)
 	return w
+}
+
+func newWatcher(cluster *testcluster.Cluster, hooks Hooks) *Watcher {
+	return &Watcher{
+		cluster: cluster, hooks: hooks, conns: map[uint64]*connection{}, committed: map[groupPartition]int64{},
+		sessions: map[testcluster.Session]*connection{}, transactions: map[string]*transaction{}, offsetsCalls: map[string]*offsetsCall{},
+	}
 }
 
 // Close ends the watch for later requests.
@@ -125,6 +135,8 @@ func (w *Watcher) tap(r *intercept.Request) intercept.Handling {
 	x.conn, x.handling.Closed = w.connectionOf(r)
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	x.conn.used = time.Now()
+	x.followOffsetsCall(r.Body)
 	x.begin(r.Body)
 	x.handling.Holds, x.holds = x.holds, nil
 	return x.handling
@@ -138,7 +150,7 @@ func (w *Watcher) connectionOf(r *intercept.Request) (c *connection, closed func
 	if c != nil {
 		return c, nil
 	}
-	c = &connection{id: r.Conn, positions: map[testcluster.Partition]int64{}}
+	c = &connection{id: r.Conn, client: r.ClientID, socket: r.Socket, positions: map[testcluster.Partition]int64{}}
 	if w.hooks != nil {
 		c.owner = w.hooks.Owner(r) // without the lock, because it may ask the operating system
 	}

@@ -171,6 +171,10 @@ func (s *supervisor) complete(r *Result) {
 	if s.wrapped.Load() {
 		r.Unchecked = append(r.Unchecked, "the program's exit code at its shutdown: its wrapper ended first; in a script, start the program with exec")
 	}
+	if s.woken.Load() {
+		r.Unchecked = append(r.Unchecked, "a long stall of send_offsets_to_transaction (librdkafka#5511): the test closed an idle connection to end it; "+
+			"in production it can last for connections.max.idle.ms, and the transaction then times out")
+	}
 	if n := s.crashes.Load(); n > 0 {
 		r.Unchecked = append(r.Unchecked, fmt.Sprintf("why the program failed by itself; its restarts after a failure: %d", n))
 	}

@@ -22,6 +22,7 @@ const (
 	// No request shows the work of a sink, so its faults need a finer clock.
 	tickPeriod, sinkTickPeriod = 25 * time.Millisecond, 5 * time.Millisecond
 	exitPoll                   = 20 * time.Millisecond
+	stallPoll                  = 500 * time.Millisecond
 	// restartDelay lets the nodes read the last requests of a killed program before the next one starts.
 	restartDelay = 500 * time.Millisecond
 	// A process gets shutdownTimeout between SIGTERM and SIGKILL, as in Kubernetes. If the run is given up, it gets abortTimeout.
@@ -49,6 +50,8 @@ type supervisor struct {
 	crashes atomic.Int64
 	// lingered is set if a process has ignored SIGTERM, and wrapped if SIGTERM has ended a command before its children.
 	lingered, wrapped atomic.Bool
+	// woken is set if a connection was closed to end a stall of librdkafka.
+	woken atomic.Bool
 }
 
 func newSupervisor(cluster *testcluster.Cluster, cfg Config) *supervisor {
@@ -87,6 +90,7 @@ func (s *supervisor) supervise(ctx context.Context) error {
 			s.fleet.tick(faultplan.Facts{End: s.readableEnd, Partitions: s.partitions})
 		}
 	})
+	ticks.Go(func() { s.wakeStalled(ctx) })
 	failures := make([]error, s.Instances)
 	for i := range failures {
 		instances.Go(func() {
@@ -100,6 +104,20 @@ func (s *supervisor) supervise(ctx context.Context) error {
 	end(nil)
 	ticks.Wait()
 	return cmp.Or(failures...)
+}
+
+// wakeStalled ends the stalls of librdkafka that follow the kill of a broker, which no application can prevent.
+func (s *supervisor) wakeStalled(ctx context.Context) {
+	for backoff.Sleep(ctx, stallPoll) {
+		if s.chaos.Tally()[chaos.Kills] == 0 {
+			continue
+		}
+		if client, found := s.watcher.WakeStalled(); found {
+			s.woken.Store(true)
+			s.chaos.Printf("client %q has stalled for %v in send_offsets_to_transaction after a broker's kill, which matches the bug librdkafka#5511; "+
+				"close an idle connection, as a broker does after connections.max.idle.ms", client, moment.StallPatience)
+		}
+	}
 }
 
 func (s *supervisor) partitions(name string) int {
