@@ -94,6 +94,13 @@ jobs:
           SEEDLOG_MUTANT_SHARD: ${{ matrix.shard }}
           SEEDLOG_CONTRACT_OUT: ${{ runner.temp }}/contract
           SEEDLOG_REACH_OUT: ${{ runner.temp }}/reach.txt
+          SEEDLOG_TABLE_OUT: ${{ runner.temp }}/table
+      - uses: actions/upload-artifact@v7
+        if: ${{ !cancelled() && matrix.part == 'table' }}
+        with:
+          name: table
+          path: ${{ runner.temp }}/table
+          overwrite: true
       - uses: actions/upload-artifact@v7
         if: ${{ matrix.part == 'reach' }}
         with:
