@@ -113,6 +113,7 @@ func TestFormerTopicsAreRecoverable(t *testing.T) {
 	withBackup(t, nil, func(t *testing.T, n backedUpNode) {
 		n.must("", "consume", "orders", "-g", "billing", "-o", "start", "-n", "4")
 		n.must("", "cluster", "backup")
+		beforeDeletion, _ := n.restoreNode(1, "--dry-run")
 		n.must("", "topic", "delete", "orders")
 		n.must("", "topic", "create", "orders")
 		n.must(numbered(10, 15), "produce", "orders")
@@ -131,7 +132,11 @@ func TestFormerTopicsAreRecoverable(t *testing.T) {
 			spare := startRehearsal(t, "--source-dir", n.store, "--topic", fmt.Sprint("orders@", i+1))
 			spare.wantRecords("orders", offsets[0], offsets[1])
 			spare.wantOutput("config describe --topic orders", "retention.ms=-1")
-			if got, next := spare.must("", "consume", "orders", "-g", "billing", "-o", "start", "-n", "1"), []int{4, 12}[i]; got != numbered(next, next+1) {
+			// On a slow machine, the backup thins out the cut before the deletion. The one before it has no group offsets.
+			now, _ := n.restoreNode(1, "--dry-run")
+			thinnedOut := i == 0 && !slices.Contains(now.Times, slices.Max(beforeDeletion.Times))
+			got, next := spare.must("", "consume", "orders", "-g", "billing", "-o", "start", "-n", "1"), []int{4, 12}[i]
+			if got != numbered(next, next+1) && !(thinnedOut && got == numbered(0, 1)) {
 				t.Errorf("in %s, the group continues with %q", listed[i].Name, got)
 			}
 		}
