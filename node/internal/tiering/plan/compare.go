@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 	"sort"
 
@@ -20,10 +21,7 @@ func OffsetsToCompare(m *remotelog.Manifest, l Log, firstSeen, end int64) (offse
 		if max(e.Base, l.LocalStart) >= end {
 			break
 		}
-		isLocal := func(s Segment) bool {
-			return s.Base == e.Base && s.End == e.End && s.Size == e.Bytes && s.NewestMs == e.MaxTimestamp
-		}
-		if e.ID.Sequence > firstSeen || e.Bytes == 0 || e.IsGap() || slices.ContainsFunc(l.Segments, isLocal) {
+		if e.ID.Sequence > firstSeen || e.Bytes == 0 || e.IsGap() || isLocal(e, l.Segments) {
 			continue
 		}
 		from, to := max(e.Base, l.LocalStart), min(e.End, end)
@@ -36,6 +34,12 @@ func OffsetsToCompare(m *remotelog.Manifest, l Log, firstSeen, end int64) (offse
 		}
 	}
 	return offsets
+}
+
+// isLocal reports whether a local segment has the offsets, size and largest timestamp of the remote segment e.
+func isLocal(e remotelog.Entry, local []Segment) bool {
+	i, found := slices.BinarySearchFunc(local, e.Base, func(s Segment, base int64) int { return cmp.Compare(s.Base, base) })
+	return found && local[i].End == e.End && local[i].Size == e.Bytes && local[i].NewestMs == e.MaxTimestamp
 }
 
 // Contradicts reports whether the remote batches have other records at the offsets of the first local batch. A batch
