@@ -23,7 +23,7 @@ func isOffsetsSegment(path string) bool {
 }
 
 // deletedWhileLoading deletes a topic during a slow coordinator load. The topic's committed offsets must still
-// be removed.
+// be removed. A SyncGroup during the load must get an error after which the Java consumer rejoins.
 func deletedWhileLoading(r *harness.Run) {
 	r.Set("offsets.topic.num.partitions", "1")
 	script.Single(r, func(s *script.Script) {
@@ -49,7 +49,11 @@ func deletedWhileLoading(r *harness.Run) {
 			resp, err := p.Call(t, offsetFetch())
 			if s.NoError(err, "OffsetFetch") {
 				got := resp.(*kmsg.OffsetFetchResponse).ErrorCode
-				s.Must(got == kerr.CoordinatorLoadInProgress.Code, checker.StepsSucceed, "the coordinator returns %s, want COORDINATOR_LOAD_IN_PROGRESS", client.CodeName(got))
+				s.ExpectCode(got, kerr.CoordinatorLoadInProgress, "OffsetFetch during the load")
+			}
+			resp, err = p.Call(t, &kmsg.SyncGroupRequest{Version: 2, Group: "g", MemberID: "member", Generation: 1})
+			if s.NoError(err, "SyncGroup") {
+				s.ExpectCode(resp.(*kmsg.SyncGroupResponse).ErrorCode, kerr.NotCoordinator, "SyncGroup during the load")
 			}
 		})
 		s.Broker.Disk.HoldFor(simdisk.OpRead, 0, nil)
@@ -57,7 +61,8 @@ func deletedWhileLoading(r *harness.Run) {
 		s.Wait(10 * time.Second)
 		s.Client("read", func(t *task.T, p *client.Plain) {
 			got, code := readOffset(s, t, p)
-			s.Must(code == 0 && got == -1, checker.OffsetsLinearizable, "the offset is %d (%s) in a new topic of the same name, want -1", got, client.CodeName(code))
+			s.Must(code == 0 && got == -1, checker.OffsetsLinearizable,
+				"the offset is %d (%s) in a new topic of the same name, want -1", got, client.CodeName(code))
 		})
 	})
 }
@@ -92,7 +97,8 @@ func lateTombstone(r *harness.Run) {
 		again := s.ReplicatedTopic("t", []int32{1})
 		s.ClientAt(4, "read by name", func(t *task.T, p *client.Plain) {
 			got, code := readOffset(s, t, p)
-			s.Must(code == 0 && got == 5, checker.StepsSucceed, "the offset is %d (%s), want 5: its tombstone should not be written yet", got, client.CodeName(code))
+			s.Must(code == 0 && got == 5, checker.StepsSucceed,
+				"the offset is %d (%s), want 5: its tombstone should not be written yet", got, client.CodeName(code))
 		})
 		s.ClientAt(4, "read by id", func(t *task.T, p *client.Plain) {
 			resp, err := p.Call(t, &kmsg.OffsetFetchRequest{Version: 10, Groups: []kmsg.OffsetFetchRequestGroup{{
@@ -104,7 +110,8 @@ func lateTombstone(r *harness.Run) {
 			got := resp.(*kmsg.OffsetFetchResponse).Groups[0]
 			if s.ExpectCode(got.ErrorCode, nil, "OffsetFetch") {
 				o := got.Topics[0].Partitions[0]
-				s.Must(o.ErrorCode == 0 && o.Offset == -1, checker.OffsetsLinearizable, "the offset is %d (%s) in a new topic of the same name, want -1", o.Offset, client.CodeName(o.ErrorCode))
+				s.Must(o.ErrorCode == 0 && o.Offset == -1, checker.OffsetsLinearizable,
+					"the offset is %d (%s) in a new topic of the same name, want -1", o.Offset, client.CodeName(o.ErrorCode))
 			}
 		})
 		s.Start(5)
@@ -185,13 +192,15 @@ func uncommittedOffset(r *harness.Run) {
 		s.Disconnect(6, 4, 5)
 		had := s.LogEnds(offsets)[5]
 		s.Must(commit(9) != 0, checker.GroupStateMatchesLog, "a commit is acknowledged before it is replicated; the log end offsets are %v", s.LogEnds(offsets))
-		s.Must(s.LogEnds(offsets)[5] > had && s.LogEnds(offsets)[6] == had, checker.StepsSucceed, "the log end offsets are %v, want only node 5 above the committed offset %d", s.LogEnds(offsets), had)
+		s.Must(s.LogEnds(offsets)[5] > had && s.LogEnds(offsets)[6] == had, checker.StepsSucceed,
+			"the log end offsets are %v, want only node 5 above the committed offset %d", s.LogEnds(offsets), had)
 		s.Kill(4)
 		s.AwaitLeader(offsets, 5)
 		s.ClientAt(5, "read", func(t *task.T, p *client.Plain) {
 			got, code := readOffset(s, t, p)
 			ends := s.LogEnds(offsets)
-			s.Must(code != 0 || got == 5, checker.GroupStateMatchesLog, "OffsetFetch returns the uncommitted offset %d (%s); the log end offsets are %v", got, client.CodeName(code), ends)
+			s.Must(code != 0 || got == 5, checker.GroupStateMatchesLog,
+				"OffsetFetch returns the uncommitted offset %d (%s); the log end offsets are %v", got, client.CodeName(code), ends)
 		})
 		s.Reconnect()
 		s.Start(4)
@@ -217,7 +226,8 @@ func recreatedOffsets(r *harness.Run) {
 					code := int16(0)
 					for range 100 {
 						code = s.CommitOffset(t, p, "", -1, offset)
-						if code != kerr.NotCoordinator.Code && code != kerr.UnknownTopicOrPartition.Code { // retry after these two errors, which mean that the broker's metadata still lags
+						// Retry after these two errors, which mean that the broker's metadata still lags.
+						if code != kerr.NotCoordinator.Code && code != kerr.UnknownTopicOrPartition.Code {
 							break
 						}
 						t.Sleep(t.Now().Add(100 * time.Millisecond))
