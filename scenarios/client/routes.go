@@ -22,6 +22,8 @@ type Routes struct {
 	Bootstrap []string
 	// Rack is the client's rack, or empty.
 	Rack string
+	// Connected is the address of a broker to which the client has another working connection, or empty.
+	Connected string
 
 	brokers    []brokerAddr
 	topics     []*Topic
@@ -56,6 +58,31 @@ func (e *Env) anyBroker() string {
 		return r.Bootstrap[n]
 	}
 	return r.brokers[n-len(r.Bootstrap)].addr
+}
+
+// optionalDialTimeout is how long a client that is already connected to one broker waits for another.
+const optionalDialTimeout = 100 * time.Millisecond
+
+// DialTimeout returns how long to wait for a connection to a random broker, for a request that any broker can
+// answer. Java and librdkafka send such a request on an open connection, so a broker that is down does not delay
+// them. A simulated client tries a random broker first, in order to see every broker's metadata.
+func (e *Env) DialTimeout() time.Duration {
+	if e.Routes.Connected != "" {
+		return optionalDialTimeout
+	}
+	return e.RequestTimeout
+}
+
+// openAny connects to a random broker, or else to the one that the client is already connected to.
+func (e *Env) openAny(t *task.T) *Conn {
+	r := e.Routes
+	conn := e.openBy(t, e.anyBroker(), t.Now().Add(e.DialTimeout()))
+	if conn == nil && r.Connected != "" {
+		if conn = e.open(t, r.Connected); conn == nil {
+			r.Connected = ""
+		}
+	}
+	return conn
 }
 
 func routeKey(topic *Topic, index int32) string { return topic.Name + "-" + strconv.Itoa(int(index)) }
@@ -127,7 +154,7 @@ func (e *Env) refresh(t *task.T) {
 	}
 	r.asked = t.Now()
 	if r.conn == nil {
-		r.conn = e.open(t, e.anyBroker())
+		r.conn = e.openAny(t)
 		if r.conn == nil {
 			e.pause(t)
 			return

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"seedlog/checker/contract"
+	"seedlog/clock"
 	"seedlog/clock/task"
 	"seedlog/scenarios/client"
 	"seedlog/scenarios/internal/clients/dial"
@@ -128,9 +129,14 @@ type coordinator struct {
 	key  string
 }
 
-func (c *Client) anyBroker(*task.T) string {
-	all := c.Env.Routes.Bootstrap
-	return all[c.Env.Rand.IntN(len(all))]
+// anyBroker returns a random broker. If that one is not reachable at once, it prefers an open connection.
+func (c *Client) anyBroker(t *task.T) string {
+	routes := c.Env.Routes
+	addr := routes.Bootstrap[c.Env.Rand.IntN(len(routes.Bootstrap))]
+	if routes.Connected != "" && !c.connect(t, addr, t.Now().Add(c.Env.DialTimeout())) {
+		return routes.Connected
+	}
+	return addr
 }
 
 func (c *Client) groupCoordinator(id string) destination { return c.coordinator(coordinator{0, id}) }
@@ -197,17 +203,25 @@ func (c *Client) react(key kmsg.Key, code int16) reaction {
 	return c.Library.react(key, code)
 }
 
-func (c *Client) exchange(t *task.T, addr string, req kmsg.Request) kmsg.Response {
+// connect dials addr unless a connection is open, and reports whether there is one now.
+func (c *Client) connect(t *task.T, addr string, until clock.Instant) bool {
 	if addr == "" || c.closed {
-		return nil
+		return false
 	}
-	until := t.Now().Add(c.Env.RequestTimeout)
 	if c.conns[addr] == nil {
 		conn, err := client.Dial(t, c.Env.Net, addr, c.Name, until)
 		if err != nil {
-			return nil
+			return false
 		}
 		c.conns[addr] = conn
+	}
+	return true
+}
+
+func (c *Client) exchange(t *task.T, addr string, req kmsg.Request) kmsg.Response {
+	until := t.Now().Add(c.Env.RequestTimeout)
+	if !c.connect(t, addr, until) {
+		return nil
 	}
 	if join, ok := req.(*kmsg.JoinGroupRequest); ok {
 		until = until.Add(time.Duration(join.RebalanceTimeoutMillis) * time.Millisecond)
@@ -217,9 +231,13 @@ func (c *Client) exchange(t *task.T, addr string, req kmsg.Request) kmsg.Respons
 	if err != nil {
 		c.abandon(conn, kmsg.Key(req.Key()))
 		delete(c.conns, addr)
+		if c.Env.Routes.Connected == addr {
+			c.Env.Routes.Connected = ""
+		}
 		return nil
 	}
 	c.answered = conn
+	c.Env.Routes.Connected = addr
 	return resp
 }
 
