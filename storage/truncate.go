@@ -195,12 +195,9 @@ func (w *writer) truncateFiles(t *task.T, keep *segment.Segment, gone []*segment
 	if err := w.folder.WithdrawSummaries(t, gone); err != nil {
 		return err
 	}
-	for _, s := range slices.Backward(gone) {
-		// Passing true makes Discard empty the .log file, so that readers that still have it open cannot send the
-		// removed batches.
-		if err := w.folder.Discard(t, s, true); err != nil {
-			return err
-		}
+	// Passing true empties the .log files, so that readers that still have them open cannot send the removed batches.
+	if err := w.folder.DiscardAfter(t, keep, gone, true); err != nil {
+		return err
 	}
 	if err := w.folder.RemoveSnapshots(t, func(o int64) bool { return o > newEnd.offset }); err != nil {
 		return err

@@ -3,6 +3,7 @@ package folder
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -132,20 +133,38 @@ func (f *Folder) Discard(t *task.T, s *segment.Segment, truncate bool) error {
 	return nil
 }
 
-// DiscardAll discards all segments of a log. It removes the first one only when the other removals are
-// durable, so that a crash does not leave a log that seems to have lost its first segments.
-func (f *Folder) DiscardAll(t *task.T, segs []*segment.Segment, truncate bool) error {
-	for i, s := range slices.Backward(segs) {
-		if i == 0 && len(segs) > 1 {
+// DiscardAfter discards the segments that follow the segment `keep`, newest first. A crash may undo any of these
+// removals, and recovery then cuts the log at the first gap. It accepts a gap that is too wide for one segment,
+// however. So the removal of a segment that far from `keep` is made durable before the next one begins.
+func (f *Folder) DiscardAfter(t *task.T, keep *segment.Segment, later []*segment.Segment, truncate bool) error {
+	for _, s := range slices.Backward(later) {
+		if err := f.Discard(t, s, truncate); err != nil {
+			return err
+		}
+		if s.Base-keep.Base > math.MaxInt32 {
 			if err := f.Disk().SyncDir(t, f.path); err != nil {
 				return err
 			}
 		}
-		if err := f.Discard(t, s, truncate); err != nil {
+	}
+	return nil
+}
+
+// DiscardAll discards all segments of a log. It removes the first one only when the other removals are
+// durable, so that a crash does not leave a log that seems to have lost its first segments.
+func (f *Folder) DiscardAll(t *task.T, segs []*segment.Segment, truncate bool) error {
+	if len(segs) == 0 {
+		return nil
+	}
+	if len(segs) > 1 {
+		if err := f.DiscardAfter(t, segs[0], segs[1:], truncate); err != nil {
+			return err
+		}
+		if err := f.Disk().SyncDir(t, f.path); err != nil {
 			return err
 		}
 	}
-	return nil
+	return f.Discard(t, segs[0], truncate)
 }
 
 func (f *Folder) discardHandle(t *task.T, h *files.Handle) error {

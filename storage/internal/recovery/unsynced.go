@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 
 	"seedlog/clock/task"
 	"seedlog/disk"
@@ -215,11 +214,11 @@ func (u *unsyncedSegment) cutFrom(t *task.T, i int) error {
 		return &decision.Damage{From: u.End, Cause: fmt.Errorf("the next segment begins at %d", u.Segments[i].Base)}
 	}
 	var bytes int64
-	for _, s := range slices.Backward(u.Segments[i:]) {
+	for _, s := range u.Segments[i:] {
 		bytes += s.Size()
-		if err := u.log.Folder.Discard(t, s, false); err != nil {
-			return err
-		}
+	}
+	if err := u.log.Folder.DiscardAfter(t, u.Segments[i-1], u.Segments[i:], false); err != nil {
+		return err
 	}
 	u.Segments, u.truncated = u.Segments[:i], true
 	u.log.OnTruncate(u.End, bytes, nil)

@@ -175,10 +175,8 @@ func (r Repairer) CutUnloaded(t *task.T, s *segment.Segment, h segment.Hole) err
 	if n == 0 {
 		return nil // SurveyFiles has run again, and s is no longer in the segment list
 	}
-	for _, later := range slices.Backward(segs[n:]) {
-		if err := r.folder.Discard(t, later, false); err != nil {
-			return err
-		}
+	if err := r.folder.DiscardAfter(t, s, segs[n:], false); err != nil {
+		return err
 	}
 	if err := r.folder.Disk().SyncDir(t, r.folder.HeldPath()); err != nil || h.Missing {
 		return err
