@@ -22,7 +22,7 @@ func TestADeniedChangeIsAuditedButNeverStarts(t *testing.T) {
 		}
 		req := apitest.Filled(api.ApiKey, min(api.MaxVersion, 5), 1)
 		if timed, ok := req.(kmsg.SetTimeoutRequest); ok {
-			timed.SetTimeout(int32(patience.Milliseconds()))
+			timed.SetTimeout(int32(stepTimeout.Milliseconds()))
 		}
 		w.ask(req)
 		if name := kmsg.NameForKey(api.ApiKey); c.events.count("audit", "principal=User:ANONYMOUS address=127.0.0.1 operation="+name+" ") == 0 {
@@ -40,7 +40,8 @@ func TestForwardedAndDirectChangesAreAudited(t *testing.T) {
 	c.start()
 	w := (&running{t: t, addr: broker.broker}).raw()
 	create := func(name string) kmsg.MetadataResponseTopic {
-		return w.ask(&kmsg.MetadataRequest{Version: 12, AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}).(*kmsg.MetadataResponse).Topics[0]
+		req := &kmsg.MetadataRequest{Version: 12, AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}
+		return w.ask(req).(*kmsg.MetadataResponse).Topics[0]
 	}
 	for range 3 {
 		if code := create("typo").ErrorCode; code != kerr.PolicyViolation.Code {
@@ -48,7 +49,8 @@ func TestForwardedAndDirectChangesAreAudited(t *testing.T) {
 		}
 	}
 	create("orders") // on a slow machine, only the next response has the topic's ID
-	deletion := &kmsg.DeleteTopicsRequest{Version: 6, TimeoutMillis: int32(patience.Milliseconds()), Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: create("orders").TopicID}}}
+	topics := []kmsg.DeleteTopicsRequestTopic{{TopicID: create("orders").TopicID}}
+	deletion := &kmsg.DeleteTopicsRequest{Version: 6, TimeoutMillis: int32(stepTimeout.Milliseconds()), Topics: topics}
 	(&running{t: t, addr: c.members[0].control}).raw().ask(deletion)
 	if err := broker.stop(); err != nil {
 		t.Fatal(err)

@@ -78,7 +78,7 @@ func TestEveryAPIDeniesAClientWithoutACLs(t *testing.T) {
 				describe.Resources[0].ResourceType = kmsg.ConfigResourceTypeTopic
 			}
 			if timed, ok := req.(kmsg.SetTimeoutRequest); ok {
-				timed.SetTimeout(int32(patience.Milliseconds()))
+				timed.SetTimeout(int32(stepTimeout.Milliseconds()))
 			}
 			if codes := errorCodesIn(reflect.ValueOf(w.ask(req))); len(codes) != 1 || !slices.Contains(denials, codes[0]) {
 				t.Errorf("%s at %s returned %v", key.Name(), r.addr, codes)

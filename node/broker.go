@@ -93,9 +93,11 @@ func (b *brokerRole) newReplicaManager() *replica.Manager {
 		Incarnation:         b.lifecycle.incarnation,
 		Placed:              func(k replica.Key) { b.assigner.announce(k) },
 		Created:             func(t *task.T, k replica.Key) { b.shards.LogCreated(t, k) },
-		Tiering:             replica.TieringEnv{Objects: b.objects.guarded(), Disk: e.Disk, ClusterID: b.dirs.identity.ClusterID, Rand: e.Rand("tiering"), Backup: laterBackup{b}},
-		Watchdog:            b.impairments.watchdog,
-		DiskCalls:           b.diskCalls,
+		Tiering: replica.TieringEnv{
+			Objects: b.objects.guarded(), Disk: e.Disk, ClusterID: b.dirs.identity.ClusterID, Rand: e.Rand("tiering"), Backup: laterBackup{b},
+		},
+		Watchdog:  b.impairments.watchdog,
+		DiskCalls: b.diskCalls,
 	})
 }
 

@@ -90,7 +90,8 @@ func withMetadataRemedy(err error) error {
 	if !errors.Is(err, quorum.ErrLost) && !errors.Is(err, quorum.ErrSnapshot) && !errors.Is(err, storage.ErrCorrupt) {
 		return err
 	}
-	return fmt.Errorf(`%w; put its files back, or move %s-0 out of the log directory, and the node fetches it from the other voters; if none has it, run "seedlog quorum recover" instead`,
+	return fmt.Errorf(
+		`%w; put its files back, or move %s-0 out of the log directory, and the node fetches it from the other voters; if none has it, run "seedlog quorum recover" instead`,
 		err, quorum.ClusterMetadata)
 }
 
@@ -103,7 +104,8 @@ func (l *logDirs) unchanged(cause error) error {
 // is empty. `missing` lists the directories without a meta.properties.
 func (l *logDirs) mayFormat(t *task.T, paths, missing []string) error {
 	if len(missing) < len(paths) || !l.env.Format || !l.env.cfg.Alone() {
-		return fmt.Errorf(`%w: %s has no meta.properties; mount its disk, or run "seedlog storage format" if the node or the disk is new`, ErrNotFormatted, strings.Join(missing, ", "))
+		return fmt.Errorf(`%w: %s has no meta.properties; mount its disk, or run "seedlog storage format" if the node or the disk is new`,
+			ErrNotFormatted, strings.Join(missing, ", "))
 	}
 	for _, dir := range paths {
 		names, err := quorum.Contents(t, l.env.Disk, dir)
@@ -113,7 +115,8 @@ func (l *logDirs) mayFormat(t *task.T, paths, missing []string) error {
 		for _, name := range names {
 			nested := func(p string) bool { return strings.HasPrefix(path.Clean(p)+"/", path.Join(dir, name)+"/") }
 			if !slices.ContainsFunc(paths, nested) {
-				return fmt.Errorf(`%w: %s has no meta.properties and contains %q; use an empty directory, or run "seedlog storage format"`, ErrNotFormatted, dir, name)
+				return fmt.Errorf(`%w: %s has no meta.properties and contains %q; use an empty directory, or run "seedlog storage format"`,
+					ErrNotFormatted, dir, name)
 			}
 		}
 	}

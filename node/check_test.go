@@ -65,7 +65,7 @@ func expectRefusal(t *testing.T, dir string, want error, text string) {
 		Rand:    func(string) *mathrand.Rand { return mathrand.New(mathrand.NewPCG(1, 2)) },
 		Entropy: func(b []byte) { _, _ = rand.Read(b) },
 	}, *cfg)
-	defer time.AfterFunc(patience, n.Stop).Stop()
+	defer time.AfterFunc(stepTimeout, n.Stop).Stop()
 	live.Main(rt, func(tk *task.T) { err = n.Run(tk) })
 	if !errors.Is(err, want) || !strings.Contains(err.Error(), text) {
 		t.Errorf("got %v, want %v with %q", err, want, text)
@@ -104,8 +104,10 @@ func TestUnsupportedMetadataIsRefusedWithoutAWrite(t *testing.T) {
 	kafka := encode(&meta.RegisterBrokerRecord{BrokerID: 1, Features: []meta.FeatureRange{{Name: "metadata.version", Min: 7, Max: 33}}})
 	class := "com.example.Builder"
 	for text, values := range map[string][][]byte{
-		"delegation tokens (1)":                      {kafka, encode(&meta.DelegationTokenRecord{TokenID: "t"})},
-		"--delete-config principal.builder.class":    {kafka, encode(&meta.ConfigRecord{ResourceType: meta.BrokerResource, ResourceName: "1", Name: "principal.builder.class", Value: &class})},
+		"delegation tokens (1)": {kafka, encode(&meta.DelegationTokenRecord{TokenID: "t"})},
+		"--delete-config principal.builder.class": {kafka, encode(&meta.ConfigRecord{
+			ResourceType: meta.BrokerResource, ResourceName: "1", Name: "principal.builder.class", Value: &class,
+		})},
 		"metadata.version is finalized at level 999": {unknown, encode(&meta.FeatureLevelRecord{Name: "metadata.version", FeatureLevel: 999})},
 		"later.version is finalized at level 1":      {encode(&meta.FeatureLevelRecord{Name: "later.version", FeatureLevel: 1})},
 		"ACLs":                                       {encode(&meta.AccessControlEntryRecord{ID: meta.UUID{1}})},

@@ -108,7 +108,7 @@ func newCluster(t *testing.T, n int, static bool, settings map[string]string) *c
 			"broker.heartbeat.interval.ms": "400", "controller.quorum.election.timeout.ms": "500",
 			// No test needs a broker session to expire, so make sessions long enough to outlast a stall of the test
 			// machine.
-			"broker.session.timeout.ms": fmt.Sprint(patience.Milliseconds()),
+			"broker.session.timeout.ms": fmt.Sprint(stepTimeout.Milliseconds()),
 		}
 		dirs := []string{m.dir}
 		for _, sub := range config.SplitList(settings[subdirs]) {
@@ -272,7 +272,7 @@ func (s *memberEvents) count(name string, words ...string) int {
 // ready waits until the node serves.
 func (m *member) ready() {
 	m.c.t.Helper()
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(stepTimeout)
 	for !m.isReady() {
 		select {
 		case err := <-m.done:
@@ -281,7 +281,7 @@ func (m *member) ready() {
 		case <-time.After(5 * time.Millisecond):
 		}
 		if time.Now().After(deadline) {
-			m.c.t.Fatalf("node %d is not ready after %v", m.id, patience)
+			m.c.t.Fatalf("node %d is not ready after %v", m.id, stepTimeout)
 		}
 	}
 }
@@ -306,7 +306,7 @@ func (m *member) ended() error {
 	case err := <-m.done:
 		m.n = nil
 		return err
-	case <-time.After(patience):
+	case <-time.After(stepTimeout):
 		m.c.t.Fatalf("node %d does not end", m.id)
 		return nil
 	}
@@ -341,7 +341,7 @@ func (c *cluster) client(opts ...kgo.Opt) *kgo.Client {
 	c.t.Helper()
 	// Retry unknown topics without limit, because a broker may not yet know a topic that another broker has
 	// created.
-	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.brokers()...), kgo.RetryTimeout(patience), kgo.UnknownTopicRetries(-1)}, opts...)...)
+	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(c.brokers()...), kgo.RetryTimeout(stepTimeout), kgo.UnknownTopicRetries(-1)}, opts...)...)
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -32,7 +32,7 @@ func value(s string) record.Record {
 func (w *raw) produced(version int16, acks int16, topic string, id [16]byte, partition int32, b []byte) kmsg.ProduceResponseTopicPartition {
 	w.t.Helper()
 	req := kmsg.NewPtrProduceRequest()
-	req.Version, req.Acks, req.TimeoutMillis = version, acks, int32(patience.Milliseconds())
+	req.Version, req.Acks, req.TimeoutMillis = version, acks, int32(stepTimeout.Milliseconds())
 	qt := kmsg.NewProduceRequestTopic()
 	qt.Topic, qt.TopicID = topic, id
 	p := kmsg.NewProduceRequestTopicPartition()
@@ -121,7 +121,8 @@ func TestProduceAnswersWithKafkasCodes(t *testing.T) {
 			t.Errorf("%s: refused at offset %d", c.what, got.BaseOffset)
 		}
 	}
-	if got := w.produced(9, -1, "orders", [16]byte{}, 0, batch(t, nil, value("v"), ahead, value("v"), ahead)); len(got.ErrorRecords) != 2 || got.ErrorRecords[1].RelativeOffset != 3 {
+	twoAhead := batch(t, nil, value("v"), ahead, value("v"), ahead)
+	if got := w.produced(9, -1, "orders", [16]byte{}, 0, twoAhead); len(got.ErrorRecords) != 2 || got.ErrorRecords[1].RelativeOffset != 3 {
 		t.Errorf("the records at fault are %+v", got.ErrorRecords)
 	}
 }
@@ -190,7 +191,8 @@ func TestTopicsRestampAndRecompress(t *testing.T) {
 			t.Errorf("read with timestamp %v, acknowledged with %d", rec.Timestamp, got.LogAppendTime)
 		}
 	}
-	if got := w.produced(9, -1, "zipped", [16]byte{}, 0, batch(t, func(o *record.Options) { o.Codec = record.Lz4 }, value("a"), value("b"))); got.ErrorCode != 0 {
+	lz4Batch := batch(t, func(o *record.Options) { o.Codec = record.Lz4 }, value("a"), value("b"))
+	if got := w.produced(9, -1, "zipped", [16]byte{}, 0, lz4Batch); got.ErrorCode != 0 {
 		t.Fatalf("code %d", got.ErrorCode)
 	}
 	stored := w.fetched(fetchRequest(11, "zipped", [16]byte{}, 0))

@@ -35,7 +35,8 @@ func budgetDescriptors(d disk.Disk, cfg *config.Config) (descriptorBudget, error
 	}
 	limit := limited.DescriptorLimit()
 	if limit < minDescriptors {
-		return descriptorBudget{}, inSettings(fmt.Errorf("the limit of open files is %d and must be at least %d: raise it with ulimit -n or LimitNOFILE", limit, minDescriptors))
+		err := fmt.Errorf("the limit of open files is %d and must be at least %d: raise it with ulimit -n or LimitNOFILE", limit, minDescriptors)
+		return descriptorBudget{}, inSettings(err)
 	}
 	half := (limit - 32 - limit/16) / 2
 	shares := 0

@@ -64,7 +64,12 @@ func (l *logDirs) open(t *task.T, descriptorsPerDir int) error {
 	env := storage.Env{RT: l.env.RT, Disk: l.env.Disk, Events: observer{l.env.Events}}
 	for _, path := range dirPaths(l.env.cfg) {
 		metadata := path == l.env.cfg.MetadataLogDir
-		cfg := storage.DirConfig{BallastBytes: ballastBytes, ReserveBytes: reserveBytes, DescriptorLimit: descriptorsPerDir, ColdReadPercent: l.env.cfg.ColdReadPercent}
+		cfg := storage.DirConfig{
+			BallastBytes:    ballastBytes,
+			ReserveBytes:    reserveBytes,
+			DescriptorLimit: descriptorsPerDir,
+			ColdReadPercent: l.env.cfg.ColdReadPercent,
+		}
 		cfg.SyncBytes, cfg.SyncMs = l.env.cfg.BackgroundSyncBytes, l.env.cfg.BackgroundSyncMs
 		env.Rand = l.env.Rand("storage " + path)
 		var d *storage.Dir

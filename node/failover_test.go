@@ -27,7 +27,13 @@ type writer struct {
 
 func (c *cluster) writer(topic string) *writer {
 	ctx, stop := context.WithCancel(context.Background())
-	w := &writer{cl: c.client(kgo.ProducerLinger(0), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.MetadataMinAge(50*time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond })), topic: topic, stop: stop, done: make(chan struct{})}
+	cl := c.client(
+		kgo.ProducerLinger(0),
+		kgo.RecordPartitioner(kgo.RoundRobinPartitioner()),
+		kgo.MetadataMinAge(50*time.Millisecond),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }),
+	)
+	w := &writer{cl: cl, topic: topic, stop: stop, done: make(chan struct{})}
 	c.t.Cleanup(w.end)
 	go func() {
 		defer close(w.done)

@@ -96,7 +96,7 @@ func requestFrame(req kmsg.Request, body []byte) []byte {
 // request that can block, such as Fetch.
 func checkAnswer(t *testing.T, c net.Conn, req kmsg.Request) {
 	waits := req.Key() == int16(kmsg.Fetch) || req.Key() == int16(kmsg.JoinGroup) || req.Key() == int16(kmsg.SyncGroup)
-	within := patience
+	within := stepTimeout
 	switch {
 	case waits:
 		within = 20 * time.Millisecond
@@ -107,14 +107,14 @@ func checkAnswer(t *testing.T, c net.Conn, req kmsg.Request) {
 	var size [4]byte
 	_, err := io.ReadFull(c, size[:])
 	var timeout net.Error
-	if errors.As(err, &timeout) && timeout.Timeout() && within == patience {
+	if errors.As(err, &timeout) && timeout.Timeout() && within == stepTimeout {
 		t.Fatal("neither an answer nor the end of the connection")
 	}
 	if err != nil {
 		return
 	}
 	b := make([]byte, binary.BigEndian.Uint32(size[:]))
-	_ = c.SetReadDeadline(time.Now().Add(patience))
+	_ = c.SetReadDeadline(time.Now().Add(stepTimeout))
 	if _, err := io.ReadFull(c, b); err != nil {
 		t.Fatal(err)
 	}

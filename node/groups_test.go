@@ -16,7 +16,7 @@ import (
 // find waits until the group's coordinator has loaded and accepts requests.
 func (w *raw) find(group string) {
 	w.t.Helper()
-	for until := time.Now().Add(patience); time.Now().Before(until); <-time.After(10 * time.Millisecond) {
+	for until := time.Now().Add(stepTimeout); time.Now().Before(until); <-time.After(10 * time.Millisecond) {
 		req := kmsg.NewPtrListGroupsRequest()
 		fc := kmsg.NewPtrFindCoordinatorRequest()
 		fc.Version, fc.CoordinatorKeys = 6, []string{group}
@@ -110,7 +110,10 @@ func TestOffsetsInEveryVersion(t *testing.T) {
 		req := kmsg.NewPtrOffsetCommitRequest()
 		req.Version, req.Group = v, "g"
 		req.Topics = []kmsg.OffsetCommitRequestTopic{
-			{Topic: "t", TopicID: id, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: 0, Offset: int64(v), LeaderEpoch: -1}, {Partition: 7, Offset: 1}}},
+			{Topic: "t", TopicID: id, Partitions: []kmsg.OffsetCommitRequestTopicPartition{
+				{Partition: 0, Offset: int64(v), LeaderEpoch: -1},
+				{Partition: 7, Offset: 1},
+			}},
 			{Topic: "missing", TopicID: [16]byte{1}, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: 0, Offset: 1}}},
 		}
 		resp := w.ask(req).(*kmsg.OffsetCommitResponse)
@@ -161,7 +164,8 @@ func (w *raw) staleCommit(id [16]byte) {
 	for v, want := range map[int16]*kerr.Error{8: kerr.IllegalGeneration, 9: kerr.GroupIDNotFound} {
 		req := kmsg.NewPtrOffsetCommitRequest()
 		req.Version, req.Group, req.Generation, req.MemberID = v, "unheard", 3, "m"
-		req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", TopicID: id, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1, LeaderEpoch: -1}}}}
+		partitions := []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1, LeaderEpoch: -1}}
+		req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: "t", TopicID: id, Partitions: partitions}}
 		wantCode(w.t, fmt.Sprintf("stale commit version %d", v), w.ask(req).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode, want)
 	}
 }
@@ -198,7 +202,11 @@ func TestMembershipInEveryVersion(t *testing.T) {
 func (w *raw) joinAlone(group string, v int16) *kmsg.JoinGroupResponse {
 	w.t.Helper()
 	req := kmsg.NewPtrJoinGroupRequest()
-	req.Version, req.Group, req.SessionTimeoutMillis, req.RebalanceTimeoutMillis, req.ProtocolType = v, group, int32(patience.Milliseconds()), int32(patience.Milliseconds()), "consumer"
+	req.Version = v
+	req.Group = group
+	req.SessionTimeoutMillis = int32(stepTimeout.Milliseconds())
+	req.RebalanceTimeoutMillis = int32(stepTimeout.Milliseconds())
+	req.ProtocolType = "consumer"
 	req.Protocols = []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: []byte("sub")}}
 	resp := w.ask(req).(*kmsg.JoinGroupResponse)
 	if v >= 4 {
@@ -293,7 +301,7 @@ func TestAConsumerTakesOverFromOneThatLeaves(t *testing.T) {
 	r.produce("t", "v", 60)
 	consumer := func(instance string) *kgo.Client {
 		opts := []kgo.Opt{kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
-			kgo.AutoCommitMarks(), kgo.FetchMaxWait(200 * time.Millisecond), kgo.SessionTimeout(patience), kgo.HeartbeatInterval(100 * time.Millisecond)}
+			kgo.AutoCommitMarks(), kgo.FetchMaxWait(200 * time.Millisecond), kgo.SessionTimeout(stepTimeout), kgo.HeartbeatInterval(100 * time.Millisecond)}
 		if instance != "" {
 			opts = append(opts, kgo.InstanceID(instance))
 		}
@@ -301,7 +309,7 @@ func TestAConsumerTakesOverFromOneThatLeaves(t *testing.T) {
 	}
 	a, b := consumer(""), consumer("static")
 	var seen []string
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), stepTimeout)
 	defer cancel()
 	take := func(c *kgo.Client, n int) {
 		for got := 0; got < n && ctx.Err() == nil; {

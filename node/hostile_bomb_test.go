@@ -124,7 +124,8 @@ func TestBombsTakeABoundedAmountOfMemory(t *testing.T) {
 				go func() {
 					defer wg.Done()
 					if p := w.produced(9, 1, c.topic, [16]byte{}, 0, b); p.ErrorCode != c.code {
-						t.Errorf("%v of %d bytes to %s: %v (%s), want %v", c.codec, c.n, c.topic, kerr.ErrorForCode(p.ErrorCode), str(p.ErrorMessage), kerr.ErrorForCode(c.code))
+						t.Errorf("%v of %d bytes to %s: %v (%s), want %v",
+							c.codec, c.n, c.topic, kerr.ErrorForCode(p.ErrorCode), str(p.ErrorMessage), kerr.ErrorForCode(c.code))
 					}
 				}()
 			}

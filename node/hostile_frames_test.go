@@ -21,7 +21,7 @@ func TestAFetchThatWaitsHoldsNoFrame(t *testing.T) {
 	r.createTopic("y", 1, nil)
 	for _, version := range []int16{4, 11, 12} {
 		wide := fetchRequest(version, "x", [16]byte{}, 0)
-		wide.Rack, wide.MaxWaitMillis = "a", int32(2*patience/time.Millisecond)
+		wide.Rack, wide.MaxWaitMillis = "a", int32(2*stepTimeout/time.Millisecond)
 		p := wide.Topics[0].Partitions[0]
 		for range 2500 {
 			wide.Topics[0].Partitions = append(wide.Topics[0].Partitions, p)
@@ -61,7 +61,7 @@ func TestAJoinThatWaitsHoldsNoFrame(t *testing.T) {
 
 // An address cannot exceed max.connections.per.ip, and its existing connections keep working.
 func TestConnectionsPerAddressAreLimited(t *testing.T) {
-	sink := newComplaints(t)
+	sink := newBadClientEvents(t)
 	sink.on = func(e event.Event) bool { _, ok := e.(event.AcceptFailed); return ok }
 	r := start(t, t.TempDir(), map[string]string{"max.connections.per.ip": "2"}, &sink.events)
 	defer r.stop()
@@ -70,7 +70,7 @@ func TestConnectionsPerAddressAreLimited(t *testing.T) {
 	first.ask(metadata())
 	second.ask(metadata())
 	third := r.raw()
-	_ = third.c.SetReadDeadline(time.Now().Add(patience))
+	_ = third.c.SetReadDeadline(time.Now().Add(stepTimeout))
 	if _, err := third.c.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("a third connection: %v", err)
 	}

@@ -106,7 +106,8 @@ func (r *running) wide(req kmsg.Request) {
 		w.send(b)
 		reply, err = w.receive()
 	})
-	what := fmt.Sprintf("%s %d: %d bytes, answer %d (%v), %d MB in %v", kmsg.NameForKey(req.Key()), req.GetVersion(), len(b), len(reply), err, grew>>20, time.Since(began))
+	what := fmt.Sprintf("%s %d: %d bytes, answer %d (%v), %d MB in %v",
+		kmsg.NameForKey(req.Key()), req.GetVersion(), len(b), len(reply), err, grew>>20, time.Since(began))
 	if grew > 300<<20 { // the memory budget of 256 MiB, plus room for the frame, its response and uncollected garbage
 		r.t.Error(what)
 	} else {

@@ -35,7 +35,7 @@ func (r *running) sendWithoutReading(clients int) {
 			req = metadata
 		}
 		for range 50 {
-			_ = w.c.SetWriteDeadline(time.Now().Add(patience))
+			_ = w.c.SetWriteDeadline(time.Now().Add(stepTimeout))
 			if _, err := w.c.Write(w.frame(req)); err != nil {
 				r.t.Logf("client %d was sent away already: %v", i, err)
 				break
@@ -47,7 +47,7 @@ func (r *running) sendWithoutReading(clients int) {
 // Clients that fetch a lot and never read do not pin the node's memory.
 func TestClientsThatNeverRead(t *testing.T) {
 	clients := testSize(12, 60)
-	r := startWithLargeRecords(t, &newComplaints(t).events)
+	r := startWithLargeRecords(t, &newBadClientEvents(t).events)
 	defer r.stop()
 	grew := peak(func() {
 		r.sendWithoutReading(clients)
@@ -65,11 +65,11 @@ func TestClientsThatNeverRead(t *testing.T) {
 // has 30 seconds, so this test runs beside others and measures no memory.
 func TestClientsThatNeverReadAreDisconnected(t *testing.T) {
 	t.Parallel()
-	clients, sink := testSize(12, 60), newComplaints(t)
+	clients, sink := testSize(12, 60), newBadClientEvents(t)
 	r := startWithLargeRecords(t, &sink.events)
 	defer r.stop()
 	r.sendWithoutReading(clients)
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(stepTimeout)
 	for gone := 0; gone < clients; {
 		if time.Now().After(deadline) {
 			t.Fatalf("%d of %d were sent away", gone, clients)

@@ -17,14 +17,14 @@ import (
 	"seedlog/node/event"
 )
 
-// complaints counts the events that report a misbehaving client.
-type complaints struct {
+// badClientEvents counts the events that report a misbehaving client.
+type badClientEvents struct {
 	events
 	malformed, closed, timedOut int
 }
 
-func newComplaints(t *testing.T) *complaints {
-	c := &complaints{events: events{t: t}}
+func newBadClientEvents(t *testing.T) *badClientEvents {
+	c := &badClientEvents{events: events{t: t}}
 	c.all = func(e event.Event) {
 		switch e := e.(type) {
 		case event.RequestMalformed:
@@ -65,7 +65,7 @@ func (r *running) abrupt() *net.TCPConn {
 // The test cuts each supported request short at every possible length, and sends each prefix as a complete
 // frame. Each time, the node must close the connection without a response, and emit an event.
 func TestEveryPrefixOfEveryRequestIsRefused(t *testing.T) {
-	sink := newComplaints(t)
+	sink := newBadClientEvents(t)
 	r := start(t, t.TempDir(), nil, &sink.events)
 	r.createTopic("x", 1, nil)
 	sent, answered := 0, map[string]int{}
@@ -144,7 +144,7 @@ func (r *running) sendAndAwaitClose(b []byte) {
 	c := r.abrupt()
 	_, _ = c.Write(b)
 	_ = c.CloseWrite()
-	_ = c.SetReadDeadline(time.Now().Add(patience))
+	_ = c.SetReadDeadline(time.Now().Add(stepTimeout))
 	var sink [4096]byte
 	for {
 		if _, err := c.Read(sink[:]); err != nil {

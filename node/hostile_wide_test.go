@@ -73,7 +73,8 @@ func TestWideRequestsGiveBackWhatTheyHeld(t *testing.T) {
 		for _, req := range []kmsg.Request{produce, fetch} {
 			bad := r.raw()
 			frame := bad.frame(req)
-			frame[len(frame)-2] ^= 0xff // make the request malformed: this byte is a tagged field count in the Produce, and part of the rack's length in the Fetch
+			// Make the request malformed: this byte is a tagged field count in the Produce, and part of the rack's length in the Fetch.
+			frame[len(frame)-2] ^= 0xff
 			bad.send(frame)
 			if _, err := bad.receive(); err == nil {
 				t.Fatalf("%s: an answer to a frame that is damaged", kmsg.NameForKey(req.Key()))

@@ -65,7 +65,7 @@ func TestAdminRequestsWithoutATimeout(t *testing.T) {
 func TestDuplicateEntriesInARequest(t *testing.T) {
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()
-	w, invalid, ms := r.raw(), kerr.InvalidRequest.Code, int32(patience.Milliseconds())
+	w, invalid, ms := r.raw(), kerr.InvalidRequest.Code, int32(stepTimeout.Milliseconds())
 	topic := kmsg.CreateTopicsRequestTopic{Topic: "x", NumPartitions: 1, ReplicationFactor: 1, Configs: []kmsg.CreateTopicsRequestTopicConfig{
 		{Name: "retention.ms", Value: new("100000")}, {Name: "retention.ms", Value: new("200000")}}}
 	w.wantCodes(&kmsg.CreateTopicsRequest{Version: 4, TimeoutMillis: ms, Topics: []kmsg.CreateTopicsRequestTopic{topic, topic}}, invalid)
@@ -110,7 +110,7 @@ func TestRequestsForManyTopics(t *testing.T) {
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()
 	describe, metadata := &kmsg.DescribeConfigsRequest{Version: 4}, &kmsg.MetadataRequest{Version: 12}
-	remove := &kmsg.DeleteTopicsRequest{Version: 5, TimeoutMillis: int32(patience.Milliseconds())}
+	remove := &kmsg.DeleteTopicsRequest{Version: 5, TimeoutMillis: int32(stepTimeout.Milliseconds())}
 	for i := range topics {
 		name := fmt.Sprintf("production.orders.payment-events.v1.%05d", i)
 		describe.Resources = append(describe.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})

@@ -14,7 +14,7 @@ import (
 func (m *member) finalize(level int16) string {
 	m.c.t.Helper()
 	req := kmsg.NewPtrUpdateFeaturesRequest()
-	req.TimeoutMillis = int32(patience.Milliseconds())
+	req.TimeoutMillis = int32(stepTimeout.Milliseconds())
 	u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
 	u.Feature, u.MaxVersionLevel, u.UpgradeType = meta.MetadataVersionFeature, level, 1
 	req.FeatureUpdates = append(req.FeatureUpdates, u)

@@ -14,9 +14,11 @@ func TestErrorMessagesFitIntoAString(t *testing.T) {
 	r := start(t, t.TempDir(), nil, nil)
 	defer r.stop()
 	w, name := r.raw(), strings.Repeat("x", math.MaxInt16)
-	configs := w.ask(&kmsg.DescribeConfigsRequest{Version: 2, Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name}}})
+	resources := []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name}}
+	configs := w.ask(&kmsg.DescribeConfigsRequest{Version: 2, Resources: resources})
 	users := w.ask(&kmsg.DescribeUserSCRAMCredentialsRequest{Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: name}}})
-	features := w.ask(&kmsg.UpdateFeaturesRequest{Version: 2, TimeoutMillis: 30_000, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: name, MaxVersionLevel: 1, UpgradeType: 1}}})
+	updates := []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: name, MaxVersionLevel: 1, UpgradeType: 1}}
+	features := w.ask(&kmsg.UpdateFeaturesRequest{Version: 2, TimeoutMillis: 30_000, FeatureUpdates: updates})
 	voter := w.ask(&kmsg.RemoveRaftVoterRequest{ClusterID: &name})
 	for api, message := range map[string]*string{
 		"DescribeConfigs":              configs.(*kmsg.DescribeConfigsResponse).Resources[0].ErrorMessage,

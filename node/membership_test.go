@@ -18,12 +18,12 @@ import (
 )
 
 // await polls a condition until it holds, and fails the test if that takes longer than the timeout constant
-// "patience". Tests need it because nodes see metadata changes at different times.
+// stepTimeout. Tests need it because nodes see metadata changes at different times.
 func (c *cluster) await(what string, holds func() bool) {
 	c.t.Helper()
-	for deadline := time.Now().Add(patience); !holds(); <-time.After(20 * time.Millisecond) {
+	for deadline := time.Now().Add(stepTimeout); !holds(); <-time.After(20 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			c.t.Fatalf("after %v: not %s", patience, what)
+			c.t.Fatalf("after %v: not %s", stepTimeout, what)
 		}
 	}
 }
@@ -69,7 +69,7 @@ func TestAnyBrokerCreatesTopicsAndShowsThem(t *testing.T) {
 		cl := c.client(kgo.SeedBrokers(m.broker))
 		topic := fmt.Sprint("made-through-", m.id)
 		create := kmsg.NewPtrCreateTopicsRequest()
-		create.TimeoutMillis = int32(patience.Milliseconds())
+		create.TimeoutMillis = int32(stepTimeout.Milliseconds())
 		x := kmsg.NewCreateTopicsRequestTopic()
 		x.Topic, x.NumPartitions, x.ReplicationFactor = topic, int32(i+1), 3
 		create.Topics = append(create.Topics, x)
@@ -90,7 +90,7 @@ func TestAnyBrokerCreatesTopicsAndShowsThem(t *testing.T) {
 			t.Errorf("broker %d shows %+v", m.id, got)
 		}
 		del := kmsg.NewPtrDeleteTopicsRequest()
-		del.TimeoutMillis = int32(patience.Milliseconds())
+		del.TimeoutMillis = int32(stepTimeout.Milliseconds())
 		del.TopicNames = []string{topic}
 		dt := kmsg.NewDeleteTopicsRequestTopic()
 		dt.Topic = &topic

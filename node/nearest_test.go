@@ -10,7 +10,9 @@ import (
 
 // fetchBeyond fetches from a broker as a consumer that has read up to offset in the epoch (KIP-320, KIP-392).
 // It returns the partition's response.
-func fetchBeyond(ctx context.Context, t *testing.T, cl *kgo.Client, broker int32, topic string, id [16]byte, offset int64, epoch int32) kmsg.FetchResponseTopicPartition {
+func fetchBeyond(
+	ctx context.Context, t *testing.T, cl *kgo.Client, broker int32, topic string, id [16]byte, offset int64, epoch int32,
+) kmsg.FetchResponseTopicPartition {
 	t.Helper()
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.Rack = 10, 0, 1<<20, "here"
@@ -53,7 +55,8 @@ func TestALaggingFollowerReportsNoDivergence(t *testing.T) {
 	for _, broker := range p.Replicas {
 		a := fetchBeyond(timeout(t), t, cl, broker, "t", got["t"].ID, 5, p.LeaderEpoch)
 		if says, leads := a.DivergingEpoch.EndOffset >= 0, broker == p.Leader; says != leads {
-			t.Errorf("broker %d, which leads: %v, has one record and says of offset 5: code %d, diverging at %d", broker, leads, a.ErrorCode, a.DivergingEpoch.EndOffset)
+			t.Errorf("broker %d, which leads: %v, has one record and says of offset 5: code %d, diverging at %d",
+				broker, leads, a.ErrorCode, a.DivergingEpoch.EndOffset)
 		} else if !leads && a.ErrorCode == 0 {
 			t.Errorf("broker %d answers offset 5 with no error", broker)
 		}

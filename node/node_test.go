@@ -31,9 +31,9 @@ import (
 	"seedlog/node/event"
 )
 
-// patience is the timeout for steps that take milliseconds on an idle machine. It does not slow a passing
+// stepTimeout is the timeout for steps that take milliseconds on an idle machine. It does not slow a passing
 // test.
-const patience = 2 * time.Minute
+const stepTimeout = 2 * time.Minute
 
 // TestMain checks for leaked goroutines. It retries, because an exiting goroutine may have to wait for a CPU.
 func TestMain(m *testing.M) {
@@ -42,7 +42,7 @@ func TestMain(m *testing.M) {
 	code := m.Run()
 	if code == 0 {
 		err := goleak.Find()
-		for until := time.Now().Add(patience); err != nil && time.Now().Before(until); err = goleak.Find() {
+		for until := time.Now().Add(stepTimeout); err != nil && time.Now().Before(until); err = goleak.Find() {
 		}
 		if err != nil {
 			fmt.Fprintln(os.Stderr, err)
@@ -155,8 +155,8 @@ func start(t testing.TB, dir string, settings map[string]string, sink *events) *
 	case <-ready:
 	case err := <-r.done:
 		t.Fatalf("the node does not start: %v", err)
-	case <-time.After(patience):
-		t.Fatalf("the node is not ready after %v", patience)
+	case <-time.After(stepTimeout):
+		t.Fatalf("the node is not ready after %v", stepTimeout)
 	}
 	r.addr = r.n.Addr()
 	return r
@@ -171,14 +171,14 @@ func (r *running) stop() {
 		if err != nil {
 			r.t.Errorf("stopping: %v", err)
 		}
-	case <-time.After(patience):
+	case <-time.After(stepTimeout):
 		r.t.Fatal("the node does not stop")
 	}
 }
 
 func (r *running) client(opts ...kgo.Opt) *kgo.Client {
 	r.t.Helper()
-	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(r.addr), kgo.RetryTimeout(patience)}, opts...)...)
+	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(r.addr), kgo.RetryTimeout(stepTimeout)}, opts...)...)
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -186,7 +186,7 @@ func (r *running) client(opts ...kgo.Opt) *kgo.Client {
 }
 
 func timeout(t testing.TB) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), stepTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -469,7 +469,8 @@ func TestADirectoryThatCannotBeReadIsOfflineFromTheStart(t *testing.T) {
 	if err != nil || online[dirs[1]].Err != nil || !errors.Is(online[dirs[2]].Err, kerr.KafkaStorageError) {
 		t.Errorf("directories: %+v %v", online, err)
 	}
-	r.produce("t", "more", 8, kgo.RecordPartitioner(kgo.RoundRobinPartitioner())) // succeeds because the client skips the offline partitions, which have no leader
+	// Producing succeeds because the client skips the offline partitions, which have no leader.
+	r.produce("t", "more", 8, kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	r.stop()
 	if len(lines) != 1 || !strings.Contains(lines[0], dirs[2]) {
 		t.Errorf("lines of the directory: %q", lines)

@@ -20,8 +20,8 @@ func severity(k storage.Kind) event.Level {
 	switch k {
 	case storage.DirOffline, storage.LogOffline, storage.LogCorrupt, storage.DirFull, storage.LogDamaged:
 		return event.Error
-	case storage.LogCut, storage.IndexRebuilt, storage.BallastReleased, storage.LogTruncated, storage.DescriptorsExhausted, storage.ForeignFile, storage.LogRepaired,
-		storage.RecordsSetAside:
+	case storage.LogCut, storage.IndexRebuilt, storage.BallastReleased, storage.LogTruncated,
+		storage.DescriptorsExhausted, storage.ForeignFile, storage.LogRepaired, storage.RecordsSetAside:
 		return event.Warn
 	case storage.LogCreated, storage.LogDeleted, storage.LogMoved, storage.SegmentDeleted, storage.LogStartMoved, storage.DirWritable:
 		return event.Info

@@ -29,7 +29,7 @@ func (m *member) request(req kmsg.Request) kmsg.Response {
 // request cancels the ongoing reassignment.
 func reassignment(replicas ...int32) *kmsg.AlterPartitionAssignmentsRequest {
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-	req.TimeoutMillis = int32(patience.Milliseconds())
+	req.TimeoutMillis = int32(stepTimeout.Milliseconds())
 	p := kmsg.NewAlterPartitionAssignmentsRequestTopicPartition()
 	p.Replicas = replicas
 	req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{Topic: "t", Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{p}}}
@@ -68,7 +68,9 @@ func TestAPartitionMovesToOtherBrokers(t *testing.T) {
 		t.Fatal(kerr.ErrorForCode(code))
 	}
 	list := c.members[1].request(kmsg.NewPtrListPartitionReassignmentsRequest()).(*kmsg.ListPartitionReassignmentsResponse)
-	if len(list.Topics) != 1 || !slices.Equal(list.Topics[0].Partitions[0].AddingReplicas, []int32{3}) || !slices.Equal(list.Topics[0].Partitions[0].RemovingReplicas, []int32{1}) {
+	if len(list.Topics) != 1 ||
+		!slices.Equal(list.Topics[0].Partitions[0].AddingReplicas, []int32{3}) ||
+		!slices.Equal(list.Topics[0].Partitions[0].RemovingReplicas, []int32{1}) {
 		t.Errorf("%+v", list)
 	}
 	for want, code := range []int16{0, kerr.NoReassignmentInProgress.Code} {
@@ -128,7 +130,7 @@ func (c *cluster) createOn(topic string, replicas ...int32) {
 	c.t.Helper()
 	c.await("brokers that are ready", func() bool {
 		req := kmsg.NewPtrCreateTopicsRequest()
-		req.TimeoutMillis = int32(patience.Milliseconds())
+		req.TimeoutMillis = int32(stepTimeout.Milliseconds())
 		x := kmsg.NewCreateTopicsRequestTopic()
 		x.Topic, x.NumPartitions, x.ReplicationFactor = topic, -1, -1
 		x.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}}
@@ -144,7 +146,7 @@ func TestFeaturesAreRaisedWhereAllServeThem(t *testing.T) {
 	c.start()
 	update := func(level int16, dry bool) *kmsg.UpdateFeaturesResponse {
 		req := kmsg.NewPtrUpdateFeaturesRequest()
-		req.TimeoutMillis, req.ValidateOnly = int32(patience.Milliseconds()), dry
+		req.TimeoutMillis, req.ValidateOnly = int32(stepTimeout.Milliseconds()), dry
 		u := kmsg.NewUpdateFeaturesRequestFeatureUpdate()
 		u.Feature, u.MaxVersionLevel, u.UpgradeType = "metadata.version", level, 1
 		req.FeatureUpdates = append(req.FeatureUpdates, u)

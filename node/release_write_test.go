@@ -47,7 +47,8 @@ func writeRelease(t *testing.T, binary, folder string, port int, settings []stri
 		cmd := exec.CommandContext(t.Context(), binary, append(c.args, "--data-dir", dir,
 			"--set", "offsets.topic.num.partitions=5", "--set", "log.index.size.max.bytes=1024",
 			"--set", "metadata.log.max.record.bytes.between.snapshots=1500")...)
-		cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // SIGTERM instead of the default SIGKILL, so that "seedlog dev" can stop its nodes
+		// Send SIGTERM instead of the default SIGKILL, so that "seedlog dev" can stop its nodes.
+		cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 		cmd.Stderr = t.Output()
 		requireNoError(t, cmd.Start())
 		fillRelease(t, addr, c.nodes)

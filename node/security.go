@@ -45,7 +45,9 @@ func (s *security) load(t *task.T) (err error) {
 // has yet to fetch.
 func (s *security) check(t *task.T, in *quorum.Inspection) error {
 	if n := in.Image.NumDelegationTokens(); n > 0 && s.env.cfg.DelegationTokens().Secret == "" && in.Image.RegisteredByKafka(s.env.cfg.NodeID) {
-		in.Obstacles = append(in.Obstacles, fmt.Errorf("the metadata contains delegation tokens (%d): set delegation.token.secret.key as in Kafka, or run kafka-delegation-tokens --expire", n))
+		obstacle := fmt.Errorf(
+			"the metadata contains delegation tokens (%d): set delegation.token.secret.key as in Kafka, or run kafka-delegation-tokens --expire", n)
+		in.Obstacles = append(in.Obstacles, obstacle)
 	}
 	if !s.authn.Secures() {
 		return nil

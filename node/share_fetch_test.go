@@ -27,7 +27,9 @@ type workQueue struct {
 
 func withShareCoordinator(settings map[string]string) map[string]string {
 	all := map[string]string{
-		"share.coordinator.state.topic.num.partitions": "1", "share.coordinator.state.topic.replication.factor": "1", "share.coordinator.state.topic.min.isr": "1",
+		"share.coordinator.state.topic.num.partitions":     "1",
+		"share.coordinator.state.topic.replication.factor": "1",
+		"share.coordinator.state.topic.min.isr":            "1",
 	}
 	maps.Copy(all, settings)
 	return all
@@ -50,9 +52,9 @@ func (r *running) workQueue(topic string) *workQueue {
 
 func (q *workQueue) await(what string, holds func() bool) {
 	q.t.Helper()
-	for until := time.Now().Add(patience); !holds(); time.Sleep(5 * time.Millisecond) {
+	for until := time.Now().Add(stepTimeout); !holds(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(until) {
-			q.t.Fatalf("no %s after %v", what, patience)
+			q.t.Fatalf("no %s after %v", what, stepTimeout)
 		}
 	}
 }
@@ -157,7 +159,7 @@ func acquired(p *kmsg.ShareFetchResponseTopicPartition) string {
 // format of [acquired], equal want.
 func (w *worker) expect(want string) {
 	w.t.Helper()
-	if p := w.fetch(w.request(patience / 2)); acquired(p) != want {
+	if p := w.fetch(w.request(stepTimeout / 2)); acquired(p) != want {
 		w.t.Fatalf("%s acquires %q, want %q: %v", w.id, acquired(p), want, kerr.ErrorForCode(p.ErrorCode))
 	}
 }
@@ -167,7 +169,9 @@ func (w *worker) acknowledge(first, last int64, kind kgo.AckStatus) {
 	w.epoch++
 	batches := []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{{FirstOffset: first, LastOffset: last, AcknowledgeTypes: []int8{int8(kind)}}}
 	resp := w.ask(&kmsg.ShareAcknowledgeRequest{Version: 2, GroupID: kmsg.StringPtr("workers"), MemberID: &w.id, ShareSessionEpoch: w.epoch - 1,
-		Topics: []kmsg.ShareAcknowledgeRequestTopic{{TopicID: w.q.topic, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{AcknowledgementBatches: batches}}}},
+		Topics: []kmsg.ShareAcknowledgeRequestTopic{
+			{TopicID: w.q.topic, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{AcknowledgementBatches: batches}}},
+		},
 	})
 	if codes := errorCodesIn(reflect.ValueOf(resp)); codes != nil {
 		w.t.Fatalf("%s of %d-%d: %v", kind, first, last, codes)
@@ -183,7 +187,7 @@ func TestADisconnectReleasesRecordsAndARestartKeepsAcknowledgements(t *testing.T
 	a.expect("0-5:1")
 	a.acknowledge(2, 3, kgo.AckAccept)
 	_ = a.c.Close()
-	got := b.fetch(b.request(patience / 2))
+	got := b.fetch(b.request(stepTimeout / 2))
 	var sent []int64
 	for batches := record.NewBatches(got.Records); batches.Next(); {
 		sent = append(sent, batches.Header().BaseOffset)
@@ -198,7 +202,7 @@ func TestADisconnectReleasesRecordsAndARestartKeepsAcknowledgements(t *testing.T
 	q = newWorkQueue(t, dir, nil)
 	defer q.stop()
 	c := q.worker("c")
-	if got := acquired(c.fetch(c.request(patience / 2))); !strings.HasPrefix(got, "5-5:") {
+	if got := acquired(c.fetch(c.request(stepTimeout / 2))); !strings.HasPrefix(got, "5-5:") {
 		t.Errorf("acquired %s after the restart", got)
 	}
 }
@@ -255,7 +259,7 @@ func TestAShareFetchWaitsForItsMinimumBytes(t *testing.T) {
 	a := q.worker("a")
 	a.expect("0-0:1") // this fetch loads the share state, so the next one waits only because of MinBytes
 	q.write(1)
-	req := a.request(patience / 2)
+	req := a.request(stepTimeout / 2)
 	req.MinBytes = 1000
 	a.parkFetch(req)
 	q.admin.produceOf(1000)
@@ -274,7 +278,7 @@ func TestADeadLetterIsKeptUntilItsTopicTakesIt(t *testing.T) {
 	a.expect("0-1:1")
 	a.acknowledge(0, 0, kgo.AckReject)
 	a.acknowledge(1, 1, kgo.AckRelease)
-	q.await("last attempt", func() bool { return acquired(a.fetch(a.request(patience/2))) == "1-1:2" })
+	q.await("last attempt", func() bool { return acquired(a.fetch(a.request(stepTimeout/2))) == "1-1:2" })
 	a.acknowledge(1, 1, kgo.AckRelease)
 	failing := func() bool { s := q.stats(); return s.FailedDeadLetterWrites > 0 && s.PendingDeadLetters == 2 }
 	q.await("failure for a missing topic", failing)
@@ -293,7 +297,8 @@ func TestADeadLetterIsKeptUntilItsTopicTakesIt(t *testing.T) {
 		for _, h := range r.Headers {
 			got += fmt.Sprintf(" %s=%s", strings.TrimPrefix(h.Key, "__dlq.errors."), h.Value)
 		}
-		if want := fmt.Sprintf("key-%d=v-%[1]d topic=orders partition=0 offset=%[1]d group=workers delivery.count=%d message=%s", i, i+1, causes[i]); got != want {
+		want := fmt.Sprintf("key-%d=v-%[1]d topic=orders partition=0 offset=%[1]d group=workers delivery.count=%d message=%s", i, i+1, causes[i])
+		if got != want {
 			t.Errorf("dead letter\n%s, want\n%s", got, want)
 		}
 	}
@@ -345,14 +350,14 @@ func TestAShareFetchNeedsItsTopicAndCountsTowardTheFetchQuota(t *testing.T) {
 	q.admin.produceOf(10_000)
 	q.write(1)
 	q.admin.setDefaultQuota("user", "consumer_byte_rate", 1)
-	resp := q.raw().ask(q.worker("a").request(patience / 2)).(*kmsg.ShareFetchResponse)
+	resp := q.raw().ask(q.worker("a").request(stepTimeout / 2)).(*kmsg.ShareFetchResponse)
 	if got := acquired(&resp.Topics[0].Partitions[0]); got != "0-0:1" || resp.ThrottleMillis == 0 {
 		t.Errorf("acquired %s, throttled for %d ms", got, resp.ThrottleMillis)
 	}
 	q.admin.setDefaultQuota("user", "consumer_byte_rate", 1e12)
 	q.admin.createACLs(topicACL("orders", "other"))
 	b := q.worker("b")
-	if p := b.fetch(b.request(patience / 2)); p.ErrorCode != kerr.TopicAuthorizationFailed.Code || len(p.Records) > 0 {
+	if p := b.fetch(b.request(stepTimeout / 2)); p.ErrorCode != kerr.TopicAuthorizationFailed.Code || len(p.Records) > 0 {
 		t.Errorf("%+v", p)
 	}
 }
@@ -370,7 +375,7 @@ func TestAShareGroupReadsCommittedRecordsFromBothTiers(t *testing.T) {
 	q.initialize(1, 0)
 	w, next := q.worker("a"), c.visible
 	for len(next) > 0 {
-		for _, a := range w.fetch(w.request(patience / 2)).AcquiredRecords {
+		for _, a := range w.fetch(w.request(stepTimeout / 2)).AcquiredRecords {
 			for offset := a.FirstOffset; offset <= a.LastOffset; offset, next = offset+1, next[1:] {
 				if offset != next[0].Offset {
 					t.Fatalf("acquired offset %d, want %d", offset, next[0].Offset)
@@ -439,7 +444,7 @@ func TestALeaderForgetsTheProgressOfADeletedGroup(t *testing.T) {
 			q.await("end of the former state", func() bool { return q.stats().Partitions == 0 })
 		}
 		b := q.worker("b")
-		if got := acquired(b.fetch(b.request(patience / 2))); got != "0-2:1" {
+		if got := acquired(b.fetch(b.request(stepTimeout / 2))); got != "0-2:1" {
 			t.Errorf("repaired %t: the new group acquires %q", repaired, got)
 		}
 		q.stop()
@@ -454,13 +459,13 @@ func TestAHigherLockLimitWakesAWaitingFetch(t *testing.T) {
 	q.write(101)
 	a := q.worker("a")
 	a.expect("0-99:1")
-	req, began := a.request(patience/2), time.Now()
+	req, began := a.request(stepTimeout/2), time.Now()
 	a.parkFetch(req)
 	q.configureGroup("share.partition.max.record.locks=200")
 	if got := acquired(a.finishFetch(req)); got != "100-100:1" {
 		t.Errorf("acquired %s", got)
 	}
-	if time.Since(began) >= patience/2 {
+	if time.Since(began) >= stepTimeout/2 {
 		t.Error("the fetch has waited until its deadline")
 	}
 }

@@ -132,7 +132,12 @@ func (c *tiered) awaitEvicted(ids ...int32) {
 // c.visible.
 func (c *tiered) readBack() {
 	c.t.Helper()
-	cl := c.client(kgo.ConsumeTopics("t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxPartitionBytes(1500), kgo.ConsumeResetOffset(kgo.NoResetOffset().AtStart()))
+	cl := c.client(
+		kgo.ConsumeTopics("t"),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
+		kgo.FetchMaxPartitionBytes(1500),
+		kgo.ConsumeResetOffset(kgo.NoResetOffset().AtStart()),
+	)
 	defer cl.Close()
 	for n := 0; n < len(c.visible); {
 		fetches := cl.PollFetches(timeout(c.t))
@@ -157,7 +162,7 @@ func (c *tiered) listOffset(id int32, timestamp int64, timeoutMs int32) kmsg.Lis
 
 func (c *tiered) expectOffset(id int32, timestamp, want int64) {
 	c.t.Helper()
-	if got := c.listOffset(id, timestamp, int32(patience.Milliseconds())); got.ErrorCode != 0 || got.Offset != want {
+	if got := c.listOffset(id, timestamp, int32(stepTimeout.Milliseconds())); got.ErrorCode != 0 || got.Offset != want {
 		c.t.Errorf("ListOffsets for %d: offset %d with error %d, want %d", timestamp, got.Offset, got.ErrorCode, want)
 	}
 }
@@ -322,7 +327,8 @@ func TestANewFollowerStartsFromTheStore(t *testing.T) {
 			c.await("the new leader", func() bool { p := c.replica(2); return p != nil && p.Stats().Leads })
 			log := c.replica(2).Log()
 			if log.LogStartOffset() != 0 || log.LocalStartOffset() != want || log.EpochAt(0) != 0 || len(log.Producers()) != len(producers) {
-				t.Errorf("the log starts at %d, locally at %d instead of %d, with epochs %v and producers %v", log.LogStartOffset(), log.LocalStartOffset(), want, log.Epochs(), log.Producers())
+				t.Errorf("the log starts at %d, locally at %d instead of %d, with epochs %v and producers %v",
+					log.LogStartOffset(), log.LocalStartOffset(), want, log.Epochs(), log.Producers())
 			}
 			c.produce(20)
 			c.readBack()

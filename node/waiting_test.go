@@ -15,7 +15,8 @@ func TestNodesWithoutAQuorumSayWhatTheyWaitFor(t *testing.T) {
 	c.members[0].run()
 	broker.run()
 	c.await("the voter names the others", func() bool {
-		return c.events.count("node-waiting", "node 1 ", "needs 2 of the voters", "cannot reach "+c.members[1].control, "cannot reach "+c.members[2].control) > 0
+		second, third := c.members[1].control, c.members[2].control
+		return c.events.count("node-waiting", "node 1 ", "needs 2 of the voters", "cannot reach "+second, "cannot reach "+third) > 0
 	})
 	const key = "controller.quorum.bootstrap.servers"
 	c.await("the broker names its bootstrap servers", func() bool {
