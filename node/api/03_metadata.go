@@ -170,7 +170,9 @@ func (s *Service) autoCreate(t *task.T, r *conn.Request, image *meta.Image, req 
 	return codes, late
 }
 
-func (s *Service) describeRequestedTopic(c *caller, image *meta.Image, requested *kmsg.MetadataRequestTopic, listener string, req *kmsg.MetadataRequest) kmsg.MetadataResponseTopic {
+func (s *Service) describeRequestedTopic(
+	c *caller, image *meta.Image, requested *kmsg.MetadataRequestTopic, listener string, req *kmsg.MetadataRequest,
+) kmsg.MetadataResponseTopic {
 	missing := kmsg.NewMetadataResponseTopic()
 	missing.Topic, missing.TopicID = requested.Topic, requested.TopicID
 	missing.AuthorizedOperations = operationsOmitted

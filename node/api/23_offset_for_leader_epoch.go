@@ -30,7 +30,9 @@ func (s *Service) offsetForLeaderEpoch(t *task.T, r *conn.Request, req *kmsg.Off
 	return resp
 }
 
-func (s *Service) epochEnd(c *caller, image *meta.Image, topic string, p *kmsg.OffsetForLeaderEpochRequestTopicPartition) kmsg.OffsetForLeaderEpochResponseTopicPartition {
+func (s *Service) epochEnd(
+	c *caller, image *meta.Image, topic string, p *kmsg.OffsetForLeaderEpochRequestTopicPartition,
+) kmsg.OffsetForLeaderEpochResponseTopicPartition {
 	out := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
 	out.Partition, out.LeaderEpoch, out.EndOffset = p.Partition, -1, -1
 	if !c.Can(acl.ClusterAction, acl.Cluster()) {

@@ -49,7 +49,9 @@ func (s *Service) txnOffsetCommit(t *task.T, r *conn.Request, req *kmsg.TxnOffse
 // resolveTxnOffsets checks that the request's partitions exist and that the caller is authorized for them. It
 // returns three things: the partly filled response, a copy of req with only the partitions that passed, and
 // for each of those partitions a pointer to its error code in the response.
-func (s *Service) resolveTxnOffsets(c *caller, req *kmsg.TxnOffsetCommitRequest) (resp *kmsg.TxnOffsetCommitResponse, valid *kmsg.TxnOffsetCommitRequest, slots []*int16) {
+func (s *Service) resolveTxnOffsets(
+	c *caller, req *kmsg.TxnOffsetCommitRequest,
+) (resp *kmsg.TxnOffsetCommitResponse, valid *kmsg.TxnOffsetCommitRequest, slots []*int16) {
 	resp, valid = kmsg.NewPtrTxnOffsetCommitResponse(), ptr(*req)
 	valid.Topics = nil
 	allDenied := cmp.Or(c.Authorize(acl.Write, acl.TransactionalID(req.TransactionalID)), c.Authorize(acl.Read, acl.Group(req.Group)))

@@ -89,7 +89,8 @@ func (s *Service) describeTokens(_ *task.T, r *conn.Request, req *kmsg.DescribeD
 	}
 	resp := kmsg.NewPtrDescribeDelegationTokenResponse()
 	for token := range s.Image().DelegationTokens() {
-		wanted := req.Owners == nil || requested[token.Owner] || requested[token.Requester] || slices.ContainsFunc(token.Renewers, func(p string) bool { return requested[p] })
+		isRequested := func(p string) bool { return requested[p] }
+		wanted := req.Owners == nil || requested[token.Owner] || requested[token.Requester] || slices.ContainsFunc(token.Renewers, isRequested)
 		if wanted && callerOf(r).canDescribeToken(token) {
 			resp.TokenDetails = append(resp.TokenDetails, tokenDetail(token, secret))
 		}

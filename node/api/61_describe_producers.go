@@ -53,7 +53,9 @@ func (s *Service) describeProducers(_ *task.T, r *conn.Request, req *kmsg.Descri
 	return resp
 }
 
-func (s *Service) activeProducers(image *meta.Image, p txn.Partition, openOnly bool) (list []kmsg.DescribeProducersResponseTopicPartitionActiveProducer, code int16) {
+func (s *Service) activeProducers(
+	image *meta.Image, p txn.Partition, openOnly bool,
+) (list []kmsg.DescribeProducersResponseTopicPartitionActiveProducer, code int16) {
 	part, code := s.localReplicaByName(image, p.Topic, p.Index)
 	if code != 0 {
 		return nil, code

@@ -43,7 +43,8 @@ func (s *Service) shareAcknowledge(t *task.T, r *conn.Request, req *kmsg.ShareAc
 		resp.Topics = append(resp.Topics, topic)
 	}
 	for _, e := range hints.endpoints {
-		resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareAcknowledgeResponseNodeEndpoint{NodeID: e.NodeID, Host: e.Host, Port: e.Port, Rack: textOrNil(e.Rack)})
+		endpoint := kmsg.ShareAcknowledgeResponseNodeEndpoint{NodeID: e.NodeID, Host: e.Host, Port: e.Port, Rack: textOrNil(e.Rack)}
+		resp.NodeEndpoints = append(resp.NodeEndpoints, endpoint)
 	}
 	return resp
 }

@@ -95,7 +95,8 @@ func (s *Service) addShareOffsets(t *task.T, groups []kmsg.DescribeShareGroupOff
 		for _, topic := range g.Topics {
 			for i, p := range topic.Partitions {
 				if image.Partition(topic.TopicID, p.Partition) != nil {
-					keys, places = append(keys, sharestate.Key{Group: g.GroupID, Topic: topic.TopicID, Partition: p.Partition}), append(places, &topic.Partitions[i])
+					keys = append(keys, sharestate.Key{Group: g.GroupID, Topic: topic.TopicID, Partition: p.Partition})
+					places = append(places, &topic.Partitions[i])
 				}
 			}
 		}

@@ -44,7 +44,9 @@ type alteredPartition = kmsg.AlterShareGroupOffsetsResponseTopicPartition
 
 // checkShareStarts validates the requested start offsets. resp holds the errors of the invalid ones. `starts`
 // lists the valid ones, and places[i] points to the result in resp for starts[i].
-func (s *Service) checkShareStarts(c *caller, topics []kmsg.AlterShareGroupOffsetsRequestTopic) (resp *kmsg.AlterShareGroupOffsetsResponse, starts []sharegroup.Start, places []*alteredPartition) {
+func (s *Service) checkShareStarts(
+	c *caller, topics []kmsg.AlterShareGroupOffsetsRequestTopic,
+) (resp *kmsg.AlterShareGroupOffsetsResponse, starts []sharegroup.Start, places []*alteredPartition) {
 	type named struct {
 		topic     string
 		partition int32

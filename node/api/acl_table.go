@@ -12,7 +12,9 @@ func aclEntries() []entry {
 		{key: 30, access: forwarded(acl.Alter), slow: true, at: both, min: 1, max: 3, maxFrame: mediumFrame, handle: on((*Service).createACLs)},
 		{key: 31, access: forwarded(acl.Alter), slow: true, at: both, min: 1, max: 3, maxFrame: mediumFrame, handle: on((*Service).deleteACLs)},
 		{key: 48, access: needs(acl.DescribeConfigs), min: 0, max: 1, maxFrame: 2 * smallFrame, handle: on((*Service).describeClientQuotas)},
-		{key: 49, access: forwarded(acl.AlterConfigs), slow: true, growth: 192, at: both, min: 0, max: 1, maxFrame: mediumFrame, handle: on((*Service).alterClientQuotas)},
-		{key: 58, access: needs(acl.ClusterAction), at: Controller, measure: wire.MeasureEnvelope, min: 0, max: 0, maxFrame: namesFrame + smallFrame, handle: on((*Service).envelope)},
+		{key: 49, access: forwarded(acl.AlterConfigs), slow: true, growth: 192, at: both, min: 0, max: 1, maxFrame: mediumFrame,
+			handle: on((*Service).alterClientQuotas)},
+		{key: 58, access: needs(acl.ClusterAction), at: Controller, measure: wire.MeasureEnvelope, min: 0, max: 0, maxFrame: namesFrame + smallFrame,
+			handle: on((*Service).envelope)},
 	}
 }

@@ -64,7 +64,8 @@ func New(d Deps, role Role) *Service {
 	s.nodes.init(d.RT, d.DecodeBytesMax, -1)
 	s.slow.init(d.RT, d.DecodeBytesMax, queuedBudgets*d.DecodeBytesMax)
 	s.wideFetches.init(d.RT, d.DecodeBytesMax, queuedBudgets*d.DecodeBytesMax)
-	s.wideProduces.init(d.RT, d.DecodeBytesMax, 0) // This budget has no queue, because a queued Produce would hold frame memory that followers' fetches may need.
+	// This budget has no queue, because a queued Produce would hold frame memory that followers' fetches may need.
+	s.wideProduces.init(d.RT, d.DecodeBytesMax, 0)
 	s.sessions.Init(d.RT, d.Rand, d.Config().FetchSessionSlots)
 	s.attempts.mu.Init(d.RT, "api.attemptLedger")
 	s.denials.mu.Init(d.RT, "api.denials")

@@ -60,7 +60,8 @@ func (s *Service) newCaller(principal, host string) *caller {
 // identify returns the caller of a connection.
 func (s *Service) identify(from *conn.Conn) *caller {
 	c, _ := from.State.(*caller)
-	if c == nil || c.Principal != from.Principal() { // the cached caller may have an outdated principal, because ApiVersions is served before SASL authentication
+	// The cached caller may have an outdated principal, because ApiVersions is served before SASL authentication.
+	if c == nil || c.Principal != from.Principal() {
 		c = s.newCaller(from.Principal(), from.RemoteHost())
 		from.State = c
 	}

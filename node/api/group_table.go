@@ -34,7 +34,9 @@ func groupEntries() []entry {
 // withEarlyRelease adapts a handler that may wait for minutes, such as for the other members of a group. The
 // handler gets a callback, read, to call once it no longer needs the request. That releases the frame and the
 // memory reserved for decoding, which other clients may be waiting for.
-func withEarlyRelease[R kmsg.Request](fn func(s *Service, t *task.T, r *conn.Request, req R, read func()) kmsg.Response) func(*Service, *task.T, *conn.Request, *conn.Reply) {
+func withEarlyRelease[R kmsg.Request](
+	fn func(s *Service, t *task.T, r *conn.Request, req R, read func()) kmsg.Response,
+) func(*Service, *task.T, *conn.Request, *conn.Reply) {
 	return func(s *Service, t *task.T, r *conn.Request, reply *conn.Reply) {
 		req, held, err := s.decode(t, s.entry(r.Key), r)
 		if err != nil {

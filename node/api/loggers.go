@@ -129,7 +129,8 @@ func checkLoggerChange(levels map[string]string, c kmsg.IncrementalAlterConfigsR
 	case !set && c.Name == event.RootLogger:
 		return kerr.InvalidRequest.Code, "Removing the log level of the root logger is not allowed"
 	case set && !slices.Contains(strings.Split(logLevels, ", "), *c.Value):
-		return kerr.InvalidConfig.Code, "Cannot set the log level of " + c.Name + " to " + *c.Value + " as it is not a supported log level. Valid log levels are " + logLevels
+		return kerr.InvalidConfig.Code,
+			"Cannot set the log level of " + c.Name + " to " + *c.Value + " as it is not a supported log level. Valid log levels are " + logLevels
 	}
 	return 0, ""
 }

@@ -31,8 +31,10 @@ func (s *Service) privateEntries() []privateEntry {
 	return []privateEntry{
 		{kmsg.ListOffsets, s.Backup != nil, backupMessage(acl.ClusterAction, s.Backup)},
 		{kmsg.DescribeCluster, s.SetAside != nil, clusterCommand(health.SetAsideCommand, health.SetAsideResult, setAsideNeeds, s.SetAside.Handle)},
-		{kmsg.DescribeCluster, s.AwaitBackup != nil, clusterCommand(health.BackupCommand, health.BackupResult, always[health.BackupTicket](acl.Alter), s.AwaitBackup)},
-		{kmsg.DescribeCluster, s.Mirrors != nil, clusterCommand(manager.QueryField, manager.ReportField, always[manager.Query](acl.ClusterAction), s.Mirrors.Report)},
+		{kmsg.DescribeCluster, s.AwaitBackup != nil,
+			clusterCommand(health.BackupCommand, health.BackupResult, always[health.BackupTicket](acl.Alter), s.AwaitBackup)},
+		{kmsg.DescribeCluster, s.Mirrors != nil,
+			clusterCommand(manager.QueryField, manager.ReportField, always[manager.Query](acl.ClusterAction), s.Mirrors.Report)},
 		{kmsg.DescribeCluster, s.Mirrors != nil, clusterCommand(mirror.RequestField, mirror.ResponseField, mirrorNeeds, s.Mirrors.Handle)},
 		{kmsg.DescribeCluster, s.Replicas != nil, clusterCommand(health.CleanupCommand, health.CleanupResult, cleanupNeeds, s.Replicas.CleanupPauses)},
 		{kmsg.ReadShareGroupStateSummary, s.ShareFetches != nil, (*Service).sharePause}, // the carrier needs CLUSTER_ACTION

@@ -35,7 +35,9 @@ type forwarder interface {
 // byLeader returns the quorum leader's response to a request. A controller listener handles the request by
 // calling local(), and a broker listener forwards it. If the request is denied or the leader cannot be
 // reached, byLeader returns refuse(code).
-func (s *Service) byLeader(t *task.T, r *conn.Request, req kmsg.Request, timeoutMs int64, local func() (resp kmsg.Response, leads bool), refuse func(code int16) kmsg.Response) kmsg.Response {
+func (s *Service) byLeader(
+	t *task.T, r *conn.Request, req kmsg.Request, timeoutMs int64, local func() (resp kmsg.Response, leads bool), refuse func(code int16) kmsg.Response,
+) kmsg.Response {
 	client := s.forClient(callerOf(r), req)
 	authorized := func() (kmsg.Response, bool) {
 		if code := client.Caller.Authorize(client.Needs, acl.Cluster()); code != 0 {

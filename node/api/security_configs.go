@@ -17,7 +17,9 @@ import (
 	"seedlog/node/meta"
 )
 
-func (s *Service) screenIncrementalConfigs(t *task.T, from *caller, req *kmsg.IncrementalAlterConfigsRequest) (refused []kmsg.IncrementalAlterConfigsResponseResource) {
+func (s *Service) screenIncrementalConfigs(
+	t *task.T, from *caller, req *kmsg.IncrementalAlterConfigsRequest,
+) (refused []kmsg.IncrementalAlterConfigsResponseResource) {
 	req.Resources = slices.DeleteFunc(req.Resources, func(res kmsg.IncrementalAlterConfigsRequestResource) bool {
 		if res.ResourceType != kmsg.ConfigResourceTypeBroker {
 			return false

@@ -18,7 +18,8 @@ func TestReplicasThatAreOffline(t *testing.T) {
 		}
 	}
 	image := metatest.Image(
-		broker(1, listener, false), broker(2, listener, true), broker(3, "OTHER", false), broker(4, listener, false), broker(5, listener, false), broker(6, listener, false),
+		broker(1, listener, false), broker(2, listener, true), broker(3, "OTHER", false),
+		broker(4, listener, false), broker(5, listener, false), broker(6, listener, false),
 		&meta.TopicRecord{Name: "t", TopicID: topic},
 		&meta.PartitionRecord{
 			TopicID: topic, Leader: 1, ISR: []int32{1}, Replicas: []int32{1, 2, 3, 4, 5, 6, 9},
