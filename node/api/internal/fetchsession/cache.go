@@ -126,7 +126,10 @@ func (c *Cache) begin(n int, replica bool, owner string, now clock.Instant) *Ses
 		}
 		c.remove(victim)
 	}
-	s := &Session{id: c.newID(), epoch: 1, size: n, replica: replica, owner: owner, lastUsed: now, created: now, busy: true, index: map[partitionKey]*Partition{}}
+	s := &Session{
+		id: c.newID(), epoch: 1, size: n, replica: replica, owner: owner,
+		lastUsed: now, created: now, busy: true, index: map[partitionKey]*Partition{},
+	}
 	s.mu.Init(c.rt, "fetchsession.Session")
 	s.woken.Init(c.rt, "fetchsession.Session.woken")
 	c.byID.Set(s.id, s)

@@ -78,7 +78,10 @@ func TestASessionAddsUpdatesAndRemovesPartitions(t *testing.T) {
 	c := newCache(10)
 	s := newIdleSession(t, c, 3, 0)
 	q := &wire.FetchRequest{
-		Parts:     []wire.FetchPart{{FetchKey: wire.FetchKey{Name: []byte("orders"), Index: 1}, Offset: 99}, {FetchKey: wire.FetchKey{Name: []byte("events"), Index: 0}}},
+		Parts: []wire.FetchPart{
+			{FetchKey: wire.FetchKey{Name: []byte("orders"), Index: 1}, Offset: 99},
+			{FetchKey: wire.FetchKey{Name: []byte("events"), Index: 0}},
+		},
 		Forgotten: []wire.FetchKey{{Name: []byte("orders"), Index: 0}, {Name: []byte("nothing"), Index: 5}},
 	}
 	s.update(q)
