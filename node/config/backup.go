@@ -21,7 +21,8 @@ type Backup struct {
 
 func backupDefs() []*Def {
 	return []*Def{
-		def(BackupKeep, Long, "86400000", "How long the backup of records keeps deleted topics and records, in milliseconds; 0 keeps none.").atLeast(0).dynamic(ClusterWide),
+		def(BackupKeep, Long, "86400000", "How long the backup of records keeps deleted topics and records, in milliseconds; 0 keeps none.").
+			atLeast(0).dynamic(ClusterWide),
 		def(BackupRecords, Boolean, "false", "Whether the committed records of all topics are backed up to the object store.").dynamic(ClusterWide),
 	}
 }

@@ -152,7 +152,8 @@ func (c *Config) checkCluster() error {
 		return rulef("Missing configuration `node.id` which is required when `process.roles` is defined (i.e. when running in KRaft mode).")
 	}
 	if len(c.Voters) == 0 && len(c.BootstrapServers) == 0 && !(c.IsBroker && c.IsController) && !(c.IsController && len(c.ControllerListeners) > 0) {
-		return rulef("If using process.roles, either controller.quorum.bootstrap.servers must contain the set of bootstrap controllers or controller.quorum.voters must contain a parseable set of controllers.")
+		return rulef(
+			"If using process.roles, either controller.quorum.bootstrap.servers must contain the set of bootstrap controllers or controller.quorum.voters must contain a parseable set of controllers.")
 	}
 	if c.IsController {
 		if err := c.checkController(); err != nil {
@@ -169,13 +170,15 @@ func (c *Config) checkCluster() error {
 
 func (c *Config) checkController() error {
 	if len(c.Voters) > 0 && !c.isVoter() {
-		return rulef("If process.roles contains the 'controller' role, the node id %d must be included in the set of voters controller.quorum.voters=%s", c.NodeID, c.voterSet())
+		return rulef("If process.roles contains the 'controller' role, the node id %d must be included in the set of voters controller.quorum.voters=%s",
+			c.NodeID, c.voterSet())
 	}
 	if c.Alone() && c.IsBroker {
 		return nil
 	}
 	if len(c.ControllerListeners) == 0 {
-		return rulef("controller.listener.names must contain at least one value appearing in the 'listeners' configuration when running the KRaft controller role")
+		return rulef(
+			"controller.listener.names must contain at least one value appearing in the 'listeners' configuration when running the KRaft controller role")
 	}
 	for _, n := range c.ControllerListeners {
 		if !c.listens(n) {
@@ -190,13 +193,15 @@ func (c *Config) checkController() error {
 
 func (c *Config) checkBrokerOnly() error {
 	if c.isVoter() {
-		return rulef("If process.roles contains just the 'broker' role, the node id %d must not be included in the set of voters controller.quorum.voters=%s", c.NodeID, c.voterSet())
+		return rulef("If process.roles contains just the 'broker' role, the node id %d must not be included in the set of voters controller.quorum.voters=%s",
+			c.NodeID, c.voterSet())
 	}
 	if len(c.ControllerListeners) == 0 {
 		return rulef("controller.listener.names must contain at least one value when running KRaft with just the broker role")
 	}
 	if slices.ContainsFunc(c.ControllerListeners, c.listens) {
-		return rulef("controller.listener.names must not contain a value appearing in the 'listeners' configuration when running KRaft with just the broker role")
+		return rulef(
+			"controller.listener.names must not contain a value appearing in the 'listeners' configuration when running KRaft with just the broker role")
 	}
 	return nil
 }
@@ -218,11 +223,15 @@ func (c *Config) checkBrokerListeners() error {
 		return err
 	}
 	if !slices.Contains(names, c.InterBrokerListener) {
-		return rulef("inter.broker.listener.name must be a listener name defined in advertised.listeners. The valid options based on currently configured listeners are %s", strings.Join(names, ","))
+		return rulef(
+			"inter.broker.listener.name must be a listener name defined in advertised.listeners. The valid options based on currently configured listeners are %s",
+			strings.Join(names, ","))
 	}
 	for _, n := range names {
 		if !slices.Contains(own, n) {
-			return rulef("advertised.listeners listener names must be equal to or a subset of the ones defined in listeners. Found %s. The valid options based on the current configuration are %s", strings.Join(names, ","), strings.Join(own, ","))
+			return rulef(
+				"advertised.listeners listener names must be equal to or a subset of the ones defined in listeners. Found %s. The valid options based on the current configuration are %s",
+				strings.Join(names, ","), strings.Join(own, ","))
 		}
 	}
 	return c.checkAdvertised()

@@ -68,7 +68,9 @@ func TestRolesAndListeners(t *testing.T) {
 			}
 		}
 	}
-	d := mustParse(t, with(combined(), "listeners", "PLAINTEXT://one:1,CONTROLLER://0.0.0.0:2", "controller.quorum.voters", "", "controller.quorum.bootstrap.servers", "one:2"))
+	settings := with(combined(), "listeners", "PLAINTEXT://one:1,CONTROLLER://0.0.0.0:2",
+		"controller.quorum.voters", "", "controller.quorum.bootstrap.servers", "one:2")
+	d := mustParse(t, settings)
 	if got := d.AdvertisedControllers(); len(got) != 1 || !got[0].Everywhere() {
 		t.Errorf("controllers: %v", got)
 	}
@@ -92,36 +94,109 @@ func TestConflictingSettingsGetKafkasMessages(t *testing.T) {
 		props map[string]string
 		want  string
 	}{
-		{without(combined(), "node.id"), "Missing configuration `node.id` which is required when `process.roles` is defined (i.e. when running in KRaft mode)."},
-		{with(combined(), "node.id", "9"), "If process.roles contains the 'controller' role, the node id 9 must be included in the set of voters controller.quorum.voters=Set(1, 2, 3)"},
-		{with(brokerOnly(), "node.id", "1"), "If process.roles contains just the 'broker' role, the node id 1 must not be included in the set of voters controller.quorum.voters=Set(1, 2, 3)"},
-		{with(combined(), "controller.listener.names", "", "listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT"), "controller.listener.names must contain at least one value appearing in the 'listeners' configuration when running the KRaft controller role"},
-		{with(combined(), "controller.listener.names", "OTHER", "listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,OTHER:PLAINTEXT"), "controller.listener.names must only contain values appearing in the 'listeners' configuration when running the KRaft controller role"},
-		{with(brokerOnly(), "controller.listener.names", ""), "controller.listener.names must contain at least one value when running KRaft with just the broker role"},
-		{with(brokerOnly(), "listeners", "PLAINTEXT://:1,CONTROLLER://:2"), "controller.listener.names must not contain a value appearing in the 'listeners' configuration when running KRaft with just the broker role"},
-		{with(controllerOnly(), "listeners", "PLAINTEXT://:1,CONTROLLER://:2"), "The listeners config must only contain KRaft controller listeners from controller.listener.names when process.roles=controller"},
-		{with(brokerOnly(), "controller.quorum.voters", ""), "If using process.roles, either controller.quorum.bootstrap.servers must contain the set of bootstrap controllers or controller.quorum.voters must contain a parseable set of controllers."},
-		{with(combined(), "controller.listener.names", "PLAINTEXT,CONTROLLER"), "There must be at least one broker advertised listener. Perhaps all listeners appear in controller.listener.names?"},
-		{with(combined(), "inter.broker.listener.name", "CONTROLLER"), "inter.broker.listener.name must be a listener name defined in advertised.listeners. The valid options based on currently configured listeners are PLAINTEXT"},
-		{with(combined(), "advertised.listeners", "PLAINTEXT://h:1,EXTERNAL://h:2"), "advertised.listeners listener names must be equal to or a subset of the ones defined in listeners. Found PLAINTEXT,EXTERNAL. The valid options based on the current configuration are PLAINTEXT,CONTROLLER"},
-		{with(combined(), "advertised.listeners", "PLAINTEXT://0.0.0.0:1"), "advertised.listeners cannot use the nonroutable meta-address 0.0.0.0. Use a routable IP address."},
-		{with(combined(), "listeners", "PLAINTEXT://0.0.0.0:1,CONTROLLER://one:2"), "advertised.listeners cannot use the nonroutable meta-address 0.0.0.0. Use a routable IP address."},
-		{with(combined(), "advertised.listeners", "PLAINTEXT://one:1,CONTROLLER://0.0.0.0:2"), "advertised.listeners cannot use the nonroutable meta-address 0.0.0.0. Use a routable IP address."},
-		{with(combined(), "controller.quorum.voters", "1@one"), "Failed to parse host port from entry 1@one for the configuration controller.quorum.voters." + voterForm},
-		{with(combined(), "controller.quorum.voters", "1@:9"), "Failed to parse host name from entry 1@:9 for the configuration controller.quorum.voters." + voterForm},
+		{
+			without(combined(), "node.id"),
+			"Missing configuration `node.id` which is required when `process.roles` is defined (i.e. when running in KRaft mode).",
+		},
+		{
+			with(combined(), "node.id", "9"),
+			"If process.roles contains the 'controller' role, the node id 9 must be included in the set of voters controller.quorum.voters=Set(1, 2, 3)",
+		},
+		{
+			with(brokerOnly(), "node.id", "1"),
+			"If process.roles contains just the 'broker' role, the node id 1 must not be included in the set of voters controller.quorum.voters=Set(1, 2, 3)",
+		},
+		{
+			with(combined(), "controller.listener.names", "", "listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT"),
+			"controller.listener.names must contain at least one value appearing in the 'listeners' configuration when running the KRaft controller role",
+		},
+		{
+			with(combined(), "controller.listener.names", "OTHER",
+				"listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,OTHER:PLAINTEXT"),
+			"controller.listener.names must only contain values appearing in the 'listeners' configuration when running the KRaft controller role",
+		},
+		{
+			with(brokerOnly(), "controller.listener.names", ""),
+			"controller.listener.names must contain at least one value when running KRaft with just the broker role",
+		},
+		{
+			with(brokerOnly(), "listeners", "PLAINTEXT://:1,CONTROLLER://:2"),
+			"controller.listener.names must not contain a value appearing in the 'listeners' configuration when running KRaft with just the broker role",
+		},
+		{
+			with(controllerOnly(), "listeners", "PLAINTEXT://:1,CONTROLLER://:2"),
+			"The listeners config must only contain KRaft controller listeners from controller.listener.names when process.roles=controller",
+		},
+		{
+			with(brokerOnly(), "controller.quorum.voters", ""),
+			"If using process.roles, either controller.quorum.bootstrap.servers must contain the set of bootstrap controllers or controller.quorum.voters must contain a parseable set of controllers.",
+		},
+		{
+			with(combined(), "controller.listener.names", "PLAINTEXT,CONTROLLER"),
+			"There must be at least one broker advertised listener. Perhaps all listeners appear in controller.listener.names?",
+		},
+		{
+			with(combined(), "inter.broker.listener.name", "CONTROLLER"),
+			"inter.broker.listener.name must be a listener name defined in advertised.listeners. The valid options based on currently configured listeners are PLAINTEXT",
+		},
+		{
+			with(combined(), "advertised.listeners", "PLAINTEXT://h:1,EXTERNAL://h:2"),
+			"advertised.listeners listener names must be equal to or a subset of the ones defined in listeners. Found PLAINTEXT,EXTERNAL. The valid options based on the current configuration are PLAINTEXT,CONTROLLER",
+		},
+		{
+			with(combined(), "advertised.listeners", "PLAINTEXT://0.0.0.0:1"),
+			"advertised.listeners cannot use the nonroutable meta-address 0.0.0.0. Use a routable IP address.",
+		},
+		{
+			with(combined(), "listeners", "PLAINTEXT://0.0.0.0:1,CONTROLLER://one:2"),
+			"advertised.listeners cannot use the nonroutable meta-address 0.0.0.0. Use a routable IP address.",
+		},
+		{
+			with(combined(), "advertised.listeners", "PLAINTEXT://one:1,CONTROLLER://0.0.0.0:2"),
+			"advertised.listeners cannot use the nonroutable meta-address 0.0.0.0. Use a routable IP address.",
+		},
+		{
+			with(combined(), "controller.quorum.voters", "1@one"),
+			"Failed to parse host port from entry 1@one for the configuration controller.quorum.voters." + voterForm,
+		},
+		{
+			with(combined(), "controller.quorum.voters", "1@:9"),
+			"Failed to parse host name from entry 1@:9 for the configuration controller.quorum.voters." + voterForm,
+		},
 		{with(combined(), "controller.quorum.voters", "one:9"), "Invalid configuration value for controller.quorum.voters." + voterForm},
 		{with(combined(), "controller.quorum.voters", "x@one:9"), "Failed to parse voter ID as an integer from x"},
 		{with(combined(), "controller.quorum.voters", "1@0.0.0.0:9"), "Host string (0.0.0.0) is not routeable"},
 		{with(combined(), "controller.quorum.voters", "1@a:9,1@b:9"), "controller.quorum.voters names the voter 1 twice"},
-		{with(combined(), "controller.quorum.bootstrap.servers", "one:x"), "Failed to parse host port from one:x for the configuration controller.quorum.bootstrap.servers. Each entry should be in the form \"{host}:{port}\""},
+		{
+			with(combined(), "controller.quorum.bootstrap.servers", "one:x"),
+			"Failed to parse host port from one:x for the configuration controller.quorum.bootstrap.servers. Each entry should be in the form \"{host}:{port}\"",
+		},
 		{with(combined(), "process.roles", "broker,broker"), "Duplicate role names found in `process.roles`: broker,broker"},
 		{with(combined(), "process.roles", ""), "Invalid value  for configuration process.roles: List must not be empty"},
-		{with(combined(), "replica.fetch.wait.max.ms", "40000"), "replica.socket.timeout.ms should always be at least replica.fetch.wait.max.ms to prevent unnecessary socket timeouts"},
-		{with(combined(), "replica.lag.time.max.ms", "400"), "replica.fetch.wait.max.ms should always be less than or equal to replica.lag.time.max.ms to prevent frequent changes in ISR"},
-		{with(combined(), "replica.selector.class", "mine"), "Invalid value mine for configuration replica.selector.class: String must be one of: " + leaderSelector + ", " + RackAwareSelector},
-		{with(combined(), "controller.listener.names", "ctl", "listeners", "SSL://:1,CTL://:2"), "No security protocol defined for listener CTL: add it to listener.security.protocol.map"},
-		{with(combined(), "inter.broker.listener.name", "PLAINTEXT", "security.inter.broker.protocol", "SSL"), "Only one of inter.broker.listener.name and security.inter.broker.protocol should be set."},
-		{with(combined(), "listener.security.protocol.map", "PLAINTEXT:PLAINTEXT"), "No security protocol defined for listener CONTROLLER: add it to listener.security.protocol.map"},
+		{
+			with(combined(), "replica.fetch.wait.max.ms", "40000"),
+			"replica.socket.timeout.ms should always be at least replica.fetch.wait.max.ms to prevent unnecessary socket timeouts",
+		},
+		{
+			with(combined(), "replica.lag.time.max.ms", "400"),
+			"replica.fetch.wait.max.ms should always be less than or equal to replica.lag.time.max.ms to prevent frequent changes in ISR",
+		},
+		{
+			with(combined(), "replica.selector.class", "mine"),
+			"Invalid value mine for configuration replica.selector.class: String must be one of: " + leaderSelector + ", " + RackAwareSelector,
+		},
+		{
+			with(combined(), "controller.listener.names", "ctl", "listeners", "SSL://:1,CTL://:2"),
+			"No security protocol defined for listener CTL: add it to listener.security.protocol.map",
+		},
+		{
+			with(combined(), "inter.broker.listener.name", "PLAINTEXT", "security.inter.broker.protocol", "SSL"),
+			"Only one of inter.broker.listener.name and security.inter.broker.protocol should be set.",
+		},
+		{
+			with(combined(), "listener.security.protocol.map", "PLAINTEXT:PLAINTEXT"),
+			"No security protocol defined for listener CONTROLLER: add it to listener.security.protocol.map",
+		},
 	} {
 		if _, _, err := Parse(c.props); err == nil || err.Error() != c.want {
 			t.Errorf("%v:\n got %v\nwant %s", c.props, err, c.want)

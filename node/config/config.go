@@ -216,7 +216,12 @@ func (c *Config) numOr(name string, unlimited int64) int64 {
 func (c *Config) flag(name string) bool { return strings.EqualFold(c.text(name), "true") }
 
 func (c *Config) resolve() error {
-	for _, step := range []func() error{c.resolveIdentity, c.resolveCluster, c.resolveListeners, c.checkCluster, c.resolveReplication, c.resolveRebalance, c.resolveCordons, c.resolveGroupTypes, c.resolveShareDelivery, c.resolveCleaner, c.resolveIntegrity, c.resolveMonitoring, c.checkRetention, c.resolveAuthorizer, c.resolveQuotas, c.resolveTiering} {
+	steps := []func() error{
+		c.resolveIdentity, c.resolveCluster, c.resolveListeners, c.checkCluster,
+		c.resolveReplication, c.resolveRebalance, c.resolveCordons, c.resolveGroupTypes, c.resolveShareDelivery,
+		c.resolveCleaner, c.resolveIntegrity, c.resolveMonitoring, c.checkRetention, c.resolveAuthorizer, c.resolveQuotas, c.resolveTiering,
+	}
+	for _, step := range steps {
 		if err := step(); err != nil {
 			return err
 		}

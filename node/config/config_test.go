@@ -94,7 +94,12 @@ func TestTopicSettingsResolveThroughTheLayers(t *testing.T) {
 }
 
 func TestListenersAndDirectories(t *testing.T) {
-	c := mustParse(t, map[string]string{"listeners": "PLAINTEXT://127.0.0.1:9092,INTERNAL://[::1]:0", "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,INTERNAL:PLAINTEXT", "log.dirs": "/a, /b", "node.id": "7"})
+	c := mustParse(t, map[string]string{
+		"listeners":                      "PLAINTEXT://127.0.0.1:9092,INTERNAL://[::1]:0",
+		"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,INTERNAL:PLAINTEXT",
+		"log.dirs":                       "/a, /b",
+		"node.id":                        "7",
+	})
 	if len(c.Listeners) != 2 || c.Listeners[1].Addr() != "[::1]:0" || c.NodeID != 7 || c.MetadataLogDir != "/a" {
 		t.Errorf("%+v", c)
 	}
@@ -117,7 +122,12 @@ func TestLogDirsAreDirectories(t *testing.T) {
 	if !slices.Equal(c.LogDirs, []string{"/a", "/b"}) || c.MetadataLogDir != "/b" {
 		t.Errorf("directories %q, metadata in %q", c.LogDirs, c.MetadataLogDir)
 	}
-	for text, want := range map[string]string{"/a,/b,/a/": "log.dirs names /a twice", "a,./a": "log.dirs names a twice", " ": "log.dirs is empty", ",": "log.dirs is empty"} {
+	for text, want := range map[string]string{
+		"/a,/b,/a/": "log.dirs names /a twice",
+		"a,./a":     "log.dirs names a twice",
+		" ":         "log.dirs is empty",
+		",":         "log.dirs is empty",
+	} {
 		if _, _, err := Parse(map[string]string{"log.dirs": text}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("log.dirs=%q: %v, want %s", text, err, want)
 		}
@@ -139,7 +149,11 @@ func TestIPv6ListenersAreParsed(t *testing.T) {
 			t.Errorf("%s is %+v at %s", text, got, got.Addr())
 		}
 	}
-	for _, bad := range []string{"PLAINTEXT://a b:9092", "PLAINTEXT://[one]]:9092", "PLAINTEXT://[::1:9092", "PLAINTEXT://one,two:9092", "PLAINTEXT://one:9092/", "PLAINTEXT://PLAINTEXT://one:9092"} {
+	malformed := []string{
+		"PLAINTEXT://a b:9092", "PLAINTEXT://[one]]:9092", "PLAINTEXT://[::1:9092",
+		"PLAINTEXT://one,two:9092", "PLAINTEXT://one:9092/", "PLAINTEXT://PLAINTEXT://one:9092",
+	}
+	for _, bad := range malformed {
 		for _, name := range []string{"listeners", "advertised.listeners"} {
 			if _, _, err := Parse(map[string]string{name: bad}); err == nil {
 				t.Errorf("%s=%s is taken", name, bad)

@@ -4,12 +4,15 @@ package config
 func cleanerDefs() []*Def {
 	return []*Def{
 		def("log.cleaner.backoff.ms", Long, "15000", "How often logs are checked for compaction, in milliseconds.").atLeast(0).dynamic(ClusterWide),
-		def("log.cleaner.dedupe.buffer.size", Long, "134217728", "The most memory that the offset maps of all cleaner threads use together, in bytes.").dynamic(ClusterWide),
+		def("log.cleaner.dedupe.buffer.size", Long, "134217728", "The most memory that the offset maps of all cleaner threads use together, in bytes.").
+			dynamic(ClusterWide),
 		def("log.cleaner.delete.retention.ms", Long, "86400000", "The default of delete.retention.ms.").atLeast(0).dynamic(ClusterWide),
 		def("log.cleaner.enable", Boolean, "true", "Whether logs are compacted."),
 		def("log.cleaner.io.buffer.load.factor", Double, "0.9", "How full an offset map may get.").dynamic(ClusterWide),
 		def("log.cleaner.io.buffer.size", Int, "524288", "").atLeast(0).dynamic(ClusterWide).noEffect("the cleaner reads and writes 512 KiB at a time"),
-		def("log.cleaner.io.max.bytes.per.second", Double, "1.7976931348623157E308", "How fast all cleaner threads together read and write, in bytes a second.").dynamic(ClusterWide),
+		def("log.cleaner.io.max.bytes.per.second", Double, "1.7976931348623157E308",
+			"How fast all cleaner threads together read and write, in bytes a second.").
+			dynamic(ClusterWide),
 		def("log.cleaner.max.compaction.lag.ms", Long, maxLong, "The default of max.compaction.lag.ms.").atLeast(1).dynamic(ClusterWide),
 		def("log.cleaner.min.cleanable.ratio", Double, "0.5", "The default of min.cleanable.dirty.ratio.").between(0, 1).dynamic(ClusterWide),
 		def("log.cleaner.min.compaction.lag.ms", Long, "0", "The default of min.compaction.lag.ms.").atLeast(0).dynamic(ClusterWide),

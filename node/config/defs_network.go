@@ -4,17 +4,20 @@ package config
 func networkDefs() []*Def {
 	return []*Def{
 		unset("advertised.listeners", List, "What clients are told to connect to: NAME://host:port,..."),
-		def("connections.max.idle.ms", Long, "600000", "How long a silent connection stays open, in milliseconds; negative is unlimited.").checkedBy(checkNotZero),
+		def("connections.max.idle.ms", Long, "600000", "How long a silent connection stays open, in milliseconds; negative is unlimited.").
+			checkedBy(checkNotZero),
 		def("delete.records.purgatory.purge.interval.requests", Int, "1", "").noEffect(jvmTuning),
 		unset("early.start.listeners", List, "").noEffect(notImplemented),
 		def("fetch.max.bytes", Int, "57671680", "The largest fetch response, in bytes.").atLeast(1024),
 		def("fetch.purgatory.purge.interval.requests", Int, "1000", "").noEffect(jvmTuning),
 		unset("inter.broker.listener.name", String, "The listener that brokers use among themselves."),
-		def("listener.security.protocol.map", String, "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT", "The protocol of each listener name: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL."),
+		def("listener.security.protocol.map", String, "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT",
+			"The protocol of each listener name: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL."),
 		def("listeners", List, "PLAINTEXT://:9092", "Where the node listens: NAME://host:port,..."),
 		def("max.connections", Int, "2147483647", "The most open connections of a listener.").atLeast(1).dynamic(ClusterWide),
 		def("max.connections.per.ip", Int, "2147483647", "The most open connections of a listener from one address.").atLeast(0).dynamic(ClusterWide),
-		def("max.connections.per.ip.overrides", String, "", "Replaces max.connections.per.ip for some hosts: HOST:COUNT,...").dynamic(ClusterWide).checkedBy(checkHostLimits),
+		def("max.connections.per.ip.overrides", String, "", "Replaces max.connections.per.ip for some hosts: HOST:COUNT,...").
+			dynamic(ClusterWide).checkedBy(checkHostLimits),
 		def("max.incremental.fetch.session.cache.slots", Int, "1000", "How many fetch sessions are kept.").atLeast(0),
 		def("max.request.partition.size.limit", Int, "2000", "The most partitions in one DescribeTopicPartitions response.").atLeast(1),
 		def("num.io.threads", Int, "8", "").atLeast(1).dynamic(ClusterWide).noEffect(jvmTuning),

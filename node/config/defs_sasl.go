@@ -9,14 +9,17 @@ const (
 // saslDefs are the broker settings of SASL and delegation tokens.
 func saslDefs() []*Def {
 	return []*Def{
-		def("connection.failed.authentication.delay.ms", Int, "100", "How long the response to a failed authentication is delayed, in milliseconds.").atLeast(0),
+		def("connection.failed.authentication.delay.ms", Int, "100", "How long the response to a failed authentication is delayed, in milliseconds.").
+			atLeast(0),
 		def("connections.max.reauth.ms", Long, "0", "How long a SASL session lasts before the client must re-authenticate, in milliseconds; 0 is unlimited."),
 		def("delegation.token.expiry.check.interval.ms", Long, "3600000", "How often the controller removes expired delegation tokens.").atLeast(1),
 		def("delegation.token.expiry.time.ms", Long, "86400000", "How long a delegation token is valid after its creation or renewal.").atLeast(1),
 		def("delegation.token.max.lifetime.ms", Long, "604800000", "How long a delegation token can be renewed.").atLeast(1),
-		unset("delegation.token.secret.key", Password, "The secret that delegation tokens are derived from. It enables them, and must be the same on all nodes."),
+		unset("delegation.token.secret.key", Password,
+			"The secret that delegation tokens are derived from. It enables them, and must be the same on all nodes."),
 		unset("sasl.client.callback.handler.class", Class, "").refused(noPlugins),
-		def("sasl.enabled.mechanisms", List, "GSSAPI", "The mechanisms of SASL listeners: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER.").dynamic(PerBroker),
+		def("sasl.enabled.mechanisms", List, "GSSAPI", "The mechanisms of SASL listeners: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER.").
+			dynamic(PerBroker),
 		unset("sasl.jaas.config", Password, "The JAAS login module of a listener and mechanism.").dynamic(PerBroker),
 		def("sasl.kerberos.kinit.cmd", String, "/usr/bin/kinit", "").dynamic(PerBroker).noEffect(noKerberos),
 		def("sasl.kerberos.min.time.before.relogin", Long, "60000", "").dynamic(PerBroker).noEffect(noKerberos),
@@ -24,7 +27,8 @@ func saslDefs() []*Def {
 		unset("sasl.kerberos.service.name", String, "").dynamic(PerBroker).noEffect(noKerberos),
 		def("sasl.kerberos.ticket.renew.jitter", Double, "0.05", "").dynamic(PerBroker).noEffect(noKerberos),
 		def("sasl.kerberos.ticket.renew.window.factor", Double, "0.8", "").dynamic(PerBroker).noEffect(noKerberos),
-		unset("sasl.login.callback.handler.class", Class, "Only Kafka's own classes are accepted.").checkedBy(builtIn("oauthbearer.OAuthBearerLoginCallbackHandler")),
+		unset("sasl.login.callback.handler.class", Class, "Only Kafka's own classes are accepted.").
+			checkedBy(builtIn("oauthbearer.OAuthBearerLoginCallbackHandler")),
 		unset("sasl.login.class", Class, "").refused(noPlugins),
 		unset("sasl.login.connect.timeout.ms", Int, "").noEffect(tokensOnDemand),
 		unset("sasl.login.read.timeout.ms", Int, "").noEffect(tokensOnDemand),
@@ -58,13 +62,22 @@ func saslDefs() []*Def {
 		def("sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", Long, "10000", "How long a starting node retries the JWKS endpoint, in milliseconds."),
 		def("sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", Long, "100", "The first pause between those retries, in milliseconds."),
 		unset("sasl.oauthbearer.jwks.endpoint.url", String, "The https, http or file URL of the keys that sign tokens."),
-		def("sasl.oauthbearer.jwt.retriever.class", Class, "org.apache.kafka.common.security.oauthbearer.DefaultJwtRetriever", "Only Kafka's own classes are accepted.").checkedBy(builtIn("oauthbearer.DefaultJwtRetriever", "oauthbearer.ClientCredentialsJwtRetriever", "oauthbearer.FileJwtRetriever")),
-		def("sasl.oauthbearer.jwt.validator.class", Class, "org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator", "Only Kafka's own classes are accepted.").checkedBy(builtIn("oauthbearer.DefaultJwtValidator", "oauthbearer.BrokerJwtValidator", "oauthbearer.ClientJwtValidator")),
+		def("sasl.oauthbearer.jwt.retriever.class", Class, "org.apache.kafka.common.security.oauthbearer.DefaultJwtRetriever",
+			"Only Kafka's own classes are accepted.").
+			checkedBy(builtIn("oauthbearer.DefaultJwtRetriever", "oauthbearer.ClientCredentialsJwtRetriever", "oauthbearer.FileJwtRetriever")),
+		def("sasl.oauthbearer.jwt.validator.class", Class, "org.apache.kafka.common.security.oauthbearer.DefaultJwtValidator",
+			"Only Kafka's own classes are accepted.").
+			checkedBy(builtIn("oauthbearer.DefaultJwtValidator", "oauthbearer.BrokerJwtValidator", "oauthbearer.ClientJwtValidator")),
 		unset("sasl.oauthbearer.scope", String, "The scope of the tokens that this node requests."),
 		def("sasl.oauthbearer.scope.claim.name", String, "scope", "").noEffect("scopes are not used for authorization"),
 		def("sasl.oauthbearer.sub.claim.name", String, "sub", "The claim that holds the user name."),
 		unset("sasl.oauthbearer.token.endpoint.url", String, "The https, http or file URL of this node's own tokens."),
-		unset("sasl.server.callback.handler.class", Class, "Only Kafka's own classes are accepted.").checkedBy(builtIn("oauthbearer.OAuthBearerValidatorCallbackHandler", "plain.internals.PlainServerCallbackHandler", "scram.internals.ScramServerCallbackHandler")),
+		unset("sasl.server.callback.handler.class", Class, "Only Kafka's own classes are accepted.").
+			checkedBy(builtIn(
+				"oauthbearer.OAuthBearerValidatorCallbackHandler",
+				"plain.internals.PlainServerCallbackHandler",
+				"scram.internals.ScramServerCallbackHandler",
+			)),
 		def("sasl.server.max.receive.size", Int, "524288", "The largest SASL request, in bytes."),
 	}
 }

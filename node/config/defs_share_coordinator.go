@@ -20,18 +20,25 @@ func shareCoordinatorDefs() []*Def {
 	return []*Def{
 		def("share.coordinator.append.linger.ms", Int, "-1", "").atLeast(-1).noEffect(jvmTuning),
 		def("share.coordinator.cached.buffer.max.bytes", Int, "1048588", "").atLeast(524288).dynamic(ClusterWide).noEffect(jvmTuning),
-		def("share.coordinator.cold.partition.snapshot.interval.ms", Int, "300000", "How often idle share-partitions get a new snapshot, and those of deleted topics are removed.").atLeast(1).internal(),
+		def("share.coordinator.cold.partition.snapshot.interval.ms", Int, "300000",
+			"How often idle share-partitions get a new snapshot, and those of deleted topics are removed.").
+			atLeast(1).internal(),
 		def("share.coordinator.load.buffer.size", Int, "5242880", "").atLeast(1).noEffect(jvmTuning),
-		def("share.coordinator.memory.max.bytes", Long, "268435456", "The memory for share state above which a broker refuses new share-partitions.").atLeast(1).dynamic(ClusterWide),
-		def("share.coordinator.snapshot.update.records.per.snapshot", Int, "500", "How many updates of a share-partition lie between two of its snapshots.").between(0, 500),
+		def("share.coordinator.memory.max.bytes", Long, "268435456", "The memory for share state above which a broker refuses new share-partitions.").
+			atLeast(1).dynamic(ClusterWide),
+		def("share.coordinator.snapshot.update.records.per.snapshot", Int, "500", "How many updates of a share-partition lie between two of its snapshots.").
+			between(0, 500),
 		def("share.coordinator.state.topic.compression.codec", Int, "0", "How the share coordinator compresses its records: "+codecIDs).between(0, 4),
 		def("share.coordinator.state.topic.min.isr", Short, "2", "The min.insync.replicas that __share_group_state is created with.").atLeast(1),
 		def("share.coordinator.state.topic.num.partitions", Int, "50", "How many partitions __share_group_state is created with.").atLeast(1),
-		def("share.coordinator.state.topic.prune.interval.ms", Int, "300000", "How often the records that snapshots have replaced are deleted.").atLeast(1).internal(),
+		def("share.coordinator.state.topic.prune.interval.ms", Int, "300000", "How often the records that snapshots have replaced are deleted.").
+			atLeast(1).internal(),
 		def("share.coordinator.state.topic.replication.factor", Short, "3", "The replication factor __share_group_state is created with.").atLeast(1),
 		def("share.coordinator.state.topic.segment.bytes", Int, "104857600", "The segment size of __share_group_state.").atLeast(1),
 		def("share.coordinator.threads", Int, "1", "").atLeast(1).noEffect(jvmTuning),
-		def("share.coordinator.write.timeout.ms", Int, "5000", "How long the share coordinator waits for a write to be replicated, in milliseconds. Other brokers wait at most 7 s for its response.").atLeast(1),
+		def("share.coordinator.write.timeout.ms", Int, "5000",
+			"How long the share coordinator waits for a write to be replicated, in milliseconds. Other brokers wait at most 7 s for its response.").
+			atLeast(1),
 	}
 }
 

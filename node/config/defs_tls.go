@@ -6,9 +6,11 @@ func tlsDefs() []*Def {
 		def("ssl.allow.dn.changes", Boolean, "false", "Whether a reloaded certificate may have another subject."),
 		def("ssl.allow.san.changes", Boolean, "false", "Whether a reloaded certificate may drop subject alternative names."),
 		def("ssl.cipher.suites", List, "", "The allowed cipher suites.").dynamic(PerBroker),
-		def("ssl.client.auth", String, "none", "Whether clients must present a certificate. A SASL_SSL listener needs the listener prefix.").in("required", "requested", "none").dynamic(PerBroker),
+		def("ssl.client.auth", String, "none", "Whether clients must present a certificate. A SASL_SSL listener needs the listener prefix.").
+			in("required", "requested", "none").dynamic(PerBroker),
 		def("ssl.enabled.protocols", List, "TLSv1.2,TLSv1.3", "The allowed TLS versions. Those before TLSv1.2 are never used.").dynamic(PerBroker),
-		def("ssl.endpoint.identification.algorithm", String, "https", "https verifies the host name in another node's certificate; empty does not.").dynamic(PerBroker),
+		def("ssl.endpoint.identification.algorithm", String, "https", "https verifies the host name in another node's certificate; empty does not.").
+			dynamic(PerBroker),
 		unset("ssl.engine.factory.class", Class, "").dynamic(PerBroker).refused(noPlugins),
 		unset("ssl.key.password", Password, "The password of the private key.").dynamic(PerBroker),
 		def("ssl.keymanager.algorithm", String, "SunX509", "").dynamic(PerBroker).noEffect(jvmTuning),

@@ -16,9 +16,11 @@ func newGroupSettingDefs() []*Def {
 		def("errors.deadletterqueue.copy.record.enable", Boolean, "false", "Whether a dead letter of a share group holds the record's key and value."),
 		def("errors.deadletterqueue.topic.name", String, "", "The dead-letter topic of a share group; empty for none.").checkedBy(notInternalTopic),
 		inherited("share.assignor.offload.enable"),
-		def("share.auto.offset.reset", String, "latest", "Where a share group starts: earliest, latest or by_duration:PnDTnHnMn.nS.").checkedBy(checkOffsetReset),
+		def("share.auto.offset.reset", String, "latest", "Where a share group starts: earliest, latest or by_duration:PnDTnHnMn.nS.").
+			checkedBy(checkOffsetReset),
 		inherited("share.delivery.count.limit").atLeast(2),
-		def("share.isolation.level", String, "read_uncommitted", "With read_committed, a share group skips aborted records.").in("read_committed", "read_uncommitted"),
+		def("share.isolation.level", String, "read_uncommitted", "With read_committed, a share group skips aborted records.").
+			in("read_committed", "read_uncommitted"),
 		inherited("share.partition.max.record.locks").atLeast(100),
 		inherited("share.record.lock.duration.ms").atLeast(1000),
 		def("share.renew.acknowledge.enable", Boolean, "true", "Whether the members of a share group may renew their locks."),

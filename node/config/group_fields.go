@@ -99,7 +99,8 @@ func (c *Config) resolveFields(fields groupFields, bounds *groupBounds) error {
 		}
 		// A dynamic value is clamped, not rejected, because the bounds can differ between brokers.
 		if _, source, _ := c.lookup(name); !f.set(c.text(name), lower, upper) && source >= SourceStatic {
-			return &ValueError{Name: name, Value: c.text(name), Why: fmt.Sprintf("Value must be between %s (%d) and %s (%d)", lowerName, lower, upperName, upper)}
+			why := fmt.Sprintf("Value must be between %s (%d) and %s (%d)", lowerName, lower, upperName, upper)
+			return &ValueError{Name: name, Value: c.text(name), Why: why}
 		}
 	}
 	if heartbeat, session := fields.times(); heartbeat >= session {

@@ -12,11 +12,18 @@ type Integrity struct {
 
 func integrityDefs() []*Def {
 	return []*Def{
-		def("log.background.sync.bytes", Long, "134217728", "How many bytes are appended in a log directory before it syncs them and advances their recovery points. 0 switches that off, and paced writeback too.").between(0, 1<<50).internal(),
-		def("log.background.sync.ms", Long, "30000", "How long after an append a log directory syncs it and advances its recovery point, in milliseconds. 0 switches that off.").atLeast(0).internal(),
-		def("log.cold.read.max.percent", Int, "25", "The share of time that consumers may spend reading from a disk while others read at the tail.").between(1, 100).internal(),
-		def("log.scrub.interval.ms", Long, "30000", "The pause between two verifications of a log, in milliseconds.").atLeast(100).dynamic(ClusterWide).internal(),
-		def("log.scrub.max.bytes.per.second", Long, "4194304", "How fast the broker reads its logs to verify them. 0 switches that off.").atLeast(0).dynamic(ClusterWide).internal(),
+		def("log.background.sync.bytes", Long, "134217728",
+			"How many bytes are appended in a log directory before it syncs them and advances their recovery points. 0 switches that off, and paced writeback too.").
+			between(0, 1<<50).internal(),
+		def("log.background.sync.ms", Long, "30000",
+			"How long after an append a log directory syncs it and advances its recovery point, in milliseconds. 0 switches that off.").
+			atLeast(0).internal(),
+		def("log.cold.read.max.percent", Int, "25", "The share of time that consumers may spend reading from a disk while others read at the tail.").
+			between(1, 100).internal(),
+		def("log.scrub.interval.ms", Long, "30000", "The pause between two verifications of a log, in milliseconds.").
+			atLeast(100).dynamic(ClusterWide).internal(),
+		def("log.scrub.max.bytes.per.second", Long, "4194304", "How fast the broker reads its logs to verify them. 0 switches that off.").
+			atLeast(0).dynamic(ClusterWide).internal(),
 	}
 }
 

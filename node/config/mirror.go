@@ -14,7 +14,8 @@ const sourcePrefix = "mirror.source."
 func mirrorDefs() []*Def {
 	return []*Def{
 		unset("mirror.patterns", String, "The patterns by which mirrors are created. The controller maintains it.").internal(),
-		def("mirror.throttled.rate", Long, maxLong, "How many bytes per second a broker copies from all mirror sources.").atLeast(1).dynamic(ClusterWide).internal(),
+		def("mirror.throttled.rate", Long, maxLong, "How many bytes per second a broker copies from all mirror sources.").
+			atLeast(1).dynamic(ClusterWide).internal(),
 	}
 }
 
@@ -29,9 +30,11 @@ func sourceDefs() []*Def {
 		def("group.offsets.interval.ms", Int, "5000", "How often group offsets are copied.").atLeast(10),
 		def("groups", String, ".*", "An RE2 expression for the IDs of the groups whose offsets are copied. Empty copies none.").checkedBy(checkRegexp),
 		def("max.partition.fetch.bytes", Int, "2097152", "The size limit of one partition in a Fetch response.").atLeast(1),
-		def("metadata.max.age.ms", Int, "5000", "How often the source's topics, leaders and settings are read. It is also the longest pause after a failure.").atLeast(10),
+		def("metadata.max.age.ms", Int, "5000", "How often the source's topics, leaders and settings are read. It is also the longest pause after a failure.").
+			atLeast(10),
 		def("num.fetchers", Int, "2", "How many connections fetch from each broker of the source.").between(1, 64),
-		def("promotion.quiet.ms", Int, "5000", "How long the source's end offsets and group offsets must stay unchanged before a planned promotion.").atLeast(0),
+		def("promotion.quiet.ms", Int, "5000", "How long the source's end offsets and group offsets must stay unchanged before a planned promotion.").
+			atLeast(0),
 		def("request.timeout.ms", Int, "30000", "How long a response of the source may take.").atLeast(1),
 		def("sasl.mechanism", String, "GSSAPI", "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER. Kafka's default is not supported."),
 		def("security.protocol", String, "PLAINTEXT", "PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL.").in(protocolNames[:]...).anyCase(),

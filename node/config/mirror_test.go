@@ -16,7 +16,8 @@ func TestAMirrorSourceInheritsNoCredentialsAndHidesItsOwn(t *testing.T) {
 		t.Fatal(err)
 	}
 	c = c.WithDynamic(nil, map[string]string{"mirror.source.a.bootstrap.servers": "other:1"})
-	if s := c.MirrorSources()[0]; s.Bootstrap[0] != "h:1" || s.Protocol != SSL || s.Security["ssl.keystore.location"] != "" || s.Security["ssl.truststore.password"] != "own" {
+	s := c.MirrorSources()[0]
+	if s.Bootstrap[0] != "h:1" || s.Protocol != SSL || s.Security["ssl.keystore.location"] != "" || s.Security["ssl.truststore.password"] != "own" {
 		t.Errorf("got %+v", s)
 	}
 	if !slices.ContainsFunc(c.DescribeBroker(), func(e Entry) bool { return e.Name == secret && e.Sensitive && e.ReadOnly }) {

@@ -30,7 +30,8 @@ func TestSettingsPageIsCurrent(t *testing.T) {
 	for _, d := range sourceDefs() {
 		perSource = append(perSource, BrokerDef(sourcePrefix+"NAME."+d.Name))
 	}
-	want := settingsIntroduction + settingsTable("Broker", slices.Concat(brokerDefs, perSource)) + settingsTable("Topic", topicDefs) + settingsTable("Group", groupSettingDefs)
+	brokerTable := settingsTable("Broker", slices.Concat(brokerDefs, perSource))
+	want := settingsIntroduction + brokerTable + settingsTable("Topic", topicDefs) + settingsTable("Group", groupSettingDefs)
 	if *update {
 		if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
 			t.Fatal(err)

@@ -52,7 +52,8 @@ func (c *Config) resolveTiering() error {
 	if err := c.CheckBackup(c.static); err != nil {
 		return rulef("%s", err)
 	}
-	if !c.Tiering.Enabled || len(c.perBroker)+len(c.allBrokers) > 0 { // skip the check if there are dynamic settings: on an error, WithDynamic would discard all of them
+	// Skip the check if there are dynamic settings: on an error, WithDynamic would discard all of them.
+	if !c.Tiering.Enabled || len(c.perBroker)+len(c.allBrokers) > 0 {
 		return nil
 	}
 	r := topicResolver{c: c}

@@ -28,8 +28,10 @@ func topicPolicyDefs() []*Def {
 		def(PolicyMaxPartitions, Int, "2147483647", "The most partitions that a topic may be given.").atLeast(1).dynamic(ClusterWide),
 		def(PolicyMinInsyncReplicas, Short, "1", "The lowest min.insync.replicas that a topic may be given.").atLeast(1).dynamic(ClusterWide),
 		def(PolicyMinReplicationFactor, Short, "1", "The fewest replicas that a partition may be given.").atLeast(1).dynamic(ClusterWide),
-		def(PolicyNamePattern, String, "", "An RE2 expression that the whole name of a new topic must match. Empty allows all names.").checkedBy(checkTopicPattern).dynamic(ClusterWide),
-		def(PolicyProtectedPattern, String, "", "An RE2 expression for the whole names of the topics that cannot be deleted.").checkedBy(checkTopicPattern).dynamic(ClusterWide),
+		def(PolicyNamePattern, String, "", "An RE2 expression that the whole name of a new topic must match. Empty allows all names.").
+			checkedBy(checkTopicPattern).dynamic(ClusterWide),
+		def(PolicyProtectedPattern, String, "", "An RE2 expression for the whole names of the topics that cannot be deleted.").
+			checkedBy(checkTopicPattern).dynamic(ClusterWide),
 	}
 }
 
