@@ -8,7 +8,8 @@ func (s *server) audit() {
 	for _, c := range s.conns {
 		if !c.closed && !c.writing && c.held.responses == 0 && ready(c.queue) {
 			r := &c.queue[0].req
-			task.Violated(s.rt, "I30", "the response to %s on connection %d of %s is ready and is not being written", requestName(r.Key, r.Version), c.id, s.cfg.Name)
+			task.Violated(s.rt, "I30", "the response to %s on connection %d of %s is ready and is not being written",
+				requestName(r.Key, r.Version), c.id, s.cfg.Name)
 		}
 	}
 }

@@ -149,7 +149,8 @@ func (c *Conn) readHead(t *task.T) (size int, key, version int16, err error) {
 	}
 	n := int32(binary.BigEndian.Uint32(in.small[in.r:]))
 	if n < headerMin || n > c.s.cfg.FrameMaxBytes {
-		return 0, 0, 0, refuse("frame of %d bytes, at least %d and at most %d are allowed: check the client's security.protocol, and socket.request.max.bytes", n, headerMin, c.s.cfg.FrameMaxBytes)
+		return 0, 0, 0, refuse("frame of %d bytes, at least %d and at most %d are allowed: check the client's security.protocol, and socket.request.max.bytes",
+			n, headerMin, c.s.cfg.FrameMaxBytes)
 	}
 	if err := c.fill(t, 8); err != nil {
 		return 0, 0, 0, err

@@ -102,7 +102,8 @@ func (x *exchange) openSession(t *task.T, id *sasl.Identity) (lifetimeMs int64, 
 	case !renewed:
 		c.principal, c.session.mechanism = principal, x.mechanism.Name
 	case c.session.mechanism != x.mechanism.Name:
-		return 0, &sasl.Failure{Message: fmt.Sprintf("Cannot change the SASL mechanism during re-authentication from %s to %s", c.session.mechanism, x.mechanism.Name)}
+		message := fmt.Sprintf("Cannot change the SASL mechanism during re-authentication from %s to %s", c.session.mechanism, x.mechanism.Name)
+		return 0, &sasl.Failure{Message: message}
 	case c.principal != principal:
 		return 0, &sasl.Failure{Message: fmt.Sprintf("Cannot change principals during re-authentication from %.1000s to %.1000s", c.principal, principal)}
 	}
