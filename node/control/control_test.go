@@ -425,7 +425,8 @@ func TestAnUnsupportedFeatureLevelStopsTheNode(t *testing.T) {
 		for err := errors.New("first"); err != nil; {
 			if n.quorum.HighWatermark() > term.NextOffset {
 				term.NextOffset = n.quorum.HighWatermark()
-				_, err = n.quorum.Append(t.UnixMilli(), term.Epoch, term.NextOffset, []meta.Record{{Body: &meta.FeatureLevelRecord{Name: meta.ShareVersionFeature, FeatureLevel: 3}}})
+				unsupported := &meta.FeatureLevelRecord{Name: meta.ShareVersionFeature, FeatureLevel: 3}
+				_, err = n.quorum.Append(t.UnixMilli(), term.Epoch, term.NextOffset, []meta.Record{{Body: unsupported}})
 			}
 			t.Sleep(t.Now().Add(time.Millisecond))
 		}
@@ -471,7 +472,8 @@ func TestKRaftVersionIsRaised(t *testing.T) {
 		if code, why := n.finalize(t, true, 1, map[string]int16{kraft: 1, mv: 27}); code != 0 || n.quorum.HighWatermark() != before {
 			m.tb.Errorf("dry: %d %s, and %d records", code, why, n.quorum.HighWatermark()-before)
 		}
-		if code, why := n.finalize(t, false, 1, map[string]int16{kraft: 1, mv: 34}); code != kerr.InvalidUpdateVersion.Code || n.quorum.HighWatermark() != before {
+		both := map[string]int16{kraft: 1, mv: 34}
+		if code, why := n.finalize(t, false, 1, both); code != kerr.InvalidUpdateVersion.Code || n.quorum.HighWatermark() != before {
 			m.tb.Errorf("all or none: %d %s", code, why)
 		}
 		if code, why := n.finalize(t, false, 1, map[string]int16{kraft: 1, mv: 27}); code != 0 {
@@ -484,7 +486,8 @@ func TestKRaftVersionIsRaised(t *testing.T) {
 		if code, why := n.finalize(t, false, 1, map[string]int16{kraft: 1}); code != 0 || n.quorum.HighWatermark() != before+3 {
 			m.tb.Errorf("again: %d %s", code, why)
 		}
-		if code, why := n.finalize(t, false, 3, map[string]int16{kraft: 0}); code != kerr.InvalidUpdateVersion.Code || !strings.Contains(why, "Can't downgrade") {
+		downgrade := map[string]int16{kraft: 0}
+		if code, why := n.finalize(t, false, 3, downgrade); code != kerr.InvalidUpdateVersion.Code || !strings.Contains(why, "Can't downgrade") {
 			m.tb.Errorf("down: %d %s", code, why)
 		}
 	})
