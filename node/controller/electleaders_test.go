@@ -67,7 +67,8 @@ func TestLeadersAreElectedByCommand(t *testing.T) {
 			t.Errorf("\n got %s\nwant %s", got, want)
 		}
 	}
-	want(w.electFor(preferredElectionType, only("t", 0, 0, 9), only("x", 0)), "t-0 ELECTION_NOT_NEEDED t-0 ELECTION_NOT_NEEDED t-9 UNKNOWN_TOPIC_OR_PARTITION x-0 UNKNOWN_TOPIC_OR_PARTITION ")
+	want(w.electFor(preferredElectionType, only("t", 0, 0, 9), only("x", 0)),
+		"t-0 ELECTION_NOT_NEEDED t-0 ELECTION_NOT_NEEDED t-9 UNKNOWN_TOPIC_OR_PARTITION x-0 UNKNOWN_TOPIC_OR_PARTITION ")
 	w.fence(1)
 	w.wantLayout("leader=2 epoch=1 replicas=[1 2] adding=[] removing=[] isr=[2] elr=[]")
 	want(w.electFor(preferredElectionType, only("t", 0)), "t-0 PREFERRED_LEADER_NOT_AVAILABLE ")
@@ -138,7 +139,8 @@ func TestPreferredLeadersAreElectedPeriodically(t *testing.T) {
 	}
 	w.propose(2, 1)
 	runCheck()
-	w.want("t", "leader=2 isr=[2 1] elr=[] last=[] recovering=0") // no election: broker 1 leads 3 of its 4 preferred partitions, so its imbalance is below the limit of 30 %
+	// No election: broker 1 leads 3 of its 4 preferred partitions, so its imbalance is below the limit of 30 %.
+	w.want("t", "leader=2 isr=[2 1] elr=[] last=[] recovering=0")
 	w.create("u", 1, 2)
 	w.electFor(preferredElectionType)
 	w.fence(1)
@@ -214,7 +216,12 @@ func TestANewControllerAppliesItsUncleanElectionSetting(t *testing.T) {
 	w.create("t", 1, 2)
 	w.propose(1)
 	w.fence(1)
-	allows, _, err := config.Parse(map[string]string{"log.dirs": "d", uncleanElectionName: "true", "unclean.leader.election.interval.ms": "1000", "auto.leader.rebalance.enable": "false"})
+	allows, _, err := config.Parse(map[string]string{
+		"log.dirs":                            "d",
+		uncleanElectionName:                   "true",
+		"unclean.leader.election.interval.ms": "1000",
+		"auto.leader.rebalance.enable":        "false",
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -95,7 +95,8 @@ func (c *change) lastKnown(leader int32) (list []int32) {
 	}
 	add(p.LastKnownELR...)
 	add(within([]int32{c.uncleanlyStopped}, slices.Concat(p.ISR, p.ELR))...)
-	if leader < 0 && slices.Contains(list, c.replacedBroker) { // replacedBroker has lost its log, so list all other replicas ahead of it: their logs may be longer
+	// replacedBroker has lost its log, so list all other replicas ahead of it: their logs may be longer.
+	if leader < 0 && slices.Contains(list, c.replacedBroker) {
 		for _, b := range c.replicas {
 			if c.acceptable(b) || lastMemberInDoubt(p) || !neverHadLog(p, b) { // the election waits for every member, even a dead one
 				add(b)

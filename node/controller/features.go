@@ -163,7 +163,9 @@ func (s *State) checkLevel(u kmsg.UpdateFeaturesRequestFeatureUpdate, kind int8,
 	case u.Feature == meta.KRaftVersionFeature && next < now:
 		return invalidLevel(u, "Can't downgrade the version of this feature.")
 	case lowersMetadataVersion && kind == safeDowngrade && meta.ChangedBetween(next, now):
-		return failf(kerr.InvalidUpdateVersion, "Invalid metadata.version %d. Refusing to perform the requested downgrade because it might delete metadata information.", next)
+		return failf(kerr.InvalidUpdateVersion,
+			"Invalid metadata.version %d. Refusing to perform the requested downgrade because it might delete metadata information.",
+			next)
 	}
 	return s.checkDependencies(u, proposed)
 }

@@ -113,7 +113,11 @@ func TestKRaftVersionUpdates(t *testing.T) {
 	}
 	in.KRaftVersion = 1
 	req.FeatureUpdates[0].MaxVersionLevel, req.FeatureUpdates[1].MaxVersionLevel = 0, 27
-	for kind, want := range map[int8]string{upgrade: "without setting the upgrade type", safeDowngrade: "Can't downgrade the version of this feature.", unsafeDowngrade: "Can't downgrade the version of this feature."} {
+	for kind, want := range map[int8]string{
+		upgrade:         "without setting the upgrade type",
+		safeDowngrade:   "Can't downgrade the version of this feature.",
+		unsafeDowngrade: "Can't downgrade the version of this feature.",
+	} {
 		req.FeatureUpdates[0].UpgradeType = kind
 		r := w.state.Decide(req, in).Response.(*kmsg.UpdateFeaturesResponse)
 		if r.ErrorCode != kerr.InvalidUpdateVersion.Code || !strings.Contains(*r.ErrorMessage, want) {
@@ -163,14 +167,16 @@ func TestEveryNodeMustSupportALevel(t *testing.T) {
 	again := kmsg.NewPtrUpdateFeaturesRequest()
 	again.Version = 2
 	again.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: meta.MetadataVersionFeature, MaxVersionLevel: 25, UpgradeType: upgrade}}
-	if r := w.state.Decide(again, in).Response.(*kmsg.UpdateFeaturesResponse); r.ErrorCode == 0 || !strings.Contains(*r.ErrorMessage, "controller 7 has not registered") {
+	r := w.state.Decide(again, in).Response.(*kmsg.UpdateFeaturesResponse)
+	if r.ErrorCode == 0 || !strings.Contains(*r.ErrorMessage, "controller 7 has not registered") {
 		t.Errorf("%+v", r)
 	}
 	c := kmsg.NewPtrControllerRegistrationRequest()
 	c.ControllerID = 7
 	w.do(c)
 	in.NextOffset = int64(len(w.log))
-	if r := w.state.Decide(again, in).Response.(*kmsg.UpdateFeaturesResponse); r.ErrorCode == 0 || !strings.Contains(*r.ErrorMessage, "Controller 7 does not support") {
+	r = w.state.Decide(again, in).Response.(*kmsg.UpdateFeaturesResponse)
+	if r.ErrorCode == 0 || !strings.Contains(*r.ErrorMessage, "Controller 7 does not support") {
 		t.Errorf("%+v", r)
 	}
 }

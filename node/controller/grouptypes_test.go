@@ -34,7 +34,8 @@ func TestShareAndStreamsGroupsWaitForBrokersThatOnlyListThem(t *testing.T) {
 	expect := func(when string, err error, enabled bool) {
 		t.Helper()
 		image := w.state.image
-		if got := [3]bool{image.ShareGroupsEnabled(), image.DeadLettersEnabled(), image.StreamsGroupsEnabled()}; err != nil || got != [3]bool{enabled, enabled, enabled} {
+		got := [3]bool{image.ShareGroupsEnabled(), image.DeadLettersEnabled(), image.StreamsGroupsEnabled()}
+		if err != nil || got != [3]bool{enabled, enabled, enabled} {
 			t.Fatalf("%s: enabled %v, error %v", when, got, err)
 		}
 	}

@@ -112,9 +112,11 @@ func TestAReplicaInAFailedDirectoryDoesNotJoin(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(2)
 	lost := meta.UUID{9, 99}
-	w.append([]meta.Record{{Version: 2, Body: &meta.BrokerRegistrationChangeRecord{BrokerID: 2, BrokerEpoch: w.state.image.Broker(2).Epoch, LogDirs: []meta.UUID{dirOf(2), lost}}}})
+	twoDirs := &meta.BrokerRegistrationChangeRecord{BrokerID: 2, BrokerEpoch: w.state.image.Broker(2).Epoch, LogDirs: []meta.UUID{dirOf(2), lost}}
+	w.append([]meta.Record{{Version: 2, Body: twoDirs}})
 	topic := w.create("t", 1, 2)
-	w.append([]meta.Record{{Version: 2, Body: &meta.PartitionChangeRecord{TopicID: topic.ID, Leader: meta.LeaderUnchanged, Directories: []meta.UUID{dirOf(1), lost}}}})
+	toLostDir := &meta.PartitionChangeRecord{TopicID: topic.ID, Leader: meta.LeaderUnchanged, Directories: []meta.UUID{dirOf(1), lost}}
+	w.append([]meta.Record{{Version: 2, Body: toLostDir}})
 	w.heartbeat(2, func(r *kmsg.BrokerHeartbeatRequest) { r.OfflineLogDirs = [][16]byte{lost} })
 	w.want("t", "leader=1 isr=[1] elr=[] last=[] recovering=0")
 	both := func(x *kmsg.AlterPartitionRequestTopicPartition) { x.NewEpochISR = controllertest.ISR(1, -1, 2, -1) }
@@ -122,7 +124,8 @@ func TestAReplicaInAFailedDirectoryDoesNotJoin(t *testing.T) {
 		t.Errorf("it joined: %+v", r)
 	}
 	// The replica may join once it is in another directory.
-	w.append([]meta.Record{{Version: 2, Body: &meta.PartitionChangeRecord{TopicID: topic.ID, Leader: meta.LeaderUnchanged, Directories: []meta.UUID{dirOf(1), dirOf(2)}}}})
+	toHealthyDir := &meta.PartitionChangeRecord{TopicID: topic.ID, Leader: meta.LeaderUnchanged, Directories: []meta.UUID{dirOf(1), dirOf(2)}}
+	w.append([]meta.Record{{Version: 2, Body: toHealthyDir}})
 	if r := w.alterPartition(1, both); r.ErrorCode != 0 {
 		t.Errorf("%+v", r)
 	}

@@ -187,16 +187,16 @@ func (s *State) bestLeader(c *change, members []int32) (best int32, most []int32
 		// cannot reach a broker, assume that the reverse direction fails too.
 		followers := slices.DeleteFunc(s.followers(candidate, members), func(b int32) bool { return s.cannotReach(candidate, b) })
 		tied := len(followers) == len(most) && len(most) > 0
-		if len(followers) > len(most) || tied && s.complaints(candidate) < s.complaints(best) {
+		if len(followers) > len(most) || tied && s.fetchFailureReports(candidate) < s.fetchFailureReports(best) {
 			best, most = candidate, followers
 		}
 	}
 	return best, most
 }
 
-// complaints returns the number of active brokers that have reported that they cannot fetch from the given
+// fetchFailureReports returns the number of active brokers that have reported that they cannot fetch from the given
 // broker.
-func (s *State) complaints(about int32) (n int) {
+func (s *State) fetchFailureReports(about int32) (n int) {
 	for b := range s.image.Brokers() {
 		if b.Active() && s.cannotReach(b.ID, about) {
 			n++

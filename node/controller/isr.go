@@ -40,7 +40,9 @@ func (s *State) alterPartition(r *kmsg.AlterPartitionRequest, nowMs int64) Decis
 
 // alterOne handles one partition of an AlterPartition request. It returns the response entry, the records, and
 // the state that results from applying them to s.
-func (s *State) alterOne(r *kmsg.AlterPartitionRequest, topic meta.UUID, x *kmsg.AlterPartitionRequestTopicPartition) (out kmsg.AlterPartitionResponseTopicPartition, records []meta.Record, after *State) {
+func (s *State) alterOne(
+	r *kmsg.AlterPartitionRequest, topic meta.UUID, x *kmsg.AlterPartitionRequestTopicPartition,
+) (out kmsg.AlterPartitionResponseTopicPartition, records []meta.Record, after *State) {
 	out = kmsg.NewAlterPartitionResponseTopicPartition()
 	out.Partition = x.Partition
 	t := s.image.TopicByID(topic)
@@ -54,7 +56,8 @@ func (s *State) alterOne(r *kmsg.AlterPartitionRequest, topic meta.UUID, x *kmsg
 		return out, nil, s
 	}
 	isr, epochs := wantedISR(x)
-	if err := cmp.Or(checkEpochs(r.BrokerID, p, x), checkISR(p, isr, x.LeaderRecoveryState), s.checkEligible(p, isr, epochs), s.checkRejoin(t, p, isr)); err != nil {
+	err := cmp.Or(checkEpochs(r.BrokerID, p, x), checkISR(p, isr, x.LeaderRecoveryState), s.checkEligible(p, isr, epochs), s.checkRejoin(t, p, isr))
+	if err != nil {
 		out.ErrorCode = err.code
 		return out, nil, s
 	}
@@ -65,7 +68,8 @@ func (s *State) alterOne(r *kmsg.AlterPartitionRequest, topic meta.UUID, x *kmsg
 	}
 	records = s.appendChange(nil, c)
 	if c.elr && !c.isrSuffices() && s.mayHaveStaleMinISR(r.BrokerID) {
-		out.ErrorCode = kerr.OperationNotAttempted.Code // with an outdated min.insync.replicas, the leader would commit records with this small ISR; it will retry (see elr.go)
+		// With an outdated min.insync.replicas, the leader would commit records with this small ISR; it will retry (see elr.go).
+		out.ErrorCode = kerr.OperationNotAttempted.Code
 		return out, nil, s
 	}
 	after = s.after(records)

@@ -51,7 +51,8 @@ func (s *State) guardMirror(a *alteration, next map[string]string) *apiError {
 		case link.Guarded(name) && (is || state.ReadOnly()):
 			return guardedMirrorSetting(name)
 		case state.ReadOnly() && link.IsFollowed(name, next[link.LocalSetting]):
-			return failf(kerr.InvalidConfig, "The mirror %s takes %s from its source. Change it there, or add it to %s.", a.resource.Name, name, link.LocalSetting)
+			return failf(kerr.InvalidConfig, "The mirror %s takes %s from its source. Change it there, or add it to %s.",
+				a.resource.Name, name, link.LocalSetting)
 		}
 	}
 	if state == mirror.Promoted && next[link.StateSetting] == "" {

@@ -26,7 +26,8 @@ func (w *world) changeMirror(c link.Change, want *kerr.Error) {
 func mirrorWorld(t *testing.T) (*world, func() *link.Link) {
 	w := newWorld(t, nil)
 	w.start(2)
-	create := link.Change{Kind: link.Create, Topic: "t", Partitions: 1, Origin: mirror.Pattern{Source: "a", ReplicationFactor: 2}, Settings: map[string]string{"retention.ms": "5"}}
+	origin := mirror.Pattern{Source: "a", ReplicationFactor: 2}
+	create := link.Change{Kind: link.Create, Topic: "t", Partitions: 1, Origin: origin, Settings: map[string]string{"retention.ms": "5"}}
 	w.changeMirror(create, kerr.UnsupportedVersion)
 	for b := range w.state.image.Brokers() {
 		b.Features = meta.Levels(b.Features).WithMirrors()

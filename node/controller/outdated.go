@@ -50,7 +50,8 @@ func (s *State) awaitAllReplicas(broker int32, before *meta.Image) (records []me
 			switch {
 			case !s.elrEnabled():
 				r.ISR = changed(p.ISR, without(p.ISR, broker))
-			case len(without(slices.Concat(p.ISR, p.ELR, p.LastKnownELR), broker)) == 0: // no other replica is known to have all committed records, so the election must compare every replica
+			case len(without(slices.Concat(p.ISR, p.ELR, p.LastKnownELR), broker)) == 0:
+				// No other replica is known to have all committed records, so the election must compare every replica.
 				r.LastKnownELR = append(without(p.Replicas, broker), broker)
 			}
 			if !isNoOp(r) {

@@ -96,7 +96,8 @@ func (s *State) moreAssignments(t *meta.Topic, req kmsg.CreatePartitionsRequestT
 		return s.place(have, additional, factor, in.placementRand(t.Name))
 	}
 	if len(req.Assignment) != additional {
-		return nil, failf(kerr.InvalidReplicaAssignment, "Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", additional, len(req.Assignment))
+		return nil, failf(kerr.InvalidReplicaAssignment, "Attempted to add %d additional partition(s), but only %d assignment(s) were specified.",
+			additional, len(req.Assignment))
 	}
 	var out [][]int32
 	for i, a := range req.Assignment {

@@ -33,10 +33,14 @@ func (s *State) place(first, count, factor int, rnd *rand.Rand) ([][]int32, *api
 		}
 	}
 	if len(active) == 0 {
-		return nil, failf(kerr.InvalidReplicationFactor, "Unable to replicate the partition %d time(s): All brokers are currently fenced or in controlled shutdown.%s", factor, cordoned)
+		return nil, failf(kerr.InvalidReplicationFactor,
+			"Unable to replicate the partition %d time(s): All brokers are currently fenced or in controlled shutdown.%s",
+			factor, cordoned)
 	}
 	if n := len(active) + len(fenced); factor > n {
-		return nil, failf(kerr.InvalidReplicationFactor, "Unable to replicate the partition %d time(s): The target replication factor of %d cannot be reached because only %d broker(s) are registered.%s", factor, factor, n, cordoned)
+		return nil, failf(kerr.InvalidReplicationFactor,
+			"Unable to replicate the partition %d time(s): The target replication factor of %d cannot be reached because only %d broker(s) are registered.%s",
+			factor, factor, n, cordoned)
 	}
 	return Place(active, fenced, first, count, factor, rnd), nil
 }

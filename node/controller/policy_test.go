@@ -24,7 +24,8 @@ func wantRule(t *testing.T, rule string, code int16, message *string) {
 func TestPoliciesApplyToNewTopics(t *testing.T) {
 	w := newWorld(t, map[string]string{"topic.policy.name.pattern": "a|ab"})
 	w.start(3)
-	w.alterOps(meta.BrokerResource, "", "set topic.policy.max.partitions=2", "set topic.policy.min.replication.factor=3", "set topic.policy.min.insync.replicas=2")
+	w.alterOps(meta.BrokerResource, "",
+		"set topic.policy.max.partitions=2", "set topic.policy.min.replication.factor=3", "set topic.policy.min.insync.replicas=2")
 	manual := controllertest.CreateTopic("a", -1, -1)
 	manual.Topics[0].ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1, 2}}}
 	for req, rule := range map[*kmsg.CreateTopicsRequest]string{
@@ -59,10 +60,12 @@ func TestAnOlderTopicMayImproveButNotGetWorse(t *testing.T) {
 		got := w.alterOps(map[string]meta.ResourceType{"t": meta.TopicResource, "": meta.BrokerResource}[c.topic], c.topic, c.op)
 		wantRule(t, c.rule, got.ErrorCode, got.ErrorMessage)
 	}
-	replaced := w.do(&kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t"}}}).(*kmsg.AlterConfigsResponse).Resources[0]
+	resources := []kmsg.AlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t"}}
+	replaced := w.do(&kmsg.AlterConfigsRequest{Resources: resources}).(*kmsg.AlterConfigsResponse).Resources[0]
 	wantRule(t, minISRName, replaced.ErrorCode, replaced.ErrorMessage)
 	for i, rule := range []string{"", "max.partitions"} {
-		got := w.do(&kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: int32(2 + i)}}}).(*kmsg.CreatePartitionsResponse).Topics[0]
+		req := &kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: int32(2 + i)}}}
+		got := w.do(req).(*kmsg.CreatePartitionsResponse).Topics[0]
 		wantRule(t, rule, got.ErrorCode, got.ErrorMessage)
 	}
 	for _, c := range []struct {

@@ -41,7 +41,9 @@ func (s *State) alterReassignments(r *kmsg.AlterPartitionAssignmentsRequest) Dec
 	return Decision{Records: records, Response: resp}
 }
 
-func (s *State) alterReassignment(records []meta.Record, topic string, wanted kmsg.AlterPartitionAssignmentsRequestTopicPartition, fixedFactor bool) ([]meta.Record, *apiError) {
+func (s *State) alterReassignment(
+	records []meta.Record, topic string, wanted kmsg.AlterPartitionAssignmentsRequestTopicPartition, fixedFactor bool,
+) ([]meta.Record, *apiError) {
 	t := s.image.Topic(topic)
 	if t == nil {
 		return records, failf(kerr.UnknownTopicOrPartition, "")
@@ -72,7 +74,9 @@ func (s *State) alterReassignment(records []meta.Record, topic string, wanted km
 		return records, refusedLoss(topic, wanted.Partition, cancel)
 	}
 	if c.soleMayLackTiered(c.replicas) {
-		return records, failf(kerr.InvalidReplicaAssignment, "Unable to leave %s:%d on broker %d alone, because that may lack records that are in remote storage. Retry when it is running and in sync. If it was elected uncleanly, it must first reach the object store.", topic, wanted.Partition, c.replicas[0])
+		return records, failf(kerr.InvalidReplicaAssignment,
+			"Unable to leave %s:%d on broker %d alone, because that may lack records that are in remote storage. Retry when it is running and in sync. If it was elected uncleanly, it must first reach the object store.",
+			topic, wanted.Partition, c.replicas[0])
 	}
 	return s.appendChange(records, c), nil
 }
@@ -83,9 +87,12 @@ func (s *State) alterReassignment(records []meta.Record, topic string, wanted km
 // losing records.
 func refusedLoss(topic string, partition int32, cancel bool) *apiError {
 	if cancel {
-		return failf(kerr.InvalidReplicaAssignment, "Unable to revert partition assignment for %s:%d because it would require an unclean leader election.", topic, partition)
+		return failf(kerr.InvalidReplicaAssignment, "Unable to revert partition assignment for %s:%d because it would require an unclean leader election.",
+			topic, partition)
 	}
-	return failf(kerr.InvalidReplicaAssignment, "Unable to replace the reassignment of %s:%d: only replicas that it adds are in sync, and the new one drops them.", topic, partition)
+	return failf(kerr.InvalidReplicaAssignment,
+		"Unable to replace the reassignment of %s:%d: only replicas that it adds are in sync, and the new one drops them.",
+		topic, partition)
 }
 
 // checkTarget validates the replica list that a reassignment asks for. The list may include fenced brokers,

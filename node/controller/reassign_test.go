@@ -270,7 +270,8 @@ func TestInvalidReassignmentsAreRejected(t *testing.T) {
 		{Topic: "absent", Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{none}},
 	}
 	resp := w.do(req).(*kmsg.AlterPartitionAssignmentsResponse)
-	got := fmt.Sprint(resp.Topics[0].Partitions[0].ErrorCode, resp.Topics[0].Partitions[1].ErrorCode, resp.Topics[0].Partitions[2].ErrorCode, resp.Topics[1].Partitions[0].ErrorCode)
+	first, second := resp.Topics[0].Partitions, resp.Topics[1].Partitions
+	got := fmt.Sprint(first[0].ErrorCode, first[1].ErrorCode, first[2].ErrorCode, second[0].ErrorCode)
 	want := fmt.Sprint(0, kerr.InvalidRequest.Code, kerr.UnknownTopicOrPartition.Code, kerr.UnknownTopicOrPartition.Code)
 	if got != want || !resp.AllowReplicationFactorChange {
 		t.Errorf("%s, want %s", got, want)
@@ -298,7 +299,12 @@ func TestListReassignments(t *testing.T) {
 	if got := list(nil); got != moving {
 		t.Errorf("all: %q", got)
 	}
-	if got := list([]kmsg.ListPartitionReassignmentsRequestTopic{{Topic: "t", Partitions: []int32{0, 5}}, {Topic: "u", Partitions: []int32{0}}, {Topic: "x", Partitions: []int32{0}}}); got != moving {
+	some := []kmsg.ListPartitionReassignmentsRequestTopic{
+		{Topic: "t", Partitions: []int32{0, 5}},
+		{Topic: "u", Partitions: []int32{0}},
+		{Topic: "x", Partitions: []int32{0}},
+	}
+	if got := list(some); got != moving {
 		t.Errorf("some: %q", got)
 	}
 	if got := list([]kmsg.ListPartitionReassignmentsRequestTopic{}); got != "" {

@@ -259,7 +259,8 @@ func TestTheLastELRMemberBecomesTheLastKnownLeader(t *testing.T) {
 		w.heartbeat(b, func(r *kmsg.BrokerHeartbeatRequest) { r.WantFence = true })
 	}
 	w.want("t", "leader=-1 isr=[] elr=[1 2] last=[2] recovering=0")
-	w.append([]meta.Record{{Version: 2, Body: &meta.PartitionChangeRecord{TopicID: topic.ID, Leader: meta.LeaderUnchanged, EligibleLeaderReplicas: []int32{1}, LastKnownELR: []int32{3}}}})
+	change := &meta.PartitionChangeRecord{TopicID: topic.ID, Leader: meta.LeaderUnchanged, EligibleLeaderReplicas: []int32{1}, LastKnownELR: []int32{3}}
+	w.append([]meta.Record{{Version: 2, Body: change}})
 	w.register(1, 2, -1, "")
 	w.want("t", "leader=-1 isr=[] elr=[] last=[1] recovering=0")
 	w.heartbeat(1, nil)
@@ -336,7 +337,9 @@ func TestAlterPartitionIsFenced(t *testing.T) {
 		{"no leader", 2, kerr.InvalidRequest, func(*kmsg.AlterPartitionRequestTopicPartition) {}},
 		{"not itself", 1, kerr.InvalidRequest, func(x *kmsg.AlterPartitionRequestTopicPartition) { x.NewEpochISR = controllertest.ISR(2, -1) }},
 		{"no replica", 1, kerr.InvalidRequest, func(x *kmsg.AlterPartitionRequestTopicPartition) { x.NewEpochISR = controllertest.ISR(1, -1, 3, -1) }},
-		{"stale broker epoch", 1, kerr.IneligibleReplica, func(x *kmsg.AlterPartitionRequestTopicPartition) { x.NewEpochISR = controllertest.ISR(1, -1, 2, 0) }},
+		{"stale broker epoch", 1, kerr.IneligibleReplica, func(x *kmsg.AlterPartitionRequestTopicPartition) {
+			x.NewEpochISR = controllertest.ISR(1, -1, 2, 0)
+		}},
 		{"recovering again", 1, kerr.InvalidRequest, func(x *kmsg.AlterPartitionRequestTopicPartition) { x.LeaderRecoveryState = 1 }},
 		{"unknown partition", 1, kerr.UnknownTopicOrPartition, func(x *kmsg.AlterPartitionRequestTopicPartition) { x.Partition = 1 }},
 	} {
@@ -352,7 +355,8 @@ func TestAlterPartitionIsFenced(t *testing.T) {
 	}
 	// A fenced broker must not rejoin the ISR.
 	w.heartbeat(2, func(r *kmsg.BrokerHeartbeatRequest) { r.WantFence = true })
-	if resp := w.alterPartition(1, func(x *kmsg.AlterPartitionRequestTopicPartition) { x.NewEpochISR = controllertest.ISR(1, -1, 2, -1) }); resp.ErrorCode != kerr.IneligibleReplica.Code {
+	addFenced := func(x *kmsg.AlterPartitionRequestTopicPartition) { x.NewEpochISR = controllertest.ISR(1, -1, 2, -1) }
+	if resp := w.alterPartition(1, addFenced); resp.ErrorCode != kerr.IneligibleReplica.Code {
 		t.Errorf("a fenced broker joined the ISR: %+v", resp)
 	}
 }

@@ -20,7 +20,8 @@ func (s *State) checkTiering(topic string, overrides map[string]string) *apiErro
 		return failf(kerr.InvalidConfig, "Internal topics cannot be configured with remote log storage.")
 	}
 	if id, found := s.image.NodeWithoutTiering(); found {
-		return failf(kerr.InvalidConfig, "Node %d does not support tiered storage. Upgrade it and set remote.log.storage.system.enable=true, or unregister it.", id)
+		return failf(kerr.InvalidConfig, "Node %d does not support tiered storage. Upgrade it and set remote.log.storage.system.enable=true, or unregister it.",
+			id)
 	}
 	return nil
 }
@@ -59,7 +60,8 @@ func (s *State) withDeletionTimes(removals []meta.Record, nowMs int64) []meta.Re
 	var ids []meta.UUID
 	for _, r := range removals {
 		t := s.image.TopicByID(r.Body.(*meta.RemoveTopicRecord).TopicID)
-		if _, wasTiered := s.image.Config(meta.TopicResource, t.Name).Get(config.TieringGeneration); wasTiered || s.image.IsTiered(t.Name) || s.static.Tiering.Enabled {
+		_, wasTiered := s.image.Config(meta.TopicResource, t.Name).Get(config.TieringGeneration)
+		if wasTiered || s.image.IsTiered(t.Name) || s.static.Tiering.Enabled {
 			ids = append(ids, t.ID)
 		}
 	}

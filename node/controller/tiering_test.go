@@ -34,10 +34,12 @@ func tieringWorld(t *testing.T) *world {
 func TestTieredTopicsAndNodesWithoutTieringExcludeEachOther(t *testing.T) {
 	w := tieringWorld(t)
 	w.register(2, 1, -1, "")
-	if got := w.alterOps(meta.TopicResource, "t", "set remote.storage.enable=true"); got.ErrorCode != kerr.InvalidConfig.Code || !strings.HasPrefix(*got.ErrorMessage, "Node 2 ") {
+	got := w.alterOps(meta.TopicResource, "t", "set remote.storage.enable=true")
+	if got.ErrorCode != kerr.InvalidConfig.Code || !strings.HasPrefix(*got.ErrorMessage, "Node 2 ") {
 		t.Errorf("altering a topic: %+v", got)
 	}
-	if got := w.do(controllertest.CreateTopic("u", 1, 1, "remote.storage.enable=true")).(*kmsg.CreateTopicsResponse).Topics[0]; got.ErrorCode != kerr.InvalidConfig.Code {
+	createTiered := controllertest.CreateTopic("u", 1, 1, "remote.storage.enable=true")
+	if got := w.do(createTiered).(*kmsg.CreateTopicsResponse).Topics[0]; got.ErrorCode != kerr.InvalidConfig.Code {
 		t.Errorf("creating a topic: %+v", got)
 	}
 	w.registerTiering(2)
@@ -183,7 +185,8 @@ func TestTieringAfterAQuorumRecoverySkipsTheGenerationsOfLostRecords(t *testing.
 	w.state.image = image
 	a := &alteration{}
 	a.resource.Type, a.resource.Name = meta.TopicResource, "t"
-	if err := w.state.keepTieringGeneration(a, map[string]string{"remote.storage.enable": "true"}); err != nil || len(a.changes) != 1 || a.changes[0].Value != fmt.Sprint(offset) {
+	tiered := map[string]string{"remote.storage.enable": "true"}
+	if err := w.state.keepTieringGeneration(a, tiered); err != nil || len(a.changes) != 1 || a.changes[0].Value != fmt.Sprint(offset) {
 		t.Errorf("changes %v, error %v", a.changes, err)
 	}
 }

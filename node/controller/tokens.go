@@ -81,10 +81,11 @@ func (s *State) createToken(r *kmsg.CreateDelegationTokenRequest, in Input) Deci
 	for _, p := range r.Renewers {
 		token.Renewers = append(token.Renewers, p.PrincipalType+":"+p.PrincipalName)
 	}
+	notUser := func(p kmsg.CreateDelegationTokenRequestRenewer) bool { return p.PrincipalType != "User" }
 	switch {
 	case token.Owner != token.Requester && in.Caller.Authorize(acl.CreateTokens, acl.User(token.Owner)) != 0:
 		resp.ErrorCode = kerr.DelegationTokenAuthorizationFailed.Code
-	case resp.PrincipalType != "User" || slices.ContainsFunc(r.Renewers, func(p kmsg.CreateDelegationTokenRequestRenewer) bool { return p.PrincipalType != "User" }):
+	case resp.PrincipalType != "User" || slices.ContainsFunc(r.Renewers, notUser):
 		resp.ErrorCode = kerr.InvalidPrincipalType.Code
 	case len(token.Owner) > maxTextBytes || slices.ContainsFunc(token.Renewers, func(p string) bool { return len(p) > maxTextBytes }):
 		resp.ErrorCode, resp.PrincipalName = kerr.InvalidRequest.Code, ""

@@ -30,7 +30,8 @@ func (w *world) doAs(user string, unixMs int64, req kmsg.Request) kmsg.Response 
 
 func TestTheLifeOfADelegationToken(t *testing.T) {
 	w := newTokenWorld(t)
-	create := &kmsg.CreateDelegationTokenRequest{MaxLifetimeMillis: 999, Renewers: []kmsg.CreateDelegationTokenRequestRenewer{{PrincipalType: "User", PrincipalName: "bob"}}}
+	renewers := []kmsg.CreateDelegationTokenRequestRenewer{{PrincipalType: "User", PrincipalName: "bob"}}
+	create := &kmsg.CreateDelegationTokenRequest{MaxLifetimeMillis: 999, Renewers: renewers}
 	token := w.doAs("alice", 1000, create).(*kmsg.CreateDelegationTokenResponse)
 	if token.ErrorCode != 0 || token.PrincipalName != "alice" || token.ExpiryTimestamp != 1100 || token.MaxTimestamp != 1250 {
 		t.Fatalf("created %+v", token)
@@ -81,7 +82,8 @@ func TestTokensThatAreNotCreated(t *testing.T) {
 		other: kerr.DelegationTokenAuthorizationFailed, group: kerr.InvalidPrincipalType, {}: kerr.DelegationTokenAuthDisabled,
 	} {
 		w := newWorld(t, nil)
-		if got := kerr.ErrorForCode(w.doAs("alice", 0, req).(*kmsg.CreateDelegationTokenResponse).ErrorCode); got != want || w.state.image.NumDelegationTokens() > 0 {
+		got := kerr.ErrorForCode(w.doAs("alice", 0, req).(*kmsg.CreateDelegationTokenResponse).ErrorCode)
+		if got != want || w.state.image.NumDelegationTokens() > 0 {
 			t.Errorf("got %v, want %v and no token", got, want)
 		}
 	}

@@ -313,10 +313,14 @@ func (s *State) checkManual(partition int32, replicas []int32, factor int) *apiE
 		}
 	}
 	if len(replicas) != factor {
-		return failf(kerr.InvalidReplicaAssignment, "The manual partition assignment includes a partition with %d replica(s), but this is not consistent with previous partitions, which have %d replica(s).", len(replicas), factor)
+		return failf(kerr.InvalidReplicaAssignment,
+			"The manual partition assignment includes a partition with %d replica(s), but this is not consistent with previous partitions, which have %d replica(s).",
+			len(replicas), factor)
 	}
 	if !slices.ContainsFunc(replicas, s.active) {
-		return failf(kerr.InvalidReplicaAssignment, "All brokers specified in the manual partition assignment for partition %d are fenced or in controlled shutdown.", partition)
+		return failf(kerr.InvalidReplicaAssignment,
+			"All brokers specified in the manual partition assignment for partition %d are fenced or in controlled shutdown.",
+			partition)
 	}
 	return nil
 }

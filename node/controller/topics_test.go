@@ -220,7 +220,11 @@ func TestDeleteTopics(t *testing.T) {
 		return req
 	}
 	req := byName("a", "twice", "twice", "nope")
-	req.Topics = append(req.Topics, kmsg.DeleteTopicsRequestTopic{TopicID: b.ID}, kmsg.DeleteTopicsRequestTopic{TopicID: meta.UUID{5}}, kmsg.DeleteTopicsRequestTopic{})
+	req.Topics = append(req.Topics,
+		kmsg.DeleteTopicsRequestTopic{TopicID: b.ID},
+		kmsg.DeleteTopicsRequestTopic{TopicID: meta.UUID{5}},
+		kmsg.DeleteTopicsRequestTopic{},
+	)
 	var got []error
 	for _, x := range w.do(req).(*kmsg.DeleteTopicsResponse).Topics {
 		got = append(got, kerr.ErrorForCode(x.ErrorCode))
@@ -307,7 +311,8 @@ func TestATopicCannotExceedMaxPartitions(t *testing.T) {
 	w := newWorld(t, nil)
 	w.start(1)
 	last := *w.create("t", 1).Partitions[0].Record(w.state.image.Topic("t").ID, meta.MaxPartitions-2)
-	w.state.image = mustApply(w.state.image, []meta.Record{{Version: 2, Body: &last}}) // add only partition MaxPartitions-2 to make the topic large; the skipped partitions stay nil and are not read
+	// Add only partition MaxPartitions-2 to make the topic large; the skipped partitions stay nil and are not read.
+	w.state.image = mustApply(w.state.image, []meta.Record{{Version: 2, Body: &last}})
 	for _, c := range []struct {
 		count int32
 		want  error
