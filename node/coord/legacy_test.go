@@ -19,7 +19,8 @@ func TestOffsetsAreLoadedFromOldMessageFormats(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	stored := [][]byte{recordtest.AppendMessage(nil, 0, commit(0)), batch, recordtest.AppendWrapper(nil, 1, record.Snappy, false, 0, []record.Record{commit(2), commit(3)})}
+	wrapper := recordtest.AppendWrapper(nil, 1, record.Snappy, false, 0, []record.Record{commit(2), commit(3)})
+	stored := [][]byte{recordtest.AppendMessage(nil, 0, commit(0)), batch, wrapper}
 	inBoth(t, func(w *world) {
 		for i := range stored { // each read returns the rest of the log, in mixed formats
 			w.log.batches, w.log.bases = append(w.log.batches, slices.Concat(stored[i:]...)), append(w.log.bases, int64(i))
