@@ -56,9 +56,18 @@ func TestOlderOffsetRecordsAreRead(t *testing.T) {
 		value []byte
 		want  Offset
 	}{
-		{golden(t, "0000", "0000000000000005", "0001 6d", "0000000000000009"), Offset{Offset: 5, LeaderEpoch: -1, Metadata: "m", CommitTimestampMs: 9, ExpireTimestampMs: -1}},
-		{golden(t, "0002", "0000000000000005", "0001 6d", "0000000000000009"), Offset{Offset: 5, LeaderEpoch: -1, Metadata: "m", CommitTimestampMs: 9, ExpireTimestampMs: -1}},
-		{golden(t, "0004", "0000000000000005", "00000003", "02 6d", "0000000000000009", "01 07 02 abcd"), Offset{Offset: 5, LeaderEpoch: 3, Metadata: "m", CommitTimestampMs: 9, ExpireTimestampMs: -1}},
+		{
+			golden(t, "0000", "0000000000000005", "0001 6d", "0000000000000009"),
+			Offset{Offset: 5, LeaderEpoch: -1, Metadata: "m", CommitTimestampMs: 9, ExpireTimestampMs: -1},
+		},
+		{
+			golden(t, "0002", "0000000000000005", "0001 6d", "0000000000000009"),
+			Offset{Offset: 5, LeaderEpoch: -1, Metadata: "m", CommitTimestampMs: 9, ExpireTimestampMs: -1},
+		},
+		{
+			golden(t, "0004", "0000000000000005", "00000003", "02 6d", "0000000000000009", "01 07 02 abcd"),
+			Offset{Offset: 5, LeaderEpoch: 3, Metadata: "m", CommitTimestampMs: 9, ExpireTimestampMs: -1},
+		},
 	} {
 		got, err := ParseOffset(c.value)
 		if err != nil || got != c.want {
@@ -139,7 +148,8 @@ func TestTransactionalOffsets(t *testing.T) {
 		}
 	}
 	fetch := func(stable bool) kmsg.OffsetFetchResponseGroupTopicPartition {
-		fx := s.Handle(Fetch{Ticket: 1, Group: "g", RequireStable: stable, Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: "t", Partitions: []int32{0}}}}, Now{})
+		topics := []kmsg.OffsetFetchRequestGroupTopic{{Topic: "t", Partitions: []int32{0}}}
+		fx := s.Handle(Fetch{Ticket: 1, Group: "g", RequireStable: stable, Topics: topics}, Now{})
 		return fx.Replies[0].Msg.(FetchReply).Group.Topics[0].Partitions[0]
 	}
 	put(0, -1, 1)
@@ -167,7 +177,10 @@ func TestTransactionalOffsets(t *testing.T) {
 
 func TestCodesAreKafkas(t *testing.T) {
 	got := []int16{codeIllegalGeneration, codeInconsistent, codeInvalidGroupID, codeUnknownMember, codeRebalanceInProgress, codeFencedInstance}
-	want := []int16{kerr.IllegalGeneration.Code, kerr.InconsistentGroupProtocol.Code, kerr.InvalidGroupID.Code, kerr.UnknownMemberID.Code, kerr.RebalanceInProgress.Code, kerr.FencedInstanceID.Code}
+	want := []int16{
+		kerr.IllegalGeneration.Code, kerr.InconsistentGroupProtocol.Code, kerr.InvalidGroupID.Code,
+		kerr.UnknownMemberID.Code, kerr.RebalanceInProgress.Code, kerr.FencedInstanceID.Code,
+	}
 	if d := cmp.Diff(want, got); d != "" {
 		t.Error(d)
 	}

@@ -306,7 +306,8 @@ func TestAClassicHeartbeatLeavesTheAssignmentToOtherMembers(t *testing.T) {
 	h.Beat(grouptest.BeatOf("a", 2))
 	joined = h.JoinClassic(joined.MemberID, nil)
 	heartbeat := func() string {
-		return replyText(h.Ask(group.Heartbeat{h.Ticket("heartbeat"), &kmsg.HeartbeatRequest{Group: "g", MemberID: joined.MemberID, Generation: joined.Generation}}))
+		req := &kmsg.HeartbeatRequest{Group: "g", MemberID: joined.MemberID, Generation: joined.Generation}
+		return replyText(h.Ask(group.Heartbeat{h.Ticket("heartbeat"), req}))
 	}
 	h.Publish(&meta.PartitionRecord{TopicID: meta.UUID{1}, PartitionID: 4, Replicas: []int32{1}, ISR: []int32{1}, Leader: 1})
 	if got := heartbeat(); got != "ok" {

@@ -72,7 +72,13 @@ func (h *host) Expiring(key group.TimerKey) {
 // running Shard has.
 func (h *host) CheckReplay() {
 	live := h.Shard.Dump()
-	for _, log := range [][]group.Record{h.Log, grouptest.Compact(h.Log, len(h.Log)), grouptest.Compact(h.Log, len(h.Log)/2), h.shuffled(grouptest.Compact(h.Log, len(h.Log)))} {
+	logs := [][]group.Record{
+		h.Log,
+		grouptest.Compact(h.Log, len(h.Log)),
+		grouptest.Compact(h.Log, len(h.Log)/2),
+		h.shuffled(grouptest.Compact(h.Log, len(h.Log))),
+	}
+	for _, log := range logs {
 		s := group.NewShard(h.Config, h.rand)
 		h.ReplayInto(s, log)
 		if got := s.Dump(); got != live {
@@ -167,7 +173,8 @@ func replyText(msg any) string {
 		for _, x := range m.Members {
 			ms = append(ms, fmt.Sprintf("%s/%s:%s", x.MemberID, group.Str(x.InstanceID), x.ProtocolMetadata))
 		}
-		return fmt.Sprintf("ok generation=%d protocol=%s leader=%s member=%s skip=%v members=%v", m.Generation, group.Str(m.Protocol), m.LeaderID, m.MemberID, m.SkipAssignment, ms)
+		return fmt.Sprintf("ok generation=%d protocol=%s leader=%s member=%s skip=%v members=%v",
+			m.Generation, group.Str(m.Protocol), m.LeaderID, m.MemberID, m.SkipAssignment, ms)
 	case *kmsg.SyncGroupResponse:
 		return fmt.Sprintf("%s protocol=%s assignment=%q", grouptest.ErrName(m.ErrorCode), group.Str(m.Protocol), m.MemberAssignment)
 	case *kmsg.HeartbeatResponse:
@@ -190,7 +197,8 @@ func replyText(msg any) string {
 		parts := []string{grouptest.ErrName(m.Group.ErrorCode)}
 		for _, t := range m.Group.Topics {
 			for _, p := range t.Partitions {
-				parts = append(parts, fmt.Sprintf("%s-%d:%d/%d/%q/%s", t.Topic, p.Partition, p.Offset, p.LeaderEpoch, *p.Metadata, grouptest.ErrName(p.ErrorCode)))
+				parts = append(parts, fmt.Sprintf("%s-%d:%d/%d/%q/%s",
+					t.Topic, p.Partition, p.Offset, p.LeaderEpoch, *p.Metadata, grouptest.ErrName(p.ErrorCode)))
 			}
 		}
 		return strings.Join(parts, " ")

@@ -61,7 +61,8 @@ func (s *Shard) measure(g *group) {
 
 // size estimates the memory of g without its offsets.
 func (g *group) size() int64 {
-	bytes := int64(groupBytes + len(g.id) + len(g.protocolType) + len(g.durable) + len(g.subscribed)*topicBytes + len(g.pendingJoin)*(memberBytes+g.longestPending))
+	pendingBytes := len(g.pendingJoin) * (memberBytes + g.longestPending)
+	bytes := int64(groupBytes + len(g.id) + len(g.protocolType) + len(g.durable) + len(g.subscribed)*topicBytes + pendingBytes)
 	for _, m := range g.members {
 		bytes += m.bytes()
 	}

@@ -20,7 +20,8 @@ func TestReplayToleratesWhatCompactionLeaves(t *testing.T) {
 	if h.Shard.Unserved != 2 {
 		t.Errorf("unserved: %d", h.Shard.Unserved)
 	}
-	if got, want := h.Shard.Dump(), "offset \"only offsets\" \"t\" 0: 4 epoch -1 metadata \"\" committed 0 expires -1 topic 00000000000000000000000000000000\n"; got != want {
+	want := "offset \"only offsets\" \"t\" 0: 4 epoch -1 metadata \"\" committed 0 expires -1 topic 00000000000000000000000000000000\n"
+	if got := h.Shard.Dump(); got != want {
 		t.Errorf("state is %q, want %q", got, want)
 	}
 }

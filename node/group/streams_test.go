@@ -110,7 +110,9 @@ func TestInternalTopicsFollowTheirSources(t *testing.T) {
 		return subtopology{
 			SubtopologyID: id, SourceTopics: []string{source}, RepartitionSinkTopics: []string{writes},
 			RepartitionSourceTopics: []kmsg.TopicInfo{{Topic: reads}}, StateChangelogTopics: []kmsg.TopicInfo{{Topic: "store" + id, ReplicationFactor: 2}},
-			CopartitionGroups: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopologyCopartitionGroup{{SourceTopics: []int16{0}, RepartitionSourceTopics: []int16{0}}},
+			CopartitionGroups: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopologyCopartitionGroup{
+				{SourceTopics: []int16{0}, RepartitionSourceTopics: []int16{0}},
+			},
 		}
 	}
 	a := h.Thread("a", nil)

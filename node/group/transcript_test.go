@@ -174,7 +174,11 @@ func (h *host) joinRequest(g string, a args) *kmsg.JoinGroupRequest {
 
 func (h *host) syncRequest(g string, a args) *kmsg.SyncGroupRequest {
 	req := kmsg.NewPtrSyncGroupRequest()
-	req.Group, req.Version, req.MemberID, req.Generation, req.InstanceID = g, int16(a.num("version", 5)), h.resolve(a["member"]), int32(a.num("generation", 1)), a.ptr("instance")
+	req.Group = g
+	req.Version = int16(a.num("version", 5))
+	req.MemberID = h.resolve(a["member"])
+	req.Generation = int32(a.num("generation", 1))
+	req.InstanceID = a.ptr("instance")
 	typ, proto := a.str("type", "consumer"), a.str("protocol", "range")
 	req.ProtocolType, req.Protocol = &typ, &proto
 	if v, ok := a["assign"]; ok {
@@ -205,7 +209,11 @@ func (h *host) leaveRequest(g string, a args) *kmsg.LeaveGroupRequest {
 
 func (h *host) commitRequest(g string, a args) *kmsg.OffsetCommitRequest {
 	req := kmsg.NewPtrOffsetCommitRequest()
-	req.Group, req.Version, req.MemberID, req.Generation, req.InstanceID = g, int16(a.num("version", 9)), h.resolve(a["member"]), int32(a.num("generation", -1)), a.ptr("instance")
+	req.Group = g
+	req.Version = int16(a.num("version", 9))
+	req.MemberID = h.resolve(a["member"])
+	req.Generation = int32(a.num("generation", -1))
+	req.InstanceID = a.ptr("instance")
 	req.RetentionTimeMillis = int64(a.num("retention", -1))
 	t := kmsg.NewOffsetCommitRequestTopic()
 	t.Topic = a.str("topic", "t")
