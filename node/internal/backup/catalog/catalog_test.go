@@ -51,7 +51,8 @@ func TestTheDocumentedFormatIsRead(t *testing.T) {
 	want := &Catalog{
 		Sequence: 9, Series: 5, KeepMs: 1000, Retention: Retention{-1, -1, true, false}, Packs: []Pack{{ID: 1, Name: PackName{5, 9, 6}, Bytes: 70}},
 		Topics: []Topic{{ID: [16]byte{15: 1}, Name: "a", Replicas: 3, Partitions: []Partition{{
-			Start: 10, Cut: Cut{14, 12, []int64{77}}, Extents: []Extent{{Base: 10, End: 14, Pack: 1, MaxTimestamp: 99, Bytes: 70, CRC: 2, LastCRC: 3, LastEpoch: 8}},
+			Start: 10, Cut: Cut{14, 12, []int64{77}},
+			Extents: []Extent{{Base: 10, End: 14, Pack: 1, MaxTimestamp: 99, Bytes: 70, CRC: 2, LastCRC: 3, LastEpoch: 8}},
 		}}}},
 	}
 	got, err := Decode(frame(1, body))
