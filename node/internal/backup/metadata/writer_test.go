@@ -37,7 +37,8 @@ func withBroker(t *testing.T, seed uint64, fn func(b *broker)) {
 	err := sched.Main(seed, func(tk *task.T) {
 		rt := tk.Runtime().(*sched.Runtime)
 		b := &broker{T: t, task: tk, store: simstore.New(rt.Scheduler()), image: meta.Empty()}
-		b.apply(meta.InstanceIDRecord("instance").Body, &meta.RegisterBrokerRecord{BrokerID: 1}, &meta.TopicRecord{Name: meta.OffsetsTopic, TopicID: meta.UUID{1}},
+		b.apply(meta.InstanceIDRecord("instance").Body, &meta.RegisterBrokerRecord{BrokerID: 1},
+			&meta.TopicRecord{Name: meta.OffsetsTopic, TopicID: meta.UUID{1}},
 			&meta.PartitionRecord{TopicID: meta.UUID{1}, Replicas: []int32{1}, ISR: []int32{1}, Leader: 1})
 		image := func() *meta.Image { return b.image }
 		guard := bucket.NewGuard(bucket.Env{
