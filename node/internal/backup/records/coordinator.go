@@ -34,8 +34,8 @@ const (
 	behindFor = task.Timeout(30 * time.Second)
 	// absentFor is how long an absent broker is expected to return with a release that cannot read layers.
 	absentFor = task.Timeout(time.Hour)
-	// maxSetbacks is the number of backups without a cut after which rewrites are given up, unless a backlog is the cause.
-	maxSetbacks = 3
+	// maxFailedCuts is the number of backups without a cut after which rewrites are given up, unless a backlog is the cause.
+	maxFailedCuts = 3
 )
 
 var (
@@ -62,8 +62,8 @@ type Coordinator struct {
 	behindSince clock.Instant
 	// failures counts the consecutive backups that stored no new cut.
 	failures int
-	// setbacks counts those among them that had another cause than a backlog.
-	setbacks int
+	// failedCuts counts those among them that had another cause than a backlog.
+	failedCuts int
 	// completeUntil is the time until which catalogs are stored without layers.
 	completeUntil clock.Instant
 	// asked counts the brokers that were asked to be the deputy.
@@ -82,7 +82,7 @@ func (c *Coordinator) Run(t *task.T) {
 	c.agent.stored.Store(&storedCut{at: t.Now()})
 	for began, err := t.Now(), error(nil); !t.Stopping(); {
 		seen, enabled, due := c.duty.changed.Generation(), c.env.Enabled(), began.Add(c.pauseAfter(err))
-		switch writer, coordinates := c.duty.mandate(t.Now()); {
+		switch writer, coordinates := c.duty.coordinatesFor(t.Now()); {
 		case !enabled || !coordinates:
 			c.duty.changed.Wait(t, seen, c.standBy(t, enabled))
 		case c.keeper == nil:
@@ -186,7 +186,7 @@ func (c *Coordinator) backUp(t *task.T, owner catalog.Owner, check bool) error {
 	var last *cut
 	for attempt := 0; attempt < cutAttempts && (last == nil || last.retriable()); attempt++ {
 		awake := t.Sleep(t.Now().Add(time.Duration(attempt) * firstPause / 10))
-		writer, coordinates := c.duty.mandate(t.Now())
+		writer, coordinates := c.duty.coordinatesFor(t.Now())
 		if !awake || !coordinates {
 			c.keeper.planner, c.keeper.loaded = nil, false
 			return nil
@@ -229,14 +229,14 @@ func (c *Coordinator) settle(t *task.T, last *cut) []plan.Sample {
 	if last.err == nil {
 		_, ends, _ := last.txnSamples()
 		p.Settle(last.samples, last.offsetsTopic(), last.takenMs)
-		p.Excluded, c.setbacks = &plan.Excluded{From: ends}, 0
+		p.Excluded, c.failedCuts = &plan.Excluded{From: ends}, 0
 		return last.samples
 	}
 	// A long rewrite leaves a backlog, so it must outlast the cuts that fail for that reason. But the stored catalog
 	// gets no new records of its partition meanwhile, so it is given up if the cuts keep failing for another.
 	if last.err != errBacklog {
-		c.setbacks++
-		if c.setbacks >= maxSetbacks {
+		c.failedCuts++
+		if c.failedCuts >= maxFailedCuts {
 			p.UndoRewrites()
 		}
 	}

@@ -63,8 +63,8 @@ func (d *duty) init(env *Env) {
 	d.ended.Init(rt, &outcome{})
 }
 
-// mandate reports whether this broker coordinates, and returns the Writer on whose behalf it does.
-func (d *duty) mandate(now clock.Instant) (writer int32, ok bool) {
+// coordinatesFor reports whether this broker coordinates, and returns the Writer on whose behalf it does.
+func (d *duty) coordinatesFor(now clock.Instant) (writer int32, ok bool) {
 	writer, a := bucket.Writer(d.env.Image()), d.appointed.Load()
 	return writer, writer == d.env.Self || writer == a.by && now < a.until
 }
@@ -80,7 +80,7 @@ func (d *duty) probe(t *task.T, until clock.Instant) error {
 
 // accept carries out stepAppoint.
 func (d *duty) accept(t *task.T, req *request) (err error) {
-	_, serving := d.mandate(t.Now())
+	_, serving := d.coordinatesFor(t.Now())
 	switch {
 	case req.limitMs == 0:
 	case !d.env.Enabled():
@@ -104,7 +104,7 @@ func (a *Agent) demand(t *task.T, kind step) error {
 	if deputy := d.deputy.Load(); deputy != nil {
 		_, err := a.call(t, *deputy, request{step: kind})
 		return err
-	} else if _, ok := d.mandate(t.Now()); !ok || !a.env.Enabled() {
+	} else if _, ok := d.coordinatesFor(t.Now()); !ok || !a.env.Enabled() {
 		return fmt.Errorf("broker %d does not coordinate a backup", a.env.Self)
 	}
 	wanted := d.begun.Load() + 1

@@ -27,7 +27,7 @@ type watchedStore struct {
 func (s *watchedStore) guarded() objstore.Store { return s.duty.env.Guard.Store() }
 
 // probe waits for a probe for at most the given time. The probe runs on, in case the store is merely slow.
-func (s *watchedStore) probe(t *task.T, patience time.Duration) error {
+func (s *watchedStore) probe(t *task.T, timeout time.Duration) error {
 	var err error
 	began, until, done := t.Now(), bucket.Deadline(t, 0), task.NewEvent(t.Runtime(), "records.probed")
 	s.duty.env.Tasks.Go("backup probe", func(t *task.T) {
@@ -37,7 +37,7 @@ func (s *watchedStore) probe(t *task.T, patience time.Duration) error {
 		}
 		done.Set()
 	})
-	done.Wait(t, began.Add(patience))
+	done.Wait(t, began.Add(timeout))
 	if !done.IsSet() || err != nil && t.Now() >= until {
 		return errHangs
 	}

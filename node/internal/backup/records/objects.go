@@ -48,7 +48,8 @@ func ReadCatalogs(t *task.T, s objstore.Store) (Catalogs, error) {
 }
 
 func readListed(t *task.T, s objstore.Store) (found Catalogs, err error) {
-	listing, err := objstore.ListAll(t, s, catalog.LatestKey, bucket.RequestTimeout.In(t.Runtime())) // one listing also finds the copies, because their keys begin with LatestKey
+	// One listing also finds the copies, because their keys begin with LatestKey.
+	listing, err := objstore.ListAll(t, s, catalog.LatestKey, bucket.RequestTimeout.In(t.Runtime()))
 	if err != nil {
 		return found, err
 	}
