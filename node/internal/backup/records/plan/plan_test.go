@@ -155,7 +155,8 @@ func TestARewriteWaitsForALaterCut(t *testing.T) {
 	c := newCluster(0, 1000)
 	c.backUp(10, 0)
 	c.samples[0].CleanerOffset, c.samples[0].Bytes = 10, recordBytes
-	c.Apply(c.jobs(), []Result{{Outcome: Overtaken, Extents: []catalog.Extent{{End: 10, Pack: 1, Bytes: recordBytes}}}}, []catalog.Pack{{ID: 1, Bytes: recordBytes}}, c.nowMs)
+	overtaken := []Result{{Outcome: Overtaken, Extents: []catalog.Extent{{End: 10, Pack: 1, Bytes: recordBytes}}}}
+	c.Apply(c.jobs(), overtaken, []catalog.Pack{{ID: 1, Bytes: recordBytes}}, c.nowMs)
 	c.Finish(c.nowMs)
 	stored := c.Storable()
 	if e := stored.Topics[0].Partitions[0].Extents; len(e) != 1 || e[0].Bytes != 10*recordBytes || len(ExpiredPacks(stored, c.nowMs)) > 0 {

@@ -133,7 +133,8 @@ func (p *Planner) setAside(k Key, r *Result, nowMs int64) Lost {
 	if b.Cut.Offset > from {
 		b.Cut = catalog.Cut{Offset: from, Stable: min(b.Cut.Stable, from)}
 	}
-	if p.Catalog.Topics[p.current[k.Topic]].Retention.Compacts { // compaction may have dropped older values of the lost records' keys, so copy the remaining extents again
+	// Compaction may have dropped older values of the lost records' keys, so copy the remaining extents again.
+	if p.Catalog.Topics[p.current[k.Topic]].Retention.Compacts {
 		markStale(b.Extents)
 	}
 	b.Start = min(b.Start, from)
