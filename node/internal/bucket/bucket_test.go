@@ -116,7 +116,11 @@ func TestBrokersShareTheirPrefixAndAreThenSilent(t *testing.T) {
 }
 
 func TestAnotherClusterWritesNothing(t *testing.T) {
-	for why, other := range map[string]bucket.Owner{`whose ID is "one"`: {ClusterID: "two", InstanceID: "b"}, "same cluster ID": {ClusterID: "one", InstanceID: "b"}} {
+	others := map[string]bucket.Owner{
+		`whose ID is "one"`: {ClusterID: "two", InstanceID: "b"},
+		"same cluster ID":   {ClusterID: "one", InstanceID: "b"},
+	}
+	for why, other := range others {
 		inWorld(t, 1, func(w *world) {
 			w.start(first, 1)
 			puts := w.store.Counts(simstore.All).Puts

@@ -48,7 +48,8 @@ func foreignError(owner, self Owner) error {
 	case owner.ClusterID == self.ClusterID && owner.RestoreID != "" && self.RestoreID == "":
 		return fmt.Errorf("%w: a controller was formatted instead of restored; empty the new directories and restore every node", ErrForeign)
 	case owner.ClusterID == self.ClusterID:
-		return fmt.Errorf("%w with the same cluster ID %q but other metadata, as after formatting all nodes anew or recovering the quorum without this node", ErrForeign, owner.ClusterID)
+		return fmt.Errorf("%w with the same cluster ID %q but other metadata, as after formatting all nodes anew or recovering the quorum without this node",
+			ErrForeign, owner.ClusterID)
 	case owner.RestoreID != "":
 		return fmt.Errorf("%w: it was restored as cluster %q", ErrForeign, owner.ClusterID)
 	}

@@ -29,7 +29,7 @@ type Patience struct {
 // Retrier repeats the failed requests of one piece of work. Once it has given up, it fails all later requests, so
 // that the wait does not multiply.
 type Retrier struct {
-	patience Patience
+	policy Patience
 
 	mu       task.Mutex
 	answered bool // a request has had a definite answer
@@ -42,7 +42,7 @@ type Retrier struct {
 
 // NewRetrier returns a Retrier that has seen no request.
 func NewRetrier(rt task.Runtime, p Patience) *Retrier {
-	r := &Retrier{patience: p}
+	r := &Retrier{policy: p}
 	r.mu.Init(rt, "bucket.Retrier")
 	return r
 }
@@ -91,11 +91,11 @@ func (r *Retrier) do(t *task.T, bytes int64, request func(until clock.Instant) e
 			return err
 		}
 		err = request(Deadline(t, bytes))
-		refused, limit = refused || IsRefusal(err), min(limit, t.Now().Add(r.patience.Outage))
+		refused, limit = refused || IsRefusal(err), min(limit, t.Now().Add(r.policy.Outage))
 		until := r.retryUntil(t.Now(), err, refused, limit)
 		switch {
 		case t.Now() >= limit && !isAnswer(err):
-			return r.GiveUp(fmt.Errorf("the object store has failed for %v: %v; %s", r.patience.Outage, err, r.patience.Remedy))
+			return r.GiveUp(fmt.Errorf("the object store has failed for %v: %v; %s", r.policy.Outage, err, r.policy.Remedy))
 		case t.Now() >= until:
 			return err
 		case failed > 1:
@@ -124,7 +124,7 @@ func (r *Retrier) retryUntil(now clock.Instant, err error, refused bool, limit c
 	case !r.answered: // the settings are probably wrong
 		return now
 	case r.refusedUntil == 0:
-		r.refusedUntil = now.Add(r.patience.Refusal)
+		r.refusedUntil = now.Add(r.policy.Refusal)
 	}
 	return min(r.refusedUntil, limit)
 }
@@ -137,8 +137,8 @@ func (r *Retrier) notify(t *task.T, cause error, until clock.Instant) {
 		r.nextNotice = t.Deadline(noticeEvery)
 	}
 	r.mu.Unlock()
-	if due && r.patience.Waiting != nil {
-		r.patience.Waiting(cause, until.Sub(now))
+	if due && r.policy.Waiting != nil {
+		r.policy.Waiting(cause, until.Sub(now))
 	}
 }
 
