@@ -50,7 +50,8 @@ func ruleFor(kind string) rule {
 	// stuck.
 	case "leader-elected", "leader-recovered", "log-cut", "log-truncated", "log-stray", "index-rebuilt", "foreign-file", "log-repaired",
 		"dead-letter-incomplete", "cleanup-pause-cut-short",
-		"records-set-aside", "listener-warning", "setting-not-applied", "dead-letters-dropped", "share-state-lost", "mirror-transaction-aborted", "mirror-input-gone",
+		"records-set-aside", "listener-warning", "setting-not-applied", "dead-letters-dropped", "share-state-lost",
+		"mirror-transaction-aborted", "mirror-input-gone",
 		"group-record-skipped", "txn-record-skipped", "share-state-record-skipped":
 		return rule{counting: never}
 	// These events begin a state that the health report already shows while it lasts.
@@ -62,7 +63,10 @@ func ruleFor(kind string) rule {
 	case "log-diverged", "empty-epoch-diverged", "log-out-of-range", "copy-diverged":
 		return rule{counting: always, attempts: 10, silence: minSilence, remedy: checkReplica}
 	case "quorum-diverged", "quorum-voter-updated", "quorum-quorum-lost":
-		return rule{counting: always, attempts: 10, silence: minSilence, remedy: "Check the network between the controllers, and that no two processes have the same node.id."}
+		return rule{
+			counting: always, attempts: 10, silence: minSilence,
+			remedy: "Check the network between the controllers, and that no two processes have the same node.id.",
+		}
 	case "isr-proposal-failed":
 		return rule{counting: always, attempts: 10, remedy: checkController}
 
@@ -83,7 +87,8 @@ func ruleFor(kind string) rule {
 		return rule{remedy: "Start the partition's other replicas. If none has the records, see: seedlog log repair --help."}
 	case "dir-offline":
 		return rule{counting: never, remedy: "Repair or replace the disk, or remove it from log.dirs, and restart the node."}
-	case "checkpoint-failed", "metadata-history-failed", "compaction-failed", "move-failed", "group-load-delayed", "txn-load-delayed", "share-state-load-delayed":
+	case "checkpoint-failed", "metadata-history-failed", "compaction-failed", "move-failed",
+		"group-load-delayed", "txn-load-delayed", "share-state-load-delayed":
 		return rule{remedy: checkDisk}
 	case "retention-failed":
 		return rule{counting: never, remedy: checkDisk}

@@ -102,7 +102,13 @@ func TestAnyRepeatedWarningIsReportedUntilItStops(t *testing.T) {
 
 func TestClientsAndShortOutagesAreNotReported(t *testing.T) {
 	simulate(t, func(w *world) {
-		for _, e := range []event.Event{event.RequestMalformed{}, event.ConnectionClosed{Bad: true}, event.AcceptFailed{Remote: "client:1"}, failure{name: "leader-elected"}} {
+		harmless := []event.Event{
+			event.RequestMalformed{},
+			event.ConnectionClosed{Bad: true},
+			event.AcceptFailed{Remote: "client:1"},
+			failure{name: "leader-elected"},
+		}
+		for _, e := range harmless {
 			w.fail(e, 60, time.Second)
 			w.expect(e.Name(), 0)
 		}
@@ -165,7 +171,8 @@ func TestLeaderKeepsAReportUntilItIsWithdrawnOrOld(t *testing.T) {
 			want       int
 		}{{1, 1, 0, 1}, {1, 1, 0, 1}, {1, 2, 0, 2}, {0, 2, 0, 1}, {1, 1, reportTTL, 0}} {
 			own = health.Report{Node: 2, Stuck: make([]health.Condition, step.conditions)}
-			req := kmsg.FetchRequest{Topics: []kmsg.FetchRequestTopic{{Partitions: []kmsg.FetchRequestTopicPartition{{ReplicaDirectoryID: [16]byte{step.directory}}}}}}
+			partitions := []kmsg.FetchRequestTopicPartition{{ReplicaDirectoryID: [16]byte{step.directory}}}
+			req := kmsg.FetchRequest{Topics: []kmsg.FetchRequestTopic{{Partitions: partitions}}}
 			follower.Send(&req.UnknownTags)
 			leader.Receive(&req)
 			w.wait(sendInterval + step.silence)
