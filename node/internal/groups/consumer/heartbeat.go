@@ -84,7 +84,8 @@ func (c *Change) Heartbeat(id string, from Client, req *kmsg.ConsumerGroupHeartb
 	if full || !maps.Equal(before, m.Assigned) {
 		resp.Assignment = new(kmsg.ConsumerGroupHeartbeatResponseAssignment)
 		for _, t := range membership.ByTopic(m.Assigned) {
-			resp.Assignment.Topics = append(resp.Assignment.Topics, kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: t.TopicID, Partitions: t.Partitions})
+			topic := kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: t.TopicID, Partitions: t.Partitions}
+			resp.Assignment.Topics = append(resp.Assignment.Topics, topic)
 		}
 	}
 	return resp, nil

@@ -35,10 +35,13 @@ func (c *Change) Create(generation int32, members []ClassicMember) *membership.E
 		var a kmsg.ConsumerMemberAssignment
 		owned, ok := m.Subscription.readEmbedded(c.env.Image)
 		if !ok || len(m.Assignment) > 0 && a.ReadFrom(m.Assignment) != nil {
-			return membership.Errorf(kerr.GroupIDNotFound, "Classic group %s cannot be upgraded: the subscription or assignment of member %s is malformed.", c.ID, m.ID)
+			return membership.Errorf(kerr.GroupIDNotFound, "Classic group %s cannot be upgraded: the subscription or assignment of member %s is malformed.",
+				c.ID, m.ID)
 		}
 		if len(a.UserData) > 0 {
-			return membership.Errorf(kerr.GroupIDNotFound, "Classic group %s cannot be upgraded: its assignor sends user data. Switch to a built-in assignor first.", c.ID)
+			return membership.Errorf(kerr.GroupIDNotFound,
+				"Classic group %s cannot be upgraded: its assignor sends user data. Switch to a built-in assignor first.",
+				c.ID)
 		}
 		assigned := partitions{}
 		for _, t := range a.Topics {
