@@ -38,7 +38,11 @@ func (h *Host) Beat(req *kmsg.ConsumerGroupHeartbeatRequest) *kmsg.ConsumerGroup
 
 // JoinClassic sends a JoinGroup. It returns nil if the response is delayed.
 func (h *Host) JoinClassic(member string, instance *string, owned ...int32) *kmsg.JoinGroupResponse {
-	sub := kmsg.ConsumerMemberMetadata{Version: 1, Topics: []string{"t"}, OwnedPartitions: []kmsg.ConsumerMemberMetadataOwnedPartition{{Topic: "t", Partitions: owned}}}
+	sub := kmsg.ConsumerMemberMetadata{
+		Version:         1,
+		Topics:          []string{"t"},
+		OwnedPartitions: []kmsg.ConsumerMemberMetadataOwnedPartition{{Topic: "t", Partitions: owned}},
+	}
 	r, _ := h.Ask(group.Join{Ticket: h.Ticket("join"), Req: &kmsg.JoinGroupRequest{
 		Version: 3, Group: "g", MemberID: member, InstanceID: instance, SessionTimeoutMillis: 30_000, RebalanceTimeoutMillis: 10_000,
 		ProtocolType: "consumer", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: sub.AppendTo(nil)}},

@@ -81,7 +81,8 @@ func (h *ShareHost) Restart() {
 // response. The group must describe the member with that epoch.
 func (h *ShareHost) Heartbeat(member string, epoch int32) *kmsg.ShareGroupHeartbeatResponse {
 	k := h.Ticket("heartbeat")
-	h.Do(group.ShareHeartbeat{Ticket: k, Req: &kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: "g", MemberID: member, MemberEpoch: epoch, SubscribedTopicNames: []string{"t"}}})
+	req := &kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: "g", MemberID: member, MemberEpoch: epoch, SubscribedTopicNames: []string{"t"}}
+	h.Do(group.ShareHeartbeat{Ticket: k, Req: req})
 	r := h.Replies[k].(*kmsg.ShareGroupHeartbeatResponse)
 	h.epochs[member] = max(r.MemberEpoch, 0)
 	if r.MemberEpoch > 0 {

@@ -43,7 +43,8 @@ func (m *StreamThread) Request() *kmsg.StreamsGroupHeartbeatRequest {
 			{SubtopologyID: "0", SourceTopics: []string{"t"}, StateChangelogTopics: []kmsg.TopicInfo{{Topic: "log"}}},
 		}}
 	} else {
-		req.ActiveTasks, req.StandbyTasks = []kmsg.TaskIDs{{SubtopologyID: "0", Partitions: m.Active}}, []kmsg.TaskIDs{{SubtopologyID: "0", Partitions: m.Standby}}
+		req.ActiveTasks = []kmsg.TaskIDs{{SubtopologyID: "0", Partitions: m.Active}}
+		req.StandbyTasks = []kmsg.TaskIDs{{SubtopologyID: "0", Partitions: m.Standby}}
 	}
 	return req
 }
