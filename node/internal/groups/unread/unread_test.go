@@ -35,7 +35,8 @@ func TestAGroupIsNamedOnceForEachTopic(t *testing.T) {
 	for _, text := range g.Texts() {
 		texts = append(texts, text)
 	}
-	if len(texts) != 2 || !strings.HasPrefix(texts[0], `group "billing" cannot read offsets 10 to 119 of partition 0, `) || !strings.Contains(texts[1], "42 more") {
+	wantPrefix := `group "billing" cannot read offsets 10 to 119 of partition 0, `
+	if len(texts) != 2 || !strings.HasPrefix(texts[0], wantPrefix) || !strings.Contains(texts[1], "42 more") {
 		t.Error(texts)
 	}
 }
