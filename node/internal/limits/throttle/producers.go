@@ -244,5 +244,6 @@ func (e producersFull) Fields(f *event.Fields) {
 		client = "no client has created many producers through this broker since it started"
 	}
 	f.Str("detail", fmt.Sprintf("%d of %d entries of producer state are in use; %s", e.entries, e.limit, client))
-	f.Str("remedy", "New producers are throttled near the limit. Make the client reuse its producers, lower producer.id.expiration.ms, or raise producer.state.max.entries.")
+	f.Str("remedy",
+		"New producers are throttled near the limit. Make the client reuse its producers, lower producer.id.expiration.ms, or raise producer.state.max.entries.")
 }
