@@ -160,7 +160,8 @@ func (a *attempt) nameLaggards(t *task.T) {
 	others = filter(others, func(l *link.Link) bool { return slices.ContainsFunc(all.partitions(l), lags) })
 	if len(others) > 0 {
 		for _, l := range read {
-			a.add(l, mirror.Findings{Omissions: []string{"the groups' output may be missing from the mirrors " + someNames(link.Names(others)) + ", which have not caught up"}})
+			omission := "the groups' output may be missing from the mirrors " + someNames(link.Names(others)) + ", which have not caught up"
+			a.add(l, mirror.Findings{Omissions: []string{omission}})
 		}
 	}
 }

@@ -110,17 +110,23 @@ func (f *groupFindings) note(id string, r storeResult) {
 		return
 	}
 	for _, topic := range distinct(r.Behind) {
-		reason := fmt.Sprintf("group %.100q is behind its offsets in the source, but is in use on this cluster: stop its members here, or delete it if it has another type", id)
+		reason := fmt.Sprintf(
+			"group %.100q is behind its offsets in the source, but is in use on this cluster: stop its members here, or delete it if it has another type",
+			id)
 		f.wait(topic, reason)
 		f.add(topic, mirror.Findings{Blockers: []string{reason}})
 	}
 	for _, topic := range distinct(r.Ahead) {
 		// A group that has moved here early looks the same as one whose ID was used for a trial.
-		note := fmt.Sprintf("group %.100q is further on this cluster than in the source, and continues from its offsets here; if a trial has committed them, move the group back", id)
+		note := fmt.Sprintf(
+			"group %.100q is further on this cluster than in the source, and continues from its offsets here; if a trial has committed them, move the group back",
+			id)
 		f.add(topic, mirror.Findings{Notes: []string{note}})
 	}
 	for _, topic := range distinct(r.repeats) {
-		f.omit(topic, "share group %.100q has finished records beyond its start offset, and will get them again unless the source grants Read on __share_group_state", id)
+		f.omit(topic,
+			"share group %.100q has finished records beyond its start offset, and will get them again unless the source grants Read on __share_group_state",
+			id)
 	}
 }
 
@@ -139,8 +145,11 @@ func merge(f, more mirror.Findings) mirror.Findings {
 		return list
 	}
 	return mirror.Findings{
-		Blockers: add(f.Blockers, more.Blockers), Omissions: add(f.Omissions, more.Omissions), Notes: add(f.Notes, more.Notes), Groups: add(f.Groups, more.Groups),
-		Skips: add(f.Skips, more.Skips),
+		Blockers:  add(f.Blockers, more.Blockers),
+		Omissions: add(f.Omissions, more.Omissions),
+		Notes:     add(f.Notes, more.Notes),
+		Groups:    add(f.Groups, more.Groups),
+		Skips:     add(f.Skips, more.Skips),
 	}
 }
 

@@ -114,7 +114,9 @@ func (o *offsetCopier) copyPeriodic(t *task.T, until clock.Instant) (problems []
 	behind, err := o.release(t, until)
 	if len(o.held) > 0 && t.Now().Sub(o.held[0].at) > 2*o.source.OffsetsInterval {
 		age := t.Now().Sub(o.held[0].at).Round(time.Second)
-		report(age < heldMax.In(t.Runtime()) || o.copyingFirst(behind), fmt.Sprintf("they have waited %v for the mirrors %s, which may lack the groups' output or have open transactions", age, someNames(behind)))
+		tolerable := age < heldMax.In(t.Runtime()) || o.copyingFirst(behind)
+		message := fmt.Sprintf("they have waited %v for the mirrors %s, which may lack the groups' output or have open transactions", age, someNames(behind))
+		report(tolerable, message)
 	}
 	if err != nil {
 		report(false, err.Error())

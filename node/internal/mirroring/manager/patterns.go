@@ -37,7 +37,8 @@ func (b *broker) skips(source, name string) *mirror.Error {
 	case image.Topic(name) != nil:
 		return link.Errorf(kerr.TopicAlreadyExists, "the topic is not mirrored, because this cluster has another topic of that name")
 	case strings.HasPrefix(name, "__"):
-		return link.Errorf(kerr.InvalidTopicException, "patterns skip names that begin with two underscores, which many tools use for internal topics: mirror it by name")
+		return link.Errorf(kerr.InvalidTopicException,
+			"patterns skip names that begin with two underscores, which many tools use for internal topics: mirror it by name")
 	}
 	return nil
 }

@@ -40,7 +40,8 @@ func (p *promoter) newAttempt(links []*link.Link, dryRun bool, until clock.Insta
 // check returns what a promotion would find.
 func (p *promoter) check(t *task.T, links []*link.Link, until clock.Instant) map[string]*mirror.Topic {
 	a := p.newAttempt(links, true, until)
-	a.run(t, a.identify, a.confirmLeaders, a.followSettings, a.readMirrors, a.compareEnds, func(t *task.T) { a.copyOffsets(t, a.mirrors, true) }, a.nameLaggards)
+	copyOffsets := func(t *task.T) { a.copyOffsets(t, a.mirrors, true) }
+	a.run(t, a.identify, a.confirmLeaders, a.followSettings, a.readMirrors, a.compareEnds, copyOffsets, a.nameLaggards)
 	return a.results
 }
 
@@ -54,11 +55,11 @@ func (p *promoter) try(t *task.T, links []*link.Link, refuseSkips bool, until cl
 	a, began := p.newAttempt(links, false, until), t.Now()
 	// Offsets are stored only for the mirrors that are about to be promoted. Those of running applications must wait for
 	// their output; see plan.Outputs.
-	var ripe []*link.Link
+	var quiet []*link.Link
 	copyOffsets := func(t *task.T) {
-		ripe = filter(a.mirrors, func(l *link.Link) bool { return p.isRipe(l, a.bounds[l.Name], began) })
-		a.copyOffsets(t, filter(a.mirrors, func(l *link.Link) bool { return !slices.Contains(ripe, l) }), true)
-		a.copyOffsets(t, ripe, false)
+		quiet = filter(a.mirrors, func(l *link.Link) bool { return p.isQuiet(l, a.bounds[l.Name], began) })
+		a.copyOffsets(t, filter(a.mirrors, func(l *link.Link) bool { return !slices.Contains(quiet, l) }), true)
+		a.copyOffsets(t, quiet, false)
 		if refuseSkips {
 			a.refuseSkips()
 		}
@@ -66,7 +67,7 @@ func (p *promoter) try(t *task.T, links []*link.Link, refuseSkips bool, until cl
 	// The source is read again at the end, because the last copy of group offsets can take a while.
 	a.run(t, a.identify, a.confirmLeaders, a.followSettings, a.readMirrors, a.compareEnds, copyOffsets, a.nameLaggards, a.compareEnds, a.confirmLeaders)
 	a.wait(func(l *link.Link) string {
-		if p.observe(a, l, began, t.Now()) < a.source.PromotionQuiet || !slices.Contains(ripe, l) {
+		if p.observe(a, l, began, t.Now()) < a.source.PromotionQuiet || !slices.Contains(quiet, l) {
 			return fmt.Sprintf("the source's end offsets and group offsets must stay unchanged for %v", a.source.PromotionQuiet)
 		}
 		return ""
@@ -104,7 +105,7 @@ func (p *promoter) awaitQuiet(t *task.T, links []*link.Link, until clock.Instant
 	t.Sleep(first)
 }
 
-func (p *promoter) isRipe(l *link.Link, bounds []plan.Bounds, at clock.Instant) bool {
+func (p *promoter) isQuiet(l *link.Link, bounds []plan.Bounds, at clock.Instant) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	q := p.quiet[l.ID]

@@ -168,7 +168,8 @@ func (m *Manager) Stats() mirror.Stats {
 	}
 	for _, l := range *m.links.Load() {
 		if l.State.ReadOnly() {
-			stats.Topics = append(stats.Topics, mirror.Topic{Name: l.Name, Source: l.Source, State: l.State, Failure: l.Describe().Failure, Partitions: m.describeLed(l)})
+			topic := mirror.Topic{Name: l.Name, Source: l.Source, State: l.State, Failure: l.Describe().Failure, Partitions: m.describeLed(l)}
+			stats.Topics = append(stats.Topics, topic)
 		}
 	}
 	return stats

@@ -125,7 +125,10 @@ func (c *call) readSource(t *task.T) (*plan.View, *mirror.Error) {
 }
 
 func (c *call) origin(v *plan.View) mirror.Pattern {
-	return mirror.Pattern{Source: c.Source, Pattern: c.Pattern, Exclude: c.Exclude, ReplicationFactor: c.ReplicationFactor, Configs: c.Configs, ClusterID: v.ClusterID}
+	return mirror.Pattern{
+		Source: c.Source, Pattern: c.Pattern, Exclude: c.Exclude,
+		ReplicationFactor: c.ReplicationFactor, Configs: c.Configs, ClusterID: v.ClusterID,
+	}
 }
 
 func (c *call) create(t *task.T) mirror.Response {
@@ -196,7 +199,8 @@ func (c *call) promote(t *task.T) {
 	}
 	for _, l := range links {
 		if l.State == mirror.Failed {
-			c.errs[l.Name] = link.Errorf(kerr.InvalidRequest, "the mirror has failed (%s): force the promotion, or delete it and create it again", l.Get(link.FailureSetting))
+			c.errs[l.Name] = link.Errorf(kerr.InvalidRequest, "the mirror has failed (%s): force the promotion, or delete it and create it again",
+				l.Get(link.FailureSetting))
 		} else if l.State != mirror.Mirroring {
 			c.errs[l.Name] = link.Errorf(kerr.InvalidRequest, "the mirror is %s: resume it, or force the promotion", l.State)
 		} else if c.source(l.Source) == nil {

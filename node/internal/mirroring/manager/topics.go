@@ -188,7 +188,8 @@ func (f *topicFollower) follow(t *task.T, v *plan.View, links []*link.Link, sett
 		if s.Failure != nil {
 			problems[l.Name] = f.problem("settings", l.Name, s.Failure.Detail)
 		} else if s.Hidden {
-			problems[l.Name] = f.notice("settings", l.Name, "the source does not grant DescribeConfigs: set cleanup.policy and the retention yourself, and list them in "+link.LocalSetting)
+			problems[l.Name] = f.notice("settings", l.Name,
+				"the source does not grant DescribeConfigs: set cleanup.policy and the retention yourself, and list them in "+link.LocalSetting)
 		}
 		if len(s.Changed(l)) > 0 || v.Restored(l) {
 			differing = append(differing, l)
