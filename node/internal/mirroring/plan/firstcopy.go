@@ -8,8 +8,8 @@ import (
 	"seedlog/node/mirror"
 )
 
-// patienceMinMs is the shortest time for which a first copy waits for its replica.
-const patienceMinMs = 10_000 //fixed: a pure core has no runtime
+// replicaWaitMinMs is the shortest time for which a first copy waits for its replica.
+const replicaWaitMinMs = 10_000 //fixed: a pure core has no runtime
 
 // Binds reports whether a mirror that ends at the given offset must read from the first copy's replica. As long as the
 // mirror obeys that, the first copy's time counts for [Freshness] like a time at which it was caught up.
@@ -41,7 +41,7 @@ func (d *Detour) Next(v *View, r Route, c meta.FirstCopy, createdMs, nowMs int64
 	}
 	p := &v.Topics[r.Topic].Partitions[r.Partition]
 	usable := slices.Contains(p.ISR, c.Replica) && v.Brokers[c.Replica] != ""
-	late := nowMs-d.sinceMs > max(d.sinceMs-createdMs, patienceMinMs)
+	late := nowMs-d.sinceMs > max(d.sinceMs-createdMs, replicaWaitMinMs)
 	gone := !slices.Contains(p.Replicas, c.Replica)
 	failing := !usable || d.tried
 	if gone || late && failing {
@@ -51,7 +51,8 @@ func (d *Detour) Next(v *View, r Route, c meta.FirstCopy, createdMs, nowMs int64
 	if usable {
 		return v.Brokers[c.Replica], nil
 	}
-	return "", Failf(mirror.Unreachable, "the first copy of this compacted partition waits for broker %d of the source, from which it has read so far", c.Replica)
+	return "", Failf(mirror.Unreachable, "the first copy of this compacted partition waits for broker %d of the source, from which it has read so far",
+		c.Replica)
 }
 
 // Restart decides whether a mirror should be replaced by an empty one, because a partition is outdated. It returns the

@@ -13,7 +13,8 @@ func (c *Copy) CheckInvariants(end, highWatermark int64) error {
 	for batches := record.NewBatches(c.Batches); batches.Next(); {
 		switch h := batches.Header(); {
 		case h.BaseOffset != next || h.NextOffset() > highWatermark:
-			return fmt.Errorf("the batch [%d, %d) does not begin at offset %d, or passes the source's high watermark %d", h.BaseOffset, h.NextOffset(), next, highWatermark)
+			return fmt.Errorf("the batch [%d, %d) does not begin at offset %d, or passes the source's high watermark %d",
+				h.BaseOffset, h.NextOffset(), next, highWatermark)
 		case h.LeaderEpoch != c.epoch:
 			return fmt.Errorf("the batch at offset %d has the leader epoch %d instead of %d", next, h.LeaderEpoch, c.epoch)
 		case h.Count == 0 && h.HasProducerID():

@@ -86,7 +86,10 @@ func TestTranslateKeepsOffsetsAndLeavesNoGap(t *testing.T) {
 		{"empty batch", [][]byte{record.AppendEmptyBatch(nil, record.Header{BaseOffset: 5, ProducerID: 4})}, "5-5/-1[]", true},
 		{"wide gap", [][]byte{full(1 << 33)}, "5-1073741828/-1[]", true},
 		{"start inside a batch", [][]byte{full(3), full(4, 5, 6), full(7)}, "5-6/-1[5 6] 7-7/-1[7]", false},
-		{"format 1", [][]byte{recordtest.AppendWrapper(nil, 1, record.Gzip, false, 1006, records(4, 5, 6)), recordtest.AppendMessage(nil, 1, records(7)[0])}, "5-6/-1[5 6] 7-7/-1[7]", false},
+		{"format 1", [][]byte{
+			recordtest.AppendWrapper(nil, 1, record.Gzip, false, 1006, records(4, 5, 6)),
+			recordtest.AppendMessage(nil, 1, records(7)[0]),
+		}, "5-6/-1[5 6] 7-7/-1[7]", false},
 		{"partial batch", [][]byte{full(5), full(6)[:70]}, "5-5/-1[5]", false},
 		{"damage after a batch", [][]byte{full(5), damaged}, "5-5/-1[5]", false},
 		{"above the high watermark", [][]byte{full(1 << 40)}, "", false},
@@ -177,7 +180,9 @@ func TestASurveyExposesALeaderThatIsCutOff(t *testing.T) {
 	view := func(leader, epoch int32) *View {
 		return NewView(&kmsg.MetadataResponse{
 			Version: 12, Brokers: []kmsg.MetadataResponseBroker{{NodeID: 1, Host: "a"}, {NodeID: 2, Host: "b"}},
-			Topics: []kmsg.MetadataResponseTopic{{Topic: new("t"), Partitions: []kmsg.MetadataResponseTopicPartition{{Leader: leader, LeaderEpoch: epoch, Replicas: []int32{1, 2}, ISR: []int32{1}}}}},
+			Topics: []kmsg.MetadataResponseTopic{{Topic: new("t"), Partitions: []kmsg.MetadataResponseTopicPartition{
+				{Leader: leader, LeaderEpoch: epoch, Replicas: []int32{1, 2}, ISR: []int32{1}},
+			}}},
 		})
 	}
 	old := view(1, 0)
@@ -192,7 +197,9 @@ func TestALeaderDoesNotConfirmItselfIfTwoOtherReplicasCouldReplaceIt(t *testing.
 	for _, replicas := range [][]int32{{1}, {1, 2}, {1, 2, 3}} {
 		alone := NewView(&kmsg.MetadataResponse{
 			Version: 12, Brokers: []kmsg.MetadataResponseBroker{{NodeID: 1, Host: "a"}},
-			Topics: []kmsg.MetadataResponseTopic{{Topic: new("t"), Partitions: []kmsg.MetadataResponseTopicPartition{{Leader: 1, Replicas: replicas, ISR: []int32{1}}}}},
+			Topics: []kmsg.MetadataResponseTopic{{Topic: new("t"), Partitions: []kmsg.MetadataResponseTopicPartition{
+				{Leader: 1, Replicas: replicas, ISR: []int32{1}},
+			}}},
 		})
 		if f := (Survey{1: alone}).Confirms(alone, "t"); (f == nil) != (len(replicas) < 3) {
 			t.Errorf("replicas %v: %v", replicas, f)
@@ -251,7 +258,8 @@ func TestAShareGroupContinuesWithItsUnfinishedRecords(t *testing.T) {
 		"nothing finished": {lag: 40, end: 45, start: 5},
 		"the mirror's end": {lag: 10, end: 20, stored: at(5, accepted), start: 20},
 	} {
-		if got, repeats := ShareProgress(5, c.lag, c.end, c.stored); got.StartOffset != c.start || !slices.Equal(got.Batches, c.batches) || repeats != c.repeats {
+		got, repeats := ShareProgress(5, c.lag, c.end, c.stored)
+		if got.StartOffset != c.start || !slices.Equal(got.Batches, c.batches) || repeats != c.repeats {
 			t.Errorf("%s: got %+v, %t", name, got, repeats)
 		}
 	}
