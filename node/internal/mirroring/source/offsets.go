@@ -68,7 +68,8 @@ func (c *Cluster) Bounds(t *task.T, routes []plan.Route, until clock.Instant) []
 	out := make([]plan.Bounds, len(routes))
 	for i := range out {
 		start, mark, end := all[0][i], all[1][i], all[2][i]
-		out[i] = plan.Bounds{Start: start.Value, HighWatermark: mark.Value, End: max(end.Value, mark.Value), Failure: cmp.Or(mark.Failure, end.Failure, start.Failure)}
+		failure := cmp.Or(mark.Failure, end.Failure, start.Failure)
+		out[i] = plan.Bounds{Start: start.Value, HighWatermark: mark.Value, End: max(end.Value, mark.Value), Failure: failure}
 	}
 	return out
 }
@@ -107,7 +108,8 @@ func (b Bound) request(routes []plan.Route) kmsg.Request {
 			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: r.Topic})
 		}
 		topic := &req.Topics[len(req.Topics)-1]
-		topic.Partitions = append(topic.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: r.Partition, CurrentLeaderEpoch: r.LeaderEpoch, Timestamp: timestamp})
+		partition := kmsg.ListOffsetsRequestTopicPartition{Partition: r.Partition, CurrentLeaderEpoch: r.LeaderEpoch, Timestamp: timestamp}
+		topic.Partitions = append(topic.Partitions, partition)
 	}
 	return req
 }

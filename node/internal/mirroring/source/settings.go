@@ -50,7 +50,8 @@ func (c *Cluster) Settings(t *task.T, v *plan.View, topics []string, until clock
 func settingsRequest(routes []plan.Route, names []string) *kmsg.DescribeConfigsRequest {
 	req := &kmsg.DescribeConfigsRequest{Version: 4}
 	for _, r := range routes {
-		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: r.Topic, ConfigNames: names})
+		resource := kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: r.Topic, ConfigNames: names}
+		req.Resources = append(req.Resources, resource)
 	}
 	return req
 }

@@ -47,7 +47,9 @@ func (c *Cluster) ShareStates(t *task.T, keys []sharestate.Key, probe bool, unti
 	return states, f
 }
 
-func (c *Cluster) replayShareStates(t *task.T, v *plan.View, partition int32, states map[sharestate.Key]*sharestate.State, probe bool, until clock.Instant) *plan.Failure {
+func (c *Cluster) replayShareStates(
+	t *task.T, v *plan.View, partition int32, states map[sharestate.Key]*sharestate.State, probe bool, until clock.Instant,
+) *plan.Failure {
 	route, f := v.Route(sharestate.Topic, partition)
 	if f != nil {
 		return f
