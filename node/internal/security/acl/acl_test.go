@@ -53,7 +53,8 @@ func TestHosts(t *testing.T) {
 		{"0:0:0:0:0:0:0:1", "::1"}: true, {"::2", "::1"}: false, {"10.0.0.1", "10.0.0.10"}: false, {"name", "other"}: false,
 		{"10.0.0.0/8", "10.1.2.3"}: true, {"10.0.0.0/8", "11.0.0.1"}: false, {"fe80::/64", "fe80::1%eth0"}: true,
 	} {
-		s := subjectWith(hosts[1], Entry{ResourceName: "*", PatternType: literal, Principal: "User:*", Host: hosts[0], Operation: int8(Read), PermissionType: allow})
+		entry := Entry{ResourceName: "*", PatternType: literal, Principal: "User:*", Host: hosts[0], Operation: int8(Read), PermissionType: allow}
+		s := subjectWith(hosts[1], entry)
 		if s.Can(Read, Topic("t")) != want {
 			t.Errorf("an ACL for %s matches %s: want %t", hosts[0], hosts[1], want)
 		}
