@@ -124,7 +124,8 @@ func TestStartNamesTheChange(t *testing.T) {
 
 func TestALargeChangeIsSplitWithoutLoss(t *testing.T) {
 	a, got := newTrail()
-	a.Start(Call{Request: &kmsg.DeleteRecordsRequest{Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: "t", Partitions: make([]kmsg.DeleteRecordsRequestTopicPartition, 1000)}}}})
+	partitions := make([]kmsg.DeleteRecordsRequestTopicPartition, 1000)
+	a.Start(Call{Request: &kmsg.DeleteRecordsRequest{Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: "t", Partitions: partitions}}}})
 	if n := strings.Count(fmt.Sprint(got.audits), "partition"); n != 1000 || len(got.audits) < 20 || len(got.audits) > 40 {
 		t.Errorf("%d partitions in %d events", n, len(got.audits))
 	}
@@ -148,7 +149,8 @@ func TestOnlyTheFirstCommitsOfASeriesAreResets(t *testing.T) {
 			}
 			if finish {
 				finishes++
-				c.Answered(req, &kmsg.OffsetCommitResponse{Topics: []kmsg.OffsetCommitResponseTopic{{Partitions: []kmsg.OffsetCommitResponseTopicPartition{{ErrorCode: step.code}}}}})
+				partitions := []kmsg.OffsetCommitResponseTopicPartition{{ErrorCode: step.code}}
+				c.Answered(req, &kmsg.OffsetCommitResponse{Topics: []kmsg.OffsetCommitResponseTopic{{Partitions: partitions}}})
 			}
 		}
 		if starts != step.starts || finishes != step.finishes {
