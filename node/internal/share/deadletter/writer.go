@@ -190,7 +190,8 @@ func (w *Writer) create(t *task.T, name string) error {
 }
 
 func (w *Writer) produce(t *task.T, leader int32, topic string, index int32, batch []byte) error {
-	req := &kmsg.ProduceRequest{Version: produceVersion, Acks: -1, TimeoutMillis: int32(commitTimeout.In(t.Runtime()).Milliseconds()), Topics: []kmsg.ProduceRequestTopic{{
+	timeoutMs := int32(commitTimeout.In(t.Runtime()).Milliseconds())
+	req := &kmsg.ProduceRequest{Version: produceVersion, Acks: -1, TimeoutMillis: timeoutMs, Topics: []kmsg.ProduceRequestTopic{{
 		Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: index, Records: batch}},
 	}}}
 	refusal := errors.New("the response lacks the partition")
