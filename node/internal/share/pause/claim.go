@@ -45,13 +45,13 @@ type Claim struct {
 }
 
 // Claim starts a claim. Until the claim is used, it ends when needed returns false, or when it has been Granted
-// for longer than patience. Afterwards it ends when the member no longer holds the record.
-func (b *Broker) Claim(m Member, patience time.Duration, needed func() bool) *Claim {
+// for longer than idleTimeout. Afterwards it ends when the member no longer holds the record.
+func (b *Broker) Claim(m Member, idleTimeout time.Duration, needed func() bool) *Claim {
 	c := &Claim{b: b, message: message{member: m, ticket: ticket{b.env.Self, b.sequence.Add(1)}}, renewAt: map[int32]clock.Instant{}}
 	c.ended.Init(b.env.RT, "pause.Claim.ended")
 	c.mu.Init(b.env.RT, "pause.Claim")
 	b.env.Tasks.Go("share last attempt", func(t *task.T) {
-		c.run(t, patience, needed)
+		c.run(t, idleTimeout, needed)
 		for _, id := range slices.Backward(slices.Sorted(maps.Keys(c.renewAt))) {
 			b.send(t, id, message{m, c.ticket, true})
 		}
@@ -122,7 +122,7 @@ func (c *Claim) End() {
 	c.ended.Set()
 }
 
-func (c *Claim) run(t *task.T, patience time.Duration, needed func() bool) {
+func (c *Claim) run(t *task.T, idleTimeout time.Duration, needed func() bool) {
 	began, useBy := t.Now(), clock.Never
 	for waited := false; !t.Stopping(); waited = true {
 		switch phase := c.Phase(); {
@@ -135,7 +135,7 @@ func (c *Claim) run(t *task.T, patience time.Duration, needed func() bool) {
 		if !c.askAll(t) {
 			c.move(Granted, Pending) // a broker may have lost the pause in a restart
 		} else if c.grant(t.Now(), waited) {
-			useBy = t.Now().Add(patience)
+			useBy = t.Now().Add(idleTimeout)
 			c.b.env.Wake(c.member)
 		}
 		wait := pollMax
