@@ -14,9 +14,9 @@ import (
 	"seedlog/node/replica"
 )
 
-// firstPatience is how long a granted claim waits for the member's next fetch. The time doubles whenever a claim
+// firstClaimTimeout is how long a granted claim waits for the member's next fetch. The time doubles whenever a claim
 // of the session goes unused, so that a member that fetches rarely still gets last attempts.
-const firstPatience = 2 * time.Second
+const firstClaimTimeout = 2 * time.Second
 
 func (m *Manager) session(key pause.Member) *session {
 	m.mu.Lock()
@@ -78,10 +78,10 @@ func (s *session) endFinishedClaim() {
 func (s *session) claimFor(p *partition) {
 	switch s.claim.Phase() {
 	case pause.Unused:
-		s.patience *= 2
+		s.claimTimeout *= 2
 		fallthrough
 	case pause.Ended:
-		s.claim = s.m.Pauses.Claim(s.key, s.patience, p.lastAttemptIsNext)
+		s.claim = s.m.Pauses.Claim(s.key, s.claimTimeout, p.lastAttemptIsNext)
 	}
 }
 

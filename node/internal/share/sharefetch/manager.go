@@ -115,7 +115,8 @@ func (m *Manager) memoryExhausted() bool {
 }
 
 func (m *Manager) memoryMessage() string {
-	return fmt.Sprintf("The broker's share sessions and delivery state have reached share.delivery.memory.max.bytes (%d).", m.env.Config().ShareDelivery.MemoryMaxBytes)
+	limit := m.env.Config().ShareDelivery.MemoryMaxBytes
+	return fmt.Sprintf("The broker's share sessions and delivery state have reached share.delivery.memory.max.bytes (%d).", limit)
 }
 
 // refuse returns the error to send to the client. It also emits LimitReached for the operator, at most once

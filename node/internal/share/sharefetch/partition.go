@@ -240,9 +240,9 @@ func (p *partition) endOffer(e *entry) {
 }
 
 // admit reports whether e may read records now. If not, it either queues e to be woken later, or returns the
-// reason that the partition is closed. If impatient is true, e may read available records ahead of the entries
+// reason that the partition is closed. If skipQueue is true, e may read available records ahead of the entries
 // in p.waiting.
-func (p *partition) admit(e *entry, impatient bool) (admitted bool, closed Failure) {
+func (p *partition) admit(e *entry, skipQueue bool) (admitted bool, closed Failure) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
@@ -250,7 +250,7 @@ func (p *partition) admit(e *entry, impatient bool) (admitted bool, closed Failu
 		return false, p.closed
 	case p.readsDone < e.read:
 		p.loading = append(p.loading, e)
-	case p.hasRecords() && (impatient || p.isTurnOf(e)):
+	case p.hasRecords() && (skipQueue || p.isTurnOf(e)):
 		return true, Failure{}
 	default:
 		p.waiting = append(p.waiting, e)

@@ -29,14 +29,14 @@ type session struct {
 	holder delivery.Holder
 	opener *Connection
 
-	turn      task.Gate // held by the current request; guards the next group of fields
-	epoch     int32     // the session epoch that the next request must have
-	entries   map[replica.Key]*entry
-	forgotten []*entry // entries that the client has removed, but that still hold locks
-	settings  settingsCache
-	closed    bool
-	claim     *pause.Claim  // the latest claim for a last delivery attempt, or nil
-	patience  time.Duration // see firstPatience
+	turn         task.Gate // held by the current request; guards the next group of fields
+	epoch        int32     // the session epoch that the next request must have
+	entries      map[replica.Key]*entry
+	forgotten    []*entry // entries that the client has removed, but that still hold locks
+	settings     settingsCache
+	closed       bool
+	claim        *pause.Claim  // the latest claim for a last delivery attempt, or nil
+	claimTimeout time.Duration // see firstClaimTimeout
 
 	changed     task.Signal
 	mu          task.Mutex
@@ -137,7 +137,7 @@ func (m *Manager) open(t *task.T, key pause.Member, c *Connection) (*session, Fa
 			s.turn.Leave(t)
 		}
 		s = &session{m: m, key: key, opener: c, epoch: 1, entries: map[replica.Key]*entry{}}
-		s.sources, s.patience = map[replica.Key]*partition{}, firstPatience
+		s.sources, s.claimTimeout = map[replica.Key]*partition{}, firstClaimTimeout
 		s.turn.Init(m.env.RT, "sharefetch.session.turn")
 		s.changed.Init(m.env.RT, "sharefetch.session.changed")
 		s.mu.Init(m.env.RT, "sharefetch.session")
