@@ -103,7 +103,8 @@ func (r *Reader) ask(t *task.T, image *meta.Image, q *leaderQuery, until clock.I
 		}
 		req.Topics = append(req.Topics, asked)
 	}
-	_ = r.Peers.Do(t, q.leader, req, until, func(resp kmsg.Response) { // the error is ignored: q.ends then lacks the partitions, and their lag is reported as unknown
+	// The error is ignored: q.ends then lacks the partitions, and their lag is reported as unknown.
+	_ = r.Peers.Do(t, q.leader, req, until, func(resp kmsg.Response) {
 		for _, listed := range resp.(*kmsg.ListOffsetsResponse).Topics {
 			for _, p := range listed.Partitions {
 				if topic := image.Topic(listed.Topic); topic != nil && p.ErrorCode == 0 && p.Offset >= 0 {
