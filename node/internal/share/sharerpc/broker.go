@@ -53,13 +53,14 @@ func New(env Env) *Broker {
 	b.peers = peerpool.New(peerpool.Env{RT: env.RT, Config: env.Config, Image: env.Image, Dial: env.Dial}, "share state")
 	cfg := env.Config().ShareCoordinator()
 	timeout, codec := time.Duration(cfg.WriteTimeoutMs)*time.Millisecond, record.Codec(cfg.TopicCodec)
-	b.Coordinator = coord.NewShare(coord.ShareEnv{RT: env.RT, Tasks: env.Tasks, Events: env.Events, WriteTimeout: timeout, Codec: codec, Config: func() sharestate.Config {
+	shardConfig := func() sharestate.Config {
 		image := env.Image()
 		return sharestate.Config{
 			ShareCoordinator: env.Config().ShareCoordinator(), Metadata: image, MetadataOffset: image.Offset,
 			Memory: &b.memory, DeletedMemory: &b.deletedMemory,
 		}
-	}})
+	}
+	b.Coordinator = coord.NewShare(coord.ShareEnv{RT: env.RT, Tasks: env.Tasks, Events: env.Events, WriteTimeout: timeout, Codec: codec, Config: shardConfig})
 	return b
 }
 

@@ -42,7 +42,8 @@ func TestOperationsAndResultsSurviveTheWire(t *testing.T) {
 		failAll(calls, sharestate.Result{State: c.returned})
 		resp := req.ResponseKind()
 		err = resp.ReadFrom(encodeResponse(req, calls).AppendTo(nil))
-		if got := decodeResponse(resp); err != nil || len(got) != len(ops) || !cmp.Equal(got[responseKey{meta.UUID{2}, 2}], sharestate.Result{State: c.returned}) {
+		want := sharestate.Result{State: c.returned}
+		if got := decodeResponse(resp); err != nil || len(got) != len(ops) || !cmp.Equal(got[responseKey{meta.UUID{2}, 2}], want) {
 			t.Errorf("kind %d returns %+v, %v", kind, got, err)
 		}
 	}
