@@ -31,7 +31,8 @@ func (s *Shard) CheckInvariants(armed func(Job) bool) error {
 	case len(s.ops)+len(s.appending) > 0:
 		return fmt.Errorf("a step is unfinished, with %d operations and %d records", len(s.ops), len(s.appending))
 	case bytes != s.memory.bytes || deletedBytes != s.memory.deletedBytes:
-		return fmt.Errorf("the state and the deletions use %d and %d bytes, and %d and %d are charged", bytes, deletedBytes, s.memory.bytes, s.memory.deletedBytes)
+		return fmt.Errorf("the state and the deletions use %d and %d bytes, and %d and %d are charged",
+			bytes, deletedBytes, s.memory.bytes, s.memory.deletedBytes)
 	case s.upkeep.prunable > s.firstNeeded():
 		return fmt.Errorf("the log will be pruned below offset %d, and offset %d is needed", s.upkeep.prunable, s.firstNeeded())
 	case s.next > 0 && !(armed(findCold) && armed(prune)):

@@ -201,9 +201,13 @@ func TestKeysParse(t *testing.T) {
 // The expected bytes are what Kafka 4.4's ShareCoordinatorRecordSerde produces for these records.
 func TestRecordsHaveKafkasBytes(t *testing.T) {
 	k, batches := Key{"g", topicA, 7}, []Batch{{10, 12, Acknowledged, 3}}
+	const (
+		snapshotHex = "00000001670100000000000000000000000000000000000007 000000000001000000020000000300000000000000090000000000000004000000000000000502000000000000000a000000000000000c0200030001000400000003"
+		updateHex   = "00010001670100000000000000000000000000000000000007 00000000000100000003ffffffffffffffff02000000000000000a000000000000000c0200030000"
+	)
 	for want, r := range map[string]Record{
-		"00000001670100000000000000000000000000000000000007 000000000001000000020000000300000000000000090000000000000004000000000000000502000000000000000a000000000000000c0200030001000400000003": {Type: SnapshotType, Key: k, SnapshotEpoch: 1, State: State{2, 3, 9, 3, batches, Stamp{}}, CreateMs: 4, WriteMs: 5},
-		"00010001670100000000000000000000000000000000000007 00000000000100000003ffffffffffffffff02000000000000000a000000000000000c0200030000":                                                     {Type: UpdateType, Key: k, SnapshotEpoch: 1, State: State{0, 3, -1, -1, batches, Stamp{}}},
+		snapshotHex: {Type: SnapshotType, Key: k, SnapshotEpoch: 1, State: State{2, 3, 9, 3, batches, Stamp{}}, CreateMs: 4, WriteMs: 5},
+		updateHex:   {Type: UpdateType, Key: k, SnapshotEpoch: 1, State: State{0, 3, -1, -1, batches, Stamp{}}},
 	} {
 		key, value := r.Encode()
 		if got := fmt.Sprint(hex.EncodeToString(key), " ", hex.EncodeToString(value)); got != want {
