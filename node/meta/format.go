@@ -73,7 +73,8 @@ func InitialRecords(release string, features []FeatureLevel, dynamic bool) ([]Re
 		return nil, err
 	}
 	if elr, _ := asked(ELRVersionFeature); elr > 0 && level < MetadataVersion40IV1 {
-		return nil, featuref("%s could not be set to %d because it depends on %s level %d", ELRVersionFeature, elr, MetadataVersionFeature, MetadataVersion40IV1)
+		return nil, featuref("%s could not be set to %d because it depends on %s level %d",
+			ELRVersionFeature, elr, MetadataVersionFeature, MetadataVersion40IV1)
 	}
 	defaultsOf := level
 	if _, ok := asked(MetadataVersionFeature); !ok && release == "" {

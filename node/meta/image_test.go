@@ -47,7 +47,8 @@ func draw(t *rapid.T, img *Image) Record {
 		}
 		return Record{0, &ConfigRecord{TopicResource, fmt.Sprintf("t%d", names.Draw(t, "name")), fmt.Sprintf("k%d", names.Draw(t, "key")), value}}
 	case kind == 8:
-		return Record{3, &RegisterBrokerRecord{BrokerID: rapid.Int32Range(0, 4).Draw(t, "broker"), BrokerEpoch: img.Offset + 1, Fenced: true, LogDirs: []UUID{id(3)}}}
+		broker := rapid.Int32Range(0, 4).Draw(t, "broker")
+		return Record{3, &RegisterBrokerRecord{BrokerID: broker, BrokerEpoch: img.Offset + 1, Fenced: true, LogDirs: []UUID{id(3)}}}
 	case kind == 9:
 		return Record{0, &FeatureLevelRecord{fmt.Sprintf("f%d", names.Draw(t, "name")), rapid.Int16Range(0, 2).Draw(t, "level")}}
 	case kind == 10:
@@ -177,7 +178,8 @@ func TestContradictionsAreRefused(t *testing.T) {
 	for _, b := range []Body{
 		&TopicRecord{"a", UUID{2}}, &TopicRecord{"b", UUID{1}}, &RemoveTopicRecord{UUID{9}},
 		&PartitionRecord{TopicID: UUID{9}}, &PartitionRecord{TopicID: UUID{1}, PartitionID: -1}, &PartitionRecord{TopicID: UUID{1}, PartitionID: 1 << 30},
-		NewPartitionChange(UUID{1}, 0), &UnregisterBrokerRecord{1, 6}, &BrokerRegistrationChangeRecord{BrokerID: 2}, &EndTransactionRecord{}, &AbortTransactionRecord{},
+		NewPartitionChange(UUID{1}, 0), &UnregisterBrokerRecord{1, 6}, &BrokerRegistrationChangeRecord{BrokerID: 2},
+		&EndTransactionRecord{}, &AbortTransactionRecord{},
 	} {
 		if _, _, err := img.Apply([]Record{{0, b}}, 9, 1); !errors.Is(err, ErrInconsistent) {
 			t.Errorf("%s %+v: %v", Name(b), b, err)
