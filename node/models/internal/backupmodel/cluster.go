@@ -59,7 +59,8 @@ func (m *machine) createTopic() {
 		m.created++
 		kind := model.Pick(m.t, "kind", []string{"plain", "plain", "compacted", "tiered"})
 		retention := catalog.Retention{Ms: -1, Bytes: -1, Deletes: true, Compacts: kind == "compacted"}
-		i, m.topics = len(m.topics), append(m.topics, &topic{Topic: plan.Topic{ID: [16]byte{m.created}, Name: name, Retention: retention}, tiered: kind == "tiered"})
+		i = len(m.topics)
+		m.topics = append(m.topics, &topic{Topic: plan.Topic{ID: [16]byte{m.created}, Name: name, Retention: retention}, tiered: kind == "tiered"})
 	}
 	if t := m.topics[i]; t.Partitions < 3 {
 		t.logs = append(t.logs, &log{Key: plan.Key{Topic: t.ID, Partition: int32(t.Partitions)}, topic: t})

@@ -59,7 +59,8 @@ func run(t *model.T) {
 		PackBytes: 64, Extents: model.Pick(t, "extents", []int{1, 1000}), MergeWidth: 4,
 		WasteBytes: model.Pick(t, "waste", []int64{1, 1000}), RewriteBytes: model.Pick(t, "rewrite", []int64{1, 1000}),
 	}
-	m.planner = plan.New(&catalog.Catalog{Series: 1, KeepMs: model.Pick(t, "keep", []int64{0, 50, 300}), Metadata: []catalog.Record{{Value: []byte{1}}}}, m.limits)
+	keepMs := model.Pick(t, "keep", []int64{0, 50, 300})
+	m.planner = plan.New(&catalog.Catalog{Series: 1, KeepMs: keepMs, Metadata: []catalog.Record{{Value: []byte{1}}}}, m.limits)
 	m.createTopic()
 	m.store()
 	t.Repeat(80, map[string]model.Action{
@@ -104,7 +105,8 @@ func (m *machine) shortenRetention(l *log) {
 	if extents := was.Partitions[l.Partition].Extents; len(extents) > 0 {
 		m.t.Reach("longer retention")
 		if !slices.ContainsFunc(c.Topics, func(t catalog.Topic) bool {
-			return t.ID == was.ID && !t.Current() && t.Retention == was.Retention && int(l.Partition) < len(t.Partitions) && slices.Equal(t.Partitions[l.Partition].Extents, extents)
+			retained := t.ID == was.ID && !t.Current() && t.Retention == was.Retention
+			return retained && int(l.Partition) < len(t.Partitions) && slices.Equal(t.Partitions[l.Partition].Extents, extents)
 		}) {
 			m.t.Fatalf("no entry keeps %v with its retention", extents)
 		}
@@ -323,7 +325,8 @@ func (m *machine) checkRecords(c *catalog.Catalog) {
 	}
 	for _, r := range m.records {
 		if r.promised && !found[r] && r.offset >= r.log.tieredEnd && (r.deletedMs == 0 || m.nowMs-r.deletedMs < c.KeepMs) {
-			m.t.Fatalf("at %d, the backup lacks offset %d of %x-%d (epoch %d, deleted at %d): %+v", m.nowMs, r.offset, r.log.Topic[0], r.log.Partition, r.epoch, r.deletedMs, c.Topics)
+			m.t.Fatalf("at %d, the backup lacks offset %d of %x-%d (epoch %d, deleted at %d): %+v",
+				m.nowMs, r.offset, r.log.Topic[0], r.log.Partition, r.epoch, r.deletedMs, c.Topics)
 		}
 	}
 }
