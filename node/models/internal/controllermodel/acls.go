@@ -49,7 +49,8 @@ func (m *admin) createACL() {
 	r := m.do(&kmsg.CreateACLsRequest{Creations: []entry{e, e}}).(*kmsg.CreateACLsResponse)
 	same := func(o entry) bool { return acl.EntryOf(o) == acl.EntryOf(e) }
 	tooOld := refusal(strings.Contains(e.Host, "/") && m.image.MetadataVersion() < meta.MetadataVersion44IV1, kerr.UnsupportedVersion)
-	if m.expectCode(r.Results[1].ErrorCode, cmp.Or(refusal(invalid || e.ResourceName == "", kerr.InvalidRequest), tooOld)) && !slices.ContainsFunc(m.acls, same) {
+	want := cmp.Or(refusal(invalid || e.ResourceName == "", kerr.InvalidRequest), tooOld)
+	if m.expectCode(r.Results[1].ErrorCode, want) && !slices.ContainsFunc(m.acls, same) {
 		m.acls = append(m.acls, e)
 	}
 }
@@ -73,7 +74,8 @@ func (m *admin) deleteACLs() {
 	before := len(m.acls)
 	m.acls = slices.DeleteFunc(m.acls, func(e entry) bool {
 		named := e.ResourceName == *f.ResourceName && (f.ResourcePatternType == anything || f.ResourcePatternType == e.ResourcePatternType)
-		return e.ResourceType == f.ResourceType && (f.Principal == nil || *f.Principal == e.Principal) && (named || f.ResourcePatternType == match && covers(e, *f.ResourceName))
+		principalMatches := f.Principal == nil || *f.Principal == e.Principal
+		return e.ResourceType == f.ResourceType && principalMatches && (named || f.ResourcePatternType == match && covers(e, *f.ResourceName))
 	})
 	for _, r := range m.do(&kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{f, f}}).(*kmsg.DeleteACLsResponse).Results {
 		m.expectCode(r.ErrorCode, nil)

@@ -141,7 +141,9 @@ func (m *admin) describeQuotas() {
 			want++
 		}
 	}
-	code := cmp.Or(refusal(m.t.Spoil(8, func() { c.MatchType = 3 }), kerr.InvalidRequest), refusal(c.MatchType < 3 && m.t.Spoil(8, func() { c.EntityType = "group" }), kerr.UnsupportedVersion))
+	badMatchType := m.t.Spoil(8, func() { c.MatchType = 3 })
+	badEntityType := c.MatchType < 3 && m.t.Spoil(8, func() { c.EntityType = "group" })
+	code := cmp.Or(refusal(badMatchType, kerr.InvalidRequest), refusal(badEntityType, kerr.UnsupportedVersion))
 	r := quota.Describe(m.image.Quotas(), &kmsg.DescribeClientQuotasRequest{Components: []kmsg.DescribeClientQuotasRequestComponent{c}, Strict: strict})
 	if kerr.TypedErrorForCode(r.ErrorCode) != code || code == nil && len(r.Entries) != want {
 		m.t.Fatalf("the filter gives %+v, want %v and %d of %v", r, code, want, m.quotas)
@@ -160,7 +162,9 @@ func (m *admin) alterCredential() {
 		req.Deletions = []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: k.user, Mechanism: k.mechanism}}
 		want, iterations = cmp.Or(want, refusal(m.credentials[k] == 0, kerr.ResourceNotFound)), 0
 	} else {
-		req.Upsertions = []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{Name: k.user, Mechanism: k.mechanism, Iterations: iterations, Salt: []byte{1}, SaltedPassword: []byte{2}}}
+		req.Upsertions = []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
+			{Name: k.user, Mechanism: k.mechanism, Iterations: iterations, Salt: []byte{1}, SaltedPassword: []byte{2}},
+		}
 		want = cmp.Or(want, refusal(iterations < 4096 || iterations > 16384, kerr.UnacceptableCredential))
 	}
 	if want == nil && m.t.OneIn(6, "twice") {
@@ -180,7 +184,8 @@ func (m *admin) alterCredential() {
 func (m *admin) createToken() {
 	m.caller = acl.Subject{Principal: "User:" + model.Pick(m.t, "owner", users)}
 	renewer, askedMs := model.Pick(m.t, "renewer", users), model.Pick(m.t, "lifetime", []int64{-1, 50, 200, 1000})
-	req := &kmsg.CreateDelegationTokenRequest{MaxLifetimeMillis: askedMs, Renewers: []kmsg.CreateDelegationTokenRequestRenewer{{PrincipalType: "User", PrincipalName: renewer}}}
+	renewers := []kmsg.CreateDelegationTokenRequestRenewer{{PrincipalType: "User", PrincipalName: renewer}}
+	req := &kmsg.CreateDelegationTokenRequest{MaxLifetimeMillis: askedMs, Renewers: renewers}
 	parties, want := []string{m.caller.Principal, "User:" + renewer}, (*kerr.Error)(nil)
 	if owner := model.Pick(m.t, "for", users); m.t.OneIn(3, "names the owner") { // KIP-373; only c is a super user
 		m.caller = acl.NewSubject(config.Authorizer{Enabled: true, SuperUsers: []string{"User:c"}}, m.caller.Principal, "10.0.0.1")
@@ -260,7 +265,8 @@ func (m *admin) changeController() {
 		}
 		m.controllers[id] = m.expectCode(m.do(req).(*kmsg.ControllerRegistrationResponse).ErrorCode, nil)
 	} else {
-		want := cmp.Or(refusal(id == m.static.NodeID, kerr.InvalidRequest), refusal(m.image.MetadataVersion() < meta.MetadataVersion44IV2, kerr.UnsupportedVersion),
+		tooOld := m.image.MetadataVersion() < meta.MetadataVersion44IV2
+		want := cmp.Or(refusal(id == m.static.NodeID, kerr.InvalidRequest), refusal(tooOld, kerr.UnsupportedVersion),
 			refusal(!m.controllers[id], kerr.ControllerIDNotRegistered))
 		if m.expectCode(m.do(&kmsg.UnregisterControllerRequest{ControllerID: id}).(*kmsg.UnregisterControllerResponse).ErrorCode, want) {
 			m.controllers[id] = false

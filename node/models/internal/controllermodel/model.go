@@ -479,7 +479,9 @@ func (m *machine) finish() {
 	}
 	for t := range m.image.Topics() {
 		for id, p := range t.Partitions {
-			if p.Leader < 0 && len(p.ISR)+len(p.ELR)+len(p.LastKnownELR) > 0 || p.Leader >= 0 && (reassigning(p) || len(p.ISR) < len(p.Replicas) || len(p.ELR) > 0) {
+			awaitsElection := p.Leader < 0 && len(p.ISR)+len(p.ELR)+len(p.LastKnownELR) > 0
+			awaitsReplicas := p.Leader >= 0 && (reassigning(p) || len(p.ISR) < len(p.Replicas) || len(p.ELR) > 0)
+			if awaitsElection || awaitsReplicas {
 				m.t.Fatalf("%s-%d does not come to rest: %+v", t.Name, id, *p)
 			}
 		}

@@ -210,7 +210,8 @@ func (m *machine) createPartitions() {
 		count = int32(len(t.Partitions))
 	}
 	now := m.image.Topic(t.Name).Partitions
-	if len(now) != int(count) || !slices.Equal(now[:len(t.Partitions)], t.Partitions) || topicpolicy.NamesRule(r.ErrorMessage) != (want == kerr.PolicyViolation) {
+	asExpected := len(now) == int(count) && slices.Equal(now[:len(t.Partitions)], t.Partitions)
+	if !asExpected || topicpolicy.NamesRule(r.ErrorMessage) != (want == kerr.PolicyViolation) {
 		m.t.Fatalf("%s has %d partitions after the response %+v", t.Name, len(now), r)
 	}
 	for _, p := range now[len(t.Partitions):] {

@@ -30,8 +30,10 @@ var settingChanges = []struct {
 	{meta.TopicResource, "t", "segment.ms=1", "segment.ms|segment.ms=1 segment.ms=1", kerr.InvalidRequest},
 	{meta.TopicResource, "m", "flush.ms=5|mirror.outdated.allow=true", "retention.ms=5|mirror.state=promoted", kerr.InvalidConfig},
 	{meta.GroupResource, "g", "consumer.session.timeout.ms=45000 share.session.timeout.ms=50000|share.auto.offset.reset=by_duration:P1DT2H3M4.5S|" +
-		"streams.rack.aware.assignment.tags=zone,rack", "consumer.session.timeout.ms=44999|share.session.timeout.ms=soon|share.auto.offset.reset=by_duration:1h|" +
-		"share.auto.offset.reset=by_duration:PT-1H|errors.deadletterqueue.topic.name=__dead|streams.rack.aware.assignment.tags=zone,zone", kerr.InvalidConfig},
+		"streams.rack.aware.assignment.tags=zone,rack",
+		"consumer.session.timeout.ms=44999|share.session.timeout.ms=soon|share.auto.offset.reset=by_duration:1h|" +
+			"share.auto.offset.reset=by_duration:PT-1H|errors.deadletterqueue.topic.name=__dead|streams.rack.aware.assignment.tags=zone,zone",
+		kerr.InvalidConfig},
 	{meta.ClientMetricsResource, "s", "interval.ms=100|interval.ms=3600000", "interval.ms=99|interval.ms=3600001|colour=red", kerr.InvalidRequest},
 	{meta.ClientMetricsResource, "s", "metrics=org.apache,org.other|match=client_id=a.*", "interval.ms=soon|match=bogus|match=colour=red", kerr.InvalidConfig},
 	{meta.BrokerResource, "1", "log.cleanup.policy=compact|max.connections.per.ip.overrides=10.0.0.1:5|listener.name.plaintext.max.connections=9",
@@ -48,7 +50,8 @@ func (m *admin) createResources() {
 	m.heartbeat(1, nil)
 	m.do(controllertest.CreateTopic("t", 1, 1))
 	origin := mirror.Pattern{Source: "s", ClusterID: "source"}
-	m.do(link.Request(1, epoch, []link.Change{{Kind: link.Create, Topic: "m", Partitions: 1, Origin: origin, Settings: map[string]string{"retention.ms": "9"}}}))
+	changes := []link.Change{{Kind: link.Create, Topic: "m", Partitions: 1, Origin: origin, Settings: map[string]string{"retention.ms": "9"}}}
+	m.do(link.Request(1, epoch, changes))
 	grow := &kmsg.CreatePartitionsRequest{Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "m", Count: 2}}}
 	m.do(grow)
 	if len(m.image.Topic("m").Partitions) != 1 {
@@ -85,7 +88,8 @@ func (m *admin) alterSettings() {
 	}
 	var code int16
 	if replaces {
-		code = m.do(&kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{all}, ValidateOnly: validates}).(*kmsg.AlterConfigsResponse).Resources[0].ErrorCode
+		req := &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{all}, ValidateOnly: validates}
+		code = m.do(req).(*kmsg.AlterConfigsResponse).Resources[0].ErrorCode
 	} else {
 		req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{x}, ValidateOnly: validates}
 		code = m.do(req).(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode
@@ -103,7 +107,10 @@ func (m *admin) alterSettings() {
 func (m *admin) checkDefaults() {
 	req, cluster := controllertest.CreateTopic("new", 1, 1), m.settings[meta.ConfigResource{Type: meta.BrokerResource}]
 	req.ValidateOnly = true
-	want := map[string]string{"retention.bytes": cmp.Or(cluster["log.retention.bytes"], "-1"), "compression.type": cmp.Or(cluster["compression.type"], "producer")}
+	want := map[string]string{
+		"retention.bytes":  cmp.Or(cluster["log.retention.bytes"], "-1"),
+		"compression.type": cmp.Or(cluster["compression.type"], "producer"),
+	}
 	for _, c := range m.do(req).(*kmsg.CreateTopicsResponse).Topics[0].Configs {
 		if c.Value != nil && want[c.Name] == *c.Value {
 			delete(want, c.Name)
