@@ -156,7 +156,10 @@ func (m *spec) acknowledge(h delivery.Holder, a delivery.Ack, deadline clock.Ins
 	first := max(a.First, m.start)
 	for o := first; o <= a.Last; o++ {
 		c := m.cells[o]
-		if (c.state != delivery.Acquired || c.holder != h || kind(o) == delivery.Renew && !m.rules.Renewal) && (c.state != delivery.Archived || kind(o) != delivery.Gap) {
+		held := c.state == delivery.Acquired && c.holder == h
+		allowed := kind(o) != delivery.Renew || m.rules.Renewal
+		archivedGap := c.state == delivery.Archived && kind(o) == delivery.Gap
+		if valid := held && allowed || archivedGap; !valid {
 			return false
 		}
 	}
@@ -243,7 +246,13 @@ func (x *machine) acquire() {
 	if !ok {
 		return
 	}
-	r := delivery.Request{Holder: drawHolder(x.t), Deadline: x.now + 10, MaxRecords: model.Range[int64](x.t, "max", 1, 20), Exact: x.t.OneIn(2, "exact"), BatchSize: model.Range[int64](x.t, "batch", 1, 20)}
+	r := delivery.Request{
+		Holder:     drawHolder(x.t),
+		Deadline:   x.now + 10,
+		MaxRecords: model.Range[int64](x.t, "max", 1, 20),
+		Exact:      x.t.OneIn(2, "exact"),
+		BatchSize:  model.Range[int64](x.t, "batch", 1, 20),
+	}
 	r.NoLastAttempt = x.t.OneIn(3, "no last attempt")
 	batches := slices.DeleteFunc(slices.Clone(x.log), func(b delivery.Batch) bool { return b.Last < from })
 	batches = batches[:min(len(batches), model.Range(x.t, "batches", 1, 8))]
@@ -276,10 +285,13 @@ func (x *machine) acknowledge() {
 		a.Last++
 	}
 	n := model.Pick(x.t, "types", []int{1, int(a.Last - a.First + 1)})
+	types := []int8{delivery.Release, delivery.Release, delivery.Accept, delivery.Reject, delivery.Renew, delivery.Gap}
 	for range n {
-		a.Types = append(a.Types, model.Pick(x.t, "type", []int8{delivery.Release, delivery.Release, delivery.Accept, delivery.Reject, delivery.Renew, delivery.Gap}))
+		a.Types = append(a.Types, model.Pick(x.t, "type", types))
 	}
-	if renews := slices.Contains(a.Types, delivery.Renew); (delivery.Validate([]delivery.Ack{a}, false) != nil) != renews || delivery.Validate([]delivery.Ack{a, a}, true) == nil {
+	renews := slices.Contains(a.Types, delivery.Renew)
+	refusedUnannounced := delivery.Validate([]delivery.Ack{a}, false) != nil
+	if refusedUnannounced != renews || delivery.Validate([]delivery.Ack{a, a}, true) == nil {
 		x.t.Fatalf("%+v is valid only once in a request, and with renewals only if the request announces them", a)
 	}
 	id, _, err := x.w.Acknowledge(h, []delivery.Ack{a}, x.now+10)
