@@ -284,7 +284,8 @@ func (m *classic) sync(c *client) {
 			mine = append(mine, fmt.Sprintf("p%d", p))
 		}
 		if len(mine) > 0 {
-			req.GroupAssignment = append(req.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: id, MemberAssignment: []byte(id + ":" + strings.Join(mine, ","))})
+			assignment := []byte(id + ":" + strings.Join(mine, ","))
+			req.GroupAssignment = append(req.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: id, MemberAssignment: assignment})
 		}
 	}
 	k := m.h.Ticket("sync")
@@ -312,8 +313,10 @@ func (m *classic) commit(c *client) {
 	if model.Range(m.t, "outsider", 0, 3) != 0 {
 		req.MemberID, req.Generation, req.InstanceID = c.id, c.generation-m.stale(), c.instance
 	}
-	req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: tp.topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: tp.partition, Offset: offset, LeaderEpoch: -1}}}}
-	m.h.Expect("I28: a transactional commit is accepted", m.h.acceptsTxnCommit(req.MemberID, req.InstanceID, req.Generation, 0), fmt.Sprint(m.mayCommit(req, true)))
+	partitions := []kmsg.OffsetCommitRequestTopicPartition{{Partition: tp.partition, Offset: offset, LeaderEpoch: -1}}
+	req.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: tp.topic, Partitions: partitions}}
+	accepted := m.h.acceptsTxnCommit(req.MemberID, req.InstanceID, req.Generation, 0)
+	m.h.Expect("I28: a transactional commit is accepted", accepted, fmt.Sprint(m.mayCommit(req, true)))
 	k := m.h.Ticket("commit")
 	m.pending[k] = commitTry{tp, offset, m.mayCommit(req, false)}
 	m.h.Do(group.Commit{Ticket: k, Req: req})

@@ -16,7 +16,12 @@ var Loss = model.Model{
 
 func runLoss(t *model.T) {
 	name := model.Pick(t, "protocol", []string{"consumer", "streams", "share"})
-	send := map[string]grouptest.SendHeartbeat{"consumer": grouptest.SendConsumerHeartbeat, "streams": grouptest.SendStreamsHeartbeat, "share": grouptest.SendShareHeartbeat}[name]
+	senders := map[string]grouptest.SendHeartbeat{
+		"consumer": grouptest.SendConsumerHeartbeat,
+		"streams":  grouptest.SendStreamsHeartbeat,
+		"share":    grouptest.SendShareHeartbeat,
+	}
+	send := senders[name]
 	g, static := grouptest.NewLossyGroup(consumerHost(t).Host, send), name != "share" && t.OneIn(2, "static")
 	randomSteps(t, g, static)
 	g.LoseAfterCompaction(func() {

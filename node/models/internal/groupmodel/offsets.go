@@ -138,14 +138,16 @@ func metadataOf(offset int64) *string { return new(fmt.Sprint("at ", offset)) }
 
 func (m *offsets) commit() {
 	p, offset := m.draw()
-	topics := []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: p, Offset: offset, LeaderEpoch: epochOf(offset), Metadata: metadataOf(offset)}}}}
+	partitions := []kmsg.OffsetCommitRequestTopicPartition{{Partition: p, Offset: offset, LeaderEpoch: epochOf(offset), Metadata: metadataOf(offset)}}
+	topics := []kmsg.OffsetCommitRequestTopic{{Topic: "t", Partitions: partitions}}
 	if m.write(group.Commit{Ticket: 1, Req: &kmsg.OffsetCommitRequest{Version: 9, Group: "g", Generation: -1, Topics: topics}}) {
 		m.committed[p] = commit{offset: offset, at: len(m.log)}
 	}
 }
 
 func txnCommit(p int32, offset int64) *kmsg.TxnOffsetCommitRequest {
-	topics := []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: p, Offset: offset, LeaderEpoch: epochOf(offset), Metadata: metadataOf(offset)}}}}
+	partitions := []kmsg.TxnOffsetCommitRequestTopicPartition{{Partition: p, Offset: offset, LeaderEpoch: epochOf(offset), Metadata: metadataOf(offset)}}
+	topics := []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: partitions}}
 	return &kmsg.TxnOffsetCommitRequest{Version: 4, Group: "g", Generation: -1, Topics: topics}
 }
 
@@ -233,7 +235,8 @@ func (m *offsets) export() {
 }
 
 func (m *offsets) check() {
-	c := group.Fetch{Ticket: 1, Group: "g", RequireStable: m.t.OneIn(2, "stable"), Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: "t", Partitions: []int32{0, 1}}}}
+	topics := []kmsg.OffsetFetchRequestGroupTopic{{Topic: "t", Partitions: []int32{0, 1}}}
+	c := group.Fetch{Ticket: 1, Group: "g", RequireStable: m.t.OneIn(2, "stable"), Topics: topics}
 	for p, got := range m.shard.Handle(c, group.Now{}).Replies[0].Msg.(group.FetchReply).Group.Topics[0].Partitions {
 		offset, code := cmp.Or(m.committed[p].offset, -1), int16(0)
 		if c.RequireStable && m.pending[0][p].offset+m.pending[1][p].offset > 0 { // a stable fetch fails while a transaction has a pending offset (KIP-447)

@@ -105,7 +105,8 @@ func runTopology(t *model.T) {
 	default:
 		h.expectStatus(m, missingInternalTopics)
 		r, log := m.Last.Missing[0], m.Last.Missing[1]
-		h.Expect("internal topics", fmt.Sprint(r.NumPartitions, r.ReplicationFactor, log.NumPartitions, len(log.Configs)), fmt.Sprint(size, -1, max(size, b), 1))
+		got := fmt.Sprint(r.NumPartitions, r.ReplicationFactor, log.NumPartitions, len(log.Configs))
+		h.Expect("internal topics", got, fmt.Sprint(size, -1, max(size, b), 1))
 		extra := model.Pick(t, "extra partitions", []int32{0, 0, 0, 1})
 		h.CreateTopic("r", 5, size)
 		h.CreateTopic("s", 6, max(size, b)+extra)
@@ -140,10 +141,12 @@ func (h *host) expectStatus(m *grouptest.StreamThread, codes ...int8) {
 // spoilStreamsJoin sometimes makes a joining heartbeat or its subtopology s invalid, and then returns the error.
 func spoilStreamsJoin(t *model.T, req *kmsg.StreamsGroupHeartbeatRequest, s *subtopology) string {
 	switch {
-	case t.Spoil(6, func() { req.RackID = new("") }, func() { req.MemberEpoch = -3 }, func() { req.RebalanceTimeoutMillis = -1 }, func() { req.ActiveTasks = nil },
+	case t.Spoil(6, func() { req.RackID = new("") }, func() { req.MemberEpoch = -3 },
+		func() { req.RebalanceTimeoutMillis = -1 }, func() { req.ActiveTasks = nil },
 		func() { req.WarmupTasks = nil }, func() { s.SourceTopicRegex = []string{"b.*"} }, func() { req.ClientTags[1].Key = "zone" }):
 		return "INVALID_REQUEST"
-	case t.Spoil(6, func() { s.StateChangelogTopics[0].NumPartitions = 2 }, func() { s.SubtopologyID = req.Topology.Subtopologies[0].SubtopologyID }, func() { s.SourceTopics[0] = "a" },
+	case t.Spoil(6, func() { s.StateChangelogTopics[0].NumPartitions = 2 },
+		func() { s.SubtopologyID = req.Topology.Subtopologies[0].SubtopologyID }, func() { s.SourceTopics[0] = "a" },
 		func() { s.SourceTopics, s.RepartitionSourceTopics = nil, nil }, func() { s.RepartitionSourceTopics[0].NumPartitions = -1 },
 		func() { s.CopartitionGroups = []copartitionGroup{{SourceTopics: []int16{1}}} }, func() { req.Topology.Epoch = -1 }):
 		return "STREAMS_INVALID_TOPOLOGY"
