@@ -17,7 +17,8 @@ import (
 // checkPromotion spoils a complete copy in one way, which every decision that it concerns must notice.
 func checkPromotion(t *model.T) {
 	const start, end = 10, 20
-	p, b := mirror.Partition{Condition: mirror.Copying, LogStart: start, LastStable: end, HighWatermark: end, LogEnd: end}, plan.Bounds{Start: start, HighWatermark: end, End: end}
+	p := mirror.Partition{Condition: mirror.Copying, LogStart: start, LastStable: end, HighWatermark: end, LogEnd: end}
+	b := plan.Bounds{Start: start, HighWatermark: end, End: end}
 	var unsafe, shorter, unnamed, unreplicated bool
 	switch model.Range(t, "flaw", 0, 6) {
 	case 1: // a record that the source has acknowledged with acks=1
@@ -112,7 +113,8 @@ func checkShares(t *model.T) {
 	}
 	s, repeats := plan.ShareProgress(start, lag, end, stored)
 	for offset := int64(start); offset < end; offset++ {
-		skipped := offset < s.StartOffset || slices.ContainsFunc(s.Batches, func(b sharestate.Batch) bool { return b.First == offset && b.State != sharestate.Available })
+		finishes := func(b sharestate.Batch) bool { return b.First == offset && b.State != sharestate.Available }
+		skipped := offset < s.StartOffset || slices.ContainsFunc(s.Batches, finishes)
 		if skipped && !finished[offset] || !skipped && finished[offset] && (!repeats || stored != nil) {
 			t.Fatalf("offset %d is finished: %t, and skipped: %t", offset, finished[offset], skipped)
 		}
