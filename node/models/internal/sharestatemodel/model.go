@@ -22,8 +22,8 @@ var Model = model.Model{
 
 var keys = []sharestate.Key{{Group: "g", Topic: meta.UUID{1}}, {Group: "g", Topic: meta.UUID{1}, Partition: 1}, {Group: "h", Topic: meta.UUID{2}}}
 
-// plenty is a memory limit that no case reaches.
-const plenty = 1 << 30
+// unlimited is a memory limit that no case reaches.
+const unlimited = 1 << 30
 
 func run(t *model.T) {
 	w := newWorld(t, model.Range(t, "updates per snapshot", 0, 4))
@@ -35,7 +35,11 @@ func run(t *model.T) {
 }
 
 func (w *world) operate() {
-	kinds := []sharestate.Kind{sharestate.Write, sharestate.Write, sharestate.Write, sharestate.Initialize, sharestate.Initialize, sharestate.Read, sharestate.Delete}
+	kinds := []sharestate.Kind{
+		sharestate.Write, sharestate.Write, sharestate.Write,
+		sharestate.Initialize, sharestate.Initialize,
+		sharestate.Read, sharestate.Delete,
+	}
 	kind, k, s := model.Pick(w.t, "kind", kinds), model.Pick(w.t, "key", keys), drawState(w.t)
 	invalid := kind == sharestate.Write && w.t.Spoil(10, func() { k.Group = "" }, func() { s.Batches = []sharestate.Batch{{First: 2, Last: 1}} })
 	w.refuse = w.t.OneIn(10, "write fails")
@@ -45,7 +49,7 @@ func (w *world) operate() {
 		w.t.Fatalf("%d bytes are charged under a limit of %d", w.cfg.Memory.Add(0), limit)
 	case invalid:
 		want = kerr.InvalidRequest
-	case r.Code == kerr.PolicyViolation.Code && limit < plenty && (kind == sharestate.Write || w.specs[k] == nil):
+	case r.Code == kerr.PolicyViolation.Code && limit < unlimited && (kind == sharestate.Write || w.specs[k] == nil):
 		want = kerr.PolicyViolation // the next check shows that nothing has changed
 	case !w.refuse:
 		w.specs[k], want = w.specs[k].apply(kind, s)
@@ -137,7 +141,7 @@ type world struct {
 
 func newWorld(t *model.T, updatesPerSnapshot int) *world {
 	w := &world{t: t, specs: map[sharestate.Key]*spec{}, due: map[sharestate.Job]bool{}}
-	settings := config.ShareCoordinator{UpdatesPerSnapshot: updatesPerSnapshot, ColdSnapshotMs: 1, PruneMs: 1, MemoryMaxBytes: plenty}
+	settings := config.ShareCoordinator{UpdatesPerSnapshot: updatesPerSnapshot, ColdSnapshotMs: 1, PruneMs: 1, MemoryMaxBytes: unlimited}
 	if t.OneIn(4, "little memory") {
 		settings.MemoryMaxBytes = model.Range[int64](t, "bytes", 300, 1200)
 	}
