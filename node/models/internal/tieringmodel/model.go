@@ -186,7 +186,8 @@ func checkMarker(t *model.T) {
 		}
 	}
 	for _, x := range all {
-		if got := plan.Marker(&producer.Entry{ProducerID: x.ProducerID, TxnFirstOffset: x.FirstOffset}, aborted); (got.Type == record.Abort) != slices.Contains(aborted, x) {
+		got := plan.Marker(&producer.Entry{ProducerID: x.ProducerID, TxnFirstOffset: x.FirstOffset}, aborted)
+		if (got.Type == record.Abort) != slices.Contains(aborted, x) {
 			t.Fatalf("%+v ends with %+v", x, got)
 		}
 	}
