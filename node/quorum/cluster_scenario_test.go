@@ -484,7 +484,8 @@ func TestStaticVotersBecomeDynamic(t *testing.T) {
 	a.boot()
 	b.boot()
 	c.moreAcked(10)
-	if code, why, err := raise(t, c, c.leader(), false); err != nil || code != kerr.InvalidUpdateVersion.Code || !strings.Contains(why, "directory id of voter 3 is not known") {
+	const unknownDirectory = "directory id of voter 3 is not known"
+	if code, why, err := raise(t, c, c.leader(), false); err != nil || code != kerr.InvalidUpdateVersion.Code || !strings.Contains(why, unknownDirectory) {
 		t.Errorf("without the third: %v %q %v", kerr.ErrorForCode(code), why, err)
 	}
 	if code := c.change(func(tk *task.T, h *quorum.Host) int16 { return h.RemoveVoter(tk, removing(third)).ErrorCode }); code != kerr.UnsupportedVersion.Code {

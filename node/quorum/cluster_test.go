@@ -91,7 +91,8 @@ func newCluster(tb testing.TB, seed uint64, n int, cfg sched.Config) *cluster {
 	tb.Cleanup(s.Close)
 	c := &cluster{
 		TB: tb, s: s, net: simnet.New(s, simnet.Calm()), snapshotBytes: 20 << 20, segmentBytes: 1 << 20,
-		leaders: map[int32]int32{}, starts: map[int32]int64{}, votes: map[[2]int32]int32{}, images: map[int64]*meta.Image{}, acked: map[string]int64{}, counts: map[string]int{},
+		leaders: map[int32]int32{}, starts: map[int32]int64{}, votes: map[[2]int32]int32{},
+		images: map[int64]*meta.Image{}, acked: map[string]int64{}, counts: map[string]int{},
 	}
 	for range n {
 		c.add()

@@ -17,15 +17,21 @@ import (
 func sampleResponses() []kmsg.Response {
 	vote := kmsg.NewPtrVoteResponse()
 	vote.Version = voteVersion
-	vote.Topics = []kmsg.VoteResponseTopic{{Topic: ClusterMetadata, Partitions: []kmsg.VoteResponseTopicPartition{{LeaderID: 3, LeaderEpoch: 7, VoteGranted: true}}}}
+	vote.Topics = []kmsg.VoteResponseTopic{{Topic: ClusterMetadata, Partitions: []kmsg.VoteResponseTopicPartition{
+		{LeaderID: 3, LeaderEpoch: 7, VoteGranted: true},
+	}}}
 	vote.NodeEndpoints = []kmsg.VoteResponseNodeEndpoint{{NodeID: 2, Host: "x", Port: 1}, {NodeID: 3, Host: "h", Port: 9}}
 	begin := kmsg.NewPtrBeginQuorumEpochResponse()
 	begin.Version = beginVersion
-	begin.Topics = []kmsg.BeginQuorumEpochResponseTopic{{Topic: ClusterMetadata, Partitions: []kmsg.BeginQuorumEpochResponseTopicPartition{{LeaderID: 3, LeaderEpoch: 7, ErrorCode: kerr.FencedLeaderEpoch.Code}}}}
+	begin.Topics = []kmsg.BeginQuorumEpochResponseTopic{{Topic: ClusterMetadata, Partitions: []kmsg.BeginQuorumEpochResponseTopicPartition{
+		{LeaderID: 3, LeaderEpoch: 7, ErrorCode: kerr.FencedLeaderEpoch.Code},
+	}}}
 	begin.NodeEndpoints = []kmsg.BeginQuorumEpochResponseNodeEndpoint{{NodeID: 3, Host: "h", Port: 9}}
 	end := kmsg.NewPtrEndQuorumEpochResponse()
 	end.Version = endVersion
-	end.Topics = []kmsg.EndQuorumEpochResponseTopic{{Topic: ClusterMetadata, Partitions: []kmsg.EndQuorumEpochResponseTopicPartition{{LeaderID: 3, LeaderEpoch: 7}}}}
+	end.Topics = []kmsg.EndQuorumEpochResponseTopic{{Topic: ClusterMetadata, Partitions: []kmsg.EndQuorumEpochResponseTopicPartition{
+		{LeaderID: 3, LeaderEpoch: 7},
+	}}}
 	end.NodeEndpoints = []kmsg.EndQuorumEpochResponseNodeEndpoint{{NodeID: 3, Host: "h", Port: 9}}
 	update := kmsg.NewPtrUpdateRaftVoterResponse()
 	update.CurrentLeader.LeaderID, update.CurrentLeader.LeaderEpoch, update.CurrentLeader.Host, update.CurrentLeader.Port = 3, 7, "h", 9

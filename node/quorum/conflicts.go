@@ -14,8 +14,8 @@ import (
 // health monitor still counts every rejected message.
 const conflictLogInterval = task.Timeout(time.Minute)
 
-const divergedRemedy = `Voters that started empty or from old copies formed another quorum. Nothing was deleted. Stop all nodes, and choose the side to keep. ` +
-	`Give the other side empty log directories. Start the kept voters first, and then all other nodes. ` +
+const divergedRemedy = `Voters that started empty or from old copies formed another quorum. Nothing was deleted. ` +
+	`Stop all nodes, and choose the side to keep. Give the other side empty log directories. Start the kept voters first, and then all other nodes. ` +
 	`If no voter is kept, or no leader is elected, run "seedlog quorum recover" with only the kept nodes. See docs/quorum-recovery.md.`
 
 // conflicts logs, at a limited rate, the nodes whose messages are rejected because their metadata has diverged

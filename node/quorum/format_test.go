@@ -64,7 +64,8 @@ func TestFormatWritesWhatKafkaReads(t *testing.T) {
 		}
 		for _, dir := range []string{"/a", "/b"} {
 			records, err := metadir.ReadBootstrap(tk, d, dir)
-			if err != nil || len(records) != len(meta.BootstrapRecords()) || records[0].Body.(*meta.FeatureLevelRecord).FeatureLevel != meta.DefaultMetadataVersion {
+			complete := err == nil && len(records) == len(meta.BootstrapRecords())
+			if !complete || records[0].Body.(*meta.FeatureLevelRecord).FeatureLevel != meta.DefaultMetadataVersion {
 				t.Errorf("%s: %v %v", dir, records, err)
 			}
 		}

@@ -77,7 +77,8 @@ func refusedGeneration(resp kmsg.Response) error {
 }
 
 func supersededError(logPath string, generation int32) error {
-	return fmt.Errorf(`%w (generation %d, noted in %s/%s): run "seedlog quorum recover apply" on it, or replace it with a new node that has controller.quorum.bootstrap.servers`,
+	return fmt.Errorf(
+		`%w (generation %d, noted in %s/%s): run "seedlog quorum recover apply" on it, or replace it with a new node that has controller.quorum.bootstrap.servers`,
 		ErrSuperseded, generation, logPath, metadir.SupersededFile)
 }
 

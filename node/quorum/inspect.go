@@ -102,10 +102,12 @@ func (in *Inspection) CheckLogDirs(t *task.T, d disk.Disk, metadataLogDir string
 	}
 	switch {
 	case in.end.EndOffset == 0 && (committed > 0 || in.Image.RestoreID() == "" && offline.HoldsPartitions(t, d, logDirs)):
-		return fmt.Errorf(`%w: %s has no records, but the log directories were used before, and %s; if a broker of this cluster survives, run "seedlog quorum recover" with its export; a new cluster needs empty directories`,
+		return fmt.Errorf(
+			`%w: %s has no records, but the log directories were used before, and %s; if a broker of this cluster survives, run "seedlog quorum recover" with its export; a new cluster needs empty directories`,
 			ErrLost, path, restore)
 	case in.end.EndOffset < committed:
-		return fmt.Errorf(`%w: %s is readable up to offset %d, but offsets below %d were committed, and %s; to go on without the later changes, run "seedlog quorum recover"`,
+		return fmt.Errorf(
+			`%w: %s is readable up to offset %d, but offsets below %d were committed, and %s; to go on without the later changes, run "seedlog quorum recover"`,
 			ErrLost, path, in.end.EndOffset, committed, restore)
 	}
 	return nil

@@ -51,7 +51,8 @@ func (g *joinGuard) checkClusterID(addr string, err error) {
 	if g.joined() || g.self.recovery().ID != "" || !errors.Is(err, kerr.InconsistentClusterID) {
 		return
 	}
-	g.fail(fmt.Errorf("%w: INCONSISTENT_CLUSTER_ID: this node has cluster.id %s, but the controller at %s has a different cluster.id; check the quorum's addresses and log.dirs",
+	g.fail(fmt.Errorf(
+		"%w: INCONSISTENT_CLUSTER_ID: this node has cluster.id %s, but the controller at %s has a different cluster.id; check the quorum's addresses and log.dirs",
 		ErrMisfit, g.self.clusterID, addr))
 }
 

@@ -325,7 +325,8 @@ func (l *raftLoop) readForFetch(t *task.T, offset int64, c *call) error {
 	if f := c.body.(raft.Fetch); f.Replica.ID == raft.None {
 		bound = storage.ToHighWatermark
 	}
-	records, err := l.log.ReadInto(t, offset, min(max(c.maxBytes, 1), task.Knob[int32](t.Runtime(), "metadata-fetch-bytes", 256, fetchMaxBytes)), bound, true, nil)
+	maxBytes := min(max(c.maxBytes, 1), task.Knob[int32](t.Runtime(), "metadata-fetch-bytes", 256, fetchMaxBytes))
+	records, err := l.log.ReadInto(t, offset, maxBytes, bound, true, nil)
 	if err != nil && offset < l.log.LogStartOffset() {
 		return nil // the snapshotter has deleted the records meanwhile, and the next Fetch gets the snapshot
 	}

@@ -114,7 +114,8 @@ func (l *raftLoop) finishDownload(t *task.T, d *download) error {
 		return err
 	}
 	emit(l.events, SnapshotInstalled{Offset: d.target.ID.EndOffset, Epoch: d.target.ID.Epoch})
-	l.followUps = append(l.followUps, raft.SnapshotInstalled{ID: d.target.ID, Voters: metadir.RaftVoters(d.snapshot.Voters), KRaftVersion: d.snapshot.KRaftVersion})
+	voters := metadir.RaftVoters(d.snapshot.Voters)
+	l.followUps = append(l.followUps, raft.SnapshotInstalled{ID: d.target.ID, Voters: voters, KRaftVersion: d.snapshot.KRaftVersion})
 	return nil
 }
 

@@ -19,7 +19,8 @@ func TestFetchedRecordsAreChecked(t *testing.T) {
 		if _, err := log.AppendFollower(tk, batchAt(t, 0, 2, 3)); err != nil {
 			t.Fatal(err)
 		}
-		if err := checkpoint.WriteQuorumState(tk, d, log.Path()+"/quorum-state", checkpoint.QuorumState{LeaderID: -1, LeaderEpoch: 4, VotedID: -1, DataVersion: 1}); err != nil {
+		state := checkpoint.QuorumState{LeaderID: -1, LeaderEpoch: 4, VotedID: -1, DataVersion: 1}
+		if err := checkpoint.WriteQuorumState(tk, d, log.Path()+"/quorum-state", state); err != nil {
 			t.Fatal(err)
 		}
 		h, err := Open(tk, Env{RT: tk.Runtime(), Disk: d}, Config{NodeID: 1, Identity: id}, log, log.Path())

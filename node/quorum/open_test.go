@@ -74,7 +74,8 @@ func TestOpenRestartsALogThatDisagreesWithTheSnapshot(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			b, err := metadir.EncodeSnapshot(metadir.SnapshotSpec{Epoch: 2, KRaftVersion: 1, Voters: []record.Voter{{ID: 1, DirectoryID: id.DirectoryID, MaxKRaftVersion: 1}},
+			voters := []record.Voter{{ID: 1, DirectoryID: id.DirectoryID, MaxKRaftVersion: 1}}
+			b, err := metadir.EncodeSnapshot(metadir.SnapshotSpec{Epoch: 2, KRaftVersion: 1, Voters: voters,
 				Records: slices.Values(meta.BootstrapRecords())})
 			if err != nil {
 				t.Fatal(err)

@@ -57,7 +57,13 @@ func (f *peerFilter) init(t *task.T, env *Env, fetchTimeout time.Duration) {
 }
 
 func (f *peerFilter) ownInfo(t *task.T) processInfo {
-	self := processInfo{replica: f.self.key, process: f.process, uptime: t.Now().Sub(f.started), address: f.self.address(f.self.endpoints), history: f.history.current().Summary()}
+	self := processInfo{
+		replica: f.self.key,
+		process: f.process,
+		uptime:  t.Now().Sub(f.started),
+		address: f.self.address(f.self.endpoints),
+		history: f.history.current().Summary(),
+	}
 	self.registered = self.address == "" && f.heldBack != nil && !f.heldBack()
 	return self
 }
@@ -167,7 +173,8 @@ func (f *peerFilter) accept(t *task.T, addr string, resp kmsg.Response) (process
 		f.conflicts.divergedPeer(t, from.replica.ID)
 		return from, errOtherHistory
 	case from.objection == provenClone:
-		f.guard.fail(fmt.Errorf("%w: node.id %d is taken by a node that started earlier and still runs, as the controller at %s reports; give each node a node.id of its own, and empty log directories instead of copies",
+		f.guard.fail(fmt.Errorf(
+			"%w: node.id %d is taken by a node that started earlier and still runs, as the controller at %s reports; give each node a node.id of its own, and empty log directories instead of copies",
 			ErrMisfit, f.self.key.ID, addr))
 		return from, errDuplicateID
 	case from.objection != noObjection:

@@ -15,7 +15,9 @@ func TestRetentionRemovesTheOldestSnapshotsButNeverTheNewestTwo(t *testing.T) {
 	for i := int64(1); i <= 5; i++ {
 		id := raft.SnapshotID{EndOffset: 100 * i, Epoch: 1}
 		snapshots = append(snapshots, id)
-		files = append(files, disk.Info{Name: SnapshotName(id.EndOffset, id.Epoch), Size: 10, ModMillis: 1000 * i}, disk.Info{Name: fmt.Sprintf("%020d.log", id.EndOffset), Size: 90})
+		snapshot := disk.Info{Name: SnapshotName(id.EndOffset, id.Epoch), Size: 10, ModMillis: 1000 * i}
+		segment := disk.Info{Name: fmt.Sprintf("%020d.log", id.EndOffset), Size: 90}
+		files = append(files, snapshot, segment)
 	}
 	for _, c := range []struct {
 		Retention

@@ -23,7 +23,8 @@ func (s *server) addVoter(t *task.T, req *kmsg.AddRaftVoterRequest) *kmsg.AddRaf
 	}
 	v := raft.Voter{Key: raft.ReplicaKey{ID: req.VoterID, Directory: req.VoterDirectoryID}, Endpoints: endpointsOf(req.Listeners)}
 	if !s.self.reachable(v.Endpoints) {
-		resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, text("Add voter request didn't include the endpoint for the default listener "+s.self.listener)
+		resp.ErrorCode = kerr.InvalidRequest.Code
+		resp.ErrorMessage = text("Add voter request didn't include the endpoint for the default listener " + s.self.listener)
 		return resp
 	}
 	reply, _, ok := s.inbox.request(t, raft.AddVoter{

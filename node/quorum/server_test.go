@@ -19,7 +19,8 @@ func TestRandomRequestsDoNoHarm(t *testing.T) {
 	onDisk(t, func(tk *task.T, d *simdisk.Mount) {
 		id := formatted(t, tk, d)
 		dir, log := openLog(t, tk, d)
-		h, err := Open(tk, Env{RT: tk.Runtime(), Disk: d}, Config{NodeID: 1, Identity: id, Listener: "CONTROLLER", RequestTimeout: 5 * time.Millisecond}, log, log.Path())
+		cfg := Config{NodeID: 1, Identity: id, Listener: "CONTROLLER", RequestTimeout: 5 * time.Millisecond}
+		h, err := Open(tk, Env{RT: tk.Runtime(), Disk: d}, cfg, log, log.Path())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -117,7 +118,8 @@ func sample(key int16, epoch int32) kmsg.Request {
 		r.VoterID, r.VoterDirectoryID = 5, [16]byte{5}
 		return r
 	}
-	r := c.updateVoterRequest(raft.UpdateVoter{Epoch: epoch, Voter: raft.Voter{Key: c.self.key, Endpoints: at, MaxKRaftVersion: 1}}).(*kmsg.UpdateRaftVoterRequest)
+	voter := raft.Voter{Key: c.self.key, Endpoints: at, MaxKRaftVersion: 1}
+	r := c.updateVoterRequest(raft.UpdateVoter{Epoch: epoch, Voter: voter}).(*kmsg.UpdateRaftVoterRequest)
 	return strip(r, &r.ClusterID)
 }
 

@@ -20,7 +20,8 @@ func FuzzParseSnapshot(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again, err := metadir.EncodeSnapshot(metadir.SnapshotSpec{LastTimestamp: s.LastContainedLogTimestamp, KRaftVersion: 1, Voters: s.Voters, Records: slices.Values(s.Records)})
+		spec := metadir.SnapshotSpec{LastTimestamp: s.LastContainedLogTimestamp, KRaftVersion: 1, Voters: s.Voters, Records: slices.Values(s.Records)}
+		again, err := metadir.EncodeSnapshot(spec)
 		if err != nil {
 			t.Fatal(err)
 		}
