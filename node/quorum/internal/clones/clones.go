@@ -85,7 +85,8 @@ func (r *Registry) note(replica raft.ReplicaKey, p Process, now clock.Instant) s
 		list = append(list[:i], sighting{Process: p, first: r.tickets})
 	}
 	s := &list[i]
-	s.Started, s.Ticket, s.last = min(s.Started, p.Started), max(s.Ticket, p.Ticket), now // keep the earliest Started, because a delayed request makes the start seem later
+	// Keep the earliest Started, because a delayed request makes the start seem later.
+	s.Started, s.Ticket, s.last = min(s.Started, p.Started), max(s.Ticket, p.Ticket), now
 	r.seen[replica] = list
 	return *s
 }
