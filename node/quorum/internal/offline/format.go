@@ -195,7 +195,8 @@ func formatQuorum(t *task.T, d disk.Disk, dir string, id Identity, spec FormatSp
 		voters = []record.Voter{{ID: id.NodeID, DirectoryID: id.DirectoryID, MaxKRaftVersion: meta.KRaftVersion,
 			Endpoints: []record.VoterEndpoint{{Name: spec.ControllerListener, Host: spec.Host, Port: spec.Port}}}}
 	}
-	b, err := metadir.EncodeSnapshot(metadir.SnapshotSpec{UnixMilli: spec.UnixMilli, LastTimestamp: spec.UnixMilli, KRaftVersion: meta.KRaftVersion, Voters: voters})
+	snapshot := metadir.SnapshotSpec{UnixMilli: spec.UnixMilli, LastTimestamp: spec.UnixMilli, KRaftVersion: meta.KRaftVersion, Voters: voters}
+	b, err := metadir.EncodeSnapshot(snapshot)
 	if err != nil {
 		return err
 	}

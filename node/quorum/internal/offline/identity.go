@@ -51,7 +51,8 @@ func Load(t *task.T, d disk.Disk, nodeID int32, dirs []string) (Found, error) {
 			first, firstDir = p.ClusterID, dir
 		}
 		if p.ClusterID != first {
-			return Found{}, fmt.Errorf("%w: %s has cluster.id %s, and %s/%s has %s", metadir.ErrForeign, path, p.ClusterID, firstDir, metadir.MetaPropertiesFile, first)
+			return Found{}, fmt.Errorf("%w: %s has cluster.id %s, and %s/%s has %s",
+				metadir.ErrForeign, path, p.ClusterID, firstDir, metadir.MetaPropertiesFile, first)
 		}
 		for _, other := range dirs {
 			if o, ok := found.IDs[other]; ok && o.DirectoryID == p.DirectoryID && p.DirectoryID != (meta.UUID{}) {

@@ -29,7 +29,8 @@ func CheckMoved(t *task.T, d disk.Disk, metadataLogDir string, logDirs []string)
 		if here, err := holdsMetadata(t, d, metadataLogDir); here || err != nil {
 			return err
 		}
-		return fmt.Errorf("the metadata log is in %s, but metadata.log.dir, or else the first entry of log.dirs, is %s: set metadata.log.dir=%[1]s", dir, metadataLogDir)
+		return fmt.Errorf("the metadata log is in %s, but metadata.log.dir, or else the first entry of log.dirs, is %s: set metadata.log.dir=%[1]s",
+			dir, metadataLogDir)
 	}
 	return nil
 }

@@ -120,7 +120,8 @@ func (p *RecoveryPlan) checkReplaces(in *Scan, image *meta.Image) error {
 		return fmt.Errorf("this node has applied a later plan, of generation %d, and this one is of generation %d", has.Generation, r.Generation)
 	}
 	if !image.Continues(has.ID) {
-		return errors.New("this node has applied another plan, and all nodes need the same: restore its backup if it has not started since, or else replace it with an empty node")
+		return errors.New(
+			"this node has applied another plan, and all nodes need the same: restore its backup if it has not started since, or else replace it with an empty node")
 	}
 	if in.End.EndOffset >= r.Offset || in.End.Epoch >= p.Epoch {
 		return fmt.Errorf("this node's metadata log, at offset %d in epoch %d, is too far ahead of the plan", in.End.EndOffset, in.End.Epoch)
@@ -136,7 +137,9 @@ func (p *RecoveryPlan) checkKeptLog(id Identity, at LogPosition) error {
 	if !slices.Contains(p.Voters, id.NodeID) || s == nil || s.DirectoryID != meta.UUIDString(id.DirectoryID) || s.Position.EndOffset == 0 || at.EndOffset > 0 {
 		return nil
 	}
-	return fmt.Errorf("node %d has lost its metadata log since the export: if the recovered quorum runs, replace the node's disk, or else export and plan again", id.NodeID)
+	return fmt.Errorf(
+		"node %d has lost its metadata log since the export: if the recovered quorum runs, replace the node's disk, or else export and plan again",
+		id.NodeID)
 }
 
 // checkStillLost takes those of the plan's FormerAddresses that accept connections, and returns ErrUnplanned
@@ -145,7 +148,8 @@ func checkStillLost(listening []string) error {
 	if len(listening) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%w, because nodes that it gives up accept connections at %s: if the old quorum works again, start this node without the plan; if they are replacements, pass --force",
+	return fmt.Errorf(
+		"%w, because nodes that it gives up accept connections at %s: if the old quorum works again, start this node without the plan; if they are replacements, pass --force",
 		ErrUnplanned, strings.Join(listening, ", "))
 }
 

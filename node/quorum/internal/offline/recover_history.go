@@ -36,7 +36,9 @@ func checkOneHistory(exports []*NodeExport) error {
 		}
 		for j, o := range exports[:i] {
 			if histories[i].Contradicts(histories[j]) {
-				return fmt.Errorf("nodes %d and %d have committed different metadata: plan with the exports of the side to keep, and name the other nodes with --lost", o.NodeID, e.NodeID)
+				return fmt.Errorf(
+					"nodes %d and %d have committed different metadata: plan with the exports of the side to keep, and name the other nodes with --lost",
+					o.NodeID, e.NodeID)
 			}
 		}
 	}

@@ -29,7 +29,8 @@ func exportAt(t *testing.T, id, epoch int32, end int64) *NodeExport {
 	for i, p := range []struct{ replicas, isr []int32 }{{[]int32{1, 2}, []int32{1, 2}}, {[]int32{2, 3}, []int32{2}}, {[]int32{2, 4}, []int32{2}}} {
 		records = append(records, meta.Record{Body: &meta.PartitionRecord{TopicID: topic, PartitionID: int32(i), Replicas: p.replicas, ISR: p.isr, Leader: 2}})
 	}
-	snapshot, err := metadir.EncodeSnapshot(metadir.SnapshotSpec{KRaftVersion: 1, Voters: []record.Voter{plannedVoter(1), plannedVoter(2), plannedVoter(3)}, Records: slices.Values(records)})
+	voters := []record.Voter{plannedVoter(1), plannedVoter(2), plannedVoter(3)}
+	snapshot, err := metadir.EncodeSnapshot(metadir.SnapshotSpec{KRaftVersion: 1, Voters: voters, Records: slices.Values(records)})
 	if err != nil {
 		t.Fatal(err)
 	}
