@@ -46,6 +46,7 @@ func (ch *change) noMajority() string {
 			silent = append(silent, id)
 		}
 	}
-	return fmt.Sprintf("the change would leave the quorum without a live majority: the voters would be %s, and the leader got no fetch from %s; start or remove the voters that are down first",
+	return fmt.Sprintf(
+		"the change would leave the quorum without a live majority: the voters would be %s, and the leader got no fetch from %s; start or remove the voters that are down first",
 		strings.Join(all, ","), strings.Join(silent, ","))
 }

@@ -81,7 +81,8 @@ func TestObserversAreForgotten(t *testing.T) {
 // keeps its leader with any fetch timeout and any requested wait.
 func TestAnIdleFetchIsAnsweredWithinHalfTheFetchTimeout(t *testing.T) {
 	for _, timeout := range []time.Duration{10 * time.Millisecond, 449 * time.Millisecond, 2 * time.Second, time.Minute} {
-		c, err := New(Config{Self: keyOf(1), Log: &store{}, CanVote: true, State: NoElection(), FetchTimeout: timeout, Voters: []VoterSet{{0, []Voter{{Key: keyOf(1)}}}}, KRaftVersion: 1})
+		voters := []VoterSet{{0, []Voter{{Key: keyOf(1)}}}}
+		c, err := New(Config{Self: keyOf(1), Log: &store{}, CanVote: true, State: NoElection(), FetchTimeout: timeout, Voters: voters, KRaftVersion: 1})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -93,7 +93,8 @@ func (st *transcript) boot(a args) error {
 	}
 	level := a.get("level", 0, 1)
 	cfg := Config{Self: keyOf(1), Endpoints: []Endpoint{{"C", "h1", 9}}, MaxKRaftVersion: 1, CanVote: a["broker"] == "", State: st.disk.state,
-		Log: &st.disk, Voters: []VoterSet{{a.get("votersat", 0, 0), votersOf(a.ints("voters"), level)}}, KRaftVersion: int16(level), HighWatermark: st.disk.start}
+		Log: &st.disk, Voters: []VoterSet{{a.get("votersat", 0, 0), votersOf(a.ints("voters"), level)}},
+		KRaftVersion: int16(level), HighWatermark: st.disk.start}
 	if a["moved"] != "" {
 		cfg.Endpoints[0].Host = "moved"
 	}
@@ -174,7 +175,10 @@ func (st *transcript) play(line string) error {
 func (st *transcript) request(word string, a args, from ReplicaKey, epoch int32) Message {
 	switch word {
 	case "vote":
-		return Vote{Epoch: epoch, Candidate: from, Voter: keyOf(int32(a.get("for", 0, 1))), EndOffset: a.get("end", 0, 0), LastEpoch: int32(a.get("end", 1, 0)), PreVote: a["pre"] != ""}
+		return Vote{
+			Epoch: epoch, Candidate: from, Voter: keyOf(int32(a.get("for", 0, 1))),
+			EndOffset: a.get("end", 0, 0), LastEpoch: int32(a.get("end", 1, 0)), PreVote: a["pre"] != "",
+		}
 	case "begin":
 		return BeginQuorumEpoch{epoch, from.ID, keyOf(1), nil}
 	case "end":
