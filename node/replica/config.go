@@ -12,8 +12,9 @@ func LogConfig(c *config.Config, t *config.Topic) storage.Config { return logCon
 
 func logConfig(c *config.Config, t *config.Topic) storage.Config {
 	lc := storage.Config{
-		SegmentBytes:         t.SegmentBytes,
-		IndexIntervalBytes:   max(t.IndexIntervalBytes, 1), // a setting of 0 indexes every batch; pass 1, which does the same, as storage treats zero as the default
+		SegmentBytes: t.SegmentBytes,
+		// A setting of 0 indexes every batch; pass 1, which does the same, as storage treats zero as the default.
+		IndexIntervalBytes:   max(t.IndexIntervalBytes, 1),
 		SegmentIndexBytes:    t.SegmentIndexBytes,
 		SegmentMs:            t.SegmentMs,
 		SegmentJitterMs:      t.SegmentJitterMs,

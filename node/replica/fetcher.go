@@ -473,7 +473,8 @@ func (f *fetcher) scheduleNext(t *task.T, x *followedPartition, step partition.S
 	default:
 		return step
 	}
-	if step == partition.RetryLater && x.failures == 1 { // a first failure is normal while metadata propagates, so log it without counting the partition as stuck
+	if step == partition.RetryLater && x.failures == 1 {
+		// A first failure is normal while metadata propagates, so log it without counting the partition as stuck.
 		stuck.Pass(f.env.events, x.p.refusal(code, cause))
 	} else {
 		f.env.emit(x.p.refusal(code, cause))

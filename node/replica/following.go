@@ -103,7 +103,8 @@ func (p *Partition) cutDiverged(t *task.T, d partition.Decision) error {
 	if d.Step == partition.Truncate && d.Offset < p.log.HighWatermark() && this == p.lastTruncation {
 		// Fail rather than repeat the truncation. Each repetition would save another copy of the removed records for
 		// the operator.
-		return fmt.Errorf("%w: the leader sends records from offset %d on, and then denies them; stop it, remove the partition's leader-epoch-checkpoint and start it",
+		return fmt.Errorf(
+			"%w: the leader sends records from offset %d on, and then denies them; stop it, remove the partition's leader-epoch-checkpoint and start it",
 			storage.ErrCorrupt, d.Offset)
 	}
 	err := p.log.CutDiverged(t, divergence)

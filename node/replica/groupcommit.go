@@ -71,8 +71,8 @@ func (p *Partition) sync(t *task.T) {
 		p.synced()
 		// Let runnable producers append first. An append is cheaper than a sync, and one sync covers them all.
 		t.Yield()
-		producers, patience := planGather(served, waiting, took, back)
-		p.gather(t, producers, min(patience, gatherMax))
+		producers, maxWait := planGather(served, waiting, took, back)
+		p.gather(t, producers, min(maxWait, gatherMax))
 	}
 }
 
@@ -102,7 +102,7 @@ const gatherMax = 5 * time.Millisecond
 // enough to alternate between two groups of producers, appending for one while syncing for the other. The wait
 // is then at most took*(served-waiting)/served, so that the disk and the CPUs do not idle for a few
 // latecomers.
-func planGather(served, waiting int, took, back time.Duration) (producers int, patience time.Duration) {
+func planGather(served, waiting int, took, back time.Duration) (producers int, maxWait time.Duration) {
 	// The formulas below need both counts to be positive. served can be 0 if synced records were truncated.
 	if waiting == 0 || served == 0 {
 		return served, took
@@ -115,14 +115,14 @@ func planGather(served, waiting int, took, back time.Duration) (producers int, p
 
 // gather waits until the given number of producers have requested a sync, or the given time has passed. It
 // returns at once if that number is below 2.
-func (p *Partition) gather(t *task.T, producers int, patience time.Duration) {
+func (p *Partition) gather(t *task.T, producers int, maxWait time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if producers < 2 || p.syncRequests >= producers || p.closed {
 		return
 	}
 	p.gatherTarget, p.syncer = producers, t
-	for until := t.Now().Add(patience); p.gatherTarget > 0; {
+	for until := t.Now().Add(maxWait); p.gatherTarget > 0; {
 		p.mu.Unlock()
 		r := t.Park(until)
 		p.mu.Lock()

@@ -39,7 +39,7 @@ func TestASyncWaitsForThePreviousSyncsProducers(t *testing.T) {
 		before := h.tk.Now()
 		p.gather(h.tk, 4, time.Millisecond) // times out: no fourth request arrives
 		if took := h.tk.Now().Sub(before); took < time.Millisecond {
-			t.Errorf("it waited %v, its patience is 1ms", took)
+			t.Errorf("it waited %v, its timeout is 1ms", took)
 		}
 		p.mu.Lock()
 		if p.gatherTarget != 0 {
@@ -58,19 +58,19 @@ func TestPlanGather(t *testing.T) {
 		served, waiting int
 		took, back      time.Duration
 		producers       int
-		patience        time.Duration
+		maxWait         time.Duration
 	}{
-		{served: 64, took: 10 * ms, producers: 64, patience: 10 * ms},
-		{served: 1, took: 10 * ms, producers: 1, patience: 10 * ms},
-		{served: 32, waiting: 32, took: 10 * ms, back: ms, producers: 64, patience: 10 * ms},
-		{served: 1, waiting: 63, took: 10 * ms, back: 2 * ms, producers: 64, patience: 10 * ms},
+		{served: 64, took: 10 * ms, producers: 64, maxWait: 10 * ms},
+		{served: 1, took: 10 * ms, producers: 1, maxWait: 10 * ms},
+		{served: 32, waiting: 32, took: 10 * ms, back: ms, producers: 64, maxWait: 10 * ms},
+		{served: 1, waiting: 63, took: 10 * ms, back: 2 * ms, producers: 64, maxWait: 10 * ms},
 		{served: 32, waiting: 32, took: ms, back: ms, producers: 32},
 		{served: 24, waiting: 40, took: ms, back: ms, producers: 24},
-		{served: 40, waiting: 24, took: ms, back: ms, producers: 40, patience: 400 * time.Microsecond},
-		{waiting: 1, took: ms, back: 2 * ms, patience: ms},
-		{served: 64, waiting: 1, took: 10 * ms, back: 10 * ms, producers: 64, patience: 63 * 10 * ms / 64},
+		{served: 40, waiting: 24, took: ms, back: ms, producers: 40, maxWait: 400 * time.Microsecond},
+		{waiting: 1, took: ms, back: 2 * ms, maxWait: ms},
+		{served: 64, waiting: 1, took: 10 * ms, back: 10 * ms, producers: 64, maxWait: 63 * 10 * ms / 64},
 	} {
-		if n, d := planGather(c.served, c.waiting, c.took, c.back); n != c.producers || d != c.patience {
+		if n, d := planGather(c.served, c.waiting, c.took, c.back); n != c.producers || d != c.maxWait {
 			t.Errorf("%+v: waits for %d, %v", c, n, d)
 		}
 	}
@@ -80,7 +80,8 @@ func TestPlanGather(t *testing.T) {
 func TestRecordsSyncedByAnotherTaskAreCommitted(t *testing.T) {
 	onDisk(t, t.TempDir(), meta.Empty(), func(h *host) {
 		one := "1"
-		h.apply(append(topicOf("orders", 7, 0), &meta.ConfigRecord{ResourceType: meta.TopicResource, ResourceName: "orders", Name: "flush.messages", Value: &one})...)
+		flushEach := &meta.ConfigRecord{ResourceType: meta.TopicResource, ResourceName: "orders", Name: "flush.messages", Value: &one}
+		h.apply(append(topicOf("orders", 7, 0), flushEach)...)
 		p := h.partition(7)
 		p.mu.Lock()
 		p.syncing = true // the test runs the sync task itself, below

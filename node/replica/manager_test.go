@@ -430,7 +430,8 @@ func TestFailingADirectoryFailsTheWaiters(t *testing.T) {
 func TestOnlySyncedRecordsAreCommittedWhereEveryMessageIsFlushed(t *testing.T) {
 	onDisk(t, t.TempDir(), meta.Empty(), func(h *host) {
 		one := "1"
-		h.apply(append(topicOf("orders", 7, 0), &meta.ConfigRecord{ResourceType: meta.TopicResource, ResourceName: "orders", Name: "flush.messages", Value: &one})...)
+		flushEach := &meta.ConfigRecord{ResourceType: meta.TopicResource, ResourceName: "orders", Name: "flush.messages", Value: &one}
+		h.apply(append(topicOf("orders", 7, 0), flushEach)...)
 		p := h.partition(7)
 		var waiters []*commitWaiter
 		for i := range int64(20) {

@@ -26,7 +26,8 @@ var (
 	// ErrCordoned means that the log directory accepts no new replicas.
 	ErrCordoned = errors.New("the log directory is cordoned")
 
-	errCopyOnly = errors.New("only an incomplete future replica was found: bring the source log directory back, or delete the -future folder to give up its records")
+	errCopyOnly = errors.New(
+		"only an incomplete future replica was found: bring the source log directory back, or delete the -future folder to give up its records")
 )
 
 // dirMoves starts moves between log directories, and decides which directory is reported to the controller

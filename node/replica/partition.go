@@ -201,7 +201,9 @@ func (p *Partition) AppendIn(t *task.T, ownEpoch int32, batches []byte, origin s
 
 // AppendTxn is like AppendIn for one transactional batch or marker. It fails unless the producer's state in
 // the log satisfies the given TxnCheck.
-func (p *Partition) AppendTxn(t *task.T, ownEpoch int32, batch []byte, origin storage.Origin, allISR bool, check producer.TxnCheck) (storage.AppendInfo, error) {
+func (p *Partition) AppendTxn(
+	t *task.T, ownEpoch int32, batch []byte, origin storage.Origin, allISR bool, check producer.TxnCheck,
+) (storage.AppendInfo, error) {
 	info, _, err := p.appendChecked(t, ownEpoch, batch, origin, allISR, &check)
 	if errors.Is(err, partition.ErrFencedLeaderEpoch) { // ownEpoch came from this broker, not from a client, so a stale value means lost leadership.
 		err = fmt.Errorf("%s: %w in epoch %d", p, ErrNotLeader, ownEpoch)
@@ -209,7 +211,9 @@ func (p *Partition) AppendTxn(t *task.T, ownEpoch int32, batch []byte, origin st
 	return info, err
 }
 
-func (p *Partition) appendChecked(t *task.T, ownEpoch int32, batches []byte, origin storage.Origin, allISR bool, check *producer.TxnCheck) (storage.AppendInfo, int32, error) {
+func (p *Partition) appendChecked(
+	t *task.T, ownEpoch int32, batches []byte, origin storage.Origin, allISR bool, check *producer.TxnCheck,
+) (storage.AppendInfo, int32, error) {
 	p.mu.Lock()
 	epoch, err := p.leaderEpoch(ownEpoch)
 	if err == nil {

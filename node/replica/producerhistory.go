@@ -138,10 +138,10 @@ func (p *Partition) searchHistory(t *task.T, reg partition.Registration, batch [
 		failure = p.historyRounds.join(t, reg.PartitionEpoch, func() error { return p.askISR(t, reg, p.requestHistory) })
 	}
 	_, missing := p.historyQuery(reg.LeaderEpoch)
-	now, patience := t.Now(), p.isr.lagMax()
+	now, timeout := t.Now(), p.isr.lagMax()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.history.giveUp = cmp.Or(p.history.giveUp, now.Add(patience))
+	p.history.giveUp = cmp.Or(p.history.giveUp, now.Add(timeout))
 	if missing && failure != nil && now < p.history.giveUp {
 		return failure
 	}

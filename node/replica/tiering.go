@@ -181,7 +181,8 @@ func (p *Partition) mayLackTiered(reg partition.Registration) bool {
 	suspect := reg.Recovering
 	if len(reg.Replicas) == 1 {
 		open := p.log.OngoingTxns()
-		unfinished := len(open) > 0 && open[0].FirstOffset < p.log.LocalStartOffset() // recovery from the store ends such old transactions, so an open one means that a crash interrupted it
+		// Recovery from the store ends such old transactions, so an open one means that a crash interrupted it.
+		unfinished := len(open) > 0 && open[0].FirstOffset < p.log.LocalStartOffset()
 		lostEpochs := p.log.LatestEpoch() < 0 && p.log.HasEvicted()
 		lostRecords := lostEpochs || p.log.LostTail() && !r.done
 		suspect = lostRecords || unfinished || r.waiting
