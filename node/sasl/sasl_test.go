@@ -134,7 +134,10 @@ func TestParseJAAS(t *testing.T) {
 	if err != nil || m.Class != plainModule || !maps.Equal(m.Options, want) {
 		t.Errorf("got %v, %v", m, err)
 	}
-	for _, text := range []string{"", "M secret;", `M required p="secret"`, `M required p="secret;`, "M required secret;", "M required p=;", "M required; secret required;"} {
+	malformed := []string{
+		"", "M secret;", `M required p="secret"`, `M required p="secret;`, "M required secret;", "M required p=;", "M required; secret required;",
+	}
+	for _, text := range malformed {
 		if _, err := ParseJAAS(text); err == nil || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%q: %v", text, err)
 		}

@@ -118,7 +118,8 @@ func (m Scram) ServerWithTokens(image *meta.Image, tokens Tokens, nonce func() s
 		}
 		failure = fmt.Errorf("wrong password or nonce for user %q", user)
 		if id.Token {
-			failure = fmt.Errorf("wrong HMAC or nonce for delegation token %q: check that delegation.token.secret.key is unchanged and the same on all nodes", user)
+			failure = fmt.Errorf("wrong HMAC or nonce for delegation token %q: check that delegation.token.secret.key is unchanged and the same on all nodes",
+				user)
 		}
 		factors := scram.KeyFactors{Salt: string(c.Salt), Iters: int(c.Iterations)}
 		return scram.StoredCredentials{KeyFactors: factors, StoredKey: c.StoredKey, ServerKey: c.ServerKey}, nil
