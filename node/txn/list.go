@@ -28,7 +28,9 @@ func (c List) apply(s *Shard, k Ticket) {
 	var list []kmsg.ListTransactionsResponseTransactionState
 	for _, id := range slices.Sorted(maps.Keys(s.ids)) {
 		if e := s.ids[id]; c.selects(e, s.now.UnixMs) {
-			list = append(list, kmsg.ListTransactionsResponseTransactionState{TransactionalID: id, ProducerID: e.producer.ID, TransactionState: e.state.String()})
+			list = append(list, kmsg.ListTransactionsResponseTransactionState{
+				TransactionalID: id, ProducerID: e.producer.ID, TransactionState: e.state.String(),
+			})
 		}
 	}
 	s.reply(k, list)
