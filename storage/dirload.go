@@ -107,7 +107,8 @@ func (d *Dir) discover(t *task.T) (found []logFolder, err error) {
 			continue
 		}
 		topic, partition, future, ok := layout.ParseAnyDir(in.Name)
-		own := in.Name == layout.RemoteCacheDir || strings.HasPrefix(in.Name, layout.QuorumBackupPrefix) || layout.IsRetiredLogDir(in.Name, layout.StrayDirSuffix)
+		quorumBackup := strings.HasPrefix(in.Name, layout.QuorumBackupPrefix)
+		own := in.Name == layout.RemoteCacheDir || quorumBackup || layout.IsRetiredLogDir(in.Name, layout.StrayDirSuffix)
 		if !ok && !own && !IsSystemFile(in.Name) {
 			d.warnForeign(d.path+"/"+in.Name, "its name is not that of a partition")
 		}

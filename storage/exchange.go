@@ -80,7 +80,8 @@ func (w *writer) syncFuture(t *task.T, l *writer) error {
 	}
 	mine, its := w.Offsets(), l.Offsets()
 	if mine.LogStart != its.LogStart || mine.LogEnd != its.LogEnd {
-		return fmt.Errorf("%w: %s has offsets [%d, %d), and its future replica [%d, %d)", errNotEqual, l.Name(), its.LogStart, its.LogEnd, mine.LogStart, mine.LogEnd)
+		return fmt.Errorf("%w: %s has offsets [%d, %d), and its future replica [%d, %d)",
+			errNotEqual, l.Name(), its.LogStart, its.LogEnd, mine.LogStart, mine.LogEnd)
 	}
 	if err := w.withdrawPoint(t, anyPoint); err != nil { // a recovery from w's stored segment point would restore w's own producer state instead of l's
 		return err

@@ -101,7 +101,8 @@ func TestALogMovesWhileInUse(t *testing.T) {
 			dirs[i] = must(OpenDir(tk, env, fmt.Sprint(root, "/d", i), DirConfig{MaxOpenFiles: 3}))
 			keeper.Go("housekeeping", dirs[i].Run)
 		}
-		l := must(dirs[0].Create(tk, "a", [16]byte{1}, 0, Config{SegmentBytes: 20_000, IndexIntervalBytes: 300, FlushMessages: 1, FileDeleteDelayMs: 5, FlushMs: 1}))
+		cfg := Config{SegmentBytes: 20_000, IndexIntervalBytes: 300, FlushMessages: 1, FileDeleteDelayMs: 5, FlushMs: 1}
+		l := must(dirs[0].Create(tk, "a", [16]byte{1}, 0, cfg))
 		g := task.NewGroup(rt, "users")
 		for w := range int64(2) {
 			g.Go("writer", func(t *task.T) { writeSome(t, l, w) })

@@ -70,7 +70,8 @@ func TestFailedSyncTakesTheDirectoryOffline(t *testing.T) {
 				panic("the directory's other logs are not readable")
 			}
 			var f Fetched
-			expectOffline(a.Read(tk, 0, 100, ToLogEnd, true, &f), disk.ErrIO) // the log whose sync failed must not be readable, because the kernel may have dropped its data
+			// The log whose sync failed must not be readable, because the kernel may have dropped its data.
+			expectOffline(a.Read(tk, 0, 100, ToLogEnd, true, &f), disk.ErrIO)
 			if err := d.CloseClean(tk, 1); err == nil {
 				panic("an offline directory was closed as a clean one")
 			}
@@ -396,7 +397,8 @@ func TestInterruptedSwaps(t *testing.T) {
 			panic("the swap was not completed")
 		}
 		for _, in := range m.d.List(dir) {
-			if strings.HasSuffix(in.Name, layout.SwapSuffix) || strings.HasSuffix(in.Name, layout.CleanedSuffix) || strings.HasSuffix(in.Name, layout.DeletedSuffix) {
+			endsIn := func(suffix string) bool { return strings.HasSuffix(in.Name, suffix) }
+			if endsIn(layout.SwapSuffix) || endsIn(layout.CleanedSuffix) || endsIn(layout.DeletedSuffix) {
 				panic("left over: " + in.Name)
 			}
 		}

@@ -74,7 +74,8 @@ func TestARebuiltIndexThatWasNotSyncedIsNotTrusted(t *testing.T) {
 	m.d.RemoveFile(file)
 	failed := m.d.Arm(&simdisk.Injection{Fault: simdisk.SyncError, Match: func(path string) bool { return path == file }})
 	m.boot(func(t *task.T, env Env) {
-		_, _ = openDir(t, env, lossDir).Load(t, func(string, [16]byte) Config { return cfg }, nil) // Load is expected to fail: the injected sync error takes the directory offline
+		// Load is expected to fail: the injected sync error takes the directory offline.
+		_, _ = openDir(t, env, lossDir).Load(t, func(string, [16]byte) Config { return cfg }, nil)
 	})
 	m.load(cfg, func(t *task.T, l *Log) { check(l.Dir().CloseClean(t, 1)) })
 	if size, _ := m.d.Size(file); !failed.Fired || size == 0 || m.d.DurableEnd(file) != size {

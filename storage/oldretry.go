@@ -58,7 +58,8 @@ func (w *writer) findOriginal(t *task.T, h *record.Header, batch []byte, last pr
 		return producer.Batch{}, err
 	}
 	if !s.equal {
-		return producer.Batch{}, fmt.Errorf("%w: producer %d: sequence %d after %d, and no equal batch was found", producer.ErrOutOfOrder, h.ProducerID, h.BaseSequence, last.LastSeq)
+		return producer.Batch{}, fmt.Errorf("%w: producer %d: sequence %d after %d, and no equal batch was found",
+			producer.ErrOutOfOrder, h.ProducerID, h.BaseSequence, last.LastSeq)
 	}
 	return s.original, nil
 }

@@ -37,7 +37,8 @@ func (w *writer) checkProducer(t *task.T, h *record.Header, one []byte, origin O
 		isDup = err == nil
 	}
 	if errors.Is(err, producer.ErrOutOfOrder) {
-		if err := w.admit(t, 1, false); err != nil { // a full disk probably caused the sequence gap, so report that instead; the client then does not bump its epoch
+		// A full disk probably caused the sequence gap, so report that instead; the client then does not bump its epoch.
+		if err := w.admit(t, 1, false); err != nil {
 			return dup, false, err
 		}
 	}

@@ -52,7 +52,8 @@ func (l *Log) beginRead(offset int64, bound Bound, f *Fetched) (readView, error)
 	f.HighWatermark, f.LogStartOffset, f.LogEndOffset, f.SyncedEnd = l.hw.offset, l.start, l.leo.offset, l.synced
 	f.LastStableOffset, f.NextOffset = l.lastStable(), l.nextOffset()
 	if offset < l.start || offset > l.leo.offset {
-		return readView{}, fmt.Errorf("%w: %s has [%d, %d], asked for %d", ErrOffsetOutOfRange, layout.LogName(l.topic, l.partition), l.start, l.leo.offset, offset)
+		return readView{}, fmt.Errorf("%w: %s has [%d, %d], asked for %d",
+			ErrOffsetOutOfRange, layout.LogName(l.topic, l.partition), l.start, l.leo.offset, offset)
 	}
 	v := newReadView(l, *l.segs.Load(), l.truncations)
 	if offset < v.segs[0].Base {

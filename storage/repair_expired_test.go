@@ -32,7 +32,8 @@ func TestRepairBringsNoDeletedKeyBack(t *testing.T) {
 					sealKeyed(tk, l, "a=1", "b=1")
 					sealKeyed(tk, l, "a=", "c=1")
 					if i == 1 {
-						l.SetConfig(Config{Compact: true, DeleteRetentionMs: 1000, SegmentBytes: 100}) // The small segment size keeps compaction from merging segments.
+						// The small segment size keeps compaction from merging segments.
+						l.SetConfig(Config{Compact: true, DeleteRetentionMs: 1000, SegmentBytes: 100})
 						compactNow(tk, l)
 						tk.Sleep(tk.Now().Add(time.Minute))
 						compactNow(tk, l)

@@ -26,7 +26,8 @@ func numberedBatch(i int) []byte {
 	if i%4 == 0 {
 		key = 100 + i
 	}
-	return must(record.AppendBatch(nil, record.NewOptions(0), nil, record.Record{Timestamp: 1, Key: fmt.Appendf(nil, "%03d", key), Value: fmt.Appendf(nil, "%03d", i)}))
+	r := record.Record{Timestamp: 1, Key: fmt.Appendf(nil, "%03d", key), Value: fmt.Appendf(nil, "%03d", i)}
+	return must(record.AppendBatch(nil, record.NewOptions(0), nil, r))
 }
 
 var replicaConfig = Config{IndexIntervalBytes: 200, Compact: true}
@@ -322,7 +323,8 @@ func TestSalvageKeepsIntactBatchesBetweenDamage(t *testing.T) {
 		m, size := newMachine(t, 1), len(numberedBatch(0))
 		type harm struct{ At, Zeros int } // if Zeros is 0, one bit is flipped
 		harms := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) harm {
-			return harm{rapid.IntRange(0, 18).Draw(t, "batch")*size + rapid.IntRange(8, size-1).Draw(t, "byte"), rapid.SampledFrom([]int{0, 10, 150}).Draw(t, "zeros")}
+			position := rapid.IntRange(0, 18).Draw(t, "batch")*size + rapid.IntRange(8, size-1).Draw(t, "byte")
+			return harm{position, rapid.SampledFrom([]int{0, 10, 150}).Draw(t, "zeros")}
 		}), 2, 6).Draw(t, "harms")
 		m.boot(func(tk *task.T, env Env) {
 			l := newReplica(tk, env, 1)

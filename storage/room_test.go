@@ -344,7 +344,8 @@ func TestSummariesThatDoNotFitAreWrittenLater(t *testing.T) {
 				check(l.syncer.until(tk, func() bool { return len(l.sealedDirty) == 0 }))
 			}
 			stored, _ := m.d.ReadDurable(l.Path() + "/" + layout.SummariesFile)
-			ensure(in.Fired && d.Err() == nil && len(segment.ParseSummaries(stored)) == 2, "%v: fired %v, %d bytes, directory: %v", fault, in.Fired, len(stored), d.Err())
+			written := in.Fired && d.Err() == nil && len(segment.ParseSummaries(stored)) == 2
+			ensure(written, "%v: fired %v, %d bytes, directory: %v", fault, in.Fired, len(stored), d.Err())
 		})
 	}
 }

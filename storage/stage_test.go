@@ -91,7 +91,8 @@ func runRandomSteps(tb testTB, seed uint64, steps int, stage bool) (results []st
 				ts += int64(r.IntN(2000) - 300)
 				seq := int32(0)
 				if known := l.Producers(); len(known) > 0 {
-					seq = max(known[0].LastSeq()+[]int32{1, 1, 1, 1, 1, 2, 0, -2}[r.IntN(8)], 0) // usually the next sequence number, but sometimes a gap or a duplicate
+					// This is usually the next sequence number, but sometimes a gap or a duplicate.
+					seq = max(known[0].LastSeq()+[]int32{1, 1, 1, 1, 1, 2, 0, -2}[r.IntN(8)], 0)
 				}
 				info, err := l.append(t, epoch, logtest.Batch(1, r.IntN(600), ts, idempotent(7, 0, seq)), Client, stage)
 				note(info.BaseOffset, info.Duplicate, err)
@@ -99,7 +100,8 @@ func runRandomSteps(tb testTB, seed uint64, steps int, stage bool) (results []st
 		}
 		check(d.CloseClean(t, 1))
 		for _, in := range must(env.Disk.ReadDir(t, l.Path())) {
-			if !strings.HasSuffix(in.Name, layout.DeletedSuffix) && !strings.HasSuffix(in.Name, layout.ProducersSuffix) { // skip .producers files, which hold the times of the appends and so differ between runs
+			// Skip .producers files, which hold the times of the appends and so differ between runs.
+			if !strings.HasSuffix(in.Name, layout.DeletedSuffix) && !strings.HasSuffix(in.Name, layout.ProducersSuffix) {
 				b := make([]byte, in.Size)
 				must(must(env.Disk.Open(t, l.Path()+"/"+in.Name, disk.Read)).ReadAt(t, b, 0))
 				note(in.Name, b)

@@ -35,7 +35,8 @@ func TestAnInterruptedMergeBeforeAnEmptySegmentIsNoDamage(t *testing.T) {
 	for skip, fired := 0, true; fired; skip++ {
 		m, cfg := withEmptiedSegment(t), Config{Compact: true}
 		m.load(cfg, func(t *task.T, l *Log) {
-			fault := m.d.Arm(&simdisk.Injection{Fault: simdisk.NameError, Skip: skip, Match: func(path string) bool { return strings.Contains(path, ".index") }})
+			isIndex := func(path string) bool { return strings.Contains(path, ".index") }
+			fault := m.d.Arm(&simdisk.Injection{Fault: simdisk.NameError, Skip: skip, Match: isIndex})
 			_, err := (&Compactor{MapBytes: 1 << 20, MapLoadPPM: 900_000}).Compact(t, l, false)
 			fired = fault.Fired
 			ensure(fired || err == nil && skip > 5, "the compaction ends after %d calls: %v", skip, err)

@@ -195,7 +195,8 @@ func (s *syncer) syncOnce(t *task.T) error {
 	if err == nil {
 		err = s.folder.StoreSummaries(t, summaries)
 	}
-	if n := len(sealed); err == nil && n > 0 && sealed[n-1] == segs[len(segs)-1] { // the last segment is sealed, which means that the log is shutting down cleanly
+	if n := len(sealed); err == nil && n > 0 && sealed[n-1] == segs[len(segs)-1] {
+		// The last segment is sealed, which means that the log is shutting down cleanly.
 		err = s.folder.PruneSummaries(t)
 	}
 	s.mu.Lock()
