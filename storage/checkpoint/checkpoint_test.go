@@ -95,8 +95,10 @@ func TestEncodingIsKafkasBytes(t *testing.T) {
 		{"no offsets", EncodeOffsets(nil), "0\n0\n"},
 		{"partition metadata", EncodePartitionMetadata(mustUUID("vBIoTIDLTXeIpMhYXYUhKA")), string(golden(t, "partition.metadata"))},
 		{"clean shutdown", EncodeCleanShutdown(7), string(golden(t, "kafka_cleanshutdown"))},
-		{"quorum state 0", EncodeQuorumState(QuorumState{LeaderID: 1, LeaderEpoch: 2, VotedID: -1, Voters: []int32{1, 2}}), string(golden(t, "quorum-state-v0"))},
-		{"quorum state 1", EncodeQuorumState(QuorumState{DataVersion: 1, LeaderID: -1, LeaderEpoch: 5, VotedID: 3, VotedDirectoryID: directory}), string(golden(t, "quorum-state-v1"))},
+		{"quorum state 0", EncodeQuorumState(QuorumState{LeaderID: 1, LeaderEpoch: 2, VotedID: -1, Voters: []int32{1, 2}}),
+			string(golden(t, "quorum-state-v0"))},
+		{"quorum state 1", EncodeQuorumState(QuorumState{DataVersion: 1, LeaderID: -1, LeaderEpoch: 5, VotedID: 3, VotedDirectoryID: directory}),
+			string(golden(t, "quorum-state-v1"))},
 		{"meta properties", EncodeMetaProperties(MetaProperties{"MkU3OEVBNTcwNTJENDM2Qk", 1, directory}),
 			"#\ncluster.id=MkU3OEVBNTcwNTJENDM2Qk\ndirectory.id=1S5yWcmbRoyGdFiDMSQ4Zw\nnode.id=1\nversion=1\n"},
 	} {
