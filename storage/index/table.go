@@ -40,7 +40,8 @@ func (x *Table) PageBytes() int { return x.perPage * x.size }
 // Append adds an entry. key is kept if the entry starts a page.
 func (x *Table) Append(entry []byte, key int64) {
 	x.push(entry, key)
-	x.crc = crc32.Update(x.crc, castagnoli, x.tail[len(x.tail)-len(entry):]) // reads the copy in x.tail, because passing `entry` would make it escape to the heap
+	// Read the copy in x.tail, because passing `entry` would make it escape to the heap.
+	x.crc = crc32.Update(x.crc, castagnoli, x.tail[len(x.tail)-len(entry):])
 }
 
 // CRC is the CRC-32C of all entries.
