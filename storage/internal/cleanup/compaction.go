@@ -161,7 +161,8 @@ func (x *compaction) scan(t *task.T, s *segment.Segment, from, limit, end int64,
 	}
 	extent.End = min(extent.End, end)
 	v := extent.Verifier(s.Base)
-	err = s.Walk(t, from, limit, task.Knob(t.Runtime(), "compaction-read-bytes", 128, files.ChunkBytes), func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
+	readBytes := task.Knob(t.Runtime(), "compaction-read-bytes", 128, files.ChunkBytes)
+	err = s.Walk(t, from, limit, readBytes, func(sc *segment.Scanner, b *segment.Batch) (bool, error) {
 		if err := v.VerifyHeader(t, sc, b); err != nil {
 			return false, err
 		}
