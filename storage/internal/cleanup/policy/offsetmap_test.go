@@ -41,7 +41,8 @@ func TestOffsetsFarApart(t *testing.T) {
 	var m OffsetMap
 	m.Reset(math.MaxInt64, 1000, Million, 0)
 	key := []byte("a")
-	if !m.put(digestOf(key), first) || !m.put(digestOf(key), first+math.MaxUint32-1) || m.put(digestOf(key), first+math.MaxUint32) || m.get(digestOf(key)) != first+math.MaxUint32-1 {
+	digest := digestOf(key)
+	if !m.put(digest, first) || !m.put(digest, first+math.MaxUint32-1) || m.put(digest, first+math.MaxUint32) || m.get(digest) != first+math.MaxUint32-1 {
 		t.Errorf("the map does not end where relative offsets overflow: the key is at %d", m.get(digestOf(key)))
 	}
 	segs := []Segment{{Base: 0, End: 10, Size: 1}, {Base: 10, End: math.MaxInt32 + 1, Size: 1}, {Base: math.MaxInt32 + 1, End: math.MaxInt32 + 2, Size: 1}}
