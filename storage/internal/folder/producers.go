@@ -117,7 +117,9 @@ func noMarkers(t *task.T, segs []*segment.Segment, from, end int64) (bool, error
 
 // ReplayProducers applies the batches in [from, end) to the state. It calls onDone for each completed
 // transaction.
-func ReplayProducers(t *task.T, segs []*segment.Segment, state *producer.State, from, end int64, onDone func(s *segment.Segment, done producer.Completed) error) error {
+func ReplayProducers(
+	t *task.T, segs []*segment.Segment, state *producer.State, from, end int64, onDone func(s *segment.Segment, done producer.Completed) error,
+) error {
 	err := walkFrom(t, segs, from, end, func(s *segment.Segment, sc *segment.Scanner, b *segment.Batch) error {
 		return ReplayBatch(t, sc, b, s, state, onDone)
 	})
@@ -153,7 +155,9 @@ func walkFrom(t *task.T, segs []*segment.Segment, from, end int64, fn func(s *se
 }
 
 // ReplayBatch applies one batch of s to the state.
-func ReplayBatch(t *task.T, sc *segment.Scanner, b *segment.Batch, s *segment.Segment, state *producer.State, onDone func(s *segment.Segment, done producer.Completed) error) error {
+func ReplayBatch(
+	t *task.T, sc *segment.Scanner, b *segment.Batch, s *segment.Segment, state *producer.State, onDone func(s *segment.Segment, done producer.Completed) error,
+) error {
 	if b.Magic < record.MagicV2 {
 		return nil
 	}

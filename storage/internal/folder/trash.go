@@ -31,7 +31,9 @@ type Trash struct {
 // time at which the entry is to be unlinked. It returns a task to wake, or nil. The callback "foreign" is
 // called for each file that is found in a deleted log's folder but is not one of the log's files. While the
 // callback "needed" returns true for such a folder, the folder is only emptied.
-func (r *Trash) Init(dk disk.Disk, c *files.Cache, mu *task.Mutex, due func(at clock.Instant) *task.T, foreign func(path, why string), needed func(path string) bool) {
+func (r *Trash) Init(
+	dk disk.Disk, c *files.Cache, mu *task.Mutex, due func(at clock.Instant) *task.T, foreign func(path, why string), needed func(path string) bool,
+) {
 	*r = Trash{disk: dk, files: c, due: due, foreign: foreign, needed: needed, mu: mu, trashed: map[string]bool{}}
 }
 
