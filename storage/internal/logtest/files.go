@@ -60,7 +60,13 @@ func Lose(d Disk, folder string, r *rand.Rand, mayLose func(kind string) bool, l
 				continue
 			}
 			lost(in.Name)
-			unit := max(map[string]int{layout.OffsetsSuffix: 8, layout.TimesSuffix: 12, layout.TxnsSuffix: index.TxnEntrySize, layout.SummariesFile: segment.SummarySize}[kind]*r.IntN(2), 1)
+			entrySizes := map[string]int{
+				layout.OffsetsSuffix: 8,
+				layout.TimesSuffix:   12,
+				layout.TxnsSuffix:    index.TxnEntrySize,
+				layout.SummariesFile: segment.SummarySize,
+			}
+			unit := max(entrySizes[kind]*r.IntN(2), 1)
 			if b, _ := d.ReadFile(file); r.IntN(2) == 0 || len(b) == 0 || kind == checkpoint.CleanShutdownFile {
 				d.RemoveFile(file)
 			} else {
