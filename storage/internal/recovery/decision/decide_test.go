@@ -98,20 +98,28 @@ func TestDecide(t *testing.T) {
 
 		{"no recovery point", noPoint, 27, "start=0 point=27 inferred"},
 		{"no recovery point, and a torn write", all(noPoint, func(e *Evidence) { e.Tail.Invalid = true }), 27, "start=0 point=27 inferred"},
-		{"no recovery point, and a corrupt batch", all(noPoint, func(e *Evidence) { e.Tail = Tail{27, true, true} }), 27, "start=0 point=28 inferred damaged=[27,28)"},
-		{"no recovery point, and a later snapshot", all(noPoint, func(e *Evidence) { e.Tail.Invalid, e.Snapshots = true, []int64{30} }), 27, "start=0 point=30 inferred damaged=[27,30)"},
+		{"no recovery point, and a corrupt batch",
+			all(noPoint, func(e *Evidence) { e.Tail = Tail{27, true, true} }), 27, "start=0 point=28 inferred damaged=[27,28)"},
+		{"no recovery point, and a later snapshot",
+			all(noPoint, func(e *Evidence) { e.Tail.Invalid, e.Snapshots = true, []int64{30} }), 27, "start=0 point=30 inferred damaged=[27,30)"},
 		{"no recovery point yet", isNew, 3, "start=0 point=0"},
 
 		{"a segment point", point, 30, "start=0 point=28 resumes"},
 		{"a segment point of another epoch", all(point, func(e *Evidence) { e.SegmentPoint.Epoch = 1 }), 26, "start=0 point=25"},
-		{"a segment point beyond a sole replica's end", all(sole, point, func(e *Evidence) { e.SegmentPoint.Matches = false }), 26, "start=0 point=25 damaged=[26,29)"},
+		{"a segment point beyond a sole replica's end",
+			all(sole, point, func(e *Evidence) { e.SegmentPoint.Matches = false }), 26, "start=0 point=25 damaged=[26,29)"},
 
 		{"a removed first segment", noHead, 30, "start=0 point=25 damaged=[0,10)"},
 		{"a removed segment before an empty one", all(emptied, func(e *Evidence) { e.Snapshots = []int64{20} }), 20, "start=0 point=0 damaged=[0,20)"},
 		{"an interrupted truncation of the whole log", emptied, 20, "start=0 point=0"},
 		{"a deleted first segment", all(noHead, func(e *Evidence) { e.LogStart, e.Epochs = 10, epochsFrom(9) }), 30, "start=10 point=25"},
 		{"an evicted first segment", all(noHead, tiered, func(e *Evidence) { e.Eviction.Below = 10 }), 30, "start=0 point=25"},
-		{"a removed segment after the evicted ones", all(noHead, noHead, tiered, func(e *Evidence) { e.Eviction.Below, e.Summaries, e.RecoveryPoint = 10, nil, 0 }), 30, "start=0 point=0 damaged=[10,20)"},
+		{
+			"a removed segment after the evicted ones",
+			all(noHead, noHead, tiered, func(e *Evidence) { e.Eviction.Below, e.Summaries, e.RecoveryPoint = 10, nil, 0 }),
+			30,
+			"start=0 point=0 damaged=[10,20)",
+		},
 		{"a removed first segment of the metadata log", all(noHead, func(e *Evidence) { e.Snapshotted = true }), 30, "start=0 point=25"},
 
 		{"a lost tail with peers", clean, 20, "start=0 point=30 clean lost-tail"},
@@ -120,7 +128,8 @@ func TestDecide(t *testing.T) {
 		{"a sole replica without segments", all(sole, noLogs), 0, "start=0 point=25 damaged=[0,28)"},
 		{"the same before the first checkpoint", all(sole, noLogs, isNew), 0, "start=0 point=0 damaged=[0,20)"},
 		{"the same with only its epochs", all(sole, tiered, noLogs, isNew, func(e *Evidence) { e.Snapshots = nil }), 0, "start=0 point=0 damaged=[0,1)"},
-		{"a crash while DeleteRecords empties the log", all(sole, noLogs, func(e *Evidence) { e.RecoveryPoint, e.Sole.DeletedBelow = 0, 40 }), 0, "start=0 point=0 lost-tail"},
+		{"a crash while DeleteRecords empties the log",
+			all(sole, noLogs, func(e *Evidence) { e.RecoveryPoint, e.Sole.DeletedBelow = 0, 40 }), 0, "start=0 point=0 lost-tail"},
 		{"a crash while the log restarts from the store", all(sole, noLogs, tiered, func(e *Evidence) { e.RecoveryPoint = 0 }), 0, "start=0 point=0"},
 	} {
 		e := crashed()
