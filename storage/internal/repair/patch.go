@@ -147,7 +147,8 @@ func (p *patch) take(data PeerData, at int64, emit func([]byte) error) (int64, e
 		if b.IsControl() {
 			data.Aborted = slices.DeleteFunc(data.Aborted, aborted)
 		} else if p.compacted && b.IsTransactional() && slices.ContainsFunc(data.Aborted, aborted) {
-			one = record.AppendEmptyBatch(nil, b.Header) // drop the aborted records: consumers would see them, since the local transaction index no longer lists the abort
+			// Drop the aborted records: consumers would see them, since the local transaction index no longer lists the abort.
+			one = record.AppendEmptyBatch(nil, b.Header)
 		}
 		p.lastEpoch = max(p.lastEpoch, b.LeaderEpoch)
 		p.next, p.bytes, at = b.NextOffset(), p.bytes+int64(len(one)), b.NextOffset()

@@ -43,7 +43,8 @@ func (r Repairer) repairSegment(t *task.T, s *segment.Segment, peers []Peer) err
 	var failed error
 	for _, h := range x.Holes {
 		p, err := planPatch(t, &x, h, r.log.Snapshot().LogStart, peers)
-		if errors.Is(err, ErrNoCopy) && h.Missing { // the local epoch cache may be lost or outdated too, so retry with the peers that match the batch after the hole
+		if errors.Is(err, ErrNoCopy) && h.Missing {
+			// The local epoch cache may be lost or outdated too, so retry with the peers that match the batch after the hole.
 			p, err = planPatch(t, &x, h, r.log.Snapshot().LogStart, r.peersByNextBatch(t, h, peers))
 			if errors.Is(err, ErrNoCopy) && x.Epochs.Len() == 0 {
 				err = fmt.Errorf("%w: %w", err, errEpochsLost)

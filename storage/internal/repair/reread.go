@@ -61,7 +61,8 @@ func (d *Rereader) confirm(t *task.T, r failedRead) error {
 	buf := make([]byte, r.length)
 	for range rereads {
 		if _, err := f.ReadAt(t, buf, r.offset); !errors.Is(err, disk.ErrIO) {
-			return fmt.Errorf("%w: a read of %s at position %d failed and then succeeded; check the disk and run the repair again", disk.ErrIO, r.path, r.offset)
+			return fmt.Errorf("%w: a read of %s at position %d failed and then succeeded; check the disk and run the repair again",
+				disk.ErrIO, r.path, r.offset)
 		}
 	}
 	return nil

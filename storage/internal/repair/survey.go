@@ -90,7 +90,8 @@ func (r Repairer) surveySegment(t *task.T, s *segment.Segment) error {
 	// The batches are intact. Repeat the read that made the segment suspect: if it still fails, the offset index
 	// is wrong.
 	first := func(*segment.Scanner, *segment.Batch) (bool, error) { return false, nil }
-	if err := errors.Join(x.Walk(t, failedAt, new([]byte), first), x.Walk(t, failedAt+1, new([]byte), first)); !segment.IsDamage(err) || errors.Is(err, disk.ErrIO) {
+	readErr := errors.Join(x.Walk(t, failedAt, new([]byte), first), x.Walk(t, failedAt+1, new([]byte), first))
+	if !segment.IsDamage(readErr) || errors.Is(readErr, disk.ErrIO) {
 		return nil
 	}
 	if err := r.replaceSegment(t, s, nil); err != nil {
