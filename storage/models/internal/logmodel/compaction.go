@@ -171,7 +171,8 @@ func (k *keyedModel) inherit(t *task.T, l *storage.Log, writes []keyedWrite) {
 		}
 		for _, key := range w.Keys {
 			r := k.next(key)
-			records, k.committed = append(records, record.Record{Offset: r.offset, Timestamp: t.UnixMilli(), Key: []byte(r.key), Value: append([]byte(nil), r.value...)}), append(k.committed, r)
+			records = append(records, record.Record{Offset: r.offset, Timestamp: t.UnixMilli(), Key: []byte(r.key), Value: append([]byte(nil), r.value...)})
+			k.committed = append(k.committed, r)
 		}
 		must(l.AppendFollower(t, model.AppendMessages(nil, magic, w.Snappy, records...)))
 	}

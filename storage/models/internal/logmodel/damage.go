@@ -86,7 +86,7 @@ func (p *process) survey() {
 	// fetches those records from its leader again.
 	point := p.l.SyncedEnd()
 	reachesPoint := slices.ContainsFunc(p.l.Damage(), func(d storage.Damage) bool { return d.To == point })
-	if p.mc.struck && p.l.Unloaded() && reachesPoint {
+	if p.mc.faultFired && p.l.Unloaded() && reachesPoint {
 		p.doubt.minEnd = min(p.doubt.minEnd, point)
 	}
 }

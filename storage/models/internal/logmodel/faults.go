@@ -55,11 +55,11 @@ type faults struct {
 	candidates map[site]int
 
 	// These fields describe the current or latest try.
-	kinds   []simdisk.Fault // nil between tries
-	length  int
-	calls   int
-	struck  bool // a call has failed
-	repeats int  // how many more calls fail in the same way
+	kinds      []simdisk.Fault // nil between tries
+	length     int
+	calls      int
+	faultFired bool // a call has failed
+	repeats    int  // how many more calls fail in the same way
 
 	// mayLoseUnsynced is set by a power loss or a sync that drops its data. The model clears it after the next load.
 	mayLoseUnsynced bool
@@ -77,7 +77,7 @@ func (m *machine) isCandidate(f simdisk.Fault) bool {
 		return false
 	}
 	m.calls++
-	if m.struck {
+	if m.faultFired {
 		return m.repeats > 0
 	}
 	return m.t.Rand.IntN(m.length) == 0
@@ -89,14 +89,14 @@ func (m *machine) fails(c simdisk.Call) bool {
 	switch {
 	case at.file == layout.LockFile && strings.HasPrefix(c.Site, "Close"):
 		return false // a real close releases the lock even if it fails
-	case m.struck:
+	case m.faultFired:
 		m.repeats--
 	default:
 		m.candidates[at]++
 		if k := m.candidates[at]; m.t.Rand.IntN(k*k) > 0 {
 			return false
 		}
-		m.struck, m.kinds, m.repeats = true, []simdisk.Fault{c.Fault}, [...]int{0, 0, 1, 3}[m.t.Rand.IntN(4)]
+		m.faultFired, m.kinds, m.repeats = true, []simdisk.Fault{c.Fault}, [...]int{0, 0, 1, 3}[m.t.Rand.IntN(4)]
 	}
 	m.mayLoseUnsynced = m.mayLoseUnsynced || c.Fault == simdisk.SyncForgets
 	m.t.Logf("  %v on %s in %s", c.Fault, c.Path, c.Site)
@@ -106,7 +106,7 @@ func (m *machine) fails(c simdisk.Call) bool {
 // try runs the named operation, and may fail one of the disk calls that it or a background task makes meanwhile. It
 // reports whether the operation ran to its end, which it must do unless a call has failed.
 func (m *machine) try(t *task.T, name string, operation func()) (done bool) {
-	m.struck = false
+	m.faultFired = false
 	if !m.failing {
 		operation()
 		return true
@@ -115,7 +115,7 @@ func (m *machine) try(t *task.T, name string, operation func()) (done bool) {
 	m.length, m.calls = cmp.Or(m.lengths[name], firstLength)*max(rarity[name], 1), 0
 	err := m.catch(operation)
 	m.kinds = nil
-	if !m.struck {
+	if !m.faultFired {
 		m.lengths[name] = max(m.lengths[name], m.calls)
 		return true
 	}
@@ -134,7 +134,7 @@ func (m *machine) try(t *task.T, name string, operation func()) (done bool) {
 // catch returns the error at which the operation has stopped after a failed disk call. Other panics pass through.
 func (m *machine) catch(operation func()) (err error) {
 	defer func() {
-		if !m.struck {
+		if !m.faultFired {
 			return
 		}
 		switch p := recover().(type) {

@@ -68,7 +68,7 @@ func (m *machine) boot(main func(t *task.T, env storage.Env)) {
 		m.t.Fatalf("%s\n%s", f.Text, f.Stack)
 	}
 	m.d.Kill()
-	m.kinds, m.struck = nil, false // the process may have crashed during a try
+	m.kinds, m.faultFired = nil, false // the process may have crashed during a try
 	rt.Kill()
 }
 

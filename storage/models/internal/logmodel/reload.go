@@ -57,7 +57,7 @@ func (p *process) offline() bool {
 	for _, d := range p.open {
 		err = errors.Join(err, d.Err())
 	}
-	ensure(err == nil || p.mc.struck, "no call has failed: %v", err)
+	ensure(err == nil || p.mc.faultFired, "no call has failed: %v", err)
 	return err != nil
 }
 
@@ -187,7 +187,8 @@ func (p *process) adopt(loaded bool) {
 func (p *process) finishEmptying() {
 	all := readAll(p.t, p.l, storage.ToLogEnd)
 	left := p.withoutAborted(all)
-	ensure(bytes.Contains(p.withoutAborted(p.bytesFrom(p.start, p.end)), left), "%d bytes are left at %+v, and are no part of %v", len(left), p.l.Offsets(), p.spec)
+	written := p.withoutAborted(p.bytesFrom(p.start, p.end))
+	ensure(bytes.Contains(written, left), "%d bytes are left at %+v, and are no part of %v", len(left), p.l.Offsets(), p.spec)
 	p.checkAbortedAreListed(all)
 	p.empty(p.start)
 }

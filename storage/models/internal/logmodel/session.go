@@ -45,7 +45,7 @@ func (s *session) close() {
 func (s *session) try(name string, operation func()) (done bool) {
 	done = s.m.try(s.t, name, operation)
 	if s.l.Err() != nil || !done && s.appending {
-		ensure(s.m.struck, "the log is offline although no call has failed: %v", s.l.Err())
+		ensure(s.m.faultFired, "the log is offline although no call has failed: %v", s.l.Err())
 		s.close()
 		s.load()
 	} else {

@@ -180,5 +180,5 @@ func (p *process) scan() {
 	epoch, _, err := storage.StoredEpoch(p.t, p.l, from)
 	expect("the stored epoch", must(epoch, err), must(record.ParseHeader(want)).LeaderEpoch)
 	state := must(storage.ProducerHistory{Log: p.l}.Export(p.t, p.end))
-	ensure(state != nil || p.mc.struck, "the log exports no producer state")
+	ensure(state != nil || p.mc.faultFired, "the log exports no producer state")
 }
