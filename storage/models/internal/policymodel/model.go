@@ -19,7 +19,9 @@ func run(t *model.T) {
 	var log []policy.Segment
 	for end, n := int64(0), model.Range(t, "segments", 1, 6); len(log) < n; end = log[len(log)-1].End {
 		offsets := model.Pick(t, "offsets", []int64{1, 2, 5, 1 << 30, 1 << 30})
-		log = append(log, policy.Segment{Base: end, End: end + offsets, Size: model.Range[int64](t, "size", 0, 9), NewestMs: 10 * model.Range[int64](t, "time", 0, 11)})
+		size := model.Range[int64](t, "size", 0, 9)
+		newestMs := 10 * model.Range[int64](t, "time", 0, 11)
+		log = append(log, policy.Segment{Base: end, End: end + offsets, Size: size, NewestMs: newestMs})
 	}
 	offset := func(label string) int64 { return model.Pick(t, label, log).End - model.Range[int64](t, "less", 0, 1) }
 	t.Repeat(3, map[string]model.Action{
