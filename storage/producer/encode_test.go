@@ -9,7 +9,8 @@ import (
 func TestEncodingKeepsRecentBatchesAndUnstableTransactions(t *testing.T) {
 	s := NewState(0)
 	for i := range int64(14) {
-		s.Apply(&Append{ProducerID: i % 2, FirstSeq: int32(i / 2), LastSeq: int32(i / 2), FirstOffset: i, LastOffset: i, MaxTimestamp: 1000 + i, Transactional: true})
+		sequence := int32(i / 2)
+		s.Apply(&Append{ProducerID: i % 2, FirstSeq: sequence, LastSeq: sequence, FirstOffset: i, LastOffset: i, MaxTimestamp: 1000 + i, Transactional: true})
 	}
 	s.ApplyMarker(&Marker{ProducerID: 0, CoordinatorEpoch: 3, Offset: 14, Timestamp: 2000, Abort: true})
 	b := s.Encode(15)

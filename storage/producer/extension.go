@@ -154,7 +154,8 @@ func (s *State) applyExtension(e *Entry, kind int16, fields Batch) {
 		e.run, e.activeMs = min(int64(fields.LastSeq), runMax), fields.Timestamp
 		s.setFlags(e, fields.OffsetDelta)
 		if e.n > 0 {
-			e.batches[e.n-1].Timestamp = fields.LastOffset // LastOffset carries the last batch's timestamp, as the producer's own entry may hold that of a marker
+			// LastOffset carries the last batch's timestamp, as the producer's own entry may hold that of a marker.
+			e.batches[e.n-1].Timestamp = fields.LastOffset
 		}
 	}
 }

@@ -14,7 +14,8 @@ import (
 const dayMs = 24 * 3600 * 1000
 
 func single(id int64, sequence int32) *Append {
-	return &Append{ProducerID: id, FirstSeq: sequence, LastSeq: sequence, FirstOffset: int64(sequence), LastOffset: int64(sequence), MaxTimestamp: int64(sequence) - 1}
+	offset := int64(sequence)
+	return &Append{ProducerID: id, FirstSeq: sequence, LastSeq: sequence, FirstOffset: offset, LastOffset: offset, MaxTimestamp: offset - 1}
 }
 
 // wrote sets the clock of s to day 10, and applies one single-record batch of the given producer for each
@@ -31,7 +32,8 @@ func TestFullSnapshotKeepsAllAndReadsAsKafkas(t *testing.T) {
 	s := wrote(wrote(NewWithoutHistory(1, dayMs), math.MaxInt64, 0, 2), 7, 0, 8)
 	s.ApplyMarker(&Marker{ProducerID: 7, Offset: 8, Timestamp: 10 * dayMs})
 	full := s.FullSnapshot()
-	if got, err := Restore(9, full, 20*dayMs); err != nil || !reflect.DeepEqual(slices.Collect(got.entries.all()), slices.Collect(s.entries.all())) || !got.Incomplete() {
+	wantEntries := slices.Collect(s.entries.all())
+	if got, err := Restore(9, full, 20*dayMs); err != nil || !reflect.DeepEqual(slices.Collect(got.entries.all()), wantEntries) || !got.Incomplete() {
 		t.Errorf("restored %+v, %v", got, err)
 	}
 	if got, err := Decode(s.Encode(9)); err != nil || !bytes.Equal(got.FullSnapshot(), full) {

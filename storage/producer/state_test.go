@@ -45,7 +45,10 @@ func (l *log) must(pid int64, epoch int16, seq, n int32) int64 {
 }
 
 func (l *log) mark(pid int64, epoch int16, coordinator int32, abort bool) (producer.Completed, bool, error) {
-	m := producer.Marker{ProducerID: pid, Epoch: epoch, CoordinatorEpoch: coordinator, Offset: l.s.End(), Timestamp: 1000 + l.s.End(), Abort: abort, Origin: producer.Coordinator}
+	m := producer.Marker{
+		ProducerID: pid, Epoch: epoch, CoordinatorEpoch: coordinator,
+		Offset: l.s.End(), Timestamp: 1000 + l.s.End(), Abort: abort, Origin: producer.Coordinator,
+	}
 	if err := l.s.CheckMarker(&m); err != nil {
 		return producer.Completed{}, false, err
 	}

@@ -57,7 +57,8 @@ func TestUndoLeavesTheStateOfTheShorterLog(t *testing.T) {
 				want.OnHighWatermark(int64(hw))
 				got, _ := s.FirstUnstable()
 				unstable, _ := want.FirstUnstable()
-				if !bytes.Equal(s.FullSnapshot(), want.FullSnapshot()) || !slices.Equal(s.Ongoing(), want.Ongoing()) || got != unstable || s.End() != want.End() {
+				sameProducers := bytes.Equal(s.FullSnapshot(), want.FullSnapshot()) && slices.Equal(s.Ongoing(), want.Ongoing())
+				if !sameProducers || got != unstable || s.End() != want.End() {
 					t.Fatalf("got %+v, unstable from %d\nwant %+v, unstable from %d", s.Entries(), got, want.Entries(), unstable)
 				}
 			},
