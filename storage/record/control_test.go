@@ -111,7 +111,8 @@ func TestATransactionMarkerIsABatchOfItsOwn(t *testing.T) {
 	if key.ReadFrom(r.Key) != nil || key.Type != kmsg.ControlRecordKeyTypeAbort || end.ReadFrom(r.Value) != nil || end.CoordinatorEpoch != 17 {
 		t.Errorf("franz-go reads %+v %+v", key, end)
 	}
-	for _, bad := range [][2][]byte{{{0, 0, 0}, r.Value}, {{0, 0, 0, 2}, r.Value}, {r.Key, r.Value[:5]}, {{0xff, 0, 0, 1}, r.Value}, {r.Key, {0xff, 0, 0, 0, 0, 0}}} {
+	malformed := [][2][]byte{{{0, 0, 0}, r.Value}, {{0, 0, 0, 2}, r.Value}, {r.Key, r.Value[:5]}, {{0xff, 0, 0, 1}, r.Value}, {r.Key, {0xff, 0, 0, 0, 0, 0}}}
+	for _, bad := range malformed {
 		if _, err := record.ParseEndTxnMarker(bad[0], bad[1]); !errors.Is(err, record.ErrInvalid) {
 			t.Errorf("key %x value %x: %v", bad[0], bad[1], err)
 		}
