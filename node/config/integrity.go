@@ -13,8 +13,8 @@ type Integrity struct {
 func integrityDefs() []*Def {
 	return []*Def{
 		def("log.background.sync.bytes", Long, "134217728",
-			"How many bytes are appended in a log directory before it syncs them and advances their recovery points. 0 switches that off, and paced writeback too.").
-			between(0, 1<<50).internal(),
+			"How many bytes are appended in a log directory before it syncs them and advances their recovery points. 0 switches that off, and paced writeback too.",
+		).between(0, 1<<50).internal(),
 		def("log.background.sync.ms", Long, "30000",
 			"How long after an append a log directory syncs it and advances its recovery point, in milliseconds. 0 switches that off.").
 			atLeast(0).internal(),

@@ -24,8 +24,8 @@ var topicDefs = []*Def{
 	def("compression.type", String, "producer", "The codec of the stored batches; producer keeps the one that the producer chose.").
 		in("uncompressed", "zstd", "lz4", "snappy", "gzip", "producer").from("compression.type"),
 	def("compression.validation", String, "records",
-		"What is checked of a compressed batch: all its records, or only its header and CRC. header has no effect with compaction, recompression or message.timestamp.before.max.ms. Kafka does not have this setting.").
-		in("records", "header").from("compression.validation").internal(),
+		"What is checked of a compressed batch: all its records, or only its header and CRC. header has no effect with compaction, recompression or message.timestamp.before.max.ms. Kafka does not have this setting.",
+	).in("records", "header").from("compression.validation").internal(),
 	def("compression.zstd.level", Int, "3", "The zstd level used when compression.type is zstd.").between(-131072, 22).from("compression.zstd.level"),
 	def("delete.retention.ms", Long, "86400000", "How long tombstones stay in a compacted topic, in milliseconds.").
 		atLeast(0).from("log.cleaner.delete.retention.ms"),
@@ -73,8 +73,8 @@ var topicDefs = []*Def{
 	def("mirror.outdated.allow", Boolean, "false", "Whether a mirror continues although the source may have removed tombstones before they were copied.").
 		internal(),
 	unset("mirror.overtaken.allow", Boolean,
-		"Whether a mirror deletes its records and continues at the source's log start if that has passed the mirror's end. Unset means true, unless the mirror has its own retention.").
-		internal(),
+		"Whether a mirror deletes its records and continues at the source's log start if that has passed the mirror's end. Unset means true, unless the mirror has its own retention.",
+	).internal(),
 	unset("mirror.source", String, "The name of a mirror's source. The controller maintains it.").internal(),
 	unset("mirror.source.cluster.id", String, "The cluster ID of a mirror's source. The controller maintains it.").internal(),
 	unset("mirror.source.topic.id", String, "The topic ID in a mirror's source. The controller maintains it.").internal(),
@@ -86,8 +86,8 @@ var topicDefs = []*Def{
 		"A sealed segment is uploaded once this many bytes follow it, or after remote.copy.lag.ms; -1 follows local.retention.bytes, and 0 uploads at once.").
 		atLeast(-1).from("log.remote.copy.lag.bytes"),
 	def("remote.copy.lag.ms", Long, "0",
-		"A sealed segment is uploaded once it is this old, in milliseconds, or after remote.copy.lag.bytes; -1 follows local.retention.ms, and 0 uploads at once.").
-		atLeast(-1).from("log.remote.copy.lag.ms"),
+		"A sealed segment is uploaded once it is this old, in milliseconds, or after remote.copy.lag.bytes; -1 follows local.retention.ms, and 0 uploads at once.",
+	).atLeast(-1).from("log.remote.copy.lag.ms"),
 	def("remote.log.copy.disable", Boolean, "false", "Whether uploads stop while the remote segments stay readable."),
 	def("remote.log.delete.on.disable", Boolean, "false", "Whether remote.storage.enable may be switched off, which deletes the remote segments."),
 	def(BackupRecords, Boolean, "true",
