@@ -28,7 +28,8 @@ func (j *judge) checkOffset(at Position) {
 		return !exists || !w.mayCount() || !j.restoresAs(at, w.Offset, offset)
 	})
 	if start := j.r.Starts[at.Partition]; exists && offset < start {
-		j.Failf(checker.RestoreConsistent, at.Partition, "group %s has the offset %d, so with auto.offset.reset=latest it skips the records from %d on", at.Group, offset, start)
+		j.Failf(checker.RestoreConsistent, at.Partition, "group %s has the offset %d, so with auto.offset.reset=latest it skips the records from %d on",
+			at.Group, offset, start)
 	}
 	if exists && len(origins) == 0 {
 		j.Failf(checker.RestoreConsistent, at.Partition, "group %s has the offset %d, which no restored transaction or commit has set", at.Group, offset)
@@ -49,7 +50,10 @@ func (j *judge) checkOffset(at Position) {
 // restoresAs reports whether a restore may turn a committed offset into the restored one. A restore that skips input
 // must say so.
 func (j *judge) restoresAs(at Position, committed, restored int64) bool {
-	return min(committed, j.r.Logs[at.Partition].End) == restored || restored == j.r.Starts[at.Partition] && slices.Contains(j.r.Gone[at], Range{committed, restored})
+	if min(committed, j.r.Logs[at.Partition].End) == restored {
+		return true
+	}
+	return restored == j.r.Starts[at.Partition] && slices.Contains(j.r.Gone[at], Range{committed, restored})
 }
 
 // checkPipelines checks the pipelines, applications that consume records and produce output from them. If

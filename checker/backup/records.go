@@ -78,7 +78,8 @@ func (j *judge) checkSend(w *write) {
 	case w.txn != nil && w.txn.shown != nil:
 		j.Failf(checker.RestoreConsistent, w.Partition, "%v is missing, but %v is restored", w, w.txn.shown)
 	case j.due(w.committed()) != never:
-		j.Failf(checker.BackupComplete, w.Partition, "%v was committed at %v, but is missing from the restored offsets %v", w, w.committed(), j.r.Logs[w.Partition].Range)
+		j.Failf(checker.BackupComplete, w.Partition, "%v was committed at %v, but is missing from the restored offsets %v",
+			w, w.committed(), j.r.Logs[w.Partition].Range)
 	case w.txn == nil && w.OK && w.Record.Key == "" && j.r.Logs[w.Partition].contains(w.Record.Offset):
 		j.Failf(checker.BackupComplete, w.Partition, "%v is missing between other restored records", w)
 	}
