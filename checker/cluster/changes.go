@@ -48,7 +48,9 @@ func (q *Quorum) Changed(leader int32, offset int64) {
 		}
 		b := &l.batches[need.i]
 		if n := q.countSynced(before, b); n < len(before)/2+1 {
-			q.v.Failf(checker.MetadataOnMajority, where, "the voter set changes at offset %d in epoch %d, but %s (offset %d) is durable on only %d of the voters %v", offset, epoch, need.what, b.Base, n, before)
+			q.v.Failf(checker.MetadataOnMajority, where,
+				"the voter set changes at offset %d in epoch %d, but %s (offset %d) is durable on only %d of the voters %v",
+				offset, epoch, need.what, b.Base, n, before)
 			return
 		}
 	}
@@ -80,7 +82,8 @@ func (q *Quorum) Raised(leader int32, offset int64) {
 	}
 	for _, v := range named {
 		if v.Directory == (ID{}) || !q.Live(v) {
-			q.v.Failf(checker.MetadataOnMajority, where, "voter %d is recorded at offset %d with directory id %x, which is not its own", v.ID, offset, v.Directory)
+			q.v.Failf(checker.MetadataOnMajority, where, "voter %d is recorded at offset %d with directory id %x, which is not its own",
+				v.ID, offset, v.Directory)
 		}
 	}
 }
@@ -108,7 +111,9 @@ func (q *Quorum) Answered(v Voter, votes bool) {
 			}
 		}
 	}
-	q.v.Failf(checker.MetadataOnMajority, "metadata log", "a voter change was acknowledged (voter %d, directory id %x, added: %v), but is not durable on a majority; the voters are %v", v.ID, v.Directory, votes, q.voters)
+	q.v.Failf(checker.MetadataOnMajority, "metadata log",
+		"a voter change was acknowledged (voter %d, directory id %x, added: %v), but is not durable on a majority; the voters are %v",
+		v.ID, v.Directory, votes, q.voters)
 }
 
 // countSynced counts the voters that have synced a batch. Voters whose disks are gone count too.
@@ -175,10 +180,12 @@ func (q *Quorum) checkElection(before []logfile.Batch, b *logfile.Batch, start i
 		voters = append(voters, v.ID)
 	}
 	slices.Sort(voters)
-	stranger := func(id int32) bool { return !slices.Contains(voters, id) }
+	notVoter := func(id int32) bool { return !slices.Contains(voters, id) }
 	if !slices.Equal(named, voters) {
-		q.v.Failf(checker.OneLeaderPerEpoch, where, "the LeaderChange record of epoch %d (offset %d) lists the voters %v, but the log before it has %v", b.Epoch, b.Base, named, voters)
-	} else if slices.ContainsFunc(granting, stranger) || len(slices.Compact(granting)) < len(voters)/2+1 {
-		q.v.Failf(checker.OneLeaderPerEpoch, where, "the leader of epoch %d (offset %d) has the votes of %v, want a majority of the voters %v", b.Epoch, b.Base, granting, voters)
+		q.v.Failf(checker.OneLeaderPerEpoch, where, "the LeaderChange record of epoch %d (offset %d) lists the voters %v, but the log before it has %v",
+			b.Epoch, b.Base, named, voters)
+	} else if slices.ContainsFunc(granting, notVoter) || len(slices.Compact(granting)) < len(voters)/2+1 {
+		q.v.Failf(checker.OneLeaderPerEpoch, where, "the leader of epoch %d (offset %d) has the votes of %v, want a majority of the voters %v",
+			b.Epoch, b.Base, granting, voters)
 	}
 }

@@ -27,15 +27,20 @@ func (s *State) checkElection(was, p *Partition, at int64) {
 	}
 	p.outsiderEpoch = p.LeaderEpoch
 	if !p.recovering {
-		s.v.Failf(checker.ElectionsPermitted, p.Name(), "broker %d, from outside the ISR %v and the ELR %v, is elected in epoch %d without the recovering state (metadata offset %d)", p.Leader, was.ISR, was.ELR, p.LeaderEpoch, at)
+		s.v.Failf(checker.ElectionsPermitted, p.Name(),
+			"broker %d, from outside the ISR %v and the ELR %v, is elected in epoch %d without the recovering state (metadata offset %d)",
+			p.Leader, was.ISR, was.ELR, p.LeaderEpoch, at)
 	}
 	p.outsiderSpans = append(p.outsiderSpans, epochSpan{p.LeaderEpoch - 1, p.LeaderEpoch})
-	left := slices.DeleteFunc(slices.Concat(was.ISR, was.ELR), func(id int32) bool { return doubted || slices.Contains(s.registered, id) || s.dirLost(was, id) })
+	incomplete := func(id int32) bool { return doubted || slices.Contains(s.registered, id) || s.dirLost(was, id) }
+	left := slices.DeleteFunc(slices.Concat(was.ISR, was.ELR), incomplete)
 	switch alive := s.mayLead(p, left); {
 	case s.Unclean(p.Topic) && len(alive) > 0:
 		s.uncleanElections = append(s.uncleanElections, uncleanElection{p, p.Leader, p.LeaderEpoch, alive, at})
 	case len(left) > 0 && !s.Unclean(p.Topic):
-		s.v.Failf(checker.ElectableReplicasComplete, p.Name(), "broker %d is elected in epoch %d from outside the ISR %v and the ELR %v, but unclean elections are disabled (metadata offset %d)", p.Leader, p.LeaderEpoch, was.ISR, was.ELR, at)
+		s.v.Failf(checker.ElectableReplicasComplete, p.Name(),
+			"broker %d is elected in epoch %d from outside the ISR %v and the ELR %v, but unclean elections are disabled (metadata offset %d)",
+			p.Leader, p.LeaderEpoch, was.ISR, was.ELR, at)
 	}
 }
 
@@ -76,7 +81,9 @@ func (s *State) mayLead(p *Partition, brokers []int32) []int32 {
 func (s *State) checkUncleanElections() {
 	for _, e := range s.uncleanElections {
 		if alive := s.mayLead(e.p, e.alive); len(alive) > 0 {
-			s.v.Failf(checker.ElectableReplicasComplete, e.p.Name(), "broker %d is elected uncleanly in epoch %d, but the ISR or ELR members %v could lead (metadata offset %d)", e.leader, e.epoch, alive, e.at)
+			s.v.Failf(checker.ElectableReplicasComplete, e.p.Name(),
+				"broker %d is elected uncleanly in epoch %d, but the ISR or ELR members %v could lead (metadata offset %d)",
+				e.leader, e.epoch, alive, e.at)
 		}
 	}
 }
@@ -91,7 +98,8 @@ func (s *State) checkReassignment(was, now *Partition, at int64) {
 	}
 	goes := slices.ContainsFunc(was.Removing, func(id int32) bool { return slices.Contains(was.ISR, id) || slices.Contains(was.ELR, id) })
 	if least := min(s.MinISR(now), len(target)); goes && len(now.ISR) < least {
-		s.v.Failf(checker.ReassignmentWaitsForISR, now.Name(), "the reassignment to %v removes a replica with all committed records and leaves the ISR %v, want at least %d members; the ISR was %v, the ELR %v (metadata offset %d)",
+		s.v.Failf(checker.ReassignmentWaitsForISR, now.Name(),
+			"the reassignment to %v removes a replica with all committed records and leaves the ISR %v, want at least %d members; the ISR was %v, the ELR %v (metadata offset %d)",
 			now.Replicas, now.ISR, least, was.ISR, was.ELR, at)
 	}
 	need := was.Adding
@@ -100,7 +108,8 @@ func (s *State) checkReassignment(was, now *Partition, at int64) {
 	}
 	for _, id := range need {
 		if !slices.Contains(now.ISR, id) {
-			s.v.Failf(checker.ReassignmentWaitsForISR, now.Name(), "the reassignment to %v completes with the ISR %v, which lacks broker %d (metadata offset %d)", now.Replicas, now.ISR, id, at)
+			s.v.Failf(checker.ReassignmentWaitsForISR, now.Name(),
+				"the reassignment to %v completes with the ISR %v, which lacks broker %d (metadata offset %d)", now.Replicas, now.ISR, id, at)
 		}
 	}
 }

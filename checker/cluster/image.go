@@ -19,7 +19,12 @@ type image struct {
 }
 
 func newImage() *image {
-	return &image{entries: make(map[string]string), brokers: make(map[int32]registerBroker), parts: make(map[partKey]partitionRecord), topics: make(map[ID]string)}
+	return &image{
+		entries: make(map[string]string),
+		brokers: make(map[int32]registerBroker),
+		parts:   make(map[partKey]partitionRecord),
+		topics:  make(map[ID]string),
+	}
 }
 
 // entrySum is the FNV-1a hash of an entry.
@@ -147,8 +152,9 @@ func (m *image) brokerChange(r brokerChange) {
 
 func (m *image) setBroker(b registerBroker) {
 	m.brokers[b.id] = b
-	m.set(fmt.Sprintf("broker %d", b.id), fmt.Sprintf("incarnation %x, epoch %d, migrating %v, listeners and features %x, rack %q %v, fenced %v, shutting down %v, directories %x",
-		b.incarnation, b.epoch, b.migrating, b.lists, b.rack, b.rackless, b.fenced, b.shutting, b.dirs))
+	text := fmt.Sprintf("incarnation %x, epoch %d, migrating %v, listeners and features %x, rack %q %v, fenced %v, shutting down %v, directories %x",
+		b.incarnation, b.epoch, b.migrating, b.lists, b.rack, b.rackless, b.fenced, b.shutting, b.dirs)
+	m.set(fmt.Sprintf("broker %d", b.id), text)
 	m.setOrDrop(cordonsName(b.id), fmt.Sprintf("%x", b.cordoned), b.cordoned == "")
 }
 
@@ -202,8 +208,10 @@ func (m *image) partitionChange(r partitionChange) {
 func (m *image) setPart(p partitionRecord) {
 	key := partKey{p.topic, p.index}
 	m.parts[key] = p
-	m.set(partName(key), fmt.Sprintf("replicas %d, ISR %d, ELR %d, last known %d, adding %d, removing %d, leader %d in epoch %d, recovery %d, partition epoch %d, directories %x, unclean epoch %d, removals %x",
-		p.replicas, p.isr, p.elr, p.known, p.adding, p.removing, p.leader, p.leaderEpoch, p.recovering, p.epoch, p.dirs, p.uncleanEpoch, p.removals))
+	text := fmt.Sprintf(
+		"replicas %d, ISR %d, ELR %d, last known %d, adding %d, removing %d, leader %d in epoch %d, recovery %d, partition epoch %d, directories %x, unclean epoch %d, removals %x",
+		p.replicas, p.isr, p.elr, p.known, p.adding, p.removing, p.leader, p.leaderEpoch, p.recovering, p.epoch, p.dirs, p.uncleanEpoch, p.removals)
+	m.set(partName(key), text)
 }
 
 func partName(key partKey) string { return fmt.Sprintf("partition %x-%d", key.topic, key.index) }

@@ -22,7 +22,8 @@ func TestSnapshotsMustMatchTheReplayedLog(t *testing.T) {
 		want    string
 	}{
 		{"the same in another order", end, 1, [][]byte{featureRec("f", 2), topicRec("t", topicID(9)), partitionRec(after), fenced}, ""},
-		{"what was removed is there", end, 1, [][]byte{featureRec("f", 2), topicRec("t", topicID(9)), partitionRec(after), fenced, configRec("u", "k", "v")}, "I31"},
+		{"what was removed is there", end, 1, [][]byte{
+			featureRec("f", 2), topicRec("t", topicID(9)), partitionRec(after), fenced, configRec("u", "k", "v")}, "I31"},
 		{"a broker is missing", end, 1, [][]byte{featureRec("f", 2), topicRec("t", topicID(9)), partitionRec(after)}, "I31"},
 		{"an old epoch of a partition", end, 1, [][]byte{featureRec("f", 2), topicRec("t", topicID(9)), partitionRec(stale), fenced}, "I31"},
 		{"an old level", end, 1, [][]byte{featureRec("f", 1), topicRec("t", topicID(9)), partitionRec(after), fenced}, "I31"},
@@ -36,7 +37,9 @@ func TestSnapshotsMustMatchTheReplayedLog(t *testing.T) {
 			q.State = NewState(new(checker.Verdict)) // give State a separate Verdict, so that its violations do not end up in v
 			log := logs{leaderBatch(0, 1, 1),
 				batch(1, 1, -1, featureRec("f", 1), topicRec("t", topicID(9)), partitionRec(part), brokerRec(1, 5, 0)),
-				batch(5, 1, -1, rec(23, 0).uvarint(0).b, featureRec("g", 1), rec(25, 0).uvarint(0).b, rec(23, 0).uvarint(0).b, changeRec(topicID(9), []int32{2}, nil, nil, nil, nil, 2), fenceRec(1, 5, 1), featureRec("f", 2), rec(24, 0).uvarint(0).b)}
+				batch(5, 1, -1, rec(23, 0).uvarint(0).b, featureRec("g", 1), rec(25, 0).uvarint(0).b,
+					rec(23, 0).uvarint(0).b, changeRec(topicID(9), []int32{2}, nil, nil, nil, nil, 2),
+					fenceRec(1, 5, 1), featureRec("f", 2), rec(24, 0).uvarint(0).b)}
 			for id := int32(1); id <= 3; id++ {
 				q.See(id, 0, log, 0, end)
 			}

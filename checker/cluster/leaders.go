@@ -159,7 +159,8 @@ func (r *Replicas) checkStart(p *replicated, m *Partition, b leaderStart) (loss 
 	case permitted:
 		r.v.Excuse(checker.Leaderships, checker.TooManyCrashes)
 	default:
-		r.v.Failf(checker.AckedRecordsStay, p.name, "node %d becomes the leader of epoch %d at offset %d, below the offset %d that clients saw as committed (min.insync.replicas %d, at most %d in the ISR and ELR, crashed: %s)",
+		r.v.Failf(checker.AckedRecordsStay, p.name,
+			"node %d becomes the leader of epoch %d at offset %d, below the offset %d that clients saw as committed (min.insync.replicas %d, at most %d in the ISR and ELR, crashed: %s)",
 			b.node, b.epoch, offset, b.reported, r.State.MinISR(m), m.maxElectable, p.crashes())
 	}
 	p.reported, p.lossCount = min(p.reported, offset), p.lossCount+1
@@ -214,7 +215,8 @@ func (r *Replicas) checkReplaced(p *replicated, m *Partition, b leaderStart, unc
 				p.forced--
 				return
 			}
-			r.v.Failf(checker.AckedRecordsStay, p.name, "node %d leads in epoch %d with the empty log of a replaced disk, but node %d has committed records", b.node, b.epoch, id)
+			r.v.Failf(checker.AckedRecordsStay, p.name, "node %d leads in epoch %d with the empty log of a replaced disk, but node %d has committed records",
+				b.node, b.epoch, id)
 		}
 	}
 }

@@ -94,7 +94,8 @@ func (s *State) checkLevels(at int64) {
 	for name, level := range s.features { //order: each is judged alone
 		for _, b := range s.Brokers {
 			if !supports(b.features, name, level) {
-				s.v.Failf(checker.FeatureLevelsFit, fmt.Sprintf("broker %d", b.ID), "supports %v, but %s is finalized at %d (metadata offset %d)", b.features, name, level, at)
+				s.v.Failf(checker.FeatureLevelsFit, fmt.Sprintf("broker %d", b.ID), "supports %v, but %s is finalized at %d (metadata offset %d)",
+					b.features, name, level, at)
 			}
 		}
 	}
@@ -104,7 +105,8 @@ func (s *State) checkLevels(at int64) {
 	for _, f := range s.finalized {
 		for id, spans := range s.controllers { //order: each is judged alone
 			if !supports(spans, f.name, f.level) {
-				s.v.Failf(checker.FeatureLevelsFit, fmt.Sprintf("controller %d", id), "supports %v, but %s is finalized at %d (metadata offset %d)", spans, f.name, f.level, at)
+				s.v.Failf(checker.FeatureLevelsFit, fmt.Sprintf("controller %d", id), "supports %v, but %s is finalized at %d (metadata offset %d)",
+					spans, f.name, f.level, at)
 			}
 		}
 	}

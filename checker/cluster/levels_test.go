@@ -48,7 +48,9 @@ func TestStateFindsRecordsOfTooNewAVersion(t *testing.T) {
 	}{
 		{"at the level that brought it", [][]byte{featureRec(metadataVersion, 23), brokerRec(1, 1, 0), topicRec("t", id), part}, ""},
 		{"below it", [][]byte{featureRec(metadataVersion, 22), brokerRec(1, 1, 0), topicRec("t", id), part}, "levels"},
-		{"a change below it", [][]byte{featureRec(metadataVersion, 23), brokerRec(1, 1, 0), topicRec("t", id), part, featureRec(metadataVersion, 22), changeRec(id, []int32{1}, nil, nil, nil, nil, -2)}, "levels"},
+		{"a change below it", [][]byte{
+			featureRec(metadataVersion, 23), brokerRec(1, 1, 0), topicRec("t", id), part,
+			featureRec(metadataVersion, 22), changeRec(id, []int32{1}, nil, nil, nil, nil, -2)}, "levels"},
 		{"a version that there is not", [][]byte{featureRec(metadataVersion, 27), rec(12, 1).str("f").i16(1).uvarint(0).b}, "levels"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -124,7 +124,8 @@ func (s *State) checkReturned(at int64) {
 	for _, p := range s.Partitions {
 		for _, id := range p.ELR {
 			if b := s.Broker(id); b != nil && slices.Contains(s.restarted, id) && p.lost(b) {
-				s.v.Failf(checker.ValidISR, p.Name(), "broker %d returned without its replica's log directory, but is still electable: ISR %v, ELR %v (metadata offset %d)", id, p.ISR, p.ELR, at)
+				s.v.Failf(checker.ValidISR, p.Name(),
+					"broker %d returned without its replica's log directory, but is still electable: ISR %v, ELR %v (metadata offset %d)", id, p.ISR, p.ELR, at)
 			}
 		}
 	}

@@ -318,7 +318,8 @@ func (q *Quorum) compare(id int32) {
 		j := countBelow(q.committed, b.Base)
 		if q.committed[j].Base != b.Base || !bytes.Equal(q.committed[j].Raw, b.Raw) {
 			c := &q.committed[j]
-			q.v.Failf(checker.MetadataMatchesLog, fmt.Sprintf("metadata log of node %d", id), "batch %d-%d of epoch %d differs from the committed batch %d-%d of epoch %d",
+			where := fmt.Sprintf("metadata log of node %d", id)
+			q.v.Failf(checker.MetadataMatchesLog, where, "batch %d-%d of epoch %d differs from the committed batch %d-%d of epoch %d",
 				b.Base, b.Last, b.Epoch, c.Base, c.Last, c.Epoch)
 			return
 		}

@@ -110,7 +110,8 @@ func (r *Replicas) See(node int32, name string, id ID, start int64, entries []En
 	for _, e := range entries[kept:] {
 		key := [2]int64{e.Base, int64(e.Epoch)}
 		if crc, ok := p.crcs[key]; ok && crc != e.CRC {
-			r.v.Failf(checker.OffsetAndEpochUnique, name, "offset %d in epoch %d identifies two different batches; one of them is on node %d", e.Base, e.Epoch, node)
+			r.v.Failf(checker.OffsetAndEpochUnique, name, "offset %d in epoch %d identifies two different batches; one of them is on node %d",
+				e.Base, e.Epoch, node)
 		}
 		p.crcs[key] = e.CRC
 	}
@@ -372,7 +373,8 @@ func (p *replicated) checkReplica(v *checker.Verdict, node int32, invariant stri
 		// e.Base. After an unclean election, e's deleted offsets may belong to a different batch in the committed log.
 		j := position(p.committed, max(e.Base, l.floor))
 		if c := p.committed[j]; c != e && c.Base <= e.Last {
-			v.Failf(checker.ReplicasMatch, p.name, "node %d has batch %d-%d of epoch %d where the committed log has %d-%d of epoch %d", node, e.Base, e.Last, e.Epoch, c.Base, c.Last, c.Epoch)
+			v.Failf(checker.ReplicasMatch, p.name, "node %d has batch %d-%d of epoch %d where the committed log has %d-%d of epoch %d",
+				node, e.Base, e.Last, e.Epoch, c.Base, c.Last, c.Epoch)
 			return
 		}
 		l.checked = e.Last + 1
@@ -487,7 +489,8 @@ func (r *Replicas) Synced(m *Partition, below int64, pending func(topic ID, inde
 		case p.crashed(id):
 			r.v.Excuse(checker.SyncedReplicas, checker.CrashedReplica)
 		case !durable(id):
-			r.v.Failf(checker.AckedRecordsStay, m.Name(), "the records below %d were acknowledged as synced, but are not durable on node %d of the ISR %v", below, id, m.ISR)
+			r.v.Failf(checker.AckedRecordsStay, m.Name(), "the records below %d were acknowledged as synced, but are not durable on node %d of the ISR %v",
+				below, id, m.ISR)
 			return
 		}
 	}

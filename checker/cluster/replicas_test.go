@@ -112,7 +112,9 @@ func TestReplicasFindLostAndChangedLogs(t *testing.T) {
 		}, "I4"},
 		{"who is no member, as a reassignment is taken back", 1, func(r *Replicas) {
 			allow(r)
-			r.State.apply([][]byte{brokerRec(4, 61, 0), changeRec(id, nil, []int32{4, 1, 2, 3}, []int32{1, 2, 3}, []int32{4}, nil, -2), changeRec(id, []int32{1, 2, 3, 4}, nil, nil, nil, nil, -2)}, 61)
+			reassigned := changeRec(id, nil, []int32{4, 1, 2, 3}, []int32{1, 2, 3}, []int32{4}, nil, -2)
+			caughtUp := changeRec(id, []int32{1, 2, 3, 4}, nil, nil, nil, nil, -2)
+			r.State.apply([][]byte{brokerRec(4, 61, 0), reassigned, caughtUp}, 61)
 			r.State.apply([][]byte{changeRec(id, []int32{4}, nil, nil, nil, nil, 4), brokerRec(1, 62, 0), brokerRec(2, 63, 0), brokerRec(3, 64, 0)}, 65)
 			r.State.apply([][]byte{cancelRec(id, []int32{1, 2, 3}, 2, 1)}, 66)
 			r.See(2, "t-0", id, 0, entries(8, 0), 8)
@@ -418,7 +420,9 @@ func TestAnEmptyLeadersLossIsReported(t *testing.T) {
 		if !r.Led("t-0", 2, 1, 99) || r.Led("t-0", 2, 2, 99) || r.Led("t-0", 1, 0, 99) || r.Led("t-0", 2, 1, 1) {
 			t.Error("who has led is not known")
 		}
-		if id := topicID(9); r.LedBefore("t-0", id, 2, 34) != 1 || r.LedBefore("t-0", id, 2, 33) != -1 || r.LedBefore("t-0", id, 1, 34) != -1 || r.LedBefore("t-0", topicID(8), 2, 34) != -1 {
+		id := topicID(9)
+		if r.LedBefore("t-0", id, 2, 34) != 1 || r.LedBefore("t-0", id, 2, 33) != -1 ||
+			r.LedBefore("t-0", id, 1, 34) != -1 || r.LedBefore("t-0", topicID(8), 2, 34) != -1 {
 			t.Error("in which epoch is not known")
 		}
 		wantViolation(t, &v, "")

@@ -70,7 +70,8 @@ func (q *Quorum) compareSnapshot(s *snapshot) {
 		return
 	}
 	if i := countBelow(q.committed, s.end); i > 0 && q.committed[i-1].Epoch != s.epoch {
-		q.v.Failf(checker.MetadataMatchesLog, s.where, "the snapshot has epoch %d, but the batch before its end offset %d has epoch %d", s.epoch, s.end, q.committed[i-1].Epoch)
+		q.v.Failf(checker.MetadataMatchesLog, s.where, "the snapshot has epoch %d, but the batch before its end offset %d has epoch %d",
+			s.epoch, s.end, q.committed[i-1].Epoch)
 	}
 	got := newImage()
 	var voters []Voter

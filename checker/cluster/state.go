@@ -135,7 +135,16 @@ type State struct {
 
 // NewState returns the state before the first record.
 func NewState(v *checker.Verdict) *State {
-	return &State{DefaultMinISR: 1, topics: make(map[ID]string), deleted: make(map[ID]bool), parts: make(map[partKey]*Partition), features: make(map[string]int16), controllers: make(map[int32][]featureRange), configs: make(map[string]string), v: v}
+	return &State{
+		DefaultMinISR: 1,
+		topics:        make(map[ID]string),
+		deleted:       make(map[ID]bool),
+		parts:         make(map[partKey]*Partition),
+		features:      make(map[string]int16),
+		controllers:   make(map[int32][]featureRange),
+		configs:       make(map[string]string),
+		v:             v,
+	}
 }
 
 // load resets the state before a snapshot is replayed. Checks are postponed until [State.loaded], because a
@@ -314,14 +323,16 @@ func (s *State) record(rec any, at int64) {
 		if b := s.Broker(r.id); b != nil {
 			again := r.epoch == b.Epoch && r.incarnation == b.Incarnation
 			if r.epoch <= b.Epoch && !again {
-				s.v.Failf(checker.EpochsMonotonic, fmt.Sprintf("broker %d", r.id), "broker epoch %d is not above the previous epoch %d (metadata offset %d)", r.epoch, b.Epoch, at)
+				s.v.Failf(checker.EpochsMonotonic, fmt.Sprintf("broker %d", r.id), "broker epoch %d is not above the previous epoch %d (metadata offset %d)",
+					r.epoch, b.Epoch, at)
 			}
 			if !again {
 				s.restarted = append(s.restarted, r.id)
 			}
 			b.gone = true
 		}
-		s.Brokers = append(slices.DeleteFunc(s.Brokers, func(b *Broker) bool { return b.gone }), &Broker{ID: r.id, Epoch: r.epoch, Incarnation: r.incarnation, Fenced: r.fenced, Shutting: r.shutting, dirs: r.dirs, features: r.features})
+		registered := &Broker{ID: r.id, Epoch: r.epoch, Incarnation: r.incarnation, Fenced: r.fenced, Shutting: r.shutting, dirs: r.dirs, features: r.features}
+		s.Brokers = append(slices.DeleteFunc(s.Brokers, func(b *Broker) bool { return b.gone }), registered)
 		s.fenced = s.fenced || r.fenced
 	case unregisterBroker:
 		s.Brokers = slices.DeleteFunc(s.Brokers, func(b *Broker) bool { return b.ID == r.id })
@@ -356,7 +367,8 @@ func (s *State) record(rec any, at int64) {
 		}
 	case producerIDs:
 		if r.next <= s.next && s.next > 0 {
-			s.v.Failf(checker.EpochsMonotonic, "producer ids", "the next block begins at %d, not above the previous start %d (metadata offset %d)", r.next, s.next, at)
+			s.v.Failf(checker.EpochsMonotonic, "producer ids", "the next block begins at %d, not above the previous start %d (metadata offset %d)",
+				r.next, s.next, at)
 		}
 		s.next = r.next
 	}
@@ -397,7 +409,8 @@ func (s *State) partition(r partitionRecord, at int64) {
 			s.skipEpochs(p, r.leaderEpoch, r.leader >= 0)
 		}
 	} else if r.leaderEpoch < p.LeaderEpoch || r.epoch <= p.Epoch {
-		s.v.Failf(checker.EpochsMonotonic, p.Name(), "leader epoch %d and partition epoch %d do not advance from %d and %d (metadata offset %d)", r.leaderEpoch, r.epoch, p.LeaderEpoch, p.Epoch, at)
+		s.v.Failf(checker.EpochsMonotonic, p.Name(), "leader epoch %d and partition epoch %d do not advance from %d and %d (metadata offset %d)",
+			r.leaderEpoch, r.epoch, p.LeaderEpoch, p.Epoch, at)
 	}
 	s.touch(p)
 	p.Placed, p.DeletedBelow, p.ExpiredBelow = at, r.deletedBelow, r.expiredBelow
@@ -422,7 +435,8 @@ func (p *Partition) join(isr []int32, at int64) {
 func (s *State) change(r partitionChange, at int64) {
 	p := s.parts[partKey{r.topic, r.index}]
 	if p == nil {
-		s.v.Failf(checker.FilesMatchTopicID, fmt.Sprintf("%x-%d", r.topic, r.index), "a record changes this partition, which does not exist (metadata offset %d)", at)
+		where := fmt.Sprintf("%x-%d", r.topic, r.index)
+		s.v.Failf(checker.FilesMatchTopicID, where, "a record changes this partition, which does not exist (metadata offset %d)", at)
 		return
 	}
 	s.touch(p)

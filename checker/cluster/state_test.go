@@ -41,14 +41,18 @@ func TestStateFindsBrokenMetadata(t *testing.T) {
 		{"eligible at min ISR", 1, [][][]byte{{change([]int32{1, 2}, []int32{3}, -2)}}, "I8"},
 		{"who is eligible is forgotten", 1, [][][]byte{{change([]int32{1}, []int32{2, 3}, -2)}, {change(nil, []int32{3}, -2)}}, "I8"},
 		{"who is eligible joins", 1, [][][]byte{{change([]int32{1}, []int32{2, 3}, -2)}, {change([]int32{1, 2}, []int32{}, -2)}}, ""},
-		{"who is eligible comes back from a crash", 1, [][][]byte{{change([]int32{1}, []int32{2, 3}, -2)}, {change(nil, []int32{3}, -2), brokerRec(2, 9, 0)}}, ""},
-		{"fewer are asked for", 1, [][][]byte{{change([]int32{1}, []int32{2, 3}, -2)}, {configRec("t", "min.insync.replicas", "1"), change(nil, []int32{}, -2)}}, ""},
+		{"who is eligible comes back from a crash", 1, [][][]byte{
+			{change([]int32{1}, []int32{2, 3}, -2)}, {change(nil, []int32{3}, -2), brokerRec(2, 9, 0)}}, ""},
+		{"fewer are asked for", 1, [][][]byte{
+			{change([]int32{1}, []int32{2, 3}, -2)}, {configRec("t", "min.insync.replicas", "1"), change(nil, []int32{}, -2)}}, ""},
 		{"an unclean election forgets who is eligible", 1, [][][]byte{
 			{allowed}, {change([]int32{1}, []int32{2}, -2), brokerRec(3, 9, 0)}, {uncleanRec(id, nil, 3), fenceRec(1, 1, 1), fenceRec(2, 2, 1)}}, ""},
 		{"who leaves after an unclean election is eligible", 1, [][][]byte{
-			{allowed}, onlyThree, {uncleanRec(id, nil, 3), brokerRec(1, 11, 1)}, {fenceRec(1, 11, -1)}, {change([]int32{3, 1}, nil, -2)}, {fenceRec(1, 11, 1), change([]int32{3}, []int32{1}, -2)}}, ""},
+			{allowed}, onlyThree, {uncleanRec(id, nil, 3), brokerRec(1, 11, 1)}, {fenceRec(1, 11, -1)},
+			{change([]int32{3, 1}, nil, -2)}, {fenceRec(1, 11, 1), change([]int32{3}, []int32{1}, -2)}}, ""},
 		{"who leaves after an unclean election is not", 1, [][][]byte{
-			{allowed}, onlyThree, {uncleanRec(id, nil, 3), brokerRec(1, 11, 1)}, {fenceRec(1, 11, -1)}, {change([]int32{3, 1}, nil, -2)}, {fenceRec(1, 11, 1), change([]int32{3}, nil, -2)}}, "I8"},
+			{allowed}, onlyThree, {uncleanRec(id, nil, 3), brokerRec(1, 11, 1)}, {fenceRec(1, 11, -1)},
+			{change([]int32{3, 1}, nil, -2)}, {fenceRec(1, 11, 1), change([]int32{3}, nil, -2)}}, "I8"},
 		{"both in ISR and eligible", 1, [][][]byte{{change([]int32{1}, []int32{1}, -2)}}, "I8"},
 		{"a stranger in the ISR", 1, [][][]byte{{change([]int32{1, 2, 7}, nil, -2)}}, "I8"},
 		{"two replicas on a broker", 1, [][][]byte{{changeRec(id, nil, []int32{1, 2, 3, 3}, nil, nil, nil, -2)}}, "R8"},
@@ -65,18 +69,22 @@ func TestStateFindsBrokenMetadata(t *testing.T) {
 			{allowed}, {change([]int32{2}, []int32{3}, 2), brokerRec(1, 8, 0)}, {uncleanRec(id, []int32{}, 1), fenceRec(2, 2, 1)}}, "I3"},
 		{"where that is allowed, and the member has lost the directory", 1, [][][]byte{
 			{allowed, replicaDirsRec(id, 1, 107, 1)}, onlyTwo, {uncleanRec(id, nil, 1), dirsRec(2, 2, 108)}}, ""},
-		{"the last known leader", 1, [][][]byte{{change([]int32{}, []int32{}, -1), brokerRec(1, 7, 0), brokerRec(2, 8, 0), brokerRec(3, 9, 0)}, {uncleanRec(id, nil, 1)}}, ""},
+		{"the last known leader", 1, [][][]byte{
+			{change([]int32{}, []int32{}, -1), brokerRec(1, 7, 0), brokerRec(2, 8, 0), brokerRec(3, 9, 0)}, {uncleanRec(id, nil, 1)}}, ""},
 		{"an election", 1, [][][]byte{{change([]int32{2, 3}, nil, 2)}}, ""},
 		{"fenced and taken out", 1, [][][]byte{{fenceRec(1, 1, 1), change([]int32{2, 3}, nil, 2)}}, ""},
 		{"fenced and left in", 1, [][][]byte{{fenceRec(2, 2, 1)}}, "I8"},
 		{"the last member fenced, nobody eligible", 0, [][][]byte{{change([]int32{1}, nil, -2)}, {fenceRec(1, 1, 1), change(nil, nil, -1)}}, ""},
 		{"the last member fenced, with eligible leaders", 1, [][][]byte{{change([]int32{1}, []int32{2}, -2)}, {fenceRec(1, 1, 1), change(nil, nil, -1)}}, "I8"},
 		{"fenced joins", 1, [][][]byte{{fenceRec(3, 3, 1), change([]int32{1, 2}, nil, -2)}, {change([]int32{1, 2, 3}, nil, -2)}}, "I8"},
-		{"who lost the directory joins", 1, [][][]byte{{replicaDirsRec(id, 1, 1, 107), dirsRec(3, 3, 108), change([]int32{1, 2}, nil, -2)}, {change([]int32{1, 2, 3}, nil, -2)}}, "I8"},
-		{"who says that it lost it joins", 1, [][][]byte{{replicaDirsRec(id, 1, 1, 2), change([]int32{1, 2}, nil, -2)}, {change([]int32{1, 2, 3}, nil, -2)}}, "I8"},
+		{"who lost the directory joins", 1, [][][]byte{
+			{replicaDirsRec(id, 1, 1, 107), dirsRec(3, 3, 108), change([]int32{1, 2}, nil, -2)}, {change([]int32{1, 2, 3}, nil, -2)}}, "I8"},
+		{"who says that it lost it joins", 1, [][][]byte{
+			{replicaDirsRec(id, 1, 1, 2), change([]int32{1, 2}, nil, -2)}, {change([]int32{1, 2, 3}, nil, -2)}}, "I8"},
 		{"who is in the ISR is given a directory that it has not", 1, [][][]byte{{dirsRec(3, 3, 108)}, {replicaDirsRec(id, 1, 1, 107)}}, "I8"},
 		{"and leaves the ISR by that", 1, [][][]byte{{dirsRec(3, 3, 108)}, {replicaDirsRec(id, 1, 1, 107), change([]int32{1, 2}, nil, -2)}}, ""},
-		{"who has the directory joins", 1, [][][]byte{{replicaDirsRec(id, 1, 1, 108), dirsRec(3, 3, 108), change([]int32{1, 2}, nil, -2)}, {change([]int32{1, 2, 3}, nil, -2)}}, ""},
+		{"who has the directory joins", 1, [][][]byte{
+			{replicaDirsRec(id, 1, 1, 108), dirsRec(3, 3, 108), change([]int32{1, 2}, nil, -2)}, {change([]int32{1, 2, 3}, nil, -2)}}, ""},
 		{"who is eligible comes back without the directory", 1, [][][]byte{
 			{replicaDirsRec(id, 1, 107, 1), change([]int32{1}, []int32{2, 3}, -2)}, {brokerRec(2, 9, 1), dirsRec(2, 9, 108)}}, "I8"},
 		{"who is eligible comes back with it", 1, [][][]byte{
@@ -100,7 +108,8 @@ func TestStateFindsBrokenMetadata(t *testing.T) {
 		{"an older broker epoch", 1, [][][]byte{{brokerRec(3, 2, 0)}}, "I10"},
 		{"an older leader epoch", 1, [][][]byte{
 			{change(nil, nil, 2)}, {partitionRec(Partition{ID: id, Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2, 3}, Leader: 1, Epoch: 5})}}, "I10"},
-		{"two leaders in an epoch", 1, [][][]byte{{partitionRec(Partition{ID: id, Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2, 3}, Leader: 2, Epoch: 5})}}, "I9"},
+		{"two leaders in an epoch", 1, [][][]byte{
+			{partitionRec(Partition{ID: id, Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2, 3}, Leader: 2, Epoch: 5})}}, "I9"},
 		{"a partition that is not there", 1, [][][]byte{{changeRec(topicID(8), nil, nil, nil, nil, nil, 1)}}, "I32"},
 		{"a record that ends early", 1, [][][]byte{{{1, 3, 2, 0}}}, "I31"},
 		{"a reassignment that ends well", 1, [][][]byte{
@@ -115,7 +124,8 @@ func TestStateFindsBrokenMetadata(t *testing.T) {
 		{"a reassignment that is taken back", 1, [][][]byte{
 			{brokerRec(4, 9, 0), changeRec(id, nil, []int32{2, 3, 4, 1}, []int32{1}, []int32{4}, nil, -2)},
 			{changeRec(id, nil, []int32{1, 2, 3}, []int32{}, []int32{}, nil, -2)}}, ""},
-		{"a reassignment that is taken back, and leaves nobody in sync", 1, [][][]byte{{allowed}, begun, onlyAdded, {cancelRec(id, []int32{1, 2, 3}, 1, 1)}}, ""},
+		{"a reassignment that is taken back, and leaves nobody in sync", 1, [][][]byte{
+			{allowed}, begun, onlyAdded, {cancelRec(id, []int32{1, 2, 3}, 1, 1)}}, ""},
 		{"the same where no stranger may lead", 1, [][][]byte{begun, onlyAdded, {cancelRec(id, []int32{1, 2, 3}, 1, 1)}}, "I3"},
 		{"the same, and nobody says that a stranger leads", 1, [][][]byte{{allowed}, begun, onlyAdded, {cancelRec(id, []int32{1, 2, 3}, 1, 0)}}, "R6"},
 		{"a smaller factor without all targets", 1, [][][]byte{
