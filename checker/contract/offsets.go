@@ -69,7 +69,8 @@ func (j *judge) checkHandovers(ops []*Op) {
 		for _, op := range ops {
 			earlier := op.Kind == Commit && op.Group == fetch.Group && op.Client != fetch.Client && op.Generation > 0 && op.Generation < fetch.Generation
 			if earlier && op.OK && j.committed(op) && !slices.ContainsFunc(sources, func(o *Op) bool { return !o.precedes(op) }) {
-				j.Failf(checker.AtomicTransactions, fetch.Partition, "%s of group %s took over at offset %d in generation %d at %v, but %s committed %d in generation %d at %v",
+				j.Failf(checker.AtomicTransactions, fetch.Partition,
+					"%s of group %s took over at offset %d in generation %d at %v, but %s committed %d in generation %d at %v",
 					fetch.Client, fetch.Group, fetch.Offset, fetch.Generation, fetch.Return, op.Client, op.Offset, op.Generation, op.Return)
 				return
 			}

@@ -114,7 +114,8 @@ func (l *log) checkOrder() {
 				l.fail(checker.ReadOnceInOrder, "record %s was acknowledged without an offset, and never read", send.Record.ID)
 			}
 		case before != nil && l.offsetOf[before] > offset:
-			l.fail(checker.ReadOnceInOrder, "record %s at offset %d was sent after %s at offset %d", send.Record.ID, offset, before.Record.ID, l.offsetOf[before])
+			l.fail(checker.ReadOnceInOrder, "record %s at offset %d was sent after %s at offset %d",
+				send.Record.ID, offset, before.Record.ID, l.offsetOf[before])
 		default:
 			last[send.Client] = send
 		}
@@ -216,7 +217,8 @@ func (l *log) checkKeys(read *Op) {
 		if !seen[r.Key] && !r.Tombstone {
 			for _, o := range l.byKey[r.Key] {
 				if l.offsetOf[o] > r.Offset && l.committed(o) {
-					l.fail(checker.DeletedStaysDeleted, "%s ends with key %s from offset %d, which offset %d deleted or replaced", read.Client, r.Key, r.Offset, l.offsetOf[o])
+					l.fail(checker.DeletedStaysDeleted, "%s ends with key %s from offset %d, which offset %d deleted or replaced",
+						read.Client, r.Key, r.Offset, l.offsetOf[o])
 				}
 			}
 		}
