@@ -75,7 +75,7 @@ func consumer(epoch int32, a, b Member) Group {
 func TestGroupSteps(t *testing.T) {
 	p := []Assigned{{Index: 1}}
 	owner, idle := Member{Epoch: 1, Target: p, Assigned: p}, Member{Epoch: 1}
-	revoking, heir := Member{Epoch: 1, Revoking: p}, Member{Epoch: 2, Target: p}
+	revoking, nextOwner := Member{Epoch: 1, Revoking: p}, Member{Epoch: 2, Target: p}
 	gained := Member{Epoch: 2, Target: p, Assigned: p}
 	for _, c := range []struct {
 		before, after Group
@@ -91,15 +91,15 @@ func TestGroupSteps(t *testing.T) {
 		{classic(1, "a"), classic(2, "b"), "a leader among"},
 		{classic(1, "a"), classic(2, "a", "a"), "twice"},
 		{consumer(3, owner, idle), classic(2, "a"), "back to generation 2"},
-		{consumer(1, owner, idle), consumer(2, revoking, heir), ""},
-		{consumer(2, revoking, heir), consumer(2, Member{Epoch: 2}, gained), ""},
-		{consumer(2, revoking, heir), consumer(2, revoking, gained), "still holds"},
-		{consumer(2, revoking, heir), consumer(2, Member{Epoch: 2, Revoking: p}, heir), "before it has revoked"},
-		{consumer(2, idle, heir), consumer(2, idle, Member{Epoch: 1, Target: p}), "back to 1"},
+		{consumer(1, owner, idle), consumer(2, revoking, nextOwner), ""},
+		{consumer(2, revoking, nextOwner), consumer(2, Member{Epoch: 2}, gained), ""},
+		{consumer(2, revoking, nextOwner), consumer(2, revoking, gained), "still holds"},
+		{consumer(2, revoking, nextOwner), consumer(2, Member{Epoch: 2, Revoking: p}, nextOwner), "before it has revoked"},
+		{consumer(2, idle, nextOwner), consumer(2, idle, Member{Epoch: 1, Target: p}), "back to 1"},
 		{consumer(1, idle, idle), consumer(1, Member{Epoch: 1, Assigned: p}, idle), "not in its target"},
 		{consumer(1, idle, idle), consumer(1, idle, Member{Epoch: 2}), "above the assignment epoch"},
 		{consumer(1, idle, idle), consumer(1, idle, Member{Epoch: 1, Topics: []string{"t"}}), "subscription"},
-		{consumer(1, owner, idle), consumer(2, owner, heir), "of another member"},
+		{consumer(1, owner, idle), consumer(2, owner, nextOwner), "of another member"},
 	} {
 		_, err := CheckGroupStep(c.before, c.after)
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {

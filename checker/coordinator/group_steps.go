@@ -30,7 +30,8 @@ func CheckGroupStep(before, after Group) (invariant string, err error) {
 		return "", nil
 	case after.Classic != nil && before.Consumer: // a downgrade: compare with the assignment epoch, the highest epoch that a member can have seen
 		if after.Classic.Generation < before.TargetEpoch {
-			return checker.GenerationsIncrease, fmt.Errorf("it goes from assignment epoch %d back to generation %d", before.TargetEpoch, after.Classic.Generation)
+			return checker.GenerationsIncrease, fmt.Errorf("it goes from assignment epoch %d back to generation %d",
+				before.TargetEpoch, after.Classic.Generation)
 		}
 		return checker.GenerationsIncrease, checkClassic(after.Classic)
 	case after.generation() < before.generation():
@@ -101,7 +102,8 @@ func memberKeys(g *kmsg.GroupMetadataValue) (list []string) {
 
 func checkEpochs(before, after Group) error {
 	if after.TargetEpoch > after.Epoch || after.TargetEpoch < before.TargetEpoch {
-		return fmt.Errorf("its assignment epoch goes from %d to %d, which is backwards or above the group epoch %d", before.TargetEpoch, after.TargetEpoch, after.Epoch)
+		return fmt.Errorf("its assignment epoch goes from %d to %d, which is backwards or above the group epoch %d",
+			before.TargetEpoch, after.TargetEpoch, after.Epoch)
 	}
 	bumped := !before.Consumer || after.Epoch > before.Epoch
 	if after.Size() < before.Size() && !bumped {

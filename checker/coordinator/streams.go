@@ -157,7 +157,8 @@ func checkThreads(before, after Group) error {
 				return other != id && x.Process == m.Process && x.hasInAnyRole(task)
 			}
 			if i := slices.IndexFunc(ids, sibling); i >= 0 && !was.hasInAnyRole(task) {
-				return fmt.Errorf("member %s gets task %d of subtopology %x, which member %s of the same process still holds", id, task.Index, task.Topic, ids[i])
+				return fmt.Errorf("member %s gets task %d of subtopology %x, which member %s of the same process still holds",
+					id, task.Index, task.Topic, ids[i])
 			}
 			if slices.Contains(m.Assigned, task) && slices.Contains(m.Replicas, task) {
 				return fmt.Errorf("member %s has task %d of subtopology %x in two roles", id, task.Index, task.Topic)
