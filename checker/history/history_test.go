@@ -36,8 +36,8 @@ func writtenAgain(h *History) {
 // permitted truncation of the log, caused by a power loss or an unclean election.
 func TestEachAnomalyIsNamed(t *testing.T) {
 	for _, c := range []struct {
-		want  string // the violated rule, or "" if the history stays valid
-		spoil func(h *History)
+		want    string // the violated rule, or "" if the history stays valid
+		corrupt func(h *History)
 	}{
 		{"", func(h *History) {}},
 		{"I4", func(h *History) {
@@ -283,7 +283,7 @@ func TestEachAnomalyIsNamed(t *testing.T) {
 		}},
 	} {
 		h := validHistory()
-		c.spoil(h)
+		c.corrupt(h)
 		v := h.Check()
 		var got []string
 		for _, x := range v.Violations {

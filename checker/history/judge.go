@@ -89,7 +89,8 @@ func (j *judge) lostSend(s *Send) {
 	if w := j.witness(s.Partition, s.Offset, s.Invoke, s.Return, s.LeaderEpoch); w == nil {
 		j.v.Excuse(checker.Sends, checker.LostRecords)
 	} else if !w.holds(s.Offset, s.Digest) {
-		j.v.Failf(checker.AckedRecordsStay, j.where(s.Partition), "value %016x of client %d was acknowledged at offset %d (event %d), but was already missing before the fault at event %d",
+		j.v.Failf(checker.AckedRecordsStay, j.where(s.Partition),
+			"value %016x of client %d was acknowledged at offset %d (event %d), but was already missing before the fault at event %d",
 			s.Digest, s.Client, s.Offset, s.Return, w.At)
 	}
 }
@@ -161,7 +162,8 @@ func (j *judge) checkSends() {
 		switch s.Outcome {
 		case Failed:
 			if stored {
-				j.v.Failf(checker.NoFailedWriteStored, j.where(s.Partition), "the write of value %016x by client %d definitely failed, but the value is stored at offset %d", s.Digest, s.Client, at)
+				j.v.Failf(checker.NoFailedWriteStored, j.where(s.Partition),
+					"the write of value %016x by client %d definitely failed, but the value is stored at offset %d", s.Digest, s.Client, at)
 			}
 		case OK:
 			if s.Offset < 0 {
@@ -177,7 +179,8 @@ func (j *judge) checkSends() {
 			}
 			k := slot{s.Partition, s.Offset}
 			if o := acked[k]; o != nil && o.Digest != s.Digest && !j.lost(s.Partition, s.Offset, min(o.Invoke, s.Invoke), min(o.LeaderEpoch, s.LeaderEpoch)) {
-				j.v.Failf(checker.ConsistentOffsets, j.where(s.Partition), "offset %d was acknowledged for two values, %016x and %016x", s.Offset, o.Digest, s.Digest)
+				j.v.Failf(checker.ConsistentOffsets, j.where(s.Partition), "offset %d was acknowledged for two values, %016x and %016x",
+					s.Offset, o.Digest, s.Digest)
 			}
 			acked[k] = s
 		}
@@ -208,7 +211,8 @@ func (j *judge) acked(s *Send, at int64, stored bool) {
 			j.v.Failf(checker.AckedRecordsStay, where, "value %016x was acknowledged as synced at offset %d, but was lost in a power loss", s.Digest, s.Offset)
 		}
 	default:
-		j.v.Failf(checker.AckedRecordsStay, where, "value %016x of client %d was acknowledged at offset %d (events %d-%d), but is missing from the log [%d, %d)",
+		j.v.Failf(checker.AckedRecordsStay, where,
+			"value %016x of client %d was acknowledged at offset %d (events %d-%d), but is missing from the log [%d, %d)",
 			s.Digest, s.Client, s.Offset, s.Invoke, s.Return, j.h.Logs[s.Partition].Start, j.h.Logs[s.Partition].End)
 	}
 }
@@ -229,7 +233,8 @@ func (j *judge) checkRejections() {
 			j.v.Excuse(checker.Rejections, why)
 			continue
 		}
-		j.v.Failf(checker.ProducerStateMatchesLog, j.where(s.Partition), "value %016x of client %d (events %d-%d) got OUT_OF_ORDER_SEQUENCE_NUMBER, although all earlier batches were acknowledged (the broker had reloaded its log: %v, was deposed: %v, had the batch: %v)",
+		j.v.Failf(checker.ProducerStateMatchesLog, j.where(s.Partition),
+			"value %016x of client %d (events %d-%d) got OUT_OF_ORDER_SEQUENCE_NUMBER, although all earlier batches were acknowledged (the broker had reloaded its log: %v, was deposed: %v, had the batch: %v)",
 			s.Digest, s.Client, s.Invoke, s.Return, s.Restarted, s.Deposed, s.Held == Has)
 	}
 }
@@ -276,7 +281,8 @@ func (j *judge) checkOrder() {
 				next++
 			}
 			if b := kept[k]; highest != nil && highest.Offset >= b.Offset && highest.Digest != b.Digest {
-				j.v.Failf(checker.SendsOrdered, j.where(p), "value %016x was acknowledged at offset %d (event %d); %016x was sent later (event %d), but got offset %d, which is not higher",
+				j.v.Failf(checker.SendsOrdered, j.where(p),
+					"value %016x was acknowledged at offset %d (event %d); %016x was sent later (event %d), but got offset %d, which is not higher",
 					highest.Digest, highest.Offset, highest.Return, b.Digest, b.Invoke, b.Offset)
 			}
 		}

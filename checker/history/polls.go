@@ -40,7 +40,8 @@ func (j *judge) checkPolls() {
 				expect = q.Records[k-1].Offset + 1
 			}
 			if r.Offset < expect {
-				j.v.Failf(checker.PollOrdered, where, "client %d fetched from offset %d, and read offset %d after offset %d", q.Client, q.From, r.Offset, expect-1)
+				j.v.Failf(checker.PollOrdered, where, "client %d fetched from offset %d, and read offset %d after offset %d",
+					q.Client, q.From, r.Offset, expect-1)
 			} else if !j.compacted(p, expect, r.Offset) {
 				j.v.Failf(checker.NoSkipInPoll, where, "client %d fetched from offset %d, and read offset %d, want %d", q.Client, q.From, r.Offset, expect)
 			}
@@ -48,7 +49,8 @@ func (j *judge) checkPolls() {
 			j.read(q, r)
 			o, ok := first[p][r.Offset]
 			if ok && o.digest != r.Digest && !j.lost(p, r.Offset, min(o.since, q.since()), min(o.epoch, q.ledIn())) {
-				j.v.Failf(checker.ConsistentOffsets, where, "offset %d was read as %016x and as %016x (events %d and %d)", r.Offset, o.digest, r.Digest, o.at, q.Invoke)
+				j.v.Failf(checker.ConsistentOffsets, where, "offset %d was read as %016x and as %016x (events %d and %d)",
+					r.Offset, o.digest, r.Digest, o.at, q.Invoke)
 			}
 			// Keep the record from the poll that was sent last. This loop visits polls in the order of their responses,
 			// and a poll sent before a power loss may return after polls sent later.
@@ -57,7 +59,8 @@ func (j *judge) checkPolls() {
 			}
 		}
 		if !j.compacted(p, next[key], q.Next) {
-			j.v.Failf(checker.NoSkipInPoll, where, "client %d got a batch that ends at offset %d, but lacks the records from offset %d on", q.Client, q.Next, next[key])
+			j.v.Failf(checker.NoSkipInPoll, where, "client %d got a batch that ends at offset %d, but lacks the records from offset %d on",
+				q.Client, q.Next, next[key])
 		}
 		next[key] = max(next[key], q.Next)
 	}
@@ -85,18 +88,23 @@ func (j *judge) read(q *Poll, r Seen) {
 		if w := j.witness(p, r.Offset, q.since(), q.Return, q.ledIn()); w == nil {
 			j.v.Excuse(checker.Polls, checker.LostRecords)
 		} else if !w.holds(r.Offset, r.Digest) {
-			j.v.Failf(checker.ReadRecordsStay, j.where(p), "client %d read %016x at offset %d (event %d), but it was already missing before the fault at event %d", q.Client, r.Digest, r.Offset, q.Return, w.At)
+			j.v.Failf(checker.ReadRecordsStay, j.where(p),
+				"client %d read %016x at offset %d (event %d), but it was already missing before the fault at event %d",
+				q.Client, r.Digest, r.Offset, q.Return, w.At)
 		}
 		if q.Synced && !j.lostSynced(p, r.Offset, q.since(), q.ledIn()) {
-			j.v.Failf(checker.ReadRecordsStay, j.where(p), "client %d read %016x at offset %d of a log that serves only synced records, but it was lost in a power loss", q.Client, r.Digest, r.Offset)
+			j.v.Failf(checker.ReadRecordsStay, j.where(p),
+				"client %d read %016x at offset %d of a log that serves only synced records, but it was lost in a power loss", q.Client, r.Digest, r.Offset)
 		}
 		return
 	} else if !ok && j.removed(p, r.Offset) {
 		return
 	} else if ok {
-		j.v.Failf(checker.ReadRecordsStay, j.where(p), "client %d read %016x at offset %d, but the log has %016x there", q.Client, r.Digest, r.Offset, final.Digest)
+		j.v.Failf(checker.ReadRecordsStay, j.where(p), "client %d read %016x at offset %d, but the log has %016x there",
+			q.Client, r.Digest, r.Offset, final.Digest)
 	} else {
-		j.v.Failf(checker.ReadRecordsStay, j.where(p), "client %d read %016x at offset %d, but it is missing from the log [%d, %d)", q.Client, r.Digest, r.Offset, j.h.Logs[p].Start, j.h.Logs[p].End)
+		j.v.Failf(checker.ReadRecordsStay, j.where(p), "client %d read %016x at offset %d, but it is missing from the log [%d, %d)",
+			q.Client, r.Digest, r.Offset, j.h.Logs[p].Start, j.h.Logs[p].End)
 	}
 }
 
@@ -130,11 +138,13 @@ func (j *judge) checkWatermarks() {
 				next++
 			}
 			if high != nil && b.HighWatermark < high.HighWatermark && !j.mayRegress(j.lossBetween(p, high, b), j.mayLag(p, high, b)) {
-				j.v.Failf(checker.HighWatermarkMonotonic, j.where(p), "the high watermark fell to %d (event %d, %s in epoch %d) from %d (event %d, %s in epoch %d)",
+				j.v.Failf(checker.HighWatermarkMonotonic, j.where(p),
+					"the high watermark fell to %d (event %d, %s in epoch %d) from %d (event %d, %s in epoch %d)",
 					b.HighWatermark, b.Return, b.Node, b.LeaderEpoch, high.HighWatermark, high.Return, high.Node, high.LeaderEpoch)
 			}
 			if start != nil && b.LogStart >= 0 && b.LogStart < start.LogStart && !j.mayRegress(j.lossBetween(p, start, b), j.startMayLag(p, start, b)) {
-				j.v.Failf(checker.ValidLogStart, j.where(p), "the log start offset fell to %d (event %d) from %d (event %d)", b.LogStart, b.Return, start.LogStart, start.Return)
+				j.v.Failf(checker.ValidLogStart, j.where(p), "the log start offset fell to %d (event %d) from %d (event %d)",
+					b.LogStart, b.Return, start.LogStart, start.Return)
 			}
 			if b.LogStart > b.HighWatermark {
 				j.v.Failf(checker.LogBoundsOrdered, j.where(p), "the log start offset %d is above the high watermark %d", b.LogStart, b.HighWatermark)
@@ -219,7 +229,8 @@ func (j *judge) checkRemovals() {
 		}
 		j.v.Count(checker.Removals, 1)
 		if start := j.h.Logs[r.Partition].Start; start < r.Before {
-			j.v.Failf(checker.ValidLogStart, j.where(r.Partition), "the records below offset %d were deleted (event %d), but the final log starts at %d", r.Before, r.Invoke, start)
+			j.v.Failf(checker.ValidLogStart, j.where(r.Partition), "the records below offset %d were deleted (event %d), but the final log starts at %d",
+				r.Before, r.Invoke, start)
 		}
 	}
 }
