@@ -41,7 +41,8 @@ func (c *Checker) checkOutputs(key offsetKey, offset int64, input *Copy) {
 				}
 			}
 			if r != nil && output.created < commit.stored.ended {
-				input.fail(checker.CopiedOffsetsSafe, "group %s is at offset %d, but a failover would lose the older offset %d of %s", key.group, offset, r.Offset, output.source.name)
+				input.fail(checker.CopiedOffsetsSafe, "group %s is at offset %d, but a failover would lose the older offset %d of %s",
+					key.group, offset, r.Offset, output.source.name)
 			}
 		}
 		return // the first commit that reaches the offset demands the least

@@ -49,7 +49,13 @@ type sourceCommit struct {
 }
 
 func newGroups() groups {
-	return groups{copied: map[offsetKey]int64{}, source: map[offsetKey][]sourceCommit{}, open: map[int32]transactions{}, members: map[string][]kmsg.GroupMetadataValueMember{}, local: map[offsetKey]kmsg.OffsetCommitValue{}}
+	return groups{
+		copied:  map[offsetKey]int64{},
+		source:  map[offsetKey][]sourceCommit{},
+		open:    map[int32]transactions{},
+		members: map[string][]kmsg.GroupMetadataValueMember{},
+		local:   map[offsetKey]kmsg.OffsetCommitValue{},
+	}
 }
 
 func (r *record) hasType(t uint16) bool {
