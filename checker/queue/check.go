@@ -76,7 +76,8 @@ func (j *judge) checkLocks(g *Grant, earlier []*Grant) {
 			if j.mayHaveLostLocks(e, g) && j.Excuse(checker.ShareLocks, checker.LostShareState) {
 				return
 			}
-			j.Failf(checker.OneHolderPerRecord, j.Name, "%s acquires offsets %d to %d while %s holds offset %d; the limit is %d locks", g.Member, g.First, g.Last, e.Member, offset, j.MaxLocks)
+			j.Failf(checker.OneHolderPerRecord, j.Name, "%s acquires offsets %d to %d while %s holds offset %d; the limit is %d locks",
+				g.Member, g.First, g.Last, e.Member, offset, j.MaxLocks)
 			return
 		}
 	}
@@ -183,7 +184,8 @@ func (j *judge) checkFinished() {
 	for _, d := range j.DeadLetters {
 		letters[d.Offset] = d
 		if d.Count != j.DeliveryLimit && !j.sent(d.Offset, Reject) {
-			j.Failf(checker.ShareRecordsDelivered, j.Name, "offset %d has a dead letter after only %d deliveries, although no member rejected it", d.Offset, d.Count)
+			j.Failf(checker.ShareRecordsDelivered, j.Name, "offset %d has a dead letter after only %d deliveries, although no member rejected it",
+				d.Offset, d.Count)
 		}
 	}
 	for _, r := range j.Records {
@@ -200,7 +202,8 @@ func (j *judge) checkFinished() {
 		case dead:
 			j.Failf(checker.ShareRecordsDelivered, j.Name, "the dead letter of offset %d differs from its record in value", r.Offset)
 		default:
-			j.Failf(checker.ShareRecordsDelivered, j.Name, "the start offset %d has passed offset %d, which was not accepted and has no dead letter", j.Finished, r.Offset)
+			j.Failf(checker.ShareRecordsDelivered, j.Name, "the start offset %d has passed offset %d, which was not accepted and has no dead letter",
+				j.Finished, r.Offset)
 			return
 		}
 	}

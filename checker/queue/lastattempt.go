@@ -35,7 +35,8 @@ func (j *judge) checkAlone(g *Grant, all []*judge) {
 			case e.Broker != g.Broker && j.missedPause(e, g):
 				j.Excuse(checker.ShareLocks, checker.MissedSharePause)
 			default:
-				j.Failf(checker.LastAttemptAlone, j.Name, "%s acquires offset %d with count %d from %s while it holds offset %d of %s with count %d from %s; the limit is %d",
+				j.Failf(checker.LastAttemptAlone, j.Name,
+					"%s acquires offset %d with count %d from %s while it holds offset %d of %s with count %d from %s; the limit is %d",
 					g.Member, g.First, g.Count, g.Broker, e.First, other.Name, e.Count, e.Broker, j.DeliveryLimit)
 			}
 			return
