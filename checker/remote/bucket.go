@@ -184,7 +184,8 @@ func (l *Log) epochsAgree() error {
 // entry e.
 func readSegment(e Entry, batches, indexObject []byte) (*Segment, error) {
 	if int64(len(batches)) != e.Bytes || int64(len(indexObject)) != e.IndexBytes {
-		return nil, fmt.Errorf("its data and index objects have %d and %d bytes, but the manifest lists %d and %d", len(batches), len(indexObject), e.Bytes, e.IndexBytes)
+		return nil, fmt.Errorf("its data and index objects have %d and %d bytes, but the manifest lists %d and %d",
+			len(batches), len(indexObject), e.Bytes, e.IndexBytes)
 	}
 	x, err := parseIndex(indexObject)
 	if err != nil {
@@ -203,7 +204,8 @@ func readSegment(e Entry, batches, indexObject []byte) (*Segment, error) {
 		}
 		newestInChunk := int64(-1)
 		for _, b := range inChunk {
-			if b.Last < next || b.Base < next && len(s.Batches) > 0 { // reject overlaps only; offset gaps are allowed, because an earlier compaction may have left them
+			// Reject overlaps only; offset gaps are allowed, because an earlier compaction may have left them.
+			if b.Last < next || b.Base < next && len(s.Batches) > 0 {
 				return nil, fmt.Errorf("found batch %d-%d, want one that starts at offset %d", b.Base, b.Last, next)
 			}
 			s.Batches, next = append(s.Batches, b), b.Last+1
@@ -213,11 +215,13 @@ func readSegment(e Entry, batches, indexObject []byte) (*Segment, error) {
 		}
 		newest = max(newest, newestInChunk)
 		if c.end != next || c.maxTimestamp != newestInChunk {
-			return nil, fmt.Errorf("a chunk has end offset %d and largest timestamp %d, but the index lists %d and %d", next, newestInChunk, c.end, c.maxTimestamp)
+			return nil, fmt.Errorf("a chunk has end offset %d and largest timestamp %d, but the index lists %d and %d",
+				next, newestInChunk, c.end, c.maxTimestamp)
 		}
 	}
 	if len(batches) > 0 || next != e.End || newest != e.MaxTimestamp {
-		return nil, fmt.Errorf("its chunks disagree with the manifest: end offset %d, largest timestamp %d (listed: %d), %d bytes left over", next, newest, e.MaxTimestamp, len(batches))
+		return nil, fmt.Errorf("its chunks disagree with the manifest: end offset %d, largest timestamp %d (listed: %d), %d bytes left over",
+			next, newest, e.MaxTimestamp, len(batches))
 	}
 	return s, nil
 }

@@ -76,15 +76,19 @@ func TestEachRuleOfTheBucketIsChecked(t *testing.T) {
 			w.Live = func(Location) bool { return false }
 			w.Delete(here.Prefix()+ManifestKind, &w.v)
 		}, ""},
-		"a stale leader":     {func(w *world) { w.commit(2, 2, 0, w.first) }, "successor of manifest 1 (leader epoch 3"},
-		"a lost update":      {func(w *world) { w.commit(1, 3, 0, w.first, next(w)) }, "successor of manifest 1"},
-		"a lower start":      {func(w *world) { w.commit(2, 3, 5, w.first); w.commit(3, 3, 4, w.first) }, "successor of manifest 2"},
-		"a gap":              {func(w *world) { w.commit(2, 3, 0, w.first, w.upload(11, 20, batch(11, 20, 3))) }, "starts at offset 10"},
-		"an overlap":         {func(w *world) { w.commit(2, 3, 0, w.first, w.upload(9, 20, batch(9, 20, 3))) }, "starts at offset 10"},
-		"a replaced entry":   {func(w *world) { w.commit(2, 3, 0, w.upload(0, 20, batch(0, 20, 3))) }, "drops or changes"},
-		"missing batches":    {func(w *world) { w.commit(2, 3, 0, w.first, w.upload(10, 20, batch(10, 15, 3))) }, "a chunk has end offset 15"},
-		"a wrong epoch":      {func(w *world) { w.commit(2, 4, 0, w.first, w.upload(10, 20, batch(10, 20, 4))) }, "has epoch 4"},
-		"a missing object":   {func(w *world) { e := next(w); delete(w.objects, e.key(here, IndexKind)); w.commit(2, 3, 0, w.first, e) }, "but the manifest lists"},
+		"a stale leader":   {func(w *world) { w.commit(2, 2, 0, w.first) }, "successor of manifest 1 (leader epoch 3"},
+		"a lost update":    {func(w *world) { w.commit(1, 3, 0, w.first, next(w)) }, "successor of manifest 1"},
+		"a lower start":    {func(w *world) { w.commit(2, 3, 5, w.first); w.commit(3, 3, 4, w.first) }, "successor of manifest 2"},
+		"a gap":            {func(w *world) { w.commit(2, 3, 0, w.first, w.upload(11, 20, batch(11, 20, 3))) }, "starts at offset 10"},
+		"an overlap":       {func(w *world) { w.commit(2, 3, 0, w.first, w.upload(9, 20, batch(9, 20, 3))) }, "starts at offset 10"},
+		"a replaced entry": {func(w *world) { w.commit(2, 3, 0, w.upload(0, 20, batch(0, 20, 3))) }, "drops or changes"},
+		"missing batches":  {func(w *world) { w.commit(2, 3, 0, w.first, w.upload(10, 20, batch(10, 15, 3))) }, "a chunk has end offset 15"},
+		"a wrong epoch":    {func(w *world) { w.commit(2, 4, 0, w.first, w.upload(10, 20, batch(10, 20, 4))) }, "has epoch 4"},
+		"a missing object": {func(w *world) {
+			e := next(w)
+			delete(w.objects, e.key(here, IndexKind))
+			w.commit(2, 3, 0, w.first, e)
+		}, "but the manifest lists"},
 		"an early sweep":     {func(w *world) { w.Delete(next(w).key(here, IndexKind), &w.v) }, "may still be replaced"},
 		"an early deletion":  {func(w *world) { w.Delete(w.first.key(here, IndexKind), &w.v) }, "is deleted"},
 		"a deleted manifest": {func(w *world) { w.Delete(here.Prefix()+ManifestKind, &w.v) }, "is deleted"},
