@@ -43,7 +43,8 @@ func (a *Archive) CheckSwap(p *Partition, s Swap) (reliesOn int64, v checker.Ver
 		return slices.ContainsFunc(p.Segments, func(x Segment) bool { return x.Base == offset })
 	}
 	if !begins(s.Base) || !begins(end) {
-		v.Failf(checker.CompactionKeepsLatest, p.Name, "compacted segment [%d, %d) does not match sealed segments of the log, which ends at %d", s.Base, end, p.LogEndOffset())
+		v.Failf(checker.CompactionKeepsLatest, p.Name, "compacted segment [%d, %d) does not match sealed segments of the log, which ends at %d",
+			s.Base, end, p.LogEndOffset())
 		return 0, v
 	}
 	c := swapCheck{Swap: s, a: a, name: p.Name, reliesOn: end, kept: map[string]bool{}, open: map[int64]bool{}}
@@ -230,7 +231,8 @@ func (c *swapCheck) checkRemoval(b *logfile.Batch, r logfile.Record) {
 	case b.IsControl():
 		c.a.expired = append(c.a.expired, r.Offset)
 		if !expired || c.open[b.ProducerID] {
-			c.failf("the marker at offset %d was removed too early (past its delete horizon: %v, batches of its transaction remain: %v)", r.Offset, expired, c.open[b.ProducerID])
+			c.failf("the marker at offset %d was removed too early (past its delete horizon: %v, batches of its transaction remain: %v)",
+				r.Offset, expired, c.open[b.ProducerID])
 		}
 	case r.Key == nil, c.aborted[b.Base]:
 	case r.Value == nil && expired && !c.kept[string(r.Key)]:
@@ -263,7 +265,8 @@ func (p *Partition) CheckCleanerOffset(offset int64) (v checker.Verdict) {
 		records, _ := b.Records()
 		for _, r := range records {
 			if first, twice := seen[string(r.Key)]; twice && r.Offset < offset {
-				v.Failf(checker.CompactionKeepsLatest, p.Name, "key %q is at offsets %d and %d, but the log is marked as clean below %d", r.Key, first, r.Offset, offset)
+				v.Failf(checker.CompactionKeepsLatest, p.Name, "key %q is at offsets %d and %d, but the log is marked as clean below %d",
+					r.Key, first, r.Offset, offset)
 			}
 			seen[string(r.Key)] = r.Offset
 		}

@@ -52,7 +52,8 @@ func (r Recovered) CheckTail(after *Partition) checker.Verdict {
 	}
 	old, now := &r.before.Segments[i], &after.Segments[j]
 	if now.End == old.End && int64(len(now.Log)) > now.End && string(now.Log[now.End:]) == string(old.Log[old.End:]) {
-		v.Failf(checker.RecoveryKeepsPrefix, after.Name, "the torn tail of %d bytes at position %d was not truncated: %s", int64(len(now.Log))-now.End, now.End, old.Why)
+		v.Failf(checker.RecoveryKeepsPrefix, after.Name, "the torn tail of %d bytes at position %d was not truncated: %s",
+			int64(len(now.Log))-now.End, now.End, old.Why)
 	}
 	return v
 }
@@ -67,7 +68,8 @@ func (r Recovered) CheckUntouched(after *Partition) checker.Verdict {
 		if j < 0 {
 			v.Failf(checker.RecoveryKeepsPrefix, after.Name, "%s; segment %d was removed", r.Corrupt, s.Base)
 		} else if len(after.Segments[j].Log) < len(s.Log) {
-			v.Failf(checker.RecoveryKeepsPrefix, after.Name, "%s; segment %d was truncated from %d to %d bytes", r.Corrupt, s.Base, len(s.Log), len(after.Segments[j].Log))
+			v.Failf(checker.RecoveryKeepsPrefix, after.Name, "%s; segment %d was truncated from %d to %d bytes",
+				r.Corrupt, s.Base, len(s.Log), len(after.Segments[j].Log))
 		}
 	}
 	return v
@@ -80,7 +82,8 @@ func (p *Partition) checkSizes(v *checker.Verdict, o Options) {
 			continue // Compaction may have enlarged the segment: a delete horizon makes a batch's timestamp deltas take more bytes.
 		}
 		if n := int64(len(p.Segments[i].Log)); o.SegmentBytes > 0 && n > o.SegmentBytes {
-			v.Failf(checker.SegmentsRoll, fmt.Sprintf("%s/%020d.log", p.Name, p.Segments[i].Base), "has %d bytes, more than segment.bytes (%d)", n, o.SegmentBytes)
+			where := fmt.Sprintf("%s/%020d.log", p.Name, p.Segments[i].Base)
+			v.Failf(checker.SegmentsRoll, where, "has %d bytes, more than segment.bytes (%d)", n, o.SegmentBytes)
 		}
 	}
 }

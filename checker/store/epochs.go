@@ -26,15 +26,18 @@ func (p *Partition) CheckEpochEnds(told []EpochEnd, logStart int64) checker.Verd
 			v.Failf(checker.ValidEpochCache, p.Name, "OffsetForLeaderEpoch for epoch %d returned the higher epoch %d", e.Asked, e.Epoch)
 		}
 		if !e.Closed && e.Epoch == e.Asked && e.End < e.Committed {
-			v.Failf(checker.ValidEpochCache, p.Name, "OffsetForLeaderEpoch for the latest epoch %d returned end offset %d, below the high watermark %d", e.Asked, e.End, e.Committed)
+			v.Failf(checker.ValidEpochCache, p.Name, "OffsetForLeaderEpoch for the latest epoch %d returned end offset %d, below the high watermark %d",
+				e.Asked, e.End, e.Committed)
 		}
 		p.Batches(func(b *logfile.Batch) {
 			switch {
 			case b.Last < logStart:
 			case b.Epoch > e.Epoch && b.Epoch <= e.Asked:
-				v.Failf(checker.ValidEpochCache, p.Name, "OffsetForLeaderEpoch for epoch %d returned epoch %d, but batch %d-%d has epoch %d", e.Asked, e.Epoch, b.Base, b.Last, b.Epoch)
+				v.Failf(checker.ValidEpochCache, p.Name, "OffsetForLeaderEpoch for epoch %d returned epoch %d, but batch %d-%d has epoch %d",
+					e.Asked, e.Epoch, b.Base, b.Last, b.Epoch)
 			case b.Epoch > e.Asked && b.Base < e.End && e.End > logStart, b.Epoch <= e.Asked && e.Closed && b.Last >= e.End:
-				v.Failf(checker.ValidEpochCache, p.Name, "OffsetForLeaderEpoch for epoch %d returned end offset %d, but batch %d-%d has epoch %d", e.Asked, e.End, b.Base, b.Last, b.Epoch)
+				v.Failf(checker.ValidEpochCache, p.Name, "OffsetForLeaderEpoch for epoch %d returned end offset %d, but batch %d-%d has epoch %d",
+					e.Asked, e.End, b.Base, b.Last, b.Epoch)
 			}
 		})
 	}

@@ -129,12 +129,14 @@ func (p *Partition) checkSequences(v *checker.Verdict, o Options) {
 			states = append(states, state{id: b.ProducerID})
 			i = len(states) - 1
 		} else if s := states[i]; b.ProducerEpoch < s.epoch && !p.forgot(v, &o, &s.last, b, s.lastMs) {
-			v.Failf(checker.EpochsMonotonic, p.Name, "producer %d: epoch %d at offset %d follows the higher epoch %d", b.ProducerID, b.ProducerEpoch, b.Base, s.epoch)
+			v.Failf(checker.EpochsMonotonic, p.Name, "producer %d: epoch %d at offset %d follows the higher epoch %d",
+				b.ProducerID, b.ProducerEpoch, b.Base, s.epoch)
 		} else if b.ProducerEpoch == s.epoch && b.BaseSequence != s.next && !p.forgot(v, &o, &s.last, b, s.lastMs) {
 			v.Failf(checker.SequencesContiguous, p.Name, "producer %d epoch %d: sequence %d at offset %d, want %d (after batch %d-%d)",
 				b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.Base, s.next, s.last.Base, s.last.Last)
 		} else if b.ProducerEpoch > s.epoch && b.BaseSequence != 0 && !p.forgot(v, &o, &s.last, b, s.lastMs) {
-			v.Failf(checker.SequencesContiguous, p.Name, "producer %d: epoch %d begins with sequence %d at offset %d, want sequence 0", b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.Base)
+			v.Failf(checker.SequencesContiguous, p.Name, "producer %d: epoch %d begins with sequence %d at offset %d, want sequence 0",
+				b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.Base)
 		}
 		states[i] = state{b.ProducerID, b.ProducerEpoch, logfile.Add(b.LastSequence(), 1), *b, p.ExpiryMs(b)}
 	})
@@ -194,7 +196,8 @@ func (p *Partition) checkSnapshots(v *checker.Verdict, o Options) {
 func (e ProducerEntry) differs(w *logfile.Batch) string {
 	switch open := w.IsTransactional() && !w.IsControl(); {
 	case open != (e.TxnFirstOffset >= 0) || e.TxnFirstOffset > w.Base:
-		return fmt.Sprintf("producer %d: the snapshot's open transaction starts at offset %d, which disagrees with the log (open after offset %d: %v)", e.ID, e.TxnFirstOffset, w.Last, open)
+		return fmt.Sprintf("producer %d: the snapshot's open transaction starts at offset %d, which disagrees with the log (open after offset %d: %v)",
+			e.ID, e.TxnFirstOffset, w.Last, open)
 	case w.IsControl() && e.Epoch == w.ProducerEpoch:
 	case e.Epoch != w.ProducerEpoch || e.LastSequence != w.LastSequence() || e.LastOffset != w.Last || int64(e.OffsetDelta) != w.Last-w.Base:
 		return fmt.Sprintf("producer %d: the snapshot has epoch %d, sequence %d at offset %d; the log has epoch %d, sequence %d at offset %d",

@@ -54,11 +54,13 @@ func (p *Partition) Recover(recoveryPoint, logStart int64, clean bool) Recovered
 			// A repair does not restore deleted records, so it may leave a gap below the log start.
 			if base := s.Batches[j].Base; base < next || base > max(next, logStart) {
 				r.LogEndOffset = next
-				return r.damaged(recoveryPoint, clean, fmt.Sprintf("found batch %d-%d, want one that starts at offset %d", s.Batches[j].Base, s.Batches[j].Last, next))
+				why := fmt.Sprintf("found batch %d-%d, want one that starts at offset %d", s.Batches[j].Base, s.Batches[j].Last, next)
+				return r.damaged(recoveryPoint, clean, why)
 			}
 			if s.Batches[j].Epoch < epoch {
 				r.LogEndOffset = next
-				return r.damaged(recoveryPoint, clean, fmt.Sprintf("batch %d-%d has epoch %d after the higher epoch %d", s.Batches[j].Base, s.Batches[j].Last, s.Batches[j].Epoch, epoch))
+				why := fmt.Sprintf("batch %d-%d has epoch %d after the higher epoch %d", s.Batches[j].Base, s.Batches[j].Last, s.Batches[j].Epoch, epoch)
+				return r.damaged(recoveryPoint, clean, why)
 			}
 			r.GapBelowStart = r.GapBelowStart || s.Batches[j].Base > next
 			next, epoch = s.Batches[j].Last+1, s.Batches[j].Epoch
@@ -100,7 +102,8 @@ func (r Recovered) CheckRecovered(after *Partition, failed bool) checker.Verdict
 		got, ok := find(stored, want.base)
 		switch {
 		case !ok:
-			v.Failf(checker.RecoveryKeepsPrefix, after.Name, "batch %d-%d was valid on disk below the expected end offset %d, but is missing after recovery", want.base, want.last, r.LogEndOffset)
+			v.Failf(checker.RecoveryKeepsPrefix, after.Name, "batch %d-%d was valid on disk below the expected end offset %d, but is missing after recovery",
+				want.base, want.last, r.LogEndOffset)
 			return v
 		case !bytes.Equal(got.raw, want.raw):
 			v.Failf(checker.RecoveryKeepsPrefix, after.Name, "recovery changed batch %d-%d", want.base, want.last)

@@ -14,7 +14,8 @@ func CompareBatches(replicas []Replica) (shared int64, v checker.Verdict) {
 		a, b := replicas[0], replicas[i]
 		from := sameFrom(flatten(a.Log), flatten(b.Log))
 		if a.Log.LogEndOffset() != b.Log.LogEndOffset() || from > max(a.Start, b.Start) {
-			v.Failf(checker.ReplicasMatch, a.Log.Name, "two replicas differ at the end of the run: their end offsets are %d and %d, and they match from offset %d on",
+			v.Failf(checker.ReplicasMatch, a.Log.Name,
+				"two replicas differ at the end of the run: their end offsets are %d and %d, and they match from offset %d on",
 				a.Log.LogEndOffset(), b.Log.LogEndOffset(), from)
 		}
 		shared = max(shared, from)

@@ -33,7 +33,8 @@ func (p *Partition) CheckRetention(from, to int64, policies []Policy, latestMs i
 					(x.RetentionMs >= 0 && latestMs-r.Timestamp > x.RetentionMs || x.RetentionBytes >= 0 && left >= x.RetentionBytes)
 			}
 			if r.Offset >= from && r.Offset < to && !slices.ContainsFunc(policies, allows) {
-				v.Failf(checker.ValidLogStart, p.Name, "the log start offset moves from %d to %d, but retention must keep offset %d, which is %d ms old and followed by %d bytes; policies: %+v",
+				v.Failf(checker.ValidLogStart, p.Name,
+					"the log start offset moves from %d to %d, but retention must keep offset %d, which is %d ms old and followed by %d bytes; policies: %+v",
 					from, to, r.Offset, latestMs-r.Timestamp, left, policies)
 				return
 			}
@@ -67,8 +68,12 @@ func (p *Partition) CheckRetained(x Policy, nowMs int64) (v checker.Verdict) {
 	for _, b := range oldest {
 		newest = max(newest, b.MaxTs)
 	}
-	if left := p.bytesAbove(oldest[len(oldest)-1].Last); x.RetentionBytes >= 0 && left >= x.RetentionBytes || x.RetentionMs >= 0 && nowMs-newest > x.RetentionMs {
-		v.Failf(checker.ValidLogStart, p.Name, "segment %d is %d ms old and followed by %d bytes, but retention did not delete it; policy: %+v", p.Segments[0].Base, nowMs-newest, left, x)
+	left := p.bytesAbove(oldest[len(oldest)-1].Last)
+	tooLarge := x.RetentionBytes >= 0 && left >= x.RetentionBytes
+	tooOld := x.RetentionMs >= 0 && nowMs-newest > x.RetentionMs
+	if tooLarge || tooOld {
+		v.Failf(checker.ValidLogStart, p.Name, "segment %d is %d ms old and followed by %d bytes, but retention did not delete it; policy: %+v",
+			p.Segments[0].Base, nowMs-newest, left, x)
 	}
 	return v
 }

@@ -304,11 +304,13 @@ func (p *Partition) checkEpochs(v *checker.Verdict, o Options) {
 	for i := 1; i < len(p.Epochs); i++ {
 		a, b := p.Epochs[i-1], p.Epochs[i]
 		if b.Epoch <= a.Epoch || b.Start <= a.Start {
-			v.Failf(checker.ValidEpochCache, p.Name, "the leader epoch cache does not increase: epoch %d at offset %d is followed by epoch %d at offset %d", a.Epoch, a.Start, b.Epoch, b.Start)
+			v.Failf(checker.ValidEpochCache, p.Name, "the leader epoch cache does not increase: epoch %d at offset %d is followed by epoch %d at offset %d",
+				a.Epoch, a.Start, b.Epoch, b.Start)
 		}
 	}
 	if len(p.Epochs) > 0 && o.Closed && p.Epochs[0].Start < o.LogStartOffset-1 {
-		v.Failf(checker.ValidEpochCache, p.Name, "the leader epoch cache begins with epoch %d at offset %d, below the log start offset %d", p.Epochs[0].Epoch, p.Epochs[0].Start, o.LogStartOffset)
+		v.Failf(checker.ValidEpochCache, p.Name, "the leader epoch cache begins with epoch %d at offset %d, below the log start offset %d",
+			p.Epochs[0].Epoch, p.Epochs[0].Start, o.LogStartOffset)
 	}
 	last, first, next := int32(-1), true, int64(0)
 	p.Batches(func(b *logfile.Batch) {
@@ -336,7 +338,8 @@ func (p *Partition) checkEpochs(v *checker.Verdict, o Options) {
 			v.Count(checker.DurableFiles, 1)
 			v.Excuse(checker.DurableFiles, checker.RepairedGap)
 		default:
-			v.Failf(checker.ValidEpochCache, p.Name, "epoch %d begins with batch %d, but the leader epoch cache has offset %d", b.Epoch, b.Base, p.Epochs[i].Start)
+			v.Failf(checker.ValidEpochCache, p.Name, "epoch %d begins with batch %d, but the leader epoch cache has offset %d",
+				b.Epoch, b.Base, p.Epochs[i].Start)
 		}
 		first = false
 	})
@@ -443,7 +446,9 @@ func (p *Partition) checkTimeIndex(v *checker.Verdict, i int) {
 			within = within || s.Batches[j].Last >= s.Base+rel
 		}
 		if !within || largest > ts || largest < ts {
-			v.Failf(checker.ValidIndexes, where, "an entry has timestamp %d at offset %d, but the largest timestamp up to there is %d (offset in the segment: %v)", ts, s.Base+rel, largest, within)
+			v.Failf(checker.ValidIndexes, where,
+				"an entry has timestamp %d at offset %d, but the largest timestamp up to there is %d (offset in the segment: %v)",
+				ts, s.Base+rel, largest, within)
 			return
 		}
 	}

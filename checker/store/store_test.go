@@ -70,8 +70,8 @@ func sound() []File {
 
 func TestEachStoredFaultIsNamed(t *testing.T) {
 	for _, c := range []struct {
-		want  string
-		spoil func(f []File) []File
+		want   string
+		damage func(f []File) []File
 	}{
 		{"", func(f []File) []File { return f }},
 		{"I11", func(f []File) []File { f[0].Data[70] ^= 1; return f }},
@@ -94,7 +94,7 @@ func TestEachStoredFaultIsNamed(t *testing.T) {
 			return f
 		}},
 	} {
-		v := verdict(t, c.spoil(sound()), Options{IndexIntervalBytes: 50})
+		v := verdict(t, c.damage(sound()), Options{IndexIntervalBytes: 50})
 		var got []string
 		for _, x := range v.Violations {
 			got = append(got, x.Invariant)
@@ -108,7 +108,7 @@ func TestEachStoredFaultIsNamed(t *testing.T) {
 func TestSealedSegmentsAreWholeUnlessTheyWereRemoved(t *testing.T) {
 	for _, c := range []struct {
 		point, start int64
-		spoil        func(f []File) []File
+		damage       func(f []File) []File
 		want         bool
 	}{
 		{5, 0, func(f []File) []File { return f }, false},
@@ -117,7 +117,7 @@ func TestSealedSegmentsAreWholeUnlessTheyWereRemoved(t *testing.T) {
 		{4, 0, func(f []File) []File { return slices.Delete(f, 1, 2) }, false},
 		{5, 5, func(f []File) []File { return append(f, File{logName(5, "snapshot"), nil}) }, true},
 	} {
-		p, _ := Parse("t-0", c.spoil(sound()))
+		p, _ := Parse("t-0", c.damage(sound()))
 		v := p.CheckSealed(c.point, Options{IndexIntervalBytes: 50, LogStartOffset: c.start})
 		if got := !v.OK(); got != c.want {
 			t.Errorf("recovery point %d, log start %d: %v", c.point, c.start, v.Violations)

@@ -61,7 +61,8 @@ func CompareViews(replicas []Replica, losses checker.Losses) (v checker.Verdict)
 	for _, id := range slices.Sorted(maps.Keys(producers)) {
 		i := slices.IndexFunc(views, func(o view) bool { return (o.open[id] == nil) != (views[0].open[id] == nil) })
 		if why, ok := x.producers[id]; i >= 0 && !(ok && v.Excuse(checker.Views, why)) {
-			v.Failf(checker.ReplicasMatch, first.Log.Name, "the transaction of producer %d is open on only one of nodes %d and %d", id, first.Node, replicas[i].Node)
+			v.Failf(checker.ReplicasMatch, first.Log.Name, "the transaction of producer %d is open on only one of nodes %d and %d",
+				id, first.Node, replicas[i].Node)
 		}
 	}
 	return v
