@@ -19,7 +19,7 @@ type judge struct {
 
 // Check checks the history against the final logs of the uncompacted partitions and of __transaction_state.
 func (h *History) Check(data, state []Log) checker.Verdict {
-	j := h.newJudge(h.spoiled)
+	j := h.newJudge(h.affectedByLoss)
 	for _, log := range data {
 		j.replay(log)
 	}
@@ -142,7 +142,8 @@ func (j *judge) checkPoll(p Poll) bool {
 		}
 	}
 	if p.LastStable > p.HighWatermark || p.Next > max(p.From, p.LastStable) {
-		j.Failf(checker.ReadCommittedExact, p.Log, "a poll reached offset %d with last stable offset %d and high watermark %d", p.Next, p.LastStable, p.HighWatermark)
+		j.Failf(checker.ReadCommittedExact, p.Log, "a poll reached offset %d with last stable offset %d and high watermark %d",
+			p.Next, p.LastStable, p.HighWatermark)
 	}
 	if visible, ok := j.visible[p.Log]; ok {
 		got, want := p.Records, between(visible, p.From, p.Next)

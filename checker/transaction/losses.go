@@ -13,7 +13,7 @@ import (
 //   - Its coordinator, or a partition that it wrote to, lost records that were committed between its start
 //     and the first acknowledged write of the next transaction with the same transactional id.
 //   - Its coordinator lost records earlier, and so gave it a producer epoch that was already used.
-func (h *History) Excused(value string) bool { return h.spoiled(h.writers[value]) }
+func (h *History) Excused(value string) bool { return h.affectedByLoss(h.writers[value]) }
 
 // CheckBeforeLoss checks the transactions and polls that have ended so far. Call it right before a fault that
 // may lose records, with the uncompacted (data) and compacted (tables) logs that can be read. [History.Check]
@@ -21,7 +21,7 @@ func (h *History) Excused(value string) bool { return h.spoiled(h.writers[value]
 func (h *History) CheckBeforeLoss(data, tables []Log) []checker.Violation {
 	markers := lastMarkers(slices.Concat(data, tables))
 	j := h.newJudge(func(x *Txn) bool {
-		return x.wrote == 0 || h.spoiled(x) || slices.ContainsFunc(x.Writes, func(w *Write) bool {
+		return x.wrote == 0 || h.affectedByLoss(x) || slices.ContainsFunc(x.Writes, func(w *Write) bool {
 			return w.Offset < 0 && !h.hasSuccessor(x) || w.Offset >= markers[producerIn{w.Log, x.ProducerID}]
 		})
 	})
@@ -81,10 +81,10 @@ func (h *History) OffsetMayHang(id string) bool {
 // even when x's outcome is known.
 func (h *History) offsetSpoiled(x *Txn) bool {
 	_, offsets := h.coordinatorLosses(x.ID)
-	return x.Consumes && (h.spoiled(x) || h.overlaps(x, offsets))
+	return x.Consumes && (h.affectedByLoss(x) || h.overlaps(x, offsets))
 }
 
-func (h *History) spoiled(x *Txn) bool {
+func (h *History) affectedByLoss(x *Txn) bool {
 	if x == nil {
 		return false
 	}
