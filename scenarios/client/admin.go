@@ -262,7 +262,8 @@ func (c *Trimmer) trim(t *task.T, conn *Conn, topic *Topic, index int32, before 
 		removals[p.Partition] = c.Rec.Removal(history.Removal{Invoke: c.Rec.Stamp(), Partition: c.partition(topic, p.Partition), Before: p.Offset})
 	}
 	resp, err := conn.Call(t, &kmsg.DeleteRecordsRequest{
-		Version: int16(c.Rand.IntN(3)), TimeoutMillis: int32(c.RequestTimeout.Milliseconds()), Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: topic.Name, Partitions: asked}},
+		Version: int16(c.Rand.IntN(3)), TimeoutMillis: int32(c.RequestTimeout.Milliseconds()),
+		Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: topic.Name, Partitions: asked}},
 	}, c.deadline(t))
 	if err != nil {
 		return err
@@ -273,7 +274,8 @@ func (c *Trimmer) trim(t *task.T, conn *Conn, topic *Topic, index int32, before 
 		}
 		c.Rec.Removed(removals[r.Partition])
 		if before := asked[r.Partition-asked[0].Partition].Offset; r.LowWatermark < before {
-			c.Rec.Unless(c.partition(topic, r.Partition), before, checker.ValidLogStart, "DeleteRecords below offset %d succeeded with the low watermark %d", before, r.LowWatermark)
+			c.Rec.Unless(c.partition(topic, r.Partition), before, checker.ValidLogStart, "DeleteRecords below offset %d succeeded with the low watermark %d",
+				before, r.LowWatermark)
 		}
 	}
 	return nil

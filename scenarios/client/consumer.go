@@ -70,7 +70,10 @@ type position struct {
 func (c *Consumer) Run(t *task.T) {
 	for _, topic := range c.Topics {
 		for i := range topic.Partitions {
-			c.positions = append(c.positions, &position{topic: topic, index: i, log: c.partition(topic, i), sent: -1, sessionHigh: -1, unset: true, epoch: -1, lastEpoch: -1, checked: -1})
+			c.positions = append(c.positions, &position{
+				topic: topic, index: i, log: c.partition(topic, i),
+				sent: -1, sessionHigh: -1, unset: true, epoch: -1, lastEpoch: -1, checked: -1,
+			})
 		}
 	}
 	for !t.Stopping() && !c.done() {
@@ -217,7 +220,8 @@ func (c *Consumer) handleResponse(t *task.T, src *source, resp *kmsg.FetchRespon
 	if resp.ErrorCode != 0 {
 		c.resetSession(src)
 		switch resp.ErrorCode {
-		case kerr.FetchSessionIDNotFound.Code, kerr.InvalidFetchSessionEpoch.Code, kerr.FetchSessionTopicIDError.Code, kerr.InconsistentTopicID.Code, kerr.UnknownTopicID.Code:
+		case kerr.FetchSessionIDNotFound.Code, kerr.InvalidFetchSessionEpoch.Code, kerr.FetchSessionTopicIDError.Code,
+			kerr.InconsistentTopicID.Code, kerr.UnknownTopicID.Code:
 		default:
 			c.pause(t)
 		}
@@ -284,7 +288,9 @@ func (c *Consumer) checkProgress(src *source, resp *kmsg.FetchResponse) {
 //     batch, which is not sent until the high watermark advances.
 func (c *Consumer) checkEmptyResponse(p *position) {
 	const format = "client %d fetched from offset %d, below the high watermark %d, but the response has no records"
-	if past := c.Rec.CompactedPast; past != nil && past(c.Rec.Name(p.log), p.fetchOffset, p.sessionHigh) && c.Rec.Excuse(checker.Polls, checker.WatermarkInGap) {
+	past := c.Rec.CompactedPast
+	inGap := past != nil && past(c.Rec.Name(p.log), p.fetchOffset, p.sessionHigh)
+	if inGap && c.Rec.Excuse(checker.Polls, checker.WatermarkInGap) {
 		return
 	}
 	if c.Routes != nil {
@@ -339,7 +345,8 @@ func (c *Consumer) handlePartition(t *task.T, src *source, p *position, r *kmsg.
 	}
 	c.Rec.Poll(history.Poll{
 		Client: c.ID, Partition: p.log, Invoke: c.invoked, Return: c.Rec.Stamp(), From: p.fetchOffset, HighWatermark: r.HighWatermark,
-		LogStart: start, Records: seen, Next: next, Seek: p.seek, Synced: p.topic.Synced, LeaderEpoch: c.epochOf(p), Follower: p.ledIn != p.epoch, Node: src.addr,
+		LogStart: start, Records: seen, Next: next, Seek: p.seek, Synced: p.topic.Synced,
+		LeaderEpoch: c.epochOf(p), Follower: p.ledIn != p.epoch, Node: src.addr,
 	})
 	p.seek = false
 	if next > p.fetchOffset {
@@ -347,7 +354,8 @@ func (c *Consumer) handlePartition(t *task.T, src *source, p *position, r *kmsg.
 		c.Rec.countRemoteRead(where, src.addr, p.fetchOffset)
 	}
 	if next > p.fetchOffset && p.next > r.HighWatermark && r.HighWatermark >= 0 {
-		c.Rec.Failf(checker.ReadRecordsStay, where, "client %d read up to offset %d, above the high watermark %d of the same response", c.ID, p.next, r.HighWatermark)
+		c.Rec.Failf(checker.ReadRecordsStay, where, "client %d read up to offset %d, above the high watermark %d of the same response",
+			c.ID, p.next, r.HighWatermark)
 	}
 	p.read, p.high = true, r.HighWatermark
 	if c.ToEnd && !c.atEnd(p) {
@@ -391,7 +399,8 @@ func (c *Consumer) outOfRange(t *task.T, src *source, p *position) error {
 		// lowered the log start offset since the fetch.
 		now := c.Rec.Stamp()
 		excuses := func(cut history.Cut) bool { return cut.At < now && (cut.Offset < from || cut.At > asked) }
-		c.Rec.unlessLost(p.log, excuses, checker.FetchesComplete, "client %d: OFFSET_OUT_OF_RANGE for offset %d, but the log has [%d, %d]", c.ID, p.fetchOffset, start, end)
+		c.Rec.unlessLost(p.log, excuses, checker.FetchesComplete, "client %d: OFFSET_OUT_OF_RANGE for offset %d, but the log has [%d, %d]",
+			c.ID, p.fetchOffset, start, end)
 	}
 	return nil
 }

@@ -158,7 +158,8 @@ func (m *Member) join(t *task.T) ([]kmsg.JoinGroupResponseMember, error) {
 	m.Rec.Count(checker.Generations, 1)
 	if m.generation < m.highest.generation &&
 		(m.Rec.coordinates(m.Group, m.conn.addr) || !m.Rec.Excuse(checker.Generations, checker.ReplacedCoordinator)) {
-		m.Rec.unlessGroupLost(m.Group, m.highest.asked, checker.GenerationsIncrease, "member %s joined generation %d after generation %d", m.Name, m.generation, m.highest.generation)
+		m.Rec.unlessGroupLost(m.Group, m.highest.asked, checker.GenerationsIncrease, "member %s joined generation %d after generation %d",
+			m.Name, m.generation, m.highest.generation)
 	}
 	m.highest = joined{m.generation, asked}
 	m.Rec.generation(m.Group, m.highest)
@@ -218,7 +219,8 @@ func (m *Member) sync(t *task.T, members []kmsg.JoinGroupResponseMember) (bool, 
 	for b := r.MemberAssignment; len(b) >= 8; b = b[8:] {
 		v := binary.BigEndian.Uint64(b)
 		if v>>32 >= uint64(len(m.Topics)) {
-			m.Rec.Failf(checker.OneOwnerPerPartition, m.Group, "member %s got the assignment %x in generation %d, which no group leader makes", m.Name, b, m.generation)
+			m.Rec.Failf(checker.OneOwnerPerPartition, m.Group, "member %s got the assignment %x in generation %d, which no group leader makes",
+				m.Name, b, m.generation)
 			return false, nil
 		}
 		o := owned{topic: m.Topics[v>>32], index: int32(uint32(v))}
@@ -281,7 +283,8 @@ func (r *Recorder) checkAssignment(m *Member, share []byte) bool {
 	if !ok || !known || bytes.Equal(want, share) {
 		return true
 	}
-	r.verdict.Failf(checker.OneOwnerPerPartition, m.Group, "the group leader assigned member %s %x in generation %d, but it received %x", m.Name, want, m.generation, share)
+	r.verdict.Failf(checker.OneOwnerPerPartition, m.Group, "the group leader assigned member %s %x in generation %d, but it received %x",
+		m.Name, want, m.generation, share)
 	return false
 }
 
@@ -298,7 +301,8 @@ func (r *Recorder) checkOwner(m *Member, o owned) {
 	}
 	// A restarted static member keeps its assignment under a new member id, so compare client names.
 	if other, ok := r.owners[key]; ok && other != m.Name {
-		r.verdict.Failf(checker.OneOwnerPerPartition, m.Group, "%s-%d is owned by %s and by %s in generation %d", o.topic.Name, o.index, other, m.Name, m.generation)
+		r.verdict.Failf(checker.OneOwnerPerPartition, m.Group, "%s-%d is owned by %s and by %s in generation %d",
+			o.topic.Name, o.index, other, m.Name, m.generation)
 	}
 	r.owners[key] = m.Name
 }
@@ -328,7 +332,8 @@ func (m *Member) load(t *task.T) (bool, error) {
 	invoke := int64(m.Rec.Stamp())
 	req := &kmsg.OffsetFetchRequest{Version: int16(1 + m.Rand.IntN(7)), Group: m.Group}
 	for _, o := range m.owned {
-		rt := wire.Entry(&req.Topics, kmsg.OffsetFetchRequestTopic{Topic: o.topic.Name}, func(rt kmsg.OffsetFetchRequestTopic) bool { return rt.Topic == o.topic.Name })
+		sameTopic := func(rt kmsg.OffsetFetchRequestTopic) bool { return rt.Topic == o.topic.Name }
+		rt := wire.Entry(&req.Topics, kmsg.OffsetFetchRequestTopic{Topic: o.topic.Name}, sameTopic)
 		rt.Partitions = append(rt.Partitions, o.index)
 	}
 	resp, err := m.conn.Call(t, req, m.deadline(t))
@@ -349,7 +354,10 @@ func (m *Member) load(t *task.T) (bool, error) {
 			for i := range m.owned {
 				if o := &m.owned[i]; o.topic.Name == rt.Topic && o.index == rp.Partition {
 					o.next = max(rp.Offset, 0)
-					m.Rec.Offset(linear.OffsetOp{Client: m.ID, Group: m.Group, Topic: rt.Topic, Partition: rp.Partition, Invoke: invoke, Return: ret, Offset: rp.Offset})
+					m.Rec.Offset(linear.OffsetOp{
+						Client: m.ID, Group: m.Group, Topic: rt.Topic, Partition: rp.Partition,
+						Invoke: invoke, Return: ret, Offset: rp.Offset,
+					})
 				}
 			}
 		}
@@ -381,13 +389,19 @@ func (m *Member) commit(t *task.T) (bool, error) {
 		moving = m.owned[i : i+1]
 	}
 	newest := m.Rec.newestGeneration(m.Group)
-	req := &kmsg.OffsetCommitRequest{Version: int16(7 + m.Rand.IntN(3)), Group: m.Group, MemberID: m.memberID, InstanceID: m.instance(), Generation: m.generation}
+	req := &kmsg.OffsetCommitRequest{
+		Version: int16(7 + m.Rand.IntN(3)),
+		Group:   m.Group, MemberID: m.memberID, InstanceID: m.instance(), Generation: m.generation,
+	}
 	invoke := int64(m.Rec.Stamp())
 	ops := make([]linear.OffsetOp, len(moving))
 	for i := range moving {
 		o := &moving[i]
 		o.next += int64(1 + m.Rand.IntN(9))
-		ops[i] = linear.OffsetOp{Client: m.ID, Group: m.Group, Topic: o.topic.Name, Partition: o.index, Invoke: invoke, Commit: true, Offset: o.next, Unknown: true}
+		ops[i] = linear.OffsetOp{
+			Client: m.ID, Group: m.Group, Topic: o.topic.Name, Partition: o.index,
+			Invoke: invoke, Commit: true, Offset: o.next, Unknown: true,
+		}
 		wire.AddCommit(req, o.topic.Name, o.index, o.next)
 	}
 	resp, err := m.conn.Call(t, req, m.deadline(t))
@@ -410,7 +424,8 @@ func (m *Member) commit(t *task.T) (bool, error) {
 	}
 	m.Rec.Count(checker.Generations, 1)
 	if newest.generation > m.generation {
-		m.Rec.unlessGroupLost(m.Group, newest.asked, checker.OffsetsLinearizable, "an offset commit of member %s in generation %d was accepted after generation %d had begun",
+		m.Rec.unlessGroupLost(m.Group, newest.asked, checker.OffsetsLinearizable,
+			"an offset commit of member %s in generation %d was accepted after generation %d had begun",
 			m.Name, m.generation, newest.generation)
 	}
 	return true, nil

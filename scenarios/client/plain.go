@@ -159,7 +159,8 @@ func (p *Plain) fetched(t *task.T, req *kmsg.FetchRequest) (Fetched, error) {
 	}
 	r := resp.(*kmsg.FetchResponse)
 	if len(r.Topics) != 1 || len(r.Topics[0].Partitions) != 1 {
-		return Fetched{}, fmt.Errorf("%w: the Fetch response has %d topics and error code %d, want one topic with one partition", ErrProtocol, len(r.Topics), r.ErrorCode)
+		return Fetched{}, fmt.Errorf("%w: the Fetch response has %d topics and error code %d, want one topic with one partition",
+			ErrProtocol, len(r.Topics), r.ErrorCode)
 	}
 	a := r.Topics[0].Partitions[0]
 	out := Fetched{Code: a.ErrorCode, Preferred: a.PreferredReadReplica, HighWatermark: a.HighWatermark, LogStart: a.LogStartOffset,

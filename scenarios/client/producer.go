@@ -166,7 +166,8 @@ func (p *Producer) disconnected(t *task.T, l *brokerConn) {
 // step sends requests until Depth are in flight, and then reads one response.
 func (p *Producer) step(t *task.T, l *brokerConn) error {
 	p.throttle(t)
-	for sent := 0; sent < p.Depth && len(l.inFlight) < p.Depth; sent++ { // The count "sent" bounds the loop for acks=0, whose requests never count as in flight.
+	// The count "sent" bounds the loop for acks=0, whose requests never count as in flight.
+	for sent := 0; sent < p.Depth && len(l.inFlight) < p.Depth; sent++ {
 		request := p.nextRequest(t, l)
 		if len(request) == 0 {
 			break
@@ -413,7 +414,10 @@ func (p *Producer) recordOutOfOrder(o *outgoing, by string) {
 	}
 	deposed := o.to.ackedBy != "" && o.to.ackedBy != by && !p.Rec.leads(o.to.log, by)
 	for _, s := range o.sends {
-		p.Rec.Disowned(s, history.Send{Restarted: p.Rec.Loaded(o.to.log, by, o.loads), Deposed: deposed, Bereft: p.Rec.Losses(o.to.log) > o.to.losses, Held: held})
+		p.Rec.Disowned(s, history.Send{
+			Restarted: p.Rec.Loaded(o.to.log, by, o.loads), Deposed: deposed,
+			Bereft: p.Rec.Losses(o.to.log) > o.to.losses, Held: held,
+		})
 	}
 }
 

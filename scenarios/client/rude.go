@@ -35,7 +35,10 @@ func (r *Rude) Run(t *task.T) {
 }
 
 func (r *Rude) act(t *task.T, conn *Conn) {
-	switch r.Operation("noise", "bad-length", "half-frame", "large-half-frame", "half-request", "unknown-api", "flipped-bits", "slow-bytes", "unread-responses") {
+	operation := r.Operation(
+		"noise", "bad-length", "half-frame", "large-half-frame", "half-request", "unknown-api", "flipped-bits", "slow-bytes", "unread-responses",
+	)
+	switch operation {
 	case "noise": // random bytes, with or without a length prefix
 		r.write(t, conn, r.noise(1+r.Rand.IntN(300)))
 	case "bad-length": // an invalid frame length

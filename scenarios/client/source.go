@@ -96,9 +96,8 @@ func (s *source) addForgotten(req *kmsg.FetchRequest) {
 		if p.from == s {
 			continue // the partition has returned to this source
 		}
-		f := wire.Entry(&req.ForgottenTopics, kmsg.FetchRequestForgottenTopic{Topic: p.topic.Name, TopicID: p.topic.ID}, func(f kmsg.FetchRequestForgottenTopic) bool {
-			return f.TopicID == p.topic.ID
-		})
+		sameTopic := func(f kmsg.FetchRequestForgottenTopic) bool { return f.TopicID == p.topic.ID }
+		f := wire.Entry(&req.ForgottenTopics, kmsg.FetchRequestForgottenTopic{Topic: p.topic.Name, TopicID: p.topic.ID}, sameTopic)
 		f.Partitions = append(f.Partitions, p.index)
 	}
 	s.left = nil
@@ -175,7 +174,8 @@ func (c *Consumer) validate(t *task.T, src *source, p *position) error {
 // that offset, it reports a violation, unless a permitted data loss removed those records.
 func (c *Consumer) truncated(p *position, end int64) {
 	if end < p.next {
-		c.Rec.Unless(p.log, p.next, checker.ReadRecordsStay, "client %d read up to offset %d, but the new leader's log diverges at offset %d", c.ID, p.next, end)
+		c.Rec.Unless(p.log, p.next, checker.ReadRecordsStay, "client %d read up to offset %d, but the new leader's log diverges at offset %d",
+			c.ID, p.next, end)
 	}
 	p.next, p.seek, p.sent, p.lastEpoch = min(p.next, end), true, -1, -1
 }
