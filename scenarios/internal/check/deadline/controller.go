@@ -32,7 +32,8 @@ func (w *watcher) pollController() {
 		for index, p := range t.Partitions {
 			if id := p.Replicas[0]; awaitsPreferred(v.Image, p) && elsewhere[id]*100 > preferred[id]*s.Config.LeaderImbalancePercentage {
 				subject := fmt.Sprintf("%s-%d in partition epoch %d and quorum epoch %d", t.Name, index, p.PartitionEpoch, v.Epoch)
-				w.owes(duty{checker.ClusterTimes, s, "the election of a preferred leader", subject}, checker.PreferredLeaderReturns, millis(s.Config.LeaderImbalanceCheckMs))
+				election := duty{checker.ClusterTimes, s, "the election of a preferred leader", subject}
+				w.owes(election, checker.PreferredLeaderReturns, millis(s.Config.LeaderImbalanceCheckMs))
 			}
 		}
 	}

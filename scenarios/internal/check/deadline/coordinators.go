@@ -81,7 +81,9 @@ func (w *watcher) watchCoordinators(tap *wiretap.Tap) {
 	tap.OnRequest(func(x *wiretap.Exchange) {
 		if req, ok := x.Request.(*kmsg.JoinGroupRequest); ok {
 			old := c.joins[req.Group]
-			c.joins[req.Group] = timeouts{max(old.sessionMs, req.SessionTimeoutMillis), max(old.rebalanceMs, req.RebalanceTimeoutMillis, req.SessionTimeoutMillis)}
+			sessionMs := max(old.sessionMs, req.SessionTimeoutMillis)
+			rebalanceMs := max(old.rebalanceMs, req.RebalanceTimeoutMillis, req.SessionTimeoutMillis)
+			c.joins[req.Group] = timeouts{sessionMs, rebalanceMs}
 			c.contact(member{req.Group, ""}).requests++
 		}
 		if m, ok := senderOf(x.Request); ok {
@@ -303,7 +305,8 @@ func (w *watcher) pollMembers(x *shard, id string, g coordinator.Group) {
 	for _, memberID := range slices.Sorted(maps.Keys(g.Members)) {
 		silent(memberID, millis(max(joins.sessionMs, x.server.Config.ConsumerGroups.SessionTimeoutMs)))
 		if m := g.Members[memberID]; len(m.Revoking) > 0 && !x.removed[member{id, memberID}] {
-			d := duty{checker.GroupTimes, x.server, "the removal of a member that does not revoke", shardSubject{x, memberID + " of " + id, fmt.Sprint(m.Epoch, m.Revoking)}}
+			subject := shardSubject{x, memberID + " of " + id, fmt.Sprint(m.Epoch, m.Revoking)}
+			d := duty{checker.GroupTimes, x.server, "the removal of a member that does not revoke", subject}
 			w.owes(d, checker.NotLate, millis(m.RebalanceTimeoutMs))
 		}
 	}
@@ -324,7 +327,8 @@ func (w *watcher) pollOffsets(x *shard, id string, g coordinator.Group) {
 	if c := &w.coordinators; oldest >= 0 {
 		state := [3]int64{oldest, x.server.JumpedMs(), int64(c.contact(member{id, ""}).requests)}
 		joining := millis(c.joins[id].rebalanceMs) // allow time for a rebalance: a joining member prevents expiry before any record lists it
-		w.owes(duty{checker.GroupTimes, x.server, "the expiry of an offset", shardSubject{x, id, state}}, checker.NotLate, millis(x.server.Config.OffsetsRetentionCheckMs)+joining)
+		expiry := duty{checker.GroupTimes, x.server, "the expiry of an offset", shardSubject{x, id, state}}
+		w.owes(expiry, checker.NotLate, millis(x.server.Config.OffsetsRetentionCheckMs)+joining)
 	}
 }
 
@@ -349,7 +353,8 @@ func (w *watcher) responded(x *wiretap.Exchange) {
 	}
 	w.r.Verdict.Count(checker.ResponseTimes, 1)
 	if took := x.Answered.Sub(x.Due); took-slack > limit+throttle(x.Previous)+throttle(x.Response) && quiet(w.r) {
-		w.r.Rec.Failf(checker.TimelyResponses, s.Name, "%s from %s takes %v in a calm period; the limit is %v", kmsg.NameForKey(x.Request.Key()), x.Client, took, limit)
+		w.r.Rec.Failf(checker.TimelyResponses, s.Name, "%s from %s takes %v in a calm period; the limit is %v",
+			kmsg.NameForKey(x.Request.Key()), x.Client, took, limit)
 	}
 }
 

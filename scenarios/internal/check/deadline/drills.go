@@ -168,8 +168,10 @@ func (d drill) controllerReplaced(old *harness.Server, fast bool) bool {
 	if fast {
 		detection = 100 * time.Millisecond
 	}
-	return d.within(checker.ClusterTimes, checker.QuorumAvailable, "a voter notices the loss of "+old.Name, detection+detectionSlack, func() bool { return noticed }) &&
-		d.within(checker.ClusterTimes, checker.QuorumAvailable, "the quorum replaces "+old.Name, d.replacementTime(), func() bool { return d.Cluster.Controller() != old })
+	hasNoticed := func() bool { return noticed }
+	hasSuccessor := func() bool { return d.Cluster.Controller() != old }
+	return d.within(checker.ClusterTimes, checker.QuorumAvailable, "a voter notices the loss of "+old.Name, detection+detectionSlack, hasNoticed) &&
+		d.within(checker.ClusterTimes, checker.QuorumAvailable, "the quorum replaces "+old.Name, d.replacementTime(), hasSuccessor)
 }
 
 // replacementTime returns the time limit for electing a new controller. It allows for several split votes.

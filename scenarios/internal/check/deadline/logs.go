@@ -18,8 +18,8 @@ import (
 // logState is the state for checking that nodes do their background work on logs, such as syncs and
 // checkpoints, in time.
 type logState struct {
-	// chores lists the work that nodes must finish within a time limit.
-	chores []chore
+	// jobs lists the work that nodes must finish within a time limit.
+	jobs []job
 	// checkpoints counts the times that each file has been replaced.
 	checkpoints map[file]int
 	// stale holds the checkpoint files whose data has changed in memory since they were written.
@@ -34,9 +34,9 @@ type file struct {
 	path   string
 }
 
-// chore is work that a node must finish within chore.limit, unless the node restarts first. The work is
-// pending while chore.open returns true.
-type chore struct {
+// job is work that a node must finish within job.limit, unless the node restarts first. The work is
+// pending while job.open returns true.
+type job struct {
 	duty
 	boots     int
 	invariant string
@@ -69,7 +69,9 @@ func (w *watcher) watchLogs() {
 		}
 	})
 	w.r.OnFact(func(s *harness.Server, fact any) {
-		if e, ok := fact.(storage.HighWatermarkRaised); ok && e.TopicID != (meta.UUID{}) && len(s.Config.LogDirs) == 1 && w.l.Log(e.TopicID, e.Partition) != nil {
+		e, ok := fact.(storage.HighWatermarkRaised)
+		hasTopicID := ok && e.TopicID != (meta.UUID{})
+		if hasTopicID && len(s.Config.LogDirs) == 1 && w.l.Log(e.TopicID, e.Partition) != nil {
 			w.outdate(file{s, s.Config.LogDirs[0] + highWatermarks}, s.Config.HighWatermarkCheckpointMs)
 		}
 	})
@@ -77,7 +79,7 @@ func (w *watcher) watchLogs() {
 
 func (w *watcher) start(s *harness.Server, what, invariant string, limit time.Duration, open func() bool) {
 	d := duty{checker.LogTimes, s, what, fmt.Sprint("due since event ", w.r.World.Trace.Count())}
-	w.logs.chores = append(w.logs.chores, chore{d, s.Boots, invariant, limit, open})
+	w.logs.jobs = append(w.logs.jobs, job{d, s.Boots, invariant, limit, open})
 }
 
 // outdate marks a periodic checkpoint file as stale, and expects it to be rewritten within intervalMs.
@@ -107,8 +109,8 @@ func (w *watcher) renamed(s *harness.Server, path string) {
 }
 
 func (w *watcher) pollLogs() {
-	w.logs.chores = slices.DeleteFunc(w.logs.chores, func(c chore) bool { return c.boots != c.server.Boots || !c.open() })
-	for _, c := range w.logs.chores {
+	w.logs.jobs = slices.DeleteFunc(w.logs.jobs, func(c job) bool { return c.boots != c.server.Boots || !c.open() })
+	for _, c := range w.logs.jobs {
 		w.owes(c.duty, c.invariant, c.limit)
 	}
 }

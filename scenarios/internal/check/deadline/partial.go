@@ -108,7 +108,8 @@ func (d drill) judgePartial(x partialDrill, victim *harness.Server, o partial.Ou
 	subject := victim.Name + " " + x.name
 	d.Verdict.Count(checker.ElectionCounts, 1)
 	if o.Elections > electionsMax || o.ElectionsElsewhere > electionsMax+1 {
-		d.Rec.Failf(checker.WritesResume, subject, "one failure caused %d elections in a written partition, and %d in another", o.Elections, o.ElectionsElsewhere)
+		d.Rec.Failf(checker.WritesResume, subject, "one failure caused %d elections in a written partition, and %d in another",
+			o.Elections, o.ElectionsElsewhere)
 	}
 	d.Verdict.Count(checker.Resumptions, 1)
 	if x.resumes == 0 {
