@@ -41,7 +41,9 @@ func checkDropped(r *harness.Run, s *harness.Server, f storage.ProducersDropped)
 	}
 	// f.Epoch is -1 if the follower no longer has the record at f.Offset-1. Its epoch cache may still know that
 	// record's epoch, because the cache also covers the offset just below the log start.
-	if own := s.Recovery.ParseEpochs(f.Path); f.Epoch < 0 && len(own) > 0 && own[0].Start == f.Offset-1 && s.Recovery.ParseLogs(f.Path).LogEndOffset() >= f.Offset {
+	own := s.Recovery.ParseEpochs(f.Path)
+	cached := len(own) > 0 && own[0].Start == f.Offset-1
+	if f.Epoch < 0 && cached && s.Recovery.ParseLogs(f.Path).LogEndOffset() >= f.Offset {
 		f.Epoch = own[0].Epoch
 	}
 	if m != nil && s.Recovery.ParseLogs(f.Path).LogEndOffset() < m.ExpiredBelow {
@@ -54,7 +56,8 @@ func checkDropped(r *harness.Run, s *harness.Server, f storage.ProducersDropped)
 	for _, dir := range leader.Recovery.LogDirs {
 		epochs := leader.Recovery.ParseEpochs(dir + "/" + name)
 		if len(epochs) > 0 && epochs[0].Start == f.Offset-1 && epochs[0].Epoch == f.Epoch {
-			return fmt.Errorf("the follower discards its producer state below offset %d, although its log matches its leader's there (epoch %d, leader %d)", f.Offset, f.Epoch, leader.ID)
+			return fmt.Errorf("the follower discards its producer state below offset %d, although its log matches its leader's there (epoch %d, leader %d)",
+				f.Offset, f.Epoch, leader.ID)
 		}
 	}
 	return nil

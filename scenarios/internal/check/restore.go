@@ -126,7 +126,8 @@ func (x *restoredNode) restore(t *task.T, rt *sched.Runtime, logs []*remote.Log)
 	spec := restore.Spec{
 		Objects: x.world.Store.Attach(rt), Disk: x.machine.Disk.Mount(rt), Rand: rt.Rand("restore"), Config: x.config, Brokers: []int32{1},
 		Format: quorum.FormatSpec{
-			LogDirs: x.config.LogDirs, MetadataLogDir: x.config.MetadataLogDir, NodeID: 1, ClusterID: "restored", Voters: quorum.NoVoters, Entropy: rt.Entropy("ids"),
+			LogDirs: x.config.LogDirs, MetadataLogDir: x.config.MetadataLogDir,
+			NodeID: 1, ClusterID: "restored", Voters: quorum.NoVoters, Entropy: rt.Entropy("ids"),
 		},
 	}
 	for _, log := range logs { // disable retention, so that no record expires while the logs are read
