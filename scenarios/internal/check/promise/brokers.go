@@ -29,7 +29,8 @@ func (w *watcher) checkBrokers(v *ledger.Version) {
 		case was.IncarnationID != now.IncarnationID:
 			w.judge(checker.Roles, checker.ElectableReplicasComplete, s, brokerID(id), replaced(v, now, w.controller.clean[was.Epoch]))
 		case was.Fenced && !now.Fenced:
-			w.judge(checker.Roles, checker.MetadataMatchesLog, s, brokerID(id), unless(w.hasRecord(s, now.Epoch), "the broker is unfenced before it has read its registration at offset %d", now.Epoch))
+			err := unless(w.hasRecord(s, now.Epoch), "the broker is unfenced before it has read its registration at offset %d", now.Epoch)
+			w.judge(checker.Roles, checker.MetadataMatchesLog, s, brokerID(id), err)
 		}
 	}
 }
@@ -42,7 +43,8 @@ func replaced(v *ledger.Version, b *meta.Broker, clean bool) error {
 	for t := range v.Topics() {
 		for index, p := range t.Partitions {
 			if p.Leader == b.ID || distrusted && (slices.Contains(p.ISR, b.ID) || slices.Contains(p.ELR, b.ID)) {
-				return fmt.Errorf("a new process registers (clean shutdown: %v), but %s-%d keeps leader %d, ISR %v and ELR %v", clean, t.Name, index, p.Leader, p.ISR, p.ELR)
+				return fmt.Errorf("a new process registers (clean shutdown: %v), but %s-%d keeps leader %d, ISR %v and ELR %v",
+					clean, t.Name, index, p.Leader, p.ISR, p.ELR)
 			}
 			if !clean && p.LeaderRecoveryState == 0 && isLastMember(p, b.ID) && isLastMember(v.Delta.From.Partition(t.ID, int32(index)), b.ID) {
 				return fmt.Errorf("the last ISR member of %s-%d returns from an unclean shutdown, but may lead without a comparison of the logs", t.Name, index)

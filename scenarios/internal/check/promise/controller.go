@@ -111,7 +111,8 @@ func controllerRegistered(m *message, req *kmsg.ControllerRegistrationRequest, r
 }
 
 func reporting(m *message, req *kmsg.BrokerHeartbeatRequest) {
-	m.require(checker.QuorumPositions, checker.MetadataMatchesLog, brokerID(req.BrokerID), m.metadataCommitted("the end of its metadata", req.CurrentMetadataOffset+1))
+	err := m.metadataCommitted("the end of its metadata", req.CurrentMetadataOffset+1)
+	m.require(checker.QuorumPositions, checker.MetadataMatchesLog, brokerID(req.BrokerID), err)
 }
 
 func brokerHeartbeatAccepted(m *message, req *kmsg.BrokerHeartbeatRequest, resp *kmsg.BrokerHeartbeatResponse) {

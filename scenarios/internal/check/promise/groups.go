@@ -130,7 +130,8 @@ func synced(m *message, req *kmsg.SyncGroupRequest, resp *kmsg.SyncGroupResponse
 		if err := cmp.Or(inGeneration(g, req.MemberID, req.Generation), holdsInstance(g, req.MemberID, req.InstanceID)); err != nil || g.Classic == nil {
 			return err
 		}
-		return unless(bytes.Equal(g.ClassicMember(req.MemberID).Assignment, resp.MemberAssignment), "%s has a different assignment in the group's log", req.MemberID)
+		same := bytes.Equal(g.ClassicMember(req.MemberID).Assignment, resp.MemberAssignment)
+		return unless(same, "%s has a different assignment in the group's log", req.MemberID)
 	})
 }
 
@@ -220,7 +221,8 @@ func consumerGroupsDescribed(m *message, _ *kmsg.ConsumerGroupDescribeRequest, r
 			continue
 		}
 		m.requireGroup(checker.GroupStateMatchesLog, d.Group, func(g coordinator.Group) error {
-			err := unless(g.Epoch == d.Epoch && g.Size() == len(d.Members), "the group has epoch %d and %d members, not %d and %d", g.Epoch, g.Size(), d.Epoch, len(d.Members))
+			matches := g.Epoch == d.Epoch && g.Size() == len(d.Members)
+			err := unless(matches, "the group has epoch %d and %d members, not %d and %d", g.Epoch, g.Size(), d.Epoch, len(d.Members))
 			for _, x := range d.Members {
 				err = cmp.Or(err, inGeneration(g, x.MemberID, x.MemberEpoch))
 			}

@@ -76,7 +76,8 @@ func (w *watcher) watchAnomalies() {
 		w.r.Rec.Failf(invariant, b.Log.String(), "%v cannot be read: %v", b, err)
 	}
 	w.l.OnFork = func(b *ledger.Batch, err error) {
-		w.r.Rec.Failf(checker.MetadataOnMajority, "metadata log", "a majority has synced %v, which does not continue the committed %v: %v", b, w.l.Metadata.Latest().Batch, err)
+		w.r.Rec.Failf(checker.MetadataOnMajority, "metadata log", "a majority has synced %v, which does not continue the committed %v: %v",
+			b, w.l.Metadata.Latest().Batch, err)
 	}
 	w.l.OnRepairedGap = func() {
 		w.r.Count(checker.Appends, 1)

@@ -45,7 +45,8 @@ func (w *watcher) elected(first *ledger.Batch) error {
 	if votes <= len(voters)/2 {
 		return fmt.Errorf("the node leads epoch %d with only %d durable votes of the voters %v", first.Epoch, votes, voters)
 	}
-	return unless(m.Latest().Epoch > first.Epoch || first.Base >= m.End(), "the node begins epoch %d at offset %d, but the log is committed up to %d", first.Epoch, first.Base, m.End())
+	complete := m.Latest().Epoch > first.Epoch || first.Base >= m.End()
+	return unless(complete, "the node begins epoch %d at offset %d, but the log is committed up to %d", first.Epoch, first.Base, m.End())
 }
 
 // inEpoch checks that the sender has durably reached an epoch, so that it never acts in an older one.
@@ -119,7 +120,8 @@ func voted(m *message, req *kmsg.VoteRequest, resp *kmsg.VoteResponse) {
 // led checks that the sender's durable quorum state shows it as the leader of epoch, or has a later epoch.
 func (m *message) led(epoch int32) error {
 	e := m.l.Metadata.Election(m.sender)
-	return unless(e.Epoch > epoch || e.Epoch == epoch && e.Leader == m.sender.ID, "the message has epoch %d, but quorum-state has leader %d in epoch %d", epoch, e.Leader, e.Epoch)
+	recorded := e.Epoch > epoch || e.Epoch == epoch && e.Leader == m.sender.ID
+	return unless(recorded, "the message has epoch %d, but quorum-state has leader %d in epoch %d", epoch, e.Leader, e.Epoch)
 }
 
 func beginning(m *message, req *kmsg.BeginQuorumEpochRequest) {
@@ -157,7 +159,8 @@ func resigned(m *message, _ *kmsg.EndQuorumEpochRequest, resp *kmsg.EndQuorumEpo
 func fetchingMetadata(m *message, req *kmsg.FetchRequest) {
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			m.require(checker.QuorumPositions, checker.MetadataOnMajority, quorum, cmp.Or(m.inEpoch(p.CurrentLeaderEpoch), m.hasMetadata(p.FetchOffset, p.LastFetchedEpoch)))
+			err := cmp.Or(m.inEpoch(p.CurrentLeaderEpoch), m.hasMetadata(p.FetchOffset, p.LastFetchedEpoch))
+			m.require(checker.QuorumPositions, checker.MetadataOnMajority, quorum, err)
 		}
 	}
 }

@@ -145,11 +145,13 @@ func (w *watcher) checkJoins(v *ledger.Version) {
 				continue
 			}
 			if need := w.replicas.required[key]; need != nil && need.Last >= log.Start {
-				w.judge(checker.ISRJoins, checker.ElectableReplicasComplete, w.server(node), log, unless(need.HeldBy(node), "the replica joins the ISR %v without %v", was.ISR, need))
+				err := unless(need.HeldBy(node), "the replica joins the ISR %v without %v", was.ISR, need)
+				w.judge(checker.ISRJoins, checker.ElectableReplicasComplete, w.server(node), log, err)
 			}
 			if deleted := w.replicas.deleted[key]; deleted > 0 {
 				err := w.startsAt(w.server(node), log, deleted)
-				w.judge(checker.ISRJoins, checker.ValidLogStart, w.server(node), log, unless(err == nil, "the replica joins the ISR %v with deleted records: %v", was.ISR, err))
+				violation := unless(err == nil, "the replica joins the ISR %v with deleted records: %v", was.ISR, err)
+				w.judge(checker.ISRJoins, checker.ValidLogStart, w.server(node), log, violation)
 			}
 		}
 	})

@@ -44,7 +44,8 @@ func (w *watcher) watchSegmentPoints() {
 			path := fmt.Sprintf("%s/%s-%d/%s", e.Dir, e.Topic, e.Partition, segmentPointFile)
 			file, _ := s.Disk.ReadDurable(path)
 			if p, ok := parseSegmentPoint(file); ok {
-				w.judge(checker.Checkpoints, checker.CleanMeansDurable, s, path, unless(p.end <= e.Offset, "it lies at offset %d, above the log end %d", p.end, e.Offset))
+				err := unless(p.end <= e.Offset, "it lies at offset %d, above the log end %d", p.end, e.Offset)
+				w.judge(checker.Checkpoints, checker.CleanMeansDurable, s, path, err)
 			}
 		}
 	})

@@ -172,7 +172,8 @@ type stateBatch = kmsg.ReadShareGroupStateResponseTopicPartitionStateBatch
 func shareRanges[B stateBatch | kmsg.WriteShareGroupStateRequestTopicPartitionStateBatch](batches []B) (ranges []coordinator.ShareRange) {
 	for _, batch := range batches {
 		b := stateBatch(batch)
-		ranges = append(ranges, coordinator.ShareRange{First: b.FirstOffset, Last: b.LastOffset, Delivery: coordinator.Delivery{State: b.DeliveryState, Count: b.DeliveryCount}})
+		delivery := coordinator.Delivery{State: b.DeliveryState, Count: b.DeliveryCount}
+		ranges = append(ranges, coordinator.ShareRange{First: b.FirstOffset, Last: b.LastOffset, Delivery: delivery})
 	}
 	return ranges
 }

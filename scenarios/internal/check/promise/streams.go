@@ -47,7 +47,8 @@ func streamsGroupsDescribed(m *message, _ *kmsg.StreamsGroupDescribeRequest, res
 			continue
 		}
 		m.requireGroup(checker.GroupStateMatchesLog, d.Group, func(g coordinator.Group) error {
-			err := unless(g.IsStreams() && g.Epoch == d.Epoch && g.Size() == len(d.Members), "it is not a streams group with epoch %d and %d members", d.Epoch, len(d.Members))
+			matches := g.IsStreams() && g.Epoch == d.Epoch && g.Size() == len(d.Members)
+			err := unless(matches, "it is not a streams group with epoch %d and %d members", d.Epoch, len(d.Members))
 			for _, x := range d.Members {
 				err = cmp.Or(err, inGeneration(g, x.MemberID, x.MemberEpoch), hasTasks(g, x.MemberID, x.Assignment))
 			}

@@ -41,7 +41,8 @@ func (o overtakenLoads) Verify(r *harness.Run) {
 		for stretch := 4; stretch < 100; stretch += stretch / 2 {
 			r.Count(checker.GroupResponses, 1)
 			if got := loadOvertaken(records, stretch); got != want {
-				r.Failf(checker.GroupStateMatchesLog, log.String(), "a load that compaction overtakes every %d records gives %.500s, want %.500s", stretch, got, want)
+				r.Failf(checker.GroupStateMatchesLog, log.String(), "a load that compaction overtakes every %d records gives %.500s, want %.500s",
+					stretch, got, want)
 				return
 			}
 		}

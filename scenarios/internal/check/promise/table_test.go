@@ -67,7 +67,8 @@ func TestTheDocsListTheSameAPIs(t *testing.T) {
 	promising, rest, _ := strings.Cut(string(page), "These APIs promise nothing")
 	without, _, _ := strings.Cut(rest, "\n## ")
 	require := func(section string, key kmsg.Key) {
-		name := strings.Replace(key.Name(), "AlterPartitionAssignments", "AlterPartitionReassignments", 1) // the docs use Kafka's name for this API, which differs from kmsg's
+		// The docs use Kafka's name for this API, which differs from kmsg's.
+		name := strings.Replace(key.Name(), "AlterPartitionAssignments", "AlterPartitionReassignments", 1)
 		if !regexp.MustCompile(`(?i)\b` + name + `\b`).MatchString(section) {
 			t.Errorf("docs/internals/promises.md lacks %s, or has it in the wrong list", name)
 		}

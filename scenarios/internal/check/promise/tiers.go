@@ -85,7 +85,8 @@ func (w *watcher) manifestWritten(s *harness.Server, m *remote.Log, added []*rem
 		v.Failf(checker.ValidLogStart, log.String(), "the manifest starts at %d, but no replica has stored a log start offset above %d", m.Start, log.Start)
 	}
 	for _, segment := range added {
-		s := w.r.ServerNamed(uploaders[segment.Key(m.Location)]) // check the node that uploaded the segment: a new leader may add an earlier leader's upload to the manifest
+		// Check the node that uploaded the segment: a new leader may add an earlier leader's upload to the manifest.
+		s := w.r.ServerNamed(uploaders[segment.Key(m.Location)])
 		w.judge(checker.Uploads, checker.TieredLogComplete, s, log, w.uploadedFrom(s, log, m, segment))
 		w.judge(checker.Uploads, checker.ReadCommittedExact, s, log, outcomesListed(s, log, segment))
 		v.Merge(replayOf(log, m, segment.End).CheckSnapshot(segment.Producers, s.ProducerOptions(log.String())))
@@ -147,7 +148,8 @@ func outcomesListed(s *harness.Server, log *ledger.Log, segment *remote.Segment)
 		markers := slices.DeleteFunc(slices.Clone(log.Batches), func(x *ledger.Batch) bool { return !x.EndsTransactionOf(b) || !x.HeldBy(s.ID) })
 		err := anyOf(markers, fmt.Errorf("%v is uploaded while its transaction is open", b), func(x *ledger.Batch) error {
 			marker, _ := x.Marker()
-			return cmp.Or(x.Committed(), unless(marker.Commit != listed, "the aborted-transaction index disagrees with the marker of %v (listed as aborted: %v, marker: %+v)", b, listed, marker))
+			return cmp.Or(x.Committed(), unless(marker.Commit != listed,
+				"the aborted-transaction index disagrees with the marker of %v (listed as aborted: %v, marker: %+v)", b, listed, marker))
 		})
 		if err != nil {
 			return err
