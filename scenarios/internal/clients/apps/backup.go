@@ -91,7 +91,8 @@ func (b *BackedUp) drawTopic(name string, facts backup.Topic) (*client.Topic, []
 	b.topics[name] = &facts
 	configs := [][2]string{{"internal.segment.bytes", fmt.Sprint(harness.LogUniform[int64](b.rng, 512, 8192))}}
 	if facts.Retention > 0 {
-		configs = append(configs, [2]string{"retention.ms", fmt.Sprint(facts.Retention.Milliseconds() + 2)}) // timestamps are rounded down, so add 2 ms to keep every record for at least facts.Retention
+		// Timestamps are rounded down, so add 2 ms to keep every record for at least facts.Retention.
+		configs = append(configs, [2]string{"retention.ms", fmt.Sprint(facts.Retention.Milliseconds() + 2)})
 	}
 	if byDefault := b.r.Settings[config.BackupRecords] == "true"; facts.OptedOut == byDefault {
 		configs = append(configs, [2]string{config.BackupRecords, fmt.Sprint(!byDefault)})

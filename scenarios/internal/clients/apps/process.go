@@ -48,7 +48,8 @@ func (p *process) newProducer(id string, timeout time.Duration) *libclient.Produ
 // round sleeps until the application's next unit of work is due, and reports whether that will be the last.
 func (p *process) round(t *task.T) (last bool) {
 	p.sleep(t, p.pace/4, 2*p.pace)
-	for last = p.env.Enough(); last && !p.r.Stopping && !p.move.leaving; { // delay the last round until the faults end; when a failing run is minimized, Enough can be true sooner
+	// Delay the last round until the faults end; when a failing run is minimized, Enough can be true sooner.
+	for last = p.env.Enough(); last && !p.r.Stopping && !p.move.leaving; {
 		p.sleep(t, p.pace, p.pace)
 	}
 	return last || p.move.leaving
@@ -200,7 +201,9 @@ func (p *process) commitOutput(t *task.T, m *libclient.Member, producer *libclie
 
 // generation consumes the partitions assigned in one group generation, from their committed offsets. It
 // reports whether the application has done its last round of work.
-func (p *process) generation(t *task.T, m *libclient.Member, assigned []libclient.Partition, readCommitted bool, commit func(at *libclient.Cursor, last bool) bool) bool {
+func (p *process) generation(
+	t *task.T, m *libclient.Member, assigned []libclient.Partition, readCommitted bool, commit func(at *libclient.Cursor, last bool) bool,
+) bool {
 	var cursors []*libclient.Cursor
 	for _, part := range assigned {
 		at, ok := m.Resume(t, part)
