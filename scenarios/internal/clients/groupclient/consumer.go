@@ -15,7 +15,7 @@ import (
 func (m *member) runConsumer(t *task.T) {
 	var assigned []partition
 	byRegex, slowness, full := m.oneIn(3), 1<<m.Rand.IntN(5), true
-	restlessness := 2 << m.Rand.IntN(6)
+	resubscribeOdds := 2 << m.Rand.IntN(6)
 	assignor := []*string{nil, new("uniform"), new("range")}[m.Rand.IntN(3)]
 	for alive := true; alive; alive = m.step(t) {
 		if revoking := len(m.owned) > len(assigned); m.commit(t) == unknown || revoking && m.oneIn(2) {
@@ -24,7 +24,7 @@ func (m *member) runConsumer(t *task.T) {
 		if m.Enough() || m.oneIn(slowness) {
 			m.keepOnly(assigned)
 		}
-		if m.instance == nil && m.rarely("resubscribe", restlessness) {
+		if m.instance == nil && m.rarely("resubscribe", resubscribeOdds) {
 			m.resubscribe()
 			full = true
 		}
@@ -67,7 +67,10 @@ func (m *member) runConsumer(t *task.T) {
 
 // fetchOffsets reads the group's offsets as a member, sometimes with an earlier epoch. Package promise checks the response.
 func (m *member) fetchOffsets(t *task.T) {
-	m.call(t, &kmsg.OffsetFetchRequest{Version: m.version(9, 10), Groups: []kmsg.OffsetFetchRequestGroup{{Group: m.key, MemberID: &m.id, MemberEpoch: m.epoch - m.Rand.Int32N(4)/3}}})
+	m.call(t, &kmsg.OffsetFetchRequest{
+		Version: m.version(9, 10),
+		Groups:  []kmsg.OffsetFetchRequestGroup{{Group: m.key, MemberID: &m.id, MemberEpoch: m.epoch - m.Rand.Int32N(4)/3}},
+	})
 }
 
 func (m *member) heartbeat(full, byRegex bool) *kmsg.ConsumerGroupHeartbeatRequest {
@@ -84,7 +87,8 @@ func (m *member) heartbeat(full, byRegex bool) *kmsg.ConsumerGroupHeartbeatReque
 	}
 	req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	for _, p := range m.owned {
-		topic := wire.Entry(&req.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: p.Topic.ID}, func(t kmsg.ConsumerGroupHeartbeatRequestTopic) bool { return t.TopicID == p.Topic.ID })
+		sameTopic := func(t kmsg.ConsumerGroupHeartbeatRequestTopic) bool { return t.TopicID == p.Topic.ID }
+		topic := wire.Entry(&req.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: p.Topic.ID}, sameTopic)
 		topic.Partitions = append(topic.Partitions, p.Index)
 	}
 	return req

@@ -43,12 +43,12 @@ func (g *Group) RunMember(t *task.T, e *client.Env) {
 	if m.oneIn(3) {
 		m.instance = &e.Name
 	}
-	stamina := 4 << m.Rand.IntN(5)
+	maxSteps := 4 << m.Rand.IntN(5)
 	for life := 0; m.running(t); life++ {
 		if !m.connect(t) {
 			continue
 		}
-		m.id, m.leases, m.inDoubt, m.steps = "", map[partition]*groups.Lease{}, false, 1+m.Rand.IntN(stamina)
+		m.id, m.leases, m.inDoubt, m.steps = "", map[partition]*groups.Lease{}, false, 1+m.Rand.IntN(maxSteps)
 		m.born = int64(m.Rec.Stamp())
 		switch {
 		case m.Rand.IntN(100) < g.ClassicPercent:

@@ -256,15 +256,20 @@ func (s *session) stage(t *task.T) bool {
 	if s.producer == nil {
 		resp, code := s.txn.call(t, &kmsg.InitProducerIDRequest{Version: 2, TransactionalID: &s.key, TransactionTimeoutMillis: 10_000})
 		p, _ := resp.(*kmsg.InitProducerIDResponse)
-		if code != 0 || !s.txn.succeeds(t, &kmsg.AddOffsetsToTxnRequest{TransactionalID: s.key, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Group: s.key}) {
+		if code != 0 {
 			return true // the outcome is known, because nothing has been sent to the group yet
+		}
+		add := &kmsg.AddOffsetsToTxnRequest{TransactionalID: s.key, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Group: s.key}
+		if !s.txn.succeeds(t, add) {
+			return true // as above
 		}
 		s.producer = p
 	}
 	s.next++
 	s.witness = s.next
 	return s.succeeds(t, &kmsg.TxnOffsetCommitRequest{
-		Version: s.version(0, 4), TransactionalID: s.key, Group: s.key, ProducerID: s.producer.ProducerID, ProducerEpoch: s.producer.ProducerEpoch, Generation: -1,
+		Version: s.version(0, 4), TransactionalID: s.key, Group: s.key,
+		ProducerID: s.producer.ProducerID, ProducerEpoch: s.producer.ProducerEpoch, Generation: -1,
 		Topics: []kmsg.TxnOffsetCommitRequestTopic{{
 			Topic: s.c.Topic.Name, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: s.next}, {Partition: 1, Offset: s.witness}},
 		}},

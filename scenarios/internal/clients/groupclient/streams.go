@@ -69,7 +69,8 @@ func (m *member) runThread(t *task.T) {
 			th.receive(resp.(*kmsg.StreamsGroupHeartbeatResponse))
 		case code == unknown:
 			th.audit(t)
-		case code == kerr.InvalidRequest.Code && m.epoch > 0: // a new coordinator with lagging metadata rejects a reported task whose partition it does not know yet
+		case code == kerr.InvalidRequest.Code && m.epoch > 0:
+			// A new coordinator with lagging metadata rejects a reported task whose partition it does not know yet.
 			return
 		default:
 			m.expect(code, kerr.UnsupportedVersion, kerr.FencedMemberEpoch, kerr.UnreleasedInstanceID, kerr.GroupIDNotFound)
@@ -133,8 +134,11 @@ func (th *thread) heartbeat(withTasks bool) *kmsg.StreamsGroupHeartbeatRequest {
 	}
 	if subs := req.Topology.Subtopologies; th.g.repartitions {
 		const name = "streams-repartition"
-		subs[1].RepartitionSinkTopics, subs[0].RepartitionSourceTopics = []string{name}, []kmsg.TopicInfo{{Topic: name, ReplicationFactor: th.g.Topics[0].Replication}}
-		subs[0].CopartitionGroups = []kmsg.StreamsGroupHeartbeatRequestTopologySubtopologyCopartitionGroup{{SourceTopics: []int16{0}, RepartitionSourceTopics: []int16{0}}}
+		subs[1].RepartitionSinkTopics = []string{name}
+		subs[0].RepartitionSourceTopics = []kmsg.TopicInfo{{Topic: name, ReplicationFactor: th.g.Topics[0].Replication}}
+		subs[0].CopartitionGroups = []kmsg.StreamsGroupHeartbeatRequestTopologySubtopologyCopartitionGroup{
+			{SourceTopics: []int16{0}, RepartitionSourceTopics: []int16{0}},
+		}
 	}
 	return req
 }
