@@ -78,10 +78,12 @@ func (m *Member) joinClassic(t *task.T) bool {
 		var share kmsg.ConsumerMemberAssignment
 		for k := i; k < len(m.Partitions); k += len(joined.Members) {
 			p := m.Partitions[k]
-			topic := wire.Entry(&share.Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: p.Topic.Name}, func(x kmsg.ConsumerMemberAssignmentTopic) bool { return x.Topic == p.Topic.Name })
+			sameTopic := func(x kmsg.ConsumerMemberAssignmentTopic) bool { return x.Topic == p.Topic.Name }
+			topic := wire.Entry(&share.Topics, kmsg.ConsumerMemberAssignmentTopic{Topic: p.Topic.Name}, sameTopic)
 			topic.Partitions = append(topic.Partitions, p.Index)
 		}
-		sync.GroupAssignment = append(sync.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: member.MemberID, MemberAssignment: share.AppendTo(nil)})
+		assignment := kmsg.SyncGroupRequestGroupAssignment{MemberID: member.MemberID, MemberAssignment: share.AppendTo(nil)}
+		sync.GroupAssignment = append(sync.GroupAssignment, assignment)
 	}
 	resp, r = m.send(t, sync)
 	if r != succeed {

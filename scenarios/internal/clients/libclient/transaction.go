@@ -75,7 +75,8 @@ func (p *Producer) SendMemberOffset(t *task.T, m *Member, of Partition, offset i
 	group := m.Group
 	op := p.begin(contract.Op{Kind: contract.Commit, Group: group, Partition: of.String(), Offset: offset, Txn: p.txn.name, Generation: max(0, m.generation)})
 	if p.Library.protocol1 {
-		p.extend(t, p.txnCoordinator(), &kmsg.AddOffsetsToTxnRequest{TransactionalID: p.TransactionalID, ProducerID: p.id, ProducerEpoch: p.epoch, Group: group})
+		add := &kmsg.AddOffsetsToTxnRequest{TransactionalID: p.TransactionalID, ProducerID: p.id, ProducerEpoch: p.epoch, Group: group}
+		p.extend(t, p.txnCoordinator(), add)
 	}
 	return p.endCommit(op, p.extend(t, p.groupCoordinator(group), &kmsg.TxnOffsetCommitRequest{
 		TransactionalID: p.TransactionalID, ProducerID: p.id, ProducerEpoch: p.epoch, Group: group, Generation: m.generation, MemberID: m.id,
