@@ -51,7 +51,10 @@ func (c *Client) Administer(topics []*client.Topic) {
 		case "alter-broker":
 			conn.alter(kmsg.ConfigResourceTypeBroker, pick(c.Rand, "", strconv.Itoa(1+c.Rand.IntN(len(c.Run.BrokerNodes)))), pick(c.Rand, brokerSettings...))
 		case "add-partitions":
-			conn.call(&kmsg.CreatePartitionsRequest{Version: c.version(0, 3), TimeoutMillis: 1000, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: topic.Name, Count: topic.Partitions + 1}}})
+			conn.call(&kmsg.CreatePartitionsRequest{
+				Version: c.version(0, 3), TimeoutMillis: 1000,
+				Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: topic.Name, Count: topic.Partitions + 1}},
+			})
 		default:
 			conn.describe(topic.Name)
 		}
@@ -73,7 +76,8 @@ func (c *conn) alter(kind kmsg.ConfigResourceType, name string, s setting) {
 
 // describe sends read-only requests in any version that the broker offers. Each response must decode.
 func (c *conn) describe(topic string) {
-	offered, ok := c.call(&kmsg.ApiVersionsRequest{Version: c.version(0, 5), NodeID: -1, ClientSoftwareName: "model", ClientSoftwareVersion: "1"}).(*kmsg.ApiVersionsResponse)
+	versions := &kmsg.ApiVersionsRequest{Version: c.version(0, 5), NodeID: -1, ClientSoftwareName: "model", ClientSoftwareVersion: "1"}
+	offered, ok := c.call(versions).(*kmsg.ApiVersionsResponse)
 	if !ok {
 		return
 	}
@@ -94,7 +98,8 @@ func (c *conn) describe(topic string) {
 }
 
 func describeConfigs(topic string) *kmsg.DescribeConfigsRequest {
-	return &kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}}}
+	resources := []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}}
+	return &kmsg.DescribeConfigsRequest{Version: 4, Resources: resources}
 }
 
 // CheckRecreation creates a topic, uses it and deletes it while it is in use, again and again. Each
@@ -123,7 +128,10 @@ func (c *Client) CheckRecreation(name string, settings ...[2]string) {
 }
 
 func (c *conn) deleteTopic(name string) {
-	c.call(&kmsg.DeleteTopicsRequest{Version: c.version(1, 6), TimeoutMillis: 1000, TopicNames: []string{name}, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: &name}}})
+	c.call(&kmsg.DeleteTopicsRequest{
+		Version: c.version(1, 6), TimeoutMillis: 1000,
+		TopicNames: []string{name}, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: &name}},
+	})
 }
 
 // checkOverrides checks that a recreated topic has only the given number of settings, and has inherited none.
@@ -148,7 +156,8 @@ func (c *conn) checkOverrides(topic *client.Topic, settings int) {
 func (c *Client) use(topic *client.Topic, admin *conn) {
 	for left := c.Rand.IntN(6); left >= 0 && c.rest(500*time.Millisecond); left-- {
 		v := &logView{conn: c.dialLeader(topic, 0), topic: topic, epoch: -1}
-		batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}, []client.Record{{Timestamp: c.T.UnixMilli(), Value: topic.ID[:]}})
+		records := []client.Record{{Timestamp: c.T.UnixMilli(), Value: topic.ID[:]}}
+		batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}, records)
 		v.call(client.ProduceRequest(topic, 0, 13, 1, batch))
 		req := v.fetchRequest(0)
 		req.Version = c.version(13, 18)

@@ -137,7 +137,8 @@ func (w *extremeWriter) write() {
 	case p.ErrorCode == 0:
 		w.acked = append(w.acked, extremeBatch{p.BaseOffset, records, sentAt})
 	case is(p.ErrorCode, kerr.CorruptMessage) || !kerr.IsRetriable(kerr.ErrorForCode(p.ErrorCode)):
-		w.Rec.Failf(checker.KafkaErrorCodes, w.topic.Name+"-0", "a valid batch of %d bytes with %d records, codec %d and the first timestamp %d is refused with %s",
+		w.Rec.Failf(checker.KafkaErrorCodes, w.topic.Name+"-0",
+			"a valid batch of %d bytes with %d records, codec %d and the first timestamp %d is refused with %s",
 			len(batch), len(records), spec.Codec, records[0].Timestamp, client.CodeName(p.ErrorCode))
 	}
 }
@@ -168,7 +169,8 @@ func (w *extremeWriter) readBack(sent extremeBatch) {
 	case w.lostSince(w.topic, sent.sentAt), v.servesLostRecords(req.Topics[0].Partitions[0].FetchOffset, batches):
 		w.Run.Excuse(checker.ExtremeRecords, checker.LostRecords)
 	case err != nil || slices.ContainsFunc(stored, changed) || !w.compacted && len(stored) != len(sent.records):
-		w.Rec.Failf(checker.AckedRecordsStay, w.topic.Name+"-0", "the batch of %d records that was acknowledged at offset %d is read back changed (error: %v)", len(sent.records), sent.offset, err)
+		w.Rec.Failf(checker.AckedRecordsStay, w.topic.Name+"-0", "the batch of %d records that was acknowledged at offset %d is read back changed (error: %v)",
+			len(sent.records), sent.offset, err)
 	}
 }
 
@@ -184,6 +186,7 @@ func (w *extremeWriter) commitLongest() {
 	}
 	code := conn.commit(group, w.topic, sent)
 	if code == 0 && len(*sent.Metadata) > metadataMax || is(code, kerr.OffsetMetadataTooLarge) && len(*sent.Metadata) <= metadataMax {
-		w.Rec.Failf(checker.KafkaErrorCodes, group, "an offset commit with %d bytes of metadata returns the unexpected code %s", len(*sent.Metadata), client.CodeName(code))
+		w.Rec.Failf(checker.KafkaErrorCodes, group, "an offset commit with %d bytes of metadata returns the unexpected code %s",
+			len(*sent.Metadata), client.CodeName(code))
 	}
 }

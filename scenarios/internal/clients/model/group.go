@@ -254,7 +254,8 @@ func (g *group) rebalance(joining *member, within time.Duration) {
 		found := slices.ContainsFunc(listed, func(o kmsg.JoinGroupResponseMember) bool {
 			return o.MemberID == m.id && bytes.Equal(o.ProtocolMetadata, m.subscription)
 		})
-		g.must(found && len(listed) == len(g.members), checker.OneOwnerPerPartition, "the leader is not given exactly the %d members and their subscriptions", len(g.members))
+		complete := found && len(listed) == len(g.members)
+		g.must(complete, checker.OneOwnerPerPartition, "the leader is not given exactly the %d members and their subscriptions", len(g.members))
 	}
 	g.expect(g.commit(g.members[0], g.generation), kerr.RebalanceInProgress, "a commit before the assignment")
 	for _, m := range g.members {

@@ -32,7 +32,8 @@ func (m *member) versionFor(oldest, static, newest int16) int16 {
 func (g *group) joinRequest(m *member) *kmsg.JoinGroupRequest {
 	session := int32(g.session.Milliseconds())
 	return &kmsg.JoinGroupRequest{
-		Version: m.versionFor(0, 5, 9), Group: g.name, MemberID: m.id, InstanceID: m.instance, SessionTimeoutMillis: session, RebalanceTimeoutMillis: 2 * session,
+		Version: m.versionFor(0, 5, 9), Group: g.name, MemberID: m.id, InstanceID: m.instance,
+		SessionTimeoutMillis: session, RebalanceTimeoutMillis: 2 * session,
 		ProtocolType: "consumer", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: m.subscription}},
 	}
 }
@@ -62,7 +63,8 @@ func (g *group) synced(m *member) int16 {
 	if !ok {
 		return noResponse
 	}
-	g.must(resp.ErrorCode != 0 || bytes.Equal(resp.MemberAssignment, m.assignment), checker.OneOwnerPerPartition, "a member is assigned %q instead of %q", resp.MemberAssignment, m.assignment)
+	valid := resp.ErrorCode != 0 || bytes.Equal(resp.MemberAssignment, m.assignment)
+	g.must(valid, checker.OneOwnerPerPartition, "a member is assigned %q instead of %q", resp.MemberAssignment, m.assignment)
 	return resp.ErrorCode
 }
 
@@ -87,7 +89,10 @@ func (g *group) describe(m *member) kmsg.DescribeGroupsResponseGroup {
 }
 
 func (g *group) leaveGroup(m *member) int16 {
-	req := &kmsg.LeaveGroupRequest{Version: m.versionFor(0, 3, 5), Group: g.name, MemberID: m.id, Members: []kmsg.LeaveGroupRequestMember{{MemberID: m.id, InstanceID: m.instance}}}
+	req := &kmsg.LeaveGroupRequest{
+		Version: m.versionFor(0, 3, 5), Group: g.name, MemberID: m.id,
+		Members: []kmsg.LeaveGroupRequestMember{{MemberID: m.id, InstanceID: m.instance}},
+	}
 	if resp, ok := m.call(req).(*kmsg.LeaveGroupResponse); ok {
 		return resp.ErrorCode
 	}
@@ -114,7 +119,10 @@ func (g *group) commit(m *member, generation int32) int16 {
 func (g *group) fetchOffset() {
 	req := &kmsg.OffsetFetchRequest{
 		Version: g.version(1, 9), Group: g.name, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: g.topic, Partitions: []int32{0}}},
-		Groups: []kmsg.OffsetFetchRequestGroup{{Group: g.name, MemberEpoch: -1, Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: g.topic, Partitions: []int32{0}}}}},
+		Groups: []kmsg.OffsetFetchRequestGroup{{
+			Group: g.name, MemberEpoch: -1,
+			Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: g.topic, Partitions: []int32{0}}},
+		}},
 	}
 	resp, ok := g.members[0].call(req).(*kmsg.OffsetFetchResponse)
 	code, offset := noResponse, int64(0)

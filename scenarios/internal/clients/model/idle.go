@@ -62,7 +62,8 @@ func (c *Client) FindRemains(topic *client.Topic) (r Remains, ok bool) {
 	coordinator := c.dialCoordinator(topic.Name)
 	defer coordinator.close()
 	start, end := v.listOffset(-2, -1), v.listOffset(-1, -1)
-	producers, _ := v.call(&kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: topic.Name, Partitions: []int32{0}}}}).(*kmsg.DescribeProducersResponse)
+	describe := &kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: topic.Name, Partitions: []int32{0}}}}
+	producers, _ := v.call(describe).(*kmsg.DescribeProducersResponse)
 	offsets, _ := coordinator.call(&kmsg.OffsetFetchRequest{Version: c.version(2, 7), Group: topic.Name}).(*kmsg.OffsetFetchResponse)
 	if start.ErrorCode != 0 || end.ErrorCode != 0 || producers == nil || offsets == nil ||
 		producers.Topics[0].Partitions[0].ErrorCode != 0 || offsets.ErrorCode != 0 && !is(offsets.ErrorCode, kerr.GroupIDNotFound) {

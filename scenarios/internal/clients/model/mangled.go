@@ -24,7 +24,8 @@ func (w *extremeWriter) writeMangled() {
 	records := slices.Repeat([]client.Record{r}, 1+w.Rand.IntN(3))
 	batch := client.EncodeDamaged(spec, records, w.Rand.IntN(3) == 0, w.mangle)
 	if w.headerOnly && !w.compacted && spec.Codec != client.Uncompressed {
-		pick(w.Rand, unsetMaxTimestamp, claimMillions, breakCRC)(batch) // damage the header too, since the broker may otherwise accept the batch without reading its records
+		// Damage the header too, since the broker may otherwise accept the batch without reading its records.
+		pick(w.Rand, unsetMaxTimestamp, claimMillions, breakCRC)(batch)
 	}
 	leader := w.dialLeader(w.topic, 0)
 	defer leader.close()
@@ -37,7 +38,8 @@ func (w *extremeWriter) writeMangled() {
 	switch code := resp.Topics[0].Partitions[0].ErrorCode; {
 	case code == 0:
 		if err := readable(batch); err != nil {
-			w.Rec.Failf(checker.KafkaErrorCodes, w.topic.Name+"-0", "a batch with codec %d is accepted, but no consumer can read it: %v: %x", spec.Codec, err, batch)
+			w.Rec.Failf(checker.KafkaErrorCodes, w.topic.Name+"-0", "a batch with codec %d is accepted, but no consumer can read it: %v: %x",
+				spec.Codec, err, batch)
 		}
 	case is(code, kerr.UnknownServerError):
 		w.Rec.Failf(checker.KafkaErrorCodes, w.topic.Name+"-0", "a damaged batch is refused with the wrong error %s: %x", client.CodeName(code), batch)

@@ -101,7 +101,8 @@ func (v *logView) read() bool {
 		}
 	}
 	if len(v.records) > 0 && earliest.LeaderEpoch != v.batches[0].Epoch {
-		v.failf(checker.ValidEpochCache, "ListOffsets returns epoch %d for the earliest offset, but its batch has epoch %d", earliest.LeaderEpoch, v.batches[0].Epoch)
+		v.failf(checker.ValidEpochCache, "ListOffsets returns epoch %d for the earliest offset, but its batch has epoch %d",
+			earliest.LeaderEpoch, v.batches[0].Epoch)
 	}
 	return len(v.records) > 0
 }
@@ -127,7 +128,8 @@ func (v *logView) listOffset(timestamp int64, epoch int32) kmsg.ListOffsetsRespo
 	case earliestPending:
 		req.Version = 11
 	}
-	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: v.topic.Name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: v.index, CurrentLeaderEpoch: epoch, Timestamp: timestamp}}}}
+	partitions := []kmsg.ListOffsetsRequestTopicPartition{{Partition: v.index, CurrentLeaderEpoch: epoch, Timestamp: timestamp}}
+	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: v.topic.Name, Partitions: partitions}}
 	if resp, ok := v.call(req).(*kmsg.ListOffsetsResponse); ok {
 		return resp.Topics[0].Partitions[0]
 	}
@@ -152,7 +154,8 @@ func (c *conn) fetch(req *kmsg.FetchRequest) kmsg.FetchResponseTopicPartition {
 func (v *logView) offsetForEpoch(epoch, current int32) kmsg.OffsetForLeaderEpochResponseTopicPartition {
 	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 	req.Version, req.ReplicaID = v.version(2, 4), -1
-	req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: v.topic.Name, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{Partition: v.index, CurrentLeaderEpoch: current, LeaderEpoch: epoch}}}}
+	partitions := []kmsg.OffsetForLeaderEpochRequestTopicPartition{{Partition: v.index, CurrentLeaderEpoch: current, LeaderEpoch: epoch}}
+	req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: v.topic.Name, Partitions: partitions}}
 	if resp, ok := v.call(req).(*kmsg.OffsetForLeaderEpochResponse); ok {
 		return resp.Topics[0].Partitions[0]
 	}
@@ -166,7 +169,8 @@ func (v *logView) byTime() {
 	}
 	want := v.records[slices.IndexFunc(v.records, func(r logfile.Record) bool { return r.Timestamp >= at })]
 	if got := v.listOffset(at, v.epoch); got.ErrorCode == 0 && (got.Offset != want.Offset || got.Timestamp != want.Timestamp) {
-		v.failf(checker.ValidIndexes, "ListOffsets for time %d returns offset %d with timestamp %d, want offset %d with timestamp %d", at, got.Offset, got.Timestamp, want.Offset, want.Timestamp)
+		v.failf(checker.ValidIndexes, "ListOffsets for time %d returns offset %d with timestamp %d, want offset %d with timestamp %d",
+			at, got.Offset, got.Timestamp, want.Offset, want.Timestamp)
 	}
 }
 
@@ -174,7 +178,8 @@ func (v *logView) largestTime() {
 	want := slices.MaxFunc(v.records, func(a, b logfile.Record) int { return cmp.Compare(a.Timestamp, b.Timestamp) })
 	if got := v.listOffset(-3, v.epoch); got.ErrorCode == 0 && got.Offset >= 0 &&
 		(got.Timestamp < want.Timestamp || got.Timestamp == want.Timestamp && got.Offset > want.Offset) {
-		v.failf(checker.ValidIndexes, "ListOffsets returns the largest timestamp %d at offset %d, but offset %d has timestamp %d", got.Timestamp, got.Offset, want.Offset, want.Timestamp)
+		v.failf(checker.ValidIndexes, "ListOffsets returns the largest timestamp %d at offset %d, but offset %d has timestamp %d",
+			got.Timestamp, got.Offset, want.Offset, want.Timestamp)
 	}
 }
 
@@ -182,7 +187,9 @@ func (v *logView) largestTime() {
 // below the high watermark.
 func (v *logView) afterAllTimes() {
 	at := slices.MaxFunc(v.records, func(a, b logfile.Record) int { return cmp.Compare(a.Timestamp, b.Timestamp) }).Timestamp + 1
-	if got, latest := v.listOffset(at, v.epoch), v.listOffset(-1, v.epoch); at >= 0 && got.ErrorCode == 0 && latest.ErrorCode == 0 && got.Offset >= latest.Offset {
+	got, latest := v.listOffset(at, v.epoch), v.listOffset(-1, v.epoch)
+	answered := got.ErrorCode == 0 && latest.ErrorCode == 0
+	if at >= 0 && answered && got.Offset >= latest.Offset {
 		v.failf(checker.ReadRecordsStay, "ListOffsets for time %d returns offset %d, which is not below the high watermark %d", at, got.Offset, latest.Offset)
 	}
 }
@@ -205,7 +212,8 @@ func (v *logView) epochEnd() {
 		return
 	}
 	if got := v.offsetForEpoch(epoch, v.epoch); got.ErrorCode == 0 && (got.EndOffset != end || got.LeaderEpoch != last.Epoch) {
-		v.failf(checker.ValidEpochCache, "OffsetForLeaderEpoch for epoch %d returns epoch %d with end offset %d, want epoch %d with end offset %d", epoch, got.LeaderEpoch, got.EndOffset, last.Epoch, end)
+		v.failf(checker.ValidEpochCache, "OffsetForLeaderEpoch for epoch %d returns epoch %d with end offset %d, want epoch %d with end offset %d",
+			epoch, got.LeaderEpoch, got.EndOffset, last.Epoch, end)
 	}
 }
 
@@ -222,7 +230,8 @@ func (v *logView) divergence() {
 	}
 	req.Version, req.Topics[0].Partitions[0].LastFetchedEpoch = v.version(12, 18), epoch
 	if got := v.fetch(req); got.ErrorCode == 0 && (got.DivergingEpoch.EndOffset != end || got.DivergingEpoch.Epoch != last.Epoch) {
-		v.failf(checker.ValidEpochCache, "a fetch with last fetched epoch %d returns the diverging epoch %+v, want epoch %d with end offset %d", epoch, got.DivergingEpoch, last.Epoch, end)
+		v.failf(checker.ValidEpochCache, "a fetch with last fetched epoch %d returns the diverging epoch %+v, want epoch %d with end offset %d",
+			epoch, got.DivergingEpoch, last.Epoch, end)
 	}
 }
 
@@ -254,7 +263,8 @@ func (v *logView) fencing() {
 	req := v.fetchRequest(v.start)
 	req.Topics[0].Partitions[0].CurrentLeaderEpoch = wrong
 	if codes := []int16{other.fetch(req).ErrorCode, v.listOffset(-1, wrong).ErrorCode, v.offsetForEpoch(v.epoch, wrong).ErrorCode}; slices.Contains(codes, 0) {
-		v.failf(checker.KafkaErrorCodes, "Fetch, ListOffsets and OffsetForLeaderEpoch with the wrong leader epoch %d return the unexpected codes %v", wrong, codes)
+		v.failf(checker.KafkaErrorCodes, "Fetch, ListOffsets and OffsetForLeaderEpoch with the wrong leader epoch %d return the unexpected codes %v",
+			wrong, codes)
 	}
 }
 

@@ -35,7 +35,10 @@ func (v *logView) server() *harness.Server {
 func (v *logView) tierBorders() {
 	before, stable := v.server().TieringInForce(v.topic.Name)
 	local, last, pending := v.listOffset(earliestLocal, v.epoch), v.listOffset(latestTiered, v.epoch), v.listOffset(earliestPending, v.epoch)
-	if after, ok := v.server().TieringInForce(v.topic.Name); !stable || !ok || after != before || local.ErrorCode != 0 || last.ErrorCode != 0 || pending.ErrorCode != 0 {
+	after, ok := v.server().TieringInForce(v.topic.Name)
+	changed := !stable || !ok || after != before
+	failed := local.ErrorCode != 0 || last.ErrorCode != 0 || pending.ErrorCode != 0
+	if changed || failed {
 		return
 	}
 	log := v.Run.Bucket.Log(remote.Location{Topic: v.topic.ID, Generation: before.Generation, Partition: v.index})
@@ -50,15 +53,20 @@ func (v *logView) tierBorders() {
 	case local.Offset < v.start:
 		v.failf(checker.TieredLogComplete, "ListOffsets returns the local log start offset %d, below the log start offset", local.Offset)
 	case last.Offset >= 0 && !uploadedTo(last.Offset+1), pending.Offset > max(v.start, log.Start) && !uploadedTo(pending.Offset):
-		v.failf(checker.TieredLogComplete, "ListOffsets returns the last uploaded offset %d and the first pending offset %d, but the manifest has [%d, %d)", last.Offset, pending.Offset, log.Start, log.End)
+		v.failf(checker.TieredLogComplete, "ListOffsets returns the last uploaded offset %d and the first pending offset %d, but the manifest has [%d, %d)",
+			last.Offset, pending.Offset, log.Start, log.End)
 	case pending.Offset < 0 && before.Enabled && max(v.start, log.End) < v.highWatermark:
-		v.failf(checker.TieredLogComplete, "ListOffsets returns no offset that awaits upload, but the manifest ends at %d and the high watermark is %d", log.End, v.highWatermark)
+		v.failf(checker.TieredLogComplete, "ListOffsets returns no offset that awaits upload, but the manifest ends at %d and the high watermark is %d",
+			log.End, v.highWatermark)
 	case local.Offset > max(v.start, log.Start, last.Offset+1), pending.Offset >= 0 && pending.Offset <= last.Offset:
-		v.failf(checker.TieredLogComplete, "ListOffsets is inconsistent: local log start offset %d, then last uploaded offset %d, then first pending offset %d", local.Offset, last.Offset, pending.Offset)
+		v.failf(checker.TieredLogComplete, "ListOffsets is inconsistent: local log start offset %d, then last uploaded offset %d, then first pending offset %d",
+			local.Offset, last.Offset, pending.Offset)
 	}
 	for _, got := range []kmsg.ListOffsetsResponseTopicPartition{local, last, pending} {
-		if i := slices.IndexFunc(v.batches, func(b logfile.Batch) bool { return b.Base <= got.Offset && got.Offset <= b.Last }); i >= 0 && got.Offset >= v.start && v.batches[i].Epoch != got.LeaderEpoch {
-			v.failf(checker.ValidEpochCache, "ListOffsets returns offset %d with epoch %d, but its batch has epoch %d", got.Offset, got.LeaderEpoch, v.batches[i].Epoch)
+		hasOffset := func(b logfile.Batch) bool { return b.Base <= got.Offset && got.Offset <= b.Last }
+		if i := slices.IndexFunc(v.batches, hasOffset); i >= 0 && got.Offset >= v.start && v.batches[i].Epoch != got.LeaderEpoch {
+			v.failf(checker.ValidEpochCache, "ListOffsets returns offset %d with epoch %d, but its batch has epoch %d",
+				got.Offset, got.LeaderEpoch, v.batches[i].Epoch)
 		}
 	}
 }
@@ -83,7 +91,8 @@ func (c *Client) CheckTiers(topics []*client.Topic) {
 func (c *Client) AppendAndRead(topic *client.Topic) (took time.Duration, code int16, ok bool) {
 	v := &logView{conn: c.dialLeader(topic, 0), topic: topic, epoch: -1}
 	defer v.close()
-	batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}, []client.Record{{Timestamp: c.T.UnixMilli(), Value: make([]byte, 400)}})
+	records := []client.Record{{Timestamp: c.T.UnixMilli(), Value: make([]byte, 400)}}
+	batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}, records)
 	start, began := v.listOffset(-2, -1), c.T.Now()
 	resp, answered := v.call(client.ProduceRequest(topic, 0, 9, -1, batch)).(*kmsg.ProduceResponse)
 	if start.ErrorCode != 0 || answered && resp.Topics[0].Partitions[0].ErrorCode != 0 {

@@ -92,7 +92,8 @@ func (m *topicModel) appendToList() {
 		entries[i] = "1000000:" + strconv.Itoa(1_000_000+m.listed+i)
 	}
 	m.listed += len(entries)
-	m.alterTopic(kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: listSetting, Op: kmsg.IncrementalAlterConfigOpAppend, Value: kmsg.StringPtr(strings.Join(entries, ","))}, false)
+	value := kmsg.StringPtr(strings.Join(entries, ","))
+	m.alterTopic(kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: listSetting, Op: kmsg.IncrementalAlterConfigOpAppend, Value: value}, false)
 }
 
 func (m *topicModel) alterTopic(config kmsg.IncrementalAlterConfigsRequestResourceConfig, validateOnly bool) {
@@ -111,7 +112,8 @@ func (m *topicModel) checkPartitions() {
 			m.Rec.Failf(checker.MetadataMatchesLog, m.name, "has partition %d, but at most %d partitions were requested", p.Partition, m.partitions)
 		}
 		if len(p.Replicas) < m.replicas || len(p.Replicas) > m.replicas && !m.reassigned {
-			m.Rec.Failf(checker.ReplicasSpread, m.name, "partition %d has the replicas %v, but the replication factor is %d", p.Partition, p.Replicas, m.replicas)
+			m.Rec.Failf(checker.ReplicasSpread, m.name, "partition %d has the replicas %v, but the replication factor is %d",
+				p.Partition, p.Replicas, m.replicas)
 		}
 	}
 }

@@ -61,7 +61,11 @@ func (w *writer) begin() {
 	defer conn.close()
 	req.Version, w.acked, w.began = w.version(0, 5), nil, w.now()
 	if resp, ok := conn.call(req).(*kmsg.InitProducerIDResponse); ok && resp.ErrorCode == 0 {
-		w.spec = client.BatchSpec{ProducerID: resp.ProducerID, ProducerEpoch: pick[int16](w.Rand, 0, math.MaxInt16-3), BaseSequence: math.MaxInt32 - w.Rand.Int32N(8)}
+		w.spec = client.BatchSpec{
+			ProducerID:    resp.ProducerID,
+			ProducerEpoch: pick[int16](w.Rand, 0, math.MaxInt16-3),
+			BaseSequence:  math.MaxInt32 - w.Rand.Int32N(8),
+		}
 		w.next()
 	}
 }
@@ -78,7 +82,8 @@ func (w *writer) failf(invariant, format string, args ...any) {
 	case w.Run.ExpiredBetween(w.topic.Name+"-0", since, math.MaxInt64):
 		w.Rec.Excuse(checker.ModelWrites, checker.ExpiredProducer)
 	default:
-		w.Rec.Failf(invariant, w.topic.Name+"-0", "producer %d in epoch %d, next sequence %d: %s", w.spec.ProducerID, w.spec.ProducerEpoch, w.spec.BaseSequence, fmt.Sprintf(format, args...))
+		w.Rec.Failf(invariant, w.topic.Name+"-0", "producer %d in epoch %d, next sequence %d: %s",
+			w.spec.ProducerID, w.spec.ProducerEpoch, w.spec.BaseSequence, fmt.Sprintf(format, args...))
 	}
 	w.acked = nil
 }
@@ -111,7 +116,8 @@ func (w *writer) produce(batch []byte) (code int16, offset int64) {
 				return p.ErrorCode, p.BaseOffset
 			} else if is(p.ErrorCode, kerr.NotEnoughReplicas) && len(w.acked) == 0 && w.Run.Cluster == nil {
 				// The broker cannot tell this producer from an expired one, whose client may not survive a retry.
-				w.Rec.Failf(checker.KafkaErrorCodes, w.topic.Name+"-0", "a single broker refuses a producer's first batch, with sequence %d", w.spec.BaseSequence)
+				w.Rec.Failf(checker.KafkaErrorCodes, w.topic.Name+"-0", "a single broker refuses a producer's first batch, with sequence %d",
+					w.spec.BaseSequence)
 			}
 		}
 		w.leader.close()
