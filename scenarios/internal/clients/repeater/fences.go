@@ -19,8 +19,8 @@ type fence struct {
 	// If `only` is set, the fence applies to just those APIs. It never applies to the APIs in `except`. By default
 	// it applies to every API that has one of the fields.
 	only, except []kmsg.Key
-	// spoil gives the field f a wrong value. It returns false if it cannot.
-	spoil func(f field, rng *rand.Rand) bool
+	// alter gives the field f a wrong value. It returns false if it cannot.
+	alter func(f field, rng *rand.Rand) bool
 	// prepare is optional. Kafka tolerates the wrong value in some requests, so prepare changes req into one that
 	// Kafka would refuse. It returns false if it cannot.
 	prepare func(req kmsg.Request) bool
@@ -66,40 +66,48 @@ var (
 )
 
 var fences = []fence{
-	{name: "an unknown topic id", fields: []string{"TopicID"}, except: slices.Concat([]kmsg.Key{kmsg.ConsumerGroupHeartbeat}, ofShareLeader, inShareSession), spoil: otherID,
-		prepare: notOfMetadataLog, errors: append([]*kerr.Error{kerr.StaleBrokerEpoch, kerr.BrokerIDNotRegistered}, epochErrors...)},
-	{name: "a topic id without share state", fields: []string{"TopicID"}, only: ofShareLeader, spoil: otherID, errors: []*kerr.Error{kerr.InvalidRequest}},
-	{name: "an old leader epoch", fields: []string{"CurrentLeaderEpoch"}, spoil: lower(1, 0), needs: logMemory,
+	{name: "an unknown topic id", fields: []string{"TopicID"}, except: slices.Concat([]kmsg.Key{kmsg.ConsumerGroupHeartbeat}, ofShareLeader, inShareSession),
+		alter: otherID, prepare: notOfMetadataLog, errors: append([]*kerr.Error{kerr.StaleBrokerEpoch, kerr.BrokerIDNotRegistered}, epochErrors...)},
+	{name: "a topic id without share state", fields: []string{"TopicID"}, only: ofShareLeader, alter: otherID, errors: []*kerr.Error{kerr.InvalidRequest}},
+	{name: "an old leader epoch", fields: []string{"CurrentLeaderEpoch"}, alter: lower(1, 0), needs: logMemory,
 		prepare: notAboveCurrentEpoch, errors: []*kerr.Error{kerr.FencedLeaderEpoch}},
-	{name: "a future leader epoch", fields: []string{"CurrentLeaderEpoch"}, spoil: raise, errors: []*kerr.Error{kerr.UnknownLeaderEpoch}},
-	{name: "an old quorum epoch", fields: []string{"LeaderEpoch", "CandidateEpoch"}, only: ofQuorum, spoil: lower(1, 1),
+	{name: "a future leader epoch", fields: []string{"CurrentLeaderEpoch"}, alter: raise, errors: []*kerr.Error{kerr.UnknownLeaderEpoch}},
+	{name: "an old quorum epoch", fields: []string{"LeaderEpoch", "CandidateEpoch"}, only: ofQuorum, alter: lower(1, 1),
 		prepare: notAboveCurrentEpoch, errors: []*kerr.Error{kerr.FencedLeaderEpoch}},
-	{name: "an old epoch of the partition", fields: []string{"LeaderEpoch", "PartitionEpoch"}, only: []kmsg.Key{kmsg.AlterPartition}, spoil: lower(1, 0),
+	{name: "an old epoch of the partition", fields: []string{"LeaderEpoch", "PartitionEpoch"}, only: []kmsg.Key{kmsg.AlterPartition}, alter: lower(1, 0),
 		errors: []*kerr.Error{kerr.FencedLeaderEpoch, kerr.StaleBrokerEpoch, kerr.BrokerIDNotRegistered}},
-	{name: "an old partition epoch", fields: []string{"PartitionEpoch"}, spoil: lower(1, 0),
+	{name: "an old partition epoch", fields: []string{"PartitionEpoch"}, alter: lower(1, 0),
 		errors: []*kerr.Error{kerr.InvalidUpdateVersion, kerr.FencedLeaderEpoch, kerr.StaleBrokerEpoch, kerr.BrokerIDNotRegistered}},
-	{name: "an old broker epoch", fields: []string{"BrokerEpoch"}, spoil: lower(1, -1), errors: []*kerr.Error{kerr.StaleBrokerEpoch, kerr.BrokerIDNotRegistered}},
-	{name: "a future broker epoch", fields: []string{"BrokerEpoch"}, spoil: raise, errors: []*kerr.Error{kerr.StaleBrokerEpoch, kerr.BrokerIDNotRegistered}},
-	{name: "another cluster id", fields: []string{"ClusterID"}, except: []kmsg.Key{kmsg.ApiVersions}, spoil: otherText, errors: []*kerr.Error{kerr.InconsistentClusterID}},
-	{name: "another voter's directory", fields: []string{"VoterDirectoryID"}, only: ofQuorum, spoil: otherID,
+	{name: "an old broker epoch", fields: []string{"BrokerEpoch"}, alter: lower(1, -1),
+		errors: []*kerr.Error{kerr.StaleBrokerEpoch, kerr.BrokerIDNotRegistered}},
+	{name: "a future broker epoch", fields: []string{"BrokerEpoch"}, alter: raise, errors: []*kerr.Error{kerr.StaleBrokerEpoch, kerr.BrokerIDNotRegistered}},
+	{name: "another cluster id", fields: []string{"ClusterID"}, except: []kmsg.Key{kmsg.ApiVersions}, alter: otherText,
+		errors: []*kerr.Error{kerr.InconsistentClusterID}},
+	{name: "another voter's directory", fields: []string{"VoterDirectoryID"}, only: ofQuorum, alter: otherID,
 		errors: []*kerr.Error{kerr.InvalidVoterKey, kerr.FencedLeaderEpoch}},
-	{name: "a directory that does not vote", fields: []string{"VoterDirectoryID"}, only: []kmsg.Key{kmsg.RemoveRaftVoter}, spoil: otherID, errors: []*kerr.Error{kerr.VoterNotFound}},
-	{name: "a used session epoch", fields: []string{"SessionEpoch"}, spoil: lower(0, 1), errors: []*kerr.Error{kerr.InvalidFetchSessionEpoch, kerr.FetchSessionIDNotFound}},
+	{name: "a directory that does not vote", fields: []string{"VoterDirectoryID"}, only: []kmsg.Key{kmsg.RemoveRaftVoter}, alter: otherID,
+		errors: []*kerr.Error{kerr.VoterNotFound}},
+	{name: "a used session epoch", fields: []string{"SessionEpoch"}, alter: lower(0, 1),
+		errors: []*kerr.Error{kerr.InvalidFetchSessionEpoch, kerr.FetchSessionIDNotFound}},
 	// Only a consumer group checks the member of an OffsetFetch, and the group may have been downgraded. Package promise checks that case.
-	{name: "an old generation", fields: []string{"Generation", "MemberEpoch"}, except: []kmsg.Key{kmsg.OffsetFetch}, spoil: lower(1, 1), needs: coordinatorMemory, prepare: notOwned, errors: epochErrors},
-	{name: "a future generation", fields: []string{"Generation", "MemberEpoch"}, except: []kmsg.Key{kmsg.OffsetFetch}, spoil: raise, prepare: ofMember, errors: epochErrors},
-	{name: "an unknown member id", fields: []string{"MemberID"}, except: []kmsg.Key{kmsg.JoinGroup, kmsg.OffsetFetch}, spoil: otherText, prepare: ofMember,
+	{name: "an old generation", fields: []string{"Generation", "MemberEpoch"}, except: []kmsg.Key{kmsg.OffsetFetch},
+		alter: lower(1, 1), needs: coordinatorMemory, prepare: notOwned, errors: epochErrors},
+	{name: "a future generation", fields: []string{"Generation", "MemberEpoch"}, except: []kmsg.Key{kmsg.OffsetFetch}, alter: raise,
+		prepare: ofMember, errors: epochErrors},
+	{name: "an unknown member id", fields: []string{"MemberID"}, except: []kmsg.Key{kmsg.JoinGroup, kmsg.OffsetFetch}, alter: otherText, prepare: ofMember,
 		errors: append([]*kerr.Error{kerr.IllegalGeneration}, memberErrors...)},
 	// Lower the epoch by at least 2, because the coordinator may accept the previous epoch as a retry.
-	{name: "an old producer epoch", fields: []string{"ProducerEpoch"}, except: []kmsg.Key{kmsg.WriteTxnMarkers}, spoil: lower(2, 0), needs: coordinatorMemory,
+	{name: "an old producer epoch", fields: []string{"ProducerEpoch"}, except: []kmsg.Key{kmsg.WriteTxnMarkers}, alter: lower(2, 0), needs: coordinatorMemory,
 		prepare: transactional, errors: producerErrors},
-	{name: "a future producer epoch", fields: []string{"ProducerEpoch"}, only: coordinated, spoil: raise, needs: coordinatorMemory, prepare: transactional, errors: producerErrors},
-	{name: "another producer id", fields: []string{"ProducerID"}, only: coordinated, spoil: raise, needs: coordinatorMemory, prepare: transactional, errors: producerErrors},
-	{name: "a marker's old producer epoch", fields: []string{"ProducerEpoch"}, only: []kmsg.Key{kmsg.WriteTxnMarkers}, spoil: lower(1, 0), needs: logMemory,
+	{name: "a future producer epoch", fields: []string{"ProducerEpoch"}, only: coordinated, alter: raise, needs: coordinatorMemory,
+		prepare: transactional, errors: producerErrors},
+	{name: "another producer id", fields: []string{"ProducerID"}, only: coordinated, alter: raise, needs: coordinatorMemory,
+		prepare: transactional, errors: producerErrors},
+	{name: "a marker's old producer epoch", fields: []string{"ProducerEpoch"}, only: []kmsg.Key{kmsg.WriteTxnMarkers}, alter: lower(1, 0), needs: logMemory,
 		errors: []*kerr.Error{kerr.InvalidProducerEpoch}},
-	{name: "an old coordinator epoch", fields: []string{"CoordinatorEpoch"}, spoil: lower(1, 0), needs: logMemory,
+	{name: "an old coordinator epoch", fields: []string{"CoordinatorEpoch"}, alter: lower(1, 0), needs: logMemory,
 		errors: []*kerr.Error{kerr.TransactionCoordinatorFenced, kerr.InvalidProducerEpoch}},
-	{name: "a batch's old producer epoch", fields: []string{"Records"}, only: []kmsg.Key{kmsg.Produce}, spoil: lowerBatchEpoch, needs: logMemory,
+	{name: "a batch's old producer epoch", fields: []string{"Records"}, only: []kmsg.Key{kmsg.Produce}, alter: lowerBatchEpoch, needs: logMemory,
 		errors: append([]*kerr.Error{kerr.InvalidTxnState, kerr.MessageTooLarge}, producerErrors...)},
 }
 
@@ -117,7 +125,7 @@ func (f *fence) apply(req kmsg.Request, rng *rand.Rand) bool {
 		}
 	}
 	found := encodedFields(req, f.fields...)
-	if len(found) == 0 || slices.ContainsFunc(found, func(x field) bool { return !f.spoil(x, rng) }) {
+	if len(found) == 0 || slices.ContainsFunc(found, func(x field) bool { return !f.alter(x, rng) }) {
 		return false
 	}
 	poison(req)

@@ -137,7 +137,8 @@ func (r *Repeater) judge(o *original, f *fence, req kmsg.Request, resp kmsg.Resp
 	if !r.capture.remembers(o, f) && r.run.Excuse(checker.StaleRequests, checker.ForgottenFence) {
 		return
 	}
-	r.Rec.Failf(checker.StaleRequestsFenced, o.listener, "%s with %s returns %s, want %s", describe(req), f.name, client.CodeName(codes[i]), f.errors[0].Message)
+	r.Rec.Failf(checker.StaleRequestsFenced, o.listener, "%s with %s returns %s, want %s",
+		describe(req), f.name, client.CodeName(codes[i]), f.errors[0].Message)
 }
 
 // sendHarmless sends a client's request again. Unless the request is read-only, it is first redirected to the
