@@ -69,7 +69,12 @@ func (a *Admin) use(t *task.T, g *adminGroup) {
 }
 
 func (a *Admin) step(t *task.T, g *adminGroup) {
-	switch step := a.Operation("join", "join", "join", "describe", "alter-offsets", "alter-offsets", "alter-offsets", "alter-offsets", "delete-group", "delete-offsets"); step {
+	step := a.Operation(
+		"join", "join", "join", "describe",
+		"alter-offsets", "alter-offsets", "alter-offsets", "alter-offsets",
+		"delete-group", "delete-offsets",
+	)
+	switch step {
 	case "join":
 		a.heartbeat(t, g, a.Rand.IntN(len(g.epochs)))
 	case "describe":
@@ -161,7 +166,8 @@ func (a *Admin) alter(t *task.T, g *adminGroup) {
 	asked := kmsg.AlterShareGroupOffsetsRequestTopic{Topic: a.Topic.Name}
 	for _, index := range a.Rand.Perm(len(g.starts))[:1+a.Rand.IntN(len(g.starts))] {
 		a.offset++
-		asked.Partitions = append(asked.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: int32(index), StartOffset: a.offset + 1000*a.Rand.Int64N(9)})
+		start := a.offset + 1000*a.Rand.Int64N(9)
+		asked.Partitions = append(asked.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: int32(index), StartOffset: start})
 	}
 	req := &kmsg.AlterShareGroupOffsetsRequest{GroupID: g.id, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{asked}}
 	began := int64(a.Rec.Now())
