@@ -59,7 +59,9 @@ func (x *sent) add(h held, kind queue.Kind) {
 			return
 		}
 	}
-	x.batches = append(x.batches, kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{FirstOffset: h.first, LastOffset: h.last, AcknowledgeTypes: []int8{int8(kind)}})
+	x.batches = append(x.batches, kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{
+		FirstOffset: h.first, LastOffset: h.last, AcknowledgeTypes: []int8{int8(kind)},
+	})
 }
 
 // takeAcks chooses acknowledgements for the records in s.held, adds them to the history, and returns them by
@@ -143,7 +145,8 @@ func (s *session) acknowledge(t *task.T, closing bool) {
 		for _, b := range x.batches {
 			p.AcknowledgementBatches = append(p.AcknowledgementBatches, kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch(b))
 		}
-		topic := wire.Entry(&req.Topics, kmsg.ShareAcknowledgeRequestTopic{TopicID: x.p.Topic.ID}, func(t kmsg.ShareAcknowledgeRequestTopic) bool { return t.TopicID == x.p.Topic.ID })
+		sameTopic := func(t kmsg.ShareAcknowledgeRequestTopic) bool { return t.TopicID == x.p.Topic.ID }
+		topic := wire.Entry(&req.Topics, kmsg.ShareAcknowledgeRequestTopic{TopicID: x.p.Topic.ID}, sameTopic)
 		topic.Partitions = append(topic.Partitions, p)
 	}
 	resp, ok := s.link.Call(t, &s.Env, req).(*kmsg.ShareAcknowledgeResponse)
@@ -172,7 +175,8 @@ func (s *session) fetchRequest(all []*sent, renewal bool) *kmsg.ShareFetchReques
 		req.Version, req.IsRenewAck, req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.MaxRecords = 2, true, 0, 0, 0, 0
 	}
 	name := func(p *Partition, batches []kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch) {
-		topic := wire.Entry(&req.Topics, kmsg.ShareFetchRequestTopic{TopicID: p.Topic.ID}, func(t kmsg.ShareFetchRequestTopic) bool { return t.TopicID == p.Topic.ID })
+		sameTopic := func(t kmsg.ShareFetchRequestTopic) bool { return t.TopicID == p.Topic.ID }
+		topic := wire.Entry(&req.Topics, kmsg.ShareFetchRequestTopic{TopicID: p.Topic.ID}, sameTopic)
 		topic.Partitions = append(topic.Partitions, kmsg.ShareFetchRequestTopicPartition{Partition: p.Index, AcknowledgementBatches: batches})
 		s.partitions = append(s.partitions, p)
 	}
@@ -184,7 +188,8 @@ func (s *session) fetchRequest(all []*sent, renewal bool) *kmsg.ShareFetchReques
 		case wanted && !known:
 			name(p, nil)
 		case known && !wanted:
-			req.ForgottenTopicsData = append(req.ForgottenTopicsData, kmsg.ShareFetchRequestForgottenTopicsData{TopicID: p.Topic.ID, Partitions: []int32{p.Index}})
+			forgotten := kmsg.ShareFetchRequestForgottenTopicsData{TopicID: p.Topic.ID, Partitions: []int32{p.Index}}
+			req.ForgottenTopicsData = append(req.ForgottenTopicsData, forgotten)
 		}
 	}
 	s.partitions = slices.Clone(s.wanted)
@@ -227,7 +232,8 @@ func (s *session) receive(p *Partition, got *kmsg.ShareFetchResponseTopicPartiti
 	for _, a := range got.AcquiredRecords {
 		g := s.grantOf(p, a, asked)
 		if g == nil || !fill(g, batches) {
-			s.Rec.Failf(checker.OneHolderPerRecord, p.Name, "%s gets offsets %d to %d without their locks or without their batches", s.Name, a.FirstOffset, a.LastOffset)
+			s.Rec.Failf(checker.OneHolderPerRecord, p.Name, "%s gets offsets %d to %d without their locks or without their batches",
+				s.Name, a.FirstOffset, a.LastOffset)
 			return
 		}
 		g.Session, g.Requested = s.id, asked.Time
@@ -237,7 +243,9 @@ func (s *session) receive(p *Partition, got *kmsg.ShareFetchResponseTopicPartiti
 
 func (s *session) grantOf(p *Partition, a kmsg.ShareFetchResponseTopicPartitionAcquiredRecord, asked queue.Moment) *queue.Grant {
 	for _, g := range slices.Backward(p.Grants) {
-		if g.Event > asked.Event && g.Member == s.Name && g.Broker == s.link.Addr && g.First == a.FirstOffset && g.Last == a.LastOffset && g.Count == a.DeliveryCount {
+		toSession := g.Member == s.Name && g.Broker == s.link.Addr
+		sameDelivery := g.First == a.FirstOffset && g.Last == a.LastOffset && g.Count == a.DeliveryCount
+		if g.Event > asked.Event && toSession && sameDelivery {
 			return g
 		}
 	}
