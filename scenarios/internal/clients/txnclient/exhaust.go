@@ -43,5 +43,6 @@ func (p *Producer) plant(t *task.T, stateTopic *client.Topic) {
 	batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1},
 		[]client.Record{{Timestamp: t.UnixMilli(), Key: key.AppendTo(nil), Value: value.AppendTo(nil)}})
 	to := Partition{Topic: stateTopic, Index: coord.Partition(p.TxnID, stateTopic.Partitions)}
-	admin.once(t, to, client.ProduceRequest(stateTopic, to.Index, 9, -1, batch)) // send only once, because a retry could overwrite the coordinator's later records
+	// Send only once, because a retry could overwrite the coordinator's later records.
+	admin.once(t, to, client.ProduceRequest(stateTopic, to.Index, 9, -1, batch))
 }

@@ -83,7 +83,8 @@ func (p *Producer) begin() *transaction.Txn {
 func (p *Producer) init(t *task.T) bool {
 	p.unanswered = false
 	resp, code := p.call(t, txnCoordinator(p.TxnID), &kmsg.InitProducerIDRequest{
-		Version: p.between(0, 5), TransactionalID: &p.TxnID, TransactionTimeoutMillis: int32(p.Timeout.Milliseconds()), ProducerID: p.id, ProducerEpoch: p.epoch,
+		Version: p.between(0, 5), TransactionalID: &p.TxnID, TransactionTimeoutMillis: int32(p.Timeout.Milliseconds()),
+		ProducerID: p.id, ProducerEpoch: p.epoch,
 	})
 	if !p.succeeded(code) {
 		p.id, p.epoch = -1, -1
@@ -206,7 +207,8 @@ func (p *Producer) consume(t *task.T, x *transaction.Txn) bool {
 	}
 	poll, _ := p.Poll(t, p.Input, max(from, 0), 0)
 	x.Consumes, x.From, x.To, x.Reads = true, from, poll.Next, poll.Records
-	if !p.enlist(t, &kmsg.AddOffsetsToTxnRequest{Version: p.between(0, 4), TransactionalID: p.TxnID, ProducerID: p.id, ProducerEpoch: p.epoch, Group: p.TxnID}) {
+	add := &kmsg.AddOffsetsToTxnRequest{Version: p.between(0, 4), TransactionalID: p.TxnID, ProducerID: p.id, ProducerEpoch: p.epoch, Group: p.TxnID}
+	if !p.enlist(t, add) {
 		return false
 	}
 	_, ok = p.send(t, groupCoordinator(p.TxnID), &kmsg.TxnOffsetCommitRequest{
