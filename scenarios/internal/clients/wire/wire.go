@@ -58,14 +58,16 @@ func Fetch(version int16, topic string, id [16]byte, index int32, offset int64) 
 func AddFetch(req *kmsg.FetchRequest, topic string, id [16]byte, index int32, offset int64) *kmsg.FetchRequestTopicPartition {
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes = index, offset, 1<<20
-	rt := Entry(&req.Topics, kmsg.FetchRequestTopic{Topic: topic, TopicID: id}, func(t kmsg.FetchRequestTopic) bool { return t.Topic == topic && t.TopicID == id })
+	sameTopic := func(t kmsg.FetchRequestTopic) bool { return t.Topic == topic && t.TopicID == id }
+	rt := Entry(&req.Topics, kmsg.FetchRequestTopic{Topic: topic, TopicID: id}, sameTopic)
 	rt.Partitions = append(rt.Partitions, p)
 	return &rt.Partitions[len(rt.Partitions)-1]
 }
 
 // AddProduce adds a partition's batch to a Produce.
 func AddProduce(req *kmsg.ProduceRequest, topic string, id [16]byte, index int32, batch []byte) {
-	rt := Entry(&req.Topics, kmsg.ProduceRequestTopic{Topic: topic, TopicID: id}, func(t kmsg.ProduceRequestTopic) bool { return t.Topic == topic && t.TopicID == id })
+	sameTopic := func(t kmsg.ProduceRequestTopic) bool { return t.Topic == topic && t.TopicID == id }
+	rt := Entry(&req.Topics, kmsg.ProduceRequestTopic{Topic: topic, TopicID: id}, sameTopic)
 	rt.Partitions = append(rt.Partitions, kmsg.ProduceRequestTopicPartition{Partition: index, Records: batch})
 }
 
@@ -101,7 +103,8 @@ func CreateTopic(version int16, timeout time.Duration, topic string, partitions 
 
 // CreatePartitions raises a topic's number of partitions to count.
 func CreatePartitions(version int16, timeout time.Duration, topic string, count int32) *kmsg.CreatePartitionsRequest {
-	return &kmsg.CreatePartitionsRequest{Version: version, TimeoutMillis: ms(timeout), Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: topic, Count: count}}}
+	topics := []kmsg.CreatePartitionsRequestTopic{{Topic: topic, Count: count}}
+	return &kmsg.CreatePartitionsRequest{Version: version, TimeoutMillis: ms(timeout), Topics: topics}
 }
 
 // Reassign moves partitions to the target replicas, or cancels their moves if target is nil.
@@ -110,12 +113,14 @@ func Reassign(timeout time.Duration, topic string, target []int32, indexes ...in
 	for _, index := range indexes {
 		rt.Partitions = append(rt.Partitions, kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: index, Replicas: target})
 	}
-	return &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: ms(timeout), AllowReplicationFactorChange: true, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{rt}}
+	topics := []kmsg.AlterPartitionAssignmentsRequestTopic{rt}
+	return &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: ms(timeout), AllowReplicationFactorChange: true, Topics: topics}
 }
 
 // Elect asks for a preferred (kind 0) or unclean (kind 1) election.
 func Elect(version int16, timeout time.Duration, kind int8, topic string, index int32) *kmsg.ElectLeadersRequest {
-	return &kmsg.ElectLeadersRequest{Version: version, TimeoutMillis: ms(timeout), ElectionType: kind, Topics: []kmsg.ElectLeadersRequestTopic{{Topic: topic, Partitions: []int32{index}}}}
+	topics := []kmsg.ElectLeadersRequestTopic{{Topic: topic, Partitions: []int32{index}}}
+	return &kmsg.ElectLeadersRequest{Version: version, TimeoutMillis: ms(timeout), ElectionType: kind, Topics: topics}
 }
 
 // MoveReplica moves a broker's replica to one of its log directories.
@@ -181,5 +186,6 @@ func AddCommit(req *kmsg.OffsetCommitRequest, topic string, index int32, offset 
 
 // OffsetFetch reads one committed offset, in a version up to 7.
 func OffsetFetch(version int16, group, topic string, index int32, stable bool) *kmsg.OffsetFetchRequest {
-	return &kmsg.OffsetFetchRequest{Version: version, Group: group, RequireStable: stable, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: topic, Partitions: []int32{index}}}}
+	topics := []kmsg.OffsetFetchRequestTopic{{Topic: topic, Partitions: []int32{index}}}
+	return &kmsg.OffsetFetchRequest{Version: version, Group: group, RequireStable: stable, Topics: topics}
 }
