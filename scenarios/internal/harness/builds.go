@@ -45,7 +45,8 @@ func (s *Server) UpgradeIfOutdated(exit error) {
 	}
 	c.r.Monitor.Refresh()
 	state := c.r.Monitor.Quorum.State
-	if errors.Is(exit, quorum.ErrUnsupported) || state.Level(meta.MetadataVersionFeature) > s.Build.MetadataVersion || state.Level(meta.ELRVersionFeature) > s.Build.ELR {
+	outdated := state.Level(meta.MetadataVersionFeature) > s.Build.MetadataVersion || state.Level(meta.ELRVersionFeature) > s.Build.ELR
+	if errors.Is(exit, quorum.ErrUnsupported) || outdated {
 		s.r.World.Probe("older-build-refused")
 		s.Install(NewestBuild)
 	}

@@ -192,7 +192,10 @@ func (c *Cluster) FormatSpec(s *Server) (quorum.FormatSpec, error) {
 		return quorum.FormatSpec{}, err
 	}
 	s.Recovery.LogDirs = cfg.LogDirs
-	spec := quorum.FormatSpec{LogDirs: cfg.LogDirs, MetadataLogDir: cfg.MetadataLogDir, NodeID: s.ID, ClusterID: cmp.Or(c.r.clusterID, ClusterID), Voters: quorum.NoVoters}
+	spec := quorum.FormatSpec{
+		LogDirs: cfg.LogDirs, MetadataLogDir: cfg.MetadataLogDir,
+		NodeID: s.ID, ClusterID: cmp.Or(c.r.clusterID, ClusterID), Voters: quorum.NoVoters,
+	}
 	if c.Dynamic && s.Voter && (s.Boots == 0 || c.r.BlackBox != nil) {
 		spec.Voters = quorum.InitialVoters
 		for _, v := range c.r.Servers {
@@ -232,7 +235,8 @@ func (r *Run) CanLoseData(s *Server) bool {
 func (c *Cluster) checkCreated(topic *client.Topic) {
 	c.r.Monitor.Refresh()
 	if !c.r.Monitor.Quorum.Made(topic.ID) {
-		c.r.Failf(checker.MetadataOnMajority, topic.Name, "its creation was acknowledged, but is not durable on a majority of the voters %v", c.r.Monitor.Quorum.Voters())
+		c.r.Failf(checker.MetadataOnMajority, topic.Name, "its creation was acknowledged, but is not durable on a majority of the voters %v",
+			c.r.Monitor.Quorum.Voters())
 	}
 }
 

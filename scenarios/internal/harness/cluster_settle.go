@@ -82,7 +82,8 @@ func (c *Cluster) CheckDirectories(topics oracle.Catalog) {
 			id, stored := s.Recovery.TopicID(path)
 			p := state.Named(name)
 			switch {
-			case (p == nil || !stored && !slices.Contains(p.Replicas, s.ID)) && s.Recovery.EmptyFolder(path): // an empty folder may be left from an earlier topic of the same name
+			case (p == nil || !stored && !slices.Contains(p.Replicas, s.ID)) && s.Recovery.EmptyFolder(path):
+				// An empty folder may be left from an earlier topic of the same name.
 			case p == nil:
 				c.r.Failf(checker.FilesMatchTopicID, s.Where(path), "is the directory of a partition that the metadata does not have")
 			case stored && id != p.ID:

@@ -34,7 +34,8 @@ func (r *Result) Report() string {
 		lines = append(lines, short.Error())
 	}
 	if r.Found() == checker.MatchesModel { // the violation lists the model's last steps, and there are no nodes
-		lines = append(lines, modelSummary(r.Verdict.Violations[0].Error()), "replay: "+r.Replay(), "add -details for the whole message, more steps and the stack")
+		summary := modelSummary(r.Verdict.Violations[0].Error())
+		lines = append(lines, summary, "replay: "+r.Replay(), "add -details for the whole message, more steps and the stack")
 		return strings.Join(lines, "\n  ")
 	}
 	violations := r.Verdict.Violations

@@ -120,9 +120,9 @@ func (r *Result) violation() string {
 	return ""
 }
 
-// particulars matches the details that may differ between two failure messages with the same cause: lists,
+// variableDetails matches the details that may differ between two failure messages with the same cause: lists,
 // structs, quoted strings, booleans, ids, and words with digits.
-var particulars = regexp.MustCompile(`\{.*\}|\[[^\])]*[\])]+|"[^"]*"|[\w/.#-]*\d[\w/.#µ-]*|\b(true|false)\b`)
+var variableDetails = regexp.MustCompile(`\{.*\}|\[[^\])]*[\])]+|"[^"]*"|[\w/.#-]*\d[\w/.#µ-]*|\b(true|false)\b`)
 
 // Signature is the first violation without its numbers and names, or "" if the run passed.
 func (r *Result) Signature() string {
@@ -138,7 +138,7 @@ func (r *Result) Signature() string {
 		text = r.Verdict.Violations[0].Text
 	}
 	text, _, _ = strings.Cut(text, "\n")
-	return fmt.Sprintf("%s: %.160s", checker.Label(r.Found()), particulars.ReplaceAllString(text, "_"))
+	return fmt.Sprintf("%s: %.160s", checker.Label(r.Found()), variableDetails.ReplaceAllString(text, "_"))
 }
 
 // OK reports whether the run passed.

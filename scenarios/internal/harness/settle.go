@@ -170,11 +170,11 @@ func (r *Run) anyOutdated() bool {
 // build. Both can happen after the faults have ended: a disk call that was in progress may still fail, and a
 // node may read a new feature level late. A broker that exits for any other reason is not restarted.
 func (r *Run) withRestarts(cond func() bool) func() bool {
-	mending := false
+	recovering := false
 	return func() bool {
-		mending = mending || r.anyOffline() || r.anyOutdated()
-		if mending {
-			mending = !r.BringUp()
+		recovering = recovering || r.anyOffline() || r.anyOutdated()
+		if recovering {
+			recovering = !r.BringUp()
 			return false
 		}
 		return cond()
@@ -295,7 +295,11 @@ func (r *Run) logEnds() map[int]int64 {
 // without further writes.
 func (r *Run) readAll() (id int, ok bool) {
 	env, group := r.Env(20 * time.Second)
-	c := &client.Consumer{Env: env, Topics: r.Topics, Version: 18, MaxWait: 100 * time.Millisecond, MinBytes: 1, MaxBytes: 1 << 20, ToEnd: true, Ends: r.logEnds()}
+	c := &client.Consumer{
+		Env: env, Topics: r.Topics,
+		Version: 18, MaxWait: 100 * time.Millisecond, MinBytes: 1, MaxBytes: 1 << 20,
+		ToEnd: true, Ends: r.logEnds(),
+	}
 	done := false
 	group.Go("final reader", func(t *task.T) {
 		c.Run(t)

@@ -32,7 +32,8 @@ func (r *Run) transcribe() {
 	r.OnFact(func(s *Server, fact any) { r.writeTranscript(s.Name, "fact", fmt.Sprintf("%T%s", fact, compact(fact))) })
 	tap := r.Wire()
 	tap.OnRequest(func(x *wiretap.Exchange) {
-		r.writeTranscript(x.Client, "request", fmt.Sprintf("to %s conn=%d %s v%d %s", x.Server, x.Conn, kmsg.NameForKey(x.Request.Key()), x.Request.GetVersion(), compact(x.Request)))
+		text := fmt.Sprintf("to %s conn=%d %s v%d %s", x.Server, x.Conn, kmsg.NameForKey(x.Request.Key()), x.Request.GetVersion(), compact(x.Request))
+		r.writeTranscript(x.Client, "request", text)
 	})
 	tap.OnResponse(func(x *wiretap.Exchange) {
 		r.writeTranscript(x.Server, "response", fmt.Sprintf("to %s conn=%d %s %s", x.Client, x.Conn, kmsg.NameForKey(x.Request.Key()), compact(x.Response)))
