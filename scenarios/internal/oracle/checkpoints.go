@@ -58,7 +58,8 @@ func (g *Recovery) CheckHighWatermarks() {
 				continue
 			}
 			if start, end := starts[Base(path)], g.Recovered(path).LogEndOffset; mark < start || mark > end {
-				g.r.Failf(checker.LogBoundsOrdered, g.s.Where(path), "the log is [%d, %d), but a clean shutdown checkpointed the high watermark %d", start, end, mark)
+				g.r.Failf(checker.LogBoundsOrdered, g.s.Where(path), "the log is [%d, %d), but a clean shutdown checkpointed the high watermark %d",
+					start, end, mark)
 			}
 		}
 	}
@@ -170,7 +171,8 @@ func (g *Recovery) BeforeCrash(power bool) {
 			_, marker = g.s.Disk.ReadDurable(path)
 		}
 		if now := g.logBytes(dir); marker && now != g.before[dir] {
-			g.r.Failf(checker.CleanMeansDurable, g.s.Where(dir), "the logs changed from %d to %d bytes while a clean-shutdown marker existed", g.before[dir], now)
+			g.r.Failf(checker.CleanMeansDurable, g.s.Where(dir), "the logs changed from %d to %d bytes while a clean-shutdown marker existed",
+				g.before[dir], now)
 		}
 	}
 }

@@ -95,7 +95,9 @@ type nodeDir struct {
 // replicas byte for byte (I1). Other partitions may differ, because a coordinator's writes during shutdown may
 // reach only some replicas. losses are the partition's permitted data losses. It returns the replica with the
 // lowest log start, and the start offsets of the leader epochs.
-func (j *ClusterJudge) checkReplicas(name string, dirs []nodeDir, used bool, losses []history.Cut, v *checker.Verdict) (longest *store.Partition, epochs []history.EpochStart) {
+func (j *ClusterJudge) checkReplicas(
+	name string, dirs []nodeDir, used bool, losses []history.Cut, v *checker.Verdict,
+) (longest *store.Partition, epochs []history.EpochStart) {
 	var lost, forgot []int64
 	for _, c := range losses {
 		lost = append(lost, c.Offset)
@@ -118,7 +120,8 @@ func (j *ClusterJudge) checkReplicas(name string, dirs []nodeDir, used bool, los
 	}
 	for i, c := range copies {
 		v.Merge(c.Log.Check(store.Options{
-			IndexIntervalBytes: j.Interval[topicOf(name)], SegmentBytes: j.Segment[topicOf(name)], LogStartOffset: c.Start, Closed: true, ProducersExpire: j.ProducersExpire, Forgot: forgot, Lost: lost,
+			IndexIntervalBytes: j.Interval[topicOf(name)], SegmentBytes: j.Segment[topicOf(name)],
+			LogStartOffset: c.Start, Closed: true, ProducersExpire: j.ProducersExpire, Forgot: forgot, Lost: lost,
 			Expired: dirs[i].n.expiredIn(name), Forgotten: dirs[i].n.forgottenIn(name), Repaired: dirs[i].n.repaired[name],
 		}))
 	}

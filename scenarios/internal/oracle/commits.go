@@ -54,7 +54,8 @@ func (g *Monitor) metadataCommitted(s *Node, e storage.HighWatermarkRaised) {
 		g.Quorum.AdvanceAcknowledged(s.ID, e.Offset)
 	}
 	if leads && e.Offset > g.Quorum.Committed() {
-		g.verdict.Failf(checker.MetadataOnMajority, s.Name, "commits the metadata up to offset %d, but a majority of %v has synced only up to %d", e.Offset, g.Quorum.Voters(), g.Quorum.Committed())
+		g.verdict.Failf(checker.MetadataOnMajority, s.Name, "commits the metadata up to offset %d, but a majority of %v has synced only up to %d",
+			e.Offset, g.Quorum.Voters(), g.Quorum.Committed())
 	}
 	g.flushVerdict()
 }

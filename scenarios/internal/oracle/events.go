@@ -101,7 +101,8 @@ func (s *Node) opened(e event.Storage) {
 	}
 	folder := fmt.Sprintf("%s/%s-%d", e.Dir, e.Topic, e.Partition)
 	delete(s.Recovery.rebuilding, folder)
-	if _, named := s.Recovery.TopicID(folder); named && e.Kind == "log-created" { // the event may be about a future replica, in another folder; this folder then has no topic ID
+	// The event may be about a future replica, in another folder; this folder then has no topic ID.
+	if _, named := s.Recovery.TopicID(folder); named && e.Kind == "log-created" {
 		delete(s.movedTo, Base(folder))
 	}
 	if e.Topic != quorum.ClusterMetadata {

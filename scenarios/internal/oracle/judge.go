@@ -185,7 +185,8 @@ func (j *Judge) Verdict() checker.Verdict {
 		}
 		v.Merge(pv)
 		v.Merge(p.Check(store.Options{
-			IndexIntervalBytes: j.Interval[topicOf(p.Name)], SegmentBytes: j.Segment[topicOf(p.Name)], LogStartOffset: starts[p.Name], Closed: true, ProducersExpire: j.ProducersExpire,
+			IndexIntervalBytes: j.Interval[topicOf(p.Name)], SegmentBytes: j.Segment[topicOf(p.Name)],
+			LogStartOffset: starts[p.Name], Closed: true, ProducersExpire: j.ProducersExpire,
 			Expired: j.expiredIn(p.Name), Forgotten: j.forgottenIn(p.Name), Repaired: j.repaired[p.Name],
 		}))
 	}

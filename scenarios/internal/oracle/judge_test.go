@@ -12,7 +12,9 @@ func TestPartitionDirectoryNames(t *testing.T) {
 	for name, want := range map[string]bool{
 		"t-0": true, "t-a-12": true, "t.-0": true, "a.b-3": true,
 		MetadataDir: false, "t": false, "-0": false, "t-": false,
-		"t-0.0123456789abcdef0123456789abcdef-delete": false, "t-0.0123456789abcdef0123456789abcdef-future": false, "t-0.0123456789abcdef0123456789abcdef-stray": false,
+		"t-0.0123456789abcdef0123456789abcdef-delete": false,
+		"t-0.0123456789abcdef0123456789abcdef-future": false,
+		"t-0.0123456789abcdef0123456789abcdef-stray":  false,
 	} {
 		if got := isPartition(name); got != want {
 			t.Errorf("%s: %v", name, got)

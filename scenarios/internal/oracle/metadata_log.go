@@ -37,7 +37,9 @@ func (g *Recovery) checkLeaderEpochs() {
 			case b.Epoch > g.lastLeader.epoch:
 				g.lastLeader = leaderRecord{b.Base, b.Epoch}
 			case b.Base > g.lastLeader.offset || b.Base == g.lastLeader.offset && b.Epoch != g.lastLeader.epoch:
-				g.r.Failf(checker.OneLeaderPerEpoch, MetadataDir, "a leadership begins at offset %d in epoch %d, which conflicts with epoch %d, begun at offset %d", b.Base, b.Epoch, g.lastLeader.epoch, g.lastLeader.offset)
+				g.r.Failf(checker.OneLeaderPerEpoch, MetadataDir,
+					"a leadership begins at offset %d in epoch %d, which conflicts with epoch %d, begun at offset %d",
+					b.Base, b.Epoch, g.lastLeader.epoch, g.lastLeader.offset)
 			}
 		})
 	}

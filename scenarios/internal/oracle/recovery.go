@@ -193,7 +193,8 @@ func (g *Recovery) crashed(power, stopped bool) {
 	ends := make(map[string]int64)
 	for _, path := range g.Dirs() {
 		recovered := g.Recovered(path)
-		ends[Base(path)] = max(ends[Base(path)], recovered.LogEndOffset) // take the maximum, because a replica that moves between log directories may have two folders
+		// Take the maximum, because a replica that moves between log directories may have two folders.
+		ends[Base(path)] = max(ends[Base(path)], recovered.LogEndOffset)
 		if recovered.Restarted {
 			g.r.noteLoss(Base(path)) // recovery empties a log that ends below its start, which loses its producer state
 		}

@@ -119,7 +119,8 @@ func (g *Monitor) checkWatermark(v processLog, highWatermark int64, asked, answe
 			continue
 		}
 		if highWatermark < list[i].highWatermark {
-			g.verdict.Failf(checker.HighWatermarkMonotonic, v.name, "node %d returns the high watermark %d, but had returned %d before this request was sent", v.node, highWatermark, list[i].highWatermark)
+			g.verdict.Failf(checker.HighWatermarkMonotonic, v.name, "node %d returns the high watermark %d, but had returned %d before this request was sent",
+				v.node, highWatermark, list[i].highWatermark)
 			g.flushVerdict()
 		}
 		break
@@ -164,7 +165,8 @@ func (g *Monitor) diverged(s *Node, e replica.LogDiverged) {
 	v := processLog{node: s.ID, boots: s.Boots, name: name}
 	c, ok := g.followers[v]
 	if ok && c.epoch == e.LeaderEpoch && e.From > c.end {
-		g.verdict.Failf(checker.ReplicasMatch, name, "node %d began to follow in epoch %d at log end offset %d, and now truncates offsets %d to %d: it has since appended records that its leader lacks",
+		g.verdict.Failf(checker.ReplicasMatch, name,
+			"node %d began to follow in epoch %d at log end offset %d, and now truncates offsets %d to %d: it has since appended records that its leader lacks",
 			s.ID, e.LeaderEpoch, c.end, e.To, e.From)
 		g.flushVerdict()
 	}
@@ -195,6 +197,8 @@ func (g *Monitor) checkStray(s *Node, e event.LogStray) {
 	if slices.Contains(p.Adding, s.ID) && !p.Member(s.ID) {
 		return
 	}
-	g.verdict.Failf(checker.FilesMatchTopicID, s.Where(e.Log), "is marked as stray, but has been assigned to this broker since metadata offset %d (the broker started at metadata offset %d)", p.Placed, s.bootedAt)
+	g.verdict.Failf(checker.FilesMatchTopicID, s.Where(e.Log),
+		"is marked as stray, but has been assigned to this broker since metadata offset %d (the broker started at metadata offset %d)",
+		p.Placed, s.bootedAt)
 	g.flushVerdict()
 }

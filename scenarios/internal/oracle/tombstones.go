@@ -18,7 +18,8 @@ func (c *Cleanup) checkExpired(s *Node, name string) {
 	for _, offset := range expired {
 		c.r.Count(checker.Expiries, 1)
 		if offset >= m.ExpiredBelow {
-			c.r.Failf(checker.CompactionKeepsLatest, name, "node %d expires the tombstone or marker at offset %d, but the metadata allows that only below %d", s.ID, offset, m.ExpiredBelow)
+			c.r.Failf(checker.CompactionKeepsLatest, name, "node %d expires the tombstone or marker at offset %d, but the metadata allows that only below %d",
+				s.ID, offset, m.ExpiredBelow)
 			c.r.Found = true
 			return
 		}

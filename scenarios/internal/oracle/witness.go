@@ -35,7 +35,8 @@ func (g *Recovery) witnessLogs() {
 			continue
 		}
 		name, log := Base(path), g.ParseBothTiers(path)
-		if other := logs[name]; len(log.Segments) > 0 && (other == nil || other.LogEndOffset() < log.LogEndOffset()) { // a moved replica may have two folders; use the one with the higher log end offset
+		// A moved replica may have two folders; use the one with the higher log end offset.
+		if other := logs[name]; len(log.Segments) > 0 && (other == nil || other.LogEndOffset() < log.LogEndOffset()) {
 			start := max(log.Segments[0].Base, g.ReadCheckpoint(Parent(path) + "/log-start-offset-checkpoint")[name])
 			if g.RemoteLog(path) == nil { // a batch that is restored from the archive may begin below the first file
 				start = max(start, g.firstFile(path))
