@@ -37,7 +37,8 @@ func (s *Scenario) checkCleanup(x *trial) {
 	}
 	s.wait(2 * time.Second)
 	if start := s.read(m).Logs[expiringPartition].Start; s.ok() && start > offset {
-		s.r.Failf(checker.RestoreConsistent, expiringPartition, "%s: retention has moved the log start to %d, past the group's offset %d", x.name, start, offset)
+		s.r.Failf(checker.RestoreConsistent, expiringPartition, "%s: retention has moved the log start to %d, past the group's offset %d",
+			x.name, start, offset)
 	}
 	if unlimited := s.checkChanges(x); unlimited || !s.ok() {
 		return

@@ -154,7 +154,8 @@ func (s *Scenario) judge(x *result) {
 	}
 	if !v.OK() {
 		v.Violations = v.Violations[:min(len(v.Violations), 4)]
-		v.Failf(v.Violations[0].Invariant, "restore", "%s read the bucket in %v, with the cut at %v, and reported %+v", x.name, x.Read, s.timeOf(x.report.CutMs), *x.report)
+		v.Failf(v.Violations[0].Invariant, "restore", "%s read the bucket in %v, with the cut at %v, and reported %+v",
+			x.name, x.Read, s.timeOf(x.report.CutMs), *x.report)
 	}
 	s.r.Verdict.Merge(v)
 }

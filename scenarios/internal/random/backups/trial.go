@@ -30,9 +30,11 @@ func (s *Scenario) newSpare() *command {
 	w := s.r.World
 	m := w.AddMachine(fmt.Sprint("spare", len(w.Machines())), simdisk.Config{}, sched.ClockParams{})
 	m.Store = simstore.New(w.Sched)
-	return &command{machine: m, source: w.Store, spec: restore.Spec{Config: spareConfig(m, config.BackupRecords, fmt.Sprint(s.rng.IntN(2) == 0)), Brokers: []int32{1}, Format: quorum.FormatSpec{
+	cfg := spareConfig(m, config.BackupRecords, fmt.Sprint(s.rng.IntN(2) == 0))
+	spec := restore.Spec{Config: cfg, Brokers: []int32{1}, Format: quorum.FormatSpec{
 		LogDirs: []string{dataDir}, MetadataLogDir: dataDir, NodeID: 1, ClusterID: m.Name, Voters: quorum.NoVoters,
-	}}}
+	}}
+	return &command{machine: m, source: w.Store, spec: spec}
 }
 
 // spareConfig returns the settings of a spare machine, with more as pairs of a name and a value.
@@ -99,7 +101,8 @@ func (s *Scenario) chooseOptions(x *trial, preview *restore.Report) {
 	spec := &x.cmd.spec
 	spec.Deleted = s.rng.IntN(2) == 0
 	if spec.Deleted {
-		x.damaged = x.damaged || s.struck && s.disaster.needsSweep // the disaster may have destroyed packs with deleted records, which no broker can upload again
+		// The disaster may have destroyed packs with deleted records, which no broker can upload again.
+		x.damaged = x.damaged || s.struck && s.disaster.needsSweep
 		s.r.World.Probe("restore-deleted")
 	}
 	if s.rng.IntN(4) == 0 {
