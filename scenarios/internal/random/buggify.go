@@ -42,8 +42,8 @@ func drawInternalKnobs(r *harness.Run) {
 type buggifyPoint struct {
 	rng  *rand.Rand
 	odds int // the point fires on one call in this many
-	// fades makes the point rarer each time it fires, so that a point on a busy path cannot stop all progress.
-	fades bool
+	// decays makes the point rarer each time it fires, so that a point on a busy path cannot stop all progress.
+	decays bool
 }
 
 // drawBuggifyPoints enables each point in a quarter of the runs, and those of r.BuggifyOdds in all.
@@ -58,7 +58,7 @@ func drawBuggifyPoints(r *harness.Run) {
 		if p == nil || r.Stopping || p.rng.IntN(p.odds) > 0 {
 			return false
 		}
-		if p.fades {
+		if p.decays {
 			p.odds += (p.odds + 3) / 4
 		}
 		if !r.Gate(harness.FaultPart, "buggify:"+name).Pass() {
@@ -75,7 +75,7 @@ func drawBuggifyPoint(r *harness.Run, name string) *buggifyPoint {
 	if odds == 0 && rng.IntN(4) > 0 {
 		return nil
 	}
-	return &buggifyPoint{rng: r.World.Sched.Timed("buggify calls/" + name), odds: cmp.Or(odds, 2<<rng.IntN(4)), fades: odds == 0}
+	return &buggifyPoint{rng: r.World.Sched.Timed("buggify calls/" + name), odds: cmp.Or(odds, 2<<rng.IntN(4)), decays: odds == 0}
 }
 
 func scheduleAudits(r *harness.Run) {

@@ -51,7 +51,8 @@ func Contract(r *harness.Run) {
 		}
 	}
 	r.Description += fmt.Sprintf("; %s; %s; %s; %s; %s dead-node=%v", r.Cluster.Text, knobText(r), strings.Join(r.TopicText, ", "), &a.Clients, p, dies)
-	end := r.World.Now().Add(harness.LogUniform(rng, 8*time.Second, 16*time.Second) * time.Duration(r.Ops) / 500) // scale the duration by r.Ops, whose default is 500
+	// Scale the duration by r.Ops, whose default is 500.
+	end := r.World.Now().Add(harness.LogUniform(rng, 8*time.Second, 16*time.Second) * time.Duration(r.Ops) / 500)
 	if spec.Transactions > 0 && p.Has("late-requests") {
 		end = end.Add(fault.CoordinatorTimeout) // run long enough for a coordinator to resend a delayed marker, and for more transactions to follow
 	}
@@ -103,7 +104,10 @@ func drawDeployment(r *harness.Run, rng *rand.Rand, spec *apps.Spec) harness.Sha
 	sh.Levels = []meta.FeatureLevel{
 		{Name: meta.MetadataVersionFeature, Level: version}, {Name: meta.TransactionVersionFeature, Level: txn}, {Name: meta.GroupVersionFeature, Level: group},
 	}
-	sh.Features = append(changeable(true), client.Feature{Name: meta.TransactionVersionFeature, Min: 2, Max: 2}, client.Feature{Name: meta.GroupVersionFeature, Min: 1, Max: 1})
+	sh.Features = append(changeable(true),
+		client.Feature{Name: meta.TransactionVersionFeature, Min: 2, Max: 2},
+		client.Feature{Name: meta.GroupVersionFeature, Min: 1, Max: 1},
+	)
 	spec.Varied, spec.Grower, spec.TxnProtocol1, spec.ConsumerProtocol = true, rng.IntN(5) == 0, txn < 2, group > 0 && rng.IntN(2) == 0
 	for _, limit := range []string{"", "min."} {
 		r.Set("group.consumer."+limit+"session.timeout.ms", "2000")
@@ -148,7 +152,10 @@ func drawApps(rng *rand.Rand) (s apps.Spec, favorites []string) {
 		return apps.Spec{Events: true, Table: rng.IntN(4) == 0, Processors: 2 + rng.IntN(2)},
 			[]string{"late-requests", "txn-coordinator-failover", "partition", "leader-flips"}
 	}
-	s = apps.Spec{Table: coin(), Deleter: coin(), Recreator: rng.IntN(4) == 0, Transactions: rng.IntN(3), Consumers: rng.IntN(3), Processors: rng.IntN(4) / 3 * 2}
+	s = apps.Spec{
+		Table: coin(), Deleter: coin(), Recreator: rng.IntN(4) == 0,
+		Transactions: rng.IntN(3), Consumers: rng.IntN(3), Processors: rng.IntN(4) / 3 * 2,
+	}
 	s.Events, s.Producers = !s.Table || coin(), max(1-s.Transactions, rng.IntN(4))
 	return s, nil
 }
