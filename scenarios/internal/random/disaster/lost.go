@@ -26,7 +26,9 @@ func (d *drill) checkSource() error {
 	source := d.plan.Survivors[0].Position
 	for _, m := range d.survived {
 		for _, f := range m.before.folders() {
-			if last := f.last(); path.Base(f.path) == oracle.MetadataDir && (last.Epoch > source.Epoch || last.Epoch == source.Epoch && last.Last >= source.EndOffset) {
+			last := f.last()
+			newer := last.Epoch > source.Epoch || last.Epoch == source.Epoch && last.Last >= source.EndOffset
+			if path.Base(f.path) == oracle.MetadataDir && newer {
 				return fmt.Errorf("the recovered log ends at %+v, but %s has offset %d of epoch %d", source, m.Name, last.Last, last.Epoch)
 			}
 		}
@@ -49,7 +51,8 @@ func (d *drill) checkNumbers() error {
 	image, old := d.image(), d.r.Monitor.Quorum.State
 	for _, p := range old.Partitions {
 		if now := image.Partition(p.ID, p.Index); now != nil && (now.LeaderEpoch <= p.LeaderEpoch || now.PartitionEpoch <= p.Epoch) {
-			return fmt.Errorf("%s reuses an epoch: its leader and partition epochs are %d and %d, and were %d and %d before the recovery", p.Name(), now.LeaderEpoch, now.PartitionEpoch, p.LeaderEpoch, p.Epoch)
+			return fmt.Errorf("%s reuses an epoch: its leader and partition epochs are %d and %d, and were %d and %d before the recovery",
+				p.Name(), now.LeaderEpoch, now.PartitionEpoch, p.LeaderEpoch, p.Epoch)
 		}
 	}
 	if epoch, used := image.Broker(d.survived[0].server.ID).Epoch, d.r.Monitor.Quorum.Committed(); epoch < used {

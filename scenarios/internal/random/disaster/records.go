@@ -163,7 +163,8 @@ func (d *drill) read(t *task.T, c *conn, l *expectedLog) error {
 			return fmt.Errorf("offset %d: %w", want.Base, err)
 		}
 		if got := fetched[0]; !bytes.Equal(got.Raw, want.Raw) {
-			return fmt.Errorf("batch %d-%d of epoch %d is read back as batch %d-%d of epoch %d", want.Base, want.Last, want.Epoch, got.Base, got.Last, got.Epoch)
+			return fmt.Errorf("batch %d-%d of epoch %d is read back as batch %d-%d of epoch %d",
+				want.Base, want.Last, want.Epoch, got.Base, got.Last, got.Epoch)
 		}
 	}
 	if l.written < 0 {
@@ -182,7 +183,8 @@ const afterRecovery = "after the recovery"
 func (d *drill) writeLogs() error {
 	return d.do(func(t *task.T, c *conn) error {
 		for _, l := range d.logs {
-			batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}, []client.Record{{Timestamp: t.UnixMilli(), Value: []byte(afterRecovery)}})
+			records := []client.Record{{Timestamp: t.UnixMilli(), Value: []byte(afterRecovery)}}
+			batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}, records)
 			if err := d.atLeader(t, l, func(addr string) (err error) {
 				l.written, err = c.produce(t, addr, l.topic.Name, l.index, batch)
 				return err

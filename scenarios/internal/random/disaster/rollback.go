@@ -217,9 +217,13 @@ func (d *rollbackDrill) restore() error {
 	for _, m := range d.nodes {
 		err := errors.Join(d.configure(m, true), d.tool(m, stepTimeout, func(t *task.T, fs disk.Disk, _ quorum.StoppedNode) error {
 			rt := t.Runtime().(*sched.Runtime)
-			spec := restore.Spec{Objects: d.world.Store.Attach(rt), Disk: fs, Rand: rt.Rand("restore"), Config: m.config, Brokers: brokers, Format: quorum.FormatSpec{
-				LogDirs: m.config.LogDirs, MetadataLogDir: m.config.MetadataLogDir, NodeID: m.server.ID, ClusterID: "restored", Voters: quorum.NoVoters, Entropy: rt.Entropy("ids"),
-			}}
+			spec := restore.Spec{
+				Objects: d.world.Store.Attach(rt), Disk: fs, Rand: rt.Rand("restore"), Config: m.config, Brokers: brokers,
+				Format: quorum.FormatSpec{
+					LogDirs: m.config.LogDirs, MetadataLogDir: m.config.MetadataLogDir,
+					NodeID: m.server.ID, ClusterID: "restored", Voters: quorum.NoVoters, Entropy: rt.Entropy("ids"),
+				},
+			}
 			if from == "" {
 				report, err := restore.Preview(t, spec)
 				if err != nil {
