@@ -16,7 +16,8 @@ func NewBackupPlan(r *harness.Run, rng *rand.Rand) *Plan {
 	p.enable(rng, rng.IntN(3), kindsNamed(contractFaults...))
 	p.enable(rng, rng.IntN(3), kindsNamed("store-errors", "store-outage", "triggered"))
 	p.enable(rng, rng.IntN(4), []kind{
-		{name: "slow-cut", fault: slowRequests(kmsg.ListOffsets)}, // brokers use ListOffsets requests to coordinate a backup's cut, its consistent point across partitions
+		// Brokers use ListOffsets requests to coordinate a backup's cut, its consistent point across partitions.
+		{name: "slow-cut", fault: slowRequests(kmsg.ListOffsets)},
 		{name: "slow-markers", fault: slowRequests(kmsg.WriteTxnMarkers)},
 		{name: "elect-all", fault: when{anyRun, (*Plan).electAll}},
 		{name: "kill", fault: when{anyRun, (*Plan).kill}},

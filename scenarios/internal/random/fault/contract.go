@@ -102,7 +102,8 @@ func (p *Plan) StartAfterDeath(rng *rand.Rand) {
 			p.StartAfterDeath(rng)
 		} else if r.Gate(harness.FaultPart, "dead-node").Pass() {
 			r.BlackBox.KillForGood(p.PickServer(rng), rng.IntN(2) == 0, func() {
-				if r.BlackBox.Image.Feature(meta.ELRVersionFeature) > 0 { // without ELR, a crash of the last ISR member makes the election wait for every replica
+				// Without ELR, a crash of the last ISR member makes the election wait for every replica.
+				if r.BlackBox.Image.Feature(meta.ELRVersionFeature) > 0 {
 					p.Start()
 				}
 			})

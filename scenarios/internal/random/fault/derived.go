@@ -161,13 +161,15 @@ func (x *fileLoss) inFolder(path string, log *store.Partition, start int64) {
 		case "segment-recovery-point":
 			x.removeOrTruncate(file, 1)
 		case "segment-summaries":
-			if !x.s.DiskLostData() && x.cannotBeTorn(path, log) { // If a segment may have lost its tail, the node needs this file to tell that loss from compaction.
+			// If a segment may have lost its tail, the node needs this file to tell that loss from compaction.
+			if !x.s.DiskLostData() && x.cannotBeTorn(path, log) {
 				x.removeOrTruncate(file, 1)
 			} else if b, _ := x.s.Disk.ReadFile(file); len(b) > 0 && x.hits(file) {
 				x.s.Disk.WriteFile(file, b[:x.rng.IntN(len(b))])
 			}
 		case "leader-epoch-checkpoint":
-			if _, evicted := x.s.Recovery.Eviction(path); !evicted && !x.s.Disk.HadFlaws(path) { // keep this file if the log was damaged, because a repair needs it to validate another replica's batches
+			// Keep this file if the log was damaged, because a repair needs it to validate another replica's batches.
+			if _, evicted := x.s.Recovery.Eviction(path); !evicted && !x.s.Disk.HadFlaws(path) {
 				x.remove(file)
 			}
 		case ".snapshot":

@@ -96,8 +96,11 @@ type rate struct {
 // drawDiskRates enables faults that hit random disk calls. Write and sync errors take a directory offline
 // until the simulated operator restarts the node.
 func (p *Plan) drawDiskRates(rng *rand.Rand) {
-	for _, f := range []simdisk.Fault{simdisk.ReadError, simdisk.WriteError, simdisk.SyncError, simdisk.SyncForgets, simdisk.CloseError, simdisk.WriteFull, simdisk.Slow, simdisk.Stalled, simdisk.TooManyFiles,
-		simdisk.NameFull, simdisk.SyncFull, simdisk.CloseFull} {
+	faults := []simdisk.Fault{
+		simdisk.ReadError, simdisk.WriteError, simdisk.SyncError, simdisk.SyncForgets, simdisk.CloseError, simdisk.WriteFull,
+		simdisk.Slow, simdisk.Stalled, simdisk.TooManyFiles, simdisk.NameFull, simdisk.SyncFull, simdisk.CloseFull,
+	}
+	for _, f := range faults {
 		on, every := rng.IntN(6) == 0, harness.LogUniform[int64](rng, 20, 800)
 		if on {
 			p.rates = append(p.rates, &rate{fault: f, every: every})
@@ -112,7 +115,8 @@ func (p *Plan) drawDiskRates(rng *rand.Rand) {
 func (p *Plan) setRate(x *rate) {
 	for _, s := range p.Run.Servers {
 		gate := p.Run.Gate(harness.FaultPart, s.Name+":"+x.fault.String()).CountWith(func() int { return int(s.Disk.Count(x.fault).Fired) })
-		s.Disk.SetRate(x.fault, max(1, x.every/p.Run.FaultSpeedup()), func(path string) bool { return gate.Open() && !strings.Contains(path, oracle.MetadataDir) })
+		matches := func(path string) bool { return gate.Open() && !strings.Contains(path, oracle.MetadataDir) }
+		s.Disk.SetRate(x.fault, max(1, x.every/p.Run.FaultSpeedup()), matches)
 	}
 }
 

@@ -25,9 +25,9 @@ func (p *Plan) flipLeader(rng *rand.Rand) (fired, effective bool) {
 	return true, true
 }
 
-// flip changes a partition's leader the given number of times, by requesting elections. If violent is set, it
+// flip changes a partition's leader the given number of times, by requesting elections. If withFaults is set, it
 // sometimes injects a fault into the leader instead.
-func (p *Plan) flip(rng *rand.Rand, partition string, times int, violent bool) {
+func (p *Plan) flip(rng *rand.Rand, partition string, times int, withFaults bool) {
 	leader := p.leader(partition)
 	if leader == nil || times == 0 {
 		return
@@ -43,13 +43,13 @@ func (p *Plan) flip(rng *rand.Rand, partition string, times int, violent bool) {
 	p.After(apart, func() {
 		others := slices.DeleteFunc(slices.Clone(m.ISR), func(id int32) bool { return id == m.Leader })
 		switch {
-		case violent && (len(others) == 0 || rng.IntN(2) == 0):
+		case withFaults && (len(others) == 0 || rng.IntN(2) == 0):
 			p.strike(leader, rng)
 		case len(others) > 0 && len(m.Adding)+len(m.Removing) == 0:
 			p.elect(m, others[rng.IntN(len(others))])
 		}
 		p.on(func(s signal) bool { return s.name == "leader-began" && s.partition == partition }, func(signal) {
-			p.After(0, func() { p.flip(rng, partition, times-1, violent) })
+			p.After(0, func() { p.flip(rng, partition, times-1, withFaults) })
 		})
 	})
 }
@@ -82,7 +82,8 @@ func (p *Plan) elect(m *cluster.Partition, id int32) {
 	order := append([]int32{id}, slices.DeleteFunc(slices.Clone(m.Replicas), func(o int32) bool { return o == id })...)
 	reorder, election := kmsg.NewPtrAlterPartitionAssignmentsRequest(), kmsg.NewPtrElectLeadersRequest()
 	reorder.TimeoutMillis, election.TimeoutMillis = 1000, 1000
-	reorder.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{Topic: m.Topic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: m.Index, Replicas: order}}}}
+	partitions := []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Partition: m.Index, Replicas: order}}
+	reorder.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{Topic: m.Topic, Partitions: partitions}}
 	election.Topics = []kmsg.ElectLeadersRequestTopic{{Topic: m.Topic, Partitions: []int32{m.Index}}}
 	group, network := p.Run.World.Client("client-elections")
 	group.Go("elect", func(t *task.T) {

@@ -34,7 +34,8 @@ const CoordinatorTimeout = 7 * time.Second
 // delayRequests delays some kinds of state-changing request for so long that a retry may overtake the
 // original.
 func (p *Plan) delayRequests(rng *rand.Rand) (fired, effective bool) {
-	for _, key := range []kmsg.Key{kmsg.Produce, kmsg.EndTxn, kmsg.WriteTxnMarkers, kmsg.AddPartitionsToTxn, kmsg.TxnOffsetCommit, kmsg.DeleteRecords, kmsg.AlterPartition} {
+	keys := []kmsg.Key{kmsg.Produce, kmsg.EndTxn, kmsg.WriteTxnMarkers, kmsg.AddPartitionsToTxn, kmsg.TxnOffsetCommit, kmsg.DeleteRecords, kmsg.AlterPartition}
+	for _, key := range keys {
 		// Skip about half of the kinds. The draw depends only on the seed and the kind, so every call in a run skips
 		// the same ones.
 		if p.Run.Rand("late "+key.Name()).IntN(2) > 0 && key != kmsg.WriteTxnMarkers {
