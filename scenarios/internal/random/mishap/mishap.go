@@ -8,9 +8,21 @@ import "seedlog/scenarios/internal/harness"
 
 // Scenarios lists the mishaps.
 var Scenarios = []harness.Scenario{
-	{Name: "diverged-quorum", Doc: "invariant I35: nodes keep their metadata and replicas when empty or old voters form another quorum", Run: inWorld(divergedQuorum)},
-	{Name: "outvoted-survivor", Doc: "invariant I35: empty or old voters elect nobody but the voter with the committed metadata", Run: inWorld(outvotedSurvivor)},
-	{Name: "emptied-voter", Doc: "invariant I35: a voter that lost its metadata does not elect a lagging voter, and rejoins by itself", Run: inWorld(emptiedVoter)},
+	{
+		Name: "diverged-quorum",
+		Doc:  "invariant I35: nodes keep their metadata and replicas when empty or old voters form another quorum",
+		Run:  inWorld(divergedQuorum),
+	},
+	{
+		Name: "outvoted-survivor",
+		Doc:  "invariant I35: empty or old voters elect nobody but the voter with the committed metadata",
+		Run:  inWorld(outvotedSurvivor),
+	},
+	{
+		Name: "emptied-voter",
+		Doc:  "invariant I35: a voter that lost its metadata does not elect a lagging voter, and rejoins by itself",
+		Run:  inWorld(emptiedVoter),
+	},
 	{Name: "wrong-metadata-log", Doc: "invariant I35: a single node refuses a missing, moved or old metadata log", Run: inWorld(wrongMetadataLog)},
 	{Name: "cloned-node", Doc: "invariant I35: the copy of a running node exits, and changes no metadata", Run: inWorld(clonedNode)},
 }
