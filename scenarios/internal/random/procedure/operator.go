@@ -142,7 +142,9 @@ func hasSeveralDirs(r *harness.Run) bool { return len(r.Servers[0].Recovery.LogD
 func All() []Procedure {
 	return []Procedure{
 		{"broker-replacement", func(r *harness.Run) bool { return len(r.BrokerNodes) > 3 }, (*Operator).replaceBroker},
-		{"controller-replacement", func(r *harness.Run) bool { return isCluster(r) && r.Cluster.Voting != harness.ReplacedVoters }, (*Operator).replaceController},
+		{"controller-replacement", func(r *harness.Run) bool {
+			return isCluster(r) && r.Cluster.Voting != harness.ReplacedVoters
+		}, (*Operator).replaceController},
 		{"unclean-election", func(r *harness.Run) bool { return isCluster(r) && slices.ContainsFunc(r.Topics, isUnclean) }, (*Operator).electUncleanly},
 		{"data-disk-replacement", func(r *harness.Run) bool { return isCluster(r) && hasSeveralDirs(r) }, (*Operator).replaceDataDisk},
 		{"folder-move", hasSeveralDirs, (*Operator).moveFolder},

@@ -70,7 +70,8 @@ func (o *Operator) chooseDamage(s *harness.Server, own *client.Topic) *damage {
 		return nil
 	}
 	i := o.Rand.IntN(len(segment.Batches))
-	x := &damage{s, fmt.Sprintf("%s/%020d.log", folder, segment.Base), segment.Base, segment.Batches[i], -1, loses, slices.Delete(slices.Clone(segment.Batches), i, i+1)}
+	others := slices.Delete(slices.Clone(segment.Batches), i, i+1)
+	x := &damage{s, fmt.Sprintf("%s/%020d.log", folder, segment.Base), segment.Base, segment.Batches[i], -1, loses, others}
 	// The repair tool can detect a damaged base offset only if there is no offset gap between the batch and either
 	// neighbor.
 	dense := i > 0 && i+1 < len(segment.Batches) && segment.Batches[i-1].Last+1 == x.batch.Base && segment.Batches[i+1].Base == x.batch.Last+1
@@ -111,7 +112,8 @@ func (o *Operator) repair(x *damage) bool {
 		}
 		o.Run.Count(checker.OfflineRepairs, 1)
 		if err := x.check(found, dryRun, written, damaged); err != nil {
-			o.Rec.Failf(checker.OfflineRepairSafe, s.Where(x.segment), "byte %d of batch %d-%d is damaged, and the repair (dry run: %v) %v", x.at, x.batch.Base, x.batch.Last, dryRun, err)
+			o.Rec.Failf(checker.OfflineRepairSafe, s.Where(x.segment), "byte %d of batch %d-%d is damaged, and the repair (dry run: %v) %v",
+				x.at, x.batch.Base, x.batch.Last, dryRun, err)
 		}
 	}
 	return true

@@ -19,20 +19,23 @@ func AbortOngoing() Procedure {
 
 func (o *Operator) abortOngoing() bool {
 	s := o.anyServer()
-	listed, ok := o.callAt(s, &kmsg.ListTransactionsRequest{Version: int16(o.Rand.IntN(3)), StateFilters: []string{"Ongoing"}, DurationFilterMillis: -1}).(*kmsg.ListTransactionsResponse)
+	list := &kmsg.ListTransactionsRequest{Version: int16(o.Rand.IntN(3)), StateFilters: []string{"Ongoing"}, DurationFilterMillis: -1}
+	listed, ok := o.callAt(s, list).(*kmsg.ListTransactionsResponse)
 	if !ok || len(listed.TransactionStates) == 0 {
 		return false
 	}
 	txn := listed.TransactionStates[o.Rand.IntN(len(listed.TransactionStates))]
 	if txn.TransactionState != "Ongoing" {
-		o.Rec.Failf(checker.KafkaErrorCodes, s.Name, "ListTransactions for the state Ongoing lists %s, which is in state %s", txn.TransactionalID, txn.TransactionState)
+		o.Rec.Failf(checker.KafkaErrorCodes, s.Name, "ListTransactions for the state Ongoing lists %s, which is in state %s",
+			txn.TransactionalID, txn.TransactionState)
 	}
 	described, ok := o.callAt(s, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{txn.TransactionalID}}).(*kmsg.DescribeTransactionsResponse)
 	if !ok || described.TransactionStates[0].State != "Ongoing" {
 		return false
 	}
 	resp, ok := o.callAt(s, &kmsg.InitProducerIDRequest{
-		Version: 4, TransactionalID: &txn.TransactionalID, TransactionTimeoutMillis: described.TransactionStates[0].TimeoutMillis, ProducerID: -1, ProducerEpoch: -1,
+		Version: 4, TransactionalID: &txn.TransactionalID, TransactionTimeoutMillis: described.TransactionStates[0].TimeoutMillis,
+		ProducerID: -1, ProducerEpoch: -1,
 	}).(*kmsg.InitProducerIDResponse)
 	return ok && (resp.ErrorCode == 0 || resp.ErrorCode == kerr.ConcurrentTransactions.Code)
 }
@@ -60,7 +63,8 @@ func (o *Operator) hang(topic *client.Topic) {
 	if !ok || id.ErrorCode != 0 {
 		return
 	}
-	batch := client.Encode(client.BatchSpec{ProducerID: id.ProducerID, Attributes: transactional}, []client.Record{{Timestamp: o.T.UnixMilli(), Value: make([]byte, 200)}})
+	records := []client.Record{{Timestamp: o.T.UnixMilli(), Value: make([]byte, 200)}}
+	batch := client.Encode(client.BatchSpec{ProducerID: id.ProducerID, Attributes: transactional}, records)
 	req := client.ProduceRequest(topic, 0, int16(3+o.Rand.IntN(9)), -1, batch)
 	req.TransactionID, req.TimeoutMillis = new("hanging"), 1000
 	o.callAt(o.leader(topic), req)
