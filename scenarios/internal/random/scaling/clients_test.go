@@ -83,12 +83,17 @@ func produceRows() []row {
 	}
 	var txn *kmsg.InitProducerIDResponse
 	return append(forTargets("Produce to", newProducer, func(all, next *kmsg.ProduceRequest) { all.Topics = append(all.Topics, next.Topics...) }),
-		row{name: "Produce, a retry", prepare: func(c *cluster) { c.must(newProducer(c, "small", 1)) }, request: func(c *cluster) kmsg.Request { return newProducer(c, "small", 1) }},
+		row{
+			name:    "Produce, a retry",
+			prepare: func(c *cluster) { c.must(newProducer(c, "small", 1)) },
+			request: func(c *cluster) kmsg.Request { return newProducer(c, "small", 1) },
+		},
 		row{
 			name: "a transaction in a wide topic", grows: with(partitions),
 			prepare: func(c *cluster) { txn = c.must(initProducer("txn-0")).(*kmsg.InitProducerIDResponse) },
 			action: func(c *cluster) {
-				req := c.produceRequest("wide", c.size[partitions], client.BatchSpec{ProducerID: txn.ProducerID, ProducerEpoch: txn.ProducerEpoch, Attributes: transactional})
+				spec := client.BatchSpec{ProducerID: txn.ProducerID, ProducerEpoch: txn.ProducerEpoch, Attributes: transactional}
+				req := c.produceRequest("wide", c.size[partitions], spec)
 				req.TransactionID = new("txn-0")
 				c.must(&kmsg.AddPartitionsToTxnRequest{Version: 3, TransactionalID: "txn-0", ProducerID: txn.ProducerID, ProducerEpoch: txn.ProducerEpoch,
 					Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "wide", Partitions: indexes(c.size[partitions])}}})
@@ -122,7 +127,10 @@ func fetchRows() []row {
 			c.must(&kmsg.FetchRequest{Version: 12, ReplicaID: -1, MaxBytes: 1 << 20, IsolationLevel: 1, SessionID: session, SessionEpoch: 1})
 		},
 		request: func(*cluster) kmsg.Request {
-			return &kmsg.FetchRequest{Version: 12, ReplicaID: -1, MaxBytes: 1 << 20, IsolationLevel: 1, SessionID: session, SessionEpoch: 2, MinBytes: 1, MaxWaitMillis: 1}
+			return &kmsg.FetchRequest{
+				Version: 12, ReplicaID: -1, MaxBytes: 1 << 20, IsolationLevel: 1,
+				SessionID: session, SessionEpoch: 2, MinBytes: 1, MaxWaitMillis: 1,
+			}
 		},
 	})
 }
@@ -158,7 +166,8 @@ func memberRows() []row {
 		func(all, next *kmsg.OffsetCommitRequest) { all.Topics = append(all.Topics, next.Topics...) })
 	fetches := forTargets("OffsetFetch for",
 		func(_ *cluster, topic string, n int) *kmsg.OffsetFetchRequest {
-			return &kmsg.OffsetFetchRequest{Version: 7, Group: "member-" + topic, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: topic, Partitions: indexes(n)}}}
+			asked := []kmsg.OffsetFetchRequestTopic{{Topic: topic, Partitions: indexes(n)}}
+			return &kmsg.OffsetFetchRequest{Version: 7, Group: "member-" + topic, Topics: asked}
 		},
 		func(all, next *kmsg.OffsetFetchRequest) { all.Topics = append(all.Topics, next.Topics...) })
 	rows := slices.Concat(commits[2:], fetches[2:], classicRows())

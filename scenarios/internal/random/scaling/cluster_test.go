@@ -222,5 +222,11 @@ func (c *cluster) measure(r row) cost {
 	if r.event != "" && c.events[r.event] == seen {
 		c.t.Errorf("%s: no %s event", r.name, r.event)
 	}
-	return cost{after.diskCalls - before.diskCalls, after.diskBytes - before.diskBytes, after.allocations - before.allocations, after.allocatedBytes - before.allocatedBytes, steps}
+	return cost{
+		after.diskCalls - before.diskCalls,
+		after.diskBytes - before.diskBytes,
+		after.allocations - before.allocations,
+		after.allocatedBytes - before.allocatedBytes,
+		steps,
+	}
 }

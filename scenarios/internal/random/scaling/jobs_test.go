@@ -32,13 +32,16 @@ func jobRows() []row {
 		}},
 		{name: "producer expiry check", settings: every("producer.id.expiration.check.interval.ms")},
 		{name: "offset expiry check", grows: with(groups), settings: every("offsets.retention.check.interval.ms")},
-		{name: "offset expiry", grows: with(groups, offsets), settings: every("offsets.retention.check.interval.ms"), event: "group-offsets-expired", prepare: func(c *cluster) {
-			for i := range readers {
-				req := commit(fmt.Sprint("expiring-", i), "read", c.size[offsets])
-				req.Version, req.RetentionTimeMillis = 2, 0
-				c.must(req)
-			}
-		}},
+		{
+			name: "offset expiry", grows: with(groups, offsets), settings: every("offsets.retention.check.interval.ms"), event: "group-offsets-expired",
+			prepare: func(c *cluster) {
+				for i := range readers {
+					req := commit(fmt.Sprint("expiring-", i), "read", c.size[offsets])
+					req.Version, req.RetentionTimeMillis = 2, 0
+					c.must(req)
+				}
+			},
+		},
 		{
 			name: "scrubbing", grows: with(partitions, segments, groups, offsets, producers), event: "log-scrubbed",
 			settings: map[string]string{"log.scrub.max.bytes.per.second": "1000000000", "log.scrub.interval.ms": "1000"},

@@ -27,9 +27,12 @@ func lookupRows() []row {
 		{name: "DescribeTopicPartitions, one page", request: always(&kmsg.DescribeTopicPartitionsRequest{
 			Topics: []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: "wide"}}, ResponsePartitionLimit: 10,
 		})},
-		{name: "OffsetForLeaderEpoch", request: always(&kmsg.OffsetForLeaderEpochRequest{Version: 4, ReplicaID: -1, Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{
-			Topic: "long", Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{CurrentLeaderEpoch: -1}},
-		}}})},
+		{
+			name: "OffsetForLeaderEpoch",
+			request: always(&kmsg.OffsetForLeaderEpochRequest{Version: 4, ReplicaID: -1, Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{
+				Topic: "long", Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{CurrentLeaderEpoch: -1}},
+			}}}),
+		},
 		{name: "DescribeLogDirs of one partition", request: always(&kmsg.DescribeLogDirsRequest{
 			Version: 4, Topics: []kmsg.DescribeLogDirsRequestTopic{{Topic: "long", Partitions: indexes(1)}},
 		})},
@@ -119,11 +122,18 @@ func clusterRows() []row {
 			Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1),
 		}}})},
 		{name: "AddRaftVoter to a static quorum", code: kerr.UnsupportedVersion.Code, request: always(&kmsg.AddRaftVoterRequest{
-			TimeoutMillis: 1000, VoterID: 3, VoterDirectoryID: [16]byte{3}, Listeners: []kmsg.AddRaftVoterRequestListener{{Name: "CONTROLLER", Host: "b3", Port: 9093}},
+			TimeoutMillis: 1000, VoterID: 3, VoterDirectoryID: [16]byte{3},
+			Listeners: []kmsg.AddRaftVoterRequestListener{{Name: "CONTROLLER", Host: "b3", Port: 9093}},
 		})},
-		{name: "RemoveRaftVoter from a static quorum", code: kerr.UnsupportedVersion.Code, request: always(&kmsg.RemoveRaftVoterRequest{VoterID: 3, VoterDirectoryID: [16]byte{3}})},
+		{
+			name: "RemoveRaftVoter from a static quorum", code: kerr.UnsupportedVersion.Code,
+			request: always(&kmsg.RemoveRaftVoterRequest{VoterID: 3, VoterDirectoryID: [16]byte{3}}),
+		},
 		{name: "UnregisterBroker, unknown", code: kerr.BrokerIDNotRegistered.Code, request: always(&kmsg.UnregisterBrokerRequest{BrokerID: 3})},
-		{name: "UnregisterController, at the default metadata.version", code: kerr.UnsupportedVersion.Code, request: always(&kmsg.UnregisterControllerRequest{ControllerID: 3})},
+		{
+			name: "UnregisterController, at the default metadata.version", code: kerr.UnsupportedVersion.Code,
+			request: always(&kmsg.UnregisterControllerRequest{ControllerID: 3}),
+		},
 		{name: "UpdateFeatures", request: func(c *cluster) kmsg.Request {
 			level := int16(1 + c.round%2)
 			return &kmsg.UpdateFeaturesRequest{Version: 1, TimeoutMillis: 30_000, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{{
@@ -131,10 +141,13 @@ func clusterRows() []row {
 			}}}
 		}},
 		{name: "ListConfigResources", request: always(&kmsg.ListConfigResourcesRequest{Version: 1})},
-		{name: "DescribeConfigs", request: always(&kmsg.DescribeConfigsRequest{Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: topic, ResourceName: "wide"}}})},
+		{name: "DescribeConfigs", request: always(&kmsg.DescribeConfigsRequest{
+			Version: 4, Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: topic, ResourceName: "wide"}},
+		})},
 		{name: "AlterConfigs", request: func(c *cluster) kmsg.Request {
 			return &kmsg.AlterConfigsRequest{Version: 2, Resources: []kmsg.AlterConfigsRequestResource{{
-				ResourceType: topic, ResourceName: "small", Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: "retention.bytes", Value: new(fmt.Sprint(1<<30 + c.round))}},
+				ResourceType: topic, ResourceName: "small",
+				Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: "retention.bytes", Value: new(fmt.Sprint(1<<30 + c.round))}},
 			}}}
 		}},
 		{name: "IncrementalAlterConfigs of a wide topic", grows: with(partitions), request: func(c *cluster) kmsg.Request {
@@ -153,10 +166,14 @@ func securityRows() []row {
 			Version: 3, ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
 			Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
 		})},
-		{name: "DeleteAcls", prepare: func(c *cluster) { c.must(createACL("small")) }, request: always(&kmsg.DeleteACLsRequest{Version: 3, Filters: []kmsg.DeleteACLsRequestFilter{{
-			ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
-			Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
-		}}})},
+		{
+			name:    "DeleteAcls",
+			prepare: func(c *cluster) { c.must(createACL("small")) },
+			request: always(&kmsg.DeleteACLsRequest{Version: 3, Filters: []kmsg.DeleteACLsRequestFilter{{
+				ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
+				Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
+			}}}),
+		},
 		{name: "AlterClientQuotas", request: func(c *cluster) kmsg.Request {
 			return &kmsg.AlterClientQuotasRequest{Entries: []kmsg.AlterClientQuotasRequestEntry{{
 				Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "user", Name: new(c.name("user"))}},
@@ -187,7 +204,11 @@ func topicRows() []row {
 				Topic: c.name("topic"), Count: 2, Assignment: []kmsg.CreatePartitionsRequestTopicAssignment{{Replicas: []int32{1, 2}}},
 			}}}
 		}},
-		{name: "DeleteTopics, unread", prepare: func(c *cluster) { c.create(c.name("topic"), 1) }, request: func(c *cluster) kmsg.Request { return deleteTopic(c.name("topic")) }},
+		{
+			name:    "DeleteTopics, unread",
+			prepare: func(c *cluster) { c.create(c.name("topic"), 1) },
+			request: func(c *cluster) kmsg.Request { return deleteTopic(c.name("topic")) },
+		},
 		{
 			name: "DeleteTopics, read by one group", event: "group-offsets-expired",
 			prepare: func(c *cluster) {
@@ -196,14 +217,26 @@ func topicRows() []row {
 			},
 			request: func(c *cluster) kmsg.Request { return deleteTopic(c.name("topic")) },
 		},
-		{name: "DeleteTopics, wide", grows: with(partitions), prepare: func(c *cluster) { c.create("again", c.size[partitions]) }, request: always(deleteTopic("again"))},
+		{
+			name: "DeleteTopics, wide", grows: with(partitions),
+			prepare: func(c *cluster) { c.create("again", c.size[partitions]) },
+			request: always(deleteTopic("again")),
+		},
 		{name: "CreateTopics, wide and deleted before", grows: with(partitions), prepare: func(c *cluster) { c.remove("again") }, request: createWide},
-		{name: "DeleteRecords of a wide topic", grows: with(partitions), prepare: func(c *cluster) { c.fill("wide", c.size[partitions], 1) }, request: func(c *cluster) kmsg.Request {
-			return deleteRecords("wide", c.size[partitions])
-		}},
+		{
+			name: "DeleteRecords of a wide topic", grows: with(partitions),
+			prepare: func(c *cluster) { c.fill("wide", c.size[partitions], 1) },
+			request: func(c *cluster) kmsg.Request {
+				return deleteRecords("wide", c.size[partitions])
+			},
+		},
 		// The cost grows with the partitions because the log start checkpoint has a line for each partition whose log
 		// start has moved.
-		{name: "DeleteRecords of a long log", grows: with(segments, partitions), prepare: func(c *cluster) { c.fill("long", 1, c.size[segments]) }, request: always(deleteRecords("long", 1))},
+		{
+			name: "DeleteRecords of a long log", grows: with(segments, partitions),
+			prepare: func(c *cluster) { c.fill("long", 1, c.size[segments]) },
+			request: always(deleteRecords("long", 1)),
+		},
 	}
 }
 
@@ -227,9 +260,13 @@ func replicaRows() []row {
 			},
 			request: func(c *cluster) kmsg.Request { return electPreferred("wide", c.size[partitions]) },
 		},
-		{name: "AlterPartitionReassignments of a wide topic", grows: with(partitions), event: "isr-expanded", prepare: setReplicas(1), request: func(c *cluster) kmsg.Request {
-			return reassign("wide", c.size[partitions], 1, 2)
-		}},
+		{
+			name: "AlterPartitionReassignments of a wide topic", grows: with(partitions), event: "isr-expanded",
+			prepare: setReplicas(1),
+			request: func(c *cluster) kmsg.Request {
+				return reassign("wide", c.size[partitions], 1, 2)
+			},
+		},
 		{
 			name: "AlterReplicaLogDirs of a wide topic", grows: with(partitions),
 			prepare: func(c *cluster) {

@@ -66,7 +66,13 @@ func costs(t *testing.T, s size, rows []row) map[string]cost {
 	defer c.world.Close()
 	for _, r := range rows {
 		a, b := c.measure(r), c.measure(r)
-		all[r.name] = cost{min(a.diskCalls, b.diskCalls), min(a.diskBytes, b.diskBytes), min(a.allocations, b.allocations), min(a.allocatedBytes, b.allocatedBytes), min(a.steps, b.steps)}
+		all[r.name] = cost{
+			min(a.diskCalls, b.diskCalls),
+			min(a.diskBytes, b.diskBytes),
+			min(a.allocations, b.allocations),
+			min(a.allocatedBytes, b.allocatedBytes),
+			min(a.steps, b.steps),
+		}
 	}
 	return all
 }

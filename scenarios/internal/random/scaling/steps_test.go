@@ -65,7 +65,8 @@ func countSteps(source []byte) (string, error) {
 			count(n.Body)
 		case *ast.CallExpr:
 			name := string(source[n.Fun.Pos()-file.FileStart : n.Fun.End()-file.FileStart])
-			if name, ok := strings.CutPrefix(name, "slices."); ok && slices.Contains([]string{"Contains", "Index", "Equal", "Max", "Min", "Sort", "Compact"}, name) {
+			scans := []string{"Contains", "Index", "Equal", "Max", "Min", "Sort", "Compact"}
+			if name, ok := strings.CutPrefix(name, "slices."); ok && slices.Contains(scans, name) {
 				list = append(list, insertion{n.Args[0].Pos(), "_steps.Scan("}, insertion{n.Args[0].End(), ")"})
 			}
 		}

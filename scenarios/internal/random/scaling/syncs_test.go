@@ -72,10 +72,13 @@ func syncCases() []syncCase {
 		{name: "DeleteRecords", action: request(deleteRecords("many", manyLogs)), prepare: func(c *cluster) {
 			c.produce("many", manyLogs, client.BatchSpec{ProducerID: 1})
 		}},
-		{name: "retention", event: "retention-applied", action: request(setConfig(kmsg.ConfigResourceTypeTopic, "many", "retention.ms", 1)), prepare: func(c *cluster) {
-			c.start(map[string]string{"log.initial.task.delay.ms": "0", "log.retention.check.interval.ms": periodMs})
-			c.produce("many", manyLogs, client.BatchSpec{ProducerID: 1})
-		}},
+		{
+			name: "retention", event: "retention-applied", action: request(setConfig(kmsg.ConfigResourceTypeTopic, "many", "retention.ms", 1)),
+			prepare: func(c *cluster) {
+				c.start(map[string]string{"log.initial.task.delay.ms": "0", "log.retention.check.interval.ms": periodMs})
+				c.produce("many", manyLogs, client.BatchSpec{ProducerID: 1})
+			},
+		},
 		{name: "removal of replicas", action: request(reassign("many", manyLogs, 1)), event: "log-deleted"},
 		{name: "deletion of a topic", action: request(deleteTopic("many")), event: "log-deleted"},
 		{name: "deletion of many topics", event: "log-deleted", prepare: func(c *cluster) {
