@@ -64,7 +64,8 @@ func (k *clicks) work(c *session) {
 
 func (k *clicks) failOver(c *session) {
 	create := mirror.Request{
-		Action: mirror.Create, Topics: []string{clicksTopic}, Source: sourceName, ReplicationFactor: 3, Configs: map[string]string{"internal.segment.bytes": "200"},
+		Action: mirror.Create, Topics: []string{clicksTopic}, Source: sourceName, ReplicationFactor: 3,
+		Configs: map[string]string{"internal.segment.bytes": "200"},
 	}
 	for c.topic(clicksTopic) == nil && c.sleep(100*time.Millisecond, 500*time.Millisecond) {
 		c.manage(c.anyServer(), create)

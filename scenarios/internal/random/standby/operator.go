@@ -124,7 +124,9 @@ func (o *operator) maintain(c *session) mirror.Response {
 	}
 	// No copy can complete if it takes longer than the source keeps tombstones. The status asks for this remedy then.
 	for _, p := range status.Problems {
-		if ms, _ := strconv.Atoi(setting(o.s.source.BlackBox.Image, p.Topic, "delete.retention.ms")); p.Work == "records" && !p.Notice && 0 < ms && ms < slowestCopyMs {
+		ms, _ := strconv.Atoi(setting(o.s.source.BlackBox.Image, p.Topic, "delete.retention.ms"))
+		tooShort := 0 < ms && ms < slowestCopyMs
+		if p.Work == "records" && !p.Notice && tooShort {
 			c.at(o.s.source).set(kmsg.ConfigResourceTypeTopic, p.Topic, "delete.retention.ms", draw(c.Rand, slowestCopyMs, 60_000))
 		}
 	}

@@ -105,9 +105,11 @@ func Configure(source, standby *harness.Run, rng *rand.Rand) *Scenario {
 		source.SASL.AddUsers(user)
 		standby.Set(prefix+"security.protocol", "SASL_PLAINTEXT")
 		standby.Set(prefix+"sasl.mechanism", "PLAIN")
-		standby.Set(prefix+"sasl.jaas.config", fmt.Sprintf("org.apache.kafka.common.security.plain.PlainLoginModule required username=%q password=%q;", user, password))
+		jaas := fmt.Sprintf("org.apache.kafka.common.security.plain.PlainLoginModule required username=%q password=%q;", user, password)
+		standby.Set(prefix+"sasl.jaas.config", jaas)
 	}
-	if tiered := pick(rng, standby, standby, source); rng.IntN(3) == 0 { // at most one of the clusters uses tiered storage, because the simulation has only one bucket
+	// At most one of the clusters uses tiered storage, because the simulation has only one bucket.
+	if tiered := pick(rng, standby, standby, source); rng.IntN(3) == 0 {
 		tiered.Tiers = &harness.Tiers{Rand: tiered.Rand("tiering")}
 		tiered.Set("remote.log.storage.system.enable", "true")
 		tiered.Set("remote.log.manager.task.interval.ms", draw(rng, 100, 1500))
