@@ -41,7 +41,12 @@ func (c *ConcurrentClients) Spawn(what string, n int, fn func(t *task.T, p *clie
 			began := t.Now()
 			err := fn(t, p, i)
 			took := t.Now().Sub(began)
-			if c.Failed || !c.Must(took < promptLimit, checker.TimelyResponses, "%s %d took %v (its timeout is %v), although no fault delays it", what, i, took, ResponseDeadline) || !c.NoError(err, what) {
+			if c.Failed {
+				break
+			}
+			prompt := c.Must(took < promptLimit, checker.TimelyResponses, "%s %d took %v (its timeout is %v), although no fault delays it",
+				what, i, took, ResponseDeadline)
+			if !prompt || !c.NoError(err, what) {
 				break
 			}
 		}

@@ -59,8 +59,10 @@ func (s *Script) ProposeISR(topic *client.Topic, isr []int32, epochs []int64) (c
 	return s.ProposeAlteredISR(topic, isr, epochs, nil)
 }
 
-// ProposeAlteredISR is like ProposeISR, but first passes the request to spoil(), which may modify it.
-func (s *Script) ProposeAlteredISR(topic *client.Topic, isr []int32, epochs []int64, spoil func(*kmsg.AlterPartitionRequest, *kmsg.AlterPartitionRequestTopicPartition)) (code int16) {
+// ProposeAlteredISR is like ProposeISR, but first passes the request to alter(), which may modify it.
+func (s *Script) ProposeAlteredISR(
+	topic *client.Topic, isr []int32, epochs []int64, alter func(*kmsg.AlterPartitionRequest, *kmsg.AlterPartitionRequestTopicPartition),
+) (code int16) {
 	c := s.Cluster.Controller()
 	p := s.Partition(topic)
 	if c == nil || p == nil || s.Failed {
@@ -72,8 +74,8 @@ func (s *Script) ProposeAlteredISR(topic *client.Topic, isr []int32, epochs []in
 	for i, id := range isr {
 		part.NewEpochISR = append(part.NewEpochISR, kmsg.AlterPartitionRequestTopicPartitionNewEpochISR{BrokerID: id, BrokerEpoch: epochs[i]})
 	}
-	if spoil != nil {
-		spoil(req, &part)
+	if alter != nil {
+		alter(req, &part)
 	}
 	req.Topics = []kmsg.AlterPartitionRequestTopic{{TopicID: topic.ID, Partitions: []kmsg.AlterPartitionRequestTopicPartition{part}}}
 	ok := s.Do("propose", time.Minute, func(t *task.T, e *client.Env) {

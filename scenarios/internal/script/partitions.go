@@ -46,7 +46,8 @@ func (s *Script) AwaitEqualLogs(topic *client.Topic, end int64) bool {
 		return s.LogEnds(topic)[p.Replicas[0]] == end
 	})
 	if p := s.Partition(topic); !ok && p != nil {
-		s.Failf(checker.Liveness, topic.Name, "want end offset %d on all replicas; end offsets %v; ISR %v, ELR %v, leader %d in epoch %d", end, s.LogEnds(topic), p.ISR, p.ELR, p.Leader, p.LeaderEpoch)
+		s.Failf(checker.Liveness, topic.Name, "want end offset %d on all replicas; end offsets %v; ISR %v, ELR %v, leader %d in epoch %d",
+			end, s.LogEnds(topic), p.ISR, p.ELR, p.Leader, p.LeaderEpoch)
 	}
 	return ok
 }
