@@ -70,14 +70,16 @@ func overtakenCoordinator(r *harness.Run) {
 		end := int64(0)
 		s.ClientAt(4, "read", func(t *task.T, p *client.Plain) {
 			got, code := readOffset(s, t, p)
-			s.Must(code == 0 && got == 5, checker.GroupStateMatchesLog, "OffsetFetch returns offset %d (%s), want the committed offset 5", got, client.CodeName(code))
+			s.Must(code == 0 && got == 5, checker.GroupStateMatchesLog, "OffsetFetch returns offset %d (%s), want the committed offset 5",
+				got, client.CodeName(code))
 			end = s.LogEnds(offsets)[4]
 		})
 		s.Must(!second, checker.StepsSucceed, "the second commit is answered before the next coordinator has loaded")
 		s.Until("the second commit is answered", 30*time.Second, func() bool { return second })
 		s.Wait(5 * time.Second)
 		ends := s.LogEnds(offsets)
-		s.Must(ends[4] == end, checker.GroupStateMatchesLog, "a coordinator loaded the log up to offset %d, but one from an earlier epoch then wrote up to %d", end, ends[4])
+		s.Must(ends[4] == end, checker.GroupStateMatchesLog, "a coordinator loaded the log up to offset %d, but one from an earlier epoch then wrote up to %d",
+			end, ends[4])
 		s.Node(4).Disk.HoldFor(simdisk.OpSync, 0, nil)
 	})
 }
@@ -308,7 +310,8 @@ func coordinatorDurability(r *harness.Run) {
 		}
 		s.Client("read the offset", func(t *task.T, p *client.Plain) {
 			got := committedOffset(s, t, p)
-			s.Must(got == 9 || got == 5 && code != 0, checker.GroupStateMatchesLog, "the second commit returned %s, but after a power loss the offset is %d", client.CodeName(code), got)
+			s.Must(got == 9 || got == 5 && code != 0, checker.GroupStateMatchesLog, "the second commit returned %s, but after a power loss the offset is %d",
+				client.CodeName(code), got)
 		})
 	})
 }
@@ -330,7 +333,8 @@ func countedPartitions(r *harness.Run) {
 		}
 		s.Client("read", func(t *task.T, p *client.Plain) {
 			got, code := readOffset(s, t, p)
-			s.Must(code == 0 && got == 5, checker.GroupStateMatchesLog, "the offset is %d (%s) after offsets.topic.num.partitions changed, want 5", got, client.CodeName(code))
+			s.Must(code == 0 && got == 5, checker.GroupStateMatchesLog, "the offset is %d (%s) after offsets.topic.num.partitions changed, want 5",
+				got, client.CodeName(code))
 		})
 	})
 }

@@ -89,8 +89,11 @@ func staleMember(r *harness.Run) {
 			if !ok || !s.Must(second > first, checker.GenerationsIncrease, "generation %d is not above the previous generation %d", second, first) {
 				return
 			}
-			s.Must(s.CommitOffset(t, p, member, first, 6) == kerr.IllegalGeneration.Code, checker.OffsetsLinearizable, "a commit of generation %d did not get ILLEGAL_GENERATION in generation %d", first, second)
-			s.Must(s.CommitOffset(t, p, "nobody", second, 7) == kerr.UnknownMemberID.Code, checker.OffsetsLinearizable, "a commit of an unknown member did not get UNKNOWN_MEMBER_ID")
+			staleCode := s.CommitOffset(t, p, member, first, 6)
+			s.Must(staleCode == kerr.IllegalGeneration.Code, checker.OffsetsLinearizable,
+				"a commit of generation %d did not get ILLEGAL_GENERATION in generation %d", first, second)
+			unknownCode := s.CommitOffset(t, p, "nobody", second, 7)
+			s.Must(unknownCode == kerr.UnknownMemberID.Code, checker.OffsetsLinearizable, "a commit of an unknown member did not get UNKNOWN_MEMBER_ID")
 			s.Must(s.CommitOffset(t, p, "", -1, 8) != 0, checker.OffsetsLinearizable, "a group with members accepted a commit without a member id")
 			s.ExpectCode(sendHeartbeat(s, t, p, member, nil, first), kerr.IllegalGeneration, "heartbeat of an older generation")
 			sync := &kmsg.SyncGroupRequest{Version: 2, Group: "g", MemberID: member, Generation: first}
@@ -100,7 +103,8 @@ func staleMember(r *harness.Run) {
 			s.Must(committedOffset(s, t, p) == 5, checker.OffsetsLinearizable, "refused commits changed the offset to %d", committedOffset(s, t, p))
 			leaveGroup(s, t, p, member)
 			if _, next, ok := joinGroup(s, t, p, "", 10*time.Second); ok {
-				s.Must(next == second+2, checker.GenerationsIncrease, "the generation is %d, want two above generation %d: the empty group uses one", next, second)
+				s.Must(next == second+2, checker.GenerationsIncrease, "the generation is %d, want two above generation %d: the empty group uses one",
+					next, second)
 			}
 		})
 	})
@@ -133,7 +137,8 @@ func livingMember(r *harness.Run) {
 				} else {
 					code = s.CommitOffset(t, p, member, generation, int64(i))
 				}
-				ok = s.Must(code == 0, checker.Liveness, "heartbeat or commit %d, sent 600 ms after the last with a session timeout of 1 s, returned %s", i, client.CodeName(code))
+				ok = s.Must(code == 0, checker.Liveness, "heartbeat or commit %d, sent 600 ms after the last with a session timeout of 1 s, returned %s",
+					i, client.CodeName(code))
 			}
 		})
 		if s.Failed || !s.CrashAndRestart(false) {
@@ -210,7 +215,8 @@ func staticMember(r *harness.Run) {
 			p.RequestTimeout = 20 * time.Second
 			_, next, ok := joinGroup(s, t, p, "", 6*time.Second)
 			if ok && s.Must(next > generation, checker.GenerationsIncrease, "generation %d is not above the previous generation %d", next, generation) {
-				s.ExpectCode(sendHeartbeat(s, t, p, old, &instance, generation), kerr.IllegalGeneration, "heartbeat of a static member that missed a rebalance, in its old generation")
+				code := sendHeartbeat(s, t, p, old, &instance, generation)
+				s.ExpectCode(code, kerr.IllegalGeneration, "heartbeat of a static member that missed a rebalance, in its old generation")
 				s.ExpectCode(sendHeartbeat(s, t, p, old, &instance, next), nil, "heartbeat of a static member that missed a rebalance, in the new generation")
 			}
 		})

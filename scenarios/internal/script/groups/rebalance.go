@@ -32,7 +32,8 @@ func rejoiningLeader(r *harness.Run) {
 				if ok {
 					_, generation, ok = joinGroup(s, t, p, id, 10*time.Second)
 				}
-				if !ok || !s.Must(generation > before, checker.GenerationsIncrease, "the leader rejoins, but generation %d is not above %d", generation, before) {
+				if !ok ||
+					!s.Must(generation > before, checker.GenerationsIncrease, "the leader rejoins, but generation %d is not above %d", generation, before) {
 					return
 				}
 			}
@@ -145,7 +146,8 @@ func rebalances(r *harness.Run) {
 			if !s.Must(joined, checker.Liveness, "a rebalance with a timeout of %v has not ended after 4 s", session) {
 				return
 			}
-			s.Must(otherGeneration > generation, checker.GenerationsIncrease, "generation %d is not above the previous generation %d", otherGeneration, generation)
+			s.Must(otherGeneration > generation, checker.GenerationsIncrease, "generation %d is not above the previous generation %d",
+				otherGeneration, generation)
 			var back string
 			var again bool
 			t.Go("the first member", func(t *task.T) {
@@ -220,7 +222,8 @@ func unassignedMember(r *harness.Run) {
 				}
 				t.Sleep(t.Now().Add(time.Second))
 			}
-			s.Must(code == kerr.UnknownMemberID.Code, checker.Liveness, "a member that sends no SyncGroup is not removed 8 s after a rebalance with a timeout of %v: %s", rebalance, client.CodeName(code))
+			s.Must(code == kerr.UnknownMemberID.Code, checker.Liveness,
+				"a member that sends no SyncGroup is not removed 8 s after a rebalance with a timeout of %v: %s", rebalance, client.CodeName(code))
 			groupState(s, t, p, "Empty", "without its only member")
 		})
 	})
@@ -232,14 +235,14 @@ func abandonedSync(r *harness.Run) {
 	script.Single(r, func(s *script.Script) {
 		s.Topic("t", 1)
 		s.Client("create the coordinator", func(t *task.T, p *client.Plain) { s.FindCoordinator(t, p) })
-		const patience = 30 * time.Second
+		const timeout = 30 * time.Second
 		members, answered := 0, false
 		s.Client("join with two members", func(t *task.T, p *client.Plain) {
 			for range 2 {
 				t.Go("member", func(t *task.T) {
 					q := client.Open(t, p.Env)
 					defer q.Close()
-					j := joinAlone(s, t, q, patience, patience)
+					j := joinAlone(s, t, q, timeout, timeout)
 					members++
 					if j == nil {
 						return
@@ -304,10 +307,14 @@ func completeRebalance(s *script.Script, t *task.T, p *client.Plain, protocol st
 		for i := 0; i < 50 && m.response == nil && !s.Failed; i++ {
 			t.Sleep(t.Now().Add(100 * time.Millisecond))
 		}
-		if !s.Must(m.response != nil, checker.Liveness, "the member that subscribes to %s has not joined a generation", m.reads) || !s.ExpectCode(m.response.ErrorCode, nil, "JoinGroup of the member that subscribes to "+m.reads) {
+		if !s.Must(m.response != nil, checker.Liveness, "the member that subscribes to %s has not joined a generation", m.reads) {
 			return false
 		}
-		s.Must(m.id == "" || m.id == m.response.MemberID, checker.OneOwnerPerPartition, "member %s rejoins, and gets the different member id %s", m.id, m.response.MemberID)
+		if !s.ExpectCode(m.response.ErrorCode, nil, "JoinGroup of the member that subscribes to "+m.reads) {
+			return false
+		}
+		s.Must(m.id == "" || m.id == m.response.MemberID, checker.OneOwnerPerPartition, "member %s rejoins, and gets the different member id %s",
+			m.id, m.response.MemberID)
 		m.id = m.response.MemberID
 		says[m.id] = m.metadata(protocol)
 	}
@@ -354,7 +361,8 @@ func changedSubscription(r *harness.Run) {
 			subscribe(s, t, p, second)
 			subscribe(s, t, p, third)
 			for range 6 { // the first member is slow to rejoin
-				if !s.ExpectCode(sendHeartbeat(s, t, p, first.id, nil, generation), kerr.RebalanceInProgress, "heartbeat after another member changed its subscription") {
+				code := sendHeartbeat(s, t, p, first.id, nil, generation)
+				if !s.ExpectCode(code, kerr.RebalanceInProgress, "heartbeat after another member changed its subscription") {
 					return
 				}
 				t.Sleep(t.Now().Add(500 * time.Millisecond))
