@@ -66,10 +66,12 @@ func manySettings(r *harness.Run) {
 			more := "2:" + strings.Repeat("2", 20000)
 			s.ExpectCode(changeConfigs(s, t, p, topic, "t", kmsg.IncrementalAlterConfigOpAppend, more, name), kerr.InvalidConfig, "append")
 			// Version 3 is the last with 16-bit string lengths.
-			resp, err := p.Call(t, &kmsg.DescribeConfigsRequest{Version: 3, Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: topic, ResourceName: "t", ConfigNames: []string{name}}}})
+			resources := []kmsg.DescribeConfigsRequestResource{{ResourceType: topic, ResourceName: "t", ConfigNames: []string{name}}}
+			resp, err := p.Call(t, &kmsg.DescribeConfigsRequest{Version: 3, Resources: resources})
 			if s.NoError(err, "describe") {
 				got := resp.(*kmsg.DescribeConfigsResponse).Resources[0].Configs
-				s.Must(len(got) == 1 && got[0].Value != nil && *got[0].Value == long, checker.KafkaErrorCodes, "DescribeConfigs does not return the list that was set")
+				unchanged := len(got) == 1 && got[0].Value != nil && *got[0].Value == long
+				s.Must(unchanged, checker.KafkaErrorCodes, "DescribeConfigs does not return the list that was set")
 			}
 		})
 		s.Client("delete settings that do not exist", func(t *task.T, p *client.Plain) {
@@ -84,7 +86,10 @@ func manySettings(r *harness.Run) {
 }
 
 // changeConfigs applies one operation to each of the named settings of a resource.
-func changeConfigs(s *script.Script, t *task.T, p *client.Plain, kind kmsg.ConfigResourceType, resource string, op kmsg.IncrementalAlterConfigOp, value string, names ...string) int16 {
+func changeConfigs(
+	s *script.Script, t *task.T, p *client.Plain,
+	kind kmsg.ConfigResourceType, resource string, op kmsg.IncrementalAlterConfigOp, value string, names ...string,
+) int16 {
 	req := wire.SetConfigs(1, kind, resource)
 	for _, name := range names {
 		c := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: op}
@@ -109,7 +114,8 @@ func changedSettings(r *harness.Run) {
 				s.ExpectCode(changeConfigs(s, t, p, kind, resource, op, "60", name), nil, "alter")
 				a, err := p.Produce(t, limited, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 100, 0))
 				if s.NoError(err, "produce") {
-					s.Must(a.Code == want, checker.MetadataMatchesLog, "after %v of %s=60 for %q a larger batch got %s", op, name, resource, client.CodeName(a.Code))
+					s.Must(a.Code == want, checker.MetadataMatchesLog, "after %v of %s=60 for %q a larger batch got %s",
+						op, name, resource, client.CodeName(a.Code))
 				}
 			}
 			tooLarge, set, unset := kerr.MessageTooLarge.Code, kmsg.IncrementalAlterConfigOpSet, kmsg.IncrementalAlterConfigOpDelete
@@ -129,8 +135,10 @@ func changedSettings(r *harness.Run) {
 		s.Must(rolled > 2, checker.MetadataMatchesLog, "the log has %d segments after segment.bytes became 2000, want more than 2", rolled)
 		s.Broker.Disk.SetPower(simdisk.Power{None: 1})
 		if s.CrashAndRestart(true) {
-			s.Must(s.EndOffset(topic) == 46, checker.AckedRecordsStay, "46 records were acknowledged, the last 40 under flush.messages=1; the log ends at %d", s.EndOffset(topic))
-			s.Must(s.EndOffset(plain) == 8, checker.MetadataMatchesLog, "8 records were acknowledged, the last 2 under the broker's log.flush.interval.messages=1; the log ends at %d", s.EndOffset(plain))
+			s.Must(s.EndOffset(topic) == 46, checker.AckedRecordsStay, "46 records were acknowledged, the last 40 under flush.messages=1; the log ends at %d",
+				s.EndOffset(topic))
+			s.Must(s.EndOffset(plain) == 8, checker.MetadataMatchesLog,
+				"8 records were acknowledged, the last 2 under the broker's log.flush.interval.messages=1; the log ends at %d", s.EndOffset(plain))
 		}
 	})
 }
@@ -138,7 +146,8 @@ func changedSettings(r *harness.Run) {
 // setting returns a topic's override of a setting, or "".
 func setting(s *script.Script, topic, name string) (value string) {
 	s.Client("settings of "+topic, func(t *task.T, p *client.Plain) {
-		resp, err := p.Call(t, &kmsg.DescribeConfigsRequest{Version: 1, Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{name}}}})
+		resources := []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{name}}}
+		resp, err := p.Call(t, &kmsg.DescribeConfigsRequest{Version: 1, Resources: resources})
 		if !s.NoError(err, "describe") {
 			return
 		}
@@ -161,7 +170,8 @@ func topicSettings(r *harness.Run) {
 		}
 		for i := range 2 {
 			got := setting(s, "t", "retention.ms")
-			if !s.Must(got == "1234567", checker.MetadataMatchesLog, "retention.ms is %q after %d restarts, want 1234567", got, i) || !s.CrashAndRestart(false) {
+			kept := s.Must(got == "1234567", checker.MetadataMatchesLog, "retention.ms is %q after %d restarts, want 1234567", got, i)
+			if !kept || !s.CrashAndRestart(false) {
 				return
 			}
 		}

@@ -20,13 +20,15 @@ func idleConnection(r *harness.Run) {
 		topic := s.Topic("t", 1)
 		s.Client("produce with acks=0", func(t *task.T, p *client.Plain) {
 			for range 8 {
-				if err := p.Conn.Send(t, client.ProduceRequest(topic, 0, 9, 0, script.Batch(t.UnixMilli(), script.NoProducer, 1, 50, 0)), t.Now().Add(time.Second)); err != nil {
+				batch := script.Batch(t.UnixMilli(), script.NoProducer, 1, 50, 0)
+				if err := p.Conn.Send(t, client.ProduceRequest(topic, 0, 9, 0, batch), t.Now().Add(time.Second)); err != nil {
 					break // the request below reports the failure
 				}
 				t.Sleep(t.Now().Add(600 * time.Millisecond))
 			}
 			_, err := p.Call(t, kmsg.NewPtrApiVersionsRequest())
-			s.Must(err == nil, checker.Liveness, "a connection that sends a request without a response every 600 ms is closed, with an idle timeout of 1 s: %v", err)
+			s.Must(err == nil, checker.Liveness, "a connection that sends a request without a response every 600 ms is closed, with an idle timeout of 1 s: %v",
+				err)
 		})
 		s.Client("send requests, then stay idle", func(t *task.T, p *client.Plain) {
 			ask := func() error {
@@ -57,7 +59,8 @@ func sharedMemory(r *harness.Run) {
 		quiet := s.Topic("quiet", 1)
 		produce := func(t *task.T, p *client.Plain, i int) bool {
 			a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 4, 10_000, 4*i))
-			return s.Must(err == nil, checker.Liveness, "a request still waits for memory that other requests have released: %v", err) && s.ExpectCode(a.Code, nil, "produce")
+			served := s.Must(err == nil, checker.Liveness, "a request still waits for memory that other requests have released: %v", err)
+			return served && s.ExpectCode(a.Code, nil, "produce")
 		}
 		s.Client("produce concurrently", func(t *task.T, p *client.Plain) {
 			left := 4
@@ -92,7 +95,11 @@ func sharedMemory(r *harness.Run) {
 				})
 			}
 			for i := 0; !answered; i++ {
-				if began := t.Now(); !produce(t, p, i) || !s.Must(t.Now().Sub(began) < 5*time.Second, checker.Liveness, "a delayed fetch blocks a producer for %v", t.Now().Sub(began)) {
+				began := t.Now()
+				if !produce(t, p, i) {
+					return
+				}
+				if !s.Must(t.Now().Sub(began) < 5*time.Second, checker.Liveness, "a delayed fetch blocks a producer for %v", t.Now().Sub(began)) {
 					return
 				}
 				t.Sleep(t.Now().Add(200 * time.Millisecond))
@@ -127,7 +134,8 @@ func brokenFrames(r *harness.Run) {
 		s.Client("abandon large requests, then send a complete one", func(t *task.T, p *client.Plain) {
 			for range 30 {
 				q := client.Open(t, p.Env)
-				_ = q.Conn.Raw(t, client.HalfFrame(rng, 200<<10), t.Now().Add(time.Second)) // ignore the error: the broker may close the connection during this write
+				// Ignore the error: the broker may close the connection during this write.
+				_ = q.Conn.Raw(t, client.HalfFrame(rng, 200<<10), t.Now().Add(time.Second))
 				t.Sleep(t.Now().Add(time.Duration(rng.IntN(20)) * time.Millisecond))
 				q.Close()
 			}
@@ -168,7 +176,8 @@ func fullListener(r *harness.Run) {
 			}
 			t.Sleep(t.Now().Add(20 * time.Second))
 			stuck := node.Stuck()
-			s.Must(len(stuck) == 1 && stuck[0].Kind == "listener-full" && strings.Contains(stuck[0].Cause, `client ID "leaky"`), checker.NotLate, "at 90%% of the limit the node reports %v", stuck)
+			reported := len(stuck) == 1 && stuck[0].Kind == "listener-full" && strings.Contains(stuck[0].Cause, `client ID "leaky"`)
+			s.Must(reported, checker.NotLate, "at 90%% of the limit the node reports %v", stuck)
 			s.Must(served("a") && served("b") && !served("c"), checker.TimelyResponses, "the listener does not serve exactly 20 clients")
 			stats, _ := node.Stats()
 			l := stats.Listeners[0]

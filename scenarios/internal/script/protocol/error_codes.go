@@ -33,7 +33,8 @@ func errorCodes(r *harness.Run) {
 			m := wire.Metadata(12, "typo")
 			m.AllowAutoTopicCreation = true
 			if resp, err := p.Call(t, m); s.NoError(err, "Metadata") {
-				s.ExpectCode(resp.(*kmsg.MetadataResponse).Topics[0].ErrorCode, kerr.UnknownTopicOrPartition, "Metadata for a topic that may not be created automatically")
+				code := resp.(*kmsg.MetadataResponse).Topics[0].ErrorCode
+				s.ExpectCode(code, kerr.UnknownTopicOrPartition, "Metadata for a topic that may not be created automatically")
 			}
 		})
 		s.Client("a wrong CRC under acks=0", func(t *task.T, p *client.Plain) {
@@ -71,7 +72,8 @@ func produceCodes(s *script.Script, t *task.T, p *client.Plain, topic, compacted
 	client.Seal(b)
 	send(topic, 9, -1, b, kerr.InvalidRecord, "a wrong record count")
 	send(topic, 9, -1, append(fine(), fine()...), kerr.InvalidRecord, "two batches")
-	send(topic, 9, -1, client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1, Attributes: 0x20}, []client.Record{{Timestamp: now}}), kerr.InvalidRecord, "a control batch")
+	control := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1, Attributes: 0x20}, []client.Record{{Timestamp: now}})
+	send(topic, 9, -1, control, kerr.InvalidRecord, "a control batch")
 	spec := script.NoProducer
 	spec.Codec = client.Zstd
 	send(topic, 6, -1, script.Batch(now, spec, 2, 50, 0), kerr.UnsupportedCompressionType, "zstd below version 7")
@@ -80,7 +82,10 @@ func produceCodes(s *script.Script, t *task.T, p *client.Plain, topic, compacted
 		b[60]++
 		client.Seal(b)
 		a, err := p.Produce(t, topic, 0, 9, -1, b)
-		if !s.Must(err == nil, checker.TimelyResponses, "a compressed batch gets no memory, because refused batches still hold it: %v", err) || !s.ExpectCode(a.Code, kerr.InvalidRecord, "a wrong record count in a compressed batch") {
+		if !s.Must(err == nil, checker.TimelyResponses, "a compressed batch gets no memory, because refused batches still hold it: %v", err) {
+			return
+		}
+		if !s.ExpectCode(a.Code, kerr.InvalidRecord, "a wrong record count in a compressed batch") {
 			return
 		}
 	}
@@ -153,6 +158,7 @@ func groupCodes(s *script.Script, t *task.T, p *client.Plain) {
 	find.CoordinatorKey, find.CoordinatorType = "tx", 1
 	resp, err := p.Call(t, find)
 	if s.NoError(err, "FindCoordinator") {
-		s.Must(resp.(*kmsg.FindCoordinatorResponse).ErrorCode != 0, checker.KafkaErrorCodes, "a transaction coordinator is found, though one broker cannot hold three replicas of its log")
+		refused := resp.(*kmsg.FindCoordinatorResponse).ErrorCode != 0
+		s.Must(refused, checker.KafkaErrorCodes, "a transaction coordinator is found, though one broker cannot hold three replicas of its log")
 	}
 }

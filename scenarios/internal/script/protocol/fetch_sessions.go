@@ -90,7 +90,8 @@ func fetchSessions(r *harness.Run) {
 			got := f.fetch(t, 4, map[int32]int64{1: 4})
 			has(got, []int32{0}, nil, "a new log start offset in one partition")
 			if len(got.Topics) == 1 && len(got.Topics[0].Partitions) == 1 {
-				s.Must(got.Topics[0].Partitions[0].LogStartOffset == 1, checker.ValidLogStart, "the response has the log start offset %d, want 1", got.Topics[0].Partitions[0].LogStartOffset)
+				start := got.Topics[0].Partitions[0].LogStartOffset
+				s.Must(start == 1, checker.ValidLogStart, "the response has the log start offset %d, want 1", start)
 			}
 			has(f.fetch(t, 5, map[int32]int64{1: 0, 2: 0}, 2), []int32{1}, []int32{1}, "a partition that is both forgotten and requested")
 			has(f.fetch(t, 6, map[int32]int64{1: 4}, 1), nil, nil, "another forgotten")
@@ -162,7 +163,8 @@ func checkFairness(s *script.Script, topic *client.Topic) {
 		for i, most := range []int{size, size + size/2, 2 * size} {
 			f.maxBytes = int32(most)
 			got := bytesOf(f.fetch(t, int32(i+1), nil))
-			s.Must(got == most/size*size, checker.FetchesComplete, "a response has %d bytes of records, want the whole batches within max_bytes (%d)", got, most)
+			s.Must(got == most/size*size, checker.FetchesComplete, "a response has %d bytes of records, want the whole batches within max_bytes (%d)",
+				got, most)
 		}
 		f.maxBytes = 1
 		seen := make(map[int32]bool)

@@ -20,7 +20,8 @@ func sequences(r *harness.Run) {
 		var id int64
 		at := int64(0)
 		send := func(t *task.T, p *client.Plain, epoch int16, seq int32) client.Produced {
-			a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), client.BatchSpec{ProducerID: id, ProducerEpoch: epoch, BaseSequence: seq}, 2, 100, int(at)))
+			batch := script.Batch(t.UnixMilli(), client.BatchSpec{ProducerID: id, ProducerEpoch: epoch, BaseSequence: seq}, 2, 100, int(at))
+			a, err := p.Produce(t, topic, 0, 9, -1, batch)
 			s.NoError(err, "produce")
 			return a
 		}
@@ -42,8 +43,10 @@ func sequences(r *harness.Run) {
 			next(t, p, 0, 2, "the one after it")
 			t.Sleep(t.Now().Add(50 * time.Millisecond))
 			a := send(t, p, 0, math.MaxInt32-1)
-			s.Must(a.Code == 0 && a.Base == 2, checker.ProducerStateMatchesLog, "the retry of the largest sequence got %s at offset %d, want offset 2", client.CodeName(a.Code), a.Base)
-			s.Must(a.LogAppendTime == stamp, checker.ProducerStateMatchesLog, "a retry gets the log append time %d, but the original got %d", a.LogAppendTime, stamp)
+			s.Must(a.Code == 0 && a.Base == 2, checker.ProducerStateMatchesLog, "the retry of the largest sequence got %s at offset %d, want offset 2",
+				client.CodeName(a.Code), a.Base)
+			s.Must(a.LogAppendTime == stamp, checker.ProducerStateMatchesLog, "a retry gets the log append time %d, but the original got %d",
+				a.LogAppendTime, stamp)
 		})
 		s.Client("the next epoch", func(t *task.T, p *client.Plain) {
 			s.ExpectCode(send(t, p, 1, 4).Code, kerr.OutOfOrderSequenceNumber, "a new epoch that continues the old epoch's sequence")
@@ -55,7 +58,8 @@ func sequences(r *harness.Run) {
 		s.RestartBroker()
 		s.Client("after a restart", func(t *task.T, p *client.Plain) {
 			a := send(t, p, 1, 4)
-			s.Must(a.Code == 0 && a.Base == 12, checker.ProducerStateMatchesLog, "after a restart, the retry of the last sequence got %s at offset %d, want offset 12", client.CodeName(a.Code), a.Base)
+			s.Must(a.Code == 0 && a.Base == 12, checker.ProducerStateMatchesLog,
+				"after a restart, the retry of the last sequence got %s at offset %d, want offset 12", client.CodeName(a.Code), a.Base)
 			next(t, p, 1, 6, "the next batch")
 		})
 		if s.StopBroker() {
@@ -80,7 +84,8 @@ func idleProducers(r *harness.Run) {
 			}
 			send := func(id int64, seq int32, want *kerr.Error, what string) {
 				n++
-				shiftMs := map[int64]int64{idle: 600_000, busy: -600_000}[id] // give the idle producer future timestamps and the busy one old ones, which must not affect expiry
+				// Give the idle producer future timestamps and the busy one old ones, which must not affect expiry.
+				shiftMs := map[int64]int64{idle: 600_000, busy: -600_000}[id]
 				a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli()+shiftMs, client.BatchSpec{ProducerID: id, BaseSequence: seq}, 1, 100, n))
 				_ = s.NoError(err, "produce") && s.ExpectCode(a.Code, want, what)
 			}
@@ -131,7 +136,8 @@ func producerOutlivesData(r *harness.Run) {
 				return
 			}
 			send := func(epoch int16, seq int32) client.Produced {
-				a, err := p.Produce(t, topic, 0, 9, -1, script.Batch(t.UnixMilli(), client.BatchSpec{ProducerID: id, ProducerEpoch: epoch, BaseSequence: seq}, 2, 100, int(seq)))
+				batch := script.Batch(t.UnixMilli(), client.BatchSpec{ProducerID: id, ProducerEpoch: epoch, BaseSequence: seq}, 2, 100, int(seq))
+				a, err := p.Produce(t, topic, 0, 9, -1, batch)
 				s.NoError(err, "produce")
 				return a
 			}
@@ -140,11 +146,16 @@ func producerOutlivesData(r *harness.Run) {
 			}
 			s.ExpectCode(s.DeleteRecords(t, p, topic, -1), nil, "delete records")
 			a := send(epoch, 14)
-			s.Must(a.Code == 0 && a.Base == 14, checker.ProducerStateMatchesLog, "the retry of a deleted batch got %s at offset %d, want offset 14", client.CodeName(a.Code), a.Base)
-			s.Must(send(epoch, 18).Code == kerr.OutOfOrderSequenceNumber.Code, checker.ProducerStateMatchesLog, "a sequence gap does not get OUT_OF_ORDER_SEQUENCE_NUMBER after the previous batch was deleted")
+			s.Must(a.Code == 0 && a.Base == 14, checker.ProducerStateMatchesLog, "the retry of a deleted batch got %s at offset %d, want offset 14",
+				client.CodeName(a.Code), a.Base)
+			gap := send(epoch, 18)
+			s.Must(gap.Code == kerr.OutOfOrderSequenceNumber.Code, checker.ProducerStateMatchesLog,
+				"a sequence gap does not get OUT_OF_ORDER_SEQUENCE_NUMBER after the previous batch was deleted")
 			s.Must(send(epoch+1, 0).Code == 0, checker.EpochsMonotonic, "the first batch of a new producer epoch is refused")
 			s.ExpectCode(s.DeleteRecords(t, p, topic, -1), nil, "delete records")
-			s.Must(send(epoch, 16).Code == kerr.InvalidProducerEpoch.Code, checker.EpochsMonotonic, "an old epoch does not get INVALID_PRODUCER_EPOCH after the new epoch's batch was deleted")
+			oldEpoch := send(epoch, 16)
+			s.Must(oldEpoch.Code == kerr.InvalidProducerEpoch.Code, checker.EpochsMonotonic,
+				"an old epoch does not get INVALID_PRODUCER_EPOCH after the new epoch's batch was deleted")
 		})
 	})
 }
@@ -165,15 +176,20 @@ func timestamps(r *harness.Run) {
 			}
 			send(topic, -8*24*hour, nil)
 			a := send(topic, 2*hour, kerr.InvalidTimestamp)
-			s.Must(len(a.Records) == 2 && a.Records[0].RelativeOffset == 0, checker.KafkaErrorCodes, "INVALID_TIMESTAMP lists the records %v, want both records of the batch", a.Records)
+			listed := len(a.Records) == 2 && a.Records[0].RelativeOffset == 0
+			s.Must(listed, checker.KafkaErrorCodes, "INVALID_TIMESTAMP lists the records %v, want both records of the batch", a.Records)
 			send(topic, hour/2, nil)
 			send(bounded, -2*60_000, kerr.InvalidTimestamp)
 			before := t.UnixMilli()
 			a = send(stamped, -8*24*hour, nil)
-			s.Must(a.LogAppendTime >= before && a.LogAppendTime <= t.UnixMilli(), checker.AppendTimeStamped, "LogAppendTime is %d, want a time during the request, which ended at %d", a.LogAppendTime, t.UnixMilli())
+			duringRequest := a.LogAppendTime >= before && a.LogAppendTime <= t.UnixMilli()
+			s.Must(duringRequest, checker.AppendTimeStamped, "LogAppendTime is %d, want a time during the request, which ended at %d",
+				a.LogAppendTime, t.UnixMilli())
 			got, err := p.Fetch(t, stamped, 0, 11, 0, -1)
 			if s.NoError(err, "fetch") && s.Must(len(got.Batches) == 1, checker.AppendTimeStamped, "%d batches", len(got.Batches)) {
-				s.Must(got.Batches[0].LogAppendTime() && got.Batches[0].MaxTs == a.LogAppendTime, checker.AppendTimeStamped, "the stored batch lacks the response's LogAppendTime; its timestamp is %d", got.Batches[0].MaxTs)
+				hasAppendTime := got.Batches[0].LogAppendTime() && got.Batches[0].MaxTs == a.LogAppendTime
+				s.Must(hasAppendTime, checker.AppendTimeStamped, "the stored batch lacks the response's LogAppendTime; its timestamp is %d",
+					got.Batches[0].MaxTs)
 			}
 			send(stamped, 2*hour, nil) // LogAppendTime replaces the timestamp without validating it
 		})
@@ -200,7 +216,8 @@ func idempotence(r *harness.Run) {
 			}
 			for seq := int32(6); seq < 16; seq += 2 {
 				a := send(t, p, seq)
-				s.Must(a.Code == 0 && a.Base == int64(seq), checker.ProducerStateMatchesLog, "the retry of sequence %d got %s at offset %d, want its original offset", seq, client.CodeName(a.Code), a.Base)
+				s.Must(a.Code == 0 && a.Base == int64(seq), checker.ProducerStateMatchesLog,
+					"the retry of sequence %d got %s at offset %d, want its original offset", seq, client.CodeName(a.Code), a.Base)
 			}
 			s.ExpectCode(send(t, p, 18).Code, kerr.OutOfOrderSequenceNumber, "a gap")
 		})
@@ -217,10 +234,12 @@ func idempotence(r *harness.Run) {
 					next = 18
 				}
 				a := send(t, p, next-2)
-				s.Must(a.Code == 0 && a.Base == int64(next-2), checker.ProducerStateMatchesLog, "after a crash, the retry of sequence %d got %s at offset %d, want its original offset", next-2, client.CodeName(a.Code), a.Base)
+				s.Must(a.Code == 0 && a.Base == int64(next-2), checker.ProducerStateMatchesLog,
+					"after a crash, the retry of sequence %d got %s at offset %d, want its original offset", next-2, client.CodeName(a.Code), a.Base)
 				s.ExpectCode(send(t, p, next+2).Code, kerr.OutOfOrderSequenceNumber, "a gap after a crash")
 				a = send(t, p, next)
-				s.Must(a.Code == 0 && a.Base == int64(next), checker.ProducerStateMatchesLog, "after a crash, the next sequence %d got %s at offset %d", next, client.CodeName(a.Code), a.Base)
+				s.Must(a.Code == 0 && a.Base == int64(next), checker.ProducerStateMatchesLog, "after a crash, the next sequence %d got %s at offset %d",
+					next, client.CodeName(a.Code), a.Base)
 			})
 		}
 		s.Client("old epochs", func(t *task.T, p *client.Plain) {

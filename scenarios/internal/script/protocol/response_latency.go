@@ -79,7 +79,8 @@ func produceAndFetch(t *task.T, p *client.Plain, topic *client.Topic) error {
 			acknowledged = r.Topics[0].Partitions[0].BaseOffset + 1
 		case *kmsg.FetchResponse:
 			if hw := r.Topics[0].Partitions[0].HighWatermark; hw < acknowledged {
-				p.Rec.Failf(checker.TimelyResponses, topic.Name, "a fetch that follows the Produce of offset %d returns the older high watermark %d", acknowledged-1, hw)
+				p.Rec.Failf(checker.TimelyResponses, topic.Name, "a fetch that follows the Produce of offset %d returns the older high watermark %d",
+					acknowledged-1, hw)
 			}
 		}
 	}

@@ -28,7 +28,8 @@ func manyTransactionalIDs(r *harness.Run) {
 				for i := range n {
 					id := fmt.Sprint(prefix, i)
 					s.CallCoordinator(t, p, wire.FindCoordinator(3, 1, id))
-					s.CallCoordinator(t, p, &kmsg.InitProducerIDRequest{Version: 4, TransactionalID: &id, TransactionTimeoutMillis: 1000, ProducerID: -1, ProducerEpoch: -1})
+					req := &kmsg.InitProducerIDRequest{Version: 4, TransactionalID: &id, TransactionTimeoutMillis: 1000, ProducerID: -1, ProducerEpoch: -1}
+					s.CallCoordinator(t, p, req)
 				}
 			})
 		}
@@ -37,7 +38,8 @@ func manyTransactionalIDs(r *harness.Run) {
 			node := s.ServerOn(s.Broker).Incarnation().Node
 			stats, _ := node.Stats()
 			stuck := node.Stuck()
-			s.Must(stats.Producers.TransactionalIDs == ids, checker.NotLate, "%s, the node counts %d transactional IDs, want %d", when, stats.Producers.TransactionalIDs, ids)
+			s.Must(stats.Producers.TransactionalIDs == ids, checker.NotLate, "%s, the node counts %d transactional IDs, want %d",
+				when, stats.Producers.TransactionalIDs, ids)
 			s.Must(warned == (len(stuck) == 1 && stuck[0].Kind == "transactional-ids-high"), checker.NotLate, "%s, the node reports %v", when, stuck)
 		}
 		create("job-", 10)
