@@ -18,7 +18,11 @@ var Scenarios = []harness.Scenario{
 	{Name: "needed-by-its-removal", Doc: "KIP-853: a voter whose removal is only in its own log leads until that is committed", Run: neededByItsRemoval},
 	{Name: "voter-changes", Doc: "KIP-853, invariant I35: voters change one at a time, and after a commit in the leader's own epoch", Run: voterChanges},
 	{Name: "raised-version", Doc: "KIP-853, invariant I35: kraft.version is raised on a running cluster, whose voters can then change", Run: raisedVersion},
-	{Name: "refused-level", Doc: "KIP-853, KIP-966: the controller does not wait for leaders to read a feature update that the quorum refused", Run: refusedLevel},
+	{
+		Name: "refused-level",
+		Doc:  "KIP-853, KIP-966: the controller does not wait for leaders to read a feature update that the quorum refused",
+		Run:  refusedLevel,
+	},
 	{Name: "mixed-levels", Doc: "KIP-584, KIP-778: a cluster of several builds finalizes only feature levels that all support", Run: mixedLevels},
 	{Name: "minority-controller", Doc: "KAFKA-15489: a quorum leader that only one other voter of five reaches resigns", Run: minorityController},
 	{Name: "waiting-forward", Doc: "invariant I30: a request that waits for a controller connection goes to the current controller", Run: waitingForward},

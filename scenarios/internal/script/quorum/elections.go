@@ -37,7 +37,8 @@ func isolatedController(r *harness.Run) {
 		}
 		// The isolated leader cannot know whether a successor has deleted a topic.
 		code := s.TryCreateTopic(4, "earlier", 100)
-		s.Must(code != kerr.TopicAlreadyExists.Code || s.Cluster.Controller() != old, checker.MetadataMatchesLog, "an isolated controller says that a topic exists")
+		s.Must(code != kerr.TopicAlreadyExists.Code || s.Cluster.Controller() != old, checker.MetadataMatchesLog,
+			"an isolated controller says that a topic exists")
 		// It cannot commit anything.
 		code = s.TryCreateTopic(4, "alone", 1000)
 		known := func(name string) bool {
@@ -47,7 +48,8 @@ func isolatedController(r *harness.Run) {
 		s.Must(code != 0 || known("alone"), checker.MetadataMatchesLog, "a topic's creation was acknowledged, but is not committed")
 		// An error response must not reveal the uncommitted topic either.
 		code = s.TryCreateTopic(4, "alone", 300)
-		s.Must(code != kerr.TopicAlreadyExists.Code || known("alone"), checker.MetadataMatchesLog, "CreateTopics returns TOPIC_ALREADY_EXISTS for a topic that is not committed")
+		s.Must(code != kerr.TopicAlreadyExists.Code || known("alone"), checker.MetadataMatchesLog,
+			"CreateTopics returns TOPIC_ALREADY_EXISTS for a topic that is not committed")
 		s.Wait(5 * time.Second)
 		for until := s.World.Now().Add(20 * time.Second); code != 0 && s.World.Now() < until && !s.Failed; {
 			code = s.TryCreateTopic(4, "new", 2000)
@@ -68,10 +70,10 @@ func minorityController(r *harness.Run) {
 		if !s.Must(old != nil, checker.Liveness, "the quorum has no leader") {
 			return
 		}
-		friend := old.ID%5 + 1
+		reachable := old.ID%5 + 1
 		for id := int32(1); id <= 5; id++ {
-			if id != old.ID && id != friend {
-				s.Disconnect(id, old.ID, friend)
+			if id != old.ID && id != reachable {
+				s.Disconnect(id, old.ID, reachable)
 			}
 		}
 		s.Until("another node leads the quorum", 20*time.Second, func() bool { c := s.Cluster.Controller(); return c != nil && c != old })
@@ -82,7 +84,8 @@ func minorityController(r *harness.Run) {
 				code = 0 // an earlier attempt succeeded, but its response was lost
 			}
 		}
-		s.Must(code == 0, checker.Liveness, "CreateTopics fails on a connected broker 20 seconds after the quorum leader lost all but one of its four followers: %s", client.CodeName(code))
+		s.Must(code == 0, checker.Liveness,
+			"CreateTopics fails on a connected broker 20 seconds after the quorum leader lost all but one of its four followers: %s", client.CodeName(code))
 		s.Reconnect()
 	})
 }
@@ -106,7 +109,8 @@ func slowVoter(r *harness.Run) {
 			s.Wait(300 * time.Millisecond)
 			for _, at := range describeVoters(s, c) {
 				told = told || at.ReplicaID == slow.ID && behind(at)
-				s.Must(at.ReplicaID == slow.ID || !behind(at), checker.QuorumAvailable, "DescribeQuorum reports lag for voter %d, which is caught up: %+v", at.ReplicaID, at)
+				s.Must(at.ReplicaID == slow.ID || !behind(at), checker.QuorumAvailable, "DescribeQuorum reports lag for voter %d, which is caught up: %+v",
+					at.ReplicaID, at)
 			}
 		}
 		s.Must(told, checker.QuorumAvailable, "DescribeQuorum reports no lag for a voter that has been behind for seconds")
@@ -226,7 +230,8 @@ func awaitSnapshotInstall(s *script.Script, leader *harness.Server, voter int32,
 				}
 				got := resp.(*kmsg.FetchSnapshotResponse).Topics[0].Partitions[0]
 				if !s.Must(got.ErrorCode == 0, checker.QuorumAvailable, "a voter that keeps fetching a snapshot gets %s", client.CodeName(got.ErrorCode)) ||
-					!s.Must(len(got.Bytes) > 0 && bytes.HasPrefix(file[at:], got.Bytes), checker.MetadataMatchesLog, "%d bytes at position %d of a snapshot differ from the leader's file", len(got.Bytes), at) {
+					!s.Must(len(got.Bytes) > 0 && bytes.HasPrefix(file[at:], got.Bytes), checker.MetadataMatchesLog,
+						"%d bytes at position %d of a snapshot differ from the leader's file", len(got.Bytes), at) {
 					return
 				}
 				at += len(got.Bytes)

@@ -88,7 +88,8 @@ func expectRefused(s *script.Script, id int32, line string) bool {
 	}
 	_, err := inc.Ended()
 	n.Reap()
-	return s.Must(err != nil && strings.Contains(err.Error(), line) && !strings.Contains(err.Error(), "\n"), checker.KafkaErrorCodes, "the node exits with the wrong error: %v", err)
+	expected := err != nil && strings.Contains(err.Error(), line) && !strings.Contains(err.Error(), "\n")
+	return s.Must(expected, checker.KafkaErrorCodes, "the node exits with the wrong error: %v", err)
 }
 
 // raisedVersion converts a static quorum to a dynamic one under load, by raising kraft.version (KIP-853). The
@@ -244,13 +245,15 @@ func refusedLevel(r *harness.Run) {
 		s.Wait(5 * time.Second)
 		s.ClientAt(4, "raise", func(t *task.T, p *client.Plain) {
 			req := wire.UpdateFeature(1, 10*time.Second, meta.KRaftVersionFeature, 1, 1)
-			req.FeatureUpdates = append(req.FeatureUpdates, kmsg.UpdateFeaturesRequestFeatureUpdate{Feature: meta.MetadataVersionFeature, MaxVersionLevel: 24, UpgradeType: 2})
+			downgrade := kmsg.UpdateFeaturesRequestFeatureUpdate{Feature: meta.MetadataVersionFeature, MaxVersionLevel: 24, UpgradeType: 2}
+			req.FeatureUpdates = append(req.FeatureUpdates, downgrade)
 			resp, err := p.Call(t, req)
 			if !s.NoError(err, "raise") {
 				return
 			}
 			r := resp.(*kmsg.UpdateFeaturesResponse)
-			s.Must(r.ErrorMessage != nil && strings.Contains(*r.ErrorMessage, "the directory id of voter 3 is not known"), checker.KafkaErrorCodes, "raised: %+v", r)
+			explained := r.ErrorMessage != nil && strings.Contains(*r.ErrorMessage, "the directory id of voter 3 is not known")
+			s.Must(explained, checker.KafkaErrorCodes, "raised: %+v", r)
 		})
 		s.Wait(5 * time.Second)
 		code := s.ProposeISR(topic, []int32{4, 5}, s.BrokerEpochs(4, 5))
@@ -334,7 +337,8 @@ func expectNoDowngrade(s *script.Script) {
 		for kind := int8(1); kind <= 3; kind++ {
 			code, text, err := raiseOne(t, p, 0, kind, false)
 			if s.NoError(err, "lower") && s.ExpectCode(code, kerr.InvalidUpdateVersion, "lower") {
-				s.Must(strings.Contains(text, "Can't downgrade the version of this feature"), checker.KafkaErrorCodes, "lowering kraft.version returns the wrong message %q", text)
+				explained := strings.Contains(text, "Can't downgrade the version of this feature")
+				s.Must(explained, checker.KafkaErrorCodes, "lowering kraft.version returns the wrong message %q", text)
 			}
 		}
 	})

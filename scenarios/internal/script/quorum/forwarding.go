@@ -164,6 +164,7 @@ func awaitDeleted(s *script.Script, id int32, name string) {
 			return
 		}
 		code := resp.(*kmsg.MetadataResponse).Topics[0].ErrorCode
-		s.Must(code == kerr.UnknownTopicOrPartition.Code, checker.Linearizable, "%s was deleted and not created again, but Metadata returns %s", name, client.CodeName(code))
+		s.Must(code == kerr.UnknownTopicOrPartition.Code, checker.Linearizable, "%s was deleted and not created again, but Metadata returns %s",
+			name, client.CodeName(code))
 	})
 }

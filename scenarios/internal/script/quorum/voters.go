@@ -137,7 +137,8 @@ func anotherDirectory(r *harness.Run) {
 		replaceDisk(s, wiped)
 		for i := range 3 {
 			code := s.TryCreateTopic(4, fmt.Sprintf("t%d", i), 2000)
-			s.Must(code != 0, checker.MetadataOnMajority, "a topic is created with only voter %d of three: voter %d is down, and voter %d has a new disk", c.ID, away, wiped)
+			s.Must(code != 0, checker.MetadataOnMajority, "a topic is created with only voter %d of three: voter %d is down, and voter %d has a new disk",
+				c.ID, away, wiped)
 		}
 		s.Start(away)
 		s.CreateAnyTopic("one", "two", "three")
