@@ -38,7 +38,9 @@ func fencedReplica(r *harness.Run) {
 		s.Until("node 5 leaves the ISR", 20*time.Second, func() bool { return !slices.Contains(s.Partition(topic).ISR, 5) })
 		if ended, _ := inc.Ended(); !ended {
 			code := s.ProposeISR(topic, ids, s.BrokerEpochs(ids...))
-			s.Must(code == kerr.IneligibleReplica.Code || code == kerr.InvalidUpdateVersion.Code, checker.ValidISR, "an ISR with a broker that is shutting down returns %s, want INELIGIBLE_REPLICA or INVALID_UPDATE_VERSION", client.CodeName(code))
+			refused := code == kerr.IneligibleReplica.Code || code == kerr.InvalidUpdateVersion.Code
+			s.Must(refused, checker.ValidISR, "an ISR with a broker that is shutting down returns %s, want INELIGIBLE_REPLICA or INVALID_UPDATE_VERSION",
+				client.CodeName(code))
 		}
 		s.Until("it stops", harness.StopWithin, func() bool { ended, _ := inc.Ended(); return ended })
 		p = s.Partition(topic)
@@ -64,7 +66,8 @@ func staleReplica(r *harness.Run) {
 		s.Start(6)
 		s.Wait(2 * time.Second)
 		now := s.BrokerEpochs(ids...)
-		s.Must(now[2] > old[2] && now[0] == old[0], checker.EpochsMonotonic, "the broker epochs went from %v to %v, want a higher epoch only for the restarted broker", old, now)
+		raised := now[2] > old[2] && now[0] == old[0]
+		s.Must(raised, checker.EpochsMonotonic, "the broker epochs went from %v to %v, want a higher epoch only for the restarted broker", old, now)
 		s.ExpectCode(s.ProposeISR(topic, ids, old), kerr.IneligibleReplica, "an ISR with the epoch of an earlier incarnation")
 		s.Must(len(s.Partition(topic).ISR) == 2, checker.ValidISR, "the ISR is %v, want 2 members", s.Partition(topic).ISR)
 		// The leader must refuse a delayed fetch that carries node 6's broker epoch from before the restart.
@@ -75,7 +78,8 @@ func staleReplica(r *harness.Run) {
 			}
 		})
 		s.Wait(3 * time.Second)
-		s.Must(len(s.Partition(topic).ISR) == 2, checker.ElectableReplicasComplete, "a fetch with a stale broker epoch changed the ISR to %v", s.Partition(topic).ISR)
+		s.Must(len(s.Partition(topic).ISR) == 2, checker.ElectableReplicasComplete, "a fetch with a stale broker epoch changed the ISR to %v",
+			s.Partition(topic).ISR)
 		s.ExpectCode(s.ProposeISR(topic, ids, now), nil, "an ISR with the current broker epochs")
 		s.AwaitISR(topic, 3)
 		s.Reconnect()
@@ -97,11 +101,13 @@ func refusedProposals(r *harness.Run) {
 		p := s.Partition(topic)
 		s.Must(p.Leader == 5, checker.PreferredLeaderReturns, "the leader changed to node %d, although no election was requested", p.Leader)
 		leader, others := p.Leader, slices.DeleteFunc(slices.Clone(p.ISR), func(id int32) bool { return id == p.Leader })
-		refused := func(isr []int32, want *kerr.Error, what string, spoil func(*kmsg.AlterPartitionRequest, *kmsg.AlterPartitionRequestTopicPartition)) {
+		refused := func(isr []int32, want *kerr.Error, what string, alter func(*kmsg.AlterPartitionRequest, *kmsg.AlterPartitionRequestTopicPartition)) {
 			before := *s.Partition(topic)
-			s.ExpectCode(s.ProposeAlteredISR(topic, isr, s.BrokerEpochs(isr...), spoil), want, what)
+			s.ExpectCode(s.ProposeAlteredISR(topic, isr, s.BrokerEpochs(isr...), alter), want, what)
 			now := s.Partition(topic)
-			s.Must(now.Epoch == before.Epoch && slices.Equal(now.ISR, before.ISR), checker.EpochsMonotonic, "%s: the refused request changed partition epoch %d with the ISR %v to epoch %d with %v", what, before.Epoch, before.ISR, now.Epoch, now.ISR)
+			unchanged := now.Epoch == before.Epoch && slices.Equal(now.ISR, before.ISR)
+			s.Must(unchanged, checker.EpochsMonotonic, "%s: the refused request changed partition epoch %d with the ISR %v to epoch %d with %v",
+				what, before.Epoch, before.ISR, now.Epoch, now.ISR)
 		}
 		two := []int32{leader, others[0]}
 		type request = kmsg.AlterPartitionRequest
@@ -117,7 +123,8 @@ func refusedProposals(r *harness.Run) {
 		refused(others, kerr.InvalidRequest, "an ISR without the leader", nil)
 		refused([]int32{leader, 1}, kerr.InvalidRequest, "an ISR with a broker that is not a replica", nil)
 		refused([]int32{leader, others[0], others[0]}, kerr.InvalidRequest, "an ISR with a duplicate member", nil)
-		refused([]int32{leader}, kerr.InvalidRequest, "a recovered leader that returns to the recovering state", func(_ *request, x *part) { x.LeaderRecoveryState = 1 })
+		recovering := func(_ *request, x *part) { x.LeaderRecoveryState = 1 }
+		refused([]int32{leader}, kerr.InvalidRequest, "a recovered leader that returns to the recovering state", recovering)
 		refused(two, kerr.IneligibleReplica, "an ISR with an earlier incarnation", func(_ *request, x *part) { x.NewEpochISR[1].BrokerEpoch-- })
 	})
 }
@@ -132,8 +139,10 @@ func unknownDirectory(r *harness.Run) {
 		before := s.Partition(topic).Epoch
 		s.CallController("assign", func(ask func(kmsg.Request) kmsg.Response) {
 			req := &kmsg.AssignReplicasToDirsRequest{BrokerID: 6, BrokerEpoch: s.BrokerEpochs(6)[0], Directories: []kmsg.AssignReplicasToDirsRequestDirectory{{
-				ID:     [16]byte{0: 0x77, 6: 0x40, 8: 0x80, 15: 0x77},
-				Topics: []kmsg.AssignReplicasToDirsRequestDirectoryTopic{{TopicID: topic.ID, Partitions: []kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{{}}}},
+				ID: [16]byte{0: 0x77, 6: 0x40, 8: 0x80, 15: 0x77},
+				Topics: []kmsg.AssignReplicasToDirsRequestDirectoryTopic{{
+					TopicID: topic.ID, Partitions: []kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{{}},
+				}},
 			}}}
 			if resp, ok := ask(req).(*kmsg.AssignReplicasToDirsResponse); ok {
 				s.ExpectCode(resp.ErrorCode, nil, "assign")
@@ -173,7 +182,8 @@ func lateProposal(r *harness.Run) {
 		s.Disconnect(6, 4)
 		s.Wait(5 * time.Second)
 		p := s.Partition(topic)
-		s.Must(!slices.Contains(p.ISR, 6), checker.ElectableReplicasComplete, "the ISR is %v, but node 6 ends at offset %d, below the epoch's start at 16", p.ISR, s.LogEnds(topic)[6])
+		s.Must(!slices.Contains(p.ISR, 6), checker.ElectableReplicasComplete, "the ISR is %v, but node 6 ends at offset %d, below the epoch's start at 16",
+			p.ISR, s.LogEnds(topic)[6])
 		s.Reconnect()
 		s.AwaitISR(topic, 3)
 		s.AwaitEqualLogs(topic, 16)

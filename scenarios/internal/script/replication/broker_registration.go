@@ -256,7 +256,9 @@ func nextController(r *harness.Run) {
 					b := s.Monitor.Quorum.State.Broker(id)
 					s.Must(b != nil && !b.Fenced, checker.QuorumAvailable, "broker %d is running, but fenced: %+v", id, b)
 				}
-				s.Must(p.LeaderEpoch == epoch && len(p.ISR) == 3, checker.QuorumAvailable, "the controller failover changed the partition: leader epoch %d, want %d; ISR %v", p.LeaderEpoch, epoch, p.ISR)
+				unchanged := p.LeaderEpoch == epoch && len(p.ISR) == 3
+				s.Must(unchanged, checker.QuorumAvailable, "the controller failover changed the partition: leader epoch %d, want %d; ISR %v",
+					p.LeaderEpoch, epoch, p.ISR)
 			}
 			s.Start(old.ID)
 		}

@@ -96,7 +96,9 @@ func waitingDeletion(r *harness.Run) {
 		s.Must(hw == 11, checker.FetchCarriesOffsets, "the high watermark with an ISR of one is %d, want 11", hw)
 		a = startDeleteRecords(s, 5, topic, 9, 2*time.Second)
 		s.World.Run(func() bool { return a.Done || s.Aborted() }, 10*time.Second)
-		_ = s.Must(a.Done, checker.TimelyResponses, "no answer") && s.NoError(a.Err, "delete records") && s.ExpectCode(a.Code, kerr.RequestTimedOut, "a DeleteRecords that a live replica has not applied")
+		_ = s.Must(a.Done, checker.TimelyResponses, "no answer") &&
+			s.NoError(a.Err, "delete records") &&
+			s.ExpectCode(a.Code, kerr.RequestTimedOut, "a DeleteRecords that a live replica has not applied")
 		s.Reconnect()
 		s.Start(4)
 		s.AwaitEqualLogs(topic, 11)
@@ -112,7 +114,9 @@ func unrecordedDeletion(r *harness.Run) {
 		s.Disconnect(4, 1, 2, 3)
 		a := startDeleteRecords(s, 4, topic, 7, 100*time.Millisecond)
 		s.World.Run(func() bool { return a.Done || s.Aborted() }, 10*time.Second)
-		_ = s.Must(a.Done, checker.TimelyResponses, "no answer") && s.NoError(a.Err, "delete records") && s.ExpectCode(a.Code, kerr.RequestTimedOut, "a DeleteRecords without the controller")
+		_ = s.Must(a.Done, checker.TimelyResponses, "no answer") &&
+			s.NoError(a.Err, "delete records") &&
+			s.ExpectCode(a.Code, kerr.RequestTimedOut, "a DeleteRecords without the controller")
 		s.ClientAt(4, "fetch", func(t *task.T, p *client.Plain) {
 			if f, err := p.Fetch(t, topic, 0, 11, 8, -1); s.NoError(err, "fetch") {
 				s.Must(f.LogStart == 0, checker.ValidLogStart, "the log starts at %d after a deletion that was not recorded", f.LogStart)

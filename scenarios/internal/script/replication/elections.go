@@ -44,7 +44,8 @@ func unclean(r *harness.Run, allowed string) {
 		}
 		s.Wait(10 * time.Second)
 		p := s.Partition(topic)
-		s.Must(p.Leader == -1 && len(p.ISR) == 1, checker.ElectionsPermitted, "the leader is %d and the ISR %v, want no leader and one ISR member", p.Leader, p.ISR)
+		s.Must(p.Leader == -1 && len(p.ISR) == 1, checker.ElectionsPermitted,
+			"the leader is %d and the ISR %v, want no leader and one ISR member", p.Leader, p.ISR)
 		s.Start(4)
 		s.AwaitLeader(topic, 4)
 		s.AwaitEqualLogs(topic, 20)
@@ -143,7 +144,8 @@ func electedByHand(r *harness.Run) {
 		s.Start(5)
 		s.Wait(time.Second)
 		p := s.Partition(topic)
-		s.Must(p.Leader == -1 && !slices.Contains(p.ISR, 5), checker.ElectableReplicasComplete, "node %d leads with the ISR %v, although no unclean election was requested", p.Leader, p.ISR)
+		s.Must(p.Leader == -1 && !slices.Contains(p.ISR, 5), checker.ElectableReplicasComplete,
+			"node %d leads with the ISR %v, although no unclean election was requested", p.Leader, p.ISR)
 		elect(s, topic, 1, nil)
 		s.AwaitLeader(topic, 5)
 		s.Produce(5, topic, -1, 3, nil)

@@ -51,7 +51,8 @@ func stoppedUncleanly(r *harness.Run, allowed string) {
 			s.AwaitEqualLogs(topic, end)
 			return
 		}
-		s.Must(p.Leader == -1, checker.ElectableReplicasComplete, "node %d leads, want no leader: ISR %v, ELR %v, and node 5 ends at %d", p.Leader, p.ISR, p.ELR, s.LogEnds(topic)[5])
+		s.Must(p.Leader == -1, checker.ElectableReplicasComplete,
+			"node %d leads, want no leader: ISR %v, ELR %v, and node 5 ends at %d", p.Leader, p.ISR, p.ELR, s.LogEnds(topic)[5])
 		s.Reconnect()
 		s.Start(4)
 		s.AwaitLeader(topic, 4)
@@ -114,7 +115,8 @@ func unreadSetting(r *harness.Run) {
 		two := func() int16 { return s.ProposeISR(topic, []int32{4, 5}, s.BrokerEpochs(4, 5)) }
 		postponed := func(code int16, when string) {
 			p := s.Partition(topic)
-			s.Must(len(p.ISR) == 3, checker.ElectableReplicasComplete, "the ISR shrank to %v with the ELR %v %s, before the leader had read the new min.insync.replicas", p.ISR, p.ELR, when)
+			s.Must(len(p.ISR) == 3, checker.ElectableReplicasComplete,
+				"the ISR shrank to %v with the ELR %v %s, before the leader had read the new min.insync.replicas", p.ISR, p.ELR, when)
 			s.ExpectCode(code, kerr.OperationNotAttempted, "an ISR of two "+when)
 		}
 		made := func() {
@@ -168,7 +170,8 @@ func settingWithISR(r *harness.Run) {
 		reconnect(s, 4, 1, 2, 3)
 		s.Wait(5 * time.Second)
 		hw, _ := s.HighWatermark(4, topic, 0)
-		s.Must(hw == 10 && !a.Done, checker.ElectableReplicasComplete, "the high watermark is %d, or the write was acknowledged, but the eligible leader 6 has only 10 records", hw)
+		s.Must(hw == 10 && !a.Done, checker.ElectableReplicasComplete,
+			"the high watermark is %d, or the write was acknowledged, but the eligible leader 6 has only 10 records", hw)
 		s.Reconnect()
 		s.AwaitISR(topic, 3)
 		awaitProduce(s, a, nil, "all replicas were in sync")
@@ -229,7 +232,8 @@ func settledSettings(r *harness.Run) {
 		p := s.Partition(three)
 		s.Must(len(p.ELR) > 0, checker.StepsSucceed, "unexpected ISR %v or ELR %v", p.ISR, p.ELR)
 		s.Wait(2 * time.Second)
-		s.Must(s.Partition(two).Leader == -1, checker.ElectionsPermitted, "node %d leads, but lacks committed records of a topic that forbids unclean elections", s.Partition(two).Leader)
+		s.Must(s.Partition(two).Leader == -1, checker.ElectionsPermitted,
+			"node %d leads, but lacks committed records of a topic that forbids unclean elections", s.Partition(two).Leader)
 
 		s.AlterConfigs(kmsg.ConfigResourceTypeTopic, three.Name, [2]string{"min.insync.replicas", "2"})
 		p = s.Partition(three)
@@ -256,10 +260,12 @@ func keptOrNot(r *harness.Run) {
 		s.Must(len(p.ISR) == 0 && len(p.ELR) == 2, checker.StepsSucceed, "unexpected ISR %v or ELR %v", p.ISR, p.ELR)
 		levelOfELR(s, 0)
 		p = s.Partition(topic)
-		s.Must(len(p.ISR) == 1 && len(p.ELR) == 0, checker.ValidISR, "the ISR is %v and the ELR %v after the ELR was disabled, want one ISR member and no ELR", p.ISR, p.ELR)
+		s.Must(len(p.ISR) == 1 && len(p.ELR) == 0, checker.ValidISR,
+			"the ISR is %v and the ELR %v after the ELR was disabled, want one ISR member and no ELR", p.ISR, p.ELR)
 		levelOfELR(s, 1)
 		p = s.Partition(topic)
-		s.Must(len(p.ISR) == 0 && len(p.ELR) == 1, checker.ValidISR, "the ISR is %v and the ELR %v with all replicas down, want no ISR and one ELR member", p.ISR, p.ELR)
+		s.Must(len(p.ISR) == 0 && len(p.ELR) == 1, checker.ValidISR,
+			"the ISR is %v and the ELR %v with all replicas down, want no ISR and one ELR member", p.ISR, p.ELR)
 		levelOfELR(s, 0)
 		s.Start(4, 5)
 		s.AwaitEqualLogs(topic, 10)

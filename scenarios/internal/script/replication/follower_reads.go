@@ -31,19 +31,27 @@ func closestReplica(r *harness.Run) {
 			return got
 		}
 		got := ask(4, 0)
-		s.Must(got.Preferred == 5 && len(got.Batches) == 0, checker.FollowersServeReads, "the leader returns the preferred read replica %d and %d batches, want replica 5 and none", got.Preferred, len(got.Batches))
+		redirected := got.Preferred == 5 && len(got.Batches) == 0
+		s.Must(redirected, checker.FollowersServeReads, "the leader returns the preferred read replica %d and %d batches, want replica 5 and none",
+			got.Preferred, len(got.Batches))
 		got = ask(5, 0)
-		s.Must(got.HighWatermark == 10 && len(got.Batches) == 10, checker.FollowersServeReads, "the follower returns the high watermark %d and %d batches, want 10 and 10", got.HighWatermark, len(got.Batches))
+		served := got.HighWatermark == 10 && len(got.Batches) == 10
+		s.Must(served, checker.FollowersServeReads, "the follower returns the high watermark %d and %d batches, want 10 and 10",
+			got.HighWatermark, len(got.Batches))
 		// No consumer is redirected to a replica that lacks the offset or is out of sync.
 		s.Disconnect(5, 4)
 		s.Produce(4, topic, 1, 5, nil)
 		got = ask(4, 12)
-		s.Must(got.Preferred < 0, checker.FollowersServeReads, "a fetch from offset 12 is redirected to replica %d, which ends at %d", got.Preferred, s.LogEnds(topic)[5])
+		s.Must(got.Preferred < 0, checker.FollowersServeReads,
+			"a fetch from offset 12 is redirected to replica %d, which ends at %d", got.Preferred, s.LogEnds(topic)[5])
 		s.AwaitISR(topic, 2)
 		got = ask(4, 0)
-		s.Must(got.Preferred < 0 && len(got.Batches) == 15, checker.FollowersServeReads, "the leader returns the preferred read replica %d with the ISR %v and %d batches, want no redirect and 15 batches", got.Preferred, s.Partition(topic).ISR, len(got.Batches))
+		s.Must(got.Preferred < 0 && len(got.Batches) == 15, checker.FollowersServeReads,
+			"the leader returns the preferred read replica %d with the ISR %v and %d batches, want no redirect and 15 batches",
+			got.Preferred, s.Partition(topic).ISR, len(got.Batches))
 		session, preferred := fetchInSession(s, topic, 0, 0)
-		s.Must(session != 0 && preferred < 0, checker.FollowersServeReads, "the fetch returns session %d and the preferred read replica %d, want a session and no redirect", session, preferred)
+		s.Must(session != 0 && preferred < 0, checker.FollowersServeReads,
+			"the fetch returns session %d and the preferred read replica %d, want a session and no redirect", session, preferred)
 		s.Reconnect()
 		s.AwaitEqualLogs(topic, 15)
 		for range 20 {
@@ -117,7 +125,8 @@ func uncommittedTail(r *harness.Run) {
 					continue
 				}
 				for _, b := range got.Batches {
-					s.Must(b.Epoch >= epoch, checker.ReadRecordsStay, "a consumer of node 4 read offset %d of epoch %d, which was never committed", b.Base, b.Epoch)
+					s.Must(b.Epoch >= epoch, checker.ReadRecordsStay,
+						"a consumer of node 4 read offset %d of epoch %d, which was never committed", b.Base, b.Epoch)
 				}
 			}
 			p.Close()

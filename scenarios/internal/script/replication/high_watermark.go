@@ -55,7 +55,9 @@ func silentFollower(r *harness.Run) {
 		s.AwaitLeader(topic, 5)
 		s.Produce(5, topic, -1, 1, kerr.RequestTimedOut)
 		hw, n := s.HighWatermark(5, topic, 0)
-		s.Must(hw == 10 && n == 10, checker.HighWatermarkWaitsForISR, "the high watermark is %d and %d records are readable, but node 6 is in the ISR %v and ends at %d", hw, n, s.Partition(topic).ISR, s.LogEnds(topic)[6])
+		s.Must(hw == 10 && n == 10, checker.HighWatermarkWaitsForISR,
+			"the high watermark is %d and %d records are readable, but node 6 is in the ISR %v and ends at %d",
+			hw, n, s.Partition(topic).ISR, s.LogEnds(topic)[6])
 		s.Reconnect()
 		s.AwaitHighWatermark(5, topic, 16)
 		s.Start(4)
@@ -111,7 +113,9 @@ func startProduce(s *script.Script, id int32, topic *client.Topic) *script.Pendi
 // argument names the event that should trigger the response, for the failure message.
 func awaitProduce(s *script.Script, a *script.PendingProduce, want *kerr.Error, after string) {
 	s.World.Run(func() bool { return a.Done || s.Aborted() }, time.Second)
-	_ = s.Must(a.Done, checker.TimelyResponses, "no Produce response a second after %s", after) && s.NoError(a.Err, "produce") && s.ExpectCode(a.Code, want, "produce")
+	_ = s.Must(a.Done, checker.TimelyResponses, "no Produce response a second after %s", after) &&
+		s.NoError(a.Err, "produce") &&
+		s.ExpectCode(a.Code, want, "produce")
 }
 
 // shrunkISR checks that removing a silent follower from the ISR commits pending records at once, without
@@ -151,13 +155,13 @@ func hiddenRecords(r *harness.Run) {
 		s.Produce(4, topic, -1, 10, nil)
 		s.Disconnect(6, 4, 5)
 		s.Produce(4, topic, 1, 3, nil)
-		const patience = time.Minute
+		const maxWait = time.Minute
 		e, group := s.Env(2 * time.Minute)
-		e.RequestTimeout = 2 * patience
+		e.RequestTimeout = 2 * maxWait
 		done := false
 		group.Go("wait", func(t *task.T) {
 			p := client.OpenAt(t, &e, s.Node(4).Addr())
-			got, err := p.Await(t, topic, 0, 10, patience)
+			got, err := p.Await(t, topic, 0, 10, maxWait)
 			if s.NoError(err, "fetch") && s.ExpectCode(got.Code, nil, "fetch") {
 				s.Must(len(got.Batches) > 0, checker.TimelyResponses, "a delayed fetch returns no records, although some were committed while it waited")
 			}
@@ -228,7 +232,9 @@ func highWatermarkExample(r *harness.Run) {
 func acksTable(r *harness.Run) {
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
 		min := func(n string) [2]string { return [2]string{"min.insync.replicas", n} }
-		one, two, three := s.ReplicatedTopic("one", []int32{4, 5, 6}), s.ReplicatedTopic("two", []int32{4, 5, 6}, min("2")), s.ReplicatedTopic("three", []int32{4, 5, 6}, min("3"))
+		one := s.ReplicatedTopic("one", []int32{4, 5, 6})
+		two := s.ReplicatedTopic("two", []int32{4, 5, 6}, min("2"))
+		three := s.ReplicatedTopic("three", []int32{4, 5, 6}, min("3"))
 		for _, topic := range []*client.Topic{one, two, three} {
 			s.Produce(4, topic, -1, 1, nil)
 		}
@@ -255,7 +261,8 @@ func acksTable(r *harness.Run) {
 		// With the ISR below min.insync.replicas, an acks=1 write succeeds, but consumers cannot see the record (R1).
 		s.Produce(4, two, 1, 1, nil)
 		hw, n := s.HighWatermark(4, two, 0)
-		s.Must(hw == 2 && n == 2, checker.HighWatermarkIsMinimum, "below min.insync.replicas, the high watermark is %d and %d records are readable, want 2 and 2", hw, n)
+		s.Must(hw == 2 && n == 2, checker.HighWatermarkIsMinimum,
+			"below min.insync.replicas, the high watermark is %d and %d records are readable, want 2 and 2", hw, n)
 		s.Start(5)
 		s.AwaitHighWatermark(4, two, 3)
 		s.Start(6)

@@ -147,7 +147,8 @@ func zombieController(r *harness.Run) {
 		// The new controller either removes node 5 from the ISR or elects it leader. Node 5 lacks the record, so the
 		// Produce request may succeed only in the first case.
 		if p := s.Partition(topic); s.NoError(a.Err, "produce") && a.Code == 0 {
-			s.Must(len(p.ISR) == 1, checker.ElectableReplicasComplete, "the record was acknowledged while node 5 is in the ISR %v; the log end offsets are %v", p.ISR, s.LogEnds(topic))
+			s.Must(len(p.ISR) == 1, checker.ElectableReplicasComplete,
+				"the record was acknowledged while node 5 is in the ISR %v; the log end offsets are %v", p.ISR, s.LogEnds(topic))
 		}
 		s.Reconnect()
 		s.AwaitISR(topic, 2)
@@ -177,7 +178,8 @@ func behindTheEpoch(r *harness.Run) {
 		s.Start(1)
 		s.Wait(2 * time.Second)
 		p := s.Partition(topic)
-		s.Must(len(p.ISR) == 2, checker.ElectableReplicasComplete, "the ISR is %v, want 2 members: the log end offsets are %v, and 20 records are committed", p.ISR, s.LogEnds(topic))
+		s.Must(len(p.ISR) == 2, checker.ElectableReplicasComplete,
+			"the ISR is %v, want 2 members: the log end offsets are %v, and 20 records are committed", p.ISR, s.LogEnds(topic))
 		s.Reconnect()
 		s.Start(4)
 		s.AwaitEqualLogs(topic, 20)
@@ -196,7 +198,9 @@ func expectLatestOffset(s *script.Script, topic *client.Topic) {
 			}
 			return got.ErrorCode
 		})
-		s.Must(got.ErrorCode == kerr.OffsetNotAvailable.Code || got.Offset == 20, checker.HighWatermarkMonotonic, "ListOffsets returns the latest offset %d (code %d), but 20 records are committed", got.Offset, got.ErrorCode)
+		valid := got.ErrorCode == kerr.OffsetNotAvailable.Code || got.Offset == 20
+		s.Must(valid, checker.HighWatermarkMonotonic, "ListOffsets returns the latest offset %d (code %d), but 20 records are committed",
+			got.Offset, got.ErrorCode)
 	})
 }
 

@@ -27,7 +27,9 @@ func retryAfterDeletion(r *harness.Run) {
 					batch = script.Batch(t.UnixMilli(), client.BatchSpec{ProducerID: id}, 1, 100, 0)
 				}
 				a, err := p.Produce(t, topic, 0, 9, acks, batch)
-				s.Must(err == nil && a.Code == 0 && a.Base == want, checker.ProducerStateMatchesLog, "the batch for %s got %s at offset %d, expected %d (%v)", topic.Name, client.CodeName(a.Code), a.Base, want, err)
+				accepted := err == nil && a.Code == 0 && a.Base == want
+				s.Must(accepted, checker.ProducerStateMatchesLog, "the batch for %s got %s at offset %d, expected %d (%v)",
+					topic.Name, client.CodeName(a.Code), a.Base, want, err)
 			})
 		}
 		send(kept, -1, 0)

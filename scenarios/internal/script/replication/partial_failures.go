@@ -66,7 +66,8 @@ func (x partialFailure) run(r *harness.Run) {
 		s.Must(o.Outage <= resumeMax, checker.WritesResume, "a partition took no writes for %v, which exceeds the limit", o.Outage)
 		s.Must(o.Elections == 1, checker.WritesResume, "a partition had %d elections, want 1", o.Elections)
 		s.Must(o.VictimLeads == x.keepsLead, checker.WritesResume, "wrong leader after the failure (node %d leads: %v)", ids[0], o.VictimLeads)
-		s.Must(slices.Equal(o.NotReady, ids[:1]) && x.withdraws || len(o.NotReady) == 0 && !x.withdraws, checker.WritesResume, "wrong set of nodes that are not ready: %v", o.NotReady)
+		expected := slices.Equal(o.NotReady, ids[:1]) && x.withdraws || len(o.NotReady) == 0 && !x.withdraws
+		s.Must(expected, checker.WritesResume, "wrong set of nodes that are not ready: %v", o.NotReady)
 		s.Until("the preferred replicas lead again", 2*time.Minute, func() bool { return balanced(s) })
 	})
 }
@@ -142,7 +143,8 @@ func cutFromControllers(r *harness.Run) {
 			got, err := p.Fetch(t, topic, 0, 11, 0, -1)
 			_ = s.NoError(err, "fetch") && s.ExpectCode(got.Code, kerr.NotLeaderForPartition, "a fetch from the old leader")
 		})
-		s.Must(asksTwice(s, 4, "seedlog") && !asksTwice(s, 4, "producer"), checker.WritesResume, "after Metadata, the broker must keep the connection of the seedlog command and close that of a producer")
+		s.Must(asksTwice(s, 4, "seedlog") && !asksTwice(s, 4, "producer"), checker.WritesResume,
+			"after Metadata, the broker must keep the connection of the seedlog command and close that of a producer")
 		s.Reconnect()
 		s.Until("node 4 is ready again", time.Minute, func() bool { return node.CheckReady() == nil })
 	})
@@ -188,7 +190,8 @@ func unreportedDirFailure(r *harness.Run) {
 		s.Must(s.Node(5).Up(), checker.NotEarly, "node 5 has exited before its timeout")
 		s.Wait(5 * time.Second)
 		ended, err := s.Node(5).Incarnation().Ended()
-		s.Must(ended && err != nil && strings.Contains(err.Error(), "log.dir.failure.timeout.ms"), checker.NotLate, "node 5 should exit with an error about log.dir.failure.timeout.ms (exited: %v, error: %v)", ended, err)
+		explained := ended && err != nil && strings.Contains(err.Error(), "log.dir.failure.timeout.ms")
+		s.Must(explained, checker.NotLate, "node 5 should exit with an error about log.dir.failure.timeout.ms (exited: %v, error: %v)", ended, err)
 		s.Must(s.Node(4).Up(), checker.Liveness, "node 4 has exited although the controller knows of its directory")
 	})
 }

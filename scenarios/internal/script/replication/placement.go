@@ -117,6 +117,7 @@ func skipsFenced(s *script.Script, id int32) {
 	s.Monitor.Refresh()
 	for i := range topic.Partitions {
 		p := s.Monitor.Quorum.State.Find(topic.ID, i)
-		s.Must(p != nil && !slices.Contains(p.Replicas, id), checker.ReplicasSpread, "node %d is fenced and five others are not, but partition %d is %+v", id, i, p)
+		s.Must(p != nil && !slices.Contains(p.Replicas, id), checker.ReplicasSpread,
+			"node %d is fenced and five others are not, but partition %d is %+v", id, i, p)
 	}
 }

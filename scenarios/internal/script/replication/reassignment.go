@@ -26,7 +26,9 @@ func shrinkingReassignment(r *harness.Run) {
 		s.Reassign(topic, []int32{4, 5})
 		s.Wait(3 * time.Second)
 		p := s.Partition(topic)
-		s.Must(len(p.Removing) == 1 && len(p.ISR) == 2, checker.ReassignmentWaitsForISR, "the reassignment should wait while node 5 is down: removing %v, ISR %v, replicas %v", p.Removing, p.ISR, p.Replicas)
+		waiting := len(p.Removing) == 1 && len(p.ISR) == 2
+		s.Must(waiting, checker.ReassignmentWaitsForISR, "the reassignment should wait while node 5 is down: removing %v, ISR %v, replicas %v",
+			p.Removing, p.ISR, p.Replicas)
 		s.Start(5)
 		s.Until("it ends", time.Minute, func() bool { return len(s.Partition(topic).Replicas) == 2 })
 		s.AwaitEqualLogs(topic, 10)
@@ -44,7 +46,8 @@ func reassignment(r *harness.Run) {
 		s.Reassign(topic, []int32{6, 2})
 		s.Wait(2 * time.Second)
 		p := s.Partition(topic)
-		s.Must(len(p.Adding) == 2 && len(p.Removing) == 2, checker.ReassignmentsWork, "the reassignment adds %v and removes %v, want two of each", p.Adding, p.Removing)
+		s.Must(len(p.Adding) == 2 && len(p.Removing) == 2, checker.ReassignmentsWork,
+			"the reassignment adds %v and removes %v, want two of each", p.Adding, p.Removing)
 		s.Must(p.Leader == 4, checker.ReassignmentsWork, "node %d leads while the new replicas are empty", p.Leader)
 		s.Produce(4, topic, -1, 10, nil)
 		s.Reassign(topic, nil)
@@ -168,7 +171,9 @@ func waitingReassignment(r *harness.Run) {
 		s.Until("the added replica joins the ISR", 30*time.Second, func() bool { return slices.Contains(s.Partition(topic).ISR, 6) })
 		s.Wait(3 * time.Second)
 		p := s.Partition(topic)
-		s.Must(slices.Equal(p.Removing, []int32{5}) && len(p.ISR) == 2, checker.ReassignmentWaitsForISR, "the reassignment should wait while node 4 is down: ISR %v, replicas %v, removing %v", p.ISR, p.Replicas, p.Removing)
+		waiting := slices.Equal(p.Removing, []int32{5}) && len(p.ISR) == 2
+		s.Must(waiting, checker.ReassignmentWaitsForISR, "the reassignment should wait while node 4 is down: ISR %v, replicas %v, removing %v",
+			p.ISR, p.Replicas, p.Removing)
 		s.Start(4)
 		s.Until("it ends", time.Minute, func() bool { return len(s.Partition(topic).Replicas) == 2 })
 		s.AwaitEqualLogs(topic, 10)
@@ -225,7 +230,8 @@ func checkThrottle(s *script.Script, name string, setting [2]string) {
 	took := s.World.Now().Sub(began)
 	// Allow for the ten-second burst, one more fetch, and rounding to one-second windows.
 	least := time.Duration(throttledRecords*throttledBytes/throttledRate-10-1-5) * time.Second
-	s.Must(took >= least, checker.ReassignmentsWork, "%s: %d bytes are copied in %v, faster than the throttle of %d bytes a second", name, throttledRecords*throttledBytes, took, throttledRate)
+	s.Must(took >= least, checker.ReassignmentsWork,
+		"%s: %d bytes are copied in %v, faster than the throttle of %d bytes a second", name, throttledRecords*throttledBytes, took, throttledRate)
 	s.AwaitEqualLogs(topic, 1+throttledRecords+10)
 }
 
@@ -248,7 +254,8 @@ func ledReassignment(r *harness.Run) {
 		s.Kill(6)
 		s.Until("nobody leads", 20*time.Second, func() bool { return s.Partition(topic).Leader == -1 })
 		p := s.Partition(topic)
-		s.Must(slices.Equal(p.ISR, []int32{6}) && slices.Equal(p.Removing, []int32{5}), checker.StepsSucceed, "the ISR is %v and %v is being removed, want [6] and [5]", p.ISR, p.Removing)
+		s.Must(slices.Equal(p.ISR, []int32{6}) && slices.Equal(p.Removing, []int32{5}), checker.StepsSucceed,
+			"the ISR is %v and %v is being removed, want [6] and [5]", p.ISR, p.Removing)
 		s.Start(4)
 		s.AwaitLeader(topic, 4)
 		p = s.Partition(topic)

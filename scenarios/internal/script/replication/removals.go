@@ -79,7 +79,8 @@ func expectStart(s *script.Script, id int32, topic *client.Topic, start int64) {
 	s.Wait(time.Second)
 	s.ClientAt(id, "fetch", func(t *task.T, p *client.Plain) {
 		f, err := p.Fetch(t, topic, 0, 11, 0, -1)
-		s.Must(err == nil && f.Code == kerr.OffsetOutOfRange.Code, checker.ValidLogStart, "node %d answers %s for a deleted offset of %s (%v)", id, client.CodeName(f.Code), topic.Name, err)
+		deleted := err == nil && f.Code == kerr.OffsetOutOfRange.Code
+		s.Must(deleted, checker.ValidLogStart, "node %d answers %s for a deleted offset of %s (%v)", id, client.CodeName(f.Code), topic.Name, err)
 		f, err = p.Fetch(t, topic, 0, 11, start, -1)
 		s.Must(err == nil && f.LogStart == start, checker.ValidLogStart, "%s starts at %d on node %d, want %d (%v)", topic.Name, f.LogStart, id, start, err)
 	})

@@ -82,7 +82,8 @@ func loseLastReplica(r *harness.Run, lose func(*script.Script)) {
 		for _, id := range []int32{4, 5} {
 			s.Start(id)
 			s.Wait(10 * time.Second)
-			s.Must(s.Partition(topic).Leader < 0, checker.AckedRecordsStay, "node %d leads before node 6, which has the longest log, is back", s.Partition(topic).Leader)
+			s.Must(s.Partition(topic).Leader < 0, checker.AckedRecordsStay,
+				"node %d leads before node 6, which has the longest log, is back", s.Partition(topic).Leader)
 		}
 		s.Start(6)
 		s.AwaitLeader(topic, 6)

@@ -141,7 +141,8 @@ func readAfterACut(r *harness.Run) {
 		s.Wait(2 * time.Second)
 		s.ClientAt(4, "fetch", func(t *task.T, p *client.Plain) {
 			got, err := p.Fetch(t, topic, 0, 11, 4, -1)
-			s.Must(err == nil && len(got.Batches) > 0 && got.Batches[0].Base == 3, checker.FetchesComplete, "a fetch at offset 4 does not begin with the batch at offset 3: %v", err)
+			aligned := err == nil && len(got.Batches) > 0 && got.Batches[0].Base == 3
+			s.Must(aligned, checker.FetchesComplete, "a fetch at offset 4 does not begin with the batch at offset 3: %v", err)
 		})
 	})
 }
@@ -152,7 +153,8 @@ func readAfterACut(r *harness.Run) {
 func unknownEpoch(r *harness.Run) {
 	r.Set("replica.lag.time.max.ms", "60000")
 	script.Cluster(r, script.SixNodes(1), func(s *script.Script) {
-		topic := s.ReplicatedTopic("unknown", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "3"}) // with this setting, replicas that leave the ISR enter the ELR and can still be elected
+		// With this setting, replicas that leave the ISR enter the ELR and can still be elected.
+		topic := s.ReplicatedTopic("unknown", []int32{4, 5, 6}, [2]string{"min.insync.replicas", "3"})
 		s.Produce(4, topic, -1, 10, nil)
 		s.Stop(4)
 		s.AwaitLeader(topic, 5)
@@ -188,7 +190,8 @@ func expectEpochStart(s *script.Script, id int32, topic *client.Topic, at int64)
 			return got.ErrorCode
 		})
 		_ = s.ExpectCode(got.ErrorCode, nil, "OffsetForLeaderEpoch") &&
-			s.Must(got.LeaderEpoch == epoch && got.EndOffset == at, checker.ValidEpochCache, "OffsetForLeaderEpoch for epoch %d returns epoch %d with end offset %d, want end offset %d", epoch, got.LeaderEpoch, got.EndOffset, at)
+			s.Must(got.LeaderEpoch == epoch && got.EndOffset == at, checker.ValidEpochCache,
+				"OffsetForLeaderEpoch for epoch %d returns epoch %d with end offset %d, want end offset %d", epoch, got.LeaderEpoch, got.EndOffset, at)
 	})
 }
 
@@ -254,14 +257,19 @@ func fencedReaders(r *harness.Run) {
 		ask(4, 10, now, before, kerr.UnknownLeaderEpoch)
 		ask(11-leader, 10, before, before, kerr.FencedLeaderEpoch) // 11-leader is the follower, node 5 or 6; followers also fence old epochs (KIP-392)
 		got := ask(leader, 10, now, before, nil)
-		s.Must(got.DivergingEpoch < 0 && len(got.Batches) == 3, checker.ReadRecordsStay, "a fetch at the divergence point gets %d batches and the diverging epoch %d, want 3 batches and no divergence", len(got.Batches), got.DivergingEpoch)
+		continues := got.DivergingEpoch < 0 && len(got.Batches) == 3
+		s.Must(continues, checker.ReadRecordsStay,
+			"a fetch at the divergence point gets %d batches and the diverging epoch %d, want 3 batches and no divergence",
+			len(got.Batches), got.DivergingEpoch)
 		got = ask(leader, 12, now, before, nil)
 		s.Must(got.DivergingEpoch == before && got.DivergingEnd == 10 && len(got.Batches) == 0, checker.ReadRecordsStay,
-			"a fetch beyond the divergence point gets the diverging epoch %d with end offset %d and %d batches, want the old epoch, 10 and none", got.DivergingEpoch, got.DivergingEnd, len(got.Batches))
+			"a fetch beyond the divergence point gets the diverging epoch %d with end offset %d and %d batches, want the old epoch, 10 and none",
+			got.DivergingEpoch, got.DivergingEnd, len(got.Batches))
 		s.ClientAt(leader, "epochs", func(t *task.T, p *client.Plain) {
 			epoch, end, code, err := client.EpochEnd(t, p.Env, p.Conn, topic, 0, before)
 			_ = s.NoError(err, "epochs") && s.ExpectCode(code, nil, "epochs")
-			s.Must(epoch == before && end == 10, checker.ValidEpochCache, "OffsetForLeaderEpoch returns epoch %d with end offset %d, want the old epoch and 10", epoch, end)
+			s.Must(epoch == before && end == 10, checker.ValidEpochCache,
+				"OffsetForLeaderEpoch returns epoch %d with end offset %d, want the old epoch and 10", epoch, end)
 		})
 		s.Reconnect()
 		s.AwaitEqualLogs(topic, 13)

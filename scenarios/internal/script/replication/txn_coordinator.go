@@ -46,7 +46,8 @@ func (request unwritten) isolatedTxnCoordinator(r *harness.Run) {
 			return resp, resp != nil && s.ExpectCode(code, want, kmsg.NameForKey(req.Key()))
 		}
 		id := "payments"
-		resp, ok := expect(&kmsg.InitProducerIDRequest{Version: 4, TransactionalID: &id, TransactionTimeoutMillis: 600_000, ProducerID: -1, ProducerEpoch: -1}, nil)
+		initID := &kmsg.InitProducerIDRequest{Version: 4, TransactionalID: &id, TransactionTimeoutMillis: 600_000, ProducerID: -1, ProducerEpoch: -1}
+		resp, ok := expect(initID, nil)
 		if !ok {
 			return
 		}
@@ -69,7 +70,8 @@ func (request unwritten) isolatedTxnCoordinator(r *harness.Run) {
 		expect(req, want)
 		s.Disconnect(4, 1, 2, 3, 5, 6)
 		_, code := call(req)
-		s.Must(kerr.IsRetriable(kerr.ErrorForCode(code)), checker.ClientsSurvive, "an isolated coordinator answers %s with %s", kmsg.NameForKey(req.Key()), client.CodeName(code))
+		s.Must(kerr.IsRetriable(kerr.ErrorForCode(code)), checker.ClientsSurvive,
+			"an isolated coordinator answers %s with %s", kmsg.NameForKey(req.Key()), client.CodeName(code))
 		s.Reconnect()
 	})
 }
