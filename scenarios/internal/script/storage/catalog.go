@@ -40,10 +40,18 @@ var Scenarios = []harness.Scenario{
 	{Name: "lost-mark", Doc: "invariant I5: a high watermark from before a data loss does not cover records appended since", Run: lostMark},
 	{Name: "cut-mark", Doc: "invariant I5: a high watermark from before a truncation does not cover records appended since", Run: cutMark},
 	{Name: "recreation", Doc: "invariant I32: topics are created and deleted during restarts, and deleted ones leave nothing behind", Run: recreation},
-	{Name: "unseen-deletion", Doc: "invariant I32: a topic deletion that a broker has not carried out survives its restart and the trimming of its metadata log", Run: unseenDeletion},
+	{
+		Name: "unseen-deletion",
+		Doc:  "invariant I32: a topic deletion that a broker has not carried out survives its restart and the trimming of its metadata log",
+		Run:  unseenDeletion,
+	},
 	{Name: "moved-replica", Doc: "KIP-113: a crash during a move between log directories leaves the complete replica in one of them", Run: movedReplica},
 	{Name: "leftover-folder", Doc: "a folder that a move could not remove is not served while the new log directory is offline", Run: leftoverFolder},
-	{Name: "unfinished-move", Doc: "KIP-858, invariant I4: an incomplete future replica is not promoted, even if the controller has assigned its directory", Run: unfinishedMove},
+	{
+		Name: "unfinished-move",
+		Doc:  "KIP-858, invariant I4: an incomplete future replica is not promoted, even if the controller has assigned its directory",
+		Run:  unfinishedMove,
+	},
 	{Name: "sent-on", Doc: "KIP-113: a move between log directories can be redirected to another directory", Run: sentOn},
 	{Name: "moved-follower", Doc: "KIP-113, KIP-101: a follower's future replica is truncated with it", Run: movedFollower},
 	{Name: "full-broker", Doc: "KIP-112: a running broker without a writable log directory loses its leaderships", Run: fullBroker},
@@ -51,5 +59,9 @@ var Scenarios = []harness.Scenario{
 	{Name: "failed-creation", Doc: "a partition whose log directory fails during its creation is created in another", Run: failedCreation},
 	{Name: "absent-directory", Doc: "invariant I4: a log is not created again while its directory may return", Run: absentDirectory},
 	{Name: "added-beside-lost", Doc: "KIP-858: a replica that is added to a broker with a failed log directory is created in another", Run: addedBesideLost},
-	{Name: "without-directory", Doc: "KIP-858, KIP-966: a broker that returns without a directory is not an eligible leader of its partitions", Run: withoutDirectory},
+	{
+		Name: "without-directory",
+		Doc:  "KIP-858, KIP-966: a broker that returns without a directory is not an eligible leader of its partitions",
+		Run:  withoutDirectory,
+	},
 }

@@ -61,7 +61,8 @@ func movedReplica(r *harness.Run) {
 			if s.Failed || !s.CrashAndRestart(rng.IntN(3) > 0) {
 				return
 			}
-			s.Must(s.EndOffset(topic) == written, checker.RecoveryKeepsPrefix, "a synced log of %d records ends at %d after a crash during its move", written, s.EndOffset(topic))
+			s.Must(s.EndOffset(topic) == written, checker.RecoveryKeepsPrefix,
+				"a synced log of %d records ends at %d after a crash during its move", written, s.EndOffset(topic))
 			if _, _, logs := script.LocateReplica(b, "t-0"); !s.Must(logs == 1, checker.FilesMatchTopicID, "the replica is in %d directories, want 1", logs) {
 				return
 			}
@@ -182,11 +183,13 @@ func unfinishedMove(r *harness.Run) {
 				return now == script.TwoDirs[1] && !copied
 			})
 		}
-		s.Broker.Disk.HoldFor(simdisk.OpSync, time.Minute, func(path string) bool { return strings.Contains(path, "-future/") && strings.HasSuffix(path, ".log") })
+		isFutureSegment := func(path string) bool { return strings.Contains(path, "-future/") && strings.HasSuffix(path, ".log") }
+		s.Broker.Disk.HoldFor(simdisk.OpSync, time.Minute, isFutureSegment)
 		s.Client("move", func(t *task.T, p *client.Plain) { moveReplica(s, t, p, topic, script.TwoDirs[0]) })
 		s.Wait(5 * time.Second)
 		dir, copied, logs := script.LocateReplica(b, "t-0")
-		if !s.Must(dir == script.TwoDirs[1] && copied && logs == 1, checker.StepsSucceed, "unexpected state of the move: the log is in %s, future replica: %v", dir, copied) {
+		moving := dir == script.TwoDirs[1] && copied && logs == 1
+		if !s.Must(moving, checker.StepsSucceed, "unexpected state of the move: the log is in %s, future replica: %v", dir, copied) {
 			return
 		}
 		s.CrashBroker(false)

@@ -105,7 +105,8 @@ func failedFsync(r *harness.Run) {
 			s.Broker.Disk.SetPower(simdisk.Power{None: 1})
 		}
 		if s.CrashAndRestart(true) {
-			s.Must(s.EndOffset(topic) >= end, checker.NoAckAfterDiskFailure, "%d records were acknowledged as synced, or served after a recovery; the log ends at %d", end, s.EndOffset(topic))
+			s.Must(s.EndOffset(topic) >= end, checker.NoAckAfterDiskFailure,
+				"%d records were acknowledged as synced, or served after a recovery; the log ends at %d", end, s.EndOffset(topic))
 			s.Fill(topic, 1)
 		}
 	})
@@ -146,7 +147,8 @@ func writeError(r *harness.Run) {
 					}
 				}
 			}
-			s.Must(in.Fired && bad > 0 && good > 0, checker.NoAckAfterDiskFailure, "after a failed write, %d partitions refuse records and %d accept them, want some of each", bad, good)
+			s.Must(in.Fired && bad > 0 && good > 0, checker.NoAckAfterDiskFailure,
+				"after a failed write, %d partitions refuse records and %d accept them, want some of each", bad, good)
 		})
 		c.Join()
 		s.Must(s.Broker.Up(), checker.NoAckAfterDiskFailure, "the process exited: %v", s.ExitError())
@@ -173,7 +175,8 @@ func failedCreation(r *harness.Run) {
 				for i := range topic.Partitions {
 					a, err := p.Produce(t, topic, i, 9, -1, script.Batch(t.UnixMilli(), script.NoProducer, 1, 100, 0))
 					if s.NoError(err, "produce") && s.ExpectCode(a.Code, nil, "produce") {
-						s.Must(a.Base == 2, checker.AckedRecordsStay, "the next record of partition %d gets offset %d, but two records were acknowledged", i, a.Base)
+						s.Must(a.Base == 2, checker.AckedRecordsStay,
+							"the next record of partition %d gets offset %d, but two records were acknowledged", i, a.Base)
 					}
 				}
 			})
@@ -207,7 +210,8 @@ func absentDirectory(r *harness.Run) {
 					if !s.NoError(err, what) || !s.ExpectCode(a.Code, want(i), fmt.Sprintf("%s, partition %d", what, i)) {
 						return
 					}
-					s.Must(a.Code != 0 || a.Base >= 2, checker.AckedRecordsStay, "the next record of partition %d gets offset %d, but two records were acknowledged", i, a.Base)
+					s.Must(a.Code != 0 || a.Base >= 2, checker.AckedRecordsStay,
+						"the next record of partition %d gets offset %d, but two records were acknowledged", i, a.Base)
 				}
 			})
 		}
@@ -242,7 +246,8 @@ func diskFull(r *harness.Run) {
 			s.ExpectCode(s.DeleteRecords(t, p, short, -1), nil, "delete records")
 		})
 		s.Wait(5 * time.Second)
-		s.Must(d.Used() < used-400_000, checker.DiskFailureSurvived, "deleting half a megabyte of records freed too little: disk use went from %d to %d bytes", used, d.Used())
+		s.Must(d.Used() < used-400_000, checker.DiskFailureSurvived,
+			"deleting half a megabyte of records freed too little: disk use went from %d to %d bytes", used, d.Used())
 		big := s.Topic("big", 1)
 		s.Client("fill", func(t *task.T, p *client.Plain) {
 			for i := range 20 {
@@ -268,7 +273,8 @@ func diskFull(r *harness.Run) {
 			}
 		})
 		s.Wait(5 * time.Second)
-		s.Must(d.Used() < used-900_000, checker.DiskFailureSurvived, "deleting a topic of a megabyte freed too little: disk use went from %d to %d bytes", used, d.Used())
+		s.Must(d.Used() < used-900_000, checker.DiskFailureSurvived,
+			"deleting a topic of a megabyte freed too little: disk use went from %d to %d bytes", used, d.Used())
 		// Once the disk has free space again, the broker must restart and accept writes.
 		d.SetCapacity(harness.DiskBytes)
 		if s.CrashAndRestart(false) {
@@ -290,7 +296,8 @@ func metadataLost(r *harness.Run) {
 		group.Go("create", func(t *task.T) { _ = client.Create(t, &env, &client.Topic{Name: "u", Partitions: 1}, nil) })
 		s.World.Run(func() bool { ended, _ := inc.Ended(); return ended }, time.Minute)
 		ended, err := inc.Ended()
-		s.Must(ended && err != nil, checker.DiskFailureSurvived, "the process should exit with an error when the metadata log fails (exited: %v, error: %v)", ended, err)
+		s.Must(ended && err != nil, checker.DiskFailureSurvived,
+			"the process should exit with an error when the metadata log fails (exited: %v, error: %v)", ended, err)
 		group.Stop()
 		s.Broker.Reap()
 		if s.StartBroker() {

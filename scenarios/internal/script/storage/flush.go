@@ -153,7 +153,8 @@ func (x *processes) stageAndStop(t *task.T, env storage.Env, writeFails bool) er
 		x.Broker.Disk.Arm(&simdisk.Injection{Fault: simdisk.WriteError, Match: func(path string) bool { return strings.HasSuffix(path, ".log") }})
 	}
 	if stopped := dir.CloseClean(t, 1); (stopped != nil) != writeFails {
-		x.Failf(checker.CleanMeansDurable, x.root, "a clean shutdown must fail exactly if the write of staged batches fails (write fails: %v, shutdown error: %v)", writeFails, stopped)
+		x.Failf(checker.CleanMeansDurable, x.root,
+			"a clean shutdown must fail exactly if the write of staged batches fails (write fails: %v, shutdown error: %v)", writeFails, stopped)
 	}
 	return err
 }
@@ -197,9 +198,12 @@ func flushSettings(r *harness.Run) {
 		s.Fill(immediate, 1)
 		s.Broker.Disk.SetPower(simdisk.Power{None: 1})
 		if !s.Failed && s.CrashAndRestart(true) {
-			s.Must(s.EndOffset(immediate) == 2, checker.FlushSettingsObeyed, "2 records were written under flush.ms=0, but after a power loss the log ends at %d", s.EndOffset(immediate))
-			s.Must(s.EndOffset(counted) == 8, checker.FlushSettingsObeyed, "8 records were written under flush.messages=4, but after a power loss the log ends at %d", s.EndOffset(counted))
-			s.Must(s.EndOffset(timed) == 8, checker.FlushSettingsObeyed, "8 records were written under flush.ms=500 long before a power loss, but the log ends at %d", s.EndOffset(timed))
+			s.Must(s.EndOffset(immediate) == 2, checker.FlushSettingsObeyed,
+				"2 records were written under flush.ms=0, but after a power loss the log ends at %d", s.EndOffset(immediate))
+			s.Must(s.EndOffset(counted) == 8, checker.FlushSettingsObeyed,
+				"8 records were written under flush.messages=4, but after a power loss the log ends at %d", s.EndOffset(counted))
+			s.Must(s.EndOffset(timed) == 8, checker.FlushSettingsObeyed,
+				"8 records were written under flush.ms=500 long before a power loss, but the log ends at %d", s.EndOffset(timed))
 		}
 	})
 }

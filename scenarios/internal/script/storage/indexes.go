@@ -106,7 +106,10 @@ func checkEpochLookups(s *script.Script, topic *client.Topic) {
 			case i == 0:
 				want = epochStart{e, lines[0].start}
 			}
-			if !s.Must(epoch == want.epoch && offset == want.start, checker.ValidEpochCache, "OffsetForLeaderEpoch for epoch %d returns epoch %d with end offset %d, want epoch %d with end offset %d (%v)", e, epoch, offset, want.epoch, want.start, lines) {
+			matches := epoch == want.epoch && offset == want.start
+			if !s.Must(matches, checker.ValidEpochCache,
+				"OffsetForLeaderEpoch for epoch %d returns epoch %d with end offset %d, want epoch %d with end offset %d (%v)",
+				e, epoch, offset, want.epoch, want.start, lines) {
 				return
 			}
 		}
@@ -142,14 +145,21 @@ func longIndex(r *harness.Run) {
 			}
 			for offset := int64(0); offset < records; offset += 7 {
 				got, err := p.Fetch(t, topic, 0, 11, offset, -1)
-				if !s.NoError(err, "fetch") || !s.Must(len(got.Batches) > 0, checker.FetchesComplete, "a fetch at offset %d of %d returns no records", offset, records) {
+				if !s.NoError(err, "fetch") {
 					return
 				}
-				if first := got.Batches[0].Base; !s.Must(first == offset, checker.FetchesComplete, "a fetch at offset %d begins with offset %d", offset, first) {
+				if !s.Must(len(got.Batches) > 0, checker.FetchesComplete, "a fetch at offset %d of %d returns no records", offset, records) {
+					return
+				}
+				first := got.Batches[0].Base
+				if !s.Must(first == offset, checker.FetchesComplete, "a fetch at offset %d begins with offset %d", offset, first) {
 					return
 				}
 				at, err := client.ListOffset(t, p.Env, p.Conn, topic, 0, began+offset)
-				if !s.NoError(err, "ListOffsets") || !s.Must(at == offset, checker.TimeLookupExact, "ListOffsets for the timestamp of offset %d returns offset %d", offset, at) {
+				if !s.NoError(err, "ListOffsets") {
+					return
+				}
+				if !s.Must(at == offset, checker.TimeLookupExact, "ListOffsets for the timestamp of offset %d returns offset %d", offset, at) {
 					return
 				}
 			}
@@ -188,7 +198,8 @@ func lookUpByTime(r *harness.Run) {
 			// Repeat the largest timestamp, also in later segments. ListOffsets must return its first occurrence.
 			for range 30 {
 				stamps = append(stamps, slices.Max(stamps))
-				a, err := p.Produce(t, topic, 0, 9, -1, client.Encode(script.NoProducer, []client.Record{{Timestamp: stamps[len(stamps)-1], Value: make([]byte, 50)}}))
+				batch := client.Encode(script.NoProducer, []client.Record{{Timestamp: stamps[len(stamps)-1], Value: make([]byte, 50)}})
+				a, err := p.Produce(t, topic, 0, 9, -1, batch)
 				if !s.NoError(err, "produce") || !s.ExpectCode(a.Code, nil, "produce") {
 					return
 				}
@@ -211,7 +222,10 @@ func lookUp(s *script.Script, t *task.T, p *client.Plain, topic *client.Topic, s
 		ts := stamps[rng.IntN(len(stamps))] + rng.Int64N(3) - 1
 		want := int64(slices.IndexFunc(stamps, func(x int64) bool { return x >= ts }))
 		got, err := client.ListOffset(t, p.Env, p.Conn, topic, 0, ts)
-		if !s.NoError(err, "ListOffsets") || !s.Must(got == want, checker.TimeLookupExact, "the first record at or after time %d is at offset %d, but ListOffsets returns %d", ts, want, got) {
+		if !s.NoError(err, "ListOffsets") {
+			return
+		}
+		if !s.Must(got == want, checker.TimeLookupExact, "the first record at or after time %d is at offset %d, but ListOffsets returns %d", ts, want, got) {
 			return
 		}
 	}
@@ -247,7 +261,10 @@ func lookUpBehindStart(s *script.Script, t *task.T, p *client.Plain, topic *clie
 				want = first(func(x int64) bool { return x == top })
 			}
 			got, err := client.ListOffset(t, p.Env, p.Conn, topic, 0, ts)
-			if !s.NoError(err, "ListOffsets") || !s.Must(got == want, checker.TimeLookupExact, "with log start offset %d, ListOffsets for time %d returns %d, want %d", start, ts, got, want) {
+			if !s.NoError(err, "ListOffsets") {
+				return
+			}
+			if !s.Must(got == want, checker.TimeLookupExact, "with log start offset %d, ListOffsets for time %d returns %d, want %d", start, ts, got, want) {
 				return
 			}
 		}

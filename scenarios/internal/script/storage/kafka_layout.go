@@ -29,13 +29,16 @@ func referenceExperiment(r *harness.Run) {
 					return
 				}
 				a, err := p.Produce(t, topic, 0, 9, -1, b)
-				if !s.NoError(err, "produce") || !s.ExpectCode(a.Code, nil, "produce") || !s.Must(a.Base == int64(4*i), checker.FilesMatchKafka, "batch %d got offset %d", i, a.Base) {
+				produced := s.NoError(err, "produce") && s.ExpectCode(a.Code, nil, "produce")
+				if !produced || !s.Must(a.Base == int64(4*i), checker.FilesMatchKafka, "batch %d got offset %d", i, a.Base) {
 					return
 				}
 			}
 			got, err := p.Fetch(t, topic, 0, 11, 4730, -1)
 			if s.NoError(err, "fetch") && s.Must(len(got.Batches) > 0, checker.FilesMatchKafka, "a fetch at offset 4730 returns no records") {
-				s.Must(got.Batches[0].Base == 4728 && got.Batches[0].Last == 4731, checker.FilesMatchKafka, "a fetch at offset 4730 returns batch %d-%d, want 4728-4731", got.Batches[0].Base, got.Batches[0].Last)
+				first := got.Batches[0]
+				s.Must(first.Base == 4728 && first.Last == 4731, checker.FilesMatchKafka,
+					"a fetch at offset 4730 returns batch %d-%d, want 4728-4731", first.Base, first.Last)
 			}
 		})
 		referenceFiles(s, false)

@@ -66,7 +66,8 @@ func addedBesideLost(r *harness.Run) {
 		var lost *client.Topic
 		for _, name := range []string{"a", "b", "c"} {
 			topic := s.ReplicatedTopic(name, []int32{5, 6})
-			if dir, _, _ := script.LocateReplica(b, name+"-0"); dir == script.TwoDirs[1] { // the second directory will fail, since the first holds the metadata log
+			// The second directory will fail, since the first holds the metadata log.
+			if dir, _, _ := script.LocateReplica(b, name+"-0"); dir == script.TwoDirs[1] {
 				lost = topic
 			}
 		}
@@ -129,7 +130,8 @@ func withoutDirectory(r *harness.Run) {
 		s.Stop(4)
 		s.Wait(3 * time.Second)
 		p = s.Partition(topic)
-		s.Must(p.Leader == -1, checker.ElectableReplicasComplete, "node %d leads, want no leader: ISR %v, ELR %v, and node 6 has no records", p.Leader, p.ISR, p.ELR)
+		s.Must(p.Leader == -1, checker.ElectableReplicasComplete,
+			"node %d leads, want no leader: ISR %v, ELR %v, and node 6 has no records", p.Leader, p.ISR, p.ELR)
 		s.Reconnect()
 		s.Start(4)
 		s.AwaitLeader(topic, 4)

@@ -153,7 +153,8 @@ func firstEpoch(r *harness.Run) {
 		for i := range 3 {
 			s.CrashBroker(true)
 			if i == 2 {
-				s.Must(s.Broker.Disk.FlipBits("/data/t-0/leader-epoch-checkpoint", 0, 0x40), checker.StepsSucceed, "there is no leader-epoch-checkpoint to damage")
+				damaged := s.Broker.Disk.FlipBits("/data/t-0/leader-epoch-checkpoint", 0, 0x40)
+				s.Must(damaged, checker.StepsSucceed, "there is no leader-epoch-checkpoint to damage")
 			}
 			if !s.StartBroker() {
 				return
@@ -183,7 +184,8 @@ func loadingLogs(r *harness.Run) {
 		s.Produce(6, topic, -1, 40, nil)
 		s.ClientAt(6, "delete records", func(t *task.T, p *client.Plain) { s.ExpectCode(s.DeleteRecords(t, p, topic, 7), nil, "delete records") })
 		s.Kill(6)
-		if s.Failed || !s.Must(starts(b)["t-0"] == 7, checker.CleanMeansDurable, "the log start offset is %d, but the records below 7 were deleted", starts(b)["t-0"]) {
+		if s.Failed ||
+			!s.Must(starts(b)["t-0"] == 7, checker.CleanMeansDurable, "the log start offset is %d, but the records below 7 were deleted", starts(b)["t-0"]) {
 			return
 		}
 		b.Disk.SetRate(simdisk.Slow, 1, func(path string) bool { return strings.HasPrefix(path, "/data/t-0/") })
@@ -200,7 +202,8 @@ func loadingLogs(r *harness.Run) {
 		s.Must(!b.Ready(), checker.StepsSucceed, "the broker loaded its logs earlier than the scenario needs")
 		s.Kill(6)
 		b.Disk.SetRate(simdisk.Slow, 0, nil)
-		s.Must(starts(b)["t-0"] == 7, checker.CleanMeansDurable, "the log start offset is %d after a kill, but the records below 7 were deleted", starts(b)["t-0"])
+		s.Must(starts(b)["t-0"] == 7, checker.CleanMeansDurable,
+			"the log start offset is %d after a kill, but the records below 7 were deleted", starts(b)["t-0"])
 		s.Start(6)
 		s.AwaitEqualLogs(topic, 40)
 	})

@@ -30,7 +30,8 @@ func expectRetained(s *script.Script, when string, topic *client.Topic, least, m
 	s.Client("bounds", func(t *task.T, p *client.Plain) {
 		start, end, err := client.Bounds(t, p.Env, p.Conn, topic, 0)
 		s.NoError(err, when)
-		s.Must(start >= 0 && end-start >= least && end-start <= most, checker.ValidLogStart, "%s: %s is [%d, %d), want %d to %d records", when, topic.Name, start, end, least, most)
+		retained := start >= 0 && end-start >= least && end-start <= most
+		s.Must(retained, checker.ValidLogStart, "%s: %s is [%d, %d), want %d to %d records", when, topic.Name, start, end, least, most)
 	})
 }
 
@@ -128,7 +129,8 @@ func cleanerScheduling(r *harness.Run) {
 		const obstacle = "/data/bad-0/00000000000000000000.log.cleaned"
 		s.Broker.Disk.WriteFile(obstacle, nil)
 		s.Wait(2 * time.Minute)
-		s.Must(!compacted(good), checker.CompactionKeepsLatest, "%d bytes were compacted within 2 minutes, faster than the throttle of 100 bytes a second allows", full)
+		s.Must(!compacted(good), checker.CompactionKeepsLatest,
+			"%d bytes were compacted within 2 minutes, faster than the throttle of 100 bytes a second allows", full)
 		s.AlterConfigs(kmsg.ConfigResourceTypeBroker, "", [2]string{"log.cleaner.io.max.bytes.per.second", "1e9"})
 		s.Until("the good log is compacted", 2*time.Second, func() bool { return compacted(good) })
 		s.Must(!compacted(bad) && s.World.Probes()["compaction-failed"] > 0, checker.StepsSucceed, "the compaction of the bad log did not fail")

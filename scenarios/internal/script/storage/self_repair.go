@@ -64,7 +64,8 @@ func divergedDamage(r *harness.Run) {
 		}
 		r.Observe(func(_ *harness.Server, e event.Event) {
 			if e, _ := e.(event.Storage); e.Topic == topic.Name && (e.Kind == "log-truncated" || e.Kind == "log-recovered") {
-				s.Must(e.Offset >= committed, checker.ElectableReplicasComplete, "the log was truncated to %d, but %d records are committed", e.Offset, committed)
+				s.Must(e.Offset >= committed, checker.ElectableReplicasComplete,
+					"the log was truncated to %d, but %d records are committed", e.Offset, committed)
 			}
 		})
 		s.Reconnect()

@@ -38,7 +38,8 @@ func recreation(r *harness.Run) {
 		s.Failed = !s.Do("create and delete topics", 30*time.Minute, x.cycles)
 		r.Stopping = true
 		r.Heal()
-		if s.Failed || !r.Require("every node is ready", harness.ReadyWithin, r.BringUp) || !r.RequireNonePending("every partition has a full ISR", harness.InSyncWithin, r.Cluster.UnderReplicated) {
+		ready := !s.Failed && r.Require("every node is ready", harness.ReadyWithin, r.BringUp)
+		if !ready || !r.RequireNonePending("every partition has a full ISR", harness.InSyncWithin, r.Cluster.UnderReplicated) {
 			s.Failed = true
 			return
 		}
@@ -136,15 +137,15 @@ func (x *recreating) remove(t *task.T, p *client.Plain, topic *client.Topic) boo
 
 // checkLeftovers waits for deletions to finish, and reports any leftover files.
 func (x *recreating) checkLeftovers() {
-	var litter []string
+	var leftovers []string
 	for range 18 {
-		litter = x.leftovers()
-		if len(litter) == 0 {
+		leftovers = x.leftovers()
+		if len(leftovers) == 0 {
 			break
 		}
 		x.Wait(10 * time.Second)
 	}
-	if !x.Must(len(litter) == 0, checker.FilesMatchTopicID, "deleted topics left %d files or directories behind: %q", len(litter), litter) {
+	if !x.Must(len(leftovers) == 0, checker.FilesMatchTopicID, "deleted topics left %d files or directories behind: %q", len(leftovers), leftovers) {
 		return
 	}
 	topics, ok := x.ReadCatalog()
@@ -172,7 +173,9 @@ func (x *recreating) leftovers() (out []string) {
 			}
 		}
 		s.Disk.Walk(func(path string, _ int64) {
-			if strings.HasSuffix(path, ".deleted") && !strings.Contains(path, "/partition.metadata.") && !strings.Contains(path, "/leader-epoch-checkpoint.") { // existing replicas use these two kinds of file despite the suffix
+			// Existing replicas use these two kinds of file despite the suffix.
+			inUse := strings.Contains(path, "/partition.metadata.") || strings.Contains(path, "/leader-epoch-checkpoint.")
+			if strings.HasSuffix(path, ".deleted") && !inUse {
 				out = append(out, s.Where(path))
 			}
 		})
@@ -274,7 +277,8 @@ func returningDirectory(r *harness.Run) {
 			if !s.StartBroker() {
 				return
 			}
-			s.Must(s.EndOffset(topic) == 2, checker.FilesMatchTopicID, "the new topic has %d records after the old one's directory returned, want 2", s.EndOffset(topic))
+			s.Must(s.EndOffset(topic) == 2, checker.FilesMatchTopicID,
+				"the new topic has %d records after the old one's directory returned, want 2", s.EndOffset(topic))
 			_, ghost := s.Broker.Disk.Size(away + "/t-0/partition.metadata")
 			s.Must(!ghost, checker.FilesMatchTopicID, "the old topic's directory still exists")
 			if s.Failed || !s.StopBroker() {

@@ -73,7 +73,8 @@ func markedLog(r *harness.Run, lose func(s *script.Script, topic *client.Topic) 
 		s.AwaitLeader(topic, follower)
 		s.Start(leader)
 		hw, records := s.HighWatermark(leader, topic, left)
-		s.Must(hw <= left && records == 0, checker.ReadRecordsStay, "node %d serves %d records from offset %d with the high watermark %d, but no other replica has them", leader, records, left, hw)
+		s.Must(hw <= left && records == 0, checker.ReadRecordsStay,
+			"node %d serves %d records from offset %d with the high watermark %d, but no other replica has them", leader, records, left, hw)
 		s.Reconnect()
 		s.AwaitISR(topic, 2)
 	})
@@ -114,7 +115,8 @@ func followerLog(r *harness.Run) {
 			next = log.LogEndOffset()
 			again := sent[rng.IntN(len(sent))]
 			if _, err := log.AppendFollower(t, again); !errors.Is(err, storage.ErrUnexpectedOffset) {
-				r.Failf(checker.OffsetsContiguous, "follower", "batch %d was appended again to a log that ends at %d: %v", binary.BigEndian.Uint64(again), next, err)
+				r.Failf(checker.OffsetsContiguous, "follower", "batch %d was appended again to a log that ends at %d: %v",
+					binary.BigEndian.Uint64(again), next, err)
 				return
 			}
 		}
