@@ -98,7 +98,8 @@ func (w *acls) change(t *task.T, e *client.Env, addr string) {
 	a := w.drawACL(e.Rand)
 	if e.Rand.IntN(3) == 0 {
 		resp, ok := dial.Once(t, e, addr, &kmsg.DeleteACLsRequest{Version: 3, Filters: []kmsg.DeleteACLsRequestFilter{{
-			ResourceType: a.ResourceType, ResourcePatternType: kmsg.ACLResourcePatternTypeAny, Operation: a.Operation, PermissionType: kmsg.ACLPermissionTypeAny,
+			ResourceType: a.ResourceType, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
+			Operation: a.Operation, PermissionType: kmsg.ACLPermissionTypeAny,
 		}}}).(*kmsg.DeleteACLsResponse)
 		w.r.CountFault("acl-change", ok && len(resp.Results[0].MatchingACLs) > 0)
 		return

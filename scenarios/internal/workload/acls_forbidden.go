@@ -30,11 +30,19 @@ func forbiddenRequests(topic *client.Topic, nowMs int64) []kmsg.Request {
 	return []kmsg.Request{
 		client.ProduceRequest(topic, 0, 9, 1, batch),
 		client.ProduceRequest(topic, 0, 13, -1, batch),
-		&kmsg.FetchRequest{Version: 4, ReplicaID: 1, Topics: []kmsg.FetchRequestTopic{{Topic: topic.Name, Partitions: make([]kmsg.FetchRequestTopicPartition, 1)}}},
-		&kmsg.DeleteRecordsRequest{Topics: []kmsg.DeleteRecordsRequestTopic{{Topic: topic.Name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: -1}}}}},
-		&kmsg.OffsetCommitRequest{Version: 8, Group: name, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{Topic: topic.Name, Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, 1)}}},
+		&kmsg.FetchRequest{Version: 4, ReplicaID: 1, Topics: []kmsg.FetchRequestTopic{{
+			Topic: topic.Name, Partitions: make([]kmsg.FetchRequestTopicPartition, 1),
+		}}},
+		&kmsg.DeleteRecordsRequest{Topics: []kmsg.DeleteRecordsRequestTopic{{
+			Topic: topic.Name, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: -1}},
+		}}},
+		&kmsg.OffsetCommitRequest{Version: 8, Group: name, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
+			Topic: topic.Name, Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, 1),
+		}}},
 		&kmsg.MetadataRequest{Version: 9, AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}},
-		&kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: timeoutMs, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: 1, ReplicationFactor: 1}}},
+		&kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: timeoutMs, Topics: []kmsg.CreateTopicsRequestTopic{{
+			Topic: name, NumPartitions: 1, ReplicationFactor: 1,
+		}}},
 		&kmsg.DeleteTopicsRequest{Version: 3, TimeoutMillis: timeoutMs, TopicNames: []string{topic.Name}},
 		&kmsg.DeleteTopicsRequest{Version: 6, TimeoutMillis: timeoutMs, Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: topic.ID}}},
 		&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{

@@ -90,7 +90,8 @@ func (w *cleanup) slowCompactions(r *harness.Run) {
 			return
 		}
 		s.Disk.HoldFor(simdisk.OpSync, 3*time.Second, func(path string) bool {
-			if !strings.Contains(path, "/"+keyedTopic+"-") || !strings.HasSuffix(path, ".cleaned") || strings.Contains(path, ".snapshot") || strings.Contains(path, ".producers") {
+			producerState := strings.Contains(path, ".snapshot") || strings.Contains(path, ".producers")
+			if !strings.Contains(path, "/"+keyedTopic+"-") || !strings.HasSuffix(path, ".cleaned") || producerState {
 				return false
 			}
 			if !paused && strings.HasSuffix(path, ".log.cleaned") {
@@ -145,7 +146,10 @@ func createShared(r *harness.Run, rng *rand.Rand, topic *client.Topic, configs [
 				topic.MinInsync, topic.Unclean = 1, rng.IntN(4) > 0
 			}
 		}
-		configs = append(configs, [2]string{"min.insync.replicas", fmt.Sprint(topic.MinInsync)}, [2]string{"unclean.leader.election.enable", fmt.Sprint(topic.Unclean)})
+		configs = append(configs,
+			[2]string{"min.insync.replicas", fmt.Sprint(topic.MinInsync)},
+			[2]string{"unclean.leader.election.enable", fmt.Sprint(topic.Unclean)},
+		)
 	}
 	r.TopicText = append(r.TopicText, fmt.Sprintf("%s*%d keys=%d %v", topic.Name, topic.Partitions, topic.Keys, configs))
 	if !r.CreateTopic(topic, configs) {
@@ -182,7 +186,8 @@ func (w *cleanup) nextPolicy(topic *client.Topic, x store.Policy) [][2]string {
 func (w *cleanup) changePolicies(t *task.T, r *harness.Run, e *client.Env, topic *client.Topic) {
 	for t.Sleep(t.Now().Add(time.Duration(w.draw(500, 8_000))*time.Millisecond)) && !e.Enough() {
 		p := client.Open(t, e)
-		if code, err := p.AlterConfigs(t, kmsg.ConfigResourceTypeTopic, topic.Name, w.nextPolicy(topic, w.watch.Policies[topic.Name][0])); err == nil && code == 0 {
+		policy := w.nextPolicy(topic, w.watch.Policies[topic.Name][0])
+		if code, err := p.AlterConfigs(t, kmsg.ConfigResourceTypeTopic, topic.Name, policy); err == nil && code == 0 {
 			r.World.Probe("cleanup-policy-changed")
 		}
 		p.Close()

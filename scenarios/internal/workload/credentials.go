@@ -99,7 +99,10 @@ func (w *credentials) change(t *task.T, e *client.Env, addr string) {
 	if change.deletion {
 		req.Deletions = append(req.Deletions, kmsg.AlterUserSCRAMCredentialsRequestDeletion{Name: rotatedUser, Mechanism: int8(w.scram)})
 	} else {
-		u := kmsg.AlterUserSCRAMCredentialsRequestUpsertion{Name: rotatedUser, Mechanism: int8(w.scram), Iterations: int32(sasl.MinIterations + index), Salt: []byte{byte(index)}}
+		u := kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
+			Name: rotatedUser, Mechanism: int8(w.scram),
+			Iterations: int32(sasl.MinIterations + index), Salt: []byte{byte(index)},
+		}
 		if u.SaltedPassword, err = w.scram.SaltPassword(rotatedPassword(index), u.Salt, u.Iterations); err != nil {
 			w.r.Failf(checker.StepsSucceed, e.Name, "%v", err)
 		}

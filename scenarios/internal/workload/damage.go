@@ -218,7 +218,8 @@ func (site *damageSite) locate(batches []logfile.Batch, data []byte, at int64, c
 		}
 		if valid, _, _ := logfile.Scan(changed[b.Pos:]); len(valid) > 0 {
 			dense := i > 0 && batches[i-1].Last+1 == b.Base && (i+1 == len(batches) || batches[i+1].Base == b.Last+1)
-			dense = dense && (i+1 < len(batches) || valid[0].Base != b.Base+1) // the last batch's offset can rise by 1 unnoticed: a valid recovery point may be 1 below the log end
+			// The last batch's offset can rise by 1 unnoticed: a valid recovery point may be 1 below the log end.
+			dense = dense && (i+1 < len(batches) || valid[0].Base != b.Base+1)
 			if len(content) > 1 || valid[0].Base != b.Base && !dense {
 				return false
 			}
@@ -276,8 +277,10 @@ func (d *damage) observe(s *harness.Server, e event.Event) {
 		if site.kind == "removed-segment" && strings.Contains(site.Path(), "-stray/") {
 			site.Remove() // the "removed" segment is only hidden, and would keep the stray folder from being deleted
 		}
-		if stored.Kind == "log-recovered" && site.kind == "removed-segment" && site.server == s && site.folder() == fmt.Sprintf("%s/%s-%d", stored.Dir, stored.Topic, stored.Partition) {
-			d.r.Failf(checker.RecoveryKeepsPrefix, s.Where(site.partition), "the log was loaded without the offsets [%d, %d), which nobody deleted", site.from, site.to)
+		recovered := stored.Kind == "log-recovered" && site.kind == "removed-segment" && site.server == s
+		if recovered && site.folder() == fmt.Sprintf("%s/%s-%d", stored.Dir, stored.Topic, stored.Partition) {
+			d.r.Failf(checker.RecoveryKeepsPrefix, s.Where(site.partition), "the log was loaded without the offsets [%d, %d), which nobody deleted",
+				site.from, site.to)
 		}
 		if stored.Kind != "log-start-moved" && stored.Kind != "log-damaged" || fmt.Sprintf("%s-%d", stored.Topic, stored.Partition) != site.partition {
 			continue
@@ -351,7 +354,8 @@ func (d *damage) Check(r *harness.Run) {
 		pending := []string{}
 		for _, site := range d.sites {
 			if site.folder() != "" && !site.server.Gone {
-				pending = append(pending, fmt.Sprintf("%s: %s in [%d, %d), reported: %v", site.server.Where(site.Path()), site.kind, site.from, site.to, site.reported != 0))
+				text := fmt.Sprintf("%s: %s in [%d, %d), reported: %v", site.server.Where(site.Path()), site.kind, site.from, site.to, site.reported != 0)
+				pending = append(pending, text)
 			}
 		}
 		return pending

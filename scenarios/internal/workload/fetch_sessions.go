@@ -170,7 +170,9 @@ func (p *watchedPartition) addTo(req *kmsg.FetchRequest) {
 
 // call sends a Fetch and passes each partition of the response to visit(). It returns the session ID, or ok =
 // false if the connection failed or the response has a top-level error.
-func (s *watchedSession) call(t *task.T, e *client.Env, req *kmsg.FetchRequest, visit func(*watchedPartition, *kmsg.FetchResponseTopicPartition)) (id int32, ok bool) {
+func (s *watchedSession) call(
+	t *task.T, e *client.Env, req *kmsg.FetchRequest, visit func(*watchedPartition, *kmsg.FetchResponseTopicPartition),
+) (id int32, ok bool) {
 	resp, ok := s.send(t, e, req).(*kmsg.FetchResponse)
 	if !ok || resp.ErrorCode != 0 {
 		return 0, false

@@ -38,7 +38,8 @@ func drawOperator(rng *rand.Rand, r *harness.Run, w *Clients) {
 				o.Brokers = append(o.Brokers, s.ID)
 			}
 			if r.Cluster.Dynamic && r.Cluster.Voting != harness.FixedVoters && (s.Voter || r.Cluster.Voting == harness.ChangingVoters) {
-				o.Voters = append(o.Voters, client.Candidate{ID: s.ID, Host: s.Name, Port: 9093, Directory: func() ([16]byte, bool) { return s.DirectoryID(s.Recovery.LogDirs[0]) }})
+				directory := func() ([16]byte, bool) { return s.DirectoryID(s.Recovery.LogDirs[0]) }
+				o.Voters = append(o.Voters, client.Candidate{ID: s.ID, Host: s.Name, Port: 9093, Directory: directory})
 			}
 		}
 		o.Shrink = r.Cluster.Voting == harness.ChangingVoters
@@ -68,7 +69,10 @@ func drawUpgrader(r *harness.Run, w *Clients) {
 	}
 	rng := r.Rand("upgrader's work")
 	e, group := r.Env(5 * time.Second)
-	o := &client.Operator{Env: e, Features: r.Cluster.Features, FeaturesOnly: true, Ops: 5 + rng.IntN(20), Pace: r.Pace(rng, 200*time.Millisecond, 3*time.Second), Did: r.CountFault}
+	o := &client.Operator{
+		Env: e, Features: r.Cluster.Features, FeaturesOnly: true,
+		Ops: 5 + rng.IntN(20), Pace: r.Pace(rng, 200*time.Millisecond, 3*time.Second), Did: r.CountFault,
+	}
 	w.Add(group, "upgrader", o.Run)
 }
 
@@ -82,7 +86,10 @@ func drawDirMoves(r *harness.Run, w *Clients) {
 		r.Focus = "unreadable-dir"
 	}
 	e, group := r.Env(5 * time.Second)
-	m := &client.DirMover{Env: e, Topics: r.Topics, Dirs: dirs, Ops: 10 + rng.IntN(60), Pace: r.Pace(rng, 50*time.Millisecond, 2*time.Second), Did: r.CountFault}
+	m := &client.DirMover{
+		Env: e, Topics: r.Topics, Dirs: dirs,
+		Ops: 10 + rng.IntN(60), Pace: r.Pace(rng, 50*time.Millisecond, 2*time.Second), Did: r.CountFault,
+	}
 	for _, s := range r.BrokerNodes {
 		m.Brokers = append(m.Brokers, s.Addr())
 	}

@@ -57,7 +57,8 @@ func (w *procedures) Setup(r *harness.Run, c *Clients) {
 		return
 	}
 	p := oneOf(w.rng, possible...)
-	if (w.hanging || p.Name == repair.Name) && !createPrivate(r, own, [][2]string{{"internal.segment.bytes", "1024"}, {"index.interval.bytes", "100"}, {"message.timestamp.type", "LogAppendTime"}}) {
+	configs := [][2]string{{"internal.segment.bytes", "1024"}, {"index.interval.bytes", "100"}, {"message.timestamp.type", "LogAppendTime"}}
+	if (w.hanging || p.Name == repair.Name) && !createPrivate(r, own, configs) {
 		return
 	}
 	r.EnableFault(p.Name)

@@ -116,7 +116,9 @@ func (w *producerFlood) Check(r *harness.Run) {
 			r.Failf(checker.Liveness, s.Name, "one client has added %d entries of producer state, with a limit of %d", added, floodLimit)
 		}
 		r.Do("beside a flood", time.Minute, func(t *task.T, e *client.Env) {
-			if resp, ok := dial.Once(t, e, s.Addr(), w.request(t)).(*kmsg.ProduceResponse); ok && resp.ThrottleMillis >= 1000 && resp.Topics[0].Partitions[0].ErrorCode != 0 {
+			resp, ok := dial.Once(t, e, s.Addr(), w.request(t)).(*kmsg.ProduceResponse)
+			throttled := ok && resp.ThrottleMillis >= 1000 && resp.Topics[0].Partitions[0].ErrorCode != 0
+			if throttled {
 				r.Failf(checker.Liveness, s.Name, "another client's producer is throttled beside a flood: %+v", resp)
 			}
 		})

@@ -82,7 +82,8 @@ func (w *shareState) Check(r *harness.Run) { w.admins.settle(r) }
 // burst finds the coordinator of a share-partition and sends it a few requests.
 func (w *shareState) burst(t *task.T, e *client.Env, addr string) {
 	group, partition := e.Rand.IntN(len(w.progress)), e.Rand.Int32N(w.topic.Partitions)
-	find := &kmsg.FindCoordinatorRequest{Version: 6, CoordinatorType: 2, CoordinatorKeys: []string{coordinator.ShareKey(stateGroup(group), w.topic.ID, partition)}}
+	key := coordinator.ShareKey(stateGroup(group), w.topic.ID, partition)
+	find := &kmsg.FindCoordinatorRequest{Version: 6, CoordinatorType: 2, CoordinatorKeys: []string{key}}
 	found, _ := dial.Once(t, e, addr, find).(*kmsg.FindCoordinatorResponse)
 	if found == nil || found.Coordinators[0].ErrorCode != 0 {
 		return
@@ -128,11 +129,16 @@ func (w *shareState) request(e *client.Env, group int, partition int32) kmsg.Req
 	case rng.IntN(6) == 0:
 		return &kmsg.InitializeShareGroupStateRequest{GroupID: id, Topics: []kmsg.InitializeShareGroupStateRequestTopic{{
 			TopicID: w.topic.ID, Partitions: []kmsg.InitializeShareGroupStateRequestTopicPartition{
-				{Partition: partition, StateEpoch: nextEpoch(rng, &p.stateEpoch, true), StartOffset: rng.Int64N(p.start+2) - 1, UnknownTags: nextStamp(rng, &p.stamp)}},
+				{
+					Partition: partition, StateEpoch: nextEpoch(rng, &p.stateEpoch, true),
+					StartOffset: rng.Int64N(p.start+2) - 1, UnknownTags: nextStamp(rng, &p.stamp),
+				},
+			},
 		}}}
 	case e.Sometimes("read-state", 4):
 		return &kmsg.ReadShareGroupStateRequest{GroupID: id, Topics: []kmsg.ReadShareGroupStateRequestTopic{{
-			TopicID: w.topic.ID, Partitions: []kmsg.ReadShareGroupStateRequestTopicPartition{{Partition: partition, LeaderEpoch: nextEpoch(rng, &p.leaderEpoch, true)}},
+			TopicID:    w.topic.ID,
+			Partitions: []kmsg.ReadShareGroupStateRequestTopicPartition{{Partition: partition, LeaderEpoch: nextEpoch(rng, &p.leaderEpoch, true)}},
 		}}}
 	case e.Sometimes("delete-state", 15):
 		return &kmsg.DeleteShareGroupStateRequest{GroupID: id, Topics: []kmsg.DeleteShareGroupStateRequestTopic{{

@@ -144,9 +144,12 @@ func (w *shares) createTopics(r *harness.Run) bool {
 	}
 	with := func(more ...[2]string) [][2]string { return slices.Concat(configs, more) }
 	// A segment must hold the state of a group with the longest ID, which the repeater may create.
-	return createPrivate(r, &client.Topic{Name: shareStateTopic, Partitions: 1 + w.rng.Int32N(2), Replication: replicas}, with([2]string{"internal.segment.bytes", "40000"})) &&
+	state := &client.Topic{Name: shareStateTopic, Partitions: 1 + w.rng.Int32N(2), Replication: replicas}
+	return createPrivate(r, state, with([2]string{"internal.segment.bytes", "40000"})) &&
 		createPrivate(r, &client.Topic{Name: deadLetterTopic, Partitions: 1, Replication: replicas}, with(
-			[2]string{deadLetterSetting, strconv.FormatBool(!w.lateLetters)}, [2]string{"internal.segment.bytes", "2097152"}, [2]string{"max.message.bytes", fmt.Sprint(w.letterBytes)},
+			[2]string{deadLetterSetting, strconv.FormatBool(!w.lateLetters)},
+			[2]string{"internal.segment.bytes", "2097152"},
+			[2]string{"max.message.bytes", fmt.Sprint(w.letterBytes)},
 			[2]string{"message.timestamp.type", "LogAppendTime"}))
 }
 

@@ -28,7 +28,8 @@ func (w *shares) Verify(r *harness.Run) {
 		}
 		r.Count(checker.ShareRecords, 1)
 		switch {
-		case p.StateLosses.Overlap(w.drainedFrom, math.MaxInt64): // the group may stall: a leader may notice lost share state only when a new session makes it reread the state
+		case p.StateLosses.Overlap(w.drainedFrom, math.MaxInt64):
+			// The group may stall: a leader may notice lost share state only when a new session makes it reread the state.
 			r.Excuse(checker.ShareRecords, checker.LostShareState)
 		default:
 			r.Failf(checker.Liveness, p.Name, "the share group does not finish: %s", p.Pending)

@@ -114,7 +114,7 @@ func (w *slowClients) stall(t *task.T, e *client.Env, conn *client.Conn) {
 			_ = conn.Raw(t, head, until)
 		default:
 			err := conn.Raw(t, append(head, make([]byte, sent)...), until)
-			for drips := 0; kind == 3 && drips < 60 && err == nil && t.Sleep(t.Now().Add(time.Second)); drips++ {
+			for writes := 0; kind == 3 && writes < 60 && err == nil && t.Sleep(t.Now().Add(time.Second)); writes++ {
 				err = conn.Raw(t, []byte{0}, until)
 			}
 		}

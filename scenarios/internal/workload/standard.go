@@ -61,7 +61,8 @@ func (w *Clients) addStandard(rng *rand.Rand, profile *harness.Profile, topics [
 		e, group := env(timeout())
 		p := &client.Producer{
 			Env: e, Topics: topics, Version: int16(3 + rng.IntN(11)), Acks: -1, Idempotent: rng.IntN(3) > 0,
-			Codec: client.Codec(rng.IntN(5)), Budget: 1 << 30, MaxRecords: 1 + rng.IntN(8), MaxValue: int(harness.LogUniform[int64](rng, 1, 2000)), Depth: 1 + rng.IntN(5),
+			Codec: client.Codec(rng.IntN(5)), Budget: 1 << 30,
+			MaxRecords: 1 + rng.IntN(8), MaxValue: int(harness.LogUniform[int64](rng, 1, 2000)), Depth: 1 + rng.IntN(5),
 		}
 		if !p.Idempotent {
 			p.Acks = int16(rng.IntN(3) - 1)
@@ -76,8 +77,8 @@ func (w *Clients) addStandard(rng *rand.Rand, profile *harness.Profile, topics [
 		e, group := env(timeout())
 		c := &client.Consumer{
 			Env: e, Topics: topics, Version: int16(4 + rng.IntN(15)), MaxWait: harness.LogUniform(rng, time.Millisecond, 2*time.Second),
-			MinBytes: int32(harness.LogUniform[int64](rng, 1, 5000)), MaxBytes: int32(harness.LogUniform[int64](rng, 100, 1<<20)), SeekOdds: rng.IntN(40), Polls: 1 << 30,
-			Think: harness.LogUniform(rng, time.Millisecond, time.Second),
+			MinBytes: int32(harness.LogUniform[int64](rng, 1, 5000)), MaxBytes: int32(harness.LogUniform[int64](rng, 100, 1<<20)),
+			SeekOdds: rng.IntN(40), Polls: 1 << 30, Think: harness.LogUniform(rng, time.Millisecond, time.Second),
 		}
 		w.Add(group, fmt.Sprintf("consumer v%d", c.Version), c.Run)
 	}

@@ -31,7 +31,9 @@ func (w *streamsGroup) Configure(r *harness.Run) {
 		value int64
 	}{
 		{"session.timeout.ms", ms}, {"min.session.timeout.ms", ms}, {"heartbeat.interval.ms", ms / 10}, {"min.heartbeat.interval.ms", ms / 10},
-		{"assignment.interval.ms", rng.Int64N(2) * ms / 8}, {"initial.rebalance.delay.ms", min(rng.Int64N(4), 1) * ms / 8}, {"num.standby.replicas", rng.Int64N(3)},
+		{"assignment.interval.ms", rng.Int64N(2) * ms / 8},
+		{"initial.rebalance.delay.ms", min(rng.Int64N(4), 1) * ms / 8},
+		{"num.standby.replicas", rng.Int64N(3)},
 	} {
 		r.Set("group.streams."+setting.name, fmt.Sprint(setting.value))
 	}

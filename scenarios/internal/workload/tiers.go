@@ -139,7 +139,8 @@ func (w *tiers) addExpiring(c *Clients) {
 	}
 	w.cleanup.watch.Policies[topic.Name] = []store.Policy{policy}
 	enable := [][2]string{
-		{"remote.storage.enable", "true"}, {"remote.log.copy.disable", "false"}, {"local.retention.ms", fmt.Sprint(localMs)}, {"local.retention.bytes", fmt.Sprint(localBytes)},
+		{"remote.storage.enable", "true"}, {"remote.log.copy.disable", "false"},
+		{"local.retention.ms", fmt.Sprint(localMs)}, {"local.retention.bytes", fmt.Sprint(localBytes)},
 	}
 	configs := slices.Clone(enable)
 	set := func(name string, v any) { configs = append(configs, [2]string{name, fmt.Sprint(v)}) }
@@ -157,7 +158,10 @@ func (w *tiers) addExpiring(c *Clients) {
 	}
 	e, group := r.Env(2 * time.Second)
 	e.Pace = harness.LogUniform(rng, 20*time.Millisecond, 300*time.Millisecond)
-	p := &client.Producer{Env: e, Topics: []*client.Topic{topic}, Version: 9, Acks: -1, Idempotent: true, Budget: 1 << 30, MaxRecords: 3, MaxValue: 400, Depth: 3}
+	p := &client.Producer{
+		Env: e, Topics: []*client.Topic{topic}, Version: 9, Acks: -1, Idempotent: true,
+		Budget: 1 << 30, MaxRecords: 3, MaxValue: 400, Depth: 3,
+	}
 	c.Add(group, "expiring-producer", p.Run)
 	if rng.IntN(2) == 0 && r.Focus != successorFault {
 		e, group := r.Env(2 * time.Second)

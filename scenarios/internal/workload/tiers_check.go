@@ -45,7 +45,10 @@ func (w *tiers) Check(r *harness.Run) {
 func (w *tiers) checkOnceCompacted() {
 	r := w.r
 	topic := &client.Topic{Name: "once-compacted", Partitions: 1, Replication: 1}
-	configs := [][2]string{{"cleanup.policy", "compact"}, {"min.cleanable.dirty.ratio", "0"}, {"internal.segment.bytes", "1024"}, {"segment.index.bytes", "4096"}}
+	configs := [][2]string{
+		{"cleanup.policy", "compact"}, {"min.cleanable.dirty.ratio", "0"},
+		{"internal.segment.bytes", "1024"}, {"segment.index.bytes", "4096"},
+	}
 	if createPrivate(r, topic, configs) {
 		r.Do(topic.Name, 10*time.Minute, func(t *task.T, e *client.Env) { (&model.Client{Env: *e, Run: r, T: t}).CheckOnceCompacted(topic) })
 	}
@@ -117,7 +120,9 @@ func (w *tiers) unsettled() string {
 	r := w.r
 	keys := r.World.Store.Keys(remote.Root)
 	for _, key := range keys {
-		if at, _, ours := remote.ParseKey(key); ours && !r.Bucket.Needs(key) && !(w.deletedInTheFuture(at, key, keys) && r.Excuse(checker.SettledTiers, checker.FutureDeletion)) {
+		at, _, ours := remote.ParseKey(key)
+		unlisted := ours && !r.Bucket.Needs(key)
+		if unlisted && !(w.deletedInTheFuture(at, key, keys) && r.Excuse(checker.SettledTiers, checker.FutureDeletion)) {
 			return "no manifest lists the object " + key
 		}
 	}
@@ -201,7 +206,9 @@ func exceeds(ageMs, rest, limitMs, limitBytes int64) bool {
 // the local retention. Otherwise it returns "".
 func (x *tieredReplica) keepsTooMuch() string {
 	t := x.topic.Tiering
-	if end, ageMs, rest := x.first(); end > max(x.start, x.remote.Start) && end <= x.remote.End && !t.CopyDisabled && exceeds(ageMs, rest, t.LocalRetentionMs, t.LocalRetentionBytes) {
+	end, ageMs, rest := x.first()
+	uploaded := end > max(x.start, x.remote.Start) && end <= x.remote.End
+	if uploaded && !t.CopyDisabled && exceeds(ageMs, rest, t.LocalRetentionMs, t.LocalRetentionBytes) {
 		return fmt.Sprintf("keeps the uploaded records below %d, which are %d ms old and followed by %d bytes", end, ageMs, rest)
 	}
 	return ""

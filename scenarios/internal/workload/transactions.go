@@ -120,7 +120,8 @@ func (w *transactions) createTopic(r *harness.Run, name, policy string) (partiti
 	}
 	if policy == "delete" && r.Tiers != nil {
 		configs = append(configs, r.TieredSettings()...)
-		if r.Cluster != nil && r.Settings["min.insync.replicas"] != "2" { // without min.insync.replicas=2 the run may lose data anyway, so it can also test unclean elections
+		// Without min.insync.replicas=2 the run may lose data anyway, so it can also test unclean elections.
+		if r.Cluster != nil && r.Settings["min.insync.replicas"] != "2" {
 			configs = append(configs, [2]string{"unclean.leader.election.enable", "true"})
 		}
 	}
