@@ -169,7 +169,10 @@ func (m *machine) snapshot() {
 func inKafkaSnapshot(s *producer.State) (fields [][]any) {
 	for _, e := range s.Entries() {
 		last, _ := e.LastBatch()
-		fields = append(fields, []any{e.ProducerID, e.Epoch, last.LastSeq, last.LastOffset, last.OffsetDelta, e.LastTimestamp, e.CoordinatorEpoch, e.TxnFirstOffset})
+		fields = append(fields, []any{
+			e.ProducerID, e.Epoch, last.LastSeq, last.LastOffset, last.OffsetDelta,
+			e.LastTimestamp, e.CoordinatorEpoch, e.TxnFirstOffset,
+		})
 	}
 	return fields
 }
