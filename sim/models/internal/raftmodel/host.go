@@ -125,7 +125,10 @@ func (n *node) start() {
 			sets, levels = append(sets, raft.VoterSet{Offset: at, Voters: e.voters}), append(levels, raft.Level{Offset: at, Version: 1})
 		}
 	}
-	cfg := raft.Config{Self: n.key, Endpoints: n.voter().Endpoints, MaxKRaftVersion: 1, CanVote: true, State: d.state, Log: d, Voters: sets, Levels: levels, KRaftVersion: level}
+	cfg := raft.Config{
+		Self: n.key, Endpoints: n.voter().Endpoints, MaxKRaftVersion: 1, CanVote: true,
+		State: d.state, Log: d, Voters: sets, Levels: levels, KRaftVersion: level,
+	}
 	if d.snap != nil {
 		cfg.HighWatermark = d.snap.id.EndOffset
 	}

@@ -211,7 +211,8 @@ func (m *cluster) tick() {
 		}
 		if n.core != nil && n.install != nil && (m.calm || m.rnd.IntN(5) == 0) {
 			in := n.install
-			m.net = append(m.net, envelope{from: n.key.ID, to: in.To.ID, boot: n.boot, seq: snapshotSeq, body: raft.FetchSnapshot{Epoch: in.Epoch, Replica: n.key, Snapshot: in.ID, Position: 0}})
+			fetch := raft.FetchSnapshot{Epoch: in.Epoch, Replica: n.key, Snapshot: in.ID, Position: 0}
+			m.net = append(m.net, envelope{from: n.key.ID, to: in.To.ID, boot: n.boot, seq: snapshotSeq, body: fetch})
 		}
 	}
 }
@@ -333,7 +334,11 @@ func (m *cluster) settled() bool {
 		return false
 	}
 	for _, n := range m.nodes {
-		if n != leader && (n.core.LeaderID() != leader.key.ID || n.core.HighWatermark() != leader.disk.end() || !n.core.HasLeadersHighWatermark() || n.disk.end() != leader.disk.end()) {
+		if n == leader {
+			continue
+		}
+		follows := n.core.LeaderID() == leader.key.ID && n.core.HighWatermark() == leader.disk.end() && n.core.HasLeadersHighWatermark()
+		if !follows || n.disk.end() != leader.disk.end() {
 			return false
 		}
 	}
