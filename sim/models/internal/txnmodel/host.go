@@ -234,7 +234,9 @@ func (h *host) checkList() {
 	for i, x := range h.ids {
 		young := c.LongerThanMs >= 0 && h.wallMs-x.startMs <= c.LongerThanMs
 		if x.exists && !young && (x.state == ongoing || !onlyOngoing) && (i == 0 || !onlyFirst) {
-			want = append(want, kmsg.ListTransactionsResponseTransactionState{TransactionalID: x.id, ProducerID: x.producer.ID, TransactionState: x.state.String()})
+			want = append(want, kmsg.ListTransactionsResponseTransactionState{
+				TransactionalID: x.id, ProducerID: x.producer.ID, TransactionState: x.state.String(),
+			})
 		}
 	}
 	h.expect("ListTransactions", h.shard.Handle(0, c, h.now()).Replies[0].Msg, want)
