@@ -66,8 +66,8 @@ func (d *Disk) PowerLoss() {
 	lost := d.loseNames()
 	used := int64(0)
 	d.eachFile(d.root, "", func(_ string, n *inode) {
-		fate, hurt := d.loseBytes(n)
-		if hurt {
+		fate, damaged := d.loseBytes(n)
+		if damaged {
 			lost = true
 		}
 		used += n.held
