@@ -25,7 +25,8 @@ func TestASummaryFindsTheCauseOfAMissedDeadline(t *testing.T) {
 			Entry{At: at, Kind: Change, Actor: "b2", Text: fmt.Sprint("warning-", i, " about=nothing"), Warning: true},
 			Entry{At: at, Kind: Change, Actor: "b2", Topic: "t", Partition: "t-0", Text: "unrelated-change t-0"})
 	}
-	run.Entries = append(run.Entries, Entry{At: 2 * time.Minute, Kind: Change, Actor: "b1", Text: "node-stuck subject=partition t-1 cause=offline", Warning: true})
+	stuck := Entry{At: 2 * time.Minute, Kind: Change, Actor: "b1", Text: "node-stuck subject=partition t-1 cause=offline", Warning: true}
+	run.Entries = append(run.Entries, stuck)
 	got := run.Summary()
 	for _, want := range []string{"affected: t-1, on b1;", "power loss", "log-offline t-1", "node-stuck subject=partition t-1 cause=offline"} {
 		if !strings.Contains(got, want) {
