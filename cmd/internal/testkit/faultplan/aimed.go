@@ -3,7 +3,7 @@ package faultplan
 // The input of a service is held back, and handed out a few records at a time. Each fault then has records to hit,
 // however fast the input is written and however slowly the service starts, and a replay hits the same ones.
 //
-//	choose a target ──> strike ──> settle ──┬──> spread the rest over a round of the brokers' faults
+//	choose a target ──> inject ──> settle ──┬──> spread the rest over a round of the brokers' faults
 //	  ^─────────────────────────────────────┘
 //
 // Other applications cannot be paced: jobs, producers and share groups. They are hit after a number of records.
@@ -22,11 +22,11 @@ const (
 	// A target has from targetMin to twice as many records, and at most a third of what is left in its partition.
 	targetMin, targetShare = 6, 3
 	// calmRecords follow each target, so that the application commits past what it has lost. The last one is a
-	// spare, which it gets if it has been quiet for sparePatience.
-	calmRecords   = 2
-	sparePatience = 1500 * time.Millisecond
-	// inputPatience is how long a target waits for a slow input to fill it.
-	inputPatience = 5 * time.Second
+	// spare, which it gets if it has been quiet for quietTimeout.
+	calmRecords  = 2
+	quietTimeout = 1500 * time.Millisecond
+	// inputTimeout is how long a target waits for a slow input to fill it.
+	inputTimeout = 5 * time.Second
 	// quietPeriod without a step means that an application has processed what it has fetched.
 	quietPeriod = 300 * time.Millisecond
 	// roundExtra is about how long the faults of one round of the brokers last, without their roundPauses.
@@ -39,7 +39,7 @@ type phase int
 
 const (
 	choosing phase = iota
-	striking
+	injecting
 	settling
 	spreading
 	finished
@@ -49,8 +49,8 @@ const (
 type Aimed struct {
 	input
 	kinds   []Kind
-	todo    []*strike
-	current *strike
+	todo    []*injection
+	current *injection
 	phase   phase
 	// since is the start of the phase, or the last time at which an instance was not ready.
 	since   time.Time
@@ -80,13 +80,13 @@ func NewAimed(cfg Config, kinds []Kind) *Aimed {
 		return !slices.ContainsFunc(t.kinds(), func(k Kind) bool { return slices.Contains(kinds, k) })
 	})
 	a.due = slices.Clone(order)
-	// The first strike shows whether the application has outputs. A kill there also hits a group without offsets.
+	// The first injection shows whether the application has outputs. A kill there also hits a group without offsets.
 	if cfg.Seed%2 == 0 || !slices.Contains(kinds, Kill) {
 		order = slices.Insert(order, 0, observe)
 	}
 	random.Shuffle(len(order)-1, func(i, j int) { order[i+1], order[j+1] = order[j+1], order[i+1] })
 	for i, t := range order {
-		a.todo = append(a.todo, &strike{tactic: t, variant: uint(cfg.Seed), turn: uint(cfg.Seed + i), size: t.size(targetMin + random.Int64N(targetMin))})
+		a.todo = append(a.todo, &injection{tactic: t, variant: uint(cfg.Seed), turn: uint(cfg.Seed + i), size: t.size(targetMin + random.Int64N(targetMin))})
 	}
 	return a
 }
@@ -109,7 +109,7 @@ func (a *Aimed) Exited(owner moment.Owner, now time.Time) {
 			l.fetched = 0
 		}
 	}
-	if a.phase == striking && a.current.victim == owner {
+	if a.phase == injecting && a.current.victim == owner {
 		a.settle(now)
 	}
 }
@@ -120,7 +120,7 @@ func (a *Aimed) Step(e moment.Event, now time.Time) Order {
 	if e.Owner == moment.Outsider {
 		return Order{}
 	}
-	c := cue{Event: e, now: now, output: a.isOutput(e.Topic)}
+	c := trigger{Event: e, now: now, output: a.isOutput(e.Topic)}
 	c.refusable = c.is(moment.Sending) && !e.NoAcks && slices.Contains(a.kinds, refusalOf(e))
 	if a.count(c) && len(a.pacedLanes()) == 0 {
 		a.stage = Running
@@ -129,8 +129,8 @@ func (a *Aimed) Step(e moment.Event, now time.Time) Order {
 			a.current.victim, a.current.began = e.Owner, now
 		}
 	}
-	if a.phase == striking {
-		return a.strike(c)
+	if a.phase == injecting {
+		return a.inject(c)
 	}
 	if a.phase >= spreading {
 		return a.late(c)
@@ -139,7 +139,7 @@ func (a *Aimed) Step(e moment.Event, now time.Time) Order {
 }
 
 // count notes a step, and reports whether it has fetched or stored records.
-func (a *Aimed) count(c cue) bool {
+func (a *Aimed) count(c trigger) bool {
 	a.refusable = a.refusable || c.refusable
 	switch {
 	case c.Step == moment.Committed:
@@ -170,19 +170,19 @@ func (a *Aimed) Tick(f Facts, now time.Time) Order {
 		a.stage = Done
 	case a.phase == spreading:
 		a.spread(f, now)
-	case a.phase == striking && a.current.victim != moment.Outsider:
-		return a.strike(cue{now: now})
-	case now.Sub(a.readyAt) > a.StartPatience:
+	case a.phase == injecting && a.current.victim != moment.Outsider:
+		return a.inject(trigger{now: now})
+	case now.Sub(a.readyAt) > a.StartTimeout:
 		a.enter(finished, now)
-		return Order{GiveUp: true, Text: fmt.Sprintf("the program has not started or fetched for %v; skip its other faults", a.StartPatience)}
+		return Order{GiveUp: true, Text: fmt.Sprintf("the program has not started or fetched for %v; skip its other faults", a.StartTimeout)}
 	case !ready || a.since.IsZero():
 		a.since = now
 	case a.phase == choosing:
 		a.choose(f, now)
-	case a.phase == striking: // the application has moved past the target without getting a record, as over a transaction's marker
+	case a.phase == injecting: // the application has moved past the target without getting a record, as over a transaction's marker
 		a.todo = slices.Insert(a.todo, 0, a.current)
 		a.enter(choosing, now)
-	case now.Sub(a.since) > stepPatience, a.settled(now):
+	case now.Sub(a.since) > stepTimeout, a.settled(now):
 		a.enter(choosing, now)
 	}
 	return Order{}
@@ -190,14 +190,14 @@ func (a *Aimed) Tick(f Facts, now time.Time) Order {
 
 // awaitsFetch reports whether the application has yet to fetch what it was given, as while it joins its group again.
 func (a *Aimed) awaitsFetch() bool {
-	underWay := a.phase == striking || a.phase == settling
+	underWay := a.phase == injecting || a.phase == settling
 	return underWay && a.current.lane != nil && a.current.lane.fetched < a.current.lane.limit
 }
 
 func (a *Aimed) enter(p phase, now time.Time) { a.phase, a.since, a.work = p, now, 0 }
 
-// next drops the strikes that cannot hit this application, and returns the next one or nil.
-func (a *Aimed) next() *strike {
+// next drops the injections that cannot hit this application, and returns the next one or nil.
+func (a *Aimed) next() *injection {
 	for ; len(a.todo) > 0; a.todo = a.todo[1:] {
 		if a.todo[0].tactic == refuse && !a.refusable {
 			a.todo = append(a.todo[1:], a.todo[0]) // the application may still begin to send
@@ -222,7 +222,7 @@ func (a *Aimed) canHit(t tactic) bool {
 func (a *Aimed) begin(now time.Time) {
 	a.current, a.todo = a.todo[0], a.todo[1:]
 	a.current.sink = len(a.Outputs) == 0 && a.storedAt.IsZero()
-	a.enter(striking, now)
+	a.enter(injecting, now)
 }
 
 // choose hands out the next target. It waits until more input could not change the target.
@@ -233,10 +233,10 @@ func (a *Aimed) choose(f Facts, now time.Time) {
 		return
 	}
 	if len(lanes) == 0 {
-		if a.stage == Running && f.InputEnded && a.quiet(now) > sparePatience {
+		if a.stage == Running && f.InputEnded && a.quiet(now) > quietTimeout {
 			a.stage = Done
 		}
-		if a.stage == Undisturbed { // inputPatience begins with the first lane
+		if a.stage == Undisturbed { // inputTimeout begins with the first lane
 			a.since = now
 		}
 		return
@@ -245,7 +245,7 @@ func (a *Aimed) choose(f Facts, now time.Time) {
 	l := lanes[s.turn%uint(len(lanes))]
 	filling := left(l) < targetShare*s.size && !f.InputEnded
 	joining := a.current == nil && len(lanes) < f.Partitions(l.Topic) // a consumer asks for a new topic's partitions one by one
-	if (filling || joining) && now.Sub(a.since) < inputPatience {
+	if (filling || joining) && now.Sub(a.since) < inputTimeout {
 		return
 	}
 	if left(l) <= calmRecords {
@@ -255,12 +255,12 @@ func (a *Aimed) choose(f Facts, now time.Time) {
 		s.lane, s.from, s.to = l, l.planned, l.planned+max(1, min(s.size, left(l)/targetShare))
 		l.limit, l.planned = s.to, min(s.to+calmRecords, f.End(l.Partition))
 		a.begin(now)
-	} else if f.InputEnded && now.Sub(a.since) > sparePatience { // the application may be about to ask for more partitions
+	} else if f.InputEnded && now.Sub(a.since) > quietTimeout { // the application may be about to ask for more partitions
 		a.enter(finished, now)
 	}
 }
 
-func (a *Aimed) strike(c cue) Order {
+func (a *Aimed) inject(c trigger) Order {
 	order := a.current.react(c)
 	if order.Action == Refuse {
 		a.noteRefusal(c)
@@ -294,9 +294,9 @@ func (a *Aimed) settled(now time.Time) bool {
 		return true
 	case l.fetched >= past && s.tactic != refuse && a.storedAt.After(a.fetchedAt):
 		return true
-	case l.fetched >= past && s.sink && !a.committedAt.IsZero() && quiet > sparePatience:
+	case l.fetched >= past && s.sink && !a.committedAt.IsZero() && quiet > quietTimeout:
 		return true
-	case quiet > sparePatience:
+	case quiet > quietTimeout:
 		l.limit = l.planned
 	}
 	return l.fetched >= past && quiet > autoCommitPeriod

@@ -11,7 +11,7 @@ import (
 )
 
 func pipeline(seed int) Config {
-	return Config{Seed: seed, Service: true, Inputs: []string{"in"}, Outputs: []string{"out"}, Interval: time.Second, StartPatience: time.Minute}
+	return Config{Seed: seed, Service: true, Inputs: []string{"in"}, Outputs: []string{"out"}, Interval: time.Second, StartTimeout: time.Minute}
 }
 
 // model is a service with one partition, which fetches, writes and commits in turn.
@@ -107,7 +107,7 @@ func TestWithoutAnExpectationOnlyTheLastInputTopicIsHeldBack(t *testing.T) {
 }
 
 func TestAProducerIsHitWithoutAnInputTopic(t *testing.T) {
-	plan, now, owner := NewAimed(Config{Seed: 2, StartPatience: time.Minute}, KindsFor(1)), time.Unix(1, 0), moment.Owner(1)
+	plan, now, owner := NewAimed(Config{Seed: 2, StartTimeout: time.Minute}, KindsFor(1)), time.Unix(1, 0), moment.Owner(1)
 	var faults []Kind
 	for i := range 200 {
 		order := plan.Step(moment.Event{Step: []moment.Step{moment.Sending, moment.Stored}[i%2], Owner: owner, Topic: "out"}, now)

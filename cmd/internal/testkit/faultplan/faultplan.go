@@ -123,6 +123,6 @@ type Config struct {
 	Inputs, Outputs, ExactOutputs []string
 	// Interval is the mean pause between two faults of the brokers.
 	Interval time.Duration
-	// StartPatience is how long an instance may take to become ready.
-	StartPatience time.Duration
+	// StartTimeout is how long an instance may take to become ready.
+	StartTimeout time.Duration
 }

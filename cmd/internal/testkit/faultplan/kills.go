@@ -94,7 +94,7 @@ func (k *Kills) Step(e moment.Event, now time.Time) Order {
 func (k *Kills) Tick(_ Facts, now time.Time) Order {
 	delay := k.delay
 	if k.fetched && k.point() != afterDelay {
-		delay += stepPatience
+		delay += stepTimeout
 	}
 	if k.victim == moment.Outsider || k.ordered || now.Sub(k.began) < delay {
 		return Order{}

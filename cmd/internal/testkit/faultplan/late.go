@@ -1,7 +1,7 @@
 package faultplan
 
-// A strike waits only a few seconds for its moment. A service that flushes every 30 s, or after 100 records, does not
-// reach it in that time. Such faults stay due, and hit the next matching step after the last strike.
+// An injection waits only a few seconds for its moment. A service that flushes every 30 s, or after 100 records, does not
+// reach it in that time. Such faults stay due, and hit the next matching step after the last injection.
 
 import (
 	"slices"
@@ -9,12 +9,12 @@ import (
 	"seedlog/cmd/internal/testkit/moment"
 )
 
-// late returns the fault for a step that comes after the last strike.
-func (a *Aimed) late(c cue) Order {
+// late returns the fault for a step that comes after the last injection.
+func (a *Aimed) late(c trigger) Order {
 	if c.Owner == a.killed {
 		return Order{}
 	}
-	// A topic with few records, such as that of dead letters, is seldom hit by a strike.
+	// A topic with few records, such as that of dead letters, is seldom hit by an injection.
 	if c.refusable && len(a.refused) < refusedTopicsMax && !slices.Contains(a.refused, c.Topic) {
 		a.noteRefusal(c)
 		return refusal(c.Event)
@@ -38,7 +38,7 @@ func (a *Aimed) noteHit(t tactic) {
 	a.due = slices.DeleteFunc(a.due, func(other tactic) bool { return other == t })
 }
 
-func (a *Aimed) noteRefusal(c cue) {
+func (a *Aimed) noteRefusal(c trigger) {
 	a.refused, a.refusedOwner = append(a.refused, c.Topic), c.Owner
 	a.noteHit(refuse)
 }

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// killPatience is how long a killed function may take to return. Clients that close try to reach their brokers first.
-const killPatience = 2 * time.Minute
+// killTimeout is how long a killed function may take to return. Clients that close try to reach their brokers first.
+const killTimeout = 2 * time.Minute
 
 var errKilled = errors.New("the test has killed this instance")
 
@@ -53,8 +53,8 @@ func (c *Call) Err() (terminated bool, err error) {
 	select {
 	case <-c.exited:
 		return errors.Is(c.err, context.Canceled), c.err
-	case <-time.After(killPatience):
-		return false, fmt.Errorf("it has not returned %v after the end of its context", killPatience)
+	case <-time.After(killTimeout):
+		return false, fmt.Errorf("it has not returned %v after the end of its context", killTimeout)
 	}
 }
 

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// StallPatience is how long a stall lasts before a connection is closed. Chaos keeps a node down for less time.
-	StallPatience = 5 * time.Second
+	// StallTimeout is how long a stall lasts before a connection is closed. Chaos keeps a node down for less time.
+	StallTimeout = 5 * time.Second
 	// stallClosesMax limits the connections that are closed for one stall.
 	stallClosesMax = 5
 )
@@ -88,7 +88,7 @@ func (w *Watcher) takeStalled() *connection {
 	defer w.mu.Unlock()
 	for _, call := range w.offsetsCalls {
 		answered := call.answeredOn != nil && w.conns[call.answeredOn.id] != nil
-		if answered || call.closes == stallClosesMax || time.Since(call.active) < StallPatience {
+		if answered || call.closes == stallClosesMax || time.Since(call.active) < StallTimeout {
 			continue
 		}
 		if c := w.idleLike(call.begunOn); c != nil {
@@ -106,7 +106,7 @@ func (w *Watcher) idleLike(known *connection) (oldest *connection) {
 	for _, c := range w.conns {
 		related := c.owner == known.owner && c.client == known.client
 		switch {
-		case !related || time.Since(c.used) < StallPatience/2 || c.socket.OwesResponse():
+		case !related || time.Since(c.used) < StallTimeout/2 || c.socket.OwesResponse():
 		case c == known:
 			return c
 		case oldest == nil || c.id < oldest.id:

@@ -66,7 +66,7 @@ func TestOnlyAStallWithinLibrdkafkaClosesAConnection(t *testing.T) {
 			if c.lost {
 				group.Close()
 			}
-			time.Sleep(StallPatience - time.Second)
+			time.Sleep(StallTimeout - time.Second)
 			if _, found := w.WakeStalled(); found {
 				t.Errorf("%s: a connection was closed too early", name)
 			}

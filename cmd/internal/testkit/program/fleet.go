@@ -20,8 +20,8 @@ import (
 // toolClientID is the client ID of the seedlog command.
 const toolClientID = "seedlog"
 
-// life is one start of an instance.
-type life struct {
+// launch is one start of an instance.
+type launch struct {
 	Process
 	owner    moment.Owner
 	instance int
@@ -62,13 +62,13 @@ type fleet struct {
 	plan faultplan.Plan
 	// The plan's orders apply from begin until spare.
 	begun, spared bool
-	lives         []*life
+	launches      []*launch
 	newest        moment.Owner
 	input         Process // nil before its start
 	inputEnded    bool
 	visible       bool            // the program's consumer is among the recognized clients
 	recognized    map[string]bool // the client IDs for which Owns has found the process
-	ever          signs           // of all lives
+	ever          signs           // of all launches
 	missing       map[string]bool // the topics that the program has asked for in vain
 	hits          chaos.Tally
 	hitAt         time.Time // of the last fault
@@ -89,12 +89,12 @@ func (f *fleet) spare() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.spared = true
-	for _, l := range f.lives {
+	for _, l := range f.launches {
 		f.resume(l)
 	}
 }
 
-func (f *fleet) resume(l *life) {
+func (f *fleet) resume(l *launch) {
 	if l.evicted {
 		l.evicted = false
 		f.audit.Note(audit.Resumed)
@@ -110,14 +110,14 @@ func (f *fleet) hitsSoFar() chaos.Tally {
 	return maps.Clone(f.hits)
 }
 
-func (f *fleet) running() []*life {
+func (f *fleet) running() []*launch {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return slices.Clone(f.lives)
+	return slices.Clone(f.launches)
 }
 
 // start holds the lock while the process starts, so that Owner knows the process before its first request.
-func (f *fleet) start(instance, restarts int) (*life, error) {
+func (f *fleet) start(instance, restarts int) (*launch, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	p, err := f.Start(instance, restarts)
@@ -125,8 +125,8 @@ func (f *fleet) start(instance, restarts int) (*life, error) {
 		return nil, err
 	}
 	f.newest++
-	l := &life{Process: p, owner: f.newest, instance: instance, orders: make(chan faultplan.Action, 4), hold: new(intercept.Hold)}
-	f.lives = append(f.lives, l)
+	l := &launch{Process: p, owner: f.newest, instance: instance, orders: make(chan faultplan.Action, 4), hold: new(intercept.Hold)}
+	f.launches = append(f.launches, l)
 	return l, nil
 }
 
@@ -141,18 +141,18 @@ func (f *fleet) startInput() (Process, error) {
 }
 
 // remove forgets a process that has ended. It returns the order that has ended it, if any.
-func (f *fleet) remove(l *life) faultplan.Action {
+func (f *fleet) remove(l *launch) faultplan.Action {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	l.hold.Cut()
-	f.lives = slices.DeleteFunc(f.lives, func(other *life) bool { return other == l })
+	f.launches = slices.DeleteFunc(f.launches, func(other *launch) bool { return other == l })
 	f.plan.Exited(l.owner, time.Now())
 	return l.ending
 }
 
-func (f *fleet) life(owner moment.Owner) *life {
-	if i := slices.IndexFunc(f.lives, func(l *life) bool { return l.owner == owner }); i >= 0 {
-		return f.lives[i]
+func (f *fleet) launch(owner moment.Owner) *launch {
+	if i := slices.IndexFunc(f.launches, func(l *launch) bool { return l.owner == owner }); i >= 0 {
+		return f.launches[i]
 	}
 	return nil
 }
@@ -165,9 +165,9 @@ func (f *fleet) Owner(r *intercept.Request) moment.Owner {
 	if l != nil && !f.visible {
 		f.recognized[r.ClientID] = true
 	}
-	hidden, alone := !known && f.MayHide && !f.visible, f.Instances == 1 && len(f.lives) == 1
+	hidden, alone := !known && f.MayHide && !f.visible, f.Instances == 1 && len(f.launches) == 1
 	if hidden && alone && (r.ClientID != toolClientID || f.input == nil) {
-		l = f.lives[0]
+		l = f.launches[0]
 	}
 	if l == nil {
 		return moment.Outsider
@@ -177,12 +177,12 @@ func (f *fleet) Owner(r *intercept.Request) moment.Owner {
 }
 
 // lookUp asks the processes whose connection it is. For one of the input, it returns nil and true.
-func (f *fleet) lookUp(r *intercept.Request) (l *life, known bool) {
+func (f *fleet) lookUp(r *intercept.Request) (l *launch, known bool) {
 	f.mu.Lock()
-	lives, input := slices.Clone(f.lives), f.input
+	launches, input := slices.Clone(f.launches), f.input
 	f.mu.Unlock()
 	for range 3 { // the kernel's list of sockets can omit one while others come and go
-		for _, l := range lives {
+		for _, l := range launches {
 			if l.Owns(r.ClientAddr, r.NodeAddr) {
 				return l, true
 			}
@@ -208,7 +208,7 @@ func (f *fleet) Limit(p testcluster.Partition) int64 {
 func (f *fleet) React(e moment.Event) (r moment.Reaction) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	l := f.life(e.Owner)
+	l := f.launch(e.Owner)
 	if l != nil {
 		f.note(l, e)
 	}
@@ -228,7 +228,7 @@ func (f *fleet) React(e moment.Event) (r moment.Reaction) {
 	return r
 }
 
-func (f *fleet) note(l *life, e moment.Event) {
+func (f *fleet) note(l *launch, e moment.Event) {
 	l.note(e.Step)
 	f.ever.note(e.Step)
 	f.visible = f.visible || e.Step == moment.Polling && f.recognized[e.ClientID]
@@ -240,7 +240,7 @@ func (f *fleet) note(l *life, e moment.Event) {
 	}
 }
 
-func (f *fleet) inspect(l *life) {
+func (f *fleet) inspect(l *launch) {
 	if !f.inspected && f.Inspect != nil {
 		f.inspected = true
 		f.Inspect(l.Process)
@@ -258,7 +258,7 @@ func (f *fleet) tick(facts faultplan.Facts) {
 
 func (f *fleet) apply(o faultplan.Order) {
 	f.gaveUp = f.gaveUp || o.GiveUp
-	l := f.life(o.Victim)
+	l := f.launch(o.Victim)
 	if l != nil && o.Action != faultplan.Nothing {
 		f.inspect(l)
 		f.act(l, o.Action)
@@ -276,7 +276,7 @@ func (f *fleet) apply(o faultplan.Order) {
 }
 
 // act sends the signal at once, so that the process cannot take its next step first.
-func (f *fleet) act(l *life, a faultplan.Action) {
+func (f *fleet) act(l *launch, a faultplan.Action) {
 	switch a {
 	case faultplan.SendKill:
 		l.Kill()
@@ -299,32 +299,34 @@ func (f *fleet) act(l *life, a faultplan.Action) {
 }
 
 // all reports whether every instance runs and meets a condition.
-func (f *fleet) all(holds func(*life) bool) bool {
-	return len(f.lives) == f.Instances && !slices.ContainsFunc(f.lives, func(l *life) bool { return l.ending != faultplan.Nothing || !holds(l) })
+func (f *fleet) all(holds func(*launch) bool) bool {
+	return len(f.launches) == f.Instances && !slices.ContainsFunc(f.launches, func(l *launch) bool { return l.ending != faultplan.Nothing || !holds(l) })
 }
 
 func (f *fleet) ready() bool {
-	return f.all(func(l *life) bool { return !f.ever.polled || l.polled || !l.confirmed.IsZero() })
+	return f.all(func(l *launch) bool { return !f.ever.polled || l.polled || !l.confirmed.IsZero() })
 }
 
 // fleetState is a snapshot for the decisions in verdict.go.
 type fleetState struct {
-	signs                   // of all lives
+	signs                   // of all launches
 	stage                   faultplan.Stage
 	hitAt                   time.Time
 	begun, ready, restarted bool
 	// resumed means that a running instance fetches, if the program is a consumer.
 	resumed bool
-	// sound means that every instance is connected, and that its group has accepted it since a given time.
-	sound bool
+	// rejoined means that every instance is connected, and that its group has accepted it since a given time.
+	rejoined bool
 }
 
-func (f *fleet) state(soundSince time.Time) fleetState {
+func (f *fleet) state(rejoinedSince time.Time) fleetState {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return fleetState{
 		signs: f.ever, stage: f.plan.Stage(), hitAt: f.hitAt, begun: f.begun, ready: f.ready(), restarted: int(f.newest) > f.Instances,
-		resumed: slices.ContainsFunc(f.lives, func(l *life) bool { return l.ending == faultplan.Nothing && (l.polled || !f.ever.polled) }),
-		sound:   f.all(func(l *life) bool { return l.connected && (f.ever.confirmed.IsZero() || l.confirmed.After(soundSince)) }),
+		resumed: slices.ContainsFunc(f.launches, func(l *launch) bool { return l.ending == faultplan.Nothing && (l.polled || !f.ever.polled) }),
+		rejoined: f.all(func(l *launch) bool {
+			return l.connected && (f.ever.confirmed.IsZero() || l.confirmed.After(rejoinedSince))
+		}),
 	}
 }

@@ -90,7 +90,7 @@ type Config struct {
 func (c Config) aimed() bool { return len(c.Faults) > 0 }
 
 func (c Config) planConfig() faultplan.Config {
-	p := faultplan.Config{Seed: c.Chaos.Seed, Service: c.Input != nil, Interval: c.Chaos.Interval, StartPatience: max(c.Wait, DefaultWait)}
+	p := faultplan.Config{Seed: c.Chaos.Seed, Service: c.Input != nil, Interval: c.Chaos.Interval, StartTimeout: max(c.Wait, DefaultWait)}
 	for _, e := range c.Expectations {
 		p.Inputs, p.Outputs = append(p.Inputs, e.Input), append(p.Outputs, e.Outputs()...)
 		if e.ExactlyOnce {
@@ -160,7 +160,7 @@ func (s *supervisor) complete(r *Result) {
 	s.fleet.locked(func() { missed, gaveUp = s.fleet.plan.Missed(), s.fleet.gaveUp })
 	if r.Failure == nil && gaveUp && s.Input != nil {
 		r.Failure = fmt.Errorf("faults were skipped, because the program did not start or fetch for %v; if it only needs more time, raise --wait",
-			s.planConfig().StartPatience)
+			s.planConfig().StartTimeout)
 	}
 	if r.Failure == nil && s.aimed() && len(hits) == 0 {
 		r.Failure = fmt.Errorf("none of the faults %v has hit the program; give it more records, or choose other faults", s.Faults)

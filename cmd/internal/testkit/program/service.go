@@ -89,9 +89,9 @@ func (s *service) drive(ctx context.Context) error {
 
 func (s *service) awaitConsumers(ctx context.Context) {
 	cfg := s.planConfig()
-	decision, patience := starter{expected: len(cfg.Inputs) > 0}, cfg.StartPatience
+	decision, timeout := starter{expected: len(cfg.Inputs) > 0}, cfg.StartTimeout
 	if !decision.expected {
-		patience = max(s.Wait, producerPatience)
+		timeout = max(s.Wait, producerTimeout)
 	}
 	hint := sync.OnceFunc(func() {
 		s.chaos.Printf("wait until the program fetches all partitions of %q, the input of the expectations", cfg.Inputs)
@@ -100,8 +100,8 @@ func (s *service) awaitConsumers(ctx context.Context) {
 		if decision.expected && time.Since(began) > hintDelay {
 			hint()
 		}
-		if time.Since(began) > patience {
-			s.chaos.Printf("after %v, the program does not fetch all partitions of its input; start the input", patience)
+		if time.Since(began) > timeout {
+			s.chaos.Printf("after %v, the program does not fetch all partitions of its input; start the input", timeout)
 			return
 		}
 	}
@@ -115,7 +115,7 @@ func (s *service) startSigns(inputs []string) (o startSigns) {
 		}
 	})
 	o.positioned, o.consumes = state.ready && s.cluster.Audit().FetchesAll(inputs), s.cluster.Audit().Consumes()
-	o.up = state.connected || len(inputs) == 0 && slices.ContainsFunc(s.fleet.running(), (*life).Listens)
+	o.up = state.connected || len(inputs) == 0 && slices.ContainsFunc(s.fleet.running(), (*launch).Listens)
 	return o
 }
 
@@ -150,10 +150,10 @@ func (s *service) watch(ctx context.Context, over func(*judge, observation) bool
 	}
 }
 
-func (s *service) observe(soundSince time.Time) observation {
+func (s *service) observe(rejoinedSince time.Time) observation {
 	defer s.chaos.Suspend()()
 	now := time.Now()
-	state, progress := s.fleet.state(soundSince), s.cluster.Audit().Progress()
+	state, progress := s.fleet.state(rejoinedSince), s.cluster.Audit().Progress()
 	// Evidence reads whole logs, so it is asked for again only after the service has done something.
 	if s.lack != nil && progress.Idle <= time.Since(s.askedAt) {
 		s.lack, s.askedAt = s.cluster.Audit().Evidence().Lack(), now
@@ -175,7 +175,7 @@ func (s *service) isStateless() bool {
 	}
 	if time.Since(s.inspectedAt) > time.Second {
 		s.inspectedAt = time.Now()
-		s.stateful = slices.ContainsFunc(s.fleet.running(), func(l *life) bool { return !s.Stateless(l.Process) })
+		s.stateful = slices.ContainsFunc(s.fleet.running(), func(l *launch) bool { return !s.Stateless(l.Process) })
 	}
 	return !s.stateful
 }

@@ -115,7 +115,7 @@ func (s *supervisor) wakeStalled(ctx context.Context) {
 		if client, found := s.watcher.WakeStalled(); found {
 			s.woken.Store(true)
 			s.chaos.Printf("client %q has stalled for %v in send_offsets_to_transaction after a broker's kill, which matches the bug librdkafka#5511; "+
-				"close an idle connection, as a broker does after connections.max.idle.ms", client, moment.StallPatience)
+				"close an idle connection, as a broker does after connections.max.idle.ms", client, moment.StallTimeout)
 		}
 	}
 }
@@ -197,7 +197,7 @@ func (s *supervisor) explainExit(ending faultplan.Action, terminated bool, exit 
 }
 
 // cleanUp ends what a dead process has left, so that its successor need not wait for timeouts.
-func (s *supervisor) cleanUp(ctx context.Context, l *life, how audit.Event) {
+func (s *supervisor) cleanUp(ctx context.Context, l *launch, how audit.Event) {
 	time.Sleep(restartDelay)
 	s.cluster.Audit().Note(how)
 	s.watcher.Expire(ctx, l.owner)
@@ -208,7 +208,7 @@ func (s *supervisor) cleanUp(ctx context.Context, l *life, how audit.Event) {
 
 // attend waits until the process has ended or must be killed. It reports whether it has stopped the process for good,
 // and whether the process has ignored SIGTERM.
-func (s *supervisor) attend(ctx context.Context, l *life) (final, hung bool) {
+func (s *supervisor) attend(ctx context.Context, l *launch) (final, hung bool) {
 	for {
 		select {
 		case action := <-l.orders:
@@ -233,7 +233,7 @@ func (s *supervisor) attend(ctx context.Context, l *life) (final, hung bool) {
 
 // awaitShutdown reports whether a process still runs when its time after SIGTERM is up. One that has exited and only
 // left others behind keeps its exit status.
-func (s *supervisor) awaitShutdown(ctx context.Context, l *life) (hung bool) {
+func (s *supervisor) awaitShutdown(ctx context.Context, l *launch) (hung bool) {
 	began := time.Now()
 	ended, wrapped := awaitEnd(ctx, l)
 	s.wrapped.CompareAndSwap(false, wrapped)

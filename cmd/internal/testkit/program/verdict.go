@@ -10,20 +10,20 @@ import (
 )
 
 const (
-	// producerPatience is how long the input waits for the consumers of a service that is up and may have none.
-	producerPatience = 5 * time.Second
-	// topicPatience is how long a service gets to create a topic that it lacks. The input may then do so.
-	topicPatience = 2 * time.Second
-	// faultsPatience is how long the faults go on after the input while the service makes no progress.
-	faultsPatience = 10 * time.Second
-	// holePatience is how long a service gets to write an output although it has committed and passed its input.
-	holePatience = 10 * time.Second
-	// repeatPatience is how long a restarted service gets to repeat its output. A service that commits no offsets has
+	// producerTimeout is how long the input waits for the consumers of a service that is up and may have none.
+	producerTimeout = 5 * time.Second
+	// topicTimeout is how long a service gets to create a topic that it lacks. The input may then do so.
+	topicTimeout = 2 * time.Second
+	// faultsTimeout is how long the faults go on after the input while the service makes no progress.
+	faultsTimeout = 10 * time.Second
+	// missingOutputTimeout is how long a service gets to write an output although it has committed and passed its input.
+	missingOutputTimeout = 10 * time.Second
+	// repeatGracePeriod is how long a restarted service gets to repeat its output. A service that commits no offsets has
 	// no backlog to wait for, because its earlier start has written all keys.
-	repeatPatience = 2 * time.Second
-	// soundPatience is how long a service that has caught up gets to notice that a fault has removed it from its
+	repeatGracePeriod = 2 * time.Second
+	// rejoinGracePeriod is how long a service that has caught up gets to notice that a fault has removed it from its
 	// group. Its last commit would otherwise fail at the shutdown.
-	soundPatience = 15 * time.Second
+	rejoinGracePeriod = 15 * time.Second
 )
 
 // streak measures for how long a condition has held.
@@ -54,7 +54,7 @@ type starter struct {
 }
 
 func (s *starter) mayFeed(o startSigns, now time.Time) bool {
-	producer, lacking := s.producer.lasts(o.up && !o.consumes, producerPatience, now), s.lacking.lasts(o.lacksTopic, topicPatience, now)
+	producer, lacking := s.producer.lasts(o.up && !o.consumes, producerTimeout, now), s.lacking.lasts(o.lacksTopic, topicTimeout, now)
 	return o.positioned || !s.expected && (producer || lacking)
 }
 
@@ -106,26 +106,26 @@ func (j *judge) faultsEnd(o observation) bool {
 	case j.aimed:
 		return o.stage == faultplan.Done || o.Idle > max(j.wait, DefaultWait)
 	default:
-		return o.caughtUp() || o.dropped || stuck >= faultsPatience
+		return o.caughtUp() || o.dropped || stuck >= faultsTimeout
 	}
 }
 
 // certain reports whether the service can be stopped on the healed cluster.
 func (j *judge) certain(o observation) bool {
-	patience := time.Duration(0)
-	if !o.sound {
-		patience = soundPatience
+	gracePeriod := time.Duration(0)
+	if !o.rejoined {
+		gracePeriod = rejoinGracePeriod
 	} else if o.restarted {
-		patience = repeatPatience
+		gracePeriod = repeatGracePeriod
 	}
 	stuck, finished := j.stuck(o), o.caughtUp() && o.resumed
-	switch calm := j.caughtUp.lasts(finished, patience, o.now); {
+	switch settled := j.caughtUp.lasts(finished, gracePeriod, o.now); {
 	case o.Broken:
 		return true
 	case finished:
-		return calm
+		return settled
 	case o.dropped:
-		return stuck >= min(holePatience, j.wait)
+		return stuck >= min(missingOutputTimeout, j.wait)
 	}
 	return stuck >= j.wait
 }

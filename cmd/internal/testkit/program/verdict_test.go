@@ -27,7 +27,7 @@ func TestASeedEndsWhenItsVerdictIsCertain(t *testing.T) {
 		"may repeat its output":         {func(o *observation, _ int64) { o.restarted = true }, 2},
 		"has repeated its output":       {func(o *observation, _ int64) { o.Broken, o.MissingKeys = true, 9 }, 0},
 		"has done nothing":              {func(o *observation, _ int64) { o.lacking = true }, 60},
-		"must rejoin its group":         {func(o *observation, s int64) { o.sound = s >= 7 }, 7},
+		"must rejoin its group":         {func(o *observation, s int64) { o.rejoined = s >= 7 }, 7},
 		"has passed over a record":      {func(o *observation, _ int64) { o.Progress, o.dropped = hole, true }, 10},
 		"may have it in a database":     {func(o *observation, _ int64) { o.Progress = hole }, 60},
 		"writes through a slow outbox":  {func(o *observation, s int64) { o.Drained, o.MissingKeys = true, 3-s/50 }, 150},
@@ -37,7 +37,7 @@ func TestASeedEndsWhenItsVerdictIsCertain(t *testing.T) {
 	} {
 		j := judge{wait: time.Minute}
 		got := secondsUntil(func(second int64, now time.Time) bool {
-			o := observation{fleetState: fleetState{resumed: true, sound: true}, now: now}
+			o := observation{fleetState: fleetState{resumed: true, rejoined: true}, now: now}
 			c.at(&o, second)
 			return j.certain(o)
 		})

@@ -10,12 +10,12 @@ import (
 const (
 	// autoCommitPeriod exceeds the clients' default auto.commit.interval.ms.
 	autoCommitPeriod = 5500 * time.Millisecond
-	// stepPatience is how long a fault waits for the step at which it is aimed.
-	stepPatience = 10 * time.Second
-	// commitPatience is how long a commit may take once it is due.
-	commitPatience = 2 * time.Second
-	// sendPatience is how long a restart waits for a send. A program that takes longer has the records in a buffer.
-	sendPatience = time.Second
+	// stepTimeout is how long a fault waits for the step at which it is aimed.
+	stepTimeout = 10 * time.Second
+	// commitTimeout is how long a commit may take once it is due.
+	commitTimeout = 2 * time.Second
+	// sendTimeout is how long a restart waits for a send. A program that takes longer has the records in a buffer.
+	sendTimeout = time.Second
 	// shutdownStall is how long sends stall after SIGTERM. It is below the timeouts that programs usually give a flush.
 	shutdownStall = 3 * time.Second
 	// errorPeriod is how long a program gets to handle a refusal before more records come.
@@ -72,18 +72,18 @@ func (t tactic) size(usual int64) int64 {
 	return usual
 }
 
-// cue is a step of the application, or a tick if it has no Step.
-type cue struct {
+// trigger is a step of the application, or a tick if it has no Step.
+type trigger struct {
 	moment.Event
 	now               time.Time
 	output, refusable bool
 }
 
-// is reports whether the cue is the given step in an output topic.
-func (c cue) is(step moment.Step) bool { return c.Step == step && c.output }
+// is reports whether the trigger is the given step in an output topic.
+func (c trigger) is(step moment.Step) bool { return c.Step == step && c.output }
 
-// strike is one fault on its way.
-type strike struct {
+// injection is one fault on its way.
+type injection struct {
 	tactic tactic
 	// turn chooses the partition.
 	variant, turn uint
@@ -105,11 +105,11 @@ type strike struct {
 	stored, early bool
 }
 
-func (s *strike) inTarget(c cue, step moment.Step) bool {
+func (s *injection) inTarget(c trigger, step moment.Step) bool {
 	return c.Step == step && (s.lane == nil || c.Where() == s.lane.Partition && c.To > s.from)
 }
 
-func (s *strike) react(c cue) Order {
+func (s *injection) react(c trigger) Order {
 	if s.victim == moment.Outsider && s.inTarget(c, moment.Fetched) {
 		s.victim, s.began = c.Owner, c.now
 	}
@@ -129,7 +129,7 @@ func (s *strike) react(c cue) Order {
 	return order
 }
 
-func (s *strike) decide(c cue) Order {
+func (s *injection) decide(c trigger) Order {
 	switch s.tactic {
 	case killBeforeCommit:
 		return s.killBeforeCommit(c)
@@ -148,20 +148,20 @@ func (s *strike) decide(c cue) Order {
 	return Order{}
 }
 
-// after reports whether the cue is a tick that comes at least d after a time that is set.
-func (c cue) after(t time.Time, d time.Duration) bool {
+// after reports whether the trigger is a tick that comes at least d after a time that is set.
+func (c trigger) after(t time.Time, d time.Duration) bool {
 	return c.Step == "" && !t.IsZero() && c.now.Sub(t) >= d
 }
 
 // sinkIsBusy reports whether a sink is likely to be in the middle of its target.
-func (s *strike) sinkIsBusy(c cue) bool {
+func (s *injection) sinkIsBusy(c trigger) bool {
 	return s.sink && (c.after(s.received, workDelay<<(s.variant%3)) || c.after(s.began, quietPeriod))
 }
 
 const beforeCommit, asCommitted = " before its commit takes effect", " as its commit takes effect"
 
 // killWithoutCommit ends the wait for a commit. If the output is stored, the kill still separates it from its commit.
-func (s *strike) killWithoutCommit() Order {
+func (s *injection) killWithoutCommit() Order {
 	s.early = !s.stored
 	return kill("")
 }
@@ -170,7 +170,7 @@ func kill(when string) Order {
 	return Order{Action: SendKill, Hold: true, Fault: Kill, Text: "kill the program" + when + ", and start it again"}
 }
 
-func (s *strike) killBeforeCommit(c cue) Order {
+func (s *injection) killBeforeCommit(c trigger) Order {
 	switch {
 	case s.inTarget(c, moment.Committing):
 		return kill(beforeCommit)
@@ -180,11 +180,11 @@ func (s *strike) killBeforeCommit(c cue) Order {
 	return Order{}
 }
 
-func (s *strike) killAfterCommit(c cue) Order {
+func (s *injection) killAfterCommit(c trigger) Order {
 	switch {
 	case s.inTarget(c, moment.Committed):
 		return kill(asCommitted)
-	case c.after(s.acted, commitPatience):
+	case c.after(s.acted, commitTimeout):
 		return s.killWithoutCommit()
 	case c.is(moment.Sending) && !c.Transactional && !s.resumed:
 		return s.delay(Order{Hold: true}, "stall the program's sends until it commits, for at most %v")
@@ -197,21 +197,21 @@ func (s *strike) killAfterCommit(c cue) Order {
 	case !s.resumed && c.after(s.began, autoCommitPeriod):
 		s.resumed = true
 		return Order{Action: Resume}
-	case c.after(s.began, autoCommitPeriod+commitPatience):
+	case c.after(s.began, autoCommitPeriod+commitTimeout):
 		return s.killWithoutCommit()
 	}
 	return Order{}
 }
 
 // delay adds the text to the first order that delays the program.
-func (s *strike) delay(o Order, format string) Order {
+func (s *injection) delay(o Order, format string) Order {
 	if !s.delayed {
 		s.delayed, o.Text = true, fmt.Sprintf(format, autoCommitPeriod)
 	}
 	return o
 }
 
-func (s *strike) killAtOutput(c cue) Order {
+func (s *injection) killAtOutput(c trigger) Order {
 	switch {
 	case c.is(moment.Sending) && s.variant%2 == 1:
 		return kill(" before its output is stored")
@@ -223,9 +223,9 @@ func (s *strike) killAtOutput(c cue) Order {
 	return Order{}
 }
 
-func (s *strike) restart(c cue) Order {
+func (s *injection) restart(c trigger) Order {
 	stall := c.is(moment.Sending) && !s.resumed
-	switch due := stall || s.sinkIsBusy(c) || c.after(s.began, sendPatience); {
+	switch due := stall || s.sinkIsBusy(c) || c.after(s.began, sendTimeout); {
 	case s.acted.IsZero() && due:
 		s.acted = c.now
 		text := fmt.Sprintf("stop the program with SIGTERM, stall its sends for %v, and start it again", shutdownStall)
@@ -237,12 +237,12 @@ func (s *strike) restart(c cue) Order {
 	return Order{Hold: stall}
 }
 
-func (s *strike) refuse(c cue) Order {
+func (s *injection) refuse(c trigger) Order {
 	if s.acted.IsZero() && c.refusable {
 		s.acted = c.now
 		return refusal(c.Event)
 	}
-	s.over = c.after(s.acted, errorPeriod) || c.after(s.began, stepPatience)
+	s.over = c.after(s.acted, errorPeriod) || c.after(s.began, stepTimeout)
 	return Order{}
 }
 
@@ -262,16 +262,16 @@ func refusal(send moment.Event) Order {
 	return Order{Action: Refuse, Victim: send.Owner, Fault: refusalOf(send), Text: text}
 }
 
-func (s *strike) pause(c cue) Order {
+func (s *injection) pause(c trigger) Order {
 	if !s.acted.IsZero() {
-		s.over = c.Owner != s.victim && s.inTarget(c, moment.Committed) || c.after(s.acted, stepPatience+autoCommitPeriod)
+		s.over = c.Owner != s.victim && s.inTarget(c, moment.Committed) || c.after(s.acted, stepTimeout+autoCommitPeriod)
 		if s.over {
 			return Order{Action: Resume, Text: "let the paused program go on"}
 		}
 		return Order{}
 	}
 	atFetch, atSend := s.variant%2 == 1, c.is(moment.Sending) && c.Owner == s.victim
-	if atFetch || atSend || s.sinkIsBusy(c) || c.after(s.began, sendPatience) {
+	if atFetch || atSend || s.sinkIsBusy(c) || c.after(s.began, sendTimeout) {
 		s.acted = c.now
 		return Order{Action: Evict, Fault: Pause, Text: "pause the program until its group has moved on"}
 	}
