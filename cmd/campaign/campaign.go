@@ -225,7 +225,8 @@ func (c *campaign) showProgress() {
 func (c *campaign) status() string {
 	s := c.shard
 	run, _ := s.Plan.Run(max(s.Next, 1) - 1)
-	text := fmt.Sprintf("%s: seed=%d runs=%d failures=%d signatures=%d after %v", s.Plan.Name(), run.Seed, s.Totals.Runs, s.Totals.Failures, len(s.Groups), s.Elapsed.Round(time.Second))
+	text := fmt.Sprintf("%s: seed=%d runs=%d failures=%d signatures=%d after %v",
+		s.Plan.Name(), run.Seed, s.Totals.Runs, s.Totals.Failures, len(s.Groups), s.Elapsed.Round(time.Second))
 	if c.duration > 0 {
 		text += " of " + c.duration.String()
 	}

@@ -71,7 +71,9 @@ func TestExcerptKeepsToTheAffectedPartition(t *testing.T) {
 		run.End += time.Second
 		run.Entries = append(run.Entries, timeline.Entry{At: run.End, Kind: timeline.Operation, Topic: "t0", Partition: "t0-1"})
 	}
-	if s := run.String(); !strings.Contains(s, "kill") || !strings.Contains(s, "the lost write") || strings.Contains(s, "elsewhere") || strings.Count(s, "\n") > 41 {
+	s := run.String()
+	hasCauses := strings.Contains(s, "kill") && strings.Contains(s, "the lost write")
+	if !hasCauses || strings.Contains(s, "elsewhere") || strings.Count(s, "\n") > 41 {
 		t.Error(s)
 	}
 }

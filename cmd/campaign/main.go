@@ -86,7 +86,8 @@ func usage() {
   campaign explain   (-seed N [-scenario NAME] [-mutant NAME] | -replay FILE) [-o FILE] [-zoom D] [-at D]
   campaign replay    (-seed N [-scenario NAME] [-mutant NAME] | -replay FILE)
   campaign verify    -seeds A-B [-scenario NAME] [-ops N]
-  campaign mutants   [-only NAMES] [-budget SECONDS] [-workers W] [-pick N -salt TEXT] [-random-only] [-scenario NAMES] [-shrink D] [-state DIR] [-compile] [-dir PATH]
+  campaign mutants   [-only NAMES] [-budget SECONDS] [-workers W] [-pick N -salt TEXT] [-random-only] [-scenario NAMES]
+                     [-shrink D] [-state DIR] [-compile] [-dir PATH]
   campaign coverage  [-budget D] [-seeds A-B] [-workers W] [-o PROFILE]
   campaign build     [-o FILE] [-mutants NAMES|all]
   campaign real      -seed N -duration D [-nodes N] [-network auto|namespaces|relay] [-secure] [-binary PATH] [-dir PATH] [-v]

@@ -22,7 +22,12 @@ func (o *outcome) totals(scenario string) results.Totals {
 		Scenarios: map[string]results.ScenarioTotal{scenario: {Runs: 1, Failures: one[!o.OK], CPU: o.CPU}},
 	}
 	for _, f := range o.Faults {
-		t.Faults[f.Name] = results.FaultTotal{EnabledRuns: one[f.Enabled], EffectiveRuns: one[f.Enabled && f.Effective > 0], Fired: f.Fired, Effective: f.Effective}
+		t.Faults[f.Name] = results.FaultTotal{
+			EnabledRuns:   one[f.Enabled],
+			EffectiveRuns: one[f.Enabled && f.Effective > 0],
+			Fired:         f.Fired,
+			Effective:     f.Effective,
+		}
 	}
 	return t
 }
@@ -53,7 +58,8 @@ func printSummary(out io.Writer, s *results.Shard) {
 	fmt.Fprintf(out, "three segment rolls in %d%% of seeds\n", 100*t.Rolled/max(1, t.Runs))
 	printScenarios(out, t)
 	cpu := max(t.CPU.Seconds(), 1e-9)
-	fmt.Fprintf(out, "seeds=%d failures=%d events=%d ops=%d sim=%.0fs wall=%.1fs cpu=%.1fs events/s/core=%.0f seeds/core-hour=%.0f ops/seed=%.0f sim/real=%.0f\n",
+	fmt.Fprintf(out,
+		"seeds=%d failures=%d events=%d ops=%d sim=%.0fs wall=%.1fs cpu=%.1fs events/s/core=%.0f seeds/core-hour=%.0f ops/seed=%.0f sim/real=%.0f\n",
 		t.Runs, t.Failures, t.Events, t.Ops, t.Sim.Seconds(), s.Elapsed.Seconds(), t.CPU.Seconds(), float64(t.Events)/cpu,
 		float64(t.Runs)/cpu*3600, float64(t.Ops)/float64(max(1, t.Runs)), t.Sim.Seconds()/cpu)
 	printGroups(out, s.Groups)

@@ -13,7 +13,11 @@ func TestOneExecutableSwitchesBetweenMutants(t *testing.T) {
 	const root, dir = "../../../..", "cmd/campaign/internal/mutant/testdata/sample"
 	cases := []struct{ name, hunks, want string }{
 		{"", "", "2 30 false"},
-		{"method", "@@\n-\tc.n += len(more)\n+\tc.n += slices.Max(more) + seven()\n }\n+\n+func seven() int { return 7 }\n@@\n \t\"fmt\"\n+\t\"slices\"\n", "9 30 true"},
+		{
+			"method",
+			"@@\n-\tc.n += len(more)\n+\tc.n += slices.Max(more) + seven()\n }\n+\n+func seven() int { return 7 }\n@@\n \t\"fmt\"\n+\t\"slices\"\n",
+			"9 30 true",
+		},
 		{"generic", "@@\n-\t\tif n > limit {\n+\t\tif n > limit+1 {\n", "2 70 true"},
 		{"redeclared", "@@\n+\ttotal, extra := N(5), 0\n+\t_ = extra\n next:\n", "2 80 true"},
 		{"idle", "@@\n-\treturn 1\n+\treturn 2\n", "2 30 false"},

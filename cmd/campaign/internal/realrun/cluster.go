@@ -168,9 +168,14 @@ func createTopic(newClient scenarios.Surroundings, t *client.Topic, configs [][2
 
 func (r *clusterRun) createTopics() error {
 	for i := range 3 {
-		t := &client.Topic{Name: fmt.Sprintf("t%d", i), Partitions: 1 + r.rng.Int32N(4), Replication: int16(min(3, len(r.nodes))), MinInsync: min(2, len(r.nodes))}
+		partitions := 1 + r.rng.Int32N(4)
+		t := &client.Topic{Name: fmt.Sprintf("t%d", i), Partitions: partitions, Replication: int16(min(3, len(r.nodes))), MinInsync: min(2, len(r.nodes))}
 		segment := int64(32<<10) << r.rng.IntN(6)
-		configs := [][2]string{{"internal.segment.bytes", fmt.Sprint(segment)}, {"index.interval.bytes", "512"}, {"min.insync.replicas", fmt.Sprint(t.MinInsync)}}
+		configs := [][2]string{
+			{"internal.segment.bytes", fmt.Sprint(segment)},
+			{"index.interval.bytes", "512"},
+			{"min.insync.replicas", fmt.Sprint(t.MinInsync)},
+		}
 		if i == 0 && r.rng.IntN(3) == 0 {
 			t.Synced = true
 			configs = append(configs, [2]string{"flush.messages", "1"})
@@ -278,7 +283,8 @@ func (r *clusterRun) pendingISRs() string {
 		for _, t := range m.Topics {
 			for _, p := range t.Partitions {
 				if p.Leader < 0 || len(p.ISR) != len(p.Replicas) {
-					return fmt.Sprintf("%s-%d: replicas %v, ISR %v, leader %d in epoch %d, by node %d", *t.Topic, p.Partition, p.Replicas, p.ISR, p.Leader, p.LeaderEpoch, n.ID)
+					return fmt.Sprintf("%s-%d: replicas %v, ISR %v, leader %d in epoch %d, by node %d",
+						*t.Topic, p.Partition, p.Replicas, p.ISR, p.Leader, p.LeaderEpoch, n.ID)
 				}
 			}
 		}
@@ -364,7 +370,10 @@ func (r *clusterRun) pendingRead(id *int) func() string {
 			var env client.Env
 			env, group = r.env(20 * time.Second)
 			env.Pace, *id = 0, env.ID
-			c := &client.Consumer{Env: env, Topics: r.topics, Version: 18, MaxWait: 100 * time.Millisecond, MinBytes: 1, MaxBytes: 1 << 20, ToEnd: true, Ends: ends}
+			c := &client.Consumer{
+				Env: env, Topics: r.topics, Version: 18,
+				MaxWait: 100 * time.Millisecond, MinBytes: 1, MaxBytes: 1 << 20, ToEnd: true, Ends: ends,
+			}
 			group.Go("final reader", c.Run)
 		}
 		if group.Len() > 0 {

@@ -100,7 +100,9 @@ func TestACatalogOfDirectories(t *testing.T) {
 	}
 	put(n, "t-2", topic.TopicID)
 	put(n, "t-1", [16]byte{15: 9})
-	if found := judge(n); !strings.Contains(found, "t-2: is the directory of a partition that the metadata does not have") || !strings.Contains(found, "t-1: has topic id") {
+	found := judge(n)
+	namesStray := strings.Contains(found, "t-2: is the directory of a partition that the metadata does not have")
+	if !namesStray || !strings.Contains(found, "t-1: has topic id") {
 		t.Errorf("a stray directory and one of another topic: %q", found)
 	}
 	other := &node{Node: &localnode.Node{ID: 2, Dir: t.TempDir()}}

@@ -135,7 +135,8 @@ func (m *failover) stopProbes() {
 const probeEvery = 5 * time.Millisecond
 
 func (m *failover) probe(t *task.T, index int32) {
-	batch := client.Encode(client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}, []client.Record{{Timestamp: t.UnixMilli(), Value: []byte("probe")}})
+	spec := client.BatchSpec{ProducerID: -1, ProducerEpoch: -1, BaseSequence: -1}
+	batch := client.Encode(spec, []client.Record{{Timestamp: t.UnixMilli(), Value: []byte("probe")}})
 	var conn *client.Conn
 	for !m.stopped.Load() {
 		if conn == nil {

@@ -103,7 +103,8 @@ func realOne(o realFlags, tmp string) error {
 	if err != nil {
 		return err
 	}
-	fmt.Printf("real: seed=%d duration=%v ops=%d kills=%d stops=%d pauses=%d verdict=%s\n", o.seed, o.duration, r.rec.Ops(), r.kills, r.stops, r.pauses, verdictText(v))
+	fmt.Printf("real: seed=%d duration=%v ops=%d kills=%d stops=%d pauses=%d verdict=%s\n",
+		o.seed, o.duration, r.rec.Ops(), r.kills, r.stops, r.pauses, verdictText(v))
 	if !v.OK() {
 		printViolations(v)
 		return fmt.Errorf("the end of the broker's log:\n%s", r.broker.LogTail(40))

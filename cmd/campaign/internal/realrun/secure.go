@@ -66,8 +66,9 @@ func (s *security) settings() []string {
 	}
 	login := fmt.Sprintf(`org.apache.kafka.common.security.scram.ScramLoginModule required username="node" password=%q;`, s.password)
 	for _, prefix := range []string{"listener.name.plaintext.", "listener.name.controller."} {
+		// Short sessions make the nodes keep opening connections, which use the rotated certificates.
 		settings = append(settings, prefix+"ssl.client.auth=required", prefix+"scram-sha-512.sasl.jaas.config="+login,
-			prefix+"scram-sha-512.connections.max.reauth.ms=8000") // Short sessions make the nodes keep opening connections, which use the rotated certificates.
+			prefix+"scram-sha-512.connections.max.reauth.ms=8000")
 	}
 	return settings
 }

@@ -45,7 +45,9 @@ func simulate(run scenarios.Replay) (Run, bool) {
 func wholeRun() Run {
 	c := &scenarios.Reduction{Length: time.Minute, Parts: []scenarios.Part{{Kind: scenarios.FaultPart, Name: "net-loss@a>b"}}}
 	for i := range 40 {
-		c.Parts = append(c.Parts, scenarios.Part{Kind: scenarios.FaultPart, Name: fmt.Sprint("kill#", i)}, scenarios.Part{Kind: scenarios.ClientPart, Name: fmt.Sprint("client", i)})
+		fault := scenarios.Part{Kind: scenarios.FaultPart, Name: fmt.Sprint("kill#", i)}
+		client := scenarios.Part{Kind: scenarios.ClientPart, Name: fmt.Sprint("client", i)}
+		c.Parts = append(c.Parts, fault, client)
 	}
 	r, _ := simulate(scenarios.Replay{Reduction: c})
 	return r
