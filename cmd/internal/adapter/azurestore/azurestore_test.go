@@ -128,7 +128,9 @@ func TestCredentialSources(t *testing.T) {
 		defer mu.Unlock()
 		switch {
 		case strings.HasSuffix(r.URL.Path, "openid-configuration"):
-			fmt.Fprintf(w, `{"issuer": "https://%s/tenant/v2.0", "authorization_endpoint": "https://%[1]s/tenant/a", "token_endpoint": "https://%[1]s/tenant/token"}`, r.Host)
+			fmt.Fprintf(w,
+				`{"issuer": "https://%s/tenant/v2.0", "authorization_endpoint": "https://%[1]s/tenant/a", "token_endpoint": "https://%[1]s/tenant/token"}`,
+				r.Host)
 		case r.URL.Path == "/tenant/token":
 			seen = append(seen, "federation")
 			fmt.Fprintf(w, `{"access_token": %q, "expires_in": 3600}`, r.FormValue("client_assertion"))

@@ -70,7 +70,8 @@ func (c *tokenCache) GetToken(ctx context.Context, _ policy.TokenRequestOptions)
 func workloadToken(ctx context.Context, options azcore.ClientOptions) (token azcore.AccessToken, err error) {
 	var source azcore.TokenCredential
 	if os.Getenv("AZURE_FEDERATED_TOKEN_FILE") != "" {
-		source, err = azidentity.NewWorkloadIdentityCredential(&azidentity.WorkloadIdentityCredentialOptions{ClientOptions: options, DisableInstanceDiscovery: true})
+		o := &azidentity.WorkloadIdentityCredentialOptions{ClientOptions: options, DisableInstanceDiscovery: true}
+		source, err = azidentity.NewWorkloadIdentityCredential(o)
 	} else {
 		o := &azidentity.ManagedIdentityCredentialOptions{ClientOptions: options}
 		if id := os.Getenv("AZURE_CLIENT_ID"); id != "" {

@@ -111,7 +111,11 @@ func TestOnlyOldTemporaryFilesAreRemoved(t *testing.T) {
 func TestAReadOnlyStoreChangesNothing(t *testing.T) {
 	root := t.TempDir()
 	leftover, old := filepath.Join(root, tempPrefix+"1"), time.Now().Add(-2*tempMaxAge)
-	if err := errors.Join(os.WriteFile(filepath.Join(root, "a"), []byte("old"), 0o444), os.WriteFile(leftover, nil, 0o644), os.Chtimes(leftover, old, old)); err != nil {
+	if err := errors.Join(
+		os.WriteFile(filepath.Join(root, "a"), []byte("old"), 0o444),
+		os.WriteFile(leftover, nil, 0o644),
+		os.Chtimes(leftover, old, old),
+	); err != nil {
 		t.Fatal(err)
 	}
 	run(func(tk *task.T) {

@@ -76,6 +76,7 @@ func (s *Service) classify(ctx context.Context, key string, err error) error {
 	}
 	message := cmp.Or(e.Message, e.Body) // the errors of downloads are plain text
 	detail := fmt.Sprintf("HTTP %d: %.500q", e.Code, message)
+	violatesPolicy := func(item googleapi.ErrorItem) bool { return item.Reason == "orgPolicyConstraintFailed" }
 	switch {
 	case e.Code == http.StatusNotFound && key != "" && message == "No such object: "+s.bucket+"/"+key:
 		return objstore.ErrNotExist
@@ -83,7 +84,7 @@ func (s *Service) classify(ctx context.Context, key string, err error) error {
 		return s.confirmMissing(ctx, key)
 	case e.Code == http.StatusNotFound && e.Message != "":
 		return fmt.Errorf("%w: %s at %s: %s", objstore.ErrNoBucket, s.bucket, s.endpoint, detail)
-	case slices.ContainsFunc(e.Errors, func(item googleapi.ErrorItem) bool { return item.Reason == "orgPolicyConstraintFailed" }): // it has the status of a lost race
+	case slices.ContainsFunc(e.Errors, violatesPolicy): // it has the status of a lost race
 		return fmt.Errorf("%w: %s", objstore.ErrDenied, detail)
 	case e.Code == http.StatusBadRequest && strings.Contains(strings.ToUpper(message), "CRC32C"):
 		return fmt.Errorf("%w: %s", httpstore.ErrChecksum, detail)

@@ -162,7 +162,8 @@ func TestCredentialSources(t *testing.T) {
 	}
 	account := file(t, `{"type": "service_account", "token_uri": "%s/key", "private_key": %q}`,
 		server.URL, pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)}))
-	federation := file(t, `{"type": "external_account", "audience": "a", "subject_token_type": "jwt", "token_url": "%s/sts", "credential_source": {"url": "%s/subject"}}`,
+	federation := file(t,
+		`{"type": "external_account", "audience": "a", "subject_token_type": "jwt", "token_url": "%s/sts", "credential_source": {"url": "%s/subject"}}`,
 		server.URL, metadata.URL)
 	for name, c := range map[string]struct {
 		cfg       Config

@@ -39,7 +39,9 @@ func (s *Store) Put(t *task.T, key string, body objstore.Source, cond objstore.C
 	return version, err
 }
 
-func (s *Store) put(t *task.T, key string, body objstore.Source, sum Checksum, cond objstore.Condition, until clock.Instant) (version objstore.Version, err error) {
+func (s *Store) put(
+	t *task.T, key string, body objstore.Source, sum Checksum, cond objstore.Condition, until clock.Instant,
+) (version objstore.Version, err error) {
 	err = write(t, until, func() (err error) {
 		version, err = s.send(t, key, body, sum, cond, until)
 		if errors.Is(err, ErrRepeat) {
@@ -51,7 +53,9 @@ func (s *Store) put(t *task.T, key string, body objstore.Source, sum Checksum, c
 }
 
 // send makes one attempt at a Put.
-func (s *Store) send(t *task.T, key string, body objstore.Source, sum Checksum, cond objstore.Condition, until clock.Instant) (version objstore.Version, err error) {
+func (s *Store) send(
+	t *task.T, key string, body objstore.Source, sum Checksum, cond objstore.Condition, until clock.Instant,
+) (version objstore.Version, err error) {
 	var open func(context.Context) io.Reader
 	var step func() error
 	if data, ok := body.(objstore.Bytes); ok {

@@ -131,7 +131,8 @@ func (o *Options) checkSecurityFile(usesTLS bool) error {
 	for _, name := range slices.Sorted(maps.Keys(file)) {
 		// Refuse named groups (the TLS key exchange curves) here. The JVM reads them only from a system property, so
 		// in this file they would have no effect.
-		if usesTLS && (refusedForTLS(name, file[name]) || name == algorithms.NamedGroups) || hasPrefix(name, "login.", "policy.", "security.provider.", "include") {
+		unsupportedForTLS := usesTLS && (refusedForTLS(name, file[name]) || name == algorithms.NamedGroups)
+		if unsupportedForTLS || hasPrefix(name, "login.", "policy.", "security.provider.", "include") {
 			return fmt.Errorf("%s: the file sets %s: %s", o.describe(securityFile), name, remedy(name))
 		}
 	}

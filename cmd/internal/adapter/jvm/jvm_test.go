@@ -133,7 +133,8 @@ func TestClientsGetTheTrustStoreAndTheJAASFile(t *testing.T) {
 	if err != nil || props["ssl.truststore.location"] != "/jvm.jks" || props["ssl.truststore.password"] != "s" {
 		t.Fatalf("got %v, %v", props, err)
 	}
-	if m, err := sasl.ParseJAAS(props["sasl.jaas.config"]); err != nil || m.Options["clientSecret"] != `a"\` || m.Options["ssl.truststore.location"] != "/jvm.jks" {
+	m, err := sasl.ParseJAAS(props["sasl.jaas.config"])
+	if err != nil || m.Options["clientSecret"] != `a"\` || m.Options["ssl.truststore.location"] != "/jvm.jks" {
 		t.Errorf("got %v, %v", m, err)
 	}
 	props, err = ClientProperties(map[string]string{"security.protocol": "SSL", "ssl.truststore.certificates": "own"})
@@ -160,7 +161,8 @@ func FuzzOptions(f *testing.F) {
 }
 
 func TestRestrictionsOfAlgorithmsReachClients(t *testing.T) {
-	t.Setenv("KAFKA_OPTS", `-Djdk.tls.namedGroups=x25519 -Djdk.tls.disabledAlgorithms="CBC" -D`+securityFile+"="+write(t, "s", "jdk.tls.disabledAlgorithms=TLSv1.2"))
+	file := write(t, "s", "jdk.tls.disabledAlgorithms=TLSv1.2")
+	t.Setenv("KAFKA_OPTS", `-Djdk.tls.namedGroups=x25519 -Djdk.tls.disabledAlgorithms="CBC" -D`+securityFile+"="+file)
 	props, err := ClientProperties(map[string]string{"security.protocol": "SSL"})
 	if err != nil || props["jdk.tls.namedGroups"] != "x25519" || props["jdk.tls.disabledAlgorithms"] != "CBC,TLSv1.2" {
 		t.Errorf("got %v, %v", props, err)

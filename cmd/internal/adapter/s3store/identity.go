@@ -71,7 +71,8 @@ func (id identity) provider(ctx context.Context, env config.EnvConfig) (aws.Cred
 		o.SharedConfigFiles, o.SharedCredentialsFiles = []string{files.config}, []string{files.credentials}
 		o.HTTPClient, o.Logger = client, logging.Nop{}
 		o.EndpointCredentialOptions = func(o *endpointcreds.Options) { o.HTTPClient = client }
-		o.CredentialsCacheOptions = func(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = 0 } // the SDK need not renew before expiry, because httpstore.Credentials does
+		// The SDK need not renew before expiry, because httpstore.Credentials does.
+		o.CredentialsCacheOptions = func(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = 0 }
 		if !id.instanceMetadata {
 			o.EC2IMDSClientEnableState = imds.ClientDisabled
 		}

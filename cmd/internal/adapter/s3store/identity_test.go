@@ -113,9 +113,9 @@ func TestAHungCredentialProcessIsKilledWithItsChildren(t *testing.T) {
 		value, expires, lookupErr = identity{}.lookup(ctx)
 		return value, expires, lookupErr
 	}}
-	impatient, cancel := context.WithCancel(t.Context())
+	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := c.Get(impatient); !strings.Contains(fmt.Sprint(err), "has not responded") {
+	if _, err := c.Get(canceled); !strings.Contains(fmt.Sprint(err), "has not responded") {
 		t.Fatal(err)
 	}
 	child, err := os.Open(pipe) // opening a FIFO blocks until it has a writer, so this waits for the script's child process to start

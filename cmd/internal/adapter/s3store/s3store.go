@@ -137,7 +137,8 @@ func (s *Service) Get(ctx context.Context, key string, off, n int64) (httpstore.
 	if err != nil {
 		return httpstore.Download{}, s.classify(err)
 	}
-	return httpstore.Download{Info: httpstore.InfoOf(&key, out.ContentLength, out.ETag, out.LastModified), ContentRange: aws.ToString(out.ContentRange), Body: out.Body}, nil
+	info := httpstore.InfoOf(&key, out.ContentLength, out.ETag, out.LastModified)
+	return httpstore.Download{Info: info, ContentRange: aws.ToString(out.ContentRange), Body: out.Body}, nil
 }
 
 // Stat implements httpstore.Service.

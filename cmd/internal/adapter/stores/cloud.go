@@ -33,7 +33,9 @@ func openBucket(o config.ObjectStore) (store objstore.Store, release func(), err
 			Account: o.Account, Container: o.Bucket, Endpoint: o.Endpoint, AccountKey: o.AccountKey, SASToken: o.SASToken, WorkloadIdentity: o.InstanceMetadata,
 		})
 	case config.StoreGCS:
-		service, err = gcsstore.New(gcsstore.Config{Bucket: o.Bucket, Endpoint: o.Endpoint, CredentialsFile: o.CredentialsFile, WorkloadIdentity: o.InstanceMetadata})
+		service, err = gcsstore.New(gcsstore.Config{
+			Bucket: o.Bucket, Endpoint: o.Endpoint, CredentialsFile: o.CredentialsFile, WorkloadIdentity: o.InstanceMetadata,
+		})
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("%s: %w", o.Service.Settings(), err)

@@ -32,8 +32,9 @@ func CheckSeparate(source, destination config.ObjectStore) error {
 	switch a, b := source, destination; {
 	case a.Dir != "" && b.Dir != "" && (dirWithin(a.Dir, b.Dir) || dirWithin(b.Dir, a.Dir)):
 		return fmt.Errorf("the new cluster's remote.storage.dir %s overlaps the source %s: choose a directory outside the source", b.Dir, a.Dir)
-	case a.Bucket != "" && a.Bucket == b.Bucket && a.Account == b.Account && serverOf(a) == serverOf(b) && (prefixWithin(a.Prefix, b.Prefix) || prefixWithin(b.Prefix, a.Prefix)):
-		return fmt.Errorf("the new cluster's %s.prefix %q overlaps the source's prefix %q in bucket %s: choose a prefix outside the source, or another bucket", b.Service.Settings(), b.Prefix, a.Prefix, a.Bucket)
+	case sameBucket(a, b) && (prefixWithin(a.Prefix, b.Prefix) || prefixWithin(b.Prefix, a.Prefix)):
+		return fmt.Errorf("the new cluster's %s.prefix %q overlaps the source's prefix %q in bucket %s: choose a prefix outside the source, or another bucket",
+			b.Service.Settings(), b.Prefix, a.Prefix, a.Bucket)
 	}
 	return nil
 }
@@ -84,4 +85,8 @@ func serverOf(o config.ObjectStore) string {
 		port = ""
 	}
 	return net.JoinHostPort(host, port)
+}
+
+func sameBucket(a, b config.ObjectStore) bool {
+	return a.Bucket != "" && a.Bucket == b.Bucket && a.Account == b.Account && serverOf(a) == serverOf(b)
 }

@@ -48,7 +48,8 @@ func fuzzStores(f *testing.F, seeds ...string) {
 func FuzzJKS(f *testing.F) { fuzzStores(f, "server.jks", "trust.jks", "rare/roots.jks") }
 
 func FuzzPKCS12(f *testing.F) {
-	fuzzStores(f, "rare/unencrypted.p12", "rare/cacerts.p12", "rare/mac-only.p12", "rare/empty-password.p12", "rare/sha384.p12", "rare/rc2-128.p12", "rfc9579/a1.p12")
+	fuzzStores(f, "rare/unencrypted.p12", "rare/cacerts.p12", "rare/mac-only.p12", "rare/empty-password.p12",
+		"rare/sha384.p12", "rare/rc2-128.p12", "rfc9579/a1.p12")
 }
 
 func FuzzPEM(f *testing.F) {

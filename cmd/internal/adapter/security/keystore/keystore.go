@@ -155,7 +155,8 @@ func Trusted(data []byte, password string) (trusted []*x509.Certificate, skipped
 		case i < len(ders):
 			skipped = append(skipped, fmt.Errorf("certificate %q is skipped: %w", c.Subject, c.unusable))
 		case !seen[string(c.Raw)]:
-			skipped = append(skipped, fmt.Errorf("certificate %q is skipped: it is not marked as trusted; add it with `keytool -importcert`, or use a PEM file", c.Subject))
+			reason := fmt.Errorf("certificate %q is skipped: it is not marked as trusted; add it with `keytool -importcert`, or use a PEM file", c.Subject)
+			skipped = append(skipped, reason)
 		}
 		seen[string(c.Raw)] = true
 	}

@@ -78,7 +78,8 @@ func TestValidatorChecksSignatureAndClaims(t *testing.T) {
 	_, v := start(t)
 	now := time.Now()
 	withinSkew := now.Unix() - 20
-	if id, err := v.Validate(token(0, map[string]any{"exp": withinSkew}), now); err != nil || id != (sasl.Identity{User: "alice", ExpiresMs: withinSkew * 1000}) {
+	alice := sasl.Identity{User: "alice", ExpiresMs: withinSkew * 1000}
+	if id, err := v.Validate(token(0, map[string]any{"exp": withinSkew}), now); err != nil || id != alice {
 		t.Errorf("got %v, %v", id, err)
 	}
 	parts, admin := strings.Split(token(0, nil), "."), strings.Split(token(0, map[string]any{"sub": "admin"}), ".")

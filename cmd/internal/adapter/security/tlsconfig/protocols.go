@@ -42,7 +42,8 @@ func (c *Config) selectProtocols() error {
 		}
 	}
 	if len(versions) == 0 {
-		return errors.New("ssl.enabled.protocols, ssl.cipher.suites and jdk.tls.disabledAlgorithms allow neither TLSv1.3 nor TLSv1.2 with a supported ECDHE cipher suite")
+		return errors.New(
+			"ssl.enabled.protocols, ssl.cipher.suites and jdk.tls.disabledAlgorithms allow neither TLSv1.3 nor TLSv1.2 with a supported ECDHE cipher suite")
 	}
 	c.tls.MinVersion, c.tls.MaxVersion = slices.Min(versions), slices.Max(versions)
 	hides := c.tls.MaxVersion == tls.VersionTLS13 && slices.ContainsFunc(tls13Suites, c.forbids)
