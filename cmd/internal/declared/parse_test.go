@@ -57,7 +57,6 @@ func TestErrorsNameTheirLine(t *testing.T) {
 		"topics:\n- a":                                                         "f:2: expected entries",
 		"topics:\n-\n":                                                         "f:2: name is missing",
 		"topics:\n- name: a b":                                                 `f:2: "a b" is not a topic's name`,
-		"topics:\n- name: a.b\n- name: a_b":                                    "f:3: topic a_b, or one that differs only in dots and underscores, is already declared in line 2",
 		"topics:\n- name: a\n  partitions: 0":                                  "f:3: \"0\" is not a whole number",
 		"topics:\n- name: a\n  replicas: 70000":                                "f:3:",
 		"settings:\n  log.retention.ms:\n":                                     "f:2: log.retention.ms has no value",
@@ -72,6 +71,8 @@ func TestErrorsNameTheirLine(t *testing.T) {
 		"quotas:\n- {user: a, producer_byte_rate: .nan}":                       "f:2: producer_byte_rate must be a number above 0",
 		"settings:\n  <<: {a: 1}\n  <<: {a: 2}":                                "f:3: a is given by two <<",
 		"settings: &a {<<: *a}":                                                "nested more than",
+
+		"topics:\n- name: a.b\n- name: a_b": "f:3: topic a_b, or one that differs only in dots and underscores, is already declared in line 2",
 	} {
 		if _, err := parse(strings.NewReader(text), "f", "."); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %q", text, err, want)
@@ -87,7 +88,10 @@ func TestCreateTopicsVariable(t *testing.T) {
 	want := []Topic{
 		{Name: "declared", Partitions: 9},
 		{Place: CreateTopicsVariable, Name: "a", Partitions: 1, Replicas: 2, OnlyCreate: true},
-		{Place: CreateTopicsVariable, Name: "b", Partitions: 3, Replicas: 1, OnlyCreate: true, Settings: []Setting{{CreateTopicsVariable, "cleanup.policy", new("compact,delete"), false}}},
+		{
+			Place: CreateTopicsVariable, Name: "b", Partitions: 3, Replicas: 1, OnlyCreate: true,
+			Settings: []Setting{{CreateTopicsVariable, "cleanup.policy", new("compact,delete"), false}},
+		},
 	}
 	if diff := cmp.Diff(want, f.Topics); diff != "" {
 		t.Error(diff)

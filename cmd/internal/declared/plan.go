@@ -148,11 +148,13 @@ func (p *Plan) compareTopic(t Topic, stored *storedTopic, o Options) {
 		change.Detail = fmt.Sprintf("partitions %d -> %d", stored.partitions, t.Partitions)
 		p.add(change)
 	case t.Partitions != BrokerDefault && t.Partitions < stored.partitions:
-		p.Conflicts = append(p.Conflicts, t.errorf("topic %s has %d partitions, not %d, and partitions cannot be removed", t.Name, stored.partitions, t.Partitions))
+		conflict := t.errorf("topic %s has %d partitions, not %d, and partitions cannot be removed", t.Name, stored.partitions, t.Partitions)
+		p.Conflicts = append(p.Conflicts, conflict)
 	}
 	if !stored.hasFactor(t.Replicas) {
-		p.Conflicts = append(p.Conflicts, t.errorf("topic %s has a replication factor of %d, not %d; this moves its data: seedlog topic alter %s --replication-factor %d",
-			t.Name, stored.factors()[0], t.Replicas, t.Name, t.Replicas))
+		conflict := t.errorf("topic %s has a replication factor of %d, not %d; this moves its data: seedlog topic alter %s --replication-factor %d",
+			t.Name, stored.factors()[0], t.Replicas, t.Name, t.Replicas)
+		p.Conflicts = append(p.Conflicts, conflict)
 	}
 	if changed, detail := p.compareSettings(t.Settings, stored.settings, o); changed != nil {
 		change.step, change.topic, change.Detail = alterTopic, Topic{Name: t.Name, Settings: changed}, detail
@@ -290,7 +292,10 @@ func (p *Plan) compareACLs(wanted []DeclaredACL, stored map[ACL]bool, o Options)
 // sortedACLs sorts ACLs so that those which differ only in their operation are adjacent.
 func sortedACLs(acls map[ACL]bool) []ACL {
 	return slices.SortedFunc(maps.Keys(acls), func(a, b ACL) int {
-		return cmp.Or(cmp.Compare(a.Principal, b.Principal), cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Name, b.Name), cmp.Compare(a.pattern(), b.pattern()),
-			cmp.Compare(a.Host, b.Host), cmp.Compare(a.permission(), b.permission()), cmp.Compare(a.Operation, b.Operation))
+		return cmp.Or(
+			cmp.Compare(a.Principal, b.Principal),
+			cmp.Compare(a.Resource, b.Resource), cmp.Compare(a.Name, b.Name), cmp.Compare(a.pattern(), b.pattern()),
+			cmp.Compare(a.Host, b.Host), cmp.Compare(a.permission(), b.permission()), cmp.Compare(a.Operation, b.Operation),
+		)
 	})
 }

@@ -35,7 +35,9 @@ func (p *parser) schema(n *yaml.Node) Schema {
 	for _, item := range p.list(fields["references"], "references") {
 		r := p.fields(item, "name", "subject", "version")
 		s.References = append(s.References, catalog.Reference{
-			Name: p.required(item, r, "name"), Subject: p.required(item, r, "subject"), Version: p.count(r["version"], math.MaxInt32), // BrokerDefault is catalog.Latest
+			Name:    p.required(item, r, "name"),
+			Subject: p.required(item, r, "subject"),
+			Version: p.count(r["version"], math.MaxInt32), // BrokerDefault is catalog.Latest
 		})
 	}
 	if path := p.required(n, fields, "file"); path != "" {

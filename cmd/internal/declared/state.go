@@ -134,7 +134,9 @@ func (s *state) readSettings(ctx context.Context, broker kmsg.Requestor) error {
 }
 
 // describeSettings returns each resource's settings from the given source.
-func describeSettings(ctx context.Context, broker kmsg.Requestor, kind kmsg.ConfigResourceType, names []string, source kmsg.ConfigSource) (map[string]storedSettings, error) {
+func describeSettings(
+	ctx context.Context, broker kmsg.Requestor, kind kmsg.ConfigResourceType, names []string, source kmsg.ConfigSource,
+) (map[string]storedSettings, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	for _, name := range names {
 		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kind, ResourceName: name})
