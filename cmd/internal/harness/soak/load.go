@@ -76,7 +76,8 @@ func (l *load) client(ctx context.Context, opts ...kgo.Opt) *kgo.Client {
 }
 
 func (l *load) options(ctx context.Context, opts ...kgo.Opt) []kgo.Opt {
-	return append(opts, kgo.WithContext(ctx), kgo.SeedBrokers(l.site.nodes.Addresses()...), kgo.DialTLSConfig(l.site.tls), kgo.MetadataMinAge(250*time.Millisecond),
+	return append(opts, kgo.WithContext(ctx), kgo.SeedBrokers(l.site.nodes.Addresses()...), kgo.DialTLSConfig(l.site.tls),
+		kgo.MetadataMinAge(250*time.Millisecond),
 		kgo.ClientID(fmt.Sprint("client-", time.Since(l.began).Microseconds())), kgo.ProducerBatchCompression(kgo.NoCompression()))
 }
 

@@ -129,7 +129,8 @@ func (l *load) transform(ctx context.Context, number int) (n int, err error) {
 	defer kill()
 	id := fmt.Sprint("transform-", number)
 	session, err := kgo.NewGroupTransactSession(l.options(ctx, kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Second), kgo.ConsumerGroup(id),
-		kgo.SessionTimeout(10*time.Second), kgo.ConsumeTopics("jobs"), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
+		kgo.SessionTimeout(10*time.Second), kgo.ConsumeTopics("jobs"),
+		kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
 	if err != nil {
 		return 0, err
 	}
