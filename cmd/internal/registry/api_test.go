@@ -255,7 +255,8 @@ func TestALateWriteIsVoid(t *testing.T) {
 
 	// Compaction keeps the last record of each key, and another registry knows nothing of void ones.
 	last := map[string]string{}
-	for reader := newClient(t, cluster, kgo.ConsumeTopics("_schemas")); !strings.Contains(last[`{"keytype":"SCHEMA","subject":"b","version":3,"magic":1}`], "double"); {
+	const thirdVersion = `{"keytype":"SCHEMA","subject":"b","version":3,"magic":1}`
+	for reader := newClient(t, cluster, kgo.ConsumeTopics("_schemas")); !strings.Contains(last[thirdVersion], "double"); {
 		for _, r := range reader.PollFetches(t.Context()).Records() {
 			last[string(r.Key)] = string(r.Value)
 		}

@@ -233,7 +233,8 @@ func TestInstancesShareOneHistory(t *testing.T) {
 
 func (h *history) record(t *testing.T, seed int) {
 	h.t = t
-	cluster := seedlogtest.Start(t, seedlogtest.Nodes(3), seedlogtest.InMemory(), seedlogtest.Chaos(seed), seedlogtest.Setting("log.cleaner.backoff.ms", "1000"))
+	frequentCleaning := seedlogtest.Setting("log.cleaner.backoff.ms", "1000")
+	cluster := seedlogtest.Start(t, seedlogtest.Nodes(3), seedlogtest.InMemory(), seedlogtest.Chaos(seed), frequentCleaning)
 	createCompactedTopic(t, cluster)
 	for i := range h.instances {
 		h.instances[i].Store(startInstance(t, cluster))

@@ -54,7 +54,8 @@ type Registry struct {
 // Start serves the API on a listener until Stop is called.
 func Start(cfg Config, listener net.Listener) *Registry {
 	ctx, cancel := context.WithCancel(context.Background())
-	r := &Registry{store: store.New(cfg.Client, cmp.Or(cfg.Topic, store.DefaultTopic), cfg.Log), client: cfg.Client, cancel: cancel, failed: make(chan error, 1)}
+	topic := cmp.Or(cfg.Topic, store.DefaultTopic)
+	r := &Registry{store: store.New(cfg.Client, topic, cfg.Log), client: cfg.Client, cancel: cancel, failed: make(chan error, 1)}
 	r.logins = cfg.Logins != nil
 	r.server = &http.Server{
 		Handler: rest.New(r.store, cfg.Logins), BaseContext: func(net.Listener) context.Context { return ctx },

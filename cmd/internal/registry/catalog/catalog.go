@@ -49,7 +49,8 @@ func compact(value json.RawMessage) json.RawMessage {
 
 // equalBesidesText compares all but the text.
 func (d *Definition) equalBesidesText(other *Definition) bool {
-	return d.Type == other.Type && slices.Equal(d.References, other.References) && bytes.Equal(d.Metadata, other.Metadata) && bytes.Equal(d.RuleSet, other.RuleSet)
+	return d.Type == other.Type && slices.Equal(d.References, other.References) &&
+		bytes.Equal(d.Metadata, other.Metadata) && bytes.Equal(d.RuleSet, other.RuleSet)
 }
 
 // Version is one version of a subject, and the value of its record.

@@ -67,7 +67,8 @@ func randomDecision(t *rapid.T, c *Catalog) (records []Record, err error) {
 	case 0:
 		r.ID, r.Version = c.HighestID()+number, rapid.IntRange(0, 4).Draw(t, "version")
 	case 1:
-		r.Definition = Definition{Text: `{"type":"array","items":"r"}`, References: []Reference{{"r", rapid.SampledFrom(testSubjects).Draw(t, "referenced"), number}}}
+		referenced := rapid.SampledFrom(testSubjects).Draw(t, "referenced")
+		r.Definition = Definition{Text: `{"type":"array","items":"r"}`, References: []Reference{{"r", referenced, number}}}
 	case 2, 3:
 		_, records, err = c.DeleteVersion(subject, number, flag)
 		return records, err
@@ -87,7 +88,10 @@ func randomDecision(t *rapid.T, c *Catalog) (records []Record, err error) {
 // The topic begins with a record of an old Karapace, whose keys have another order of fields.
 func TestEveryCompactedTopicGivesTheSameCatalog(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		log := []Record{{[]byte(`{"subject":"a","version":1,"magic":1,"keytype":"SCHEMA"}`), []byte(`{"subject":"a","version":1,"id":1,"schema":"\"int\"","deleted":true}`)}}
+		log := []Record{{
+			[]byte(`{"subject":"a","version":1,"magic":1,"keytype":"SCHEMA"}`),
+			[]byte(`{"subject":"a","version":1,"id":1,"schema":"\"int\"","deleted":true}`),
+		}}
 		c := replay(t, log)
 		meanings := viewOf(c).Schemas
 		t.Repeat(map[string]func(*rapid.T){"request": func(t *rapid.T) {
@@ -165,8 +169,12 @@ func TestATopicOfAnotherRegistryKeepsItsIDs(t *testing.T) {
 	if v.ID != 7 || v.Number != 3 || len(records) > 0 || err != nil {
 		t.Errorf("the same schema in another format gives %+v, %d records and %v", v, len(records), err)
 	}
-	sorted := Record{[]byte(`{"keytype":"SCHEMA","subject":"j","version":1,"magic":1}`), []byte(`{"id":5,"schemaType":"JSON","schema":"{\"title\":\"t\",\"type\":\"object\"}"}`)}
-	if v, records, err := replay(t, []Record{sorted}).Register("j", Registration{Definition: Definition{Type: "JSON", Text: `{"type":"object","title":"t"}`}}, false); v.ID != 5 || len(records) > 0 {
+	sorted := Record{
+		[]byte(`{"keytype":"SCHEMA","subject":"j","version":1,"magic":1}`),
+		[]byte(`{"id":5,"schemaType":"JSON","schema":"{\"title\":\"t\",\"type\":\"object\"}"}`),
+	}
+	unsorted := Registration{Definition: Definition{Type: "JSON", Text: `{"type":"object","title":"t"}`}}
+	if v, records, err := replay(t, []Record{sorted}).Register("j", unsorted, false); v.ID != 5 || len(records) > 0 {
 		t.Errorf("a schema whose properties were sorted gives %+v and %v", v, err)
 	}
 	if v, _, err := c.Register("b", Registration{Definition: Definition{Text: `"string"`}}, false); v.ID != 8 || err != nil {
@@ -175,7 +183,10 @@ func TestATopicOfAnotherRegistryKeepsItsIDs(t *testing.T) {
 }
 
 func FuzzApply(f *testing.F) {
-	f.Add([]byte(`{"keytype":"SCHEMA","subject":"a","version":1}`), []byte(`{"id":1,"schema":"x","references":[{"name":"a","subject":"a","version":1}],"metadata":{}}`))
+	f.Add(
+		[]byte(`{"keytype":"SCHEMA","subject":"a","version":1}`),
+		[]byte(`{"id":1,"schema":"x","references":[{"name":"a","subject":"a","version":1}],"metadata":{}}`),
+	)
 	f.Add([]byte(`{"keytype":"CONFIG","subject":"a"}`), []byte(`{"compatibilityLevel":3}`))
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		c := New()

@@ -151,7 +151,9 @@ func TestAMapIsCompatibleWithTheListThatKarapaceHasMadeOfIt(t *testing.T) {
 // The GUID is what Confluent's Java client 8.1.1 computes after merging these rules. Its community server drops rules.
 func TestRulesAreInheritedAndMerged(t *testing.T) {
 	c := New()
-	own := []byte(`{"domainRules":[{"name":"a","type":"CEL","tags":["Z","A"],"params":{"y":"1","x":"2"},"expr":"e","disabled":true},{"name":"b","type":"OLD"}]}`)
+	own := []byte(
+		`{"domainRules":[{"name":"a","type":"CEL","tags":["Z","A"],"params":{"y":"1","x":"2"},"expr":"e","disabled":true},{"name":"b","type":"OLD"}]}`,
+	)
 	_, records, err := c.Register("s", Registration{Definition: Definition{Text: `"int"`, RuleSet: own}}, false)
 	commit(t, c, records, err)
 	_, records, err = c.SetConfig("s", Options{

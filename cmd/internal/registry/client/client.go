@@ -95,7 +95,8 @@ func (f *Failure) Unwrap() error { return f.refusal }
 
 // Unavailable reports whether any other request would fail too.
 func (f *Failure) Unavailable() bool {
-	return f.Status >= http.StatusBadGateway || slices.Contains([]int{0, http.StatusUnauthorized, http.StatusRequestTimeout, http.StatusTooManyRequests}, f.Status)
+	affectAll := []int{0, http.StatusUnauthorized, http.StatusRequestTimeout, http.StatusTooManyRequests}
+	return f.Status >= http.StatusBadGateway || slices.Contains(affectAll, f.Status)
 }
 
 // final reports whether a registry has refused the request itself, so that the other servers would too.

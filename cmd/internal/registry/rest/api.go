@@ -21,10 +21,10 @@ const (
 	// StaleHeader is set in a response that comes from memory, because the cluster could not be asked for later changes.
 	StaleHeader = "Seedlog-Stale"
 
-	// readPatience is how long a read waits for the cluster. It covers a failover.
-	readPatience = 3 * time.Second
-	// writePatience is below the timeouts of the usual clients.
-	writePatience = 20 * time.Second
+	// readTimeout is how long a read waits for the cluster. It covers a failover.
+	readTimeout = 3 * time.Second
+	// writeTimeout is below the timeouts of the usual clients.
+	writeTimeout = 20 * time.Second
 	// parsersMax limits the requests that parse schemas at once, because the largest schema takes hundreds of MiB.
 	parsersMax = 2
 )
@@ -147,7 +147,7 @@ func (a *API) serve(rt route, w http.ResponseWriter, r *http.Request) (any, erro
 		return nil, err
 	}
 	if rt.ask != nil {
-		ctx, cancel := context.WithTimeout(r.Context(), readPatience)
+		ctx, cancel := context.WithTimeout(r.Context(), readTimeout)
 		defer cancel()
 		return rt.ask(ctx, a.store)
 	}
@@ -180,7 +180,7 @@ func (a *API) write(rt route, req *request, header http.Header, verified bool) (
 	if !verified {
 		return nil, cmp.Or(err, catalog.Errorf(codeUnavailable, "The cluster cannot verify the login at the moment."))
 	}
-	ctx, cancel := context.WithTimeout(req.Context(), writePatience)
+	ctx, cancel := context.WithTimeout(req.Context(), writeTimeout)
 	defer cancel()
 	err = a.store.Write(ctx, func(c *catalog.Catalog) (records []catalog.Record, err error) {
 		result, records, err = rt.write(req, c)
@@ -193,7 +193,7 @@ func (a *API) write(rt route, req *request, header http.Header, verified bool) (
 // says that something does not exist then, because another instance may have registered it.
 func (a *API) read(rt route, req *request, header http.Header) (result any, err error) {
 	status := a.store.Status()
-	away := status.Failure != nil && time.Since(status.FailingSince) > readPatience
+	away := status.Failure != nil && time.Since(status.FailingSince) > readTimeout
 	if status.Loaded && (rt.immutable || away) {
 		if result, err = a.view(rt, req); err == nil {
 			if !rt.immutable {
@@ -202,7 +202,7 @@ func (a *API) read(rt route, req *request, header http.Header) (result any, err 
 			return result, nil
 		}
 	}
-	ctx, cancel := context.WithTimeout(req.Context(), readPatience)
+	ctx, cancel := context.WithTimeout(req.Context(), readTimeout)
 	defer cancel()
 	outage := a.store.Sync(ctx)
 	result, err = a.view(rt, req)

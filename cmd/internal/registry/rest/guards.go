@@ -77,7 +77,7 @@ func (a *API) checkSize(r *request) error {
 	if slices.ContainsFunc(versions, func(v catalog.Version) bool { return size <= anyschema.StoredSize(v.Type, v.Text) }) {
 		return nil // the request may be for that version, whatever the limit is now
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), readPatience)
+	ctx, cancel := context.WithTimeout(r.Context(), readTimeout)
 	defer cancel()
 	limit, err := a.store.BatchMaxBytes(ctx)
 	if err == nil && size > limit {

@@ -72,13 +72,13 @@ func NewLogins(topic string, connect func(user, password string) (*kgo.Client, e
 var errBadLogin = catalog.Errorf(codeUnauthorized, "Unauthorized: log in with the name and password of a user of the cluster.")
 
 // check returns an error unless the login may make the request. `verified` is false if that is only known from the past.
-// A patient call asks the cluster even if that seems to be away.
-func (l *Logins) check(r *http.Request, writes, patient bool) (verified bool, err error) {
+// With alwaysAsk, it asks the cluster even if that seems to be unreachable.
+func (l *Logins) check(r *http.Request, writes, alwaysAsk bool) (verified bool, err error) {
 	user, password, ok := r.BasicAuth()
 	if !ok || user == "" || password == "" {
 		return false, errBadLogin
 	}
-	g, err := l.grant(user, password, patient)
+	g, err := l.grant(user, password, alwaysAsk)
 	switch {
 	case err != nil:
 		return false, err
@@ -91,7 +91,7 @@ func (l *Logins) check(r *http.Request, writes, patient bool) (verified bool, er
 }
 
 // grant returns a fresh grant, for which it may ask the cluster. While the cluster is away, it returns an old one.
-func (l *Logins) grant(user, password string, patient bool) (grant, error) {
+func (l *Logins) grant(user, password string, alwaysAsk bool) (grant, error) {
 	mac := hmac.New(sha256.New, l.secret)
 	fmt.Fprintf(mac, "%s:%s", user, password) // a name has no colon
 	key := loginKey(mac.Sum(nil))
@@ -107,7 +107,7 @@ func (l *Logins) grant(user, password string, patient bool) (grant, error) {
 		l.pending[key] = v
 		go l.renew(key, user, password, v)
 	}
-	if known && g.unreachable && l.isAway() && !patient {
+	if known && g.unreachable && l.isAway() && !alwaysAsk {
 		return g, nil
 	}
 	l.mu.Unlock()

@@ -25,7 +25,8 @@ func newMetrics(s *store.Store) *metrics {
 	)}
 	m.registry.MustRegister(m.requests)
 	gauge := func(name, help string, value func() int64) {
-		m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "seedlog_registry_" + name, Help: help}, func() float64 { return float64(value()) }))
+		opts := prometheus.GaugeOpts{Name: "seedlog_registry_" + name, Help: help}
+		m.registry.MustRegister(prometheus.NewGaugeFunc(opts, func() float64 { return float64(value()) }))
 	}
 	size := func() (n catalog.Size) {
 		s.View(func(c *catalog.Catalog) { n = c.Size() })

@@ -105,7 +105,8 @@ func (r *request) decode(into any) error {
 	err := json.Unmarshal(r.body, into)
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		field := cmp.Or(wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:], "the whole")
-		return catalog.Errorf(http.StatusUnprocessableEntity, "In the body, %s must not be of the type %.40s. A schema is sent as a string.", field, wrong.Value)
+		return catalog.Errorf(http.StatusUnprocessableEntity,
+			"In the body, %s must not be of the type %.40s. A schema is sent as a string.", field, wrong.Value)
 	} else if err != nil {
 		return catalog.Errorf(http.StatusBadRequest, "The body is not JSON: %v", err)
 	}

@@ -72,7 +72,8 @@ func newWrite(token string, records []catalog.Record, last lastRecord, end int64
 	}
 	b.ProducerID, b.FirstSequence = last.producerAt(end)
 	for i, r := range records {
-		record := kmsg.Record{OffsetDelta: int32(i), Key: r.Key, Value: r.Value, Headers: []kmsg.Header{{Key: tokenHeader, Value: fmt.Appendf(nil, "%d %s", end+int64(i), token)}}}
+		header := kmsg.Header{Key: tokenHeader, Value: fmt.Appendf(nil, "%d %s", end+int64(i), token)}
+		record := kmsg.Record{OffsetDelta: int32(i), Key: r.Key, Value: r.Value, Headers: []kmsg.Header{header}}
 		record.Length = int32(len(record.AppendTo(nil)) - 1) // without the length itself, which takes one byte while it is 0
 		b.Records = record.AppendTo(b.Records)
 	}

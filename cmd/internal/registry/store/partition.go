@@ -127,7 +127,8 @@ func (p *partition) fetch(ctx context.Context, offset int64) (records []*kgo.Rec
 	} else if err != nil {
 		return nil, offset, err
 	}
-	fetched, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: offset, Topic: p.topic}, &resp.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
+	opts := kgo.ProcessFetchPartitionOpts{Offset: offset, Topic: p.topic}
+	fetched, next := kgo.ProcessFetchPartition(opts, &resp.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
 	if fetched.Err == nil && next <= offset {
 		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 		defer cancel()

@@ -110,7 +110,8 @@ func (p *partition) checkValues(settings map[string]string) error {
 		}
 	}
 	if ms, err := strconv.ParseInt(settings["producer.id.expiration.ms"], 10, 64); err == nil && ms < expirationMin.Milliseconds() {
-		return refusef("the brokers have producer.id.expiration.ms=%d, and the registry needs at least %d to order its writes", ms, expirationMin.Milliseconds())
+		return refusef("the brokers have producer.id.expiration.ms=%d, and the registry needs at least %d to order its writes",
+			ms, expirationMin.Milliseconds())
 	}
 	return nil
 }
@@ -125,7 +126,8 @@ func (p *partition) checkNoOtherRegistry(ctx context.Context) error {
 	defer cancel()
 	groups, _ := kadm.NewClient(p.client).DescribeGroups(ctx, electionGroup)
 	if members := groups[electionGroup].Members; len(members) > 0 {
-		return refusef("another registry still runs, as the member %q on %s of the group %s: stop it first", members[0].ClientID, members[0].ClientHost, electionGroup)
+		return refusef("another registry still runs, as the member %q on %s of the group %s: stop it first",
+			members[0].ClientID, members[0].ClientHost, electionGroup)
 	}
 	return nil
 }
