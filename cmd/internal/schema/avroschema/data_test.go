@@ -81,7 +81,10 @@ func TestOtherSpellingsInADocument(t *testing.T) {
 		{events, `{'x.B':{'n':1}}`, "\x02\x02"},
 		{events, `{'B':{'n':1}}`, "\x02\x02"},
 		{`['null','float']`, `1.50000000001`, "\x02\x00\x00\xc0\x3f"},
-		{record("R", defaulted("a", `'bytes'`, `'\u00ff'`), defaulted("b", `['null','int']`, `null`), defaulted("c", fixedDecimal, `'\u0001'`)), `{}`, "\x02\xff\x00\x00\x00\x01"},
+		{
+			record("R", defaulted("a", `'bytes'`, `'\u00ff'`), defaulted("b", `['null','int']`, `null`), defaulted("c", fixedDecimal, `'\u0001'`)),
+			`{}`, "\x02\xff\x00\x00\x00\x01",
+		},
 		{logicalOf("long", "timestamp-millis"), `1`, "\x02"},
 		{logicalOf("long", "timestamp-millis"), `'1970-01-01T02:00:00+02:00'`, "\x00"},
 		{decimalOf(4, 2), `10.000e-1`, "\x64"},

@@ -146,7 +146,8 @@ func TestAnInvalidDefaultIsARiskOnlyWhereItIsNeeded(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if needed := s.(*parsed).Risks(mustParse(t, record("R"))); len(needed) != 1 || !strings.Contains(needed[0].Reason, want) || len(s.(*parsed).Risks(s)) > 0 {
+		needed := s.(*parsed).Risks(mustParse(t, record("R")))
+		if len(needed) != 1 || !strings.Contains(needed[0].Reason, want) || len(s.(*parsed).Risks(s)) > 0 {
 			t.Errorf("%s: %v, want %q", text, needed, want)
 		}
 	}

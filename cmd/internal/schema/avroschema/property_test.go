@@ -165,7 +165,8 @@ func FuzzSchema(f *testing.F) {
 	for _, c := range encodings {
 		f.Add(q(c.schema), []byte(q(c.document)), []byte(c.data))
 	}
-	f.Add(q(record("a.R", defaulted("e", enum("b.E", `['A'],'aliases':['b.D']`), `'A'`), member("f", `['null','b.E','a.R']`))), []byte(`{"f":null}`), []byte{0, 0})
+	recursive := record("a.R", defaulted("e", enum("b.E", `['A'],'aliases':['b.D']`), `'A'`), member("f", `['null','b.E','a.R']`))
+	f.Add(q(recursive), []byte(`{"f":null}`), []byte{0, 0})
 	f.Fuzz(func(t *testing.T, text string, document, data []byte) {
 		s, err := Parse([]schema.Source{{Text: text}}, schema.Lenient)
 		_, strictErr := Parse([]schema.Source{{Text: text}}, schema.Strict)

@@ -134,7 +134,8 @@ func TestRecursion(t *testing.T) {
 	// While /a is compared, "inner" seems compatible, because "outer" is assumed to be. /b must not rely on that.
 	const definitions = `'definitions':{'inner':{'items':{'$ref':'#/definitions/outer'}},'outer':{'items':{'$ref':'#/definitions/inner'},'maxProperties':`
 	checkPair(t,
-		`{'properties':{'a':{'anyOf':[{'items':{'$ref':'#/definitions/outer'}},{'items':{'maxProperties':5}}]},'b':{'$ref':'#/definitions/inner'}},`+definitions+`1}}}`,
+		`{'properties':{'a':{'anyOf':[{'items':{'$ref':'#/definitions/outer'}},{'items':{'maxProperties':5}}]},`+
+			`'b':{'$ref':'#/definitions/inner'}},`+definitions+`1}}}`,
 		`{'properties':{'a':{'items':{'$ref':'#/definitions/outer'},'minItems':1},'b':{'$ref':'#/definitions/inner'}},`+definitions+`2}}}`,
 		"/b/*: the reader")
 }

@@ -66,8 +66,14 @@ func TestBothDirections(t *testing.T) {
 		{proto3 + `message A { optional sint64 a_b = 1; }`, "\x08\x03", `{"a_b":"-2"}`},
 		{proto3 + `message A { repeated int32 a = 4; bytes b = 5; }`, "\x22\x03\x03\x8e\x02\x2a\x01\xff", `{"a":[3,270],"b":"/w=="}`},
 		{proto3 + `message A { map<string, E> m = 1; } enum E { X = 0; Y = 1; }`, "\x0a\x05\x0a\x01k\x10\x01", `{"m":{"k":"Y"}}`},
-		{proto3 + `import "google/protobuf/timestamp.proto"; message A { google.protobuf.Timestamp t = 1; }`, "\x0a\x02\x08\x3c", `{"t":"1970-01-01T00:01:00Z"}`},
-		{proto3 + `import "google/protobuf/any.proto"; message A { google.protobuf.Any a = 1; bool b = 2; }`, "\x0a\x08\x0a\x02/A\x12\x02\x10\x01", `{"a":{"@type":"/A","b":true}}`},
+		{
+			proto3 + `import "google/protobuf/timestamp.proto"; message A { google.protobuf.Timestamp t = 1; }`,
+			"\x0a\x02\x08\x3c", `{"t":"1970-01-01T00:01:00Z"}`,
+		},
+		{
+			proto3 + `import "google/protobuf/any.proto"; message A { google.protobuf.Any a = 1; bool b = 2; }`,
+			"\x0a\x08\x0a\x02/A\x12\x02\x10\x01", `{"a":{"@type":"/A","b":true}}`,
+		},
 		{proto2 + `message A { optional group G = 1 { optional int32 b = 2; } }`, "\x0b\x10\x01\x0c", `{"G":{"b":1}}`},
 		{proto2 + `message A { extensions 9; } extend A { optional int32 e = 9; }`, "\x48\x02", `{"[e]":2}`},
 		{edition + `message A { A next = 1 [features.message_encoding = DELIMITED]; int32 n = 2; }`, "\x0b\x10\x00\x0c", `{"next":{"n":0}}`},
