@@ -75,7 +75,8 @@ func (a *Audit) noteKafkaJS() {
 	for client, written := range topics {
 		for _, t := range written {
 			if len(written) > 1 || len(t.Partitions) > 1 {
-				a.noteUnchecked("whether all records of client %q for topic %q reached a broker; it seems to use KafkaJS, whose retry of a send to several partitions can leave some out", client, t.Name)
+				a.noteUnchecked("whether all records of client %q for topic %q reached a broker; it seems to use KafkaJS, whose retry of a send to several partitions can leave some out",
+					client, t.Name)
 			}
 		}
 	}

@@ -41,7 +41,8 @@ func (a *Audit) reusesSequence(b *inFlight, h *record.Header) bool {
 	for _, p := range b.payloads {
 		maphash.WriteComparable(&records, p)
 	}
-	key := recordHash(maphash.Comparable(a.seed, b.partition) ^ maphash.Comparable(a.seed, [3]int64{h.ProducerID, int64(h.ProducerEpoch), int64(h.BaseSequence)}))
+	sequence := [3]int64{h.ProducerID, int64(h.ProducerEpoch), int64(h.BaseSequence)}
+	key := recordHash(maphash.Comparable(a.seed, b.partition) ^ maphash.Comparable(a.seed, sequence))
 	use := sequenceUse{records: recordHash(records.Sum64())}
 	if earlier, ok := a.sequences.uses.get(key); ok {
 		use.reused = earlier.reused || earlier.records != use.records

@@ -105,7 +105,8 @@ func (a *Audit) noteOutcome(b *inFlight, acknowledged bool) {
 		o.repeated, a.confirmed[h] = a.confirmed[h], true
 	}
 	if topic := a.cluster.Image().TopicByID(key.topic); o.failed && o.repeated && topic != nil {
-		a.noteUnchecked("whether client %q sent each failed record of topic %q again; it has also sent equal records, on purpose or in a retry", b.client, topic.Name)
+		a.noteUnchecked("whether client %q sent each failed record of topic %q again; it has also sent equal records, on purpose or in a retry",
+			b.client, topic.Name)
 	}
 }
 

@@ -146,9 +146,10 @@ func (r *Runner) loseResponses(s step) error {
 			}
 			spare = sparedMin + int(s.first%sparedMin)
 		}
-		r.drops[api] = &intercept.Rule{API: api, Spare: spare, Limit: 1, Yields: true, Action: intercept.Action{Drop: true}, OnHit: func(req *intercept.Request) {
+		announce := func(req *intercept.Request) {
 			r.announce(s.kind, "drop node %d's %s response to client %q, and close the connection", req.Node, api.Name(), req.ClientID)
-		}}
+		}
+		r.drops[api] = &intercept.Rule{API: api, Spare: spare, Limit: 1, Yields: true, Action: intercept.Action{Drop: true}, OnHit: announce}
 		if err := r.cluster.Rules().Add(r.drops[api]); err != nil {
 			return err
 		}

@@ -18,8 +18,8 @@ const (
 	acksAll = -1
 	// followerWait exceeds the default replica.fetch.wait.max.ms. A fetch that still waits would take the records to its follower.
 	followerWait = 700 * time.Millisecond
-	// weakSendPatience is how long the kill waits for a send, and acknowledgeTime how long the leader gets to respond to it.
-	weakSendPatience, acknowledgeTime = 3 * time.Second, 300 * time.Millisecond
+	// weakSendTimeout is how long the kill waits for a send, and acknowledgeTime how long the leader gets to respond to it.
+	weakSendTimeout, acknowledgeTime = 3 * time.Second, 300 * time.Millisecond
 )
 
 // weakSends watches the Produce requests without acks=all. Once it is armed, it holds the next one.
@@ -54,7 +54,7 @@ func (r *Runner) killWeakLeader(ctx context.Context) error {
 	r.weak.armed.Store(true)
 	select {
 	case <-ctx.Done():
-	case <-time.After(weakSendPatience):
+	case <-time.After(weakSendTimeout):
 	case id := <-r.weak.caught:
 		if victim := r.cluster.Nodes()[id-1]; r.cluster.CheckDispensable(victim) == nil {
 			return r.isolateAndKill(ctx, victim, "while it takes a send without acks=all", time.Second, func() {

@@ -216,7 +216,8 @@ func (c *Cluster) Heal() { c.links.Heal() }
 // in progress finish or ctx ends. An open transaction is reported only if it began no later than
 // transactionsBegunBy.
 func (c *Cluster) Report(ctx context.Context, transactionsBegunBy time.Time) (findings []audit.Finding, unchecked []string) {
-	_ = poll(ctx, func() (bool, error) { return !c.failingOver(), nil }) // a timeout can be ignored, because the report then lists the leaderless partitions as unchecked
+	// A timeout can be ignored, because the report then lists the leaderless partitions as unchecked.
+	_ = poll(ctx, func() (bool, error) { return !c.failingOver(), nil })
 	return c.audit.Report(transactionsBegunBy)
 }
 

@@ -63,7 +63,8 @@ func (h History) skipped(jump int) Diagnosis {
 		return h.conclude(none, "a consumer without a group began at the end of the partition",
 			"store the offset after the last processed record and resume from it, or use a consumer group")
 	}
-	return h.conclude(none, "the consumer did a seek to the end", "resume from the committed offset, and do not seek to the end on assignment or after an error")
+	return h.conclude(none, "the consumer did a seek to the end",
+		"resume from the committed offset, and do not seek to the end on assignment or after an error")
 }
 
 // dropped explains a record that the application had fetched.

@@ -77,12 +77,14 @@ var terms = map[Library]map[Advice]string{
 		Idempotence:   "enable.idempotence; in Spring: spring.kafka.producer.properties.enable.idempotence",
 		ResetEarliest: "auto.offset.reset; in Spring: spring.kafka.consumer.auto-offset-reset",
 		ReadCommitted: "isolation.level; in Spring: spring.kafka.consumer.isolation-level",
-		CommitLast:    "enable.auto.commit=false, and commitSync() last; in Spring: wait for the send in the listener, or spring.kafka.listener.ack-mode=manual",
-		CheckSends:    "get() on the result of send(), because flush() reports no failure; in Spring: also a DeadLetterPublishingRecoverer",
-		Flush:         "producer.close(), and a shutdown hook that waits for it; in Spring: KafkaTemplate.flush()",
-		Transactions:  "transactional.id, sendOffsetsToTransaction() and enable.auto.commit=false; in Spring: spring.kafka.producer.transaction-id-prefix",
-		Rewind:        "seek() to committed() after abortTransaction(); in Spring: let the listener throw the exception",
-		Fencing:       "consumer.groupMetadata()",
+
+		CommitLast: "enable.auto.commit=false, and commitSync() last; in Spring: wait for the send in the listener, or spring.kafka.listener.ack-mode=manual",
+
+		CheckSends:   "get() on the result of send(), because flush() reports no failure; in Spring: also a DeadLetterPublishingRecoverer",
+		Flush:        "producer.close(), and a shutdown hook that waits for it; in Spring: KafkaTemplate.flush()",
+		Transactions: "transactional.id, sendOffsetsToTransaction() and enable.auto.commit=false; in Spring: spring.kafka.producer.transaction-id-prefix",
+		Rewind:       "seek() to committed() after abortTransaction(); in Spring: let the listener throw the exception",
+		Fencing:      "consumer.groupMetadata()",
 
 		OffsetsInTransaction: "sendOffsetsToTransaction() and enable.auto.commit=false; " +
 			"in Spring: send in the listener container's transaction, not in executeInTransaction()",
