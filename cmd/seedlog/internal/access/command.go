@@ -46,7 +46,8 @@ On the source, it needs Describe and DescribeConfigs on the cluster. Here it als
 	f.Register(c)
 	f.from.Register(c)
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what would be copied, and change nothing")
-	c.Flags().StringArrayVar(&f.principals, "principal", nil, "copy only for this principal, such as User:shop; User:* adds what applies to everyone; repeatable")
+	c.Flags().StringArrayVar(&f.principals, "principal", nil,
+		"copy only for this principal, such as User:shop; User:* adds what applies to everyone; repeatable")
 	c.Flags().BoolVar(&f.clusterACLs, "cluster-acls", false, "also copy the ACLs on the cluster resource, which can lock out all but super.users")
 	c.Flags().StringSliceVar(&f.skip, "skip", nil, "leave out acls, quotas or users")
 	return c

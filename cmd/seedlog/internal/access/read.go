@@ -50,7 +50,8 @@ func (c *cluster) read(ctx context.Context, cl *kgo.Client, skip []string) error
 			continue
 		}
 		if err := r.read(c, ctx, cl); errors.Is(err, kerr.ClusterAuthorizationFailed) {
-			return fmt.Errorf("cannot read the %s: %w: grant %s on the cluster, or pass --skip %s", r.name, cli.Detailed(kerr.ClusterAuthorizationFailed, "access denied"), r.needs, r.part)
+			denied := cli.Detailed(kerr.ClusterAuthorizationFailed, "access denied")
+			return fmt.Errorf("cannot read the %s: %w: grant %s on the cluster, or pass --skip %s", r.name, denied, r.needs, r.part)
 		} else if err != nil {
 			return fmt.Errorf("cannot read the %s (--skip %s leaves them out): %w", r.name, r.part, err)
 		}
