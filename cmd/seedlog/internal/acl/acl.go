@@ -63,7 +63,8 @@ func removeCommand() *cobra.Command {
 		RunE:    func(c *cobra.Command, _ []string) error { return s.run(c, remove) },
 	}
 	s.registerFilter(c)
-	c.MarkFlagsOneRequired("topic", "group", "transactional-id", "user-principal", "delegation-token", "cluster", "principal", "allow-principal", "deny-principal")
+	c.MarkFlagsOneRequired("topic", "group", "transactional-id", "user-principal", "delegation-token", "cluster",
+		"principal", "allow-principal", "deny-principal")
 	return c
 }
 

@@ -39,7 +39,8 @@ func (s *selection) register(c *cobra.Command) {
 	f.StringArrayVar(&s.tokens, "delegation-token", nil, "the id of a delegation token")
 	f.BoolVar(&s.cluster, "cluster", false, "the cluster")
 	f.StringVar(&s.pattern, "resource-pattern-type", "", "literal (default) or prefixed; to select ACLs also any, or match for all that apply to the name")
-	f.StringSliceVar(&s.operations, "operation", nil, "read, write, create, delete, alter, describe, describe-configs, alter-configs, cluster-action, idempotent-write, create-tokens, describe-tokens or all")
+	f.StringSliceVar(&s.operations, "operation", nil,
+		"read, write, create, delete, alter, describe, describe-configs, alter-configs, cluster-action, idempotent-write, create-tokens, describe-tokens or all")
 	f.BoolVar(&s.producer, "producer", false, "the operations that a producer needs")
 	f.BoolVar(&s.consumer, "consumer", false, "the operations that a consumer needs")
 	f.StringArrayVar(&s.allow.principals, "allow-principal", nil, "an allowed principal: User:NAME or User:*")
