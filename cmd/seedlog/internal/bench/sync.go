@@ -311,7 +311,8 @@ func (p *syncProducer) receive() (n int, err error) {
 // epollWait uses a raw system call, which bypasses the Go scheduler. No other goroutine needs to run, and a
 // scheduler handoff would cost as much as the wait.
 func epollWait(poll int, events []unix.EpollEvent) (int, error) {
-	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(poll), uintptr(unsafe.Pointer(unsafe.SliceData(events))), uintptr(len(events)), ^uintptr(0), 0, 0)
+	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(poll),
+		uintptr(unsafe.Pointer(unsafe.SliceData(events))), uintptr(len(events)), ^uintptr(0), 0, 0)
 	if errno != 0 {
 		return 0, errno
 	}

@@ -98,7 +98,8 @@ func (l *txnLoad) open(ctx context.Context) error {
 	topic := "seedlog-bench-" + rand.Text()
 	for i := range l.producers {
 		cl, err := l.Client(kgo.TransactionalID(fmt.Sprintf("%s-%d", topic, i)), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-			kgo.ManualFlushing(), kgo.MaxBufferedRecords(int(l.records)+1), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(100*time.Millisecond))
+			kgo.ManualFlushing(), kgo.MaxBufferedRecords(int(l.records)+1),
+			kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(100*time.Millisecond))
 		if err != nil {
 			return err
 		}
