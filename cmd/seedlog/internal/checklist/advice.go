@@ -52,16 +52,24 @@ func (c *checker) adviseOnRacks() {
 		return len(slices.Compact(racks))
 	}
 	rebalance := c.Connection.Command("cluster rebalance")
-	remedy := fmt.Sprintf("Run the brokers in %d racks or zones. Set broker.rack in each server.properties, restart one broker at a time, and run `%s`.", needReplicas, rebalance)
+	remedy := fmt.Sprintf("Run the brokers in %d racks or zones. Set broker.rack in each server.properties, restart one broker at a time, and run `%s`.",
+		needReplicas, rebalance)
 	if missing := c.brokersWhere(func(b Broker) bool { return b.Rack == "" }); len(missing) > 0 {
-		c.add(Finding{Check: "racks", Level: Advice, Message: "Brokers have no broker.rack, so the replicas of a partition may fail together", Brokers: missing, Remedy: remedy})
+		c.add(Finding{
+			Check: "racks", Level: Advice, Message: "Brokers have no broker.rack, so the replicas of a partition may fail together",
+			Brokers: missing, Remedy: remedy,
+		})
 		return
 	}
 	racks := racksOf(all)
 	if racks < needReplicas {
-		c.add(Finding{Check: "racks", Level: Advice, Message: fmt.Sprintf("The brokers are in fewer than %d racks, so one rack holds most replicas of a partition", needReplicas), Remedy: remedy})
+		message := fmt.Sprintf("The brokers are in fewer than %d racks, so one rack holds most replicas of a partition", needReplicas)
+		c.add(Finding{Check: "racks", Level: Advice, Message: message, Remedy: remedy})
 	}
-	f := Finding{Check: "rack-spread", Level: Advice, Message: "Topics have partitions in fewer racks than they could be", Remedy: "Move their replicas.", Commands: []string{rebalance}}
+	f := Finding{
+		Check: "rack-spread", Level: Advice, Message: "Topics have partitions in fewer racks than they could be",
+		Remedy: "Move their replicas.", Commands: []string{rebalance},
+	}
 	for _, t := range c.Topics {
 		if slices.ContainsFunc(t.Partitions, func(replicas []int32) bool { return racksOf(replicas) < min(len(replicas), racks) }) {
 			f.Topics = append(f.Topics, t.Name)
@@ -74,7 +82,8 @@ func (c *checker) adviseOnBackup() {
 	off := rule{name: config.BackupRecords, value: "true", broken: func(s Settings) bool { return s != nil && !s.is(config.BackupRecords, "true") }}
 	f := Finding{
 		Check: "backup", Level: Advice, Message: "Records have no backup, and replicas do not protect against a deletion or the loss of the cluster",
-		Brokers: c.brokersWhere(func(b Broker) bool { return off.broken(b.Settings) }), Remedy: "Enable the backup. It first copies all records to the object store.", Commands: c.fixDefault(off),
+		Brokers: c.brokersWhere(func(b Broker) bool { return off.broken(b.Settings) }),
+		Remedy:  "Enable the backup. It first copies all records to the object store.", Commands: c.fixDefault(off),
 	}
 	switch {
 	case len(f.Brokers) == 0:
@@ -87,7 +96,9 @@ func (c *checker) adviseOnBackup() {
 	case slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.Settings != nil && !b.Settings.has(config.BackupRecords) }):
 		f.Remedy, f.Commands = "Kafka, and Seedlog before 0.4.0, cannot back up records. Replace these brokers, or mirror the topics to another cluster.", nil
 	case slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.Settings.is("remote.log.storage.system.enable", "false") }):
-		f.Remedy, f.Commands = fmt.Sprintf("Set remote.log.storage.system.enable=true and a store (remote.storage.s3.bucket, .azure.container or .gcs.bucket) in each server.properties, restart one node at a time, and run `%s`.", f.Commands[0]), nil
+		f.Remedy = fmt.Sprintf("Set remote.log.storage.system.enable=true and a store (remote.storage.s3.bucket, .azure.container or .gcs.bucket) in each server.properties, restart one node at a time, and run `%s`.",
+			f.Commands[0])
+		f.Commands = nil
 	}
 	c.addIfAny(f)
 }
@@ -95,8 +106,9 @@ func (c *checker) adviseOnBackup() {
 // adviseOnRecoveredTopics goes by the settings, because they also reach a cluster that has mirrored a recovered topic.
 func (c *checker) adviseOnRecoveredTopics() {
 	f := Finding{
-		Check: "unlimited-topics", Level: Advice, Message: "Topics have their retention or compaction turned off, as recovered topics do, so they grow without limit",
-		Remedy: "Unless that is intended, set the old values that the restore has printed, with `seedlog topic alter`.",
+		Check: "unlimited-topics", Level: Advice,
+		Message: "Topics have their retention or compaction turned off, as recovered topics do, so they grow without limit",
+		Remedy:  "Unless that is intended, set the old values that the restore has printed, with `seedlog topic alter`.",
 	}
 	for _, t := range c.Topics {
 		own := func(name, value string) bool { return t.Settings[name].Own && t.Settings.is(name, value) }

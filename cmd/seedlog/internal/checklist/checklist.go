@@ -80,7 +80,8 @@ func (f Finding) Script(all bool) []string {
 	if all || len(f.Commands) <= commandsShown {
 		return f.Commands
 	}
-	return append(f.Commands[:commandsShown:commandsShown], fmt.Sprintf("# and %d more, which seedlog cluster check --all prints", len(f.Commands)-commandsShown))
+	more := fmt.Sprintf("# and %d more, which seedlog cluster check --all prints", len(f.Commands)-commandsShown)
+	return append(f.Commands[:commandsShown:commandsShown], more)
 }
 
 type checker struct {
@@ -99,7 +100,8 @@ func (c *checker) addIfAny(f Finding) {
 
 func (c *checker) reportGaps() {
 	for _, g := range c.Gaps {
-		c.add(Finding{Check: g.Check, Level: Unchecked, Message: fmt.Sprintf("Could not read %s: %s", g.What, g.Cause), Topics: g.Topics, Brokers: g.Brokers, Remedy: g.Remedy})
+		message := fmt.Sprintf("Could not read %s: %s", g.What, g.Cause)
+		c.add(Finding{Check: g.Check, Level: Unchecked, Message: message, Topics: g.Topics, Brokers: g.Brokers, Remedy: g.Remedy})
 	}
 	required := []string{defaultFactor, minISR, unclean}
 	c.addIfAny(Finding{

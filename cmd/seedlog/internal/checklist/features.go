@@ -96,8 +96,10 @@ func (c *checker) adviseOnQuorum() {
 	}
 	if controllers := c.dedicatedControllers(); len(controllers) > 0 {
 		c.add(Finding{
-			Check: "controller-settings", Level: Advice, Message: fmt.Sprintf("The files of the controllers %v are not checked, because only brokers describe their settings to clients", controllers),
-			Remedy: fmt.Sprintf("The active controller applies its own defaults. Give each the brokers' %s, %s and %s, and secure its listener.", defaultFactor, minISR, unclean),
+			Check: "controller-settings", Level: Advice,
+			Message: fmt.Sprintf("The files of the controllers %v are not checked, because only brokers describe their settings to clients", controllers),
+			Remedy: fmt.Sprintf("The active controller applies its own defaults. Give each the brokers' %s, %s and %s, and secure its listener.",
+				defaultFactor, minISR, unclean),
 		})
 	}
 }

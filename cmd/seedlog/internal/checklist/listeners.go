@@ -48,7 +48,8 @@ func (c *checker) adviseOnListeners() {
 		for _, listener := range exposedListeners(b.Settings) {
 			if problem, remedy := weakness(b.Settings, listener); problem != "" {
 				message := fmt.Sprintf("The listener %s is open to other machines, and %s", listener, problem)
-				byMessage[message] = Finding{Check: "open-listener", Level: Advice, Message: message, Brokers: append(byMessage[message].Brokers, b.ID), Remedy: remedy}
+				brokers := append(byMessage[message].Brokers, b.ID)
+				byMessage[message] = Finding{Check: "open-listener", Level: Advice, Message: message, Brokers: brokers, Remedy: remedy}
 			}
 		}
 	}
@@ -58,8 +59,10 @@ func (c *checker) adviseOnListeners() {
 	c.addIfAny(Finding{
 		Check: "authorizer", Level: Advice, Message: "Every client that can connect may use or delete a topic that no ACL protects",
 		Brokers: c.brokersWhere(func(b Broker) bool {
-			return len(exposedListeners(b.Settings)) > 0 && (b.Settings.is("authorizer.class.name", "") || b.Settings.is("allow.everyone.if.no.acl.found", "true"))
+			exposed := len(exposedListeners(b.Settings)) > 0
+			return exposed && (b.Settings.is("authorizer.class.name", "") || b.Settings.is("allow.everyone.if.no.acl.found", "true"))
 		}),
-		Remedy: "Set authorizer.class.name=" + config.StandardAuthorizer + " and super.users on every node, grant access with `seedlog acl add`, and leave allow.everyone.if.no.acl.found false.",
+		Remedy: "Set authorizer.class.name=" + config.StandardAuthorizer +
+			" and super.users on every node, grant access with `seedlog acl add`, and leave allow.everyone.if.no.acl.found false.",
 	})
 }

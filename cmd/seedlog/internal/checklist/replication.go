@@ -30,8 +30,9 @@ func (c *checker) checkNodes() {
 		return
 	}
 	f := Finding{
-		Check: "voters", Level: Missed, Message: fmt.Sprintf("The quorum has %d of the %d voters that it needs to survive the loss of one", len(c.Voters), needVoters),
-		Remedy: fmt.Sprintf("Add controllers. %s, followed by `%s`.", join, c.Connection.Command("quorum add-controller --config server.properties")),
+		Check: "voters", Level: Missed,
+		Message: fmt.Sprintf("The quorum has %d of the %d voters that it needs to survive the loss of one", len(c.Voters), needVoters),
+		Remedy:  fmt.Sprintf("Add controllers. %s, followed by `%s`.", join, c.Connection.Command("quorum add-controller --config server.properties")),
 	}
 	if c.Features.off(meta.KRaftVersionFeature) {
 		f.Remedy = "First convert the static quorum, as the finding on kraft.version says. " + f.Remedy
@@ -50,7 +51,9 @@ func (c *checker) eachTopicKind(check func(topics []Topic, prefix, noun string))
 // partitions unable to spare a replica.
 func (c *checker) awaitBrokers(f Finding, need int) Finding {
 	if c.activeBrokers() < need {
-		f.Remedy, f.Commands = fmt.Sprintf("Add or start brokers until %d are active. Then run `%s` again for the commands.", need, c.Connection.Command("cluster check")), nil
+		check := c.Connection.Command("cluster check")
+		f.Remedy = fmt.Sprintf("Add or start brokers until %d are active. Then run `%s` again for the commands.", need, check)
+		f.Commands = nil
 	}
 	return f
 }

@@ -59,7 +59,10 @@ func (c *checker) checkBrokers(r rule, prefix, subject string) {
 func (c *checker) checkTopics(r rule) {
 	badDefault := slices.ContainsFunc(c.Brokers, func(b Broker) bool { return r.broken(b.Settings) })
 	c.eachTopicKind(func(topics []Topic, prefix, noun string) {
-		f := Finding{Check: prefix + r.check, Level: Missed, Message: noun + " have " + r.problem, Remedy: "Change the setting, or the default that the topics inherit."}
+		f := Finding{
+			Check: prefix + r.check, Level: Missed, Message: noun + " have " + r.problem,
+			Remedy: "Change the setting, or the default that the topics inherit.",
+		}
 		inherited := false
 		for _, t := range topics {
 			switch own := t.Settings[r.name].Own; {
