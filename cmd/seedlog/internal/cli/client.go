@@ -134,7 +134,8 @@ func Explain(err error, brokers []string) error {
 	err = nameFailedBrokers(err)
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, tcp.ErrnoReset):
-		return fmt.Errorf("the broker closed the connection; check that -b names no controller listener, and if the listener uses TLS or SASL, set security.protocol with --command-config: %w", err)
+		return fmt.Errorf("the broker closed the connection; check that -b names no controller listener, and if the listener uses TLS or SASL, set security.protocol with --command-config: %w",
+			err)
 	case isAny(err, kerr.RequestTimedOut, kerr.NotController, kerr.CoordinatorNotAvailable, kerr.LeaderNotAvailable):
 		return fmt.Errorf("%w (`seedlog cluster health` shows whether a controller or a leader is missing)", err)
 	case err == nil:
@@ -146,11 +147,14 @@ func Explain(err error, brokers []string) error {
 	refused := strings.Contains(err.Error(), "dial tcp") && strings.Contains(err.Error(), tcp.ErrnoRefused.Error())
 	switch {
 	case op != nil && op.Op == "read" && op.Timeout():
-		return fmt.Errorf("a node accepted the connection and did not respond: it hangs, is starting or has no controller; look for node-waiting in its log: %w", err)
+		return fmt.Errorf(
+			"a node accepted the connection and did not respond: it hangs, is starting or has no controller; look for node-waiting in its log: %w",
+			err)
 	case !refused && (op == nil || op.Op != "dial"):
 		return err
 	case slices.ContainsFunc(addresses(brokers), acceptsConnections):
-		return fmt.Errorf("a broker of this cluster is down or restarting, or its advertised.listeners is wrong for this machine; try again, or run `seedlog cluster health`: %w", err)
+		return fmt.Errorf("a broker of this cluster is down or restarting, or its advertised.listeners is wrong for this machine; try again, or run `seedlog cluster health`: %w",
+			err)
 	case !refused:
 		return err
 	}

@@ -31,7 +31,8 @@ func CheckNoneHidden(ctx context.Context, cl *kgo.Client, broker int32, dirs kad
 		if hidden, err := isHidden(ctx, cl, name); err != nil {
 			return err
 		} else if hidden {
-			return fmt.Errorf("broker %d has replicas of topic %s, and the command needs DESCRIBE on all of its topics: %w", broker, name, kerr.TopicAuthorizationFailed)
+			return fmt.Errorf("broker %d has replicas of topic %s, and the command needs DESCRIBE on all of its topics: %w",
+				broker, name, kerr.TopicAuthorizationFailed)
 		}
 	}
 	return nil

@@ -31,7 +31,10 @@ func Topics(ctx context.Context, cl *kgo.Client, names ...string) (kadm.TopicDet
 	}
 	topics := kadm.TopicDetails{}
 	for _, t := range resp.Topics {
-		d := kadm.TopicDetail{Topic: Text(t.Topic), ID: t.TopicID, IsInternal: t.IsInternal, Partitions: kadm.PartitionDetails{}, Err: kerr.ErrorForCode(t.ErrorCode)}
+		d := kadm.TopicDetail{
+			Topic: Text(t.Topic), ID: t.TopicID, IsInternal: t.IsInternal,
+			Partitions: kadm.PartitionDetails{}, Err: kerr.ErrorForCode(t.ErrorCode),
+		}
 		if t.ErrorCode == kerr.UnknownTopicOrPartition.Code {
 			d.Err = UnknownTopic(d.Topic)
 		}
@@ -54,7 +57,8 @@ func TopicConfigs(ctx context.Context, cl *kgo.Client, topics []string, names ..
 	for some := range slices.Chunk(topics, topicsPerRequest) {
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		for _, topic := range some {
-			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: names})
+			resource := kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: names}
+			req.Resources = append(req.Resources, resource)
 		}
 		resp, err := req.RequestWith(ctx, Bootstrap(cl))
 		if err != nil {
