@@ -53,7 +53,8 @@ until --timeout, and then says what is in the way. It needs ALTER on the cluster
 				if err := awaitBackup(ctx, cl); err != nil {
 					return err
 				}
-				return f.Print(c, BackupDone{began.UnixMilli()}, "The backup has all records that were acknowledged before %s.\n", began.UTC().Format(time.RFC3339))
+				beganText := began.UTC().Format(time.RFC3339)
+				return f.Print(c, BackupDone{began.UnixMilli()}, "The backup has all records that were acknowledged before %s.\n", beganText)
 			})
 		},
 	}

@@ -104,7 +104,8 @@ func listLogDirs(described kadm.DescribedAllLogDirs, setAside []health.SetAsideI
 		for _, x := range setAside {
 			if x.Node == d.Broker && x.LogDir == d.Dir {
 				dir.SetAside = append(dir.SetAside, x)
-				rows = append(rows, fmt.Sprintf("%d\t%s\t%s\t%d\t-\t%s", d.Broker, d.Dir, cli.Cell(strings.TrimPrefix(x.Path, d.Dir+"/")), x.Bytes, cli.Cell(x.Kind)))
+				relativePath := strings.TrimPrefix(x.Path, d.Dir+"/")
+				rows = append(rows, fmt.Sprintf("%d\t%s\t%s\t%d\t-\t%s", d.Broker, d.Dir, cli.Cell(relativePath), x.Bytes, cli.Cell(x.Kind)))
 			}
 		}
 		dirs = append(dirs, dir)

@@ -25,7 +25,8 @@ import (
 
 // Command returns `seedlog cluster`.
 func Command() *cobra.Command {
-	return cli.Family("cluster", "Inspect and rebalance a cluster, and remove nodes", clusterInfo(), clusterHealth(), clusterCheck(), clusterSafeToStop(), clusterBackup(), clusterLogDirs(), clusterSetAside(),
+	return cli.Family("cluster", "Inspect and rebalance a cluster, and remove nodes",
+		clusterInfo(), clusterHealth(), clusterCheck(), clusterSafeToStop(), clusterBackup(), clusterLogDirs(), clusterSetAside(),
 		cleanup.Command(), move.RebalanceCommand(), move.DecommissionCommand(), clusterUnregister(), clusterUnregisterController())
 }
 

@@ -57,7 +57,8 @@ func (h *Health) pendingElection(topic string, p *cli.PartitionState) (e Pending
 		}
 	}
 	e.WaitsFor = slices.DeleteFunc(slices.Clone(e.WaitsFor), online)
-	if len(e.WaitsFor) == 0 && (e.CompareLogs || len(p.ISR) == 1) { // the expected brokers are all online, so infer that the controller waits for the other replicas
+	if len(e.WaitsFor) == 0 && (e.CompareLogs || len(p.ISR) == 1) {
+		// The expected brokers are all online, so infer that the controller waits for the other replicas.
 		e.CompareLogs, e.WaitsFor = true, slices.DeleteFunc(slices.Clone(p.Replicas), online)
 	}
 	slices.Sort(e.WaitsFor)

@@ -100,7 +100,8 @@ func (r *factReader) addBrokers(ctx context.Context, cl *kgo.Client) {
 	}
 	requests.Wait()
 	for i, b := range r.Brokers {
-		r.addGap(failed[i], "DESCRIBE_CONFIGS on the cluster", checklist.Gap{Check: "broker-settings", What: "the settings of some brokers", Brokers: []int32{b.ID}})
+		gap := checklist.Gap{Check: "broker-settings", What: "the settings of some brokers", Brokers: []int32{b.ID}}
+		r.addGap(failed[i], "DESCRIBE_CONFIGS on the cluster", gap)
 	}
 	if i := slices.IndexFunc(hidden, func(err error) bool { return err != nil }); i >= 0 {
 		r.addGap(hidden[i], "DESCRIBE on the cluster and on all topics", checklist.Gap{Check: "topics", What: "the complete list of topics"})

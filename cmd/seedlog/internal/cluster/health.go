@@ -125,7 +125,10 @@ func readHealth(ctx context.Context, cl *kgo.Client, connection []string) (*Heal
 
 func (s *State) checkHealth(ctx context.Context, cl *kgo.Client) (*Health, error) {
 	none, nobody := []string{}, []int32{} // non-nil, so that the JSON output has [] instead of null
-	h := &Health{NoController: s.Controller < 0, FencedBrokers: nobody, Offline: none, UnderMinISR: none, UnderReplicated: none, AtMinISR: none, SilentVoters: nobody}
+	h := &Health{
+		NoController: s.Controller < 0, FencedBrokers: nobody, SilentVoters: nobody,
+		Offline: none, UnderMinISR: none, UnderReplicated: none, AtMinISR: none,
+	}
 	for _, b := range s.Brokers {
 		if b.Fenced {
 			h.FencedBrokers = append(h.FencedBrokers, b.ID)
@@ -152,8 +155,10 @@ func (s *State) checkHealth(ctx context.Context, cl *kgo.Client) (*Health, error
 	h.addReports(h.reports)
 	h.readSetAside(ctx, cl, s.usable(h.Unreachable))
 	h.readElections(ctx, cl, leaderless)
-	h.Healthy = !h.NoController && !h.backupOverdue() && len(h.Damaged)+len(h.FullDirs)+len(h.StuckUploads)+len(h.StoreProblems)+len(h.Unreachable)+len(h.Impaired) == 0 &&
-		len(h.FencedBrokers)+len(h.Offline)+len(h.UnderMinISR)+len(h.UnderReplicated)+len(h.SilentVoters)+len(h.Stuck)+len(h.RestoreLosses) == 0
+	nodeProblems := len(h.FencedBrokers) + len(h.SilentVoters) + len(h.Unreachable) + len(h.Impaired) + len(h.Stuck)
+	partitionProblems := len(h.Offline) + len(h.UnderMinISR) + len(h.UnderReplicated)
+	storageProblems := len(h.Damaged) + len(h.FullDirs) + len(h.StuckUploads) + len(h.StoreProblems) + len(h.RestoreLosses)
+	h.Healthy = !h.NoController && !h.backupOverdue() && nodeProblems+partitionProblems+storageProblems == 0
 	return h, ctx.Err()
 }
 
@@ -254,8 +259,9 @@ func internalTopicWarnings(topics kadm.TopicDetails, brokers int) []string {
 		}
 		single := slices.DeleteFunc(t.Partitions.Sorted(), func(p kadm.PartitionDetail) bool { return len(p.Replicas) > 1 })
 		if len(single) > 0 {
-			warnings = append(warnings, fmt.Sprintf("%d of %d partitions of the internal topic %s have one replica, and stop with their broker. Run: seedlog topic alter %s --replication-factor %d",
-				len(single), len(t.Partitions), t.Topic, t.Topic, min(brokers, 3)))
+			warning := fmt.Sprintf("%d of %d partitions of the internal topic %s have one replica, and stop with their broker. Run: seedlog topic alter %s --replication-factor %d",
+				len(single), len(t.Partitions), t.Topic, t.Topic, min(brokers, 3))
+			warnings = append(warnings, warning)
 		}
 	}
 	return warnings

@@ -51,7 +51,8 @@ func TestHealthWarnsOfUnreplicatedInternalTopics(t *testing.T) {
 	if got := internalTopicWarnings(topics, 1); len(got) != 0 {
 		t.Errorf("on one broker: %q", got)
 	}
-	if got := internalTopicWarnings(topics, 5); len(got) != 1 || !strings.HasPrefix(got[0], "1 of 2") || !strings.HasSuffix(got[0], "__consumer_offsets --replication-factor 3") {
+	got := internalTopicWarnings(topics, 5)
+	if len(got) != 1 || !strings.HasPrefix(got[0], "1 of 2") || !strings.HasSuffix(got[0], "__consumer_offsets --replication-factor 3") {
 		t.Errorf("on five brokers: %q", got)
 	}
 }

@@ -37,11 +37,20 @@ func (h *Health) sections(list func([]string) string, idList func([]int32) strin
 		printElections(w, h.Elections)
 	}
 	return []section{
-		{h.printController, "Start or reconnect a majority of the voters, and check their DNS records. Only if their disks are lost, see: seedlog quorum recover --help"},
+		{
+			h.printController,
+			"Start or reconnect a majority of the voters, and check their DNS records. Only if their disks are lost, see: seedlog quorum recover --help",
+		},
 		{h.printUnreachable, "Start the broker, or correct its advertised.listeners."},
 		{nodes("Fenced brokers", h.FencedBrokers), "Start these brokers. If one is running, look for node-waiting in its log."},
-		{nodes("Voters that do not fetch", h.SilentVoters), "Start these controllers, and check that they reach the leader's controller listener. One with a new disk must become a voter again."},
-		{nodes("Brokers that did not describe their log directories", h.UncheckedBrokers), "Check that these brokers respond. Until then, the state of their disks is unknown."},
+		{
+			nodes("Voters that do not fetch", h.SilentVoters),
+			"Start these controllers, and check that they reach the leader's controller listener. One with a new disk must become a voter again.",
+		},
+		{
+			nodes("Brokers that did not describe their log directories", h.UncheckedBrokers),
+			"Check that these brokers respond. Until then, the state of their disks is unknown.",
+		},
 		{h.printDamage, "Keep the other replicas online, so that the broker can repair its copy. For the only copy, see: seedlog log repair --help"},
 		{h.printImpairments, "Check the network and the disks of these brokers."},
 		{h.printTiering, "Check the object store, and the brokers' credentials for it."},

@@ -117,7 +117,10 @@ func readQuorum(ctx context.Context, cl *kgo.Client) (*quorumState, error) {
 
 func (q *quorumState) add(states []kmsg.DescribeQuorumResponseTopicPartitionReplicaState, status string) {
 	for _, s := range states {
-		r := quorumReplica{ID: s.ReplicaID, DirectoryID: cli.FormatID(s.ReplicaDirectoryID), Status: status, LogEndOffset: s.LogEndOffset, LastFetchMs: s.LastFetchTimestamp, LastCaughtUpMs: s.LastCaughtUpTimestamp}
+		r := quorumReplica{
+			ID: s.ReplicaID, DirectoryID: cli.FormatID(s.ReplicaDirectoryID), Status: status,
+			LogEndOffset: s.LogEndOffset, LastFetchMs: s.LastFetchTimestamp, LastCaughtUpMs: s.LastCaughtUpTimestamp,
+		}
 		if s.ReplicaID == q.Leader && status == "follower" {
 			r.Status = "leader"
 		}

@@ -77,7 +77,9 @@ func (h *Health) readSetAside(ctx context.Context, cl *kgo.Client, brokers []int
 	for _, node := range cli.SortedKeys(totals) {
 		if total := totals[node]; total.Items > 0 {
 			h.SetAside = append(h.SetAside, SetAsideTotal{node, total})
-			h.Warnings = append(h.Warnings, fmt.Sprintf("node %d keeps %d bytes in stray folders or backups (%d). Run: seedlog cluster set-aside list", node, total.Bytes, total.Items))
+			warning := fmt.Sprintf("node %d keeps %d bytes in stray folders or backups (%d). Run: seedlog cluster set-aside list",
+				node, total.Bytes, total.Items)
+			h.Warnings = append(h.Warnings, warning)
 		}
 	}
 }

@@ -99,7 +99,9 @@ func readStopRisks(ctx context.Context, cl *kgo.Client, id int32) ([]StopRisk, e
 	if err := s.readBrokers(ctx, cl); err != nil {
 		return nil, err
 	}
-	if !slices.ContainsFunc(s.Brokers, func(b Broker) bool { return b.ID == id }) && !slices.ContainsFunc(q.Replicas, func(r quorumReplica) bool { return r.ID == id }) {
+	isBroker := slices.ContainsFunc(s.Brokers, func(b Broker) bool { return b.ID == id })
+	inQuorum := slices.ContainsFunc(q.Replicas, func(r quorumReplica) bool { return r.ID == id })
+	if !isBroker && !inQuorum {
 		return nil, fmt.Errorf("node %d is neither a broker nor a controller of this cluster", id)
 	}
 	usable := s.usable(s.unreachable(ctx, cl))

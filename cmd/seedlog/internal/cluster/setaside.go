@@ -107,7 +107,8 @@ To read an item, run "seedlog log dump PATH" on its node.`,
 func setAsideRows(items []health.SetAsideItem) []string {
 	rows := []string{"NODE\tKIND\tBYTES\tMODIFIED\tPATH"}
 	for _, x := range items {
-		rows = append(rows, fmt.Sprintf("%d\t%s\t%d\t%s\t%s", x.Node, cli.Cell(x.Kind), x.Bytes, time.UnixMilli(x.ModifiedMs).UTC().Format(time.RFC3339), cli.Cell(x.Path)))
+		modified := time.UnixMilli(x.ModifiedMs).UTC().Format(time.RFC3339)
+		rows = append(rows, fmt.Sprintf("%d\t%s\t%d\t%s\t%s", x.Node, cli.Cell(x.Kind), x.Bytes, modified, cli.Cell(x.Path)))
 	}
 	return rows
 }

@@ -45,7 +45,10 @@ func BeginSurvey(ctx context.Context, cl *kgo.Client, connection []string, quoru
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
 		s.Controller, s.noQuorum, err = -1, fmt.Errorf("%w: no response in %v", errNoLeader, quorumWait), nil
 	}
-	return &Survey{ClusterID: s.ClusterID, Brokers: s.Brokers, Topics: s.topics, Quorum: s.quorum, QuorumErr: cmp.Or(err, s.noQuorum), HealthErr: err, state: &s}, nil
+	return &Survey{
+		ClusterID: s.ClusterID, Brokers: s.Brokers, Topics: s.topics, Quorum: s.quorum,
+		QuorumErr: cmp.Or(err, s.noQuorum), HealthErr: err, state: &s,
+	}, nil
 }
 
 // Finish adds the health and the log directories. If the quorum did not respond to BeginSurvey, pass a new

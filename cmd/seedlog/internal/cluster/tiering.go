@@ -49,6 +49,7 @@ func (h *Health) printTiering(w io.Writer) {
 	}
 	for _, u := range h.StuckUploads {
 		failing := (time.Duration(u.FailingMs) * time.Millisecond).Round(time.Second)
-		fmt.Fprintf(w, "Stuck upload: %s-%d on broker %d, for %v, %d bytes waiting: %s\n", u.Topic, u.Partition, u.Broker, failing, u.LagBytes, cli.Cell(u.Error))
+		fmt.Fprintf(w, "Stuck upload: %s-%d on broker %d, for %v, %d bytes waiting: %s\n",
+			u.Topic, u.Partition, u.Broker, failing, u.LagBytes, cli.Cell(u.Error))
 	}
 }

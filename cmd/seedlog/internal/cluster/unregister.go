@@ -40,7 +40,8 @@ replicas that are still assigned to the broker.`,
 					return err
 				}
 				if len(held) > 0 {
-					c.PrintErrf("Warning: broker %d is still assigned replicas (%d): %s. Their partitions lack a replica until you reassign them.\n", req.BrokerID, len(held), cli.SomeNames(held))
+					c.PrintErrf("Warning: broker %d is still assigned replicas (%d): %s. Their partitions lack a replica until you reassign them.\n",
+						req.BrokerID, len(held), cli.SomeNames(held))
 				}
 				return f.Print(c, map[string]any{"id": req.BrokerID}, "Unregistered broker %d.\n", req.BrokerID)
 			})
