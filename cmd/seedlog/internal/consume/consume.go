@@ -61,8 +61,10 @@ func Command() *cobra.Command {
 	cli.TopicFlag(c, &f.topic)
 	c.Flags().StringVarP(&f.group, "group", "g", "", "read as a member of this group and commit")
 	c.Flags().StringVar(&f.shareGroup, "share-group", "", "read as a member of this share group and accept what is printed")
-	c.Flags().StringVarP(&f.layout, "output", "f", "%v\n", "layout of a record: %t topic, %p partition, %o offset, %k key, %v value, %h{...} headers, %d timestamp")
-	c.Flags().StringVarP(&f.offset, "offset", "o", "end", "where to start: start, end, an offset, -N for N before the end, an age (15m, 1d) or a time (2026-01-31T12:00:00Z)")
+	c.Flags().StringVarP(&f.layout, "output", "f", "%v\n",
+		"layout of a record: %t topic, %p partition, %o offset, %k key, %v value, %h{...} headers, %d timestamp")
+	c.Flags().StringVarP(&f.offset, "offset", "o", "end",
+		"where to start: start, end, an offset, -N for N before the end, an age (15m, 1d) or a time (2026-01-31T12:00:00Z)")
 	c.Flags().StringVar(&f.until, "until", "", "where to stop, written like --offset; the record there is not printed")
 	c.Flags().StringArrayVarP(&f.filter.keys, "key", "k", nil, "only records with this key; may be repeated for several keys")
 	c.Flags().StringArrayVarP(&f.filter.headers, "header", "H", nil, "only records with this header, name or name=value; may be repeated, and all must match")

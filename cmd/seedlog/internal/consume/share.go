@@ -52,7 +52,10 @@ func (r *reader) readShared(ctx context.Context) error {
 		return fmt.Errorf("group %s is not a share group: use another group ID", r.shareGroup)
 	}
 	var failed ackFailure
-	opts := []kgo.Opt{kgo.ShareGroup(r.shareGroup), kgo.ConsumeTopics(r.topics...), kgo.BrokerMaxReadBytes(cli.ClientMaxBytes), kgo.ShareAckCallback(failed.note)}
+	opts := []kgo.Opt{
+		kgo.ShareGroup(r.shareGroup), kgo.ConsumeTopics(r.topics...),
+		kgo.BrokerMaxReadBytes(cli.ClientMaxBytes), kgo.ShareAckCallback(failed.note),
+	}
 	if r.max > 0 { // acquire no more than r.max records, because an unprinted one would waste a delivery attempt
 		opts = append(opts, kgo.ShareMaxRecords(int32(min(r.max, math.MaxInt32))), kgo.ShareMaxRecordsStrict())
 	}
