@@ -40,7 +40,8 @@ func (f *Flags) Check(c *cobra.Command, nodes int) error {
 		return cli.Usagef("a command after -- needs --chaos")
 	}
 	if !f.on {
-		return cmp.Or(refuseFlags(c, "needs --chaos", "seed", "chaos-faults", "chaos-interval", "expect-at-least-once", "expect-exactly-once"), f.program.check(c, 0))
+		refused := refuseFlags(c, "needs --chaos", "seed", "chaos-faults", "chaos-interval", "expect-at-least-once", "expect-exactly-once")
+		return cmp.Or(refused, f.program.check(c, 0))
 	}
 	if err := refuseFlags(c, "does not work with --chaos", "restart", "http"); err != nil {
 		return err
@@ -69,7 +70,8 @@ type expectationFlags struct {
 func (f *expectationFlags) register(c *cobra.Command) {
 	c.Flags().StringArrayVar(&f.atLeastOnce, "expect-at-least-once", nil, "for two topics `IN:OUT`, expect each key of IN in OUT; may be repeated;\n"+
 		"in full IN[@ID]:OUT[@ID][,OUT...][:ordered], where ID is key, value, header=NAME, json=PATH or key-json=PATH")
-	c.Flags().StringArrayVar(&f.exactlyOnce, "expect-exactly-once", nil, "for two topics `IN:OUT`, expect each key of IN in OUT, and no more often; may be repeated")
+	c.Flags().StringArrayVar(&f.exactlyOnce, "expect-exactly-once", nil,
+		"for two topics `IN:OUT`, expect each key of IN in OUT, and no more often; may be repeated")
 }
 
 func (f *expectationFlags) parse() error {

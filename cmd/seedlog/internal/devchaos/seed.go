@@ -194,7 +194,8 @@ func (r *seedRun) noteUnchecked() {
 		r.Unchecked = append(r.Unchecked, "whether the service's results are complete; add an expectation or --check")
 	}
 	if f.Checked && r.seed > f.firstSeed && !r.usesScratch() {
-		r.Unchecked = append(r.Unchecked, "whether the check sees the results of an earlier seed; keep them in $"+scratchVariable+", or delete them in each seed")
+		note := "whether the check sees the results of an earlier seed; keep them in $" + scratchVariable + ", or delete them in each seed"
+		r.Unchecked = append(r.Unchecked, note)
 	}
 }
 

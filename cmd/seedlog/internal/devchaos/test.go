@@ -28,7 +28,12 @@ would share. Topics have three partitions by default. The exit code is 1 if a se
 		"  seedlog test --input ./place-orders --check 'python count_rows.py' -- python sink.py\n" +
 		"  seedlog test --seed 3 --instances 2 --input ./place-orders --expect-exactly-once orders:invoices -- java -jar billing.jar"
 	for name, value := range map[string]string{
-		"chaos": "true", "seeds": "1-5", "parallel": "5", "program-faults": allFaults, "restart-program": "true", "chaos-interval": program.QuickInterval.String(),
+		"chaos":           "true",
+		"seeds":           "1-5",
+		"parallel":        "5",
+		"program-faults":  allFaults,
+		"restart-program": "true",
+		"chaos-interval":  program.QuickInterval.String(),
 	} {
 		flag := c.Flags().Lookup(name)
 		flag.DefValue = value
