@@ -111,7 +111,9 @@ func describeClassicGroup(ctx context.Context, cl *kgo.Client, group string) (*D
 				assigned.Add(t.Topic, t.Partitions...)
 			}
 		}
-		d.Members = append(d.Members, member{ID: m.MemberID, InstanceID: m.InstanceID, ClientID: m.ClientID, Host: m.ClientHost, Protocol: "classic", assigned: assigned})
+		d.Members = append(d.Members, member{
+			ID: m.MemberID, InstanceID: m.InstanceID, ClientID: m.ClientID, Host: m.ClientHost, Protocol: "classic", assigned: assigned,
+		})
 	}
 	return d, err
 }
@@ -125,7 +127,9 @@ func describeConsumerGroup(ctx context.Context, cl *kgo.Client, group string) (*
 		if m.MemberType == 0 {
 			protocol = "classic"
 		}
-		d.Members = append(d.Members, member{ID: m.MemberID, InstanceID: m.InstanceID, ClientID: m.ClientID, Host: m.ClientHost, Protocol: protocol, assigned: m.Assignment})
+		d.Members = append(d.Members, member{
+			ID: m.MemberID, InstanceID: m.InstanceID, ClientID: m.ClientID, Host: m.ClientHost, Protocol: protocol, assigned: m.Assignment,
+		})
 	}
 	return d, disabledIsNotFound(cmp.Or(err, g.Err))
 }

@@ -21,7 +21,8 @@ import (
 
 // Command returns `seedlog group`.
 func Command() *cobra.Command {
-	return cli.Family("group", "List, describe, seek and delete consumer, share and streams groups", listCommand(), describeCommand(), seekCommand(), deleteCommand())
+	return cli.Family("group", "List, describe, seek and delete consumer, share and streams groups",
+		listCommand(), describeCommand(), seekCommand(), deleteCommand())
 }
 
 // Summary is one line of `group list`.

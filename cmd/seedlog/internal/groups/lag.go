@@ -70,7 +70,8 @@ func (d *Description) addOffsets(ctx context.Context, cl *kgo.Client) error {
 				}
 				d.Lag += *p.Lag
 			} else if p.End == nil || *p.End > 0 {
-				d.leaveOut(t.Topic, index, cmp.Or(topicsErr, topics[t.Topic].Err, ends[t.Topic][index].Err, starts[t.Topic][index].Err, committed[t.Topic][index].Err))
+				cause := cmp.Or(topicsErr, topics[t.Topic].Err, ends[t.Topic][index].Err, starts[t.Topic][index].Err, committed[t.Topic][index].Err)
+				d.leaveOut(t.Topic, index, cause)
 			}
 			d.Partitions = append(d.Partitions, p)
 		}

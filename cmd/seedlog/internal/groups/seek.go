@@ -67,7 +67,8 @@ func seekCommand() *cobra.Command {
 			}
 			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error {
 				if !share {
-					share, _ = isShareGroup(ctx, cl, args[0]) // on an error, assume that it is not a share group; if that is wrong, the broker rejects the OffsetCommit
+					// On an error, assume that it is not a share group. If that is wrong, the broker rejects the OffsetCommit.
+					share, _ = isShareGroup(ctx, cl, args[0])
 				}
 				a := kadm.NewClient(cl)
 				moves, err := planSeek(ctx, a, args[0], share, topics, pos)
@@ -180,7 +181,8 @@ func commit(ctx context.Context, cl *kgo.Client, group string, share bool, moves
 	if errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.NonEmptyGroup) {
 		return errors.New("it has members: stop its consumers first")
 	}
-	if share && errors.Is(err, kerr.GroupIDNotFound) { // AlterShareGroupOffsets creates a missing group, so this error means that the ID belongs to another type of group
+	// AlterShareGroupOffsets creates a missing group, so this error means that the ID belongs to another type of group.
+	if share && errors.Is(err, kerr.GroupIDNotFound) {
 		return errors.New("it is not a share group: leave out --share, or use another group ID")
 	}
 	return err
