@@ -61,7 +61,8 @@ type ScramUser struct{ Mechanism, Name, Password string }
 // the default of apache/kafka. The stored ID is needed because Bitnami's image generates an ID if none is
 // given.
 func (in *Inputs) ClusterIDFor(dir string) string {
-	stored, _ := cli.ReadProperties(filepath.Join(dir, checkpoint.MetaPropertiesFile)) // if the file is damaged, the later step that formats the directory reports it
+	// If the file is damaged, the later step that formats the directory reports it.
+	stored, _ := cli.ReadProperties(filepath.Join(dir, checkpoint.MetaPropertiesFile))
 	return cmp.Or(in.clusterID, stored["cluster.id"], clusterID)
 }
 

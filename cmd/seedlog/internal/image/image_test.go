@@ -92,7 +92,9 @@ func TestBitnamiVariables(t *testing.T) {
 		"listener.name.sasl_ssl.ssl.key.password":          "key",
 		"listener.name.controller.sasl.enabled.mechanisms": "PLAIN",
 		"listener.name.sasl_ssl.plain.sasl.jaas.config":    module(map[string]string{"user_alice": "a", "user_bob": "b"}),
-		"listener.name.controller.plain.sasl.jaas.config":  module(map[string]string{"username": "controller_user", "password": "c", "user_controller_user": "c"}),
+		"listener.name.controller.plain.sasl.jaas.config": module(map[string]string{
+			"username": "controller_user", "password": "c", "user_controller_user": "c",
+		}),
 	} {
 		if got := in.Settings[name]; got != want {
 			t.Errorf("%s is %q, want %q", name, got, want)
@@ -124,7 +126,8 @@ func TestBitnamiMountedFiles(t *testing.T) {
 		bitnamiVolume + "/data/meta.properties": "cluster.id=generated",
 	})
 	in := read(t, root)
-	if in.Settings["listeners"] != "SASL_PLAINTEXT://:1" || !strings.HasSuffix(in.KafkaOpts, "/kafka_jaas.conf") || in.ClusterIDFor(in.Settings["log.dirs"]) != "generated" {
+	hasJAASFile := strings.HasSuffix(in.KafkaOpts, "/kafka_jaas.conf")
+	if in.Settings["listeners"] != "SASL_PLAINTEXT://:1" || !hasJAASFile || in.ClusterIDFor(in.Settings["log.dirs"]) != "generated" {
 		t.Errorf("got %+v", in)
 	}
 }
