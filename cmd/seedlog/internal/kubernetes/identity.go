@@ -88,5 +88,6 @@ func (m *member) create(ctx context.Context, identity map[string]string) (reason
 }
 
 func (m *member) noClusterID(detail string) string {
-	return fmt.Sprintf("%s has no cluster ID, and %s. This is normal for a new cluster. If the cluster exists already, add its ID to the ConfigMap as %s.", m.identity, detail, clusterIDKey)
+	return fmt.Sprintf("%s has no cluster ID, and %s. This is normal for a new cluster. If the cluster exists already, add its ID to the ConfigMap as %s.",
+		m.identity, detail, clusterIDKey)
 }

@@ -78,7 +78,8 @@ func (u upgrade) check(ctx context.Context, api *apiClient) (nodes cluster.Nodes
 	}
 	annotations := installed.Metadata.Annotations
 	if now := annotations[protocolAnnotation]; now != u.protocol {
-		return nodes, fmt.Errorf("tls.enabled and auth.enabled would change the protocol from %s to %s, which needs an outage; pass the release's values, or make the change with --no-hooks", now, u.protocol)
+		return nodes, fmt.Errorf("tls.enabled and auth.enabled would change the protocol from %s to %s, which needs an outage; pass the release's values, or make the change with --no-hooks",
+			now, u.protocol)
 	}
 	if err := json.Unmarshal([]byte(annotations[nodesAnnotation]), &nodes); err != nil {
 		return nodes, fmt.Errorf("the annotation %s of StatefulSet %s: %w", nodesAnnotation, u.statefulSet, err)
