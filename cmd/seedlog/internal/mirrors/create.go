@@ -64,7 +64,7 @@ func (f *createFlags) run(c *cobra.Command, args []string) error {
 		r, err := send(ctx, cli.Bootstrap(cl), req)
 		warnAfterCreation(ctx, c, cl, r.Topics)
 		return errors.Join(err, printChanged(c, &f.ClientFlags, r.Topics, "Created"))
-	}, patient)
+	}, longRequestTimeout)
 }
 
 // addPattern makes the cluster mirror all topics that match f.pattern. If a matching topic cannot be mirrored,

@@ -55,8 +55,8 @@ func stateCommand(action mirror.Action, short, pastTense string) *cobra.Command 
 // workMax is how long a broker may work on a request that reads the source, which can be far away.
 const workMax = time.Minute
 
-// patient is the client option for such requests.
-var patient = kgo.RequestTimeoutOverhead(workMax + 10*time.Second)
+// longRequestTimeout is the client option for such requests.
+var longRequestTimeout = kgo.RequestTimeoutOverhead(workMax + 10*time.Second)
 
 // send splits req into requests of at most mirror.MaxTopics topics, and merges the responses. After an error it
 // also returns the results so far.

@@ -61,7 +61,7 @@ that have groups, so that those can catch up; see "seedlog cluster cleanup".`,
 			if f.timeout < 0 {
 				return cli.Usagef("--timeout must not be negative")
 			}
-			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error { return f.run(ctx, c, cl) }, patient)
+			return f.Connect(c, func(ctx context.Context, cl *kgo.Client) error { return f.run(ctx, c, cl) }, longRequestTimeout)
 		},
 	}
 	f.register(c)
@@ -155,10 +155,12 @@ func (f *promoteFlags) warn(c *cobra.Command, before mirror.Response) {
 		}
 	}
 	if len(open) > 0 {
-		c.PrintErrf("Warning: the offsets of all groups are older than the transactions that are open in %s. The groups repeat what they have read since.\n", cli.SomeNames(open))
+		c.PrintErrf("Warning: the offsets of all groups are older than the transactions that are open in %s. The groups repeat what they have read since.\n",
+			cli.SomeNames(open))
 	}
 	if len(incomplete) > 0 {
-		c.PrintErrf("Warning: groups that write to %s may skip input whose output is missing, because their offsets may have been copied before that copy began. Move them back with seedlog group seek.\n", cli.SomeNames(incomplete))
+		c.PrintErrf("Warning: groups that write to %s may skip input whose output is missing, because their offsets may have been copied before that copy began. Move them back with seedlog group seek.\n",
+			cli.SomeNames(incomplete))
 	}
 	if len(unknown) > 0 {
 		c.PrintErrf("Warning: %s may lack records, because the source's end offsets are unknown.\n", cli.SomeNames(unknown))
@@ -291,5 +293,6 @@ func (p *promotion) unfinished(ctx context.Context, cause error) error {
 	if ctx.Err() != nil {
 		cause = stopCause(ctx)
 	}
-	return fmt.Errorf("%w\nStill waiting for %s%s\nA promotion that has begun finishes by itself. For the others, run the command again", cause, cli.SomeNames(namesOf(p.waiting)), obstacle(p.waiting))
+	return fmt.Errorf("%w\nStill waiting for %s%s\nA promotion that has begun finishes by itself. For the others, run the command again",
+		cause, cli.SomeNames(namesOf(p.waiting)), obstacle(p.waiting))
 }

@@ -236,14 +236,17 @@ func topicNotes(t mirror.Topic) (lines []string) {
 		}
 	}
 	if len(unconfirmed) > 0 {
-		lines = append(lines, fmt.Sprintf("Partitions %s of %s continued without a comparison with the source, because cleanup had removed the last copied batch.", cli.SomeNames(unconfirmed), t.Name))
+		line := fmt.Sprintf("Partitions %s of %s continued without a comparison with the source, because cleanup had removed the last copied batch.",
+			cli.SomeNames(unconfirmed), t.Name)
+		lines = append(lines, line)
 	}
 	return append(lines, abortedLines(t)...)
 }
 
 func abortedLines(t mirror.Topic) (lines []string) {
 	for _, x := range t.Aborted {
-		lines = append(lines, fmt.Sprintf("Aborted in %s-%d: the transaction of the source's producer %d, from offset %d.", t.Name, x.Partition, x.ProducerID, x.FirstOffset))
+		line := fmt.Sprintf("Aborted in %s-%d: the transaction of the source's producer %d, from offset %d.", t.Name, x.Partition, x.ProducerID, x.FirstOffset)
+		lines = append(lines, line)
 	}
 	if more := t.AbortedCount - len(t.Aborted); more > 0 {
 		lines = append(lines, fmt.Sprintf("Aborted in %s: %d more. Look for mirror-transaction-aborted in the brokers' logs.", t.Name, more))
