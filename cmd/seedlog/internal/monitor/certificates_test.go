@@ -14,7 +14,9 @@ func TestCertificatesWithOneSubjectShareASeries(t *testing.T) {
 	registry.MustRegister(prometheus.CollectorFunc(func(out chan<- prometheus.Metric) {
 		scrape(out).certificates(map[string][]net.Certificate{"SSL": {
 			{Subject: "CN=a", NotAfterUnixMs: 2000}, {Subject: "CN=a", NotAfterUnixMs: 1000}, {Subject: "CN=a", NotAfterUnixMs: 3000},
-			{Subject: "CN=a", Trusted: true, NotAfterUnixMs: 5000}, {Subject: "CN=a", Trusted: true, NotAfterUnixMs: 6000}, {Subject: "CN=a", Trusted: true, NotAfterUnixMs: 4000},
+			{Subject: "CN=a", Trusted: true, NotAfterUnixMs: 5000},
+			{Subject: "CN=a", Trusted: true, NotAfterUnixMs: 6000},
+			{Subject: "CN=a", Trusted: true, NotAfterUnixMs: 4000},
 		}})
 	}))
 	families, err := registry.Gather()

@@ -88,8 +88,8 @@ func limitScrapes(next http.Handler) http.Handler {
 	turns := make(chan struct{}, maxScrapes)
 	var writing connList
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		patience := time.NewTicker(scrapeWaitMax)
-		defer patience.Stop()
+		timeout := time.NewTicker(scrapeWaitMax)
+		defer timeout.Stop()
 		for {
 			select {
 			case turns <- struct{}{}:
@@ -99,7 +99,7 @@ func limitScrapes(next http.Handler) http.Handler {
 				}
 				next.ServeHTTP(w, r)
 				return
-			case <-patience.C:
+			case <-timeout.C:
 				writing.closeOldest()
 			case <-r.Context().Done():
 				return

@@ -40,7 +40,8 @@ type eventCounter struct {
 	next                                       event.Sink
 	events                                     *prometheus.CounterVec
 	shrinks, expands, unclean, commits, aborts prometheus.Counter
-	fields                                     map[string]map[string]func(int64) // the functions that update fieldMetrics, keyed by event name and then by field name
+	// fields has the functions that update fieldMetrics, keyed by event name and then by field name.
+	fields map[string]map[string]func(int64)
 }
 
 func newEventCounter(m *Metrics, next event.Sink) *eventCounter {

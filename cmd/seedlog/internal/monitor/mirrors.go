@@ -3,8 +3,10 @@ package monitor
 import "seedlog/node/mirror"
 
 var (
-	mirrorLag        = describe("mirror_lag_offsets", "Offsets of the source that the led partitions of a mirror have not committed, as of the source's last response.", "source", "topic")
-	mirrorAge        = describe("mirror_age_seconds", "Time since the led partitions of a mirror were last known to have all of the source's records.", "source", "topic")
+	mirrorLag = describe("mirror_lag_offsets",
+		"Offsets of the source that the led partitions of a mirror have not committed, as of the source's last response.", "source", "topic")
+	mirrorAge = describe("mirror_age_seconds",
+		"Time since the led partitions of a mirror were last known to have all of the source's records.", "source", "topic")
 	mirrorPartitions = describe("mirror_partitions", "Led partitions of a read-only mirror.", "source", "topic", "state", "condition")
 	mirrorFailing    = describe("mirror_failing_partitions", "Led partitions that are not being copied because of a failure.", "source")
 	mirrorProblems   = describe("mirror_sync_problems", "Failures to follow the source's topics, settings or group offsets.", "source")

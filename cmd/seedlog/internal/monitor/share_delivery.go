@@ -3,7 +3,8 @@ package monitor
 import "seedlog/node"
 
 var (
-	shareRecords     = describe("share_records_total", "Records of share groups that this leader has delivered, or whose lock has ended or been renewed.", "outcome")
+	shareRecords = describe("share_records_total",
+		"Records of share groups that this leader has delivered, or whose lock has ended or been renewed.", "outcome")
 	shareStateWrites = describe("share_state_writes_total", "Writes of this leader to share coordinators.", "result")
 )
 
