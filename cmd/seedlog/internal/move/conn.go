@@ -42,7 +42,9 @@ func (c *conn) setBrokerConfig(ctx context.Context, broker, name string, value *
 }
 
 // describeConfig returns one setting of a resource, or nil if the broker does not list it.
-func describeConfig(ctx context.Context, to kmsg.Requestor, kind kmsg.ConfigResourceType, resource, name string) (*kmsg.DescribeConfigsResponseResourceConfig, error) {
+func describeConfig(
+	ctx context.Context, to kmsg.Requestor, kind kmsg.ConfigResourceType, resource, name string,
+) (*kmsg.DescribeConfigsResponseResourceConfig, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: resource, ConfigNames: []string{name}}}
 	resp, err := req.RequestWith(ctx, to)

@@ -48,7 +48,8 @@ func (j *resize) checkMinISR(ctx context.Context, r *runner) error {
 		return err
 	}
 	if minISR, _ := strconv.Atoi(cli.Text(setting.Value)); j.factor < minISR {
-		return fmt.Errorf("topic %s has min.insync.replicas=%d, which is above a replication factor of %d: lower that first, or use --force", j.topic, minISR, j.factor)
+		return fmt.Errorf("topic %s has min.insync.replicas=%d, which is above a replication factor of %d: lower that first, or use --force",
+			j.topic, minISR, j.factor)
 	}
 	return nil
 }

@@ -82,7 +82,8 @@ func (p *progress) show(at amount, obstacle string) {
 		_ = p.bar.Set64(at.steps())
 	case at == p.total || time.Since(p.printedAt) >= lineEvery:
 		p.printedAt = time.Now()
-		fmt.Fprintf(p.out, "Moved %d of %d partitions, %s of %s%s.\n", at.partitions, p.total.partitions, cli.FormatBytes(at.bytes), cli.FormatBytes(p.total.bytes), obstacle)
+		fmt.Fprintf(p.out, "Moved %d of %d partitions, %s of %s%s.\n",
+			at.partitions, p.total.partitions, cli.FormatBytes(at.bytes), cli.FormatBytes(p.total.bytes), obstacle)
 	}
 }
 

@@ -206,7 +206,8 @@ func (v *view) checkSpace(plan placement.Plan) error {
 	}
 	for _, b := range v.brokers {
 		if b.freeBytes >= 0 && growth[b.ID] > b.freeBytes {
-			return fmt.Errorf("broker %d would gain %s, and has %s free; --force moves the replicas anyway", b.ID, cli.FormatBytes(growth[b.ID]), cli.FormatBytes(b.freeBytes))
+			return fmt.Errorf("broker %d would gain %s, and has %s free; --force moves the replicas anyway",
+				b.ID, cli.FormatBytes(growth[b.ID]), cli.FormatBytes(b.freeBytes))
 		}
 	}
 	return nil
