@@ -20,7 +20,8 @@ type recordEncoder struct {
 }
 
 func (e *recordEncoder) register(c *cobra.Command) {
-	c.Flags().StringVar(&e.registry.URLs, "schema-registry", "", "URL of a schema registry: each value is JSON, and is encoded with the last schema of TOPIC-value")
+	c.Flags().StringVar(&e.registry.URLs, "schema-registry", "",
+		"URL of a schema registry: each value is JSON, and is encoded with the last schema of TOPIC-value")
 	c.Flags().StringVar(&e.valueSubject, "value-subject", "", "`SUBJECT[@VERSION]` for the values, instead of TOPIC-value; empty: do not encode them")
 	c.Flags().StringVar(&e.keySubject, "key-subject", "", "`SUBJECT[@VERSION]` with which to encode the keys too")
 }

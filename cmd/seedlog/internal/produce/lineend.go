@@ -35,7 +35,8 @@ func (in *input) checkLineEnd(r *kgo.Record) error {
 		return errors.New(`-f does not end in \n, so all lines would become one record: add \n, or write one record with -f %v and --key`)
 	}
 	in.spansLines = false
-	fmt.Fprintln(in.warnings, `Warning: -f does not end in \n, so a newline does not end a record. For one record per line, add \n and put the layout in quotes.`)
+	fmt.Fprintln(in.warnings,
+		`Warning: -f does not end in \n, so a newline does not end a record. For one record per line, add \n and put the layout in quotes.`)
 	return nil
 }
 
