@@ -25,9 +25,10 @@ var (
 func Command() *cobra.Command {
 	return cli.Family("quota", "Set, list and delete client quotas",
 		withEntity(set, &cobra.Command{
-			Use:     "set NAME=VALUE...",
-			Short:   "Set quotas of a user, a client id, both, or an IP address",
-			Long:    "Set quotas. Each applies per broker, except controller_mutation_rate, which applies to the whole cluster:\n\n  " + strings.Join(names, "\n  "),
+			Use:   "set NAME=VALUE...",
+			Short: "Set quotas of a user, a client id, both, or an IP address",
+			Long: "Set quotas. Each applies per broker, except controller_mutation_rate, which applies to the whole cluster:\n\n  " +
+				strings.Join(names, "\n  "),
 			Example: "  seedlog quota set --user alice producer_byte_rate=1048576\n  seedlog quota set --default-ip connection_creation_rate=20",
 			Args:    cobra.MinimumNArgs(1),
 		}),
