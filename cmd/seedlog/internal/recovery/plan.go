@@ -66,7 +66,8 @@ The plan holds secrets, such as SCRAM credentials.`,
 func checkFormerNodesStopped(p *quorum.RecoveryPlan, force bool) error {
 	found := listening(p.FormerAddresses)
 	if len(found) > 0 && !force {
-		return fmt.Errorf("the former address of a lost or moved node accepts connections (%s): stop that node, and export it if it survives, or pass --force", strings.Join(found, ", "))
+		return fmt.Errorf("the former address of a lost or moved node accepts connections (%s): stop that node, and export it if it survives, or pass --force",
+			strings.Join(found, ", "))
 	}
 	p.FormerAddresses = slices.DeleteFunc(p.FormerAddresses, func(addr string) bool { return slices.Contains(found, addr) })
 	return nil

@@ -45,7 +45,8 @@ func printPlan(w io.Writer, p *quorum.RecoveryPlan, file string) error {
 
 func printDamage(w io.Writer, s quorum.Survivor) {
 	if s.Damage != "" {
-		fmt.Fprintf(w, "Warning: the metadata log of node %d is damaged at offset %d, and what follows is left out: %s\n", s.NodeID, s.Position.EndOffset, s.Damage)
+		fmt.Fprintf(w, "Warning: the metadata log of node %d is damaged at offset %d, and what follows is left out: %s\n",
+			s.NodeID, s.Position.EndOffset, s.Damage)
 	}
 }
 
