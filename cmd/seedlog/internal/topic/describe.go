@@ -163,7 +163,8 @@ func printTopics(w io.Writer, all []described) error {
 		slices.Sort(settings)
 		fmt.Fprintf(tw, "Topic: %s\tTopicId: %s\tPartitionCount: %d\tConfigs: %s\n", d.Topic, d.TopicID, len(d.Partitions), strings.Join(settings, ","))
 		for _, p := range d.Partitions {
-			fmt.Fprintf(tw, "\tPartition: %d\tLeader: %d\tEpoch: %d\tReplicas: %v\tIsr: %v\tStart: %d\tEnd: %d%s", p.Partition, p.Leader, p.Epoch, p.Replicas, p.ISR, p.Start, p.End, p.Sizes.columns())
+			fmt.Fprintf(tw, "\tPartition: %d\tLeader: %d\tEpoch: %d\tReplicas: %v\tIsr: %v\tStart: %d\tEnd: %d%s",
+				p.Partition, p.Leader, p.Epoch, p.Replicas, p.ISR, p.Start, p.End, p.Sizes.columns())
 			if p.degraded() {
 				fmt.Fprintf(tw, "\tElr: %v\tLastKnownElr: %v\tOffline: %v", p.ELR, p.LastKnownELR, p.Offline)
 			}

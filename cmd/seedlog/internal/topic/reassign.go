@@ -74,7 +74,8 @@ func topicReassign() *cobra.Command {
 	c.Flags().StringSliceVar(&f.topics, "topics", nil, "with --generate: the topics to move")
 	c.Flags().Int32SliceVar(&f.brokers, "broker-list", nil, "with --generate: the brokers to move them to")
 	c.Flags().Int64Var(&f.throttle, "throttle", -1, "with --execute: replication limit of each broker, in bytes per second")
-	c.Flags().Int64Var(&f.dirThrottle, "replica-alter-log-dirs-throttle", -1, "with --execute: bytes a second for moves between the log directories of a broker")
+	c.Flags().Int64Var(&f.dirThrottle, "replica-alter-log-dirs-throttle", -1,
+		"with --execute: bytes a second for moves between the log directories of a broker")
 	c.Flags().BoolVar(&f.additional, "additional", false, "with --execute: do not warn of other reassignments in progress")
 	c.Flags().BoolVar(&f.keepThrottle, "preserve-throttles", false, "with --verify and --cancel: leave the throttle")
 	return c
