@@ -39,7 +39,8 @@ type fixture struct {
 
 func start(t *testing.T, opts ...seedlogtest.Option) *fixture {
 	t.Parallel()
-	f := &fixture{t: t, cluster: seedlogtest.Start(t, append(opts, seedlogtest.Setting("offsets.topic.num.partitions", "3"), seedlogtest.Setting("transaction.state.log.num.partitions", "3"))...)}
+	opts = append(opts, seedlogtest.Setting("offsets.topic.num.partitions", "3"), seedlogtest.Setting("transaction.state.log.num.partitions", "3"))
+	f := &fixture{t: t, cluster: seedlogtest.Start(t, opts...)}
 	f.admin = kadm.NewClient(f.client())
 	console, err := Listen(Config{Cluster: &cli.ClientFlags{Brokers: f.cluster.Brokers()[:1]}, Address: "127.0.0.1:0", Timeline: &f.timeline})
 	f.must(err)
@@ -67,7 +68,8 @@ func (f *fixture) client(opts ...kgo.Opt) *kgo.Client {
 
 // fill creates the topic "orders", and writes record i to partition i%partitions with a timestamp of i seconds.
 func (f *fixture) fill(partitions int32, count int) {
-	_, err := f.admin.CreateTopic(f.t.Context(), partitions, int16(len(f.cluster.Brokers())), map[string]*string{"retention.ms": new("-1"), "max.message.bytes": new("99000000")}, "orders")
+	settings := map[string]*string{"retention.ms": new("-1"), "max.message.bytes": new("99000000")}
+	_, err := f.admin.CreateTopic(f.t.Context(), partitions, int16(len(f.cluster.Brokers())), settings, "orders")
 	f.must(err)
 	var records []*kgo.Record
 	for i := range count {
@@ -118,7 +120,8 @@ func TestBrowsingCreatesNoTopic(t *testing.T) {
 	for _, path := range []string{"/topics", "/groups", "/transactions", "/transactions/partitions"} {
 		f.expect(path, 200, "None that")
 	}
-	for _, path := range []string{"/group?id=a", "/topics/a", "/topics/a/records", "/topics/a/settings", "/topics/__consumer_offsets", "/topics/" + url.PathEscape(markup)} {
+	paths := []string{"/group?id=a", "/topics/a", "/topics/a/records", "/topics/a/settings", "/topics/__consumer_offsets", "/topics/" + url.PathEscape(markup)}
+	for _, path := range paths {
 		f.expect(path, 404, "does not exist")
 	}
 	if topics, err := f.admin.ListTopicsWithInternal(t.Context()); err != nil || len(topics) > 0 {
@@ -235,9 +238,13 @@ func TestNamesAndRecordsStayText(t *testing.T) {
 }
 
 func TestDeniedDataIsUnknown(t *testing.T) {
-	f := start(t, seedlogtest.Setting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"), seedlogtest.Setting("allow.everyone.if.no.acl.found", "true"))
+	authorizer := seedlogtest.Setting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+	f := start(t, authorizer, seedlogtest.Setting("allow.everyone.if.no.acl.found", "true"))
 	f.fill(1, 5)
-	for _, allowed := range []*kadm.ACLBuilder{kadm.NewACLs().Topics("orders").Operations(kadm.OpDescribe), kadm.NewACLs().Clusters().Operations(kadm.OpClusterAction)} {
+	for _, allowed := range []*kadm.ACLBuilder{
+		kadm.NewACLs().Topics("orders").Operations(kadm.OpDescribe),
+		kadm.NewACLs().Clusters().Operations(kadm.OpClusterAction),
+	} {
 		_, err := f.admin.CreateACLs(t.Context(), allowed.Allow("User:ANONYMOUS").ResourcePatternType(kadm.ACLPatternLiteral))
 		f.must(err)
 	}
@@ -249,9 +256,11 @@ func TestDeniedDataIsUnknown(t *testing.T) {
 }
 
 func TestHealthNeedsNoTopicSettings(t *testing.T) {
-	f := start(t, seedlogtest.Setting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"), seedlogtest.Setting("allow.everyone.if.no.acl.found", "true"))
+	authorizer := seedlogtest.Setting("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+	f := start(t, authorizer, seedlogtest.Setting("allow.everyone.if.no.acl.found", "true"))
 	f.fill(1, 5)
-	_, err := f.admin.CreateACLs(t.Context(), kadm.NewACLs().Topics("orders").Operations(kadm.OpDescribe).Allow("User:ANONYMOUS").ResourcePatternType(kadm.ACLPatternLiteral))
+	describeOrders := kadm.NewACLs().Topics("orders").Operations(kadm.OpDescribe)
+	_, err := f.admin.CreateACLs(t.Context(), describeOrders.Allow("User:ANONYMOUS").ResourcePatternType(kadm.ACLPatternLiteral))
 	f.must(err)
 	f.expect("/topics/orders/settings", 403)
 	f.expect("/", 200, "Healthy")

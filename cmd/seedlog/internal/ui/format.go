@@ -46,7 +46,8 @@ func tone(state string) string {
 		return "good"
 	case "leader", "promoting", "Ongoing", "advice":
 		return "info"
-	case "out of sync", "cordoned", "paused", "pending", "fault", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "NotReady", "unchecked":
+	case "out of sync", "cordoned", "paused", "pending", "fault",
+		"PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "NotReady", "unchecked":
 		return "warn"
 	case "fenced", "unreachable", "offline", "no leader", "failed", "aborted", "hanging", "missed":
 		return "bad"

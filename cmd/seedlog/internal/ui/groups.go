@@ -64,7 +64,12 @@ func (g groupPages) loadGroup(ctx context.Context, cl *kgo.Client, p *page) (any
 	} else if err == nil && now.Uncommitted > 0 {
 		p.notice("Some partitions have records, but no committed offset. Their lag is unknown.")
 	}
-	detail := groupDetail{Group: d, Chart: newChart(append(g.lags.view(id), now)), Partitions: paginate(p, "page", d.Partitions), Members: paginate(p, "members", d.Members)}
+	detail := groupDetail{
+		Group:      d,
+		Chart:      newChart(append(g.lags.view(id), now)),
+		Partitions: paginate(p, "page", d.Partitions),
+		Members:    paginate(p, "members", d.Members),
+	}
 	for _, partition := range d.Partitions {
 		detail.LagMax = max(detail.LagMax, integer(partition.Lag))
 	}

@@ -7,7 +7,10 @@ import (
 )
 
 func TestOnlyLoopbackNeedsNoToken(t *testing.T) {
-	for address, allowed := range map[string]bool{"127.0.0.1:1": true, ":1": true, "[::1]:1": true, "0.0.0.0:1": false, "[::]:1": false, "192.0.2.1:1": false, "9640": false} {
+	for address, allowed := range map[string]bool{
+		"127.0.0.1:1": true, ":1": true, "[::1]:1": true,
+		"0.0.0.0:1": false, "[::]:1": false, "192.0.2.1:1": false, "9640": false,
+	} {
 		if resolved, _, err := newGuard(Config{Address: address}); (err == nil) != allowed || allowed && !resolved.IP.IsLoopback() {
 			t.Errorf("%s resolves to %v, error %v", address, resolved, err)
 		}

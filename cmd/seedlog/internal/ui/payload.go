@@ -44,7 +44,8 @@ func newRecordRow(r shownRecord, outcome string, limits recordLimits) recordRow 
 }
 
 func undecodedRow(partition int32, b batch) recordRow {
-	return recordRow{Partition: partition, Offset: b.Start, Problem: fmt.Sprintf("Offsets %d to %d are not shown or searched: %v. Use seedlog consume.", b.Start, b.End-1, b.err)}
+	problem := fmt.Sprintf("Offsets %d to %d are not shown or searched: %v. Use seedlog consume.", b.Start, b.End-1, b.err)
+	return recordRow{Partition: partition, Offset: b.Start, Problem: problem}
 }
 
 // payload is the start of a key or a value.

@@ -91,7 +91,8 @@ func (r *logReader) decode(raw []byte) batch {
 			return b
 		}
 	}
-	decoded, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{}, &kmsg.FetchResponseTopicPartition{Partition: r.request.Partition, RecordBatches: raw},
+	fetched := &kmsg.FetchResponseTopicPartition{Partition: r.request.Partition, RecordBatches: raw}
+	decoded, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{}, fetched,
 		r.client.OptValue(kgo.WithDecompressor).(kgo.Decompressor), func(m kgo.FetchBatchMetrics) { b.bytes = max(b.bytes, m.UncompressedBytes) })
 	if errors.Is(decoded.Err, kgo.ErrMaxDecompress) {
 		b.bytes, b.err = batchMaxBytes, fmt.Errorf("the batch decompresses to more than %d MiB", batchMaxBytes>>20)

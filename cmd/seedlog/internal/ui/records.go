@@ -128,7 +128,8 @@ func selectPartitions(t kadm.TopicDetail, text string) ([]kadm.PartitionDetail, 
 	first, errFirst := strconv.Atoi(low)
 	last, errLast := strconv.Atoi(cmp.Or(high, low))
 	if errFirst != nil || errLast != nil || first > last || last >= len(all) || last-first >= scanMaxPartitions {
-		return nil, badRequest("The topic has partitions 0 to %d. Give one of them, or a range of at most %d, such as 0-%d.", len(all)-1, scanMaxPartitions, min(len(all), scanMaxPartitions)-1)
+		return nil, badRequest("The topic has partitions 0 to %d. Give one of them, or a range of at most %d, such as 0-%d.",
+			len(all)-1, scanMaxPartitions, min(len(all), scanMaxPartitions)-1)
 	}
 	return all[first : last+1], nil
 }
@@ -147,7 +148,9 @@ func newReaders(ctx context.Context, cl *kgo.Client, p *page, t kadm.TopicDetail
 
 // startPositions returns the offset at which each partition's scan begins, or -1 if that offset is unknown. An
 // offset may lie outside the log.
-func startPositions(ctx context.Context, cl *kgo.Client, p *page, t kadm.TopicDetail, partitions []kadm.PartitionDetail) (positions []int64, backward bool, err error) {
+func startPositions(
+	ctx context.Context, cl *kgo.Client, p *page, t kadm.TopicDetail, partitions []kadm.PartitionDetail,
+) (positions []int64, backward bool, err error) {
 	var start int64
 	var byTime map[int32]kadm.ListedOffset
 	switch from := strings.TrimSpace(p.Query.Get("from")); from {
