@@ -174,7 +174,10 @@ func (w *workload) recordSends(id int, invoked history.Stamp, results kgo.Produc
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, r := range results {
-		s := history.Send{Client: id, Partition: int(r.Record.Partition), Digest: digest(r.Record), Invoke: invoked, Return: returned, Offset: -1, Acks: -1, Idempotent: true}
+		s := history.Send{
+			Client: id, Partition: int(r.Record.Partition), Digest: digest(r.Record),
+			Invoke: invoked, Return: returned, Offset: -1, Acks: -1, Idempotent: true,
+		}
 		if r.Err == nil {
 			s.Outcome, s.Offset = history.OK, r.Record.Offset
 		}
