@@ -93,7 +93,8 @@ func TestATopicOptsInAndIsBackedUpOnDemandAndAtAStop(t *testing.T) {
 	check := func(end int) {
 		t.Helper()
 		spare := startRehearsal(t, "--source-dir", store)
-		if got := spare.must("", "consume", "orders", "-o", "start", "-e") + spare.must("", "consume", "scratch", "-o", "start", "-e"); got != numbered(0, end) {
+		got := spare.must("", "consume", "orders", "-o", "start", "-e") + spare.must("", "consume", "scratch", "-o", "start", "-e")
+		if got != numbered(0, end) {
 			t.Errorf("%d records are restored, want %d", strings.Count(got, "\n"), end)
 		}
 	}
@@ -133,7 +134,9 @@ func TestADemandedBackupReplacesLostObjects(t *testing.T) {
 		d.must("", "cluster", "backup")
 		var report restore.Report
 		out, errs, code := verify("--format", "json")
-		if err := json.Unmarshal([]byte(out), &report); err != nil || code != 0 || report.CutMs < began || len(report.Partitions) != 1 || report.Partitions[0].End != 100 {
+		err := json.Unmarshal([]byte(out), &report)
+		complete := len(report.Partitions) == 1 && report.Partitions[0].End == 100
+		if err != nil || code != 0 || report.CutMs < began || !complete {
 			t.Errorf("after losing %s, and a backup at %d: exit code %d: %s%s", pattern, began, code, out, errs)
 		}
 	}

@@ -69,7 +69,8 @@ func TestThePrintedCommandsMakeAClusterPassTheCheck(t *testing.T) {
 		t.Skip("NOT TESTED: a cluster and its reassignments take seconds; leave -short out")
 	}
 	t.Parallel()
-	d := startStatic(t, append(tieredSettings(t.TempDir()), "min.insync.replicas=1", "offsets.topic.replication.factor=1", "unclean.leader.election.enable=true")...)
+	settings := append(tieredSettings(t.TempDir()), "min.insync.replicas=1", "offsets.topic.replication.factor=1", "unclean.leader.election.enable=true")
+	d := startStatic(t, settings...)
 	s := d.shell()
 	s.expect(0, "", "topic create --topic -dashed -r 1 -c min.insync.replicas=1 -c unclean.leader.election.enable=true", "")
 	s.prints("cluster health", "Healthy\n")
@@ -132,7 +133,8 @@ func TestTheCheckNamesWhatACLsHide(t *testing.T) {
 	n.expect(admin, grant+"--cluster --operation describe,describe-configs", "", 0, "")
 	n.expect(alice, "cluster check", "", 1, "broker 1 has replicas of topic hidden")
 	n.expect(admin, grant+"--topic * --operation describe,describe-configs", "", 0, "")
-	if out, _, _ := runSeedlog(t, "", "cluster", "check", "--command-config", alice); strings.Contains(out, "UNCHECKED") || !strings.Contains(out, "[hidden listed readable]") {
+	out, _, _ := runSeedlog(t, "", "cluster", "check", "--command-config", alice)
+	if strings.Contains(out, "UNCHECKED") || !strings.Contains(out, "[hidden listed readable]") {
 		t.Error(out)
 	}
 }

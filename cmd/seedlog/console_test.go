@@ -65,7 +65,8 @@ func TestProduceKeepsTheLinesBeforeAMalformedOne(t *testing.T) {
 	s.prints("consume -t t -o start -e", "1\n2\n4\n5\n")
 	s.expect(0, "", "consume t -e", "Started at the end")
 	s.prints("consume t --timeout-ms 1", "")
-	mustRunSeedlog(t, "log", "dump", filepath.Join(b.Dir, "t-0")) // the dump must cope with the running broker's index files, which are preallocated and still empty
+	// The dump must cope with the running broker's index files, which are preallocated and still empty.
+	mustRunSeedlog(t, "log", "dump", filepath.Join(b.Dir, "t-0"))
 }
 
 func TestProduceWritesWhatTheTopicAllows(t *testing.T) {

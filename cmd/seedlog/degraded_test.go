@@ -107,7 +107,8 @@ func TestHealthNamesAWrongAdvertisedAddress(t *testing.T) {
 
 func TestDevWithAnAuthorizerNeedsASuperUser(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "dev")
-	expectError(t, 2, []string{"dev", "--port", fmt.Sprint(freePorts(t, 6)), "--data-dir", dir, "--set", "authorizer.class.name=" + config.StandardAuthorizer}, "super.users=User:ANONYMOUS")
+	args := []string{"dev", "--port", fmt.Sprint(freePorts(t, 6)), "--data-dir", dir, "--set", "authorizer.class.name=" + config.StandardAuthorizer}
+	expectError(t, 2, args, "super.users=User:ANONYMOUS")
 }
 
 func TestLogLevels(t *testing.T) {

@@ -71,8 +71,11 @@ func TestDevRefusesChaosFlagsThatCannotWork(t *testing.T) {
 // `seedlog start`.
 func TestFaultsCannotBeInjectedIntoStart(t *testing.T) {
 	expectError(t, 2, []string{"start", "--chaos"}, "unknown flag")
-	injectors := []string{"cmd/internal/testkit/chaos", "cmd/internal/testkit/faulthost", "cmd/internal/testkit/intercept", "cmd/internal/testkit/program", "cmd/campaign/internal/realrun", "cmd/internal/testkit/testcluster", "cmd/seedlogtest"}
-	injectors = append(injectors, "cmd/internal/testkit/moment", "cmd/internal/testkit/testbed")
+	injectors := []string{
+		"cmd/internal/testkit/chaos", "cmd/internal/testkit/faulthost", "cmd/internal/testkit/intercept", "cmd/internal/testkit/program",
+		"cmd/internal/testkit/testcluster", "cmd/internal/testkit/moment", "cmd/internal/testkit/testbed",
+		"cmd/campaign/internal/realrun", "cmd/seedlogtest",
+	}
 	users := append([]string{"cmd/campaign", "cmd/internal/testkit", "cmd/seedlog/internal/fixture"}, injectors...)
 	const devChaos = "cmd/seedlog/internal/devchaos/"
 	root := filepath.Join("..", "..")

@@ -44,7 +44,8 @@ func TestDevRunsAProgram(t *testing.T) {
 		{"--timeout 100ms", "wait", 1, []string{"time limit of 100ms", "never connected"}},
 		{"--ui 127.0.0.1:0 --set num.partitons=3", create, 0, []string{"console: http://127.0.0.1:", `unknown setting "num.partitons"`}},
 		{"--expect-at-least-once t:u", create, 1, []string{"report: unverifiable-expectation", "FAILED: the report has findings"}},
-		{"--kill-program 1 --chaos-interval 50ms", `[ $SEEDLOG_RESTARTS = 1 ] && exit; ` + create + `echo x | "$0" produce t -b $SEEDLOG_BOOTSTRAP_SERVERS; wait`, 0,
+		{"--kill-program 1 --chaos-interval 50ms",
+			`[ $SEEDLOG_RESTARTS = 1 ] && exit; ` + create + `echo x | "$0" produce t -b $SEEDLOG_BOOTSTRAP_SERVERS; wait`, 0,
 			[]string{"kill the program", "report: no findings"}},
 	} {
 		dev := devProgram(t, c.flags, c.script)
@@ -83,18 +84,23 @@ func TestDevTestsAService(t *testing.T) {
 		"correct":             {"--expect-exactly-once in:out", feed, consume + " | " + produce, 0, "report: no findings"},
 		"slow":                {"--expect-exactly-once in:out", feed, consume + " | (sleep 2; " + produce + ")", 0, "report: no findings"},
 		"repeats at restarts": {"--expect-exactly-once in:out --kill-program 1", feed, consume + " | " + produce, 1, `repeated-keys: topic "out" repeats`},
-		"crashes once":        {"--expect-at-least-once in:out --restart-program", feed, `[ $SEEDLOG_RESTARTS = 1 ] || { ` + consume + ` -n 1; exit 3; }; ` + consume + " | " + produce, 0, "exit status 3; start it again"},
-		"never connects":      {"--wait 1s", feed, "wait", 1, "never connected"},
-		"shuts down slowly":   {"--expect-at-least-once in:out", feed, `(trap 'sleep 0.5; echo shut down; exit' TERM; ` + consume + " | " + produce + ` & wait) & wait`, 0, "shut down\n"},
+		"crashes once": {"--expect-at-least-once in:out --restart-program", feed,
+			`[ $SEEDLOG_RESTARTS = 1 ] || { ` + consume + ` -n 1; exit 3; }; ` + consume + " | " + produce, 0, "exit status 3; start it again"},
+		"never connects": {"--wait 1s", feed, "wait", 1, "never connected"},
+		"shuts down slowly": {"--expect-at-least-once in:out", feed,
+			`(trap 'sleep 0.5; echo shut down; exit' TERM; ` + consume + " | " + produce + ` & wait) & wait`, 0, "shut down\n"},
 		"reads another topic": {"--wait 1s", feed, `"$0" topic create other $b; "$0" consume other $b`, 1, `fetched none of the 2 records of topic "in"`},
 		"fails at its end":    {"--expect-at-least-once in:out", feed, "trap 'exit 3' TERM; " + copies + " & wait", 1, "at its shutdown: exit status 3"},
-		"ends with 143":       {"--expect-at-least-once in:out --check true", feed, "trap 'exit 143' TERM; " + copies + " & wait", 0, "verified: the check passed"},
+		"ends with 143": {"--expect-at-least-once in:out --check true", feed,
+			"trap 'exit 143' TERM; " + copies + " & wait", 0, "verified: the check passed"},
 		"is not checked early": {"--expect-exactly-once in:out --check false", feed,
 			consume + " | while read l; do echo $l; echo $l; done | " + produce, 1, "FAILED: the report has findings\n"},
 		"fails its check":     {"--expect-at-least-once in:out --check false", feed, copies, 1, "FAILED: the check failed: exit status 1"},
 		"has a missing check": {"--expect-at-least-once in:out --check ./missing", feed, copies, 1, "no verdict, because a command is missing"},
-		"has a wrapper":       {"--expect-at-least-once in:out", feed, `(trap 'sleep 2; exit 3' TERM; ` + copies + ` & wait) & wait`, 0, "its wrapper ended first"},
-		"cannot run twice":    {"--instances 2 --restart-program", feed, `[ $SEEDLOG_INSTANCE = 1 ] && exit 3; ` + copies, 1, "instance 1 ended before it connected"},
+		"has a wrapper": {"--expect-at-least-once in:out", feed,
+			`(trap 'sleep 2; exit 3' TERM; ` + copies + ` & wait) & wait`, 0, "its wrapper ended first"},
+		"cannot run twice": {"--instances 2 --restart-program", feed,
+			`[ $SEEDLOG_INSTANCE = 1 ] && exit 3; ` + copies, 1, "instance 1 ended before it connected"},
 		"has repeated keys":   {"--expect-at-least-once in:out", feed + ";" + feed, copies, 0, "4 records share these keys"},
 		"has a typo":          {"--expect-at-least-once in:uot --wait 1s", feed, copies, 1, `clients have written to ["in"`},
 		"has an outbox":       {"--expect-at-least-once in:out", feed, delays, 0, "no findings"},
@@ -152,7 +158,8 @@ func TestDevWritesJUnit(t *testing.T) {
 		t.Fatalf("%v in\n%s\nafter\n%s", err, text, out)
 	}
 	failed, passed := suite.Cases[0], suite.Cases[1]
-	if failed.Name != "seed 4" || !strings.Contains(failed.Failure, "throttling --seed 4 -- sh -c") || !strings.Contains(failed.Failure, "<&>") || passed.Failure != "" {
+	explained := strings.Contains(failed.Failure, "throttling --seed 4 -- sh -c") && strings.Contains(failed.Failure, "<&>")
+	if failed.Name != "seed 4" || !explained || passed.Failure != "" {
 		t.Errorf("the file is\n%s", text)
 	}
 }

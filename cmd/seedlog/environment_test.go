@@ -51,11 +51,14 @@ func TestAContainerAppliesItsFileAndCreatesItsTopics(t *testing.T) {
 	t.Parallel()
 	n := startContainer(t, func(n *securedNode) []string {
 		const module = "org.apache.kafka.common.security.plain.PlainLoginModule required "
-		file := n.file("cluster.yaml", "users: [{name: shop, password: {env: SHOP}}]", "acls: [{principal: 'User:shop', resource: topic, name: a, operations: [describe]}]")
+		file := n.file("cluster.yaml",
+			"users: [{name: shop, password: {env: SHOP}}]",
+			"acls: [{principal: 'User:shop', resource: topic, name: a, operations: [describe]}]")
 		client := n.file("apply.properties", "security.protocol=SASL_SSL", "sasl.mechanism=PLAIN", "ssl.truststore.location="+filepath.Join(n.dir, "ca.pem"),
 			"sasl.jaas.config="+module+`username="admin" password="s3cret";`)
 		return []string{
-			"KAFKA_SASL_ENABLED_MECHANISMS=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512", "KAFKA_LISTENER_NAME_SASL__SSL_PLAIN_SASL_JAAS_CONFIG=" + module + `user_admin="s3cret";`,
+			"KAFKA_SASL_ENABLED_MECHANISMS=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512",
+			"KAFKA_LISTENER_NAME_SASL__SSL_PLAIN_SASL_JAAS_CONFIG=" + module + `user_admin="s3cret";`,
 			"KAFKA_AUTHORIZER_CLASS_NAME=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "KAFKA_SUPER_USERS=User:admin",
 			"SEEDLOG_APPLY=" + file, "SEEDLOG_APPLY_CONFIG=" + client, "SHOP=s3cret-2", "KAFKA_CREATE_TOPICS=a:2:1:compact,b:1:1",
 		}

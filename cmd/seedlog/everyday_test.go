@@ -20,7 +20,8 @@ func TestConsumeSelectsRecords(t *testing.T) {
 	b, _ := runningBroker(t, "offsets.topic.num.partitions=1")
 	s := shell{t, b.Addr}
 	const web, app = `{"key":"from","value":"web"}`, `{"key":"from","value":"app"},{"key":"retry","value":null}`
-	s.expect(0, stamped(50*time.Hour, "a", "1", web)+stamped(2*time.Hour, "b", "2", app)+stamped(20*time.Minute, "a", "3", app)+stamped(0, "c", "4", ""), "produce t --input-format json", "")
+	input := stamped(50*time.Hour, "a", "1", web) + stamped(2*time.Hour, "b", "2", app) + stamped(20*time.Minute, "a", "3", app) + stamped(0, "c", "4", "")
+	s.expect(0, input, "produce t --input-format json", "")
 	s.expect(0, "5\n", "produce u", "")
 	s.expect(0, "", "topic create empty", "")
 	for flags, want := range map[string]string{

@@ -88,7 +88,8 @@ func TestHealthNamesStuckNodesOfEveryRole(t *testing.T) {
 	backup, obstacle := filepath.Join(data, "quorum-backup.1", segmentFile(0, ".log")), filepath.Join(d.node(1).Data(), "orders-0")
 	var fs syscall.Statfs_t
 	err := errors.Join(syscall.Statfs(data, &fs), os.Mkdir(filepath.Dir(backup), 0o755), os.Mkdir(obstacle, 0o755))
-	if err = errors.Join(err, os.Truncate(write(t, backup, ""), int64(fs.Blocks)*int64(fs.Bsize))); err != nil { // make the backup as large as the file system; the file is sparse, so it uses no space
+	// Make the backup as large as the file system. The file is sparse, so it uses no space.
+	if err = errors.Join(err, os.Truncate(write(t, backup, ""), int64(fs.Blocks)*int64(fs.Bsize))); err != nil {
 		t.Fatal(err)
 	}
 	write(t, filepath.Join(obstacle, "notes.txt"), "mine")

@@ -36,7 +36,8 @@ func TestCopyAccessOnlyAdds(t *testing.T) {
 		many += fmt.Sprintf(" -t t%d", i)
 	}
 	from.runAll(many, "acl add --allow-principal User:shop --operation read -t shop- --resource-pattern-type prefixed",
-		"acl add --deny-principal User:* --deny-host 10.0.0.7 --operation all -t *", "acl add --allow-principal User:broker --operation cluster-action --cluster",
+		"acl add --deny-principal User:* --deny-host 10.0.0.7 --operation all -t *",
+		"acl add --allow-principal User:broker --operation cluster-action --cluster",
 		"quota set --user shop producer_byte_rate=1000 consumer_byte_rate=2000", "quota set --default-user --client-id c request_percentage=12.5",
 		"quota set --user <default> --client-id c request_percentage=7", "quota set --ip 10.0.0.7 connection_creation_rate=5",
 		"user set shop", "user set broker", "user set it's --mechanism SCRAM-SHA-256")

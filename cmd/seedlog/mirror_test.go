@@ -170,7 +170,8 @@ func TestADryRunListsWhatBlocksAndWhatStaysBehind(t *testing.T) {
 
 	out := to.expect(1, "", "mirror promote --source old --dry-run", "the promotion of [held] is blocked")
 	for _, want := range []string{
-		"Blocks [held]: the mirror is paused", "lacks the offsets 0 to 2", "min.insync.replicas=2 is not copied", "segment.jitter.ms is 5 in the source, and 7 here",
+		"Blocks [held]: the mirror is paused", "lacks the offsets 0 to 2",
+		"min.insync.replicas=2 is not copied", "segment.jitter.ms is 5 in the source, and 7 here",
 		`group "billing" also has offsets in ["other"]`, "Groups of [jobs]: billing, workers", "1 of 2 topics",
 	} {
 		requireText(t, out, want)
@@ -270,7 +271,8 @@ func TestMirrorPromotionDoesNotWarnOfAGroupThatMovedFirst(t *testing.T) {
 	to.prints("consume orders -g billing -n 3", numbers(4, 6))
 	for _, command := range []string{"mirror promote orders --dry-run", "mirror promote orders"} {
 		out, errs, code := runSeedlog(t, "", to.args(command)...)
-		if text := out + errs; code != 0 || !strings.Contains(text, `Notice for [orders]: group "billing"`) || strings.Contains(strings.ToLower(text), "left behind") {
+		text := out + errs
+		if code != 0 || !strings.Contains(text, `Notice for [orders]: group "billing"`) || strings.Contains(strings.ToLower(text), "left behind") {
 			t.Errorf("%s: exit code %d: %s", command, code, text)
 		}
 	}

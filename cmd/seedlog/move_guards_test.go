@@ -6,7 +6,7 @@ import (
 	"seedlog/node/config"
 )
 
-const patientRegistration = "initial.broker.registration.timeout.ms=60000"
+const longRegistrationTimeout = "initial.broker.registration.timeout.ms=60000"
 
 func TestMovesBelowMinISRPauseNoWrites(t *testing.T) {
 	t.Parallel()
@@ -24,7 +24,7 @@ func TestABrokerWithTheOnlyRackThatThenGoesDown(t *testing.T) {
 	d := startDev(t, 1, "-1s")
 	s := shell{t, d.brokers[0]}
 	s.expect(0, "", "topic create t -p 2 -r 1", "")
-	file, _ := d.formatExtraBroker(7, d.info().ClusterID, "broker.rack=east", patientRegistration)
+	file, _ := d.formatExtraBroker(7, d.info().ClusterID, "broker.rack=east", longRegistrationTimeout)
 	joined := startNode(t, file)
 	const mixed = "brokers 1 have no broker.rack while others do"
 	s.awaitFailure("cluster rebalance --dry-run", mixed)
@@ -45,7 +45,7 @@ func TestABrokerWithTheOnlyRackThatThenGoesDown(t *testing.T) {
 // broker can be stopped or removed must still notice that topic's replicas.
 func TestGuardsNoticeHiddenTopics(t *testing.T) {
 	t.Parallel()
-	settings := []string{longSession, "authorizer.class.name=" + config.StandardAuthorizer, "allow.everyone.if.no.acl.found=true", patientRegistration}
+	settings := []string{longSession, "authorizer.class.name=" + config.StandardAuthorizer, "allow.everyone.if.no.acl.found=true", longRegistrationTimeout}
 	d := startDev(t, 1, "1s", settings...)
 	s := shell{t, d.brokers[0]}
 	file, _ := d.formatExtraBroker(2, d.info().ClusterID, settings...)

@@ -63,11 +63,13 @@ schemas:
 	expectSchemaCommand(t, 1, "cluster.yaml:4: schema orders-value is incompatible", "", "apply", "-f", file, brokers, registry)
 	optional := record("order.avsc", `,{"name":"note","type":"string","default":"<b>"}`)
 	expectSchemaCommand(t, 3, "+ schema orders-value: a new version", "", "apply", "-f", file, "--dry-run", brokers, registry)
-	expectSchemaCommand(t, 0, "version 2 of orders-value, with the ID 3", "", "schema", "register", "orders-value", optional, "--reference", "Money=money@1", registry)
+	expectSchemaCommand(t, 0, "version 2 of orders-value, with the ID 3", "",
+		"schema", "register", "orders-value", optional, "--reference", "Money=money@1", registry)
 	expectSchemaCommand(t, 0, `"name":"cents"`, "", "schema", "get", "--id", "1", registry)
 	expectSchemaCommand(t, 1, "Version 9 not found", "", "schema", "get", "money", "--version", "9", registry)
 
-	expectSchemaCommand(t, 1, "line 2: the value: it does not fit schema 3", `{"price":{"cents":250}}`+"\n"+`{"price":{"cents":"x"}}`, "produce", "orders", brokers, registry)
+	goodThenBad := `{"price":{"cents":250}}` + "\n" + `{"price":{"cents":"x"}}`
+	expectSchemaCommand(t, 1, "line 2: the value: it does not fit schema 3", goodThenBad, "produce", "orders", brokers, registry)
 	expectSchemaCommand(t, 0, `{"price":{"cents":250},"note":"<b>"}`, "", "consume", "orders", "-o", "start", "-e", brokers, registry)
 	expectSchemaCommand(t, 0, "\x00\x00\x00\x00\x03\xf4\x03\x06<b>", "", "consume", "orders", "-o", "start", "-e", brokers)
 
@@ -119,7 +121,8 @@ schemas:
 
 func TestTheClusterVerifiesTheRegistrysLogins(t *testing.T) {
 	t.Parallel()
-	n := startSecured(t, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:admin", "offsets.topic.replication.factor=1")
+	n := startSecured(t, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:admin",
+		"offsets.topic.replication.factor=1")
 	secret := "{file: " + n.file("password", "s3cret-2") + "}"
 	mustRunSeedlog(t, "apply", "--command-config", n.login("admin", "s3cret,1"), "-f", n.file("users.yaml", "users:",
 		"- {name: registry, password: "+secret+"}", "- {name: writer, password: "+secret+"}", "- {name: reader, password: "+secret+"}",
@@ -128,10 +131,12 @@ func TestTheClusterVerifiesTheRegistrysLogins(t *testing.T) {
 		`- {principal: "User:writer", resource: topic, name: _schemas, operations: [write]}`,
 		`- {principal: "User:reader", resource: topic, name: _schemas, operations: [read]}`,
 		`- {principal: "User:viewer", resource: topic, name: _schemas, operations: [describe]}`))
-	expectSchemaCommand(t, 1, "needs Read, Write and DescribeConfigs", "", "registry", "--listen", "127.0.0.1:0", "--command-config", n.login("other", "s3cret-2"))
+	otherLogin := n.login("other", "s3cret-2")
+	expectSchemaCommand(t, 1, "needs Read, Write and DescribeConfigs", "", "registry", "--listen", "127.0.0.1:0", "--command-config", otherLogin)
 
 	pair := n.file("registry.pem", n.ca.KeyStore("registry", "127.0.0.1"))
-	url := startServing(t, []string{"registry", "--listen", "127.0.0.1:0", "--command-config", n.login("registry", "s3cret-2"), "--logins", "--tls-cert", pair, "--tls-key", pair},
+	ownLogin := n.login("registry", "s3cret-2")
+	url := startServing(t, []string{"registry", "--listen", "127.0.0.1:0", "--command-config", ownLogin, "--logins", "--tls-cert", pair, "--tls-key", pair},
 		"schema.registry.url=")[0]
 	expectSchemaCommand(t, 1, "_schemas", "", "topic", "describe", "_schemas", "--command-config", n.login("admin", "s3cret,1")) // logins need no topic
 	read, register := []string{"schema", "list"}, []string{"schema", "register", "orders-value", n.file("order.avsc", `"string"`)}

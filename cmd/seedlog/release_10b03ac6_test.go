@@ -153,7 +153,8 @@ func resumeArchivedBackup(t *testing.T, folder, how string, inspect func(bucket 
 		unpack(t, folder+"backup.zip", "data", d.node(1).Data())
 	} else {
 		old, _ := d.restoreNode(1, "--dry-run")
-		if report, errs := d.restoreNode(1, "--from", old.From, "--cluster-id", "restored", "--standalone"); errs != "" || len(report.Lost)+len(report.Unreadable) > 0 {
+		report, errs := d.restoreNode(1, "--from", old.From, "--cluster-id", "restored", "--standalone")
+		if errs != "" || len(report.Lost)+len(report.Unreadable) > 0 {
 			t.Fatalf("%s%q", errs, report.Warnings)
 		}
 	}

@@ -42,7 +42,8 @@ func (r archivedRegistry) file(name, text string) string {
 
 // sale returns the arguments for a version of the subject sales-value, which has the given fields after its first.
 func (r archivedRegistry) sale(fields string) string {
-	return "sales-value --reference Money=money@1 " + r.file("sale.avsc", `{"type":"record","name":"Sale","fields":[{"name":"price","type":"Money"}`+fields+`]}`)
+	file := r.file("sale.avsc", `{"type":"record","name":"Sale","fields":[{"name":"price","type":"Money"}`+fields+`]}`)
+	return "sales-value --reference Money=money@1 " + file
 }
 
 const saleNote = `,{"name":"note","type":"string","default":"none"}`

@@ -56,7 +56,8 @@ func testTieredRelease(t *testing.T, archive string) {
 				t.Fatal(err)
 			}
 			old, _ := d.restoreNode(1, "--dry-run")
-			if report, errs := d.restoreNode(1, "--from", old.From, "--cluster-id", "restored", "--standalone"); errs != "" || len(report.Lost)+len(report.Unreadable) > 0 {
+			report, errs := d.restoreNode(1, "--from", old.From, "--cluster-id", "restored", "--standalone")
+			if errs != "" || len(report.Lost)+len(report.Unreadable) > 0 {
 				t.Fatalf("%s%q", errs, report.Warnings)
 			}
 		}

@@ -34,7 +34,8 @@ func TestSchemaRegistry(t *testing.T) {
 
 	out, errs, code := runSeedlog(t, "", append([]string{"consume", "t", "-o", "start", "-e", "-f", "%k %v\n"}, flags...)...)
 	wantOut := `{"a":27,"b":"<i>"} {"a":27,"b":"<i>"}` + "\nk " + unknown + "\nk " + unknown + "\nk \n"
-	wantErrs := "Warning: the value at offset 1 of t-0 is shown raw: " + reason + "\nWarning: 2 keys and values were shown raw. --format json has the reason for each.\n"
+	wantErrs := "Warning: the value at offset 1 of t-0 is shown raw: " + reason + "\n" +
+		"Warning: 2 keys and values were shown raw. --format json has the reason for each.\n"
 	if code != 0 || out != wantOut || errs != wantErrs {
 		t.Errorf("exit code %d, output %q, warnings %q", code, out, errs)
 	}

@@ -105,7 +105,9 @@ func TestAServiceExitsWith78IfARestartCannotHelp(t *testing.T) {
 		{78, "num.partitions", []string{"num.partitions=many"}},
 		{78, "not formatted", []string{"log.dirs=" + t.TempDir()}},
 		{78, "has node.id 1", []string{"node.id=7", "controller.quorum.voters=7@127.0.0.1:1"}},
-		{78, "absent.p12", []string{protocol + "SSL", "inter.broker.listener.name=PLAINTEXT", "ssl.keystore.location=absent.p12", "ssl.keystore.password=test"}},
+		{78, "absent.p12", []string{
+			protocol + "SSL", "inter.broker.listener.name=PLAINTEXT", "ssl.keystore.location=absent.p12", "ssl.keystore.password=test",
+		}},
 		{1, "already in use", []string{"http.address=" + down.Listener.Addr().String()}},
 		{1, "identity provider's keys", []string{
 			protocol + "SASL_PLAINTEXT", "inter.broker.listener.name=PLAINTEXT",

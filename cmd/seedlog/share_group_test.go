@@ -48,7 +48,9 @@ func TestStreamsGroupCommands(t *testing.T) {
 	beat := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 	beat.Group, beat.MemberID, beat.ProcessID, beat.RebalanceTimeoutMillis = "app", "m", new("p"), 60_000
 	beat.ActiveTasks, beat.StandbyTasks, beat.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
-	beat.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0", SourceTopics: []string{"t"}}}}
+	beat.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{
+		Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0", SourceTopics: []string{"t"}}},
+	}
 	mustRequest(t, conn, beat)
 	expect("group list --type streams", 0, "app streams Stable 1$")
 	expect("group describe app", 0, `app streams Stable 1 sticky 1 0 .* t 1 - 0 - - m .* STANDBY-TASKS m 0_0,0_1 -$`)

@@ -106,7 +106,8 @@ func (l *jobLedger) finished() int {
 }
 
 func (c *manualCluster) jobClient(opts ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(c.brokers...), kgo.MetadataMinAge(100*time.Millisecond), kgo.FetchMaxWait(500*time.Millisecond))...)
+	opts = append(opts, kgo.SeedBrokers(c.brokers...), kgo.MetadataMinAge(100*time.Millisecond), kgo.FetchMaxWait(500*time.Millisecond))
+	client, err := kgo.NewClient(opts...)
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -70,7 +70,8 @@ func TestFormatWarnsAControllerThatIsNotAnInitialVoter(t *testing.T) {
 		if out := mustRunSeedlog(t, args...); strings.Contains(out, "does not list node.id 1") != warns {
 			t.Errorf("voter %s: %s", id, out)
 		}
-		if out := mustRunSeedlog(t, args...); strings.Contains(out, "Warning") { // a formatted node gets no warning, because it may have become a voter since it was formatted
+		// A formatted node gets no warning, because it may have become a voter since it was formatted.
+		if out := mustRunSeedlog(t, args...); strings.Contains(out, "Warning") {
 			t.Errorf("voter %s, formatted already: %s", id, out)
 		}
 	}

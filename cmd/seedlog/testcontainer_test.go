@@ -151,7 +151,11 @@ func TestTheTestContainerFitsAProductionFileToOneNode(t *testing.T) {
 	c.expect(0, "", "config", "alter", "--group", "workers", "--add-config", "share.auto.offset.reset=earliest", "-b", c.address)
 	c.expect(0, "wash", "consume", "jobs", "--share-group", "workers", "-n", "1", "-b", c.address)
 	out, _, _ := runSeedlog(t, "", "config", "describe", "--broker", "1", "--all", "-b", c.address)
-	for _, want := range []string{`group.initial.rebalance.delay.ms\W+0\b`, `transaction.state.log.num.partitions\W+3\b`, `offsets.topic.num.partitions\W+2\b`} {
+	for _, want := range []string{
+		`group.initial.rebalance.delay.ms\W+0\b`,
+		`transaction.state.log.num.partitions\W+3\b`,
+		`offsets.topic.num.partitions\W+2\b`,
+	} {
 		if !regexp.MustCompile(want).MatchString(out) {
 			t.Errorf("the settings lack %s:\n%s", want, out)
 		}

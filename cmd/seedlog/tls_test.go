@@ -64,7 +64,8 @@ func (n *mutualNode) client(keys string) string {
 // contains it.
 func (n *mutualNode) alter(refusal string, settings ...string) {
 	n.t.Helper()
-	n.expect(n.file("admin.properties", "bootstrap.servers="+n.addr(0)), "config alter --broker 1 -c "+strings.Join(settings, " -c "), "", min(len(refusal), 1), refusal)
+	admin := n.file("admin.properties", "bootstrap.servers="+n.addr(0))
+	n.expect(admin, "config alter --broker 1 -c "+strings.Join(settings, " -c "), "", min(len(refusal), 1), refusal)
 }
 
 func serverOnly(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} }

@@ -76,7 +76,8 @@ func TestTxnCommandsFreeTheLastStableOffset(t *testing.T) {
 
 func TestBenchTxnComparesTwoClusters(t *testing.T) {
 	b, _ := runningBroker(t, "transaction.state.log.num.partitions=2")
-	out, errs, _ := runSeedlog(t, "", strings.Fields("bench txn --producers 2 --rounds 2 --duration 1ms --warm-up 0 --format json -b "+b.Addr+" --baseline "+b.Addr)...)
+	args := strings.Fields("bench txn --producers 2 --rounds 2 --duration 1ms --warm-up 0 --format json -b " + b.Addr + " --baseline " + b.Addr)
+	out, errs, _ := runSeedlog(t, "", args...)
 	var result struct{ Ratio []float64 }
 	if err := json.Unmarshal([]byte(out), &result); err != nil || len(result.Ratio) != 2 || result.Ratio[0] <= 0 {
 		t.Fatalf("%v: %s%s", err, out, errs)

@@ -98,9 +98,10 @@ func internal(t *testing.T, put func(string, []byte)) {
 		}
 		return b
 	}
+	voter := record.Voter{ID: 1, DirectoryID: [16]byte{9}, Endpoints: []record.VoterEndpoint{{Name: "CONTROLLER", Host: "h", Port: 9093}}, MaxKRaftVersion: 1}
 	snap := must(record.AppendControlBatch(nil, 0, 5, 77, record.SnapshotHeaderValue{LastContainedLogTimestamp: 70},
 		record.KRaftVersionValue{KRaftVersion: 1},
-		record.VotersValue{Voters: []record.Voter{{ID: 1, DirectoryID: [16]byte{9}, Endpoints: []record.VoterEndpoint{{Name: "CONTROLLER", Host: "h", Port: 9093}}, MaxKRaftVersion: 1}}},
+		record.VotersValue{Voters: []record.Voter{voter}},
 		record.LeaderChangeValue{LeaderID: 1, Voters: []record.LeaderChangeVoter{{ID: 1}}}))
 	o := record.NewOptions(4)
 	o.LeaderEpoch = 5
@@ -115,7 +116,8 @@ func internal(t *testing.T, put func(string, []byte)) {
 		record.Record{Timestamp: 3, Key: []byte{0, 99}})))
 	tk := kmsg.TxnMetadataKey{TransactionalID: "tx"}
 	tv := kmsg.TxnMetadataValue{ProducerID: 4, ProducerEpoch: 2, State: kmsg.TransactionStateEmpty}
-	put("00000000000000000030.log", must(record.AppendBatch(nil, record.NewOptions(30), nil, record.Record{Timestamp: 1, Key: tk.AppendTo(nil), Value: tv.AppendTo(nil)})))
+	txnRecord := record.Record{Timestamp: 1, Key: tk.AppendTo(nil), Value: tv.AppendTo(nil)}
+	put("00000000000000000030.log", must(record.AppendBatch(nil, record.NewOptions(30), nil, txnRecord)))
 }
 
 func run(t *testing.T, path string, o dump.Options) (string, error) {
