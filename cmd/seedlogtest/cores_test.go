@@ -26,7 +26,8 @@ const streamTopic = "streams"
 func BenchmarkManyConnections(b *testing.B) {
 	for _, nodes := range []int{1, 3} {
 		b.Run(fmt.Sprint("nodes=", nodes), func(b *testing.B) {
-			c := seedlogtest.Start(b, seedlogtest.Nodes(nodes), seedlogtest.NoFaults(), seedlogtest.Setting("max.incremental.fetch.session.cache.slots", "2000"))
+			sessionSlots := seedlogtest.Setting("max.incremental.fetch.session.cache.slots", "2000")
+			c := seedlogtest.Start(b, seedlogtest.Nodes(nodes), seedlogtest.NoFaults(), sessionSlots)
 			streams := openStreams(b, c.Brokers()[0], 1000, nodes)
 			for _, kind := range []struct {
 				name    string

@@ -266,7 +266,8 @@ func TestEvidenceCoversEachKindOfConsumer(t *testing.T) {
 			c.must(err)
 			request, partitions := c.connect(1, "apache-kafka-java"), make([]kmsg.ShareFetchRequestTopicPartition, 1)
 			req := &kmsg.ShareFetchRequest{
-				Version: 1, GroupID: new("workers"), MemberID: new("AAAAAAAAAAAAAAAAAAAAAg"), MaxWaitMillis: 5000, MinBytes: 1, MaxBytes: 1 << 20, MaxRecords: 10,
+				Version: 1, GroupID: new("workers"), MemberID: new("AAAAAAAAAAAAAAAAAAAAAg"),
+				MaxWaitMillis: 5000, MinBytes: 1, MaxBytes: 1 << 20, MaxRecords: 10,
 				BatchSize: 10, Topics: []kmsg.ShareFetchRequestTopic{{TopicID: metadata.Topics[0].TopicID, Partitions: partitions}},
 			}
 			fetch := func() {

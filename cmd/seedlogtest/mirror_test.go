@@ -57,7 +57,8 @@ func (s *site) check(_ any, err error) {
 }
 
 func (s *site) connect(opts ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(s.Brokers()...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(20*time.Millisecond))...)
+	opts = append(opts, kgo.SeedBrokers(s.Brokers()...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(20*time.Millisecond))
+	client, err := kgo.NewClient(opts...)
 	s.check(nil, err)
 	s.t.Cleanup(client.Close)
 	return client

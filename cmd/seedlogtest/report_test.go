@@ -108,7 +108,8 @@ func TestARetryWithoutIdempotenceIsReported(t *testing.T) {
 			_ = c.within(time.Second).produce("tea", "milk")
 			gzip := record.NewOptions(0)
 			gzip.Codec = record.Gzip
-			c.must(c.produceBatch(1, -1, nil, c.batch(gzip, "tea", "milk", "bread"))) // an application-level retry: it repeats the values, but in a new batch with new timestamps
+			// An application-level retry: it repeats the values, but in a new batch with new timestamps.
+			c.must(c.produceBatch(1, -1, nil, c.batch(gzip, "tea", "milk", "bread")))
 			time.Sleep(time.Minute)
 			c.expectReport(seedlogtest.DuplicateRecords, "stored 2 records", "offset 2", "enable.idempotence=true")
 		})

@@ -98,7 +98,10 @@ func (mode copier) service(c client, seed, instances int) seedlogtest.Service {
 	return seedlogtest.Service{
 		Seed: seed, Instances: instances,
 		Run: func(ctx context.Context, in *seedlogtest.Instance) error {
-			opts := []kgo.Opt{kgo.SeedBrokers(c.Brokers()...), kgo.Dialer(in.Dial), kgo.WithContext(in.Alive()), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics(topic)}
+			opts := []kgo.Opt{
+				kgo.SeedBrokers(c.Brokers()...), kgo.Dialer(in.Dial), kgo.WithContext(in.Alive()),
+				kgo.ConsumerGroup("billing"), kgo.ConsumeTopics(topic),
+			}
 			if strings.HasPrefix(string(mode), "transacts") {
 				return mode.transact(ctx, in, opts...)
 			}

@@ -234,7 +234,8 @@ func BenchmarkProduceDuringUploads(b *testing.B) {
 // BenchmarkNewFollower reports how many bytes a new replica of a tiered partition copies, and how long it
 // takes to join the ISR.
 func BenchmarkNewFollower(b *testing.B) {
-	x := newTieredBench(b, []seedlogtest.Option{seedlogtest.Nodes(2), seedlogtest.Setting("remote.storage.dir", b.TempDir())}, fmt.Sprint("local.retention.bytes=", tieredSegmentBytes))
+	opts := []seedlogtest.Option{seedlogtest.Nodes(2), seedlogtest.Setting("remote.storage.dir", b.TempDir())}
+	x := newTieredBench(b, opts, fmt.Sprint("local.retention.bytes=", tieredSegmentBytes))
 	leader := x.partition().Leader
 	x.poll(func() bool { return x.localBytes(int(leader)) <= 2*tieredSegmentBytes })
 	x.set("local.retention.bytes=-2") // turns off the local limit, so that the follower keeps all that it copies
